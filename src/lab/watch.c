@@ -41,6 +41,7 @@ typedef struct {
     int64_t other_ms; /* last look at which it was no QEMU; -1: it never was anything else */
     uint64_t ticks;
     bool is_guest, counted; /* counted: has a number in the history */
+    bool may_be_parent;     /* of a daemonized QEMU that names its vCPU threads */
     guint number;
     LabInterval interval; /* until it is counted */
     int pidfd, inner_pid; /* inner: as its host sees it */
@@ -103,11 +104,12 @@ host_of(LabWatch *watch, pid_t pid)
 
 /* Returns: the guest's id if the command line is a QEMU's with "-pidfile …/VMID.pid", else 0. */
 static int
-guest_of(pid_t pid, bool *incoming)
+guest_of(pid_t pid, bool *incoming, bool *may_be_parent)
 {
     g_autofree char *path = g_strdup_printf("/proc/%d/cmdline", (int)pid);
     size_t length = 0;
     g_autofree char *text = q_file_read(path, CMDLINE_MAX_BYTES, &length, NULL);
+    bool daemonizes = false, names_threads = false;
     int vmid = 0;
 
     if (text == NULL || length == 0 || strstr(text, "qemu-system-") == NULL) {
@@ -125,7 +127,10 @@ guest_of(pid_t pid, bool *incoming)
         } else if (strcmp(word, "-incoming") == 0) {
             *incoming = true;
         }
+        daemonizes = daemonizes || strcmp(word, "-daemonize") == 0;
+        names_threads = names_threads || strstr(word, "debug-threads=on") != NULL;
     }
+    *may_be_parent = daemonizes && names_threads;
     return vmid;
 }
 
@@ -264,7 +269,7 @@ try_count(Process *process, int64_t now)
 
     process->looked_ms = q_clock_mono_ms();
     process->cpu_ns = vcpu_ns(process->pid, &vcpus);
-    if (vcpus > 0 || now - process->seen_ms > UNNAMED_MS) {
+    if (vcpus > 0 || (!process->may_be_parent && now - process->seen_ms > UNNAMED_MS)) {
         count(process);
     }
 }
@@ -281,7 +286,7 @@ examine(Process *process, int64_t now)
         }
         return;
     }
-    vmid = guest_of(process->pid, &incoming);
+    vmid = guest_of(process->pid, &incoming, &process->may_be_parent);
     if (vmid == 0) {
         process->other_ms = now;
         return;
