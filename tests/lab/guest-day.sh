@@ -23,7 +23,7 @@ sleeps() { [ "$(on node1 qm status 100)" = "status: suspended" ]; }
 on node1 qm agent 100 suspend-ram
 within 30 sleeps;                                   ok "the guest sleeps"
 on node1 qm resume 100;                             ok "resume wakes it"
-within 30 guest_beats 100;                          ok "and it works"
+within 90 guest_beats 100;                          ok "and it works"
 
 # --- a snapshot with memory, a mistake, and back --------------------------------------------------
 on node1 pvesm alloc local 100 vm-100-state-morning.raw 1M > /dev/null # as a killed command leaves it

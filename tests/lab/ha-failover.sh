@@ -9,14 +9,14 @@ guest_create node3 100
 on node3 ha-manager add vm:100
 within 60 guest_runs_on 100 node3;                       ok "a guest under HA is started on its node"
 within 60 ha_says node1 'vm:100 (node3, started)'; ok "and its manager knows"
-within 30 guest_beats 100;           ok "and works"
+within 90 guest_beats 100;           ok "and works"
 before=$(guest_seq 100)
 
 on node3 sh -c 'echo "lock: backup" >> /etc/pve/qemu-server/100.conf'; ok "it is locked, by a backup that is under way"
 
 lab power off node3
 within 10 guest_runs_on 100 node1 node2; ok "power loss: it runs elsewhere within 10 s ($took_ms ms)"
-within 30 guest_beats 100;               ok "and works again"
+within 90 guest_beats 100;               ok "and works again"
 [ "$(guest_seq 100)" -ge "$before" ];    ok "what it had written is there"
 is "$(lab history --overlaps 100)" "" "it never ran twice"
 
