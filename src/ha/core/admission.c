@@ -79,12 +79,13 @@ add_item(Table *table, const HaService *service, const HaConfig *config)
     item->node = node_index(table, service->target != NULL ? service->target : service->node);
     item->together = g_array_new(FALSE, FALSE, sizeof(int));
     item->apart = g_array_new(FALSE, FALSE, sizeof(int));
-    if (priorities != NULL || config->copies != NULL) {
+    if (priorities != NULL || config->copies != NULL || config->unfit != NULL) {
         item->allowed = g_new0(bool, table->names->len);
         for (guint i = 0; i < table->names->len; i++) {
             const char *node = table->names->pdata[i];
             item->allowed[i] = (priorities == NULL || g_hash_table_contains(priorities, node))
-                               && ha_copies_allow(config->copies, service->node, node);
+                               && ha_copies_allow(config->copies, service->node, node)
+                               && ha_config_fits(config, node);
         }
     }
     g_ptr_array_add(table->items, item);
@@ -226,6 +227,8 @@ away_text(const Loss *loss, const Item *item)
     }
     if (item->config->copies != NULL && g_hash_table_size(item->config->copies) == 0)
         return g_strdup("its disks are there alone");
+    if (away->len == 0 && item->config->unfit != NULL && item->config->copies == NULL)
+        return g_strdup("no node that it may go to has its storages");
     if (away->len == 0)
         return g_strdup(item->config->copies != NULL ? "no node with a copy of its disks is left"
                                                      : "its rules leave no node");

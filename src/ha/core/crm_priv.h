@@ -75,6 +75,7 @@ typedef struct {
     const char *groups_text;
     char *new_rules; /* written in this round, or NULL */
     bool nodes_changed;
+    bool braked;  /* nobody is fenced in this round (S37) */
     bool stopped; /* the round ended early */
     bool fully_disarmed;
 } HaRound;
@@ -99,6 +100,8 @@ void round_read_local_managers(HaRound *round);
 
 /* node.c */
 void round_update_nodes(HaRound *round);
+void round_brake(
+    HaRound *round); /* S37: before most of the cluster is fenced, two rounds agree on whom */
 bool round_node_lost(HaRound *round, const char *node);       /* away long enough to be fenced */
 bool round_fence(HaRound *round, const char *node);           /* true: it is fenced now */
 HaOutcome round_take_lease(HaRound *round, const char *node); /* its agent lease: fences it */

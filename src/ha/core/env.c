@@ -256,14 +256,16 @@ ha_world_most_are_away(const HaWorld *world)
     GHashTableIter iter;
     gpointer value;
     int total = 0, away = 0;
+    guint nodes_away = 0;
 
     g_hash_table_iter_init(&iter, world->nodes); /* a sum: in any order */
     while (g_hash_table_iter_next(&iter, NULL, &value)) {
         const HaNode *node = value;
         total += node->weight;
         away += node->online ? 0 : node->weight;
+        nodes_away += !node->online;
     }
-    return 2 * away > total;
+    return 2 * away > total || 2 * nodes_away > g_hash_table_size(world->nodes);
 }
 
 bool

@@ -229,7 +229,7 @@ bool ha_world_has_lease(const HaWorld *world, const HaNode *node);
 /** ha_world_refusal: why @name takes no part in HA: no watchdog, say; NULL: it does, or goes on
  * with a lease that it still has */
 const char *ha_world_refusal(const HaWorld *world, const char *name);
-bool ha_world_most_are_away(const HaWorld *world); /* with more than half of the votes */
+bool ha_world_most_are_away(const HaWorld *world); /* more than half: of nodes, or of votes */
 bool ha_world_goes_on(const HaWorld *world, int left, int total); /* with so many votes left */
 const HaConfig *ha_world_config(const HaWorld *world, const char *sid);          /* NULL: none */
 const HaLeaseView *ha_world_agent_lease(const HaWorld *world, const char *node); /* NULL: none */

@@ -122,7 +122,7 @@ static const struct { const char *name; HaLevel level; const char *text; } kinds
     [HA_EVENT_LEASE_ADOPTED] = { "lease-adopted", HA_NOTICE, "going on with lease {generation} of the local manager before" },
     [HA_EVENT_LEASE_GIVEN] = { "lease-given", HA_INFO, "node {node} may take its lease again" },
     [HA_EVENT_RECOVERY_UNPROVEN] = { "recovery-unproven", HA_ERR, "service {sid} stays where {node} had it: nothing proves it dead; when it is, say so: qm recover VMID --node-is-off {node}" },
-    [HA_EVENT_COPY_USED] = { "copy-used", HA_WARN, "service {sid}: goes on from the copy of its disks on {node}; at most {seconds} s of writes are lost" },
+    [HA_EVENT_COPY_USED] = { "replica-used", HA_WARN, "service {sid}: goes on from the copy of its disks on {node}; at most {seconds} s of writes are lost" },
     [HA_EVENT_RECOVERY_HELD] = { "recovery-held", HA_ERR, "service {sid}: the newest copy of its disks that it could go on from, on {node}, is {seconds} s old, more than it may lose: bring its node back, or accept that: ha-manager accept-loss {sid}" },
     [HA_EVENT_COPY_IN_DOUBT] = { "copy-in-doubt", HA_ERR, "service {sid}: nothing goes on from the copy of its disks on {node}: {reason}" },
     [HA_EVENT_FENCE_BRAKE] = { "fence-brake", HA_WARN, "fencing {nodes} would take most of the cluster: looking twice" },

@@ -129,15 +129,7 @@ wait_for_manager(Explain *explain)
 static void
 wait_for_brake(Explain *explain)
 {
-    g_autoptr(GPtrArray) names = q_sorted_keys(explain->world->nodes);
-    int total = 0, away = 0;
-
-    for (guint i = 0; i < names->len; i++) {
-        const HaNode *node = ha_world_node(explain->world, names->pdata[i]);
-        total += node->weight;
-        away += node->online ? 0 : node->weight;
-    }
-    if (2 * away > total)
+    if (ha_world_most_are_away(explain->world))
         wait_for(explain, -1,
                  "a second look: most of the cluster is away, and is fenced only if the next round "
                  "sees the same");

@@ -26,6 +26,7 @@ lrm_new(HaEnv *env)
 
     lrm->workers = g_ptr_array_new_with_free_func(worker_free);
     lrm->retries = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    lrm->known_down = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     lrm->resets =
         g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)g_array_unref);
     lrm->up_since = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
@@ -46,6 +47,7 @@ lrm_free(Lrm *lrm)
     ha_status_free(lrm->view);
     g_ptr_array_unref(lrm->workers);
     g_hash_table_unref(lrm->retries);
+    g_hash_table_unref(lrm->known_down);
     g_hash_table_unref(lrm->resets);
     g_hash_table_unref(lrm->up_since);
     g_hash_table_unref(lrm->gate_jobs);
@@ -568,6 +570,7 @@ work_maintenance(Lrm *lrm, HaEnv *env, const HaWorld *world)
             return;
         }
         lrm_queue_services(lrm, env, world);
+        lrm_check_health(lrm, env, world);
         lrm_run_workers(lrm, env, world);
         if (!lets_go) /* else what runs on here in state error would be guarded again */
             lrm_keep_records(lrm, env, world);

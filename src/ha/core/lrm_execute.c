@@ -164,10 +164,12 @@ finish(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, int rc, const
                                    || g_hash_table_contains(world->local->gates, worker->sid)));
     } else {
         bool again = false;
-        if (worker->command == HA_STATE_STARTED && rc == HA_RC_OK)
+        if (worker->command == HA_STATE_STARTED && rc == HA_RC_OK) {
             g_hash_table_remove(lrm->retries, worker->sid);
-        else if (worker->command == HA_STATE_STARTED && rc == HA_RC_ERROR)
+            g_hash_table_remove(lrm->known_down, worker->sid);
+        } else if (worker->command == HA_STATE_STARTED && rc == HA_RC_ERROR) {
             again = tries_again(lrm, env, world, worker);
+        }
         if (!again) {
             ha_lrm_status_set(lrm->status, worker->uid, worker->sid, worker->command, rc, why);
             drop_old_results(lrm);
@@ -335,6 +337,14 @@ compare_waiting(gconstpointer a, gconstpointer b)
     return x->waited != y->waited ? y->waited - x->waited : strcmp(x->sid, y->sid);
 }
 
+/* While it waited, its guest was taken out of HA: that is neither started nor stopped by us. */
+static bool
+is_void(const Lrm *lrm, HaEnv *env, const Worker *worker)
+{
+    return !env->timing->classic && worker->uid != NULL
+           && ha_status_service(lrm->view, worker->sid) == NULL;
+}
+
 bool
 lrm_run_workers(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
@@ -342,10 +352,12 @@ lrm_run_workers(Lrm *lrm, HaEnv *env, const HaWorld *world)
     int under_way = 0;
     int most = world->datacenter != NULL ? world->datacenter->max_workers : 4;
 
-    for (guint i = 0; i < lrm->workers->len; i++) {
+    for (guint i = lrm->workers->len; i-- > 0;) {
         Worker *worker = lrm->workers->pdata[i];
         if (worker->job_id != 0)
             under_way++;
+        else if (is_void(lrm, env, worker))
+            g_ptr_array_remove_index(lrm->workers, i);
         else
             g_ptr_array_add(waiting, worker);
     }

@@ -71,6 +71,7 @@ lrm_check_health(Lrm *lrm, HaEnv *env, const HaWorld *world)
 void
 lrm_reset_done(Lrm *lrm, const HaWorld *world, const Worker *worker)
 {
+    g_hash_table_add(lrm->known_down, g_strdup(worker->sid));
     /* A guest that is gone is started again, here, as one that ended by itself. If it was the last
      * time, the master hears of a start that failed, and chooses another node. */
     if (!worker->give_up || worker->uid == NULL)
@@ -101,6 +102,8 @@ lrm_note_ready(Lrm *lrm, const HaWorld *world)
 void
 lrm_note_end(Lrm *lrm, HaEnv *env, const HaWorld *world, HaResult *result)
 {
+    if (!g_hash_table_add(lrm->known_down, g_strdup(result->sid)))
+        return;
     ha_ends_note(result, world->wall_s);
     lrm->dirty = true;
     lrm_emit(env, ha_event_new(HA_EVENT_SERVICE_FOUND_DEAD, HA_F_SID, result->sid, HA_F_END));

@@ -26,6 +26,9 @@ begin_end(Lrm *lrm, HaEnv *env, HaGeneration generation)
     /* What was under way goes down with the gate; nobody is to count that as a failed start. */
     g_ptr_array_set_size(lrm->workers, 0);
     g_hash_table_remove_all(lrm->gate_jobs);
+    g_autofree const HaResult **results = q_sorted_values(lrm->status->results);
+    for (guint i = 0; results[i] != NULL; i++)
+        g_hash_table_add(lrm->known_down, g_strdup(results[i]->sid));
 }
 
 /* Close the gate, kill, prove, close the device: no step before the one above it is done. */

@@ -44,6 +44,7 @@ struct Lrm {
 
     GPtrArray *workers;     /* Worker */
     GHashTable *retries;    /* sid -> count */
+    GHashTable *known_down; /* sids whose end is counted already, or was our doing (a set) */
     GHashTable *resets;     /* sid -> GArray of int64_t: when it was reset, within the last hour */
     GHashTable *up_since;   /* sid -> int64_t *: since when one that others wait for is up */
     HaLrmStatus *status;    /* results; state and mode are set when it is written */

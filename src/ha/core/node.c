@@ -138,24 +138,21 @@ names_away(const HaWorld *world)
     return list;
 }
 
-/* S37: if those that are away carry more than half of the weight, two rounds must agree on them. */
-static bool
-brake_holds(HaRound *round)
+void
+round_brake(HaRound *round)
 {
-    if (!ha_world_most_are_away(round->world)) {
+    if (round->env->timing->classic || !ha_world_most_are_away(round->world)) {
         g_clear_pointer(&round->crm->brake, g_free);
-        return false;
+        return;
     }
     g_auto(GStrv) nodes = names_away(round->world);
     g_autofree char *away = g_strjoinv(" ", nodes);
-    if (g_strcmp0(round->crm->brake, away) == 0)
-        return false;
-    if (round->counts || round->crm->brake == NULL) {
+    round->braked = g_strcmp0(round->crm->brake, away) != 0;
+    if (round->braked) {
         round_emit(round, ha_event_new(HA_EVENT_FENCE_BRAKE, HA_F_NODES, nodes, HA_F_END));
         g_free(round->crm->brake);
         round->crm->brake = g_steal_pointer(&away);
     }
-    return true;
 }
 
 /* Asks for the agent lease of @node once a round. */
@@ -192,7 +189,10 @@ round_node_lost(HaRound *round, const char *node)
 {
     if (round->env->timing->classic)
         return away_for(round, node, round->env->timing->fence_delay_ms);
-    if (round_online(round, node) || ha_world_online(round->world, node) || brake_holds(round))
+    if (round_online(round, node) || ha_world_online(round->world, node))
+        return false;
+    const HaLeaseView *lease = ha_world_agent_lease(round->world, node);
+    if (round->braked && (lease == NULL || lease->state != HA_LEASE_FENCED))
         return false;
     round_power_want(round, node);
     return round_take_lease(round, node) == HA_DONE;

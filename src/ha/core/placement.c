@@ -234,6 +234,19 @@ compare_scored(const void *a, const void *b)
     return strcmp(x->node, y->node);
 }
 
+/* For it, and for all that are to run with it: they will follow. */
+static bool
+has_room(HaRound *round, const HaConfig *config, GPtrArray *together, guint node)
+{
+    double bytes = ha_usage_needs(round->usage, node, config);
+
+    for (guint i = 0; together != NULL && i < together->len; i++) {
+        if (round_request(round, together->pdata[i]) == HA_REQUEST_STARTED)
+            bytes += ha_usage_needs(round->usage, node, round_config(round, together->pdata[i]));
+    }
+    return ha_usage_fits(round->usage, node, bytes);
+}
+
 /* Step 8. @preferred is not empty. */
 static const char *
 choose_by_score(HaRound *round, const HaService *service, HaPreference preference,
@@ -242,13 +255,15 @@ choose_by_score(HaRound *round, const HaService *service, HaPreference preferenc
     g_autofree double *scores = g_new(double, ha_usage_nodes(round->usage));
     g_autofree Scored *sorted = g_new(Scored, preferred->len);
     const HaConfig *config = round_config(round, service->sid);
+    HaAffinity *affinity = round->crm->affinity;
+    GPtrArray *together = affinity != NULL ? ha_affinity_together(affinity, service->sid) : NULL;
 
     ha_usage_score(round->usage, config, scores);
     for (guint i = 0; i < preferred->len; i++) {
         const char *node = preferred->pdata[i];
         int index = ha_usage_find(round->usage, node);
-        bool full = !round->env->timing->classic
-                    && !ha_usage_fits(round->usage, (guint)index, service->sid, config);
+        bool full =
+            !round->env->timing->classic && !has_room(round, config, together, (guint)index);
         sorted[i] = (Scored){ node, full, scores[index] };
     }
     qsort(sorted, preferred->len, sizeof *sorted, compare_scored);
@@ -291,16 +306,31 @@ prefer_newest(HaRound *round, const HaService *service, const HaConfig *config, 
                           preferred);
 }
 
-const char *
-round_choose(HaRound *round, const HaService *service, HaPreference preference)
+/* Not to fail back is about the priorities of nodes; the existing system also leaves such a service
+ * away from those that it is to be together with. */
+static bool
+partners_let_stay(const HaRound *round, const char *node, GHashTable *together, GHashTable *apart)
 {
-    if (stays_without_ado(round, service, preference))
-        return service->node;
-    g_autoptr(GPtrArray) allowed = NULL;
-    g_autoptr(GPtrArray) preferred = NULL;
+    int here = GPOINTER_TO_INT(g_hash_table_lookup(together, node));
+    GHashTableIter iter;
+    gpointer count;
+
+    g_hash_table_iter_init(&iter, together); /* any: the order does not matter */
+    while (!round->env->timing->classic && g_hash_table_iter_next(&iter, NULL, &count)) {
+        if (GPOINTER_TO_INT(count) > here)
+            return false;
+    }
+    return here > 0 || !g_hash_table_contains(apart, node);
+}
+
+static const char *
+choose(HaRound *round, const HaService *service, HaPreference preference, bool shaky)
+{
+    g_autoptr(GPtrArray) allowed = g_ptr_array_new();
+    g_autoptr(GPtrArray) preferred = g_ptr_array_new();
     const HaConfig *config = round_config(round, service->sid);
 
-    round_candidates(round, service->sid, &allowed, &preferred);
+    collect_candidates(round, service->sid, shaky, allowed, preferred);
     g_autoptr(GHashTable) together = round_together(round, service->sid);
     g_autoptr(GHashTable) apart = round_apart(round, service->sid);
     if (service->state == HA_STATE_RECOVERY && config != NULL && config->copies != NULL)
@@ -310,8 +340,7 @@ round_choose(HaRound *round, const HaService *service, HaPreference preference)
 
     if (preference == HA_PREFER_STAY && config != NULL && !round_failback(round, config)
         && contains(allowed, service->node)
-        && (g_hash_table_contains(together, service->node)
-            || !g_hash_table_contains(apart, service->node)))
+        && partners_let_stay(round, service->node, together, apart))
         return service->node;
     for (guint i = 0; preference == HA_PREFER_NEXT && service->failed_nodes != NULL
                       && i < service->failed_nodes->len;
@@ -325,6 +354,15 @@ round_choose(HaRound *round, const HaService *service, HaPreference preference)
     if (preference == HA_PREFER_STAY && contains(preferred, service->node))
         return service->node;
     return preferred->len > 0 ? choose_by_score(round, service, preference, preferred) : NULL;
+}
+
+const char *
+round_choose(HaRound *round, const HaService *service, HaPreference preference)
+{
+    if (stays_without_ado(round, service, preference))
+        return service->node;
+    const char *node = choose(round, service, preference, false);
+    return node != NULL ? node : choose(round, service, preference, true);
 }
 
 /* ------------------------------------------------------------------ the tables of a round */

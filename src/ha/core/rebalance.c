@@ -91,6 +91,19 @@ add_figures(HaRound *round, const HaService *service, HaUsageMove *move)
     move->mem += dynamic ? config->mem : config->max_mem;
 }
 
+/* By what is configured, or where use is measured by that: there guests may be promised more. */
+static bool
+has_room(const HaRound *round, const HaUsageMove *move)
+{
+    const HaNode *node = round->online->pdata[move->to];
+
+    if (round->env->timing->classic)
+        return true;
+    if (round->usage_mode == HA_USAGE_DYNAMIC)
+        return !node->has_capacity || node->mem + move->mem <= node->max_mem;
+    return ha_usage_fits(round->usage, move->to, move->mem);
+}
+
 /* false: a member is not in the load table, and nothing can be said. */
 static bool
 add_candidates(HaRound *round, GPtrArray *members, GArray *candidates)
@@ -113,7 +126,8 @@ add_candidates(HaRound *round, GPtrArray *members, GArray *candidates)
         if (g_str_equal(target, leader->node) || g_hash_table_contains(apart, target))
             continue;
         move.to = (guint)ha_usage_find(round->usage, target);
-        g_array_append_val(candidates, ((Candidate){ leader->sid, members, target, move }));
+        if (has_room(round, &move))
+            g_array_append_val(candidates, ((Candidate){ leader->sid, members, target, move }));
     }
     return true;
 }

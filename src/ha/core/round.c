@@ -207,6 +207,40 @@ fence_nodes(HaRound *round, HaService **services)
     return moved;
 }
 
+static double
+memory_of(HaRound *round, const HaService *service)
+{
+    const HaConfig *config = round_config(round, service->sid);
+
+    return config != NULL && config->has_static ? config->max_mem : 0;
+}
+
+static gint
+compare_largest_first(gconstpointer a, gconstpointer b, gpointer round)
+{
+    double x = memory_of(round, *(HaService *const *)a),
+           y = memory_of(round, *(HaService *const *)b);
+
+    return x > y ? -1 : x < y;
+}
+
+/* Those that wait for a node change places, the largest first: small ones fit into what is left. */
+static void
+order_recoveries(HaRound *round, HaService **services)
+{
+    g_autoptr(GPtrArray) waiting = g_ptr_array_new();
+
+    for (guint i = 0; services[i] != NULL; i++) {
+        if (services[i]->state == HA_STATE_RECOVERY)
+            g_ptr_array_add(waiting, services[i]);
+    }
+    g_ptr_array_sort_with_data(waiting, compare_largest_first, round); /* equals keep their order */
+    for (guint i = 0, next = 0; next < waiting->len; i++) {
+        if (services[i]->state == HA_STATE_RECOVERY)
+            services[i] = waiting->pdata[next++];
+    }
+}
+
 /* @held_up: sids of those that it is about; NULL: all */
 static void
 run_machine(HaRound *round, GPtrArray *held_up)
@@ -220,6 +254,8 @@ run_machine(HaRound *round, GPtrArray *held_up)
         services[held_up->len] = NULL;
     }
     do {
+        if (!round->env->timing->classic)
+            order_recoveries(round, services);
         moved = step_services(round, services);
         moved = fence_nodes(round, services) || moved;
     } while (moved);
@@ -351,6 +387,7 @@ round_run(HaRound *round)
         round->stopped = true;
         return;
     }
+    round_brake(round);
     report_mode(round);
     round_migrate_groups(round);
     update_services(round);

@@ -547,7 +547,6 @@ step_started(HaRound *round, HaService *service)
     HaNodeState node = round_node(round, service->node);
     HaRequest request = round_request(round, service->sid);
 
-    forget_lost_home(round, service);
     if (node != HA_NODE_ONLINE) {
         bool lost = round_node_lost(round, service->node);
         if (lost)
@@ -659,6 +658,7 @@ service_step(HaRound *round, HaService *service)
         /* HA_STATE_FENCE waits for round_fence() */
     };
 
+    forget_lost_home(round, service);
     if (steps[service->state] != NULL)
         steps[service->state](round, service);
 }

@@ -134,15 +134,21 @@ ha_usage_set(HaUsage *usage, const char *sid, const char *current, const char *t
     change_load(usage, load, 1);
 }
 
+double
+ha_usage_needs(const HaUsage *usage, guint node, const HaConfig *config)
+{
+    if (config == NULL || !config->has_static)
+        return 0;
+    const Load *load = g_hash_table_lookup(usage->services, config->sid);
+    return load != NULL && is_on(load, (int)node) ? 0 : config->max_mem;
+}
+
 bool
-ha_usage_fits(const HaUsage *usage, guint node, const char *sid, const HaConfig *config)
+ha_usage_fits(const HaUsage *usage, guint node, double bytes)
 {
     const Node *there = &usage->nodes[node];
-    const Load *load = g_hash_table_lookup(usage->services, sid);
 
-    return !there->node->has_capacity || config == NULL || !config->has_static
-           || (load != NULL && is_on(load, (int)node))
-           || there->reserved + config->max_mem <= there->max_mem;
+    return !there->node->has_capacity || bytes == 0 || there->reserved + bytes <= there->max_mem;
 }
 
 static double

@@ -28,9 +28,12 @@ void ha_usage_set(HaUsage *usage, const char *sid, const char *current, const ch
                   bool running, const HaConfig *config);
 bool ha_usage_has(const HaUsage *usage, const char *sid);
 
-/** ha_usage_fits: @node has the memory that @sid may use, beside what all others there may use;
- * also if a size is not known, and for one that is there already */
-bool ha_usage_fits(const HaUsage *usage, guint node, const char *sid, const HaConfig *config);
+/** ha_usage_needs: the bytes of memory that @config (nullable) may use, and does not have on @node
+ * already; 0 if its size is not known */
+double ha_usage_needs(const HaUsage *usage, guint node, const HaConfig *config);
+/** ha_usage_fits: @node has so many @bytes beside what all there may use, or its size is not known
+ */
+bool ha_usage_fits(const HaUsage *usage, guint node, double bytes);
 
 /** ha_usage_score: @scores (array length=ha_usage_nodes()): lower is better, for placing @config */
 void ha_usage_score(HaUsage *usage, const HaConfig *config, double *scores);

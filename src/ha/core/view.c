@@ -337,7 +337,7 @@ by_disks(const Judged *judged, HaVerdict *verdict)
 
     if (judged->config != NULL && !ha_config_fits(judged->config, verdict->node))
         return rejects(verdict, HA_VERDICT_REPLICA,
-                       g_strdup("a storage of its disks is lost there"));
+                       g_strdup("a storage of its disks is lost there, or not set up"));
     return !ha_copies_allow(copies, judged->service->node, verdict->node)
            && rejects(verdict, HA_VERDICT_REPLICA, g_strdup("has no copy of its disks"));
 }

@@ -268,6 +268,40 @@ test_ends(void)
     tear_down(&f);
 }
 
+static void
+test_reset_is_no_end(void)
+{
+    Fixture f;
+
+    set_up(&f);
+    f.world->wall_s = 5000;
+    fall_sick(&f);
+    work(&f);
+    g_assert_cmpint(ha_ends_lately(result(&f), f.world->wall_s, NULL), ==, 0);
+    g_hash_table_remove_all(f.local.running);
+    work(&f);
+    g_assert_cmpint(ha_ends_lately(result(&f), f.world->wall_s, NULL), ==, 1);
+    tear_down(&f);
+}
+
+static void
+test_removed_while_it_waits(void)
+{
+    Fixture f;
+
+    set_up(&f);
+    HaConfig *config = cluster_config(f.world, "vm:100");
+    config->lock = g_strdup("backup");
+    g_hash_table_remove_all(f.local.running);
+    work(&f);
+    g_assert_nonnull(lrm_find_worker(f.lrm, "vm:100"));
+    g_hash_table_remove(f.lrm->view->services, "vm:100");
+    g_clear_pointer(&config->lock, g_free);
+    work(&f);
+    g_assert_cmpuint(f.jobs->len, ==, 0);
+    tear_down(&f);
+}
+
 /* Started by a person it waits for nothing, however often it ended before. */
 static void
 test_ends_asked_anew(void)
@@ -331,5 +365,7 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/health/ends", test_ends);
     g_test_add_func("/ha/core/health/ends-asked-anew", test_ends_asked_anew);
     g_test_add_func("/ha/core/health/waits", test_waits);
+    g_test_add_func("/ha/core/health/reset-is-no-end", test_reset_is_no_end);
+    g_test_add_func("/ha/core/health/removed-while-it-waits", test_removed_while_it_waits);
     return g_test_run();
 }

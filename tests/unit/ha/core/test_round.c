@@ -57,11 +57,78 @@ test_keeps_the_lease_that_recovery_needs(void)
     ha_world_free(world);
 }
 
+static HaOutcome
+lease_lives(HaEnv *env, const char *name, HaLease *lease)
+{
+    return HA_REFUSED;
+}
+
+/* S37: one node with most of the votes is left, and asks for no lease before it has looked twice.
+ */
+static void
+test_looks_twice(void)
+{
+    static const guint asked[] = { 0, 2, 2 };
+    g_autoptr(HaWorld) world = cluster_new(3, 9);
+    HaTiming timing;
+
+    ha_timing("fast", NULL, &timing, NULL);
+    HaEnv env = {
+        .node = "node1", .timing = &timing, .now = now, .emit = emit, .lease_hold = lease_lives
+    };
+    g_autoptr(Crm) crm = crm_new(&env);
+    cluster_node(world, "node1")->weight = 3;
+    cluster_node(world, "node2")->online = cluster_node(world, "node3")->online = false;
+    for (size_t i = 0; i < G_N_ELEMENTS(asked); i++) {
+        HaRound round;
+        round_begin(&round, crm, &env, world, world->status);
+        round_run(&round);
+        g_assert_cmpuint(g_hash_table_size(round.lost), ==, asked[i]);
+        round_end(&round);
+    }
+}
+
+static guint
+count_moves(const HaWorld *world)
+{
+    HaTiming timing;
+    HaRound round;
+    guint moves = 0;
+
+    ha_timing("fast", NULL, &timing, NULL);
+    HaEnv env = { .node = "node1", .timing = &timing, .now = now, .emit = emit };
+    g_autoptr(Crm) crm = crm_new(&env);
+    round_begin(&round, crm, &env, world, world->status);
+    round_run(&round);
+    for (guint i = 0; i < round.events->len; i++)
+        moves += ha_event_kind(round.events->pdata[i]) == HA_EVENT_AUTO_REBALANCE;
+    round_end(&round);
+    return moves;
+}
+
+/* The processors of node1 are short, and node2 is idle. */
+static void
+test_balances_only_into_room(void)
+{
+    g_autoptr(HaWorld) world = cluster_new(2, 3);
+
+    ha_datacenter_set(world->datacenter, "crs", "ha", "static");
+    world->datacenter->auto_rebalance = true;
+    world->datacenter->hold_rounds = 0;
+    cluster_config(world, "vm:100")->max_cpu = cluster_config(world, "vm:102")->max_cpu = 16;
+    cluster_node(world, "node1")->max_mem = cluster_node(world, "node2")->max_mem = 4 * GIB;
+    g_assert_cmpuint(count_moves(world), ==, 1);
+    cluster_node(world, "node2")->max_mem = 3.9 * GIB;
+    g_assert_cmpuint(count_moves(world), ==, 0);
+}
+
 int
 main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/ha/core/round/keeps-the-lease-that-recovery-needs",
                     test_keeps_the_lease_that_recovery_needs);
+    g_test_add_func("/ha/core/round/looks-twice", test_looks_twice);
+    g_test_add_func("/ha/core/round/balances-only-into-room", test_balances_only_into_room);
     return g_test_run();
 }

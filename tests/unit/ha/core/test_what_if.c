@@ -64,6 +64,62 @@ test_one_node_lost(void)
     g_assert_cmpfloat(json_object_get_double_member(node1, "memory_after"), ==, 6 * GIB);
 }
 
+static void
+check_loss_of_node3(HaWorld *world, const char *expected)
+{
+    static const char *const fail[] = { "node3", NULL };
+    g_autoptr(JsonObject) answer = ask(world, fail, NULL, NULL);
+
+    check_moves(answer, expected);
+}
+
+static void
+test_only_a_shaky_node_is_free(void)
+{
+    g_autoptr(HaWorld) world = cluster_new(3, 3);
+    HaFlaps flaps = { .back_s = { 4997, 4998, 4999 } };
+
+    world->wall_s = 5000;
+    g_hash_table_insert(world->status->flaps, g_strdup("node2"), g_memdup2(&flaps, sizeof flaps));
+    world->rules_text =
+        g_strdup("resource-affinity: apart\n\tresources vm:100,vm:102\n\taffinity negative\n");
+    check_loss_of_node3(world, "vm:102 node3>node2 recover");
+}
+
+static void
+test_largest_first(void)
+{
+    g_autoptr(HaWorld) world = cluster_new(3, 6);
+
+    cluster_node(world, "node1")->max_mem = 12 * GIB;
+    cluster_node(world, "node2")->max_mem = 8 * GIB;
+    cluster_config(world, "vm:105")->max_mem = 7 * GIB;
+    check_loss_of_node3(world, "vm:102 node3>node2 recover; vm:105 node3>node1 recover");
+}
+
+static void
+test_room_for_partners(void)
+{
+    g_autoptr(HaWorld) world = cluster_new(3, 6);
+
+    cluster_node(world, "node1")->max_mem = 7 * GIB;
+    world->rules_text =
+        g_strdup("resource-affinity: pair\n\tresources vm:102,vm:105\n\taffinity positive\n");
+    check_loss_of_node3(world, "vm:102 node3>node2 recover; vm:105 node3>node2 recover");
+}
+
+static void
+test_together_without_failback(void)
+{
+    g_autoptr(HaWorld) world = cluster_new(3, 3);
+
+    cluster_config(world, "vm:100")->failback = cluster_config(world, "vm:101")->failback = false;
+    g_autoptr(JsonObject) answer =
+        ask(world, NULL, NULL,
+            "resource-affinity: pair\n\tresources vm:100,vm:101\n\taffinity positive\n");
+    check_moves(answer, "vm:100 node1>node2 migrate");
+}
+
 /* Only a power device is to prove that a node is off: node2 has one that was tested. */
 static void
 test_power_only(void)
@@ -469,5 +525,9 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/what-if/stopped", test_stopped);
     g_test_add_func("/ha/core/what-if/groups", test_groups);
     g_test_add_func("/ha/core/what-if/power-only", test_power_only);
+    g_test_add_func("/ha/core/what-if/only-a-shaky-node-is-free", test_only_a_shaky_node_is_free);
+    g_test_add_func("/ha/core/what-if/largest-first", test_largest_first);
+    g_test_add_func("/ha/core/what-if/room-for-partners", test_room_for_partners);
+    g_test_add_func("/ha/core/what-if/together-without-failback", test_together_without_failback);
     return g_test_run();
 }
