@@ -13,7 +13,7 @@ typedef struct {
     int nodes, jobs;
     double hours;
     char *faults, *trace, *script;
-    gboolean witness, changes;
+    gboolean witness, changes, recovery;
     gboolean first_only; /* end at the first violation, and do not look for fewer faults */
 } Arguments;
 
@@ -59,9 +59,10 @@ tell_violation(uint64_t seed, const SimRunOptions *options, SimRunResult *result
     fprintf(stderr,
             "seed %" G_GUINT64_FORMAT ": %s\n%u faults are left in %s; repeat with:\n"
             "quorate-sim cfs --seeds 1 --first %" G_GUINT64_FORMAT
-            " --nodes %u%s%s --script %s --trace /dev/stdout\n",
+            " --nodes %u%s%s%s --script %s --trace /dev/stdout\n",
             seed, result->violation, fewest->len, path, seed, options->n_nodes,
-            options->witness ? " --witness" : "", options->changes ? " --changes" : "", path);
+            options->witness ? " --witness" : "", options->changes ? " --changes" : "",
+            options->recovery ? " --recovery" : "", path);
 }
 
 typedef struct {
@@ -105,6 +106,9 @@ static void
 choose_world(SimRunOptions *options, uint64_t seed)
 {
     options->n_nodes = seed % 4 == 3 ? 5 : seed % 8 == 1 ? 2 : seed % 8 == 5 ? 4 : 3;
+    if (options->recovery) {
+        return;
+    }
     options->witness = options->witness || seed % 8 == 1 || seed % 8 == 5;
     options->changes = options->changes || seed % 8 == 5;
 }
@@ -124,6 +128,8 @@ run_some(const Arguments *arguments, const SimRunOptions *options, const GArray 
         }
         mine.kinds &= ~(mine.witness ? 0 : FAULTS_OF_WITNESS);
         mine.kinds &= ~(mine.changes ? 0 : 1u << FAULT_WEIGHT);
+        /* The disk of the one survivor is all that there is. */
+        mine.kinds &= ~(mine.recovery ? 1u << FAULT_REINSTALL : 0);
         sim_run(seed, script, &mine, &result);
         totals->histories++;
         totals->steps += result.steps;
@@ -235,6 +241,8 @@ parse_arguments(int argc, char **argv, Arguments *arguments)
         { "witness", 0, 0, G_OPTION_ARG_NONE, &arguments->witness,
           "a third host decides even splits", NULL },
         { "changes", 0, 0, G_OPTION_ARG_NONE, &arguments->changes, "weights are changed", NULL },
+        { "recovery", 0, 0, G_OPTION_ARG_NONE, &arguments->recovery,
+          "at the end a majority is lost, and the rest goes on by force", NULL },
         { "faults", 0, 0, G_OPTION_ARG_STRING, &arguments->faults, "only these kinds", "LIST" },
         { "trace", 0, 0, G_OPTION_ARG_FILENAME, &arguments->trace, "write all events", "FILE" },
         { "first-only", 0, 0, G_OPTION_ARG_NONE, &arguments->first_only,
@@ -255,6 +263,12 @@ parse_arguments(int argc, char **argv, Arguments *arguments)
     if (arguments->seeds < 1 || arguments->first < 0 || arguments->nodes < 0
         || arguments->nodes > SIM_NODES_MAX || arguments->hours <= 0) {
         fprintf(stderr, "--seeds at least 1, --nodes 1 to %d, --hours above 0\n", SIM_NODES_MAX);
+        return false;
+    }
+    if (arguments->recovery
+        && (arguments->nodes == 1 || arguments->witness || arguments->changes)) {
+        fprintf(stderr,
+                "--recovery needs two nodes or more, and neither --witness nor --changes\n");
         return false;
     }
     if (arguments->jobs < 1 || (arguments->jobs > 1 && arguments->trace != NULL)) {
@@ -281,6 +295,7 @@ sim_cfs_main(int argc, char **argv)
     options.n_nodes = arguments.nodes;
     options.witness = arguments.witness;
     options.changes = arguments.changes;
+    options.recovery = arguments.recovery;
     options.length_us = (int64_t)(arguments.hours * 3600 * SIM_S);
     if (arguments.trace != NULL && (options.trace = fopen(arguments.trace, "we")) == NULL) {
         fprintf(stderr, "cannot write '%s'\n", arguments.trace);

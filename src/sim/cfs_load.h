@@ -17,7 +17,8 @@ void sim_load_answer(SimWorld *world, SimNode *node, uint64_t id, const UpdateRe
 
 /** sim_load_weight: gives a node another weight, by whoever can write corosync.conf now (S4). */
 void sim_load_weight(SimWorld *world, uint32_t node, uint32_t votes);
-char *sim_corosync_conf(uint32_t n_nodes, const uint32_t *votes); /* (transfer full) */
+/** sim_corosync_conf: (transfer full): of all nodes but those of @without */
+char *sim_corosync_conf(uint32_t n_nodes, const uint32_t *votes, SimMask without);
 
 void sim_load_quiet(SimWorld *world); /* no new calls from now on */
 

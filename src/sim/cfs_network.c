@@ -381,6 +381,8 @@ on_flag(SimWorld *world, gpointer data, uint64_t process)
 {
     SimNode *node = data;
     guint present = node->ring != NULL ? __builtin_popcount(node->ring->members) : 0;
+    guint expected =
+        world->n_nodes - (world->lost & 1u << node->number ? 0 : __builtin_popcount(world->lost));
 
     if (node->replica == NULL || node->process != process) {
         return;
@@ -389,8 +391,7 @@ on_flag(SimWorld *world, gpointer data, uint64_t process)
         sim_at(world, world->now_us + 100 * SIM_MS, on_flag, node, process);
         return;
     }
-    hand_over(node, &(ReplicaInput){ .kind = REPLICA_FLAG, .flag = present * 2 > world->n_nodes },
-              NULL);
+    hand_over(node, &(ReplicaInput){ .kind = REPLICA_FLAG, .flag = present * 2 > expected }, NULL);
 }
 
 void

@@ -2,6 +2,7 @@
 #include <string.h>
 #include "sim/cfs_check.h"
 #include "sim/cfs_load.h"
+#include "sim/cfs_recovery.h"
 #include "sim/cfs_witness.h"
 #include "sim/cfs_world_priv.h"
 
@@ -66,7 +67,7 @@ form(uint32_t n_nodes, bool witness)
     /* The seed of no history: a process that drew the incarnation of one here would find the
      * answers to that one's calls, and take them for its own. */
     SimWorld *world = sim_world_new(UINT64_MAX, n_nodes);
-    g_autofree char *text = sim_corosync_conf(n_nodes, votes);
+    g_autofree char *text = sim_corosync_conf(n_nodes, votes, 0);
 
     put_file(&world->nodes[0], 1, "corosync.conf", text);
     world->nodes[0].disk.figures.version = 1;
@@ -188,7 +189,9 @@ sim_run(uint64_t seed, const GArray *given, const SimRunOptions *options, SimRun
     }
     sim_faults_plan(world, faults);
     sim_run_until(world, options->length_us - PEACE_US);
-    if (world->violation == NULL) {
+    if (world->violation == NULL && options->recovery) {
+        sim_recovery(world, options->kinds);
+    } else if (world->violation == NULL) {
         judge(world);
     }
     for (guint i = 0; i < faults->len; i++) {

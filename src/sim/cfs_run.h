@@ -8,6 +8,7 @@ typedef struct {
     uint32_t kinds; /* of faults allowed */
     bool witness;   /* there is a third host with a register (S3) */
     bool changes;   /* weights are changed (S4) */
+    bool recovery;  /* it ends with the loss of a majority, and forced recovery (S5) */
     FILE *trace;    /* NULL: none */
 } SimRunOptions;
 

@@ -100,9 +100,10 @@ struct SimWorld {
     SimMask reach[SIM_NODES_MAX]; /* reach[a] bit b: what a sends gets to b */
     double loss;                  /* of frames */
     SimHooks hooks;
-    void *load, *check;            /* of cfs_load.c, cfs_check.c */
-    void *witness;                 /* SimWitness; NULL: there is none */
-    bool changes;                  /* weights are changed while the world runs */
+    void *load, *check, *recovery; /* of cfs_load.c, cfs_check.c, cfs_recovery.c */
+    SimMask lost;  /* said to be gone for good: the others expect no votes of them */
+    void *witness; /* SimWitness; NULL: there is none */
+    bool changes;  /* weights are changed while the world runs */
     uint32_t votes[SIM_NODES_MAX]; /* as last asked for */
     char *violation;               /* the first one, with its invariant in front */
     int invariant;

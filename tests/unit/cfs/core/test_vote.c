@@ -76,7 +76,7 @@ form(void)
 {
     static const uint32_t votes[] = { 1, 1, 1 };
     SimWorld *world = sim_world_new(1, G_N_ELEMENTS(votes));
-    g_autofree char *text = sim_corosync_conf(world->n_nodes, votes);
+    g_autofree char *text = sim_corosync_conf(world->n_nodes, votes, 0);
     uint64_t inode = 1;
 
     g_hash_table_insert(world->nodes[0].disk.entries, g_memdup2(&inode, sizeof inode),
