@@ -85,6 +85,9 @@ typedef struct {
 } FastResult;
 
 const char *fast_fault_name(FastFault kind);
+/** fast_stretch: how many times as long as with `fast` a history of @profile (nullable) has to be
+ * for as much to happen */
+int fast_stretch(const char *profile);
 /** fast_plan: (element-type FaultPlan): the faults that @seed draws, by time */
 GArray *fast_plan(uint64_t seed, const FastOptions *options);
 /** fast_run: one history, equal for equal arguments */

@@ -172,10 +172,11 @@ runs_anywhere(Fast *fast, const char *sid)
 }
 
 static bool
-has_storage(Fast *fast, const char *sid)
+has_a_place(Fast *fast, const char *sid)
 {
     for (guint i = 0; i < fast->count; i++) {
-        if (can_work(fast, i) && !storage_lacks(fast->hosts[i], sid))
+        if (can_work(fast, i) && !storage_lacks(fast->hosts[i], sid)
+            && rules_surely_allow(&fast->committed->world, sid, fast->hosts[i]->name))
             return true;
     }
     return false;
@@ -281,8 +282,7 @@ is_left_frozen(Fast *fast, const char *sid)
     return false;
 }
 
-/* A service that should run, and that nothing forbids: no policy used up, nothing unproven. Rules
- * may forbid it anywhere: while there are any, only those that no rule names are looked at. */
+/* A service that should run, and that nothing forbids: no policy used up, nothing unproven. */
 static bool
 should_run(Fast *fast, const HaConfig *config)
 {
@@ -291,10 +291,7 @@ should_run(Fast *fast, const HaConfig *config)
     bool owed = is_owed(fast, config), left_frozen = is_left_frozen(fast, config->sid);
 
     if (config->unmanaged || config->state != HA_REQUEST_STARTED
-        || (world->status->disarm_mode != NULL && !owed) || !has_storage(fast, config->sid)
-        || is_held_up(fast, config))
-        return false;
-    if (world->rules_text != NULL && strstr(world->rules_text, config->sid) != NULL)
+        || (world->status->disarm_mode != NULL && !owed) || is_held_up(fast, config))
         return false;
     if (service != NULL
         && (service->state == HA_STATE_ERROR
@@ -398,7 +395,8 @@ check_recovery(Fast *fast)
         const HaConfig *config = check_config(fast, sids->pdata[i]);
         fast->result->checks++;
         bool well = runs_anywhere(fast, config->sid) && !lacks_guard(fast, config);
-        bool late = should_run(fast, config) && !well && !is_being_switched_off(fast, config->node);
+        bool late = should_run(fast, config) && !well && has_a_place(fast, config->sid)
+                    && !is_being_switched_off(fast, config->node);
         int64_t since_ms = late_since(fast, config->sid, late);
         /* A node that boots starts its local manager last. */
         int64_t most_ms = bound_ms + (is_frozen(fast, config->sid) ? 20000 : 0);

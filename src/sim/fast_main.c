@@ -6,7 +6,7 @@
 
 /* quorate-sim fuzz: random histories, counts, and the shrunk story of the first that went wrong. */
 
-enum { HOURS_MAX = 1000, GUESTS_MAX = 1000 };
+enum { LENGTH_MS = 180000, HOURS_MAX = 1000, GUESTS_MAX = 1000 };
 
 typedef struct {
     FastOptions options;
@@ -98,8 +98,10 @@ parse_arguments(int argc, char **argv, Fuzz *fuzz)
             return false;
         }
     }
-    return fuzz->options.profile == NULL || g_str_equal(fuzz->options.profile, "fast")
-           || g_str_equal(fuzz->options.profile, "steady");
+    if (fuzz->options.length_ms == 0)
+        fuzz->options.length_ms = LENGTH_MS * fast_stretch(fuzz->options.profile);
+    return fuzz->options.profile == NULL
+           || ha_timing(fuzz->options.profile, NULL, &(HaTiming){ 0 }, NULL);
 }
 
 /* ------------------------------------------------------------------ stories of histories */
@@ -231,7 +233,7 @@ print_failovers(const Fuzz *fuzz)
 int
 fast_main(int argc, char **argv)
 {
-    Fuzz fuzz = { .options = { .length_ms = 180000 }, .first = 1, .seeds = 100 };
+    Fuzz fuzz = { .first = 1, .seeds = 100 };
     int64_t began_ms = cpu_ms();
 
     if (!parse_arguments(argc, argv, &fuzz))

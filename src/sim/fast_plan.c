@@ -83,18 +83,26 @@ draw(QRandom *random, const FastOptions *options, int64_t from_ms, int64_t to_ms
     return plan;
 }
 
+int
+fast_stretch(const char *profile)
+{
+    return g_strcmp0(profile, "classic") == 0 ? 20 : 1;
+}
+
 GArray *
 fast_plan(uint64_t seed, const FastOptions *options)
 {
+    int stretch = fast_stretch(options->profile);
+    int64_t length_ms = options->length_ms / stretch;
     GArray *plans = g_array_new(FALSE, FALSE, sizeof(FaultPlan));
     QRandom random;
 
     q_random_seed(&random, seed ^ 0x9e3779b97f4a7c15u);
     /* A quiet history with one fault shows the bounds, a wild one the safety. */
-    guint count = (guint)(options->length_ms * q_random_between(&random, 1, 7) / 60000);
+    guint count = (guint)(length_ms * q_random_between(&random, 1, 7) / 60000);
     /* What is disturbed by then must work again at the end; in some histories the end is open. */
     bool calm = q_random_below(&random, 4) != 0;
-    int64_t to_ms = MAX(options->length_ms - (calm ? 75000 : 20000), 15001);
+    int64_t to_ms = MAX(length_ms - (calm ? 75000 : 20000), 15001);
     int64_t burst_ms =
         q_random_below(&random, 4) == 0 ? q_random_between(&random, 15000, to_ms) : 0;
     for (guint i = 0; i < MAX(count, 1); i++) {
@@ -102,7 +110,9 @@ fast_plan(uint64_t seed, const FastOptions *options)
         FaultPlan plan = burst_ms > 0 ? draw(&random, options, burst_ms, burst_ms + 8000)
                                       : draw(&random, options, 15000, to_ms);
         if (calm)
-            plan.lasts_ms = MAX(MIN(plan.lasts_ms, options->length_ms - 55000 - plan.at_ms), 500);
+            plan.lasts_ms = MAX(MIN(plan.lasts_ms, length_ms - 55000 - plan.at_ms), 500);
+        plan.at_ms *= stretch;
+        plan.lasts_ms *= stretch;
         g_array_append_val(plans, plan);
     }
     g_array_sort(plans, compare_plans);

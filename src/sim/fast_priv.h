@@ -530,6 +530,9 @@ void storage_return(Fast *fast, Host *host, guint storage);
 bool storage_lacks(const Host *host, const char *sid);
 bool storage_holds_up(const Qemu *qemu); /* it lives, and does nothing */
 
+/* fast_rules.c */
+bool rules_surely_allow(const HaWorld *world, const char *sid, const char *node);
+
 /* fast_check.c */
 void fast_violate(Fast *fast, int invariant, const char *format, ...) G_GNUC_PRINTF(3, 4);
 guint check_hash(gconstpointer generation);
