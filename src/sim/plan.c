@@ -4,6 +4,7 @@
 #include <sys/resource.h>
 #include "base/sorted.h"
 #include "ha/core/crm.h"
+#include "ha/core/view.h"
 #include "sim/story.h"
 #include "sim/usage.h"
 
@@ -19,6 +20,7 @@ typedef struct {
     HaStatus *before;
     char *committed; /* the first commit's status, as text */
     HaStatus *after; /* the same, read */
+    HaView *view;    /* of the world after it */
 } Plan;
 
 static HaTime
@@ -235,12 +237,25 @@ print_text(const Plan *plan, double plan_ms, double parse_ms)
         if (after == NULL)
             continue;
         const char *to = goes_to(before, after);
-        if (to != NULL)
+        if (to != NULL) {
             printf("%s %s -> %s\n", before->sid, before->node, to);
-        else if (is_unplaced(after))
-            printf("%s %s unplaced: no allowed node is online\n", before->sid, before->node);
+        } else if (is_unplaced(after)) {
+            g_autofree char *reason = ha_view_unplaced_text(plan->view, after);
+            printf("%s %s unplaced: %s\n", before->sid, before->node, reason);
+        }
     }
     printf("plan %.3f ms, parse %.3f ms, peak %ld KiB\n", plan_ms, parse_ms, peak_kib());
+}
+
+static void
+add_unplaced(const Plan *plan, const HaService *service, GString *list)
+{
+    g_autofree char *reason = ha_view_unplaced_text(plan->view, service);
+    g_autoptr(JsonNode) node = q_json_node_string(reason);
+    g_autofree char *quoted = q_json_text(node, Q_JSON_COMPACT);
+
+    g_string_append_printf(list, "%s{\"sid\":\"%s\",\"why\":%s}", list->len > 0 ? "," : "",
+                           service->sid, quoted);
 }
 
 static void
@@ -261,9 +276,7 @@ print_json(const Plan *plan, double plan_ms, double parse_ms)
                 moves, "%s{\"sid\":\"%s\",\"why\":\"%s\",\"from\":\"%s\",\"to\":\"%s\"}",
                 moves->len > 0 ? "," : "", before->sid, why(after), before->node, to);
         else if (is_unplaced(after))
-            g_string_append_printf(unplaced,
-                                   "%s{\"sid\":\"%s\",\"why\":\"no allowed node is online\"}",
-                                   unplaced->len > 0 ? "," : "", before->sid);
+            add_unplaced(plan, after, unplaced);
     }
     printf("{\"plan_ms\":%.3f,\"parse_ms\":%.3f,\"peak_kib\":%ld,\"moves\":[%s],"
            "\"unplaced\":[%s]}\n",
@@ -292,13 +305,16 @@ plan_main(int argc, char **argv)
     crm_step(crm, &plan.env); /* becomes master, and decides */
     int64_t planned_us = now_us();
     fprintf(stderr, "decided in %.3f ms of processor time\n", cpu_ms() - parsed_cpu_ms);
-    if (plan.committed != NULL)
-        plan.after = ha_status_parse(plan.committed, NULL);
+    if (plan.committed != NULL) {
+        ha_status_free(plan.world->status);
+        plan.world->status = plan.after = ha_status_parse(plan.committed, NULL);
+        plan.view = ha_view_new(plan.world, &plan.timing, plan.env.node);
+    }
     (json ? print_json : print_text)(&plan, (double)(planned_us - parsed_us) / 1000,
                                      (double)(parsed_us - began_us) / 1000);
     g_free(plan.committed);
     ha_status_free(plan.before);
-    ha_status_free(plan.after);
+    ha_view_free(plan.view);
     ha_world_free(plan.world);
     return 0;
 }
