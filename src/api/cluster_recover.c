@@ -2,6 +2,7 @@
 #include <gio/gio.h>
 #include <string.h>
 #include "api/cluster_tree.h"
+#include "api/ha_priv.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/quorum_status.h"
 #include "sys/file.h"
@@ -54,6 +55,18 @@ check_silent(const CorosyncConf *conf, const QuorumStatus *status, const char *n
             return q_set_error(error, Q_ERROR_BUSY, "node '%s' is not lost: its API answers at %s",
                                name, node.addr[link]);
     return true;
+}
+
+static bool
+check_unpowered(CfsClient *cfs, const char *name, GError **error)
+{
+    g_autofree char *device = ha_fence_device_on(cfs, name);
+
+    return device == NULL
+           || q_set_error(error, Q_ERROR_BUSY,
+                          "node '%s' may only be cut off: its device '%s' says that it has power; "
+                          "switch it off first",
+                          name, device);
 }
 
 /* ------------------------------------------------------------------ afterwards */
@@ -111,7 +124,8 @@ recover_run(ApiCall *call, const void *data, GError **error)
     if (status == NULL)
         return NULL;
     for (int i = 0; args->lost[i] != NULL; i++)
-        if (!check_silent(conf, status, args->lost[i], error))
+        if (!check_silent(conf, status, args->lost[i], error)
+            || !check_unpowered(cfs, args->lost[i], error))
             return NULL;
     if (!begin_lineage(cfs, args->lost, error))
         return NULL;
@@ -127,7 +141,8 @@ recover_run(ApiCall *call, const void *data, GError **error)
         if (corosync_conf_node(conf, args->lost[i], &node))
             quorum_forget_node(node.id, NULL);
     }
-    api_log(call, "the cluster goes on without: %s", args->lost[0]);
+    g_autofree char *names = g_strjoinv(", ", args->lost);
+    api_log(call, "the cluster goes on without: %s", names);
     tell_guests(call, cfs, args->lost);
     return q_json_node_null();
 }

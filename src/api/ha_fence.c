@@ -352,6 +352,23 @@ const ApiMethod api_ha_fence_test = {
 
 /* ------------------------------------------------------------------ status */
 
+char *
+ha_fence_device_on(CfsClient *cfs, const char *node)
+{
+    g_autofree char *file = cfs_read(cfs, FENCE_FILE, NULL, NULL, NULL);
+    g_autofree char *status = cfs_read(cfs, FENCE_STATUS, NULL, NULL, NULL);
+    g_autoptr(HaFenceConfig) config = ha_fence_parse(file);
+    g_autoptr(HaFenceTrust) trust = ha_fence_trust_parse(status);
+
+    for (guint try = 0; ha_fence_device(config, node, try) != NULL; try++) {
+        g_autoptr(GPtrArray) outlets = ha_fence_outlets(config, node, try);
+        if (ha_fence_trusted(config, trust, node, try) && fence_reads_on(outlets, SWITCH_MS)) {
+            return g_strdup(ha_fence_device(config, node, try));
+        }
+    }
+    return NULL;
+}
+
 static char *
 device_text(const HaFenceConfig *config, const HaFenceTrust *trust, const char *node, guint try)
 {

@@ -54,6 +54,10 @@ char *ha_guest_node(CfsClient *cfs, const char *sid, GError **error);
  *  (optional) (transfer full): a set of names */
 GPtrArray *ha_cluster_nodes(ApiCall *call, CfsClient *cfs, GHashTable **online, GError **error);
 
+/** ha_fence_device_on: (transfer full): a tested device by which @node has power now; NULL: none
+ * says so */
+char *ha_fence_device_on(CfsClient *cfs, const char *node);
+
 /** ha_fence_rows: appends a status row for each of @nodes: its power devices, tested or not. */
 void ha_fence_rows(CfsClient *cfs, GPtrArray *nodes, JsonArray *rows);
 

@@ -31,8 +31,8 @@ struct FenceRun {
     bool off;
     FenceRunCalls calls;
     FenceState state;
-    guint next; /* index of the try under way */
-    Phase phase;
+    guint next;         /* index of the try under way */
+    Phase first, phase; /* with which each try begins; the present one */
     bool phase_failed;
     GPtrArray *children; /* Child: of this phase, those that live */
     int64_t deadline_ms, try_deadline_ms;
@@ -253,7 +253,7 @@ begin_try(FenceRun *run)
             break;
         }
         run->try_deadline_ms = now_ms + (run->deadline_ms - now_ms) / (run->tries->len - run->next);
-        ask_all(run, PHASE_SWITCH);
+        ask_all(run, run->first);
         if (run->children->len > 0) {
             return;
         }
@@ -313,6 +313,7 @@ fence_run_new(GPtrArray *tries, bool off, int64_t budget_ms, const FenceRunCalls
 
     run->tries = g_ptr_array_ref(tries);
     run->off = off;
+    run->first = PHASE_SWITCH;
     run->calls = calls != NULL ? *calls : (FenceRunCalls){ 0 };
     run->children = g_ptr_array_new_with_free_func(child_free);
     run->deadline_ms = q_clock_boot_ms() + budget_ms;
@@ -361,4 +362,19 @@ fence_run_wait(FenceRun *run, GError **error)
     return run->state == FENCE_DONE
            || q_set_error(error, Q_ERROR_IO, "%s",
                           run->why->len > 0 ? run->why->str : "no device is left to try");
+}
+
+bool
+fence_reads_on(GPtrArray *outlets, int64_t budget_ms)
+{
+    g_autoptr(GPtrArray) tries = g_ptr_array_new_with_free_func((GDestroyNotify)g_ptr_array_unref);
+
+    for (guint i = 0; i < outlets->len; i++) { /* each for itself: one supply is enough */
+        GPtrArray *one = g_ptr_array_new();
+        g_ptr_array_add(one, outlets->pdata[i]);
+        g_ptr_array_add(tries, one);
+    }
+    g_autoptr(FenceRun) run = fence_run_new(tries, false, budget_ms, NULL);
+    run->first = PHASE_STATUS;
+    return fence_run_wait(run, NULL);
 }

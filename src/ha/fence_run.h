@@ -36,5 +36,9 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(FenceRun, fence_run_free)
 FenceState fence_run_state(const FenceRun *run);
 const char *fence_run_why(const FenceRun *run); /* of each device that failed; "" at first */
 
+/** fence_reads_on: asks @outlets (element-type HaFenceOutlet) for their status and switches
+ * nothing; runs the default main context meanwhile. Returns: one of them says that it is on */
+bool fence_reads_on(GPtrArray *outlets, int64_t budget_ms);
+
 /** fence_run_wait: runs the default main context until it has ended. */
 bool fence_run_wait(FenceRun *run, GError **error);

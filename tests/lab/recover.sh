@@ -1,7 +1,7 @@
 #!/bin/bash
 # A majority is gone for good: one node goes on by force, and only when nothing speaks against it.
 . "$(dirname "$0")/lib.sh"
-lab_up 3
+lab_up 3 --power-fencing
 
 writes() { on "$1" sh -c 'echo x > /etc/pve/probe-$(hostname)'; }
 reads() { on "$1" ls /etc/pve/corosync.conf; }
@@ -13,8 +13,13 @@ guest_create node3 100
 on node3 qm start 100
 within 60 guest_runs_on 100 node3; ok "a guest runs on node3"
 lab power off node2
-lab power off node3
+lab link down node3
 within 20 refuses node1; ok "one of three takes no writes"
+is_alone() { on node1 pvecm status | grep -q '^Nodes: *1$'; }
+within 20 is_alone
+is "$(on node1 pvecm recover --lost node2,node3 2>&1)" "*'node3' may only be cut off*has power*" "nor while one of them has power"
+lab power off node3
+lab heal
 is "$(on node1 pvecm recover --lost node2 2>&1)" "*node 'node3' is not here either*" "every lost node must be named"
 is "$(on node1 pvecm recover --lost node2,node3,node9 2>&1)" "*node9 is not a known host*" "and only such"
 is "$(on node1 pvecm recover --lost node2,node3 2>&1)" "*guest 100 ran on 'node3'*qm recover 100 --node-is-off node3*" "it goes on by force, and names the guest"
