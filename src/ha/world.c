@@ -517,6 +517,31 @@ read_lost(HaWorld *world, const HaMirror *mirror, GHashTable *lost, GHashTable *
     }
 }
 
+/* A storage that is meant for other nodes is missed as one that is lost. */
+static void
+add_restricted(HaWorld *world, const HaMirror *mirror, GHashTable *lost)
+{
+    g_autoptr(StorageConfig) storages = storages_of(mirror);
+    g_autoptr(GPtrArray) all = storage_config_ids(storages);
+    g_autoptr(GPtrArray) nodes = q_sorted_keys(world->nodes);
+
+    for (guint n = 0; n < nodes->len; n++) {
+        for (guint i = 0; i < all->len; i++) {
+            if (storage_section_is_on(storage_config_find(storages, all->pdata[i], NULL),
+                                      nodes->pdata[n])) {
+                continue;
+            }
+            const char **before = g_hash_table_lookup(lost, nodes->pdata[n]);
+            g_autoptr(GStrvBuilder) ids = g_strv_builder_new();
+            if (before != NULL) {
+                g_strv_builder_addv(ids, before);
+            }
+            g_strv_builder_add(ids, all->pdata[i]);
+            g_hash_table_insert(lost, nodes->pdata[n], g_strv_builder_end(ids));
+        }
+    }
+}
+
 static bool
 is_to_leave(const QSectionConfig *resources, const HaConfig *config)
 {
@@ -538,6 +563,7 @@ add_storages(HaWorld *world, const HaMirror *mirror)
     gpointer value;
 
     read_lost(world, mirror, lost, gone);
+    add_restricted(world, mirror, lost);
     if (g_hash_table_size(lost) == 0) {
         return; /* as nearly always */
     }
