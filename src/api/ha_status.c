@@ -362,10 +362,8 @@ add_service(View *view, JsonArray *rows, const char *sid)
         request = HA_REQUEST_IGNORED; /* as the managers take a word that they do not know */
     }
     const char *shown = shown_state(view, service, place, section != NULL, request);
-    const char *ended = view->ended != NULL ? g_hash_table_lookup(view->ended, sid) : NULL;
     g_autofree char *text =
-        g_strdup_printf("%s (%s, %s)%s%s", sid, node != NULL ? node : "no node", shown,
-                        ended != NULL ? ": " : "", ended != NULL ? ended : "");
+        g_strdup_printf("%s (%s, %s)", sid, node != NULL ? node : "no node", shown);
     JsonObject *row = new_row(rows, id, "service", node != NULL ? node : "");
     json_object_set_string_member(row, "sid", sid);
     json_object_set_string_member(row, "state", shown);
@@ -385,6 +383,19 @@ add_service(View *view, JsonArray *rows, const char *sid)
         if (q_section_get(section, "group", NULL) != NULL) {
             json_object_set_string_member(row, "group", q_section_get(section, "group", ""));
         }
+    }
+}
+
+/* A line of its own: scripts read the one of the service. */
+static void
+add_ends(View *view, JsonArray *rows, const char *sid)
+{
+    const char *ended = view->ended != NULL ? g_hash_table_lookup(view->ended, sid) : NULL;
+
+    if (ended != NULL) {
+        g_autofree char *id = g_strdup_printf("note:%s", sid);
+        g_autofree char *text = g_strdup_printf("guest %u %s", ha_sid_vmid(sid), ended);
+        json_object_set_string_member(new_row(rows, id, "note", ""), "status", text);
     }
 }
 
@@ -446,6 +457,7 @@ all_rows(ApiCall *call, bool for_people, GError **error)
     }
     for (guint i = 0; i < sids->len; i++) {
         add_service(&view, rows, sids->pdata[i]);
+        add_ends(&view, rows, sids->pdata[i]);
     }
     return q_json_node_array(rows);
 }

@@ -12,7 +12,7 @@ within 30 settled; ok "explain: runs, where, and each node's verdict"
 is "$(on node2 ha-manager explain 100)" "*node1*chosen*node2*usable*node3*usable*" "on another node, too"
 
 kill -9 "$(lab status --json | jq '.guests[] | select(.vmid == 100) | .pid')"
-ended() { on node2 ha-manager status | grep -q "vm:100 (node1, started): ended 1 time in the last 10 minutes"; }
+ended() { on node2 ha-manager status | grep -x -A 1 'service vm:100 (node1, started)' | grep -q '^note guest 100 ended 1 time in'; }
 within 20 ended; ok "a guest that has ended runs again, and status does not keep that to itself"
 is "$(on node2 ha-manager explain 100)" "*it runs on node1*it ended 1 time in the last 10 minutes*" "nor does explain"
 
