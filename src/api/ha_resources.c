@@ -330,6 +330,26 @@ disks_fit(CfsClient *cfs, const char *node, uint32_t vmid, GError **error)
            || api_blame(error, "sid", "%s", cause->message);
 }
 
+/* Hardware is the guest's own matter; without that device such a probe finds it well for ever. */
+static void
+warn_of_deaf_probe(ApiCall *call, CfsClient *cfs, const ResourceArgs *args, const char *sid)
+{
+    g_autoptr(HaProbe) probe = args->probe != NULL ? ha_probe_parse(args->probe, NULL) : NULL;
+
+    if (probe == NULL || probe->type != HA_PROBE_PANIC) {
+        return;
+    }
+    g_autofree char *node = ha_guest_node(cfs, sid, NULL);
+    g_autoptr(GuestFile) file =
+        node != NULL ? guest_file_read(cfs, node, ha_sid_vmid(sid), NULL) : NULL;
+    const char *words = file != NULL ? guest_get(guest_config_main(file->config), "args") : NULL;
+    if (words == NULL || strstr(words, "pvpanic") == NULL) {
+        api_warn(call,
+                 "%s has no panic device: add '-device pvpanic' to its args, and start it anew",
+                 sid);
+    }
+}
+
 static JsonNode *
 create_run(ApiCall *call, const void *data, GError **error)
 {
@@ -374,6 +394,7 @@ create_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     apply_settings(call, args, section);
+    warn_of_deaf_probe(call, cfs, args, sid);
     if (strcmp(q_section_get(section, "state", "started"), "started") == 0) {
         ha_warn_admission(call, sid);
     }
@@ -443,6 +464,7 @@ update_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     apply_settings(call, args, section);
+    warn_of_deaf_probe(call, cfs, args, sid);
     return ha_sections_write(resources, cfs, error) ? q_json_node_null() : NULL;
 }
 

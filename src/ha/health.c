@@ -8,7 +8,19 @@
 #include "sys/file.h"
 #include "sys/log.h"
 
-enum { ANSWER_BYTES = 256, SMALL_FILE_BYTES = 65536 };
+enum {
+    ANSWER_BYTES = 256,
+    SMALL_FILE_BYTES = 65536,
+    MONITOR_MS = 3000,
+    CARDS_MAX = 32,
+    CHATTER_BYTES = 4096, /* what a guest's kernel sends between two looks in answer to them */
+};
+
+/* What a guest has done since it was started. */
+typedef struct {
+    uint64_t disk_bytes; /* read and written */
+    uint64_t sent_bytes; /* what it is sent says nothing of it */
+} Activity;
 
 /* One process of a probed service. A new process is a new patient. */
 typedef struct {
@@ -16,7 +28,6 @@ typedef struct {
     HaHealth *health; /* NULL: forgotten while a look was under way */
     char *sid;
     uint32_t vmid;
-    pid_t pid;
     uint64_t start_ticks;
     HaProbe *probe;
     int64_t since_ms;
@@ -24,10 +35,10 @@ typedef struct {
     bool looking;
     bool answered; /* once */
     bool panicked;
-    int failures;   /* in a row */
-    char *why;      /* the last failure */
-    char *failed;   /* of the look under way */
-    uint64_t moved; /* bytes of disk and network at the last look */
+    int failures;         /* in a row */
+    char *why;            /* the last failure */
+    char *failed;         /* of the look under way */
+    Activity before, now; /* at the last two failed looks; the thread of a look sets the second */
 } Patient;
 
 struct HaHealth {
@@ -60,33 +71,39 @@ forget(gpointer data)
 
 /* ------------------------------------------------------------------ what a look says */
 
+/* What a guest sends, its tap receives. */
 static uint64_t
-counter_of(const char *path, const char *key)
+sent_bytes(uint32_t vmid)
 {
-    g_autofree char *text = q_file_read(path, SMALL_FILE_BYTES, NULL, NULL);
-    const char *at = text != NULL ? strstr(text, key) : NULL;
+    uint64_t sum = 0;
 
-    return at != NULL ? g_ascii_strtoull(at + strlen(key), NULL, 10) : 0;
-}
-
-/* Everything that went through its disks and network cards since it was started. */
-static uint64_t
-moved_bytes(const Patient *patient)
-{
-    g_autofree char *io = g_strdup_printf("/proc/%d/io", patient->pid);
-    uint64_t sum = counter_of(io, "rchar: ") + counter_of(io, "wchar: ");
-
-    for (int card = 0; card < 32; card++) {
-        g_autofree char *folder =
-            g_strdup_printf("/sys/class/net/tap%ui%d/statistics", patient->vmid, card);
-        g_autofree char *sent = g_build_filename(folder, "tx_bytes", NULL);
-        g_autofree char *received = g_build_filename(folder, "rx_bytes", NULL);
-        if (!g_file_test(folder, G_FILE_TEST_IS_DIR)) {
-            break;
-        }
-        sum += counter_of(sent, "") + counter_of(received, "");
+    for (int card = 0; card < CARDS_MAX; card++) {
+        g_autofree char *path =
+            g_strdup_printf("/sys/class/net/tap%ui%d/statistics/rx_bytes", vmid, card);
+        g_autofree char *text = q_file_read(path, SMALL_FILE_BYTES, NULL, NULL);
+        sum += text != NULL ? g_ascii_strtoull(text, NULL, 10) : 0;
     }
     return sum;
+}
+
+/* By QEMU's count: the kernel's also has what QEMU itself reads and writes, for our very questions.
+ * @bytes is untouched if it does not answer. */
+static void
+read_disk_bytes(uint32_t vmid, uint64_t *bytes)
+{
+    g_autoptr(Qmp) qmp = qmp_connect(vmid, MONITOR_MS, NULL);
+    g_autoptr(JsonNode) answer =
+        qmp != NULL ? qmp_command(qmp, "query-blockstats", NULL, MONITOR_MS, NULL) : NULL;
+
+    if (answer == NULL || !JSON_NODE_HOLDS_ARRAY(answer)) {
+        return;
+    }
+    JsonArray *disks = json_node_get_array(answer);
+    *bytes = 0;
+    for (guint i = 0; i < json_array_get_length(disks); i++) {
+        JsonObject *stats = q_json_object(json_array_get_object_element(disks, i), "stats");
+        *bytes += q_json_int(stats, "rd_bytes", 0) + q_json_int(stats, "wr_bytes", 0);
+    }
 }
 
 static bool
@@ -95,10 +112,22 @@ is_sick(const Patient *patient)
     return patient->panicked || patient->failures >= patient->probe->failures;
 }
 
-/* @why (transfer full): what was wrong; NULL: it has answered. @held: it could not have. */
-static void
-looked(Patient *patient, char *why, bool held)
+/* Stopped by a person, a snapshot or a migration, it cannot answer, and is not sick for it. */
+static bool
+is_held(const char *status)
 {
+    static const char *const held[] = { "paused",    "prelaunch",      "inmigrate",
+                                        "save-vm",   "finish-migrate", "postmigrate",
+                                        "suspended", "restore-vm",     NULL };
+
+    return status != NULL && g_strv_contains(held, status);
+}
+
+/* @why (transfer full): what was wrong; NULL: it has answered. @status (nullable): QEMU's. */
+static void
+looked(Patient *patient, char *why, const char *status)
+{
+    bool held = is_held(status);
     HaHealth *health = patient->health;
     bool answered = patient->answered, sick = is_sick(patient);
 
@@ -107,17 +136,19 @@ looked(Patient *patient, char *why, bool held)
         g_free(why);
         return;
     }
+    /* The event is gone if nobody listened just then; the state stays. */
+    patient->panicked = patient->panicked || g_strcmp0(status, "guest-panicked") == 0;
     if (why == NULL) {
         patient->answered = true;
         patient->failures = 0;
     } else {
-        uint64_t moved = patient->probe->quiet ? moved_bytes(patient) : 0;
         bool grace =
             !patient->answered
             && q_clock_boot_ms() - patient->since_ms < (int64_t)patient->probe->grace_s * 1000;
-        bool moves = patient->probe->quiet && moved != patient->moved;
+        bool moves = patient->now.disk_bytes != patient->before.disk_bytes
+                     || patient->now.sent_bytes > patient->before.sent_bytes + CHATTER_BYTES;
 
-        patient->moved = moved;
+        patient->before = patient->now;
         patient->failures = held ? 0 : patient->failures + (!grace && !moves);
         g_free(patient->why);
         patient->why = why;
@@ -128,25 +159,25 @@ looked(Patient *patient, char *why, bool held)
     }
 }
 
-/* Stopped by a person, a snapshot or a migration, it cannot answer, and is not sick for it. */
 static void
 ask_state(GTask *task, gpointer source, gpointer data, GCancellable *cancellable)
 {
-    static const char *const held[] = { "paused",    "prelaunch",      "inmigrate",
-                                        "save-vm",   "finish-migrate", "postmigrate",
-                                        "suspended", "restore-vm",     NULL };
-    g_autofree char *status = guest_qmp_status(((const Patient *)data)->vmid, NULL);
+    Patient *patient = data;
 
-    g_task_return_boolean(task, status != NULL && g_strv_contains(held, status));
+    if (patient->probe->quiet) {
+        patient->now.sent_bytes = sent_bytes(patient->vmid);
+        read_disk_bytes(patient->vmid, &patient->now.disk_bytes);
+    }
+    g_task_return_pointer(task, guest_qmp_status(patient->vmid, NULL), g_free);
 }
 
 static void
 on_state(GObject *source, GAsyncResult *result, gpointer data)
 {
     Patient *patient = data;
+    g_autofree char *status = g_task_propagate_pointer(G_TASK(result), NULL);
 
-    looked(patient, g_steal_pointer(&patient->failed),
-           g_task_propagate_boolean(G_TASK(result), NULL));
+    looked(patient, g_steal_pointer(&patient->failed), status);
     patient_unref(patient);
 }
 
@@ -154,8 +185,8 @@ on_state(GObject *source, GAsyncResult *result, gpointer data)
 static void
 look_is_over(Patient *patient, char *why)
 {
-    if (why == NULL) {
-        looked(patient, NULL, false);
+    if (why == NULL && patient->probe->type != HA_PROBE_PANIC) {
+        looked(patient, NULL, NULL);
         patient_unref(patient);
         return;
     }
@@ -299,16 +330,13 @@ ask_network(Patient *patient)
 static void
 look(Patient *patient, int64_t now_ms)
 {
-    if (patient->probe->quiet && patient->looked_ms == 0) {
-        patient->moved = moved_bytes(patient);
-    }
     patient->looked_ms = now_ms;
-    if (patient->probe->type == HA_PROBE_PANIC) {
-        looked(patient, NULL, false); /* its process lives, and nothing was said */
-        return;
-    }
     patient->looking = true;
     patient->references++;
+    if (patient->probe->type == HA_PROBE_PANIC) {
+        look_is_over(patient, NULL); /* there is only QEMU to ask */
+        return;
+    }
     if (patient->probe->type != HA_PROBE_AGENT) {
         ask_network(patient);
         return;
@@ -348,7 +376,6 @@ admit(HaHealth *health, const HaConfig *config)
     patient->health = health;
     patient->sid = g_strdup(config->sid);
     patient->vmid = vmid;
-    patient->pid = process.pid;
     patient->start_ticks = process.start_ticks;
     patient->probe = ha_probe_copy(config->probe);
     patient->since_ms = q_clock_boot_ms();

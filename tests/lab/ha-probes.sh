@@ -1,0 +1,51 @@
+#!/bin/bash
+# Each kind of probe leaves a guest alone that is well, and has one started anew that is not.
+. "$(dirname "$0")/lib.sh"
+
+keen=interval=1,timeout=3,failures=3
+is_ready() { on node1 cat /etc/pve/nodes/node1/lrm_status | jq -e --arg sid "vm:$1" '.ready | index($sid)'; }
+was_reset() { on node1 grep -q "vm:$1: .*${2:-}.*reset 1 within an hour" /var/log/quorate/quorate-lrmd.log; } # VMID [WHY]
+is_left_alone() { ! was_reset "$1"; }
+empty_guest() { on node1 qm create "$1" --memory 64 "${@:2}"; } # it has nothing to boot, and does nothing
+leave() { on node1 ha-manager set "$1" --delete probe; on node1 ha-manager crm-command stop "vm:$1" 0; }
+
+lab_up 3
+[ -s "$(lab guest-image)/initrd-qga.img" ] || lab_skip "the guest has no agent: install qemu-guest-agent"
+
+guest_create node1 100 --agent 1
+on node1 qm set 100 --args "$(guest_boot 100 qga=1 | sed 's/initrd\.img/initrd-qga.img/')"
+on node1 ha-manager add 100 --probe agent,interval=1,timeout=10,grace=600
+within 180 is_ready 100; ok "agent: a guest whose agent answers is ready"
+within 60 guest_beats 100
+on node1 ha-manager set 100 --probe "tcp,address=$(guest_address 100),port=9,$keen,grace=0,quiet=1"
+during 10 is_left_alone 100; ok "quiet: one that does not answer, and writes to its disk, is left alone"
+leave 100
+
+empty_guest 101
+on node1 ha-manager add 101 --probe "tcp,address=$(guest_address 101),port=9,$keen,grace=0,quiet=1"
+within 60 was_reset 101 'tcp probe'; ok "quiet: one that does nothing either is reset"
+leave 101
+
+empty_guest 102 --agent 1
+on node1 ha-manager add 102 --probe "agent,$keen,grace=0"
+within 60 was_reset 102 agent; ok "agent: so is one whose agent is silent"
+leave 102
+
+on node1 sh -c 'mkdir /run/www && echo well > /run/www/health && busybox httpd -p 127.0.0.1:8080 -h /run/www'
+empty_guest 103
+on node1 ha-manager add 103 --probe "http,address=127.0.0.1,port=8080,path=/health,$keen"
+within 60 is_ready 103; ok "http: a page that is there makes it ready"
+on node1 rm /run/www/health
+within 60 was_reset 103 'status 404'; ok "http: an error has it reset"
+leave 103
+
+empty_guest 104
+is "$(on node1 ha-manager add 104 --probe panic --state stopped 2>&1)" "*has no panic device*pvpanic*" "panic: a guest without the device is warned of"
+on node1 qm set 104 --args '-device pvpanic'
+on node1 ha-manager set 104 --state started
+within 60 is_ready 104; ok "panic: it is ready as soon as it runs"
+on node1 qm monitor 104 'o /b 0x505 1' # what its kernel would write to the device
+ran_anew() { [ "$(lab history --json 104 | jq length)" -ge 2 ]; }
+within 60 was_reset 104 panicked; ok "panic: it is reset when its kernel says so"
+within 60 ran_anew; ok "and runs anew"
+is "$(lab history --overlaps)" "" "nothing ever ran twice"
