@@ -508,7 +508,8 @@ follow_service(ApiCall *call, CfsClient *cfs, const MigrateArgs *args, GError **
         g_autofree char *node = NULL;
         bool known = service_status(cfs, args->vmid, &state, &node);
 
-        if (known && strcmp(node, args->target) == 0 && strcmp(state, "started") == 0) {
+        if (known && strcmp(node, args->target) == 0
+            && q_is_word_of("started request_start stopped request_stop", state)) {
             api_log(call, "VM %u is on node '%s'", args->vmid, args->target);
             return true;
         }

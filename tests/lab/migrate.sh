@@ -174,3 +174,11 @@ on node2 qm stop 101 > /dev/null
 on node2 qm rollback 101 first > /dev/null;                         ok "and goes back to the snapshot"
 is "$(guest_read 101)" "one"                                        "with its disk"
 same "$(guest_boot_id 101)" "$boot"                                 "and its memory of then"
+on node2 qm stop 101 > /dev/null
+
+# Under HA the manager moves it, and qm waits for that. This guest has no system: nothing waits for one.
+ha_has() { on node1 ha-manager status | grep -q "vm:102 ($1)"; }
+on node1 qm create 102 --memory 32 --scsi0 shared:0.01,format=qcow2 --net0 virtio,bridge=vmbr0 > /dev/null
+on node1 ha-manager add vm:102 --state stopped
+within 60 ha_has "node1, stopped"
+is "$(on node1 qm migrate 102 node2 2>&1)" "*VM 102 is on node 'node2'" "a stopped guest under HA moves, and qm says so"
