@@ -5,6 +5,7 @@
 #include "guest/cloudinit.h"
 #include "guest/core/pending.h"
 #include "guest/core/snapshot.h"
+#include "guest/core/volumes.h"
 #include "guest/devices.h"
 #include "guest/disks.h"
 #include "guest/firmware.h"
@@ -391,7 +392,8 @@ write_cloudinit(const Start *start, GError **error)
                && guest_cloudinit_write(start->call, set, guest_config_main(start->config), error));
 }
 
-/* On record, the disks are ours alone (S39). Without it the guest runs as well, but may wait. */
+/* On record, its own disks are ours alone (S39); who holds any other may be alive, and must not be
+ * shut out. Without it the guest runs as well, but may wait. */
 static void
 take_disks(const Start *start)
 {
@@ -402,7 +404,9 @@ take_disks(const Start *start)
         const GuestImage *image = images->pdata[i];
         g_autoptr(GError) error = NULL;
 
-        if (image->volume[0] != '/' && !storage_take(set, image->volume, &error)) {
+        if (guest_volume_is_exclusive(guest_config_main(start->config), image->key,
+                                      start->call->vmid)
+            && !storage_take(set, image->volume, &error)) {
             guest_say(start->call, "WARN: %s may be slow to answer: %s", image->key,
                       error->message);
         }

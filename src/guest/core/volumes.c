@@ -166,3 +166,16 @@ guest_volume_use(const GuestConfig *config, const char *volume)
     }
     return NULL;
 }
+
+bool
+guest_volume_is_exclusive(const GuestSection *section, const char *key, uint32_t vmid)
+{
+    g_autoptr(QPropertyString) options = guest_get_properties(section, key, NULL);
+
+    if (options == NULL || !guest_volume_is_owned(q_property_get(options, "file", ""), vmid)) {
+        return false;
+    }
+    return !guest_key_is_disk(guest_key_find(key, NULL))
+           || (!q_property_bool(options, "shared", false)
+               && !q_property_bool(options, "ro", false));
+}

@@ -31,3 +31,7 @@ bool guest_volume_in_snapshots(const GuestConfig *config, const char *volume);
 /** guest_volume_use: (transfer full): what needs @volume: "scsi0", "scsi1 (pending)", "snapshot
  * one"; NULL: nothing does, though it may be an unused disk */
 char *guest_volume_use(const GuestConfig *config, const char *volume);
+
+/** guest_volume_is_exclusive: whether nobody but guest @vmid has any business writing the volume of
+ *  @key: it is its own, it writes it, and it is not said to be shared with others. */
+bool guest_volume_is_exclusive(const GuestSection *section, const char *key, uint32_t vmid);

@@ -164,6 +164,32 @@ test_use(void)
     }
 }
 
+static void
+test_exclusive(void)
+{
+    static const struct {
+        const char *key, *value;
+        bool exclusive;
+    } cases[] = {
+        { "scsi0", "ceph:vm-1000-disk-0", false },
+        { "scsi0", "ceph:base-100-disk-0/vm-101-disk-0", false },
+        { "scsi0", "ceph:vm-100-disk-0,shared=1", false },
+        { "scsi0", "ceph:vm-100-disk-0,ro=1", false },
+        { "scsi0", "/dev/vm-100-disk-0", false },
+        { "scsi0", "ceph:base-9-disk-0/vm-100-disk-0", true },
+        { "efidisk0", "ceph:vm-100-disk-1", true },
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_autoptr(GuestConfig) config = guest_config_parse(NULL);
+        GuestSection *main = guest_config_main(config);
+
+        g_test_message("%s", cases[i].value);
+        guest_set(main, cases[i].key, cases[i].value);
+        g_assert_cmpint(guest_volume_is_exclusive(main, cases[i].key, 100), ==, cases[i].exclusive);
+    }
+}
+
 int
 main(int argc, char **argv)
 {
@@ -174,5 +200,6 @@ main(int argc, char **argv)
     g_test_add_func("/migrate-check/renamed", test_renamed);
     g_test_add_func("/migrate-check/renamed-elsewhere", test_renamed_elsewhere);
     g_test_add_func("/migrate-check/use", test_use);
+    g_test_add_func("/migrate-check/exclusive", test_exclusive);
     return g_test_run();
 }
