@@ -222,14 +222,17 @@ end_mirrors(Cloning *cloning, GError **error)
     if (cloning->mirrored->len == 0) {
         return true;
     }
-    g_autofree char *status = guest_qmp_status(call->vmid, NULL);
+    g_autofree char *status = qmp_status(cloning->qmp, QMP_COMMAND_MS, error);
+    if (status == NULL) {
+        return false;
+    }
     bool was_running = g_strcmp0(status, "running") == 0;
     if (was_running) {
         guest_still_begin(call);
     }
-    bool frozen = guest_agent_freeze(call, copy.section);
+    bool frozen = was_running && guest_agent_freeze(call, copy.section);
     if (!frozen && was_running) {
-        qmp_do(cloning->qmp, "stop", NULL, QMP_COMMAND_MS, NULL);
+        done = qmp_do(cloning->qmp, "stop", NULL, QMP_COMMAND_MS, error);
     }
     for (guint i = 0; i < cloning->mirrored->len; i++) {
         done = done && guest_mirror_keep(&copy, cloning->mirrored->pdata[i], error);

@@ -253,14 +253,7 @@ guest_qmp_status(uint32_t vmid, GError **error)
         return g_strdup("stopped");
     }
     g_autoptr(Qmp) qmp = qmp_connect(vmid, STATUS_MS, error);
-    g_autoptr(JsonNode) answer =
-        qmp != NULL ? qmp_command(qmp, "query-status", NULL, STATUS_MS, error) : NULL;
-    if (answer == NULL) {
-        return NULL;
-    }
-    return JSON_NODE_HOLDS_OBJECT(answer)
-               ? g_strdup(q_json_string(json_node_get_object(answer), "status", "unknown"))
-               : g_strdup("unknown");
+    return qmp != NULL ? qmp_status(qmp, STATUS_MS, error) : NULL;
 }
 
 static bool

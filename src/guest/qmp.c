@@ -328,15 +328,25 @@ qmp_do(Qmp *qmp, const char *command, JsonObject *arguments, int timeout_ms, GEr
     return answer != NULL;
 }
 
+char *
+qmp_status(Qmp *qmp, int timeout_ms, GError **error)
+{
+    g_autoptr(JsonNode) answer = qmp_command(qmp, "query-status", NULL, timeout_ms, error);
+
+    if (answer == NULL) {
+        return NULL;
+    }
+    return JSON_NODE_HOLDS_OBJECT(answer)
+               ? g_strdup(q_json_string(json_node_get_object(answer), "status", "unknown"))
+               : g_strdup("unknown");
+}
+
 static bool
 ends_migration(Qmp *qmp)
 {
-    g_autoptr(JsonNode) answer = qmp_command(qmp, "query-status", NULL, QMP_COMMAND_MS, NULL);
+    g_autofree char *status = qmp_status(qmp, QMP_COMMAND_MS, NULL);
 
-    return answer != NULL && JSON_NODE_HOLDS_OBJECT(answer)
-           && g_strcmp0(q_json_string(json_node_get_object(answer), "status", NULL),
-                        "finish-migrate")
-                  == 0;
+    return g_strcmp0(status, "finish-migrate") == 0;
 }
 
 bool

@@ -39,6 +39,9 @@ JsonNode *qmp_command(Qmp *qmp, const char *command, JsonObject *arguments, int 
 /** qmp_do: as qmp_command(), for those who only ask whether it worked. */
 bool qmp_do(Qmp *qmp, const char *command, JsonObject *arguments, int timeout_ms, GError **error);
 
+/** qmp_status: (transfer full): "running", "paused", … */
+char *qmp_status(Qmp *qmp, int timeout_ms, GError **error);
+
 /** qmp_let_run: `cont`, also just after a migration has ended or was cancelled, when QEMU still has
  *  to end it. */
 bool qmp_let_run(Qmp *qmp, GError **error);

@@ -6,6 +6,19 @@ refused() { ! said=$("$@" 2>&1); }
 agent_answers() { on node1 qm agent 100 ping; }
 boot_with_agent() { guest_boot 100 qga=1 | sed 's/initrd\.img/initrd-qga.img/'; }
 waits() { on node1 qm pending 100 | grep -v ^cur; }
+events_during() { # VMID COMMAND…: what its QEMU has told meanwhile
+    on node1 python3 -c 'import json, socket, subprocess, sys
+qmp = socket.socket(socket.AF_UNIX)
+qmp.connect(f"/run/qemu-server/{sys.argv[1]}.qmp")
+messages = map(json.loads, qmp.makefile())
+def ask(command):
+    qmp.sendall(json.dumps({"execute": command}).encode())
+    while "return" not in (message := next(messages)):
+        print(message.get("event", ""))
+ask("qmp_capabilities")
+subprocess.run(sys.argv[2:], check=True)
+ask("query-status")' "$@"
+}
 
 lab_up 1
 [ -s "$(lab guest-image)/initrd-qga.img" ] || lab_skip "the guest has no agent: install qemu-guest-agent"
@@ -90,7 +103,8 @@ on node1 qm clone 100 101 --name copy;              ok "a full clone of the runn
 isnt "$(on node1 qm config 101)" "*$(on node1 qm config 100 | sed -n 's/^net0: virtio=\([^,]*\).*/\1/p')*" "has an address of its own"
 on node1 qm create 106 --memory 64 --bios ovmf --efidisk0 local:1,efitype=4m
 on node1 qm start 106
-on node1 qm clone 106 107;                          ok "one with UEFI firmware is copied while it runs, too"
+said=$(events_during 106 qm clone 106 107);         ok "one with UEFI firmware is copied while it runs, too"
+is "$said" "*STOP*BLOCK_JOB_COMPLETED*RESUME*"      "without an agent it stands still while the copies end"
 on node1 qm stop 106; on node1 qm destroy 106; on node1 qm destroy 107
 image=$(on node1 pvesm path "$(on node1 qm config 101 | sed -n 's/^virtio0: \([^,]*\).*/\1/p')")
 on node1 qemu-img snapshot -c mine "$image"
