@@ -13,6 +13,7 @@ typedef struct {
     char *id;
     char *source;
     char *machine;
+    char *nets_mtu;
     bool kvm;
     bool postcopy;
     char *generation;
@@ -129,6 +130,8 @@ static const ApiParam incoming_params[] = {
     API_PARAM(IncomingArgs, source, API_NODE, .doc = "Where the guest is."),
     API_PARAM(IncomingArgs, machine, API_STRING, .doc = "Machine type that it runs with."),
     PARAM_KVM,
+    API_PARAM(IncomingArgs, nets_mtu, API_STRING, API_NAME("nets-host-mtu"), .optional = true,
+              .doc = "The MTU that its cards were told: net0=9000,net1=0."),
     API_PARAM(IncomingArgs, generation, API_STRING,
               .doc = "Of this node's lease, 0.0: not under HA."),
     API_PARAM(IncomingArgs, migration_network, API_STRING, .optional = true, .format = "CIDR",
@@ -199,6 +202,7 @@ incoming_run(ApiCall *call, const void *data, GError **error)
         .id = args->id,
         .source = args->source,
         .machine = args->machine,
+        .nets_mtu = args->nets_mtu,
         .kvm = args->kvm,
         .postcopy = args->postcopy,
         .volumes = args->volumes,

@@ -54,7 +54,8 @@ bool guest_claim(const GuestCall *call, const GuestFile *file, const char *text,
 /* ------------------------------------------------------------------ parts of a start */
 
 typedef struct {
-    const char *machine; /* (nullable): set before: type to run with, whatever is configured */
+    const char *machine;  /* (nullable): set before: type to run with, whatever is configured */
+    const char *nets_mtu; /* (nullable): likewise, as in GuestHardware */
     GuestHost host;
     GHashTable *volumes;
     GHashTable *mtus;

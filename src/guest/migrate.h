@@ -72,6 +72,7 @@ typedef struct {
     const char *source_dn; /* of the source's certificate: nobody else may connect */
     const char *address;   /* of this node, where the stream is taken */
     const char *machine;   /* type that the guest runs with */
+    const char *nets_mtu;  /* (nullable): as in GuestHardware */
     bool kvm;              /* it runs with KVM */
     bool postcopy;         /* it may come ahead of its memory */
     const char *volumes;   /* (nullable): as in GuestMigrate */

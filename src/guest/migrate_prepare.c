@@ -32,39 +32,10 @@ check_record(Source *source, GError **error)
 }
 
 static bool
-qom_text(Qmp *qmp, const char *property, char **text, GError **error)
+look_at_state(Source *source, GError **error)
 {
-    JsonObject *arguments = json_object_new();
+    g_autofree char *status = guest_qmp_status(source->job->call.vmid, error);
 
-    json_object_set_string_member(arguments, "path", "/machine");
-    json_object_set_string_member(arguments, "property", property);
-    g_autoptr(JsonNode) answer = qmp_command(qmp, "qom-get", arguments, QMP_COMMAND_MS, error);
-    if (answer == NULL) {
-        return false;
-    }
-    *text = JSON_NODE_HOLDS_VALUE(answer) ? json_node_dup_string(answer) : NULL;
-    return *text != NULL || q_set_error(error, Q_ERROR_IO, "QEMU does not say its machine");
-}
-
-static bool
-look_at_machine(Source *source, GError **error)
-{
-    g_autoptr(Qmp) qmp = qmp_connect(source->job->call.vmid, QMP_CONNECT_MS, error);
-    g_autoptr(JsonNode) kvm =
-        qmp != NULL ? qmp_command(qmp, "query-kvm", NULL, QMP_COMMAND_MS, error) : NULL;
-    g_autofree char *status = NULL;
-
-    if (kvm == NULL || !qom_text(qmp, "type", &source->machine, error)) {
-        return false;
-    }
-    char *suffix = strstr(source->machine, "-machine");
-    if (suffix != NULL) {
-        *suffix = '\0';
-    }
-    source->kvm =
-        JSON_NODE_HOLDS_OBJECT(kvm) && q_json_bool(json_node_get_object(kvm), "enabled", false);
-    g_clear_pointer(&qmp, qmp_free);
-    status = guest_qmp_status(source->job->call.vmid, error);
     source->was_running = g_strcmp0(status, "running") == 0;
     return status != NULL
            && (source->was_running || g_strcmp0(status, "paused") == 0
@@ -75,7 +46,10 @@ look_at_machine(Source *source, GError **error)
 bool
 migrate_look_here(Source *source, GError **error)
 {
-    return check_record(source, error) && look_at_machine(source, error);
+    return check_record(source, error)
+           && guest_hardware_read(source->job->call.vmid, guest_config_main(source->file->config),
+                                  &source->hardware, error)
+           && look_at_state(source, error);
 }
 
 /* ------------------------------------------------------------------ the target */
@@ -97,13 +71,16 @@ ask(Source *source, bool begin, GError **error)
     g_autofree char *generation = cfs_generation_text(source->migration.generation);
 
     json_object_set_string_member(parameters, "source", source->migration.source);
-    json_object_set_string_member(parameters, "machine", source->machine);
-    json_object_set_boolean_member(parameters, "kvm", source->kvm);
+    json_object_set_string_member(parameters, "machine", source->hardware.machine);
+    json_object_set_boolean_member(parameters, "kvm", source->hardware.kvm);
     if (begin) {
         json_object_set_string_member(parameters, "id", source->id);
         json_object_set_string_member(parameters, "generation", generation);
         if (job->volumes != NULL) {
             json_object_set_string_member(parameters, "volumes", job->volumes);
+        }
+        if (source->hardware.nets_mtu != NULL) {
+            json_object_set_string_member(parameters, "nets-host-mtu", source->hardware.nets_mtu);
         }
         if (job->postcopy) {
             json_object_set_boolean_member(parameters, "postcopy", TRUE);

@@ -22,7 +22,7 @@ source_clear(Source *source)
     memory_stream_free(source->memory);
     g_free(source->id);
     g_free(source->start_id);
-    g_free(source->machine);
+    guest_hardware_clear(&source->hardware);
     g_free(source->target_boot);
     g_free(source->why);
 }

@@ -1,4 +1,5 @@
 #pragma once
+#include "guest/hardware.h"
 #include "guest/memory_stream.h"
 #include "guest/migrate_priv.h"
 
@@ -14,9 +15,10 @@ typedef struct {
     Migration migration;
     GuestFile *file;
     GuestProcess process;
-    char *id, *start_id, *machine, *target_boot, *why;
+    char *id, *start_id, *target_boot, *why;
     CfsGeneration own_generation;
-    bool kvm, was_running;
+    GuestHardware hardware;
+    bool was_running;
     bool reserved; /* that disks go there is on record */
     bool prepared; /* that the guest does */
     MigrationView view;

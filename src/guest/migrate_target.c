@@ -196,6 +196,7 @@ run_qemu(Target *target, GError **error)
     guest_volumes_renamed(target->config, job->volumes);
     GuestSection *section = guest_config_main(target->config);
     target->build.machine = job->machine; /* of the QEMU there, whatever is newest here */
+    target->build.nets_mtu = job->nets_mtu;
     if (!guest_hook_arriving(&job->call, job->source, "pre-start", &target->given_up, error)
         || !guest_cloudinit_arrive(&job->call, target->config, error)
         || !guest_build(&job->call, section, &target->build, error)) {

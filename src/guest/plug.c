@@ -46,11 +46,8 @@ named(const char *member, const char *value)
 static bool
 is_plugged(Plug *plug, const char *id)
 {
-    JsonObject *arguments = named("property", "type");
-    g_autofree char *path = g_strdup_printf("/machine/peripheral/%s", id);
+    g_autoptr(JsonNode) type = qmp_device_property(plug->qmp, id, "type", QMP_COMMAND_MS);
 
-    json_object_set_string_member(arguments, "path", path);
-    g_autoptr(JsonNode) type = qmp_command(plug->qmp, "qom-get", arguments, QMP_COMMAND_MS, NULL);
     return type != NULL;
 }
 

@@ -341,6 +341,17 @@ qmp_status(Qmp *qmp, int timeout_ms, GError **error)
                : g_strdup("unknown");
 }
 
+JsonNode *
+qmp_device_property(Qmp *qmp, const char *id, const char *property, int timeout_ms)
+{
+    JsonObject *arguments = json_object_new();
+    g_autofree char *path = g_strconcat("/machine/peripheral/", id, NULL);
+
+    json_object_set_string_member(arguments, "path", path);
+    json_object_set_string_member(arguments, "property", property);
+    return qmp_command(qmp, "qom-get", arguments, timeout_ms, NULL);
+}
+
 static bool
 ends_migration(Qmp *qmp)
 {

@@ -42,6 +42,9 @@ bool qmp_do(Qmp *qmp, const char *command, JsonObject *arguments, int timeout_ms
 /** qmp_status: (transfer full): "running", "paused", … */
 char *qmp_status(Qmp *qmp, int timeout_ms, GError **error);
 
+/** qmp_device_property: (transfer full): of the device @id; NULL if QEMU does not tell */
+JsonNode *qmp_device_property(Qmp *qmp, const char *id, const char *property, int timeout_ms);
+
 /** qmp_let_run: `cont`, also just after a migration has ended or was cancelled, when QEMU still has
  *  to end it. */
 bool qmp_let_run(Qmp *qmp, GError **error);

@@ -252,25 +252,6 @@ snapshot_stopped(Work *work, GError **error)
     return hold != NULL && snapshot_disks(NULL, work, error);
 }
 
-/* What a started state needs to run again as it did: its machine and CPU, as QEMU was told. */
-static bool
-keep_running_hardware(const GuestCall *call, GuestSection *main, GuestSection *section,
-                      GError **error)
-{
-    g_auto(GuestBuild) build = { 0 };
-    GuestCall quiet = *call;
-
-    quiet.say = guest_say_nothing;
-    if (!guest_build(&quiet, main, &build, error)) {
-        return false;
-    }
-    g_autofree char *machine = guest_running_machine(call->vmid, error);
-    const char *cpu = guest_command_option(build.command, "-cpu");
-    guest_set(section, "runningmachine", machine);
-    guest_set(section, "runningcpu", cpu);
-    return machine != NULL;
-}
-
 /* Reads the file again, changes it and writes it: @work's long part was without the lock. */
 typedef void (*ChangeFunc)(GuestConfig *config, const char *name, const GuestChange *change);
 
@@ -366,7 +347,7 @@ begin(Work *work, const char *description, bool with_ram, char **state, GuestFil
         guest_say(call, "VM %u does not run: there is no memory to save", call->vmid);
     } else if (with_ram) {
         g_autofree char *name = g_strdup_printf("state-%s", work->name);
-        if (!keep_running_hardware(call, main, section, error)
+        if (!guest_state_describe(call, main, section, error)
             || (*state = guest_state_alloc(call, work->set, main, NULL, name, error)) == NULL) {
             return false;
         }

@@ -167,6 +167,7 @@ guest_build(const GuestCall *call, const GuestSection *section, GuestBuild *buil
     build->pci = guest_devices_pci(section);
     build->host.pci = build->pci;
     build->host.machine = build->machine;
+    build->host.nets_mtu = build->nets_mtu;
     build->host.guarded = guest_is_guarded(call);
     build->host.volumes = build->volumes;
     build->host.bridge_mtu = build->mtus;
@@ -300,6 +301,7 @@ build_for_state(Start *start, GError **error)
     const char *cpu = guest_get(from, "runningcpu");
 
     start->build.machine = guest_get(from, "runningmachine");
+    start->build.nets_mtu = guest_get(from, "running-nets-host-mtu");
     if (!guest_build(start->call, main, &start->build, error)) {
         return false;
     }

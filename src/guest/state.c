@@ -2,6 +2,7 @@
 #include <string.h>
 #include "guest/core/drive.h"
 #include "guest/core/volumes.h"
+#include "guest/hardware.h"
 #include "guest/migrate_priv.h"
 #include "guest/volume_file.h"
 #include "storage/core/volume_id.h"
@@ -164,6 +165,25 @@ guest_running_machine(uint32_t vmid, GError **error)
         name[strlen(name) - strlen("-machine")] = '\0';
     }
     return name;
+}
+
+bool
+guest_state_describe(const GuestCall *call, const GuestSection *main, GuestSection *to,
+                     GError **error)
+{
+    g_auto(GuestBuild) build = { 0 };
+    g_auto(GuestHardware) hardware = { 0 };
+    GuestCall quiet = *call;
+
+    quiet.say = guest_say_nothing;
+    if (!guest_build(&quiet, main, &build, error)
+        || !guest_hardware_read(call->vmid, main, &hardware, error)) {
+        return false;
+    }
+    guest_set(to, "runningmachine", hardware.machine);
+    guest_set(to, "runningcpu", guest_command_option(build.command, "-cpu"));
+    guest_set(to, "running-nets-host-mtu", hardware.nets_mtu);
+    return true;
 }
 
 /* ------------------------------------------------------------------ its volume */

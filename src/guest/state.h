@@ -24,3 +24,8 @@ bool guest_state_load(const GuestCall *call, Qmp *qmp, const char *path, GError 
  *  @name: "state-NAME". Returns: (transfer full): the volume id */
 char *guest_state_alloc(const GuestCall *call, StorageSet *set, const GuestSection *section,
                         const char *storage, const char *name, GError **error);
+
+/** guest_state_describe: writes into @to what the guest that runs with @main needs to go on from a
+ *  state that is saved now: machine, CPU and cards as QEMU was told. */
+bool guest_state_describe(const GuestCall *call, const GuestSection *main, GuestSection *to,
+                          GError **error);

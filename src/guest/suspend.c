@@ -51,23 +51,15 @@ begin(const GuestCall *call, StorageSet *set, GuestFile *file, const char *stora
 {
     GuestSection *main = guest_config_main(file->config);
     g_autofree char *name = state_name();
-    g_auto(GuestBuild) build = { 0 };
-    GuestCall quiet = *call;
+    g_autofree char *volume = guest_state_describe(call, main, main, error)
+                                  ? guest_state_alloc(call, set, main, storage, name, error)
+                                  : NULL;
 
-    quiet.say = guest_say_nothing;
-    if (!guest_build(&quiet, main, &build, error)) {
-        return NULL;
-    }
-    g_autofree char *machine = guest_running_machine(call->vmid, error);
-    g_autofree char *volume =
-        machine != NULL ? guest_state_alloc(call, set, main, storage, name, error) : NULL;
     if (volume == NULL) {
         return NULL;
     }
     guest_set(main, "lock", "suspending");
     guest_set(main, "vmstate", volume);
-    guest_set(main, "runningmachine", machine);
-    guest_set(main, "runningcpu", guest_command_option(build.command, "-cpu"));
     if (!guest_file_write(call->cfs, file, error)) {
         storage_free(set, call->cfs, volume, NULL);
         return NULL;
@@ -79,7 +71,8 @@ begin(const GuestCall *call, StorageSet *set, GuestFile *file, const char *stora
 static bool
 settle(const GuestCall *call, bool suspended, GError **error)
 {
-    static const char *const keys[] = { "lock", "vmstate", "runningmachine", "runningcpu" };
+    static const char *const keys[] = { "lock", "vmstate", "runningmachine", "runningcpu",
+                                        "running-nets-host-mtu" };
     g_autoptr(GuestFile) file = guest_file_read(call->cfs, NULL, call->vmid, error);
 
     if (file == NULL) {

@@ -139,7 +139,10 @@ within 30 has_no_lock;                              ok "a suspend that was cut o
 within 10 guest_beats 100;                          ok "and the guest works on"
 on node1 qm suspend 100 --todisk 1;                 ok "suspend to disk"
 is "$(on node1 qm status 100)" "status: stopped"    "it does not run"
+is "$(on node1 qm config 100)" "*running-nets-host-mtu: net0=0*" "that its card was told no MTU is on record"
+on node1 ip link set vmbr0 mtu 1400
 on node1 qm resume 100;                             ok "resume"
+is "$(on node1 qm monitor 100 'qom-get net0 host_mtu')" "0*" "with the card that it had, though the bridge has changed"
 same "$(guest_boot_id 100)" "$boot"                 "it goes on where it was"
 on node1 qm delsnapshot 100 morning;                ok "the snapshot is deleted"
 on node1 qm stop 100

@@ -34,8 +34,9 @@ typedef struct {
     bool guarded;                   /* under HA: will be recovered by other nodes */
     int newest_major, newest_minor; /* machine version of the installed QEMU */
     const char *machine;            /* (nullable): type to run with, whatever is configured */
-    GHashTable *volumes;            /* drive id -> GuestVolume, for every drive that is not empty */
-    GHashTable *bridge_mtu;         /* bridge -> MTU as GINT_TO_POINTER */
+    const char *nets_mtu;   /* (nullable): likewise, what cards are told: "net0=9000,net1=0" */
+    GHashTable *volumes;    /* drive id -> GuestVolume, for every drive that is not empty */
+    GHashTable *bridge_mtu; /* bridge -> MTU as GINT_TO_POINTER */
     GHashTable *pci; /* (nullable): "01:00" -> its functions on this node: "01:00.0;01:00.1" */
     const QSectionConfig *cpu_models; /* virtual-guest/cpu-models.conf; NULL: there is none */
 } GuestHost;

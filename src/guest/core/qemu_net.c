@@ -1,9 +1,23 @@
 #include "guest/core/qemu_priv.h"
 #include <string.h>
 
+/* What card @id was told when the guest was started: 0 for nothing; -1: it is started now. */
+static int64_t
+running_mtu(const GuestHost *host, const char *id)
+{
+    g_auto(GStrv) pairs = g_strsplit(host->nets_mtu != NULL ? host->nets_mtu : "", ",", -1);
+
+    for (char **pair = pairs; *pair != NULL; pair++) {
+        if (g_str_has_prefix(*pair, id) && (*pair)[strlen(id)] == '=') {
+            return g_ascii_strtoll(*pair + strlen(id) + 1, NULL, 10);
+        }
+    }
+    return -1;
+}
+
 static void
-append_virtio_options(QemuBuild *build, const QPropertyString *net, const char *bridge,
-                      GString *device, int64_t *mtu)
+append_virtio_options(QemuBuild *build, const char *id, const QPropertyString *net,
+                      const char *bridge, GString *device, int64_t *mtu)
 {
     int64_t queues = q_property_int(net, "queues", 0);
     int bridge_mtu = bridge != NULL && build->host->bridge_mtu != NULL
@@ -18,11 +32,12 @@ append_virtio_options(QemuBuild *build, const QPropertyString *net, const char *
     if (guest_machine_since(&build->machine, 7, 1, 0)) {
         g_string_append(device, ",rx_queue_size=1024,tx_queue_size=256");
     }
-    *mtu = q_property_int(net, "mtu", 1);
+    int64_t running = running_mtu(build->host, id);
+    *mtu = running >= 0 ? running : q_property_int(net, "mtu", 1);
     if (*mtu == 1) {
         *mtu = bridge_mtu;
     }
-    if (*mtu > 0 && (*mtu != 1500 || q_property_get(net, "mtu", NULL) != NULL)) {
+    if (*mtu > 0 && (*mtu != 1500 || running > 0 || q_property_get(net, "mtu", NULL) != NULL)) {
         g_string_append_printf(device, ",host_mtu=%" G_GINT64_FORMAT, *mtu);
     }
 }
@@ -102,7 +117,7 @@ add_network(QemuBuild *build, const char *id, int index, GError **error)
         g_string_append_printf(device, ",%s", address);
     }
     if (is_virtio) {
-        append_virtio_options(build, net, bridge, device, &mtu);
+        append_virtio_options(build, id, net, bridge, device, &mtu);
     }
     if (!check_mtu(build, id, bridge, mtu, error)) {
         return false;

@@ -1,0 +1,49 @@
+#include "guest/hardware.h"
+#include "guest/lifecycle_priv.h"
+
+void
+guest_hardware_clear(GuestHardware *hardware)
+{
+    g_clear_pointer(&hardware->machine, g_free);
+    g_clear_pointer(&hardware->nets_mtu, g_free);
+}
+
+/* Cards of other kinds have no such property. */
+static char *
+read_nets_mtu(Qmp *qmp, const GuestSection *section)
+{
+    g_autoptr(GPtrArray) keys = guest_section_keys(section);
+    GString *text = g_string_new(NULL);
+
+    for (guint i = 0; i < keys->len; i++) {
+        const char *key = keys->pdata[i];
+        g_autoptr(JsonNode) mtu = g_str_has_prefix(key, "net")
+                                      ? qmp_device_property(qmp, key, "host_mtu", QMP_COMMAND_MS)
+                                      : NULL;
+
+        if (mtu != NULL && JSON_NODE_HOLDS_VALUE(mtu)) {
+            g_string_append_printf(text, "%s%s=%d", text->len > 0 ? "," : "", key,
+                                   (int)json_node_get_int(mtu));
+        }
+    }
+    return g_string_free(text, text->len == 0);
+}
+
+bool
+guest_hardware_read(uint32_t vmid, const GuestSection *section, GuestHardware *hardware,
+                    GError **error)
+{
+    g_autofree char *machine = guest_running_machine(vmid, error);
+    g_autoptr(Qmp) qmp = machine != NULL ? qmp_connect(vmid, QMP_CONNECT_MS, error) : NULL;
+    g_autoptr(JsonNode) kvm =
+        qmp != NULL ? qmp_command(qmp, "query-kvm", NULL, QMP_COMMAND_MS, error) : NULL;
+
+    if (kvm == NULL) {
+        return false;
+    }
+    hardware->machine = g_steal_pointer(&machine);
+    hardware->kvm =
+        JSON_NODE_HOLDS_OBJECT(kvm) && q_json_bool(json_node_get_object(kvm), "enabled", false);
+    hardware->nets_mtu = read_nets_mtu(qmp, section);
+    return true;
+}

@@ -1,0 +1,17 @@
+#pragma once
+#include "guest/core/config.h"
+
+/* What a running guest has that its configuration does not say: it came from the node on which it
+ * was started. Whoever goes on with its memory, here or elsewhere, must offer the same. */
+typedef struct {
+    char *machine; /* "pc-i440fx-7.2" */
+    bool kvm;
+    char *nets_mtu; /* what its virtio cards were told, 0: nothing: "net0=9000,net1=0"; or NULL */
+} GuestHardware;
+
+void guest_hardware_clear(GuestHardware *hardware);
+G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(GuestHardware, guest_hardware_clear)
+
+/** guest_hardware_read: asks the QEMU that runs with @section. */
+bool guest_hardware_read(uint32_t vmid, const GuestSection *section, GuestHardware *hardware,
+                         GError **error);
