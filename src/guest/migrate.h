@@ -113,6 +113,18 @@ GPtrArray *guest_migrate_obstacles(StorageSet *set, const GuestConfig *config, c
                                    const char *target, const char *targetstorage, bool running,
                                    bool forced);
 
+/**
+ * guest_migrate_volume_obstacles:
+ * @states: (nullable): of the storages on @target, as storage_states_read() gives them
+ * @reasons: (element-type utf8): added to
+ *
+ * More of them, for every volume that @file names, in use or not: one that would be left behind, or
+ * whose storage the target lacks or has lost.
+ */
+void guest_migrate_volume_obstacles(StorageSet *set, const GuestFile *file, const char *target,
+                                    const char *targetstorage, JsonObject *states,
+                                    GPtrArray *reasons);
+
 /** guest_local_devices: (transfer full) (element-type utf8): keys that name something of this node
  */
 GPtrArray *guest_local_devices(const GuestSection *section);

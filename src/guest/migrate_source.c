@@ -4,6 +4,7 @@
 #include "guest/making.h"
 #include "guest/migrate_source_priv.h"
 #include "guest/unfinished.h"
+#include "storage/state.h"
 #include "sys/clock.h"
 
 /*
@@ -150,6 +151,9 @@ check_obstacles(const Source *source, bool running, GError **error)
     g_autoptr(GPtrArray) reasons =
         guest_migrate_obstacles(set, source->file->config, cfs_client_node(job->call.cfs),
                                 job->target, job->targetstorage, running, job->force && !running);
+    g_autoptr(JsonObject) states = storage_states_read(job->call.cfs, job->target);
+    guest_migrate_volume_obstacles(set, source->file, job->target, job->targetstorage, states,
+                                   reasons);
     for (guint i = 0; i < reasons->len; i++) {
         migrate_stamp(&job->call, "ERROR: %s", (char *)reasons->pdata[i]);
     }

@@ -84,6 +84,43 @@ test_others(void)
 }
 
 static void
+test_volumes(void)
+{
+    static const struct {
+        const char *config, *reason, *pairs;
+    } cases[] = {
+        { "scsi0: local:101/vm-101-disk-0.raw\n", "not owned by VM 100" },
+        { "[PENDING]\nscsi0: local:101/vm-101-disk-0.raw\n", "not owned by VM 100" },
+        { "scsi0: near:101/vm-101-disk-0.raw\n", NULL },
+        { "scsi0: local:9/base-9-disk-0.raw/100/vm-100-disk-0.qcow2\n", NULL },
+        { "efidisk0: mine:100/vm-100-disk-0.raw\n", "efidisk0: storage 'mine' is not available" },
+        { "tpmstate0: mine:100/vm-100-disk-0.raw\n", "tpmstate0: storage 'mine' is not available" },
+        { "unused0: mine:100/vm-100-disk-0.raw\n", "unused0: storage 'mine' is not available" },
+        { "unused0: mine:100/vm-100-disk-0.raw\n", NULL, "local" },
+        { "[one]\nvmstate: mine:100/vm-100-state-one.raw\n", "vmstate: storage 'mine'" },
+        { "ide2: far:iso/a.iso,media=cdrom\n", "ide2: storage 'far' on node 'node2' is lost" },
+        { "scsi0: local:100/vm-100-disk-0.raw\n", "storage 'far' on node 'node2' is lost", "far" },
+        { "unused0: far:100/vm-100-disk-0.raw\n", NULL },
+    };
+    g_autofree char *text = g_strconcat(storages, "\ndir: mine\n\tpath /mine\n\tnodes node1\n",
+                                        "\ndir: near\n\tpath /near\n\tshared 1\n", NULL);
+    g_autoptr(StorageSet) set = storage_set_parse(text, "node1");
+    g_autoptr(JsonObject) states = q_json_parse_object("{\"far\":{\"state\":\"lost\"}}", -1, NULL);
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_autoptr(GuestConfig) config = guest_config_parse(cases[i].config);
+        g_autoptr(GPtrArray) reasons = g_ptr_array_new_with_free_func(g_free);
+        GuestFile file = { .vmid = 100, .config = config };
+
+        g_test_message("%s", cases[i].config);
+        guest_migrate_volume_obstacles(set, &file, "node2", cases[i].pairs, states, reasons);
+        g_assert_cmpint(reasons->len, ==, cases[i].reason != NULL);
+        g_assert_true(cases[i].reason == NULL
+                      || strstr(reasons->pdata[0], cases[i].reason) != NULL);
+    }
+}
+
+static void
 test_targetstorage(void)
 {
     static const struct {
@@ -196,6 +233,7 @@ main(int argc, char **argv)
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/guest/migrate-check/snapshots", test_snapshots);
     g_test_add_func("/migrate-check/others", test_others);
+    g_test_add_func("/migrate-check/volumes", test_volumes);
     g_test_add_func("/migrate-check/targetstorage", test_targetstorage);
     g_test_add_func("/migrate-check/renamed", test_renamed);
     g_test_add_func("/migrate-check/renamed-elsewhere", test_renamed_elsewhere);
