@@ -170,6 +170,15 @@ strings(const GPtrArray *sids)
     return rows;
 }
 
+JsonArray *
+ha_kept_with(ApiCall *call, CfsClient *cfs, const char *sid)
+{
+    g_autoptr(HaAffinity) affinity = read_affinity(call, cfs, NULL);
+    const GPtrArray *together = affinity != NULL ? ha_affinity_together(affinity, sid) : NULL;
+
+    return together != NULL ? strings(together) : json_array_new();
+}
+
 JsonObject *
 ha_request_move(ApiCall *call, CfsClient *cfs, const char *action, const char *sid,
                 const char *node, GError **error)

@@ -72,6 +72,9 @@ void ha_fence_rows(CfsClient *cfs, GPtrArray *nodes, JsonArray *rows);
 JsonObject *ha_request_move(ApiCall *call, CfsClient *cfs, const char *action, const char *sid,
                             const char *node, GError **error);
 
+/** ha_kept_with: (transfer full): the services that rules keep together with @sid */
+JsonArray *ha_kept_with(ApiCall *call, CfsClient *cfs, const char *sid);
+
 /** ha_forget_resource: takes @sid out of HA, and with @purge out of every rule: together.
  *  Errors: Q_ERROR_NOT_FOUND */
 bool ha_forget_resource(CfsClient *cfs, const char *sid, bool purge, GError **error);

@@ -222,9 +222,10 @@ replication_move_names(const ReplicationMove *move)
 
 /* ------------------------------------------------------------------ the copy */
 
-ReplicationMove *
-replication_move_new(const ReplicationRun *run, uint32_t vmid, const char *target,
-                     const char *targetstorage, int64_t kib_s, GError **error)
+/* Looks, and changes nothing. */
+static ReplicationMove *
+plan_move(const ReplicationRun *run, uint32_t vmid, const char *target, const char *targetstorage,
+          int64_t kib_s, GError **error)
 {
     g_autoptr(GuestFile) file = guest_file_read(run->cfs, NULL, vmid, error);
     g_autoptr(GPtrArray) jobs = file != NULL ? replication_read_jobs(run->cfs, error) : NULL;
@@ -237,8 +238,7 @@ replication_move_new(const ReplicationRun *run, uint32_t vmid, const char *targe
     move->own = move->job == NULL;
     if (move->volumes == NULL || move->volumes->len == 0
         || !check_snapshots(move, file->config, vmid, targetstorage, error)
-        || !choose_names(move, file->config, vmid, targetstorage, error)
-        || (move->lock = left_lock(vmid, BEFORE_MS, error)) == NULL) {
+        || !choose_names(move, file->config, vmid, targetstorage, error)) {
         move_free(move);
         return NULL;
     }
@@ -258,6 +258,30 @@ replication_move_new(const ReplicationRun *run, uint32_t vmid, const char *targe
     move->run.names = move->names;
     move->run.files = move->files;
     return move;
+}
+
+ReplicationMove *
+replication_move_new(const ReplicationRun *run, uint32_t vmid, const char *target,
+                     const char *targetstorage, int64_t kib_s, GError **error)
+{
+    ReplicationMove *move = plan_move(run, vmid, target, targetstorage, kib_s, error);
+
+    if (move != NULL && (move->lock = left_lock(vmid, BEFORE_MS, error)) == NULL) {
+        g_clear_pointer(&move, move_free);
+    }
+    return move;
+}
+
+char *
+replication_move_obstacle(CfsClient *cfs, uint32_t vmid, const char *target,
+                          const char *targetstorage)
+{
+    g_autoptr(GError) error = NULL;
+    ReplicationRun run = { .cfs = cfs };
+    ReplicationMove *move = plan_move(&run, vmid, target, targetstorage, 0, &error);
+
+    g_clear_pointer(&move, move_free);
+    return error != NULL ? g_strdup(error->message) : NULL;
 }
 
 /* Whole generations, until so little changes during one that the rest can follow the guest. A guest

@@ -15,6 +15,10 @@ typedef struct ReplicationMove ReplicationMove;
 ReplicationMove *replication_move_new(const ReplicationRun *run, uint32_t vmid, const char *target,
                                       const char *targetstorage, int64_t kib_s, GError **error);
 
+/** replication_move_obstacle: (transfer full): why replication_move_new() would refuse, or NULL */
+char *replication_move_obstacle(CfsClient *cfs, uint32_t vmid, const char *target,
+                                const char *targetstorage);
+
 /** replication_move_names: (nullable): a GuestMigrate's volumes */
 const char *replication_move_names(const ReplicationMove *move);
 
