@@ -97,21 +97,6 @@ is_looked_after(CfsClient *cfs, const HaStatus *status, const char *sid, GError 
 }
 
 bool
-ha_status_ignores(const HaStatus *status)
-{
-    return g_strcmp0(status->disarm_mode, "ignore") == 0
-           && g_strcmp0(status->disarm_state, "disarmed") == 0;
-}
-
-bool
-ha_is_ignoring(CfsClient *cfs)
-{
-    g_autoptr(HaStatus) status = read_status(cfs);
-
-    return ha_status_ignores(status);
-}
-
-bool
 ha_takes_requests(CfsClient *cfs, const char *sid, GError **error)
 {
     g_autoptr(HaStatus) status = read_status(cfs);

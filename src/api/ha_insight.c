@@ -4,6 +4,7 @@
 #include "api/ha_priv.h"
 #include "api/index.h"
 #include "base/sorted.h"
+#include "guest/file.h"
 #include "ha/core/admission.h"
 #include "ha/core/explain.h"
 #include "ha/core/rules.h"
@@ -142,7 +143,7 @@ forget_ignored(CfsClient *cfs, const HaWorld *world, const char *sid)
 {
     HaConfig *config = g_hash_table_lookup(world->configs, sid);
 
-    if (config != NULL && !config->unmanaged && ha_is_ignoring(cfs)) {
+    if (config != NULL && !config->unmanaged && guest_ha_ignores_all(cfs)) {
         config->state = HA_REQUEST_IGNORED;
         g_hash_table_remove(world->status->services, sid);
     }

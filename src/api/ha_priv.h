@@ -79,11 +79,6 @@ JsonArray *ha_kept_with(ApiCall *call, CfsClient *cfs, const char *sid);
  *  Errors: Q_ERROR_NOT_FOUND */
 bool ha_forget_resource(CfsClient *cfs, const char *sid, bool purge, GError **error);
 
-/** ha_is_ignoring: HA is disarmed so that people do by hand what it does otherwise: its guests are
- *  guests as any other until it is armed again. */
-bool ha_is_ignoring(CfsClient *cfs);
-bool ha_status_ignores(const HaStatus *status);
-
 /** ha_takes_requests: whether the master would do what is asked of @sid, and not drop it: while HA
  * is disarmed, and for a service in error. Errors: the way out */
 bool ha_takes_requests(CfsClient *cfs, const char *sid, GError **error);

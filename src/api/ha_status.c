@@ -4,6 +4,7 @@
 #include "api/ha_insight.h"
 #include "api/ha_priv.h"
 #include "base/sorted.h"
+#include "guest/file.h"
 #include "ha/core/ends.h"
 #include "ha/core/env.h"
 #include "ha/core/status.h"
@@ -319,7 +320,7 @@ shown_state(const View *view, const HaService *service, const char *place, bool 
     if (!configured) {
         return "deleting";
     }
-    if (request == HA_REQUEST_IGNORED || ha_status_ignores(view->status)) {
+    if (request == HA_REQUEST_IGNORED || guest_ha_status_ignores_all(view->status)) {
         return "ignored";
     }
     if (place == NULL) {

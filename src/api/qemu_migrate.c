@@ -411,17 +411,6 @@ check_storages(ApiCall *call, CfsClient *cfs, const char *pairs, GError **error)
     return set != NULL;
 }
 
-/* Whether HA is to move it, or we. */
-static bool
-read_ha(CfsClient *cfs, uint32_t vmid, GuestHa *ha, GError **error)
-{
-    if (!guest_ha_read(cfs, vmid, ha, error)) {
-        return false;
-    }
-    ha->managed = ha->managed && !ha_is_ignoring(cfs);
-    return true;
-}
-
 static bool
 migrate_prepare(ApiCall *call, const void *data, GError **error)
 {
@@ -430,7 +419,7 @@ migrate_prepare(ApiCall *call, const void *data, GError **error)
     g_auto(GuestHa) ha = { 0 };
 
     if (cfs == NULL || !qemu_check_exists(call, args->vmid, error)
-        || !read_ha(cfs, args->vmid, &ha, error)) {
+        || !guest_ha_read(cfs, args->vmid, &ha, error)) {
         return false;
     }
     if (!api_is_root(call) && (args->force || args->migration_network != NULL)) {
@@ -564,7 +553,7 @@ migrate(ApiCall *call, const MigrateArgs *args, GError **error)
     GuestCall guest;
 
     if (!qemu_guest_call(call, args->vmid, &guest, error)
-        || !read_ha(guest.cfs, args->vmid, &ha, error)) {
+        || !guest_ha_read(guest.cfs, args->vmid, &ha, error)) {
         return false;
     }
     if (args->dry_run) {

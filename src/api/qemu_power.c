@@ -38,7 +38,7 @@ is_managed(ApiCall *call, uint32_t vmid, bool *managed, GError **error)
     if (cfs == NULL || !guest_ha_read(cfs, vmid, &ha, error)) {
         return false;
     }
-    *managed = ha.managed && !ha_is_ignoring(cfs);
+    *managed = ha.managed;
     return true;
 }
 

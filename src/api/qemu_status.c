@@ -471,7 +471,9 @@ add_ha(ApiCall *call, CfsClient *cfs, uint32_t vmid, JsonObject *object, GError 
         return false;
     }
     answer = json_object_new();
-    json_object_set_int_member(answer, "managed", ha.managed);
+    /* Clients ask whether it is a service, which it stays while HA is disarmed. */
+    json_object_set_int_member(answer, "managed",
+                               ha.state != NULL && strcmp(ha.state, "ignored") != 0);
     if (ha.state != NULL) {
         json_object_set_string_member(answer, "state", ha.state);
     }

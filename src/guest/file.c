@@ -256,6 +256,22 @@ guest_ha_clear(GuestHa *ha)
 }
 
 bool
+guest_ha_status_ignores_all(const HaStatus *status)
+{
+    return g_strcmp0(status->disarm_mode, "ignore") == 0
+           && g_strcmp0(status->disarm_state, "disarmed") == 0;
+}
+
+bool
+guest_ha_ignores_all(CfsClient *cfs)
+{
+    g_autofree char *text = cfs_read(cfs, "ha/manager_status", NULL, NULL, NULL);
+    g_autoptr(HaStatus) status = ha_status_parse(text, NULL);
+
+    return status != NULL && guest_ha_status_ignores_all(status);
+}
+
+bool
 guest_ha_read(CfsClient *cfs, uint32_t vmid, GuestHa *ha, GError **error)
 {
     g_autoptr(GError) missing = NULL;
@@ -276,7 +292,7 @@ guest_ha_read(CfsClient *cfs, uint32_t vmid, GuestHa *ha, GError **error)
             const char *state = q_section_get(section, "state", "started");
 
             ha->state = g_strdup(strcmp(state, "enabled") == 0 ? "started" : state);
-            ha->managed = strcmp(state, "ignored") != 0;
+            ha->managed = strcmp(state, "ignored") != 0 && !guest_ha_ignores_all(cfs);
         }
     }
     return true;

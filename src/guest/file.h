@@ -1,6 +1,7 @@
 #pragma once
 #include "cfs/client.h"
 #include "guest/core/config.h"
+#include "ha/core/status.h"
 #include "sys/file.h"
 
 /* A guest's configuration file in the cluster, with the version read, so that it is only replaced
@@ -64,12 +65,17 @@ QFileLock *guest_lock_moving(uint32_t vmid, int wait_ms, GError **error);
 
 /* What high availability asks of a guest. */
 typedef struct {
-    bool managed; /* it is a service, and not "ignored" */
-    char *state;  /* requested: "started", "stopped", …; NULL if not managed */
+    bool managed; /* it is a service, and HA ignores neither it nor all of them */
+    char *state;  /* requested: "started", "stopped", …; NULL if it is no service */
 } GuestHa;
 void guest_ha_clear(GuestHa *ha);
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(GuestHa, guest_ha_clear)
 bool guest_ha_read(CfsClient *cfs, uint32_t vmid, GuestHa *ha, GError **error);
+
+/** guest_ha_ignores_all: HA is disarmed so that people do by hand what it does otherwise: its
+ * guests are guests as any other until it is armed again. */
+bool guest_ha_ignores_all(CfsClient *cfs);
+bool guest_ha_status_ignores_all(const HaStatus *status);
 
 /** guest_ha_request: sets the requested state in ha/resources.cfg. */
 bool guest_ha_request(CfsClient *cfs, uint32_t vmid, const char *state, GError **error);

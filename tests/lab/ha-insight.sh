@@ -74,6 +74,8 @@ on node1 qm stop 100; ok "they stop a guest"
 guest_is_nowhere 100; ok "which ends at once"
 on node1 qm start 100 > /dev/null; ok "and start it"
 guest_runs_on 100 node1; ok "where they want it"
+on node1 qm suspend 100 --todisk 1 > /dev/null; ok "or suspend it to disk"
+on node1 qm resume 100 > /dev/null
 on node1 ha-manager crm-command arm-ha
 within 30 armed; ok "armed, it is looked after again"
 
