@@ -5,9 +5,13 @@
 #include "api/qemu_priv.h"
 #include "api/stream_network.h"
 #include "base/property_string.h"
+#include "guest/core/volumes.h"
+#include "guest/hardware.h"
 #include "guest/migrate.h"
+#include "replication/files.h"
 #include "replication/move.h"
 #include "replication/volumes.h"
+#include "storage/state.h"
 #include "sys/clock.h"
 
 /* Moving a guest to another node: the task, and the look before it. */
@@ -160,14 +164,73 @@ qemu_migrate_guest(ApiCall *call, const GuestCall *guest, const char *target, bo
 
 /* ------------------------------------------------------------------ the look before */
 
+/* Who has a copy on one node and names another has mostly made a slip, which costs a full copy. */
+static bool
+check_replicated(CfsClient *cfs, uint32_t vmid, const char *target, GError **error)
+{
+    g_autoptr(GPtrArray) jobs = guest_running(vmid) ? replication_read_jobs(cfs, NULL) : NULL;
+    bool replicated = false, there = false;
+
+    for (guint i = 0; jobs != NULL && i < jobs->len; i++) {
+        const ReplicationJob *job = jobs->pdata[i];
+
+        if (job->vmid == vmid && job->remove_job == NULL) {
+            replicated = true;
+            there = there || strcmp(job->target, target) == 0;
+        }
+    }
+    return !replicated || there
+           || q_set_error(error, Q_ERROR_CONFLICT,
+                          "Cannot live-migrate replicated VM to node '%s' - not a replication "
+                          "target. Use 'force' to override.",
+                          target);
+}
+
+typedef struct {
+    ApiCall *call;
+    CfsClient *cfs;
+    StorageSet *set;
+    const GuestFile *file;
+    const char *pairs;
+    bool force, managed;
+    const GuestHardware *hardware; /* empty if it does not run, or QEMU is too busy to say */
+} Look;
+
+/* What speaks against @target, as far as this node knows. */
+static GPtrArray *
+reasons_here(const Look *look, const char *target)
+{
+    const GuestFile *file = look->file;
+    bool running = guest_running(file->vmid);
+    g_autoptr(JsonObject) states = storage_states_read(look->cfs, target);
+    g_autoptr(GError) locked = NULL, replicated = NULL;
+    GPtrArray *reasons = guest_migrate_obstacles(look->set, file->config, look->call->node, target,
+                                                 look->pairs, running, look->force && !running);
+
+    guest_migrate_volume_obstacles(look->set, file, target, look->pairs, states, reasons);
+    /* That opens the images, and would say again much of what has been said. */
+    char *copying = reasons->len == 0
+                        ? replication_move_obstacle(look->cfs, file->vmid, target, look->pairs)
+                        : NULL;
+    if (copying != NULL) {
+        g_ptr_array_add(reasons, copying);
+    }
+    if (!guest_file_check_lock(file, false, &locked)) {
+        g_ptr_array_add(reasons, g_strdup(locked->message));
+    }
+    if (!look->force && !look->managed
+        && !check_replicated(look->cfs, file->vmid, target, &replicated)) {
+        g_ptr_array_add(reasons, g_strdup(replicated->message));
+    }
+    return reasons;
+}
+
 /* Everything that speaks against @target, from here and from there. */
 static GPtrArray *
-find_reasons(ApiCall *call, StorageSet *set, const GuestFile *file, const char *target,
-             const char *pairs, GHashTable *online)
+find_reasons(const Look *look, const char *target, GHashTable *online)
 {
-    GPtrArray *reasons = guest_migrate_obstacles(set, file->config, call->node, target, pairs,
-                                                 guest_running(file->vmid), false);
-    Asker asker = { call, target, file->vmid };
+    GPtrArray *reasons = reasons_here(look, target);
+    Asker asker = { look->call, target, look->file->vmid };
     g_autoptr(JsonObject) parameters = json_object_new();
     g_autoptr(GError) failed = NULL;
 
@@ -175,7 +238,11 @@ find_reasons(ApiCall *call, StorageSet *set, const GuestFile *file, const char *
         g_ptr_array_add(reasons, g_strdup("the node is offline"));
         return reasons;
     }
-    json_object_set_string_member(parameters, "source", call->node);
+    json_object_set_string_member(parameters, "source", look->call->node);
+    if (look->hardware->machine != NULL) {
+        json_object_set_string_member(parameters, "machine", look->hardware->machine);
+        json_object_set_boolean_member(parameters, "kvm", look->hardware->kvm);
+    }
     g_autoptr(JsonObject) answer = ask_target(false, parameters, &asker, &failed);
     JsonArray *rows = answer != NULL ? q_json_array(answer, "reasons") : NULL;
     if (answer == NULL) {
@@ -189,21 +256,28 @@ find_reasons(ApiCall *call, StorageSet *set, const GuestFile *file, const char *
 
 bool
 qemu_look_at_nodes(ApiCall *call, const GuestFile *file, const char *only, const char *pairs,
-                   QemuNodeFunc each, gpointer data, GError **error)
+                   bool force, QemuNodeFunc each, gpointer data, GError **error)
 {
     CfsClient *cfs = api_cfs(call, error);
     g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
     g_autoptr(GHashTable) online = NULL;
     g_autoptr(GPtrArray) nodes = set != NULL ? ha_cluster_nodes(call, cfs, &online, error) : NULL;
+    g_auto(GuestHardware) hardware = { 0 };
+    g_auto(GuestHa) ha = { 0 };
 
-    for (guint i = 0; nodes != NULL && i < nodes->len; i++) {
+    if (nodes == NULL || !guest_ha_read(cfs, file->vmid, &ha, error)) {
+        return false;
+    }
+    guest_hardware_read(file->vmid, guest_config_main(file->config), &hardware, NULL);
+    Look look = { call, cfs, set, file, pairs, force, ha.managed, &hardware };
+    for (guint i = 0; i < nodes->len; i++) {
         const char *node = nodes->pdata[i];
         if (strcmp(node, call->node) != 0 && (only == NULL || strcmp(node, only) == 0)) {
-            g_autoptr(GPtrArray) reasons = find_reasons(call, set, file, node, pairs, online);
+            g_autoptr(GPtrArray) reasons = find_reasons(&look, node, online);
             each(node, reasons, data);
         }
     }
-    return nodes != NULL;
+    return true;
 }
 
 static const ApiParam check_params[] = {
@@ -247,11 +321,12 @@ local_disks(CfsClient *cfs, const GuestFile *file)
 
     for (guint i = 0; volumes != NULL && i < volumes->len; i++) {
         g_autoptr(StorageVolume) volume = storage_volume_stat(set, volumes->pdata[i], NULL);
+        g_autofree char *use = guest_volume_use(file->config, volumes->pdata[i]);
         JsonObject *row = json_object_new();
         json_object_set_string_member(row, "volid", volumes->pdata[i]);
         json_object_set_int_member(row, "size", volume != NULL ? (int64_t)volume->size_bytes : 0);
         json_object_set_int_member(row, "cdrom", 0);
-        json_object_set_int_member(row, "is_unused", 0);
+        json_object_set_int_member(row, "is_unused", use == NULL);
         json_array_add_object_element(rows, row);
     }
     return rows;
@@ -281,7 +356,8 @@ check_run(ApiCall *call, const void *data, GError **error)
     json_object_set_array_member(answer, "allowed_nodes", verdicts.allowed);
     json_object_set_object_member(answer, "not_allowed_nodes", verdicts.refused);
     if (file == NULL
-        || !qemu_look_at_nodes(call, file, args->target, NULL, add_verdict, &verdicts, error)) {
+        || !qemu_look_at_nodes(call, file, args->target, NULL, false, add_verdict, &verdicts,
+                               error)) {
         json_object_unref(answer);
         return NULL;
     }
@@ -291,6 +367,8 @@ check_run(ApiCall *call, const void *data, GError **error)
     json_object_set_array_member(answer, "local_resources", local_resources(file));
     json_object_set_array_member(answer, "mapped-resources", json_array_new());
     json_object_set_object_member(answer, "mapped-resource-info", json_object_new());
+    g_autofree char *sid = g_strdup_printf("vm:%u", args->vmid);
+    json_object_set_array_member(answer, "dependent-ha-resources", ha_kept_with(call, cfs, sid));
     return q_json_node_object(answer);
 }
 
@@ -302,6 +380,8 @@ static const ApiColumn check_columns[] = {
     { "local_resources", API_STRINGS, .doc = "Devices of this node that hold it here." },
     { "mapped-resources", API_STRINGS, .doc = "Devices that other nodes have too." },
     { "mapped-resource-info", API_OBJECT, .doc = "More of these." },
+    { "dependent-ha-resources", API_STRINGS, .optional = true,
+      .doc = "Services that HA moves along with it." },
     { "has-dbus-vmstate", API_BOOLEAN, .doc = "It has connections that can move." },
     { 0 },
 };
@@ -341,7 +421,8 @@ static const ApiParam migrate_params[] = {
     API_PARAM(MigrateArgs, migration_network, API_STRING, .optional = true, .format = "CIDR",
               .doc = "Network for the stream."),
     API_PARAM(MigrateArgs, force, API_BOOLEAN, .optional = true,
-              .doc = "Move in spite of local devices (root@pam only)."),
+              .doc = "Move in spite of local devices, or past the targets of its replication "
+                     "(root@pam only)."),
     API_PARAM(MigrateArgs, postcopy, API_BOOLEAN, .optional = true, .def = "0",
               .doc = "If the guest writes faster than the link carries, let it go ahead of its "
                      "memory: should a node or the network fail before that has come, the guest "
@@ -449,7 +530,7 @@ migrate_prepare(ApiCall *call, const void *data, GError **error)
     if (ha.managed) {
         api_set_task(call, "hamigrate", NULL);
     }
-    return true;
+    return ha.managed || args->force || check_replicated(cfs, args->vmid, args->target, error);
 }
 
 static void
@@ -559,8 +640,8 @@ migrate(ApiCall *call, const MigrateArgs *args, GError **error)
     if (args->dry_run) {
         g_autoptr(GuestFile) file = guest_file_read(guest.cfs, NULL, args->vmid, error);
         return file != NULL
-               && qemu_look_at_nodes(call, file, NULL, args->targetstorage, say_verdict, call,
-                                     error);
+               && qemu_look_at_nodes(call, file, NULL, args->targetstorage, args->force,
+                                     say_verdict, call, error);
     }
     if (ha.managed) {
         return request_ha(call, guest.cfs, args, error);

@@ -31,6 +31,8 @@ on node1 ha-manager rules remove apart; on node1 ha-manager rules remove home; o
 
 # --- together
 on node1 ha-manager rules add resource-affinity pair --affinity positive --resources 100,101; ok "two services are kept together"
+is "$(on node1 pvesh get /nodes/node1/qemu/100/migrate --output-format json | jq -r '."dependent-ha-resources"[]')" "vm:101" \
+    "which the look before a move tells"
 is "$(on node1 ha-manager migrate 100 node2)" "*vm:100 to node 'node2'*goes along: vm:101*" "a move says who goes along"
 within 90 guest_runs_on 100 node2; ok "it moves"
 within 60 guest_runs_on 101 node2; ok "and the other one with it"

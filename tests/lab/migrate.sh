@@ -176,6 +176,24 @@ is "$(guest_read 101)" "one"                                        "with its di
 same "$(guest_boot_id 101)" "$boot"                                 "and its memory of then"
 on node2 qm stop 101 > /dev/null
 
+# The look before knows what the move would be refused for.
+look() { on node1 qm migrate 103 node2 --dry-run 1 "$@" 2>&1; }
+on node1 qm create 103 --memory 32 --scsi0 local:0.01 --scsi1 local:0.01 > /dev/null
+on node1 qm set 103 --delete scsi1 --lock backup
+is "$(look)" "*node2: no: VM is locked (backup)*" "the look before knows of a lock"
+on node1 qm unlock 103
+same "$(on node1 pvesh get /nodes/node1/qemu/103/migrate --output-format json | jq -c '[.local_disks[].is_unused]')" "[0,1]" \
+    "and which disk is unused"
+on node1 qm start 103 > /dev/null
+on node1 pvesr create-local-job 103-0 node3 --disable 1
+is "$(look --targetstorage shared)" "*node2: no: *not a replication target*node3: no: job 103-0 copies*" "and what a replication job forbids"
+is "$(on node1 qm migrate 103 node2 --online 2>&1)" "*Cannot live-migrate replicated VM to node 'node2'*" "as the move does"
+log=$(on node1 qm migrate 103 node2 --online --force 2>&1); ok "unless it is forced"
+on node2 qm stop 103 > /dev/null
+on node2 qm create 104 --scsi0 local:103/vm-103-disk-1.raw > /dev/null
+log=$(on node2 qm migrate 104 node1 2>&1)
+is "$log" "*can't migrate local disk*not owned by VM 104*" "a local disk of another guest is not left behind"
+
 # Under HA the manager moves it, and qm waits for that. This guest has no system: nothing waits for one.
 ha_has() { on node1 ha-manager status | grep -q "vm:102 ($1)"; }
 on node1 qm create 102 --memory 32 --scsi0 shared:0.01,format=qcow2 --net0 virtio,bridge=vmbr0 > /dev/null
