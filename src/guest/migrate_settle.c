@@ -125,6 +125,17 @@ tell_source(uint32_t vmid, JsonObject *state, const char *word, const char *why)
     q_file_write_atomic(path, text, strlen(text), 0600, NULL);
 }
 
+static void
+share_cpu(CfsClient *cfs, uint32_t vmid)
+{
+    GuestCall call = { .cfs = cfs, .vmid = vmid, .say = say_log };
+    g_autoptr(GuestFile) file = guest_file_read(cfs, NULL, vmid, NULL);
+
+    if (file != NULL) {
+        guest_share_cpu(&call, guest_config_main(file->config));
+    }
+}
+
 /* Committed, but the task died before `cont`. */
 static void
 settle_target(CfsClient *cfs, const CfsRun *run)
@@ -161,6 +172,7 @@ settle_target(CfsClient *cfs, const CfsRun *run)
     q_warn("VM %u was handed over to this node, and its task has died: it runs now", run->vmid);
     migrate_tls_remove(qmp, run->vmid);
     tell_source(run->vmid, state, "running", NULL);
+    share_cpu(cfs, run->vmid);
 }
 
 static const CfsRun *

@@ -498,6 +498,8 @@ let_run(Target *target, GError **error)
     bool whole = target->view.qemu == MIGRATION_QEMU_COMPLETED || target_take_memory(target, error);
     migrate_tls_remove(target->qmp, call->vmid);
     if (whole) {
+        /* Not before: the limit would hold for the stream, and for us while the guest waits. */
+        guest_share_cpu(call, guest_config_main(target->config));
         guest_hook_arriving(call, target->job->source, "post-start", NULL, NULL);
     }
     return whole;

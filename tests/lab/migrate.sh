@@ -178,7 +178,7 @@ on node2 qm stop 101 > /dev/null
 
 # The look before knows what the move would be refused for.
 look() { on node1 qm migrate 103 node2 --dry-run 1 "$@" 2>&1; }
-on node1 qm create 103 --memory 32 --scsi0 local:0.01 --scsi1 local:0.01 > /dev/null
+on node1 qm create 103 --memory 32 --cpuunits 200 --scsi0 local:0.01 --scsi1 local:0.01 > /dev/null
 on node1 qm set 103 --delete scsi1 --lock backup
 is "$(look)" "*node2: no: VM is locked (backup)*" "the look before knows of a lock"
 on node1 qm unlock 103
@@ -189,6 +189,9 @@ on node1 pvesr create-local-job 103-0 node3 --disable 1
 is "$(look --targetstorage shared)" "*node2: no: *not a replication target*node3: no: job 103-0 copies*" "and what a replication job forbids"
 is "$(on node1 qm migrate 103 node2 --online 2>&1)" "*Cannot live-migrate replicated VM to node 'node2'*" "as the move does"
 log=$(on node1 qm migrate 103 node2 --online --force 2>&1); ok "unless it is forced"
+within 20 on node2 sh -c 'grep -rq "cpuunits have no effect" /var/log/pve/tasks ||
+    find /sys/fs/cgroup -path "*/103/cpu.weight" -exec cat {} + | grep -qx 200'
+ok "it has its share of the processors there, or is told that this machine gives none"
 on node2 qm stop 103 > /dev/null
 on node2 qm create 104 --scsi0 local:103/vm-103-disk-1.raw > /dev/null
 log=$(on node2 qm migrate 104 node1 2>&1)
