@@ -15,6 +15,7 @@ typedef struct {
     char *machine;
     char *nets_mtu;
     bool kvm;
+    bool paused;
     bool postcopy;
     char *generation;
     char *migration_network;
@@ -136,6 +137,8 @@ static const ApiParam incoming_params[] = {
               .doc = "Of this node's lease, 0.0: not under HA."),
     API_PARAM(IncomingArgs, migration_network, API_STRING, .optional = true, .format = "CIDR",
               .doc = "Network for the stream."),
+    API_PARAM(IncomingArgs, paused, API_BOOLEAN, .optional = true, .def = "0",
+              .doc = "It is paused, and stays so."),
     API_PARAM(IncomingArgs, postcopy, API_BOOLEAN, .optional = true, .def = "0",
               .doc = "It may come ahead of its memory."),
     API_PARAM(IncomingArgs, volumes, API_STRING, .optional = true,
@@ -204,6 +207,7 @@ incoming_run(ApiCall *call, const void *data, GError **error)
         .machine = args->machine,
         .nets_mtu = args->nets_mtu,
         .kvm = args->kvm,
+        .paused = args->paused,
         .postcopy = args->postcopy,
         .volumes = args->volumes,
         .ask_source = ask_source,

@@ -74,6 +74,7 @@ typedef struct {
     const char *machine;   /* type that the guest runs with */
     const char *nets_mtu;  /* (nullable): as in GuestHardware */
     bool kvm;              /* it runs with KVM */
+    bool paused;           /* by its user, and is to stay so */
     bool postcopy;         /* it may come ahead of its memory */
     const char *volumes;   /* (nullable): as in GuestMigrate */
     GuestSourceState (*ask_source)(gpointer data);

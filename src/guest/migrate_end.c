@@ -81,7 +81,9 @@ static void
 forget_stop(const Source *source)
 {
     g_autofree char *stopped = migrate_stopped_path(source->job->call.vmid);
+    g_autofree char *paused = migrate_paused_path(source->job->call.vmid);
 
+    unlink(paused);
     if (source->view.early) {
         unlink(stopped);
     }
@@ -151,6 +153,15 @@ has_run_on(const Source *source)
                || (source->view.cancelled && source->view.qemu == MIGRATION_QEMU_ACTIVE));
 }
 
+/* One that was paused, and never came to the switch-over, still has its disks. */
+static bool
+take_back(const Source *source, Qmp *qmp, GError **error)
+{
+    g_autofree char *status = source->was_running ? NULL : qmp_status(qmp, QMP_COMMAND_MS, NULL);
+
+    return g_strcmp0(status, "paused") == 0 || migrate_let_run(qmp, !source->was_running, error);
+}
+
 /* After a committed ABORT: whatever QEMU is doing ends, and the guest goes on as before. */
 static void
 resume_here(Source *source, bool has_run)
@@ -176,9 +187,7 @@ resume_here(Source *source, bool has_run)
         }
         migration_progress_clear(&progress);
     }
-    bool runs =
-        !source->was_running || (has_run ? qmp_let_run(qmp, &error) : migrate_let_run(qmp, &error));
-    if (!runs) {
+    if (!(has_run ? qmp_let_run(qmp, &error) : take_back(source, qmp, &error))) {
         migrate_stamp(call, "WARN: %s", error->message);
         return;
     }

@@ -1,5 +1,6 @@
 #include <string.h>
 #include "guest/migrate_source_priv.h"
+#include "guest/unfinished.h"
 #include "sys/clock.h"
 
 /* Before anything moves: what runs here, what the target offers, and the records of it. */
@@ -37,6 +38,7 @@ look_at_state(Source *source, GError **error)
     g_autofree char *status = guest_qmp_status(source->job->call.vmid, error);
 
     source->was_running = g_strcmp0(status, "running") == 0;
+    source->paused = !source->was_running && !guest_still_is_noted(source->job->call.vmid);
     return status != NULL
            && (source->was_running || g_strcmp0(status, "paused") == 0
                || q_set_error(error, Q_ERROR_CONFLICT, "VM %u is '%s': it cannot be moved live",
@@ -81,6 +83,9 @@ ask(Source *source, bool begin, GError **error)
         }
         if (source->hardware.nets_mtu != NULL) {
             json_object_set_string_member(parameters, "nets-host-mtu", source->hardware.nets_mtu);
+        }
+        if (source->paused) {
+            json_object_set_boolean_member(parameters, "paused", TRUE);
         }
         if (job->postcopy) {
             json_object_set_boolean_member(parameters, "postcopy", TRUE);
@@ -189,6 +194,10 @@ migrate_wait_for_target(Source *source, int *port, char **address, GError **erro
 {
     int64_t began_ms = q_clock_mono_ms(), deadline_ms = began_ms + TARGET_READY_MS;
 
+    /* Had a dead run of replication stopped it, the copy of its disks has let it go on. */
+    if (source->paused && !look_at_state(source, error)) {
+        return false;
+    }
     migrate_stamp(&source->job->call, "starting VM %u on remote node '%s'", source->job->call.vmid,
                   source->job->target);
     g_autoptr(JsonObject) begun = ask(source, true, error);

@@ -64,5 +64,13 @@ bool migrate_serves(uint32_t vmid);
 
 bool migrate_continue(Qmp *qmp, GError **error); /* from the pause before the switch-over */
 
-/** migrate_let_run: `cont`, and tells the network where the guest is. */
-bool migrate_let_run(Qmp *qmp, GError **error);
+/** migrate_paused_path: (transfer full): a file that exists while the memory of a guest leaves that
+ *  its user has paused: QEMU forgets that at the switch-over. */
+char *migrate_paused_path(uint32_t vmid);
+
+/**
+ * migrate_let_run: `cont`, and tells the network where the guest is.
+ * @paused: it is stopped again at once. Only `cont` makes QEMU before 10.0 take its disks (S48);
+ *   without them it aborts at the next snapshot or migration.
+ */
+bool migrate_let_run(Qmp *qmp, bool paused, GError **error);

@@ -97,6 +97,12 @@ migrate_stopped_path(uint32_t vmid)
     return g_strdup_printf(Q_RUN_DIR "/postcopy-%u", vmid);
 }
 
+char *
+migrate_paused_path(uint32_t vmid)
+{
+    return g_strdup_printf(Q_RUN_DIR "/paused-%u", vmid);
+}
+
 void
 migrate_tell_broken(uint32_t vmid, bool broken)
 {
@@ -142,12 +148,15 @@ migrate_serves(uint32_t vmid)
 }
 
 bool
-migrate_let_run(Qmp *qmp, GError **error)
+migrate_let_run(Qmp *qmp, bool paused, GError **error)
 {
     g_autoptr(JsonObject) rounds = json_object_new();
 
     if (!qmp_let_run(qmp, error)) {
         return false;
+    }
+    if (paused) { /* no error: whoever hears of one ends the guest */
+        qmp_do(qmp, "stop", NULL, QMP_COMMAND_MS, NULL);
     }
     json_object_set_int_member(rounds, "initial", 50);
     json_object_set_int_member(rounds, "max", 550);

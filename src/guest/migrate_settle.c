@@ -38,7 +38,11 @@ continue_source(const CfsMig *mig)
     /* Paused by its user it stays paused; by the migration it goes on. */
     g_autofree char *stopped = migrate_stopped_path(mig->vmid);
     bool ours = unlink(stopped) == 0 || g_strcmp0(status, "postmigrate") == 0;
-    if (ours && !migrate_let_run(qmp, &error)) {
+    g_autofree char *note = migrate_paused_path(mig->vmid);
+    bool paused = unlink(note) == 0;
+    /* Cancelled at the switch-over, only one that ran finds back to its state by itself. */
+    ours = ours || (paused && g_strcmp0(status, "finish-migrate") == 0);
+    if (ours && !migrate_let_run(qmp, paused, &error)) {
         q_warn("VM %u: %s", mig->vmid, error->message);
     }
 }
@@ -162,7 +166,7 @@ settle_target(CfsClient *cfs, const CfsRun *run)
         return; /* post-copy: its devices are still to come */
     }
     migration_progress_clear(&progress);
-    if (qmp == NULL || !migrate_let_run(qmp, &error)) {
+    if (qmp == NULL || !migrate_let_run(qmp, q_json_bool(state, "stays-paused", false), &error)) {
         GuestCall call = { .cfs = cfs, .vmid = run->vmid, .say = say_log };
         q_warn("VM %u was handed over to this node, but cannot run: %s", run->vmid, error->message);
         guest_kill(&call, NULL);

@@ -19,6 +19,7 @@ typedef struct {
     CfsGeneration own_generation;
     GuestHardware hardware;
     bool was_running;
+    bool paused;   /* by its user */
     bool reserved; /* that disks go there is on record */
     bool prepared; /* that the guest does */
     MigrationView view;

@@ -97,11 +97,14 @@ migrate_begin_stream(Source *source, const char *address, int port, GError **err
     const GuestCall *call = &source->job->call;
     g_autoptr(Qmp) qmp = qmp_connect(call->vmid, QMP_CONNECT_MS, error);
     g_autofree char *stopped = migrate_stopped_path(call->vmid);
+    g_autofree char *paused = migrate_paused_path(call->vmid);
 
     unlink(stopped); /* of an earlier one */
+    unlink(paused);
     choose_downtime(source);
     if (qmp == NULL || !migrate_tls_add(qmp, call->cfs, call->vmid, false, error)
-        || !set_parameters(source, qmp, error)) {
+        || !set_parameters(source, qmp, error)
+        || (source->paused && !q_file_write_atomic(paused, "", 0, 0600, error))) {
         return false;
     }
     source->began_ms = source->moved_ms = source->reported_ms = q_clock_mono_ms();

@@ -74,6 +74,7 @@ target_tell_state(const Target *target, const char *state, const char *error)
     json_object_set_string_member(object, "address", target->job->address);
     json_object_set_int_member(object, "port", target->port);
     json_object_set_int_member(object, "offers", target->offers);
+    json_object_set_boolean_member(object, "stays-paused", target->job->paused);
     if (error != NULL) {
         json_object_set_string_member(object, "error", error);
     }
@@ -484,17 +485,18 @@ let_run(Target *target, GError **error)
     if (target->view.qemu != MIGRATION_QEMU_COMPLETED) {
         migrate_tls_stop(target->qmp, NULL); /* the last moment when QEMU surely answers */
     }
-    if (!migrate_let_run(target->qmp, NULL)) {
+    if (!migrate_let_run(target->qmp, target->job->paused, NULL)) {
         /* It is complete and ours: a lost conversation must not cost the guest its memory. */
         g_clear_pointer(&target->qmp, qmp_free);
         target->qmp = qmp_connect(call->vmid, QMP_CONNECT_MS, error);
-        if (target->qmp == NULL || !migrate_let_run(target->qmp, error)) {
+        if (target->qmp == NULL || !migrate_let_run(target->qmp, target->job->paused, error)) {
             return false;
         }
     }
     target->ran_ms = q_clock_mono_ms();
     target_tell_state(target, "running", NULL);
-    migrate_stamp(call, "VM %u runs on this node", call->vmid);
+    migrate_stamp(call, "VM %u %s on this node", call->vmid,
+                  target->job->paused ? "stays paused" : "runs");
     bool whole = target->view.qemu == MIGRATION_QEMU_COMPLETED || target_take_memory(target, error);
     migrate_tls_remove(target->qmp, call->vmid);
     if (whole) {

@@ -103,6 +103,14 @@ guest_still_end(const GuestCall *call)
     forget_note(call->vmid, STILL);
 }
 
+bool
+guest_still_is_noted(uint32_t vmid)
+{
+    g_autofree char *path = note_path(vmid, STILL);
+
+    return access(path, F_OK) == 0;
+}
+
 void
 guest_storage_note(uint32_t vmid)
 {

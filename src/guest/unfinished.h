@@ -13,7 +13,8 @@
 /** guest_still_begin: notes that the guest is about to be frozen or stopped for a moment, so that
  * it goes on even if nobody lives to say so. Under its file lock. */
 void guest_still_begin(const GuestCall *call);
-void guest_still_end(const GuestCall *call); /* it goes on, or was never stopped */
+void guest_still_end(const GuestCall *call);
+bool guest_still_is_noted(uint32_t vmid); /* it goes on, or was never stopped */
 
 /** guest_start_begin: notes that a QEMU of run @start_id is about to exist that nobody has let run
  *  yet: if nobody lives to do so, it ends, or goes on with the memory that it has been given. */

@@ -192,6 +192,13 @@ log=$(on node1 qm migrate 103 node2 --online --force 2>&1); ok "unless it is for
 within 20 on node2 sh -c 'grep -rq "cpuunits have no effect" /var/log/pve/tasks ||
     find /sys/fs/cgroup -path "*/103/cpu.weight" -exec cat {} + | grep -qx 200'
 ok "it has its share of the processors there, or is told that this machine gives none"
+on node2 pvesr delete 103-0 --force > /dev/null
+on node2 qm suspend 103
+on node2 qm migrate 103 node1 --online > /dev/null && on node1 qm migrate 103 node2 --online > /dev/null
+ok "a paused guest moves, and moves again"
+same "$(on node2 qm status 103)" "status: paused"  "it stays paused"
+on node2 qm resume 103
+same "$(on node2 qm status 103)" "status: running" "until it is resumed"
 on node2 qm stop 103 > /dev/null
 on node2 qm create 104 --scsi0 local:103/vm-103-disk-1.raw > /dev/null
 log=$(on node2 qm migrate 104 node1 2>&1)
