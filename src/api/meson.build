@@ -9,6 +9,6 @@ api = static_library('api',
   'ha_commands.c', 'ha_common.c', 'ha_fence.c', 'ha_insight.c', 'ha_groups.c', 'ha_resources.c', 'ha_rules.c', 'ha_status.c', 'ha_tasks.c',
   'console.c', 'cluster_certs.c', 'cluster_config.c', 'cluster_cpu.c', 'cluster_delete.c', 'cluster_join.c', 'cluster_leave.c',
   'cluster_nodes.c', 'cluster_options.c', 'cluster_recover.c', 'cluster_status.c', 'cluster_tree.c', 'cluster_witness.c',
-  'cluster_events.c', 'cluster_backup.c', 'cluster_jobs.c', 'cluster_resources.c', 'bulk.c', 'nodes.c', 'nodes_capabilities.c', 'nodes_host.c', 'nodes_log.c', 'nodes_network.c', 'nodes_network_apply.c', 'nodes_services.c', 'nodes_system.c', 'openapi.c', 'pools.c', 'rrddata.c', 'stream.c', 'stream_network.c', 'tasks.c', 'version.c',
+  'cluster_events.c', 'cluster_backup.c', 'cluster_jobs.c', 'cluster_resources.c', 'bulk.c', 'nodes.c', 'nodes_capabilities.c', 'nodes_config.c', 'nodes_host.c', 'nodes_log.c', 'nodes_network.c', 'nodes_network_apply.c', 'nodes_services.c', 'nodes_system.c', 'openapi.c', 'pools.c', 'rrddata.c', 'stream.c', 'stream_network.c', 'tasks.c', 'version.c',
   dependencies: [api_deps, cc.find_library('crypt')])
 api_dep = declare_dependency(link_with: api, dependencies: [api_deps, cc.find_library('crypt')])

@@ -377,6 +377,8 @@ const ApiMethod *const api_nodes_methods[] = {
     &api_nodes_service_reload,
     &api_nodes_syslog,
     &api_nodes_journal,
+    &api_nodes_config,
+    &api_nodes_set_config,
     &api_nodes_dns,
     &api_nodes_set_dns,
     &api_nodes_hosts,

@@ -54,4 +54,8 @@ extern const ApiMethod api_nodes_capabilities_cpu;
 extern const ApiMethod api_nodes_capabilities_flags;
 extern const ApiMethod api_nodes_capabilities_machines;
 
+/* nodes_config.c */
+extern const ApiMethod api_nodes_config;
+extern const ApiMethod api_nodes_set_config;
+
 extern const ApiMethod *const api_nodes_methods[];

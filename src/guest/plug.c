@@ -2,6 +2,7 @@
 #include <string.h>
 #include "base/sorted.h"
 #include "guest/copy.h"
+#include "guest/core/balloon.h"
 #include "guest/core/drive.h"
 #include "guest/core/pending.h"
 #include "guest/core/plug.h"
@@ -335,8 +336,12 @@ set_balloon(Plug *plug, const GuestSection *section, GError **error)
 {
     int64_t memory = guest_config_memory_mib(section);
     int64_t target = guest_get_int(section, "balloon", 0);
-    JsonObject *arguments = json_object_new();
+    GuestBalloon automatic;
 
+    if (guest_balloon_bounds(section, &automatic)) {
+        return true; /* a bound, not a size: the next round of ballooning heeds it */
+    }
+    JsonObject *arguments = json_object_new();
     json_object_set_int_member(arguments, "value",
                                (target > 0 ? MIN(target, memory) : memory) << 20);
     return qmp_do(plug->qmp, "balloon", arguments, QMP_COMMAND_MS, error);

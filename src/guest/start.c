@@ -276,13 +276,15 @@ guest_watch_memory(Qmp *qmp)
     qmp_do(qmp, "qom-set", arguments, QMP_COMMAND_MS, NULL);
 }
 
+/* It boots with its lower bound, and gets more as the node can spare it. A saved state has its
+ * balloon as it was. */
 static bool
 set_balloon(Qmp *qmp, const Start *start, GError **error)
 {
     const GuestSection *section = guest_config_main(start->config);
     int64_t target = guest_get_int(section, "balloon", 0);
 
-    if (target <= 0 || target >= guest_config_memory_mib(section)) {
+    if (start->state != NULL || target <= 0 || target >= guest_config_memory_mib(section)) {
         return true;
     }
     JsonObject *arguments = json_object_new();

@@ -1,5 +1,6 @@
 #include "guest/steward.h"
 #include <gio/gio.h>
+#include "guest/ballooning.h"
 #include "guest/lifecycle.h"
 #include "guest/migrate.h"
 #include "guest/onboot.h"
@@ -17,9 +18,10 @@ struct GuestSteward {
     GuestWatchFunc notify;
     gpointer data;
     CfsClient *cfs; /* only to hear of quorum */
-    guint round_source, soon_source, still_source;
+    guint round_source, soon_source, still_source, balloon_source;
     bool busy, again; /* a look is under way; another one is wanted after it */
     bool boots;       /* guests are started with the node, which takes as long as they ask for */
+    bool balloons;    /* a round of ballooning is under way */
     int refs;         /* the daemon, and what is under way */
 };
 
@@ -149,6 +151,41 @@ look_at_still(gpointer data)
 }
 
 static void
+balloon(GTask *task, gpointer source, gpointer program, GCancellable *cancellable)
+{
+    g_autoptr(CfsClient) cfs = cfs_client_connect(program, NULL);
+
+    if (cfs != NULL) {
+        guest_ballooning_round(cfs);
+    }
+    g_task_return_boolean(task, TRUE);
+}
+
+static void
+ballooned(GObject *source, GAsyncResult *result, gpointer data)
+{
+    GuestSteward *steward = data;
+
+    steward->balloons = false;
+    steward_unref(steward);
+}
+
+static gboolean
+look_at_balloons(gpointer data)
+{
+    GuestSteward *steward = data;
+
+    if (!steward->balloons) {
+        steward->balloons = true;
+        steward->refs++;
+        g_autoptr(GTask) task = g_task_new(NULL, NULL, ballooned, steward);
+        g_task_set_task_data(task, g_strdup(steward->program), g_free);
+        g_task_run_in_thread(task, balloon);
+    }
+    return G_SOURCE_CONTINUE;
+}
+
+static void
 on_event(uint32_t vmid, GuestWatchEvent event, gpointer data)
 {
     GuestSteward *steward = data;
@@ -205,6 +242,7 @@ guest_steward_new(const char *program, GuestWatchFunc notify, gpointer data)
     cfs_client_watch(steward->cfs, no_prefixes, records, on_cluster, steward);
     steward->round_source = g_timeout_add_seconds(ROUND_S, look_again, steward);
     steward->still_source = g_timeout_add_seconds(STILL_S, look_at_still, steward);
+    steward->balloon_source = g_timeout_add_seconds(GUEST_BALLOONING_S, look_at_balloons, steward);
     return steward;
 }
 
@@ -215,6 +253,7 @@ guest_steward_free(GuestSteward *steward)
         g_clear_handle_id(&steward->round_source, g_source_remove);
         g_clear_handle_id(&steward->soon_source, g_source_remove);
         g_clear_handle_id(&steward->still_source, g_source_remove);
+        g_clear_handle_id(&steward->balloon_source, g_source_remove);
         g_clear_pointer(&steward->watch, guest_watch_free);
         g_clear_pointer(&steward->cfs, cfs_client_free);
         steward_unref(steward);

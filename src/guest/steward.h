@@ -4,7 +4,7 @@
 /*
  * Looks after this node's guests for a daemon (lrmd): a guest that has powered off is ended, what
  * is on record and what runs are brought together (S43) when a guest ends, after each new epoch,
- * and once a minute. Nothing of it waits in the main loop.
+ * and once a minute; balloons follow the memory of the node. Nothing of it waits in the main loop.
  */
 typedef struct GuestSteward GuestSteward;
 

@@ -62,6 +62,11 @@ within 10 guest_beats 100;                          ok "and the guest works"
 on node1 qm clone 100 103 --snapname morning;       ok "a copy of what the running guest was in the morning"
 on node1 qm destroy 103
 
+# Balloons move while the day goes on.
+has_mib() { [ $(($(on node1 qm status 100 --verbose | sed -n 's/^balloon: //p') >> 20)) = "$1" ]; }
+on node1 pvesh set /nodes/node1/config --ballooning-target 0
+on node1 qm set 100 --balloon 124
+
 # --- changes while it runs ------------------------------------------------------------------------
 on node1 qm disk resize 100 virtio0 +1G;            ok "the disk grows"
 is "$(on node1 qm config 100)" "*virtio0:*size=2G*" "to 2 GiB"
@@ -98,6 +103,9 @@ is "$(on node1 qm config 100)" "*virtio0: shared:100/*" "and is there"
 is "$(guest_read 100)" "before"                     "with what was on it"
 same "$(guest_boot_id 100)" "$boot"                 "and the guest never stopped"
 
+within 60 has_mib 124;                              ok "a node without memory to spare leaves it its lower bound"
+on node1 pvesh set /nodes/node1/config --ballooning-target 100
+
 # --- a copy of it ---------------------------------------------------------------------------------
 on node1 qm clone 100 101 --name copy;              ok "a full clone of the running guest"
 isnt "$(on node1 qm config 101)" "*$(on node1 qm config 100 | sed -n 's/^net0: virtio=\([^,]*\).*/\1/p')*" "has an address of its own"
@@ -130,6 +138,8 @@ same "$(shared_memory)" "pve-shm-both"              "which stays for the second"
 on node1 qm stop 105
 same "$(shared_memory)" ""                          "and goes with it"
 on node1 qm destroy 104; on node1 qm destroy 105
+
+within 60 has_mib 128;                              ok "with memory to spare, the first guest has got all of its own back"
 
 # --- evening: saved to disk, and on in the morning ------------------------------------------------
 on node1 bash -c 'qm suspend 100 --todisk 1 > /dev/null 2>&1 &
