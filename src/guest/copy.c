@@ -1,6 +1,7 @@
 #include "guest/copy.h"
 #include <string.h>
 #include "guest/core/drive.h"
+#include "guest/core/volumes.h"
 #include "guest/disks.h"
 #include "guest/unfinished.h"
 #include "storage/volume.h"
@@ -50,15 +51,19 @@ guest_copy_stopped(const GuestCopy *copy, const char *from, const char *snapshot
 bool
 guest_disks_answer(StorageSet *set, const GuestSection *section, GError **error)
 {
-    g_autoptr(GPtrArray) images = guest_images(section);
+    g_autoptr(GPtrArray) keys = guest_section_keys(section);
 
-    for (guint i = 0; i < images->len; i++) {
-        const GuestImage *image = images->pdata[i];
-        g_autofree char *name = g_strndup(image->volume, strcspn(image->volume, ":"));
-        Storage *storage = image->volume[0] != '/' ? storage_get(set, name, NULL) : NULL;
+    for (guint i = 0; i < keys->len; i++) {
+        const char *key = keys->pdata[i];
+        g_autofree char *volume = guest_volume_of(section, key);
 
+        if (volume == NULL || g_str_has_prefix(key, "unused")) {
+            continue;
+        }
+        g_autofree char *name = g_strndup(volume, strcspn(volume, ":"));
+        Storage *storage = storage_get(set, name, NULL);
         if (storage != NULL && storage_is_lost(storage) && !storage_activate(storage, error)) {
-            return q_prefix_error(error, "%s: ", image->key);
+            return q_prefix_error(error, "%s: ", key);
         }
     }
     return true;
@@ -517,7 +522,8 @@ guest_mirrors_settle(const GuestCopy *copy, GError **error)
             return false;
         }
         if (job != NULL
-            && (!check_image(copy, image->key, error)
+            && (!guest_disks_answer(copy->set, copy->section, error)
+                || !check_image(copy, image->key, error)
                 || !guest_mirror_end(copy, image->key, error))) {
             return false;
         }

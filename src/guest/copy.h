@@ -47,8 +47,8 @@ void guest_close_moved(Qmp *qmp, const char *key);
  *  configuration names: both have all until it is stopped */
 bool guest_mirrors_settle(const GuestCopy *copy, GError **error);
 
-/** guest_disks_answer: QEMU asks the servers of all its disks before it tells of one, and the guest
- *  stands still until they answer. Errors: one of them is known not to */
+/** guest_disks_answer: QEMU asks the servers of all its disks and CDs before it tells of one, and
+ * the guest stands still until they answer. Errors: one of them is known not to */
 bool guest_disks_answer(StorageSet *set, const GuestSection *section, GError **error);
 
 /** guest_image_size: virtual size in bytes, as the guest sees it: of the running QEMU's image, or

@@ -48,6 +48,10 @@ same "$(guest_read 110)" "kept by 110" "back to it, the disk is as it was"
 same "$(guest_boot_id 110)" "$boot"    "and the guest runs on from there"
 on node1 qm delsnapshot 110 warm > /dev/null; ok "the snapshot goes"
 
+on node1 pvesm alloc nfs 113 vm-113-disk-0.raw 1M > /dev/null
+on node1 qm create 113 --memory 32 --freeze 1 --scsi0 local:0.01 --scsi1 local:0.01 --ide2 nfs:113/vm-113-disk-0.raw,media=cdrom > /dev/null
+on node1 qm start 113 > /dev/null 2>&1
+
 lab server stop nfs
 within 20 storage_is nfs inactive; ok "a server that hangs is lost"
 storage_is btrfs active; ok "the others are not"
@@ -56,11 +60,13 @@ is "$(on node1 pvesm alloc nfs 110 '' 1G 2>&1)" "storage 'nfs' on node 'node1' i
 [ $(($(now_ms) - began)) -lt 5000 ]; ok "and at once"
 is "$(on node1 qm resize 110 virtio0 +1G 2>&1)" "*virtio0: storage 'nfs' on node 'node1' is lost since *" \
     "nor is a guest held up by asking for its disks there"
+is "$(on node1 qm resize 113 scsi0 +1M 2>&1)" "*ide2: storage 'nfs' on node 'node1' is lost since *" "or for its CD"
+is "$(on node1 qm set 113 --delete scsi1 2>&1)" "*ide2: storage 'nfs' on node 'node1' is lost since *" "also when a disk is to go"
 lab server cont nfs
 within 40 storage_is nfs active; ok "it is back by itself"
 same "$(guest_read 110)" "kept by 110" "the guest goes on with its disk"
 
-for vmid in 110 111 112; do
+for vmid in 110 111 112 113; do
     on node1 qm stop $vmid > /dev/null 2>&1 && on node1 qm destroy $vmid > /dev/null; ok "guest $vmid is removed"
 done
 same "$(on node1 pvesm list btrfs | wc -l) $(on node1 pvesm list nfs | wc -l)" "1 1" "with its disks"
