@@ -5,6 +5,7 @@
 #include "guest/qmp.h"
 
 #define THAW_TRIES 3
+#define MONITOR_MS 500 /* whoever copies a disk keeps the monitor to himself until it is done */
 
 bool
 guest_agent_is_enabled(const GuestSection *section)
@@ -38,7 +39,7 @@ check_agent(CfsClient *cfs, uint32_t vmid, GError **error)
 static bool
 port_is_open(uint32_t vmid)
 {
-    g_autoptr(Qmp) qmp = qmp_connect(vmid, QMP_CONNECT_MS, NULL);
+    g_autoptr(Qmp) qmp = qmp_connect(vmid, MONITOR_MS, NULL);
     g_autoptr(JsonNode) answer = qmp_command(qmp, "query-chardev", NULL, QMP_COMMAND_MS, NULL);
     JsonArray *rows =
         answer != NULL && JSON_NODE_HOLDS_ARRAY(answer) ? json_node_get_array(answer) : NULL;

@@ -107,6 +107,11 @@ within 60 has_mib 124;                              ok "a node without memory to
 on node1 pvesh set /nodes/node1/config --ballooning-target 100
 
 # --- a copy of it ---------------------------------------------------------------------------------
+on node1 sh -c 'setsid qm clone 100 108 --bwlimit 1 > /run/clone.log 2>&1 &'
+within 30 on node1 grep -q 'create full clone' /run/clone.log
+within 30 on node1 timeout 4 qm agent 100 ping;     ok "its agent is heard while a copy has QEMU's ear"
+on node1 pkill -f 'task [r]un.*qmclone'
+within 60 on node1 grep -q interrupt /run/clone.log
 on node1 qm clone 100 101 --name copy;              ok "a full clone of the running guest"
 isnt "$(on node1 qm config 101)" "*$(on node1 qm config 100 | sed -n 's/^net0: virtio=\([^,]*\).*/\1/p')*" "has an address of its own"
 on node1 qm create 106 --memory 64 --bios ovmf --efidisk0 local:1,efitype=4m
