@@ -108,6 +108,17 @@ allows_postcopy(CfsClient *cfs)
     return migration != NULL && q_json_bool(migration, "postcopy", false);
 }
 
+/* Warnings are counted by how their lines begin. */
+static void
+say_stamped(const char *line, gpointer call)
+{
+    if (g_str_has_prefix(line, "WARN")) {
+        api_say(line, call);
+    } else {
+        migrate_stamp(&(GuestCall){ .say = api_say, .data = call }, "%s", line);
+    }
+}
+
 bool
 qemu_migrate_guest(ApiCall *call, const GuestCall *guest, const char *target, bool online,
                    bool force, int64_t bwlimit, const char *network, const char *targetstorage,
@@ -137,7 +148,7 @@ qemu_migrate_guest(ApiCall *call, const GuestCall *guest, const char *target, bo
                            .open = stream_open,
                            .network = job.network,
                            .data = call,
-                           .say = api_say,
+                           .say = say_stamped,
                            .cancel = cancel };
     g_autoptr(GError) failed = NULL;
     ReplicationMove *move =

@@ -57,6 +57,9 @@ typedef struct {
  */
 bool guest_migrate(const GuestMigrate *job, GError **error);
 
+/** migrate_stamp: says a line behind date and time, as migration logs are read by people. */
+void migrate_stamp(const GuestCall *call, const char *format, ...) G_GNUC_PRINTF(2, 3);
+
 /* What the QEMU is at that the guest comes from. */
 typedef enum {
     GUEST_SOURCE_UNKNOWN, /* it could not be asked */

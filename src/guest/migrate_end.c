@@ -11,16 +11,32 @@
 #define REASON_MS 2000 /* until the target has tidied up, and says why */
 #define QUIT_MS 5000
 
+static char *
+duration_text(const Source *source)
+{
+    int s = (int)((q_clock_mono_ms() - source->began_ms + 500) / 1000);
+
+    return g_strdup_printf("duration %02d:%02d:%02d", s / 3600, s / 60 % 60, s % 60);
+}
+
 void
 migrate_say_duration(Source *source, bool well)
 {
-    int64_t s = (q_clock_mono_ms() - source->began_ms + 500) / 1000;
+    g_autofree char *duration = duration_text(source);
 
-    migrate_stamp(
-        &source->job->call,
-        "%s (duration %02" G_GINT64_FORMAT ":%02" G_GINT64_FORMAT ":%02" G_GINT64_FORMAT ")",
-        well ? "migration finished successfully" : "ERROR: migration finished with problems",
-        s / 3600, s / 60 % 60, s % 60);
+    if (well) {
+        migrate_stamp(&source->job->call, "migration finished successfully (%s)", duration);
+    } else if (source->prepared) {
+        migrate_stamp(&source->job->call, "ERROR: migration finished with problems (%s)", duration);
+    }
+}
+
+void
+migrate_say_aborted(const Source *source, const char *why)
+{
+    g_autofree char *duration = duration_text(source);
+
+    migrate_stamp(&source->job->call, "ERROR: migration aborted (%s): %s", duration, why);
 }
 
 /* Until the target says that the guest runs there; how long it stood still. */
@@ -233,6 +249,7 @@ migrate_finish(Source *source, MigrationAction action, GError **error)
         ask_for_reason(source);
         migrate_say_duration(source, false);
     }
-    return q_set_error(error, Q_ERROR_CONFLICT, "migration problems: %s",
+    return q_set_error(error, Q_ERROR_CONFLICT, "%s%s",
+                       source->prepared ? "migration problems: " : "",
                        source->why != NULL ? source->why : "the migration was given up");
 }

@@ -45,9 +45,6 @@ bool migrate_query(Qmp *qmp, MigrationProgress *progress, GError **error);
 bool migrate_query_source(Qmp *qmp, MigrationProgress *progress, GError **error);
 char *migrate_state_path(uint32_t vmid);
 
-/** migrate_stamp: says @text behind date and time, as migration logs are read by people. */
-void migrate_stamp(const GuestCall *call, const char *format, ...) G_GNUC_PRINTF(2, 3);
-
 /** migrate_stopped_path: (transfer full): a file that exists while a guest stands still for
  *  post-copy, and not because its user has paused it: whoever gives the migration up lets it run.
  */

@@ -1,6 +1,7 @@
 #include <signal.h>
 #include <string.h>
 #include "guest/cloudinit.h"
+#include "guest/core/volumes.h"
 #include "guest/making.h"
 #include "guest/migrate_source_priv.h"
 #include "guest/unfinished.h"
@@ -57,6 +58,32 @@ migrate_give_reason(Source *source, const char *format, ...)
     va_end(args);
 }
 
+bool
+migrate_copy_all(const Source *source, GError **error)
+{
+    const GuestMigrate *job = source->job;
+    g_auto(GStrv) names = g_strsplit_set(job->volumes, " =", -1); /* here, there, here, … */
+    guint count = g_strv_length(names);
+
+    for (guint i = 0; i + 1 < count; i += 2) {
+        g_autofree char *use = guest_volume_use(source->file->config, names[i]);
+        migrate_stamp(&job->call, "found local disk '%s' (%s)", names[i],
+                      use == NULL                         ? "unused"
+                      : guest_key_find(use, NULL) != NULL ? "attached"
+                                                          : use);
+    }
+    if (!job->copy_disks(GUEST_COPY_ALL, job->copy_data, error)) {
+        return false;
+    }
+    for (guint i = 0; i + 1 < count; i += 2) {
+        migrate_stamp(&job->call, "volume '%s' is '%s' on the target", names[i], names[i + 1]);
+    }
+    if (source->start_id != NULL) {
+        migrate_stamp(&job->call, "all 'mirror' jobs are ready");
+    }
+    return true;
+}
+
 /* Disks that are here alone go first, and take long: what the target had to say may be old then. */
 static bool
 copy_ahead(Source *source, GError **error)
@@ -64,8 +91,8 @@ copy_ahead(Source *source, GError **error)
     const GuestMigrate *job = source->job;
 
     return job->copy_disks == NULL
-           || (job->copy_disks(GUEST_COPY_ALL, job->copy_data, error)
-               && migrate_look_there(source, error) && migrate_prepare(source, error));
+           || (migrate_copy_all(source, error) && migrate_look_there(source, error)
+               && migrate_prepare(source, error));
 }
 
 /* All that comes before the stream: until then nobody but the records need be told that it ends. */
@@ -157,9 +184,11 @@ check_obstacles(const Source *source, bool running, GError **error)
     for (guint i = 0; i < reasons->len; i++) {
         migrate_stamp(&job->call, "ERROR: %s", (char *)reasons->pdata[i]);
     }
-    return reasons->len == 0
-           || q_set_error(error, Q_ERROR_CONFLICT, "migration aborted: %s",
-                          (char *)reasons->pdata[0]);
+    if (reasons->len == 0) {
+        return true;
+    }
+    migrate_stamp(&job->call, "ERROR: can't migrate VM - check log");
+    return q_set_error(error, Q_ERROR_CONFLICT, "%s", (char *)reasons->pdata[0]);
 }
 
 /* ------------------------------------------------------------------ while it may be ended */
@@ -225,9 +254,28 @@ migrate_interruptibly(Source *source, bool running, GError **error)
     sigaction(SIGINT, &old_int, NULL);
     if (!moved && !source->prepared && migrate_interrupted()) {
         g_clear_error(error);
-        q_set_error(error, Q_ERROR_CONFLICT, "migration aborted: received interrupt");
+        q_set_error(error, Q_ERROR_CONFLICT, "received interrupt");
     }
     return moved;
+}
+
+static bool
+try_to_move(Source *source, bool running, GError **error)
+{
+    g_autoptr(GError) failed = NULL;
+
+    source->began_ms = q_clock_mono_ms();
+    if (check_obstacles(source, running, &failed)
+        && guest_copies_settle(&source->job->call, source->file, &failed)
+        && migrate_interruptibly(source, running, &failed)) {
+        return true;
+    }
+    if (!source->prepared && failed->code != Q_ERROR_UNKNOWN) {
+        migrate_say_aborted(source, failed->message);
+        q_prefix_error(&failed, "migration aborted: ");
+    }
+    g_propagate_error(error, g_steal_pointer(&failed));
+    return false;
 }
 
 bool
@@ -261,8 +309,7 @@ guest_migrate(const GuestMigrate *job, GError **error)
     migrate_stamp(call, "starting migration of VM %u to node '%s'%s%s%s", call->vmid, job->target,
                   job->address != NULL ? " (" : "", job->address != NULL ? job->address : "",
                   job->address != NULL ? ")" : "");
-    if (!check_obstacles(&source, running, error) || !guest_copies_settle(call, source.file, error)
-        || !migrate_interruptibly(&source, running, error)) {
+    if (!try_to_move(&source, running, error)) {
         return false;
     }
     guest_cloudinit_leave(call, source.file->config);

@@ -43,6 +43,9 @@ void migrate_give_reason(Source *source, const char *format, ...) G_GNUC_PRINTF(
 /** migrate_interrupted: somebody has ended the task: the guest is to stay. */
 bool migrate_interrupted(void);
 
+/** migrate_copy_all: the disks that are here alone, as they are now; says which. */
+bool migrate_copy_all(const Source *source, GError **error);
+
 /* migrate_prepare.c */
 bool migrate_look_here(Source *source, GError **error);
 bool migrate_look_there(Source *source, GError **error);
@@ -72,3 +75,5 @@ bool migrate_stopped(Source *source, GError **error);
 /* migrate_end.c */
 bool migrate_finish(Source *source, MigrationAction action, GError **error);
 void migrate_say_duration(Source *source, bool well);
+/** migrate_say_aborted: the last line of one that has failed before PREPARE. */
+void migrate_say_aborted(const Source *source, const char *why);

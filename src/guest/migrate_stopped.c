@@ -57,7 +57,7 @@ decide(Source *source, bool copied, GError **error)
     bool moved = source->view.fate == MIGRATION_TARGET;
     migrate_say_duration(source, moved);
     return moved
-           || q_set_error(error, Q_ERROR_CONFLICT, "migration aborted: %s",
+           || q_set_error(error, Q_ERROR_CONFLICT, "%s",
                           source->why != NULL ? source->why : "it was given up");
 }
 
@@ -82,7 +82,7 @@ migrate_stopped(Source *source, GError **error)
         return false;
     }
     g_atomic_int_set(&source->ahead, 1);
-    bool copied = job->copy_disks(GUEST_COPY_ALL, job->copy_data, &failed);
+    bool copied = migrate_copy_all(source, &failed);
     g_atomic_int_set(&source->ahead, 0);
     if (!copied) {
         migrate_give_reason(source, "%s", failed->message);

@@ -296,6 +296,11 @@ send_volume(Run *run, ReplicationCapture *capture, guint n, GError **error)
             volid, method == REPLICATION_INCREMENT ? run->base : "",
             method == REPLICATION_INCREMENT ? " => " : "", run->generation);
     }
+    g_autoptr(ReplicationProgress) progress =
+        run->run->moving && !run->in_place && !run->goes_on
+            ? replication_progress_new(run->file->config, volid, run_say, run)
+            : NULL;
+    figures.progress = progress;
     if (!replication_transfer(run->stream, n, image, method, &figures, error)) {
         return q_prefix_error(error, "volume '%s': ", volid);
     }

@@ -157,6 +157,8 @@ send_piece(Window *window, size_t first, size_t count, GError **error)
         return false;
     }
     window->figures->looked_bytes += length;
+    replication_progress_tell(window->figures->progress, offset,
+                              replication_image_size(window->image));
     for (size_t i = 0; i <= count; i++) {
         const uint8_t *block = window->buffer + i * BLOCK;
         bool goes = i < count && differs(window, first + i, block, MIN(length - i * BLOCK, BLOCK));
@@ -254,5 +256,7 @@ replication_transfer(ReplicationStream *stream, uint32_t volume, ReplicationImag
             return false;
         }
     }
+    replication_progress_tell(figures->progress, replication_image_size(image),
+                              replication_image_size(image));
     return true;
 }

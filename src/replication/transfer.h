@@ -1,5 +1,6 @@
 #pragma once
 #include "replication/image.h"
+#include "replication/progress.h"
 #include "replication/stream.h"
 
 /* How a volume's content gets to the other node: what has changed, and nothing else. */
@@ -12,6 +13,8 @@ typedef enum {
 typedef struct {
     uint64_t changed_bytes; /* that the target has got or zeroed */
     uint64_t looked_bytes;  /* that were read here */
+
+    ReplicationProgress *progress; /* (nullable): is told on the way */
 } ReplicationFigures;
 
 /** replication_transfer: @volume: its place in the list. @figures: added to. */

@@ -189,6 +189,8 @@ on node1 pvesr create-local-job 103-0 node3 --disable 1
 is "$(look --targetstorage shared)" "*node2: no: *not a replication target*node3: no: job 103-0 copies*" "and what a replication job forbids"
 is "$(on node1 qm migrate 103 node2 --online 2>&1)" "*Cannot live-migrate replicated VM to node 'node2'*" "as the move does"
 log=$(on node1 qm migrate 103 node2 --online --force 2>&1); ok "unless it is forced"
+is "$log" "*found local disk '*-0.raw' (attached)*(unused)*drive-scsi0: transferred*(100.00%)*, ready*volume '*' is '*' on the target*all 'mirror' jobs are ready*" \
+    "the log tells of its disks"
 within 20 on node2 sh -c 'grep -rq "cpuunits have no effect" /var/log/pve/tasks ||
     find /sys/fs/cgroup -path "*/103/cpu.weight" -exec cat {} + | grep -qx 200'
 ok "it has its share of the processors there, or is told that this machine gives none"
@@ -203,6 +205,7 @@ on node2 qm stop 103 > /dev/null
 on node2 qm create 104 --scsi0 local:103/vm-103-disk-1.raw > /dev/null
 log=$(on node2 qm migrate 104 node1 2>&1)
 is "$log" "*can't migrate local disk*not owned by VM 104*" "a local disk of another guest is not left behind"
+is "$log" "*can't migrate VM - check log*ERROR: migration aborted (duration *): can't*" "which ends the log"
 
 # Under HA the manager moves it, and qm waits for that. This guest has no system: nothing waits for one.
 ha_has() { on node1 ha-manager status | grep -q "vm:102 ($1)"; }
