@@ -48,6 +48,7 @@ test_values(void)
         { "cores", "-1", NULL },
         { "cores", "4.5", NULL },
         { "cores", "0x4", NULL },
+        { "virtiofs0", "share", NULL },
         { "onboot", "TRUE", "1" },
         { "onboot", "2", NULL },
         { "name", "web.example-1.org", "web.example-1.org" },
