@@ -84,6 +84,11 @@ may_have_parts(ApiCall *call, const GuestSection *section, const char *storage, 
                                "only root can clone '%s': it is a device or file of the host",
                                name);
         }
+        g_autoptr(GuestDrive) drive = guest_drive_parse(name, value, NULL);
+        if (drive != NULL && strcmp(guest_drive_file(drive), "cdrom") == 0
+            && !api_may(call, "/", "Sys.Console")) {
+            return q_set_error(error, Q_ERROR_DENIED, "Permission check failed (/, Sys.Console)");
+        }
         if (key != NULL && strcmp(key->name, "net") == 0
             && !qemu_check_network(call, value, error)) {
             return false;

@@ -55,7 +55,9 @@ is "$(api /access/acl -X PUT -H "$ada" -d path=/vms/ -d roles=PVEVMAdmin -d user
 is "$(api /nodes/node2/qemu/101/clone -H "$ada" -d newid=102)" '{"data":"UPID:node2:*' "a guest without disks is cloned"
 on node2 qm set 101 --serial0 /dev/ttyS0 > /dev/null
 is "$(api /nodes/node2/qemu/101/clone -H "$ada" -d newid=103)" "*only root can clone 'serial0'*" "not with a device of the host"
-on node2 qm set 101 --delete serial0 --scsi0 shared:1 > /dev/null
+on node2 qm set 101 --delete serial0 --ide0 cdrom,media=cdrom > /dev/null
+is "$(api /nodes/node2/qemu/101/clone -H "$ada" -d newid=103)" "*Permission check failed (/, Sys.Console)*" "nor with its CD drive"
+on node2 qm set 101 --delete ide0 --scsi0 shared:1 > /dev/null
 is "$(api /nodes/node2/qemu/101/clone -H "$ada" -d newid=103)" "*Permission check failed (/storage/shared, Datastore.AllocateSpace)*" "one with disks only where she may have some"
 is "$(api /nodes/node2/qemu/101/move_disk -H "$ada" -d disk=scsi0 -d format=qcow2)" "*Permission check failed (/storage/shared, Datastore.AllocateSpace)*" "nor does a disk take new room there as another format"
 on node1 pveum acl modify /storage/shared --users ada@pve --roles PVEDatastoreUser
