@@ -1,6 +1,7 @@
 #include <string.h>
 #include "api/ha.h"
 #include "api/ha_priv.h"
+#include "api/migrate_wish.h"
 #include "api/qemu_priv.h"
 #include "guest/core/drive.h"
 #include "guest/lifecycle.h"
@@ -207,9 +208,10 @@ move_run(ApiCall *call, const void *data, GError **error)
     if (!guest_call(&guest, call, args, error)) {
         return NULL;
     }
+    g_auto(MigrateWish) wish = migrate_wish_take(args->vmid, args->target);
     if (args->live && guest_running(args->vmid)) {
-        return ended(qemu_migrate_guest(call, &guest, args->target, true, false, -1, NULL, NULL,
-                                        false, error));
+        return ended(qemu_migrate_guest(call, &guest, args->target, true, false, wish.bwlimit_kib_s,
+                                        wish.network, NULL, wish.postcopy, error));
     }
     g_autofree char *text = cfs_read(guest.cfs, path, NULL, NULL, error);
     if (text == NULL || !disks_are_there(call, guest.cfs, text, args->target, error)) {

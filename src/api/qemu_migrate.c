@@ -2,6 +2,7 @@
 #include "api/bandwidth.h"
 #include "api/cluster_options.h"
 #include "api/ha_priv.h"
+#include "api/migrate_wish.h"
 #include "api/qemu_priv.h"
 #include "api/stream_network.h"
 #include "base/property_string.h"
@@ -614,18 +615,19 @@ follow_service(ApiCall *call, CfsClient *cfs, const MigrateArgs *args, GError **
 static bool
 request_ha(ApiCall *call, CfsClient *cfs, const MigrateArgs *args, GError **error)
 {
-    static const char *const unheard[] = { "postcopy", "bwlimit", "migration_network" };
     g_autofree char *sid = g_strdup_printf("vm:%u", args->vmid);
+    /* The limit by the caller's rights: the manager's task has all. */
+    MigrateWish wish = {
+        .bwlimit_kib_s = api_given(call, "bwlimit")
+                             ? qemu_migration_limit(call, cfs, args->vmid, args->bwlimit)
+                             : -1,
+        .network = args->migration_network,
+        .postcopy = args->postcopy,
+    };
 
-    for (size_t i = 0; i < G_N_ELEMENTS(unheard); i++) {
-        if (api_given(call, unheard[i])) {
-            api_log(call,
-                    "WARN: %s has no effect on a guest under HA: there, migration and bwlimit of "
-                    "datacenter.cfg hold",
-                    unheard[i]);
-        }
+    if (!migrate_wish_leave(args->vmid, args->target, &wish, error)) {
+        return false;
     }
-
     api_log(call, "Requesting HA migration for VM %u to node %s", args->vmid, args->target);
     g_autoptr(JsonObject) answer = ha_request_move(call, cfs, "migrate", sid, args->target, error);
     JsonArray *blocking = answer != NULL ? q_json_array(answer, "blocking-resources") : NULL;

@@ -213,3 +213,8 @@ on node1 qm create 102 --memory 32 --scsi0 shared:0.01,format=qcow2 --net0 virti
 on node1 ha-manager add vm:102 --state stopped
 within 60 ha_has "node1, stopped"
 is "$(on node1 qm migrate 102 node2 2>&1)" "*VM 102 is on node 'node2'" "a stopped guest under HA moves, and qm says so"
+on node1 ha-manager set vm:102 --state started
+runs_under_ha() { on node1 ha-manager explain vm:102 | grep -q "it runs on node2"; }
+within 60 runs_under_ha
+is "$(on node2 qm migrate 102 node3 --migration_network 10.77.1.0/24 2>&1)" "*VM 102 is on node 'node3'" "so does a running one"
+on node2 grep -rq 'live migration on tcp:10.77.1.3' /var/log/pve/tasks; ok "in the way that was asked for"
