@@ -123,13 +123,6 @@ rename_nodes(JsonObject *node, const char *suffix)
     }
 }
 
-/* Flash memory has its image without a throttle on top. */
-static bool
-is_flash(const char *key)
-{
-    return strcmp(key, "efidisk0") == 0;
-}
-
 /* As the drive itself would open it at a start, less what is its own: the throttle on top. */
 static JsonObject *
 target_node(const GuestCopy *copy, const char *key, const char *value, const char *suffix,
@@ -149,12 +142,7 @@ target_node(const GuestCopy *copy, const char *key, const char *value, const cha
     }
     const char *text = guest_command_blockdev(build.command, node);
     g_autoptr(JsonObject) drive = text != NULL ? q_json_parse_object(text, -1, error) : NULL;
-    JsonObject *format = drive == NULL   ? NULL
-                         : is_flash(key) ? drive
-                                         : q_json_object(drive, "file");
-    if (drive != NULL && is_flash(key)) {
-        json_object_set_string_member(drive, "node-name", "format-efidisk0");
-    }
+    JsonObject *format = drive != NULL ? q_json_object(drive, "file") : NULL;
     if (format == NULL) {
         q_set_error(error, Q_ERROR_INTERNAL, "%s: no disk of QEMU's", key);
         return NULL;
@@ -233,7 +221,7 @@ start_job(const GuestCopy *copy, const char *key, const char *target, GError **e
             present = json_object_ref(node);
         }
     }
-    if (present == NULL && !is_flash(key)) {
+    if (present == NULL) {
         json_object_unref(arguments);
         return answer != NULL
                && q_set_error(error, Q_ERROR_NOT_FOUND, "QEMU has no disk '%s'", key);
@@ -241,10 +229,7 @@ start_job(const GuestCopy *copy, const char *key, const char *target, GError **e
     json_object_set_string_member(arguments, "job-id", job);
     json_object_set_string_member(arguments, "device", device);
     json_object_set_string_member(arguments, "target", target);
-    if (present != NULL) {
-        json_object_set_string_member(arguments, "replaces",
-                                      q_json_string(present, "node-name", ""));
-    }
+    json_object_set_string_member(arguments, "replaces", q_json_string(present, "node-name", ""));
     json_object_set_string_member(arguments, "sync", "full");
     /* What the guest is told to be written is on both: whichever counts later has it. */
     json_object_set_string_member(arguments, "copy-mode", "write-blocking");
@@ -459,7 +444,8 @@ guest_mirror_pivot(const GuestCopy *copy, const char *key, GError **error)
         return false;
     }
     guest_close_moved(copy->qmp, key);
-    if (!is_flash(key) && !unlimit_size(copy, key, &limited)) {
+    /* Flash memory never grows. */
+    if (strcmp(key, "efidisk0") != 0 && !unlimit_size(copy, key, &limited)) {
         guest_say(copy->call, "WARN: %s cannot grow before the next start: %s", key,
                   limited->message);
     }

@@ -239,7 +239,7 @@ check_move(const Disk *disk, const GuestMove *move, const char *storage, const c
     if (!guest_check_move(disk->volume, storage, format, error)) {
         return false;
     }
-    if (q_is_word_of("tpmstate0 efidisk0", move->key) && disk->qmp != NULL) {
+    if (strcmp(move->key, "tpmstate0") == 0 && disk->qmp != NULL) {
         return q_set_error(error, Q_ERROR_BUSY, "%s moves only while VM %u is off", move->key,
                            disk->call->vmid);
     }

@@ -118,6 +118,9 @@ on node1 qm create 106 --memory 64 --bios ovmf --efidisk0 local:1,efitype=4m
 on node1 qm start 106
 said=$(events_during 106 qm clone 106 107);         ok "one with UEFI firmware is copied while it runs, too"
 is "$said" "*STOP*BLOCK_JOB_COMPLETED*RESUME*"      "without an agent it stands still while the copies end"
+on node1 qm disk move 106 efidisk0 shared --format qcow2 --delete 1; ok "its firmware's variables move while it runs"
+on node1 qm snapshot 106 moved
+is "$(on node1 sh -c 'qemu-img snapshot -U -l /mnt/shared/images/106/*')" "*moved*" "and are used there"
 on node1 qm stop 106; on node1 qm destroy 106; on node1 qm destroy 107
 image=$(on node1 pvesm path "$(on node1 qm config 101 | sed -n 's/^virtio0: \([^,]*\).*/\1/p')")
 on node1 qemu-img snapshot -c mine "$image"

@@ -24,11 +24,10 @@ guest_firmware_files(const GuestSection *section, bool q35, GuestFirmware *firmw
     firmware->vars_bytes = small ? 131072 : 540672;
 }
 
-static void
-add_flash(QemuBuild *build, const char *node, const char *path, const char *format, bool writes,
-          int64_t bytes)
+static JsonObject *
+flash_image(const char *node, const char *path, const char *format, bool writes, int64_t bytes)
 {
-    g_autoptr(JsonObject) top = json_object_new();
+    JsonObject *top = json_object_new();
     JsonObject *file = json_object_new();
 
     json_object_set_string_member(file, "driver",
@@ -42,8 +41,33 @@ add_flash(QemuBuild *build, const char *node, const char *path, const char *form
     if (writes && strcmp(format, "raw") == 0) {
         json_object_set_int_member(top, "size", bytes); /* a volume may be larger than the flash */
     }
-    g_autofree char *text = q_json_object_text(top, Q_JSON_COMPACT);
+    return top;
+}
+
+/* @node: (transfer full) */
+static void
+add_node(QemuBuild *build, JsonObject *node)
+{
+    g_autofree char *text = q_json_object_text(node, Q_JSON_COMPACT);
+
     qemu_add(build, "-blockdev", "%s", text);
+    json_object_unref(node);
+}
+
+/* Below a throttle like any disk, though without limits: that keeps its name when the image moves.
+ */
+static void
+add_variables(QemuBuild *build, const char *path, const char *format, int64_t bytes)
+{
+    JsonObject *top = json_object_new();
+
+    qemu_add(build, "-object", "throttle-group,id=throttle-drive-efidisk0");
+    json_object_set_string_member(top, "driver", "throttle");
+    json_object_set_string_member(top, "node-name", "drive-efidisk0");
+    json_object_set_string_member(top, "throttle-group", "throttle-drive-efidisk0");
+    json_object_set_object_member(top, "file",
+                                  flash_image("format-efidisk0", path, format, true, bytes));
+    add_node(build, top);
 }
 
 static bool
@@ -56,13 +80,13 @@ add_ovmf(QemuBuild *build, GError **error)
     if (guest_get(build->section, "efidisk0") != NULL && vars == NULL) {
         return q_set_error(error, Q_ERROR_INVALID, "efidisk0: the volume is not known");
     }
-    add_flash(build, "pflash0", firmware.code, "raw", false, 0);
+    add_node(build, flash_image("pflash0", firmware.code, "raw", false, 0));
     if (vars != NULL) {
-        add_flash(build, "drive-efidisk0", vars->path, vars->format, true, firmware.vars_bytes);
+        add_variables(build, vars->path, vars->format, firmware.vars_bytes);
     } else {
         g_autofree char *path = g_strdup_printf("%s/%u.efivars", build->host->run_dir, build->vmid);
         qemu_note(build, "WARN: no efidisk0: what the firmware is told to keep is lost at stop");
-        add_flash(build, "drive-efidisk0", path, "raw", true, firmware.vars_bytes);
+        add_variables(build, path, "raw", firmware.vars_bytes);
         build->command->lost_vars = firmware.vars;
     }
     qemu_machine_option(build, "pflash0=pflash0");
