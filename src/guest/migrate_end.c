@@ -14,7 +14,7 @@
 static char *
 duration_text(const Source *source)
 {
-    int s = (int)((q_clock_mono_ms() - source->began_ms + 500) / 1000);
+    int s = (int)((q_clock_mono_ms() - source->asked_ms + 500) / 1000);
 
     return g_strdup_printf("duration %02d:%02d:%02d", s / 3600, s / 60 % 60, s % 60);
 }

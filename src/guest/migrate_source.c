@@ -264,7 +264,7 @@ try_to_move(Source *source, bool running, GError **error)
 {
     g_autoptr(GError) failed = NULL;
 
-    source->began_ms = q_clock_mono_ms();
+    source->asked_ms = q_clock_mono_ms();
     if (check_obstacles(source, running, &failed)
         && guest_copies_settle(&source->job->call, source->file, &failed)
         && migrate_interruptibly(source, running, &failed)) {

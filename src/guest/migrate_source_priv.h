@@ -27,6 +27,7 @@ typedef struct {
     MigrationConvergence convergence;
     uint64_t moved_bytes;
     int64_t began_ms, moved_ms, continued_ms, records_ms, reported_ms, report_each_ms;
+    int64_t asked_ms; /* when all of it began, not only the stream */
     int refusals;
     bool copied;                    /* the disks are on the target as the guest leaves them */
     int64_t followed_ms, follow_ms; /* when changes of disks were last sent; how long that took */

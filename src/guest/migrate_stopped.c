@@ -70,7 +70,6 @@ migrate_stopped(Source *source, GError **error)
     if (job->online) {
         migrate_stamp(&job->call, "VM %u does not run: moving its configuration", job->call.vmid);
     }
-    source->began_ms = q_clock_mono_ms();
     /* A record of a QEMU that has ended here is ours to clear. */
     if (!guest_finish(&job->call, error)) {
         return false;
