@@ -45,6 +45,12 @@ migrate_interrupted(void)
     return interrupted != 0;
 }
 
+static bool
+is_wanted(GError **error)
+{
+    return !migrate_interrupted() || q_set_error(error, Q_ERROR_CONFLICT, "received interrupt");
+}
+
 void
 migrate_give_reason(Source *source, const char *format, ...)
 {
@@ -120,9 +126,7 @@ begin(Source *source, GError **error)
     bool begun = go_ahead(source, &port, &address, error)
                  && migrate_begin_stream(source, address, port, error);
     g_atomic_int_set(&source->ahead, 0);
-    return begun
-           && (!migrate_interrupted()
-               || q_set_error(error, Q_ERROR_CONFLICT, "received interrupt"));
+    return begun && is_wanted(error);
 }
 
 /* From here on a record stands that has to be ended, whatever happens. */
@@ -158,7 +162,7 @@ migrate_running(Source *source, GError **error)
                            job->call.vmid);
     }
     source->migration.source_start = source->start_id;
-    return migrate_look_there(source, error)
+    return is_wanted(error) && migrate_look_there(source, error) && is_wanted(error)
            && (job->copy_disks != NULL ? migrate_reserve(source, error)
                                        : migrate_prepare(source, error))
            && move(source, error);
@@ -245,7 +249,9 @@ migrate_interruptibly(Source *source, bool running, GError **error)
 
     sigaction(SIGTERM, &on, &old_term);
     sigaction(SIGINT, &on, &old_int);
-    bool moved = running ? migrate_running(source, error) : migrate_stopped(source, error);
+    bool moved = check_obstacles(source, running, error)
+                 && guest_copies_settle(&source->job->call, source->file, error) && is_wanted(error)
+                 && (running ? migrate_running(source, error) : migrate_stopped(source, error));
     if (thread != NULL) {
         g_atomic_int_set(&watch.over, 1);
         g_thread_join(thread);
@@ -265,9 +271,7 @@ try_to_move(Source *source, bool running, GError **error)
     g_autoptr(GError) failed = NULL;
 
     source->asked_ms = q_clock_mono_ms();
-    if (check_obstacles(source, running, &failed)
-        && guest_copies_settle(&source->job->call, source->file, &failed)
-        && migrate_interruptibly(source, running, &failed)) {
+    if (migrate_interruptibly(source, running, &failed)) {
         return true;
     }
     if (!source->prepared && failed->code != Q_ERROR_UNKNOWN) {
