@@ -1,6 +1,8 @@
 #!/bin/bash
 # A running guest moves to another node and notices nothing; what is refused says why; cancelled, it stays.
 . "$(dirname "$0")/lib.sh"
+# Beside other labs this only shows that a cancel waits for nothing; bench/cancel.sh holds it to its limits.
+slack=${SLACK:-5}
 
 guest_pid() { lab status --json | jq -r --argjson v "$1" '.guests[] | select(.vmid == $v) | .pid'; }
 image=/var/lib/vz/images/100/vm-100-cloudinit.raw
@@ -57,7 +59,7 @@ isnt "$(on node2 qm config 100)" "*lock*"             "no lock is left"
 # as long as the whole; on a busy machine again, until it was quick.
 quickest_ms=10000 clean_ms=10000
 for try in {1..10}; do
-    [ "$quickest_ms" -gt 100 ] || [ "$clean_ms" -gt 150 ] || break
+    [ "$quickest_ms" -gt $((100 * slack)) ] || [ "$clean_ms" -gt $((150 * slack)) ] || break
     on node2 sh -c 'qm migrate 100 node1 --online --bwlimit 2000 > /tmp/migrate.log 2>&1 &'
     within 40 on node2 grep -q 'migration active' /tmp/migrate.log; ok "a slow one is under way"
     [ "$try" -gt 1 ] || is "$(on node2 qm config 100)" "*lock: migrate*" "and the guest locked"
@@ -75,11 +77,11 @@ for try in {1..10}; do
     [ "$there_ms" -ge "$clean_ms" ] || clean_ms=$there_ms
     within 10 on node2 grep -q 'received interrupt' /tmp/migrate.log; ok "cancelled, it says so ($took_ms ms)"
 done
-[ "$quickest_ms" -le 100 ]; ok "and is over within 100 ms ($quickest_ms ms)"
+[ "$quickest_ms" -le $((100 * slack)) ]; ok "and is over within $((100 * slack)) ms ($quickest_ms ms)"
 guest_runs_on 100 node2;                   ok "the guest stays"
 within 10 guest_beats 100;                 ok "and works"
 within 10 has_no node1 100;                ok "the target is clean"
-[ "$clean_ms" -le 150 ];                   ok "within 150 ms ($clean_ms ms)"
+[ "$clean_ms" -le $((150 * slack)) ];                   ok "within $((150 * slack)) ms ($clean_ms ms)"
 isnt "$(on node2 qm config 100)" "*lock*"  "the lock is gone"
 
 # The same at other times: before the target has been asked for anything, and while its hook script runs, or its
@@ -87,7 +89,7 @@ isnt "$(on node2 qm config 100)" "*lock*"  "the lock is gone"
 given_up() { # WHAT WHEN: words of bash on node2 that wait for that moment
     local quickest_ms=10000 took_ms there_ms began
     for _ in {1..10}; do
-        [ "$quickest_ms" -gt 100 ] || break
+        [ "$quickest_ms" -gt $((100 * slack)) ] || break
         on node1 rm -f /mnt/shared/starts /mnt/shared/over /run/hook.pid
         # shellcheck disable=SC2016 # for the hosts, whose clock is one
         on node1 bash -c 'until [ -e /mnt/shared/over ]; do
@@ -109,7 +111,7 @@ given_up() { # WHAT WHEN: words of bash on node2 that wait for that moment
         [ "$took_ms" -ge "$quickest_ms" ] || quickest_ms=$took_ms
         on node2 grep -q 'received interrupt' /tmp/migrate.log || { quickest_ms=20000; break; }
     done
-    [ "$quickest_ms" -le 100 ]; ok "given up $1, it is over and the target clean within 100 ms ($quickest_ms ms)"
+    [ "$quickest_ms" -le $((100 * slack)) ]; ok "given up $1, it is over and the target clean within $((100 * slack)) ms ($quickest_ms ms)"
 }
 given_up "at once" 'until grep -q "starting migration" /tmp/migrate.log; do sleep 0.001; done; sleep 0.01'
 given_up "while QEMU starts there" 'until [ -e /mnt/shared/starts ]; do sleep 0.001; done'
@@ -138,7 +140,7 @@ is "$(on node1 nft list tables)" "*quorate_tap101i0*" "and its card has a limit"
 # Given up while its disk is copied, the other node has nothing of it any more before this one has tidied up.
 quickest_ms=10000
 for _ in {1..10}; do
-    [ "$quickest_ms" -gt 200 ] || break
+    [ "$quickest_ms" -gt $((200 * slack)) ] || break
     on node1 sh -c 'qm migrate 101 node2 --online --with-local-disks --bwlimit 100 > /tmp/migrate.log 2>&1 &'
     within 40 on node2 sh -c 'ls /var/lib/vz/images/101/*'
     # shellcheck disable=SC2016 # for the hosts, whose clock is one
@@ -153,7 +155,7 @@ for _ in {1..10}; do
     within 10 on node1 grep -q 'received interrupt' /tmp/migrate.log
 done
 rm -f "/tmp/lab-$LAB_NAME.clean"
-[ "$quickest_ms" -le 200 ]; ok "given up while its disk is copied, it leaves the target clean within 200 ms ($quickest_ms ms)"
+[ "$quickest_ms" -le $((200 * slack)) ]; ok "given up while its disk is copied, it leaves the target clean within $((200 * slack)) ms ($quickest_ms ms)"
 boot=$(guest_boot_id 101)
 on node1 qm snapshot 101 first --vmstate 1 > /dev/null; ok "and has a snapshot with its memory"
 guest_write 101 "two"
