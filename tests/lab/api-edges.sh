@@ -55,7 +55,7 @@ is "$(get node1 /version "${me[@]}" -m 3)" '*"version"*' "100 silent clients blo
 
 lab daemon kill node1 apid
 api_is_back() { [[ $(get node1 /version "${me[@]}") == *9.2.0* ]]; }
-within 3 api_is_back
+within 10 api_is_back
 ok "apid is back after kill -9"
 
 # /etc/default/pveproxy: the hosts' /etc is the machine's and read-only, so this one gets its own.

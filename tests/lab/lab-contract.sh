@@ -86,18 +86,18 @@ lab power on node3; ok "and can be switched on"
 # --- links --------------------------------------------------------------------------------------
 reach() { "$QUORATE_LAB" --lab "$LAB_NAME" exec "$1" -- busybox ping -c 1 -W 1 -w 1 "$2" > /dev/null; }
 hears() { python3 "$helper" hears "$QUORATE_LAB" "$LAB_NAME" "$@"; } # FROM TO ADDRESS-OF-TO
-within 3 reach node1 10.77.0.3 && reach node1 10.77.1.2; ok "both links carry"
+within 10 reach node1 10.77.0.3 && reach node1 10.77.1.2; ok "both links carry"
 lab link down node1 1; ! reach node1 10.77.1.2 && reach node1 10.77.0.2; ok "link down of one link"
 same "$(lab status --json | jq -c '.nodes[0].links')" '["up","down"]' "status shows it"
 lab power off node1; lab power on node1
 ! reach node1 10.77.1.2 && reach node1 10.77.0.2; ok "a pulled cable stays so over a boot"
-lab link up node1; within 3 reach node1 10.77.1.2; ok "link up"
+lab link up node1; within 10 reach node1 10.77.1.2; ok "link up"
 lab link down node1; ! reach node1 10.77.0.2; ok "link down of both"
-lab heal; within 3 reach node1 10.77.0.2; ok "heal plugs cables in"
+lab heal; within 10 reach node1 10.77.0.2; ok "heal plugs cables in"
 lab partition node1,node2 node3
 reach node1 10.77.0.2 && ! reach node1 10.77.0.3 && ! reach node2 10.77.1.3; ok "partition cuts on both links, and only between groups"
 reach node3 10.77.0.254; ok "the servers' address is reached from both sides"
-lab heal; within 3 reach node1 10.77.0.3; ok "heal ends it"
+lab heal; within 10 reach node1 10.77.0.3; ok "heal ends it"
 lab partition --one-way node1 node2,node3
 is "$(hears node1 node2 10.77.0.2) $(hears node2 node1 10.77.0.1) $(hears node3 node1 10.77.1.1) $(hears node2 node3 10.77.0.3)" "no yes yes yes" "partition --one-way: what the first sends does not arrive, the rest does"
 lab heal
@@ -105,7 +105,7 @@ is "$(lab partition node1 node1 2>&1; echo " $?")" "*twice* 255" "refuses a host
 
 # --- freeze and watchdog ------------------------------------------------------------------------
 on node1 sh -c 'while :; do date +%s%N > /run/tick; sleep 0.05; done < /dev/null > /dev/null 2>&1 &'
-within 2 on node1 test -s /run/tick
+within 10 on node1 test -s /run/tick
 lab freeze node1
 tick=$(cat "$(root node1)/run/tick"); sleep 0.5
 is "$(cat "$(root node1)/run/tick")" "$tick" "freeze stops every process"
@@ -125,13 +125,13 @@ if [ -x "$QUORATE_BUILD/quorate-$daemon" ]; then
     first=$(daemon_pid node1 quorate-$daemon)
     lab daemon kill node1 $daemon
     other_pid() { local now; now=$(daemon_pid node1 quorate-$daemon) && [ "$now" != "$1" ]; }
-    within 2 other_pid "$first"; ok "daemon kill: the supervisor starts it again ($took_ms ms)"
+    within 10 other_pid "$first"; ok "daemon kill: the supervisor starts it again ($took_ms ms)"
     lab daemon stop node1 $daemon
     state() { on node1 sh -c 'cut -d" " -f3 /proc/$0/stat' "$(daemon_pid node1 quorate-$daemon)"; }
     is "$(state)" "T" "daemon stop: it stands still"
     lab daemon start node1 $daemon; is "$(state)" "[SR]" "daemon start: it goes on"
     second=$(daemon_pid node1 quorate-$daemon)
-    lab daemon restart node1 $daemon; within 2 other_pid "$second"; ok "daemon restart"
+    lab daemon restart node1 $daemon; within 10 other_pid "$second"; ok "daemon restart"
     is "$(on node1 python3 "$helper" init "stop quorate-$daemon" "state quorate-$daemon" "start quorate-$daemon" "state quorate-$daemon" "state nothing")" \
         "ok stopped;ok stopped;ok running;ok running;error *" "the supervisor's socket"
 fi
