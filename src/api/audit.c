@@ -5,7 +5,9 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "access/core/trail.h"
 #include "api/call.h"
+#include "base/text_lines.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/log.h"
@@ -14,7 +16,8 @@
 #define FILE_NOW Q_LOG_DIR "/audit.log"
 #define FILE_BEFORE Q_LOG_DIR "/audit.log.1"
 
-enum { FILE_MAX_BYTES = 2 * 1024 * 1024, VALUE_MAX = 200, LOCK_WAIT_MS = 1000 };
+enum { FILE_MAX_BYTES = 2 * 1024 * 1024, LOCK_WAIT_MS = 1000 };
+enum { NAME_BYTES = 40, VALUE_BYTES = 200, PARAMETERS_BYTES = 4096, UNKNOWN_MAX = 8 };
 
 /* ------------------------------------------------------------------ secrets */
 
@@ -32,38 +35,42 @@ api_name_is_secret(const char *name)
     return false;
 }
 
-static bool
-is_secret(const ApiMethod *method, const char *name)
+static void
+put_parameter(GString *out, JsonObject *raw, const char *name, bool secret)
 {
-    ApiParam param;
+    g_autofree char *text =
+        secret ? g_strdup("*") : q_json_text(json_object_get_member(raw, name), Q_JSON_COMPACT);
+    g_autofree char *key = trail_shown(name, NAME_BYTES), *value = trail_shown(text, VALUE_BYTES);
 
-    return (method != NULL && api_param_for(method->params, name, &param) && param.secret)
-           || api_name_is_secret(name);
-}
-
-/* (transfer full): one value as it may be shown: JSON */
-static char *
-shown(const ApiMethod *method, JsonObject *raw, const char *name)
-{
-    if (is_secret(method, name)) {
-        return g_strdup("*");
-    }
-    g_autofree char *text = q_json_text(json_object_get_member(raw, name), Q_JSON_COMPACT);
-    g_autofree char *valid = g_utf8_make_valid(text, -1);
-    return g_utf8_substring(valid, 0, MIN(g_utf8_strlen(valid, -1), VALUE_MAX));
+    g_string_append_printf(out, " %s=%s", key, value);
 }
 
 char *
 api_audit_parameters(const ApiMethod *method, JsonObject *raw)
 {
     GString *out = g_string_new(NULL);
-    GList *names = g_list_sort(json_object_get_members(raw), (GCompareFunc)strcmp);
+    g_autoptr(GList) names = g_list_sort(json_object_get_members(raw), (GCompareFunc)strcmp);
+    unsigned unknown = 0, left_out = 0;
 
     for (GList *item = names; item != NULL; item = item->next) {
-        g_autofree char *value = shown(method, raw, item->data);
-        g_string_append_printf(out, " %s=%s", (const char *)item->data, value);
+        ApiParam param;
+        bool known = method != NULL && api_param_for(method->params, item->data, &param);
+
+        if ((!known && ++unknown > UNKNOWN_MAX) || out->len > 2 * PARAMETERS_BYTES) {
+            left_out++;
+        } else if (out->len > PARAMETERS_BYTES) {
+            /* Long values do not hide what else was set. */
+            g_autofree char *key = trail_shown(item->data, NAME_BYTES);
+            g_string_append_printf(out, " %s", key);
+        } else {
+            /* What is unknown may be a secret with a slip of the pen. */
+            put_parameter(out, raw, item->data,
+                          !known || param.secret || api_name_is_secret(item->data));
+        }
     }
-    g_list_free(names);
+    if (left_out > 0) {
+        g_string_append_printf(out, " (and %u more)", left_out);
+    }
     return g_string_free(out, FALSE);
 }
 
@@ -91,6 +98,14 @@ path_of(const ApiMethod *method, JsonObject *raw)
     return g_strjoinv("/", parts);
 }
 
+static void
+put_shown(JsonObject *record, const char *name, const char *text)
+{
+    g_autofree char *safe = trail_shown(text, TRAIL_TEXT_BYTES);
+
+    json_object_set_string_member(record, name, safe);
+}
+
 static char *
 record_text(const ApiAudit *what)
 {
@@ -105,14 +120,42 @@ record_text(const ApiAudit *what)
     json_object_set_string_member(record, "client", what->client != NULL ? what->client : "");
     json_object_set_string_member(record, "program", what->program != NULL ? what->program : "api");
     json_object_set_string_member(record, "method", api_verb_name(what->verb));
-    json_object_set_string_member(record, "path", path);
+    put_shown(record, "path", path);
     json_object_set_string_member(record, "parameters", g_strchug(parameters));
     json_object_set_int_member(record, "ok", what->error == NULL);
-    json_object_set_string_member(record, "result",
-                                  what->error != NULL  ? what->error->message
-                                  : what->upid != NULL ? what->upid
-                                                       : "done");
+    put_shown(record, "result",
+              what->error != NULL  ? what->error->message
+              : what->upid != NULL ? what->upid
+                                   : "done");
     return q_json_object_text(record, Q_JSON_COMPACT);
+}
+
+/* Without the NULs that a lack of power may leave: the text would end there. */
+static char *
+read_text(const char *file, GError **error)
+{
+    size_t size = 0;
+    g_autofree char *bytes = q_file_read(file, 2 * FILE_MAX_BYTES, &size, error);
+
+    return bytes != NULL ? q_text_from(bytes, size) : NULL;
+}
+
+/* Both files become the older one, at the cost of those who wrote most. */
+static void
+make_room(void)
+{
+    g_autoptr(GError) error = NULL;
+    g_autofree char *before = read_text(FILE_BEFORE, NULL);
+    g_autofree char *now = read_text(FILE_NOW, &error);
+    g_autofree char *both = g_strconcat(before != NULL ? before : "", "\n", now, NULL);
+    g_autofree char *kept = trail_thin(both, FILE_MAX_BYTES);
+
+    if (now != NULL && q_file_write_atomic(FILE_BEFORE, kept, strlen(kept), 0600, &error)) {
+        unlink(FILE_NOW);
+        return;
+    }
+    q_warn("the older half of this node's history is given up: %s", error->message);
+    rename(FILE_NOW, FILE_BEFORE);
 }
 
 static bool
@@ -125,7 +168,7 @@ append(const char *line, GError **error)
         return false;
     }
     if (stat(FILE_NOW, &status) == 0 && status.st_size >= FILE_MAX_BYTES) {
-        rename(FILE_NOW, FILE_BEFORE);
+        make_room();
     }
     int fd = open(FILE_NOW, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     ssize_t length = (ssize_t)strlen(line),

@@ -3,8 +3,8 @@
 
 /*
  * Who changed what, from where, with which result: calls of the API and commands, as lines of JSON
- * in /var/log/quorate/audit.log of the node that took them. The newest 2 MiB are kept, and the 2
- * MiB before. GET /cluster/history reads those of all nodes.
+ * in /var/log/quorate/audit.log of the node that took them. The newest 2 MiB are kept, and 2
+ * MiB of those before (trail_thin). GET /cluster/history reads those of all nodes.
  */
 typedef struct {
     const char *user;    /* NULL: nobody has logged in */

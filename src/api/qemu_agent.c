@@ -176,7 +176,7 @@ static const ApiParam exec_params[] = {
     QEMU_PARAM_VMID(ExecArgs),
     API_PARAM(ExecArgs, command, API_ARRAY, .doc = "Program and its arguments."),
     API_PARAM(ExecArgs, input, API_STRING, API_NAME("input-data"), .optional = true,
-              .max_length = 65535, .doc = "Its standard input."),
+              .max_length = 65535, .secret = true, .doc = "Its standard input."),
     { 0 },
 };
 
@@ -440,7 +440,8 @@ static const ApiParam write_params[] = {
     QEMU_PARAM_NODE(FileArgs),
     QEMU_PARAM_VMID(FileArgs),
     API_PARAM(FileArgs, file, API_STRING, .doc = "Path in the guest."),
-    API_PARAM(FileArgs, content, API_STRING, .max_length = 61440, .doc = "Its new content."),
+    API_PARAM(FileArgs, content, API_STRING, .max_length = 61440, .secret = true,
+              .doc = "Its new content."),
     API_PARAM(FileArgs, encode, API_BOOLEAN, .optional = true, .def = "1",
               .doc = "The content is text; 0: it is in base64 already."),
     { 0 },

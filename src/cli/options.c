@@ -178,8 +178,10 @@ parse_option(Parse *parse, const char *argument, GError **error)
         return q_set_error(error, Q_ERROR_INVALID, "unable to parse option: unknown option '%s'",
                            argument);
     }
+    /* "-----BEGIN" is a value, not the next option. */
     if (value == NULL && param.secret
-        && (*parse->argv == NULL || g_str_has_prefix(*parse->argv, "--"))) {
+        && (*parse->argv == NULL
+            || (g_str_has_prefix(*parse->argv, "--") && (*parse->argv)[2] != '-'))) {
         g_ptr_array_add(parse->options->asked, g_strdup(name));
         return true;
     }

@@ -1,6 +1,8 @@
 #include <string.h>
 #include <unistd.h>
+#include "access/core/trail.h"
 #include "access/users.h"
+#include "api/access.h"
 #include "api/audit.h"
 #include "api/permission.h"
 #include "api/storage.h"
@@ -243,10 +245,12 @@ audit(const Call *call, JsonObject *raw, const ApiExtra *extra, const GError *er
     g_autofree char *parameters =
         raw != NULL ? api_audit_parameters(call->method, raw) : g_strdup("");
     const char *end = error != NULL ? error->message : extra->upid != NULL ? extra->upid : "done";
+    g_autofree char *path = trail_shown(call->path, TRAIL_TEXT_BYTES);
+    g_autofree char *result = trail_shown(end, TRAIL_TEXT_BYTES);
     GString *line = g_string_new(NULL);
-    g_string_printf(line, "%s %s by %s from %s:%s: %s", api_verb_name(call->verb), call->path,
+    g_string_printf(line, "%s %s by %s from %s:%s: %s", api_verb_name(call->verb), path,
                     call->user != NULL ? call->user : "-",
-                    call->client != NULL ? call->client : "-", parameters, end);
+                    call->client != NULL ? call->client : "-", parameters, result);
     /* Nothing that a caller writes may look like a failed login of somebody (access/login.h). */
     g_string_replace(line, "rhost=", "rhost:", 0);
     q_info("%s", line->str);

@@ -186,7 +186,7 @@ http_json_decode(const char *text, size_t length, JsonObject *into, GError **err
 }
 
 char *
-http_form_masked(const char *query)
+http_form_masked(const char *query, bool all)
 {
     GString *out = g_string_new(NULL);
 
@@ -194,7 +194,7 @@ http_form_masked(const char *query)
         size_t length = strcspn(query, "&;"), key_length = MIN(length, strcspn(query, "="));
         g_autofree char *key = decode(query, key_length);
         /* Who writes a key in a way of its own has something to hide. */
-        bool masked = key == NULL || api_name_is_secret(key);
+        bool masked = all || key == NULL || api_name_is_secret(key) || strcmp(key, "url") == 0;
         g_string_append_len(out, query, (gssize)(masked ? key_length : length));
         g_string_append(out, masked && key_length < length ? "=*" : "");
         query += length;

@@ -17,6 +17,6 @@ char *http_form_encode(JsonObject *parameters);
 /** http_json_decode: a body that is a JSON object; as http_form_decode(). */
 bool http_json_decode(const char *text, size_t length, JsonObject *into, GError **error);
 
-/** http_form_masked: (transfer full): a query string for a log: values of passwords and tickets are
- *  replaced by "*". */
-char *http_form_masked(const char *query);
+/** http_form_masked: (transfer full): a query string for a log: values of passwords, tickets and
+ * URLs, or @all values, are replaced by "*". */
+char *http_form_masked(const char *query, bool all);

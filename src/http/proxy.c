@@ -87,7 +87,9 @@ log_access(const Relay *relay, int status, size_t length)
     g_autoptr(GDateTime) now = g_date_time_new_now_local();
     g_autofree char *time = g_date_time_format(now, "%d/%m/%Y:%H:%M:%S %z");
     const HttpRequest *request = relay->request;
-    g_autofree char *query = http_form_masked(http_request_query(request));
+    /* What is secret in a change only its method knows; apid's log has the rest. */
+    bool changes = strcmp(http_request_verb(request), "GET") != 0;
+    g_autofree char *query = http_form_masked(http_request_query(request), changes);
     bool believed;
     g_autofree char *client = client_of(request, relay->proxy->settings, &believed);
 

@@ -145,7 +145,7 @@ static const char *const date_seeds[] = { "Tue, 24 Nov 2026 10:22:01 GMT", NULL 
 static void
 run_masked(const char *text, size_t length)
 {
-    g_autofree char *masked = http_form_masked(text);
+    g_autofree char *masked = http_form_masked(text, false);
     g_auto(GStrv) pairs = g_strsplit_set(masked, "&;", -1);
 
     for (char **pair = pairs; *pair != NULL; pair++) {

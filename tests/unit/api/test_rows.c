@@ -362,6 +362,36 @@ test_secrets(void)
     }
 }
 
+static void
+test_recorded(void)
+{
+    static const struct {
+        const char *path, *name, *value;
+    } cases[] = {
+        { "/nodes/n/qemu/100/agent/file-write", "content", "hush" },
+        { "/nodes/n/qemu/100/agent/file-write", "contnet", "hush" },
+        { "/nodes/n/qemu/100/agent/file-wirte", "content", "hush" },
+        { "/nodes/n/qemu/100/agent/exec", "input-data", "hush" },
+        { "/nodes/n/storage/nas/download-url", "url", "https://ada:hush@host/a.iso?sig=hush" },
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_autoptr(JsonObject) raw = json_object_new();
+        const ApiMethod *method = api_find(API_POST, cases[i].path, false, raw, NULL);
+
+        json_object_set_string_member(raw, cases[i].name, cases[i].value);
+        for (int n = 0; n < 500; n++) {
+            g_autofree char *noise = g_strdup_printf("z%0500d", n);
+            json_object_set_int_member(raw, noise, n);
+        }
+        g_autofree char *text = api_audit_parameters(method, raw);
+        g_test_message("%s", text);
+        g_assert_nonnull(strstr(text, cases[i].name));
+        g_assert_null(strstr(text, "hush"));
+        g_assert_cmpuint(strlen(text), <, 600);
+    }
+}
+
 int
 main(int argc, char **argv)
 {
@@ -372,6 +402,7 @@ main(int argc, char **argv)
     g_test_add_func("/rows/references", test_references);
     g_test_add_func("/rows/find", test_find);
     g_test_add_func("/rows/secrets", test_secrets);
+    g_test_add_func("/rows/recorded", test_recorded);
     g_test_add_func("/rows/published", test_published);
     return g_test_run();
 }
