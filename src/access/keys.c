@@ -125,6 +125,12 @@ keys_ticket_check(const char *text, const char *kind, const char *aad, char **da
     return true;
 }
 
+bool
+keys_have_signed(const Ticket *ticket)
+{
+    return signature_is_good(ticket, ticket->plain, true);
+}
+
 /* ------------------------------------------------------------------ rotation */
 
 static bool

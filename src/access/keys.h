@@ -30,6 +30,9 @@ char *keys_login_ticket(const char *user, int64_t since_s, GError **error);
 bool keys_ticket_check(const char *text, const char *kind, const char *aad, char **data,
                        GError **error);
 
+/** keys_have_signed: by the present key or the one before, whatever its age: lets nobody in. */
+bool keys_have_signed(const Ticket *ticket);
+
 /** keys_rotate: makes a new key if the present one is 24 h old (or of the future), in one update;
  *  does nothing without quorum. Returns: whether there is a new one */
 bool keys_rotate(CfsClient *cfs, GError **error);

@@ -307,17 +307,14 @@ login_confirm(const char *user, const char *password, const char *client, GError
     return login_refuse(client, owner, why, error);
 }
 
-/* A ticket that was good once is no guess: a page that was open over night shows it. */
+/* A ticket that was good for @user once is no guess: a page that was open over night shows it. */
 static bool
-was_good(const char *text)
+was_good(const char *text, const char *user)
 {
     g_autoptr(Ticket) ticket = ticket_parse(text, NULL);
-    g_autofree char *holder = NULL;
-    int64_t now_s = q_clock_wall_s();
 
-    return ticket != NULL && strcmp(ticket->kind, "PVE") == 0
-           && ((ticket->made_at_s < now_s && !ticket_age_is_good("PVE", ticket->made_at_s, now_s))
-               || keys_ticket_check(text, "PVE", NULL, &holder, NULL));
+    return ticket != NULL && strcmp(ticket->kind, "PVE") == 0 && strcmp(ticket->data, user) == 0
+           && keys_have_signed(ticket);
 }
 
 bool
@@ -333,7 +330,7 @@ login_check(const LoginRequest *request, char **user, char **half, GError **erro
         return false;
     }
     bool good = check_all(request, full, half, &why);
-    if (!good && is_ticket && was_good(request->password)) {
+    if (!good && is_ticket && was_good(request->password, full)) {
         g_autofree char *name = log_word(full, " ;="), *reason = log_word(why->message, ";=");
         q_info("user '%s' has to log in again: %s", name, reason);
         return q_set_error(error, Q_ERROR_UNAUTHENTICATED, LOGIN_OUTLIVED);

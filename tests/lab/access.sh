@@ -35,6 +35,8 @@ for _ in $(seq 12); do said=$(login ada@pve "$outlived::$(signed "$outlived")");
 is "$said" "*invalid PVE ticket*" "an old ticket is good for nothing"
 same "$(failures)" "$before" "but whoever shows it does not guess"
 is "$(login ada@pve second-secret)" '*"ticket":"PVE:ada@pve:*' "and does not wait to log in"
+is "$(login ada@pve "$outlived::$(signed other)")" '*authentication failure*' "a forged one is a guess, however old it calls itself"
+is "$(login root@pam "$ticket")" '*authentication failure*' "as is that of somebody else"
 
 # --- half a user lets nobody in
 on node1 pveum user add tom@pve --password from-before --groups opps 2> /dev/null
