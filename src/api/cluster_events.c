@@ -11,7 +11,7 @@ static const ApiParam events_params[] = {
     API_PARAM(EventsArgs, since, API_STRING, .optional = true, .max_length = 255,
               .doc = "Id of the last event that was heard: go on behind it."),
     API_PARAM(EventsArgs, types, API_LIST, .optional = true,
-              .doc = "Only these: resource, task, ha, quorum, replication, log."),
+              .doc = "Only these: resource, task, tasklog, ha, quorum, replication, storage, log."),
     { 0 },
 };
 

@@ -441,6 +441,7 @@ http_apid_main(void)
         q_warn("no user '" HTTP_PROXY_USER "': only root may call");
     }
     apid.view = view_new("quorate-apid");
+    view_announce_logs(apid.view);
     apid.shared = http_shared_new();
     apid.callers = http_callers_new(CALLS_OF_ONE_MAX, CALLS_MAX);
     apid.strangers = http_callers_new(LOGINS_OF_ONE_MAX, CALLS_MAX);

@@ -354,3 +354,28 @@ view_tell_quorum(ClusterView *view)
         view_feed_tell(view->feed, "quorum", parts);
     }
 }
+
+void
+view_tell_storages(ClusterView *view, const GPtrArray *resources)
+{
+    GPtrArray *parts = view_parts_new();
+
+    for (guint i = 0; i < resources->len; i++) {
+        const ViewPart *part = resources->pdata[i];
+        if (!g_str_has_prefix(part->text, "{\"id\":\"storage/")) {
+            continue;
+        }
+        g_autoptr(JsonObject) row = q_json_parse_object(part->text, -1, NULL);
+        const char *id = q_json_string(row, "id", "");
+        const char *status = g_intern_string(q_json_string(row, "status", NULL));
+        if (g_hash_table_lookup(view->storages, id) != status) {
+            view_add_part(parts, part->path, part->privilege, g_strdup(part->text));
+        }
+        if (status != NULL) {
+            g_hash_table_insert(view->storages, g_strdup(id), (gpointer)status);
+        } else {
+            g_hash_table_remove(view->storages, id);
+        }
+    }
+    view_feed_tell(view->feed, "storage", parts);
+}

@@ -35,6 +35,7 @@ on_refresh(gpointer data)
     view->ready = true;
     g_cond_broadcast(&view->settled);
     g_mutex_unlock(&view->lock);
+    view_tell_storages(view, parts);
     view_feed_tell(view->feed, "resource", parts);
     return G_SOURCE_REMOVE;
 }
@@ -184,6 +185,25 @@ on_tasks(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
     }
     g_hash_table_replace(view->tasks, g_strdup(node), now);
     view_feed_tell(view->feed, "task", parts);
+    if (view->tails != NULL && g_strcmp0(node, cfs_client_node(client)) == 0) {
+        view_tails_follow(view->tails, rows);
+    }
+}
+
+static void
+on_tails(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
+{
+    ClusterView *view = data;
+
+    if (ok != NULL) {
+        view_feed_tell(view->feed, "tasklog", view_tails_parts(q_json_string(ok, "text", "[]")));
+    }
+}
+
+void
+view_announce_logs(ClusterView *view)
+{
+    view->tails = view_tails_new(view->cfs);
 }
 
 /* ------------------------------------------------------------------ replication */
@@ -233,6 +253,8 @@ take_status(ClusterView *view, JsonArray *pairs)
             figures_soon(view);
         } else if (strcmp(key, "tasklist") == 0) {
             ask_status(view, pair, on_tasks);
+        } else if (strcmp(key, VIEW_TAILS_KEY) == 0) {
+            ask_status(view, pair, on_tails);
         } else if (strcmp(key, "replication") == 0) {
             ask_status(view, pair, on_jobs);
         }
@@ -330,6 +352,9 @@ on_connected(CfsClient *client, gpointer data)
     ClusterView *view = data;
 
     ha_mirror_connected(view->mirror);
+    if (view->tails != NULL) {
+        ask(view, "status.get", "key", "tasklist", on_tasks); /* tasks outlive this daemon */
+    }
     ask_users(view);
     ask(view, "get", "path", ".rrd", on_figures);
 }
@@ -360,6 +385,7 @@ view_new(const char *program)
     view->tasks =
         g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)g_hash_table_unref);
     view->jobs = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+    view->storages = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     view->rows =
         g_hash_table_new_full(g_str_hash, g_str_equal, NULL, (GDestroyNotify)view_row_free);
     view->rights = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
@@ -386,6 +412,7 @@ view_free(ClusterView *view)
     g_clear_handle_id(&view->silence_source, g_source_remove);
     view_silence_free(view->silence);
     cfs_client_free(view->cfs);
+    view_tails_free(view->tails);
     ha_mirror_free(view->mirror);
     view_feed_free(view->feed);
     g_hash_table_unref(view->figures);
@@ -394,6 +421,7 @@ view_free(ClusterView *view)
     g_hash_table_unref(view->pools);
     g_hash_table_unref(view->tasks);
     g_hash_table_unref(view->jobs);
+    g_hash_table_unref(view->storages);
     g_clear_pointer(&view->log, g_hash_table_unref);
     g_clear_pointer(&view->order, g_ptr_array_unref);
     g_hash_table_unref(view->rows);

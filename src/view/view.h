@@ -51,4 +51,8 @@ typedef bool (*ViewTell)(const char *event, const char *id, const char *data_tex
 void view_listen(ClusterView *view, const char *user, const char *const *types, const char *since,
                  ViewTell tell, gpointer data, GDestroyNotify done);
 
+/** view_announce_logs: from now on tells all nodes when the log of a task of this one has grown.
+ *  For one view of a node, right after view_new(). */
+void view_announce_logs(ClusterView *view);
+
 extern const char *const view_event_types[]; /* NULL at the end */

@@ -92,6 +92,18 @@ void view_silence_look(ViewSilence *silence, const char *self, JsonObject *membe
 void view_silence_forget(ViewSilence *silence); /* nobody looks any more */
 bool view_silence_is(const ViewSilence *silence, const char *node);
 
+/* ------------------------------------------------------------------ tails.c */
+
+/* How long the logs of this node's running tasks are, as its status key: [{"upid","node","size"}].
+ * The lines stay here: the ring is not for them, and whoever cares asks for them. */
+#define VIEW_TAILS_KEY "tasklog"
+typedef struct ViewTails ViewTails;
+
+ViewTails *view_tails_new(CfsClient *cfs);
+void view_tails_free(ViewTails *tails); /* after its client, which may owe an answer */
+void view_tails_follow(ViewTails *tails, JsonArray *tasks); /* rows of this node's `tasklist` */
+GPtrArray *view_tails_parts(const char *text);              /* (transfer full): of such a key */
+
 /* ------------------------------------------------------------------ view.c, refresh.c, look.c */
 
 struct ClusterView {
@@ -99,17 +111,19 @@ struct ClusterView {
     HaMirror *mirror;
     ViewFeed *feed;
     ViewSilence *silence;
+    ViewTails *tails; /* NULL: another view announces them */
     guint refresh_source, figures_source, log_source, silence_source;
     bool figures_due;
     GHashTable *figures; /* key → ViewFigures */
     GHashTable *inputs;  /* path of a guest's configuration → Inputs */
     GHashTable *states;  /* "vm:100" or "node/n1" → state of HA, interned */
     uint64_t states_version;
-    GHashTable *pools; /* vmid → pool, interned */
-    GHashTable *tasks; /* node → GHashTable of UPID → its row as text */
-    GHashTable *jobs;  /* of replication: id → its row as text */
-    GHashTable *log;   /* entries of the last look; NULL: none yet */
-    int quorate;       /* as told; -1: nothing yet */
+    GHashTable *pools;    /* vmid → pool, interned */
+    GHashTable *tasks;    /* node → GHashTable of UPID → its row as text */
+    GHashTable *jobs;     /* of replication: id → its row as text */
+    GHashTable *storages; /* id of a row → its status as told, interned */
+    GHashTable *log;      /* entries of the last look; NULL: none yet */
+    int quorate;          /* as told; -1: nothing yet */
     bool users_read, figures_read;
     int users_asked;  /* answers under way */
     uint64_t syncing; /* of `asked`: what the sync under way is for; 0: none is */
@@ -126,7 +140,7 @@ struct ClusterView {
     GHashTable *renderings; /* rights and type → Rendering */
 };
 
-/* refresh.c: under the lock but for the last two: brings rows up to date, adds to @parts what
+/* refresh.c: under the lock but for the last three: brings rows up to date, adds to @parts what
  * differs.
  */
 GPtrArray *view_parts_new(void);
@@ -135,6 +149,7 @@ void view_refresh_guests(ClusterView *view, GPtrArray *parts);
 void view_refresh_others(ClusterView *view, GPtrArray *parts);
 void view_refresh_states(ClusterView *view); /* of HA; tells them */
 void view_tell_quorum(ClusterView *view);
+void view_tell_storages(ClusterView *view, const GPtrArray *resources); /* parts that differ */
 
 /* look.c: texts for callers */
 void view_rendering_free(gpointer rendering);
