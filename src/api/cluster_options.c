@@ -97,28 +97,28 @@ static const Format formats[] = {
 #define TEXT(NAME, DOC) { .field = NAME, .kind = API_TEXT, .optional = true, .doc = DOC }
 static const ApiParam options[] = {
     TEXT("bwlimit", "Bandwidth limits: migration=KIB,move=KIB,…"),
-    { .field = "consent-text", .kind = API_STRING, .optional = true, .max_length = TEXT_MAX, .doc = "Shown before a login." },
-    { .field = "console", .kind = API_ENUM, .optional = true, API_VALUES("applet", "vv", "html5", "xtermjs"), .doc = "Console that opens." },
+    { .field = "consent-text", .kind = API_STRING, .optional = true, .max_length = TEXT_MAX, .doc = "Shown on the login page, to everybody, and to be agreed to there: one line, or text in base64." },
+    { .field = "console", .kind = API_ENUM, .optional = true, API_VALUES("applet", "vv", "html5", "xtermjs"), .doc = "Only kept, for other tools: the web page has one kind of console." },
     TEXT("crs", "Placement: ha=basic|static|dynamic,ha-rebalance-on-start=1,…"),
     { .field = "description", .kind = API_STRING, .optional = true, .max_length = TEXT_MAX, .doc = "For people." },
-    { .field = "email_from", .kind = API_STRING, .optional = true, .doc = "Sender of mail." },
+    { .field = "email_from", .kind = API_STRING, .optional = true, .doc = "Sender of the mail about failed replication." },
     { .field = "fencing", .kind = API_ENUM, .optional = true, .def = "watchdog", API_VALUES("watchdog", "hardware", "both"), .doc = "What proves that a node is down." },
     TEXT("ha", "shutdown_policy=freeze|failover|conditional|migrate,profile=fast|steady|classic"),
-    { .field = "http_proxy", .kind = API_STRING, .optional = true, .pattern = "http://.*", .doc = "Proxy for downloads." },
-    { .field = "keyboard", .kind = API_ENUM, .optional = true, .doc = "Keyboard of consoles.",
+    { .field = "http_proxy", .kind = API_STRING, .optional = true, .pattern = "http://.*", .secret = true, .doc = "Proxy for downloads to a storage: http://[USER:PASSWORD@]HOST:PORT." },
+    { .field = "keyboard", .kind = API_ENUM, .optional = true, .doc = "Keyboard of guests that name none, from their next start.",
       API_VALUES("de", "de-ch", "da", "en-gb", "en-us", "es", "fi", "fr", "fr-be", "fr-ca", "fr-ch", "hu", "is", "it", "ja", "lt", "mk", "nl", "no", "pl", "pt", "pt-br", "sv", "sl", "tr") },
-    { .field = "language", .kind = API_ENUM, .optional = true, .doc = "Language of the web page.",
+    { .field = "language", .kind = API_ENUM, .optional = true, .doc = "Language of the web page for whoever has not chosen one. It speaks en and de; others are only kept.",
       API_VALUES("ar", "ca", "da", "de", "en", "es", "eu", "fa", "fr", "hr", "he", "it", "ja", "ka", "kr", "nb", "nl", "nn", "pl", "pt_BR", "ru", "sl", "sv", "tr", "ukr", "zh_CN", "zh_TW") },
     { .field = "mac_prefix", .kind = API_STRING, .optional = true, .def = "BC:24:11", .pattern = "[0-9a-fA-F][02468aceACE](:[0-9a-fA-F]{2}){0,4}:?", .doc = "Begin of generated hardware addresses." },
     { .field = "max_workers", .kind = API_INTEGER, .optional = true, .has_min = true, .min = 1, .doc = "Guests that are started, stopped, moved at once on a node." },
     TEXT("migration", "[type=]secure|insecure,network=CIDR,postcopy=0|1"),
     { .field = "migration_unsecure", .kind = API_BOOLEAN, .optional = true, .doc = "Old form of migration type=insecure." },
     TEXT("next-id", "lower=N,upper=N"),
-    TEXT("notify", "Old form of notification settings."),
+    TEXT("notify", "Old form of notification settings; only kept."),
     { .field = "registered-tags", .kind = API_STRING, .optional = true, .pattern = TAGS, .doc = "Tags that only administrators give." },
     TEXT("replication", "[type=]secure|insecure,network=CIDR"),
     TEXT("tag-style", "How tags look."),
-    TEXT("u2f", "appid=…,origin=…"),
+    TEXT("u2f", "appid=…,origin=…; only kept, see webauthn."),
     TEXT("user-tag-access", "user-allow=none|list|existing|free"),
     TEXT("webauthn", "rp=…,id=…,origin=…"),
 };
@@ -252,6 +252,22 @@ option_value(const char *key, const char *text)
     return q_json_node_string(text);
 }
 
+/* Notes keep the blanks at the end of their lines: in Markdown two of them break the line. */
+static char **
+lines_of(const char *text)
+{
+    char **lines = q_text_lines(text);
+    g_auto(GStrv) written = g_strsplit(text != NULL ? text : "", "\n", -1);
+
+    for (int i = 0; lines[i] != NULL && written[i] != NULL; i++) {
+        if (written[i][0] == '#' && strchr(written[i], '\r') == NULL) {
+            g_free(lines[i]);
+            lines[i] = q_text_utf8(written[i]);
+        }
+    }
+    return lines;
+}
+
 static void
 take_line(JsonObject *object, GString *description, char *line)
 {
@@ -267,7 +283,7 @@ take_line(JsonObject *object, GString *description, char *line)
 JsonObject *
 api_cluster_options_parse(const char *text)
 {
-    g_auto(GStrv) lines = q_text_lines(text);
+    g_auto(GStrv) lines = lines_of(text);
     g_autoptr(GString) description = g_string_new(NULL);
     JsonObject *answer = json_object_new();
 
@@ -354,7 +370,7 @@ append_description(GString *text, const char *description)
     g_auto(GStrv) lines = g_strsplit(description, "\n", -1);
 
     for (int i = 0; lines[i] != NULL; i++) {
-        g_string_append_printf(text, "#%s\n", g_strchomp(lines[i]));
+        g_string_append_printf(text, "#%s\n", lines[i]);
     }
 }
 
@@ -376,7 +392,7 @@ static char *
 change(const char *text, gpointer data, GError **error)
 {
     const OptionArgs *args = data;
-    g_auto(GStrv) lines = q_text_lines(text);
+    g_auto(GStrv) lines = lines_of(text);
     GString *fresh = g_string_new(NULL);
     const char *description = g_hash_table_lookup(args->options, "description");
 

@@ -668,6 +668,7 @@ showcmd_run(ApiCall *call, const void *data, GError **error)
     g_autoptr(GHashTable) pci = guest_devices_pci(section);
     host.volumes = volumes;
     host.pci = pci;
+    host.keyboard = guest_default_keyboard(cfs);
     host.guarded = ha.managed;
     g_autoptr(QSectionConfig) cpu_models = guest_cpu_models(cfs);
     host.cpu_models = cpu_models;

@@ -2,6 +2,8 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "access/core/trail.h"
+#include "api/cluster_options.h"
 #include "api/index.h"
 #include "api/storage_priv.h"
 #include "storage/core/volume_id.h"
@@ -220,18 +222,44 @@ on_tick(const char *out, gpointer data)
     return true;
 }
 
+/* (transfer full): `http_proxy` of datacenter.cfg for curl's configuration; "" if there is none */
+static char *
+proxy_line(ApiCall *call, GError **error)
+{
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(JsonObject) options = cfs != NULL ? api_cluster_options(cfs, error) : NULL;
+
+    if (options == NULL) {
+        return NULL;
+    }
+    g_autofree char *proxy =
+        g_uri_escape_string(q_json_string(options, "http_proxy", ""), ":/@%[]", FALSE);
+    return *proxy != '\0' ? g_strdup_printf("proxy = \"%s\"\n", proxy) : g_strdup("");
+}
+
 /* The address goes by standard input: it may hold a password, and everybody reads command lines. */
 static bool
 fetch(ApiCall *call, const DownloadArgs *args, const char *path, GError **error)
 {
-    g_autofree char *config = g_strdup_printf("url = \"%s\"\noutput = \"%s\"\n%s", args->url, path,
-                                              args->verify_certificates ? "" : "insecure\n");
+    g_autofree char *proxy = proxy_line(call, error);
+    if (proxy == NULL) {
+        return false;
+    }
+    g_autofree char *config =
+        g_strdup_printf("url = \"%s\"\ngloboff\noutput = \"%s\"\n%s%s", args->url, path, proxy,
+                        args->verify_certificates ? "" : "insecure\n");
     const char *const argv[] = { "curl",    "-K",          "-",        "--fail",       "--location",
                                  "--proto", "=http,https", "--silent", "--show-error", NULL };
     Download download = { call, path, 0 };
+    g_autoptr(GError) why = NULL;
 
-    return q_run_ok(argv, &(QRunOptions){ .input = config, .tick = on_tick, .data = &download },
-                    NULL, error);
+    if (q_run_ok(argv, &(QRunOptions){ .input = config, .tick = on_tick, .data = &download }, NULL,
+                 &why)) {
+        return true;
+    }
+    /* curl repeats an address that it cannot read, and others read the log of a task. */
+    g_autofree char *said = trail_shown(why->message, TRAIL_TEXT_BYTES);
+    return q_set_error(error, why->code, "%s", said);
 }
 
 /* The tools take these endings off the name and leave the rest. */

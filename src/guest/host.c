@@ -13,6 +13,8 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+#include "base/text_lines.h"
+#include "guest/core/schema.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/process.h"
@@ -207,4 +209,16 @@ guest_cpu_models(CfsClient *cfs)
     g_autofree char *text = cfs_read(cfs, "virtual-guest/cpu-models.conf", NULL, NULL, NULL);
 
     return text != NULL ? q_section_config_parse(text) : NULL;
+}
+
+const char *
+guest_default_keyboard(CfsClient *cfs)
+{
+    g_autofree char *text = cfs_read(cfs, "datacenter.cfg", NULL, NULL, NULL);
+    g_autofree char *name = q_text_option(text, "keyboard");
+
+    /* With a slip of the pen in that file, QEMU would start no guest at all. */
+    return name != NULL && q_is_word_of(guest_key_find("keyboard", NULL)->words, name)
+               ? g_intern_string(name)
+               : NULL;
 }

@@ -16,3 +16,6 @@ GHashTable *guest_host_bridge_mtu(const GuestSection *section, GError **error);
 
 /** guest_cpu_models: (transfer full) (nullable): the cluster's own CPU models. */
 QSectionConfig *guest_cpu_models(CfsClient *cfs);
+
+/** guest_default_keyboard: (transfer none) (nullable): `keyboard` of datacenter.cfg */
+const char *guest_default_keyboard(CfsClient *cfs);

@@ -169,6 +169,7 @@ guest_build(const GuestCall *call, const GuestSection *section, GuestBuild *buil
     build->host.guarded = guest_is_guarded(call);
     build->host.volumes = build->volumes;
     build->host.bridge_mtu = build->mtus;
+    build->host.keyboard = guest_default_keyboard(call->cfs);
     build->host.cpu_models = build->cpu_models = guest_cpu_models(call->cfs);
     build->command = guest_qemu_command(call->vmid, section, &build->host, error);
     for (guint i = 0; build->command != NULL && i < build->command->notes->len; i++) {

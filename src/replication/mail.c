@@ -1,5 +1,6 @@
 #include "replication/mail.h"
 #include <string.h>
+#include "base/text_lines.h"
 #include "replication/core/plan.h"
 #include "replication/files.h"
 #include "sys/clock.h"
@@ -22,6 +23,16 @@ root_address(CfsClient *cfs)
         }
     }
     return g_strdup("root");
+}
+
+/* "": sendmail says who it is from. */
+static char *
+from_line(CfsClient *cfs)
+{
+    g_autofree char *text = cfs_read(cfs, "datacenter.cfg", NULL, NULL, NULL);
+    g_autofree char *from = q_text_option(text, "email_from");
+
+    return from != NULL && *from != '\0' ? g_strdup_printf("From: %s\n", from) : g_strdup("");
 }
 
 static char *
@@ -71,7 +82,8 @@ replication_mail_failure(CfsClient *cfs, const ReplicationJob *job)
         return;
     }
     g_autofree char *to = root_address(cfs);
-    g_autofree char *text = letter(job, &state, to);
+    g_autofree char *from = from_line(cfs), *rest = letter(job, &state, to);
+    g_autofree char *text = g_strconcat(from, rest, NULL);
     const char *const argv[] = { "sendmail", "-i", "-t", NULL };
     if (!q_run_ok(argv, &(QRunOptions){ .input = text, .timeout_ms = SEND_MS }, NULL, &error)) {
         q_warn("job %s has failed %d times, and nobody could be told by mail: %s", job->id,

@@ -30,6 +30,7 @@ within 10 grep -q '"id":"qemu/100".*"pool":"lab"' "$events"
 ok "events: who listens is told"
 
 # --- many guests at once
+api set /cluster/options --keyboard fr-ch > /dev/null
 api create /nodes/node1/startall > /dev/null
 is "$(on node1 sh -c 'cat /var/log/pve/tasks/*/*:startall:*')" "*VM 101 on node1*VM 101 started*VM 100 on node1*TASK OK*" "startall: in their order"
 running() { [ "$(row "qemu/$1" | jq -r .status)" = running ]; }
@@ -39,6 +40,7 @@ within 10 grep -q '"id":"qemu/100".*"status":"running"' "$events"
 ok "events: it runs"
 within 10 grep -q '^event: task' "$events"
 ok "events: its task"
+is "$(on node1 qm showcmd 100; on node1 pgrep -af guest=web)" "*-k fr-ch*-k fr-ch*" "a guest without a keyboard of its own has the cluster's"
 
 # --- statistics
 has_load() { row node/node1 | jq -e '.cpu > 0 and .maxmem > 0 and .uptime > 0' > /dev/null && row storage/node1/local | jq -e '.status == "available" and .maxdisk > 0' > /dev/null && row qemu/100 | jq -e '.mem > 0' > /dev/null; }
@@ -79,4 +81,41 @@ same "$(api get /cluster/history --path /pools --limit 1 | jq -r '.[0].ok')" 0 "
 log=$(api get /cluster/log | jq -r '.[] | [.pri, .user, .msg] | join(" ")')
 is "$log" "*6 root@pam successful auth for user 'root@pam'*" "log of the cluster: a login"
 is "$log" "*6 root@pam end task UPID:*:startall:*: OK*6 root@pam starting task UPID:*" "log of the cluster: tasks, the newest first"
-rm -f "$events"
+
+# --- a download through a proxy, which answers when it is let
+url=https://127.0.0.1:8006/api2/json
+post() { on node1 curl -ks -X POST -b "$cookie" -H "CSRFPreventionToken: $(jq -r .data.CSRFPreventionToken <<< "$login")" "$url$1" "${@:2}"; }
+on node1 curl -ksN -b "$cookie" "$url/cluster/events?types=tasklog,storage" > "$events.few" 2>&1 &
+on node1 python3 -c '
+import os, socket, time
+server = socket.create_server(("127.0.0.1", 3128))
+open("/run/proxy-waits", "w").close()
+link = server.accept()[0]
+asked = link.recv(4096)
+while os.path.exists("/run/proxy-waits"):
+    time.sleep(0.1)
+link.sendall(b"HTTP/1.0 200 OK\r\n\r\n" + asked)' &
+within 20 on node1 test -e /run/proxy-waits && within 20 grep -q '^event: resync' "$events.few"
+api set /cluster/options --http_proxy http://ada:hush@127.0.0.1:3128 > /dev/null
+upid=$(post '/nodes/node1/storage/local/download-url?content=iso&filename=a.iso&url=http://bob:hush@far.invalid/a?sig=hush' | jq -r .data)
+within 20 grep -qF "$upid" "$events.few"
+ok "events: the log of a running task has grown"
+on node1 rm /run/proxy-waits
+within 20 on node1 grep -qs "^Proxy-Authorization: Basic $(printf ada:hush | base64)" /var/lib/vz/template/iso/a.iso
+ok "downloads go through the cluster's proxy"
+api create /storage --storage more --type dir --path /var/lib/vz > /dev/null
+within 20 grep -q '"id":"storage/node1/more"' "$events.few"
+ok "events: a storage has come"
+
+post '/nodes/node1/qemu/100/agent/file-write?file=/key&content=hush' > /dev/null
+post /nodes/node1/qemu/100/agent/exec -d command=cat -d input-data=hush > /dev/null
+is "$(api create /nodes/node1/qemu/100/agent/file-write --file /key --content '-----BEGIN hush')" "*agent*" "a secret may begin with dashes"
+same "$(on node1 grep -rl hush /var/log/quorate /var/log/pve /var/log/pveproxy)" "" "no log has what was for a guest, a server or a proxy"
+
+# --- as if the last refused call had been made for a long time, twice over
+for _ in 1 2; do
+    on node1 sh -c 'cd /var/log/quorate && line=$(tail -n 1 audit.log) && yes "$line" | head -n $((2200000 / ${#line})) >> audit.log'
+    post /nowhere > /dev/null
+done
+same "$(on node1 grep -c '"path":"/access/password"' /var/log/quorate/audit.log.1)" 1 "history: a flood pushes out only its like"
+rm -f "$events" "$events.few"

@@ -98,9 +98,10 @@ lab daemon stop node2 schedd
 within 30 on node2 sh -c '! pgrep -f "[p]vesr run"'
 on node1 mount -t tmpfs -o size=64k tmpfs /var/lib/vz/images
 on node2 sh -c 'mkdir -p /run/bin && printf "#!/bin/sh\ncat > /run/mail.txt\n" > /run/bin/sendmail && chmod +x /run/bin/sendmail'
+on node2 pvesh set /cluster/options --email_from lab@example.org
 sleep 7
 on node2 sh -c 'PATH=/run/bin:$PATH pvesr run --mail' > /dev/null 2>&1
-is "$(on node2 cat /run/mail.txt)" "*Subject: Replication Job: '100-0' failed*count: 1*" "a failure is told by mail"
+is "$(on node2 cat /run/mail.txt)" "From: lab@example.org*Subject: Replication Job: '100-0' failed*count: 1*" "a failure is told by mail"
 on node1 umount /var/lib/vz/images
 lab daemon start node2 schedd
 same "$(lab history --overlaps 100)" "" "it never ran twice"

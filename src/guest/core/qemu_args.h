@@ -34,6 +34,7 @@ typedef struct {
     bool guarded;                   /* under HA: will be recovered by other nodes */
     int newest_major, newest_minor; /* machine version of the installed QEMU */
     const char *machine;            /* (nullable): type to run with, whatever is configured */
+    const char *keyboard;           /* (nullable): of datacenter.cfg, for a guest that names none */
     GHashTable *volumes;            /* drive id -> GuestVolume, for every drive that is not empty */
     GHashTable *bridge_mtu;         /* bridge -> MTU as GINT_TO_POINTER */
     GHashTable *pci; /* (nullable): "01:00" -> its functions on this node: "01:00.0;01:00.1" */

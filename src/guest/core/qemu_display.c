@@ -91,6 +91,7 @@ qemu_add_display(QemuBuild *build, GError **error)
         }
     } else {
         qemu_add(build, "-vnc", "unix:%s/%u.vnc,password=on", build->host->run_dir, build->vmid);
+        keyboard = keyboard != NULL ? keyboard : build->host->keyboard;
         if (keyboard != NULL) {
             qemu_add(build, "-k", "%s", keyboard);
         }

@@ -13,6 +13,8 @@ test_types(void)
         { "", "{}" },
         { "#for\n#people", "{\"description\":\"for\\npeople\"}" },
         { "#for\n#people\n#\n", "{\"description\":\"for\\npeople\\n\"}" },
+        { "#for  \n#people \n", "{\"description\":\"for  \\npeople \"}" },
+        { "#for\r\n#people\r\n", "{\"description\":\"for\\npeople\"}" },
         { "bwlimit: move=10,migration=20", "{\"bwlimit\":\"move=10,migration=20\"}" },
         { "crs: ha=static,ha-rebalance-on-start=1",
           "{\"crs\":{\"ha\":\"static\",\"ha-rebalance-on-start\":1}}" },
