@@ -3,11 +3,12 @@
 #include <string.h>
 #include <sys/stat.h>
 #include "access/core/entry.h"
+#include "access/core/sync.h"
 #include "access/realms.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 
-enum { ANSWER_S = 5, PASSWORD_MAX_BYTES = 4096 };
+enum { ANSWER_S = 5, PASSWORD_MAX_BYTES = 4096, PAGE_ENTRIES = 500, PAGES_MAX = 200, PAGE_S = 60 };
 
 static const char *const servers[] = { "server1", "server2" };
 
@@ -294,4 +295,273 @@ directory_try(const QSection *realm, const char *bind_password, GError **error)
         return true;
     }
     return q_set_error(error, Q_ERROR_UNREACHABLE, "%s", why->message);
+}
+
+/* ------------------------------------------------------------------ everybody */
+
+typedef struct Listing Listing;
+struct Listing {
+    LDAP *ldap;
+    const char *base, *filter;
+    const char *const *wanted; /* attributes; the first is the name */
+    bool (*take)(const Listing *listing, LDAPMessage *found, SyncEntry *entry, GError **error);
+    GPtrArray *entries;
+    GHashTable *names; /* DN of a user, by dn_key() → its name */
+};
+
+static char **
+values_of(LDAP *ldap, LDAPMessage *found, const char *attribute)
+{
+    struct berval **values = ldap_get_values_len(ldap, found, attribute);
+    char **texts = g_new0(char *, ldap_count_values_len(values) + 1);
+
+    for (int i = 0; values != NULL && values[i] != NULL; i++) {
+        texts[i] = g_utf8_make_valid(values[i]->bv_val, (gssize)values[i]->bv_len);
+    }
+    ldap_value_free_len(values);
+    return texts;
+}
+
+/* (transfer full): the same for all ways to write one DN */
+static char *
+dn_key(const char *dn)
+{
+    char *plain = NULL;
+
+    ldap_dn_normalize(dn, LDAP_DN_FORMAT_LDAP, &plain, LDAP_DN_FORMAT_LDAPV3);
+    char *key = g_ascii_strdown(plain != NULL ? plain : dn, -1);
+    ldap_memfree(plain);
+    return key;
+}
+
+static bool
+take_user(const Listing *listing, LDAPMessage *found, SyncEntry *entry, GError **error)
+{
+    char *dn = ldap_get_dn(listing->ldap, found);
+
+    if (dn == NULL) {
+        return q_set_error(error, Q_ERROR_IO, "the directory sent an entry without a DN");
+    }
+    g_hash_table_insert(listing->names, dn_key(dn), entry->name);
+    ldap_memfree(dn);
+    for (int i = 0; i < SYNC_PROPERTIES; i++) {
+        g_auto(GStrv) values = values_of(listing->ldap, found, listing->wanted[1 + i]);
+        entry->properties[i] = g_strdup(values[0]);
+    }
+    return true;
+}
+
+/* Active Directory gives the members of a large group in portions: "member;range=0-1499". */
+static bool
+is_in_portions(LDAP *ldap, LDAPMessage *found)
+{
+    BerElement *at = NULL;
+    bool portions = false;
+
+    for (char *name = ldap_first_attribute(ldap, found, &at); name != NULL;
+         name = ldap_next_attribute(ldap, found, at)) {
+        portions = portions || strstr(name, ";range=") != NULL;
+        ldap_memfree(name);
+    }
+    ber_free(at, 0);
+    return portions;
+}
+
+static bool
+take_group(const Listing *listing, LDAPMessage *found, SyncEntry *entry, GError **error)
+{
+    if (is_in_portions(listing->ldap, found)) {
+        return q_set_error(error, Q_ERROR_UNSUPPORTED,
+                           "group '%s' has more members than the server tells at once; leave it "
+                           "out by group_filter",
+                           entry->name);
+    }
+    for (const char *const *attribute = listing->wanted + 1; *attribute != NULL; attribute++) {
+        g_auto(GStrv) values = values_of(listing->ldap, found, *attribute);
+        for (char **value = values; *value != NULL; value++) {
+            g_autofree char *key = strcmp(*attribute, "memberUid") != 0 ? dn_key(*value) : NULL;
+            const char *name = key != NULL ? g_hash_table_lookup(listing->names, key) : *value;
+            if (name != NULL) {
+                g_ptr_array_add(entry->members, g_strdup(name));
+            }
+        }
+    }
+    return true;
+}
+
+/* @cookie: (inout): where the next page begins; empty behind the last */
+static int
+turn_page(LDAP *ldap, LDAPMessage *page, struct berval *cookie)
+{
+    LDAPControl **controls = NULL;
+    int code = ldap_parse_result(ldap, page, NULL, NULL, NULL, NULL, &controls, 0);
+    LDAPControl *paging = ldap_control_find(LDAP_CONTROL_PAGEDRESULTS, controls, NULL);
+    ber_int_t count;
+
+    ldap_memfree(cookie->bv_val);
+    *cookie = (struct berval){ 0 };
+    if (paging != NULL) {
+        code = ldap_parse_pageresponse_control(ldap, paging, &count, cookie);
+    }
+    ldap_controls_free(controls);
+    return code;
+}
+
+static bool
+list_page(const Listing *listing, struct berval *cookie, GError **error)
+{
+    LDAP *ldap = listing->ldap;
+    LDAPControl *controls[2] = { NULL };
+    LDAPMessage *page = NULL;
+    struct timeval limit = { .tv_sec = PAGE_S };
+
+    ldap_create_page_control(ldap, PAGE_ENTRIES, cookie, 0, &controls[0]);
+    int code = ldap_search_ext_s(ldap, listing->base, LDAP_SCOPE_SUBTREE, listing->filter,
+                                 (char **)listing->wanted, 0, controls, NULL, &limit, 0, &page);
+    bool good =
+        check(code == LDAP_SUCCESS ? turn_page(ldap, page, cookie) : code, listing->base, error);
+    for (LDAPMessage *found = good ? ldap_first_entry(ldap, page) : NULL; good && found != NULL;
+         found = ldap_next_entry(ldap, found)) {
+        g_auto(GStrv) names = values_of(ldap, found, listing->wanted[0]);
+        good =
+            names[0] == NULL
+            || listing->take(listing, found, sync_entries_add(listing->entries, names[0]), error);
+    }
+    ldap_control_free(controls[0]);
+    ldap_msgfree(page);
+    return good;
+}
+
+static bool
+list_all(const Listing *listing, GError **error)
+{
+    struct berval cookie = { 0 };
+    bool good = list_page(listing, &cookie, error);
+
+    for (int pages = 1; good && cookie.bv_len > 0; pages++) {
+        good = pages < PAGES_MAX
+                   ? list_page(listing, &cookie, error)
+                   : q_set_error(error, Q_ERROR_FULL, "too many entries; narrow the filter");
+    }
+    ldap_memfree(cookie.bv_val);
+    return good;
+}
+
+static char *
+class_filter(const char *classes, const char *more)
+{
+    g_auto(GStrv) names = g_strsplit_set(classes, ",; ", -1);
+    GString *filter = g_string_new("(&(|");
+
+    for (char **name = names; *name != NULL; name++) {
+        if (**name != '\0') {
+            g_string_append_printf(filter, "(objectClass=%s)", *name);
+        }
+    }
+    g_string_append_printf(filter, *more != '\0' && *more != '(' ? ")(%s))" : ")%s)", more);
+    return g_string_free(filter, FALSE);
+}
+
+/* @pairs: "email=mailbox", … @attributes: (inout): by sync_properties; borrowed from @pairs */
+static bool
+map_attributes(char **pairs, const char **attributes, GError **error)
+{
+    for (char **pair = pairs; *pair != NULL; pair++) {
+        size_t length = strcspn(g_strstrip(*pair), "=");
+        g_autofree char *property = g_strndup(*pair, length);
+        int i = 0;
+
+        while (i < SYNC_PROPERTIES && strcmp(sync_properties[i], property) != 0) {
+            i++;
+        }
+        if (i == SYNC_PROPERTIES || (*pair)[length] != '=') {
+            return q_set_error(
+                error, Q_ERROR_INVALID,
+                "sync_attributes: '%s': expected firstname, lastname, email or comment=ATTRIBUTE",
+                *pair);
+        }
+        attributes[i] = *pair + length + 1;
+    }
+    return true;
+}
+
+static bool
+list_users(const QSection *realm, Listing listing, GError **error)
+{
+    bool ad = strcmp(q_section_type(realm), "ad") == 0;
+    const char *wanted[] = { q_section_get(realm, "user_attr", ad ? "sAMAccountName" : "uid"),
+                             "givenName",
+                             "sn",
+                             "mail",
+                             "description",
+                             NULL };
+    g_auto(GStrv) pairs = g_strsplit(q_section_get(realm, "sync_attributes", ""), ",", -1);
+    g_autofree char *filter =
+        class_filter(q_section_get(realm, "user_classes", DIRECTORY_USER_CLASSES),
+                     q_section_get(realm, "filter", ""));
+
+    listing.filter = filter;
+    listing.wanted = wanted;
+    listing.take = take_user;
+    return (map_attributes(pairs, wanted + 1, error) && list_all(&listing, error))
+           || q_prefix_error(error, "listing users: ");
+}
+
+static bool
+list_groups(const QSection *realm, Listing listing, GError **error)
+{
+    const char *wanted[] = { q_section_get(realm, "group_name_attr", "cn"), "member",
+                             "uniqueMember", "memberUid", NULL };
+    g_autofree char *filter =
+        class_filter(q_section_get(realm, "group_classes", DIRECTORY_GROUP_CLASSES),
+                     q_section_get(realm, "group_filter", ""));
+
+    listing.base = q_section_get(realm, "group_dn", listing.base);
+    listing.filter = filter;
+    listing.wanted = wanted;
+    listing.take = take_group;
+    return list_all(&listing, error) || q_prefix_error(error, "listing groups: ");
+}
+
+static LDAP *
+connect_to_any(const QSection *realm, GError **error)
+{
+    const char *dn = q_section_get(realm, "bind_dn", NULL);
+    g_autofree char *secret = dn != NULL ? search_password(realm) : g_strdup("");
+    g_autoptr(GError) why = NULL;
+
+    for (size_t i = 0; i < G_N_ELEMENTS(servers); i++) {
+        const char *server = q_section_get(realm, servers[i], NULL);
+        if (server == NULL) {
+            continue;
+        }
+        g_clear_error(&why);
+        g_autoptr(LDAP) ldap = connect_to(realm, server, &why);
+        if (ldap != NULL && check(bind_as(ldap, dn, secret), server, &why)) {
+            return g_steal_pointer(&ldap);
+        }
+    }
+    q_set_error(error, Q_ERROR_UNREACHABLE, "%s",
+                why != NULL ? why->message : "the realm has no server");
+    return NULL;
+}
+
+bool
+directory_list(const QSection *realm, GPtrArray *users, GPtrArray *groups, GError **error)
+{
+    g_autoptr(LDAP) ldap = connect_to_any(realm, error);
+    g_autoptr(GHashTable) names = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    g_autoptr(GString) domain = g_string_new("dc="); /* example.org is dc=example,dc=org */
+
+    g_string_append(domain, q_section_get(realm, "domain", ""));
+    g_string_replace(domain, ".", ",dc=", 0);
+    Listing listing = { .ldap = ldap,
+                        .base = q_section_get(realm, "base_dn", domain->str),
+                        .entries = users,
+                        .names = names };
+    if (ldap == NULL || !list_users(realm, listing, error)) {
+        return false;
+    }
+    listing.entries = groups;
+    return groups == NULL || list_groups(realm, listing, error);
 }

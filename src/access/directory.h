@@ -1,6 +1,9 @@
 #pragma once
 #include "base/section_config.h"
 
+#define DIRECTORY_USER_CLASSES "inetorgperson, posixaccount, person, user"
+#define DIRECTORY_GROUP_CLASSES "groupOfNames, group, univentionGroup, ipausergroup"
+
 /**
  * directory_check:
  * @realm: a section of type ldap or ad
@@ -28,3 +31,14 @@ bool directory_still_lets(const QSection *realm, const char *name, int64_t since
 /** directory_try: whether the directory is there and takes bind_dn. @bind_password (nullable): the
  *  one that is kept. Errors: Q_ERROR_UNREACHABLE */
 bool directory_try(const QSection *realm, const char *bind_password, GError **error);
+
+/**
+ * directory_list:
+ * @users: gets a SyncEntry (access/core/sync.h) for each
+ * @groups: (nullable): likewise
+ *
+ * All that the realm's classes and filters find, as bind_dn, at the first server that takes that.
+ *
+ * Returns: false unless the lists are whole: who is missing in them may be removed
+ */
+bool directory_list(const QSection *realm, GPtrArray *users, GPtrArray *groups, GError **error);

@@ -415,6 +415,7 @@ const ApiMethod *const api_access_methods[] = {
     &api_access_domain_read,
     &api_access_domain_update,
     &api_access_domain_delete,
+    &api_access_domain_sync,
     &api_access_users,
     &api_access_user_create,
     &api_access_user_read,

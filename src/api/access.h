@@ -17,6 +17,7 @@ extern const ApiMethod api_access_domain_create;
 extern const ApiMethod api_access_domain_read;
 extern const ApiMethod api_access_domain_update;
 extern const ApiMethod api_access_domain_delete;
+extern const ApiMethod api_access_domain_sync;
 extern const ApiMethod api_access_users;
 extern const ApiMethod api_access_user_create;
 extern const ApiMethod api_access_user_read;

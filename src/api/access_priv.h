@@ -25,6 +25,11 @@ bool access_may_see_user(ApiCall *call, const UserCfg *cfg, const char *userid);
 /** access_forget_subject: takes all permissions of a user, a token or "@GROUP" away. */
 void access_forget_subject(UserCfg *cfg, const char *subject);
 
+/** access_remove_user: with its tokens and permissions. When that is written, access_forget_user()
+ *  removes the secrets that it had @before. */
+bool access_remove_user(UserCfg *cfg, const char *userid, GError **error);
+void access_forget_user(ApiCall *call, const UserCfg *before, const char *userid);
+
 JsonArray *access_token_rows(const UserCfg *cfg, const char *userid); /* (transfer full) */
 JsonObject *access_token_row(const AccessToken *token);               /* (transfer full) */
 void access_forget_secrets(ApiCall *call, char **ids);                /* of tokens that are gone */

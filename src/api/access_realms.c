@@ -34,7 +34,7 @@ static const struct {
     { "default",           FOR_ALL,       API_BOOLEAN, 0,    NULL, "Offered first at the login." },
     { "domain",            FOR_AD,        API_STRING,  256,  NULL, "Domain of Active Directory." },
     { "filter",            FOR_DIRECTORY, API_STRING,  2048, NULL, "Which entries are users." },
-    { "group_classes",     FOR_DIRECTORY, API_STRING,  0,    "groupOfNames, group, univentionGroup, ipausergroup", "Object classes of groups." },
+    { "group_classes",     FOR_DIRECTORY, API_STRING,  0,    DIRECTORY_GROUP_CLASSES, "Object classes of groups." },
     { "group_dn",          FOR_DIRECTORY, API_STRING,  256,  NULL, "Where groups are looked for." },
     { "group_filter",      FOR_DIRECTORY, API_STRING,  2048, NULL, "Which entries are groups." },
     { "group_name_attr",   FOR_DIRECTORY, API_STRING,  256,  NULL, "Attribute with a group's name." },
@@ -55,7 +55,7 @@ static const struct {
     { "sync_attributes",   FOR_DIRECTORY, API_STRING,  0,    NULL, "Which attribute is the mail address, the first name, …" },
     { "tfa",               FOR_ALL,       API_STRING,  128,  NULL, "Second factor that is demanded: type=oath,digits=6,step=30." },
     { "user_attr",         FOR_LDAP,      API_STRING,  256,  NULL, "Attribute with a user's name." },
-    { "user_classes",      FOR_DIRECTORY, API_STRING,  0,    "inetorgperson, posixaccount, person, user", "Object classes of users." },
+    { "user_classes",      FOR_DIRECTORY, API_STRING,  0,    DIRECTORY_USER_CLASSES, "Object classes of users." },
     { "username-claim",    FOR_OPENID,    API_STRING,  0,    NULL, "Claim that is the user's name." },
     { "verify",            FOR_DIRECTORY, API_BOOLEAN, 0,    "0",  "Check the server's certificate." },
 };

@@ -525,18 +525,17 @@ tokens_of(const UserCfg *cfg, const char *userid)
     return g_strv_builder_end(own);
 }
 
-static bool
-delete_change(ApiCall *call, UserCfg *cfg, const void *data, GError **error)
+bool
+access_remove_user(UserCfg *cfg, const char *userid, GError **error)
 {
-    const UserArgs *args = data;
     g_autoptr(GPtrArray) groups = q_sorted_keys(cfg->groups);
-    g_auto(GStrv) tokens = tokens_of(cfg, args->userid);
+    g_auto(GStrv) tokens = tokens_of(cfg, userid);
 
-    if (strcmp(args->userid, ACCESS_ROOT) == 0) {
+    if (strcmp(userid, ACCESS_ROOT) == 0) {
         return q_set_error(error, Q_ERROR_INVALID, ACCESS_ROOT " cannot be deleted");
     }
-    if (!g_hash_table_remove(cfg->users, args->userid)) {
-        return api_status(error, Q_ERROR_NOT_FOUND, 500, "no such user ('%s')", args->userid);
+    if (!g_hash_table_remove(cfg->users, userid)) {
+        return api_status(error, Q_ERROR_NOT_FOUND, 500, "no such user ('%s')", userid);
     }
     for (char **token = tokens; *token != NULL; token++) {
         g_hash_table_remove(cfg->tokens, *token);
@@ -544,10 +543,16 @@ delete_change(ApiCall *call, UserCfg *cfg, const void *data, GError **error)
     }
     for (guint i = 0; i < groups->len; i++) {
         AccessGroup *group = g_hash_table_lookup(cfg->groups, groups->pdata[i]);
-        g_hash_table_remove(group->members, args->userid);
+        g_hash_table_remove(group->members, userid);
     }
-    access_forget_subject(cfg, args->userid);
+    access_forget_subject(cfg, userid);
     return true;
+}
+
+static bool
+delete_change(ApiCall *call, UserCfg *cfg, const void *data, GError **error)
+{
+    return access_remove_user(cfg, ((const UserArgs *)data)->userid, error);
 }
 
 static bool
@@ -562,9 +567,10 @@ forget_factors(JsonObject *cfg, gpointer userid, GError **error)
 }
 
 /* Secrets of somebody who is gone must not wait for the next one of that name. */
-static void
-forget_secrets(ApiCall *call, const char *userid, char **tokens)
+void
+access_forget_user(ApiCall *call, const UserCfg *before, const char *userid)
 {
+    g_auto(GStrv) tokens = tokens_of(before, userid);
     g_autoptr(GError) error = NULL;
     CfsClient *cfs = api_cfs(call, &error);
 
@@ -580,12 +586,11 @@ delete_run(ApiCall *call, const void *data, GError **error)
 {
     const UserArgs *args = data;
     g_autoptr(UserCfg) before = users_read();
-    g_auto(GStrv) tokens = tokens_of(before, args->userid);
 
     if (!access_change(call, delete_change, args, error)) {
         return NULL;
     }
-    forget_secrets(call, args->userid, tokens);
+    access_forget_user(call, before, args->userid);
     return q_json_node_null();
 }
 

@@ -1,7 +1,7 @@
 # Rows of an area stand in its own files; its table is listed in methods.c.
 api_deps = [network_core_dep, view_dep, stats_dep, console_dep, cluster_dep, witness_dep, ha_dep, replication_dep, guest_dep, storage_dep, access_dep, task_dep, cfs_dep, sys_dep]
 api = static_library('api',
-  'access.c', 'access_acl.c', 'access_commands.c', 'access_factors.c', 'access_groups.c', 'access_openid.c', 'access_realms.c', 'access_tokens.c', 'access_users.c',
+  'access.c', 'access_acl.c', 'access_commands.c', 'access_factors.c', 'access_groups.c', 'access_openid.c', 'access_realms.c', 'access_sync.c', 'access_tokens.c', 'access_users.c',
   'answer.c', 'audit.c', 'bandwidth.c', 'bind.c', 'call.c', 'find.c', 'format.c', 'gather.c', 'history.c', 'index.c', 'methods.c', 'permission.c',
   'qemu_admin.c', 'qemu_agent.c', 'qemu_clone.c', 'qemu_cloudinit.c', 'qemu_common.c', 'qemu_config.c', 'qemu_create.c', 'qemu_disk.c', 'qemu_incoming.c', 'qemu_migrate.c', 'qemu_placement.c', 'qemu_pool.c', 'qemu_power.c', 'qemu_shell.c', 'qemu_snapshot.c', 'qemu_status.c',
   'replication.c', 'replication_copies.c', 'replication_diverged.c', 'replication_node.c', 'replication_run.c',

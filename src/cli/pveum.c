@@ -63,6 +63,7 @@ static const CliCommand commands[] = {
     { "realm add",              &api_access_domain_create,    CLI_WORDS("realm") },
     { "realm modify",           &api_access_domain_update,    CLI_WORDS("realm") },
     { "realm delete",           &api_access_domain_delete,    CLI_WORDS("realm") },
+    { "realm sync",             &api_access_domain_sync,      CLI_WORDS("realm"), .show = cli_follow_task },
     { "pool list",              &api_pools_list,              CLI_WORDS(NULL) },
     { "pool add",               &api_pools_create,            CLI_WORDS("poolid") },
     { "pool modify",            &api_pools_update,            CLI_WORDS("poolid") },

@@ -19,7 +19,9 @@ moduleload ppolicy
 allow bind_anon_cred
 TLSCertificateFile /etc/pve/nodes/node1/pve-ssl.pem
 TLSCertificateKeyFile /etc/pve/nodes/node1/pve-ssl.key
+sizelimit size.soft=500 size.hard=500 size.prtotal=unlimited
 database mdb
+dbnosync
 suffix dc=example,dc=org
 rootdn cn=admin,dc=example,dc=org
 rootpw for-the-admin
@@ -77,6 +79,30 @@ is "$(login kim@corp "$ticket")" '*"ticket":"PVE:kim@corp:*' "who is in stays wh
 on node1 pkill -CONT slapd
 at_admin ldapdelete uid=kim,ou=staff,dc=example,dc=org
 is "$(login kim@corp "$ticket")" "*invalid PVE ticket*" "but not when it has her no more"
+
+# --- users and groups are taken from it, more than it tells at once
+{
+    for n in $(seq 600); do person "many$n" guests x; done
+    printf 'dn: cn=ops,dc=example,dc=org\nobjectClass: groupOfNames\n'
+    printf 'member: UID=%s, ou=%s,dc=example,dc=org\n' Ada staff many600 guests
+} > "$folder/more.ldif"
+at_admin ldapadd -f "$folder/more.ldif" > /dev/null
+users() { on node1 cat /etc/pve/user.cfg; }
+on node1 pveum acl modify /vms --users kim@corp --roles PVEAuditor
+on node1 pveum user token add kim@corp ci > /dev/null
+before=$(users)
+is "$(realm sync)" "*say users, groups or both*" "a sync is told what to take"
+realm modify --sync-defaults-options scope=both --sync_attributes firstname=uid
+is "$(realm sync --dry-run --remove-vanished entry)" "*'many600@corp': added*'kim@corp': not in the directory, removed*" "a dry run tells"
+same "$(users)" "$before" "and changes nothing"
+realm sync --enable-new 0 > /dev/null
+is "$(users)" "*user:ada@corp:1:0:ada:x:*user:kim@corp:*user:many600@corp:0:*group:ops-corp:ada@corp,many600@corp:*" "users and groups come, and nobody goes"
+realm modify --filter '(uid=nobody)'
+is "$(realm sync --remove-vanished entry)" "*shows no user at all*" "a wrong filter does not remove everybody"
+realm modify --delete filter
+at_admin ldapdelete cn=ops,dc=example,dc=org
+realm sync --remove-vanished entry > /dev/null
+same "$(on node1 grep -h 'kim@corp\|ops-corp' /etc/pve/user.cfg /etc/pve/priv/token.cfg)" "" "who is gone there goes if one says so, with tokens and permissions"
 
 # It stands still: those who wait for it keep nobody out who is in, wherever they come from.
 ticket=$(login ada@corp for-ada | grep -o 'PVE:ada@corp:[^"]*')
