@@ -133,6 +133,10 @@ factors_challenge(JsonObject *cfg, const char *name)
             json_object_set_object_member(challenge, "webauthn", request);
         }
     }
+    const char *locked = challenge != NULL ? tfa_locked(user, q_clock_wall_s()) : NULL;
+    if (locked != NULL) {
+        json_object_set_string_member(challenge, "locked", locked);
+    }
     return challenge;
 }
 

@@ -10,8 +10,8 @@ JsonObject *factors_read(GError **error); /* (transfer full) */
 typedef bool (*FactorsChange)(JsonObject *cfg, gpointer data, GError **error);
 bool factors_change(CfsClient *cfs, FactorsChange change, gpointer data, GError **error);
 
-/** factors_challenge: (transfer full): as tfa_challenge(), with what a browser needs to ask a key.
- */
+/** factors_challenge: (transfer full): as tfa_challenge(), with what a browser needs to ask a key,
+ *  and "locked" (tfa_locked). Only for whoever has shown the password. */
 JsonObject *factors_challenge(JsonObject *cfg, const char *user);
 
 /**

@@ -7,6 +7,7 @@
 #include "access/login.h"
 #include "access/users.h"
 #include "api/access_priv.h"
+#include "api/cluster_options.h"
 #include "api/index.h"
 #include "base/sorted.h"
 #include "sys/clock.h"
@@ -268,6 +269,34 @@ const ApiMethod api_access_ticket_get = {
     .doc = "Does nothing; for pages that look whether somebody is there.",
     .access = "world",
     .run = ticket_get_run,
+};
+
+/* Strangers get this. The node's name they have from its certificate anyway. */
+static JsonNode *
+greeting_run(ApiCall *call, const void *args, GError **error)
+{
+    static const char *const told[] = { "consent-text", "language" };
+    CfsClient *cfs = api_cfs(call, NULL);
+    g_autoptr(JsonObject) options = cfs != NULL ? api_cluster_options(cfs, NULL) : NULL;
+    JsonObject *answer = json_object_new();
+
+    json_object_set_string_member(answer, "node", call->node);
+    json_object_set_int_member(answer, "quorate", cfs != NULL && cfs_quorate(cfs, NULL));
+    for (size_t i = 0; options != NULL && i < G_N_ELEMENTS(told); i++) {
+        if (json_object_has_member(options, told[i])) {
+            json_object_set_member(answer, told[i], json_object_dup_member(options, told[i]));
+        }
+    }
+    return q_json_node_object(answer);
+}
+
+const ApiMethod api_access_greeting = {
+    .verb = API_GET,
+    .path = "/access/ticket",
+    .doc = "What the login page shows.",
+    .returns = API_OBJECT,
+    .access = "world",
+    .run = greeting_run,
 };
 
 static JsonNode *

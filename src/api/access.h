@@ -12,6 +12,7 @@ extern const ApiMethod api_access_openid_begin;
 extern const ApiMethod api_access_openid_login;
 extern const ApiMethod api_access_password;
 extern const ApiMethod api_access_permissions;
+extern const ApiMethod api_access_greeting; /* in no table: GET /access/ticket of our own page */
 extern const ApiMethod api_access_domains;
 extern const ApiMethod api_access_domain_create;
 extern const ApiMethod api_access_domain_read;

@@ -567,11 +567,14 @@ token_run(ApiCall *call, const void *data, GError **error)
 }
 
 const ApiMethod api_pvecm_token = {
+    .verb = API_POST,
+    .path = "/cluster/config/join-token",
     .name = "pvecm_token",
     .doc = "Make a one-time token with which a new node may join: HOST#FINGERPRINT#SECRET.",
     .params = token_params,
     .returns = API_STRING,
     .access = "root",
+    .as_root = true,
     .needs_quorum = true,
     .run = token_run,
 };

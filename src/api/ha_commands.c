@@ -170,6 +170,24 @@ strings(const GPtrArray *sids)
     return rows;
 }
 
+void
+ha_put_companions(ApiCall *call, CfsClient *cfs, const char *sid, JsonArray *places)
+{
+    g_autoptr(HaStatus) status = read_status(cfs);
+    g_autoptr(HaAffinity) affinity =
+        is_looked_after(cfs, status, sid, NULL) ? read_affinity(call, cfs, NULL) : NULL;
+
+    for (guint i = 0; i < json_array_get_length(places); i++) {
+        JsonObject *place = json_array_get_object_element(places, i);
+        g_autoptr(GPtrArray) companions =
+            ha_motion_companions(affinity, status, sid, q_json_string(place, "node", ""));
+
+        if (companions->len > 0) {
+            json_object_set_array_member(place, "comigrated-resources", strings(companions));
+        }
+    }
+}
+
 JsonObject *
 ha_request_move(ApiCall *call, CfsClient *cfs, const char *action, const char *sid,
                 const char *node, GError **error)

@@ -68,6 +68,10 @@ void ha_fence_rows(CfsClient *cfs, GPtrArray *nodes, JsonArray *rows);
 JsonObject *ha_request_move(ApiCall *call, CfsClient *cfs, const char *action, const char *sid,
                             const char *node, GError **error);
 
+/** ha_put_companions: adds to each of @places, by its `node`, the `comigrated-resources` that rules
+ *  would take there along with @sid. */
+void ha_put_companions(ApiCall *call, CfsClient *cfs, const char *sid, JsonArray *places);
+
 /** ha_forget_resource: takes @sid out of HA, and with @purge out of every rule: together.
  *  Errors: Q_ERROR_NOT_FOUND */
 bool ha_forget_resource(CfsClient *cfs, const char *sid, bool purge, GError **error);

@@ -279,6 +279,10 @@ add_lrm(View *view, JsonArray *rows, const char *node)
     g_autoptr(CfsLease) lease = cfs_lease_get(view->cfs, name, NULL);
     JsonObject *row = new_row(rows, id, "lrm", node);
 
+    if (lease != NULL) {
+        json_object_set_string_member(row, "lease", lease->state);
+        json_object_set_int_member(row, "lease_left", MAX(lease->left_ms, 0) / 1000);
+    }
     if (lrm == NULL || lrm->state == NULL) {
         g_autofree char *unread = g_strdup_printf("%s (unable to read lrm status)", node);
         json_object_set_string_member(row, "status", unread);
@@ -466,6 +470,9 @@ static const ApiColumn current_columns[] = {
     { "crm_state", API_STRING, .optional = true, .doc = "The manager's state of it." },
     { "request_state", API_STRING, .optional = true, .doc = "The state asked for." },
     { "timestamp", API_INTEGER, .optional = true, .doc = "Last heard renewal of the lease." },
+    { "lease", API_STRING, .optional = true, .doc = "Of a node: held, lapsed, fenced, free." },
+    { "lease_left", API_INTEGER, .optional = true,
+      .doc = "Seconds until it lapses, unless renewed." },
     { "quorate", API_BOOLEAN, .optional = true, .doc = "The cluster can decide." },
     { "armed-state", API_STRING, .optional = true, .doc = "armed, standby, disarming, disarmed." },
     { "resource_mode", API_STRING, .optional = true, .doc = "While disarmed: freeze, ignore." },

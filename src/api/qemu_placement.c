@@ -2,6 +2,7 @@
 #include <ifaddrs.h>
 #include <string.h>
 #include <unistd.h>
+#include "api/ha_priv.h"
 #include "api/qemu_priv.h"
 #include "replication/capture.h"
 #include "replication/files.h"
@@ -194,6 +195,8 @@ static const ApiColumn placement_columns[] = {
     { "node", API_STRING, .doc = "Another node." },
     { "allowed", API_BOOLEAN, .doc = "The guest can go there now." },
     { "reasons", API_STRINGS, .doc = "Why not: all of them." },
+    { "comigrated-resources", API_STRINGS, .optional = true,
+      .doc = "Who goes along, by rules of HA." },
     { "copy-age", API_INTEGER, .optional = true, .renderer = "duration",
       .doc = "Age of the copy of its disks there, in s." },
     { "bytes", API_INTEGER, .optional = true, .renderer = "bytes",
@@ -227,6 +230,8 @@ placement_run(ApiCall *call, const void *data, GError **error)
         json_array_unref(placement.rows);
         return NULL;
     }
+    g_autofree char *sid = g_strdup_printf("vm:%u", args->vmid);
+    ha_put_companions(call, cfs, sid, placement.rows);
     return q_json_node_array(placement.rows);
 }
 

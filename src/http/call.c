@@ -213,6 +213,9 @@ run_method(Call *call, JsonObject *raw, ApiExtra *extra, GError **error)
     }
     const ApiMethod *method = api_find(call->verb, call->path, true, raw, error);
 
+    if (call->is_page && method == &api_access_ticket_get) {
+        method = &api_access_greeting;
+    }
     call->method = method;
     if (method == NULL || !judge_node_ticket(call, error) || !judge_user(call, method, error)) {
         return NULL;

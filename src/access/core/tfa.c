@@ -496,6 +496,14 @@ tfa_check(JsonObject *user, const char *response, int64_t now_s, GError **error)
     return conclude(user, good, !recovery, now_s, error);
 }
 
+const char *
+tfa_locked(JsonObject *user, int64_t now_s)
+{
+    return is_locked(user, now_s, NULL)              ? "all"
+           : q_json_bool(user, "totp-locked", false) ? "totp"
+                                                     : NULL;
+}
+
 bool
 tfa_unlock(JsonObject *user)
 {

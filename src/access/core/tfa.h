@@ -37,6 +37,8 @@ bool tfa_check(JsonObject *user, const char *response, int64_t now_s, GError **e
 /** tfa_check_other: the same of an answer that was judged elsewhere: a key's. */
 bool tfa_check_other(JsonObject *user, bool good, int64_t now_s, GError **error);
 
+/** tfa_locked: what is refused after too many wrong answers: "all", "totp"; NULL: nothing */
+const char *tfa_locked(JsonObject *user, int64_t now_s);
 bool tfa_unlock(JsonObject *user); /* Returns: whether it was locked */
 
 /* Entries for people: id, type, description, created, enable; no secrets. (transfer full) */

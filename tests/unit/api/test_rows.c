@@ -151,6 +151,7 @@ static const struct {
     { "GET /", NULL, "areas of the API" },
     { "DELETE /access/ticket", NULL, "logs the console out" },
     { "GET /nodes/{node}/scan/zfs", NULL, "pools of the node" },
+    { "POST /cluster/config/join-token", NULL, "ours: joining without root's password" },
     { "PUT /access/domains/{realm}", "username-claim", "may be changed as well" },
     { "PUT /access/users/{userid}/token/{tokenid}", "regenerate", "came with 9.2" },
     { "GET /nodes/{node}/journal", "identifier", "came with 9.2" },
