@@ -40,7 +40,8 @@ put_head(GByteArray *out, Device *device, guint8 flags)
     g_autoptr(GChecksum) sum = g_checksum_new(G_CHECKSUM_SHA256);
     guint8 hash[32];
     gsize length = sizeof hash;
-    guint32 counter = device->synced ? 0 : GUINT32_TO_BE(++device->counter);
+    device->counter += !device->synced;
+    guint32 counter = device->synced ? 0 : GUINT32_TO_BE(device->counter);
 
     g_checksum_update(sum, (const guchar *)device->domain, -1);
     g_checksum_get_digest(sum, hash, &length);
