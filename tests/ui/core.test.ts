@@ -10,6 +10,8 @@ import {
     toStored,
 } from '../../ui/src/core/properties.ts';
 import { guestState, isMissing, parseFilter, searchKey, type Resource } from '../../ui/src/core/resource.ts';
+import { consentText, secondFactor, storedConsent } from '../../ui/src/core/login.ts';
+import { isLate } from '../../ui/src/core/replication.ts';
 import { progressOf } from '../../ui/src/core/progress.ts';
 import { parseFields, ruleText } from '../../ui/src/core/rule.ts';
 import { judge, type Facts } from '../../ui/src/core/safety.ts';
@@ -120,6 +122,7 @@ const calm: Facts = {
     missing: [],
     storagesAway: [],
     replicationsFailing: [],
+    replicationsLate: [],
 };
 
 test('SSH keys are shown as they are typed', () => {
@@ -283,4 +286,30 @@ test('task ids', () => {
     });
     assert.equal(parseUpid('nonsense'), undefined);
     assert.deepEqual([undefined, 'OK', 'WARNINGS: 2', 'no space'].map(outcome), ['running', 'ok', 'warn', 'error']);
+});
+
+test('a copy is late by its schedule, or by what its guest may lose', () => {
+    const copy = { last_sync: 1000, max_loss: 60 };
+    assert.equal(isLate(copy, 1060), false);
+    assert.equal(isLate(copy, 1061), true);
+    assert.equal(isLate({ ...copy, allowed: 'unlimited' }, 1061), true);
+    assert.equal(isLate({ ...copy, allowed: '10' }, 1011), true);
+    assert.equal(isLate({ ...copy, last_sync: 0 }, 1061), false);
+    assert.equal(isLate({ ...copy, disable: 1 }, 1061), false);
+    const { level, causes } = judge({ ...calm, replicationsLate: ['100-0'] });
+    assert.deepEqual([level, causes[0]?.to], ['warn', '/guest/100/replication']);
+});
+
+test('codes have six to eight digits', () => {
+    assert.deepEqual(['123456', '1234567', '1234 5678', ' 1234-5678-1234-5678'].map(secondFactor), [
+        'totp:123456',
+        'totp:1234567',
+        'totp:12345678',
+        'recovery:1234-5678-1234-5678',
+    ]);
+});
+
+test('the text before a login is base64, or itself', () => {
+    assert.equal(consentText(storedConsent('Nur für\nBefugte')), 'Nur für\nBefugte');
+    for (const text of ['', 'Keep out', 'Test']) assert.equal(consentText(text), text);
 });

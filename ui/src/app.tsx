@@ -1,6 +1,7 @@
 import { render } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { ApiError, keepSession, loginNeeded, resume, session } from './api/call.ts';
+import { greet } from './live/greeting.ts';
 import { startStore } from './live/store.ts';
 import { Login } from './pages/login.tsx';
 import { Shell } from './pages/shell.tsx';
@@ -13,7 +14,7 @@ if (new URLSearchParams(location.search).has('console')) location.replace(`/cons
 
 function App() {
     const [known, setKnown] = useState(false);
-    useEffect(() => void resume().then(() => setKnown(true)), []);
+    useEffect(() => void Promise.all([resume(), greet()]).then(() => setKnown(true)), []);
     useEffect(() => {
         if (session.value) startStore();
     }, [session.value === undefined]);

@@ -1,3 +1,5 @@
+import { challengeOf } from '../core/login.ts';
+
 /* Keys of the browser and of the device (WebAuthn): the API speaks base64url, browsers take bytes. */
 
 const bytes = (text: string) =>
@@ -34,8 +36,7 @@ export async function makeKey(options: string): Promise<string> {
 
 /** What a key may answer to a half ticket; nothing if the user has none. */
 export function requestOf(ticket: string): KeyRequest | undefined {
-    const asked = decodeURIComponent(ticket.split(':')[1] ?? '').replace('!tfa!', '');
-    return JSON.parse(asked || '{}').webauthn;
+    return challengeOf(ticket).webauthn;
 }
 
 /** The password of the second step of a login. */

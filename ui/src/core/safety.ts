@@ -23,6 +23,8 @@ export interface Facts {
     missing: { vmid: number; name: string }[];
     storagesAway: { storage: string; node: string }[];
     replicationsFailing: { id: string; guest: number }[];
+    /** ids of jobs: "100-0" */
+    replicationsLate: string[];
 }
 
 export interface Verdict {
@@ -71,6 +73,14 @@ export function judge(facts: Facts): Verdict {
     }
     for (const { id, guest } of facts.replicationsFailing) {
         add('warn', later('Replication {id} fails'), `/guest/${guest}/replication`, { id });
+    }
+    for (const id of facts.replicationsLate) {
+        add(
+            'warn',
+            later('Replication {id} is late: its copy is older than it may be'),
+            `/guest/${parseInt(id)}/replication`,
+            { id },
+        );
     }
     causes.sort((a, b) => RANK[a.level] - RANK[b.level]);
     return { level: causes[0]?.level ?? 'ok', causes };

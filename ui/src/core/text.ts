@@ -74,8 +74,9 @@ export const linksOf = (member: object): number[] =>
     Object.keys(member).flatMap((key) => (/^ring\d_addr$/.test(key) ? [Number(key[4])] : []));
 
 /** A cluster of several links takes only who names his address on each. */
+const linkOptions = (links: number[]) => (links.length > 1 ? links.map((n) => ` --link${n} ADDRESS`).join('') : '');
+
 export const joinCommand = (address: string, fingerprint: string, links: number[]): string =>
-    [
-        `pvecm add ${address} --fingerprint ${fingerprint}`,
-        ...(links.length > 1 ? links.map((n) => `--link${n} ADDRESS`) : []),
-    ].join(' ');
+    `pvecm add ${address} --fingerprint ${fingerprint}${linkOptions(links)}`;
+export const tokenCommand = (token: string, links: number[]): string =>
+    `pvecm add --token '${token}'${linkOptions(links)}`;

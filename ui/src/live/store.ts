@@ -1,6 +1,7 @@
 import { batch, computed, signal } from '@preact/signals';
 import { attempt, call, clusterTime, loginNeeded, session } from '../api/call.ts';
 import { applyRows, type StreamEvent } from '../core/events.ts';
+import { isLate } from '../core/replication.ts';
 import { isGuest, isMissing, type Resource } from '../core/resource.ts';
 import { judge, type Verdict } from '../core/safety.ts';
 import { compare } from '../core/text.ts';
@@ -87,6 +88,14 @@ export const quorate = computed(() =>
 export const armed = computed(() => ha.value.find((row) => row.type === 'fencing')?.['armed-state']);
 export const runningTasks = computed(() => tasks.value.filter((task) => !task.endtime));
 
+/* As text: the clock ticks each second, and the verdict is to be made anew only when this differs. */
+const lateJobs = computed(() =>
+    replications.value
+        .filter((job) => isLate(job, now.value))
+        .map((job) => job.id)
+        .join(),
+);
+
 export const verdict = computed((): Verdict =>
     judge({
         quorate: quorate.value,
@@ -109,6 +118,7 @@ export const verdict = computed((): Verdict =>
         replicationsFailing: replications.value
             .filter((job) => job.error || job.fail_count > 0)
             .map((job) => ({ id: String(job.id), guest: Number(job.guest) })),
+        replicationsLate: lateJobs.value.split(',').filter((id) => id !== ''),
     }),
 );
 
@@ -143,11 +153,14 @@ export async function reload(): Promise<void> {
     asked();
 }
 
-async function loadReplications(): Promise<void> {
+export async function loadReplications(): Promise<void> {
     const lists = await Promise.all(
         onlineNodes.value.map((node) => attempt('GET /nodes/{node}/replication', { node })),
     );
-    replications.value = lists.flatMap((list) => (Array.isArray(list) ? list : []));
+    const jobs = lists.flatMap((list) => (Array.isArray(list) ? list : []));
+    const services = jobs.length > 0 ? await attempt('GET /cluster/ha/resources') : [];
+    const allowed = new Map(services?.map((row) => [row.sid, row['max-loss']]));
+    replications.value = jobs.map((job) => ({ ...job, allowed: allowed.get(`vm:${job.guest}`) }));
 }
 
 /** What was asked for many times within a moment is done once. */
@@ -179,7 +192,7 @@ export function onChange(type: string, listener: Listener): () => void {
 const nodeStates = () => nodes.value.map((row) => row.status).join();
 
 function hear({ type, data }: StreamEvent): void {
-    if (type === 'resync' || (type === 'hello' && !loaded.value)) return allSoon();
+    if (type === 'resync' || (type === 'hello' && !loaded.value)) allSoon();
     if (type === 'pulse' || type === 'hello' || type === 'polling') return;
     const rows = JSON.parse(data || '[]') as any[];
     if (type === 'resource') {

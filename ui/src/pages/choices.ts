@@ -8,6 +8,8 @@ export interface Choice {
     value: string;
     text: string;
     off?: string;
+    /** of a storage: other nodes reach it, too */
+    shared?: boolean;
 }
 
 export async function storagesFor(node: string, content: string): Promise<Choice[]> {
@@ -15,6 +17,7 @@ export async function storagesFor(node: string, content: string): Promise<Choice
         { storage: string; avail?: number; active?: number; shared?: number }[] | undefined;
     return (rows ?? []).map(({ storage, avail, active, shared }) => ({
         value: storage,
+        shared: !!shared,
         text: `${storage}: ${t('{space} free', { space: bytes(avail) })}${shared ? `, ${t('shared')}` : ''}`,
         off: active ? undefined : t('does not answer'),
     }));

@@ -1,7 +1,7 @@
-import { call } from '../api/call.ts';
-import { joinCommand, linksOf } from '../core/text.ts';
+import { call, clusterTime, session } from '../api/call.ts';
+import { dateTime, joinCommand, linksOf, tokenCommand } from '../core/text.ts';
 import { cluster, nodeNames, status } from '../live/store.ts';
-import { Button, confirm } from '../parts/dialog.tsx';
+import { Button, confirm, Dialog, openDialog } from '../parts/dialog.tsx';
 import { entered, openForm } from '../parts/form.tsx';
 import { Icon } from '../parts/icon.tsx';
 import { Card, Facts, Show, useLoad } from '../parts/page.tsx';
@@ -62,6 +62,24 @@ const join = () =>
         submit: async (values) => follow(await call('POST /cluster/config/join', entered(values))),
     });
 
+const TOKEN_S = 600;
+
+async function showToken(links: number[]): Promise<void> {
+    const until = dateTime(clusterTime() + TOKEN_S);
+    const command = tokenCommand(await call('POST /cluster/config/join-token', { ttl: TOKEN_S }), links);
+    openDialog(() => (
+        <Dialog title={t('Join without a password')} wide>
+            <p>{t('On the new node, as root. Good for one node, until {time}.', { time: until })}</p>
+            <pre class="command" tabIndex={0}>
+                {command}
+            </pre>
+            <Button icon="copy" onClick={() => void navigator.clipboard.writeText(command)}>
+                {t('Copy')}
+            </Button>
+        </Dialog>
+    ));
+}
+
 function JoinInformation() {
     const data = useLoad(() => call('GET /cluster/config/join') as unknown as Promise<Join>, [nodeNames.value.length]);
     return (
@@ -86,6 +104,14 @@ function JoinInformation() {
                             )}
                             <Button icon="copy" onClick={() => void navigator.clipboard.writeText(command)}>
                                 {t('Copy')}
+                            </Button>{' '}
+                            <Button
+                                icon="key"
+                                writes
+                                off={session.value?.username !== 'root@pam' && t('Only root@pam may')}
+                                onClick={() => void showToken(links)}
+                            >
+                                {t('Join without a password')}
                             </Button>
                             <Facts
                                 of={[

@@ -2,7 +2,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { ApiError, attempt, call } from '../api/call.ts';
 import { formatNet, formatProperties } from '../core/properties.ts';
 import { bytes } from '../core/text.ts';
-import { nodes, onlineNodes } from '../live/store.ts';
+import { nodeNames, nodes, onlineNodes } from '../live/store.ts';
 import { Button, closeDialog, closerOfThis, Dialog, openDialog, Problem } from '../parts/dialog.tsx';
 import { Fields, type Field, type Values } from '../parts/form.tsx';
 import { Facts } from '../parts/page.tsx';
@@ -33,7 +33,14 @@ interface Choices {
     bridges: Choice[];
 }
 
-const steps = (choices: Choices): { id: string; title: string; fields: Field[] }[] => [
+const canReplicate = (choices: Choices, values: Values) =>
+    nodes.value.length > 1 && choices.storages.some((one) => one.value === values.storage && !one.shared);
+
+/** The node that gets copies; what a later choice has made senseless is not meant. */
+const replicaOf = (choices: Choices, values: Values) =>
+    canReplicate(choices, values) && values.replica !== values.node ? values.replica : undefined;
+
+const steps = (choices: Choices, node?: string): { id: string; title: string; fields: Field[] }[] => [
     {
         id: 'general',
         title: t('General'),
@@ -116,7 +123,7 @@ const steps = (choices: Choices): { id: string; title: string; fields: Field[] }
                 kind: 'select',
                 options: choices.storages,
                 placeholder: t('No disk'),
-                help: t('HA needs a storage that other nodes reach, too.'),
+                help: t('HA needs a storage that other nodes reach, too, or replication.'),
             },
             {
                 name: 'size',
@@ -141,6 +148,21 @@ const steps = (choices: Choices): { id: string; title: string; fields: Field[] }
                 options: [{ value: 'on', text: t('Give freed space back') }],
                 placeholder: t('Keep freed space'),
                 when: (values) => !!values.storage,
+            },
+            {
+                name: 'replica',
+                label: t('Replicate to'),
+                kind: 'select',
+                options: nodeNames.value.filter((name) => name !== node),
+                placeholder: t('none'),
+                when: (values) => canReplicate(choices, values),
+            },
+            {
+                name: 'schedule',
+                label: t('Schedule'),
+                placeholder: t('every 15 minutes'),
+                help: '*/15, 2:30, mon..fri 22:00',
+                when: (values) => !!replicaOf(choices, values),
             },
         ],
     },
@@ -287,6 +309,23 @@ function Fit({ values }: { values: Values }) {
     );
 }
 
+/** What follows when the guest is there. */
+async function commission({ node, vmid, schedule, ha, start }: Values, replica?: string): Promise<void> {
+    const protects = ha === '1' && nodes.value.length > 1;
+    /* The first copy begins at once, and would fail in the middle of a start. */
+    if (start === '1' && (replica || !protects))
+        await finished(await call('POST /nodes/{node}/qemu/{vmid}/status/start', { node, vmid: Number(vmid) }));
+    if (replica)
+        await call('POST /cluster/replication', {
+            id: `${vmid}-0`,
+            type: 'local',
+            target: replica,
+            schedule: schedule || undefined,
+        });
+    if (protects)
+        await call('POST /cluster/ha/resources', { sid: `vm:${vmid}`, state: start === '1' ? 'started' : 'stopped' });
+}
+
 function Create() {
     const [values, setValues] = useState<Values>({ ...START, node: onlineNodes.value[0] ?? '' });
     const [at, setAt] = useState(0);
@@ -294,8 +333,9 @@ function Create() {
     const [error, setError] = useState<unknown>();
     const [busy, setBusy] = useState(false);
     const set = (name: string, value: string) => setValues((old) => ({ ...old, [name]: value }));
-    const all = steps(choices);
+    const all = steps(choices, values.node);
     const step = all[at]!;
+    const replica = replicaOf(choices, values);
     const errors = error instanceof ApiError ? error.errors : {};
 
     useEffect(() => {
@@ -308,8 +348,7 @@ function Create() {
         void Promise.all([imageStorages(node), isoImages(node), bridges(node)]).then(([storages, images, found]) => {
             setChoices({ storages, images, bridges: found });
             /* Shared storage first: only there can another node take over. */
-            const best =
-                storages.find((one) => !one.off && one.text.includes(t('shared'))) ?? storages.find((one) => !one.off);
+            const best = storages.find((one) => !one.off && one.shared) ?? storages.find((one) => !one.off);
             setValues((old) => ({
                 ...old,
                 storage: old.storage ?? best?.value ?? '',
@@ -325,24 +364,17 @@ function Create() {
         setError(undefined);
         const close = closerOfThis();
         try {
-            const { node = '', vmid = '' } = values;
+            const { vmid = '', schedule } = values;
+            /* Refused now, it can be mended in the form. */
+            if (replica && schedule) await call('GET /cluster/jobs/schedule-analyze', { schedule });
             const upid = String(await call('POST /nodes/{node}/qemu', config(values)));
-            const protects = values.ha === '1' && nodes.value.length > 1;
             close();
             follow(upid);
             void finished(upid)
-                .then(async () => {
-                    if (protects)
-                        await call('POST /cluster/ha/resources', {
-                            sid: `vm:${vmid}`,
-                            state: values.start === '1' ? 'started' : 'stopped',
-                        });
-                    else if (values.start === '1')
-                        await call('POST /nodes/{node}/qemu/{vmid}/status/start', { node, vmid: Number(vmid) });
-                })
+                .then(() => commission(values, replica))
                 .catch((cause: unknown) =>
                     openDialog(() => (
-                        <Dialog title={t('Guest {vmid} was not started', { vmid })}>
+                        <Dialog title={t('Guest {vmid} is not ready', { vmid })}>
                             <Problem error={cause} />
                         </Dialog>
                     )),
@@ -377,7 +409,7 @@ function Create() {
                     {(step.id === 'memory' || step.id === 'confirm') && <Fit values={values} />}
                     {step.id === 'confirm' && (
                         <Facts
-                            of={Object.entries(config(values))
+                            of={Object.entries({ ...config(values), [t('Replicate to')]: replica || undefined })
                                 .filter(([, value]) => value !== undefined)
                                 .map(([name, value]) => [name, <span class="mono wrap">{String(value)}</span>])}
                         />

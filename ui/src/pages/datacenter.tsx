@@ -1,4 +1,5 @@
 import { call } from '../api/call.ts';
+import { consentText, storedConsent } from '../core/login.ts';
 import { bytes, duration, percent } from '../core/text.ts';
 import { cluster, guests, ha, nodes, status } from '../live/store.ts';
 import { Button } from '../parts/dialog.tsx';
@@ -6,7 +7,7 @@ import { changes, openForm } from '../parts/form.tsx';
 import { Card, Page, Show, Tabs, useLoad } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
-import { t } from '../words/words.ts';
+import { LANGUAGES, t } from '../words/words.ts';
 import { ClusterPage } from './cluster.tsx';
 import { Guests } from './guests.tsx';
 import { HaStatus } from './ha.tsx';
@@ -94,6 +95,7 @@ function Options() {
     const data = useLoad(() => call('GET /cluster/options') as Promise<Record<string, unknown>>);
     const text = (name: string) => {
         const value = data.data?.[name];
+        if (name === 'consent-text') return consentText(String(value ?? ''));
         return value === undefined || value === null
             ? ''
             : Array.isArray(value)
@@ -104,7 +106,11 @@ function Options() {
                       .join(',')
                 : String(value);
     };
-    const save = (values: Record<string, string>) => call('PUT /cluster/options', values).then(data.reload);
+    const save = (values: Record<string, string>) =>
+        call('PUT /cluster/options', {
+            ...values,
+            'consent-text': values['consent-text'] && storedConsent(values['consent-text']),
+        }).then(data.reload);
     const notes = () =>
         openForm({
             title: t('Notes'),
@@ -144,6 +150,19 @@ function Options() {
                             { name: 'max_workers', label: t('Guests at once in bulk actions'), kind: 'number', min: 1 },
                             { name: 'mac_prefix', label: t('MAC address prefix') },
                             { name: 'keyboard', label: t('Keyboard layout'), placeholder: t('of the browser') },
+                            {
+                                name: 'language',
+                                label: t('Language'),
+                                kind: 'select',
+                                options: Object.entries(LANGUAGES).map(([value, text]) => ({ value, text })),
+                                placeholder: t('of the browser'),
+                            },
+                            {
+                                name: 'http_proxy',
+                                label: t('Proxy for downloads'),
+                                help: 'http://proxy.example.org:3128',
+                                placeholder: t('none'),
+                            },
                             { name: 'email_from', label: t('Sender of e-mail') },
                             { name: 'registered-tags', label: t('Registered tags') },
                             {

@@ -67,12 +67,13 @@ export function guestActions(guest: Resource): Action[] {
     const running = guest.status === 'running';
     const off = running ? undefined : t('The guest is off');
     const locked = guest.lock ? t('The guest is locked: {lock}', { lock: guest.lock }) : undefined;
+    const asleep = guest.lock === 'suspended'; /* to disk: a start wakes it */
     const template = guest.template ? t('A template cannot run') : undefined;
     return [
         {
             text: t('Start'),
             icon: 'running',
-            off: template ?? (running ? t('It runs already') : locked),
+            off: template ?? (running ? t('It runs already') : asleep ? undefined : locked),
             run: () => void power(guest, 'start').then(watch, openProblem),
         },
         {
@@ -92,6 +93,19 @@ export function guestActions(guest: Resource): Action[] {
                     t('Reboot'),
                     t('The guest shuts itself down and starts again; pending changes take effect.'),
                 ),
+        },
+        {
+            text: t('Pause'),
+            icon: 'paused',
+            off: off ?? locked,
+            run: () =>
+                ask(guest, 'suspend', t('Pause'), t('The guest stands still and answers nobody until it is resumed.')),
+        },
+        {
+            text: t('Resume'),
+            icon: 'running',
+            off: asleep ? undefined : (off ?? locked),
+            run: () => void power(guest, 'resume').then(watch, openProblem),
         },
         {
             text: t('Stop'),

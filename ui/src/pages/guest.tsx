@@ -1,7 +1,7 @@
 import { call } from '../api/call.ts';
 import { guestState, tagsOf, type Resource } from '../core/resource.ts';
 import { bytes, duration } from '../core/text.ts';
-import { guestOf, ha } from '../live/store.ts';
+import { guestOf, ha, tasks } from '../live/store.ts';
 import { Button } from '../parts/dialog.tsx';
 import { Charts } from '../parts/chart.tsx';
 import { Icon } from '../parts/icon.tsx';
@@ -55,7 +55,7 @@ function Summary({ guest }: { guest: Resource }) {
     const where = { node: guest.node!, vmid: guest.vmid! };
     const current = useLoad(
         () => call('GET /nodes/{node}/qemu/{vmid}/status/current', where) as Promise<Current>,
-        [guest.node, guest.status],
+        [guest.node, guest.status, tasks.value.find((task) => task.id === String(guest.vmid) && task.endtime)?.upid],
         5000,
     );
     const config = useLoad(
@@ -74,9 +74,9 @@ function Summary({ guest }: { guest: Resource }) {
                                     [
                                         t('State'),
                                         <State
-                                            of={guestState(guest)}
+                                            of={now.qmpstatus === 'paused' ? 'paused' : guestState(guest)}
                                             text={
-                                                now.qmpstatus && now.qmpstatus !== guest.status
+                                                now.qmpstatus && ![guest.status, 'paused'].includes(now.qmpstatus)
                                                     ? now.qmpstatus
                                                     : undefined
                                             }

@@ -14,6 +14,7 @@ import { finished } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
 import { openCreate } from './create.tsx';
 import { guestActions, power } from './guest-actions.ts';
+import { Views } from './views.tsx';
 
 const columns = computed((): Column<Resource>[] => [
     {
@@ -280,6 +281,7 @@ export function Guests({ node }: { node?: string }) {
                     </span>
                 )}
                 <span class="space" />
+                <Views filter={filter} />
                 <Button icon="download" onClick={() => download(rows)}>
                     CSV
                 </Button>

@@ -1,6 +1,6 @@
 import { call } from '../api/call.ts';
 import type { Resource } from '../core/resource.ts';
-import { guests, ha } from '../live/store.ts';
+import { guests, ha, onlineNodes } from '../live/store.ts';
 import { asValues, changes, entered, openForm, unchanged, type Field } from '../parts/form.tsx';
 import { openProblem } from '../parts/dialog.tsx';
 import { t } from '../words/words.ts';
@@ -97,4 +97,32 @@ export async function editResource(sid: string): Promise<void> {
     } catch (error) {
         openProblem(error);
     }
+}
+
+export function relocate(sid: string, from: string): void {
+    openForm({
+        title: t('Relocate {sid}', { sid }),
+        action: t('Relocate'),
+        intro: t('The guest is shut down, and started on the other node. Guests that a rule keeps with it go along.'),
+        fields: [
+            {
+                name: 'node',
+                label: t('Target'),
+                kind: 'select',
+                needed: true,
+                options: onlineNodes.value.filter((node) => node !== from),
+            },
+        ],
+        submit: async ({ node }) => {
+            const answer = await call('POST /cluster/ha/resources/{sid}/relocate', { sid, node });
+            const blocking = (answer['blocking-resources'] ?? []) as { sid: string }[];
+            if (blocking.length > 0)
+                throw new Error(
+                    t('A rule keeps it apart from {guests} on {node}.', {
+                        guests: blocking.map((one) => one.sid).join(', '),
+                        node,
+                    }),
+                );
+        },
+    });
 }

@@ -1,14 +1,16 @@
 import { call } from '../api/call.ts';
 import { dateTime } from '../core/text.ts';
-import { armed, guests, ha, safety, type HaRow } from '../live/store.ts';
+import { armed, guestOf, guests, ha, safety, type HaRow } from '../live/store.ts';
 import { Button, confirm } from '../parts/dialog.tsx';
 import { openForm } from '../parts/form.tsx';
 import { Icon } from '../parts/icon.tsx';
+import { openMenu, type Action } from '../parts/menu.tsx';
 import { Card } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
 import { t } from '../words/words.ts';
-import { editResource, protect } from './ha-forms.tsx';
+import { editResource, protect, relocate } from './ha-forms.tsx';
+import { openMigrate } from './migrate.tsx';
 
 /** What needs a person comes first. */
 const URGENCY = [
@@ -115,6 +117,15 @@ function Members() {
     );
 }
 
+function moves({ sid = '', node }: HaRow): Action[] {
+    const guest = guestOf(Number(sid.replace(/^\w+:/, '')));
+    const off = !guest && t('guest missing');
+    return [
+        { text: t('Migrate'), icon: 'migrate', off, run: () => openMigrate(guest!) },
+        { text: t('Relocate'), icon: 'busy', off, run: () => relocate(sid, node) },
+    ];
+}
+
 export function HaStatus() {
     const services = ha.value.filter((row) => row.type === 'service');
     const bare = guests.value.filter((guest) => !guest.hastate && !guest.template);
@@ -184,10 +195,17 @@ export function HaStatus() {
                         {
                             key: 'do',
                             title: '',
-                            width: '6rem',
+                            width: '8rem',
                             value: () => '',
                             cell: (row) => (
                                 <span class="row-actions">
+                                    <Button
+                                        kind="quiet"
+                                        icon="migrate"
+                                        writes
+                                        label={t('Move {sid}', { sid: row.sid })}
+                                        onClick={(event) => openMenu(event, moves(row))}
+                                    />
                                     <Button
                                         kind="quiet"
                                         icon="edit"

@@ -1,9 +1,14 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { ApiError, ask, attempt, loggedIn, session } from '../api/call.ts';
+import { ApiError, ask, attempt, clusterTime, loggedIn, session } from '../api/call.ts';
 import { requestOf, useKey } from '../api/passkey.ts';
+import { challengeOf, consentText, secondFactor } from '../core/login.ts';
+import { duration } from '../core/text.ts';
+import { greet, greeting } from '../live/greeting.ts';
 import { Button } from '../parts/dialog.tsx';
 import { Mark } from '../parts/icon.tsx';
-import { LANGUAGES, language, setLanguage, t } from '../words/words.ts';
+import { useLoad } from '../parts/page.tsx';
+import { State } from '../parts/status.tsx';
+import { chooseLanguage, LANGUAGES, language, t } from '../words/words.ts';
 
 interface Realm {
     realm: string;
@@ -47,6 +52,66 @@ function reason(error: unknown): string {
     return error instanceof Error ? error.message : String(error);
 }
 
+const GREETING_MS = 5000; /* there is no stream before a login */
+const CODE_S = 30; /* for so long a code is good, and one step beside it */
+
+/** Which node this is, and whether it can do anything. */
+function Whereabouts() {
+    const { node = location.hostname, quorate } = greeting.value ?? {};
+    useLoad(greet, [], GREETING_MS);
+    return (
+        <p class="whereabouts">
+            <span>{node}</span>
+            {quorate !== undefined && (
+                <State of={quorate ? 'ok' : 'error'} text={quorate ? t('has quorum') : t('No quorum')} />
+            )}
+        </p>
+    );
+}
+
+/** Why a right code may be refused. Only whoever knows the password gets here. */
+function Hindrances({ ticket }: { ticket: string }) {
+    const { locked } = challengeOf(ticket);
+    const skew_s = Math.abs(clusterTime() - Date.now() / 1000);
+    const texts = [
+        locked === 'totp' &&
+            t('Codes are locked after too many wrong ones. Use a recovery key, or ask an administrator.'),
+        locked === 'all' &&
+            t('Second factors are locked after too many wrong answers. Wait an hour, or ask an administrator.'),
+        skew_s > CODE_S &&
+            t('The clocks of this device and of the node differ by {time}: codes may be refused.', {
+                time: duration(skew_s),
+            }),
+    ];
+    return (
+        <>
+            {texts.map(
+                (text) =>
+                    text && (
+                        <p key={text} class="banner warn" role="alert">
+                            {text}
+                        </p>
+                    ),
+            )}
+        </>
+    );
+}
+
+function Consent() {
+    const stored = greeting.value?.['consent-text'];
+    if (!stored) return null;
+    return (
+        <>
+            <p class="consent" tabIndex={0}>
+                {consentText(stored)}
+            </p>
+            <label>
+                <input type="checkbox" required /> {t('I agree')}
+            </label>
+        </>
+    );
+}
+
 export function Login() {
     const [realms, setRealms] = useState<Realm[]>([{ realm: 'pam' }]);
     const [half, setHalf] = useState<{ ticket: string; username: string }>();
@@ -85,11 +150,7 @@ export function Login() {
                     ? {
                           username: half.username,
                           'tfa-challenge': half.ticket,
-                          password: key
-                              ? await useKey(keys!)
-                              : /^\d{6}$/.test(entry.code!.trim())
-                                ? `totp:${entry.code!.trim()}`
-                                : `recovery:${entry.code!.trim()}`,
+                          password: key ? await useKey(keys!) : secondFactor(entry.code!),
                       }
                     : {
                           username: again?.username ?? entry.username,
@@ -120,12 +181,13 @@ export function Login() {
                 <Mark />
                 <div>
                     <h1>Quorate</h1>
-                    <p>{location.hostname}</p>
+                    <Whereabouts />
                 </div>
             </div>
             {again && !elsewhere && <p class="note">{t('The session has ended. What you were doing is kept.')}</p>}
             {half ? (
                 <>
+                    <Hindrances ticket={half.ticket} />
                     {keys && (
                         <Button icon="key" kind="primary" onClick={() => void submit(undefined, true)}>
                             {t('Use a security key')}
@@ -172,6 +234,7 @@ export function Login() {
                     )}
                 </>
             )}
+            {!half && !again && <Consent />}
             <p class="wrong" role="alert">
                 {error}
             </p>
@@ -180,7 +243,7 @@ export function Login() {
             </Button>
             <label class="field plain">
                 <span class="unseen">{t('Language')}</span>
-                <select value={language.value} onChange={(event) => void setLanguage(event.currentTarget.value)}>
+                <select value={language.value} onChange={(event) => void chooseLanguage(event.currentTarget.value)}>
                     {Object.entries(LANGUAGES).map(([key, name]) => (
                         <option key={key} value={key}>
                             {name}

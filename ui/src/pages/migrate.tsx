@@ -17,6 +17,7 @@ export interface Place {
     reasons: string[];
     bytes?: number;
     seconds?: number;
+    'comigrated-resources'?: string[];
 }
 
 interface Conditions {
@@ -50,8 +51,9 @@ async function places(guest: Resource): Promise<Place[]> {
 
 function Target({ place, chosen, choose }: { place: Place; chosen: boolean; choose: () => void }) {
     const row = nodes.value.find((node) => node.node === place.node);
+    const along = place['comigrated-resources'];
     return (
-        <li class={`target ${place.possible ? '' : 'blocked'}`}>
+        <div class={`target ${place.possible ? '' : 'blocked'}`}>
             <label>
                 <input
                     type="radio"
@@ -66,6 +68,9 @@ function Target({ place, chosen, choose }: { place: Place; chosen: boolean; choo
                     {place.reasons.map((reason) => (
                         <small key={reason}>{reason}</small>
                     ))}
+                    {place.possible && along && (
+                        <small>{t('Goes along, by a rule: {guests}', { guests: along.join(', ') })}</small>
+                    )}
                     {place.possible && place.bytes !== undefined && (
                         <small>
                             {place.seconds === undefined
@@ -85,7 +90,7 @@ function Target({ place, chosen, choose }: { place: Place; chosen: boolean; choo
                     />
                 )}
             </label>
-        </li>
+        </div>
     );
 }
 
@@ -126,7 +131,7 @@ function Migrate({ guest }: { guest: Resource }) {
                 </p>
                 <Show of={list}>
                     {(rows) => (
-                        <ul class="targets" role="radiogroup" aria-label={t('Target')}>
+                        <div class="targets" role="radiogroup" aria-label={t('Target')}>
                             {[...rows]
                                 .sort((a, b) => Number(b.possible) - Number(a.possible) || compare(a.node, b.node))
                                 .map((place) => (
@@ -137,8 +142,8 @@ function Migrate({ guest }: { guest: Resource }) {
                                         choose={() => setTarget(place.node)}
                                     />
                                 ))}
-                            {rows.length === 0 && <li class="muted">{t('There is no other node.')}</li>}
-                        </ul>
+                            {rows.length === 0 && <div class="muted">{t('There is no other node.')}</div>}
+                        </div>
                     )}
                 </Show>
                 <details>

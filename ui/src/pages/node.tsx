@@ -1,5 +1,5 @@
 import { attempt, call } from '../api/call.ts';
-import { bytes, duration, percent } from '../core/text.ts';
+import { bytes, dateTime, duration, percent } from '../core/text.ts';
 import { ha, nodes, resources, status } from '../live/store.ts';
 import { Button, confirm } from '../parts/dialog.tsx';
 import { Charts } from '../parts/chart.tsx';
@@ -12,8 +12,10 @@ import { t } from '../words/words.ts';
 import { openConsole } from './guest-actions.ts';
 import { Guests } from './guests.tsx';
 import { PermissionsOn } from './acl.tsx';
+import { Replication } from './replication.tsx';
 import { Storages } from './storage.tsx';
 import { TaskHistory } from './tasks.tsx';
+import { outcomeOf, type Failover } from './timeline.tsx';
 import { PlanSummary, type Plan } from './what-if.tsx';
 
 interface NodeStatus {
@@ -67,6 +69,46 @@ function reboot(node: string, command: 'reboot' | 'shutdown'): void {
         ),
         run: () => call('POST /nodes/{node}/status', { node, command }),
     });
+}
+
+function Lease({ node }: { node: string }) {
+    const { data } = useLoad(() => attempt('GET /cluster/ha/status/current'), [node], 5000);
+    const { lease, lease_left } = data?.find((row) => row.id === `lrm:${node}`) ?? {};
+    if (lease === 'held') return <>{t('held: {time} left unless it is renewed', { time: duration(lease_left) })}</>;
+    return <>{lease === undefined ? t('not known') : lease === 'free' ? t('none') : t('has run out')}</>;
+}
+
+/** Of a node that is down: since when, how it was fenced, where its guests went. */
+function Loss({ node }: { node: string }) {
+    const states = ha.value.map((row) => `${row.node}${row.state}`).join();
+    const list = useLoad(() => call('GET /cluster/ha/timeline') as Promise<Failover[]>, [node, states], 5000);
+    const seen_s = ha.value.find((row) => row.id === `lrm:${node}`)?.timestamp ?? 0;
+    /* A loss after which it was heard of is an earlier one. */
+    const loss = list.data?.find((one) => one.node === node && one.phase !== 'back' && one.begin_s >= seen_s);
+    return (
+        <Card
+            title={t('{node} is down', { node })}
+            icon="fenced"
+            class="bad-card"
+            actions={
+                <a class="button" href="#/dc/ha/timeline">
+                    {t('Timeline')}
+                </a>
+            }
+        >
+            <Show of={list}>
+                {() => (
+                    <Facts
+                        of={[
+                            [t('Down since'), loss ? dateTime(loss.begin_s) : t('not known')],
+                            [t('Lease'), <Lease node={node} />],
+                            ...(loss ? outcomeOf(loss) : []),
+                        ]}
+                    />
+                )}
+            </Show>
+        </Card>
+    );
 }
 
 function Summary({ node }: { node: string }) {
@@ -138,6 +180,7 @@ function Summary({ node }: { node: string }) {
                                     [t('Uptime'), duration(now.uptime)],
                                     [t('Address'), member?.ip],
                                     [t('HA'), lrm?.status],
+                                    [t('Lease'), lrm && <Lease node={node} />],
                                     [t('Processors'), `${now.cpuinfo.cpus} × ${now.cpuinfo.model}`],
                                     [t('Kernel'), now.kversion.replace(/ #.*/, '')],
                                     [t('Version'), now.pveversion],
@@ -238,6 +281,37 @@ function Network({ node }: { node: string }) {
     );
 }
 
+function Disks({ node }: { node: string }) {
+    const list = useLoad(() => call('GET /nodes/{node}/disks/list', { node, 'include-partitions': true }), [node]);
+    return (
+        <Show of={list}>
+            {(rows) => (
+                <Table
+                    label={t('Disks')}
+                    rows={rows}
+                    id={(row) => row.devpath}
+                    sort="device"
+                    empty={<p>{t('This node shows no disks.')}</p>}
+                    columns={[
+                        { key: 'device', title: t('Device'), value: (row) => row.devpath },
+                        {
+                            key: 'size',
+                            title: t('Size'),
+                            width: '7rem',
+                            numeric: true,
+                            value: (row) => row.size,
+                            cell: (row) => bytes(row.size),
+                        },
+                        { key: 'used', title: t('Used for'), value: (row) => row.used },
+                        { key: 'model', title: t('Model'), wide: true, value: (row) => row.model },
+                        { key: 'serial', title: t('Serial number'), wide: true, value: (row) => row.serial },
+                    ]}
+                />
+            )}
+        </Show>
+    );
+}
+
 function Journal({ node }: { node: string }) {
     const lines = useLoad(
         () => call('GET /nodes/{node}/journal', { node, lastentries: 500 }) as Promise<string[]>,
@@ -272,7 +346,7 @@ export function NodePage({ node, tab }: { node: string; tab: string | undefined 
             icon="node"
             title={<b>{node}</b>}
             base={`/node/${node}`}
-            tab={away && !tab ? 'guests' : tab}
+            tab={tab}
             state={<State of={kept && !away ? 'maintenance' : row.status} />}
             actions={
                 <>
@@ -307,9 +381,15 @@ export function NodePage({ node, tab }: { node: string; tab: string | undefined 
                 </>
             }
             tabs={[
-                { id: 'summary', title: t('Summary'), render: () => <Summary node={node} /> },
+                {
+                    id: 'summary',
+                    title: t('Summary'),
+                    render: () => (row.status === 'offline' ? <Loss node={node} /> : <Summary node={node} />),
+                },
                 { id: 'guests', title: t('Guests'), render: () => <Guests node={node} /> },
                 { id: 'storage', title: t('Storage'), render: () => <Storages node={node} /> },
+                { id: 'disks', title: t('Disks'), render: () => <Disks node={node} /> },
+                { id: 'replication', title: t('Replication'), render: () => <Replication node={node} /> },
                 { id: 'network', title: t('Network'), render: () => <Network node={node} /> },
                 { id: 'services', title: t('Services'), render: () => <Services node={node} /> },
                 { id: 'journal', title: t('Journal'), render: () => <Journal node={node} /> },

@@ -1,8 +1,19 @@
-import { call } from '../api/call.ts';
-import { duration } from '../core/text.ts';
-import { guestOf, guests, nodeNames, now, onlineNodes, replications } from '../live/store.ts';
+import { useEffect } from 'preact/hooks';
+import { ApiError, attempt, call } from '../api/call.ts';
+import { budgetOf, isLate, type Copy } from '../core/replication.ts';
+import { bytes, duration, shortTime } from '../core/text.ts';
+import {
+    guestOf,
+    guests,
+    loadReplications,
+    nodeNames,
+    now,
+    onlineNodes,
+    replications,
+    storages,
+} from '../live/store.ts';
 import { Button, confirm, Dialog, openDialog } from '../parts/dialog.tsx';
-import { asValues, changes, entered, openForm, unchanged, type Field } from '../parts/form.tsx';
+import { asValues, changes, entered, openForm, unchanged, type Field, type Values } from '../parts/form.tsx';
 import { Show, useLoad } from '../parts/page.tsx';
 import { Ago, State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
@@ -19,8 +30,8 @@ interface Job {
     disable?: number;
     digest?: string;
 }
-interface JobState {
-    last_sync?: number;
+interface JobState extends Copy {
+    sent?: number;
     next_sync?: number;
     duration?: number;
     fail_count?: number;
@@ -64,16 +75,93 @@ function Log({ job }: { job: Job }) {
     );
 }
 
-/** Jobs of the cluster, or of one guest: how old its replica is, and what holds it up. */
-export function Replication({ guest }: { guest?: number }) {
+const isAway = (job: Job) => !onlineNodes.value.includes(job.target);
+
+function Condition({ job, state = {} }: { job: Job; state?: JobState }) {
+    if (job.disable) return <State of="disabled" />;
+    if (state.error || state.fail_count) return <State of="error" text={state.error} />;
+    if (isAway(job)) return <State of="warn" text={t('{node} is down', { node: job.target })} />;
+    if (isLate(state, now.value))
+        return <State of="warn" text={t('late: over {time}', { time: duration(budgetOf(state)) })} />;
+    return <State of={state.pid ? 'busy' : state.last_sync ? 'ok' : 'queued'} />;
+}
+
+function NextRuns({ schedule }: { schedule: string }) {
+    const { data, error } = useLoad(
+        () => call('GET /cluster/jobs/schedule-analyze', { schedule, iterations: 4 }),
+        [schedule],
+    );
+    const times = data?.map((run) => shortTime(run.timestamp, now.value)).join(', ');
+    return (
+        <p class="note" role="status">
+            {error instanceof ApiError
+                ? (error.errors.schedule ?? error.message)
+                : t('Next runs: {times}', { times: times === '' ? t('none') : (times ?? '…') })}
+        </p>
+    );
+}
+const preview = (values: Values) => <NextRuns schedule={values.schedule || EVERY} />;
+
+/** Ids of guests that have an image on a storage of their node alone. */
+async function withLocalDisks(only?: string): Promise<Set<number>> {
+    const own = storages.value.filter(
+        (row) =>
+            !row.shared &&
+            row.status === 'available' &&
+            row.content?.includes('images') &&
+            (only ?? row.node) === row.node,
+    );
+    const lists = await Promise.all(
+        own.map(async ({ node, storage }) => {
+            const images = await attempt('GET /nodes/{node}/storage/{storage}/content', {
+                node,
+                storage,
+                content: 'images',
+            });
+            return (images ?? []).map((image) => Number(image.vmid)).filter((vmid) => guestOf(vmid)?.node === node);
+        }),
+    );
+    return new Set(lists.flat());
+}
+
+const NAMED = 20;
+
+/** Where nothing is replicated: who could not restart elsewhere. */
+function Stranded({ node, add }: { node?: string; add: (vmid: number) => void }) {
+    const { data } = useLoad(() => withLocalDisks(node), [node, storages.value.map((row) => row.status).join()]);
+    const found = guests.value.filter((row) => data?.has(row.vmid!) && !row.template);
+    return (
+        <ul class="rows">
+            {found.slice(0, NAMED).map(({ vmid, name }) => (
+                <li key={vmid}>
+                    <a href={`#/guest/${vmid}`}>
+                        {vmid} {name}
+                    </a>
+                    <Button writes onClick={() => add(vmid!)}>
+                        {t('Replicate')}
+                    </Button>
+                </li>
+            ))}
+            {found.length > NAMED && <li>{t('{n} more', { n: found.length - NAMED })}</li>}
+        </ul>
+    );
+}
+
+/** Jobs of the cluster, of a node or of one guest: how old its replica is, and what holds it up. */
+export function Replication({ guest, node }: { guest?: number; node?: string }) {
+    /* What a guest may lose changes without an event. */
+    useEffect(() => void loadReplications(), []);
     const list = useLoad(() => call('GET /cluster/replication') as Promise<Job[]>, [replications.value], 10_000);
     const stateOf = (id: string) => replications.value.find((row) => row.id === id) as JobState | undefined;
-    const isAway = (job: Job) => !onlineNodes.value.includes(job.target);
-    const add = () =>
+    const isShown = (job: Job) =>
+        (guest === undefined || Number(job.guest) === guest) &&
+        (node === undefined || job.target === node || guestOf(Number(job.guest))?.node === node);
+    const add = (chosen = guest) =>
         openForm({
             title: t('Add a replication job'),
             action: t('Add'),
-            values: { guest: guest ? String(guest) : '', schedule: EVERY },
+            preview,
+            values: { guest: chosen ? String(chosen) : '', schedule: EVERY },
             intro: t('Copies the disks of a guest to another node again and again, so that it can restart there.'),
             fields: [
                 {
@@ -81,7 +169,7 @@ export function Replication({ guest }: { guest?: number }) {
                     label: t('Guest'),
                     kind: 'select',
                     needed: true,
-                    fixed: guest !== undefined,
+                    fixed: chosen !== undefined,
                     options: guests.value.map((row) => ({
                         value: String(row.vmid),
                         text: `${row.vmid} ${row.name ?? ''}`,
@@ -92,7 +180,7 @@ export function Replication({ guest }: { guest?: number }) {
                     label: t('Target'),
                     kind: 'select',
                     needed: true,
-                    options: nodeNames.value.filter((node) => node !== guestOf(guest ?? 0)?.node),
+                    options: nodeNames.value.filter((name) => name !== guestOf(chosen ?? 0)?.node),
                 },
                 ...fields(),
             ],
@@ -109,6 +197,7 @@ export function Replication({ guest }: { guest?: number }) {
         openForm({
             title: t('Replication {id}', { id: job.id }),
             fields: fields(),
+            preview,
             values: asValues(job),
             submit: async (values, initial) =>
                 call('PUT /cluster/replication/{id}', {
@@ -133,7 +222,7 @@ export function Replication({ guest }: { guest?: number }) {
     return (
         <>
             <div class="toolbar">
-                <Button icon="plus" writes onClick={add}>
+                <Button icon="plus" writes onClick={() => add()}>
                     {t('Add')}
                 </Button>
             </div>
@@ -141,43 +230,23 @@ export function Replication({ guest }: { guest?: number }) {
                 {(jobs) => (
                     <Table
                         label={t('Replication')}
-                        rows={jobs.filter((job) => guest === undefined || Number(job.guest) === guest)}
+                        rows={jobs.filter(isShown)}
                         id={(job) => job.id}
                         sort="age"
                         onOpen={edit}
-                        empty={<p>{t('No replication: guests with local disks cannot restart on another node.')}</p>}
+                        empty={
+                            <>
+                                <p>{t('No replication: guests with local disks cannot restart on another node.')}</p>
+                                {guest === undefined && <Stranded node={node} add={add} />}
+                            </>
+                        }
                         columns={[
                             {
                                 key: 'state',
                                 title: t('State'),
                                 width: '12rem',
                                 value: (job) => stateOf(job.id)?.error ?? '',
-                                cell: (job) => {
-                                    const state = stateOf(job.id);
-                                    return (
-                                        <State
-                                            of={
-                                                job.disable
-                                                    ? 'disabled'
-                                                    : state?.error || state?.fail_count
-                                                      ? 'error'
-                                                      : isAway(job)
-                                                        ? 'warn'
-                                                        : state?.pid
-                                                          ? 'busy'
-                                                          : state?.last_sync
-                                                            ? 'ok'
-                                                            : 'queued'
-                                            }
-                                            text={
-                                                state?.error ??
-                                                (isAway(job) && !job.disable
-                                                    ? t('{node} is down', { node: job.target })
-                                                    : undefined)
-                                            }
-                                        />
-                                    );
-                                },
+                                cell: (job) => <Condition job={job} state={stateOf(job.id)} />,
                             },
                             { key: 'id', title: t('Job'), width: '7rem', value: (job) => job.id },
                             {
@@ -222,6 +291,15 @@ export function Replication({ guest }: { guest?: number }) {
                                 numeric: true,
                                 value: (job) => stateOf(job.id)?.duration,
                                 cell: (job) => duration(stateOf(job.id)?.duration),
+                            },
+                            {
+                                key: 'sent',
+                                title: t('Sent'),
+                                width: '6rem',
+                                wide: true,
+                                numeric: true,
+                                value: (job) => stateOf(job.id)?.sent,
+                                cell: (job) => bytes(stateOf(job.id)?.sent),
                             },
                             {
                                 key: 'schedule',

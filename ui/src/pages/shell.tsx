@@ -11,7 +11,7 @@ import { Button, DialogHost } from '../parts/dialog.tsx';
 import { Icon, Mark, type IconName } from '../parts/icon.tsx';
 import { MenuHost, openMenu } from '../parts/menu.tsx';
 import { Notices } from '../parts/task.tsx';
-import { LANGUAGES, language, setLanguage, t } from '../words/words.ts';
+import { chooseLanguage, LANGUAGES, language, t } from '../words/words.ts';
 import { openCreate } from './create.tsx';
 import { Datacenter } from './datacenter.tsx';
 import { GuestPage } from './guest.tsx';
@@ -56,7 +56,7 @@ function userMenu(event: MouseEvent): void {
             .map(([name, text]) => ({ text, run: () => applyTheme(name as Theme) })),
         ...Object.entries(LANGUAGES)
             .filter(([name]) => name !== language.value)
-            .map(([name, text]) => ({ text, run: () => void setLanguage(name) })),
+            .map(([name, text]) => ({ text, run: () => void chooseLanguage(name) })),
         {
             text: t('Log out'),
             icon: 'power',
@@ -90,7 +90,7 @@ function Header() {
                 <strong>{cluster.value?.name ?? nodes.value[0]?.node ?? 'Quorate'}</strong>
             </a>
             <SafetyBadge />
-            <button type="button" class="finder" onClick={() => openPalette()}>
+            <button type="button" class="finder" title={t('Search or do…')} onClick={() => openPalette()}>
                 <Icon name="search" />
                 <span>{t('Search or do…')}</span>
                 <kbd>Ctrl K</kbd>

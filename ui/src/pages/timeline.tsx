@@ -1,3 +1,4 @@
+import type { ComponentChildren } from 'preact';
 import { call } from '../api/call.ts';
 import { episodes, type Decision, type Episode, type HaEvent } from '../core/timeline.ts';
 import { clock, dateTime, duration, later } from '../core/text.ts';
@@ -96,13 +97,14 @@ function Lanes({ episode }: { episode: Episode }) {
 }
 
 /** What the manager says of a lost node; seconds count from when it was noticed. */
-interface Failover {
+export interface Failover {
     node: string;
     begin_s: number;
     phase: string;
     fenced_s?: number;
     end_s?: number;
     services: { sid: string; to: string; placed_s: number }[];
+    steps: { event: string }[];
 }
 const PHASES: Record<string, [string, string]> = {
     waiting: ['fence', later('it is not proven dead yet')],
@@ -111,25 +113,29 @@ const PHASES: Record<string, [string, string]> = {
     back: ['ok', later('it came back in time')],
 };
 
-function Outcome({ failover }: { failover: Failover }) {
+export function outcomeOf(failover: Failover): [string, ComponentChildren][] {
     const [state, text] = PHASES[failover.phase] ?? ['unknown', failover.phase];
-    return (
-        <Facts
-            of={[
-                [t('Phase'), <State of={state} text={t(text)} />],
-                [
-                    t('Proven dead'),
-                    failover.fenced_s !== undefined
-                        ? t('after {time}', { time: duration(failover.fenced_s - failover.begin_s) })
-                        : undefined,
-                ],
-                ...failover.services.map((one): [string, string] => [
-                    one.sid,
-                    t('to {node} after {time}', { node: one.to, time: duration(one.placed_s - failover.begin_s) }),
-                ]),
-            ]}
-        />
-    );
+    return [
+        [t('Phase'), <State of={state} text={t(text)} />],
+        [
+            t('Proven dead'),
+            failover.fenced_s !== undefined
+                ? t('after {time}', { time: duration(failover.fenced_s - failover.begin_s) })
+                : undefined,
+        ],
+        [
+            t('Fenced by'),
+            failover.fenced_s === undefined
+                ? undefined
+                : failover.steps.some((step) => step.event === 'power-off')
+                  ? t('its power device')
+                  : t('its watchdog: its lease has run out'),
+        ],
+        ...failover.services.map((one): [string, string] => [
+            one.sid,
+            t('to {node} after {time}', { node: one.to, time: duration(one.placed_s - failover.begin_s) }),
+        ]),
+    ];
 }
 
 function Story({ episode, failovers, open }: { episode: Episode; failovers: readonly Failover[]; open: boolean }) {
@@ -150,7 +156,7 @@ function Story({ episode, failovers, open }: { episode: Episode; failovers: read
             {failovers
                 .filter(({ begin_s }) => begin_s >= episode.from && begin_s <= episode.to)
                 .map((failover) => (
-                    <Outcome key={failover.node + failover.begin_s} failover={failover} />
+                    <Facts key={failover.node + failover.begin_s} of={outcomeOf(failover)} />
                 ))}
             {episode.lanes.length > 0 && <Lanes episode={episode} />}
             <details open={open}>

@@ -4,7 +4,8 @@ import { ask, call } from '../api/call.ts';
 import { progressOf } from '../core/progress.ts';
 import { outcome, parseUpid } from '../core/upid.ts';
 import { dateTime, duration, later } from '../core/text.ts';
-import { loadTasks, now, tasks, type Task } from '../live/store.ts';
+import { loadTasks, now, onChange, tasks, type Task } from '../live/store.ts';
+import { liveness } from '../live/stream.ts';
 import { t } from '../words/words.ts';
 import { Button, Dialog, openDialog, Problem } from './dialog.tsx';
 import { Facts } from './page.tsx';
@@ -20,6 +21,7 @@ const TYPES: Record<string, string> = {
     qmreboot: later('Reboot'),
     qmreset: later('Reset'),
     qmsuspend: later('Suspend'),
+    qmpause: later('Pause'),
     qmresume: later('Resume'),
     qmclone: later('Clone'),
     qmtemplate: later('Convert to template'),
@@ -53,7 +55,23 @@ export function TaskState({ task }: { task: Pick<Task, 'status' | 'endtime'> }) 
     return <State of={result === 'running' ? 'busy' : result} text={result === 'error' ? task.status : undefined} />;
 }
 
-const TAIL_MS = 700;
+const UNHEARD_MS = 1000; /* between two looks without a stream */
+const QUIET_MS = 10_000; /* with one: a worker that was killed, or whose node is lost, tells nobody */
+const PAGE_LINES = 5000;
+
+/** Comes true when there is a reason to look at a task again. Ask before looking: then nothing slips between. */
+function news(upid: string, types: string[]): Promise<void> {
+    return new Promise((resolve) => {
+        const ends = types.map((type) => onChange(type, (rows) => rows.some((row) => row.upid === upid) && come()));
+        ends.push(onChange('resync', come));
+        const timer = setTimeout(come, liveness.value === 'live' ? QUIET_MS : UNHEARD_MS);
+        function come() {
+            clearTimeout(timer);
+            for (const end of ends) end();
+            resolve();
+        }
+    });
+}
 
 /** The log as it grows; at its end the task's last word. */
 function useTail(upid: string) {
@@ -63,9 +81,9 @@ function useTail(upid: string) {
     const node = parseUpid(upid)?.node ?? 'localhost';
     useEffect(() => {
         let current = true;
-        let timer: ReturnType<typeof setTimeout>;
         const seen: string[] = [];
-        const look = async () => {
+        const look = async (): Promise<void> => {
+            const more = news(upid, ['task', 'tasklog']);
             try {
                 /* The state first: a log read after the end is complete. */
                 const state = await call('GET /nodes/{node}/tasks/{upid}/status', { node, upid });
@@ -73,7 +91,7 @@ function useTail(upid: string) {
                     node,
                     upid,
                     start: seen.length,
-                    limit: 5000,
+                    limit: PAGE_LINES,
                 });
                 const fresh = (data as { n: number; t: string }[])
                     .filter((line) => line.n > seen.length && line.t !== 'no content')
@@ -81,6 +99,7 @@ function useTail(upid: string) {
                 seen.push(...fresh);
                 if (!current) return;
                 if (fresh.length > 0) setLines([...seen]);
+                if (data.length === PAGE_LINES) return look();
                 setStatus(state);
                 setError(undefined);
                 if (state.status === 'stopped') {
@@ -90,12 +109,12 @@ function useTail(upid: string) {
             } catch (cause) {
                 if (current) setError(cause);
             }
-            if (current) timer = setTimeout(look, TAIL_MS);
+            await more;
+            if (current) void look();
         };
         void look();
         return () => {
             current = false;
-            clearTimeout(timer);
         };
     }, [upid]);
     return { lines, status, error };
@@ -247,12 +266,13 @@ export function Notices() {
 export async function finished(upid: string): Promise<void> {
     const node = parseUpid(upid)!.node;
     for (;;) {
+        const more = news(upid, ['task']);
         const state = await call('GET /nodes/{node}/tasks/{upid}/status', { node, upid });
         if (state.status === 'stopped') {
             void loadTasks();
             if (outcome(state.exitstatus) === 'error') throw new Error(state.exitstatus);
             return;
         }
-        await new Promise((resolve) => setTimeout(resolve, TAIL_MS));
+        await more;
     }
 }

@@ -10,6 +10,7 @@ type Catalogue = Record<string, string>;
 
 export const LANGUAGES: Record<string, string> = { en: 'English', de: 'Deutsch' };
 const KEY = 'quorate-language';
+const OFFERED = 'quorate-cluster-language';
 
 export const language = signal('en');
 const catalogue = signal<Catalogue>({});
@@ -29,7 +30,21 @@ export async function setLanguage(name: string): Promise<void> {
     catalogue.value = known === 'de' ? (await import('./de.ts')).de : {};
     language.value = known;
     document.documentElement.lang = known;
-    localStorage.setItem(KEY, known);
 }
 
-export const preferredLanguage = () => localStorage.getItem(KEY) ?? navigator.language.slice(0, 2);
+/** One's own choice, else the cluster's, else the browser's. */
+export const preferredLanguage = () =>
+    localStorage.getItem(KEY) ?? localStorage.getItem(OFFERED) ?? navigator.language.slice(0, 2);
+
+export function chooseLanguage(name: string): Promise<void> {
+    localStorage.setItem(KEY, name);
+    return setLanguage(name);
+}
+
+/** @name: `language` of the cluster. It is remembered for consoles, and for the next first picture. */
+export async function offerLanguage(name = ''): Promise<void> {
+    const before = preferredLanguage();
+    if (name in LANGUAGES) localStorage.setItem(OFFERED, name);
+    else localStorage.removeItem(OFFERED);
+    if (preferredLanguage() !== before) await setLanguage(preferredLanguage());
+}
