@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { after, test } from 'node:test';
-import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
+import type { Browser, BrowserContextOptions, Locator, Page } from 'playwright-core';
 
 /** A browser in front of a lab that a shell script brought up; what it sees is kept in the build folder. */
 const { UI = 'ui', BUILD = 'build', CONSOLE_URL = '', LAB_NAME = 'lab', CHROMIUM = '/usr/bin/chromium' } = process.env;
@@ -77,6 +77,33 @@ export const go = (page: Page, route: string) =>
         location.hash = to;
     }, route);
 export const shoot = (page: Page, name: string) => page.screenshot({ path: `${BUILD}/ui-screenshots/${name}.png` });
+
+const TABS_MAX = 150;
+
+/** As one goes without a mouse: by Tab to @target, then @keys there. */
+export async function tabTo(target: Locator, ...keys: string[]): Promise<void> {
+    const { keyboard } = target.page();
+    /* The key that brings the focus nearer; none: it is there. */
+    const way = () =>
+        target.evaluate((element) => {
+            const place = document.activeElement!.compareDocumentPosition(element);
+            return place === 0 ? undefined : place & Node.DOCUMENT_POSITION_FOLLOWING ? 'Tab' : 'Shift+Tab';
+        });
+    await target.waitFor();
+    for (let n = 0, key = await way(); key; n++, key = await way()) {
+        assert.ok(n < TABS_MAX, `no way to ${target} by keyboard`);
+        await keyboard.press(key);
+    }
+    for (const key of keys) await keyboard.press(key);
+}
+
+/** Replaces what a field holds, or chooses from a list. */
+export async function typeIn(target: Locator, text: string): Promise<void> {
+    await tabTo(target);
+    if (await target.evaluate((element) => element.tagName !== 'SELECT'))
+        await target.page().keyboard.press('Control+a');
+    await target.page().keyboard.type(text);
+}
 
 /** Nothing serious for people who use readers, keyboards or strong contrast. */
 export async function isAccessible(page: Page): Promise<void> {

@@ -54,3 +54,10 @@ journey('another one joins it with that', async (it) => {
     await logIn(other);
     await other.getByRole('link', { name: /node1/ }).first().waitFor();
 });
+
+journey('a token to join with says until when it is good', async (it) => {
+    await it.getByRole('button', { name: 'Join without a password' }).click();
+    await it.getByText(/Good for one node, until \d{4}-/).waitFor();
+    await it.getByText(`pvecm add --token '${address}#`).waitFor();
+    await shoot(it, 'join-token');
+});

@@ -5,6 +5,8 @@ import { go, isAccessible, journey, lab, logIn, shoot } from './browser.ts';
 
 journey('a wrong password is refused, the right one lets in', async (it) => {
     await it.getByLabel('User name').waitFor();
+    await it.getByText('node1', { exact: true }).waitFor();
+    await it.getByText('has quorum').waitFor();
     await isAccessible(it);
     await shoot(it, 'login');
     await logIn(it, 'root', 'wrong');
@@ -31,6 +33,7 @@ journey('a guest is created, protected and started', async (it) => {
     await dialog.getByRole('button', { name: 'Memory' }).click();
     await dialog.getByLabel(/^Memory \(MiB\)/).fill('128');
     await dialog.getByRole('button', { name: 'To the end' }).click();
+    await isAccessible(it);
     await shoot(it, 'create');
     await dialog.getByRole('button', { name: 'Create', exact: true }).click();
     await it.getByText('TASK OK').waitFor();
@@ -69,6 +72,7 @@ journey('a running guest moves, and the log tells how', async (it) => {
     await it.getByRole('main').getByRole('button', { name: 'Migrate', exact: true }).click();
     const dialog = it.getByRole('dialog');
     await dialog.getByRole('radio', { name: /node3/ }).check();
+    await isAccessible(it);
     await dialog.getByRole('button', { name: 'Migrate to node3' }).click();
     await dialog.getByText('TASK OK').waitFor();
     await shoot(it, 'migrate');
@@ -102,5 +106,9 @@ journey('a node loses power: it is seen at once, and the guest runs again elsewh
     await it.getByRole('heading', { name: /node3 failed/ }).waitFor();
     await it.getByText('node3 is certainly off').first().waitFor();
     await shoot(it, 'timeline');
+    await go(it, '/node/node3');
+    await it.getByRole('region', { name: 'node3 is down' }).getByText('Fenced by').waitFor();
+    await it.getByText(/to node[12] after/).waitFor();
+    await shoot(it, 'node-lost');
     assert.equal(lab('history', '--overlaps', '100'), '');
 });

@@ -15,6 +15,8 @@ if node.found() and npm.found()
     'soak-ui-careless': ['careless.browser.ts'],
     'soak-ui-cluster': ['cluster.browser.ts', '2', '--no-cluster'],
     'soak-ui-passkeys': ['passkeys.browser.ts'],
+    'soak-ui-keyboard': ['keyboard.browser.ts'],
+    'soak-ui-scale': ['scale.browser.ts', '1'],
     'soak-ui-sleep': ['sleep.browser.ts'],
   }
   foreach name, words : ui_soak

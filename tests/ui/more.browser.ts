@@ -38,6 +38,8 @@ const PAGES = [
     '/node/node1/summary',
     '/node/node1/guests',
     '/node/node1/storage',
+    '/node/node1/disks',
+    '/node/node1/replication',
     '/node/node1/network',
     '/node/node1/services',
     '/node/node1/journal',
@@ -249,47 +251,4 @@ journey('without quorum the page says so, and changes nothing', async (it) => {
     lab('power', 'on', 'node3');
     await it.getByRole('button', { name: 'Create VM', disabled: false }).waitFor();
     await it.getByText('No quorum: this part').waitFor({ state: 'detached' });
-});
-
-journey('3,000 guests are found as one types', async (it) => {
-    on(
-        'node1',
-        'sh',
-        '-c',
-        'cd /etc/pve/nodes/node1/qemu-server && for i in $(seq 1000 3999); do echo "name: many$i" > $i.conf; done',
-    );
-    await go(it, '/dc/guests');
-    await it.getByText(/3002 guests/).waitFor({ timeout: 300_000 });
-    await it.waitForTimeout(5000); /* what comes in about so many new ones is not typing */
-    /* What the page computes, whatever else the machine has to do meanwhile. */
-    const devtools = await it.context().newCDPSession(it);
-    await devtools.send('Performance.enable', { timeDomain: 'threadTicks' });
-    const worked_ms = async () => {
-        const { metrics } = await devtools.send('Performance.getMetrics');
-        return 1000 * metrics.find(({ name }) => name === 'TaskDuration')!.value;
-    };
-    const times: number[] = [];
-    for (const text of ['m', 'ma', 'many1', 'many12', 'many123', '', '3', '39', 'node:node1 many2', '']) {
-        const before_ms = await worked_ms();
-        await it.evaluate(async (typed) => {
-            const input = document.querySelector<HTMLInputElement>('.toolbar input[type=search]')!;
-            input.value = typed;
-            input.dispatchEvent(new Event('input', { bubbles: true }));
-            await new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)));
-        }, text);
-        times.push((await worked_ms()) - before_ms);
-    }
-    times.sort((one, other) => one - other);
-    await it.getByLabel('Filter guests').fill('many10');
-    await it.getByRole('link', { name: '1005', exact: true }).focus();
-    on('node1', 'rm', '/etc/pve/nodes/node1/qemu-server/1003.conf');
-    await it.getByText(/^99 guests/).waitFor();
-    assert.equal(await it.evaluate(() => document.activeElement?.textContent), '1005');
-    await it.getByLabel('Filter guests').fill('');
-    const elements = await it.evaluate(() => document.querySelectorAll('*').length);
-    console.log(
-        `# filter: p50 ${times[5]!.toFixed(0)} ms, slowest ${times.at(-1)!.toFixed(0)} ms; ${elements} elements`,
-    );
-    assert.ok(elements < 3000);
-    assert.ok(times[5]! <= 100, `${times[5]} ms`);
 });

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import type { Page } from 'playwright-core';
-import { createGuest, go, isAccessible, journey, lab, logIn, on, shoot } from './browser.ts';
+import { createGuest, go, isAccessible, journey, lab, logIn, on, shoot, tabTo, typeIn } from './browser.ts';
 
 /* Where guests run: what the page foretells is what comes. */
 
@@ -21,19 +21,6 @@ async function isBack(it: Page, node: string): Promise<void> {
         .waitFor(PATIENCE);
 }
 
-/** As one goes without a mouse. */
-async function tabTo(it: Page, name: string): Promise<void> {
-    for (let n = 0; n < 150; n++) {
-        await it.keyboard.press('Tab');
-        const at = await it.evaluate(() => {
-            const element = document.activeElement as HTMLInputElement | null;
-            return element?.getAttribute('aria-label') ?? element?.labels?.[0]?.innerText ?? element?.innerText ?? '';
-        });
-        if (at.replace('*', '').trim() === name) return;
-    }
-    assert.fail(`no way to "${name}" by keyboard`);
-}
-
 journey('a guest is put under HA by keyboard alone', async (it) => {
     createGuest('node1', 100);
     createGuest('node1', 101);
@@ -41,15 +28,11 @@ journey('a guest is put under HA by keyboard alone', async (it) => {
     await it.getByRole('heading', { name: 'lab', exact: true }).waitFor();
     await go(it, '/dc/ha/status');
     await it.getByText('No guest is protected yet.').waitFor();
-    await it.getByRole('heading', { name: 'Resources' }).click();
-    await tabTo(it, 'Add');
-    await it.keyboard.press('Enter');
+    await tabTo(it.getByRole('button', { name: 'Add', exact: true }), 'Enter');
     await it.getByRole('dialog').waitFor();
     await isAccessible(it);
-    await tabTo(it, 'VM');
-    await it.keyboard.type('100');
-    await tabTo(it, 'Comment');
-    await it.keyboard.type('the shop');
+    await typeIn(it.getByRole('dialog').getByLabel('VM'), '100');
+    await typeIn(it.getByRole('dialog').getByLabel('Comment'), 'the shop');
     await it.keyboard.press('Enter');
     await it.getByRole('table', { name: 'Resources' }).getByText('the shop').waitFor();
     await runsOn(it, 'node1');
@@ -118,23 +101,53 @@ journey('guests without room to be apart: the rule is refused, and names who sta
     on('node1', 'ha-manager', 'rules', 'set', 'node-affinity', 'home', '--nodes', 'node3', '--strict', '1');
     on('node1', 'ha-manager', 'rules', 'set', 'node-affinity', 'home', '--resources', '100,101');
     await go(it, '/dc/ha/rules');
-    await it.getByRole('button', { name: 'Resource rule' }).click();
+    await tabTo(it.getByRole('button', { name: 'Resource rule' }), 'Enter');
     const dialog = it.getByRole('dialog');
-    await dialog.getByLabel('Name').fill('apart');
-    await dialog.getByLabel(/vm:100/).check();
-    await dialog.getByLabel(/vm:101/).check();
-    await dialog.getByLabel('Affinity').selectOption('Keep Separate');
+    await typeIn(dialog.getByLabel('Name'), 'apart');
+    await tabTo(dialog.getByLabel(/vm:100/), 'Space');
+    await tabTo(dialog.getByLabel(/vm:101/), 'Space');
+    await typeIn(dialog.getByLabel('Affinity'), 'Keep Separate');
     await dialog
         .getByText(/Contradiction: .*vm:100.*vm:101|Contradiction: .*home/)
         .first()
         .waitFor();
     await shoot(it, 'no-room-apart');
-    await dialog.getByRole('button', { name: 'Save' }).click();
+    await tabTo(dialog.getByRole('button', { name: 'Save' }), 'Enter');
     await dialog
         .locator('.wrong')
         .getByText(/held to fewer nodes/)
         .waitFor();
     await isAccessible(it);
-    await dialog.getByRole('button', { name: 'Cancel' }).click();
+    await tabTo(dialog.getByRole('button', { name: 'Cancel' }), 'Enter');
     assert.doesNotMatch(on('node1', 'ha-manager', 'rules', 'list'), /apart/);
+});
+
+journey('from the list of resources: who goes along is told, and a guest is relocated', async (it) => {
+    on('node1', 'ha-manager', 'rules', 'remove', 'home');
+    on(
+        'node1',
+        'ha-manager',
+        'rules',
+        'add',
+        'resource-affinity',
+        'pair',
+        '--resources',
+        '100,101',
+        '--affinity',
+        'positive',
+    );
+    await go(it, '/dc/ha/status');
+    const dialog = it.getByRole('dialog');
+    await it.getByRole('button', { name: 'Move vm:100', exact: true }).click();
+    await it.getByRole('menuitem', { name: 'Migrate' }).click();
+    await dialog.getByRole('radio', { name: /node2.*Goes along, by a rule: vm:101/ }).waitFor();
+    await shoot(it, 'goes-along');
+    await dialog.getByRole('button', { name: 'Cancel' }).click();
+    on('node1', 'ha-manager', 'rules', 'remove', 'pair');
+    await it.getByRole('button', { name: 'Move vm:100', exact: true }).click();
+    await it.getByRole('menuitem', { name: 'Relocate' }).click();
+    await dialog.getByLabel('Target').selectOption('node2');
+    await dialog.getByRole('button', { name: 'Relocate' }).click();
+    await dialog.waitFor({ state: 'detached' });
+    await runsOn(it, 'node2');
 });

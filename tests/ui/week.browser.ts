@@ -1,6 +1,19 @@
 import assert from 'node:assert/strict';
 import { createHmac } from 'node:crypto';
-import { createGuest, eachForItself, go, guestBoot, journey, lab, logIn, newPage, on, shoot } from './browser.ts';
+import {
+    createGuest,
+    eachForItself,
+    go,
+    guestBoot,
+    isAccessible,
+    journey,
+    lab,
+    logIn,
+    newPage,
+    on,
+    shoot,
+    tabTo,
+} from './browser.ts';
 
 /* What people do in a week: look why, copy, watch a console, do it to many, keep strangers out. */
 eachForItself();
@@ -29,21 +42,24 @@ journey('why a guest is where it is, and what would be if nodes failed', async (
         .waitFor();
     await shoot(it, 'why-here');
     await go(it, '/dc/ha/what-if');
-    await it.getByLabel('node1 fails').check();
+    await tabTo(it.getByLabel('node1 fails'), 'Space');
     await it.getByRole('heading', { name: 'All guests under HA would run again' }).waitFor();
     await it
         .getByRole('table', { name: 'What would move' })
         .getByRole('cell', { name: /vm:100/ })
         .waitFor();
     await it.getByText('ha-manager what-if --fail node1').waitFor();
-    await it.getByLabel('node2 fails').check();
+    await tabTo(it.getByLabel('node2 fails'), 'Space');
     await it.getByRole('heading', { name: /No majority would be left/ }).waitFor();
+    await isAccessible(it);
     await shoot(it, 'what-if');
 });
 
 journey('a guest with a disk of its own is copied, and the page tells when', async (it) => {
-    await go(it, '/guest/102/replication');
-    await it.getByRole('main').getByRole('button', { name: 'Add' }).click();
+    await go(it, '/node/node1/replication');
+    await it.getByRole('listitem').filter({ hasText: 'guest102' }).getByRole('button', { name: 'Replicate' }).click();
+    await it.getByText(/Next runs: .*:15/).waitFor();
+    await shoot(it, 'next-runs');
     const dialog = it.getByRole('dialog');
     await dialog.getByLabel('Target').selectOption('node3');
     await dialog.getByRole('button', { name: 'Add' }).click();
@@ -72,15 +88,16 @@ journey('where a guest cannot go, the page says why before one tries', async (it
     on('node1', 'pvesm', 'add', 'dir', 'cellar', '--path', '/var/lib/vz', '--nodes', 'node1', '--content', 'images');
     on('node1', 'qm', 'set', '102', '--virtio2', 'cellar:1');
     await go(it, '/guest/102/summary');
-    await it.getByRole('main').getByRole('button', { name: 'Migrate', exact: true }).click();
+    await tabTo(it.getByRole('main').getByRole('button', { name: 'Migrate', exact: true }), 'Enter');
     const dialog = it.getByRole('dialog');
     await dialog
         .getByText(/cellar/)
         .first()
         .waitFor();
     assert.equal(await dialog.getByRole('radio', { name: /node2/ }).isDisabled(), true);
+    await isAccessible(it);
     await shoot(it, 'blocked');
-    await dialog.getByRole('button', { name: 'Cancel' }).click();
+    await tabTo(dialog.getByRole('button', { name: 'Cancel' }), 'Enter');
 });
 
 journey('a serial console stays while its guest moves', async (it) => {
@@ -214,6 +231,21 @@ journey('a second factor is made, and asked for', async () => {
     await other.getByLabel(/Code of the second factor/).fill(code(key));
     await other.getByRole('button', { name: 'Log in' }).click();
     await other.getByRole('navigation').first().waitFor();
+    await other.context().close();
+});
+
+journey('who knows the password is told that codes are locked, and that a clock is wrong', async () => {
+    const factors = JSON.parse(on('node1', 'cat', '/etc/pve/priv/tfa.cfg'));
+    factors.users['ada@pve']['totp-locked'] = true;
+    on('node1', 'sh', '-c', 'printf %s "$0" > /etc/pve/priv/tfa.cfg', JSON.stringify(factors));
+    const other = await newPage();
+    await other.clock.install({ time: Date.now() + 600_000 });
+    await other.reload();
+    await logIn(other, 'ada', 'lovelace1815', 'pve');
+    await other.getByText(/Codes are locked/).waitFor();
+    await other.getByText(/The clocks .* differ by/).waitFor();
+    await isAccessible(other);
+    await shoot(other, 'locked');
     await other.context().close();
 });
 
