@@ -75,6 +75,10 @@ JsonObject *ha_request_move(ApiCall *call, CfsClient *cfs, const char *action, c
 /** ha_kept_with: (transfer full): the services that rules keep together with @sid */
 JsonArray *ha_kept_with(ApiCall *call, CfsClient *cfs, const char *sid);
 
+/** ha_put_companions: adds to each of @places, by its `node`, the `comigrated-resources` that rules
+ *  would take there along with @sid. */
+void ha_put_companions(ApiCall *call, CfsClient *cfs, const char *sid, JsonArray *places);
+
 /** ha_forget_resource: takes @sid out of HA, and with @purge out of every rule: together.
  *  Errors: Q_ERROR_NOT_FOUND */
 bool ha_forget_resource(CfsClient *cfs, const char *sid, bool purge, GError **error);

@@ -34,6 +34,7 @@ typedef struct {
     bool guarded;                   /* under HA: will be recovered by other nodes */
     int newest_major, newest_minor; /* machine version of the installed QEMU */
     const char *machine;            /* (nullable): type to run with, whatever is configured */
+    const char *keyboard;           /* (nullable): of datacenter.cfg, for a guest that names none */
     const char *nets_mtu;   /* (nullable): likewise, what cards are told: "net0=9000,net1=0" */
     GHashTable *volumes;    /* drive id -> GuestVolume, for every drive that is not empty */
     GHashTable *bridge_mtu; /* bridge -> MTU as GINT_TO_POINTER */
