@@ -212,6 +212,7 @@ lab_machine_mount_points(const Lab *lab, GError **error)
     int lock = lock_registry(error);
     bool ok = lock >= 0 && append_line("labs", lab->dir, error)
               && make_point("/mnt/shared", false, error) && make_point("/mnt/btrfs", false, error)
+              && make_point("/mnt/zfs", false, error)
               && make_point("/var/lib/corosync", false, error);
 
     for (const LabDiskEntry *entry = lab_disk_entries; ok && entry->path != NULL; entry++) {

@@ -17,6 +17,7 @@
 
 #define SERVER_ADDRESS 0x0a4d00fe /* 10.77.0.254 */
 #define BTRFS_IMAGE "btrfs.img"
+#define ZFS_FOLDER "zfs"
 
 enum {
     START_ATTEMPTS = 3,
@@ -43,6 +44,8 @@ static const LabStorage storages[] = {
     { "shared" },
     { .name = "btrfs", .programs = "mkfs.btrfs", .packages = "btrfs-progs",
       .add = "pvesm add btrfs btrfs --path /mnt/btrfs --is_mountpoint yes --content images,rootdir" },
+    { .name = "zfs", .programs = "zfs-fuse", .packages = "zfs-fuse",
+      .add = "pvesm add zfspool zfs --pool tank --mountpoint /mnt/zfs/tank --content images" },
     { .name = "nfs", .programs = "ganesha.nfsd rpcbind", .packages = "nfs-ganesha nfs-ganesha-vfs rpcbind", .port = 2049,
       .script =
         "mkdir -p export /run/rpcbind /run/ganesha; rpcbind -w -h $IP\n"
@@ -96,6 +99,17 @@ static const LabStorage storages[] = {
              "sed 's,^keyring = .*,keyring = /etc/pve/priv/ceph/rbd.keyring,; /^log file/d; /^admin socket/d; /^run dir/d' %1$s/ceph.conf > /etc/pve/priv/ceph/rbd.conf && "
              "pvesm add rbd rbd --monhost 10.77.0.254 --pool rbd --content images" },
 };
+
+/* In a host that boots; $1: its folder on the host's disk. The paths of zfs-fuse are fixed, and it
+ * has no zvols. */
+static const char zfs_boot[] =
+    "set -e; mount --bind \"$1\" /var/lib/zfs; mount -t tmpfs tmpfs /mnt/zfs; cd /var/lib/zfs\n"
+    "mkdir -p /run/zfs /run/lock/zfs\n"
+    "setsid zfs-fuse --no-daemon --no-kstat-mount --max-arc-size 32 < /dev/null >> log 2>&1 &\n"
+    "until zpool list > /dev/null 2>&1; do sleep 0.05; done\n"
+    "[ ! -e tank.img ] || exec zfs mount -a\n"
+    "truncate -s 8G tank.img\n"
+    "zpool create -m /mnt/zfs/tank -O recordsize=16k -O quorate:volumes=file tank $PWD/tank.img\n";
 /* clang-format on */
 
 static const LabStorage *
@@ -293,6 +307,16 @@ make_btrfs(const Lab *lab, int node, GError **error)
     return q_run_ok(make, &options, NULL, error) && q_run_ok(format, &options, NULL, error);
 }
 
+static bool
+make_on_disk(const Lab *lab, int node, const char *name, GError **error)
+{
+    g_autofree char *zfs = lab_node_path(lab, node, "disk/" ZFS_FOLDER);
+
+    return strcmp(name, "btrfs") == 0
+               ? make_btrfs(lab, node, error)
+               : strcmp(name, "zfs") != 0 || q_file_make_dir(zfs, 0700, error);
+}
+
 bool
 lab_storages_make(const Lab *lab, const char *names, GError **error)
 {
@@ -301,8 +325,8 @@ lab_storages_make(const Lab *lab, const char *names, GError **error)
     for (int i = 0; list[i] != NULL; i++) {
         const LabStorage *storage = list[i][0] != '\0' ? find(list[i], error) : &storages[0];
 
-        for (int node = 1; g_strcmp0(list[i], "btrfs") == 0 && node <= lab->nodes; node++) {
-            if (!make_btrfs(lab, node, error)) {
+        for (int node = 1; node <= lab->nodes; node++) {
+            if (!make_on_disk(lab, node, list[i], error)) {
                 return false;
             }
         }
@@ -318,9 +342,12 @@ lab_storage_mount(const char *disk, GError **error)
 {
     g_autofree char *image = g_build_filename(disk, BTRFS_IMAGE, NULL);
     const char *const argv[] = { "mount", "-o", "loop", image, "/mnt/btrfs", NULL };
+    g_autofree char *zfs = g_build_filename(disk, ZFS_FOLDER, NULL);
+    const char *const boot[] = { "sh", "-c", zfs_boot, "sh", zfs, NULL };
+    QRunOptions options = { .timeout_ms = MKFS_MS };
 
-    return access(image, F_OK) != 0
-           || q_run_ok(argv, &(QRunOptions){ .timeout_ms = MKFS_MS }, NULL, error);
+    return (access(image, F_OK) != 0 || q_run_ok(argv, &options, NULL, error))
+           && (access(zfs, F_OK) != 0 || q_run_ok(boot, &options, NULL, error));
 }
 
 char *
