@@ -290,8 +290,7 @@ static bool
 btrfs_free(const QSection *section, const char *name, GError **error)
 {
     g_auto(Subvolume) subvolume = { 0 };
-    g_autoptr(GPtrArray) snapshots =
-        g_ptr_array_new_with_free_func((GDestroyNotify)storage_snapshot_free);
+    g_autoptr(GPtrArray) snapshots = storage_snapshots_new();
 
     if (!btrfs_locate(section, name, &subvolume)) {
         return dir_free(section, name, error);
@@ -477,17 +476,17 @@ btrfs_clone(const QSection *section, const char *name, const char *snapshot, uin
 }
 
 /* A subvolume goes to another name with its snapshots. Read-only ones cannot change their folder,
- * so that they are made anew there. */
+ * so that they are made anew there, in their order; in the same folder they keep their ids. */
 static bool
 move_subvolume(const QSection *section, const char *name, const Subvolume *from,
                const Subvolume *to, GError **error)
 {
-    g_autoptr(GPtrArray) snapshots =
-        g_ptr_array_new_with_free_func((GDestroyNotify)storage_snapshot_free);
+    g_autoptr(GPtrArray) snapshots = storage_snapshots_new();
 
     if (!btrfs_snapshots(section, name, snapshots, error)) {
         return false;
     }
+    storage_snapshots_sort(snapshots);
     if (rename(from->path, to->path) < 0) {
         return q_set_error_errno(error, errno, "cannot rename '%s' to '%s'", from->path, to->path);
     }
@@ -496,6 +495,9 @@ move_subvolume(const QSection *section, const char *name, const Subvolume *from,
         g_autofree char *old = btrfs_snapshot_path(from, snapshot->name);
         g_autofree char *new = btrfs_snapshot_path(to, snapshot->name);
 
+        if (strcmp(from->folder, to->folder) == 0 && rename(old, new) == 0) {
+            continue;
+        }
         if (!btrfs_run(error, "subvolume", "snapshot", "-r", old, new)
             || !btrfs_delete(old, error)) {
             return false;
@@ -563,5 +565,6 @@ const StoragePlugin storage_btrfs = {
     .open_snapshot = btrfs_open_snapshot,
     .send = btrfs_send,
     .receive = btrfs_receive,
+    .stage = &btrfs_stage,
 };
 /* clang-format on */

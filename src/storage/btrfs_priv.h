@@ -32,3 +32,4 @@ bool btrfs_send(const QSection *section, const char *name, const char *base, con
                 int fd, GError **error);
 bool btrfs_receive(const QSection *section, const char *name, const char *base,
                    const char *snapshot, int fd, GError **error);
+extern const StorageStage btrfs_stage;

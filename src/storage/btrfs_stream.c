@@ -1,4 +1,9 @@
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/btrfs.h>
+#include <stdio.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 #include "storage/btrfs_priv.h"
 #include "sys/process.h"
@@ -93,3 +98,199 @@ btrfs_receive(const QSection *section, const char *name, const char *base, const
     }
     return ok;
 }
+
+/* ------------------------------------------------------------------ the stage */
+
+/* Snapshots wait in a folder beside the volume, under the names that they had at home. */
+typedef struct {
+    Subvolume volume;
+    char *folder;
+    char *spent; /* the folder's name once it is committed: a part of it must not be so again */
+} Stage;
+
+static void
+stage_clear(Stage *stage)
+{
+    btrfs_subvolume_clear(&stage->volume);
+    g_free(stage->folder);
+    g_free(stage->spent);
+}
+G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Stage, stage_clear)
+
+static bool
+stage_locate(const QSection *section, const char *name, Stage *stage, GError **error)
+{
+    if (!btrfs_locate(section, name, &stage->volume)) {
+        return q_set_error(error, Q_ERROR_UNSUPPORTED, "only raw images can be received");
+    }
+    stage->folder = g_strdup_printf("%s/.%s.next", stage->volume.folder, stage->volume.stem);
+    stage->spent = g_strdup_printf("%s/.%s.spent", stage->volume.folder, stage->volume.stem);
+    return true;
+}
+
+static bool
+stage_sync(const Stage *stage, GError **error)
+{
+    int fd = open(stage->volume.folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool ok = (fd >= 0 ? syncfs(fd) == 0 : errno == ENOENT)
+              || q_set_error_errno(error, errno, "cannot write '%s' to disk", stage->volume.folder);
+
+    if (fd >= 0) {
+        close(fd);
+    }
+    return ok;
+}
+
+/* Those that are complete, oldest first, by their whole names: "vm-100-disk-0@one". */
+static GPtrArray *
+stage_list(const Stage *stage)
+{
+    GPtrArray *found = storage_snapshots_new();
+    g_autoptr(GDir) dir = g_dir_open(stage->folder, 0, NULL);
+
+    for (const char *name; dir != NULL && (name = g_dir_read_name(dir)) != NULL;) {
+        g_autofree char *path = g_build_filename(stage->folder, name, NULL);
+        StorageSnapshot *snapshot =
+            strchr(name, '@') != NULL ? btrfs_read_snapshot(path, name) : NULL;
+
+        if (snapshot != NULL) {
+            g_ptr_array_add(found, snapshot);
+        }
+    }
+    storage_snapshots_sort(found);
+    return found;
+}
+
+static const char *
+short_name(const StorageSnapshot *staged)
+{
+    return strchr(staged->name, '@') + 1;
+}
+
+static bool
+stage_drop(const QSection *section, const char *name, GError **error)
+{
+    g_auto(Stage) stage = { 0 };
+
+    if (!stage_locate(section, name, &stage, error) || !clear_received(stage.folder, error)
+        || !clear_received(stage.spent, error)) {
+        return false;
+    }
+    rmdir(stage.volume.folder); /* only if the guest has no image here */
+    return true;
+}
+
+static bool
+ask_subvolume(const char *path, unsigned long request, void *arguments, GError **error)
+{
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool ok = (fd >= 0 && ioctl(fd, request, arguments) >= 0)
+              || q_set_error_errno(error, errno, "subvolume '%s'", path);
+
+    if (fd >= 0) {
+        close(fd);
+    }
+    return ok;
+}
+
+/* A stream finds its base by itself, but what it clones from `btrfs receive` (6.2) seeks only among
+ * snapshots that were received. When copies have turned round, the base was made here: it gets a
+ * twin that counts as received. */
+static bool
+show_base(const Stage *stage, const char *base, GError **error)
+{
+    g_autofree char *path = btrfs_snapshot_path(&stage->volume, base);
+    g_autofree char *twin = g_build_filename(stage->folder, "base", NULL);
+    struct btrfs_ioctl_get_subvol_info_args info = { 0 };
+    struct btrfs_ioctl_received_subvol_args received = { 0 };
+
+    if (!ask_subvolume(path, BTRFS_IOC_GET_SUBVOL_INFO, &info, error)) {
+        return false;
+    }
+    if (memcmp(info.received_uuid, received.uuid, BTRFS_UUID_SIZE) != 0) {
+        return true;
+    }
+    memcpy(received.uuid, info.uuid, BTRFS_UUID_SIZE);
+    received.stransid = info.ctransid;
+    return btrfs_run(error, "subvolume", "snapshot", path, twin, NULL)
+           && ask_subvolume(twin, BTRFS_IOC_SET_RECEIVED_SUBVOL, &received, error)
+           && ask_subvolume(twin, BTRFS_IOC_SUBVOL_SETFLAGS, &(uint64_t){ BTRFS_SUBVOL_RDONLY },
+                            error);
+}
+
+static bool
+stage_begin(const QSection *section, const char *name, const char *base, GError **error)
+{
+    g_auto(Stage) stage = { 0 };
+    g_autoptr(Files) files = files_open(section, error);
+
+    return files != NULL && stage_drop(section, name, error)
+           && stage_locate(section, name, &stage, error)
+           && dir_make_folder(files, stage.volume.folder, error)
+           && dir_make_folder(files, stage.folder, error)
+           && (base == NULL || show_base(&stage, base, error));
+}
+
+static bool
+stage_receive(const QSection *section, const char *name, const char *snapshot, int fd,
+              GError **error)
+{
+    g_auto(Stage) stage = { 0 };
+
+    if (!stage_locate(section, name, &stage, error)) {
+        return false;
+    }
+    const char *const argv[] = { "btrfs", "receive", "-q", "-e", stage.folder, NULL };
+    if (!q_run_ok(argv, &(QRunOptions){ .input_fd = fd }, NULL, error)) {
+        return false;
+    }
+    g_autoptr(GPtrArray) staged = stage_list(&stage);
+    if (staged->len == 0 || strcmp(short_name(staged->pdata[staged->len - 1]), snapshot) != 0) {
+        return q_set_error(error, Q_ERROR_IO, "the stream ended before the snapshot was complete");
+    }
+    return stage_sync(&stage, error);
+}
+
+static bool
+stage_commit(const QSection *section, const char *name, GError **error)
+{
+    g_auto(Stage) stage = { 0 };
+
+    if (!stage_locate(section, name, &stage, error)) {
+        return false;
+    }
+    g_autoptr(GPtrArray) staged = stage_list(&stage);
+    for (guint i = 0; i < staged->len; i++) {
+        const StorageSnapshot *snapshot = staged->pdata[i];
+        g_autofree char *from = g_build_filename(stage.folder, snapshot->name, NULL);
+        g_autofree char *to = btrfs_snapshot_path(&stage.volume, short_name(snapshot));
+
+        if ((access(to, F_OK) == 0 && !btrfs_delete(to, error))
+            || !btrfs_run(error, "subvolume", "snapshot", "-r", from, to)
+            || (i == staged->len - 1 && !btrfs_adopt(&stage.volume, to, error))) {
+            return false;
+        }
+    }
+    if (staged->len > 0 && rename(stage.folder, stage.spent) != 0) {
+        return q_set_error_errno(error, errno, "cannot rename '%s'", stage.folder);
+    }
+    clear_received(stage.spent, NULL); /* no reason not to start a guest: the next stage says it */
+    return stage_sync(&stage, error);
+}
+
+static bool
+pass_on(const QSection *section, const char *from, const char *base, const char *snapshot,
+        const char *to, GError **error)
+{
+    g_auto(Subvolume) source = { 0 }, target = { 0 };
+
+    if (!btrfs_locate(section, from, &source) || !btrfs_locate(section, to, &target)) {
+        return q_set_error(error, Q_ERROR_UNSUPPORTED, "only raw images have such snapshots");
+    }
+    g_autofree char *old = btrfs_snapshot_path(&source, snapshot);
+    g_autofree char *new = btrfs_snapshot_path(&target, snapshot);
+    return btrfs_adopt(&target, old, error)
+           && (rename(old, new) == 0 || q_set_error_errno(error, errno, "cannot rename '%s'", old));
+}
+
+const StorageStage btrfs_stage = { stage_begin, stage_receive, stage_commit, stage_drop, pass_on };

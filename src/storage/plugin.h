@@ -2,6 +2,17 @@
 #include "storage/core/storage_cfg.h"
 #include "storage/volume.h"
 
+/* As storage_stage_begin() and those after it in volume.h. */
+typedef struct {
+    bool (*begin)(const QSection *section, const char *name, const char *base, GError **error);
+    bool (*receive)(const QSection *section, const char *name, const char *snapshot, int fd,
+                    GError **error);
+    bool (*commit)(const QSection *section, const char *name, GError **error);
+    bool (*drop)(const QSection *section, const char *name, GError **error);
+    bool (*pass_on)(const QSection *section, const char *from, const char *base,
+                    const char *snapshot, const char *to, GError **error);
+} StorageStage;
+
 /*
  * One storage type. Functions get the section of storage.cfg and work on this node; they may wait.
  * A new type is one file with such a table and its row in storage.c.
@@ -69,6 +80,7 @@ typedef struct {
                  int fd, GError **error);
     bool (*receive)(const QSection *section, const char *name, const char *base,
                     const char *snapshot, int fd, GError **error);
+    const StorageStage *stage;
 } StoragePlugin;
 
 /* What the functions of volume.h need beside the plugin; borrowed from the set. */

@@ -15,6 +15,7 @@ typedef struct {
     const QSection *section;
     const char *name;
     char *format;
+    uint32_t vmid;
     StorageOf of;
 } Volume;
 
@@ -50,8 +51,8 @@ find(StorageSet *set, const char *volid, Volume *volume, GError **error)
     volume->name = volume_id_name(volume->id);
     volume->of = is_template(volume->name) ? STORAGE_OF_TEMPLATE : STORAGE_OF_CURRENT;
     g_autofree char *content = NULL;
-    g_autofree char *path =
-        volume->plugin->path(volume->section, volume->name, &volume->format, NULL, &content, error);
+    g_autofree char *path = volume->plugin->path(volume->section, volume->name, &volume->format,
+                                                 &volume->vmid, &content, error);
     return path != NULL
            && (g_strcmp0(content, "images") == 0
                || q_set_error(error, Q_ERROR_INVALID, "'%s' is no disk image", volid));
@@ -111,62 +112,63 @@ storage_resize_by_qemu(StorageSet *set, const char *volid)
 
 /* ------------------------------------------------------------------ snapshots */
 
-void
-storage_snapshot_free(StorageSnapshot *snapshot)
-{
-    if (snapshot != NULL) {
-        g_free(snapshot->name);
-        g_free(snapshot->id);
-        g_free(snapshot);
-    }
-}
-
-static gint
-compare_snapshots(gconstpointer a, gconstpointer b)
-{
-    const StorageSnapshot *one = *(StorageSnapshot *const *)a,
-                          *other = *(StorageSnapshot *const *)b;
-
-    return one->order < other->order ? -1 : one->order > other->order;
-}
-
 static GPtrArray *
 list_snapshots(const Volume *volume, GError **error)
 {
-    g_autoptr(GPtrArray) found =
-        g_ptr_array_new_with_free_func((GDestroyNotify)storage_snapshot_free);
+    g_autoptr(GPtrArray) found = storage_snapshots_new();
 
     if (!volume->plugin->snapshots(volume->section, volume->name, found, error)) {
         return NULL;
     }
-    g_ptr_array_sort(found, compare_snapshots); /* those without a number stay as they came */
+    storage_snapshots_sort(found);
     return g_steal_pointer(&found);
 }
 
-static StorageSnapshot *
-find_snapshot(GPtrArray *snapshots, const char *name)
-{
-    for (guint i = 0; i < snapshots->len; i++) {
-        StorageSnapshot *snapshot = snapshots->pdata[i];
-
-        if (strcmp(snapshot->name, name) == 0) {
-            return snapshot;
-        }
-    }
-    return NULL;
-}
-
 GPtrArray *
-storage_snapshots(StorageSet *set, const char *volid, GError **error)
+storage_snapshots_and_points(StorageSet *set, const char *volid, GError **error)
 {
     g_auto(Volume) volume = { 0 };
 
     if (!find(set, volid, &volume, error) || !storage_activate(volume.storage, error)) {
         return NULL;
     }
-    return volume_can(&volume, STORAGE_CAN_SNAPSHOT, NULL)
-               ? list_snapshots(&volume, error)
-               : g_ptr_array_new_with_free_func((GDestroyNotify)storage_snapshot_free);
+    return volume_can(&volume, STORAGE_CAN_SNAPSHOT, NULL) ? list_snapshots(&volume, error)
+                                                           : storage_snapshots_new();
+}
+
+GPtrArray *
+storage_snapshots(StorageSet *set, const char *volid, GError **error)
+{
+    GPtrArray *snapshots = storage_snapshots_and_points(set, volid, error);
+
+    for (guint i = snapshots != NULL ? snapshots->len : 0; i-- > 0;) {
+        if (storage_is_point(((StorageSnapshot *)snapshots->pdata[i])->name)) {
+            g_ptr_array_remove_index(snapshots, i);
+        }
+    }
+    return snapshots;
+}
+
+/* @since: (nullable): only those that are younger than this snapshot */
+static bool
+remove_points(const Volume *volume, const char *since, GError **error)
+{
+    if (!volume_can(volume, STORAGE_CAN_REPLICATE, NULL)) {
+        return true;
+    }
+    g_autoptr(GPtrArray) snapshots = list_snapshots(volume, error);
+    for (guint i = snapshots != NULL ? snapshots->len : 0; i-- > 0;) {
+        const char *name = ((StorageSnapshot *)snapshots->pdata[i])->name;
+
+        if (g_strcmp0(name, since) == 0) {
+            break;
+        }
+        if (storage_is_point(name)
+            && !volume->plugin->snapshot_remove(volume->section, volume->name, name, error)) {
+            return q_prefix_error(error, "removing snapshot '%s' of '%s': ", name, volume->volid);
+        }
+    }
+    return snapshots != NULL;
 }
 
 bool
@@ -181,7 +183,7 @@ storage_snapshot(StorageSet *set, const char *volid, const char *name, GError **
     if (snapshots == NULL) {
         return false;
     }
-    if (find_snapshot(snapshots, name) != NULL) {
+    if (storage_snapshots_find(snapshots, name) != NULL) {
         return q_set_error(error, Q_ERROR_EXISTS, "'%s' has a snapshot '%s' already", volid, name);
     }
     return volume.plugin->snapshot(volume.section, volume.name, name, error)
@@ -198,7 +200,7 @@ storage_snapshot_remove(StorageSet *set, const char *volid, const char *name, GE
     }
     g_autoptr(GPtrArray) snapshots = list_snapshots(&volume, error);
     return snapshots != NULL
-           && (find_snapshot(snapshots, name) == NULL
+           && (storage_snapshots_find(snapshots, name) == NULL
                || volume.plugin->snapshot_remove(volume.section, volume.name, name, error)
                || q_prefix_error(error, "removing snapshot '%s' of '%s': ", name, volid));
 }
@@ -216,12 +218,15 @@ open_to_roll_back(StorageSet *set, const char *volid, const char *name, Volume *
     if (snapshots == NULL) {
         return false;
     }
-    if (find_snapshot(snapshots, name) == NULL) {
+    if (storage_snapshots_find(snapshots, name) == NULL) {
         return q_set_error(error, Q_ERROR_NOT_FOUND, "'%s' has no snapshot '%s'", volid, name);
     }
     for (guint i = snapshots->len;
          i-- > 0 && strcmp(((StorageSnapshot *)snapshots->pdata[i])->name, name) != 0;) {
-        g_string_append_printf(younger, " '%s'", ((StorageSnapshot *)snapshots->pdata[i])->name);
+        const StorageSnapshot *snapshot = snapshots->pdata[i];
+        if (!storage_is_point(snapshot->name)) {
+            g_string_append_printf(younger, " '%s'", snapshot->name);
+        }
     }
     return !volume->plugin->rolls_back_to_newest || younger->len == 0
            || q_set_error(error, Q_ERROR_CONFLICT,
@@ -244,6 +249,7 @@ storage_rollback(StorageSet *set, const char *volid, const char *name, GError **
     g_auto(Volume) volume = { 0 };
 
     return open_to_roll_back(set, volid, name, &volume, error)
+           && (!volume.plugin->rolls_back_to_newest || remove_points(&volume, name, error))
            && (volume.plugin->rollback(volume.section, volume.name, name, error)
                || q_prefix_error(error, "rolling '%s' back to '%s': ", volid, name));
 }
@@ -312,7 +318,8 @@ storage_make_template(StorageSet *set, CfsClient *cfs, const char *volid, GError
 {
     g_auto(Volume) volume = { 0 };
 
-    if (!open_for(set, volid, STORAGE_CAN_TEMPLATE, NULL, "made a template", &volume, error)) {
+    if (!open_for(set, volid, STORAGE_CAN_TEMPLATE, NULL, "made a template", &volume, error)
+        || !remove_points(&volume, NULL, error)) {
         return NULL;
     }
     g_autoptr(StorageLock) lock = storage_lock(cfs, volume.section, STORAGE_LOCK_WAIT_MS, error);
@@ -355,7 +362,8 @@ storage_rename(StorageSet *set, CfsClient *cfs, const char *volid, uint32_t vmid
 {
     g_auto(Volume) volume = { 0 };
 
-    if (!open_for(set, volid, STORAGE_CAN_RENAME, NULL, "renamed", &volume, error)) {
+    if (!open_for(set, volid, STORAGE_CAN_RENAME, NULL, "renamed", &volume, error)
+        || (vmid != volume.vmid && !remove_points(&volume, NULL, error))) {
         return NULL;
     }
     g_autoptr(StorageLock) lock = storage_lock(cfs, volume.section, STORAGE_LOCK_WAIT_MS, error);
@@ -471,4 +479,77 @@ storage_receive(StorageSet *set, const char *volid, const char *base, const char
     return open_for(set, volid, STORAGE_CAN_REPLICATE, NULL, "received", &volume, error)
            && (volume.plugin->receive(volume.section, volume.name, base, snapshot, fd, error)
                || q_prefix_error(error, "receiving '%s': ", volid));
+}
+
+/* ------------------------------------------------------------------ stages */
+
+bool
+storage_streams(StorageSet *set, const char *volid, const char *storage)
+{
+    g_auto(Volume) volume = { 0 };
+
+    if (!find(set, volid, &volume, NULL) || !volume_can(&volume, STORAGE_CAN_REPLICATE, NULL)) {
+        return false;
+    }
+    const QSection *there =
+        storage != NULL ? storage_set_section(set, storage, NULL) : volume.section;
+    /* A stream of btrfs makes files without that attribute, and each snapshot undoes it. */
+    return there != NULL && strcmp(q_section_type(there), q_section_type(volume.section)) == 0
+           && !q_section_get_bool(there, "nocow", false)
+           && !q_section_get_bool(volume.section, "nocow", false);
+}
+
+bool
+storage_stage_begin(StorageSet *set, const char *volid, const char *base, GError **error)
+{
+    g_auto(Volume) volume = { 0 };
+
+    return open_for(set, volid, STORAGE_CAN_REPLICATE, NULL, "received", &volume, error)
+           && (volume.plugin->stage->begin(volume.section, volume.name, base, error)
+               || q_prefix_error(error, "making room beside '%s': ", volid));
+}
+
+bool
+storage_stage_receive(StorageSet *set, const char *volid, const char *snapshot, int fd,
+                      GError **error)
+{
+    g_auto(Volume) volume = { 0 };
+
+    return open_for(set, volid, STORAGE_CAN_REPLICATE, NULL, "received", &volume, error)
+           && (volume.plugin->stage->receive(volume.section, volume.name, snapshot, fd, error)
+               || q_prefix_error(error, "receiving '%s': ", volid));
+}
+
+bool
+storage_stage_commit(StorageSet *set, const char *volid, GError **error)
+{
+    g_auto(Volume) volume = { 0 };
+
+    return open_for(set, volid, STORAGE_CAN_REPLICATE, NULL, "received", &volume, error)
+           && (volume.plugin->stage->commit(volume.section, volume.name, error)
+               || q_prefix_error(error, "putting the new copy of '%s' into place: ", volid));
+}
+
+bool
+storage_stage_drop(StorageSet *set, const char *volid, GError **error)
+{
+    g_auto(Volume) volume = { 0 };
+
+    return open_for(set, volid, STORAGE_CAN_REPLICATE, NULL, "received", &volume, error)
+           && (volume.plugin->stage->drop(volume.section, volume.name, error)
+               || q_prefix_error(error, "removing the unfinished copy of '%s': ", volid));
+}
+
+bool
+storage_pass_on(StorageSet *set, const char *from, const char *base, const char *snapshot,
+                const char *to, GError **error)
+{
+    g_auto(Volume) source = { 0 }, target = { 0 };
+
+    return open_for(set, from, STORAGE_CAN_REPLICATE, NULL, "sent", &source, error)
+           && find(set, to, &target, error)
+           && (source.plugin->stage->pass_on(source.section, source.name, base, snapshot,
+                                             target.name, error)
+               || q_prefix_error(error, "giving snapshot '%s' of '%s' to '%s': ", snapshot, from,
+                                 to));
 }

@@ -1,6 +1,7 @@
 #pragma once
 #include <stdbool.h>
 #include "storage/core/ability.h"
+#include "storage/core/snapshot.h"
 #include "storage/storage.h"
 
 /*
@@ -17,18 +18,10 @@ bool storage_can(StorageSet *set, const char *volid, StorageAbility ability, con
  *  made by a driver in QEMU (rbd): while a guest runs, QMP has to do it. */
 bool storage_snapshot_by_qemu(StorageSet *set, const char *volid);
 
-typedef struct {
-    char *name;
-    /* The same on every copy sent by storage_send(): ZFS guid, btrfs received UUID; or NULL. */
-    char *id;
-    int64_t created_s;
-    uint64_t order; /* of two in one second */
-} StorageSnapshot;
-void storage_snapshot_free(StorageSnapshot *snapshot);
-G_DEFINE_AUTOPTR_CLEANUP_FUNC(StorageSnapshot, storage_snapshot_free)
-
-/** storage_snapshots: (transfer full) (element-type StorageSnapshot), oldest first. */
+/** storage_snapshots: (transfer full) (element-type StorageSnapshot), oldest first. Without the
+ *  points of replication: these stand in nobody's way, and go where they would. */
 GPtrArray *storage_snapshots(StorageSet *set, const char *volid, GError **error);
+GPtrArray *storage_snapshots_and_points(StorageSet *set, const char *volid, GError **error);
 
 bool storage_snapshot(StorageSet *set, const char *volid, const char *name, GError **error);
 /** storage_snapshot_remove: a snapshot that is not there is fine. */
@@ -93,3 +86,34 @@ bool storage_send(StorageSet *set, const char *volid, const char *base, const ch
                   int fd, GError **error);
 bool storage_receive(StorageSet *set, const char *volid, const char *base, const char *snapshot,
                      int fd, GError **error);
+
+/*
+ * The stage of a volume: its next state, received beside it. The volume, which need not exist,
+ * reads as before until the stage is committed, whoever dies and whatever a receiving tool still
+ * does. Only where STORAGE_CAN_REPLICATE; nobody else works on the volume or its snapshots
+ * meanwhile.
+ */
+
+/** storage_streams: whether copies of @volid are best made of its snapshots, on @storage (NULL: the
+ *  same) of another node. */
+bool storage_streams(StorageSet *set, const char *volid, const char *storage);
+
+/** storage_stage_begin: @base: (nullable): the volume's snapshot that the first stream builds on */
+bool storage_stage_begin(StorageSet *set, const char *volid, const char *base, GError **error);
+
+/** storage_stage_receive: one storage_send() more. It is on disk when this returns true. */
+bool storage_stage_receive(StorageSet *set, const char *volid, const char *snapshot, int fd,
+                           GError **error);
+
+/** storage_stage_commit: the volume reads as the last snapshot that came, and has all that came; of
+ *  its own, those up to the base are sure to stay. Interrupted, it is called again. */
+bool storage_stage_commit(StorageSet *set, const char *volid, GError **error);
+
+/** storage_stage_drop: instead of a commit; fine if there is no stage. */
+bool storage_stage_drop(StorageSet *set, const char *volid, GError **error);
+
+/** storage_pass_on: volume @to, on the same storage and made if need be, gets @snapshot of @from,
+ *  with its id, and reads like it. @from may lose it; neither needs the other afterwards.
+ *  @base: (nullable): the one that was passed on before */
+bool storage_pass_on(StorageSet *set, const char *from, const char *base, const char *snapshot,
+                     const char *to, GError **error);

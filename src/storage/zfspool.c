@@ -7,7 +7,7 @@
 #include "base/property_string.h"
 #include "storage/command.h"
 #include "storage/core/block_name.h"
-#include "storage/plugin.h"
+#include "storage/zfspool_priv.h"
 #include "sys/process.h"
 
 /*
@@ -24,27 +24,27 @@
 #define COPY_PREFIX "copy-"
 #define MIB ((uint64_t)1 << 20)
 
-enum { BUSY_TRIES = 6, BUSY_WAIT_US = 1000000 };
+enum { BUSY_TRIES = 50, BUSY_WAIT_US = 100000 };
 
-static const char *
-pool(const QSection *section)
+const char *
+zfs_pool(const QSection *section)
 {
     return q_section_get(section, "pool", "");
 }
 
 /* "tank/vm-101-disk-0": a clone's base is not part of it */
-static char *
-dataset(const QSection *section, const char *name)
+char *
+zfs_dataset(const QSection *section, const char *name)
 {
     const char *slash = strchr(name, '/');
 
-    return g_strdup_printf("%s/%s", pool(section), slash != NULL ? slash + 1 : name);
+    return g_strdup_printf("%s/%s", zfs_pool(section), slash != NULL ? slash + 1 : name);
 }
 
 static char *
 snapshot_of(const QSection *section, const char *name, const char *snapshot)
 {
-    g_autofree char *of = dataset(section, name);
+    g_autofree char *of = zfs_dataset(section, name);
 
     return g_strdup_printf("%s@%s", of, snapshot);
 }
@@ -52,8 +52,8 @@ snapshot_of(const QSection *section, const char *name, const char *snapshot)
 /* ------------------------------------------------------------------ asking */
 
 /* name -> (property -> value); @what and, if @deep, everything below it. (transfer full) */
-static GHashTable *
-get(const char *what, const char *properties, bool deep, GError **error)
+GHashTable *
+zfs_get(const char *what, const char *properties, bool deep, GError **error)
 {
     g_autofree char *text = NULL;
 
@@ -81,10 +81,10 @@ get(const char *what, const char *properties, bool deep, GError **error)
 }
 
 /* One property of one dataset; NULL if there is no such dataset. (transfer full) */
-static char *
-get_one(const char *what, const char *property, GError **error)
+char *
+zfs_get_one(const char *what, const char *property, GError **error)
 {
-    g_autoptr(GHashTable) found = get(what, property, false, error);
+    g_autoptr(GHashTable) found = zfs_get(what, property, false, error);
     GHashTable *values = found != NULL ? g_hash_table_lookup(found, what) : NULL;
 
     return values != NULL ? g_strdup(g_hash_table_lookup(values, property)) : NULL;
@@ -103,7 +103,7 @@ mount_point(const QSection *section)
 {
     const char *known = q_section_get(section, "mountpoint", NULL);
 
-    return known != NULL ? g_strdup(known) : g_strconcat("/", pool(section), NULL);
+    return known != NULL ? g_strdup(known) : g_strconcat("/", zfs_pool(section), NULL);
 }
 
 static char *
@@ -119,9 +119,10 @@ disk_file(const QSection *section, const char *name)
 static bool
 is_file(const QSection *section, const char *name)
 {
-    g_autofree char *what = dataset(section, name);
-    g_autofree char *type = get_one(what, "type", NULL);
-    g_autofree char *mode = type == NULL ? get_one(pool(section), "quorate:volumes", NULL) : NULL;
+    g_autofree char *what = zfs_dataset(section, name);
+    g_autofree char *type = zfs_get_one(what, "type", NULL);
+    g_autofree char *mode =
+        type == NULL ? zfs_get_one(zfs_pool(section), "quorate:volumes", NULL) : NULL;
 
     return type != NULL ? strcmp(type, "filesystem") == 0 : g_strcmp0(mode, "file") == 0;
 }
@@ -131,8 +132,8 @@ is_file(const QSection *section, const char *name)
 static bool
 zfs_activate(const QSection *section, GError **error)
 {
-    g_autofree char *top = g_strndup(pool(section), strcspn(pool(section), "/"));
-    g_autofree char *type = get_one(pool(section), "type", NULL);
+    g_autofree char *top = g_strndup(zfs_pool(section), strcspn(zfs_pool(section), "/"));
+    g_autofree char *type = zfs_get_one(zfs_pool(section), "type", NULL);
 
     return type != NULL
            || (storage_command(NULL, error, "zpool", "import", "-d", "/dev/disk/by-id", "-o",
@@ -144,8 +145,8 @@ static void
 zfs_status(const QSection *section, StorageStatus *status)
 {
     g_autoptr(GError) error = NULL;
-    g_autoptr(GHashTable) found = get(pool(section), "used,available", false, &error);
-    GHashTable *values = found != NULL ? g_hash_table_lookup(found, pool(section)) : NULL;
+    g_autoptr(GHashTable) found = zfs_get(zfs_pool(section), "used,available", false, &error);
+    GHashTable *values = found != NULL ? g_hash_table_lookup(found, zfs_pool(section)) : NULL;
 
     if (values == NULL) {
         status->why = g_strdup(error != NULL ? error->message : "there is no such pool");
@@ -166,20 +167,21 @@ zfs_path(const QSection *section, const char *name, char **format, uint32_t *vmi
     if (!block_name_describe(name, &parsed, format, vmid, content, error)) {
         return NULL;
     }
-    return is_file(section, name) ? disk_file(section, name)
-                                  : g_strdup_printf("/dev/zvol/%s/%s", pool(section), parsed.name);
+    return is_file(section, name)
+               ? disk_file(section, name)
+               : g_strdup_printf("/dev/zvol/%s/%s", zfs_pool(section), parsed.name);
 }
 
 /* "tank/base-100-disk-0@__base__" -> "base-100-disk-0", of a linked clone */
 static char *
 base_of(const QSection *section, const char *origin)
 {
-    g_autofree char *prefix = g_strconcat(pool(section), "/base-", NULL);
+    g_autofree char *prefix = g_strconcat(zfs_pool(section), "/base-", NULL);
 
     return origin != NULL && g_str_has_prefix(origin, prefix)
                    && g_str_has_suffix(origin, "@" TEMPLATE_SNAPSHOT)
-               ? g_strndup(origin + strlen(pool(section)) + 1,
-                           strcspn(origin + strlen(pool(section)) + 1, "@"))
+               ? g_strndup(origin + strlen(zfs_pool(section)) + 1,
+                           strcspn(origin + strlen(zfs_pool(section)) + 1, "@"))
                : NULL;
 }
 
@@ -212,8 +214,8 @@ zfs_list(const QSection *section, const char *content, uint32_t vmid, GPtrArray 
          GError **error)
 {
     g_autoptr(GHashTable) found =
-        get(pool(section), "type,volsize,used,origin,creation", true, error);
-    g_autofree char *prefix = g_strconcat(pool(section), "/", NULL);
+        zfs_get(zfs_pool(section), "type,volsize,used,origin,creation", true, error);
+    g_autofree char *prefix = g_strconcat(zfs_pool(section), "/", NULL);
     GHashTableIter iter;
     gpointer what, values;
 
@@ -236,15 +238,20 @@ zfs_list(const QSection *section, const char *content, uint32_t vmid, GPtrArray 
 static StorageVolume *
 zfs_stat(const QSection *section, const char *name, GError **error)
 {
-    return storage_find_in_list(section, zfs_list, name, error);
+    const char *slash = strchr(name, '/');
+    /* The copy of a linked clone on another node stands on nothing. */
+    StorageVolume *whole =
+        slash != NULL ? storage_find_in_list(section, zfs_list, slash + 1, NULL) : NULL;
+
+    return whole != NULL ? whole : storage_find_in_list(section, zfs_list, name, error);
 }
 
 /* Volumes of file mode have to be mounted. */
-static bool
+bool
 zfs_open(const QSection *section, const char *name, GError **error)
 {
-    g_autofree char *what = dataset(section, name);
-    g_autofree char *mounted = get_one(what, "mounted", error);
+    g_autofree char *what = zfs_dataset(section, name);
+    g_autofree char *mounted = zfs_get_one(what, "mounted", error);
 
     return mounted != NULL
            && (strcmp(mounted, "no") != 0
@@ -256,7 +263,7 @@ zfs_open(const QSection *section, const char *name, GError **error)
 static char *
 choose(const QSection *section, uint32_t vmid, const char *wanted, GError **error)
 {
-    g_autoptr(GHashTable) found = get(pool(section), "type", true, error);
+    g_autoptr(GHashTable) found = zfs_get(zfs_pool(section), "type", true, error);
     g_autoptr(GPtrArray) used = g_ptr_array_new();
     GHashTableIter iter;
     gpointer what;
@@ -310,7 +317,7 @@ zfs_reserve(const QSection *section, uint32_t vmid, const char *wanted, const ch
     if (name == NULL) {
         return NULL;
     }
-    g_autofree char *what = dataset(section, name);
+    g_autofree char *what = zfs_dataset(section, name);
     if (is_file(section, name)) {
         if (!storage_command(NULL, error, "zfs", "create", what, NULL)) {
             return NULL;
@@ -329,17 +336,21 @@ zfs_reserve(const QSection *section, uint32_t vmid, const char *wanted, const ch
                : NULL;
 }
 
-/* Somebody may still look at a volume that was just closed. */
-static bool
-destroy(const char *what, GError **error)
+/* Somebody may still look at a volume that was just closed. zfs-fuse lets go of a dataset only
+ * a moment after it was unmounted, and calls that an I/O error in a rollback. */
+bool
+zfs_insist(const char *verb, const char *first, const char *second, GError **error)
 {
     for (int try = 1;; try++) {
         g_autoptr(GError) why = NULL;
 
-        if (storage_command(NULL, &why, "zfs", "destroy", "-r", what, NULL)) {
+        if (storage_command(NULL, &why, "zfs", verb, first, second, NULL)) {
             return true;
         }
-        if (strstr(why->message, "busy") == NULL || try == BUSY_TRIES) {
+        bool in_use =
+            strstr(why->message, "busy") != NULL
+            || (strcmp(verb, "rollback") == 0 && strstr(why->message, "I/O error") != NULL);
+        if (!in_use || try == BUSY_TRIES) {
             g_propagate_error(error, g_steal_pointer(&why));
             return false;
         }
@@ -347,23 +358,29 @@ destroy(const char *what, GError **error)
     }
 }
 
+bool
+zfs_destroy(const char *what, GError **error)
+{
+    return zfs_insist("destroy", "-r", what, error);
+}
+
 static bool
 zfs_free(const QSection *section, const char *name, GError **error)
 {
-    g_autofree char *what = dataset(section, name);
-    g_autofree char *type = get_one(what, "type", NULL);
+    g_autofree char *what = zfs_dataset(section, name);
+    g_autofree char *type = zfs_get_one(what, "type", NULL);
 
     if (type == NULL) {
         return q_set_error(error, Q_ERROR_NOT_FOUND, "volume '%s:%s' does not exist",
                            q_section_id(section), name);
     }
-    return storage_has_no_clones(section, zfs_list, name, error) && destroy(what, error);
+    return storage_has_no_clones(section, zfs_list, name, error) && zfs_destroy(what, error);
 }
 
 static bool
 zfs_resize(const QSection *section, const char *name, uint64_t size_bytes, GError **error)
 {
-    g_autofree char *what = dataset(section, name);
+    g_autofree char *what = zfs_dataset(section, name);
     g_autofree char *size = whole_mib(size_bytes);
     g_autofree char *value = g_strconcat("volsize=", size, NULL);
 
@@ -376,9 +393,9 @@ zfs_resize(const QSection *section, const char *name, uint64_t size_bytes, GErro
 static bool
 zfs_snapshots(const QSection *section, const char *name, GPtrArray *found, GError **error)
 {
-    g_autofree char *what = dataset(section, name);
+    g_autofree char *what = zfs_dataset(section, name);
     g_autofree char *prefix = g_strconcat(what, "@", NULL);
-    g_autoptr(GHashTable) all = get(what, "guid,creation,createtxg", true, error);
+    g_autoptr(GHashTable) all = zfs_get(what, "guid,creation,createtxg", true, error);
     GHashTableIter iter;
     gpointer key, values;
 
@@ -413,7 +430,7 @@ zfs_snapshot_remove(const QSection *section, const char *name, const char *snaps
 {
     g_autofree char *what = snapshot_of(section, name, snapshot);
 
-    return destroy(what, error);
+    return zfs_destroy(what, error);
 }
 
 /* ZFS changes a mounted dataset below the page cache, which goes on showing the old content. */
@@ -422,15 +439,14 @@ unmounted(const QSection *section, const char *name,
           bool (*work)(const char *what, gpointer data, GError **error), gpointer data,
           GError **error)
 {
-    g_autofree char *what = dataset(section, name);
-    g_autofree char *mounted = get_one(what, "mounted", NULL);
+    g_autofree char *what = zfs_dataset(section, name);
+    g_autofree char *mounted = zfs_get_one(what, "mounted", NULL);
 
-    if (g_strcmp0(mounted, "yes") == 0
-        && !storage_command(NULL, error, "zfs", "unmount", what, NULL)) {
+    if (g_strcmp0(mounted, "yes") == 0 && !zfs_insist("unmount", what, NULL, error)) {
         return false;
     }
     bool ok = work(what, data, error);
-    g_autofree char *after = get_one(what, "mounted", NULL);
+    g_autofree char *after = zfs_get_one(what, "mounted", NULL);
     return (g_strcmp0(after, "no") != 0
             || storage_command(NULL, ok ? error : NULL, "zfs", "mount", what, NULL))
            && ok;
@@ -439,7 +455,7 @@ unmounted(const QSection *section, const char *name,
 static bool
 do_rollback(const char *what, gpointer snapshot, GError **error)
 {
-    return storage_command(NULL, error, "zfs", "rollback", snapshot, NULL);
+    return zfs_insist("rollback", snapshot, NULL, error);
 }
 
 static bool
@@ -452,6 +468,23 @@ zfs_rollback(const QSection *section, const char *name, const char *snapshot, GE
 
 /* ------------------------------------------------------------------ templates, clones, names */
 
+/* Left to itself, ZFS unmounts, finds it still busy, and mounts it again: each time. */
+static bool
+zfs_move(const char *from, const char *to, GError **error)
+{
+    g_autofree char *mounted = zfs_get_one(from, "mounted", NULL);
+    bool is_mounted = g_strcmp0(mounted, "yes") == 0;
+
+    if (is_mounted && !zfs_insist("unmount", from, NULL, error)) {
+        return false;
+    }
+    bool moved = zfs_insist("rename", from, to, error);
+    if (is_mounted) {
+        zfs_insist("mount", moved ? to : from, NULL, NULL); /* else who opens it does */
+    }
+    return moved;
+}
+
 static char *
 zfs_rename(const QSection *section, const char *name, uint32_t vmid, const char *wanted,
            GError **error)
@@ -461,10 +494,8 @@ zfs_rename(const QSection *section, const char *name, uint32_t vmid, const char 
     if (given == NULL) {
         return NULL;
     }
-    g_autofree char *from = dataset(section, name), *to = dataset(section, given);
-    return storage_command(NULL, error, "zfs", "rename", from, to, NULL)
-               ? block_name_renamed(name, given)
-               : NULL;
+    g_autofree char *from = zfs_dataset(section, name), *to = zfs_dataset(section, given);
+    return zfs_move(from, to, error) ? block_name_renamed(name, given) : NULL;
 }
 
 static char *
@@ -475,9 +506,8 @@ zfs_make_template(const QSection *section, const char *name, GError **error)
     if (base == NULL) {
         return NULL;
     }
-    g_autofree char *from = dataset(section, name), *to = dataset(section, base);
-    return storage_command(NULL, error, "zfs", "rename", from, to, NULL)
-                   && zfs_snapshot(section, base, TEMPLATE_SNAPSHOT, error)
+    g_autofree char *from = zfs_dataset(section, name), *to = zfs_dataset(section, base);
+    return zfs_move(from, to, error) && zfs_snapshot(section, base, TEMPLATE_SNAPSHOT, error)
                ? g_steal_pointer(&base)
                : NULL;
 }
@@ -493,7 +523,7 @@ zfs_clone(const QSection *section, const char *name, const char *snapshot, uint3
     if (made == NULL) {
         return NULL;
     }
-    g_autofree char *to = dataset(section, made);
+    g_autofree char *to = zfs_dataset(section, made);
     return storage_command(NULL, error, "zfs", "clone", from, to, NULL)
                ? g_strdup_printf("%s/%s", slash != NULL ? slash + 1 : name, made)
                : NULL;
@@ -512,9 +542,9 @@ static void
 zfs_close_snapshot(const QSection *section, const char *name, const char *snapshot)
 {
     g_autofree char *copy = copy_name(name, snapshot);
-    g_autofree char *what = dataset(section, copy);
+    g_autofree char *what = zfs_dataset(section, copy);
 
-    destroy(what, NULL);
+    zfs_destroy(what, NULL);
 }
 
 static char *
@@ -522,10 +552,10 @@ zfs_open_snapshot(const QSection *section, const char *name, const char *snapsho
                   GError **error)
 {
     g_autofree char *copy = copy_name(name, snapshot);
-    g_autofree char *from = snapshot_of(section, name, snapshot), *to = dataset(section, copy);
-    g_autofree char *old = get_one(to, "type", NULL); /* of one that was killed */
+    g_autofree char *from = snapshot_of(section, name, snapshot), *to = zfs_dataset(section, copy);
+    g_autofree char *old = zfs_get_one(to, "type", NULL); /* of one that was killed */
 
-    if ((old != NULL && !destroy(to, error))
+    if ((old != NULL && !zfs_destroy(to, error))
         || !storage_command(NULL, error, "zfs", "clone", from, to, NULL)) {
         return NULL;
     }
@@ -534,7 +564,7 @@ zfs_open_snapshot(const QSection *section, const char *name, const char *snapsho
 
 /* ------------------------------------------------------------------ between nodes */
 
-static bool
+bool
 zfs_send(const QSection *section, const char *name, const char *base, const char *snapshot, int fd,
          GError **error)
 {
@@ -562,7 +592,7 @@ zfs_receive(const QSection *section, const char *name, const char *base, const c
     if (!unmounted(section, name, do_receive, &fd, error)) {
         return false;
     }
-    g_autofree char *type = get_one(what, "type", NULL);
+    g_autofree char *type = zfs_get_one(what, "type", NULL);
     return type != NULL
            || q_set_error(error, Q_ERROR_INVALID, "the stream held no snapshot '%s'", snapshot);
 }
@@ -591,5 +621,6 @@ const StoragePlugin storage_zfspool = {
     .close_snapshot = zfs_close_snapshot,
     .send = zfs_send,
     .receive = zfs_receive,
+    .stage = &zfs_stage,
 };
 /* clang-format on */

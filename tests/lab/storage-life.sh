@@ -2,6 +2,7 @@
 # The life of a disk on each storage that the lab can have: snapshot, rollback, clones, template, growth.
 . "$(dirname "$0")/lib.sh"
 storages=btrfs,nfs
+command -v zfs-fuse > /dev/null && storages+=,zfs
 command -v ceph-osd > /dev/null && storages+=,rbd
 lab_up 2 --storage $storages
 
@@ -61,6 +62,7 @@ for storage in ${storages//,/ }; do
     within 60 storage_is "$storage" active; ok "$storage is active"
 done
 life btrfs raw 200
+[[ $storages != *zfs* ]] || life zfs raw 240
 life nfs qcow2 210
 [[ $storages != *rbd* ]] || life rbd raw 220
 running nfs 110

@@ -202,6 +202,87 @@ test_send(void)
     place_end(&p);
 }
 
+static bool
+stage(const Place *p, const Place *there, const char *from, const char *base, const char *snapshot,
+      const char *to, off_t cut)
+{
+    g_autofree char *file = g_build_filename(p->path, "stream", NULL);
+    int fd = open(file, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+
+    g_assert_true(storage_send(p->set, from, base, snapshot, fd, NULL));
+    g_assert_cmpint(ftruncate(fd, lseek(fd, 0, SEEK_END) - cut), ==, 0);
+    lseek(fd, 0, SEEK_SET);
+    g_assert_true(storage_stage_begin(there->set, to, base, NULL));
+    bool ok = storage_stage_receive(there->set, to, snapshot, fd, NULL);
+    close(fd);
+    return ok;
+}
+
+/* Until the commit a copy keeps all it has, also what no snapshot holds. */
+static void
+test_stage(void)
+{
+    const char *copy = "two:100/vm-100-disk-7.raw", *point = "__replicate_100-0_1__";
+    Place p = { 0 };
+
+    if (!place(&p)) {
+        return;
+    }
+    g_autofree char *disk = storage_alloc(p.set, NULL, "one", 100, NULL, NULL, 4 << 20, NULL);
+    g_assert_true(storage_snapshot(p.set, disk, "a", NULL));
+    g_assert_true(stage(&p, &p, disk, NULL, "a", copy, 0)
+                  && storage_stage_commit(p.set, copy, NULL));
+    put(&p, copy, "old");
+    put(&p, disk, "new");
+    g_assert_true(storage_snapshot(p.set, disk, point, NULL));
+
+    g_assert_false(stage(&p, &p, disk, "a", point, copy, 20));
+    g_assert_true(stage(&p, &p, disk, "a", point, copy, 0));
+    g_assert_true(storage_stage_drop(p.set, copy, NULL) && storage_stage_commit(p.set, copy, NULL));
+    assert_reads(&p, copy, "old");
+
+    g_assert_true(stage(&p, &p, disk, "a", point, copy, 0));
+    for (int again = 0; again < 2; again++) {
+        g_assert_true(storage_stage_commit(p.set, copy, NULL));
+        assert_reads(&p, copy, "new");
+    }
+    g_autoptr(GPtrArray) all = storage_snapshots_and_points(p.set, copy, NULL);
+    g_autoptr(GPtrArray) shown = storage_snapshots(p.set, copy, NULL);
+    g_assert_cmpuint(all->len, ==, 2);
+    g_assert_cmpuint(shown->len, ==, 1);
+    place_end(&p);
+}
+
+/* After a rollback a stream clones from its base, which the node that it goes back to has made. */
+static void
+test_stage_back(void)
+{
+    Place a = { 0 }, b = { 0 };
+    const char *dd = "dd if=/dev/urandom of=%s bs=64k conv=notrunc %s";
+
+    if (!place(&a) || !place(&b)) {
+        return;
+    }
+    g_autofree char *disk = storage_alloc(a.set, NULL, "one", 100, NULL, NULL, 4 << 20, NULL);
+    g_autofree char *image = storage_path(a.set, disk, NULL, NULL, NULL, NULL);
+    g_assert_cmpint(sh(dd, image, "count=64"), ==, 0);
+    g_assert_true(storage_snapshot(a.set, disk, "1", NULL));
+    g_assert_cmpint(sh(dd, image, "seek=8 count=1"), ==, 0);
+    g_assert_true(storage_snapshot(a.set, disk, "2", NULL));
+    g_assert_true(stage(&a, &b, disk, NULL, "1", disk, 0)
+                  && storage_stage_commit(b.set, disk, NULL));
+    g_assert_true(stage(&a, &b, disk, "1", "2", disk, 0)
+                  && storage_stage_commit(b.set, disk, NULL));
+
+    g_assert_true(storage_rollback(b.set, disk, "1", NULL)
+                  && storage_snapshot(b.set, disk, "3", NULL));
+    g_assert_true(stage(&b, &a, disk, "2", "3", disk, 0)
+                  && storage_stage_commit(a.set, disk, NULL));
+    g_assert_cmpint(sh("cd %s/mnt/one/images/100 && cmp *-0/disk.raw *@1/disk.raw", a.path), ==, 0);
+    place_end(&a);
+    place_end(&b);
+}
+
 /* As `pvesm export` and `import`: a snapshot is made for the way, and no volume is replaced. */
 static void
 test_transfer(void)
@@ -291,6 +372,8 @@ main(int argc, char **argv)
     }
     g_test_add_func("/storage/btrfs/life", test_life);
     g_test_add_func("/storage/btrfs/send", test_send);
+    g_test_add_func("/storage/btrfs/stage", test_stage);
+    g_test_add_func("/storage/btrfs/stage-back", test_stage_back);
     g_test_add_func("/storage/btrfs/transfer", test_transfer);
     g_test_add_func("/storage/btrfs/transfer-list", test_transfer_list);
     return g_test_run();

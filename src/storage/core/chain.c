@@ -1,0 +1,72 @@
+#include "storage/core/chain.h"
+#include <string.h>
+
+JsonArray *
+chain_json(GPtrArray *chain)
+{
+    JsonArray *rows = json_array_new();
+
+    for (guint i = 0; i < chain->len; i++) {
+        const StorageSnapshot *snapshot = chain->pdata[i];
+        JsonObject *row = json_object_new();
+
+        json_object_set_string_member(row, "name", snapshot->name);
+        json_object_set_string_member(row, "id", snapshot->id);
+        json_array_add_object_element(rows, row);
+    }
+    return rows;
+}
+
+bool
+chain_name_is_valid(const char *name)
+{
+    return name[0] != '\0' && strpbrk(name, "/@,%") == NULL; /* ZFS has lists and ranges */
+}
+
+GPtrArray *
+chain_parse(JsonArray *rows, GError **error)
+{
+    g_autoptr(GPtrArray) chain = storage_snapshots_new();
+
+    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
+        JsonNode *node = json_array_get_element(rows, i);
+        JsonObject *row = JSON_NODE_HOLDS_OBJECT(node) ? json_node_get_object(node) : NULL;
+        const char *name = row != NULL ? q_json_string(row, "name", "") : "";
+
+        if (!chain_name_is_valid(name)) {
+            q_set_error(error, Q_ERROR_INVALID,
+                        "a snapshot called '%s' cannot be copied: rename it", name);
+            return NULL;
+        }
+        StorageSnapshot *snapshot = g_new0(StorageSnapshot, 1);
+        snapshot->name = g_strdup(name);
+        snapshot->id = g_strdup(q_json_string(row, "id", NULL));
+        g_ptr_array_add(chain, snapshot);
+    }
+    return g_steal_pointer(&chain);
+}
+
+bool
+chain_has(GPtrArray *chain, const StorageSnapshot *snapshot)
+{
+    const StorageSnapshot *namesake = storage_snapshots_find(chain, snapshot->name);
+
+    return namesake != NULL && snapshot->id != NULL && g_strcmp0(namesake->id, snapshot->id) == 0;
+}
+
+int
+chain_base(GPtrArray *source, GPtrArray *target)
+{
+    int base = -1;
+
+    for (guint i = 0; i < source->len; i++) {
+        const StorageSnapshot *snapshot = source->pdata[i];
+
+        if (chain_has(target, snapshot)) {
+            base = (int)i;
+        } else if (!storage_is_point(snapshot->name)) {
+            break;
+        }
+    }
+    return base;
+}

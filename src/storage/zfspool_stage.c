@@ -1,0 +1,207 @@
+#include <string.h>
+#include "storage/command.h"
+#include "storage/pump.h"
+#include "storage/zfspool_priv.h"
+#include "sys/process.h"
+
+/*
+ * `zfs receive` into a volume first takes it back to the base, and what it had beyond that is gone:
+ * after a migration or a rollback that is the only complete copy. So streams go into a clone of the
+ * base. ZFS wants that clone to own the base: it is promoted, and has the volume's older snapshots
+ * until it takes the volume's name, or gives them back.
+ */
+
+typedef struct {
+    char *volume;
+    char *room;        /* the parent of the next two: nothing below it is ever mounted */
+    char *next;        /* the stage */
+    char *spent;       /* what the volume was, on its way out */
+    GHashTable *found; /* all of the pool: what is not in it is certainly not there */
+} Stage;
+
+static void
+stage_clear(Stage *stage)
+{
+    g_free(stage->volume);
+    g_free(stage->room);
+    g_free(stage->next);
+    g_free(stage->spent);
+    g_clear_pointer(&stage->found, g_hash_table_unref);
+}
+G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Stage, stage_clear)
+
+static bool
+stage_look(const QSection *section, const char *name, Stage *stage, GError **error)
+{
+    stage->volume = zfs_dataset(section, name);
+    const char *own = strrchr(stage->volume, '/') + 1;
+    stage->room = zfs_dataset(section, "quorate-stage");
+    stage->next = g_strdup_printf("%s/next-%s", stage->room, own);
+    stage->spent = g_strdup_printf("%s/spent-%s", stage->room, own);
+    stage->found = zfs_get(zfs_pool(section), "type,origin,mounted", true, error);
+    return stage->found != NULL;
+}
+
+static bool
+exists(const Stage *stage, const char *what)
+{
+    return g_hash_table_contains(stage->found, what);
+}
+
+static const char *
+property(const Stage *stage, const char *what, const char *name)
+{
+    GHashTable *values = g_hash_table_lookup(stage->found, what);
+    const char *value = values != NULL ? g_hash_table_lookup(values, name) : NULL;
+
+    return value != NULL ? value : "";
+}
+
+static bool
+unmount(const Stage *stage, const char *what, GError **error)
+{
+    return strcmp(property(stage, what, "mounted"), "yes") != 0
+           || zfs_insist("unmount", what, NULL, error);
+}
+
+static bool
+clear_away(const Stage *stage, GError **error)
+{
+    g_autofree char *of_next = g_strconcat(stage->next, "@", NULL);
+    bool has_lent = g_str_has_prefix(property(stage, stage->volume, "origin"), of_next);
+
+    return (!has_lent || zfs_insist("promote", stage->volume, NULL, error))
+           && (!exists(stage, stage->next) || zfs_destroy(stage->next, error));
+}
+
+static bool
+stage_drop(const QSection *section, const char *name, GError **error)
+{
+    g_auto(Stage) stage = { 0 };
+
+    return stage_look(section, name, &stage, error) && clear_away(&stage, error);
+}
+
+static bool
+stage_begin(const QSection *section, const char *name, const char *base, GError **error)
+{
+    g_auto(Stage) stage = { 0 };
+
+    if (!stage_look(section, name, &stage, error)
+        || (exists(&stage, stage.spent) && !zfs_destroy(stage.spent, error))
+        || !clear_away(&stage, error)) {
+        return false;
+    }
+    if (!exists(&stage, stage.room)
+        && !storage_command(NULL, error, "zfs", "create", "-p", "-o", "mountpoint=none", stage.room,
+                            NULL)) {
+        return false;
+    }
+    if (base == NULL) {
+        return true;
+    }
+    g_autofree char *origin = g_strconcat(stage.volume, "@", base, NULL);
+    return zfs_insist("clone", origin, stage.next, error)
+           && zfs_insist("promote", stage.next, NULL, error);
+}
+
+static bool
+stage_receive(const QSection *section, const char *name, const char *snapshot, int fd,
+              GError **error)
+{
+    g_auto(Stage) stage = { 0 };
+
+    if (!stage_look(section, name, &stage, error)) {
+        return false;
+    }
+    g_autofree char *what = g_strconcat(stage.next, "@", snapshot, NULL);
+    const char *const argv[] = { "zfs", "receive", "-F", stage.next, NULL };
+    /* One of this name that is here was deleted at home, and the name given again. */
+    if ((exists(&stage, what) && !zfs_destroy(what, error))
+        || !q_run_ok(argv, &(QRunOptions){ .input_fd = fd }, NULL, error)) {
+        return false;
+    }
+    g_autofree char *type = zfs_get_one(what, "type", NULL);
+    return type != NULL
+           || q_set_error(error, Q_ERROR_INVALID, "the stream held no snapshot '%s'", snapshot);
+}
+
+/* A stream brings no reservation, and the device gets its new name from udev. Who opens it says
+ * so if it is missing; a pool without room to reserve still has a good copy. */
+static void
+finish_zvol(const QSection *section, const Stage *stage)
+{
+    if (!q_section_get_bool(section, "sparse", false)) {
+        zfs_insist("set", "refreservation=auto", stage->volume, NULL);
+    }
+    storage_command(NULL, NULL, "udevadm", "settle", "--timeout=10", NULL);
+}
+
+static bool
+give_name(const Stage *stage, const char *what, const char *name, GError **error)
+{
+    return unmount(stage, what, error) && zfs_insist("rename", what, name, error);
+}
+
+static bool
+stage_commit(const QSection *section, const char *name, GError **error)
+{
+    g_auto(Stage) stage = { 0 };
+
+    if (!stage_look(section, name, &stage, error)) {
+        return false;
+    }
+    bool waits = exists(&stage, stage.next), replaces = waits && exists(&stage, stage.volume);
+    if (!waits && !exists(&stage, stage.volume)) {
+        return true;
+    }
+    if ((replaces && !give_name(&stage, stage.volume, stage.spent, error))
+        || (waits && !give_name(&stage, stage.next, stage.volume, error))) {
+        return false;
+    }
+    if (replaces || exists(&stage, stage.spent)) {
+        zfs_destroy(stage.spent, NULL); /* no reason not to start a guest: the next stage says it */
+    }
+    if (strcmp(property(&stage, waits ? stage.next : stage.volume, "type"), "volume") == 0) {
+        finish_zvol(section, &stage);
+    }
+    return zfs_open(section, name, error);
+}
+
+/* ------------------------------------------------------------------ inside the pool */
+
+typedef struct {
+    const QSection *section;
+    const char *name, *base, *snapshot;
+} Sending;
+
+static bool
+send_into(int fd, gpointer data, GError **error)
+{
+    const Sending *sending = data;
+
+    return zfs_send(sending->section, sending->name, sending->base, sending->snapshot, fd, error);
+}
+
+/* A clone would cost no room, but neither its origin nor that volume could be deleted any more. */
+static bool
+pass_on(const QSection *section, const char *from, const char *base, const char *snapshot,
+        const char *to, GError **error)
+{
+    Sending sending = { section, from, base, snapshot };
+    StoragePump *pump = stage_begin(section, to, base, error)
+                            ? storage_pump_new(STORAGE_PUMP_WRITES, send_into, &sending, error)
+                            : NULL;
+
+    if (pump == NULL) {
+        return false;
+    }
+    bool ok = stage_receive(section, to, snapshot, storage_pump_fd(pump), error);
+    if (!storage_pump_end(pump, ok ? error : NULL) || !ok) {
+        stage_drop(section, to, NULL); /* else the next stage does */
+        return false;
+    }
+    return stage_commit(section, to, error);
+}
+
+const StorageStage zfs_stage = { stage_begin, stage_receive, stage_commit, stage_drop, pass_on };
