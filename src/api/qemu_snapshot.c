@@ -3,8 +3,13 @@
 #include "api/qemu_priv.h"
 #include "guest/core/snapshot.h"
 #include "guest/snapshot.h"
+#include "replication/claim.h"
+#include "replication/files.h"
+#include "replication/points.h"
 
 #define SNAPSHOT "/nodes/{node}/qemu/{vmid}/snapshot"
+
+enum { COPY_WAIT_MS = 20000 }; /* for a run of replication to end */
 
 typedef struct {
     char *node;
@@ -136,11 +141,13 @@ take_run(ApiCall *call, const void *data, GError **error)
     const SnapshotArgs *args = data;
     GuestCall guest;
 
-    return qemu_guest_call(call, args->vmid, &guest, error)
-                   && guest_snapshot(&guest, args->snapname, args->description, args->vmstate,
-                                     error)
-               ? q_json_node_null()
-               : NULL;
+    if (!qemu_guest_call(call, args->vmid, &guest, error)
+        || !replica_settle_own(guest.cfs, guest.vmid, error)
+        || !guest_snapshot(&guest, args->snapname, args->description, args->vmstate, error)) {
+        return NULL;
+    }
+    points_warn_staying(guest.cfs, guest.vmid, api_say, call);
+    return q_json_node_null();
 }
 
 const ApiMethod api_qemu_snapshot = {
@@ -172,6 +179,15 @@ exists_prepare(ApiCall *call, const void *data, GError **error)
                              args->snapname));
 }
 
+/* No snapshot goes while it is sent, and no copy is made of disks that are half rolled back. */
+static bool
+hold_copies(const GuestCall *guest, QFileLock **lock, GError **error)
+{
+    return (!replication_has_jobs(guest->cfs, guest->vmid)
+            || (*lock = guest_lock_moving(guest->vmid, COPY_WAIT_MS, error)) != NULL)
+           && replica_settle_own(guest->cfs, guest->vmid, error);
+}
+
 static const ApiParam delete_params[] = {
     QEMU_PARAM_NODE(SnapshotArgs),
     QEMU_PARAM_VMID(SnapshotArgs),
@@ -186,8 +202,10 @@ delete_run(ApiCall *call, const void *data, GError **error)
 {
     const SnapshotArgs *args = data;
     GuestCall guest;
+    g_autoptr(QFileLock) lock = NULL;
 
     return qemu_guest_call(call, args->vmid, &guest, error)
+                   && (args->force || hold_copies(&guest, &lock, error))
                    && guest_snapshot_delete(&guest, args->snapname, args->force, error)
                ? q_json_node_null()
                : NULL;
@@ -223,8 +241,11 @@ rollback_run(ApiCall *call, const void *data, GError **error)
 {
     const SnapshotArgs *args = data;
     GuestCall guest;
+    g_autoptr(QFileLock) lock = NULL;
 
-    return qemu_guest_call(call, args->vmid, &guest, error)
+    /* Disks that still count as a copy would be in doubt afterwards: not as a run has left them. */
+    return qemu_guest_call(call, args->vmid, &guest, error) && hold_copies(&guest, &lock, error)
+                   && (guest_running(guest.vmid) || qemu_claim_disks(&guest, error))
                    && guest_rollback(&guest, args->snapname, args->start, error)
                ? q_json_node_null()
                : NULL;

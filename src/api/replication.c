@@ -4,6 +4,7 @@
 #include "guest/file.h"
 #include "replication/core/calendar.h"
 #include "replication/files.h"
+#include "replication/points.h"
 #include "replication/volumes.h"
 
 /* The jobs of the cluster: /cluster/replication. Who may see a guest sees its jobs; who may
@@ -343,11 +344,15 @@ create_run(ApiCall *call, const void *data, GError **error)
 {
     const JobArgs *args = data;
     CfsClient *cfs = api_cfs(call, error);
+    uint32_t vmid = 0;
+    g_autofree char *id = replication_id_parse(args->id, &vmid, NULL);
 
-    return cfs != NULL && check_may(call, args->id, "VM.Replicate", error)
-                   && add_job(call, cfs, args, error)
-               ? q_json_node_null()
-               : NULL;
+    if (cfs == NULL || !check_may(call, args->id, "VM.Replicate", error)
+        || !add_job(call, cfs, args, error)) {
+        return NULL;
+    }
+    points_warn_staying(cfs, vmid, api_say, call);
+    return q_json_node_null();
 }
 
 static const ApiParam create_params[] = {

@@ -91,6 +91,10 @@ JsonObject *guest_incoming_state(uint32_t vmid);
 /** guest_outgoing_state: (transfer full): {running, completed, broken} of the QEMU here. */
 JsonObject *guest_outgoing_state(uint32_t vmid);
 
+/** guest_snapshots_stream: whether its storage sends the snapshots of @volume itself (ZFS, btrfs),
+ * also while the guest runs. */
+bool guest_snapshots_stream(StorageSet *set, const char *volume, const char *targetstorage);
+
 /** guest_snapshots_go: whether the snapshots of @volume can go along with a guest that does not
  * run: they are in its image file, and the storage there takes such files. */
 bool guest_snapshots_go(StorageSet *set, const char *volume, const char *targetstorage);

@@ -59,6 +59,15 @@ check_devices(const GuestSection *section, GPtrArray *reasons)
 }
 
 bool
+guest_snapshots_stream(StorageSet *set, const char *volume, const char *targetstorage)
+{
+    g_autofree char *here = g_strndup(volume, strcspn(volume, ":"));
+    g_autofree char *there = guest_storage_there(targetstorage, here);
+
+    return storage_streams(set, volume, there);
+}
+
+bool
 guest_snapshots_go(StorageSet *set, const char *volume, const char *targetstorage)
 {
     g_autofree char *here = g_strndup(volume, strcspn(volume, ":"));
@@ -77,6 +86,9 @@ guest_snapshots_go(StorageSet *set, const char *volume, const char *targetstorag
 static const char *
 why_snapshots_stay(StorageSet *set, const char *volume, const char *pairs, bool running)
 {
+    if (guest_snapshots_stream(set, volume, pairs)) {
+        return NULL;
+    }
     return running                                  ? GUEST_SNAPSHOTS_ONLINE
            : guest_snapshots_go(set, volume, pairs) ? NULL
                                                     : "its snapshots would stay here";

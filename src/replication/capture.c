@@ -5,6 +5,7 @@
 #include "guest/copy.h"
 #include "guest/lifecycle.h"
 #include "replication/live.h"
+#include "storage/volume.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -17,7 +18,8 @@ enum { FREEZE_MS = 10000, LOOK_MS = 300 };
 struct ReplicationCapture {
     ReplicationAsk ask;
     GPtrArray *disks;   /* LiveDisk, of a running guest */
-    GPtrArray *bitmaps; /* of each: SENT, or NULL: nothing is known */
+    GPtrArray *served;  /* those of them that are read through its QEMU */
+    GPtrArray *bitmaps; /* of each of these: SENT, or NULL: nothing is known */
     GPtrArray *marks;   /* char *: of each volume that no QEMU has open; else NULL */
     JsonObject *were;   /* the marks of the base, by volume */
     char *socket;
@@ -81,6 +83,48 @@ runs(Qmp *qmp)
            && q_json_bool(json_node_get_object(answer), "running", false);
 }
 
+/* ------------------------------------------------------------------ snapshots of the storage */
+
+static bool
+is_by_point(const ReplicationCapture *capture, const char *volid)
+{
+    return capture->ask.by_point != NULL && g_hash_table_contains(capture->ask.by_point, volid);
+}
+
+/* What was written before the record of changes began has to be in the snapshot, and that of a
+ * device knows nothing of the page cache. It also leaves less to do while the guest stands still.
+ */
+static bool
+write_out(const ReplicationCapture *capture, GError **error)
+{
+    bool ok = true;
+
+    for (guint i = 0; ok && i < capture->ask.volumes->len; i++) {
+        const char *path = capture->ask.paths->pdata[i];
+
+        ok = !is_by_point(capture, capture->ask.volumes->pdata[i])
+             || replication_image_sync(path, error);
+    }
+    return ok;
+}
+
+static bool
+make_points(const ReplicationCapture *capture, GError **error)
+{
+    for (guint i = 0; i < capture->ask.volumes->len; i++) {
+        const char *volid = capture->ask.volumes->pdata[i];
+
+        if (!is_by_point(capture, volid)) {
+            continue;
+        }
+        say(capture, "create snapshot '%s' on %s", capture->ask.point, volid);
+        if (!storage_snapshot(capture->ask.set, volid, capture->ask.point, error)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* ------------------------------------------------------------------ a running guest */
 
 static bool
@@ -109,7 +153,7 @@ hold(ReplicationCapture *capture, Qmp *qmp, GError **error)
     frozen = freeze(capture);
     int64_t since_ms = q_clock_mono_ms();
     bool held = (!pauses || qmp_do(qmp, "stop", NULL, QMP_COMMAND_MS, error))
-                && hold_all(qmp, capture->disks, error);
+                && hold_all(qmp, capture->served, error) && make_points(capture, error);
     capture->time_s = q_clock_wall_s();
     bool goes_on = !pauses || qmp_do(qmp, "cont", NULL, QMP_COMMAND_MS, NULL);
     capture->paused_ms = pauses || frozen ? q_clock_mono_ms() - since_ms : 0;
@@ -166,7 +210,8 @@ begin_records(ReplicationCapture *capture, Qmp *qmp, GError **error)
         drop_stale_bitmaps(qmp, disk, capture->ask.job, base, kept);
         live_bitmap_remove(qmp, disk, SENT);
         if (!live_bitmap_add(qmp, disk, next, true, error)
-            || (!capture->ask.live && !live_prepare(qmp, disk, error))) {
+            || (!capture->ask.live && !is_by_point(capture, disk->volid)
+                && !live_prepare(qmp, disk, error))) {
             return false;
         }
     }
@@ -178,8 +223,8 @@ collect_changes(ReplicationCapture *capture, Qmp *qmp, GError **error)
 {
     g_autofree char *base = base_bitmap(capture);
 
-    for (guint i = 0; i < capture->disks->len; i++) {
-        const LiveDisk *disk = capture->disks->pdata[i];
+    for (guint i = 0; i < capture->served->len; i++) {
+        const LiveDisk *disk = capture->served->pdata[i];
         bool known = base != NULL
                      && g_ptr_array_find_with_equal_func(disk->bitmaps, base, g_str_equal, NULL);
         if (known
@@ -193,12 +238,11 @@ collect_changes(ReplicationCapture *capture, Qmp *qmp, GError **error)
 }
 
 static const LiveDisk *
-live_disk_of(const ReplicationCapture *capture, const char *volid, guint *place)
+live_disk_of(const ReplicationCapture *capture, const char *volid)
 {
     for (guint i = 0; capture->disks != NULL && i < capture->disks->len; i++) {
         const LiveDisk *disk = capture->disks->pdata[i];
         if (strcmp(disk->volid, volid) == 0) {
-            *place = i;
             return disk;
         }
     }
@@ -219,7 +263,6 @@ static bool
 check_all_seen(const ReplicationCapture *capture, GError **error)
 {
     g_autoptr(GPtrArray) drives = guest_drives(capture->ask.config, error);
-    guint place;
 
     for (guint i = 0; drives != NULL && i < drives->len; i++) {
         const GuestDrive *drive = drives->pdata[i];
@@ -227,7 +270,7 @@ check_all_seen(const ReplicationCapture *capture, GError **error)
         bool wanted =
             !drive->cdrom
             && g_ptr_array_find_with_equal_func(capture->ask.volumes, volid, g_str_equal, NULL);
-        if (wanted && live_disk_of(capture, volid, &place) == NULL) {
+        if (wanted && live_disk_of(capture, volid) == NULL) {
             return q_set_error(error, Q_ERROR_UNSUPPORTED,
                                "%s: volume '%s' is being moved, or was attached by hand: its copy "
                                "begins when that is over, or after a new start of the guest",
@@ -238,30 +281,33 @@ check_all_seen(const ReplicationCapture *capture, GError **error)
 }
 
 static bool
-capture_running(ReplicationCapture *capture, GError **error)
+find_disks(ReplicationCapture *capture, Qmp *qmp, GError **error)
 {
-    g_autoptr(Qmp) qmp = qmp_connect(capture->ask.vmid, QMP_CONNECT_MS, error);
-
-    capture->disks =
-        qmp != NULL ? see_disks(capture->ask.set, qmp, capture->ask.config, error) : NULL;
+    capture->disks = see_disks(capture->ask.set, qmp, capture->ask.config, error);
     for (guint i = 0; capture->disks != NULL && i < capture->disks->len;) {
         const LiveDisk *disk = capture->disks->pdata[i];
         bool wanted =
             g_ptr_array_find_with_equal_func(capture->ask.volumes, disk->volid, g_str_equal, NULL);
+        if (wanted && !is_by_point(capture, disk->volid)) {
+            g_ptr_array_add(capture->served, (gpointer)disk);
+        }
         if (wanted) {
             i++;
         } else {
             g_ptr_array_remove_index(capture->disks, i);
         }
     }
-    if (capture->disks == NULL || !check_all_seen(capture, error)) {
-        return false;
-    }
-    return capture->disks->len == 0
-           || (begin_records(capture, qmp, error)
-               && (capture->ask.live || hold(capture, qmp, error))
-               && collect_changes(capture, qmp, error)
-               && live_serve(qmp, capture->disks, !capture->ask.live, capture->socket,
+    return capture->disks != NULL && check_all_seen(capture, error);
+}
+
+static bool
+capture_running(ReplicationCapture *capture, Qmp *qmp, GError **error)
+{
+    return begin_records(capture, qmp, error) && write_out(capture, error)
+           && (capture->ask.live || hold(capture, qmp, error))
+           && collect_changes(capture, qmp, error)
+           && (capture->served->len == 0
+               || live_serve(qmp, capture->served, !capture->ask.live, capture->socket,
                              (const char *const *)capture->bitmaps->pdata, error));
 }
 
@@ -270,10 +316,8 @@ capture_running(ReplicationCapture *capture, GError **error)
 static void
 take_marks(ReplicationCapture *capture)
 {
-    guint place;
-
     for (guint i = 0; i < capture->ask.volumes->len; i++) {
-        bool live = live_disk_of(capture, capture->ask.volumes->pdata[i], &place) != NULL;
+        bool live = live_disk_of(capture, capture->ask.volumes->pdata[i]) != NULL;
         g_ptr_array_add(capture->marks,
                         live ? NULL : replication_image_mark(capture->ask.paths->pdata[i]));
     }
@@ -293,16 +337,23 @@ replication_capture_marks(ReplicationCapture *capture)
     return json_object_get_size(object) > 0 ? q_json_object_text(object, Q_JSON_COMPACT) : NULL;
 }
 
-bool
-replication_capture_check(ReplicationCapture *capture, GError **error)
+/* @by_point: of those volumes, or of the others */
+static bool
+check_untouched(const ReplicationCapture *capture, bool by_point, GError **error)
 {
-    if (!capture->running && guest_running(capture->ask.vmid)) {
+    guint points = capture->ask.by_point != NULL ? g_hash_table_size(capture->ask.by_point) : 0;
+    bool any = by_point ? points > 0 : points < capture->ask.volumes->len;
+
+    if (any && !capture->running && guest_running(capture->ask.vmid)) {
         return q_set_error(error, Q_ERROR_CONFLICT,
                            "guest %u was started while its disks were copied; the next run takes "
                            "them as they are then",
                            capture->ask.vmid);
     }
     for (guint i = 0; i < capture->ask.volumes->len; i++) {
+        if (is_by_point(capture, capture->ask.volumes->pdata[i]) != by_point) {
+            continue;
+        }
         g_autofree char *now = replication_image_mark(capture->ask.paths->pdata[i]);
         if (capture->marks->pdata[i] != NULL && g_strcmp0(capture->marks->pdata[i], now) != 0) {
             return q_set_error(error, Q_ERROR_CONFLICT,
@@ -314,13 +365,41 @@ replication_capture_check(ReplicationCapture *capture, GError **error)
     return true;
 }
 
+bool
+replication_capture_check(ReplicationCapture *capture, GError **error)
+{
+    return check_untouched(capture, false, error);
+}
+
 /* ------------------------------------------------------------------ all of it */
+
+static bool
+capture_all(ReplicationCapture *capture, GError **error)
+{
+    /* Most of it before we take QEMU's monitor, for which others wait. */
+    if (capture->running && !write_out(capture, error)) {
+        return false;
+    }
+    g_autoptr(Qmp) qmp =
+        capture->running ? qmp_connect(capture->ask.vmid, QMP_CONNECT_MS, error) : NULL;
+
+    if (capture->running && (qmp == NULL || !find_disks(capture, qmp, error))) {
+        return false;
+    }
+    take_marks(capture); /* first: what is written after a snapshot must show as a change */
+    if (capture->running && capture->disks->len > 0) {
+        return capture_running(capture, qmp, error);
+    }
+    return write_out(capture, error) && make_points(capture, error)
+           && check_untouched(capture, true, error);
+}
 
 static void
 capture_free(ReplicationCapture *capture)
 {
     g_clear_pointer(&capture->image, replication_image_close);
     g_clear_pointer(&capture->disks, g_ptr_array_unref);
+    g_ptr_array_unref(capture->served);
     g_ptr_array_unref(capture->bitmaps);
     g_ptr_array_unref(capture->marks);
     g_clear_pointer(&capture->were, json_object_unref);
@@ -335,6 +414,7 @@ replication_capture(const ReplicationAsk *ask, GError **error)
 
     capture->running = guest_running(ask->vmid);
     capture->ask = *ask;
+    capture->served = g_ptr_array_new();
     capture->bitmaps = g_ptr_array_new();
     capture->marks = g_ptr_array_new_with_free_func(g_free);
     capture->were = ask->unchanged != NULL ? q_json_parse_object(ask->unchanged, -1, NULL) : NULL;
@@ -344,11 +424,10 @@ replication_capture(const ReplicationAsk *ask, GError **error)
         capture_free(capture);
         return NULL;
     }
-    if (capture->running && !capture_running(capture, error)) {
+    if (!capture_all(capture, error)) {
         replication_capture_end(capture, false);
         return NULL;
     }
-    take_marks(capture);
     return capture;
 }
 
@@ -358,10 +437,11 @@ replication_capture_open(ReplicationCapture *capture, guint n, ReplicationMethod
 {
     const char *volid = capture->ask.volumes->pdata[n];
     guint place = 0;
-    const LiveDisk *disk = live_disk_of(capture, volid, &place);
+    const LiveDisk *disk = live_disk_of(capture, volid);
 
     g_clear_pointer(&capture->image, replication_image_close);
-    if (disk != NULL) {
+    g_assert(!is_by_point(capture, volid));
+    if (g_ptr_array_find(capture->served, disk, &place)) {
         const char *bitmap = capture->bitmaps->pdata[place];
         *method = bitmap != NULL ? REPLICATION_INCREMENT : REPLICATION_COMPARE;
         capture->image = replication_image_connect(capture->socket, disk->drive->id, bitmap, error);
@@ -402,7 +482,7 @@ replication_capture_end(ReplicationCapture *capture, bool complete)
     g_clear_pointer(&capture->image, replication_image_close);
     if (capture->disks != NULL && capture->disks->len > 0) {
         g_autoptr(Qmp) qmp = qmp_connect(capture->ask.vmid, QMP_CONNECT_MS, &error);
-        if (qmp != NULL && !live_release(qmp, capture->disks, !capture->ask.live, &error)) {
+        if (qmp != NULL && !live_release(qmp, capture->served, !capture->ask.live, &error)) {
             say(capture, "WARN: what was put between guest and disk stays until the next run: %s",
                 error->message);
         }

@@ -10,6 +10,9 @@
  * breaks and the guest notices nothing. Which blocks change from then on is recorded in its QEMU,
  * under the name of the generation, so that the next run sends those alone. That record ends with
  * the QEMU; then, and for a stopped guest, the two sides compare.
+ *
+ * Of volumes that go as snapshots the storage keeps the instant. Their changes are recorded all the
+ * same: for a guest that moves, and to tell how much is in no copy.
  */
 typedef struct ReplicationCapture ReplicationCapture;
 
@@ -18,10 +21,13 @@ typedef struct {
     const char *job;
     StorageSet *set;
     const GuestSection *config;
-    GPtrArray *volumes;     /* volume ids */
-    GPtrArray *paths;       /* of each */
-    GPtrArray *formats;     /* of each */
-    const char *base;       /* (nullable): generation that the target has */
+    GPtrArray *volumes; /* volume ids */
+    GPtrArray *paths;   /* of each */
+    GPtrArray *formats; /* of each */
+    GHashTable
+        *by_point;     /* (nullable): those of the volumes that get a snapshot, and are not read */
+    const char *point; /* its name; the caller removes it */
+    const char *base;  /* (nullable): generation that the target has */
     const char *generation; /* that this will be */
     const char *unchanged;  /* (nullable): replication_capture_marks() of the base */
     const char *keep; /* (nullable): generation whose record stays, also if this is complete */

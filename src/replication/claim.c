@@ -6,6 +6,7 @@
 #include "guest/disks.h"
 #include "guest/file.h"
 #include "replication/image.h"
+#include "replication/points.h"
 #include "replication/store.h"
 #include "replication/volumes.h"
 #include "sys/clock.h"
@@ -242,6 +243,7 @@ claim(Replica *replica, StorageSet *set, const GuestConfig *config, GPtrArray *v
         g_strdup_printf("starting from the copy of %s (job %s, %" G_GINT64_FORMAT " s ago)", time,
                         replica->job, MAX(q_clock_wall_s() - replica->now.time_s, 0));
     say(line, data);
+    points_warn_missing(set, config, replica, say, data);
     return replica_adopt(replica, volumes, error);
 }
 
@@ -265,6 +267,28 @@ replica_claim(CfsClient *cfs, uint32_t vmid, void (*say)(const char *line, gpoin
     for (guint i = 0; i < replicas->len; i++) {
         g_autoptr(Replica) replica = replica_read(vmid, ((Replica *)replicas->pdata[i])->job);
         if (!claim(replica, set, file->config, volumes, say, data, error)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool
+replica_settle_own(CfsClient *cfs, uint32_t vmid, GError **error)
+{
+    g_autoptr(GPtrArray) replicas = replica_list(vmid);
+
+    for (guint i = 0; i < replicas->len; i++) {
+        const Replica *seen = replicas->pdata[i];
+
+        if (replica_duty(seen) == REPLICA_NOTHING_TO_DO) {
+            continue;
+        }
+        end_receiver(vmid);
+        g_autoptr(QFileLock) lock = replica_lock(vmid, REPLICA_WAIT_MS, error);
+        g_autoptr(StorageSet) set = lock != NULL ? storage_set_read(cfs, error) : NULL;
+        g_autoptr(Replica) replica = replica_read(vmid, seen->job);
+        if (set == NULL || !replica_settle(replica, set, error)) {
             return false;
         }
     }

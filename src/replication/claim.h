@@ -26,5 +26,9 @@ bool replica_accept_images(CfsClient *cfs, uint32_t vmid, GError **error);
 bool replica_claim(CfsClient *cfs, uint32_t vmid, void (*say)(const char *line, gpointer data),
                    gpointer data, GError **error);
 
+/** replica_settle_own: before the disks of a guest on this node are read, or their snapshots used:
+ *  if it has not run here yet, they may be in the middle of the last run that came. */
+bool replica_settle_own(CfsClient *cfs, uint32_t vmid, GError **error);
+
 /** replica_receiver: this process receives, and is ended when the guest is to start here. */
 bool replica_receiver(uint32_t vmid, GError **error);

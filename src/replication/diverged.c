@@ -6,6 +6,7 @@
 #include "guest/disks.h"
 #include "guest/file.h"
 #include "replication/store.h"
+#include "storage/core/chain.h"
 #include "storage/core/volume_id.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
@@ -151,6 +152,32 @@ diverged_go_on(StorageSet *set, CfsClient *cfs, const char *name, const char *vo
     return g_str_has_prefix(from, "/dev/")
                ? storage_copy(set, kept, NULL, volid, 0, NULL, NULL, error)
                : copy_file(from, to, error);
+}
+
+bool
+diverged_pass_on(StorageSet *set, const char *name, const char *volid, GPtrArray *wanted,
+                 GError **error)
+{
+    g_autoptr(JsonObject) record = read_record(name);
+    const char *kept = kept_of(record, volid), *before = NULL;
+
+    if (kept == NULL) {
+        return q_set_error(error, Q_ERROR_NOT_FOUND, "'%s' is not kept in '%s'", volid, name);
+    }
+    g_autoptr(GPtrArray) chain = storage_snapshots_and_points(set, kept, error);
+    int base = chain != NULL ? chain_base(wanted, chain) : -1;
+    for (int i = 0; i <= base; i++) {
+        const StorageSnapshot *snapshot = wanted->pdata[i];
+
+        if (!chain_has(chain, snapshot)) {
+            continue;
+        }
+        if (!storage_pass_on(set, kept, before, snapshot->name, volid, error)) {
+            return false;
+        }
+        before = snapshot->name;
+    }
+    return chain != NULL;
 }
 
 /* ------------------------------------------------------------------ what there is */

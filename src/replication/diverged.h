@@ -22,6 +22,11 @@ bool diverged_keep(StorageSet *set, CfsClient *cfs, const char *name, const char
 bool diverged_go_on(StorageSet *set, CfsClient *cfs, const char *name, const char *volid,
                     GError **error);
 
+/** diverged_pass_on: likewise for a volume that comes as snapshots: it gets those of @wanted
+ *  (element-type StorageSnapshot) that are kept. If there are none, there is no @volid. */
+bool diverged_pass_on(StorageSet *set, const char *name, const char *volid, GPtrArray *wanted,
+                      GError **error);
+
 /** diverged_list: (transfer full): [{name, vmid, time, volumes: [{volid, kept, size}]}]
  *  kept: the volume that has it now */
 JsonArray *diverged_list(void);

@@ -1,7 +1,10 @@
 #include "replication/image.h"
+#include <errno.h>
+#include <fcntl.h>
 #include <libnbd.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 #include "base/json.h"
 #include "replication/stream.h"
 #include "storage/deadline.h"
@@ -295,4 +298,20 @@ bool
 replication_image_flush(ReplicationImage *image, GError **error)
 {
     return nbd_flush(image->nbd, 0) == 0 || fail(error, "writing an image to disk");
+}
+
+bool
+replication_image_sync(const char *path, GError **error)
+{
+    if (path[0] != '/') {
+        return true; /* QEMU has done so when it closed the image */
+    }
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    bool synced = fd >= 0 && fsync(fd) == 0;
+    int failed = errno;
+
+    if (fd >= 0) {
+        close(fd);
+    }
+    return synced || q_set_error_errno(error, failed, "cannot write '%s' to disk", path);
 }

@@ -44,3 +44,6 @@ bool replication_image_write(ReplicationImage *image, const void *buffer, size_t
 bool replication_image_zero(ReplicationImage *image, uint64_t length, uint64_t offset,
                             GError **error);
 bool replication_image_flush(ReplicationImage *image, GError **error);
+
+/** replication_image_sync: what anybody has written to the image at @path is on disk. */
+bool replication_image_sync(const char *path, GError **error);

@@ -5,8 +5,10 @@
 #include <unistd.h>
 #include "guest/file.h"
 #include "replication/capture.h"
+#include "replication/points.h"
 #include "replication/store.h"
 #include "replication/stream.h"
+#include "replication/volumes.h"
 #include "sys/clock.h"
 #include "sys/paths.h"
 
@@ -153,8 +155,14 @@ stay(const ReplicationRun *run, uint32_t vmid, GError **error)
         return q_set_error(error, Q_ERROR_BUSY, "guest %u may still move", vmid);
     }
     g_autoptr(StorageSet) set = storage_set_read(run->cfs, error);
-    return set != NULL
-           && replication_capture_tidy(vmid, set, guest_config_main(file->config), error);
+    if (set == NULL
+        || !replication_capture_tidy(vmid, set, guest_config_main(file->config), error)) {
+        return false;
+    }
+    g_autoptr(GPtrArray) volumes = replication_volumes(set, file->config, vmid, true, NULL);
+    g_autofree char *job = g_strdup_printf("%u-%d", vmid, REPLICATION_MOVING);
+    points_forget(set, volumes, job);
+    return true;
 }
 
 /* The guest is elsewhere, or nowhere. */

@@ -8,6 +8,7 @@
 #include "replication/files.h"
 #include "replication/follow.h"
 #include "replication/left.h"
+#include "replication/points.h"
 #include "replication/store.h"
 #include "replication/volumes.h"
 #include "storage/core/volume_id.h"
@@ -108,6 +109,9 @@ check_snapshots(ReplicationMove *move, const GuestConfig *config, uint32_t vmid,
         }
         /* A disk that a job copies stays here, as the copy for the way back. */
         if (own->len == 0 || (!move->own && !guest_volume_in_snapshots(config, volid))) {
+            continue;
+        }
+        if (guest_snapshots_stream(move->set, volid, pairs)) {
             continue;
         }
         const char *why = why_snapshots_stay(move, vmid, volid, pairs);
@@ -358,6 +362,7 @@ undo(ReplicationMove *move)
             "WARN: what was copied to node '%s' is removed there later: %s", move->job->target,
             move->silent ? "it does not answer" : error->message);
         move->run.say(line, move->run.data);
+        points_forget(move->set, move->volumes, move->job->id);
     }
 }
 

@@ -10,6 +10,7 @@
 #include "replication/diverged.h"
 #include "replication/files.h"
 #include "replication/orphan.h"
+#include "replication/points.h"
 #include "replication/claim.h"
 #include "replication/receive_priv.h"
 #include "replication/transfer.h"
@@ -37,16 +38,16 @@ volume_free(Volume *volume)
     g_free(volume->path);
     g_free(volume->changes);
     g_free(volume->format);
+    g_clear_pointer(&volume->offered, g_ptr_array_unref);
+    g_clear_pointer(&volume->had, g_ptr_array_unref);
     g_free(volume);
 }
 
 /* ------------------------------------------------------------------ long work */
 
-typedef bool (*Work)(Receiver *receiver, GError **error);
-
 typedef struct {
     Receiver *receiver;
-    Work work;
+    ReceiveWork work;
     GError *error;
     bool ok;
     GAsyncQueue *done; /* gets the worker itself */
@@ -62,9 +63,8 @@ work_in_thread(gpointer data)
     return NULL;
 }
 
-/* Tells the source meanwhile that we are still at it. */
-static bool
-work_long(Receiver *receiver, Work work, GError **error)
+bool
+receive_work_long(Receiver *receiver, ReceiveWork work, GError **error)
 {
     Worker worker = { .receiver = receiver, .work = work, .done = g_async_queue_new() };
     GThread *thread = g_thread_new("work", work_in_thread, &worker);
@@ -175,7 +175,7 @@ add_volume(Receiver *receiver, JsonObject *row, GError **error)
     g_autofree char *again =
         volume->path != NULL ? storage_path(receiver->set, volume->volid, NULL, &owner, NULL, error)
                              : NULL;
-    if (again == NULL) {
+    if (again == NULL || !receive_read_offer(receiver, volume, row, error)) {
         return false;
     }
     volume->known = replica_has(receiver->replica, volume->volid);
@@ -223,6 +223,7 @@ begin_answer(const Receiver *receiver, const char *generation, int64_t seq)
                                                                    : "partial");
     }
     json_object_set_array_member(answer, "volumes", rows);
+    json_object_set_object_member(answer, "snapshots", receive_answer_offers(receiver));
     if (receiver->aside != NULL) {
         json_object_set_string_member(answer, "diverged", receiver->aside);
     }
@@ -248,6 +249,7 @@ end_job(Receiver *receiver, const char *how, GError **error)
     bool keeps = strcmp(how, "local") == 0 && receiver->replica->state == REPLICA_IDLE;
 
     if (keeps) {
+        points_forget(receiver->set, receiver->replica->now.volumes, receiver->job);
         replica_forget(receiver->vmid, receiver->job);
     } else if (!replica_remove(receiver->replica, receiver->set, receiver->cfs, error)) {
         return false;
@@ -279,6 +281,9 @@ confirm(Receiver *receiver, JsonObject *request, GError **error)
             return false;
         }
     }
+    if (receiver->number == REPLICATION_MOVING) {
+        points_forget(receiver->set, volids, receiver->job);
+    }
     return volids != NULL && replica_adopt(receiver->replica, volids, error)
            && replication_send_json(receiver->stream, REPLICATION_OK, answer, error);
 }
@@ -295,7 +300,7 @@ begin(Receiver *receiver, GError **error)
     if (message.kind != REPLICATION_BEGIN || request == NULL) {
         return q_set_error(error, Q_ERROR_INVALID, "a copy does not begin like this");
     }
-    if (!work_long(receiver, settle, error)) {
+    if (!receive_work_long(receiver, settle, error)) {
         return false;
     }
     const char *removes = q_json_string(request, "remove", NULL);
@@ -314,9 +319,11 @@ begin(Receiver *receiver, GError **error)
     if (receiver->replica->state == REPLICA_PROMOTED) {
         replica_yield(receiver->replica);
     }
+    receiver->in_place =
+        receiver->number == REPLICATION_MOVING && q_json_bool(request, "in-place", false);
     receiver->sign = q_json_string(request, "sign", NULL);
-    if (!work_long(receiver, succeed, error) || !read_begin(receiver, request, error)
-        || !work_long(receiver, receive_set_aside, error)) {
+    if (!receive_work_long(receiver, succeed, error) || !read_begin(receiver, request, error)
+        || !receive_work_long(receiver, receive_set_aside, error)) {
         return false;
     }
     g_autoptr(GPtrArray) volids = g_ptr_array_new();
@@ -325,14 +332,12 @@ begin(Receiver *receiver, GError **error)
     }
     g_autofree char *generation = g_strdup(receiver->replica->now.id);
     int64_t seq = receiver->replica->now.seq;
-    receiver->in_place =
-        receiver->number == REPLICATION_MOVING && q_json_bool(request, "in-place", false);
     if (receiver->in_place) {
         replica_open(receiver->replica);
     }
     replica_begin(receiver->replica, receiver->source, volids);
     if (!replica_write(receiver->replica, error)
-        || !work_long(receiver, receive_prepare_images, error)) {
+        || !receive_work_long(receiver, receive_prepare_images, error)) {
         return false;
     }
     g_autoptr(JsonObject) answer =
@@ -362,6 +367,9 @@ take_blocks(Receiver *receiver, const ReplicationMessage *message, GError **erro
         return q_set_error(error, Q_ERROR_INVALID, "there is no such volume");
     }
     Volume *volume = receiver->volumes->pdata[message->volume];
+    if (volume->offered != NULL) {
+        return q_set_error(error, Q_ERROR_INVALID, "'%s' was to come as snapshots", volume->volid);
+    }
     if (message->kind == REPLICATION_HASH) {
         return answer_hashes(receiver, volume, message, error);
     }
@@ -416,8 +424,9 @@ finish(Receiver *receiver, const ReplicationMessage *message, GError **error)
 {
     g_autoptr(JsonObject) request = replication_payload_json(message, error);
 
-    if (request == NULL || !work_long(receiver, close_images, error)
+    if (request == NULL || !receive_work_long(receiver, close_images, error)
         || !check_source(receiver, false, error)
+        || !receive_check_point(receiver, q_json_string(request, "point", ""), error)
         || !replica_check_room(receiver->replica, receiver->set, error)) {
         return false;
     }
@@ -432,7 +441,8 @@ finish(Receiver *receiver, const ReplicationMessage *message, GError **error)
         g_clear_pointer(&receiver->replica, replica_free);
         return false;
     }
-    if (!work_long(receiver, settle, error) || !work_long(receiver, shed, error)) {
+    if (!receive_work_long(receiver, settle, error) || !receive_work_long(receiver, shed, error)
+        || !receive_work_long(receiver, receive_prune, error)) {
         return false;
     }
     if (receiver->aside != NULL && !q_json_bool(request, "differed", true)) {
@@ -463,6 +473,11 @@ receive(Receiver *receiver, GError **error)
         case REPLICATION_ZERO:
         case REPLICATION_HASH:
             if (!take_blocks(receiver, &message, error)) {
+                return false;
+            }
+            break;
+        case REPLICATION_SNAPSHOT:
+            if (!receive_snapshot(receiver, &message, error)) {
                 return false;
             }
             break;

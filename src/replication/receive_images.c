@@ -60,10 +60,15 @@ set_volume_aside(Receiver *receiver, const Volume *volume, GError **error)
     }
     /* On record at once: what is there from now on is ours, and not set aside a second time. */
     replica_add_partial(receiver->replica, volume->volid);
-    return replica_write(receiver->replica, error)
-           && (there->size_bytes > volume->size
-               || diverged_go_on(receiver->set, receiver->cfs, receiver->aside, volume->volid,
-                                 error));
+    if (!replica_write(receiver->replica, error)) {
+        return false;
+    }
+    if (volume->offered != NULL) {
+        return diverged_pass_on(receiver->set, receiver->aside, volume->volid, volume->offered,
+                                error);
+    }
+    return there->size_bytes > volume->size
+           || diverged_go_on(receiver->set, receiver->cfs, receiver->aside, volume->volid, error);
 }
 
 bool
@@ -147,6 +152,15 @@ make_file(Receiver *receiver, Volume *volume, bool there, GError **error)
     return true;
 }
 
+/* Snapshots bring their image along. On record first: whoever comes after us drops the stage. */
+static bool
+expect_snapshots(Receiver *receiver, Volume *volume, bool there, GError **error)
+{
+    replica_stage(receiver->replica, volume->volid, "");
+    return volume->known && !there ? forget_image(receiver, volume, error)
+                                   : replica_write(receiver->replica, error);
+}
+
 static bool
 prepare_image(Receiver *receiver, Volume *volume, GError **error)
 {
@@ -156,6 +170,12 @@ prepare_image(Receiver *receiver, Volume *volume, GError **error)
         return false;
     }
     unlink(volume->changes); /* of a run that was dropped while the storage was away */
+    if (volume->offered != NULL && !receive_weigh_offer(receiver, volume, there, error)) {
+        return false;
+    }
+    if (volume->offered != NULL) {
+        return expect_snapshots(receiver, volume, there, error);
+    }
     if (volume->file_bytes > 0) {
         return make_file(receiver, volume, there, error);
     }

@@ -4,7 +4,7 @@
 #include "replication/stream.h"
 
 /* The target's side of a run: receive.c talks with the source, receive_images.c prepares what the
- * volumes are written to. */
+ * volumes are written to, receive_snapshots.c takes those that come as snapshots. */
 
 /* One volume that comes. */
 typedef struct {
@@ -14,6 +14,9 @@ typedef struct {
     bool known;              /* there is a complete copy: changes go beside it */
     bool is_new;             /* made just now: reads as zero */
     ReplicationImage *image; /* open when something was written */
+    GPtrArray *offered;      /* the source's snapshots; NULL: it comes as blocks */
+    GPtrArray *had;          /* those that were here when the run began */
+    const char *declined;    /* why it comes as blocks though snapshots were offered */
 } Volume;
 
 typedef struct {
@@ -31,7 +34,12 @@ typedef struct {
     bool over;     /* nothing comes after the first word */
     bool in_place; /* a guest moves here: nobody needs the copy as it was before */
     bool is_other; /* the complete copy is not as it was left: no record of changes fits it */
+    struct Arrival *arrival; /* the snapshot that comes right now */
 } Receiver;
+
+/** receive_work_long: tells the source meanwhile that we are still at it. */
+typedef bool (*ReceiveWork)(Receiver *receiver, GError **error);
+bool receive_work_long(Receiver *receiver, ReceiveWork work, GError **error);
 
 /** receive_set_aside: what was here before this node got copies is its own data: never written
  *  over. */
@@ -44,3 +52,16 @@ bool receive_prepare_images(Receiver *receiver, GError **error);
 /** receive_open_image: what to write @volume to: its image, or the changes beside a complete copy.
  *  Returns: (transfer none) */
 ReplicationImage *receive_open_image(const Receiver *receiver, Volume *volume, GError **error);
+
+/* receive_snapshots.c, in the order of a run */
+bool receive_read_offer(const Receiver *receiver, Volume *volume, JsonObject *row, GError **error);
+/** receive_weigh_offer: @there: it has an image. It may still come as blocks after this. */
+bool receive_weigh_offer(const Receiver *receiver, Volume *volume, bool there, GError **error);
+/** receive_answer_offers: (transfer full): by volume its snapshots here, or why it takes none */
+JsonObject *receive_answer_offers(const Receiver *receiver);
+/** receive_snapshot: @message, and the stream that follows it. */
+bool receive_snapshot(Receiver *receiver, const ReplicationMessage *message, GError **error);
+bool receive_check_point(const Receiver *receiver, const char *point,
+                         GError **error); /* all have it */
+/** receive_prune: when the new generation is in place: snapshots that the source has no more. */
+bool receive_prune(Receiver *receiver, GError **error);

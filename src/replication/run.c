@@ -6,6 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 #include "guest/lifecycle.h"
+#include "replication/claim.h"
+#include "replication/points.h"
 #include "replication/volumes.h"
 #include "sys/clock.h"
 #include "sys/process.h"
@@ -30,8 +32,8 @@ run_say(const char *line, gpointer data)
     }
 }
 
-static void
-say(Run *run, const char *format, ...)
+void
+run_sayf(Run *run, const char *format, ...)
 {
     va_list args;
 
@@ -119,8 +121,8 @@ run_find_volumes(Run *run, GError **error)
            || q_set_error(error, Q_ERROR_INVALID, "No replicatable volumes found");
 }
 
-static const char *
-name_there(const Run *run, const char *volid)
+const char *
+run_name_there(const Run *run, const char *volid)
 {
     const char *name = run->run->names != NULL ? g_hash_table_lookup(run->run->names, volid) : NULL;
 
@@ -161,7 +163,7 @@ volume_row(const Run *run, guint n, GError **error)
         return NULL;
     }
     row = json_object_new();
-    json_object_set_string_member(row, "volid", name_there(run, volid));
+    json_object_set_string_member(row, "volid", run_name_there(run, volid));
     json_object_set_int_member(row, "size", (int64_t)volume->size_bytes);
     if (goes_as_file(run, volid)) {
         GStatBuf file;
@@ -219,6 +221,9 @@ run_ask_target(Run *run, GError **error)
             return false;
         }
         json_array_add_object_element(rows, row);
+        if (run->chains != NULL && !run_offer_snapshots(run, i, row, error)) {
+            return false;
+        }
     }
     GIOStream *stream =
         run->run->open(run->job->target, run->run->network, path, run->run->data, error);
@@ -233,8 +238,8 @@ run_ask_target(Run *run, GError **error)
         return false;
     }
     if (q_json_string(run->begun, "diverged", NULL) != NULL) {
-        say(run, "node '%s' had disks of its own: set aside there as %s", run->job->target,
-            q_json_string(run->begun, "diverged", ""));
+        run_sayf(run, "node '%s' had disks of its own: set aside there as %s", run->job->target,
+                 q_json_string(run->begun, "diverged", ""));
     }
     if (!look_at_answers(run, error)) {
         return false;
@@ -270,10 +275,11 @@ worse(const char *method, const char *other)
     return order[MAX(a, b)];
 }
 
+static const char *const method_names[] = { "increment", "compare", "full" };
+
 static bool
-send_volume(Run *run, ReplicationCapture *capture, guint n, GError **error)
+send_blocks(Run *run, ReplicationCapture *capture, guint n, GError **error)
 {
-    static const char *const names[] = { "increment", "compare", "full" };
     const char *volid = run->volumes->pdata[n];
     ReplicationMethod method = REPLICATION_COMPARE;
     ReplicationFigures figures = { 0 };
@@ -289,19 +295,34 @@ send_volume(Run *run, ReplicationCapture *capture, guint n, GError **error)
     }
     method = agree_on(run, n, method);
     if (!run->in_place && !run->goes_on) {
-        say(run, "%s '%s' (%s%s%s)",
-            method == REPLICATION_INCREMENT ? "incremental sync"
-            : method == REPLICATION_COMPARE ? "comparing"
-                                            : "full sync",
-            volid, method == REPLICATION_INCREMENT ? run->base : "",
-            method == REPLICATION_INCREMENT ? " => " : "", run->generation);
+        run_sayf(run, "%s '%s' (%s%s%s)",
+                 method == REPLICATION_INCREMENT ? "incremental sync"
+                 : method == REPLICATION_COMPARE ? "comparing"
+                                                 : "full sync",
+                 volid, method == REPLICATION_INCREMENT ? run->base : "",
+                 method == REPLICATION_INCREMENT ? " => " : "", run->generation);
     }
     if (!replication_transfer(run->stream, n, image, method, &figures, error)) {
         return q_prefix_error(error, "volume '%s': ", volid);
     }
     run->figures.changed_bytes += figures.changed_bytes;
     run->figures.looked_bytes += figures.looked_bytes;
-    run->method = worse(run->method, names[method]);
+    run->method = worse(run->method, method_names[method]);
+    return true;
+}
+
+static bool
+send_volume(Run *run, ReplicationCapture *capture, guint n, GError **error)
+{
+    ReplicationMethod method;
+
+    if (run->chains == NULL || !g_hash_table_contains(run->chains, run->volumes->pdata[n])) {
+        return send_blocks(run, capture, n, error);
+    }
+    if (!run_send_snapshots(run, n, &method, error)) {
+        return false;
+    }
+    run->method = worse(run->method, method_names[method]);
     return true;
 }
 
@@ -312,6 +333,7 @@ run_say_finished(Run *run, GError **error)
 
     json_object_set_int_member(request, "seq", run->seq);
     json_object_set_string_member(request, "generation", run->generation);
+    json_object_set_string_member(request, "point", run->point);
     json_object_set_int_member(request, "time", run->time_s);
     json_object_set_boolean_member(request, "differed", run->figures.changed_bytes > 0);
     return replication_send_json(run->stream, REPLICATION_FINISH, request, error);
@@ -355,6 +377,8 @@ run_capture_ask(Run *run)
                              .volumes = run->volumes,
                              .paths = run->paths,
                              .formats = run->formats,
+                             .by_point = run->chains,
+                             .point = run->point,
                              .base = run->base,
                              .generation = run->generation,
                              .say = run_say,
@@ -371,17 +395,21 @@ copy(Run *run, GError **error)
     ask.freeze = !run->run->moving && wants_freeze(run);
     ReplicationCapture *capture = replication_capture(&ask, error);
     if (capture == NULL) {
+        run_end_snapshots(run, false);
         return false;
     }
     run->time_s = replication_capture_time_s(capture);
     run->paused_ms = replication_capture_paused_ms(capture);
-    bool done = run_send_volumes(run, capture, error) && replication_capture_check(capture, error)
-                && run_say_finished(run, error) && run_is_finished(run, error);
+    bool sent = run_send_volumes(run, capture, error) && replication_capture_check(capture, error);
+    bool done = sent && run_say_finished(run, error) && run_is_finished(run, error);
     run->marks = replication_capture_marks(capture);
     if (!done) {
         g_clear_pointer(&run->stream, replication_stream_free); /* both sides tidy up at once */
     }
     replication_capture_end(capture, done);
+    if (done || !sent) { /* else the target may have either point: the next run hears which */
+        run_end_snapshots(run, done);
+    }
     return done;
 }
 
@@ -392,20 +420,20 @@ say_start(Run *run)
     GuestProcess process;
 
     if (guest_process(run->job->vmid, &process)) {
-        say(run, "guest => VM %u, running => %d", run->job->vmid, process.pid);
+        run_sayf(run, "guest => VM %u, running => %d", run->job->vmid, process.pid);
     } else {
-        say(run, "guest => VM %u, running => 0", run->job->vmid);
+        run_sayf(run, "guest => VM %u, running => 0", run->job->vmid);
     }
     for (guint i = 0; i < run->volumes->len; i++) {
         g_string_append_printf(list, "%s%s", i > 0 ? "," : "", (char *)run->volumes->pdata[i]);
     }
-    say(run, "volumes => %s", list->str);
+    run_sayf(run, "volumes => %s", list->str);
     const char *network = run->run->network;
     g_autofree char *rate = run->job->rate_mb_s > 0
                                 ? g_strdup_printf("%g MByte/s", run->job->rate_mb_s)
                                 : g_strdup("none");
-    say(run, "using secure transmission, rate limit: %s%s%s", rate, network != NULL ? " over " : "",
-        network != NULL ? network : "");
+    run_sayf(run, "using secure transmission, rate limit: %s%s%s", rate,
+             network != NULL ? " over " : "", network != NULL ? network : "");
 }
 
 /* ------------------------------------------------------------------ the end of a job */
@@ -451,9 +479,13 @@ end_job(Run *run, GError **error)
     g_autofree char *id = g_strdup(run->job->id);
     g_autoptr(StorageSet) set = storage_set_read(run->run->cfs, NULL);
 
-    say(run, "removing the job%s",
-        strcmp(run->job->remove_job, "full") == 0 ? " and its copy" : "; its copy stays");
+    run_sayf(run, "removing the job%s",
+             strcmp(run->job->remove_job, "full") == 0 ? " and its copy" : "; its copy stays");
     replication_capture_forget(run->job->vmid, set, guest_config_main(run->file->config), id);
+    g_autoptr(GPtrArray) volumes =
+        set != NULL ? replication_volumes(set, run->file->config, run->job->vmid, true, NULL)
+                    : NULL;
+    points_forget(set, volumes, id);
     if (!end_on_target(run, run->job->remove_job, error)
         || !cfs_modify(run->run->cfs, REPLICATION_CFG, without_job, id, error)) {
         return false;
@@ -485,11 +517,15 @@ work(Run *run, GError **error)
     if (run->file != NULL && run->job->remove_job != NULL) {
         return end_job(run, error);
     }
-    if (run->file == NULL || !tidy(run, error) || !run_find_volumes(run, error)) {
+    if (run->file == NULL || !tidy(run, error)
+        || !replica_settle_own(run->run->cfs, run->job->vmid, error)
+        || !run_find_volumes(run, error)) {
         return false;
     }
     say_start(run);
-    if (!run_ask_target(run, error) || !copy(run, error)) {
+    run->chains =
+        g_hash_table_new_full(g_str_hash, g_str_equal, NULL, (GDestroyNotify)g_ptr_array_unref);
+    if (!run_ask_target(run, error) || !run_agree_on_snapshots(run, error) || !copy(run, error)) {
         return false;
     }
     g_autofree char *sent =
@@ -499,7 +535,7 @@ work(Run *run, GError **error)
     if (run->run->changed_bytes != NULL) {
         *run->run->changed_bytes = run->figures.changed_bytes;
     }
-    say(run, "sent %s for %s that had changed", sent, changed);
+    run_sayf(run, "sent %s for %s that had changed", sent, changed);
     return true;
 }
 
@@ -519,6 +555,8 @@ run_clear(Run *run)
     g_free(run->generation);
     g_clear_pointer(&run->begun, json_object_unref);
     g_free(run->marks);
+    g_clear_pointer(&run->chains, g_hash_table_unref);
+    g_free(run->point);
     if (run->log != NULL) {
         fclose(run->log);
     }
@@ -592,15 +630,15 @@ replication_run(const ReplicationRun *request, GError **error)
         return false;
     }
     open_log(&run);
-    say(&run, "start replication job");
+    run_sayf(&run, "start replication job");
     if (work_watched(&run, &failed)) {
         if (request->job->remove_job != NULL) {
             return true;
         }
-        say(&run, "end replication job");
+        run_sayf(&run, "end replication job");
         return run_record(&run, error);
     }
-    say(&run, "end replication job with error: %s", failed->message);
+    run_sayf(&run, "end replication job with error: %s", failed->message);
     replication_change_state(request->job->id, note_failure, failed->message, NULL);
     g_propagate_error(error, g_steal_pointer(&failed));
     return false;

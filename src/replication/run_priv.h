@@ -24,6 +24,9 @@ typedef struct {
     int64_t seq, started_s, started_ms, time_s, paused_ms;
     char *marks;
     const char *method;
+    GHashTable *chains; /* volumes that go as snapshots → those that the target has. NULL: all go as
+                         * blocks, and the target's snapshots stay as they are */
+    char *point;        /* the snapshot that this run makes of them */
     FILE *log;
     bool in_place; /* the target writes over what it has: nobody needs it any more */
     bool goes_on;  /* the target has what this run itself has sent: only changes go */
@@ -33,6 +36,8 @@ void run_clear(Run *run);
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Run, run_clear)
 
 void run_say(const char *line, gpointer run); /* to its log, and to who asked for it */
+void run_sayf(Run *run, const char *format, ...) G_GNUC_PRINTF(2, 3);
+const char *run_name_there(const Run *run, const char *volid);
 
 bool run_find_volumes(Run *run, GError **error);
 bool run_ask_target(Run *run, GError **error); /* opens the stream */
@@ -42,3 +47,11 @@ bool run_send_volumes(Run *run, ReplicationCapture *capture, GError **error);
 bool run_say_finished(Run *run, GError **error);
 bool run_is_finished(Run *run, GError **error); /* waits: the target has a generation more */
 bool run_record(Run *run, GError **error);      /* in the job's state */
+
+/* run_snapshots.c: volumes that go as the snapshots of their storage, in the order of a run */
+bool run_offer_snapshots(const Run *run, guint n, JsonObject *row, GError **error);
+bool run_agree_on_snapshots(Run *run, GError **error); /* by the target's answer */
+bool run_send_snapshots(Run *run, guint n, ReplicationMethod *method, GError **error);
+/** run_end_snapshots: @complete: the target has the new point: the job's older ones go; else that
+ */
+void run_end_snapshots(Run *run, bool complete);

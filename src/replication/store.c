@@ -10,6 +10,7 @@
 #include "guest/file.h"
 #include "replication/core/job.h"
 #include "replication/image.h"
+#include "storage/volume.h"
 #include "sys/clock.h"
 #include "sys/paths.h"
 #include "sys/process.h"
@@ -146,22 +147,6 @@ replica_find(StorageSet *set, const char *volid, bool *there, GError **error)
     return false;
 }
 
-static bool
-sync_file(const char *path, GError **error)
-{
-    if (path[0] != '/') {
-        return true; /* QEMU has done so when it closed the image */
-    }
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    bool synced = fd >= 0 && fsync(fd) == 0;
-    int failed = errno;
-
-    if (fd >= 0) {
-        close(fd);
-    }
-    return synced || q_set_error_errno(error, failed, "cannot write '%s' to disk", path);
-}
-
 ReplicaImage
 replica_image_now(const Replica *replica, const char *volid, const char *path)
 {
@@ -263,7 +248,7 @@ apply_volume(const Replica *replica, StorageSet *set, const char *volid, bool *t
     if (*there && !*old
         && ((access(changes, F_OK) == 0
              && (!q_run_ok(argv, NULL, NULL, error) || !cut_to(path, format, changes, error)))
-            || !sync_file(path, error))) {
+            || !replication_image_sync(path, error))) {
         return q_prefix_error(error, "putting the new copy of '%s' into place: ", volid);
     }
     unlink(changes);
@@ -281,6 +266,33 @@ drop_volume(StorageSet *set, const char *volid, GError **error)
     }
     unlink(changes);
     return true;
+}
+
+/* @there: (out): false: somebody has deleted what had come, so the image is of another time */
+static bool
+apply_stage(StorageSet *set, const char *volid, const char *point, bool *there, GError **error)
+{
+    if (!storage_stage_commit(set, volid, error) || !replica_find(set, volid, there, error)) {
+        return false;
+    }
+    g_autoptr(GPtrArray) chain =
+        *there ? storage_snapshots_and_points(set, volid, error) : storage_snapshots_new();
+    *there = chain != NULL && storage_snapshots_find(chain, point) != NULL;
+    return chain != NULL;
+}
+
+static bool
+settle_volume(const Replica *replica, StorageSet *set, const char *volid, bool *there, bool *old,
+              GError **error)
+{
+    const char *point = replica_staged(replica, volid);
+
+    if (replica_duty(replica) == REPLICA_DROP_PARTS) {
+        return point != NULL ? storage_stage_drop(set, volid, error)
+                             : drop_volume(set, volid, error);
+    }
+    return point != NULL ? apply_stage(set, volid, point, there, error)
+                         : apply_volume(replica, set, volid, there, old, error);
 }
 
 void
@@ -352,8 +364,7 @@ replica_settle(Replica *replica, StorageSet *set, GError **error)
     for (guint i = replica->next.volumes->len; i-- > 0;) {
         const char *volid = replica->next.volumes->pdata[i];
         bool there = true, old = false;
-        if (duty == REPLICA_FINISH_APPLY ? !apply_volume(replica, set, volid, &there, &old, error)
-                                         : !drop_volume(set, volid, error)) {
+        if (!settle_volume(replica, set, volid, &there, &old, error)) {
             return false;
         }
         if (old) {

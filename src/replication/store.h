@@ -6,7 +6,8 @@
 /*
  * The copies that this node keeps: records in /var/lib/quorate/replica/VMID/JOB.json, images where
  * the guest would look for them, and beside each what the next generation changes (".NAME.in", a
- * qcow2 over the image), until all of it is here. Whoever changes anything holds the guest's lock.
+ * qcow2 over the image; or the stage of a storage that receives snapshots), until all of it is
+ * here. Whoever changes anything holds the guest's lock.
  */
 
 enum { REPLICA_WAIT_MS = 10000 }; /* for whoever receives to come to an end */

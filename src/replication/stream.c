@@ -185,7 +185,8 @@ replication_send(ReplicationStream *stream, ReplicationKind kind, uint32_t volum
                                           &cause))) {
         q_set_error(error, code_of(cause), "the other node does not listen any more: %s",
                     cause->message);
-        if (kind < REPLICATION_OK && error != NULL && code_of(cause) != Q_ERROR_TIMEOUT) {
+        bool of_source = kind < REPLICATION_OK || kind == REPLICATION_SNAPSHOT;
+        if (of_source && error != NULL && code_of(cause) != Q_ERROR_TIMEOUT) {
             prefer_complaint(stream, error);
         }
         return false;
@@ -237,7 +238,7 @@ replication_receive(ReplicationStream *stream, ReplicationMessage *message, GErr
                                      .volume = (uint32_t)take(head + 4, 4),
                                      .offset = take(head + 8, 8),
                                      .length = take(head + 16, 8) };
-    if (message->kind < REPLICATION_BEGIN || message->kind > REPLICATION_FAILED
+    if (message->kind < REPLICATION_BEGIN || message->kind > REPLICATION_SNAPSHOT
         || (has_payload(message->kind) && message->length > REPLICATION_PAYLOAD_MAX)) {
         return q_set_error(error, Q_ERROR_INVALID, "the other node says what is not understood");
     }

@@ -22,6 +22,9 @@ typedef enum {
     REPLICATION_HASHES, /* one for each block */
     REPLICATION_WAIT,   /* still at it */
     REPLICATION_FAILED, /* JSON: code, message; the end */
+    /* from the source, of a volume that the target takes as snapshots */
+    REPLICATION_SNAPSHOT, /* JSON: volume, name, base; answered. Then what the storage sends, as
+                           * DATA, and WAIT while it is silent; an empty DATA ends it; answered */
 } ReplicationKind;
 
 enum {

@@ -26,6 +26,10 @@ foreach step : ['prepare', 'stream', 'paused', 'complete', 'disks', 'follow', 'r
   test('soak-migrate-faults-' + step, find_program('migrate-faults'), args: [meson.project_build_root(), step],
     suite: 'soak', is_parallel: false, timeout: 1200)
 endforeach
+foreach storage : ['btrfs', 'zfs']
+  test('soak-replication-snapshots-' + storage, find_program('replication-snapshots'),
+    args: [meson.project_build_root(), storage], suite: 'soak', is_parallel: false, timeout: 1800)
+endforeach
 # Random histories of a whole cluster, each time others; it prints the seed that repeats the choice of faults.
 test('soak-chaos', find_program('chaos'), args: [meson.project_build_root(), '--runs', '100', '--seed', '0'],
   suite: 'soak', is_parallel: false, timeout: 3 * 3600)

@@ -20,6 +20,7 @@ within 30 is_syncing node1 && on node1 qm disk resize 100 virtio1 +1G > /dev/nul
 ok "a disk grows while it is copied for the first time"
 guest_write 100 "paid 17 EUR"
 ok "the guest writes on"
+within 60 on node1 qm snapshot 100 paid
 within 90 copied_since node1 "$(now_s)"
 ok "and is copied"
 is "$(on node2 stat -c %s /mnt/btrfs/images/100/vm-100-disk-1/disk.raw)" 2147483648 "as large as it is now"
@@ -29,6 +30,8 @@ same "$(sum node2)" "$(sum node1)" "to the last byte"
 ok "through the network that is meant for it"
 
 on node1 pvesr disable 100-0
+is_idle() { ! on node1 pgrep -f "pvesr run"; }
+within 60 is_idle
 guest_write 100 "paid 18 EUR"
 on node1 ha-manager set vm:100 --max-loss unlimited
 lab power off node1
@@ -40,6 +43,10 @@ within 90 lab_is_whole
 on node2 pvesr enable 100-0
 within 90 copied_since node2 "$(now_s)"
 ok "node1 is back and gets copies"
+on node1 grep -q "paid 17 EUR" /mnt/btrfs/images/100/vm-100-disk-0@paid/disk.raw
+ok "with the guest's snapshot"
+[ "$(on node1 cat /sys/class/net/eth1/statistics/rx_bytes)" -lt $((48 << 20)) ]
+ok "for which only changes had to come"
 on node2 pvesr delete 100-0
 within 60 on node1 sh -c '! test -e /mnt/btrfs/images/100/vm-100-disk-0'
 ok "which go with their job"
@@ -48,3 +55,12 @@ on node1 pvesr diverged export "$kept" /run/out && on node1 grep -q "paid 18 EUR
 ok "what node1 alone had does not"
 on node1 pvesr diverged discard "$kept"
 isnt "$(on node1 pvesm list btrfs)" "*diverged*" "until it is discarded"
+
+on node2 ha-manager remove vm:100
+within 60 on node2 qm stop 100
+within 60 on node2 qm migrate 100 node3 && on node3 grep -q "paid 17 EUR" /mnt/btrfs/images/100/vm-100-disk-0@paid/disk.raw
+ok "the guest moves with its snapshot"
+
+on node1 qm create 101 --memory 128 --virtio0 local:0.01,format=qcow2 > /dev/null
+on node1 qm snapshot 101 one > /dev/null
+is "$(on node1 pvesr create-local-job 101-0 node2 --disable 1 2>&1)" "*WARN*without its snapshots*" "where snapshots cannot follow, that is said"

@@ -10,6 +10,7 @@ generation_clear(ReplicaGeneration *generation)
 {
     g_free(generation->id);
     g_clear_pointer(&generation->volumes, g_ptr_array_unref);
+    g_clear_pointer(&generation->staged, json_object_unref);
     *generation = (ReplicaGeneration){ 0 };
 }
 
@@ -63,6 +64,9 @@ generation_read(JsonObject *object, ReplicaGeneration *generation)
     generation->time_s = q_json_int(object, "time", 0);
     generation->volumes = g_ptr_array_new_with_free_func(g_free);
     volumes_read(object, generation->volumes);
+    if (q_json_object(object, "staged") != NULL) {
+        generation->staged = json_object_ref(q_json_object(object, "staged"));
+    }
 }
 
 static JsonObject *
@@ -80,6 +84,9 @@ generation_json(const ReplicaGeneration *generation)
         json_array_add_string_element(volumes, generation->volumes->pdata[i]);
     }
     json_object_set_array_member(object, "volumes", volumes);
+    if (generation->staged != NULL) {
+        json_object_set_object_member(object, "staged", json_object_ref(generation->staged));
+    }
     return object;
 }
 
@@ -323,6 +330,22 @@ replica_begin(Replica *replica, const char *source, GPtrArray *volumes)
 }
 
 void
+replica_stage(Replica *replica, const char *volid, const char *snapshot)
+{
+    g_assert(replica->state == REPLICA_RECEIVE);
+    if (replica->next.staged == NULL) {
+        replica->next.staged = json_object_new();
+    }
+    json_object_set_string_member(replica->next.staged, volid, snapshot);
+}
+
+const char *
+replica_staged(const Replica *replica, const char *volid)
+{
+    return replica->next.staged != NULL ? q_json_string(replica->next.staged, volid, NULL) : NULL;
+}
+
+void
 replica_dropped(Replica *replica)
 {
     g_assert(replica->state == REPLICA_RECEIVE);
@@ -348,6 +371,7 @@ replica_applied(Replica *replica)
 
     g_clear_pointer(&replica->marks, json_object_unref);
     replica->accepted = false;
+    g_clear_pointer(&replica->next.staged, json_object_unref);
     replica->now = replica->next;
     replica->next = (ReplicaGeneration){ 0 };
     replica->state = REPLICA_IDLE;

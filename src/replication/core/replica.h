@@ -25,6 +25,7 @@ typedef struct {
     char *id;           /* names this generation and no other */
     int64_t time_s;     /* the guest's disks are as they were then, by the source's clock */
     GPtrArray *volumes; /* char *: volume ids, sorted */
+    JsonObject *staged; /* (nullable): volumes that come as snapshots → the last that has come */
 } ReplicaGeneration;
 
 typedef struct {
@@ -94,6 +95,12 @@ void replica_inherit(Replica *replica, const Replica *old);
  * (transfer none) */
 void replica_begin(Replica *replica, const char *source, GPtrArray *volumes);
 void replica_dropped(Replica *replica); /* receive → what there was */
+
+/** replica_stage: in receive: @volid comes as snapshots, into the stage that its storage has.
+ *  @snapshot: the last that is there; "": none yet */
+void replica_stage(Replica *replica, const char *volid, const char *snapshot);
+const char *replica_staged(const Replica *replica,
+                           const char *volid); /* NULL: it comes as blocks */
 
 /** replica_complete: all parts are on disk: receive → apply. */
 void replica_complete(Replica *replica, int64_t seq, const char *id, int64_t time_s);
