@@ -5,7 +5,7 @@
 #include "sys/paths.h"
 #include "sys/process.h"
 
-enum { CREATE_MS = 20000 };
+enum { CREATE_MS = 20000, EXPORT_TRIES = 20, EXPORT_WAIT_MS = 50 };
 
 void
 live_disk_free(LiveDisk *disk)
@@ -265,6 +265,27 @@ live_hold(Qmp *qmp, const LiveDisk *disk, GError **error)
                error);
 }
 
+/* An export makes QEMU check its locks on the image. On a busy btrfs that was seen to fail, though
+ * QEMU has the lock already. A refusal changes nothing. */
+static bool
+add_export(Qmp *qmp, JsonObject *object, GError **error)
+{
+    g_autoptr(JsonObject) export = object;
+
+    for (int try = 1;; try++) {
+        g_autoptr(GError) why = NULL;
+
+        if (command(qmp, "block-export-add", json_object_ref(export), &why)) {
+            return true;
+        }
+        if (strstr(why->message, "\"write\" lock") == NULL || try == EXPORT_TRIES) {
+            g_propagate_error(error, g_steal_pointer(&why));
+            return false;
+        }
+        g_usleep(EXPORT_WAIT_MS * 1000);
+    }
+}
+
 static bool
 serve_disk(Qmp *qmp, const LiveDisk *disk, bool is_held, const char *bitmap, GError **error)
 {
@@ -280,7 +301,7 @@ serve_disk(Qmp *qmp, const LiveDisk *disk, bool is_held, const char *bitmap, GEr
                                       arguments("node", disk->format, "name", bitmap, NULL));
         json_object_set_array_member(object, "bitmaps", bitmaps);
     }
-    return command(qmp, "block-export-add", object, error);
+    return add_export(qmp, object, error);
 }
 
 bool
