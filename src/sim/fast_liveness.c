@@ -75,6 +75,14 @@ any_is_silent(Fast *fast)
     return false;
 }
 
+static bool
+has_start_order(Fast *fast, const char *sid)
+{
+    const HaConfig *config = check_config(fast, sid);
+
+    return config != NULL && (config->order > 0 || config->depends != NULL);
+}
+
 /* From the loss of power to the process elsewhere, when nothing else happened meanwhile. */
 void
 check_created(Qemu *qemu)
@@ -92,7 +100,7 @@ check_created(Qemu *qemu)
         || last->dead_ms != lost->powered_ms + fast->timing.under_way_ms
         || fast->disturbed_ms != lost->powered_ms || fast->disturbed_ms - fast->before_ms < 20000
         || fast->edited_ms >= lost->powered_ms || fast->unquiet > 0 || fast->swapped_out > 0
-        || any_is_silent(fast))
+        || any_is_silent(fast) || has_start_order(fast, qemu->sid))
         return;
     int64_t took_ms = fast->now_ms - lost->powered_ms;
     g_array_append_val(fast->result->failovers, took_ms);
