@@ -144,23 +144,24 @@ guest() { # NODE VMID [options]: as the product starts them, but without it; and
     local node=$1 vmid=$2; shift 2
     on "$node" qemu-system-x86_64 -name "guest=g$vmid,debug-threads=on" -pidfile "/var/run/qemu-server/$vmid.pid" \
         -daemonize -m 64 -display none -nodefaults "$@"
-    within 5 is_seen "$node" "$vmid"
+    within 30 is_seen "$node" "$vmid"
 }
+history_has() { lab history --json | jq -e "$1"; }
 guest node1 900; guest node2 901 -S
 same "$(lab history --json 900 | jq -c '.[0] | [.vmid, .node, .how, .end_ms, .end]')" '[900,"node1","started",null,null]' "history of a guest that lives"
 same "$(lab status --json | jq -c '.guests | map([.vmid, .node]) | sort')" '[[900,"node1"],[901,"node2"]]' "status shows guests"
 is "$(readlink "/proc/$(lab history --json 900 | jq '.[0].pid')/exe")" "*qemu-system*" "by the machine's pid"
-sleep 0.5
+within 30 history_has 'any(.[]; .cont_ms != null)'
 same "$(lab history --json | jq -c 'map([.vmid, (.cont_ms != null)]) | sort')" '[[900,true],[901,false]]' "it sees whether vCPUs run"
 on node2 sh -c 'kill $(cat /var/run/qemu-server/901.pid)'; lab power off node1; guest node3 900; on node3 sh -c 'kill -9 $(cat /var/run/qemu-server/900.pid)'
-sleep 0.4
+within 30 history_has 'all(.[]; .end != null)'
 same "$(lab history --json | jq -c 'map([.vmid, .node, .end]) | sort')" '[[900,"node1","power"],[900,"node3","killed"],[901,"node2","exit"]]' "it sees how they ended"
 is "$(lab history --overlaps; echo "$?")" "0" "no overlaps yet"
 is "$(lab history --overlaps --json; echo "$?")" $'[]\n0' "as JSON that is an empty list"
 same "$(lab history --json 900 | jq -c '.[0].end_ms <= .[1].start_ms and .[0].start_ms < .[0].end_ms')" true "times are in order"
 guest node2 902; guest node3 902
-is_twice() { ! lab history --overlaps 902 > /dev/null; }
-within 5 is_twice
+is_twice() { ! lab history --overlaps "$1" > /dev/null; }
+within 30 is_twice 902
 is "$(lab history --overlaps 902; echo " $?")" "*902*node2*902*node3* 1" "two processes of one guest are an overlap"
 same "$(lab history --overlaps --json 902 | jq -c '.[0] | map(.node)')" '["node2","node3"]' "as JSON"
 is "$(lab history --overlaps 900; echo "$?")" "0" "of that guest alone"
@@ -171,19 +172,22 @@ qmp() { # NODE COMMAND: to guest 904, whose socket takes one at a time
 import socket, sys
 link = socket.socket(socket.AF_UNIX)
 link.connect("/run/904.qmp")
-for line in "", "{\"execute\":\"qmp_capabilities\"}", sys.argv[1]:
+answers = (line for line in link.makefile() if line.startswith(("{\"return", "{\"error")))
+for line in "{\"execute\":\"qmp_capabilities\"}", sys.argv[1]:
     link.sendall(line.encode())
-    link.recv(65536)' "$2"
+    print(next(answers))' "$2"
 }
+has_left() { [[ $(qmp node2 '{"execute":"query-status"}') == *postmigrate* ]]; }
 # Its firmware is an endless loop: jmp to itself, at the address of the first instruction.
 on node2 python3 -c 'open("/mnt/shared/busy", "wb").write(bytes(65520) + b"\xeb\xfe" + bytes(14))'
 busy="-bios /mnt/shared/busy -qmp unix:/run/904.qmp,server=on,wait=off"
 # shellcheck disable=SC2086 # words
 guest node2 904 $busy; guest node3 904 $busy -S -incoming tcp:10.77.0.3:6001
 within 5 qmp node2 '{"execute":"migrate","arguments":{"uri":"tcp:10.77.0.3:6001"}}'
-sleep 1.5; within 5 qmp node3 '{"execute":"cont"}'; sleep 1
+within 60 has_left; within 5 qmp node3 '{"execute":"cont"}'
+within 30 history_has 'any(.[]; .vmid == 904 and .node == "node3" and .cont_ms != null)'; sleep 1
 is "$(lab history --overlaps 904; echo "$?")" "0" "nor is one that runs when its source has stopped"
-within 5 qmp node2 '{"execute":"cont"}'; sleep 1
+within 5 qmp node2 '{"execute":"cont"}'; within 30 is_twice 904
 is "$(lab history --overlaps 904; echo " $?")" "*904*node*904*node* 1" "but one whose source goes on"
 lab power on node1
 
