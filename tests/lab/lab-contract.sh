@@ -171,8 +171,11 @@ qmp() { # NODE COMMAND: to guest 904, whose socket takes one at a time
     on "$1" python3 -c '
 import socket, sys
 link = socket.socket(socket.AF_UNIX)
+link.settimeout(5)
 link.connect("/run/904.qmp")
-answers = (line for line in link.makefile() if line.startswith(("{\"return", "{\"error")))
+lines = link.makefile()
+next(lines)  # its greeting: what is said before may be lost
+answers = (line for line in lines if line.startswith(("{\"return", "{\"error")))
 for line in "{\"execute\":\"qmp_capabilities\"}", sys.argv[1]:
     link.sendall(line.encode())
     print(next(answers))' "$2"
@@ -183,11 +186,11 @@ on node2 python3 -c 'open("/mnt/shared/busy", "wb").write(bytes(65520) + b"\xeb\
 busy="-bios /mnt/shared/busy -qmp unix:/run/904.qmp,server=on,wait=off"
 # shellcheck disable=SC2086 # words
 guest node2 904 $busy; guest node3 904 $busy -S -incoming tcp:10.77.0.3:6001
-within 5 qmp node2 '{"execute":"migrate","arguments":{"uri":"tcp:10.77.0.3:6001"}}'
-within 60 has_left; within 5 qmp node3 '{"execute":"cont"}'
+within 30 qmp node2 '{"execute":"migrate","arguments":{"uri":"tcp:10.77.0.3:6001"}}'
+within 60 has_left; within 30 qmp node3 '{"execute":"cont"}'
 within 30 history_has 'any(.[]; .vmid == 904 and .node == "node3" and .cont_ms != null)'; sleep 1
 is "$(lab history --overlaps 904; echo "$?")" "0" "nor is one that runs when its source has stopped"
-within 5 qmp node2 '{"execute":"cont"}'; within 30 is_twice 904
+within 30 qmp node2 '{"execute":"cont"}'; within 30 is_twice 904
 is "$(lab history --overlaps 904; echo " $?")" "*904*node*904*node* 1" "but one whose source goes on"
 lab power on node1
 
