@@ -206,9 +206,9 @@ content=$(sum node1)
 counts() { on node3 sh -c 'mountpoint -q /etc/pve && echo $$ > /etc/pve/counts' && on node3 pvecm status | grep -q 'Quorate: *Yes'; }
 logged() { on "$1" grep -q "$2" /var/log/quorate/quorate-cfsd.log; }
 damage() { # WHAT SHELL-COMMANDS: with cfsd dead, in the folder of the database
+    on node3 sh -c ': > /var/log/quorate/quorate-cfsd.log' # first: one that is silent for 2 s is replaced
     lab daemon stop node3 cfsd
     (cd "$database" && eval "$2") > /dev/null 2>&1
-    on node3 sh -c ': > /var/log/quorate/quorate-cfsd.log'
     lab daemon kill node3 cfsd
     within 15 counts; ok "database $1: the node counts again ($took_ms ms)"
     is "$(sum node3) $(sum node1)" "$content $content" "and has what the cluster has"
