@@ -12,15 +12,13 @@ struct CrmSocket {
     CfsServer *server;
     HaHost *host;
     Crm *crm;
+    GQueue asking; /* CfsRequest: for the world, which catches up */
 };
 
-static void
-op_world(CfsRequest *request, gpointer data)
+static JsonObject *
+world_answer(const CrmSocket *socket, const char *snapshot)
 {
-    CrmSocket *socket = data;
-    HaEnv *env = ha_host_env(socket->host);
-    const HaWorld *world = env->read(env);
-    g_autofree char *snapshot = ha_snapshot_text(world);
+    const HaEnv *env = ha_host_env(socket->host);
     JsonObject *ok = json_object_new();
 
     json_object_set_string_member(ok, "node", env->node);
@@ -30,7 +28,30 @@ op_world(CfsRequest *request, gpointer data)
     json_object_set_int_member(ok, "nodes", env->timing->nodes);
     json_object_set_int_member(ok, "lapse_ms", env->timing->lapse_ms);
     json_object_set_string_member(ok, "snapshot", snapshot);
-    cfs_request_ok(request, ok);
+    return ok;
+}
+
+static void
+answer_all(gpointer data)
+{
+    CrmSocket *socket = data;
+    HaEnv *env = ha_host_env(socket->host);
+    g_autofree char *snapshot = ha_snapshot_text(env->read(env));
+    CfsRequest *request;
+
+    while ((request = g_queue_pop_head(&socket->asking)) != NULL) {
+        cfs_request_ok(request, world_answer(socket, snapshot));
+    }
+}
+
+/* Who has just changed something asks what comes of it: the manager's last look is too old. */
+static void
+op_world(CfsRequest *request, gpointer data)
+{
+    CrmSocket *socket = data;
+
+    g_queue_push_tail(&socket->asking, request);
+    ha_host_catch_up(socket->host, answer_all, socket);
 }
 
 static const CfsOp ops[] = {
@@ -74,6 +95,10 @@ void
 crm_socket_free(CrmSocket *socket)
 {
     if (socket != NULL) {
+        if (!g_queue_is_empty(&socket->asking)) {
+            answer_all(socket);
+        }
+        ha_host_catch_up(socket->host, NULL, NULL);
         cfs_server_free(socket->server);
         g_free(socket);
     }

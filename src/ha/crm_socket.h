@@ -16,7 +16,8 @@ void crm_socket_free(CrmSocket *socket);
  * crm_world_ask:
  * @timing: (out): as it is in force there
  *
- * Waits. Returns: (transfer full): the snapshot of this node's manager; NULL with
+ * Waits. Returns: (transfer full): the snapshot of this node's manager, with every change that
+ * this node showed when it was asked; NULL with
  *   Q_ERROR_UNREACHABLE: quorate-crmd does not run here
  */
 HaWorld *crm_world_ask(HaTiming *timing, GError **error);

@@ -130,12 +130,35 @@ ha_host_run(HaHost *host, const HaManager *calls, gpointer manager)
 /* ------------------------------------------------------------------ news */
 
 static void
+tell_current(HaHost *host)
+{
+    void (*current)(gpointer data) = host->current;
+
+    if (current != NULL) {
+        host->current = NULL;
+        host->rebuild_ms = 0;
+        current(host->current_data);
+    }
+}
+
+void
+ha_host_catch_up(HaHost *host, void (*current)(gpointer data), gpointer data)
+{
+    host->current = current;
+    host->current_data = data;
+    if (!ha_mirror_catch_up(host->mirror)) {
+        tell_current(host);
+    }
+}
+
+static void
 on_mirror_news(bool differs, gpointer data)
 {
     HaHost *host = data;
 
     host->dirty = host->dirty || differs;
     ha_host_settle_commits(host);
+    tell_current(host);
     if (differs) {
         ha_host_step_soon(host);
     }

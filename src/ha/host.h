@@ -34,6 +34,10 @@ void ha_host_run(HaHost *host, const HaManager *calls, gpointer manager);
 
 void ha_host_step_soon(HaHost *host);
 
+/** ha_host_catch_up: calls @current once, when the world that is read has every change that this
+ * node shows now; at once if the cluster filesystem is away. Replaces a call that still waits. */
+void ha_host_catch_up(HaHost *host, void (*current)(gpointer data), gpointer data);
+
 /** ha_host_panicked: the kernel of a guest here said so; a failure of its service if it is probed.
  */
 void ha_host_panicked(HaHost *host, uint32_t vmid);

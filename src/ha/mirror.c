@@ -278,6 +278,19 @@ ha_mirror_look(HaMirror *mirror)
     }
 }
 
+bool
+ha_mirror_catch_up(HaMirror *mirror)
+{
+    if (mirror->connected) {
+        /* Any question does: the watch has told of earlier changes before its answer comes. */
+        want(mirror, ASK_MEMBERS, NULL);
+        want(mirror, ASK_QUORUM, NULL);
+        mirror->told = true;
+        pump(mirror);
+    }
+    return mirror->connected;
+}
+
 /* ------------------------------------------------------------------ answers */
 
 static void

@@ -67,6 +67,10 @@ bool ha_mirror_witness(const HaMirror *mirror); /* one is in force */
 /** ha_mirror_look: asks for members, quorum and leases now, without waiting for the next look. */
 void ha_mirror_look(HaMirror *mirror);
 
+/** ha_mirror_catch_up: there will be news, even if nothing differs, when all is here that this node
+ * shows now. Returns: false: not connected, and no news will come of it */
+bool ha_mirror_catch_up(HaMirror *mirror);
+
 /* [E,S] of the control socket; absent: {0,0}. */
 HaGeneration ha_generation_from_json(JsonObject *object, const char *name);
 void ha_generation_to_json(JsonObject *object, const char *name, HaGeneration generation);
