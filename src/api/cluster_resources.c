@@ -52,6 +52,7 @@ static const ApiColumn resources_columns[] = {
     { "diskread",   API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Read since it started." },
     { "diskwrite",  API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Written since it started." },
     { "template",   API_BOOLEAN, .optional = true, .doc = "Is it a template?" },
+    { "qmpstatus",  API_STRING,  .optional = true, .doc = "Why a running guest stands still: paused, io-error, …" },
     { "hastate",    API_STRING,  .optional = true, .doc = "State for high availability." },
     { "lock",       API_STRING,  .optional = true, .doc = "Operation under way." },
     { "pool",       API_STRING,  .optional = true, .doc = "Its pool." },

@@ -17,11 +17,12 @@ struct GuestSteward {
     GuestWatch *watch;
     GuestWatchFunc notify;
     gpointer data;
-    CfsClient *cfs; /* only to hear of quorum */
+    CfsClient *cfs; /* to hear of quorum, and to tell who stands still */
     guint round_source, soon_source, still_source, balloon_source;
     bool busy, again; /* a look is under way; another one is wanted after it */
     bool boots;       /* guests are started with the node, which takes as long as they ask for */
     bool balloons;    /* a round of ballooning is under way */
+    bool halted;      /* the cluster was told last of guests that stand still */
     int refs;         /* the daemon, and what is under way */
 };
 
@@ -186,6 +187,32 @@ look_at_balloons(gpointer data)
 }
 
 static void
+on_told(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
+{
+    /* What was lost with the connection is told again when it is made anew. */
+}
+
+static void
+tell_halted(GuestSteward *steward)
+{
+    const char *node = cfs_client_node(steward->cfs);
+
+    if (node == NULL) {
+        return; /* told when the connection is made */
+    }
+    g_autoptr(JsonObject) value = json_object_new();
+    JsonObject *guests = guest_watch_halted(steward->watch);
+    steward->halted = json_object_get_size(guests) > 0;
+    json_object_set_string_member(value, "node", node);
+    json_object_set_object_member(value, "guests", guests);
+    g_autofree char *text = q_json_object_text(value, Q_JSON_COMPACT);
+    JsonObject *arguments = json_object_new();
+    json_object_set_string_member(arguments, "key", GUEST_HALTED_KEY);
+    json_object_set_string_member(arguments, "text", text);
+    cfs_client_send(steward->cfs, "status.set", arguments, on_told, NULL);
+}
+
+static void
 on_event(uint32_t vmid, GuestWatchEvent event, gpointer data)
 {
     GuestSteward *steward = data;
@@ -197,6 +224,9 @@ on_event(uint32_t vmid, GuestWatchEvent event, gpointer data)
         guest_storage_note(vmid);
     } else if (event == GUEST_WATCH_ENDED && steward->soon_source == 0) {
         steward->soon_source = g_timeout_add(SOON_MS, look_soon, steward);
+    }
+    if (event == GUEST_WATCH_HALT || (event == GUEST_WATCH_ENDED && steward->halted)) {
+        tell_halted(steward);
     }
     if (steward->notify != NULL) {
         steward->notify(vmid, event, steward->data);
@@ -223,6 +253,7 @@ on_cluster(CfsClient *client, JsonObject *message, gpointer data)
 static void
 on_connected(CfsClient *client, gpointer data)
 {
+    tell_halted(data);
     guest_steward_look(data);
 }
 

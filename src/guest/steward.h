@@ -8,6 +8,9 @@
  */
 typedef struct GuestSteward GuestSteward;
 
+/* Its status key: {"node": NODE, "guests": as guest_watch_halted()}. */
+#define GUEST_HALTED_KEY "halted"
+
 /** guest_steward_new: @notify (nullable): told of each event, as by guest_watch_new(). */
 GuestSteward *guest_steward_new(const char *program, GuestWatchFunc notify, gpointer data);
 

@@ -24,6 +24,7 @@ typedef struct {
     int pid_fd, socket;
     guint pid_source, socket_source, kill_source;
     GString *input;
+    const char *halt; /* static: why it stands still; NULL: it does not */
 } Watched;
 
 struct GuestWatch {
@@ -87,8 +88,25 @@ say(Watched *guest, const char *command)
 }
 
 static void
+take_status(Watched *guest, const char *status)
+{
+    static const char *const halts[] = { "paused",         "suspended",      "io-error",
+                                         "guest-panicked", "internal-error", "watchdog" };
+    const char *halt = NULL;
+
+    for (size_t i = 0; i < G_N_ELEMENTS(halts); i++) {
+        halt = strcmp(status, halts[i]) == 0 ? halts[i] : halt;
+    }
+    if (halt != guest->halt) {
+        guest->halt = halt;
+        tell(guest, GUEST_WATCH_HALT);
+    }
+}
+
+static void
 handle_event(Watched *guest, JsonObject *message)
 {
+    static const char *const changes[] = { "STOP", "RESUME", "SUSPEND", "WAKEUP", NULL };
     const char *name = q_json_string(message, "event", NULL);
 
     if (json_object_has_member(message, "QMP")) {
@@ -97,13 +115,17 @@ handle_event(Watched *guest, JsonObject *message)
         return;
     }
     JsonObject *answer = q_json_object(message, "return");
-    bool is_off = answer != NULL && strcmp(q_json_string(answer, "status", ""), "shutdown") == 0;
-    if (g_strcmp0(name, "SHUTDOWN") == 0 || is_off) {
+    const char *status = answer != NULL ? q_json_string(answer, "status", NULL) : NULL;
+    if (g_strcmp0(name, "SHUTDOWN") == 0 || g_strcmp0(status, "shutdown") == 0) {
         if (guest->kill_source == 0) {
             guest->kill_source = g_timeout_add_seconds(QUIT_S, kill_now, guest);
             tell(guest, GUEST_WATCH_SHUTDOWN);
         }
         say(guest, "quit");
+    } else if (status != NULL) {
+        take_status(guest, status);
+    } else if (name != NULL && g_strv_contains(changes, name)) {
+        say(guest, "query-status"); /* the event does not say why */
     } else if (g_strcmp0(name, "GUEST_PANICKED") == 0) {
         tell(guest, GUEST_WATCH_PANICKED);
     } else if (g_strcmp0(name, "BLOCK_IO_ERROR") == 0) {
@@ -255,6 +277,24 @@ guest_watch_new(GuestWatchFunc notify, gpointer data)
     watch->scan_source = g_timeout_add_seconds(SCAN_S, scan, watch);
     scan(watch);
     return watch;
+}
+
+JsonObject *
+guest_watch_halted(const GuestWatch *watch)
+{
+    JsonObject *halted = json_object_new();
+    GHashTableIter iter;
+    gpointer value;
+
+    g_hash_table_iter_init(&iter, watch->guests);
+    while (g_hash_table_iter_next(&iter, NULL, &value)) {
+        const Watched *guest = value;
+        if (guest->halt != NULL) {
+            g_autofree char *vmid = g_strdup_printf("%u", guest->vmid);
+            json_object_set_string_member(halted, vmid, guest->halt);
+        }
+    }
+    return halted;
 }
 
 void

@@ -1,6 +1,5 @@
 #pragma once
-#include <glib.h>
-#include "base/error.h"
+#include "base/json.h"
 
 /*
  * Watches every guest of this node from a daemon's main loop, without ever waiting: tells when one
@@ -15,6 +14,7 @@ typedef enum {
     GUEST_WATCH_SHUTDOWN, /* the guest powered itself off, QEMU is told to quit */
     GUEST_WATCH_PANICKED, /* the guest's kernel said so (pvpanic) */
     GUEST_WATCH_IO_ERROR, /* paused by an error of its storage */
+    GUEST_WATCH_HALT,     /* it has come to stand still, or goes on: guest_watch_halted() */
     GUEST_WATCH_ENDED,    /* its process is gone: guest_reconcile() clears its record */
 } GuestWatchEvent;
 
@@ -22,3 +22,7 @@ typedef void (*GuestWatchFunc)(uint32_t vmid, GuestWatchEvent event, gpointer da
 
 GuestWatch *guest_watch_new(GuestWatchFunc notify, gpointer data);
 void guest_watch_free(GuestWatch *watch);
+
+/** guest_watch_halted: guests that stand still until something is done about it, not those that do
+ * for a moment of a start or a move. Returns: (transfer full): {VMID: QEMU's word for its state} */
+JsonObject *guest_watch_halted(const GuestWatch *watch);

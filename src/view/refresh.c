@@ -10,7 +10,7 @@
 typedef struct {
     uint64_t version;
     int64_t sampled_at_s;
-    const char *status, *state, *pool; /* static or interned */
+    const char *status, *halt, *state, *pool; /* static or interned */
     bool seen;
 } Inputs;
 
@@ -115,6 +115,20 @@ guest_status(const ClusterView *view, GHashTable *running, uint32_t vmid, const 
     return runs_on != NULL ? "running" : "stopped";
 }
 
+/* Returns: interned, or NULL */
+static const char *
+guest_halt(const ClusterView *view, const ViewGuestFacts *facts)
+{
+    JsonObject *halted = g_hash_table_lookup(view->halted, facts->node);
+
+    if (halted == NULL || json_object_get_size(halted) == 0
+        || strcmp(facts->status, "running") != 0) {
+        return NULL;
+    }
+    g_autofree char *vmid = g_strdup_printf("%u", facts->vmid);
+    return g_intern_string(q_json_string(halted, vmid, NULL));
+}
+
 /* "nodes/node1/qemu-server/100.conf" */
 static bool
 split_guest_path(const char *path, const char **node, const char **type, uint32_t *vmid)
@@ -145,13 +159,19 @@ refresh_guest(ClusterView *view, const char *path, GHashTable *running, GPtrArra
     g_autofree char *key = g_strdup_printf("pve-vm-9.0/%u", facts.vmid);
     facts.figures = g_hash_table_lookup(view->figures, key);
     facts.status = guest_status(view, running, facts.vmid, facts.node);
+    facts.halt = guest_halt(view, &facts);
     facts.state = g_hash_table_lookup(view->states, sid);
     facts.pool = g_hash_table_lookup(view->pools, GUINT_TO_POINTER(facts.vmid));
-    Inputs now = { file->version, facts.figures != NULL ? facts.figures->time_s : 0,
-                   facts.status,  facts.state,
-                   facts.pool,    true };
+    Inputs now = { .version = file->version,
+                   .sampled_at_s = facts.figures != NULL ? facts.figures->time_s : 0,
+                   .status = facts.status,
+                   .halt = facts.halt,
+                   .state = facts.state,
+                   .pool = facts.pool,
+                   .seen = true };
     if (inputs != NULL && inputs->version == now.version && inputs->sampled_at_s == now.sampled_at_s
-        && inputs->status == now.status && inputs->state == now.state && inputs->pool == now.pool) {
+        && inputs->status == now.status && inputs->halt == now.halt && inputs->state == now.state
+        && inputs->pool == now.pool) {
         inputs->seen = true;
         return;
     }

@@ -154,6 +154,7 @@ view_guest_row(const ViewGuest *guest, const ViewGuestFacts *facts)
     put_text(out, "node", facts->node);
     put_text(out, "name", guest->name != NULL ? guest->name : name);
     put_text(out, "status", facts->status);
+    put_text(out, "qmpstatus", facts->halt);
     put_int(out, "template", guest->template);
     put_int(out, "maxcpu", guest->cpus);
     put_int(out, "maxmem", guest->memory_bytes);

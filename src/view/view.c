@@ -2,6 +2,7 @@
 #include <string.h>
 #include "base/sorted.h"
 #include "cfs/frame.h"
+#include "guest/steward.h"
 
 enum {
     REFRESH_MS = 50,    /* changes of one moment come together */
@@ -22,7 +23,8 @@ on_refresh(gpointer data)
     GPtrArray *parts = view_parts_new();
 
     view->refresh_source = 0;
-    if (!ha_mirror_alive(view->mirror) || !view->users_read || !view->figures_read) {
+    if (!ha_mirror_alive(view->mirror) || !view->users_read || !view->figures_read
+        || (!view->ready && view->halted_asked > 0)) {
         g_ptr_array_unref(parts);
         return G_SOURCE_REMOVE;
     }
@@ -45,14 +47,6 @@ refresh_soon(ClusterView *view)
 {
     if (view->refresh_source == 0) {
         view->refresh_source = g_timeout_add(view->ready ? REFRESH_MS : 0, on_refresh, view);
-    }
-}
-
-static void
-on_news(bool differs, gpointer data)
-{
-    if (differs) {
-        refresh_soon(data);
     }
 }
 
@@ -233,13 +227,73 @@ on_jobs(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
 }
 
 static void
-ask_status(ClusterView *view, JsonArray *pair, CfsReplyFunc reply)
+ask_status(ClusterView *view, const char *node, const char *key, CfsReplyFunc reply)
 {
     JsonObject *arguments = json_object_new();
 
-    json_object_set_string_member(arguments, "node", json_array_get_string_element(pair, 0));
-    json_object_set_string_member(arguments, "key", json_array_get_string_element(pair, 1));
+    json_object_set_string_member(arguments, "node", node);
+    json_object_set_string_member(arguments, "key", key);
     cfs_client_send(view->cfs, "status.get", arguments, reply, view);
+}
+
+/* ------------------------------------------------------------------ guests that stand still */
+
+static void
+on_halted(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
+{
+    ClusterView *view = data;
+    g_autoptr(JsonObject) told =
+        ok != NULL ? q_json_parse_object(q_json_string(ok, "text", ""), -1, NULL) : NULL;
+    JsonObject *guests = told != NULL ? q_json_object(told, "guests") : NULL;
+
+    view->halted_asked--;
+    view->halted_due |= g_error_matches(error, Q_ERROR, Q_ERROR_BUSY);
+    if (guests != NULL) {
+        g_hash_table_replace(view->halted, g_strdup(q_json_string(told, "node", "")),
+                             json_object_ref(guests));
+    }
+    if (ok != NULL || g_error_matches(error, Q_ERROR, Q_ERROR_NOT_FOUND)) {
+        refresh_soon(view);
+    }
+}
+
+static void
+ask_halted(ClusterView *view, const char *node)
+{
+    view->halted_asked++;
+    ask_status(view, node, GUEST_HALTED_KEY, on_halted);
+}
+
+/* The watch tells of changes only. */
+static void
+ask_all_halted(ClusterView *view)
+{
+    JsonObject *members = ha_mirror_members(view->mirror);
+    JsonObject *list = members != NULL ? q_json_object(members, "nodelist") : NULL;
+    g_autoptr(GList) nodes = list != NULL ? json_object_get_members(list) : NULL;
+
+    view->halted_due = false;
+    if (nodes == NULL) {
+        ask_halted(view, cfs_client_node(view->cfs)); /* it stands alone */
+    }
+    for (GList *node = nodes; node != NULL; node = node->next) {
+        ask_halted(view, node->data);
+    }
+}
+
+/* ------------------------------------------------------------------ news */
+
+static void
+on_news(bool differs, gpointer data)
+{
+    ClusterView *view = data;
+
+    if (view->halted_due && ha_mirror_alive(view->mirror)) {
+        ask_all_halted(view);
+    }
+    if (differs) {
+        refresh_soon(view);
+    }
 }
 
 /* @pairs: [[NODE, KEY], …] */
@@ -248,15 +302,18 @@ take_status(ClusterView *view, JsonArray *pairs)
 {
     for (guint i = 0; i < json_array_get_length(pairs); i++) {
         JsonArray *pair = json_array_get_array_element(pairs, i);
+        const char *node = json_array_get_string_element(pair, 0);
         const char *key = json_array_get_string_element(pair, 1);
         if (g_str_has_prefix(key, "rrd/")) {
             figures_soon(view);
         } else if (strcmp(key, "tasklist") == 0) {
-            ask_status(view, pair, on_tasks);
+            ask_status(view, node, key, on_tasks);
         } else if (strcmp(key, VIEW_TAILS_KEY) == 0) {
-            ask_status(view, pair, on_tails);
+            ask_status(view, node, key, on_tails);
         } else if (strcmp(key, "replication") == 0) {
-            ask_status(view, pair, on_jobs);
+            ask_status(view, node, key, on_jobs);
+        } else if (strcmp(key, GUEST_HALTED_KEY) == 0) {
+            ask_halted(view, node);
         }
     }
 }
@@ -334,6 +391,7 @@ on_watch(CfsClient *client, JsonObject *message, gpointer data)
     ClusterView *view = data;
 
     if (message == NULL || q_json_bool(message, "reread", false)) {
+        view->halted_due = true;
         ask_users(view);
         ask(view, "get", "path", ".rrd", on_figures);
         return;
@@ -351,6 +409,7 @@ on_connected(CfsClient *client, gpointer data)
 {
     ClusterView *view = data;
 
+    view->halted_due = true;
     ha_mirror_connected(view->mirror);
     if (view->tails != NULL) {
         ask(view, "status.get", "key", "tasklist", on_tasks); /* tasks outlive this daemon */
@@ -386,6 +445,8 @@ view_new(const char *program)
         g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)g_hash_table_unref);
     view->jobs = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     view->storages = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    view->halted =
+        g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)json_object_unref);
     view->rows =
         g_hash_table_new_full(g_str_hash, g_str_equal, NULL, (GDestroyNotify)view_row_free);
     view->rights = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
@@ -422,6 +483,7 @@ view_free(ClusterView *view)
     g_hash_table_unref(view->tasks);
     g_hash_table_unref(view->jobs);
     g_hash_table_unref(view->storages);
+    g_hash_table_unref(view->halted);
     g_clear_pointer(&view->log, g_hash_table_unref);
     g_clear_pointer(&view->order, g_ptr_array_unref);
     g_hash_table_unref(view->rows);

@@ -43,6 +43,7 @@ typedef struct {
     uint32_t vmid;
     const char *node, *type;    /* "qemu", "lxc" */
     const char *status;         /* running, stopped, unknown; static */
+    const char *halt;           /* (nullable): why it stands still, though it has a process */
     const char *state, *pool;   /* (nullable): of HA; its pool */
     const ViewFigures *figures; /* (nullable) */
 } ViewGuestFacts;
@@ -122,6 +123,9 @@ struct ClusterView {
     GHashTable *tasks;    /* node → GHashTable of UPID → its row as text */
     GHashTable *jobs;     /* of replication: id → its row as text */
     GHashTable *storages; /* id of a row → its status as told, interned */
+    GHashTable *halted;   /* node → JsonObject: its guests that stand still */
+    bool halted_due;      /* all nodes are to be asked for that */
+    int halted_asked;     /* answers under way */
     GHashTable *log;      /* entries of the last look; NULL: none yet */
     int quorate;          /* as told; -1: nothing yet */
     bool users_read, figures_read;

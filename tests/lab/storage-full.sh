@@ -3,6 +3,7 @@
 . "$(dirname "$0")/lib.sh"
 
 status_is() { [ "$(on node1 qm status 100)" = "status: $1" ]; }
+listed_as() { [ "$(on node1 pvesh get /cluster/resources --type vm --output-format json | jq -r '.[0] | .qmpstatus // .status')" = "$1" ]; }
 refused() { ! said=$("$@" 2>&1); }
 
 lab_up 1
@@ -19,7 +20,9 @@ within 90 guest_beats 100;                         ok "a guest writes there"
 boot=$(guest_boot_id 100)
 on node1 sh -c 'head -c 400M /dev/zero > /run/small/filler' 2> /dev/null
 within 60 status_is io-error;                      ok "the storage is full: it stands still"
+within 20 listed_as io-error;                      ok "and the cluster's list says so"
 on node1 rm /run/small/filler
 within 130 status_is running;                      ok "it goes on when there is room ($took_ms ms)"
+within 20 listed_as running;                       ok "in the list, too"
 within 10 guest_beats 100;                         ok "and works"
 same "$(guest_boot_id 100)" "$boot"                "as if nothing had been"

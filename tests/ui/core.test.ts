@@ -9,7 +9,7 @@ import {
     parseProperties,
     toStored,
 } from '../../ui/src/core/properties.ts';
-import { guestState, isMissing, parseFilter, searchKey, type Resource } from '../../ui/src/core/resource.ts';
+import { guestState, isMissing, isStuck, parseFilter, searchKey, type Resource } from '../../ui/src/core/resource.ts';
 import { consentText, secondFactor, storedConsent } from '../../ui/src/core/login.ts';
 import { isLate } from '../../ui/src/core/replication.ts';
 import { progressOf } from '../../ui/src/core/progress.ts';
@@ -120,10 +120,18 @@ const calm: Facts = {
     services: [],
     disarmed: false,
     missing: [],
+    stuck: [],
     storagesAway: [],
     replicationsFailing: [],
     replicationsLate: [],
 };
+
+test('a guest that stands still is not shown as running, and alarms unless somebody paused it', () => {
+    assert.equal(guestState(guest(1, { status: 'running', qmpstatus: 'paused' })), 'paused');
+    assert.equal(isStuck(guest(1, { status: 'running', qmpstatus: 'paused' })), false);
+    assert.equal(isStuck(guest(1, { status: 'running', qmpstatus: 'io-error' })), true);
+    assert.equal(judge({ ...calm, stuck: [{ vmid: 1, name: 'db', state: 'io-error' }] }).level, 'bad');
+});
 
 test('SSH keys are shown as they are typed', () => {
     const keys = 'ssh-ed25519 AAAA+b/c= ada@home\nssh-rsa AAAB 100%';

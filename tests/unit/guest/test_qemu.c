@@ -149,7 +149,7 @@ on_event(uint32_t vmid, GuestWatchEvent event, gpointer data)
 
     static const char letters[] = {
         [GUEST_WATCH_FOUND] = 'f',    [GUEST_WATCH_SHUTDOWN] = 's', [GUEST_WATCH_PANICKED] = 'p',
-        [GUEST_WATCH_IO_ERROR] = 'i', [GUEST_WATCH_ENDED] = 'e',
+        [GUEST_WATCH_IO_ERROR] = 'i', [GUEST_WATCH_HALT] = 'h',     [GUEST_WATCH_ENDED] = 'e',
     };
 
     if (vmid == VMID) {

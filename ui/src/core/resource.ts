@@ -4,6 +4,8 @@ export interface Resource {
     type: 'qemu' | 'lxc' | 'node' | 'storage' | 'pool' | 'sdn' | 'network';
     node?: string;
     status?: string;
+    /** why a guest that has a process stands still */
+    qmpstatus?: string;
     name?: string;
     vmid?: number;
     template?: number;
@@ -34,8 +36,12 @@ export function guestState(row: Resource): string {
     if (['error', 'fence', 'recovery', 'recovery-held'].includes(row.hastate ?? '')) return row.hastate!;
     if (row.hastate === 'migrate' || row.lock === 'migrate') return 'migrate';
     if (row.template) return 'template';
-    return row.status ?? 'unknown';
+    return row.qmpstatus ?? row.status ?? 'unknown';
 }
+
+/** It stands still, and nobody has asked for that. */
+export const isStuck = (row: Resource) =>
+    row.qmpstatus !== undefined && !['paused', 'suspended'].includes(row.qmpstatus);
 
 /** Should run by HA, but does not. */
 export const isMissing = (row: Resource) =>

@@ -21,6 +21,8 @@ export interface Facts {
     services: { sid: string; state: string }[];
     disarmed: boolean;
     missing: { vmid: number; name: string }[];
+    /** state: as QEMU calls it */
+    stuck: { vmid: number; name: string; state: string }[];
     storagesAway: { storage: string; node: string }[];
     replicationsFailing: { id: string; guest: number }[];
     /** ids of jobs: "100-0" */
@@ -59,6 +61,13 @@ export function judge(facts: Facts): Verdict {
     }
     for (const { vmid, name } of facts.missing) {
         add('bad', later('Guest {vmid} ({name}) should run but does not'), `/guest/${vmid}`, { vmid, name });
+    }
+    for (const { vmid, name, state } of facts.stuck) {
+        const text =
+            state === 'io-error'
+                ? later('Guest {vmid} ({name}) stands still: its storage is full or fails')
+                : later('Guest {vmid} ({name}) stands still: {state}');
+        add('bad', text, `/guest/${vmid}`, { vmid, name, state });
     }
     if (facts.disarmed) add('warn', later('High availability is disarmed: no guest is restarted elsewhere'), '/dc/ha');
     else if (facts.quorate && facts.oneMayFail === false)

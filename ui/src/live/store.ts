@@ -2,7 +2,7 @@ import { batch, computed, signal } from '@preact/signals';
 import { attempt, call, clusterTime, loginNeeded, session } from '../api/call.ts';
 import { applyRows, type StreamEvent } from '../core/events.ts';
 import { isLate } from '../core/replication.ts';
-import { isGuest, isMissing, type Resource } from '../core/resource.ts';
+import { isGuest, isMissing, isStuck, type Resource } from '../core/resource.ts';
 import { judge, type Verdict } from '../core/safety.ts';
 import { compare } from '../core/text.ts';
 import { asked, liveness, startStream } from './stream.ts';
@@ -112,6 +112,9 @@ export const verdict = computed((): Verdict =>
         missing: guests.value
             .filter((row) => isMissing(row) && row.hastate === 'started')
             .map((row) => ({ vmid: row.vmid!, name: row.name ?? '' })),
+        stuck: guests.value
+            .filter(isStuck)
+            .map((row) => ({ vmid: row.vmid!, name: row.name ?? '', state: row.qmpstatus! })),
         storagesAway: storages.value
             .filter((row) => row.status === 'unknown' && onlineNodes.value.includes(row.node!))
             .map((row) => ({ storage: row.storage!, node: row.node! })),

@@ -76,7 +76,8 @@ function Summary({ guest }: { guest: Resource }) {
                                         <State
                                             of={now.qmpstatus === 'paused' ? 'paused' : guestState(guest)}
                                             text={
-                                                now.qmpstatus && ![guest.status, 'paused'].includes(now.qmpstatus)
+                                                now.qmpstatus &&
+                                                ![guest.status, guest.qmpstatus, 'paused'].includes(now.qmpstatus)
                                                     ? now.qmpstatus
                                                     : undefined
                                             }

@@ -1,7 +1,7 @@
 import { computed, signal } from '@preact/signals';
 import { useMemo, useState } from 'preact/hooks';
 import { call } from '../api/call.ts';
-import { guestState, isMissing, parseFilter, searchKey, tagsOf, type Resource } from '../core/resource.ts';
+import { guestState, isMissing, isStuck, parseFilter, searchKey, tagsOf, type Resource } from '../core/resource.ts';
 import { bytes, duration, percent } from '../core/text.ts';
 import { go, query, setQuery } from '../live/route.ts';
 import { guestOf, guests, onlineNodes } from '../live/store.ts';
@@ -21,7 +21,7 @@ const columns = computed((): Column<Resource>[] => [
         key: 'state',
         title: t('State'),
         width: '9rem',
-        value: (row) => `${isMissing(row) ? 0 : 1} ${guestState(row)}`,
+        value: (row) => `${isMissing(row) || isStuck(row) ? 0 : 1} ${guestState(row)}`,
         cell: (row) => <State of={guestState(row)} />,
     },
     {
@@ -297,7 +297,7 @@ export function Guests({ node }: { node?: string }) {
                 onSelect={select}
                 onOpen={(row) => go(`/guest/${row.vmid}`)}
                 onMenu={(row, event) => openMenu(event, guestActions(guestOf(row.vmid!) ?? row))}
-                tone={(row) => (isMissing(row) ? 'bad-row' : undefined)}
+                tone={(row) => (isMissing(row) || isStuck(row) ? 'bad-row' : undefined)}
                 empty={
                     guests.value.length > 0 ? (
                         <p>{t('No guest matches the filter.')}</p>

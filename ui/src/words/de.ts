@@ -21,6 +21,9 @@ export const de: Record<string, string> = {
     'Node {name} does not answer': 'Knoten {name} antwortet nicht',
     'Node {name} is down': 'Knoten {name} ist ausgefallen',
     '{sid} is in state {state}': '{sid} ist im Zustand {state}',
+    'Guest {vmid} ({name}) stands still: its storage is full or fails':
+        'Gast {vmid} ({name}) steht still: sein Speicher ist voll oder gestört',
+    'Guest {vmid} ({name}) stands still: {state}': 'Gast {vmid} ({name}) steht still: {state}',
     'Guest {vmid} ({name}) should run but does not': 'Gast {vmid} ({name}) sollte laufen, läuft aber nicht',
     'High availability is disarmed: no guest is restarted elsewhere':
         'Hochverfügbarkeit ist entschärft: Kein Gast wird anderswo neu gestartet',
@@ -806,6 +809,8 @@ export const de: Record<string, string> = {
     template: 'Vorlage',
     idle: 'untätig',
     paused: 'angehalten',
+    'storage error': 'Speicherfehler',
+    crashed: 'abgestürzt',
     suspended: 'schläft',
     maintenance: 'Wartung',
     warnings: 'Warnungen',
