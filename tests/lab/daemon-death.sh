@@ -9,7 +9,8 @@ trap 'rm -rf "$folder"; lab_end' EXIT
 guest_pid() { lab status --json | jq -r --argjson v "$1" '.guests[] | select(.vmid == $v) | .pid'; }
 pid1() { lab status --json | jq -r --arg n "$1" '.nodes[] | select(.node == $n) | .pid'; }
 
-# write_loop NODE: overwrites 20 files in turn, and journals what was acknowledged.
+# write_loop NODE: overwrites files in turn, and journals what was acknowledged. Every fifth file is written
+# once: the loss of the others is covered up by the next write to them.
 write_loop() {
     exec python3 - "$1" "$(pid1 "$1")" "$folder/$1" << 'PYTHON'
 import os, sys, time
@@ -18,7 +19,7 @@ where, number, last = os.path.join(f"/proc/{pid}/root", "etc/pve/load"), 0, time
 with open(journal, "w", buffering=1) as done:
     while os.path.exists(f"/proc/{pid}"):
         number += 1
-        name = f"{node}-{number % 20}"
+        name = f"{node}-{number % 20}" if number % 5 else f"{node}-once-{number}"
         try:
             handle = os.open(f"{where}/{name}", os.O_WRONLY | os.O_CREAT | os.O_TRUNC)
             try:
@@ -52,7 +53,7 @@ lost() { # acknowledged, but not there
     for node in node1 node2 node3; do
         cat "$folder"/node? | awk '{ if ($2 > m[$1]) m[$1] = $2 } END { for (f in m) print f, m[f] }' |
             on_stdin "$node" sh -c 'cd /etc/pve/load && while read -r name number; do
-                read -r found < "$name"; [ "${found:-0}" -ge "$number" ] || echo "$(hostname): $name: $number, found $found"; done'
+                found=; read -r found < "$name"; [ "${found:-0}" -ge "$number" ] || echo "$(hostname): $name: $number, found $found"; done'
     done
 }
 on_stdin() { local node=$1; shift; lab exec "$node" -- "$@"; }
