@@ -6,12 +6,12 @@ shared_lab_tests = [
   'maintenance', 'ha-freeze', 'fence-device', 'recover', 'pvecm-join', 'pvecm-kill', 'access', 'bad-input',
   'api-rights', 'api-cluster', 'api-edges', 'guest-life', 'guest-cut', 'storage', 'storage-full', 'guest-day', 'chaos',
 ]
-# … and those that look at how long things take, one after the other.
+# … and those that look at how long things take, one after the other: last, as all others must end before each.
 lab_tests = ['ha-failover', 'daemon-death']
 foreach name : shared_lab_tests + lab_tests
   test(name, find_program(name == 'chaos' ? name : name + '.sh'), args: [meson.project_build_root()],
     suite: ['lab'] + (name == 'guest-life' ? ['lab-smoke'] : []), is_parallel: name in shared_lab_tests,
-    timeout: 900)
+    priority: name in shared_lab_tests ? 0 : -1, timeout: 900)
 endforeach
 test('migrate-faults', find_program('migrate-faults'), args: [meson.project_build_root(), 'short'],
   suite: 'lab', timeout: 600)

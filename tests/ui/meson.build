@@ -4,7 +4,7 @@ if node.found() and npm.found()
   test('ui-units', find_program('units'), suite: 'ui', env: ui_env, protocol: 'tap')
   test('ui-types', find_program('types'), suite: 'ui', env: ui_env, protocol: 'tap', timeout: 300)
   test('ui-journeys', find_program('journeys'), args: ['journeys.browser.ts'], suite: 'lab', env: ui_env,
-    is_parallel: false, timeout: 900)
+    is_parallel: false, priority: -1, timeout: 900)
   # All of them in `make soak`, the gate's too: each file on a lab of its own.
   ui_soak = {
     'soak-ui': ['journeys.browser.ts'],
