@@ -2,7 +2,9 @@
 #include <gio/gio.h>
 #include <string.h>
 #include <unistd.h>
+#include "cfs/core/config.h"
 #include "cluster/corosync_conf.h"
+#include "cluster/votequorum.h"
 #include "sys/file.h"
 #include "sys/log.h"
 #include "sys/process.h"
@@ -10,6 +12,8 @@
 enum {
     RELOAD_AFTER_US = 1000000, /* by then the others have their file too */
     RELOAD_MS = 30000,
+    MAKE_UP_AFTER_MS = 5000, /* for a reload that did not come, */
+    MAKE_UP_STEP_MS = 250,   /* and so much later by node id: one is enough */
 };
 
 #define TREE_PATH "corosync.conf"
@@ -20,6 +24,7 @@ struct CfsPropagate {
     bool running;
     bool again;  /* it changed once more meanwhile */
     bool reload; /* the change was made here */
+    guint make_up_source;
 };
 
 /* ------------------------------------------------------------------ in the thread */
@@ -28,6 +33,7 @@ typedef struct {
     char *path;
     char *text;
     bool reload;
+    bool make_up; /* the file has long been there: reload if Corosync has not */
 } Job;
 
 static void
@@ -61,13 +67,33 @@ is_newer(const Job *job, const char *present)
     return true;
 }
 
+static bool
+is_unread(const Job *job, const char *present)
+{
+    g_autoptr(CorosyncConf) conf =
+        g_strcmp0(job->text, present) == 0 ? corosync_conf_parse(present, NULL) : NULL;
+    uint64_t running = conf != NULL ? cluster_running_version() : 0;
+
+    return running > 0 && running < (uint64_t)corosync_conf_version(conf);
+}
+
+static void
+reload_all(void)
+{
+    const char *argv[] = { "corosync-cfgtool", "-R", NULL };
+    g_autoptr(GError) error = NULL;
+
+    if (!q_run_ok(argv, &(QRunOptions){ .timeout_ms = RELOAD_MS }, NULL, &error)) {
+        q_warn("Corosync did not reload: %s; run 'corosync-cfgtool -R'", error->message);
+    }
+}
+
 static void
 propagate_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancellable)
 {
     const Job *job = data;
     g_autofree char *present = q_file_read(job->path, TREE_FILE_MAX, NULL, NULL);
     g_autoptr(GError) error = NULL;
-    const char *reload[] = { "corosync-cfgtool", "-R", NULL };
 
     if (is_newer(job, present)) {
         if (!q_file_write_atomic(job->path, job->text, strlen(job->text), 0644, &error)) {
@@ -77,33 +103,52 @@ propagate_thread(GTask *task, gpointer source, gpointer data, GCancellable *canc
         }
         if (error == NULL && job->reload && present != NULL) {
             g_usleep(RELOAD_AFTER_US);
-            if (!q_run_ok(reload, &(QRunOptions){ .timeout_ms = RELOAD_MS }, NULL, &error)) {
-                q_warn("Corosync did not reload: %s; run 'corosync-cfgtool -R'", error->message);
-            }
+            reload_all();
         }
+    } else if (job->make_up && is_unread(job, present)) {
+        q_notice("Corosync still runs with an older '%s': it is told to reload", job->path);
+        reload_all();
     }
     g_task_return_boolean(task, TRUE);
 }
 
 /* ------------------------------------------------------------------ in the main loop */
 
+static void begin_job(CfsPropagate *propagate, bool make_up);
+
+static gboolean
+on_make_up(gpointer data)
+{
+    CfsPropagate *propagate = data;
+
+    propagate->make_up_source = 0;
+    begin_job(propagate, true);
+    return G_SOURCE_REMOVE;
+}
+
 static void
 on_finished(GObject *source, GAsyncResult *result, gpointer data)
 {
     CfsPropagate *propagate = data;
+    const Job *job = g_task_get_task_data(G_TASK(result));
 
     propagate->running = false;
     if (propagate->again) {
         propagate->again = false;
-        cfs_propagate_look(propagate);
+        begin_job(propagate, false);
+    } else if (!job->make_up) {
+        guint turn = cfs_host_node_id(propagate->host) % CONFIG_VOTERS_MAX;
+        propagate->make_up_source =
+            g_timeout_add(MAKE_UP_AFTER_MS + turn * MAKE_UP_STEP_MS, on_make_up, propagate);
     }
 }
 
-void
-cfs_propagate_look(CfsPropagate *propagate)
+static void
+begin_job(CfsPropagate *propagate, bool make_up)
 {
     const TreeEntry *entry = tree_lookup(cfs_host_tree(propagate->host), TREE_PATH);
 
+    g_clear_handle_id(&propagate->make_up_source, g_source_remove);
     if (propagate->running) {
         propagate->again = true;
         return;
@@ -117,11 +162,18 @@ cfs_propagate_look(CfsPropagate *propagate)
     job->path = g_strdup(propagate->path);
     job->text = g_strndup(text, length);
     job->reload = propagate->reload;
+    job->make_up = make_up;
     propagate->reload = false;
     propagate->running = true;
     g_autoptr(GTask) task = g_task_new(NULL, NULL, on_finished, propagate);
     g_task_set_task_data(task, job, job_free);
     g_task_run_in_thread(task, propagate_thread);
+}
+
+void
+cfs_propagate_look(CfsPropagate *propagate)
+{
+    begin_job(propagate, false);
 }
 
 void
@@ -164,6 +216,7 @@ cfs_propagate_free(CfsPropagate *propagate)
     while (propagate->running) {
         g_main_context_iteration(NULL, TRUE);
     }
+    g_clear_handle_id(&propagate->make_up_source, g_source_remove);
     g_free(propagate->path);
     g_free(propagate);
 }

@@ -3,8 +3,9 @@
 
 /*
  * The tree's corosync.conf to the host, where Corosync reads it: written when it is newer than the
- * host's. The node that made the change then has all nodes reload. Files and child processes are
- * the business of a helper thread: nothing here holds the main loop up.
+ * host's. The node that made the change then has all nodes reload; if it dies before, whoever finds
+ * its Corosync behind some seconds later does. Files and child processes are the business of a
+ * helper thread: nothing here holds the main loop up.
  */
 
 /** cfs_propagate_new: looks at once, then after cfs_propagate_visible(). @path: of the host's file

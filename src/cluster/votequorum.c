@@ -1,4 +1,5 @@
 #include "cluster/votequorum.h"
+#include <corosync/cmap.h>
 #include <corosync/votequorum.h>
 #include <gio/gio.h>
 #include <glib-unix.h>
@@ -165,4 +166,17 @@ cluster_votequorum_free(ClusterVotequorum *votequorum)
         g_clear_object(&votequorum->connecting);
     }
     g_free(votequorum);
+}
+
+uint64_t
+cluster_running_version(void)
+{
+    cmap_handle_t map;
+    uint64_t version = 0;
+
+    if (cmap_initialize(&map) == CS_OK) {
+        cmap_get_uint64(map, "totem.config_version", &version);
+        cmap_finalize(map);
+    }
+    return version;
 }

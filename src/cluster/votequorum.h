@@ -1,4 +1,5 @@
 #pragma once
+#include <stdint.h>
 #include "base/error.h"
 
 /*
@@ -14,3 +15,7 @@ typedef void (*ClusterQuorumFunc)(bool quorate, gpointer data);
 ClusterVotequorum *cluster_votequorum_new(ClusterQuorumFunc changed, gpointer data);
 void cluster_votequorum_free(ClusterVotequorum *votequorum); /* NULL is fine */
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(ClusterVotequorum, cluster_votequorum_free)
+
+/** cluster_running_version: config_version of the file from which Corosync has its votes now.
+ *  Waits for Corosync: not for the main loop. Returns: 0: it does not run */
+uint64_t cluster_running_version(void);
