@@ -19,6 +19,8 @@
 
 #define JOIN_QUORUM_MS 60000
 #define JOIN_LOOK_MS 4000 /* a join takes about 2.5 s from here */
+#define JOIN_COUNTED_MS 10000
+#define JOIN_COUNTED_LOOK_US 50000
 #define CONF_MAX (1024 * 1024)
 #define HOSTNAME_MAX 255
 
@@ -395,6 +397,36 @@ wait_and_vote(Join *join, GError **error)
            && cluster_give_vote(cfs, join->call->node, error);
 }
 
+static bool
+is_counted(const Join *join)
+{
+    g_autoptr(QuorumStatus) status = quorum_status_read(NULL);
+
+    for (guint i = 0; status != NULL && i < status->members->len; i++) {
+        const QuorumMember *member = &g_array_index(status->members, QuorumMember, i);
+        if (member->local)
+            return member->votes >= join->args->votes;
+    }
+    return false;
+}
+
+/* Corosync learns of the vote by a reload. Until then `pvecm status` shows none, and the loss of
+ * another node could cost a quorum that whoever has just added this one counts on. */
+static void
+wait_counted(Join *join)
+{
+    int64_t deadline = q_clock_mono_ms() + JOIN_COUNTED_MS;
+
+    while (!is_counted(join)) {
+        if (q_clock_mono_ms() >= deadline) {
+            api_warn(join->call, "Corosync does not count this node's vote yet; if 'pvecm status' "
+                                 "goes on saying so, run 'corosync-cfgtool -R'");
+            return;
+        }
+        g_usleep(JOIN_COUNTED_LOOK_US);
+    }
+}
+
 /* ------------------------------------------------------------------ taking it back */
 
 /* The cluster's word on our entry: "removed", "absent" or "member". */
@@ -556,6 +588,7 @@ join_run(ApiCall *call, const void *data, GError **error)
     if (carry_out(&join, &why)) {
         if (!finish(call, call->node, &join.state, &why)) /* a member for good: apid tries again */
             api_warn(call, "%s", why->message);
+        wait_counted(&join);
         api_log(call, "successfully added node '%s' to cluster.", call->node);
         return q_json_node_null();
     }

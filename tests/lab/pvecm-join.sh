@@ -66,14 +66,18 @@ has_votes() { [ "$(votes node1)" = "$1" ]; }
 within 10 has_votes 2
 ok "and its vote"
 is "$(add_by_password node3 "$password" "$print")" "*successfully added node 'node3' to cluster." "another one joins by password"
-within 10 has_votes 3
-ok "three votes"
+same "$(votes node3)" 3 "its vote counts when it says so"
 is "$(on node3 sh -c 'openssl verify -CAfile /etc/pve/pve-root-ca.pem /etc/pve/nodes/node3/pve-ssl.pem')" "*: OK" "its certificate is of the cluster's CA"
 for node in node1 node2 node3; do
     within 20 on $node sh -c 'cmp /etc/pve/corosync.conf /etc/corosync/corosync.conf'
     ok "$node runs with the cluster's corosync.conf"
 done
 is "$(on node1 pvecm nodes | awk '{print $3}' | tr '\n' ' ')" "*node1 node2 node3*" "the members are listed"
+version=$(($(on node3 sed -n 's/^ *config_version: //p' /etc/pve/corosync.conf) + 1))
+on node3 sh -c "cd /etc/pve && sed 's/config_version: .*/config_version: $version/' corosync.conf > corosync.conf.new &&
+    mv corosync.conf.new corosync.conf && kill -9 $(daemon_pid node3 quorate-cfsd)"
+has_read() { [ "$(on node1 corosync-cmapctl -g totem.config_version)" = "totem.config_version (u64) = $version" ]; }
+within 30 has_read; ok "Corosync reloads a change also if who made it dies before asking for that"
 
 # --- for good, and again ------------------------------------------------------------------------
 is "$(on node1 pvecm delnode node1 2>&1)" "Cannot delete myself from cluster!" "nobody deletes itself"
