@@ -199,6 +199,7 @@ epoch_persisted(Replica *r)
     if (!plan->said_installed && epoch_equal(r->durable.installed, plan->epoch)) {
         GByteArray *message = replica_message(r, MESSAGE_INSTALLED, true);
         plan->said_installed = true;
+        lease_install_durable(r);
         q_put_u64(message, r->database);
         digest_put(message, plan->own_opening);
         replica_multicast(r, message);

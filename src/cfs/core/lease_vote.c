@@ -57,6 +57,9 @@ lease_learned(Replica *r, const char *name)
 
     if (!record_lease(r->accepted->records, name, &lease))
         return;
+    if (generation_compare(lease.generation, clock->generation) < 0
+        && generation_compare(clock->dropped, clock->generation) < 0)
+        clock->dropped = clock->generation;
     if (generation_compare(lease.generation, clock->generation) != 0) {
         clock->generation = lease.generation;
         clock->since = r->now;
@@ -78,6 +81,18 @@ lease_learn_all(Replica *r, bool anew)
         if (anew)
             clock_of(r, name)->since = r->now; /* renewals of the epoch missed were not seen */
     }
+}
+
+/* Until now a crash would have brought back what the install has undone, and it might have won. */
+void
+lease_install_durable(Replica *r)
+{
+    GHashTableIter iter;
+    gpointer clock;
+
+    g_hash_table_iter_init(&iter, r->clocks); /* the same to all: their order does not matter */
+    while (g_hash_table_iter_next(&iter, NULL, &clock))
+        ((LeaseClock *)clock)->dropped = (Generation){ 0 };
 }
 
 int64_t
@@ -161,11 +176,13 @@ ask_renewal(Replica *r, uint64_t client, uint64_t id, const LeaseOp *op)
     send_renewal(r, renewal);
 }
 
-/* S19: heard, unless a newer generation is known or a valid take was delivered. */
+/* S19: heard, unless a newer generation is known, if only to the disk, or a valid take was
+ * delivered. */
 static bool
 is_over(const LeaseClock *clock, Generation generation)
 {
     return generation_compare(generation, clock->generation) < 0
+           || generation_compare(generation, clock->dropped) < 0
            || generation_compare(generation, clock->taken) == 0;
 }
 

@@ -197,8 +197,9 @@ typedef struct {
     Generation generation;
     Clocks since; /* latest of: renewal delivered, learned, started, entered after a gap */
     int64_t renewed_mono_ms;
-    Generation taken; /* a valid take of it was delivered since the last install (S19) */
-    LeaseHold hold;   /* of `generation`, if it is ours */
+    Generation taken;   /* a valid take of it was delivered since the last install (S19) */
+    Generation dropped; /* a grant that an install has undone, and our disk may still have */
+    LeaseHold hold;     /* of `generation`, if it is ours */
     int64_t heard_sent_ms;
 } LeaseClock;
 
@@ -450,6 +451,7 @@ void lease_message(Replica *r, const MessageHeader *header, QReader *reader);
 void lease_view(Replica *r);
 void lease_learned(Replica *r, const char *name);
 void lease_learn_all(Replica *r, bool anew);
+void lease_install_durable(Replica *r);
 GArray *lease_take_votes(const Replica *r, uint32_t taker, uint64_t query);
 bool lease_votes_suffice(const Replica *r, const GArray *yes);
 void lease_take_delivered(Replica *r, uint32_t taker, uint64_t query);
