@@ -443,8 +443,10 @@ cfs_accept(Fast *fast, State *state, Op *op)
         op->ordered = true;
     }
     if (state != NULL) {
+        guint members = fast->state->members;
         state_unref(fast->state);
         fast->state = state_ref(state);
+        net_reconfigured(fast, members);
     }
     g_ptr_array_add(fast->tail, accepted);
     fast_at(fast, accepted->due_ms, NULL, -1, durable, 0, NULL, NULL);
@@ -499,6 +501,7 @@ cfs_opened(Fast *fast, Ring *ring)
     /* Numbers are not used twice, whatever becomes of those that had them. */
     uint64_t sequence = fast->state->sequence;
     if (fast->tail->len > 0) {
+        guint members = fast->state->members;
         state_unref(fast->state);
         fast->state = state_ref(fast->committed);
         State *same = state_next(fast);
@@ -507,6 +510,7 @@ cfs_opened(Fast *fast, Ring *ring)
         state_unref(fast->committed);
         fast->state = state_ref(same);
         fast->committed = same;
+        net_reconfigured(fast, members); /* a removal may be among what did not survive */
     }
     for (guint i = 0; i < fast->tail->len; i++)
         drop_accepted(fast, ring, fast->tail->pdata[i]);

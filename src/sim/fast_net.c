@@ -329,6 +329,19 @@ form_rings(Fast *fast, Host *host, uint64_t number, gpointer data)
 }
 
 void
+net_reconfigured(Fast *fast, guint members_before)
+{
+    guint added = fast->state->members & ~members_before;
+
+    for (guint i = 0; i < fast->count; i++) {
+        if (!(added >> i & 1) || !fast->hosts[i]->power)
+            continue;
+        check_disturbed(fast, i);
+        net_form_soon(fast, fast_dice(fast, 600, 1000));
+    }
+}
+
+void
 net_form_soon(Fast *fast, int64_t delay_ms)
 {
     fast_at(fast, fast->now_ms + delay_ms, NULL, -1, form_rings, 0, NULL, NULL);

@@ -431,6 +431,8 @@ void client_try_device(Host *host); /* what ha_host_try_device() does */
 void net_link(Fast *fast, guint from, guint to, int more); /* one fault more, or less, on it */
 void net_changed(Fast *fast);                              /* a link, a host or a daemon */
 void net_form_soon(Fast *fast, int64_t delay_ms);
+/* A host that runs already when it becomes a node has knocked in vain so far: it is let in now. */
+void net_reconfigured(Fast *fast, guint members_before);
 void net_unstall(Fast *fast);
 bool net_stalled(Fast *fast, Ring *ring);
 guint net_answering(Fast *fast, Ring *ring);
