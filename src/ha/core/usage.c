@@ -1,9 +1,9 @@
 #include "ha/core/usage.h"
 #include <math.h>
 #include <string.h>
-#include "base/sorted.h"
 
 typedef struct {
+    char *sid;
     int nodes[2]; /* index of current and target; -1: none */
     double reserved;
     bool running;
@@ -12,8 +12,9 @@ typedef struct {
 
 typedef struct {
     const HaNode *node;
-    guint loads;     /* how many services load it */
-    double cpu, mem; /* as summed */
+    GPtrArray *loads; /* Load: the services that load it */
+    bool summed;      /* cpu and mem are up to date */
+    double cpu, mem;  /* as summed */
     double max_cpu, max_mem;
     double reserved; /* memory of all that loads it, as configured: whole bytes, so exact */
 } Node;
@@ -21,7 +22,6 @@ typedef struct {
 struct HaUsage {
     HaUsageMode mode;
     bool apart;
-    bool summed; /* cpu and mem of the nodes are up to date */
     guint count;
     Node *nodes;
     GHashTable *index;    /* name -> index + 1 */
@@ -32,6 +32,15 @@ typedef struct {
     double cpu, mem, max_cpu, max_mem;
 } Figures;
 
+static void
+load_free(gpointer data)
+{
+    Load *load = data;
+
+    g_free(load->sid);
+    g_free(load);
+}
+
 HaUsage *
 ha_usage_new(HaUsageMode mode, GPtrArray *nodes)
 {
@@ -41,10 +50,11 @@ ha_usage_new(HaUsageMode mode, GPtrArray *nodes)
     usage->count = nodes->len;
     usage->nodes = g_new0(Node, MAX(nodes->len, 1));
     usage->index = g_hash_table_new(g_str_hash, g_str_equal);
-    usage->services = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+    usage->services = g_hash_table_new_full(g_str_hash, g_str_equal, NULL, load_free);
     for (guint i = 0; i < nodes->len; i++) {
         Node *node = &usage->nodes[i];
         node->node = nodes->pdata[i];
+        node->loads = g_ptr_array_new();
         node->max_cpu = node->node->max_cpu > 0 ? node->node->max_cpu : 24;
         node->max_mem = node->node->max_mem > 0 ? node->node->max_mem : 128.0 * (1 << 30);
         g_hash_table_insert(usage->index, node->node->name, GUINT_TO_POINTER(i + 1));
@@ -57,6 +67,8 @@ ha_usage_free(HaUsage *usage)
 {
     if (usage == NULL)
         return;
+    for (guint i = 0; i < usage->count; i++)
+        g_ptr_array_unref(usage->nodes[i].loads);
     g_free(usage->nodes);
     g_hash_table_unref(usage->index);
     g_hash_table_unref(usage->services);
@@ -97,15 +109,19 @@ is_on(const Load *load, int node)
 
 /* @sign 1: it comes to its nodes; -1: it goes. */
 static void
-change_load(HaUsage *usage, const Load *load, int sign)
+change_load(HaUsage *usage, Load *load, int sign)
 {
     for (int i = 0; i < 2; i++) {
         if (load->nodes[i] < 0)
             continue;
-        usage->nodes[load->nodes[i]].loads += (guint)sign;
-        usage->nodes[load->nodes[i]].reserved += sign * load->reserved;
+        Node *node = &usage->nodes[load->nodes[i]];
+        if (sign > 0)
+            g_ptr_array_add(node->loads, load);
+        else
+            g_ptr_array_remove(node->loads, load);
+        node->reserved += sign * load->reserved;
+        node->summed = false;
     }
-    usage->summed = false;
 }
 
 void
@@ -125,7 +141,8 @@ ha_usage_set(HaUsage *usage, const char *sid, const char *current, const char *t
     }
     if (load == NULL) {
         load = g_new0(Load, 1);
-        g_hash_table_insert(usage->services, g_strdup(sid), load);
+        load->sid = g_strdup(sid);
+        g_hash_table_insert(usage->services, load->sid, load);
     }
     memcpy(load->nodes, nodes, sizeof nodes);
     load->running = running;
@@ -157,32 +174,30 @@ cpu_of(const HaConfig *config, const Node *node)
     return config->max_cpu > 0 ? config->max_cpu : node->max_cpu;
 }
 
+static gint
+compare_loads(gconstpointer a, gconstpointer b)
+{
+    return strcmp((*(Load *const *)a)->sid, (*(Load *const *)b)->sid);
+}
+
 /* Added up anew in the order of names when something changed: the same sum whatever the history. */
 static void
-sum_up(HaUsage *usage)
+sum_up(Node *node, HaUsageMode mode)
 {
-    if (usage->summed)
+    if (node->summed)
         return;
-    g_autoptr(GPtrArray) sids = q_sorted_keys(usage->services);
-    for (guint i = 0; i < usage->count; i++) {
-        Node *node = &usage->nodes[i];
-        node->cpu = usage->mode == HA_USAGE_DYNAMIC ? node->node->cpu : 0;
-        node->mem = usage->mode == HA_USAGE_DYNAMIC ? node->node->mem : 0;
-    }
-    for (guint i = 0; i < sids->len; i++) {
-        const Load *load = g_hash_table_lookup(usage->services, sids->pdata[i]);
+    node->cpu = mode == HA_USAGE_DYNAMIC ? node->node->cpu : 0;
+    node->mem = mode == HA_USAGE_DYNAMIC ? node->node->mem : 0;
+    g_ptr_array_sort(node->loads, compare_loads);
+    for (guint i = 0; i < node->loads->len; i++) {
+        const Load *load = node->loads->pdata[i];
         if (load->config == NULL || !load->config->has_static
-            || (usage->mode == HA_USAGE_DYNAMIC && load->running))
+            || (mode == HA_USAGE_DYNAMIC && load->running))
             continue;
-        for (int n = 0; n < 2; n++) {
-            Node *node = load->nodes[n] >= 0 ? &usage->nodes[load->nodes[n]] : NULL;
-            if (node == NULL)
-                continue;
-            node->cpu += cpu_of(load->config, node);
-            node->mem += load->config->max_mem;
-        }
+        node->cpu += cpu_of(load->config, node);
+        node->mem += load->config->max_mem;
     }
-    usage->summed = true;
+    node->summed = true;
 }
 
 /* Figures of all nodes; @measured: without what is about to start. */
@@ -191,9 +206,9 @@ all_figures(HaUsage *usage, bool measured)
 {
     Figures *figures = g_new(Figures, MAX(usage->count, 1));
 
-    sum_up(usage);
     for (guint i = 0; i < usage->count; i++) {
-        const Node *node = &usage->nodes[i];
+        Node *node = &usage->nodes[i];
+        sum_up(node, usage->mode);
         figures[i] = (Figures){ node->cpu, node->mem, node->max_cpu, node->max_mem };
         if (measured && usage->mode == HA_USAGE_DYNAMIC) {
             figures[i].cpu = node->node->cpu;
@@ -265,7 +280,7 @@ ha_usage_score(HaUsage *usage, const HaConfig *config, double *scores)
 {
     if (usage->mode == HA_USAGE_BASIC || config == NULL || !config->has_static) {
         for (guint i = 0; i < usage->count; i++)
-            scores[i] = usage->nodes[i].loads;
+            scores[i] = usage->nodes[i].loads->len;
         return;
     }
     g_autofree Figures *figures = all_figures(usage, false);
