@@ -123,6 +123,7 @@ ha_rules_parse(const char *text, GPtrArray *warnings)
     g_autoptr(QSectionConfig) config = q_section_config_parse(text);
     GPtrArray *sections = q_section_config_sections(config);
     GPtrArray *of_lines = q_section_config_warnings(config);
+    g_autoptr(GHashTable) ids = g_hash_table_new(g_str_hash, g_str_equal);
 
     for (guint i = 0; warnings != NULL && i < of_lines->len; i++)
         g_ptr_array_add(warnings, g_strdup(of_lines->pdata[i]));
@@ -131,7 +132,7 @@ ha_rules_parse(const char *text, GPtrArray *warnings)
         const char *id = q_section_id(sections->pdata[i]);
         HaRule *rule = NULL;
         /* The second of a name is among the warnings already. */
-        if (q_section_config_find(config, id) == sections->pdata[i])
+        if (g_hash_table_add(ids, (gpointer)id))
             rule = ha_rule_parse(sections->pdata[i], &error);
         if (rule != NULL)
             g_ptr_array_add(rules, rule);
@@ -313,20 +314,16 @@ group_has(GPtrArray *group, const char *sid)
 
 /* Check 1: a resource in several node rules. */
 static void
-check_node_rules(GPtrArray *rules, GPtrArray *problems)
+check_node_rules(GPtrArray *rules, const HaNodeRules *index, GPtrArray *problems)
 {
     for (guint i = 0; i < rules->len; i++) {
         const HaRule *rule = rules->pdata[i];
-        for (guint j = 0; j < rules->len; j++) {
-            const HaRule *other = rules->pdata[j];
-            if (i == j || !is_kind(rule, HA_RULE_NODE, false)
-                || !is_kind(other, HA_RULE_NODE, false))
-                continue;
-            for (guint r = 0; r < rule->resources->len; r++) {
-                if (has_resource(other, rule->resources->pdata[r]))
-                    add_problem_once(problems, rule, SEVERAL_NODE_RULES_OF_ONE,
-                                     rule->resources->pdata[r]);
-            }
+        if (!is_kind(rule, HA_RULE_NODE, false))
+            continue;
+        for (guint r = 0; r < rule->resources->len; r++) {
+            const char *sid = rule->resources->pdata[r];
+            if (ha_node_rules_count(index, sid) > 1)
+                add_problem_once(problems, rule, SEVERAL_NODE_RULES_OF_ONE, sid);
         }
     }
 }
@@ -383,29 +380,21 @@ has_priorities(const HaRule *rule)
 
 /* (element-type HaRule): enabled node rules that share a resource with one of @group */
 static GPtrArray *
-node_rules_of(GPtrArray *rules, GPtrArray *group)
+node_rules_of(const HaNodeRules *index, GPtrArray *group)
 {
-    GPtrArray *found = g_ptr_array_new();
+    g_autoptr(GPtrArray) sids = g_ptr_array_new();
 
-    for (guint i = 0; i < rules->len; i++) {
-        bool shares = false;
-        for (guint m = 0; m < group->len && !shares; m++)
-            shares = is_kind(rules->pdata[i], HA_RULE_NODE, false)
-                     && shared(group->pdata[m], rules->pdata[i]) > 0;
-        if (shares)
-            g_ptr_array_add(found, rules->pdata[i]);
-    }
-    return found;
+    for (guint m = 0; m < group->len; m++)
+        g_ptr_array_extend(sids, ((HaRule *)group->pdata[m])->resources, NULL, NULL);
+    return ha_node_rules_of(index, sids);
 }
 
 /* Checks 5 and 7, of each resource rule against the node rules of its resources. */
 static void
-check_against_nodes(GPtrArray *rules, GPtrArray *groups, HaRule *rule, bool classic,
+check_against_nodes(const HaNodeRules *index, GPtrArray *groups, HaRule *rule, bool classic,
                     GPtrArray *problems)
 {
-    g_autoptr(GPtrArray) alone = g_ptr_array_new();
-    g_ptr_array_add(alone, rule);
-    g_autoptr(GPtrArray) found = node_rules_of(rules, alone);
+    g_autoptr(GPtrArray) found = ha_node_rules_of(index, rule->resources);
     g_autoptr(GHashTable) nodes = g_hash_table_new(g_str_hash, g_str_equal);
     bool priorities = false;
     guint covered = 0;
@@ -422,7 +411,7 @@ check_against_nodes(GPtrArray *rules, GPtrArray *groups, HaRule *rule, bool clas
     /* A node rule may bind its resources by way of others that they are kept together with. */
     bool too_few = rule->negative
                    && (classic ? found->len > 0 && g_hash_table_size(nodes) < covered
-                               : !ha_rules_leave_room(rules, groups, rule));
+                               : !ha_rules_leave_room(index, groups, rule));
 
     if (priorities)
         add_problem_once(problems, rule, HAVE_PRIORITIES, NULL);
@@ -438,11 +427,11 @@ check_against_nodes(GPtrArray *rules, GPtrArray *groups, HaRule *rule, bool clas
 
 /* Check 6: resources to be kept together in more than one node rule. */
 static void
-check_groups(GPtrArray *rules, GPtrArray *groups, GPtrArray *problems)
+check_groups(const HaNodeRules *index, GPtrArray *groups, GPtrArray *problems)
 {
     for (guint g = 0; g < groups->len; g++) {
         GPtrArray *group = groups->pdata[g];
-        g_autoptr(GPtrArray) found = node_rules_of(rules, group);
+        g_autoptr(GPtrArray) found = node_rules_of(index, group);
         if (found->len < 2)
             continue;
         for (guint m = 0; m < group->len; m++)
@@ -457,16 +446,17 @@ ha_rules_check(GPtrArray *rules, size_t nodes, bool classic)
 {
     GPtrArray *problems = g_ptr_array_new_with_free_func((GDestroyNotify)ha_rule_problem_free);
     g_autoptr(GPtrArray) groups = ha_rules_positive_groups(rules, classic);
+    g_autoptr(HaNodeRules) index = ha_node_rules_new(rules);
 
-    check_node_rules(rules, problems);
+    check_node_rules(rules, index, problems);
     check_counts(rules, nodes, problems);
     check_conflicts(rules, groups, problems);
     for (guint i = 0; i < rules->len; i++) {
         HaRule *rule = rules->pdata[i];
         if (!rule->disabled && rule->type == HA_RULE_RESOURCE)
-            check_against_nodes(rules, groups, rule, classic, problems);
+            check_against_nodes(index, groups, rule, classic, problems);
     }
-    check_groups(rules, groups, problems);
+    check_groups(index, groups, problems);
     g_ptr_array_sort(problems, compare_problems);
     return problems;
 }

@@ -19,7 +19,7 @@ is_in(GPtrArray *names, const char *name)
 
 /* The strict node rule of @sid, or of one that it is kept together with; NULL: none */
 static const HaRule *
-strict_rule_of(GPtrArray *rules, GPtrArray *groups, const char *sid)
+strict_rule_of(const HaNodeRules *index, GPtrArray *groups, const char *sid)
 {
     g_autoptr(GPtrArray) company = g_ptr_array_new();
 
@@ -32,14 +32,11 @@ strict_rule_of(GPtrArray *rules, GPtrArray *groups, const char *sid)
         for (guint m = 0; m < group->len && ours; m++)
             g_ptr_array_extend(company, ((HaRule *)group->pdata[m])->resources, NULL, NULL);
     }
+    g_autoptr(GPtrArray) rules = ha_node_rules_of(index, company);
     for (guint i = 0; i < rules->len; i++) {
         const HaRule *rule = rules->pdata[i];
-        if (rule->disabled || rule->type != HA_RULE_NODE || !rule->strict)
-            continue;
-        for (guint c = 0; c < company->len; c++) {
-            if (is_in(rule->resources, company->pdata[c]))
-                return rule;
-        }
+        if (rule->strict)
+            return rule;
     }
     return NULL;
 }
@@ -63,7 +60,7 @@ give_node(Matching *matching, guint service, GHashTable *tried)
 }
 
 bool
-ha_rules_leave_room(GPtrArray *rules, GPtrArray *groups, const HaRule *rule)
+ha_rules_leave_room(const HaNodeRules *index, GPtrArray *groups, const HaRule *rule)
 {
     g_autoptr(GPtrArray) nodes = g_ptr_array_new_with_free_func((GDestroyNotify)g_ptr_array_unref);
     g_autoptr(GHashTable) held = g_hash_table_new(g_str_hash, g_str_equal);
@@ -71,7 +68,7 @@ ha_rules_leave_room(GPtrArray *rules, GPtrArray *groups, const HaRule *rule)
     bool room = true;
 
     for (guint r = 0; r < rule->resources->len; r++) {
-        const HaRule *bound = strict_rule_of(rules, groups, rule->resources->pdata[r]);
+        const HaRule *bound = strict_rule_of(index, groups, rule->resources->pdata[r]);
         if (bound != NULL)
             g_ptr_array_add(nodes, q_sorted_keys(bound->nodes));
     }
