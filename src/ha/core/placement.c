@@ -274,19 +274,48 @@ choose_by_score(HaRound *round, const HaService *service, HaPreference preferenc
     return sorted[0].node;
 }
 
-/* No rule says anything about it and its node is usable: nearly all services, nearly always. */
 static bool
-stays_without_ado(HaRound *round, const HaService *service, HaPreference preference)
+is_first_choice(GHashTable *priorities, const char *node)
+{
+    GHashTableIter iter;
+    gpointer own, other;
+
+    if (!g_hash_table_lookup_extended(priorities, node, NULL, &own))
+        return false;
+    g_hash_table_iter_init(&iter, priorities); /* any: the order does not matter */
+    while (g_hash_table_iter_next(&iter, NULL, &other)) {
+        if (GPOINTER_TO_INT(other) > GPOINTER_TO_INT(own))
+            return false;
+    }
+    return true;
+}
+
+/* Whatever the other nodes are like, no rule would rather have it there. */
+static bool
+rules_are_content(HaRound *round, const HaService *service)
 {
     const HaAffinity *affinity = round->crm->affinity;
 
+    if (affinity == NULL)
+        return true;
+    GHashTable *priorities = ha_affinity_nodes(affinity, service->sid);
+    if (ha_affinity_together(affinity, service->sid) != NULL
+        || (priorities != NULL && !is_first_choice(priorities, service->node)))
+        return false;
+    if (ha_affinity_apart(affinity, service->sid) == NULL)
+        return true;
+    g_autoptr(GHashTable) apart = round_apart(round, service->sid);
+    return !g_hash_table_contains(apart, service->node);
+}
+
+/* Its node is usable and as good as any: nearly all services, nearly always. */
+static bool
+stays_without_ado(HaRound *round, const HaService *service, HaPreference preference)
+{
     return preference == HA_PREFER_STAY && service->maintenance_node == NULL
            && ha_usage_find(round->usage, service->node) >= 0
            && !lacks_storage(round_config(round, service->sid), service, service->node)
-           && (affinity == NULL
-               || (ha_affinity_nodes(affinity, service->sid) == NULL
-                   && ha_affinity_together(affinity, service->sid) == NULL
-                   && ha_affinity_apart(affinity, service->sid) == NULL));
+           && rules_are_content(round, service);
 }
 
 /* Data comes before comfort: of the nodes that it may go to at all, those with the newest copy that
