@@ -1,4 +1,6 @@
 #include <string.h>
+#include <time.h>
+#include "base/sorted.h"
 #include "cluster.h"
 #include "ha/core/fence.h"
 #include "ha/core/snapshot.h"
@@ -477,6 +479,27 @@ test_refused(void)
     g_assert_error(error, Q_ERROR, Q_ERROR_NO_QUORUM);
 }
 
+/* As in bench/plan.py: a tenth are bound to half of the nodes, a tenth are kept apart in pairs. */
+static char *
+many_rules(HaWorld *world)
+{
+    g_autoptr(GPtrArray) nodes = q_sorted_keys(world->nodes);
+    GString *text = g_string_new(NULL);
+
+    for (guint i = 0; i < g_hash_table_size(world->configs); i += 10) {
+        g_string_append_printf(text, "node-affinity: n%u\n\tresources vm:%u\n\tstrict 1\n\tnodes",
+                               i, 100 + i);
+        for (guint n = 0; n < nodes->len; n += 2)
+            g_string_append_printf(text, "%c%s", n == 0 ? ' ' : ',', (char *)nodes->pdata[n]);
+        g_string_append(text, "\n\n");
+        if (i % 20 == 0)
+            g_string_append_printf(
+                text, "resource-affinity: a%u\n\tresources vm:%u,vm:%u\n\taffinity negative\n\n", i,
+                105 + i, 106 + i);
+    }
+    return g_string_free(text, FALSE);
+}
+
 /* The size that the specification names; the bound here allows for a busy machine. */
 static void
 test_large(void)
@@ -485,18 +508,21 @@ test_large(void)
     g_autoptr(HaWorld) world = cluster_new(32, 3000);
     HaQuestion question = { fail, NULL, NULL };
     g_autoptr(GError) error = NULL;
-    int64_t best_us = G_MAXINT64;
+    double best_ms = G_MAXDOUBLE;
 
+    world->rules_text = many_rules(world);
+    ha_datacenter_set(world->datacenter, "crs", "ha", "static");
     for (int i = 0; i < 5; i++) {
-        int64_t began_us = g_get_monotonic_time();
+        clock_t began = clock();
         g_autoptr(JsonObject) answer = ha_what_if(world, &timing, &question, &error);
-        best_us = MIN(best_us, g_get_monotonic_time() - began_us);
+        double took_ms = (double)(clock() - began) * 1000 / CLOCKS_PER_SEC;
+        best_ms = MIN(best_ms, took_ms);
         g_assert_no_error(error);
         g_assert_cmpuint(json_array_get_length(q_json_array(answer, "moves")), ==, 94);
     }
-    g_test_message("32 nodes, 3000 services: %.1f ms", best_us / 1000.0);
+    g_test_message("32 nodes, 3000 services: %.1f ms of processor time", best_ms);
 #ifndef __SANITIZE_ADDRESS__ /* which takes its time */
-    g_assert_cmpint(best_us, <, 1000000);
+    g_assert_cmpfloat(best_ms, <, 1000);
 #endif
 }
 
