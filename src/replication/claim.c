@@ -251,12 +251,13 @@ bool
 replica_claim(CfsClient *cfs, uint32_t vmid, void (*say)(const char *line, gpointer data),
               gpointer data, GError **error)
 {
+    /* Also where no copy is on record: the first one sets aside what is here before it says so. */
+    end_receiver(vmid);
     g_autoptr(GPtrArray) replicas = replica_list(vmid);
 
     if (replicas->len == 0) {
         return true;
     }
-    end_receiver(vmid);
     g_autoptr(QFileLock) lock = replica_lock(vmid, REPLICA_WAIT_MS, error);
     g_autoptr(StorageSet) set = lock != NULL ? storage_set_read(cfs, error) : NULL;
     g_autoptr(GuestFile) file = set != NULL ? guest_file_read(cfs, NULL, vmid, error) : NULL;
