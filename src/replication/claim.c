@@ -30,6 +30,7 @@ replica_receiver(uint32_t vmid, GError **error)
     g_autofree char *text =
         g_strdup_printf("%d %" G_GUINT64_FORMAT, getpid(), q_process_start_ticks(getpid()));
 
+    setpgid(0, 0); /* a group of its own: what ends it ends the servers of its images */
     return q_file_write_atomic(path, text, strlen(text), 0600, error);
 }
 
@@ -46,7 +47,8 @@ end_receiver(uint32_t vmid)
     }
     int64_t end_ms = q_clock_mono_ms() + RECEIVER_END_MS;
     while (q_process_alive(pid, ticks) && q_clock_mono_ms() < end_ms) {
-        kill(pid, SIGKILL);
+        kill(-pid, SIGKILL);
+        kill(pid, SIGKILL); /* one from before an upgrade leads no group */
         g_usleep(10 * 1000);
     }
     unlink(path);
