@@ -2,3 +2,6 @@ foreach name : ['diverged', 'store', 'stream']
   test('replication-' + name, executable('test-replication-' + name, 'test_' + name + '.c', dependencies: replication_dep),
     suite: 'unit', env: test_env, protocol: 'tap')
 endforeach
+lone_cfsd = executable('lone-cfsd', 'lone_cfsd.c', dependencies: cfs_host_dep)
+test('replication-receive', executable('test-replication-receive', 'test_receive.c', dependencies: replication_dep),
+  depends: lone_cfsd, suite: 'unit', env: test_env, protocol: 'tap', timeout: 120)
