@@ -11,8 +11,9 @@ cluster_pki_deps = [base_dep, dependency('gnutls')]
 cluster_pki = static_library('cluster-pki', 'pki.c', 'pki_info.c', dependencies: cluster_pki_deps)
 cluster_pki_dep = declare_dependency(link_with: cluster_pki, dependencies: cluster_pki_deps)
 
-cluster_heartbeat_deps = [dependency('glib-2.0'), dependency('libcmap'), dependency('libcorosync_common')]
-cluster_heartbeat = static_library('cluster-heartbeat', 'heartbeat.c', dependencies: cluster_heartbeat_deps)
+# What Corosync's statistics say of links.
+cluster_heartbeat_deps = [base_dep, dependency('libcmap'), dependency('libcorosync_common')]
+cluster_heartbeat = static_library('cluster-heartbeat', 'heartbeat.c', 'link_flaps.c', dependencies: cluster_heartbeat_deps)
 cluster_heartbeat_dep = declare_dependency(link_with: cluster_heartbeat, dependencies: cluster_heartbeat_deps)
 
 # Corosync's own libraries: cfsd.

@@ -460,6 +460,7 @@ add_figures(HaWorld *world, const HaMirror *mirror)
         node->max_cpu = number_at(most, "max", 0);
         node->max_mem = number_at(most, "max", 1);
         node->has_capacity = node->max_cpu > 0 && node->max_mem > 0;
+        node->link_flaps = most != NULL && json_object_has_member(most, "flapping-link");
         const char *refusal = ha_mirror_figures(mirror, node->name, HA_REFUSAL_KEY);
         node->refusal = refusal != NULL && refusal[0] != '\0' ? g_strdup(refusal) : NULL;
         note_usage(world, node, used);

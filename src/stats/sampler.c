@@ -5,6 +5,7 @@
 #include <sys/sysinfo.h>
 #include <unistd.h>
 #include "base/json.h"
+#include "cluster/link_flaps.h"
 #include "guest/core/drive.h"
 #include "guest/file.h"
 #include "guest/gate.h"
@@ -41,8 +42,11 @@ struct StatsSampler {
     double share, wait;
     GHashTable *guests; /* vmid -> Guest */
     guint samples;
-    bool probing;  /* storages are being asked */
-    bool in_order; /* said when it changes */
+    LinkFlaps *links;
+    int flapping_link; /* -1: none */
+    bool asking;       /* Corosync is being asked */
+    bool probing;      /* storages are being asked */
+    bool in_order;     /* said when it changes */
 };
 
 static char *
@@ -328,6 +332,9 @@ tell_usage(StatsSampler *sampler, int64_t total, int64_t used)
 
     json_object_set_array_member(capacity, "max", pair(get_nprocs(), (double)total));
     json_object_set_string_member(capacity, "level", HA_LEVEL);
+    if (sampler->flapping_link >= 0) {
+        json_object_set_int_member(capacity, "flapping-link", sampler->flapping_link);
+    }
     json_object_set_int_member(usage, "time", q_clock_wall_s());
     json_object_set_array_member(usage, "used", pair(sampler->share * get_nprocs(), (double)used));
     g_hash_table_iter_init(&iter, sampler->guests);
@@ -425,6 +432,45 @@ tell_storages(StatsSampler *sampler)
     g_task_run_in_thread(task, probe_storages);
 }
 
+/* ------------------------------------------------------------------ links */
+
+static void
+read_links(GTask *task, gpointer source, gpointer data, GCancellable *cancellable)
+{
+    g_task_return_pointer(task, link_peers_read(), (GDestroyNotify)g_array_unref);
+}
+
+static void
+on_links(GObject *source, GAsyncResult *result, gpointer data)
+{
+    StatsSampler *sampler = data;
+    GArray *peers = g_task_propagate_pointer(G_TASK(result), NULL);
+    int link = link_flaps_note(sampler->links, peers, q_clock_boot_ms());
+
+    if (link >= 0 && link != sampler->flapping_link) {
+        q_warn("link %d of this node comes and goes: it gets no new services until that has held "
+               "for ten minutes; check its cable and port",
+               link);
+    } else if (link < 0 && sampler->flapping_link >= 0) {
+        q_notice("link %d of this node holds again", sampler->flapping_link);
+    }
+    sampler->flapping_link = link;
+    sampler->asking = false;
+}
+
+/* In a thread: the library waits for a stopped Corosync. */
+static void
+sample_links(StatsSampler *sampler)
+{
+    if (!sampler->asking) {
+        g_autoptr(GTask) task = g_task_new(NULL, NULL, on_links, sampler);
+        sampler->asking = true;
+        g_task_run_in_thread(task, read_links);
+    }
+}
+
+/* ------------------------------------------------------------------ each time */
+
 static gboolean
 on_time(gpointer data)
 {
@@ -434,6 +480,7 @@ on_time(gpointer data)
     bool container = sample_processors(sampler, now_ms);
 
     sample_guests(sampler, now_ms);
+    sample_links(sampler);
     if (first) {
         return G_SOURCE_CONTINUE; /* what was used since boot is no use */
     }
@@ -461,6 +508,8 @@ stats_sampler_new(const char *program)
 
     sampler->node = q_node_name();
     sampler->in_order = true;
+    sampler->links = link_flaps_new();
+    sampler->flapping_link = -1;
     sampler->guests = g_hash_table_new_full(NULL, NULL, NULL, g_free);
     sampler->cfs = cfs_client_new_async(program, NULL, NULL, sampler);
     on_time(sampler);
@@ -478,6 +527,7 @@ stats_sampler_free(StatsSampler *sampler)
     g_source_remove(sampler->source);
     cfs_client_free(sampler->cfs);
     g_hash_table_unref(sampler->guests);
+    link_flaps_free(sampler->links);
     g_free(sampler->node);
     g_free(sampler);
 }

@@ -107,9 +107,10 @@ bool round_fence(HaRound *round, const char *node);           /* true: it is fen
 HaOutcome round_take_lease(HaRound *round, const char *node); /* its agent lease: fences it */
 
 /* flap.c */
-void round_node_back(HaRound *round, const char *node);   /* it was away */
-bool round_flaps(const HaRound *round, const char *node); /* it gets no new services */
-void round_settle_flaps(HaRound *round);                  /* says which are quiet again */
+void round_node_back(HaRound *round, const char *node);        /* it was away */
+bool round_flaps(const HaRound *round, const char *node);      /* it gets no new services */
+bool round_link_flaps(const HaRound *round, const char *node); /* likewise */
+void round_settle_flaps(HaRound *round);                       /* says which are quiet again */
 
 /* silent.c */
 void round_listen(HaRound *round);                            /* which local managers do not run */

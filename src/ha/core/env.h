@@ -105,6 +105,7 @@ typedef struct {
     double cpu; /* measured: cores in use; dynamic figures */
     double mem;
     bool has_capacity, has_usage;
+    bool link_flaps; /* one of its links comes and goes, while another keeps it a member */
     char *refusal; /* why it takes no lease, so that nothing can be started there; NULL: it does */
 } HaNode;
 void ha_node_free(HaNode *node);

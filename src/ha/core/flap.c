@@ -4,7 +4,8 @@
  * Nodes that come and go: one that came back three times in ten minutes gets no new services until
  * it has been quiet for ten minutes. What runs there stays. Where nothing else is left it is used
  * all the same: a service on a shaky node is better than one that is down. When they came back
- * stands in the status, so that another master, `explain` and `what-if` know it too.
+ * stands in the status, so that another master, `explain` and `what-if` know it too. The same
+ * holds for a node one of whose links does so: that it counts by itself (cluster/link_flaps.h).
  */
 enum { WINDOW_S = 10 * 60 };
 
@@ -49,6 +50,14 @@ round_flaps(const HaRound *round, const char *node)
     const HaFlaps *flaps = g_hash_table_lookup(round->status->flaps, node);
 
     return flaps != NULL && too_many(flaps) && is_recent(flaps, round->world->wall_s);
+}
+
+bool
+round_link_flaps(const HaRound *round, const char *node)
+{
+    const HaNode *known = ha_world_node(round->world, node);
+
+    return !round->env->timing->classic && known != NULL && known->link_flaps;
 }
 
 void

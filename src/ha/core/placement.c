@@ -34,7 +34,8 @@ is_leaving(const HaRound *round, const char *node)
 static bool
 is_shaky(const HaRound *round, const char *node)
 {
-    return round_flaps(round, node) || round_power_pending(round, node) || is_leaving(round, node);
+    return round_flaps(round, node) || round_link_flaps(round, node)
+           || round_power_pending(round, node) || is_leaving(round, node);
 }
 
 /* It would only fail to start there. Where it runs it stays, unless its policy is to leave. It

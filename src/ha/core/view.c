@@ -271,9 +271,13 @@ by_refusal(const Judged *judged, HaVerdict *verdict)
 static bool
 by_flaps(const Judged *judged, HaVerdict *verdict)
 {
-    return round_flaps(judged->view->round, verdict->node)
-           && rejects(verdict, HA_VERDICT_FAILED,
-                      g_strdup("comes and goes, waits until it is quiet"));
+    const HaRound *round = judged->view->round;
+    const char *why = round_flaps(round, verdict->node) ? "comes and goes, waits until it is quiet"
+                      : round_link_flaps(round, verdict->node)
+                          ? "one of its links comes and goes, waits until it is quiet"
+                          : NULL;
+
+    return why != NULL && rejects(verdict, HA_VERDICT_FAILED, g_strdup(why));
 }
 
 static bool
