@@ -198,7 +198,6 @@ static void
 serve(Client *client, JsonObject *request)
 {
     Hardware *hardware = client->hardware;
-    LabHistory *history = lab_watch_history(hardware->watch);
     const char *op = q_json_string(request, "op", ""), *name = q_json_string(request, "node", "");
     int node = *name != '\0' ? lab_node_index(hardware->lab, name, NULL) : 0;
     int vmid = q_json_int(request, "vmid", 0);
@@ -211,6 +210,7 @@ serve(Client *client, JsonObject *request)
     } else if (strcmp(op, "state") == 0) {
         answer(client, "ok", q_json_node_object(state_json(hardware)));
     } else if (strcmp(op, "history") == 0 || strcmp(op, "overlaps") == 0) {
+        LabHistory *history = lab_watch_history(hardware->watch);
         JsonObject *object = json_object_new();
         json_object_set_array_member(object, "list",
                                      op[0] == 'h' ? lab_history_json(history, vmid)

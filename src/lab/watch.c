@@ -70,12 +70,6 @@ struct LabWatch {
     int64_t looked_ms;
 };
 
-LabHistory *
-lab_watch_history(LabWatch *watch)
-{
-    return watch->history;
-}
-
 static int64_t
 start_ms(uint64_t ticks)
 {
@@ -367,10 +361,10 @@ look_at_vcpus(LabWatch *watch)
     }
 }
 
-static gboolean
-on_scan(gpointer data)
+/* @all: also processes that have long been something else */
+static void
+scan(LabWatch *watch, bool all)
 {
-    LabWatch *watch = data;
     int64_t now = q_clock_mono_ms();
     bool look = now - watch->looked_ms >= LOOK_MS;
     struct dirent *entry;
@@ -383,7 +377,7 @@ on_scan(gpointer data)
         Process *known = pid != 0 ? g_hash_table_lookup(watch->processes, key) : NULL;
 
         if (known != NULL) {
-            if (look || now - known->seen_ms < YOUNG_MS) {
+            if (all || look || now - known->seen_ms < YOUNG_MS) {
                 examine(known, now);
             }
         } else if (pid != 0 && g_hash_table_contains(watch->foreign, key)) {
@@ -397,7 +391,20 @@ on_scan(gpointer data)
         watch->looked_ms = now;
         look_at_vcpus(watch);
     }
+}
+
+static gboolean
+on_scan(gpointer data)
+{
+    scan(data, false);
     return G_SOURCE_CONTINUE;
+}
+
+LabHistory *
+lab_watch_history(LabWatch *watch)
+{
+    scan(watch, true);
+    return watch->history;
 }
 
 /* "PID STATUS" of an orphan, from the host's pid 1. */

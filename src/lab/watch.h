@@ -9,7 +9,10 @@
 typedef struct LabWatch LabWatch;
 
 LabWatch *lab_watch_new(const Lab *lab, GError **error);
-LabHistory *lab_watch_history(LabWatch *watch); /* borrowed */
+
+/** lab_watch_history: looks once more first: who has started a guest and then asks, finds it.
+ *  Returns: (transfer none) */
+LabHistory *lab_watch_history(LabWatch *watch);
 
 /** lab_watch_host_on: @pid is the host's pid 1. */
 void lab_watch_host_on(LabWatch *watch, int node, pid_t pid);
