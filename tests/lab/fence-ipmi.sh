@@ -5,7 +5,6 @@
 
 command -v ipmi_sim fence_ipmilan ipmitool > /dev/null || lab_skip "no ipmi_sim or fence_ipmilan: tools/deps fence"
 
-ha_says() { on "$1" ha-manager status | grep -q "$2"; } # NODE PATTERN
 any_log_says() { on node1 grep -q "$1" /var/log/quorate/quorate-crmd.log || on node2 grep -q "$1" /var/log/quorate/quorate-crmd.log; }
 
 lab_up 3 --power-fencing

@@ -7,6 +7,12 @@
 #   within 10 guest_runs_on 100 node1 node2
 #   ok "what was just done"         the last command's status (`within`, `lab`, `on`, `[ … ]`) as a test
 #   is "$(…)" "*pattern*" "what it should be"; same: to the letter; isnt: anything but
+#   soon 30 "*pattern*" "what it comes to be" on node2 ha-manager status
+#   caught_up node2                 before it is asked about what another node has written
+#
+# Tests run side by side on slow machines, and any step may come seconds late. What the product has done when its
+# command returns is asserted at once; what a manager, a guest or another node does then is waited for. A limit is
+# either a promise of the product, and then the test's name has it, or so generous that only a failure reaches it.
 #
 # The build folder is the test's first word, or $QUORATE_BUILD, or ../../build. A skipped test says why and exits 77.
 # The lab goes with the test, also when it is interrupted; KEEP=1 leaves it.
@@ -15,7 +21,7 @@
 QUORATE_BUILD=${QUORATE_BUILD:-$(cd "$(dirname "$0")/../.." && pwd)/build}
 QUORATE_LAB=$QUORATE_BUILD/quorate-lab
 LAB_NAME=${LAB_NAME:-t$$}
-lab_tests=0 lab_failed=0 lab_is_up=
+lab_tests=0 lab_failed=0 lab_is_up= lab_size=0
 # The sanitizer's search for leaks never ends in a process whose children get PIDs of their own: who boots a host.
 export ASAN_OPTIONS=detect_leaks=0
 
@@ -58,6 +64,9 @@ isnt() {
     lab_result $? "$3" || { echo "#   got: ${1//$'\n'/$'\n#        '}"; return 1; }
 }
 
+# holds CONDITION: of the JSON on standard input. Not `jq -e`, for which all holds of nothing.
+holds() { [ "$(jq "$1")" = true ]; }
+
 now_ms() { local t=${EPOCHREALTIME/[.,]/}; echo $((t / 1000)); }
 
 # within SECONDS COMMAND…: until it succeeds. took_ms says how long that was.
@@ -77,19 +86,33 @@ within() {
     done
 }
 
+# lab_says PATTERN COMMAND…: its output, errors included, is like that.
+lab_says() {
+    lab_said=$("${@:2}" 2>&1)
+    # shellcheck disable=SC2053 # a pattern
+    [[ $lab_said == $1 ]]
+}
+
+# soon SECONDS PATTERN NAME COMMAND…: `is`, for what takes its time.
+soon() {
+    within "$1" lab_says "$2" "${@:4}"
+    is "$lab_said" "$2" "$3"
+}
+
 # during SECONDS COMMAND…: succeeds all the time.
 during() {
     local end=$(($(now_ms) + $1 * 1000)); shift
     while [ "$(now_ms)" -lt "$end" ]; do
         "$@" > /dev/null 2>&1 || { echo "# not all the time: $*"; return 1; }
-        sleep 0.1
+        sleep 0.2
     done
 }
 
 # --- the lab ------------------------------------------------------------------------------------
 
 lab_up() { # NODES [options of up]
-    local nodes=$1; shift
+    local node
+    lab_size=$1; shift
     [ "$(id -u)" = 0 ] || lab_skip "a lab needs root"
     [ -x "$QUORATE_LAB" ] || { echo "Bail out! there is no $QUORATE_LAB: make"; exit 1; }
     trap lab_end EXIT
@@ -98,11 +121,15 @@ lab_up() { # NODES [options of up]
     # A test that is killed cannot take its lab down, and would leave guests that take others' time.
     [ -n "${KEEP:-}" ] || (setsid sh -c 'while kill -0 "$1"; do sleep 2; done; exec "$2" --lab "$3" down' \
         sh $$ "$QUORATE_LAB" "$LAB_NAME" < /dev/null > /dev/null 2>&1 &)
-    if ! lab up --nodes "$nodes" "$@" > "/tmp/lab-$LAB_NAME.up" 2>&1; then
+    if ! lab up --nodes "$lab_size" "$@" > "/tmp/lab-$LAB_NAME.up" 2>&1; then
         sed 's/^/# /' "/tmp/lab-$LAB_NAME.up"
         lab_result 1 "the lab is up"
         exit 1
     fi
+    for node in $(lab_nodes); do
+        within 60 on "$node" test -e "/etc/pve/nodes/$node/pve-ssl.pem"
+        [[ " $* " == *" --no-cluster "* ]] || caught_up "$node"
+    done
 }
 
 # What `make check-asan` is for: a daemon that ends so begins anew, and the test might not notice.
@@ -150,15 +177,64 @@ lab_logs() {
     done
 }
 
-lab_nodes() { lab status --json | jq -r '.nodes[].node'; }
+lab_nodes() { seq -f node%g "$lab_size"; }
 node_is_on() { [ "$(lab status --json | jq -r --arg n "$1" '.nodes[] | select(.node == $n) | .power')" = on ]; }
 node_is_off() { ! node_is_on "$1"; }
 node_is_quorate() { [ "$(lab status --json | jq -r --arg n "$1" '.nodes[] | select(.node == $n) | .quorate')" = true ]; }
-lab_is_whole() { [ "$(lab status --json | jq '[.nodes[] | select(.member and .quorate)] | length == ($ARGS.positional[0] | tonumber)' --args "$(lab_nodes | wc -l)")" = true ]; }
+node_has_booted() { on "$1" pgrep -x quorate-proxyd > /dev/null; } # the last of its daemons
+lab_is_whole() { lab status --json | holds 'all(.nodes[]; .member and .quorate)'; }
 lab_master() { lab status --json | jq -r '.nodes[] | select(.master) | .node'; }
+
+# caught_up NODE…: they see all that was acknowledged anywhere before. A write waits for a majority, which need not
+# include them; but one of their own comes after it in the order.
+caught_up() {
+    local node
+    for node; do
+        # shellcheck disable=SC2016 # for the host
+        within 60 on "$node" sh -c 'mkdir -p "$0" && rmdir "$0"' "/etc/pve/caught-up-$node" || return
+    done
+}
+
+# daemons stop|start|kill NAME NODE…
+daemons() { local node; for node in "${@:3}"; do lab daemon "$1" "$node" "$2"; done; }
 
 # daemon_pid NODE NAME: as the host sees it; NAME as ps shows it, cut to 15 characters.
 daemon_pid() { on "$1" pgrep -o -x "${2:0:15}"; }
+
+# --- high availability --------------------------------------------------------------------------
+
+ha_says() { on "$1" ha-manager status | grep -q "$2"; } # NODE REGEX
+
+# ha_has_started NODE VMID…: so the manager says. A process alone may still be on its way in, or out.
+ha_has_started() {
+    local node=$1 vmid status; shift
+    status=$(on "$node" ha-manager status) || return
+    for vmid; do [[ $status == *"vm:$vmid ($node, started)"* ]] || return; done
+}
+
+# with_master NODE COMMAND…: the command gives HA its first work, and not whoever is quickest takes it.
+with_master() {
+    local master=$1 others status; shift
+    mapfile -t others < <(lab_nodes | grep -vx "$master")
+    daemons stop crmd "${others[@]}"
+    "$@" && within 60 ha_says "$master" "^master $master "
+    status=$?
+    daemons start crmd "${others[@]}"
+    return $status
+}
+
+# --- replication --------------------------------------------------------------------------------
+
+now_s() { echo "$EPOCHSECONDS"; }
+
+# job_has NODE JOB CONDITION: of its status, in the words of jq
+job_has() { on "$1" pvesh get "/nodes/$1/replication/$2/status" --output-format json | holds "$3"; }
+
+# job_copied_since NODE JOB SECOND: a run that began after that second has ended well
+job_copied_since() { job_has "$1" "$2" ".last_sync > $3"; }
+
+# jobs_rest NODE: no run is under way, and none comes of a look that the scheduler has had before
+jobs_rest() { during 2 on "$1" sh -c '! pgrep -f "[p]vesr run"'; }
 
 # --- guests -------------------------------------------------------------------------------------
 
@@ -181,19 +257,41 @@ guest_create() {
         --virtio0 shared:1,cache=none --net0 virtio,bridge=vmbr0 --args "$(guest_boot "$vmid")" "$@"
 }
 
+# Options of `qm create` for a guest without a system. Left to itself, its firmware would look for one again and
+# again, with a fifth of a processor.
+guest_idle=(--args '-boot reboot-timeout=-1 -global virtio-net-pci.romfile=')
+
+# guest_create_idle NODE VMID [more options]: where a process is all that matters. It hears no power button.
+guest_create_idle() {
+    local node=$1 vmid=$2; shift 2
+    on "$node" qm create "$vmid" --name "guest$vmid" --memory 32 --virtio0 shared:1,cache=none \
+        --net0 virtio,bridge=vmbr0 --startup down=1 "${guest_idle[@]}" "$@"
+}
+
+# guest_processes VMID: "NODE PID" of each that lives. Asked for often: it enters no host, and starts no jq.
+guest_processes() {
+    local history node pid end
+    history=$(lab history "$1") || return
+    while read -r _ node pid _ end _; do
+        [ "$end" != - ] || echo "$node $pid"
+    done <<< "$history"
+}
+guest_node() { guest_processes "$1" | command cut -d ' ' -f 1; }
+guest_pid() { guest_processes "$1" | command cut -d ' ' -f 2; }
+
 # guest_runs_on VMID NODE…: its process is on one of these, and nowhere else
 guest_runs_on() {
     local vmid=$1 where; shift
-    where=$(lab status --json | jq -r --argjson v "$vmid" '.guests[] | select(.vmid == $v) | .node')
+    where=$(guest_node "$vmid")
     [ -n "$where" ] && [[ " $* " == *" $where "* ]]
 }
-guest_is_nowhere() { [ -z "$(lab status --json | jq -r --argjson v "$1" '.guests[] | select(.vmid == $v) | .node')" ]; }
+guest_is_nowhere() { local all; all=$(guest_processes "$1") && [ -z "$all" ]; }
 
-# guest_ask VMID PORT [LINE]: one line of the guest's answer, asked from any host that lives
+# guest_ask VMID PORT [LINE [SECONDS]]: one line of the guest's answer, asked from any host that reaches it
 guest_ask() {
     local vmid=$1 port=$2 node
-    for node in $(lab status --json | jq -r '.nodes[] | select(.power == "on" and (.frozen | not) and .links[0] == "up") | .node'); do
-        on "$node" timeout 3 bash -c \
+    for node in $(lab_nodes); do
+        on "$node" timeout "${4:-3}" bash -c \
             'exec 3<> "/dev/tcp/$0/$1" && { [ -z "$2" ] || echo "$2" >&3; } && IFS= read -r line <&3 && echo "$line"' \
             "$(guest_address "$vmid")" "$port" "${3:-}" 2> /dev/null && return
     done
@@ -201,15 +299,18 @@ guest_ask() {
 }
 
 guest_beats() { guest_ask "$1" 7000 > /dev/null; }
-guest_seq() { guest_ask "$1" 7000 | sed -n 's/.*seq=\([0-9]*\).*/\1/p'; } # newest beat on its disk
-guest_boot_id() { guest_ask "$1" 7000 | sed -n 's/.*boot=\([^ ]*\).*/\1/p'; }
+
+# guest_beat VMID: the newest one on its disk. A guest that is slow to answer is waited for.
+guest_beat() { within 60 lab_says "BEAT *" guest_ask "$1" 7000 >&2 && echo "$lab_said"; }
+guest_seq() { guest_beat "$1" | sed -n 's/.*seq=\([0-9]*\).*/\1/p'; }
+guest_boot_id() { guest_beat "$1" | sed -n 's/.*boot=\([^ ]*\).*/\1/p'; }
 
 # guest_write VMID TEXT: acknowledged by the guest when it is on its disk; guest_read gives it back.
 guest_write() {
-    within 90 guest_beats "$1" > /dev/null || return
-    [ "$(guest_ask "$1" 7001 "put $2")" = ok ]
+    within 120 guest_beats "$1" >&2 || return
+    [ "$(guest_ask "$1" 7001 "put $2" 30)" = ok ]
 }
 guest_read() {
-    within 90 guest_beats "$1" > /dev/null || return
-    guest_ask "$1" 7001 get
+    within 120 guest_beats "$1" >&2 || return
+    guest_ask "$1" 7001 get 30
 }
