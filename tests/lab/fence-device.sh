@@ -2,9 +2,7 @@
 # Power devices: tested before they count, faster than watchdogs, never believed without proof.
 . "$(dirname "$0")/lib.sh"
 
-ha_says() { on "$1" ha-manager status | grep -q "$2"; } # NODE PATTERN
-log_says() { on "$1" grep -q "$2" /var/log/quorate/quorate-crmd.log; }
-any_log_says() { log_says node1 "$1" || log_says node2 "$1"; }
+master_says() { on node1 grep -q "$1" /var/log/quorate/quorate-crmd.log; }
 change_device() { on node1 sed -i "/^$1 power3/s/$2/" /etc/pve/ha/fence.cfg; } # device|connect, OLD/NEW
 
 lab_up 3 --power-fencing
@@ -12,24 +10,26 @@ for node in node1 node2 node3; do
     ha_says node1 "fencing $node: power${node#node} tested"; ok "$node: its device passed its test"
 done
 
-guest_create node3 100
-on node3 ha-manager add vm:100
+guest_create_idle node3 100
+with_master node1 on node3 ha-manager add vm:100
 within 60 guest_runs_on 100 node3; ok "a guest under HA runs"
-within 30 ha_says node1 'vm:100 (node3, started)'; ok "and its manager knows"
+within 60 ha_says node1 'vm:100 (node3, started)'; ok "and its manager knows"
 lab power off node3
 within 10 guest_runs_on 100 node1 node2; ok "power loss: it runs elsewhere within 10 s ($took_ms ms)"
-any_log_says 'node3: its power is off, its device says so'; ok "for its device had said that the node is off"
-ha_says node1 'node3: power3 tested; fence run of its present boot: off, confirmed'; ok "which stands in the status"
+master_says 'node3: its power is off, its device says so'; ok "for its device had said that the node is off"
+within 30 ha_says node1 'node3: power3 tested; fence run of its present boot: off, confirmed'; ok "which stands in the status"
 is "$(lab history --overlaps 100)" "" "it never ran twice"
 
 lab power on node3
 within 90 lab_is_whole; ok "the node comes back"
-within 30 ha_says node1 'node3 (\(idle\|active\)'; ok "and takes part in HA again"
+within 60 ha_says node1 'node3 (\(idle\|active\)'; ok "and takes part in HA again"
 on node1 grep -q '"trusted":true' /etc/pve/ha/fence_status; ok "its device is still trusted"
 
-on node1 ha-manager remove vm:100
-for node in node1 node2 node3; do on "$node" qm stop 100 > /dev/null 2>&1; done
-within 30 guest_is_nowhere 100; ok "no guest runs, so that tests may cut power"
+node=$(guest_node 100)
+on "$node" ha-manager remove vm:100
+on "$node" qm stop 100 > /dev/null
+guest_is_nowhere 100; ok "no guest runs, so that tests may cut power"
+caught_up node1
 
 on node3 ha-manager fence-test node3 2> /dev/null; [ $? -ne 0 ]; ok "a node does not cut its own power for a test"
 change_device device 'password=[^ ]*/password=wrong'

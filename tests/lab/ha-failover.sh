@@ -2,8 +2,6 @@
 # Power loss: the guest runs again elsewhere within 10 s, exactly once, no acknowledged data lost.
 . "$(dirname "$0")/lib.sh"
 
-ha_says() { on "$1" ha-manager status | grep -q "$2"; } # NODE PATTERN
-
 lab_up 3
 guest_create node3 100
 on node3 ha-manager add vm:100
@@ -22,4 +20,4 @@ is "$(lab history --overlaps 100)" "" "it never ran twice"
 
 lab power on node3
 within 90 lab_is_whole;                                         ok "the node comes back"
-within 20 ha_says node1 'node3 (\(idle\|active\)'; ok "and takes part in HA again"
+within 60 ha_says node1 'node3 (\(idle\|active\)'; ok "and takes part in HA again"

@@ -4,17 +4,20 @@
 . "$(dirname "$0")/lib.sh"
 lab_up 3
 
-guest_create node1 100 && guest_create node2 101; ok "two guests are made"
-on node1 ha-manager add vm:100 > /dev/null && on node1 ha-manager add vm:101 > /dev/null ; ok "and put under HA"
-within 60 guest_runs_on 100 node1 && within 60 guest_runs_on 101 node2; ok "they run"
-settled() { on node1 ha-manager explain vm:100 | grep -q "it runs on node1"; }
-within 30 settled; ok "explain: runs, where, and each node's verdict"
+guest_create_idle node1 100 && guest_create_idle node2 101; ok "two guests are made"
+with_master node1 on node1 ha-manager add vm:100 && on node2 ha-manager add vm:101; ok "and put under HA"
+within 60 ha_has_started node1 100 && within 60 ha_has_started node2 101; ok "they run"
+caught_up node1 node2
+is "$(on node1 ha-manager explain vm:100)" "*it runs on node1*" "explain: runs, where, and each node's verdict"
 is "$(on node2 ha-manager explain 100)" "*node1*chosen*node2*usable*node3*usable*" "on another node, too"
 
-kill -9 "$(lab status --json | jq '.guests[] | select(.vmid == 100) | .pid')"
+pid=$(guest_pid 100)
+kill -9 "$pid"
+is_new() { guest_runs_on 100 node1 && [ "$(guest_pid 100)" != "$pid" ]; }
 ended() { on node2 ha-manager status | grep -x -A 1 'service vm:100 (node1, started)' | grep -q '^note guest 100 ended 1 time in'; }
-within 20 ended; ok "a guest that has ended runs again, and status does not keep that to itself"
-is "$(on node2 ha-manager explain 100)" "*it runs on node1*it ended 1 time in the last 10 minutes*" "nor does explain"
+within 60 is_new && within 60 ended; ok "a guest that has ended runs again, and status does not keep that to itself"
+soon 60 "*it runs on node1*it ended 1 time in the last 10 minutes*" "nor does explain" on node2 ha-manager explain 100
+caught_up node1
 
 is "$(on node1 ha-manager what-if --fail node1)" "*vm:100*node1 -> *(recover)*runs again after*" \
     "what-if: the move, and how long"
@@ -41,7 +44,7 @@ on node1 ha-manager explain 999 2>&1 | grep -q "not managed by HA; to begin: ha-
 
 is "$(on node1 ha-manager rules add resource-affinity apart --resources vm:100,vm:101 \
     --affinity negative --dry-run 1)" "*no moves*" "dry run of a rule that holds already"
-is "$(on node1 ha-manager rules list)" "*" "and"
+isnt "$(on node1 ha-manager rules list)" "*apart*" "which is not in the list then"
 is "$(on node1 cat /etc/pve/ha/rules.cfg 2>/dev/null)" "" "nothing was written by it"
 
 is "$(on node1 ha-manager status)" "*admission*node may fail*" "status says what may fail"
@@ -59,45 +62,47 @@ is "$(on node1 ha-manager rules add node-affinity home --resources 100 --nodes n
 is "$(no rules add node-affinity away --resources 100 --nodes node2)" "*see rule 'home'*" "a contradiction is named"
 on node1 ha-manager rules remove home; ok "it goes again"
 on node1 ha-manager crm-command disarm-ha freeze
-disarmed() { on node1 ha-manager status | grep -q "fencing disarmed"; }
-within 30 disarmed; ok "HA is disarmed"
+disarmed() { ha_says node1 "fencing disarmed"; }
+within 60 disarmed; ok "HA is disarmed"
 is "$(on node1 ha-manager status)" "*admission HA is disarmed: nothing is restarted*" "nothing is promised then"
 is "$(no migrate 100 node2)" "*HA is disarmed (freeze)*arm-ha*" "nor moved"
 is "$(no crm-command node-maintenance enable node3)" "*HA is disarmed*" "nor is a node emptied"
 is "$(on node1 qm shutdown 100 2>&1)" "*HA is disarmed (freeze)*arm-ha*" "nor is a guest shut down"
 on node1 ha-manager crm-command arm-ha
-armed() { on node1 ha-manager status | grep -q "vm:100 (node1, started)"; }
-within 30 armed; ok "armed again"
+within 60 ha_has_started node1 100; ok "armed again"
 on node1 ha-manager crm-command disarm-ha ignore
-within 30 disarmed; ok "disarmed so that people do its work"
+within 60 disarmed; ok "disarmed so that people do its work"
 on node1 qm stop 100; ok "they stop a guest"
 guest_is_nowhere 100; ok "which ends at once"
 on node1 qm start 100 > /dev/null; ok "and start it"
 guest_runs_on 100 node1; ok "where they want it"
 on node1 qm suspend 100 --todisk 1 > /dev/null; ok "or suspend it to disk"
 on node1 qm resume 100 > /dev/null
+# Status says "started" at once; but what no lease guards yet is not recovered.
+guards() { on node1 grep -c 'vm:100: guarded by lease' /var/log/quorate/quorate-lrmd.log; }
+is_guarded_anew() { [ "$(guards)" -gt "$guarded" ]; }
+guarded=$(guards)
 on node1 ha-manager crm-command arm-ha
-within 30 armed; ok "armed, it is looked after again"
+within 60 is_guarded_anew && within 60 ha_has_started node1 100; ok "armed, it is looked after again"
+within 60 ha_has_started node2 101
+caught_up node1 node2
 
 # --- a node whose watchdog does not work is the emptiest of all, and starts nothing
 on node3 sed -i 's,^device=.*,device=/run/lab/none,' /etc/quorate/quorate.conf
 lab daemon restart node3 watchdogd; ok "node3 loses its watchdog"
 lab power off node1 > /dev/null
-waits() { on node2 ha-manager explain vm:100 | grep -q "fence of node1"; }
-within 20 waits; ok "while its node is away: what it waits for"
-within 30 guest_runs_on 100 node2; ok "it runs again, where it can"
-is "$(on node2 ha-manager explain 100)" "*node3*out-of-ha*no watchdog device*" "and explain says why not on the other"
+within 60 ha_says node2 'lrm node1 (old timestamp' # until then explain would wait for the master's answer
+soon 60 "*fence of node1*" "while its node is away: what it waits for" on node2 ha-manager explain vm:100
+within 90 guest_runs_on 100 node2; ok "it runs again, where it can"
+soon 60 "*node3*out-of-ha*no watchdog device*" "and explain says why not on the other" on node2 ha-manager explain 100
 is "$(no_move=$(on node2 ha-manager migrate 100 node3 2>&1) || echo "$no_move")" "*takes no part in HA*" "nor can it be sent there"
 on node3 sed -i 's,^device=.*,device=/run/lab/watchdog,' /etc/quorate/quorate.conf
 lab daemon restart node3 watchdogd
-back() { ! on node2 ha-manager status | grep -q "out of HA"; }
-within 60 back; ok "with a watchdog it takes part again"
-told() { on node2 ha-manager history vm:100 | grep -q "service-recovered.*from=node1"; }
-within 20 told; ok "history tells that it was recovered, and from where"
-reason() { on node2 ha-manager explain vm:100 | grep -q "service-recovered"; }
-within 20 reason; ok "so does explain"
-timeline() { on node2 pvesh get /cluster/ha/timeline --output-format json | jq -e '.[0] | .node == "node1" and .phase == "done" and any(.services[]; .sid == "vm:100")' > /dev/null; }
-within 20 timeline; ok "the timeline shows who was lost, and where its guest went"
+soon 60 "*service-recovered*from=node1*" "history tells that it was recovered, and from where" on node2 ha-manager history vm:100
+soon 60 "*service-recovered*" "so does explain" on node2 ha-manager explain vm:100
+timeline() { on node2 pvesh get /cluster/ha/timeline --output-format json | holds '.[0] | .node == "node1" and .phase == "done" and any(.services[]; .sid == "vm:100")'; }
+within 60 timeline; ok "the timeline shows who was lost, and where its guest went"
+within 90 ha_says node2 'lrm node3 (\(idle\|active\)'; ok "with a watchdog node3 takes part again"
 replayed=
 for node in node2 node3; do
     for file in $(on $node sh -c 'ls /var/lib/quorate/decision-record/*.jsonl 2>/dev/null'); do

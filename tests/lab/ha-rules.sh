@@ -6,12 +6,12 @@ refused() { ! on node1 "$@" 2>&1; }
 
 lab_up 3
 for vmid in 100 101 102; do
-    guest_create node1 $vmid
+    guest_create_idle node1 $vmid
 done
 on node1 ha-manager add 100
 on node1 ha-manager add 101
 on node1 ha-manager add 102
-within 60 guest_runs_on 100 node1; ok "three services run"
+within 60 ha_has_started node1 100 101 102; ok "three services run"
 
 # --- what cannot hold
 is "$(refused ha-manager crm-command stop 100 99999999999)" "*timeout: value must have a maximum*" "nobody waits for a guest's end for ever"
@@ -22,9 +22,11 @@ is "$(refused ha-manager rules add resource-affinity apart --affinity negative -
     "*held to fewer nodes*" "then they cannot be kept apart"
 is "$(refused ha-manager migrate 100 node2)" "*a rule keeps 'vm:100' from node 'node2'*" "nor go elsewhere by hand"
 on node1 sh -c "printf '\nresource-affinity: apart\n\tresources vm:100,vm:101\n\taffinity negative\n' >> /etc/pve/ha/rules.cfg"
+caught_up node2
 is "$(on node2 ha-manager rules list)" "*rule 'apart' is not in force: *" "a contradiction written by hand shows in the list"
 is "$(on node2 ha-manager rules config --resource 102)" "" "only the rules of one service are asked for"
 on node1 sh -c "echo rubbish >> /etc/pve/ha/rules.cfg"
+caught_up node2
 is "$(on node2 ha-manager rules list 2>&1)" "*ha/rules.cfg: *rubbish*" "so does a line that nobody understands"
 on node1 sh -c "grep -v rubbish /etc/pve/ha/rules.cfg > /var/tmp/rules && cat /var/tmp/rules > /etc/pve/ha/rules.cfg"
 on node1 ha-manager rules remove apart; on node1 ha-manager rules remove home; ok "the rules go"
@@ -36,6 +38,7 @@ is "$(on node1 pvesh get /nodes/node1/qemu/100/migrate --output-format json | jq
 is "$(on node1 ha-manager migrate 100 node2)" "*vm:100 to node 'node2'*goes along: vm:101*" "a move says who goes along"
 within 90 guest_runs_on 100 node2; ok "it moves"
 within 60 guest_runs_on 101 node2; ok "and the other one with it"
+within 60 ha_has_started node2 100 101 && caught_up node1
 
 # --- apart
 on node1 ha-manager rules add resource-affinity apart --affinity negative --resources 101,102; ok "a third is kept apart"
@@ -48,8 +51,9 @@ on node1 ha-manager rules set resource-affinity pair --disable 1
 is "$(on node1 ha-manager rules list --type resource-affinity --resource 100 --noheader)" "*pair*positive*1*" "one that is switched off shows so in the list"
 on node1 ha-manager rules remove pair
 on node1 ha-manager rules add node-affinity liked --nodes node1,node2 --resources 101,102; ok "two nodes are preferred"
-within 60 guest_runs_on 102 node1; ok "each service has one of them"
+within 60 ha_has_started node1 102 && guest_runs_on 101 node2; ok "each service has one of them"
 lab power off node1
 within 60 guest_runs_on 102 node3; ok "with one lost, the third node is better than none"
+caught_up node2
 is "$(on node2 ha-manager explain 102)" "*node2*apart*" "and explain says what is wrong with the preferred one"
 is "$(lab history --overlaps)" "" "nothing ever ran twice"

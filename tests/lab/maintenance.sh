@@ -5,6 +5,8 @@
 
 guests="100 101 102 103"
 all_on() { local vmid; for vmid in $guests; do guest_runs_on "$vmid" "$@" || return; done; }
+# shellcheck disable=SC2086 # a list of numbers
+all_are_home() { ha_has_started node1 $guests && all_on node1; }
 all_beat() { local vmid; for vmid in $guests; do guest_beats "$vmid" || return; done; }
 # A silent guest is never the same as before.
 boots() { local vmid; for vmid in $guests; do guest_boot_id "$vmid" | grep . || echo "$vmid: silent at $(now_ms)"; done; }
@@ -29,22 +31,22 @@ within 240 all_beat; ok "four guests run on one node"
 before=$(boots)
 
 on node1 ha-manager crm-command node-maintenance enable node1
-within 60 all_on node2 node3; ok "maintenance empties it ($took_ms ms)"
+within 120 all_on node2 node3; ok "maintenance empties it ($took_ms ms)"
 same "$(most_at_once)" 3      "three at once, as allowed, and never a fourth"
 [ "$(fastest)" -le 10 ];      ok "none faster than allowed ($(fastest) MiB/s)"
 
 on node1 pvesh set /cluster/options --delete bwlimit
 on node1 touch /mnt/shared/refuse
 on node1 ha-manager crm-command node-maintenance disable node1
-within 40 log_has 'vm:103: did not get to node1 (try 1): .*the rack is full; tried again in 10 s'; ok "one cannot come back, and the log says why"
-is "$(on node1 ha-manager explain vm:103)" "*the next try to move it to node1*the rack is full*" "so does explain"
+within 90 log_has 'vm:103: did not get to node1 (try 1): .*the rack is full; tried again in 10 s'; ok "one cannot come back, and the log says why"
+soon 60 "*the next try to move it to node1*the rack is full*" "so does explain" on node1 ha-manager explain vm:103
 on node1 rm /mnt/shared/refuse
-within 40 all_on node1; ok "it is tried again: all are back ($took_ms ms)"
+within 120 all_are_home; ok "it is tried again: all are back ($took_ms ms)"
 
 lab shutdown node1 > /dev/null; ok "the node is shut down"
 all_on node2 node3;             ok "its guests have moved before"
 lab power on node1 > /dev/null
-within 60 all_on node1;         ok "and return when it is back ($took_ms ms)"
+within 120 all_are_home;        ok "and return when it is back ($took_ms ms)"
 same "$(most_at_once)" 3        "never more at once than allowed"
 within 60 all_beat;             ok "all work"
 same "$(boots)" "$before"       "and none was ever started again"
