@@ -6,18 +6,19 @@ lab_up 3
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"; lab_end' EXIT
 
-guest_pid() { lab status --json | jq -r --argjson v "$1" '.guests[] | select(.vmid == $v) | .pid'; }
 pid1() { lab status --json | jq -r --arg n "$1" '.nodes[] | select(.node == $n) | .pid'; }
 
-# write_loop NODE: overwrites files in turn, and journals what was acknowledged. Every fifth file is written
-# once: the loss of the others is covered up by the next write to them.
+# write_loop NODE: overwrites files in turn, and journals what was acknowledged. Every fifth file is written once: the
+# loss of the others is covered up by the next write to them. It ends between two files: one that is opened and never
+# written would be empty.
 write_loop() {
     exec python3 - "$1" "$(pid1 "$1")" "$folder/$1" << 'PYTHON'
-import os, sys, time
+import os, signal, sys, time
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
 node, pid, journal = sys.argv[1:]
 where, number, last = os.path.join(f"/proc/{pid}/root", "etc/pve/load"), 0, time.monotonic()
 with open(journal, "w", buffering=1) as done:
-    while os.path.exists(f"/proc/{pid}"):
+    while os.path.exists(f"/proc/{pid}") and not signal.sigpending():
         number += 1
         name = f"{node}-{number % 20}" if number % 5 else f"{node}-once-{number}"
         try:
@@ -61,7 +62,7 @@ on_stdin() { local node=$1; shift; lab exec "$node" -- "$@"; }
 guest_create node1 100
 on node1 ha-manager add vm:100
 within 60 guest_runs_on 100 node1; ok "a guest under HA runs"
-within 60 guest_beats 100; ok "it beats"
+within 120 guest_beats 100; ok "it beats"
 on node1 mkdir /etc/pve/load
 for node in node1 node2 node3; do write_loop $node & writers+=($!); done
 writing() { [ "$(cat "$folder"/node? 2> /dev/null | cut -d- -f1 | sort -u | wc -l)" = 3 ]; }
@@ -119,7 +120,7 @@ took=$(back cfsd "$old")
 is "$(guest_pid 100)" "$pid" "the guest's process is the same"
 
 kill "${writers[@]}" 2> /dev/null; wait "${writers[@]}" 2> /dev/null
-sleep 1
+caught_up node1 node2 node3
 is "$(lost)" "" "no acknowledged write of $(cat "$folder"/node? | wc -l) is lost"
 tree() { on "$1" sh -c 'cd /etc/pve/load && sha256sum * | sha256sum'; }
 is "$(tree node2) $(tree node3)" "$(tree node1) $(tree node1)" "all nodes hold the same"

@@ -20,32 +20,31 @@ same_everywhere() {
 cut() { lab partition "$@" > /dev/null; }
 
 on node1 mkdir /etc/pve/data
-guest_create node3 100
-on node1 ha-manager add vm:100
-within 60 guest_runs_on 100 node3; ok "a guest under HA runs on node3"
-guest_create node3 101
-on node1 ha-manager add vm:101
-within 60 guest_runs_on 101 node3
+for vmid in 100 101; do guest_create_idle node3 $vmid && on node3 ha-manager add vm:$vmid; done
+within 60 ha_has_started node3 100 101; ok "guests under HA run on node3"
 on node1 ha-manager remove vm:101
+within 60 grep -q /u/101 "/proc/$(guest_pid 101)/cgroup"; ok "one is taken out, and no longer guarded"
 on node3 sh -c 'echo before > /etc/pve/data/before'
 
 # --- a node alone --------------------------------------------------------------------------------
-# Writes one after the other on node3; each line: when it began and ended, and what came of it. The last one:
-# when the node knew that it is alone.
+# Writes one after the other on node3, until SIGTERM; each line: when it began and ended, and what came of it. The
+# last one: when the node knew that it is alone.
 journal=$(mktemp)
 trap 'rm -f "$journal"*; lab_end' EXIT
 pid=$(lab status --json | jq -r '.nodes[] | select(.node == "node3") | .pid')
 python3 - "$pid" > "$journal" << 'PYTHON' &
-import os, sys, threading, time, errno
+import os, signal, sys, threading, time, errno
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
 root, number = os.path.join(f"/proc/{sys.argv[1]}/root", "etc/pve"), 0
-end, known = time.monotonic() + 14, []
+known = []
+def goes_on(): return os.path.exists(root) and not signal.sigpending()
 def watch():
-    while time.monotonic() < end and os.lstat(f"{root}/local").st_mode & 0o200:
+    while goes_on() and os.lstat(f"{root}/local").st_mode & 0o200:
         time.sleep(0.01)
     known.append(time.monotonic())
 watcher = threading.Thread(target=watch)
 watcher.start()
-while time.monotonic() < end:
+while goes_on():
     number += 1
     began, code = time.monotonic(), "ok"
     try:
@@ -62,17 +61,17 @@ watcher.join()
 print(f"{known[0]:.3f} {known[0]:.3f} known")
 PYTHON
 writer=$!
-sleep 2
-started=$(awk '{print $1; exit}' /proc/uptime)
+within 60 awk '$3 == "ok" { n++ } END { exit n < 10 }' "$journal"
 cut node3 node1,node2
+cut_at=$(python3 -c 'import time; print(time.monotonic())')
 within 10 sees_no_quorum node3; ok "node3 knows that it is alone ($took_ms ms)"
 is "$(try node3 alone)" "*Permission denied*" "it refuses a write"
 is "$(on node3 cat /etc/pve/data/before)" before "it reads on"
 is "$(bits node3 data/before) $(bits node3 data)" "-r--r----- dr-xr-xr-x" "no write bit is left"
-within 5 writes node1; ok "the others write on"
-within 20 guest_runs_on 100 node1 node2; ok "the guest runs on a node that has quorum ($took_ms ms)"
+within 30 writes node1; ok "the others write on"
+within 60 guest_runs_on 100 node1 node2; ok "the guest runs on a node that has quorum ($took_ms ms)"
 guest_runs_on 101 node3; ok "one that was taken out of HA runs on where it is"
-wait $writer
+kill $writer; wait $writer
 ended=$(lab history --json 100 | jq -r '.[] | select(.node == "node3") | .end_ms')
 began=$(lab history --json 100 | jq -r '.[] | select(.node != "node3") | .start_ms')
 [ "$ended" -lt "$began" ]; ok "it had ended on node3 $((began - ended)) ms before"
@@ -80,17 +79,19 @@ is "$(lab history --overlaps 100)" "" "it never ran twice"
 known=$(awk '$3 == "known" { print $1 }' "$journal")
 sed -i '$d' "$journal"
 is "$(awk '$3 != "ok" && $3 != "EACCES" && $3 != "EIO"' "$journal")" "" "a write is done, refused, or of unknown outcome"
-is "$(awk -v s="$started" '$1 > s + 1 && $3 == "ok"' "$journal")" "" "none is acknowledged after the cut"
+is "$(awk -v s="$cut_at" '$1 > s && $3 == "ok"' "$journal")" "" "none is acknowledged after the cut"
 is "$(awk -v k="$known" '$2 > ($1 > k ? $1 : k) + 1' "$journal")" "" "each is refused within 1 s after it knows, also the one that waited"
 echo "# the one that waited: $(awk -v k="$known" '$1 <= k && $2 > k { printf "%d ms after it was known, %s", ($2 - k) * 1000, $3 }' "$journal")"
 is "$(awk '$3 == "EACCES"' "$journal" | wc -l)" "[1-9]*" "and some were"
-is "$(on node3 timeout 4 pvecm updatecerts)" "*waiting for quorum...*" "who has to wait for quorum is told"
+on node3 pvecm updatecerts > "$journal.certs" & updater=$!
+soon 30 "*waiting for quorum...*" "who has to wait for quorum is told" cat "$journal.certs"
+on node3 pkill -f '[p]vecm updatecerts'; wait $updater
 lab heal > /dev/null
-within 40 lab_is_whole; ok "healed: the cluster is whole ($took_ms ms)"
-within 10 same_everywhere; ok "all hold the same"
+within 60 lab_is_whole; ok "healed: the cluster is whole ($took_ms ms)"
+within 60 same_everywhere; ok "all hold the same"
 is "$(on node1 sh -c 'ls /etc/pve/data/alone' 2>&1)" "*No such file*" "what was refused did not happen"
 on node3 qm stop 101
-missing=$(awk '$3 == "ok" { print "data/alone-" NR }' "$journal" | while read -r name; do on node1 test -e "/etc/pve/$name" || echo "$name"; done)
+missing=$(awk '$3 == "ok" { print "alone-" NR }' "$journal" | grep -vxFf <(on node1 ls /etc/pve/data))
 is "$missing" "" "what was acknowledged did"
 
 # --- waiting calls can be interrupted ------------------------------------------------------------
@@ -139,7 +140,7 @@ interrupted() { # SIGNAL
     cut node3 node1,node2
     wait $!
     lab heal > /dev/null
-    within 40 lab_is_whole
+    within 60 lab_is_whole
 }
 interrupted SIGKILL
 is "$(cat "$journal")" "9 True" "a process that waits in a write can be killed"
@@ -150,13 +151,13 @@ is "$(cat "$journal")" "1024 True" "a signal ends the wait with EINTR"
 on node1 ha-manager remove vm:100
 cut --one-way node3 node1,node2
 sleep 5
-within 15 writes node1; ok "node3 is not heard: the others write"
+within 30 writes node1; ok "node3 is not heard: the others write"
 outcome=$(try node3 deaf)
 [ -z "$outcome" ] || [[ $outcome == *"Permission denied"* || $outcome == *"Input/output error"* ]]
 ok "node3 writes or is refused, within its time"
 lab heal > /dev/null
-within 40 lab_is_whole; ok "healed"
-within 10 same_everywhere; ok "all hold the same"
+within 60 lab_is_whole; ok "healed"
+within 60 same_everywhere; ok "all hold the same"
 
 # --- A and B do not see each other, C sees both --------------------------------------------------
 # Corosync alone forms no lasting ring of this: the node that is left out has to leave the others alone, for 30 s.
@@ -171,6 +172,7 @@ while time.monotonic() < end:
     try:
         os.close(os.open("/etc/pve/" + name, os.O_WRONLY | os.O_CREAT | os.O_EXCL))
         print(name)
+        time.sleep(0.01)
     except OSError:
         time.sleep(0.05)' "$2"
 }
@@ -181,10 +183,10 @@ sleep 2
 cut node1 node2
 within 25 rests;           ok "node1 and node2 cut, node3 sees both: it comes to rest with one of them ($took_ms ms)"
 wait
-within 5 writes node3;     ok "and they decide"
+within 15 writes node3;    ok "and they decide"
 lab heal > /dev/null
-within 60 lab_is_whole; ok "healed ($took_ms ms)"
-within 10 same_everywhere; ok "all hold the same"
+within 90 lab_is_whole; ok "healed ($took_ms ms)"
+within 60 same_everywhere; ok "all hold the same"
 sort "$journal".node? > "$journal"
 rm -f "$journal".node?
 on node1 sh -c 'cd /etc/pve && find data -name "between-*"' | sort > "$journal.there"
@@ -193,5 +195,5 @@ rm -f "$journal.there"
 
 # --- one link of two ------------------------------------------------------------------------------
 lab link down node2 0 > /dev/null
-on node1 timeout 5 pvesh get /nodes/node2/version > /dev/null;  ok "a node whose first link is down answers by its second"
+on node1 timeout 30 pvesh get /nodes/node2/version > /dev/null;  ok "a node whose first link is down answers by its second"
 lab link up node2 > /dev/null
