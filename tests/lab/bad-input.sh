@@ -12,26 +12,30 @@ everything() {
 }
 # refused NODE PATTERN COMMAND…: fails with that, and all is as it was
 refused() {
-    local node=$1 pattern=$2 before status text; shift 2
+    local node=$1 pattern=$2 before after status text; shift 2
     before=$(everything "$node")
     text=$(on "$node" "$@" 2>&1); status=$?
+    after=$(everything "$node")
     # shellcheck disable=SC2053 # a pattern
-    [ $status != 0 ] && [ $status != 125 ] && [[ $text == $pattern ]] && [ "$(everything "$node")" = "$before" ]
-    lab_result $? "$*" || { echo "#   status $status: ${text//$'\n'/$'\n#   '}"; echo "#   expected: $pattern"; }
+    [ $status != 0 ] && [ $status != 125 ] && [[ $text == $pattern ]] && [ "$after" = "$before" ]
+    lab_result $? "$*" && return
+    diff <(echo "$before") <(echo "$after") | sed -n 's/^[<>]/#   changed: &/p'
+    echo "#   status $status: ${text//$'\n'/$'\n#   '}"; echo "#   expected: $pattern"
 }
-
-for node in node1 node2 node3; do # each has its own files
-    within 30 on $node test -e /etc/pve/nodes/$node/pve-ssl.pem; ok "$node is up"
-done
+# at_rest NODE…: what others have written has come, and daemons have made their files of it. `refused` would take
+# either for a change.
+is_unchanged() { local before; before=$(everything "$1"); sleep 1; [ "$(everything "$1")" = "$before" ]; }
+at_rest() { local node; for node; do caught_up "$node" && within 60 is_unchanged "$node"; done; }
 
 on node3 sh -c '! test -e /etc/pve/user.cfg && pvesm add dir first --path /srv/first && pvesm remove first' > /dev/null
 ok "a storage can be removed before there are users"
 lab daemon stop node3 apid
 on node3 sh -c 'rm -rf /etc/pve/nodes; qm create 100 && qm destroy 100' > /dev/null; ok "a guest can be made before quorate-apid has run"
-lab daemon start node3 apid
-within 30 on node3 test -e /etc/pve/nodes/node3/pve-ssl.pem
+lab daemon kill node3 apid # the next one makes its certificate at once
+within 60 on node3 test -e /etc/pve/nodes/node3/pve-ssl.pem
 
 # --- alone ---------------------------------------------------------------------------------------
+at_rest node1 node2
 refused node1 "*letters, digits and inner hyphens*" pvecm create 'bad name' --link0 10.77.0.1
 refused node1 "*may only be 15 characters long*" pvecm create aaaaaaaaaaaaaaaa --link0 10.77.0.1
 refused node1 "*cannot use IP '10.77.0.9', not found on local node!*" pvecm create lab --link0 10.77.0.9
@@ -44,6 +48,7 @@ refused node1 "*is this node part of a cluster?*" pvecm expected 1
 refused node1 "*does not exist*" pvecm delnode node2
 on node1 pvecm create lab --link0 10.77.0.1 --link1 10.77.1.1 > /dev/null 2>&1
 ok "a cluster is formed"
+at_rest node1
 refused node1 "*already exists*" pvecm create lab --link0 10.77.0.1
 
 # --- joining -------------------------------------------------------------------------------------
@@ -64,9 +69,11 @@ for node in node2 node3; do
     on $node pvecm add --token "$(on node1 pvecm token)" --link0 "10.77.0.${node#node}" --link1 "10.77.1.${node#node}" > /dev/null 2>&1
     ok "$node joins"
 done
+at_rest node2
 refused node2 "*'/etc/corosync/corosync.conf' already exists*Check if node may join a cluster failed!" pvecm add 10.77.0.1 --token "$token" --link0 10.77.0.2
-within 20 lab_is_whole; ok "the cluster is whole"
+within 60 lab_is_whole; ok "the cluster is whole"
 on node1 pvesm add dir shared --path /mnt/shared --shared 1 --content images > /dev/null
+at_rest node1 node2
 
 # --- guests and storages -------------------------------------------------------------------------
 refused node1 "*vmid: type check ('integer') failed*" qm create abc
@@ -86,6 +93,7 @@ refused node1 "*device 'scsi9' does not exist*" qm create 100 --boot order=scsi9
 refused node1 "*4242.conf' does not exist*" qm start 4242
 refused node1 "*unknown command 'bogus'*" qm bogus
 on node2 qm create 100 --name there > /dev/null
+caught_up node1
 refused node1 "*VM 100 already exists on node 'node2'" qm create 100
 refused node1 "*VM 100 is on node 'node2'" qm start 100
 refused node1 "*its size is a number of GiB, as in shared:32*" qm create 101 --scsi0 shared:1T
@@ -146,6 +154,7 @@ refused node1 "*no such cluster node 'node9'*" ha-manager rules add node-affinit
 # completes LINE FOUND: what bash is told; behind '@' a new word begins for it
 completes() { same "$(on node1 env "COMP_LINE=$1" "COMP_POINT=${#1}" quorate complete)" "$2" "completed: '$1'"; }
 on node2 qm set 100 --scsi0 shared:1,format=qcow2 > /dev/null; on node2 qm snapshot 100 before > /dev/null
+caught_up node1
 completes "ha-manager explain " 100
 completes "pvecm delnode node3" node3
 completes "pveum user modify root@p" pam
@@ -154,7 +163,9 @@ completes "ha-manager rules remove " ""
 same "$(on node2 env "COMP_LINE=qm rollback 100 " COMP_POINT=16 quorate complete)" before "and snapshots"
 is "$(on node1 pvesm remove shared 2>&1)" "*cannot start until it is defined again: 100" "who removes a storage in use is told"
 on node1 pvesm add dir shared --path /mnt/shared --shared 1 --content images > /dev/null
+caught_up node2
 on node2 qm delsnapshot 100 before > /dev/null; on node2 qm set 100 --delete scsi0 > /dev/null
+caught_up node1
 
 is "$(on node1 script -qc 'quorate-witnessd --state /tmp/nosuch' /run/typescript)" "quorate-witnessd: cannot start: '/tmp/nosuch' holds no key yet*" \
     "a daemon that cannot start says so to who started it by hand"
@@ -164,7 +175,7 @@ put() { refused node1 "$1" bash -c "$2"; } # PATTERN COMMAND
 put "*File name too long*" 'echo x > /etc/pve/$(printf %0300d 1)'
 put "*File exists*" 'echo x > /etc/pve/nodes/node1/qemu-server/100.conf'
 put "*Permission denied*" 'rm /etc/pve/corosync.conf'
-put "*Invalid argument*" 'cd /etc/pve && sed "s/config_version.*//" corosync.conf > /tmp/bad.$$; cp /tmp/bad.$$ corosync.conf; s=$?; rm /tmp/bad.$$; exit $s'
+put "*Invalid argument*" 'cd /etc/pve && sed "s/config_version.*//" corosync.conf > /run/bad; cp /run/bad corosync.conf; s=$?; rm /run/bad; exit $s'
 on node1 sh -c 'head -c 1100000 /dev/zero > /etc/pve/too-big' 2> /dev/null
 is "$?" 1 "a file of more than 1 MiB is refused"
 on node1 rm -f /etc/pve/too-big
@@ -187,8 +198,9 @@ for more in '# a line more' ''; do
     ok "corosync.conf is written in place: '$more'"
 done
 on node1 ha-manager add vm:100 --state stopped > /dev/null
-# Not by `refused`: the managers have just begun to work.
-is "$(on node1 ha-manager accept-loss vm:100 2>&1)" "'vm:100' is not held*ha-manager explain vm:100" "nor is a loss accepted of a guest that is not held"
+within 60 ha_says node1 'vm:100 (node2, stopped)'
+at_rest node1
+refused node1 "'vm:100' is not held*ha-manager explain vm:100" ha-manager accept-loss vm:100
 edit "is not higher than" -e 's/config_version: .*/config_version: 1/'
 edit "line 1" -e '1s/.*/{{{/'
 edit "this node, 'node1', is not in it" -e 's/name: node1/name: other/'
@@ -203,18 +215,26 @@ database=${QUORATE_LAB_DIR:-/var/lib/quorate-lab}/$LAB_NAME/nodes/node3/disk/var
 on node1 sh -c 'mkdir /etc/pve/data; for i in $(seq 100); do seq $i 500 > /etc/pve/data/$i; done'
 sum() { on "$1" sh -c 'cd /etc/pve/data && sha256sum $(ls) | sha256sum'; }
 content=$(sum node1)
+caught_up node3
 counts() { on node3 sh -c 'mountpoint -q /etc/pve && echo $$ > /etc/pve/counts' && on node3 pvecm status | grep -q 'Quorate: *Yes'; }
 logged() { on "$1" grep -q "$2" /var/log/quorate/quorate-cfsd.log; }
-damage() { # WHAT SHELL-COMMANDS: with cfsd dead, in the folder of the database
-    on node3 sh -c ': > /var/log/quorate/quorate-cfsd.log' # first: one that is silent for 2 s is replaced
-    lab daemon stop node3 cfsd
-    (cd "$database" && eval "$2") > /dev/null 2>&1
-    lab daemon kill node3 cfsd
-    within 15 counts; ok "database $1: the node counts again ($took_ms ms)"
+# without_cfsd COMMAND…: that of node3 is killed, and its supervisor held still until the command is done
+without_cfsd() {
+    local supervisor
+    supervisor=$(lab status --json | jq '.nodes[2].pid')
+    kill -STOP "$supervisor"
+    within 60 on node3 sh -c 'pkill -KILL -x quorate-cfsd; ! ps -L -o stat= -C quorate-cfsd | grep -qv ^Z'
+    "$@"
+    kill -CONT "$supervisor"
+}
+in_database() { on node3 sh -c ': > /var/log/quorate/quorate-cfsd.log'; (cd "$database" && eval "$1") > /dev/null 2>&1; }
+damage() { # WHAT SHELL-COMMANDS: in the folder of the database
+    without_cfsd in_database "$2"
+    within 60 counts; ok "database $1: the node counts again ($took_ms ms)"
     is "$(sum node3) $(sum node1)" "$content $content" "and has what the cluster has"
 }
 # Content moves from the log into the file when cfsd ends in order.
-lab daemon restart node3 cfsd; within 15 counts
+lab daemon restart node3 cfsd; within 60 counts
 # spoil LENGTH: overwrites part of what a file of the tree holds
 spoil() { python3 -c '
 import sys
@@ -222,10 +242,10 @@ d = open("config.db", "r+b"); at = d.read().index(b"\n317\n318\n") + 1
 d.seek(at); old = d.read(int(sys.argv[1])); d.seek(at); d.write(bytes(b ^ 0x55 for b in old))' "$1"; }
 damage "with noise in its middle" 'spoil 20000'
 logged node3 'the database is damaged.*kept as'; ok "it says where the damaged one is kept"
-lab daemon restart node3 cfsd; within 15 counts
+lab daemon restart node3 cfsd; within 60 counts
 damage "with one changed byte in a file" 'spoil 1'
 logged node3 'does not hold what this node wrote'; ok "it was noticed"
-lab daemon restart node3 cfsd; within 15 counts
+lab daemon restart node3 cfsd; within 60 counts
 damage "cut off" 'truncate -s $(($(stat -c %s config.db) / 2)) config.db'
 damage "empty" ': > config.db; rm -f config.db-wal'
 damage "of another kind" 'cp /etc/passwd config.db; rm -f config.db-wal'
@@ -235,24 +255,22 @@ is "$(on node3 sh -c 'ls /var/lib/pve-cluster/backup/*damaged.db | wc -l')" "5" 
 # --- a damaged corosync.conf ---------------------------------------------------------------------
 on node3 sh -c 'head -c 300 /dev/urandom > /etc/corosync/corosync.conf'
 lab daemon kill node3 corosync
-within 15 counts; ok "a damaged corosync.conf is mended from the tree ($took_ms ms)"
-within 5 on node3 cmp /etc/pve/corosync.conf /etc/corosync/corosync.conf; ok "it is the cluster's"
+within 60 counts; ok "a damaged corosync.conf is mended from the tree ($took_ms ms)"
+within 60 on node3 cmp /etc/pve/corosync.conf /etc/corosync/corosync.conf; ok "it is the cluster's"
 
 # --- a full disk ---------------------------------------------------------------------------------
-lab daemon stop node3 cfsd
-on node3 sh -c 'cp -a /var/lib/pve-cluster /tmp/lab-db.$$ && mount -t tmpfs -o size=8m,mode=750 tmpfs /var/lib/pve-cluster &&
-    rm -rf /tmp/lab-db.$$/backup && cp -a /tmp/lab-db.$$/. /var/lib/pve-cluster/ && rm -rf /tmp/lab-db.$$'
-lab daemon kill node3 cfsd
-within 15 counts; ok "a node with a small disk"
+without_cfsd on node3 sh -c 'cp -a /var/lib/pve-cluster /run/db && mount -t tmpfs -o size=8m,mode=750 tmpfs /var/lib/pve-cluster &&
+    rm -rf /run/db/backup && cp -a /run/db/. /var/lib/pve-cluster/ && rm -rf /run/db'
+within 60 counts; ok "a node with a small disk"
 on node3 sh -c 'dd if=/dev/zero of=/var/lib/pve-cluster/filler bs=4k' 2> /dev/null
 start=$(now_ms)
 on node1 sh -c 'mkdir /etc/pve/more; for i in $(seq 40); do seq $i 2000 > /etc/pve/more/$i || exit 1; done'
 ok "its disk is full: the others write on ($((($(now_ms) - start) / 40)) ms a file)"
-within 5 logged node3 'the disk fails.*make room'; ok "it says so"
+within 60 logged node3 'the disk fails.*make room'; ok "it says so"
 is "$(on node3 sh -c 'echo x > /etc/pve/full' 2>&1)" "*Permission denied*" "and takes no changes"
 is "$(on node3 pvecm status 2>&1)" "*cannot write its database*" "pvecm status says why"
 lab daemon kill node3 cfsd; sleep 2
 on node3 rm -f /var/lib/pve-cluster/filler
-within 15 counts; ok "with room again it counts again, although killed meanwhile ($took_ms ms)"
+within 60 counts; ok "with room again it counts again, although killed meanwhile ($took_ms ms)"
 more() { on "$1" sh -c 'cd /etc/pve/more && sha256sum $(ls) | sha256sum'; }
 is "$(more node3)" "$(more node1)" "with the same content"

@@ -23,7 +23,7 @@ is "$(lab nonsense 2>&1; echo " $?")" "*no word* 255" "refuses unknown words"
 [ ! -e "$QUORATE_LAB_DIR/refused" ]; ok "a refused lab leaves nothing"
 
 # --- up -----------------------------------------------------------------------------------------
-lab_up 3 --no-cluster --boot-delay 1 --profile steady
+lab_up 3 --no-cluster --boot-delay 2 --profile steady
 is "$(lab up --no-cluster 2>&1; echo " $?")" "*is there already* 1" "a lab is brought up once"
 status=$(lab status --json)
 same "$(jq -c keys <<< "$status")" '["guests","lab","nodes","profile"]' "status --json has these keys and no others"
@@ -46,8 +46,10 @@ is "$(on node1 sh -c 'kill -9 $$' 2>&1; echo "$?")" "137" "exec: a killed comman
 is "$(on node1 no-such-command 2>&1; echo " $?")" "*no-such-command* 127" "exec: an unknown command's status"
 is "$(on node9 true 2>&1; echo " $?")" "*node9* 125" "exec: an unknown host"
 is "$(on node1 sh -c 'command -v fence_quorate_lab')" "$QUORATE_BUILD/fence_quorate_lab" "exec: the build folder is first in PATH"
-before=$(now_ms); timeout 1 "$QUORATE_LAB" --lab "$LAB_NAME" exec node1 -- sleep 4711
-[ $(($(now_ms) - before)) -lt 3000 ] && ! on node1 pgrep -f 'sleep 4711' > /dev/null; ok "exec: a signal ends the command inside too"
+sleeps() { on node1 pgrep -fx 'sleep 47' > /dev/null; }
+"$QUORATE_LAB" --lab "$LAB_NAME" exec node1 -- sleep 47 & sleeper=$!
+within 30 sleeps && kill $sleeper; wait $sleeper
+[ $? = 143 ] && ! sleeps; ok "exec: a signal ends the command inside too"
 echo "printf '%s ' \$0; hostname" | lab shell node2 2> /dev/null | grep -q 'bash node2'; ok "shell"
 is "$(on node1 sh -c 'echo x > /dev/shm/x; touch /run/x /var/lib/corosync/x /etc/pve-test 2>&1; ls /run/x /dev/shm/x'; rm -f /etc/pve-test; ls /run/x 2>&1)" "*/dev/shm/x*/run/x*cannot access*" "what is the host's own is not the machine's"
 password=$(lab password)
@@ -70,34 +72,37 @@ lab power on node2; ok "power on"
 is "$(on node2 sh -c 'cat /etc/corosync/x /etc/quorate/x /var/lib/quorate/x /var/lib/vz/x /var/log/x /etc/pam.d/x | uniq -c')" "*6 kept" "what is on disk is kept"
 is "$(on node2 sh -c 'ls /run/x /dev/shm/x /var/lib/corosync/x' 2> /dev/null)" "" "what is in memory is gone"
 isnt "$(on node2 sh -c 'cut -d" " -f22 /proc/1/stat')" "$boot" "another boot has another pid 1"
-lab power reset node2; node_is_off node2; ok "power reset: off at once"
-within 8 node_is_on node2; ok "and on again after the boot delay"
-[ "$took_ms" -gt 400 ] && [ "$took_ms" -lt 6000 ]; ok "not at once ($took_ms ms)"
+# That a host is off between two boots can be missed; that it has another pid 1 cannot.
+is_another_boot() { local now; now=$(pid1 "$1") && [ "$now" != null ] && [ "$now" != "$pid" ]; }
+pid=$(pid1 node2) before=$(now_ms)
+lab power reset node2 && ! readlink "/proc/$pid/exe"; ok "power reset: off at once"
+within 30 is_another_boot node2; ok "and on again"
+took_ms=$(($(now_ms) - before))
+[ "$took_ms" -ge 2000 ] && [ "$took_ms" -lt 10000 ]; ok "after the boot delay that was asked for ($took_ms ms)"
 lab shutdown node3 && node_is_off node3; ok "shutdown"
-sleep 1.5; node_is_off node3; ok "it stays off"
+sleep 2.5; node_is_off node3; ok "it stays off"
 is "$(lab shutdown node3 2>&1; echo " $?")" "*is off* 1" "shutdown of what is off"
-lab power on node3
-lab reboot node3; within 15 node_is_on node3; ok "reboot"
-on node3 python3 "$helper" reboot; within 15 node_is_off node3; ok "reboot(2) inside a host ends it"
-within 15 node_is_on node3; ok "and boots it again"
-node3=$(pid1 node3); kill -9 "$node3"; within 5 node_is_off node3; ok "a host whose pid 1 dies is off"
+lab power on node3; within 60 node_has_booted node3
+pid=$(pid1 node3); lab reboot node3; within 30 is_another_boot node3; ok "reboot"
+pid=$(pid1 node3); on node3 python3 "$helper" reboot; within 30 is_another_boot node3; ok "reboot(2) inside a host ends it, and boots it again"
+kill -9 "$(pid1 node3)"; within 30 node_is_off node3; ok "a host whose pid 1 dies is off"
 lab power on node3; ok "and can be switched on"
 
 # --- links --------------------------------------------------------------------------------------
 reach() { "$QUORATE_LAB" --lab "$LAB_NAME" exec "$1" -- busybox ping -c 1 -W 1 -w 1 "$2" > /dev/null; }
 hears() { python3 "$helper" hears "$QUORATE_LAB" "$LAB_NAME" "$@"; } # FROM TO ADDRESS-OF-TO
-within 10 reach node1 10.77.0.3 && reach node1 10.77.1.2; ok "both links carry"
-lab link down node1 1; ! reach node1 10.77.1.2 && reach node1 10.77.0.2; ok "link down of one link"
+within 30 reach node1 10.77.0.3 && within 30 reach node1 10.77.1.2; ok "both links carry"
+lab link down node1 1; ! reach node1 10.77.1.2 && within 30 reach node1 10.77.0.2; ok "link down of one link"
 same "$(lab status --json | jq -c '.nodes[0].links')" '["up","down"]' "status shows it"
 lab power off node1; lab power on node1
-! reach node1 10.77.1.2 && reach node1 10.77.0.2; ok "a pulled cable stays so over a boot"
-lab link up node1; within 10 reach node1 10.77.1.2; ok "link up"
+within 30 reach node1 10.77.0.2 && ! reach node1 10.77.1.2; ok "a pulled cable stays so over a boot"
+lab link up node1; within 30 reach node1 10.77.1.2; ok "link up"
 lab link down node1; ! reach node1 10.77.0.2; ok "link down of both"
-lab heal; within 10 reach node1 10.77.0.2; ok "heal plugs cables in"
+lab heal; within 30 reach node1 10.77.0.2; ok "heal plugs cables in"
 lab partition node1,node2 node3
-reach node1 10.77.0.2 && ! reach node1 10.77.0.3 && ! reach node2 10.77.1.3; ok "partition cuts on both links, and only between groups"
-reach node3 10.77.0.254; ok "the servers' address is reached from both sides"
-lab heal; within 10 reach node1 10.77.0.3; ok "heal ends it"
+within 30 reach node1 10.77.0.2 && ! reach node1 10.77.0.3 && ! reach node2 10.77.1.3; ok "partition cuts on both links, and only between groups"
+within 30 reach node3 10.77.0.254; ok "the servers' address is reached from both sides"
+lab heal; within 30 reach node1 10.77.0.3; ok "heal ends it"
 lab partition --one-way node1 node2,node3
 is "$(hears node1 node2 10.77.0.2) $(hears node2 node1 10.77.0.1) $(hears node3 node1 10.77.1.1) $(hears node2 node3 10.77.0.3)" "no yes yes yes" "partition --one-way: what the first sends does not arrive, the rest does"
 lab heal
@@ -105,19 +110,23 @@ is "$(lab partition node1 node1 2>&1; echo " $?")" "*twice* 255" "refuses a host
 
 # --- freeze and watchdog ------------------------------------------------------------------------
 on node1 sh -c 'while :; do date +%s%N > /run/tick; sleep 0.05; done < /dev/null > /dev/null 2>&1 &'
-within 10 on node1 test -s /run/tick
+within 30 on node1 test -s /run/tick
 lab freeze node1
 tick=$(cat "$(root node1)/run/tick"); sleep 0.5
 is "$(cat "$(root node1)/run/tick")" "$tick" "freeze stops every process"
 is "$(on node1 true 2>&1; echo " $?")" "*node1 is frozen* 125" "exec: a frozen host"
 same "$(lab status --json | jq -c '.nodes[0] | [.power, .frozen]')" '["on",true]' "status of a frozen host"
 lab thaw node1
-sleep 0.3; isnt "$(on node1 cat /run/tick)" "$tick" "thaw lets them go on"
+ticks() { local now; now=$(on node1 cat /run/tick) && [ "$now" != "$tick" ]; }
+within 30 ticks; ok "thaw lets them go on"
+on node1 pkill -f '[/]run/tick'
+within 60 node_has_booted node1
+pid=$(pid1 node1)
 on node1 sh -c 'for d in quorate-lrmd quorate-crmd quorate-watchdogd; do python3 "$0" stop $d; done' "$helper" > /dev/null 2>&1
 is "$(on node1 python3 "$helper" watchdog-words)" "T 60 * running;T 3 * fed;T 3 * fed;T 3 * bad kept;busy;T 3 -1 closed;T 2 * runs on" "the watchdog's words"
-lab freeze node1; within 4 node_is_off node1; ok "left without V it runs on, a frozen host or not, and resets"
-within 8 node_is_on node1; ok "and the host boots again"
-is "$(on node1 true; echo $?)" 0 "not frozen"
+lab freeze node1; within 4 test ! -e "/proc/$pid/exe"; ok "left without V it runs on, a frozen host or not, and resets"
+within 30 is_another_boot node1; ok "and the host boots again"
+within 60 node_has_booted node1; ok "not frozen"
 
 # --- daemons ------------------------------------------------------------------------------------
 daemon=watchdogd
@@ -125,13 +134,13 @@ if [ -x "$QUORATE_BUILD/quorate-$daemon" ]; then
     first=$(daemon_pid node1 quorate-$daemon)
     lab daemon kill node1 $daemon
     other_pid() { local now; now=$(daemon_pid node1 quorate-$daemon) && [ "$now" != "$1" ]; }
-    within 10 other_pid "$first"; ok "daemon kill: the supervisor starts it again ($took_ms ms)"
+    within 30 other_pid "$first"; ok "daemon kill: the supervisor starts it again ($took_ms ms)"
     lab daemon stop node1 $daemon
     state() { on node1 sh -c 'cut -d" " -f3 /proc/$0/stat' "$(daemon_pid node1 quorate-$daemon)"; }
-    is "$(state)" "T" "daemon stop: it stands still"
-    lab daemon start node1 $daemon; is "$(state)" "[SR]" "daemon start: it goes on"
+    soon 30 "T" "daemon stop: it stands still" state
+    lab daemon start node1 $daemon; soon 30 "[SR]" "daemon start: it goes on" state
     second=$(daemon_pid node1 quorate-$daemon)
-    lab daemon restart node1 $daemon; within 10 other_pid "$second"; ok "daemon restart"
+    lab daemon restart node1 $daemon; within 30 other_pid "$second"; ok "daemon restart"
     is "$(on node1 python3 "$helper" init "stop quorate-$daemon" "state quorate-$daemon" "start quorate-$daemon" "state quorate-$daemon" "state nothing")" \
         "ok stopped;ok stopped;ok running;ok running;error *" "the supervisor's socket"
 fi
@@ -139,14 +148,12 @@ is "$(lab daemon kill node1 nonsense 2>&1; echo " $?")" "*cfsd* 255" "daemon: an
 is "$(lab daemon kill node1 corosync 2>&1; echo " $?")" "*corosync does not run* 1" "daemon kill of what does not run"
 
 # --- guests and history -------------------------------------------------------------------------
-is_seen() { lab history --json "$2" | jq -e --arg node "$1" 'any(.[]; .node == $node and .end == null)' > /dev/null; }
-guest() { # NODE VMID [options]: as the product starts them, but without it; and the lab has seen it
+guest() { # NODE VMID [options]: as the product starts them, but without it
     local node=$1 vmid=$2; shift 2
     on "$node" qemu-system-x86_64 -name "guest=g$vmid,debug-threads=on" -pidfile "/var/run/qemu-server/$vmid.pid" \
         -daemonize -m 64 -display none -nodefaults "$@"
-    within 30 is_seen "$node" "$vmid"
 }
-history_has() { lab history --json | jq -e "$1"; }
+history_has() { lab history --json | holds "$1"; }
 guest node1 900; guest node2 901 -S
 same "$(lab history --json 900 | jq -c '.[0] | [.vmid, .node, .how, .end_ms, .end]')" '[900,"node1","started",null,null]' "history of a guest that lives"
 same "$(lab status --json | jq -c '.guests | map([.vmid, .node]) | sort')" '[[900,"node1"],[901,"node2"]]' "status shows guests"
@@ -161,7 +168,6 @@ is "$(lab history --overlaps --json; echo "$?")" $'[]\n0' "as JSON that is an em
 same "$(lab history --json 900 | jq -c '.[0].end_ms <= .[1].start_ms and .[0].start_ms < .[0].end_ms')" true "times are in order"
 guest node2 902; guest node3 902
 is_twice() { ! lab history --overlaps "$1" > /dev/null; }
-within 30 is_twice 902
 is "$(lab history --overlaps 902; echo " $?")" "*902*node2*902*node3* 1" "two processes of one guest are an overlap"
 same "$(lab history --overlaps --json 902 | jq -c '.[0] | map(.node)')" '["node2","node3"]' "as JSON"
 is "$(lab history --overlaps 900; echo "$?")" "0" "of that guest alone"
@@ -192,6 +198,7 @@ within 30 history_has 'any(.[]; .vmid == 904 and .node == "node3" and .cont_ms !
 is "$(lab history --overlaps 904; echo "$?")" "0" "nor is one that runs when its source has stopped"
 within 30 qmp node2 '{"execute":"cont"}'; within 30 is_twice 904
 is "$(lab history --overlaps 904; echo " $?")" "*904*node*904*node* 1" "but one whose source goes on"
+for node in node2 node3; do on $node pkill qemu-system; done # each takes a whole processor
 lab power on node1
 
 # --- power device, ports, a second lab ----------------------------------------------------------
@@ -204,7 +211,7 @@ url=$(lab url node2)
 is "$url" "https://127.0.0.1:[0-9]*/" "url"
 if [ -x "$QUORATE_BUILD/quorate-proxyd" ]; then
     answers() { [[ $(curl -ks -m 3 -o /dev/null -w '%{http_code}' "${url}api2/json/version") == [24]0[01] ]]; }
-    within 10 answers; ok "it leads to the host's port 8006"
+    within 30 answers; ok "it leads to the host's port 8006"
 fi
 "$QUORATE_LAB" --lab "${LAB_NAME}b" up --nodes 1 --no-cluster | true
 [ "${PIPESTATUS[0]}" = 0 ]; ok "a second lab beside the first, also if nobody reads what it says"

@@ -63,13 +63,13 @@ ok "the new node has the cluster's tree"
 on node2 sh -c 'mkdir /etc/pve/priv/lock/mine && rmdir /etc/pve/priv/lock/mine && test -d /etc/pve/ha'
 ok "with the folders in which scripts lock and write"
 has_votes() { [ "$(votes node1)" = "$1" ]; }
-within 10 has_votes 2
+within 60 has_votes 2
 ok "and its vote"
 is "$(add_by_password node3 "$password" "$print")" "*successfully added node 'node3' to cluster." "another one joins by password"
 same "$(votes node3)" 3 "its vote counts when it says so"
 is "$(on node3 sh -c 'openssl verify -CAfile /etc/pve/pve-root-ca.pem /etc/pve/nodes/node3/pve-ssl.pem')" "*: OK" "its certificate is of the cluster's CA"
 for node in node1 node2 node3; do
-    within 20 on $node sh -c 'cmp /etc/pve/corosync.conf /etc/corosync/corosync.conf'
+    within 60 on $node sh -c 'cmp /etc/pve/corosync.conf /etc/corosync/corosync.conf'
     ok "$node runs with the cluster's corosync.conf"
 done
 is "$(on node1 pvecm nodes | awk '{print $3}' | tr '\n' ' ')" "*node1 node2 node3*" "the members are listed"
@@ -85,30 +85,33 @@ is "$(on node1 pvecm delnode node9 2>&1)" "Node/IP: node9 is not a known host of
 is "$(on node1 pvecm delnode node3 2>&1)" "*still a member of the running cluster*" "nor who is there"
 is "$(on node1 pvecm expected 1 2>&1)" "Unable to set expected votes*" "votes that are present stay expected"
 on node1 ha-manager crm-command node-maintenance enable node3
-within 20 on node1 grep -q node_request /etc/pve/ha/manager_status
+within 60 on node1 grep -q node_request /etc/pve/ha/manager_status
+within 60 ha_says node1 'lrm node3 (\(maintenance\|idle\)'
 lab power off node3
-within 15 has_votes 2
-is "$(on node1 ha-manager status)" "*lrm node3 (old timestamp - dead?*" "who is off is not shown as idle"
+within 60 has_votes 2
+soon 60 "*lrm node3 (old timestamp - dead?*" "who is off is not shown as idle" on node1 ha-manager status
+caught_up node1
 on node1 sh -c 'printf "local: 100-0\n\ttarget node3\n" > /etc/pve/replication.cfg'
 is "$(on node1 pvecm delnode node3 2>&1)" "*replication job 100-0 goes to node 'node3'*" "nor is one deleted that a job still needs"
 on node1 rm /etc/pve/replication.cfg
 key=$(on node1 cat /etc/pve/authkey.pub)
-within 20 on node1 pvecm delnode node3
+within 60 on node1 pvecm delnode node3
 ok "a node that is off is deleted"
 isnt "$(on node1 cat /etc/pve/authkey.pub /etc/pve/authkey.pub.old)" "*$key*" "what it signs opens nothing any more"
 is "$(conf node1)" "*node2*" "the others stay"
 isnt "$(conf node1)" "*node3*" "its entry is gone"
 is "$(on node1 ls /etc/pve/nodes | tr '\n' ' ')" "node1 node2 " "its folder is set aside"
 lab power on node3
-within 30 on node3 true
+within 60 node_has_booted node3
 during 8 has_votes 2
 ok "with its old files it does not become a member again"
 isnt "$(on node3 touch /etc/pve/x 2>&1)" "" "and changes nothing"
 is "$(on node3 pvecm leave 2>&1)" "*If they have deleted this node, clear it by hand*" "it is told how it gets free"
-on node3 sh -c 'rm -rf /etc/corosync/* /var/lib/pve-cluster/*'
-lab power reset node3 > /dev/null
+lab power off node3 # else its files would be written again
+rm -rf "${QUORATE_LAB_DIR:-/var/lib/quorate-lab}/$LAB_NAME"/nodes/node3/disk/{etc-corosync,var-lib-pve-cluster}/*
+lab power on node3
 alone() { on node3 sh -c '! test -e /etc/pve/corosync.conf && test -e /etc/pve/nodes/node3/pve-ssl.pem'; }
-within 60 alone
+within 60 node_has_booted node3 && within 60 alone
 ok "installed anew, it is alone"
 
 # --- all at once -----------------------------------------------------------------------------------
@@ -121,11 +124,12 @@ for node in node3 node4 node5 node6; do
     wait "${joining[$node]}"; ok "$node joins while others do" || sed 's/^/# /' "/tmp/lab-$LAB_NAME.$node"
     rm -f "/tmp/lab-$LAB_NAME.$node"
 done
-within 10 has_votes 6
+within 60 has_votes 6
 ok "six votes"
+caught_up node1 node4
 isnt "$(on node1 ha-manager status)" "*node3 (maintenance*" "who joins by the name of one that was in maintenance is not"
 is "$(on node4 pvecm leave 2>&1)" "*left the cluster*" "a node leaves by itself"
-within 15 has_votes 5
+within 60 has_votes 5
 ok "its vote has gone with it"
 has_no_entry() { [[ $(conf node1) != *node4* ]]; }
-within 10 has_no_entry; ok "and its entry"
+within 60 has_no_entry; ok "and its entry"

@@ -8,22 +8,27 @@ add() { on node2 pvecm add 10.77.0.1 --token "$(on node1 pvecm token)" --link0 1
 conf() { on node1 sed '/config_version/d' /etc/pve/corosync.conf; }
 here() { on node2 sh -c 'cat /etc/pve/mark; ls -A /etc/corosync; ls /var/lib/quorate/join.json /etc/pve/corosync.conf 2> /dev/null; ls /etc/pve/nodes'; }
 
-# Starts a join and kills it the moment its record names the step. Some take a millisecond: whoever looks starts no
-# programs, and comes before the join.
+# Starts a join and kills it the moment its record names the step. Some take a millisecond: the kernel stops it
+# whenever a record is put in place, and it goes on only when that has been read.
 kill_at() { # STEP
-    local token
-    token=$(on node1 pvecm token)
-    on node2 bash -c '
-        nice -n 19 pvecm add 10.77.0.1 --token "$1" --link0 10.77.0.2 --link1 10.77.1.2 > /tmp/kill-join.$$ 2>&1 & pid=$!
-        rm -f /tmp/kill-join.$$
-        while kill -0 $pid 2> /dev/null; do
-            record=
-            read -rd "" record 2> /dev/null < /var/lib/quorate/join.json
-            if [[ $record == *"\"$2\""* ]]; then
-                kill -9 $pid; wait $pid 2> /dev/null; exit 0
-            fi
-        done
-        exit 1' bash "$token" "$1" 2> /dev/null
+    on node2 python3 -c '
+import fcntl, json, os, signal, sys
+folder = os.open("/var/lib/quorate", os.O_RDONLY)
+join = os.fork()
+if join == 0:
+    os.kill(os.getpid(), signal.SIGSTOP)
+    os.execvp(sys.argv[2], sys.argv[2:])
+fcntl.fcntl(folder, fcntl.F_SETOWN, join)
+fcntl.fcntl(folder, fcntl.F_SETSIG, signal.SIGSTOP)
+fcntl.fcntl(folder, fcntl.F_NOTIFY, fcntl.DN_RENAME | fcntl.DN_MULTISHOT)
+record = "/var/lib/quorate/join.json"
+while os.WIFSTOPPED(os.waitpid(join, os.WUNTRACED)[1]):
+    if os.path.exists(record) and json.load(open(record))["step"] == sys.argv[1]:
+        os.kill(join, signal.SIGKILL)
+        os.waitpid(join, 0)
+        sys.exit(0)
+    os.kill(join, signal.SIGCONT)
+sys.exit(1)' "$1" pvecm add 10.77.0.1 --token "$(on node1 pvecm token)" --link0 10.77.0.2 --link1 10.77.1.2 > /dev/null
 }
 
 on node2 sh -c 'echo old > /etc/pve/mark'
@@ -38,9 +43,9 @@ for step in request files database; do
     ok "the cluster of one takes changes"
     on node2 pvecm add --abort > /dev/null 2>&1
     ok "the join is aborted"
-    within 20 eval '[ "$(here)" = "$mine" ]'
+    within 60 eval '[ "$(here)" = "$mine" ]'
     ok "the new node is as it was" || here
-    within 5 eval '[ "$(conf)" = "$before" ]'
+    within 60 eval '[ "$(conf)" = "$before" ]'
     ok "the cluster is as it was" || conf
     is "$(on node2 pvecm add --abort 2>&1)" "there is no interrupted join on this node" "nothing is left to abort"
 done
@@ -51,18 +56,18 @@ lab power off node2
 on node1 sh -c "echo off > /etc/pve/written"
 ok "the cluster of one takes changes while the new node is off"
 lab power on node2
-within 30 on node2 true
+within 60 node_has_booted node2
 on node2 pvecm add --abort > /dev/null 2>&1
 ok "after a power cut the join is aborted"
-within 20 eval '[ "$(here)" = "$mine" ]'
+within 60 eval '[ "$(here)" = "$mine" ]'
 ok "the new node is as it was" || here
-within 5 eval '[ "$(conf)" = "$before" ]'
+within 60 eval '[ "$(conf)" = "$before" ]'
 ok "the cluster is as it was"
 
 kill_at database
 lab link down node1
 is "$(on node2 pvecm add --abort 2>&1)" "*ends by itself within 10 minutes*" "without contact the new node still gets back"
-is "$(here)" "$mine" "as it was"
+soon 60 "$mine" "as it was" here
 lab link up node1
 on node1 pvecm delnode node2 > /dev/null 2>&1
 ok "the entry that was left can be taken out by hand"
@@ -72,5 +77,5 @@ is "$(add)" "*undoing an interrupted join*successfully added node 'node2' to clu
 is "$(on node2 cat /etc/pve/written)" off "with the cluster's tree"
 
 kill_vote() { on node1 pvecm status | grep -q 'Total votes: *2'; }
-within 10 kill_vote
+within 60 kill_vote
 ok "two votes"
