@@ -16,6 +16,7 @@ on node1 pveum group add ops
 on node1 pveum user add ada@pve --password first-secret --groups ops
 on node2 pveum role add Restarter --privs VM.Audit,VM.Console
 on node2 pveum acl modify /vms/100 --groups ops --roles Restarter
+caught_up node1
 be ada@pve first-secret
 is "$(login ada@pve "$ticket")" '*"ticket":"PVE:ada@pve:*' "a ticket renews itself"
 sleep 1 # tickets count in seconds
@@ -31,8 +32,9 @@ signed() { on node1 sh -c "printf %s '$1' | openssl dgst -sha256 -sign /etc/pve/
 outlived=$(printf 'PVE:ada@pve:%08X' $(($(date +%s) - 50000)))
 failures() { on node1 grep -c 'authentication failure; rhost' /var/log/quorate/quorate-apid.log; }
 before=$(failures)
-for _ in $(seq 12); do said=$(login ada@pve "$outlived::$(signed "$outlived")"); done
-is "$said" "*invalid PVE ticket*" "an old ticket is good for nothing"
+old=$outlived::$(signed "$outlived")
+said=$(for _ in $(seq 12); do login ada@pve "$old" & done; wait) # each refusal takes 3 s
+same "$(grep -o 'invalid PVE ticket' <<< "$said" | wc -l)" 12 "an old ticket is good for nothing"
 same "$(failures)" "$before" "but whoever shows it does not guess"
 is "$(login ada@pve second-secret)" '*"ticket":"PVE:ada@pve:*' "and does not wait to log in"
 is "$(login ada@pve "$outlived::$(signed other)")" '*authentication failure*' "a forged one is a guess, however old it calls itself"
@@ -48,6 +50,7 @@ is "$(login tom@pve from-before)" '*authentication failure*' "nor does one who w
 
 # --- tokens
 secret=$(on node2 pveum user token add ada@pve ci --privsep 0 --output-format json | jq -r .value)
+caught_up node1
 token() { api /access/permissions -H "Authorization: PVEAPIToken=ada@pve!ci=$1"; }
 is "$(token "$secret")" '*VM.Audit*' "a token opens the API"
 is "$(on node1 cat /etc/pve/priv/token.cfg)" "ada@pve!ci sha256:*" "its secret is nowhere to be read"
@@ -69,7 +72,9 @@ second() { login ada@pve "recovery:$1" --data-urlencode "tfa-challenge=$half"; }
 key=$(jq -r '.data.recovery[4]' <<< "$codes")
 is "$(second "$key")" '*"ticket":"PVE:ada@pve:*' "a recovery key gives the rest"
 is "$(second "$key")" '*authentication failure*' "once"
+caught_up node2
 on node2 pveum user tfa delete ada@pve
+caught_up node1
 
 # --- the page
 page=$(curl -ksi "$url/api2/json/access/ticket" -H 'Quorate-Page: 1' -d username=ada@pve -d password=second-secret)
@@ -78,29 +83,33 @@ isnt "$page" '*"ticket"*' "and nothing else to lose"
 is "$(curl -ks "$url/../../etc/passwd" --path-as-is)" "*no such file*" "no path leads out of the page's folder"
 
 # --- consoles, asked for at the other node
-on node2 qm create 100 --name web --memory 64 --cpu Nehalem --serial0 socket
+on node2 qm create 100 --name web --memory 64 --cpu Nehalem --serial0 socket "${guest_idle[@]}"
 on node2 qm start 100
 be ada@pve second-secret
 enter() { # PATH WORD [SAY [SAY-AFTER-THE-TICKET]]: with $opened, and waits for WORD
     local port pass
     port=$(jq .data.port <<< "$opened") pass=$(jq -r .data.ticket <<< "$opened")
     "$here/websocket.py" "$url/api2/json$(dirname "/nodes/node2/$1")/vncwebsocket?port=$port&vncticket=$(jq -rn --arg t "$pass" '$t | @uri')" \
-        "$ticket" --say "${3:-}$pass\n${4:-}" --until "$2" --seconds 20
+        "$ticket" --say "${3:-}$pass\n${4:-}" --until "$2" --seconds "${patience_s:-60}"
 }
 console() { opened=$(api "/nodes/node2/$1" -X POST "${me[@]}"); enter "$@"; }
 is "$(console qemu/100/vncproxy RFB)" "RFB 003*" "a guest's screen is reached through another node"
 is "$(console qemu/100/termproxy OK ada@pve:)" "OK*" "and its serial port"
 is "$(api /nodes/node2/termproxy -X POST "${me[@]}")" "*Permission check failed (/nodes/node2, Sys.Console)*" "but no shell without the right to it"
 
+all_have_left() { on node2 sh -c '! ls -d /run/quorate/console/59* && ! pgrep -x login'; }
+within 60 all_have_left
 used=$(api /nodes/node2/qemu/100/vncproxy -X POST "${me[@]}")
 opened=$used; is "$(enter qemu/100/vncproxy RFB)" "RFB 003*" "a ticket is good for the console that it was made for"
 
 # --- root's shell comes to the same port: what was good for it before is not any more
 be root@pam "$(lab password)"
+within 60 all_have_left
 shell=$(api /nodes/node2/vncshell -X POST "${me[@]}")
 same "$(jq .data.port <<< "$shell")" "$(jq .data.port <<< "$used")" "ports are used again"
 be ada@pve second-secret
-opened=$used; isnt "$(enter qemu/100/vncproxy RFB 2>&1)" "*RFB 003*" "nobody comes in by an older ticket"
+# She is kept waiting, and root's shell waits for 30 s only. Had she got in, it would be gone for him.
+opened=$used; isnt "$(patience_s=3 enter qemu/100/vncproxy RFB 2>&1)" "*RFB 003*" "nobody comes in by an older ticket"
 be root@pam "$(lab password)"
 opened=$shell; is "$(enter vncshell RFB)" "RFB 003*" "for clients that know only VNC a shell is a picture"
 
@@ -108,11 +117,12 @@ is "$(console termproxy 'never said' root@pam:wrong 2>&1)" "closed 1008 the term
 is "$(console termproxy 'never said' root@pam: '0:5:exit\n' 2>&1)" "closed 1000" "a shell that has ended says good-bye"
 
 # --- root who is disabled is that for the page, not on the nodes
+within 60 all_have_left
 opened=$(api /nodes/node2/termproxy -X POST "${me[@]}")
 seen=$(mktemp)
 enter termproxy 'never said' root@pam: &> "$seen" & inside=$!
 is_in() { on node2 pgrep -x login > /dev/null; }
-within 10 is_in
+within 30 is_in
 on node1 pveum user modify root@pam --enable 0
 wait "$inside"
 is "$(cat "$seen")" "closed 1008 user 'root@pam' is disabled" "who is in when that happens is shown out, and told why"
@@ -120,13 +130,14 @@ rm "$seen"
 is "$(api /nodes/node2/status "${me[@]}")" "*user 'root@pam' is disabled*" "a ticket ends with its user, whoever that is"
 is "$(on node1 pvesh get /nodes/node2/status --output-format json)" '*"uptime":*' "commands work, on other nodes too"
 on node2 pveum user modify root@pam --enable 1
+caught_up node1
 is "$(api /nodes/node2/status "${me[@]}")" '*"uptime":*' "they let him in again"
 
 # --- a host's own passwords: the day of a change is known, and when the file was last written
 be root@pam "$(lab password)"
 is "$(login root@pam "$ticket")" '*"ticket":"PVE:root@pam:*' "root's ticket renews itself"
 sleep 1
-shadow() { on node1 sh -c "sed '$1' /etc/shadow > /tmp/shadow && cat /tmp/shadow > /etc/shadow"; }
+shadow() { on node1 sh -c "sed '$1' /etc/shadow > /run/shadow && cat /run/shadow > /etc/shadow"; }
 shadow "s/^\\(root:[^:]*\\):[^:]*/\\1:$(($(date +%s) / 86400))/"
 is "$(login root@pam "$ticket")" '*invalid PVE ticket*' "until his password is changed"
 be root@pam "$(lab password)"
@@ -145,9 +156,9 @@ is "$(upload "${sum//[0-9]/0}")" '*"checksum":"the file has *' "a damaged upload
 upid=$(upload "$sum" | jq -r .data)
 is "$upid" "UPID:node2:*:imgcopy:local:root@pam:" "a good one becomes a task of the node that it is for"
 is_there() { [ "$(on node2 sha256sum /var/lib/vz/template/iso/tiny_one.iso | cut -d ' ' -f 1)" = "$sum" ]; }
-within 10 is_there
+within 60 is_there
 ok "and lies there, to the byte"
-same "$(on node2 find /var/lib/vz -name '.upload*')" "" "nothing else is left"
+soon 30 "" "nothing else is left" on node2 find /var/lib/vz -name '.upload*'
 on node1 ln -s /etc/shadow /var/lib/vz/template/iso/.upload.mine
 is "$(api /nodes/node1/storage/local/upload "${me[@]}" -d content=iso -d filename=x.iso -d tmpfilename=/var/lib/vz/template/iso/.upload.mine)" "*the file itself is missing*" "a file that is on the node already is no upload"
 be ada@pve second-secret

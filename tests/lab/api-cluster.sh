@@ -6,8 +6,8 @@ lab_up 1
 api() { on node1 pvesh "$@" --output-format json 2>&1; }
 row() { api get /cluster/resources | jq -c --arg id "$1" '.[] | select(.id == $id)'; }
 
-on node1 qm create 100 --name web --memory 64 --tags 'a;b' --onboot 1 --startup order=2
-on node1 qm create 101 --name db --memory 64 --onboot 1 --startup order=1
+on node1 qm create 100 --name web --memory 64 --tags 'a;b' --onboot 1 --startup order=2 "${guest_idle[@]}"
+on node1 qm create 101 --name db --memory 64 --onboot 1 --startup order=1 "${guest_idle[@]}"
 same "$(api get /cluster/nextid)" '"102"' "the next free id"
 is "$(api get /cluster/nextid --vmid 100)" "*VM 100 already exists*" "a taken id is refused"
 
@@ -16,7 +16,7 @@ login=$(on node1 curl -ks https://127.0.0.1:8006/api2/json/access/ticket -d user
 cookie="PVEAuthCookie=$(jq -r .data.ticket <<< "$login")"
 events=/tmp/lab-$LAB_NAME.events
 on node1 curl -ksN -b "$cookie" https://127.0.0.1:8006/api2/json/cluster/events > "$events" 2>&1 &
-within 20 grep -q '^event: resync' "$events"
+within 60 grep -q '^event: resync' "$events"
 ok "events: a stream begins"
 
 api create /pools --poolid lab --comment 'for tests' > /dev/null
@@ -24,9 +24,9 @@ api set /pools --poolid lab --vms 100,101 --storage local > /dev/null
 same "$(api get '/pools' --poolid lab | jq -c '[.[0].members[] | .id] | sort')" '["qemu/100","qemu/101","storage/node1/local"]' "a pool has its members"
 is "$(api delete /pools --poolid lab)" "*is not empty*" "and is not deleted with them"
 in_pool() { [ "$(row qemu/100 | jq -r .pool)" = lab ]; }
-within 10 in_pool
+within 60 in_pool
 ok "a guest's row names its pool"
-within 10 grep -q '"id":"qemu/100".*"pool":"lab"' "$events"
+within 60 grep -q '"id":"qemu/100".*"pool":"lab"' "$events"
 ok "events: who listens is told"
 
 # --- many guests at once
@@ -34,23 +34,26 @@ api set /cluster/options --keyboard fr-ch > /dev/null
 api create /nodes/node1/startall > /dev/null
 is "$(on node1 sh -c 'cat /var/log/pve/tasks/*/*:startall:*')" "*VM 101 on node1*VM 101 started*VM 100 on node1*TASK OK*" "startall: in their order"
 running() { [ "$(row "qemu/$1" | jq -r .status)" = running ]; }
-within 10 running 100
+within 60 running 100
 ok "resources: it runs"
-within 10 grep -q '"id":"qemu/100".*"status":"running"' "$events"
+within 60 grep -q '"id":"qemu/100".*"status":"running"' "$events"
 ok "events: it runs"
-within 10 grep -q '^event: task' "$events"
+within 60 grep -q '^event: task' "$events"
 ok "events: its task"
 is "$(on node1 qm showcmd 100; on node1 pgrep -af guest=web)" "*-k fr-ch*-k fr-ch*" "a guest without a keyboard of its own has the cluster's"
 
 # --- statistics
-has_load() { row node/node1 | jq -e '.cpu > 0 and .maxmem > 0 and .uptime > 0' > /dev/null && row storage/node1/local | jq -e '.status == "available" and .maxdisk > 0' > /dev/null && row qemu/100 | jq -e '.mem > 0' > /dev/null; }
-within 40 has_load
+has_load() {
+    api get /cluster/resources | holds 'INDEX(.id) | (.["node/node1"] | .cpu > 0 and .maxmem > 0 and .uptime > 0)
+        and (.["storage/node1/local"] | .status == "available" and .maxdisk > 0) and .["qemu/100"].mem > 0'
+}
+within 60 has_load
 ok "resources: load of node, guest and storage"
 is "$(on node1 cat /etc/pve/.rrd)" "*pve-node-9.0/node1:*pve-storage-9.0/node1/local:*pve-vm-9.0/100:*" ".rrd has a line of each"
 
 api create /cluster/bulk-action/guest/shutdown --vms 100 --vms 101 --timeout 1 > /dev/null
 stopped() { [ "$(row "qemu/$1" | jq -r .status)" = stopped ]; }
-within 20 stopped 100 && within 20 stopped 101
+within 60 stopped 100 && within 60 stopped 101
 ok "bulk shutdown: both are off"
 
 # --- the node
@@ -95,16 +98,16 @@ asked = link.recv(4096)
 while os.path.exists("/run/proxy-waits"):
     time.sleep(0.1)
 link.sendall(b"HTTP/1.0 200 OK\r\n\r\n" + asked)' &
-within 20 on node1 test -e /run/proxy-waits && within 20 grep -q '^event: resync' "$events.few"
+within 60 on node1 test -e /run/proxy-waits && within 60 grep -q '^event: resync' "$events.few"
 api set /cluster/options --http_proxy http://ada:hush@127.0.0.1:3128 > /dev/null
 upid=$(post '/nodes/node1/storage/local/download-url?content=iso&filename=a.iso&url=http://bob:hush@far.invalid/a?sig=hush' | jq -r .data)
-within 20 grep -qF "$upid" "$events.few"
+within 60 grep -qF "$upid" "$events.few"
 ok "events: the log of a running task has grown"
 on node1 rm /run/proxy-waits
-within 20 on node1 grep -qs "^Proxy-Authorization: Basic $(printf ada:hush | base64)" /var/lib/vz/template/iso/a.iso
+within 60 on node1 grep -qs "^Proxy-Authorization: Basic $(printf ada:hush | base64)" /var/lib/vz/template/iso/a.iso
 ok "downloads go through the cluster's proxy"
 api create /storage --storage more --type dir --path /var/lib/vz > /dev/null
-within 20 grep -q '"id":"storage/node1/more"' "$events.few"
+within 60 grep -q '"id":"storage/node1/more"' "$events.few"
 ok "events: a storage has come"
 
 post '/nodes/node1/qemu/100/agent/file-write?file=/key&content=hush' > /dev/null

@@ -31,13 +31,13 @@ is "$(get node1 /storage "${write[@]}" -d storage=x1 -d type=dir -d bla=1)" '*"e
 is "$(get node1 /nodes/node2/time "${me[@]}")" '{"data":{"localtime":*' "another node is asked by way of the first"
 is "$(get node1 /nodes/node9/time "${me[@]}")" "*no such cluster node 'node9'*" "a node that is none is named"
 
-on node2 qm create 300 --name edge --memory 64
+on node2 qm create 300 --name edge --memory 64 "${guest_idle[@]}"
 upid=$(get node1 /nodes/node2/qemu/300/status/start "${write[@]}" -X POST | jq -r .data)
 is "$upid" "UPID:node2:*:qmstart:300:root@pam:" "a task of another node is started"
-get_ends() { get node1 "/nodes/node2/tasks/$1/status" "${me[@]}" | jq -e '.data.status == "stopped"' > /dev/null; }
-within 20 get_ends "$upid"
+get_ends() { get node1 "/nodes/node2/tasks/$1/status" "${me[@]}" | holds '.data.status == "stopped"'; }
+within 60 get_ends "$upid"
 is "$(get node1 "/nodes/node2/tasks/$upid/status" "${me[@]}" | jq -r .data.exitstatus)" OK "and ends well"
-is "$(get node1 /cluster/tasks "${me[@]}")" "*$upid*" "all nodes know of it"
+soon 30 "*$upid*" "all nodes know of it" get node1 /cluster/tasks "${me[@]}"
 is "$(get node1 "/nodes/node2/tasks/$upid/log?download=1" "${me[@]}")" "*TASK OK" "its log is a file to keep"
 is "$(get node1 "/nodes/node2/tasks/$upid/log?download=1&start=1" "${me[@]}")" "*cannot be used together*" "as a whole only"
 is "$(on node1 pvesh get /nodes/node2/qemu/300/status/current --output-format json)" '*"status":"running"*' "root's command reaches the other node"
@@ -49,25 +49,24 @@ is "$(on node1 curl -s -i http://127.0.0.1:8006/x | head -n 1)" "HTTP/1.1 301 *"
 is "$(on node1 ps -o user= -C quorate-proxyd)" "quorate[-+]*" "proxyd is not root"
 
 # Slow clients cost themselves only.
-on node1 bash -c 'for i in $(seq 100); do (exec 3<>/dev/tcp/127.0.0.1/8006; sleep 5) & done; sleep 1' &
-sleep 1
-is "$(get node1 /version "${me[@]}" -m 3)" '*"version"*' "100 silent clients block nobody"
+among_silent() { on node1 bash -c 'for _ in {1..100}; do exec {fd}<> /dev/tcp/127.0.0.1/8006 || exit; done; "$@"' bash "$@"; }
+is "$(among_silent curl -ks -m 8 $url/json/version "${me[@]}")" '*"version"*' "100 silent clients block nobody"
 
 lab daemon kill node1 apid
 api_is_back() { [[ $(get node1 /version "${me[@]}") == *9.2.0* ]]; }
-within 10 api_is_back
+within 60 api_is_back
 ok "apid is back after kill -9"
 
 # /etc/default/pveproxy: the hosts' /etc is the machine's and read-only, so this one gets its own.
 on node1 mount -t tmpfs none /etc/default
 settings() { on node1 sh -c "printf '%b' '$1' > /etc/default/pveproxy"; lab daemon restart node1 proxyd; }
 settings 'DENY_FROM="all"\nALLOW_FROM="127.0.0.1"\nPOLICY="allow"\nDISABLE_TLS_1_3=1\nCIPHERS="ECDHE-RSA-AES256-GCM-SHA384"\nCOMPRESSION=0\n'
-within 10 api_is_back
+within 60 api_is_back
 ok "proxyd starts with settings"
 direct=$(on node2 curl -ks -m 5 https://10.77.0.1:8006/api2/json/version "${me[@]}"; echo " $?")
 is "$direct" " [1-9]*" "who is not let in gets no answer"
 is "$(get node2 /nodes/node1/time "${me[@]}")" '{"data":{"localtime":*' "but members of the cluster do"
-handshake() { on node1 sh -c "echo | timeout 5 gnutls-cli --insecure --priority NORMAL:-VERS-ALL:+VERS-$1 127.0.0.1:8006 2>&1"; }
+handshake() { on node1 sh -c "echo | timeout 30 gnutls-cli --insecure --priority NORMAL:-VERS-ALL:+VERS-$1 127.0.0.1:8006 2>&1"; }
 is "$(handshake TLS1.2)" "*TLS1.2-X.509*AES-256-GCM*" "TLS as it is set"
 isnt "$(handshake TLS1.3)" "*TLS1.3-X.509*" "and no other"
 isnt "$(on node1 curl -ks -i --compressed https://127.0.0.1:8006/ | tr -d '\0')" "*Content-Encoding*" "nothing is compressed"

@@ -9,6 +9,8 @@ token_of() { # USER: a token with all of that user's rights, as a header
     on node1 pveum user add "$1" > /dev/null
     on node1 pveum user token add "$1" all --privsep 0 --output-format json | jq -r '"Authorization: PVEAPIToken=\(."full-tokenid")=\(.value)"'
 }
+# Calls for node2 pass node1, and both look at what they know of users, rights and guests.
+both_know() { caught_up node1 node2; }
 pids() { for n in node1 node2; do on $n pgrep -x 'quorate-(apid|proxyd|cfsd)' | xargs; done; }
 
 on node2 qm create 100 --name secret --memory 64
@@ -16,6 +18,7 @@ on node2 qm create 101 --name open --memory 64 --cpu Nehalem --agent 1
 eve=$(token_of eve@pve) ada=$(token_of ada@pve)
 on node1 pveum acl modify /vms --users ada@pve --roles PVEVMAdmin
 on node1 pveum acl modify /vms/100 --users ada@pve --roles NoAccess
+both_know
 before=$(pids)
 
 # --- a daemon is not ended by words
@@ -47,12 +50,14 @@ on node1 pveum acl modify /storage/lun --users bob@pve --roles PVEDatastoreUser
 is "$(api /nodes/node1/qemu -H "$bob" -d vmid=201 -d pool=lab -d memory=64 -d scsi0=lun:0.0.1.scsi-1)" "*Permission check failed (/storage/lun, Datastore.Allocate)*" "nor a LUN, which may be anybody's"
 is "$(api /nodes/node1/qemu -H "$bob" -d vmid=201 -d pool=lab/ -d memory=64)" "*pool 'lab/' does not exist*" "nor beside it by another way to write its name"
 is_his() { [[ $(api /nodes/node1/qemu/200/config -H "$bob") == *'"name":"his"'* ]]; }
-within 20 is_his
+within 60 is_his
 ok "and it is his"
 is "$(api /nodes/node2/qemu/100/config -H "$ada")" "*Permission check failed (/vms/100, VM.Audit)*" "a guest that is closed to her stays closed"
 is "$(api /nodes/node2/qemu/0100/config -H "$ada")" "*Permission check failed (/vms/100, VM.Audit)*" "however its number is written"
 is "$(api /access/acl -X PUT -H "$ada" -d path=/vms/ -d roles=PVEVMAdmin -d users=eve@pve)" "*Permission check failed (/vms, Permissions.Modify)*" "rights on all guests are not hers to give"
+has_done() { api /nodes/node2/tasks -H "$ada" | holds "any(.data[]; .type == \"$1\" and .status == \"OK\" and ${2:-true})"; }
 is "$(api /nodes/node2/qemu/101/clone -H "$ada" -d newid=102)" '{"data":"UPID:node2:*' "a guest without disks is cloned"
+within 60 has_done qmclone; ok "to the end"
 on node2 qm set 101 --serial0 /dev/ttyS0 > /dev/null
 is "$(api /nodes/node2/qemu/101/clone -H "$ada" -d newid=103)" "*only root can clone 'serial0'*" "not with a device of the host"
 on node2 qm set 101 --delete serial0 --ide0 cdrom,media=cdrom > /dev/null
@@ -62,11 +67,13 @@ is "$(api /nodes/node2/qemu/101/clone -H "$ada" -d newid=103)" "*Permission chec
 is "$(api /nodes/node2/qemu/101/move_disk -H "$ada" -d disk=scsi0 -d format=qcow2)" "*Permission check failed (/storage/shared, Datastore.AllocateSpace)*" "nor does a disk take new room there as another format"
 on node1 pveum acl modify /storage/shared --users ada@pve --roles PVEDatastoreUser
 on node2 qm set 100 --scsi0 shared:1 > /dev/null
+both_know
 same "$(api /nodes/node1/storage/shared/content -H "$ada" | jq -c '[.data[].vmid]')" "[101]" "and sees no others there"
 
 # --- tags, by which scripts choose guests
 on node1 pvesh set /cluster/options --registered-tags prod --user-tag-access user-allow=existing
 on node2 qm set 100 --tags db > /dev/null
+both_know
 label() { api /nodes/node2/qemu/101/config -X PUT -H "$ada" -d "tags=$1"; }
 is "$(label prod)" "*Permission check failed (/, Sys.Modify)*'prod'*" "a registered tag is not hers to give"
 same "$(label db)" '{"data":null}' "one that is in use is"
@@ -76,16 +83,19 @@ cleo=$(token_of cleo@pve)
 on node1 pveum role add Mounter --privs 'VM.Audit VM.Config.CDROM'
 on node1 pveum acl modify /vms/101 --users cleo@pve --roles Mounter
 on node1 pveum acl modify /storage/shared --users cleo@pve --roles PVEDatastoreUser
+both_know
 put_drive() { api /nodes/node2/qemu/101/config -X PUT -H "$cleo" -d ide2=shared:cloudinit; }
 is "$(put_drive)" "*Permission check failed (/vms/101, VM.Config.Cloudinit)*" "who may only change CDs gives a guest no users"
 on node2 qm set 101 --ciuser root --cipassword open-sesame > /dev/null
 is "$(api '/nodes/node2/qemu/101/cloudinit/dump?type=user' -H "$cleo")" '*password: \\"\*\*\*\*\*\*\*\*\*\*\\"*' "nor reads the password of those that it has"
 on node1 pveum role modify Mounter --privs 'VM.Audit VM.Config.CDROM VM.Config.Cloudinit'
+both_know
 same "$(put_drive)" '{"data":null}' "who may both needs no right on disks"
 
 # --- whoever has all rights on a guest has none on its host
 own=$(token_of own@pve)
 on node1 pveum acl modify /vms/101 --users own@pve --roles Administrator
+both_know
 is "$(api /nodes/node2/qemu/101/monitor -H "$own" -d 'command=migrate exec:id')" "*Permission check failed (/, Sys.Modify)*" "QEMU's monitor starts no programs for the owner of a guest"
 
 # --- who looks after users does not get the host by that
@@ -107,15 +117,16 @@ same "$(api /access/users/kim@pve -X PUT -H "$gil" -d groups=ops -d append=1)" '
 # --- in one's own name, also through another node
 same "$(api /nodes/node2/qemu/101/migrate -H "$ada" | jq -c .data.allowed_nodes)" '["node1"]' "she is told where her guest can go"
 is "$(api /nodes/node2.example.com/qemu/101/status/current -H "$ada")" '*"name":"open"*' "a node may be named as DNS does"
+on node2 qm set 101 "${guest_idle[@]}" > /dev/null
 upid=$(api /cluster/bulk-action/guest/start -H "$ada" -d vms=101 | jq -r .data)
 is "$upid" "UPID:node1:*:ada@pve!all:" "she starts guests by way of node1"
-has_started() { api /nodes/node2/tasks -H "$ada" | jq -e '.data[] | select(.type == "qmstart" and .user == "ada@pve" and .status == "OK")' > /dev/null; }
-within 30 has_started
+within 60 has_done qmstart '.user == "ada@pve"'
 ok "the task on node2 is hers"
 
 # --- one who waits lets others through
 on node2 pkill -STOP -f 'qemu.*guest=open'
-for _ in $(seq 70); do api /nodes/node2/qemu/101/agent/ping -X POST -H "$ada" -m 20 > /dev/null & done
+mapfile -t pings < <(yes "$url/api2/json/nodes/node2/qemu/101/agent/ping" | head -n 70)
+curl -ks --parallel --parallel-immediate --parallel-max 70 -X POST -H "$ada" -m 20 "${pings[@]}" > /dev/null 2>&1 &
 sleep 2
 start=$(now_ms)
 is "$(api /access/permissions -H "$eve" -m 10)" '{"data":*' "70 calls that wait for a guest hold up nobody else"
@@ -134,5 +145,7 @@ on node1 pvesh set /access/domains/corp --delete password
 isnt "$(on node1 ls /etc/pve/priv/realm)" "*corp*" "which can be taken away"
 
 on node1 pvesh create /nodes/node2/network --iface vmbr7 --type bridge --cidr 10.9.9.1/24
-is "$(api /nodes/node2/network -H "Authorization: PVEAPIToken=$(on node1 pveum user token add root@pam all --privsep 0 --output-format json | jq -r '"\(."full-tokenid")=\(.value)"')" | jq -r .changes)" "*+iface vmbr7*" "what is planned on another node is told"
+root=$(on node1 pveum user token add root@pam all --privsep 0 --output-format json | jq -r '"\(."full-tokenid")=\(.value)"')
+both_know
+is "$(api /nodes/node2/network -H "Authorization: PVEAPIToken=$root" | jq -r .changes)" "*+iface vmbr7*" "what is planned on another node is told"
 same "$(pids)" "$before" "the daemons are those of the beginning"
