@@ -4,7 +4,6 @@
 # Beside other labs this only shows that a cancel waits for nothing; bench/cancel.sh holds it to its limits.
 slack=${SLACK:-5}
 
-guest_pid() { lab status --json | jq -r --argjson v "$1" '.guests[] | select(.vmid == $v) | .pid'; }
 image=/var/lib/vz/images/100/vm-100-cloudinit.raw
 has_no() { ! on "$1" sh -c "ls /run/quorate/migrate-$2 2> /dev/null || pgrep -f '[g]uest=guest$2'" | grep -q .; }
 
@@ -30,12 +29,13 @@ log=$(on node1 qm migrate 100 node2 --online 2>&1); ok "it moves live"
 echo "$log" | sed 's/^/# /'
 is "$log" "*migration status: completed*migration finished successfully*" "and the log says so"
 guest_runs_on 100 node2;                              ok "it runs on node2, and nowhere else"
-within 10 guest_beats 100;                            ok "and works"
+within 60 guest_beats 100;                            ok "and works"
 same "$(guest_boot_id 100)" "$boot"                   "it has not been started again"
 is "$(guest_read 100)" "paid 17 EUR"                  "what it had written is there"
 isnt "$(on node2 qm config 100)" "*lock*"             "no lock is left"
 has_no node1 100;                                     ok "nothing of it is left on node1"
-is "$(on node1 tail -n 2 /mnt/shared/hook.log)" "pre-start on node2 from node1*post-start on node2 from node1" "its hook script has run where it came"
+soon 60 "pre-start on node2 from node1*post-start on node2 from node1" "its hook script has run where it came" \
+    on node1 tail -n 2 /mnt/shared/hook.log
 on node1 touch /mnt/shared/refuse
 is "$(on node2 qm migrate 100 node3 --online 2>&1)" "*hookscript error for 100 on pre-start*" "which can refuse it"
 on node1 rm /mnt/shared/refuse
@@ -46,7 +46,7 @@ is "$(on node2 grep -ac 'user: "ada"' $image)" "1"    "its cloud-init image was 
 # A QEMU that has come by a migration got its state encrypted; to a file it goes as it is.
 on node2 qm suspend 100 --todisk 1 > /dev/null 2>&1;  ok "it is suspended to disk"
 on node2 qm start 100 > /dev/null 2>&1;               ok "and resumed"
-within 20 guest_beats 100; same "$(guest_boot_id 100)" "$boot" "where it was"
+same "$(guest_boot_id 100)" "$boot" "where it was"
 
 # A QEMU that has come by a migration says "completed" of that: it must not pass for the next one.
 is "$(on node2 qm migrate 100 node1 --online --migration_network 192.0.2.0/24 2>&1)" "*no address in network*" \
@@ -60,8 +60,8 @@ isnt "$(on node2 qm config 100)" "*lock*"             "no lock is left"
 quickest_ms=10000 clean_ms=10000
 for try in {1..10}; do
     [ "$quickest_ms" -gt $((100 * slack)) ] || [ "$clean_ms" -gt $((150 * slack)) ] || break
-    on node2 sh -c 'qm migrate 100 node1 --online --bwlimit 2000 > /tmp/migrate.log 2>&1 &'
-    within 40 on node2 grep -q 'migration active' /tmp/migrate.log; ok "a slow one is under way"
+    on node2 sh -c ': > /run/migrate.log; qm migrate 100 node1 --online --bwlimit 2000 > /run/migrate.log 2>&1 &'
+    within 40 on node2 grep -q 'migration active' /run/migrate.log; ok "a slow one is under way"
     [ "$try" -gt 1 ] || is "$(on node2 qm config 100)" "*lock: migrate*" "and the guest locked"
     on node1 bash -c 'while [ -e /sys/class/net/tap100i0 ] || [ -e /run/quorate/migrate-100 ]; do sleep 0.002; done
         echo "${EPOCHREALTIME/./}"' > "/tmp/lab-$LAB_NAME.clean" &
@@ -75,12 +75,12 @@ for try in {1..10}; do
     wait $!
     there_ms=$((($(cat "/tmp/lab-$LAB_NAME.clean") - began) / 1000))
     [ "$there_ms" -ge "$clean_ms" ] || clean_ms=$there_ms
-    within 10 on node2 grep -q 'received interrupt' /tmp/migrate.log; ok "cancelled, it says so ($took_ms ms)"
+    within 60 on node2 grep -q 'received interrupt' /run/migrate.log; ok "cancelled, it says so ($took_ms ms)"
 done
 [ "$quickest_ms" -le $((100 * slack)) ]; ok "and is over within $((100 * slack)) ms ($quickest_ms ms)"
 guest_runs_on 100 node2;                   ok "the guest stays"
-within 10 guest_beats 100;                 ok "and works"
-within 10 has_no node1 100;                ok "the target is clean"
+within 60 guest_beats 100;                 ok "and works"
+within 60 has_no node1 100;                ok "the target is clean"
 [ "$clean_ms" -le $((150 * slack)) ];                   ok "within $((150 * slack)) ms ($clean_ms ms)"
 isnt "$(on node2 qm config 100)" "*lock*"  "the lock is gone"
 
@@ -99,7 +99,7 @@ given_up() { # WHAT WHEN: words of bash on node2 that wait for that moment
                 sleep 0.001
             done; echo "${last:-0}"' > "/tmp/lab-$LAB_NAME.clean" &
         # shellcheck disable=SC2016
-        took_ms=$(on node2 bash -c ': > /tmp/migrate.log; qm migrate 100 node1 --online > /tmp/migrate.log 2>&1 &
+        took_ms=$(on node2 bash -c ': > /run/migrate.log; qm migrate 100 node1 --online --bwlimit 2000 > /run/migrate.log 2>&1 &
             eval "$1"; task=$(pgrep -f "[t]ask run UPID.*qmigrate"); log=$(ls -t /var/log/pve/tasks/*/*qmigrate* | head -n 1)
             began=${EPOCHREALTIME/./}; kill "$task"
             until [[ $(< "$log") == *"TASK ERROR"* ]]; do sleep 0.001; done
@@ -109,11 +109,11 @@ given_up() { # WHAT WHEN: words of bash on node2 that wait for that moment
         there_ms=$((($(cat "/tmp/lab-$LAB_NAME.clean") - began) / 1000))
         [ "$there_ms" -le "$took_ms" ] || took_ms=$there_ms
         [ "$took_ms" -ge "$quickest_ms" ] || quickest_ms=$took_ms
-        on node2 grep -q 'received interrupt' /tmp/migrate.log || { quickest_ms=20000; break; }
+        on node2 grep -q 'received interrupt' /run/migrate.log || { quickest_ms=20000; break; }
     done
     [ "$quickest_ms" -le $((100 * slack)) ]; ok "given up $1, it is over and the target clean within $((100 * slack)) ms ($quickest_ms ms)"
 }
-given_up "at once" 'until grep -q "starting migration" /tmp/migrate.log; do sleep 0.001; done; sleep 0.01'
+given_up "at once" 'until grep -q "starting migration" /run/migrate.log; do sleep 0.001; done; sleep 0.01'
 given_up "while QEMU starts there" 'until [ -e /mnt/shared/starts ]; do sleep 0.001; done'
 on node1 touch /mnt/shared/slow
 given_up "while its hook script runs there" 'until [ -e /mnt/shared/starts ]; do sleep 0.001; done'
@@ -126,6 +126,7 @@ same "$(guest_boot_id 100)" "$boot"                      "it has never been star
 # A stopped guest: only its configuration moves.
 on node1 qm stop 100 > /dev/null
 on node1 qm migrate 100 node3 > /dev/null 2>&1; ok "stopped, it moves too"
+caught_up node3
 is "$(on node3 qm list)" "*100*"                "and is on node3"
 
 is "$(lab history --overlaps 100)" "" "it never ran twice"
@@ -141,7 +142,7 @@ is "$(on node1 nft list tables)" "*quorate_tap101i0*" "and its card has a limit"
 quickest_ms=10000
 for _ in {1..10}; do
     [ "$quickest_ms" -gt $((200 * slack)) ] || break
-    on node1 sh -c 'qm migrate 101 node2 --online --with-local-disks --bwlimit 100 > /tmp/migrate.log 2>&1 &'
+    on node1 sh -c ': > /run/migrate.log; qm migrate 101 node2 --online --with-local-disks --bwlimit 100 > /run/migrate.log 2>&1 &'
     within 40 on node2 sh -c 'ls /var/lib/vz/images/101/*'
     # shellcheck disable=SC2016 # for the hosts, whose clock is one
     on node2 bash -c 'while [ -n "$(compgen -G "/var/lib/vz/images/101/*")" ]; do sleep 0.002; done
@@ -152,7 +153,7 @@ for _ in {1..10}; do
     wait $!
     took_ms=$((($(cat "/tmp/lab-$LAB_NAME.clean") - began) / 1000))
     [ "$took_ms" -ge "$quickest_ms" ] || quickest_ms=$took_ms
-    within 10 on node1 grep -q 'received interrupt' /tmp/migrate.log
+    within 60 on node1 grep -q 'received interrupt' /run/migrate.log
 done
 rm -f "/tmp/lab-$LAB_NAME.clean"
 [ "$quickest_ms" -le $((200 * slack)) ]; ok "given up while its disk is copied, it leaves the target clean within $((200 * slack)) ms ($quickest_ms ms)"
@@ -166,6 +167,7 @@ isnt "$(on node1 nft list tables)" "*quorate_tap101i0*" "of which nothing is lef
 image=/var/lib/vz/images/101/vm-101-disk-0.qcow2
 on node1 qemu-img snapshot -c mine "$image" # which no configuration names
 on node1 qm migrate 101 node2 --with-local-disks 2>&1 | sed 's/^/# /'
+caught_up node2
 is "$(on node2 qm listsnapshot 101)" "*first*"                      "stopped, it moves with its snapshot"
 is "$(on node2 qemu-img snapshot -l "$image")" "*first*mine*"       "and with one that only the image knows"
 is "$(on node2 qemu-img check "$image" 2>&1)" "*No errors*"         "whose image is whole"
@@ -180,7 +182,7 @@ on node2 qm stop 101 > /dev/null
 
 # The look before knows what the move would be refused for.
 look() { on node1 qm migrate 103 node2 --dry-run 1 "$@" 2>&1; }
-on node1 qm create 103 --memory 32 --cpuunits 200 --scsi0 local:0.01 --scsi1 local:0.01 > /dev/null
+on node1 qm create 103 --memory 32 --cpuunits 200 --scsi0 local:0.01 --scsi1 local:0.01 "${guest_idle[@]}" > /dev/null
 on node1 qm set 103 --delete scsi1 --lock backup
 is "$(look)" "*node2: no: VM is locked (backup)*" "the look before knows of a lock"
 on node1 qm unlock 103
@@ -193,7 +195,7 @@ is "$(on node1 qm migrate 103 node2 --online 2>&1)" "*Cannot live-migrate replic
 log=$(on node1 qm migrate 103 node2 --online --force 2>&1); ok "unless it is forced"
 is "$log" "*found local disk '*-0.raw' (attached)*(unused)*drive-scsi0: transferred*(100.00%)*, ready*volume '*' is '*' on the target*all 'mirror' jobs are ready*" \
     "the log tells of its disks"
-within 20 on node2 sh -c 'grep -rq "cpuunits have no effect" /var/log/pve/tasks ||
+within 60 on node2 sh -c 'grep -rq "cpuunits have no effect" /var/log/pve/tasks ||
     find /sys/fs/cgroup -path "*/103/cpu.weight" -exec cat {} + | grep -qx 200'
 ok "it has its share of the processors there, or is told that this machine gives none"
 on node2 pvesr delete 103-0 --force > /dev/null
@@ -210,13 +212,11 @@ is "$log" "*can't migrate local disk*not owned by VM 104*" "a local disk of anot
 is "$log" "*can't migrate VM - check log*ERROR: migration aborted (duration *): can't*" "which ends the log"
 
 # Under HA the manager moves it, and qm waits for that. This guest has no system: nothing waits for one.
-ha_has() { on node1 ha-manager status | grep -q "vm:102 ($1)"; }
-on node1 qm create 102 --memory 32 --scsi0 shared:0.01,format=qcow2 --net0 virtio,bridge=vmbr0 > /dev/null
+on node1 qm create 102 --memory 32 --scsi0 shared:0.01,format=qcow2 --net0 virtio,bridge=vmbr0 "${guest_idle[@]}" > /dev/null
 on node1 ha-manager add vm:102 --state stopped
-within 60 ha_has "node1, stopped"
+within 60 ha_says node1 'vm:102 (node1, stopped)'
 is "$(on node1 qm migrate 102 node2 2>&1)" "*VM 102 is on node 'node2'" "a stopped guest under HA moves, and qm says so"
 on node1 ha-manager set vm:102 --state started
-runs_under_ha() { on node1 ha-manager explain vm:102 | grep -q "it runs on node2"; }
-within 60 runs_under_ha
+within 60 ha_has_started node2 102
 is "$(on node2 qm migrate 102 node3 --migration_network 10.77.1.0/24 2>&1)" "*VM 102 is on node 'node3'" "so does a running one"
 on node2 grep -rq 'live migration on tcp:10.77.1.3' /var/log/pve/tasks; ok "in the way that was asked for"

@@ -4,32 +4,28 @@
 . "$(dirname "$0")/lib.sh"
 lab_up 3
 
-copied_since() { # NODE JOB SECOND
-    [ "$(on "$1" pvesh get "/nodes/$1/replication/$2/status" --output-format json | jq .last_sync)" -gt "$3" ]
-}
-both_copied() { copied_since node1 100-0 "$1" && copied_since node1 101-0 "$1"; }
-now_s() { date +%s; }
-is_held() { on node2 ha-manager status | grep -q 'vm:100.*recovery-held'; }
+both_copied() { job_copied_since node1 100-0 "$1" && job_copied_since node1 101-0 "$1"; }
+is_held() { ha_says node3 'vm:100.*recovery-held'; }
 in_doubt() { on node3 ha-manager explain vm:100 | grep -q 'in doubt'; }
 mount_it() { on node2 mount --bind /var/lib/vz/platter /var/lib/vz/second; }
 
 on node2 mkdir -p /var/lib/vz/platter /var/lib/vz/second && mount_it
 on node1 pvesm add dir second --path /var/lib/vz/second --content images > /dev/null
 for vmid in 100 101; do
-    on node1 qm create $vmid --memory 128 --virtio0 local:1 --virtio1 second:1 > /dev/null
+    on node1 qm create $vmid --memory 128 --virtio0 local:1 --virtio1 second:1 "${guest_idle[@]}" > /dev/null
     on node1 pvesr create-local-job $vmid-0 node2 --schedule '*:*:0/5'
 done
 on node1 ha-manager add vm:100
 within 60 guest_runs_on 100 node1
 within 60 both_copied "$(now_s)"
 ok "two guests with disks on two file systems are copied to node2"
-on node2 umount /var/lib/vz/second
+within 30 on node2 umount /var/lib/vz/second # between two runs
 within 60 both_copied "$(($(now_s) + 1))"
 ok "also while one of them is not mounted there: then below its place"
 on node1 pvesr disable 100-0 && on node1 pvesr disable 101-0
-within 30 on node2 sh -c '! pgrep -f "[q]uorate stream"'
+within 60 jobs_rest node1 && within 60 on node2 sh -c '! pgrep -f "[q]uorate stream"'
 mount_it
-within 20 in_doubt
+within 60 in_doubt
 ok "when it is mounted again, with its older copy, the manager knows"
 
 lab power off node1

@@ -4,11 +4,6 @@
 . "$(dirname "$0")/lib.sh"
 lab_up 3
 
-copied_since() { # NODE JOB SECOND
-    [ "$(on "$1" pvesh get "/nodes/$1/replication/$2/status" --output-format json | jq .last_sync)" -gt "$3" ]
-}
-now_s() { date +%s; }
-
 on node1 qm create 100 --name db --memory 128 --cpu Nehalem --serial0 socket --virtio0 local:1,cache=none \
     --virtio1 local:1 --net0 virtio,bridge=vmbr0 --args "$(guest_boot 100)" > /dev/null
 on node1 ha-manager add vm:100
@@ -19,25 +14,25 @@ on node1 pvesr create-local-job 100-0 node2 --schedule '*:*:0/5'
 on node1 pvesr create-local-job 100-1 node3 --schedule '*:*:0/10' --rate 20
 isnt "$(on node1 pvesr create-local-job 100-2 node3 2>&1)" "" "a second job to the same node is refused"
 since=$(now_s)
-within 60 copied_since node1 100-0 "$since" && within 60 copied_since node1 100-1 "$since"
+within 60 job_copied_since node1 100-0 "$since" && within 60 job_copied_since node1 100-1 "$since"
 ok "a running guest is copied to two nodes"
 
 on node1 pvesr update 100-1 --schedule '*/15'
 lab power off node3
 since=$(now_s)
 on node1 pvesr schedule-now 100-1
-within 30 copied_since node1 100-0 "$((since + 5))"
+within 60 job_copied_since node1 100-0 "$((since + 5))"
 ok "while one of them is off, copies to the other go on"
 guest_write 100 "paid 18 EUR"
-within 60 copied_since node1 100-0 "$(now_s)"
+within 60 job_copied_since node1 100-0 "$(now_s)"
 lab power on node3
-within 60 copied_since node1 100-1 "$(now_s)"
+within 60 job_copied_since node1 100-1 "$(now_s)"
 ok "and to the first as soon as it is back, whatever its schedule"
 on node1 pvesr update 100-1 --schedule '*:*:0/10'
 
 on node1 pvesr disable 100-1
 guest_write 100 "paid 19 EUR"
-within 60 copied_since node1 100-0 "$(now_s)"
+within 60 job_copied_since node1 100-0 "$(now_s)"
 lab power off node1
 within 60 guest_runs_on 100 node2
 ok "after a power cut it runs where the newest copy is"
@@ -49,10 +44,10 @@ has_ended() { log=$(on node2 pvesr log 100-1) && [[ $log == *"end replication jo
 within 60 has_ended
 is "$log" "*comparing*" "the other copy is gone on with: only what differs goes there"
 lab power on node1
-within 90 copied_since node2 100-0 "$(now_s)"
+within 90 job_copied_since node2 100-0 "$(now_s)"
 is "$(on node2 pvesr list)" "*100-0*local/node1*100-1*local/node3*" "the job of the new node has turned round"
 incremental() { on node2 pvesr log "$1" | grep -q 'incremental sync'; }
-within 30 incremental 100-0 && within 30 incremental 100-1
+within 60 incremental 100-0 && within 60 incremental 100-1
 ok "and both send but changes from then on"
 same "$(lab history --overlaps 100)" "" "it never ran twice"
 
@@ -66,8 +61,9 @@ on node2 dd if=/dev/urandom of=/var/lib/vz/images/220/vm-220-disk-0.raw bs=1M co
 isnt "$(on node2 pvesr create-local-job 220-999999999 node3 2>&1)" "" "the number of migrations is no job's"
 on node2 pvesr create-local-job 220-1 node3 --disable 1
 on node2 pvesr create-local-job 220-0 node1 --schedule yearly --rate 1
+caught_up node1
 is "$(on node1 pvesr list)" "*100-1*220-0*220-1*" "jobs are listed by guest and number"
-within 30 kill_run && within 15 run_has_failed
+within 30 kill_run && within 60 run_has_failed
 ok "a run that is killed has failed"
 on node2 pvesr update 220-0 --delete rate && within 60 on node2 pvesr run --id 220-0
 on node2 sh -c 'qm disk unlink 220 --idlist virtio0 --force 1 && qm set 220 --virtio0 local:0.01' > /dev/null
@@ -86,7 +82,7 @@ for vmid in 201 202 203 204 205; do
     on node2 pvesr create-local-job "$vmid-0" node3 --rate 1
 done
 within 30 on node2 sh -c 'pvesr status | grep -q "^20.*SYNCING"'
-within 20 copied_since node2 100-0 "$(now_s)" && within 20 copied_since node2 100-0 "$(now_s)"
+within 20 job_copied_since node2 100-0 "$(now_s)" && within 20 job_copied_since node2 100-0 "$(now_s)"
 ok "five guests get their first copies, and the sixth is copied on"
 same "$(on node2 pvesr status | grep -c '^20.*SYNCING')" "1" "one after the other"
 

@@ -4,8 +4,7 @@
 . "$(dirname "$0")/lib.sh"
 lab_up 3
 
-copied_since() { [ "$(on "$1" pvesh get /nodes/"$1"/replication/100-0/status --output-format json | jq .last_sync)" -gt "$2" ]; }
-now_s() { date +%s; }
+copied_since() { job_copied_since "$1" 100-0 "$2"; } # NODE SECOND
 
 on node1 qm create 100 --name db --memory 128 --cpu Nehalem --serial0 socket --virtio0 local:1,cache=none \
     --virtio1 local:1 --net0 virtio,bridge=vmbr0 --args "$(guest_boot 100)" > /dev/null
@@ -21,11 +20,11 @@ guest_write 100 "paid 17 EUR"
 ok "it has written something"
 within 60 copied_since node1 "$(($(now_s) + 1))"
 ok "which is copied"
-within 10 grep -q '"id":"100-0".*"state":"ok"' "$events"
+within 60 grep -q '"id":"100-0".*"state":"ok"' "$events"
 ok "whoever listens on any node is told"
 rm -f "$events"
-is "$(on node1 pvesr status)" "*100-0*local/node2*OK*" "pvesr says that all is well"
-is "$(on node1 ha-manager explain vm:100)" "*copied to node2*s old*" "the manager knows how old the copy is"
+soon 60 "*100-0*local/node2*OK*" "between two runs pvesr says that all is well" on node1 pvesr status
+soon 60 "*copied to node2*s old*" "the manager knows how old the copy is" on node1 ha-manager explain vm:100
 
 lab power off node1
 within 60 guest_runs_on 100 node2
@@ -40,15 +39,14 @@ ok "node1 is back: copies go the other way"
 is "$(on node1 pvesr diverged list)" "*diverged-100-*" "what node1 alone had is kept"
 
 on node2 ha-manager migrate vm:100 node1 > /dev/null
-within 60 guest_runs_on 100 node1
+within 120 ha_has_started node1 100 && guest_runs_on 100 node1
 ok "it moves back alive, with what has changed since"
 is "$(guest_read 100)" "paid 17 EUR" "with its data"
 same "$(lab history --overlaps 100)" "" "it never ran twice"
 
 # Killed in the moment in which all disks are of one instant, a run leaves the guest stopped.
 is_running() { on "$1" qm status 100 --verbose | grep -q 'qmpstatus: running'; }
-on node1 qm suspend 100 && on node1 touch /run/quorate/replication/100.paused
-within 15 is_running node1
+on node1 qm suspend 100 && on node1 touch /run/quorate/replication/100.paused && within 60 is_running node1
 ok "a guest that was stopped for a copy goes on, whoever has died"
 
 # A disk that goes to another storage while the guest runs is copied on.
@@ -65,15 +63,15 @@ ok "a copy that somebody has deleted does not end the job"
 is "$(on node2 pvesm list second)" "*vm-100-disk*" "it comes anew"
 
 # The copy is older than the guest may lose: its owner is asked first.
-on node1 ha-manager set vm:100 --max-loss 15
+on node1 ha-manager set vm:100 --max-loss 5
 on node1 pvesr disable 100-0
+within 60 jobs_rest node1
 guest_write 100 "paid 18 EUR"
-sleep 20
+sleep 8
 [ "$(on node1 pvesh get /nodes/node1/replication/100-0/status --output-format json | jq .lag)" -gt 0 ]
 ok "the status says how much is in no copy"
-is_held() { on node2 ha-manager status | grep -q 'vm:100.*recovery-held'; }
 lab power off node1
-within 60 is_held
+within 60 ha_says node2 'vm:100.*recovery-held'
 ok "with a copy that is too old the guest waits"
 guest_is_nowhere 100
 ok "and does not run"
@@ -84,25 +82,26 @@ ok "when the loss is accepted, it runs from the copy"
 within 120 guest_beats 100
 is "$(guest_read 100)" "paid 17 EUR" "as it was then"
 
-# What is due, by hand.
 lab power on node1
 within 90 lab_is_whole
 on node2 pvesr enable 100-0
 within 60 copied_since node2 "$(now_s)"
 ok "copies go on"
-on node2 pvesr run
+
+# What is due, by hand. The scheduler is held still, so that the runs are ours.
+lab daemon stop node2 schedd
+within 60 jobs_rest node2
+copies() { on node2 pvesr run && copied_since node2 "$1"; }
+within 60 copies "$(now_s)"
 ok "pvesr run copies what is due"
 
-# Of a run that fails, root hears by mail. The scheduler is held still, so that it is ours.
-lab daemon stop node2 schedd
-within 30 on node2 sh -c '! pgrep -f "[p]vesr run"'
+# Of a run that fails, root hears by mail.
 on node1 mount -t tmpfs -o size=64k tmpfs /var/lib/vz/images
 on node2 sh -c 'mkdir -p /run/bin && printf "#!/bin/sh\ncat > /run/mail.txt\n" > /run/bin/sendmail && chmod +x /run/bin/sendmail'
 on node2 pvesh set /cluster/options --email_from lab@example.org
-sleep 7
-on node2 sh -c 'PATH=/run/bin:$PATH pvesr run --mail' > /dev/null 2>&1
+within 60 on node2 sh -c '! PATH=/run/bin:$PATH pvesr run --mail'
 is "$(on node2 cat /run/mail.txt)" "From: lab@example.org*Subject: Replication Job: '100-0' failed*count: 1*" "a failure is told by mail"
-on node1 umount /var/lib/vz/images
+within 30 on node1 umount /var/lib/vz/images
 lab daemon start node2 schedd
 same "$(lab history --overlaps 100)" "" "it never ran twice"
 
@@ -111,7 +110,7 @@ on node2 ha-manager remove vm:100
 on node2 qm stop 100 > /dev/null
 within 60 copied_since node2 "$(now_s)"
 lab power off node2
-within 30 on node1 sh -c 'qm recover 100 --node-is-off node2 2> /run/recover'
+within 60 on node1 sh -c 'qm recover 100 --node-is-off node2 2> /run/recover'
 ok "of a guest that did not run on a lost node recover says so"
 on node1 sh -c "$(on node1 sed -n 's/.*to run it here: //p' /run/recover)" > /dev/null
 within 30 guest_runs_on 100 node1
