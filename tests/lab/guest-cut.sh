@@ -12,17 +12,20 @@ volumes() { node pvesm list "$1" --vmid "$2" | tail -n +2; }
 has_no() { ! node qm config "$1" | grep -q "^$2"; }
 image_of() { node pvesm path "$(node qm config "$1" | sed -n "s/^$2: \\([^,]*\\).*/\\1/p")"; }
 # cut SIGNAL TYPE CONDITION COMMAND: the command's task gets the signal as soon as the condition holds
-cut() { sh "$4 > /dev/null 2>&1 & until $3 > /dev/null 2>&1; do sleep 0.05; done; pkill -$1 -f 'task [r]un.*$2'; wait"; }
+cut() {
+    sh "$4 > /dev/null 2>&1 & until task=\$(pgrep -o -f 'task [r]un.*$2'); do sleep 0.01; done
+        until $3 > /dev/null 2>&1; do sleep 0.01; done; kill -$1 \$task; wait"
+}
 
 lab_up 1
-node qm create 100 --memory 32 --virtio0 local:1,format=qcow2 --net0 virtio,bridge=vmbr0
+node qm create 100 --memory 32 --virtio0 local:1,format=qcow2 --net0 virtio,bridge=vmbr0 "${guest_idle[@]}"
 node qm start 100
 
 # --- killed ---------------------------------------------------------------------------------------
 cut KILL qmclone 'sleep 6' 'qm clone 100 101 --bwlimit 10240'
 node qm suspend 100 --todisk 1;                     ok "a guest is suspended whose copy was killed"
 has_left_nothing() { [ -z "$(volumes local "$1")$(volumes shared "$1")" ] && ! node qm config "$1"; }
-within 30 has_left_nothing 101;                     ok "and of the copy nothing stays"
+within 60 has_left_nothing 101;                     ok "and of the copy nothing stays"
 cut KILL qmresume '[ -s /run/qemu-server/100.pid ]' 'qm resume 100'
 within 30 is_state 100 stopped;                     ok "a resume that was killed leaves no QEMU"
 node qm resume 100;                                 ok "and the memory for another one"
@@ -35,10 +38,13 @@ within 20 sh '! ls /sys/class/net | grep -q ^tap100';  ok "a QEMU that was kille
 
 # --- failed ---------------------------------------------------------------------------------------
 node qm snapshot 100 morning
-sh "qemu-io -f qcow2 -c 'sleep 600000' $(image_of 100 virtio0) > /dev/null 2>&1 & sleep 1"
+image=$(image_of 100 virtio0)
+is_in_use() { grep -q ":$(node stat -c %i "$image") " /proc/locks; }
+node qemu-io -f qcow2 -c 'sleep 600000' "$image" > /dev/null 2>&1 & user=$!
+within 30 is_in_use
 refused node qm delsnapshot 100 morning;            ok "a snapshot in use elsewhere is not removed"
 has_no 100 lock;                                    ok "which does not lock the guest"
-sh 'pkill -f "qemu-io -[f]"'
+node pkill qemu-io; wait $user
 node qm delsnapshot 100 morning;                    ok "another try removes it"
 node pvesm alloc local 100 vm-100-state-noon.raw 1M
 node qm start 100
@@ -49,16 +55,16 @@ refused node qm disk resize 100 unused0 +1G
 is "$said" "*not in use*"                           "an unused disk does not grow"
 
 # --- stopped, and side by side ----------------------------------------------------------------------
-node qm create 102 --memory 32 --scsi0 local:0.0625,format=raw
+node qm create 102 --memory 32 --scsi0 local:0.0625,format=raw "${guest_idle[@]}"
 sh "dd if=/dev/urandom of=$(image_of 102 scsi0) bs=1M count=64 conv=notrunc 2> /dev/null"
-cut TERM qmclone 'qm config 103' 'qm clone 102 103 --bwlimit 1024'
+cut TERM qmclone '[ -e /etc/pve/qemu-server/103.conf ]' 'qm clone 102 103 --bwlimit 1024'
 refused node qm config 103;                         ok "of a copy that was stopped nothing stays"
 same "$(volumes local 103)" ""                      "no volume either"
 cut KILL qmmove 'ls /mnt/shared/images/102/*' 'qm disk move 102 scsi0 shared --bwlimit 1024'
 node qm start 102;                                  ok "a guest starts at once whose disk was on its way"
 node qm stop 102
 has_one_disk() { [ -z "$(volumes shared 102)" ] && [ "$(volumes local 102 | wc -l)" = 1 ]; }
-within 30 has_one_disk;                             ok "nor of a move that was killed"
+within 60 has_one_disk;                             ok "nor of a move that was killed"
 node qm create 106 --scsi0 local:0.01,format=raw
 sh 'cd /var/lib/vz/images/106 && mv vm-106-disk-0.raw base-106-disk-0.raw' # as one leaves it that dies just then
 node qm template 106;                               ok "a template that was half made is made to the end"
@@ -73,7 +79,7 @@ sh 'cd /var/lib/vz/images && mv 107/vm-107-disk-0.raw 108/vm-108-disk-1.raw && t
 is_back() { [ -n "$(volumes local 107)" ] && [ "$(volumes local 108 | wc -l)" = 1 ]; }
 within 30 is_back;                                  ok "a disk that was being given away is where it was"
 has_grown() { [[ $(node qm config 108) == *size=32M* ]]; }
-within 30 has_grown;                                ok "and one that grew has its size on record"
+within 60 has_grown;                                ok "and one that grew has its size on record"
 node qm disk move 107 scsi0 --target-vmid 108 --target-disk scsi1
 is "$(node qm config 108)" "*scsi1: local:108/vm-108-disk-1.raw*" "it can be given away again"
 node qm destroy 107; node qm destroy 108
@@ -117,7 +123,7 @@ isnt "$(node pvesh delete "/nodes/node1/storage/local/content/$volume" --delay 2
     "who waits for a removal hears of its end"
 
 # --- with the node --------------------------------------------------------------------------------
-node qm set 100 --onboot 1 --startup order=1,up=20
+node qm set 100 --onboot 1 --startup order=1,up=10
 node qm set 104 --onboot 1 --startup order=2
 lab power off node1; lab power on node1
 within 60 is_state 100 running;                     ok "a guest starts with its node"

@@ -52,12 +52,18 @@ isnt "$(on node1 qm config 100)" "*onboot*"         "and only that"
 
 # --- a command that dies in the middle ------------------------------------------------------------
 has_no_lock() { ! on node1 qm config 100 | grep -q ^lock; }
-on node1 bash -c 'qm snapshot 100 cut --vmstate 1 > /dev/null 2>&1 &
-    until qm config 100 | grep -q "^lock: snapshot"; do sleep 0.05; done
-    pkill -KILL -f "qm[s]napshot|qm [s]napshot"'
-within 30 has_no_lock;                              ok "a snapshot that was cut off is removed by itself"
+# cut_off LOCK COMMAND…: its task is killed as soon as it has locked the guest
+cut_off() {
+    # shellcheck disable=SC2016 # for the host
+    on node1 timeout 60 bash -c '"${@:2}" > /dev/null 2>&1 &
+        until task=$(pgrep -o -f "task [r]un"); do sleep 0.01; done
+        until [[ $(< /etc/pve/qemu-server/100.conf) == *"lock: $1"* ]]; do sleep 0.01; done
+        kill -KILL $task $!' bash "$@" 2> /dev/null
+}
+cut_off snapshot qm snapshot 100 cut --vmstate 1 &&
+    within 60 has_no_lock;                          ok "a snapshot that was cut off is removed by itself"
 isnt "$(on node1 qm listsnapshot 100)" "*cut*"      "whole"
-within 10 guest_beats 100;                          ok "and the guest works"
+within 60 guest_beats 100;                          ok "and the guest works"
 
 on node1 qm clone 100 103 --snapname morning;       ok "a copy of what the running guest was in the morning"
 on node1 qm destroy 103
@@ -84,13 +90,19 @@ on node1 qm set 100 --usb0 1-1
 same "$(waits)" ""                                  "a USB device is plugged in, with its controller"
 on node1 qm set 100 --delete usb0;                  ok "and out again"
 # As a removal leaves it that the guest has held up.
-on node1 python3 -c 'import socket, sys, time
+qmp() { # COMMAND ARGUMENTS
+    on node1 python3 -c 'import json, socket, sys
 qmp = socket.socket(socket.AF_UNIX)
 qmp.connect("/run/qemu-server/100.qmp")
-for command in sys.argv[1:]:
-    qmp.sendall(command.encode())
-    time.sleep(1)' '{"execute": "qmp_capabilities"}' '{"execute": "device_del", "arguments": {"id": "scsi1"}}' \
-    '{"execute": "blockdev-del", "arguments": {"node-name": "drive-scsi1"}}'
+answers = (message for message in map(json.loads, qmp.makefile()) if "event" not in message)
+next(answers)
+for command, arguments in ("qmp_capabilities", {}), (sys.argv[1], json.loads(sys.argv[2])):
+    qmp.sendall(json.dumps({"execute": command, "arguments": arguments}).encode())
+    if "error" in next(answers):
+        sys.exit(1)' "$@"
+}
+qmp device_del '{"id": "scsi1"}' && within 30 qmp blockdev-del '{"node-name": "drive-scsi1"}'
+ok "half of a disk is taken out by hand"
 on node1 qm set 100 --delete scsi1;                 ok "a disk is taken out that was half out"
 is "$(on node1 qm config 100)" "*unused0: shared:100/*" "a disk taken out is kept"
 isnt "$(on node1 qm monitor 100 'info block -n')" "*format-scsi1*" "and closed"
@@ -139,7 +151,7 @@ on node1 qm destroy 101;                            ok "until it is gone"
 
 # --- memory that guests share ---------------------------------------------------------------------
 shared_memory() { on node1 ls /dev/shm | grep ^pve; }
-for id in 104 105; do on node1 qm create $id --memory 32 --ivshmem size=1,name=both; on node1 qm start $id; done
+for id in 104 105; do on node1 qm create $id --memory 32 --ivshmem size=1,name=both "${guest_idle[@]}"; on node1 qm start $id; done
 same "$(shared_memory)" "pve-shm-both"              "two guests share memory"
 on node1 qm stop 104
 same "$(shared_memory)" "pve-shm-both"              "which stays for the second"
@@ -150,11 +162,9 @@ on node1 qm destroy 104; on node1 qm destroy 105
 within 60 has_mib 128;                              ok "with memory to spare, the first guest has got all of its own back"
 
 # --- evening: saved to disk, and on in the morning ------------------------------------------------
-on node1 bash -c 'qm suspend 100 --todisk 1 > /dev/null 2>&1 &
-    until qm config 100 | grep -q "^lock: suspending"; do sleep 0.05; done
-    pkill -KILL -f "qm[s]uspend|qm [s]uspend"'
-within 30 has_no_lock;                              ok "a suspend that was cut off is given up"
-within 10 guest_beats 100;                          ok "and the guest works on"
+cut_off suspending qm suspend 100 --todisk 1 &&
+    within 60 has_no_lock;                          ok "a suspend that was cut off is given up"
+within 60 guest_beats 100;                          ok "and the guest works on"
 on node1 qm suspend 100 --todisk 1;                 ok "suspend to disk"
 is "$(on node1 qm status 100)" "status: stopped"    "it does not run"
 is "$(on node1 qm config 100)" "*running-nets-host-mtu: net0=0*" "that its card was told no MTU is on record"

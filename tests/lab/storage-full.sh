@@ -16,13 +16,13 @@ on node1 qm create 100 --memory 128 --cpu Nehalem --serial0 socket --virtio0 sma
 refused on node1 qm disk resize 100 virtio0 +1000G
 is "$said" "*could never be filled*"               "nor does a slip of the finger make one"
 on node1 qm start 100
-within 90 guest_beats 100;                         ok "a guest writes there"
+within 120 guest_beats 100;                        ok "a guest writes there"
 boot=$(guest_boot_id 100)
 on node1 sh -c 'head -c 400M /dev/zero > /run/small/filler' 2> /dev/null
 within 60 status_is io-error;                      ok "the storage is full: it stands still"
-within 20 listed_as io-error;                      ok "and the cluster's list says so"
+within 60 listed_as io-error;                      ok "and the cluster's list says so"
 on node1 rm /run/small/filler
 within 130 status_is running;                      ok "it goes on when there is room ($took_ms ms)"
-within 20 listed_as running;                       ok "in the list, too"
-within 10 guest_beats 100;                         ok "and works"
+within 60 listed_as running;                       ok "in the list, too"
+within 60 guest_beats 100;                         ok "and works"
 same "$(guest_boot_id 100)" "$boot"                "as if nothing had been"

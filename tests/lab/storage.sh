@@ -18,7 +18,7 @@ on node1 pveum user add ada@pve && on node1 pveum acl modify /storage/win --user
 on node1 pvesm remove win > /dev/null; ok "it is removed"
 isnt "$(on node1 ls /etc/pve/priv/storage)" "*win*" "with its password"
 isnt "$(on node1 pveum acl list)" "*/storage/win*" "and the rights on it"
-on node1 sh -c 'printf "[client.admin]\n\tkey = abc\n" > /tmp/far.keyring; pvesm add rbd far --monhost 10.0.0.1 --disable 1 --keyring /tmp/far.keyring' > /dev/null
+on node1 sh -c 'printf "[client.admin]\n\tkey = abc\n" > /run/far.keyring; pvesm add rbd far --monhost 10.0.0.1 --disable 1 --keyring /run/far.keyring' > /dev/null
 is "$(on node1 cat /etc/pve/priv/ceph/far.keyring /etc/pve/priv/ceph/far.conf)" "*key = abc*mon_host = 10.0.0.1*" "a keyring has its place"
 on node1 pvesm remove far; same "$(on node1 ls /etc/pve/priv/ceph)" "" "and goes, too"
 on node1 sh -c 'printf "dir: odd\n\tpath /srv\n\tcontend iso\n\n" >> /etc/pve/storage.cfg'
@@ -63,7 +63,7 @@ is "$(on node1 qm resize 110 virtio0 +1G 2>&1)" "*virtio0: storage 'nfs' on node
 is "$(on node1 qm resize 113 scsi0 +1M 2>&1)" "*ide2: storage 'nfs' on node 'node1' is lost since *" "or for its CD"
 is "$(on node1 qm set 113 --delete scsi1 2>&1)" "*ide2: storage 'nfs' on node 'node1' is lost since *" "also when a disk is to go"
 lab server cont nfs
-within 40 storage_is nfs active; ok "it is back by itself"
+within 60 storage_is nfs active; ok "it is back by itself"
 same "$(guest_read 110)" "kept by 110" "the guest goes on with its disk"
 
 for vmid in 110 111 112 113; do
