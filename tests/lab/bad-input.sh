@@ -110,7 +110,7 @@ refused node2 "*ssd:*only of: ide sata scsi*" qm set 100 --virtio0 shared:1,ssd=
 on node2 qm set 100 --scsi0 shared:1 --efidisk0 shared:1 --protection 1 --cores 4096 > /dev/null
 refused node2 "can't remove drive 'efidisk0' - protection mode enabled" qm set 100 --delete efidisk0
 refused node2 "*'+1' is a size in bytes; with a unit: +1G*" qm disk resize 100 scsi0 +1
-is "$(on node2 qm status 100 --verbose)" "*cpus: $(nproc)"$'\n*' "a guest is told to have no more CPUs than its node"
+is "$(on node2 qm status 100 --verbose)" "*cpus: $(getconf _NPROCESSORS_ONLN)"$'\n*' "a guest is told to have no more CPUs than its node"
 on node2 qm set 100 --protection 0 > /dev/null
 on node2 qm set 100 --delete cores,scsi0,efidisk0 --force 1 > /dev/null
 refused node2 "*storage 'nosuch' does not exist*" qm clone 100 101 --storage nosuch --full 1
