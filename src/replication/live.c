@@ -5,7 +5,7 @@
 #include "sys/paths.h"
 #include "sys/process.h"
 
-enum { CREATE_MS = 20000, EXPORT_TRIES = 20, EXPORT_WAIT_MS = 50 };
+enum { CREATE_MS = 20000 };
 
 void
 live_disk_free(LiveDisk *disk)
@@ -47,6 +47,15 @@ command(Qmp *qmp, const char *name, JsonObject *object, GError **error)
 }
 
 /* ------------------------------------------------------------------ what there is */
+
+static JsonNode *
+query_nodes(Qmp *qmp, GError **error)
+{
+    JsonObject *flat = json_object_new();
+
+    json_object_set_boolean_member(flat, "flat", TRUE);
+    return qmp_command(qmp, "query-named-block-nodes", flat, QMP_COMMAND_MS, error);
+}
 
 static JsonObject *
 find_node(JsonArray *nodes, const char *name)
@@ -113,13 +122,10 @@ read_disk(JsonArray *nodes, const GuestDrive *drive)
 GPtrArray *
 live_disks(Qmp *qmp, const GuestSection *config, GError **error)
 {
-    JsonObject *flat = json_object_new();
     g_autoptr(GPtrArray) drives = guest_drives(config, error);
+    g_autoptr(JsonNode) answer = drives != NULL ? query_nodes(qmp, error) : NULL;
 
-    json_object_set_boolean_member(flat, "flat", TRUE);
-    g_autoptr(JsonNode) answer =
-        qmp_command(qmp, "query-named-block-nodes", flat, QMP_COMMAND_MS, error);
-    if (drives == NULL || answer == NULL || !JSON_NODE_HOLDS_ARRAY(answer)) {
+    if (answer == NULL || !JSON_NODE_HOLDS_ARRAY(answer)) {
         return NULL;
     }
     GPtrArray *disks = g_ptr_array_new_with_free_func((GDestroyNotify)live_disk_free);
@@ -138,11 +144,7 @@ live_disks(Qmp *qmp, const GuestSection *config, GError **error)
 bool
 live_bitmap_count(Qmp *qmp, const LiveDisk *disk, const char *name, uint64_t *bytes)
 {
-    JsonObject *flat = json_object_new();
-
-    json_object_set_boolean_member(flat, "flat", TRUE);
-    g_autoptr(JsonNode) answer =
-        qmp_command(qmp, "query-named-block-nodes", flat, QMP_COMMAND_MS, NULL);
+    g_autoptr(JsonNode) answer = query_nodes(qmp, NULL);
     JsonObject *node = answer != NULL && JSON_NODE_HOLDS_ARRAY(answer)
                            ? find_node(json_node_get_array(answer), disk->format)
                            : NULL;
@@ -265,27 +267,6 @@ live_hold(Qmp *qmp, const LiveDisk *disk, GError **error)
                error);
 }
 
-/* An export makes QEMU check its locks on the image. On a busy btrfs that was seen to fail, though
- * QEMU has the lock already. A refusal changes nothing. */
-static bool
-add_export(Qmp *qmp, JsonObject *object, GError **error)
-{
-    g_autoptr(JsonObject) export = object;
-
-    for (int try = 1;; try++) {
-        g_autoptr(GError) why = NULL;
-
-        if (command(qmp, "block-export-add", json_object_ref(export), &why)) {
-            return true;
-        }
-        if (strstr(why->message, "\"write\" lock") == NULL || try == EXPORT_TRIES) {
-            g_propagate_error(error, g_steal_pointer(&why));
-            return false;
-        }
-        g_usleep(EXPORT_WAIT_MS * 1000);
-    }
-}
-
 static bool
 serve_disk(Qmp *qmp, const LiveDisk *disk, bool is_held, const char *bitmap, GError **error)
 {
@@ -301,7 +282,7 @@ serve_disk(Qmp *qmp, const LiveDisk *disk, bool is_held, const char *bitmap, GEr
                                       arguments("node", disk->format, "name", bitmap, NULL));
         json_object_set_array_member(object, "bitmaps", bitmaps);
     }
-    return add_export(qmp, object, error);
+    return command(qmp, "block-export-add", object, error);
 }
 
 bool
@@ -339,18 +320,48 @@ wait_until_unserved(Qmp *qmp)
     }
 }
 
+/* If QEMU does not tell, it may. */
+static bool
+may_have_node(Qmp *qmp, const char *name)
+{
+    g_autoptr(JsonNode) nodes = query_nodes(qmp, NULL);
+
+    return nodes == NULL || !JSON_NODE_HOLDS_ARRAY(nodes)
+           || find_node(json_node_get_array(nodes), name) != NULL;
+}
+
+/*
+ * The limiting node is reopened only if the filter is below it, which then cannot be deleted.
+ * Reopened over the child that it has, it takes all below along, and QEMU opens the image anew at
+ * the next change of permissions. Requests under way keep the old descriptor's locks alive: QEMU
+ * takes them for another process's, and says 'Failed to get "write" lock'.
+ */
+static bool
+take_filter_out(Qmp *qmp, const LiveDisk *disk, GError **error)
+{
+    g_autofree char *filter = node_name(disk, "replica-filter");
+
+    if (command(qmp, "blockdev-del", arguments("node-name", filter, NULL), NULL)
+        || !may_have_node(qmp, filter)) {
+        return true;
+    }
+    if (!put_under_limits(qmp, disk, disk->format, error)) {
+        return false;
+    }
+    command(qmp, "blockdev-del", arguments("node-name", filter, NULL), NULL);
+    return true;
+}
+
 static bool
 release_disk(Qmp *qmp, const LiveDisk *disk, GError **error)
 {
     g_autofree char *held = node_name(disk, "replica-held");
-    g_autofree char *filter = node_name(disk, "replica-filter");
     g_autofree char *scratch = node_name(disk, "replica-scratch");
     g_autofree char *path = scratch_path(disk);
 
     command(qmp, "blockdev-del", arguments("node-name", held, NULL), NULL);
-    bool out = put_under_limits(qmp, disk, disk->format, error);
+    bool out = take_filter_out(qmp, disk, error);
     if (out) {
-        command(qmp, "blockdev-del", arguments("node-name", filter, NULL), NULL);
         command(qmp, "blockdev-del", arguments("node-name", scratch, NULL), NULL);
         unlink(path);
     }

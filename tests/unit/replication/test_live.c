@@ -1,0 +1,129 @@
+#include <signal.h>
+#include <sys/prctl.h>
+#include <sys/syscall.h>
+#include <sys/wait.h>
+#include "replication/live.h"
+#include "sys/paths.h"
+#include "place.h"
+
+/* With a real QEMU, whose machine never runs. */
+
+#define IMAGE "/var/lib/files/vm-100-disk-0.raw"
+#define DISK                                                                                       \
+    "driver=throttle,node-name=drive-virtio0,throttle-group=throttle-drive-virtio0,"               \
+    "file.driver=raw,file.node-name=format-virtio0,"                                               \
+    "file.file.driver=file,file.file.node-name=file-virtio0,file.file.filename=" IMAGE
+
+enum { FDS_MAX = 256, START_MS = 60000, LOOK_MS = 20 };
+
+static pid_t
+run_qemu(void)
+{
+    g_assert_cmpint(place_sh("mkdir -p " Q_GUEST_RUN_DIR " && truncate -s 1M " IMAGE), ==, 0);
+    pid_t pid = fork();
+
+    if (pid == 0) {
+        prctl(PR_SET_PDEATHSIG, SIGKILL);
+        execlp("qemu-system-x86_64", "qemu-system-x86_64", "-accel", "tcg", "-m", "16", "-S",
+               "-nodefaults", "-display", "none", "-object",
+               "throttle-group,id=throttle-drive-virtio0", "-blockdev", DISK, "-device",
+               "virtio-blk-pci,drive=drive-virtio0", "-qmp",
+               "unix:" Q_GUEST_RUN_DIR "/100.qmp-own,server=on,wait=off", NULL);
+        _exit(1);
+    }
+    return pid;
+}
+
+static Qmp *
+connect_to_qemu(void)
+{
+    Qmp *qmp = NULL;
+
+    for (int ms = 0; qmp == NULL && ms < START_MS; ms += LOOK_MS) {
+        g_usleep(LOOK_MS * 1000);
+        qmp = qmp_connect(100, START_MS, NULL);
+    }
+    g_assert_nonnull(qmp);
+    return qmp;
+}
+
+/* Keeps QEMU's own open file alive, with its locks, as a request does that is not over yet. */
+static int
+share_image(pid_t qemu)
+{
+    int process = (int)syscall(SYS_pidfd_open, qemu, 0), shared = -1;
+
+    for (int fd = 0; shared < 0 && fd < FDS_MAX; fd++) {
+        g_autofree char *link = g_strdup_printf("/proc/%d/fd/%d", qemu, fd);
+        g_autofree char *path = g_file_read_link(link, NULL);
+
+        shared = g_strcmp0(path, IMAGE) == 0 ? (int)syscall(SYS_pidfd_getfd, process, fd, 0) : -1;
+    }
+    close(process);
+    return shared;
+}
+
+static void
+serve(Qmp *qmp, GPtrArray *disks, bool held)
+{
+    g_autoptr(GError) error = NULL;
+    bool served =
+        (!held
+         || (live_prepare(qmp, disks->pdata[0], &error) && live_hold(qmp, disks->pdata[0], &error)))
+        && live_serve(qmp, disks, held, "/run/100.sock", (const char *[]){ NULL }, &error);
+
+    g_assert_no_error(error);
+    g_assert_true(served && live_release(qmp, disks, held, NULL));
+    g_autoptr(JsonNode) nodes =
+        qmp_command(qmp, "query-named-block-nodes", NULL, QMP_COMMAND_MS, NULL);
+    g_assert_cmpuint(json_array_get_length(json_node_get_array(nodes)), ==, 3);
+}
+
+/* A QEMU that opens its image anew meets its own locks while the disk is busy. */
+static void
+check_busy_disk(void)
+{
+    g_autoptr(GuestConfig) config = guest_config_parse("virtio0: files:100/vm-100-disk-0.raw\n");
+    g_autoptr(Qmp) qmp = connect_to_qemu();
+    g_autoptr(GPtrArray) disks = live_disks(qmp, guest_config_main(config), NULL);
+
+    g_assert_cmpuint(disks->len, ==, 1);
+    for (int run = 0; run < 3; run++) {
+        g_assert_true(live_release(qmp, disks, true, NULL)); /* each begins by tidying up */
+        serve(qmp, disks, run == 1);
+    }
+}
+
+static void
+test_busy_disk(void)
+{
+    g_autofree char *program = g_find_program_in_path("qemu-system-x86_64");
+
+    if (program == NULL) {
+        g_test_skip("needs QEMU");
+        return;
+    }
+    pid_t qemu = run_qemu();
+    qmp_free(connect_to_qemu());
+    int shared = share_image(qemu);
+    if (shared >= 0) {
+        check_busy_disk();
+        close(shared);
+    } else {
+        g_test_skip("needs pidfd_getfd()");
+    }
+    kill(qemu, SIGKILL);
+    waitpid(qemu, NULL, 0);
+}
+
+int
+main(int argc, char **argv)
+{
+    g_test_init(&argc, &argv, NULL);
+    if (!place_make()) {
+        g_print("1..0 # SKIP a mount namespace needs root\n");
+        return 77;
+    }
+    g_test_add_func("/live/busy-disk", test_busy_disk);
+    return g_test_run();
+}
