@@ -1,5 +1,7 @@
 #include "guest/copy.h"
+#include <fcntl.h>
 #include <string.h>
+#include <unistd.h>
 #include "guest/core/drive.h"
 #include "guest/core/volumes.h"
 #include "guest/disks.h"
@@ -152,6 +154,21 @@ target_node(const GuestCopy *copy, const char *key, const char *value, const cha
     return format;
 }
 
+/* Of the file or device below @node; -1: it has none that we can open. */
+static int64_t
+size_below(JsonObject *node)
+{
+    JsonObject *file = q_json_object(node, "file");
+    const char *path = file != NULL ? q_json_string(file, "filename", "") : "";
+    int fd = path[0] == '/' ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+    int64_t bytes = fd >= 0 ? lseek(fd, 0, SEEK_END) : -1;
+
+    if (fd >= 0) {
+        close(fd);
+    }
+    return bytes;
+}
+
 /* Ceph gives whole MiB, LVM whole extents: the copy is as large as its original, not larger. Only
  * raw images can be so; and flash memory has its size already. */
 static void
@@ -160,22 +177,34 @@ limit_size(const GuestCopy *copy, const char *key, JsonObject *node)
     uint64_t bytes = guest_image_size(copy, key, NULL, NULL);
 
     if (strcmp(q_json_string(node, "driver", ""), "raw") == 0 && bytes > 0
-        && !json_object_has_member(node, "size")) {
+        && !json_object_has_member(node, "size") && size_below(node) != (int64_t)bytes) {
         json_object_set_int_member(node, "size", (int64_t)bytes);
     }
 }
 
-/* The guest is on the new image for good, which may then grow: QEMU lets none that is limited. */
+/* A node with options beyond its file's name has them in its own. */
+static bool
+is_limited(JsonObject *node)
+{
+    const char *name = q_json_string(node, "file", "");
+
+    return g_str_has_prefix(name, "json:") && strstr(name, "\"size\":") != NULL;
+}
+
+/* The guest is on the new image for good, which may then grow: QEMU lets none that is limited. Not
+ * without need: QEMU opens a reopened image anew later, and may then meet its own old locks. */
 static bool
 unlimit_size(const GuestCopy *copy, const char *key, GError **error)
 {
     g_autofree char *pattern = g_strdup_printf("format-%s-[0-9a-f]{4}", key);
     g_autoptr(JsonObject) present = find_node(copy->qmp, pattern, error);
-    const char *name = present != NULL ? q_json_string(present, "node-name", "") : NULL;
+
+    if (present == NULL || !is_limited(present)) {
+        return present != NULL;
+    }
+    const char *suffix = strrchr(q_json_string(present, "node-name", ""), '-') + 1;
     g_autoptr(JsonObject) node =
-        name != NULL
-            ? target_node(copy, key, guest_get(copy->section, key), strrchr(name, '-') + 1, error)
-            : NULL;
+        target_node(copy, key, guest_get(copy->section, key), suffix, error);
     JsonObject *file = node != NULL ? q_json_object(node, "file") : NULL;
 
     if (file == NULL || strcmp(q_json_string(node, "driver", ""), "raw") != 0) {
