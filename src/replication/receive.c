@@ -445,7 +445,8 @@ finish(Receiver *receiver, const ReplicationMessage *message, GError **error)
         || !receive_work_long(receiver, receive_prune, error)) {
         return false;
     }
-    if (receiver->aside != NULL && !q_json_bool(request, "differed", true)) {
+    if (receiver->aside != NULL && !receiver->aside_is_more
+        && !q_json_bool(request, "differed", true)) {
         /* It held nothing that is not here too. */
         diverged_discard(receiver->set, receiver->cfs, receiver->aside, NULL);
     }

@@ -54,8 +54,15 @@ set_volume_aside(Receiver *receiver, const Volume *volume, GError **error)
     if (receiver->aside == NULL) {
         receiver->aside = diverged_name(receiver->vmid, q_clock_wall_s());
     }
-    if (there == NULL
-        || !diverged_keep(receiver->set, receiver->cfs, receiver->aside, volume->volid, error)) {
+    if (there == NULL) {
+        return false;
+    }
+    g_autoptr(GPtrArray) snapshots = storage_snapshots(receiver->set, volume->volid, NULL);
+    bool is_larger = there->size_bytes > volume->size;
+    if (is_larger || volume->offered != NULL || snapshots == NULL || snapshots->len > 0) {
+        receiver->aside_is_more = true;
+    }
+    if (!diverged_keep(receiver->set, receiver->cfs, receiver->aside, volume->volid, error)) {
         return false;
     }
     /* On record at once: what is there from now on is ours, and not set aside a second time. */
@@ -67,7 +74,7 @@ set_volume_aside(Receiver *receiver, const Volume *volume, GError **error)
         return diverged_pass_on(receiver->set, receiver->aside, volume->volid, volume->offered,
                                 error);
     }
-    return there->size_bytes > volume->size
+    return is_larger
            || diverged_go_on(receiver->set, receiver->cfs, receiver->aside, volume->volid, error);
 }
 

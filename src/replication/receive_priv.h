@@ -27,8 +27,9 @@ typedef struct {
     Replica *replica;
     GPtrArray *volumes;
     const char *job, *source;
-    char *aside;      /* name of what was set aside for this run, or NULL */
-    const char *sign; /* that the source has left beside its disks, while we begin */
+    char *aside;        /* name of what was set aside for this run, or NULL */
+    bool aside_is_more; /* it holds what no comparison of blocks sees */
+    const char *sign;   /* that the source has left beside its disks, while we begin */
     uint32_t vmid, number;
     bool arrived;  /* the guest is on this node already */
     bool over;     /* nothing comes after the first word */
