@@ -168,14 +168,20 @@ short_name(const StorageSnapshot *staged)
 }
 
 static bool
+clear_away(const Stage *stage, GError **error)
+{
+    return clear_received(stage->folder, error) && clear_received(stage->spent, error);
+}
+
+static bool
 stage_drop(const QSection *section, const char *name, GError **error)
 {
     g_auto(Stage) stage = { 0 };
 
-    if (!stage_locate(section, name, &stage, error) || !clear_received(stage.folder, error)
-        || !clear_received(stage.spent, error)) {
+    if (!stage_locate(section, name, &stage, error)) {
         return false;
     }
+    clear_away(&stage, NULL);   /* no reason not to start a guest: the next stage says it */
     rmdir(stage.volume.folder); /* only if the guest has no image here */
     return true;
 }
@@ -224,8 +230,7 @@ stage_begin(const QSection *section, const char *name, const char *base, GError 
     g_auto(Stage) stage = { 0 };
     g_autoptr(Files) files = files_open(section, error);
 
-    return files != NULL && stage_drop(section, name, error)
-           && stage_locate(section, name, &stage, error)
+    return files != NULL && stage_locate(section, name, &stage, error) && clear_away(&stage, error)
            && dir_make_folder(files, stage.volume.folder, error)
            && dir_make_folder(files, stage.folder, error)
            && (base == NULL || show_base(&stage, base, error));

@@ -109,7 +109,7 @@ bool storage_stage_receive(StorageSet *set, const char *volid, const char *snaps
  *  its own, those up to the base are sure to stay. Interrupted, it is called again. */
 bool storage_stage_commit(StorageSet *set, const char *volid, GError **error);
 
-/** storage_stage_drop: instead of a commit; fine if there is no stage. */
+/** storage_stage_drop: instead of a commit, which must not follow; fine if there is no stage. */
 bool storage_stage_drop(StorageSet *set, const char *volid, GError **error);
 
 /** storage_pass_on: volume @to, on the same storage and made if need be, gets @snapshot of @from,

@@ -253,6 +253,26 @@ test_stage(void)
     place_end(&p);
 }
 
+/* What cannot be cleared away holds up the next copy, not the guest that needs this one. */
+static void
+test_stage_stuck(void)
+{
+    const char *stuck = "%s %s/mnt/one/images/100/.vm-100-disk-0.next/stuck";
+    Place p = { 0 };
+
+    if (!place(&p)) {
+        return;
+    }
+    g_autofree char *disk = storage_alloc(p.set, NULL, "one", 100, NULL, NULL, 4 << 20, NULL);
+    g_assert_true(storage_stage_begin(p.set, disk, NULL, NULL));
+    g_assert_cmpint(sh(stuck, "touch", p.path), ==, 0);
+    g_assert_true(storage_stage_drop(p.set, disk, NULL));
+    g_assert_false(storage_stage_begin(p.set, disk, NULL, NULL));
+    g_assert_cmpint(sh(stuck, "rm", p.path), ==, 0);
+    g_assert_true(storage_stage_begin(p.set, disk, NULL, NULL));
+    place_end(&p);
+}
+
 /* After a rollback a stream clones from its base, which the node that it goes back to has made. */
 static void
 test_stage_back(void)
@@ -373,6 +393,7 @@ main(int argc, char **argv)
     g_test_add_func("/storage/btrfs/life", test_life);
     g_test_add_func("/storage/btrfs/send", test_send);
     g_test_add_func("/storage/btrfs/stage", test_stage);
+    g_test_add_func("/storage/btrfs/stage-stuck", test_stage_stuck);
     g_test_add_func("/storage/btrfs/stage-back", test_stage_back);
     g_test_add_func("/storage/btrfs/transfer", test_transfer);
     g_test_add_func("/storage/btrfs/transfer-list", test_transfer_list);
