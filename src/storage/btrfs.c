@@ -286,6 +286,25 @@ btrfs_make(const QSection *section, const char *name, const char *format, uint64
 static bool btrfs_snapshots(const QSection *section, const char *name, GPtrArray *found,
                             GError **error);
 
+/* Where btrfs_adopt() prepares a volume. */
+static char *
+fresh_path(const Subvolume *subvolume)
+{
+    return g_strdup_printf("%s/.%s.new", subvolume->folder, subvolume->stem);
+}
+
+/* What interrupted work has left: nobody looks for it once the volume is gone. */
+static void
+clear_beside(const QSection *section, const char *name, const Subvolume *subvolume)
+{
+    g_autofree char *fresh = fresh_path(subvolume);
+
+    if (access(fresh, F_OK) == 0) {
+        btrfs_delete(fresh, NULL);
+    }
+    btrfs_stage.drop(section, name, NULL);
+}
+
 static bool
 btrfs_free(const QSection *section, const char *name, GError **error)
 {
@@ -295,6 +314,7 @@ btrfs_free(const QSection *section, const char *name, GError **error)
     if (!btrfs_locate(section, name, &subvolume)) {
         return dir_free(section, name, error);
     }
+    clear_beside(section, name, &subvolume);
     if (!exists(section, name, &subvolume, error)
         || !btrfs_snapshots(section, name, snapshots, error)) {
         return false;
@@ -410,7 +430,7 @@ btrfs_snapshot_remove(const QSection *section, const char *name, const char *sna
 bool
 btrfs_adopt(const Subvolume *subvolume, const char *snapshot, GError **error)
 {
-    g_autofree char *fresh = g_strdup_printf("%s/.%s.new", subvolume->folder, subvolume->stem);
+    g_autofree char *fresh = fresh_path(subvolume);
     bool replaces = access(subvolume->path, F_OK) == 0;
 
     if (access(fresh, F_OK) == 0 && !btrfs_delete(fresh, error)) {

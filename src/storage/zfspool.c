@@ -368,8 +368,10 @@ static bool
 zfs_free(const QSection *section, const char *name, GError **error)
 {
     g_autofree char *what = zfs_dataset(section, name);
-    g_autofree char *type = zfs_get_one(what, "type", NULL);
 
+    /* What interrupted work has left may stand on it, and nobody looks for that later. */
+    zfs_stage.drop(section, name, NULL);
+    g_autofree char *type = zfs_get_one(what, "type", NULL);
     if (type == NULL) {
         return q_set_error(error, Q_ERROR_NOT_FOUND, "volume '%s:%s' does not exist",
                            q_section_id(section), name);

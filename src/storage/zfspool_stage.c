@@ -64,13 +64,20 @@ unmount(const Stage *stage, const char *what, GError **error)
            || zfs_insist("unmount", what, NULL, error);
 }
 
+/* The volume has all of its snapshots again. */
 static bool
-clear_away(const Stage *stage, GError **error)
+take_back(const Stage *stage, GError **error)
 {
     g_autofree char *of_next = g_strconcat(stage->next, "@", NULL);
     bool has_lent = g_str_has_prefix(property(stage, stage->volume, "origin"), of_next);
 
-    return (!has_lent || zfs_insist("promote", stage->volume, NULL, error))
+    return !has_lent || zfs_insist("promote", stage->volume, NULL, error);
+}
+
+static bool
+clear_away(const Stage *stage, GError **error)
+{
+    return (!exists(stage, stage->spent) || zfs_destroy(stage->spent, error))
            && (!exists(stage, stage->next) || zfs_destroy(stage->next, error));
 }
 
@@ -79,7 +86,11 @@ stage_drop(const QSection *section, const char *name, GError **error)
 {
     g_auto(Stage) stage = { 0 };
 
-    return stage_look(section, name, &stage, error) && clear_away(&stage, error);
+    if (!stage_look(section, name, &stage, error) || !take_back(&stage, error)) {
+        return false;
+    }
+    clear_away(&stage, NULL); /* no reason not to start a guest: the next stage says it */
+    return true;
 }
 
 static bool
@@ -87,8 +98,7 @@ stage_begin(const QSection *section, const char *name, const char *base, GError 
 {
     g_auto(Stage) stage = { 0 };
 
-    if (!stage_look(section, name, &stage, error)
-        || (exists(&stage, stage.spent) && !zfs_destroy(stage.spent, error))
+    if (!stage_look(section, name, &stage, error) || !take_back(&stage, error)
         || !clear_away(&stage, error)) {
         return false;
     }

@@ -273,6 +273,24 @@ test_stage_stuck(void)
     place_end(&p);
 }
 
+static void
+test_free_leftovers(void)
+{
+    Place p = { 0 };
+
+    if (!place(&p)) {
+        return;
+    }
+    g_autofree char *disk = storage_alloc(p.set, NULL, "one", 100, NULL, NULL, 4 << 20, NULL);
+    g_assert_true(storage_snapshot(p.set, disk, "a", NULL));
+    g_assert_true(storage_stage_begin(p.set, disk, "a", NULL));
+    g_assert_cmpint(sh("btrfs subvolume create %s/mnt/one/images/100/.vm-100-disk-0.new", p.path),
+                    ==, 0);
+    g_assert_true(storage_free(p.set, NULL, disk, NULL));
+    g_assert_cmpint(sh("test ! -e %s/mnt/one/images/100", p.path), ==, 0);
+    place_end(&p);
+}
+
 /* After a rollback a stream clones from its base, which the node that it goes back to has made. */
 static void
 test_stage_back(void)
@@ -394,6 +412,7 @@ main(int argc, char **argv)
     g_test_add_func("/storage/btrfs/send", test_send);
     g_test_add_func("/storage/btrfs/stage", test_stage);
     g_test_add_func("/storage/btrfs/stage-stuck", test_stage_stuck);
+    g_test_add_func("/storage/btrfs/free-leftovers", test_free_leftovers);
     g_test_add_func("/storage/btrfs/stage-back", test_stage_back);
     g_test_add_func("/storage/btrfs/transfer", test_transfer);
     g_test_add_func("/storage/btrfs/transfer-list", test_transfer_list);
