@@ -4,6 +4,7 @@
 #include <unistd.h>
 #include "replication/points.h"
 #include "replication/run_priv.h"
+#include "replication/volumes.h"
 #include "storage/core/chain.h"
 #include "storage/pump.h"
 
@@ -239,9 +240,28 @@ remove_previous(Run *run, const char *volid)
     }
 }
 
+/* On a disk that no longer goes as snapshots a point would keep old data as long as the job lives.
+ */
+static void
+remove_unused(Run *run)
+{
+    g_autoptr(GPtrArray) others =
+        replication_volumes(run->set, run->file->config, run->job->vmid, true, NULL);
+
+    for (guint i = others != NULL ? others->len : 0; i-- > 0;) {
+        if (g_hash_table_contains(run->chains, others->pdata[i])) {
+            g_ptr_array_remove_index(others, i);
+        }
+    }
+    points_forget(run->set, others, run->job->id);
+}
+
 void
 run_end_snapshots(Run *run, bool complete)
 {
+    if (complete && !run->run->moving) {
+        remove_unused(run);
+    }
     for (guint i = 0; i < run->volumes->len; i++) {
         const char *volid = run->volumes->pdata[i];
 
