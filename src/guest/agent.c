@@ -15,6 +15,14 @@ guest_agent_is_enabled(const GuestSection *section)
     return agent != NULL && q_property_bool(agent, "enabled", false);
 }
 
+bool
+guest_agent_may_freeze(const GuestSection *section)
+{
+    g_autoptr(QPropertyString) agent = guest_get_properties(section, "agent", NULL);
+
+    return guest_agent_is_enabled(section) && q_property_bool(agent, "freeze-fs", true);
+}
+
 static bool
 check_agent(CfsClient *cfs, uint32_t vmid, GError **error)
 {

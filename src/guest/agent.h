@@ -10,6 +10,7 @@
 #define GUEST_FREEZE_MS 60000 /* a busy file system writes all that it holds first */
 
 bool guest_agent_is_enabled(const GuestSection *section);
+bool guest_agent_may_freeze(const GuestSection *section); /* it is, and `freeze-fs` is not off */
 
 /**
  * guest_agent:

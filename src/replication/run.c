@@ -5,14 +5,16 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+#include "guest/agent.h"
 #include "guest/lifecycle.h"
 #include "replication/claim.h"
+#include "replication/core/plan.h"
 #include "replication/points.h"
 #include "replication/volumes.h"
 #include "sys/clock.h"
 #include "sys/process.h"
 
-enum { LOCK_MS = 2000, FREEZE_EACH_S = 60 };
+enum { LOCK_MS = 2000 };
 
 /* ------------------------------------------------------------------ log and state */
 
@@ -62,6 +64,7 @@ note_end(ReplicationState *state, gpointer data)
     state->fail_count = state->told = 0;
     g_clear_pointer(&state->error, g_free);
     state->last_sync_s = run->started_s;
+    state->last_freeze_s = run->froze ? run->started_s : state->last_freeze_s;
     state->duration_s = (double)(q_clock_mono_ms() - run->started_ms) / 1000;
     state->seq = run->seq;
     g_free(state->generation);
@@ -362,16 +365,6 @@ run_send_volumes(Run *run, ReplicationCapture *capture, GError **error)
     return true;
 }
 
-/* The agent is asked at most once a minute: each time the guest's applications wait. */
-static bool
-wants_freeze(const Run *run)
-{
-    const char *agent = guest_get(guest_config_main(run->file->config), "agent");
-    bool enabled = agent != NULL && (agent[0] == '1' || g_str_has_prefix(agent, "enabled=1"));
-
-    return enabled && run->started_s - run->state.last_sync_s >= FREEZE_EACH_S;
-}
-
 ReplicationAsk
 run_capture_ask(Run *run)
 {
@@ -397,7 +390,9 @@ copy(Run *run, GError **error)
     ReplicationAsk ask = run_capture_ask(run);
 
     ask.unchanged = same ? run->state.unchanged : NULL;
-    ask.freeze = !run->run->moving && wants_freeze(run);
+    ask.freeze = !run->run->moving && guest_agent_may_freeze(ask.config)
+                 && replication_should_freeze(&run->state, run->started_s);
+    run->froze = ask.freeze;
     ReplicationCapture *capture = replication_capture(&ask, error);
     if (capture == NULL) {
         run_end_snapshots(run, false);

@@ -188,6 +188,7 @@ replication_state_read(const char *text, ReplicationState *state)
     state->last_try_s = q_json_int(object, "last_try", 0);
     state->last_sync_s = q_json_int(object, "last_sync", 0);
     state->last_iteration_s = q_json_int(object, "last_iteration", 0);
+    state->last_freeze_s = q_json_int(object, "last_freeze", 0);
     state->duration_s = (double)q_json_int(object, "duration_ms", 0) / 1000;
     state->fail_count = (int)q_json_int(object, "fail_count", 0);
     state->told = (int)q_json_int(object, "told", 0);
@@ -239,6 +240,7 @@ replication_state_text(const ReplicationState *state)
     json_object_set_int_member(object, "last_try", state->last_try_s);
     json_object_set_int_member(object, "last_sync", state->last_sync_s);
     json_object_set_int_member(object, "last_iteration", state->last_iteration_s);
+    json_object_set_int_member(object, "last_freeze", state->last_freeze_s);
     json_object_set_int_member(object, "duration_ms", (int64_t)(state->duration_s * 1000));
     json_object_set_int_member(object, "fail_count", state->fail_count);
     json_object_set_int_member(object, "told", state->told);

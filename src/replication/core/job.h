@@ -43,6 +43,7 @@ char *replication_comment_encode(const char *text);
  * Times are of the wall clock, start of the run; 0: never. */
 typedef struct {
     int64_t last_try_s, last_sync_s, last_iteration_s;
+    int64_t last_freeze_s; /* the last good run that asked the guest's agent */
     double duration_s;
     int fail_count;
     int told; /* fail_count when root was told of it by mail */

@@ -1,6 +1,6 @@
 #include "replication/core/plan.h"
 
-enum { SHORT_S = 300, LOSS_LEAST_S = 60, LOSS_RUNS = 3 };
+enum { SHORT_S = 300, LOSS_LEAST_S = 60, LOSS_RUNS = 3, FREEZE_EACH_S = 60 };
 
 int64_t
 replication_interval_s(const char *schedule, int64_t now_s, GTimeZone *zone)
@@ -71,6 +71,12 @@ replication_due_compare(gconstpointer a, gconstpointer b)
     order = order != 0 ? order : compare(first->next_s, second->next_s);
     order = order != 0 ? order : compare(first->job->vmid, second->job->vmid);
     return order != 0 ? order : compare(first->job->number, second->job->number);
+}
+
+bool
+replication_should_freeze(const ReplicationState *state, int64_t now_s)
+{
+    return now_s / FREEZE_EACH_S != state->last_freeze_s / FREEZE_EACH_S;
 }
 
 bool

@@ -32,5 +32,9 @@ typedef struct {
 /** replication_due_compare: a GCompareFunc for an array of ReplicationDue: who runs first. */
 int replication_due_compare(gconstpointer a, gconstpointer b);
 
+/** replication_should_freeze: the first run in each minute of the clock does: the guest's
+ *  applications wait for it. */
+bool replication_should_freeze(const ReplicationState *state, int64_t now_s);
+
 /** replication_should_mail: failures that are told: the first three, then 48, 96, 192, … */
 bool replication_should_mail(int fail_count);

@@ -130,6 +130,25 @@ test_next(void)
                     1);
 }
 
+/* However often it runs, and through the state's file. */
+static void
+test_freeze(void)
+{
+    g_auto(ReplicationState) state = { 0 };
+    int freezes = 0;
+
+    for (int64_t now_s = 6000; now_s < 6000 + 5 * 60; now_s += 15) {
+        if (replication_should_freeze(&state, now_s)) {
+            state.last_freeze_s = now_s;
+            freezes++;
+        }
+        state.last_sync_s = now_s;
+        g_autofree char *text = replication_state_text(&state);
+        replication_state_read(text, &state);
+    }
+    g_assert_cmpint(freezes, ==, 5);
+}
+
 /* Three scheduled runs may be missed, however far apart they are. */
 static void
 test_max_loss(void)
@@ -177,6 +196,7 @@ main(int argc, char **argv)
     g_test_add_func("/replication/state", test_state);
     g_test_add_func("/replication/odd-states", test_odd_states);
     g_test_add_func("/replication/next", test_next);
+    g_test_add_func("/replication/freeze", test_freeze);
     g_test_add_func("/replication/max-loss", test_max_loss);
     g_test_add_func("/replication/mail", test_mail);
     return g_test_run();
