@@ -14,7 +14,7 @@
 #include "sys/clock.h"
 #include "sys/process.h"
 
-enum { LOCK_MS = 2000 };
+enum { LOCK_MS = 2000, STARTING_S = 60 /* so long a new QEMU may be too busy to answer */ };
 
 /* ------------------------------------------------------------------ log and state */
 
@@ -83,6 +83,16 @@ note_failure(ReplicationState *state, gpointer why)
 {
     state->pid = 0;
     state->fail_count++;
+    g_free(state->error);
+    state->error = g_strdup(why);
+}
+
+/* Nothing is wrong with the job: it is due again, and nobody gets a mail. */
+static void
+note_disturbance(ReplicationState *state, gpointer why)
+{
+    state->pid = 0;
+    state->last_try_s = 0;
     g_free(state->error);
     state->error = g_strdup(why);
 }
@@ -395,6 +405,7 @@ copy(Run *run, GError **error)
     run->froze = ask.freeze;
     ReplicationCapture *capture = replication_capture(&ask, error);
     if (capture == NULL) {
+        run->uncaptured = true;
         run_end_snapshots(run, false);
         return false;
     }
@@ -608,6 +619,17 @@ work_watched(Run *run, GError **error)
     return done;
 }
 
+/* Has a failed run met the start or the end of its guest? @before: its process when the run began
+ */
+static bool
+was_disturbed(const Run *run, const GuestProcess *before)
+{
+    GuestProcess now;
+    bool runs = guest_process(run->job->vmid, &now);
+
+    return now.pid != before->pid || (runs && run->uncaptured && now.uptime_s < STARTING_S);
+}
+
 bool
 replication_run(const ReplicationRun *request, GError **error)
 {
@@ -620,10 +642,12 @@ replication_run(const ReplicationRun *request, GError **error)
         request->moving ? NULL : guest_lock_moving(request->job->vmid, LOCK_MS, error);
     g_autoptr(GError) failed = NULL;
     g_autofree char *id = g_uuid_string_random();
+    GuestProcess before;
 
     if (lock == NULL && !request->moving) {
         return false;
     }
+    guest_process(request->job->vmid, &before);
     run.generation = g_strndup(id, strcspn(id, "-"));
     replication_read_state(request->job->id, &run.state);
     if (!replication_change_state(request->job->id, note_begin, &run, error)) {
@@ -639,7 +663,8 @@ replication_run(const ReplicationRun *request, GError **error)
         return run_record(&run, error);
     }
     run_sayf(&run, "end replication job with error: %s", failed->message);
-    replication_change_state(request->job->id, note_failure, failed->message, NULL);
+    ReplicationChange note = was_disturbed(&run, &before) ? note_disturbance : note_failure;
+    replication_change_state(request->job->id, note, failed->message, NULL);
     g_propagate_error(error, g_steal_pointer(&failed));
     return false;
 }
