@@ -30,6 +30,9 @@ typedef struct {
 #define PARAM_KVM                                                                                  \
     API_PARAM(IncomingArgs, kvm, API_BOOLEAN, .optional = true, .def = "0",                        \
               .doc = "It runs with KVM.")
+#define PARAM_NETS_MTU                                                                             \
+    API_PARAM(IncomingArgs, nets_mtu, API_STRING, API_NAME("nets-host-mtu"), .optional = true,     \
+              .doc = "The MTU that its cards were told: net0=9000,net1=0.")
 
 /* ------------------------------------------------------------------ addresses */
 
@@ -51,6 +54,7 @@ static const ApiParam state_params[] = {
     PARAM_SOURCE,
     PARAM_MACHINE,
     PARAM_KVM,
+    PARAM_NETS_MTU,
     { 0 },
 };
 
@@ -76,7 +80,7 @@ reasons_json(CfsClient *cfs, const IncomingArgs *args)
 
     if (file != NULL) {
         g_autoptr(GPtrArray) reasons = guest_migrate_obstacles_here(
-            file->config, args->machine, args->kvm, args->machine != NULL);
+            file->config, args->machine, args->nets_mtu, args->kvm, args->machine != NULL);
         for (guint i = 0; i < reasons->len; i++) {
             json_array_add_string_element(rows, reasons->pdata[i]);
         }
@@ -131,8 +135,7 @@ static const ApiParam incoming_params[] = {
     API_PARAM(IncomingArgs, source, API_NODE, .doc = "Where the guest is."),
     API_PARAM(IncomingArgs, machine, API_STRING, .doc = "Machine type that it runs with."),
     PARAM_KVM,
-    API_PARAM(IncomingArgs, nets_mtu, API_STRING, API_NAME("nets-host-mtu"), .optional = true,
-              .doc = "The MTU that its cards were told: net0=9000,net1=0."),
+    PARAM_NETS_MTU,
     API_PARAM(IncomingArgs, generation, API_STRING,
               .doc = "Of this node's lease, 0.0: not under HA."),
     API_PARAM(IncomingArgs, migration_network, API_STRING, .optional = true, .format = "CIDR",

@@ -165,6 +165,8 @@ guest_host_look(const char *node, GuestHost *host, GError **error)
     return true;
 }
 
+enum { NETS_MAX = 32 };
+
 /* 0: there is no such interface. */
 static int
 interface_mtu(const char *name)
@@ -180,27 +182,54 @@ interface_mtu(const char *name)
     return mtu;
 }
 
+/* @mtu: (out): 0 for a card without a bridge, or no card */
+static bool
+find_bridge(const char *id, const QPropertyString *net, int *mtu, GError **error)
+{
+    const char *bridge = net != NULL ? q_property_get(net, "bridge", NULL) : NULL;
+
+    *mtu = bridge != NULL ? interface_mtu(bridge) : 0;
+    return bridge == NULL || *mtu > 0
+           || q_set_error(error, Q_ERROR_NOT_FOUND, "%s: bridge '%s' does not exist on this node",
+                          id, bridge);
+}
+
 GHashTable *
 guest_host_bridge_mtu(const GuestSection *section, GError **error)
 {
     g_autoptr(GHashTable) mtus = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
 
-    for (int n = 0; n < 32; n++) {
+    for (int n = 0; n < NETS_MAX; n++) {
         g_autofree char *id = g_strdup_printf("net%d", n);
         g_autoptr(QPropertyString) net = guest_get_properties(section, id, NULL);
-        const char *bridge = net != NULL ? q_property_get(net, "bridge", NULL) : NULL;
-        int mtu = bridge != NULL ? interface_mtu(bridge) : 0;
+        int mtu;
 
-        if (bridge != NULL && mtu == 0) {
-            q_set_error(error, Q_ERROR_NOT_FOUND, "%s: bridge '%s' does not exist on this node", id,
-                        bridge);
+        if (!find_bridge(id, net, &mtu, error)) {
             return NULL;
         }
-        if (bridge != NULL) {
-            g_hash_table_insert(mtus, g_strdup(bridge), GINT_TO_POINTER(mtu));
+        if (mtu > 0) {
+            g_hash_table_insert(mtus, g_strdup(q_property_get(net, "bridge", "")),
+                                GINT_TO_POINTER(mtu));
         }
     }
     return g_steal_pointer(&mtus);
+}
+
+void
+guest_host_net_obstacles(const GuestSection *section, const char *nets_mtu, GPtrArray *reasons)
+{
+    for (int n = 0; n < NETS_MAX; n++) {
+        g_autofree char *id = g_strdup_printf("net%d", n);
+        g_autoptr(QPropertyString) net = guest_get_properties(section, id, NULL);
+        g_autoptr(GError) why = NULL;
+        int mtu;
+
+        if (net != NULL
+            && (!find_bridge(id, net, &mtu, &why)
+                || !guest_net_check_mtu(id, net, nets_mtu, mtu, &why))) {
+            g_ptr_array_add(reasons, g_strdup(why->message));
+        }
+    }
 }
 
 QSectionConfig *

@@ -14,6 +14,11 @@ bool guest_host_kvm(void);
  *  Q_ERROR_NOT_FOUND "bridge 'vmbr9' does not exist" */
 GHashTable *guest_host_bridge_mtu(const GuestSection *section, GError **error);
 
+/** guest_host_net_obstacles: adds to @reasons (element-type utf8) each card whose bridge is missing
+ *  here, or too narrow. @nets_mtu: (nullable): as in GuestHost */
+void guest_host_net_obstacles(const GuestSection *section, const char *nets_mtu,
+                              GPtrArray *reasons);
+
 /** guest_cpu_models: (transfer full) (nullable): the cluster's own CPU models. */
 QSectionConfig *guest_cpu_models(CfsClient *cfs);
 

@@ -137,9 +137,10 @@ void guest_migrate_volume_obstacles(StorageSet *set, const GuestFile *file, cons
  */
 GPtrArray *guest_local_devices(const GuestSection *section);
 
-/** guest_migrate_obstacles_here: the same, asked on the target: processor, bridges, QEMU. */
-GPtrArray *guest_migrate_obstacles_here(const GuestConfig *config, const char *machine, bool kvm,
-                                        bool running);
+/** guest_migrate_obstacles_here: the same, asked on the target: processor, bridges, QEMU.
+ *  @machine, @nets_mtu: (nullable): as in GuestHardware */
+GPtrArray *guest_migrate_obstacles_here(const GuestConfig *config, const char *machine,
+                                        const char *nets_mtu, bool kvm, bool running);
 
 /**
  * guest_migrate_settle:

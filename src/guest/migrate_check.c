@@ -239,18 +239,15 @@ guest_migrate_obstacles(StorageSet *set, const GuestConfig *config, const char *
 }
 
 GPtrArray *
-guest_migrate_obstacles_here(const GuestConfig *config, const char *machine, bool kvm, bool running)
+guest_migrate_obstacles_here(const GuestConfig *config, const char *machine, const char *nets_mtu,
+                             bool kvm, bool running)
 {
     GPtrArray *reasons = g_ptr_array_new_with_free_func(g_free);
     const GuestSection *section = guest_config_main(config);
     g_autoptr(GError) error = NULL;
     GuestHost host = { 0 };
-    g_autoptr(GHashTable) mtus = guest_host_bridge_mtu(section, &error);
 
-    if (mtus == NULL) {
-        add(reasons, "%s", error->message);
-        g_clear_error(&error);
-    }
+    guest_host_net_obstacles(section, nets_mtu, reasons);
     if (!guest_host_look("this node", &host, &error)) {
         add(reasons, "%s", error->message);
         return reasons;

@@ -75,14 +75,14 @@ ask(Source *source, bool begin, GError **error)
     json_object_set_string_member(parameters, "source", source->migration.source);
     json_object_set_string_member(parameters, "machine", source->hardware.machine);
     json_object_set_boolean_member(parameters, "kvm", source->hardware.kvm);
+    if (source->hardware.nets_mtu != NULL) {
+        json_object_set_string_member(parameters, "nets-host-mtu", source->hardware.nets_mtu);
+    }
     if (begin) {
         json_object_set_string_member(parameters, "id", source->id);
         json_object_set_string_member(parameters, "generation", generation);
         if (job->volumes != NULL) {
             json_object_set_string_member(parameters, "volumes", job->volumes);
-        }
-        if (source->hardware.nets_mtu != NULL) {
-            json_object_set_string_member(parameters, "nets-host-mtu", source->hardware.nets_mtu);
         }
         if (source->paused) {
             json_object_set_boolean_member(parameters, "paused", TRUE);

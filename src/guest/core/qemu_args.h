@@ -101,6 +101,11 @@ void guest_command_replace(GuestCommand *command, const char *option, const char
 /** guest_command_blockdev: the JSON of the -blockdev whose top node is @node: borrowed, or NULL */
 const char *guest_command_blockdev(const GuestCommand *command, const char *node);
 
+/** guest_net_check_mtu: whether card @id fits a bridge of @bridge_mtu (0: it has none).
+ *  @nets_mtu: (nullable): as in GuestHost */
+bool guest_net_check_mtu(const char *id, const QPropertyString *net, const char *nets_mtu,
+                         int bridge_mtu, GError **error);
+
 /** guest_cpu_model_exists: for checks when a user sets `cpu`. */
 bool guest_cpu_model_exists(const char *name);
 bool guest_cpu_flag_is_allowed(const char *flag);

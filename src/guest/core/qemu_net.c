@@ -3,9 +3,9 @@
 
 /* What card @id was told when the guest was started: 0 for nothing; -1: it is started now. */
 static int64_t
-running_mtu(const GuestHost *host, const char *id)
+running_mtu(const char *nets_mtu, const char *id)
 {
-    g_auto(GStrv) pairs = g_strsplit(host->nets_mtu != NULL ? host->nets_mtu : "", ",", -1);
+    g_auto(GStrv) pairs = g_strsplit(nets_mtu != NULL ? nets_mtu : "", ",", -1);
 
     for (char **pair = pairs; *pair != NULL; pair++) {
         if (g_str_has_prefix(*pair, id) && (*pair)[strlen(id)] == '=') {
@@ -15,14 +15,26 @@ running_mtu(const GuestHost *host, const char *id)
     return -1;
 }
 
+/* What a card is told; 0: nothing. */
+static int64_t
+told_mtu(const char *id, const QPropertyString *net, const char *nets_mtu, int bridge_mtu)
+{
+    int64_t running = running_mtu(nets_mtu, id);
+    int64_t mtu = running >= 0 ? running : q_property_int(net, "mtu", 1);
+
+    if (strcmp(q_property_get(net, "model", ""), "virtio") != 0) {
+        return 0;
+    }
+    return mtu == 1 ? bridge_mtu : mtu;
+}
+
 static void
-append_virtio_options(QemuBuild *build, const char *id, const QPropertyString *net,
-                      const char *bridge, GString *device, int64_t *mtu)
+append_virtio_options(QemuBuild *build, const char *id, const QPropertyString *net, int bridge_mtu,
+                      GString *device)
 {
     int64_t queues = q_property_int(net, "queues", 0);
-    int bridge_mtu = bridge != NULL && build->host->bridge_mtu != NULL
-                         ? GPOINTER_TO_INT(g_hash_table_lookup(build->host->bridge_mtu, bridge))
-                         : 0;
+    int64_t running = running_mtu(build->host->nets_mtu, id);
+    int64_t mtu = told_mtu(id, net, build->host->nets_mtu, bridge_mtu);
 
     if (queues > 1) {
         g_string_append_printf(device, ",mq=on%s,vectors=%" G_GINT64_FORMAT,
@@ -32,22 +44,16 @@ append_virtio_options(QemuBuild *build, const char *id, const QPropertyString *n
     if (guest_machine_since(&build->machine, 7, 1, 0)) {
         g_string_append(device, ",rx_queue_size=1024,tx_queue_size=256");
     }
-    int64_t running = running_mtu(build->host, id);
-    *mtu = running >= 0 ? running : q_property_int(net, "mtu", 1);
-    if (*mtu == 1) {
-        *mtu = bridge_mtu;
-    }
-    if (*mtu > 0 && (*mtu != 1500 || running > 0 || q_property_get(net, "mtu", NULL) != NULL)) {
-        g_string_append_printf(device, ",host_mtu=%" G_GINT64_FORMAT, *mtu);
+    if (mtu > 0 && (mtu != 1500 || running > 0 || q_property_get(net, "mtu", NULL) != NULL)) {
+        g_string_append_printf(device, ",host_mtu=%" G_GINT64_FORMAT, mtu);
     }
 }
 
-static bool
-check_mtu(QemuBuild *build, const char *id, const char *bridge, int64_t mtu, GError **error)
+bool
+guest_net_check_mtu(const char *id, const QPropertyString *net, const char *nets_mtu,
+                    int bridge_mtu, GError **error)
 {
-    int bridge_mtu = bridge != NULL && build->host->bridge_mtu != NULL
-                         ? GPOINTER_TO_INT(g_hash_table_lookup(build->host->bridge_mtu, bridge))
-                         : 0;
+    int64_t mtu = told_mtu(id, net, nets_mtu, bridge_mtu);
 
     if (mtu > 0 && mtu < 576) {
         return q_set_error(error, Q_ERROR_INVALID,
@@ -57,7 +63,7 @@ check_mtu(QemuBuild *build, const char *id, const char *bridge, int64_t mtu, GEr
     return mtu <= 0 || bridge_mtu <= 0 || mtu <= bridge_mtu
            || q_set_error(error, Q_ERROR_INVALID,
                           "%s: an MTU of %" G_GINT64_FORMAT " is more than the %d of bridge '%s'",
-                          id, mtu, bridge_mtu, bridge);
+                          id, mtu, bridge_mtu, q_property_get(net, "bridge", ""));
 }
 
 static void
@@ -106,7 +112,9 @@ add_network(QemuBuild *build, const char *id, int index, GError **error)
     g_autofree char *boot = qemu_boot_index(build, id);
     g_autofree char *address = is_isa ? NULL : qemu_address(build, id);
     g_autoptr(GString) device = g_string_new(is_virtio ? "virtio-net-pci" : model);
-    int64_t mtu = 0;
+    int bridge_mtu = bridge != NULL && build->host->bridge_mtu != NULL
+                         ? GPOINTER_TO_INT(g_hash_table_lookup(build->host->bridge_mtu, bridge))
+                         : 0;
 
     if (mac == NULL) {
         return q_set_error(error, Q_ERROR_INVALID,
@@ -117,9 +125,9 @@ add_network(QemuBuild *build, const char *id, int index, GError **error)
         g_string_append_printf(device, ",%s", address);
     }
     if (is_virtio) {
-        append_virtio_options(build, id, net, bridge, device, &mtu);
+        append_virtio_options(build, id, net, bridge_mtu, device);
     }
-    if (!check_mtu(build, id, bridge, mtu, error)) {
+    if (!guest_net_check_mtu(id, net, build->host->nets_mtu, bridge_mtu, error)) {
         return false;
     }
     g_string_append(device, boot);
