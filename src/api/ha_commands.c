@@ -182,33 +182,74 @@ ha_put_companions(ApiCall *call, CfsClient *cfs, const char *sid, JsonArray *pla
     }
 }
 
+/* Adds to @reasons what keeps @sid from @node, wherever other services are. */
+static void
+check_node(CfsClient *cfs, const HaStatus *status, const HaAffinity *affinity, const char *sid,
+           const char *node, GPtrArray *reasons)
+{
+    g_autofree char *refusal = cfs_status_get(cfs, node, "ha-refusal", NULL);
+
+    if (ha_status_node(status, node) == HA_NODE_MAINTENANCE) {
+        g_ptr_array_add(reasons, g_strdup_printf("node '%s' is in maintenance; first: ha-manager "
+                                                 "crm-command node-maintenance disable %s",
+                                                 node, node));
+    }
+    if (refusal != NULL && refusal[0] != '\0') {
+        g_ptr_array_add(reasons,
+                        g_strdup_printf("node '%s' takes no part in HA: %s", node, refusal));
+    }
+    if (!ha_motion_allowed(affinity, sid, node)) {
+        g_ptr_array_add(
+            reasons,
+            g_strdup_printf("a rule keeps '%s' from node '%s': ha-manager rules list", sid, node));
+    }
+}
+
+char *
+ha_apart_text(const char *sid, const char *other, const char *node)
+{
+    return g_strdup_printf("%s has to be apart from %s, which is on node '%s' or on its way there",
+                           sid, other, node);
+}
+
+void
+ha_move_obstacles(ApiCall *call, CfsClient *cfs, const char *sid, const char *node,
+                  GPtrArray *reasons)
+{
+    g_autoptr(GError) refused = NULL, unread = NULL;
+    g_autoptr(HaStatus) status = read_status(cfs);
+    g_autoptr(HaAffinity) affinity = read_affinity(call, cfs, &unread);
+
+    if (!is_looked_after(cfs, status, sid, &refused)) {
+        g_ptr_array_add(reasons, g_strdup(refused->message));
+    }
+    if (affinity == NULL) {
+        g_ptr_array_add(reasons, g_strdup(unread->message));
+        return;
+    }
+    check_node(cfs, status, affinity, sid, node, reasons);
+    g_autoptr(GPtrArray) blockers = ha_motion_blockers(affinity, status, sid, node, false);
+    for (guint i = 0; i < blockers->len; i++) {
+        g_ptr_array_add(reasons, ha_apart_text(sid, blockers->pdata[i], node));
+    }
+}
+
 JsonObject *
 ha_request_move(ApiCall *call, CfsClient *cfs, const char *action, const char *sid,
                 const char *node, GError **error)
 {
     g_autofree char *line = g_strdup_printf("%s %s %s", action, sid, node);
     g_autoptr(HaStatus) status = read_status(cfs);
-    g_autofree char *refusal = cfs_status_get(cfs, node, "ha-refusal", NULL);
     g_autoptr(HaAffinity) affinity =
         is_looked_after(cfs, status, sid, error) ? read_affinity(call, cfs, error) : NULL;
 
     if (affinity == NULL) {
         return NULL;
     }
-    if (ha_status_node(status, node) == HA_NODE_MAINTENANCE) {
-        api_blame(error, "node",
-                  "node '%s' is in maintenance; first: ha-manager crm-command node-maintenance "
-                  "disable %s",
-                  node, node);
-        return NULL;
-    }
-    if (refusal != NULL && refusal[0] != '\0') {
-        api_blame(error, "node", "node '%s' takes no part in HA: %s", node, refusal);
-        return NULL;
-    }
-    if (!ha_motion_allowed(affinity, sid, node)) {
-        api_blame(error, "node", "a rule keeps '%s' from node '%s': ha-manager rules list", sid,
-                  node);
+    g_autoptr(GPtrArray) reasons = g_ptr_array_new_with_free_func(g_free);
+    check_node(cfs, status, affinity, sid, node, reasons);
+    if (reasons->len > 0) {
+        api_blame(error, "node", "%s", (char *)reasons->pdata[0]);
         return NULL;
     }
     /* The master looks again in any case. */

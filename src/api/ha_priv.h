@@ -72,6 +72,14 @@ void ha_fence_rows(CfsClient *cfs, GPtrArray *nodes, JsonArray *rows);
 JsonObject *ha_request_move(ApiCall *call, CfsClient *cfs, const char *action, const char *sid,
                             const char *node, GError **error);
 
+/** ha_move_obstacles: adds to @reasons (element-type utf8) all for which ha_request_move() would
+ * not ask the master. */
+void ha_move_obstacles(ApiCall *call, CfsClient *cfs, const char *sid, const char *node,
+                       GPtrArray *reasons);
+
+/** ha_apart_text: (transfer full): says that @other keeps @sid from @node */
+char *ha_apart_text(const char *sid, const char *other, const char *node);
+
 /** ha_kept_with: (transfer full): the services that rules keep together with @sid */
 JsonArray *ha_kept_with(ApiCall *call, CfsClient *cfs, const char *sid);
 

@@ -198,6 +198,15 @@ check_replicated(CfsClient *cfs, uint32_t vmid, const char *target, GError **err
                           target);
 }
 
+#define HA_KEEPS_STORAGES                                                                          \
+    "a guest under HA keeps its storages when it moves; move its disks afterwards: qm disk move"
+
+static bool
+changes_storages(const char *pairs)
+{
+    return pairs != NULL && strcmp(pairs, "1") != 0;
+}
+
 typedef struct {
     ApiCall *call;
     CfsClient *cfs;
@@ -233,6 +242,13 @@ reasons_here(const Look *look, const char *target)
     if (!look->force && !look->managed
         && !check_replicated(look->cfs, file->vmid, target, &replicated)) {
         g_ptr_array_add(reasons, g_strdup(replicated->message));
+    }
+    if (look->managed) {
+        g_autofree char *sid = g_strdup_printf("vm:%u", file->vmid);
+        ha_move_obstacles(look->call, look->cfs, sid, target, reasons);
+    }
+    if (look->managed && changes_storages(look->pairs)) {
+        g_ptr_array_add(reasons, g_strdup(HA_KEEPS_STORAGES));
     }
     return reasons;
 }
@@ -537,10 +553,8 @@ migrate_prepare(ApiCall *call, const void *data, GError **error)
     if (!ha.managed && guest_running(args->vmid) && !args->online) {
         return q_set_error(error, Q_ERROR_INVALID, "can't migrate running VM without --online");
     }
-    if (ha.managed && args->targetstorage != NULL && strcmp(args->targetstorage, "1") != 0) {
-        return api_blame(error, "targetstorage",
-                         "a guest under HA keeps its storages when it moves; move its disks "
-                         "afterwards: qm disk move");
+    if (ha.managed && changes_storages(args->targetstorage)) {
+        return api_blame(error, "targetstorage", HA_KEEPS_STORAGES);
     }
     if (ha.managed) {
         api_set_task(call, "hamigrate", NULL);
@@ -636,9 +650,8 @@ request_ha(ApiCall *call, CfsClient *cfs, const MigrateArgs *args, GError **erro
     JsonArray *blocking = answer != NULL ? q_json_array(answer, "blocking-resources") : NULL;
     if (blocking != NULL) {
         JsonObject *first = json_array_get_object_element(blocking, 0);
-        return q_set_error(error, Q_ERROR_CONFLICT,
-                           "%s has to be apart from %s, which is on node '%s' or on its way there",
-                           sid, q_json_string(first, "sid", ""), args->target);
+        g_autofree char *why = ha_apart_text(sid, q_json_string(first, "sid", ""), args->target);
+        return q_set_error(error, Q_ERROR_CONFLICT, "%s", why);
     }
     return answer != NULL && follow_service(call, cfs, args, error);
 }

@@ -21,6 +21,7 @@ on node1 ha-manager rules add node-affinity home --nodes node1 --strict 1 --reso
 is "$(refused ha-manager rules add resource-affinity apart --affinity negative --resources 100,101)" \
     "*held to fewer nodes*" "then they cannot be kept apart"
 is "$(refused ha-manager migrate 100 node2)" "*a rule keeps 'vm:100' from node 'node2'*" "nor go elsewhere by hand"
+is "$(on node1 qm migrate 100 node2 --dry-run 1 2>&1)" "*node2: no: a rule keeps*node3: no: a rule keeps*" "as the look before says"
 on node1 sh -c "printf '\nresource-affinity: apart\n\tresources vm:100,vm:101\n\taffinity negative\n' >> /etc/pve/ha/rules.cfg"
 caught_up node2
 is "$(on node2 ha-manager rules list)" "*rule 'apart' is not in force: *" "a contradiction written by hand shows in the list"
@@ -45,6 +46,8 @@ on node1 ha-manager rules add resource-affinity apart --affinity negative --reso
 is "$(refused ha-manager migrate 102 node2)" "*has to be apart from vm:100*has to be apart from vm:101*" \
     "it cannot join them: not the one, nor who is kept with it"
 is "$(refused qm migrate 102 node2 --online)" "*has to be apart from*" "qm says the same"
+is "$(on node1 pvesh get /nodes/node1/qemu/102/migrate --output-format json | jq -r '.not_allowed_nodes.node2.reasons[]')" \
+    "*apart from vm:100*apart from vm:101*" "and so does the look before"
 
 # --- preferred nodes that are taken
 on node1 ha-manager rules set resource-affinity pair --disable 1
