@@ -2,6 +2,7 @@
 #include <gio/gio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <syslog.h>
 #include "guest/file.h"
 #include "guest/lifecycle.h"
 #include "replication/capture.h"
@@ -459,7 +460,10 @@ keep_house(ReplicationSchedule *schedule, CfsClient *cfs, GPtrArray *jobs)
     g_autoptr(StorageSet) set = old->len > 0 ? storage_set_read(cfs, NULL) : NULL;
     for (guint i = 0; set != NULL && i < old->len; i++) {
         if (diverged_discard(set, cfs, old->pdata[i], NULL)) {
-            q_notice("discarded '%s', disks that were set aside 7 days ago", (char *)old->pdata[i]);
+            g_autofree char *line = g_strdup_printf(
+                "discarded '%s', disks that were set aside 7 days ago", (char *)old->pdata[i]);
+            q_notice("%s", line);
+            cfs_log(cfs, LOG_WARNING, "replication", "root@pam", line);
         }
     }
 }
