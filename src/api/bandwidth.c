@@ -1,6 +1,6 @@
 #include "api/bandwidth.h"
 #include <string.h>
-#include "api/cluster_options.h"
+#include "api/cluster/options.h"
 #include "storage/storage.h"
 
 int64_t

@@ -1,7 +1,7 @@
 #include "api/bulk.h"
 #include <string.h>
 #include "api/call.h"
-#include "api/cluster_options.h"
+#include "api/cluster/options.h"
 #include "api/index.h"
 #include "guest/file.h"
 

@@ -1,11 +1,11 @@
 #include "api/console.h"
-#include "api/qemu_priv.h"
+#include "api/qemu/qemu_priv.h"
 #include <string.h>
 #include "access/console.h"
 #include "access/core/user_cfg.h"
 #include "access/passwords.h"
 #include "access/users.h"
-#include "api/qemu_priv.h"
+#include "api/qemu/qemu_priv.h"
 #include "console/picture.h"
 #include "console/serve.h"
 #include "guest/file.h"

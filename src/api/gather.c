@@ -1,5 +1,5 @@
 #include "api/gather.h"
-#include "api/ha_priv.h"
+#include "api/ha/ha_priv.h"
 
 static void
 ask(ApiCall *call, const char *node, const char *below, JsonObject *arguments, GPtrArray *rows)

@@ -1,7 +1,7 @@
 #include "api/pools.h"
 #include <string.h>
-#include "api/access_priv.h"
-#include "api/qemu_priv.h"
+#include "api/access/access_priv.h"
+#include "api/qemu/qemu_priv.h"
 #include "access/users.h"
 #include "base/sorted.h"
 #include "guest/file.h"

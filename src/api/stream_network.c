@@ -3,7 +3,7 @@
 #include <ifaddrs.h>
 #include <netdb.h>
 #include <string.h>
-#include "api/cluster_options.h"
+#include "api/cluster/options.h"
 #include "base/json.h"
 
 /* ------------------------------------------------------------------ what datacenter.cfg says */

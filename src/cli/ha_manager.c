@@ -2,8 +2,8 @@
 #include "cli/ha_insight.h"
 #include <stdio.h>
 #include <string.h>
-#include "api/ha.h"
-#include "api/ha_insight.h"
+#include "api/ha/methods.h"
+#include "api/ha/insight.h"
 #include "base/sorted.h"
 
 /* A line an entry: its type, a blank, its status. */

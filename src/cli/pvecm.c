@@ -1,6 +1,6 @@
 #include "cli/pvecm.h"
 #include <stdio.h>
-#include "api/cluster_config.h"
+#include "api/cluster/config.h"
 
 enum { EXIT_NOT_QUORATE = 2 };
 

@@ -1,7 +1,7 @@
 #include "cli/pvesm.h"
 #include <stdio.h>
 #include <string.h>
-#include "api/storage.h"
+#include "api/storage/methods.h"
 #include "storage/core/storage_cfg.h"
 #include "sys/file.h"
 #include "sys/paths.h"

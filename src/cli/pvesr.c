@@ -1,7 +1,7 @@
 #include "cli/pvesr.h"
 #include <stdio.h>
 #include <string.h>
-#include "api/replication.h"
+#include "api/replication/methods.h"
 #include "replication/files.h"
 
 static bool

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include "access/realms.h"
 #include "access/users.h"
-#include "api/access.h"
+#include "api/access/methods.h"
 #include "api/pools.h"
 
 static void

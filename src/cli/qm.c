@@ -1,8 +1,8 @@
 #include "cli/qm.h"
 #include <stdio.h>
 #include <string.h>
-#include "api/cluster_config.h"
-#include "api/qemu.h"
+#include "api/cluster/config.h"
+#include "api/qemu/methods.h"
 #include "guest/core/config.h"
 #include "guest/file.h"
 

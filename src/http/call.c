@@ -2,10 +2,10 @@
 #include <unistd.h>
 #include "access/core/trail.h"
 #include "access/users.h"
-#include "api/access.h"
+#include "api/access/methods.h"
 #include "api/audit.h"
 #include "api/permission.h"
-#include "api/storage.h"
+#include "api/storage/methods.h"
 #include "api/tasks.h"
 #include "http/call_priv.h"
 #include "http/credentials.h"

@@ -1,7 +1,7 @@
 #pragma once
 #include "access/keys.h"
 #include "api/call.h"
-#include "api/cluster_config.h"
+#include "api/cluster/config.h"
 #include "http/callers.h"
 #include "http/server.h"
 #include "http/shared.h"

@@ -48,7 +48,7 @@ test('a sentence has a form for one and a form for more', () => {
 });
 
 test('every state that the API gives a service has a shape and a word', () => {
-    const api = readFileSync(join(source, '../../src/api/ha_status.c'), 'utf8');
+    const api = readFileSync(join(source, '../../src/api/ha/status.c'), 'utf8');
     const states = [.../\nshown_state\([\s\S]*?\n\}/.exec(api)![0].matchAll(/"([^"]+)"/g)].map(([, state]) => state!);
     const shapes = readFileSync(join(source, 'parts/status.tsx'), 'utf8');
     assert.ok(states.includes('recovery-held'));

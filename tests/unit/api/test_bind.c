@@ -1,6 +1,6 @@
 #include <string.h>
 #include "api/bind.h"
-#include "api/ha_priv.h"
+#include "api/ha/ha_priv.h"
 
 typedef struct {
     char *name;

@@ -1,7 +1,7 @@
 #include <string.h>
 #include "api/call.h"
 #include "api/index.h"
-#include "api/nodes.h"
+#include "api/nodes/methods.h"
 #include "api/tasks.h"
 #include "api/version.h"
 #include "sys/process.h"

@@ -1,6 +1,6 @@
 #include <crypt.h>
 #include <string.h>
-#include "api/qemu_priv.h"
+#include "api/qemu/qemu_priv.h"
 
 #define DOTS_22 "......................"
 #define DOTS_43 DOTS_22 "....................."

@@ -1,5 +1,5 @@
 #include "api/call.h"
-#include "api/cluster_options.h"
+#include "api/cluster/options.h"
 #include "base/json.h"
 
 /* The types are those that the published clients decode: a string where an object is due ends them.

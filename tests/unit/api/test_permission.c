@@ -1,5 +1,5 @@
 #include "api/permission.h"
-#include "api/qemu_priv.h"
+#include "api/qemu/qemu_priv.h"
 
 static void
 test_syntax(void)

@@ -1,0 +1,38 @@
+#pragma once
+#include "access/core/user_cfg.h"
+#include "api/access/methods.h"
+
+/** access_change: reads user.cfg, lets @change work on it, writes it on condition that nobody else
+ *  was faster; @change may be called again. */
+typedef bool (*AccessChange)(ApiCall *call, UserCfg *cfg, const void *args, GError **error);
+bool access_change(ApiCall *call, AccessChange change, const void *args, GError **error);
+
+/** access_login_answer: (transfer full): ticket, CSRF token and capabilities of who has just logged
+ * in, or since @since_s. */
+JsonNode *access_login_answer(ApiCall *call, const char *user, int64_t since_s, GError **error);
+
+/** access_capabilities: (transfer full): what a user may anywhere, by area, for pages. */
+JsonObject *access_capabilities(const UserCfg *cfg, const char *user);
+
+/** access_paths: (transfer full) (element-type utf8): every path that may carry permissions. */
+GPtrArray *access_paths(const UserCfg *cfg);
+
+/** access_may_touch: what lets root@pam in is root@pam's alone. Errors: Q_ERROR_DENIED */
+bool access_may_touch(ApiCall *call, const char *userid, GError **error);
+
+bool access_may_see_user(ApiCall *call, const UserCfg *cfg, const char *userid);
+
+/** access_forget_subject: takes all permissions of a user, a token or "@GROUP" away. */
+void access_forget_subject(UserCfg *cfg, const char *subject);
+
+/** access_remove_user: with its tokens and permissions. When that is written, access_forget_user()
+ *  removes the secrets that it had @before. */
+bool access_remove_user(UserCfg *cfg, const char *userid, GError **error);
+void access_forget_user(ApiCall *call, const UserCfg *before, const char *userid);
+
+JsonArray *access_token_rows(const UserCfg *cfg, const char *userid); /* (transfer full) */
+JsonObject *access_token_row(const AccessToken *token);               /* (transfer full) */
+void access_forget_secrets(ApiCall *call, char **ids);                /* of tokens that are gone */
+
+/** access_set_password: in realm pve, or of an account of this host. */
+bool access_set_password(ApiCall *call, const char *userid, const char *password, GError **error);

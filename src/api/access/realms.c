@@ -1,0 +1,484 @@
+#include <string.h>
+#include "access/directory.h"
+#include "access/realms.h"
+#include "access/users.h"
+#include "api/access/access_priv.h"
+#include "base/sorted.h"
+
+/* Realms: sections of domains.cfg. */
+
+enum { TEXT_MAX = 4096, TRIES = 10 };
+
+typedef enum { FOR_LDAP = 1, FOR_AD = 2, FOR_OPENID = 4, FOR_DIRECTORY = 3, FOR_ALL = 15 } For;
+
+/* clang-format off */
+static const struct {
+    const char *name;
+    unsigned types;
+    ApiKind kind;
+    uint16_t max_length;
+    const char *def;
+    const char *doc;
+} keys[] = {
+    { "acr-values",        FOR_OPENID,    API_STRING,  0,    NULL, "What the provider is asked to check." },
+    { "autocreate",        FOR_OPENID,    API_BOOLEAN, 0,    "0",  "Create users when they log in first." },
+    { "base_dn",           FOR_LDAP,      API_STRING,  256,  NULL, "Where users are looked for." },
+    { "bind_dn",           FOR_DIRECTORY, API_STRING,  256,  NULL, "Account that searches; its password is 'password'." },
+    { "capath",            FOR_DIRECTORY, API_STRING,  0,    "/etc/ssl/certs", "CA certificates: a folder or a file." },
+    { "case-sensitive",    FOR_DIRECTORY, API_BOOLEAN, 0,    "1",  "Ada and ada are two users." },
+    { "cert",              FOR_DIRECTORY, API_STRING,  0,    NULL, "Certificate that this node shows." },
+    { "certkey",           FOR_DIRECTORY, API_STRING,  0,    NULL, "File with its key." },
+    { "client-id",         FOR_OPENID,    API_STRING,  256,  NULL, "Id at the provider." },
+    { "client-key",        FOR_OPENID,    API_STRING,  256,  NULL, "Secret at the provider." },
+    { "comment",           FOR_ALL,       API_STRING,  4096, NULL, "For people." },
+    { "default",           FOR_ALL,       API_BOOLEAN, 0,    NULL, "Offered first at the login." },
+    { "domain",            FOR_AD,        API_STRING,  256,  NULL, "Domain of Active Directory." },
+    { "filter",            FOR_DIRECTORY, API_STRING,  2048, NULL, "Which entries are users." },
+    { "group_classes",     FOR_DIRECTORY, API_STRING,  0,    DIRECTORY_GROUP_CLASSES, "Object classes of groups." },
+    { "group_dn",          FOR_DIRECTORY, API_STRING,  256,  NULL, "Where groups are looked for." },
+    { "group_filter",      FOR_DIRECTORY, API_STRING,  2048, NULL, "Which entries are groups." },
+    { "group_name_attr",   FOR_DIRECTORY, API_STRING,  256,  NULL, "Attribute with a group's name." },
+    { "groups-autocreate", FOR_OPENID,    API_BOOLEAN, 0,    "0",  "Create groups that the provider names." },
+    { "groups-claim",      FOR_OPENID,    API_STRING,  256,  NULL, "Claim that names groups." },
+    { "groups-overwrite",  FOR_OPENID,    API_BOOLEAN, 0,    "0",  "Only the provider's groups count." },
+    { "issuer-url",        FOR_OPENID,    API_STRING,  256,  NULL, "Address of the provider." },
+    { "mode",              FOR_DIRECTORY, API_ENUM,    0,    "ldap", "Encryption of the connection." },
+    { "port",              FOR_DIRECTORY, API_INTEGER, 0,    NULL, "Port of the servers." },
+    { "prompt",            FOR_OPENID,    API_STRING,  0,    NULL, "Whether the provider asks again." },
+    { "query-userinfo",    FOR_OPENID,    API_BOOLEAN, 0,    "1",  "Ask the provider for more about a user." },
+    { "scopes",            FOR_OPENID,    API_STRING,  0,    "email profile", "What the provider is asked for." },
+    { "secure",            FOR_DIRECTORY, API_BOOLEAN, 0,    NULL, "Old form of mode=ldaps." },
+    { "server1",           FOR_DIRECTORY, API_STRING,  256,  NULL, "Server." },
+    { "server2",           FOR_DIRECTORY, API_STRING,  256,  NULL, "Asked when the first does not answer." },
+    { "sslversion",        FOR_DIRECTORY, API_ENUM,    0,    NULL, "Least version of TLS." },
+    { "sync-defaults-options", FOR_DIRECTORY, API_STRING, 0, NULL, "Defaults of a synchronisation." },
+    { "sync_attributes",   FOR_DIRECTORY, API_STRING,  0,    NULL, "Which attribute is the mail address, the first name, …" },
+    { "tfa",               FOR_ALL,       API_STRING,  128,  NULL, "Second factor that is demanded: type=oath,digits=6,step=30." },
+    { "user_attr",         FOR_LDAP,      API_STRING,  256,  NULL, "Attribute with a user's name." },
+    { "user_classes",      FOR_DIRECTORY, API_STRING,  0,    DIRECTORY_USER_CLASSES, "Object classes of users." },
+    { "username-claim",    FOR_OPENID,    API_STRING,  0,    NULL, "Claim that is the user's name." },
+    { "verify",            FOR_DIRECTORY, API_BOOLEAN, 0,    "0",  "Check the server's certificate." },
+};
+
+static const struct {
+    const char *type;
+    unsigned mark;
+    const char *needed[3];
+} types[] = {
+    { "ad",     FOR_AD,     { "domain", "server1" } },
+    { "ldap",   FOR_LDAP,   { "base_dn", "server1", "user_attr" } },
+    { "openid", FOR_OPENID, { "client-id", "issuer-url" } },
+    { "pam",    8,          { NULL } },
+    { "pve",    8,          { NULL } },
+};
+/* clang-format on */
+
+static bool
+describe(size_t n, ApiParam *param)
+{
+    static const char *const modes[] = { "ldap", "ldaps", "ldap+starttls", NULL };
+    static const char *const versions[] = { "tlsv1", "tlsv1_1", "tlsv1_2", "tlsv1_3", NULL };
+
+    if (n >= G_N_ELEMENTS(keys)) {
+        return false;
+    }
+    bool port = strcmp(keys[n].name, "port") == 0;
+    *param = (ApiParam){
+        .field = keys[n].name,
+        .doc = keys[n].doc,
+        .kind = keys[n].kind,
+        .optional = true,
+        .max_length = keys[n].max_length,
+        .values = strcmp(keys[n].name, "mode") == 0 ? modes : versions,
+        .has_min = port,
+        .has_max = port,
+        .min = 1,
+        .max = 65535,
+        .secret = strcmp(keys[n].name, "client-key") == 0,
+    };
+    if (param->kind != API_ENUM) {
+        param->values = NULL;
+    }
+    return true;
+}
+
+static const ApiSplice realm_splice = { .describe = describe };
+
+typedef struct {
+    char *realm, *type, *password, *digest;
+    char **delete;
+    GHashTable *keys;
+    bool check_connection;
+} RealmArgs;
+
+#define PARAM_REALM                                                                                \
+    API_PARAM(RealmArgs, realm, API_STRING, .format = "pve-realm", .max_length = 32,               \
+              .doc = "Name of the realm.")
+#define PARAMS_SETTINGS                                                                            \
+    API_PARAM(RealmArgs, keys, API_SPLICE, .splice = &realm_splice),                               \
+        API_PARAM(RealmArgs, password, API_STRING, .optional = true, .secret = true,               \
+                  .doc = "Password of bind_dn."),                                                  \
+        API_PARAM(RealmArgs, check_connection, API_BOOLEAN, API_NAME("check-connection"),          \
+                  .optional = true, .def = "0", .doc = "Refuse if the server does not answer.")
+
+/* ------------------------------------------------------------------ reading */
+
+static JsonNode *
+index_run(ApiCall *call, const void *args, GError **error)
+{
+    g_autoptr(QSectionConfig) config = realms_read();
+    GPtrArray *sections = q_section_config_sections(config);
+    JsonArray *rows = json_array_new();
+
+    for (guint i = 0; i < sections->len; i++) {
+        const QSection *section = sections->pdata[i];
+        const char *tfa = q_section_get(section, "tfa", NULL);
+        JsonObject *row = json_object_new();
+        json_object_set_string_member(row, "realm", q_section_id(section));
+        json_object_set_string_member(row, "type", q_section_type(section));
+        json_object_set_string_member(row, "comment", q_section_get(section, "comment", ""));
+        if (q_section_get_bool(section, "default", false)) {
+            json_object_set_int_member(row, "default", 1);
+        }
+        if (tfa != NULL) {
+            json_object_set_string_member(row, "tfa",
+                                          strstr(tfa, "yubico") != NULL ? "yubico" : "oath");
+        }
+        json_array_add_object_element(rows, row);
+    }
+    return q_json_node_array(rows);
+}
+
+static const ApiColumn columns[] = {
+    { "comment", API_STRING, .optional = true, .doc = "For people." },
+    { "realm", API_STRING, .doc = "Name of the realm." },
+    { "tfa", API_STRING, .optional = true, .doc = "Second factor that it demands." },
+    { "type", API_STRING, .doc = "Kind of realm." },
+    { 0 },
+};
+
+const ApiMethod api_access_domains = {
+    .verb = API_GET,
+    .path = "/access/domains",
+    .doc = "Realms that users may be of.",
+    .returns = API_ROWS,
+    .columns = columns,
+    .access = "world+",
+    .run = index_run,
+};
+
+static bool
+no_realm(const char *realm, GError **error)
+{
+    return api_status(error, Q_ERROR_NOT_FOUND, 500, "domain '%s' does not exist", realm);
+}
+
+static char *
+digest_of(const char *text)
+{
+    return g_compute_checksum_for_string(G_CHECKSUM_SHA1, text, -1);
+}
+
+static JsonNode *
+read_run(ApiCall *call, const void *data, GError **error)
+{
+    const RealmArgs *args = data;
+    CfsClient *cfs = api_cfs(call, error);
+    g_autofree char *text = cfs != NULL ? cfs_read(cfs, REALMS_FILE, NULL, NULL, NULL) : NULL;
+    g_autoptr(QSectionConfig) config = realms_parse(text);
+    const QSection *section = q_section_config_find(config, args->realm);
+
+    if (cfs == NULL) {
+        return NULL;
+    }
+    if (section == NULL) {
+        no_realm(args->realm, error);
+        return NULL;
+    }
+    JsonObject *row = json_object_new();
+    g_autofree char *digest = digest_of(text != NULL ? text : "");
+    for (size_t i = 0; i < G_N_ELEMENTS(keys); i++) {
+        const char *value = q_section_get(section, keys[i].name, NULL);
+        bool secret = strcmp(keys[i].name, "client-key") == 0;
+        if (secret && !api_may(call, "/access/realm", "Realm.Allocate")) {
+            continue; /* whoever only looks could pass himself off as this cluster */
+        }
+        if (value != NULL && keys[i].kind == API_BOOLEAN) {
+            json_object_set_int_member(row, keys[i].name,
+                                       q_section_get_bool(section, keys[i].name, false));
+        } else if (value != NULL && keys[i].kind == API_INTEGER) {
+            json_object_set_int_member(row, keys[i].name,
+                                       q_section_get_int(section, keys[i].name, 0));
+        } else if (value != NULL) {
+            json_object_set_string_member(row, keys[i].name, value);
+        }
+    }
+    json_object_set_string_member(row, "type", q_section_type(section));
+    json_object_set_string_member(row, "digest", digest);
+    return q_json_node_object(row);
+}
+
+static const ApiParam one_params[] = { PARAM_REALM, { 0 } };
+
+const ApiMethod api_access_domain_read = {
+    .verb = API_GET,
+    .path = "/access/domains/{realm}",
+    .doc = "Settings of a realm.",
+    .params = one_params,
+    .returns = API_OBJECT,
+    .access = "any(/access/realm, Realm.Allocate, Sys.Audit)",
+    .run = read_run,
+};
+
+/* ------------------------------------------------------------------ changing */
+
+static size_t
+type_index(const char *type)
+{
+    for (size_t i = 0; i < G_N_ELEMENTS(types); i++) {
+        if (strcmp(types[i].type, type) == 0) {
+            return i;
+        }
+    }
+    return G_N_ELEMENTS(types) - 1; /* of an unknown one in the file: what all have */
+}
+
+static bool
+apply_keys(QSection *section, const RealmArgs *args, GError **error)
+{
+    size_t type = type_index(q_section_type(section));
+
+    for (size_t i = 0; i < G_N_ELEMENTS(keys); i++) {
+        const char *value =
+            args->keys != NULL ? g_hash_table_lookup(args->keys, keys[i].name) : NULL;
+        if (value == NULL) {
+            continue;
+        }
+        if ((keys[i].types & types[type].mark) == 0) {
+            return api_blame(error, keys[i].name, "realms of type '%s' have no such setting",
+                             types[type].type);
+        }
+        if (strpbrk(value, "\r\n") != NULL) {
+            return api_blame(error, keys[i].name, "must be one line");
+        }
+        q_section_set(section, keys[i].name, value);
+    }
+    for (char **key = args->delete; key != NULL && *key != NULL; key++) {
+        bool password = strcmp(*key, "password") == 0;
+        if (password ? args->password != NULL : g_hash_table_contains(args->keys, *key)) {
+            return api_blame(error, "delete", "'%s' is set and deleted at once", *key);
+        }
+        q_section_set(section, *key, NULL);
+    }
+    for (size_t i = 0; i < G_N_ELEMENTS(types[type].needed); i++) {
+        const char *name = types[type].needed[i];
+        if (name != NULL && q_section_get(section, name, NULL) == NULL) {
+            api_blame(error, name, "property is missing and it is not optional");
+        }
+    }
+    return *error == NULL;
+}
+
+/* Only one is offered first. */
+static void
+settle_default(QSectionConfig *config, const QSection *chosen)
+{
+    GPtrArray *sections = q_section_config_sections(config);
+
+    for (guint i = 0; q_section_get_bool(chosen, "default", false) && i < sections->len; i++) {
+        if (sections->pdata[i] != chosen) {
+            q_section_set(sections->pdata[i], "default", NULL);
+        }
+    }
+}
+
+typedef struct {
+    const RealmArgs *args;
+    bool create, remove;
+} Change;
+
+static bool
+apply(QSectionConfig *config, const Change *change, GError **error)
+{
+    const RealmArgs *args = change->args;
+    QSection *section = q_section_config_find(config, args->realm);
+    bool fixed = strcmp(args->realm, "pam") == 0 || strcmp(args->realm, "pve") == 0;
+
+    if (change->create && section != NULL) {
+        return q_set_error(error, Q_ERROR_EXISTS, "domain '%s' already exists", args->realm);
+    }
+    if (change->create) {
+        if (strcmp(args->type, "pam") == 0 || strcmp(args->type, "pve") == 0) {
+            return api_blame(error, "type", "there is one realm of type '%s', always", args->type);
+        }
+        section = q_section_config_add(config, args->type, args->realm, error);
+    }
+    if (section == NULL) {
+        return (error == NULL || *error == NULL) && no_realm(args->realm, error);
+    }
+    if (change->remove) {
+        return fixed
+                   ? q_set_error(error, Q_ERROR_INVALID, "realm '%s' is always there", args->realm)
+                   : q_section_config_remove(config, args->realm);
+    }
+    if (!apply_keys(section, args, error)) {
+        return false;
+    }
+    settle_default(config, section);
+    if (args->check_connection
+        && (types[type_index(q_section_type(section))].mark & FOR_DIRECTORY)) {
+        return directory_try(section, args->password, error);
+    }
+    return true;
+}
+
+static char *
+change_text(const char *text, const Change *change, GError **error)
+{
+    g_autoptr(QSectionConfig) config = realms_parse(text);
+    g_autofree char *digest = digest_of(text);
+    GError *cause = NULL;
+
+    if (change->args->digest != NULL && strcmp(change->args->digest, digest) != 0) {
+        q_set_error(error, Q_ERROR_CONFLICT,
+                    "detected modified configuration - file changed by other user? Try again.");
+        return NULL;
+    }
+    if (!apply(config, change, &cause)) {
+        g_propagate_error(error, cause);
+        return NULL;
+    }
+    return q_section_config_text(config);
+}
+
+/* The password of bind_dn, which stands in a file of its own. */
+static void
+change_password(CfsClient *cfs, const Change *change, CfsTxn *txn)
+{
+    const RealmArgs *args = change->args;
+    g_autofree char *file = realms_password_file(args->realm);
+    bool gone =
+        change->remove
+        || (args->delete != NULL && g_strv_contains((const char *const *)args->delete, "password"));
+
+    if (args->password != NULL) {
+        CfsTxn *folder = cfs_txn_new(); /* it may be there already */
+        cfs_txn_mkdir(folder, "priv/realm");
+        cfs_txn_commit(cfs, folder, NULL, NULL);
+        cfs_txn_write(txn, file, args->password);
+    } else if (gone) {
+        g_autofree char *present = cfs_read(cfs, file, NULL, NULL, NULL);
+        if (present != NULL) {
+            cfs_txn_remove(txn, file);
+        }
+    }
+}
+
+/* Both files in one update: a password is not kept for settings that were refused. */
+static JsonNode *
+change_realm(ApiCall *call, const Change *change, GError **error)
+{
+    CfsClient *cfs = api_cfs(call, error);
+
+    for (int try = 1; cfs != NULL; try++) {
+        uint64_t version = CFS_ABSENT;
+        g_autoptr(GError) failed = NULL;
+        g_autofree char *old = cfs_read(cfs, REALMS_FILE, &version, NULL, &failed);
+        if (old == NULL && !g_error_matches(failed, Q_ERROR, Q_ERROR_NOT_FOUND)) {
+            g_propagate_error(error, g_steal_pointer(&failed));
+            return NULL;
+        }
+        g_clear_error(&failed);
+        g_autofree char *text = change_text(old != NULL ? old : "", change, error);
+        if (text == NULL) {
+            return NULL;
+        }
+        CfsTxn *txn = cfs_txn_new();
+        cfs_txn_if_version(txn, REALMS_FILE, version);
+        cfs_txn_write(txn, REALMS_FILE, text);
+        change_password(cfs, change, txn);
+        if (cfs_txn_commit(cfs, txn, NULL, &failed)) {
+            return q_json_node_null();
+        }
+        if (failed->code != Q_ERROR_CONFLICT || try == TRIES) {
+            g_propagate_error(error, g_steal_pointer(&failed));
+            return NULL;
+        }
+    }
+    return NULL;
+}
+
+static JsonNode *
+create_run(ApiCall *call, const void *args, GError **error)
+{
+    Change change = { .args = args, .create = true };
+
+    return change_realm(call, &change, error);
+}
+
+static JsonNode *
+update_run(ApiCall *call, const void *args, GError **error)
+{
+    Change change = { .args = args };
+
+    return change_realm(call, &change, error);
+}
+
+static JsonNode *
+delete_run(ApiCall *call, const void *data, GError **error)
+{
+    Change change = { .args = data, .remove = true };
+
+    return change_realm(call, &change, error);
+}
+
+static const ApiParam create_params[] = {
+    PARAM_REALM,
+    API_PARAM(RealmArgs, type, API_ENUM, API_VALUES("ad", "ldap", "openid", "pam", "pve"),
+              .doc = "Kind of realm."),
+    PARAMS_SETTINGS,
+    { 0 },
+};
+
+static const ApiParam update_params[] = {
+    PARAM_REALM,
+    PARAMS_SETTINGS,
+    API_PARAM(RealmArgs, delete, API_LIST, .optional = true, .format = "pve-configid-list",
+              .max_length = TEXT_MAX, .doc = "Settings to remove."),
+    API_PARAM(RealmArgs, digest, API_DIGEST, .optional = true,
+              .doc = "Refuse if the file is not as it was read."),
+    { 0 },
+};
+
+const ApiMethod api_access_domain_create = {
+    .verb = API_POST,
+    .path = "/access/domains",
+    .doc = "Add a realm.",
+    .params = create_params,
+    .access = "perm(/access/realm, Realm.Allocate)",
+    .as_root = true,
+    .needs_quorum = true,
+    .run = create_run,
+};
+
+const ApiMethod api_access_domain_update = {
+    .verb = API_PUT,
+    .path = "/access/domains/{realm}",
+    .doc = "Change a realm.",
+    .params = update_params,
+    .access = "perm(/access/realm, Realm.Allocate)",
+    .as_root = true,
+    .needs_quorum = true,
+    .run = update_run,
+};
+
+const ApiMethod api_access_domain_delete = {
+    .verb = API_DELETE,
+    .path = "/access/domains/{realm}",
+    .doc = "Remove a realm. Its users stay, and cannot log in.",
+    .params = one_params,
+    .access = "perm(/access/realm, Realm.Allocate)",
+    .as_root = true,
+    .needs_quorum = true,
+    .run = delete_run,
+};

@@ -1,0 +1,221 @@
+#include "api/cluster/resources.h"
+#include <string.h>
+#include "api/cluster/options.h"
+#include "api/index.h"
+#include "base/json_write.h"
+
+static const ApiColumn index_columns[] = {
+    { "name", API_STRING, .doc = "Name of an area." },
+    { 0 },
+};
+
+const ApiMethod api_cluster_index = {
+    .verb = API_GET,
+    .path = "/cluster",
+    .doc = "Areas of the cluster.",
+    .returns = API_ROWS,
+    .columns = index_columns,
+    .access = "all",
+    .run = api_index_run,
+};
+
+/* ------------------------------------------------------------------ GET /cluster/resources */
+
+typedef struct {
+    char *type;
+} ResourcesArgs;
+
+static const ApiParam resources_params[] = {
+    API_PARAM(ResourcesArgs, type, API_ENUM, .optional = true,
+              API_VALUES("vm", "storage", "node", "sdn"), .doc = "Only these."),
+    { 0 },
+};
+
+/* clang-format off */
+static const ApiColumn resources_columns[] = {
+    { "id",         API_STRING,  .doc = "qemu/100, node/NAME, storage/NODE/NAME, /pool/NAME, sdn/NODE/NAME." },
+    { "type",       API_STRING,  .doc = "qemu, lxc, node, storage, pool or sdn." },
+    { "node",       API_STRING,  .optional = true, .doc = "Where it is." },
+    { "status",     API_STRING,  .optional = true, .doc = "running, stopped; online, offline; available; unknown: its node does not tell." },
+    { "name",       API_STRING,  .optional = true, .doc = "Name of a guest." },
+    { "vmid",       API_INTEGER, .optional = true, .doc = "Id of a guest." },
+    { "cpu",        API_NUMBER,  .optional = true, .renderer = "fraction_as_percentage", .doc = "Share of its processors that is busy." },
+    { "maxcpu",     API_NUMBER,  .optional = true, .doc = "Processors." },
+    { "mem",        API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Memory in use." },
+    { "maxmem",     API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Memory." },
+    { "memhost",    API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Memory of the node that a guest takes." },
+    { "disk",       API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Space in use." },
+    { "maxdisk",    API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Space." },
+    { "uptime",     API_INTEGER, .optional = true, .renderer = "duration", .doc = "Seconds since it started." },
+    { "netin",      API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Received since it started." },
+    { "netout",     API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Sent since it started." },
+    { "diskread",   API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Read since it started." },
+    { "diskwrite",  API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Written since it started." },
+    { "template",   API_BOOLEAN, .optional = true, .doc = "Is it a template?" },
+    { "qmpstatus",  API_STRING,  .optional = true, .doc = "Why a running guest stands still: paused, io-error, …" },
+    { "hastate",    API_STRING,  .optional = true, .doc = "State for high availability." },
+    { "lock",       API_STRING,  .optional = true, .doc = "Operation under way." },
+    { "pool",       API_STRING,  .optional = true, .doc = "Its pool." },
+    { "tags",       API_STRING,  .optional = true, .doc = "Tags of a guest." },
+    { "level",      API_STRING,  .optional = true, .doc = "Always empty." },
+    { "storage",    API_STRING,  .optional = true, .doc = "Name of a storage." },
+    { "plugintype", API_STRING,  .optional = true, .doc = "Type of a storage." },
+    { "content",    API_STRING,  .optional = true, .doc = "What a storage holds." },
+    { "shared",     API_BOOLEAN, .optional = true, .doc = "Is it the same on all nodes?" },
+    { "sdn",        API_STRING,  .optional = true, .doc = "Name of a zone." },
+    { 0 },
+};
+/* clang-format on */
+
+static JsonNode *
+resources_run(ApiCall *call, const void *data, GError **error)
+{
+    const ResourcesArgs *args = data;
+    ClusterView *view = api_view(call, error);
+
+    return view != NULL ? api_text(call, view_text(view, call->user, args->type), error) : NULL;
+}
+
+const ApiMethod api_cluster_resources = {
+    .verb = API_GET,
+    .path = "/cluster/resources",
+    .doc = "Guests, nodes, storages and pools of the whole cluster, as far as the caller may see "
+           "them.",
+    .params = resources_params,
+    .returns = API_ROWS,
+    .columns = resources_columns,
+    .access = "all+",
+    .run = resources_run,
+};
+
+/* ------------------------------------------------------------------ GET /cluster/nextid */
+
+enum { LOWEST_ID = 100, ABOVE_ID = 1000000 };
+
+typedef struct {
+    uint32_t vmid;
+} NextidArgs;
+
+static const ApiParam nextid_params[] = {
+    API_PARAM(NextidArgs, vmid, API_VMID, .optional = true, .doc = "Is this one free?"),
+    { 0 },
+};
+
+static JsonNode *
+nextid_run(ApiCall *call, const void *data, GError **error)
+{
+    const NextidArgs *args = data;
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(JsonObject) options = cfs != NULL ? api_cluster_options(cfs, error) : NULL;
+    g_autofree char *text = options != NULL ? cfs_read(cfs, ".vmlist", NULL, NULL, error) : NULL;
+    g_autoptr(JsonObject) list = text != NULL ? q_json_parse_object(text, -1, error) : NULL;
+
+    if (list == NULL) {
+        return NULL;
+    }
+    JsonObject *ids = q_json_object(list, "ids");
+    JsonObject *range = q_json_object(options, "next-id");
+    int64_t id = range != NULL ? q_json_int(range, "lower", LOWEST_ID) : LOWEST_ID;
+    int64_t above = range != NULL ? q_json_int(range, "upper", ABOVE_ID) : ABOVE_ID;
+    if (args->vmid != 0) {
+        id = args->vmid;
+        above = id + 1;
+    }
+    for (; id < above; id++) {
+        g_autofree char *name = g_strdup_printf("%" G_GINT64_FORMAT, id);
+        if (ids == NULL || !json_object_has_member(ids, name)) {
+            return q_json_node_string(name); /* clients insist on a string */
+        }
+    }
+    if (args->vmid != 0) {
+        api_blame(error, "vmid", "VM %u already exists", args->vmid);
+    } else {
+        q_set_error(error, Q_ERROR_FULL,
+                    "no guest id below %" G_GINT64_FORMAT
+                    " is free: raise 'upper' of next-id in the options of the cluster",
+                    above);
+    }
+    return NULL;
+}
+
+const ApiMethod api_cluster_nextid = {
+    .verb = API_GET,
+    .path = "/cluster/nextid",
+    .doc = "The lowest guest id that is free.",
+    .params = nextid_params,
+    .returns = API_STRING,
+    .access = "all",
+    .run = nextid_run,
+};
+
+/* ------------------------------------------------------------------ GET /cluster/log */
+
+typedef struct {
+    int64_t max;
+} LogArgs;
+
+static const ApiParam log_params[] = {
+    API_PARAM(LogArgs, max, API_INTEGER, .optional = true, API_MIN(1), .doc = "At most so many."),
+    { 0 },
+};
+
+static const ApiColumn log_columns[] = {
+    { "time", API_INTEGER, .renderer = "timestamp", .doc = "When." },
+    { "node", API_STRING, .doc = "Where." },
+    { "user", API_STRING, .doc = "Who." },
+    { "tag", API_STRING, .doc = "Which program." },
+    { "pri", API_INTEGER, .doc = "Priority, 0 (worst) to 7." },
+    { "msg", API_STRING, .doc = "What." },
+    { "id", API_STRING, .doc = "Its name." },
+    { 0 },
+};
+
+static JsonNode *
+log_run(ApiCall *call, const void *data, GError **error)
+{
+    const LogArgs *args = data;
+    CfsClient *cfs = api_cfs(call, error);
+    JsonObject *arguments = json_object_new();
+
+    json_object_set_int_member(arguments, "max", args->max);
+    if (!api_may(call, "/", "Sys.Syslog")) {
+        json_object_set_string_member(arguments, "user", call->user);
+    }
+    if (cfs == NULL) {
+        json_object_unref(arguments);
+        return NULL;
+    }
+    g_autoptr(JsonObject) log = cfs_client_call(cfs, "log.get", arguments, CFS_TIMEOUT_MS, error);
+    JsonArray *rows = log != NULL ? q_json_array(log, "data") : NULL;
+    if (log == NULL) {
+        return NULL;
+    }
+    JsonArray *answer = json_array_new();
+    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
+        JsonObject *row = q_json_object_copy(json_array_get_object_element(rows, i));
+        g_autofree char *id = g_strdup_printf("%" G_GINT64_FORMAT ":%s", q_json_int(row, "uid", 0),
+                                              q_json_string(row, "node", ""));
+        json_object_set_string_member(row, "id", id);
+        json_array_add_object_element(answer, row);
+    }
+    return q_json_node_array(answer);
+}
+
+const ApiMethod api_cluster_log = {
+    .verb = API_GET,
+    .path = "/cluster/log",
+    .doc = "The cluster's log, newest first; without Sys.Syslog only what the caller did.",
+    .params = log_params,
+    .returns = API_ROWS,
+    .columns = log_columns,
+    .access = "all+",
+    .run = log_run,
+};
+
+const ApiMethod *const api_cluster_resources_methods[] = {
+    &api_cluster_index,         &api_cluster_resources,
+    &api_cluster_nextid,        &api_cluster_log,
+    &api_cluster_jobs,          &api_cluster_schedule_analyze,
+    &api_cluster_backup,        &api_cluster_backup_info,
+    &api_cluster_not_backed_up, NULL,
+};

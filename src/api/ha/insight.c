@@ -1,0 +1,698 @@
+#include <string.h>
+#include "api/ha/insight.h"
+#include "api/gather.h"
+#include "api/ha/ha_priv.h"
+#include "api/index.h"
+#include "base/sorted.h"
+#include "guest/file.h"
+#include "ha/core/admission.h"
+#include "ha/core/explain.h"
+#include "ha/core/rules.h"
+#include "ha/core/timeline.h"
+#include "ha/core/what_if.h"
+#include "ha/crm_socket.h"
+#include "ha/decisions.h"
+
+/* What the manager would say if it could be asked: explanations, what-if, admission, history. */
+
+#define MAY_LOOK "perm(/, Sys.Audit)"
+
+enum { HISTORY_LIMIT = 1000 };
+
+typedef struct {
+    char *sid;
+    char *node;
+    char **fail;
+    char **maintenance;
+    char **add_rule;
+    int64_t limit;
+} InsightArgs;
+
+/* ------------------------------------------------------------------ what the asker knows more */
+
+/* How long the leases that matter may still live: of the manager, and of nodes that are away. */
+static GHashTable *
+leases_left(CfsClient *cfs, const HaWorld *world)
+{
+    GHashTable *left = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+    g_autoptr(GPtrArray) names = q_sorted_keys(world->leases);
+
+    for (guint i = 0; i < names->len; i++) {
+        const HaLeaseView *view = g_hash_table_lookup(world->leases, names->pdata[i]);
+        if (view->state != HA_LEASE_HELD || ha_world_online(world, view->node)) {
+            continue;
+        }
+        g_autoptr(CfsLease) lease = cfs_lease_get(cfs, names->pdata[i], NULL);
+        if (lease != NULL && lease->left_ms > 0) {
+            g_hash_table_insert(left, g_strdup(names->pdata[i]),
+                                g_memdup2(&lease->left_ms, sizeof lease->left_ms));
+        }
+    }
+    return left;
+}
+
+/* ------------------------------------------------------------------ explain */
+
+static const ApiParam explain_params[] = {
+    API_PARAM(InsightArgs, sid, API_STRING, .doc = "Service id: vm:NUMBER, or the number alone.",
+              .format = "pve-ha-resource-or-vm-id"),
+    { 0 },
+};
+
+static const ApiColumn explain_columns[] = {
+    { "sid", API_STRING, .doc = "Service id." },
+    { "node", API_STRING, .optional = true, .doc = "Where it is." },
+    { "state", API_STRING, .optional = true, .doc = "State on the manager's side." },
+    { "request", API_STRING, .optional = true, .doc = "State that is asked for." },
+    { "next", API_STRING, .optional = true, .doc = "Where it stays, or goes; absent: nowhere." },
+    { "why", API_STRINGS, .doc = "What holds for it now, and on what grounds." },
+    { "waits", API_ANY, .doc = "What it waits for; left_ms where its end is known." },
+    { "nodes", API_ANY, .optional = true, .doc = "Each node's verdict, with words and score." },
+    { 0 },
+};
+
+/* The newest decision about it that is on record with whoever is master: how it came there. */
+static void
+add_last_decision(ApiCall *call, const HaWorld *world, const char *sid, JsonObject *answer)
+{
+    const char *master = world->status->master_node;
+
+    if (master == NULL || !ha_world_online(world, master)) {
+        return;
+    }
+    g_autofree char *path = g_strdup_printf("/nodes/%s/ha/history", master);
+    g_autoptr(JsonObject) arguments = json_object_new();
+    json_object_set_string_member(arguments, "sid", sid);
+    json_object_set_int_member(arguments, "limit", 5);
+    g_autoptr(JsonNode) rows = api_on_node(call, master, API_GET, path, arguments, NULL);
+    if (rows != NULL && JSON_NODE_HOLDS_ARRAY(rows)) {
+        json_object_set_array_member(answer, "decisions", json_node_dup_array(rows));
+    }
+}
+
+/* The manager knows that it failed, the task's log knows why. */
+static void
+add_last_failure(ApiCall *call, const HaWorld *world, const char *sid, JsonObject *answer)
+{
+    const HaService *service = ha_status_service(world->status, sid);
+    GPtrArray *failed = service != NULL ? service->failed_nodes : NULL;
+    const char *node = failed != NULL && failed->len > 0 ? failed->pdata[failed->len - 1]
+                       : service != NULL && service->state == HA_STATE_ERROR ? service->node
+                                                                             : NULL;
+
+    if (node == NULL || !ha_world_online(world, node)) {
+        return;
+    }
+    g_autofree char *path = g_strdup_printf("/nodes/%s/tasks", node);
+    g_autoptr(JsonObject) arguments = json_object_new();
+    json_object_set_int_member(arguments, "vmid", ha_sid_vmid(sid));
+    json_object_set_int_member(arguments, "errors", 1);
+    json_object_set_int_member(arguments, "limit", 1);
+    g_autoptr(JsonNode) rows = api_on_node(call, node, API_GET, path, arguments, NULL);
+    if (rows == NULL || !JSON_NODE_HOLDS_ARRAY(rows)
+        || json_array_get_length(json_node_get_array(rows)) == 0) {
+        return;
+    }
+    JsonObject *task = json_array_get_object_element(json_node_get_array(rows), 0);
+    g_autofree char *line = g_strdup_printf(
+        "what failed last on %s (%s): %s", node, q_json_string(task, "type", "task"),
+        q_json_string(task, "status", "its log does not say why"));
+    json_array_add_string_element(q_json_array(answer, "why"), line);
+}
+
+/* The manager's status goes on saying "stopped" of a guest whose configuration somebody has
+ * removed. Returns: (transfer full) (nullable): where it was, if that is so; the core then sees a
+ * stranger */
+static char *
+forget_missing(const HaWorld *world, const char *sid)
+{
+    const HaConfig *config = ha_world_config(world, sid);
+    const HaService *service = ha_status_service(world->status, sid);
+
+    if (service == NULL || config == NULL || config->unmanaged || config->node != NULL) {
+        return NULL;
+    }
+    char *node = g_strdup(service->node);
+    g_hash_table_remove(world->status->services, sid);
+    return node;
+}
+
+/* Disarmed so that people do its work, HA has let go of it: what its status says is from before. */
+static void
+forget_ignored(CfsClient *cfs, const HaWorld *world, const char *sid)
+{
+    HaConfig *config = g_hash_table_lookup(world->configs, sid);
+
+    if (config != NULL && !config->unmanaged && guest_ha_ignores_all(cfs)) {
+        config->state = HA_REQUEST_IGNORED;
+        g_hash_table_remove(world->status->services, sid);
+    }
+}
+
+static void
+add_missing(JsonObject *answer, const char *sid, const char *node)
+{
+    g_autofree char *way_out =
+        g_strdup_printf("put it back, or end this: ha-manager remove %s", sid);
+
+    json_object_set_string_member(answer, "state", "not found");
+    json_object_set_string_member(answer, "node", node);
+    json_array_add_string_element(q_json_array(answer, "why"), way_out);
+}
+
+static JsonNode *
+explain_run(ApiCall *call, const void *data, GError **error)
+{
+    const InsightArgs *args = data;
+    g_autofree char *sid = ha_sid_parse(args->sid, NULL, error);
+    CfsClient *cfs = sid != NULL ? api_cfs(call, error) : NULL;
+    HaTiming timing;
+    g_autoptr(HaWorld) world = cfs != NULL ? crm_world_ask(&timing, error) : NULL;
+
+    if (world == NULL) {
+        return NULL;
+    }
+    g_autoptr(GHashTable) left = leases_left(cfs, world);
+    g_autofree char *missing_from = forget_missing(world, sid);
+    forget_ignored(cfs, world, sid);
+    HaExplainFacts facts = { .lease_left = left, .node = call->node };
+    JsonObject *answer = ha_explain(world, &timing, sid, &facts, error);
+    if (answer == NULL) {
+        return NULL;
+    }
+    if (missing_from != NULL) {
+        add_missing(answer, sid, missing_from);
+    }
+    add_last_failure(call, world, sid, answer);
+    add_last_decision(call, world, sid, answer);
+    return q_json_node_object(answer);
+}
+
+const ApiMethod api_ha_explain = {
+    .verb = API_GET,
+    .path = "/cluster/ha/explain/{sid}",
+    .name = "ha_explain",
+    .doc = "Explain where a service is, why, and what it waits for.",
+    .params = explain_params,
+    .returns = API_OBJECT,
+    .columns = explain_columns,
+    .access = MAY_LOOK,
+    .as_root = true,
+    .run = explain_run,
+};
+
+/* ------------------------------------------------------------------ what-if */
+
+static const ApiParam what_if_params[] = {
+    API_PARAM(InsightArgs, fail, API_LIST, .optional = true, .format = "pve-node-list",
+              .doc = "Nodes that lose power at the same instant."),
+    API_PARAM(InsightArgs, maintenance, API_LIST, .optional = true, .format = "pve-node-list",
+              .doc = "Nodes that go into maintenance."),
+    API_PARAM(InsightArgs, add_rule, API_ARRAY, API_NAME("add-rule"), .optional = true,
+              .doc = "A rule that is in force then: 'TYPE NAME KEY=VALUE …', keys and values as in "
+                     "rules.cfg. One of the same name is replaced."),
+    { 0 },
+};
+
+static const ApiColumn what_if_columns[] = {
+    { "quorate", API_BOOLEAN, .doc = "Whether a majority of votes remains." },
+    { "settled", API_BOOLEAN, .doc = "Whether all came to rest." },
+    { "pending", API_ANY, .doc = "Moves that come anyway." },
+    { "moves", API_ANY, .doc = "Moves that follow: sid, from, to, action." },
+    { "unplaced", API_ANY, .doc = "Services that do not run then, and why not on each node." },
+    { "staying", API_ANY, .optional = true,
+      .doc = "Services that cannot leave the nodes that go into maintenance: sid, node." },
+    { "rules", API_ANY, .doc = "Rules that are not in force then, and why." },
+    { "nodes", API_ANY, .doc = "Load of each node, before and after." },
+    { "time", API_ANY, .doc = "Seconds until all that can be placed runs again, in parts." },
+    { 0 },
+};
+
+static bool
+set_of_rule(QSection *section, char *word, GError **error)
+{
+    static const char *const keys[] = { "resources", "nodes",   "strict", "affinity",
+                                        "disable",   "comment", NULL };
+    char *equals = strchr(word, '=');
+
+    if (equals == NULL || equals == word) {
+        return api_blame(error, "add-rule", "'%s': expected KEY=VALUE", word);
+    }
+    *equals = '\0';
+    if (!g_strv_contains(keys, word)) {
+        return api_blame(error, "add-rule",
+                         "a rule has no '%s'; there are resources, nodes, strict, affinity, "
+                         "disable, comment",
+                         word);
+    }
+    bool sids = strcmp(word, "resources") == 0 && equals[1] != '\0';
+    g_autofree char *full = sids ? ha_full_sids(equals + 1, error) : g_strdup(equals + 1);
+    q_section_set(section, word, full);
+    return full != NULL;
+}
+
+/* "resource-affinity web resources=vm:1,vm:2 affinity=negative" */
+static bool
+add_rule(const HaWorld *world, QSectionConfig *config, const char *text, GError **error)
+{
+    g_auto(GStrv) words = NULL;
+
+    if (strchr(text, '\n') != NULL || !g_shell_parse_argv(text, NULL, &words, NULL)
+        || g_strv_length(words) < 3) {
+        return api_blame(error, "add-rule",
+                         "'%s': expected 'TYPE NAME KEY=VALUE …', such as 'resource-affinity web "
+                         "resources=vm:100,vm:101 affinity=negative'",
+                         text);
+    }
+    q_section_config_remove(config, words[1]); /* one that is changed */
+    QSection *section = q_section_config_add(config, words[0], words[1], error);
+    if (section == NULL) {
+        return false;
+    }
+    for (int i = 2; words[i] != NULL; i++) {
+        if (!set_of_rule(section, words[i], error)) {
+            return false;
+        }
+    }
+    g_autoptr(GError) cause = NULL;
+    HaRule *rule = ha_rule_parse(section, &cause);
+    if (rule == NULL) {
+        return api_blame(error, "add-rule", "%s", cause->message);
+    }
+    bool ok =
+        rule->resources->len > 0 || api_blame(error, "add-rule", "'%s' names no resources", text);
+    g_autoptr(GPtrArray) nodes =
+        rule->nodes != NULL ? q_sorted_keys(rule->nodes) : g_ptr_array_new();
+    for (guint i = 0; i < nodes->len; i++) {
+        if (ha_world_node(world, nodes->pdata[i]) == NULL) {
+            ok = api_blame(error, "add-rule", "no such cluster node '%s'", (char *)nodes->pdata[i]);
+        }
+    }
+    for (guint i = 0; i < rule->resources->len; i++) {
+        const HaConfig *managed = ha_world_config(world, rule->resources->pdata[i]);
+        if (managed == NULL || managed->unmanaged) {
+            ok = api_blame(error, "add-rule", "'%s' is not managed by HA",
+                           (char *)rule->resources->pdata[i]);
+        }
+    }
+    ha_rule_free(rule);
+    return ok;
+}
+
+static char *
+rules_with(const HaWorld *world, char **added, GError **error)
+{
+    g_autoptr(QSectionConfig) config = q_section_config_parse(world->rules_text);
+
+    for (int i = 0; added[i] != NULL; i++) {
+        if (!add_rule(world, config, added[i], error)) {
+            return NULL;
+        }
+    }
+    return q_section_config_text(config);
+}
+
+static bool
+names_any(char **list)
+{
+    return list != NULL && list[0] != NULL;
+}
+
+/* Where @sid is after the moves of @answer. */
+static const char *
+node_after(const HaWorld *world, JsonObject *answer, const char *sid)
+{
+    static const char *const lists[] = { "pending", "moves" };
+    const char *node = ha_status_service(world->status, sid)->node;
+
+    for (size_t l = 0; l < G_N_ELEMENTS(lists); l++) {
+        JsonArray *moves = q_json_array(answer, lists[l]);
+        for (guint i = 0; moves != NULL && i < json_array_get_length(moves); i++) {
+            JsonObject *move = json_array_get_object_element(moves, i);
+            if (strcmp(q_json_string(move, "sid", ""), sid) == 0) {
+                node = q_json_string(move, "to", node);
+            }
+        }
+    }
+    return node;
+}
+
+/* The core tells what moves and what ends. Whoever wants a node empty asks for what does neither.
+ */
+static void
+add_staying(const HaWorld *world, char **maintenance, JsonObject *answer)
+{
+    g_autoptr(GPtrArray) sids = q_sorted_keys(world->status->services);
+    JsonArray *rows = json_array_new();
+
+    for (guint i = 0; i < sids->len; i++) {
+        const HaConfig *config = ha_world_config(world, sids->pdata[i]);
+        const char *node = node_after(world, answer, sids->pdata[i]);
+        if (config == NULL || config->unmanaged || config->state != HA_REQUEST_STARTED
+            || node == NULL || !g_strv_contains((const char *const *)maintenance, node)) {
+            continue;
+        }
+        JsonObject *row = json_object_new();
+        json_object_set_string_member(row, "sid", sids->pdata[i]);
+        json_object_set_string_member(row, "node", node);
+        json_array_add_object_element(rows, row);
+    }
+    json_object_set_array_member(answer, "staying", rows);
+}
+
+static JsonNode *
+what_if_run(ApiCall *call, const void *data, GError **error)
+{
+    const InsightArgs *args = data;
+    bool asked = names_any(args->fail) || names_any(args->maintenance) || names_any(args->add_rule);
+    HaTiming timing;
+    g_autoptr(HaWorld) world = NULL;
+    g_autofree char *rules = NULL;
+
+    if (!asked) {
+        api_blame(error, "fail", "what is to happen? Give fail, maintenance or add-rule");
+        return NULL;
+    }
+    world = crm_world_ask(&timing, error);
+    if (world == NULL) {
+        return NULL;
+    }
+    if (args->add_rule != NULL) {
+        rules = rules_with(world, args->add_rule, error);
+        if (rules == NULL) {
+            return NULL;
+        }
+    }
+    HaQuestion question = { (const char *const *)args->fail, (const char *const *)args->maintenance,
+                            rules };
+    JsonObject *answer = ha_what_if(world, &timing, &question, error);
+    if (answer == NULL) {
+        return NULL;
+    }
+    if (args->maintenance != NULL && q_json_bool(answer, "quorate", true)) {
+        add_staying(world, args->maintenance, answer);
+    }
+    return q_json_node_object(answer);
+}
+
+const ApiMethod api_ha_what_if = {
+    .verb = API_POST,
+    .path = "/cluster/ha/what-if",
+    .name = "ha_what_if",
+    .doc = "Tell what a failure, a maintenance or a rule would bring. Changes nothing.",
+    .params = what_if_params,
+    .returns = API_OBJECT,
+    .columns = what_if_columns,
+    .access = MAY_LOOK,
+    .as_root = true,
+    .run = what_if_run,
+};
+
+JsonNode *
+ha_preview_rules(const char *rules_text, GError **error)
+{
+    HaTiming timing;
+    g_autoptr(HaWorld) world = crm_world_ask(&timing, error);
+    HaQuestion question = { NULL, NULL, rules_text };
+    JsonObject *answer = world != NULL ? ha_what_if(world, &timing, &question, error) : NULL;
+
+    return answer != NULL ? q_json_node_object(answer) : NULL;
+}
+
+/* ------------------------------------------------------------------ admission */
+
+static const ApiColumn safety_columns[] = {
+    { "text", API_STRING, .doc = "One sentence." },
+    { "one", API_ANY, .doc = "Whether any one node may fail; the losses that cannot be absorbed." },
+    { "two", API_ANY, .optional = true, .doc = "The same for any two." },
+    { "unknown", API_STRINGS, .doc = "Nodes whose memory is not known, and so not a limit." },
+    { "fencing", API_ANY,
+      .doc = "Each node's power devices, tested or not; none configured: empty." },
+    { 0 },
+};
+
+JsonObject *
+ha_admission_now(GError **error)
+{
+    HaTiming timing;
+    g_autoptr(HaWorld) world = crm_world_ask(&timing, error);
+
+    return world != NULL ? ha_admission(world, &timing) : NULL;
+}
+
+static JsonNode *
+safety_run(ApiCall *call, const void *data, GError **error)
+{
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(GPtrArray) nodes = cfs != NULL ? ha_cluster_nodes(call, cfs, NULL, error) : NULL;
+    JsonObject *answer = nodes != NULL ? ha_admission_now(error) : NULL;
+
+    if (answer == NULL) {
+        return NULL;
+    }
+    JsonArray *rows = json_array_new();
+    ha_fence_rows(cfs, nodes, rows);
+    json_object_set_array_member(answer, "fencing", rows);
+    return q_json_node_object(answer);
+}
+
+const ApiMethod api_ha_safety = {
+    .verb = API_GET,
+    .path = "/cluster/safety",
+    .name = "ha_safety",
+    .doc = "Tell whether the loss of any one node, and of any two, can be absorbed.",
+    .returns = API_OBJECT,
+    .columns = safety_columns,
+    .access = MAY_LOOK,
+    .as_root = true,
+    .run = safety_run,
+};
+
+static bool
+one_may_fail(const HaWorld *world, const HaTiming *timing, char **text)
+{
+    g_autoptr(JsonObject) answer = ha_admission(world, timing);
+
+    *text = g_strdup(q_json_string(answer, "text", ""));
+    return q_json_bool(q_json_object(answer, "one"), "ok", true);
+}
+
+void
+ha_warn_admission(ApiCall *call, const char *sid)
+{
+    HaTiming timing;
+    g_autoptr(HaWorld) world = crm_world_ask(&timing, NULL);
+    HaConfig *config = world != NULL ? g_hash_table_lookup(world->configs, sid) : NULL;
+    g_autofree char *before = NULL;
+    g_autofree char *after = NULL;
+
+    if (config == NULL || config->node == NULL) {
+        return;
+    }
+    if (!one_may_fail(world, &timing, &before)) {
+        /* It is not this service that breaks it; but there it runs on longer without HA. */
+        if (g_hash_table_size(world->nodes) == 2 && !world->witness) {
+            api_warn(call, "%s", before);
+        }
+        return;
+    }
+    config->unmanaged = false;
+    config->state = HA_REQUEST_STARTED;
+    g_hash_table_insert(world->status->services, g_strdup(sid),
+                        ha_service_new(sid, HA_STATE_STARTED, config->node));
+    if (!one_may_fail(world, &timing, &after)) {
+        api_warn(call, "with %s, %s", sid, after);
+    }
+}
+
+void
+ha_warn_admission_of_rules(ApiCall *call, const char *rules_text)
+{
+    HaTiming timing;
+    g_autoptr(HaWorld) world = crm_world_ask(&timing, NULL);
+    g_autofree char *before = NULL;
+    g_autofree char *after = NULL;
+
+    if (world == NULL || !one_may_fail(world, &timing, &before)) {
+        return;
+    }
+    g_free(world->rules_text);
+    world->rules_text = g_strdup(rules_text);
+    if (!one_may_fail(world, &timing, &after)) {
+        api_warn(call, "with this rule, %s", after);
+    }
+}
+
+/* ------------------------------------------------------------------ history */
+
+#define PARAMS_HISTORY                                                                             \
+    API_PARAM(InsightArgs, sid, API_STRING, .optional = true,                                      \
+              .format = "pve-ha-resource-or-vm-id", .doc = "Only decisions about this service."),  \
+        API_PARAM(InsightArgs, limit, API_INTEGER, API_MIN(1), API_MAX(HISTORY_LIMIT),             \
+                  .optional = true, .def = "50", .doc = "At most so many, the newest.")
+
+static const ApiParam node_history_params[] = {
+    API_PARAM(InsightArgs, node, API_NODE, .doc = "Whose record."),
+    PARAMS_HISTORY,
+    { 0 },
+};
+static const ApiParam history_params[] = { PARAMS_HISTORY, { 0 } };
+
+static const ApiColumn history_columns[] = {
+    { "n", API_INTEGER, .doc = "Number of the decision in its node's record." },
+    { "at_s", API_INTEGER, .doc = "When, seconds since the epoch." },
+    { "node", API_STRING, .doc = "Who was master." },
+    { "events", API_STRINGS, .doc = "What was decided." },
+    { 0 },
+};
+
+static const ApiParam node_params[] = {
+    API_PARAM(InsightArgs, node, API_NODE, .doc = "Whose record."),
+    { 0 },
+};
+static const ApiColumn node_columns[] = { { "name", API_STRING, .doc = "What can be asked." },
+                                          { 0 } };
+
+static const ApiMethod node_index = {
+    .verb = API_GET,
+    .path = "/nodes/{node}/ha",
+    .doc = "What a node knows of high availability.",
+    .params = node_params,
+    .returns = API_ROWS,
+    .columns = node_columns,
+    .access = "all",
+    .run = api_index_run,
+};
+
+static JsonNode *
+node_history_run(ApiCall *call, const void *data, GError **error)
+{
+    const InsightArgs *args = data;
+    g_autofree char *sid = args->sid != NULL ? ha_sid_parse(args->sid, NULL, error) : NULL;
+
+    if (args->sid != NULL && sid == NULL) {
+        return NULL;
+    }
+    return q_json_node_array(ha_decisions_read(NULL, sid, (guint)args->limit));
+}
+
+const ApiMethod api_ha_node_history = {
+    .verb = API_GET,
+    .path = "/nodes/{node}/ha/history",
+    .name = "ha_node_history",
+    .doc = "Show what the manager decided while it was on this node.",
+    .params = node_history_params,
+    .returns = API_ROWS,
+    .columns = history_columns,
+    .access = MAY_LOOK,
+    .on_node = "node",
+    .as_root = true,
+    .run = node_history_run,
+};
+
+static gint
+by_time(gconstpointer a, gconstpointer b)
+{
+    JsonObject *x = json_node_get_object(*(JsonNode *const *)a);
+    JsonObject *y = json_node_get_object(*(JsonNode *const *)b);
+    int64_t at_x = q_json_int(x, "at_s", 0), at_y = q_json_int(y, "at_s", 0);
+
+    if (at_x != at_y) {
+        return at_x < at_y ? -1 : 1;
+    }
+    int64_t n_x = q_json_int(x, "n", 0), n_y = q_json_int(y, "n", 0);
+    return n_x < n_y ? -1 : n_x > n_y;
+}
+
+/* Each node that was master has its part. Returns: (transfer full): the newest, oldest first */
+static JsonArray *
+whole_history(ApiCall *call, const InsightArgs *args, GError **error)
+{
+    g_autofree char *sid = args->sid != NULL ? ha_sid_parse(args->sid, NULL, error) : NULL;
+    g_autoptr(JsonObject) arguments = json_object_new();
+    JsonArray *answer;
+
+    if (args->sid != NULL && sid == NULL) {
+        return NULL;
+    }
+    if (args->sid != NULL) {
+        json_object_set_string_member(arguments, "sid", args->sid);
+    }
+    json_object_set_int_member(arguments, "limit", args->limit);
+    g_autoptr(GPtrArray) rows = api_gather(call, "ha/history", arguments, error);
+    if (rows == NULL) {
+        return NULL;
+    }
+    g_ptr_array_sort(rows, by_time);
+    answer = json_array_new();
+    for (guint i = rows->len > args->limit ? rows->len - (guint)args->limit : 0; i < rows->len;
+         i++) {
+        json_array_add_element(answer, json_node_ref(rows->pdata[i]));
+    }
+    return answer;
+}
+
+static JsonNode *
+history_run(ApiCall *call, const void *data, GError **error)
+{
+    JsonArray *answer = whole_history(call, data, error);
+
+    return answer != NULL ? q_json_node_array(answer) : NULL;
+}
+
+const ApiMethod api_ha_history = {
+    .verb = API_GET,
+    .path = "/cluster/ha/history",
+    .name = "ha_history",
+    .doc = "Show what the managers decided, and when; oldest first.",
+    .params = history_params,
+    .returns = API_ROWS,
+    .columns = history_columns,
+    .access = MAY_LOOK,
+    .as_root = true,
+    .run = history_run,
+};
+
+/* ------------------------------------------------------------------ timeline */
+
+static const ApiColumn timeline_columns[] = {
+    { "node", API_STRING, .doc = "Node that was lost." },
+    { "begin_s", API_INTEGER, .renderer = "timestamp", .doc = "When the manager noticed." },
+    { "phase", API_STRING,
+      .doc =
+          "waiting (for the proof that it is dead), recovering, done; back: it returned before." },
+    { "fenced_s", API_INTEGER, .optional = true, .renderer = "timestamp",
+      .doc = "When it was proven dead." },
+    { "end_s", API_INTEGER, .optional = true, .renderer = "timestamp",
+      .doc = "When the last of its services had another node." },
+    { "services", API_ANY, .doc = "Where each service went: sid, to, placed_s." },
+    { "steps", API_ANY, .doc = "What was decided about it: at_s, event, text." },
+    { 0 },
+};
+
+static JsonNode *
+timeline_run(ApiCall *call, const void *data, GError **error)
+{
+    static const InsightArgs all = { .limit = HISTORY_LIMIT };
+    g_autoptr(JsonArray) decisions = whole_history(call, &all, error);
+
+    return decisions != NULL ? q_json_node_array(ha_timeline(decisions)) : NULL;
+}
+
+const ApiMethod api_ha_timeline = {
+    .verb = API_GET,
+    .path = "/cluster/ha/timeline",
+    .name = "ha_timeline",
+    .doc = "Failovers, the newest first: when a node was lost, when it was proven dead, where its "
+           "services went.",
+    .returns = API_ROWS,
+    .columns = timeline_columns,
+    .access = MAY_LOOK,
+    .as_root = true,
+    .run = timeline_run,
+};
+
+const ApiMethod *const api_ha_insight_methods[] = {
+    &api_ha_explain,      &api_ha_what_if,  &api_ha_safety, &api_ha_history,
+    &api_ha_node_history, &api_ha_timeline, &node_index,    NULL,
+};

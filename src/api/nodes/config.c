@@ -1,0 +1,113 @@
+#include <string.h>
+#include "api/nodes/methods.h"
+#include "guest/core/balloon.h"
+
+/* Options of one node, in the file nodes/NODE/config. Lines of other keys stay as they are. */
+
+typedef struct {
+    char *node, *delete, *digest;
+    int64_t target;
+} ConfigArgs;
+
+static const ApiParam read_params[] = {
+    API_PARAM(ConfigArgs, node, API_NODE, .doc = "Node that is asked."),
+    { 0 },
+};
+
+static const ApiColumn read_columns[] = {
+    { GUEST_BALLOON_TARGET, API_INTEGER, .optional = true,
+      .doc = "How full ballooning lets its memory get, in percent." },
+    { "digest", API_STRING, .optional = true, .doc = "To change only what was read." },
+    { 0 },
+};
+
+static JsonNode *
+read_run(ApiCall *call, const void *data, GError **error)
+{
+    CfsClient *cfs = api_cfs(call, error);
+    g_autofree char *path = g_strdup_printf("nodes/%s/config", call->node);
+    g_autoptr(GError) unread = NULL;
+
+    if (cfs == NULL) {
+        return NULL;
+    }
+    g_autofree char *text = cfs_read(cfs, path, NULL, NULL, &unread);
+    if (text == NULL && unread->code != Q_ERROR_NOT_FOUND) {
+        g_propagate_error(error, g_steal_pointer(&unread));
+        return NULL;
+    }
+    g_autofree char *digest =
+        g_compute_checksum_for_string(G_CHECKSUM_SHA1, text != NULL ? text : "", -1);
+    int target = guest_balloon_target(text, -1);
+    JsonObject *answer = json_object_new();
+    json_object_set_string_member(answer, "digest", digest);
+    if (target >= 0) {
+        json_object_set_int_member(answer, GUEST_BALLOON_TARGET, target);
+    }
+    return q_json_node_object(answer);
+}
+
+const ApiMethod api_nodes_config = {
+    .verb = API_GET,
+    .path = "/nodes/{node}/config",
+    .doc = "Options of a node.",
+    .params = read_params,
+    .returns = API_OBJECT,
+    .columns = read_columns,
+    .access = "perm(/, Sys.Audit)",
+    .on_node = "node",
+    .as_root = true,
+    .run = read_run,
+};
+
+static const ApiParam set_params[] = {
+    API_PARAM(ConfigArgs, node, API_NODE, .doc = "Node that is meant."),
+    API_PARAM(ConfigArgs, target, API_INTEGER, API_NAME(GUEST_BALLOON_TARGET), .optional = true,
+              .def = G_STRINGIFY(GUEST_BALLOON_TARGET_PERCENT), API_MIN(0), API_MAX(100),
+              .doc = "How full ballooning lets its memory get, in percent."),
+    API_PARAM(ConfigArgs, delete, API_STRING, .optional = true, .pattern = GUEST_BALLOON_TARGET,
+              .doc = "Option that goes back to its default."),
+    API_PARAM(ConfigArgs, digest, API_STRING, .optional = true, .max_length = 40,
+              .doc = "Only if the file is the one that was read."),
+    { 0 },
+};
+
+static char *
+change(const char *text, gpointer data, GError **error)
+{
+    const ConfigArgs *args = data;
+    g_autofree char *digest = g_compute_checksum_for_string(G_CHECKSUM_SHA1, text, -1);
+
+    if (args->digest != NULL && strcmp(args->digest, digest) != 0) {
+        q_set_error(error, Q_ERROR_CONFLICT,
+                    "detected modified configuration - file changed by other user? Try again.");
+        return NULL;
+    }
+    return guest_balloon_with_target(text, args->delete != NULL ? -1 : (int)args->target);
+}
+
+static JsonNode *
+set_run(ApiCall *call, const void *data, GError **error)
+{
+    ConfigArgs args = *(const ConfigArgs *)data;
+    g_autofree char *path = g_strdup_printf("nodes/%s/config", call->node);
+
+    if (api_given(call, GUEST_BALLOON_TARGET) == (args.delete != NULL)) {
+        api_blame(error, GUEST_BALLOON_TARGET, "either set it or delete it");
+        return NULL;
+    }
+    CfsClient *cfs = api_cfs(call, error);
+    return cfs != NULL && cfs_modify(cfs, path, change, &args, error) ? q_json_node_null() : NULL;
+}
+
+const ApiMethod api_nodes_set_config = {
+    .verb = API_PUT,
+    .path = "/nodes/{node}/config",
+    .doc = "Set options of a node.",
+    .params = set_params,
+    .access = "perm(/, Sys.Modify)",
+    .on_node = "node",
+    .as_root = true,
+    .needs_quorum = true,
+    .run = set_run,
+};

@@ -1,0 +1,360 @@
+#include <arpa/inet.h>
+#include <string.h>
+#include "api/index.h"
+#include "api/nodes/methods.h"
+#include "sys/file.h"
+#include "sys/process.h"
+
+/* Settings of the host itself: names, time zone, disks. */
+#define RESOLV_FILE "/etc/resolv.conf"
+#define HOSTS_FILE "/etc/hosts"
+#define ZONE_DIR "/usr/share/zoneinfo/"
+
+enum { FILE_MAX_BYTES = 1024 * 1024, SERVERS = 3, COMMAND_MS = 20000 };
+
+typedef struct {
+    char *node, *search, *dns1, *dns2, *dns3, *data, *digest, *timezone, *type;
+    bool partitions, skipsmart;
+} HostArgs;
+
+/* clang-format off */
+#define PARAM_NODE API_PARAM(HostArgs, node, API_NODE, .doc = "Node that is asked.")
+static const ApiParam node_params[] = { PARAM_NODE, { 0 } };
+#define READ(VARIABLE, PATH, DOC, RETURNS, COLUMNS, ACCESS, RUN)                                   \
+    const ApiMethod VARIABLE = { .verb = API_GET, .path = PATH, .doc = DOC, .params = node_params, \
+        .returns = RETURNS, .columns = COLUMNS, .access = ACCESS, .on_node = "node", .as_root = true, .run = RUN }
+#define WRITE(VARIABLE, VERB, PATH, DOC, PARAMS, RUN)                                              \
+    const ApiMethod VARIABLE = { .verb = VERB, .path = PATH, .doc = DOC, .params = PARAMS,         \
+        .access = "perm(/nodes/{node}, Sys.Modify)", .on_node = "node", .as_root = true, .run = RUN }
+/* clang-format on */
+
+static bool
+write_file(const char *path, const char *text, GError **error)
+{
+    return q_file_write_atomic(path, text, strlen(text), 0644, error);
+}
+
+/* ------------------------------------------------------------------ names */
+
+static JsonNode *
+dns_run(ApiCall *call, const void *data, GError **error)
+{
+    g_autofree char *text = q_file_read(RESOLV_FILE, FILE_MAX_BYTES, NULL, NULL);
+    g_auto(GStrv) lines = g_strsplit(text != NULL ? text : "", "\n", -1);
+    JsonObject *answer = json_object_new();
+    int count = 0;
+
+    for (char **line = lines; *line != NULL; line++) {
+        g_auto(GStrv) words = g_strsplit_set(g_strstrip(*line), " \t", 2);
+        if (words[0] == NULL || words[1] == NULL) {
+            continue;
+        }
+        if (strcmp(words[0], "nameserver") == 0 && count < SERVERS) {
+            g_autofree char *name = g_strdup_printf("dns%d", ++count);
+            json_object_set_string_member(answer, name, g_strstrip(words[1]));
+        } else if (strcmp(words[0], "search") == 0 || strcmp(words[0], "domain") == 0) {
+            json_object_set_string_member(answer, "search", g_strstrip(words[1]));
+        }
+    }
+    return q_json_node_object(answer);
+}
+
+static const ApiColumn dns_columns[] = {
+    { "search", API_STRING, .optional = true, .doc = "Domain that is added to short names." },
+    { "dns1", API_STRING, .optional = true, .doc = "First server." },
+    { "dns2", API_STRING, .optional = true, .doc = "Second server." },
+    { "dns3", API_STRING, .optional = true, .doc = "Third server." },
+    { 0 },
+};
+READ(api_nodes_dns, "/nodes/{node}/dns", "Where a node asks for names.", API_OBJECT, dns_columns,
+     "perm(/nodes/{node}, Sys.Audit)", dns_run);
+
+/* Options and comments stay; servers and domain are those that were given. */
+static JsonNode *
+set_dns_run(ApiCall *call, const void *data, GError **error)
+{
+    const HostArgs *args = data;
+    const char *const servers[] = { args->dns1, args->dns2, args->dns3 };
+    g_autofree char *text = q_file_read(RESOLV_FILE, FILE_MAX_BYTES, NULL, NULL);
+    g_auto(GStrv) lines = g_strsplit(text != NULL ? text : "", "\n", -1);
+    g_autoptr(GString) fresh = g_string_new(NULL);
+
+    g_string_append_printf(fresh, "search %s\n", args->search);
+    for (int i = 0; i < SERVERS; i++) {
+        if (servers[i] != NULL) {
+            g_string_append_printf(fresh, "nameserver %s\n", servers[i]);
+        }
+    }
+    for (char **line = lines; *line != NULL; line++) {
+        if (**line != '\0' && !g_str_has_prefix(*line, "search")
+            && !g_str_has_prefix(*line, "domain") && !g_str_has_prefix(*line, "nameserver")) {
+            g_string_append_printf(fresh, "%s\n", *line);
+        }
+    }
+    return write_file(RESOLV_FILE, fresh->str, error) ? q_json_node_null() : NULL;
+}
+
+static const ApiParam dns_params[] = {
+    PARAM_NODE,
+    API_PARAM(HostArgs, search, API_STRING, .pattern = "[A-Za-z0-9. _-]+",
+              .doc = "Domain that is added to short names."),
+    API_PARAM(HostArgs, dns1, API_STRING, .optional = true, .format = "ip", .doc = "First server."),
+    API_PARAM(HostArgs, dns2, API_STRING, .optional = true, .format = "ip",
+              .doc = "Second server."),
+    API_PARAM(HostArgs, dns3, API_STRING, .optional = true, .format = "ip", .doc = "Third server."),
+    { 0 },
+};
+WRITE(api_nodes_set_dns, API_PUT, "/nodes/{node}/dns", "Set where a node asks for names.",
+      dns_params, set_dns_run);
+
+static JsonNode *
+hosts_run(ApiCall *call, const void *data, GError **error)
+{
+    g_autofree char *text = q_file_read(HOSTS_FILE, FILE_MAX_BYTES, NULL, error);
+    g_autofree char *digest =
+        text != NULL ? g_compute_checksum_for_string(G_CHECKSUM_SHA1, text, -1) : NULL;
+
+    if (text == NULL) {
+        return NULL;
+    }
+    JsonObject *answer = json_object_new();
+    json_object_set_string_member(answer, "data", text);
+    json_object_set_string_member(answer, "digest", digest);
+    return q_json_node_object(answer);
+}
+
+static const ApiColumn hosts_columns[] = {
+    { "data", API_STRING, .doc = "The file." },
+    { "digest", API_STRING, .optional = true, .doc = "To change only what was read." },
+    { 0 },
+};
+READ(api_nodes_hosts, "/nodes/{node}/hosts", "The file /etc/hosts of a node.", API_OBJECT,
+     hosts_columns, "perm(/, Sys.Audit)", hosts_run);
+
+static JsonNode *
+set_hosts_run(ApiCall *call, const void *data, GError **error)
+{
+    const HostArgs *args = data;
+    g_autofree char *text = q_file_read(HOSTS_FILE, FILE_MAX_BYTES, NULL, NULL);
+    g_autofree char *digest =
+        g_compute_checksum_for_string(G_CHECKSUM_SHA1, text != NULL ? text : "", -1);
+
+    if (args->digest != NULL && strcmp(args->digest, digest) != 0) {
+        q_set_error(error, Q_ERROR_CONFLICT,
+                    "detected modified configuration - file changed by other user? Try again.");
+        return NULL;
+    }
+    return write_file(HOSTS_FILE, args->data, error) ? q_json_node_null() : NULL;
+}
+
+static const ApiParam hosts_params[] = {
+    PARAM_NODE,
+    API_PARAM(HostArgs, data, API_STRING, .doc = "The whole new file."),
+    API_PARAM(HostArgs, digest, API_STRING, .optional = true, .max_length = 64,
+              .doc = "Only if the file is the one that was read."),
+    { 0 },
+};
+WRITE(api_nodes_set_hosts, API_POST, "/nodes/{node}/hosts", "Replace /etc/hosts of a node.",
+      hosts_params, set_hosts_run);
+
+/* ------------------------------------------------------------------ time zone */
+
+static JsonNode *
+set_time_run(ApiCall *call, const void *data, GError **error)
+{
+    const HostArgs *args = data;
+    g_autofree char *target = g_strconcat(ZONE_DIR, args->timezone, NULL);
+    g_autofree char *line = g_strconcat(args->timezone, "\n", NULL);
+    const char *argv[] = { "ln", "-sfn", target, "/etc/localtime", NULL };
+
+    if (strstr(args->timezone, "..") != NULL || !g_file_test(target, G_FILE_TEST_IS_REGULAR)) {
+        api_blame(error, "timezone", "there is no time zone '%s': Europe/Berlin is one",
+                  args->timezone);
+        return NULL;
+    }
+    return q_run_ok(argv, &(QRunOptions){ .timeout_ms = COMMAND_MS }, NULL, error)
+                   && write_file("/etc/timezone", line, error)
+               ? q_json_node_null()
+               : NULL;
+}
+
+static const ApiParam time_params[] = {
+    PARAM_NODE,
+    API_PARAM(HostArgs, timezone, API_STRING, .pattern = "[A-Za-z0-9/_+-]+",
+              .doc = "Time zone: Europe/Berlin."),
+    { 0 },
+};
+WRITE(api_nodes_set_time, API_PUT, "/nodes/{node}/time", "Set the time zone of a node.",
+      time_params, set_time_run);
+
+/* ------------------------------------------------------------------ disks */
+
+static const ApiColumn index_columns[] = {
+    { "name", API_STRING, .doc = "What can be asked." },
+    { 0 },
+};
+const ApiMethod api_nodes_disks = {
+    .verb = API_GET,
+    .path = "/nodes/{node}/disks",
+    .doc = "What can be asked of the disks of a node.",
+    .params = node_params,
+    .returns = API_ROWS,
+    .columns = index_columns,
+    .access = "all",
+    .on_node = "node",
+    .run = api_index_run,
+};
+
+/* What a disk or one of its partitions is used for: "mounted", "LVM", "ZFS", a file system. */
+static const char *
+use_of(JsonObject *disk, bool *mounted)
+{
+    const char *type = q_json_string(disk, "fstype", NULL);
+    JsonArray *children = q_json_array(disk, "children");
+    const char *use = type == NULL                       ? NULL
+                      : strcmp(type, "LVM2_member") == 0 ? "LVM"
+                      : strcmp(type, "zfs_member") == 0  ? "ZFS"
+                                                         : type;
+
+    *mounted = *mounted || q_json_string(disk, "mountpoint", NULL) != NULL;
+    for (guint i = 0; children != NULL && i < json_array_get_length(children); i++) {
+        const char *inner = use_of(json_array_get_object_element(children, i), mounted);
+        use = use != NULL ? use : inner != NULL ? inner : "partitions";
+    }
+    return use;
+}
+
+static void
+add_disk(JsonArray *rows, JsonObject *disk, const char *parent, const HostArgs *args)
+{
+    static const char *const texts[] = { "model", "serial", "vendor", "wwn" };
+    JsonObject *row = json_object_new();
+    JsonArray *children = q_json_array(disk, "children");
+    bool mounted = false;
+    const char *use = use_of(disk, &mounted);
+
+    json_object_set_string_member(row, "devpath", q_json_string(disk, "path", ""));
+    json_object_set_int_member(row, "size", q_json_int(disk, "size", 0));
+    json_object_set_int_member(row, "gpt",
+                               g_strcmp0(q_json_string(disk, "pttype", ""), "gpt") == 0);
+    json_object_set_int_member(row, "mounted", mounted);
+    json_object_set_int_member(row, "osdid", -1);
+    json_object_set_array_member(row, "osdid-list", json_array_new());
+    for (size_t i = 0; i < G_N_ELEMENTS(texts); i++) {
+        g_autofree char *value = g_strstrip(g_strdup(q_json_string(disk, texts[i], "")));
+        if (*value != '\0') {
+            json_object_set_string_member(row, texts[i], value);
+        }
+    }
+    if (use != NULL || mounted) {
+        json_object_set_string_member(row, "used", use != NULL ? use : "mounted");
+    }
+    if (parent != NULL) {
+        json_object_set_string_member(row, "parent", parent);
+    }
+    if (args->type == NULL || (use == NULL && !mounted)) {
+        json_array_add_object_element(rows, row);
+    } else {
+        json_object_unref(row);
+    }
+    for (guint i = 0; args->partitions && children != NULL && i < json_array_get_length(children);
+         i++) {
+        add_disk(rows, json_array_get_object_element(children, i), q_json_string(disk, "path", ""),
+                 args);
+    }
+}
+
+static JsonNode *
+disks_run(ApiCall *call, const void *data, GError **error)
+{
+    const char *argv[] = { "lsblk",
+                           "--json",
+                           "--bytes",
+                           "--output",
+                           "PATH,TYPE,SIZE,MODEL,SERIAL,VENDOR,WWN,FSTYPE,MOUNTPOINT,PTTYPE",
+                           NULL };
+    g_autofree char *text = NULL;
+
+    if (!q_run_ok(argv, &(QRunOptions){ .timeout_ms = COMMAND_MS }, &text, error)) {
+        return NULL;
+    }
+    g_autoptr(JsonObject) all = q_json_parse_object(text, -1, error);
+    JsonArray *disks = all != NULL ? q_json_array(all, "blockdevices") : NULL;
+    if (all == NULL) {
+        return NULL;
+    }
+    JsonArray *rows = json_array_new();
+    for (guint i = 0; disks != NULL && i < json_array_get_length(disks); i++) {
+        JsonObject *disk = json_array_get_object_element(disks, i);
+        if (strcmp(q_json_string(disk, "type", ""), "disk") == 0) {
+            add_disk(rows, disk, NULL, data);
+        }
+    }
+    return q_json_node_array(rows);
+}
+
+static const ApiParam disks_params[] = {
+    PARAM_NODE,
+    API_PARAM(HostArgs, partitions, API_BOOLEAN, API_NAME("include-partitions"), .optional = true,
+              .def = "0", .doc = "Partitions too."),
+    API_PARAM(HostArgs, skipsmart, API_BOOLEAN, .optional = true, .def = "0",
+              .doc = "Without effect: the disks' health is not asked."),
+    API_PARAM(HostArgs, type, API_ENUM, .optional = true, API_VALUES("unused", "journal_disks"),
+              .doc = "Only those that are free."),
+    { 0 },
+};
+static const ApiColumn disks_columns[] = {
+    { "devpath", API_STRING, .doc = "Device." },
+    { "size", API_INTEGER, .renderer = "bytes", .doc = "Size." },
+    { "used", API_STRING, .optional = true, .doc = "What it is used for." },
+    { "model", API_STRING, .optional = true, .doc = "Model." },
+    { "serial", API_STRING, .optional = true, .doc = "Serial number." },
+    { "mounted", API_BOOLEAN, .doc = "Is something on it mounted?" },
+    { "gpt", API_BOOLEAN, .doc = "Does it have a GPT?" },
+    { "osdid", API_INTEGER, .doc = "Always -1: there is no Ceph." },
+    { "osdid-list", API_STRINGS, .doc = "Always empty." },
+    { "vendor", API_STRING, .optional = true, .doc = "Vendor." },
+    { 0 },
+};
+const ApiMethod api_nodes_disks_list = {
+    .verb = API_GET,
+    .path = "/nodes/{node}/disks/list",
+    .doc = "Disks of a node.",
+    .params = disks_params,
+    .returns = API_ROWS,
+    .columns = disks_columns,
+    .access = "or(perm(/, Sys.Audit), perm(/nodes/{node}, Sys.Audit))",
+    .on_node = "node",
+    .as_root = true,
+    .run = disks_run,
+};
+
+/* ------------------------------------------------------------------ what exporters ask */
+
+static const ApiColumn subscription_columns[] = {
+    { "status", API_STRING, .doc = "Always notfound." },
+    { "message", API_STRING, .optional = true, .doc = "Why." },
+    { 0 },
+};
+
+static JsonNode *
+subscription_run(ApiCall *call, const void *data, GError **error)
+{
+    JsonObject *answer = json_object_new();
+
+    json_object_set_string_member(answer, "status", "notfound");
+    json_object_set_string_member(answer, "message", "Quorate needs no subscription");
+    return q_json_node_object(answer);
+}
+
+const ApiMethod api_nodes_subscription = {
+    .verb = API_GET,
+    .path = "/nodes/{node}/subscription",
+    .doc = "There are no subscriptions; clients ask for them.",
+    .params = node_params,
+    .returns = API_OBJECT,
+    .columns = subscription_columns,
+    .access = "all",
+    .on_node = "node",
+    .run = subscription_run,
+};

@@ -1,0 +1,692 @@
+#include <string.h>
+#include "access/core/user_cfg.h"
+#include "api/qemu/qemu_priv.h"
+#include "base/text_lines.h"
+#include "guest/core/drive.h"
+#include "guest/core/pending.h"
+#include "guest/core/qemu_args.h"
+#include "guest/core/shell_split.h"
+#include "guest/core/tags.h"
+#include "guest/disks.h"
+#include "guest/hook.h"
+#include "replication/claim.h"
+#include "replication/store.h"
+#include "guest/firmware.h"
+#include "storage/core/block_name.h"
+#include "storage/core/volume_id.h"
+
+/* ------------------------------------------------------------------ keys as parameters */
+
+static bool
+describe(size_t n, ApiParam *param)
+{
+    const GuestKey *key = NULL;
+
+    /* Keys that only operations write are no parameters. */
+    for (const GuestKey *row = guest_keys; row->name != NULL; row++) {
+        if (row->apply != GUEST_APPLY_INTERNAL && n-- == 0) {
+            key = row;
+            break;
+        }
+    }
+    if (key == NULL) {
+        return false;
+    }
+    static const ApiKind kinds[] = {
+        [GUEST_BOOL] = API_BOOLEAN,  [GUEST_INT] = API_INTEGER,     [GUEST_NUMBER] = API_NUMBER,
+        [GUEST_STRING] = API_STRING, [GUEST_PROPERTIES] = API_TEXT,
+    };
+    *param = (ApiParam){
+        .field = key->name,
+        .doc = key->doc,
+        .kind = key->count > 0 ? API_FAMILY : kinds[key->type],
+        .optional = true,
+        .secret = strcmp(key->name, "cipassword") == 0,
+    };
+    if (key->count > 0) {
+        param->has_max = true;
+        param->max = key->count - 1;
+    } else if (key->min != 0 || key->max != 0) {
+        param->has_min = param->has_max = true;
+        param->min = key->min;
+        param->max = key->max;
+    }
+    return true;
+}
+
+static bool
+check_cpu(const char *value, GError **error)
+{
+    g_autoptr(QPropertyString) cpu =
+        q_property_string_parse(guest_cpu_rows, value, Q_PROPERTY_STRICT, error);
+    if (cpu == NULL) {
+        return false;
+    }
+    const char *type = q_property_get(cpu, "cputype", NULL);
+    g_auto(GStrv) flags = g_strsplit(q_property_get(cpu, "flags", ""), ";", -1);
+
+    if (type != NULL && !g_str_has_prefix(type, "custom-") && !guest_cpu_model_exists(type)) {
+        return q_set_error(error, Q_ERROR_INVALID, "cputype: there is no CPU model '%s'", type);
+    }
+    for (int i = 0; flags[i] != NULL; i++) {
+        if (flags[i][0] != '\0' && !guest_cpu_flag_is_allowed(flags[i] + 1)) {
+            return q_set_error(error, Q_ERROR_INVALID, "flags: flag '%s' cannot be set for a guest",
+                               flags[i] + 1);
+        }
+    }
+    return true;
+}
+
+static bool
+check_key(const char *name, const char *value, GError **error)
+{
+    const GuestKey *key = guest_key_find(name, NULL);
+    g_autofree char *checked =
+        key != NULL ? guest_key_check(key, value, Q_PROPERTY_STRICT, error) : NULL;
+
+    if (key == NULL) {
+        return q_set_error(error, Q_ERROR_INVALID, "there is no such key");
+    }
+    if (checked == NULL) {
+        return false;
+    }
+    /* A line of its own in the file: nothing else may begin there. */
+    if (strcmp(name, "description") != 0 && strpbrk(value, "\r\n") != NULL) {
+        return q_set_error(error, Q_ERROR_INVALID, "must be one line");
+    }
+    if (*value == '\0' && strcmp(name, "boot") != 0 && strcmp(name, "description") != 0
+        && strcmp(name, "tags") != 0) {
+        return q_set_error(error, Q_ERROR_INVALID, "is empty; use --delete %s to remove it", name);
+    }
+    return strcmp(name, "cpu") != 0 || check_cpu(value, error);
+}
+
+const ApiSplice qemu_keys = { .describe = describe, .check = check_key };
+
+bool
+qemu_blame(ApiCall *call, GError **error, const char *key, const char *why)
+{
+    return call->is_task ? q_set_error(error, Q_ERROR_INVALID, "%s: %s", key, why)
+                         : api_blame(error, key, "%s", why);
+}
+
+bool
+qemu_check_value(ApiCall *call, StorageSet *set, const char *key, const char *value, GError **error)
+{
+    const GuestKey *row = guest_key_find(key, NULL);
+    g_autoptr(GError) cause = NULL;
+
+    if (!guest_key_is_disk(row) || guest_disk_check(set, key, value, &cause)) {
+        return true;
+    }
+    /* Not 404: to clients that would say that the guest is gone. */
+    if (cause->code == Q_ERROR_INVALID || cause->code == Q_ERROR_NOT_FOUND) {
+        return qemu_blame(call, error, key, cause->message);
+    }
+    g_propagate_prefixed_error(error, g_steal_pointer(&cause), "%s: ", key);
+    return false;
+}
+
+bool
+qemu_check_storage(ApiCall *call, const char *storage, GError **error)
+{
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
+    g_autoptr(GError) unknown = NULL;
+
+    return set != NULL
+           && (storage == NULL || storage_set_section(set, storage, &unknown) != NULL
+               || api_blame(error, "storage", "%s", unknown->message));
+}
+
+/* ------------------------------------------------------------------ who may what */
+
+bool
+qemu_check_skiplock(ApiCall *call, bool skiplock, GError **error)
+{
+    return !skiplock || api_is_root(call)
+           || api_status(error, Q_ERROR_DENIED, 403, "Only root may use this option.");
+}
+
+static bool
+denied(GError **error, const char *path, const char *privilege)
+{
+    return q_set_error(error, Q_ERROR_DENIED, "Permission check failed (%s, %s)", path, privilege);
+}
+
+static bool
+check_volume(ApiCall *call, const char *file, GError **error)
+{
+    g_autoptr(VolumeId) id = file[0] != '/' ? volume_id_parse(file, NULL) : NULL;
+
+    if (q_is_word_of("none cdrom", file)) {
+        return true;
+    }
+    if (id == NULL) {
+        return q_set_error(error, Q_ERROR_DENIED, "only root can use the path '%s' as a disk",
+                           file);
+    }
+    g_autofree char *storage = g_strdup_printf("/storage/%s", volume_id_storage(id));
+    if (api_may(call, storage, "Datastore.AllocateSpace")
+        || api_may(call, storage, "Datastore.Allocate")) {
+        return true;
+    }
+    if (g_str_has_prefix(volume_id_name(id), "iso/") && api_may(call, storage, "Datastore.Audit")) {
+        return true;
+    }
+    return denied(error, storage, "Datastore.AllocateSpace");
+}
+
+uint32_t
+qemu_volume_owner(const char *volume)
+{
+    g_autoptr(VolumeId) id = volume_id_parse(volume, NULL);
+    g_auto(FileVolume) file = { 0 };
+    g_auto(BlockName) block = { 0 };
+
+    if (id == NULL) {
+        return 0;
+    }
+    if (file_volume_parse(volume_id_name(id), &file, NULL)) {
+        return file.vmid;
+    }
+    return block_name_parse(volume_id_name(id), &block, NULL) ? block.vmid : 0;
+}
+
+/* Another guest's image is another's data. */
+static bool
+check_owner(ApiCall *call, uint32_t vmid, const char *file, GError **error)
+{
+    uint32_t owner = qemu_volume_owner(file);
+
+    if (owner == 0 || owner == vmid) {
+        return true;
+    }
+    g_autofree char *other = g_strdup_printf("/vms/%u", owner);
+    return api_may(call, other, "VM.Config.Disk") || denied(error, other, "VM.Config.Disk");
+}
+
+GPtrArray *
+qemu_named_volumes(const char *name, const char *value)
+{
+    static const char *const disk[] = { "file", "import-from", NULL };
+    static const char *const unused[] = { "file", NULL };
+    static const char *const custom[] = { "meta", "network", "user", "vendor", NULL };
+    const GuestKey *key = guest_key_find(name, NULL);
+    const QPropertyRow *rows = key != NULL ? key->properties : NULL;
+    const char *const *properties =
+        rows == guest_disk_rows || rows == guest_efidisk_rows || rows == guest_tpm_rows ? disk
+        : rows == guest_unused_rows                                                     ? unused
+        : rows == guest_cicustom_rows                                                   ? custom
+                                                                                        : NULL;
+    g_autoptr(QPropertyString) string =
+        properties != NULL && value != NULL
+            ? q_property_string_parse(rows, value, Q_PROPERTY_LENIENT, NULL)
+            : NULL;
+    GPtrArray *volumes = g_ptr_array_new_with_free_func(g_free);
+
+    for (size_t i = 0; string != NULL && properties[i] != NULL; i++) {
+        const char *volume = q_property_get(string, properties[i], NULL);
+        if (volume != NULL) {
+            g_ptr_array_add(volumes, g_strdup(volume));
+        }
+    }
+    return volumes;
+}
+
+/* The host's own drive, and LUNs, whose names do not say whose data is on them: only who looks
+ * after the one or the other gives them to a guest. */
+static bool
+check_unowned(ApiCall *call, const char *file, GError **error)
+{
+    g_autoptr(VolumeId) id = file[0] != '/' ? volume_id_parse(file, NULL) : NULL;
+    CfsClient *cfs = id != NULL ? api_cfs(call, NULL) : NULL;
+    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, NULL) : NULL;
+    const QSection *section =
+        set != NULL ? storage_set_section(set, volume_id_storage(id), NULL) : NULL;
+
+    if (strcmp(file, "cdrom") == 0) {
+        return api_may(call, "/", "Sys.Console") || denied(error, "/", "Sys.Console");
+    }
+    if (section == NULL || !q_is_word_of("iscsi iscsidirect", q_section_type(section))) {
+        return true;
+    }
+    g_autofree char *storage = g_strdup_printf("/storage/%s", volume_id_storage(id));
+    return api_may(call, storage, "Datastore.Allocate")
+           || denied(error, storage, "Datastore.Allocate");
+}
+
+/* What the guest has there already, somebody gave it who may. */
+static bool
+check_volumes(ApiCall *call, uint32_t vmid, const char *name, const char *value,
+              const char *present, GError **error)
+{
+    g_autoptr(GPtrArray) volumes = qemu_named_volumes(name, value);
+    g_autoptr(GPtrArray) before = qemu_named_volumes(name, present);
+
+    for (guint i = 0; i < volumes->len; i++) {
+        const char *volume = volumes->pdata[i];
+        if (!check_owner(call, vmid, volume, error) || !check_volume(call, volume, error)
+            || (!g_ptr_array_find_with_equal_func(before, volume, g_str_equal, NULL)
+                && !check_unowned(call, volume, error))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* One of @privileges ("A|B") on the guest, or on the pool (nullable) that it is made in. */
+static bool
+check_guest(ApiCall *call, uint32_t vmid, const char *pool, const char *privileges, GError **error)
+{
+    g_autofree char *path = g_strdup_printf("/vms/%u", vmid);
+    g_autofree char *pool_path = pool != NULL ? g_strdup_printf("/pool/%s", pool) : NULL;
+    g_auto(GStrv) each = g_strsplit(privileges, "|", -1);
+
+    for (int i = 0; each[i] != NULL; i++) {
+        if (api_may(call, path, each[i])
+            || (pool_path != NULL && api_may(call, pool_path, each[i]))) {
+            return true;
+        }
+    }
+    return denied(error, path, privileges);
+}
+
+/* A cloud-init drive tells the guest who may log in: its own privilege, beside that of a CD. */
+static bool
+check_drive(ApiCall *call, uint32_t vmid, const char *pool, const char *key, const char *value,
+            GError **error)
+{
+    g_autoptr(GuestDrive) drive = value != NULL ? guest_drive_parse(key, value, NULL) : NULL;
+    bool cloudinit = drive != NULL
+                     && (guest_drive_is_cloudinit(drive)
+                         || q_matches("[^:/]+:cloudinit", guest_drive_file(drive)));
+    bool cdrom = cloudinit || (drive != NULL && drive->cdrom);
+
+    return check_guest(call, vmid, pool, cdrom ? "VM.Config.CDROM" : "VM.Config.Disk", error)
+           && (!cloudinit || check_guest(call, vmid, pool, "VM.Config.Cloudinit", error));
+}
+
+bool
+qemu_check_network(ApiCall *call, const char *value, GError **error)
+{
+    g_autoptr(QPropertyString) net =
+        value != NULL ? q_property_string_parse(guest_net_rows, value, Q_PROPERTY_LENIENT, NULL)
+                      : NULL;
+    const char *bridge = net != NULL ? q_property_get(net, "bridge", NULL) : NULL;
+    g_autofree char *path =
+        bridge != NULL ? g_strdup_printf("/sdn/zones/localnetwork/%s", bridge) : NULL;
+
+    return path == NULL || api_may(call, path, "SDN.Use") || denied(error, path, "SDN.Use");
+}
+
+/* (transfer full) (nullable): the model of one's own that @value (nullable) of `cpu` names */
+static char *
+own_cpu_model(const char *value)
+{
+    g_autoptr(QPropertyString) cpu =
+        value != NULL ? q_property_string_parse(guest_cpu_rows, value, Q_PROPERTY_LENIENT, NULL)
+                      : NULL;
+    const char *model = cpu != NULL ? q_property_get(cpu, "cputype", "") : "";
+
+    return g_str_has_prefix(model, "custom-") ? g_strdup(model + strlen("custom-")) : NULL;
+}
+
+/* A model that the guest has already may stay. */
+static bool
+check_own_model(ApiCall *call, const char *value, const char *present, GError **error)
+{
+    g_autofree char *model = own_cpu_model(value), *before = own_cpu_model(present);
+    g_autofree char *path = model != NULL ? g_strdup_printf("/mapping/cpu/%s", model) : NULL;
+
+    return path == NULL || g_strcmp0(model, before) == 0 || api_may(call, path, "Mapping.Use")
+           || denied(error, path, "Mapping.Use");
+}
+
+/* (transfer full): the value of @name in datacenter.cfg; NULL if it is not there */
+static char *
+datacenter_option(ApiCall *call, const char *name)
+{
+    CfsClient *cfs = api_cfs(call, NULL);
+    g_autofree char *text = cfs != NULL ? cfs_read(cfs, "datacenter.cfg", NULL, NULL, NULL) : NULL;
+
+    return q_text_option(text, name);
+}
+
+/* (transfer full): the tags of all guests, also of those that the caller does not see */
+static char *
+existing_tags(ApiCall *call)
+{
+    ClusterView *view = api_view(call, NULL);
+    g_autoptr(GBytes) text = view != NULL ? view_text(view, ACCESS_ROOT, "vm") : NULL;
+    gsize length = 0;
+    const char *json = text != NULL ? g_bytes_get_data(text, &length) : "[]";
+    g_autoptr(JsonNode) rows = q_json_parse(json, text != NULL ? (gssize)length : -1, NULL);
+    JsonArray *guests = rows != NULL ? json_node_get_array(rows) : NULL;
+    GString *tags = g_string_new(NULL);
+
+    for (guint i = 0; guests != NULL && i < json_array_get_length(guests); i++) {
+        JsonObject *guest = json_array_get_object_element(guests, i);
+        g_string_append_printf(tags, "%s;", q_json_string(guest, "tags", ""));
+    }
+    return g_string_free(tags, FALSE);
+}
+
+static bool
+check_tags(ApiCall *call, const char *before, const char *after, GError **error)
+{
+    if (api_may(call, "/", "Sys.Modify")) {
+        return true;
+    }
+    g_autofree char *style = datacenter_option(call, "tag-style");
+    g_autofree char *registered = datacenter_option(call, "registered-tags");
+    g_autofree char *access = datacenter_option(call, "user-tag-access");
+    bool by_use = access != NULL && strstr(access, "existing") != NULL;
+    g_autofree char *existing = by_use ? existing_tags(call) : NULL;
+    const GuestTagRules rules = { style, registered, access, existing };
+    g_autofree char *tag = guest_tags_refused(before, after, &rules);
+
+    return tag == NULL
+           || q_set_error(error, Q_ERROR_DENIED,
+                          "Permission check failed (/, Sys.Modify): only administrators give and "
+                          "take the tag '%s'",
+                          tag);
+}
+
+bool
+qemu_uses_host_device(const char *name, const char *value)
+{
+    const GuestKey *key = guest_key_find(name, NULL);
+    bool usb = key != NULL && key->properties == guest_usb_rows;
+
+    if (key == NULL || value == NULL) {
+        return false;
+    }
+    if (strcmp(key->name, "serial") == 0) {
+        return strcmp(value, "socket") != 0;
+    }
+    if (strcmp(key->name, "parallel") == 0) {
+        return true;
+    }
+    if (!usb && key->properties != guest_hostpci_rows) {
+        return false;
+    }
+    g_autoptr(QPropertyString) device =
+        q_property_string_parse(key->properties, value, Q_PROPERTY_LENIENT, NULL);
+    const char *host = device != NULL ? q_property_get(device, "host", NULL) : value;
+    return host != NULL && !(usb && g_ascii_strcasecmp(host, "spice") == 0);
+}
+
+bool
+qemu_check_key(ApiCall *call, uint32_t vmid, const char *pool, const char *name, const char *value,
+               const char *present, GError **error)
+{
+    const GuestKey *key = guest_key_find(name, NULL);
+
+    if (api_is_root(call)) {
+        return true;
+    }
+    if (key == NULL || key->privilege == NULL || qemu_uses_host_device(name, value)
+        || qemu_uses_host_device(name, present)) {
+        return q_set_error(error, Q_ERROR_DENIED, "only root can set '%s' config", name);
+    }
+    /* Who deletes a disk acts on its volume; who deletes `cicustom` does nothing to the snippets.
+     */
+    const char *meant = value != NULL || key->properties == guest_cicustom_rows ? value : present;
+    if (guest_key_is_disk(key) ? !check_drive(call, vmid, pool, name, meant, error)
+                               : !check_guest(call, vmid, pool, key->privilege, error)) {
+        return false;
+    }
+    /* Memory is saved there in the guest's name. */
+    g_autofree char *storage = value != NULL && strcmp(key->name, "vmstatestorage") == 0
+                                   ? g_strdup_printf("/storage/%s", value)
+                                   : NULL;
+    if (storage != NULL && !api_may(call, storage, "Datastore.AllocateSpace")) {
+        return denied(error, storage, "Datastore.AllocateSpace");
+    }
+    if (strcmp(key->name, "startup") == 0 && !api_may(call, "/", "Sys.Modify")) {
+        return denied(error, "/", "Sys.Modify");
+    }
+    return check_volumes(call, vmid, name, meant, present, error)
+           && (strcmp(key->name, "net") != 0 || qemu_check_network(call, value, error))
+           && (strcmp(key->name, "cpu") != 0 || check_own_model(call, value, present, error))
+           && (strcmp(key->name, "tags") != 0 || check_tags(call, present, value, error));
+}
+
+/* ------------------------------------------------------------------ values */
+
+/* Only a drive for CDs can be empty. */
+static void
+complete_empty_drives(GHashTable *keys)
+{
+    GHashTableIter iter;
+    gpointer name, value;
+
+    g_hash_table_iter_init(&iter, keys);
+    while (g_hash_table_iter_next(&iter, &name, &value)) {
+        const GuestKey *key = guest_key_find(name, NULL);
+
+        if (key != NULL && guest_key_is_disk(key) && strcmp(value, "none") == 0) {
+            g_hash_table_iter_replace(&iter, g_strdup("none,media=cdrom"));
+        }
+    }
+}
+
+void
+qemu_take_cdrom(GHashTable *keys, const char *cdrom)
+{
+    complete_empty_drives(keys);
+    if (cdrom != NULL && !g_hash_table_contains(keys, "ide2")) {
+        g_hash_table_insert(keys, g_strdup("ide2"),
+                            strstr(cdrom, "media=") != NULL
+                                ? g_strdup(cdrom)
+                                : g_strconcat(cdrom, ",media=cdrom", NULL));
+    }
+}
+
+bool
+qemu_imports(GHashTable *keys)
+{
+    GHashTableIter iter;
+    gpointer value;
+
+    g_hash_table_iter_init(&iter, keys);
+    while (g_hash_table_iter_next(&iter, NULL, &value)) {
+        if (strstr(value, "import-from=") != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+char *
+qemu_new_mac(ApiCall *call)
+{
+    g_autofree char *prefix = datacenter_option(call, "mac_prefix");
+    bool usable = prefix != NULL && q_matches("([0-9a-fA-F]{2}:){0,4}[0-9a-fA-F]{2}:?", prefix);
+    guint8 bytes[6];
+
+    for (int i = 0; i < 6; i++) {
+        bytes[i] = g_random_int_range(0, 256);
+    }
+    bytes[0] = (bytes[0] & 0x3c) | 0x02; /* locally administered, for one: nobody else's address */
+    g_auto(GStrv) given = g_strsplit(usable ? prefix : "", ":", -1);
+    for (int i = 0; i < 6 && given[i] != NULL && given[i][0] != '\0'; i++) {
+        bytes[i] = g_ascii_strtoull(given[i], NULL, 16);
+    }
+    bytes[0] &= 0xfe; /* never a group's address */
+    return g_strdup_printf("%02X:%02X:%02X:%02X:%02X:%02X", bytes[0], bytes[1], bytes[2], bytes[3],
+                           bytes[4], bytes[5]);
+}
+
+static char *
+prepare_net(ApiCall *call, const char *value, GError **error)
+{
+    g_autoptr(QPropertyString) net =
+        q_property_string_parse(guest_net_rows, value, Q_PROPERTY_STRICT, error);
+
+    if (net == NULL) {
+        return NULL;
+    }
+    const char *given = q_property_get(net, "macaddr", NULL);
+    g_autofree char *mac = given != NULL ? g_ascii_strup(given, -1) : qemu_new_mac(call);
+    q_property_set(net, "macaddr", mac);
+    return q_property_string_text(net);
+}
+
+char *
+qemu_prepare_value(ApiCall *call, StorageSet *set, uint32_t vmid, const char *name,
+                   const char *value, GPtrArray *made, GError **error)
+{
+    const GuestKey *key = guest_key_find(name, NULL);
+    g_autoptr(GError) cause = NULL;
+    char *prepared = NULL;
+
+    if (guest_key_is_disk(key)) {
+        GuestCall guest;
+        prepared = qemu_guest_call(call, vmid, &guest, error)
+                       ? guest_disk_prepare(set, &guest, name, value, made, &cause)
+                       : NULL;
+        /* What the storage refuses is no mistake in the parameter's form; what is not there is one,
+         * and no 404, which would say that the guest is gone. */
+        if (prepared == NULL && cause != NULL && cause->code != Q_ERROR_INVALID
+            && cause->code != Q_ERROR_NOT_FOUND) {
+            g_propagate_prefixed_error(error, g_steal_pointer(&cause), "%s: ", name);
+            return NULL;
+        }
+    } else if (key->properties == guest_efidisk_rows || key->properties == guest_tpm_rows) {
+        GuestCall guest;
+        prepared = qemu_guest_call(call, vmid, &guest, error)
+                       ? guest_firmware_prepare(set, &guest, name, value, made, &cause)
+                       : NULL;
+    } else if (key->properties == guest_net_rows) {
+        prepared = prepare_net(call, value, &cause);
+    } else if (strcmp(name, "tags") == 0) {
+        g_autofree char *style = datacenter_option(call, "tag-style");
+        prepared = guest_tags_text(value, style);
+    } else if (strcmp(name, "vmgenid") == 0 && strcmp(value, "1") == 0) {
+        prepared = g_uuid_string_random();
+    } else if (strcmp(name, "args") == 0) {
+        g_autoptr(GPtrArray) words = guest_shell_split(value, &cause);
+        prepared = words != NULL ? g_strdup(value) : NULL;
+    } else if (strcmp(name, "hookscript") == 0) {
+        g_autofree char *path = guest_hook_path(set, value, &cause);
+        prepared = path != NULL ? g_strdup(value) : NULL;
+    } else {
+        prepared = guest_key_check(key, value, Q_PROPERTY_STRICT, &cause);
+    }
+    if (prepared == NULL && cause != NULL) {
+        qemu_blame(call, error, name, cause->message);
+    }
+    return prepared;
+}
+
+/* Two drives of one volume destroy what is on it. */
+static bool
+check_disks(ApiCall *call, const GuestSection *section, GHashTable *changed, GError **error)
+{
+    g_autoptr(GPtrArray) images = guest_images(section);
+    g_autoptr(GHashTable) seen = g_hash_table_new(g_str_hash, g_str_equal);
+
+    for (guint i = 0; i < images->len; i++) {
+        const GuestImage *image = images->pdata[i];
+        const char *other = g_hash_table_lookup(seen, image->volume);
+        const char *blamed = g_hash_table_contains(changed, image->key) ? image->key : other;
+
+        if (q_matches("[^:]+:[\\d.]+", image->volume)) {
+            continue; /* a size: yet to be made */
+        }
+        if (other != NULL && g_hash_table_contains(changed, blamed)) {
+            g_autofree char *why =
+                g_strdup_printf("'%s' is the guest's disk '%s' already", image->volume,
+                                blamed == other ? image->key : other);
+            return qemu_blame(call, error, blamed, why);
+        }
+        g_hash_table_insert(seen, image->volume, image->key);
+    }
+    return true;
+}
+
+/* It would wait for the next start and make that fail. */
+static bool
+check_cpus(ApiCall *call, const GuestSection *section, GHashTable *changed, GError **error)
+{
+    static const char *const keys[] = { "vcpus", "cores", "sockets" };
+    int64_t all = guest_get_int(section, "sockets", 1) * guest_get_int(section, "cores", 1);
+
+    for (size_t i = 0; guest_get_int(section, "vcpus", all) > all && i < G_N_ELEMENTS(keys); i++) {
+        if (g_hash_table_contains(changed, keys[i])) {
+            return qemu_blame(call, error, keys[i], "vcpus must be between 1 and sockets x cores");
+        }
+    }
+    return true;
+}
+
+bool
+qemu_check_section(ApiCall *call, const GuestSection *section, GHashTable *changed, GError **error)
+{
+    g_autoptr(GError) bad_boot = NULL;
+    bool memory =
+        g_hash_table_contains(changed, "balloon") || g_hash_table_contains(changed, "memory");
+
+    if (g_hash_table_contains(changed, "boot") && !guest_check_boot(section, &bad_boot)) {
+        return qemu_blame(call, error, "boot", bad_boot->message);
+    }
+    if (!check_disks(call, section, changed, error) || !check_cpus(call, section, changed, error)) {
+        return false;
+    }
+    return !memory || guest_get_int(section, "balloon", 0) <= guest_config_memory_mib(section)
+           || qemu_blame(call, error, "balloon",
+                         "balloon value too large (must be smaller than assigned memory)");
+}
+
+/* ------------------------------------------------------------------ small things */
+
+bool
+qemu_claim_disks(const GuestCall *call, GError **error)
+{
+    return replica_claim(call->cfs, call->vmid, call->say, call->data, error);
+}
+
+bool
+qemu_guest_call(ApiCall *call, uint32_t vmid, GuestCall *guest, GError **error)
+{
+    CfsClient *cfs = api_cfs(call, error);
+
+    *guest = (GuestCall){
+        .cfs = cfs, .vmid = vmid, .claim = qemu_claim_disks, .say = api_say, .data = call
+    };
+    return cfs != NULL;
+}
+
+bool
+qemu_check_exists(ApiCall *call, uint32_t vmid, GError **error)
+{
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(GuestFile) file = cfs != NULL ? guest_file_read(cfs, NULL, vmid, error) : NULL;
+
+    return file != NULL;
+}
+
+JsonObject *
+qemu_config_json(const GuestSection *section)
+{
+    JsonObject *object = json_object_new();
+    g_autoptr(GPtrArray) keys = guest_section_keys(section);
+
+    for (guint i = 0; i < keys->len; i++) {
+        const char *name = keys->pdata[i], *value = guest_get(section, name);
+        const GuestKey *key = guest_key_find(name, NULL);
+
+        if (key != NULL && (key->type == GUEST_INT || key->type == GUEST_BOOL)) {
+            json_object_set_int_member(object, name, g_ascii_strtoll(value, NULL, 10));
+        } else if (key != NULL && key->type == GUEST_NUMBER) {
+            json_object_set_double_member(object, name, g_ascii_strtod(value, NULL));
+        } else if (strcmp(name, "cipassword") == 0) {
+            json_object_set_string_member(object, name, "**********");
+        } else {
+            json_object_set_string_member(object, name, value);
+        }
+    }
+    return object;
+}

@@ -1,0 +1,370 @@
+#include <string.h>
+#include "api/bandwidth.h"
+#include "api/qemu/qemu_priv.h"
+#include "base/sorted.h"
+#include "guest/core/pending.h"
+#include "guest/core/volumes.h"
+#include "guest/disk_change.h"
+#include "guest/disks.h"
+#include "guest/plug.h"
+
+/* What is done to disks of a guest: /nodes/{node}/qemu/{vmid}/{resize,move_disk,unlink}, rescan. */
+
+typedef struct {
+    char *node;
+    uint32_t vmid;
+    char *disk;
+    char *size;
+    char *storage;
+    char *format;
+    bool delete;
+    int64_t bwlimit;
+    uint32_t target_vmid;
+    char *target_disk;
+    char *target_digest;
+    char *digest;
+    bool skiplock;
+    char **idlist;
+    bool force;
+    bool dryrun;
+} DiskArgs;
+
+static bool
+check_disk_name(const char *name, const char *value, GError **error)
+{
+    const GuestKey *key = guest_key_find(value, NULL);
+
+    return (key != NULL
+            && (guest_key_is_disk(key) || key->properties == guest_efidisk_rows
+                || key->properties == guest_tpm_rows || key->properties == guest_unused_rows))
+           || q_set_error(error, Q_ERROR_INVALID,
+                          "'%s' is no disk: ideN, sataN, scsiN, virtioN, efidisk0, tpmstate0, "
+                          "unusedN",
+                          value);
+}
+
+#define PARAM_DISK                                                                                 \
+    API_PARAM(DiskArgs, disk, API_TEXT, .check = check_disk_name, .doc = "Disk of the guest.")
+
+/* ------------------------------------------------------------------ resize */
+
+static bool
+check_used_disk(const char *name, const char *value, GError **error)
+{
+    const GuestKey *key = guest_key_find(value, NULL);
+
+    return check_disk_name(name, value, error)
+           && (key->properties != guest_unused_rows
+               || q_set_error(error, Q_ERROR_INVALID,
+                              "'%s' is not in use: give it a place first (--scsi1 VOLUME)", value));
+}
+
+static const ApiParam resize_params[] = {
+    QEMU_PARAM_NODE(DiskArgs),
+    QEMU_PARAM_VMID(DiskArgs),
+    API_PARAM(DiskArgs, disk, API_TEXT, .check = check_used_disk, .doc = "Disk of the guest."),
+    API_PARAM(DiskArgs, size, API_STRING, .pattern = "\\+?\\d+(\\.\\d+)?[KMGT]?",
+              .doc = "New size, or with '+' what is added. Disks only grow."),
+    API_PARAM(DiskArgs, digest, API_DIGEST, .optional = true,
+              .doc = "Refuse if the file is not as it was read."),
+    QEMU_PARAM_SKIPLOCK(DiskArgs),
+    { 0 },
+};
+
+static bool
+check_disk(ApiCall *call, const DiskArgs *args, const char *changed, GError **error)
+{
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(GuestFile) file = cfs != NULL ? guest_file_read(cfs, NULL, args->vmid, error) : NULL;
+
+    if (file == NULL || !qemu_check_skiplock(call, args->skiplock, error)
+        || !guest_file_check_digest(file, args->digest, changed, error)
+        || !guest_file_check_lock(file, args->skiplock, error)) {
+        return false;
+    }
+    return guest_get(guest_config_main(file->config), args->disk) != NULL
+           || api_blame(error, "disk", "disk '%s' does not exist", args->disk);
+}
+
+static bool
+resize_prepare(ApiCall *call, const void *data, GError **error)
+{
+    return check_disk(call, data, GUEST_FILE_CHANGED, error);
+}
+
+static JsonNode *
+resize_run(ApiCall *call, const void *data, GError **error)
+{
+    const DiskArgs *args = data;
+    GuestCall guest;
+
+    if (!qemu_guest_call(call, args->vmid, &guest, error)) {
+        return NULL;
+    }
+    guest.skiplock = args->skiplock;
+    return guest_resize(&guest, args->disk, args->size, args->digest, error) ? q_json_node_null()
+                                                                             : NULL;
+}
+
+const ApiMethod api_qemu_resize = {
+    .verb = API_PUT,
+    .path = "/nodes/{node}/qemu/{vmid}/resize",
+    .doc = "Make a disk larger; a running guest sees it at once.",
+    .params = resize_params,
+    .returns = API_UPID,
+    .task = "resize",
+    .task_id = "vmid",
+    .access = "perm(/vms/{vmid}, VM.Config.Disk)",
+    .on_node = "node",
+    .as_root = true,
+    .needs_quorum = true,
+    .prepare = resize_prepare,
+    .run = resize_run,
+};
+
+/* ------------------------------------------------------------------ move */
+
+static const ApiParam move_params[] = {
+    QEMU_PARAM_NODE(DiskArgs),
+    QEMU_PARAM_VMID(DiskArgs),
+    PARAM_DISK,
+    API_PARAM(DiskArgs, storage, API_STORAGE, .optional = true, .doc = "Where it goes."),
+    API_PARAM(DiskArgs, format, API_ENUM, .optional = true, API_VALUES("raw", "qcow2", "vmdk"),
+              .doc = "Image format there."),
+    API_PARAM(DiskArgs, delete, API_BOOLEAN, .optional = true, .def = "0",
+              .doc = "Delete the old volume; else it stays as an unused disk."),
+    API_PARAM(DiskArgs, bwlimit, API_KIB_S, .optional = true, API_MIN(0),
+              .doc =
+                  "Limit in KiB/s; 0: none. Without it what is set for the cluster or a storage."),
+    API_PARAM(DiskArgs, target_vmid, API_VMID, API_NAME("target-vmid"), .optional = true,
+              .doc = "Give it to this guest, on the same storage."),
+    API_PARAM(DiskArgs, target_disk, API_TEXT, API_NAME("target-disk"), .optional = true,
+              .requires = "target-vmid", .check = check_disk_name, .doc = "Its place there."),
+    API_PARAM(DiskArgs, digest, API_DIGEST, .optional = true,
+              .doc = "Refuse if the file is not as it was read."),
+    API_PARAM(DiskArgs, target_digest, API_DIGEST, API_NAME("target-digest"), .optional = true,
+              .requires = "target-vmid", .doc = "The same for the other guest's file."),
+    { 0 },
+};
+
+static bool may(ApiCall *call, GError **error, const char *privilege, const char *format, ...)
+    G_GNUC_PRINTF(4, 5);
+
+static bool
+may(ApiCall *call, GError **error, const char *privilege, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    g_autofree char *path = g_strdup_vprintf(format, args);
+    va_end(args);
+    return api_may(call, path, privilege)
+           || q_set_error(error, Q_ERROR_DENIED, "Permission check failed (%s, %s)", path,
+                          privilege);
+}
+
+/*
+ * Another format is a new volume, where the disk is already. A move that has nothing to do is not a
+ * task that fails: Terraform goes on when the call itself is refused.
+ */
+static bool
+check_makes_another(ApiCall *call, const DiskArgs *args, GError **error)
+{
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(GuestFile) file = cfs != NULL ? guest_file_read(cfs, NULL, args->vmid, error) : NULL;
+    g_autofree char *volume =
+        file != NULL ? guest_volume_of(guest_config_main(file->config), args->disk) : NULL;
+
+    return file != NULL
+           && (volume == NULL
+               || ((args->storage != NULL
+                    || may(call, error, "Datastore.AllocateSpace", "/storage/%.*s",
+                           (int)strcspn(volume, ":"), volume))
+                   && guest_check_move(volume, args->storage, args->format, error)));
+}
+
+static bool
+move_prepare(ApiCall *call, const void *data, GError **error)
+{
+    const DiskArgs *args = data;
+    CfsClient *cfs = api_cfs(call, error);
+
+    if (args->target_vmid != 0) {
+        if (args->storage != NULL) {
+            return api_blame(error, "storage", "a disk is given to another guest where it is");
+        }
+        if (args->target_vmid == args->vmid) {
+            return api_blame(error, "target-vmid", "is the guest itself");
+        }
+        g_autoptr(GuestFile) taker =
+            cfs != NULL ? guest_file_read(cfs, NULL, args->target_vmid, error) : NULL;
+        return taker != NULL
+               && guest_file_check_digest(taker, args->target_digest, GUEST_FILE_CHANGED_MOVE,
+                                          error)
+               && may(call, error, "VM.Config.Disk", "/vms/%u", args->target_vmid)
+               && check_disk(call, args, GUEST_FILE_CHANGED_MOVE, error);
+    }
+    if (args->storage == NULL && args->format == NULL) {
+        return api_blame(error, "storage", "say where to, or another format");
+    }
+    return (args->storage == NULL
+            || (may(call, error, "Datastore.AllocateSpace", "/storage/%s", args->storage)
+                && qemu_check_storage(call, args->storage, error)))
+           && check_disk(call, args, GUEST_FILE_CHANGED_MOVE, error)
+           && check_makes_another(call, args, error);
+}
+
+static int64_t
+move_limit(ApiCall *call, const GuestCall *guest, const DiskArgs *args)
+{
+    g_autoptr(GPtrArray) storages = g_ptr_array_new_with_free_func(g_free);
+    g_autoptr(GuestFile) file = guest_file_read(guest->cfs, NULL, args->vmid, NULL);
+    const char *value =
+        file != NULL ? guest_get(guest_config_main(file->config), args->disk) : NULL;
+
+    if (value != NULL) {
+        g_ptr_array_add(storages, g_strndup(value, strcspn(value, ":")));
+    }
+    if (args->storage != NULL) {
+        g_ptr_array_add(storages, g_strdup(args->storage));
+    }
+    return api_bandwidth(call, "move", storages, api_given(call, "bwlimit") ? args->bwlimit : -1);
+}
+
+static JsonNode *
+move_run(ApiCall *call, const void *data, GError **error)
+{
+    const DiskArgs *args = data;
+    GuestMove move = { .key = args->disk,
+                       .storage = args->storage,
+                       .format = args->format,
+                       .delete = args->delete,
+                       .digest = args->digest };
+    GuestCall guest;
+
+    if (!qemu_guest_call(call, args->vmid, &guest, error)) {
+        return NULL;
+    }
+    move.kib_s = move_limit(call, &guest, args);
+    bool done =
+        args->target_vmid != 0
+            ? guest_give_disk(&guest, args->disk, args->target_vmid,
+                              args->target_disk != NULL ? args->target_disk : args->disk, error)
+            : guest_move_disk(&guest, &move, error);
+    return done ? q_json_node_null() : NULL;
+}
+
+const ApiMethod api_qemu_move_disk = {
+    .verb = API_POST,
+    .path = "/nodes/{node}/qemu/{vmid}/move_disk",
+    .doc = "Move a disk to another storage while the guest runs, or to another guest.",
+    .params = move_params,
+    .returns = API_UPID,
+    .task = "qmmove",
+    .task_id = "vmid",
+    .access = "perm(/vms/{vmid}, VM.Config.Disk)+",
+    .on_node = "node",
+    .as_root = true,
+    .needs_quorum = true,
+    .prepare = move_prepare,
+    .run = move_run,
+};
+
+/* ------------------------------------------------------------------ unlink */
+
+static const ApiParam unlink_params[] = {
+    QEMU_PARAM_NODE(DiskArgs),
+    QEMU_PARAM_VMID(DiskArgs),
+    API_PARAM(DiskArgs, idlist, API_LIST, .doc = "Disks to take off."),
+    API_PARAM(DiskArgs, force, API_BOOLEAN, .optional = true,
+              .doc = "Delete their volumes; else they stay as unused disks."),
+    { 0 },
+};
+
+/* The same as `set --delete`: one way to take a disk off. */
+static JsonNode *
+unlink_run(ApiCall *call, const void *data, GError **error)
+{
+    const DiskArgs *args = data;
+    g_autofree char *path = g_strdup_printf("/nodes/%s/qemu/%u/config", call->node, args->vmid);
+    g_autofree char *list = g_strjoinv(",", args->idlist);
+    g_autoptr(JsonObject) parameters = json_object_new();
+
+    for (int i = 0; args->idlist[i] != NULL; i++) {
+        g_autoptr(GError) bad = NULL;
+        if (!check_disk_name("idlist", args->idlist[i], &bad)) {
+            api_blame(error, "idlist", "%s", bad->message);
+            return NULL;
+        }
+    }
+    json_object_set_string_member(parameters, "delete", list);
+    if (args->force) {
+        json_object_set_int_member(parameters, "force", 1);
+    }
+    return api_on_node(call, call->node, API_PUT, path, parameters, error);
+}
+
+const ApiMethod api_qemu_unlink = {
+    .verb = API_PUT,
+    .path = "/nodes/{node}/qemu/{vmid}/unlink",
+    .doc = "Take disks off a guest, or delete them.",
+    .params = unlink_params,
+    .returns = API_NULL,
+    .access = "perm(/vms/{vmid}, VM.Config.Disk)",
+    .on_node = "node",
+    .as_root = true,
+    .needs_quorum = true,
+    .run = unlink_run,
+};
+
+/* ------------------------------------------------------------------ rescan */
+
+static const ApiParam rescan_params[] = {
+    API_PARAM(DiskArgs, target_vmid, API_VMID, API_NAME("vmid"), .optional = true,
+              .doc = "Only this guest."),
+    API_PARAM(DiskArgs, dryrun, API_BOOLEAN, .optional = true, .def = "0",
+              .doc = "Say it, change nothing."),
+    { 0 },
+};
+
+static JsonNode *
+rescan_run(ApiCall *call, const void *data, GError **error)
+{
+    const DiskArgs *args = data;
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(GArray) vmids =
+        cfs != NULL && (args->target_vmid == 0 || qemu_check_exists(call, args->target_vmid, error))
+            ? guest_list(cfs, call->node, error)
+            : NULL;
+
+    for (guint i = 0; vmids != NULL && i < vmids->len; i++) {
+        uint32_t vmid = g_array_index(vmids, uint32_t, i);
+        GuestCall guest;
+        g_autoptr(GError) failed = NULL;
+
+        if ((args->target_vmid == 0 || args->target_vmid == vmid)
+            && qemu_guest_call(call, vmid, &guest, &failed)
+            && !guest_rescan(&guest, args->dryrun, &failed)) {
+            if (args->target_vmid != 0) {
+                g_propagate_error(error, g_steal_pointer(&failed));
+                return NULL;
+            }
+            api_warn(call, "VM %u: %s", vmid, failed->message);
+        }
+    }
+    return vmids != NULL ? q_json_node_null() : NULL;
+}
+
+const ApiMethod api_qemu_rescan = {
+    .name = "qm_disk_rescan",
+    .doc = "Correct the sizes of disks, and add forgotten images as unused disks.",
+    .params = rescan_params,
+    .returns = API_NULL,
+    .access = "root",
+    .needs_quorum = true,
+    .run = rescan_run,
+};
+
+const ApiMethod *const api_qemu_disk_methods[] = {
+    &api_qemu_resize, &api_qemu_move_disk, &api_qemu_unlink, &api_qemu_rescan, NULL,
+};

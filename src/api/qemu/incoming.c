@@ -1,0 +1,243 @@
+#include <string.h>
+#include "api/qemu/qemu_priv.h"
+#include "api/stream_network.h"
+#include "cluster/pki.h"
+#include "guest/migrate.h"
+
+/* What the source of a live migration asks of its target: whether it can come, a task that waits
+ * for it, and how that task is doing. For nodes among themselves. */
+
+typedef struct {
+    char *node;
+    uint32_t vmid;
+    char *id;
+    char *source;
+    char *machine;
+    char *nets_mtu;
+    bool kvm;
+    bool paused;
+    bool postcopy;
+    char *generation;
+    char *migration_network;
+    char *volumes;
+} IncomingArgs;
+
+#define PARAM_SOURCE                                                                               \
+    API_PARAM(IncomingArgs, source, API_NODE, .optional = true, .doc = "Where the guest is.")
+#define PARAM_MACHINE                                                                              \
+    API_PARAM(IncomingArgs, machine, API_STRING, .optional = true,                                 \
+              .doc = "Machine type that it runs with.")
+#define PARAM_KVM                                                                                  \
+    API_PARAM(IncomingArgs, kvm, API_BOOLEAN, .optional = true, .def = "0",                        \
+              .doc = "It runs with KVM.")
+#define PARAM_NETS_MTU                                                                             \
+    API_PARAM(IncomingArgs, nets_mtu, API_STRING, API_NAME("nets-host-mtu"), .optional = true,     \
+              .doc = "The MTU that its cards were told: net0=9000,net1=0.")
+
+/* ------------------------------------------------------------------ addresses */
+
+static char *
+member_address(CfsClient *cfs, const char *node)
+{
+    g_autoptr(JsonObject) members = cfs_client_call(cfs, "members", NULL, CFS_TIMEOUT_MS, NULL);
+    JsonObject *list = members != NULL ? q_json_object(members, "nodelist") : NULL;
+    JsonObject *member = list != NULL ? q_json_object(list, node) : NULL;
+
+    return g_strdup(member != NULL ? q_json_string(member, "ip", "") : "");
+}
+
+/* ------------------------------------------------------------------ the look */
+
+static const ApiParam state_params[] = {
+    QEMU_PARAM_NODE(IncomingArgs),
+    QEMU_PARAM_VMID(IncomingArgs),
+    PARAM_SOURCE,
+    PARAM_MACHINE,
+    PARAM_KVM,
+    PARAM_NETS_MTU,
+    { 0 },
+};
+
+/* The generation under which this node answers for guests; "0.0" if it does not now. */
+static char *
+own_generation(CfsClient *cfs)
+{
+    g_autofree char *name = g_strdup_printf("ha_agent_%s_lock", cfs_client_node(cfs));
+    g_autoptr(CfsLease) lease = cfs_lease_get(cfs, name, NULL);
+    bool ours = lease != NULL && strcmp(lease->state, "held") == 0
+                && strcmp(lease->node, cfs_client_node(cfs)) == 0
+                && strcmp(lease->boot, cfs_client_boot(cfs)) == 0;
+
+    return cfs_generation_text(ours ? lease->generation : (CfsGeneration){ 0, 0 });
+}
+
+static JsonArray *
+reasons_json(CfsClient *cfs, const IncomingArgs *args)
+{
+    JsonArray *rows = json_array_new();
+    g_autoptr(GuestFile) file =
+        args->source != NULL ? guest_file_read(cfs, args->source, args->vmid, NULL) : NULL;
+
+    if (file != NULL) {
+        g_autoptr(GPtrArray) reasons = guest_migrate_obstacles_here(
+            file->config, args->machine, args->nets_mtu, args->kvm, args->machine != NULL);
+        for (guint i = 0; i < reasons->len; i++) {
+            json_array_add_string_element(rows, reasons->pdata[i]);
+        }
+    }
+    return rows;
+}
+
+static JsonNode *
+state_run(ApiCall *call, const void *data, GError **error)
+{
+    const IncomingArgs *args = data;
+    CfsClient *cfs = api_cfs(call, error);
+
+    if (cfs == NULL) {
+        return NULL;
+    }
+    JsonObject *answer = json_object_new();
+    g_autofree char *generation = own_generation(cfs);
+    JsonObject *task = guest_incoming_state(args->vmid);
+    json_object_set_string_member(answer, "boot", cfs_client_boot(cfs));
+    json_object_set_string_member(answer, "generation", generation);
+    /* Asked about itself: how its QEMU stands. Not else: a target's is busy with its task. */
+    if (g_strcmp0(args->source, call->node) == 0) {
+        json_object_set_object_member(answer, "outgoing", guest_outgoing_state(args->vmid));
+    } else {
+        json_object_set_array_member(answer, "reasons", reasons_json(cfs, args));
+    }
+    if (task != NULL) {
+        json_object_set_object_member(answer, "task", task);
+    }
+    return q_json_node_object(answer);
+}
+
+const ApiMethod api_qemu_incoming_state = {
+    .verb = API_GET,
+    .path = "/nodes/{node}/qemu/{vmid}/incoming",
+    .doc = "What a migration to this node needs to know (for the nodes themselves).",
+    .params = state_params,
+    .returns = API_OBJECT,
+    .access = "root",
+    .on_node = "node",
+    .as_root = true,
+    .run = state_run,
+};
+
+/* ------------------------------------------------------------------ the task */
+
+static const ApiParam incoming_params[] = {
+    QEMU_PARAM_NODE(IncomingArgs),
+    QEMU_PARAM_VMID(IncomingArgs),
+    API_PARAM(IncomingArgs, id, API_STRING, .doc = "Of the migration."),
+    API_PARAM(IncomingArgs, source, API_NODE, .doc = "Where the guest is."),
+    API_PARAM(IncomingArgs, machine, API_STRING, .doc = "Machine type that it runs with."),
+    PARAM_KVM,
+    PARAM_NETS_MTU,
+    API_PARAM(IncomingArgs, generation, API_STRING,
+              .doc = "Of this node's lease, 0.0: not under HA."),
+    API_PARAM(IncomingArgs, migration_network, API_STRING, .optional = true, .format = "CIDR",
+              .doc = "Network for the stream."),
+    API_PARAM(IncomingArgs, paused, API_BOOLEAN, .optional = true, .def = "0",
+              .doc = "It is paused, and stays so."),
+    API_PARAM(IncomingArgs, postcopy, API_BOOLEAN, .optional = true, .def = "0",
+              .doc = "It may come ahead of its memory."),
+    API_PARAM(IncomingArgs, volumes, API_STRING, .optional = true,
+              .doc = "What disks are called here: OLD=NEW OLD=NEW."),
+    { 0 },
+};
+
+typedef struct {
+    ApiCall *call;
+    const IncomingArgs *args;
+} Asker;
+
+static GuestSourceState
+ask_source(gpointer data)
+{
+    const Asker *asker = data;
+    g_autofree char *path =
+        g_strdup_printf("/nodes/%s/qemu/%u/incoming", asker->args->source, asker->args->vmid);
+    g_autoptr(JsonObject) parameters = json_object_new();
+
+    json_object_set_string_member(parameters, "source", asker->args->source);
+    g_autoptr(JsonNode) answer =
+        api_as_node(asker->call, asker->args->source, API_GET, path, parameters, NULL);
+    JsonObject *object =
+        answer != NULL && JSON_NODE_HOLDS_OBJECT(answer) ? json_node_get_object(answer) : NULL;
+    JsonObject *outgoing = object != NULL ? q_json_object(object, "outgoing") : NULL;
+
+    if (outgoing == NULL) {
+        return GUEST_SOURCE_UNKNOWN;
+    }
+    if (!q_json_bool(outgoing, "running", true) || q_json_bool(outgoing, "completed", false)) {
+        return GUEST_SOURCE_OVER;
+    }
+    return q_json_bool(outgoing, "broken", false) ? GUEST_SOURCE_BROKEN : GUEST_SOURCE_SENDS;
+}
+
+static bool
+receive(ApiCall *call, const IncomingArgs *args, GuestIncoming *incoming, GError **error)
+{
+    CfsClient *cfs = incoming->call.cfs;
+    g_autofree char *path = g_strdup_printf("nodes/%s/pve-ssl.pem", args->source);
+    g_autofree char *pem = cfs_read(cfs, path, NULL, NULL, error);
+    g_autofree char *dn = pem != NULL ? pki_distinguished_name(pem, error) : NULL;
+    g_autofree char *address = dn == NULL ? NULL
+                               : args->migration_network != NULL
+                                   ? stream_address_here(args->migration_network, error)
+                                   : member_address(cfs, call->node);
+
+    if (address == NULL) {
+        guest_incoming_refuse(incoming, error != NULL ? (*error)->message : "it has no address");
+        return false;
+    }
+    incoming->source_dn = dn;
+    incoming->address = address;
+    return guest_incoming(incoming, error);
+}
+
+static JsonNode *
+incoming_run(ApiCall *call, const void *data, GError **error)
+{
+    const IncomingArgs *args = data;
+    Asker asker = { call, args };
+    GuestIncoming incoming = {
+        .id = args->id,
+        .source = args->source,
+        .machine = args->machine,
+        .nets_mtu = args->nets_mtu,
+        .kvm = args->kvm,
+        .paused = args->paused,
+        .postcopy = args->postcopy,
+        .volumes = args->volumes,
+        .ask_source = ask_source,
+        .data = &asker,
+    };
+
+    if (!qemu_guest_call(call, args->vmid, &incoming.call, error)) {
+        return NULL;
+    }
+    if (!cfs_generation_parse(args->generation, &incoming.call.generation)) {
+        api_blame(error, "generation", "expected EPOCH.SEQUENCE");
+        return NULL;
+    }
+    return receive(call, args, &incoming, error) ? q_json_node_null() : NULL;
+}
+
+const ApiMethod api_qemu_incoming = {
+    .verb = API_POST,
+    .path = "/nodes/{node}/qemu/{vmid}/incoming",
+    .doc = "Wait for a guest that comes from another node (for the nodes themselves).",
+    .params = incoming_params,
+    .returns = API_UPID,
+    .task = "qmincoming",
+    .task_id = "vmid",
+    .access = "root",
+    .on_node = "node",
+    .as_root = true,
+    .needs_quorum = true,
+    .run = incoming_run,
+};

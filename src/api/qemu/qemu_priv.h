@@ -1,0 +1,128 @@
+#pragma once
+#include "api/qemu/methods.h"
+#include "guest/file.h"
+#include "guest/hold.h"
+#include "guest/lifecycle.h"
+#include "storage/storage.h"
+
+#define QEMU_LOCK_MS 10000
+
+#define QEMU_PARAM_NODE(Type) API_PARAM(Type, node, API_NODE, .doc = "Node that the guest is on.")
+#define QEMU_PARAM_VMID(Type) API_PARAM(Type, vmid, API_VMID, .doc = "Guest id.")
+#define QEMU_PARAM_SKIPLOCK(Type)                                                                  \
+    API_PARAM(Type, skiplock, API_BOOLEAN, .optional = true,                                       \
+              .doc = "Act in spite of `lock` (root@pam only).")
+
+/* The keys of guest/core/schema.c as parameters. */
+extern const ApiSplice qemu_keys;
+
+/** qemu_blame: as api_blame(); in a task, whose only answer is its last line, the message itself
+ *  names the key. Returns: always false. */
+bool qemu_blame(ApiCall *call, GError **error, const char *key, const char *why);
+
+/** qemu_vnc_password: of the guest's screen, for 40 s; VNC looks at its first 8 characters. */
+bool qemu_vnc_password(uint32_t vmid, const char *password, GError **error);
+
+/** qemu_check_section: what no key shows alone: the boot order, the balloon against the memory,
+ *  a volume in two drives.
+ * Only for keys in @changed: a file edited by hand can still be changed elsewhere. */
+bool qemu_check_section(ApiCall *call, const GuestSection *section, GHashTable *changed,
+                        GError **error);
+
+/** qemu_check_value: what can be told of a drive before anything is made: storage, image, size. */
+bool qemu_check_value(ApiCall *call, StorageSet *set, const char *key, const char *value,
+                      GError **error);
+
+/** qemu_check_storage: is there such a storage (nullable)? Else blames parameter "storage". */
+bool qemu_check_storage(ApiCall *call, const char *storage, GError **error);
+
+/** qemu_check_skiplock: Errors: DENIED "Only root may use this option." */
+bool qemu_check_skiplock(ApiCall *call, bool skiplock, GError **error);
+
+/** qemu_check_key: may the caller set or delete @key of guest @vmid? @value NULL: delete.
+ *  @pool (nullable): that the guest is being made in: rights on it are rights on the guest
+ *  @present (nullable): what is there now */
+bool qemu_check_key(ApiCall *call, uint32_t vmid, const char *pool, const char *key,
+                    const char *value, const char *present, GError **error);
+
+/** qemu_check_network: may the caller use the bridge that @value (nullable) of a `netN` names? */
+bool qemu_check_network(ApiCall *call, const char *value, GError **error);
+
+/** qemu_uses_host_device: whether @value of @key gives a guest a device of the host itself: that is
+ *  root's to give; what is made of software, or mapped by an administrator, is not. */
+bool qemu_uses_host_device(const char *key, const char *value);
+
+/** qemu_named_volumes: (transfer full) (element-type utf8): volumes, paths and words in place of
+ *  them ("none") that @value (nullable) of @key names, also as a source to copy */
+GPtrArray *qemu_named_volumes(const char *key, const char *value);
+
+/** qemu_volume_owner: the guest whose image @volume is by its name, on any kind of storage; 0: none
+ *  or not known */
+uint32_t qemu_volume_owner(const char *volume);
+
+/**
+ * qemu_prepare_value: what is written for what a user gave: makes disks, MAC addresses, ids, puts
+ * tags in order. @made: volumes made are added. Returns: (transfer full); NULL with an error that
+ * blames @key
+ */
+char *qemu_prepare_value(ApiCall *call, StorageSet *set, uint32_t vmid, const char *key,
+                         const char *value, GPtrArray *made, GError **error);
+
+/** qemu_imports: whether a value of @keys copies an image from elsewhere: that is done in the
+ * guest's gate (guest/hold.h), which a daemon cannot enter. */
+bool qemu_imports(GHashTable *keys);
+
+/** qemu_check_pool: may the caller put guests into @pool (nullable)? */
+bool qemu_check_pool(ApiCall *call, const char *pool, GError **error);
+void qemu_set_pool(ApiCall *call, uint32_t vmid, const char *pool); /* NULL: out; failure warns */
+
+/** qemu_take_cdrom: the old option `cdrom` as the key that it means, `ide2`; and "none" alone as an
+ * empty CD drive */
+void qemu_take_cdrom(GHashTable *keys, const char *cdrom);
+
+/** qemu_hash_password: (transfer full): as a guest of @ostype (nullable) is told of it */
+char *qemu_hash_password(const char *password, const char *ostype);
+
+char *qemu_new_mac(ApiCall *call); /* (transfer full): by `mac_prefix` of datacenter.cfg */
+
+/** qemu_update_cloudinit: the guest's cloud-init image, made anew and put into its drive. Takes the
+ *  guest's lock; waits for a worker if called in a daemon. */
+bool qemu_update_cloudinit(ApiCall *call, uint32_t vmid, GError **error);
+
+/** qemu_claim_disks: GuestCall's claim: what was replicated to this node is the guest's now. */
+bool qemu_claim_disks(const GuestCall *call, GError **error);
+
+/** qemu_guest_call: for guest/lifecycle.h, logging to the task. */
+bool qemu_guest_call(ApiCall *call, uint32_t vmid, GuestCall *guest, GError **error);
+
+/** qemu_check_exists: an early, clear refusal. */
+bool qemu_check_exists(ApiCall *call, uint32_t vmid, GError **error);
+
+/** qemu_config_json: the keys of @section as an answer: numbers where the key is one. */
+JsonObject *qemu_config_json(const GuestSection *section);
+
+/** QemuNodeFunc: @reasons: (element-type utf8): why the guest cannot go to @node; none: it can */
+typedef void (*QemuNodeFunc)(const char *node, GPtrArray *reasons, gpointer data);
+
+/** qemu_look_at_nodes: calls @each for every other node, or @only for that one. @pairs: (nullable):
+ *  as `targetstorage`. @force: as of a migration */
+bool qemu_look_at_nodes(ApiCall *call, const GuestFile *file, const char *only, const char *pairs,
+                        bool force, QemuNodeFunc each, gpointer data, GError **error);
+
+/** qemu_check_target: is there such a node, and does it answer, if @is_online? Blames `target`. */
+bool qemu_check_target(ApiCall *call, const char *target, bool is_online, GError **error);
+
+char *qemu_node_address(CfsClient *cfs, const char *node); /* (transfer full) (nullable) */
+
+/** qemu_migration_limit: @asked: KiB/s, -1: nothing. Returns: what holds, as api_bandwidth() */
+int64_t qemu_migration_limit(ApiCall *call, CfsClient *cfs, uint32_t vmid, int64_t asked);
+
+/**
+ * qemu_migrate_guest: moves the guest of @guest (generation set if it is under HA) to @target, live
+ * if it runs. @force: devices of this node are no obstacle for a stopped one. @bwlimit in KiB/s,
+ * 0: none, -1: as it is set; @network (nullable): CIDR. @postcopy: allowed; datacenter.cfg may do
+ * so, too.
+ */
+bool qemu_migrate_guest(ApiCall *call, const GuestCall *guest, const char *target, bool online,
+                        bool force, int64_t bwlimit, const char *network, const char *targetstorage,
+                        bool postcopy, GError **error);

@@ -1,0 +1,371 @@
+#include <string.h>
+#include "api/index.h"
+#include "api/qemu/qemu_priv.h"
+#include "guest/core/snapshot.h"
+#include "guest/snapshot.h"
+#include "replication/claim.h"
+#include "replication/files.h"
+#include "replication/points.h"
+
+#define SNAPSHOT "/nodes/{node}/qemu/{vmid}/snapshot"
+
+enum { COPY_WAIT_MS = 20000 }; /* for a run of replication to end */
+
+typedef struct {
+    char *node;
+    uint32_t vmid;
+    char *snapname;
+    char *description;
+    bool vmstate;
+    bool force;
+    bool start;
+} SnapshotArgs;
+
+#define PARAM_NAME                                                                                 \
+    API_PARAM(SnapshotArgs, snapname, API_STRING, .max_length = 40, .format = "pve-configid",      \
+              .doc = "Name of the snapshot.")
+#define PARAM_DESCRIPTION                                                                          \
+    API_PARAM(SnapshotArgs, description, API_STRING, .optional = true, .doc = "Text for people.")
+
+/* ------------------------------------------------------------------ list */
+
+static const ApiParam list_params[] = { QEMU_PARAM_NODE(SnapshotArgs),
+                                        QEMU_PARAM_VMID(SnapshotArgs),
+                                        { 0 } };
+
+static const ApiColumn list_columns[] = {
+    { "name", API_STRING, .doc = "Name; `current` is the present state." },
+    { "description", API_STRING, .optional = true, .doc = "Text for people." },
+    { "snaptime", API_INTEGER, .optional = true, .doc = "When.", .renderer = "timestamp" },
+    { "vmstate", API_INTEGER, .optional = true, .doc = "1: with memory." },
+    { "parent", API_STRING, .optional = true, .doc = "Snapshot that it comes from." },
+    { 0 },
+};
+
+static JsonObject *
+describe_snapshot(const GuestConfig *config, const char *name)
+{
+    const GuestSection *section = guest_config_snapshot(config, name);
+    const char *parent = guest_get(section, "parent");
+    const char *state = guest_get(section, "snapstate");
+    const char *text = guest_get(section, "description");
+    JsonObject *row = json_object_new();
+
+    json_object_set_string_member(row, "name", name);
+    json_object_set_string_member(row, "description", text != NULL ? text : "");
+    json_object_set_int_member(row, "snaptime", guest_get_int(section, "snaptime", 0));
+    json_object_set_int_member(row, "vmstate", guest_get(section, "vmstate") != NULL);
+    if (parent != NULL) {
+        json_object_set_string_member(row, "parent", parent);
+    }
+    if (state != NULL) {
+        json_object_set_string_member(row, "snapstate", state);
+    }
+    return row;
+}
+
+static JsonNode *
+list_run(ApiCall *call, const void *data, GError **error)
+{
+    const SnapshotArgs *args = data;
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(GuestFile) file = cfs != NULL ? guest_file_read(cfs, NULL, args->vmid, error) : NULL;
+    if (file == NULL) {
+        return NULL;
+    }
+    g_autoptr(GPtrArray) names = guest_config_snapshots(file->config);
+    const char *parent = guest_get(guest_config_main(file->config), "parent");
+    JsonArray *rows = json_array_new();
+
+    for (guint i = 0; i < names->len; i++) {
+        json_array_add_object_element(rows, describe_snapshot(file->config, names->pdata[i]));
+    }
+    JsonObject *current = json_object_new();
+    json_object_set_string_member(current, "name", "current");
+    json_object_set_string_member(current, "description", "You are here!");
+    json_object_set_string_member(current, "digest", file->digest);
+    json_object_set_int_member(current, "running", guest_running(args->vmid));
+    if (parent != NULL) {
+        json_object_set_string_member(current, "parent", parent);
+    }
+    json_array_add_object_element(rows, current);
+    return q_json_node_array(rows);
+}
+
+const ApiMethod api_qemu_snapshots = {
+    .verb = API_GET,
+    .path = SNAPSHOT,
+    .doc = "Snapshots of a guest.",
+    .params = list_params,
+    .returns = API_ROWS,
+    .columns = list_columns,
+    .access = "perm(/vms/{vmid}, VM.Audit)",
+    .on_node = "node",
+    .as_root = true,
+    .run = list_run,
+};
+
+/* ------------------------------------------------------------------ take, delete, go back */
+
+static const ApiParam take_params[] = {
+    QEMU_PARAM_NODE(SnapshotArgs),
+    QEMU_PARAM_VMID(SnapshotArgs),
+    PARAM_NAME,
+    PARAM_DESCRIPTION,
+    API_PARAM(SnapshotArgs, vmstate, API_BOOLEAN, .optional = true, .doc = "With memory."),
+    { 0 },
+};
+
+static bool
+take_prepare(ApiCall *call, const void *data, GError **error)
+{
+    const SnapshotArgs *args = data;
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(GuestFile) file = cfs != NULL ? guest_file_read(cfs, NULL, args->vmid, error) : NULL;
+    g_autoptr(GError) bad = NULL;
+
+    if (file == NULL || !guest_file_check_lock(file, false, error)) {
+        return false;
+    }
+    if (guest_snapshot_begin(file->config, args->snapname, NULL, 0, &bad) == NULL) {
+        return bad->code == Q_ERROR_INVALID
+                   ? api_blame(error, "snapname", "%s", bad->message)
+                   : (g_propagate_error(error, g_steal_pointer(&bad)), false);
+    }
+    return true;
+}
+
+static JsonNode *
+take_run(ApiCall *call, const void *data, GError **error)
+{
+    const SnapshotArgs *args = data;
+    GuestCall guest;
+
+    if (!qemu_guest_call(call, args->vmid, &guest, error)
+        || !replica_settle_own(guest.cfs, guest.vmid, error)
+        || !guest_snapshot(&guest, args->snapname, args->description, args->vmstate, error)) {
+        return NULL;
+    }
+    points_warn_staying(guest.cfs, guest.vmid, api_say, call);
+    return q_json_node_null();
+}
+
+const ApiMethod api_qemu_snapshot = {
+    .verb = API_POST,
+    .path = SNAPSHOT,
+    .doc = "Take a snapshot of a guest.",
+    .params = take_params,
+    .returns = API_UPID,
+    .task = "qmsnapshot",
+    .task_id = "vmid",
+    .access = "perm(/vms/{vmid}, VM.Snapshot)",
+    .on_node = "node",
+    .as_root = true,
+    .needs_quorum = true,
+    .prepare = take_prepare,
+    .run = take_run,
+};
+
+static bool
+exists_prepare(ApiCall *call, const void *data, GError **error)
+{
+    const SnapshotArgs *args = data;
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(GuestFile) file = cfs != NULL ? guest_file_read(cfs, NULL, args->vmid, error) : NULL;
+
+    return file != NULL
+           && (guest_config_snapshot(file->config, args->snapname) != NULL
+               || api_status(error, Q_ERROR_NOT_FOUND, 500, "snapshot '%s' does not exist",
+                             args->snapname));
+}
+
+/* No snapshot goes while it is sent, and no copy is made of disks that are half rolled back. */
+static bool
+hold_copies(const GuestCall *guest, QFileLock **lock, GError **error)
+{
+    return (!replication_has_jobs(guest->cfs, guest->vmid)
+            || (*lock = guest_lock_moving(guest->vmid, COPY_WAIT_MS, error)) != NULL)
+           && replica_settle_own(guest->cfs, guest->vmid, error);
+}
+
+static const ApiParam delete_params[] = {
+    QEMU_PARAM_NODE(SnapshotArgs),
+    QEMU_PARAM_VMID(SnapshotArgs),
+    PARAM_NAME,
+    API_PARAM(SnapshotArgs, force, API_BOOLEAN, .optional = true,
+              .doc = "Out of the configuration also if a disk's snapshot cannot be removed."),
+    { 0 },
+};
+
+static JsonNode *
+delete_run(ApiCall *call, const void *data, GError **error)
+{
+    const SnapshotArgs *args = data;
+    GuestCall guest;
+    g_autoptr(QFileLock) lock = NULL;
+
+    return qemu_guest_call(call, args->vmid, &guest, error)
+                   && (args->force || hold_copies(&guest, &lock, error))
+                   && guest_snapshot_delete(&guest, args->snapname, args->force, error)
+               ? q_json_node_null()
+               : NULL;
+}
+
+const ApiMethod api_qemu_snapshot_delete = {
+    .verb = API_DELETE,
+    .path = SNAPSHOT "/{snapname}",
+    .doc = "Delete a snapshot.",
+    .params = delete_params,
+    .returns = API_UPID,
+    .task = "qmdelsnapshot",
+    .task_id = "vmid",
+    .access = "perm(/vms/{vmid}, VM.Snapshot)",
+    .on_node = "node",
+    .as_root = true,
+    .needs_quorum = true,
+    .prepare = exists_prepare,
+    .run = delete_run,
+};
+
+static const ApiParam rollback_params[] = {
+    QEMU_PARAM_NODE(SnapshotArgs),
+    QEMU_PARAM_VMID(SnapshotArgs),
+    PARAM_NAME,
+    API_PARAM(SnapshotArgs, start, API_BOOLEAN, .optional = true, .def = "0",
+              .doc = "Start the guest afterwards; one with memory runs on in any case."),
+    { 0 },
+};
+
+static JsonNode *
+rollback_run(ApiCall *call, const void *data, GError **error)
+{
+    const SnapshotArgs *args = data;
+    GuestCall guest;
+    g_autoptr(QFileLock) lock = NULL;
+
+    /* Disks that still count as a copy would be in doubt afterwards: not as a run has left them. */
+    return qemu_guest_call(call, args->vmid, &guest, error) && hold_copies(&guest, &lock, error)
+                   && (guest_running(guest.vmid) || qemu_claim_disks(&guest, error))
+                   && guest_rollback(&guest, args->snapname, args->start, error)
+               ? q_json_node_null()
+               : NULL;
+}
+
+const ApiMethod api_qemu_rollback = {
+    .verb = API_POST,
+    .path = SNAPSHOT "/{snapname}/rollback",
+    .doc = "Take a guest back to a snapshot; what it has written since is lost.",
+    .params = rollback_params,
+    .returns = API_UPID,
+    .task = "qmrollback",
+    .task_id = "vmid",
+    .access = "any(/vms/{vmid}, VM.Snapshot, VM.Snapshot.Rollback)",
+    .on_node = "node",
+    .as_root = true,
+    .needs_quorum = true,
+    .prepare = exists_prepare,
+    .run = rollback_run,
+};
+
+/* ------------------------------------------------------------------ one snapshot */
+
+static const ApiParam one_params[] = {
+    QEMU_PARAM_NODE(SnapshotArgs), QEMU_PARAM_VMID(SnapshotArgs), PARAM_NAME, { 0 }
+};
+
+static JsonNode *
+index_run(ApiCall *call, const void *data, GError **error)
+{
+    return api_children(call->method->path, "cmd");
+}
+
+static const ApiMethod snapshot_index = {
+    .verb = API_GET,
+    .path = SNAPSHOT "/{snapname}",
+    .doc = "What is below.",
+    .params = one_params,
+    .returns = API_ROWS,
+    .access = "all",
+    .run = index_run,
+};
+
+static JsonNode *
+config_run(ApiCall *call, const void *data, GError **error)
+{
+    const SnapshotArgs *args = data;
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(GuestFile) file = cfs != NULL ? guest_file_read(cfs, NULL, args->vmid, error) : NULL;
+    const GuestSection *section =
+        file != NULL ? guest_config_snapshot(file->config, args->snapname) : NULL;
+
+    if (file != NULL && section == NULL) {
+        api_status(error, Q_ERROR_NOT_FOUND, 500, "snapshot '%s' does not exist", args->snapname);
+    }
+    return section != NULL ? q_json_node_object(qemu_config_json(section)) : NULL;
+}
+
+static const ApiMethod snapshot_config = {
+    .verb = API_GET,
+    .path = SNAPSHOT "/{snapname}/config",
+    .doc = "Configuration of a guest as it was.",
+    .params = one_params,
+    .returns = API_OBJECT,
+    .access = "any(/vms/{vmid}, VM.Snapshot, VM.Snapshot.Rollback, VM.Audit)",
+    .on_node = "node",
+    .as_root = true,
+    .run = config_run,
+};
+
+static const ApiParam text_params[] = {
+    QEMU_PARAM_NODE(SnapshotArgs),
+    QEMU_PARAM_VMID(SnapshotArgs),
+    PARAM_NAME,
+    PARAM_DESCRIPTION,
+    { 0 },
+};
+
+static JsonNode *
+text_run(ApiCall *call, const void *data, GError **error)
+{
+    const SnapshotArgs *args = data;
+    GuestCall guest;
+    g_autoptr(QFileLock) lock = guest_lock_file(args->vmid, QEMU_LOCK_MS, api_say, call, error);
+    g_autoptr(GuestFile) file = lock != NULL && qemu_guest_call(call, args->vmid, &guest, error)
+                                    ? guest_file_read(guest.cfs, NULL, args->vmid, error)
+                                    : NULL;
+
+    if (file == NULL || !guest_file_check_lock(file, false, error)) {
+        return NULL;
+    }
+    GuestSection *section = guest_config_snapshot(file->config, args->snapname);
+    if (section == NULL) {
+        api_status(error, Q_ERROR_NOT_FOUND, 500, "snapshot '%s' does not exist", args->snapname);
+        return NULL;
+    }
+    guest_set(section, "description", args->description);
+    return guest_file_write(guest.cfs, file, error) ? q_json_node_null() : NULL;
+}
+
+static const ApiMethod snapshot_text = {
+    .verb = API_PUT,
+    .path = SNAPSHOT "/{snapname}/config",
+    .doc = "Change a snapshot's description.",
+    .params = text_params,
+    .returns = API_NULL,
+    .access = "perm(/vms/{vmid}, VM.Snapshot)",
+    .on_node = "node",
+    .as_root = true,
+    .needs_quorum = true,
+    .run = text_run,
+};
+
+const ApiMethod *const api_qemu_snapshot_methods[] = {
+    &api_qemu_snapshots,
+    &api_qemu_snapshot,
+    &api_qemu_snapshot_delete,
+    &api_qemu_rollback,
+    &snapshot_index,
+    &snapshot_config,
+    &snapshot_text,
+    NULL,
+};

@@ -1,0 +1,399 @@
+#include <string.h>
+#include "api/ha/ha_priv.h"
+#include "api/index.h"
+#include "api/replication/methods.h"
+#include "guest/file.h"
+#include "replication/core/plan.h"
+#include "replication/capture.h"
+#include "replication/files.h"
+#include "sys/clock.h"
+
+/* How the jobs of the guests on a node are doing: /nodes/{node}/replication. */
+
+typedef struct {
+    char *node;
+    char *id;
+    uint32_t guest;
+    int64_t start, limit;
+} NodeArgs;
+
+#define PARAM_NODE API_PARAM(NodeArgs, node, API_NODE, .doc = "Node that has the guest.")
+#define PARAM_ID                                                                                   \
+    API_PARAM(NodeArgs, id, API_TEXT, .format = "pve-replication-job-id", .doc = "Job.")
+
+enum { LOG_MAX_BYTES = 16 * 1024 * 1024 };
+
+static bool
+may(ApiCall *call, const ReplicationJob *job, const char *privilege)
+{
+    g_autofree char *path = g_strdup_printf("/vms/%u", job->vmid);
+
+    return api_may(call, path, privilege);
+}
+
+static void
+put_text(JsonObject *row, const char *name, const char *value)
+{
+    if (value != NULL) {
+        json_object_set_string_member(row, name, value);
+    }
+}
+
+static void
+put_settings(JsonObject *row, const ReplicationJob *job)
+{
+    json_object_set_string_member(row, "id", job->id);
+    json_object_set_int_member(row, "guest", job->vmid);
+    json_object_set_int_member(row, "jobnum", job->number);
+    json_object_set_string_member(row, "type", "local");
+    json_object_set_string_member(row, "vmtype", "qemu");
+    json_object_set_string_member(row, "target", job->target);
+    json_object_set_string_member(row, "schedule", job->schedule);
+    put_text(row, "source", job->source);
+    put_text(row, "comment", job->comment);
+    put_text(row, "remove_job", job->remove_job);
+    if (job->rate_mb_s > 0) {
+        json_object_set_double_member(row, "rate", job->rate_mb_s);
+    }
+    if (job->disabled) {
+        json_object_set_int_member(row, "disable", 1);
+    }
+}
+
+/* What a loss of this node now would cost, beside the seconds. */
+static void
+put_lag(CfsClient *cfs, const ReplicationJob *job, const ReplicationState *state, JsonObject *row)
+{
+    g_autoptr(GuestFile) file =
+        state->generation != NULL ? guest_file_read(cfs, NULL, job->vmid, NULL) : NULL;
+    g_autoptr(StorageSet) set = file != NULL ? storage_set_read(cfs, NULL) : NULL;
+    uint64_t bytes = 0;
+
+    if (file != NULL
+        && replication_capture_lag(job->vmid, set, guest_config_main(file->config), job->id,
+                                   state->generation, &bytes)) {
+        json_object_set_int_member(row, "lag", (int64_t)bytes);
+    }
+}
+
+static JsonObject *
+status_json(CfsClient *cfs, const ReplicationJob *job, bool target_online)
+{
+    g_auto(ReplicationState) state = { 0 };
+    g_autoptr(GTimeZone) zone = g_time_zone_new_local();
+    JsonObject *row = json_object_new();
+    int64_t now_s = q_clock_wall_s();
+
+    replication_read_state(job->id, &state);
+    bool running = replication_is_running(&state);
+    put_settings(row, job);
+    json_object_set_int_member(
+        row, "next_sync", job->disabled ? 0 : replication_next(job, &state, target_online, zone));
+    json_object_set_int_member(row, "last_sync", state.last_sync_s);
+    json_object_set_int_member(row, "last_try", state.last_try_s);
+    json_object_set_int_member(row, "fail_count", state.fail_count);
+    put_text(row, "error", state.error);
+    put_text(row, "method", state.method);
+    json_object_set_string_member(row, "state",
+                                  running                 ? "syncing"
+                                  : state.error != NULL   ? "error"
+                                  : state.last_sync_s > 0 ? "ok"
+                                                          : "pending");
+    json_object_set_int_member(row, "seq", state.seq);
+    int64_t copied_s = state.last_sync_s > 0 ? state.last_sync_s : now_s;
+    int64_t max_loss_s = replication_max_loss_s(job->schedule, copied_s, zone);
+    if (max_loss_s >= 0) {
+        json_object_set_int_member(row, "max_loss", max_loss_s);
+    }
+    if (state.last_sync_s > 0) {
+        json_object_set_double_member(row, "duration", state.duration_s);
+        json_object_set_int_member(row, "age", MAX(now_s - state.last_sync_s, 0));
+        json_object_set_int_member(row, "sent", (int64_t)state.sent_bytes);
+        json_object_set_int_member(row, "changed", (int64_t)state.changed_bytes);
+        json_object_set_int_member(row, "frozen", state.frozen_ms);
+    }
+    if (running) {
+        json_object_set_int_member(row, "pid", state.pid);
+    } else {
+        put_lag(cfs, job, &state, row);
+    }
+    return row;
+}
+
+/* ------------------------------------------------------------------ all of a node */
+
+static JsonNode *
+status_run(ApiCall *call, const void *data, GError **error)
+{
+    const NodeArgs *args = data;
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(GPtrArray) jobs = cfs != NULL ? replication_read_jobs(cfs, error) : NULL;
+    g_autoptr(GHashTable) online = NULL;
+    g_autoptr(GPtrArray) nodes = jobs != NULL ? ha_cluster_nodes(call, cfs, &online, error) : NULL;
+
+    if (nodes == NULL) {
+        return NULL;
+    }
+    g_autoptr(GArray) here = guest_list(cfs, call->node, error);
+    if (here == NULL) {
+        return NULL;
+    }
+    JsonArray *rows = json_array_new();
+    for (guint i = 0; i < jobs->len; i++) {
+        const ReplicationJob *job = jobs->pdata[i];
+        bool ours = false;
+        for (guint n = 0; n < here->len; n++) {
+            ours = ours || g_array_index(here, uint32_t, n) == job->vmid;
+        }
+        if (ours && (args->guest == 0 || args->guest == job->vmid) && may(call, job, "VM.Audit")) {
+            json_array_add_object_element(
+                rows, status_json(cfs, job, g_hash_table_contains(online, job->target)));
+        }
+    }
+    return q_json_node_array(rows);
+}
+
+static const ApiParam status_params[] = {
+    PARAM_NODE,
+    API_PARAM(NodeArgs, guest, API_VMID, .optional = true, .doc = "Of this guest alone."),
+    { 0 },
+};
+
+#define STATUS_COLUMNS                                                                             \
+    { "id", API_STRING, .doc = "Job." }, { "guest", API_INTEGER, .doc = "Guest id." },             \
+        { "target", API_STRING, .doc = "Node that gets the copy." },                               \
+        { "state", API_STRING, .doc = "ok, syncing, error, pending." },                            \
+        { "last_sync", API_INTEGER, .renderer = "timestamp",                                       \
+          .doc = "Start of the last good run; the copy is as the guest was then." },               \
+        { "last_try", API_INTEGER, .renderer = "timestamp", .doc = "Start of the last run." },     \
+        { "next_sync", API_INTEGER, .renderer = "timestamp",                                       \
+          .doc = "Next run; 1: as soon as possible, 0: none, or when the target is back." },       \
+        { "duration", API_NUMBER, .optional = true, .doc = "Of the last good run, in s." },        \
+        { "age", API_INTEGER, .optional = true, .renderer = "duration",                            \
+          .doc = "Of the copy, in s: so much would be lost." },                                    \
+        { "lag", API_INTEGER, .optional = true, .renderer = "bytes",                               \
+          .doc = "What the running guest has changed since, if that is known." },                  \
+        { "max_loss", API_INTEGER, .renderer = "duration",                                         \
+          .doc = "Age at which the copy is late, in s." },                                         \
+        { "sent", API_INTEGER, .optional = true, .renderer = "bytes",                              \
+          .doc = "By the last good run." },                                                        \
+        { "changed", API_INTEGER, .optional = true, .renderer = "bytes",                           \
+          .doc = "What the guest had changed since the run before." },                             \
+        { "frozen", API_INTEGER, .optional = true,                                                 \
+          .doc = "The guest stood still for it, in ms." },                                         \
+        { "method", API_STRING, .optional = true,                                                  \
+          .doc = "increment, compare, full or unchanged." },                                       \
+        { "seq", API_INTEGER, .doc = "Number of the newest copy." },                               \
+        { "fail_count", API_INTEGER, .doc = "Runs that failed since the last good one." },         \
+        { "error", API_STRING, .optional = true, .doc = "Why the last run failed." },              \
+        { "pid", API_INTEGER, .optional = true, .doc = "Of the run under way." },                  \
+    {                                                                                              \
+        0                                                                                          \
+    }
+
+static const ApiColumn status_columns[] = { STATUS_COLUMNS };
+
+const ApiMethod api_replication_status = {
+    .verb = API_GET,
+    .path = "/nodes/{node}/replication",
+    .doc = "How the replication of the guests on a node is doing.",
+    .params = status_params,
+    .returns = API_ROWS,
+    .columns = status_columns,
+    .access = "all+",
+    .on_node = "node",
+    .as_root = true,
+    .run = status_run,
+};
+
+/* ------------------------------------------------------------------ one job */
+
+static ReplicationJob *
+find_job(ApiCall *call, GPtrArray *jobs, const char *given, const char *privilege, GError **error)
+{
+    g_autofree char *id = replication_id_parse(given, NULL, NULL);
+    ReplicationJob *job = id != NULL ? replication_jobs_find(jobs, id) : NULL;
+
+    if (job == NULL) {
+        q_set_error(error, Q_ERROR_NOT_FOUND, "no such job '%s'", given);
+        return NULL;
+    }
+    if (!may(call, job, privilege)) {
+        q_set_error(error, Q_ERROR_DENIED, "Permission check failed (/vms/%u, %s)", job->vmid,
+                    privilege);
+        return NULL;
+    }
+    return job;
+}
+
+static const ApiParam job_params[] = { PARAM_NODE, PARAM_ID, { 0 } };
+
+static JsonNode *
+job_run(ApiCall *call, const void *data, GError **error)
+{
+    return api_children("/nodes/{node}/replication/{id}", "name");
+}
+
+const ApiMethod api_replication_job = {
+    .verb = API_GET,
+    .path = "/nodes/{node}/replication/{id}",
+    .doc = "What there is to know about a job.",
+    .params = job_params,
+    .returns = API_ROWS,
+    .access = "all",
+    .run = job_run,
+};
+
+static JsonNode *
+job_status_run(ApiCall *call, const void *data, GError **error)
+{
+    const NodeArgs *args = data;
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(GPtrArray) jobs = cfs != NULL ? replication_read_jobs(cfs, error) : NULL;
+    g_autoptr(GHashTable) online = NULL;
+    g_autoptr(GPtrArray) nodes = jobs != NULL ? ha_cluster_nodes(call, cfs, &online, error) : NULL;
+    ReplicationJob *job = nodes != NULL ? find_job(call, jobs, args->id, "VM.Audit", error) : NULL;
+
+    return job != NULL ? q_json_node_object(
+               status_json(cfs, job, g_hash_table_contains(online, job->target)))
+                       : NULL;
+}
+
+const ApiMethod api_replication_job_status = {
+    .verb = API_GET,
+    .path = "/nodes/{node}/replication/{id}/status",
+    .doc = "How a job is doing.",
+    .params = job_params,
+    .returns = API_OBJECT,
+    .columns = status_columns,
+    .access = "all+",
+    .on_node = "node",
+    .as_root = true,
+    .run = job_status_run,
+};
+
+/* ------------------------------------------------------------------ its log */
+
+static JsonArray *
+log_rows(char **lines, int64_t start, int64_t limit)
+{
+    JsonArray *rows = json_array_new();
+    int64_t count = (int64_t)g_strv_length(lines);
+
+    for (int64_t i = start; i < count && i < start + limit; i++) {
+        JsonObject *row = json_object_new();
+        json_object_set_int_member(row, "n", i + 1);
+        json_object_set_string_member(row, "t", lines[i]);
+        json_array_add_object_element(rows, row);
+    }
+    return rows;
+}
+
+static JsonNode *
+log_run(ApiCall *call, const void *data, GError **error)
+{
+    const NodeArgs *args = data;
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(GPtrArray) jobs = cfs != NULL ? replication_read_jobs(cfs, error) : NULL;
+    g_autofree char *node = g_strdup_printf("/nodes/%s", args->node);
+    const char *needed = api_may(call, node, "Sys.Audit") ? NULL : "VM.Audit";
+    ReplicationJob *job = NULL;
+
+    if (jobs != NULL) {
+        job = needed == NULL ? replication_jobs_find(jobs, args->id)
+                             : find_job(call, jobs, args->id, needed, error);
+    }
+    if (job == NULL) {
+        if (jobs != NULL && needed == NULL) {
+            q_set_error(error, Q_ERROR_NOT_FOUND, "no such job '%s'", args->id);
+        }
+        return NULL;
+    }
+    g_autofree char *path = replication_log_path(job->id);
+    g_autofree char *text = q_file_read(path, LOG_MAX_BYTES, NULL, NULL);
+    g_auto(GStrv) lines = g_strsplit(text != NULL ? g_strchomp(text) : "no log yet", "\n", -1);
+    api_set_total(call, (int64_t)g_strv_length(lines));
+    return q_json_node_array(log_rows(lines, args->start, args->limit > 0 ? args->limit : 50));
+}
+
+static const ApiParam log_params[] = {
+    PARAM_NODE,
+    PARAM_ID,
+    API_PARAM(NodeArgs, start, API_INTEGER, .optional = true, API_MIN(0),
+              .doc = "Leave out so many lines."),
+    API_PARAM(NodeArgs, limit, API_INTEGER, .optional = true, API_MIN(0),
+              .doc = "At most so many lines; 50 if not given."),
+    { 0 },
+};
+
+static const ApiColumn log_columns[] = {
+    { "n", API_INTEGER, .doc = "Number of the line, from 1." },
+    { "t", API_STRING, .doc = "The line." },
+    { 0 },
+};
+
+const ApiMethod api_replication_log = {
+    .verb = API_GET,
+    .path = "/nodes/{node}/replication/{id}/log",
+    .doc = "Log of a job's last run.",
+    .params = log_params,
+    .returns = API_ROWS,
+    .columns = log_columns,
+    .access = "all+",
+    .on_node = "node",
+    .as_root = true,
+    .run = log_run,
+};
+
+/* ------------------------------------------------------------------ now */
+
+static JsonNode *
+now_run(ApiCall *call, const void *data, GError **error)
+{
+    const NodeArgs *args = data;
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(GPtrArray) jobs = cfs != NULL ? replication_read_jobs(cfs, error) : NULL;
+    ReplicationJob *job =
+        jobs != NULL ? find_job(call, jobs, args->id, "VM.Replicate", error) : NULL;
+
+    if (job == NULL) {
+        return NULL;
+    }
+    if (job->disabled) {
+        q_set_error(error, Q_ERROR_CONFLICT, "job '%s' is disabled: enable it first", job->id);
+        return NULL;
+    }
+    return replication_check_here(cfs, job, error) && replication_request_now(job->id, error)
+               ? q_json_node_string(job->id)
+               : NULL;
+}
+
+const ApiMethod api_replication_schedule_now = {
+    .verb = API_POST,
+    .path = "/nodes/{node}/replication/{id}/schedule_now",
+    .doc = "Run a job as soon as possible, whatever its schedule says.",
+    .params = job_params,
+    .returns = API_STRING,
+    .access = "all+",
+    .on_node = "node",
+    .as_root = true,
+    .run = now_run,
+};
+
+const ApiMethod *const api_replication_methods[] = {
+    &api_replication_index,
+    &api_replication_create,
+    &api_replication_read,
+    &api_replication_update,
+    &api_replication_delete,
+    &api_replication_status,
+    &api_replication_job,
+    &api_replication_log,
+    &api_replication_job_status,
+    &api_replication_schedule_now,
+    &api_replication_run,
+    &api_replication_diverged,
+    &api_replication_diverged_export,
+    &api_replication_diverged_discard,
+    NULL,
+};

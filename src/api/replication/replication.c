@@ -1,0 +1,473 @@
+#include "api/replication/methods.h"
+#include <string.h>
+#include "api/ha/ha_priv.h"
+#include "guest/file.h"
+#include "replication/core/calendar.h"
+#include "replication/files.h"
+#include "replication/points.h"
+#include "replication/volumes.h"
+
+/* The jobs of the cluster: /cluster/replication. Who may see a guest sees its jobs; who may
+ * replicate it changes them. */
+
+static const char *const number_keys[] = { "rate", NULL };
+static const char *const boolean_keys[] = { "disable", NULL };
+static const char *const optional_keys[] = { "comment", "disable",    "rate", "schedule",
+                                             "source",  "remove_job", NULL };
+
+typedef struct {
+    char *id;
+    char *type;
+    char *target;
+    char *schedule;
+    char *comment;
+    char *source;
+    char *remove_job;
+    double rate;
+    bool disable;
+    char **delete;
+    char *digest;
+    bool keep, force;
+} JobArgs;
+
+static bool
+check_id(const char *name, const char *value, GError **error)
+{
+    g_autofree char *id = replication_id_parse(value, NULL, NULL);
+
+    return id != NULL
+           || q_set_error(error, Q_ERROR_INVALID,
+                          "'%s' is no replication job; expected VMID-NUMBER, like 100-0", value);
+}
+
+static bool
+check_schedule(const char *name, const char *value, GError **error)
+{
+    g_autoptr(Calendar) calendar = calendar_parse(value, error);
+
+    return calendar != NULL;
+}
+
+#define PARAM_ID                                                                                   \
+    API_PARAM(JobArgs, id, API_TEXT, .format = "pve-replication-job-id", .check = check_id,        \
+              .doc = "Job: the guest's id, '-', and a number.")
+#define PARAMS_SETTINGS                                                                            \
+    API_PARAM(JobArgs, schedule, API_TEXT, .optional = true, .def = REPLICATION_SCHEDULE,          \
+              .max_length = 128, .format = "pve-calendar-event", .check = check_schedule,          \
+              .doc = "When: a calendar event, like '*/15' or '*:*:0/10' (every 10 s)."),           \
+        API_PARAM(JobArgs, rate, API_NUMBER, .optional = true, API_MIN(1),                         \
+                  .doc = "At most so many megabytes (10^6) a second."),                            \
+        API_PARAM(JobArgs, comment, API_STRING, .optional = true, .max_length = 4096,              \
+                  .doc = "For people."),                                                           \
+        API_PARAM(JobArgs, disable, API_BOOLEAN, .optional = true, .doc = "It does not run."),     \
+        API_PARAM(JobArgs, source, API_NODE, .optional = true,                                     \
+                  .doc = "Where the guest was; set by itself."),                                   \
+        API_PARAM(JobArgs, remove_job, API_ENUM, .optional = true, API_VALUES("local", "full"),    \
+                  .doc = "The job is to go: with its copy (full), or without (local).")
+
+static uint32_t
+guest_of(const char *id)
+{
+    uint32_t vmid = 0;
+    g_autofree char *plain = replication_id_parse(id, &vmid, NULL);
+
+    return plain != NULL ? vmid : 0;
+}
+
+static bool
+may(ApiCall *call, const char *id, const char *privilege)
+{
+    g_autofree char *path = g_strdup_printf("/vms/%u", guest_of(id));
+
+    return api_may(call, path, privilege);
+}
+
+static bool
+check_may(ApiCall *call, const char *id, const char *privilege, GError **error)
+{
+    return may(call, id, privilege)
+           || q_set_error(error, Q_ERROR_DENIED, "Permission check failed (/vms/%u, %s)",
+                          guest_of(id), privilege);
+}
+
+static QSection *
+find_job(const HaSections *jobs, const char *given, GError **error)
+{
+    g_autofree char *id = replication_id_parse(given, NULL, NULL);
+    QSection *section = q_section_config_find(jobs->config, id);
+
+    if (section == NULL) {
+        q_set_error(error, Q_ERROR_NOT_FOUND, "no such job '%s'", id);
+    }
+    return section;
+}
+
+static JsonObject *
+job_json(const QSection *section, const char *digest)
+{
+    JsonObject *row = ha_section_json(section, number_keys, boolean_keys);
+    const char *comment = q_section_get(section, "comment", NULL);
+    g_autofree char *plain = comment != NULL ? g_uri_unescape_string(comment, NULL) : NULL;
+    uint32_t vmid = 0, number = 0;
+    g_autofree char *id = replication_id_parse(q_section_id(section), &vmid, &number);
+
+    json_object_set_string_member(row, "id", q_section_id(section));
+    json_object_set_string_member(row, "type", q_section_type(section));
+    json_object_set_int_member(row, "guest", vmid);
+    json_object_set_int_member(row, "jobnum", number);
+    if (plain != NULL) {
+        json_object_set_string_member(row, "comment", plain);
+    }
+    if (q_section_get(section, "rate", NULL) != NULL) {
+        json_object_set_double_member(row, "rate",
+                                      g_ascii_strtod(q_section_get(section, "rate", "0"), NULL));
+    }
+    if (digest != NULL) {
+        json_object_set_string_member(row, "digest", digest);
+    }
+    return row;
+}
+
+/* ------------------------------------------------------------------ reading */
+
+static int
+by_guest(gconstpointer a, gconstpointer b)
+{
+    uint32_t vmid[2] = { 0 }, number[2] = { 0 };
+    g_autofree char *one = replication_id_parse(q_section_id(*(QSection *const *)a), vmid, number);
+    g_autofree char *other =
+        replication_id_parse(q_section_id(*(QSection *const *)b), vmid + 1, number + 1);
+
+    return vmid[0] != vmid[1] ? (vmid[0] > vmid[1]) - (vmid[0] < vmid[1])
+                              : (number[0] > number[1]) - (number[0] < number[1]);
+}
+
+static JsonNode *
+index_run(ApiCall *call, const void *data, GError **error)
+{
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(HaSections) jobs = cfs != NULL ? ha_sections_read(cfs, REPLICATION_CFG, error) : NULL;
+
+    if (jobs == NULL) {
+        return NULL;
+    }
+    JsonArray *rows = json_array_new();
+    GPtrArray *sections = q_section_config_sections(jobs->config);
+    g_ptr_array_sort(sections, by_guest);
+    for (guint i = 0; i < sections->len; i++) {
+        const char *id = q_section_id(sections->pdata[i]);
+        if (guest_of(id) != 0 && may(call, id, "VM.Audit")) {
+            json_array_add_object_element(rows, job_json(sections->pdata[i], NULL));
+        }
+    }
+    return q_json_node_array(rows);
+}
+
+static const ApiColumn job_columns[] = {
+    { "id", API_STRING, .doc = "Job." },
+    { "type", API_STRING, .doc = "Always local: between nodes of this cluster." },
+    { "guest", API_INTEGER, .doc = "Guest id." },
+    { "jobnum", API_INTEGER, .doc = "Number of the job among those of the guest." },
+    { "target", API_STRING, .optional = true, .doc = "Node that gets the copy." },
+    { "schedule", API_STRING, .optional = true, .doc = "Calendar event; */15 if not given." },
+    { "rate", API_NUMBER, .optional = true, .doc = "Limit in MB/s." },
+    { "source", API_STRING, .optional = true, .doc = "Node that had the guest last." },
+    { "disable", API_BOOLEAN, .optional = true, .doc = "It does not run." },
+    { "remove_job", API_STRING, .optional = true, .doc = "It is being removed." },
+    { "comment", API_STRING, .optional = true, .doc = "For people." },
+    { 0 },
+};
+
+const ApiMethod api_replication_index = {
+    .verb = API_GET,
+    .path = "/cluster/replication",
+    .doc = "Replication jobs of the cluster.",
+    .returns = API_ROWS,
+    .columns = job_columns,
+    .access = "all+",
+    .run = index_run,
+};
+
+static const ApiParam one_params[] = { PARAM_ID, { 0 } };
+
+static JsonNode *
+read_run(ApiCall *call, const void *data, GError **error)
+{
+    const JobArgs *args = data;
+    CfsClient *cfs = api_cfs(call, error);
+
+    if (cfs == NULL || !check_may(call, args->id, "VM.Audit", error)) {
+        return NULL;
+    }
+    g_autoptr(HaSections) jobs = ha_sections_read(cfs, REPLICATION_CFG, error);
+    QSection *section = jobs != NULL ? find_job(jobs, args->id, error) : NULL;
+    return section != NULL ? q_json_node_object(job_json(section, jobs->digest)) : NULL;
+}
+
+const ApiMethod api_replication_read = {
+    .verb = API_GET,
+    .path = "/cluster/replication/{id}",
+    .doc = "One replication job.",
+    .params = one_params,
+    .returns = API_OBJECT,
+    .columns = job_columns,
+    .access = "all+",
+    .run = read_run,
+};
+
+/* ------------------------------------------------------------------ changing */
+
+static void
+apply_settings(ApiCall *call, const JobArgs *args, QSection *section)
+{
+    if (api_given(call, "schedule")) {
+        q_section_set(section, "schedule", args->schedule);
+    }
+    if (api_given(call, "rate")) {
+        char text[G_ASCII_DTOSTR_BUF_SIZE];
+        q_section_set(section, "rate", g_ascii_formatd(text, sizeof text, "%.15g", args->rate));
+    }
+    if (api_given(call, "comment")) {
+        g_autofree char *encoded = replication_comment_encode(args->comment);
+        q_section_set(section, "comment", encoded);
+    }
+    if (api_given(call, "disable")) {
+        q_section_set(section, "disable", args->disable ? "1" : NULL);
+    }
+    if (api_given(call, "source")) {
+        q_section_set(section, "source", args->source);
+    }
+    if (api_given(call, "remove_job")) {
+        q_section_set(section, "remove_job", args->remove_job);
+    }
+}
+
+/* A copy must be possible: a disk that is here alone, on storages that the target has as well. */
+static bool
+check_volumes(CfsClient *cfs, const char *node, const char *target, uint32_t vmid, GError **error)
+{
+    g_autoptr(StorageSet) set = storage_set_read(cfs, error);
+    g_autoptr(GuestFile) file = set != NULL ? guest_file_read(cfs, node, vmid, error) : NULL;
+    g_autoptr(GPtrArray) volumes =
+        file != NULL ? replication_volumes(set, file->config, vmid, false, error) : NULL;
+
+    if (volumes == NULL) {
+        return false;
+    }
+    for (guint i = 0; i < volumes->len; i++) {
+        const char *volid = volumes->pdata[i];
+        g_autofree char *storage = g_strndup(volid, strcspn(volid, ":"));
+        if (!storage_available_on(set, storage, target, error)) {
+            return q_prefix_error(error, "volume '%s' cannot be copied: ", volid);
+        }
+    }
+    return volumes->len > 0
+           || q_set_error(error, Q_ERROR_INVALID,
+                          "No replicatable volumes found: the disks of guest %u are shared, or "
+                          "it has none",
+                          vmid);
+}
+
+/* One job for each guest and target. */
+static bool
+check_target(ApiCall *call, CfsClient *cfs, const HaSections *jobs, const char *node,
+             const char *target, uint32_t vmid, GError **error)
+{
+    g_autoptr(GPtrArray) nodes = ha_cluster_nodes(call, cfs, NULL, error);
+    g_autoptr(GPtrArray) present = replication_jobs(jobs->config, NULL);
+
+    if (nodes == NULL) {
+        return false;
+    }
+    if (!g_ptr_array_find_with_equal_func(nodes, target, g_str_equal, NULL)) {
+        return api_blame(error, "target", "no such cluster node '%s'", target);
+    }
+    if (strcmp(target, node) == 0) {
+        return api_blame(error, "target", "guest %u is on node '%s' itself", vmid, node);
+    }
+    for (guint i = 0; i < present->len; i++) {
+        const ReplicationJob *job = present->pdata[i];
+        if (job->vmid == vmid && strcmp(job->target, target) == 0) {
+            return api_blame(error, "target", "job '%s' copies guest %u there already", job->id,
+                             vmid);
+        }
+    }
+    return true;
+}
+
+static bool
+add_job(ApiCall *call, CfsClient *cfs, const JobArgs *args, GError **error)
+{
+    uint32_t vmid, number;
+    g_autofree char *id = replication_id_parse(args->id, &vmid, &number);
+    g_autoptr(GError) unknown = NULL;
+    g_autoptr(HaSections) jobs = ha_sections_read(cfs, REPLICATION_CFG, &unknown);
+    g_autofree char *node = jobs != NULL ? guest_find_node(cfs, vmid, &unknown) : NULL;
+
+    if (unknown != NULL) {
+        g_propagate_error(error, g_steal_pointer(&unknown));
+        return false;
+    }
+    if (node == NULL) {
+        return api_blame(error, "id", "there is no guest %u", vmid);
+    }
+    if (number == REPLICATION_MOVING) {
+        return api_blame(error, "id", "number %u is for migrations: take another", number);
+    }
+    if (args->target == NULL) {
+        return api_blame(error, "target", "property is missing and it is not optional");
+    }
+    if (args->source != NULL && strcmp(args->source, node) != 0) {
+        return api_blame(error, "source", "guest %u is on node '%s'", vmid, node);
+    }
+    if (q_section_config_find(jobs->config, id) != NULL) {
+        return api_blame(error, "id", "job '%s' exists already", id);
+    }
+    if (!check_target(call, cfs, jobs, node, args->target, vmid, error)
+        || !check_volumes(cfs, node, args->target, vmid, error)) {
+        return false;
+    }
+    QSection *section = q_section_config_add(jobs->config, "local", id, error);
+    q_section_set(section, "target", args->target);
+    apply_settings(call, args, section);
+    q_section_set(section, "source", node);
+    q_section_arrange(section, "target");
+    /* The scheduler does so, too, but not between a deletion by force and this. */
+    replication_forget_ended(id);
+    CfsTxn *txn = cfs_txn_new();
+    ha_sections_add(jobs, txn);
+    return cfs_txn_commit(cfs, txn, NULL, error);
+}
+
+static JsonNode *
+create_run(ApiCall *call, const void *data, GError **error)
+{
+    const JobArgs *args = data;
+    CfsClient *cfs = api_cfs(call, error);
+    uint32_t vmid = 0;
+    g_autofree char *id = replication_id_parse(args->id, &vmid, NULL);
+
+    if (cfs == NULL || !check_may(call, args->id, "VM.Replicate", error)
+        || !add_job(call, cfs, args, error)) {
+        return NULL;
+    }
+    points_warn_staying(cfs, vmid, api_say, call);
+    return q_json_node_null();
+}
+
+static const ApiParam create_params[] = {
+    PARAM_ID,
+    API_PARAM(JobArgs, type, API_ENUM, API_VALUES("local"),
+              .doc = "Between nodes of this cluster."),
+    API_PARAM(JobArgs, target, API_NODE, .optional = true, .doc = "Node that gets the copy."),
+    PARAMS_SETTINGS,
+    { 0 },
+};
+
+const ApiMethod api_replication_create = {
+    .verb = API_POST,
+    .path = "/cluster/replication",
+    .doc = "Copy a guest's disks to another node from time to time.",
+    .params = create_params,
+    .access = "all+",
+    .as_root = true,
+    .needs_quorum = true,
+    .again = true,
+    .run = create_run,
+};
+
+static const ApiParam update_params[] = {
+    PARAM_ID,
+    PARAMS_SETTINGS,
+    API_PARAM(JobArgs, delete, API_LIST, .optional = true, .doc = "Settings to take away."),
+    API_PARAM(JobArgs, digest, API_DIGEST, .optional = true,
+              .doc = "Refuse if the file is not as it was read."),
+    { 0 },
+};
+
+static JsonNode *
+update_run(ApiCall *call, const void *data, GError **error)
+{
+    const JobArgs *args = data;
+    CfsClient *cfs = api_cfs(call, error);
+
+    if (cfs == NULL || !check_may(call, args->id, "VM.Replicate", error)) {
+        return NULL;
+    }
+    g_autoptr(HaSections) jobs = ha_sections_read(cfs, REPLICATION_CFG, error);
+    QSection *section = jobs != NULL ? find_job(jobs, args->id, error) : NULL;
+    if (section == NULL || !ha_sections_check_digest(jobs, args->digest, error)
+        || !ha_delete_keys(call, section, args->delete, optional_keys, error)) {
+        return NULL;
+    }
+    apply_settings(call, args, section);
+    CfsTxn *txn = cfs_txn_new();
+    ha_sections_add(jobs, txn);
+    return cfs_txn_commit(cfs, txn, NULL, error) ? q_json_node_null() : NULL;
+}
+
+const ApiMethod api_replication_update = {
+    .verb = API_PUT,
+    .path = "/cluster/replication/{id}",
+    .doc = "Change a replication job.",
+    .params = update_params,
+    .access = "all+",
+    .as_root = true,
+    .needs_quorum = true,
+    .again = true,
+    .run = update_run,
+};
+
+static const ApiParam delete_params[] = {
+    PARAM_ID,
+    API_PARAM(JobArgs, keep, API_BOOLEAN, .optional = true, .def = "0",
+              .doc = "The copy stays on the target."),
+    API_PARAM(JobArgs, force, API_BOOLEAN, .optional = true, .def = "0",
+              .doc = "Forget the job at once, without cleaning up."),
+    { 0 },
+};
+
+static JsonNode *
+delete_run(ApiCall *call, const void *data, GError **error)
+{
+    const JobArgs *args = data;
+    CfsClient *cfs = api_cfs(call, error);
+
+    if (cfs == NULL || !check_may(call, args->id, "VM.Replicate", error)) {
+        return NULL;
+    }
+    if (args->keep && args->force) {
+        api_blame(error, "keep", "cannot be used together with 'force'");
+        return NULL;
+    }
+    g_autoptr(HaSections) jobs = ha_sections_read(cfs, REPLICATION_CFG, error);
+    QSection *section = jobs != NULL ? find_job(jobs, args->id, error) : NULL;
+    if (section == NULL) {
+        return NULL;
+    }
+    /* No node has a guest that is gone, to end its jobs; copies that nobody wants go by themselves.
+     */
+    g_autoptr(GError) unknown = NULL;
+    g_autofree char *node = guest_find_node(cfs, guest_of(args->id), &unknown);
+    bool is_gone = node == NULL && unknown == NULL;
+    if (args->force || (is_gone && !args->keep)) {
+        q_section_config_remove(jobs->config, q_section_id(section));
+    } else {
+        q_section_set(section, "remove_job", args->keep ? "local" : "full");
+    }
+    CfsTxn *txn = cfs_txn_new();
+    ha_sections_add(jobs, txn);
+    return cfs_txn_commit(cfs, txn, NULL, error) ? q_json_node_null() : NULL;
+}
+
+const ApiMethod api_replication_delete = {
+    .verb = API_DELETE,
+    .path = "/cluster/replication/{id}",
+    .doc = "Remove a replication job and, a little later, its copy.",
+    .params = delete_params,
+    .access = "all+",
+    .as_root = true,
+    .needs_quorum = true,
+    .again = true,
+    .run = delete_run,
+};

@@ -1,0 +1,124 @@
+#include <stdio.h>
+#include "api/replication/methods.h"
+#include "api/stream_network.h"
+#include "replication/files.h"
+#include "replication/left.h"
+#include "replication/mail.h"
+#include "replication/run.h"
+#include "replication/schedule.h"
+
+/* Runs of jobs, in the process that asks for them: the scheduler's, or an administrator's. */
+
+typedef struct {
+    char *id;
+    bool verbose;
+    bool mail;
+} RunArgs;
+
+static const ApiParam run_params[] = {
+    API_PARAM(RunArgs, id, API_TEXT, .optional = true, .format = "pve-replication-job-id",
+              .doc = "Job; it runs whatever its schedule says. Without it: all that are due."),
+    API_PARAM(RunArgs, verbose, API_BOOLEAN, .optional = true, .def = "0", .doc = "Print its log."),
+    API_PARAM(RunArgs, mail, API_BOOLEAN, .optional = true, .def = "0",
+              .doc = "Tell root by mail of what fails; not with a single job."),
+    { 0 },
+};
+
+static bool
+run_job(ApiCall *call, CfsClient *cfs, const ReplicationJob *job, bool verbose, GError **error)
+{
+    g_autofree char *network = stream_network(cfs, "replication migration");
+    ReplicationRun run = { .cfs = cfs,
+                           .job = job,
+                           .open = stream_open,
+                           .network = network,
+                           .data = call,
+                           .say = verbose ? api_say : NULL };
+
+    return replication_run(&run, error);
+}
+
+/* No job, but what is left of a guest's move from here. */
+static bool
+tidy_up(ApiCall *call, CfsClient *cfs, uint32_t vmid, GError **error)
+{
+    ReplicationRun run = { .cfs = cfs, .open = stream_open, .data = call, .say = api_say };
+    g_autoptr(QFileLock) lock = left_lock(vmid, 0, error);
+
+    return lock != NULL && left_settle(&run, vmid, error);
+}
+
+static bool
+run_one(ApiCall *call, CfsClient *cfs, const RunArgs *args, GError **error)
+{
+    uint32_t vmid = 0, number = 0;
+    g_autofree char *id = replication_id_parse(args->id, &vmid, &number);
+
+    if (id != NULL && number == REPLICATION_MOVING) {
+        return tidy_up(call, cfs, vmid, error);
+    }
+    g_autoptr(GPtrArray) jobs = replication_read_jobs(cfs, error);
+    ReplicationJob *job = jobs != NULL && id != NULL ? replication_jobs_find(jobs, id) : NULL;
+
+    if (jobs == NULL) {
+        return false;
+    }
+    if (args->mail) {
+        return api_blame(error, "mail", "not with a single job: its failure is told here");
+    }
+    if (job == NULL) {
+        return q_set_error(error, Q_ERROR_NOT_FOUND, "no such job '%s'", args->id);
+    }
+    if (job->disabled && job->remove_job == NULL) {
+        return q_set_error(error, Q_ERROR_CONFLICT, "job '%s' is disabled", job->id);
+    }
+    return replication_check_here(cfs, job, error) && run_job(call, cfs, job, args->verbose, error);
+}
+
+/* One after the other; a failure is that of its job alone. */
+static bool
+run_due(ApiCall *call, CfsClient *cfs, const RunArgs *args, GError **error)
+{
+    g_autoptr(GPtrArray) due = replication_due_jobs(cfs, NULL, error);
+    guint failed = 0;
+
+    for (guint i = 0; due != NULL && i < due->len; i++) {
+        const ReplicationJob *job = due->pdata[i];
+        g_autoptr(GError) why = NULL;
+
+        if (run_job(call, cfs, job, args->verbose, &why)) {
+            continue;
+        }
+        failed++;
+        g_autofree char *line = g_strdup_printf("%s: %s", job->id, why->message);
+        api_say(line, call);
+        if (args->mail) {
+            replication_mail_failure(cfs, job);
+        }
+    }
+    return due != NULL
+           && (failed == 0
+               || q_set_error(error, Q_ERROR_IO, "%u of %u jobs failed", failed, due->len));
+}
+
+static JsonNode *
+run_run(ApiCall *call, const void *data, GError **error)
+{
+    const RunArgs *args = data;
+    CfsClient *cfs = api_cfs(call, error);
+    bool done =
+        cfs != NULL
+        && (args->id != NULL ? run_one(call, cfs, args, error) : run_due(call, cfs, args, error));
+
+    return done ? q_json_node_null() : NULL;
+}
+
+const ApiMethod api_replication_run = {
+    .name = "pvesr_run",
+    .doc = "Copy a guest's disks now.",
+    .params = run_params,
+    .access = "root",
+    .as_root = true,
+    .needs_quorum = true,
+    .run = run_run,
+};

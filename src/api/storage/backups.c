@@ -1,0 +1,313 @@
+#include <string.h>
+#include "api/storage/storage_priv.h"
+#include "storage/backup.h"
+#include "storage/core/prune.h"
+
+/* Backups on a storage: notes, protection, and which of them go. */
+
+/* ------------------------------------------------------------------ notes and protection */
+
+typedef struct {
+    char *node;
+    char *storage;
+    char *volume;
+    char *notes;
+    bool protected;
+} MarkArgs;
+
+static const ApiParam mark_params[] = {
+    API_PARAM(MarkArgs, node, API_NODE, .doc = "Node that is asked."),
+    API_PARAM(MarkArgs, storage, API_STORAGE, .optional = true,
+              .doc = "Storage, if the volume names none."),
+    API_PARAM(MarkArgs, volume, API_STRING, .doc = "Backup, STORAGE:backup/FILE."),
+    API_PARAM(MarkArgs, notes, API_STRING, .optional = true, .doc = "Text; empty removes it."),
+    API_PARAM(MarkArgs, protected, API_BOOLEAN, .optional = true,
+              .doc = "Refuse to delete it, also by pruning."),
+    { 0 },
+};
+
+static JsonNode *
+mark_run(ApiCall *call, const void *data, GError **error)
+{
+    const MarkArgs *args = data;
+
+    if (args->notes == NULL && !api_given(call, "protected")) {
+        api_blame(error, "notes", "nothing is to be changed: give notes or protected");
+        return NULL;
+    }
+    CfsClient *cfs = api_cfs(call, error);
+    g_autofree char *volid =
+        cfs != NULL ? api_storage_volid(args->storage, args->volume, error) : NULL;
+    g_autoptr(StorageSet) set = volid != NULL ? storage_set_read(cfs, error) : NULL;
+
+    if (set == NULL || !api_storage_may(call, volid, "Datastore.Allocate", error)
+        || (args->notes != NULL && !storage_backup_note(set, volid, args->notes, error))
+        || (api_given(call, "protected")
+            && !storage_backup_protect(set, volid, args->protected, error))) {
+        return NULL;
+    }
+    return q_json_node_null();
+}
+
+const ApiMethod api_storage_mark = {
+    .verb = API_PUT,
+    .path = "/nodes/{node}/storage/{storage}/content/{volume}",
+    .doc = "Set the notes and the protection of a backup.",
+    .params = mark_params,
+    .returns = API_NULL,
+    .access = "all+",
+    .on_node = "node",
+    .as_root = true,
+    .run = mark_run,
+};
+
+/* ------------------------------------------------------------------ old backups */
+
+typedef struct {
+    char *node;
+    char *storage;
+    char *prune_backups;
+    char *type;
+    uint32_t vmid;
+} PruneArgs;
+
+static const ApiParam prune_params[] = {
+    API_PARAM(PruneArgs, node, API_NODE, .doc = "Node that is asked."),
+    API_PARAM(PruneArgs, storage, API_STORAGE, .doc = "Storage."),
+    API_PARAM(PruneArgs, prune_backups, API_STRING, .optional = true, API_NAME("prune-backups"),
+              .doc = "keep-last=N,keep-daily=N,…; else what the storage says."),
+    API_PARAM(PruneArgs, type, API_ENUM, .optional = true, API_VALUES("qemu", "lxc"),
+              .doc = "Only backups of these."),
+    API_PARAM(PruneArgs, vmid, API_VMID, .optional = true, .doc = "Only this guest's."),
+    { 0 },
+};
+
+static const ApiColumn prune_columns[] = {
+    { "volid", API_STRING, .doc = "Backup.", .title = "Backup" },
+    { "ctime", API_INTEGER, .doc = "Made at.", .renderer = "timestamp" },
+    { "mark", API_STRING, .doc = "keep, remove, protected, or renamed: not named by a backup." },
+    { "type", API_STRING, .doc = "qemu, lxc, or unknown." },
+    { "vmid", API_INTEGER, .optional = true, .doc = "Guest." },
+    { 0 },
+};
+
+/* @volumes (out): what the marks' names are borrowed from. Returns: (element-type StorageBackup) */
+static GPtrArray *
+mark_backups(StorageSet *set, const PruneArgs *args, GPtrArray **volumes, GError **error)
+{
+    Storage *storage = storage_get(set, args->storage, error);
+    const QSection *section =
+        storage != NULL ? storage_set_section(set, args->storage, error) : NULL;
+    StoragePrune prune;
+
+    if (section == NULL
+        || !storage_prune_parse(args->prune_backups != NULL
+                                    ? args->prune_backups
+                                    : q_section_get(section, "prune-backups", "keep-all=1"),
+                                &prune, error)
+        || (*volumes = storage_list(storage, "backup", args->vmid, error)) == NULL) {
+        return NULL;
+    }
+    GPtrArray *backups = g_ptr_array_new_with_free_func(g_free);
+    for (guint i = 0; i < (*volumes)->len; i++) {
+        const StorageVolume *volume = (*volumes)->pdata[i];
+        g_autofree char *kind =
+            g_strdup_printf("backup/vzdump-%s-", args->type != NULL ? args->type : "");
+
+        if (args->type == NULL || strstr(volume->volid, kind) != NULL) {
+            StorageBackup *backup = g_new0(StorageBackup, 1);
+
+            backup->volid = volume->volid;
+            backup->is_protected = volume->is_protected;
+            g_ptr_array_add(backups, backup);
+        }
+    }
+    storage_prune(&prune, backups);
+    return backups;
+}
+
+static int64_t
+made_at(GPtrArray *volumes, const char *volid)
+{
+    for (guint i = 0; i < volumes->len; i++) {
+        if (((StorageVolume *)volumes->pdata[i])->volid == volid) {
+            return ((StorageVolume *)volumes->pdata[i])->ctime_s;
+        }
+    }
+    return 0;
+}
+
+static JsonNode *
+prune_list_run(ApiCall *call, const void *data, GError **error)
+{
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
+    g_autoptr(GPtrArray) volumes = NULL;
+    g_autoptr(GPtrArray) backups = set != NULL ? mark_backups(set, data, &volumes, error) : NULL;
+
+    if (backups == NULL) {
+        return NULL;
+    }
+    JsonArray *rows = json_array_new();
+    for (guint i = 0; i < backups->len; i++) {
+        const StorageBackup *backup = backups->pdata[i];
+        const char *slash = strchr(backup->guest, '/');
+        g_autofree char *type =
+            slash != NULL ? g_strndup(backup->guest, slash - backup->guest) : g_strdup("unknown");
+        JsonObject *row = json_object_new();
+
+        json_object_set_string_member(row, "volid", backup->volid);
+        json_object_set_int_member(row, "ctime", made_at(volumes, backup->volid));
+        json_object_set_string_member(row, "mark", backup->mark);
+        json_object_set_string_member(row, "type", type);
+        if (slash != NULL) {
+            json_object_set_int_member(row, "vmid", g_ascii_strtoll(slash + 1, NULL, 10));
+        }
+        json_array_add_object_element(rows, row);
+    }
+    return q_json_node_array(rows);
+}
+
+const ApiMethod api_storage_prune_list = {
+    .verb = API_GET,
+    .path = "/nodes/{node}/storage/{storage}/prunebackups",
+    .doc = "What pruning would do with each backup.",
+    .params = prune_params,
+    .returns = API_ROWS,
+    .columns = prune_columns,
+    .access = "any(/storage/{storage}, Datastore.Audit, Datastore.AllocateSpace)",
+    .on_node = "node",
+    .as_root = true,
+    .run = prune_list_run,
+};
+
+static JsonNode *
+prune_run(ApiCall *call, const void *data, GError **error)
+{
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
+    g_autoptr(GPtrArray) volumes = NULL;
+    g_autoptr(GPtrArray) backups = set != NULL ? mark_backups(set, data, &volumes, error) : NULL;
+    int failed = 0;
+
+    for (guint i = 0; backups != NULL && i < backups->len; i++) {
+        const StorageBackup *backup = backups->pdata[i];
+        g_autoptr(GError) why = NULL;
+
+        if (strcmp(backup->mark, "remove") != 0) {
+            continue;
+        }
+        if (storage_free(set, cfs, backup->volid, &why)) {
+            api_log(call, "removed backup '%s'", backup->volid);
+        } else {
+            api_log(call, "removing backup '%s': %s", backup->volid, why->message);
+            failed++;
+        }
+    }
+    if (failed > 0) {
+        q_set_error(error, Q_ERROR_IO, "%d backups could not be removed", failed);
+    }
+    return backups != NULL && failed == 0 ? q_json_node_null() : NULL;
+}
+
+const ApiMethod api_storage_prune = {
+    .verb = API_DELETE,
+    .path = "/nodes/{node}/storage/{storage}/prunebackups",
+    .doc = "Remove old backups.",
+    .params = prune_params,
+    .returns = API_UPID,
+    .task = "prunebackups",
+    .task_id = "storage",
+    .access = "perm(/storage/{storage}, Datastore.Allocate)",
+    .on_node = "node",
+    .as_root = true,
+    .needs_quorum = true,
+    .run = prune_run,
+};
+
+/* ------------------------------------------------------------------ `pvesm prune-backups` */
+
+typedef struct {
+    char *storage;
+    bool dry_run;
+    int64_t keep_all, keep_last, keep_hourly, keep_daily, keep_weekly, keep_monthly, keep_yearly;
+    char *type;
+    uint32_t vmid;
+} PruneCommandArgs;
+
+#define KEEP(field, option, text)                                                                  \
+    API_PARAM(PruneCommandArgs, field, API_INTEGER, .optional = true, API_NAME(option),            \
+              API_MIN(0), API_MAX(100000), .doc = text)
+
+static const ApiParam command_params[] = {
+    API_PARAM(PruneCommandArgs, storage, API_STORAGE, .doc = "Storage."),
+    API_PARAM(PruneCommandArgs, dry_run, API_BOOLEAN, .optional = true, API_NAME("dry-run"),
+              .doc = "Only show what would be done."),
+    KEEP(keep_all, "keep-all", "1: keep all."),
+    KEEP(keep_last, "keep-last", "Keep the last N."),
+    KEEP(keep_hourly, "keep-hourly", "Keep one of each of the last N hours."),
+    KEEP(keep_daily, "keep-daily", "Keep one of each of the last N days."),
+    KEEP(keep_weekly, "keep-weekly", "Keep one of each of the last N weeks."),
+    KEEP(keep_monthly, "keep-monthly", "Keep one of each of the last N months."),
+    KEEP(keep_yearly, "keep-yearly", "Keep one of each of the last N years."),
+    API_PARAM(PruneCommandArgs, type, API_ENUM, .optional = true, API_VALUES("qemu", "lxc"),
+              .doc = "Only backups of these."),
+    API_PARAM(PruneCommandArgs, vmid, API_VMID, .optional = true, .doc = "Only this guest's."),
+    { 0 },
+};
+
+/* What was given, as `prune-backups` writes it; NULL: nothing was. (transfer full) */
+static char *
+given_options(ApiCall *call, const PruneCommandArgs *args)
+{
+    const struct {
+        const char *name;
+        int64_t value;
+    } options[] = { { "keep-all", args->keep_all },       { "keep-last", args->keep_last },
+                    { "keep-hourly", args->keep_hourly }, { "keep-daily", args->keep_daily },
+                    { "keep-weekly", args->keep_weekly }, { "keep-monthly", args->keep_monthly },
+                    { "keep-yearly", args->keep_yearly } };
+    g_autoptr(GString) text = g_string_new(NULL);
+
+    for (size_t i = 0; i < G_N_ELEMENTS(options); i++) {
+        if (api_given(call, options[i].name)) {
+            g_string_append_printf(text, "%s%s=%" G_GINT64_FORMAT, text->len > 0 ? "," : "",
+                                   options[i].name, options[i].value);
+        }
+    }
+    return text->len > 0 ? g_strdup(text->str) : NULL;
+}
+
+static JsonNode *
+command_run(ApiCall *call, const void *data, GError **error)
+{
+    const PruneCommandArgs *given = data;
+    g_autofree char *options = given_options(call, given);
+    PruneArgs args = { .storage = given->storage,
+                       .prune_backups = options,
+                       .type = given->type,
+                       .vmid = given->vmid };
+    g_autoptr(JsonNode) marks = prune_list_run(call, &args, error);
+
+    if (marks == NULL) {
+        return NULL;
+    }
+    if (!given->dry_run) {
+        g_autoptr(JsonNode) done = prune_run(call, &args, error);
+
+        if (done == NULL) {
+            return NULL;
+        }
+    }
+    return g_steal_pointer(&marks);
+}
+
+const ApiMethod api_storage_prune_command = {
+    .name = "pvesm_prune_backups",
+    .doc = "Remove old backups, or show which would go.",
+    .params = command_params,
+    .returns = API_ROWS,
+    .columns = prune_columns,
+    .access = "root",
+    .run = command_run,
+};

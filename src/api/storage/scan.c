@@ -1,0 +1,207 @@
+#include <string.h>
+#include "api/index.h"
+#include "api/storage/methods.h"
+#include "storage/scan.h"
+
+/* What a server or this node offers to whoever wants to add a storage. */
+
+typedef struct {
+    char *node;
+    char *server;
+    char *portal;
+    char *vg;
+} ScanArgs;
+
+#define PARAM_NODE API_PARAM(ScanArgs, node, API_NODE, .doc = "Node that looks.")
+#define ACCESS "perm(/storage, Datastore.Allocate)"
+
+static const ApiParam node_params[] = { PARAM_NODE, { 0 } };
+
+static JsonNode *
+index_run(ApiCall *call, const void *data, GError **error)
+{
+    return api_children("/nodes/{node}/scan", "method");
+}
+
+static const ApiColumn index_columns[] = {
+    { "method", API_STRING, .doc = "What can be looked for." },
+    { 0 },
+};
+
+const ApiMethod api_storage_scan_index = {
+    .verb = API_GET,
+    .path = "/nodes/{node}/scan",
+    .doc = "What can be looked for.",
+    .params = node_params,
+    .returns = API_ROWS,
+    .columns = index_columns,
+    .access = "all",
+    .run = index_run,
+};
+
+/* Rows of one or two columns out of a flat list. */
+static JsonNode *
+rows_of(GPtrArray *found, const char *first, const char *second, GError **error)
+{
+    g_autoptr(GPtrArray) list = found;
+    guint step = second != NULL ? 2 : 1;
+
+    if (found == NULL) {
+        /* Whatever was asked does not answer: 595 and 404 would speak of the node and of the path.
+         */
+        if (error != NULL) {
+            q_error_set_http_status(*error, 500);
+        }
+        return NULL;
+    }
+    JsonArray *rows = json_array_new();
+    for (guint i = 0; i + step <= list->len; i += step) {
+        JsonObject *row = json_object_new();
+
+        json_object_set_string_member(row, first, list->pdata[i]);
+        if (second != NULL) {
+            json_object_set_string_member(row, second, list->pdata[i + 1]);
+        }
+        json_array_add_object_element(rows, row);
+    }
+    return q_json_node_array(rows);
+}
+
+static const ApiParam nfs_params[] = {
+    PARAM_NODE,
+    API_PARAM(ScanArgs, server, API_STRING, .doc = "Name or address of the NFS server."),
+    { 0 },
+};
+
+static const ApiColumn nfs_columns[] = {
+    { "path", API_STRING, .doc = "Exported folder." },
+    { "options", API_STRING, .doc = "Who may mount it." },
+    { 0 },
+};
+
+static JsonNode *
+nfs_run(ApiCall *call, const void *data, GError **error)
+{
+    const ScanArgs *args = data;
+
+    return rows_of(storage_nfs_exports(args->server, error), "path", "options", error);
+}
+
+const ApiMethod api_storage_scan_nfs = {
+    .verb = API_GET,
+    .path = "/nodes/{node}/scan/nfs",
+    .doc = "Exports of an NFS server.",
+    .params = nfs_params,
+    .returns = API_ROWS,
+    .columns = nfs_columns,
+    .access = ACCESS,
+    .on_node = "node",
+    .as_root = true,
+    .run = nfs_run,
+};
+
+static const ApiParam iscsi_params[] = {
+    PARAM_NODE,
+    API_PARAM(ScanArgs, portal, API_STRING, .doc = "Portal: name or address, with :PORT if other."),
+    { 0 },
+};
+
+static const ApiColumn iscsi_columns[] = {
+    { "target", API_STRING, .doc = "Target." },
+    { "portal", API_STRING, .doc = "Its portal." },
+    { 0 },
+};
+
+static JsonNode *
+iscsi_run(ApiCall *call, const void *data, GError **error)
+{
+    const ScanArgs *args = data;
+
+    return rows_of(storage_iscsi_targets(args->portal, error), "target", "portal", error);
+}
+
+const ApiMethod api_storage_scan_iscsi = {
+    .verb = API_GET,
+    .path = "/nodes/{node}/scan/iscsi",
+    .doc = "Targets of an iSCSI portal.",
+    .params = iscsi_params,
+    .returns = API_ROWS,
+    .columns = iscsi_columns,
+    .access = ACCESS,
+    .on_node = "node",
+    .as_root = true,
+    .run = iscsi_run,
+};
+
+static const ApiColumn vg_columns[] = { { "vg", API_STRING, .doc = "Volume group." }, { 0 } };
+
+static JsonNode *
+lvm_run(ApiCall *call, const void *data, GError **error)
+{
+    return rows_of(storage_volume_groups(error), "vg", NULL, error);
+}
+
+const ApiMethod api_storage_scan_lvm = {
+    .verb = API_GET,
+    .path = "/nodes/{node}/scan/lvm",
+    .doc = "Volume groups of a node.",
+    .params = node_params,
+    .returns = API_ROWS,
+    .columns = vg_columns,
+    .access = ACCESS,
+    .on_node = "node",
+    .as_root = true,
+    .run = lvm_run,
+};
+
+static const ApiParam thin_params[] = {
+    PARAM_NODE,
+    API_PARAM(ScanArgs, vg, API_STRING, .pattern = "[a-zA-Z0-9.+_][a-zA-Z0-9.+_\\-]+",
+              .doc = "Volume group."),
+    { 0 },
+};
+
+static const ApiColumn lv_columns[] = { { "lv", API_STRING, .doc = "Thin pool." }, { 0 } };
+
+static JsonNode *
+thin_run(ApiCall *call, const void *data, GError **error)
+{
+    const ScanArgs *args = data;
+
+    return rows_of(storage_thin_pools(args->vg, error), "lv", NULL, error);
+}
+
+const ApiMethod api_storage_scan_lvmthin = {
+    .verb = API_GET,
+    .path = "/nodes/{node}/scan/lvmthin",
+    .doc = "Thin pools of a volume group.",
+    .params = thin_params,
+    .returns = API_ROWS,
+    .columns = lv_columns,
+    .access = ACCESS,
+    .on_node = "node",
+    .as_root = true,
+    .run = thin_run,
+};
+
+static const ApiColumn pool_columns[] = { { "pool", API_STRING, .doc = "Pool or dataset." },
+                                          { 0 } };
+
+static JsonNode *
+zfs_run(ApiCall *call, const void *data, GError **error)
+{
+    return rows_of(storage_zfs_pools(error), "pool", NULL, error);
+}
+
+const ApiMethod api_storage_scan_zfs = {
+    .verb = API_GET,
+    .path = "/nodes/{node}/scan/zfs",
+    .doc = "ZFS pools and datasets of a node.",
+    .params = node_params,
+    .returns = API_ROWS,
+    .columns = pool_columns,
+    .access = ACCESS,
+    .on_node = "node",
+    .as_root = true,
+    .run = zfs_run,
+};

@@ -1,0 +1,345 @@
+#include <errno.h>
+#include <fcntl.h>
+#include <netdb.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
+#include <unistd.h>
+#include "api/storage/methods.h"
+#include "storage/core/volume_id.h"
+#include "storage/transfer.h"
+#include "sys/process.h"
+
+/* What only `pvesm` has: volumes as streams, configurations inside backups. */
+
+typedef struct {
+    char *volume;
+    char *format;
+    char *filename;
+    char *snapshot;
+    char *base;
+    char *snapshot_list;
+    bool allow_rename;
+    bool with_snapshots;
+    char *delete_snapshot;
+} TransferArgs;
+
+#define FORMATS API_VALUES("raw+size", "qcow2+size", "vmdk+size", "tar+size", "btrfs", "zfs")
+#define PARAM_VOLUME                                                                               \
+    API_PARAM(TransferArgs, volume, API_STRING, .doc = "Volume id, STORAGE:VOLUME.")
+#define PARAM_SNAPSHOT                                                                             \
+    API_PARAM(TransferArgs, snapshot, API_STRING, .optional = true,                                \
+              .doc =                                                                               \
+                  "Snapshot that travels, as btrfs or zfs; without it one is made for the way.")
+#define PARAM_BASE                                                                                 \
+    API_PARAM(TransferArgs, base, API_STRING, .optional = true,                                    \
+              .doc = "Snapshot that the other side has: only what changed since travels.")
+#define PARAM_SNAPSHOT_LIST                                                                        \
+    API_PARAM(TransferArgs, snapshot_list, API_STRING, .optional = true,                           \
+              API_NAME("snapshot-list"),                                                           \
+              .doc = "Older snapshots that travel before it, as btrfs or zfs, oldest first: A,B. " \
+                     "Export and import name the same.")
+
+#define PARAM_WITH_SNAPSHOTS                                                                       \
+    API_PARAM(TransferArgs, with_snapshots, API_BOOLEAN, .optional = true,                         \
+              API_NAME("with-snapshots"), .doc = "Refuse what would lose the volume's snapshots.")
+
+/* @older: (out) (transfer full): belongs to it */
+static StorageTransfer
+transfer_of(const TransferArgs *args, char ***older)
+{
+    *older = args->snapshot_list != NULL ? g_strsplit_set(args->snapshot_list, ",; ", -1) : NULL;
+    return (StorageTransfer){ args->format, args->snapshot, args->base, args->with_snapshots,
+                              (const char *const *)*older };
+}
+
+/* "-" is the stream that the command was started with. */
+static int
+open_file(const char *name, int standard, int flags, GError **error)
+{
+    int fd = strcmp(name, "-") == 0 ? fcntl(standard, F_DUPFD_CLOEXEC, 3)
+                                    : open(name, flags | O_CLOEXEC, 0600);
+
+    if (fd < 0) {
+        q_set_error_errno(error, errno, "'%s'", name);
+    }
+    return fd;
+}
+
+static const ApiParam export_params[] = {
+    PARAM_VOLUME,
+    API_PARAM(TransferArgs, format, API_ENUM, FORMATS, .doc = "Form of the stream."),
+    API_PARAM(TransferArgs, filename, API_STRING, .doc = "File, or - for standard output."),
+    PARAM_SNAPSHOT,
+    PARAM_BASE,
+    PARAM_SNAPSHOT_LIST,
+    PARAM_WITH_SNAPSHOTS,
+    { 0 },
+};
+
+static JsonNode *
+export_run(ApiCall *call, const void *data, GError **error)
+{
+    const TransferArgs *args = data;
+    g_auto(GStrv) older = NULL;
+    StorageTransfer transfer = transfer_of(args, &older);
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
+    bool is_ours = strcmp(args->filename, "-") != 0;
+    bool is_new = is_ours && access(args->filename, F_OK) != 0;
+    int fd = set != NULL ? open_file(args->filename, STDOUT_FILENO, O_WRONLY | O_CREAT, error) : -1;
+    struct stat stat;
+
+    if (fd < 0) {
+        return NULL;
+    }
+    /* A refusal leaves the file as it was; what is longer than the stream is cut afterwards. */
+    bool ok = storage_export(set, args->volume, &transfer, fd, error);
+    if (ok && is_ours && fstat(fd, &stat) == 0 && S_ISREG(stat.st_mode)
+        && ftruncate(fd, lseek(fd, 0, SEEK_CUR)) != 0) {
+        ok = q_set_error_errno(error, errno, "'%s'", args->filename);
+    }
+    if (!ok && is_new) {
+        unlink(args->filename);
+    }
+    if (close(fd) != 0 && ok) {
+        ok = q_set_error_errno(error, errno, "'%s'", args->filename);
+    }
+    return ok ? q_json_node_null() : NULL;
+}
+
+const ApiMethod api_storage_export = {
+    .name = "pvesm_export",
+    .doc = "Write a volume to a file or a pipe.",
+    .params = export_params,
+    .returns = API_NULL,
+    .access = "root",
+    .run = export_run,
+};
+
+/* ------------------------------------------------------------------ called by the sender */
+
+/* Who waits for the stream prints where, and is called within half a minute. */
+static int
+accept_one(int listener, GError **error)
+{
+    enum { CALL_MS = 30000 };
+    struct pollfd wait = { .fd = listener, .events = POLLIN };
+    int fd = poll(&wait, 1, CALL_MS) == 1 ? accept4(listener, NULL, NULL, SOCK_CLOEXEC) : -1;
+
+    if (fd < 0) {
+        q_set_error(error, Q_ERROR_TIMEOUT, "nobody called within %d s", CALL_MS / 1000);
+    }
+    return fd;
+}
+
+static int
+wait_unix(const char *path, GError **error)
+{
+    struct sockaddr_un address = { .sun_family = AF_UNIX };
+    int listener = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    int fd = -1;
+
+    g_strlcpy(address.sun_path, path, sizeof address.sun_path);
+    if (listener < 0 || bind(listener, (struct sockaddr *)&address, sizeof address) != 0
+        || listen(listener, 1) != 0) {
+        q_set_error_errno(error, errno, "'%s'", path);
+    } else {
+        printf("ready\n");
+        fflush(stdout);
+        fd = accept_one(listener, error);
+        unlink(path);
+    }
+    if (listener >= 0) {
+        close(listener);
+    }
+    return fd;
+}
+
+static int
+wait_tcp(const char *text, GError **error)
+{
+    struct addrinfo hints = { .ai_flags = AI_NUMERICHOST | AI_PASSIVE, .ai_socktype = SOCK_STREAM };
+    struct addrinfo *found = NULL;
+    struct sockaddr_storage bound;
+    socklen_t length = sizeof bound;
+    char port[NI_MAXSERV] = "";
+    int fd = -1;
+
+    if (getaddrinfo(text, NULL, &hints, &found) != 0) {
+        q_set_error(error, Q_ERROR_INVALID, "'%s' is no address of this node", text);
+        return -1;
+    }
+    int listener = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (listener < 0 || bind(listener, found->ai_addr, found->ai_addrlen) != 0
+        || listen(listener, 1) != 0
+        || getsockname(listener, (struct sockaddr *)&bound, &length) != 0
+        || getnameinfo((struct sockaddr *)&bound, length, NULL, 0, port, sizeof port,
+                       NI_NUMERICSERV)
+               != 0) {
+        q_set_error_errno(error, errno, "cannot listen on '%s'", text);
+    } else {
+        printf("%s\n%s\n", text, port);
+        fflush(stdout);
+        fd = accept_one(listener, error);
+    }
+    freeaddrinfo(found);
+    if (listener >= 0) {
+        close(listener);
+    }
+    return fd;
+}
+
+static int
+open_source(const char *name, GError **error)
+{
+    return g_str_has_prefix(name, "tcp://")    ? wait_tcp(name + strlen("tcp://"), error)
+           : g_str_has_prefix(name, "unix://") ? wait_unix(name + strlen("unix://"), error)
+                                               : open_file(name, STDIN_FILENO, O_RDONLY, error);
+}
+
+static const ApiParam import_params[] = {
+    PARAM_VOLUME,
+    API_PARAM(TransferArgs, format, API_ENUM, FORMATS, .doc = "Form of the stream."),
+    API_PARAM(TransferArgs, filename, API_STRING,
+              .doc = "File, - for standard input, tcp://ADDRESS or unix://PATH to be called."),
+    PARAM_SNAPSHOT,
+    PARAM_BASE,
+    PARAM_SNAPSHOT_LIST,
+    PARAM_WITH_SNAPSHOTS,
+    API_PARAM(TransferArgs, allow_rename, API_BOOLEAN, .optional = true, API_NAME("allow-rename"),
+              .doc = "Take another number where the volume exists."),
+    API_PARAM(TransferArgs, delete_snapshot, API_STRING, .optional = true,
+              API_NAME("delete-snapshot"), .doc = "Snapshot that goes when all has come."),
+    { 0 },
+};
+
+static JsonNode *
+import_run(ApiCall *call, const void *data, GError **error)
+{
+    const TransferArgs *args = data;
+    g_auto(GStrv) older = NULL;
+    StorageTransfer transfer = transfer_of(args, &older);
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
+    int fd = set != NULL ? open_source(args->filename, error) : -1;
+
+    if (fd < 0) {
+        return NULL;
+    }
+    g_autofree char *made =
+        storage_import(set, cfs, args->volume, &transfer, args->allow_rename, fd, error);
+    close(fd);
+    if (made == NULL
+        || (args->delete_snapshot != NULL
+            && !storage_snapshot_remove(set, made, args->delete_snapshot, error))) {
+        return NULL;
+    }
+    return q_json_node_string(made);
+}
+
+const ApiMethod api_storage_import = {
+    .name = "pvesm_import",
+    .doc = "Make a volume from a file or a pipe.",
+    .params = import_params,
+    .returns = API_STRING,
+    .access = "root",
+    .needs_quorum = true,
+    .run = import_run,
+};
+
+static JsonNode *
+version_run(ApiCall *call, const void *data, GError **error)
+{
+    JsonObject *answer = json_object_new();
+
+    json_object_set_int_member(answer, "apiver", 15);
+    json_object_set_int_member(answer, "apiage", 6);
+    return q_json_node_object(answer);
+}
+
+const ApiMethod api_storage_api_version = {
+    .name = "pvesm_apiinfo",
+    .doc = "Version of the storage interface that scripts ask for.",
+    .returns = API_OBJECT,
+    .access = "root",
+    .run = version_run,
+};
+
+/* ------------------------------------------------------------------ a backup's configuration */
+
+static const ApiParam extract_params[] = { PARAM_VOLUME, { 0 } };
+
+/* A VMA begins with a header whose blobs hold the configuration, as text with its name before it:
+ * enough is read to find "qemu-server.conf". */
+static char *
+find_config(const char *data, size_t length)
+{
+    static const char name[] = "qemu-server.conf";
+    const char *at = memmem(data, length, name, sizeof name); /* with its end */
+    size_t offset = at != NULL ? at - data + sizeof name : 0;
+
+    if (at == NULL || offset + 2 > length) {
+        return NULL;
+    }
+    size_t size = (unsigned char)data[offset] | (unsigned char)data[offset + 1] << 8;
+    if (size == 0 || offset + 2 + size > length) {
+        return NULL;
+    }
+    return g_strndup(data + offset + 2, size);
+}
+
+static JsonNode *
+extract_run(ApiCall *call, const void *data, GError **error)
+{
+    enum { HEAD_WAIT_MS = 60000 };
+    const TransferArgs *args = data;
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
+    g_autofree char *format = NULL, *content = NULL, *text = NULL;
+    g_autofree char *path =
+        set != NULL ? storage_path(set, args->volume, &format, NULL, &content, error) : NULL;
+
+    if (path == NULL) {
+        return NULL;
+    }
+    if (g_strcmp0(content, "backup") != 0 || !g_str_has_prefix(format, "vma") || path[0] != '/') {
+        q_set_error(error, Q_ERROR_UNSUPPORTED,
+                    "'%s' is no backup of a virtual machine on a "
+                    "mounted storage",
+                    args->volume);
+        return NULL;
+    }
+    /* The first MiB, unpacked; the path is an argument of the shell, not part of its line. */
+    const char *unpack = g_str_has_suffix(format, ".zst")   ? "zstd -dcq"
+                         : g_str_has_suffix(format, ".gz")  ? "gzip -dcq"
+                         : g_str_has_suffix(format, ".lzo") ? "lzop -dcq"
+                         : g_str_has_suffix(format, ".bz2") ? "bzip2 -dcq"
+                                                            : "cat";
+    g_autofree char *line =
+        g_strdup_printf("%s < \"$1\" 2> /dev/null | head -c 1048576 | base64 -w 0", unpack);
+    const char *const argv[] = { "sh", "-c", line, "sh", path, NULL };
+    if (!q_run_ok(argv, &(QRunOptions){ .timeout_ms = HEAD_WAIT_MS }, &text, error)) {
+        return NULL;
+    }
+    gsize length = 0;
+    g_autofree guchar *head = g_base64_decode(text, &length);
+    g_autofree char *config = find_config((const char *)head, length);
+    if (config == NULL) {
+        q_set_error(error, Q_ERROR_NOT_FOUND, "'%s' holds no configuration", args->volume);
+        return NULL;
+    }
+    return q_json_node_string(config);
+}
+
+const ApiMethod api_storage_extract_config = {
+    .name = "pvesm_extractconfig",
+    .doc = "Show the guest's configuration that a backup holds.",
+    .params = extract_params,
+    .returns = API_STRING,
+    .access = "root",
+    .run = extract_run,
+};
