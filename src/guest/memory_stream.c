@@ -4,7 +4,7 @@
 #include <gio/gunixsocketaddress.h>
 #include <glib-unix.h>
 #include <unistd.h>
-#include "guest/migrate.h"
+#include "guest/migrate/migrate.h"
 
 enum { ACCEPT_S = 10 }; /* QEMU connects as soon as it is told to */
 

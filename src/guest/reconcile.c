@@ -4,7 +4,7 @@
 #include "guest/gate.h"
 #include "guest/hook.h"
 #include "guest/lifecycle_priv.h"
-#include "guest/migrate_priv.h"
+#include "guest/migrate/migrate_priv.h"
 #include "sys/log.h"
 #include "sys/paths.h"
 

@@ -3,7 +3,7 @@
 #include "guest/core/drive.h"
 #include "guest/core/volumes.h"
 #include "guest/hardware.h"
-#include "guest/migrate_priv.h"
+#include "guest/migrate/migrate_priv.h"
 #include "guest/volume_file.h"
 #include "storage/core/volume_id.h"
 #include "sys/clock.h"

@@ -2,7 +2,7 @@
 #include <gio/gio.h>
 #include "guest/ballooning.h"
 #include "guest/lifecycle.h"
-#include "guest/migrate.h"
+#include "guest/migrate/migrate.h"
 #include "guest/onboot.h"
 #include "guest/unfinished.h"
 #include "sys/log.h"

@@ -4,7 +4,7 @@
 #include "guest/agent.h"
 #include "guest/copy.h"
 #include "guest/making.h"
-#include "guest/migrate_priv.h"
+#include "guest/migrate/migrate_priv.h"
 #include "guest/onboot.h"
 #include "sys/clock.h"
 #include "sys/file.h"

@@ -4,7 +4,7 @@
 #include "guest/disks.h"
 #include "guest/file.h"
 #include "guest/lifecycle.h"
-#include "guest/migrate.h"
+#include "guest/migrate/migrate.h"
 #include "replication/files.h"
 #include "replication/follow.h"
 #include "replication/left.h"

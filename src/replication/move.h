@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/migrate.h"
+#include "guest/migrate/migrate.h"
 #include "replication/run.h"
 
 /*

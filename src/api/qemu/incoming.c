@@ -2,7 +2,7 @@
 #include "api/qemu/qemu_priv.h"
 #include "api/stream_network.h"
 #include "cluster/pki.h"
-#include "guest/migrate.h"
+#include "guest/migrate/migrate.h"
 
 /* What the source of a live migration asks of its target: whether it can come, a task that waits
  * for it, and how that task is doing. For nodes among themselves. */

@@ -8,7 +8,7 @@
 #include "base/property_string.h"
 #include "guest/core/volumes.h"
 #include "guest/hardware.h"
-#include "guest/migrate.h"
+#include "guest/migrate/migrate.h"
 #include "replication/files.h"
 #include "replication/move.h"
 #include "replication/volumes.h"

@@ -1,6 +1,6 @@
 #include <string.h>
 #include "guest/core/volumes.h"
-#include "guest/migrate.h"
+#include "guest/migrate/migrate.h"
 
 static const char *const storages = "dir: local\n\tpath /var/lib/vz\n\tcontent images\n\n"
                                     "dir: other\n\tpath /srv\n\tcontent images\n\n"

@@ -1,6 +1,6 @@
 #include <string.h>
 #include <unistd.h>
-#include "guest/migrate_priv.h"
+#include "guest/migrate/migrate_priv.h"
 #include "sys/file.h"
 #include "sys/log.h"
 

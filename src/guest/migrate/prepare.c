@@ -1,5 +1,5 @@
 #include <string.h>
-#include "guest/migrate_source_priv.h"
+#include "guest/migrate/source_priv.h"
 #include "guest/unfinished.h"
 #include "sys/clock.h"
 

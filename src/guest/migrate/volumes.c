@@ -1,7 +1,7 @@
 #include <string.h>
 #include "guest/core/drive.h"
 #include "guest/core/volumes.h"
-#include "guest/migrate.h"
+#include "guest/migrate/migrate.h"
 #include "storage/state.h"
 
 /* Whether every volume that a configuration names will be there when its guest is. */

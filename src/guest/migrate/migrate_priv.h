@@ -1,6 +1,6 @@
 #pragma once
 #include "guest/lifecycle_priv.h"
-#include "guest/migrate.h"
+#include "guest/migrate/migrate.h"
 
 #define MIGRATE_OBJECT "migration-tls"
 #define MIGRATE_UNLIMITED_BYTES_S ((int64_t)10 << 30)

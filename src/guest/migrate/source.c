@@ -3,7 +3,7 @@
 #include "guest/cloudinit.h"
 #include "guest/core/volumes.h"
 #include "guest/making.h"
-#include "guest/migrate_source_priv.h"
+#include "guest/migrate/source_priv.h"
 #include "guest/unfinished.h"
 #include "storage/state.h"
 #include "sys/clock.h"

@@ -4,7 +4,7 @@
 #include "guest/core/qemu_args.h"
 #include "guest/core/volumes.h"
 #include "guest/host.h"
-#include "guest/migrate.h"
+#include "guest/migrate/migrate.h"
 #include "storage/volume.h"
 
 /* Why a guest cannot go to a node: all reasons, not only the first. */

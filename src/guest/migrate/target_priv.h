@@ -1,9 +1,9 @@
 #pragma once
 #include "guest/disks.h"
-#include "guest/migrate_priv.h"
+#include "guest/migrate/migrate_priv.h"
 
 /*
- * The side to which a guest comes: migrate_target.c receives it and lets it run, migrate_memory.c
+ * The side to which a guest comes: target.c receives it and lets it run, memory.c
  * waits for what a post-copy left behind.
  */
 

@@ -2,7 +2,7 @@
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
-#include "guest/migrate_priv.h"
+#include "guest/migrate/migrate_priv.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 

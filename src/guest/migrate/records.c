@@ -1,6 +1,6 @@
 #include <string.h>
 #include "guest/core/volumes.h"
-#include "guest/migrate_priv.h"
+#include "guest/migrate/migrate_priv.h"
 
 /* The records of a migration: what is committed, and the two updates that end it (S47). */
 

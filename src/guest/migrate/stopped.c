@@ -1,4 +1,4 @@
-#include "guest/migrate_source_priv.h"
+#include "guest/migrate/source_priv.h"
 #include "sys/clock.h"
 
 /*

@@ -6,7 +6,7 @@
 #include "guest/core/volumes.h"
 #include "guest/disks.h"
 #include "guest/hook.h"
-#include "guest/migrate_target_priv.h"
+#include "guest/migrate/target_priv.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"

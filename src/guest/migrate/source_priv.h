@@ -1,12 +1,12 @@
 #pragma once
 #include "guest/hardware.h"
 #include "guest/memory_stream.h"
-#include "guest/migrate_priv.h"
+#include "guest/migrate/migrate_priv.h"
 
 /*
- * The side from which a guest goes, in the order of its steps: migrate_prepare.c looks at both
- * sides and writes PREPARE, migrate_stream.c watches the stream and decides, migrate_end.c leaves
- * the guest on one node; migrate_stopped.c is for a guest without a QEMU. migrate_source.c calls
+ * The side from which a guest goes, in the order of its steps: prepare.c looks at both
+ * sides and writes PREPARE, stream.c watches the stream and decides, end.c leaves
+ * the guest on one node; stopped.c is for a guest without a QEMU. source.c calls
  * them.
  */
 
@@ -47,7 +47,7 @@ bool migrate_interrupted(void);
 /** migrate_copy_all: the disks that are here alone, as they are now; says which. */
 bool migrate_copy_all(const Source *source, GError **error);
 
-/* migrate_prepare.c */
+/* prepare.c */
 bool migrate_look_here(Source *source, GError **error);
 bool migrate_look_there(Source *source, GError **error);
 
@@ -58,22 +58,22 @@ bool migrate_prepare(Source *source, GError **error); /* commits PREPARE */
 bool migrate_wait_for_target(Source *source, int *port, char **address, GError **error);
 JsonObject *migrate_ask_task(Source *source, GError **error);
 
-/* migrate_stream.c */
+/* stream.c */
 bool migrate_begin_stream(Source *source, const char *address, int port, GError **error);
 /** migrate_follow: until one side has the guest for good. */
 MigrationAction migrate_follow(Source *source);
 /** migrate_decide: commits COMMIT or ABORT, if it can; what became of it only the records tell. */
 void migrate_decide(Source *source, bool commit);
 
-/* migrate_postcopy.c: what is done when a guest does not converge, and may go ahead */
+/* postcopy.c: what is done when a guest does not converge, and may go ahead */
 void migrate_go_ahead(Source *source, Qmp *qmp);
 void migrate_look_at_peer(Source *source, Qmp *qmp); /* is there somebody who waits for memory? */
 void migrate_recover(Source *source, Qmp *qmp);
 
-/* migrate_stopped.c */
+/* stopped.c */
 bool migrate_stopped(Source *source, GError **error);
 
-/* migrate_end.c */
+/* end.c */
 bool migrate_finish(Source *source, MigrationAction action, GError **error);
 void migrate_say_duration(Source *source, bool well);
 /** migrate_say_aborted: the last line of one that has failed before PREPARE. */

@@ -1,6 +1,6 @@
 #include <string.h>
 #include "guest/memory_stream.h"
-#include "guest/migrate_target_priv.h"
+#include "guest/migrate/target_priv.h"
 #include "sys/clock.h"
 
 /*

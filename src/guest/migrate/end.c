@@ -1,6 +1,6 @@
 #include <string.h>
 #include <unistd.h>
-#include "guest/migrate_source_priv.h"
+#include "guest/migrate/source_priv.h"
 #include "sys/clock.h"
 
 /* When it is decided: the guest goes on here, or what is left of it here ends. */
