@@ -1,7 +1,7 @@
 #include <stdio.h>
 #include <string.h>
-#include "sim/cfs.h"
-#include "sim/fast.h"
+#include "sim/cfs/cfs.h"
+#include "sim/fast/fast.h"
 #include "sim/ha.h"
 #include "sim/replay.h"
 #include "sim/usage.h"

@@ -2,8 +2,8 @@
 #include <stdio.h>
 #include <string.h>
 #include "base/sorted.h"
-#include "sim/classic.h"
-#include "sim/fast.h"
+#include "sim/classic/classic.h"
+#include "sim/fast/fast.h"
 
 Story *
 story_read(const char *path, GError **error)

@@ -1,7 +1,7 @@
 #include <string.h>
 #include "cfs/core/wire.h"
-#include "sim/cfs_load.h"
-#include "sim/cfs_world.h"
+#include "sim/cfs/load.h"
+#include "sim/cfs/world.h"
 
 /*
  * S19, S21: a lease is voted over while its holder comes back. Only a first renewal can be as late

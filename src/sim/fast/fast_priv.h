@@ -1,0 +1,566 @@
+#pragma once
+#include "base/random.h"
+#include "base/sorted.h"
+#include "ha/core/crm.h"
+#include "ha/core/lrm.h"
+#include "ha/core/proof.h"
+#include "ha/core/watchdog.h"
+#include "sim/fast/fast.h"
+
+/*
+ * The simulated cluster of the fast profiles. Hosts with processes that can be killed and stopped,
+ * a watchdog device each, guests; over a model of the cluster filesystem that keeps S13, S14 and
+ * S18 to S23 and is as slow, stale and uncertain as those rules let it be. True time in ms; each
+ * host reads it through clocks of its own.
+ */
+typedef struct Host Host;
+typedef struct Qemu Qemu;
+typedef struct Slot Slot;
+typedef struct PowerRun PowerRun;
+
+enum { FAST_HOSTS = 32, FAST_STORAGES = 3 };
+
+typedef enum { PROC_COROSYNC, PROC_CFSD, PROC_CRMD, PROC_LRMD, PROC_WATCHDOGD, PROCS } ProcKind;
+
+typedef struct {
+    bool alive;
+    int stopped;   /* how many stops are on */
+    uint64_t life; /* of the process: what was meant for an earlier one is dropped */
+} Proc;
+
+typedef void (*FastFunc)(Fast *fast, Host *host, uint64_t number, gpointer data);
+
+/* A live migration that is neither committed nor aborted (S46); it lives as long as the history. */
+typedef struct {
+    const char *sid, *source, *target;
+    const char *boot; /* of the target */
+    const char *start_id, *target_start;
+    HaGeneration generation; /* under which the target answers for it */
+} Move;
+
+/* manager_status, shared by the states between two writes of it. */
+typedef struct {
+    int refs;
+    HaStatus *status;
+} SharedStatus;
+
+/*
+ * One state of the history; immutable once it is accepted. Its tables are those of the state
+ * before until something in them changes; what they point to lives as long as the history.
+ */
+typedef struct {
+    int refs;
+    uint64_t sequence;
+    HaWorld world; /* files, records and leases; the rest is each host's */
+    SharedStatus *status;
+    guint members;     /* bit mask: the hosts that are configured as nodes */
+    bool damaged;      /* manager_status cannot be read */
+    GHashTable *moves; /* sid -> Move */
+    bool own_configs, own_leases, own_lrm, own_commands, own_moves, own_offs;
+} State;
+
+/* One membership of the group. */
+typedef struct {
+    int refs;
+    uint64_t id;
+    uint64_t epoch; /* 0: not open, or no majority */
+    bool member[FAST_HOSTS];
+    guint size;
+    bool by_word;    /* half of the votes, and the witness has given its word (S3) */
+    uint64_t looked; /* at fast->topology, for the next two */
+    bool stalled;    /* its token does not go round */
+    guint answering; /* members whose cfsd works */
+} Ring;
+
+/* What a voter remembers of a lease (S21), on its clocks: of its newest generation, and of the one
+ * before, which counts again if the newest was accepted in a view that did not last. */
+typedef struct {
+    struct {
+        HaGeneration generation; /* {0, 0}: nothing */
+        int64_t mono_ms, raw_ms;
+    } of[2];
+} Heard;
+
+/* What is known of a lease beside the history. */
+typedef struct {
+    Heard heard[FAST_HOSTS]; /* by each voter */
+    uint64_t renewed;        /* stamp of its last renewal in order */
+    uint64_t life;           /* of the process that took it last */
+} LeaseMemory;
+
+typedef enum { KEEP_IDLE, KEEP_TAKING, KEEP_HELD, KEEP_OVER, KEEP_RELEASING } KeepState;
+
+/* A lease as a manager's process sees it. */
+typedef struct {
+    char *name;
+    KeepState state;
+    HaGeneration generation;
+    bool any_heard;
+    bool told; /* its manager knows that it has it, and gives it back */
+    HaTime heard;
+    int64_t sent_ms;  /* true time of the last renewal */
+    int64_t again_ms; /* not asked again before */
+    int64_t left_ms;
+    uint64_t grant; /* counts grants: answers to earlier ones say nothing */
+} Keep;
+
+/* lrmd's view of watchdogd. */
+typedef struct {
+    bool known, armed, asking, arming, closing, closed;
+    bool denied;      /* the newest promise will not be kept, and lrmd does not know yet */
+    bool refused;     /* to arm the device, and lrmd does not know yet */
+    bool tried;       /* opened only to see whether it works */
+    int64_t asked_ms; /* when lrmd wanted it last */
+    int64_t try_ms;   /* not before */
+    int64_t there_ms; /* when what was said last arrives: in order */
+    int64_t back_ms;
+    HaGeneration owner;
+    HaTime deadline;
+    HaGeneration closed_of;
+} WatchdogClient;
+
+typedef struct {
+    HaEnv env; /* first */
+    Fast *fast;
+    Host *host;
+    ProcKind proc;
+    HaWorld seen; /* shallow: tables are those of the state and of the host */
+    Keep lease;
+    GHashTable *fences; /* name -> Keep */
+} Seat;
+
+struct Host {
+    Fast *fast;
+    guint index;
+    char *name;
+    HaNode *node;           /* what it is, for the managers */
+    char *boot, *seen_boot; /* now; in the last epoch that it was in */
+    guint boots;
+    bool power;
+    int frozen;
+    int64_t powered_ms; /* since, or off since */
+    Proc procs[PROCS];
+    GPtrArray *deferred; /* events for processes that stand still */
+    /* clocks: since a true time, at these rates */
+    double base_rate; /* of its oscillator */
+    double boot_rate, raw_rate;
+    int64_t clock_ms;
+    double boot_ms, raw_ms;
+    int64_t wall_offset_s;
+    /* the disk of its cfsd */
+    int64_t disk_ms;          /* what each write takes longer than elsewhere */
+    int disk_stuck;           /* none ends */
+    int lacks[FAST_STORAGES]; /* how many faults keep it from each */
+    int slow_tasks;           /* its tasks are swapped out, some of them */
+    bool going_down;          /* in order: no daemon is started again */
+    bool leaving[PROCS];
+    bool kept_down[PROCS]; /* by an administrator: nobody starts it again */
+    int masked[PROCS];     /* the same, after a boot too: how many faults keep it so */
+
+    /* cfsd */
+    State *visible;
+    Ring *ring;
+    bool quorate;
+    uint64_t last_epoch;
+    int64_t voter_mono_ms, voter_raw_ms; /* no yes from before: start, or entry after a gap */
+    GPtrArray *waiting;                  /* Op: no message passes */
+    GHashTable *nodes;                   /* name -> HaNode, for the managers */
+    GHashTable *leases;                  /* as the managers see them; NULL: as committed */
+    GHashTable *leases_of;               /* what was looked at */
+    int64_t looked_ms;                   /* when */
+    uint64_t lapsed;                     /* tells which have lapsed */
+
+    Crm *crm;
+    Lrm *lrm;
+    Seat crm_seat, lrm_seat;
+    bool step_due[PROCS];
+    int64_t wake_ms[PROCS]; /* true time at which a wake is planned */
+    HaLocal local;
+    bool local_stale; /* processes or tasks have changed since it was filled */
+    uint64_t news;    /* counts changes of what its managers see */
+    WatchdogClient client;
+    int64_t reconciled_ms;
+    int64_t lrmd_runs_ms; /* lrmd has been able to run since */
+
+    Watchdog *watchdog;      /* watchdogd's mind */
+    char *deadlines;         /* its file in /run, as the watchdogd before left it */
+    bool deadlines_saved;    /* this one has written it anew since */
+    HaGeneration file_owner; /* the earliest in it, as lrmd reads it */
+    HaTime file_deadline;
+    bool device_armed;
+    int64_t device_fires_ms;
+    uint64_t device_feeds;
+    int device_taken, device_deaf; /* how many faults keep it from being opened, from being fed */
+    int64_t device_back_ms;
+    const char *refusal; /* why lrmd takes no lease, or NULL */
+    const char *told_refusal;
+    GArray *promises; /* Promise: as the device's owner made them, for the checker */
+
+    GHashTable *gates;  /* "E.S" of gates that are open (a set) */
+    GHashTable *ending; /* "E.S" -> true time of the proof; 0: proven */
+    GPtrArray *tasks;   /* Task */
+};
+
+typedef struct {
+    Host *host;
+    guint boots;
+    char *boot;
+    uint64_t id; /* job; 0: by hand */
+    HaJobKind kind;
+    char *sid;
+    char *target;
+    char *start_id;
+    HaGeneration generation;
+    char *gate; /* that it has entered; NULL: none */
+    bool live;
+    const Move *move;
+    bool seen; /* that its move is on record */
+    guint tries;
+    bool dead;
+    int refs;
+} Task;
+
+struct Qemu {
+    char *sid;
+    Host *host;
+    char *boot;
+    char *start_id;
+    char *gate; /* "E.S" or "u" */
+    bool alive;
+    bool continued;
+    bool paused;      /* the source of a migration, before its end */
+    bool irrevocable; /* and beyond step 5 */
+    Task *task;       /* of the target of a migration */
+    int64_t continued_ms;
+    int64_t dead_ms;     /* true time from which nothing of it reaches a disk */
+    int64_t norecord_ms; /* since when it lives without a record; 0: it has one */
+};
+
+typedef enum {
+    OP_COMMIT,
+    OP_TAKE,
+    OP_FENCE,
+    OP_RELEASE,
+    OP_RENEW,
+    OP_RUN,
+    OP_RUN_CLEAR,
+    OP_MOVE,
+    OP_MIG_PREPARE,
+    OP_MIG_COMMIT,
+    OP_MIG_ABORT
+} OpKind;
+
+/* One call to cfsd, from a process of @host. */
+typedef struct {
+    int refs;
+    OpKind kind;
+    Host *host;
+    ProcKind proc; /* who waits; PROC_LRMD for tasks too */
+    uint64_t life, cfsd_life;
+    char *boot;
+    HaCommit *commit;
+    char *lease;
+    HaGeneration generation;
+    HaTime sent;
+    int64_t sent_ms; /* true time */
+    uint64_t grant;
+    Keep *keep; /* of a seat of @host, valid while life is */
+    uint64_t ring;
+    Task *task;
+    bool answered;
+    bool ordered;
+    uint64_t stamp;
+} Op;
+
+typedef struct {
+    HaGeneration generation;
+    int64_t s_ms; /* true time at which the newest heard renewal was sent */
+    guint host;
+} Truth;
+
+typedef struct {
+    HaGeneration owner;
+    HaTime deadline;
+} Promise;
+
+/* How many jobs there were for a service, since when. */
+typedef struct {
+    int64_t since_ms;
+    guint jobs;
+} Pace;
+
+/* An update in order: accepted, and committed once a majority has it on disk. */
+typedef struct {
+    State *state; /* NULL: it changes nothing, its conditions do not hold */
+    Op *op;       /* NULL: an administrator's */
+    int64_t due_ms;
+} Accepted;
+
+struct Fast {
+    const FastOptions *options;
+    FastResult *result;
+    StoryEvent tell; /* NULL: nobody listens */
+    gpointer tell_data;
+    const char *profile;
+    QRandom random;
+    HaTiming timing;
+    Slot *wheel;     /* what is to come (fast.c) */
+    GPtrArray *kept; /* Kept: what lives as long as the history */
+    uint64_t events;
+    int64_t now_ms;
+    Host *hosts[FAST_HOSTS];
+    guint count;
+    guint8 down[FAST_HOSTS][FAST_HOSTS]; /* from, to: how many faults keep frames away */
+    uint64_t topology;                   /* counts changes of links, hosts and daemons */
+    bool contested;                      /* who belongs to whose ring is not settled (partial) */
+    int losing;                          /* how many faults lose frames */
+    bool witness;                        /* there is one: it decides even splits (S3) */
+    uint64_t word_epoch;                 /* to which it gave its word last; 0: none */
+    guint word_members;                  /* and to whom: a bit mask */
+    State *state;                        /* accepted */
+    State *committed;
+    GPtrArray *tail; /* Accepted: not committed yet */
+    bool polls_disks;
+    uint64_t epoch, rings, starts, lives;
+    GHashTable *leases; /* name -> LeaseMemory */
+    uint64_t stamps;    /* of renewals */
+    GPtrArray *qemus;   /* all there ever were */
+    GPtrArray *alive;   /* of those */
+    GPtrArray *runs;    /* PowerRun: all there ever were */
+    bool has_power;     /* each node hangs on a power device that was tested */
+    int fence_slow;
+    double start_fails, stop_fails, move_fails, fence_fails;
+    double swapped_out;   /* how many tasks, everywhere and always */
+    GHashTable *failures; /* of services that fail on purpose (command.h) */
+    GHashTable *sick;     /* sids of guests that do not answer (a set) */
+    bool probes;          /* some service is, or was, probed */
+    bool measures;        /* what the guests of each node use is known */
+    /* checkers */
+    GHashTable *truths;   /* HaGeneration -> Truth */
+    GHashTable *decided;  /* Move -> GINT_TO_POINTER(1 + OpKind): what became of it */
+    GHashTable *granted;  /* lease -> HaGeneration, the newest */
+    int64_t disturbed_ms; /* last fault, or end of one, or boot */
+    int64_t edited_ms;    /* last change by an administrator */
+    int64_t late_ms;      /* until then a task is swapped out */
+    int unquiet;          /* how many lasting faults are on that are no change of membership */
+    guint disturbed_host;
+    int64_t before_ms;      /* the disturbance before */
+    GHashTable *lost_since; /* sid -> true time since which it should run and does not */
+    GHashTable *paces;      /* sid -> Pace */
+    GHashTable *owed;       /* sids ended under guard while HA was being disarmed, and down since */
+    GHashTable *frozen;     /* sid -> boot under which its node froze it */
+    uint64_t ticks;
+    bool over;
+};
+
+/* fast.c */
+void fast_begin(Fast *fast, uint64_t seed); /* options, result and tell are set */
+void fast_go(Fast *fast);                   /* until its time is up, or it is over */
+void fast_end(Fast *fast);
+void fast_result_begin(FastResult *result);
+void fast_at(Fast *fast, int64_t at_ms, Host *host, int proc, FastFunc func, uint64_t number,
+             gpointer data, GDestroyNotify free_data);
+void fast_resume(Host *host);        /* events that waited for a stopped process come now */
+void fast_drop_deferred(Host *host); /* its power went: nobody gets them */
+int64_t fast_dice(Fast *fast, int64_t low, int64_t high);
+bool fast_chance(Fast *fast, double probability);
+gpointer fast_keep(Fast *fast, gpointer data, GDestroyNotify free_data); /* until the end */
+void fast_trace(Fast *fast, const char *by, const HaEvent *event);
+void fast_trace_manager(Host *host, ProcKind proc, const HaEvent *event); /* as crmd, lrmd */
+void fast_say(Fast *fast, Host *host, const char *format, ...) G_GNUC_PRINTF(3, 4);
+
+/* faults.c */
+void fault_begin(Fast *fast, Host *host, uint64_t number, gpointer plan);
+void fault_end_later(Fast *fast, Host *host, const FaultPlan *plan); /* it could not end now */
+const char *fault_node(Fast *fast, guint what);
+bool fault_bit(guint what, guint index);
+guint fault_mix(guint what, guint a, guint b); /* a second drawing from the same dice */
+
+/* config.c: faults that are a change of the configuration */
+HaConfig *fault_guest(guint vmid, const char *node, bool managed);
+HaConfig *fault_managed(Fast *fast, State *state, guint what); /* to be changed; or NULL */
+void fault_command(State *state, const char *format, ...) G_GNUC_PRINTF(2, 3);
+void begin_request(Fast *fast, Host *host, const FaultPlan *plan);
+void begin_by_hand(Fast *fast, Host *host, const FaultPlan *plan);
+void end_by_hand(Fast *fast, Host *host, const FaultPlan *plan);
+void begin_resources(Fast *fast, Host *host, const FaultPlan *plan);
+void end_resources(Fast *fast, Host *host, const FaultPlan *plan);
+void begin_rules(Fast *fast, Host *host, const FaultPlan *plan);
+void end_rules(Fast *fast, Host *host, const FaultPlan *plan);
+void begin_options(Fast *fast, Host *host, const FaultPlan *plan);
+void begin_maintenance(Fast *fast, Host *host, const FaultPlan *plan);
+void end_maintenance(Fast *fast, Host *host, const FaultPlan *plan);
+void begin_disarm(Fast *fast, Host *host, const FaultPlan *plan);
+void end_disarm(Fast *fast, Host *host, const FaultPlan *plan);
+
+/* files.c: faults that are a change of files by hand */
+void begin_file(Fast *fast, Host *host, const FaultPlan *plan);
+void end_file(Fast *fast, Host *host, const FaultPlan *plan);
+
+/* host.c */
+HaTime host_now(const Host *host);
+int64_t host_mono(const Host *host);
+void host_set_rates(Host *host, double raw_rate, double boot_rate);
+bool host_runs(const Host *host);                /* powered, not frozen */
+bool proc_runs(const Host *host, ProcKind proc); /* and that process neither dead nor stopped */
+void host_power_on(Host *host);
+void host_switch_on(Host *host); /* or soon, if it has just gone off; nothing if it is on */
+void host_power_off(Host *host, const char *how);
+void host_shut_down(Host *host, HaShutdown kind); /* in order; off by itself once all is done */
+void host_freeze(Host *host);
+void host_thaw(Host *host);
+void proc_start(Host *host, ProcKind proc);
+void proc_kill(Host *host, ProcKind proc, int64_t restart_ms);
+void proc_leave(Host *host, ProcKind proc); /* crmd or lrmd, in order; started again after it */
+void proc_stop(Host *host, ProcKind proc);
+void proc_continue(Host *host, ProcKind proc);
+void host_step_soon(Host *host, ProcKind proc);
+/** host_new: @node: (nullable) (transfer full): its name, size and version */
+void host_new(Fast *fast, guint index, HaNode *node);
+void host_free(Host *host);
+
+/* watchdog.c */
+void watchdogd_begin(Host *host);
+void watchdogd_end(Host *host);
+void device_off(Host *host);
+HaOutcome client_guard(Host *host, HaGuardVerb verb, HaGeneration generation, HaTime deadline);
+void client_ask(Host *host);
+void client_try_device(Host *host); /* what ha_host_try_device() does */
+
+/* net.c: links, and the rings that they allow */
+void net_link(Fast *fast, guint from, guint to, int more); /* one fault more, or less, on it */
+void net_changed(Fast *fast);                              /* a link, a host or a daemon */
+void net_form_soon(Fast *fast, int64_t delay_ms);
+/* A host that runs already when it becomes a node has knocked in vain so far: it is let in now. */
+void net_reconfigured(Fast *fast, guint members_before);
+void net_unstall(Fast *fast);
+bool net_stalled(Fast *fast, Ring *ring);
+guint net_answering(Fast *fast, Ring *ring);
+bool net_is_member(const State *state, guint host);
+guint net_members(const State *state); /* how many */
+/* @count members of @ring decide in it. */
+bool net_decides(Fast *fast, const Ring *ring, guint count);
+Ring *net_open(Fast *fast); /* in which updates flow now, with a majority at work; NULL: none */
+void ring_unref(Ring *ring);
+
+/* cfs.c: one history */
+State *state_ref(State *state);
+void state_unref(State *state);
+State *state_next(Fast *fast); /* (transfer full) after the one accepted last, to be changed */
+HaConfig *state_config(Fast *fast, State *state, const char *sid);    /* to be changed; or NULL */
+void state_add_config(Fast *fast, State *state, HaConfig *config);    /* (transfer full) */
+HaLeaseView *state_lease(Fast *fast, State *state, const char *name); /* to be changed; or NULL */
+void state_set_lease(Fast *fast, State *state, const char *name, HaLeaseView *view);
+void state_set_lrm(Fast *fast, State *state, const char *node, HaLrmStatus *status);
+void state_set_off(Fast *fast, State *state, HaOff *off); /* it is kept already */
+void state_set_move(Fast *fast, State *state, const char *sid, const Move *move); /* NULL: none */
+void state_set_status(State *state, HaStatus *status); /* (transfer full) */
+GPtrArray *state_commands(State *state);               /* to be changed */
+Op *op_new(Host *host, ProcKind proc, OpKind kind);
+void op_unref(Op *op);
+void op_send(Op *op); /* (transfer full) */
+void op_answer(Op *op, int outcome, int64_t left_ms);
+void cfs_accept(Fast *fast, State *state, Op *op); /* (transfer full) @state; NULL: refused */
+void cfs_opened(Fast *fast, Ring *ring);           /* what was accepted and not committed */
+void cfs_flush(Host *host);
+void cfs_lose(Host *host); /* it is in no majority any more */
+void cfs_show(Host *host, State *state);
+void cfs_begin(Fast *fast);
+void cfs_end(Fast *fast);
+/* What an administrator does: false: no majority, or @edit says no; then nothing happens. */
+bool cfs_edit(Fast *fast, bool (*edit)(Fast *fast, State *state, gpointer data), gpointer data);
+
+/* apply.c: conditions, and what they let through */
+bool apply_op(Fast *fast, Op *op, State *state);
+bool apply_holds(const HaWorld *world, const char *lease, HaGeneration generation);
+
+/* power.c */
+HaOutcome power_run(HaEnv *env, const HaPowerRun *wanted, GError **error);
+const PowerRun *power_lives(Fast *fast, const Host *host); /* NULL: none can switch it off */
+const char *power_boot(const PowerRun *run);
+void power_configure(Fast *fast, State *state);
+bool power_holds(Fast *fast, const State *state, const HaChange *change, const char *boot_seen);
+void power_apply(Fast *fast, State *state, const HaChange *change);
+bool power_refuses(const State *state, const char *node, const char *boot);
+
+/* lease.c */
+const HaLeaseView *lease_accepted(Fast *fast, const char *name);
+void lease_order(Fast *fast, Op *op); /* TAKE, FENCE */
+void lease_renew(Fast *fast, Op *op);
+/* Until the voter would say yes to a take of it (S21): 0 and less: it would now. */
+int64_t lease_left_for(const Host *voter, const LeaseMemory *memory, HaGeneration generation);
+LeaseMemory *lease_memory(Fast *fast, const char *name);
+void lease_forget(const Host *voter); /* its cfsd remembers nothing any more */
+
+/* env.c */
+void seat_init(Seat *seat, Host *host, ProcKind proc);
+void seat_reset(Seat *seat);
+void seat_clear(Seat *seat);
+void keep_answer(Op *op, int outcome, int64_t left_ms);
+void host_reset_nodes(Host *host);
+void host_reconcile(Host *host);
+
+/* guest.c */
+HaOutcome guest_submit(HaEnv *env, const HaJob *job, int *rc);
+void guest_start_by_hand(Host *host, const char *sid);
+void guest_task_answer(Op *op, int outcome);
+void guest_die(Qemu *qemu, bool cleanly);
+void guest_kill_gate(Host *host, const char *gate);
+void guest_changed(Host *host); /* its processes or tasks */
+void guest_refresh_local(Host *host);
+void guest_probe(Host *host); /* who answers, and who does not (what ha/health.c does) */
+void task_unref(Task *task);
+void task_end(Task *task, int rc);
+void task_later(Task *task, int64_t low_ms, int64_t high_ms, void (*step)(Task *task));
+Task *guest_task(Host *host, HaJobKind kind, const char *sid); /* borrowed: among the host's */
+Qemu *guest_new_qemu(Task *task);
+Qemu *guest_find(Host *host, const char *sid); /* alive there, or NULL */
+
+/* migrate.c */
+void migrate_begin(Task *task);
+void migrate_answer(Op *op, int outcome);
+void migrate_reconcile(Host *host, const char *sid);
+bool migrate_apply(Fast *fast, Op *op, State *state);
+const Move *migrate_of(const State *state, const char *sid); /* open; or NULL */
+
+/* guest.c, of stories */
+void guest_measure(Host *host); /* into its nodes */
+
+/* storage.c: each guest has its disks on one of FAST_STORAGES */
+void storage_lose(Fast *fast, Host *host, guint storage);
+void storage_return(Fast *fast, Host *host, guint storage);
+bool storage_lacks(const Host *host, const char *sid);
+bool storage_holds_up(const Qemu *qemu); /* it lives, and does nothing */
+
+/* rules.c */
+bool rules_surely_allow(const HaWorld *world, const char *sid, const char *node);
+
+/* check.c */
+void fast_violate(Fast *fast, int invariant, const char *format, ...) G_GNUC_PRINTF(3, 4);
+guint check_hash(gconstpointer generation);
+gboolean check_equal(gconstpointer a, gconstpointer b);
+void check_continued(Qemu *qemu);
+void check_died(Qemu *qemu);
+void check_ended(const Qemu *qemu); /* about to die with its gate, or with its host */
+void check_recovered(Fast *fast, const HaConfig *config, const HaChange *change);
+void check_accepted(Fast *fast, const HaCommit *commit);
+void check_committed(Fast *fast, const State *before, const Op *op);
+void check_switched_off(Host *host, const char *boot);
+void check_acts(Host *host, HaGeneration generation, const char *what);
+void check_submitted(Host *host, const HaJob *job);
+void check_fed(Host *host);
+void check_closed(Host *host, HaGeneration owner);
+void check_promised(Host *host, HaGeneration owner, HaTime deadline);
+void check_granted(Fast *fast, const char *lease, HaGeneration before, HaGeneration generation,
+                   bool by_lapse, guint host);
+void check_heard(Fast *fast, HaGeneration generation, int64_t sent_ms);
+const HaConfig *check_config(Fast *fast, const char *sid); /* as committed */
+const HaRun *check_record(Fast *fast, const Qemu *qemu);
+void check_killed(Host *host);
+void check_recovery(Fast *fast);
+void check_disturbed(Fast *fast, guint host); /* FAST_HOSTS: no single one */
+void check_unquiet(Fast *fast, int more);     /* a lasting fault begins or ends */
+void check_tick(Fast *fast);
+void check_created(Qemu *qemu);
+
+enum { ANSWER_OK, ANSWER_CONFLICT, ANSWER_NO_QUORUM, ANSWER_UNKNOWN };

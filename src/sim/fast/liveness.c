@@ -1,0 +1,428 @@
+#include "sim/fast/fast_priv.h"
+#include <string.h>
+
+/* What has to happen in time (invariants 31 and 32 of safety.md): that guests run again, and that a
+ * survivor keeps its own. */
+
+void
+check_disturbed(Fast *fast, guint host)
+{
+    fast->before_ms = fast->disturbed_ms;
+    fast->disturbed_ms = fast->now_ms;
+    fast->disturbed_host = host;
+}
+
+void
+check_unquiet(Fast *fast, int more)
+{
+    fast->unquiet += more;
+    check_disturbed(fast, FAST_HOSTS);
+}
+
+static bool
+is_alone(Fast *fast, const Host *host)
+{
+    guint heard = 0, members = 0;
+
+    for (guint i = 0; i < fast->count; i++) {
+        const Host *other = fast->hosts[i];
+        if (!net_is_member(fast->committed, i))
+            continue;
+        members++;
+        heard += proc_runs(other, PROC_COROSYNC) && other->procs[PROC_CFSD].alive
+                 && fast->down[i][host->index] == 0 && fast->down[host->index][i] == 0;
+    }
+    return heard + 1 < members;
+}
+
+/* Those that are left without the one disturbed last are a majority, and hear each other's
+ * renewals: not one of two without a witness, and not two of four when another was down already. */
+static bool
+can_lose_one(Fast *fast)
+{
+    guint members = net_members(fast->committed), left = 0;
+
+    for (guint i = 0; i < fast->count; i++)
+        left +=
+            i != fast->disturbed_host && fast->hosts[i]->power && net_is_member(fast->committed, i);
+    return 2 * left > members || (2 * left == members && fast->witness);
+}
+
+/* 32: of a surviving node, after one membership change and nothing else for a while before. */
+void
+check_killed(Host *host)
+{
+    Fast *fast = host->fast;
+
+    fast->result->checks++;
+    if (can_lose_one(fast) && !is_alone(fast, host) && fast->now_ms > 20000 && fast->unquiet == 0
+        && fast->disturbed_host < FAST_HOSTS && fast->disturbed_host != host->index
+        && fast->now_ms - fast->before_ms > 20000 && fast->now_ms - fast->disturbed_ms < 10000
+        && fast->losing == 0)
+        fast_violate(fast, 32, "%s ends its guests though only %s was lost", host->name,
+                     fast->hosts[fast->disturbed_host]->name);
+}
+
+/* It looks as good as any other, until the master finds out that nobody there starts anything. */
+static bool
+any_is_silent(Fast *fast)
+{
+    for (guint i = 0; i < fast->count; i++) {
+        const Host *host = fast->hosts[i];
+        if (host->power && (!host->procs[PROC_LRMD].alive || host->device_taken > 0))
+            return true;
+    }
+    return false;
+}
+
+static bool
+has_start_order(Fast *fast, const char *sid)
+{
+    const HaConfig *config = check_config(fast, sid);
+
+    return config != NULL && (config->order > 0 || config->depends != NULL);
+}
+
+/* From the loss of power to the process elsewhere, when nothing else happened meanwhile. */
+void
+check_created(Qemu *qemu)
+{
+    Fast *fast = qemu->host->fast;
+    const Host *lost = fast->disturbed_host < FAST_HOSTS ? fast->hosts[fast->disturbed_host] : NULL;
+    const Qemu *last = NULL;
+
+    for (guint i = 0; i + 1 < fast->qemus->len; i++) {
+        const Qemu *other = fast->qemus->pdata[i];
+        if (g_str_equal(other->sid, qemu->sid))
+            last = other;
+    }
+    if (lost == NULL || lost->power || last == NULL || last->host != lost
+        || last->dead_ms != lost->powered_ms + fast->timing.under_way_ms
+        || fast->disturbed_ms != lost->powered_ms || fast->disturbed_ms - fast->before_ms < 20000
+        || fast->edited_ms >= lost->powered_ms || fast->unquiet > 0 || fast->swapped_out > 0
+        || any_is_silent(fast) || has_start_order(fast, qemu->sid))
+        return;
+    int64_t took_ms = fast->now_ms - lost->powered_ms;
+    g_array_append_val(fast->result->failovers, took_ms);
+    /* L counts on the voters' slowest clock, which NTP may slow by 8.3 % (S24). */
+    if (took_ms > (int64_t)fast->timing.lapse_ms * 1000 / 917 + 900)
+        fast_violate(fast, 31, "%s is back %d ms after %s lost its power", qemu->sid, (int)took_ms,
+                     lost->name);
+}
+
+/* Who has no lease needs a device for one, and looks every 30 s whether it is back. */
+static bool
+has_watchdog(const Host *host)
+{
+    return host->device_deaf == 0
+           && (host->device_armed
+               || (host->device_taken == 0
+                   && (host->device_back_ms == 0
+                       || host->fast->now_ms - host->device_back_ms > 35000)));
+}
+
+/* A node that could take a service: there with all its daemons, and in the managers' eyes. */
+static bool
+can_work(Fast *fast, guint host)
+{
+    const Host *it = fast->hosts[host];
+    const HaStatus *status = fast->committed->world.status;
+    const HaLrmStatus *lrm = g_hash_table_lookup(fast->committed->world.lrm, it->name);
+
+    for (int proc = 0; proc < PROCS; proc++) {
+        if (!proc_runs(it, (ProcKind)proc))
+            return false;
+    }
+    return it->quorate && !it->going_down && has_watchdog(it)
+           && ha_status_node(status, it->name) == HA_NODE_ONLINE && lrm != NULL
+           && (lrm->mode == HA_MODE_ACTIVE
+               || (lrm->mode == HA_MODE_DISARM && status->disarm_mode != NULL));
+}
+
+static bool
+any_works(Fast *fast)
+{
+    for (guint i = 0; i < fast->count; i++) {
+        if (can_work(fast, i))
+            return true;
+    }
+    return false;
+}
+
+/* It runs under HA, on a node that can work, and nobody has promised to end it (S33). */
+static bool
+lacks_guard(Fast *fast, const HaConfig *config)
+{
+    const HaService *service = ha_status_service(fast->committed->world.status, config->sid);
+    const HaRun *run = config->run;
+
+    if (run == NULL || !ha_generation_none(run->guard) || service == NULL
+        || service->state != HA_STATE_STARTED || g_strcmp0(service->node, run->node) != 0)
+        return false;
+    for (guint i = 0; i < fast->count; i++) {
+        if (g_str_equal(fast->hosts[i]->name, run->node))
+            return can_work(fast, i) && g_str_equal(fast->hosts[i]->boot, run->boot)
+                   && guest_find(fast->hosts[i], config->sid) != NULL;
+    }
+    return false;
+}
+
+static bool
+runs_anywhere(Fast *fast, const char *sid)
+{
+    for (guint i = 0; i < fast->alive->len; i++) {
+        const Qemu *qemu = fast->alive->pdata[i];
+        if (qemu->continued && !qemu->paused && g_str_equal(qemu->sid, sid)
+            && !storage_holds_up(qemu))
+            return true;
+    }
+    return false;
+}
+
+static bool
+has_a_place(Fast *fast, const char *sid)
+{
+    for (guint i = 0; i < fast->count; i++) {
+        if (can_work(fast, i) && !storage_lacks(fast->hosts[i], sid)
+            && rules_surely_allow(&fast->committed->world, sid, fast->hosts[i]->name))
+            return true;
+    }
+    return false;
+}
+
+/* A disarm lets go of guests that run. One that HA ends before it has is HA's to bring back; not so
+ * if its node was about to leave in order, or if the guest had been taken out of HA, which a node
+ * that is cut off does not hear. */
+void
+check_ended(const Qemu *qemu)
+{
+    Fast *fast = qemu->host->fast;
+    const HaWorld *world = &fast->committed->world;
+    const HaRun *run = check_record(fast, qemu);
+    const HaConfig *config = check_config(fast, qemu->sid);
+    const HaLrmStatus *lrm = g_hash_table_lookup(world->lrm, qemu->host->name);
+    HaMode mode = lrm != NULL ? lrm->mode : HA_MODE_ACTIVE;
+
+    if (config != NULL && !config->unmanaged && world->status->disarm_mode != NULL
+        && !g_str_equal(world->status->disarm_state, "disarmed") && qemu->continued && run != NULL
+        && !ha_generation_none(run->guard) && !qemu->host->going_down && mode != HA_MODE_RESTART
+        && mode != HA_MODE_SHUTDOWN)
+        g_hash_table_add(fast->owed, g_strdup(qemu->sid));
+}
+
+static bool
+is_owed(Fast *fast, const HaConfig *config)
+{
+    /* Let go in the very last moment after all, wanted no more, or HA's again as any other is. */
+    if (fast->committed->world.status->disarm_mode == NULL || config->state != HA_REQUEST_STARTED
+        || runs_anywhere(fast, config->sid)
+        || (config->run != NULL && ha_generation_none(config->run->guard)))
+        g_hash_table_remove(fast->owed, config->sid);
+    return g_hash_table_contains(fast->owed, config->sid);
+}
+
+static bool
+comes_first(const HaConfig *config, const HaConfig *other)
+{
+    const char *const *depends = (const char *const *)config->depends;
+
+    return (other->order > 0 && other->order < config->order)
+           || (depends != NULL && g_strv_contains(depends, other->sid));
+}
+
+/* One that it comes after does not run, or does not answer. */
+static bool
+waits_for_others(Fast *fast, const HaConfig *config)
+{
+    GHashTableIter iter;
+    gpointer value;
+
+    if (config->order == 0 && config->depends == NULL)
+        return false;
+    g_hash_table_iter_init(&iter, fast->committed->world.configs); /* any: in any order */
+    while (g_hash_table_iter_next(&iter, NULL, &value)) {
+        const HaConfig *other = value;
+        if (comes_first(config, other)
+            && (!runs_anywhere(fast, other->sid) || g_hash_table_contains(fast->sick, other->sid)))
+            return true;
+    }
+    return false;
+}
+
+/* Something of its own keeps it down, which only people can mend. */
+static bool
+is_held_up(Fast *fast, const HaConfig *config)
+{
+    return config->node == NULL || config->lock != NULL || config->copies != NULL
+           || config->group != NULL || g_hash_table_contains(fast->sick, config->sid)
+           || waits_for_others(fast, config);
+}
+
+static bool
+is_frozen(Fast *fast, const char *sid)
+{
+    const HaService *service = ha_status_service(fast->committed->world.status, sid);
+
+    return service != NULL && service->state == HA_STATE_FREEZE;
+}
+
+/* It waits for the local manager that froze it; that one is gone with its boot, and so is all that
+ * it left running. */
+static bool
+is_left_frozen(Fast *fast, const char *sid)
+{
+    const char *boot = g_hash_table_lookup(fast->frozen, sid);
+    const HaService *service = ha_status_service(fast->committed->world.status, sid);
+
+    if (!is_frozen(fast, sid)) {
+        if (g_hash_table_remove(fast->frozen, sid)) /* from now on it is one as any other */
+            g_hash_table_remove(fast->lost_since, sid);
+        return false;
+    }
+    for (guint i = 0; i < fast->count; i++) {
+        const Host *host = fast->hosts[i];
+        if (!g_str_equal(host->name, service->node))
+            continue;
+        if (boot == NULL)
+            g_hash_table_insert(fast->frozen, g_strdup(sid), g_strdup(host->boot));
+        return boot != NULL && host->quorate && !g_str_equal(host->boot, boot);
+    }
+    return false;
+}
+
+/* A service that should run, and that nothing forbids: no policy used up, nothing unproven. */
+static bool
+should_run(Fast *fast, const HaConfig *config)
+{
+    const HaWorld *world = &fast->committed->world;
+    const HaService *service = ha_status_service(world->status, config->sid);
+    bool owed = is_owed(fast, config), left_frozen = is_left_frozen(fast, config->sid);
+
+    if (config->unmanaged || config->state != HA_REQUEST_STARTED
+        || (world->status->disarm_mode != NULL && !owed) || is_held_up(fast, config))
+        return false;
+    if (service != NULL
+        && (service->state == HA_STATE_ERROR
+            || (service->state == HA_STATE_FREEZE && !owed && !left_frozen)))
+        return false;
+    return config->run == NULL || !ha_generation_none(config->run->guard) || left_frozen
+           || lacks_guard(fast, config);
+}
+
+/* A service whose node is lost may wait for proof, or for a node that rules let it go to; and one
+ * that HA has ended and brings back first may not be started yet: it is locked, say. */
+static bool
+holds_up_disarm(Fast *fast)
+{
+    const HaStatus *status = fast->committed->world.status;
+    GHashTableIter iter;
+    gpointer value;
+
+    g_hash_table_iter_init(&iter, status->services); /* any: the order does not matter */
+    while (g_hash_table_iter_next(&iter, NULL, &value)) {
+        const HaService *service = value;
+        const HaConfig *config = check_config(fast, service->sid);
+        if (service->state == HA_STATE_FENCE || service->state == HA_STATE_RECOVERY
+            || (service->awaited && config != NULL && is_held_up(fast, config)))
+            return true;
+    }
+    return false;
+}
+
+/* Its watchdog runs. Where no local manager does and no deadline stands, it is fed for ever. */
+static bool
+may_be_reset(const Host *host)
+{
+    HaTime deadline;
+
+    return host->power && host->device_armed
+           && (host->procs[PROC_LRMD].alive || host->watchdog == NULL
+               || watchdog_deadline(host->watchdog, (HaGeneration){ 0, 0 }, NULL, &deadline));
+}
+
+/* A disarm was asked for and has not come: it is not on record, or a watchdog still runs. */
+static bool
+is_disarming(Fast *fast)
+{
+    const HaStatus *status = fast->committed->world.status;
+
+    if (status->disarm_mode == NULL || holds_up_disarm(fast))
+        return false;
+    for (guint i = 0; i < fast->count; i++) {
+        if (may_be_reset(fast->hosts[i]))
+            return true;
+    }
+    return !g_str_equal(status->disarm_state, "disarmed");
+}
+
+/* Returns: since when it is @late, which begins now if it was not; 0: it is not */
+static int64_t
+late_since(Fast *fast, const char *what, bool late)
+{
+    int64_t *since = g_hash_table_lookup(fast->lost_since, what);
+
+    if (!late) {
+        if (since != NULL)
+            g_hash_table_remove(fast->lost_since, what);
+        return 0;
+    }
+    if (since == NULL) {
+        since = g_new(int64_t, 1);
+        *since = fast->now_ms;
+        g_hash_table_insert(fast->lost_since, g_strdup(what), since);
+    }
+    return MAX(MAX(*since, fast->late_ms), fast->disturbed_ms);
+}
+
+/* Whoever began to switch its node off was lost: nobody may run there before that time is over. */
+static bool
+is_being_switched_off(Fast *fast, const char *node)
+{
+    const HaOff *off = ha_world_off(&fast->committed->world, node);
+
+    return off != NULL && off->state == HA_OFF_RUNNING;
+}
+
+/* 31: nothing happened for so long that a lost master and a lost node must both be overcome. */
+void
+check_recovery(Fast *fast)
+{
+    int64_t bound_ms = 2 * (int64_t)fast->timing.lapse_ms + 12000;
+    Ring *ring = net_open(fast);
+    /* Who has no part in HA still has a vote: one node that works is enough. */
+    bool possible = fast->unquiet == 0 && ring != NULL && any_works(fast)
+                    && net_decides(fast, ring, net_answering(fast, ring));
+    g_autoptr(GPtrArray) sids = NULL;
+
+    if (!possible) {
+        g_hash_table_remove_all(fast->lost_since);
+        return;
+    }
+    sids = q_sorted_keys(fast->committed->world.configs);
+    for (guint i = 0; i < sids->len; i++) {
+        const HaConfig *config = check_config(fast, sids->pdata[i]);
+        fast->result->checks++;
+        bool well = runs_anywhere(fast, config->sid) && !lacks_guard(fast, config);
+        bool late = should_run(fast, config) && !well && has_a_place(fast, config->sid)
+                    && !is_being_switched_off(fast, config->node);
+        int64_t since_ms = late_since(fast, config->sid, late);
+        /* A node that boots starts its local manager last. */
+        int64_t most_ms = bound_ms + (is_frozen(fast, config->sid) ? 20000 : 0);
+        if (since_ms > 0 && fast->now_ms - since_ms > most_ms)
+            fast_violate(
+                fast, 31, "%s should run%s and does not, though nothing has happened for %d s",
+                config->sid, lacks_guard(fast, config) ? " guarded" : "", (int)(most_ms / 1000));
+    }
+    for (guint i = 0; i < fast->count; i++) {
+        const char *node = fast->hosts[i]->name;
+        int64_t begun_ms = late_since(fast, node, is_being_switched_off(fast, node));
+        if (begun_ms > 0 && fast->now_ms - begun_ms > 2 * bound_ms)
+            fast_violate(fast, 31, "%s is being switched off for ever", node);
+    }
+    int64_t since_ms = late_since(fast, "disarm", is_disarming(fast));
+    if (since_ms > 0 && fast->now_ms - since_ms > bound_ms)
+        fast_violate(fast, 31,
+                     "HA should be disarmed and is not, though nothing has happened "
+                     "for %d s",
+                     (int)(bound_ms / 1000));
+}
