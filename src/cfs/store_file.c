@@ -158,12 +158,14 @@ check_layout(StoreFile *file, GError **error)
            || set_sql_error(file, error, "unexpected layout");
 }
 
-/* In use: a log, so that a change costs one write and one fsync. */
+/* In use: a log, so that a change costs one write and one fsync. Debian's SQLite would also write
+ * zeros over every page that becomes free: the whole size of a file that is replaced, once more. */
 static char *
 pragmas_in_use(void)
 {
     return g_strdup_printf("PRAGMA journal_mode = WAL;"
                            "PRAGMA synchronous = FULL;"
+                           "PRAGMA secure_delete = FAST;"
                            "PRAGMA wal_autocheckpoint = %d;"
                            "PRAGMA journal_size_limit = %d;"
                            "PRAGMA cache_size = -%d;",
