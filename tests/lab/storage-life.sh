@@ -34,10 +34,10 @@ life() { # STORAGE FORMAT VMID
 }
 
 # A guest that runs, where only QEMU reaches its disk. No disk of Ceph's is as large as 0.3 GiB.
-running() { # STORAGE VMID
-    local name="$1, running" id=$2 boot
+running() { # STORAGE FORMAT VMID
+    local name="$1, running" id=$3 boot
     guest_on "$id" local:0.3; guest_write "$id" "kept"; ok "$name: a guest"
-    on node1 qm move-disk "$id" virtio0 "$1" --delete 1 > /dev/null 2>&1; ok "$name: its disk moves there"
+    on node1 qm move-disk "$id" virtio0 "$1" --format "$2" --delete 1 > /dev/null 2>&1; ok "$name: its disk moves there"
     on node1 qm resize "$id" virtio0 +100M > /dev/null; ok "$name: and grows"
     boot=$(guest_boot_id "$id")
     on node1 qm snapshot "$id" warm --vmstate 1 > /dev/null 2>&1; ok "$name: a snapshot with its memory"
@@ -65,8 +65,8 @@ life btrfs raw 200
 [[ $storages != *zfs* ]] || life zfs raw 240
 life nfs qcow2 210
 [[ $storages != *rbd* ]] || life rbd raw 220
-running nfs 110
-[[ $storages != *rbd* ]] || running rbd 120
+running nfs qcow2 110
+[[ $storages != *rbd* ]] || running rbd raw 120
 
 # A linked clone that became a template stands under its own clones as any other does.
 on node1 qm create 230 --memory 128 --scsi0 nfs:0.1 > /dev/null
