@@ -3,9 +3,10 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
-enum { INPUT_MAX = 16 * 1024, MUTATIONS_MAX = 8 };
+enum { INPUT_MAX = 16 * 1024, MUTATIONS_MAX = 8, RUNS_PER_LOOK = 16 };
 
 /* For the signal handler alone: what was being tried. */
 static const char *volatile trying;
@@ -121,10 +122,17 @@ try_one(const FuzzTarget *target, const char *text, size_t length)
     target->run(text, length);
 }
 
+/* Of the processor: ten minutes mean as much on a busy machine as on a quiet one. */
+static double
+seconds_used(void)
+{
+    return (double)clock() / CLOCKS_PER_SEC;
+}
+
 static guint64
 fuzz(const FuzzTarget *target, GRand *dice, double seconds)
 {
-    gint64 end_us = g_get_monotonic_time() + (gint64)(seconds * 1e6);
+    double end = seconds_used() + seconds;
     g_autoptr(GPtrArray) seeds = seeds_of(target);
     guint64 runs = 0;
     gsize length;
@@ -135,7 +143,7 @@ fuzz(const FuzzTarget *target, GRand *dice, double seconds)
         g_autoptr(GString) copy = g_string_new_len(seed, (gssize)length);
         try_one(target, copy->str, copy->len);
     }
-    while (g_get_monotonic_time() < end_us) {
+    while (runs % RUNS_PER_LOOK != 0 || seconds_used() < end) {
         const char *seed = random_seed(seeds, dice, &length);
         g_autoptr(GString) input = g_string_new_len(seed, (gssize)length);
         for (int n = g_rand_int_range(dice, 1, MUTATIONS_MAX); n > 0; n--) {

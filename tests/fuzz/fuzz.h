@@ -16,6 +16,6 @@ typedef struct {
     void (*grow)(GPtrArray *seeds);
 } FuzzTarget;
 
-/** fuzz_main: NAME-of-program [SECONDS [SEED [TARGET]]]: each target for so long (default 1 s). An
- *  input that crashes is left in ./fuzz-crash-TARGET. @targets ends with { 0 }. */
+/** fuzz_main: NAME-of-program [SECONDS [SEED [TARGET]]]: each target for so much processor time
+ *  (1 s). An input that crashes is left in ./fuzz-crash-TARGET. @targets ends with { 0 }. */
 int fuzz_main(int argc, char **argv, const FuzzTarget *targets);
