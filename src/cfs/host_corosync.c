@@ -27,6 +27,7 @@ on_view(const ClusterMember *members, size_t count, const ClusterMember *left, s
 static void
 on_message(ClusterMember sender, const void *bytes, size_t length, gpointer data)
 {
+    partial_partition_delivered(((CfsHost *)data)->partial_partition);
     cfs_host_feed(
         data,
         &(ReplicaInput){ .kind = REPLICA_MESSAGE,
@@ -36,6 +37,7 @@ on_message(ClusterMember sender, const void *bytes, size_t length, gpointer data
 static void
 on_main_lost(gpointer data)
 {
+    partial_partition_changed(((CfsHost *)data)->partial_partition);
     cfs_host_feed(data, &(ReplicaInput){ .kind = REPLICA_VIEW });
 }
 

@@ -87,7 +87,7 @@ log_notice(CfsHost *host, NoticeKind kind, uint32_t node, uint64_t number, const
 
 /* ------------------------------------------------------------------ effects */
 
-static void
+static bool
 send_to(ClusterCpg *group, GBytes *message)
 {
     gsize length;
@@ -96,7 +96,9 @@ send_to(ClusterCpg *group, GBytes *message)
     /* A message that cannot be sent is a lost one: the core is built for those. */
     if (group != NULL && !cluster_cpg_send(group, bytes, length)) {
         q_debug("a message of %zu bytes was not sent", length);
+        return false;
     }
+    return group != NULL;
 }
 
 void
@@ -108,7 +110,9 @@ cfs_host_carry_out(CfsHost *host, ReplicaEffect *effect)
                         g_steal_pointer(&effect->persist.write));
         break;
     case EFFECT_MULTICAST:
-        send_to(host->main_group, effect->message);
+        if (send_to(host->main_group, effect->message)) {
+            partial_partition_sent(host->partial_partition);
+        }
         break;
     case EFFECT_BULK:
         send_to(host->bulk_group, effect->message);

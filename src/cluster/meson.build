@@ -19,7 +19,8 @@ cluster_heartbeat_dep = declare_dependency(link_with: cluster_heartbeat, depende
 # Corosync's own libraries: cfsd.
 cluster_corosync_deps = [sys_dep, cluster_heartbeat_dep, dependency('libcpg'), dependency('libvotequorum'),
   dependency('libcmap'), dependency('libcorosync_common')]
-cluster_corosync = static_library('cluster-corosync', 'cpg.c', 'partial_partition.c', 'votequorum.c',
+cluster_corosync = static_library('cluster-corosync',
+  'cpg.c', 'inquiry.c', 'partial_partition.c', 'ping.c', 'sight.c', 'votequorum.c',
   dependencies: cluster_corosync_deps)
 cluster_corosync_dep = declare_dependency(link_with: cluster_corosync,
   dependencies: cluster_corosync_deps)

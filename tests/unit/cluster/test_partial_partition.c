@@ -1,27 +1,45 @@
 #include "cluster/partial_partition.h"
 #include <glib.h>
 
-enum { MEMBER = 1, HEARD = 2, KNOWN = 4, HERE = MEMBER | HEARD | KNOWN };
+enum { MEMBER = 1, HEARD = 2, KNOWN = 4, ONLY_US = 8 };
+enum { HERE = MEMBER | HEARD | KNOWN, SILENT = MEMBER | KNOWN, CUT = SILENT | ONLY_US };
 
-/* @peers: the other nodes, by number; 0 is for ourselves */
-static PartialAnswer
-judge(const int *nodes, size_t count)
+/* @nodes: by number; 0 is for ourselves. Returns: our number */
+static uint32_t
+read_nodes(const int *nodes, size_t count, PartialPeer *peers)
 {
-    PartialPeer peers[8];
     uint32_t own = 0;
-    size_t others = 0;
 
     for (uint32_t id = 1; id <= count; id++) {
         int is = nodes[id - 1];
         if (is == 0) {
             own = id;
         } else {
-            peers[others++] = (PartialPeer){ id, is & MEMBER, is & HEARD, is & KNOWN };
+            *peers++ = (PartialPeer){ id, is & MEMBER, is & HEARD, is & KNOWN, is & ONLY_US };
         }
     }
-    return partial_partition_judge(own, peers, others);
+    return own;
 }
-#define JUDGE(...) judge((const int[]){ __VA_ARGS__ }, G_N_ELEMENTS(((const int[]){ __VA_ARGS__ })))
+
+static PartialAnswer
+judge(const int *nodes, size_t count)
+{
+    PartialPeer peers[8];
+
+    return partial_partition_judge(read_nodes(nodes, count, peers), peers, count - 1);
+}
+
+static bool
+yields(const int *nodes, size_t count)
+{
+    PartialPeer peers[8];
+
+    return partial_partition_yields(read_nodes(nodes, count, peers), peers, count - 1);
+}
+
+#define NODES(...) (const int[]){ __VA_ARGS__ }, G_N_ELEMENTS(((const int[]){ __VA_ARGS__ }))
+#define JUDGE(...) judge(NODES(__VA_ARGS__))
+#define YIELDS(...) yields(NODES(__VA_ARGS__))
 
 static void
 test_left_out(void)
@@ -54,6 +72,30 @@ test_halves(void)
     g_assert_cmpint(JUDGE(KNOWN, 0, HEARD | KNOWN, HERE), ==, PARTIAL_YES);
 }
 
+static void
+test_one_of_two_yields(void)
+{
+    g_assert_true(YIELDS(0, CUT, HERE));
+    g_assert_false(YIELDS(CUT, 0, HERE));
+    g_assert_false(YIELDS(HERE, HERE, 0));
+}
+
+static void
+test_who_misses_more_yields(void)
+{
+    g_assert_true(YIELDS(CUT, CUT, HERE, HERE, 0));
+    g_assert_false(YIELDS(0, HERE, HERE, HERE, SILENT));
+}
+
+/* The cluster would lose two nodes for one. */
+static void
+test_nobody_yields_to_the_dead(void)
+{
+    g_assert_false(YIELDS(0, SILENT, HERE));
+    g_assert_false(YIELDS(0, SILENT, SILENT, HERE, HERE));
+    g_assert_false(YIELDS(0, KNOWN | ONLY_US, HERE)); /* it has left the ring already */
+}
+
 int
 main(int argc, char **argv)
 {
@@ -62,5 +104,8 @@ main(int argc, char **argv)
     g_test_add_func("/partial-partition/not-left-out", test_not_left_out);
     g_test_add_func("/partial-partition/joining", test_joining);
     g_test_add_func("/partial-partition/halves", test_halves);
+    g_test_add_func("/partial-partition/one-of-two-yields", test_one_of_two_yields);
+    g_test_add_func("/partial-partition/who-misses-more-yields", test_who_misses_more_yields);
+    g_test_add_func("/partial-partition/nobody-yields-to-the-dead", test_nobody_yields_to_the_dead);
     return g_test_run();
 }
