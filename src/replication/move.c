@@ -345,7 +345,7 @@ replication_move_copy(GuestCopyPhase phase, gpointer data, GError **error)
 static void
 keep_as_copy(ReplicationMove *move)
 {
-    g_autoptr(Replica) replica = replica_new(move->job->id, move->job->vmid);
+    g_autoptr(Replica) replica = replica_record_new(move->job->id, move->job->vmid);
     g_auto(ReplicationState) state = { 0 };
     g_autoptr(GError) error = NULL;
     g_autoptr(QFileLock) lock = replica_lock(move->job->vmid, REPLICA_MS, &error);

@@ -116,29 +116,39 @@ static bool
 check_source(Receiver *receiver, bool arrived, GError **error)
 {
     g_autofree char *why = NULL;
-    g_autofree char *owner = NULL;
     g_autoptr(GError) unknown = NULL;
+    bool quorate = cfs_quorate(receiver->cfs, &why);
+    g_autofree char *owner =
+        quorate ? guest_find_node(receiver->cfs, receiver->vmid, &unknown) : NULL;
 
-    if (!cfs_quorate(receiver->cfs, &why)) {
-        return q_set_error(error, Q_ERROR_NO_QUORUM, "the target has no quorum");
-    }
-    owner = guest_find_node(receiver->cfs, receiver->vmid, &unknown);
     if (unknown != NULL) {
         g_propagate_error(error, g_steal_pointer(&unknown));
         return false;
     }
-    receiver->arrived = g_strcmp0(owner, cfs_client_node(receiver->cfs)) == 0;
-    if (receiver->arrived && arrived) {
+    bool runs_here = guest_running(receiver->vmid);
+    ReplicaAdmission admission =
+        replica_admit(&(ReplicaRequest){ .here = cfs_client_node(receiver->cfs),
+                                         .sender = receiver->source,
+                                         .quorate = quorate,
+                                         .owner = owner,
+                                         .runs_here = runs_here,
+                                         .expected = runs_here && is_expected(receiver) });
+
+    receiver->arrived = admission == REPLICA_ARRIVED;
+    switch (admission) {
+    case REPLICA_ADMITTED:
         return true;
-    }
-    if (g_strcmp0(owner, receiver->source) != 0) {
-        return q_set_error(error, Q_ERROR_DENIED, "guest %u is on node '%s', not on '%s'",
-                           receiver->vmid, owner != NULL ? owner : "none", receiver->source);
-    }
-    if (guest_running(receiver->vmid) && !is_expected(receiver)) {
+    case REPLICA_NO_QUORUM:
+        return q_set_error(error, Q_ERROR_NO_QUORUM, "the target has no quorum");
+    case REPLICA_RUNS_HERE:
         return q_set_error(error, Q_ERROR_CONFLICT, "guest %u runs on the target", receiver->vmid);
+    case REPLICA_ARRIVED:
+    case REPLICA_NOT_OWNER:
+        break;
     }
-    return true;
+    return (receiver->arrived && arrived)
+           || q_set_error(error, Q_ERROR_DENIED, "guest %u is on node '%s', not on '%s'",
+                          receiver->vmid, owner != NULL ? owner : "none", receiver->source);
 }
 
 static bool
@@ -438,7 +448,7 @@ finish(Receiver *receiver, const ReplicationMessage *message, GError **error)
     }
     if (!replica_write(receiver->replica, error)) {
         /* Which of the two is on disk decides at the next look; until then nothing is touched. */
-        g_clear_pointer(&receiver->replica, replica_free);
+        g_clear_pointer(&receiver->replica, replica_record_free);
         return false;
     }
     if (!receive_work_long(receiver, settle, error) || !receive_work_long(receiver, shed, error)

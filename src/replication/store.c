@@ -44,7 +44,7 @@ replica_read(uint32_t vmid, const char *job)
     g_autofree char *text = q_file_read(path, RECORD_MAX_BYTES, NULL, NULL);
     Replica *replica = text != NULL ? replica_parse(text, NULL) : NULL;
 
-    return replica != NULL ? replica : replica_new(job, vmid);
+    return replica != NULL ? replica : replica_record_new(job, vmid);
 }
 
 bool
@@ -87,7 +87,7 @@ list_guest(uint32_t vmid, GPtrArray *replicas)
 GPtrArray *
 replica_list(uint32_t vmid)
 {
-    GPtrArray *replicas = g_ptr_array_new_with_free_func((GDestroyNotify)replica_free);
+    GPtrArray *replicas = g_ptr_array_new_with_free_func((GDestroyNotify)replica_record_free);
     g_autoptr(GDir) dir = vmid == 0 ? g_dir_open(REPLICA_DIR, 0, NULL) : NULL;
     const char *name;
 

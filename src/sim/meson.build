@@ -1,12 +1,13 @@
+sim_deps = [cfs_core_dep, witness_core_dep, ha_core_dep, replication_core_dep, cc.find_library('m')]
 sim = static_library('sim',
   'command.c', 'ha.c', 'plan.c', 'replay.c', 'rules_check.c', 'story.c',
   'cfs/cfs.c', 'cfs/change.c', 'cfs/check.c', 'cfs/check_config.c', 'cfs/check_heard.c', 'cfs/disk.c',
   'cfs/faults.c', 'cfs/hash.c', 'cfs/load.c', 'cfs/network.c', 'cfs/point.c', 'cfs/recovery.c', 'cfs/run.c',
   'cfs/witness.c', 'cfs/world.c',
   'classic/classic.c', 'classic/env.c', 'classic/guest.c',
-  'fast/apply.c', 'fast/cfs.c', 'fast/check.c', 'fast/config.c', 'fast/env.c', 'fast/exhaustive.c', 'fast/fast.c',
-  'fast/faults.c', 'fast/files.c', 'fast/guest.c', 'fast/host.c', 'fast/lease.c', 'fast/liveness.c', 'fast/main.c',
+  'fast/apply.c', 'fast/cfs.c', 'fast/check.c', 'fast/config.c', 'fast/copies.c', 'fast/env.c', 'fast/exhaustive.c',
+  'fast/fast.c', 'fast/faults.c', 'fast/files.c', 'fast/guest.c', 'fast/host.c', 'fast/lease.c', 'fast/liveness.c', 'fast/main.c',
   'fast/migrate.c', 'fast/net.c', 'fast/plan.c', 'fast/power.c', 'fast/rules.c', 'fast/storage.c', 'fast/story.c',
   'fast/watchdog.c',
-  dependencies: [cfs_core_dep, witness_core_dep, ha_core_dep, cc.find_library('m')])
-sim_dep = declare_dependency(link_with: sim, link_args: '-Wl,--wrap=q_hash128', dependencies: [cfs_core_dep, witness_core_dep, ha_core_dep, cc.find_library('m')])
+  dependencies: sim_deps)
+sim_dep = declare_dependency(link_with: sim, link_args: '-Wl,--wrap=q_hash128', dependencies: sim_deps)

@@ -93,7 +93,7 @@ generation_json(const ReplicaGeneration *generation)
 /* ------------------------------------------------------------------ the record */
 
 Replica *
-replica_new(const char *job, uint32_t vmid)
+replica_record_new(const char *job, uint32_t vmid)
 {
     Replica *replica = g_new0(Replica, 1);
 
@@ -104,7 +104,7 @@ replica_new(const char *job, uint32_t vmid)
 }
 
 void
-replica_free(Replica *replica)
+replica_record_free(Replica *replica)
 {
     if (replica != NULL) {
         g_free(replica->job);
@@ -126,8 +126,8 @@ replica_parse(const char *text, GError **error)
     if (object == NULL) {
         return NULL;
     }
-    replica =
-        replica_new(q_json_string(object, "job", ""), (uint32_t)q_json_int(object, "vmid", 0));
+    replica = replica_record_new(q_json_string(object, "job", ""),
+                                 (uint32_t)q_json_int(object, "vmid", 0));
     replica->source = g_strdup(q_json_string(object, "source", ""));
     replica->changed_s = q_json_int(object, "changed", 0);
     replica->missed = (int)q_json_int(object, "missed", 0);
@@ -453,6 +453,23 @@ replica_half(const Replica *replica, GPtrArray *volumes)
         }
     }
     return NULL;
+}
+
+/* ------------------------------------------------------------------ who may write? */
+
+ReplicaAdmission
+replica_admit(const ReplicaRequest *request)
+{
+    if (!request->quorate) {
+        return REPLICA_NO_QUORUM;
+    }
+    if (g_strcmp0(request->owner, request->here) == 0) {
+        return REPLICA_ARRIVED;
+    }
+    if (g_strcmp0(request->owner, request->sender) != 0) {
+        return REPLICA_NOT_OWNER;
+    }
+    return request->runs_here && !request->expected ? REPLICA_RUNS_HERE : REPLICA_ADMITTED;
 }
 
 /* ------------------------------------------------------------------ does anybody want it? */

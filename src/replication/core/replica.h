@@ -42,9 +42,9 @@ typedef struct {
     bool accepted;          /* somebody has looked at the images, and takes them as they are */
 } Replica;
 
-Replica *replica_new(const char *job, uint32_t vmid);
-void replica_free(Replica *replica);
-G_DEFINE_AUTOPTR_CLEANUP_FUNC(Replica, replica_free)
+Replica *replica_record_new(const char *job, uint32_t vmid);
+void replica_record_free(Replica *replica);
+G_DEFINE_AUTOPTR_CLEANUP_FUNC(Replica, replica_record_free)
 
 /** replica_parse: Errors: Q_ERROR_INVALID: it says nothing that can be trusted */
 Replica *replica_parse(const char *text, GError **error);
@@ -132,6 +132,28 @@ const char *replica_half(const Replica *replica, GPtrArray *volumes);
 
 /** replica_newest: the generation from which a guest would start: the next one in apply. */
 const ReplicaGeneration *replica_newest(const Replica *replica);
+
+/* ------------------------------------------------------------------ who may write? */
+
+/* A node wants to change the copies here; the rest is by this node's committed state. */
+typedef struct {
+    const char *here, *sender; /* nodes */
+    bool quorate;
+    const char *owner; /* the node that has the guest; NULL: there is no such guest */
+    bool runs_here;    /* a process of the guest lives on this node */
+    bool expected;     /* a migration to this node is on record */
+} ReplicaRequest;
+
+typedef enum {
+    REPLICA_ADMITTED,
+    REPLICA_NO_QUORUM,
+    REPLICA_ARRIVED,   /* the guest is this node's: these are its disks */
+    REPLICA_NOT_OWNER, /* nor is it the sender's */
+    REPLICA_RUNS_HERE,
+} ReplicaAdmission;
+
+/** replica_admit: only the node that has the guest may (safety.md S51). */
+ReplicaAdmission replica_admit(const ReplicaRequest *request);
 
 /* ------------------------------------------------------------------ does anybody want it? */
 

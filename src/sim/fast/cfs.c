@@ -391,6 +391,8 @@ commit_first(Fast *fast)
             check_committed(fast, fast->committed, op);
         state_unref(fast->committed);
         fast->committed = state_ref(first->state);
+        if (first->state->own_configs)
+            check_owners(fast);
     }
     if (op != NULL) {
         /* An acknowledgement needs the own disk too (S12). */

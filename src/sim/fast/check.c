@@ -51,6 +51,14 @@ check_record(Fast *fast, const Qemu *qemu)
     return run != NULL && g_str_equal(run->start_id, qemu->start_id) ? run : NULL;
 }
 
+static gboolean
+has_left(gpointer sid, gpointer host, gpointer fast)
+{
+    const HaConfig *config = check_config(fast, sid);
+
+    return config == NULL || g_strcmp0(config->node, ((Host *)host)->name) != 0;
+}
+
 /* 1, 2, 22 */
 void
 check_continued(Qemu *qemu)
@@ -60,6 +68,8 @@ check_continued(Qemu *qemu)
 
     fast->result->checks++;
     g_hash_table_remove(fast->owed, qemu->sid);
+    if (!has_left(qemu->sid, qemu->host, fast))
+        g_hash_table_insert(fast->ran_on, qemu->sid, qemu->host);
     for (guint i = 0; i < fast->qemus->len; i++) {
         const Qemu *other = fast->qemus->pdata[i];
         if (other == qemu || !g_str_equal(other->sid, qemu->sid) || !other->continued
@@ -405,6 +415,28 @@ check_heard(Fast *fast, HaGeneration generation, int64_t sent_ms)
 
     if (truth != NULL)
         truth->s_ms = MAX(truth->s_ms, sent_ms);
+}
+
+void
+check_owners(Fast *fast)
+{
+    g_hash_table_foreach_remove(fast->ran_on, has_left, fast);
+}
+
+/* 29. Until its start there, a guest that has come to a node has copies there, not disks. */
+void
+check_received(Host *host, const char *sid)
+{
+    Fast *fast = host->fast;
+    const Qemu *qemu = guest_find(host, sid);
+
+    fast->result->checks++;
+    if (qemu != NULL && qemu->continued)
+        fast_violate(fast, 29, "a copy is written over the disks of %s, which runs on %s", sid,
+                     host->name);
+    else if (g_hash_table_lookup(fast->ran_on, sid) == host)
+        fast_violate(fast, 29, "a copy is written over the disks of %s on %s, whose it is", sid,
+                     host->name);
 }
 
 void

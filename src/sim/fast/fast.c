@@ -208,6 +208,8 @@ static void
 tick(Fast *fast, Host *host, uint64_t number, gpointer data)
 {
     check_tick(fast);
+    if (fast->copies != NULL)
+        copies_tick(fast);
     fast_at(fast, fast->now_ms + 200, NULL, -1, tick, 0, NULL, NULL);
 }
 
@@ -286,6 +288,7 @@ fast_begin(Fast *fast, uint64_t seed)
     fast->paces = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     fast->owed = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     fast->frozen = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+    fast->ran_on = g_hash_table_new(g_str_hash, g_str_equal);
     fast->sick = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     fast->failures = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
 }
@@ -298,6 +301,7 @@ set_up(Fast *fast, uint64_t seed, const GArray *faults)
     fast->witness = fast->count % 2 == 0 && seed % 2 == 1; /* without one, two can lose none */
     for (guint i = 0; i < fast->count; i++)
         host_new(fast, i, NULL);
+    copies_begin(fast, seed);
     cfs_begin(fast);
     cfs_edit(fast, first_files, NULL);
     for (guint i = 0; i < fast->count; i++)
@@ -350,6 +354,7 @@ fast_end(Fast *fast)
     g_hash_table_unref(fast->frozen);
     g_hash_table_unref(fast->paces);
     g_hash_table_unref(fast->failures);
+    g_hash_table_unref(fast->ran_on);
     g_hash_table_unref(fast->sick);
     g_ptr_array_unref(fast->kept);
 }

@@ -13,6 +13,7 @@
  * S18 to S23 and is as slow, stale and uncertain as those rules let it be. True time in ms; each
  * host reads it through clocks of its own.
  */
+typedef struct Copies Copies;
 typedef struct Host Host;
 typedef struct Qemu Qemu;
 typedef struct Slot Slot;
@@ -335,6 +336,7 @@ struct Fast {
     GHashTable *sick;     /* sids of guests that do not answer (a set) */
     bool probes;          /* some service is, or was, probed */
     bool measures;        /* what the guests of each node use is known */
+    Copies *copies;       /* NULL: in a story */
     /* checkers */
     GHashTable *truths;   /* HaGeneration -> Truth */
     GHashTable *decided;  /* Move -> GINT_TO_POINTER(1 + OpKind): what became of it */
@@ -349,6 +351,7 @@ struct Fast {
     GHashTable *paces;      /* sid -> Pace */
     GHashTable *owed;       /* sids ended under guard while HA was being disarmed, and down since */
     GHashTable *frozen;     /* sid -> boot under which its node froze it */
+    GHashTable *ran_on;     /* sid -> Host on which it ran last, while it is still there */
     uint64_t ticks;
     bool over;
 };
@@ -532,6 +535,11 @@ void storage_return(Fast *fast, Host *host, guint storage);
 bool storage_lacks(const Host *host, const char *sid);
 bool storage_holds_up(const Qemu *qemu); /* it lives, and does nothing */
 
+/* copies.c: receivers of replication (S51) */
+void copies_begin(Fast *fast, uint64_t seed);
+void copies_tick(Fast *fast);
+void copies_claim(Host *host, const char *sid); /* what replica_claim() does */
+
 /* rules.c */
 bool rules_surely_allow(const HaWorld *world, const char *sid, const char *node);
 
@@ -540,6 +548,8 @@ void fast_violate(Fast *fast, int invariant, const char *format, ...) G_GNUC_PRI
 guint check_hash(gconstpointer generation);
 gboolean check_equal(gconstpointer a, gconstpointer b);
 void check_continued(Qemu *qemu);
+void check_received(Host *host, const char *sid); /* a receiver writes to its disks there */
+void check_owners(Fast *fast);                    /* guests may have gone to other nodes */
 void check_died(Qemu *qemu);
 void check_ended(const Qemu *qemu); /* about to die with its gate, or with its host */
 void check_recovered(Fast *fast, const HaConfig *config, const HaChange *change);

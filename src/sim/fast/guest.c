@@ -264,6 +264,7 @@ start_exec(Task *task)
     Qemu *rest = guest_find(host, task->sid);
     if (rest != NULL && rest->task != NULL && !rest->continued)
         guest_die(rest, true); /* what a migration left that is none any more (S43) */
+    copies_claim(host, task->sid);
     check_created(guest_new_qemu(task));
     task_later(task, 10, 60, start_continue);
 }

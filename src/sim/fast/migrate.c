@@ -90,6 +90,7 @@ settle_target(Task *task, const HaRun *run)
     if (target == NULL) {
         task_end(task, HA_RC_ERROR);
     } else if (run != NULL && g_str_equal(run->start_id, task->move->target_start)) {
+        copies_claim(task->host, target->sid);
         target->continued = true;
         target->continued_ms = task->host->fast->now_ms;
         guest_changed(task->host);

@@ -6,7 +6,7 @@
 static Replica *
 copy_of(StorageSet *set, const char *first, const char *second)
 {
-    Replica *replica = replica_new("100-0", 100);
+    Replica *replica = replica_record_new("100-0", 100);
     g_autoptr(GPtrArray) volids = g_ptr_array_new();
     g_autoptr(GError) error = NULL;
 

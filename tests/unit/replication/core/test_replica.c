@@ -20,7 +20,7 @@ crash(Replica *replica)
     Replica *again = replica_parse(text, NULL);
 
     g_assert_nonnull(again);
-    replica_free(replica);
+    replica_record_free(replica);
     return again;
 }
 
@@ -46,7 +46,7 @@ static void
 test_crashes(void)
 {
     g_autoptr(GPtrArray) volumes = volumes_of("local:100/a.raw", NULL);
-    Replica *replica = replica_new("100-0", 100);
+    Replica *replica = replica_record_new("100-0", 100);
 
     g_assert_false(replica_usable(replica, volumes, NULL));
     for (int64_t seq = 1; seq < 5; seq++) {
@@ -65,7 +65,7 @@ test_crashes(void)
         g_assert_true(replica_usable(replica, volumes, NULL));
         g_assert_false(replica_is_partial(replica, "local:100/a.raw"));
     }
-    replica_free(replica);
+    replica_record_free(replica);
 }
 
 /* A disk that is newer than the copy keeps the guest from starting from it. */
@@ -74,7 +74,7 @@ test_new_disk(void)
 {
     g_autoptr(GPtrArray) one = volumes_of("local:100/a.raw", NULL);
     g_autoptr(GPtrArray) two = volumes_of("local:100/a.raw", "local:100/b.raw");
-    g_autoptr(Replica) replica = replica_new("100-0", 100);
+    g_autoptr(Replica) replica = replica_record_new("100-0", 100);
     const char *missing = NULL;
 
     replica_begin(replica, "node1", one);
@@ -101,7 +101,7 @@ static void
 test_promotion(void)
 {
     g_autoptr(GPtrArray) volumes = volumes_of("local:100/a.raw", NULL);
-    g_autoptr(Replica) replica = replica_new("100-0", 100);
+    g_autoptr(Replica) replica = replica_record_new("100-0", 100);
 
     replica_begin(replica, "node1", volumes);
     replica_complete(replica, 3, "id", 1);
@@ -118,7 +118,7 @@ static void
 test_open(void)
 {
     g_autoptr(GPtrArray) volumes = volumes_of("local:100/a.raw", NULL);
-    Replica *replica = replica_new("100-0", 100);
+    Replica *replica = replica_record_new("100-0", 100);
 
     replica_begin(replica, "node1", volumes);
     replica_complete(replica, 1, "id", 1);
@@ -132,7 +132,7 @@ test_open(void)
     replica_complete(replica, 2, "id", 2);
     replica_applied(replica);
     g_assert_true(replica_usable(replica, volumes, NULL));
-    replica_free(replica);
+    replica_record_free(replica);
 }
 
 /* A guest can start from what another job has copied, until the next one has all of its own. */
@@ -141,8 +141,8 @@ test_inherit(void)
 {
     g_autoptr(GPtrArray) volumes = volumes_of("local:100/a.raw", NULL);
     g_autoptr(GPtrArray) two = volumes_of("local:100/a.raw", "local:100/b.raw");
-    Replica *old = replica_new("100-0", 100);
-    Replica *heir = replica_new("100-1", 100);
+    Replica *old = replica_record_new("100-0", 100);
+    Replica *heir = replica_record_new("100-1", 100);
 
     replica_begin(old, "node1", volumes);
     replica_complete(old, 7, "id", 1);
@@ -155,23 +155,23 @@ test_inherit(void)
     g_assert_cmpint(replica_newest(heir)->seq, ==, 7);
     g_assert_cmpstr(replica_newest(heir)->id, ==, "id");
     g_assert_nonnull(replica_half(heir, two));
-    replica_free(heir);
+    replica_record_free(heir);
 
     /* What it has written over itself is complete no more. */
-    heir = replica_new("100-1", 100);
+    heir = replica_record_new("100-1", 100);
     replica_begin(heir, "node1", volumes);
     replica_dropped(heir);
     replica_inherit(heir, old);
     g_assert_false(replica_usable(heir, volumes, NULL));
     g_assert_true(replica_is_partial(heir, "local:100/a.raw"));
-    replica_free(heir);
+    replica_record_free(heir);
 
-    heir = replica_new("100-1", 100);
+    heir = replica_record_new("100-1", 100);
     replica_promote(old);
     replica_inherit(heir, old);
     g_assert_false(replica_is_partial(heir, "local:100/a.raw"));
-    replica_free(heir);
-    replica_free(old);
+    replica_record_free(heir);
+    replica_record_free(old);
 }
 
 /* Somebody has deleted an image of the copy: the others stay, and it comes anew. */
@@ -180,7 +180,7 @@ test_lost_image(void)
 {
     g_autoptr(GPtrArray) one = volumes_of("local:100/a.raw", NULL);
     g_autoptr(GPtrArray) two = volumes_of("local:100/a.raw", "local:100/b.raw");
-    Replica *replica = replica_new("100-0", 100);
+    Replica *replica = replica_record_new("100-0", 100);
 
     replica_begin(replica, "node1", two);
     replica_complete(replica, 1, "id", 1);
@@ -193,7 +193,7 @@ test_lost_image(void)
     replica_begin(replica, "node1", two);
     replica = settle(replica);
     g_assert_cmpstr(replica_half(replica, one), ==, "local:100/a.raw");
-    replica_free(replica);
+    replica_record_free(replica);
 }
 
 /* A disk that the guest has no more: its copy is known until it is deleted. */
@@ -202,7 +202,7 @@ test_removed_disk(void)
 {
     g_autoptr(GPtrArray) one = volumes_of("local:100/a.raw", NULL);
     g_autoptr(GPtrArray) two = volumes_of("local:100/a.raw", "local:100/b.raw");
-    Replica *replica = replica_new("100-0", 100);
+    Replica *replica = replica_record_new("100-0", 100);
 
     replica_begin(replica, "node1", two);
     replica_complete(replica, 1, "id", 1);
@@ -213,7 +213,7 @@ test_removed_disk(void)
     replica = settle(replica);
     g_assert_cmpint(replica->partial->len, ==, 1);
     g_assert_true(replica_is_partial(replica, "local:100/b.raw"));
-    replica_free(replica);
+    replica_record_free(replica);
 }
 
 /* Its job is gone: for an hour of looks, whatever the clock says, and never while the guest's own
@@ -230,7 +230,7 @@ test_nobodys(void)
     };
     const ReplicaWorld nobody = { .now_s = 1000 + 365 * 86400 };
     const ReplicaWorld moved = { .of_move = true, .now_s = 1005 };
-    Replica *replica = replica_new("100-0", 100);
+    Replica *replica = replica_record_new("100-0", 100);
 
     replica->changed_s = 1000;
     for (int look = 0; look < REPLICA_LOOKS; look++) {
@@ -250,7 +250,7 @@ test_nobodys(void)
     replica->state = REPLICA_IDLE;
     g_assert_true(replica_look(replica, true)); /* the job is back */
     g_assert_false(replica_is_nobodys(replica, &nobody));
-    replica_free(replica);
+    replica_record_free(replica);
 }
 
 static void
