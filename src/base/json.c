@@ -1,63 +1,6 @@
-#include "base/json_plain.h"
+#include "base/json.h"
 #include <string.h>
 #include "base/sorted.h"
-
-enum { NESTING_MAX = 1000 };
-
-/* json-glib calls itself for each level: a long text of nothing but "[" would end the process. It
- * also knows comments and other quotes, which are no JSON, and in which brackets could hide. */
-static bool
-is_harmless(const char *text, gssize length)
-{
-    const char *end = text + (length < 0 ? strlen(text) : (size_t)length);
-    bool quoted = false;
-    int depth = 0;
-
-    for (const char *p = text; p < end && depth <= NESTING_MAX; p++) {
-        if (*p == '"') {
-            quoted = !quoted;
-        } else if (quoted) {
-            p += *p == '\\';
-        } else if (*p == '[' || *p == '{') {
-            depth++;
-        } else if (*p == ']' || *p == '}') {
-            depth--;
-        } else if (*p == '/' || *p == '\'' || *p == '#') {
-            return false;
-        }
-    }
-    return depth <= NESTING_MAX;
-}
-
-JsonNode *
-q_json_parse(const char *text, gssize length, GError **error)
-{
-    g_autoptr(GError) cause = NULL;
-
-    if (text == NULL) { /* as GBytes gives it, when empty */
-        text = "";
-        length = 0;
-    }
-    JsonNode *plain = q_json_read_plain(text, length < 0 ? strlen(text) : (size_t)length);
-    if (plain != NULL)
-        return plain;
-    g_autoptr(JsonParser) parser = json_parser_new_immutable();
-    if (!is_harmless(text, length)) {
-        q_set_error(error, Q_ERROR_INVALID, "not JSON: a comment, or more than %d levels",
-                    NESTING_MAX);
-        return NULL;
-    }
-    if (!json_parser_load_from_data(parser, text, length, &cause)) {
-        q_set_error(error, Q_ERROR_INVALID, "not JSON: %s", cause->message);
-        return NULL;
-    }
-    JsonNode *root = json_parser_get_root(parser);
-    if (root == NULL) {
-        q_set_error(error, Q_ERROR_INVALID, "not JSON: empty text");
-        return NULL;
-    }
-    return json_node_copy(root);
-}
 
 JsonObject *
 q_json_parse_object(const char *text, gssize length, GError **error)

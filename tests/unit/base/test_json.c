@@ -1,4 +1,4 @@
-#include "base/json_plain.h"
+#include "base/json.h"
 #include "base/json_write.h"
 #include "base/sorted.h"
 #include <string.h>
@@ -34,9 +34,9 @@ test_pretty(void)
     g_assert_cmpstr(text, ==, "{\n   \"a\" : {},\n   \"b\" : [\n      1\n   ]\n}");
 }
 
-/* What is read without json-glib's parser is what that reads: values, and the order of members. */
+/* We read what json-glib's parser reads: values, and the order of members. */
 static void
-test_plain(void)
+test_as_json_glib(void)
 {
     static const char *const cases[] = {
         "{}",
@@ -49,11 +49,10 @@ test_plain(void)
         "{\"b\":{\"c\":[{},[]]},\"a\":\"\\\"\\\\\\/\\b\\f\\n\\r\\t\",\"b\":2}",
         "123456789012345678",
         "\"\xc3\xa4\"",
-        "1234567890123456789", /* from here on it is the other parser's */
-        "1.5e3",
-        "\"\\u00e4\"",
+        "[1234567890123456789, -9223372036854775808, 18446744073709551615]",
+        "[1.5e3, 2.0E-2, 1.0e+2]",
+        "\"\\u00e4\\u20AC\\ud83d\\ude00\"",
     };
-    enum { RARE = 3 };
 
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
         g_test_message("'%s'", cases[i]);
@@ -63,9 +62,15 @@ test_plain(void)
         g_autofree char *b = json_to_string(theirs, FALSE);
         g_assert_cmpstr(a, ==, b);
         g_assert_true(json_node_equal(ours, theirs));
-        g_autoptr(JsonNode) plain = q_json_read_plain(cases[i], strlen(cases[i]));
-        g_assert_cmpint(plain != NULL, ==, i < G_N_ELEMENTS(cases) - RARE);
     }
+}
+
+static void
+test_replaced(void)
+{
+    g_autoptr(JsonNode) node = q_json_parse("\xef\xbb\xbf\"a\\u0000\\ud83dz\\ude00\"", -1, NULL);
+
+    g_assert_cmpstr(json_node_get_string(node), ==, "a\uFFFD\uFFFDz\uFFFD");
 }
 
 static void
@@ -74,11 +79,13 @@ test_refused(void)
     /* A parser that calls itself for each level would not live to say so. */
     g_autofree char *deep = g_strnfill(500000, '[');
     g_autofree char *hidden = g_strconcat("[/*\"*/", deep, NULL);
-    const char *const cases[] = { "",    "{",  "[1,]x",       "{\"a\"}", "nul",
-                                  "'a'", deep, "[\"]\"/**/]", hidden };
+    const char *const cases[] = { "",          "{",    "[1,]x",       "{\"a\"}", "nul",
+                                  "'a'",       deep,   "[\"]\"/**/]", hidden,    "01",
+                                  "1.",        "1e",   "-",           "1e999",   "truex",
+                                  "\"\\u12\"", "\"\\", "\"\xff\"",    "\"\n\"",  "{} {}" };
 
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
-        g_test_message("'%.20s'", cases[i]);
+        g_test_message("case %zu", i);
         g_autoptr(GError) error = NULL;
         g_assert_null(q_json_parse(cases[i], -1, &error));
         g_assert_error(error, Q_ERROR, Q_ERROR_INVALID);
@@ -86,6 +93,9 @@ test_refused(void)
     g_autoptr(GError) error = NULL;
     g_assert_null(q_json_parse_object("[1]", -1, &error));
     g_assert_error(error, Q_ERROR, Q_ERROR_INVALID);
+    g_clear_error(&error);
+    g_assert_null(q_json_parse("{\n \"a\": x}", -1, &error));
+    g_assert_cmpstr(error->message, ==, "not JSON: look at line 2, column 7");
 }
 
 static void
@@ -145,7 +155,8 @@ main(int argc, char **argv)
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/json/text", test_text);
     g_test_add_func("/json/pretty", test_pretty);
-    g_test_add_func("/json/plain", test_plain);
+    g_test_add_func("/json/as-json-glib", test_as_json_glib);
+    g_test_add_func("/json/replaced", test_replaced);
     g_test_add_func("/json/refused", test_refused);
     g_test_add_func("/json/members", test_members);
     g_test_add_func("/json/write", test_write);
