@@ -163,30 +163,6 @@ q_service_host_plan(void)
                : Q_HOST_STAYS;
 }
 
-void
-q_notify(const char *state)
-{
-    const char *path = g_getenv("NOTIFY_SOCKET");
-    struct sockaddr_un address = { .sun_family = AF_UNIX };
-    socklen_t length;
-    int fd;
-
-    if (path == NULL || strlen(path) >= sizeof address.sun_path) {
-        return;
-    }
-    memcpy(address.sun_path, path, strlen(path));
-    length = offsetof(struct sockaddr_un, sun_path) + strlen(path);
-    if (path[0] == '@') {
-        address.sun_path[0] = '\0'; /* abstract */
-    }
-    fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    if (fd >= 0) {
-        /* A supervisor that does not listen is its problem, not ours. */
-        (void)!sendto(fd, state, strlen(state), MSG_NOSIGNAL, (struct sockaddr *)&address, length);
-        close(fd);
-    }
-}
-
 bool
 q_service_takes_no_words(int argc, char **argv)
 {

@@ -1,9 +1,9 @@
 #pragma once
 #include "base/json.h"
+#include "witness/port.h"
 
 /* One question to a witness, over TLS with certificates checked on both sides. Blocks: for threads
  * and commands. A question and its answer are one line of JSON each. */
-#define WITNESS_PORT 5407
 #define WITNESS_FILE "witness.cfg" /* in the tree: which witness this cluster has */
 /* Certificate and key by which it knows the members. Theirs alone: what becomes of the cluster's CA
  * and of the nodes' own certificates is nothing to the witness. */

@@ -1,24 +1,26 @@
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 #include "sys/clock.h"
 #include "sys/log.h"
 #include "sys/loop.h"
 #include "sys/service.h"
-#include "witness/client.h"
+#include "witness/port.h"
 #include "witness/server.h"
+#include "witness/store.h"
+#include "witness/tls.h"
 
 static const char usage[] =
     "usage: quorate-witnessd [--state FOLDER] [--port N]            serve\n"
     "       quorate-witnessd [--state FOLDER] [--port N] setup ADDRESS [--force]\n"
-    "                                      print a token for 'pvecm qdevice setup'\n";
+    "                                      print a token for 'pvecm qdevice setup'\n"
+    "       quorate-witnessd --version\n";
 
 enum { EXIT_USAGE = 255 };
 
 typedef struct {
     char *state;
     int port;
-    gboolean force;
+    gboolean force, version;
 } Options;
 
 static int
@@ -46,6 +48,13 @@ set_up(const Options *options, const char *address)
 }
 
 static int
+print_version(void)
+{
+    printf("quorate-witnessd %s, with %s\n", QUORATE_VERSION, witness_tls_version());
+    return 0;
+}
+
+static int
 serve(const Options *options)
 {
     g_autoptr(GError) error = NULL;
@@ -58,19 +67,18 @@ serve(const Options *options)
         return 1;
     }
     q_notify("READY=1");
-    int status = q_loop_run();
-    fflush(NULL);
-    _exit(status); /* threads may still answer; what they promised is on disk */
+    return q_loop_run();
 }
 
 int
 witness_main(int argc, char **argv)
 {
-    Options options = { .state = g_strdup(WITNESS_STATE_DIR), .port = WITNESS_PORT };
+    Options options = { .port = WITNESS_PORT };
     GOptionEntry entries[] = {
         { "state", 0, 0, G_OPTION_ARG_FILENAME, &options.state, "folder", "FOLDER" },
         { "port", 0, 0, G_OPTION_ARG_INT, &options.port, "TCP port", "N" },
         { "force", 0, 0, G_OPTION_ARG_NONE, &options.force, "take it from its cluster", NULL },
+        { "version", 0, 0, G_OPTION_ARG_NONE, &options.version, "of it, and of its TLS", NULL },
         { NULL },
     };
     g_autoptr(GOptionContext) context =
@@ -80,10 +88,15 @@ witness_main(int argc, char **argv)
 
     g_option_context_set_summary(context, usage);
     g_option_context_add_main_entries(context, entries, NULL);
-    if (!g_option_context_parse(context, &argc, &argv, &error))
+    bool understood = g_option_context_parse(context, &argc, &argv, &error);
+    if (options.state == NULL)
+        options.state = g_strdup(WITNESS_STATE_DIR);
+    if (!understood)
         fprintf(stderr, "%s\n%s", error->message, usage);
     else if (options.port < 1 || options.port > 65535)
         fprintf(stderr, "port %d: expected 1 to 65535\n", options.port);
+    else if (options.version)
+        status = print_version();
     else if (argc == 1)
         status = serve(&options);
     else if (argc == 3 && strcmp(argv[1], "setup") == 0)

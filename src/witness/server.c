@@ -1,287 +1,224 @@
 #include "witness/server.h"
+#include <errno.h>
+#include <glib-unix.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <openssl/err.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <gio/gio.h>
-#include "base/json.h"
-#include "sys/clock.h"
-#include "sys/log.h"
-#include "witness/client.h"
+#include <sys/socket.h>
+#include <unistd.h>
+#include "witness/desk.h"
 
-enum { THREADS_MAX = 16, TURN_S = 10, QUESTION_MAX_BYTES = 64 * 1024 };
-
-struct WitnessServer {
-    GSocketService *service;
-    char *folder;
-    GMutex lock; /* of what follows */
-    WitnessStore *store;
-    GTlsCertificate *certificate;
-    GTlsCertificate *ca; /* NULL: not enrolled */
-    struct stat loaded;  /* of the file that holds our certificate */
+enum {
+    CALLS_MAX = 128,
+    CALL_S = 10, /* from the connection to the end of the answer */
+    QUESTION_MAX_BYTES = 64 * 1024,
 };
 
-/* ------------------------------------------------------------------ answers */
+struct WitnessServer {
+    WitnessDesk *desk;
+    int fd;
+    guint listening;
+    GPtrArray *calls; /* Call *, the oldest first */
+};
 
-static JsonObject *
-failure(const GError *error)
-{
-    JsonObject *answer = json_object_new(), *why = json_object_new();
-    const char *code = g_error_matches(error, Q_ERROR, Q_ERROR_DENIED)   ? "DENIED"
-                       : g_error_matches(error, Q_ERROR, Q_ERROR_EXISTS) ? "EXISTS"
-                       : g_error_matches(error, Q_ERROR, Q_ERROR_IO)     ? "IO"
-                                                                         : "INVALID";
+/* One connection: handshake, question, answer. */
+typedef struct {
+    WitnessServer *server;
+    struct in6_addr peer; /* of IPv4: mapped */
+    int fd;
+    SSL *session;
+    GString *question;
+    char *answer; /* NULL: the question is not all here */
+    guint watch, deadline;
+} Call;
 
-    json_object_set_string_member(why, "code", code);
-    json_object_set_string_member(why, "message", error->message);
-    json_object_set_object_member(answer, "error", why);
-    return answer;
-}
+typedef union {
+    struct sockaddr any;
+    struct sockaddr_in v4;
+    struct sockaddr_in6 v6;
+} Address;
 
-static uint64_t
-hex_of(JsonObject *question, const char *name)
-{
-    guint64 number = 0;
+/* ------------------------------------------------------------------ a call */
 
-    g_ascii_string_to_unsigned(q_json_string(question, name, "0"), 16, 0, G_MAXUINT64, &number,
-                               NULL);
-    return number;
-}
-
-static JsonObject *
-state_answer(const WitnessStore *store)
-{
-    const WitnessRegister *reg = witness_store_register(store);
-    JsonObject *answer = json_object_new();
-
-    json_object_set_boolean_member(answer, "enrolled", reg != NULL);
-    if (reg == NULL)
-        return answer;
-    g_autofree char *members = witness_members_text(reg->members);
-    g_autofree char *id = witness_hex(reg->id), *cluster = witness_hex(reg->cluster);
-    json_object_set_string_member(answer, "register", id);
-    json_object_set_string_member(answer, "cluster", cluster);
-    json_object_set_int_member(answer, "epoch", (gint64)reg->epoch);
-    json_object_set_string_member(answer, "members", members);
-    json_object_set_boolean_member(answer, "retired", reg->retired);
-    return answer;
-}
-
-static JsonObject *
-answer_try(WitnessServer *server, JsonObject *question, GError **error)
-{
-    static const char *const words[] = { "granted", "low", "others", "old", "foreign" };
-    g_autoptr(GArray) members = witness_members_parse(q_json_string(question, "members", ""));
-    WitnessWish wish = { .id = hex_of(question, "register"),
-                         .cluster = hex_of(question, "cluster"),
-                         .epoch = (uint64_t)q_json_int(question, "epoch", 0),
-                         .plan = hex_of(question, "plan"),
-                         .installed = (uint64_t)q_json_int(question, "installed", 0),
-                         .others = (uint64_t)q_json_int(question, "others", 0),
-                         .members = members };
-    WitnessVerdict verdict;
-
-    if (members == NULL || wish.plan == 0) {
-        q_set_error(error, Q_ERROR_INVALID, "try: epoch, plan or members are missing or malformed");
-        return NULL;
-    }
-    if (!witness_store_try(server->store, &wish, &verdict, error))
-        return NULL;
-    const WitnessRegister *reg = witness_store_register(server->store);
-    JsonObject *answer = json_object_new();
-    json_object_set_string_member(answer, "verdict", words[verdict]);
-    json_object_set_int_member(answer, "epoch",
-                               reg != NULL && verdict != WITNESS_FOREIGN ? (gint64)reg->epoch : 0);
-    q_info("asked for epoch %" G_GUINT64_FORMAT ": %s; holds %" G_GUINT64_FORMAT, wish.epoch,
-           words[verdict], reg != NULL ? reg->epoch : 0);
-    return answer;
-}
-
-static bool
-load_tls(WitnessServer *server, GError **error)
-{
-    g_autofree char *cert = witness_store_cert(server->store);
-    g_autofree char *key = witness_store_key(server->store);
-    g_autofree char *ca = witness_store_ca(server->store);
-    g_autoptr(GError) why = NULL;
-    GTlsCertificate *own = g_tls_certificate_new_from_files(cert, key, &why);
-
-    if (own == NULL)
-        return q_set_error(error, Q_ERROR_INVALID, "'%s': %s", cert, why->message);
-    g_clear_object(&server->certificate);
-    g_clear_object(&server->ca);
-    server->certificate = own;
-    stat(cert, &server->loaded);
-    if (witness_store_register(server->store) == NULL)
-        return true;
-    server->ca = g_tls_certificate_new_from_file(ca, &why);
-    return server->ca != NULL || q_set_error(error, Q_ERROR_INVALID, "'%s': %s", ca, why->message);
-}
-
-/* 'setup' writes below us while we run. */
-static bool
-reopen(WitnessServer *server, GError **error)
-{
-    WitnessStore *store = witness_store_open(server->folder, error);
-
-    if (store == NULL)
-        return false;
-    witness_store_free(server->store);
-    server->store = store;
-    return load_tls(server, error);
-}
-
-/* Who has the token of a new 'setup' expects the certificate that it made. */
 static void
-follow_setup(WitnessServer *server)
+call_free(gpointer data)
 {
-    g_autofree char *cert = witness_store_cert(server->store);
-    g_autoptr(GError) error = NULL;
-    struct stat now;
+    Call *call = data;
 
-    if (stat(cert, &now) == 0
-        && (now.st_ino != server->loaded.st_ino || now.st_mtime != server->loaded.st_mtime)
-        && !reopen(server, &error))
-        q_warn("goes on as before its last setup: %s", error->message);
+    g_clear_handle_id(&call->watch, g_source_remove);
+    g_clear_handle_id(&call->deadline, g_source_remove);
+    SSL_free(call->session);
+    close(call->fd);
+    g_string_free(call->question, TRUE);
+    g_free(call->answer);
+    g_free(call);
 }
 
-static JsonObject *
-answer_enrol(WitnessServer *server, JsonObject *question, GError **error)
+/* After a read or write that returned @rc: what it waits for; 0: it has failed. */
+static GIOCondition
+awaited(const Call *call, int rc)
 {
-    if (!reopen(server, error)
-        || !witness_store_enrol(server->store, q_json_string(question, "secret", ""),
-                                hex_of(question, "register"), hex_of(question, "cluster"),
-                                q_json_string(question, "ca", ""),
-                                q_json_string(question, "cert", ""),
-                                q_json_string(question, "key", ""), q_clock_wall_s(), error)
-        || !load_tls(server, error))
-        return NULL;
-    q_notice("serves cluster %s from now on", q_json_string(question, "cluster", ""));
-    return state_answer(server->store);
+    int why = SSL_get_error(call->session, rc);
+
+    return why == SSL_ERROR_WANT_READ ? G_IO_IN : why == SSL_ERROR_WANT_WRITE ? G_IO_OUT : 0;
 }
 
-static JsonObject *
-answer_question(WitnessServer *server, JsonObject *question, bool is_member, GError **error)
+/* One record a turn; the first reads do the handshake. Returns: what it waits for; 0: it is over */
+static GIOCondition
+read_question(Call *call)
 {
-    const char *op = q_json_string(question, "op", "");
+    char record[SSL3_RT_MAX_PLAIN_LENGTH];
+    int got = SSL_read(call->session, record, sizeof record);
 
-    if (strcmp(op, "enrol") == 0)
-        return answer_enrol(server, question, error);
-    if (!is_member) {
-        q_set_error(error, Q_ERROR_DENIED,
-                    "no certificate of the cluster that this witness serves");
-        return NULL;
-    }
-    if (strcmp(op, "try") == 0)
-        return answer_try(server, question, error);
-    if (strcmp(op, "status") == 0)
-        return state_answer(server->store);
-    if (strcmp(op, "retire") == 0)
-        return witness_store_retire(server->store, error) ? state_answer(server->store) : NULL;
-    q_set_error(error, Q_ERROR_INVALID, "op '%s': expected enrol, try, status or retire", op);
-    return NULL;
+    if (got <= 0)
+        return awaited(call, got);
+    const char *end = memchr(record, '\n', (size_t)got);
+    g_string_append_len(call->question, record, end != NULL ? end - record : got);
+    if (call->question->len > QUESTION_MAX_BYTES)
+        return 0;
+    if (end == NULL)
+        return G_IO_IN;
+    call->answer = witness_desk_answer(call->server->desk, call->session, call->question->str,
+                                       call->question->len);
+    return G_IO_OUT;
 }
 
-/* ------------------------------------------------------------------ a connection, in a thread */
-
-/* Whose certificate it is decides what may be asked, not whether there is a connection. */
-static gboolean
-on_certificate(GTlsConnection *tls, GTlsCertificate *certificate, GTlsCertificateFlags flags,
-               gpointer data)
+static GIOCondition
+write_answer(Call *call)
 {
-    return TRUE;
-}
+    int rc = SSL_write(call->session, call->answer, (int)strlen(call->answer));
 
-/* Dates do not count: after a power cut this host may begin with a clock that is years behind, just
- * when it is asked which half goes on (S24). */
-static bool
-is_member_of(GTlsCertificate *ca, GTlsConnection *tls)
-{
-    GTlsCertificate *peer = g_tls_connection_get_peer_certificate(tls);
-
-    return ca != NULL && peer != NULL
-           && (g_tls_certificate_verify(peer, NULL, ca)
-               & ~(G_TLS_CERTIFICATE_NOT_ACTIVATED | G_TLS_CERTIFICATE_EXPIRED))
-                  == 0;
-}
-
-static char *
-read_line(GInputStream *input)
-{
-    g_autoptr(GString) got = g_string_new(NULL);
-    char buffer[4096];
-
-    while (got->len < QUESTION_MAX_BYTES) {
-        gssize n = g_input_stream_read(input, buffer, sizeof buffer, NULL, NULL);
-        if (n <= 0)
-            return NULL;
-        g_string_append_len(got, buffer, n);
-        if (memchr(buffer, '\n', (size_t)n) != NULL)
-            return g_strdup(got->str);
-    }
-    return NULL;
+    if (rc <= 0)
+        return awaited(call, rc);
+    SSL_shutdown(call->session);
+    return 0;
 }
 
 static gboolean
-on_connection(GThreadedSocketService *service, GSocketConnection *raw, GObject *source,
-              gpointer data)
+on_ready(gint fd, GIOCondition condition, gpointer data)
+{
+    Call *call = data;
+
+    ERR_clear_error(); /* or those of another call count as this one's */
+    GIOCondition next = call->answer == NULL ? read_question(call) : write_answer(call);
+    call->watch = next != 0 ? g_unix_fd_add(fd, next, on_ready, call) : 0;
+    if (next == 0)
+        g_ptr_array_remove(call->server->calls, call);
+    return G_SOURCE_REMOVE;
+}
+
+static gboolean
+on_deadline(gpointer data)
+{
+    Call *call = data;
+
+    call->deadline = 0;
+    g_ptr_array_remove(call->server->calls, call);
+    return G_SOURCE_REMOVE;
+}
+
+/* ------------------------------------------------------------------ who gets in */
+
+static guint
+calls_from(const WitnessServer *server, const struct in6_addr *peer)
+{
+    guint count = 0;
+
+    for (guint i = 0; i < server->calls->len; i++)
+        count += IN6_ARE_ADDR_EQUAL(&((Call *)server->calls->pdata[i])->peer, peer);
+    return count;
+}
+
+/* The oldest call of the host that has the most goes: who floods pushes out only his own. */
+static void
+make_room(WitnessServer *server)
+{
+    guint most = 0, oldest = 0;
+
+    for (guint i = 0; i < server->calls->len && most < server->calls->len - i; i++) {
+        guint count = calls_from(server, &((Call *)server->calls->pdata[i])->peer);
+        if (count > most) {
+            most = count;
+            oldest = i;
+        }
+    }
+    g_ptr_array_remove_index(server->calls, oldest);
+}
+
+static struct in6_addr
+host_of(const Address *address)
+{
+    if (address->any.sa_family == AF_INET6)
+        return address->v6.sin6_addr;
+    return (struct in6_addr){ .s6_addr32 = { 0, 0, htonl(0xffff), address->v4.sin_addr.s_addr } };
+}
+
+static gboolean
+on_connection(gint listener, GIOCondition condition, gpointer data)
 {
     WitnessServer *server = data;
-    g_autoptr(GTlsCertificate) own = NULL, ca = NULL;
+    Address from = { 0 };
+    socklen_t size = sizeof from;
+    int fd = accept4(listener, &from.any, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
 
-    g_mutex_lock(&server->lock);
-    follow_setup(server);
-    own = g_object_ref(server->certificate);
-    ca = server->ca != NULL ? g_object_ref(server->ca) : NULL;
-    g_mutex_unlock(&server->lock);
-    g_socket_set_timeout(g_socket_connection_get_socket(raw), TURN_S);
-    g_autoptr(GIOStream) tls = g_tls_server_connection_new(G_IO_STREAM(raw), own, NULL);
-    if (tls == NULL)
-        return TRUE;
-    g_object_set(tls, "authentication-mode", G_TLS_AUTHENTICATION_REQUESTED, NULL);
-    g_tls_connection_set_require_close_notify(G_TLS_CONNECTION(tls), FALSE);
-    g_signal_connect(tls, "accept-certificate", G_CALLBACK(on_certificate), NULL);
-    if (!g_tls_connection_handshake(G_TLS_CONNECTION(tls), NULL, NULL))
-        return TRUE;
-    g_autofree char *line = read_line(g_io_stream_get_input_stream(tls));
-    g_autoptr(GError) error = NULL;
-    g_autoptr(JsonObject) question = line != NULL ? q_json_parse_object(line, -1, &error) : NULL;
-    g_autoptr(JsonObject) answer = NULL;
-    if (question != NULL) {
-        g_mutex_lock(&server->lock);
-        answer = answer_question(server, question, is_member_of(ca, G_TLS_CONNECTION(tls)), &error);
-        g_mutex_unlock(&server->lock);
-    } else if (error == NULL) {
-        return TRUE;
+    if (server->calls->len >= CALLS_MAX || (fd < 0 && errno == EMFILE && server->calls->len > 0))
+        make_room(server);
+    if (fd < 0)
+        return G_SOURCE_CONTINUE;
+    SSL *session = witness_desk_accept(server->desk, fd);
+    if (session == NULL) {
+        close(fd);
+        return G_SOURCE_CONTINUE;
     }
-    if (answer == NULL)
-        answer = failure(error);
-    g_autofree char *text = q_json_object_text(answer, Q_JSON_COMPACT);
-    g_autofree char *out = g_strconcat(text, "\n", NULL);
-    g_output_stream_write_all(g_io_stream_get_output_stream(tls), out, strlen(out), NULL, NULL,
-                              NULL);
-    g_io_stream_close(tls, NULL, NULL);
-    return TRUE;
+    setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){ 1 }, sizeof(int));
+    Call *call = g_new0(Call, 1);
+    *call = (Call){ .server = server,
+                    .peer = host_of(&from),
+                    .fd = fd,
+                    .session = session,
+                    .question = g_string_new(NULL),
+                    .watch = g_unix_fd_add(fd, G_IO_IN, on_ready, call),
+                    .deadline = g_timeout_add_seconds(CALL_S, on_deadline, call) };
+    g_ptr_array_add(server->calls, call);
+    return G_SOURCE_CONTINUE;
 }
 
 /* ------------------------------------------------------------------ life */
+
+/* One socket for both families, where the host has IPv6. */
+static bool
+listen_on(WitnessServer *server, uint16_t port, GError **error)
+{
+    const int type = SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC;
+    Address address = { .v6 = { .sin6_family = AF_INET6, .sin6_port = htons(port) } };
+
+    server->fd = socket(AF_INET6, type, 0);
+    if (server->fd >= 0) {
+        setsockopt(server->fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){ 0 }, sizeof(int));
+    } else {
+        address = (Address){ .v4 = { .sin_family = AF_INET, .sin_port = htons(port) } };
+        server->fd = socket(AF_INET, type, 0);
+    }
+    if (server->fd < 0
+        || setsockopt(server->fd, SOL_SOCKET, SO_REUSEADDR, &(int){ 1 }, sizeof(int)) != 0
+        || bind(server->fd, &address.any, sizeof address) != 0
+        || listen(server->fd, SOMAXCONN) != 0)
+        return q_set_error_errno(error, errno, "cannot listen on port %u", port);
+    server->listening = g_unix_fd_add(server->fd, G_IO_IN, on_connection, server);
+    return true;
+}
 
 WitnessServer *
 witness_server_new(const char *folder, uint16_t port, GError **error)
 {
     g_autoptr(WitnessServer) server = g_new0(WitnessServer, 1);
-    g_autoptr(GError) why = NULL;
 
-    g_mutex_init(&server->lock);
-    server->folder = g_strdup(folder);
-    server->store = witness_store_open(folder, error);
-    if (server->store == NULL || !load_tls(server, error))
+    server->fd = -1;
+    server->calls = g_ptr_array_new_with_free_func(call_free);
+    server->desk = witness_desk_open(folder, error);
+    if (server->desk == NULL || !listen_on(server, port, error))
         return NULL;
-    server->service = g_threaded_socket_service_new(THREADS_MAX);
-    if (!g_socket_listener_add_inet_port(G_SOCKET_LISTENER(server->service), port, NULL, &why)) {
-        q_set_error(error, Q_ERROR_IO, "cannot listen on port %u: %s", port, why->message);
-        return NULL;
-    }
-    g_signal_connect(server->service, "run", G_CALLBACK(on_connection), server);
-    g_socket_service_start(server->service);
     return g_steal_pointer(&server);
 }
 
@@ -290,15 +227,10 @@ witness_server_free(WitnessServer *server)
 {
     if (server == NULL)
         return;
-    if (server->service != NULL) {
-        g_socket_service_stop(server->service);
-        g_socket_listener_close(G_SOCKET_LISTENER(server->service));
-    }
-    /* A connection that still runs counts on us: the process ends instead. */
-    g_clear_object(&server->service);
-    witness_store_free(server->store);
-    g_clear_object(&server->certificate);
-    g_clear_object(&server->ca);
-    g_free(server->folder);
+    g_clear_handle_id(&server->listening, g_source_remove);
+    if (server->fd >= 0)
+        close(server->fd);
+    g_ptr_array_unref(server->calls);
+    witness_desk_free(server->desk);
     g_free(server);
 }

@@ -1,9 +1,9 @@
 #pragma once
-#include "witness/store.h"
+#include "base/error.h"
 
 /*
- * quorate-witnessd: TLS in front of a WitnessStore. Members of the cluster show certificates of its
- * CA; before an enrolment, and for it alone, the one-time secret stands in for one.
+ * quorate-witnessd: connections in front of a WitnessDesk, one question each. All are served by the
+ * default main loop, and none is waited for: a peer that is slow or hostile keeps nobody out.
  */
 typedef struct WitnessServer WitnessServer;
 

@@ -1,11 +1,12 @@
 #include "witness/store.h"
 #include <errno.h>
 #include <pwd.h>
+#include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
 #include <unistd.h>
-#include "cluster/pki.h"
 #include "sys/file.h"
+#include "witness/tls.h"
 
 enum { FILE_MAX_BYTES = 64 * 1024, SECRET_BYTES = 32 };
 
@@ -71,6 +72,7 @@ witness_store_open(const char *folder, GError **error)
                        folder);
         return NULL;
     }
+    store->dirty = true; /* who wrote it may have died before it was on the disk */
     return g_steal_pointer(&store);
 }
 
@@ -217,17 +219,37 @@ new_secret(void)
     return g_string_free(text, FALSE);
 }
 
+/* From the file: getpwnam() loads the host's libraries, which a static program cannot. */
+static bool
+find_user(uid_t *uid, gid_t *gid)
+{
+    FILE *file = fopen("/etc/passwd", "re");
+    const struct passwd *user;
+
+    if (file == NULL)
+        return false;
+    while ((user = fgetpwent(file)) != NULL && strcmp(user->pw_name, WITNESS_USER) != 0)
+        continue;
+    if (user != NULL) {
+        *uid = user->pw_uid;
+        *gid = user->pw_gid;
+    }
+    fclose(file);
+    return user != NULL;
+}
+
 static bool
 give_to_user(const char *folder, GError **error)
 {
     static const char *const names[] = { "", "key.pem", "cert.pem", "ca.pem", "register", "enrol" };
-    const struct passwd *user = getpwnam(WITNESS_USER);
+    uid_t uid = 0;
+    gid_t gid = 0;
 
-    if (user == NULL || geteuid() != 0)
+    if (geteuid() != 0 || !find_user(&uid, &gid))
         return true;
     for (size_t i = 0; i < G_N_ELEMENTS(names); i++) {
         g_autofree char *path = path_of(folder, names[i]);
-        if (chown(path, user->pw_uid, user->pw_gid) != 0 && errno != ENOENT)
+        if (chown(path, uid, gid) != 0 && errno != ENOENT)
             return q_set_error_errno(error, errno, "'%s'", path);
     }
     return true;
@@ -246,15 +268,10 @@ serves(const char *folder)
 static bool
 make_identity(const char *folder, int64_t now_s, GError **error)
 {
-    /* Until a cluster gives it one: signed by nobody, known by its fingerprint. */
-    g_autofree char *key = pki_key_new(PKI_NODE_BITS, error);
-    g_autofree char *ca_key = key != NULL ? pki_key_new(PKI_NODE_BITS, error) : NULL;
-    g_autofree char *ca = ca_key != NULL ? pki_ca_new(ca_key, now_s, error) : NULL;
-    PkiSubject subject = { .node = "witness" };
-    g_autofree char *cert =
-        ca != NULL ? pki_cert_new(ca, ca_key, key, &subject, now_s, error) : NULL;
+    g_autofree char *cert = NULL, *key = NULL;
 
-    return cert != NULL && write_file(folder, "key.pem", key, error)
+    return witness_tls_identity_new(now_s, &cert, &key, error)
+           && write_file(folder, "key.pem", key, error)
            && write_file(folder, "cert.pem", cert, error);
 }
 
@@ -283,7 +300,7 @@ witness_store_setup(const char *folder, bool force, int64_t now_s, char **secret
     g_autofree char *cert = read_file(folder, "cert.pem", error);
     if (cert == NULL || !write_file(folder, "enrol", line, error) || !give_to_user(folder, error))
         return false;
-    *fingerprint = pki_fingerprint(cert, error);
+    *fingerprint = witness_tls_fingerprint(cert, error);
     if (*fingerprint == NULL)
         return false;
     *secret = g_steal_pointer(&own);

@@ -1,0 +1,229 @@
+#include "witness/desk.h"
+#include <jansson.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include "sys/clock.h"
+#include "sys/log.h"
+#include "witness/store.h"
+
+G_DEFINE_AUTOPTR_CLEANUP_FUNC(json_t, json_decref)
+
+struct WitnessDesk {
+    char *folder;
+    WitnessStore *store;
+    WitnessTls *tls;
+    struct stat loaded; /* of the file that holds our certificate */
+};
+
+/* ------------------------------------------------------------------ what is on the disk */
+
+static bool
+load_tls(WitnessDesk *desk, GError **error)
+{
+    g_autofree char *cert = witness_store_cert(desk->store);
+    g_autofree char *key = witness_store_key(desk->store);
+    g_autofree char *ca =
+        witness_store_register(desk->store) != NULL ? witness_store_ca(desk->store) : NULL;
+    WitnessTls *tls = witness_tls_new(cert, key, ca, error);
+
+    if (tls == NULL)
+        return false;
+    witness_tls_free(desk->tls);
+    desk->tls = tls;
+    stat(cert, &desk->loaded);
+    return true;
+}
+
+/* 'setup' writes below us while we run. */
+static bool
+reopen(WitnessDesk *desk, GError **error)
+{
+    WitnessStore *store = witness_store_open(desk->folder, error);
+
+    if (store == NULL)
+        return false;
+    witness_store_free(desk->store);
+    desk->store = store;
+    return load_tls(desk, error);
+}
+
+WitnessDesk *
+witness_desk_open(const char *folder, GError **error)
+{
+    WitnessDesk *desk = g_new0(WitnessDesk, 1);
+
+    desk->folder = g_strdup(folder);
+    if (reopen(desk, error))
+        return desk;
+    witness_desk_free(desk);
+    return NULL;
+}
+
+void
+witness_desk_free(WitnessDesk *desk)
+{
+    if (desk == NULL)
+        return;
+    witness_store_free(desk->store);
+    witness_tls_free(desk->tls);
+    g_free(desk->folder);
+    g_free(desk);
+}
+
+SSL *
+witness_desk_accept(WitnessDesk *desk, int fd)
+{
+    g_autofree char *cert = witness_store_cert(desk->store);
+    g_autoptr(GError) error = NULL;
+    struct stat now;
+
+    /* Who has the token of a new 'setup' expects the certificate that it made. */
+    if (stat(cert, &now) == 0
+        && (now.st_ino != desk->loaded.st_ino || now.st_mtime != desk->loaded.st_mtime)
+        && !reopen(desk, &error))
+        q_warn("goes on as before its last setup: %s", error->message);
+    return witness_tls_accept(desk->tls, fd);
+}
+
+/* ------------------------------------------------------------------ members of a question */
+
+static const char *
+text_of(const json_t *question, const char *name)
+{
+    const char *text = json_string_value(json_object_get(question, name));
+
+    return text != NULL ? text : "";
+}
+
+static uint64_t
+number_of(const json_t *question, const char *name)
+{
+    return (uint64_t)json_integer_value(json_object_get(question, name));
+}
+
+/* Ids travel as hexadecimal digits; 0 is none. */
+static uint64_t
+id_of(const json_t *question, const char *name)
+{
+    guint64 id = 0;
+
+    g_ascii_string_to_unsigned(text_of(question, name), 16, 0, G_MAXUINT64, &id, NULL);
+    return id;
+}
+
+/* ------------------------------------------------------------------ answers */
+
+static json_t *
+id_new(uint64_t id)
+{
+    return json_sprintf("%016" G_GINT64_MODIFIER "x", id);
+}
+
+static json_t *
+answer_status(const WitnessDesk *desk)
+{
+    const WitnessRegister *reg = witness_store_register(desk->store);
+
+    if (reg == NULL)
+        return json_pack("{sb}", "enrolled", false);
+    g_autofree char *members = witness_members_text(reg->members);
+    return json_pack("{sb so so sI ss sb}", "enrolled", true, "register", id_new(reg->id),
+                     "cluster", id_new(reg->cluster), "epoch", (json_int_t)reg->epoch, "members",
+                     members, "retired", reg->retired);
+}
+
+static json_t *
+answer_try(WitnessDesk *desk, const json_t *question, GError **error)
+{
+    static const char *const words[] = { "granted", "low", "others", "old", "foreign" };
+    g_autoptr(GArray) members = witness_members_parse(text_of(question, "members"));
+    WitnessWish wish = { .id = id_of(question, "register"),
+                         .cluster = id_of(question, "cluster"),
+                         .epoch = number_of(question, "epoch"),
+                         .plan = id_of(question, "plan"),
+                         .installed = number_of(question, "installed"),
+                         .others = number_of(question, "others"),
+                         .members = members };
+    WitnessVerdict verdict;
+
+    if (members == NULL || wish.plan == 0) {
+        q_set_error(error, Q_ERROR_INVALID, "try: epoch, plan or members are missing or malformed");
+        return NULL;
+    }
+    if (!witness_store_try(desk->store, &wish, &verdict, error))
+        return NULL;
+    const WitnessRegister *reg = witness_store_register(desk->store);
+    uint64_t held = reg != NULL ? reg->epoch : 0;
+    q_info("asked for epoch %" G_GUINT64_FORMAT ": %s; holds %" G_GUINT64_FORMAT, wish.epoch,
+           words[verdict], held);
+    return json_pack("{ss sI}", "verdict", words[verdict], "epoch",
+                     (json_int_t)(verdict != WITNESS_FOREIGN ? held : 0));
+}
+
+static json_t *
+answer_enrol(WitnessDesk *desk, const json_t *question, GError **error)
+{
+    if (!reopen(desk, error)
+        || !witness_store_enrol(desk->store, text_of(question, "secret"),
+                                id_of(question, "register"), id_of(question, "cluster"),
+                                text_of(question, "ca"), text_of(question, "cert"),
+                                text_of(question, "key"), q_clock_wall_s(), error)
+        || !load_tls(desk, error))
+        return NULL;
+    q_notice("serves cluster %s from now on", text_of(question, "cluster"));
+    return answer_status(desk);
+}
+
+static json_t *
+answer_question(WitnessDesk *desk, const SSL *session, const json_t *question, GError **error)
+{
+    const char *op = text_of(question, "op");
+
+    if (strcmp(op, "enrol") == 0)
+        return answer_enrol(desk, question, error);
+    if (!witness_tls_is_member(desk->tls, session)) {
+        q_set_error(error, Q_ERROR_DENIED,
+                    "no certificate of the cluster that this witness serves");
+        return NULL;
+    }
+    if (strcmp(op, "try") == 0)
+        return answer_try(desk, question, error);
+    if (strcmp(op, "status") == 0)
+        return answer_status(desk);
+    if (strcmp(op, "retire") == 0)
+        return witness_store_retire(desk->store, error) ? answer_status(desk) : NULL;
+    q_set_error(error, Q_ERROR_INVALID, "op '%s': expected enrol, try, status or retire", op);
+    return NULL;
+}
+
+static json_t *
+failure(const GError *error)
+{
+    const char *code = g_error_matches(error, Q_ERROR, Q_ERROR_DENIED)   ? "DENIED"
+                       : g_error_matches(error, Q_ERROR, Q_ERROR_EXISTS) ? "EXISTS"
+                       : g_error_matches(error, Q_ERROR, Q_ERROR_IO)     ? "IO"
+                                                                         : "INVALID";
+    g_autofree char *message = g_utf8_make_valid(error->message, -1); /* it may name a path */
+
+    return json_pack("{s{ss ss}}", "error", "code", code, "message", message);
+}
+
+char *
+witness_desk_answer(WitnessDesk *desk, const SSL *session, const char *line, size_t length)
+{
+    g_autoptr(GError) error = NULL;
+    g_autoptr(json_t) question = json_loadb(line, length, 0, NULL);
+    g_autoptr(json_t) answer = NULL;
+
+    if (json_is_object(question))
+        answer = answer_question(desk, session, question, &error);
+    else
+        q_set_error(&error, Q_ERROR_INVALID, "expected a JSON object in one line");
+    if (error != NULL)
+        answer = failure(error);
+    char *text = json_dumps(answer, JSON_COMPACT);
+    char *out = g_strconcat(text != NULL ? text : "", "\n", NULL);
+    free(text);
+    return out;
+}

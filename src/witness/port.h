@@ -1,0 +1,3 @@
+#pragma once
+
+#define WITNESS_PORT 5407 /* TCP */
