@@ -18,6 +18,7 @@ struct QSection {
 
 struct QSectionConfig {
     GPtrArray *sections;
+    GHashTable *by_id;   /* the first section of each id; both borrowed */
     GPtrArray *trailing; /* such lines after the last section */
     GPtrArray *warnings;
 };
@@ -57,6 +58,15 @@ section_new(const char *type, const char *id)
 }
 
 static void
+append(QSectionConfig *config, QSection *section)
+{
+    g_ptr_array_add(config->sections, section);
+    if (!g_hash_table_contains(config->by_id, section->id)) {
+        g_hash_table_insert(config->by_id, section->id, section);
+    }
+}
+
+static void
 warn(QSectionConfig *config, int number, const char *format, const char *detail)
 {
     g_autofree char *text = g_strdup_printf(format, detail);
@@ -91,7 +101,7 @@ parse_header(QSectionConfig *config, const char *text, int number, GPtrArray *be
         warn(config, number, "section '%s' is there twice, the first one counts", id);
     }
     QSection *section = section_new(type, id);
-    g_ptr_array_add(config->sections, section);
+    append(config, section);
     g_ptr_array_extend_and_steal(section->before, g_ptr_array_ref(before));
     return section;
 }
@@ -155,6 +165,7 @@ q_section_config_parse(const char *text)
     QSection *section = NULL;
 
     config->sections = g_ptr_array_new_with_free_func(section_free);
+    config->by_id = g_hash_table_new(g_str_hash, g_str_equal);
     config->trailing = g_ptr_array_new_with_free_func(g_free);
     config->warnings = g_ptr_array_new_with_free_func(g_free);
     for (int i = 0; lines[i] != NULL; i++) {
@@ -192,6 +203,7 @@ void
 q_section_config_free(QSectionConfig *config)
 {
     if (config != NULL) {
+        g_hash_table_unref(config->by_id);
         g_ptr_array_unref(config->sections);
         g_ptr_array_unref(config->trailing);
         g_ptr_array_unref(config->warnings);
@@ -245,14 +257,7 @@ q_section_config_sections(const QSectionConfig *config)
 QSection *
 q_section_config_find(const QSectionConfig *config, const char *id)
 {
-    for (guint i = 0; i < config->sections->len; i++) {
-        QSection *section = config->sections->pdata[i];
-
-        if (strcmp(section->id, id) == 0) {
-            return section;
-        }
-    }
-    return NULL;
+    return g_hash_table_lookup(config->by_id, id);
 }
 
 QSection *
@@ -267,7 +272,7 @@ q_section_config_add(QSectionConfig *config, const char *type, const char *id, G
         return NULL;
     }
     QSection *section = section_new(type, id);
-    g_ptr_array_add(config->sections, section);
+    append(config, section);
     return section;
 }
 
@@ -291,6 +296,7 @@ q_section_config_remove(QSectionConfig *config, const char *id)
     GPtrArray *sections = config->sections;
     guint before = sections->len;
 
+    g_hash_table_remove(config->by_id, id);
     /* From the end: the second of a name, which did not count, must not take the first one's place.
      */
     for (guint i = sections->len; i-- > 0;) {
@@ -429,13 +435,14 @@ q_section_keys(const QSection *section)
 char **
 q_split_list(const char *text)
 {
-    g_auto(GStrv) parts = g_strsplit_set(text, ",; \t\n", -1);
+    static const char between[] = ",; \t\n";
     GPtrArray *list = g_ptr_array_new();
 
-    for (int i = 0; parts[i] != NULL; i++) {
-        if (parts[i][0] != '\0') {
-            g_ptr_array_add(list, g_strdup(parts[i]));
-        }
+    while (*(text += strspn(text, between)) != '\0') {
+        size_t length = strcspn(text, between);
+
+        g_ptr_array_add(list, g_strndup(text, length));
+        text += length;
     }
     g_ptr_array_add(list, NULL);
     return (char **)g_ptr_array_free(list, FALSE);

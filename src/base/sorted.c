@@ -11,12 +11,35 @@ q_strcmp_ptr(gconstpointer a, gconstpointer b)
 typedef struct {
     const char *key;
     gpointer value;
+    guint64 head; /* of many: the first bytes of the key, as a number that sorts as they do */
 } Entry;
+
+static guint64
+head_of(const char *key)
+{
+    guint64 head = 0;
+
+    memcpy(&head, key, strnlen(key, sizeof head));
+    return GUINT64_FROM_BE(head);
+}
 
 static int
 compare_entries(const void *a, const void *b)
 {
-    return strcmp(((const Entry *)a)->key, ((const Entry *)b)->key);
+    const Entry *left = a, *right = b;
+
+    if (left->head != right->head)
+        return left->head < right->head ? -1 : 1;
+    return strcmp(left->key, right->key);
+}
+
+/* Thousands of keys lie in no cache: each is fetched once, not for each comparison. */
+static void
+sort_many(Entry *entries, guint count)
+{
+    for (guint i = 0; i < count; i++)
+        entries[i].head = head_of(entries[i].key);
+    qsort(entries, count, sizeof *entries, compare_entries);
 }
 
 /* Without calls through pointers: most tables have a few keys, and are sorted all the time. */
@@ -52,7 +75,7 @@ sorted_entries(GHashTable *table, Entry few[FEW])
     if (count <= FEW)
         sort_few(entries, count);
     else
-        qsort(entries, count, sizeof *entries, compare_entries);
+        sort_many(entries, count);
     return entries;
 }
 

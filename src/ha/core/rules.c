@@ -34,8 +34,13 @@ add_sorted(GPtrArray *names, const char *name)
 {
     guint i = 0;
 
-    while (i < names->len && strcmp(names->pdata[i], name) < 0)
-        i++;
+    for (guint end = names->len; i < end;) { /* by halves: a rule may name thousands */
+        guint middle = (i + end) / 2;
+        if (strcmp(names->pdata[middle], name) < 0)
+            i = middle + 1;
+        else
+            end = middle;
+    }
     if (i == names->len || strcmp(names->pdata[i], name) != 0)
         g_ptr_array_insert(names, (gint)i, g_strdup(name));
 }

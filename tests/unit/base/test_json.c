@@ -132,6 +132,23 @@ test_sorted(void)
     g_assert_cmpstr(keys->pdata[2], ==, "vm:101");
 }
 
+/* Many are sorted another way: short and long ones, alike in their first bytes, beyond ASCII. */
+static void
+test_sorted_many(void)
+{
+    static const char *const fronts[] = { "", "vm:", "resource-", "\xc3\xa4", "z\xff" };
+    g_autoptr(GHashTable) table = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+
+    for (int i = 0; i < 500; i++) {
+        g_hash_table_add(table, g_strdup_printf("%s%d", fronts[i % G_N_ELEMENTS(fronts)], i * i));
+    }
+    g_autoptr(GPtrArray) keys = q_sorted_keys(table);
+    g_assert_cmpuint(keys->len, ==, 500);
+    for (guint i = 1; i < keys->len; i++) {
+        g_assert_cmpstr(keys->pdata[i - 1], <, keys->pdata[i]);
+    }
+}
+
 /* What is written by hand reads back as it was; what was parsed can be changed in a copy. */
 static void
 test_write(void)
@@ -161,5 +178,6 @@ main(int argc, char **argv)
     g_test_add_func("/json/members", test_members);
     g_test_add_func("/json/write", test_write);
     g_test_add_func("/sorted/bytes", test_sorted);
+    g_test_add_func("/sorted/many", test_sorted_many);
     return g_test_run();
 }
