@@ -69,12 +69,13 @@ file_size(const HaDecisions *decisions, const char *name)
     return g_stat(path, &info) == 0 ? info.st_size : 0;
 }
 
-/* Whatever is older than the last KEPT, or too much. The newest file always stays. */
+/* Whatever is older than the last KEPT, or too much with what is to come. The newest file
+ * always stays. */
 static void
-remove_old(HaDecisions *decisions)
+remove_old(HaDecisions *decisions, size_t coming_bytes)
 {
     g_autoptr(GPtrArray) names = list_files(decisions->folder);
-    goffset total = 0;
+    goffset total = (goffset)coming_bytes;
 
     for (guint i = names->len; i-- > 0;) {
         bool newest = i + 1 == names->len;
@@ -105,7 +106,6 @@ begin_file(HaDecisions *decisions)
     }
     decisions->in_file = 0;
     decisions->bytes = 0;
-    remove_old(decisions);
     return true;
 }
 
@@ -130,6 +130,7 @@ keep(const char *line, size_t length, gpointer data)
         ha_recorder_begin_anew(decisions->recorder);
         return;
     }
+    remove_old(decisions, length);
     for (size_t done = 0; done < length;) {
         ssize_t written = write(decisions->fd, line + done, length - done);
         if (written < 0 && errno == EINTR) {

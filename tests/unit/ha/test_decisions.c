@@ -1,5 +1,6 @@
 #include <glib/gstdio.h>
 #include <string.h>
+#include <unistd.h>
 #include "base/sorted.h"
 #include "ha/decisions.h"
 
@@ -174,6 +175,21 @@ test_kept(void)
     remove_folder(folder);
 }
 
+/* Those of a large cluster have filled it to the byte: the next one makes room first. */
+static void
+test_full(void)
+{
+    g_autofree char *folder = make_folder();
+    g_autofree char *old = g_build_filename(folder, "0000000001.jsonl", NULL);
+    GStatBuf info;
+
+    live(folder, 2);
+    g_assert_no_errno(truncate(old, 64 << 20));
+    live(folder, 1);
+    g_assert_cmpint(g_stat(old, &info), !=, 0);
+    remove_folder(folder);
+}
+
 static void
 test_goes_on(void)
 {
@@ -223,6 +239,7 @@ main(int argc, char **argv)
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/ha/decisions/kept", test_kept);
     g_test_add_func("/ha/decisions/goes-on", test_goes_on);
+    g_test_add_func("/ha/decisions/full", test_full);
     g_test_add_func("/ha/decisions/read", test_read);
     g_test_add_func("/ha/decisions/no-room", test_no_room);
     return g_test_run();
