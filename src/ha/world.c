@@ -21,7 +21,7 @@ typedef struct {
     char *lock;       /* or NULL */
     int cpus;
     double memory_bytes;
-    int order; /* of `startup`; 0: none */
+    int order; /* of `startup`, and one more: order=0 is the first; 0: none */
     int up_s;
     GPtrArray *storages; /* of its disks */
     GPtrArray *own;      /* char *: the same without CD-ROMs */
@@ -51,7 +51,7 @@ note_startup(GuestFacts *facts, const char *text)
             facts->up_s = (int)CLAMP(g_ascii_strtoll(parts[i] + 3, NULL, 10), 0, 3600);
         } else if (g_str_has_prefix(parts[i], "order=") || g_ascii_isdigit(parts[i][0])) {
             const char *number = parts[i] + (g_ascii_isdigit(parts[i][0]) ? 0 : strlen("order="));
-            facts->order = (int)CLAMP(g_ascii_strtoll(number, NULL, 10), 0, G_MAXINT32);
+            facts->order = 1 + (int)CLAMP(g_ascii_strtoll(number, NULL, 10), 0, G_MAXINT32 - 1);
         }
     }
 }

@@ -24,8 +24,8 @@ on node1 ha-manager groupadd old --nodes node1:2,node2 --comment "from before"; 
 is "$(on node1 ha-manager groupconfig)" "*group: old*nodes node1:2,node2*" "and shown"
 refused ha-manager groupadd other --nodes node7 > /dev/null; ok "a node that is not there is refused"
 on node1 ha-manager groupset old --restricted 1 --delete comment; ok "and changed"
-guest_create_idle node1 100 --startup order=1,down=1
-guest_create_idle node2 101 --startup order=2,down=1
+guest_create_idle node1 100 --startup order=0,down=1
+guest_create_idle node2 101 --startup order=1,down=1
 daemons stop crmd node1 node2 node3 # a manager would make a rule of the group within seconds
 on node1 ha-manager add vm:100 --group old
 is "$(refused ha-manager groupremove old)" "*used by service 'vm:100'*" "a group in use is kept"
