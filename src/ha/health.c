@@ -306,8 +306,11 @@ on_network_connected(GObject *source, GAsyncResult *result, gpointer data)
         question_done(question, NULL);
         return;
     }
-    question->request = g_strdup_printf("GET %s HTTP/1.0\r\nHost: %s\r\nConnection: close\r\n\r\n",
-                                        probe->path, probe->address);
+    bool v6 = strchr(probe->address, ':')
+              != strrchr(probe->address, ':'); /* without brackets a server says 400 */
+    question->request =
+        g_strdup_printf("GET %s HTTP/1.0\r\nHost: %s%s%s\r\nConnection: close\r\n\r\n", probe->path,
+                        v6 ? "[" : "", probe->address, v6 ? "]" : "");
     g_output_stream_write_all_async(
         g_io_stream_get_output_stream(G_IO_STREAM(question->connection)), question->request,
         strlen(question->request), G_PRIORITY_DEFAULT, NULL, on_asked, question);
