@@ -5,6 +5,7 @@
 #include "ha/host.h"
 #include "ha/lrm_socket.h"
 #include "sys/log.h"
+#include "sys/logind.h"
 #include "sys/paths.h"
 #include "sys/realtime.h"
 #include "sys/service.h"
@@ -12,10 +13,18 @@
 enum { PRIORITY = 70 };
 
 typedef struct {
+    HaHost *host;
     Lrm *lrm;
     LrmSocket *socket;
+    QLogind *logind;
     bool terminated;
+    bool announced;  /* logind has told of a shutdown */
+    bool called_off; /* and then that it does not come */
 } Daemon;
+
+static const HaShutdown kinds[] = { [Q_HOST_STAYS] = HA_SHUTDOWN_DAEMON,
+                                    [Q_HOST_REBOOTS] = HA_SHUTDOWN_REBOOT,
+                                    [Q_HOST_POWERS_OFF] = HA_SHUTDOWN_POWEROFF };
 
 static void
 step(HaEnv *env, gpointer data)
@@ -27,6 +36,7 @@ step(HaEnv *env, gpointer data)
     }
     if (lrm_left(daemon->lrm)) {
         lrm_socket_left(daemon->socket);
+        q_logind_release(daemon->logind);
     }
 }
 
@@ -55,15 +65,32 @@ job_done(HaEnv *env, uint64_t id, int rc, const char *why, gpointer data)
 static bool
 terminate(HaEnv *env, gpointer data)
 {
-    static const HaShutdown kinds[] = { [Q_HOST_STAYS] = HA_SHUTDOWN_DAEMON,
-                                        [Q_HOST_REBOOTS] = HA_SHUTDOWN_REBOOT,
-                                        [Q_HOST_POWERS_OFF] = HA_SHUTDOWN_POWEROFF };
     Daemon *daemon = data;
-    QHostPlan plan = q_service_host_plan();
 
     daemon->terminated = true;
+    if (daemon->announced) {
+        return true; /* it is at it already */
+    }
+    QHostPlan plan = q_service_host_plan();
     lrm_shutdown(daemon->lrm, env, kinds[plan]);
     return plan != Q_HOST_STAYS;
+}
+
+/* The same, while all else on the host still runs. */
+static void
+on_logind(QHostPlan plan, gpointer data)
+{
+    Daemon *daemon = data;
+
+    daemon->called_off = plan == Q_HOST_STAYS;
+    if (daemon->called_off) {
+        q_notice("the shutdown is called off: this daemon ends what it has begun, and starts anew");
+    } else {
+        q_notice("logind announces a %s", plan == Q_HOST_REBOOTS ? "reboot" : "power-off");
+        daemon->announced = true;
+        lrm_shutdown(daemon->lrm, ha_host_env(daemon->host), kinds[plan]);
+    }
+    ha_host_step_soon(daemon->host);
 }
 
 static void
@@ -75,13 +102,13 @@ on_guest(uint32_t vmid, GuestWatchEvent event, gpointer data)
 }
 
 /* A node that goes down keeps its local manager, idle, to the end: one that exited would be started
- * again, and take the lease. */
+ * again, and take the lease. That is just what a node needs that stays after all. */
 static bool
 left(gpointer data)
 {
     Daemon *daemon = data;
 
-    return daemon->terminated && lrm_left(daemon->lrm);
+    return (daemon->terminated || daemon->called_off) && lrm_left(daemon->lrm);
 }
 
 int
@@ -108,7 +135,7 @@ main(int argc, char **argv)
         return EXIT_FAILURE;
     }
     q_realtime_enter(PRIORITY);
-    Daemon daemon = { .lrm = lrm_new(ha_host_env(host)) };
+    Daemon daemon = { .host = host, .lrm = lrm_new(ha_host_env(host)) };
     daemon.socket = lrm_socket_new(Q_LRM_SOCKET, host, daemon.lrm, &error);
     if (daemon.socket == NULL) {
         q_err("%s", error->message);
@@ -116,7 +143,10 @@ main(int argc, char **argv)
     }
     /* Guests that nobody put under HA are looked after as well. */
     GuestSteward *steward = guest_steward_new("quorate-lrmd", on_guest, host);
+    daemon.logind = q_logind_new(
+        "quorate-lrmd", "guests under high availability are dealt with first", on_logind, &daemon);
     ha_host_run(host, &calls, &daemon);
+    q_logind_free(daemon.logind);
     guest_steward_free(steward);
     lrm_socket_free(daemon.socket);
     ha_host_free(host);

@@ -11,10 +11,15 @@
 #include "sys/paths.h"
 #include "sys/process.h"
 
-#define SYSTEMD_DIR "/run/systemd/system"
 #define LAB_SOCKET "/run/lab/init"
 
 enum { REQUEST_TIMEOUT_S = 60, LOCK_WAIT_MS = 2000, ASK_TRIES = 3 };
+
+bool
+q_service_has_systemd(void)
+{
+    return g_file_test("/run/systemd/system", G_FILE_TEST_IS_DIR);
+}
 
 /* One request to the lab host's supervisor. Returns: the word after "ok", or NULL with the reason.
  */
@@ -48,7 +53,7 @@ ask_lab(const char *verb, const char *name, GError **error)
 static bool
 request(const char *verb, const char *name, GError **error)
 {
-    if (g_file_test(SYSTEMD_DIR, G_FILE_TEST_IS_DIR)) {
+    if (q_service_has_systemd()) {
         const char *argv[] = { "systemctl", verb, name, NULL };
         return q_run_ok(argv, &(QRunOptions){ .timeout_ms = REQUEST_TIMEOUT_S * 1000 }, NULL,
                         error);
@@ -84,14 +89,13 @@ q_service_restart(const char *name, GError **error)
 bool
 q_service_reload(const char *name, GError **error)
 {
-    return request(g_file_test(SYSTEMD_DIR, G_FILE_TEST_IS_DIR) ? "reload-or-restart" : "restart",
-                   name, error);
+    return request(q_service_has_systemd() ? "reload-or-restart" : "restart", name, error);
 }
 
 bool
 q_machine_end(bool reboot, GError **error)
 {
-    if (g_file_test(SYSTEMD_DIR, G_FILE_TEST_IS_DIR)) {
+    if (q_service_has_systemd()) {
         const char *argv[] = { "systemctl", reboot ? "reboot" : "poweroff", "--no-block", NULL };
         return q_run_ok(argv, &(QRunOptions){ .timeout_ms = REQUEST_TIMEOUT_S * 1000 }, NULL,
                         error);
@@ -103,7 +107,7 @@ q_machine_end(bool reboot, GError **error)
 bool
 q_service_running(const char *name)
 {
-    if (g_file_test(SYSTEMD_DIR, G_FILE_TEST_IS_DIR)) {
+    if (q_service_has_systemd()) {
         const char *argv[] = { "systemctl", "is-active", "--quiet", name, NULL };
         return q_run(argv, NULL, NULL, NULL, NULL) == 0;
     }
@@ -111,25 +115,37 @@ q_service_running(const char *name)
     return g_strcmp0(state, "running") == 0;
 }
 
+static const struct {
+    const char *kind; /* its unit is KIND.target */
+    QHostPlan plan;
+} ends[] = {
+    { "reboot", Q_HOST_REBOOTS },      { "kexec", Q_HOST_REBOOTS },
+    { "soft-reboot", Q_HOST_REBOOTS }, { "poweroff", Q_HOST_POWERS_OFF },
+    { "halt", Q_HOST_POWERS_OFF },
+};
+
+QHostPlan
+q_service_parse_kind(const char *kind)
+{
+    for (size_t i = 0; i < G_N_ELEMENTS(ends); i++) {
+        if (strcmp(kind, ends[i].kind) == 0)
+            return ends[i].plan;
+    }
+    return Q_HOST_STAYS;
+}
+
 QHostPlan
 q_service_parse_jobs(const char *jobs)
 {
-    static const struct {
-        const char *unit;
-        QHostPlan plan;
-    } targets[] = {
-        { "reboot.target", Q_HOST_REBOOTS },      { "kexec.target", Q_HOST_REBOOTS },
-        { "soft-reboot.target", Q_HOST_REBOOTS }, { "poweroff.target", Q_HOST_POWERS_OFF },
-        { "halt.target", Q_HOST_POWERS_OFF },
-    };
     g_auto(GStrv) lines = g_strsplit(jobs, "\n", -1);
 
     for (char **line = lines; *line != NULL; line++) {
         g_auto(GStrv) words = g_strsplit_set(*line, " \t", -1);
-        for (size_t i = 0; i < G_N_ELEMENTS(targets); i++) {
-            if (g_strv_contains((const char *const *)words, targets[i].unit)
+        for (size_t i = 0; i < G_N_ELEMENTS(ends); i++) {
+            g_autofree char *unit = g_strconcat(ends[i].kind, ".target", NULL);
+            if (g_strv_contains((const char *const *)words, unit)
                 && g_strv_contains((const char *const *)words, "start"))
-                return targets[i].plan;
+                return ends[i].plan;
         }
     }
     return Q_HOST_STAYS;
@@ -158,9 +174,7 @@ q_service_ask_plan(const char *systemctl, const char *nologin)
 QHostPlan
 q_service_host_plan(void)
 {
-    return g_file_test(SYSTEMD_DIR, G_FILE_TEST_IS_DIR)
-               ? q_service_ask_plan("systemctl", "/run/nologin")
-               : Q_HOST_STAYS;
+    return q_service_has_systemd() ? q_service_ask_plan("systemctl", "/run/nologin") : Q_HOST_STAYS;
 }
 
 bool

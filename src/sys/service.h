@@ -13,6 +13,7 @@ bool q_service_stop(const char *name, GError **error);
 bool q_service_restart(const char *name, GError **error);
 bool q_service_reload(const char *name, GError **error); /* or restart, where that is not known */
 bool q_service_running(const char *name);                /* false also if nobody can tell */
+bool q_service_has_systemd(void);
 
 /**
  * q_service_takes_no_words: whether a daemon was started as its unit does it, without arguments
@@ -36,6 +37,7 @@ typedef enum { Q_HOST_STAYS, Q_HOST_REBOOTS, Q_HOST_POWERS_OFF } QHostPlan;
 QHostPlan q_service_host_plan(void);
 QHostPlan q_service_ask_plan(const char *systemctl, const char *nologin); /* the same, for tests */
 QHostPlan q_service_parse_jobs(const char *jobs); /* "71 reboot.target start waiting", lines */
+QHostPlan q_service_parse_kind(const char *kind); /* "reboot", "poweroff", …; unknown: it stays */
 
 /** q_machine_end: shuts this machine down in order, or starts it anew; answers before that happens.
  */
