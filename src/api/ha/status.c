@@ -8,9 +8,13 @@
 #include "ha/core/ends.h"
 #include "ha/core/env.h"
 #include "ha/core/status.h"
+#include "ha/mirror.h"
 #include "sys/clock.h"
 
 #define MAY_LOOK "perm(/, Sys.Audit)"
+
+/* What is on record of a guest. One that no lease guards is not recovered when its node is lost. */
+typedef enum { START_NONE, START_UNGUARDED, START_GUARDED } Start;
 
 /* Everything that the status rows are made of, read once. */
 typedef struct {
@@ -21,7 +25,7 @@ typedef struct {
     HaSections *resources;
     GPtrArray *nodes;   /* char * */
     GHashTable *online; /* a set of them */
-    GHashTable *alive;  /* vmids with a start on record that may live; NULL: not to be had */
+    GHashTable *alive;  /* vmid -> Start; NULL: not to be had */
     JsonObject *places; /* vmid -> { node }, as in .vmlist; NULL: there is no guest */
     GHashTable *ended;  /* sid -> char *: how often it ended lately; NULL: not for this reader */
 } View;
@@ -51,7 +55,10 @@ read_alive(CfsClient *cfs)
     for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
         JsonObject *row = json_array_get_object_element(rows, i);
         if (!q_json_bool(row, "dead", false)) {
-            g_hash_table_add(alive, GUINT_TO_POINTER((guint)q_json_int(row, "vmid", 0)));
+            bool guarded = !ha_generation_none(ha_generation_from_json(row, "guard"));
+            Start start = guarded ? START_GUARDED : START_UNGUARDED;
+            g_hash_table_insert(alive, GUINT_TO_POINTER((guint)q_json_int(row, "vmid", 0)),
+                                GINT_TO_POINTER(start));
         }
     }
     return alive;
@@ -297,12 +304,21 @@ add_lrm(View *view, JsonArray *rows, const char *node)
     json_object_set_int_member(row, "timestamp", at_s);
 }
 
+static Start
+start_of(const View *view, const char *sid)
+{
+    gpointer vmid = GUINT_TO_POINTER(ha_sid_vmid(sid));
+
+    return view->alive != NULL ? GPOINTER_TO_INT(g_hash_table_lookup(view->alive, vmid))
+                               : START_GUARDED;
+}
+
+/* Who reads "started" may pull the plug: a guest that ran before HA was armed, or before it was
+ * added, is so only when its local manager has taken it over. */
 static bool
 is_running(const View *view, const HaService *service)
 {
-    gpointer vmid = GUINT_TO_POINTER(ha_sid_vmid(service->sid));
-
-    return service->running && (view->alive == NULL || g_hash_table_contains(view->alive, vmid));
+    return service->running && start_of(view, service->sid) == START_GUARDED;
 }
 
 /* Whose folder holds the guest's configuration; NULL: nobody's, whatever the manager's status says.
@@ -353,6 +369,17 @@ shown_state(const View *view, const HaService *service, const char *place, bool 
 }
 
 static void
+add_unguarded(JsonArray *rows, const char *sid)
+{
+    g_autofree char *id = g_strdup_printf("unguarded:%s", sid);
+    g_autofree char *text = g_strdup_printf(
+        "guest %u runs, but is not recovered until the local manager of its node has taken it over",
+        ha_sid_vmid(sid));
+
+    json_object_set_string_member(new_row(rows, id, "note", ""), "status", text);
+}
+
+static void
 add_service(View *view, JsonArray *rows, const char *sid)
 {
     const HaService *service = ha_status_service(view->status, sid);
@@ -388,6 +415,10 @@ add_service(View *view, JsonArray *rows, const char *sid)
         if (q_section_get(section, "group", NULL) != NULL) {
             json_object_set_string_member(row, "group", q_section_get(section, "group", ""));
         }
+    }
+    if (view->ended != NULL && strcmp(shown, "starting") == 0
+        && start_of(view, sid) == START_UNGUARDED) {
+        add_unguarded(rows, sid);
     }
 }
 

@@ -271,6 +271,10 @@ explain_started(Explain *explain)
         wait_for(explain, -1, "the manager's next round, which stops it");
     } else if (is_running(explain)) {
         say(explain, "it runs on %s", service->node);
+        if (ha_generation_none(explain->config->run->guard))
+            wait_for(explain, -1,
+                     "the local manager of %s to take it over: until then it is not recovered",
+                     service->node);
         explain_probe(explain);
     } else {
         explain_not_running(explain);
