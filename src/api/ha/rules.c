@@ -169,7 +169,8 @@ contradicted(CfsClient *cfs, const GPtrArray *problems, const char *id, guint no
     return g_string_free(out, FALSE);
 }
 
-/* The rule alone, and with the others: one that would be left out at once is refused. */
+/* The rule alone, and with the others: one that would be left out at once is refused, and one for
+ * which another would be. */
 static bool
 check_rule(ApiCall *call, CfsClient *cfs, const HaSections *rules, const QSection *section,
            GError **error)
@@ -195,6 +196,10 @@ check_rule(ApiCall *call, CfsClient *cfs, const HaSections *rules, const QSectio
             api_blame(error, "resources", "%s%s", problem->text, others);
             ok = false;
         }
+    }
+    if (ok && others[0] != '\0') {
+        return api_blame(error, "resources",
+                         "with it another rule could not be followed any more%s", others);
     }
     return ok;
 }
