@@ -22,6 +22,7 @@ struct ApiCallPriv {
     bool takes_text;
     GBytes *text;
     char *changes;
+    char *caution;
     const char *begun; /* by api_log_begin() */
     bool mid_line;     /* and nothing else was said since */
 };
@@ -143,6 +144,14 @@ api_warn(ApiCall *call, const char *format, ...)
     g_autofree char *line = g_strconcat("WARN: ", text, NULL);
     call->priv->warnings++;
     put(call, call->is_task ? stdout : call->is_cli ? stderr : NULL, line, "\n");
+}
+
+void
+api_caution(ApiCall *call, const char *text)
+{
+    api_warn(call, "%s", text);
+    g_free(call->priv->caution);
+    call->priv->caution = g_strdup(text);
 }
 
 static const UserCfg *
@@ -589,6 +598,7 @@ priv_clear(struct ApiCallPriv *priv)
     view_free(priv->view);
     g_clear_pointer(&priv->text, g_bytes_unref);
     g_free(priv->changes);
+    g_free(priv->caution);
 }
 
 JsonNode *
@@ -619,6 +629,7 @@ api_call(const ApiSession *session, const ApiMethod *method, JsonObject *raw, Ap
         extra->total = priv.total;
         extra->text = g_steal_pointer(&priv.text);
         extra->changes = g_steal_pointer(&priv.changes);
+        extra->caution = g_steal_pointer(&priv.caution);
     }
     priv_clear(&priv);
     return answer;

@@ -14,6 +14,7 @@ typedef struct {
     int64_t total;   /* -1: none */
     char *upid;      /* of the task that was started; NULL: none. For the audit. */
     char *changes;   /* out (transfer full) (nullable): not applied yet */
+    char *caution;   /* out (transfer full) (nullable): of api_caution() */
     bool takes_text; /* in: an answer may come as text: */
     GBytes *text;    /* out (transfer full): JSON of the answer; the returned node is null then */
 } ApiExtra;

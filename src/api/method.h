@@ -209,6 +209,10 @@ void api_log_end(ApiCall *call, const char *text);
 /** api_warn: as api_log() with "WARN: " before; a task with warnings ends "WARNINGS: N". */
 void api_warn(ApiCall *call, const char *format, ...) G_GNUC_PRINTF(2, 3);
 
+/** api_caution: as api_warn(), and a caller by HTTP finds the last one as "warning" beside the
+ * data. */
+void api_caution(ApiCall *call, const char *text);
+
 /** api_may: does the caller hold all of @privileges ("VM.Audit,VM.Migrate") on @path? For rows left
  *  out and for checks beyond .access. */
 bool api_may(ApiCall *call, const char *path, const char *privileges);

@@ -103,6 +103,7 @@ print_staying(JsonObject *answer)
         JsonObject *row = json_array_get_object_element(rows, i);
         printf("%s cannot leave %s: no other node may take it\n", q_json_string(row, "sid", ""),
                q_json_string(row, "node", ""));
+        print_verdicts(row, "  ");
     }
 }
 

@@ -57,7 +57,7 @@ http_answer_clear(HttpAnswer *answer)
 }
 
 HttpAnswer
-http_answer_ok(HttpFormat format, JsonNode *data, int64_t total, const char *changes)
+http_answer_ok(HttpFormat format, JsonNode *data, const ApiExtra *extra)
 {
     g_autoptr(JsonObject) envelope = json_object_new();
 
@@ -65,11 +65,14 @@ http_answer_ok(HttpFormat format, JsonNode *data, int64_t total, const char *cha
         return http_html_answer("Done", NULL, data);
     }
     json_object_set_member(envelope, "data", json_node_copy(data));
-    if (total >= 0) {
-        json_object_set_int_member(envelope, "total", total);
+    if (extra->total >= 0) {
+        json_object_set_int_member(envelope, "total", extra->total);
     }
-    if (changes != NULL) {
-        json_object_set_string_member(envelope, "changes", changes);
+    if (extra->changes != NULL) {
+        json_object_set_string_member(envelope, "changes", extra->changes);
+    }
+    if (extra->caution != NULL) {
+        json_object_set_string_member(envelope, "warning", extra->caution);
     }
     if (is_extjs(format)) {
         json_object_set_int_member(envelope, "success", 1);

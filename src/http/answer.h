@@ -21,8 +21,8 @@ typedef struct {
 
 void http_answer_clear(HttpAnswer *answer);
 
-/** http_answer_ok: @data (transfer none); @total -1: none; @changes (nullable) */
-HttpAnswer http_answer_ok(HttpFormat format, JsonNode *data, int64_t total, const char *changes);
+/** http_answer_ok: @data (transfer none); @extra: what stands beside it */
+HttpAnswer http_answer_ok(HttpFormat format, JsonNode *data, const ApiExtra *extra);
 /** http_answer_text: the same of data that is JSON already */
 HttpAnswer http_answer_text(HttpFormat format, GBytes *data);
 HttpAnswer http_answer_error(HttpFormat format, const GError *error);

@@ -353,9 +353,10 @@ http_call_work(gpointer data, gpointer unused)
         }
         call->answer = call->format == HTTP_HTML
                            ? http_html_answer(call->path, call->method, answer)
-                           : http_answer_ok(call->format, answer, extra.total, extra.changes);
+                           : http_answer_ok(call->format, answer, &extra);
     }
     g_free(extra.changes);
+    g_free(extra.caution);
     g_clear_pointer(&extra.text, g_bytes_unref);
     pack(call);
     g_idle_add(http_call_done, call);
@@ -443,7 +444,7 @@ http_call_upload(gpointer data)
 
     if (call->onward == NULL) {
         audit(call, raw, &extra, error);
-        call->answer = answer != NULL ? http_answer_ok(call->format, answer, -1, NULL)
+        call->answer = answer != NULL ? http_answer_ok(call->format, answer, &extra)
                                       : http_answer_error(call->format, error);
         HttpReply reply = { .status = call->answer.status,
                             .phrase = call->answer.phrase,

@@ -54,11 +54,33 @@ is "$(rows_of /cluster/ha/status/current | jq -r 'map(.type) | unique | join(" "
 is "$(on node1 ha-manager history 999 2>&1)" "*no such decision is on record*" "history says so if there is none"
 is "$(rows_of /cluster/safety | jq -r '"\(.one.ok) \(.fencing | length)"')" "true 0" "and the rest elsewhere"
 
+# --- a guest that no other node has the memory for; its lock keeps it from being started
+on node1 qm create 102 --memory 4000000 && on node1 qm set 102 --lock backup > /dev/null
+too_large="with vm:102, NOT every single node may fail (node1: 1 would not run, such as vm:102: no node has * GiB of memory left)*"
+within 60 eval 'rows_of /cluster/safety | holds ".unknown == []"'
+is "$(on node1 ha-manager add 102 2>&1)" "WARN: $too_large" "a service that takes a promise away warns"
+soon 60 "*admission NOT every single node may fail*" "and is added all the same" on node1 ha-manager status
+is "$(on node1 ha-manager set 102 --state stopped 2>&1)" "" "stopped, it takes nothing away"
+is "$(on node1 ha-manager set 102 --state started 2>&1)" "WARN: $too_large" "started, it does"
+on node1 sh -c 'ha-manager rules add resource-affinity apart --resources 100,101 --affinity negative &&
+    for vmid in 100 102; do ha-manager rules add node-affinity on$vmid --resources $vmid --nodes node1 --strict 1; done' 2> /dev/null
+is "$(on node1 ha-manager rules add resource-affinity with --resources 101,102 --affinity positive 2>&1)" \
+    "*another rule could not be followed*see rule 'apart'*" "a rule that would put another out of force is refused"
+on node1 sh -c 'for rule in apart on100 on102; do ha-manager rules remove $rule; done'
+on node1 ha-manager remove 102
+secret=$(on node1 pveum user token add root@pam insight --privsep 0 --output-format json | jq -r .value)
+is "$(on node1 curl -ks -H "Authorization: PVEAPIToken=root@pam!insight=$secret" -d sid=vm:102 \
+    https://127.0.0.1:8006/api2/json/cluster/ha/resources | jq -r .warning)" "$too_large" "who adds it by the API is warned, too"
+on node1 ha-manager remove 102
+within 60 eval '! ha_says node1 vm:102'
+
 # --- requests that the master would only drop, and rules that take a promise away
 no() { ! on node1 ha-manager "$@" 2>&1; }
 is "$(on node1 ha-manager migrate 100 node1 2>&1)" "*is on node 'node1' already*" "a move to where it is says so"
 is "$(on node1 ha-manager rules add node-affinity home --resources 100 --nodes node1 --strict 1 2>&1)" \
     "*with this rule, NOT every single node may fail*" "a rule that takes a promise away warns"
+is "$(on node1 ha-manager what-if --maintenance node1)" "*vm:100 cannot leave node1*node2*rule 'home'*" \
+    "what-if: why it would stay in spite of a maintenance"
 is "$(no rules add node-affinity away --resources 100 --nodes node2)" "*see rule 'home'*" "a contradiction is named"
 on node1 ha-manager rules remove home; ok "it goes again"
 on node1 ha-manager crm-command disarm-ha freeze
@@ -78,12 +100,15 @@ on node1 qm start 100 > /dev/null; ok "and start it"
 guest_runs_on 100 node1; ok "where they want it"
 on node1 qm suspend 100 --todisk 1 > /dev/null; ok "or suspend it to disk"
 on node1 qm resume 100 > /dev/null
-# Status says "started" at once; but what no lease guards yet is not recovered.
+# What no lease guards yet is not recovered: until then it is not "started".
 guards() { on node1 grep -c 'vm:100: guarded by lease' /var/log/quorate/quorate-lrmd.log; }
-is_guarded_anew() { [ "$(guards)" -gt "$guarded" ]; }
 guarded=$(guards)
+lab daemon stop node1 lrmd
 on node1 ha-manager crm-command arm-ha
-within 60 is_guarded_anew && within 60 ha_has_started node1 100; ok "armed, it is looked after again"
+soon 60 "*vm:100 (node1, starting)*note guest 100 runs, but is not recovered until*" \
+    "armed, it is not called started before its node has taken it over" on node1 ha-manager status
+lab daemon start node1 lrmd
+within 60 ha_has_started node1 100 && [ "$(guards)" -gt "$guarded" ]; ok "then it is looked after again"
 within 60 ha_has_started node2 101
 caught_up node1 node2
 

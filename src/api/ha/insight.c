@@ -221,7 +221,8 @@ static const ApiColumn what_if_columns[] = {
     { "moves", API_ANY, .doc = "Moves that follow: sid, from, to, action." },
     { "unplaced", API_ANY, .doc = "Services that do not run then, and why not on each node." },
     { "staying", API_ANY, .optional = true,
-      .doc = "Services that cannot leave the nodes that go into maintenance: sid, node." },
+      .doc = "Services that cannot leave the nodes that go into maintenance, and why not to each "
+             "node." },
     { "rules", API_ANY, .doc = "Rules that are not in force then, and why." },
     { "nodes", API_ANY, .doc = "Load of each node, before and after." },
     { "time", API_ANY, .doc = "Seconds until all that can be placed runs again, in parts." },
@@ -318,48 +319,6 @@ names_any(char **list)
     return list != NULL && list[0] != NULL;
 }
 
-/* Where @sid is after the moves of @answer. */
-static const char *
-node_after(const HaWorld *world, JsonObject *answer, const char *sid)
-{
-    static const char *const lists[] = { "pending", "moves" };
-    const char *node = ha_status_service(world->status, sid)->node;
-
-    for (size_t l = 0; l < G_N_ELEMENTS(lists); l++) {
-        JsonArray *moves = q_json_array(answer, lists[l]);
-        for (guint i = 0; moves != NULL && i < json_array_get_length(moves); i++) {
-            JsonObject *move = json_array_get_object_element(moves, i);
-            if (strcmp(q_json_string(move, "sid", ""), sid) == 0) {
-                node = q_json_string(move, "to", node);
-            }
-        }
-    }
-    return node;
-}
-
-/* The core tells what moves and what ends. Whoever wants a node empty asks for what does neither.
- */
-static void
-add_staying(const HaWorld *world, char **maintenance, JsonObject *answer)
-{
-    g_autoptr(GPtrArray) sids = q_sorted_keys(world->status->services);
-    JsonArray *rows = json_array_new();
-
-    for (guint i = 0; i < sids->len; i++) {
-        const HaConfig *config = ha_world_config(world, sids->pdata[i]);
-        const char *node = node_after(world, answer, sids->pdata[i]);
-        if (config == NULL || config->unmanaged || config->state != HA_REQUEST_STARTED
-            || node == NULL || !g_strv_contains((const char *const *)maintenance, node)) {
-            continue;
-        }
-        JsonObject *row = json_object_new();
-        json_object_set_string_member(row, "sid", sids->pdata[i]);
-        json_object_set_string_member(row, "node", node);
-        json_array_add_object_element(rows, row);
-    }
-    json_object_set_array_member(answer, "staying", rows);
-}
-
 static JsonNode *
 what_if_run(ApiCall *call, const void *data, GError **error)
 {
@@ -386,13 +345,7 @@ what_if_run(ApiCall *call, const void *data, GError **error)
     HaQuestion question = { (const char *const *)args->fail, (const char *const *)args->maintenance,
                             rules };
     JsonObject *answer = ha_what_if(world, &timing, &question, error);
-    if (answer == NULL) {
-        return NULL;
-    }
-    if (args->maintenance != NULL && q_json_bool(answer, "quorate", true)) {
-        add_staying(world, args->maintenance, answer);
-    }
-    return q_json_node_object(answer);
+    return answer != NULL ? q_json_node_object(answer) : NULL;
 }
 
 const ApiMethod api_ha_what_if = {
@@ -468,13 +421,30 @@ const ApiMethod api_ha_safety = {
     .run = safety_run,
 };
 
-static bool
-one_may_fail(const HaWorld *world, const HaTiming *timing, char **text)
+/* How many nodes may fail, whichever they are: 0, 1 or 2. */
+static int
+may_fail(JsonObject *admission)
 {
-    g_autoptr(JsonObject) answer = ha_admission(world, timing);
+    JsonObject *two = q_json_object(admission, "two");
 
-    *text = g_strdup(q_json_string(answer, "text", ""));
-    return q_json_bool(q_json_object(answer, "one"), "ok", true);
+    if (!q_json_bool(q_json_object(admission, "one"), "ok", true)) {
+        return 0;
+    }
+    return two != NULL && q_json_bool(two, "ok", false) ? 2 : 1;
+}
+
+/* @world: as it is with @what */
+static void
+warn_if_less(ApiCall *call, JsonObject *before, const HaWorld *world, const HaTiming *timing,
+             const char *what)
+{
+    g_autoptr(JsonObject) after = may_fail(before) > 0 ? ha_admission(world, timing) : NULL;
+
+    if (after != NULL && may_fail(after) < may_fail(before)) {
+        g_autofree char *text =
+            g_strdup_printf("with %s, %s", what, q_json_string(after, "text", ""));
+        api_caution(call, text);
+    }
 }
 
 void
@@ -483,26 +453,21 @@ ha_warn_admission(ApiCall *call, const char *sid)
     HaTiming timing;
     g_autoptr(HaWorld) world = crm_world_ask(&timing, NULL);
     HaConfig *config = world != NULL ? g_hash_table_lookup(world->configs, sid) : NULL;
-    g_autofree char *before = NULL;
-    g_autofree char *after = NULL;
 
     if (config == NULL || config->node == NULL) {
         return;
     }
-    if (!one_may_fail(world, &timing, &before)) {
-        /* It is not this service that breaks it; but there it runs on longer without HA. */
-        if (g_hash_table_size(world->nodes) == 2 && !world->witness) {
-            api_warn(call, "%s", before);
-        }
-        return;
+    g_hash_table_remove(world->status->services, sid); /* stopped, or removed a moment ago */
+    g_autoptr(JsonObject) before = ha_admission(world, &timing);
+    /* It is not this service that breaks it; but there it runs on longer without HA. */
+    if (may_fail(before) == 0 && g_hash_table_size(world->nodes) == 2 && !world->witness) {
+        api_caution(call, q_json_string(before, "text", ""));
     }
     config->unmanaged = false;
     config->state = HA_REQUEST_STARTED;
     g_hash_table_insert(world->status->services, g_strdup(sid),
                         ha_service_new(sid, HA_STATE_STARTED, config->node));
-    if (!one_may_fail(world, &timing, &after)) {
-        api_warn(call, "with %s, %s", sid, after);
-    }
+    warn_if_less(call, before, world, &timing, sid);
 }
 
 void
@@ -510,17 +475,14 @@ ha_warn_admission_of_rules(ApiCall *call, const char *rules_text)
 {
     HaTiming timing;
     g_autoptr(HaWorld) world = crm_world_ask(&timing, NULL);
-    g_autofree char *before = NULL;
-    g_autofree char *after = NULL;
 
-    if (world == NULL || !one_may_fail(world, &timing, &before)) {
+    if (world == NULL) {
         return;
     }
+    g_autoptr(JsonObject) before = ha_admission(world, &timing);
     g_free(world->rules_text);
     world->rules_text = g_strdup(rules_text);
-    if (!one_may_fail(world, &timing, &after)) {
-        api_warn(call, "with this rule, %s", after);
-    }
+    warn_if_less(call, before, world, &timing, "this rule");
 }
 
 /* ------------------------------------------------------------------ history */

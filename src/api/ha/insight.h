@@ -17,7 +17,8 @@ JsonNode *ha_preview_rules(const char *rules_text, GError **error);
 /** ha_admission_now: (transfer full): as /cluster/safety; NULL if quorate-crmd does not answer. */
 JsonObject *ha_admission_now(GError **error);
 
-/** ha_warn_admission: says so when @sid, started under HA, takes away that any one node may fail.
+/** ha_warn_admission: says so when @sid, started under HA, takes away that any one node may fail,
+ * or any two.
  */
 void ha_warn_admission(ApiCall *call, const char *sid);
 

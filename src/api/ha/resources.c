@@ -350,6 +350,15 @@ warn_of_deaf_probe(ApiCall *call, CfsClient *cfs, const ResourceArgs *args, cons
     }
 }
 
+static bool
+is_to_run(const QSection *section)
+{
+    HaRequest request;
+
+    return ha_request_parse(q_section_get(section, "state", "started"), &request)
+           && request == HA_REQUEST_STARTED;
+}
+
 static JsonNode *
 create_run(ApiCall *call, const void *data, GError **error)
 {
@@ -395,7 +404,7 @@ create_run(ApiCall *call, const void *data, GError **error)
     }
     apply_settings(call, args, section);
     warn_of_deaf_probe(call, cfs, args, sid);
-    if (strcmp(q_section_get(section, "state", "started"), "started") == 0) {
+    if (is_to_run(section)) {
         ha_warn_admission(call, sid);
     }
     return ha_sections_write(resources, cfs, error) ? q_json_node_null() : NULL;
@@ -455,6 +464,7 @@ update_run(ApiCall *call, const void *data, GError **error)
     g_autoptr(HaSections) resources =
         cfs != NULL ? ha_sections_read(cfs, HA_RESOURCES_FILE, error) : NULL;
     QSection *section = resources != NULL ? ha_find_resource(resources, sid, error) : NULL;
+    bool was_to_run = section != NULL && is_to_run(section);
 
     if (section == NULL || !ha_sections_check_digest(resources, args->digest, error)
         || !check_comment(args, error) || !check_group(call, cfs, args, error)
@@ -465,6 +475,9 @@ update_run(ApiCall *call, const void *data, GError **error)
     }
     apply_settings(call, args, section);
     warn_of_deaf_probe(call, cfs, args, sid);
+    if (!was_to_run && is_to_run(section)) {
+        ha_warn_admission(call, sid);
+    }
     return ha_sections_write(resources, cfs, error) ? q_json_node_null() : NULL;
 }
 

@@ -203,6 +203,33 @@ tell_unplaced(WhatIf *what)
     json_object_set_array_member(what->answer, "unplaced", rows);
 }
 
+/* Whoever wants a node empty asks for what neither moves nor ends. */
+static void
+tell_staying(WhatIf *what)
+{
+    const HaWorld *world = ha_trial_world(what->trial);
+    g_autoptr(GPtrArray) sids = q_sorted_keys(world->status->services);
+    g_autoptr(HaView) view = NULL;
+    JsonArray *rows = json_array_new();
+
+    for (guint i = 0; i < sids->len; i++) {
+        const HaService *service = ha_status_service(world->status, sids->pdata[i]);
+        const HaConfig *config = ha_world_config(world, service->sid);
+        if (config == NULL || config->unmanaged || config->state != HA_REQUEST_STARTED
+            || service->node == NULL || !is_in(what->question->maintenance, service->node))
+            continue;
+        if (view == NULL)
+            view = ha_view_new(world, what->timing, "what-if");
+        g_autoptr(GPtrArray) verdicts = ha_view_verdicts(view, service);
+        JsonObject *row = json_object_new();
+        json_object_set_string_member(row, "sid", service->sid);
+        json_object_set_string_member(row, "node", service->node);
+        json_object_set_array_member(row, "nodes", verdicts_json(verdicts));
+        json_array_add_object_element(rows, row);
+    }
+    json_object_set_array_member(what->answer, "staying", rows);
+}
+
 static void
 tell_rules(WhatIf *what)
 {
@@ -333,6 +360,8 @@ answer(WhatIf *what)
     json_object_set_int_member(answer, "settled", settled);
     json_object_set_array_member(answer, "moves", moves_json(moves));
     tell_unplaced(what);
+    if (what->question->maintenance != NULL && ha_trial_world(what->trial)->quorate)
+        tell_staying(what);
     tell_rules(what);
     tell_nodes(what);
     tell_time(what, moves);

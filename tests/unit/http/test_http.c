@@ -309,13 +309,14 @@ test_answers(void)
 {
     g_autoptr(JsonNode) data = q_json_node_int(5);
     g_autoptr(GError) error = NULL;
-    HttpAnswer ok = http_answer_ok(HTTP_JSON, data, 7, NULL);
+    HttpAnswer ok = http_answer_ok(HTTP_JSON, data, &(ApiExtra){ .total = 7 });
 
     g_assert_cmpstr(ok.body, ==, "{\"data\":5,\"total\":7}");
     http_answer_clear(&ok);
 
     /* All of it arrives by way of another node. */
-    HttpAnswer planned = http_answer_ok(HTTP_JSON, data, 7, "+auto eth1");
+    HttpAnswer planned =
+        http_answer_ok(HTTP_JSON, data, &(ApiExtra){ .total = 7, .changes = (char *)"+auto eth1" });
     g_autoptr(GBytes) told = g_bytes_new(planned.body, strlen(planned.body));
     ApiExtra extra = { 0 };
     g_autoptr(JsonNode) five = http_answer_read(200, "OK", told, &extra, NULL);
@@ -387,7 +388,7 @@ test_pages(void)
     g_assert_null(strstr(page.body, "<script>"));
     http_answer_clear(&page);
 
-    HttpAnswer framed = http_answer_ok(HTTP_HTMLJS, data, -1, NULL);
+    HttpAnswer framed = http_answer_ok(HTTP_HTMLJS, data, &(ApiExtra){ .total = -1 });
     g_assert_true(g_str_has_prefix(framed.body, "{&quot;data&quot;:[{&quot;node&quot;"));
     g_assert_null(strchr(framed.body, '<'));
     http_answer_clear(&framed);
