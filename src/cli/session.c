@@ -87,6 +87,7 @@ cli_call(const ApiSession *session, const ApiMethod *method, JsonObject *raw, GE
     }
     g_free(extra.upid);
     g_free(extra.changes);
+    g_free(extra.caution);
     if (cause != NULL) {
         g_propagate_error(error, g_steal_pointer(&cause));
     }
