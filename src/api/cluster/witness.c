@@ -160,7 +160,7 @@ typedef struct {
 } SetupArgs;
 
 static const ApiParam setup_params[] = {
-    API_PARAM(SetupArgs, token, API_STRING,
+    API_PARAM(SetupArgs, token, API_STRING, .secret = true,
               .doc = "What 'quorate-witnessd setup ADDRESS' printed on the third host: "
                      "ADDRESS#FINGERPRINT#SECRET."),
     API_PARAM(SetupArgs, force, API_BOOLEAN, .optional = true, .def = "0",
