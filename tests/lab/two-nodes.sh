@@ -36,6 +36,8 @@ during 12 guest_runs_on 100 node1;    ok "node2 is lost: the guest on node1 runs
 lab power on node2
 within 60 is_member node2;           ok "node2 is back"
 on node1 ha-manager migrate vm:100 node2 > /dev/null
+# node1 shall still be waiting to hear that it has arrived.
+within 60 on node1 grep -rq 'starting online/live migration' /var/log/pve/tasks && lab daemon stop node2 apid
 within 60 guest_runs_on 100 node2;    ok "the guest moves to node2"
 lab power off node2
 within 20 guest_runs_on 100 node1;    ok "node2 is lost with the guest: it runs on node1 ($took_ms ms)"

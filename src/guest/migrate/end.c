@@ -39,13 +39,42 @@ migrate_say_aborted(const Source *source, const char *why)
     migrate_stamp(&source->job->call, "ERROR: migration aborted (%s): %s", duration, why);
 }
 
-/* Until the target says that the guest runs there; how long it stood still. */
-static int64_t
-wait_until_it_runs(Source *source)
-{
-    int64_t deadline_ms = q_clock_mono_ms() + TARGET_RUNS_MS;
+typedef struct {
+    const char *target;
+    GCancellable *over;
+} Patience;
 
-    while (q_clock_mono_ms() < deadline_ms) {
+/* If nobody can tell, it may be there. */
+static bool
+is_away(CfsClient *cfs, const char *node)
+{
+    g_autoptr(JsonObject) members = cfs_client_call(cfs, "members", NULL, CFS_TIMEOUT_MS, NULL);
+    JsonObject *list = members != NULL ? q_json_object(members, "nodelist") : NULL;
+    JsonObject *member = list != NULL ? q_json_object(list, node) : NULL;
+
+    return member != NULL && !q_json_bool(member, "online", false);
+}
+
+/* Ends the wait for the target, also in the middle of a question that it will never answer. */
+static gpointer
+watch_target(gpointer data)
+{
+    const Patience *patience = data;
+    int64_t deadline_ms = q_clock_mono_ms() + TARGET_RUNS_MS;
+    g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-migrate", NULL);
+
+    while (!g_cancellable_is_cancelled(patience->over) && q_clock_mono_ms() < deadline_ms
+           && (cfs == NULL || !is_away(cfs, patience->target))) {
+        g_usleep(TARGET_POLL_MS * 1000);
+    }
+    g_cancellable_cancel(patience->over);
+    return NULL;
+}
+
+static int64_t
+ask_until_it_runs(Source *source, GCancellable *over)
+{
+    while (!g_cancellable_is_cancelled(over)) {
         g_autoptr(JsonObject) answer = migrate_ask_task(source, NULL);
         JsonObject *task = answer != NULL ? q_json_object(answer, "task") : NULL;
         const char *state = task != NULL ? q_json_string(task, "state", "") : "";
@@ -59,6 +88,23 @@ wait_until_it_runs(Source *source)
         g_usleep(TARGET_POLL_MS * 1000);
     }
     return -1;
+}
+
+/* Until the target says that the guest runs there; how long it stood still. A target that is lost
+ * is not waited for: HA recovers the guest only when this task has ended. */
+static int64_t
+wait_until_it_runs(Source *source)
+{
+    g_autoptr(GCancellable) over = g_cancellable_new();
+    Patience patience = { source->job->target, over };
+    GThread *watch = g_thread_new("target", watch_target, &patience);
+
+    g_cancellable_push_current(over);
+    int64_t paused_ms = ask_until_it_runs(source, over);
+    g_cancellable_pop_current(over);
+    g_cancellable_cancel(over);
+    g_thread_join(watch);
+    return paused_ms;
 }
 
 static void
