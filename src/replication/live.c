@@ -1,4 +1,6 @@
 #include "replication/live.h"
+#include <errno.h>
+#include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
 #include "replication/stream.h"
@@ -209,10 +211,10 @@ scratch_path(const LiveDisk *disk)
                : g_strdup_printf("%s/.%s.scratch", folder, name);
 }
 
-bool
-live_prepare(Qmp *qmp, const LiveDisk *disk, GError **error)
+/* @path: of a file that we have open, and that has no name any more */
+static bool
+add_scratch(Qmp *qmp, const LiveDisk *disk, const char *path, GError **error)
 {
-    g_autofree char *path = scratch_path(disk);
     g_autofree char *size = g_strdup_printf("%" G_GUINT64_FORMAT, disk->size);
     g_autofree char *name = node_name(disk, "replica-scratch");
     const char *const argv[] = { "qemu-img", "create", "-q", "-f", "qcow2", path, size, NULL };
@@ -225,6 +227,24 @@ live_prepare(Qmp *qmp, const LiveDisk *disk, GError **error)
     json_object_set_object_member(node, "file",
                                   arguments("driver", "file", "filename", path, NULL));
     return command(qmp, "blockdev-add", node, error);
+}
+
+/* Without a name its room comes back when QEMU lets go of it, also by a crash or a power cut. */
+bool
+live_prepare(Qmp *qmp, const LiveDisk *disk, GError **error)
+{
+    g_autofree char *path = scratch_path(disk);
+    int fd = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+
+    if (fd < 0) {
+        return q_set_error_errno(error, errno, "room for what %s overwrites: %s", disk->drive->id,
+                                 path);
+    }
+    unlink(path);
+    g_autofree char *nameless = g_strdup_printf("/proc/%d/fd/%d", getpid(), fd);
+    bool added = add_scratch(qmp, disk, nameless, error);
+    close(fd);
+    return added;
 }
 
 /* The limiting node over another child; all else as it was opened. */
@@ -357,13 +377,11 @@ release_disk(Qmp *qmp, const LiveDisk *disk, GError **error)
 {
     g_autofree char *held = node_name(disk, "replica-held");
     g_autofree char *scratch = node_name(disk, "replica-scratch");
-    g_autofree char *path = scratch_path(disk);
 
     command(qmp, "blockdev-del", arguments("node-name", held, NULL), NULL);
     bool out = take_filter_out(qmp, disk, error);
     if (out) {
         command(qmp, "blockdev-del", arguments("node-name", scratch, NULL), NULL);
-        unlink(path);
     }
     return out;
 }

@@ -145,7 +145,7 @@ ok "its agent was to trim them there"
 # Killed on the way, the copy leaves nothing below the running guest.
 is_noted() { on node2 test -e /var/lib/quorate/left/100.json; }
 is_settled() { on node2 true && ! is_noted; }
-has_filter() { on node2 test -e /var/lib/vz/images/100/.vm-100-disk-0.raw.scratch; }
+has_filter() { [[ $(ls -l "/proc/$(guest_pid 100 | head -n 1)/fd") == *.scratch* ]]; }
 move_running() { on node2 sh -c 'setsid qm migrate 100 node1 --online --bwlimit 2000 > /dev/null 2>&1 < /dev/null &'; }
 move_running
 within 30 has_filter
