@@ -90,7 +90,7 @@ run_up(Lab *lab, char **args, GError **error)
 static int
 run_down(Lab *lab, char **args, GError **error)
 {
-    return lab_down(lab, error) ? 0 : -1;
+    return lab_down(lab, true, error) ? 0 : -1;
 }
 
 static int

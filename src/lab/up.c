@@ -13,6 +13,7 @@
 #include "lab/cluster.h"
 #include "lab/disk.h"
 #include "lab/hardware.h"
+#include "lab/leftovers.h"
 #include "lab/machine.h"
 #include "lab/net.h"
 #include "lab/server.h"
@@ -174,7 +175,7 @@ lab_up(Lab *lab, const LabUpOptions *options, GError **error)
         }
     }
     if (!ok && !options->keep) {
-        lab_down(lab, NULL);
+        lab_down(lab, false, NULL);
     }
     return ok;
 }
@@ -242,7 +243,7 @@ kill_all(const Lab *lab, GError **error)
 }
 
 bool
-lab_down(Lab *lab, GError **error)
+lab_down(Lab *lab, bool look, GError **error)
 {
     g_autoptr(GPtrArray) left = NULL;
 
@@ -250,10 +251,12 @@ lab_down(Lab *lab, GError **error)
         && (lab->cgroup == NULL || !g_file_test(lab->cgroup, G_FILE_TEST_IS_DIR))) {
         return q_set_error(error, Q_ERROR_NOT_FOUND, "there is no lab '%s'", lab->name);
     }
+    left =
+        look && lab_load(lab, NULL) ? lab_leftovers(lab) : g_ptr_array_new_with_free_func(g_free);
     if (lab->cgroup != NULL && !kill_all(lab, error)) {
         return false;
     }
-    left = lab_machine_leftovers(lab);
+    g_ptr_array_extend_and_steal(left, lab_machine_leftovers(lab));
     if (lab->cgroup != NULL) {
         lab_cgroup_remove(lab->cgroup);
     }
@@ -264,8 +267,8 @@ lab_down(Lab *lab, GError **error)
     }
     if (left->len > 0) {
         g_ptr_array_add(left, NULL);
-        g_autofree char *list = g_strjoinv(", ", (char **)left->pdata);
-        return q_set_error(error, Q_ERROR_BUSY, "left behind in lab '%s' (now removed): %s",
+        g_autofree char *list = g_strjoinv("\n  ", (char **)left->pdata);
+        return q_set_error(error, Q_ERROR_BUSY, "left behind in lab '%s' (now removed):\n  %s",
                            lab->name, list);
     }
     return true;

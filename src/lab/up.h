@@ -13,9 +13,9 @@ bool lab_up(Lab *lab, const LabUpOptions *options, GError **error);
 
 /**
  * lab_down: kills every process of the lab and removes everything of it, also of one that was
- *   killed itself.
+ *   killed itself. @look: into its hosts first, for what was left there (lab_leftovers())
  *
  * Returns: false with Q_ERROR_BUSY if somebody else had left something in it (which is removed all
  *   the same, and named in the message)
  */
-bool lab_down(Lab *lab, GError **error);
+bool lab_down(Lab *lab, bool look, GError **error);

@@ -91,3 +91,25 @@ on node1 diff -r /etc/default $folder-9.subvol/default; ok "and a folder"
 on node1 sh -c 'pvesm export local:120/subvol-120-disk-9.subvol tar+size - | head -c 1500 |
     pvesm import local:120/subvol-120-disk-8.subvol tar+size -' > /dev/null 2>&1
 on node1 test ! -e $folder-8.subvol; ok "one that is cut leaves nothing"
+
+# --- the lab sees what is left behind ---------------------------------------------------------------
+on node1 qm create 130 --memory 32 --scsi0 local:0.01,format=qcow2 --scsi1 btrfs:0.01 --lock snapshot > /dev/null
+guest_create_idle node1 131 > /dev/null && on node1 qm start 131 > /dev/null 2>&1
+on node1 sh -ec 'mkdir /run/lab/qemu-server
+    qemu-system-x86_64 -S -m 16 -nodefaults -display none -daemonize -pidfile /run/lab/qemu-server/132.pid
+    python3 -c "import socket; socket.socket(socket.AF_UNIX).bind(\"/run/qemu-server/130.qmp\")"
+    ip tuntap add tap130i0 mode tap
+    cd /var/lib/vz/images/130
+    touch vm-130-disk-7.raw .vm-130-disk-0.qcow2.in
+    qemu-img snapshot -c lost vm-130-disk-0.qcow2
+    cd /mnt/btrfs/images/130
+    btrfs -q subvolume snapshot -r vm-130-disk-0 vm-130-disk-0@__replicate_130-0_1__'
+said=$(lab down 2>&1); [ $? = 1 ]; ok "down fails if something is left"
+for what in "a QEMU of guest 132" "socket /run/qemu-server/130.qmp" "tap tap130i0" "lock 'snapshot' of guest 130" \
+    "volume /var/lib/vz/images/130/vm-130-disk-7.raw" "temporary volume /var/lib/vz/images/130/.vm-130-disk-0.qcow2.in" \
+    "snapshot /var/lib/vz/images/130/vm-130-disk-0.qcow2@lost" \
+    "snapshot /mnt/btrfs/images/130/vm-130-disk-0@__replicate_130-0_1__"; do
+    is "$said" "*  $what*" "it names $what"
+done
+same "$(grep '^  ' <<< "$said" | grep -v '13[02]')" "" "and nothing else: no guest that runs, no volume made by hand"
+is "$(lab status 2>&1)" "*there is no lab*" "the lab is gone all the same"
