@@ -74,6 +74,7 @@ is "$(on node1 pvesr schedule-now 220-0 2>&1)" "*not on local node, but on node2
 on node2 rm /etc/pve/nodes/node2/qemu-server/220.conf
 on node2 pvesr delete 220-0 && on node2 pvesr delete 220-1
 isnt "$(on node2 pvesr list)" "*220-*" "jobs of a guest that is gone can be deleted"
+on node2 pvesm free local:220/vm-220-disk-0.raw > /dev/null
 
 # First copies of many guests, slow ones, leave the others their places.
 for vmid in 201 202 203 204 205; do
