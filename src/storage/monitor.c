@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <string.h>
+#include <syslog.h>
 #include <unistd.h>
 #include "cfs/frame.h"
 #include "storage/core/health.h"
@@ -112,6 +113,25 @@ tell(StorageMonitor *monitor)
 }
 
 static void
+on_logged(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
+{
+    /* The node's own log has it in any case. */
+}
+
+static void
+log_for_all(const Watched *watched, int priority, const char *what)
+{
+    g_autofree char *message = g_strdup_printf("storage '%s' %s", watched->id, what);
+    JsonObject *arguments = json_object_new();
+
+    json_object_set_string_member(arguments, "tag", "storage");
+    json_object_set_int_member(arguments, "priority", priority);
+    json_object_set_string_member(arguments, "user", "root@pam");
+    json_object_set_string_member(arguments, "message", message);
+    cfs_client_send(watched->monitor->cfs, "log", arguments, on_logged, NULL);
+}
+
+static void
 note(Watched *watched, StorageProbe probe, const char *why)
 {
     StorageState before = watched->health.state;
@@ -129,6 +149,12 @@ note(Watched *watched, StorageProbe probe, const char *why)
         q_info("storage '%s' is %s again", watched->id, storage_state_name(watched->health.state));
     }
     tell(watched->monitor);
+    if (watched->health.state == STORAGE_LOST) {
+        g_autofree char *what = g_strdup_printf("is lost: %s", watched->why);
+        log_for_all(watched, LOG_ERR, what);
+    } else if (before == STORAGE_LOST) {
+        log_for_all(watched, LOG_INFO, "is back");
+    }
 }
 
 static void
@@ -138,8 +164,11 @@ note_room(Watched *watched)
                    && watched->used_bytes >= watched->total_bytes / 100 * FULL_PERCENT;
 
     if (is_full && !watched->is_full) {
-        q_warn("storage '%s' is %d %% full", watched->id,
-               (int)(watched->used_bytes * 100 / watched->total_bytes));
+        g_autofree char *what = g_strdup_printf(
+            "is %d %% full", (int)(watched->used_bytes * 100 / watched->total_bytes));
+
+        q_warn("storage '%s' %s", watched->id, what);
+        log_for_all(watched, LOG_WARNING, what);
     }
     watched->is_full = is_full;
 }
@@ -163,7 +192,12 @@ on_helper_exit(GPid pid, gint status, gpointer data)
         return;
     }
     if (watched->missed > 0) {
-        watched->next_ms = 0; /* what it says now is too old; ask anew at once */
+        /* Good news is too old by now. Bad news counts, or the next probe's limit would be late. */
+        if (answer == NULL || !q_json_bool(answer, "active", false)) {
+            note(watched, STORAGE_PROBE_FAILED,
+                 answer != NULL ? q_json_string(answer, "error", NULL) : NULL);
+        }
+        watched->next_ms = 0;
         return;
     }
     if (answer == NULL) {
