@@ -178,8 +178,11 @@ lvm_open(const QSection *section, const char *name, GError **error)
 {
     g_autofree char *volume = lv(section, name);
 
+    /* One that has stayed active here may have grown on another node since. */
     return storage_command(NULL, error, "lvchange", "-ay", is_thin(section) ? "-K" : "", volume,
-                           NULL);
+                           NULL)
+           && (!q_section_get_bool(section, "shared", false)
+               || storage_command(NULL, error, "lvchange", "--refresh", volume, NULL));
 }
 
 /* ------------------------------------------------------------------ making and removing */
