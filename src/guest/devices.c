@@ -3,10 +3,93 @@
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
+#include "guest/core/mapping.h"
 #include "sys/file.h"
 
 #define PCI "/sys/bus/pci/devices/"
 #define USB "/sys/bus/usb/devices/"
+#define ID_BYTES 64
+
+/* ------------------------------------------------------------------ mappings */
+
+static GuestMapped *
+find_mapped(CfsClient *cfs, const GuestMappingKind *kind, const char *name, const char *node,
+            GError **error)
+{
+    g_autoptr(GError) unread = NULL;
+    g_autofree char *text = cfs_read(cfs, kind->file, NULL, NULL, &unread);
+
+    if (text == NULL && !g_error_matches(unread, Q_ERROR, Q_ERROR_NOT_FOUND)) {
+        g_propagate_error(error, g_steal_pointer(&unread));
+        return NULL;
+    }
+    return guest_mapping_find(kind, text, name, node, error);
+}
+
+GHashTable *
+guest_devices_mapped(CfsClient *cfs, const GuestSection *section, const char *node, GError **error)
+{
+    g_autoptr(GHashTable) all =
+        g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)guest_mapped_free);
+    g_autoptr(GPtrArray) keys = guest_section_keys(section);
+
+    for (guint i = 0; i < keys->len; i++) {
+        const char *key = keys->pdata[i];
+        const GuestMappingKind *kind = NULL;
+        g_autofree char *name = guest_mapping_named(key, guest_get(section, key), &kind);
+
+        if (name == NULL) {
+            continue;
+        }
+        GuestMapped *mapped = find_mapped(cfs, kind, name, node, error);
+        if (mapped == NULL) {
+            q_prefix_error(error, "%s: ", key);
+            return NULL;
+        }
+        g_hash_table_insert(all, g_strdup(key), mapped);
+    }
+    return g_steal_pointer(&all);
+}
+
+static const char *
+host_of(const QPropertyString *device, const GuestMapped *mapped)
+{
+    return mapped != NULL   ? mapped->place
+           : device != NULL ? q_property_get(device, "host", "")
+                            : "";
+}
+
+/* "0x1234" is written too. */
+static const char *
+digits(const char *id)
+{
+    return g_str_has_prefix(id, "0x") ? id + 2 : id;
+}
+
+/* (transfer full): "8086:1234", from two files of a device's @folder */
+static char *
+read_id(const char *folder, const char *vendor_file, const char *product_file)
+{
+    g_autofree char *vendor_path = g_build_filename(folder, vendor_file, NULL);
+    g_autofree char *product_path = g_build_filename(folder, product_file, NULL);
+    g_autofree char *vendor = q_file_read(vendor_path, ID_BYTES, NULL, NULL);
+    g_autofree char *product = q_file_read(product_path, ID_BYTES, NULL, NULL);
+
+    return vendor != NULL && product != NULL
+               ? g_strdup_printf("%s:%s", digits(g_strchomp(vendor)), digits(g_strchomp(product)))
+               : g_strdup("unknown");
+}
+
+/* Addresses change when cards are added: the guest must not get the host's disk controller. */
+static bool
+check_id(const char *key, const GuestMapped *mapped, const char *found, GError **error)
+{
+    return mapped == NULL || mapped->id == NULL || g_ascii_strcasecmp(mapped->id, found) == 0
+           || q_set_error(error, Q_ERROR_NOT_FOUND,
+                          "%s: its mapping means device %s, but at '%s' this node has %s: correct "
+                          "it in /etc/pve/mapping",
+                          key, mapped->id, mapped->place, found);
+}
 
 /* ------------------------------------------------------------------ PCI */
 
@@ -62,15 +145,14 @@ full_addresses(const char *device)
 }
 
 GHashTable *
-guest_devices_pci(const GuestSection *section)
+guest_devices_pci(const GuestSection *section, GHashTable *mapped)
 {
     GHashTable *found = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
 
     for (int n = 0; n < 16; n++) {
         g_autofree char *key = g_strdup_printf("hostpci%d", n);
         g_autoptr(QPropertyString) pci = guest_get_properties(section, key, NULL);
-        g_auto(GStrv) devices =
-            g_strsplit(pci != NULL ? q_property_get(pci, "host", "") : "", ";", -1);
+        g_auto(GStrv) devices = g_strsplit(host_of(pci, g_hash_table_lookup(mapped, key)), ";", -1);
 
         for (int i = 0; devices[i] != NULL; i++) {
             g_autofree char *functions = full_addresses(devices[i]);
@@ -97,9 +179,9 @@ all_addresses(const char *list)
 }
 
 static bool
-check_pci(const char *key, const QPropertyString *pci, GError **error)
+check_pci(const char *key, const QPropertyString *pci, const GuestMapped *mapped, GError **error)
 {
-    g_auto(GStrv) devices = all_addresses(q_property_get(pci, "host", ""));
+    g_auto(GStrv) devices = all_addresses(host_of(pci, mapped));
 
     for (int i = 0; devices[i] != NULL; i++) {
         const char *address = devices[i];
@@ -112,6 +194,10 @@ check_pci(const char *key, const QPropertyString *pci, GError **error)
         if (access(folder, F_OK) < 0) {
             return q_set_error(error, Q_ERROR_NOT_FOUND,
                                "%s: this node has no PCI device '%s': see lspci -D", key, address);
+        }
+        g_autofree char *id = read_id(folder, "vendor", "device");
+        if (i == 0 && !check_id(key, mapped, id, error)) {
+            return false;
         }
         if (access(group, F_OK) < 0) {
             return q_set_error(error, Q_ERROR_UNSUPPORTED,
@@ -133,62 +219,73 @@ static bool
 has_usb(const char *vendor, const char *product)
 {
     g_autoptr(GDir) devices = g_dir_open(USB, 0, NULL);
+    g_autofree char *wanted = g_strdup_printf("%s:%s", digits(vendor), digits(product));
 
     for (const char *name; devices != NULL && (name = g_dir_read_name(devices)) != NULL;) {
-        g_autofree char *vendor_path = g_strconcat(USB, name, "/idVendor", NULL);
-        g_autofree char *product_path = g_strconcat(USB, name, "/idProduct", NULL);
-        g_autofree char *own_vendor = q_file_read(vendor_path, 64, NULL, NULL);
-        g_autofree char *own_product = q_file_read(product_path, 64, NULL, NULL);
+        g_autofree char *folder = g_strconcat(USB, name, NULL);
+        g_autofree char *id = read_id(folder, "idVendor", "idProduct");
 
-        if (own_vendor != NULL && own_product != NULL
-            && g_ascii_strcasecmp(g_strchomp(own_vendor), vendor) == 0
-            && g_ascii_strcasecmp(g_strchomp(own_product), product) == 0) {
+        if (g_ascii_strcasecmp(id, wanted) == 0) {
             return true;
         }
     }
     return false;
 }
 
-/* "0x1234" is written too. */
-static const char *
-digits(const char *id)
+static bool
+check_usb(const char *key, const QPropertyString *usb, const GuestMapped *mapped, GError **error)
 {
-    return g_str_has_prefix(id, "0x") ? id + 2 : id;
+    const char *host = host_of(usb, mapped);
+    g_auto(GStrv) parts = g_strsplit(host, ":", 2);
+    g_autofree char *folder = g_strconcat(USB, host, NULL);
+    bool by_id = g_strv_length(parts) == 2;
+
+    if (*host == '\0' || g_ascii_strcasecmp(host, "spice") == 0) {
+        return true;
+    }
+    if (by_id ? !has_usb(parts[0], parts[1]) : access(folder, F_OK) < 0) {
+        return q_set_error(error, Q_ERROR_NOT_FOUND,
+                           "%s: this node has no USB device '%s': see lsusb", key, host);
+    }
+    g_autofree char *id = read_id(folder, "idVendor", "idProduct");
+    return by_id || check_id(key, mapped, id, error);
 }
 
-static bool
-check_usb(const char *key, const QPropertyString *usb, GError **error)
-{
-    const char *host = q_property_get(usb, "host", "");
-    g_auto(GStrv) parts = g_strsplit(host, ":", 2);
-    g_autofree char *place = g_strconcat(USB, host, NULL);
-    bool there = parts[0] != NULL && parts[1] != NULL ? has_usb(digits(parts[0]), digits(parts[1]))
-                                                      : access(place, F_OK) == 0;
+/* ------------------------------------------------------------------ all of them */
 
-    return there || *host == '\0' || g_ascii_strcasecmp(host, "spice") == 0
+static bool
+check_key(const GuestSection *section, const char *key, const GuestMapped *mapped, GError **error)
+{
+    const GuestKey *row = guest_key_find(key, NULL);
+    const QPropertyRow *rows = row != NULL ? row->properties : NULL;
+    g_autoptr(QPropertyString) device = rows == guest_hostpci_rows || rows == guest_usb_rows
+                                            ? guest_get_properties(section, key, NULL)
+                                            : NULL;
+
+    if (device != NULL) {
+        return rows == guest_usb_rows ? check_usb(key, device, mapped, error)
+                                      : check_pci(key, device, mapped, error);
+    }
+    return mapped == NULL || g_file_test(mapped->place, G_FILE_TEST_IS_DIR)
            || q_set_error(error, Q_ERROR_NOT_FOUND,
-                          "%s: this node has no USB device '%s': see lsusb", key, host);
+                          "%s: this node has no folder '%s': make it, or correct "
+                          "/etc/pve/mapping/directory.cfg",
+                          key, mapped->place);
 }
 
 bool
-guest_devices_ready(const GuestSection *section, GError **error)
+guest_devices_ready(CfsClient *cfs, const GuestSection *section, const char *only, GError **error)
 {
     g_autoptr(GPtrArray) keys = guest_section_keys(section);
+    g_autoptr(GHashTable) mapped = guest_devices_mapped(cfs, section, cfs_client_node(cfs), error);
 
-    for (guint i = 0; i < keys->len; i++) {
+    for (guint i = 0; mapped != NULL && i < keys->len; i++) {
         const char *key = keys->pdata[i];
-        const GuestKey *row = guest_key_find(key, NULL);
-        g_autoptr(QPropertyString) string =
-            row != NULL
-                    && (row->properties == guest_hostpci_rows || row->properties == guest_usb_rows)
-                ? guest_get_properties(section, key, NULL)
-                : NULL;
 
-        if (string != NULL
-            && !(row->properties == guest_usb_rows ? check_usb(key, string, error)
-                                                   : check_pci(key, string, error))) {
+        if ((only == NULL || strcmp(key, only) == 0)
+            && !check_key(section, key, g_hash_table_lookup(mapped, key), error)) {
             return false;
         }
     }
-    return true;
+    return mapped != NULL;
 }

@@ -14,21 +14,27 @@
 #define OUTPUT_MAX (1 << 20)
 
 /* Standard input from nowhere, both outputs into a file that outlives the task: what QEMU says
- * later, of a failing disk perhaps, must have somewhere to go. */
+ * later, of a failing disk perhaps, must have somewhere to go.
+ * @variable: (nullable). @fd: -1: none is handed over */
 static pid_t
-spawn(const char *const *argv, const char *variable, const char *log_path, GError **error)
+spawn(const char *const *argv, const char *variable, int fd, const char *log_path, GError **error)
 {
     g_auto(GStrv) env = g_get_environ();
-    g_auto(GStrv) pair = g_strsplit(variable, "=", 2);
+    g_auto(GStrv) pair = variable != NULL ? g_strsplit(variable, "=", 2) : NULL;
     posix_spawn_file_actions_t files;
     posix_spawnattr_t attributes;
     sigset_t none, all;
     pid_t pid = -1;
 
-    env = g_environ_setenv(env, pair[0], pair[1], TRUE);
+    if (pair != NULL) {
+        env = g_environ_setenv(env, pair[0], pair[1], TRUE);
+    }
     sigemptyset(&none);
     sigfillset(&all);
     posix_spawn_file_actions_init(&files);
+    if (fd >= 0) {
+        posix_spawn_file_actions_adddup2(&files, fd, GUEST_HELPER_FD);
+    }
     posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
     posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, log_path, O_WRONLY | O_CREAT | O_TRUNC,
                                      0600);
@@ -79,7 +85,7 @@ guest_launch(uint32_t vmid, const char *const *argv, const char *variable, int t
     g_autofree char *log_path = g_strdup_printf(Q_GUEST_RUN_DIR "/%u.log", vmid);
     g_autofree char *socket_path = qmp_socket_path(vmid, "qmp-own");
     int64_t deadline_ms = q_clock_mono_ms() + timeout_ms;
-    pid_t pid = spawn(argv, variable, log_path, error);
+    pid_t pid = spawn(argv, variable, -1, log_path, error);
 
     if (pid < 0) {
         return q_prefix_error(error, "start failed: ");
@@ -101,4 +107,10 @@ guest_launch(uint32_t vmid, const char *const *argv, const char *variable, int t
         g_usleep(POLL_MS * 1000);
     }
     return false;
+}
+
+bool
+guest_launch_helper(const char *const *argv, int fd, const char *log_path, GError **error)
+{
+    return spawn(argv, NULL, fd, log_path, error) >= 0;
 }

@@ -17,3 +17,9 @@
  */
 bool guest_launch(uint32_t vmid, const char *const *argv, const char *variable, int timeout_ms,
                   char **output, GError **error);
+
+#define GUEST_HELPER_FD 3
+
+/** guest_launch_helper: runs a program that serves QEMU in the same way, and does not wait for it.
+ *  It has @fd as GUEST_HELPER_FD, and writes to @log_path. */
+bool guest_launch_helper(const char *const *argv, int fd, const char *log_path, GError **error);

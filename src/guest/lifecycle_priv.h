@@ -60,6 +60,7 @@ typedef struct {
     GHashTable *volumes;
     GHashTable *mtus;
     GHashTable *pci;
+    GHashTable *mapped;
     QSectionConfig *cpu_models;
     GuestCommand *command;
 } GuestBuild;

@@ -6,6 +6,7 @@
 #include "guest/core/drive.h"
 #include "guest/core/pending.h"
 #include "guest/core/plug.h"
+#include "guest/devices.h"
 #include "guest/disks.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/ports.h"
@@ -400,10 +401,15 @@ plug_key(Plug *plug, const char *key, GError **error)
         guest_say(plug->call, "%s waits for the next start: the guest has booted from it", key);
         return false;
     }
+    if (steps->len == 0 && q_matches("(virtiofs|hostpci)\\d+", key)) {
+        guest_say(plug->call, "%s waits for the next start", key); /* more than QEMU's words */
+        return false;
+    }
     if (q_is_word_of("cpulimit cpuunits", key)) {
         guest_share_cpu(plug->call, guest_config_main(wanted));
     }
-    return carry_out(plug, before.command, after.command, steps, error)
+    return guest_devices_ready(plug->call->cfs, guest_config_main(wanted), key, error)
+           && carry_out(plug, before.command, after.command, steps, error)
            && (strcmp(key, "balloon") != 0 || set_balloon(plug, guest_config_main(wanted), error));
 }
 

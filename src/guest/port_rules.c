@@ -1,5 +1,6 @@
 #include <net/if.h>
 #include <string.h>
+#include <unistd.h>
 #include "guest/ports_priv.h"
 #include "sys/file.h"
 #include "sys/process.h"
@@ -39,7 +40,9 @@ add_vlan_card(const char *card, int tag, const char *bridge, GError **error)
     if (if_nametoindex(name) == 0
         && !TOOL(error, "ip", "link", "add", "link", card, "name", name, "type", "vlan", "id",
                  id)) {
-        return false;
+        /* Asking for one has loaded the module, if there is any. */
+        return access("/proc/net/vlan", F_OK) < 0
+               && q_prefix_error(error, "this node's kernel has no VLANs (module 8021q): ");
     }
     return TOOL(error, "ip", "link", "set", name, "master", bridge, "up");
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+#include "guest/core/schema.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -151,6 +152,10 @@ guest_remove_run_files(uint32_t vmid)
 
     for (size_t i = 0; i < G_N_ELEMENTS(kinds); i++) {
         g_autofree char *path = g_strdup_printf(Q_GUEST_RUN_DIR "/%u.%s", vmid, kinds[i]);
+        unlink(path);
+    }
+    for (int n = 0; n < guest_key_find("virtiofs0", NULL)->count; n++) {
+        g_autofree char *path = g_strdup_printf(Q_GUEST_RUN_DIR "/%u.virtiofs%d", vmid, n);
         unlink(path);
     }
 }

@@ -9,6 +9,7 @@
 #include "guest/devices.h"
 #include "guest/disks.h"
 #include "guest/firmware.h"
+#include "guest/folders.h"
 #include "guest/gate.h"
 #include "guest/hook.h"
 #include "guest/host.h"
@@ -147,6 +148,7 @@ guest_build_clear(GuestBuild *build)
     g_clear_pointer(&build->volumes, g_hash_table_unref);
     g_clear_pointer(&build->mtus, g_hash_table_unref);
     g_clear_pointer(&build->pci, g_hash_table_unref);
+    g_clear_pointer(&build->mapped, g_hash_table_unref);
     g_clear_pointer(&build->cpu_models, q_section_config_free);
     g_clear_pointer(&build->command, guest_command_free);
 }
@@ -161,10 +163,14 @@ guest_build(const GuestCall *call, const GuestSection *section, GuestBuild *buil
     }
     build->volumes = guest_disks_open(set, section, error);
     build->mtus = build->volumes != NULL ? guest_host_bridge_mtu(section, error) : NULL;
-    if (build->mtus == NULL) {
+    build->mapped = build->mtus != NULL
+                        ? guest_devices_mapped(call->cfs, section, build->host.node, error)
+                        : NULL;
+    if (build->mapped == NULL) {
         return false;
     }
-    build->pci = guest_devices_pci(section);
+    build->pci = guest_devices_pci(section, build->mapped);
+    build->host.mapped = build->mapped;
     build->host.pci = build->pci;
     build->host.machine = build->machine;
     build->host.nets_mtu = build->nets_mtu;
@@ -241,6 +247,7 @@ guest_run_qemu(const GuestCall *call, const GuestSection *section, const GuestCo
     g_ptr_array_add(argv, NULL);
     guest_remove_run_files(call->vmid);
     if (!guest_firmware_start(call, command, error)
+        || !guest_folders_start(call->vmid, command, error)
         || !guest_launch(call->vmid, (const char *const *)argv->pdata, variable,
                          start_timeout_s(call, section, command) * 1000, &said, error)) {
         return false;
@@ -484,7 +491,7 @@ start_inside(Start *start, GError **error)
         guest_cloudinit_written(start->config);
     }
     if (!guest_hook(call, "pre-start", error)
-        || !guest_devices_ready(guest_config_main(start->config), error)) {
+        || !guest_devices_ready(call->cfs, guest_config_main(start->config), NULL, error)) {
         return false;
     }
     if (!(start->state != NULL

@@ -167,6 +167,22 @@ guest_running_machine(uint32_t vmid, GError **error)
     return name;
 }
 
+/* QEMU would refuse, too, but only when a volume has been made, and by an address. */
+static bool
+check_savable(const GuestSection *main, GError **error)
+{
+    g_autoptr(GPtrArray) keys = guest_section_keys(main);
+
+    for (guint i = 0; i < keys->len; i++) {
+        if (q_matches("(hostpci|virtiofs)\\d+", keys->pdata[i])) {
+            return q_set_error(error, Q_ERROR_UNSUPPORTED,
+                               "%s: the state of a device or folder of the host cannot be saved",
+                               (char *)keys->pdata[i]);
+        }
+    }
+    return true;
+}
+
 bool
 guest_state_describe(const GuestCall *call, const GuestSection *main, GuestSection *to,
                      GError **error)
@@ -176,7 +192,7 @@ guest_state_describe(const GuestCall *call, const GuestSection *main, GuestSecti
     GuestCall quiet = *call;
 
     quiet.say = guest_say_nothing;
-    if (!guest_build(&quiet, main, &build, error)
+    if (!check_savable(main, error) || !guest_build(&quiet, main, &build, error)
         || !guest_hardware_read(call->vmid, main, &hardware, error)) {
         return false;
     }

@@ -14,7 +14,6 @@
 static bool
 check(const GuestCall *call, const GuestFile *file, GError **error)
 {
-    const GuestSection *main = guest_config_main(file->config);
     g_auto(GuestHa) ha = { 0 };
 
     if (!guest_file_check_lock(file, call->skiplock, error)
@@ -26,13 +25,6 @@ check(const GuestCall *call, const GuestFile *file, GError **error)
         return q_set_error(error, Q_ERROR_UNSUPPORTED,
                            "VM %u is kept running by HA: it cannot be suspended to disk",
                            call->vmid);
-    }
-    for (int n = 0; n < 16; n++) {
-        g_autofree char *key = g_strdup_printf("hostpci%d", n);
-        if (guest_get(main, key) != NULL) {
-            return q_set_error(error, Q_ERROR_UNSUPPORTED,
-                               "%s: the state of a device of the host cannot be saved", key);
-        }
     }
     return true;
 }

@@ -1,6 +1,7 @@
 /* Guest configuration in, QEMU arguments out: README.md of this folder. */
 #include <stdlib.h>
 #include <string.h>
+#include "guest/core/mapping.h"
 #include "guest/core/pending.h"
 #include "guest/core/qemu_args.h"
 #include "storage/core/volume_id.h"
@@ -90,6 +91,37 @@ static const char cpu_models[] = "cpu-model: web\n\tflags +avx;-hle\n\treported-
                                  "\tphys-bits 40\n\thidden 1\n\tlevel 11\n\n"
                                  "cpu-model: plain\n\n";
 
+/* Its mappings, of all kinds. */
+static const char mappings[] =
+    "share\n\tmap node=node2,path=/other\n\tmap node=node1,path=/srv/a\n\n"
+    "gpu\n\tmap id=8086:1234,iommugroup=1,node=node1,path=0000:01:00\n\n"
+    "stick\n\tmap id=1234:5678,node=node1\n\n"
+    "port\n\tmap id=1234:5678,node=node1,path=1-2.3\n\n"
+    "far\n\tmap node=node2,path=/srv/a\n";
+
+static GHashTable *
+map_all(const GuestSection *section, GError **error)
+{
+    g_autoptr(GHashTable) all =
+        g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)guest_mapped_free);
+    g_autoptr(GPtrArray) keys = guest_section_keys(section);
+
+    for (guint i = 0; i < keys->len; i++) {
+        const char *key = keys->pdata[i];
+        const GuestMappingKind *kind = NULL;
+        g_autofree char *name = guest_mapping_named(key, guest_get(section, key), &kind);
+
+        if (name != NULL) {
+            GuestMapped *mapped = guest_mapping_find(kind, mappings, name, "node1", error);
+            if (mapped == NULL) {
+                return NULL;
+            }
+            g_hash_table_insert(all, g_strdup(key), mapped);
+        }
+    }
+    return g_steal_pointer(&all);
+}
+
 static char *
 build(const char *conf, const char *host_text)
 {
@@ -107,7 +139,9 @@ build(const char *conf, const char *host_text)
     g_autoptr(QSectionConfig) models = q_section_config_parse(cpu_models);
     g_autoptr(GHashTable) pci = g_hash_table_new(g_str_hash, g_str_equal);
     g_hash_table_insert(pci, (char *)"0000:01:00", (char *)"0000:01:00.0;0000:01:00.1");
+    g_autoptr(GHashTable) mapped = map_all(section, &error);
     GuestHost host = {
+        .mapped = mapped,
         .pci = pci,
         .cpu_models = models,
         .node = "node1",
@@ -123,7 +157,8 @@ build(const char *conf, const char *host_text)
         .volumes = volumes,
         .bridge_mtu = mtu,
     };
-    g_autoptr(GuestCommand) command = guest_qemu_command(VMID, section, &host, &error);
+    g_autoptr(GuestCommand) command =
+        mapped != NULL ? guest_qemu_command(VMID, section, &host, &error) : NULL;
     GString *out = g_string_new(NULL);
     if (command == NULL) {
         g_string_append_printf(out, "ERROR: %s\n", error->message);

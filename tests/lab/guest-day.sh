@@ -86,7 +86,11 @@ refused on node1 qm set 100 --net1 ne2k_isa,bridge=vmbr0
 is "$(on node1 qm monitor 100 'info network')" "*net1: index=0,type=nic,model=virtio*" "a card comes back whose successor cannot be plugged in"
 on node1 qm set 100 --revert net1
 on node1 qm set 100 --delete net1;                  ok "a card without its cable is taken out"
-on node1 qm set 100 --usb0 1-1
+refused on node1 qm set 100 --usb0 9-9
+is "$said" "*no USB device '9-9'*"                  "a USB device that the node lacks is named"
+on node1 sh -c 'mount -t tmpfs tmpfs /sys/bus && mkdir -p /sys/bus/usb/devices/9-9' # QEMU waits for one to come
+on node1 qm set 100 --usb0 9-9
+on node1 umount /sys/bus
 same "$(waits)" ""                                  "a USB device is plugged in, with its controller"
 on node1 qm set 100 --delete usb0;                  ok "and out again"
 # As a removal leaves it that the guest has held up.

@@ -19,7 +19,7 @@ test('migrate-faults', find_program('migrate-faults'), args: [meson.project_buil
 soak_tests = [
   'api-clients.sh', 'api-noise.sh', 'network.sh', 'api-provisioning.sh', 'openid.sh', 'ldap.sh', 'api-statistics.sh',
   'fence-ipmi.sh', 'ha-probes.sh', 'ha-partial.sh', 'ha-link-flaps.sh', 'witness.sh', 'two-nodes.sh', 'storage-life.sh',
-  'guest-parts.sh', 'migrate-postcopy.sh',
+  'guest-kernel.sh', 'guest-parts.sh', 'storage-lost.sh', 'migrate-postcopy.sh',
 ]
 foreach file : soak_tests
   test('soak-' + fs.stem(file), find_program(file), args: [meson.project_build_root()],

@@ -37,6 +37,8 @@ life() { # STORAGE FORMAT VMID
 running() { # STORAGE FORMAT VMID
     local name="$1, running" id=$3 boot
     guest_on "$id" local:0.3; guest_write "$id" "kept"; ok "$name: a guest"
+    on node1 sh -c "qm create 199 --memory 64 --bios ovmf --efidisk0 $1:1,efitype=4m --freeze 1 && qm start 199 &&
+        qm stop 199 && qm destroy 199" > /dev/null; ok "$name: another one has its firmware's variables there"
     on node1 qm move-disk "$id" virtio0 "$1" --format "$2" --delete 1 > /dev/null 2>&1; ok "$name: its disk moves there"
     on node1 qm resize "$id" virtio0 +100M > /dev/null; ok "$name: and grows"
     boot=$(guest_boot_id "$id")

@@ -2,6 +2,7 @@
 #include "access/core/user_cfg.h"
 #include "api/qemu/qemu_priv.h"
 #include "base/text_lines.h"
+#include "guest/core/mapping.h"
 #include "guest/core/drive.h"
 #include "guest/core/pending.h"
 #include "guest/core/qemu_args.h"
@@ -320,6 +321,17 @@ qemu_check_network(ApiCall *call, const char *value, GError **error)
     return path == NULL || api_may(call, path, "SDN.Use") || denied(error, path, "SDN.Use");
 }
 
+bool
+qemu_check_mapping(ApiCall *call, const char *key, const char *value, GError **error)
+{
+    const GuestMappingKind *kind = NULL;
+    g_autofree char *name = guest_mapping_named(key, value, &kind);
+    g_autofree char *path =
+        name != NULL ? g_strdup_printf("/mapping/%s/%s", kind->name, name) : NULL;
+
+    return path == NULL || api_may(call, path, "Mapping.Use") || denied(error, path, "Mapping.Use");
+}
+
 /* (transfer full) (nullable): the model of one's own that @value (nullable) of `cpu` names */
 static char *
 own_cpu_model(const char *value)
@@ -448,6 +460,8 @@ qemu_check_key(ApiCall *call, uint32_t vmid, const char *pool, const char *name,
         return denied(error, "/", "Sys.Modify");
     }
     return check_volumes(call, vmid, name, meant, present, error)
+           && qemu_check_mapping(call, name, value, error)
+           && qemu_check_mapping(call, name, present, error)
            && (strcmp(key->name, "net") != 0 || qemu_check_network(call, value, error))
            && (strcmp(key->name, "cpu") != 0 || check_own_model(call, value, present, error))
            && (strcmp(key->name, "tags") != 0 || check_tags(call, present, value, error));

@@ -662,10 +662,13 @@ showcmd_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     g_autoptr(GHashTable) volumes = guest_disks_describe(set, section, error);
-    if (volumes == NULL) {
+    g_autoptr(GHashTable) mapped =
+        volumes != NULL ? guest_devices_mapped(cfs, section, call->node, error) : NULL;
+    if (mapped == NULL) {
         return NULL;
     }
-    g_autoptr(GHashTable) pci = guest_devices_pci(section);
+    g_autoptr(GHashTable) pci = guest_devices_pci(section, mapped);
+    host.mapped = mapped;
     host.volumes = volumes;
     host.pci = pci;
     host.keyboard = guest_default_keyboard(cfs);

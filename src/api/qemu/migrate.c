@@ -229,6 +229,7 @@ reasons_here(const Look *look, const char *target)
                                                  look->pairs, running, look->force && !running);
 
     guest_migrate_volume_obstacles(look->set, file, target, look->pairs, states, reasons);
+    guest_migrate_mapping_obstacles(look->cfs, file->config, target, reasons);
     /* That opens the images, and would say again much of what has been said. */
     char *copying = reasons->len == 0
                         ? replication_move_obstacle(look->cfs, file->vmid, target, look->pairs)

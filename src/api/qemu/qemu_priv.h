@@ -48,6 +48,10 @@ bool qemu_check_key(ApiCall *call, uint32_t vmid, const char *pool, const char *
 /** qemu_check_network: may the caller use the bridge that @value (nullable) of a `netN` names? */
 bool qemu_check_network(ApiCall *call, const char *value, GError **error);
 
+/** qemu_check_mapping: may the caller use the mapping, if any, that @value (nullable) of @key
+ *  names? */
+bool qemu_check_mapping(ApiCall *call, const char *key, const char *value, GError **error);
+
 /** qemu_uses_host_device: whether @value of @key gives a guest a device of the host itself: that is
  *  root's to give; what is made of software, or mapped by an administrator, is not. */
 bool qemu_uses_host_device(const char *key, const char *value);

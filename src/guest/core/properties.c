@@ -4,6 +4,7 @@
 
 #define DISK_FORMATS "raw qcow qed qcow2 vmdk cloop"
 #define CPU_LIST "\\d+(?:-\\d+)?(?:;\\d+(?:-\\d+)?)*"
+#define MAPPING "[A-Za-z][A-Za-z0-9_-]+"
 #define HEX4 "0x[0-9A-Fa-f]{4}"
 #define PCI "([0-9A-Fa-f]{4,}:)?[0-9A-Fa-f]{2}:[0-9A-Fa-f]{2}(\\.[0-7])?"
 #define IPV4 "(?:(?:25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)(?:\\.(?!$|/)|(?=$|/))){4}"
@@ -189,7 +190,7 @@ const QPropertyRow guest_tpm_rows[] = {
 
 const QPropertyRow guest_hostpci_rows[] = {
     { "host", Q_PROPERTY_STRING, .is_default = true, .pattern = PCI "(;" PCI ")*", .doc = "Address of the device on the host: 01:00.0, or 01:00 for all its functions." },
-    { "mapping", Q_PROPERTY_STRING }, { "pcie", Q_PROPERTY_BOOL }, { "rombar", Q_PROPERTY_BOOL, .standard = "1" },
+    { "mapping", Q_PROPERTY_STRING, .pattern = MAPPING }, { "pcie", Q_PROPERTY_BOOL }, { "rombar", Q_PROPERTY_BOOL, .standard = "1" },
     { "romfile", Q_PROPERTY_STRING, .pattern = "[^,;]+" }, { "x-vga", Q_PROPERTY_BOOL }, { "legacy-igd", Q_PROPERTY_BOOL },
     { "mdev", Q_PROPERTY_STRING, .pattern = "[^/\\.:]+" },
     { "vendor-id", Q_PROPERTY_STRING, .pattern = HEX4 }, { "device-id", Q_PROPERTY_STRING, .pattern = HEX4 },
@@ -202,7 +203,7 @@ const QPropertyRow guest_usb_rows[] = {
     { "host", Q_PROPERTY_STRING, .is_default = true,
       .pattern = "(0x)?[0-9A-Fa-f]{4}:(0x)?[0-9A-Fa-f]{4}|\\d+-\\d+(\\.\\d+)*|[Ss][Pp][Ii][Cc][Ee]",
       .doc = "Device of the host, as VENDOR:PRODUCT or BUS-PORT, or spice." },
-    { "mapping", Q_PROPERTY_STRING }, { "usb3", Q_PROPERTY_BOOL, .standard = "0" },
+    { "mapping", Q_PROPERTY_STRING, .pattern = MAPPING }, { "usb3", Q_PROPERTY_BOOL, .standard = "0" },
     { NULL },
 };
 
@@ -226,7 +227,7 @@ const QPropertyRow guest_watchdog_rows[] = {
 };
 
 const QPropertyRow guest_virtiofs_rows[] = {
-    { "dirid", Q_PROPERTY_STRING, .required = true, .is_default = true },
+    { "dirid", Q_PROPERTY_STRING, .required = true, .is_default = true, .pattern = MAPPING },
     { "cache", Q_PROPERTY_STRING, .words = "auto always metadata never", .standard = "auto" },
     { "direct-io", Q_PROPERTY_BOOL }, { "expose-acl", Q_PROPERTY_BOOL }, { "expose-xattr", Q_PROPERTY_BOOL },
     { NULL },

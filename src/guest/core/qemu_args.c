@@ -424,6 +424,17 @@ port_free(gpointer data)
     g_free(port);
 }
 
+static void
+folder_free(gpointer data)
+{
+    GuestFolder *folder = data;
+
+    g_free(folder->id);
+    g_free(folder->path);
+    g_free(folder->cache);
+    g_free(folder);
+}
+
 GuestCommand *
 guest_qemu_command(uint32_t vmid, const GuestSection *section, const GuestHost *host,
                    GError **error)
@@ -433,6 +444,7 @@ guest_qemu_command(uint32_t vmid, const GuestSection *section, const GuestHost *
 
     command->argv = g_ptr_array_new_with_free_func(g_free);
     command->ports = g_ptr_array_new_with_free_func(port_free);
+    command->folders = g_ptr_array_new_with_free_func(folder_free);
     command->links_down = g_ptr_array_new_with_free_func(g_free);
     command->notes = g_ptr_array_new_with_free_func(g_free);
     if (guest_get(section, "affinity") != NULL) {
@@ -465,6 +477,7 @@ guest_command_free(GuestCommand *command)
     if (command != NULL) {
         g_ptr_array_unref(command->argv);
         g_ptr_array_unref(command->ports);
+        g_ptr_array_unref(command->folders);
         g_ptr_array_unref(command->links_down);
         g_ptr_array_unref(command->notes);
         g_free(command->machine);

@@ -38,7 +38,8 @@ typedef struct {
     const char *nets_mtu;   /* (nullable): likewise, what cards are told: "net0=9000,net1=0" */
     GHashTable *volumes;    /* drive id -> GuestVolume, for every drive that is not empty */
     GHashTable *bridge_mtu; /* bridge -> MTU as GINT_TO_POINTER */
-    GHashTable *pci; /* (nullable): "01:00" -> its functions on this node: "01:00.0;01:00.1" */
+    GHashTable *pci;    /* (nullable): "01:00" -> its functions on this node: "01:00.0;01:00.1" */
+    GHashTable *mapped; /* (nullable): key -> GuestMapped, for every key that names a mapping */
     const QSectionConfig *cpu_models; /* virtual-guest/cpu-models.conf; NULL: there is none */
 } GuestHost;
 
@@ -56,9 +57,18 @@ typedef struct {
     int queues;    /* 0, 1: a single one */
 } GuestPort;
 
+/* A folder of the host whose server must listen before QEMU runs. */
+typedef struct {
+    char *id; /* "virtiofs0": its socket is run_dir/VMID.ID */
+    char *path;
+    char *cache; /* auto, always, metadata, never */
+    bool direct, xattr, acl;
+} GuestFolder;
+
 typedef struct {
     GPtrArray *argv;       /* char *, argv[0] is the program */
     GPtrArray *ports;      /* GuestPort */
+    GPtrArray *folders;    /* GuestFolder */
     GPtrArray *links_down; /* char *: ids of cards to unplug before the guest runs */
     GPtrArray *notes;      /* char *: what to tell the user, as "kvm is not available: …" */
     char *machine;         /* "pc-i440fx-7.2" */

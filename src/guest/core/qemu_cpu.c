@@ -352,15 +352,17 @@ static bool
 backend_options(QemuBuild *build, char **type, GError **error)
 {
     const char *pages = guest_get(build->section, "hugepages");
+    bool shared = qemu_has_folders(build);
 
     if (pages == NULL) {
-        *type = g_strdup("memory-backend-ram");
+        *type = g_strdup(shared ? "memory-backend-memfd,share=on" : "memory-backend-ram");
         return true;
     }
     if (!guest_get_bool(build->section, "numa", false)) {
         return q_set_error(error, Q_ERROR_INVALID, "hugepages needs numa: 1");
     }
-    *type = g_strdup_printf("memory-backend-memfd,hugetlb=on,prealloc=on%s",
+    *type = g_strdup_printf("memory-backend-memfd,hugetlb=on,prealloc=on%s%s",
+                            shared ? ",share=on" : "",
                             strcmp(pages, "1024") == 0 ? ",hugetlbsize=1G"
                             : strcmp(pages, "2") == 0  ? ",hugetlbsize=2M"
                                                        : "");
@@ -512,6 +514,10 @@ qemu_add_memory(QemuBuild *build, GError **error)
                  DIMM_SLOTS, most_mib(build));
     } else {
         qemu_add(build, "-m", "%" G_GINT64_FORMAT, mib);
+    }
+    if (!numa && qemu_has_folders(build)) {
+        qemu_add(build, "-object", "%s,id=ram-shared,size=%" G_GINT64_FORMAT "M", backend, mib);
+        qemu_machine_option(build, "memory-backend=ram-shared");
     }
     if (!numa) {
         return true;

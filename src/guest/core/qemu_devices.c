@@ -1,4 +1,5 @@
 #include <string.h>
+#include "guest/core/mapping.h"
 #include "guest/core/qemu_priv.h"
 
 /* The small devices: random numbers, watchdog, sound, shared memory, ports, and devices of the
@@ -119,6 +120,68 @@ add_parallel(QemuBuild *build)
 
 /* ------------------------------------------------------------------ devices of the host */
 
+/* What @key stands for on this node: its mapping's place, else @given. */
+static const char *
+place_of(const QemuBuild *build, const char *key, const char *given, GError **error)
+{
+    const GuestMapped *mapped =
+        build->host->mapped != NULL ? g_hash_table_lookup(build->host->mapped, key) : NULL;
+
+    if (mapped == NULL && given == NULL) {
+        q_set_error(error, Q_ERROR_INVALID, "%s: '%s' names nothing that node '%s' has", key,
+                    guest_get(build->section, key), build->host->node);
+    }
+    return mapped != NULL ? mapped->place : given;
+}
+
+#define FOLDERS 10
+
+bool
+qemu_has_folders(const QemuBuild *build)
+{
+    bool any = false;
+
+    for (int n = 0; n < FOLDERS; n++) {
+        g_autofree char *key = g_strdup_printf("virtiofs%d", n);
+        any = any || guest_get(build->section, key) != NULL;
+    }
+    return any;
+}
+
+#define TAG_BYTES 36 /* of virtio */
+
+/* The guest mounts it by the name of its mapping. */
+static bool
+add_folder(QemuBuild *build, const char *key, GError **error)
+{
+    g_autoptr(QPropertyString) options = guest_get_properties(build->section, key, error);
+    const char *path = options != NULL ? place_of(build, key, NULL, error) : NULL;
+
+    if (path == NULL) {
+        return false;
+    }
+    const char *tag = q_property_get(options, "dirid", "");
+    if (strlen(tag) > TAG_BYTES) {
+        return q_set_error(error, Q_ERROR_INVALID,
+                           "%s: '%s' is too long for a guest to mount: %d characters at most", key,
+                           tag, TAG_BYTES);
+    }
+    g_autofree char *address = qemu_address(build, key);
+    GuestFolder *folder = g_new0(GuestFolder, 1);
+    folder->id = g_strdup(key);
+    folder->path = g_strdup(path);
+    folder->cache = g_strdup(q_property_get(options, "cache", "auto"));
+    folder->direct = q_property_bool(options, "direct-io", false);
+    folder->acl = q_property_bool(options, "expose-acl", false);
+    folder->xattr = folder->acl || q_property_bool(options, "expose-xattr", false);
+    g_ptr_array_add(build->command->folders, folder);
+    qemu_add(build, "-chardev", "socket,id=%s,path=%s/%u.%s", key, build->host->run_dir,
+             build->vmid, key);
+    qemu_add(build, "-device", "vhost-user-fs-pci,id=%s,chardev=%s,tag=%s,%s", key, key, tag,
+             address);
+    return true;
+}
+
 /* USB 2 as the chipset has it, with its helpers for slow devices; q35 has one already. */
 static void
 add_usb2_set(QemuBuild *build)
@@ -180,7 +243,10 @@ add_usb_device(QemuBuild *build, const char *key, int n, bool modern, GError **e
     if (usb == NULL) {
         return false;
     }
-    const char *host = q_property_get(usb, "host", "");
+    const char *host = place_of(build, key, q_property_get(usb, "host", NULL), error);
+    if (host == NULL) {
+        return false;
+    }
     if (g_ascii_strcasecmp(host, "spice") == 0) {
         qemu_note(build, "%s: there is no SPICE here: the guest does not see this port", key);
         return true;
@@ -307,7 +373,12 @@ pci_options(QemuBuild *build, const char *key, const QPropertyString *pci)
 static bool
 add_pci_device(QemuBuild *build, const char *key, int n, const QPropertyString *pci, GError **error)
 {
-    g_auto(GStrv) devices = pci_functions(build, q_property_get(pci, "host", ""));
+    const char *host = place_of(build, key, q_property_get(pci, "host", NULL), error);
+
+    if (host == NULL) {
+        return false;
+    }
+    g_auto(GStrv) devices = pci_functions(build, host);
     g_autofree char *options = pci_options(build, key, pci);
     g_autofree char *place = pci_place(build, key, n, pci, error);
 
@@ -337,10 +408,6 @@ add_pci(QemuBuild *build, GError **error)
         if (pci == NULL) {
             return false;
         }
-        if (q_property_get(pci, "host", NULL) == NULL) {
-            return q_set_error(error, Q_ERROR_UNSUPPORTED,
-                               "%s: mapped devices are not supported: host=ADDRESS", key);
-        }
         if (q_property_get(pci, "mdev", NULL) != NULL) {
             return q_set_error(error, Q_ERROR_UNSUPPORTED,
                                "%s: a part of a device (mdev) is not supported, only all of it",
@@ -362,11 +429,10 @@ add_pci(QemuBuild *build, GError **error)
 bool
 qemu_add_devices(QemuBuild *build, GError **error)
 {
-    for (int n = 0; n < 10; n++) {
+    for (int n = 0; n < FOLDERS; n++) {
         g_autofree char *key = g_strdup_printf("virtiofs%d", n);
-        if (guest_get(build->section, key) != NULL) {
-            return q_set_error(error, Q_ERROR_UNSUPPORTED,
-                               "%s: folders of the host are not supported: use NFS", key);
+        if (guest_get(build->section, key) != NULL && !add_folder(build, key, error)) {
+            return false;
         }
     }
     add_parallel(build);

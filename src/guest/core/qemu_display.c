@@ -15,10 +15,26 @@ static const struct {
 };
 /* clang-format on */
 
+/* Windows wants a card for each screen; others drive them all with one. */
+static void
+add_screens(QemuBuild *build, int screens)
+{
+    if (screens > 1) {
+        qemu_note(build, "vga: the console shows the first of its screens");
+    }
+    for (int n = 1; build->windows > 0 && n < MIN(screens, 4); n++) {
+        g_autofree char *id = g_strdup_printf("vga%d", n);
+        g_autofree char *address = qemu_address(build, id);
+
+        qemu_add(build, "-device", "qxl,id=%s,%s", id, address);
+    }
+}
+
 static bool
 add_card(QemuBuild *build, const char *type, int64_t memory, GError **error)
 {
     bool is_qxl = g_str_has_prefix(type, "qxl"), is_virtio = g_str_has_prefix(type, "virtio");
+    int screens = is_qxl && g_ascii_isdigit(type[3]) ? g_ascii_digit_value(type[3]) : 1;
     g_autofree char *address = qemu_address(build, "vga");
 
     for (size_t i = 0; i < G_N_ELEMENTS(cards); i++) {
@@ -31,11 +47,10 @@ add_card(QemuBuild *build, const char *type, int64_t memory, GError **error)
             bool no_edid = strcmp(type, "std") == 0 && build->windows > 0
                            && g_strcmp0(guest_get(build->section, "bios"), "ovmf") != 0;
 
-            if (is_qxl && type[3] != '\0') {
-                qemu_note(build, "vga: '%s' is shown with one screen", type);
-            }
-            qemu_add(build, "-device", "%s,id=vga%s,%s%s", cards[i].device, size, address,
-                     no_edid ? ",edid=off" : "");
+            qemu_add(build, "-device", "%s,id=vga%s,%s%s%s", cards[i].device, size, address,
+                     no_edid ? ",edid=off" : "",
+                     screens > 1 && build->windows == 0 ? ",max_outputs=4" : "");
+            add_screens(build, screens);
             return true;
         }
     }

@@ -1,5 +1,6 @@
 #include <string.h>
 #include "base/json.h"
+#include "guest/core/block_address.h"
 #include "guest/core/qemu_priv.h"
 
 /* UEFI firmware (OVMF) in flash memory of its own, and the TPM that it measures into. */
@@ -25,19 +26,20 @@ guest_firmware_files(const GuestSection *section, bool q35, GuestFirmware *firmw
 }
 
 static JsonObject *
-flash_image(const char *node, const char *path, const char *format, bool writes, int64_t bytes)
+flash_image(const char *node, const char *path, const char *format, bool writes, int64_t bytes,
+            GError **error)
 {
-    JsonObject *top = json_object_new();
-    JsonObject *file = json_object_new();
+    g_autoptr(JsonObject) file = json_object_new();
 
-    json_object_set_string_member(file, "driver",
-                                  g_str_has_prefix(path, "/dev/") ? "host_device" : "file");
-    json_object_set_string_member(file, "filename", path);
+    if (!guest_block_address(file, path, error)) {
+        return NULL;
+    }
+    JsonObject *top = json_object_new();
     json_object_set_boolean_member(file, "read-only", !writes);
     json_object_set_string_member(top, "driver", format);
     json_object_set_string_member(top, "node-name", node);
     json_object_set_boolean_member(top, "read-only", !writes);
-    json_object_set_object_member(top, "file", file);
+    json_object_set_object_member(top, "file", g_steal_pointer(&file));
     if (writes && strcmp(format, "raw") == 0) {
         json_object_set_int_member(top, "size", bytes); /* a volume may be larger than the flash */
     }
@@ -56,18 +58,22 @@ add_node(QemuBuild *build, JsonObject *node)
 
 /* Below a throttle like any disk, though without limits: that keeps its name when the image moves.
  */
-static void
-add_variables(QemuBuild *build, const char *path, const char *format, int64_t bytes)
+static bool
+add_variables(QemuBuild *build, const char *path, const char *format, int64_t bytes, GError **error)
 {
-    JsonObject *top = json_object_new();
+    JsonObject *image = flash_image("format-efidisk0", path, format, true, bytes, error);
 
+    if (image == NULL) {
+        return q_prefix_error(error, "efidisk0: ");
+    }
+    JsonObject *top = json_object_new();
     qemu_add(build, "-object", "throttle-group,id=throttle-drive-efidisk0");
     json_object_set_string_member(top, "driver", "throttle");
     json_object_set_string_member(top, "node-name", "drive-efidisk0");
     json_object_set_string_member(top, "throttle-group", "throttle-drive-efidisk0");
-    json_object_set_object_member(top, "file",
-                                  flash_image("format-efidisk0", path, format, true, bytes));
+    json_object_set_object_member(top, "file", image);
     add_node(build, top);
+    return true;
 }
 
 static bool
@@ -80,14 +86,15 @@ add_ovmf(QemuBuild *build, GError **error)
     if (guest_get(build->section, "efidisk0") != NULL && vars == NULL) {
         return q_set_error(error, Q_ERROR_INVALID, "efidisk0: the volume is not known");
     }
-    add_node(build, flash_image("pflash0", firmware.code, "raw", false, 0));
-    if (vars != NULL) {
-        add_variables(build, vars->path, vars->format, firmware.vars_bytes);
-    } else {
-        g_autofree char *path = g_strdup_printf("%s/%u.efivars", build->host->run_dir, build->vmid);
+    add_node(build, flash_image("pflash0", firmware.code, "raw", false, 0, NULL));
+    g_autofree char *lost = g_strdup_printf("%s/%u.efivars", build->host->run_dir, build->vmid);
+    if (vars == NULL) {
         qemu_note(build, "WARN: no efidisk0: what the firmware is told to keep is lost at stop");
-        add_variables(build, path, "raw", firmware.vars_bytes);
         build->command->lost_vars = firmware.vars;
+    }
+    if (!add_variables(build, vars != NULL ? vars->path : lost, vars != NULL ? vars->format : "raw",
+                       firmware.vars_bytes, error)) {
+        return false;
     }
     qemu_machine_option(build, "pflash0=pflash0");
     qemu_machine_option(build, "pflash1=drive-efidisk0");

@@ -24,6 +24,8 @@ char *qemu_address(QemuBuild *build, const char *name);
 char *qemu_boot_index(QemuBuild *build, const char *id); /* ",bootindex=100" or "" */
 char *qemu_comma(const char *text); /* commas doubled, as QEMU's options want them */
 
+bool qemu_has_folders(const QemuBuild *build); /* their servers read the guest's memory */
+
 bool qemu_add_cpu(QemuBuild *build, GError **error);
 bool qemu_add_memory(QemuBuild *build, GError **error);
 bool qemu_add_display(QemuBuild *build, GError **error);

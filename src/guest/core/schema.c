@@ -102,7 +102,7 @@ const GuestKey guest_keys[] = {
     { "vcpus",         0, GUEST_INT,        NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.CPU", .min = 1, .max = 8192, .doc = "CPUs that are plugged in at start." },
     { "vga",           0, GUEST_PROPERTIES, guest_vga_rows,      GUEST_APPLY_PENDING,  true,  "VM.Config.HWType", .doc = "Display." },
     { "virtio",       16, GUEST_PROPERTIES, guest_disk_rows,     GUEST_APPLY_PENDING,  true,  "VM.Config.Disk", .doc = "virtio disk." },
-    { "virtiofs",     10, GUEST_PROPERTIES, guest_virtiofs_rows, GUEST_APPLY_PENDING,  true, "VM.Config.Disk", .doc = "Folder shared with the host: not supported, can only be deleted." },
+    { "virtiofs",     10, GUEST_PROPERTIES, guest_virtiofs_rows, GUEST_APPLY_PENDING,  true, "VM.Config.Disk", .doc = "Folder of the host, by its name in /etc/pve/mapping/directory.cfg." },
     { "vmgenid",       0, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  true,  ROOT_ONLY, .pattern = UUID "|[01]", .doc = "Generation id; 1 makes one, 0: none." },
     { "vmstate",       0, GUEST_STRING,     NULL,                GUEST_APPLY_INTERNAL, true,  ROOT_ONLY, .doc = "Volume of a saved state." },
     { "vmstatestorage", 0, GUEST_STRING,    NULL,                GUEST_APPLY_NOW,      true, "VM.Config.Disk", .pattern = STORAGE_ID, .doc = "Storage for saved states." },
@@ -288,18 +288,20 @@ static bool
 check_properties(const GuestKey *key, const QPropertyString *string, QPropertyCheck check,
                  GError **error)
 {
-    if (key->properties == guest_virtiofs_rows && check == Q_PROPERTY_STRICT) {
-        return q_set_error(error, Q_ERROR_INVALID,
-                           "folders of the host are not supported: use NFS");
-    }
     if (key->properties == guest_ipconfig_rows && check == Q_PROPERTY_STRICT) {
         return check_gateway(string, "gw", "ip", error)
                && check_gateway(string, "gw6", "ip6", error);
     }
-    if (key->properties == guest_hostpci_rows && check == Q_PROPERTY_STRICT
+    if ((key->properties == guest_hostpci_rows || key->properties == guest_usb_rows)
+        && check == Q_PROPERTY_STRICT
         && (q_property_get(string, "host", NULL) == NULL)
                == (q_property_get(string, "mapping", NULL) == NULL)) {
         return q_set_error(error, Q_ERROR_INVALID, "exactly one of 'host' and 'mapping' is needed");
+    }
+    if (guest_key_is_disk(key) && check == Q_PROPERTY_STRICT
+        && q_property_bool(string, "snapshot", false)) {
+        return q_set_error(error, Q_ERROR_INVALID,
+                           "snapshot=1 would lose all writes at stop; take a snapshot instead");
     }
     if (guest_key_is_disk(key)) {
         return check_drive(string, strcmp(key->name, "virtio") == 0, error)

@@ -1,8 +1,10 @@
 #include <stdio.h>
 #include <string.h>
 #include "guest/core/drive.h"
+#include "guest/core/mapping.h"
 #include "guest/core/qemu_args.h"
 #include "guest/core/volumes.h"
+#include "guest/devices.h"
 #include "guest/host.h"
 #include "guest/migrate/migrate.h"
 #include "storage/volume.h"
@@ -27,7 +29,7 @@ is_local_device(const char *key, const char *value)
         return true;
     }
     if (g_str_has_prefix(key, "usb")) {
-        return strstr(value, "spice") == NULL;
+        return !q_matches("(?i)(.*,)?(host=)?spice(,.*)?", value);
     }
     return g_str_has_prefix(key, "serial") && strcmp(value, "socket") != 0;
 }
@@ -46,15 +48,37 @@ guest_local_devices(const GuestSection *section)
     return local;
 }
 
+/* What has a mapping the other node may have too, but no running guest can take it there. */
 static void
-check_devices(const GuestSection *section, GPtrArray *reasons)
+check_devices(const GuestSection *section, bool running, GPtrArray *reasons)
 {
     g_autoptr(GPtrArray) local = guest_local_devices(section);
 
+    for (guint i = local->len; !running && i-- > 0;) {
+        g_autofree char *mapping =
+            guest_mapping_named(local->pdata[i], guest_get(section, local->pdata[i]), NULL);
+
+        if (mapping != NULL) {
+            g_ptr_array_remove_index(local, i);
+        }
+    }
     if (local->len > 0) {
         g_ptr_array_add(local, NULL);
         g_autofree char *list = g_strjoinv(", ", (char **)local->pdata);
         add(reasons, "can't migrate VM which uses local devices: %s", list);
+    }
+}
+
+void
+guest_migrate_mapping_obstacles(CfsClient *cfs, const GuestConfig *config, const char *target,
+                                GPtrArray *reasons)
+{
+    g_autoptr(GError) error = NULL;
+    g_autoptr(GHashTable) mapped =
+        guest_devices_mapped(cfs, guest_config_main(config), target, &error);
+
+    if (mapped == NULL) {
+        add(reasons, "%s", error->message);
     }
 }
 
@@ -225,7 +249,7 @@ guest_migrate_obstacles(StorageSet *set, const GuestConfig *config, const char *
         add(reasons, "the guest is on node '%s' already", target);
     }
     if (!forced) {
-        check_devices(section, reasons);
+        check_devices(section, running, reasons);
     }
     if (drives == NULL) {
         add(reasons, "%s", error->message);

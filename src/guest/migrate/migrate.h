@@ -133,6 +133,11 @@ void guest_migrate_volume_obstacles(StorageSet *set, const GuestFile *file, cons
                                     const char *targetstorage, JsonObject *states,
                                     GPtrArray *reasons);
 
+/** guest_migrate_mapping_obstacles: adds to @reasons that @target lacks a mapping of the guest's.
+ */
+void guest_migrate_mapping_obstacles(CfsClient *cfs, const GuestConfig *config, const char *target,
+                                     GPtrArray *reasons);
+
 /** guest_local_devices: (transfer full) (element-type utf8): keys that name something of this node
  */
 GPtrArray *guest_local_devices(const GuestSection *section);

@@ -185,6 +185,7 @@ check_obstacles(const Source *source, bool running, GError **error)
     g_autoptr(JsonObject) states = storage_states_read(job->call.cfs, job->target);
     guest_migrate_volume_obstacles(set, source->file, job->target, job->targetstorage, states,
                                    reasons);
+    guest_migrate_mapping_obstacles(job->call.cfs, source->file->config, job->target, reasons);
     for (guint i = 0; i < reasons->len; i++) {
         migrate_stamp(&job->call, "ERROR: %s", (char *)reasons->pdata[i]);
     }

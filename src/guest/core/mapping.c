@@ -1,0 +1,124 @@
+#include "guest/core/mapping.h"
+#include <string.h>
+#include "guest/core/schema.h"
+
+#define ID "[0-9A-Fa-f]{4}:[0-9A-Fa-f]{4}"
+#define PCI "([0-9a-f]{4,}:)?[0-9a-f]{2}:[0-9a-f]{2}(\\.[0-7])?"
+
+/* clang-format off */
+static const struct {
+    GuestMappingKind kind;
+    const char *key, *property;
+    const char *place, *example; /* what `path` may be: it goes into QEMU's options and into paths */
+} kinds[] = {
+    { { "dir", "mapping/directory.cfg" }, "virtiofs", "dirid",   "/[^\\\\]*",            "path=/srv/share" },
+    { { "pci", "mapping/pci.cfg" },       "hostpci",  "mapping", PCI "(;" PCI ")*",      "path=0000:01:00.0,id=8086:1234" },
+    { { "usb", "mapping/usb.cfg" },       "usb",      "mapping", "\\d+-\\d+(\\.\\d+)*|" ID, "id=1234:5678" },
+};
+/* clang-format on */
+
+char *
+guest_mapping_named(const char *key, const char *value, const GuestMappingKind **kind)
+{
+    const GuestKey *row = value != NULL ? guest_key_find(key, NULL) : NULL;
+
+    for (size_t i = 0; row != NULL && i < G_N_ELEMENTS(kinds); i++) {
+        g_autoptr(QPropertyString) string =
+            strcmp(row->name, kinds[i].key) == 0
+                ? q_property_string_parse(row->properties, value, Q_PROPERTY_LENIENT, NULL)
+                : NULL;
+
+        if (string != NULL) {
+            if (kind != NULL) {
+                *kind = &kinds[i].kind;
+            }
+            return g_strdup(q_property_get(string, kinds[i].property, NULL));
+        }
+    }
+    return NULL;
+}
+
+void
+guest_mapped_free(GuestMapped *mapped)
+{
+    if (mapped != NULL) {
+        g_free(mapped->place);
+        g_free(mapped->id);
+        g_free(mapped);
+    }
+}
+
+/* Of "node=n1,path=/srv": borrowed from @parts. Others write more there than we need. */
+static const char *
+part(char **parts, const char *name)
+{
+    size_t length = strlen(name);
+
+    for (int i = 0; parts[i] != NULL; i++) {
+        if (strncmp(parts[i], name, length) == 0 && parts[i][length] == '=') {
+            return parts[i] + length + 1;
+        }
+    }
+    return NULL;
+}
+
+/* @known: (out): there is such a mapping, for whichever nodes */
+static char **
+find_line(const char *text, const char *name, const char *node, bool *known)
+{
+    g_auto(GStrv) lines = g_strsplit(text != NULL ? text : "", "\n", -1);
+    bool inside = false;
+
+    *known = false;
+    for (int i = 0; lines[i] != NULL; i++) {
+        bool is_header = g_ascii_isalpha(lines[i][0]);
+        char *line = g_strstrip(lines[i]);
+
+        if (is_header) {
+            inside = strcmp(line, name) == 0;
+            *known = *known || inside;
+        } else if (inside && g_str_has_prefix(line, "map") && g_ascii_isspace(line[3])) {
+            g_auto(GStrv) parts = g_strsplit(g_strchug(line + 3), ",", -1);
+
+            if (g_strcmp0(part(parts, "node"), node) == 0) {
+                return g_steal_pointer(&parts);
+            }
+        }
+    }
+    return NULL;
+}
+
+GuestMapped *
+guest_mapping_find(const GuestMappingKind *kind, const char *text, const char *name,
+                   const char *node, GError **error)
+{
+    size_t row = 0;
+    bool known;
+    g_auto(GStrv) parts = find_line(text, name, node, &known);
+
+    while (&kinds[row].kind != kind) {
+        row++;
+        g_assert(row < G_N_ELEMENTS(kinds));
+    }
+    if (parts == NULL) {
+        q_set_error(error, Q_ERROR_NOT_FOUND,
+                    "mapping '%s' %s: in /etc/pve/%s it needs a line '%s', and indented below it "
+                    "'map node=%s,%s'",
+                    name, known ? "has nothing for that node" : "does not exist", kind->file, name,
+                    node, kinds[row].example);
+        return NULL;
+    }
+    const char *id = part(parts, "id");
+    const char *place = part(parts, "path") != NULL ? part(parts, "path") : id;
+    if (place == NULL || !q_matches(kinds[row].place, place)
+        || (id != NULL && !q_matches(ID, id))) {
+        q_set_error(error, Q_ERROR_INVALID,
+                    "mapping '%s' in /etc/pve/%s: its line is not like 'map node=%s,%s'", name,
+                    kind->file, node, kinds[row].example);
+        return NULL;
+    }
+    GuestMapped *mapped = g_new0(GuestMapped, 1);
+    mapped->place = g_strdup(place);
+    mapped->id = g_strdup(id);
+    return mapped;
+}

@@ -1,0 +1,35 @@
+#pragma once
+#include "guest/core/config.h"
+
+/*
+ * Names for things that each node has in a place of its own: `virtiofs0: share`, `hostpci0:
+ * mapping=gpu`, `usb0: mapping=stick`. The files /etc/pve/mapping/{directory,pci,usb}.cfg say
+ * where:
+ *
+ *     share
+ *             map node=node1,path=/srv/share
+ *             map node=node2,path=/mnt/share
+ *
+ * Source: Proxmox VE documentation, qm, "Resource Mapping".
+ */
+typedef struct {
+    const char *name; /* as in the path of rights, /mapping/NAME/ID: "dir", "pci", "usb" */
+    const char *file; /* "mapping/directory.cfg" */
+} GuestMappingKind;
+
+/** guest_mapping_named: (transfer full): the mapping that @value (nullable) of @key names, or NULL.
+ *  @kind: (out) (optional) */
+char *guest_mapping_named(const char *key, const char *value, const GuestMappingKind **kind);
+
+/* What a mapping is on one node. */
+typedef struct {
+    char *place; /* a folder; "0000:01:00.0;…"; "1-2.3", or the id of a USB device in any port */
+    char *id;    /* (nullable): "8086:1234": what device is meant to be there */
+} GuestMapped;
+void guest_mapped_free(GuestMapped *mapped);
+G_DEFINE_AUTOPTR_CLEANUP_FUNC(GuestMapped, guest_mapped_free)
+
+/** guest_mapping_find: the first line for @node of mapping @name in @text (nullable), @kind's file.
+ *  Errors: Q_ERROR_NOT_FOUND, with the line to write; Q_ERROR_INVALID: that line makes no sense */
+GuestMapped *guest_mapping_find(const GuestMappingKind *kind, const char *text, const char *name,
+                                const char *node, GError **error);
