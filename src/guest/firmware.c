@@ -11,7 +11,7 @@
 #include "sys/process.h"
 
 #define TPM_BYTES (4 << 20)
-#define VARS_MAX (1 << 20)
+#define VARS_MAX (65 << 20)
 #define TOOL_MS 60000
 
 /* ------------------------------------------------------------------ the TPM */
@@ -82,7 +82,7 @@ guest_firmware_start(const GuestCall *call, const GuestCommand *command, GError 
 
         if (vars == NULL || !q_file_make_dir(Q_GUEST_RUN_DIR, 0755, error)
             || !q_file_write_atomic(path, vars, length, 0600, error)) {
-            return q_prefix_error(error, "firmware (package ovmf): ");
+            return q_prefix_error(error, "firmware (package ovmf, or qemu-efi-aarch64): ");
         }
     }
     return command->tpm_state == NULL || start_tpm(call, command, error);
@@ -103,8 +103,8 @@ fill_vars(StorageSet *set, const char *volume, const char *vars, GError **error)
 }
 
 char *
-guest_firmware_prepare(StorageSet *set, const GuestCall *call, const char *key, const char *value,
-                       GPtrArray *made, GError **error)
+guest_firmware_prepare(StorageSet *set, const GuestCall *call, const char *arch, const char *key,
+                       const char *value, GPtrArray *made, GError **error)
 {
     g_autoptr(GuestConfig) config = guest_config_parse(NULL);
     GuestSection *section = guest_config_main(config);
@@ -113,6 +113,7 @@ guest_firmware_prepare(StorageSet *set, const GuestCall *call, const char *key, 
     GuestFirmware firmware;
 
     guest_set(section, key, value);
+    guest_set(section, "arch", arch);
     options = guest_get_properties(section, key, error);
     if (options == NULL) {
         return NULL;

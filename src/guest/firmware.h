@@ -9,10 +9,11 @@ bool guest_firmware_start(const GuestCall *call, const GuestCommand *command, GE
 
 /**
  * guest_firmware_prepare:
+ * @arch: (nullable): the guest's
  * @key: "efidisk0" or "tpmstate0"; @value as the user gave it: "local:1" makes the volume
  * @made: as in guest_disk_prepare()
  *
  * Returns: (transfer full): the value for the configuration
  */
-char *guest_firmware_prepare(StorageSet *set, const GuestCall *call, const char *key,
-                             const char *value, GPtrArray *made, GError **error);
+char *guest_firmware_prepare(StorageSet *set, const GuestCall *call, const char *arch,
+                             const char *key, const char *value, GPtrArray *made, GError **error);

@@ -49,7 +49,9 @@ spawn(const char *const *argv, const char *variable, int fd, const char *log_pat
     posix_spawn_file_actions_destroy(&files);
     posix_spawnattr_destroy(&attributes);
     if (reason != 0) {
-        q_set_error_errno(error, reason, "cannot run %s", argv[0]);
+        q_set_error_errno(error, reason, "cannot run %s%s", argv[0],
+                          g_str_has_suffix(argv[0], "-aarch64") ? " (package qemu-system-arm)"
+                                                                : "");
         return -1;
     }
     return pid;

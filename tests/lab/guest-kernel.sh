@@ -3,7 +3,7 @@
 # a guest with Debian's kernel, which has this machine's files as its root, and is a node without a cluster.
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/shell-guest.sh"
-command -v lvm > /dev/null || lab_skip "there is no lvm: apt-get install lvm2"
+command -v lvm > /dev/null || lab_skip "there is no lvm: tools/deps lvm"
 lab_up 1
 
 node() { inside 100 "PATH=$QUORATE_BUILD:/usr/sbin:/usr/bin /bin/chroot /root /bin/bash -ec '$1'"; }

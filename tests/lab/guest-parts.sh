@@ -46,6 +46,18 @@ if [ -n "$card" ]; then
     is "$(start_with '--hostpci0 mapping=moved,driver=keep')" "*means device dead:beef, but at '$card'*" "another card in its place is not given away"
 fi
 
+on node1 sh -c 'pveum user add ada@pve && pveum acl modify /vms --users ada@pve --roles PVEVMAdmin && qm create 102 --memory 32' > /dev/null
+token=$(on node1 pveum user token add ada@pve own --privsep 0 --output-format json | jq -r '"\(."full-tokenid")=\(.value)"')
+as_ada() { # VERB PATH DATA
+    on node1 curl -ks -i -X "$1" -H "Authorization: PVEAPIToken=$token" -d "$3" "https://127.0.0.1:8006/api2/json/nodes/node1/qemu/102/$2" | head -n 1
+}
+soon 30 "*403*/mapping/dir/gone, Mapping.Use*" "a folder is given by who may use it" as_ada PUT config virtiofs0=gone
+is "$(as_ada PUT config hostpci0=mapping%3Dgpu)" "*403*/mapping/pci/gpu, Mapping.Use*" "so is a card"
+on node1 qm set 102 --usb0 mapping=stick > /dev/null
+is "$(as_ada POST clone newid=109)" "*403*/mapping/usb/stick, Mapping.Use*" "nor does a copy bring one"
+on node1 pveum acl modify /mapping/dir/gone --users ada@pve --roles PVEMappingUser
+soon 30 "* 200 *" "with that right it is" as_ada PUT config virtiofs0=gone
+
 # --- seen from inside -------------------------------------------------------------------------------
 has_no_server() { on node1 true && ! on node1 pgrep -x -r R,S,D virtiofsd; }
 shell_guest 103 "" --memory 192 --cores 2 --vcpus 1 --hotplug cpu,network --vga none --net0 virtio,bridge=vmbr0 > /dev/null
@@ -83,3 +95,15 @@ within 120 on node1 grep -q ! /run/104.serial
 for key in a shift-b spc; do on node1 qm sendkey 104 $key; done
 soon 30 '*!aB ' "keys that are sent arrive in the guest" on node1 cat /run/104.serial
 is "$(on node1 qm sendkey 104 nosuch 2>&1; echo " $?")" "*nosuch* [1-9]*" "one that there is not is refused"
+on node1 qm stop 104
+
+# --- another architecture ---------------------------------------------------------------------------
+if command -v qemu-system-aarch64 > /dev/null && [ -e /usr/share/AAVMF/AAVMF_CODE.fd ]; then
+    quietly node1 qm create 105 --arch aarch64 --memory 192 --efidisk0 shared:1 --virtio0 shared:0.01 --net0 virtio,bridge=vmbr0 \
+        --boot order=virtio0 --args '-serial file:/run/105.serial' && quietly node1 qm start 105
+    ok "a guest of arch aarch64 starts"
+    within 300 on node1 grep -aq BdsDxe /run/105.serial; ok "its firmware looks for a system"
+    quietly node1 qm migrate 105 node2 --online; ok "it moves while it runs"
+else
+    echo "# arch aarch64 is left out: tools/deps arm"
+fi

@@ -66,7 +66,8 @@ check_cpu(const char *value, GError **error)
     const char *type = q_property_get(cpu, "cputype", NULL);
     g_auto(GStrv) flags = g_strsplit(q_property_get(cpu, "flags", ""), ";", -1);
 
-    if (type != NULL && !g_str_has_prefix(type, "custom-") && !guest_cpu_model_exists(type)) {
+    if (type != NULL && !g_str_has_prefix(type, "custom-") && !guest_cpu_model_exists(type)
+        && !guest_cpu_model_is_arm(type)) {
         return q_set_error(error, Q_ERROR_INVALID, "cputype: there is no CPU model '%s'", type);
     }
     for (int i = 0; flags[i] != NULL; i++) {
@@ -549,8 +550,8 @@ prepare_net(ApiCall *call, const char *value, GError **error)
 }
 
 char *
-qemu_prepare_value(ApiCall *call, StorageSet *set, uint32_t vmid, const char *name,
-                   const char *value, GPtrArray *made, GError **error)
+qemu_prepare_value(ApiCall *call, StorageSet *set, uint32_t vmid, const char *arch,
+                   const char *name, const char *value, GPtrArray *made, GError **error)
 {
     const GuestKey *key = guest_key_find(name, NULL);
     g_autoptr(GError) cause = NULL;
@@ -571,7 +572,7 @@ qemu_prepare_value(ApiCall *call, StorageSet *set, uint32_t vmid, const char *na
     } else if (key->properties == guest_efidisk_rows || key->properties == guest_tpm_rows) {
         GuestCall guest;
         prepared = qemu_guest_call(call, vmid, &guest, error)
-                       ? guest_firmware_prepare(set, &guest, name, value, made, &cause)
+                       ? guest_firmware_prepare(set, &guest, arch, name, value, made, &cause)
                        : NULL;
     } else if (key->properties == guest_net_rows) {
         prepared = prepare_net(call, value, &cause);

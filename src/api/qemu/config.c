@@ -307,8 +307,10 @@ set_keys(Setting *setting, GError **error)
                             error)) {
             return false;
         }
-        g_autofree char *prepared = qemu_prepare_value(
-            setting->call, setting->set, setting->args->vmid, name, value, setting->made, error);
+        const char *arch = guest_get(guest_config_main(setting->file->config), "arch");
+        g_autofree char *prepared =
+            qemu_prepare_value(setting->call, setting->set, setting->args->vmid, arch, name, value,
+                               setting->made, error);
         if (prepared == NULL) {
             return false;
         }

@@ -176,8 +176,8 @@ set_keys(Creating *creating, GuestSection *section, GError **error)
         g_autofree char *value =
             with_storage(creating->args, name, g_hash_table_lookup(creating->args->keys, name));
         g_autofree char *prepared =
-            qemu_prepare_value(creating->call, creating->set, creating->args->vmid, name, value,
-                               creating->made, error);
+            qemu_prepare_value(creating->call, creating->set, creating->args->vmid,
+                               guest_get(section, "arch"), name, value, creating->made, error);
 
         if (prepared == NULL) {
             return false;

@@ -69,8 +69,8 @@ uint32_t qemu_volume_owner(const char *volume);
  * tags in order. @made: volumes made are added. Returns: (transfer full); NULL with an error that
  * blames @key
  */
-char *qemu_prepare_value(ApiCall *call, StorageSet *set, uint32_t vmid, const char *key,
-                         const char *value, GPtrArray *made, GError **error);
+char *qemu_prepare_value(ApiCall *call, StorageSet *set, uint32_t vmid, const char *arch,
+                         const char *key, const char *value, GPtrArray *made, GError **error);
 
 /** qemu_imports: whether a value of @keys copies an image from elsewhere: that is done in the
  * guest's gate (guest/hold.h), which a daemon cannot enter. */

@@ -40,6 +40,12 @@ guest_windows_version(const char *ostype)
     return 0;
 }
 
+bool
+guest_is_arm(const GuestSection *section)
+{
+    return g_strcmp0(guest_get(section, "arch"), "aarch64") == 0;
+}
+
 char *
 guest_machine_pinned(const GuestSection *section, int major, int minor)
 {
@@ -48,7 +54,8 @@ guest_machine_pinned(const GuestSection *section, int major, int minor)
     const char *family = strcmp(type, "q35") == 0 ? "q35" : "i440fx";
     g_autofree char *pinned = g_strdup_printf("pc-%s-%d.%d", family, major, minor);
 
-    if (guest_windows_version(guest_get(section, "ostype")) == 0 || !q_is_word_of("pc q35", type)) {
+    if (guest_windows_version(guest_get(section, "ostype")) == 0 || !q_is_word_of("pc q35", type)
+        || guest_is_arm(section)) {
         return NULL;
     }
     if (machine == NULL) {
@@ -81,7 +88,7 @@ choose_unversioned(const GuestSection *section, int newest_major, int newest_min
 
     machine->major = newest_major;
     machine->minor = newest_minor;
-    if (guest_windows_version(guest_get(section, "ostype")) == 0) {
+    if (guest_windows_version(guest_get(section, "ostype")) == 0 || machine->arm) {
         return;
     }
     /* Windows takes new hardware for a new computer: it keeps what it was installed on. */
@@ -112,21 +119,27 @@ guest_machine_choose(const GuestSection *section, const char *running, int newes
                      int newest_minor, const char *node, GuestMachine *machine, GError **error)
 {
     g_autoptr(QPropertyString) string = guest_get_properties(section, "machine", NULL);
-    const char *wanted = string != NULL ? q_property_get(string, "type", "pc") : "pc";
+    bool arm = guest_is_arm(section);
+    const char *standard = arm ? "virt" : "pc";
+    const char *wanted = string != NULL ? q_property_get(string, "type", standard) : standard;
     const char *text = running != NULL ? running : wanted;
     g_autoptr(GMatchInfo) match = NULL;
-    g_autoptr(GRegex) regex = g_regex_new(
-        "^(pc|q35|pc-q35|pc-i440fx)(?:-(\\d+)\\.(\\d+)(?:\\.\\d+)*)?(?:\\+pve(\\d+))?(?:\\.pxe)?$",
-        0, 0, NULL);
+    g_autoptr(GRegex) regex = g_regex_new("^(pc|q35|pc-q35|pc-i440fx|virt)(?:-(\\d+)\\.(\\d+)(?:\\."
+                                          "\\d+)*)?(?:\\+pve(\\d+))?(?:\\.pxe)?$",
+                                          0, 0, NULL);
 
-    if (!g_regex_match(regex, text, 0, &match)) {
-        return q_set_error(error, Q_ERROR_INVALID, "machine type '%s' cannot run here", text);
+    if (!g_regex_match(regex, text, 0, &match) || g_str_has_prefix(text, "virt") != arm) {
+        return q_set_error(error, Q_ERROR_INVALID,
+                           "machine type '%s' cannot run here: arch x86_64 has pc and q35, aarch64 "
+                           "has virt",
+                           text);
     }
     g_autofree char *family = g_match_info_fetch(match, 1);
     g_autofree char *major = g_match_info_fetch(match, 2);
     g_autofree char *minor = g_match_info_fetch(match, 3);
     g_autofree char *revision = g_match_info_fetch(match, 4);
     GuestMachine chosen = { .q35 = strstr(family, "q35") != NULL,
+                            .arm = arm,
                             .old_slots = keeps_old_slots(section, wanted) };
 
     if (major != NULL && *major != '\0') {
@@ -143,8 +156,11 @@ guest_machine_choose(const GuestSection *section, const char *running, int newes
             "machine version %d.%d is newer than QEMU %d.%d of node '%s': upgrade QEMU there",
             chosen.major, chosen.minor, newest_major, newest_minor, node);
     }
-    chosen.type =
-        g_strdup_printf("pc-%s-%d.%d", chosen.q35 ? "q35" : "i440fx", chosen.major, chosen.minor);
+    chosen.type = g_strdup_printf("%s-%d.%d",
+                                  arm          ? "virt"
+                                  : chosen.q35 ? "pc-q35"
+                                               : "pc-i440fx",
+                                  chosen.major, chosen.minor);
     *machine = chosen;
     return true;
 }

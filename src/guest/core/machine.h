@@ -6,11 +6,14 @@
 
 typedef struct {
     bool q35;
+    bool arm;         /* the board "virt", with the bridges and slots of i440fx behind pci.0 */
     int major, minor; /* of the machine's version */
     int revision;     /* of the layout, "+pveN"; 0 if not given */
     char *type;       /* for QEMU: "pc-i440fx-7.2" */
     bool old_slots;   /* network cards keep the names that Linux gave them before QEMU 6.1 */
 } GuestMachine;
+
+bool guest_is_arm(const GuestSection *section); /* `arch: aarch64` */
 
 void guest_machine_clear(GuestMachine *machine);
 

@@ -325,7 +325,10 @@ waits(const GuestConfig *config, const char *key, const char *value, const Guest
 static bool
 is_quiet_drive_change(const char *before, const char *after)
 {
-    static const char *const quiet[] = { "backup", "replicate", "shared", "size" };
+    static const char *const quiet[] = {
+        "backup", "replicate", "shared",        "size",   "serial",
+        "model",  "wwn",       "detect_zeroes", "rerror", "werror"
+    };
     g_autoptr(QPropertyString) old =
         q_property_string_parse(guest_disk_rows, before, Q_PROPERTY_LENIENT, NULL);
     g_autoptr(QPropertyString) new =

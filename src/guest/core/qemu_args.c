@@ -121,10 +121,15 @@ add_board(QemuBuild *build)
         add_q35_board(build);
         return;
     }
-    g_autofree char *address = guest_pci_address("uhci", &build->machine);
+    if (build->machine.arm) {
+        qemu_arm_board(build);
+    }
     add_bridge(build, "pci.1");
     add_bridge(build, "pci.2");
-    qemu_add(build, "-device", "piix3-usb-uhci,id=uhci,%s", address);
+    if (!build->machine.arm) {
+        g_autofree char *address = guest_pci_address("uhci", &build->machine);
+        qemu_add(build, "-device", "piix3-usb-uhci,id=uhci,%s", address);
+    }
 }
 
 /* Before all devices that it is to stand in front of. */
@@ -153,7 +158,7 @@ add_iommu(QemuBuild *build, GError **error)
 }
 
 static void
-add_machine(QemuBuild *build)
+add_pc_options(QemuBuild *build)
 {
     const GuestMachine *machine = &build->machine;
     const char *ostype = guest_get(build->section, "ostype");
@@ -161,15 +166,9 @@ add_machine(QemuBuild *build)
     bool sleep_off = guest_machine_since(machine, 9, 2, 1);
     const char *power = machine->q35 ? "ICH9-LPC" : "PIIX4_PM";
 
-    if (!guest_get_bool(build->section, "acpi", true)) {
-        qemu_machine_option(build, "acpi=off");
-    }
     if (build->windows >= 6
         || (g_strcmp0(ostype, "l26") == 0 && guest_machine_since(machine, 10, 1, 0))) {
         qemu_machine_option(build, "hpet=off");
-    }
-    if (!guest_get_bool(build->section, "allow-ksm", true)) {
-        qemu_machine_option(build, "mem-merge=off");
     }
     if (wanted == NULL || !q_property_bool(wanted, "enable-s3", !sleep_off)) {
         if (sleep_off || wanted != NULL) {
@@ -184,8 +183,24 @@ add_machine(QemuBuild *build)
     if (machine->old_slots) {
         qemu_add(build, "-global", "ICH9-LPC.acpi-pci-hotplug-with-bridge-support=off");
     }
-    qemu_add(build, "-machine", "type=%s%s", machine->type, build->machine_options->str);
-    build->command->machine = g_strdup(machine->type);
+}
+
+static void
+add_machine(QemuBuild *build)
+{
+    if (!guest_get_bool(build->section, "acpi", true)) {
+        qemu_machine_option(build, "acpi=off");
+    }
+    if (build->machine.arm) {
+        qemu_machine_option(build, "gic-version=3"); /* the default has room for 8 processors */
+    } else {
+        add_pc_options(build);
+    }
+    if (!guest_get_bool(build->section, "allow-ksm", true)) {
+        qemu_machine_option(build, "mem-merge=off");
+    }
+    qemu_add(build, "-machine", "type=%s%s", build->machine.type, build->machine_options->str);
+    build->command->machine = g_strdup(build->machine.type);
 }
 
 static void
@@ -193,8 +208,10 @@ add_accelerator(QemuBuild *build)
 {
     bool wanted = guest_get_bool(build->section, "kvm", true);
 
-    build->command->kvm = wanted && build->host->kvm;
-    if (wanted && !build->host->kvm) {
+    build->command->kvm = wanted && build->host->kvm && !build->machine.arm;
+    if (build->machine.arm) {
+        qemu_note(build, "arch: aarch64 runs with emulation (TCG)");
+    } else if (wanted && !build->host->kvm) {
         qemu_note(
             build,
             "KVM does not work on node '%s': running with emulation (TCG), which is much slower",
@@ -270,7 +287,11 @@ add_serial(QemuBuild *build, GError **error)
             return q_set_error(error, Q_ERROR_INVALID, "%s: '%s' is neither 'socket' nor a device",
                                key, value);
         }
-        qemu_add(build, "-device", "isa-serial,chardev=%s,id=%s-port,index=%d", key, key, n);
+        if (build->machine.arm) {
+            qemu_add(build, "-serial", "chardev:%s", key);
+        } else {
+            qemu_add(build, "-device", "isa-serial,chardev=%s,id=%s-port,index=%d", key, key, n);
+        }
     }
     return true;
 }
@@ -353,9 +374,12 @@ check_supported(QemuBuild *build, GError **error)
     g_autoptr(GPtrArray) keys = guest_section_keys(build->section);
     const char *arch = guest_get(build->section, "arch");
 
-    if (arch != NULL && strcmp(arch, "x86_64") != 0) {
-        return q_set_error(error, Q_ERROR_UNSUPPORTED, "arch: '%s' is not supported, only x86_64",
+    if (arch != NULL && !q_is_word_of("x86_64 aarch64", arch)) {
+        return q_set_error(error, Q_ERROR_UNSUPPORTED, "arch: '%s' is neither x86_64 nor aarch64",
                            arch);
+    }
+    if (build->machine.arm && !qemu_arm_check(build, error)) {
+        return false;
     }
     for (size_t i = 0; i < G_N_ELEMENTS(refused); i++) {
         if (guest_get(build->section, refused[i]) != NULL) {
@@ -452,8 +476,10 @@ guest_qemu_command(uint32_t vmid, const GuestSection *section, const GuestHost *
         g_ptr_array_add(command->argv, g_strdup("--cpu-list"));
         g_ptr_array_add(command->argv, g_strdup(guest_get(section, "affinity")));
     }
-    g_ptr_array_add(command->argv, g_strdup("qemu-system-x86_64"));
-    build.windows = guest_windows_version(guest_get(section, "ostype"));
+    g_ptr_array_add(command->argv,
+                    g_strdup(guest_is_arm(section) ? "qemu-system-aarch64" : "qemu-system-x86_64"));
+    /* What is done for Windows is done to a PC. */
+    build.windows = guest_is_arm(section) ? 0 : guest_windows_version(guest_get(section, "ostype"));
     if (!guest_machine_choose(section, host->machine, host->newest_major, host->newest_minor,
                               host->node, &build.machine, error)) {
         return NULL;

@@ -118,4 +118,5 @@ bool guest_net_check_mtu(const char *id, const QPropertyString *net, const char 
 
 /** guest_cpu_model_exists: for checks when a user sets `cpu`. */
 bool guest_cpu_model_exists(const char *name);
+bool guest_cpu_model_is_arm(const char *name);
 bool guest_cpu_flag_is_allowed(const char *flag);

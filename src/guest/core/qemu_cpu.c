@@ -328,7 +328,8 @@ qemu_add_cpu(QemuBuild *build, GError **error)
     if (plugged < 1 || plugged > all) {
         return q_set_error(error, Q_ERROR_INVALID, "vcpus must be between 1 and sockets x cores");
     }
-    g_autofree char *text = cpu_text(build, &model, error);
+    g_autofree char *text =
+        build->machine.arm ? qemu_arm_cpu(build, error) : cpu_text(build, &model, error);
     if (text == NULL) {
         return false;
     }

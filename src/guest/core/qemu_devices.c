@@ -276,8 +276,9 @@ static bool
 add_usb(QemuBuild *build, GError **error)
 {
     bool modern =
-        guest_machine_since(&build->machine, 7, 1, 0)
-        && (build->windows > 7 || g_strcmp0(guest_get(build->section, "ostype"), "l26") == 0);
+        build->machine.arm
+        || (guest_machine_since(&build->machine, 7, 1, 0)
+            && (build->windows > 7 || g_strcmp0(guest_get(build->section, "ostype"), "l26") == 0));
 
     for (int n = 0; n < 14; n++) {
         g_autofree char *key = g_strdup_printf("usb%d", n);

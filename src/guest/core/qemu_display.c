@@ -47,8 +47,9 @@ add_card(QemuBuild *build, const char *type, int64_t memory, GError **error)
             bool no_edid = strcmp(type, "std") == 0 && build->windows > 0
                            && g_strcmp0(guest_get(build->section, "bios"), "ovmf") != 0;
 
-            qemu_add(build, "-device", "%s,id=vga%s,%s%s%s", cards[i].device, size, address,
-                     no_edid ? ",edid=off" : "",
+            qemu_add(build, "-device", "%s,id=vga%s,%s%s%s",
+                     build->machine.arm && is_virtio ? "virtio-gpu-pci" : cards[i].device, size,
+                     address, no_edid ? ",edid=off" : "",
                      screens > 1 && build->windows == 0 ? ",max_outputs=4" : "");
             add_screens(build, screens);
             return true;
@@ -86,7 +87,9 @@ qemu_add_display(QemuBuild *build, GError **error)
 {
     g_autoptr(GError) bad = NULL;
     g_autoptr(QPropertyString) vga = guest_get_properties(build->section, "vga", &bad);
-    const char *standard = build->windows > 0 && build->windows < 6 ? "cirrus" : "std";
+    const char *standard = build->machine.arm                         ? "virtio"
+                           : build->windows > 0 && build->windows < 6 ? "cirrus"
+                                                                      : "std";
     const char *type = vga != NULL ? q_property_get(vga, "type", standard) : standard;
     bool headless = strcmp(type, "none") == 0 || g_str_has_prefix(type, "serial");
     const char *keyboard = guest_get(build->section, "keyboard");
@@ -100,7 +103,7 @@ qemu_add_display(QemuBuild *build, GError **error)
     }
     if (headless) {
         qemu_add(build, "-display", "none");
-        if (g_strcmp0(guest_get(build->section, "bios"), "ovmf") != 0) {
+        if (!build->machine.arm && g_strcmp0(guest_get(build->section, "bios"), "ovmf") != 0) {
             qemu_machine_option(build,
                                 "smm=off"); /* SeaBIOS without a screen hangs in it on some hosts */
         }
@@ -119,7 +122,7 @@ qemu_add_display(QemuBuild *build, GError **error)
     }
     if (guest_get_bool(build->section, "tablet", !headless && !g_str_has_prefix(type, "qxl"))) {
         qemu_add(build, "-device", "usb-tablet,id=tablet,bus=%s.0,port=1",
-                 build->machine.q35 ? "ehci" : "uhci");
+                 build->machine.q35 || build->machine.arm ? "ehci" : "uhci");
     }
     add_balloon(build);
     return true;
@@ -175,7 +178,8 @@ qemu_add_smbios(QemuBuild *build, GError **error)
     if (smbios != NULL) {
         qemu_add(build, "-smbios", "%s", text->str);
     }
-    if (generation != NULL && strcmp(generation, "0") != 0 && strcmp(generation, "1") != 0) {
+    /* Every guest is made with one, but only PCs have such a device. */
+    if (generation != NULL && !q_is_word_of("0 1", generation) && !build->machine.arm) {
         qemu_add(build, "-device", "vmgenid,guid=%s", generation);
     }
     return true;

@@ -6,6 +6,8 @@
 /* UEFI firmware (OVMF) in flash memory of its own, and the TPM that it measures into. */
 
 #define OVMF "/usr/share/OVMF/"
+#define AAVMF "/usr/share/AAVMF/"
+#define AAVMF_BYTES (64 << 20)
 
 void
 guest_firmware_files(const GuestSection *section, bool q35, GuestFirmware *firmware)
@@ -14,6 +16,13 @@ guest_firmware_files(const GuestSection *section, bool q35, GuestFirmware *firmw
     bool small = disk != NULL && strcmp(q_property_get(disk, "efitype", "2m"), "2m") == 0;
     bool keys = disk != NULL && q_property_bool(disk, "pre-enrolled-keys", false);
 
+    if (guest_is_arm(section)) {
+        *firmware =
+            (GuestFirmware){ .code = AAVMF "AAVMF_CODE.fd",
+                             .vars = keys ? AAVMF "AAVMF_VARS.ms.fd" : AAVMF "AAVMF_VARS.fd",
+                             .vars_bytes = AAVMF_BYTES };
+        return;
+    }
     /* Secure boot guards its variables by system management mode, which only q35 has. */
     firmware->secure = !small && q35;
     firmware->code = small              ? OVMF "OVMF_CODE.fd"
@@ -126,7 +135,8 @@ add_tpm(QemuBuild *build, GError **error)
     qemu_add(build, "-chardev", "socket,id=tpmchar,path=%s/%u.swtpm", build->host->run_dir,
              build->vmid);
     qemu_add(build, "-tpmdev", "emulator,id=tpmdev,chardev=tpmchar");
-    qemu_add(build, "-device", "tpm-tis,tpmdev=tpmdev");
+    qemu_add(build, "-device", "%s,tpmdev=tpmdev",
+             build->machine.arm ? "tpm-tis-device" : "tpm-tis");
     build->command->tpm_state = g_strdup(state->path);
     build->command->tpm_old = strcmp(q_property_get(tpm, "version", "v1.2"), "v1.2") == 0;
     return true;
@@ -135,6 +145,7 @@ add_tpm(QemuBuild *build, GError **error)
 bool
 qemu_add_firmware(QemuBuild *build, GError **error)
 {
-    return (g_strcmp0(guest_get(build->section, "bios"), "ovmf") != 0 || add_ovmf(build, error))
-           && add_tpm(build, error);
+    bool uefi = build->machine.arm || g_strcmp0(guest_get(build->section, "bios"), "ovmf") == 0;
+
+    return (!uefi || add_ovmf(build, error)) && add_tpm(build, error);
 }

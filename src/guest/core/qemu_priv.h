@@ -26,6 +26,10 @@ char *qemu_comma(const char *text); /* commas doubled, as QEMU's options want th
 
 bool qemu_has_folders(const QemuBuild *build); /* their servers read the guest's memory */
 
+bool qemu_arm_check(const QemuBuild *build, GError **error);
+char *qemu_arm_cpu(const QemuBuild *build, GError **error); /* the value of -cpu */
+void qemu_arm_board(QemuBuild *build);
+
 bool qemu_add_cpu(QemuBuild *build, GError **error);
 bool qemu_add_memory(QemuBuild *build, GError **error);
 bool qemu_add_display(QemuBuild *build, GError **error);

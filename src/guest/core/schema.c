@@ -24,7 +24,7 @@ const GuestKey guest_keys[] = {
     { "agent",         0, GUEST_PROPERTIES, guest_agent_rows,    GUEST_APPLY_PENDING,  true,  "VM.Config.Options", .doc = "Guest agent." },
     { "allow-ksm",     0, GUEST_BOOL,       NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.Memory", .standard = "1", .doc = "Pages may be merged with those of other guests." },
     { "amd-sev",       0, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  false, ROOT_ONLY, .doc = "Confidential guest (AMD)." },
-    { "arch",          0, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  false, ROOT_ONLY, .words = "x86_64 aarch64", .doc = "Architecture." },
+    { "arch",          0, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  true,  ROOT_ONLY, .words = "x86_64 aarch64", .doc = "Architecture; aarch64 is emulated." },
     { "args",          0, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  true,  ROOT_ONLY, .doc = "Further arguments of QEMU, split as a shell does." },
     { "audio",         1, GUEST_PROPERTIES, guest_audio_rows,    GUEST_APPLY_PENDING,  true, "VM.Config.HWType", .doc = "Sound card." },
     { "autostart",     0, GUEST_BOOL,       NULL,                GUEST_APPLY_NOW,      false, "VM.Config.Options", .standard = "0", .doc = "Ignored." },

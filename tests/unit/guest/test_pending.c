@@ -54,8 +54,8 @@ test_running(void)
     world_end(&w, "cores: 2\n\n[PENDING]\ncores: 3\n", NULL);
 
     w = world("scsi0: " DISK ",size=4G\n", true); /* jobs read it, QEMU does not */
-    guest_change_set(w.config, "scsi0", DISK ",size=4G,backup=0", &w.change);
-    world_end(&w, "scsi0: " DISK ",size=4G,backup=0\n", NULL);
+    guest_change_set(w.config, "scsi0", DISK ",size=4G,backup=0,werror=report", &w.change);
+    world_end(&w, "scsi0: " DISK ",size=4G,backup=0,werror=report\n", NULL);
 
     w = world("scsi0: " DISK ",size=4G\n", true);
     guest_change_set(w.config, "scsi0", DISK ",size=4G,iothread=1", &w.change);
