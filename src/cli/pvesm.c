@@ -184,12 +184,22 @@ read_keyring(JsonObject *raw, GError **error)
     return true;
 }
 
+/* The command follows its task to the end in any case, and shows what that says. */
+static bool
+drop_delay(JsonObject *raw, GError **error)
+{
+    if (q_matches("[1-9]|[12][0-9]|30", q_json_string(raw, "delay", ""))) {
+        json_object_remove_member(raw, "delay");
+    }
+    return true;
+}
+
 /* clang-format off */
 static const CliCommand commands[] = {
     { "status", &api_storage_status,  CLI_WORDS(NULL),                                  CLI_ON_THIS_NODE, .show = show_status },
     { "list",   &api_storage_content, CLI_WORDS("storage"),                             CLI_ON_THIS_NODE, .show = show_volumes },
     { "alloc",  &api_storage_alloc,   CLI_WORDS("storage", "vmid", "filename", "size"), CLI_ON_THIS_NODE, .show = show_created },
-    { "free",   &api_storage_free,    CLI_WORDS("volume"),                              CLI_ON_THIS_NODE },
+    { "free",   &api_storage_free,    CLI_WORDS("volume"),                              CLI_ON_THIS_NODE, .prepare = drop_delay },
     { "path",   &api_storage_path,    CLI_WORDS("volume") },
     { "add",    &api_storage_create,  CLI_WORDS("type", "storage"),                     .prepare = read_keyring, .show = cli_show_nothing },
     { "set",    &api_storage_update,  CLI_WORDS("storage"),                             .prepare = read_keyring, .show = cli_show_nothing },
