@@ -8,6 +8,7 @@
 
 #define PCI "/sys/bus/pci/devices/"
 #define USB "/sys/bus/usb/devices/"
+#define HUGE_PAGES "/sys/kernel/mm/hugepages/hugepages-"
 #define ID_BYTES 64
 
 /* ------------------------------------------------------------------ mappings */
@@ -249,6 +250,68 @@ check_usb(const char *key, const QPropertyString *usb, const GuestMapped *mapped
     }
     g_autofree char *id = read_id(folder, "idVendor", "idProduct");
     return by_id || check_id(key, mapped, id, error);
+}
+
+/* ------------------------------------------------------------------ huge pages */
+
+static int64_t
+read_pages(const char *pool, const char *name)
+{
+    g_autofree char *path = g_build_filename(pool, name, NULL);
+    g_autofree char *text = q_file_read(path, ID_BYTES, NULL, NULL);
+
+    return text != NULL ? g_ascii_strtoll(text, NULL, 10) : 0;
+}
+
+static bool
+write_pages(const char *pool, const char *name, int64_t pages, GError **error)
+{
+    g_autofree char *path = g_build_filename(pool, name, NULL);
+    g_autofree char *text = g_strdup_printf("%" G_GINT64_FORMAT, pages);
+
+    return write_sys(path, text, error) || q_prefix_error(error, "hugepages: ");
+}
+
+static int64_t
+missing_pages(const char *pool, int64_t wanted)
+{
+    return wanted - read_pages(pool, "free_hugepages") + read_pages(pool, "resv_hugepages");
+}
+
+bool
+guest_huge_pages_ready(const GuestSection *section, int64_t mib, GError **error)
+{
+    const char *kind = guest_get(section, "hugepages");
+    int page_mib = g_strcmp0(kind, "1024") == 0 ? 1024 : 2;
+    int64_t wanted = (mib + page_mib - 1) / page_mib;
+    g_autofree char *pool = g_strdup_printf(HUGE_PAGES "%dkB", page_mib * 1024);
+    int64_t missing = kind != NULL ? missing_pages(pool, wanted) : 0;
+
+    if (missing <= 0) {
+        return true;
+    }
+    if (access(pool, F_OK) < 0) {
+        return q_set_error(error, Q_ERROR_UNSUPPORTED,
+                           "hugepages: this node has no pages of %d MiB", page_mib);
+    }
+    if (page_mib == 2 && !guest_get_bool(section, "keephugepages", false)) {
+        int64_t limit = read_pages(pool, "surplus_hugepages") + missing;
+
+        return limit <= read_pages(pool, "nr_overcommit_hugepages")
+               || write_pages(pool, "nr_overcommit_hugepages", limit, error);
+    }
+    int64_t before = read_pages(pool, "nr_hugepages");
+    if (!write_pages(pool, "nr_hugepages", before + missing, error)) {
+        return false;
+    }
+    if (missing_pages(pool, wanted) > 0) {
+        write_pages(pool, "nr_hugepages", before, NULL);
+        return q_set_error(error, Q_ERROR_UNSUPPORTED,
+                           "hugepages: this node cannot set %" G_GINT64_FORMAT
+                           " more of %d MiB aside: reserve them on its kernel line",
+                           missing, page_mib);
+    }
+    return true;
 }
 
 /* ------------------------------------------------------------------ all of them */

@@ -13,6 +13,17 @@ GHashTable *guest_devices_mapped(CfsClient *cfs, const GuestSection *section, co
 bool guest_devices_ready(CfsClient *cfs, const GuestSection *section, const char *only,
                          GError **error);
 
+/**
+ * guest_huge_pages_ready:
+ *
+ * Sees to it that QEMU can have @mib more in the huge pages that @section wants, if it wants any.
+ * Those of 2 MiB the kernel makes on demand and takes back by itself, unless `keephugepages` is
+ * set; those of 1 GiB it cannot, so they stay.
+ *
+ * Errors: Q_ERROR_UNSUPPORTED: the kernel has none, or not so many
+ */
+bool guest_huge_pages_ready(const GuestSection *section, int64_t mib, GError **error);
+
 /** guest_devices_pci: (transfer full): what "all functions" of a PCI device are here, for each that
  *  @section or @mapped names without one: "01:00" -> "0000:01:00.0;0000:01:00.1" */
 GHashTable *guest_devices_pci(const GuestSection *section, GHashTable *mapped);

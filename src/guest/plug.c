@@ -408,7 +408,10 @@ plug_key(Plug *plug, const char *key, GError **error)
     if (q_is_word_of("cpulimit cpuunits", key)) {
         guest_share_cpu(plug->call, guest_config_main(wanted));
     }
+    int64_t more_mib =
+        guest_config_memory_mib(guest_config_main(wanted)) - guest_config_memory_mib(main);
     return guest_devices_ready(plug->call->cfs, guest_config_main(wanted), key, error)
+           && guest_huge_pages_ready(main, more_mib, error)
            && carry_out(plug, before.command, after.command, steps, error)
            && (strcmp(key, "balloon") != 0 || set_balloon(plug, guest_config_main(wanted), error));
 }

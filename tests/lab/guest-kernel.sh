@@ -1,35 +1,36 @@
 #!/bin/bash
-# What needs more of a kernel than a test machine may have: LVM (device-mapper) and VLANs. So the node under test is
+# What needs more of a kernel than a test machine may have: LVM, VLANs, huge pages. So the node under test is
 # a guest with Debian's kernel, which has this machine's files as its root, and is a node without a cluster.
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/shell-guest.sh"
 command -v lvm > /dev/null || lab_skip "there is no lvm: tools/deps lvm"
 lab_up 1
 
-node() { inside 100 "PATH=$QUORATE_BUILD:/usr/sbin:/usr/bin /bin/chroot /root /bin/bash -ec '$1'"; }
+node() { inside 100 "PATH=$QUORATE_BUILD:/usr/sbin:/usr/bin /bin/chroot /new /bin/bash -ec '$1'"; }
 does() { local said; said=$(node "$1") || { sed 's/^/# /' <<< "$said"; return 1; }; }
 
 on node1 sh -c 'mkdir /run/root && mount --bind / /run/root && mount -o remount,bind,ro /run/root'
 map_folder root /run/root node1
 shell_guest 100 "virtio_blk overlay crc32c_generic libcrc32c dm-mod dm-bufio dm-bio-prison dm-persistent-data dm-thin-pool \
     llc stp bridge garp mrp 8021q tun veth" --memory 1024 --virtiofs1 root,cache=always --virtio0 local:1,cache=unsafe > /dev/null &&
-    inside 100 'set -e; mkdir -p /lower /upper /root; mount -o ro -t virtiofs root /lower; mount -t tmpfs tmpfs /upper
-        mkdir /upper/files /upper/work; mount -t overlay -o lowerdir=/lower,upperdir=/upper/files,workdir=/upper/work root /root
-        for d in dev proc sys; do mount --bind /$d /root/$d; done; mount -t tmpfs tmpfs /root/run; mount -t cgroup2 none /root/sys/fs/cgroup
-        mkdir -p /root/run/lock /root/etc/pve /root/var/lib/pve-cluster /root/var/lib/vz /root/var/log/quorate /root/var/log/pve/tasks
-        hostname inner; echo "10.0.0.1 inner" >> /root/etc/hosts; ip link set lo up
+    inside 100 'set -e; mkdir -p /lower /upper /new; mount -o ro -t virtiofs root /lower; mount -t tmpfs tmpfs /upper
+        mkdir /upper/files /upper/work; mount -t overlay -o lowerdir=/lower,upperdir=/upper/files,workdir=/upper/work root /new
+        for d in dev proc sys; do mount --bind /$d /new/$d; done; mount -t tmpfs tmpfs /new/run; mount -t cgroup2 none /new/sys/fs/cgroup
+        mkdir -p /new/run/lock /new/etc/pve /new/var/lib/pve-cluster /new/var/lib/vz /new/var/log/quorate /new/var/log/pve/tasks
+        hostname inner; echo "10.0.0.1 inner" >> /new/etc/hosts; ip link set lo up
+        ln -s /proc/self/fd /dev/fd; ln -s fd/0 /dev/stdin
         echo "activation { udev_sync=0 udev_rules=0 monitoring=0 } backup { backup=0 archive=0 }
-            devices { obtain_device_list_from_udev=0 } global { thin_check_executable=\"\" }" > /root/etc/lvm/lvm.conf' &&
-    does 'quorate-cfsd > /var/log/quorate/cfsd.log 2>&1; pvesm status'
+            devices { obtain_device_list_from_udev=0 } global { thin_check_executable=\"\" }" > /new/etc/lvm/lvm.conf' &&
+    does 'quorate-cfsd > /var/log/quorate/cfsd.log 2>&1'
 ok "a node with a kernel of its own" || exit
 
 # --- LVM ------------------------------------------------------------------------------------------
 key_echo "$(shell_folder 100)/boot.raw"
-inside 100 'cp /mnt/boot.raw /root/run/'
+inside 100 'cp /mnt/boot.raw /new/run/'
 does 'vgcreate vg /dev/vda && lvcreate -L 128M -T vg/data
     pvesm add lvm thick --vgname vg --shared 1; pvesm add lvmthin thin --vgname vg --thinpool data'
 ok "a volume group and a thin pool are storages"
-is "$(node 'pvesm status')" "*thick*lvm*active*1044480*thin*lvmthin*active*131072*" "with their sizes"
+soon 60 "*thick*lvm* active*1044480*thin*lvmthin* active*131072*" "with their sizes" node 'pvesm status'
 is "$(node 'pvesm scan lvm; pvesm scan lvmthin vg')" $'vg\ndata' "they can be found"
 
 boots() { # VMID
@@ -67,3 +68,10 @@ same "$(node 'ls /sys/class/net/plainv7/brif' | xargs)" "eth7.7 tap210i2" "anoth
 does 'qm set 210 --net0 $(qm config 210 | sed -n "s/^net0: \(.*\)tag=5/\1tag=9/p")'
 same "$(vlans tap210i0)" "9u"          "a card changes its VLAN while the guest runs"
 does 'qm stop 210; ! ls /sys/class/net | grep tap'; ok "no port stays"
+
+# --- huge pages, which a test must not take from the machine itself ----------------------------------
+pages=/sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages
+does 'qm create 220 --memory 16 --vga none --freeze 1 --numa 1 --hugepages 2; qm start 220'
+same "$(node "cat $pages; qm stop 220; cat $pages" | xargs)" "8 0" "huge pages come and go with a guest"
+does 'qm set 220 --keephugepages 1; qm start 220; qm stop 220'
+same "$(node "cat $pages")" 8 "or are kept"

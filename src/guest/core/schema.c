@@ -53,7 +53,7 @@ const GuestKey guest_keys[] = {
     { "intel-tdx",     0, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  false, ROOT_ONLY, .doc = "Confidential guest (Intel)." },
     { "ipconfig",     32, GUEST_PROPERTIES, guest_ipconfig_rows, GUEST_APPLY_NOW,      true, "VM.Config.Cloudinit|VM.Config.Network", .doc = "Cloud-init: address." },
     { "ivshmem",       0, GUEST_PROPERTIES, guest_ivshmem_rows,  GUEST_APPLY_PENDING,  true, ROOT_ONLY, .doc = "Memory shared between guests." },
-    { "keephugepages", 0, GUEST_BOOL,       NULL,                GUEST_APPLY_PENDING,  false, ROOT_ONLY, .standard = "0", .doc = "Keep huge pages after stop." },
+    { "keephugepages", 0, GUEST_BOOL,       NULL,                GUEST_APPLY_PENDING,  true,  ROOT_ONLY, .standard = "0", .doc = "Keep huge pages after stop." },
     { "keyboard",      0, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.Options", .words = KEYMAPS, .doc = "Keyboard of VNC." },
     { "kvm",           0, GUEST_BOOL,       NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.HWType", .standard = "1", .doc = "Hardware virtualization; 0: emulation." },
     { "localtime",     0, GUEST_BOOL,       NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.Options", .doc = "The clock shows local time." },
