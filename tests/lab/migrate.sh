@@ -171,6 +171,7 @@ caught_up node2
 is "$(on node2 qm listsnapshot 101)" "*first*"                      "stopped, it moves with its snapshot"
 is "$(on node2 qemu-img snapshot -l "$image")" "*first*mine*"       "and with one that only the image knows"
 is "$(on node2 qemu-img check "$image" 2>&1)" "*No errors*"         "whose image is whole"
+on node2 qemu-img snapshot -d mine "$image"
 ! on node1 sh -c 'find /var/lib/vz/images/101 -type f 2> /dev/null' | grep -q .; ok "nothing of it stays behind"
 on node2 qm start 101 > /dev/null
 is "$(guest_read 101)" "two"                                        "it has there what it had"
