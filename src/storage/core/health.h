@@ -20,8 +20,9 @@ typedef enum {
     STORAGE_PROBE_BROKEN, /* certainly not usable as it is */
 } StorageProbe;
 
-/* A server that dies right after a good probe is lost within one interval and two limits: 9 s. */
-#define STORAGE_PROBE_EVERY_MS 4000
+/* A server that dies right after a good probe is lost within one interval and two limits: 8 s. The
+ * rest of the 10 s is for timers that are late, and for the news to reach the manager. */
+#define STORAGE_PROBE_EVERY_MS 3000
 #define STORAGE_PROBE_SLOW_MS 2000
 #define STORAGE_PROBE_LIMIT_MS 2500
 
