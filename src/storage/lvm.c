@@ -226,12 +226,16 @@ lvm_reserve(const QSection *section, uint32_t vmid, const char *wanted, const ch
     if (name == NULL) {
         return NULL;
     }
-    bool ok = is_thin(section)
-                  ? storage_command(NULL, error, "lvcreate", "-aly", "-V", size, "--name", name,
-                                    "--thinpool", pool, "--setautoactivation", "n", NULL)
-                  : storage_command(NULL, error, "lvcreate", "-aly", "-Wy", "--yes", "--size", size,
-                                    "--name", name, "--addtag", tag, "--setautoactivation", "n",
-                                    group, NULL);
+    bool ok = is_thin(section) ? storage_command(NULL, error, "lvcreate", "-aly", "-V", size,
+                                                 "--name", name, "--thinpool", pool, NULL)
+                               : storage_command(NULL, error, "lvcreate", "-aly", "-Wy", "--yes",
+                                                 "--size", size, "--name", name, "--addtag", tag,
+                                                 "--setautoactivation", "n", group, NULL);
+    /* lvcreate refuses that for thin ones. A pool is one node's: active early, they do no harm. */
+    if (ok && is_thin(section)) {
+        g_autofree char *volume = lv(section, name);
+        storage_command(NULL, NULL, "lvchange", "--setautoactivation", "n", volume, NULL);
+    }
     return ok ? g_steal_pointer(&name) : NULL;
 }
 

@@ -221,8 +221,12 @@ q_run_ok(const char *const *argv, const QRunOptions *options, char **out, GError
         return false;
     }
     if (status != 0) {
-        char *last = g_strrstr(g_strchomp(err), "\n");
+        char *hint = strstr(err, "\n  Run `"); /* LVM's tools end so, behind their reason */
 
+        if (hint != NULL) {
+            *hint = '\0';
+        }
+        char *last = g_strrstr(g_strchomp(err), "\n");
         const char *why = last != NULL ? last + 1 : err;
         return q_set_error(error, Q_ERROR_IO, "'%s' failed with status %d%s%s", argv[0], status,
                            *why != '\0' ? ": " : "", why);
