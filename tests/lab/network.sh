@@ -6,6 +6,8 @@ if [ -z "${IFUPDOWN2:-}" ]; then
     command -v ifreload > /dev/null || lab_skip "there is no ifupdown2"
 fi
 lab_up 2
+# It keeps notes in folders that are the machine's, of which a host cannot write the first.
+on node1 sh -c 'for folder in /etc/iproute2/rt_tables.d /var/tmp; do [ ! -d $folder ] || mount -t tmpfs none $folder; done'
 if [ -n "${IFUPDOWN2:-}" ]; then # for this host alone
     chmod +x "$IFUPDOWN2/usr/share/ifupdown2/__main__.py"
     on node1 sh -c 'mount -t tmpfs none /usr/local/sbin && mkdir -p /run/network && cp -r "$1"/etc/network/ifupdown2 /etc/network/ &&
