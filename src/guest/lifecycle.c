@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "guest/agent.h"
+#include "guest/changes.h"
 #include "guest/core/pending.h"
 #include "guest/core/qemu_args.h"
 #include "guest/disks.h"
@@ -19,6 +20,7 @@
 #define BOOT_S 120 /* younger than that, a guest may not listen yet */
 #define PRESS_AGAIN_MS 5000
 #define QUIT_MS 5000
+#define ENDING_MS 2000 /* from the end of its monitors to that of the process */
 #define TERM_MS 10000
 #define POLL_MS 200
 #define AGENT_MS 3000
@@ -180,11 +182,15 @@ end_process(const GuestCall *call, const GuestProcess *process, int timeout_s)
     g_autoptr(GError) error = NULL;
     g_autoptr(Qmp) qmp = qmp_connect(call->vmid, QUIT_MS, &error);
 
+    if (qmp != NULL && guest_changes_are_wanted(call->vmid)) {
+        guest_still_begin(call); /* should we die before it ends */
+        guest_changes_keep(qmp, call->vmid, process, timeout_s * 1000);
+    }
     if (qmp != NULL && qmp_do(qmp, "quit", NULL, QUIT_MS, &error)
         && guest_process_wait(process, timeout_s * 1000)) {
         return;
     }
-    if (guest_process_wait(process, 0)) {
+    if (guest_process_wait(process, error != NULL ? ENDING_MS : 0)) {
         return; /* it had ended before it could answer */
     }
     guest_say(call, "VM quit failed (%s) - terminating now with SIGTERM",
@@ -215,6 +221,7 @@ stop_run(const GuestCall *call, const GuestProcess *only, GError **error)
     if (running) {
         guest_hook(call, "pre-stop", NULL);
         end_process(call, &process, call->timeout_s > 0 ? call->timeout_s : STOP_S);
+        guest_still_end(call);
     }
     if (!guest_finish(call, error)) {
         return false;

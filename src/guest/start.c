@@ -2,6 +2,7 @@
 #include <signal.h>
 #include <string.h>
 #include <sys/stat.h>
+#include "guest/changes.h"
 #include "guest/cloudinit.h"
 #include "guest/core/pending.h"
 #include "guest/core/snapshot.h"
@@ -367,6 +368,7 @@ let_run(const Start *start, GError **error)
     if (qmp == NULL || (start->state != NULL && !load_state(start, qmp, error))) {
         return false;
     }
+    guest_changes_go_on(qmp, start->call->vmid);
     guest_watch_memory(qmp);
     return guest_set_links(qmp, start->build.command, error) && set_balloon(qmp, start, error)
            && (frozen || qmp_do(qmp, "cont", NULL, QMP_COMMAND_MS, error));

@@ -1,4 +1,5 @@
 #include <string.h>
+#include "guest/changes.h"
 #include "guest/disks.h"
 #include "guest/state.h"
 #include "guest/unfinished.h"
@@ -107,6 +108,10 @@ end(const GuestCall *call, GError **error)
     GuestProcess process;
     g_autoptr(Qmp) qmp = qmp_connect(call->vmid, QMP_CONNECT_MS, NULL);
 
+    if (qmp != NULL && guest_changes_are_wanted(call->vmid)
+        && guest_process(call->vmid, &process)) {
+        guest_changes_keep(qmp, call->vmid, &process, SUSPEND_QUIT_MS);
+    }
     if (qmp != NULL) {
         qmp_do(qmp, "quit", NULL, SUSPEND_QUIT_MS, NULL);
     }

@@ -2,16 +2,19 @@
 #include <dirent.h>
 #include <errno.h>
 #include <glib-unix.h>
+#include <signal.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/un.h>
 #include <unistd.h>
 #include "base/json.h"
+#include "guest/changes.h"
 #include "guest/process.h"
 #include "guest/qmp.h"
 #include "sys/file.h"
 #include "sys/paths.h"
+#include "sys/process.h"
 
 #define SCAN_S 1
 #define QUIT_S 60 /* from the guest's power-off until its QEMU is killed */
@@ -24,6 +27,7 @@ typedef struct {
     int pid_fd, socket;
     guint pid_source, socket_source, kill_source;
     GString *input;
+    bool keeps;       /* a thread keeps its records of changes, and then ends it */
     const char *halt; /* static: why it stands still; NULL: it does not */
 } Watched;
 
@@ -87,6 +91,47 @@ say(Watched *guest, const char *command)
     (void)!send(guest->socket, line, strlen(line), MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
+typedef struct {
+    uint32_t vmid;
+    GuestProcess process;
+} Ending;
+
+static gpointer
+keep_and_quit(gpointer data)
+{
+    g_autofree Ending *ending = data;
+    const GuestProcess *process = &ending->process;
+    g_autoptr(Qmp) qmp = qmp_connect(ending->vmid, QMP_CONNECT_MS, NULL);
+    /* Else the monitor is that of the next start. */
+    bool heard = qmp != NULL && q_process_alive(process->pid, process->start_ticks);
+
+    if (heard) {
+        guest_changes_keep(qmp, ending->vmid, process, QMP_COMMAND_MS);
+    }
+    if (!heard || !qmp_do(qmp, "quit", NULL, QMP_COMMAND_MS, NULL)) {
+        guest_process_signal(process, SIGTERM);
+    }
+    return NULL;
+}
+
+/* @by_itself: else somebody has told it to end, and has seen to all */
+static void
+end_guest(Watched *guest, bool by_itself)
+{
+    if (guest->kill_source == 0) {
+        guest->kill_source = g_timeout_add_seconds(QUIT_S, kill_now, guest);
+        tell(guest, GUEST_WATCH_SHUTDOWN);
+        guest->keeps = by_itself && guest_changes_are_wanted(guest->vmid);
+        if (guest->keeps) {
+            Ending ending = { guest->vmid, guest->process };
+            g_thread_unref(g_thread_new("quit", keep_and_quit, g_memdup2(&ending, sizeof ending)));
+        }
+    }
+    if (!guest->keeps) {
+        say(guest, "quit");
+    }
+}
+
 static void
 take_status(Watched *guest, const char *status)
 {
@@ -117,11 +162,8 @@ handle_event(Watched *guest, JsonObject *message)
     JsonObject *answer = q_json_object(message, "return");
     const char *status = answer != NULL ? q_json_string(answer, "status", NULL) : NULL;
     if (g_strcmp0(name, "SHUTDOWN") == 0 || g_strcmp0(status, "shutdown") == 0) {
-        if (guest->kill_source == 0) {
-            guest->kill_source = g_timeout_add_seconds(QUIT_S, kill_now, guest);
-            tell(guest, GUEST_WATCH_SHUTDOWN);
-        }
-        say(guest, "quit");
+        JsonObject *data = q_json_object(message, "data");
+        end_guest(guest, data == NULL || q_json_bool(data, "guest", true));
     } else if (status != NULL) {
         take_status(guest, status);
     } else if (name != NULL && g_strv_contains(changes, name)) {

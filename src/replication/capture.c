@@ -2,6 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "base/json.h"
+#include "guest/changes.h"
 #include "guest/copy.h"
 #include "guest/lifecycle.h"
 #include "replication/live.h"
@@ -12,6 +13,8 @@
 
 #define RUN_DIR Q_RUN_DIR "/replication"
 #define SENT "replica-sent" /* a bitmap: what goes in this run */
+
+G_STATIC_ASSERT((int)GUEST_CHANGES_BLOCK_BYTES == (int)REPLICATION_BLOCK_BYTES);
 
 enum { FREEZE_MS = 10000, LOOK_MS = 300 };
 
@@ -172,7 +175,7 @@ static void
 drop_stale_bitmaps(Qmp *qmp, const LiveDisk *disk, const char *job, const char *keep,
                    const char *other)
 {
-    g_autofree char *prefix = g_strdup_printf("r-%s-", job);
+    g_autofree char *prefix = live_bitmap_name(job, "");
 
     for (guint i = 0; i < disk->bitmaps->len; i++) {
         const char *name = disk->bitmaps->pdata[i];
@@ -319,7 +322,7 @@ take_marks(ReplicationCapture *capture)
     for (guint i = 0; i < capture->ask.volumes->len; i++) {
         bool live = live_disk_of(capture, capture->ask.volumes->pdata[i]) != NULL;
         g_ptr_array_add(capture->marks,
-                        live ? NULL : replication_image_mark(capture->ask.paths->pdata[i]));
+                        live ? NULL : guest_changes_mark(capture->ask.paths->pdata[i]));
     }
 }
 
@@ -354,7 +357,7 @@ check_untouched(const ReplicationCapture *capture, bool by_point, GError **error
         if (is_by_point(capture, capture->ask.volumes->pdata[i]) != by_point) {
             continue;
         }
-        g_autofree char *now = replication_image_mark(capture->ask.paths->pdata[i]);
+        g_autofree char *now = guest_changes_mark(capture->ask.paths->pdata[i]);
         if (capture->marks->pdata[i] != NULL && g_strcmp0(capture->marks->pdata[i], now) != 0) {
             return q_set_error(error, Q_ERROR_CONFLICT,
                                "volume '%s' was written to while it was copied; the next run "
@@ -431,9 +434,37 @@ replication_capture(const ReplicationAsk *ask, GError **error)
     return capture;
 }
 
+/* Volume @n, which no QEMU has open. */
+static ReplicationImage *
+open_resting(ReplicationCapture *capture, guint n, bool has_base, ReplicationMethod *method,
+             GError **error)
+{
+    const char *volid = capture->ask.volumes->pdata[n];
+    const char *mark = has_base ? capture->marks->pdata[n] : NULL;
+    g_autofree char *base = base_bitmap(capture), *file = NULL;
+    g_autoptr(GError) unread = NULL;
+    bool as_it_was = mark != NULL && capture->were != NULL
+                     && strcmp(q_json_string(capture->were, volid, ""), mark) == 0;
+    bool known = !as_it_was && mark != NULL && base != NULL
+                 && guest_changes_find(capture->ask.vmid, base, mark, &file);
+
+    *method = as_it_was || known ? REPLICATION_INCREMENT : REPLICATION_COMPARE;
+    if (as_it_was || (known && file == NULL)) {
+        return NULL;
+    }
+    ReplicationImage *image = replication_image_open(capture->ask.paths->pdata[n],
+                                                     capture->ask.formats->pdata[n], false, error);
+    if (image != NULL && known
+        && !replication_image_take_changes(image, file, GUEST_CHANGES_BITMAP, &unread)) {
+        say(capture, "what has changed in '%s' is not known: %s", volid, unread->message);
+        *method = REPLICATION_COMPARE;
+    }
+    return image;
+}
+
 ReplicationImage *
-replication_capture_open(ReplicationCapture *capture, guint n, ReplicationMethod *method,
-                         GError **error)
+replication_capture_open(ReplicationCapture *capture, guint n, bool has_base,
+                         ReplicationMethod *method, GError **error)
 {
     const char *volid = capture->ask.volumes->pdata[n];
     guint place = 0;
@@ -447,15 +478,7 @@ replication_capture_open(ReplicationCapture *capture, guint n, ReplicationMethod
         capture->image = replication_image_connect(capture->socket, disk->drive->id, bitmap, error);
         return capture->image;
     }
-    const char *mark = capture->marks->pdata[n];
-    *method = REPLICATION_COMPARE;
-    if (mark != NULL && capture->were != NULL
-        && strcmp(q_json_string(capture->were, volid, ""), mark) == 0) {
-        *method = REPLICATION_INCREMENT;
-        return NULL; /* as it was */
-    }
-    capture->image = replication_image_open(capture->ask.paths->pdata[n],
-                                            capture->ask.formats->pdata[n], false, error);
+    capture->image = open_resting(capture, n, has_base, method, error);
     return capture->image;
 }
 
@@ -469,6 +492,20 @@ int64_t
 replication_capture_paused_ms(const ReplicationCapture *capture)
 {
     return capture->paused_ms;
+}
+
+void
+replication_capture_count_from(ReplicationCapture *capture)
+{
+    g_autofree char *prefix = live_bitmap_name(capture->ask.job, "");
+    g_autofree char *next = live_bitmap_name(capture->ask.job, capture->ask.generation);
+
+    guest_changes_want(capture->ask.vmid);
+    for (guint i = 0; i < capture->marks->len; i++) {
+        guest_changes_begin(capture->ask.vmid, next, capture->ask.paths->pdata[i],
+                            capture->marks->pdata[i]);
+    }
+    guest_changes_forget(capture->ask.vmid, prefix, next);
 }
 
 void
@@ -537,7 +574,9 @@ replication_capture_forget(uint32_t vmid, StorageSet *set, const GuestSection *c
 {
     g_autoptr(Qmp) qmp = guest_running(vmid) ? qmp_connect(vmid, QMP_CONNECT_MS, NULL) : NULL;
     g_autoptr(GPtrArray) disks = qmp != NULL ? see_disks(set, qmp, config, NULL) : NULL;
+    g_autofree char *prefix = live_bitmap_name(job, "");
 
+    guest_changes_forget(vmid, prefix, NULL);
     for (guint i = 0; disks != NULL && i < disks->len; i++) {
         drop_stale_bitmaps(qmp, disks->pdata[i], job, NULL, NULL);
     }

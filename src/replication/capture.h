@@ -8,8 +8,8 @@
  * All disks of a guest as they were at one instant, while the guest goes on. What it overwrites
  * meanwhile is kept in scratch images beside its own; if there is no room for that, the capture
  * breaks and the guest notices nothing. Which blocks change from then on is recorded in its QEMU,
- * under the name of the generation, so that the next run sends those alone. That record ends with
- * the QEMU; then, and for a stopped guest, the two sides compare.
+ * under the name of the generation, so that the next run sends those alone. That record outlasts
+ * an orderly end of the QEMU (guest/changes.h); without it the two sides compare.
  *
  * Of volumes that go as snapshots the storage keeps the instant. Their changes are recorded all the
  * same: for a guest that moves, and to tell how much is in no copy.
@@ -40,9 +40,10 @@ typedef struct {
 /** replication_capture: the strings and lists of @ask must outlive the capture. */
 ReplicationCapture *replication_capture(const ReplicationAsk *ask, GError **error);
 
-/** replication_capture_open: volume @n as it was. @method: (out): how it has to go if the target
- *  has the base. Returns: (transfer none): NULL without an error: it is as in the base */
-ReplicationImage *replication_capture_open(ReplicationCapture *capture, guint n,
+/** replication_capture_open: volume @n as it was. @has_base: the target has all of it, as it was in
+ *  the base; one that was lost there, or is new, it has not. @method: (out): how it has to go then.
+ *  Returns: (transfer none): NULL without an error: the target has it as it is */
+ReplicationImage *replication_capture_open(ReplicationCapture *capture, guint n, bool has_base,
                                            ReplicationMethod *method, GError **error);
 
 int64_t replication_capture_time_s(const ReplicationCapture *capture);
@@ -55,6 +56,10 @@ bool replication_capture_check(ReplicationCapture *capture, GError **error);
 /** replication_capture_marks: (transfer full) (nullable): what the images of a stopped guest look
  *  like, to tell next time whether anything has changed. */
 char *replication_capture_marks(ReplicationCapture *capture);
+
+/** replication_capture_count_from: the target has all of it: changes are counted from here on also
+ *  when the guest stops and starts. */
+void replication_capture_count_from(ReplicationCapture *capture);
 
 /*
  * What follows looks at the disks of a running guest, whose QEMU then asks their servers. While one

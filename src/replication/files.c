@@ -1,6 +1,7 @@
 #include "replication/files.h"
 #include <string.h>
 #include <unistd.h>
+#include "guest/changes.h"
 #include "guest/file.h"
 #include "sys/clock.h"
 #include "sys/paths.h"
@@ -30,17 +31,23 @@ replication_read_jobs(CfsClient *cfs, GError **error)
     return replication_read_checked(cfs, NULL, error);
 }
 
-bool
-replication_has_jobs(CfsClient *cfs, uint32_t vmid)
+static bool
+has_job(GPtrArray *jobs, uint32_t vmid)
 {
-    g_autoptr(GPtrArray) jobs = replication_read_jobs(cfs, NULL);
-
-    for (guint i = 0; jobs != NULL && i < jobs->len; i++) {
+    for (guint i = 0; i < jobs->len; i++) {
         if (((ReplicationJob *)jobs->pdata[i])->vmid == vmid) {
             return true;
         }
     }
     return false;
+}
+
+bool
+replication_has_jobs(CfsClient *cfs, uint32_t vmid)
+{
+    g_autoptr(GPtrArray) jobs = replication_read_jobs(cfs, NULL);
+
+    return jobs != NULL && has_job(jobs, vmid);
 }
 
 bool
@@ -134,12 +141,25 @@ replication_forget_ended(const char *job)
     }
 }
 
+static void
+forget_changes(GPtrArray *jobs)
+{
+    g_autoptr(GArray) vmids = guest_changes_guests();
+
+    for (guint i = 0; i < vmids->len; i++) {
+        if (!has_job(jobs, g_array_index(vmids, uint32_t, i))) {
+            guest_changes_forget(g_array_index(vmids, uint32_t, i), NULL, NULL);
+        }
+    }
+}
+
 void
 replication_forget_gone(GPtrArray *jobs)
 {
     g_autofree char *of_move = g_strdup_printf("-%d", REPLICATION_MOVING);
     g_autoptr(GDir) dir = g_dir_open(STATE_DIR, 0, NULL);
 
+    forget_changes(jobs);
     for (const char *name; dir != NULL && (name = g_dir_read_name(dir)) != NULL;) {
         g_autofree char *job = g_strdup(name);
 

@@ -24,7 +24,8 @@ struct ReplicationImage {
     struct nbd_handle *nbd;
     char *bitmap; /* "qemu:dirty-bitmap:NAME", or NULL */
     uint64_t size;
-    bool maps; /* tells holes */
+    bool maps;                 /* tells holes */
+    ReplicationImage *changes; /* (nullable): has the bitmap instead */
 };
 
 static bool
@@ -118,6 +119,30 @@ replication_image_open(const char *path, const char *format, bool writable, GErr
     return look(image, error) ? g_steal_pointer(&image) : NULL;
 }
 
+bool
+replication_image_take_changes(ReplicationImage *image, const char *path, const char *bitmap,
+                               GError **error)
+{
+    g_autoptr(ReplicationImage) changes = image_new(bitmap, error);
+    g_autofree char *reading = reading_name(path, "qcow2");
+    const char *argv[] = { "qemu-nbd", "--read-only", "--bitmap", bitmap, reading, NULL };
+
+    if (changes == NULL) {
+        return false;
+    }
+    if (nbd_connect_systemd_socket_activation(changes->nbd, (char **)argv) != 0) {
+        return fail(error, path);
+    }
+    if (!look(changes, error)) {
+        return false;
+    }
+    if (changes->size != image->size) {
+        return q_set_error(error, Q_ERROR_INVALID, "'%s' is of a disk of another size", path);
+    }
+    image->changes = g_steal_pointer(&changes);
+    return true;
+}
+
 void
 replication_image_close(ReplicationImage *image)
 {
@@ -126,6 +151,7 @@ replication_image_close(ReplicationImage *image)
             nbd_shutdown(image->nbd, 0);
             nbd_close(image->nbd); /* and waits for a server of our own */
         }
+        replication_image_close(image->changes);
         g_free(image->bitmap);
         g_free(image);
     }
@@ -221,9 +247,8 @@ on_extents(void *data, const char *context, uint64_t offset, uint32_t *entries, 
     return 0;
 }
 
-bool
-replication_image_map(ReplicationImage *image, uint64_t offset, size_t count, uint8_t *flags,
-                      GError **error)
+static bool
+map_alone(ReplicationImage *image, uint64_t offset, size_t count, uint8_t *flags, GError **error)
 {
     uint64_t end = MIN(image->size, offset + count * (uint64_t)REPLICATION_BLOCK_BYTES);
     Map map = { .image = image, .offset = offset, .count = count, .flags = flags };
@@ -244,6 +269,22 @@ replication_image_map(ReplicationImage *image, uint64_t offset, size_t count, ui
             return q_set_error(error, Q_ERROR_IO, "QEMU does not tell what a disk holds");
         }
         at = next;
+    }
+    return true;
+}
+
+bool
+replication_image_map(ReplicationImage *image, uint64_t offset, size_t count, uint8_t *flags,
+                      GError **error)
+{
+    g_autofree uint8_t *told = image->changes != NULL ? g_malloc(count) : NULL;
+
+    if (!map_alone(image, offset, count, flags, error)
+        || (told != NULL && !map_alone(image->changes, offset, count, told, error))) {
+        return false;
+    }
+    for (size_t i = 0; told != NULL && i < count; i++) {
+        flags[i] = (flags[i] & REPLICATION_HAS_DATA) | (told[i] & REPLICATION_CHANGED);
     }
     return true;
 }

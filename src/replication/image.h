@@ -17,6 +17,11 @@ ReplicationImage *replication_image_connect(const char *socket, const char *name
 ReplicationImage *replication_image_open(const char *path, const char *format, bool writable,
                                          GError **error);
 
+/** replication_image_take_changes: what has changed in @image, which has no bitmap of its own, is
+ *  told by @bitmap of the qcow2 image at @path. */
+bool replication_image_take_changes(ReplicationImage *image, const char *path, const char *bitmap,
+                                    GError **error);
+
 /** replication_image_close: what was written is safe only after replication_image_flush(). */
 void replication_image_close(ReplicationImage *image);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(ReplicationImage, replication_image_close)

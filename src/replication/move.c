@@ -1,5 +1,6 @@
 #include "replication/move.h"
 #include <string.h>
+#include "guest/changes.h"
 #include "guest/core/volumes.h"
 #include "guest/disks.h"
 #include "guest/file.h"
@@ -13,6 +14,8 @@
 #include "replication/volumes.h"
 #include "storage/core/volume_id.h"
 #include "storage/volume.h"
+
+#define NO_RECORD "left" /* a generation with which no record of changes has begun */
 
 enum {
     ROUNDS_MAX = 5,
@@ -341,6 +344,25 @@ replication_move_copy(GuestCopyPhase phase, gpointer data, GError **error)
 
 /* ------------------------------------------------------------------ afterwards */
 
+/* Images that the guest's QEMU did not have open may have been written since they were sent: that
+ * of a TPM is. */
+static bool
+is_as_sent(const ReplicationMove *move, const ReplicationState *state)
+{
+    g_autoptr(JsonObject) marks =
+        state->unchanged != NULL ? q_json_parse_object(state->unchanged, -1, NULL) : NULL;
+    bool same = true;
+
+    for (guint i = 0; marks != NULL && same && i < move->volumes->len; i++) {
+        const char *volid = move->volumes->pdata[i], *sent = q_json_string(marks, volid, NULL);
+        g_autofree char *path = storage_path(move->set, volid, NULL, NULL, NULL, NULL);
+        g_autofree char *mark = path != NULL ? guest_changes_mark(path) : NULL;
+
+        same = sent == NULL || g_strcmp0(sent, mark) == 0;
+    }
+    return same;
+}
+
 /* The disks here are as the guest left them: the first copy for the way back. */
 static void
 keep_as_copy(ReplicationMove *move)
@@ -356,8 +378,10 @@ keep_as_copy(ReplicationMove *move)
     }
     replication_read_state(move->job->id, &state);
     replica_begin(replica, move->job->target, move->volumes);
-    replica_complete(replica, state.seq, state.generation, state.last_sync_s);
+    replica_complete(replica, state.seq, is_as_sent(move, &state) ? state.generation : NO_RECORD,
+                     state.last_sync_s);
     replica_applied(replica);
+    replica_mark(replica, move->set);
     if (!replica_write(replica, &error)) {
         move->run.say(error->message, move->run.data);
     }

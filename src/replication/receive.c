@@ -4,11 +4,13 @@
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>
+#include "guest/changes.h"
 #include "guest/disks.h"
 #include "guest/file.h"
 #include "guest/lifecycle.h"
 #include "replication/diverged.h"
 #include "replication/files.h"
+#include "replication/live.h"
 #include "replication/orphan.h"
 #include "replication/points.h"
 #include "replication/claim.h"
@@ -428,6 +430,28 @@ shed(Receiver *receiver, GError **error)
     return true;
 }
 
+/* If the guest moves here, the node that it leaves has this generation, too: only changes go back.
+ */
+static bool
+count_changes(Receiver *receiver, GError **error)
+{
+    const Replica *replica = receiver->replica;
+    g_autofree char *prefix = live_bitmap_name(receiver->job, "");
+    g_autofree char *name = live_bitmap_name(receiver->job, replica->now.id);
+
+    guest_changes_forget(receiver->vmid, prefix, NULL);
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        const Volume *volume = receiver->volumes->pdata[i];
+        g_autofree char *mark = guest_changes_mark(volume->path);
+
+        if (replica_has(replica, volume->volid)
+            && replica_is_as_left(replica, volume->volid, volume->path)) {
+            guest_changes_begin(receiver->vmid, name, volume->path, mark);
+        }
+    }
+    return true;
+}
+
 /* From here on the new generation is what counts, whatever happens. */
 static bool
 finish(Receiver *receiver, const ReplicationMessage *message, GError **error)
@@ -452,7 +476,9 @@ finish(Receiver *receiver, const ReplicationMessage *message, GError **error)
         return false;
     }
     if (!receive_work_long(receiver, settle, error) || !receive_work_long(receiver, shed, error)
-        || !receive_work_long(receiver, receive_prune, error)) {
+        || !receive_work_long(receiver, receive_prune, error)
+        || (is_expected(receiver) && !replica_is_of_move(receiver->replica)
+            && !receive_work_long(receiver, count_changes, error))) {
         return false;
     }
     if (receiver->aside != NULL && !receiver->aside_is_more

@@ -151,9 +151,6 @@ look_at_answers(Run *run, GError **error)
     for (guint i = 0; i < run->volumes->len; i++) {
         const char *answer = json_array_get_string_element(volumes, i);
 
-        if (strcmp(answer, "known") != 0) {
-            g_clear_pointer(&run->state.unchanged, g_free);
-        }
         /* Who does not know of files would write this one into the disk that it holds. */
         if (goes_as_file(run, run->volumes->pdata[i]) != (strcmp(answer, "file") == 0)) {
             return q_set_error(error, Q_ERROR_UNSUPPORTED,
@@ -297,7 +294,8 @@ send_blocks(Run *run, ReplicationCapture *capture, guint n, GError **error)
     ReplicationMethod method = REPLICATION_COMPARE;
     ReplicationFigures figures = { 0 };
     g_autoptr(GError) failed = NULL;
-    ReplicationImage *image = replication_capture_open(capture, n, &method, &failed);
+    bool has_base = agree_on(run, n, REPLICATION_INCREMENT) == REPLICATION_INCREMENT;
+    ReplicationImage *image = replication_capture_open(capture, n, has_base, &method, &failed);
 
     if (image == NULL) {
         if (failed != NULL) {
@@ -416,6 +414,8 @@ copy(Run *run, GError **error)
     run->marks = replication_capture_marks(capture);
     if (!done) {
         g_clear_pointer(&run->stream, replication_stream_free); /* both sides tidy up at once */
+    } else if (run->job->number != REPLICATION_MOVING) {
+        replication_capture_count_from(capture);
     }
     replication_capture_end(capture, done);
     if (done || !sent) { /* else the target may have either point: the next run hears which */

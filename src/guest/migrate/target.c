@@ -2,6 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "guest/agent.h"
+#include "guest/changes.h"
 #include "guest/cloudinit.h"
 #include "guest/core/volumes.h"
 #include "guest/disks.h"
@@ -482,6 +483,7 @@ let_run(Target *target, GError **error)
     if (call->claim != NULL && !call->claim(call, &left)) {
         migrate_stamp(call, "WARN: %s", left->message);
     }
+    guest_changes_go_on(target->qmp, call->vmid);
     if (target->view.qemu != MIGRATION_QEMU_COMPLETED) {
         migrate_tls_stop(target->qmp, NULL); /* the last moment when QEMU surely answers */
     }
