@@ -1,4 +1,5 @@
 #include "replication/capture.h"
+#include <glib/gstdio.h>
 #include <string.h>
 #include <unistd.h>
 #include "base/json.h"
@@ -9,6 +10,7 @@
 #include "storage/volume.h"
 #include "sys/clock.h"
 #include "sys/file.h"
+#include "sys/log.h"
 #include "sys/paths.h"
 
 #define RUN_DIR Q_RUN_DIR "/replication"
@@ -16,7 +18,13 @@
 
 G_STATIC_ASSERT((int)GUEST_CHANGES_BLOCK_BYTES == (int)REPLICATION_BLOCK_BYTES);
 
-enum { FREEZE_MS = 10000, LOOK_MS = 300 };
+enum {
+    AGENT_MS = 3000,
+    FREEZE_MS = 10000,
+    THAW_AGAIN_MS = 1500, /* less than a run waits for the guest's lock */
+    THAW_FOR_S = 3600,
+    LOOK_MS = 300,
+};
 
 struct ReplicationCapture {
     ReplicationAsk ask;
@@ -29,6 +37,7 @@ struct ReplicationCapture {
     ReplicationImage *image; /* open now */
     int64_t time_s, paused_ms;
     bool running; /* when it was made */
+    bool frozen;
 };
 
 static void
@@ -44,37 +53,102 @@ say(const ReplicationCapture *capture, const char *format, ...)
 
 /* ------------------------------------------------------------------ standing still */
 
-/* Exists while a guest stands still for us, so that whoever finds it afterwards lets it go on. */
+/* Notes that exist while a guest stands still for us, so that whoever finds one afterwards lets it
+ * go on. */
+#define PAUSED "paused"
+#define FROZEN "frozen"
+
 static char *
-pause_path(uint32_t vmid)
+note_path(uint32_t vmid, const char *kind)
 {
-    return g_strdup_printf(RUN_DIR "/%u.paused", vmid);
+    return g_strdup_printf(RUN_DIR "/%u.%s", vmid, kind);
+}
+
+static bool
+is_noted(uint32_t vmid, const char *kind)
+{
+    g_autofree char *note = note_path(vmid, kind);
+
+    return access(note, F_OK) == 0;
+}
+
+/* The note stays until the agent has said that it did: one that is still busy freezing hears
+ * nothing. */
+static bool
+thaw(uint32_t vmid, int wait_ms, GError **error)
+{
+    g_autofree char *note = note_path(vmid, FROZEN);
+    g_autoptr(JsonNode) answer = qmp_agent(vmid, "guest-fsfreeze-thaw", NULL, true, wait_ms, error);
+
+    if (answer != NULL) {
+        unlink(note);
+    }
+    return answer != NULL;
+}
+
+/* An agent that does not answer is not asked to freeze, and nobody else's freeze is ended by us. */
+static bool
+check_may_freeze(uint32_t vmid, GError **error)
+{
+    g_autoptr(JsonNode) status =
+        qmp_agent(vmid, "guest-fsfreeze-status", NULL, true, AGENT_MS, error);
+
+    return status != NULL
+           && ((JSON_NODE_HOLDS_VALUE(status)
+                && g_strcmp0(json_node_get_string(status), "thawed") == 0)
+               || q_set_error(error, Q_ERROR_BUSY, "they have been since before this run"));
 }
 
 static bool
 freeze(const ReplicationCapture *capture)
 {
+    uint32_t vmid = capture->ask.vmid;
+    g_autofree char *note = note_path(vmid, FROZEN);
     g_autoptr(GError) error = NULL;
-
-    if (!capture->ask.freeze) {
-        return false;
-    }
     g_autoptr(JsonNode) answer =
-        qmp_agent(capture->ask.vmid, "guest-fsfreeze-freeze", NULL, true, FREEZE_MS, &error);
+        check_may_freeze(vmid, &error) && q_file_write_atomic(note, "", 0, 0600, &error)
+            ? qmp_agent(vmid, "guest-fsfreeze-freeze", NULL, true, FREEZE_MS, &error)
+            : NULL;
+
     if (answer == NULL) {
-        say(capture, "the guest's file systems are not frozen: %s", error->message);
-        qmp_agent(capture->ask.vmid, "guest-fsfreeze-thaw", NULL, false, FREEZE_MS, NULL);
+        say(capture, "the guest's file systems are not frozen for this copy: %s", error->message);
         return false;
     }
     say(capture, "freeze guest filesystem");
     return true;
 }
 
+/* Also after a freeze that has failed: it may have frozen some of them, or be about to. */
 static void
-thaw(uint32_t vmid)
+end_freeze(const ReplicationCapture *capture)
 {
-    g_autoptr(JsonNode) answer =
-        qmp_agent(vmid, "guest-fsfreeze-thaw", NULL, true, FREEZE_MS, NULL);
+    g_autoptr(GError) error = NULL;
+
+    if (!is_noted(capture->ask.vmid, FROZEN)) {
+        return;
+    }
+    if (thaw(capture->ask.vmid, FREEZE_MS, &error)) {
+        say(capture, "thaw guest filesystem");
+    } else {
+        say(capture, "WARN: the guest's file systems are thawed when its agent answers again: %s",
+            error->message);
+    }
+}
+
+/* For whoever comes later, again and again. A guest may have booted without an agent since. */
+static void
+thaw_late(uint32_t vmid)
+{
+    g_autofree char *note = note_path(vmid, FROZEN);
+    GStatBuf noted;
+
+    if (g_stat(note, &noted) == 0 && !thaw(vmid, THAW_AGAIN_MS, NULL)
+        && q_clock_wall_s() - noted.st_mtime > THAW_FOR_S) {
+        q_warn("guest %u may still be frozen, but its agent does not answer: qm guest cmd %u "
+               "fsfreeze-thaw",
+               vmid, vmid);
+        unlink(note);
+    }
 }
 
 static bool
@@ -145,28 +219,23 @@ hold_all(Qmp *qmp, GPtrArray *disks, GError **error)
 static bool
 hold(ReplicationCapture *capture, Qmp *qmp, GError **error)
 {
-    g_autofree char *mark = pause_path(capture->ask.vmid);
-    bool frozen = capture->ask.freeze;
-    bool pauses = capture->disks->len > 1 && runs(qmp);
-    bool marked = pauses || frozen;
-
-    if (marked && !q_file_write_atomic(mark, "", 0, 0600, error)) {
-        return false;
-    }
-    frozen = freeze(capture);
+    g_autofree char *note = note_path(capture->ask.vmid, PAUSED);
+    bool running = runs(qmp), pauses = running && capture->disks->len > 1;
     int64_t since_ms = q_clock_mono_ms();
-    bool held = (!pauses || qmp_do(qmp, "stop", NULL, QMP_COMMAND_MS, error))
+
+    capture->frozen = running && capture->ask.freeze && freeze(capture);
+    since_ms = capture->frozen ? since_ms : q_clock_mono_ms();
+    bool held = (!pauses
+                 || (q_file_write_atomic(note, "", 0, 0600, error)
+                     && qmp_do(qmp, "stop", NULL, QMP_COMMAND_MS, error)))
                 && hold_all(qmp, capture->served, error) && make_points(capture, error);
     capture->time_s = q_clock_wall_s();
-    bool goes_on = !pauses || qmp_do(qmp, "cont", NULL, QMP_COMMAND_MS, NULL);
-    capture->paused_ms = pauses || frozen ? q_clock_mono_ms() - since_ms : 0;
-    if (frozen) {
-        thaw(capture->ask.vmid);
-        say(capture, "thaw guest filesystem");
+    /* Or the note stays, for replication_capture_tidy(). */
+    if (pauses && qmp_do(qmp, "cont", NULL, QMP_COMMAND_MS, NULL)) {
+        unlink(note);
     }
-    if (marked && goes_on) { /* or the mark stays, for replication_capture_tidy() */
-        unlink(mark);
-    }
+    end_freeze(capture);
+    capture->paused_ms = pauses || capture->frozen ? q_clock_mono_ms() - since_ms : 0;
     return held;
 }
 
@@ -494,6 +563,12 @@ replication_capture_paused_ms(const ReplicationCapture *capture)
     return capture->paused_ms;
 }
 
+bool
+replication_capture_was_frozen(const ReplicationCapture *capture)
+{
+    return capture->frozen;
+}
+
 void
 replication_capture_count_from(ReplicationCapture *capture)
 {
@@ -541,29 +616,32 @@ replication_capture_end(ReplicationCapture *capture, bool complete)
 bool
 replication_capture_is_paused(uint32_t vmid)
 {
-    g_autofree char *mark = pause_path(vmid);
+    return is_noted(vmid, PAUSED);
+}
 
-    return access(mark, F_OK) == 0;
+bool
+replication_capture_holds_up(uint32_t vmid)
+{
+    return is_noted(vmid, PAUSED) || is_noted(vmid, FROZEN);
 }
 
 bool
 replication_capture_tidy(uint32_t vmid, StorageSet *set, const GuestSection *config, GError **error)
 {
-    g_autofree char *mark = pause_path(vmid);
-    bool paused = replication_capture_is_paused(vmid);
+    g_autofree char *paused = note_path(vmid, PAUSED), *frozen = note_path(vmid, FROZEN);
 
     if (!guest_running(vmid)) {
-        unlink(mark);
+        unlink(paused);
+        unlink(frozen);
         return true;
     }
     g_autoptr(Qmp) qmp = qmp_connect(vmid, QMP_CONNECT_MS, error);
-    if (qmp == NULL || (paused && !qmp_do(qmp, "cont", NULL, QMP_COMMAND_MS, error))) {
-        return false; /* the mark stays for the next who tries */
+    if (qmp == NULL
+        || (is_noted(vmid, PAUSED) && !qmp_do(qmp, "cont", NULL, QMP_COMMAND_MS, error))) {
+        return false; /* the note stays for the next who tries */
     }
-    if (paused) {
-        thaw(vmid);
-        unlink(mark);
-    }
+    unlink(paused);
+    thaw_late(vmid);
     g_autoptr(GPtrArray) disks = see_disks(set, qmp, config, error);
     return disks != NULL && (disks->len == 0 || live_release(qmp, disks, true, error));
 }

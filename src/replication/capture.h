@@ -48,6 +48,7 @@ ReplicationImage *replication_capture_open(ReplicationCapture *capture, guint n,
 
 int64_t replication_capture_time_s(const ReplicationCapture *capture);
 int64_t replication_capture_paused_ms(const ReplicationCapture *capture);
+bool replication_capture_was_frozen(const ReplicationCapture *capture); /* by the guest's agent */
 
 /** replication_capture_check: Errors: Q_ERROR_CONFLICT: a stopped guest was started meanwhile, so
  *  what was read is no instant. Before the generation counts. */
@@ -74,13 +75,14 @@ void replication_capture_count_from(ReplicationCapture *capture);
 void replication_capture_end(ReplicationCapture *capture, bool complete);
 
 /** replication_capture_tidy: what a run that was killed has left in the guest's QEMU; lets the
- *  guest run again if it was paused for it. Harmless otherwise. False with @error if the guest's
- *  QEMU does not do it: ask again. */
+ *  guest run again if it was paused or frozen for it. Harmless otherwise. False with @error if the
+ * guest's QEMU does not do it: ask again. */
 bool replication_capture_tidy(uint32_t vmid, StorageSet *set, const GuestSection *config,
                               GError **error);
 
 /** replication_capture_is_paused: a guest was stopped for a capture, whose end is not on record. */
 bool replication_capture_is_paused(uint32_t vmid);
+bool replication_capture_holds_up(uint32_t vmid); /* that, or its file systems may be frozen */
 
 /** replication_capture_forget: the job is gone: nothing is recorded for it any more. */
 void replication_capture_forget(uint32_t vmid, StorageSet *set, const GuestSection *config,

@@ -72,6 +72,7 @@ note_end(ReplicationState *state, gpointer data)
     state->changed_bytes = run->figures.changed_bytes;
     state->sent_bytes = replication_stream_sent(run->stream);
     state->frozen_ms = run->paused_ms;
+    state->quiesced = run->quiesced;
     g_free(state->method);
     state->method = g_strdup(run->method);
     g_free(state->unchanged);
@@ -409,6 +410,7 @@ copy(Run *run, GError **error)
     }
     run->time_s = replication_capture_time_s(capture);
     run->paused_ms = replication_capture_paused_ms(capture);
+    run->quiesced = replication_capture_was_frozen(capture);
     bool sent = run_send_volumes(run, capture, error) && replication_capture_check(capture, error);
     bool done = sent && run_say_finished(run, error) && run_is_finished(run, error);
     run->marks = replication_capture_marks(capture);

@@ -29,6 +29,7 @@ typedef struct {
     char *point;        /* the snapshot that this run makes of them */
     FILE *log;
     bool froze;      /* the guest's agent, if it runs, was asked to */
+    bool quiesced;   /* and did */
     bool uncaptured; /* it has failed for not getting hold of the guest's disks */
     bool in_place;   /* the target writes over what it has: nobody needs it any more */
     bool goes_on;    /* the target has what this run itself has sent: only changes go */

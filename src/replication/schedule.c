@@ -470,21 +470,25 @@ keep_house(ReplicationSchedule *schedule, CfsClient *cfs, GPtrArray *jobs)
 
 /* ------------------------------------------------------------------ the ticks */
 
-/* Whoever stopped a guest for a moment and died has not let it go on. */
+/* Whoever stopped or froze a guest for a moment and died has not let it go on. Also without quorum:
+ * the guest would run then if we had left it alone. */
 static void
-let_go_on(CfsClient *cfs, GArray *here)
+let_go_on(CfsClient *cfs)
 {
-    for (guint i = 0; i < here->len; i++) {
+    g_autoptr(GArray) here = guest_list(cfs, cfs_client_node(cfs), NULL);
+
+    for (guint i = 0; here != NULL && i < here->len; i++) {
         uint32_t vmid = g_array_index(here, uint32_t, i);
         g_autoptr(QFileLock) lock =
-            replication_capture_is_paused(vmid) ? guest_lock_moving(vmid, 0, NULL) : NULL;
+            replication_capture_holds_up(vmid) ? guest_lock_moving(vmid, 0, NULL) : NULL;
         g_autoptr(GuestFile) file = lock != NULL ? guest_file_read(cfs, NULL, vmid, NULL) : NULL;
 
         g_autoptr(StorageSet) set = file != NULL ? storage_set_read(cfs, NULL) : NULL;
 
         if (file != NULL
-            && replication_capture_tidy(vmid, set, guest_config_main(file->config), NULL)) {
-            q_notice("guest %u was stopped for a copy that has died: it goes on", vmid);
+            && replication_capture_tidy(vmid, set, guest_config_main(file->config), NULL)
+            && !replication_capture_holds_up(vmid)) {
+            q_notice("guest %u was left standing still by a copy: it goes on", vmid);
         }
     }
 }
@@ -554,9 +558,11 @@ look_in_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancel
                 add_due_job(look, due->pdata[i]);
             }
         }
-        let_go_on(cfs, here);
         add_left(look);
         tell_jobs(look->schedule, cfs, jobs, &turn);
+    }
+    if (cfs != NULL) {
+        let_go_on(cfs);
     }
     g_task_return_boolean(task, TRUE);
 }

@@ -111,6 +111,7 @@ status_json(CfsClient *cfs, const ReplicationJob *job, bool target_online)
         json_object_set_int_member(row, "sent", (int64_t)state.sent_bytes);
         json_object_set_int_member(row, "changed", (int64_t)state.changed_bytes);
         json_object_set_int_member(row, "frozen", state.frozen_ms);
+        json_object_set_int_member(row, "quiesced", state.quiesced);
     }
     if (running) {
         json_object_set_int_member(row, "pid", state.pid);
@@ -181,6 +182,8 @@ static const ApiParam status_params[] = {
           .doc = "What the guest had changed since the run before." },                             \
         { "frozen", API_INTEGER, .optional = true,                                                 \
           .doc = "The guest stood still for it, in ms." },                                         \
+        { "quiesced", API_BOOLEAN, .optional = true,                                               \
+          .doc = "Its agent had frozen its file systems for it." },                                \
         { "method", API_STRING, .optional = true,                                                  \
           .doc = "increment, compare, full or unchanged." },                                       \
         { "seq", API_INTEGER, .doc = "Number of the newest copy." },                               \

@@ -198,6 +198,7 @@ replication_state_read(const char *text, ReplicationState *state)
     state->sent_bytes = (uint64_t)q_json_int(object, "sent", 0);
     state->changed_bytes = (uint64_t)q_json_int(object, "changed", 0);
     state->frozen_ms = q_json_int(object, "frozen_ms", 0);
+    state->quiesced = q_json_bool(object, "quiesced", false);
     state->method = text_or_null(object, "method");
     state->pid = (int)q_json_int(object, "pid", 0);
     state->pid_ticks = (uint64_t)q_json_int(object, "pid_ticks", 0);
@@ -250,6 +251,7 @@ replication_state_text(const ReplicationState *state)
     json_object_set_int_member(object, "sent", (int64_t)state->sent_bytes);
     json_object_set_int_member(object, "changed", (int64_t)state->changed_bytes);
     json_object_set_int_member(object, "frozen_ms", state->frozen_ms);
+    json_object_set_boolean_member(object, "quiesced", state->quiesced);
     put_text(object, "method", state->method);
     json_object_set_int_member(object, "pid", state->pid);
     json_object_set_int_member(object, "pid_ticks", (int64_t)state->pid_ticks);

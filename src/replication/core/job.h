@@ -52,6 +52,7 @@ typedef struct {
     char *generation;
     uint64_t sent_bytes, changed_bytes; /* of the last good run: on the wire, and what it carried */
     int64_t frozen_ms;                  /* the guest stood still for it */
+    bool quiesced;                      /* its agent had frozen its file systems */
     char *method;                       /* "increment", "compare", "full", "unchanged" */
     int pid;                            /* of the run under way, 0: none */
     uint64_t pid_ticks;
