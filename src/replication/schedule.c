@@ -3,6 +3,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <syslog.h>
+#include "base/text_lines.h"
 #include "guest/file.h"
 #include "guest/lifecycle.h"
 #include "replication/capture.h"
@@ -20,7 +21,7 @@
 
 enum {
     TICK_MS = 1000,
-    RUNS_MAX = 4,    /* at once, one a guest; besides one first copy, which may take hours */
+    WORKERS = 4,     /* runs at once, unless datacenter.cfg says otherwise */
     BACK_LOOKS = 5,  /* until a node that is back has all of its services */
     LEAST_S = 5,     /* between runs of a job, whatever its schedule says */
     ERROR_MAX = 200, /* characters of it that all nodes hear */
@@ -28,31 +29,49 @@ enum {
 };
 
 struct ReplicationSchedule {
-    GHashTable *running; /* jobs, their guests, and FIRST; of the main loop */
-    char *told;          /* the copies as they were said last; of the thread that watches them */
-    char *told_jobs;     /* likewise the jobs; of the other */
-    char *warned;        /* of what is wrong with the file; likewise */
-    GHashTable *away;    /* targets that were away → looks since they are back; of the thread */
-    int64_t house_ms;    /* monotonic: of the last look for what nobody wants any more; likewise */
+    GPtrArray *running; /* ReplicationSlot; of the main loop */
+    GPtrArray *waiting; /* likewise: due at the last look, in order, but there was no room */
+    int workers;        /* likewise */
+    char *told;         /* the copies as they were said last; of the thread that watches them */
+    char *told_jobs;    /* likewise the jobs; of the other */
+    char *warned;       /* of what is wrong with the file; likewise */
+    GHashTable *away;   /* targets that were away → looks since they are back; of the thread */
+    int64_t house_ms;   /* monotonic: of the last look for what nobody wants any more; likewise */
 };
 
 /* What one look has found; made in a thread, since it waits for files and for cfsd. */
 typedef struct {
     ReplicationSchedule *schedule;
-    GHashTable *busy;  /* jobs and guests that run already */
-    GPtrArray *start;  /* char *: jobs */
-    GHashTable *first; /* those whose target has nothing yet */
+    GHashTable *busy; /* guests that have a run */
+    GPtrArray *start; /* ReplicationSlot */
+    int workers;
 } Look;
-
-#define FIRST "first"
 
 static void
 look_free(Look *look)
 {
     g_hash_table_unref(look->busy);
     g_ptr_array_unref(look->start);
-    g_hash_table_unref(look->first);
     g_free(look);
+}
+
+static ReplicationSlot *
+slot_new(const char *job, uint32_t vmid, const char *target, bool first)
+{
+    ReplicationSlot *slot = g_new(ReplicationSlot, 1);
+
+    *slot = (ReplicationSlot){ g_strdup(job), vmid, g_strdup(target), first };
+    return slot;
+}
+
+static void
+slot_free(gpointer data)
+{
+    ReplicationSlot *slot = data;
+
+    g_free(slot->job);
+    g_free(slot->target);
+    g_free(slot);
 }
 
 /* ------------------------------------------------------------------ jobs follow their guests */
@@ -135,11 +154,9 @@ add_due(GHashTable *busy, GArray *due, const ReplicationJob *job, GHashTable *on
         GTimeZone *zone)
 {
     g_auto(ReplicationState) state = { 0 };
-    g_autofree char *guest = g_strdup_printf("%u", job->vmid);
 
     if ((job->disabled && job->remove_job == NULL)
-        || (busy != NULL
-            && (g_hash_table_contains(busy, job->id) || g_hash_table_contains(busy, guest)))) {
+        || (busy != NULL && g_hash_table_contains(busy, GUINT_TO_POINTER(job->vmid)))) {
         return;
     }
     replication_read_state(job->id, &state);
@@ -223,7 +240,7 @@ choose(GPtrArray *jobs, const Turn *turn, GHashTable *busy, GHashTable *online)
 }
 
 GPtrArray *
-replication_due_jobs(CfsClient *cfs, GHashTable *busy, GError **error)
+replication_due_jobs(CfsClient *cfs, GError **error)
 {
     g_autoptr(GPtrArray) jobs = replication_read_jobs(cfs, error);
     g_autoptr(GArray) here = jobs != NULL ? guest_list(cfs, cfs_client_node(cfs), error) : NULL;
@@ -233,7 +250,7 @@ replication_due_jobs(CfsClient *cfs, GHashTable *busy, GError **error)
     }
     Turn turn = { cfs_client_node(cfs), here };
     g_autoptr(GHashTable) online = online_nodes(cfs);
-    g_autoptr(GPtrArray) chosen = choose(jobs, &turn, busy, online);
+    g_autoptr(GPtrArray) chosen = choose(jobs, &turn, NULL, online);
     GPtrArray *due = g_ptr_array_new_with_free_func((GDestroyNotify)replication_job_free);
     for (guint i = 0; i < chosen->len; i++) {
         guint place = 0;
@@ -500,8 +517,10 @@ add_left(Look *look)
     g_autoptr(GArray) left = left_orphans();
 
     for (guint i = 0; i < left->len; i++) {
-        g_ptr_array_add(look->start, g_strdup_printf("%u-%d", g_array_index(left, uint32_t, i),
-                                                     REPLICATION_MOVING));
+        uint32_t vmid = g_array_index(left, uint32_t, i);
+        g_autofree char *job = g_strdup_printf("%u-%d", vmid, REPLICATION_MOVING);
+
+        g_ptr_array_add(look->start, slot_new(job, vmid, NULL, false));
     }
 }
 
@@ -511,10 +530,21 @@ add_due_job(Look *look, const ReplicationJob *job)
     g_auto(ReplicationState) state = { 0 };
 
     replication_read_state(job->id, &state);
-    g_ptr_array_add(look->start, g_strdup(job->id));
-    if (state.last_sync_s == 0 && job->remove_job == NULL) {
-        g_hash_table_add(look->first, g_strdup(job->id));
+    bool first = state.last_sync_s == 0 && job->remove_job == NULL;
+    g_ptr_array_add(look->start, slot_new(job->id, job->vmid, job->target, first));
+}
+
+static int
+read_workers(CfsClient *cfs)
+{
+    g_autofree char *text = cfs_read(cfs, "datacenter.cfg", NULL, NULL, NULL);
+    g_autofree char *given = text != NULL ? q_text_option(text, "max_workers") : NULL;
+    gint64 workers = WORKERS;
+
+    if (given != NULL) {
+        g_ascii_string_to_signed(given, 10, 1, G_MAXINT, &workers, NULL);
     }
+    return (int)workers;
 }
 
 /* Says what is wrong with the file, once for each change of it. */
@@ -559,6 +589,7 @@ look_in_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancel
             }
         }
         add_left(look);
+        look->workers = look->start->len > 0 ? read_workers(cfs) : WORKERS;
         tell_jobs(look->schedule, cfs, jobs, &turn);
     }
     if (cfs != NULL) {
@@ -605,59 +636,54 @@ tell_failure(const char *job)
     g_task_run_in_thread(task, tell_in_thread);
 }
 
+static void start_waiting(ReplicationSchedule *schedule);
+
 static void
 on_run_ended(GObject *source, GAsyncResult *result, gpointer data)
 {
-    char **names = data; /* its keys in the schedule's table */
-    GHashTable *running = g_object_get_data(source, "running");
+    ReplicationSlot *slot = data;
+    ReplicationSchedule *schedule = g_object_get_data(source, "schedule");
 
     g_subprocess_wait_finish(G_SUBPROCESS(source), result, NULL);
     if (!g_subprocess_get_if_exited(G_SUBPROCESS(source))
         || g_subprocess_get_exit_status(G_SUBPROCESS(source)) != 0) {
-        tell_failure(names[0]);
+        tell_failure(slot->job);
     }
-    for (char **name = names; *name != NULL; name++) {
-        g_hash_table_remove(running, *name);
-    }
-    g_strfreev(names);
+    g_ptr_array_remove(schedule->running, slot);
     g_object_unref(source);
-}
-
-/* Several new jobs at once must not make the copies of all other guests old. */
-static bool
-has_room(GHashTable *running, bool first)
-{
-    guint firsts = g_hash_table_contains(running, FIRST) ? 1 : 0;
-    guint others = (g_hash_table_size(running) - 3 * firsts) / 2;
-
-    return first ? firsts == 0 : others < RUNS_MAX;
+    start_waiting(schedule);
 }
 
 static void
-start_run(ReplicationSchedule *schedule, const char *job, bool first)
+start_run(ReplicationSchedule *schedule, ReplicationSlot *slot)
 {
-    g_autofree char *guest = g_strndup(job, strcspn(job, "-"));
     g_autoptr(GError) error = NULL;
-
-    if (g_hash_table_contains(schedule->running, guest) || !has_room(schedule->running, first)) {
-        return;
-    }
     GSubprocess *run =
         g_subprocess_new(G_SUBPROCESS_FLAGS_STDOUT_SILENCE | G_SUBPROCESS_FLAGS_STDERR_SILENCE,
-                         &error, "quorate", "pvesr", "run", job, NULL);
+                         &error, "quorate", "pvesr", "run", slot->job, NULL);
+
     if (run == NULL) {
-        q_warn("job %s: cannot run: %s", job, error->message);
+        q_warn("job %s: cannot run: %s", slot->job, error->message);
+        slot_free(slot);
         return;
     }
-    char **names = g_new0(char *, 4);
-    names[0] = g_strdup(job);
-    names[1] = g_steal_pointer(&guest);
-    names[2] = first ? g_strdup(FIRST) : NULL;
-    for (char **name = names; *name != NULL; name++) {
-        g_hash_table_add(schedule->running, g_strdup(*name));
+    g_ptr_array_add(schedule->running, slot);
+    g_object_set_data(G_OBJECT(run), "schedule", schedule);
+    g_subprocess_wait_async(run, NULL, on_run_ended, slot);
+}
+
+/* Also when a run ends: with a start at each look alone, a target would get two copies a second. */
+static void
+start_waiting(ReplicationSchedule *schedule)
+{
+    for (guint i = 0; i < schedule->waiting->len;) {
+        if (replication_has_room(schedule->running, schedule->waiting->pdata[i],
+                                 schedule->workers)) {
+            start_run(schedule, g_ptr_array_steal_index(schedule->waiting, i));
+        } else {
+            i++;
+        }
     }
-    g_object_set_data(G_OBJECT(run), "running", schedule->running);
-    g_subprocess_wait_async(run, NULL, on_run_ended, names);
 }
 
 static gboolean on_tick(gpointer data);
@@ -668,10 +694,10 @@ on_looked(GObject *source, GAsyncResult *result, gpointer data)
     ReplicationSchedule *schedule = data;
     Look *look = g_task_get_task_data(G_TASK(result));
 
-    for (guint i = 0; i < look->start->len; i++) {
-        const char *job = look->start->pdata[i];
-        start_run(schedule, job, g_hash_table_contains(look->first, job));
-    }
+    g_ptr_array_unref(schedule->waiting);
+    schedule->waiting = g_ptr_array_ref(look->start);
+    schedule->workers = look->workers;
+    start_waiting(schedule);
     g_timeout_add(TICK_MS, on_tick, schedule);
 }
 
@@ -681,16 +707,14 @@ on_tick(gpointer data)
     ReplicationSchedule *schedule = data;
     g_autoptr(GTask) task = g_task_new(NULL, NULL, on_looked, schedule);
     Look *look = g_new0(Look, 1);
-    GHashTableIter iter;
-    gpointer name;
 
+    g_ptr_array_set_size(schedule->waiting, 0); /* the look finds them again, and none twice */
     look->schedule = schedule;
-    look->start = g_ptr_array_new_with_free_func(g_free);
-    look->first = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-    look->busy = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-    g_hash_table_iter_init(&iter, schedule->running);
-    while (g_hash_table_iter_next(&iter, &name, NULL)) {
-        g_hash_table_add(look->busy, g_strdup(name));
+    look->start = g_ptr_array_new_with_free_func(slot_free);
+    look->busy = g_hash_table_new(NULL, NULL);
+    for (guint i = 0; i < schedule->running->len; i++) {
+        const ReplicationSlot *slot = schedule->running->pdata[i];
+        g_hash_table_add(look->busy, GUINT_TO_POINTER(slot->vmid));
     }
     g_task_set_task_data(task, look, (GDestroyNotify)look_free);
     g_task_run_in_thread(task, look_in_thread);
@@ -720,7 +744,8 @@ replication_schedule_new(void)
 {
     ReplicationSchedule *schedule = g_new0(ReplicationSchedule, 1);
 
-    schedule->running = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    schedule->running = g_ptr_array_new_with_free_func(slot_free);
+    schedule->waiting = g_ptr_array_new_with_free_func(slot_free);
     schedule->away = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     schedule->house_ms = q_clock_mono_ms(); /* the first look after a while */
     on_tick(schedule);

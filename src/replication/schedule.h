@@ -12,8 +12,8 @@
 #define REPLICATION_JOBS_KEY "replication"
 
 /** replication_due_jobs: (transfer full) (element-type ReplicationJob): those of this node's guests
- *  that are due now, who waits longest first. @busy: (nullable): jobs and guests that are not. */
-GPtrArray *replication_due_jobs(CfsClient *cfs, GHashTable *busy, GError **error);
+ *  that are due now, who waits longest first. */
+GPtrArray *replication_due_jobs(CfsClient *cfs, GError **error);
 
 typedef struct ReplicationSchedule ReplicationSchedule;
 

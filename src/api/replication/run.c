@@ -79,7 +79,7 @@ run_one(ApiCall *call, CfsClient *cfs, const RunArgs *args, GError **error)
 static bool
 run_due(ApiCall *call, CfsClient *cfs, const RunArgs *args, GError **error)
 {
-    g_autoptr(GPtrArray) due = replication_due_jobs(cfs, NULL, error);
+    g_autoptr(GPtrArray) due = replication_due_jobs(cfs, error);
     guint failed = 0;
 
     for (guint i = 0; due != NULL && i < due->len; i++) {

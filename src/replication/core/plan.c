@@ -1,6 +1,6 @@
 #include "replication/core/plan.h"
 
-enum { SHORT_S = 300, LOSS_LEAST_S = 60, LOSS_RUNS = 3, FREEZE_EACH_S = 60 };
+enum { SHORT_S = 300, LOSS_LEAST_S = 60, LOSS_RUNS = 3, FREEZE_EACH_S = 60, TARGET_RUNS = 2 };
 
 int64_t
 replication_interval_s(const char *schedule, int64_t now_s, GTimeZone *zone)
@@ -71,6 +71,25 @@ replication_due_compare(gconstpointer a, gconstpointer b)
     order = order != 0 ? order : compare(first->next_s, second->next_s);
     order = order != 0 ? order : compare(first->job->vmid, second->job->vmid);
     return order != 0 ? order : compare(first->job->number, second->job->number);
+}
+
+bool
+replication_has_room(const GPtrArray *running, const ReplicationSlot *run, int workers)
+{
+    int alike = 0, to_target = 0;
+
+    for (guint i = 0; i < running->len; i++) {
+        const ReplicationSlot *other = running->pdata[i];
+
+        if (other->vmid == run->vmid) {
+            return false;
+        }
+        if (other->first == run->first) {
+            alike++;
+            to_target += run->target != NULL && g_strcmp0(other->target, run->target) == 0;
+        }
+    }
+    return run->first ? alike == 0 : alike < workers && to_target < TARGET_RUNS;
 }
 
 bool

@@ -32,6 +32,18 @@ typedef struct {
 /** replication_due_compare: a GCompareFunc for an array of ReplicationDue: who runs first. */
 int replication_due_compare(gconstpointer a, gconstpointer b);
 
+/* A run that is under way, or asks to be. */
+typedef struct {
+    char *job;
+    uint32_t vmid;
+    char *target; /* NULL: it only tidies up */
+    bool first;   /* the target has nothing yet: it may take hours */
+} ReplicationSlot;
+
+/** replication_has_room: for @run beside @running (element-type ReplicationSlot): one a guest, two
+ * a target, @workers in all; besides one first copy, so that new jobs make no other copy old. */
+bool replication_has_room(const GPtrArray *running, const ReplicationSlot *run, int workers);
+
 /** replication_should_freeze: the first run in each minute of the clock does: the guest's
  *  applications wait for it. */
 bool replication_should_freeze(const ReplicationState *state, int64_t now_s);

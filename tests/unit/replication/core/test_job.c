@@ -187,6 +187,42 @@ test_mail(void)
     }
 }
 
+static void
+test_room(void)
+{
+    /* clang-format off */
+    static const struct {
+        ReplicationSlot running[4], run;
+        int workers;
+        bool room;
+    } cases[] = {
+#define TO(vmid, target, first) { NULL, vmid, (char *)target, first }
+        { { TO(1, "a", false) },                                       TO(1, "b", false),  4, false },
+        { { TO(1, "a", true) },                                        TO(1, "b", false),  4, false },
+        { { TO(1, "a", false) },                                       TO(2, "a", false),  4, true },
+        { { TO(1, "a", false) },                                       TO(2, "b", false),  1, false },
+        { { TO(1, "a", false), TO(2, "a", false) },                    TO(3, "a", false),  4, false },
+        { { TO(1, "a", false), TO(2, "a", false) },                    TO(3, "b", false),  4, true },
+        { { TO(1, "a", false), TO(2, "a", false) },                    TO(3, "a", true),   2, true },
+        { { TO(1, "a", false), TO(2, "a", true) },                     TO(3, "a", false),  2, true },
+        { { TO(1, "a", true) },                                        TO(2, "b", true),   4, false },
+        { { TO(1, NULL, false), TO(2, NULL, false) },                  TO(3, NULL, false), 4, true },
+        { { TO(1, "a", false), TO(2, "b", false), TO(3, "c", false) }, TO(4, "d", false),  3, false },
+    };
+    /* clang-format on */
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_autoptr(GPtrArray) running = g_ptr_array_new();
+
+        g_test_message("case %zu", i);
+        for (const ReplicationSlot *slot = cases[i].running; slot->vmid != 0; slot++) {
+            g_ptr_array_add(running, (gpointer)slot);
+        }
+        g_assert_cmpint(replication_has_room(running, &cases[i].run, cases[i].workers), ==,
+                        cases[i].room);
+    }
+}
+
 int
 main(int argc, char **argv)
 {
@@ -196,6 +232,7 @@ main(int argc, char **argv)
     g_test_add_func("/replication/state", test_state);
     g_test_add_func("/replication/odd-states", test_odd_states);
     g_test_add_func("/replication/next", test_next);
+    g_test_add_func("/replication/room", test_room);
     g_test_add_func("/replication/freeze", test_freeze);
     g_test_add_func("/replication/max-loss", test_max_loss);
     g_test_add_func("/replication/mail", test_mail);
