@@ -1,7 +1,7 @@
 #pragma once
 #include "guest/core/config.h"
 
-/* How far the copy of one disk has come, for the log of a migration:
+/* How far the copy of one disk has come, for the log of a migration or a job's status:
  * "drive-scsi0: transferred 1.0 GiB of 4.0 GiB (25.00%) in 10s". */
 typedef struct ReplicationProgress ReplicationProgress;
 

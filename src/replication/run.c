@@ -14,7 +14,11 @@
 #include "sys/clock.h"
 #include "sys/process.h"
 
-enum { LOCK_MS = 2000, STARTING_S = 60 /* so long a new QEMU may be too busy to answer */ };
+enum {
+    LOCK_MS = 2000,
+    TELL_EACH_MS = 4000,
+    STARTING_S = 60 /* so long a new QEMU may be too busy to answer */
+};
 
 /* ------------------------------------------------------------------ log and state */
 
@@ -53,6 +57,36 @@ note_begin(ReplicationState *state, gpointer data)
     state->last_try_s = state->last_iteration_s = run->started_s;
     state->pid = getpid();
     state->pid_ticks = q_process_start_ticks(getpid());
+    g_clear_pointer(&state->progress, g_free);
+    state->reads_all = false;
+}
+
+typedef struct {
+    const char *line;
+    bool reads_all;
+} Progress;
+
+static void
+note_progress(ReplicationState *state, gpointer data)
+{
+    const Progress *progress = data;
+
+    g_free(state->progress);
+    state->progress = g_strdup(progress->line);
+    state->reads_all = progress->reads_all;
+}
+
+void
+run_tell(const char *line, gpointer data)
+{
+    Run *run = data;
+
+    if (!run->run->moving
+        && q_clock_mono_ms() - MAX(run->told_ms, run->started_ms) >= TELL_EACH_MS) {
+        replication_change_state(run->job->id, note_progress, &(Progress){ line, run->reads_all },
+                                 NULL);
+        run->told_ms = q_clock_mono_ms();
+    }
 }
 
 static void
@@ -315,9 +349,10 @@ send_blocks(Run *run, ReplicationCapture *capture, guint n, GError **error)
                  method == REPLICATION_INCREMENT ? " => " : "", run->generation);
     }
     g_autoptr(ReplicationProgress) progress =
-        run->run->moving && !run->in_place && !run->goes_on
-            ? replication_progress_new(run->file->config, volid, run_say, run)
-            : NULL;
+        !run->in_place && !run->goes_on ? replication_progress_new(
+            run->file->config, volid, run->run->moving ? run_say : run_tell, run)
+                                        : NULL;
+    run->reads_all = method != REPLICATION_INCREMENT;
     figures.progress = progress;
     if (!replication_transfer(run->stream, n, image, method, &figures, error)) {
         return q_prefix_error(error, "volume '%s': ", volid);

@@ -28,6 +28,8 @@ typedef struct {
                          * blocks, and the target's snapshots stay as they are */
     char *point;        /* the snapshot that this run makes of them */
     FILE *log;
+    int64_t told_ms; /* monotonic: when its progress was noted last; 0: never */
+    bool reads_all;  /* of the volume that goes now */
     bool froze;      /* the guest's agent, if it runs, was asked to */
     bool quiesced;   /* and did */
     bool uncaptured; /* it has failed for not getting hold of the guest's disks */
@@ -40,6 +42,8 @@ G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Run, run_clear)
 
 void run_say(const char *line, gpointer run); /* to its log, and to who asked for it */
 void run_sayf(Run *run, const char *format, ...) G_GNUC_PRINTF(2, 3);
+/** run_tell: how far it has come, for its status; most calls do nothing. */
+void run_tell(const char *line, gpointer run);
 const char *run_name_there(const Run *run, const char *volid);
 
 bool run_find_volumes(Run *run, GError **error);

@@ -156,6 +156,11 @@ forward(Run *run, guint n, int fd, GError **error)
             return got == 0 || q_set_error_errno(error, errno, "reading a snapshot");
         }
         run->figures.changed_bytes += (uint64_t)got;
+        g_autofree char *sent =
+            g_format_size_full(run->figures.changed_bytes, G_FORMAT_SIZE_IEC_UNITS);
+        g_autofree char *line =
+            g_strdup_printf("%s: transferred %s in all", (char *)run->volumes->pdata[n], sent);
+        run_tell(line, run);
         if (!replication_send(run->stream, REPLICATION_DATA, n, 0, (uint64_t)got, piece, error)) {
             return false;
         }
@@ -204,6 +209,7 @@ run_send_snapshots(Run *run, guint n, ReplicationMethod *method, GError **error)
         return false;
     }
     int base = chain_base(ours, g_hash_table_lookup(run->chains, volid));
+    run->reads_all = base < 0;
     if (base >= 0) {
         sending.base = ((StorageSnapshot *)ours->pdata[base])->name;
         run_sayf(run, "incremental sync '%s' (%s => %s)", volid, sending.base, run->point);

@@ -42,8 +42,9 @@ struct ReplicationSchedule {
 /* What one look has found; made in a thread, since it waits for files and for cfsd. */
 typedef struct {
     ReplicationSchedule *schedule;
-    GHashTable *busy; /* guests that have a run */
-    GPtrArray *start; /* ReplicationSlot */
+    GHashTable *busy;  /* guests that have a run */
+    GHashTable *whole; /* those of them whose run reads all of a disk */
+    GPtrArray *start;  /* ReplicationSlot */
     int workers;
 } Look;
 
@@ -51,16 +52,17 @@ static void
 look_free(Look *look)
 {
     g_hash_table_unref(look->busy);
+    g_hash_table_unref(look->whole);
     g_ptr_array_unref(look->start);
     g_free(look);
 }
 
 static ReplicationSlot *
-slot_new(const char *job, uint32_t vmid, const char *target, bool first)
+slot_new(const char *job, uint32_t vmid, const char *target, bool whole)
 {
     ReplicationSlot *slot = g_new(ReplicationSlot, 1);
 
-    *slot = (ReplicationSlot){ g_strdup(job), vmid, g_strdup(target), first };
+    *slot = (ReplicationSlot){ g_strdup(job), vmid, g_strdup(target), whole };
     return slot;
 }
 
@@ -534,6 +536,23 @@ add_due_job(Look *look, const ReplicationJob *job)
     g_ptr_array_add(look->start, slot_new(job->id, job->vmid, job->target, first));
 }
 
+/* That the two sides have to compare is known only when a run has begun. */
+static void
+find_whole(Look *look, GPtrArray *jobs)
+{
+    for (guint i = 0; i < jobs->len; i++) {
+        const ReplicationJob *job = jobs->pdata[i];
+        g_auto(ReplicationState) state = { 0 };
+
+        if (g_hash_table_contains(look->busy, GUINT_TO_POINTER(job->vmid))) {
+            replication_read_state(job->id, &state);
+        }
+        if (state.reads_all && replication_is_running(&state)) {
+            g_hash_table_add(look->whole, GUINT_TO_POINTER(job->vmid));
+        }
+    }
+}
+
 static int
 read_workers(CfsClient *cfs)
 {
@@ -589,6 +608,7 @@ look_in_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancel
             }
         }
         add_left(look);
+        find_whole(look, jobs);
         look->workers = look->start->len > 0 ? read_workers(cfs) : WORKERS;
         tell_jobs(look->schedule, cfs, jobs, &turn);
     }
@@ -694,6 +714,13 @@ on_looked(GObject *source, GAsyncResult *result, gpointer data)
     ReplicationSchedule *schedule = data;
     Look *look = g_task_get_task_data(G_TASK(result));
 
+    for (guint i = 0; i < schedule->running->len; i++) {
+        ReplicationSlot *slot = schedule->running->pdata[i];
+
+        if (g_hash_table_contains(look->whole, GUINT_TO_POINTER(slot->vmid))) {
+            replication_make_room(schedule->running, slot);
+        }
+    }
     g_ptr_array_unref(schedule->waiting);
     schedule->waiting = g_ptr_array_ref(look->start);
     schedule->workers = look->workers;
@@ -712,6 +739,7 @@ on_tick(gpointer data)
     look->schedule = schedule;
     look->start = g_ptr_array_new_with_free_func(slot_free);
     look->busy = g_hash_table_new(NULL, NULL);
+    look->whole = g_hash_table_new(NULL, NULL);
     for (guint i = 0; i < schedule->running->len; i++) {
         const ReplicationSlot *slot = schedule->running->pdata[i];
         g_hash_table_add(look->busy, GUINT_TO_POINTER(slot->vmid));

@@ -115,6 +115,7 @@ status_json(CfsClient *cfs, const ReplicationJob *job, bool target_online)
     }
     if (running) {
         json_object_set_int_member(row, "pid", state.pid);
+        put_text(row, "progress", state.progress);
     } else {
         put_lag(cfs, job, &state, row);
     }
@@ -189,6 +190,7 @@ static const ApiParam status_params[] = {
         { "seq", API_INTEGER, .doc = "Number of the newest copy." },                               \
         { "fail_count", API_INTEGER, .doc = "Runs that failed since the last good one." },         \
         { "error", API_STRING, .optional = true, .doc = "Why the last run failed." },              \
+        { "progress", API_STRING, .optional = true, .doc = "Of a run that takes a while." },       \
         { "pid", API_INTEGER, .optional = true, .doc = "Of the run under way." },                  \
     {                                                                                              \
         0                                                                                          \

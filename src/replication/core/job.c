@@ -167,6 +167,7 @@ replication_state_clear(ReplicationState *state)
     g_free(state->generation);
     g_free(state->method);
     g_free(state->unchanged);
+    g_free(state->progress);
     *state = (ReplicationState){ 0 };
 }
 
@@ -202,6 +203,8 @@ replication_state_read(const char *text, ReplicationState *state)
     state->method = text_or_null(object, "method");
     state->pid = (int)q_json_int(object, "pid", 0);
     state->pid_ticks = (uint64_t)q_json_int(object, "pid_ticks", 0);
+    state->progress = text_or_null(object, "progress");
+    state->reads_all = q_json_bool(object, "reads_all", false);
     state->unchanged = text_or_null(object, "unchanged");
 }
 
@@ -255,6 +258,8 @@ replication_state_text(const ReplicationState *state)
     put_text(object, "method", state->method);
     json_object_set_int_member(object, "pid", state->pid);
     json_object_set_int_member(object, "pid_ticks", (int64_t)state->pid_ticks);
+    put_text(object, "progress", state->progress);
+    json_object_set_boolean_member(object, "reads_all", state->reads_all);
     put_text(object, "unchanged", state->unchanged);
     return q_json_object_text(object, Q_JSON_PRETTY);
 }

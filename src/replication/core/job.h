@@ -56,6 +56,8 @@ typedef struct {
     char *method;                       /* "increment", "compare", "full", "unchanged" */
     int pid;                            /* of the run under way, 0: none */
     uint64_t pid_ticks;
+    char *progress;  /* of that run, for people, once it has taken a while; or NULL */
+    bool reads_all;  /* it copies or compares a whole disk */
     char *unchanged; /* of a stopped guest: what its images looked like when they were sent */
 } ReplicationState;
 void replication_state_clear(ReplicationState *state);

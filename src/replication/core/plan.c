@@ -84,12 +84,23 @@ replication_has_room(const GPtrArray *running, const ReplicationSlot *run, int w
         if (other->vmid == run->vmid) {
             return false;
         }
-        if (other->first == run->first) {
+        if (other->whole == run->whole) {
             alike++;
             to_target += run->target != NULL && g_strcmp0(other->target, run->target) == 0;
         }
     }
-    return run->first ? alike == 0 : alike < workers && to_target < TARGET_RUNS;
+    return run->whole ? alike == 0 : alike < workers && to_target < TARGET_RUNS;
+}
+
+void
+replication_make_room(const GPtrArray *running, ReplicationSlot *run)
+{
+    for (guint i = 0; i < running->len; i++) {
+        if (((const ReplicationSlot *)running->pdata[i])->whole) {
+            return;
+        }
+    }
+    run->whole = true;
 }
 
 bool

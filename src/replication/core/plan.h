@@ -37,12 +37,16 @@ typedef struct {
     char *job;
     uint32_t vmid;
     char *target; /* NULL: it only tidies up */
-    bool first;   /* the target has nothing yet: it may take hours */
+    bool whole;   /* all of a disk is copied or compared: it may take hours */
 } ReplicationSlot;
 
 /** replication_has_room: for @run beside @running (element-type ReplicationSlot): one a guest, two
- * a target, @workers in all; besides one first copy, so that new jobs make no other copy old. */
+ * a target, @workers in all; besides one that is whole, so that it makes no other copy old. */
 bool replication_has_room(const GPtrArray *running, const ReplicationSlot *run, int workers);
+
+/** replication_make_room: @run of @running has turned out to be whole: it takes the place of such,
+ *  if that is free. */
+void replication_make_room(const GPtrArray *running, ReplicationSlot *run);
 
 /** replication_should_freeze: the first run in each minute of the clock does: the guest's
  *  applications wait for it. */

@@ -187,6 +187,11 @@ test_mail(void)
     }
 }
 
+#define TO(vmid, target, whole)                                                                    \
+    {                                                                                              \
+        NULL, vmid, (char *)target, whole                                                          \
+    }
+
 static void
 test_room(void)
 {
@@ -196,7 +201,6 @@ test_room(void)
         int workers;
         bool room;
     } cases[] = {
-#define TO(vmid, target, first) { NULL, vmid, (char *)target, first }
         { { TO(1, "a", false) },                                       TO(1, "b", false),  4, false },
         { { TO(1, "a", true) },                                        TO(1, "b", false),  4, false },
         { { TO(1, "a", false) },                                       TO(2, "a", false),  4, true },
@@ -223,6 +227,20 @@ test_room(void)
     }
 }
 
+static void
+test_make_room(void)
+{
+    ReplicationSlot one = TO(1, "a", false), two = TO(2, "a", false), third = TO(3, "a", false);
+    g_autoptr(GPtrArray) running = g_ptr_array_new();
+
+    g_ptr_array_add(running, &one);
+    g_ptr_array_add(running, &two);
+    replication_make_room(running, &two);
+    replication_make_room(running, &one);
+    g_assert_true(two.whole && !one.whole);
+    g_assert_true(replication_has_room(running, &third, 4));
+}
+
 int
 main(int argc, char **argv)
 {
@@ -233,6 +251,7 @@ main(int argc, char **argv)
     g_test_add_func("/replication/odd-states", test_odd_states);
     g_test_add_func("/replication/next", test_next);
     g_test_add_func("/replication/room", test_room);
+    g_test_add_func("/replication/make-room", test_make_room);
     g_test_add_func("/replication/freeze", test_freeze);
     g_test_add_func("/replication/max-loss", test_max_loss);
     g_test_add_func("/replication/mail", test_mail);
