@@ -2,7 +2,9 @@
 #include <stdio.h>
 #include <string.h>
 #include "api/replication/methods.h"
+#include "replication/diverged.h"
 #include "replication/files.h"
+#include "sys/process.h"
 
 static bool
 tell_wrong(JsonObject *raw, GError **error)
@@ -48,6 +50,26 @@ time_text(int64_t at_s)
     return time != NULL ? g_date_time_format(time, "%Y-%m-%d_%H:%M:%S") : g_strdup("-");
 }
 
+/* The guest has gone on elsewhere, so no row is about them. */
+static void
+tell_diverged(const CliCall *call)
+{
+    g_autofree char *here = q_node_name();
+    g_autoptr(JsonArray) sets =
+        strcmp(q_json_string(call->given, "node", here), here) == 0 ? diverged_list() : NULL;
+
+    fflush(stdout);
+    for (guint i = 0; sets != NULL && i < json_array_get_length(sets); i++) {
+        JsonObject *set = json_array_get_object_element(sets, i);
+        g_autofree char *time = time_text(q_json_int(set, "time", 0));
+
+        fprintf(stderr,
+                "WARN: what guest %" G_GINT64_FORMAT " had on this node alone was set aside at %s "
+                "as %s: pvesr diverged list|export|discard\n",
+                q_json_int(set, "vmid", 0), time, q_json_string(set, "name", ""));
+    }
+}
+
 static int
 show_status(const CliCall *call, JsonNode *answer)
 {
@@ -78,6 +100,7 @@ show_status(const CliCall *call, JsonNode *answer)
                fails,
                json_object_has_member(row, "pid") ? "SYNCING" : q_json_string(row, "error", "OK"));
     }
+    tell_diverged(call);
     return 0;
 }
 

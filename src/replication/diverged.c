@@ -1,7 +1,10 @@
 #include "replication/diverged.h"
 #include <errno.h>
+#include <fcntl.h>
+#include <linux/fs.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 #include "guest/disks.h"
 #include "guest/file.h"
@@ -16,7 +19,13 @@
 
 #define DIVERGED_DIR Q_STATE_DIR "/diverged"
 
-enum { KEEP_LOOKS = 7 * 86400 / REPLICA_LOOK_S, RECORD_MAX_BYTES = 1024 * 1024 };
+enum {
+    DAY_LOOKS = 86400 / REPLICA_LOOK_S,
+    KEEP_LOOKS = 7 * DAY_LOOKS,
+    TIGHT_PERCENT = 15, /* of a storage that are free */
+    SPARE_PERCENT = 5,  /* are never taken for a copy: other guests live there */
+    RECORD_MAX_BYTES = 1024 * 1024,
+};
 
 static char *
 record_path(const char *name)
@@ -60,6 +69,94 @@ new_record(const char *name, uint32_t vmid)
     json_object_set_int_member(record, "time", q_clock_wall_s());
     json_object_set_array_member(record, "volumes", json_array_new());
     return record;
+}
+
+/* ------------------------------------------------------------------ room */
+
+static char *
+storage_id_of(const char *volid)
+{
+    return g_strndup(volid, strcspn(volid, ":"));
+}
+
+/* All zero if the storage does not tell. */
+static StorageStatus
+room_of(StorageSet *set, const char *volid)
+{
+    g_autofree char *id = storage_id_of(volid);
+    Storage *storage = storage_get(set, id, NULL);
+    StorageStatus status = { 0 }, room = { 0 };
+
+    if (storage != NULL) {
+        storage_status(storage, &status);
+    }
+    if (status.active) {
+        room =
+            (StorageStatus){ .total_bytes = status.total_bytes, .avail_bytes = status.avail_bytes };
+    }
+    storage_status_clear(&status);
+    return room;
+}
+
+/* Does a copy beside @path share its blocks, as on btrfs and XFS? */
+static bool
+shares_blocks(const char *path)
+{
+    g_autofree char *folder = g_path_get_dirname(path);
+    int one = open(folder, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+    int other = one >= 0 ? open(folder, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600) : -1;
+    bool shares = other >= 0 && ioctl(other, FICLONE, one) == 0;
+
+    if (one >= 0) {
+        close(one);
+    }
+    if (other >= 0) {
+        close(other);
+    }
+    return shares;
+}
+
+static uint64_t
+bytes_for_copy(StorageSet *set, const char *volid)
+{
+    g_autofree char *id = storage_id_of(volid);
+    g_autoptr(StorageVolume) volume = storage_volume_stat(set, volid, NULL);
+    g_autofree char *path =
+        volume != NULL ? storage_path(set, volid, NULL, NULL, NULL, NULL) : NULL;
+
+    if (path == NULL) {
+        return 0;
+    }
+    /* Snapshots of ZFS are passed on as streams, whatever its files could share. */
+    bool is_zfs = strcmp(storage_type(storage_get(set, id, NULL)), "zfspool") == 0;
+    return !is_zfs && shares_blocks(path) ? 0 : volume->used_bytes;
+}
+
+bool
+diverged_check_room(StorageSet *set, GPtrArray *volids, GError **error)
+{
+    for (guint i = 0; i < volids->len; i++) {
+        const char *volid = volids->pdata[i];
+        StorageStatus room = room_of(set, volid);
+        uint64_t needed = 0;
+
+        for (guint k = 0; k <= i; k++) {
+            bool is_beside = strncmp(volids->pdata[k], volid, strcspn(volid, ":") + 1) == 0;
+            needed += is_beside ? bytes_for_copy(set, volids->pdata[k]) : 0;
+        }
+        uint64_t wanted = needed + room.total_bytes / 100 * SPARE_PERCENT;
+        if (needed > 0 && room.total_bytes > 0 && wanted > room.avail_bytes) {
+            g_autofree char *more =
+                g_format_size_full(wanted - room.avail_bytes, G_FORMAT_SIZE_IEC_UNITS);
+            return q_set_error(
+                error, Q_ERROR_FULL,
+                "'%s' on the target holds data from when the guest was there, and "
+                "there is no room for a copy beside it: free %s of that storage, or "
+                "give that data up by deleting the volume with the storage's own tools",
+                volid, more);
+        }
+    }
+    return true;
 }
 
 /* ------------------------------------------------------------------ setting aside */
@@ -134,7 +231,7 @@ diverged_go_on(StorageSet *set, CfsClient *cfs, const char *name, const char *vo
 {
     g_autoptr(JsonObject) record = read_record(name);
     const char *kept = kept_of(record, volid);
-    g_autofree char *storage = g_strndup(volid, strcspn(volid, ":"));
+    g_autofree char *storage = storage_id_of(volid);
     g_autofree char *format = NULL;
     uint32_t vmid = 0;
     g_autofree char *to = storage_path(set, volid, &format, &vmid, NULL, error);
@@ -286,8 +383,9 @@ diverged_discard(StorageSet *set, CfsClient *cfs, const char *name, GError **err
     return unlink(path) == 0 || q_set_error_errno(error, errno, "cannot remove '%s'", path);
 }
 
-/* Counted with the replica's lock: who sets disks aside writes the same record. */
-static bool
+/* Counted with the replica's lock: who sets disks aside writes the same record. Returns: how many
+ * there have been; 0: not now */
+static int64_t
 count_look(uint32_t vmid, const char *name)
 {
     g_autoptr(QFileLock) lock = replica_lock(vmid, 0, NULL);
@@ -296,28 +394,58 @@ count_look(uint32_t vmid, const char *name)
     g_autoptr(GError) error = NULL;
 
     if (record == NULL || looks > KEEP_LOOKS) {
-        return record != NULL;
+        return looks;
     }
     json_object_set_int_member(record, "looks", looks);
     if (!write_record(name, record, &error)) {
         q_warn("diverged disks '%s': %s", name, error->message);
     }
-    return false;
+    return looks;
+}
+
+static bool
+is_in_the_way(StorageSet *set, JsonObject *record)
+{
+    JsonArray *volumes = q_json_array(record, "volumes");
+    bool tight = false;
+
+    for (guint i = 0; volumes != NULL && !tight && i < json_array_get_length(volumes); i++) {
+        StorageStatus room =
+            room_of(set, q_json_string(json_array_get_object_element(volumes, i), "kept", ""));
+
+        tight = room.avail_bytes < room.total_bytes / 100 * TIGHT_PERCENT;
+    }
+    return tight;
+}
+
+static void
+end_free(gpointer data)
+{
+    DivergedEnd *end = data;
+
+    g_free(end->name);
+    g_free(end);
 }
 
 GPtrArray *
-diverged_look(void)
+diverged_look(StorageSet *set)
 {
     g_autoptr(JsonArray) rows = diverged_list();
-    GPtrArray *old = g_ptr_array_new_with_free_func(g_free);
+    GPtrArray *ends = g_ptr_array_new_with_free_func(end_free);
 
     for (guint i = 0; i < json_array_get_length(rows); i++) {
         JsonObject *record = json_array_get_object_element(rows, i);
         const char *name = q_json_string(record, "name", "");
+        int64_t looks = count_look((uint32_t)q_json_int(record, "vmid", 0), name);
 
-        if (count_look((uint32_t)q_json_int(record, "vmid", 0), name)) {
-            g_ptr_array_add(old, g_strdup(name));
+        /* However full it is, somebody must have had the time to hear of them. */
+        if (looks > KEEP_LOOKS || (looks > DAY_LOOKS && is_in_the_way(set, record))) {
+            DivergedEnd end = { g_strdup(name),
+                                looks > KEEP_LOOKS
+                                    ? "7 days ago"
+                                    : "on a storage of which less than 15 % is free" };
+            g_ptr_array_add(ends, g_memdup2(&end, sizeof end));
         }
     }
-    return old;
+    return ends;
 }

@@ -13,6 +13,10 @@
 /** diverged_name: of a new set of guest @vmid: "diverged-100-1772226450" */
 char *diverged_name(uint32_t vmid, int64_t now_s);
 
+/** diverged_check_room: before @volids (element-type utf8) are set aside: their storages have room
+ *  for the copies that take their places. Errors: Q_ERROR_FULL */
+bool diverged_check_room(StorageSet *set, GPtrArray *volids, GError **error);
+
 /** diverged_keep: gives @volid another name, as belonging to set @name. There is no @volid then. */
 bool diverged_keep(StorageSet *set, CfsClient *cfs, const char *name, const char *volid,
                    GError **error);
@@ -35,7 +39,13 @@ JsonArray *diverged_list(void);
 bool diverged_export(StorageSet *set, const char *name, const char *folder, GError **error);
 bool diverged_discard(StorageSet *set, CfsClient *cfs, const char *name, GError **error);
 
+typedef struct {
+    char *name;
+    const char *why; /* "7 days ago" */
+} DivergedEnd;
+
 /** diverged_look: once every REPLICA_LOOK_S, while quorate. Looks are counted, not days of the wall
  *  clock, which may jump: what nobody else has must not go early for that.
- *  Returns: (transfer full) (element-type utf8): sets that were there for 7 days of looks */
-GPtrArray *diverged_look(void);
+ *  Returns: (transfer full) (element-type DivergedEnd): sets that were there for 7 days of looks,
+ * or for one on a storage of which less than 15 % is free */
+GPtrArray *diverged_look(StorageSet *set);

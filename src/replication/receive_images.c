@@ -46,9 +46,6 @@ check_is_another(const Receiver *receiver, const Volume *volume, GError **error)
 static bool
 set_volume_aside(Receiver *receiver, const Volume *volume, GError **error)
 {
-    if (!check_is_another(receiver, volume, error)) {
-        return false;
-    }
     g_autoptr(StorageVolume) there = storage_volume_stat(receiver->set, volume->volid, error);
 
     if (receiver->aside == NULL) {
@@ -78,21 +75,32 @@ set_volume_aside(Receiver *receiver, const Volume *volume, GError **error)
            || diverged_go_on(receiver->set, receiver->cfs, receiver->aside, volume->volid, error);
 }
 
+/* All are looked at before any is touched. */
 bool
 receive_set_aside(Receiver *receiver, GError **error)
 {
+    g_autoptr(GPtrArray) found = g_ptr_array_new(), volids = g_ptr_array_new();
+
     for (guint i = 0; i < receiver->volumes->len; i++) {
-        const Volume *volume = receiver->volumes->pdata[i];
+        Volume *volume = receiver->volumes->pdata[i];
         bool ours = volume->known || replica_is_partial(receiver->replica, volume->volid);
         bool there = false;
 
         if (!ours
             && (!replica_find(receiver->set, volume->volid, &there, error)
-                || (there && !set_volume_aside(receiver, volume, error)))) {
+                || (there && !check_is_another(receiver, volume, error)))) {
             return false;
         }
+        if (there) {
+            g_ptr_array_add(found, volume);
+            g_ptr_array_add(volids, volume->volid);
+        }
     }
-    return true;
+    bool done = diverged_check_room(receiver->set, volids, error);
+    for (guint i = 0; done && i < found->len; i++) {
+        done = set_volume_aside(receiver, found->pdata[i], error);
+    }
+    return done;
 }
 
 /* The disk has grown since: changes beyond the end of a device could not be put into place. What is

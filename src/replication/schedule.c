@@ -475,12 +475,14 @@ keep_house(ReplicationSchedule *schedule, CfsClient *cfs, GPtrArray *jobs)
         return;
     }
     schedule->house_ms = q_clock_mono_ms();
-    g_autoptr(GPtrArray) old = diverged_look();
-    g_autoptr(StorageSet) set = old->len > 0 ? storage_set_read(cfs, NULL) : NULL;
-    for (guint i = 0; set != NULL && i < old->len; i++) {
-        if (diverged_discard(set, cfs, old->pdata[i], NULL)) {
-            g_autofree char *line = g_strdup_printf(
-                "discarded '%s', disks that were set aside 7 days ago", (char *)old->pdata[i]);
+    g_autoptr(StorageSet) set = storage_set_read(cfs, NULL);
+    g_autoptr(GPtrArray) ends = set != NULL ? diverged_look(set) : NULL;
+    for (guint i = 0; ends != NULL && i < ends->len; i++) {
+        const DivergedEnd *end = ends->pdata[i];
+
+        if (diverged_discard(set, cfs, end->name, NULL)) {
+            g_autofree char *line = g_strdup_printf("discarded '%s', disks that were set aside %s",
+                                                    end->name, end->why);
             q_notice("%s", line);
             cfs_log(cfs, LOG_WARNING, "replication", "root@pam", line);
         }

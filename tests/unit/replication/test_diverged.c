@@ -54,16 +54,54 @@ test_kept_long_enough(void)
                              "sed -i 's/\"time\" *: *[0-9]*/\"time\":1/' " NAME ".json"),
                     ==, 0);
     for (int look = 0; look < 2; look++) {
-        g_autoptr(GPtrArray) old = diverged_look();
+        g_autoptr(GPtrArray) old = diverged_look(set);
         g_assert_cmpuint(old->len, ==, 0);
     }
     g_assert_cmpint(place_sh("cd /var/lib/quorate/diverged && "
                              "sed -i 's/\"looks\" *: *2/\"looks\":1008/' " NAME ".json"),
                     ==, 0);
-    g_autoptr(GPtrArray) old = diverged_look();
+    g_autoptr(GPtrArray) old = diverged_look(set);
     g_assert_cmpuint(old->len, ==, 1);
-    g_assert_cmpstr(old->pdata[0], ==, NAME);
+    g_assert_cmpstr(((DivergedEnd *)old->pdata[0])->name, ==, NAME);
     g_assert_cmpint(place_sh("rm -r /var/lib/quorate/diverged /var/lib/files/images"), ==, 0);
+}
+
+static guint
+ends_after(StorageSet *set, int looks)
+{
+    g_autofree char *command = g_strdup_printf("sed -i 's/\"looks\" *: *[0-9]*/\"looks\":%d/' "
+                                               "/var/lib/quorate/diverged/" NAME ".json",
+                                               looks);
+
+    g_assert_cmpint(place_sh(command), ==, 0);
+    g_autoptr(GPtrArray) ends = diverged_look(set);
+    return ends->len;
+}
+
+static void
+test_little_room(void)
+{
+    g_assert_cmpint(place_sh("mount -t tmpfs -o size=10m tmpfs /var/lib/files"), ==, 0);
+    g_autoptr(StorageSet) set = place_storages();
+    g_autoptr(GPtrArray) volids = g_ptr_array_new_with_free_func(g_free);
+    g_autoptr(GError) error = NULL;
+
+    g_ptr_array_add(volids, place_disk(set, "files", "mine"));
+    g_ptr_array_add(volids, place_disk(set, "files", "mine"));
+    g_assert_cmpint(place_sh("cd /var/lib/files && for disk in images/100/*; do "
+                             "head -c 1M /dev/urandom > $disk; done; fallocate -l 6M full"),
+                    ==, 0);
+    g_assert_false(diverged_check_room(set, volids, &error));
+    g_assert_error(error, Q_ERROR, Q_ERROR_FULL);
+    g_ptr_array_set_size(volids, 1);
+    g_assert_true(diverged_check_room(set, volids, NULL));
+
+    g_assert_true(diverged_keep(set, NULL, NAME, volids->pdata[0], NULL));
+    g_assert_cmpuint(ends_after(set, 0) + ends_after(set, 200), ==, 0);
+    g_assert_cmpint(place_sh("fallocate -l 7M /var/lib/files/full"), ==, 0);
+    g_assert_cmpuint(ends_after(set, 100), ==, 0);
+    g_assert_cmpuint(ends_after(set, 200), ==, 1);
+    g_assert_cmpint(place_sh("rm -r /var/lib/quorate/diverged; umount /var/lib/files"), ==, 0);
 }
 
 static void
@@ -91,6 +129,7 @@ main(int argc, char **argv)
         return 77;
     }
     g_test_add_func("/diverged/kept-long-enough", test_kept_long_enough);
+    g_test_add_func("/diverged/little-room", test_little_room);
     g_test_add_func("/diverged/files", test_files);
     g_test_add_func("/diverged/btrfs", test_btrfs);
     return g_test_run();
