@@ -217,10 +217,17 @@ hold_all(Qmp *qmp, GPtrArray *disks, GError **error)
 
 /* One disk is of one instant by itself; several are only if nothing is written in between. */
 static bool
+needs_pause(const ReplicationCapture *capture)
+{
+    return capture->disks->len > 1
+           || (capture->served->len > 0 && ((LiveDisk *)capture->served->pdata[0])->thread != NULL);
+}
+
+static bool
 hold(ReplicationCapture *capture, Qmp *qmp, GError **error)
 {
     g_autofree char *note = note_path(capture->ask.vmid, PAUSED);
-    bool running = runs(qmp), pauses = running && capture->disks->len > 1;
+    bool running = runs(qmp), pauses = running && needs_pause(capture);
     int64_t since_ms = q_clock_mono_ms();
 
     capture->frozen = running && capture->ask.freeze && freeze(capture);
@@ -544,7 +551,7 @@ replication_capture_open(ReplicationCapture *capture, guint n, bool has_base,
     if (g_ptr_array_find(capture->served, disk, &place)) {
         const char *bitmap = capture->bitmaps->pdata[place];
         *method = bitmap != NULL ? REPLICATION_INCREMENT : REPLICATION_COMPARE;
-        capture->image = replication_image_connect(capture->socket, disk->drive->id, bitmap, error);
+        capture->image = live_open(capture->ask.vmid, disk, capture->socket, bitmap, error);
         return capture->image;
     }
     capture->image = open_resting(capture, n, has_base, method, error);

@@ -15,6 +15,7 @@
 enum {
     PIECE_BYTES = 32 * 1024 * 1024,  /* of one request; NBD servers take that much */
     ZERO_BYTES = 1024 * 1024 * 1024, /* likewise for what carries no data */
+    SMALL_PIECE_BYTES = 128 * 1024,  /* a socket holds 208 KiB */
     HOLE = LIBNBD_STATE_ZERO,
     BITMAP_DIRTY = 1,
     LOOK_MS = 2000,
@@ -24,7 +25,8 @@ struct ReplicationImage {
     struct nbd_handle *nbd;
     char *bitmap; /* "qemu:dirty-bitmap:NAME", or NULL */
     uint64_t size;
-    bool maps;                 /* tells holes */
+    bool maps; /* tells holes */
+    bool borrowed;
     ReplicationImage *changes; /* (nullable): has the bitmap instead */
 };
 
@@ -74,6 +76,23 @@ replication_image_connect(const char *socket, const char *name, const char *bitm
         return NULL;
     }
     if (nbd_set_export_name(image->nbd, name) != 0 || nbd_connect_unix(image->nbd, socket) != 0) {
+        fail(error, "the guest's disk cannot be read");
+        return NULL;
+    }
+    return look(image, error) ? g_steal_pointer(&image) : NULL;
+}
+
+ReplicationImage *
+replication_image_borrow(int fd, const char *name, const char *bitmap, GError **error)
+{
+    g_autoptr(ReplicationImage) image = image_new(bitmap, error);
+
+    if (image == NULL) {
+        return NULL;
+    }
+    image->borrowed = true;
+    if (nbd_set_export_name(image->nbd, name) != 0
+        || nbd_connect_socket(image->nbd, fcntl(fd, F_DUPFD_CLOEXEC, 0)) != 0) {
         fail(error, "the guest's disk cannot be read");
         return NULL;
     }
@@ -148,7 +167,9 @@ replication_image_close(ReplicationImage *image)
 {
     if (image != NULL) {
         if (image->nbd != NULL) {
-            nbd_shutdown(image->nbd, 0);
+            if (!image->borrowed) {
+                nbd_shutdown(image->nbd, 0);
+            }
             nbd_close(image->nbd); /* and waits for a server of our own */
         }
         replication_image_close(image->changes);
@@ -291,14 +312,26 @@ replication_image_map(ReplicationImage *image, uint64_t offset, size_t count, ui
 
 /* ------------------------------------------------------------------ content */
 
+/* libnbd takes flags only from who listens to the parts; it fills the buffer itself. */
+static int
+on_chunk(void *data, const void *bytes, size_t count, uint64_t offset, unsigned status, int *failed)
+{
+    return 0;
+}
+
 bool
 replication_image_read(ReplicationImage *image, void *buffer, size_t length, uint64_t offset,
                        GError **error)
 {
-    for (size_t done = 0; done < length;) {
-        size_t piece = MIN(length - done, PIECE_BYTES);
+    /* QEMU hangs up when it fails to read for an answer in parts. */
+    uint32_t flags = image->borrowed ? LIBNBD_CMD_FLAG_DF : 0;
 
-        if (nbd_pread(image->nbd, (char *)buffer + done, piece, offset + done, 0) != 0) {
+    for (size_t done = 0; done < length;) {
+        size_t piece = MIN(length - done, image->borrowed ? SMALL_PIECE_BYTES : PIECE_BYTES);
+
+        if (nbd_pread_structured(image->nbd, (char *)buffer + done, piece, offset + done,
+                                 (nbd_chunk_callback){ .callback = on_chunk }, flags)
+            != 0) {
             return fail(error, "reading a disk");
         }
         done += piece;

@@ -12,6 +12,12 @@ typedef struct ReplicationImage ReplicationImage;
 ReplicationImage *replication_image_connect(const char *socket, const char *name,
                                             const char *bitmap, GError **error);
 
+/** replication_image_borrow: likewise, by a copy of the connected socket @fd, for a server that
+ * must neither be left nor kept waiting: it hears no good-bye, and each answer fits into the
+ * socket. */
+ReplicationImage *replication_image_borrow(int fd, const char *name, const char *bitmap,
+                                           GError **error);
+
 /** replication_image_open: an image that no guest has open; to read, also one that a guest may open
  *  at any time: the caller finds out afterwards whether one did. */
 ReplicationImage *replication_image_open(const char *path, const char *format, bool writable,

@@ -1,13 +1,14 @@
 #include "replication/live.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <gio/gunixsocketaddress.h>
 #include <string.h>
 #include <unistd.h>
 #include "replication/stream.h"
 #include "sys/paths.h"
 #include "sys/process.h"
 
-enum { CREATE_MS = 20000 };
+enum { CREATE_MS = 20000, THREADS_MENDED = 9 /* the version of QEMU */ };
 
 void
 live_disk_free(LiveDisk *disk)
@@ -16,6 +17,7 @@ live_disk_free(LiveDisk *disk)
     g_free(disk->volid);
     g_free(disk->path);
     g_free(disk->format);
+    g_free(disk->thread);
     g_clear_pointer(&disk->cache, json_object_unref);
     g_clear_pointer(&disk->bitmaps, g_ptr_array_unref);
     g_free(disk);
@@ -121,11 +123,45 @@ read_disk(JsonArray *nodes, const GuestDrive *drive)
     return disk;
 }
 
+/* The threads that need care, by their ids. */
+static GHashTable *
+find_threads(Qmp *qmp, GError **error)
+{
+    g_autoptr(GHashTable) ids = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    g_autoptr(JsonNode) threads = qmp_command(qmp, "query-iothreads", NULL, QMP_COMMAND_MS, error);
+    JsonArray *rows = threads != NULL ? json_node_get_array(threads) : NULL;
+
+    if (rows == NULL || json_array_get_length(rows) == 0) {
+        return rows != NULL ? g_steal_pointer(&ids) : NULL;
+    }
+    g_autoptr(JsonNode) version = qmp_command(qmp, "query-version", NULL, QMP_COMMAND_MS, error);
+    if (version == NULL) {
+        return NULL;
+    }
+    int64_t major = q_json_int(q_json_object(json_node_get_object(version), "qemu"), "major", 0);
+    for (guint i = 0; major < THREADS_MENDED && i < json_array_get_length(rows); i++) {
+        JsonObject *row = json_array_get_object_element(rows, i);
+        g_hash_table_add(ids, g_strdup(q_json_string(row, "id", "")));
+    }
+    return g_steal_pointer(&ids);
+}
+
+static char *
+thread_of(const GuestDrive *drive, GHashTable *threads)
+{
+    g_autofree char *id = strcmp(drive->bus, "scsi") == 0
+                              ? g_strdup_printf("iothread-virtioscsi%d", drive->index)
+                              : g_strdup_printf("iothread-%s", drive->id);
+
+    return g_hash_table_contains(threads, id) ? g_steal_pointer(&id) : NULL;
+}
+
 GPtrArray *
 live_disks(Qmp *qmp, const GuestSection *config, GError **error)
 {
     g_autoptr(GPtrArray) drives = guest_drives(config, error);
-    g_autoptr(JsonNode) answer = drives != NULL ? query_nodes(qmp, error) : NULL;
+    g_autoptr(GHashTable) threads = drives != NULL ? find_threads(qmp, error) : NULL;
+    g_autoptr(JsonNode) answer = threads != NULL ? query_nodes(qmp, error) : NULL;
 
     if (answer == NULL || !JSON_NODE_HOLDS_ARRAY(answer)) {
         return NULL;
@@ -135,6 +171,7 @@ live_disks(Qmp *qmp, const GuestSection *config, GError **error)
         const GuestDrive *drive = drives->pdata[i];
         LiveDisk *disk = drive->cdrom ? NULL : read_disk(json_node_get_array(answer), drive);
         if (disk != NULL) {
+            disk->thread = thread_of(drive, threads);
             g_ptr_array_add(disks, disk);
         }
     }
@@ -247,9 +284,11 @@ live_prepare(Qmp *qmp, const LiveDisk *disk, GError **error)
     return added;
 }
 
-/* The limiting node over another child; all else as it was opened. */
+/* The limiting node over another child; all else as it was opened. @also: (transfer full)
+ * (nullable): another node that changes in the same instant */
 static bool
-put_under_limits(Qmp *qmp, const LiveDisk *disk, const char *child, GError **error)
+put_under_limits(Qmp *qmp, const LiveDisk *disk, const char *child, JsonObject *also,
+                 GError **error)
 {
     g_autofree char *top = node_name(disk, "drive");
     g_autofree char *group = node_name(disk, "throttle-drive");
@@ -264,27 +303,86 @@ put_under_limits(Qmp *qmp, const LiveDisk *disk, const char *child, GError **err
     json_object_set_object_member(node, "cache", cache);
     json_object_set_boolean_member(node, "read-only",
                                    q_property_bool(disk->drive->options, "ro", false));
+    if (also != NULL) {
+        json_array_add_object_element(nodes, also);
+    }
     json_array_add_object_element(nodes, node);
     json_object_set_array_member(object, "options", nodes);
     return command(qmp, "blockdev-reopen", object, error);
+}
+
+/* Without room for the old content the capture is what breaks, never the guest's write. */
+static bool
+add_filter(Qmp *qmp, const LiveDisk *disk, const char *child, GError **error)
+{
+    g_autofree char *filter = node_name(disk, "replica-filter");
+    g_autofree char *scratch = node_name(disk, "replica-scratch");
+
+    return command(qmp, "blockdev-add",
+                   arguments("driver", "copy-before-write", "node-name", filter, "file", child,
+                             "target", scratch, "on-cbw-error", "break-snapshot", NULL),
+                   error);
+}
+
+static bool
+add_held(Qmp *qmp, const LiveDisk *disk, GError **error)
+{
+    g_autofree char *filter = node_name(disk, "replica-filter");
+    g_autofree char *held = node_name(disk, "replica-held");
+
+    return command(qmp, "blockdev-add",
+                   arguments("driver", "snapshot-access", "node-name", held, "file", filter, NULL),
+                   error);
+}
+
+static JsonObject *
+stand_in_over(const LiveDisk *disk, const char *child)
+{
+    g_autofree char *name = node_name(disk, "replica-stand-in");
+
+    return arguments("driver", "raw", "node-name", name, "file", child, "discard", "unmap", NULL);
+}
+
+/* QEMU aborts when a node is added over one in an I/O thread. So all are added over nothing, go to
+ * that thread, and get the disk for that nothing. */
+static bool
+hold_in_thread(Qmp *qmp, const LiveDisk *disk, GError **error)
+{
+    g_autofree char *filter = node_name(disk, "replica-filter");
+    g_autofree char *stand_in = node_name(disk, "replica-stand-in");
+    g_autofree char *nothing = node_name(disk, "replica-nothing");
+    JsonObject *empty = arguments("driver", "null-co", "node-name", nothing, NULL);
+
+    json_object_set_int_member(empty, "size", (int64_t)disk->size);
+    return command(qmp, "blockdev-add", empty, error)
+           && command(qmp, "blockdev-add", stand_in_over(disk, nothing), error)
+           && add_filter(qmp, disk, stand_in, error) && add_held(qmp, disk, error)
+           && command(qmp, "x-blockdev-set-iothread",
+                      arguments("node-name", filter, "iothread", disk->thread, NULL), error)
+           && put_under_limits(qmp, disk, filter, stand_in_over(disk, disk->format), error);
+}
+
+/* A virtio disk is only while its guest uses it. QEMU does not tell, but refuses to move a disk
+ * that is attached. */
+static bool
+is_in_thread(Qmp *qmp, const LiveDisk *disk)
+{
+    JsonObject *object = arguments("node-name", disk->format, "iothread", disk->thread, NULL);
+
+    json_object_set_boolean_member(object, "force", TRUE);
+    return command(qmp, "x-blockdev-set-iothread", object, NULL);
 }
 
 bool
 live_hold(Qmp *qmp, const LiveDisk *disk, GError **error)
 {
     g_autofree char *filter = node_name(disk, "replica-filter");
-    g_autofree char *scratch = node_name(disk, "replica-scratch");
-    g_autofree char *held = node_name(disk, "replica-held");
-    /* Without room for the old content the capture is what breaks, never the guest's write. */
-    JsonObject *node =
-        arguments("driver", "copy-before-write", "node-name", filter, "file", disk->format,
-                  "target", scratch, "on-cbw-error", "break-snapshot", NULL);
 
-    return command(qmp, "blockdev-add", node, error) && put_under_limits(qmp, disk, filter, error)
-           && command(
-               qmp, "blockdev-add",
-               arguments("driver", "snapshot-access", "node-name", held, "file", filter, NULL),
-               error);
+    if (disk->thread != NULL && is_in_thread(qmp, disk)) {
+        return hold_in_thread(qmp, disk, error);
+    }
+    return add_filter(qmp, disk, disk->format, error)
+           && put_under_limits(qmp, disk, filter, NULL, error) && add_held(qmp, disk, error);
 }
 
 static bool
@@ -323,6 +421,32 @@ live_serve(Qmp *qmp, GPtrArray *disks, bool held, const char *socket, const char
         }
     }
     return true;
+}
+
+/* QEMU aborts when a client hangs up on a disk in an I/O thread, as ours does when it is killed. So
+ * it holds our end of the connection itself, until it has closed its own. */
+ReplicationImage *
+live_open(uint32_t vmid, const LiveDisk *disk, const char *socket, const char *bitmap,
+          GError **error)
+{
+    if (disk->thread == NULL) {
+        return replication_image_connect(socket, disk->drive->id, bitmap, error);
+    }
+    g_autofree char *id = node_name(disk, "replica");
+    g_autoptr(GSocketAddress) address = g_unix_socket_address_new(socket);
+    g_autoptr(GSocket) line = g_socket_new(G_SOCKET_FAMILY_UNIX, G_SOCKET_TYPE_STREAM, 0, NULL);
+    g_autoptr(Qmp) qmp = qmp_connect(vmid, QMP_CONNECT_MS, error);
+
+    if (qmp == NULL) {
+        return NULL;
+    }
+    if (line == NULL || !g_socket_connect(line, address, NULL, NULL)) {
+        q_set_error(error, Q_ERROR_IO, "the guest's disk cannot be read at '%s'", socket);
+        return NULL;
+    }
+    return qmp_give_fd(qmp, id, g_socket_get_fd(line), error)
+               ? replication_image_borrow(g_socket_get_fd(line), disk->drive->id, bitmap, error)
+               : NULL;
 }
 
 /* QEMU forgets an export a moment after it was told to. */
@@ -365,11 +489,23 @@ take_filter_out(Qmp *qmp, const LiveDisk *disk, GError **error)
         || !may_have_node(qmp, filter)) {
         return true;
     }
-    if (!put_under_limits(qmp, disk, disk->format, error)) {
+    if (!put_under_limits(qmp, disk, disk->format, NULL, error)) {
         return false;
     }
     command(qmp, "blockdev-del", arguments("node-name", filter, NULL), NULL);
     return true;
+}
+
+static void
+remove_stand_in(Qmp *qmp, const LiveDisk *disk)
+{
+    g_autofree char *stand_in = node_name(disk, "replica-stand-in");
+    g_autofree char *nothing = node_name(disk, "replica-nothing");
+
+    if (disk->thread != NULL) {
+        command(qmp, "blockdev-del", arguments("node-name", stand_in, NULL), NULL);
+        command(qmp, "blockdev-del", arguments("node-name", nothing, NULL), NULL);
+    }
 }
 
 static bool
@@ -381,6 +517,7 @@ release_disk(Qmp *qmp, const LiveDisk *disk, GError **error)
     command(qmp, "blockdev-del", arguments("node-name", held, NULL), NULL);
     bool out = take_filter_out(qmp, disk, error);
     if (out) {
+        remove_stand_in(qmp, disk);
         command(qmp, "blockdev-del", arguments("node-name", scratch, NULL), NULL);
     }
     return out;
@@ -398,6 +535,14 @@ live_release(Qmp *qmp, GPtrArray *disks, bool held, GError **error)
     }
     wait_until_unserved(qmp);
     command(qmp, "nbd-server-stop", NULL, NULL);
+    for (guint i = 0; i < disks->len; i++) {
+        const LiveDisk *disk = disks->pdata[i];
+        g_autofree char *id = node_name(disk, "replica");
+
+        if (disk->thread != NULL) {
+            command(qmp, "closefd", arguments("fdname", id, NULL), NULL);
+        }
+    }
     for (guint i = 0; held && i < disks->len; i++) {
         out = release_disk(qmp, disks->pdata[i], out ? error : NULL) && out;
     }

@@ -1,6 +1,7 @@
 #pragma once
 #include "guest/core/drive.h"
 #include "guest/qmp.h"
+#include "replication/image.h"
 
 /*
  * One disk of a running guest, seen through its QEMU: drive-ID limits it, @format is its image.
@@ -11,6 +12,7 @@ typedef struct {
     char *volid;
     char *path;
     char *format; /* name of the node */
+    char *thread; /* its I/O thread, in a QEMU that needs care with those; else NULL */
     uint64_t size;
     JsonObject *cache;  /* as the disk was opened */
     GPtrArray *bitmaps; /* char *: those of replication */
@@ -33,13 +35,19 @@ void live_bitmap_remove(Qmp *qmp, const LiveDisk *disk, const char *name);
  */
 bool live_prepare(Qmp *qmp, const LiveDisk *disk, GError **error);
 
-/** live_hold: from now on the disk as it is can be read, whatever the guest writes. */
+/** live_hold: from now on the disk as it is can be read, whatever the guest writes. With a
+ *  @disk->thread the guest has to stand still for it. */
 bool live_hold(Qmp *qmp, const LiveDisk *disk, GError **error);
 
 /** live_serve: the held disks (@held false: the disks themselves) at @socket, each under its
  * drive's id, with what its bitmap has. */
 bool live_serve(Qmp *qmp, GPtrArray *disks, bool held, const char *socket,
                 const char *const *bitmaps, GError **error);
+
+/** live_open: @disk as it is served at @socket by guest @vmid, whose monitor must be free.
+ *  @bitmap: (nullable) */
+ReplicationImage *live_open(uint32_t vmid, const LiveDisk *disk, const char *socket,
+                            const char *bitmap, GError **error);
 
 /** live_release: takes everything away again that the calls above have made; what was not made is
  *  fine. @held: live_hold() was called, or may have been. Returns: false if the filter could not be

@@ -1,6 +1,6 @@
 foreach name : ['diverged', 'live', 'store', 'stream']
   test('replication-' + name, executable('test-replication-' + name, 'test_' + name + '.c', dependencies: replication_dep),
-    suite: 'unit', env: test_env, protocol: 'tap')
+    suite: 'unit', env: test_env, protocol: 'tap', timeout: 120)
 endforeach
 lone_cfsd = executable('lone-cfsd', 'lone_cfsd.c', dependencies: cfs_host_dep)
 test('replication-receive', executable('test-replication-receive', 'test_receive.c', dependencies: replication_dep),

@@ -9,25 +9,30 @@
 /* With a real QEMU, whose machine never runs. */
 
 #define IMAGE "/var/lib/files/vm-100-disk-0.raw"
-#define DISK                                                                                       \
-    "driver=throttle,node-name=drive-virtio0,throttle-group=throttle-drive-virtio0,"               \
-    "file.driver=raw,file.node-name=format-virtio0,"                                               \
-    "file.file.driver=file,file.file.node-name=file-virtio0,file.file.filename=" IMAGE
+#define DISK(ID, PATH)                                                                             \
+    "driver=throttle,node-name=drive-" ID ",throttle-group=throttle-drive-" ID ","                 \
+    "file.driver=raw,file.node-name=format-" ID ","                                                \
+    "file.file.driver=file,file.file.node-name=file-" ID ",file.file.filename=" PATH
 
-enum { FDS_MAX = 256, START_MS = 60000, LOOK_MS = 20 };
+enum { FDS_MAX = 256, START_MS = 60000, LOOK_MS = 20, ROUNDS = 5 };
 
 static pid_t
 run_qemu(void)
 {
-    g_assert_cmpint(place_sh("mkdir -p " Q_GUEST_RUN_DIR " && truncate -s 1M " IMAGE), ==, 0);
+    g_assert_cmpint(place_sh("mkdir -p " Q_GUEST_RUN_DIR " && truncate -s 1M " IMAGE " " IMAGE "2"),
+                    ==, 0);
     pid_t pid = fork();
 
     if (pid == 0) {
         prctl(PR_SET_PDEATHSIG, SIGKILL);
         execlp("qemu-system-x86_64", "qemu-system-x86_64", "-accel", "tcg", "-m", "16", "-S",
                "-nodefaults", "-display", "none", "-object",
-               "throttle-group,id=throttle-drive-virtio0", "-blockdev", DISK, "-device",
-               "virtio-blk-pci,drive=drive-virtio0", "-qmp",
+               "throttle-group,id=throttle-drive-virtio0", "-blockdev", DISK("virtio0", IMAGE),
+               "-device", "virtio-blk-pci,drive=drive-virtio0", "-object",
+               "throttle-group,id=throttle-drive-scsi0", "-object",
+               "iothread,id=iothread-virtioscsi0", "-blockdev", DISK("scsi0", IMAGE "2"), "-device",
+               "virtio-scsi-pci,iothread=iothread-virtioscsi0", "-device",
+               "scsi-hd,id=scsi0,drive=drive-scsi0", "-qmp",
                "unix:" Q_GUEST_RUN_DIR "/100.qmp-own,server=on,wait=off", NULL);
         _exit(1);
     }
@@ -64,6 +69,16 @@ share_image(pid_t qemu)
 }
 
 static void
+assert_nothing_left(Qmp *qmp)
+{
+    g_autoptr(JsonNode) nodes =
+        qmp_command(qmp, "query-named-block-nodes", NULL, QMP_COMMAND_MS, NULL);
+
+    g_assert_nonnull(nodes);
+    g_assert_cmpuint(json_array_get_length(json_node_get_array(nodes)), ==, 2 * 3);
+}
+
+static void
 serve(Qmp *qmp, GPtrArray *disks, bool held)
 {
     g_autoptr(GError) error = NULL;
@@ -74,9 +89,7 @@ serve(Qmp *qmp, GPtrArray *disks, bool held)
 
     g_assert_no_error(error);
     g_assert_true(served && live_release(qmp, disks, held, NULL));
-    g_autoptr(JsonNode) nodes =
-        qmp_command(qmp, "query-named-block-nodes", NULL, QMP_COMMAND_MS, NULL);
-    g_assert_cmpuint(json_array_get_length(json_node_get_array(nodes)), ==, 3);
+    assert_nothing_left(qmp);
 }
 
 /* A QEMU that opens its image anew meets its own locks while the disk is busy. */
@@ -116,6 +129,52 @@ test_busy_disk(void)
     waitpid(qemu, NULL, 0);
 }
 
+/* The disk holds @round all over; then the next number, while it is read as it was. */
+static void
+copy_in_thread(GPtrArray *disks, int round)
+{
+    g_autoptr(Qmp) qmp = connect_to_qemu();
+    g_autoptr(GError) error = NULL;
+    g_autofree uint8_t *bytes = g_malloc(1 << 20);
+    bool served = live_prepare(qmp, disks->pdata[0], &error)
+                  && live_hold(qmp, disks->pdata[0], &error)
+                  && live_serve(qmp, disks, true, "/run/100.sock", (const char *[]){ NULL }, &error)
+                  && qmp_human(qmp, &error, "qemu-io -d scsi0 \"write -q -P %d 0 1M\"", round + 1);
+
+    g_clear_pointer(&qmp, qmp_free);
+    ReplicationImage *image =
+        served ? live_open(100, disks->pdata[0], "/run/100.sock", NULL, &error) : NULL;
+    g_assert_no_error(error);
+    g_assert_true(replication_image_read(image, bytes, 1 << 20, 0, NULL));
+    g_assert_true(bytes[0] == round && memcmp(bytes, bytes + 1, (1 << 20) - 1) == 0);
+    replication_image_close(image);
+    qmp = connect_to_qemu();
+    g_assert_true(live_release(qmp, disks, true, NULL));
+    assert_nothing_left(qmp);
+}
+
+/* QEMU 7.2 aborts if that is done as for any other disk. */
+static void
+test_thread(void)
+{
+    g_autofree char *program = g_find_program_in_path("qemu-system-x86_64");
+    g_autoptr(GuestConfig) config = guest_config_parse("scsi0: files:100/vm-100-disk-1.raw\n");
+
+    if (program == NULL) {
+        g_test_skip("needs QEMU");
+        return;
+    }
+    pid_t qemu = run_qemu();
+    Qmp *qmp = connect_to_qemu();
+    g_autoptr(GPtrArray) disks = live_disks(qmp, guest_config_main(config), NULL);
+    qmp_free(qmp);
+    for (int round = 0; round < ROUNDS; round++) {
+        copy_in_thread(disks, round);
+    }
+    kill(qemu, SIGKILL);
+    waitpid(qemu, NULL, 0);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -125,5 +184,6 @@ main(int argc, char **argv)
         return 77;
     }
     g_test_add_func("/live/busy-disk", test_busy_disk);
+    g_test_add_func("/live/thread", test_thread);
     return g_test_run();
 }
