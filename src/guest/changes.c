@@ -11,9 +11,8 @@
 #include "sys/paths.h"
 #include "sys/process.h"
 
-/* VMID/NAME.MARK.qcow2, or an empty VMID/NAME.MARK.none. */
+/* VMID/NAME.MARK.BYTES, a qcow2 image, or an empty VMID/NAME.MARK.none. */
 #define CHANGES_DIR Q_STATE_DIR "/changes"
-#define SOME "qcow2"
 #define NONE "none"
 #define NODE "kept-changes" /* such a file, while QEMU has it open */
 
@@ -186,17 +185,26 @@ guest_changes_begin(uint32_t vmid, const char *name, const char *path, const cha
 }
 
 bool
-guest_changes_find(uint32_t vmid, const char *name, const char *mark, char **file)
+guest_changes_find(uint32_t vmid, const char *name, const char *mark, char **file, uint64_t *bytes)
 {
-    g_autofree char *none = path_of(vmid, name, mark, NONE);
-    g_autofree char *some = path_of(vmid, name, mark, SOME);
-    bool has_some = access(some, F_OK) == 0;
+    g_autofree char *folder = folder_of(vmid), *prefix = g_strdup_printf("%s.%s.", name, mark);
+    g_autoptr(GPtrArray) files = names_in(folder);
 
-    if (!has_some && access(none, F_OK) != 0) {
-        return false;
+    for (guint i = 0; i < files->len; i++) {
+        const char *found = files->pdata[i];
+        const char *kind = g_str_has_prefix(found, prefix) ? found + strlen(prefix) : "";
+        guint64 count = 0;
+        bool some = g_ascii_string_to_unsigned(kind, 10, 0, G_MAXUINT64, &count, NULL);
+
+        if (some || strcmp(kind, NONE) == 0) {
+            *file = some ? g_build_filename(folder, found, NULL) : NULL;
+            if (bytes != NULL) {
+                *bytes = count;
+            }
+            return true;
+        }
     }
-    *file = has_some ? g_steal_pointer(&some) : NULL;
-    return true;
+    return false;
 }
 
 void
@@ -347,7 +355,8 @@ keep_disk(Qmp *qmp, uint32_t vmid, JsonObject *node, const char *mark)
     for (guint i = 0; image != NULL && i < json_array_get_length(bitmaps); i++) {
         JsonObject *row = json_array_get_object_element(bitmaps, i);
         Bitmap bitmap = { q_json_string(node, "node-name", ""), q_json_string(row, "name", "") };
-        g_autofree char *path = path_of(vmid, bitmap.name, mark, SOME);
+        g_autofree char *bytes = g_strdup_printf("%" G_GINT64_FORMAT, q_json_int(row, "count", 0));
+        g_autofree char *path = path_of(vmid, bitmap.name, mark, bytes);
         g_autoptr(GError) error = NULL;
 
         if (!q_matches("r-[0-9a-f-]+", bitmap.name) || !q_json_bool(row, "recording", false)) {
@@ -402,7 +411,7 @@ go_on_with_disk(Qmp *qmp, uint32_t vmid, JsonObject *node, const char *mark, GPt
         g_autoptr(GError) error = NULL;
 
         if (g_strv_length(parts) == 3 && strcmp(parts[1], mark) == 0
-            && guest_changes_find(vmid, bitmap.name, mark, &path)
+            && guest_changes_find(vmid, bitmap.name, mark, &path, NULL)
             && !(path != NULL ? load(qmp, &bitmap, path, &error)
                               : make_bitmap(qmp, &bitmap, NULL, &error))) {
             q_warn("VM %u: its next copy has to compare the disks: %s", vmid, error->message);

@@ -36,8 +36,10 @@ void guest_changes_go_on(Qmp *qmp, uint32_t vmid);
 void guest_changes_begin(uint32_t vmid, const char *name, const char *path, const char *mark);
 
 /** guest_changes_find: @file: (out) (transfer full): a qcow2 image with the record as its bitmap;
- *  NULL: nothing has changed. Returns: false if nothing is known */
-bool guest_changes_find(uint32_t vmid, const char *name, const char *mark, char **file);
+ *  NULL: nothing has changed. @bytes: (out) (optional): how much has, for people.
+ *  Returns: false if nothing is known */
+bool guest_changes_find(uint32_t vmid, const char *name, const char *mark, char **file,
+                        uint64_t *bytes);
 
 /** guest_changes_forget: records whose name begins with @prefix, except @keep (nullable).
  *  @prefix NULL: all, and none is wanted any more */

@@ -522,7 +522,7 @@ open_resting(ReplicationCapture *capture, guint n, bool has_base, ReplicationMet
     bool as_it_was = mark != NULL && capture->were != NULL
                      && strcmp(q_json_string(capture->were, volid, ""), mark) == 0;
     bool known = !as_it_was && mark != NULL && base != NULL
-                 && guest_changes_find(capture->ask.vmid, base, mark, &file);
+                 && guest_changes_find(capture->ask.vmid, base, mark, &file, NULL);
 
     *method = as_it_was || known ? REPLICATION_INCREMENT : REPLICATION_COMPARE;
     if (as_it_was || (known && file == NULL)) {
@@ -688,4 +688,26 @@ replication_capture_lag(uint32_t vmid, StorageSet *set, const GuestSection *conf
         *bytes = sum;
     }
     return known;
+}
+
+bool
+replication_capture_lag_at_rest(uint32_t vmid, StorageSet *set, GPtrArray *volumes, const char *job,
+                                const char *generation, uint64_t *bytes)
+{
+    g_autofree char *name = live_bitmap_name(job, generation);
+    uint64_t sum = 0;
+
+    for (guint i = 0; i < volumes->len; i++) {
+        g_autofree char *path = storage_path(set, volumes->pdata[i], NULL, NULL, NULL, NULL);
+        g_autofree char *mark = path != NULL ? guest_changes_mark(path) : NULL;
+        g_autofree char *file = NULL;
+        uint64_t one = 0;
+
+        if (mark == NULL || !guest_changes_find(vmid, name, mark, &file, &one)) {
+            return false;
+        }
+        sum += one;
+    }
+    *bytes = sum;
+    return true;
 }

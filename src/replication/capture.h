@@ -92,3 +92,7 @@ void replication_capture_forget(uint32_t vmid, StorageSet *set, const GuestSecti
  *  Returns: false if that is not known now: it does not run, is busy, or the next run compares */
 bool replication_capture_lag(uint32_t vmid, StorageSet *set, const GuestSection *config,
                              const char *job, const char *generation, uint64_t *bytes);
+
+/** replication_capture_lag_at_rest: likewise for @volumes (element-type utf8) of a stopped one. */
+bool replication_capture_lag_at_rest(uint32_t vmid, StorageSet *set, GPtrArray *volumes,
+                                     const char *job, const char *generation, uint64_t *bytes);

@@ -3,9 +3,11 @@
 #include "api/index.h"
 #include "api/replication/methods.h"
 #include "guest/file.h"
+#include "guest/lifecycle.h"
 #include "replication/core/plan.h"
 #include "replication/capture.h"
 #include "replication/files.h"
+#include "replication/volumes.h"
 #include "sys/clock.h"
 
 /* How the jobs of the guests on a node are doing: /nodes/{node}/replication. */
@@ -69,9 +71,16 @@ put_lag(CfsClient *cfs, const ReplicationJob *job, const ReplicationState *state
     g_autoptr(StorageSet) set = file != NULL ? storage_set_read(cfs, NULL) : NULL;
     uint64_t bytes = 0;
 
-    if (file != NULL
-        && replication_capture_lag(job->vmid, set, guest_config_main(file->config), job->id,
-                                   state->generation, &bytes)) {
+    if (set == NULL) {
+        return;
+    }
+    g_autoptr(GPtrArray) resting =
+        guest_running(job->vmid) ? NULL
+                                 : replication_volumes(set, file->config, job->vmid, false, NULL);
+    if (resting != NULL ? replication_capture_lag_at_rest(job->vmid, set, resting, job->id,
+                                                          state->generation, &bytes)
+                        : replication_capture_lag(job->vmid, set, guest_config_main(file->config),
+                                                  job->id, state->generation, &bytes)) {
         json_object_set_int_member(row, "lag", (int64_t)bytes);
     }
 }
@@ -116,9 +125,8 @@ status_json(CfsClient *cfs, const ReplicationJob *job, bool target_online)
     if (running) {
         json_object_set_int_member(row, "pid", state.pid);
         put_text(row, "progress", state.progress);
-    } else {
-        put_lag(cfs, job, &state, row);
     }
+    put_lag(cfs, job, &state, row);
     return row;
 }
 
@@ -174,7 +182,7 @@ static const ApiParam status_params[] = {
         { "age", API_INTEGER, .optional = true, .renderer = "duration",                            \
           .doc = "Of the copy, in s: so much would be lost." },                                    \
         { "lag", API_INTEGER, .optional = true, .renderer = "bytes",                               \
-          .doc = "What the running guest has changed since, if that is known." },                  \
+          .doc = "What the guest has changed since, if that is known." },                          \
         { "max_loss", API_INTEGER, .renderer = "duration",                                         \
           .doc = "Age at which the copy is late, in s." },                                         \
         { "sent", API_INTEGER, .optional = true, .renderer = "bytes",                              \
