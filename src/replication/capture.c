@@ -38,6 +38,7 @@ struct ReplicationCapture {
     int64_t time_s, paused_ms;
     bool running; /* when it was made */
     bool frozen;
+    bool counts; /* the target may have this generation */
 };
 
 static void
@@ -579,15 +580,14 @@ replication_capture_was_frozen(const ReplicationCapture *capture)
 void
 replication_capture_count_from(ReplicationCapture *capture)
 {
-    g_autofree char *prefix = live_bitmap_name(capture->ask.job, "");
     g_autofree char *next = live_bitmap_name(capture->ask.job, capture->ask.generation);
 
+    capture->counts = true;
     guest_changes_want(capture->ask.vmid);
     for (guint i = 0; i < capture->marks->len; i++) {
         guest_changes_begin(capture->ask.vmid, next, capture->ask.paths->pdata[i],
                             capture->marks->pdata[i]);
     }
-    guest_changes_forget(capture->ask.vmid, prefix, next);
 }
 
 void
@@ -596,8 +596,12 @@ replication_capture_end(ReplicationCapture *capture, bool complete)
     g_autofree char *base = base_bitmap(capture);
     g_autofree char *next = live_bitmap_name(capture->ask.job, capture->ask.generation);
     g_autofree char *kept = kept_bitmap(capture);
+    g_autofree char *prefix = live_bitmap_name(capture->ask.job, "");
     g_autoptr(GError) error = NULL;
 
+    if (complete && capture->counts) {
+        guest_changes_forget(capture->ask.vmid, prefix, next);
+    }
     g_clear_pointer(&capture->image, replication_image_close);
     if (capture->disks != NULL && capture->disks->len > 0) {
         g_autoptr(Qmp) qmp = qmp_connect(capture->ask.vmid, QMP_CONNECT_MS, &error);
@@ -607,9 +611,9 @@ replication_capture_end(ReplicationCapture *capture, bool complete)
         }
         for (guint i = 0; qmp != NULL && i < capture->disks->len; i++) {
             live_bitmap_remove(qmp, capture->disks->pdata[i], SENT);
-            if (!complete) {
+            if (!complete && !capture->counts) {
                 live_bitmap_remove(qmp, capture->disks->pdata[i], next);
-            } else if (base != NULL && g_strcmp0(base, kept) != 0) {
+            } else if (complete && base != NULL && g_strcmp0(base, kept) != 0) {
                 live_bitmap_remove(qmp, capture->disks->pdata[i], base);
             }
         }

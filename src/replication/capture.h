@@ -58,8 +58,9 @@ bool replication_capture_check(ReplicationCapture *capture, GError **error);
  *  like, to tell next time whether anything has changed. */
 char *replication_capture_marks(ReplicationCapture *capture);
 
-/** replication_capture_count_from: the target has all of it: changes are counted from here on also
- *  when the guest stops and starts. */
+/** replication_capture_count_from: before the target is told that this is all. Changes are counted
+ *  from here on, beside those since the base, even if its answer is lost; also when the guest stops
+ *  and starts. */
 void replication_capture_count_from(ReplicationCapture *capture);
 
 /*

@@ -447,12 +447,13 @@ copy(Run *run, GError **error)
     run->paused_ms = replication_capture_paused_ms(capture);
     run->quiesced = replication_capture_was_frozen(capture);
     bool sent = run_send_volumes(run, capture, error) && replication_capture_check(capture, error);
+    if (sent && run->job->number != REPLICATION_MOVING) {
+        replication_capture_count_from(capture);
+    }
     bool done = sent && run_say_finished(run, error) && run_is_finished(run, error);
     run->marks = replication_capture_marks(capture);
     if (!done) {
         g_clear_pointer(&run->stream, replication_stream_free); /* both sides tidy up at once */
-    } else if (run->job->number != REPLICATION_MOVING) {
-        replication_capture_count_from(capture);
     }
     replication_capture_end(capture, done);
     if (done || !sent) { /* else the target may have either point: the next run hears which */
