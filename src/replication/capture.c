@@ -552,7 +552,8 @@ replication_capture_open(ReplicationCapture *capture, guint n, bool has_base,
     if (g_ptr_array_find(capture->served, disk, &place)) {
         const char *bitmap = capture->bitmaps->pdata[place];
         *method = bitmap != NULL ? REPLICATION_INCREMENT : REPLICATION_COMPARE;
-        capture->image = live_open(capture->ask.vmid, disk, capture->socket, bitmap, error);
+        capture->image =
+            live_open(capture->ask.vmid, disk, !capture->ask.live, capture->socket, bitmap, error);
         return capture->image;
     }
     capture->image = open_resting(capture, n, has_base, method, error);

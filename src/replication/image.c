@@ -15,7 +15,8 @@
 enum {
     PIECE_BYTES = 32 * 1024 * 1024,  /* of one request; NBD servers take that much */
     ZERO_BYTES = 1024 * 1024 * 1024, /* likewise for what carries no data */
-    SMALL_PIECE_BYTES = 128 * 1024,  /* a socket holds 208 KiB */
+    READS_MAX = 16,                  /* blocks that are asked for at once */
+    BORROWED_READS_MAX = 2,          /* a socket holds 208 KiB */
     HOLE = LIBNBD_STATE_ZERO,
     BITMAP_DIRTY = 1,
     LOOK_MS = 2000,
@@ -27,6 +28,7 @@ struct ReplicationImage {
     uint64_t size;
     bool maps; /* tells holes */
     bool borrowed;
+    ReplicationImage *saved;   /* (nullable) */
     ReplicationImage *changes; /* (nullable): has the bitmap instead */
 };
 
@@ -163,6 +165,12 @@ replication_image_take_changes(ReplicationImage *image, const char *path, const 
 }
 
 void
+replication_image_take_saved(ReplicationImage *image, ReplicationImage *saved)
+{
+    image->saved = saved;
+}
+
+void
 replication_image_close(ReplicationImage *image)
 {
     if (image != NULL) {
@@ -173,6 +181,7 @@ replication_image_close(ReplicationImage *image)
             nbd_close(image->nbd); /* and waits for a server of our own */
         }
         replication_image_close(image->changes);
+        replication_image_close(image->saved);
         g_free(image->bitmap);
         g_free(image);
     }
@@ -298,14 +307,18 @@ bool
 replication_image_map(ReplicationImage *image, uint64_t offset, size_t count, uint8_t *flags,
                       GError **error)
 {
-    g_autofree uint8_t *told = image->changes != NULL ? g_malloc(count) : NULL;
+    ReplicationImage *other = image->changes != NULL ? image->changes : image->saved;
+    g_autofree uint8_t *told = other != NULL ? g_malloc(count) : NULL;
 
+    /* In this order: what was saved before the first answer is in the second. */
     if (!map_alone(image, offset, count, flags, error)
-        || (told != NULL && !map_alone(image->changes, offset, count, told, error))) {
+        || (other != NULL && !map_alone(other, offset, count, told, error))) {
         return false;
     }
-    for (size_t i = 0; told != NULL && i < count; i++) {
-        flags[i] = (flags[i] & REPLICATION_HAS_DATA) | (told[i] & REPLICATION_CHANGED);
+    for (size_t i = 0; other != NULL && i < count; i++) {
+        flags[i] = other == image->saved
+                       ? flags[i] | (told[i] & REPLICATION_HAS_DATA)
+                       : (flags[i] & REPLICATION_HAS_DATA) | (told[i] & REPLICATION_CHANGED);
     }
     return true;
 }
@@ -319,20 +332,49 @@ on_chunk(void *data, const void *bytes, size_t count, uint64_t offset, unsigned 
     return 0;
 }
 
+/* Every answer is waited for, also after an error: they go into the caller's buffer. */
+static bool
+read_blocks(ReplicationImage *image, char *buffer, size_t length, uint64_t offset, GError **error)
+{
+    int64_t cookies[READS_MAX];
+    size_t count = 0;
+    bool ok = true;
+
+    for (size_t at = 0; ok && at < length; at += REPLICATION_BLOCK_BYTES) {
+        /* In one part: QEMU hangs up when it fails to read one of several. */
+        cookies[count] = nbd_aio_pread_structured(
+            image->nbd, buffer + at, MIN(length - at, REPLICATION_BLOCK_BYTES), offset + at,
+            (nbd_chunk_callback){ .callback = on_chunk }, NBD_NULL_COMPLETION, LIBNBD_CMD_FLAG_DF);
+        ok = cookies[count] >= 0 || fail(error, "reading a disk");
+        count += ok;
+    }
+    for (size_t i = 0; i < count; i++) {
+        int state;
+
+        while ((state = nbd_aio_command_completed(image->nbd, cookies[i])) == 0
+               && nbd_poll(image->nbd, -1) >= 0) {
+        }
+        ok = ok && (state == 1 || fail(error, "reading a disk"));
+    }
+    return ok;
+}
+
 bool
 replication_image_read(ReplicationImage *image, void *buffer, size_t length, uint64_t offset,
                        GError **error)
 {
-    /* QEMU hangs up when it fails to read for an answer in parts. */
-    uint32_t flags = image->borrowed ? LIBNBD_CMD_FLAG_DF : 0;
+    size_t blocks = image->borrowed ? BORROWED_READS_MAX : image->saved != NULL ? READS_MAX : 0;
 
     for (size_t done = 0; done < length;) {
-        size_t piece = MIN(length - done, image->borrowed ? SMALL_PIECE_BYTES : PIECE_BYTES);
+        size_t piece =
+            MIN(length - done, blocks > 0 ? blocks * REPLICATION_BLOCK_BYTES : PIECE_BYTES);
+        char *to = (char *)buffer + done;
+        bool read = blocks > 0 ? read_blocks(image, to, piece, offset + done, error)
+                               : nbd_pread(image->nbd, to, piece, offset + done, 0) == 0
+                                     || fail(error, "reading a disk");
 
-        if (nbd_pread_structured(image->nbd, (char *)buffer + done, piece, offset + done,
-                                 (nbd_chunk_callback){ .callback = on_chunk }, flags)
-            != 0) {
-            return fail(error, "reading a disk");
+        if (!read) {
+            return false;
         }
         done += piece;
     }

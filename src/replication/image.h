@@ -28,6 +28,15 @@ ReplicationImage *replication_image_open(const char *path, const char *format, b
 bool replication_image_take_changes(ReplicationImage *image, const char *path, const char *bitmap,
                                     GError **error);
 
+/**
+ * replication_image_take_saved:
+ * @saved: (transfer full): the blocks of @image that a guest has overwritten since its instant
+ *
+ * Asked for a range that begins with such blocks and goes on with others, QEMU 7.2 answers for the
+ * former from the disk as it is now. So blocks are read one by one, and what @saved has is no hole.
+ */
+void replication_image_take_saved(ReplicationImage *image, ReplicationImage *saved);
+
 /** replication_image_close: what was written is safe only after replication_image_flush(). */
 void replication_image_close(ReplicationImage *image);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(ReplicationImage, replication_image_close)

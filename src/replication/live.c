@@ -8,6 +8,9 @@
 #include "sys/paths.h"
 #include "sys/process.h"
 
+#define DISK_EXPORT "replica"
+#define SAVED_EXPORT "replica-saved" /* the scratch image */
+
 enum { CREATE_MS = 20000, THREADS_MENDED = 9 /* the version of QEMU */ };
 
 void
@@ -386,12 +389,11 @@ live_hold(Qmp *qmp, const LiveDisk *disk, GError **error)
 }
 
 static bool
-serve_disk(Qmp *qmp, const LiveDisk *disk, bool is_held, const char *bitmap, GError **error)
+serve_node(Qmp *qmp, const LiveDisk *disk, const char *kind, const char *node, const char *bitmap,
+           GError **error)
 {
-    g_autofree char *id = node_name(disk, "replica");
-    g_autofree char *held = node_name(disk, "replica-held");
-    JsonObject *object = arguments("type", "nbd", "id", id, "node-name",
-                                   is_held ? held : disk->format, "name", disk->drive->id, NULL);
+    g_autofree char *id = node_name(disk, kind);
+    JsonObject *object = arguments("type", "nbd", "id", id, "node-name", node, "name", id, NULL);
 
     json_object_set_boolean_member(object, "writable", FALSE);
     if (bitmap != NULL) {
@@ -401,6 +403,16 @@ serve_disk(Qmp *qmp, const LiveDisk *disk, bool is_held, const char *bitmap, GEr
         json_object_set_array_member(object, "bitmaps", bitmaps);
     }
     return command(qmp, "block-export-add", object, error);
+}
+
+static bool
+serve_disk(Qmp *qmp, const LiveDisk *disk, bool is_held, const char *bitmap, GError **error)
+{
+    g_autofree char *held = node_name(disk, "replica-held");
+    g_autofree char *scratch = node_name(disk, "replica-scratch");
+
+    return serve_node(qmp, disk, DISK_EXPORT, is_held ? held : disk->format, bitmap, error)
+           && (!is_held || serve_node(qmp, disk, SAVED_EXPORT, scratch, NULL, error));
 }
 
 bool
@@ -425,14 +437,15 @@ live_serve(Qmp *qmp, GPtrArray *disks, bool held, const char *socket, const char
 
 /* QEMU aborts when a client hangs up on a disk in an I/O thread, as ours does when it is killed. So
  * it holds our end of the connection itself, until it has closed its own. */
-ReplicationImage *
-live_open(uint32_t vmid, const LiveDisk *disk, const char *socket, const char *bitmap,
-          GError **error)
+static ReplicationImage *
+connect_to(uint32_t vmid, const LiveDisk *disk, const char *kind, const char *socket,
+           const char *bitmap, GError **error)
 {
+    g_autofree char *id = node_name(disk, kind);
+
     if (disk->thread == NULL) {
-        return replication_image_connect(socket, disk->drive->id, bitmap, error);
+        return replication_image_connect(socket, id, bitmap, error);
     }
-    g_autofree char *id = node_name(disk, "replica");
     g_autoptr(GSocketAddress) address = g_unix_socket_address_new(socket);
     g_autoptr(GSocket) line = g_socket_new(G_SOCKET_FAMILY_UNIX, G_SOCKET_TYPE_STREAM, 0, NULL);
     g_autoptr(Qmp) qmp = qmp_connect(vmid, QMP_CONNECT_MS, error);
@@ -445,8 +458,24 @@ live_open(uint32_t vmid, const LiveDisk *disk, const char *socket, const char *b
         return NULL;
     }
     return qmp_give_fd(qmp, id, g_socket_get_fd(line), error)
-               ? replication_image_borrow(g_socket_get_fd(line), disk->drive->id, bitmap, error)
+               ? replication_image_borrow(g_socket_get_fd(line), id, bitmap, error)
                : NULL;
+}
+
+ReplicationImage *
+live_open(uint32_t vmid, const LiveDisk *disk, bool held, const char *socket, const char *bitmap,
+          GError **error)
+{
+    g_autoptr(ReplicationImage) image = connect_to(vmid, disk, DISK_EXPORT, socket, bitmap, error);
+
+    if (image != NULL && held) {
+        ReplicationImage *saved = connect_to(vmid, disk, SAVED_EXPORT, socket, NULL, error);
+        if (saved == NULL) {
+            return NULL;
+        }
+        replication_image_take_saved(image, saved);
+    }
+    return g_steal_pointer(&image);
 }
 
 /* QEMU forgets an export a moment after it was told to. */
@@ -523,26 +552,36 @@ release_disk(Qmp *qmp, const LiveDisk *disk, GError **error)
     return out;
 }
 
+static void
+stop_serving(Qmp *qmp, GPtrArray *disks, bool held)
+{
+    g_autoptr(GPtrArray) lent = g_ptr_array_new_with_free_func(g_free);
+
+    for (guint i = 0; i < disks->len; i++) {
+        const LiveDisk *disk = disks->pdata[i];
+
+        for (int saved = 0; saved <= held; saved++) {
+            g_autofree char *id = node_name(disk, saved ? SAVED_EXPORT : DISK_EXPORT);
+
+            command(qmp, "block-export-del", arguments("id", id, "mode", "hard", NULL), NULL);
+            if (disk->thread != NULL) {
+                g_ptr_array_add(lent, g_steal_pointer(&id));
+            }
+        }
+    }
+    wait_until_unserved(qmp);
+    command(qmp, "nbd-server-stop", NULL, NULL);
+    for (guint i = 0; i < lent->len; i++) {
+        command(qmp, "closefd", arguments("fdname", lent->pdata[i], NULL), NULL);
+    }
+}
+
 bool
 live_release(Qmp *qmp, GPtrArray *disks, bool held, GError **error)
 {
     bool out = true;
 
-    for (guint i = 0; i < disks->len; i++) {
-        g_autofree char *id = node_name(disks->pdata[i], "replica");
-        JsonObject *object = arguments("id", id, "mode", "hard", NULL);
-        command(qmp, "block-export-del", object, NULL);
-    }
-    wait_until_unserved(qmp);
-    command(qmp, "nbd-server-stop", NULL, NULL);
-    for (guint i = 0; i < disks->len; i++) {
-        const LiveDisk *disk = disks->pdata[i];
-        g_autofree char *id = node_name(disk, "replica");
-
-        if (disk->thread != NULL) {
-            command(qmp, "closefd", arguments("fdname", id, NULL), NULL);
-        }
-    }
+    stop_serving(qmp, disks, held);
     for (guint i = 0; held && i < disks->len; i++) {
         out = release_disk(qmp, disks->pdata[i], out ? error : NULL) && out;
     }

@@ -39,14 +39,14 @@ bool live_prepare(Qmp *qmp, const LiveDisk *disk, GError **error);
  *  @disk->thread the guest has to stand still for it. */
 bool live_hold(Qmp *qmp, const LiveDisk *disk, GError **error);
 
-/** live_serve: the held disks (@held false: the disks themselves) at @socket, each under its
- * drive's id, with what its bitmap has. */
+/** live_serve: the held disks (@held false: the disks themselves) at @socket, each with what its
+ * bitmap has. */
 bool live_serve(Qmp *qmp, GPtrArray *disks, bool held, const char *socket,
                 const char *const *bitmaps, GError **error);
 
 /** live_open: @disk as it is served at @socket by guest @vmid, whose monitor must be free.
- *  @bitmap: (nullable) */
-ReplicationImage *live_open(uint32_t vmid, const LiveDisk *disk, const char *socket,
+ *  @held, @bitmap (nullable): as for live_serve() */
+ReplicationImage *live_open(uint32_t vmid, const LiveDisk *disk, bool held, const char *socket,
                             const char *bitmap, GError **error);
 
 /** live_release: takes everything away again that the calls above have made; what was not made is

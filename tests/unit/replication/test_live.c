@@ -3,6 +3,7 @@
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include "replication/live.h"
+#include "replication/stream.h"
 #include "sys/paths.h"
 #include "place.h"
 
@@ -14,7 +15,7 @@
     "file.driver=raw,file.node-name=format-" ID ","                                                \
     "file.file.driver=file,file.file.node-name=file-" ID ",file.file.filename=" PATH
 
-enum { FDS_MAX = 256, START_MS = 60000, LOOK_MS = 20, ROUNDS = 5 };
+enum { FDS_MAX = 256, START_MS = 60000, LOOK_MS = 20, ROUNDS = 3, DISK_BYTES = 1 << 20 };
 
 static pid_t
 run_qemu(void)
@@ -28,7 +29,7 @@ run_qemu(void)
         execlp("qemu-system-x86_64", "qemu-system-x86_64", "-accel", "tcg", "-m", "16", "-S",
                "-nodefaults", "-display", "none", "-object",
                "throttle-group,id=throttle-drive-virtio0", "-blockdev", DISK("virtio0", IMAGE),
-               "-device", "virtio-blk-pci,drive=drive-virtio0", "-object",
+               "-device", "virtio-blk-pci,id=virtio0,drive=drive-virtio0", "-object",
                "throttle-group,id=throttle-drive-scsi0", "-object",
                "iothread,id=iothread-virtioscsi0", "-blockdev", DISK("scsi0", IMAGE "2"), "-device",
                "virtio-scsi-pci,iothread=iothread-virtioscsi0", "-device",
@@ -129,36 +130,50 @@ test_busy_disk(void)
     waitpid(qemu, NULL, 0);
 }
 
-/* The disk holds @round all over; then the next number, while it is read as it was. */
 static void
-copy_in_thread(GPtrArray *disks, int round)
+assert_holds(ReplicationImage *image, uint8_t byte)
+{
+    g_autofree uint8_t *bytes = g_malloc(DISK_BYTES);
+    uint8_t flags[DISK_BYTES / REPLICATION_BLOCK_BYTES];
+
+    g_assert_true(replication_image_map(image, 0, sizeof flags, flags, NULL));
+    g_assert_true(replication_image_read(image, bytes, DISK_BYTES, 0, NULL));
+    for (size_t i = 0; i < sizeof flags; i++) {
+        g_assert_cmpint(flags[i], ==, REPLICATION_HAS_DATA | REPLICATION_CHANGED);
+        g_assert_cmpint(bytes[i * REPLICATION_BLOCK_BYTES], ==, byte);
+    }
+}
+
+/* Some blocks change after the instant, and not those behind them. */
+static void
+copy_instant(GPtrArray *disks, const char *device, uint8_t byte)
 {
     g_autoptr(Qmp) qmp = connect_to_qemu();
     g_autoptr(GError) error = NULL;
-    g_autofree uint8_t *bytes = g_malloc(1 << 20);
-    bool served = live_prepare(qmp, disks->pdata[0], &error)
-                  && live_hold(qmp, disks->pdata[0], &error)
-                  && live_serve(qmp, disks, true, "/run/100.sock", (const char *[]){ NULL }, &error)
-                  && qmp_human(qmp, &error, "qemu-io -d scsi0 \"write -q -P %d 0 1M\"", round + 1);
+    bool served =
+        qmp_human(qmp, &error, "qemu-io -d %s \"write -q -P %d 0 1M\"", device, byte)
+        && live_prepare(qmp, disks->pdata[0], &error) && live_hold(qmp, disks->pdata[0], &error)
+        && live_serve(qmp, disks, true, "/run/100.sock", (const char *[]){ NULL }, &error)
+        && qmp_human(qmp, &error, "qemu-io -d %s \"write -q -P 255 0 64k\"", device)
+        && (((LiveDisk *)disks->pdata[0])->thread != NULL /* where this command aborts QEMU */
+            || qmp_human(qmp, &error, "qemu-io -d %s \"write -q -z -u 256k 128k\"", device));
 
     g_clear_pointer(&qmp, qmp_free);
     ReplicationImage *image =
-        served ? live_open(100, disks->pdata[0], "/run/100.sock", NULL, &error) : NULL;
+        served ? live_open(100, disks->pdata[0], true, "/run/100.sock", NULL, &error) : NULL;
     g_assert_no_error(error);
-    g_assert_true(replication_image_read(image, bytes, 1 << 20, 0, NULL));
-    g_assert_true(bytes[0] == round && memcmp(bytes, bytes + 1, (1 << 20) - 1) == 0);
+    assert_holds(image, byte);
     replication_image_close(image);
     qmp = connect_to_qemu();
     g_assert_true(live_release(qmp, disks, true, NULL));
     assert_nothing_left(qmp);
 }
 
-/* QEMU 7.2 aborts if that is done as for any other disk. */
 static void
-test_thread(void)
+check_instants(const char *text, const char *device)
 {
     g_autofree char *program = g_find_program_in_path("qemu-system-x86_64");
-    g_autoptr(GuestConfig) config = guest_config_parse("scsi0: files:100/vm-100-disk-1.raw\n");
+    g_autoptr(GuestConfig) config = guest_config_parse(text);
 
     if (program == NULL) {
         g_test_skip("needs QEMU");
@@ -168,11 +183,24 @@ test_thread(void)
     Qmp *qmp = connect_to_qemu();
     g_autoptr(GPtrArray) disks = live_disks(qmp, guest_config_main(config), NULL);
     qmp_free(qmp);
-    for (int round = 0; round < ROUNDS; round++) {
-        copy_in_thread(disks, round);
+    for (int round = 1; round <= ROUNDS; round++) {
+        copy_instant(disks, device, round);
     }
     kill(qemu, SIGKILL);
     waitpid(qemu, NULL, 0);
+}
+
+static void
+test_instant(void)
+{
+    check_instants("virtio0: files:100/vm-100-disk-0.raw\n", "virtio0/virtio-backend");
+}
+
+/* QEMU 7.2 aborts if that is done as for any other disk. */
+static void
+test_thread(void)
+{
+    check_instants("scsi0: files:100/vm-100-disk-1.raw\n", "scsi0");
 }
 
 int
@@ -184,6 +212,7 @@ main(int argc, char **argv)
         return 77;
     }
     g_test_add_func("/live/busy-disk", test_busy_disk);
+    g_test_add_func("/live/instant", test_instant);
     g_test_add_func("/live/thread", test_thread);
     return g_test_run();
 }
