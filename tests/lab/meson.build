@@ -34,6 +34,10 @@ foreach storage : ['btrfs', 'zfs']
   test('soak-replication-snapshots-' + storage, find_program('replication-snapshots'),
     args: [meson.project_build_root(), storage], suite: 'soak', is_parallel: false, timeout: 1800)
 endforeach
+foreach storage : ['local', 'btrfs', 'zfs']
+  test('soak-replication-proofs-' + storage, find_program('replication-proofs'),
+    args: [meson.project_build_root(), storage], suite: 'soak', is_parallel: false, timeout: 3600)
+endforeach
 # Random histories of a whole cluster, each time others; it prints the seed that repeats the choice of faults.
 test('soak-chaos', find_program('chaos'), args: [meson.project_build_root(), '--runs', '100', '--seed', '0'],
   suite: 'soak', is_parallel: false, timeout: 3 * 3600)

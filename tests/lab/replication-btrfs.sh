@@ -38,6 +38,7 @@ lab power off node1
 within 60 guest_runs_on 100 node2 && within 120 guest_beats 100
 ok "after a power cut it runs on node2"
 is "$(guest_read 100)" "paid 17 EUR" "from the copy"
+soon 60 "*on node2; at most [0-9]* s of writes are lost*" "the manager says what that has cost" on node2 ha-manager explain vm:100
 lab power on node1
 within 90 lab_is_whole
 on node2 pvesr enable 100-0

@@ -76,6 +76,25 @@ on node2 pvesr delete 220-0 && on node2 pvesr delete 220-1
 isnt "$(on node2 pvesr list)" "*220-*" "jobs of a guest that is gone can be deleted"
 on node2 pvesm free local:220/vm-220-disk-0.raw > /dev/null
 
+# Only what has changed goes: by QEMU's record where that is certain, else by comparing.
+change() { lab exec node2 -- qm monitor 230 <<< "qemu-io -d scsi0 \"write -q -P $1 $1M 1M\"" > /dev/null; }
+sends() { # METHOD MIB
+    local disk=/var/lib/vz/images/230/vm-230-disk-0.raw
+    on node2 pvesr run 230-0 && [ "$(on node1 cksum $disk)" = "$(on node2 cksum $disk)" ] &&
+        job_has node2 230-0 ".method == \"$1\" and .sent <= 1.2 * $2 * 1048576 + 300000"
+}
+on node2 qm create 230 --memory 32 --scsihw virtio-scsi-single --scsi0 local:0.03125,iothread=1 "${guest_idle[@]}" > /dev/null
+on node2 dd if=/dev/urandom of=/var/lib/vz/images/230/vm-230-disk-0.raw bs=1M count=16 conv=notrunc 2> /dev/null
+on node2 pvesr create-local-job 230-0 node1 --schedule yearly
+within 60 job_has node2 230-0 '.state == "ok"'
+on node2 qm start 230 && change 1 && on node2 qm stop 230 && on node2 qm start 230 && change 2 && sends increment 2
+ok "changes are known over a guest's stop and start"
+change 3 && on node2 qm stop 230
+on node2 dd if=/dev/urandom of=/var/lib/vz/images/230/vm-230-disk-0.raw bs=1M count=1 conv=notrunc 2> /dev/null
+on node2 qm start 230 && sends compare 2
+ok "but not believed when somebody else has written: hashes tell what differs"
+on node2 qm stop 230
+
 # First copies of many guests, slow ones, leave the others their places.
 for vmid in 201 202 203 204 205; do
     on node2 qm create "$vmid" --virtio0 local:1 > /dev/null

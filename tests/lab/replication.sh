@@ -6,7 +6,7 @@ lab_up 3
 
 copied_since() { job_copied_since "$1" 100-0 "$2"; } # NODE SECOND
 
-on node1 qm create 100 --name db --memory 128 --cpu Nehalem --serial0 socket --virtio0 local:1,cache=none \
+on node1 qm create 100 --name db --memory 128 --cpu Nehalem --serial0 socket --virtio0 local:1,cache=none,iothread=1 \
     --virtio1 local:1 --net0 virtio,bridge=vmbr0 --args "$(guest_boot 100)" > /dev/null
 events=/tmp/lab-$LAB_NAME.events
 on node3 pvesh get /cluster/events --types replication > "$events" 2>&1 &
