@@ -1,3 +1,4 @@
+#include <stdio.h>
 #include <string.h>
 #include "api/ha/insight.h"
 #include "api/gather.h"
@@ -71,6 +72,29 @@ static const ApiColumn explain_columns[] = {
     { 0 },
 };
 
+/* What a failover among @decisions has cost, in words. */
+static void
+add_loss(JsonArray *decisions, JsonArray *why)
+{
+    for (guint i = 0; why != NULL && i < json_array_get_length(decisions); i++) {
+        JsonArray *events = q_json_array(json_array_get_object_element(decisions, i), "events");
+
+        for (guint k = 0; events != NULL && k < json_array_get_length(events); k++) {
+            char node[64];
+            int lost_s;
+
+            if (sscanf(json_array_get_string_element(events, k),
+                       "replica-used sid=%*s node=%63s seconds=%d", node, &lost_s)
+                == 2) {
+                g_autofree char *line = g_strdup_printf(
+                    "it went on from the copy of its disks on %s; at most %d s of writes are lost",
+                    node, lost_s);
+                json_array_add_string_element(why, line);
+            }
+        }
+    }
+}
+
 /* The newest decision about it that is on record with whoever is master: how it came there. */
 static void
 add_last_decision(ApiCall *call, const HaWorld *world, const char *sid, JsonObject *answer)
@@ -87,6 +111,7 @@ add_last_decision(ApiCall *call, const HaWorld *world, const char *sid, JsonObje
     g_autoptr(JsonNode) rows = api_on_node(call, master, API_GET, path, arguments, NULL);
     if (rows != NULL && JSON_NODE_HOLDS_ARRAY(rows)) {
         json_object_set_array_member(answer, "decisions", json_node_dup_array(rows));
+        add_loss(json_node_get_array(rows), q_json_array(answer, "why"));
     }
 }
 
