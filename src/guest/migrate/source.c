@@ -287,7 +287,8 @@ bool
 guest_migrate(const GuestMigrate *job, GError **error)
 {
     const GuestCall *call = &job->call;
-    g_auto(Source) source = { .job = job };
+    /* Not "gone" before it is seen to be: what is left of a QEMU that is gone gets killed. */
+    g_auto(Source) source = { .job = job, .view.qemu = MIGRATION_QEMU_NONE };
     g_autoptr(QFileLock) lock =
         guest_lock_file(call->vmid, GUEST_LOCK_MS, call->say, call->data, error);
 
