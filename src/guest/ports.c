@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/if_tun.h>
+#include <linux/rtnetlink.h>
 #include <net/if.h>
 #include <net/if_arp.h>
 #include <linux/sockios.h>
@@ -167,6 +168,31 @@ guest_ports_remove(uint32_t vmid)
     for (int n = 0; n < NETS; n++) {
         g_autofree char *ifname = g_strdup_printf("tap%ui%d", vmid, n);
         remove_port(ifname);
+    }
+}
+
+void
+guest_ports_pull(uint32_t vmid)
+{
+    int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
+
+    for (int n = 0; fd >= 0 && n < NETS; n++) {
+        g_autofree char *ifname = g_strdup_printf("tap%ui%d", vmid, n);
+        struct {
+            struct nlmsghdr header;
+            struct ifinfomsg link;
+        } ask = {
+            { .nlmsg_len = sizeof ask, .nlmsg_type = RTM_DELLINK, .nlmsg_flags = NLM_F_REQUEST },
+            { .ifi_index = (int)if_nametoindex(ifname) }
+        };
+
+        /* The rules of a rate outlive their port, and only the port tells that there are some. */
+        if (ask.link.ifi_index != 0 && !guest_port_has_rate(ifname)) {
+            send(fd, &ask, sizeof ask, 0);
+        }
+    }
+    if (fd >= 0) {
+        close(fd);
     }
 }
 

@@ -26,7 +26,7 @@ enum {
     WAIT_EACH_MS = 3000,
     VOLUMES_MAX = 256,
     HEARD_MS = 5000, /* until this node, too, has heard what the source has committed */
-    LOOK_MS = 20,
+    LOOK_MS = 5,
     PROXYD_PORT = 8006,
     ALIVE_S = 1,
     GIVEN_UP_MS = 3000, /* from the end of a stream to that of its migration */
@@ -584,7 +584,7 @@ remove_given_up(Receiver *receiver)
     int64_t end_ms = q_clock_mono_ms() + GIVEN_UP_MS;
     g_autoptr(GPtrArray) none = g_ptr_array_new();
 
-    while (is_expected(receiver) && q_clock_mono_ms() < end_ms) {
+    while ((is_expected(receiver) || guest_running(receiver->vmid)) && q_clock_mono_ms() < end_ms) {
         g_usleep(LOOK_MS * 1000);
     }
     if (source_lives(receiver)) { /* else it is seen to later, with more patience */

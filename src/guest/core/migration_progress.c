@@ -61,7 +61,7 @@ migration_progress_text(const MigrationProgress *progress)
     g_string_append_printf(text, "migration active, transferred %s of %s VM-state, %.1f MiB/s",
                            sent, total, progress->mbit_s * 1000 * 1000 / 8 / MIB);
     g_string_append_printf(text, ", remaining %s", left);
-    if (progress->passes > 1 && progress->expected_downtime_ms > 0) {
+    if (progress->expected_downtime_ms > 0) {
         g_string_append_printf(text, ", expected downtime %" G_GINT64_FORMAT " ms",
                                progress->expected_downtime_ms);
     }

@@ -191,7 +191,9 @@ end_here(Source *source, GError **error)
                            source->why != NULL ? source->why : "the stream has failed");
     }
     if (source->view.fate != MIGRATION_TARGET) {
-        return q_set_error(error, Q_ERROR_CONFLICT, "%s",
+        migrate_say_duration(source, false);
+        return q_set_error(error, Q_ERROR_CONFLICT, "%s%s",
+                           source->prepared ? "migration problems: " : "",
                            source->why != NULL ? source->why : "the guest was recovered meanwhile");
     }
     int64_t paused_ms = wait_until_it_runs(source);
@@ -230,8 +232,9 @@ resume_here(Source *source, bool has_run)
 {
     const GuestCall *call = &source->job->call;
     g_autoptr(GError) error = NULL;
-    g_autoptr(Qmp) qmp = qmp_connect(call->vmid, QMP_CONNECT_MS, &error);
 
+    migrate_hang_up(source); /* in the middle of a handshake QEMU would wait for its end */
+    g_autoptr(Qmp) qmp = qmp_connect(call->vmid, QMP_CONNECT_MS, &error);
     if (qmp == NULL) {
         migrate_stamp(call, "WARN: %s", error->message);
         return;
@@ -295,7 +298,7 @@ migrate_finish(Source *source, MigrationAction action, GError **error)
         ask_for_reason(source);
         migrate_say_duration(source, false);
     }
-    return q_set_error(error, Q_ERROR_CONFLICT, "%s%s",
-                       source->prepared ? "migration problems: " : "",
-                       source->why != NULL ? source->why : "the migration was given up");
+    return q_set_error(
+        error, Q_ERROR_CONFLICT, "%s%s", source->prepared ? "migration problems: " : "",
+        source->why != NULL ? source->why : "it was given up by another: see the cluster's log");
 }

@@ -30,6 +30,14 @@ MigrationFate migrate_fate(const Migration *migration);
 bool migrate_commit(const Migration *migration, bool if_dead, GError **error);
 bool migrate_abort(const Migration *migration, GError **error);
 
+/** migrate_tell_cluster: how it has ended without the source's task, whose log cannot say it.
+ *  @how: "given up", "completed by its target" */
+void migrate_tell_cluster(const Migration *migration, const char *how, const char *why);
+
+/** migrate_count_leaving: migrations from this node that are on record. @count: (out): untouched if
+ *  the cluster cannot be asked */
+void migrate_count_leaving(CfsClient *cfs, int *count);
+
 /* TLS: this node's certificate where QEMU reads it, in a folder of its own. */
 bool migrate_tls_add(Qmp *qmp, CfsClient *cfs, uint32_t vmid, bool server, GError **error);
 void migrate_tls_remove(Qmp *qmp, uint32_t vmid); /* @qmp (nullable) */

@@ -1,4 +1,5 @@
 #include <string.h>
+#include <syslog.h>
 #include "guest/core/volumes.h"
 #include "guest/migrate/migrate_priv.h"
 
@@ -125,4 +126,14 @@ migrate_abort(const Migration *migration, GError **error)
     }
     cfs_txn_mig_clear(txn, migration->vmid);
     return cfs_txn_commit(migration->cfs, g_steal_pointer(&txn), NULL, error);
+}
+
+void
+migrate_tell_cluster(const Migration *migration, const char *how, const char *why)
+{
+    g_autofree char *line =
+        g_strdup_printf("the migration of VM %u from node '%s' to node '%s' was %s: %s",
+                        migration->vmid, migration->source, migration->target, how, why);
+
+    cfs_log(migration->cfs, LOG_WARNING, "migration", "root@pam", line);
 }

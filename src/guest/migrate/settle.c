@@ -59,7 +59,7 @@ migration_of(CfsClient *cfs, const CfsMig *mig, const char *source)
                         .target_boot = mig->target_boot };
 }
 
-static void
+static bool
 give_up(const Migration *migration, const char *why)
 {
     g_autoptr(GError) error = NULL;
@@ -68,7 +68,10 @@ give_up(const Migration *migration, const char *why)
            migration->target);
     if (!migrate_abort(migration, &error)) {
         q_warn("VM %u: %s", migration->vmid, error->message);
+        return false;
     }
+    migrate_tell_cluster(migration, "given up", why);
+    return true;
 }
 
 static void
@@ -102,19 +105,6 @@ why_it_cannot_arrive(CfsClient *cfs, const CfsMig *mig, QFileLock **lock)
     return *lock != NULL ? "the task that waited for it has died" : NULL;
 }
 
-static void
-settle_waiting(CfsClient *cfs, const CfsMig *mig)
-{
-    g_autoptr(QFileLock) lock = NULL;
-    const char *why = why_it_cannot_arrive(cfs, mig, &lock);
-    g_autofree char *source = why != NULL ? guest_find_node(cfs, mig->vmid, NULL) : NULL;
-
-    if (source != NULL) {
-        Migration migration = migration_of(cfs, mig, source);
-        give_up(&migration, why);
-    }
-}
-
 /* In the place of the task that died: who has sent the guest holds its lock until it hears. */
 static void
 tell_source(uint32_t vmid, JsonObject *state, const char *word, const char *why)
@@ -127,6 +117,24 @@ tell_source(uint32_t vmid, JsonObject *state, const char *word, const char *why)
     }
     g_autofree char *text = q_json_object_text(state, Q_JSON_COMPACT);
     q_file_write_atomic(path, text, strlen(text), 0600, NULL);
+}
+
+static void
+settle_waiting(CfsClient *cfs, const CfsMig *mig)
+{
+    g_autoptr(QFileLock) lock = NULL;
+    const char *why = why_it_cannot_arrive(cfs, mig, &lock);
+    g_autofree char *source = why != NULL ? guest_find_node(cfs, mig->vmid, NULL) : NULL;
+
+    if (source == NULL) {
+        return;
+    }
+    Migration migration = migration_of(cfs, mig, source);
+    g_autoptr(JsonObject) state = lock != NULL ? guest_incoming_state(mig->vmid) : NULL;
+    /* Not before: a guest that was handed over after all is still to be let run. */
+    if (give_up(&migration, why) && state != NULL) {
+        tell_source(mig->vmid, state, "failed", why);
+    }
 }
 
 static void
@@ -199,6 +207,22 @@ is_source(CfsClient *cfs, const CfsMig *mig, const CfsRun *run)
     }
     g_autofree char *node = guest_find_node(cfs, mig->vmid, NULL);
     return g_strcmp0(node, cfs_client_node(cfs)) == 0;
+}
+
+void
+migrate_count_leaving(CfsClient *cfs, int *count)
+{
+    g_autoptr(GPtrArray) runs = NULL;
+    g_autoptr(GPtrArray) migs = cfs_migs(cfs, 0, &runs, NULL);
+
+    if (migs == NULL) {
+        return;
+    }
+    *count = 0;
+    for (guint i = 0; i < migs->len; i++) {
+        const CfsMig *mig = migs->pdata[i];
+        *count += is_source(cfs, mig, find_run(runs, mig->vmid));
+    }
 }
 
 bool

@@ -13,7 +13,7 @@
  * next is always migration_source_next()'s word on what is committed and what QEMU says.
  */
 
-#define INTERRUPT_MS 10 /* until a wish to end it reaches whoever copies */
+#define INTERRUPT_MS 5  /* until a wish to end it reaches whoever copies */
 #define STANDS_MS 10000 /* a guest stands still for the last of its disks */
 
 static void
@@ -22,6 +22,7 @@ source_clear(Source *source)
     guest_file_free(source->file);
     migration_progress_clear(&source->progress);
     memory_stream_free(source->memory);
+    g_clear_object(&source->socket);
     g_free(source->id);
     g_free(source->start_id);
     guest_hardware_clear(&source->hardware);
@@ -231,6 +232,7 @@ watch_interrupt(gpointer data)
         if (migrate_interrupted() || q_clock_mono_ms() - ran_ms > STANDS_MS) {
             g_cancellable_cancel(source->job->cancel);
             if (g_atomic_int_get(&source->ahead)) {
+                migrate_hang_up(source);
                 abort_ahead(source);
                 break;
             }

@@ -19,19 +19,21 @@ typedef struct {
     CfsGeneration own_generation;
     GuestHardware hardware;
     bool was_running;
-    bool paused;   /* by its user */
-    bool reserved; /* that disks go there is on record */
-    bool prepared; /* that the guest does */
+    bool paused;     /* by its user */
+    bool reserved;   /* that disks go there is on record */
+    bool prepared;   /* that the guest does */
+    GSocket *socket; /* (nullable): of the stream, which QEMU has too (atomic) */
     MigrationView view;
     MigrationProgress progress;
     MigrationConvergence convergence;
     uint64_t moved_bytes;
     int64_t began_ms, moved_ms, continued_ms, records_ms, reported_ms, report_each_ms;
-    int64_t asked_ms; /* when all of it began, not only the stream */
+    int64_t asked_ms;       /* when all of it began, not only the stream */
+    int64_t memory_bytes_s; /* what QEMU was last allowed */
     int refusals;
     bool copied;                    /* the disks are on the target as the guest leaves them */
     int64_t followed_ms, follow_ms; /* when changes of disks were last sent; how long that took */
-    int ahead;                      /* no memory flows yet (atomic) */
+    int ahead;                      /* the task is busy, long before the hand-over (atomic) */
     int stands;                     /* the guest stands still while they are copied (atomic) */
     bool interrupted;               /* the stream of a post-copy is broken */
     int64_t pressed_ms;             /* when it was last broken off, because it was silent */
@@ -60,6 +62,9 @@ JsonObject *migrate_ask_task(Source *source, GError **error);
 
 /* stream.c */
 bool migrate_begin_stream(Source *source, const char *address, int port, GError **error);
+/** migrate_hang_up: breaks the stream, whatever QEMU is at; never once the target may have the
+ * guest. From any thread. */
+void migrate_hang_up(Source *source);
 /** migrate_follow: until one side has the guest for good. */
 MigrationAction migrate_follow(Source *source);
 /** migrate_decide: commits COMMIT or ABORT, if it can; what became of it only the records tell. */

@@ -1,4 +1,6 @@
+#include <glib-unix.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
 #include "guest/migrate/source_priv.h"
 #include "sys/clock.h"
@@ -18,7 +20,9 @@
 #define SWITCH_MS 10000 /* from migrate-continue to its end */
 #define NO_QUORUM_MS 3000
 #define RETRY_MS 100
+#define OVERTAKEN_MS 2 /* an ABORT that is refused has mostly been made by another */
 #define REFUSALS 3
+#define STREAM_FD "migration"
 #define DOWNTIME_S 0.1
 #define DOWNTIME_DISKS_S 0.05 /* the guest stands still for the last of its disks, too */
 #define DOWNTIME_CAP_MS 1000
@@ -80,15 +84,56 @@ choose_downtime(Source *source)
 }
 
 static bool
-send_memory(const Source *source, Qmp *qmp, const char *address, int port, GError **error)
+connect_target(Source *source, const char *address, int port, GError **error)
 {
-    bool v6 = strchr(address, ':') != NULL;
-    g_autofree char *uri = g_strdup_printf(v6 ? "tcp:[%s]:%d" : "tcp:%s:%d", address, port);
-    JsonObject *arguments = json_object_new();
+    g_autoptr(GSocketAddress) there = g_inet_socket_address_new_from_string(address, port);
+    g_autoptr(GError) cause = NULL;
+    g_autoptr(GSocket) socket =
+        there != NULL ? g_socket_new(g_socket_address_get_family(there), G_SOCKET_TYPE_STREAM,
+                                     G_SOCKET_PROTOCOL_TCP, &cause)
+                      : NULL;
 
-    migrate_stamp(&source->job->call, "starting online/live migration on %s (TLS)", uri);
-    json_object_set_string_member(arguments, "uri", uri);
-    return qmp_do(qmp, "migrate", arguments, QMP_COMMAND_MS, error);
+    if (socket != NULL) {
+        g_socket_set_timeout(socket, STALL_MS / 1000);
+    }
+    if (socket == NULL || !g_socket_connect(socket, there, source->job->cancel, &cause)) {
+        return q_set_error(error, Q_ERROR_UNREACHABLE,
+                           "node '%s' is not reached at %s, port %d: %s", source->job->target,
+                           address, port, cause != NULL ? cause->message : "that is no address");
+    }
+    g_atomic_pointer_set(&source->socket, g_steal_pointer(&socket));
+    return true;
+}
+
+void
+migrate_hang_up(Source *source)
+{
+    GSocket *socket = g_atomic_pointer_get(&source->socket);
+
+    if (socket != NULL) {
+        shutdown(g_socket_get_fd(socket), SHUT_RDWR);
+    }
+}
+
+/* On a connection of its own QEMU waits for the TLS handshake with everything it has, the guest
+ * too: for ever, if the target hangs or is cut off then. It gets one that does not block; it makes
+ * whatever it is given block, so that comes afterwards. */
+static bool
+send_memory(Source *source, Qmp *qmp, GError **error)
+{
+    int fd = g_socket_get_fd(source->socket);
+
+    if (!qmp_give_fd(qmp, STREAM_FD, fd, error)) {
+        return false;
+    }
+    g_unix_set_fd_nonblocking(fd, TRUE, NULL);
+    JsonObject *arguments = json_object_new();
+    json_object_set_string_member(arguments, "uri", "fd:" STREAM_FD);
+    if (!qmp_do(qmp, "migrate", arguments, QMP_COMMAND_MS, error)) {
+        return false;
+    }
+    source->view.qemu = MIGRATION_QEMU_ACTIVE;
+    return true;
 }
 
 bool
@@ -96,6 +141,7 @@ migrate_begin_stream(Source *source, const char *address, int port, GError **err
 {
     const GuestCall *call = &source->job->call;
     g_autoptr(Qmp) qmp = qmp_connect(call->vmid, QMP_CONNECT_MS, error);
+    bool v6 = strchr(address, ':') != NULL;
     g_autofree char *stopped = migrate_stopped_path(call->vmid);
     g_autofree char *paused = migrate_paused_path(call->vmid);
 
@@ -107,10 +153,15 @@ migrate_begin_stream(Source *source, const char *address, int port, GError **err
         || (source->paused && !q_file_write_atomic(paused, "", 0, 0600, error))) {
         return false;
     }
+    migrate_stamp(call, "starting online/live migration on tcp:%s%s%s:%d (TLS)", v6 ? "[" : "",
+                  address, v6 ? "]" : "", port);
+    if (!connect_target(source, address, port, error)) {
+        return false;
+    }
     source->began_ms = source->moved_ms = source->reported_ms = q_clock_mono_ms();
     source->report_each_ms = REPORT_MS;
     return migrate_interrupted() ? q_set_error(error, Q_ERROR_CONFLICT, "received interrupt")
-                                 : send_memory(source, qmp, address, port, error);
+                                 : send_memory(source, qmp, error);
 }
 
 /* ------------------------------------------------------------------ looking */
@@ -186,6 +237,16 @@ is_stalled(const Source *source, int64_t now_ms)
 }
 
 static void
+judge_stall(Source *source, int64_t now_ms)
+{
+    source->view.stalled = is_stalled(source, now_ms);
+    if (source->view.stalled) {
+        migrate_give_reason(source, "no progress for %d s: is the network to node '%s' cut?",
+                            STALL_MS / 1000, source->job->target);
+    }
+}
+
+static void
 judge_progress(Source *source)
 {
     int64_t now_ms = q_clock_mono_ms();
@@ -195,11 +256,7 @@ judge_progress(Source *source)
         source->moved_bytes = source->progress.transferred_bytes;
         source->moved_ms = now_ms;
     }
-    source->view.stalled = is_stalled(source, now_ms);
-    if (source->view.stalled) {
-        migrate_give_reason(source, "no progress for %d s: is the network to node '%s' cut?",
-                            STALL_MS / 1000, source->job->target);
-    }
+    judge_stall(source, now_ms);
     report(source, now_ms);
 }
 
@@ -226,6 +283,9 @@ look_at_qemu(Source *source, Qmp *qmp)
     if (guest_process_wait(&source->process, 0)) {
         source->view.qemu = MIGRATION_QEMU_GONE;
         migrate_give_reason(source, "the guest has ended");
+    } else if (source->view.continued) {
+        /* It answers nobody while it sends the last of the memory, however long that takes. */
+        judge_stall(source, q_clock_mono_ms());
     }
 }
 
@@ -262,7 +322,7 @@ migrate_decide(Source *source, bool commit)
         migrate_give_reason(source, "handing over was refused: %s", failed->message);
         source->view.refused = true;
     }
-    g_usleep(RETRY_MS * 1000);
+    g_usleep((!commit && failed->code == Q_ERROR_CONFLICT ? OVERTAKEN_MS : RETRY_MS) * 1000);
 }
 
 static void
@@ -330,11 +390,16 @@ copy_disks(Source *source, GuestCopyPhase phase)
     int64_t began_ms = q_clock_mono_ms();
     source->copied = phase == GUEST_COPY_REST; /* tried once: if it fails, the guest stays */
     g_atomic_int_set(&source->stands, source->copied);
+    g_atomic_int_set(&source->ahead, !source->copied);
     bool done = source->job->copy_disks(phase, source->job->copy_data, &error);
+    g_atomic_int_set(&source->ahead, 0);
     g_atomic_int_set(&source->stands, 0);
     source->followed_ms = q_clock_mono_ms();
     source->follow_ms = source->followed_ms - began_ms;
     if (!done) {
+        if (migrate_interrupted()) {
+            migrate_give_reason(source, "received interrupt");
+        }
         migrate_give_reason(source, "copying disks: %s", error->message);
         source->view.cancel = true;
     }

@@ -8,6 +8,7 @@
 #include "guest/disks.h"
 #include "guest/hook.h"
 #include "guest/migrate/target_priv.h"
+#include "guest/ports.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -56,6 +57,9 @@ static void
 tidy_up(Target *target)
 {
     g_clear_pointer(&target->qmp, qmp_free);
+    /* The kernel takes as long to remove a port as to end a QEMU: both at once. */
+    kill_qemu(target->job->call.vmid);
+    guest_ports_pull(target->job->call.vmid);
     migrate_tls_remove(NULL, target->job->call.vmid);
     guest_undo_start(&target->job->call, target->outside);
 }
@@ -439,6 +443,8 @@ ask_source(Target *target)
     if (there == GUEST_SOURCE_UNKNOWN && migrate_commit(&target->migration, true, NULL)) {
         migrate_stamp(&target->job->call, "node '%s' is known to be dead: the guest goes on here",
                       target->job->source);
+        migrate_tell_cluster(&target->migration, "completed by its target",
+                             "the source is known to be dead");
     }
 }
 
@@ -523,6 +529,9 @@ receive(Target *target, GError **error)
         case MIGRATION_COMMIT:
             if (!migrate_commit(&target->migration, false, &failed)) {
                 target->view.refused = failed->code == Q_ERROR_CONFLICT;
+            } else {
+                migrate_tell_cluster(&target->migration, "completed by its target",
+                                     "all had come, and the source did not say so");
             }
             break;
         case MIGRATION_ABORT:
