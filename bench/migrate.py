@@ -121,9 +121,9 @@ def sent(node):
     return int(on(node, "cat", "/sys/class/net/eth0/statistics/tx_bytes"))
 
 
-def limited():
+def limited(vmid):
     """How many times the limit went over the wire in the middle of a slow move."""
-    run = start("node1", "qm", "migrate", str(OURS), "node2", "--online", "--bwlimit", str(LIMIT_KIB_S),
+    run = start("node1", "qm", "migrate", str(vmid), "node2", "--online", "--bwlimit", str(LIMIT_KIB_S),
                 stdout=subprocess.PIPE)
     for line in run.stdout:
         if "migration active" in line:
@@ -164,9 +164,10 @@ def measure(image):
         print("no libvirt here: tools/deps bench installs it")
     _, local_downtime = report("qm migrate --with-local-disks", local)
     broken += ["downtime with a local disk over 300 ms"] * (local_downtime > 300)
-    part = limited()
-    print(f"bandwidth beside a limit of {LIMIT_KIB_S} KiB/s: {part:.3f} (limit 1.05)")
-    broken += ["bandwidth limit not kept"] * (part > 1.05)
+    for vmid, name in (OURS, "memory"), (LOCAL, "memory and a local disk"):
+        part = limited(vmid)
+        print(f"bandwidth of {name} beside a limit of {LIMIT_KIB_S} KiB/s: {part:.3f} (limit 1.05)")
+        broken += [f"bandwidth limit not kept by {name}"] * (part > 1.05)
     return broken
 
 

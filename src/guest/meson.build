@@ -1,11 +1,11 @@
 guest_deps = [base_dep, sys_dep, cfs_dep, ha_core_dep, guest_core_dep, storage_core_dep, storage_dep, task_dep]
 guest = static_library('guest',
-  'agent.c', 'ballooning.c', 'claim.c', 'clone.c', 'cloudinit.c', 'copy.c', 'devices.c', 'disk_change.c', 'disks.c',
-  'file.c', 'firmware.c', 'folders.c', 'gate.c', 'hardware.c', 'hook.c', 'host.c', 'import.c', 'launch.c', 'lifecycle.c',
-  'making.c', 'memory_stream.c', 'onboot.c', 'plug.c', 'port_rules.c', 'ports.c', 'process.c', 'qmp.c',
+  'agent.c', 'ballooning.c', 'changes.c', 'claim.c', 'clone.c', 'cloudinit.c', 'copy.c', 'devices.c', 'disk_change.c',
+  'disks.c', 'file.c', 'firmware.c', 'folders.c', 'gate.c', 'hardware.c', 'hook.c', 'host.c', 'import.c', 'launch.c',
+  'lifecycle.c', 'making.c', 'memory_stream.c', 'onboot.c', 'plug.c', 'port_rules.c', 'ports.c', 'process.c', 'qmp.c',
   'reconcile.c', 'record.c', 'snapshot.c', 'sockets.c', 'start.c', 'state.c', 'steward.c', 'suspend.c',
-  'changes.c', 'unfinished.c', 'volume_file.c', 'watch.c',
-  'migrate/check.c', 'migrate/end.c', 'migrate/memory.c', 'migrate/postcopy.c', 'migrate/prepare.c',
+  'unfinished.c', 'volume_file.c', 'watch.c',
+  'migrate/check.c', 'migrate/end.c', 'migrate/memory.c', 'migrate/pace.c', 'migrate/postcopy.c', 'migrate/prepare.c',
   'migrate/qemu.c', 'migrate/records.c', 'migrate/settle.c', 'migrate/source.c', 'migrate/stopped.c',
   'migrate/stream.c', 'migrate/target.c', 'migrate/volumes.c',
   dependencies: guest_deps)

@@ -9,7 +9,7 @@
  */
 typedef struct ReplicationMove ReplicationMove;
 
-/** replication_move_new: @run: cfs, open, data, say and cancel; the rest is not used.
+/** replication_move_new: @run: cfs, open, data, say, pace and cancel; nothing else is used.
  *  @targetstorage: (nullable): as `qm migrate` takes it
  *  Returns: NULL without an error: the target reaches all disks, nothing has to be copied */
 ReplicationMove *replication_move_new(const ReplicationRun *run, uint32_t vmid, const char *target,

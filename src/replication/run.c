@@ -292,6 +292,9 @@ run_ask_target(Run *run, GError **error)
     run->base = g_strdup(q_json_string(run->begun, "generation", NULL));
     run->seq = MAX(q_json_int(run->begun, "seq", 0), run->state.seq) + 1;
     replication_stream_limit(run->stream, (uint64_t)(run->job->rate_mb_s * 1e6));
+    if (run->run->pace != NULL) {
+        replication_stream_weigh_by(run->stream, guest_pace_disks, run->run->pace);
+    }
     return true;
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 #include <gio/gio.h>
 #include "cfs/client.h"
+#include "guest/migrate/pace.h"
 #include "replication/core/job.h"
 
 /** ReplicationOpen: a stream to @path ("/replication/100-0") of node @node, with both certificates
@@ -19,6 +20,7 @@ typedef struct {
     GHashTable *names;       /* (nullable): volume id -> what it is called on the target */
     GHashTable *files;       /* (nullable): of volume ids: the image file itself goes, with the
                               * snapshots in it; nobody writes it meanwhile */
+    GuestPace *pace;         /* (nullable): of a migration, whose memory has the same limit */
     GCancellable *cancel;    /* (nullable) */
     uint64_t *changed_bytes; /* (out) (optional) */
 } ReplicationRun;

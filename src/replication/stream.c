@@ -8,6 +8,8 @@ struct ReplicationStream {
     GIOStream *whole; /* or NULL */
     GInputStream *input;
     GOutputStream *output;
+    uint64_t (*weigh)(uint64_t bytes, gpointer data);
+    gpointer weigh_data;
     GCancellable *cancel; /* or NULL */
     gulong hang_up;       /* what its end does */
     uint64_t sent_bytes;
@@ -66,6 +68,14 @@ replication_stream_limit(ReplicationStream *stream, uint64_t bytes_s)
     stream->limited_since_ms = q_clock_mono_ms();
 }
 
+void
+replication_stream_weigh_by(ReplicationStream *stream,
+                            uint64_t (*weigh)(uint64_t bytes, gpointer data), gpointer data)
+{
+    stream->weigh = weigh;
+    stream->weigh_data = data;
+}
+
 /* (transfer full) (nullable): under TLS, if there is that */
 static GSocket *
 socket_of(GIOStream *whole)
@@ -113,7 +123,8 @@ keep_limit(ReplicationStream *stream, uint64_t bytes)
     if (stream->limit_bytes_s == 0) {
         return;
     }
-    stream->limited_bytes += bytes;
+    stream->limited_bytes +=
+        stream->weigh != NULL ? stream->weigh(bytes, stream->weigh_data) : bytes;
     int64_t due_ms = (int64_t)(stream->limited_bytes * 1000 / stream->limit_bytes_s);
     int64_t gone_ms = q_clock_mono_ms() - stream->limited_since_ms;
     if (due_ms > gone_ms) {

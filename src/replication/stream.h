@@ -50,6 +50,10 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(ReplicationStream, replication_stream_free)
 
 /** replication_stream_limit: what is sent from now on is held to @bytes_s; 0: no limit. */
 void replication_stream_limit(ReplicationStream *stream, uint64_t bytes_s);
+/** replication_stream_weigh_by: @weigh hears of all that is sent under a limit, and says how many
+ *  bytes it counts for. */
+void replication_stream_weigh_by(ReplicationStream *stream,
+                                 uint64_t (*weigh)(uint64_t bytes, gpointer data), gpointer data);
 /** replication_stream_cancel_by: @cancel (nullable) ends every wait of this stream, and tells the
  *  other side at once, whatever this one is at. */
 void replication_stream_cancel_by(ReplicationStream *stream, GCancellable *cancel);

@@ -14,10 +14,17 @@ log_has() { cat "${QUORATE_LAB_DIR:-/var/lib/quorate-lab}/$LAB_NAME"/nodes/*/dis
 most_at_once() { # moves off node1 that were under way at the same time
     on node1 awk '/: migrate to .* begins/ { if (++n > most) most = n } /: migrate to .* done/ { n-- } END { print most }' /var/log/quorate/quorate-lrmd.log
 }
-fastest() { on node1 sh -c 'grep -rh "average migration speed" /var/log/pve/tasks' | sed 's/.*speed: \([0-9]*\).*/\1/' | sort -n | tail -n 1; }
+# KiB/s off node1 in its busiest three seconds, as long as there is /run/measure. A late look makes it less, never more.
+fastest() {
+    # shellcheck disable=SC2016 # for the host
+    on node1 bash -c 'while [ -e /run/measure ]; do
+            echo "$EPOCHREALTIME $(< /sys/class/net/eth0/statistics/tx_bytes) $EPOCHREALTIME"; sleep 0.5
+        done' | awk '{ at[NR] = $1; sent[NR] = $2 }
+            NR > 6 { rate = ($2 - sent[NR - 6]) / ($3 - at[NR - 6]); if (rate > most) most = rate } END { print int(most / 1024) }'
+}
 
 lab_up 3
-on node1 pvesh set /cluster/options --max_workers 3 --bwlimit migration=10000 --ha shutdown_policy=migrate
+on node1 pvesh set /cluster/options --max_workers 3 --bwlimit migration=16000 --ha shutdown_policy=migrate
 # shellcheck disable=SC2016 # for the hook
 on node1 sh -c 'mkdir -p /mnt/shared/snippets; echo "$1" > /mnt/shared/snippets/hook; chmod +x /mnt/shared/snippets/hook' \
     sh '#!/bin/sh
@@ -30,10 +37,15 @@ for vmid in $guests; do on node1 ha-manager add "vm:$vmid"; done
 within 240 all_beat; ok "four guests run on one node"
 before=$(boots)
 
+on node1 touch /run/measure
+fastest > "/tmp/lab-$LAB_NAME.rate" &
 on node1 ha-manager crm-command node-maintenance enable node1
 within 120 all_on node2 node3; ok "maintenance empties it ($took_ms ms)"
 same "$(most_at_once)" 3      "three at once, as allowed, and never a fourth"
-[ "$(fastest)" -le 10 ];      ok "none faster than allowed ($(fastest) MiB/s)"
+on node1 rm /run/measure; wait $!
+rate=$(cat "/tmp/lab-$LAB_NAME.rate"); rm "/tmp/lab-$LAB_NAME.rate"
+# Guests join and leave, and send their last bytes at once: bench/migrate.sh has the limit for a steady stream.
+[ "$rate" -gt 0 ] && [ "$rate" -le $((16000 * 5 / 4)) ]; ok "together they keep to the limit ($rate KiB/s)"
 
 on node1 pvesh set /cluster/options --delete bwlimit
 on node1 touch /mnt/shared/refuse

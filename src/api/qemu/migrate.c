@@ -130,6 +130,7 @@ qemu_migrate_guest(ApiCall *call, const GuestCall *guest, const char *target, bo
     int64_t kib_s = qemu_migration_limit(call, guest->cfs, guest->vmid, bwlimit);
     g_autofree char *address = qemu_node_address(guest->cfs, target);
     g_autofree char *fallback = network == NULL ? stream_network(guest->cfs, "migration") : NULL;
+    GuestPace pace = { .cfs = guest->cfs, .shared = bwlimit < 0 };
     GuestMigrate job = {
         .call = *guest,
         .target = target,
@@ -138,6 +139,7 @@ qemu_migrate_guest(ApiCall *call, const GuestCall *guest, const char *target, bo
         .force = force,
         .postcopy = postcopy || allows_postcopy(guest->cfs),
         .bwlimit_kib_s = kib_s,
+        .pace = &pace,
         .network = network != NULL ? network : fallback,
         .targetstorage = targetstorage,
         .cancel = cancel,
@@ -150,6 +152,7 @@ qemu_migrate_guest(ApiCall *call, const GuestCall *guest, const char *target, bo
                            .network = job.network,
                            .data = call,
                            .say = say_stamped,
+                           .pace = &pace,
                            .cancel = cancel };
     g_autoptr(GError) failed = NULL;
     ReplicationMove *move =

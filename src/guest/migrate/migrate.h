@@ -3,6 +3,7 @@
 #include "guest/core/migration.h"
 #include "guest/file.h"
 #include "guest/lifecycle.h"
+#include "guest/migrate/pace.h"
 #include "storage/storage.h"
 
 /*
@@ -35,6 +36,7 @@ typedef struct {
     bool force;            /* a stopped one also if it uses devices of this node */
     bool postcopy;         /* if it does not converge: it may go ahead of its memory (S50) */
     int64_t bwlimit_kib_s; /* 0: none */
+    GuestPace *pace;       /* how that is divided */
     const char *network;   /* (nullable): CIDR; the stream goes through it */
     GuestAsk ask;
     gpointer ask_data;

@@ -29,14 +29,35 @@
 
 /* ------------------------------------------------------------------ the stream */
 
+/* @paced: not all of the limit is for memory */
 static int64_t
-bandwidth_bytes_s(const Source *source)
+bandwidth_bytes_s(const Source *source, bool paced)
 {
     int64_t speed_mib = guest_get_int(guest_config_main(source->file->config), "migrate_speed", 0);
-    int64_t limit = source->job->bwlimit_kib_s > 0 ? source->job->bwlimit_kib_s * 1024
-                                                   : MIGRATE_UNLIMITED_BYTES_S;
+    int64_t all = source->job->bwlimit_kib_s * 1024;
+    int64_t limit = all <= 0 ? MIGRATE_UNLIMITED_BYTES_S
+                    : paced  ? guest_pace_memory(source->job->pace, all)
+                             : all;
 
     return speed_mib > 0 ? MIN(limit, speed_mib << 20) : limit;
+}
+
+/* Its part of the limit changes with what its disks take, and with the guests that leave too. */
+static bool
+keep_pace(Source *source, Qmp *qmp, GError **error)
+{
+    int64_t bytes_s = bandwidth_bytes_s(source, true);
+
+    if (bytes_s == source->memory_bytes_s) {
+        return true;
+    }
+    JsonObject *parameters = json_object_new();
+    json_object_set_int_member(parameters, "max-bandwidth", bytes_s);
+    if (!qmp_do(qmp, "migrate-set-parameters", parameters, QMP_COMMAND_MS, error)) {
+        return false;
+    }
+    source->memory_bytes_s = bytes_s;
+    return true;
 }
 
 static bool
@@ -57,8 +78,9 @@ set_parameters(Source *source, Qmp *qmp, GError **error)
                                       "auto-converge", NULL };
     JsonObject *parameters = json_object_new();
 
-    json_object_set_int_member(parameters, "max-bandwidth", bandwidth_bytes_s(source));
-    json_object_set_int_member(parameters, "max-postcopy-bandwidth", bandwidth_bytes_s(source));
+    /* A guest that has gone ahead waits for its memory: it yields to nobody. */
+    json_object_set_int_member(parameters, "max-postcopy-bandwidth",
+                               bandwidth_bytes_s(source, false));
     json_object_set_int_member(parameters, "cpu-throttle-initial", 20);
     json_object_set_int_member(parameters, "cpu-throttle-increment", 10);
     json_object_set_int_member(parameters, "max-cpu-throttle", MIGRATION_THROTTLE_PERCENT);
@@ -67,6 +89,7 @@ set_parameters(Source *source, Qmp *qmp, GError **error)
     return migrate_set_capabilities(qmp, on, true, error)
            && migrate_set_capabilities(qmp, postcopy, source->job->postcopy, error)
            && qmp_do(qmp, "migrate-set-parameters", parameters, QMP_COMMAND_MS, error)
+           && keep_pace(source, qmp, error)
            && set_downtime(qmp, source->convergence.downtime_ms, error);
 }
 
@@ -271,7 +294,11 @@ look_at_qemu(Source *source, Qmp *qmp)
             source->progress = progress;
             source->view.qemu = progress.qemu;
             if (progress.qemu == MIGRATION_QEMU_FAILED && progress.error != NULL) {
-                migrate_give_reason(source, "%s", progress.error);
+                migrate_give_reason(source, "the stream to node '%s' has failed: %s",
+                                    source->job->target, progress.error);
+            }
+            if (progress.qemu == MIGRATION_QEMU_ACTIVE && !source->view.cancel) {
+                keep_pace(source, qmp, NULL); /* or at the next look */
             }
             judge_progress(source);
             judge_convergence(source, qmp);
