@@ -40,6 +40,19 @@ static const char *const unknown =
     "property is not defined in schema and the schema does not allow additional properties";
 
 const char *
+api_unknown_parameter(const GError *error)
+{
+    const GPtrArray *blames = q_error_blames(error);
+
+    for (guint i = 0; blames != NULL && i + 1 < blames->len; i += 2) {
+        if (g_str_has_prefix(blames->pdata[i + 1], unknown)) {
+            return blames->pdata[i];
+        }
+    }
+    return NULL;
+}
+
+const char *
 api_kind_name(ApiKind kind)
 {
     return kinds[kind].name;

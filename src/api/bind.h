@@ -46,3 +46,7 @@ bool api_check_value(const ApiParam *param, const char *name, ApiOrigin origin, 
 bool api_param_for(const ApiParam *params, const char *name, ApiParam *found);
 
 const char *api_kind_name(ApiKind kind); /* "string", "boolean", "integer", "number", "array", … */
+
+/** api_unknown_parameter: (nullable): one that @error refuses because its method has none of that
+ *  name; borrowed from @error */
+const char *api_unknown_parameter(const GError *error);

@@ -104,8 +104,8 @@ const ApiMethod *const api_stream_network_methods[] = { &api_stream_address, NUL
 
 /* ------------------------------------------------------------------ streams */
 
-static char *
-address_there(ApiCall *call, const char *node, const char *network, GError **error)
+char *
+stream_address_there(ApiCall *call, const char *node, const char *network, GError **error)
 {
     g_autofree char *path = g_strdup_printf("/nodes/%s/stream-address", node);
     g_autoptr(JsonObject) parameters = json_object_new();
@@ -118,7 +118,8 @@ address_there(ApiCall *call, const char *node, const char *network, GError **err
 GIOStream *
 stream_open(const char *node, const char *network, const char *path, gpointer call, GError **error)
 {
-    g_autofree char *address = network != NULL ? address_there(call, node, network, error) : NULL;
+    g_autofree char *address =
+        network != NULL ? stream_address_there(call, node, network, error) : NULL;
 
     return network == NULL || address != NULL ? api_tunnel(call, node, address, path, error) : NULL;
 }

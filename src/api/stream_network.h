@@ -16,6 +16,9 @@ char *stream_network(CfsClient *cfs, const char *keys);
  *  Q_ERROR_INVALID "this node has no address in network …" */
 char *stream_address_here(const char *network, GError **error);
 
+/** stream_address_there: (transfer full): the same of @node, which is asked. */
+char *stream_address_there(ApiCall *call, const char *node, const char *network, GError **error);
+
 /** stream_open: api_tunnel() by @network (nullable): a ReplicationOpen with the ApiCall as data. */
 GIOStream *stream_open(const char *node, const char *network, const char *path, gpointer call,
                        GError **error);

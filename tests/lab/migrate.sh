@@ -1,8 +1,8 @@
 #!/bin/bash
 # A running guest moves to another node and notices nothing; what is refused says why; cancelled, it stays.
 . "$(dirname "$0")/lib.sh"
-# Beside other labs this only shows that a cancel waits for nothing; bench/cancel.sh holds it to its limits.
-slack=${SLACK:-5}
+# Beside other labs this only shows that a cancel waits for nothing; bench/cancel.sh holds it to its limit.
+slack=5
 
 image=/var/lib/vz/images/100/vm-100-cloudinit.raw
 has_no() { ! on "$1" sh -c "ls /run/quorate/migrate-$2 2> /dev/null || pgrep -f '[g]uest=guest$2'" | grep -q .; }
@@ -25,8 +25,9 @@ boot=$(guest_boot_id 100)
 is "$(on node1 qm migrate 100 node2 2>&1)" "*can't migrate running VM without --online*" "without --online it is refused"
 is "$(on node1 qm migrate 100 node1 --online 2>&1)" "*target*local*"                     "to where it is, too"
 
-log=$(on node1 qm migrate 100 node2 --online 2>&1); ok "it moves live"
+log=$(on node1 qm migrate 100 node2 --online --migration_type insecure 2>&1); ok "it moves live"
 echo "$log" | sed 's/^/# /'
+is "$log" "*always encrypted*live migration on tcp:10.77.0.2:* (TLS)*" "encrypted, whatever is asked for"
 is "$log" "*migration status: completed*migration finished successfully*" "and the log says so"
 guest_runs_on 100 node2;                              ok "it runs on node2, and nowhere else"
 within 60 guest_beats 100;                            ok "and works"
@@ -62,7 +63,10 @@ for try in {1..10}; do
     [ "$quickest_ms" -gt $((100 * slack)) ] || [ "$clean_ms" -gt $((150 * slack)) ] || break
     on node2 sh -c ': > /run/migrate.log; qm migrate 100 node1 --online --bwlimit 2000 > /run/migrate.log 2>&1 &'
     within 40 on node2 grep -q 'migration active' /run/migrate.log; ok "a slow one is under way"
-    [ "$try" -gt 1 ] || is "$(on node2 qm config 100)" "*lock: migrate*" "and the guest locked"
+    if [ "$try" = 1 ]; then
+        is "$(on node2 cat /run/migrate.log)" "*VM-state, * MiB/s, remaining *iB, expected downtime * ms*" "and tells how it goes"
+        is "$(on node2 qm config 100)" "*lock: migrate*" "and the guest locked"
+    fi
     on node1 bash -c 'while [ -e /sys/class/net/tap100i0 ] || [ -e /run/quorate/migrate-100 ]; do sleep 0.002; done
         echo "${EPOCHREALTIME/./}"' > "/tmp/lab-$LAB_NAME.clean" &
     # shellcheck disable=SC2016 # for the host
@@ -197,6 +201,17 @@ on node1 qm start 103 > /dev/null
 bridge_on node2 1400
 is "$(look)" "*node2: no: net0: an MTU of 9000 is more than the 1400 of bridge 'wide'*node3: can go*" "and a bridge too narrow for what the guest was told"
 on node2 ip link set wide mtu 9000
+is "$(look --migration_network 10.77.1.2/32)" "*node2: can go*node3: no: *no address in network 10.77.1.2/32*" "and who is not in the network"
+# A version before one of the parameters: its daemon has another word in the place of that.
+on node2 sh -ec 'sed s/nets-host-mtu/nets-host-old/g "$0" > /var/lib/older; chmod +x /var/lib/older; mount --bind /var/lib/older "$0"' \
+    "$QUORATE_BUILD/quorate-apid"
+lab daemon restart node2 apid
+soon 60 "*node2: can go*" "a node of an older version is asked what it knows of" look
+is "$(on node1 qm migrate 103 node2 --online 2>&1)" "*node 'node2' runs an older version, which does not know 'nets-host-mtu': upgrade*" \
+    "but gets no guest that it would change"
+on node2 umount -l "$QUORATE_BUILD/quorate-apid"
+lab daemon restart node2 apid
+within 60 lab_says "*node2: can go*" look
 on node1 pvesr create-local-job 103-0 node3 --disable 1
 is "$(look --targetstorage shared)" "*node2: no: *not a replication target*node3: no: job 103-0 copies*" "and what a replication job forbids"
 is "$(on node1 qm migrate 103 node2 --online 2>&1)" "*Cannot live-migrate replicated VM to node 'node2'*" "as the move does"
@@ -228,3 +243,13 @@ on node1 ha-manager set vm:102 --state started
 within 60 ha_has_started node2 102
 is "$(on node2 qm migrate 102 node3 --migration_network 10.77.1.0/24 2>&1)" "*VM 102 is on node 'node3'" "so does a running one"
 on node2 grep -rq 'live migration on tcp:10.77.1.3' /var/log/pve/tasks; ok "in the way that was asked for"
+
+# All that speaks against a node is said, of every node, by qm and by the API.
+look() { on node3 qm migrate 102 node1 --dry-run 2>&1; }
+on node3 ha-manager crm-command node-maintenance enable node1
+soon 60 "*node1: no: node 'node1' is in maintenance*node2: can go there*" "the look before knows of maintenance" look
+on node3 ha-manager crm-command disarm-ha freeze
+soon 60 "*node1: no: HA is disarmed*node1: no: *maintenance*node2: no: HA is disarmed*" "and of a manager that is disarmed" look
+on node3 pvesh get /nodes/node3/qemu/102/migrate --output-format json |
+    holds '.allowed_nodes == [] and (.not_allowed_nodes | map_values(.reasons | length)) == {node1: 2, node2: 1}'
+ok "the API has the same reasons"

@@ -1,5 +1,6 @@
 #include <string.h>
 #include "api/bandwidth.h"
+#include "api/bind.h"
 #include "api/cluster/options.h"
 #include "api/ha/ha_priv.h"
 #include "api/migrate_wish.h"
@@ -40,16 +41,31 @@ typedef struct {
     uint32_t vmid;
 } Asker;
 
+/* A node of an older version looks at what it knows of. But it must not receive a guest without
+ * what it cannot be told: that would be another guest. */
 static JsonObject *
 ask_target(bool begin, JsonObject *parameters, gpointer data, GError **error)
 {
     const Asker *asker = data;
     g_autofree char *path =
         g_strdup_printf("/nodes/%s/qemu/%u/incoming", asker->target, asker->vmid);
+    g_autoptr(GError) failed = NULL;
     g_autoptr(JsonNode) answer = api_as_node(asker->call, asker->target, begin ? API_POST : API_GET,
-                                             path, parameters, error);
+                                             path, parameters, &failed);
+    const char *unknown = answer == NULL ? api_unknown_parameter(failed) : NULL;
 
+    if (unknown != NULL && !begin && json_object_has_member(parameters, unknown)) {
+        json_object_remove_member(parameters, unknown);
+        return ask_target(false, parameters, data, error);
+    }
+    if (unknown != NULL) {
+        q_set_error(error, Q_ERROR_UNSUPPORTED,
+                    "node '%s' runs an older version, which does not know '%s': upgrade it first",
+                    asker->target, unknown);
+        return NULL;
+    }
     if (answer == NULL) {
+        g_propagate_error(error, g_steal_pointer(&failed));
         return NULL;
     }
     return JSON_NODE_HOLDS_OBJECT(answer) ? json_object_ref(json_node_get_object(answer))
@@ -215,7 +231,7 @@ typedef struct {
     CfsClient *cfs;
     StorageSet *set;
     const GuestFile *file;
-    const char *pairs;
+    const char *pairs, *network;
     bool force, managed;
     const GuestHardware *hardware; /* empty if it does not run, or QEMU is too busy to say */
 } Look;
@@ -257,6 +273,22 @@ reasons_here(const Look *look, const char *target)
     return reasons;
 }
 
+/* Of a stopped guest on shared storage nothing goes by it. */
+static void
+check_network(const Look *look, const char *target, GPtrArray *reasons)
+{
+    g_autoptr(GPtrArray) copied = copied_storages(look->cfs, look->file->vmid);
+    g_autoptr(GError) failed = NULL;
+
+    if (look->network == NULL || (!guest_running(look->file->vmid) && copied->len == 0)) {
+        return;
+    }
+    g_autofree char *address = stream_address_there(look->call, target, look->network, &failed);
+    if (failed != NULL) {
+        g_ptr_array_add(reasons, g_strdup(failed->message));
+    }
+}
+
 /* Everything that speaks against @target, from here and from there. */
 static GPtrArray *
 find_reasons(const Look *look, const char *target, GHashTable *online)
@@ -282,7 +314,9 @@ find_reasons(const Look *look, const char *target, GHashTable *online)
     JsonArray *rows = answer != NULL ? q_json_array(answer, "reasons") : NULL;
     if (answer == NULL) {
         g_ptr_array_add(reasons, g_strdup(failed->message));
+        return reasons;
     }
+    check_network(look, target, reasons);
     for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
         g_ptr_array_add(reasons, g_strdup(json_array_get_string_element(rows, i)));
     }
@@ -291,7 +325,8 @@ find_reasons(const Look *look, const char *target, GHashTable *online)
 
 bool
 qemu_look_at_nodes(ApiCall *call, const GuestFile *file, const char *only, const char *pairs,
-                   bool force, QemuNodeFunc each, gpointer data, GError **error)
+                   const char *network, bool force, QemuNodeFunc each, gpointer data,
+                   GError **error)
 {
     CfsClient *cfs = api_cfs(call, error);
     g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
@@ -304,7 +339,8 @@ qemu_look_at_nodes(ApiCall *call, const GuestFile *file, const char *only, const
         return false;
     }
     guest_hardware_read(file->vmid, guest_config_main(file->config), &hardware, NULL);
-    Look look = { call, cfs, set, file, pairs, force, ha.managed, &hardware };
+    g_autofree char *way = network != NULL ? g_strdup(network) : stream_network(cfs, "migration");
+    Look look = { call, cfs, set, file, pairs, way, force, ha.managed, &hardware };
     for (guint i = 0; i < nodes->len; i++) {
         const char *node = nodes->pdata[i];
         if (strcmp(node, call->node) != 0 && (only == NULL || strcmp(node, only) == 0)) {
@@ -391,7 +427,7 @@ check_run(ApiCall *call, const void *data, GError **error)
     json_object_set_array_member(answer, "allowed_nodes", verdicts.allowed);
     json_object_set_object_member(answer, "not_allowed_nodes", verdicts.refused);
     if (file == NULL
-        || !qemu_look_at_nodes(call, file, args->target, NULL, false, add_verdict, &verdicts,
+        || !qemu_look_at_nodes(call, file, args->target, NULL, NULL, false, add_verdict, &verdicts,
                                error)) {
         json_object_unref(answer);
         return NULL;
@@ -673,14 +709,14 @@ migrate(ApiCall *call, const MigrateArgs *args, GError **error)
     if (args->dry_run) {
         g_autoptr(GuestFile) file = guest_file_read(guest.cfs, NULL, args->vmid, error);
         return file != NULL
-               && qemu_look_at_nodes(call, file, NULL, args->targetstorage, args->force,
-                                     say_verdict, call, error);
-    }
-    if (ha.managed) {
-        return request_ha(call, guest.cfs, args, error);
+               && qemu_look_at_nodes(call, file, NULL, args->targetstorage, args->migration_network,
+                                     args->force, say_verdict, call, error);
     }
     if (g_strcmp0(args->migration_type, "insecure") == 0) {
         api_log(call, "migration_type insecure: migration streams are always encrypted");
+    }
+    if (ha.managed) {
+        return request_ha(call, guest.cfs, args, error);
     }
     return qemu_migrate_guest(call, &guest, args->target, args->online, args->force,
                               api_given(call, "bwlimit") ? args->bwlimit : -1,

@@ -226,7 +226,7 @@ placement_run(ApiCall *call, const void *data, GError **error)
         .jobs = jobs,
         .rows = json_array_new(),
     };
-    if (!qemu_look_at_nodes(call, file, NULL, NULL, false, add_place, &placement, error)) {
+    if (!qemu_look_at_nodes(call, file, NULL, NULL, NULL, false, add_place, &placement, error)) {
         json_array_unref(placement.rows);
         return NULL;
     }

@@ -109,9 +109,10 @@ JsonObject *qemu_config_json(const GuestSection *section);
 typedef void (*QemuNodeFunc)(const char *node, GPtrArray *reasons, gpointer data);
 
 /** qemu_look_at_nodes: calls @each for every other node, or @only for that one. @pairs: (nullable):
- *  as `targetstorage`. @force: as of a migration */
+ *  as `targetstorage`. @network (nullable), @force: as of a migration */
 bool qemu_look_at_nodes(ApiCall *call, const GuestFile *file, const char *only, const char *pairs,
-                        bool force, QemuNodeFunc each, gpointer data, GError **error);
+                        const char *network, bool force, QemuNodeFunc each, gpointer data,
+                        GError **error);
 
 /** qemu_check_target: is there such a node, and does it answer, if @is_online? Blames `target`. */
 bool qemu_check_target(ApiCall *call, const char *target, bool is_online, GError **error);

@@ -15,7 +15,7 @@
 /**
  * GuestAsk: one request to the target node, over whatever connects the nodes.
  * @begin: start the incoming task there; else look: what the node offers, and what the task says
- * @parameters: (transfer none)
+ * @parameters: (transfer none): a look may take out what the target does not know
  *
  * Returns: (transfer full): the answer to a look, an empty object to a begin
  */
