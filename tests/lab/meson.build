@@ -26,7 +26,7 @@ foreach file : soak_tests
     suite: 'soak', is_parallel: false, timeout: 2 * 3600)
 endforeach
 # The whole table of what may die while a guest moves, a step at a time.
-foreach step : ['prepare', 'stream', 'paused', 'complete', 'disks', 'follow', 'rest']
+foreach step : ['prepare', 'stream', 'paused', 'complete', 'disks', 'ready', 'follow', 'rest', 'whole']
   test('soak-migrate-faults-' + step, find_program('migrate-faults'), args: [meson.project_build_root(), step],
     suite: 'soak', is_parallel: false, timeout: 1200)
 endforeach
