@@ -67,10 +67,11 @@ is "$(guest_read 100)" "paid 17 EUR" "started again, it has its data"
 is "$(lab history --overlaps 100)" "" "it never ran twice"
 
 # Under high availability, where datacenter.cfg allows it, and over a network that stays slow to the end.
-task_log() { on "$1" sh -c 'cat "$(ls -t /var/log/pve/tasks/*/*qmigrate* | head -n 1)"'; } # NODE
-task_says() { task_log "$1" | grep -q "$2"; }                                             # NODE PATTERN
+# Not of an earlier task, which has said the same.
+task_says() { on "$1" find /var/log/pve/tasks -name '*qmigrate*' -newer /run/asked -exec cat {} + | grep -q "$2"; } # NODE PATTERN
 is_started_on() { on node3 ha-manager status | grep -q "vm:100 ($1, started)"; }
 ask_ha() { # FROM TO RATE
+    on "$1" touch /run/asked
     on "$1" ha-manager migrate vm:100 "$2"
     within 200 task_says "$1" 'goes ahead of its memory'
     within 20 on "$2" grep -q '"running"' /run/quorate/incoming-100.json &&
