@@ -28,10 +28,15 @@ random_text(const char *alphabet, size_t length)
     return text;
 }
 
+/* Not GLib's: whoever has seen some of those can tell all that follow. */
 char *
 random_uuid(void)
 {
-    return g_uuid_string_random();
+    g_autofree char *digits = random_text("0123456789abcdef", 30);
+    g_autofree char *variant = random_text("89ab", 1);
+
+    return g_strdup_printf("%.8s-%.4s-4%.3s-%s%.3s-%.12s", digits, digits + 8, digits + 12, variant,
+                           digits + 15, digits + 18);
 }
 
 /* ------------------------------------------------------------------ realm pve */

@@ -16,4 +16,4 @@ bool passwords_set_host(const char *name, const char *password, GError **error);
 
 /** random_text: (transfer full): @length characters of @alphabet, from the kernel's dice. */
 char *random_text(const char *alphabet, size_t length);
-char *random_uuid(void); /* (transfer full): lower case */
+char *random_uuid(void); /* (transfer full): lower case, from the same dice: good as a secret */

@@ -2,6 +2,7 @@
 #include "access/factors.h"
 #include "access/keys.h"
 #include "access/login.h"
+#include "access/passwords.h"
 #include "access/throttle.h"
 #include "cluster/pki.h"
 
@@ -145,6 +146,19 @@ test_unwritten(void)
     factors_keep("a@pve", before, NULL);
 }
 
+/* The state of GLib's generator can be worked out from a user's own tokens. */
+static void
+test_secret(void)
+{
+    g_random_set_seed(1);
+    g_autofree char *first = random_uuid();
+    g_random_set_seed(1);
+    g_autofree char *second = random_uuid();
+
+    g_assert_true(g_uuid_string_is_valid(first));
+    g_assert_cmpstr(first, !=, second);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -157,5 +171,6 @@ main(int argc, char **argv)
     g_test_add_func("/login/failure-line", test_failure_line);
     g_test_add_func("/factors/unwritten", test_unwritten);
     g_test_add_func("/console/ticket", test_console_ticket);
+    g_test_add_func("/passwords/secret", test_secret);
     return g_test_run();
 }
