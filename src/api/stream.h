@@ -28,6 +28,10 @@ void api_stream_unref(ApiStream *stream);
 bool api_stream_send(ApiStream *stream, const char *event, const char *id, const char *data);
 bool api_stream_is_open(ApiStream *stream);
 
+/** api_stream_close: by either side: nothing more is sent, and @wake is not called any more. The
+ *  server ends the connection when its next comment is due. */
+void api_stream_close(ApiStream *stream);
+
 const char *api_stream_user(const ApiStream *stream);    /* whose rights decide what is sent */
 const char *api_stream_last_id(const ApiStream *stream); /* what it got last; NULL: it is new */
 
@@ -38,4 +42,3 @@ ApiStream *api_stream_new(const char *user, const char *last_id);
 /** api_stream_listen: @wake is called, in any thread, when there is something to take. */
 void api_stream_listen(ApiStream *stream, void (*wake)(gpointer data), gpointer data);
 char *api_stream_take(ApiStream *stream); /* (transfer full): what is to be sent; "" if nothing */
-void api_stream_close(ApiStream *stream); /* the client is gone; @wake is not called any more */

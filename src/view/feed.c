@@ -28,7 +28,7 @@ struct ViewFeed {
 };
 
 typedef struct {
-    char *user;
+    char *user;        /* NULL: a command of root */
     GHashTable *types; /* NULL: all */
     ViewTell tell;
     gpointer data;
@@ -61,7 +61,7 @@ part_for(const ViewFeed *feed, const ViewPart *part, const Listener *listener)
 {
     const char *const privileges[] = { part->privilege, NULL };
 
-    if (part->path == NULL || strcmp(listener->user, ACCESS_ROOT) == 0
+    if (part->path == NULL || listener->user == NULL || strcmp(listener->user, ACCESS_ROOT) == 0
         || (part->owner != NULL && access_is_own(part->owner, listener->user))
         || access_holds(feed->users, listener->user, part->path, privileges, false)) {
         return part->text;
@@ -90,8 +90,7 @@ data_for(const ViewFeed *feed, const Event *event, const Listener *listener)
 static bool
 is_nobody(const ViewFeed *feed, const char *user)
 {
-    return strcmp(user, ACCESS_ROOT) != 0
-           && !access_check_user(feed->users, user, q_clock_wall_s(), NULL);
+    return user != NULL && !access_check_user(feed->users, user, q_clock_wall_s(), NULL);
 }
 
 /* Returns: false: the listener is gone */
@@ -219,6 +218,11 @@ void
 view_feed_set_users(ViewFeed *feed, const UserCfg *users)
 {
     feed->users = users;
+    for (guint i = feed->listeners->len; i > 0; i--) {
+        if (is_nobody(feed, ((Listener *)feed->listeners->pdata[i - 1])->user)) {
+            g_ptr_array_remove_index(feed->listeners, i - 1);
+        }
+    }
 }
 
 ViewFeed *

@@ -42,6 +42,7 @@ typedef bool (*ViewTell)(const char *event, const char *id, const char *data_tex
 
 /**
  * view_listen:
+ * @user: (nullable): who listens, until he is disabled or deleted; NULL: a command of root
  * @types: (nullable): %NULL-terminated names of events; NULL: all
  * @since: (nullable): the id of the last event that the listener had
  * @done: (nullable): frees @data when nobody listens any more

@@ -31,7 +31,7 @@ follow(ApiCall *call, const EventsArgs *args, GError **error)
     if (view == NULL) {
         return NULL;
     }
-    view_listen(view, call->user, (const char *const *)args->types, args->since, print, NULL, NULL);
+    view_listen(view, NULL, (const char *const *)args->types, args->since, print, NULL, NULL);
     while (!ferror(stdout)) {
         g_main_context_iteration(NULL, TRUE);
     }
@@ -52,6 +52,13 @@ send(const char *event, const char *id, const char *text, gpointer data)
     return api_stream_send(data, event, id, text);
 }
 
+static void
+end(gpointer stream)
+{
+    api_stream_close(stream);
+    api_stream_unref(stream);
+}
+
 /* The view lives in the main loop. */
 static gboolean
 on_join(gpointer data)
@@ -59,7 +66,7 @@ on_join(gpointer data)
     Join *join = data;
 
     view_listen(join->view, api_stream_user(join->stream), (const char *const *)join->types,
-                join->since, send, join->stream, (GDestroyNotify)api_stream_unref);
+                join->since, send, join->stream, end);
     g_strfreev(join->types);
     g_free(join->since);
     g_free(join);

@@ -87,10 +87,29 @@ test_disabled(void)
     view_feed_listen(feed, "ada@pve", NULL, NULL, take, ada, NULL);
     tell(feed, "resource", "/vms/100", "{\"id\":1}", NULL, NULL);
     view_feed_set_users(feed, after);
+    g_assert_false(view_feed_is_heard(feed));
     tell(feed, "resource", "/vms/100", "{\"id\":2}", NULL, NULL);
     g_assert_nonnull(strstr(ada->str, "{\"id\":1}"));
     g_assert_null(strstr(ada->str, "{\"id\":2}"));
-    g_assert_false(view_feed_is_heard(feed));
+    view_feed_free(feed);
+}
+
+/* Root is disabled for the page, not on the nodes. */
+static void
+test_root_disabled(void)
+{
+    g_autoptr(UserCfg) before = user_cfg_parse(""),
+                       after = user_cfg_parse("user:root@pam:0:0:::::\n");
+    ViewFeed *feed = view_feed_new();
+    g_autoptr(GString) page = g_string_new(NULL), command = g_string_new(NULL);
+
+    view_feed_set_users(feed, before);
+    view_feed_listen(feed, "root@pam", NULL, NULL, take, page, NULL);
+    view_feed_listen(feed, NULL, NULL, NULL, take, command, NULL);
+    view_feed_set_users(feed, after);
+    tell(feed, "resource", "/vms/100", "{\"id\":1}", NULL, NULL);
+    g_assert_null(strstr(page->str, "{\"id\":1}"));
+    g_assert_nonnull(strstr(command->str, "{\"id\":1}"));
     view_feed_free(feed);
 }
 
@@ -155,6 +174,7 @@ test_feed_add(void)
 {
     g_test_add_func("/view/feed/rights", test_rights);
     g_test_add_func("/view/feed/disabled", test_disabled);
+    g_test_add_func("/view/feed/root-disabled", test_root_disabled);
     g_test_add_func("/view/feed/leave", test_leave);
     g_test_add_func("/view/feed/resume", test_resume);
 }
