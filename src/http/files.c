@@ -137,7 +137,9 @@ load(HttpFiles *files, const char *path, const char *ending)
 bool
 http_files_find(HttpFiles *files, const char *path, bool takes_gzip, HttpFile *file)
 {
-    const char *name = strcmp(path, "/") == 0 ? "/index.html" : path;
+    const char *name = strcmp(path, "/") == 0              ? "/index.html"
+                       : strcmp(path, "/favicon.ico") == 0 ? "/favicon.svg"
+                                                           : path;
 
     if (!path_is_plain(name)) {
         return false;
