@@ -140,7 +140,7 @@ struct QFileLock {
 static QFileLock *
 lock_file(const char *path, int how, int wait_ms, GError **error)
 {
-    int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0644);
+    int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600); /* who can read it can hold it */
     int64_t deadline = q_clock_mono_ms() + wait_ms;
 
     if (fd < 0) {
