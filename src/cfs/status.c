@@ -26,6 +26,7 @@ struct CfsStatus {
     ClusterLog *log;
     ClusterCpg *group; /* NULL: alone */
     GArray *members;   /* uint32_t */
+    GHashTable *left;  /* node id → when it was seen to leave, unix time */
 };
 
 /* ------------------------------------------------------------------ keys */
@@ -233,9 +234,15 @@ on_view(const ClusterMember *members, size_t count, const ClusterMember *left, s
     uint32_t self = cluster_cpg_self(status->group).node;
     uint32_t lowest = G_MAXUINT32; /* of those who were here before */
 
+    for (size_t i = 0; i < left_count; i++) {
+        int64_t now_s = q_clock_wall_s();
+        g_hash_table_insert(status->left, GUINT_TO_POINTER(left[i].node),
+                            g_memdup2(&now_s, sizeof now_s));
+    }
     g_array_set_size(status->members, 0);
     for (size_t i = 0; i < count; i++) {
         g_array_append_val(status->members, members[i].node);
+        g_hash_table_remove(status->left, GUINT_TO_POINTER(members[i].node));
         if (!among(joined, joined_count, members[i].node)) {
             lowest = MIN(lowest, members[i].node);
         }
@@ -298,6 +305,14 @@ cfs_status_online(const CfsStatus *status, uint32_t node_id)
     return false;
 }
 
+int64_t
+cfs_status_left_s(const CfsStatus *status, uint32_t node_id)
+{
+    const int64_t *left_s = g_hash_table_lookup(status->left, GUINT_TO_POINTER(node_id));
+
+    return left_s != NULL ? *left_s : 0;
+}
+
 void
 cfs_status_follow(CfsStatus *status, bool clustered)
 {
@@ -320,6 +335,7 @@ cfs_status_new(const char *node, const CfsStatusEvents *events)
         g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)g_hash_table_unref);
     status->log = cluster_log_new();
     status->members = g_array_new(FALSE, FALSE, sizeof(uint32_t));
+    status->left = g_hash_table_new_full(NULL, NULL, NULL, g_free);
     return status;
 }
 
@@ -333,6 +349,7 @@ cfs_status_free(CfsStatus *status)
     g_hash_table_unref(status->nodes);
     cluster_log_free(status->log);
     g_array_unref(status->members);
+    g_hash_table_unref(status->left);
     g_free(status->node);
     g_free(status);
 }

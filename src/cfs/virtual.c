@@ -283,6 +283,10 @@ cfs_virtual_members_json(CfsVirtual *virtual)
         json_object_set_int_member(row, "id", node->id);
         json_object_set_int_member(row, "online",
                                    self || cfs_status_online(virtual->status, node->id));
+        int64_t left_s = cfs_status_left_s(virtual->status, node->id);
+        if (left_s != 0) {
+            json_object_set_int_member(row, "left_at", left_s);
+        }
         const char *address = node_address(virtual, node);
         if (address != NULL) {
             json_object_set_string_member(row, "ip", address);

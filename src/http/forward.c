@@ -6,7 +6,9 @@
 #include "http/answer.h"
 #include "http/apid.h"
 #include "http/form.h"
+#include "http/seen.h"
 #include "http/upgrade.h"
+#include "sys/clock.h"
 #include "sys/paths.h"
 #include "sys/tcp.h"
 
@@ -14,6 +16,7 @@ enum {
     CONNECT_S = 3,
     NEXT_S = 1, /* until the next address of a node is tried: a link may be down */
     SILENCE_S = 30,
+    RECENT_S = 12 * 3600, /* a time of day needs no date */
     PORT = 8006,
     READ_BYTES = 64 * 1024,
     ANSWER_MAX_BYTES = 64 * 1024 * 1024,
@@ -31,6 +34,18 @@ unreachable(GError **error, int status, const char *node, const char *why)
 }
 
 /* ------------------------------------------------------------------ where it is */
+
+static void
+tell_offline(const char *node, int64_t left_at_s, GError **error)
+{
+    g_autoptr(GDateTime) left = left_at_s > 0 ? g_date_time_new_from_unix_local(left_at_s) : NULL;
+    bool recent = q_clock_wall_s() - left_at_s < RECENT_S;
+    g_autofree char *since =
+        left != NULL ? g_date_time_format(left, recent ? " since %T" : " since %F %T") : NULL;
+
+    api_status(error, Q_ERROR_UNREACHABLE, 595, "No route to host: node '%s' is offline%s", node,
+               since != NULL ? since : "");
+}
 
 /* (element-type char *): by which a member is reached, in the order to be tried. NULL with an error
  * if it is none, or known to be off. */
@@ -51,7 +66,7 @@ member_addresses(const char *node, GError **error)
         return NULL;
     }
     if (!q_json_bool(member, "online", false)) {
-        unreachable(error, 595, node, "No route to host: the node is offline");
+        tell_offline(node, q_json_int(member, "left_at", 0), error);
         return NULL;
     }
     JsonArray *known = q_json_array(member, "addresses");
@@ -326,14 +341,49 @@ open_call(const ApiSession *session, const char *node, const char *given, ApiVer
     return g_steal_pointer(&tls);
 }
 
+/* A client of cfsd if the call is somebody's who may have seen something; else NULL: tasks among
+ * themselves name the versions that they mean, and may be in a hurry. */
+static CfsClient *
+cfs_of_caller(const ApiSession *session)
+{
+    return session->origin == API_FROM_HTTP || session->is_cli
+               ? cfs_client_connect("quorate-forward", NULL)
+               : NULL;
+}
+
+/* (transfer full): @lines, and what this node has seen. @cfs: (nullable) */
+static char *
+with_seen(const char *lines, CfsClient *cfs)
+{
+    return cfs != NULL ? g_strdup_printf("%s" HTTP_SEEN_HEADER ": %" G_GUINT64_FORMAT "\r\n", lines,
+                                         http_seen_await(cfs, 0))
+                       : g_strdup(lines);
+}
+
+static uint64_t
+seen_by_answer(const GByteArray *bytes)
+{
+    static const char name[] = "\r\n" HTTP_SEEN_HEADER ": ";
+    const char *text = (const char *)bytes->data;
+    const char *end = bytes->len > 0 ? memmem(text, bytes->len, "\r\n\r\n", 4) : NULL;
+    const char *line = end != NULL ? memmem(text, (size_t)(end - text), name, strlen(name)) : NULL;
+
+    return line != NULL ? g_ascii_strtoull(line + strlen(name), NULL, 10) : 0;
+}
+
 JsonNode *
 http_forward(const ApiSession *session, const char *node, ApiVerb verb, const char *path,
              JsonObject *parameters, ApiExtra *extra, GError **error)
 {
+    g_autoptr(CfsClient) cfs = cfs_of_caller(session);
+    g_autofree char *lines = with_seen("", cfs);
     g_autoptr(GIOStream) tls =
-        open_call(session, node, NULL, verb, path, parameters, "", NULL, error);
+        open_call(session, node, NULL, verb, path, parameters, lines, NULL, error);
     g_autoptr(GByteArray) answer = tls != NULL ? read_all(tls, node, error) : NULL;
 
+    if (answer != NULL && cfs != NULL) {
+        http_seen_await(cfs, seen_by_answer(answer));
+    }
     return answer != NULL ? judge_answer(answer, node, extra, error) : NULL;
 }
 
@@ -342,7 +392,9 @@ http_forward_open(const ApiSession *session, const char *node, ApiVerb verb, con
                   JsonObject *parameters, const char *lines, GError **error)
 {
     g_autoptr(GSocketConnection) raw = NULL;
-    GIOStream *tls = open_call(session, node, NULL, verb, path, parameters, lines, &raw, error);
+    g_autoptr(CfsClient) cfs = cfs_of_caller(session);
+    g_autofree char *all = with_seen(lines, cfs);
+    GIOStream *tls = open_call(session, node, NULL, verb, path, parameters, all, &raw, error);
 
     if (tls != NULL) {
         g_socket_set_timeout(g_socket_connection_get_socket(raw), 0); /* it may be silent now */

@@ -16,6 +16,7 @@
 #include "http/credentials.h"
 #include "http/files.h"
 #include "http/form.h"
+#include "http/seen.h"
 #include "http/server.h"
 #include "http/settings.h"
 #include "http/splice.h"
@@ -67,6 +68,11 @@ typedef struct {
     char *reject; /* why what was shown is not good */
     bool forwarded;
     int tries; /* to have the token checked */
+    struct {
+        int status;
+        char *phrase, *type;
+        GBytes *body;
+    } answer; /* of apid, until it is sent */
 } Relay;
 
 /* ------------------------------------------------------------------ the end of a request */
@@ -108,6 +114,9 @@ relay_free(Relay *relay)
     g_free(relay->user);
     g_free(relay->member);
     g_free(relay->reject);
+    g_free(relay->answer.phrase);
+    g_free(relay->answer.type);
+    g_clear_pointer(&relay->answer.body, g_bytes_unref);
     g_free(relay);
 }
 
@@ -139,6 +148,27 @@ pass_stream(Relay *relay, HttpUpstreamAnswer *answer)
     relay_free(relay);
 }
 
+/* What another member says it has seen; NULL: it does not, or it is none. */
+static const char *
+seen_by_sender(const Relay *relay)
+{
+    return relay->forwarded ? http_request_header(relay->request, HTTP_SEEN_HEADER) : NULL;
+}
+
+static void
+send_answer(uint64_t seen, gpointer data)
+{
+    Relay *relay = data;
+
+    if (seen != 0) {
+        g_autofree char *text = g_strdup_printf("%" G_GUINT64_FORMAT, seen);
+        http_request_add_header(relay->request, HTTP_SEEN_HEADER, text);
+    }
+    http_request_answer_bytes(relay->request, relay->answer.status, relay->answer.phrase,
+                              relay->answer.type, relay->answer.body);
+    relay_free(relay);
+}
+
 static void
 on_answer(HttpUpstreamAnswer *answer, gpointer data)
 {
@@ -163,9 +193,15 @@ on_answer(HttpUpstreamAnswer *answer, gpointer data)
     }
     const char *type = http_upstream_header(answer, "Content-Type");
     log_access(relay, answer->status, g_bytes_get_size(answer->body));
-    http_request_answer_bytes(relay->request, answer->status, answer->phrase,
-                              type != NULL ? type : HTTP_JSON_TYPE, answer->body);
-    relay_free(relay);
+    relay->answer.status = answer->status;
+    relay->answer.phrase = g_strdup(answer->phrase);
+    relay->answer.type = g_strdup(type != NULL ? type : HTTP_JSON_TYPE);
+    relay->answer.body = g_bytes_ref(answer->body);
+    if (seen_by_sender(relay) != NULL) {
+        http_seen_await_async(relay->proxy->cfs, 0, send_answer, relay);
+    } else {
+        send_answer(0, relay);
+    }
 }
 
 /* ------------------------------------------------------------------ to apid */
@@ -265,7 +301,7 @@ send_to_apid(Relay *relay)
 /* ------------------------------------------------------------------ who asks */
 
 /* Signatures and secrets need not be looked at for each of a page's calls. Whether user and token
- * still exist is asked by apid, every time. */
+ * still exist is asked by apid, every time; a new key or secret makes us forget all. */
 static char *
 known_key(const Relay *relay)
 {
@@ -406,6 +442,27 @@ judge_token(Relay *relay)
 }
 
 static void
+judge(uint64_t seen, gpointer data)
+{
+    Relay *relay = data;
+
+    switch (relay->credentials.kind) {
+    case HTTP_TOKEN:
+        judge_token(relay);
+        return;
+    case HTTP_TICKET:
+        judge_ticket(relay);
+        break;
+    case HTTP_MEMBER:
+        judge_member(relay);
+        break;
+    case HTTP_NOBODY:
+        break;
+    }
+    send_to_apid(relay);
+}
+
+static void
 answer_file(Relay *relay)
 {
     const char *path = http_request_path(relay->request);
@@ -452,23 +509,15 @@ on_request(HttpRequest *request, gpointer data)
                                                http_request_header(request, "Authorization"));
     relay->forwarded = http_request_header(request, "PVEDisableProxy") != NULL
                        && certificate != NULL && http_certificate_is_member(certificate, NULL);
-    switch (relay->credentials.kind) {
-    case HTTP_TOKEN:
-        judge_token(relay);
-        return;
-    case HTTP_TICKET:
-        judge_ticket(relay);
-        break;
-    case HTTP_MEMBER:
-        judge_member(relay);
-        break;
-    case HTTP_NOBODY:
-        break;
+    const char *seen = seen_by_sender(relay);
+    if (seen != NULL) {
+        http_seen_await_async(relay->proxy->cfs, g_ascii_strtoull(seen, NULL, 10), judge, relay);
+    } else {
+        judge(0, relay);
     }
-    send_to_apid(relay);
 }
 
-/* ------------------------------------------------------------------ the certificate */
+/* ------------------------------------------------------------------ what changes */
 
 static void
 load_certificate(Proxy *proxy)
@@ -498,13 +547,21 @@ on_connected(CfsClient *client, gpointer data)
 }
 
 static void
-watch_certificate(Proxy *proxy)
+on_secrets_changed(CfsClient *client, JsonObject *message, gpointer data)
 {
+    g_hash_table_remove_all(((Proxy *)data)->known);
+}
+
+static void
+watch_cluster(Proxy *proxy)
+{
+    static const char *const secrets[] = { "authkey.pub", "priv/token.cfg", NULL };
     g_autofree char *own = g_strdup_printf("nodes/%s/pve", proxy->node);
     const char *const prefixes[] = { own, NULL };
 
     proxy->cfs = cfs_client_new_async("quorate-proxyd", on_connected, NULL, proxy);
     cfs_client_watch(proxy->cfs, prefixes, NULL, on_changed, proxy);
+    cfs_client_watch(proxy->cfs, secrets, NULL, on_secrets_changed, proxy);
 }
 
 /* ------------------------------------------------------------------ the daemon */
@@ -620,7 +677,7 @@ http_proxy_main(void)
     proxy.known = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     proxy.apid = http_upstream_new(Q_APID_SOCKET);
     proxy.files = http_files_new();
-    watch_certificate(&proxy);
+    watch_cluster(&proxy);
     g_unix_signal_add(SIGHUP, on_hangup, &proxy);
     q_notify("READY=1");
     return q_loop_run();
