@@ -5,6 +5,7 @@
 #include "access/core/openid.h"
 #include "access/keys.h"
 #include "access/passwords.h"
+#include "access/realms.h"
 #include "sys/clock.h"
 #include "sys/process.h"
 
@@ -324,7 +325,7 @@ static void
 put_client(GString *config, const QSection *realm, JsonObject *about)
 {
     const char *id = q_section_get(realm, "client-id", "");
-    const char *secret = q_section_get(realm, "client-key", NULL);
+    g_autofree char *secret = realms_client_key(realm);
     JsonArray *ways = q_json_array(about, "token_endpoint_auth_methods_supported");
     bool basic = ways == NULL, post = false;
 

@@ -35,3 +35,19 @@ realms_password_file(const char *realm)
 {
     return g_strdup_printf("priv/realm/%s.pw", realm);
 }
+
+char *
+realms_client_key_file(const char *realm)
+{
+    return g_strdup_printf("priv/realm/%s.key", realm);
+}
+
+char *
+realms_client_key(const QSection *realm)
+{
+    const char *written = q_section_get(realm, "client-key", NULL);
+    g_autofree char *file = realms_client_key_file(q_section_id(realm));
+    g_autofree char *path = g_build_filename(Q_PVE_DIR, file, NULL);
+
+    return written != NULL ? g_strdup(written) : q_file_read(path, FILE_MAX_BYTES, NULL, NULL);
+}

@@ -10,3 +10,9 @@ QSectionConfig *realms_read(void); /* as they stand now */
 
 /** realms_password_file: (transfer full): "priv/realm/REALM.pw": of the account that searches */
 char *realms_password_file(const char *realm);
+
+/** realms_client_key: (transfer full) (nullable): the secret at a provider of OpenID. It is kept in
+ *  realms_client_key_file(), where quorate-proxyd cannot read it; one that somebody has written
+ *  into the section counts first. */
+char *realms_client_key(const QSection *realm);
+char *realms_client_key_file(const char *realm); /* (transfer full): "priv/realm/REALM.key" */

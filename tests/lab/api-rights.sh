@@ -123,6 +123,26 @@ is "$upid" "UPID:node1:*:ada@pve!all:" "she starts guests by way of node1"
 within 60 has_done qmstart '.user == "ada@pve"'
 ok "the task on node2 is hers"
 
+# --- a node that is asked by way of another knows no less than that one, and that one no less after its answer
+seen_by() { on node1 curl -ksi -o /dev/null -w '%header{quorate-seen} %{time_total}' -H "$ada" -H 'PVEDisableProxy: true' -H "Quorate-Seen: $1" \
+    --cert /etc/pve/local/pve-ssl.pem --key /etc/pve/local/pve-ssl.key https://10.77.0.2:8006/api2/json/version; }
+read -r seen seconds <<< "$(seen_by 999999999)"
+[ "$seen" -gt 0 ] && [ "${seconds%.*}" -ge 2 ]
+ok "a node that is behind waits for a while, and says how far it is"
+fresh() { api "/access/users/ada@pve/token/fresh" -H "$boss" "$@" | jq -r '"Authorization: PVEAPIToken=ada@pve!fresh=\(.data.value)"'; }
+boss=$(token_of boss@pve)
+on node1 pveum acl modify / --users boss@pve --roles Administrator
+first=$(fresh -d privsep=0)
+is "$(api /nodes/node2/qemu/101/config -H "$first")" '*"name":"open"*' "a new token opens another node at once"
+second=$(fresh -X PUT -d regenerate=1)
+is "$(api /nodes/node2/qemu/101/config -H "$second")" '*"name":"open"*' "and so does its new secret"
+is "$(api /nodes/node2/qemu/101/config -H "$first")" '*no such token, or another secret*' "which has ended the old one"
+heard=$(mktemp)
+api /cluster/events -N -m 120 -H "$second" > "$heard" & listener=$!
+within 60 grep -q resync "$heard" && on node1 pveum user token delete ada@pve fresh && wait "$listener"
+ok "a stream of events ends with its token"
+rm -f "$heard"
+
 # --- one who waits lets others through
 on node2 pkill -STOP -f 'qemu.*guest=open'
 mapfile -t pings < <(yes "$url/api2/json/nodes/node2/qemu/101/agent/ping" | head -n 70)
@@ -143,6 +163,9 @@ is "$(on node1 pvesh set /access/domains/corp --password second --digest 0000000
 same "$(on node1 cat /etc/pve/priv/realm/corp.pw)" first "its password too"
 on node1 pvesh set /access/domains/corp --delete password
 isnt "$(on node1 ls /etc/pve/priv/realm)" "*corp*" "which can be taken away"
+on node1 pveum realm add id --type openid --issuer-url https://id.invalid --client-id q --client-key hush
+is "$(on node1 pvesh get /access/domains/id --output-format json)" '*"client-key":"hush"*' "the key at a provider is kept"
+same "$(on node1 grep -rl hush /etc/pve)" /etc/pve/priv/realm/id.key "where the proxy cannot read it"
 
 on node1 pvesh create /nodes/node2/network --iface vmbr7 --type bridge --cidr 10.9.9.1/24
 root=$(on node1 pveum user token add root@pam all --privsep 0 --output-format json | jq -r '"\(."full-tokenid")=\(.value)"')

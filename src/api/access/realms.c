@@ -198,8 +198,9 @@ read_run(ApiCall *call, const void *data, GError **error)
     JsonObject *row = json_object_new();
     g_autofree char *digest = digest_of(text != NULL ? text : "");
     for (size_t i = 0; i < G_N_ELEMENTS(keys); i++) {
-        const char *value = q_section_get(section, keys[i].name, NULL);
         bool secret = strcmp(keys[i].name, "client-key") == 0;
+        g_autofree char *value = secret ? realms_client_key(section)
+                                        : g_strdup(q_section_get(section, keys[i].name, NULL));
         if (secret && !api_may(call, "/access/realm", "Realm.Allocate")) {
             continue; /* whoever only looks could pass himself off as this cluster */
         }
@@ -261,7 +262,8 @@ apply_keys(QSection *section, const RealmArgs *args, GError **error)
         if (strpbrk(value, "\r\n") != NULL) {
             return api_blame(error, keys[i].name, "must be one line");
         }
-        q_section_set(section, keys[i].name, value);
+        q_section_set(section, keys[i].name,
+                      strcmp(keys[i].name, "client-key") != 0 ? value : NULL);
     }
     for (char **key = args->delete; key != NULL && *key != NULL; key++) {
         bool password = strcmp(*key, "password") == 0;
@@ -351,21 +353,19 @@ change_text(const char *text, const Change *change, GError **error)
     return q_section_config_text(config);
 }
 
-/* The password of bind_dn, which stands in a file of its own. */
+/* A secret stands in a file of its own. @value: (nullable): none was given */
 static void
-change_password(CfsClient *cfs, const Change *change, CfsTxn *txn)
+change_secret(CfsClient *cfs, const Change *change, const char *name, const char *value,
+              const char *file, CfsTxn *txn)
 {
-    const RealmArgs *args = change->args;
-    g_autofree char *file = realms_password_file(args->realm);
-    bool gone =
-        change->remove
-        || (args->delete != NULL && g_strv_contains((const char *const *)args->delete, "password"));
+    const char *const *delete = (const char *const *)change->args->delete;
+    bool gone = change->remove || (delete != NULL && g_strv_contains(delete, name));
 
-    if (args->password != NULL) {
+    if (value != NULL) {
         CfsTxn *folder = cfs_txn_new(); /* it may be there already */
         cfs_txn_mkdir(folder, "priv/realm");
         cfs_txn_commit(cfs, folder, NULL, NULL);
-        cfs_txn_write(txn, file, args->password);
+        cfs_txn_write(txn, file, value);
     } else if (gone) {
         g_autofree char *present = cfs_read(cfs, file, NULL, NULL, NULL);
         if (present != NULL) {
@@ -374,7 +374,19 @@ change_password(CfsClient *cfs, const Change *change, CfsTxn *txn)
     }
 }
 
-/* Both files in one update: a password is not kept for settings that were refused. */
+static void
+change_secrets(CfsClient *cfs, const Change *change, CfsTxn *txn)
+{
+    const RealmArgs *args = change->args;
+    const char *key = args->keys != NULL ? g_hash_table_lookup(args->keys, "client-key") : NULL;
+    g_autofree char *password_file = realms_password_file(args->realm);
+    g_autofree char *key_file = realms_client_key_file(args->realm);
+
+    change_secret(cfs, change, "password", args->password, password_file, txn);
+    change_secret(cfs, change, "client-key", key, key_file, txn);
+}
+
+/* All files in one update: a password is not kept for settings that were refused. */
 static JsonNode *
 change_realm(ApiCall *call, const Change *change, GError **error)
 {
@@ -396,7 +408,7 @@ change_realm(ApiCall *call, const Change *change, GError **error)
         CfsTxn *txn = cfs_txn_new();
         cfs_txn_if_version(txn, REALMS_FILE, version);
         cfs_txn_write(txn, REALMS_FILE, text);
-        change_password(cfs, change, txn);
+        change_secrets(cfs, change, txn);
         if (cfs_txn_commit(cfs, txn, NULL, &failed)) {
             return q_json_node_null();
         }
