@@ -64,6 +64,13 @@ api_param_name(const ApiParam *param)
     return param->as != NULL ? param->as : param->field;
 }
 
+char **
+api_param_values(const ApiParam *param)
+{
+    return param->words != NULL ? g_strsplit(param->words, " ", -1)
+                                : g_strdupv((char **)param->values);
+}
+
 /* ------------------------------------------------------------------ one value */
 
 static bool
@@ -194,10 +201,12 @@ pattern_complaint(const ApiParam *param, const char *text)
 static char *
 values_complaint(const ApiParam *param, const char *text)
 {
-    if (param->values == NULL || g_strv_contains(param->values, text)) {
+    g_auto(GStrv) values = api_param_values(param);
+
+    if (values == NULL || g_strv_contains((const char *const *)values, text)) {
         return NULL;
     }
-    g_autofree char *all = g_strjoinv(", ", (char **)param->values);
+    g_autofree char *all = g_strjoinv(", ", values);
     return g_strdup_printf("value '%s' does not have a value in the enumeration '%s'", text, all);
 }
 
@@ -451,6 +460,17 @@ bind_scalar(Binding *binding, const ApiParam *param)
     g_autofree char *text = checked_text(binding, param, name, node);
     if (text != NULL) {
         put_text(binding, param, text);
+    }
+}
+
+static void
+bind_refused(Binding *binding, const ApiParam *param)
+{
+    JsonNode *node = take(binding, param->field);
+    g_autofree char *text = node != NULL ? checked_text(binding, param, param->field, node) : NULL;
+
+    if (text != NULL && (param->kind != API_BOOLEAN || strcmp(text, "0") != 0)) {
+        blame(binding, param->field, param->doc);
     }
 }
 
@@ -751,6 +771,8 @@ api_bind_partly(const ApiParam *params, JsonObject *raw, ApiOrigin origin, const
             }
             if (param->kind == API_SPLICE) {
                 bind_splice(&binding, param);
+            } else if (param->refused) {
+                bind_refused(&binding, param);
             } else if (param->kind == API_FAMILY) {
                 bind_family(&binding, param);
             } else if (param->kind == API_ARRAY) {

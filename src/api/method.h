@@ -59,17 +59,19 @@ struct ApiParam {
     const char *doc;   /* one sentence */
     ApiKind kind;
     bool optional;
-    const char *def; /* default, as text; bound when the parameter is absent */
+    const char *def; /* default, as text; bound when the parameter is absent, but not of a splice */
     bool has_min, has_max;
     double min, max; /* by API_MIN(n), API_MAX(n); a family's highest index is its max */
-    uint16_t min_length, max_length; /* 0: none; characters */
+    uint32_t min_length, max_length; /* 0: none; characters */
     const char *pattern;             /* regular expression for the whole value */
     const char *const *values;       /* of an API_ENUM */
+    const char *words;               /* the same, blank separated, of a splice's API_STRING */
     const char *
         format; /* a name of api/format.h, "pve-configid", "CIDR", "pve-node-list" (each element) */
     const char *requires; /* another parameter that must be given too */
     const char *doc_type; /* "[file=]VOLUME[,size=SIZE]": shown in help instead of the type */
     bool secret;          /* never logged, never in argv of anything */
+    bool refused;         /* by API_REFUSED */
     ApiCheck check;
     const ApiSplice *splice;
     size_t offset, args_size; /* by API_PARAM */
@@ -110,6 +112,12 @@ struct ApiSplice {
         .c_type = API_C_TYPE(KIND)                                                                 \
                   + 0 * sizeof(char[API_C_TYPE(KIND) == API_FIELD_TYPE(Type, name_) ? 1 : -1]),    \
         __VA_ARGS__                                                                                \
+    }
+/* A published parameter that cannot be honoured: whoever gives it, other than as "no", is told
+ * @why. It has no field, and does not stand first. */
+#define API_REFUSED(name, KIND, why)                                                               \
+    {                                                                                              \
+        .field = (name), .kind = (KIND), .optional = true, .refused = true, .doc = (why)           \
     }
 #define API_NAME(text) .as = (text)
 #define API_MIN(n) .has_min = true, .min = (n)
@@ -262,3 +270,4 @@ GIOStream *api_tunnel(ApiCall *call, const char *node, const char *address, cons
                       GError **error);
 
 const char *api_param_name(const ApiParam *param); /* .as, else .field */
+char **api_param_values(const ApiParam *param); /* (transfer full) (nullable): .values or .words */

@@ -64,12 +64,19 @@ static JsonObject *
 schema_of_param(const ApiParam *param)
 {
     JsonObject *schema = schema_of_kind(param->kind);
+    g_auto(GStrv) words = api_param_values(param);
 
+    if (param->refused) {
+        json_object_set_boolean_member(schema, "x-refused", true);
+    }
     if (param->has_min) {
         json_object_set_double_member(schema, "minimum", param->min);
     }
     if (param->has_max && param->kind != API_FAMILY) {
         json_object_set_double_member(schema, "maximum", param->max);
+    }
+    if (param->min_length > 0) {
+        json_object_set_int_member(schema, "minLength", param->min_length);
     }
     if (param->max_length > 0) {
         json_object_set_int_member(schema, "maxLength", param->max_length);
@@ -83,10 +90,10 @@ schema_of_param(const ApiParam *param)
     if (param->def != NULL) {
         json_object_set_string_member(schema, "x-default", param->def);
     }
-    if (param->values != NULL) {
+    if (words != NULL) {
         JsonArray *values = json_array_new();
-        for (int i = 0; param->values[i] != NULL; i++) {
-            json_array_add_string_element(values, param->values[i]);
+        for (int i = 0; words[i] != NULL; i++) {
+            json_array_add_string_element(values, words[i]);
         }
         json_object_set_array_member(schema, "enum", values);
     }

@@ -48,8 +48,9 @@ cli_param_type(const ApiParam *param)
     if (param->doc_type != NULL) {
         return g_strdup(param->doc_type);
     }
-    if (param->values != NULL) {
-        g_autofree char *all = g_strjoinv(" | ", (char **)param->values);
+    g_auto(GStrv) values = api_param_values(param);
+    if (values != NULL) {
+        g_autofree char *all = g_strjoinv(" | ", values);
         return g_strdup_printf("<%s>", all);
     }
     if (param->kind == API_VMID) {

@@ -61,7 +61,7 @@ put_params(const ApiMethod *method)
             put_param(&row);
             row = (ApiParam){ 0 };
         }
-        if (param->kind != API_SPLICE) {
+        if (param->kind != API_SPLICE && !param->refused) {
             put_param(param);
         }
     }

@@ -29,9 +29,11 @@ is "$(get node1 /access/ticket -d username=root@pam --data-urlencode "password=$
 is "$(get node1 /storage "${me[@]}" -d storage=x1 -d type=dir -d path=/mnt)" '*invalid csrf token*' "nothing is changed without a CSRF token"
 is "$(get node1 /storage "${write[@]}" -d storage=x1 -d type=dir -d bla=1)" '*"errors":{*"bla":*' "each bad parameter is named"
 is "$(get node1 /nodes/node2/time "${me[@]}")" '{"data":{"localtime":*' "another node is asked by way of the first"
+is "$(get node1 /nodes/node2/qemu "${write[@]}" -d vmid=301 -d archive=x -d unique=0)" '*"errors":{"archive":"Quorate restores no backups*.\\n"},*' "what is published and cannot be done is refused with its reason"
 is "$(get node1 /nodes/node9/time "${me[@]}")" "*no such cluster node 'node9'*" "a node that is none is named"
 
-on node2 qm create 300 --name edge --memory 64 "${guest_idle[@]}"
+on node2 qm create 300 --name edge --memory 64 --smp 2 "${guest_idle[@]}"
+is "$(on node2 qm config 300)" "*sockets: 2*" "an old name of an option is understood"
 upid=$(get node1 /nodes/node2/qemu/300/status/start "${write[@]}" -X POST | jq -r .data)
 is "$upid" "UPID:node2:*:qmstart:300:root@pam:" "a task of another node is started"
 get_ends() { get node1 "/nodes/node2/tasks/$1/status" "${me[@]}" | holds '.data.status == "stopped"'; }
@@ -70,3 +72,6 @@ handshake() { on node1 sh -c "echo | timeout 30 gnutls-cli --insecure --priority
 is "$(handshake TLS1.2)" "*TLS1.2-X.509*AES-256-GCM*" "TLS as it is set"
 isnt "$(handshake TLS1.3)" "*TLS1.3-X.509*" "and no other"
 isnt "$(on node1 curl -ks -i --compressed https://127.0.0.1:8006/ | tr -d '\0')" "*Content-Encoding*" "nothing is compressed"
+
+lab power off node2
+soon 60 "HTTP/1.1 595 *node 'node2' is offline since ??:??:??" "a node that is away is named, and since when" head_of $url/json/nodes/node2/time "${me[@]}"

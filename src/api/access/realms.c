@@ -88,6 +88,7 @@ describe(size_t n, ApiParam *param)
         .doc = keys[n].doc,
         .kind = keys[n].kind,
         .optional = true,
+        .def = keys[n].def,
         .max_length = keys[n].max_length,
         .values = strcmp(keys[n].name, "mode") == 0 ? modes : versions,
         .has_min = port,
@@ -457,7 +458,7 @@ static const ApiParam update_params[] = {
     PARAMS_SETTINGS,
     API_PARAM(RealmArgs, delete, API_LIST, .optional = true, .format = "pve-configid-list",
               .max_length = TEXT_MAX, .doc = "Settings to remove."),
-    API_PARAM(RealmArgs, digest, API_DIGEST, .optional = true,
+    API_PARAM(RealmArgs, digest, API_DIGEST, .optional = true, .max_length = 64,
               .doc = "Refuse if the file is not as it was read."),
     { 0 },
 };

@@ -8,7 +8,7 @@
 /* One "key: value" a line; lines that we do not understand stay as they are. */
 #define DATACENTER_FILE "datacenter.cfg"
 
-enum { TEXT_MAX = 65535, NEXT_ID_LOWER = 100, NEXT_ID_UPPER = 1000000 };
+enum { TEXT_MAX = 65536, NEXT_ID_LOWER = 100, NEXT_ID_UPPER = 1000000 };
 
 /* ------------------------------------------------------------------ property strings */
 

@@ -229,9 +229,9 @@ const ApiMethod api_ha_group_create = {
 static const ApiParam update_params[] = {
     PARAM_GROUP,
     PARAMS_SETTINGS,
-    API_PARAM(GroupArgs, delete, API_LIST, .optional = true, .format = "pve-configid-list",
-              .doc = "Options to go back to their defaults."),
-    API_PARAM(GroupArgs, digest, API_DIGEST, .optional = true,
+    API_PARAM(GroupArgs, delete, API_LIST, .optional = true, .max_length = 4096,
+              .format = "pve-configid-list", .doc = "Options to go back to their defaults."),
+    API_PARAM(GroupArgs, digest, API_DIGEST, .optional = true, .max_length = 64,
               .doc = "Refuse if the file is not the one that has this SHA-1."),
     { 0 },
 };

@@ -428,9 +428,9 @@ const ApiMethod api_ha_resource_create = {
 static const ApiParam update_params[] = {
     PARAM_SID,
     PARAMS_SETTINGS,
-    API_PARAM(ResourceArgs, delete, API_LIST, .optional = true, .format = "pve-configid-list",
-              .doc = "Options to go back to their defaults."),
-    API_PARAM(ResourceArgs, digest, API_DIGEST, .optional = true,
+    API_PARAM(ResourceArgs, delete, API_LIST, .optional = true, .max_length = 4096,
+              .format = "pve-configid-list", .doc = "Options to go back to their defaults."),
+    API_PARAM(ResourceArgs, digest, API_DIGEST, .optional = true, .max_length = 64,
               .doc = "Refuse if the file is not the one that has this SHA-1."),
     { 0 },
 };

@@ -176,7 +176,7 @@ static const ApiParam exec_params[] = {
     QEMU_PARAM_VMID(ExecArgs),
     API_PARAM(ExecArgs, command, API_ARRAY, .doc = "Program and its arguments."),
     API_PARAM(ExecArgs, input, API_STRING, API_NAME("input-data"), .optional = true,
-              .max_length = 65535, .secret = true, .doc = "Its standard input."),
+              .max_length = 65536, .secret = true, .doc = "Its standard input."),
     { 0 },
 };
 

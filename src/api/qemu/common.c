@@ -42,6 +42,10 @@ describe(size_t n, ApiParam *param)
         .doc = key->doc,
         .kind = key->count > 0 ? API_FAMILY : kinds[key->type],
         .optional = true,
+        .def = key->standard,
+        .max_length = key->max_length,
+        .pattern = key->pattern,
+        .words = key->words,
         .secret = strcmp(key->name, "cipassword") == 0,
     };
     if (key->count > 0) {
@@ -101,6 +105,15 @@ check_key(const char *name, const char *value, GError **error)
         return q_set_error(error, Q_ERROR_INVALID, "is empty; use --delete %s to remove it", name);
     }
     return strcmp(name, "cpu") != 0 || check_cpu(value, error);
+}
+
+void
+qemu_take_smp(GHashTable *keys, int64_t smp)
+{
+    if (smp > 0) {
+        g_hash_table_insert(keys, g_strdup("sockets"), g_strdup_printf("%" G_GINT64_FORMAT, smp));
+        g_hash_table_insert(keys, g_strdup("cores"), g_strdup("1"));
+    }
 }
 
 const ApiSplice qemu_keys = { .describe = describe, .check = check_key };

@@ -31,7 +31,8 @@ static const ApiParam config_params[] = {
     QEMU_PARAM_VMID(ConfigArgs),
     API_PARAM(ConfigArgs, current, API_BOOLEAN, .optional = true, .def = "0",
               .doc = "As it is, without pending changes."),
-    API_PARAM(ConfigArgs, snapshot, API_STRING, .optional = true, .doc = "Of this snapshot."),
+    API_PARAM(ConfigArgs, snapshot, API_STRING, .optional = true, .max_length = 40,
+              .doc = "Of this snapshot."),
     { 0 },
 };
 
@@ -160,6 +161,7 @@ typedef struct {
     char *digest;
     int64_t background_delay;
     char *cdrom;
+    int64_t smp;
 } SetArgs;
 
 #define SET_PARAMS                                                                                 \
@@ -171,8 +173,8 @@ typedef struct {
                   .doc = "Keys whose pending change is dropped."),                                 \
         API_PARAM(SetArgs, force, API_BOOLEAN, .optional = true, .requires = "delete",             \
                   .doc = "Delete the volumes of removed drives too."),                             \
-        QEMU_PARAM_SKIPLOCK(SetArgs),                                                              \
-        API_PARAM(SetArgs, digest, API_DIGEST, .optional = true,                                   \
+        QEMU_PARAM_SKIPLOCK(SetArgs), QEMU_PARAM_SMP(SetArgs),                                     \
+        API_PARAM(SetArgs, digest, API_DIGEST, .optional = true, .max_length = 40,                 \
                   .doc = "Refuse if the file is not as it was read.")
 
 static const ApiParam set_params[] = { SET_PARAMS, { 0 } };
@@ -180,6 +182,7 @@ static const ApiParam async_params[] = {
     SET_PARAMS,
     API_PARAM(SetArgs, background_delay, API_INTEGER, .optional = true, API_MIN(1), API_MAX(30),
               .doc = "Seconds to wait for the result before the task is left to itself."),
+    QEMU_PARAM_WORKING_STORAGE,
     { 0 },
 };
 
@@ -514,6 +517,7 @@ set_config(ApiCall *call, const SetArgs *args, GError **error)
         return false;
     }
     qemu_take_cdrom(args->keys, args->cdrom);
+    qemu_take_smp(args->keys, args->smp);
     if (g_hash_table_size(args->keys) == 0 && args->delete == NULL && args->revert == NULL) {
         return q_set_error(error, Q_ERROR_INVALID, "no options specified");
     }

@@ -31,7 +31,10 @@ typedef struct {
     char *pool;
     char *cdrom;
     bool ha_managed;
+    int64_t smp;
 } CreateArgs;
+
+#define NO_BACKUPS "Quorate restores no backups: unpack the disks, and use import-from."
 
 static const ApiParam create_params[] = {
     API_PARAM(CreateArgs, node, API_NODE, .doc = "Node that the guest is made on."),
@@ -45,6 +48,13 @@ static const ApiParam create_params[] = {
     API_PARAM(CreateArgs, cdrom, API_STRING, .optional = true, .doc = "The same as ide2."),
     API_PARAM(CreateArgs, ha_managed, API_BOOLEAN, API_NAME("ha-managed"), .optional = true,
               .def = "0", .doc = "Put it under high availability."),
+    QEMU_PARAM_SMP(CreateArgs),
+    QEMU_PARAM_WORKING_STORAGE,
+    API_REFUSED("archive", API_STRING, NO_BACKUPS),
+    API_REFUSED("bwlimit", API_KIB_S, NO_BACKUPS),
+    API_REFUSED("force", API_BOOLEAN, NO_BACKUPS),
+    API_REFUSED("live-restore", API_BOOLEAN, NO_BACKUPS),
+    API_REFUSED("unique", API_BOOLEAN, NO_BACKUPS),
     { 0 },
 };
 
@@ -95,6 +105,7 @@ create_prepare(ApiCall *call, const void *data, GError **error)
         return false;
     }
     qemu_take_cdrom(args->keys, args->cdrom);
+    qemu_take_smp(args->keys, args->smp);
     g_autoptr(GPtrArray) names = q_sorted_keys(args->keys); /* with what `cdrom` has become */
     for (guint i = 0; i < names->len; i++) {
         const char *name = names->pdata[i];
@@ -324,6 +335,7 @@ create_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     qemu_take_cdrom(args->keys, args->cdrom);
+    qemu_take_smp(args->keys, args->smp);
     g_autoptr(StorageSet) set = storage_set_read(guest.cfs, error);
     Creating creating = { .call = call, .args = args, .cfs = guest.cfs, .set = set, .made = made };
     q_stop_hold(); /* who is stopped in the middle undoes it */

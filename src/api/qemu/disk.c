@@ -65,7 +65,7 @@ static const ApiParam resize_params[] = {
     API_PARAM(DiskArgs, disk, API_TEXT, .check = check_used_disk, .doc = "Disk of the guest."),
     API_PARAM(DiskArgs, size, API_STRING, .pattern = "\\+?\\d+(\\.\\d+)?[KMGT]?",
               .doc = "New size, or with '+' what is added. Disks only grow."),
-    API_PARAM(DiskArgs, digest, API_DIGEST, .optional = true,
+    API_PARAM(DiskArgs, digest, API_DIGEST, .optional = true, .max_length = 40,
               .doc = "Refuse if the file is not as it was read."),
     QEMU_PARAM_SKIPLOCK(DiskArgs),
     { 0 },
@@ -140,10 +140,11 @@ static const ApiParam move_params[] = {
               .doc = "Give it to this guest, on the same storage."),
     API_PARAM(DiskArgs, target_disk, API_TEXT, API_NAME("target-disk"), .optional = true,
               .requires = "target-vmid", .check = check_disk_name, .doc = "Its place there."),
-    API_PARAM(DiskArgs, digest, API_DIGEST, .optional = true,
+    API_PARAM(DiskArgs, digest, API_DIGEST, .optional = true, .max_length = 40,
               .doc = "Refuse if the file is not as it was read."),
     API_PARAM(DiskArgs, target_digest, API_DIGEST, API_NAME("target-digest"), .optional = true,
-              .requires = "target-vmid", .doc = "The same for the other guest's file."),
+              .max_length = 40, .requires = "target-vmid",
+              .doc = "The same for the other guest's file."),
     { 0 },
 };
 

@@ -23,7 +23,7 @@ typedef struct {
     uint32_t vmid;
     char *target;
     bool online;
-    bool with_local_disks;
+    bool with_local_disks, with_conntrack_state;
     char *targetstorage;
     int64_t bwlimit;
     char *migration_type;
@@ -480,6 +480,9 @@ static const ApiParam migrate_params[] = {
               .doc = "Move it while it runs; needed if it does."),
     API_PARAM(MigrateArgs, with_local_disks, API_BOOLEAN, API_NAME("with-local-disks"),
               .optional = true, .doc = "Copy disks that the target does not share."),
+    API_PARAM(MigrateArgs, with_conntrack_state, API_BOOLEAN, API_NAME("with-conntrack-state"),
+              .optional = true, .def = "0",
+              .doc = "Nothing to do: no firewall keeps track of a guest's connections."),
     API_PARAM(MigrateArgs, targetstorage, API_STRING, .optional = true,
               .format = "storage-pair-list",
               .doc = "Where copied disks go: one storage for all, or "

@@ -119,11 +119,22 @@ result(bool done)
 
 /* ------------------------------------------------------------------ start */
 
+#define OF_MIGRATION "Guests come from other nodes by migrate alone, which needs none of this."
+
 static const ApiParam start_params[] = {
     QEMU_PARAM_NODE(PowerArgs),
     QEMU_PARAM_VMID(PowerArgs),
     QEMU_PARAM_SKIPLOCK(PowerArgs),
     PARAM_TIMEOUT("Seconds that QEMU may take to start."),
+    API_REFUSED("force-cpu", API_STRING, "A guest starts as it is configured: set its cpu."),
+    API_REFUSED("machine", API_STRING, "A guest starts as it is configured: set its machine."),
+    API_REFUSED("migratedfrom", API_NODE, OF_MIGRATION),
+    API_REFUSED("migration_network", API_STRING, OF_MIGRATION),
+    API_REFUSED("migration_type", API_STRING, OF_MIGRATION),
+    API_REFUSED("nets-host-mtu", API_STRING, OF_MIGRATION),
+    API_REFUSED("stateuri", API_STRING, OF_MIGRATION),
+    API_REFUSED("targetstorage", API_STRING, OF_MIGRATION),
+    API_REFUSED("with-conntrack-state", API_BOOLEAN, OF_MIGRATION),
     { 0 },
 };
 
@@ -188,9 +199,10 @@ static const ApiParam stop_params[] = {
     QEMU_PARAM_SKIPLOCK(PowerArgs),
     PARAM_TIMEOUT("Seconds before force is used."),
     API_PARAM(PowerArgs, keep_active, API_BOOLEAN, API_NAME("keepActive"), .optional = true,
-              .def = "0", .doc = "Do not deactivate storage volumes."),
+              .def = "0", .doc = "Leave its volumes active (it always does)."),
     API_PARAM(PowerArgs, overrule, API_BOOLEAN, API_NAME("overrule-shutdown"), .optional = true,
               .def = "0", .doc = "Stop also while a shutdown is under way (it always does)."),
+    API_REFUSED("migratedfrom", API_NODE, OF_MIGRATION),
     { 0 },
 };
 
@@ -231,7 +243,7 @@ static const ApiParam shutdown_params[] = {
     API_PARAM(PowerArgs, force, API_BOOLEAN, API_NAME("forceStop"), .optional = true, .def = "0",
               .doc = "Stop it if it does not shut down in time."),
     API_PARAM(PowerArgs, keep_active, API_BOOLEAN, API_NAME("keepActive"), .optional = true,
-              .def = "0", .doc = "Do not deactivate storage volumes."),
+              .def = "0", .doc = "Leave its volumes active (it always does)."),
     { 0 },
 };
 

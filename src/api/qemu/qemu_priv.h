@@ -84,6 +84,15 @@ void qemu_set_pool(ApiCall *call, uint32_t vmid, const char *pool); /* NULL: out
  * empty CD drive */
 void qemu_take_cdrom(GHashTable *keys, const char *cdrom);
 
+/** qemu_take_smp: the old parameter `smp` (0: not given) becomes as many sockets of one core. */
+void qemu_take_smp(GHashTable *keys, int64_t smp);
+#define QEMU_PARAM_SMP(Type)                                                                       \
+    API_PARAM(Type, smp, API_INTEGER, .optional = true, API_MIN(1), API_MAX(64),                   \
+              .doc = "Old: so many sockets of one core.")
+#define QEMU_PARAM_WORKING_STORAGE                                                                 \
+    API_REFUSED("import-working-storage", API_STORAGE,                                             \
+                "Leave it out: images are imported in place, and no archives are unpacked.")
+
 /** qemu_hash_password: (transfer full): as a guest of @ostype (nullable) is told of it */
 char *qemu_hash_password(const char *password, const char *ostype);
 

@@ -379,8 +379,9 @@ const ApiMethod api_replication_create = {
 static const ApiParam update_params[] = {
     PARAM_ID,
     PARAMS_SETTINGS,
-    API_PARAM(JobArgs, delete, API_LIST, .optional = true, .doc = "Settings to take away."),
-    API_PARAM(JobArgs, digest, API_DIGEST, .optional = true,
+    API_PARAM(JobArgs, delete, API_LIST, .optional = true, .max_length = 4096,
+              .doc = "Settings to take away."),
+    API_PARAM(JobArgs, digest, API_DIGEST, .optional = true, .max_length = 64,
               .doc = "Refuse if the file is not as it was read."),
     { 0 },
 };

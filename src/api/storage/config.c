@@ -32,6 +32,9 @@ describe(size_t n, ApiParam *param)
         .doc = key->doc,
         .kind = kinds[key->type],
         .optional = true,
+        .def = key->standard,
+        .max_length = q_is_word_of("domain password", key->name) ? 256 : 0,
+        .words = key->words,
         .pattern = key->pattern,
         .secret = key->secret,
         .has_min = key->type == STORAGE_INT,
@@ -374,8 +377,9 @@ const ApiMethod api_storage_create = {
 static const ApiParam update_params[] = {
     PARAM_STORAGE,
     API_PARAM(ConfigArgs, keys, API_SPLICE, .splice = &storage_splice),
-    API_PARAM(ConfigArgs, delete, API_LIST, .optional = true, .doc = "Keys to remove."),
-    API_PARAM(ConfigArgs, digest, API_DIGEST, .optional = true,
+    API_PARAM(ConfigArgs, delete, API_LIST, .optional = true, .max_length = 4096,
+              .doc = "Keys to remove."),
+    API_PARAM(ConfigArgs, digest, API_DIGEST, .optional = true, .max_length = 64,
               .doc = "Refuse if the file is not as it was read."),
     { 0 },
 };

@@ -180,7 +180,7 @@ static const ApiParam download_params[] = {
               .doc = "Where the file is."),
     API_PARAM(DownloadArgs, content, API_ENUM, API_VALUES("iso", "vztmpl", "import"),
               .doc = "What it is."),
-    API_PARAM(DownloadArgs, filename, API_STRING, .doc = "Name that it gets."),
+    API_PARAM(DownloadArgs, filename, API_STRING, .max_length = 255, .doc = "Name that it gets."),
     API_PARAM(DownloadArgs, checksum, API_STRING, .optional = true, .doc = "What it must have."),
     API_PARAM(DownloadArgs, checksum_algorithm, API_ENUM, .optional = true,
               API_NAME("checksum-algorithm"),

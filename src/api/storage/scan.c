@@ -156,8 +156,8 @@ const ApiMethod api_storage_scan_lvm = {
 
 static const ApiParam thin_params[] = {
     PARAM_NODE,
-    API_PARAM(ScanArgs, vg, API_STRING, .pattern = "[a-zA-Z0-9.+_][a-zA-Z0-9.+_\\-]+",
-              .doc = "Volume group."),
+    API_PARAM(ScanArgs, vg, API_STRING, .max_length = 100,
+              .pattern = "[a-zA-Z0-9.+_][a-zA-Z0-9.+_\\-]+", .doc = "Volume group."),
     { 0 },
 };
 

@@ -14,6 +14,7 @@ typedef struct {
     double min, max;
     bool secret; /* stands in a file of its own (secret.h), never in storage.cfg */
     const char *doc;
+    const char *standard; /* what holds without it, for the reference */
 } StorageKey;
 
 extern const StorageKey storage_keys[]; /* ends with a row without name */

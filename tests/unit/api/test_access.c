@@ -6,10 +6,9 @@
 #include "sys/file.h"
 
 /*
- * Every method, as everybody, against the published permissions (QUORATE_API_DATA, as in
- * test_rows.c). The published form is read by an evaluator of its own, so that a slip in a row or
- * in api/permission.c is a difference here; only what a role gives on a path comes from
- * access/core.
+ * Every method, as everybody, against the published permissions (tests/golden/api). The published
+ * form is read by an evaluator of its own, so that a slip in a row or in api/permission.c is a
+ * difference here; only what a role gives on a path comes from access/core.
  */
 static const char *const file = "user:eve@pve:1:0::::::\n" /* nothing */
                                 "user:aud@pve:1:0::::::\n" /* sees everything */
@@ -196,6 +195,18 @@ differs_knowingly(const char *id)
     return false;
 }
 
+static bool
+is_stricter_knowingly(const char *id)
+{
+    static const char *const methods[] = {
+        "POST /nodes/{node}/qemu/{vmid}/clone", /* naming no pool is no right to the new id */
+        "DELETE /nodes/{node}/storage/{storage}/prunebackups", /* refused before, not inside */
+        NULL,
+    };
+
+    return g_strv_contains(methods, id);
+}
+
 static void
 compare(const ApiMethod *method, JsonObject *endpoint, const UserCfg *cfg, GString *out)
 {
@@ -221,11 +232,10 @@ compare(const ApiMethod *method, JsonObject *endpoint, const UserCfg *cfg, GStri
             || (strstr(method->access, "self(") != NULL && strchr(asker.user, '!') != NULL)) {
             continue;
         }
-        if (expected) { /* stricter than published: worth a look, but nobody gets in */
-            g_test_message("%s as %s: refused, published: allowed", id, asker.user);
-        } else {
-            g_string_append_printf(out, "%s as %s%s: allowed, published: refused\n", id, asker.user,
-                                   i % 2 == 1 ? " with every option" : "");
+        if (ours || !is_stricter_knowingly(id)) {
+            g_string_append_printf(out, "%s as %s%s: %s, other than published\n", id, asker.user,
+                                   i % 2 == 1 ? " with every option" : "",
+                                   ours ? "allowed" : "refused");
         }
     }
 }
@@ -238,7 +248,7 @@ endpoint_of(JsonArray *endpoints, const ApiMethod *method)
     for (guint i = 0; i < json_array_get_length(endpoints); i++) {
         JsonObject *endpoint = json_array_get_object_element(endpoints, i);
         if (strcmp(q_json_string(endpoint, "path", ""), method->path) == 0
-            && strcmp(q_json_string(endpoint, "method", ""), verbs[method->verb]) == 0) {
+            && strcmp(q_json_string(endpoint, "verb", ""), verbs[method->verb]) == 0) {
             return endpoint;
         }
     }
@@ -248,30 +258,26 @@ endpoint_of(JsonArray *endpoints, const ApiMethod *method)
 static void
 test_everybody(void)
 {
-    const char *given = g_getenv("QUORATE_API_DATA"), *source = g_getenv("QUORATE_SOURCE");
-    g_autofree char *path = given != NULL ? g_strdup(given)
-                                          : g_build_filename(source != NULL ? source : ".", "..",
-                                                             "shared", "api", "scope.json", NULL);
+    g_autofree char *path =
+        g_build_filename(g_getenv("QUORATE_SOURCE"), "tests/golden/api/published.json", NULL);
     g_autofree char *text = NULL;
     g_autoptr(UserCfg) cfg = user_cfg_parse(file);
     g_autoptr(GString) out = g_string_new(NULL);
     const ApiMethod *method;
     int compared = 0;
 
-    if (!g_file_get_contents(path, &text, NULL, NULL)) {
-        g_test_skip("the published API data is not here; QUORATE_API_DATA names it");
-        return;
-    }
-    g_autoptr(JsonObject) data = q_json_parse_object(text, -1, NULL);
+    g_assert_true(g_file_get_contents(path, &text, NULL, NULL));
+    g_autoptr(JsonNode) data = q_json_parse(text, -1, NULL);
     for (size_t n = 0; (method = api_method_at(n)) != NULL; n++) {
         JsonObject *endpoint =
-            method->path != NULL ? endpoint_of(q_json_array(data, "endpoints"), method) : NULL;
+            method->path != NULL ? endpoint_of(json_node_get_array(data), method) : NULL;
         if (endpoint != NULL) {
             compare(method, endpoint, cfg, out);
             compared++;
         }
     }
     g_test_message("%d methods as %zu users and tokens", compared, G_N_ELEMENTS(callers));
+    g_assert_cmpint(compared, >, 250);
     g_assert_cmpstr(out->str, ==, "");
 }
 

@@ -135,7 +135,7 @@ endpoint(JsonArray *endpoints, const ApiMethod *method)
     for (guint i = 0; i < json_array_get_length(endpoints); i++) {
         JsonObject *one = json_array_get_object_element(endpoints, i);
         if (strcmp(q_json_string(one, "path", ""), method->path) == 0
-            && strcmp(q_json_string(one, "method", ""), api_verb_name(method->verb)) == 0) {
+            && strcmp(q_json_string(one, "verb", ""), api_verb_name(method->verb)) == 0) {
             return one;
         }
     }
@@ -306,22 +306,17 @@ compare_method(const ApiMethod *method, JsonArray *endpoints, GString *out)
 static void
 test_published(void)
 {
-    const char *given = g_getenv("QUORATE_API_DATA"), *source = g_getenv("QUORATE_SOURCE");
-    g_autofree char *path = given != NULL ? g_strdup(given)
-                                          : g_build_filename(source != NULL ? source : ".", "..",
-                                                             "shared", "api", "scope.json", NULL);
+    g_autofree char *path =
+        g_build_filename(g_getenv("QUORATE_SOURCE"), "tests/golden/api/published.json", NULL);
     g_autofree char *text = NULL;
     const ApiMethod *method;
 
-    if (!g_file_get_contents(path, &text, NULL, NULL)) {
-        g_test_skip("the published API data is not here; QUORATE_API_DATA names it");
-        return;
-    }
-    g_autoptr(JsonObject) data = q_json_parse_object(text, -1, NULL);
+    g_assert_true(g_file_get_contents(path, &text, NULL, NULL));
+    g_autoptr(JsonNode) data = q_json_parse(text, -1, NULL);
     g_autoptr(GString) out = g_string_new(NULL);
     for (size_t n = 0; (method = api_method_at(n)) != NULL; n++) {
         if (method->path != NULL) {
-            compare_method(method, q_json_array(data, "endpoints"), out);
+            compare_method(method, json_node_get_array(data), out);
         }
     }
     g_assert_cmpstr(out->str, ==, "");
