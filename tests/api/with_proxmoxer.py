@@ -47,16 +47,16 @@ def wait(upid, seconds=60):
 
 
 good, text = refused(lambda: proxmoxer.ProxmoxAPI(host, user="root@pam", password="wrong",
-                                                  verify_ssl=False, timeout=10), "authenticate")
+                                                  verify_ssl=False, timeout=60), "authenticate")
 ok(good, "a wrong password is an AuthenticationError", text)
 
-api = proxmoxer.ProxmoxAPI(host, user="root@pam", password=password, verify_ssl=False, timeout=10)
+api = proxmoxer.ProxmoxAPI(host, user="root@pam", password=password, verify_ssl=False, timeout=60)
 version = api.version.get()
 ok(int(version["release"].split(".")[0]) >= 8, "a version that clients take", version)
 ok(isinstance(api.cluster.nextid.get(), str), "nextid is a string")
 vmid = int(api.cluster.nextid.get())
 
-upid = api.nodes(node).qemu.create(vmid=vmid, name="client", memory=64)
+upid = api.nodes(node).qemu.create(vmid=vmid, name="client", memory=64, args="-boot reboot-timeout=-1")
 ok(len(upid.split(":")) == 9, "create answers with a UPID of nine parts", upid)
 ok(wait(upid) == "OK", "which ends well")
 good, text = refused(lambda: api.nodes(node).qemu.create(vmid=vmid, memory=64), "already exists")
