@@ -65,13 +65,17 @@ isnt "$(token "$secret")" '*VM.Audit*' "revoked, it is nothing at once"
 
 # --- a second factor
 codes=$(api /access/tfa/ada@pve "${me[@]}" -d type=recovery -d password=second-secret)
-half=$(login ada@pve second-secret | jq -r 'select(.data.NeedTFA == 1) | .data.ticket')
+half=$(login ada@pve second-secret | jq -r '.data | select(.NeedTFA == 1 and .CSRFPreventionToken) | .ticket')
 is "$half" "PVE:!tfa!*" "with a second factor the password alone gives half a ticket"
 is "$(api /version -b "PVEAuthCookie=$half")" "*invalid PVE ticket*" "which opens nothing"
 second() { login ada@pve "recovery:$1" --data-urlencode "tfa-challenge=$half"; }
 key=$(jq -r '.data.recovery[4]' <<< "$codes")
 is "$(second "$key")" '*"ticket":"PVE:ada@pve:*' "a recovery key gives the rest"
 is "$(second "$key")" '*authentication failure*' "once"
+same "$(on node1 grep -rlF -e "${half##*::}" -e "$key" /var/log)" "" "neither is in a log"
+until_s=$(($(date +%s) + 3600))
+on node1 sh -c "jq '.users[\"ada@pve\"][\"tfa-locked-until\"] = $until_s' /etc/pve/priv/tfa.cfg > /run/tfa && cat /run/tfa > /etc/pve/priv/tfa.cfg"
+is "$(api /access/users "${me[@]}")" "*\"tfa-locked-until\":$until_s*" "the list of users tells who is locked out"
 caught_up node2
 on node2 pveum user tfa delete ada@pve
 caught_up node1

@@ -151,7 +151,7 @@ static const ApiParam ticket_params[] = {
     API_PARAM(TicketArgs, otp, API_STRING, .optional = true, .secret = true,
               .doc = "One-time password of a second factor."),
     API_PARAM(TicketArgs, tfa_challenge, API_STRING, API_NAME("tfa-challenge"), .optional = true,
-              .doc = "The half ticket that a second factor completes."),
+              .secret = true, .doc = "The half ticket that a second factor completes."),
     API_PARAM(TicketArgs, path, API_STRING, .optional = true, .max_length = 64, .requires = "privs",
               .doc = "Only check whether the user holds these privileges here."),
     API_PARAM(TicketArgs, privs, API_LIST, .optional = true, .max_length = 64, .requires = "path",
@@ -161,11 +161,18 @@ static const ApiParam ticket_params[] = {
     { 0 },
 };
 
+/* With a CSRF token, which opens nothing alone: clients read it before they look at NeedTFA. */
 static JsonNode *
-half_answer(const char *user, const char *half)
+half_answer(const char *user, const char *half, GError **error)
 {
-    JsonObject *answer = json_object_new();
+    g_autofree char *secret = keys_csrf_secret(error);
 
+    if (secret == NULL) {
+        return NULL;
+    }
+    g_autofree char *csrf = csrf_token(secret, user, q_clock_wall_s());
+    JsonObject *answer = json_object_new();
+    json_object_set_string_member(answer, "CSRFPreventionToken", csrf);
     json_object_set_string_member(answer, "username", user);
     json_object_set_string_member(answer, "ticket", half);
     json_object_set_int_member(answer, "NeedTFA", 1);
@@ -217,7 +224,7 @@ ticket_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     if (half != NULL) {
-        return half_answer(user, half);
+        return half_answer(user, half, error);
     }
     if (args->path == NULL) {
         return access_login_answer(call, user, login_since_s(args->password, user), error);

@@ -34,5 +34,8 @@ JsonArray *access_token_rows(const UserCfg *cfg, const char *userid); /* (transf
 JsonObject *access_token_row(const AccessToken *token);               /* (transfer full) */
 void access_forget_secrets(ApiCall *call, char **ids);                /* of tokens that are gone */
 
+/** access_put_locks: tells in @row what is locked after wrong answers. @user: of tfa_user() */
+void access_put_locks(JsonObject *row, JsonObject *user);
+
 /** access_set_password: in realm pve, or of an account of this host. */
 bool access_set_password(ApiCall *call, const char *userid, const char *password, GError **error);

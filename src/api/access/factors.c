@@ -47,6 +47,19 @@ static const ApiColumn user_columns[] = {
 
 /* ------------------------------------------------------------------ reading */
 
+void
+access_put_locks(JsonObject *row, JsonObject *user)
+{
+    int64_t until_s = q_json_int(user, "tfa-locked-until", 0);
+
+    if (until_s > q_clock_wall_s()) {
+        json_object_set_int_member(row, "tfa-locked-until", until_s);
+    }
+    if (q_json_bool(user, "totp-locked", false)) {
+        json_object_set_int_member(row, "totp-locked", 1);
+    }
+}
+
 static JsonNode *
 all_run(ApiCall *call, const void *args, GError **error)
 {
@@ -63,16 +76,10 @@ all_run(ApiCall *call, const void *args, GError **error)
         if (user == NULL || !access_may_see_user(call, users, names->pdata[i])) {
             continue;
         }
-        int64_t until_s = q_json_int(user, "tfa-locked-until", 0);
         JsonObject *row = json_object_new();
         json_object_set_string_member(row, "userid", names->pdata[i]);
         json_object_set_array_member(row, "entries", tfa_rows(user));
-        if (until_s > q_clock_wall_s()) {
-            json_object_set_int_member(row, "tfa-locked-until", until_s);
-        }
-        if (q_json_bool(user, "totp-locked", false)) {
-            json_object_set_int_member(row, "totp-locked", 1);
-        }
+        access_put_locks(row, user);
         json_array_add_object_element(rows, row);
     }
     return q_json_node_array(rows);

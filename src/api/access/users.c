@@ -66,7 +66,8 @@ typedef struct {
         API_PARAM(UserArgs, groups, API_LIST, .optional = true, .format = "pve-groupid-list",      \
                   .doc = "Groups that the user is in."),                                           \
         API_PARAM(UserArgs, keys, API_STRING, .optional = true,                                    \
-                  .pattern = "[0-9a-zA-Z!=]{0,4096}", .doc = "Keys of second factors, old form."), \
+                  .pattern = "[0-9a-zA-Z!=]{0,4096}", .secret = true,                              \
+                  .doc = "Keys of second factors, old form."),                                     \
         API_PARAM(UserArgs, lastname, API_STRING, .optional = true, .max_length = 1024,            \
                   .doc = "Last name.")
 
@@ -79,6 +80,8 @@ static const ApiColumn user_columns[] = {
     { "firstname", API_STRING,  .optional = true, .doc = "First name." },
     { "keys",      API_STRING,  .optional = true, .doc = "Keys of second factors." },
     { "lastname",  API_STRING,  .optional = true, .doc = "Last name." },
+    { "tfa-locked-until", API_INTEGER, .optional = true, .renderer = "timestamp", .doc = "Second factors are refused until then." },
+    { "totp-locked", API_BOOLEAN, .optional = true, .doc = "Codes are refused after too many wrong ones." },
     { "userid",    API_STRING,  .doc = "User with realm." },
     { 0 },
 };
@@ -172,6 +175,7 @@ users_run(ApiCall *call, const void *data, GError **error)
     g_autoptr(UserCfg) cfg = users_read();
     g_autoptr(GPtrArray) ids = q_sorted_keys(cfg->users);
     g_autoptr(QSectionConfig) realms = realms_read();
+    g_autoptr(JsonObject) factors = factors_read(NULL); /* users are listed without them, too */
     JsonArray *rows = json_array_new();
 
     for (guint i = 0; i < ids->len; i++) {
@@ -184,6 +188,10 @@ users_run(ApiCall *call, const void *data, GError **error)
         json_object_set_string_member(row, "userid", ids->pdata[i]);
         put_user(row, user);
         put_realm_type(row, realms, ids->pdata[i]);
+        JsonObject *own = factors != NULL ? tfa_user(factors, ids->pdata[i], false) : NULL;
+        if (own != NULL) {
+            access_put_locks(row, own);
+        }
         if (args->full) {
             g_autoptr(JsonArray) in = groups_of(cfg, ids->pdata[i]);
             g_autofree char *list = joined(in);
