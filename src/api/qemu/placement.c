@@ -17,6 +17,7 @@
 typedef struct {
     char *node;
     uint32_t vmid;
+    char *targetstorage;
 } PlacementArgs;
 
 typedef struct {
@@ -187,9 +188,13 @@ add_place(const char *node, GPtrArray *reasons, gpointer data)
     json_array_add_object_element(placement->rows, row);
 }
 
-static const ApiParam placement_params[] = { QEMU_PARAM_NODE(PlacementArgs),
-                                             QEMU_PARAM_VMID(PlacementArgs),
-                                             { 0 } };
+static const ApiParam placement_params[] = {
+    QEMU_PARAM_NODE(PlacementArgs),
+    QEMU_PARAM_VMID(PlacementArgs),
+    API_PARAM(PlacementArgs, targetstorage, API_STRING, .optional = true,
+              .format = "storage-pair-list", .doc = "Where copied disks go, as of a migration."),
+    { 0 },
+};
 
 static const ApiColumn placement_columns[] = {
     { "node", API_STRING, .doc = "Another node." },
@@ -226,7 +231,8 @@ placement_run(ApiCall *call, const void *data, GError **error)
         .jobs = jobs,
         .rows = json_array_new(),
     };
-    if (!qemu_look_at_nodes(call, file, NULL, NULL, NULL, false, add_place, &placement, error)) {
+    if (!qemu_look_at_nodes(call, file, NULL, args->targetstorage, NULL, false, add_place,
+                            &placement, error)) {
         json_array_unref(placement.rows);
         return NULL;
     }
