@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { doings, endOf } from '../../ui/src/core/doings.ts';
 import { applyRows, EventParser } from '../../ui/src/core/events.ts';
 import {
     formatNet,
@@ -117,11 +118,13 @@ const calm: Facts = {
     quorate: true,
     nodes: [{ name: 'node1', online: true }],
     oneMayFail: true,
+    lastVote: false,
     services: [],
     disarmed: false,
     missing: [],
     stuck: [],
     storagesAway: [],
+    storagesFull: [],
     replicationsFailing: [],
     replicationsLate: [],
 };
@@ -160,6 +163,7 @@ test('the verdict is never greener than what is known', () => {
         [{ quorate: false }, 'bad'],
         [{ oneMayFail: undefined }, 'unknown'],
         [{ oneMayFail: false }, 'warn'],
+        [{ lastVote: true }, 'warn'],
         [{ disarmed: true }, 'warn'],
         [{ nodes: [{ name: 'node2', online: false }] }, 'bad'],
         [{ nodes: [{ name: 'node2', online: true, silent: true }] }, 'bad'],
@@ -181,6 +185,38 @@ test('the verdict is never greener than what is known', () => {
     );
     /* While HA is disarmed no node may fail: one cause, said once. */
     assert.equal(judge({ ...calm, disarmed: true, oneMayFail: false }).causes.length, 1);
+});
+
+test('many guests that are missing are one cause', () => {
+    const missing = [1, 2, 3, 4].map((vmid) => ({ vmid, name: '' }));
+    assert.equal(judge({ ...calm, missing, lastVote: true, oneMayFail: false }).causes.length, 2);
+});
+
+test('what HA is doing: guests that wait for the same stand together, the most urgent first', () => {
+    const status: Record<string, string> = { up: 'online', down: 'offline', mute: 'unknown' };
+    const rows = [
+        ['up', 'started', 'started'],
+        ['up', 'migrate', 'started'],
+        ['mute', 'started', 'started'],
+        ['down', 'started', 'started'],
+        ['down', 'fence', 'started'],
+        ['down', 'stopped', 'stopped'],
+        ['down', 'error', 'started'],
+        ['down', 'ignored', 'ignored'],
+        ['down', 'freeze', 'started'],
+        ['down', 'recovery', 'started'],
+    ].map(([node = '', state, request_state], n) => ({ sid: `vm:${n}`, node, state, request_state }));
+    assert.deepEqual(
+        doings(rows, (node) => status[node]).map(({ work, node, sids }) => `${work} ${node} ${sids}`),
+        ['recovery down vm:9', 'left down vm:8', 'lost down vm:3,vm:4', 'silent mute vm:2', 'moving up vm:1'],
+    );
+});
+
+test('no time is promised unless the end of every wait is known', () => {
+    const lease = { what: 'fence', left_ms: 3000 };
+    assert.equal(endOf([lease, { what: 'a manager', left_ms: 4000 }], 100), 104);
+    assert.equal(endOf([lease, { what: 'a manager' }], 100), undefined);
+    assert.equal(endOf([], 100), undefined);
 });
 
 test('the tree keeps the parents of what a filter finds', () => {
@@ -256,16 +292,28 @@ test('decisions become stories with lanes', () => {
             node: 'n1',
             events: ['node-state node=n2 from=unknown to=fence', 'service-state sid=vm:1 from=started to=fence'],
         },
+        {
+            n: 4,
+            at_s: 505,
+            node: 'n1',
+            events: [
+                'node-state node=n2 from=fence to=unknown',
+                'service-state sid=vm:1 from=fence to=recovery',
+                'service-recovered sid=vm:1 from=n2 to=n1',
+                'service-state sid=vm:1 from=recovery to=started node=n1',
+            ],
+        },
     ]);
     assert.equal(first!.events.length, 1);
     assert.deepEqual(last!.failed, ['n2']);
     assert.deepEqual(
         last!.lanes.map((lane) => [lane.name, lane.spans.map((span) => `${span.state} ${span.to - span.from}`)]),
         [
-            ['n2', ['online 1', 'unknown 4', 'fence 1']],
-            ['vm:1', ['started 5', 'fence 1']],
+            ['n2', ['online 1', 'unknown 4', 'fence 1', 'fenced 2']],
+            ['vm:1', ['started 1', 'lost 4', 'fence 1', 'started 2']],
         ],
     );
+    assert.equal(last!.lanes[1]!.spans.at(-1)!.node, 'n1');
 });
 
 test('a log tells how far memory and each disk are', () => {

@@ -39,6 +39,10 @@ export function guestState(row: Resource): string {
     return row.qmpstatus ?? row.status ?? 'unknown';
 }
 
+/** One in maintenance that is down is down. */
+export const nodeState = (row: Resource) =>
+    row.status === 'online' && row.hastate === 'maintenance' ? 'maintenance' : row.status;
+
 /** It stands still, and nobody has asked for that. */
 export const isStuck = (row: Resource) =>
     row.qmpstatus !== undefined && !['paused', 'suspended'].includes(row.qmpstatus);

@@ -18,12 +18,15 @@ export interface Facts {
     nodes: { name: string; online: boolean; silent?: boolean }[];
     /** text of /cluster/safety, and whether any one node may fail; undefined: not known */
     oneMayFail: boolean | undefined;
+    /** the majority ends with one more node */
+    lastVote: boolean;
     services: { sid: string; state: string }[];
     disarmed: boolean;
     missing: { vmid: number; name: string }[];
     /** state: as QEMU calls it */
     stuck: { vmid: number; name: string; state: string }[];
     storagesAway: { storage: string; node: string }[];
+    storagesFull: { storage: string; node: string }[];
     replicationsFailing: { id: string; guest: number }[];
     /** ids of jobs: "100-0" */
     replicationsLate: string[];
@@ -34,7 +37,14 @@ export interface Verdict {
     causes: Cause[];
 }
 
-const TROUBLE = ['error', 'fence', 'recovery'];
+const TROUBLE: Record<string, string> = {
+    error: later('{sid} is in error: HA does nothing with it until you step in'),
+    recovery: later('{sid} has no node to start on yet'),
+    'recovery-held': later('{sid} waits for your word: its newest copy is older than it may be'),
+    'not found': later('{sid} is under HA, but there is no such guest'),
+};
+/** Of more guests than this, one line: else they would hide every other cause. */
+const NAMED = 1;
 const RANK: Record<Level, number> = { bad: 0, warn: 1, unknown: 2, ok: 3 };
 
 export function judge(facts: Facts): Verdict {
@@ -48,20 +58,13 @@ export function judge(facts: Facts): Verdict {
         if (silent) add('bad', later('Node {name} does not answer'), `/node/${name}`, { name });
         if (!online) add('bad', later('Node {name} is down'), `/node/${name}`, { name });
     }
-    for (const { sid, state } of facts.services) {
-        if (state === 'recovery-held')
-            add(
-                'bad',
-                later('{sid} waits for your word: its newest copy is older than it may be'),
-                `/guest/${sid.replace(/^\w+:/, '')}/ha`,
-                { sid },
-            );
-        if (TROUBLE.includes(state))
-            add('bad', later('{sid} is in state {state}'), `/guest/${sid.replace(/^\w+:/, '')}/ha`, { sid, state });
-    }
-    for (const { vmid, name } of facts.missing) {
-        add('bad', later('Guest {vmid} ({name}) should run but does not'), `/guest/${vmid}`, { vmid, name });
-    }
+    for (const { sid, state } of facts.services)
+        if (TROUBLE[state]) add('bad', TROUBLE[state], `/guest/${sid.replace(/^\w+:/, '')}/ha`, { sid });
+    if (facts.missing.length > NAMED)
+        add('bad', later('{n} guests should run but do not'), '/dc/guests', { n: facts.missing.length });
+    else
+        for (const { vmid, name } of facts.missing)
+            add('bad', later('Guest {vmid} ({name}) should run but does not'), `/guest/${vmid}`, { vmid, name });
     for (const { vmid, name, state } of facts.stuck) {
         const text =
             state === 'io-error'
@@ -70,6 +73,8 @@ export function judge(facts: Facts): Verdict {
         add('bad', text, `/guest/${vmid}`, { vmid, name, state });
     }
     if (facts.disarmed) add('warn', later('High availability is disarmed: no guest is restarted elsewhere'), '/dc/ha');
+    else if (facts.quorate && facts.lastVote)
+        add('warn', later('If one more node fails, no majority is left: guests under HA stop'), '/dc/ha/what-if');
     else if (facts.quorate && facts.oneMayFail === false)
         add('warn', later('Not every node may fail: something would be left without a place'), '/dc/ha/what-if');
     if (facts.quorate && facts.oneMayFail === undefined)
@@ -80,6 +85,8 @@ export function judge(facts: Facts): Verdict {
             node,
         });
     }
+    for (const { storage, node } of facts.storagesFull)
+        add('warn', later('Storage {storage} is full on {node}'), `/storage/${node}/${storage}`, { storage, node });
     for (const { id, guest } of facts.replicationsFailing) {
         add('warn', later('Replication {id} fails'), `/guest/${guest}/replication`, { id });
     }

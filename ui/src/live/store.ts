@@ -32,8 +32,10 @@ export interface HaRow {
     'armed-state'?: string;
     resource_mode?: string;
     comment?: string;
+    lease?: string;
+    lease_left?: number;
 }
-interface Loss {
+export interface Loss {
     nodes: string[];
     quorate: boolean;
     unplaced: { sid: string; why: string }[];
@@ -86,6 +88,8 @@ export const quorate = computed(() =>
     status.value.length === 0 ? undefined : cluster.value === undefined || !!cluster.value.quorate,
 );
 export const armed = computed(() => ha.value.find((row) => row.type === 'fencing')?.['armed-state']);
+/** Some node's loss would end the majority: the manager has counted, with weights and witness. */
+export const lastVote = computed(() => !!cluster.value && !!safety.value?.one.losses.some((loss) => !loss.quorate));
 export const runningTasks = computed(() => tasks.value.filter((task) => !task.endtime));
 
 /* As text: the clock ticks each second, and the verdict is to be made anew only when this differs. */
@@ -96,6 +100,8 @@ const lateJobs = computed(() =>
         .join(),
 );
 
+const FULL = 0.99;
+
 export const verdict = computed((): Verdict =>
     judge({
         quorate: quorate.value,
@@ -105,18 +111,22 @@ export const verdict = computed((): Verdict =>
             silent: row.status === 'unknown',
         })),
         oneMayFail: cluster.value === undefined ? true : safety.value?.one.ok,
+        lastVote: lastVote.value,
         services: ha.value
             .filter((row) => row.type === 'service')
             .map((row) => ({ sid: row.sid!, state: row.state ?? '' })),
         disarmed: armed.value === 'disarmed' || armed.value === 'disarming',
         missing: guests.value
-            .filter((row) => isMissing(row) && row.hastate === 'started')
+            .filter((row) => isMissing(row) && ['started', 'fence'].includes(row.hastate!))
             .map((row) => ({ vmid: row.vmid!, name: row.name ?? '' })),
         stuck: guests.value
             .filter(isStuck)
             .map((row) => ({ vmid: row.vmid!, name: row.name ?? '', state: row.qmpstatus! })),
         storagesAway: storages.value
             .filter((row) => row.status === 'unknown' && onlineNodes.value.includes(row.node!))
+            .map((row) => ({ storage: row.storage!, node: row.node! })),
+        storagesFull: storages.value
+            .filter((row) => row.disk! / row.maxdisk! >= FULL)
             .map((row) => ({ storage: row.storage!, node: row.node! })),
         replicationsFailing: replications.value
             .filter((job) => job.error || job.fail_count > 0)
@@ -215,6 +225,8 @@ function hear({ type, data }: StreamEvent): void {
 }
 
 const POLL_MS = 5000;
+const STARTING_MS = 2000;
+const isWatched = () => !document.hidden && session.value !== undefined && !loginNeeded.value;
 
 export function startStore(): void {
     startStream(hear);
@@ -225,10 +237,14 @@ export function startStore(): void {
     setInterval(() => {
         /* The stream is the way; asking again and again is for when there is none. */
         const asking = liveness.value === 'polling' || liveness.value === 'silent';
-        if (asking && !document.hidden && session.value && !loginNeeded.value) allSoon();
+        if (asking && isWatched()) allSoon();
     }, POLL_MS);
+    /* That a start has succeeded is no new state to the manager, and so no event. */
+    setInterval(() => {
+        if (ha.value.some((row) => row.state === 'starting') && isWatched()) haSoon();
+    }, STARTING_MS);
     /* Leases and margins change without an event of their own. */
     setInterval(() => {
-        if (!document.hidden && session.value && !loginNeeded.value) haSoon();
+        if (isWatched()) haSoon();
     }, 3 * POLL_MS);
 }

@@ -24,21 +24,23 @@ export async function storagesFor(node: string, content: string): Promise<Choice
 }
 export const imageStorages = (node: string) => storagesFor(node, 'images');
 
-export async function isoImages(node: string): Promise<Choice[]> {
+async function volumes(node: string, content: string): Promise<Choice[]> {
     const lists = await Promise.all(
-        (await storagesFor(node, 'iso'))
+        (await storagesFor(node, content))
             .filter((one) => !one.off)
             .map(
                 async ({ value: storage }) =>
                     ((await attempt('GET /nodes/{node}/storage/{storage}/content', {
                         node,
                         storage,
-                        content: 'iso',
+                        content,
                     })) as { volid: string; size: number }[] | undefined) ?? [],
             ),
     );
     return lists.flat().map(({ volid, size }) => ({ value: volid, text: `${volid} (${bytes(size)})` }));
 }
+export const isoImages = (node: string) => volumes(node, 'iso');
+export const diskImages = (node: string) => volumes(node, 'import');
 
 export async function bridges(node: string): Promise<Choice[]> {
     const rows = (await attempt('GET /nodes/{node}/network', { node, type: 'any_bridge' })) as

@@ -9,7 +9,7 @@ import { Facts } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
 import { finished, follow } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
-import { bridges, imageStorages, isoImages, type Choice } from './choices.ts';
+import { bridges, diskImages, imageStorages, isoImages, type Choice } from './choices.ts';
 
 const START: Values = {
     ostype: 'l26',
@@ -30,6 +30,7 @@ const START: Values = {
 interface Choices {
     storages: Choice[];
     images: Choice[];
+    imports: Choice[];
     bridges: Choice[];
 }
 
@@ -126,12 +127,21 @@ const steps = (choices: Choices, node?: string): { id: string; title: string; fi
                 help: t('HA needs a storage that other nodes reach, too, or replication.'),
             },
             {
+                name: 'import',
+                label: t('Import from'),
+                kind: 'select',
+                options: choices.imports,
+                placeholder: t('Nothing: an empty disk'),
+                help: t('Disk images that were uploaded for import.'),
+                when: (values) => !!values.storage,
+            },
+            {
                 name: 'size',
                 label: t('Size (GiB)'),
                 kind: 'number',
                 min: 1,
                 needed: true,
-                when: (values) => !!values.storage,
+                when: (values) => !!values.storage && !values.import,
             },
             {
                 name: 'bus',
@@ -237,6 +247,9 @@ const steps = (choices: Choices, node?: string): { id: string; title: string; fi
 
 function config(values: Values): any {
     const { bus = 'scsi', storage, size, discard, iso, bridge, model, tag, balloon, agent, onboot } = values;
+    const disk = values.import
+        ? { file: `${storage}:0`, 'import-from': values.import }
+        : { file: `${storage}:${size}` };
     const plain = Object.fromEntries(
         [
             'node',
@@ -258,9 +271,7 @@ function config(values: Values): any {
         balloon: balloon || undefined,
         onboot: onboot === '1' || undefined,
         agent: agent === '1' ? '1' : undefined,
-        ...(storage
-            ? { [`${bus}0`]: formatProperties({ file: `${storage}:${size}`, discard: discard || undefined }, 'file') }
-            : {}),
+        ...(storage ? { [`${bus}0`]: formatProperties({ ...disk, discard: discard || undefined }, 'file') } : {}),
         ...(iso ? { ide2: `${iso},media=cdrom` } : {}),
         ...(bridge ? { net0: formatNet({ model, bridge, tag: tag || undefined }) } : {}),
         boot: storage || iso ? `order=${[storage && `${bus}0`, iso && 'ide2'].filter(Boolean).join(';')}` : undefined,
@@ -329,7 +340,7 @@ async function commission({ node, vmid, schedule, ha, start }: Values, replica?:
 function Create() {
     const [values, setValues] = useState<Values>({ ...START, node: onlineNodes.value[0] ?? '' });
     const [at, setAt] = useState(0);
-    const [choices, setChoices] = useState<Choices>({ storages: [], images: [], bridges: [] });
+    const [choices, setChoices] = useState<Choices>({ storages: [], images: [], imports: [], bridges: [] });
     const [error, setError] = useState<unknown>();
     const [busy, setBusy] = useState(false);
     const set = (name: string, value: string) => setValues((old) => ({ ...old, [name]: value }));
@@ -345,16 +356,18 @@ function Create() {
     }, []);
     useEffect(() => {
         const node = values.node!;
-        void Promise.all([imageStorages(node), isoImages(node), bridges(node)]).then(([storages, images, found]) => {
-            setChoices({ storages, images, bridges: found });
-            /* Shared storage first: only there can another node take over. */
-            const best = storages.find((one) => !one.off && one.shared) ?? storages.find((one) => !one.off);
-            setValues((old) => ({
-                ...old,
-                storage: old.storage ?? best?.value ?? '',
-                bridge: old.bridge ?? found[0]?.value ?? '',
-            }));
-        });
+        void Promise.all([imageStorages(node), isoImages(node), diskImages(node), bridges(node)]).then(
+            ([storages, images, imports, found]) => {
+                setChoices({ storages, images, imports, bridges: found });
+                /* Shared storage first: only there can another node take over. */
+                const best = storages.find((one) => !one.off && one.shared) ?? storages.find((one) => !one.off);
+                setValues((old) => ({
+                    ...old,
+                    storage: old.storage ?? best?.value ?? '',
+                    bridge: old.bridge ?? found[0]?.value ?? '',
+                }));
+            },
+        );
     }, [values.node]);
 
     const submit = async (event: Event) => {

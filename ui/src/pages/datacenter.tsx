@@ -1,5 +1,6 @@
 import { call } from '../api/call.ts';
 import { consentText, storedConsent } from '../core/login.ts';
+import { nodeState } from '../core/resource.ts';
 import { bytes, duration, percent } from '../core/text.ts';
 import { cluster, guests, ha, nodes, status } from '../live/store.ts';
 import { Button } from '../parts/dialog.tsx';
@@ -34,7 +35,7 @@ const Nodes = () => (
                 title: t('State'),
                 width: '9rem',
                 value: (row) => row.status,
-                cell: (row) => <State of={row.hastate === 'maintenance' ? 'maintenance' : row.status} />,
+                cell: (row) => <State of={nodeState(row)} />,
             },
             {
                 key: 'node',

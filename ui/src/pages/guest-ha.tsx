@@ -1,14 +1,16 @@
 import { call } from '../api/call.ts';
 import type { Resource } from '../core/resource.ts';
 import { duration } from '../core/text.ts';
+import { parseEvent, type Decision } from '../core/timeline.ts';
 import { ha, quorate } from '../live/store.ts';
 import { Button, confirm } from '../parts/dialog.tsx';
 import { Card, Facts, Show, useLoad } from '../parts/page.tsx';
-import { State } from '../parts/status.tsx';
+import { At, State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
 import { t } from '../words/words.ts';
 import { editResource, protect } from './ha-forms.tsx';
 import { RuleList } from './rules.tsx';
+import { sentence } from './timeline.tsx';
 
 export interface Explanation {
     node?: string;
@@ -16,13 +18,14 @@ export interface Explanation {
     state?: string;
     why: string[];
     waits: { what: string; left_ms?: number }[];
+    decisions?: Decision[];
     nodes?: { node: string; verdict: string; text: string; score?: number }[];
 }
 
 const explain = (guest: Resource) =>
     useLoad(
         () => call('GET /cluster/ha/explain/{sid}', { sid: `vm:${guest.vmid}` }) as unknown as Promise<Explanation>,
-        [guest.node, guest.hastate, quorate.value],
+        [guest.node, guest.status, guest.hastate, quorate.value],
     );
 
 /** What the manager would say if it could be asked: why the guest is where it is. */
@@ -48,16 +51,32 @@ export function WhyHere({ guest }: { guest: Resource }) {
     );
 }
 
+/** The last decision that gave it a node, if that is among the newest. */
+function Arrival({ guest, decisions }: { guest: Resource; decisions: Decision[] }) {
+    const event = decisions
+        .flatMap(({ events, at_s, node }) => events.map((text) => parseEvent(text, at_s, node)))
+        .filter(({ name }) => ['service-added', 'service-recovered', 'move-decided'].includes(name))
+        .filter(({ fields }) => fields.sid === `vm:${guest.vmid}` && (fields.to ?? fields.node) === guest.node)
+        .sort((a, b) => a.at - b.at)
+        .at(-1);
+    return event ? (
+        <li>
+            <At at={event.at} />: {sentence(event)}
+        </li>
+    ) : null;
+}
+
 function Reasons({ guest, short }: { guest: Resource; short?: boolean }) {
     const answer = explain(guest);
     return (
         <Show of={answer}>
-            {({ why, waits, nodes }) => (
+            {({ why, waits, nodes, decisions = [] }) => (
                 <>
                     <ul class="reasons">
                         {why.map((line) => (
                             <li key={line}>{line}</li>
                         ))}
+                        <Arrival guest={guest} decisions={decisions} />
                     </ul>
                     {waits.length > 0 && (
                         <>

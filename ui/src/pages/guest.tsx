@@ -1,14 +1,15 @@
 import { call } from '../api/call.ts';
-import { guestState, tagsOf, type Resource } from '../core/resource.ts';
-import { bytes, duration } from '../core/text.ts';
-import { guestOf, ha, tasks } from '../live/store.ts';
+import { guestState, isStuck, tagsOf, type Resource } from '../core/resource.ts';
+import { bytes, duration, later } from '../core/text.ts';
+import { outcome } from '../core/upid.ts';
+import { guestOf, ha, tasks, type Task } from '../live/store.ts';
 import { Button } from '../parts/dialog.tsx';
 import { Charts } from '../parts/chart.tsx';
 import { Icon } from '../parts/icon.tsx';
 import { openMenu } from '../parts/menu.tsx';
 import { Card, Facts, Page, Show, useLoad } from '../parts/page.tsx';
 import { Meter, State, Tag } from '../parts/status.tsx';
-import { watch } from '../parts/task.tsx';
+import { openTask, taskText, watch } from '../parts/task.tsx';
 import { openProblem } from '../parts/dialog.tsx';
 import { t } from '../words/words.ts';
 import { ConsoleTab } from './display.tsx';
@@ -51,11 +52,79 @@ function Addresses({ guest }: { guest: Resource }) {
     return <>{found === undefined ? t('The agent does not answer.') : found.join(', ') || '–'}</>;
 }
 
+const HALTS: Record<string, string> = {
+    'io-error': later(
+        'It stands still, as its storage is full or fails. Nothing is lost: make room or mend the storage, and it goes on within a minute.',
+    ),
+    paused: later('It is paused: it answers nobody until it is resumed.'),
+    suspended: later('It has put itself to sleep: it answers nobody until it is resumed.'),
+};
+
+/** What keeps a guest from its work, and the way out. */
+function Hindrances({ guest }: { guest: Resource }) {
+    const own = tasks.value.filter((task) => task.id === String(guest.vmid) && !/^(vnc|term)proxy$/.test(task.type));
+    const owner = own.find((task) => !task.endtime);
+    const failed = own[0]?.endtime && outcome(own[0].status) === 'error' ? own[0] : undefined;
+    const log = (task: Task) => <Button onClick={() => openTask(task.upid)}>{t('Log')}</Button>;
+    return (
+        <>
+            {guest.qmpstatus && (
+                <p class={`banner ${isStuck(guest) ? 'bad' : 'warn'}`} role="status">
+                    <Icon name="paused" />
+                    <span class="space">
+                        {HALTS[guest.qmpstatus]
+                            ? t(HALTS[guest.qmpstatus]!)
+                            : t('It stands still ({state}): see its console, then reset it.', {
+                                  state: guest.qmpstatus,
+                              })}
+                    </span>
+                    {HALTS[guest.qmpstatus] && !guest.lock && (
+                        <Button icon="running" writes onClick={() => void power(guest, 'resume').then(watch)}>
+                            {t('Resume')}
+                        </Button>
+                    )}
+                </p>
+            )}
+            {guest.lock && guest.lock !== 'suspended' && (
+                <p class="banner warn" role="status">
+                    <Icon name="key" />
+                    <span class="space">
+                        {owner
+                            ? t('It is locked until this task of {user} ends: {task}', {
+                                  user: owner.user,
+                                  task: taskText(owner),
+                              })
+                            : t(
+                                  'It is locked, and no task of it is seen to run. If nothing works on it any more, on {node}: qm unlock {vmid}',
+                                  { node: guest.node, vmid: guest.vmid },
+                              )}
+                    </span>
+                    {owner && log(owner)}
+                </p>
+            )}
+            {failed && (
+                <p class="banner bad" role="status">
+                    <Icon name="error" />
+                    <span class="space wrap">
+                        {t('{task} has failed: {why}', { task: taskText(failed), why: failed.status })}
+                    </span>
+                    {log(failed)}
+                </p>
+            )}
+        </>
+    );
+}
+
 function Summary({ guest }: { guest: Resource }) {
     const where = { node: guest.node!, vmid: guest.vmid! };
     const current = useLoad(
         () => call('GET /nodes/{node}/qemu/{vmid}/status/current', where) as Promise<Current>,
-        [guest.node, guest.status, tasks.value.find((task) => task.id === String(guest.vmid) && task.endtime)?.upid],
+        [
+            guest.node,
+            guest.status,
+            guest.qmpstatus,
+            tasks.value.find((task) => task.id === String(guest.vmid) && task.endtime)?.upid,
+        ],
         5000,
     );
     const config = useLoad(
@@ -65,6 +134,7 @@ function Summary({ guest }: { guest: Resource }) {
     const running = guest.status === 'running';
     return (
         <>
+            <Hindrances guest={guest} />
             <div class="grid two">
                 <Card title={t('State')} icon="guest">
                     <Show of={current}>
@@ -97,7 +167,7 @@ function Summary({ guest }: { guest: Resource }) {
                                                 })}
                                             />
                                         ) : (
-                                            t('{n} cores', { n: now.cpus })
+                                            t('{n} {n:core|cores}', { n: now.cpus })
                                         ),
                                     ],
                                     [
@@ -166,7 +236,7 @@ export function GuestPage({ vmid, tab }: { vmid: number; tab: string | undefined
                     <State of={guestState(guest)} />
                     {guest.lock && <State of="busy" text={t('locked: {lock}', { lock: guest.lock })} />}
                     <span class="muted">{t('on {node}', { node: guest.node })}</span>
-                    {service && (
+                    {service && service.state !== 'ignored' && (
                         <span class="state ok">
                             <Icon name="shield" />
                             {t('HA')}

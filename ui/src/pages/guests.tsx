@@ -137,7 +137,7 @@ function BulkRun({
             <progress class="whole" max={chosen.length} value={done} aria-label={title} />
             <Table
                 label={title}
-                rows={outcomes.value}
+                rows={[...outcomes.value].sort((a, b) => Number(b.state === 'error') - Number(a.state === 'error'))}
                 id={(one) => one.guest.id}
                 columns={[
                     { key: 'guest', title: t('Guest'), value: ({ guest }) => `${guest.vmid} ${guest.name ?? ''}` },
@@ -166,11 +166,9 @@ function bulk(what: 'start' | 'shutdown' | 'migrate' | 'protect', chosen: Resour
     if (what === 'migrate') {
         openForm({
             title: t('Migrate {n} {n:guest|guests}', { n: chosen.length }),
+            intro: t('Guests go on running while they move; local disks are copied.'),
             action: t('Migrate'),
-            fields: [
-                { name: 'target', label: t('Target'), kind: 'select', needed: true, options: onlineNodes.value },
-                { name: 'with-local-disks', label: t('Copy local disks'), kind: 'check' },
-            ],
+            fields: [{ name: 'target', label: t('Target'), kind: 'select', needed: true, options: onlineNodes.value }],
             submit: async (values) =>
                 start(
                     t('Migrate'),
@@ -181,7 +179,7 @@ function bulk(what: 'start' | 'shutdown' | 'migrate' | 'protect', chosen: Resour
                             vmid: guest.vmid!,
                             target: values.target!,
                             online: guest.status === 'running',
-                            'with-local-disks': values['with-local-disks'] === '1',
+                            'with-local-disks': true,
                         }),
                 ),
         });
@@ -304,6 +302,11 @@ export function Guests({ node }: { node?: string }) {
                     ) : (
                         <>
                             <p>{t('There are no guests yet.')}</p>
+                            <p>
+                                {t(
+                                    'To import one, upload its disk image to a storage first: the step Disks offers it.',
+                                )}
+                            </p>
                             <Button kind="primary" icon="plus" writes onClick={() => openCreate()}>
                                 {t('Create VM')}
                             </Button>

@@ -1,5 +1,5 @@
 import { call } from '../api/call.ts';
-import { dateTime } from '../core/text.ts';
+import { dateTime, duration } from '../core/text.ts';
 import { armed, guestOf, guests, ha, safety, type HaRow } from '../live/store.ts';
 import { Button, confirm } from '../parts/dialog.tsx';
 import { openForm } from '../parts/form.tsx';
@@ -9,6 +9,7 @@ import { Card } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
 import { t } from '../words/words.ts';
+import { Doings } from './doings.tsx';
 import { editResource, protect, relocate } from './ha-forms.tsx';
 import { openMigrate } from './migrate.tsx';
 
@@ -62,6 +63,25 @@ function disarm(): void {
     });
 }
 
+/** The manager's line has words alone. */
+function conditionOf({ id, type, status, quorate, 'armed-state': arming }: HaRow): string {
+    if (type === 'quorum') return quorate ? 'ok' : 'error';
+    if (id === 'fencing') return arming === 'armed' ? 'ok' : arming === 'standby' ? 'idle' : 'warn';
+    if (/dead\?|lost agent lock|out of HA|unable to read/.test(status)) return 'error';
+    if (status.includes('(maintenance')) return 'maintenance';
+    if (status.includes('(active')) return 'ok';
+    return type === 'note' ? 'warn' : 'idle';
+}
+
+export const leaseText = ({ lease, lease_left }: Pick<HaRow, 'lease' | 'lease_left'> = {}) =>
+    lease === 'held'
+        ? t('held: {time} left unless it is renewed', { time: duration(lease_left) })
+        : lease === undefined
+          ? t('not known')
+          : lease === 'free'
+            ? t('none')
+            : t('has run out');
+
 function Members() {
     const rows = [...ha.value.filter((row) => row.type !== 'service'), ...(safety.value?.fencing ?? [])];
     const titles: Record<string, string> = {
@@ -70,6 +90,7 @@ function Members() {
         fencing: t('Fencing'),
         admission: t('If a node fails now'),
         lrm: t('Node'),
+        note: t('Guest'),
     };
     const off = armed.value?.startsWith('disarm');
     return (
@@ -93,12 +114,6 @@ function Members() {
                 )
             }
         >
-            {off && (
-                <p class="banner warn" role="alert">
-                    <Icon name="warn" />
-                    {t('High availability is disarmed: no guest is restarted elsewhere')}
-                </p>
-            )}
             <Table
                 label={t('Status')}
                 rows={rows}
@@ -109,7 +124,18 @@ function Members() {
                         key: 'status',
                         title: t('Status'),
                         value: (row) => row.status,
-                        cell: (row) => <span title={dateTime(row.timestamp)}>{row.status}</span>,
+                        cell: (row) => (
+                            <span class="with-icon" title={dateTime(row.timestamp)}>
+                                <State of={conditionOf(row)} bare />
+                                {row.status}
+                            </span>
+                        ),
+                    },
+                    {
+                        key: 'lease',
+                        title: t('Lease'),
+                        wide: true,
+                        value: (row) => (row.type === 'lrm' ? leaseText(row) : ''),
                     },
                 ]}
             />
@@ -148,6 +174,7 @@ export function HaStatus() {
                     {safety.value.text}
                 </p>
             )}
+            <Doings />
             <Members />
             <Card
                 title={t('Resources')}

@@ -1,9 +1,8 @@
 import { useState } from 'preact/hooks';
-import { ApiError, call } from '../api/call.ts';
+import { call } from '../api/call.ts';
 import type { Resource } from '../core/resource.ts';
-import { bytes, duration } from '../core/text.ts';
-import { compare } from '../core/text.ts';
-import { nodes } from '../live/store.ts';
+import { bytes, compare, duration } from '../core/text.ts';
+import { nodes, storages } from '../live/store.ts';
 import { Button, closeDialog, closerOfThis, Dialog, openDialog, Problem } from '../parts/dialog.tsx';
 import { Fields, type Values } from '../parts/form.tsx';
 import { Show, useLoad } from '../parts/page.tsx';
@@ -20,34 +19,19 @@ export interface Place {
     'comigrated-resources'?: string[];
 }
 
-interface Conditions {
-    allowed_nodes?: string[];
-    not_allowed_nodes?: Record<string, { reasons?: string[] }>;
+/** Every node at once: may it go there, why not, and what it costs. */
+async function places(guest: Resource, targetstorage: string | undefined): Promise<Place[]> {
+    const rows = await call('GET /nodes/{node}/qemu/{vmid}/placement', {
+        node: guest.node!,
+        vmid: guest.vmid!,
+        targetstorage,
+    });
+    return rows.map((row) => ({ ...row, possible: !!row.allowed }));
 }
 
-/** Every node at once: may it go there, why not, and what it costs. */
-async function places(guest: Resource): Promise<Place[]> {
-    const where = { node: guest.node!, vmid: guest.vmid! };
-    const answer = await call('GET /nodes/{node}/qemu/{vmid}/placement', where).catch((error: unknown) => {
-        if (error instanceof ApiError && error.isMissing) return undefined;
-        throw error;
-    });
-    if (Array.isArray(answer))
-        return answer.map((row) => ({
-            ...row,
-            possible: !!row.allowed,
-            reasons: row.reasons ?? [],
-        }));
-    const plain = (await call('GET /nodes/{node}/qemu/{vmid}/migrate', where)) as Conditions;
-    return [
-        ...(plain.allowed_nodes ?? []).map((node) => ({ node, possible: true, reasons: [] })),
-        ...Object.entries(plain.not_allowed_nodes ?? {}).map(([node, why]) => ({
-            node,
-            possible: false,
-            reasons: why.reasons ?? [t('not possible')],
-        })),
-    ];
-}
+const diskStorages = () => [
+    ...new Set(storages.value.filter((row) => row.content?.includes('images')).map((row) => row.storage!)),
+];
 
 function Target({ place, chosen, choose }: { place: Place; chosen: boolean; choose: () => void }) {
     const row = nodes.value.find((node) => node.node === place.node);
@@ -95,13 +79,14 @@ function Target({ place, chosen, choose }: { place: Place; chosen: boolean; choo
 }
 
 function Migrate({ guest }: { guest: Resource }) {
-    const list = useLoad(() => places(guest));
     const [target, setTarget] = useState('');
     const [values, setValues] = useState<Values>({});
+    const targetstorage = values.targetstorage || undefined;
+    const list = useLoad(() => places(guest, targetstorage), [targetstorage]);
     const [error, setError] = useState<unknown>();
     const running = guest.status === 'running';
     const possible = (list.data ?? []).filter((place) => place.possible);
-    const chosen = target || possible[0]?.node;
+    const chosen = (possible.find((place) => place.node === target) ?? possible[0])?.node;
     const submit = async (event: Event) => {
         event.preventDefault();
         const close = closerOfThis();
@@ -111,9 +96,9 @@ function Migrate({ guest }: { guest: Resource }) {
                 vmid: guest.vmid!,
                 target: chosen!,
                 online: running || undefined,
-                'with-local-disks': values.disks === '1' || undefined,
+                'with-local-disks': true,
                 bwlimit: values.bwlimit ? Number(values.bwlimit) * 1024 : undefined,
-                targetstorage: values.targetstorage || undefined,
+                targetstorage,
             });
             close();
             follow(answer);
@@ -126,7 +111,7 @@ function Migrate({ guest }: { guest: Resource }) {
             <form onSubmit={submit}>
                 <p class="text">
                     {running
-                        ? t('The guest goes on running while it moves.')
+                        ? t('The guest goes on running while it moves; local disks are copied.')
                         : t('The guest is off: only its configuration and local disks move.')}
                 </p>
                 <Show of={list}>
@@ -152,10 +137,11 @@ function Migrate({ guest }: { guest: Resource }) {
                         values={values}
                         set={(name, value) => setValues((old) => ({ ...old, [name]: value }))}
                         fields={[
-                            { name: 'disks', label: t('Copy local disks'), kind: 'check' },
                             {
                                 name: 'targetstorage',
                                 label: t('Storage for copied disks'),
+                                kind: 'select',
+                                options: diskStorages(),
                                 placeholder: t('the same name'),
                             },
                             {

@@ -1,21 +1,24 @@
 import { attempt, call } from '../api/call.ts';
-import { bytes, dateTime, duration, percent } from '../core/text.ts';
-import { ha, nodes, resources, status } from '../live/store.ts';
+import { bytes, dateTime, duration, linksOf, percent } from '../core/text.ts';
+import { cluster, guests, ha, nodes, status } from '../live/store.ts';
 import { Button, confirm } from '../parts/dialog.tsx';
 import { Charts } from '../parts/chart.tsx';
+import { Icon } from '../parts/icon.tsx';
 import { openMenu } from '../parts/menu.tsx';
 import { Card, Facts, Page, Show, useLoad } from '../parts/page.tsx';
 import { Meter, State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
 import { follow } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
+import { Doings } from './doings.tsx';
 import { openConsole } from './guest-actions.ts';
 import { Guests } from './guests.tsx';
+import { leaseText } from './ha.tsx';
 import { PermissionsOn } from './acl.tsx';
 import { Replication } from './replication.tsx';
 import { Storages } from './storage.tsx';
 import { TaskHistory } from './tasks.tsx';
-import { outcomeOf, type Failover } from './timeline.tsx';
+import { lossOf, outcomeOf, useFailovers } from './timeline.tsx';
 import { PlanSummary, type Plan } from './what-if.tsx';
 
 interface NodeStatus {
@@ -36,6 +39,7 @@ async function maintenance(node: string, on: boolean): Promise<void> {
     const plan = on
         ? ((await attempt('POST /cluster/ha/what-if', { maintenance: node })) as unknown as Plan | undefined)
         : undefined;
+    const bare = guests.value.filter((guest) => guest.node === node && guest.status === 'running' && !guest.hastate);
     confirm({
         title: on ? t('Put {node} into maintenance', { node }) : t('End the maintenance of {node}', { node }),
         action: on ? t('Begin') : t('End'),
@@ -43,6 +47,14 @@ async function maintenance(node: string, on: boolean): Promise<void> {
             <>
                 <p>{t('Guests under HA move to other nodes, live where possible; others stay.')}</p>
                 {plan && <PlanSummary plan={plan} />}
+                {bare.map((guest) => (
+                    <p key={guest.id}>
+                        <State
+                            of="warn"
+                            text={t('{guest} stays: it is not under HA', { guest: `vm:${guest.vmid} ${guest.name}` })}
+                        />
+                    </p>
+                ))}
             </>
         ) : (
             t('Guests that left for it come back.')
@@ -51,16 +63,30 @@ async function maintenance(node: string, on: boolean): Promise<void> {
     });
 }
 
+/** How far a maintenance is. */
+function Emptying({ node }: { node: string }) {
+    const left = guests.value.filter((guest) => guest.node === node && guest.status === 'running');
+    const bare = left.filter((guest) => !guest.hastate).length;
+    return (
+        <p class={`banner ${left.length > 0 ? 'warn' : 'ok'}`} role="status">
+            <Icon name="wrench" />
+            {left.length > 0
+                ? t('In maintenance, but {n} {n:guest runs|guests run} here still; without HA: {bare}.', {
+                      n: left.length,
+                      bare,
+                  })
+                : t('In maintenance: no guest runs here any more.')}
+        </p>
+    );
+}
+
 function reboot(node: string, command: 'reboot' | 'shutdown'): void {
-    const here = [...resources.value.values()].filter(
-        (row) => row.type === 'qemu' && row.node === node && row.status === 'running',
-    ).length;
+    const here = guests.value.filter((row) => row.node === node && row.status === 'running').length;
     const title = command === 'reboot' ? t('Reboot {node}', { node }) : t('Shut {node} down', { node });
     confirm({
         title,
         danger: true,
         action: command === 'reboot' ? t('Reboot') : t('Shutdown'),
-        typed: node,
         text: t(
             '{n} {n:guest runs|guests run} there. Those under HA go on elsewhere as the shutdown policy says; the others stop.',
             {
@@ -73,18 +99,13 @@ function reboot(node: string, command: 'reboot' | 'shutdown'): void {
 
 function Lease({ node }: { node: string }) {
     const { data } = useLoad(() => attempt('GET /cluster/ha/status/current'), [node], 5000);
-    const { lease, lease_left } = data?.find((row) => row.id === `lrm:${node}`) ?? {};
-    if (lease === 'held') return <>{t('held: {time} left unless it is renewed', { time: duration(lease_left) })}</>;
-    return <>{lease === undefined ? t('not known') : lease === 'free' ? t('none') : t('has run out')}</>;
+    return <>{leaseText(data?.find((row) => row.id === `lrm:${node}`))}</>;
 }
 
 /** Of a node that is down: since when, how it was fenced, where its guests went. */
 function Loss({ node }: { node: string }) {
-    const states = ha.value.map((row) => `${row.node}${row.state}`).join();
-    const list = useLoad(() => call('GET /cluster/ha/timeline') as Promise<Failover[]>, [node, states], 5000);
-    const seen_s = ha.value.find((row) => row.id === `lrm:${node}`)?.timestamp ?? 0;
-    /* A loss after which it was heard of is an earlier one. */
-    const loss = list.data?.find((one) => one.node === node && one.phase !== 'back' && one.begin_s >= seen_s);
+    const list = useFailovers();
+    const loss = lossOf(list.data ?? [], node);
     return (
         <Card
             title={t('{node} is down', { node })}
@@ -119,6 +140,8 @@ function Summary({ node }: { node: string }) {
     );
     const lrm = ha.value.find((row) => row.id === `lrm:${node}`);
     const member = status.value.find((row) => row.name === node);
+    const members = useLoad(async () => cluster.value && attempt('GET /cluster/config/nodes'), [!cluster.value]);
+    const entry = (members.data as Record<string, string>[] | undefined)?.find((row) => row.name === node);
     return (
         <>
             <div class="grid two">
@@ -179,6 +202,13 @@ function Summary({ node }: { node: string }) {
                                 of={[
                                     [t('Uptime'), duration(now.uptime)],
                                     [t('Address'), member?.ip],
+                                    [
+                                        t('Links'),
+                                        entry &&
+                                            linksOf(entry)
+                                                .map((n) => `${n}: ${entry[`ring${n}_addr`]}`)
+                                                .join(', '),
+                                    ],
                                     [t('HA'), lrm?.status],
                                     [t('Lease'), lrm && <Lease node={node} />],
                                     [t('Processors'), `${now.cpuinfo.cpus} × ${now.cpuinfo.model}`],
@@ -384,7 +414,13 @@ export function NodePage({ node, tab }: { node: string; tab: string | undefined 
                 {
                     id: 'summary',
                     title: t('Summary'),
-                    render: () => (row.status === 'offline' ? <Loss node={node} /> : <Summary node={node} />),
+                    render: () => (
+                        <>
+                            <Doings node={node} />
+                            {kept && !away && <Emptying node={node} />}
+                            {row.status === 'offline' ? <Loss node={node} /> : <Summary node={node} />}
+                        </>
+                    ),
                 },
                 { id: 'guests', title: t('Guests'), render: () => <Guests node={node} /> },
                 { id: 'storage', title: t('Storage'), render: () => <Storages node={node} /> },

@@ -1,11 +1,13 @@
-import { attempt } from '../api/call.ts';
-import { bytes, later } from '../core/text.ts';
+import { attempt, call } from '../api/call.ts';
+import { bytes, duration, later, shortTime } from '../core/text.ts';
 import {
     armed,
     cluster,
     guests,
     ha,
+    lastVote,
     nodes,
+    now,
     onlineNodes,
     quorate,
     replications,
@@ -15,13 +17,15 @@ import {
     storages,
     verdict,
 } from '../live/store.ts';
-import { isMissing, type Resource } from '../core/resource.ts';
+import { isMissing, isStuck, nodeState, type Resource } from '../core/resource.ts';
 import { Icon, type IconName } from '../parts/icon.tsx';
 import { Card, useLoad } from '../parts/page.tsx';
 import { Meter, State } from '../parts/status.tsx';
 import { Button } from '../parts/dialog.tsx';
 import { t } from '../words/words.ts';
+import { Doings } from './doings.tsx';
 import { protect } from './ha-forms.tsx';
+import { lossOf, useFailovers, type Failover } from './timeline.tsx';
 
 const SENTENCE: Record<string, [IconName, string]> = {
     ok: ['shield', later('Everything is safe')],
@@ -42,7 +46,7 @@ function Verdict() {
                 <h2>{t(text)}</h2>
                 {causes.length === 0 ? (
                     <p>
-                        {safety.value?.text
+                        {cluster.value
                             ? t('Any one node may fail: all guests under HA would find a place.')
                             : t('This node stands alone: nothing is wrong, and nothing takes over if it fails.')}
                     </p>
@@ -74,123 +78,205 @@ function Verdict() {
 
 interface WhatIf {
     quorate: boolean;
-    moves: { sid: string; to: string }[];
+    /** absent: only what would be left without a place is known */
+    moves?: { sid: string; to: string }[];
     unplaced: { sid: string; why: string }[];
     time?: { seconds: number };
 }
 
-function planText(plan: WhatIf | undefined): string {
-    if (!plan) return t('not known');
-    if (!plan.quorate) return t('No majority would be left: nothing is restarted elsewhere.');
+function restartsText({ moves, unplaced, time }: WhatIf, protectedHere: number): string | undefined {
+    const placed = protectedHere - unplaced.length;
+    if (moves === undefined) return placed > 0 ? t('{n} {n:restarts|restart} elsewhere', { n: placed }) : undefined;
     /* What is off is only noted down elsewhere. */
     const off = new Set(ha.value.filter((row) => row.request_state !== 'started').map((row) => row.sid));
-    const starts = plan.moves.filter((move) => !off.has(move.sid));
-    const targets = [...new Set(starts.map((move) => move.to))].join(', ');
-    const parts =
-        starts.length > 0
-            ? [
-                  t('{n} {n:restarts|restart} in about {s} s on {nodes}', {
-                      n: starts.length,
-                      s: Math.round(plan.time?.seconds ?? 0),
-                      nodes: targets,
-                  }),
-              ]
-            : [];
-    if (plan.unplaced.length > 0)
-        parts.push(t('{n} cannot: {why}', { n: plan.unplaced.length, why: plan.unplaced[0]!.why }));
-    return parts.join('; ') || t('Nothing under HA runs there.');
+    const starts = moves.filter((move) => !off.has(move.sid));
+    if (starts.length === 0) return undefined;
+    return t('{n} {n:restarts|restart} in about {s} s on {nodes}', {
+        n: starts.length,
+        s: Math.round(time?.seconds ?? 0),
+        nodes: [...new Set(starts.map((move) => move.to))].join(', '),
+    });
 }
 
-/** One trial costs the manager a moment: beyond this many nodes only on demand. */
+/** One trial costs the manager a moment: beyond this many nodes, what it says of all of them has to do. */
 const TRIALS = 8;
 
-function NodeRow({ node }: { node: Resource }) {
-    const online = node.status === 'online';
-    const lrm = ha.value.find((row) => row.id === `lrm:${node.node}`);
-    const placed = guests.value
-        .filter((guest) => guest.node === node.node)
-        .map((guest) => `${guest.vmid}${guest.hastate}`)
-        .join();
-    const tries = online && cluster.value !== undefined && quorate.value && nodes.value.length <= TRIALS;
+/** What follows if @node fails, with @here on it. */
+function Forecast({ node, here }: { node: string; here: Resource[] }) {
+    const loss = safety.value?.one.losses.find((one) => one.nodes.includes(node));
+    const tries = nodes.value.length <= TRIALS && loss?.quorate !== false;
+    const placed = here.map((guest) => `${guest.vmid}${guest.hastate}`).join();
     const { data } = useLoad(
         async () =>
-            tries
-                ? ((await attempt('POST /cluster/ha/what-if', { fail: node.node! })) as WhatIf | undefined)
-                : undefined,
-        [tries, placed, onlineNodes.value.length],
+            tries ? ((await attempt('POST /cluster/ha/what-if', { fail: node })) as WhatIf | undefined) : undefined,
+        [tries, placed, onlineNodes.value.length, armed.value, loss?.unplaced.length],
     );
+    const plan = tries ? data : safety.value && (loss ?? { quorate: true, unplaced: [] });
+    if (!plan) return <State of="unknown" text={t('not known')} />;
+    if (!plan.quorate)
+        return <State of="warn" text={t('No majority would be left: nothing is restarted elsewhere.')} />;
+    const running = here.filter((guest) => guest.status === 'running');
+    const bare = running.filter((guest) => !guest.hastate).length;
+    const parts = [
+        restartsText(plan, running.length - bare),
+        plan.unplaced.length > 0 && t('{n} cannot: {why}', { n: plan.unplaced.length, why: plan.unplaced[0]!.why }),
+        bare > 0 && t('{n} without HA {n:stays|stay} down', { n: bare }),
+    ];
+    const text = parts.filter(Boolean).join('; ') || t('Nothing under HA runs there.');
+    return plan.unplaced.length > 0 ? <State of="warn" text={text} /> : <>{text}</>;
+}
+
+/** Of a node that is down: since when, and what has become of its guests. */
+function Aftermath({ loss, here }: { loss: Failover | undefined; here: Resource[] }) {
+    const went = loss?.services ?? [];
+    const bare = here.filter((guest) => !guest.hastate && !guest.template).length;
+    const parts = [
+        loss ? t('down since {time}', { time: shortTime(loss.begin_s, now.value) }) : t('down'),
+        went.length > 0 &&
+            t('{n} went to {nodes} after {time}', {
+                n: went.length,
+                nodes: [...new Set(went.map((one) => one.to))].join(', '),
+                time: duration(went.at(-1)!.placed_s - loss!.begin_s),
+            }),
+        bare > 0 && t('{n} without HA {n:stays|stay} down', { n: bare }),
+    ];
+    return <State of="offline" text={parts.filter(Boolean).join('; ')} />;
+}
+
+function NodeRow({ node, here, failovers }: { node: Resource; here: Resource[]; failovers: readonly Failover[] }) {
+    const name = node.node!;
     return (
         <tr>
             <td>
-                <a href={`#/node/${node.node}`}>
-                    <State of={node.hastate === 'maintenance' ? 'maintenance' : node.status} bare /> {node.node}
+                <a class="with-state" href={`#/node/${name}`}>
+                    <State of={nodeState(node)} bare /> {name}
                 </a>
             </td>
-            <td>
+            <td class="if-wide">
                 <Meter label={t('Processor')} share={node.cpu} />
             </td>
-            <td>
+            <td class="if-wide">
                 <Meter label={t('Memory')} share={(node.mem ?? NaN) / (node.maxmem ?? NaN)} />
             </td>
-            <td class="numeric">
-                {guests.value.filter((guest) => guest.node === node.node && guest.status === 'running').length}
-            </td>
+            <td class="numeric if-wide">{here.filter((guest) => guest.status === 'running').length}</td>
             <td class="plan">
-                {!online ? (
-                    (lrm?.status ?? t('down'))
+                {node.status === 'unknown' ? (
+                    <State of="offline" text={t('does not answer')} />
+                ) : node.status !== 'online' ? (
+                    <Aftermath loss={lossOf(failovers, name)} here={here} />
+                ) : quorate.value === undefined ? (
+                    <State of="unknown" text={t('not known')} />
                 ) : cluster.value === undefined ? (
                     t('Nothing takes over: there is no cluster.')
-                ) : tries ? (
-                    planText(data)
+                ) : !quorate.value ? (
+                    t('Nothing takes over: there is no quorum.')
+                ) : armed.value?.startsWith('disarm') ? (
+                    t('Nothing takes over: HA is disarmed.')
                 ) : (
-                    <a href={`#/dc/ha/what-if?fail=${node.node}`}>{t('Ask')}</a>
+                    <Forecast node={name} here={here} />
                 )}
             </td>
         </tr>
     );
 }
 
+function Losses() {
+    const failovers = useFailovers(onlineNodes.value.length < nodes.value.length).data ?? [];
+    const byNode = new Map(nodes.value.map((node) => [node.node, [] as Resource[]]));
+    for (const guest of guests.value) byNode.get(guest.node)?.push(guest);
+    /* What is down must not be the thirtieth row. */
+    const rows = [...nodes.value].sort((a, b) => Number(a.status === 'online') - Number(b.status === 'online'));
+    return (
+        <Card
+            title={t('If a node fails now')}
+            icon="node"
+            actions={
+                <a class="button" href="#/dc/ha/what-if">
+                    {t('What if…')}
+                </a>
+            }
+        >
+            <div class="table">
+                <table aria-label={t('If a node fails now')}>
+                    <thead>
+                        <tr>
+                            <th>{t('Node')}</th>
+                            <th class="if-wide">{t('Processor')}</th>
+                            <th class="if-wide">{t('Memory')}</th>
+                            <th class="numeric if-wide">{t('Guests')}</th>
+                            <th>{t('If it fails now')}</th>
+                        </tr>
+                    </thead>
+                    <tbody>
+                        {rows.map((node) => (
+                            <NodeRow key={node.id} node={node} here={byNode.get(node.node)!} failovers={failovers} />
+                        ))}
+                    </tbody>
+                </table>
+            </div>
+        </Card>
+    );
+}
+
 function Votes() {
     const online = status.value.filter((row) => row.type === 'node' && row.online).length;
     const all = cluster.value?.nodes ?? 1;
+    const here = t('{n} of {all} nodes are here', { n: online, all });
     /* With a witness, half of the nodes is enough: the manager has tried it. */
-    const oneMayGo = !!safety.value && safety.value.one.losses.every((loss) => loss.quorate);
-    const spare = Math.max(online - (Math.floor(all / 2) + 1), quorate.value && oneMayGo ? 1 : 0);
+    const spare = lastVote.value ? 0 : Math.max(online - (Math.floor(all / 2) + 1), safety.value ? 1 : 0);
     return (
         <Card title={t('Quorum')} icon="cluster">
             <p class="big">
                 {quorate.value === undefined ? (
                     <State of="unknown" />
+                ) : quorate.value ? (
+                    <State of={online < all ? 'warn' : 'ok'} text={here} />
                 ) : (
-                    <State
-                        of={quorate.value ? 'ok' : 'error'}
-                        text={quorate.value ? t('{n} of {all} nodes are here', { n: online, all }) : t('No quorum')}
-                    />
+                    <State of="error" text={t('No quorum')} />
                 )}
             </p>
-            <p class="muted">
-                {cluster.value === undefined
-                    ? t('One node alone.')
-                    : spare > 0
-                      ? t('{n} more may leave before nothing can be changed.', { n: spare })
-                      : t('No further node may leave.')}
-            </p>
+            {quorate.value !== undefined && (
+                <p class="muted">
+                    {cluster.value === undefined
+                        ? t('One node alone.')
+                        : !quorate.value
+                          ? here
+                          : spare > 0
+                            ? t('{n} more may fail.', { n: spare })
+                            : t('No further node may fail.')}
+                </p>
+            )}
         </Card>
     );
 }
 
-function Protection() {
+function Readiness() {
     /* One that HA ignores is on its list, and yet on its own. */
-    const services = ha.value.filter((row) => row.type === 'service' && row.state !== 'ignored');
+    const n = ha.value.filter((row) => row.type === 'service' && row.state !== 'ignored').length;
+    if (armed.value?.startsWith('disarm')) return <State of="warn" text={t('disarmed')} />;
+    if (quorate.value === false) return <State of="error" text={t('cannot act')} />;
+    if (armed.value === undefined) return <State of="unknown" />;
+    if (n > 0 && (safety.value?.one.ok !== true || cluster.value === undefined))
+        return <State of="warn" text={t('{n} {n:guest|guests} under HA', { n })} />;
+    return <State of={n > 0 ? 'ok' : 'idle'} text={t('{n} {n:guest|guests} protected', { n })} />;
+}
+
+function Protection() {
     const bare = guests.value.filter((guest) => guest.status === 'running' && !guest.hastate && !guest.template);
-    const off = armed.value === 'disarmed';
     return (
-        <Card title={t('High availability')} icon="shield">
+        <Card
+            title={t('High availability')}
+            icon="shield"
+            actions={
+                armed.value?.startsWith('disarm') && (
+                    <Button kind="primary" writes onClick={() => void call('POST /cluster/ha/status/arm-ha')}>
+                        {t('Arm')}
+                    </Button>
+                )
+            }
+        >
             <p class="big">
-                <State
-                    of={off ? 'warn' : armed.value ? 'ok' : 'unknown'}
-                    text={off ? t('disarmed') : t('{n} {n:guest|guests} protected', { n: services.length })}
-                />
+                <Readiness />
             </p>
             {bare.length === 0 ? (
                 <p class="muted">{t('Nothing runs unprotected.')}</p>
@@ -218,22 +304,26 @@ function Protection() {
 function Running() {
     const all = guests.value.filter((guest) => !guest.template);
     const missing = all.filter(isMissing).length;
+    const still = all.filter((guest) => guest.qmpstatus !== undefined);
+    const stuck = still.filter(isStuck).length;
+    const unknown = all.filter((guest) => guest.status === 'unknown' && !isMissing(guest)).length;
+    const notes = [
+        missing > 0 && t('{n} should run but {n:does|do} not', { n: missing }),
+        stuck > 0 && t('{n} {n:stands|stand} still', { n: stuck }),
+        still.length > stuck && t('{n} {n:is|are} paused', { n: still.length - stuck }),
+        unknown > 0 && t('{n} {n:is|are} out of sight', { n: unknown }),
+    ].filter(Boolean);
+    const running = all.filter((guest) => guest.status === 'running').length - still.length;
+    const text = t('{n} of {all} run', { n: running, all: all.length });
     return (
         <Card title={t('Guests')} icon="guest">
             <p class="big">
                 <a href="#/dc/guests">
-                    {t('{n} of {all} run', {
-                        n: all.filter((guest) => guest.status === 'running').length,
-                        all: all.length,
-                    })}
+                    <State of={missing + stuck > 0 ? 'error' : notes.length > 0 ? 'warn' : 'ok'} text={text} />
                 </a>
             </p>
             <p class="muted">
-                {missing > 0 ? (
-                    <a href="#/dc/guests">{t('{n} should run but {n:does|do} not', { n: missing })}</a>
-                ) : (
-                    t('All that should run do.')
-                )}
+                {notes.length > 0 ? <a href="#/dc/guests">{notes.join(', ')}</a> : t('All that should run do.')}
             </p>
         </Card>
     );
@@ -241,7 +331,9 @@ function Running() {
 
 function Space() {
     const seen = new Set<string>();
-    const own = storages.value.filter((row) => !(row.shared && (seen.has(row.storage!) || !seen.add(row.storage!))));
+    const own = storages.value.filter(
+        (row) => row.maxdisk && !(row.shared && (seen.has(row.storage!) || !seen.add(row.storage!))),
+    );
     const used = own.reduce((sum, row) => sum + (row.disk ?? 0), 0);
     const all = own.reduce((sum, row) => sum + (row.maxdisk ?? 0), 0);
     const away = storages.value.filter(
@@ -297,40 +389,14 @@ export function Overview() {
     return (
         <div class="overview">
             <Verdict />
+            <Doings />
             <div class="grid four">
                 <Votes />
                 <Protection />
                 <Running />
                 <Space />
             </div>
-            <Card
-                title={t('If a node fails now')}
-                icon="node"
-                actions={
-                    <a class="button" href="#/dc/ha/what-if">
-                        {t('What if…')}
-                    </a>
-                }
-            >
-                <div class="table">
-                    <table aria-label={t('If a node fails now')}>
-                        <thead>
-                            <tr>
-                                <th>{t('Node')}</th>
-                                <th>{t('Processor')}</th>
-                                <th>{t('Memory')}</th>
-                                <th class="numeric">{t('Guests')}</th>
-                                <th>{t('If it fails now')}</th>
-                            </tr>
-                        </thead>
-                        <tbody>
-                            {nodes.value.map((node) => (
-                                <NodeRow key={node.id} node={node} />
-                            ))}
-                        </tbody>
-                    </table>
-                </div>
-            </Card>
+            <Losses />
             <FirstSteps />
         </div>
     );

@@ -326,6 +326,13 @@ export function Replication({ guest, node }: { guest?: number; node?: string }) 
                                         />
                                         <Button
                                             kind="quiet"
+                                            icon="edit"
+                                            writes
+                                            label={t('Edit {key}', { key: job.id })}
+                                            onClick={() => edit(job)}
+                                        />
+                                        <Button
+                                            kind="quiet"
                                             icon="trash"
                                             writes
                                             label={t('Remove replication {id}', { id: job.id })}

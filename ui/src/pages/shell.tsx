@@ -2,9 +2,9 @@ import { signal } from '@preact/signals';
 import { Fragment } from 'preact';
 import { useEffect } from 'preact/hooks';
 import { call, clusterTime, loginNeeded, may, session } from '../api/call.ts';
-import { duration, later } from '../core/text.ts';
+import { clock, later } from '../core/text.ts';
 import { page, path } from '../live/route.ts';
-import { cluster, loaded, now, nodes, quorate, runningTasks, status, verdict } from '../live/store.ts';
+import { armed, cluster, loaded, nodes, quorate, runningTasks, status, verdict } from '../live/store.ts';
 import { lastHeard, liveness } from '../live/stream.ts';
 import { applyTheme, theme, type Theme } from '../live/theme.ts';
 import { Button, DialogHost } from '../parts/dialog.tsx';
@@ -24,7 +24,7 @@ import { ResourceTree } from './tree.tsx';
 const drawer = signal(false);
 
 const BADGE: Record<string, [IconName, string]> = {
-    ok: ['shield', later('Everything is safe')],
+    ok: ['shield', later('Safe')],
     warn: ['warn', later('At risk')],
     bad: ['error', later('Trouble')],
     unknown: ['unknown', later('State unknown')],
@@ -149,7 +149,7 @@ function OtherNodes() {
 function Bars() {
     const silent = liveness.value === 'silent';
     return (
-        <>
+        <div class="bars">
             {quorate.value === false && (
                 <p class="banner bad" role="alert">
                     <Icon name="error" />
@@ -158,18 +158,22 @@ function Bars() {
                     )}
                 </p>
             )}
+            {armed.value?.startsWith('disarm') && (
+                <p class="banner warn" role="alert">
+                    <Icon name="warn" />
+                    <a href="#/dc/ha/status">{t('High availability is disarmed: no guest is restarted elsewhere')}</a>
+                </p>
+            )}
             {silent && (
                 <p class="banner warn" role="alert">
                     <Icon name="clock" />
                     <span>
-                        {t('Not live: nothing heard for {time}. Trying again.', {
-                            time: duration(now.value - clusterTime(lastHeard.value)),
-                        })}
+                        {t('Not live since {time}. Trying again.', { time: clock(clusterTime(lastHeard.value)) })}
                         <OtherNodes />
                     </span>
                 </p>
             )}
-        </>
+        </div>
     );
 }
 

@@ -1,13 +1,13 @@
 import type { ComponentChildren } from 'preact';
 import { call } from '../api/call.ts';
-import { episodes, type Decision, type Episode, type HaEvent } from '../core/timeline.ts';
+import { AFTER_S, episodes, type Decision, type Episode, type HaEvent, type Span } from '../core/timeline.ts';
 import { clock, dateTime, duration, later } from '../core/text.ts';
 import { ha } from '../live/store.ts';
 import { Button } from '../parts/dialog.tsx';
-import { Icon } from '../parts/icon.tsx';
 import { Card, Facts, Show, useLoad } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
 import { t } from '../words/words.ts';
+import { Doings } from './doings.tsx';
 
 /** Sentences for what matters most; the rest is shown in the manager's own words. */
 const SENTENCES: Record<string, string> = {
@@ -15,10 +15,15 @@ const SENTENCES: Record<string, string> = {
     'service-state': later('{sid}: {from} → {to}'),
     'service-added': later('{sid} came under HA on {node}'),
     'service-removed': later('{sid} left HA'),
-    'lock-acquired': later('The lease {lock} was taken'),
+    'lock-acquired': later('A lease was taken: {lock}'),
     'crm-status': later('The manager went from {from} to {to}'),
     'fence-acknowledged': later('{node} is certainly off'),
     'service-recovered': later('{sid} goes from {from} to {to}'),
+    'replica-used': later('{sid} goes on from its copy on {node}: at most {seconds} s of writes are lost'),
+    'recovery-held': later('{sid} waits for your word: its newest copy is older than it may be'),
+    'power-begun': later('The power of {node} is being switched off'),
+    'power-off': later('The power of {node} is off'),
+    'power-failed': later('The power of {node} was not switched off: {reason}'),
     'no-recovery-node': later('No node can take {sid}'),
     'move-decided': later('{sid} moves to {to} ({action}: {cause})'),
     'move-failed': later('The move of {sid} failed'),
@@ -29,33 +34,36 @@ const SENTENCES: Record<string, string> = {
     'disarm-complete': later('High availability is disarmed'),
     rearming: later('High availability is armed again'),
 };
-const sentence = ({ name, fields }: HaEvent) =>
+export const sentence = ({ name, fields }: HaEvent) =>
     SENTENCES[name]
         ? t(SENTENCES[name]!, fields)
         : `${name} ${Object.entries(fields)
               .map(([key, value]) => `${key}=${value}`)
               .join(' ')}`;
 
-const TONES: Record<string, string> = {
-    online: 'ok',
-    started: 'ok',
-    fence: 'bad',
-    error: 'bad',
-    unknown: 'warn',
-    recovery: 'busy',
-    migrate: 'busy',
-    relocate: 'busy',
-    request_start: 'busy',
-    maintenance: 'warn',
-    gone: 'muted',
-    stopped: 'muted',
+const SPANS: Record<string, [tone: string, word: string]> = {
+    online: ['ok', later('online')],
+    started: ['ok', later('started')],
+    lost: ['bad', later('down')],
+    fence: ['bad', later('fencing')],
+    fenced: ['muted', later('certainly off')],
+    error: ['bad', later('error')],
+    unknown: ['warn', later('does not answer')],
+    recovery: ['busy', later('recovering')],
+    migrate: ['busy', later('migrating')],
+    relocate: ['busy', later('relocating')],
+    request_start: ['busy', later('starting')],
+    request_stop: ['busy', later('stopping')],
+    maintenance: ['warn', later('maintenance')],
+    stopped: ['muted', later('stopped')],
 };
+const spanText = ({ state, node }: Span) => `${t(SPANS[state]?.[1] ?? state)} ${node ? t('on {node}', { node }) : ''}`;
 
 function Lanes({ episode }: { episode: Episode }) {
     const length = episode.to - episode.from;
     const at = (time: number) => `${((time - episode.from) / length) * 100}%`;
-    const steps = Math.min(4, Math.max(1, Math.floor(length)));
-    const ticks = Array.from({ length: steps + 1 }, (_, n) => episode.from + Math.round((n * length) / steps));
+    const step = Math.ceil(length / 4);
+    const ticks = Array.from({ length: Math.ceil(length / step) }, (_, n) => episode.from + n * step);
     return (
         <div class="lanes">
             {episode.lanes.map((lane) => (
@@ -65,18 +73,18 @@ function Lanes({ episode }: { episode: Episode }) {
                         {lane.spans.map((span) => (
                             <li
                                 key={`${span.state} ${span.from}`}
-                                class={TONES[span.state] ?? 'muted'}
+                                class={SPANS[span.state]?.[0] ?? 'muted'}
                                 style={{
                                     left: at(span.from),
                                     width: `max(3px, ${((span.to - span.from) / length) * 100}%)`,
                                 }}
                                 title={t('{state} from {from} to {to}', {
-                                    state: span.state,
+                                    state: spanText(span),
                                     from: clock(span.from),
                                     to: clock(span.to),
                                 })}
                             >
-                                <span>{span.state}</span>
+                                <span>{spanText(span)}</span>
                             </li>
                         ))}
                     </ol>
@@ -106,6 +114,23 @@ export interface Failover {
     services: { sid: string; to: string; placed_s: number }[];
     steps: { event: string }[];
 }
+
+/** They change when the manager decides something. @wanted: false asks for nothing. */
+export function useFailovers(wanted = true) {
+    const states = ha.value.map((row) => `${row.id}${row.node}${row.state}`).join();
+    return useLoad(
+        async () => (wanted ? ((await call('GET /cluster/ha/timeline')) as Failover[]) : []),
+        [wanted, states],
+        5000,
+    );
+}
+
+/** The one that @node is down by now: a loss after which it was heard of is an earlier one. */
+export function lossOf(failovers: readonly Failover[], node: string): Failover | undefined {
+    const seen_s = ha.value.find((row) => row.id === `lrm:${node}`)?.timestamp ?? 0;
+    return failovers.find((one) => one.node === node && one.phase !== 'back' && one.begin_s >= seen_s);
+}
+
 const PHASES: Record<string, [string, string]> = {
     waiting: ['fence', later('it is not proven dead yet')],
     recovering: ['recovery', later('its guests are being placed')],
@@ -148,7 +173,7 @@ function Story({ episode, failovers, open }: { episode: Episode; failovers: read
             class={failed ? 'bad-card' : ''}
             actions={
                 <>
-                    <span class="muted">{duration(episode.to - episode.from - 2)}</span>
+                    <span class="muted">{duration(episode.to - episode.from - 1 - AFTER_S)}</span>
                     <Button kind="quiet" icon="copy" label={t('Copy as JSON')} onClick={save} />
                 </>
             }
@@ -177,29 +202,16 @@ function Story({ episode, failovers, open }: { episode: Episode; failovers: read
 
 /** Failovers as they went: what was lost, when it was certain, where guests run again. */
 export function Timeline() {
-    const busy = ha.value.filter((row) =>
-        ['fence', 'recovery', 'migrate', 'relocate', 'request_start'].includes(row.state ?? ''),
-    );
     const latest = ha.value.map((row) => `${row.id}${row.state}`).join();
     const list = useLoad(
         () => call('GET /cluster/ha/history', { limit: 400 }) as unknown as Promise<Decision[]>,
         [latest],
         5000,
     );
-    const failovers = useLoad(() => call('GET /cluster/ha/timeline') as Promise<Failover[]>, [latest], 5000);
+    const failovers = useFailovers();
     return (
         <>
-            {busy.length > 0 && (
-                <div class="banner info" role="status">
-                    <Icon name="busy" class="turning" />
-                    {t('Under way:')}{' '}
-                    {busy.map((row) => (
-                        <span key={row.id}>
-                            {row.sid} <State of={row.state} />
-                        </span>
-                    ))}
-                </div>
-            )}
+            <Doings />
             <Show of={list}>
                 {(decisions) => {
                     const stories = episodes(decisions);

@@ -1,6 +1,6 @@
 import { signal } from '@preact/signals';
 import { useMemo, useRef, useState } from 'preact/hooks';
-import { guestState, isGuest, type Resource } from '../core/resource.ts';
+import { guestState, isGuest, nodeState, type Resource } from '../core/resource.ts';
 import { later } from '../core/text.ts';
 import { treeItems, type TreeItem, type TreeView } from '../core/tree.ts';
 import { page } from '../live/route.ts';
@@ -92,7 +92,8 @@ function Item({ item }: { item: TreeItem }) {
                         <State of={guestState(row)} bare />
                     )}
                     <span class="name">{text}</span>
-                    {row.type === 'node' && row.status !== 'online' && <State of={row.status} bare />}
+                    {row.type === 'node' && nodeState(row) !== 'online' && <State of={nodeState(row)} bare />}
+                    {row.type === 'storage' && row.status !== 'available' && <State of={row.status} bare />}
                     {isGuest(row) && row.hastate && row.hastate !== 'stopped' && (
                         <Icon name="shield" class="faint-icon" />
                     )}

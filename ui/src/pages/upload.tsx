@@ -1,8 +1,11 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { call, session } from '../api/call.ts';
+import type { Resource } from '../core/resource.ts';
 import { bytes, duration } from '../core/text.ts';
+import { resources, storages } from '../live/store.ts';
 import { Button, closeDialog, Dialog, Problem } from '../parts/dialog.tsx';
 import { entered, openForm } from '../parts/form.tsx';
+import { Icon } from '../parts/icon.tsx';
 import { follow } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
 
@@ -12,9 +15,29 @@ const contents = () => [
     { value: 'import', text: t('Disk image to import') },
 ];
 
+/** Before a byte is sent: that there is no room, and where there is. */
+function Room({ node, storage, content, size }: { node: string; storage: string; content: string; size: number }) {
+    const free = (row: Resource) => (row.maxdisk ?? NaN) - (row.disk ?? NaN);
+    const here = resources.value.get(`storage/${node}/${storage}`);
+    if (!here || !(free(here) < size)) return null;
+    const others = storages.value
+        .filter((row) => row.node === node && row.content?.split(',').includes(content) && free(row) >= size)
+        .map((row) => row.storage);
+    return (
+        <p class="banner warn" role="alert">
+            <Icon name="warn" />
+            {t('{storage} has only {size} free.', { storage, size: bytes(free(here)) })}{' '}
+            {others.length > 0
+                ? t('It fits on {storages}.', { storages: others.join(', ') })
+                : t('No other storage of this node has room for it.')}
+        </p>
+    );
+}
+
 export function Upload({ node, storage, done }: { node: string; storage: string; done: () => void }) {
     const [progress, setProgress] = useState<{ sent: number; all: number; from: number }>();
     const [error, setError] = useState<unknown>();
+    const [chosen, choose] = useState({ content: 'iso', size: 0 });
     const request = useRef<XMLHttpRequest | undefined>(undefined);
     /* Whoever closes the dialog stops it: nothing would show it any more. */
     useEffect(() => () => request.current?.abort(), []);
@@ -56,7 +79,16 @@ export function Upload({ node, storage, done }: { node: string; storage: string;
     const speed = progress ? progress.sent / Math.max(0.5, (Date.now() - progress.from) / 1000) : 0;
     return (
         <Dialog title={t('Upload to {storage}', { storage })}>
-            <form onSubmit={send}>
+            <form
+                onSubmit={send}
+                onChange={({ currentTarget: form }) => {
+                    const values = new FormData(form);
+                    choose((old) => ({
+                        content: String(values.get('content')),
+                        size: (values.get('file') as File | null)?.size ?? old.size,
+                    }));
+                }}
+            >
                 <div class="fields">
                     <div class="field">
                         <label for="up-content">{t('Content')}</label>
@@ -80,6 +112,7 @@ export function Upload({ node, storage, done }: { node: string; storage: string;
                         </div>
                     </div>
                 </div>
+                {!progress && <Room node={node} storage={storage} {...chosen} />}
                 {progress && (
                     <>
                         <progress class="whole" max={progress.all} value={progress.sent} aria-label={t('Progress')} />

@@ -1,5 +1,5 @@
-import { call } from '../api/call.ts';
-import { bytes } from '../core/text.ts';
+import { attempt, call } from '../api/call.ts';
+import { bytes, later } from '../core/text.ts';
 import { query, setQuery } from '../live/route.ts';
 import { guests, ha, nodes } from '../live/store.ts';
 import { Button } from '../parts/dialog.tsx';
@@ -21,6 +21,8 @@ export interface Plan {
     pending: Move[];
     moves: Move[];
     unplaced: { sid: string; node: string; why: string; nodes: { node: string; verdict: string; text: string }[] }[];
+    /** of nodes that go into maintenance: who cannot leave */
+    staying?: { sid: string; node: string }[];
     rules: { rule: string; text: string }[];
     nodes: {
         node: string;
@@ -34,10 +36,33 @@ export interface Plan {
     time?: { seconds: number; parts: { what: string; seconds: number }[] };
 }
 
+const CAUSES: Record<string, string> = {
+    recover: later('restarted, as its node is lost'),
+    migrate: later('moved while it runs'),
+    relocate: later('stopped, moved and started'),
+    start: later('started'),
+};
+
 const nameOf = (sid: string) => `${sid} ${guests.value.find((guest) => `vm:${guest.vmid}` === sid)?.name ?? ''}`;
 
+/** Who cannot leave a node, and what the manager says of the others. */
+function Staying({ sid }: { sid: string }) {
+    const { data } = useLoad(() => attempt('GET /cluster/ha/explain/{sid}', { sid }), [sid]);
+    const others = ((data?.nodes ?? []) as { node: string; text: string }[]).filter(({ node }) => node !== data?.node);
+    return (
+        <p>
+            <State of="warn" text={t('{guest} stays: no other node may take it', { guest: nameOf(sid) })} />
+            {others.map(({ node, text }) => (
+                <small key={node} class="detail">
+                    {node}: {text}
+                </small>
+            ))}
+        </p>
+    );
+}
+
 export function PlanSummary({ plan }: { plan: Plan }) {
-    if (plan.moves.length === 0 && plan.unplaced.length === 0)
+    if (plan.moves.length === 0 && plan.unplaced.length === 0 && !plan.staying?.length)
         return (
             <p>
                 <State of="ok" text={t('No guest would move.')} />
@@ -49,6 +74,9 @@ export function PlanSummary({ plan }: { plan: Plan }) {
                 <p key={one.sid}>
                     <State of="error" text={`${nameOf(one.sid)}: ${one.why}`} />
                 </p>
+            ))}
+            {plan.staying?.map(({ sid }) => (
+                <Staying key={sid} sid={sid} />
             ))}
             {plan.moves.map((move) => (
                 <p key={move.sid}>
@@ -70,9 +98,9 @@ function Result({ plan, command }: { plan: Plan; command: string }) {
             to: '',
             action: 'error',
             text: one.why,
-            more: one.nodes,
+            more: plan.quorate ? one.nodes : [],
         })),
-        ...plan.moves.map((move) => ({ ...move, text: '', more: [] })),
+        ...plan.moves.map((move) => ({ ...move, text: t(CAUSES[move.action] ?? move.action), more: [] })),
     ];
     return (
         <>
@@ -91,13 +119,16 @@ function Result({ plan, command }: { plan: Plan; command: string }) {
                             {t('After about {s} s: {parts}', {
                                 s: Math.round(plan.time.seconds),
                                 parts: plan.time.parts
-                                    .map((part) => `${part.what} ${part.seconds.toFixed(1)} s`)
-                                    .join(', '),
+                                    .map((part) => `${part.what} (${part.seconds.toFixed(1)} s)`)
+                                    .join('; '),
                             })}
                         </p>
                     )}
                 </div>
             </div>
+            {plan.staying?.map(({ sid }) => (
+                <Staying key={sid} sid={sid} />
+            ))}
             {rows.length > 0 && (
                 <Table
                     label={t('What would move')}

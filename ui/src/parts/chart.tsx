@@ -24,6 +24,8 @@ const show = {
 };
 const COLOURS = ['--link', '--busy', '--ok', '--warn'];
 
+const LEAST_S = 600;
+
 function Plot({ chart, data }: { chart: Chart; data: Point[] }) {
     const box = useRef<HTMLDivElement>(null);
     useEffect(() => {
@@ -52,6 +54,8 @@ function Plot({ chart, data }: { chart: Chart; data: Point[] }) {
                     cursor: { sync: { key: 'quorate' }, points: { size: 6 } },
                     legend: { live: true },
                     scales: {
+                        /* Left to itself, it makes years of a single point. */
+                        x: { range: (_plot, first, last) => [Math.min(first, last - LEAST_S), last] },
                         y: {
                             range: (_plot, _low, high) => [
                                 0,

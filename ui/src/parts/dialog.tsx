@@ -60,7 +60,7 @@ export function Problem({ error, what, retry }: { error: unknown; what?: string;
     if (error === undefined || error === null) return null;
     const missing = error instanceof ApiError && error.isMissing;
     const text = error instanceof Error ? error.message : String(error);
-    if (missing) return <p class="note">{t('Not in Quorate yet: {method}', { method: error.method })}</p>;
+    if (missing) return <p class="note">{t('Not in Quorate: {method}', { method: error.method })}</p>;
     const other = error instanceof ApiError ? Object.entries(error.errors) : [];
     return (
         <div class="problem" role="alert">

@@ -74,12 +74,13 @@ function news(upid: string, types: string[]): Promise<void> {
 }
 
 /** The log as it grows; at its end the task's last word. */
-function useTail(upid: string) {
+function useTail(upid: string | undefined) {
     const [lines, setLines] = useState<string[]>([]);
     const [status, setStatus] = useState<Record<string, any>>();
     const [error, setError] = useState<unknown>();
-    const node = parseUpid(upid)?.node ?? 'localhost';
     useEffect(() => {
+        if (upid === undefined) return undefined;
+        const node = parseUpid(upid)?.node ?? 'localhost';
         let current = true;
         const seen: string[] = [];
         const look = async (): Promise<void> => {
@@ -134,7 +135,7 @@ function TaskLog({ lines, error, status }: ReturnType<typeof useTail>) {
     const follows = useRef(true);
     useEffect(() => {
         if (follows.current && box.current) box.current.scrollTop = box.current.scrollHeight;
-    }, [lines]);
+    }, [lines.length]);
     return (
         <>
             <Problem error={error} />
@@ -163,9 +164,22 @@ function TaskLog({ lines, error, status }: ReturnType<typeof useTail>) {
     );
 }
 
+/** A migration under HA is asked for by one task and done by another, whose log has what one wants to watch. */
+function useWholeTail(upid: string): ReturnType<typeof useTail> {
+    const tail = useTail(upid);
+    const asking = tasks.value.find((task) => task.upid === upid && task.type === 'hamigrate');
+    const isItsWork = ({ type, id, starttime }: Task) =>
+        type === 'qmigrate' &&
+        id === asking?.id &&
+        starttime >= asking.starttime &&
+        starttime <= (asking.endtime ?? Infinity);
+    const work = useTail(tasks.value.find(isItsWork)?.upid).lines.filter((line) => !line.startsWith('TASK '));
+    return { ...tail, lines: [...tail.lines.slice(0, 1), ...work, ...tail.lines.slice(1)] };
+}
+
 function TaskDialog({ upid }: { upid: string }) {
     const about = parseUpid(upid);
-    const tail = useTail(upid);
+    const tail = useWholeTail(upid);
     const row = tasks.value.find((task) => task.upid === upid);
     const ended = tail.status?.status === 'stopped';
     const until = row?.endtime ?? (ended ? undefined : now.value);

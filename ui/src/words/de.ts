@@ -20,7 +20,6 @@ export const de: Record<string, string> = {
     'No quorum: nothing can be changed or started': 'Kein Quorum: Nichts kann geändert oder gestartet werden',
     'Node {name} does not answer': 'Knoten {name} antwortet nicht',
     'Node {name} is down': 'Knoten {name} ist ausgefallen',
-    '{sid} is in state {state}': '{sid} ist im Zustand {state}',
     'Guest {vmid} ({name}) stands still: its storage is full or fails':
         'Gast {vmid} ({name}) steht still: sein Speicher ist voll oder gestört',
     'Guest {vmid} ({name}) stands still: {state}': 'Gast {vmid} ({name}) steht still: {state}',
@@ -259,7 +258,6 @@ export const de: Record<string, string> = {
     'Affinity rules that name it': 'Affinitätsregeln, die ihn nennen',
     'The agent does not answer.': 'Der Agent antwortet nicht.',
     '{share} of {n} {n:core|cores}': '{share} von {n} {n:Kern|Kernen}',
-    '{n} cores': 'Kerne: {n}',
     'Boot disk': 'Bootplatte',
     Addresses: 'Adressen',
     QEMU: 'QEMU',
@@ -284,7 +282,6 @@ export const de: Record<string, string> = {
         '{n} der Gewählten bleiben aus: Es gibt nichts zu tun.',
     'Migrate {n} {n:guest|guests}': '{n} {n:Gast|Gäste} migrieren',
     Target: 'Ziel',
-    'Copy local disks': 'Lokale Platten kopieren',
     'Starts {n} {n:guest|guests}.': 'Startet {n} {n:Gast|Gäste}.',
     'Shuts {n} {n:guest|guests} down.': 'Fährt {n} {n:Gast|Gäste} herunter.',
     'Puts {n} {n:guest|guests} under HA.': 'Stellt {n} {n:Gast|Gäste} unter HA.',
@@ -392,7 +389,6 @@ export const de: Record<string, string> = {
     'Memory of {node}': 'RAM von {node}',
     '{size} free': '{size} frei',
     'Migrate {name}': '{name} migrieren',
-    'The guest goes on running while it moves.': 'Der Gast läuft weiter, während er umzieht.',
     'The guest is off: only its configuration and local disks move.':
         'Der Gast ist aus: Nur seine Konfiguration und lokale Platten ziehen um.',
     'There is no other node.': 'Es gibt keinen anderen Knoten.',
@@ -480,9 +476,6 @@ export const de: Record<string, string> = {
     '{n} of {all} nodes are here': '{n} von {all} Knoten sind da',
     'No quorum': 'Kein Quorum',
     'One node alone.': 'Ein Knoten allein.',
-    '{n} more may leave before nothing can be changed.':
-        '{n} weitere dürfen gehen, bevor sich nichts mehr ändern lässt.',
-    'No further node may leave.': 'Kein weiterer Knoten darf gehen.',
     disarmed: 'entschärft',
     '{n} {n:guest|guests} protected': '{n} {n:Gast|Gäste} geschützt',
     'Nothing runs unprotected.': 'Nichts läuft ungeschützt.',
@@ -635,7 +628,6 @@ export const de: Record<string, string> = {
     'User {name}': 'Benutzer {name}',
     'No quorum: this part of the cluster has no majority. Reading goes on; nothing can be changed, started or moved until enough nodes are back.':
         'Kein Quorum: Dieser Teil des Clusters hat keine Mehrheit. Lesen geht weiter; ändern, starten und bewegen lässt sich nichts, bis genug Knoten zurück sind.',
-    'Not live: nothing heard for {time}. Trying again.': 'Nicht aktuell: seit {time} nichts gehört. Neuer Versuch.',
     'Go on at another node:': 'Weiter auf einem anderen Knoten:',
     'Loading…': 'Wird geladen…',
     'Skip to the page': 'Zur Seite springen',
@@ -716,7 +708,6 @@ export const de: Record<string, string> = {
     '{sid}: {from} → {to}': '{sid}: {from} → {to}',
     '{sid} came under HA on {node}': '{sid} kam auf {node} unter HA',
     '{sid} left HA': '{sid} verließ HA',
-    'The lease {lock} was taken': 'Die Lease {lock} wurde übernommen',
     'The manager went from {from} to {to}': 'Der Manager ging von {from} zu {to}',
     '{node} is certainly off': '{node} ist sicher aus',
     '{sid} goes from {from} to {to}': '{sid} geht von {from} nach {to}',
@@ -735,7 +726,6 @@ export const de: Record<string, string> = {
     Changes: 'Änderungen',
     'Copy as JSON': 'Als JSON kopieren',
     '{n} {n:event|events}': '{n} {n:Ereignis|Ereignisse}',
-    'Under way:': 'Im Gange:',
     'The manager has not decided anything yet.': 'Der Manager hat noch nichts entschieden.',
     'Server view': 'Serveransicht',
     'Folder view': 'Ordneransicht',
@@ -788,7 +778,6 @@ export const de: Record<string, string> = {
     'No figures were recorded for this period. They are taken once a minute by quorate-schedd.':
         'Für diesen Zeitraum wurden keine Werte aufgezeichnet. quorate-schedd nimmt sie einmal je Minute.',
     'No quorum: nothing can be changed now': 'Kein Quorum: Jetzt lässt sich nichts ändern',
-    'Not in Quorate yet: {method}': 'Noch nicht in Quorate: {method}',
     'Try again': 'Noch einmal',
     Close: 'Schließen',
     'That did not work': 'Das hat nicht geklappt',
@@ -908,4 +897,85 @@ export const de: Record<string, string> = {
     'On the new node, as root. Good for one node, until {time}.':
         'Auf dem neuen Knoten, als root. Gilt für einen Knoten, bis {time}.',
     'Only root@pam may': 'Das darf nur root@pam',
+    '{sid} is in error: HA does nothing with it until you step in':
+        '{sid} ist im Fehlerzustand: HA tut nichts damit, bis Sie eingreifen',
+    '{sid} has no node to start on yet': '{sid} hat noch keinen Knoten zum Starten',
+    '{sid} is under HA, but there is no such guest': '{sid} steht unter HA, aber es gibt diesen Gast nicht',
+    '{n} guests should run but do not': '{n} Gäste sollten laufen, laufen aber nicht',
+    'If one more node fails, no majority is left: guests under HA stop':
+        'Fällt noch ein Knoten aus, bleibt keine Mehrheit: Gäste unter HA werden beendet',
+    '{node} does not answer: if it stays away, {n} {n:guest restarts|guests restart} elsewhere':
+        '{node} antwortet nicht: Bleibt er weg, {n:startet|starten} {n} {n:Gast|Gäste} anderswo neu',
+    '{node} is being fenced: {n} {n:guest restarts|guests restart} when it is certainly off':
+        '{node} wird abgetrennt: {n} {n:Gast startet|Gäste starten} neu, sobald er sicher aus ist',
+    '{n} {n:guest is|guests are} left on {node}, which is down: nothing restarts {n:it|them}':
+        '{n} {n:Gast bleibt|Gäste bleiben} auf dem ausgefallenen {node}: Nichts startet {n:ihn|sie} neu',
+    '{n} {n:guest|guests} of {node} {n:waits|wait} for a node to start on':
+        '{n} {n:Gast|Gäste} von {node} {n:wartet|warten} auf einen Knoten zum Starten',
+    '{n} {n:guest|guests} of {node} {n:waits|wait} for your word':
+        '{n} {n:Gast|Gäste} von {node} {n:wartet|warten} auf Ihre Entscheidung',
+    '{n} {n:guest is|guests are} being started on {node}': '{n} {n:Gast wird|Gäste werden} auf {node} gestartet',
+    '{n} {n:guest is|guests are} leaving {node}': '{n} {n:Gast verlässt|Gäste verlassen} {node}',
+    'any moment now': 'jeden Moment',
+    'in {time}, at {clock}': 'in {time}, um {clock}',
+    'What HA is doing': 'Was HA gerade tut',
+    '{n} {n:restarts|restart} elsewhere': '{n} {n:startet|starten} anderswo neu',
+    '{n} without HA {n:stays|stay} down': '{n} ohne HA {n:bleibt|bleiben} aus',
+    'down since {time}': 'ausgefallen seit {time}',
+    '{n} went to {nodes} after {time}': '{n} nach {time} auf {nodes} gewechselt',
+    'Nothing takes over: there is no quorum.': 'Nichts übernimmt: Es gibt kein Quorum.',
+    'Nothing takes over: HA is disarmed.': 'Nichts übernimmt: HA ist entschärft.',
+    '{n} more may fail.': 'Noch {n} {n:darf|dürfen} ausfallen.',
+    'No further node may fail.': 'Kein weiterer Knoten darf ausfallen.',
+    'cannot act': 'kann nicht handeln',
+    '{n} {n:guest|guests} under HA': '{n} {n:Gast|Gäste} unter HA',
+    '{n} {n:stands|stand} still': '{n} {n:steht|stehen} still',
+    '{n} {n:is|are} paused': '{n} {n:ist|sind} angehalten',
+    '{n} {n:is|are} out of sight': '{n} {n:ist|sind} außer Sicht',
+    '{sid} goes on from its copy on {node}: at most {seconds} s of writes are lost':
+        '{sid} läuft von seiner Kopie auf {node} weiter: Höchstens {seconds} s an Geschriebenem sind verloren',
+    'The power of {node} is being switched off': 'Der Strom von {node} wird abgeschaltet',
+    'The power of {node} is off': 'Der Strom von {node} ist aus',
+    'The power of {node} was not switched off: {reason}': 'Der Strom von {node} wurde nicht abgeschaltet: {reason}',
+    'certainly off': 'sicher aus',
+    'In maintenance, but {n} {n:guest runs|guests run} here still; without HA: {bare}.':
+        'In Wartung, aber {n} {n:Gast läuft|Gäste laufen} noch hier; ohne HA: {bare}.',
+    'In maintenance: no guest runs here any more.': 'In Wartung: Hier läuft kein Gast mehr.',
+    '{guest} stays: it is not under HA': '{guest} bleibt: Er steht nicht unter HA',
+    '{guest} stays: no other node may take it': '{guest} bleibt: Kein anderer Knoten darf ihn nehmen',
+    Links: 'Verbindungen',
+    'restarted, as its node is lost': 'neu gestartet, da sein Knoten ausfällt',
+    'moved while it runs': 'im Betrieb verschoben',
+    'stopped, moved and started': 'beendet, verschoben und gestartet',
+    'Not live since {time}. Trying again.': 'Nicht aktuell seit {time}. Neuer Versuch.',
+    'It stands still, as its storage is full or fails. Nothing is lost: make room or mend the storage, and it goes on within a minute.':
+        'Er steht still, weil sein Speicher voll oder gestört ist. Nichts ist verloren: Schaffen Sie Platz oder beheben Sie die Störung, dann läuft er binnen einer Minute weiter.',
+    'It is paused: it answers nobody until it is resumed.':
+        'Er ist angehalten: Er antwortet niemandem, bis er fortgesetzt wird.',
+    'It has put itself to sleep: it answers nobody until it is resumed.':
+        'Er hat sich schlafen gelegt: Er antwortet niemandem, bis er fortgesetzt wird.',
+    'It stands still ({state}): see its console, then reset it.':
+        'Er steht still ({state}): Sehen Sie auf seine Konsole, und setzen Sie ihn dann zurück.',
+    'It is locked until this task of {user} ends: {task}':
+        'Er ist gesperrt, bis diese Aufgabe von {user} endet: {task}',
+    'It is locked, and no task of it is seen to run. If nothing works on it any more, on {node}: qm unlock {vmid}':
+        'Er ist gesperrt, und keine laufende Aufgabe ist zu sehen. Wenn nichts mehr an ihm arbeitet, auf {node}: qm unlock {vmid}',
+    '{task} has failed: {why}': '{task} ist fehlgeschlagen: {why}',
+    'Import from': 'Importieren aus',
+    'Nothing: an empty disk': 'Nichts: eine leere Platte',
+    'Disk images that were uploaded for import.': 'Plattenabbilder, die zum Import hochgeladen wurden.',
+    'To import one, upload its disk image to a storage first: the step Disks offers it.':
+        'Um einen zu importieren, laden Sie zuerst sein Plattenabbild in einen Speicher: Der Schritt Platten bietet es an.',
+    '{storage} has only {size} free.': '{storage} hat nur {size} frei.',
+    'It fits on {storages}.': 'Es passt auf {storages}.',
+    'No other storage of this node has room for it.': 'Kein anderer Speicher dieses Knotens hat Platz dafür.',
+    'Not in Quorate: {method}': 'Nicht in Quorate: {method}',
+    'The guest goes on running while it moves; local disks are copied.':
+        'Der Gast läuft weiter, während er umzieht; lokale Platten werden kopiert.',
+    'Guests go on running while they move; local disks are copied.':
+        'Die Gäste laufen weiter, während sie umziehen; lokale Platten werden kopiert.',
+    Safe: 'Sicher',
+    '{n} {n:core|cores}': '{n} {n:Kern|Kerne}',
+    'A lease was taken: {lock}': 'Eine Lease wurde genommen: {lock}',
+    'Storage {storage} is full on {node}': 'Speicher {storage} ist auf {node} voll',
 };

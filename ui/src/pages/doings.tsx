@@ -1,0 +1,103 @@
+import { attempt, clusterTime } from '../api/call.ts';
+import { doings, endOf, type Doing, type Wait, type Work } from '../core/doings.ts';
+import { clock, duration, later } from '../core/text.ts';
+import { guestOf, ha, now, quorate, resources } from '../live/store.ts';
+import { Card, useLoad } from '../parts/page.tsx';
+import { State } from '../parts/status.tsx';
+import { t } from '../words/words.ts';
+
+const SENTENCES: Record<Work, [state: string, text: string]> = {
+    silent: [
+        'warn',
+        later('{node} does not answer: if it stays away, {n} {n:guest restarts|guests restart} elsewhere'),
+    ],
+    lost: ['fence', later('{node} is being fenced: {n} {n:guest restarts|guests restart} when it is certainly off')],
+    left: ['freeze', later('{n} {n:guest is|guests are} left on {node}, which is down: nothing restarts {n:it|them}')],
+    recovery: ['recovery', later('{n} {n:guest|guests} of {node} {n:waits|wait} for a node to start on')],
+    held: ['recovery-held', later('{n} {n:guest|guests} of {node} {n:waits|wait} for your word')],
+    starting: ['starting', later('{n} {n:guest is|guests are} being started on {node}')],
+    moving: ['migrate', later('{n} {n:guest is|guests are} leaving {node}')],
+};
+const LINES = 5;
+const NAMES = 6;
+const ASK_MS = 2000; /* what the manager waits for changes without an event */
+
+function Until({ end_s }: { end_s: number }) {
+    const left_s = end_s - Math.max(now.value, clusterTime());
+    return (
+        <strong class="until">
+            {left_s < 0.5
+                ? t('any moment now')
+                : t('in {time}, at {clock}', { time: duration(left_s), clock: clock(end_s) })}
+        </strong>
+    );
+}
+
+function Names({ sids }: { sids: string[] }) {
+    return (
+        <p class="names">
+            {sids.slice(0, NAMES).map((sid) => {
+                const vmid = Number(sid.replace(/^\w+:/, ''));
+                return (
+                    <a key={sid} href={`#/guest/${vmid}/ha`}>
+                        {vmid} {guestOf(vmid)?.name}
+                    </a>
+                );
+            })}
+            {sids.length > NAMES && <a href="#/dc/ha/status">{t('{n} more', { n: sids.length - NAMES })}</a>}
+        </p>
+    );
+}
+
+function Line({ doing: { work, node, sids } }: { doing: Doing }) {
+    /* They all wait for the same: one is asked about. */
+    const { data } = useLoad(
+        async () => {
+            const answer = await attempt('GET /cluster/ha/explain/{sid}', { sid: sids[0]! });
+            const waits = (answer?.waits ?? []) as Wait[];
+            const refusals = (work === 'recovery' ? (answer?.nodes ?? []) : []) as { node: string; text: string }[];
+            return { waits, refusals, end_s: endOf(waits, clusterTime()) };
+        },
+        [sids[0]],
+        ASK_MS,
+    );
+    const [state, text] = SENTENCES[work];
+    return (
+        <li>
+            <p class="big">
+                <State of={state} text={t(text, { node, n: sids.length })} />
+                {data?.end_s !== undefined && <Until end_s={data.end_s} />}
+            </p>
+            <Names sids={sids} />
+            {data?.end_s === undefined &&
+                data?.waits.map(({ what }) => (
+                    <p key={what} class="muted wrap">
+                        {t('It waits for')} {what}
+                    </p>
+                ))}
+            {data?.refusals.slice(0, NAMES).map((one) => (
+                <p key={one.node} class="muted wrap">
+                    {one.node}: {one.text}
+                </p>
+            ))}
+        </li>
+    );
+}
+
+/** What is done about a loss, and until when; nothing while all is at rest. @node: only about its guests. */
+export function Doings({ node }: { node?: string }) {
+    const services = ha.value.filter((row) => row.type === 'service' && (node === undefined || row.node === node));
+    const all = doings(services, (name) => resources.value.get(`node/${name}`)?.status);
+    /* Without quorum the list is from before: a majority elsewhere may have done it all by now. */
+    if (all.length === 0 || !quorate.value) return null;
+    return (
+        <Card title={t('What HA is doing')} icon="busy" class="doings">
+            <ul>
+                {all.slice(0, LINES).map((doing) => (
+                    <Line key={doing.work + doing.node} doing={doing} />
+                ))}
+            </ul>
+            {all.length > LINES && <a href="#/dc/ha/status">{t('{n} more', { n: all.length - LINES })}</a>}
+        </Card>
+    );
+}
