@@ -43,7 +43,7 @@ mkdirSync(`${BUILD}/ui-screenshots`, { recursive: true });
 let browser: Browser | undefined;
 after(() => browser?.close());
 
-/** A window of its own. Whatever the page throws fails the test. */
+/** A window of its own. Whatever the page throws, or asks of another host, fails the test. */
 export async function newPage(options: BrowserContextOptions = {}): Promise<Page> {
     browser ??= (await packages('playwright-core').chromium.launch({
         executablePath: CHROMIUM,
@@ -56,6 +56,11 @@ export async function newPage(options: BrowserContextOptions = {}): Promise<Page
         ...options,
     });
     context.setDefaultTimeout(90_000); /* also for windows that the page opens */
+    context.on('request', (request) => {
+        const { protocol, hostname } = new URL(request.url());
+        if (/^http/.test(protocol) && !['127.0.0.1', 'localhost'].includes(hostname))
+            problems.push(new Error(`not offline: ${request.url()}`));
+    });
     const page = await context.newPage();
     page.on('pageerror', (error) => {
         problems.push(error);
@@ -77,6 +82,12 @@ export const go = (page: Page, route: string) =>
         location.hash = to;
     }, route);
 export const shoot = (page: Page, name: string) => page.screenshot({ path: `${BUILD}/ui-screenshots/${name}.png` });
+
+/** By how many pixels one would have to scroll sideways. */
+export const overhang = (page: Page) =>
+    page.evaluate(() =>
+        Math.max(...[...document.querySelectorAll('html, main')].map((box) => box.scrollWidth - box.clientWidth)),
+    );
 
 const TABS_MAX = 150;
 
@@ -107,7 +118,7 @@ export async function typeIn(target: Locator, text: string): Promise<void> {
 
 /** Nothing serious for people who use readers, keyboards or strong contrast. */
 export async function isAccessible(page: Page): Promise<void> {
-    await page.evaluate(packages('axe-core').source);
+    if (!(await page.evaluate(() => 'axe' in globalThis))) await page.evaluate(packages('axe-core').source);
     const { violations } = (await page.evaluate(() =>
         (globalThis as any).axe.run({ resultTypes: ['violations'] }),
     )) as {
@@ -135,6 +146,11 @@ export const eachForItself = () => {
     chained = false;
 };
 
+async function startOver(it: Page): Promise<void> {
+    await it.goto(CONSOLE_URL);
+    await it.locator('.page, .login').waitFor();
+}
+
 /** A journey in the window that all share, each from where the last one ended, in an administrator's words. The picture of one that fails is kept as well. */
 export function journey(name: string, run: (page: Page) => Promise<void>): void {
     test(name, async () => {
@@ -147,7 +163,7 @@ export function journey(name: string, run: (page: Page) => Promise<void>): void 
             if (chained) broken = name;
             problems.length = 0;
             await shoot(page, `failed-${name.replace(/\W+/g, '-')}`).catch(() => undefined);
-            if (!chained) await page.goto(CONSOLE_URL).catch(() => undefined);
+            if (!chained) await startOver(page).catch(() => undefined);
             throw error;
         }
     });

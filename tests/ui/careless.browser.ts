@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { createGuest, eachForItself, go, journey, lab, logIn, newPage, on, shoot } from './browser.ts';
+import { createGuest, eachForItself, go, journey, lab, logIn, newPage, on, overhang, shoot } from './browser.ts';
 
 /* People who are in a hurry, and some who mean harm. */
 eachForItself();
@@ -50,7 +50,7 @@ journey('the longest names leave the page as wide as it was', async (it) => {
             await go(it, page);
             await it.locator('.page-body').waitFor();
             await it.waitForFunction(() => document.querySelector('.page-body .loading') === null);
-            const over = await it.evaluate(() => document.documentElement.scrollWidth - innerWidth);
+            const over = await overhang(it);
             await shoot(it, `long${page.replaceAll('/', '-')}-${width}`);
             assert.ok(over <= 0, `${page} is ${over} px too wide at ${width}`);
         }

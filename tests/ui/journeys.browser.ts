@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { readdirSync, statSync } from 'node:fs';
 import { go, isAccessible, journey, lab, logIn, shoot } from './browser.ts';
 
 /* The gate: from a login to a failover that is watched. */
@@ -19,6 +20,22 @@ journey('the overview says that everything is safe', async (it) => {
     await it.getByRole('heading', { name: 'Everything is safe' }).waitFor();
     await it.getByText('3 of 3 nodes are here').waitFor();
     await isAccessible(it);
+});
+
+journey('it has come in 200 KB, and no later part but the consoles has more than 60', async (it) => {
+    const sizes = await it.evaluate(() =>
+        performance.getEntries().map((entry) => (entry as PerformanceResourceTiming).transferSize ?? 0),
+    );
+    const bytes = sizes.reduce((sum, size) => sum + size);
+    console.log(`# first load: ${bytes} bytes`);
+    const www = `${process.env.BUILD}/www`;
+    const packed = readdirSync(www).filter((name) => name.endsWith('.js.gz'));
+    const size = (name: string) => statSync(`${www}/${name}`).size;
+    assert.ok(bytes > size(packed.find((name) => name.startsWith('app-'))!) && bytes <= 200_000, `${bytes} bytes`);
+    assert.deepEqual(
+        packed.filter((name) => !/^(app|screen|terminal)-/.test(name) && size(name) > 60_000),
+        [],
+    );
 });
 
 journey('a guest is created, protected and started', async (it) => {
@@ -75,6 +92,11 @@ journey('a running guest moves, and the log tells how', async (it) => {
     await isAccessible(it);
     await dialog.getByRole('button', { name: 'Migrate to node3' }).click();
     await dialog.getByText('TASK OK').waitFor();
+    await dialog
+        .getByLabel('Log of the task')
+        .getByText(/downtime/)
+        .first()
+        .waitFor();
     await shoot(it, 'migrate');
     await dialog.getByRole('button', { name: 'Close', exact: true }).click();
     await it.locator('.page-head').getByText('on node3').waitFor();

@@ -1,6 +1,18 @@
 import assert from 'node:assert/strict';
 import type { Page } from 'playwright-core';
-import { createGuest, eachForItself, go, isAccessible, journey, lab, logIn, newPage, on, shoot } from './browser.ts';
+import {
+    createGuest,
+    eachForItself,
+    go,
+    isAccessible,
+    journey,
+    lab,
+    logIn,
+    newPage,
+    on,
+    overhang,
+    shoot,
+} from './browser.ts';
 
 /* The long round: every page, and what goes wrong. */
 eachForItself();
@@ -27,6 +39,7 @@ const PAGES = [
     '/dc/tasks',
     '/dc/log',
     '/guest/100/summary',
+    '/guest/100/console',
     '/guest/100/hardware',
     '/guest/100/cloud-init',
     '/guest/100/options',
@@ -44,9 +57,45 @@ const PAGES = [
     '/node/node1/services',
     '/node/node1/journal',
     '/node/node1/tasks',
+    '/node/node1/permissions',
+    '/storage/node1/shared/permissions',
     '/storage/node1/shared/summary',
     '/storage/node1/shared/content',
 ];
+
+/** Page, and the button on it that opens a dialog. */
+const DIALOGS: [string, string][] = [
+    ['/dc/overview', 'Create VM'],
+    ['/dc/overview', 'Search or do'],
+    ['/dc/ha/status', 'Add'],
+    ['/dc/ha/status', 'Disarm'],
+    ['/dc/ha/rules', 'Node rule'],
+    ['/dc/ha/rules', 'Resource rule'],
+    ['/dc/replication', 'Add'],
+    ['/dc/storage', 'Edit local'],
+    ['/dc/permissions/users', 'Add'],
+    ['/dc/permissions/users', 'Tokens'],
+    ['/dc/permissions/acl', 'Add'],
+    ['/dc/permissions/factors', 'Authenticator'],
+    ['/dc/tasks', 'Start 100'],
+    ['/guest/100/summary', 'Migrate'],
+    ['/guest/100/summary', 'Shutdown'],
+    ['/guest/100/hardware', 'Edit memory'],
+    ['/node/node1/summary', 'Maintenance'],
+    ['/storage/node1/local/content', 'Upload'],
+    ['/storage/node1/local/content', 'Download from URL'],
+];
+
+async function open(it: Page, page: string): Promise<void> {
+    await go(it, page);
+    /* Else the page before would be looked at. */
+    await it.locator(`.tabs a[aria-current][href="#${page.split('?')[0]}"]`).waitFor({ state: 'attached' });
+    await it.waitForFunction(() => document.querySelector('.page-body .loading') === null);
+}
+
+const named = (what: string) => (error: Error) => {
+    throw new Error(`${what}: ${error.message}`);
+};
 
 journey('the way in', async (it) => {
     createGuest('node1', 100);
@@ -61,37 +110,53 @@ for (const colorScheme of ['light', 'dark'] as const) {
     journey(`every page can be read by everybody: ${colorScheme}`, async (it) => {
         await it.emulateMedia({ colorScheme });
         for (const page of PAGES) {
-            await go(it, page);
-            await it.locator('.page-body').waitFor();
-            await it.waitForFunction(() => document.querySelector('.page-body .loading') === null);
+            await open(it, page);
             assert.deepEqual(await it.locator('.problem').allInnerTexts(), [], page);
-            await isAccessible(it).catch((error: Error) => {
-                throw new Error(`${page}: ${error.message}`);
-            });
-            if (colorScheme === 'dark') await shoot(it, `page${page.replace(/[/?=]/g, '-')}`);
+            await isAccessible(it).catch(named(page));
+            await shoot(it, `${colorScheme}${page.replace(/[/?=]/g, '-')}`);
         }
+    });
+
+    journey(`and its dialogs, the login and the consoles: ${colorScheme}`, async (it) => {
+        await it.emulateMedia({ colorScheme });
+        for (const [page, name] of DIALOGS) {
+            await open(it, page);
+            await it.getByRole('button', { name }).first().click();
+            await it.getByRole('dialog').waitFor();
+            await it.waitForFunction(() => document.querySelector('dialog .loading') === null);
+            await isAccessible(it).catch(named(`${page}, ${name}`));
+            await shoot(it, `${colorScheme}${page.replaceAll('/', '-')}-${name.replaceAll(' ', '-')}`);
+            await it.getByRole('dialog').getByRole('button', { name: 'Close' }).first().click();
+        }
+        const other = await newPage({ colorScheme });
+        await other.getByText('has quorum').waitFor();
+        await isAccessible(other).catch(named('login'));
+        await logIn(other);
+        await other.getByRole('heading', { name: 'lab', exact: true }).waitFor();
+        for (const query of ['kvm&vmid=100', 'serial&vmid=100', 'shell']) {
+            await other.goto(new URL(`/?console=${query}&node=node1`, other.url()).href);
+            await other.getByText('on node1').waitFor();
+            await isAccessible(other).catch(named(query));
+            await shoot(other, `${colorScheme}-console-${query.split('&')[0]}`);
+        }
+        await other.context().close();
         await it.emulateMedia({ colorScheme: 'light' });
     });
 }
 
 /** The page is no wider than its window, and no word on it is cut. */
 async function hasRoom(it: Page, page: string): Promise<void> {
-    await go(it, page);
-    await it.locator('.page-body').waitFor();
-    await it.waitForFunction(() => document.querySelector('.page-body .loading') === null);
-    const [over, cut] = await it.evaluate(
-        () =>
-            [
-                document.documentElement.scrollWidth - innerWidth,
-                [...document.querySelectorAll<HTMLElement>('h1, h2, h3, button, label, legend, .tabs a')]
-                    .filter(
-                        (word) =>
-                            word.offsetWidth > 1 &&
-                            word.scrollWidth > word.clientWidth + 1 &&
-                            getComputedStyle(word).overflowX !== 'visible',
-                    )
-                    .map((word) => word.innerText),
-            ] as const,
+    await open(it, page);
+    const over = await overhang(it);
+    const cut = await it.evaluate(() =>
+        [...document.querySelectorAll<HTMLElement>('h1, h2, h3, button, label, legend, .tabs a')]
+            .filter(
+                (word) =>
+                    word.offsetWidth > 1 &&
+                    word.scrollWidth > word.clientWidth + 1 &&
+                    getComputedStyle(word).overflowX !== 'visible',
+            )
+            .map((word) => word.innerText),
     );
     assert.ok(over <= 0, `${page} is ${over} px too wide`);
     assert.deepEqual(cut, [], page);

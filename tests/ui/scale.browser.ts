@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict';
-import { go, isAccessible, journey, logIn, on, shoot, tabTo, typeIn } from './browser.ts';
+import { eachForItself, go, isAccessible, journey, logIn, on, shoot, tabTo, typeIn } from './browser.ts';
 
 /* The largest cluster, and the longest day. Of the 32 nodes one runs; the others have no vote, and are down. */
+
+eachForItself();
 
 const NODES = 32;
 const sh = (script: string, ...words: string[]) => on('node1', 'sh', '-ec', script, ...words);
@@ -75,26 +77,72 @@ journey('32 nodes, 3,000 guests', async (it) => {
     await it.getByText(/3000 guests/).waitFor({ timeout: 300_000 });
 });
 
-journey('they are found as one types', async (it) => {
-    /* What the page computes, whatever else the machine has to do meanwhile. */
-    const devtools = await it.context().newCDPSession(it);
-    await devtools.send('Performance.enable', { timeDomain: 'threadTicks' });
-    const worked_ms = async () => {
-        const { metrics } = await devtools.send('Performance.getMetrics');
-        return 1000 * metrics.find(({ name }) => name === 'TaskDuration')!.value;
-    };
-    const times: number[] = [];
-    for (const text of ['m', 'ma', 'many1', 'many12', 'many123', '', '3', '39', 'node:node1 many2', '']) {
-        const before_ms = await worked_ms();
-        await it.evaluate(async (typed) => {
-            const input = document.querySelector<HTMLInputElement>('.toolbar input[type=search]')!;
-            input.value = typed;
-            input.dispatchEvent(new Event('input', { bubbles: true }));
-            await new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)));
-        }, text);
-        times.push((await worked_ms()) - before_ms);
+type Deed = [selector: string, how: 'type' | 'click' | 'scroll', what?: string];
+const FILTERS = ['m', 'ma', 'many1', 'many12', 'many123', '', '3', '39', 'node:node1 many2', ''];
+const TABS = ['overview', 'nodes', 'storage', 'ha', 'guests'];
+const DEEDS: Record<string, Deed[]> = {
+    filter: FILTERS.map((text) => ['.toolbar input[type=search]', 'type', text]),
+    'filter of the tree': FILTERS.map((text) => ['.tree-head input', 'type', text]),
+    sort: [3, 3, 4, 4, 5, 5, 8, 8, 3, 2].map((n) => [`main th:nth-child(${n}) button`, 'click']),
+    scroll: [1, 2, 3, 30, 31, 60, 89, 45, 10, 0].map((n) => ['main .table.long', 'scroll', `${n * 1000}`]),
+    choice: FILTERS.map(() => ['main th input', 'click']),
+    'change of the page': [...TABS, ...TABS].map((tab) => [`.tabs a[href="#/dc/${tab}"]`, 'click']),
+};
+
+/** Returns: milliseconds until what it has brought is drawn. */
+async function act([selector, how, what = '']: Deed): Promise<number> {
+    const element = document.querySelector<HTMLInputElement>(selector)!;
+    const heard = (target: EventTarget, type: string) =>
+        new Promise((resolve) => target.addEventListener(type, resolve, { once: true }));
+    await new Promise((resolve) => setTimeout(resolve, 300));
+    const begin = performance.now();
+    if (how === 'type') {
+        element.value = what;
+        element.dispatchEvent(new Event('input', { bubbles: true }));
+    } else if (how === 'scroll') {
+        element.scrollTop = Number(what);
+        await heard(element, 'scroll');
+    } else {
+        element.click();
+        if (element.tagName === 'A') await heard(window, 'hashchange');
     }
-    times.sort((one, other) => one - other);
+    /* A scroll is told within the frame that draws it. */
+    await new Promise((resolve) =>
+        how === 'scroll' ? setTimeout(resolve) : requestAnimationFrame(() => setTimeout(resolve)),
+    );
+    return performance.now() - begin;
+}
+
+for (const [name, deeds] of Object.entries(DEEDS)) {
+    journey(`a ${name} is drawn within 100 ms`, async (it) => {
+        await go(it, '/dc/guests');
+        await it.getByText(/3000 guests/).waitFor();
+        /* Beside it, what the page computes: that is the same whatever else the machine has to do. */
+        const devtools = await it.context().newCDPSession(it);
+        await devtools.send('Performance.enable', { timeDomain: 'threadTicks' });
+        const worked_ms = async () => {
+            const { metrics } = await devtools.send('Performance.getMetrics');
+            return 1000 * metrics.find(({ name }) => name === 'TaskDuration')!.value;
+        };
+        const times: number[] = [];
+        const work: number[] = [];
+        for (const deed of deeds) {
+            const before_ms = await worked_ms();
+            times.push(Math.round(await it.evaluate(act, deed)));
+            work.push(Math.round((await worked_ms()) - before_ms));
+        }
+        await devtools.detach();
+        const p50 = (all: number[]) => [...all].sort((one, other) => one - other)[all.length >> 1]!;
+        console.log(`# ${name}: p50 ${p50(times)} ms, slowest ${Math.max(...times)} ms; computed: ${work.join(' ')}`);
+        assert.ok(p50(times) <= 100, `${p50(times)} ms`);
+    });
+}
+
+journey('they are found by keyboard, and few are in the document', async (it) => {
+    await go(it, '/dc/overview');
+    await it.getByRole('table', { name: 'If a node fails now' }).waitFor();
+    await shoot(it, 'scale-overview');
+    await go(it, '/dc/guests');
     await tabTo(it.getByRole('link', { name: 'Skip to the page' }), 'Enter');
     await typeIn(it.getByLabel('Filter guests'), 'many10');
     await tabTo(it.getByRole('link', { name: '1005', exact: true }));
@@ -103,11 +151,7 @@ journey('they are found as one types', async (it) => {
     assert.equal(await it.evaluate(() => document.activeElement?.textContent), '1005');
     await it.getByLabel('Filter guests').fill('');
     const elements = await it.evaluate(() => document.querySelectorAll('*').length);
-    console.log(
-        `# filter: p50 ${times[5]!.toFixed(0)} ms, slowest ${times.at(-1)!.toFixed(0)} ms; ${elements} elements`,
-    );
     await isAccessible(it);
     await shoot(it, 'scale');
-    assert.ok(elements < 3000);
-    assert.ok(times[5]! <= 100, `${times[5]} ms`);
+    assert.ok(elements < 3000, `${elements} elements`);
 });

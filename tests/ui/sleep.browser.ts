@@ -32,5 +32,5 @@ journey('who has slept sees what is, not what was', async (it) => {
         .waitFor();
     await it.getByText(/^Not live/).waitFor({ state: 'detached' });
     await go(it, '/dc/overview');
-    await it.getByText(/node3/).first().waitFor();
+    await it.getByRole('link', { name: 'Node node3 is down' }).waitFor();
 });

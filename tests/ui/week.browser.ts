@@ -13,6 +13,7 @@ import {
     on,
     shoot,
     tabTo,
+    typeIn,
 } from './browser.ts';
 
 /* What people do in a week: look why, copy, watch a console, do it to many, keep strangers out. */
@@ -79,6 +80,7 @@ journey('while the other node is away, the page says that the copy gets old', as
     await it.getByRole('dialog').getByRole('button', { name: 'Close', exact: true }).click();
     /* From a run that had begun, or because none begins. */
     await row.getByText(/node 'node3' has left the cluster|node3 is down/).waitFor();
+    await row.getByText(/^(\d+m ?)?(\d\ds)? ago$/).waitFor(); /* ten seconds or more */
     await shoot(it, 'replication-away');
     lab('power', 'on', 'node3');
     await row.getByText(/^ok$/i).waitFor({ timeout: 180_000 }); /* it is tried again by itself */
@@ -97,7 +99,36 @@ journey('where a guest cannot go, the page says why before one tries', async (it
     assert.equal(await dialog.getByRole('radio', { name: /node2/ }).isDisabled(), true);
     await isAccessible(it);
     await shoot(it, 'blocked');
+    await tabTo(dialog.getByText('More settings'), 'Enter');
+    await typeIn(dialog.getByLabel('Storage for copied disks'), 'local');
+    await dialog.getByRole('button', { name: 'Migrate to node3' }).waitFor();
     await tabTo(dialog.getByRole('button', { name: 'Cancel' }), 'Enter');
+});
+
+journey('a guest is started from its display, which shows the boot, and stays while the guest moves', async (it) => {
+    /* Letters on black: what the firmware says. */
+    const showsText = () =>
+        it.waitForFunction(
+            () => {
+                const canvas = document.querySelector<HTMLCanvasElement>('.display canvas');
+                const pixels = canvas?.width ? canvas.getContext('2d')!.getImageData(0, 0, canvas.width, 64).data : [];
+                return [...pixels].filter((value, n) => n % 4 === 0 && value > 128).length > 500;
+            },
+            undefined,
+            { polling: 500 },
+        );
+    createGuest('node1', 103);
+    await go(it, '/guest/103/console');
+    await it.getByRole('region', { name: 'Console' }).getByRole('button', { name: 'Start' }).click();
+    await showsText();
+    await shoot(it, 'display');
+    const before = await it.locator('.display canvas').elementHandle();
+    on('node1', 'qm', 'migrate', '103', 'node2', '--online');
+    await it.locator('.page-head').getByText('on node2').waitFor();
+    await before!.waitForElementState('hidden');
+    await showsText();
+    on('node2', 'qm', 'stop', '103');
+    await it.getByText('The guest is off.').waitFor();
 });
 
 journey('a serial console stays while its guest moves', async (it) => {
@@ -260,6 +291,29 @@ journey('an image is sent from here', async (it) => {
     await it.getByRole('button', { name: 'Close', exact: true }).click();
     await it.getByText('iso/tiny.iso', { exact: true }).waitFor();
     assert.equal(on('node2', 'stat', '-c', '%s', '/var/lib/vz/template/iso/tiny.iso'), '5000000');
+});
+
+journey('a disk image is sent, and becomes a guest', async (it) => {
+    on('node1', 'pvesm', 'set', 'local', '--content', 'images,iso,import');
+    await go(it, '/storage/node1/local/content');
+    await it.getByRole('button', { name: 'Upload' }).click();
+    const dialog = it.getByRole('dialog');
+    const buffer = Buffer.alloc(2 ** 20, 'quorate');
+    await dialog.getByLabel('Content').selectOption('import');
+    await dialog.getByLabel('File').setInputFiles({ name: 'old.raw', mimeType: 'application/octet-stream', buffer });
+    await dialog.getByRole('button', { name: 'Upload' }).click();
+    await dialog.getByText('TASK OK').waitFor();
+    await it.keyboard.press('Escape');
+    await it.getByRole('button', { name: 'Create VM' }).click();
+    await dialog.getByLabel('VM ID').fill('104');
+    await dialog.getByRole('button', { name: 'Disks' }).click();
+    await dialog.getByLabel('Import from').selectOption('local:import/old.raw');
+    await dialog.getByRole('button', { name: 'To the end' }).click();
+    await dialog.getByLabel('Start after creation').uncheck();
+    await dialog.getByRole('button', { name: 'Create', exact: true }).click();
+    await dialog.getByText('TASK OK').waitFor();
+    await it.keyboard.press('Escape');
+    on('node1', 'cmp', '/var/lib/vz/import/old.raw', '/mnt/shared/images/104/vm-104-disk-0.raw');
 });
 
 journey('a failed task says why in the list', async (it) => {
