@@ -13,7 +13,6 @@ import {
     on,
     shoot,
     tabTo,
-    typeIn,
 } from './browser.ts';
 
 /* What people do in a week: look why, copy, watch a console, do it to many, keep strangers out. */
@@ -99,10 +98,22 @@ journey('where a guest cannot go, the page says why before one tries', async (it
     assert.equal(await dialog.getByRole('radio', { name: /node2/ }).isDisabled(), true);
     await isAccessible(it);
     await shoot(it, 'blocked');
-    await tabTo(dialog.getByText('More settings'), 'Enter');
-    await typeIn(dialog.getByLabel('Storage for copied disks'), 'local');
-    await dialog.getByRole('button', { name: 'Migrate to node3' }).waitFor();
     await tabTo(dialog.getByRole('button', { name: 'Cancel' }), 'Enter');
+});
+
+journey('with another storage for its disks, it can', async (it) => {
+    on('node1', 'qm', 'create', '105', '--virtio0', 'cellar:1');
+    await go(it, '/guest/105/summary');
+    await it.getByRole('heading', { name: /105/ }).waitFor();
+    await it.getByRole('main').getByRole('button', { name: 'Migrate', exact: true }).click();
+    const dialog = it.getByRole('dialog');
+    await dialog.getByRole('radio', { name: /node2.*cellar/, disabled: true }).waitFor();
+    await dialog.getByText('More settings').click();
+    await dialog.getByLabel('Storage for copied disks').selectOption('local');
+    await dialog.getByRole('button', { name: 'Migrate to node2' }).click();
+    await dialog.getByText('TASK OK').waitFor();
+    await it.keyboard.press('Escape');
+    assert.match(on('node2', 'qm', 'config', '105'), /virtio0: local:/);
 });
 
 journey('a guest is started from its display, which shows the boot, and stays while the guest moves', async (it) => {
