@@ -12,7 +12,7 @@ does() { local said; said=$(node "$1") || { sed 's/^/# /' <<< "$said"; return 1;
 on node1 sh -c 'mkdir /run/root && mount --bind / /run/root && mount -o remount,bind,ro /run/root'
 map_folder root /run/root node1
 shell_guest 100 "virtio_blk overlay crc32c_generic libcrc32c dm-mod dm-bufio dm-bio-prison dm-persistent-data dm-thin-pool \
-    llc stp bridge garp mrp 8021q tun veth" --memory 1024 --virtiofs1 root,cache=always --virtio0 local:1,cache=unsafe > /dev/null &&
+    dm-snapshot llc stp bridge garp mrp 8021q tun veth" --memory 1024 --virtiofs1 root,cache=always --virtio0 local:1,cache=unsafe > /dev/null &&
     inside 100 'set -e; mkdir -p /lower /upper /new; mount -o ro -t virtiofs root /lower; mount -t tmpfs tmpfs /upper
         mkdir /upper/files /upper/work; mount -t overlay -o lowerdir=/lower,upperdir=/upper/files,workdir=/upper/work root /new
         for d in dev proc sys; do mount --bind /$d /new/$d; done; mount -t tmpfs tmpfs /new/run; mount -t cgroup2 none /new/sys/fs/cgroup
