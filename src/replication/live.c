@@ -570,10 +570,15 @@ stop_serving(Qmp *qmp, GPtrArray *disks, bool held)
         }
     }
     wait_until_unserved(qmp);
-    command(qmp, "nbd-server-stop", NULL, NULL);
     for (guint i = 0; i < lent->len; i++) {
         command(qmp, "closefd", arguments("fdname", lent->pdata[i], NULL), NULL);
     }
+    /* QEMU hangs for ever if its server is stopped while a client has not named an export yet. One
+     * more question gives it the turn in which it sees that such a one has gone. */
+    if (lent->len > 0) {
+        wait_until_unserved(qmp);
+    }
+    command(qmp, "nbd-server-stop", NULL, NULL);
 }
 
 bool

@@ -1,6 +1,8 @@
 #include <signal.h>
 #include <sys/prctl.h>
+#include <sys/socket.h>
 #include <sys/syscall.h>
+#include <sys/un.h>
 #include <sys/wait.h>
 #include "replication/live.h"
 #include "replication/stream.h"
@@ -169,6 +171,24 @@ copy_instant(GPtrArray *disks, const char *device, uint8_t byte)
     assert_nothing_left(qmp);
 }
 
+/* A run is killed when QEMU has its end of the socket, before it has said a word. */
+static void
+die_connected(GPtrArray *disks)
+{
+    g_autoptr(Qmp) qmp = connect_to_qemu();
+    struct sockaddr_un address = { .sun_family = AF_UNIX, .sun_path = "/run/100.sock" };
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    char greeting;
+
+    g_assert_true(live_serve(qmp, disks, false, address.sun_path, (const char *[]){ NULL }, NULL));
+    g_assert_cmpint(connect(fd, (struct sockaddr *)&address, sizeof address), ==, 0);
+    g_assert_cmpint(read(fd, &greeting, 1), ==, 1);
+    g_assert_true(qmp_give_fd(qmp, "replica-scsi0", fd, NULL));
+    close(fd);
+    live_release(qmp, disks, true, NULL);
+    assert_nothing_left(qmp);
+}
+
 static void
 check_instants(const char *text, const char *device)
 {
@@ -185,6 +205,9 @@ check_instants(const char *text, const char *device)
     qmp_free(qmp);
     for (int round = 1; round <= ROUNDS; round++) {
         copy_instant(disks, device, round);
+    }
+    if (((LiveDisk *)disks->pdata[0])->thread != NULL) {
+        die_connected(disks);
     }
     kill(qemu, SIGKILL);
     waitpid(qemu, NULL, 0);
