@@ -6,7 +6,7 @@ import { resources, storages } from '../live/store.ts';
 import { Button, closeDialog, Dialog, Problem } from '../parts/dialog.tsx';
 import { entered, openForm } from '../parts/form.tsx';
 import { Icon } from '../parts/icon.tsx';
-import { follow } from '../parts/task.tsx';
+import { finished, follow } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
 
 const contents = () => [
@@ -60,7 +60,8 @@ export function Upload({ node, storage, done }: { node: string; storage: string;
             if (http.status === 200) {
                 closeDialog();
                 follow(answer.data);
-                done();
+                /* It is in the list when its task has put it there; that task's dialog tells a failure. */
+                void finished(answer.data).then(done, done);
             } else {
                 setProgress(undefined);
                 setError(new Error(answer.message ?? http.statusText));
