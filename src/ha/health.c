@@ -306,8 +306,8 @@ on_network_connected(GObject *source, GAsyncResult *result, gpointer data)
         question_done(question, NULL);
         return;
     }
-    bool v6 = strchr(probe->address, ':')
-              != strrchr(probe->address, ':'); /* without brackets a server says 400 */
+    /* Without brackets around such an address a server says 400. */
+    bool v6 = strchr(probe->address, ':') != strrchr(probe->address, ':');
     question->request =
         g_strdup_printf("GET %s HTTP/1.0\r\nHost: %s%s%s\r\nConnection: close\r\n\r\n", probe->path,
                         v6 ? "[" : "", probe->address, v6 ? "]" : "");

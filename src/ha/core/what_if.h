@@ -20,12 +20,12 @@ typedef struct {
  *   pending     [{sid, from, to, action}]: moves that come anyway
  *   moves       [{sid, from, to, action}]: "recover", "migrate", "relocate", "start"
  *   unplaced    [{sid, node, why, nodes: [{node, verdict, text}]}]: do not run afterwards
- *   staying     [{sid, node, nodes}]: cannot leave a node for its maintenance; only if that is
- * asked rules       [{rule, text}]: rules that would not be in force, and why nodes       [{node,
- * state, services, services_after, memory, memory_after, max_memory, cpus, cpus_after, max_cpus}]:
- * by what is configured; bytes; max_* only if known time        {seconds, parts: [{what,
- * seconds}]}: until all that can be placed runs again settled     false: services still moved when
- * the trial was given up
+ *   staying     [{sid, node, nodes}]: cannot leave a node for its maintenance, if that is asked
+ *   rules       [{rule, text}]: rules that would not be in force, and why
+ *   nodes       [{node, state, services, services_after, memory, memory_after, max_memory,
+ *               cpus, cpus_after, max_cpus}]: by what is configured; bytes; max_* only if known
+ *   time        {seconds, parts: [{what, seconds}]}: until all that can be placed runs again
+ *   settled     false: services still moved when the trial was given up
  */
 JsonObject *ha_what_if(const HaWorld *world, const HaTiming *timing, const HaQuestion *question,
                        GError **error);
