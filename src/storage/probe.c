@@ -1,4 +1,5 @@
 #include "storage/probe.h"
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -56,7 +57,9 @@ try_writing(const QSection *section, GError **error)
         failed = files_set_size(files, path, PROBE_FILE_BYTES, true);
         files_remove(files, path);
     }
-    return failed == 0 || q_set_error_errno(error, failed, "cannot write in '%s'", folder);
+    /* One that is full is not lost: nobody could list or free anything there. */
+    return failed == 0 || failed == ENOSPC || failed == EDQUOT
+           || q_set_error_errno(error, failed, "cannot write in '%s'", folder);
 }
 
 int

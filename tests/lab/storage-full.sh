@@ -21,6 +21,8 @@ boot=$(guest_boot_id 100)
 on node1 sh -c 'head -c 400M /dev/zero > /run/small/filler' 2> /dev/null
 within 60 status_is io-error;                      ok "the storage is full: it stands still"
 within 60 listed_as io-error;                      ok "and the cluster's list says so"
+printf 'dir: small\n\tpath /run/small\n\tcontent images\n' | lab exec node1 -- "$(realpath "$QUORATE_BUILD")/quorate-schedd" probe write |
+    holds '.active and .avail == 0';               ok "a probe that writes does not take it for lost"
 on node1 rm /run/small/filler
 within 130 status_is running;                      ok "it goes on when there is room ($took_ms ms)"
 within 60 listed_as running;                       ok "in the list, too"
