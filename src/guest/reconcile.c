@@ -1,4 +1,3 @@
-#include <dirent.h>
 #include <stdlib.h>
 #include <string.h>
 #include "guest/gate.h"
@@ -19,23 +18,38 @@ add_vmid(GHashTable *vmids, uint32_t vmid)
     g_hash_table_add(vmids, GUINT_TO_POINTER(vmid));
 }
 
-/* Everybody who may live here: by gate, and by pid file for those without a gate. */
+/* (transfer full): a set of vmids. One that was killed leaves its file. */
 static GHashTable *
-find_local(GError **error)
+find_pid_files(void)
 {
     GHashTable *vmids = g_hash_table_new(NULL, NULL);
+    g_autoptr(GDir) dir = g_dir_open(Q_GUEST_RUN_DIR, 0, NULL);
+
+    for (const char *name; dir != NULL && (name = g_dir_read_name(dir)) != NULL;) {
+        char *end;
+        guint64 vmid = g_ascii_strtoull(name, &end, 10);
+
+        if (end != name && strcmp(end, ".pid") == 0 && vmid <= G_MAXUINT32) {
+            add_vmid(vmids, vmid);
+        }
+    }
+    return vmids;
+}
+
+/* Everybody who may live here: by gate, and by pid file for those without a gate. */
+static GHashTable *
+find_local(GHashTable *pid_files, GError **error)
+{
     g_autoptr(GError) no_gates = NULL;
     g_autoptr(GPtrArray) gates = gate_list(&no_gates);
-    DIR *dir = opendir(Q_GUEST_RUN_DIR);
+    GHashTableIter iter;
+    gpointer key;
 
     if (gates == NULL && !g_error_matches(no_gates, Q_ERROR, Q_ERROR_UNSUPPORTED)) {
         g_propagate_error(error, g_steal_pointer(&no_gates));
-        g_hash_table_unref(vmids);
-        if (dir != NULL) {
-            closedir(dir);
-        }
         return NULL;
     }
+    GHashTable *vmids = g_hash_table_new(NULL, NULL);
     for (guint i = 0; gates != NULL && i < gates->len; i++) {
         const Gate *gate = gates->pdata[i];
 
@@ -43,17 +57,11 @@ find_local(GError **error)
             add_vmid(vmids, gate->vmid);
         }
     }
-    for (struct dirent *entry; dir != NULL && (entry = readdir(dir)) != NULL;) {
-        char *end;
-        guint64 vmid = g_ascii_strtoull(entry->d_name, &end, 10);
-
-        if (end != entry->d_name && strcmp(end, ".pid") == 0 && vmid <= G_MAXUINT32
-            && guest_running(vmid)) {
-            add_vmid(vmids, vmid);
+    g_hash_table_iter_init(&iter, pid_files);
+    while (g_hash_table_iter_next(&iter, &key, NULL)) {
+        if (guest_running(GPOINTER_TO_UINT(key))) {
+            g_hash_table_add(vmids, key);
         }
-    }
-    if (dir != NULL) {
-        closedir(dir);
     }
     return vmids;
 }
@@ -135,6 +143,33 @@ is_recorded(CfsClient *cfs, GPtrArray *runs, uint32_t vmid)
                && g_strcmp0(run->start_id, start_id) == 0);
 }
 
+/* Sockets and taps of guests that were ended with their lease, and whose record is another node's
+ * by now. */
+static void
+clear_traces(CfsClient *cfs, GHashTable *pid_files, GHashTable *local, GPtrArray *runs, bool *later)
+{
+    GHashTableIter iter;
+    gpointer key;
+
+    g_hash_table_iter_init(&iter, pid_files);
+    while (g_hash_table_iter_next(&iter, &key, NULL)) {
+        GuestCall call = { .cfs = cfs, .vmid = GPOINTER_TO_UINT(key), .say = say_log };
+        const CfsRun *run = find_run(runs, call.vmid);
+
+        if (g_hash_table_contains(local, key)
+            || (run != NULL
+                && (run->mig_id != NULL || strcmp(run->node, cfs_client_node(cfs)) == 0))) {
+            continue;
+        }
+        g_autoptr(QFileLock) lock = guest_lock_file(call.vmid, 0, NULL, NULL, NULL);
+        if (lock != NULL && !guest_running(call.vmid) && gate_empty(call.vmid)) {
+            guest_remove_traces(&call);
+        } else {
+            *later = true;
+        }
+    }
+}
+
 bool
 guest_reconcile(CfsClient *cfs, bool *later, GError **error)
 {
@@ -148,7 +183,8 @@ guest_reconcile(CfsClient *cfs, bool *later, GError **error)
         return true; /* what is on record may be out of date */
     }
     /* Processes first: who starts after this look has its record committed before its process. */
-    local = find_local(error);
+    g_autoptr(GHashTable) pid_files = find_pid_files();
+    local = find_local(pid_files, error);
     runs = local != NULL ? cfs_runs(cfs, 0, error) : NULL;
     if (runs == NULL) {
         return false;
@@ -177,5 +213,6 @@ guest_reconcile(CfsClient *cfs, bool *later, GError **error)
             q_warn("VM %u: %s", run->vmid, failed->message);
         }
     }
+    clear_traces(cfs, pid_files, local, runs, later);
     return true;
 }
