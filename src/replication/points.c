@@ -109,6 +109,20 @@ points_warn_staying(CfsClient *cfs, uint32_t vmid, PointsSay say, gpointer data)
 }
 
 void
+points_remove_unknown(StorageSet *set, const GuestConfig *config, const char *volid)
+{
+    g_autoptr(GPtrArray) there = storage_snapshots(set, volid, NULL);
+
+    for (guint i = 0; there != NULL && i < there->len; i++) {
+        const StorageSnapshot *snapshot = there->pdata[i];
+
+        if (guest_config_snapshot(config, snapshot->name) == NULL) {
+            points_remove(set, volid, snapshot->name);
+        }
+    }
+}
+
+void
 points_warn_missing(StorageSet *set, const GuestConfig *config, const Replica *replica,
                     PointsSay say, gpointer data)
 {

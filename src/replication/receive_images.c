@@ -1,8 +1,10 @@
 #include <errno.h>
 #include <string.h>
 #include <unistd.h>
+#include "guest/file.h"
 #include "replication/diverged.h"
 #include "replication/files.h"
+#include "replication/points.h"
 #include "replication/receive_priv.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
@@ -43,6 +45,22 @@ check_is_another(const Receiver *receiver, const Volume *volume, GError **error)
                           length, volume->volid, length, volume->volid);
 }
 
+/* An image brings the snapshots inside it along, also those that the guest has lost or deleted
+ * since it left. What was set aside keeps them. */
+static bool
+go_on_with(Receiver *receiver, const Volume *volume, GError **error)
+{
+    if (!diverged_go_on(receiver->set, receiver->cfs, receiver->aside, volume->volid, error)) {
+        return false;
+    }
+    g_autoptr(GuestFile) file =
+        guest_file_read(receiver->cfs, receiver->source, receiver->vmid, NULL);
+    if (file != NULL) {
+        points_remove_unknown(receiver->set, file->config, volume->volid);
+    }
+    return true;
+}
+
 static bool
 set_volume_aside(Receiver *receiver, const Volume *volume, GError **error)
 {
@@ -71,8 +89,7 @@ set_volume_aside(Receiver *receiver, const Volume *volume, GError **error)
         return diverged_pass_on(receiver->set, receiver->aside, volume->volid, volume->offered,
                                 error);
     }
-    return is_larger
-           || diverged_go_on(receiver->set, receiver->cfs, receiver->aside, volume->volid, error);
+    return is_larger || go_on_with(receiver, volume, error);
 }
 
 /* All are looked at before any is touched. */
