@@ -365,7 +365,7 @@ seen_by_answer(const GByteArray *bytes)
 {
     static const char name[] = "\r\n" HTTP_SEEN_HEADER ": ";
     const char *text = (const char *)bytes->data;
-    const char *end = bytes->len > 0 ? memmem(text, bytes->len, "\r\n\r\n", 4) : NULL;
+    const char *end = text != NULL ? memmem(text, bytes->len, "\r\n\r\n", 4) : NULL;
     const char *line = end != NULL ? memmem(text, (size_t)(end - text), name, strlen(name)) : NULL;
 
     return line != NULL ? g_ascii_strtoull(line + strlen(name), NULL, 10) : 0;
