@@ -1,6 +1,7 @@
 #include "ha/core/decision.h"
 #include <string.h>
 #include "ha/core/crm_memory.h"
+#include "ha/core/fence.h"
 #include "ha/core/json_out.h"
 #include "ha/core/snapshot.h"
 
@@ -71,7 +72,7 @@ put_change(GString *out, const HaChange *change, const HaStatus *before)
     ha_put_string(out, "to", change->to);
     if (change->kind == HA_CHANGE_STATUS)
         put_status(out, change->text, before);
-    else
+    else if (change->kind != HA_CHANGE_FENCE_STATUS) /* that has digests of passwords */
         ha_put_string(out, "text", change->text);
     ha_put_string(out, "start", change->start_id);
     ha_put_int(out, "version", (int64_t)change->version, 0);
@@ -397,18 +398,32 @@ events_text(const Crm *crm, GPtrArray *told)
     return g_string_free(g_string_append_c(out, ']'), FALSE);
 }
 
+/* A record is sent to strangers: the passwords of power devices stay out of it. */
+static GHashTable *
+rows_without_secrets(const HaWorld *world)
+{
+    HaWorld bare = *world;
+    g_autofree char *config = NULL, *status = NULL;
+
+    if (world->fence_text != NULL)
+        ha_fence_without_secrets(world->fence_text, world->fence_status_text, &config, &status);
+    bare.fence_text = config;
+    bare.fence_status_text = status;
+    return ha_snapshot_rows(&bare);
+}
+
 static void
 tell_decision(HaRecorder *recorder)
 {
     if (recorder->commit == NULL || recorder->memory == NULL)
         return;
     g_autofree char *events = events_text(recorder->crm, recorder->told);
-    GHashTable *rows = ha_snapshot_rows(recorder->world);
+    GHashTable *rows = rows_without_secrets(recorder->world);
     g_autoptr(GString) line = g_string_sized_new(4096);
 
     g_hash_table_insert(rows, g_strdup("memory"), g_steal_pointer(&recorder->memory));
     g_hash_table_insert(rows, g_strdup("timing"), timing_text(recorder->env.timing));
-    g_string_append_c(line, '{');
+    g_string_append(line, HA_DECISION_BEGIN);
     ha_put_int(line, "n", (int64_t)recorder->number++, 0);
     ha_put_int(line, "at_s", recorder->world->wall_s, 0);
     ha_put_string(line, "node", recorder->env.node);

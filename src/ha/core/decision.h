@@ -7,10 +7,13 @@
  * memory, every answer that it got), what it decided, and the events of that. From the line the
  * same core decides the same again.
  *
- * A line has: n (counts up), at_s (wall clock), node, base (true: `rows` is all; else what differs
- * from the line before: `rows` set, `gone` removed), answers, commit, events.
+ * A line has: format, n (counts up), at_s (wall clock), node, base (true: `rows` is all; else what
+ * differs from the line before: `rows` set, `gone` removed), answers, commit, events.
  */
 typedef struct HaRecorder HaRecorder;
+
+/* A line that begins so holds no secret; those of earlier builds had ha/fence.cfg as it is. */
+#define HA_DECISION_BEGIN "{\"format\":2"
 
 typedef void (*HaDecided)(const char *line, size_t length, gpointer data);
 

@@ -377,6 +377,61 @@ ha_fence_digest(const HaFenceConfig *config, const char *node, guint try)
     return g_compute_checksum_for_string(G_CHECKSUM_SHA256, all->str, (gssize)all->len);
 }
 
+/* ------------------------------------------------------------------ for strangers */
+
+static char *
+bare_text(const HaFenceConfig *config)
+{
+    GString *text = g_string_new(config->problems->len > 0 ? "faulty\n" : "");
+
+    for (guint i = 0; i < config->devices->len; i++) {
+        const Device *device = config->devices->pdata[i];
+        g_autofree char *name = g_shell_quote(device->name);
+        g_string_append_printf(text, "device %s %s\n", name, device->agent);
+        for (guint k = 0; k < device->connections->len; k++) {
+            const Connection *connection = device->connections->pdata[k];
+            g_autofree char *node = g_shell_quote(connection->node);
+            g_string_append_printf(text, "connect %s node=%s\n", name, node);
+        }
+    }
+    return g_string_free(text, FALSE);
+}
+
+static void
+carry_trust(const HaFenceConfig *config, const HaFenceTrust *trust, const char *node,
+            const HaFenceConfig *bare, HaFenceTrust *bare_trust)
+{
+    const char *device;
+
+    for (guint try = 0; (device = ha_fence_device(config, node, try)) != NULL; try++) {
+        if (!ha_fence_trusted(config, trust, node, try))
+            continue;
+        g_autofree char *digest = ha_fence_digest(bare, node, try);
+        ha_fence_trust_set(bare_trust, node, device, digest,
+                           ha_fence_test(trust, node, device)->tested_s, NULL);
+    }
+}
+
+void
+ha_fence_without_secrets(const char *config_text, const char *status_text, char **bare_config,
+                         char **bare_status)
+{
+    g_autoptr(HaFenceConfig) config = ha_fence_parse(config_text);
+    g_autoptr(HaFenceTrust) trust = ha_fence_trust_parse(status_text);
+    g_autoptr(HaFenceTrust) bare_trust = ha_fence_trust_parse(NULL);
+
+    *bare_config = bare_text(config);
+    g_autoptr(HaFenceConfig) bare = ha_fence_parse(*bare_config);
+    for (guint i = 0; i < config->devices->len; i++) {
+        const Device *device = config->devices->pdata[i];
+        for (guint k = 0; k < device->connections->len; k++) {
+            const Connection *connection = device->connections->pdata[k];
+            carry_trust(config, trust, connection->node, bare, bare_trust);
+        }
+    }
+    *bare_status = ha_fence_trust_text(bare_trust);
+}
+
 char *
 ha_fence_problem_text(const HaFenceProblem *problem)
 {
@@ -395,7 +450,10 @@ ha_fence_problem_text(const HaFenceProblem *problem)
             return g_strdup_printf("ha/fence.cfg, line %d: '%s': %s", problem->line, problem->name,
                                    texts[i].text);
     }
-    return g_strdup_printf("ha/fence.cfg, line %d: '%s': expected \"device NAME[:SUB] AGENT "
+    /* It may be the whole line, and auditors read this: no option's value is shown. */
+    int shown = (int)strcspn(problem->name, "=");
+    return g_strdup_printf("ha/fence.cfg, line %d: '%.*s%s': expected \"device NAME[:SUB] AGENT "
                            "KEY=VALUE…\" or \"connect NAME[:SUB] node=NODE KEY=VALUE…\"",
-                           problem->line, problem->name);
+                           problem->line, shown, problem->name,
+                           problem->name[shown] != '\0' ? "=…" : "");
 }

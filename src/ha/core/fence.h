@@ -76,6 +76,17 @@ void ha_fence_trust_set(HaFenceTrust *trust, const char *node, const char *devic
 bool ha_fence_trusted(const HaFenceConfig *config, const HaFenceTrust *trust, const char *node,
                       guint try);
 
+/**
+ * ha_fence_without_secrets:
+ * @config_text, @status_text: (nullable): ha/fence.cfg and ha/fence_status
+ * @bare_config, @bare_status: (out) (transfer full)
+ *
+ * The two files as they may be shown to strangers: no option of any agent, and no digest of one.
+ * The same devices are trusted for the same nodes, so that a manager decides the same.
+ */
+void ha_fence_without_secrets(const char *config_text, const char *status_text, char **bare_config,
+                              char **bare_status);
+
 /** ha_fence_any_trusted: whether anything can switch @node off, by the texts of ha/fence.cfg and
  *  ha/fence_status (nullable) */
 bool ha_fence_any_trusted(const char *config_text, const char *status_text, const char *node);

@@ -1,3 +1,4 @@
+#include <string.h>
 #include "ha/core/fence.h"
 
 static void
@@ -90,6 +91,48 @@ test_trust(void)
     g_assert_false(ha_fence_trusted(config, malformed, "n", 0));
 }
 
+static void
+test_secrets(void)
+{
+    static const char text[] = "device a fence_apc ip=1 password=s3cret\n"
+                               "device 'b c:2' fence_ipmilan p=s3cret\n"
+                               "connect a node=n plug=s3cret\nconnect 'b c:2' node=n\n"
+                               "connect a node=m plug=2\n";
+    g_autoptr(HaFenceConfig) config = ha_fence_parse(text);
+    g_autoptr(HaFenceTrust) trust = ha_fence_trust_parse(NULL);
+    g_autofree char *digest = ha_fence_digest(config, "n", 1);
+    g_autofree char *bare_text = NULL, *bare_status = NULL;
+
+    ha_fence_trust_set(trust, "n", "b c", digest, 5, NULL);
+    ha_fence_trust_set(trust, "m", "a", "of other options", 5, NULL);
+    g_autofree char *status = ha_fence_trust_text(trust);
+    ha_fence_without_secrets(text, status, &bare_text, &bare_status);
+    g_assert_null(strstr(bare_text, "s3cret"));
+    g_assert_null(strstr(bare_status, digest));
+
+    g_autoptr(HaFenceConfig) bare = ha_fence_parse(bare_text);
+    g_autoptr(HaFenceTrust) bare_trust = ha_fence_trust_parse(bare_status);
+    g_assert_cmpuint(ha_fence_problems(bare)->len, ==, 0);
+    g_assert_false(ha_fence_trusted(bare, bare_trust, "n", 0));
+    g_assert_true(ha_fence_trusted(bare, bare_trust, "n", 1));
+    g_assert_false(ha_fence_trusted(bare, bare_trust, "m", 0));
+}
+
+static void
+test_secrets_of_a_faulty_line(void)
+{
+    static const char text[] = "device a fence_apc password=\"s3cret\n";
+    g_autoptr(HaFenceConfig) config = ha_fence_parse(text);
+    g_autofree char *said = ha_fence_problem_text(ha_fence_problems(config)->pdata[0]);
+    g_autofree char *bare_text = NULL, *bare_status = NULL;
+
+    ha_fence_without_secrets(text, NULL, &bare_text, &bare_status);
+    g_autoptr(HaFenceConfig) bare = ha_fence_parse(bare_text);
+    g_assert_null(strstr(said, "s3cret"));
+    g_assert_null(strstr(bare_text, "s3cret"));
+    g_assert_cmpuint(ha_fence_problems(bare)->len, ==, 1);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -99,5 +142,7 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/fence/input", test_input);
     g_test_add_func("/ha/core/fence/agents", test_agents);
     g_test_add_func("/ha/core/fence/trust", test_trust);
+    g_test_add_func("/ha/core/fence/secrets", test_secrets);
+    g_test_add_func("/ha/core/fence/secrets-of-a-faulty-line", test_secrets_of_a_faulty_line);
     return g_test_run();
 }
