@@ -8,6 +8,7 @@
 #include "api/access/methods.h"
 #include "api/console.h"
 #include "api/ha/methods.h"
+#include "api/ha/history.h"
 #include "api/ha/insight.h"
 #include "api/history.h"
 #include "api/nodes/methods.h"
@@ -37,6 +38,7 @@ static const ApiMethod *const *const tables[] = {
     api_bulk_methods,
     api_ha_methods,
     api_ha_insight_methods,
+    api_ha_history_methods,
     api_history_methods,
     api_qemu_methods,
     api_qemu_agent_methods,

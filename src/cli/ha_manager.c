@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 #include "api/ha/methods.h"
+#include "api/ha/history.h"
 #include "api/ha/insight.h"
 #include "base/sorted.h"
 

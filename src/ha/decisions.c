@@ -239,6 +239,48 @@ ha_decisions_read(const char *folder, const char *sid, guint limit)
     return rows;
 }
 
+/* Appends the whole lines of a file up to number @last. Returns: the number of the last of them */
+static uint64_t
+export_file(const char *folder, const char *name, uint64_t last, GString *out)
+{
+    g_autofree char *path = g_build_filename(folder, name, NULL);
+    g_autofree char *text = NULL;
+    uint64_t number = first_number(name) - 1;
+
+    if (!g_file_get_contents(path, &text, NULL, NULL)
+        || !g_str_has_prefix(text, HA_DECISION_BEGIN)) {
+        return 0;
+    }
+    const char *line = text;
+    for (const char *end; number < last && (end = strchr(line, '\n')) != NULL; number++) {
+        line = end + 1;
+    }
+    g_string_append_len(out, text, line - text);
+    return number;
+}
+
+char *
+ha_decisions_export(const char *folder, uint64_t first, uint64_t last, GError **error)
+{
+    g_autoptr(GPtrArray) names = list_files(folder != NULL ? folder : FOLDER);
+    g_autoptr(GString) out = g_string_new(NULL);
+    uint64_t reached = 0;
+
+    for (guint i = 0; i < names->len && first_number(names->pdata[i]) <= last; i++) {
+        if (i + 1 == names->len || first_number(names->pdata[i + 1]) > first) {
+            uint64_t number =
+                export_file(folder != NULL ? folder : FOLDER, names->pdata[i], last, out);
+            reached = MAX(reached, number);
+        }
+    }
+    if (reached < first) {
+        q_set_error(error, Q_ERROR_NOT_FOUND,
+                    "no such decision is on record here: 'ha-manager history' shows which are");
+        return NULL;
+    }
+    return g_string_free(g_steal_pointer(&out), FALSE);
+}
+
 /* ------------------------------------------------------------------ the record */
 
 /* Numbers go on where an earlier process ended; its last file stays as it is. */

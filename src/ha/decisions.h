@@ -29,3 +29,14 @@ HaRecorder *ha_decisions_recorder(HaDecisions *decisions, HaEnv *inner);
  * without @sid also events about nodes and the manager itself
  */
 JsonArray *ha_decisions_read(const char *folder, const char *sid, guint limit);
+
+/**
+ * ha_decisions_export:
+ * @folder: NULL: the usual one
+ * @first, @last: numbers of decisions
+ * @error: Q_ERROR_NOT_FOUND: none of them is on record
+ *
+ * Returns: (transfer full): their lines, and those back to the base before: `quorate-sim replay`
+ *   reads that. It holds no secret.
+ */
+char *ha_decisions_export(const char *folder, uint64_t first, uint64_t last, GError **error);

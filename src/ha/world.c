@@ -613,6 +613,14 @@ add_lrm_status(HaWorld *world, const HaMirror *mirror, GPtrArray *warnings)
 
 /* ------------------------------------------------------------------ leases, commands, the rest */
 
+static int64_t
+heard_s(JsonObject *lease)
+{
+    int64_t heard_ms = q_json_int(lease, "heard_ms", 0);
+
+    return heard_ms > 0 ? (q_clock_wall_ms() - (q_clock_boot_ms() - heard_ms)) / 1000 : 0;
+}
+
 static void
 add_leases(HaWorld *world, const HaMirror *mirror)
 {
@@ -641,6 +649,7 @@ add_leases(HaWorld *world, const HaMirror *mirror)
         view->node = g_strdup(q_json_string(lease, "node", ""));
         view->boot = g_strdup(q_json_string(lease, "boot", ""));
         view->generation = ha_generation_from_json(lease, "generation");
+        view->heard_s = ha_world_online(world, view->node) ? 0 : heard_s(lease);
         g_hash_table_replace(world->leases, g_strdup(name), view);
     }
 }

@@ -19,6 +19,9 @@ within 10 guest_runs_on 100 node1 node2; ok "power loss: it runs elsewhere withi
 master_says 'node3: its power is off, its device says so'; ok "for its device had said that the node is off"
 within 30 ha_says node1 'node3: power3 tested; fence run of its present boot: off, confirmed'; ok "which stands in the status"
 is "$(lab history --overlaps 100)" "" "it never ran twice"
+record=$(on node1 pvesh get /nodes/node1/ha/record --first 1 --last 1000 --output-format json | jq -j .)
+[[ $record == *power-begun* && $record != *password* ]]; ok "the record of decisions tells of it, without the device's password"
+is "$("$QUORATE_BUILD/quorate-sim" replay <(echo "$record"))" "*; 0 differ" "and is decided again to the byte"
 
 lab power on node3
 within 90 lab_is_whole; ok "the node comes back"

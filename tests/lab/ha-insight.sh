@@ -125,8 +125,9 @@ on node3 sed -i 's,^device=.*,device=/run/lab/watchdog,' /etc/quorate/quorate.co
 lab daemon restart node3 watchdogd
 soon 60 "*service-recovered*from=node1*" "history tells that it was recovered, and from where" on node2 ha-manager history vm:100
 soon 60 "*service-recovered*" "so does explain" on node2 ha-manager explain vm:100
-timeline() { on node2 pvesh get /cluster/ha/timeline --output-format json | holds '.[0] | .node == "node1" and .phase == "done" and any(.services[]; .sid == "vm:100")'; }
-within 60 timeline; ok "the timeline shows who was lost, and where its guest went"
+timeline() { on node2 pvesh get /cluster/ha/timeline --output-format json | holds '.[0] | .node == "node1" and .phase == "done" and .seen_s <= .begin_s and .seen_s > .begin_s - 60
+    and any(.services[]; .sid == "vm:100" and .to == "node2" and .cause == "only-node" and .started_s >= .placed_s)'; }
+within 60 timeline; ok "the timeline shows who was lost and when, where its guest went and why, and that it runs"
 within 90 ha_says node2 'lrm node3 (\(idle\|active\)'; ok "with a watchdog node3 takes part again"
 replayed=
 for node in node2 node3; do

@@ -1,32 +1,24 @@
 #include <stdio.h>
 #include <string.h>
 #include "api/ha/insight.h"
-#include "api/gather.h"
 #include "api/ha/ha_priv.h"
-#include "api/index.h"
 #include "base/sorted.h"
 #include "guest/file.h"
 #include "ha/core/admission.h"
 #include "ha/core/explain.h"
 #include "ha/core/rules.h"
-#include "ha/core/timeline.h"
 #include "ha/core/what_if.h"
 #include "ha/crm_socket.h"
-#include "ha/decisions.h"
 
-/* What the manager would say if it could be asked: explanations, what-if, admission, history. */
+/* What the manager would say if it could be asked: explanations, what-if, admission. */
 
 #define MAY_LOOK "perm(/, Sys.Audit)"
 
-enum { HISTORY_LIMIT = 1000 };
-
 typedef struct {
     char *sid;
-    char *node;
     char **fail;
     char **maintenance;
     char **add_rule;
-    int64_t limit;
 } InsightArgs;
 
 /* ------------------------------------------------------------------ what the asker knows more */
@@ -510,176 +502,5 @@ ha_warn_admission_of_rules(ApiCall *call, const char *rules_text)
     warn_if_less(call, before, world, &timing, "this rule");
 }
 
-/* ------------------------------------------------------------------ history */
-
-#define PARAMS_HISTORY                                                                             \
-    API_PARAM(InsightArgs, sid, API_STRING, .optional = true,                                      \
-              .format = "pve-ha-resource-or-vm-id", .doc = "Only decisions about this service."),  \
-        API_PARAM(InsightArgs, limit, API_INTEGER, API_MIN(1), API_MAX(HISTORY_LIMIT),             \
-                  .optional = true, .def = "50", .doc = "At most so many, the newest.")
-
-static const ApiParam node_history_params[] = {
-    API_PARAM(InsightArgs, node, API_NODE, .doc = "Whose record."),
-    PARAMS_HISTORY,
-    { 0 },
-};
-static const ApiParam history_params[] = { PARAMS_HISTORY, { 0 } };
-
-static const ApiColumn history_columns[] = {
-    { "n", API_INTEGER, .doc = "Number of the decision in its node's record." },
-    { "at_s", API_INTEGER, .doc = "When, seconds since the epoch." },
-    { "node", API_STRING, .doc = "Who was master." },
-    { "events", API_STRINGS, .doc = "What was decided." },
-    { 0 },
-};
-
-static const ApiParam node_params[] = {
-    API_PARAM(InsightArgs, node, API_NODE, .doc = "Whose record."),
-    { 0 },
-};
-static const ApiColumn node_columns[] = { { "name", API_STRING, .doc = "What can be asked." },
-                                          { 0 } };
-
-static const ApiMethod node_index = {
-    .verb = API_GET,
-    .path = "/nodes/{node}/ha",
-    .doc = "What a node knows of high availability.",
-    .params = node_params,
-    .returns = API_ROWS,
-    .columns = node_columns,
-    .access = "all",
-    .run = api_index_run,
-};
-
-static JsonNode *
-node_history_run(ApiCall *call, const void *data, GError **error)
-{
-    const InsightArgs *args = data;
-    g_autofree char *sid = args->sid != NULL ? ha_sid_parse(args->sid, NULL, error) : NULL;
-
-    if (args->sid != NULL && sid == NULL) {
-        return NULL;
-    }
-    return q_json_node_array(ha_decisions_read(NULL, sid, (guint)args->limit));
-}
-
-const ApiMethod api_ha_node_history = {
-    .verb = API_GET,
-    .path = "/nodes/{node}/ha/history",
-    .name = "ha_node_history",
-    .doc = "Show what the manager decided while it was on this node.",
-    .params = node_history_params,
-    .returns = API_ROWS,
-    .columns = history_columns,
-    .access = MAY_LOOK,
-    .on_node = "node",
-    .as_root = true,
-    .run = node_history_run,
-};
-
-static gint
-by_time(gconstpointer a, gconstpointer b)
-{
-    JsonObject *x = json_node_get_object(*(JsonNode *const *)a);
-    JsonObject *y = json_node_get_object(*(JsonNode *const *)b);
-    int64_t at_x = q_json_int(x, "at_s", 0), at_y = q_json_int(y, "at_s", 0);
-
-    if (at_x != at_y) {
-        return at_x < at_y ? -1 : 1;
-    }
-    int64_t n_x = q_json_int(x, "n", 0), n_y = q_json_int(y, "n", 0);
-    return n_x < n_y ? -1 : n_x > n_y;
-}
-
-/* Each node that was master has its part. Returns: (transfer full): the newest, oldest first */
-static JsonArray *
-whole_history(ApiCall *call, const InsightArgs *args, GError **error)
-{
-    g_autofree char *sid = args->sid != NULL ? ha_sid_parse(args->sid, NULL, error) : NULL;
-    g_autoptr(JsonObject) arguments = json_object_new();
-    JsonArray *answer;
-
-    if (args->sid != NULL && sid == NULL) {
-        return NULL;
-    }
-    if (args->sid != NULL) {
-        json_object_set_string_member(arguments, "sid", args->sid);
-    }
-    json_object_set_int_member(arguments, "limit", args->limit);
-    g_autoptr(GPtrArray) rows = api_gather(call, "ha/history", arguments, error);
-    if (rows == NULL) {
-        return NULL;
-    }
-    g_ptr_array_sort(rows, by_time);
-    answer = json_array_new();
-    for (guint i = rows->len > args->limit ? rows->len - (guint)args->limit : 0; i < rows->len;
-         i++) {
-        json_array_add_element(answer, json_node_ref(rows->pdata[i]));
-    }
-    return answer;
-}
-
-static JsonNode *
-history_run(ApiCall *call, const void *data, GError **error)
-{
-    JsonArray *answer = whole_history(call, data, error);
-
-    return answer != NULL ? q_json_node_array(answer) : NULL;
-}
-
-const ApiMethod api_ha_history = {
-    .verb = API_GET,
-    .path = "/cluster/ha/history",
-    .name = "ha_history",
-    .doc = "Show what the managers decided, and when; oldest first.",
-    .params = history_params,
-    .returns = API_ROWS,
-    .columns = history_columns,
-    .access = MAY_LOOK,
-    .as_root = true,
-    .run = history_run,
-};
-
-/* ------------------------------------------------------------------ timeline */
-
-static const ApiColumn timeline_columns[] = {
-    { "node", API_STRING, .doc = "Node that was lost." },
-    { "begin_s", API_INTEGER, .renderer = "timestamp", .doc = "When the manager noticed." },
-    { "phase", API_STRING,
-      .doc =
-          "waiting (for the proof that it is dead), recovering, done; back: it returned before." },
-    { "fenced_s", API_INTEGER, .optional = true, .renderer = "timestamp",
-      .doc = "When it was proven dead." },
-    { "end_s", API_INTEGER, .optional = true, .renderer = "timestamp",
-      .doc = "When the last of its services had another node." },
-    { "services", API_ANY, .doc = "Where each service went: sid, to, placed_s." },
-    { "steps", API_ANY, .doc = "What was decided about it: at_s, event, text." },
-    { 0 },
-};
-
-static JsonNode *
-timeline_run(ApiCall *call, const void *data, GError **error)
-{
-    static const InsightArgs all = { .limit = HISTORY_LIMIT };
-    g_autoptr(JsonArray) decisions = whole_history(call, &all, error);
-
-    return decisions != NULL ? q_json_node_array(ha_timeline(decisions)) : NULL;
-}
-
-const ApiMethod api_ha_timeline = {
-    .verb = API_GET,
-    .path = "/cluster/ha/timeline",
-    .name = "ha_timeline",
-    .doc = "Failovers, the newest first: when a node was lost, when it was proven dead, where its "
-           "services went.",
-    .returns = API_ROWS,
-    .columns = timeline_columns,
-    .access = MAY_LOOK,
-    .as_root = true,
-    .run = timeline_run,
-};
-
-const ApiMethod *const api_ha_insight_methods[] = {
-    &api_ha_explain,      &api_ha_what_if,  &api_ha_safety, &api_ha_history,
-    &api_ha_node_history, &api_ha_timeline, &node_index,    NULL,
-};
+const ApiMethod *const api_ha_insight_methods[] = { &api_ha_explain, &api_ha_what_if,
+                                                    &api_ha_safety, NULL };

@@ -1,13 +1,10 @@
 #pragma once
 #include "api/method.h"
 
-/* Explanations, what-if, admission and history of HA: all of it looks, none of it changes. */
+/* Explanations, what-if and admission of HA: all of it looks, none of it changes. */
 extern const ApiMethod api_ha_explain;
 extern const ApiMethod api_ha_what_if;
 extern const ApiMethod api_ha_safety;
-extern const ApiMethod api_ha_history;
-extern const ApiMethod api_ha_node_history;
-extern const ApiMethod api_ha_timeline;
 
 extern const ApiMethod *const api_ha_insight_methods[];
 

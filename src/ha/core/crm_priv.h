@@ -161,6 +161,8 @@ bool round_goes_home(HaRound *round, const HaService *service);
 /* placement.c */
 typedef enum { HA_PREFER_STAY, HA_PREFER_BEST, HA_PREFER_NEXT } HaPreference;
 const char *round_choose(HaRound *round, const HaService *service, HaPreference preference);
+/* The best node for one whose own is lost. @cause: (out): what decided, as timeline.h lists it */
+const char *round_choose_anew(HaRound *round, const HaService *service, const char **cause);
 /* Nodes of the highest priority that are online, and all allowed ones. (transfer full), sorted */
 void round_candidates(HaRound *round, const char *sid, GPtrArray **allowed, GPtrArray **preferred);
 GHashTable *round_apart(HaRound *round, const char *sid);    /* node -> count; (transfer full) */

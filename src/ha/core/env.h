@@ -119,6 +119,7 @@ typedef struct {
     char *node; /* holder; for a fenced agent lease, whose it was; "" if none */
     char *boot;
     HaGeneration generation; /* of the newest grant, also if free or fenced */
+    int64_t heard_s; /* for people: the last renewal of a holder that is away; 0: not known */
 } HaLeaseView;
 void ha_lease_view_free(HaLeaseView *view);
 

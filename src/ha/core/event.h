@@ -107,6 +107,8 @@ typedef enum {
     HA_EVENT_POWER_LIED,        /* off on record, and alive: an alarm */
     HA_EVENT_GUEST_GUARDED,     /* a running guest came under this node's lease */
     HA_EVENT_GUEST_UNGUARDED,
+    HA_EVENT_SERVICE_RUNS,       /* where HA has taken it, its process lives */
+    HA_EVENT_SERVICE_ANSWERS,    /* and it has answered its probe there */
     HA_EVENT_SERVICE_FOUND_DEAD, /* a guest ended by itself; it is started again */
     HA_EVENT_SERVICE_UNHEALTHY,  /* a guest does not answer its probe: it is reset */
     HA_EVENT_SERVICE_GIVEN_UP,   /* reset too often: another node is tried */

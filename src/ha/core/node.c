@@ -4,12 +4,28 @@
 
 /* What the master thinks of the nodes (ha.md 6), and when one counts as lost. */
 
+/* How long its lease has not been renewed; -1: not known. A lost master is noticed late. */
+static int
+silent_s(const HaWorld *world, const char *node)
+{
+    const HaLeaseView *lease = ha_world_agent_lease(world, node);
+
+    if (lease == NULL || lease->heard_s == 0 || lease->state == HA_LEASE_FREE
+        || lease->state == HA_LEASE_FENCED)
+        return -1;
+    return (int)CLAMP(world->wall_s - lease->heard_s, 0, G_MAXINT);
+}
+
 static void
 set_node(HaRound *round, const char *node, HaNodeState state)
 {
-    round_emit(round, ha_event_new(HA_EVENT_NODE_STATE, HA_F_NODE, node, HA_F_FROM,
-                                   ha_node_state_name(ha_status_node(round->status, node)), HA_F_TO,
-                                   ha_node_state_name(state), HA_F_END));
+    HaNodeState before = ha_status_node(round->status, node);
+    bool lost = before == HA_NODE_ONLINE || before == HA_NODE_MAINTENANCE;
+
+    round_emit(round,
+               ha_event_new(HA_EVENT_NODE_STATE, HA_F_NODE, node, HA_F_FROM,
+                            ha_node_state_name(before), HA_F_TO, ha_node_state_name(state),
+                            HA_F_SECONDS, lost ? silent_s(round->world, node) : -1, HA_F_END));
     g_hash_table_insert(round->status->nodes, g_strdup(node), GINT_TO_POINTER(state));
 }
 

@@ -353,8 +353,27 @@ partners_let_stay(const HaRound *round, const char *node, GHashTable *together, 
     return here > 0 || !g_hash_table_contains(apart, node);
 }
 
+/* What has left only @preferred of @allowed. @first: the only one before partners were looked at.
+ */
 static const char *
-choose(HaRound *round, const HaService *service, HaPreference preference, bool shaky)
+cause_of(const HaConfig *config, GPtrArray *allowed, const char *first, GPtrArray *preferred,
+         GHashTable *together)
+{
+    if (preferred->len > 1)
+        return "least-load";
+    if (config != NULL && config->copies != NULL)
+        return "newest-copy";
+    if (allowed->len == 1)
+        return "only-node";
+    if (g_hash_table_contains(together, preferred->pdata[0]))
+        return "together";
+    return g_strcmp0(first, preferred->pdata[0]) == 0 ? "priority" : "apart";
+}
+
+/* @cause: (out): not set if it stays, or goes nowhere */
+static const char *
+choose(HaRound *round, const HaService *service, HaPreference preference, bool shaky,
+       const char **cause)
 {
     g_autoptr(GPtrArray) allowed = g_ptr_array_new();
     g_autoptr(GPtrArray) preferred = g_ptr_array_new();
@@ -378,21 +397,43 @@ choose(HaRound *round, const HaService *service, HaPreference preference, bool s
         drop(preferred, service->failed_nodes->pdata[i]);
         drop(allowed, service->failed_nodes->pdata[i]);
     }
+    const char *first = preferred->len == 1 ? preferred->pdata[0] : NULL;
     make_room(round, service->sid, allowed, together, apart, &preferred);
-    if (contains(preferred, service->maintenance_node))
+    if (contains(preferred, service->maintenance_node)) {
+        *cause = "home";
         return service->maintenance_node;
+    }
     if (preference == HA_PREFER_STAY && contains(preferred, service->node))
         return service->node;
-    return preferred->len > 0 ? choose_by_score(round, service, preference, preferred) : NULL;
+    if (preferred->len == 0)
+        return NULL;
+    *cause = cause_of(config, allowed, first, preferred, together);
+    return choose_by_score(round, service, preference, preferred);
+}
+
+static const char *
+choose_steady_first(HaRound *round, const HaService *service, HaPreference preference,
+                    const char **cause)
+{
+    const char *node = choose(round, service, preference, false, cause);
+
+    return node != NULL ? node : choose(round, service, preference, true, cause);
+}
+
+const char *
+round_choose_anew(HaRound *round, const HaService *service, const char **cause)
+{
+    return choose_steady_first(round, service, HA_PREFER_BEST, cause);
 }
 
 const char *
 round_choose(HaRound *round, const HaService *service, HaPreference preference)
 {
+    const char *cause;
+
     if (stays_without_ado(round, service, preference))
         return service->node;
-    const char *node = choose(round, service, preference, false);
-    return node != NULL ? node : choose(round, service, preference, true);
+    return choose_steady_first(round, service, preference, &cause);
 }
 
 /* ------------------------------------------------------------------ the tables of a round */

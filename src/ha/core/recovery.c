@@ -24,7 +24,7 @@ static void
 adopt(HaRound *round, HaService *service, const char *node)
 {
     round_emit(round, ha_event_new(HA_EVENT_SERVICE_RECOVERED, HA_F_SID, service->sid, HA_F_FROM,
-                                   service->node, HA_F_TO, node, HA_F_END));
+                                   service->node, HA_F_TO, node, HA_F_CAUSE, "alive", HA_F_END));
     service_set(round, service,
                 round_request(round, service->sid) == HA_REQUEST_STARTED ? HA_STATE_STARTED
                                                                          : HA_STATE_REQUEST_STOP,
@@ -148,10 +148,11 @@ service_recover(HaRound *round, HaService *service)
 {
     const HaConfig *config = round_config(round, service->sid);
     HaChange conditions = { 0 };
+    const char *cause = NULL;
 
     if (config != NULL && !may_recover(round, service, config, &conditions))
         return;
-    const char *chosen = round_choose(round, service, HA_PREFER_BEST);
+    const char *chosen = round_choose_anew(round, service, &cause);
     if (chosen == NULL) {
         g_free(conditions.node);
         no_recovery_node(round, service);
@@ -164,7 +165,8 @@ service_recover(HaRound *round, HaService *service)
     service->loss = HA_LOSS_NONE;
     g_autofree char *to = g_strdup(chosen);
     round_emit(round, ha_event_new(HA_EVENT_SERVICE_RECOVERED, HA_F_SID, service->sid, HA_F_FROM,
-                                   service->node, HA_F_TO, to, HA_F_END));
+                                   service->node, HA_F_TO, to, HA_F_CAUSE,
+                                   round->env->timing->classic ? NULL : cause, HA_F_END));
     if (config != NULL && config->node != NULL) {
         HaConfig *changed = round_change_config(round, service->sid);
         clear_leftover_lock(round, service, changed);

@@ -154,18 +154,21 @@ service_set(HaRound *round, HaService *service, HaState state, const char *node,
     const HaServiceMove *move = ha_service_find_move(service->state, state);
     bool was_taken = service->state == HA_STATE_MIGRATE || service->state == HA_STATE_RELOCATE
                      || service->state == HA_STATE_RECOVERY;
+    /* Whose loss it is lost by: several nodes may be away. */
+    bool lost =
+        !round->env->timing->classic && (state == HA_STATE_FENCE || state == HA_STATE_RECOVERY);
 
     g_assert(move != NULL);
-    round_emit(round,
-               ha_event_new(HA_EVENT_SERVICE_STATE, HA_F_SID, service->sid, HA_F_FROM,
-                            ha_state_name(service->state), HA_F_TO, ha_state_name(state), HA_F_NODE,
-                            node, HA_F_TARGET, target, HA_F_TIMEOUT, timeout_s, HA_F_END));
+    round_emit(round, ha_event_new(HA_EVENT_SERVICE_STATE, HA_F_SID, service->sid, HA_F_FROM,
+                                   ha_state_name(service->state), HA_F_TO, ha_state_name(state),
+                                   HA_F_NODE, lost ? service->node : node, HA_F_TARGET, target,
+                                   HA_F_TIMEOUT, timeout_s, HA_F_END));
     service->state = state;
     if (node != NULL)
         replace(&service->node, node);
     replace(&service->target, target);
     service->timeout_s = timeout_s;
-    service->running = false;
+    service->running = service->unanswered = false;
     service->awaited = was_taken && state == HA_STATE_STARTED && !round->env->timing->classic;
     /* Who asked while it was on its way is heard when it has arrived. The existing system forgets.
      */
@@ -372,6 +375,28 @@ is_success(HaRound *round, const HaService *service)
            || ha_order_is_up(round->world, config);
 }
 
+/* People want to know when an outage is over: that is when the guest runs, and when it answers. */
+static void
+say_arrived(HaRound *round, HaService *service)
+{
+    const HaConfig *config = round_config(round, service->sid);
+    bool asked = config != NULL && config->probe != NULL && config->probe->type != HA_PROBE_PANIC;
+
+    if (service->awaited) {
+        round_emit(round,
+                   ha_event_new(HA_EVENT_SERVICE_RUNS, HA_F_SID, service->sid, HA_F_NODE,
+                                service->node, HA_F_WITH,
+                                asked ? ha_probe_type_name(config->probe->type) : NULL, HA_F_END));
+        service->unanswered = true;
+    }
+    if (!service->unanswered || (asked && !ha_order_is_up(round->world, config)))
+        return;
+    if (asked)
+        round_emit(round, ha_event_new(HA_EVENT_SERVICE_ANSWERS, HA_F_SID, service->sid, HA_F_NODE,
+                                       service->node, HA_F_END));
+    service->unanswered = false;
+}
+
 /* The result of a start. Returns: false: the step ends here; *@preference may change. */
 static bool
 started_result(HaRound *round, HaService *service, const HaResult *result, HaPreference *preference)
@@ -384,6 +409,7 @@ started_result(HaRound *round, HaService *service, const HaResult *result, HaPre
                                     HA_F_NODE, service->node, HA_F_NODES, nodes, HA_F_END));
             g_clear_pointer(&service->failed_nodes, g_ptr_array_unref);
         }
+        say_arrived(round, service);
         service->running = true;
         service->awaited = false;
         return true;

@@ -168,6 +168,7 @@ write_lease(const HaLeaseView *lease)
     ha_put_string(out, "node", lease->node);
     ha_put_string(out, "boot", lease->boot);
     ha_put_generation(out, "generation", lease->generation);
+    ha_put_int(out, "heard_s", lease->heard_s, 0);
     return g_string_append_c(out, '}');
 }
 
@@ -471,6 +472,7 @@ read_lease(HaWorld *world, const char *name, JsonObject *row)
     lease->node = g_strdup(q_json_string(row, "node", ""));
     lease->boot = g_strdup(q_json_string(row, "boot", ""));
     lease->generation = get_generation(row, "generation");
+    lease->heard_s = q_json_int(row, "heard_s", 0);
     g_hash_table_insert(world->leases, g_strdup(name), lease);
 }
 

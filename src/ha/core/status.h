@@ -73,6 +73,7 @@ typedef struct {
     int command_timeout_s;
     bool running;
     bool awaited;            /* HA has moved or recovered it: a disarm waits until it runs */
+    bool unanswered;         /* it runs there now, and its probe has had no answer yet */
     bool guarded;            /* while HA is disarmed: its node has not let go of it yet (S33) */
     GPtrArray *failed_nodes; /* char *, may repeat; NULL: none */
     HaLoss loss;             /* of what its copies lack */

@@ -1,14 +1,55 @@
 #include "ha/core/timeline.h"
 #include <string.h>
+#include "base/sorted.h"
 
-/* A node that is lost, until it is back or everything that it had is somewhere else. */
+enum { RATE_AGE_S = 180 }; /* an older figure says nothing of a guest's last minute */
+
+/* A node that is lost, and what became of everything that it had. */
 typedef struct {
     JsonObject *row;
-    JsonArray *steps, *services;
-    GHashTable *waiting; /* sids that are to be placed */
+    JsonArray *steps, *services; /* the row's */
+    GHashTable *waiting;         /* sids that are to be placed */
     bool fenced, back;
-    int64_t last_s;
 } Incident;
+
+/* A service of a lost node, until its outage is over. */
+typedef struct {
+    Incident *incident;
+    JsonObject *row; /* among the incident's services once it is placed */
+} Casualty;
+
+typedef struct {
+    GPtrArray *all;         /* Incident, by time */
+    GHashTable *away;       /* node -> Incident */
+    GHashTable *casualties; /* sid -> Casualty */
+} Timeline;
+
+typedef struct {
+    JsonObject *fields;
+    const char *text;
+    int64_t at_s;
+} Event;
+
+static const char *
+field(const Event *event, const char *name)
+{
+    return q_json_string(event->fields, name, "");
+}
+
+static bool
+is(const Event *event, const char *name, const char *value)
+{
+    return strcmp(field(event, name), value) == 0;
+}
+
+static void
+copy_field(JsonObject *row, const char *name, const Event *event, const char *from)
+{
+    if (json_object_has_member(event->fields, from))
+        json_object_set_member(row, name, json_object_dup_member(event->fields, from));
+}
+
+/* ------------------------------------------------------------------ nodes */
 
 static void
 incident_free(gpointer data)
@@ -21,154 +62,233 @@ incident_free(gpointer data)
 }
 
 static Incident *
-incident_new(const char *node, int64_t at_s)
+incident_new(const Event *loss)
 {
     Incident *incident = g_new0(Incident, 1);
+    int64_t silent_s = q_json_int(loss->fields, "seconds", -1);
 
     incident->row = json_object_new();
     incident->steps = json_array_new();
     incident->services = json_array_new();
     incident->waiting = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-    json_object_set_string_member(incident->row, "node", node);
-    json_object_set_int_member(incident->row, "begin_s", at_s);
+    copy_field(incident->row, "node", loss, "node");
+    if (silent_s >= 0)
+        json_object_set_int_member(incident->row, "seen_s", loss->at_s - silent_s);
+    json_object_set_int_member(incident->row, "begin_s", loss->at_s);
     json_object_set_array_member(incident->row, "services", incident->services);
     json_object_set_array_member(incident->row, "steps", incident->steps);
     return incident;
 }
 
 static void
-add_step(Incident *incident, JsonObject *event, int64_t at_s)
+add_step(Incident *incident, const Event *event)
 {
     JsonObject *step = json_object_new();
 
-    json_object_set_int_member(step, "at_s", at_s);
-    json_object_set_string_member(step, "event", q_json_string(event, "event", ""));
-    json_object_set_string_member(step, "text", q_json_string(event, "text", ""));
+    json_object_set_int_member(step, "at_s", event->at_s);
+    json_object_set_string_member(step, "event", field(event, "event"));
+    json_object_set_string_member(step, "text", event->text);
     json_array_add_object_element(incident->steps, step);
-    incident->last_s = at_s;
 }
 
 static bool
-is(JsonObject *event, const char *name, const char *value)
+is_loss(const Event *event)
 {
-    return strcmp(q_json_string(event, name, ""), value) == 0;
-}
-
-/* ------------------------------------------------------------------ events */
-
-static void
-take_node_state(GHashTable *open, GPtrArray *all, JsonObject *event, int64_t at_s)
-{
-    const char *node = q_json_string(event, "node", "");
-    Incident *incident = g_hash_table_lookup(open, node);
-    bool lost = is(event, "to", "unknown") || is(event, "to", "fence");
-
-    if (incident == NULL && lost && is(event, "from", "online")) {
-        incident = incident_new(node, at_s);
-        g_hash_table_insert(open, g_strdup(node), incident);
-        g_ptr_array_add(all, incident);
-    }
-    if (incident == NULL) {
-        return;
-    }
-    add_step(incident, event, at_s);
-    if (is(event, "to", "online")) {
-        incident->back = true;
-        g_hash_table_remove(open, node);
-    }
+    return is(event, "event", "node-state")
+           && (is(event, "from", "online") || is(event, "from", "maintenance"))
+           && (is(event, "to", "unknown") || is(event, "to", "fence"));
 }
 
 static void
-take_recovered(Incident *incident, JsonObject *event, int64_t at_s)
+take_node_event(Timeline *timeline, const Event *event)
 {
-    JsonObject *service = json_object_new();
-    const char *sid = q_json_string(event, "sid", "");
+    const char *node = field(event, "node");
+    Incident *incident = g_hash_table_lookup(timeline->away, node);
 
-    json_object_set_string_member(service, "sid", sid);
-    json_object_set_string_member(service, "to", q_json_string(event, "to", ""));
-    json_object_set_int_member(service, "placed_s", at_s);
-    json_array_add_object_element(incident->services, service);
-    g_hash_table_remove(incident->waiting, sid);
-    json_object_set_int_member(incident->row, "end_s", at_s);
-}
-
-/* The incident that a service waits in, or that its event names by a node. */
-static Incident *
-find_incident(GHashTable *open, JsonObject *event)
-{
-    const char *sid = q_json_string(event, "sid", NULL);
-    const char *names[] = { q_json_string(event, "node", ""), q_json_string(event, "from", "") };
-    GHashTableIter iter;
-    gpointer value;
-
-    for (size_t i = 0; i < G_N_ELEMENTS(names); i++) {
-        if (g_hash_table_contains(open, names[i])) {
-            return g_hash_table_lookup(open, names[i]);
-        }
+    if (incident == NULL && is_loss(event)) {
+        incident = incident_new(event);
+        g_hash_table_insert(timeline->away, g_strdup(node), incident);
+        g_ptr_array_add(timeline->all, incident);
     }
-    g_hash_table_iter_init(&iter, open);
-    while (sid != NULL && g_hash_table_iter_next(&iter, NULL, &value)) {
-        if (g_hash_table_contains(((Incident *)value)->waiting, sid)) {
-            return value;
-        }
-    }
-    return NULL;
-}
-
-static void
-take_event(GHashTable *open, GPtrArray *all, JsonObject *event, int64_t at_s)
-{
-    if (is(event, "event", "node-state")) {
-        take_node_state(open, all, event, at_s);
+    if (incident == NULL)
         return;
-    }
-    Incident *incident = find_incident(open, event);
-    if (incident == NULL) {
-        return;
-    }
-    add_step(incident, event, at_s);
-    if (is(event, "event", "fence-acknowledged")) {
+    add_step(incident, event);
+    if (is(event, "event", "power-begun") && !json_object_has_member(incident->row, "power_s")) {
+        json_object_set_int_member(incident->row, "power_s", event->at_s);
+    } else if (is(event, "event", "fence-acknowledged") && !incident->fenced) {
         incident->fenced = true;
-        json_object_set_int_member(incident->row, "fenced_s", at_s);
+        json_object_set_int_member(incident->row, "fenced_s", event->at_s);
+    } else if (is(event, "event", "node-state") && is(event, "to", "online")) {
+        incident->back = true;
+        g_hash_table_remove(timeline->away, node);
+    }
+}
+
+/* ------------------------------------------------------------------ services */
+
+static void
+casualty_free(gpointer data)
+{
+    Casualty *casualty = data;
+
+    json_object_unref(casualty->row);
+    g_free(casualty);
+}
+
+/* Returns: (nullable): the casualty that @event is about, or makes of its service */
+static Casualty *
+find_casualty(Timeline *timeline, const Event *event)
+{
+    const char *sid = field(event, "sid");
+    Casualty *casualty = g_hash_table_lookup(timeline->casualties, sid);
+    bool changes = is(event, "event", "service-state");
+    bool hit = changes && (is(event, "to", "fence") || is(event, "to", "recovery"));
+    Incident *incident = hit ? g_hash_table_lookup(timeline->away, field(event, "node")) : NULL;
+
+    if (incident != NULL && (casualty == NULL || casualty->incident != incident)) {
+        casualty = g_new(Casualty, 1);
+        *casualty = (Casualty){ incident, json_object_new() };
+        copy_field(casualty->row, "sid", event, "sid");
+        g_hash_table_insert(timeline->casualties, g_strdup(sid), casualty);
+        g_hash_table_add(incident->waiting, g_strdup(sid));
+    } else if (changes && casualty != NULL && json_object_has_member(casualty->row, "started_s")) {
+        g_hash_table_remove(timeline->casualties, sid); /* that is another story */
+        return NULL;
+    }
+    return casualty;
+}
+
+static void
+take_placed(Casualty *casualty, const Event *event)
+{
+    Incident *incident = casualty->incident;
+
+    copy_field(casualty->row, "to", event, "to");
+    copy_field(casualty->row, "cause", event, "cause");
+    json_object_set_int_member(casualty->row, "placed_s", event->at_s);
+    json_object_set_int_member(incident->row, "end_s", event->at_s);
+    if (g_hash_table_remove(incident->waiting, field(event, "sid")))
+        json_array_add_object_element(incident->services, json_object_ref(casualty->row));
+}
+
+/* Returns: true: nothing more will come of it */
+static bool
+take_casualty_event(Casualty *casualty, const Event *event)
+{
+    if (is(event, "event", "replica-used")) {
+        copy_field(casualty->row, "lost_s", event, "seconds");
     } else if (is(event, "event", "service-recovered")) {
-        take_recovered(incident, event, at_s);
-    } else if (is(event, "event", "service-state")
-               && (is(event, "to", "fence") || is(event, "to", "recovery"))) {
-        g_hash_table_add(incident->waiting, g_strdup(q_json_string(event, "sid", "")));
+        take_placed(casualty, event);
+    } else if (is(event, "event", "service-runs")) {
+        if (g_strcmp0(q_json_string(casualty->row, "to", NULL), field(event, "node")) != 0)
+            json_object_remove_member(casualty->row, "cause"); /* it did not start there */
+        copy_field(casualty->row, "to", event, "node");
+        copy_field(casualty->row, "probe", event, "with");
+        json_object_set_int_member(casualty->row, "started_s", event->at_s);
+        return !json_object_has_member(casualty->row, "probe");
+    } else if (is(event, "event", "service-answers")) {
+        json_object_set_int_member(casualty->row, "answers_s", event->at_s);
+        return true;
+    } else if (is(event, "to", "stopped") || is(event, "to", "error")) {
+        copy_field(casualty->row, "state", event, "to");
+        return true;
+    }
+    return is(event, "event", "service-removed");
+}
+
+static void
+take_service_event(Timeline *timeline, const Event *event)
+{
+    Casualty *casualty = find_casualty(timeline, event);
+
+    if (casualty == NULL)
+        return;
+    add_step(casualty->incident, event);
+    if (take_casualty_event(casualty, event)) {
+        g_hash_table_remove(casualty->incident->waiting, field(event, "sid"));
+        g_hash_table_remove(timeline->casualties, field(event, "sid"));
+    }
+}
+
+/* ------------------------------------------------------------------ all of it */
+
+static void
+take_decision(Timeline *timeline, JsonObject *decision)
+{
+    JsonArray *events = q_json_array(decision, "data"), *texts = q_json_array(decision, "events");
+
+    for (guint i = 0; events != NULL && i < json_array_get_length(events); i++) {
+        bool worded = texts != NULL && i < json_array_get_length(texts);
+        Event event = { json_array_get_object_element(events, i),
+                        worded ? json_array_get_string_element(texts, i) : "",
+                        q_json_int(decision, "at_s", 0) };
+
+        if (json_object_has_member(event.fields, "sid"))
+            take_service_event(timeline, &event);
+        else
+            take_node_event(timeline, &event);
     }
 }
 
 static const char *
 phase_of(const Incident *incident)
 {
-    if (incident->back && !incident->fenced) {
-        return "back";
-    }
-    if (!incident->fenced) {
-        return "waiting";
-    }
+    if (!incident->fenced)
+        return incident->back ? "back" : "waiting";
     return g_hash_table_size(incident->waiting) > 0 ? "recovering" : "done";
+}
+
+static JsonObject *
+finished_row(const Incident *incident)
+{
+    g_autoptr(GPtrArray) sids = q_sorted_keys(incident->waiting);
+    JsonArray *waiting = json_array_new();
+
+    for (guint i = 0; i < sids->len; i++)
+        json_array_add_string_element(waiting, sids->pdata[i]);
+    json_object_set_array_member(incident->row, "waiting", waiting);
+    json_object_set_string_member(incident->row, "phase", phase_of(incident));
+    return json_object_ref(incident->row);
 }
 
 JsonArray *
 ha_timeline(JsonArray *decisions)
 {
     g_autoptr(GPtrArray) all = g_ptr_array_new_with_free_func(incident_free);
-    g_autoptr(GHashTable) open = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    g_autoptr(GHashTable) away = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    g_autoptr(GHashTable) casualties =
+        g_hash_table_new_full(g_str_hash, g_str_equal, g_free, casualty_free);
+    Timeline timeline = { all, away, casualties };
     JsonArray *rows = json_array_new();
 
-    for (guint i = 0; i < json_array_get_length(decisions); i++) {
-        JsonObject *decision = json_array_get_object_element(decisions, i);
-        JsonArray *events = q_json_array(decision, "data");
-        for (guint j = 0; events != NULL && j < json_array_get_length(events); j++) {
-            take_event(open, all, json_array_get_object_element(events, j),
-                       q_json_int(decision, "at_s", 0));
-        }
-    }
-    for (guint i = all->len; i > 0; i--) {
-        const Incident *incident = all->pdata[i - 1];
-        json_object_set_string_member(incident->row, "phase", phase_of(incident));
-        json_array_add_object_element(rows, json_object_ref(incident->row));
-    }
+    for (guint i = 0; i < json_array_get_length(decisions); i++)
+        take_decision(&timeline, json_array_get_object_element(decisions, i));
+    for (guint i = all->len; i > 0; i--)
+        json_array_add_object_element(rows, finished_row(all->pdata[i - 1]));
     return rows;
+}
+
+int64_t
+ha_timeline_lost_bytes(JsonObject *failover, JsonObject *service, JsonArray *rates)
+{
+    int64_t seen_s = q_json_int(failover, "seen_s", q_json_int(failover, "begin_s", 0));
+    int64_t copy_s = q_json_int(service, "placed_s", 0) - q_json_int(service, "lost_s", 0);
+    double sum = 0;
+    int count = 0;
+
+    if (!json_object_has_member(service, "lost_s"))
+        return -1;
+    /* Rows that end later also count what it wrote as it booted elsewhere. */
+    for (guint i = json_array_get_length(rates); i-- > 0;) {
+        JsonObject *row = json_array_get_object_element(rates, i);
+        int64_t end_s = q_json_int(row, "time", 0);
+
+        if (end_s > seen_s || !json_object_has_member(row, "diskwrite"))
+            continue;
+        if (end_s <= copy_s && (count > 0 || end_s < seen_s - RATE_AGE_S))
+            break;
+        sum += json_object_get_double_member(row, "diskwrite");
+        count++;
+    }
+    return count > 0 ? (int64_t)(sum / count * (double)MAX(seen_s - copy_s, 0)) : -1;
 }

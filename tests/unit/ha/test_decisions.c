@@ -220,6 +220,30 @@ test_read(void)
     remove_folder(folder);
 }
 
+/* From the base before the first to the last, also where another life of the daemon goes on. */
+static void
+test_export(void)
+{
+    g_autofree char *folder = make_folder();
+    g_autofree char *second = g_build_filename(folder, "0000000004.jsonl", NULL);
+    g_autoptr(GError) error = NULL;
+
+    for (int life = 0; life < 3; life++)
+        live(folder, 3);
+    g_autofree char *text = ha_decisions_export(folder, 5, 8, &error);
+    g_auto(GStrv) lines = g_strsplit(text, "\n", -1);
+    g_assert_cmpuint(g_strv_length(lines), ==, 6);
+    g_assert_true(g_str_has_prefix(lines[0], HA_DECISION_BEGIN ",\"n\":4,"));
+    g_assert_true(g_str_has_prefix(lines[4], HA_DECISION_BEGIN ",\"n\":8,"));
+    g_assert_null(ha_decisions_export(folder, 10, 11, &error));
+    g_assert_error(error, Q_ERROR, Q_ERROR_NOT_FOUND);
+
+    g_assert_true(
+        g_file_set_contents(second, "{\"n\":4,\"rows\":{\"fence\":\"password=x\"}}\n", -1, NULL));
+    g_assert_null(ha_decisions_export(folder, 4, 4, NULL));
+    remove_folder(folder);
+}
+
 /* A record that cannot be written costs nothing but the record. */
 static void
 test_no_room(void)
@@ -242,5 +266,6 @@ main(int argc, char **argv)
     g_test_add_func("/ha/decisions/full", test_full);
     g_test_add_func("/ha/decisions/read", test_read);
     g_test_add_func("/ha/decisions/no-room", test_no_room);
+    g_test_add_func("/ha/decisions/export", test_export);
     return g_test_run();
 }

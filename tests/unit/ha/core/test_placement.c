@@ -178,6 +178,46 @@ test_taken_and_failed(void)
     table_free(table);
 }
 
+static void
+test_causes(void)
+{
+    static const char *const all[] = { "node1", "node2", "node3" };
+    static const struct {
+        const char *rules, *node, *cause;
+    } cases[] = {
+        { "", "node1", "least-load" },
+        { "node-affinity: r\n\tresources vm:111\n\tnodes node2:2,node3:1\n", "node2", "priority" },
+        { "node-affinity: r\n\tresources vm:111\n\tnodes node2,node3\n", "node2", "least-load" },
+        { "node-affinity: r\n\tresources vm:111\n\tnodes node3\n\tstrict 1\n", "node3",
+          "only-node" },
+        { "resource-affinity: r\n\tresources vm:111,vm:112\n\taffinity positive\n", "node2",
+          "together" },
+        { "resource-affinity: r\n\tresources vm:111,vm:112,vm:113\n\taffinity negative\n", "node3",
+          "apart" },
+    };
+    g_autoptr(GPtrArray) names = g_ptr_array_new();
+
+    for (size_t i = 0; i < G_N_ELEMENTS(all); i++)
+        g_ptr_array_add(names, (gpointer)all[i]);
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        Table *table = table_new();
+        g_autoptr(GPtrArray) rules = ha_rules_parse(cases[i].rules, NULL);
+        GHashTable *services = table->round.status->services;
+        const char *cause = NULL;
+
+        ha_affinity_free(table->crm.affinity);
+        table->crm.affinity = ha_affinity_new(rules, names);
+        g_hash_table_insert(services, g_strdup("vm:112"),
+                            ha_service_new("vm:112", HA_STATE_STARTED, "node2"));
+        g_hash_table_insert(services, g_strdup("vm:113"),
+                            ha_service_new("vm:113", HA_STATE_STARTED, "node1"));
+        g_assert_cmpstr(round_choose_anew(&table->round, table->service, &cause), ==,
+                        cases[i].node);
+        g_assert_cmpstr(cause, ==, cases[i].cause);
+        table_free(table);
+    }
+}
+
 /* A node whose memory is promised to others comes last, however few they are. */
 static void
 test_full(void)
@@ -288,5 +328,6 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/placement/full", test_full);
     g_test_add_func("/ha/core/placement/about-to-leave", test_about_to_leave);
     g_test_add_func("/ha/core/placement/rules-are-read-once", test_rules_are_read_once);
+    g_test_add_func("/ha/core/placement/causes", test_causes);
     return g_test_run();
 }

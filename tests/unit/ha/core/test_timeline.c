@@ -1,69 +1,169 @@
 #include "ha/core/timeline.h"
+#include <string.h>
 
-static const char record[] =
-    "[{\"at_s\":10,\"node\":\"n1\",\"data\":["
-    "{\"event\":\"node-state\",\"node\":\"n3\",\"from\":\"online\",\"to\":\"unknown\"}]},"
-    "{\"at_s\":11,\"node\":\"n1\",\"data\":["
-    "{\"event\":\"service-state\",\"sid\":\"vm:1\",\"from\":\"started\",\"to\":\"fence\"},"
-    "{\"event\":\"node-state\",\"node\":\"n3\",\"from\":\"unknown\",\"to\":\"fence\"},"
-    "{\"event\":\"service-state\",\"sid\":\"vm:1\",\"node\":\"n3\",\"to\":\"fence\"},"
-    "{\"event\":\"service-state\",\"sid\":\"vm:2\",\"node\":\"n3\",\"to\":\"fence\"}]},"
-    "{\"at_s\":18,\"node\":\"n2\",\"data\":["
-    "{\"event\":\"fence-acknowledged\",\"node\":\"n3\"},"
-    "{\"event\":\"service-recovered\",\"sid\":\"vm:1\",\"from\":\"n3\",\"to\":\"n2\"}]}%s]";
+/* One event a line: the second, its name, its fields. */
+#define LOST                                                                                       \
+    "10 node-state node=n3 from=online to=unknown seconds=2\n"                                     \
+    "11 power-begun node=n3\n"
+#define FENCED                                                                                     \
+    LOST "18 service-state sid=vm:1 from=started to=fence node=n3\n"                               \
+         "18 service-state sid=vm:2 from=started to=fence node=n3\n"                               \
+         "18 fence-acknowledged node=n3\n"                                                         \
+         "18 service-state sid=vm:1 from=fence to=recovery node=n3\n"                              \
+         "18 replica-used sid=vm:1 node=n2 seconds=110\n"                                          \
+         "18 service-recovered sid=vm:1 from=n3 to=n2 cause=newest-copy\n"                         \
+         "18 service-state sid=vm:1 from=recovery to=started node=n2\n"
+#define RUNS FENCED "19 service-runs sid=vm:1 node=n2 with=tcp\n"
 
 static JsonObject *
-newest(const char *more, JsonArray **rows)
+decision_of(const char *line)
 {
-    g_autofree char *text = g_strdup_printf(record, more);
-    g_autoptr(JsonNode) node = q_json_parse(text, -1, NULL);
+    g_auto(GStrv) words = g_strsplit(line, " ", -1);
+    JsonObject *decision = json_object_new(), *event = json_object_new();
+    JsonArray *data = json_array_new(), *texts = json_array_new();
 
-    g_assert_nonnull(node);
-    *rows = ha_timeline(json_node_get_array(node));
-    g_assert_cmpuint(json_array_get_length(*rows), >, 0);
-    return json_array_get_object_element(*rows, 0);
+    json_object_set_string_member(event, "event", words[1]);
+    for (char **word = words + 2; *word != NULL; word++) {
+        g_auto(GStrv) pair = g_strsplit(*word, "=", 2);
+        if (g_ascii_isdigit(*pair[1]))
+            json_object_set_int_member(event, pair[0], g_ascii_strtoll(pair[1], NULL, 10));
+        else
+            json_object_set_string_member(event, pair[0], pair[1]);
+    }
+    json_array_add_object_element(data, event);
+    json_array_add_string_element(texts, strchr(line, ' ') + 1);
+    json_object_set_int_member(decision, "at_s", g_ascii_strtoll(words[0], NULL, 10));
+    json_object_set_array_member(decision, "data", data);
+    json_object_set_array_member(decision, "events", texts);
+    return decision;
+}
+
+/* Returns: (transfer full): the failover number @age, counted from the newest */
+static JsonObject *
+failover_of(const char *record, guint age)
+{
+    g_auto(GStrv) lines = g_strsplit(record, "\n", -1);
+    g_autoptr(JsonArray) decisions = json_array_new();
+
+    for (char **line = lines; **line != '\0'; line++)
+        json_array_add_object_element(decisions, decision_of(*line));
+    g_autoptr(JsonArray) rows = ha_timeline(decisions);
+    g_assert_cmpuint(json_array_get_length(rows), >, age);
+    return json_object_ref(json_array_get_object_element(rows, age));
+}
+
+static JsonObject *
+first(JsonObject *failover, const char *list)
+{
+    return json_array_get_object_element(q_json_array(failover, list), 0);
 }
 
 static void
 test_phases(void)
 {
     static const struct {
-        const char *more, *phase;
+        const char *record, *phase;
     } cases[] = {
-        { "", "recovering" },
-        { ",{\"at_s\":19,\"data\":[{\"event\":\"service-recovered\",\"sid\":\"vm:2\",\"from\":"
-          "\"n3\",\"to\":\"n1\"}]}",
-          "done" },
-        { ",{\"at_s\":30,\"data\":[{\"event\":\"node-state\",\"node\":\"n2\",\"from\":\"online\","
-          "\"to\":\"unknown\"}]}",
-          "waiting" },
-        { ",{\"at_s\":30,\"data\":[{\"event\":\"node-state\",\"node\":\"n2\",\"from\":\"online\","
-          "\"to\":\"unknown\"},{\"event\":\"node-state\",\"node\":\"n2\",\"from\":\"unknown\","
-          "\"to\":\"online\"}]}",
-          "back" },
+        { LOST, "waiting" },
+        { "10 node-state node=n3 from=maintenance to=unknown\n", "waiting" },
+        { LOST "12 node-state node=n3 from=unknown to=online\n", "back" },
+        { FENCED, "recovering" },
+        { FENCED "30 node-state node=n3 from=unknown to=online\n", "recovering" },
+        { FENCED "19 service-recovered sid=vm:2 from=n3 to=n1\n", "done" },
+        { FENCED "19 service-removed sid=vm:2\n", "done" },
+        { FENCED "19 service-state sid=vm:2 from=recovery to=stopped\n", "done" },
     };
 
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
-        g_autoptr(JsonArray) rows = NULL;
-        JsonObject *incident = newest(cases[i].more, &rows);
-        g_test_message("%s", cases[i].phase);
-        g_assert_cmpstr(q_json_string(incident, "phase", ""), ==, cases[i].phase);
+        g_autoptr(JsonObject) failover = failover_of(cases[i].record, 0);
+        g_test_message("case %zu", i);
+        g_assert_cmpstr(q_json_string(failover, "phase", ""), ==, cases[i].phase);
     }
 }
 
 static void
-test_times(void)
+test_node(void)
 {
-    g_autoptr(JsonArray) rows = NULL;
-    JsonObject *incident = newest("", &rows);
-    JsonArray *services = q_json_array(incident, "services");
+    g_autoptr(JsonObject) failover = failover_of(FENCED, 0);
 
-    g_assert_cmpstr(q_json_string(incident, "node", ""), ==, "n3");
-    g_assert_cmpint(q_json_int(incident, "begin_s", 0), ==, 10);
-    g_assert_cmpint(q_json_int(incident, "fenced_s", 0), ==, 18);
-    g_assert_cmpuint(json_array_get_length(services), ==, 1);
-    g_assert_cmpstr(q_json_string(json_array_get_object_element(services, 0), "to", ""), ==, "n2");
-    g_assert_cmpuint(json_array_get_length(q_json_array(incident, "steps")), ==, 6);
+    g_assert_cmpstr(q_json_string(failover, "node", ""), ==, "n3");
+    g_assert_cmpint(q_json_int(failover, "seen_s", 0), ==, 8);
+    g_assert_cmpint(q_json_int(failover, "begin_s", 0), ==, 10);
+    g_assert_cmpint(q_json_int(failover, "power_s", 0), ==, 11);
+    g_assert_cmpint(q_json_int(failover, "fenced_s", 0), ==, 18);
+    g_assert_cmpstr(json_array_get_string_element(q_json_array(failover, "waiting"), 0), ==,
+                    "vm:2");
+    g_assert_cmpuint(json_array_get_length(q_json_array(failover, "steps")), ==, 9);
+    g_assert_true(
+        g_str_has_prefix(q_json_string(first(failover, "steps"), "text", ""), "node-state"));
+}
+
+static void
+test_services(void)
+{
+    static const struct {
+        const char *record;
+        guint age;
+        const char *to, *cause, *state;
+        int started_s, answers_s;
+    } cases[] = {
+        { FENCED, 0, "n2", "newest-copy", NULL, 0, 0 },
+        { RUNS, 0, "n2", "newest-copy", NULL, 19, 0 },
+        { RUNS "40 service-answers sid=vm:1 node=n2\n", 0, "n2", "newest-copy", NULL, 19, 40 },
+        { FENCED "25 service-state sid=vm:1 from=started to=error\n", 0, "n2", "newest-copy",
+          "error", 0, 0 },
+        /* It did not start where it was sent. */
+        { FENCED "20 service-state sid=vm:1 from=started to=relocate\n"
+                 "22 service-runs sid=vm:1 node=n1\n",
+          0, "n1", NULL, NULL, 22, 0 },
+        /* What comes of a later move, or of the loss of its new node, is not of this failover. */
+        { RUNS "90 service-state sid=vm:1 from=started to=migrate\n"
+               "99 service-answers sid=vm:1 node=n1\n",
+          0, "n2", "newest-copy", NULL, 19, 0 },
+        { FENCED "20 node-state node=n2 from=online to=unknown\n"
+                 "28 service-state sid=vm:1 from=started to=fence node=n2\n"
+                 "28 service-recovered sid=vm:1 from=n2 to=n1\n"
+                 "29 service-runs sid=vm:1 node=n1\n",
+          1, "n2", "newest-copy", NULL, 0, 0 },
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_autoptr(JsonObject) failover = failover_of(cases[i].record, cases[i].age);
+        JsonObject *service = first(failover, "services");
+
+        g_test_message("case %zu", i);
+        g_assert_cmpstr(q_json_string(service, "to", NULL), ==, cases[i].to);
+        g_assert_cmpstr(q_json_string(service, "cause", NULL), ==, cases[i].cause);
+        g_assert_cmpstr(q_json_string(service, "state", NULL), ==, cases[i].state);
+        g_assert_cmpint(q_json_int(service, "started_s", 0), ==, cases[i].started_s);
+        g_assert_cmpint(q_json_int(service, "answers_s", 0), ==, cases[i].answers_s);
+        g_assert_cmpint(q_json_int(service, "lost_s", 0), ==, 110);
+    }
+}
+
+/* The copy is of second -92, the node was heard last at second 8. */
+static void
+test_lost_bytes(void)
+{
+    static const struct {
+        const char *rates;
+        int64_t bytes;
+    } cases[] = {
+        { "[]", -1 },
+        { "[{\"time\":-120,\"diskwrite\":900},{\"time\":-60,\"diskwrite\":10},"
+          "{\"time\":0,\"diskwrite\":30},{\"time\":60,\"diskwrite\":900}]",
+          2000 },
+        { "[{\"time\":-180,\"diskwrite\":900},{\"time\":-120,\"diskwrite\":7},{\"time\":0}]", 700 },
+        { "[{\"time\":-600,\"diskwrite\":900},{\"time\":0}]", -1 },
+    };
+    g_autoptr(JsonObject) failover = failover_of(FENCED, 0);
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_autoptr(JsonNode) rates = q_json_parse(cases[i].rates, -1, NULL);
+        g_assert_cmpint(ha_timeline_lost_bytes(failover, first(failover, "services"),
+                                               json_node_get_array(rates)),
+                        ==, cases[i].bytes);
+    }
 }
 
 int
@@ -71,6 +171,8 @@ main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/ha/timeline/phases", test_phases);
-    g_test_add_func("/ha/timeline/times", test_times);
+    g_test_add_func("/ha/timeline/node", test_node);
+    g_test_add_func("/ha/timeline/services", test_services);
+    g_test_add_func("/ha/timeline/lost-bytes", test_lost_bytes);
     return g_test_run();
 }
