@@ -17,7 +17,7 @@ import { progressOf } from '../../ui/src/core/progress.ts';
 import { parseFields, ruleText } from '../../ui/src/core/rule.ts';
 import { judge, type Facts } from '../../ui/src/core/safety.ts';
 import { bytes, compare, duration, joinCommand, linksOf, percent } from '../../ui/src/core/text.ts';
-import { episodes, parseEvent } from '../../ui/src/core/timeline.ts';
+import { episodes, parseEvent, recordsOf } from '../../ui/src/core/timeline.ts';
 import { treeItems } from '../../ui/src/core/tree.ts';
 import { outcome, parseUpid } from '../../ui/src/core/upid.ts';
 
@@ -284,13 +284,16 @@ test('decisions become stories with lanes', () => {
             n: 2,
             at_s: 500,
             node: 'n1',
-            events: ['node-state node=n2 from=online to=unknown'],
+            events: ['node-state node=n2 from=online to=unknown seconds=2'],
         },
         {
             n: 3,
             at_s: 504,
             node: 'n1',
-            events: ['node-state node=n2 from=unknown to=fence', 'service-state sid=vm:1 from=started to=fence'],
+            events: [
+                'node-state node=n2 from=unknown to=fence',
+                'service-state sid=vm:1 from=started to=fence node=n2',
+            ],
         },
         {
             n: 4,
@@ -303,17 +306,23 @@ test('decisions become stories with lanes', () => {
                 'service-state sid=vm:1 from=recovery to=started node=n1',
             ],
         },
+        { n: 7, at_s: 506, node: 'n3', events: ['service-runs sid=vm:1 node=n1 with=tcp'] },
+        { n: 8, at_s: 606, node: 'n3', events: ['service-answers sid=vm:1 node=n1'] },
     ]);
     assert.equal(first!.events.length, 1);
     assert.deepEqual(last!.failed, ['n2']);
     assert.deepEqual(
         last!.lanes.map((lane) => [lane.name, lane.spans.map((span) => `${span.state} ${span.to - span.from}`)]),
         [
-            ['n2', ['online 1', 'unknown 4', 'fence 1', 'fenced 2']],
-            ['vm:1', ['started 1', 'lost 4', 'fence 1', 'started 2']],
+            ['n2', ['online 1', 'silent 2', 'unknown 4', 'fence 1', 'fenced 103']],
+            ['vm:1', ['started 1', 'lost 6', 'fence 1', 'starting 1', 'unanswered 100', 'started 2']],
         ],
     );
     assert.equal(last!.lanes[1]!.spans.at(-1)!.node, 'n1');
+    assert.deepEqual(recordsOf(last!), [
+        { node: 'n1', first: 2, last: 4 },
+        { node: 'n3', first: 7, last: 8 },
+    ]);
 });
 
 test('a log tells how far memory and each disk are', () => {

@@ -130,7 +130,7 @@ journey('a node loses power: it is seen at once, and the guest runs again elsewh
     await shoot(it, 'timeline');
     await go(it, '/node/node3');
     await it.getByRole('region', { name: 'node3 is down' }).getByText('Fenced by').waitFor();
-    await it.getByText(/to node[12] after/).waitFor();
+    await it.getByRole('row', { name: /100 .* node[12] least load after \d+s/ }).waitFor();
     await shoot(it, 'node-lost');
     assert.equal(lab('history', '--overlaps', '100'), '');
 });

@@ -10,6 +10,7 @@ if node.found() and npm.found()
     'soak-ui': ['journeys.browser.ts'],
     'soak-ui-pages': ['more.browser.ts'],
     'soak-ui-night': ['night.browser.ts'],
+    'soak-ui-timeline': ['timeline.browser.ts'],
     'soak-ui-week': ['week.browser.ts'],
     'soak-ui-trouble': ['trouble.browser.ts', '3', '--storage', 'shared,nfs'],
     'soak-ui-placement': ['placement.browser.ts'],

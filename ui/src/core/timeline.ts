@@ -7,12 +7,17 @@ export interface Decision {
 }
 export interface HaEvent {
     at: number;
+    /** the master, and the number of the decision in its record */
     by: string;
+    n?: number;
     name: string;
     fields: Record<string, string>;
 }
 export interface Span {
-    /** the manager's word; or "lost": a guest whose node is away, "fenced": a node that is certainly off */
+    /**
+     * The manager's word. Or, of a node, "silent": a member that is not heard, "fenced": certainly off; of a guest,
+     * "lost": its node is away, "starting", "unanswered": it runs, and its probe is waited for.
+     */
     state: string;
     /** where a guest has come to */
     node?: string;
@@ -68,23 +73,36 @@ interface Turn {
     node?: string;
 }
 
-/** The manager calls a guest started until its node is fenced, and that node unknown afterwards: people do not. */
+/** When a lost node was heard last, if that is known; else when it was missed. */
+const silentSince = ({ at, fields }: HaEvent) => at - Number(fields.seconds ?? 0);
+
+/** The manager calls a node unknown when it has left, and again when it is fenced: people do not. */
+function nodeTurns(event: HaEvent): Turn[] {
+    const { from: before = 'unknown', to: state = 'unknown', node = '' } = event.fields;
+    const turn: Turn = { subject: node, kind: 'node', at: event.at, before, state };
+    if (event.name === 'power-begun') return [{ ...turn, state: 'fence' }];
+    if (event.name !== 'node-state') return [];
+    if (isLoss(event)) return [{ ...turn, at: silentSince(event), state: 'silent' }, turn];
+    return [before === 'fence' && state === 'unknown' ? { ...turn, state: 'fenced' } : turn];
+}
+
+/** And it calls a guest started until its node is fenced, and as soon as it has another. */
+function guestTurns({ name, fields, at }: HaEvent, lostAt: ReadonlyMap<string, number>): Turn[] {
+    const { from: before = 'started', to: state = 'started', node = '', sid = '' } = fields;
+    const turn: Turn = { subject: sid, kind: 'guest', at, before, state, ...(state === 'started' && { node }) };
+    if (name === 'service-answers') return [turn];
+    if (name === 'service-runs') return [{ ...turn, state: fields.with ? 'unanswered' : 'started' }];
+    if (name !== 'service-state') return [];
+    if (before === 'recovery' && state === 'started') return [{ ...turn, state: 'starting' }];
+    const since = before === 'started' && state === 'fence' ? lostAt.get(node) : undefined;
+    return since === undefined ? [turn] : [{ ...turn, at: since, state: 'lost' }, turn];
+}
+
 function turnsOf(events: readonly HaEvent[]): Turn[] {
     const lostAt = new Map<string, number>();
-    return events.flatMap((event): Turn[] => {
-        const { name, fields, at } = event;
-        const { from: before = 'unknown', to: state = 'unknown', node, sid = '' } = fields;
-        if (isLoss(event)) lostAt.set(node!, at);
-        if (name === 'node-state') {
-            const fenced = before === 'fence' && state === 'unknown';
-            return [{ subject: node!, kind: 'node', at, before, state: fenced ? 'fenced' : state }];
-        }
-        if (name !== 'service-state') return [];
-        const turn: Turn = { subject: sid, kind: 'guest', at, before, state, ...(state === 'started' && { node }) };
-        if (state !== 'fence' || before !== 'started') return [turn];
-        const home = events.find((one) => one.name === 'service-recovered' && one.fields.sid === sid)?.fields.from;
-        const since = home !== undefined ? lostAt.get(home) : [...lostAt.values()].at(-1);
-        return since === undefined ? [turn] : [{ ...turn, at: since, state: 'lost' }, turn];
+    return events.flatMap((event) => {
+        if (isLoss(event)) lostAt.set(event.fields.node!, silentSince(event));
+        return event.fields.sid === undefined ? nodeTurns(event) : guestTurns(event, lostAt);
     });
 }
 
@@ -106,8 +124,11 @@ function lanesOf(events: readonly HaEvent[], from: number, to: number): Lane[] {
         );
 }
 
-const isLoss = ({ name, fields }: HaEvent) =>
-    name === 'node-state' && fields.from === 'online' && fields.to === 'unknown';
+export const isLoss = ({ name, fields }: HaEvent) =>
+    name === 'node-state' && (fields.from === 'online' || fields.from === 'maintenance') && fields.to === 'unknown';
+
+/** However long a guest takes to come up, it is the end of what went before. */
+const isArrival = ({ name }: HaEvent) => name === 'service-runs' || name === 'service-answers';
 
 /** Who was fenced, or is still away; not who came back in time. */
 function failedIn(events: readonly HaEvent[]): string[] {
@@ -125,20 +146,27 @@ function failedIn(events: readonly HaEvent[]): string[] {
 /** Decisions with quiet between them are different stories, and a node's loss begins one; the newest comes first. */
 export function episodes(decisions: readonly Decision[]): Episode[] {
     const events = decisions
-        .flatMap(({ events: texts, at_s, node }) => texts.map((text) => parseEvent(text, at_s, node)))
+        .flatMap(({ events: texts, at_s, node, n }) => texts.map((text) => ({ ...parseEvent(text, at_s, node), n })))
         .sort((a, b) => a.at - b.at);
     const groups: HaEvent[][] = [];
     for (const event of events) {
         const group = groups.at(-1);
-        if (group && event.at - group.at(-1)!.at <= QUIET_S && (!isLoss(event) || group.some(isLoss)))
-            group.push(event);
+        const soon = group && (event.at - group.at(-1)!.at <= QUIET_S || isArrival(event));
+        if (soon && (!isLoss(event) || group.some(isLoss))) group.push(event);
         else groups.push([event]);
     }
     return groups
         .map((group) => {
-            const from = group[0]!.at - 1;
+            const from = Math.min(group[0]!.at, ...group.filter(isLoss).map(silentSince)) - 1;
             const to = group.at(-1)!.at + AFTER_S;
             return { from, to, events: group, lanes: lanesOf(group, from, to), failed: failedIn(group) };
         })
         .reverse();
+}
+
+/** Which decisions of whose record an episode is made of. */
+export function recordsOf({ events }: Episode): { node: string; first: number; last: number }[] {
+    const ranges = new Map<string, { node: string; first: number; last: number }>();
+    for (const { by: node, n = 0 } of events) ranges.set(node, { node, first: ranges.get(node)?.first ?? n, last: n });
+    return [...ranges.values()];
 }

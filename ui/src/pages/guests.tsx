@@ -6,6 +6,7 @@ import { bytes, duration, percent } from '../core/text.ts';
 import { go, query, setQuery } from '../live/route.ts';
 import { guestOf, guests, onlineNodes } from '../live/store.ts';
 import { Button, Dialog, openDialog } from '../parts/dialog.tsx';
+import { download } from '../parts/download.ts';
 import { openForm } from '../parts/form.tsx';
 import { openMenu } from '../parts/menu.tsx';
 import { State, Tag } from '../parts/status.tsx';
@@ -215,7 +216,7 @@ function bulk(what: 'start' | 'shutdown' | 'migrate' | 'protect', chosen: Resour
 
 /* ------------------------------------------------------------------ the page */
 
-function download(rows: readonly Resource[]): void {
+function saveAsCsv(rows: readonly Resource[]): void {
     const quote = (value: unknown) => `"${String(value ?? '').replaceAll('"', '""')}"`;
     const names = [
         'vmid',
@@ -231,12 +232,7 @@ function download(rows: readonly Resource[]): void {
         'pool',
     ] as const;
     const text = [names.join(','), ...rows.map((row) => names.map((name) => quote(row[name])).join(','))].join('\r\n');
-    const link = Object.assign(document.createElement('a'), {
-        href: URL.createObjectURL(new Blob([text], { type: 'text/csv' })),
-        download: 'guests.csv',
-    });
-    link.click();
-    URL.revokeObjectURL(link.href);
+    download('guests.csv', 'text/csv', text);
 }
 
 export function Guests({ node }: { node?: string }) {
@@ -280,7 +276,7 @@ export function Guests({ node }: { node?: string }) {
                 )}
                 <span class="space" />
                 <Views filter={filter} />
-                <Button icon="download" onClick={() => download(rows)}>
+                <Button icon="download" onClick={() => saveAsCsv(rows)}>
                     CSV
                 </Button>
             </div>

@@ -18,7 +18,7 @@ import { PermissionsOn } from './acl.tsx';
 import { Replication } from './replication.tsx';
 import { Storages } from './storage.tsx';
 import { TaskHistory } from './tasks.tsx';
-import { lossOf, outcomeOf, useFailovers } from './timeline.tsx';
+import { downSince, lossOf, Outcome, useFailovers } from './timeline.tsx';
 import { PlanSummary, type Plan } from './what-if.tsx';
 
 interface NodeStatus {
@@ -119,13 +119,15 @@ function Loss({ node }: { node: string }) {
         >
             <Show of={list}>
                 {() => (
-                    <Facts
-                        of={[
-                            [t('Down since'), loss ? dateTime(loss.begin_s) : t('not known')],
-                            [t('Lease'), <Lease node={node} />],
-                            ...(loss ? outcomeOf(loss) : []),
-                        ]}
-                    />
+                    <>
+                        <Facts
+                            of={[
+                                [t('Down since'), loss ? dateTime(downSince(loss)) : t('not known')],
+                                [t('Lease'), <Lease node={node} />],
+                            ]}
+                        />
+                        {loss && <Outcome failover={loss} />}
+                    </>
                 )}
             </Show>
         </Card>

@@ -25,7 +25,7 @@ import { Button } from '../parts/dialog.tsx';
 import { t } from '../words/words.ts';
 import { Doings } from './doings.tsx';
 import { protect } from './ha-forms.tsx';
-import { lossOf, useFailovers, type Failover } from './timeline.tsx';
+import { downSince, lossOf, useFailovers, type Failover } from './timeline.tsx';
 
 const SENTENCE: Record<string, [IconName, string]> = {
     ok: ['shield', later('Everything is safe')],
@@ -131,12 +131,12 @@ function Aftermath({ loss, here }: { loss: Failover | undefined; here: Resource[
     const went = loss?.services ?? [];
     const bare = here.filter((guest) => !guest.hastate && !guest.template).length;
     const parts = [
-        loss ? t('down since {time}', { time: shortTime(loss.begin_s, now.value) }) : t('down'),
+        loss ? t('down since {time}', { time: shortTime(downSince(loss), now.value) }) : t('down'),
         went.length > 0 &&
             t('{n} went to {nodes} after {time}', {
                 n: went.length,
                 nodes: [...new Set(went.map((one) => one.to))].join(', '),
-                time: duration(went.at(-1)!.placed_s - loss!.begin_s),
+                time: duration(went.at(-1)!.placed_s - downSince(loss!)),
             }),
         bare > 0 && t('{n} without HA {n:stays|stay} down', { n: bare }),
     ];

@@ -1,11 +1,23 @@
 import type { ComponentChildren } from 'preact';
+import { useState } from 'preact/hooks';
 import { call } from '../api/call.ts';
-import { AFTER_S, episodes, type Decision, type Episode, type HaEvent, type Span } from '../core/timeline.ts';
-import { clock, dateTime, duration, later } from '../core/text.ts';
-import { ha } from '../live/store.ts';
-import { Button } from '../parts/dialog.tsx';
+import {
+    AFTER_S,
+    episodes,
+    isLoss,
+    recordsOf,
+    type Decision,
+    type Episode,
+    type HaEvent,
+    type Span,
+} from '../core/timeline.ts';
+import { bytes, clock, dateTime, duration, later } from '../core/text.ts';
+import { guestOf, ha } from '../live/store.ts';
+import { Button, openProblem } from '../parts/dialog.tsx';
+import { download } from '../parts/download.ts';
 import { Card, Facts, Show, useLoad } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
+import { Table, type Column } from '../parts/table.tsx';
 import { t } from '../words/words.ts';
 import { Doings } from './doings.tsx';
 
@@ -19,6 +31,8 @@ const SENTENCES: Record<string, string> = {
     'crm-status': later('The manager went from {from} to {to}'),
     'fence-acknowledged': later('{node} is certainly off'),
     'service-recovered': later('{sid} goes from {from} to {to}'),
+    'service-runs': later('{sid} runs on {node}'),
+    'service-answers': later('{sid} answers on {node}'),
     'replica-used': later('{sid} goes on from its copy on {node}: at most {seconds} s of writes are lost'),
     'recovery-held': later('{sid} waits for your word: its newest copy is older than it may be'),
     'power-begun': later('The power of {node} is being switched off'),
@@ -48,7 +62,10 @@ const SPANS: Record<string, [tone: string, word: string]> = {
     fence: ['bad', later('fencing')],
     fenced: ['muted', later('certainly off')],
     error: ['bad', later('error')],
-    unknown: ['warn', later('does not answer')],
+    silent: ['warn', later('does not answer')],
+    unknown: ['warn', later('has left the cluster')],
+    starting: ['busy', later('starting')],
+    unanswered: ['warn', later('no answer yet')],
     recovery: ['busy', later('recovering')],
     migrate: ['busy', later('migrating')],
     relocate: ['busy', later('relocating')],
@@ -59,14 +76,31 @@ const SPANS: Record<string, [tone: string, word: string]> = {
 };
 const spanText = ({ state, node }: Span) => `${t(SPANS[state]?.[1] ?? state)} ${node ? t('on {node}', { node }) : ''}`;
 
+/* A node may have had a hundred guests, and a record holds weeks: so many are drawn until more are asked for. */
+const LANES = 12;
+const EVENTS = 100;
+const EPISODES = 5;
+
+/** The first @step of @all, and a button for more as long as there are more. */
+function useFirst<T>(all: readonly T[], step: number): [readonly T[], ComponentChildren] {
+    const [count, setCount] = useState(step);
+    const more = all.length > count && (
+        <Button kind="quiet" onClick={() => setCount(count * 4)}>
+            {t('{n} more', { n: all.length - count })}
+        </Button>
+    );
+    return [all.slice(0, count), more];
+}
+
 function Lanes({ episode }: { episode: Episode }) {
+    const [lanes, more] = useFirst(episode.lanes, LANES);
     const length = episode.to - episode.from;
     const at = (time: number) => `${((time - episode.from) / length) * 100}%`;
     const step = Math.ceil(length / 4);
     const ticks = Array.from({ length: Math.ceil(length / step) }, (_, n) => episode.from + n * step);
     return (
         <div class="lanes">
-            {episode.lanes.map((lane) => (
+            {lanes.map((lane) => (
                 <div key={lane.name} class="lane">
                     <b>{lane.name}</b>
                     <ol aria-label={lane.name}>
@@ -100,20 +134,39 @@ function Lanes({ episode }: { episode: Episode }) {
                     ))}
                 </ol>
             </div>
+            {more}
         </div>
     );
 }
 
-/** What the manager says of a lost node; seconds count from when it was noticed. */
+/** What the manager says of a lost node and of its guests: src/ha/core/timeline.h. */
 export interface Failover {
     node: string;
-    begin_s: number;
     phase: string;
+    seen_s?: number;
+    begin_s: number;
+    power_s?: number;
     fenced_s?: number;
-    end_s?: number;
-    services: { sid: string; to: string; placed_s: number }[];
+    waiting: string[];
+    services: (Casualty & { placed_s: number })[];
     steps: { event: string }[];
 }
+interface Casualty {
+    sid: string;
+    to?: string;
+    cause?: string;
+    started_s?: number;
+    state?: string;
+    probe?: string;
+    answers_s?: number;
+    lost_s?: number;
+    lost_bytes?: number;
+}
+
+/** An outage counts from the last sign of life: a lost master is missed only when another has taken over. */
+export const downSince = ({ seen_s, begin_s }: Failover) => seen_s ?? begin_s;
+const after = (failover: Failover, at_s: number | undefined) =>
+    at_s === undefined ? undefined : t('after {time}', { time: duration(at_s - downSince(failover)) });
 
 /** They change when the manager decides something. @wanted: false asks for nothing. */
 export function useFailovers(wanted = true) {
@@ -138,34 +191,131 @@ const PHASES: Record<string, [string, string]> = {
     back: ['ok', later('it came back in time')],
 };
 
-export function outcomeOf(failover: Failover): [string, ComponentChildren][] {
+function outcomeOf(failover: Failover): [string, ComponentChildren][] {
     const [state, text] = PHASES[failover.phase] ?? ['unknown', failover.phase];
+    const byPower = failover.steps.some((step) => step.event === 'power-off');
     return [
         [t('Phase'), <State of={state} text={t(text)} />],
+        [t('Last heard'), failover.seen_s !== undefined ? dateTime(failover.seen_s) : t('not known')],
         [
-            t('Proven dead'),
-            failover.fenced_s !== undefined
-                ? t('after {time}', { time: duration(failover.fenced_s - failover.begin_s) })
-                : undefined,
+            t('Missed by the manager'),
+            failover.seen_s !== undefined ? after(failover, failover.begin_s) : dateTime(failover.begin_s),
         ],
+        [t('Power-off begun'), after(failover, failover.power_s)],
+        [t('Proven dead'), after(failover, failover.fenced_s)],
         [
             t('Fenced by'),
-            failover.fenced_s === undefined
-                ? undefined
-                : failover.steps.some((step) => step.event === 'power-off')
-                  ? t('its power device')
-                  : t('its watchdog: its lease has run out'),
+            failover.fenced_s && (byPower ? t('its power device') : t('its watchdog: its lease has run out')),
         ],
-        ...failover.services.map((one): [string, string] => [
-            one.sid,
-            t('to {node} after {time}', { node: one.to, time: duration(one.placed_s - failover.begin_s) }),
-        ]),
     ];
 }
 
-function Story({ episode, failovers, open }: { episode: Episode; failovers: readonly Failover[]; open: boolean }) {
+const CAUSES: Record<string, string> = {
+    'only-node': later('no other node could take it'),
+    priority: later('highest priority in its rule'),
+    together: later('kept together with others'),
+    apart: later('kept separate from others'),
+    'newest-copy': later('newest copy of its disks'),
+    home: later('back where it was before maintenance'),
+    'least-load': later('least load'),
+    alive: later('it had never ended'),
+};
+
+function runsText(failover: Failover, { to, state, started_s }: Casualty): ComponentChildren {
+    if (to === undefined) return <State of="recovery" text={t('waits for a node')} />;
+    if (state !== undefined) return <State of={state} />;
+    return after(failover, started_s) ?? t('not yet');
+}
+
+function answersText(failover: Failover, { started_s, probe, answers_s }: Casualty): string {
+    if (started_s === undefined) return '–';
+    return probe === undefined ? t('no probe asks') : (after(failover, answers_s) ?? t('not yet'));
+}
+
+function lostText({ to, lost_s, lost_bytes }: Casualty): string {
+    if (lost_s === undefined) return to === undefined ? '–' : t('none');
+    const time = duration(lost_s);
+    return lost_bytes === undefined
+        ? t('at most {time}', { time })
+        : t('at most {time}, about {size}', { time, size: bytes(lost_bytes) });
+}
+
+function Casualties({ failover }: { failover: Failover }) {
+    const all = [...failover.waiting.map((sid): Casualty => ({ sid })), ...failover.services];
+    const [rows, more] = useFirst(all, LANES);
+    const vmidOf = ({ sid }: Casualty) => Number(sid.replace(/^\w+:/, ''));
+    const columns: Column<Casualty>[] = [
+        {
+            key: 'guest',
+            title: t('Guest'),
+            value: vmidOf,
+            cell: (one) => (
+                <a href={`#/guest/${vmidOf(one)}/ha`}>
+                    {vmidOf(one)} {guestOf(vmidOf(one))?.name}
+                </a>
+            ),
+        },
+        { key: 'to', title: t('Went to'), value: (one) => one.to ?? '–' },
+        { key: 'cause', title: t('Why there'), value: ({ cause }) => (cause ? t(CAUSES[cause] ?? cause) : '–') },
+        { key: 'runs', title: t('Runs again'), value: (one) => one.started_s, cell: (one) => runsText(failover, one) },
+        {
+            key: 'answers',
+            title: t('Answers'),
+            value: (one) => one.answers_s,
+            cell: (one) => answersText(failover, one),
+        },
+        { key: 'lost', title: t('Writes lost'), value: (one) => one.lost_s, cell: lostText },
+    ];
+    return all.length === 0 ? null : (
+        <>
+            <Table
+                label={t('Guests of {node}', { node: failover.node })}
+                columns={columns}
+                rows={rows}
+                id={({ sid }) => sid}
+            />
+            {more}
+        </>
+    );
+}
+
+/** How a node was lost and fenced, and what became of each of its guests. */
+export const Outcome = ({ failover }: { failover: Failover }) => (
+    <div class="course">
+        <Facts of={outcomeOf(failover)} />
+        <Casualties failover={failover} />
+    </div>
+);
+
+function Events({ events, first }: { events: readonly HaEvent[]; first: boolean }) {
+    const [open, setOpen] = useState(first);
+    const [shown, more] = useFirst(events, EVENTS);
+    return (
+        <details open={open} onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
+            <summary>{t('{n} {n:event|events}', { n: events.length })}</summary>
+            <ol class="events">
+                {(open ? shown : []).map((event, n) => (
+                    <li key={n}>
+                        <time>{clock(event.at)}</time>
+                        <span>{sentence(event)}</span>
+                        <small>{event.by}</small>
+                    </li>
+                ))}
+            </ol>
+            {open && more}
+        </details>
+    );
+}
+
+/** As a file that `quorate-sim replay` decides again. */
+async function saveRecord(episode: Episode): Promise<void> {
+    const parts = await Promise.all(recordsOf(episode).map((range) => call('GET /nodes/{node}/ha/record', range)));
+    download(`decisions-${episode.from + 1}.jsonl`, 'application/jsonl', parts.join(''));
+}
+
+function Story({ episode, failovers, first }: { episode: Episode; failovers: readonly Failover[]; first: boolean }) {
     const failed = episode.failed.join(', ');
-    const save = () => void navigator.clipboard.writeText(JSON.stringify(episode.events, null, 1));
+    const losses = episode.events.filter(isLoss);
     return (
         <Card
             title={`${dateTime(episode.from + 1)}  ${failed ? t('{node} failed', { node: failed }) : t('Changes')}`}
@@ -174,29 +324,36 @@ function Story({ episode, failovers, open }: { episode: Episode; failovers: read
             actions={
                 <>
                     <span class="muted">{duration(episode.to - episode.from - 1 - AFTER_S)}</span>
-                    <Button kind="quiet" icon="copy" label={t('Copy as JSON')} onClick={save} />
+                    <Button kind="quiet" icon="download" onClick={() => void saveRecord(episode).catch(openProblem)}>
+                        {t('For the simulator')}
+                    </Button>
                 </>
             }
         >
             {failovers
-                .filter(({ begin_s }) => begin_s >= episode.from && begin_s <= episode.to)
+                .filter(({ node, begin_s }) => losses.some(({ at, fields }) => fields.node === node && at === begin_s))
                 .map((failover) => (
-                    <Facts key={failover.node + failover.begin_s} of={outcomeOf(failover)} />
+                    <Outcome key={failover.node + failover.begin_s} failover={failover} />
                 ))}
             {episode.lanes.length > 0 && <Lanes episode={episode} />}
-            <details open={open}>
-                <summary>{t('{n} {n:event|events}', { n: episode.events.length })}</summary>
-                <ol class="events">
-                    {episode.events.map((event, n) => (
-                        <li key={n}>
-                            <time>{clock(event.at)}</time>
-                            <span>{sentence(event)}</span>
-                            <small>{event.by}</small>
-                        </li>
-                    ))}
-                </ol>
-            </details>
+            <Events events={episode.events} first={first} />
         </Card>
+    );
+}
+
+function Stories({ decisions, failovers }: { decisions: readonly Decision[]; failovers: readonly Failover[] }) {
+    const [stories, more] = useFirst(episodes(decisions), EPISODES);
+    return stories.length === 0 ? (
+        <div class="empty">
+            <p>{t('The manager has not decided anything yet.')}</p>
+        </div>
+    ) : (
+        <>
+            {stories.map((episode, n) => (
+                <Story key={episode.from} episode={episode} failovers={failovers} first={n === 0} />
+            ))}
+            {more}
+        </>
     );
 }
 
@@ -212,27 +369,7 @@ export function Timeline() {
     return (
         <>
             <Doings />
-            <Show of={list}>
-                {(decisions) => {
-                    const stories = episodes(decisions);
-                    return stories.length === 0 ? (
-                        <div class="empty">
-                            <p>{t('The manager has not decided anything yet.')}</p>
-                        </div>
-                    ) : (
-                        <>
-                            {stories.map((episode, n) => (
-                                <Story
-                                    key={episode.from}
-                                    episode={episode}
-                                    failovers={failovers.data ?? []}
-                                    open={n === 0}
-                                />
-                            ))}
-                        </>
-                    );
-                }}
-            </Show>
+            <Show of={list}>{(decisions) => <Stories decisions={decisions} failovers={failovers.data ?? []} />}</Show>
         </>
     );
 }
