@@ -135,6 +135,16 @@ cfs_quorate(CfsClient *client, char **why)
     return ok != NULL && q_json_bool(ok, "quorate", false);
 }
 
+bool
+cfs_node_is_away(CfsClient *client, const char *node, int timeout_ms)
+{
+    g_autoptr(JsonObject) members = cfs_client_call(client, "members", NULL, timeout_ms, NULL);
+    JsonObject *list = members != NULL ? q_json_object(members, "nodelist") : NULL;
+    JsonObject *member = list != NULL ? q_json_object(list, node) : NULL;
+
+    return member != NULL && !q_json_bool(member, "online", false);
+}
+
 static void
 run_free(gpointer data)
 {

@@ -13,16 +13,6 @@ struct TargetWatch {
 };
 
 static bool
-is_away(CfsClient *cfs, const char *node)
-{
-    g_autoptr(JsonObject) members = cfs_client_call(cfs, "members", NULL, LOOK_MS, NULL);
-    JsonObject *list = members != NULL ? q_json_object(members, "nodelist") : NULL;
-    JsonObject *row = list != NULL ? q_json_object(list, node) : NULL;
-
-    return row != NULL && !q_json_bool(row, "online", false);
-}
-
-static bool
 wait_or_end(TargetWatch *watch)
 {
     g_autoptr(GMutexLocker) locker = g_mutex_locker_new(&watch->mutex);
@@ -42,7 +32,7 @@ look_in_thread(gpointer data)
 
     while (away < LOOKS && !wait_or_end(watch)) {
         cfs = cfs != NULL ? cfs : cfs_client_connect("quorate-replica", NULL);
-        away = cfs != NULL && is_away(cfs, watch->node) ? away + 1 : 0;
+        away = cfs != NULL && cfs_node_is_away(cfs, watch->node, LOOK_MS) ? away + 1 : 0;
     }
     if (away >= LOOKS) {
         g_cancellable_cancel(watch->cancel);

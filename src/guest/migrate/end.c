@@ -44,17 +44,6 @@ typedef struct {
     GCancellable *over;
 } Patience;
 
-/* If nobody can tell, it may be there. */
-static bool
-is_away(CfsClient *cfs, const char *node)
-{
-    g_autoptr(JsonObject) members = cfs_client_call(cfs, "members", NULL, CFS_TIMEOUT_MS, NULL);
-    JsonObject *list = members != NULL ? q_json_object(members, "nodelist") : NULL;
-    JsonObject *member = list != NULL ? q_json_object(list, node) : NULL;
-
-    return member != NULL && !q_json_bool(member, "online", false);
-}
-
 /* Ends the wait for the target, also in the middle of a question that it will never answer. */
 static gpointer
 watch_target(gpointer data)
@@ -64,7 +53,7 @@ watch_target(gpointer data)
     g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-migrate", NULL);
 
     while (!g_cancellable_is_cancelled(patience->over) && q_clock_mono_ms() < deadline_ms
-           && (cfs == NULL || !is_away(cfs, patience->target))) {
+           && (cfs == NULL || !cfs_node_is_away(cfs, patience->target, CFS_TIMEOUT_MS))) {
         g_usleep(TARGET_POLL_MS * 1000);
     }
     g_cancellable_cancel(patience->over);
