@@ -13,43 +13,23 @@
 
 /* ------------------------------------------------------------------ mappings */
 
-static GuestMapped *
-find_mapped(CfsClient *cfs, const GuestMappingKind *kind, const char *name, const char *node,
-            GError **error)
+static char *
+read_mappings(const char *file, gpointer cfs, GError **error)
 {
     g_autoptr(GError) unread = NULL;
-    g_autofree char *text = cfs_read(cfs, kind->file, NULL, NULL, &unread);
+    char *text = cfs_read(cfs, file, NULL, NULL, &unread);
 
     if (text == NULL && !g_error_matches(unread, Q_ERROR, Q_ERROR_NOT_FOUND)) {
         g_propagate_error(error, g_steal_pointer(&unread));
         return NULL;
     }
-    return guest_mapping_find(kind, text, name, node, error);
+    return text != NULL ? text : g_strdup("");
 }
 
 GHashTable *
 guest_devices_mapped(CfsClient *cfs, const GuestSection *section, const char *node, GError **error)
 {
-    g_autoptr(GHashTable) all =
-        g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)guest_mapped_free);
-    g_autoptr(GPtrArray) keys = guest_section_keys(section);
-
-    for (guint i = 0; i < keys->len; i++) {
-        const char *key = keys->pdata[i];
-        const GuestMappingKind *kind = NULL;
-        g_autofree char *name = guest_mapping_named(key, guest_get(section, key), &kind);
-
-        if (name == NULL) {
-            continue;
-        }
-        GuestMapped *mapped = find_mapped(cfs, kind, name, node, error);
-        if (mapped == NULL) {
-            q_prefix_error(error, "%s: ", key);
-            return NULL;
-        }
-        g_hash_table_insert(all, g_strdup(key), mapped);
-    }
-    return g_steal_pointer(&all);
+    return guest_mappings_find(section, node, read_mappings, cfs, error);
 }
 
 static const char *

@@ -99,27 +99,10 @@ static const char mappings[] =
     "port\n\tmap id=1234:5678,node=node1,path=1-2.3\n\n"
     "far\n\tmap node=node2,path=/srv/a\n";
 
-static GHashTable *
-map_all(const GuestSection *section, GError **error)
+static char *
+read_mappings(const char *file, gpointer data, GError **error)
 {
-    g_autoptr(GHashTable) all =
-        g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)guest_mapped_free);
-    g_autoptr(GPtrArray) keys = guest_section_keys(section);
-
-    for (guint i = 0; i < keys->len; i++) {
-        const char *key = keys->pdata[i];
-        const GuestMappingKind *kind = NULL;
-        g_autofree char *name = guest_mapping_named(key, guest_get(section, key), &kind);
-
-        if (name != NULL) {
-            GuestMapped *mapped = guest_mapping_find(kind, mappings, name, "node1", error);
-            if (mapped == NULL) {
-                return NULL;
-            }
-            g_hash_table_insert(all, g_strdup(key), mapped);
-        }
-    }
-    return g_steal_pointer(&all);
+    return g_strdup(mappings);
 }
 
 static char *
@@ -139,7 +122,8 @@ build(const char *conf, const char *host_text)
     g_autoptr(QSectionConfig) models = q_section_config_parse(cpu_models);
     g_autoptr(GHashTable) pci = g_hash_table_new(g_str_hash, g_str_equal);
     g_hash_table_insert(pci, (char *)"0000:01:00", (char *)"0000:01:00.0;0000:01:00.1");
-    g_autoptr(GHashTable) mapped = map_all(section, &error);
+    g_autoptr(GHashTable) mapped =
+        guest_mappings_find(section, "node1", read_mappings, NULL, &error);
     GuestHost host = {
         .mapped = mapped,
         .pci = pci,

@@ -88,9 +88,10 @@ find_line(const char *text, const char *name, const char *node, bool *known)
     return NULL;
 }
 
-GuestMapped *
-guest_mapping_find(const GuestMappingKind *kind, const char *text, const char *name,
-                   const char *node, GError **error)
+/* By the first line for @node of mapping @name in @text, which is @kind's file. */
+static GuestMapped *
+find_mapped(const GuestMappingKind *kind, const char *text, const char *name, const char *node,
+            GError **error)
 {
     size_t row = 0;
     bool known;
@@ -121,4 +122,31 @@ guest_mapping_find(const GuestMappingKind *kind, const char *text, const char *n
     mapped->place = g_strdup(place);
     mapped->id = g_strdup(id);
     return mapped;
+}
+
+GHashTable *
+guest_mappings_find(const GuestSection *section, const char *node, GuestMappingRead read,
+                    gpointer data, GError **error)
+{
+    g_autoptr(GHashTable) all =
+        g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)guest_mapped_free);
+    g_autoptr(GPtrArray) keys = guest_section_keys(section);
+
+    for (guint i = 0; i < keys->len; i++) {
+        const char *key = keys->pdata[i];
+        const GuestMappingKind *kind = NULL;
+        g_autofree char *name = guest_mapping_named(key, guest_get(section, key), &kind);
+
+        if (name == NULL) {
+            continue;
+        }
+        g_autofree char *text = read(kind->file, data, error);
+        GuestMapped *mapped = text != NULL ? find_mapped(kind, text, name, node, error) : NULL;
+        if (mapped == NULL) {
+            q_prefix_error(error, "%s: ", key);
+            return NULL;
+        }
+        g_hash_table_insert(all, g_strdup(key), mapped);
+    }
+    return g_steal_pointer(&all);
 }

@@ -29,7 +29,15 @@ typedef struct {
 void guest_mapped_free(GuestMapped *mapped);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(GuestMapped, guest_mapped_free)
 
-/** guest_mapping_find: the first line for @node of mapping @name in @text (nullable), @kind's file.
- *  Errors: Q_ERROR_NOT_FOUND, with the line to write; Q_ERROR_INVALID: that line makes no sense */
-GuestMapped *guest_mapping_find(const GuestMappingKind *kind, const char *text, const char *name,
-                                const char *node, GError **error);
+/** GuestMappingRead: (transfer full): the text of @file, "" if there is none; NULL with @error */
+typedef char *(*GuestMappingRead)(const char *file, gpointer data, GError **error);
+
+/**
+ * guest_mappings_find:
+ * @error: of the first that is nothing on @node: Q_ERROR_NOT_FOUND, with the line to write;
+ *   Q_ERROR_INVALID: its line makes no sense; or what @read says
+ *
+ * Returns: (transfer full): key -> GuestMapped: what the mappings that @section names are on @node
+ */
+GHashTable *guest_mappings_find(const GuestSection *section, const char *node,
+                                GuestMappingRead read, gpointer data, GError **error);
