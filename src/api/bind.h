@@ -1,21 +1,16 @@
 #pragma once
-#include "api/method.h"
+#include "api/param.h"
+#include "api/value.h"
 
 /*
  * From raw parameters (text, numbers, JSON; from a path, a query, a body or a command line) to the
  * struct that a method's run gets. Every bad parameter is named in the error.
  */
-typedef enum {
-    API_FROM_HTTP,
-    API_FROM_COMMAND, /* booleans may be on, off, yes, no, true, false */
-} ApiOrigin;
-
 typedef struct {
     const ApiParam *params;
     void *data;        /* the struct */
     GHashTable *given; /* set of names that were there */
-    GHashTable
-        *texts; /* name → text of each scalar, defaults too: for access expressions and ids */
+    GHashTable *texts; /* name → text of each scalar, defaults too: for permissions and ids */
 } ApiArgs;
 
 /**
@@ -35,17 +30,6 @@ ApiArgs *api_bind_partly(const ApiParam *params, JsonObject *raw, ApiOrigin orig
                          const char *node, GError **error);
 void api_args_free(ApiArgs *args);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(ApiArgs, api_args_free)
-
-/** api_check_value: the checks of one parameter on one text. @text may be replaced by its normal
- * form (a boolean's "0" or "1"). @why (out) (transfer full): the reason if false */
-bool api_check_value(const ApiParam *param, const char *name, ApiOrigin origin, char **text,
-                     char **why);
-
-/** api_param_for: the parameter that takes the raw name @name ("net0" finds the family net),
- * looking into splices too. @found (out): a copy of the row. */
-bool api_param_for(const ApiParam *params, const char *name, ApiParam *found);
-
-const char *api_kind_name(ApiKind kind); /* "string", "boolean", "integer", "number", "array", … */
 
 /** api_unknown_parameter: (nullable): one that @error refuses because its method has none of that
  *  name; borrowed from @error */

@@ -2,8 +2,8 @@
 api_deps = [network_core_dep, view_dep, stats_dep, console_dep, cluster_dep, witness_dep, ha_dep, replication_dep, guest_dep, storage_dep, access_dep, task_dep, cfs_dep, sys_dep]
 api = static_library('api',
   'answer.c', 'audit.c', 'bandwidth.c', 'bind.c', 'bulk.c', 'call.c', 'console.c', 'find.c', 'format.c', 'gather.c',
-  'history.c', 'index.c', 'methods.c', 'migrate_wish.c', 'openapi.c', 'permission.c', 'pools.c', 'rrddata.c',
-  'stream.c', 'stream_network.c', 'tasks.c', 'version.c',
+  'history.c', 'index.c', 'methods.c', 'migrate_wish.c', 'openapi.c', 'param.c', 'permission.c', 'pools.c', 'rrddata.c',
+  'stream.c', 'stream_network.c', 'tasks.c', 'value.c', 'version.c',
   'access/access.c', 'access/acl.c', 'access/commands.c', 'access/factors.c', 'access/groups.c', 'access/openid.c',
   'access/realms.c', 'access/sync.c', 'access/tokens.c', 'access/users.c',
   'cluster/backup.c', 'cluster/certs.c', 'cluster/config.c', 'cluster/cpu.c', 'cluster/delete.c', 'cluster/events.c',

@@ -59,7 +59,7 @@ test_defaults(void)
             g_autofree char *why = NULL;
             g_autofree char *id = row_id(method);
             if (text != NULL
-                && !api_check_value(param, api_param_name(param), API_FROM_HTTP, &text, &why)) {
+                && !api_value_check(param, api_param_name(param), API_FROM_HTTP, &text, &why)) {
                 g_error("%s: default of %s: %s", id, api_param_name(param), why);
             }
         }
