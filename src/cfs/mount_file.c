@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <string.h>
 #include "cfs/guard.h"
+#include "cfs/secret.h"
 #include "cfs/writing.h"
 
 /*
@@ -36,9 +37,10 @@ typedef struct {
     GBytes *content;   /* for reading, as of the last read from the start */
     int virtual_index; /* -1: a stored file */
     bool append;
-    bool ended;      /* the last read found nothing more */
-    bool wrote;      /* since its last flush */
-    int lost_errnum; /* what it wrote was in a flush that failed elsewhere */
+    bool gets_no_secret; /* not root has opened it */
+    bool ended;          /* the last read found nothing more */
+    bool wrote;          /* since its last flush */
+    int lost_errnum;     /* what it wrote was in a flush that failed elsewhere */
 } Handle;
 
 static Handle *
@@ -439,6 +441,12 @@ open_virtual(CfsMount *mount, int index, struct fuse_file_info *fi)
     return 0;
 }
 
+static bool
+is_roots_secret(const CfsMount *mount, const TreeEntry *entry)
+{
+    return cfs_secret_is_roots(mount_tree(mount), entry, cfs_host_node(mount->daemon->host));
+}
+
 void
 mount_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
@@ -446,16 +454,19 @@ mount_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     /* Who wants to write gets what has that name now: at ESTALE the kernel looks for it again. */
     const TreeEntry *entry =
         may_write(fi->flags) ? mount_entry(mount, ino) : mount_last(mount, ino);
+    bool is_root = fuse_req_ctx(req)->uid == 0;
     int errnum = 0;
 
     if (mount_is_virtual(ino)) {
         errnum = open_virtual(mount, mount_virtual_index(ino), fi);
     } else if (entry == NULL || entry->type != TREE_FILE) {
         errnum = entry == NULL ? ESTALE : EISDIR;
-    } else if (may_write(fi->flags) && !cfs_host_writable(mount->daemon->host)) {
+    } else if ((may_write(fi->flags) && !cfs_host_writable(mount->daemon->host))
+               || (!is_root && is_roots_secret(mount, entry))) {
         errnum = EACCES;
     } else {
         mount_handle_new(fi);
+        handle_of(fi)->gets_no_secret = !is_root;
         mount_handle_bind(mount, entry, fi, fuse_req_ctx(req)->pid);
     }
     if (errnum != 0) {
@@ -483,6 +494,11 @@ mount_read(fuse_req_t req, fuse_ino_t ino, size_t size, off_t offset, struct fus
          * does who comes back to the end for more ('tail -f'). */
         const TreeEntry *entry = mount_last(mount, ino);
         if (entry != NULL && (offset == 0 || handle->content == NULL || handle->ended)) {
+            /* It may have been opened before the secret was written. */
+            if (handle->gets_no_secret && is_roots_secret(mount, entry)) {
+                fuse_reply_err(req, EACCES);
+                return;
+            }
             g_clear_pointer(&handle->content, g_bytes_unref);
             handle->content = g_bytes_ref(entry->data);
         }

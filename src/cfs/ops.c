@@ -1,6 +1,7 @@
 #include "cfs/daemon.h"
 #include <string.h>
 #include "cfs/ops_priv.h"
+#include "cfs/secret.h"
 #include "cfs/update_json.h"
 #include "sys/clock.h"
 
@@ -74,9 +75,13 @@ op_get(CfsRequest *request, gpointer data)
         cfs_request_ok(request, content_object(0, q_clock_wall_s(), text, strlen(text)));
         return;
     }
-    const TreeEntry *entry = tree_lookup(cfs_host_tree(daemon->host), path);
+    const Tree *tree = cfs_host_tree(daemon->host);
+    const TreeEntry *entry = tree_lookup(tree, path);
     if (entry == NULL) {
         refuse(request, Q_ERROR_NOT_FOUND, "'%s': no such file", path);
+    } else if (!cfs_request_root(request)
+               && cfs_secret_is_roots(tree, entry, cfs_host_node(daemon->host))) {
+        refuse(request, Q_ERROR_DENIED, "'%s' has a secret in it: it is for root only", path);
     } else if (entry->type != TREE_FILE) {
         refuse(request, Q_ERROR_INVALID, "'%s' is a folder", path);
     } else {

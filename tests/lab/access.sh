@@ -80,6 +80,33 @@ caught_up node2
 on node2 pveum user tfa delete ada@pve
 caught_up node1
 
+# --- what the daemon that strangers talk to could read, by the mount and by cfsd's socket
+as_proxy() { on node1 setpriv --reuid quorate-proxy --regid www-data --clear-groups "$@" 2>&1; }
+by_socket='
+import json, socket, sys
+link = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+link.connect("/run/quorate/cfs.sock")
+for question in [{"op": "hello", "program": "test", "version": 1}] + [{"id": 1, "op": "get", "path": p} for p in sys.argv[1:]]:
+    link.send(json.dumps(question).encode())
+    print(json.loads(link.recv(70000)).get("error", {}).get("code", "ok"), end=" ")'
+on node1 sh -c 'cd /etc/pve && cp nodes/node2/pve-ssl.key copy && echo "# password=hush" > ha/fence.cfg.new'
+on node1 qm create 199 --cipassword hush
+on node1 pvesh set /cluster/options --http_proxy http://ada:hush@127.0.0.1:3128
+same "$(as_proxy grep -rlsE 'PRIVATE KEY|hush|cipassword' /etc/pve /run/quorate /var/lib/{quorate,pve-cluster} /var/log -D skip | sort | xargs)" \
+    "/etc/pve/nodes/node1/pve-ssl.key /etc/pve/pve-www.key" "proxyd can read no secret but its node's key and that of CSRF tokens"
+same "$(as_proxy /usr/bin/python3 -c "$by_socket" nodes/node1/pve-ssl.key nodes/node2/pve-ssl.{pem,key,key/} copy datacenter.cfg)" \
+    "ok ok ok DENIED DENIED DENIED DENIED " "nor does cfsd's socket give it one"
+same "$(on node1 stat -c '%a %U:%G' /etc/pve/nodes/node2/pve-ssl.key)" "640 root:www-data" "modes are as tools know them"
+is "$(on node1 python3 -c '
+import os
+open("/etc/pve/copy", "w").close()
+os.setegid(os.stat("/etc/pve").st_gid); os.seteuid(65534)
+early = open("/etc/pve/copy")
+os.seteuid(0)
+os.system("cat /etc/pve/nodes/node2/pve-ssl.key > /etc/pve/copy")
+print(early.read())' 2>&1)" "*line 8*Permission denied" "nor a file that was opened before the secret came"
+on node1 sh -c 'rm /etc/pve/copy /etc/pve/ha/fence.cfg.new && qm destroy 199 && pvesh set /cluster/options --delete http_proxy'
+
 # --- the page
 page=$(curl -ksi "$url/api2/json/access/ticket" -H 'Quorate-Page: 1' -d username=ada@pve -d password=second-secret)
 is "$page" '*Set-Cookie: PVEAuthCookie=*HttpOnly; SameSite=Strict*' "the page gets a cookie that no script can read"
