@@ -118,20 +118,49 @@ filter_escape(const char *text)
     return g_string_free(out, FALSE);
 }
 
+static bool
+is_ad(const QSection *realm)
+{
+    return strcmp(q_section_type(realm), "ad") == 0;
+}
+
+/* (transfer full): base_dn, else by the domain: example.org is dc=example,dc=org */
+static char *
+base_of(const QSection *realm)
+{
+    g_autoptr(GString) domain = g_string_new("dc=");
+
+    g_string_append(domain, q_section_get(realm, "domain", ""));
+    g_string_replace(domain, ".", ",dc=", 0);
+    return g_strdup(q_section_get(realm, "base_dn", is_ad(realm) ? domain->str : ""));
+}
+
+/* (transfer full): finds whom a login as @name is of */
+static char *
+user_filter(const QSection *realm, const char *name)
+{
+    const char *more = q_section_get(realm, "filter", "");
+    g_autofree char *escaped = filter_escape(name);
+    bool bare = *more != '\0' && *more != '(';
+
+    if (is_ad(realm)) {
+        g_autofree char *domain = filter_escape(q_section_get(realm, "domain", ""));
+        return g_strdup_printf("(|(sAMAccountName=%s)(userPrincipalName=%s@%s))", escaped, escaped,
+                               domain);
+    }
+    return g_strdup_printf("(&(%s=%s)%s%s%s)", q_section_get(realm, "user_attr", "uid"), escaped,
+                           bare ? "(" : "", more, bare ? ")" : "");
+}
+
 /* Returns: (transfer full): the answer with one entry */
 static LDAPMessage *
 find(LDAP *ldap, const QSection *realm, const char *name, const char *const *wanted, GError **error)
 {
-    const char *attribute = q_section_get(realm, "user_attr", "uid");
-    const char *more = q_section_get(realm, "filter", "");
-    g_autofree char *escaped = filter_escape(name);
-    bool bare = *more != '\0' && *more != '(';
-    g_autofree char *filter = g_strdup_printf("(&(%s=%s)%s%s%s)", attribute, escaped,
-                                              bare ? "(" : "", more, bare ? ")" : "");
+    g_autofree char *base = base_of(realm), *filter = user_filter(realm, name);
     LDAPMessage *found = NULL;
 
-    int code = ldap_search_ext_s(ldap, q_section_get(realm, "base_dn", ""), LDAP_SCOPE_SUBTREE,
-                                 filter, (char **)wanted, 0, NULL, NULL, NULL, 2, &found);
+    int code = ldap_search_ext_s(ldap, base, LDAP_SCOPE_SUBTREE, filter, (char **)wanted, 0, NULL,
+                                 NULL, NULL, 2, &found);
     if (code == LDAP_SUCCESS && ldap_count_entries(ldap, found) == 1) {
         return found;
     }
@@ -186,7 +215,7 @@ check_at(const QSection *realm, const char *server, const char *name, const char
     if (ldap == NULL) {
         return false;
     }
-    if (strcmp(q_section_type(realm), "ad") == 0) {
+    if (is_ad(realm)) {
         dn = g_strdup_printf("%s@%s", name, q_section_get(realm, "domain", ""));
     } else {
         g_autofree char *secret = search_password(realm);
@@ -488,7 +517,7 @@ map_attributes(char **pairs, const char **attributes, GError **error)
 static bool
 list_users(const QSection *realm, Listing listing, GError **error)
 {
-    bool ad = strcmp(q_section_type(realm), "ad") == 0;
+    bool ad = is_ad(realm);
     const char *wanted[] = { q_section_get(realm, "user_attr", ad ? "sAMAccountName" : "uid"),
                              "givenName",
                              "sn",
@@ -551,14 +580,9 @@ directory_list(const QSection *realm, GPtrArray *users, GPtrArray *groups, GErro
 {
     g_autoptr(LDAP) ldap = connect_to_any(realm, error);
     g_autoptr(GHashTable) names = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-    g_autoptr(GString) domain = g_string_new("dc="); /* example.org is dc=example,dc=org */
+    g_autofree char *base = base_of(realm);
+    Listing listing = { .ldap = ldap, .base = base, .entries = users, .names = names };
 
-    g_string_append(domain, q_section_get(realm, "domain", ""));
-    g_string_replace(domain, ".", ",dc=", 0);
-    Listing listing = { .ldap = ldap,
-                        .base = q_section_get(realm, "base_dn", domain->str),
-                        .entries = users,
-                        .names = names };
     if (ldap == NULL || !list_users(realm, listing, error)) {
         return false;
     }

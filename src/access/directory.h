@@ -18,7 +18,7 @@ bool directory_check(const QSection *realm, const char *name, const char *passwo
 
 /**
  * directory_still_lets:
- * @realm: a section of type ldap
+ * @realm: a section of type ldap, or of type ad with a bind_dn
  * @since_s: when @name logged in
  *
  * Whether @name is still found there, as bind_dn, and is neither locked nor has a newer password,

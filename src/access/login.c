@@ -64,7 +64,10 @@ realm_still_lets(const char *name, const char *realm_name, int64_t since_s, GErr
     if (realm == NULL) {
         return q_set_error(error, Q_ERROR_UNAUTHENTICATED, "no such realm");
     }
-    if (strcmp(q_section_type(realm), "ldap") == 0) {
+    /* Active Directory tells nothing to who has not bound. */
+    const char *type = q_section_type(realm);
+    if (strcmp(type, "ldap") == 0
+        || (strcmp(type, "ad") == 0 && q_section_get(realm, "bind_dn", NULL) != NULL)) {
         if (directory_still_lets(realm, name, since_s, &why)) {
             return true;
         }

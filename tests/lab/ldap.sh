@@ -13,6 +13,9 @@ cat > "$folder/slapd.conf" << EOF
 include /etc/ldap/schema/core.schema
 include /etc/ldap/schema/cosine.schema
 include /etc/ldap/schema/inetorgperson.schema
+attributetype ( 1.2.840.113556.1.4.221 NAME 'sAMAccountName' SUP name )
+attributetype ( 1.2.840.113556.1.4.96 NAME 'pwdLastSet' SUP name )
+attributetype ( 1.2.840.113556.1.4.8 NAME 'userAccountControl' SUP name )
 modulepath /usr/lib/ldap
 moduleload back_mdb
 moduleload ppolicy
@@ -79,6 +82,24 @@ is "$(login kim@corp "$ticket")" '*"ticket":"PVE:kim@corp:*' "who is in stays wh
 on node1 pkill -CONT slapd
 at_admin ldapdelete uid=kim,ou=staff,dc=example,dc=org
 is "$(login kim@corp "$ticket")" "*invalid PVE ticket*" "but not when it has her no more"
+
+# --- entries as Active Directory has them. This server takes no NAME@DOMAIN for a login: the ticket is made by hand.
+on node1 pveum realm add win --type ad --domain example.org --server1 127.0.0.1 --port 3890 \
+    --bind_dn uid=search,ou=staff,dc=example,dc=org --password for-search
+on node1 pveum user add joe@win
+plain=$(printf 'PVE:joe@win:%08X' $((EPOCHSECONDS - 60)))
+ticket=$plain::$(on node1 sh -c "printf %s '$plain' | openssl dgst -sha256 -sign /etc/pve/priv/authkey.key | base64 -w 0")
+renews() { # FLAGS SECONDS: with these flags of the account, and a password so old
+    { person joe staff x | head -n -1; echo "objectClass: extensibleObject"; echo "sAMAccountName: joe"
+      echo "userAccountControl: $1"; echo "pwdLastSet: $((EPOCHSECONDS - $2 + 11644473600))0000000"; } > "$folder/joe.ldif"
+    at_admin ldapadd -f "$folder/joe.ldif" > /dev/null
+    login joe@win "$ticket"
+    at_admin ldapdelete uid=joe,ou=staff,dc=example,dc=org
+}
+is "$(renews 512 3600)" '*"ticket":"PVE:joe@win:*' "Active Directory: a ticket renews itself"
+is "$(renews 512 0)" "*invalid PVE ticket*" "not with a new password"
+is "$(renews 514 3600)" "*invalid PVE ticket*" "nor of an account that is disabled"
+is "$(login joe@win "$ticket")" "*invalid PVE ticket*" "or gone"
 
 # --- users and groups are taken from it, more than it tells at once
 {

@@ -4,8 +4,8 @@
 /*
  * What a directory's entry of a user tells of his password and his account: attributes that only
  * some servers keep, and only some let be read. What is not there says nothing.
- * Source: draft-behera-ldap-password-policy (OpenLDAP's ppolicy), RFC 2307, FreeIPA's and 389's
- * schemas.
+ * Source: draft-behera-ldap-password-policy (OpenLDAP's ppolicy), RFC 2307, the schemas of
+ * FreeIPA, 389 and Active Directory.
  */
 extern const char *const entry_attributes[]; /* to be asked for; NULL at the end */
 

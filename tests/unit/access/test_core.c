@@ -398,6 +398,11 @@ test_entry(void)
                   { "nsAccountLock", "FALSE", true },
                   { "pwdAccountLockedTime", "20261224193800Z", true },
                   { "pwdAccountLockedTime", "000001010000Z", false },
+                  { "pwdLastSet", "134426146579999999", true },
+                  { "pwdLastSet", "134426146580000000", false },
+                  { "pwdLastSet", "0", false },
+                  { "userAccountControl", "66048", true },
+                  { "userAccountControl", "66050", false },
                   { "pwdChangedTime", "", true }
     };
 
