@@ -427,11 +427,23 @@ on_house_kept(GObject *source, GAsyncResult *result, gpointer data)
     g_timeout_add_seconds(done ? HOUSE_S : HOUSE_RETRY_S, on_house_time, data);
 }
 
+static JsonNode *
+forward(const ApiSession *session, const char *node, ApiVerb verb, const char *path,
+        JsonObject *parameters, ApiExtra *extra, GError **error)
+{
+    const Apid *apid = (const Apid *)session->host;
+
+    return http_forward_kept(apid->kept, session, node, verb, path, parameters, extra, error);
+}
+
 int
 http_apid_main(void)
 {
     g_autoptr(GError) error = NULL;
-    Apid apid = { .node = q_node_name(), .upkeep = cluster_upkeep_new() };
+    Apid apid = { .host = { .forward = forward, .tunnel = http_forward_tunnel },
+                  .kept = http_kept_new(),
+                  .node = q_node_name(),
+                  .upkeep = cluster_upkeep_new() };
     struct passwd *proxy = getpwnam(HTTP_PROXY_USER);
 
     q_log_init("quorate-apid");

@@ -176,8 +176,6 @@ typedef struct {
     Call *call;
 } Session;
 
-static const ApiHost host = { .forward = http_forward, .tunnel = http_forward_tunnel };
-
 static ApiSession
 session_of(Call *call, const ApiHost *with)
 {
@@ -222,7 +220,7 @@ run_method(Call *call, JsonObject *raw, ApiExtra *extra, GError **error)
     }
     Session whole = { .call = call };
     bool enters = call->is_websocket && g_str_has_suffix(method->path, "/vncwebsocket");
-    whole.session = session_of(call, enters ? &websocket_host : &host);
+    whole.session = session_of(call, enters ? &websocket_host : &call->apid->host);
     whole.session.last_event = call->last_event;
     whole.session.stream = call->verb == API_GET ? &call->stream : NULL;
     whole.session.console = enters ? &call->console : NULL;
@@ -370,7 +368,7 @@ upload_target(JsonObject *fields, gpointer data, GError **error)
 {
     static const char *const wanted[] = { "node", "storage", "content", "filename" };
     Call *call = data;
-    ApiSession session = session_of(call, &host);
+    ApiSession session = session_of(call, &call->apid->host);
     g_autoptr(JsonObject) raw = json_object_new();
 
     for (size_t i = 0; i < G_N_ELEMENTS(wanted); i++) {
@@ -394,7 +392,7 @@ upload_goes_to(const Call *call, JsonObject *raw)
 static bool
 open_upload_at(Call *call, const char *node, GError **error)
 {
-    ApiSession session = session_of(call, &host);
+    ApiSession session = session_of(call, &call->apid->host);
     g_autofree char *lines = g_strdup_printf("Content-Type: %s\r\nContent-Length: %zu\r\n",
                                              call->content_type, call->upload_length);
 
@@ -423,7 +421,7 @@ take_upload(Call *call, JsonObject *raw, ApiExtra *extra, GError **error)
                              upload_target, call, raw, &path, error)) {
         return NULL;
     }
-    ApiSession session = session_of(call, &host);
+    ApiSession session = session_of(call, &call->apid->host);
     json_object_set_string_member(raw, "tmpfilename", path);
     JsonNode *answer = api_call(&session, method, raw, extra, error);
     if (answer == NULL) {

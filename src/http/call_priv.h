@@ -3,12 +3,15 @@
 #include "api/call.h"
 #include "api/cluster/config.h"
 #include "http/callers.h"
+#include "http/kept.h"
 #include "http/server.h"
 #include "http/shared.h"
 
 /* One call of the API inside quorate-apid: apid.c has the connections and the main loop, call.c
  * what a thread does with it. */
 typedef struct {
+    ApiHost host; /* first: what api/ hands back is this */
+    HttpKept *kept;
     HttpServer *server;
     GThreadPool *pool;
     char *node;

@@ -1,5 +1,7 @@
 #include "http/forward.h"
 #include <gio/gio.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <string.h>
 #include "access/core/user_cfg.h"
 #include "access/keys.h"
@@ -22,6 +24,8 @@ enum {
     ANSWER_MAX_BYTES = 64 * 1024 * 1024,
     HEAD_MAX_BYTES = 8 * 1024,
 };
+
+#define LAST_CALL "Connection: close\r\n"
 
 static bool
 unreachable(GError **error, int status, const char *node, const char *why)
@@ -225,8 +229,7 @@ request_text(const ApiSession *session, const char *node, ApiVerb verb, const ch
     bool body = verb == API_POST || verb == API_PUT;
     GString *out = g_string_new(NULL);
 
-    g_string_append_printf(out,
-                           "%s /api2/json%s%s%s HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n%s",
+    g_string_append_printf(out, "%s /api2/json%s%s%s HTTP/1.1\r\nHost: %s\r\n%s",
                            api_verb_name(verb), path, !body && *form != '\0' ? "?" : "",
                            body ? "" : form, node, lines);
     if (!put_who(out, session, node, verb, path, error)) {
@@ -248,18 +251,41 @@ request_text(const ApiSession *session, const char *node, ApiVerb verb, const ch
 
 /* ------------------------------------------------------------------ the answer */
 
-/* To the end: the other side closes. */
+/* Returns: (nullable): what follows @name, which begins with its line's CRLF, in a complete head */
+static const char *
+header_of(const GByteArray *bytes, const char *name)
+{
+    const char *text = (const char *)bytes->data;
+    const char *end = text != NULL ? memmem(text, bytes->len, "\r\n\r\n", 4) : NULL;
+    const char *line = end != NULL ? memmem(text, (size_t)(end - text), name, strlen(name)) : NULL;
+
+    return line != NULL ? line + strlen(name) : NULL;
+}
+
+/* Head, and a body as long as that says. */
+static bool
+is_whole(const GByteArray *bytes)
+{
+    const char *length = header_of(bytes, "\r\nContent-Length: ");
+    const guint8 *end = length != NULL ? memmem(bytes->data, bytes->len, "\r\n\r\n", 4) : NULL;
+
+    return end != NULL
+           && g_ascii_strtoull(length, NULL, 10) == bytes->len - (size_t)(end + 4 - bytes->data);
+}
+
+/* Until it is whole, or the other side closes. */
 static GByteArray *
 read_all(GIOStream *stream, const char *node, GError **error)
 {
     g_autoptr(GByteArray) bytes = g_byte_array_new();
     g_autofree char *buffer = g_malloc(READ_BYTES);
     g_autoptr(GError) cause = NULL;
-    gssize got;
+    gssize got = 0;
 
-    while ((got = g_input_stream_read(g_io_stream_get_input_stream(stream), buffer, READ_BYTES,
-                                      g_cancellable_get_current(), &cause))
-           > 0) {
+    while (!is_whole(bytes)
+           && (got = g_input_stream_read(g_io_stream_get_input_stream(stream), buffer, READ_BYTES,
+                                         g_cancellable_get_current(), &cause))
+                  > 0) {
         g_byte_array_append(bytes, (guint8 *)buffer, (guint)got);
         if (bytes->len > ANSWER_MAX_BYTES) {
             unreachable(error, 597, node, "the answer is too long");
@@ -281,18 +307,16 @@ static JsonNode *
 judge_answer(const GByteArray *bytes, const char *node, ApiExtra *extra, GError **error)
 {
     const char *text = (const char *)bytes->data;
-    const char *end = memmem(text, bytes->len, "\r\n\r\n", 4);
+    const char *end = text != NULL ? memmem(text, bytes->len, "\r\n\r\n", 4) : NULL;
 
     if (end == NULL || !g_str_has_prefix(text, "HTTP/1.1 ")) {
         unreachable(error, 597, node, "no answer, or none of ours");
         return NULL;
     }
     g_autofree char *head = g_strndup(text, (gsize)(end - text));
-    const char *mark = strstr(head, "\r\nContent-Length: ");
     const char *status = head + strlen("HTTP/1.1 ");
     size_t length = bytes->len - (size_t)(end + 4 - text);
-    if (mark == NULL
-        || g_ascii_strtoull(mark + strlen("\r\nContent-Length: "), NULL, 10) != length) {
+    if (!is_whole(bytes)) {
         unreachable(error, 597, node, "the answer was cut off");
         return NULL;
     }
@@ -302,43 +326,106 @@ judge_answer(const GByteArray *bytes, const char *node, ApiExtra *extra, GError 
     return http_answer_read((int)g_ascii_strtoll(status, NULL, 10), phrase, body, extra, error);
 }
 
-/* TLS to the node, and the request said. @given: (nullable): the only address to be used */
+/* ------------------------------------------------------------------ the call */
+
+static bool
+say(GIOStream *tls, const GString *request, const char *node, GError **error)
+{
+    g_autoptr(GError) cause = NULL;
+
+    return g_output_stream_write_all(g_io_stream_get_output_stream(tls), request->str, request->len,
+                                     NULL, NULL, &cause)
+           || unreachable(error, 596, node, cause->message);
+}
+
+/* Returns: (transfer none) */
+static GSocket *
+socket_of(GIOStream *tls)
+{
+    g_autoptr(GIOStream) base = NULL;
+
+    g_object_get(tls, "base-io-stream", &base, NULL);
+    return g_socket_connection_get_socket(G_SOCKET_CONNECTION(base));
+}
+
+/* TLS to the node, and @request said. */
+static GIOStream *
+open_with(const GString *request, const char *own_node, const char *node,
+          const GPtrArray *addresses, GError **error)
+{
+    g_autoptr(GSocketConnection) connection = connect_to(node, addresses, error);
+    g_autoptr(GIOStream) tls =
+        connection != NULL ? start_tls(connection, own_node, node, error) : NULL;
+
+    return tls != NULL && say(tls, request, node, error) ? g_steal_pointer(&tls) : NULL;
+}
+
+/* A connection for one call. @given: (nullable): the only address to be used */
 static GIOStream *
 open_call(const ApiSession *session, const char *node, const char *given, ApiVerb verb,
-          const char *path, JsonObject *parameters, const char *lines, GSocketConnection **raw,
-          GError **error)
+          const char *path, JsonObject *parameters, const char *lines, GError **error)
 {
     g_autoptr(GPtrArray) addresses =
         given != NULL ? g_ptr_array_new_with_free_func(g_free) : member_addresses(node, error);
     if (given != NULL) {
         g_ptr_array_add(addresses, g_strdup(given));
     }
-    GString *request = addresses != NULL
-                           ? request_text(session, node, verb, path, parameters, lines, error)
-                           : NULL;
-    g_autofree char *text = request != NULL ? request->str : NULL;
-    size_t length = request != NULL ? request->len : 0;
-    g_autoptr(GSocketConnection) connection =
-        request != NULL ? connect_to(node, addresses, error) : NULL;
-    g_autoptr(GIOStream) tls =
-        connection != NULL ? start_tls(connection, session->node, node, error) : NULL;
-    g_autoptr(GError) cause = NULL;
+    g_autofree char *all = g_strconcat(LAST_CALL, lines, NULL);
+    g_autoptr(GString) request =
+        addresses != NULL ? request_text(session, node, verb, path, parameters, all, error) : NULL;
 
-    if (request != NULL) {
-        g_string_free(request, FALSE);
+    return request != NULL ? open_with(request, session->node, node, addresses, error) : NULL;
+}
+
+/* Returns: (transfer full): NULL without an error if @tls has died, and a new one is worth a try */
+static GByteArray *
+ask_again_by(GIOStream *tls, const GString *request, const char *node, GError **error)
+{
+    g_autoptr(GError) failed = NULL;
+    int64_t begun_ms = q_clock_mono_ms();
+
+    /* Its link may be down, and another one up: the kernel there acknowledges at once, however
+     * long the answer takes. */
+    g_socket_set_option(socket_of(tls), IPPROTO_TCP, TCP_USER_TIMEOUT, NEXT_S * 1000, NULL);
+    g_autoptr(GByteArray) answer =
+        say(tls, request, node, &failed) ? read_all(tls, node, &failed) : NULL;
+
+    if (answer != NULL && is_whole(answer)) {
+        return g_steal_pointer(&answer);
     }
-    if (tls == NULL) {
+    bool was_silent = q_clock_mono_ms() - begun_ms >= SILENCE_S * 1000;
+    if (failed != NULL && (was_silent || g_cancellable_is_cancelled(g_cancellable_get_current()))) {
+        g_propagate_error(error, g_steal_pointer(&failed));
+    }
+    return NULL;
+}
+
+/* Returns: (transfer full): the answer to a GET */
+static GByteArray *
+ask_kept(HttpKept *kept, const ApiSession *session, const char *node, const char *path,
+         JsonObject *parameters, const char *lines, GError **error)
+{
+    g_autoptr(GPtrArray) addresses = member_addresses(node, error);
+    g_autoptr(GString) request =
+        addresses != NULL ? request_text(session, node, API_GET, path, parameters, lines, error)
+                          : NULL;
+    g_autoptr(GIOStream) tls = request != NULL ? http_kept_take(kept, node) : NULL;
+    g_autoptr(GError) failed = NULL;
+    GByteArray *answer = tls != NULL ? ask_again_by(tls, request, node, &failed) : NULL;
+
+    if (failed != NULL) {
+        g_propagate_error(error, g_steal_pointer(&failed));
         return NULL;
     }
-    if (!g_output_stream_write_all(g_io_stream_get_output_stream(tls), text, length, NULL, NULL,
-                                   &cause)) {
-        unreachable(error, 596, node, cause->message);
-        return NULL;
+    if (request != NULL && answer == NULL) {
+        g_clear_object(&tls);
+        tls = open_with(request, session->node, node, addresses, error);
+        answer = tls != NULL ? read_all(tls, node, error) : NULL;
     }
-    if (raw != NULL) {
-        *raw = g_steal_pointer(&connection);
+    if (answer != NULL && is_whole(answer) && header_of(answer, "\r\nConnection: close") == NULL) {
+        http_kept_put(kept, node, g_steal_pointer(&tls));
     }
-    return g_steal_pointer(&tls);
+    return answer;
 }
 
 /* A client of cfsd if the call is somebody's who may have seen something; else NULL: tasks among
@@ -360,44 +447,45 @@ with_seen(const char *lines, CfsClient *cfs)
                        : g_strdup(lines);
 }
 
-static uint64_t
-seen_by_answer(const GByteArray *bytes)
+JsonNode *
+http_forward_kept(HttpKept *kept, const ApiSession *session, const char *node, ApiVerb verb,
+                  const char *path, JsonObject *parameters, ApiExtra *extra, GError **error)
 {
-    static const char name[] = "\r\n" HTTP_SEEN_HEADER ": ";
-    const char *text = (const char *)bytes->data;
-    const char *end = text != NULL ? memmem(text, bytes->len, "\r\n\r\n", 4) : NULL;
-    const char *line = end != NULL ? memmem(text, (size_t)(end - text), name, strlen(name)) : NULL;
+    g_autoptr(CfsClient) cfs = cfs_of_caller(session);
+    g_autofree char *lines = with_seen("", cfs);
+    g_autoptr(GByteArray) answer = NULL;
 
-    return line != NULL ? g_ascii_strtoull(line + strlen(name), NULL, 10) : 0;
+    if (kept != NULL && verb == API_GET) {
+        answer = ask_kept(kept, session, node, path, parameters, lines, error);
+    } else {
+        g_autoptr(GIOStream) tls =
+            open_call(session, node, NULL, verb, path, parameters, lines, error);
+        answer = tls != NULL ? read_all(tls, node, error) : NULL;
+    }
+    if (answer != NULL && cfs != NULL) {
+        const char *seen = header_of(answer, "\r\n" HTTP_SEEN_HEADER ": ");
+        http_seen_await(cfs, seen != NULL ? g_ascii_strtoull(seen, NULL, 10) : 0);
+    }
+    return answer != NULL ? judge_answer(answer, node, extra, error) : NULL;
 }
 
 JsonNode *
 http_forward(const ApiSession *session, const char *node, ApiVerb verb, const char *path,
              JsonObject *parameters, ApiExtra *extra, GError **error)
 {
-    g_autoptr(CfsClient) cfs = cfs_of_caller(session);
-    g_autofree char *lines = with_seen("", cfs);
-    g_autoptr(GIOStream) tls =
-        open_call(session, node, NULL, verb, path, parameters, lines, NULL, error);
-    g_autoptr(GByteArray) answer = tls != NULL ? read_all(tls, node, error) : NULL;
-
-    if (answer != NULL && cfs != NULL) {
-        http_seen_await(cfs, seen_by_answer(answer));
-    }
-    return answer != NULL ? judge_answer(answer, node, extra, error) : NULL;
+    return http_forward_kept(NULL, session, node, verb, path, parameters, extra, error);
 }
 
 GIOStream *
 http_forward_open(const ApiSession *session, const char *node, ApiVerb verb, const char *path,
                   JsonObject *parameters, const char *lines, GError **error)
 {
-    g_autoptr(GSocketConnection) raw = NULL;
     g_autoptr(CfsClient) cfs = cfs_of_caller(session);
     g_autofree char *all = with_seen(lines, cfs);
-    GIOStream *tls = open_call(session, node, NULL, verb, path, parameters, all, &raw, error);
+    GIOStream *tls = open_call(session, node, NULL, verb, path, parameters, all, error);
 
     if (tls != NULL) {
-        g_socket_set_timeout(g_socket_connection_get_socket(raw), 0); /* it may be silent now */
+        g_socket_set_timeout(socket_of(tls), 0); /* it may be silent now */
     }
     return tls;
 }
@@ -438,7 +526,7 @@ http_forward_tunnel(const ApiSession *session, const char *node, const char *add
     /* As root of this node, whoever has asked for what needs it. */
     ApiSession own = { .node = session->node, .client = session->client };
     g_autoptr(GIOStream) tls = open_call(&own, node, address, API_GET, path, NULL,
-                                         "Upgrade: " HTTP_TUNNEL_PROTOCOL "\r\n", NULL, error);
+                                         "Upgrade: " HTTP_TUNNEL_PROTOCOL "\r\n", error);
 
     return tls != NULL && tunnel_is_open(tls, node, error) ? g_steal_pointer(&tls) : NULL;
 }

@@ -1,5 +1,6 @@
 #pragma once
 #include "api/call.h"
+#include "http/kept.h"
 
 /**
  * http_forward: an ApiHost's forward: the call on another member over HTTPS, both certificates of
@@ -12,6 +13,13 @@
  */
 JsonNode *http_forward(const ApiSession *session, const char *node, ApiVerb verb, const char *path,
                        JsonObject *parameters, ApiExtra *extra, GError **error);
+
+/** http_forward_kept: the same, but a GET goes by a connection of @kept and leaves one there. If
+ *  that has died meanwhile, it is asked once more by a new one. A change never is: nobody could
+ *  tell whether it was made. */
+JsonNode *http_forward_kept(HttpKept *kept, const ApiSession *session, const char *node,
+                            ApiVerb verb, const char *path, JsonObject *parameters, ApiExtra *extra,
+                            GError **error);
 
 /**
  * http_forward_tunnel: an ApiHost's tunnel: a connection for bytes both ways, which the other node

@@ -29,6 +29,17 @@ is "$(get node1 /access/ticket -d username=root@pam --data-urlencode "password=$
 is "$(get node1 /storage "${me[@]}" -d storage=x1 -d type=dir -d path=/mnt)" '*invalid csrf token*' "nothing is changed without a CSRF token"
 is "$(get node1 /storage "${write[@]}" -d storage=x1 -d type=dir -d bla=1)" '*"errors":{*"bla":*' "each bad parameter is named"
 is "$(get node1 /nodes/node2/time "${me[@]}")" '{"data":{"localtime":*' "another node is asked by way of the first"
+to_node2() { on node1 ss -Htn state established dst 10.77.0.2:8006 | awk '{ print $3 }'; }
+ask_twice() { # by one and the same connection
+    local first
+    get node1 /nodes/node2/time "${me[@]}" && first=$(to_node2) && get node1 /nodes/node2/time "${me[@]}" &&
+        [ -n "$first" ] && [ "$(to_node2)" = "$first" ]
+}
+within 60 ask_twice
+ok "whose connection is kept for the next question"
+lab daemon restart node2 proxyd
+within 60 get node2 /version
+is "$(get node1 /nodes/node2/time "${me[@]}")" '{"data":{"localtime":*' "one that has died meanwhile costs no answer"
 is "$(get node1 /nodes/node2/qemu "${write[@]}" -d vmid=301 -d archive=x -d unique=0)" '*"errors":{"archive":"Quorate restores no backups*.\\n"},*' "what is published and cannot be done is refused with its reason"
 is "$(get node1 /nodes/node9/time "${me[@]}")" "*no such cluster node 'node9'*" "a node that is none is named"
 
