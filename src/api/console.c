@@ -38,7 +38,7 @@ typedef struct {
 static const ApiColumn columns[] = {
     { "cert",     API_STRING,  .optional = true, .doc = "The cluster's CA certificate." },
     { "password", API_STRING,  .optional = true, .doc = "For VNC, if one was asked for; else it is the ticket." },
-    { "port",     API_INTEGER, .doc = "Port: for vncwebsocket, within 30 s." },
+    { "port",     API_INTEGER, .doc = "Port: for vncwebsocket, within 10 s." },
     { "ticket",   API_STRING,  .doc = "Ticket: for vncwebsocket, and said by terminals first." },
     { "upid",     API_STRING,  .doc = "The task that serves it." },
     { "user",     API_STRING,  .doc = "Whom the ticket is for." },

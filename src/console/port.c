@@ -13,7 +13,7 @@
 #define DENIED '-'
 #define FAILED '!'
 
-enum { FAREWELL_MAX_BYTES = 4096 };
+enum { FAREWELL_MAX_BYTES = 4096, LEFT_BEHIND_S = 90 };
 
 static char *
 folder_of(int port)
@@ -37,7 +37,7 @@ clear_if_left_behind(const char *folder)
 {
     struct stat info;
 
-    if (stat(folder, &info) != 0 || q_clock_wall_s() - info.st_mtime <= 3 * CONSOLE_WAIT_S) {
+    if (stat(folder, &info) != 0 || q_clock_wall_s() - info.st_mtime <= LEFT_BEHIND_S) {
         return false;
     }
     g_autoptr(GDir) dir = g_dir_open(folder, 0, NULL);

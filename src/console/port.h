@@ -3,9 +3,13 @@
 
 /* Ports of consoles: numbers 5900 to 5999, each a folder that only root can enter, and in it the
  * Unix socket of the one who has reserved it. */
-enum { CONSOLE_PORT_FIRST = 5900, CONSOLE_PORT_LAST = 5999, CONSOLE_WAIT_S = 30 };
+enum { CONSOLE_PORT_FIRST = 5900, CONSOLE_PORT_LAST = 5999 };
 
-/** console_port_take: reserves one for CONSOLE_WAIT_S. Returns: 0 with Q_ERROR_FULL */
+/* For the client, from when the socket listens: a busy node's time to get there does not count. */
+enum { CONSOLE_WAIT_S = 10 };
+
+/** console_port_take: reserves one until its client has come, or is overdue. Returns: 0 with
+ * Q_ERROR_FULL */
 int console_port_take(GError **error);
 
 /** console_socket: Returns: (transfer full): the socket of @user's console of @path at @port.

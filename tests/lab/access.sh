@@ -121,7 +121,7 @@ enter() { # PATH WORD [SAY [SAY-AFTER-THE-TICKET]]: with $opened, and waits for 
     local port pass
     port=$(jq .data.port <<< "$opened") pass=$(jq -r .data.ticket <<< "$opened")
     "$here/websocket.py" "$url/api2/json$(dirname "/nodes/node2/$1")/vncwebsocket?port=$port&vncticket=$(jq -rn --arg t "$pass" '$t | @uri')" \
-        "$ticket" --say "${3:-}$pass\n${4:-}" --until "$2" --seconds "${patience_s:-60}"
+        "$ticket" --say "${3:-}$pass\n${4:-}" --until "$2" --seconds 60
 }
 console() { opened=$(api "/nodes/node2/$1" -X POST "${me[@]}"); enter "$@"; }
 is "$(console qemu/100/vncproxy RFB)" "RFB 003*" "a guest's screen is reached through another node"
@@ -134,15 +134,15 @@ used=$(api /nodes/node2/qemu/100/vncproxy -X POST "${me[@]}")
 opened=$used; is "$(enter qemu/100/vncproxy RFB)" "RFB 003*" "a ticket is good for the console that it was made for"
 
 # --- root's shell comes to the same port: what was good for it before is not any more
+hers=$ticket
 be root@pam "$(lab password)"
 within 60 all_have_left
 shell=$(api /nodes/node2/vncshell -X POST "${me[@]}")
 same "$(jq .data.port <<< "$shell")" "$(jq .data.port <<< "$used")" "ports are used again"
-be ada@pve second-secret
-# She is kept waiting, and root's shell waits for 30 s only. Had she got in, it would be gone for him.
-opened=$used; isnt "$(patience_s=3 enter qemu/100/vncproxy RFB 2>&1)" "*RFB 003*" "nobody comes in by an older ticket"
-be root@pam "$(lab password)"
-opened=$shell; is "$(enter vncshell RFB)" "RFB 003*" "for clients that know only VNC a shell is a picture"
+opened=$used; isnt "$(ticket=$hers enter qemu/100/vncproxy RFB 2>&1)" "*RFB 003*" "nobody comes in by an older ticket"
+soon 60 '*"exitstatus":"nobody came within 10 s"*' "a console that is not used ends" \
+    api "/nodes/node2/tasks/$(jq -r .data.upid <<< "$shell")/status" "${me[@]}"
+is "$(console vncshell RFB)" "RFB 003*" "for clients that know only VNC a shell is a picture"
 
 is "$(console termproxy 'never said' root@pam:wrong 2>&1)" "closed 1008 the terminal showed no good ticket" "a terminal without a good ticket says so"
 is "$(console termproxy 'never said' root@pam: '0:5:exit\n' 2>&1)" "closed 1000" "a shell that has ended says good-bye"
