@@ -55,6 +55,13 @@ is "$(get node1 "/nodes/node2/tasks/$upid/log?download=1" "${me[@]}")" "*TASK OK
 is "$(get node1 "/nodes/node2/tasks/$upid/log?download=1&start=1" "${me[@]}")" "*cannot be used together*" "as a whole only"
 is "$(on node1 pvesh get /nodes/node2/qemu/300/status/current --output-format json)" '*"status":"running"*' "root's command reaches the other node"
 
+on node2 sh -c 'pvesm add dir near --path /var/lib/vz/near --nodes node2 --content images,iso --create-base-path 1 &&
+    mkdir -p /var/lib/vz/near/template/iso && echo > /var/lib/vz/near/template/iso/a.iso &&
+    qm create 302 --scsi0 near:0.01 --ide2 near:iso/a.iso,media=cdrom --usb0 host=1-2 --usb1 mapping=stick' > /dev/null
+same "$(get node1 /nodes/node2/qemu/302/migrate "${me[@]}" | jq -c '.data | [.not_allowed_nodes.node1.unavailable_storages,
+    [.local_disks[].cdrom], .local_resources, .["mapped-resources"]]')" '[["near"],[0,1],["usb0"],["usb1"]]' \
+    "the look before a migration names what holds a guest"
+
 is "$(head_of -X OPTIONS $url/json/version)" "HTTP/1.1 501 method 'OPTIONS' not available" "other verbs are refused"
 is "$(head_of -H "X: $(head -c 9000 /dev/zero | tr '\0' a)" $url/json/version)" "HTTP/1.1 431 *" "a long head is refused"
 is "$(on node1 sh -c "head -c 600000 /dev/zero | curl -ks -i --data-binary @- $url/json/access/ticket" | head -n 1)" "HTTP/1.1 413 *" "a long body is refused"

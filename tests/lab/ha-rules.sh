@@ -46,8 +46,10 @@ on node1 ha-manager rules add resource-affinity apart --affinity negative --reso
 is "$(refused ha-manager migrate 102 node2)" "*has to be apart from vm:100*has to be apart from vm:101*" \
     "it cannot join them: not the one, nor who is kept with it"
 is "$(refused qm migrate 102 node2 --online)" "*has to be apart from*" "qm says the same"
-is "$(on node1 pvesh get /nodes/node1/qemu/102/migrate --output-format json | jq -r '.not_allowed_nodes.node2.reasons[]')" \
-    "*apart from vm:100*apart from vm:101*" "and so does the look before"
+look=$(on node1 pvesh get /nodes/node1/qemu/102/migrate --output-format json | jq .not_allowed_nodes.node2)
+is "$(jq -r '.reasons[]' <<< "$look")" "*apart from vm:100*apart from vm:101*" "and so does the look before"
+same "$(jq -r '.["blocking-ha-resources"][] | .sid, .cause' <<< "$look" | xargs)" \
+    "vm:100 resource-affinity vm:101 resource-affinity" "for programs too"
 
 # --- preferred nodes that are taken
 on node1 ha-manager rules set resource-affinity pair --disable 1

@@ -234,6 +234,27 @@ ha_move_obstacles(ApiCall *call, CfsClient *cfs, const char *sid, const char *no
     }
 }
 
+JsonArray *
+ha_move_blockers(ApiCall *call, CfsClient *cfs, const char *sid, const char *node)
+{
+    g_autoptr(HaStatus) status = read_status(cfs);
+    g_autoptr(HaAffinity) affinity =
+        is_looked_after(cfs, status, sid, NULL) ? read_affinity(call, cfs, NULL) : NULL;
+
+    if (affinity == NULL) {
+        return json_array_new();
+    }
+    g_autoptr(GPtrArray) blockers = ha_motion_blockers(affinity, status, sid, node, false);
+    JsonArray *rows = blocking_rows(blockers);
+    if (!ha_motion_allowed(affinity, sid, node)) {
+        JsonObject *row = json_object_new();
+        json_object_set_string_member(row, "sid", sid);
+        json_object_set_string_member(row, "cause", "node-affinity");
+        json_array_add_object_element(rows, row);
+    }
+    return rows;
+}
+
 JsonObject *
 ha_request_move(ApiCall *call, CfsClient *cfs, const char *action, const char *sid,
                 const char *node, GError **error)

@@ -77,6 +77,10 @@ JsonObject *ha_request_move(ApiCall *call, CfsClient *cfs, const char *action, c
 void ha_move_obstacles(ApiCall *call, CfsClient *cfs, const char *sid, const char *node,
                        GPtrArray *reasons);
 
+/** ha_move_blockers: (transfer full): rows of `sid` and `cause`: whom rules keep apart from @sid on
+ *  @node, and @sid itself if a rule keeps it from that node. None for a guest without rules. */
+JsonArray *ha_move_blockers(ApiCall *call, CfsClient *cfs, const char *sid, const char *node);
+
 /** ha_apart_text: (transfer full): says that @other keeps @sid from @node */
 char *ha_apart_text(const char *sid, const char *other, const char *node);
 
