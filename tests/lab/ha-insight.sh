@@ -52,7 +52,7 @@ rows_of() { on node1 pvesh get "$1" --output-format json; }
 is "$(rows_of /cluster/ha/status/current | jq -r 'map(.type) | unique | join(" ")')" "fencing lrm master quorum service" \
     "clients get the rows that they know"
 is "$(on node1 ha-manager history 999 2>&1)" "*no such decision is on record*" "history says so if there is none"
-is "$(rows_of /cluster/safety | jq -r '"\(.one.ok) \(.fencing | length)"')" "true 0" "and the rest elsewhere"
+is "$(rows_of /cluster/safety | jq -r '"\(.one.ok) \(.fencing | length)"')" "1 0" "and the rest elsewhere"
 
 # --- a guest that no other node has the memory for; its lock keeps it from being started
 on node1 qm create 102 --memory 4000000 && on node1 qm set 102 --lock backup > /dev/null

@@ -309,7 +309,7 @@ try_loss(const Table *table, const bool *lost, JsonArray *losses)
                 json_array_add_string_element(nodes, table->names->pdata[i]);
         }
         json_object_set_array_member(row, "nodes", nodes);
-        json_object_set_boolean_member(row, "quorate", quorate);
+        json_object_set_int_member(row, "quorate", quorate);
         json_object_set_array_member(row, "unplaced", json_array_ref(unplaced));
         json_array_add_object_element(losses, row);
     }
@@ -340,7 +340,7 @@ try_all(const Table *table, bool pairs)
         }
         lost[a] = false;
     }
-    json_object_set_boolean_member(answer, "ok", json_array_get_length(losses) == 0);
+    json_object_set_int_member(answer, "ok", json_array_get_length(losses) == 0);
     json_object_set_array_member(answer, "losses", losses);
     return answer;
 }
@@ -420,11 +420,11 @@ ha_admission(const HaWorld *world, const HaTiming *timing)
         text = g_strdup("HA is disarmed: nothing is restarted, whichever node fails, until: "
                         "ha-manager crm-command arm-ha");
         if (table.names->len >= 3)
-            json_object_set_boolean_member(q_json_object(answer, "two"), "ok", false);
+            json_object_set_int_member(q_json_object(answer, "two"), "ok", 0);
     }
     /* A node that sees nobody finds nobody to lose. */
     if (!quorate || world->status->disarm_mode != NULL)
-        json_object_set_boolean_member(q_json_object(answer, "one"), "ok", false);
+        json_object_set_int_member(q_json_object(answer, "one"), "ok", 0);
     json_object_set_array_member(answer, "unknown", unknown);
     json_object_set_string_member(answer, "text", text);
     g_ptr_array_unref(table.items);

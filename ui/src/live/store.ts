@@ -37,13 +37,13 @@ export interface HaRow {
 }
 export interface Loss {
     nodes: string[];
-    quorate: boolean;
+    quorate: number;
     unplaced: { sid: string; why: string }[];
 }
 export interface Safety {
     text: string;
-    one: { ok: boolean; losses: Loss[] };
-    two?: { ok: boolean; losses: Loss[] };
+    one: { ok: number; losses: Loss[] };
+    two?: { ok: number; losses: Loss[] };
     unknown: string[];
     fencing: HaRow[];
 }
@@ -110,7 +110,7 @@ export const verdict = computed((): Verdict =>
             online: row.status !== 'offline',
             silent: row.status === 'unknown',
         })),
-        oneMayFail: cluster.value === undefined ? true : safety.value?.one.ok,
+        oneMayFail: cluster.value === undefined ? true : safety.value && safety.value.one.ok === 1,
         lastVote: lastVote.value,
         services: ha.value
             .filter((row) => row.type === 'service')

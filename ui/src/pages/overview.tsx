@@ -77,7 +77,7 @@ function Verdict() {
 }
 
 interface WhatIf {
-    quorate: boolean;
+    quorate: number;
     /** absent: only what would be left without a place is known */
     moves?: { sid: string; to: string }[];
     unplaced: { sid: string; why: string }[];
@@ -104,14 +104,14 @@ const TRIALS = 8;
 /** What follows if @node fails, with @here on it. */
 function Forecast({ node, here }: { node: string; here: Resource[] }) {
     const loss = safety.value?.one.losses.find((one) => one.nodes.includes(node));
-    const tries = nodes.value.length <= TRIALS && loss?.quorate !== false;
+    const tries = nodes.value.length <= TRIALS && loss?.quorate !== 0;
     const placed = here.map((guest) => `${guest.vmid}${guest.hastate}`).join();
     const { data } = useLoad(
         async () =>
             tries ? ((await attempt('POST /cluster/ha/what-if', { fail: node })) as WhatIf | undefined) : undefined,
         [tries, placed, onlineNodes.value.length, armed.value, loss?.unplaced.length],
     );
-    const plan = tries ? data : safety.value && (loss ?? { quorate: true, unplaced: [] });
+    const plan = tries ? data : safety.value && (loss ?? { quorate: 1, unplaced: [] });
     if (!plan) return <State of="unknown" text={t('not known')} />;
     if (!plan.quorate)
         return <State of="warn" text={t('No majority would be left: nothing is restarted elsewhere.')} />;
@@ -256,7 +256,7 @@ function Readiness() {
     if (armed.value?.startsWith('disarm')) return <State of="warn" text={t('disarmed')} />;
     if (quorate.value === false) return <State of="error" text={t('cannot act')} />;
     if (armed.value === undefined) return <State of="unknown" />;
-    if (n > 0 && (safety.value?.one.ok !== true || cluster.value === undefined))
+    if (n > 0 && (safety.value?.one.ok !== 1 || cluster.value === undefined))
         return <State of="warn" text={t('{n} {n:guest|guests} under HA', { n })} />;
     return <State of={n > 0 ? 'ok' : 'idle'} text={t('{n} {n:guest|guests} protected', { n })} />;
 }
