@@ -5,7 +5,7 @@
 #include <sys/sysinfo.h>
 #include <unistd.h>
 #include "base/json.h"
-#include "cluster/link_flaps.h"
+#include "cluster/link_report.h"
 #include "guest/core/drive.h"
 #include "guest/file.h"
 #include "guest/gate.h"
@@ -444,8 +444,9 @@ static void
 on_links(GObject *source, GAsyncResult *result, gpointer data)
 {
     StatsSampler *sampler = data;
-    GArray *peers = g_task_propagate_pointer(G_TASK(result), NULL);
-    int link = link_flaps_note(sampler->links, peers, q_clock_boot_ms());
+    g_autoptr(GArray) peers = g_task_propagate_pointer(G_TASK(result), NULL);
+    int link = link_flaps_note(sampler->links, g_array_ref(peers), q_clock_boot_ms());
+    g_autofree char *report = link_report_text(sampler->node, peers, link, q_clock_wall_s());
 
     if (link >= 0 && link != sampler->flapping_link) {
         q_warn("link %d of this node comes and goes: it gets no new services until that has held "
@@ -456,6 +457,9 @@ on_links(GObject *source, GAsyncResult *result, gpointer data)
     }
     sampler->flapping_link = link;
     sampler->asking = false;
+    if (sampler->samples > 0) { /* before, there may be no connection yet */
+        publish(sampler, LINK_REPORT_KEY, report);
+    }
 }
 
 /* In a thread: the library waits for a stopped Corosync. */

@@ -8,8 +8,8 @@ enum {
     KEPT_BYTES = 512 * 1024, /* less than may wait for a listener */
 };
 
-const char *const view_event_types[] = { "resource",    "task",    "tasklog", "ha", "quorum",
-                                         "replication", "storage", "log",     NULL };
+const char *const view_event_types[] = { "resource",    "task",    "tasklog", "ha",   "quorum",
+                                         "replication", "storage", "log",     "link", NULL };
 
 typedef struct {
     uint64_t n;

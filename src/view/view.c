@@ -2,7 +2,9 @@
 #include <string.h>
 #include "base/sorted.h"
 #include "cfs/frame.h"
+#include "cluster/link_report.h"
 #include "guest/steward.h"
+#include "sys/clock.h"
 
 enum {
     REFRESH_MS = 50,    /* changes of one moment come together */
@@ -236,6 +238,30 @@ ask_status(ClusterView *view, const char *node, const char *key, CfsReplyFunc re
     cfs_client_send(view->cfs, "status.get", arguments, reply, view);
 }
 
+/* ------------------------------------------------------------------ links */
+
+static void
+on_links(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
+{
+    ClusterView *view = data;
+    g_autoptr(JsonObject) state =
+        ok != NULL ? link_report_parse(q_json_string(ok, "text", ""), q_clock_wall_s()) : NULL;
+
+    if (state == NULL) {
+        return;
+    }
+    const char *node = q_json_string(state, "node", "");
+    char *text = q_json_object_text(state, Q_JSON_COMPACT);
+    if (g_strcmp0(g_hash_table_lookup(view->links, node), text) != 0) {
+        GPtrArray *parts = view_parts_new();
+        g_autoptr(JsonObject) row = json_object_new();
+        json_object_set_string_member(row, "node", node);
+        view_add_part(parts, "/", "Sys.Audit", q_json_object_text(row, Q_JSON_COMPACT));
+        view_feed_tell(view->feed, "link", parts);
+    }
+    g_hash_table_replace(view->links, g_strdup(node), text);
+}
+
 /* ------------------------------------------------------------------ guests that stand still */
 
 static void
@@ -312,6 +338,8 @@ take_status(ClusterView *view, JsonArray *pairs)
             ask_status(view, node, key, on_tails);
         } else if (strcmp(key, "replication") == 0) {
             ask_status(view, node, key, on_jobs);
+        } else if (strcmp(key, LINK_REPORT_KEY) == 0) {
+            ask_status(view, node, key, on_links);
         } else if (strcmp(key, GUEST_HALTED_KEY) == 0) {
             ask_halted(view, node);
         }
@@ -444,6 +472,7 @@ view_new(const char *program)
     view->tasks =
         g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)g_hash_table_unref);
     view->jobs = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+    view->links = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     view->storages = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     view->halted =
         g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)json_object_unref);
@@ -482,6 +511,7 @@ view_free(ClusterView *view)
     g_hash_table_unref(view->pools);
     g_hash_table_unref(view->tasks);
     g_hash_table_unref(view->jobs);
+    g_hash_table_unref(view->links);
     g_hash_table_unref(view->storages);
     g_hash_table_unref(view->halted);
     g_clear_pointer(&view->log, g_hash_table_unref);

@@ -122,6 +122,7 @@ struct ClusterView {
     GHashTable *pools;    /* vmid → pool, interned */
     GHashTable *tasks;    /* node → GHashTable of UPID → its row as text */
     GHashTable *jobs;     /* of replication: id → its row as text */
+    GHashTable *links;    /* node → state of its links as text */
     GHashTable *storages; /* id of a row → its status as told, interned */
     GHashTable *halted;   /* node → JsonObject: its guests that stand still */
     bool halted_due;      /* all nodes are to be asked for that */

@@ -695,6 +695,7 @@ const ApiMethod *const api_cluster_config_methods[] = {
     &api_pvecm_add,
     &api_pvecm_leave,
     &api_cluster_status,
+    &api_cluster_links,
     &api_pvecm_status,
     &api_pvecm_nodes,
     &api_pvecm_expected,

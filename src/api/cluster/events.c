@@ -10,8 +10,9 @@ typedef struct {
 static const ApiParam events_params[] = {
     API_PARAM(EventsArgs, since, API_STRING, .optional = true, .max_length = 255,
               .doc = "Id of the last event that was heard: go on behind it."),
-    API_PARAM(EventsArgs, types, API_LIST, .optional = true,
-              .doc = "Only these: resource, task, tasklog, ha, quorum, replication, storage, log."),
+    API_PARAM(
+        EventsArgs, types, API_LIST, .optional = true,
+        .doc = "Only these: resource, task, tasklog, ha, quorum, link, replication, storage, log."),
     { 0 },
 };
 

@@ -192,6 +192,7 @@ static const struct {
     { "GET /nodes/{node}/ha", NULL, "leads to it" },
     { "GET /nodes/{node}/ha/history", NULL, "its part on one node" },
     { "GET /nodes/{node}/ha/record", NULL, "the same for the simulator" },
+    { "GET /cluster/links", NULL, "whom each node reaches by each link" },
     { "GET /cluster/safety", NULL, "whether any node may fail" },
     { "GET /cluster/ha/timeline", NULL, "failovers, step by step" },
     { "GET /cluster/events", NULL, "changes as they happen" },

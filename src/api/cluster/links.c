@@ -1,0 +1,99 @@
+#include "api/cluster/config_priv.h"
+#include "api/cluster/tree.h"
+#include "cluster/link_report.h"
+#include "sys/clock.h"
+
+/* ------------------------------------------------------------------ GET /cluster/links */
+
+/* @state: (nullable): what @node has told */
+static JsonObject *
+link_row(const GArray *nodes, const CorosyncNode *node, int link, JsonObject *state)
+{
+    JsonObject *row = json_object_new();
+    JsonArray *peers[] = { [LINK_UNKNOWN] = json_array_new(),
+                           [LINK_UP] = json_array_new(),
+                           [LINK_DOWN] = json_array_new() };
+
+    for (guint i = 0; i < nodes->len; i++) {
+        const CorosyncNode *peer = &g_array_index(nodes, CorosyncNode, i);
+        if (peer != node) {
+            json_array_add_string_element(peers[link_report_link(state, peer->id, link)],
+                                          peer->name);
+        }
+    }
+    json_object_set_string_member(row, "node", node->name);
+    json_object_set_int_member(row, "link", link);
+    json_object_set_string_member(row, "address", node->addr[link]);
+    json_object_set_array_member(row, "up", peers[LINK_UP]);
+    json_object_set_array_member(row, "down", peers[LINK_DOWN]);
+    json_object_set_array_member(row, "unknown", peers[LINK_UNKNOWN]);
+    json_object_set_int_member(row, "flapping", link_report_flaps(state, link));
+    return row;
+}
+
+/* What one has told before it went is not how things are. */
+static JsonObject *
+told_by(CfsClient *cfs, JsonObject *list, const char *node)
+{
+    JsonObject *member = q_json_object(list, node);
+    g_autofree char *text = member != NULL && q_json_bool(member, "online", false)
+                                ? cfs_status_get(cfs, node, LINK_REPORT_KEY, NULL)
+                                : NULL;
+
+    return link_report_parse(text, q_clock_wall_s());
+}
+
+static JsonNode *
+links_run(ApiCall *call, const void *args, GError **error)
+{
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(JsonObject) members =
+        cfs != NULL ? cfs_client_call(cfs, "members", NULL, CFS_TIMEOUT_MS, error) : NULL;
+
+    if (members == NULL) {
+        return NULL;
+    }
+    JsonObject *list = q_json_object(members, "nodelist");
+    if (list == NULL || q_json_object(members, "cluster") == NULL) {
+        return q_json_node_array(json_array_new()); /* it stands alone */
+    }
+    g_autoptr(CorosyncConf) conf = cluster_tree_conf(cfs, NULL, error);
+    if (conf == NULL) {
+        return NULL;
+    }
+    g_autoptr(GArray) nodes = corosync_conf_nodes(conf);
+    JsonArray *rows = json_array_new();
+    for (guint i = 0; i < nodes->len; i++) {
+        const CorosyncNode *node = &g_array_index(nodes, CorosyncNode, i);
+        g_autoptr(JsonObject) state = told_by(cfs, list, node->name);
+        for (int link = 0; link < COROSYNC_LINKS; link++) {
+            if (node->addr[link] != NULL) {
+                json_array_add_object_element(rows, link_row(nodes, node, link, state));
+            }
+        }
+    }
+    return q_json_node_array(rows);
+}
+
+static const ApiColumn links_columns[] = {
+    { "node", API_STRING, .doc = "Whose end of the link." },
+    { "link", API_INTEGER, .doc = "Its number." },
+    { "address", API_STRING, .doc = "Address of the node on it." },
+    { "up", API_STRINGS, .doc = "Nodes that it reaches by this link." },
+    { "down", API_STRINGS, .doc = "Nodes that it does not; those that are off, too." },
+    { "unknown", API_STRINGS,
+      .doc = "Nodes of which it has not told: it is away, or its quorate-schedd stands." },
+    { "flapping", API_BOOLEAN, .doc = "Does the link come and go?" },
+    { 0 },
+};
+
+const ApiMethod api_cluster_links = {
+    .verb = API_GET,
+    .path = "/cluster/links",
+    .doc = "Corosync's links: whom each node reaches by each, as it tells every ten seconds.",
+    .returns = API_ROWS,
+    .columns = links_columns,
+    .access = "perm(/, Sys.Audit)",
+    .as_root = true,
+    .run = links_run,
+};
