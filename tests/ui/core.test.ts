@@ -15,6 +15,7 @@ import { consentText, secondFactor, storedConsent } from '../../ui/src/core/logi
 import { isLate } from '../../ui/src/core/replication.ts';
 import { progressOf } from '../../ui/src/core/progress.ts';
 import { parseFields, ruleText } from '../../ui/src/core/rule.ts';
+import { breaks, reach, type LinkEnd } from '../../ui/src/core/links.ts';
 import { judge, type Facts } from '../../ui/src/core/safety.ts';
 import { bytes, compare, duration, joinCommand, linksOf, percent } from '../../ui/src/core/text.ts';
 import { episodes, parseEvent, recordsOf } from '../../ui/src/core/timeline.ts';
@@ -119,6 +120,7 @@ const calm: Facts = {
     nodes: [{ name: 'node1', online: true }],
     oneMayFail: true,
     lastVote: false,
+    links: [],
     services: [],
     disarmed: false,
     missing: [],
@@ -128,6 +130,41 @@ const calm: Facts = {
     replicationsFailing: [],
     replicationsLate: [],
 };
+
+/** Nodes a, b and c on two links. @down: "a1b": a does not hear b on link 1. */
+const ends = (...down: string[]): LinkEnd[] =>
+    [...'abc'].flatMap((node) =>
+        [0, 1].map((link) => {
+            const peers = [...'abc'].filter((peer) => peer !== node);
+            const isDown = (peer: string) => down.includes(node + link + peer);
+            return {
+                node,
+                link,
+                address: '',
+                up: peers.filter((peer) => !isDown(peer)),
+                down: peers.filter(isDown),
+                unknown: [],
+            };
+        }),
+    );
+
+test('a link that is down is told once, and not for a node that is away or has only just come', () => {
+    const all = [...'abc'];
+    assert.deepEqual(breaks(ends('a1b', 'b1a', 'b1c', 'c1b'), all), [{ link: 1, node: 'b', peers: ['a', 'c'] }]);
+    assert.deepEqual(breaks(ends('a0c', 'c0a'), all), [{ link: 0, node: 'a', peers: ['c'] }]);
+    assert.deepEqual(breaks(ends('a0c'), all), []);
+    assert.deepEqual(breaks(ends('a0c', 'c0a'), ['a', 'b']), []);
+    const early = ends('a0c', 'a1c');
+    assert.deepEqual(reach(early[0]!, early, all), { up: ['b'], down: [], unknown: ['c'] });
+
+    const level = (links: LinkEnd[]) =>
+        judge({ ...calm, nodes: all.map((name) => ({ name, online: true })), links }).level;
+    assert.equal(level(ends()), 'ok');
+    assert.equal(level(ends('a0c', 'c0a')), 'warn');
+    assert.equal(level(ends().map((end) => ({ ...end, flapping: end.node === 'a' }))), 'warn');
+    assert.equal(level(ends().map((end) => (end.node === 'a' ? { ...end, up: [], unknown: end.up } : end))), 'unknown');
+    assert.equal(level([]), 'unknown');
+});
 
 test('a guest that stands still is not shown as running, and alarms unless somebody paused it', () => {
     assert.equal(guestState(guest(1, { status: 'running', qmpstatus: 'paused' })), 'paused');

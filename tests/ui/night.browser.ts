@@ -51,6 +51,41 @@ journey('a guest that is paused says so, and is no alarm', async (it) => {
     await it.locator('.page-head').getByText('running').waitFor();
 });
 
+journey('a cable is pulled, and the other link holds: that is told, at the node and as a risk', async (it) => {
+    await go(it, '/node/node1');
+    await card(it, 'Links').getByText('reaches node2, node3').nth(1).waitFor();
+    lab('link', 'down', 'node2', '1');
+    try {
+        await card(it, 'Links').getByText('Link 1 to node2 is down').waitFor();
+        await card(it, 'Links').getByText('reaches node2, node3').waitFor();
+        await look(it, 'link-down');
+        await go(it, '/dc/cluster');
+        await it
+            .getByRole('row', { name: /Link 1 to node1, node3 is down/ })
+            .getByRole('link', { name: 'node2' })
+            .waitFor();
+        await shoot(it, 'link-down-cluster');
+        await go(it, '/dc/overview');
+        await it.getByRole('link', { name: /^Link 1 between node2 and node1, node3 is down/ }).waitFor();
+        await it.getByRole('heading', { name: 'It runs, but it is at risk' }).waitFor();
+    } finally {
+        lab('link', 'up', 'node2', '1');
+    }
+    await it.getByRole('heading', { name: 'Everything is safe' }).waitFor();
+});
+
+journey('a node stops telling of its links: they are not green any more', async (it) => {
+    lab('daemon', 'stop', 'node2', 'schedd');
+    try {
+        await it.getByRole('link', { name: 'The links of node2 are not known' }).waitFor();
+        await go(it, '/node/node2');
+        await card(it, 'Links').getByText('not known').nth(1).waitFor();
+    } finally {
+        lab('daemon', 'start', 'node2', 'schedd');
+    }
+    await card(it, 'Links').getByText('reaches node1, node3').nth(1).waitFor();
+});
+
 journey('a storage is nearly full: an upload is told where it fits', async (it) => {
     on('node1', 'sh', '-c', 'mkdir /run/small && mount -t tmpfs -o size=200m small /run/small');
     on('node1', 'pvesm', ...'add dir small --path /run/small --content images,iso --nodes node1'.split(' '));

@@ -1,4 +1,5 @@
-import { later } from './text.ts';
+import { breaks, untold, type LinkEnd } from './links.ts';
+import { few, later } from './text.ts';
 
 /** "Is everything safe?" as a value: from what is known to a verdict. What is unknown is never green. */
 export type Level = 'ok' | 'warn' | 'bad' | 'unknown';
@@ -20,6 +21,7 @@ export interface Facts {
     oneMayFail: boolean | undefined;
     /** the majority ends with one more node */
     lastVote: boolean;
+    links: readonly LinkEnd[];
     services: { sid: string; state: string }[];
     disarmed: boolean;
     missing: { vmid: number; name: string }[];
@@ -47,10 +49,24 @@ const TROUBLE: Record<string, string> = {
 const NAMED = 1;
 const RANK: Record<Level, number> = { bad: 0, warn: 1, unknown: 2, ok: 3 };
 
+type Add = (level: Level, text: string, to: string, values?: Cause['values']) => void;
+
+function judgeLinks({ links, nodes }: Facts, add: Add): void {
+    const online = nodes.filter((node) => node.online && !node.silent).map((node) => node.name);
+    for (const { link, node, peers } of breaks(links, online)) {
+        const text = later('Link {link} between {node} and {peers} is down: another link holds them together');
+        add('warn', text, `/node/${node}`, { link, node, peers: few(peers) });
+    }
+    for (const { link, node } of links.filter((end) => end.flapping))
+        add('warn', later('Link {link} of {node} comes and goes'), `/node/${node}`, { link, node });
+    const mute = untold(links, online);
+    if (mute.length > 0)
+        add('unknown', later('The links of {nodes} are not known'), '/dc/cluster', { nodes: few(mute) });
+}
+
 export function judge(facts: Facts): Verdict {
     const causes: Cause[] = [];
-    const add = (level: Level, text: string, to: string, values: Cause['values'] = {}) =>
-        causes.push({ level, text, to, values });
+    const add: Add = (level, text, to, values = {}) => causes.push({ level, text, to, values });
 
     if (facts.quorate === undefined) add('unknown', later('The state of the cluster is not known yet'), '/');
     if (facts.quorate === false) add('bad', later('No quorum: nothing can be changed or started'), '/dc/cluster');
@@ -79,6 +95,7 @@ export function judge(facts: Facts): Verdict {
         add('warn', later('Not every node may fail: something would be left without a place'), '/dc/ha/what-if');
     if (facts.quorate && facts.oneMayFail === undefined)
         add('unknown', later('Whether a node may fail is not known'), '/dc/ha/what-if');
+    if (facts.quorate) judgeLinks(facts, add);
     for (const { storage, node } of facts.storagesAway) {
         add('warn', later('Storage {storage} does not answer on {node}'), `/storage/${node}/${storage}`, {
             storage,

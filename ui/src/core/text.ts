@@ -69,6 +69,11 @@ export const compare = (a: unknown, b: unknown): number => {
     return collator.compare(String(a), String(b));
 };
 
+const FEW = 4;
+/** "node1, node2, node3 +26": a line stays a line in the largest cluster. */
+export const few = (names: readonly string[]): string =>
+    names.length > FEW ? `${names.slice(0, FEW - 1).join(', ')} +${names.length - FEW + 1}` : names.join(', ');
+
 /** The links of a cluster: the numbers behind ring0_addr, ring1_addr, … of one of its members. */
 export const linksOf = (member: object): number[] =>
     Object.keys(member).flatMap((key) => (/^ring\d_addr$/.test(key) ? [Number(key[4])] : []));

@@ -1,6 +1,7 @@
 import { batch, computed, signal } from '@preact/signals';
 import { attempt, call, clusterTime, loginNeeded, session } from '../api/call.ts';
 import { applyRows, type StreamEvent } from '../core/events.ts';
+import type { LinkEnd } from '../core/links.ts';
 import { isLate } from '../core/replication.ts';
 import { isGuest, isMissing, isStuck, type Resource } from '../core/resource.ts';
 import { judge, type Verdict } from '../core/safety.ts';
@@ -64,6 +65,7 @@ export const tasks = signal<readonly Task[]>([]);
 export const status = signal<readonly StatusRow[]>([]);
 export const ha = signal<readonly HaRow[]>([]);
 export const safety = signal<Safety | undefined>(undefined);
+export const links = signal<readonly LinkEnd[]>([]);
 export const replications = signal<readonly Record<string, any>[]>([]);
 export const loaded = signal(false);
 export const now = signal(clusterTime());
@@ -112,6 +114,7 @@ export const verdict = computed((): Verdict =>
         })),
         oneMayFail: cluster.value === undefined ? true : safety.value && safety.value.one.ok === 1,
         lastVote: lastVote.value,
+        links: links.value,
         services: ha.value
             .filter((row) => row.type === 'service')
             .map((row) => ({ sid: row.sid!, state: row.state ?? '' })),
@@ -153,6 +156,10 @@ async function loadHa(): Promise<void> {
     });
 }
 
+async function loadLinks(): Promise<void> {
+    links.value = ((await attempt('GET /cluster/links')) ?? []) as LinkEnd[];
+}
+
 export async function loadTasks(): Promise<void> {
     const rows = await attempt('GET /cluster/tasks');
     if (rows) tasks.value = (rows as Task[]).sort(newest);
@@ -161,7 +168,7 @@ export async function loadTasks(): Promise<void> {
 export async function reload(): Promise<void> {
     const rows = (await call('GET /cluster/resources')) as Resource[];
     resources.value = new Map(rows.map((row) => [row.id, row]));
-    await Promise.all([loadHa(), loadTasks(), loadReplications()]);
+    await Promise.all([loadHa(), loadLinks(), loadTasks(), loadReplications()]);
     loaded.value = true;
     asked();
 }
@@ -187,6 +194,7 @@ function soon(ms: number, job: () => Promise<void>): () => void {
     };
 }
 const haSoon = soon(150, loadHa);
+const linksSoon = soon(150, loadLinks);
 const allSoon = soon(50, reload);
 const replicationsSoon = soon(2000, loadReplications);
 
@@ -211,13 +219,18 @@ function hear({ type, data }: StreamEvent): void {
     if (type === 'resource') {
         const before = nodeStates();
         resources.value = applyRows(resources.value, rows);
-        if (nodeStates() !== before) haSoon();
+        if (nodeStates() !== before) {
+            haSoon();
+            linksSoon();
+        }
     } else if (type === 'task') {
         const known = new Map(tasks.value.map((task) => [task.upid, task]));
         for (const row of rows as Task[]) known.set(row.upid, row);
         tasks.value = [...known.values()].sort(newest).slice(0, KEPT_TASKS);
     } else if (type === 'ha' || type === 'quorum') {
         haSoon();
+    } else if (type === 'link') {
+        linksSoon();
     } else if (type === 'replication') {
         replicationsSoon();
     }
@@ -243,8 +256,10 @@ export function startStore(): void {
     setInterval(() => {
         if (ha.value.some((row) => row.state === 'starting') && isWatched()) haSoon();
     }, STARTING_MS);
-    /* Leases and margins change without an event of their own. */
+    /* Leases and margins change without an event of their own, and who stops telling of its links sends none. */
     setInterval(() => {
-        if (isWatched()) haSoon();
+        if (!isWatched()) return;
+        haSoon();
+        linksSoon();
     }, 3 * POLL_MS);
 }

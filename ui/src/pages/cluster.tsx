@@ -9,6 +9,7 @@ import { State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
 import { follow } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
+import { LinkState } from './links.tsx';
 
 interface Member {
     name: string;
@@ -225,11 +226,17 @@ export function ClusterPage() {
                                     numeric: true,
                                     value: (row) => Number(row.quorum_votes),
                                 },
-                                ...[0, 1].map((n) => ({
+                                ...linksOf(rows[0] ?? {}).map((n) => ({
                                     key: `link${n}`,
                                     title: t('Link {n}', { n }),
                                     wide: true,
                                     value: (row: Member) => row[`ring${n}_addr`],
+                                    cell: (row: Member) => (
+                                        <span class="link-end">
+                                            <span class="mono">{row[`ring${n}_addr`]}</span>{' '}
+                                            <LinkState node={row.name} link={n} />
+                                        </span>
+                                    ),
                                 })),
                                 {
                                     key: 'do',

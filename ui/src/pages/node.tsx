@@ -1,6 +1,6 @@
 import { attempt, call } from '../api/call.ts';
-import { bytes, dateTime, duration, linksOf, percent } from '../core/text.ts';
-import { cluster, guests, ha, nodes, status } from '../live/store.ts';
+import { bytes, dateTime, duration, percent } from '../core/text.ts';
+import { guests, ha, nodes, status } from '../live/store.ts';
 import { Button, confirm } from '../parts/dialog.tsx';
 import { Charts } from '../parts/chart.tsx';
 import { Icon } from '../parts/icon.tsx';
@@ -14,6 +14,7 @@ import { Doings } from './doings.tsx';
 import { openConsole } from './guest-actions.ts';
 import { Guests } from './guests.tsx';
 import { leaseText } from './ha.tsx';
+import { Links } from './links.tsx';
 import { PermissionsOn } from './acl.tsx';
 import { Replication } from './replication.tsx';
 import { Storages } from './storage.tsx';
@@ -142,8 +143,6 @@ function Summary({ node }: { node: string }) {
     );
     const lrm = ha.value.find((row) => row.id === `lrm:${node}`);
     const member = status.value.find((row) => row.name === node);
-    const members = useLoad(async () => cluster.value && attempt('GET /cluster/config/nodes'), [!cluster.value]);
-    const entry = (members.data as Record<string, string>[] | undefined)?.find((row) => row.name === node);
     return (
         <>
             <div class="grid two">
@@ -204,13 +203,6 @@ function Summary({ node }: { node: string }) {
                                 of={[
                                     [t('Uptime'), duration(now.uptime)],
                                     [t('Address'), member?.ip],
-                                    [
-                                        t('Links'),
-                                        entry &&
-                                            linksOf(entry)
-                                                .map((n) => `${n}: ${entry[`ring${n}_addr`]}`)
-                                                .join(', '),
-                                    ],
                                     [t('HA'), lrm?.status],
                                     [t('Lease'), lrm && <Lease node={node} />],
                                     [t('Processors'), `${now.cpuinfo.cpus} × ${now.cpuinfo.model}`],
@@ -222,6 +214,7 @@ function Summary({ node }: { node: string }) {
                     </Show>
                 </Card>
             </div>
+            <Links node={node} />
             <Charts of="node" path={`/nodes/${node}`} />
         </>
     );

@@ -29,6 +29,10 @@ export const de: Record<string, string> = {
     'Not every node may fail: something would be left without a place':
         'Nicht jeder Knoten darf ausfallen: Etwas bliebe ohne Platz',
     'Whether a node may fail is not known': 'Ob ein Knoten ausfallen darf, ist nicht bekannt',
+    'Link {link} between {node} and {peers} is down: another link holds them together':
+        'Link {link} zwischen {node} und {peers} ist unterbrochen: Ein anderer Link hält sie zusammen',
+    'Link {link} of {node} comes and goes': 'Link {link} von {node} kommt und geht',
+    'The links of {nodes} are not known': 'Die Links von {nodes} sind nicht bekannt',
     'Storage {storage} does not answer on {node}': 'Speicher {storage} antwortet auf {node} nicht',
     'Replication {id} fails': 'Replikation {id} schlägt fehl',
     '{space} free': '{space} frei',
@@ -968,7 +972,11 @@ export const de: Record<string, string> = {
     'In maintenance: no guest runs here any more.': 'In Wartung: Hier läuft kein Gast mehr.',
     '{guest} stays: it is not under HA': '{guest} bleibt: Er steht nicht unter HA',
     '{guest} stays: no other node may take it': '{guest} bleibt: Kein anderer Knoten darf ihn nehmen',
-    Links: 'Verbindungen',
+    'Link {link} to {peers} is down': 'Link {link} zu {peers} ist unterbrochen',
+    'comes and goes': 'kommt und geht',
+    'no other node is there': 'kein anderer Knoten ist da',
+    'reaches {peers}': 'erreicht {peers}',
+    Links: 'Links',
     'restarted, as its node is lost': 'neu gestartet, da sein Knoten ausfällt',
     'moved while it runs': 'im Betrieb verschoben',
     'stopped, moved and started': 'beendet, verschoben und gestartet',
