@@ -151,3 +151,49 @@ journey('from the list of resources: who goes along is told, and a guest is relo
     await dialog.waitFor({ state: 'detached' });
     await runsOn(it, 'node2');
 });
+
+journey('a change that takes away that any node may fail is made, and warned of until that was read', async (it) => {
+    const dialog = it.getByRole('dialog');
+    const warning = it.getByRole('alert').filter({ hasText: /^Done at \d\d:\d\d:\d\d, but/ });
+    assert.equal(await warning.count(), 0);
+    await go(it, '/dc/ha/rules');
+    await it.getByRole('button', { name: 'Node rule' }).click();
+    await dialog.getByLabel('Name').fill('tied');
+    await dialog.getByLabel(/vm:100/).check();
+    await dialog.getByLabel('Priority of node2').selectOption('1');
+    await dialog.getByLabel('Strict').check();
+    await dialog.getByRole('button', { name: 'Save' }).click();
+    await dialog.waitFor({ state: 'detached' });
+    await it.getByRole('cell', { name: 'tied', exact: true }).waitFor();
+    await it.waitForTimeout(6000); /* longer than good news stays */
+    assert.match(await warning.innerText(), /with this rule, NOT every single node may fail \(node2: .*vm:100/);
+    await isAccessible(it);
+    await shoot(it, 'caution');
+    await tabTo(warning.getByRole('button', { name: 'Understood' }), 'Enter');
+    await warning.waitFor({ state: 'detached' });
+    on('node1', 'ha-manager', 'rules', 'remove', 'tied');
+});
+
+journey('so is a guest that could not restart elsewhere, in the dialog that covers the page', async (it) => {
+    const dialog = it.getByRole('dialog');
+    await it.getByRole('button', { name: 'Create VM' }).click();
+    await dialog.getByLabel('VM ID').fill('102');
+    await dialog.getByRole('button', { name: 'Disks' }).click();
+    await dialog.getByLabel('Storage').selectOption('local');
+    await dialog.getByLabel('Size (GiB)').fill('1');
+    await dialog.getByRole('button', { name: 'Memory' }).click();
+    await dialog.getByLabel(/^Memory \(MiB\)/).fill('128');
+    await dialog.getByRole('button', { name: 'To the end' }).click();
+    await dialog.getByRole('button', { name: 'Create', exact: true }).click();
+    await dialog
+        .getByRole('alert')
+        .getByText(/with vm:102, NOT every.*its disks are there alone/)
+        .waitFor();
+    await shoot(it, 'caution-create');
+    await it.keyboard.press('Escape');
+    await dialog.waitFor({ state: 'detached' });
+    await it
+        .getByRole('alert')
+        .getByText(/with vm:102/)
+        .waitFor();
+});

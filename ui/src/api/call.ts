@@ -79,6 +79,15 @@ async function failure(response: Response, method: string): Promise<ApiError> {
     return new ApiError(response.status, text, errors, method);
 }
 
+/** What the cluster had to say against the last change that it has made all the same; until somebody has seen it. */
+export const caution = signal<{ text: string; at: number } | undefined>(undefined);
+
+async function success(response: Response) {
+    const answer = await response.json();
+    if (typeof answer.warning === 'string') caution.value = { text: answer.warning, at: clusterTime() };
+    return answer;
+}
+
 /** An answer with what stands beside its data: the number of all rows, say. */
 export async function ask(
     method: string,
@@ -110,7 +119,7 @@ export async function ask(
             throw new ApiError(0, `${location.host} does not answer`, {}, method);
         });
         compareClocks(response);
-        if (response.ok) return response.json();
+        if (response.ok) return success(response);
         if (response.status !== 401 || isLogin) throw await failure(response, method);
         await waitForLogin();
     }

@@ -7,7 +7,7 @@ import { page, path } from '../live/route.ts';
 import { armed, cluster, loaded, nodes, quorate, runningTasks, status, verdict } from '../live/store.ts';
 import { lastHeard, liveness } from '../live/stream.ts';
 import { applyTheme, theme, type Theme } from '../live/theme.ts';
-import { Button, DialogHost } from '../parts/dialog.tsx';
+import { Button, Caution, DialogHost } from '../parts/dialog.tsx';
 import { Icon, Mark, type IconName } from '../parts/icon.tsx';
 import { MenuHost, openMenu } from '../parts/menu.tsx';
 import { Notices } from '../parts/task.tsx';
@@ -173,6 +173,7 @@ function Bars() {
                     </span>
                 </p>
             )}
+            <Caution />
         </div>
     );
 }

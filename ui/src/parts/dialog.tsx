@@ -1,7 +1,8 @@
 import { signal } from '@preact/signals';
 import type { ComponentChildren, JSX } from 'preact';
 import { useEffect, useId, useRef, useState } from 'preact/hooks';
-import { ApiError } from '../api/call.ts';
+import { ApiError, caution } from '../api/call.ts';
+import { clock } from '../core/text.ts';
 import { quorate } from '../live/store.ts';
 import { t } from '../words/words.ts';
 import { Icon, type IconName } from './icon.tsx';
@@ -83,6 +84,19 @@ export function Problem({ error, what, retry }: { error: unknown; what?: string;
     );
 }
 
+/** What came with a change that was made. It stays until it is closed. */
+export function Caution() {
+    if (!caution.value) return null;
+    const { text, at } = caution.value;
+    return (
+        <p class="banner warn caution" role="alert">
+            <Icon name="warn" />
+            <span class="space wrap">{t('Done at {time}, but: {text}', { time: clock(at), text })}</span>
+            <Button onClick={() => (caution.value = undefined)}>{t('Understood')}</Button>
+        </p>
+    );
+}
+
 /* ------------------------------------------------------------------ dialogs */
 
 /** One at a time: what is opened from a dialog takes its place. */
@@ -121,6 +135,8 @@ export function Dialog({
 }) {
     const element = useRef<HTMLDialogElement>(null);
     const id = useId();
+    /* One that comes while the page is covered is shown here, too. */
+    const [earlier] = useState(caution.peek());
     useEffect(() => {
         const before = document.activeElement as HTMLElement | null;
         element.current?.showModal();
@@ -138,7 +154,10 @@ export function Dialog({
                 <h2 id={id}>{title}</h2>
                 <Button kind="quiet" icon="close" label={t('Close')} onClick={closeDialog} />
             </header>
-            <div class="body">{children}</div>
+            <div class="body">
+                {caution.value !== earlier && <Caution />}
+                {children}
+            </div>
             {footer && <footer>{footer}</footer>}
         </dialog>
     );

@@ -808,6 +808,8 @@ export const de: Record<string, string> = {
     'No figures were recorded for this period. They are taken once a minute by quorate-schedd.':
         'Für diesen Zeitraum wurden keine Werte aufgezeichnet. quorate-schedd nimmt sie einmal je Minute.',
     'No quorum: nothing can be changed now': 'Kein Quorum: Jetzt lässt sich nichts ändern',
+    'Done at {time}, but: {text}': 'Um {time} erledigt, aber: {text}',
+    Understood: 'Verstanden',
     'Try again': 'Noch einmal',
     Close: 'Schließen',
     'That did not work': 'Das hat nicht geklappt',
