@@ -8,6 +8,7 @@
 #include "sys/process.h"
 
 #define SHADOW_FILE "priv/shadow.cfg"
+#define CHANGED_FILE "priv/shadow-changed.cfg" /* others' readers take no third field */
 
 enum { SHADOW_MAX_BYTES = 1024 * 1024, SALT_LENGTH = 8, CHPASSWD_MS = 10000 };
 
@@ -54,11 +55,11 @@ line_of(char **lines, const char *name)
     return NULL;
 }
 
-/* (transfer full) (nullable): name, hash and time */
+/* (transfer full) (nullable): name and value */
 static char **
-read_fields(const char *name)
+read_fields(const char *path, const char *name)
 {
-    g_autofree char *text = q_file_read(Q_PVE_DIR "/" SHADOW_FILE, SHADOW_MAX_BYTES, NULL, NULL);
+    g_autofree char *text = q_file_read(path, SHADOW_MAX_BYTES, NULL, NULL);
     g_auto(GStrv) lines = g_strsplit(text != NULL ? text : "", "\n", -1);
     const char *line = line_of(lines, name);
 
@@ -68,15 +69,15 @@ read_fields(const char *name)
 int64_t
 passwords_changed_s(const char *name)
 {
-    g_auto(GStrv) fields = read_fields(name);
+    g_auto(GStrv) fields = read_fields(Q_PVE_DIR "/" CHANGED_FILE, name);
 
-    return fields != NULL && fields[2] != NULL ? g_ascii_strtoll(fields[2], NULL, 10) : 0;
+    return fields != NULL ? g_ascii_strtoll(fields[1], NULL, 10) : 0;
 }
 
 bool
 passwords_check(const char *name, const char *password, GError **error)
 {
-    g_auto(GStrv) fields = read_fields(name);
+    g_auto(GStrv) fields = read_fields(Q_PVE_DIR "/" SHADOW_FILE, name);
 
     if (fields != NULL) {
         struct crypt_data data = { 0 };
@@ -89,7 +90,7 @@ passwords_check(const char *name, const char *password, GError **error)
 }
 
 typedef struct {
-    const char *name, *crypted; /* NULL: away with it */
+    const char *name, *value; /* NULL: away with it */
 } Change;
 
 static char *
@@ -105,9 +106,8 @@ change_line(const char *text, gpointer data, GError **error)
             g_string_append_printf(out, "%s\n", *line);
         }
     }
-    if (change->crypted != NULL) {
-        g_string_append_printf(out, "%s:%s:%" G_GINT64_FORMAT "\n", change->name, change->crypted,
-                               q_clock_wall_s());
+    if (change->value != NULL) {
+        g_string_append_printf(out, "%s:%s:\n", change->name, change->value);
     }
     return g_string_free(out, FALSE);
 }
@@ -124,8 +124,14 @@ passwords_set(CfsClient *cfs, const char *name, const char *password, GError **e
     if (crypted == NULL || crypted[0] == '*') {
         return q_set_error(error, Q_ERROR_INTERNAL, "this system cannot hash passwords by SHA-256");
     }
-    Change change = { name, crypted };
-    return cfs_modify(cfs, SHADOW_FILE, change_line, &change, error);
+    if (!cfs_modify(cfs, SHADOW_FILE, change_line, &(Change){ name, crypted }, error)) {
+        return false;
+    }
+    /* Afterwards: no ticket that was had by the old password is younger than this. */
+    g_autofree char *now_s = g_strdup_printf("%" G_GINT64_FORMAT, q_clock_wall_s());
+    return cfs_modify(cfs, CHANGED_FILE, change_line, &(Change){ name, now_s }, error)
+           || q_prefix_error(error, "the password is changed, but older logins still renew "
+                                    "themselves; set it again: ");
 }
 
 bool
@@ -133,7 +139,8 @@ passwords_forget(CfsClient *cfs, const char *name, GError **error)
 {
     Change change = { name, NULL };
 
-    return cfs_modify(cfs, SHADOW_FILE, change_line, &change, error);
+    return cfs_modify(cfs, SHADOW_FILE, change_line, &change, error)
+           && cfs_modify(cfs, CHANGED_FILE, change_line, &change, error);
 }
 
 /* ------------------------------------------------------------------ this host */

@@ -1,8 +1,8 @@
 #pragma once
 #include "cfs/client.h"
 
-/* Passwords of realm pve (priv/shadow.cfg, "NAME:CRYPT:CHANGED", where the time may be missing) and
- * of this host's accounts. */
+/* Passwords of realm pve (priv/shadow.cfg, "NAME:CRYPT:"; priv/shadow-changed.cfg, "NAME:TIME:")
+ * and of this host's accounts. */
 
 /** passwords_check: Returns: false with Q_ERROR_UNAUTHENTICATED and the reason, for the log only */
 bool passwords_check(const char *name, const char *password, GError **error);

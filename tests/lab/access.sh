@@ -25,7 +25,10 @@ is "$(api /access/password -X PUT "${me[@]}" -d userid=ada@pve -d password=secon
 api /access/password -X PUT "${me[@]}" -d userid=ada@pve -d password=second-secret -d confirmation-password=first-secret > /dev/null
 is "$(login ada@pve first-secret)" '*authentication failure*' "the old password is no good any more"
 is "$(login ada@pve second-secret)" '*"ticket":"PVE:ada@pve:*' "the new one is"
+is "$(on node1 cat /etc/pve/priv/shadow.cfg)" 'ada:$5$????????$*:' "and is kept in the form that others read"
 is "$(login ada@pve "$ticket")" '*invalid PVE ticket*' "nor does a ticket renew itself that was had by the old one"
+is "$(on node1 pvesh get /cluster/history --path /access/ticket --limit 3 --output-format json | jq -r '.[] | "\(.ok) \(.user) \(.parameters)"')" \
+    '0 *1 ada@pve password=\* *0  password=\* username="ada@pve"' "logins are in the history, good and bad"
 
 # --- a page that was open over night shows its old ticket: once a day, and nobody bans its address for that
 signed() { on node1 sh -c "printf %s '$1' | openssl dgst -sha256 -sign /etc/pve/priv/authkey.key | base64 -w 0"; }
