@@ -35,12 +35,21 @@ api_name_is_secret(const char *name)
     return false;
 }
 
+/* Words for QEMU or for a guest: "set_password vnc …", "-object secret,data=…" */
+static bool
+speaks_of_secret(const char *name, const char *text)
+{
+    return (strcmp(name, "command") == 0 || strcmp(name, "args") == 0)
+           && (strstr(text, "passw") != NULL || strstr(text, "secret") != NULL);
+}
+
 static void
 put_parameter(GString *out, JsonObject *raw, const char *name, bool secret)
 {
     g_autofree char *text =
         secret ? g_strdup("*") : q_json_text(json_object_get_member(raw, name), Q_JSON_COMPACT);
-    g_autofree char *key = trail_shown(name, NAME_BYTES), *value = trail_shown(text, VALUE_BYTES);
+    g_autofree char *key = trail_shown(name, NAME_BYTES);
+    g_autofree char *value = trail_shown(speaks_of_secret(name, text) ? "*" : text, VALUE_BYTES);
 
     g_string_append_printf(out, " %s=%s", key, value);
 }

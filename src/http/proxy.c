@@ -408,7 +408,11 @@ on_token_checked(CfsClient *cfs, JsonObject *ok, const GError *error, gpointer d
         g_autofree char *client = client_address(relay);
         throttle_failed(relay->proxy->throttle, client, NULL, q_clock_mono_ms());
         relay->reject = g_strdup("authentication failed: no such token, or another secret");
-        g_autofree char *line = login_failure_line(client, relay->credentials.text, "bad token");
+        /* Who has pasted the secret twice, or first, has it in what we took for the name. */
+        g_autofree char *name =
+            g_strndup(relay->credentials.text, strcspn(relay->credentials.text, "= "));
+        g_autofree char *line =
+            login_failure_line(client, strchr(name, '@') != NULL ? name : "-", "bad token");
         q_notice("%s", line);
     }
     send_to_apid(relay);

@@ -58,6 +58,8 @@ token() { api /access/permissions -H "Authorization: PVEAPIToken=ada@pve!ci=$1";
 is "$(token "$secret")" '*VM.Audit*' "a token opens the API"
 is "$(on node1 cat /etc/pve/priv/token.cfg)" "ada@pve!ci sha256:*" "its secret is nowhere to be read"
 isnt "$(token "$(on node1 sed 's/.* //' /etc/pve/priv/token.cfg)")" '*VM.Audit*' "nor does its hash open anything"
+token "$secret=$secret" > /dev/null
+same "$(on node1 grep -rlF "$secret" /var/log)" "" "pasted twice, it is in no log"
 old=$secret secret=$(on node1 pvesh set /access/users/ada@pve/token/ci --regenerate 1 --output-format json | jq -r .value)
 is "$(token "$secret")" '*VM.Audit*' "it can get a new one"
 gone() { [[ $(token "$old") != *VM.Audit* ]]; }

@@ -95,7 +95,8 @@ describe(size_t n, ApiParam *param)
         .has_max = port,
         .min = 1,
         .max = 65535,
-        .secret = strcmp(keys[n].name, "client-key") == 0,
+        /* tfa: type=yubico has a key in it */
+        .secret = strcmp(keys[n].name, "client-key") == 0 || strcmp(keys[n].name, "tfa") == 0,
     };
     if (param->kind != API_ENUM) {
         param->values = NULL;

@@ -370,6 +370,9 @@ test_recorded(void)
         { "/nodes/n/qemu/100/agent/file-write", "contnet", "hush" },
         { "/nodes/n/qemu/100/agent/file-wirte", "content", "hush" },
         { "/nodes/n/qemu/100/agent/exec", "input-data", "hush" },
+        { "/nodes/n/qemu/100/monitor", "command", "set_password vnc hush" },
+        { "/nodes/n/qemu/100/config", "args", "-object secret,id=s0,data=hush" },
+        { "/access/domains", "tfa", "type=yubico,id=1,key=hush" },
         { "/nodes/n/storage/nas/download-url", "url", "https://ada:hush@host/a.iso?sig=hush" },
     };
 
