@@ -131,6 +131,9 @@ record_text(const ApiAudit *what)
     json_object_set_string_member(record, "method", api_verb_name(what->verb));
     put_shown(record, "path", path);
     json_object_set_string_member(record, "parameters", g_strchug(parameters));
+    if (what->is_login) {
+        json_object_set_int_member(record, "login", 1);
+    }
     json_object_set_int_member(record, "ok", what->error == NULL);
     put_shown(record, "result",
               what->error != NULL  ? what->error->message
@@ -212,7 +215,8 @@ fits(const ApiAuditFilter *filter, JsonObject *record)
 
     return time_s >= filter->since_s && (filter->until_s == 0 || time_s <= filter->until_s)
            && (filter->path == NULL
-               || g_str_has_prefix(q_json_string(record, "path", ""), filter->path))
+                   ? !q_json_bool(record, "login", false)
+                   : g_str_has_prefix(q_json_string(record, "path", ""), filter->path))
            && (filter->user == NULL
                || (strncmp(user, filter->user, length) == 0
                    && (user[length] == '\0' || user[length] == '!')));

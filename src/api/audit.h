@@ -16,6 +16,7 @@ typedef struct {
     JsonObject *raw;         /* (nullable) as it came; secrets are left out of the record */
     const char *upid;        /* (nullable): of the task that was started */
     const GError *error;     /* NULL: done */
+    bool is_login;           /* of @user; has a share of its own, and is read only by its path */
 } ApiAudit;
 
 void api_audit(const ApiAudit *what);

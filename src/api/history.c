@@ -14,7 +14,8 @@ typedef struct {
     API_PARAM(HistoryArgs, limit, API_INTEGER, API_MIN(1), API_MAX(LIMIT_MAX), .optional = true,   \
               .def = "50", .doc = "At most so many, the newest."),                                 \
         API_PARAM(HistoryArgs, path, API_STRING, .optional = true, .max_length = 255,              \
-                  .doc = "Only calls whose path begins so: /nodes/node1/qemu/100."),               \
+                  .doc = "Only calls whose path begins so: /nodes/node1/qemu/100. Logins are "     \
+                         "shown only so: /access/ticket."),                                        \
         API_PARAM(HistoryArgs, since, API_INTEGER, .optional = true, API_MIN(0),                   \
                   .doc = "Not before this time, seconds since the epoch."),                        \
         API_PARAM(HistoryArgs, until, API_INTEGER, .optional = true, API_MIN(0),                   \
@@ -38,6 +39,7 @@ static const ApiColumn columns[] = {
     { "method", API_STRING, .doc = "POST, PUT, DELETE; GET for commands without a path." },
     { "path", API_STRING, .doc = "What it was done to." },
     { "parameters", API_STRING, .doc = "name=value, secrets as *." },
+    { "login", API_BOOLEAN, .optional = true, .doc = "It was a login." },
     { "ok", API_BOOLEAN, .doc = "Whether it was accepted." },
     { "result", API_STRING, .doc = "done, the task that was started, or why it was refused." },
     { 0 },

@@ -236,6 +236,28 @@ run_method(Call *call, JsonObject *raw, ApiExtra *extra, GError **error)
     return api_call(&whole.session, method, raw, extra, error);
 }
 
+/* Only those that were judged, and are limited by that. Who failed is nobody: a name that he makes
+ * up gets no share of the log. */
+static void
+audit_login(const Call *call, JsonObject *raw, JsonNode *answer, const GError *error)
+{
+    JsonObject *data =
+        answer != NULL && JSON_NODE_HOLDS_OBJECT(answer) ? json_node_get_object(answer) : NULL;
+
+    if (data != NULL ? q_json_bool(data, "NeedTFA", false)
+                     : error == NULL || q_error_http_status(error) != 401) {
+        return;
+    }
+    api_audit(&(ApiAudit){ .user = data != NULL ? q_json_string(data, "username", NULL) : NULL,
+                           .client = call->client,
+                           .verb = call->verb,
+                           .path = call->path,
+                           .method = call->method,
+                           .raw = raw,
+                           .error = error,
+                           .is_login = true });
+}
+
 /* Who did what, from where, with which result. */
 static void
 audit(const Call *call, JsonObject *raw, const ApiExtra *extra, const GError *error)
@@ -256,9 +278,9 @@ audit(const Call *call, JsonObject *raw, const ApiExtra *extra, const GError *er
     g_string_replace(line, "rhost=", "rhost:", 0);
     q_info("%s", line->str);
     g_string_free(line, TRUE);
-    /* Of what was forwarded the node that was asked has it. Logins would only push out what counts.
-     */
-    if (!call->forwarded && call->user != NULL && strcmp(call->path, "/access/ticket") != 0) {
+    /* Of what was forwarded the node that was asked has it. */
+    if (!call->forwarded && call->user != NULL && !call->is_login
+        && strcmp(call->path, "/access/ticket") != 0) {
         api_audit(&(ApiAudit){ .user = call->user,
                                .client = call->client,
                                .verb = call->verb,
@@ -334,6 +356,9 @@ http_call_work(gpointer data, gpointer unused)
     g_autoptr(JsonNode) answer = raw != NULL ? run_method(call, raw, &extra, &error) : NULL;
 
     audit(call, raw, &extra, error);
+    if (call->is_login) {
+        audit_login(call, raw, answer, error);
+    }
     g_free(extra.upid);
     if (answer == NULL) {
         g_clear_pointer(&call->stream, api_stream_unref);

@@ -47,7 +47,8 @@ share_of(GHashTable *shares, const char *line)
     const char *found = strstr(line, mark), *user = found != NULL ? found + strlen(mark) : "";
     size_t name = strcspn(user, "@\""), realm = strcspn(user + name, "!\"");
     g_autofree char *key =
-        g_strdup_printf("%d %.*s", strstr(line, "\"ok\":1") != NULL, (int)(name + realm), user);
+        g_strdup_printf("%d %d %.*s", strstr(line, "\"ok\":1") != NULL,
+                        strstr(line, "\"login\":1") != NULL, (int)(name + realm), user);
 
     if (!g_hash_table_contains(shares, key)) {
         g_hash_table_insert(shares, g_strdup(key), g_new0(size_t, 1));

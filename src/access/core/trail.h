@@ -13,8 +13,9 @@ char *trail_shown(const char *text, size_t max_bytes);
  * trail_thin:
  * @records: lines of compact JSON with "user" and "ok", the oldest first
  *
- * Each user, with his tokens, has an equal share of the room for what he did, and another for what
- * he was refused; what one does not need goes to the others. Who has more loses his oldest lines.
+ * Each user, with his tokens, has an equal share of the room for what he did, another for what
+ * he was refused, and one for his logins ("login"); what one does not need goes to the others. Who
+ * has more loses his oldest lines.
  *
  * Returns: (transfer full): at most @max_bytes of @records, in their order
  */

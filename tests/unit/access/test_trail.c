@@ -40,6 +40,13 @@ test_flood(void)
     g_assert_cmpuint(strlen(kept), <=, 1000);
     g_assert_cmpuint(strlen(kept), >, 950);
 
+    g_autoptr(GString) logins = g_string_new("{\"ok\":1,\"user\":\"ada@pve\"}\n");
+    for (int i = 0; i < 1000; i++) {
+        g_string_append(logins, "{\"login\":1,\"ok\":1,\"user\":\"ada@pve\"}\n");
+    }
+    g_autofree char *despite = trail_thin(logins->str, 1000);
+    g_assert_true(g_str_has_prefix(despite, "{\"ok\":1,"));
+
     g_autofree char *all = trail_thin(early, 1000);
     g_assert_cmpstr(all, ==, early);
 }
