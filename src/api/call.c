@@ -221,15 +221,14 @@ api_stream(ApiCall *call, GError **error)
     return api_stream_ref(*session->stream);
 }
 
-bool
-api_open_console(ApiCall *call, char *socket, GError **error)
+void
+api_open_console(ApiCall *call, char *socket)
 {
-    if (call->priv->session->console == NULL) {
+    if (call->priv->session->console != NULL) {
+        *call->priv->session->console = socket;
+    } else {
         g_free(socket);
-        return q_set_error(error, Q_ERROR_INVALID, "this is the way in of websockets");
     }
-    *call->priv->session->console = socket;
-    return true;
 }
 
 void

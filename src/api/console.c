@@ -429,10 +429,10 @@ static const ApiMethod vncshell = {
 static JsonNode *
 enter(ApiCall *call, const char *path, const ConsoleArgs *args, GError **error)
 {
-    if (!console_ticket_check(args->vncticket, call->user, path, args->port, error)
-        || !api_open_console(call, console_socket((int)args->port, call->user, path), error)) {
+    if (!console_ticket_check(args->vncticket, call->user, path, args->port, error)) {
         return NULL;
     }
+    api_open_console(call, console_socket((int)args->port, call->user, path));
     g_autofree char *port = g_strdup_printf("%" G_GINT64_FORMAT, args->port);
     JsonObject *answer = json_object_new();
     json_object_set_string_member(answer, "port", port);

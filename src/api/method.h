@@ -240,8 +240,8 @@ bool api_status(GError **error, QError code, int http_status, const char *format
 ApiStream *api_stream(ApiCall *call, GError **error);
 
 /** api_open_console: the caller may speak with what waits at @socket (transfer full), a
- *  console_socket(). Errors: Q_ERROR_INVALID: it did not ask for a websocket */
-bool api_open_console(ApiCall *call, char *socket, GError **error);
+ *  console_socket(), if it has asked for a websocket; else it only gets the answer. */
+void api_open_console(ApiCall *call, char *socket);
 
 void api_set_total(ApiCall *call, int64_t total);         /* "total" beside "data" */
 void api_set_changes(ApiCall *call, const char *changes); /* "changes" beside "data" */
