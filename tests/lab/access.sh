@@ -81,6 +81,7 @@ same "$(on node1 grep -rlF -e "${half##*::}" -e "$key" /var/log)" "" "neither is
 until_s=$(($(date +%s) + 3600))
 on node1 sh -c "jq '.users[\"ada@pve\"][\"tfa-locked-until\"] = $until_s' /etc/pve/priv/tfa.cfg > /run/tfa && cat /run/tfa > /etc/pve/priv/tfa.cfg"
 is "$(api /access/users "${me[@]}")" "*\"tfa-locked-until\":$until_s*" "the list of users tells who is locked out"
+is "$(on node1 pveum user tfa list --noheader --noborder)" "*recovery*ada@pve*" "root sees the factors of all"
 caught_up node2
 on node2 pveum user tfa delete ada@pve
 caught_up node1
@@ -137,6 +138,8 @@ all_have_left() { on node2 sh -c '! ls -d /run/quorate/console/59* && ! pgrep -x
 within 60 all_have_left
 used=$(api /nodes/node2/qemu/100/vncproxy -X POST "${me[@]}")
 opened=$used; is "$(enter qemu/100/vncproxy RFB)" "RFB 003*" "a ticket is good for the console that it was made for"
+is "$(api /nodes/node2/qemu/100/vncwebsocket -G "${me[@]}" -d "port=$(jq .data.port <<< "$used")" \
+    --data-urlencode "vncticket=$(jq -r .data.ticket <<< "$used")")" '{"data":{"port":"59??"}}' "who asks for no websocket is told the port"
 
 # --- root's shell comes to the same port: what was good for it before is not any more
 hers=$ticket

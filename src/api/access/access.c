@@ -486,6 +486,7 @@ const ApiMethod *const api_access_methods[] = {
     &api_pveum_ticket,
     &api_pveum_user_permissions,
     &api_pveum_token_permissions,
+    &api_pveum_tfa_list,
     &api_pveum_tfa_delete,
     NULL,
 };

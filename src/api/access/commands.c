@@ -196,6 +196,66 @@ const ApiMethod api_pveum_token_permissions = {
 
 /* ------------------------------------------------------------------ second factors */
 
+/* @entries: of @userid */
+static void
+add_factor_rows(JsonArray *rows, const char *userid, JsonArray *entries)
+{
+    for (guint i = 0; i < json_array_get_length(entries); i++) {
+        JsonObject *row = json_object_ref(json_array_get_object_element(entries, i));
+
+        json_object_set_string_member(row, "userid", userid);
+        json_array_add_object_element(rows, row);
+    }
+}
+
+static JsonNode *
+tfa_list_run(ApiCall *call, const void *data, GError **error)
+{
+    const Args *args = data;
+    g_autofree char *path = g_build_path("/", "/access/tfa", args->userid, NULL);
+    g_autoptr(JsonNode) answer = api_on_node(call, call->node, API_GET, path, NULL, error);
+
+    if (answer == NULL) {
+        return NULL;
+    }
+    JsonArray *found = json_node_get_array(answer), *rows = json_array_new();
+    if (args->userid != NULL) {
+        add_factor_rows(rows, args->userid, found);
+        return q_json_node_array(rows);
+    }
+    for (guint i = 0; i < json_array_get_length(found); i++) {
+        JsonObject *user = json_array_get_object_element(found, i);
+        add_factor_rows(rows, q_json_string(user, "userid", ""), q_json_array(user, "entries"));
+    }
+    return q_json_node_array(rows);
+}
+
+static const ApiParam tfa_list_params[] = {
+    API_PARAM(Args, userid, API_STRING, .optional = true, .format = "pve-userid", .max_length = 64,
+              .doc = "Only this user's."),
+    { 0 },
+};
+
+static const ApiColumn tfa_columns[] = {
+    { "userid", API_STRING, .doc = "Whose it is." },
+    { "id", API_STRING, .doc = "Id of the entry." },
+    { "type", API_STRING, .doc = "totp, recovery, …" },
+    { "description", API_STRING, .doc = "For people." },
+    { "created", API_INTEGER, .renderer = "timestamp", .doc = "When it was made." },
+    { "enable", API_BOOLEAN, .optional = true, .doc = "May be used." },
+    { 0 },
+};
+
+const ApiMethod api_pveum_tfa_list = {
+    .name = "pveum_tfa_list",
+    .doc = "Second factors of all users, or of one.",
+    .params = tfa_list_params,
+    .returns = API_ROWS,
+    .columns = tfa_columns,
+    .access = "root",
+    .run = tfa_list_run,
+};
+
 static JsonNode *
 tfa_delete_run(ApiCall *call, const void *data, GError **error)
 {

@@ -53,5 +53,6 @@ extern const ApiMethod api_pveum_passwd;
 extern const ApiMethod api_pveum_ticket;
 extern const ApiMethod api_pveum_user_permissions;
 extern const ApiMethod api_pveum_token_permissions;
+extern const ApiMethod api_pveum_tfa_list;
 extern const ApiMethod api_pveum_tfa_delete;
 extern const ApiMethod *const api_access_methods[];
