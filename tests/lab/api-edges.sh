@@ -72,10 +72,16 @@ is "$(on node1 ps -o user= -C quorate-proxyd)" "quorate[-+]*" "proxyd is not roo
 among_silent() { on node1 bash -c 'for _ in {1..100}; do exec {fd}<> /dev/tcp/127.0.0.1/8006 || exit; done; "$@"' bash "$@"; }
 is "$(among_silent curl -ks -m 8 $url/json/version "${me[@]}")" '*"version"*' "100 silent clients block nobody"
 
+on node1 touch -d '25 hours ago' /etc/pve/authkey.pub # seen within a minute, or when apid begins
 lab daemon kill node1 apid
 api_is_back() { [[ $(get node1 /version "${me[@]}") == *9.2.0* ]]; }
 within 60 api_is_back
 ok "apid is back after kill -9"
+within 90 on node1 test -s /etc/pve/authkey.pub.old && caught_up node2
+ok "the key for tickets is changed after a day"
+is "$(get node2 /version "${me[@]}")" '*"version"*' "what the old one has signed stays good"
+renewed=$(get node1 /access/ticket -d username=root@pam --data-urlencode "password=$ticket" | jq -r .data.ticket)
+is "$(get node2 /version -b "PVEAuthCookie=$renewed")" '*"version"*' "and renews itself with the new one"
 
 # /etc/default/pveproxy: the hosts' /etc is the machine's and read-only, so this one gets its own.
 on node1 mount -t tmpfs none /etc/default

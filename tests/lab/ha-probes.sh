@@ -37,7 +37,18 @@ on node1 ha-manager add 103 --probe "http,address=127.0.0.1,port=8080,path=/heal
 within 60 is_ready 103; ok "http: a page that is there makes it ready"
 on node1 rm /run/www/health
 within 60 was_reset 103 'status 404'; ok "http: an error has it reset"
+on node1 python3 -c '
+import socket
+server = socket.create_server(("::1", 8081), family=socket.AF_INET6)
+while True:
+    with server.accept()[0] as link:
+        link.sendall(b"HTTP/1.0 %d x\r\n\r\n" % (200 if b"\r\nHost: [::1]\r\n" in link.recv(4096) else 400))' 2> /dev/null &
 leave 103
+
+empty_guest 105
+on node1 ha-manager add 105 --probe "http,address=::1,port=8081,$keen"
+within 60 is_ready 105; ok "http: an address of IPv6 is named as servers want it"
+leave 105
 
 empty_guest 104
 is "$(on node1 ha-manager add 104 --probe panic --state stopped 2>&1)" "*has no panic device*pvpanic*" "panic: a guest without the device is warned of"

@@ -38,6 +38,8 @@ is "$(on node1 pvecm qdevice setup "10.77.0.3#$(printf '00:%.0s' {1..31})00#${to
 is "$(on node1 pvecm qdevice setup "10.77.0.2#${token#*#}" 2>&1)" "*is node 'node2' of this cluster*" "a member is no third host"
 is "$(on node1 pvecm qdevice setup "$token" 2>&1)" "*the witness decides even splits from now on*" "the witness is set up"
 is "$(on node1 pvecm qdevice setup "$token" 2>&1)" "*QDevice already configured!*" "not twice"
+is "$(on node1 cat /var/log/quorate/audit.log)" "*qdevice*token=\**" "the history has the setup"
+same "$(on node1 grep -rlF "${token##*#}" /var/log)" "" "and no log its secret"
 within 10 witness_answers node2;                                     ok "the other node reaches it"
 is "$(on node2 pvecm status 2>&1)" "*witness 10.77.0.3: in force, reachable*" "and says so"
 on node3 curl -ks --cert $STATE/cert.pem --key $STATE/key.pem -H 'PVEDisableProxy: true' -H 'PVEClientIP: 203.0.113.9' \
