@@ -393,7 +393,7 @@ ask_again_by(GIOStream *tls, const GString *request, const char *node, GError **
     if (answer != NULL && is_whole(answer)) {
         return g_steal_pointer(&answer);
     }
-    bool was_silent = q_clock_mono_ms() - begun_ms >= SILENCE_S * 1000;
+    bool was_silent = q_clock_mono_ms() - begun_ms > (SILENCE_S - 1) * 1000;
     if (failed != NULL && (was_silent || g_cancellable_is_cancelled(g_cancellable_get_current()))) {
         g_propagate_error(error, g_steal_pointer(&failed));
     }
@@ -417,8 +417,13 @@ ask_kept(HttpKept *kept, const ApiSession *session, const char *node, const char
         g_propagate_error(error, g_steal_pointer(&failed));
         return NULL;
     }
-    if (request != NULL && answer == NULL) {
+    if (tls != NULL && answer == NULL) {
+        /* By now the cluster may know that the node is gone. */
         g_clear_object(&tls);
+        g_ptr_array_unref(addresses);
+        addresses = member_addresses(node, error);
+    }
+    if (request != NULL && addresses != NULL && answer == NULL) {
         tls = open_with(request, session->node, node, addresses, error);
         answer = tls != NULL ? read_all(tls, node, error) : NULL;
     }
