@@ -17,8 +17,8 @@ import { progressOf } from '../../ui/src/core/progress.ts';
 import { parseFields, ruleText } from '../../ui/src/core/rule.ts';
 import { breaks, reach, type LinkEnd } from '../../ui/src/core/links.ts';
 import { judge, type Facts } from '../../ui/src/core/safety.ts';
-import { bytes, compare, duration, joinCommand, linksOf, percent } from '../../ui/src/core/text.ts';
 import { episodes, parseEvent, recordsOf } from '../../ui/src/core/timeline.ts';
+import { bytes, byText, compare, duration, joinCommand, linksOf, percent } from '../../ui/src/core/text.ts';
 import { treeItems } from '../../ui/src/core/tree.ts';
 import { outcome, parseUpid } from '../../ui/src/core/upid.ts';
 
@@ -164,6 +164,27 @@ test('a link that is down is told once, and not for a node that is away or has o
     assert.equal(level(ends().map((end) => ({ ...end, flapping: end.node === 'a' }))), 'warn');
     assert.equal(level(ends().map((end) => (end.node === 'a' ? { ...end, up: [], unknown: end.up } : end))), 'unknown');
     assert.equal(level([]), 'unknown');
+});
+
+test('of the largest cluster in the worst night, each kind of trouble is one line', () => {
+    const many = Array.from({ length: 30 }, (_, n) => n + 1);
+    const { causes } = judge({
+        ...calm,
+        nodes: many.map((n) => ({ name: `node${n}`, online: false })),
+        services: many.map((n) => ({ sid: `vm:${n}`, state: n % 2 ? 'error' : 'recovery' })),
+        stuck: many.map((vmid) => ({ vmid, name: '', state: 'io-error' })),
+        storagesFull: many.map((n) => ({ storage: 'nas', node: `node${n}` })),
+        replicationsFailing: many.map((n) => `${n}-0`),
+    });
+    assert.deepEqual(
+        causes.map(({ values }) => values.n ?? values.node),
+        [30, 15, 15, 30, 'node1, node2, node3 +27', 30],
+    );
+    const said = many.map((n) => ({ node: `node${n}`, text: n === 7 ? 'full' : 'offline' }));
+    assert.deepEqual(byText(said), [
+        { nodes: 'node1, node2, node3 +26', text: 'offline' },
+        { nodes: 'node7', text: 'full' },
+    ]);
 });
 
 test('a guest that stands still is not shown as running, and alarms unless somebody paused it', () => {

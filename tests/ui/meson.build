@@ -18,7 +18,7 @@ if node.found() and npm.found()
     'soak-ui-cluster': ['cluster.browser.ts', '2', '--no-cluster'],
     'soak-ui-passkeys': ['passkeys.browser.ts'],
     'soak-ui-keyboard': ['keyboard.browser.ts'],
-    'soak-ui-scale': ['scale.browser.ts', '1'],
+    'soak-ui-scale': ['scale.browser.ts'],
     'soak-ui-sleep': ['sleep.browser.ts'],
   }
   foreach name, words : ui_soak

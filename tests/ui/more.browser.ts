@@ -23,6 +23,7 @@ const PAGES = [
     '/dc/nodes',
     '/dc/ha/status',
     '/dc/ha/rules',
+    '/dc/ha/fencing',
     '/dc/ha/what-if?fail=node1',
     '/dc/ha/timeline',
     '/dc/replication',

@@ -146,7 +146,7 @@ journey('a node is emptied: first the plan, then how far it is, and back', async
     const dialog = it.getByRole('dialog');
     await dialog.getByText(/vm:102 mail: node3 → node[12]/).waitFor();
     await dialog.getByText('vm:103 wiki stays: no other node may take it').waitFor();
-    await dialog.getByText(/node1: .*tied/).waitFor();
+    await dialog.getByText(/node1, node2: .*tied/).waitFor();
     await look(it, 'maintenance-plan');
     await dialog.getByRole('button', { name: 'Begin' }).click();
     await it.getByText(/In maintenance, but 1 guest runs here still/).waitFor();
@@ -224,7 +224,7 @@ journey('a guest that no node may take: the overview says what it waits for', as
     const doing = card(it, 'What HA is doing');
     await doing.getByText('1 guest of node2 waits for a node to start on').waitFor();
     await doing.getByText(/It waits for a node that may take it/).waitFor();
-    await doing.getByText(/node1: .*tied/).waitFor();
+    await doing.getByText(/node1, node3: .*tied/).waitFor();
     await look(it, 'no-place');
     await go(it, '/dc/ha/status');
     await doing.waitFor();

@@ -1,6 +1,6 @@
 import { attempt, keepSession, resume, session } from '../api/call.ts';
 import { preferredLanguage, setLanguage, t } from '../words/words.ts';
-import type { Where } from './socket.ts';
+import type { Control, Where } from './socket.ts';
 
 /** A document of its own: the terminal styles itself, which the other pages forbid. */
 
@@ -9,13 +9,19 @@ const bar = document.getElementById('bar')!;
 const box = document.getElementById('screen')!;
 const RETRY_MS = 1500;
 
-function say(text: string, ...buttons: { text: string; run: () => void }[]): void {
-    bar.replaceChildren(
-        Object.assign(document.createElement('span'), { textContent: text }),
-        ...buttons.map(({ text: label, run }) =>
-            Object.assign(document.createElement('button'), { textContent: label, onclick: run }),
-        ),
-    );
+function buttonOf({ text, run, isOn }: Control): HTMLButtonElement {
+    const button = Object.assign(document.createElement('button'), { textContent: text });
+    const show = () => (button.ariaPressed = isOn ? String(isOn()) : null);
+    button.onclick = () => {
+        run();
+        show();
+    };
+    show();
+    return button;
+}
+
+function say(text: string, ...buttons: Control[]): void {
+    bar.replaceChildren(Object.assign(document.createElement('span'), { textContent: text }), ...buttons.map(buttonOf));
 }
 
 /** Where the guest is now: it may have moved since. */

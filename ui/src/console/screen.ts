@@ -41,12 +41,14 @@ export async function open({ node, vmid }: Where, box: HTMLElement, lost: Lost):
             },
             {
                 text: t('True size'),
+                isOn: () => !rfb.scaleViewport,
                 run: () => {
                     rfb.scaleViewport = !rfb.scaleViewport;
                 },
             },
             {
                 text: t('View only'),
+                isOn: () => rfb.viewOnly,
                 run: () => {
                     rfb.viewOnly = !rfb.viewOnly;
                 },

@@ -4,9 +4,15 @@ export interface Where {
     node: string;
     vmid: number | undefined;
 }
+export interface Control {
+    text: string;
+    run: () => void;
+    /** of a switch */
+    isOn?: () => boolean;
+}
 export interface Screen {
     close(): void;
-    buttons: { text: string; run: () => void }[];
+    buttons: Control[];
 }
 
 /** Told when a console is gone; `ended`: in order, and nobody waits for it to come back. */

@@ -29,8 +29,8 @@ export interface Facts {
     stuck: { vmid: number; name: string; state: string }[];
     storagesAway: { storage: string; node: string }[];
     storagesFull: { storage: string; node: string }[];
-    replicationsFailing: { id: string; guest: number }[];
     /** ids of jobs: "100-0" */
+    replicationsFailing: string[];
     replicationsLate: string[];
 }
 
@@ -39,14 +39,26 @@ export interface Verdict {
     causes: Cause[];
 }
 
-const TROUBLE: Record<string, string> = {
-    error: later('{sid} is in error: HA does nothing with it until you step in'),
-    recovery: later('{sid} has no node to start on yet'),
-    'recovery-held': later('{sid} waits for your word: its newest copy is older than it may be'),
-    'not found': later('{sid} is under HA, but there is no such guest'),
+/** Of one service, and of many. */
+const TROUBLE: Record<string, [string, string]> = {
+    error: [
+        later('{sid} is in error: HA does nothing with it until you step in'),
+        later('{n} guests are in error: HA does nothing with them until you step in'),
+    ],
+    recovery: [later('{sid} has no node to start on yet'), later('{n} guests have no node to start on yet')],
+    'recovery-held': [
+        later('{sid} waits for your word: its newest copy is older than it may be'),
+        later('{n} guests wait for your word: their newest copies are older than they may be'),
+    ],
+    'not found': [
+        later('{sid} is under HA, but there is no such guest'),
+        later('{n} guests are under HA, but do not exist'),
+    ],
 };
 /** Of more guests than this, one line: else they would hide every other cause. */
 const NAMED = 1;
+/** Likewise of nodes, storages and jobs, each of which has its own page to mend it. */
+const APART = 3;
 const RANK: Record<Level, number> = { bad: 0, warn: 1, unknown: 2, ok: 3 };
 
 type Add = (level: Level, text: string, to: string, values?: Cause['values']) => void;
@@ -64,30 +76,57 @@ function judgeLinks({ links, nodes }: Facts, add: Add): void {
         add('unknown', later('The links of {nodes} are not known'), '/dc/cluster', { nodes: few(mute) });
 }
 
-export function judge(facts: Facts): Verdict {
-    const causes: Cause[] = [];
-    const add: Add = (level, text, to, values = {}) => causes.push({ level, text, to, values });
+function judgeNodes({ nodes }: Facts, add: Add): void {
+    for (const { name } of nodes.filter((node) => node.silent))
+        add('bad', later('Node {name} does not answer'), `/node/${name}`, { name });
+    const down = nodes.filter((node) => !node.online).map((node) => node.name);
+    if (down.length > APART)
+        add('bad', later('{n} nodes are down: {nodes}'), '/dc/nodes', { n: down.length, nodes: few(down) });
+    else for (const name of down) add('bad', later('Node {name} is down'), `/node/${name}`, { name });
+}
 
-    if (facts.quorate === undefined) add('unknown', later('The state of the cluster is not known yet'), '/');
-    if (facts.quorate === false) add('bad', later('No quorum: nothing can be changed or started'), '/dc/cluster');
-    for (const { name, online, silent } of facts.nodes) {
-        if (silent) add('bad', later('Node {name} does not answer'), `/node/${name}`, { name });
-        if (!online) add('bad', later('Node {name} is down'), `/node/${name}`, { name });
+function judgeGuests({ services, missing, stuck }: Facts, add: Add): void {
+    for (const [state, [one, many]] of Object.entries(TROUBLE)) {
+        const sids = services.filter((service) => service.state === state).map((service) => service.sid);
+        if (sids.length > NAMED) add('bad', many, '/dc/ha/status', { n: sids.length });
+        else for (const sid of sids) add('bad', one, `/guest/${sid.replace(/^\w+:/, '')}/ha`, { sid });
     }
-    for (const { sid, state } of facts.services)
-        if (TROUBLE[state]) add('bad', TROUBLE[state], `/guest/${sid.replace(/^\w+:/, '')}/ha`, { sid });
-    if (facts.missing.length > NAMED)
-        add('bad', later('{n} guests should run but do not'), '/dc/guests', { n: facts.missing.length });
+    if (missing.length > NAMED)
+        add('bad', later('{n} guests should run but do not'), '/dc/guests', { n: missing.length });
     else
-        for (const { vmid, name } of facts.missing)
+        for (const { vmid, name } of missing)
             add('bad', later('Guest {vmid} ({name}) should run but does not'), `/guest/${vmid}`, { vmid, name });
-    for (const { vmid, name, state } of facts.stuck) {
+    if (stuck.length > APART) return add('bad', later('{n} guests stand still'), '/dc/guests', { n: stuck.length });
+    for (const { vmid, name, state } of stuck) {
         const text =
             state === 'io-error'
                 ? later('Guest {vmid} ({name}) stands still: its storage is full or fails')
                 : later('Guest {vmid} ({name}) stands still: {state}');
         add('bad', text, `/guest/${vmid}`, { vmid, name, state });
     }
+}
+
+/** One line a storage: a shared one is full, or away, on all nodes at once. */
+function judgeStorages(rows: Facts['storagesAway'], text: string, add: Add): void {
+    for (const storage of new Set(rows.map((row) => row.storage))) {
+        const nodes = rows.filter((row) => row.storage === storage).map((row) => row.node);
+        add('warn', text, `/storage/${nodes[0]}/${storage}`, { storage, node: few(nodes) });
+    }
+}
+
+function judgeJobs(ids: string[], one: string, many: string, add: Add): void {
+    if (ids.length > APART) add('warn', many, '/dc/replication', { n: ids.length });
+    else for (const id of ids) add('warn', one, `/guest/${parseInt(id)}/replication`, { id });
+}
+
+export function judge(facts: Facts): Verdict {
+    const causes: Cause[] = [];
+    const add: Add = (level, text, to, values = {}) => void causes.push({ level, text, to, values });
+
+    if (facts.quorate === undefined) add('unknown', later('The state of the cluster is not known yet'), '/');
+    if (facts.quorate === false) add('bad', later('No quorum: nothing can be changed or started'), '/dc/cluster');
+    judgeNodes(facts, add);
+    judgeGuests(facts, add);
     if (facts.disarmed) add('warn', later('High availability is disarmed: no guest is restarted elsewhere'), '/dc/ha');
     else if (facts.quorate && facts.lastVote)
         add('warn', later('If one more node fails, no majority is left: guests under HA stop'), '/dc/ha/what-if');
@@ -96,25 +135,15 @@ export function judge(facts: Facts): Verdict {
     if (facts.quorate && facts.oneMayFail === undefined)
         add('unknown', later('Whether a node may fail is not known'), '/dc/ha/what-if');
     if (facts.quorate) judgeLinks(facts, add);
-    for (const { storage, node } of facts.storagesAway) {
-        add('warn', later('Storage {storage} does not answer on {node}'), `/storage/${node}/${storage}`, {
-            storage,
-            node,
-        });
-    }
-    for (const { storage, node } of facts.storagesFull)
-        add('warn', later('Storage {storage} is full on {node}'), `/storage/${node}/${storage}`, { storage, node });
-    for (const { id, guest } of facts.replicationsFailing) {
-        add('warn', later('Replication {id} fails'), `/guest/${guest}/replication`, { id });
-    }
-    for (const id of facts.replicationsLate) {
-        add(
-            'warn',
-            later('Replication {id} is late: its copy is older than it may be'),
-            `/guest/${parseInt(id)}/replication`,
-            { id },
-        );
-    }
+    judgeStorages(facts.storagesAway, later('Storage {storage} does not answer on {node}'), add);
+    judgeStorages(facts.storagesFull, later('Storage {storage} is full on {node}'), add);
+    judgeJobs(facts.replicationsFailing, later('Replication {id} fails'), later('{n} replications fail'), add);
+    judgeJobs(
+        facts.replicationsLate,
+        later('Replication {id} is late: its copy is older than it may be'),
+        later('{n} replications are late: their copies are older than they may be'),
+        add,
+    );
     causes.sort((a, b) => RANK[a.level] - RANK[b.level]);
     return { level: causes[0]?.level ?? 'ok', causes };
 }

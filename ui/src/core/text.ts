@@ -74,6 +74,22 @@ const FEW = 4;
 export const few = (names: readonly string[]): string =>
     names.length > FEW ? `${names.slice(0, FEW - 1).join(', ')} +${names.length - FEW + 1}` : names.join(', ');
 
+/** Whether all words of @filter are somewhere in @parts. */
+export function wordFilter(filter: string): (...parts: unknown[]) => boolean {
+    const words = filter.toLowerCase().split(/\s+/).filter(Boolean);
+    return (...parts) => {
+        const text = words.length > 0 ? parts.join(' ').toLowerCase() : '';
+        return words.every((word) => text.includes(word));
+    };
+}
+
+/** What is said of each node, each sentence once: of 32 nodes most have the same to say. */
+export function byText(said: readonly { node: string; text: string }[]): { nodes: string; text: string }[] {
+    const nodes = new Map<string, string[]>();
+    for (const { node, text } of said) nodes.set(text, [...(nodes.get(text) ?? []), node]);
+    return [...nodes].map(([text, names]) => ({ nodes: few(names.sort(compare)), text }));
+}
+
 /** The links of a cluster: the numbers behind ring0_addr, ring1_addr, … of one of its members. */
 export const linksOf = (member: object): number[] =>
     Object.keys(member).flatMap((key) => (/^ring\d_addr$/.test(key) ? [Number(key[4])] : []));

@@ -83,6 +83,9 @@ export const storages = sorted(
 );
 
 export const guestOf = (vmid: number) => resources.value.get(`qemu/${vmid}`) ?? resources.value.get(`lxc/${vmid}`);
+/** @sid: "vm:100" */
+export const guestOfSid = (sid: string) => guestOf(Number(sid.replace(/^\w+:/, '')));
+export const sidText = (sid: string) => `${sid} ${guestOfSid(sid)?.name ?? ''}`.trim();
 export const nodeNames = computed(() => nodes.value.map((row) => row.node!));
 export const onlineNodes = computed(() => nodes.value.filter((row) => row.status === 'online').map((row) => row.node!));
 export const cluster = computed(() => status.value.find((row) => row.type === 'cluster'));
@@ -133,7 +136,7 @@ export const verdict = computed((): Verdict =>
             .map((row) => ({ storage: row.storage!, node: row.node! })),
         replicationsFailing: replications.value
             .filter((job) => job.error || job.fail_count > 0)
-            .map((job) => ({ id: String(job.id), guest: Number(job.guest) })),
+            .map((job) => String(job.id)),
         replicationsLate: lateJobs.value.split(',').filter((id) => id !== ''),
     }),
 );

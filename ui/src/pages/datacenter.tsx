@@ -10,6 +10,7 @@ import { State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
 import { LANGUAGES, t } from '../words/words.ts';
 import { ClusterPage } from './cluster.tsx';
+import { Fencing } from './fencing.tsx';
 import { Guests } from './guests.tsx';
 import { HaStatus } from './ha.tsx';
 import { Settings } from './options.tsx';
@@ -19,7 +20,7 @@ import { Pools } from './pools.tsx';
 import { Replication } from './replication.tsx';
 import { HaRules } from './rules.tsx';
 import { StorageConfig } from './storage-config.tsx';
-import { ClusterLog, ClusterTasks } from './tasks.tsx';
+import { ClusterLogPage, ClusterTasks } from './tasks.tsx';
 import { Timeline } from './timeline.tsx';
 import { WhatIf } from './what-if.tsx';
 
@@ -139,7 +140,7 @@ function Options() {
                                 label: t('Fencing'),
                                 kind: 'select',
                                 options: ['watchdog', 'hardware', 'both'],
-                                placeholder: 'watchdog',
+                                placeholder: 'both',
                             },
                             {
                                 name: 'migration',
@@ -195,6 +196,7 @@ function HighAvailability({ part }: { part: string | undefined }) {
     const tabs = [
         { id: 'status', title: t('Resources'), render: () => <HaStatus /> },
         { id: 'rules', title: t('Affinity Rules'), render: () => <HaRules /> },
+        { id: 'fencing', title: t('Fencing'), render: () => <Fencing /> },
         { id: 'what-if', title: t('What if…'), render: () => <WhatIf /> },
         { id: 'timeline', title: t('Timeline'), render: () => <Timeline /> },
     ];
@@ -225,7 +227,7 @@ export const Datacenter = ({ tab, part }: { tab: string | undefined; part: strin
             { id: 'cluster', title: t('Cluster'), render: () => <ClusterPage /> },
             { id: 'options', title: t('Options'), render: () => <Options /> },
             { id: 'tasks', title: t('Tasks'), render: () => <ClusterTasks /> },
-            { id: 'log', title: t('Cluster log'), render: () => <ClusterLog /> },
+            { id: 'log', title: t('Cluster log'), render: () => <ClusterLogPage /> },
         ]}
     />
 );

@@ -51,8 +51,16 @@ function Display({ guest }: { guest: Resource }) {
                 <Button icon="console" onClick={() => openConsole(guest, 'serial')}>
                     {t('Serial console')}
                 </Button>
-                {screen?.buttons.map(({ text, run }) => (
-                    <Button key={text} kind="quiet" onClick={run}>
+                {screen?.buttons.map(({ text, run, isOn }) => (
+                    <Button
+                        key={text}
+                        kind="quiet"
+                        pressed={isOn?.()}
+                        onClick={() => {
+                            run();
+                            setScreen({ ...screen });
+                        }}
+                    >
                         {text}
                     </Button>
                 ))}

@@ -1,8 +1,8 @@
 import { attempt, clusterTime } from '../api/call.ts';
 import { doings, endOf, type Doing, type Wait, type Work } from '../core/doings.ts';
-import { clock, duration, later } from '../core/text.ts';
+import { byText, clock, duration, later } from '../core/text.ts';
 import { guestOf, ha, now, quorate, resources } from '../live/store.ts';
-import { Card, useLoad } from '../parts/page.tsx';
+import { Card, First, useLoad } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
 import { t } from '../words/words.ts';
 
@@ -75,11 +75,13 @@ function Line({ doing: { work, node, sids } }: { doing: Doing }) {
                         {t('It waits for')} {what}
                     </p>
                 ))}
-            {data?.refusals.slice(0, NAMES).map((one) => (
-                <p key={one.node} class="muted wrap">
-                    {one.node}: {one.text}
-                </p>
-            ))}
+            <First of={byText(data?.refusals ?? [])} n={NAMES}>
+                {({ nodes, text }) => (
+                    <p key={nodes} class="muted wrap">
+                        {nodes}: {text}
+                    </p>
+                )}
+            </First>
         </li>
     );
 }

@@ -2,7 +2,7 @@ import { call } from '../api/call.ts';
 import { guestState, isStuck, tagsOf, type Resource } from '../core/resource.ts';
 import { bytes, duration, later } from '../core/text.ts';
 import { outcome } from '../core/upid.ts';
-import { guestOf, ha, tasks, type Task } from '../live/store.ts';
+import { armed, guestOf, ha, tasks, type Task } from '../live/store.ts';
 import { Button } from '../parts/dialog.tsx';
 import { Charts } from '../parts/chart.tsx';
 import { Icon } from '../parts/icon.tsx';
@@ -219,6 +219,7 @@ export function GuestPage({ vmid, tab }: { vmid: number; tab: string | undefined
             </div>
         );
     const running = guest.status === 'running';
+    const disarmed = armed.value?.startsWith('disarm');
     const service = ha.value.find((row) => row.sid === `vm:${vmid}`);
     return (
         <Page
@@ -237,9 +238,10 @@ export function GuestPage({ vmid, tab }: { vmid: number; tab: string | undefined
                     {guest.lock && <State of="busy" text={t('locked: {lock}', { lock: guest.lock })} />}
                     <span class="muted">{t('on {node}', { node: guest.node })}</span>
                     {service && service.state !== 'ignored' && (
-                        <span class="state ok">
-                            <Icon name="shield" />
+                        <span class={`state ${disarmed ? 'warn' : 'ok'}`}>
+                            <Icon name={disarmed ? 'shieldOff' : 'shield'} />
                             {t('HA')}
+                            {disarmed && `: ${t('disarmed')}`}
                         </span>
                     )}
                     {tagsOf(guest).map((tag) => (

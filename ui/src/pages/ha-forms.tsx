@@ -44,7 +44,8 @@ const fields = (): Field[] => [
 /** Adds a guest to HA: one of those not in it, or the one that is asked about. */
 export function protect(guest?: Resource): void {
     /* One that HA ignores has no state there, but is on its list. */
-    const isListed = ({ vmid }: Resource) => ha.value.some((row) => row.sid === `vm:${vmid}`);
+    const listed = new Set(ha.value.map((row) => row.sid));
+    const isListed = ({ vmid }: Resource) => listed.has(`vm:${vmid}`);
     if (guest && isListed(guest)) return void editResource(`vm:${guest.vmid}`);
     const others = guests.value.filter((row) => !isListed(row) && !row.template);
     return openForm({

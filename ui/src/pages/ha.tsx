@@ -1,11 +1,11 @@
 import { call } from '../api/call.ts';
-import { dateTime, duration } from '../core/text.ts';
-import { armed, guestOf, guests, ha, safety, type HaRow } from '../live/store.ts';
+import { dateTime, duration, wordFilter } from '../core/text.ts';
+import { armed, guestOfSid, guests, ha, safety, type HaRow } from '../live/store.ts';
 import { Button, confirm } from '../parts/dialog.tsx';
 import { openForm } from '../parts/form.tsx';
 import { Icon } from '../parts/icon.tsx';
 import { openMenu, type Action } from '../parts/menu.tsx';
-import { Card } from '../parts/page.tsx';
+import { Card, Filter, typedFilter } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
 import { t } from '../words/words.ts';
@@ -64,7 +64,7 @@ function disarm(): void {
 }
 
 /** The manager's line has words alone. */
-function conditionOf({ id, type, status, quorate, 'armed-state': arming }: HaRow): string {
+export function conditionOf({ id, type, status, quorate, 'armed-state': arming }: HaRow): string {
     if (type === 'quorum') return quorate ? 'ok' : 'error';
     if (id === 'fencing') return arming === 'armed' ? 'ok' : arming === 'standby' ? 'idle' : 'warn';
     if (/dead\?|lost agent lock|out of HA|unable to read/.test(status)) return 'error';
@@ -82,8 +82,32 @@ export const leaseText = ({ lease, lease_left }: Pick<HaRow, 'lease' | 'lease_le
             ? t('none')
             : t('has run out');
 
+export const MemberStatus = ({ row }: { row: HaRow }) => (
+    <span class="with-icon" title={dateTime(row.timestamp)}>
+        <State of={conditionOf(row)} bare />
+        {row.status}
+    </span>
+);
+
+export const Arming = () =>
+    armed.value?.startsWith('disarm') ? (
+        <Button kind="primary" icon="shield" writes onClick={() => void call('POST /cluster/ha/status/arm-ha')}>
+            {t('Arm')}
+        </Button>
+    ) : (
+        <Button writes onClick={disarm}>
+            {t('Disarm…')}
+        </Button>
+    );
+
+/** Of more nodes the worst: the resources below must not be the fortieth row. */
+const NODES = 5;
+const BARE = 10;
+
 function Members() {
-    const rows = [...ha.value.filter((row) => row.type !== 'service'), ...(safety.value?.fencing ?? [])];
+    const isWell = (row: HaRow) => Number(['ok', 'idle'].includes(conditionOf(row)));
+    const nodes = ha.value.filter((row) => row.type === 'lrm').sort((a, b) => isWell(a) - isWell(b));
+    const rows = [...ha.value.filter((row) => !['service', 'lrm'].includes(row.type)), ...nodes.slice(0, NODES)];
     const titles: Record<string, string> = {
         quorum: t('Quorum'),
         master: t('Master'),
@@ -92,28 +116,8 @@ function Members() {
         lrm: t('Node'),
         note: t('Guest'),
     };
-    const off = armed.value?.startsWith('disarm');
     return (
-        <Card
-            title={t('Status')}
-            icon="cluster"
-            actions={
-                off ? (
-                    <Button
-                        kind="primary"
-                        icon="shield"
-                        writes
-                        onClick={() => void call('POST /cluster/ha/status/arm-ha')}
-                    >
-                        {t('Arm')}
-                    </Button>
-                ) : (
-                    <Button writes onClick={disarm}>
-                        {t('Disarm…')}
-                    </Button>
-                )
-            }
-        >
+        <Card title={t('Status')} icon="cluster" actions={<Arming />}>
             <Table
                 label={t('Status')}
                 rows={rows}
@@ -124,12 +128,7 @@ function Members() {
                         key: 'status',
                         title: t('Status'),
                         value: (row) => row.status,
-                        cell: (row) => (
-                            <span class="with-icon" title={dateTime(row.timestamp)}>
-                                <State of={conditionOf(row)} bare />
-                                {row.status}
-                            </span>
-                        ),
+                        cell: (row) => <MemberStatus row={row} />,
                     },
                     {
                         key: 'lease',
@@ -139,12 +138,17 @@ function Members() {
                     },
                 ]}
             />
+            {nodes.length > NODES && (
+                <a class="more" href="#/dc/ha/fencing">
+                    {t('{n} more', { n: nodes.length - NODES })}
+                </a>
+            )}
         </Card>
     );
 }
 
 function moves({ sid = '', node }: HaRow): Action[] {
-    const guest = guestOf(Number(sid.replace(/^\w+:/, '')));
+    const guest = guestOfSid(sid);
     const off = !guest && t('guest missing');
     return [
         { text: t('Migrate'), icon: 'migrate', off, run: () => openMigrate(guest!) },
@@ -153,7 +157,12 @@ function moves({ sid = '', node }: HaRow): Action[] {
 }
 
 export function HaStatus() {
-    const services = ha.value.filter((row) => row.type === 'service');
+    const nameOf = (sid: string) => guestOfSid(sid)?.name ?? '';
+    const all = ha.value.filter((row) => row.type === 'service');
+    const fits = wordFilter(typedFilter());
+    const services = typedFilter()
+        ? all.filter((row) => fits(row.sid, nameOf(row.sid!), row.node, row.state, row.comment))
+        : all;
     const bare = guests.value.filter((guest) => !guest.hastate && !guest.template);
     const remove = (row: HaRow) =>
         confirm({
@@ -165,7 +174,6 @@ export function HaStatus() {
             danger: true,
             run: () => call('DELETE /cluster/ha/resources/{sid}', { sid: row.sid! }),
         });
-    const nameOf = (sid: string) => guests.value.find((guest) => `vm:${guest.vmid}` === sid)?.name ?? '';
     return (
         <>
             {safety.value && (
@@ -180,9 +188,12 @@ export function HaStatus() {
                 title={t('Resources')}
                 icon="shield"
                 actions={
-                    <Button icon="plus" kind="primary" writes onClick={() => protect()}>
-                        {t('Add')}
-                    </Button>
+                    <>
+                        <Filter label={t('Filter HA resources')} />
+                        <Button icon="plus" kind="primary" writes onClick={() => protect()}>
+                            {t('Add')}
+                        </Button>
+                    </>
                 }
             >
                 <Table
@@ -191,7 +202,9 @@ export function HaStatus() {
                     id={(row) => row.id}
                     sort="state"
                     onOpen={(row) => void editResource(row.sid!)}
-                    empty={<p>{t('No guest is protected yet.')}</p>}
+                    empty={
+                        <p>{all.length > 0 ? t('No guest matches the filter.') : t('No guest is protected yet.')}</p>
+                    }
                     columns={[
                         {
                             key: 'state',
@@ -216,7 +229,7 @@ export function HaStatus() {
                             title: t('Request State'),
                             width: '9rem',
                             wide: true,
-                            value: (row) => row.request_state,
+                            value: (row) => row.request_state && t(row.request_state),
                         },
                         { key: 'comment', title: t('Comment'), wide: true, value: (row) => row.comment ?? '' },
                         {
@@ -256,7 +269,7 @@ export function HaStatus() {
             {bare.length > 0 && (
                 <Card title={t('Not protected')} icon="shieldOff">
                     <ul class="rows">
-                        {bare.slice(0, 50).map((guest) => (
+                        {bare.slice(0, BARE).map((guest) => (
                             <li key={guest.id}>
                                 <a href={`#/guest/${guest.vmid}`}>
                                     {guest.vmid} {guest.name}
@@ -267,6 +280,11 @@ export function HaStatus() {
                             </li>
                         ))}
                     </ul>
+                    {bare.length > BARE && (
+                        <a class="more" href="#/dc/guests?q=ha:none">
+                            {t('{n} more', { n: bare.length - BARE })}
+                        </a>
+                    )}
                 </Card>
             )}
         </>

@@ -5,7 +5,7 @@ import { Button, confirm } from '../parts/dialog.tsx';
 import { Charts } from '../parts/chart.tsx';
 import { Icon } from '../parts/icon.tsx';
 import { openMenu } from '../parts/menu.tsx';
-import { Card, Facts, Page, Show, useLoad } from '../parts/page.tsx';
+import { Card, Facts, First, Page, Show, useLoad } from '../parts/page.tsx';
 import { Meter, State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
 import { follow } from '../parts/task.tsx';
@@ -35,6 +35,8 @@ interface NodeStatus {
     rootfs: { total: number; used: number };
 }
 
+const LISTED = 12;
+
 /** First the plan, then the deed. */
 async function maintenance(node: string, on: boolean): Promise<void> {
     const plan = on
@@ -48,14 +50,18 @@ async function maintenance(node: string, on: boolean): Promise<void> {
             <>
                 <p>{t('Guests under HA move to other nodes, live where possible; others stay.')}</p>
                 {plan && <PlanSummary plan={plan} />}
-                {bare.map((guest) => (
-                    <p key={guest.id}>
-                        <State
-                            of="warn"
-                            text={t('{guest} stays: it is not under HA', { guest: `vm:${guest.vmid} ${guest.name}` })}
-                        />
-                    </p>
-                ))}
+                <First of={bare} n={LISTED}>
+                    {(guest) => (
+                        <p key={guest.id}>
+                            <State
+                                of="warn"
+                                text={t('{guest} stays: it is not under HA', {
+                                    guest: `vm:${guest.vmid} ${guest.name}`,
+                                })}
+                            />
+                        </p>
+                    )}
+                </First>
             </>
         ) : (
             t('Guests that left for it come back.')

@@ -34,6 +34,7 @@ const SENTENCE: Record<string, [IconName, string]> = {
     unknown: ['unknown', later('Not everything is known')],
 };
 const WORST = 3;
+const BARE = 20;
 
 /** What a person at 3 a.m. has to see first. */
 function Verdict() {
@@ -123,7 +124,19 @@ function Forecast({ node, here }: { node: string; here: Resource[] }) {
         bare > 0 && t('{n} without HA {n:stays|stay} down', { n: bare }),
     ];
     const text = parts.filter(Boolean).join('; ') || t('Nothing under HA runs there.');
-    return plan.unplaced.length > 0 ? <State of="warn" text={text} /> : <>{text}</>;
+    return (
+        <>
+            {plan.unplaced.length > 0 ? <State of="warn" text={text} /> : text}
+            {!tries && running.length > bare && (
+                <>
+                    {' '}
+                    <a class="underlined" href={`#/dc/ha/what-if?fail=${node}`}>
+                        {t('Where, and how soon?')}
+                    </a>
+                </>
+            )}
+        </>
+    );
 }
 
 /** Of a node that is down: since when, and what has become of its guests. */
@@ -284,7 +297,7 @@ function Protection() {
                 <details>
                     <summary>{t('{n} running {n:guest is|guests are} not protected', { n: bare.length })}</summary>
                     <ul class="rows">
-                        {bare.slice(0, 20).map((guest) => (
+                        {bare.slice(0, BARE).map((guest) => (
                             <li key={guest.id}>
                                 <a href={`#/guest/${guest.vmid}`}>
                                     {guest.vmid} {guest.name}
@@ -295,6 +308,11 @@ function Protection() {
                             </li>
                         ))}
                     </ul>
+                    {bare.length > BARE && (
+                        <a class="more" href="#/dc/guests?q=ha:none+status:running">
+                            {t('{n} more', { n: bare.length - BARE })}
+                        </a>
+                    )}
                 </details>
             )}
         </Card>

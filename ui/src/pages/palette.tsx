@@ -27,6 +27,7 @@ const places = (): Entry[] =>
         ['/dc/nodes', t('Nodes'), 'node'],
         ['/dc/ha/status', t('HA status and resources'), 'shield'],
         ['/dc/ha/rules', t('HA affinity rules'), 'shield'],
+        ['/dc/ha/fencing', t('Fencing'), 'fenced'],
         ['/dc/ha/what-if', t('What if a node fails?'), 'unknown'],
         ['/dc/ha/timeline', t('Timeline of failovers'), 'clock'],
         ['/dc/replication', t('Replication'), 'copy'],

@@ -1,7 +1,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import { call } from '../api/call.ts';
 import { parseFields, ruleText, type RuleEntry } from '../core/rule.ts';
-import { guests, ha, nodeNames } from '../live/store.ts';
+import { ha, nodeNames, sidText } from '../live/store.ts';
 import { Button, confirm } from '../parts/dialog.tsx';
 import { asValues, openForm, unchanged, type Field, type Values } from '../parts/form.tsx';
 import { Card, Show, useLoad } from '../parts/page.tsx';
@@ -22,9 +22,6 @@ interface Rule {
     errors?: unknown;
     digest?: string;
 }
-
-const sidText = (sid: string) =>
-    `${sid} ${guests.value.find((guest) => `vm:${guest.vmid}` === sid)?.name ?? ''}`.trim();
 
 function complaints(errors: unknown): string[] {
     if (!errors) return [];
@@ -78,6 +75,7 @@ function editRule(type: 'node-affinity' | 'resource-affinity', rule?: Rule): voi
                       kind: 'select',
                       options: ['0', '1', '2', '3', '10', '50', '100', '1000'],
                       placeholder: t('not there'),
+                      small: true,
                   })),
                   {
                       name: 'strict',

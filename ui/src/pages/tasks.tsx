@@ -2,10 +2,11 @@ import { computed, signal } from '@preact/signals';
 import { useEffect, useState } from 'preact/hooks';
 import { ask } from '../api/call.ts';
 import { outcome } from '../core/upid.ts';
-import { duration } from '../core/text.ts';
+import { duration, wordFilter } from '../core/text.ts';
+import { query, setQuery } from '../live/route.ts';
 import { now, onChange, tasks, type Task } from '../live/store.ts';
 import { Button } from '../parts/dialog.tsx';
-import { Show, useLoad } from '../parts/page.tsx';
+import { Filter, Show, typedFilter, useLoad } from '../parts/page.tsx';
 import { At, State } from '../parts/status.tsx';
 import { Table, type Column } from '../parts/table.tsx';
 import { openTask, TaskState, taskText } from '../parts/task.tsx';
@@ -62,22 +63,31 @@ const TaskTable = ({ rows, long }: { rows: readonly Task[]; long?: boolean }) =>
     />
 );
 
-/** The tasks of all nodes that are recent. */
-export function ClusterTasks() {
-    const [failed, setFailed] = useState(false);
-    const rows = tasks.value.filter((task) => !failed || (task.endtime && outcome(task.status) === 'error'));
+function FilteredTasks({ all, note }: { all: readonly Task[]; note?: string }) {
+    const failed = query.value.has('failed');
+    const fits = wordFilter(typedFilter());
+    const rows = all.filter(
+        (task) =>
+            (!failed || (task.endtime && outcome(task.status) === 'error')) &&
+            fits(taskText(task), task.type, task.node, task.user, task.status),
+    );
     return (
         <div class="fill">
             <div class="toolbar">
-                <Button pressed={failed} onClick={() => setFailed(!failed)}>
+                <Filter label={t('Filter tasks')} />
+                <Button pressed={failed} onClick={() => setQuery('failed', failed ? '' : '1')}>
                     {t('Only failed')}
                 </Button>
-                <span class="muted">{t('Recent tasks of all nodes; older ones are at each node.')}</span>
+                <span class="muted">{note}</span>
             </div>
             <TaskTable rows={rows} long />
         </div>
     );
 }
+
+export const ClusterTasks = () => (
+    <FilteredTasks all={tasks.value} note={t('Recent tasks of all nodes; older ones are at each node.')} />
+);
 
 /** All that a node has on record, or what was done with one guest. */
 export function TaskHistory({ node, vmid }: { node: string; vmid?: number }) {
@@ -88,7 +98,7 @@ export function TaskHistory({ node, vmid }: { node: string; vmid?: number }) {
                 .data as Task[],
         [node, vmid, latest],
     );
-    return <Show of={list}>{(rows) => <TaskTable rows={rows} long />}</Show>;
+    return <Show of={list}>{(rows) => <FilteredTasks all={rows} />}</Show>;
 }
 
 /* ------------------------------------------------------------------ cluster log */
@@ -127,18 +137,19 @@ function useLog() {
     return { rows, error: first.error, reload: first.reload, data: first.data };
 }
 
-export function ClusterLog() {
+function ClusterLog({ filter = '' }: { filter?: string }) {
     const log = useLog();
+    const fits = wordFilter(filter);
     return (
         <Show of={log}>
             {() => (
                 <Table
                     label={t('Cluster log')}
                     long
-                    rows={log.rows}
+                    rows={log.rows.filter(({ node, tag, user, msg }) => fits(node, tag, user, msg))}
                     id={keyOf}
                     sort="-time"
-                    empty={<p>{t('Nothing was logged yet.')}</p>}
+                    empty={<p>{filter ? t('Nothing found.') : t('Nothing was logged yet.')}</p>}
                     tone={(entry) => (entry.pri <= 3 ? 'bad-row' : undefined)}
                     columns={[
                         {
@@ -167,6 +178,15 @@ export function ClusterLog() {
         </Show>
     );
 }
+
+export const ClusterLogPage = () => (
+    <div class="fill">
+        <div class="toolbar">
+            <Filter label={t('Filter the log')} />
+        </div>
+        <ClusterLog filter={typedFilter()} />
+    </div>
+);
 
 /* ------------------------------------------------------------------ the pane below every page */
 

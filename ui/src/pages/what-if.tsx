@@ -1,10 +1,10 @@
 import { attempt, call } from '../api/call.ts';
-import { bytes, later } from '../core/text.ts';
+import { bytes, byText, later } from '../core/text.ts';
 import { query, setQuery } from '../live/route.ts';
-import { guests, ha, nodes } from '../live/store.ts';
+import { ha, nodes, sidText } from '../live/store.ts';
 import { Button } from '../parts/dialog.tsx';
 import { Icon } from '../parts/icon.tsx';
-import { Card, Show, useLoad } from '../parts/page.tsx';
+import { Card, First, Show, useLoad } from '../parts/page.tsx';
 import { Meter, State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
 import { t } from '../words/words.ts';
@@ -43,7 +43,8 @@ const CAUSES: Record<string, string> = {
     start: later('started'),
 };
 
-const nameOf = (sid: string) => `${sid} ${guests.value.find((guest) => `vm:${guest.vmid}` === sid)?.name ?? ''}`;
+const LISTED = 12;
+const EXPLAINED = 4; /* each is a question to the manager */
 
 /** Who cannot leave a node, and what the manager says of the others. */
 function Staying({ sid }: { sid: string }) {
@@ -51,15 +52,21 @@ function Staying({ sid }: { sid: string }) {
     const others = ((data?.nodes ?? []) as { node: string; text: string }[]).filter(({ node }) => node !== data?.node);
     return (
         <p>
-            <State of="warn" text={t('{guest} stays: no other node may take it', { guest: nameOf(sid) })} />
-            {others.map(({ node, text }) => (
-                <small key={node} class="detail">
-                    {node}: {text}
+            <State of="warn" text={t('{guest} stays: no other node may take it', { guest: sidText(sid) })} />
+            {byText(others).map(({ nodes, text }) => (
+                <small key={nodes} class="detail">
+                    {nodes}: {text}
                 </small>
             ))}
         </p>
     );
 }
+
+const AllStaying = ({ plan }: { plan: Plan }) => (
+    <First of={plan.staying ?? []} n={EXPLAINED}>
+        {({ sid }) => <Staying key={sid} sid={sid} />}
+    </First>
+);
 
 export function PlanSummary({ plan }: { plan: Plan }) {
     if (plan.moves.length === 0 && plan.unplaced.length === 0 && !plan.staying?.length)
@@ -70,22 +77,28 @@ export function PlanSummary({ plan }: { plan: Plan }) {
         );
     return (
         <>
-            {plan.unplaced.map((one) => (
-                <p key={one.sid}>
-                    <State of="error" text={`${nameOf(one.sid)}: ${one.why}`} />
-                </p>
-            ))}
-            {plan.staying?.map(({ sid }) => (
-                <Staying key={sid} sid={sid} />
-            ))}
-            {plan.moves.map((move) => (
-                <p key={move.sid}>
-                    <State
-                        of="migrate"
-                        text={t('{guest}: {from} → {to}', { guest: nameOf(move.sid), from: move.from, to: move.to })}
-                    />
-                </p>
-            ))}
+            <First of={plan.unplaced} n={LISTED}>
+                {(one) => (
+                    <p key={one.sid}>
+                        <State of="error" text={`${sidText(one.sid)}: ${one.why}`} />
+                    </p>
+                )}
+            </First>
+            <AllStaying plan={plan} />
+            <First of={plan.moves} n={LISTED}>
+                {(move) => (
+                    <p key={move.sid}>
+                        <State
+                            of="migrate"
+                            text={t('{guest}: {from} → {to}', {
+                                guest: sidText(move.sid),
+                                from: move.from,
+                                to: move.to,
+                            })}
+                        />
+                    </p>
+                )}
+            </First>
         </>
     );
 }
@@ -126,16 +139,14 @@ function Result({ plan, command }: { plan: Plan; command: string }) {
                     )}
                 </div>
             </div>
-            {plan.staying?.map(({ sid }) => (
-                <Staying key={sid} sid={sid} />
-            ))}
+            <AllStaying plan={plan} />
             {rows.length > 0 && (
                 <Table
                     label={t('What would move')}
                     rows={rows}
                     id={(row) => row.sid}
                     columns={[
-                        { key: 'sid', title: t('Guest'), value: (row) => row.sid, cell: (row) => nameOf(row.sid) },
+                        { key: 'sid', title: t('Guest'), value: (row) => row.sid, cell: (row) => sidText(row.sid) },
                         { key: 'from', title: t('From'), width: '8rem', value: (row) => row.from },
                         {
                             key: 'to',
@@ -156,11 +167,13 @@ function Result({ plan, command }: { plan: Plan; command: string }) {
                             cell: (row) => (
                                 <>
                                     {row.text}
-                                    {row.more.map((one) => (
-                                        <small key={one.node}>
-                                            {one.node}: {one.text}
-                                        </small>
-                                    ))}
+                                    <First of={byText(row.more)} n={EXPLAINED}>
+                                        {({ nodes, text }) => (
+                                            <small key={nodes}>
+                                                {nodes}: {text}
+                                            </small>
+                                        )}
+                                    </First>
                                 </>
                             ),
                         },
@@ -171,6 +184,7 @@ function Result({ plan, command }: { plan: Plan; command: string }) {
                 <Table
                     label={t('Nodes afterwards')}
                     rows={plan.nodes}
+                    sort="node"
                     id={(row) => row.node}
                     columns={[
                         { key: 'node', title: t('Node'), value: (row) => row.node },
@@ -237,50 +251,56 @@ export function WhatIf() {
                 <Icon name="unknown" />
                 {t('A trial on a copy of the real state: nothing is changed.')}
             </p>
-            <Card title={t('What happens to these nodes?')} icon="node">
-                <Table
-                    label={t('What happens to these nodes?')}
-                    rows={nodes.value}
-                    id={(row) => row.id}
-                    columns={[
-                        {
-                            key: 'node',
-                            title: t('Node'),
-                            value: (row) => row.node,
-                            cell: (row) => <State of={row.status} text={row.node} />,
-                        },
-                        {
-                            key: 'fail',
-                            title: t('Fails'),
-                            width: '9rem',
-                            value: () => '',
-                            cell: (row) => (
-                                <input
-                                    type="checkbox"
-                                    aria-label={t('{node} fails', { node: row.node })}
-                                    checked={fail.includes(row.node!)}
-                                    onChange={() => toggle('fail', fail, row.node!)}
-                                />
-                            ),
-                        },
-                        {
-                            key: 'maintenance',
-                            title: t('Maintenance'),
-                            width: '9rem',
-                            value: () => '',
-                            cell: (row) => (
-                                <input
-                                    type="checkbox"
-                                    aria-label={t('{node} goes into maintenance', { node: row.node })}
-                                    checked={maintenance.includes(row.node!)}
-                                    onChange={() => toggle('maintenance', maintenance, row.node!)}
-                                />
-                            ),
-                        },
-                    ]}
-                />
-            </Card>
-            {asked && <Show of={plan}>{(answer) => answer && <Result plan={answer} command={command} />}</Show>}
+            <div class="grid trial">
+                <Card title={t('What happens to these nodes?')} icon="node">
+                    <Table
+                        label={t('What happens to these nodes?')}
+                        rows={nodes.value}
+                        id={(row) => row.id}
+                        columns={[
+                            {
+                                key: 'node',
+                                title: t('Node'),
+                                value: (row) => row.node,
+                                cell: (row) => <State of={row.status} text={row.node} />,
+                            },
+                            {
+                                key: 'fail',
+                                title: t('Fails'),
+                                value: () => '',
+                                cell: (row) => (
+                                    <input
+                                        type="checkbox"
+                                        aria-label={t('{node} fails', { node: row.node })}
+                                        checked={fail.includes(row.node!)}
+                                        onChange={() => toggle('fail', fail, row.node!)}
+                                    />
+                                ),
+                            },
+                            {
+                                key: 'maintenance',
+                                title: t('Maintenance'),
+                                value: () => '',
+                                cell: (row) => (
+                                    <input
+                                        type="checkbox"
+                                        aria-label={t('{node} goes into maintenance', { node: row.node })}
+                                        checked={maintenance.includes(row.node!)}
+                                        onChange={() => toggle('maintenance', maintenance, row.node!)}
+                                    />
+                                ),
+                            },
+                        ]}
+                    />
+                </Card>
+                <div>
+                    {asked ? (
+                        <Show of={plan}>{(answer) => answer && <Result plan={answer} command={command} />}</Show>
+                    ) : (
+                        <p class="note">{t('Tick a node: what would follow is shown here.')}</p>
+                    )}
+                </div>
+            </div>
         </>
     );
 }

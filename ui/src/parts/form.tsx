@@ -1,6 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { useId, useRef, useState } from 'preact/hooks';
 import { ApiError } from '../api/call.ts';
+import { wordFilter } from '../core/text.ts';
 import { t } from '../words/words.ts';
 import { Button, closeDialog, closerOfThis, Dialog, openDialog, Problem } from './dialog.tsx';
 
@@ -19,6 +20,8 @@ export interface Field {
     min?: number;
     max?: number;
     fixed?: boolean;
+    /** one of many alike: they stand side by side */
+    small?: boolean;
     /** holds as long as nothing is set: a box is ticked then */
     on?: boolean;
     when?: (values: Values) => boolean;
@@ -35,8 +38,39 @@ function choicesOf(field: Field, chosen: readonly string[]): Choice[] {
     const known = (field.options ?? []).map((option) =>
         typeof option === 'string' ? { value: option, text: option } : option,
     );
-    const others = chosen.filter((value) => value !== '' && !known.some((one) => one.value === value));
+    const values = new Set(known.map((one) => one.value));
+    const others = chosen.filter((value) => value !== '' && !values.has(value));
     return [...known, ...others.map((value) => ({ value, text: value }))];
+}
+
+const OFFERED = 50;
+
+/** Of thousands of guests, the first that fit some words, and what is chosen. Returns: those, and where to type. */
+function useChoices(field: Field, chosen: readonly string[]): [Choice[], ComponentChildren] {
+    const [words, setWords] = useState('');
+    const all = choicesOf(field, chosen);
+    if (all.length <= OFFERED) return [all, null];
+    const fits = wordFilter(words);
+    const found = all.filter(({ text }) => fits(text));
+    const offered = found.slice(0, OFFERED);
+    const taken = new Set(chosen);
+    const beside = all.filter((one) => taken.has(one.value) && !offered.includes(one)).slice(0, OFFERED);
+    const finder = !field.fixed && (
+        <div class="narrow">
+            <input
+                type="search"
+                aria-label={t('Narrow the choice')}
+                placeholder={t('Narrow the choice')}
+                value={words}
+                onInput={(event) => setWords(event.currentTarget.value)}
+                onKeyDown={(event) => event.key === 'Enter' && event.preventDefault()}
+            />
+            <small class="muted" role="status">
+                {t('{n} of {all} are offered', { n: offered.length, all: all.length })}
+            </small>
+        </div>
+    );
+    return [[...offered, ...beside], finder];
 }
 
 function Input({
@@ -60,6 +94,8 @@ function Input({
         'aria-describedby': `${id}-note`,
         required: field.needed,
     } as const;
+    const chosen = field.kind === 'many' ? value.split(',').filter((part) => part !== '') : [value];
+    const [choices, finder] = useChoices(field, chosen);
     switch (field.kind) {
         case 'check':
             return (
@@ -73,41 +109,46 @@ function Input({
             );
         case 'select':
             return (
-                <select {...common} value={value} onChange={(event) => set(event.currentTarget.value)}>
-                    {!field.needed && <option value="">{field.placeholder ?? t('Default')}</option>}
-                    {field.needed && value === '' && (
-                        <option value="" disabled>
-                            {t('Choose…')}
-                        </option>
-                    )}
-                    {choicesOf(field, [value]).map(({ value: key, text, off }) => (
-                        <option key={key} value={key} disabled={!!off}>
-                            {off ? `${text} (${off})` : text}
-                        </option>
-                    ))}
-                </select>
+                <>
+                    {finder}
+                    <select {...common} value={value} onChange={(event) => set(event.currentTarget.value)}>
+                        {!field.needed && <option value="">{field.placeholder ?? t('Default')}</option>}
+                        {field.needed && value === '' && (
+                            <option value="" disabled>
+                                {t('Choose…')}
+                            </option>
+                        )}
+                        {choices.map(({ value: key, text, off }) => (
+                            <option key={key} value={key} disabled={!!off}>
+                                {off ? `${text} (${off})` : text}
+                            </option>
+                        ))}
+                    </select>
+                </>
             );
         case 'many': {
-            const chosen = value.split(',').filter((part) => part !== '');
             const toggle = (key: string) =>
                 set((chosen.includes(key) ? chosen.filter((one) => one !== key) : [...chosen, key]).join(','));
             return (
-                <div class="choices" id={id} role="group" aria-label={field.label}>
-                    {choicesOf(field, chosen).map(({ value: key, text }) => (
-                        <label key={key}>
-                            <input
-                                type="checkbox"
-                                checked={chosen.includes(key)}
-                                disabled={field.fixed}
-                                onChange={() => toggle(key)}
-                            />
-                            {text}
-                        </label>
-                    ))}
-                    {field.options?.length === 0 && chosen.length === 0 && (
-                        <span class="muted">{t('There is nothing to choose from.')}</span>
-                    )}
-                </div>
+                <>
+                    {finder}
+                    <div class="choices" id={id} role="group" aria-label={field.label}>
+                        {choices.map(({ value: key, text }) => (
+                            <label key={key}>
+                                <input
+                                    type="checkbox"
+                                    checked={chosen.includes(key)}
+                                    disabled={field.fixed}
+                                    onChange={() => toggle(key)}
+                                />
+                                {text}
+                            </label>
+                        ))}
+                        {field.options?.length === 0 && chosen.length === 0 && (
+                            <span class="muted">{t('There is nothing to choose from.')}</span>
+                        )}
+                    </div>
+                </>
             );
         }
         case 'area':
@@ -156,7 +197,7 @@ export function Fields({
                 .map((field) => {
                     const id = `${base}-${field.name}`;
                     return (
-                        <div key={field.name} class={`field ${field.kind ?? ''}`}>
+                        <div key={field.name} class={`field ${field.kind ?? ''} ${field.small ? 'small' : ''}`}>
                             {field.kind === 'many' ? (
                                 <span class="label">{field.label}</span>
                             ) : (
@@ -306,7 +347,13 @@ export function unchanged(read: () => Promise<object>, first: object) {
         const lost = Object.keys({ ...values, ...now }).filter(isLost);
         seen = now;
         if (lost.length === 0) return digest;
-        const value = lost.map((name) => now[name] || t('nothing')).join(', ');
-        throw new Error(t('It was changed meanwhile, to: {value}. Save again to replace that.', { value }));
+        const [value, yours] = [now, values].map((side) => lost.map((name) => side[name] || t('nothing')).join(', '));
+        throw new Error(
+            [
+                t('It was changed meanwhile, to: {value}', { value }),
+                t('You have entered: {yours}', { yours }),
+                t('Save again to replace it.'),
+            ].join('\n'),
+        );
     };
 }

@@ -1,5 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
+import { query, setQuery } from '../live/route.ts';
 import { t } from '../words/words.ts';
 import { Problem } from './dialog.tsx';
 import { Icon, type IconName } from './icon.tsx';
@@ -98,6 +99,36 @@ export function Card({
             )}
             {children}
         </section>
+    );
+}
+
+/** Words that narrow a page's list. They live in the address, as `q`. */
+export const typedFilter = () => query.value.get('q') ?? '';
+export const Filter = ({ label }: { label: string }) => (
+    <input
+        type="search"
+        value={typedFilter()}
+        placeholder={label}
+        aria-label={label}
+        onInput={(event) => setQuery('q', event.currentTarget.value)}
+    />
+);
+
+/** The first of a list that may have thousands, and how many more there are. */
+export function First<T>({
+    of,
+    n,
+    children,
+}: {
+    of: readonly T[];
+    n: number;
+    children: (one: T) => ComponentChildren;
+}) {
+    return (
+        <>
+            {of.slice(0, n).map(children)}
+            {of.length > n && <small class="detail muted">{t('{n} more', { n: of.length - n })}</small>}
+        </>
     );
 }
 

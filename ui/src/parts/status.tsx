@@ -58,12 +58,12 @@ export function State({ of: state, text, bare }: { of: string | undefined; text?
     );
 }
 
-/** "3m 12s ago"; the exact time on hover and for readers. */
+/** "3m 12s ago"; the exact time on hover, on focus and for readers. */
 export function Ago({ at }: { at: number | undefined }) {
     if (!at) return <>–</>;
     const seconds = Math.max(0, now.value - at);
     return (
-        <time title={dateTime(at)} dateTime={new Date(at * 1000).toISOString()}>
+        <time tabIndex={0} title={dateTime(at)} dateTime={new Date(at * 1000).toISOString()}>
             {seconds < 5 ? t('just now') : t('{time} ago', { time: duration(seconds) })}
         </time>
     );

@@ -2,6 +2,7 @@ import type { ComponentChildren, RefObject } from 'preact';
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { compare } from '../core/text.ts';
 import { t } from '../words/words.ts';
+import { Button } from './dialog.tsx';
 
 export interface Column<Row> {
     key: string;
@@ -33,7 +34,9 @@ interface TableProps<Row> {
 }
 
 const AHEAD = 12;
-const rowHeight = () => (matchMedia('(pointer: coarse)').matches ? 44 : 30);
+/** Rows that are as high as their words cannot be drawn by place: of these, so many at a time. All nodes fit. */
+const PAGE = 32;
+const rowHeight = () => (matchMedia('(pointer: coarse)').matches ? 44 : 28);
 
 /** Sorted, but no row jumps under the pointer: while it is over the table, what stands there stays in place. */
 function useOrder<Row>(
@@ -65,8 +68,8 @@ function useOrder<Row>(
     }, [rows, columns, sort, hovered]);
 }
 
-/** Which rows are seen in a box that scrolls. */
-function useWindow(count: number, long: boolean) {
+/** Which rows are seen: in a box that scrolls, or on a page. */
+function useWindow(count: number, long: boolean, page: number) {
     const box = useRef<HTMLDivElement>(null);
     const [view, setView] = useState({ top: 0, height: 800 });
     useLayoutEffect(() => {
@@ -82,9 +85,28 @@ function useWindow(count: number, long: boolean) {
         };
     }, [long]);
     const height = rowHeight();
-    const first = long ? Math.max(0, Math.floor(view.top / height) - AHEAD) : 0;
-    const end = long ? Math.min(count, Math.ceil((view.top + view.height) / height) + AHEAD) : count;
+    const first = long
+        ? Math.max(0, Math.floor(view.top / height) - AHEAD)
+        : PAGE * Math.max(0, Math.min(page, Math.ceil(count / PAGE) - 1));
+    const end = Math.min(count, long ? Math.ceil((view.top + view.height) / height) + AHEAD : first + PAGE);
     return { box, first: Math.min(first, Math.max(0, end - 1)), end, height };
+}
+
+function Pager({ first, end, count, turn }: { first: number; end: number; count: number; turn: (to: number) => void }) {
+    const page = first / PAGE;
+    return (
+        <p class="pager">
+            <span class="muted" role="status">
+                {t('{first} to {last} of {all}', { first: first + 1, last: end, all: count })}
+            </span>
+            <Button off={first === 0 && t('These are the first')} onClick={() => turn(page - 1)}>
+                {t('Previous rows')}
+            </Button>
+            <Button off={end === count && t('These are the last')} onClick={() => turn(page + 1)}>
+                {t('Next rows')}
+            </Button>
+        </p>
+    );
 }
 
 const inRow = (row: Element | null | undefined) => [...(row?.querySelectorAll<HTMLElement>('a, button, input') ?? [])];
@@ -139,8 +161,9 @@ export function Table<Row>({
 }: TableProps<Row>) {
     const [sort, setSort] = useState(initial);
     const [hovered, setHovered] = useState(false);
+    const [page, turn] = useState(0);
     const ordered = useOrder(rows, columns, sort, id, hovered);
-    const { box, first, end, height } = useWindow(ordered.length, long);
+    const { box, first, end, height } = useWindow(ordered.length, long, page);
     const noteFocus = useFocus(box);
     const width = columns.length + (onSelect ? 1 : 0);
 
@@ -194,7 +217,10 @@ export function Table<Row>({
                                     ) : (
                                         <button
                                             type="button"
-                                            onClick={() => setSort(way === 'ascending' ? `-${column.key}` : column.key)}
+                                            onClick={() => {
+                                                setSort(way === 'ascending' ? `-${column.key}` : column.key);
+                                                turn(0);
+                                            }}
                                         >
                                             {column.title}
                                         </button>
@@ -205,7 +231,7 @@ export function Table<Row>({
                     </tr>
                 </thead>
                 <tbody onKeyDown={moveFocus} onFocusIn={noteFocus}>
-                    {first > 0 && (
+                    {long && first > 0 && (
                         <tr aria-hidden="true" class="gap" style={{ height: `${first * height}px` }}>
                             <td colSpan={width} />
                         </tr>
@@ -249,13 +275,14 @@ export function Table<Row>({
                             </tr>
                         );
                     })}
-                    {end < ordered.length && (
+                    {long && end < ordered.length && (
                         <tr aria-hidden="true" class="gap" style={{ height: `${(ordered.length - end) * height}px` }}>
                             <td colSpan={width} />
                         </tr>
                     )}
                 </tbody>
             </table>
+            {!long && rows.length > PAGE && <Pager first={first} end={end} count={rows.length} turn={turn} />}
             {rows.length === 0 && <p class="empty">{t('Nothing here.')}</p>}
         </div>
     );

@@ -1,0 +1,62 @@
+import { attempt } from '../api/call.ts';
+import { later } from '../core/text.ts';
+import { ha, safety, type HaRow } from '../live/store.ts';
+import { Card, Facts, useLoad } from '../parts/page.tsx';
+import { State } from '../parts/status.tsx';
+import { Table } from '../parts/table.tsx';
+import { t } from '../words/words.ts';
+import { Arming, conditionOf, leaseText, MemberStatus } from './ha.tsx';
+
+const PROOFS: Record<string, string> = {
+    both: later('its watchdog, or a tested power device: whichever is faster'),
+    watchdog: later('its watchdog; no power device is used'),
+    hardware: later('a tested power device alone'),
+};
+
+function Device({ node }: { node: string }) {
+    if (!safety.value) return <State of="unknown" text={t('not known')} />;
+    const text = safety.value.fencing.find((row) => row.node === node)?.status.replace(`${node}: `, '');
+    if (text === undefined) return <>{t('none')}</>;
+    return /NOT |is used:/.test(text) ? <State of="warn" text={text} /> : <>{text}</>;
+}
+
+/** How it is made sure that a lost node is off, before its guests start elsewhere. */
+export function Fencing() {
+    const options = useLoad(() => attempt('GET /cluster/options') as Promise<{ fencing?: string } | undefined>).data;
+    const arming = ha.value.find((row) => row.id === 'fencing');
+    return (
+        <>
+            <Card title={t('Fencing')} icon="fenced" actions={<Arming />}>
+                <Facts
+                    of={[
+                        [t('State'), arming ? <MemberStatus row={arming} /> : <State of="unknown" />],
+                        [t('A node is off by'), options && t(PROOFS[options.fencing ?? 'both'] ?? '')],
+                    ]}
+                />
+            </Card>
+            <Card title={t('Nodes')} icon="node">
+                <Table<HaRow>
+                    label={t('Fencing')}
+                    rows={ha.value.filter((row) => row.type === 'lrm')}
+                    id={(row) => row.id}
+                    sort="status"
+                    columns={[
+                        {
+                            key: 'status',
+                            title: t('Status'),
+                            value: (row) => `${Number(conditionOf(row) !== 'error')} ${row.node}`,
+                            cell: (row) => <MemberStatus row={row} />,
+                        },
+                        { key: 'lease', title: t('Lease'), value: leaseText },
+                        {
+                            key: 'device',
+                            title: t('Power device'),
+                            value: (row) => row.node,
+                            cell: (row) => <Device node={row.node} />,
+                        },
+                    ]}
+                />
+            </Card>
+        </>
+    );
+}
