@@ -180,9 +180,17 @@ journey('nor in German, whose words are longer', async (it) => {
     await go(it, '/dc/overview');
     await it.getByRole('heading', { name: 'Alles ist sicher' }).waitFor();
     await shoot(it, 'german');
+    await open(it, '/guest/100/ha');
+    await it.getByText('er läuft auf node1').waitFor();
+    await it.getByRole('cell', { name: 'brauchbar, ein anderer ist besser' }).first().waitFor();
+    await open(it, '/dc/ha/what-if?fail=node1');
+    await it.getByText(/bis die Leases der verlorenen Knoten/).waitFor();
     for (const width of [1440, 360]) {
         await it.setViewportSize({ width, height: 900 });
-        for (const page of PAGES) await hasRoom(it, page);
+        for (const page of PAGES) {
+            await hasRoom(it, page);
+            await shoot(it, `german-${width}${page.replace(/[/?=]/g, '-')}`);
+        }
     }
     await it.setViewportSize({ width: 1440, height: 900 });
     await it.getByRole('button', { name: 'Benutzer root@pam' }).click();

@@ -2,6 +2,8 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import { reteller } from '../../ui/src/core/retell.ts';
+import { deManager } from '../../ui/src/words/de-manager.ts';
 import { de } from '../../ui/src/words/de.ts';
 import { t } from '../../ui/src/words/words.ts';
 
@@ -56,4 +58,34 @@ test('every state that the API gives a service has a shape and a word', () => {
         states.filter((state) => !new RegExp(`^    '?${state}'?: \\[`, 'm').test(shapes)),
         [],
     );
+});
+
+test('what is retold of the manager is what its source says', () => {
+    const files = ['explain', 'what_if', 'view', 'admission', 'ends'].map((name) => `ha/core/${name}.c`);
+    const code = [...files, 'api/ha/status.c', 'api/ha/insight.c']
+        .map((name) => readFileSync(join(source, '../../src', name), 'utf8'))
+        .join()
+        .replace(/"\s+"/g, '');
+    /* The source puts some sentences together from parts: word by word for those, else piece by piece. */
+    const isThere = (piece: string) =>
+        code.includes(piece) || (piece.length < 60 && piece.split(/[ ,():]+/).every((word) => code.includes(word)));
+    assert.deepEqual(
+        Object.keys(deManager).filter((english) => !english.split(/%[st]/).every(isThere)),
+        [],
+    );
+});
+
+test('sentences within sentences are retold, names and what is not known stay', () => {
+    const retell = reteller(deManager);
+    const cases = {
+        'it runs on offline': 'er läuft auf offline',
+        "chosen, though: rule 'a.b' prefers node2": "gewählt, trotz: Regel 'a.b' bevorzugt node2",
+        'with vm:100, NOT every single node may fail (node2: 1 would not run, such as vm:100: its rules leave no node)':
+            'mit vm:100: NICHT jeder Knoten darf ausfallen (node2: Ohne Platz: 1, etwa vm:100: seine Regeln lassen keinen Knoten übrig)',
+        'any one node may fail, not any two (a and b: no majority is left, guests under HA end everywhere); memory of 2 nodes is not known and not counted':
+            'jeder einzelne Knoten darf ausfallen, aber nicht beliebige zwei (a und b: Es bleibt keine Mehrheit, Gäste unter HA enden überall); Knoten, deren Arbeitsspeicher unbekannt ist und nicht zählt: 2',
+        'this and that, or $1': 'this and that, or $1',
+        '': '',
+    };
+    for (const [english, german] of Object.entries(cases)) assert.equal(retell(english), german);
 });

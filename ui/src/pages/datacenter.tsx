@@ -8,7 +8,7 @@ import { changes, openForm } from '../parts/form.tsx';
 import { Card, Page, Show, Tabs, useLoad } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
-import { LANGUAGES, t } from '../words/words.ts';
+import { LANGUAGES, said, t } from '../words/words.ts';
 import { ClusterPage } from './cluster.tsx';
 import { Fencing } from './fencing.tsx';
 import { Guests } from './guests.tsx';
@@ -87,7 +87,7 @@ const Nodes = () => (
                 key: 'lrm',
                 title: t('HA'),
                 wide: true,
-                value: (row) => ha.value.find((one) => one.id === `lrm:${row.node}`)?.status,
+                value: (row) => said(ha.value.find((one) => one.id === `lrm:${row.node}`)?.status ?? '–'),
             },
         ]}
     />

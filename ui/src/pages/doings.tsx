@@ -4,7 +4,7 @@ import { byText, clock, duration, later } from '../core/text.ts';
 import { guestOf, ha, now, quorate, resources } from '../live/store.ts';
 import { Card, First, useLoad } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
-import { t } from '../words/words.ts';
+import { said, t } from '../words/words.ts';
 
 const SENTENCES: Record<Work, [state: string, text: string]> = {
     silent: [
@@ -72,13 +72,13 @@ function Line({ doing: { work, node, sids } }: { doing: Doing }) {
             {data?.end_s === undefined &&
                 data?.waits.map(({ what }) => (
                     <p key={what} class="muted wrap">
-                        {t('It waits for')} {what}
+                        {t('It waits for')} {said(what)}
                     </p>
                 ))}
             <First of={byText(data?.refusals ?? [])} n={NAMES}>
                 {({ nodes, text }) => (
                     <p key={nodes} class="muted wrap">
-                        {nodes}: {text}
+                        {nodes}: {said(text)}
                     </p>
                 )}
             </First>

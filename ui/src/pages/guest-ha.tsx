@@ -7,7 +7,7 @@ import { Button, confirm } from '../parts/dialog.tsx';
 import { Card, Facts, Show, useLoad } from '../parts/page.tsx';
 import { At, State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
-import { t } from '../words/words.ts';
+import { said, t } from '../words/words.ts';
 import { editResource, protect } from './ha-forms.tsx';
 import { RuleList } from './rules.tsx';
 import { sentence } from './timeline.tsx';
@@ -66,6 +66,15 @@ function Arrival({ guest, decisions }: { guest: Resource; decisions: Decision[] 
     ) : null;
 }
 
+const Worth = ({ verdict }: { verdict: string }) =>
+    verdict === 'chosen' ? (
+        <State of="ok" text={t('chosen')} />
+    ) : verdict === 'usable' ? (
+        <>{t('usable')}</>
+    ) : (
+        <State of="disabled" text={t('rejected')} />
+    );
+
 function Reasons({ guest, short }: { guest: Resource; short?: boolean }) {
     const answer = explain(guest);
     return (
@@ -74,7 +83,7 @@ function Reasons({ guest, short }: { guest: Resource; short?: boolean }) {
                 <>
                     <ul class="reasons">
                         {why.map((line) => (
-                            <li key={line}>{line}</li>
+                            <li key={line}>{said(line)}</li>
                         ))}
                         <Arrival guest={guest} decisions={decisions} />
                     </ul>
@@ -84,7 +93,7 @@ function Reasons({ guest, short }: { guest: Resource; short?: boolean }) {
                             <ul class="reasons">
                                 {waits.map((one) => (
                                     <li key={one.what}>
-                                        {one.what}
+                                        {said(one.what)}
                                         {one.left_ms !== undefined && (
                                             <b> {t('(at most {time})', { time: duration(one.left_ms / 1000) })}</b>
                                         )}
@@ -97,11 +106,18 @@ function Reasons({ guest, short }: { guest: Resource; short?: boolean }) {
                         <Table
                             label={t('What the nodes are worth to it')}
                             rows={nodes}
+                            sort="verdict"
                             id={(row) => row.node}
                             columns={[
                                 { key: 'node', title: t('Node'), width: '8rem', value: (row) => row.node },
-                                { key: 'verdict', title: t('Verdict'), width: '10rem', value: (row) => row.verdict },
-                                { key: 'text', title: t('Reason'), value: (row) => row.text },
+                                {
+                                    key: 'verdict',
+                                    title: t('Verdict'),
+                                    width: '10rem',
+                                    value: (row) => ['chosen', 'usable', row.verdict].indexOf(row.verdict),
+                                    cell: (row) => <Worth verdict={row.verdict} />,
+                                },
+                                { key: 'text', title: t('Reason'), value: (row) => said(row.text) },
                             ]}
                         />
                     )}
@@ -157,7 +173,7 @@ export function GuestHa({ guest }: { guest: Resource }) {
                 <Facts
                     of={[
                         [t('State'), <State of={row.state} />],
-                        [t('Requested state'), row.request_state],
+                        [t('Requested state'), row.request_state && t(row.request_state)],
                         [t('Node'), row.node],
                         [t('Comment'), row.comment],
                     ]}

@@ -8,7 +8,7 @@ import { openMenu, type Action } from '../parts/menu.tsx';
 import { Card, Filter, typedFilter } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
-import { t } from '../words/words.ts';
+import { said, t } from '../words/words.ts';
 import { Doings } from './doings.tsx';
 import { editResource, protect, relocate } from './ha-forms.tsx';
 import { openMigrate } from './migrate.tsx';
@@ -85,7 +85,7 @@ export const leaseText = ({ lease, lease_left }: Pick<HaRow, 'lease' | 'lease_le
 export const MemberStatus = ({ row }: { row: HaRow }) => (
     <span class="with-icon" title={dateTime(row.timestamp)}>
         <State of={conditionOf(row)} bare />
-        {row.status}
+        {said(row.status)}
     </span>
 );
 
@@ -179,7 +179,7 @@ export function HaStatus() {
             {safety.value && (
                 <p class={`banner ${safety.value.one.ok ? 'ok' : 'warn'}`}>
                     <Icon name={safety.value.one.ok ? 'shield' : 'warn'} />
-                    {safety.value.text}
+                    {said(safety.value.text)}
                 </p>
             )}
             <Doings />

@@ -9,7 +9,7 @@ import { Card, Facts, First, Page, Show, useLoad } from '../parts/page.tsx';
 import { Meter, State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
 import { follow } from '../parts/task.tsx';
-import { t } from '../words/words.ts';
+import { said, t } from '../words/words.ts';
 import { Doings } from './doings.tsx';
 import { openConsole } from './guest-actions.ts';
 import { Guests } from './guests.tsx';
@@ -148,6 +148,7 @@ function Summary({ node }: { node: string }) {
         5000,
     );
     const lrm = ha.value.find((row) => row.id === `lrm:${node}`);
+    const version = useLoad(() => attempt('GET /nodes/{node}/version', { node }), [node]).data;
     const member = status.value.find((row) => row.name === node);
     return (
         <>
@@ -209,11 +210,12 @@ function Summary({ node }: { node: string }) {
                                 of={[
                                     [t('Uptime'), duration(now.uptime)],
                                     [t('Address'), member?.ip],
-                                    [t('HA'), lrm?.status],
+                                    [t('HA'), lrm && said(lrm.status)],
                                     [t('Lease'), lrm && <Lease node={node} />],
                                     [t('Processors'), `${now.cpuinfo.cpus} × ${now.cpuinfo.model}`],
                                     [t('Kernel'), now.kversion.replace(/ #.*/, '')],
-                                    [t('Version'), now.pveversion],
+                                    [t('Version'), version && `Quorate ${version.quorate}`],
+                                    ['API', now.pveversion],
                                 ]}
                             />
                         )}

@@ -22,7 +22,7 @@ import { Icon, type IconName } from '../parts/icon.tsx';
 import { Card, useLoad } from '../parts/page.tsx';
 import { Meter, State } from '../parts/status.tsx';
 import { Button } from '../parts/dialog.tsx';
-import { t } from '../words/words.ts';
+import { said, t } from '../words/words.ts';
 import { Doings } from './doings.tsx';
 import { protect } from './ha-forms.tsx';
 import { downSince, lossOf, useFailovers, type Failover } from './timeline.tsx';
@@ -120,7 +120,8 @@ function Forecast({ node, here }: { node: string; here: Resource[] }) {
     const bare = running.filter((guest) => !guest.hastate).length;
     const parts = [
         restartsText(plan, running.length - bare),
-        plan.unplaced.length > 0 && t('{n} cannot: {why}', { n: plan.unplaced.length, why: plan.unplaced[0]!.why }),
+        plan.unplaced.length > 0 &&
+            t('{n} cannot: {why}', { n: plan.unplaced.length, why: said(plan.unplaced[0]!.why) }),
         bare > 0 && t('{n} without HA {n:stays|stay} down', { n: bare }),
     ];
     const text = parts.filter(Boolean).join('; ') || t('Nothing under HA runs there.');

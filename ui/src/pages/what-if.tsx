@@ -7,7 +7,7 @@ import { Icon } from '../parts/icon.tsx';
 import { Card, First, Show, useLoad } from '../parts/page.tsx';
 import { Meter, State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
-import { t } from '../words/words.ts';
+import { said, t } from '../words/words.ts';
 
 interface Move {
     sid: string;
@@ -55,7 +55,7 @@ function Staying({ sid }: { sid: string }) {
             <State of="warn" text={t('{guest} stays: no other node may take it', { guest: sidText(sid) })} />
             {byText(others).map(({ nodes, text }) => (
                 <small key={nodes} class="detail">
-                    {nodes}: {text}
+                    {nodes}: {said(text)}
                 </small>
             ))}
         </p>
@@ -80,7 +80,7 @@ export function PlanSummary({ plan }: { plan: Plan }) {
             <First of={plan.unplaced} n={LISTED}>
                 {(one) => (
                     <p key={one.sid}>
-                        <State of="error" text={`${sidText(one.sid)}: ${one.why}`} />
+                        <State of="error" text={`${sidText(one.sid)}: ${said(one.why)}`} />
                     </p>
                 )}
             </First>
@@ -110,7 +110,7 @@ function Result({ plan, command }: { plan: Plan; command: string }) {
             from: one.node,
             to: '',
             action: 'error',
-            text: one.why,
+            text: said(one.why),
             more: plan.quorate ? one.nodes : [],
         })),
         ...plan.moves.map((move) => ({ ...move, text: t(CAUSES[move.action] ?? move.action), more: [] })),
@@ -132,7 +132,7 @@ function Result({ plan, command }: { plan: Plan; command: string }) {
                             {t('After about {s} s: {parts}', {
                                 s: Math.round(plan.time.seconds),
                                 parts: plan.time.parts
-                                    .map((part) => `${part.what} (${part.seconds.toFixed(1)} s)`)
+                                    .map((part) => `${said(part.what)} (${part.seconds.toFixed(1)} s)`)
                                     .join('; '),
                             })}
                         </p>
@@ -170,7 +170,7 @@ function Result({ plan, command }: { plan: Plan; command: string }) {
                                     <First of={byText(row.more)} n={EXPLAINED}>
                                         {({ nodes, text }) => (
                                             <small key={nodes}>
-                                                {nodes}: {text}
+                                                {nodes}: {said(text)}
                                             </small>
                                         )}
                                     </First>

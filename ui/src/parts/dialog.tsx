@@ -4,7 +4,7 @@ import { useEffect, useId, useRef, useState } from 'preact/hooks';
 import { ApiError, caution } from '../api/call.ts';
 import { clock } from '../core/text.ts';
 import { quorate } from '../live/store.ts';
-import { t } from '../words/words.ts';
+import { said, t } from '../words/words.ts';
 import { Icon, type IconName } from './icon.tsx';
 
 /* ------------------------------------------------------------------ buttons */
@@ -91,7 +91,7 @@ export function Caution() {
     return (
         <p class="banner warn caution" role="alert">
             <Icon name="warn" />
-            <span class="space wrap">{t('Done at {time}, but: {text}', { time: clock(at), text })}</span>
+            <span class="space wrap">{t('Done at {time}, but: {text}', { time: clock(at), text: said(text) })}</span>
             <Button onClick={() => (caution.value = undefined)}>{t('Understood')}</Button>
         </p>
     );

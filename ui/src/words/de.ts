@@ -255,6 +255,9 @@ export const de: Record<string, string> = {
     'It is here because somebody put it here. It is not under HA: if {node} fails, it stays down.':
         'Er ist hier, weil ihn jemand hierher gebracht hat. Er steht nicht unter HA: Fällt {node} aus, bleibt er aus.',
     'Protect it': 'Schützen',
+    chosen: 'gewählt',
+    usable: 'brauchbar',
+    rejected: 'abgelehnt',
     'It waits for': 'Er wartet auf',
     '(at most {time})': '(höchstens {time})',
     'What the nodes are worth to it': 'Was ihm die Knoten wert sind',

@@ -1,4 +1,5 @@
 import { signal } from '@preact/signals';
+import { reteller } from '../core/retell.ts';
 
 /**
  * Sentences are written in English where they are used: t('Node {name} is down', { name }). A catalogue
@@ -25,9 +26,15 @@ export function t(sentence: string, values?: Values): string {
         .replace(/\{(\w+)\}/g, (whole, name: string) => String(values[name] ?? whole));
 }
 
+const retell = signal((text: string) => text);
+/** A sentence of the HA manager, as far as it is known in this language. */
+export const said = (text: string) => retell.value(text);
+
 export async function setLanguage(name: string): Promise<void> {
     const known = name in LANGUAGES ? name : 'en';
-    catalogue.value = known === 'de' ? (await import('./de.ts')).de : {};
+    const [own, managers] = known === 'de' ? await Promise.all([import('./de.ts'), import('./de-manager.ts')]) : [];
+    catalogue.value = own?.de ?? {};
+    retell.value = reteller(managers?.deManager ?? {});
     language.value = known;
     document.documentElement.lang = known;
 }
