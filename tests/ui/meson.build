@@ -15,6 +15,7 @@ if node.found() and npm.found()
     'soak-ui-trouble': ['trouble.browser.ts', '3', '--storage', 'shared,nfs'],
     'soak-ui-placement': ['placement.browser.ts'],
     'soak-ui-careless': ['careless.browser.ts'],
+    'soak-ui-chores': ['chores.browser.ts'],
     'soak-ui-cluster': ['cluster.browser.ts', '2', '--no-cluster'],
     'soak-ui-passkeys': ['passkeys.browser.ts'],
     'soak-ui-keyboard': ['keyboard.browser.ts'],

@@ -1,7 +1,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import { ApiError, attempt, call } from '../api/call.ts';
 import { formatNet, formatProperties } from '../core/properties.ts';
-import { bytes } from '../core/text.ts';
+import { bytes, few } from '../core/text.ts';
 import { nodeNames, nodes, onlineNodes } from '../live/store.ts';
 import { Button, closeDialog, closerOfThis, Dialog, openDialog, Problem } from '../parts/dialog.tsx';
 import { Fields, type Field, type Values } from '../parts/form.tsx';
@@ -309,7 +309,7 @@ function Fit({ values }: { values: Values }) {
                             others.length > 0
                                 ? t('If {node} fails, it fits on {nodes}.', {
                                       node: values.node,
-                                      nodes: others.join(', '),
+                                      nodes: few(others),
                                   })
                                 : t('No other node has room for it.')
                         }
@@ -399,8 +399,19 @@ function Create() {
                     ? all.findIndex((one) => one.fields.some((field) => field.name in cause.errors))
                     : -1;
             if (wrong >= 0) setAt(wrong);
-            if (String(cause).includes('already exists'))
-                set('vmid', String((await attempt('GET /cluster/nextid')) ?? ''));
+            const next = String(cause).includes('already exists') && (await attempt('GET /cluster/nextid'));
+            if (next) {
+                set('vmid', String(next));
+                setError(
+                    new Error(
+                        t('The id {vmid} was taken meanwhile: it is {next} now. Create it again.', {
+                            vmid: values.vmid,
+                            next,
+                        }),
+                    ),
+                );
+            }
+            requestAnimationFrame(() => document.querySelector<HTMLElement>('dialog [aria-invalid]')?.focus());
         }
         setBusy(false);
         return undefined;

@@ -59,7 +59,7 @@ function Content({ node, storage }: { node: string; storage: string }) {
                 >
                     {t('Upload')}
                 </Button>
-                <Button icon="download" writes onClick={() => downloadUrl(node, storage)}>
+                <Button icon="download" writes onClick={() => downloadUrl(node, storage, list.reload)}>
                     {t('Download from URL')}
                 </Button>
             </div>

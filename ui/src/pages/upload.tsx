@@ -147,7 +147,7 @@ export function Upload({ node, storage, done }: { node: string; storage: string;
     );
 }
 
-export const downloadUrl = (node: string, storage: string) =>
+export const downloadUrl = (node: string, storage: string, done: () => void) =>
     openForm({
         title: t('Download to {storage}', { storage }),
         action: t('Download'),
@@ -158,13 +158,14 @@ export const downloadUrl = (node: string, storage: string) =>
             { name: 'content', label: t('Content'), kind: 'select', needed: true, options: contents() },
             { name: 'checksum', label: t('SHA-256 to check'), placeholder: t('not checked') },
         ],
-        submit: async (values) =>
-            follow(
-                await call('POST /nodes/{node}/storage/{storage}/download-url', {
-                    node,
-                    storage,
-                    ...entered(values),
-                    ...(values.checksum ? { 'checksum-algorithm': 'sha256' } : {}),
-                }),
-            ),
+        submit: async (values) => {
+            const upid = await call('POST /nodes/{node}/storage/{storage}/download-url', {
+                node,
+                storage,
+                ...entered(values),
+                ...(values.checksum ? { 'checksum-algorithm': 'sha256' } : {}),
+            });
+            follow(upid);
+            void finished(upid).then(done, done);
+        },
     });

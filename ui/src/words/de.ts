@@ -151,6 +151,8 @@ export const de: Record<string, string> = {
     '{node} has only {size} free.': '{node} hat nur {size} frei.',
     'If {node} fails, it fits on {nodes}.': 'Fällt {node} aus, passt er auf {nodes}.',
     'No other node has room for it.': 'Kein anderer Knoten hat Platz für ihn.',
+    'The id {vmid} was taken meanwhile: it is {next} now. Create it again.':
+        'Die ID {vmid} wurde inzwischen vergeben: Jetzt ist es {next}. Erstellen Sie ihn noch einmal.',
     'Guest {vmid} is not ready': 'Gast {vmid} ist nicht bereit',
     'Create VM': 'VM anlegen',
     Cancel: 'Abbrechen',
