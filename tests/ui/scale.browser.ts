@@ -104,14 +104,13 @@ const PAGES: [page: string, text: RegExp, button?: string][] = [
     ['/dc/ha/rules', /50 of 2400 are offered/, 'Node rule'],
     ['/dc/ha/rules', /50 of 2400 are offered/, 'Edit tied'],
     ['/dc/ha/fencing', /node32/],
-    ['/dc/ha/what-if?fail=node2', /1 to 32 of \d{3}/],
-    ['/dc/ha/timeline', /Timeline/],
+    ['/dc/ha/what-if?fail=node2', /1 to 32 of 767/],
     ['/dc/replication', /50 of 3000 are offered/, 'Add'],
     ['/dc/storage', /1 to 32 of 64/],
     ['/dc/cluster', /node32/],
     ['/guest/3300/ha', /node32/],
     ['/guest/1000/summary', /node32/, 'Migrate'],
-    ['/node/node1/summary', /\d{3} more/, 'Maintenance'],
+    ['/node/node1/summary', /No guest would move|\d+ more/, 'Maintenance'],
 ];
 
 async function visit(it: Page, page: string, text: RegExp, button?: string): Promise<void> {
@@ -225,6 +224,20 @@ function isQuick(when: string, [name, where, deeds]: (typeof DEEDS)[0]): void {
 }
 
 staysSmall('as served');
+
+journey('nor has the timeline, of a failure among thousands of guests', async (it) => {
+    await visit(it, '/dc/ha/timeline', /node32 failed/);
+    const elements = await it.evaluate(() => document.querySelectorAll('*').length);
+    await shoot(it, 'scale-timeline');
+    assert.ok(elements < 3000, `${elements} elements`);
+});
+
+journey('who is down already is not blamed on a what-if', async (it) => {
+    await visit(it, ...WHAT_IF!);
+    await it.getByRole('heading', { name: 'No further guest would stay down' }).waitFor();
+    await it.getByText('100 guests have no place as things are.').waitFor();
+});
+
 for (const deeds of DEEDS) isQuick('as served', deeds);
 
 journey('one of thousands is found for a rule, and among the resources', async (it) => {

@@ -30,7 +30,7 @@ export function Fencing() {
                 <Facts
                     of={[
                         [t('State'), arming ? <MemberStatus row={arming} /> : <State of="unknown" />],
-                        [t('A node is off by'), options && t(PROOFS[options.fencing ?? 'both'] ?? '')],
+                        [t('Proof that a node is off'), options && t(PROOFS[options.fencing ?? 'both'] ?? '')],
                     ]}
                 />
             </Card>

@@ -1,6 +1,6 @@
 import { call } from '../api/call.ts';
-import { dateTime, duration, wordFilter } from '../core/text.ts';
-import { armed, guestOfSid, guests, ha, safety, type HaRow } from '../live/store.ts';
+import { compare, dateTime, duration, wordFilter } from '../core/text.ts';
+import { armed, guestOfSid, guests, ha, safety, verdict, type HaRow } from '../live/store.ts';
 import { Button, confirm } from '../parts/dialog.tsx';
 import { openForm } from '../parts/form.tsx';
 import { Icon } from '../parts/icon.tsx';
@@ -106,7 +106,9 @@ const BARE = 10;
 
 function Members() {
     const isWell = (row: HaRow) => Number(['ok', 'idle'].includes(conditionOf(row)));
-    const nodes = ha.value.filter((row) => row.type === 'lrm').sort((a, b) => isWell(a) - isWell(b));
+    const nodes = ha.value
+        .filter((row) => row.type === 'lrm')
+        .sort((a, b) => isWell(a) - isWell(b) || compare(a.node, b.node));
     const rows = [...ha.value.filter((row) => !['service', 'lrm'].includes(row.type)), ...nodes.slice(0, NODES)];
     const titles: Record<string, string> = {
         quorum: t('Quorum'),
@@ -177,7 +179,7 @@ export function HaStatus() {
     return (
         <>
             {safety.value && (
-                <p class={`banner ${safety.value.one.ok ? 'ok' : 'warn'}`}>
+                <p class={`banner ${!safety.value.one.ok ? 'warn' : verdict.value.level === 'bad' ? 'info' : 'ok'}`}>
                     <Icon name={safety.value.one.ok ? 'shield' : 'warn'} />
                     {said(safety.value.text)}
                 </p>

@@ -1,5 +1,5 @@
 import { attempt, call } from '../api/call.ts';
-import { bytes, duration, later, shortTime } from '../core/text.ts';
+import { bytes, duration, few, later, shortTime } from '../core/text.ts';
 import {
     armed,
     cluster,
@@ -23,6 +23,7 @@ import { Card, useLoad } from '../parts/page.tsx';
 import { Meter, State } from '../parts/status.tsx';
 import { Button } from '../parts/dialog.tsx';
 import { said, t } from '../words/words.ts';
+import { consequences } from './what-if.tsx';
 import { Doings } from './doings.tsx';
 import { protect } from './ha-forms.tsx';
 import { downSince, lossOf, useFailovers, type Failover } from './timeline.tsx';
@@ -95,7 +96,7 @@ function restartsText({ moves, unplaced, time }: WhatIf, protectedHere: number):
     return t('{n} {n:restarts|restart} in about {s} s on {nodes}', {
         n: starts.length,
         s: Math.round(time?.seconds ?? 0),
-        nodes: [...new Set(starts.map((move) => move.to))].join(', '),
+        nodes: few([...new Set(starts.map((move) => move.to))]),
     });
 }
 
@@ -112,7 +113,7 @@ function Forecast({ node, here }: { node: string; here: Resource[] }) {
             tries ? ((await attempt('POST /cluster/ha/what-if', { fail: node })) as WhatIf | undefined) : undefined,
         [tries, placed, onlineNodes.value.length, armed.value, loss?.unplaced.length],
     );
-    const plan = tries ? data : safety.value && (loss ?? { quorate: 1, unplaced: [] });
+    const plan = tries ? data && consequences(data)[0] : safety.value && (loss ?? { quorate: 1, unplaced: [] });
     if (!plan) return <State of="unknown" text={t('not known')} />;
     if (!plan.quorate)
         return <State of="warn" text={t('No majority would be left: nothing is restarted elsewhere.')} />;
@@ -270,7 +271,8 @@ function Readiness() {
     if (armed.value?.startsWith('disarm')) return <State of="warn" text={t('disarmed')} />;
     if (quorate.value === false) return <State of="error" text={t('cannot act')} />;
     if (armed.value === undefined) return <State of="unknown" />;
-    if (n > 0 && (safety.value?.one.ok !== 1 || cluster.value === undefined))
+    const troubled = ha.value.some((row) => /^(error|fence|recovery)/.test(row.state ?? ''));
+    if (n > 0 && (troubled || safety.value?.one.ok !== 1 || cluster.value === undefined))
         return <State of="warn" text={t('{n} {n:guest|guests} under HA', { n })} />;
     return <State of={n > 0 ? 'ok' : 'idle'} text={t('{n} {n:guest|guests} protected', { n })} />;
 }

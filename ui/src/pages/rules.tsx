@@ -1,6 +1,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import { call } from '../api/call.ts';
 import { parseFields, ruleText, type RuleEntry } from '../core/rule.ts';
+import { few } from '../core/text.ts';
 import { ha, nodeNames, sidText } from '../live/store.ts';
 import { Button, confirm } from '../parts/dialog.tsx';
 import { asValues, openForm, unchanged, type Field, type Values } from '../parts/form.tsx';
@@ -196,7 +197,7 @@ export function RuleList({ resource }: { resource?: string }) {
                             value: (row) => row.resources,
                             cell: (row) => (
                                 <>
-                                    {(row.resources ?? '').split(',').map(sidText).join(', ')}
+                                    {few((row.resources ?? '').split(',').map(sidText))}
                                     {complaints(row.errors).map((text) => (
                                         <small key={text} class="wrong">
                                             {text}

@@ -1,7 +1,7 @@
 import { attempt, call } from '../api/call.ts';
 import { bytes, byText, later } from '../core/text.ts';
 import { query, setQuery } from '../live/route.ts';
-import { ha, nodes, sidText } from '../live/store.ts';
+import { guestOfSid, ha, nodes, sidText } from '../live/store.ts';
 import { Button } from '../parts/dialog.tsx';
 import { Icon } from '../parts/icon.tsx';
 import { Card, First, Show, useLoad } from '../parts/page.tsx';
@@ -68,7 +68,14 @@ const AllStaying = ({ plan }: { plan: Plan }) => (
     </First>
 );
 
-export function PlanSummary({ plan }: { plan: Plan }) {
+/** Who has no place as things are is no consequence of what is tried. Returns: the plan without them, and how many. */
+export function consequences<P extends { unplaced: { sid: string }[] }>(plan: P): [P, number] {
+    const unplaced = plan.unplaced.filter(({ sid }) => !guestOfSid(sid)?.hastate?.startsWith('recovery'));
+    return [{ ...plan, unplaced }, plan.unplaced.length - unplaced.length];
+}
+
+export function PlanSummary({ plan: whole }: { plan: Plan }) {
+    const [plan] = consequences(whole);
     if (plan.moves.length === 0 && plan.unplaced.length === 0 && !plan.staying?.length)
         return (
             <p>
@@ -103,7 +110,42 @@ export function PlanSummary({ plan }: { plan: Plan }) {
     );
 }
 
-function Result({ plan, command }: { plan: Plan; command: string }) {
+function Outcome({ plan, before }: { plan: Plan; before: number }) {
+    const level = plan.unplaced.length > 0 || !plan.quorate ? 'bad' : before > 0 ? 'warn' : 'ok';
+    return (
+        <div class={`verdict ${level}`}>
+            <Icon name={level === 'bad' ? 'error' : level === 'warn' ? 'warn' : 'shield'} />
+            <div>
+                <h2>
+                    {!plan.quorate
+                        ? t('No majority would be left: nothing is restarted elsewhere.')
+                        : plan.unplaced.length > 0
+                          ? t('{n} {n:guest|guests} would stay down', { n: plan.unplaced.length })
+                          : before > 0
+                            ? t('No further guest would stay down')
+                            : t('All guests under HA would run again')}
+                </h2>
+                {before > 0 && <p>{t('{n} {n:guest has|guests have} no place as things are.', { n: before })}</p>}
+                {!!plan.time?.parts.length && plan.moves.length > 0 && (
+                    <p>
+                        {t('After about {s} s: {parts}', {
+                            s: Math.round(plan.time.seconds),
+                            parts: plan.time.parts
+                                .map((part) => `${said(part.what)} (${part.seconds.toFixed(1)} s)`)
+                                .join('; '),
+                        })}
+                    </p>
+                )}
+            </div>
+        </div>
+    );
+}
+
+function Result({ plan: whole, command }: { plan: Plan; command: string }) {
+    const [plan, before] = consequences(whole);
+    const off = new Set(ha.value.filter((row) => row.request_state !== 'started').map((row) => row.sid));
+    const causeOf = ({ sid, action }: Move) =>
+        off.has(sid) ? t('stays off, and belongs there from then on') : t(CAUSES[action] ?? action);
     const rows = [
         ...plan.unplaced.map((one) => ({
             sid: one.sid,
@@ -113,32 +155,11 @@ function Result({ plan, command }: { plan: Plan; command: string }) {
             text: said(one.why),
             more: plan.quorate ? one.nodes : [],
         })),
-        ...plan.moves.map((move) => ({ ...move, text: t(CAUSES[move.action] ?? move.action), more: [] })),
+        ...plan.moves.map((move) => ({ ...move, text: causeOf(move), more: [] })),
     ];
     return (
         <>
-            <div class={`verdict ${plan.unplaced.length > 0 || !plan.quorate ? 'bad' : 'ok'}`}>
-                <Icon name={plan.unplaced.length > 0 || !plan.quorate ? 'error' : 'shield'} />
-                <div>
-                    <h2>
-                        {!plan.quorate
-                            ? t('No majority would be left: nothing is restarted elsewhere.')
-                            : plan.unplaced.length > 0
-                              ? t('{n} {n:guest|guests} would stay down', { n: plan.unplaced.length })
-                              : t('All guests under HA would run again')}
-                    </h2>
-                    {plan.time && plan.moves.length > 0 && (
-                        <p>
-                            {t('After about {s} s: {parts}', {
-                                s: Math.round(plan.time.seconds),
-                                parts: plan.time.parts
-                                    .map((part) => `${said(part.what)} (${part.seconds.toFixed(1)} s)`)
-                                    .join('; '),
-                            })}
-                        </p>
-                    )}
-                </div>
-            </div>
+            <Outcome plan={plan} before={before} />
             <AllStaying plan={plan} />
             {rows.length > 0 && (
                 <Table

@@ -48,10 +48,13 @@ const OFFERED = 50;
 /** Of thousands of guests, the first that fit some words, and what is chosen. Returns: those, and where to type. */
 function useChoices(field: Field, chosen: readonly string[]): [Choice[], ComponentChildren] {
     const [words, setWords] = useState('');
+    const [atFirst] = useState(() => new Set(chosen)); /* they lead, and do not jump when they are unticked */
     const all = choicesOf(field, chosen);
     if (all.length <= OFFERED) return [all, null];
     const fits = wordFilter(words);
-    const found = all.filter(({ text }) => fits(text));
+    const found = all
+        .filter(({ text }) => fits(text))
+        .sort((a, b) => Number(atFirst.has(b.value)) - Number(atFirst.has(a.value)));
     const offered = found.slice(0, OFFERED);
     const taken = new Set(chosen);
     const beside = all.filter((one) => taken.has(one.value) && !offered.includes(one)).slice(0, OFFERED);
@@ -67,6 +70,7 @@ function useChoices(field: Field, chosen: readonly string[]): [Choice[], Compone
             />
             <small class="muted" role="status">
                 {t('{n} of {all} are offered', { n: offered.length, all: all.length })}
+                {field.kind === 'many' && `; ${t('{n} chosen', { n: chosen.length })}`}
             </small>
         </div>
     );
