@@ -186,6 +186,7 @@ journey('a right is given and asked about; who lacks one is told which, and wher
     const other = await newPage();
     await logIn(other, 'ada', 'lovelace1815', 'pve');
     await other.getByRole('link', { name: /103 named/ }).waitFor();
+    await other.getByRole('link', { name: /takes Sys.Audit on/ }).waitFor();
     await shoot(other, 'few-rights');
     await go(other, '/guest/103');
     await inMain(other, 'Start').click();
@@ -236,19 +237,29 @@ journey('fencing: what proves that a node is off, and how long its lease is', as
     await shoot(it, 'fencing-page');
 });
 
-journey('a node whose API is away spoils its own cards alone', async (it) => {
+journey('a node whose API hangs spoils its own cards alone', async (it) => {
+    const QUICK = { timeout: 20_000 }; /* a node waits 30 s for another */
     lab('daemon', 'stop', 'node3', 'proxyd');
     try {
-        await go(it, '/node/node3');
-        await it.getByRole('region', { name: 'Load' }).getByRole('alert').getByText(/node3/).waitFor();
+        await it.reload();
+        await it.getByText(/whichever is faster/).waitFor(QUICK);
+        await go(it, '/dc/overview');
+        await it.getByRole('link', { name: /^The API of node3 does not answer/ }).click();
         await it.getByRole('region', { name: 'Links' }).getByText('reaches node1, node2').first().waitFor();
+        await it.getByRole('region', { name: 'Load' }).getByRole('alert').getByText(/node3/).waitFor();
         await shoot(it, 'node-unreachable');
+        /* More questions than the browser has connections. */
+        for (const tab of ['Disks', 'Network', 'Services', 'Journal', 'Task History', 'Summary']) {
+            await it.getByRole('link', { name: tab, exact: true }).click();
+            await it.getByRole('region', { name: tab, exact: true }).getByText('Loading…').first().waitFor();
+        }
         await go(it, '/node/node2');
-        await it.getByText(/^Quorate \d/).waitFor();
+        await it.getByText(/^Quorate \d/).waitFor(QUICK);
         assert.equal(await it.locator('.problem').count(), 0);
     } finally {
         lab('daemon', 'start', 'node3', 'proxyd');
     }
+    await it.getByRole('link', { name: 'Safe', exact: true }).waitFor();
 });
 
 journey('charts have figures, for readers as a table', async (it) => {

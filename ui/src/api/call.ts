@@ -88,6 +88,20 @@ async function success(response: Response) {
     return answer;
 }
 
+let shown: AbortSignal | undefined;
+/**
+ * What @load begins by asking of a node is given up with @signal. A browser has six connections to a host: a few
+ * questions to a node that hangs, left behind on other pages, would hold up everything.
+ */
+export function until<T>(signal: AbortSignal, load: () => T): T {
+    shown = signal;
+    try {
+        return load();
+    } finally {
+        shown = undefined;
+    }
+}
+
 /** An answer with what stands beside its data: the number of all rows, say. */
 export async function ask(
     method: string,
@@ -95,6 +109,7 @@ export async function ask(
     signal?: AbortSignal,
 ): Promise<{ data: any; total?: number }> {
     const [verb = 'GET', path = ''] = method.split(' ');
+    if (method.startsWith('GET /nodes/')) signal ??= shown;
     const rest = { ...params };
     const filled = path.replace(/\{(\w+)\}/g, (_, name: string) => {
         const value = String(rest[name]);

@@ -22,6 +22,10 @@ export interface Facts {
     /** the majority ends with one more node */
     lastVote: boolean;
     links: readonly LinkEnd[];
+    /** members whose API does not answer; undefined: not known */
+    deaf: readonly string[] | undefined;
+    /** the user may see the state of the cluster */
+    mayLook: boolean;
     services: { sid: string; state: string }[];
     disarmed: boolean;
     missing: { vmid: number; name: string }[];
@@ -76,7 +80,14 @@ function judgeLinks({ links, nodes }: Facts, add: Add): void {
         add('unknown', later('The links of {nodes} are not known'), '/dc/cluster', { nodes: few(mute) });
 }
 
-function judgeNodes({ nodes }: Facts, add: Add): void {
+function judgeNodes({ nodes, deaf = [] }: Facts, add: Add): void {
+    if (deaf.length > 0)
+        add(
+            'warn',
+            later('The API of {nodes} does not answer: nothing can be done there from here'),
+            `/node/${deaf[0]}`,
+            { nodes: few(deaf) },
+        );
     for (const { name } of nodes.filter((node) => node.silent))
         add('bad', later('Node {name} does not answer'), `/node/${name}`, { name });
     const down = nodes.filter((node) => !node.online).map((node) => node.name);
@@ -123,7 +134,9 @@ export function judge(facts: Facts): Verdict {
     const causes: Cause[] = [];
     const add: Add = (level, text, to, values = {}) => void causes.push({ level, text, to, values });
 
-    if (facts.quorate === undefined) add('unknown', later('The state of the cluster is not known yet'), '/');
+    if (!facts.mayLook) add('unknown', later('To see the state of the cluster takes Sys.Audit on /'), '/dc/guests');
+    else if (facts.quorate === undefined || facts.deaf === undefined)
+        add('unknown', later('The state of the cluster is not known yet'), '/');
     if (facts.quorate === false) add('bad', later('No quorum: nothing can be changed or started'), '/dc/cluster');
     judgeNodes(facts, add);
     judgeGuests(facts, add);

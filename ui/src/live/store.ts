@@ -1,5 +1,5 @@
 import { batch, computed, signal } from '@preact/signals';
-import { attempt, call, clusterTime, loginNeeded, session } from '../api/call.ts';
+import { ApiError, attempt, call, clusterTime, loginNeeded, may, session } from '../api/call.ts';
 import { applyRows, type StreamEvent } from '../core/events.ts';
 import type { LinkEnd } from '../core/links.ts';
 import { isLate } from '../core/replication.ts';
@@ -67,6 +67,8 @@ export const ha = signal<readonly HaRow[]>([]);
 export const safety = signal<Safety | undefined>(undefined);
 export const links = signal<readonly LinkEnd[]>([]);
 export const replications = signal<readonly Record<string, any>[]>([]);
+/** Members whose API did not answer the last question; undefined: the first is under way. */
+const deaf = signal<readonly string[] | undefined>(undefined);
 export const loaded = signal(false);
 export const now = signal(clusterTime());
 
@@ -118,6 +120,8 @@ export const verdict = computed((): Verdict =>
         oneMayFail: cluster.value === undefined ? true : safety.value && safety.value.one.ok === 1,
         lastVote: lastVote.value,
         links: links.value,
+        deaf: deaf.value?.filter((node) => onlineNodes.value.includes(node)),
+        mayLook: may('Sys.Audit'),
         services: ha.value
             .filter((row) => row.type === 'service')
             .map((row) => ({ sid: row.sid!, state: row.state ?? '' })),
@@ -145,6 +149,7 @@ export const verdict = computed((): Verdict =>
 
 const newest = (a: Task, b: Task) => b.starttime - a.starttime;
 const KEPT_TASKS = 500;
+const JOBS_MS = 1500;
 
 async function loadHa(): Promise<void> {
     const [rows, facts, list] = await Promise.all([
@@ -171,19 +176,45 @@ export async function loadTasks(): Promise<void> {
 export async function reload(): Promise<void> {
     const rows = (await call('GET /cluster/resources')) as Resource[];
     resources.value = new Map(rows.map((row) => [row.id, row]));
-    await Promise.all([loadHa(), loadLinks(), loadTasks(), loadReplications()]);
+    /* A node that hangs must not keep the page from opening. */
+    const jobs = Promise.race([loadReplications(), new Promise((resolve) => setTimeout(resolve, JOBS_MS))]);
+    await Promise.all([loadHa(), loadLinks(), loadTasks(), jobs]);
     loaded.value = true;
     asked();
 }
 
-export async function loadReplications(): Promise<void> {
-    const lists = await Promise.all(
-        onlineNodes.value.map((node) => attempt('GET /nodes/{node}/replication', { node })),
-    );
-    const jobs = lists.flatMap((list) => (Array.isArray(list) ? list : []));
+const NODE_MS = 10_000;
+const lastJobs = new Map<string, Record<string, any>[]>();
+
+/** Returns: whether the node has answered, be it with a refusal. */
+async function askForJobs(node: string): Promise<boolean> {
+    try {
+        lastJobs.set(node, await call('GET /nodes/{node}/replication', { node }, AbortSignal.timeout(NODE_MS)));
+        return true;
+    } catch (error) {
+        return error instanceof ApiError && error.status > 0 && error.status < 595;
+    }
+}
+
+/* One round at a time: each would spend one of the browser's connections on a node that hangs. */
+let round = Promise.resolve();
+let nextRound: Promise<void> | undefined;
+export function loadReplications(): Promise<void> {
+    nextRound ??= round = round.then(() => {
+        nextRound = undefined;
+        return askAllForJobs();
+    });
+    return nextRound;
+}
+
+async function askAllForJobs(): Promise<void> {
+    const asked = onlineNodes.value;
+    const answered = await Promise.all(asked.map(askForJobs));
+    const jobs = asked.flatMap((node) => lastJobs.get(node) ?? []);
     const services = jobs.length > 0 ? await attempt('GET /cluster/ha/resources') : [];
     const allowed = new Map(services?.map((row) => [row.sid, row['max-loss']]));
     replications.value = jobs.map((job) => ({ ...job, allowed: allowed.get(`vm:${job.guest}`) }));
+    deaf.value = asked.filter((_, n) => !answered[n]);
 }
 
 /** What was asked for many times within a moment is done once. */
@@ -264,5 +295,6 @@ export function startStore(): void {
         if (!isWatched()) return;
         haSoon();
         linksSoon();
+        if (deaf.value?.length) replicationsSoon();
     }, 3 * POLL_MS);
 }

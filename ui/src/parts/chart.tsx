@@ -42,6 +42,7 @@ function Plot({ chart, data }: { chart: Chart; data: Point[] }) {
                 element.style.color = '';
                 return found;
             };
+            const last_s = data.at(-1)!.time!;
             const axis = {
                 stroke: style.color,
                 grid: { stroke: probe('--faint'), width: 1 },
@@ -55,7 +56,7 @@ function Plot({ chart, data }: { chart: Chart; data: Point[] }) {
                     legend: { live: true },
                     scales: {
                         /* Left to itself, it makes years of a single point. */
-                        x: { range: (_plot, first, last) => [Math.min(first, last - LEAST_S), last] },
+                        x: { range: () => [Math.min(data[0]!.time!, last_s - LEAST_S), last_s] },
                         y: {
                             range: (_plot, _low, high) => [
                                 0,

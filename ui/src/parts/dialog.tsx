@@ -69,6 +69,9 @@ export function Problem({ error, what, retry }: { error: unknown; what?: string;
             <div>
                 {what && <strong>{what} </strong>}
                 <span class="reason">{text}</span>
+                {error instanceof ApiError && error.status === 403 && (
+                    <p>{t('An administrator can give what is missing, under Permissions.')}</p>
+                )}
                 {other.length > 0 && (
                     <ul>
                         {other.map(([name, why]) => (

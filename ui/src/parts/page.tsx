@@ -1,5 +1,6 @@
 import type { ComponentChildren } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { until } from '../api/call.ts';
 import { query, setQuery } from '../live/route.ts';
 import { t } from '../words/words.ts';
 import { Problem } from './dialog.tsx';
@@ -152,28 +153,32 @@ export interface Loaded<T> {
     reload: () => void;
 }
 
+/** Longer than a node waits for another: asked anew before, its word that the other hangs would never be seen. */
+const PATIENCE_MS = 35_000;
+
 /** Loads what a page shows; again when `deps` change or `reload` is called. Old data stays meanwhile. */
 export function useLoad<T>(load: () => Promise<T>, deps: readonly unknown[] = [], everyMs?: number): Loaded<T> {
     const [state, setState] = useState<{ data?: T; error?: unknown }>({});
     const [turn, setTurn] = useState(0);
+    const waitsUntil_ms = useRef(0);
     useEffect(() => {
-        let current = true;
-        load().then(
-            (data) => {
-                if (current) setState({ data });
-            },
-            (error: unknown) => {
-                if (current) setState((old) => ({ ...old, error }));
-            },
-        );
-        return () => {
-            current = false;
+        const over = new AbortController();
+        const take = (next: Parameters<typeof setState>[0]) => {
+            if (over.signal.aborted) return;
+            waitsUntil_ms.current = 0;
+            setState(next);
         };
+        waitsUntil_ms.current = Date.now() + PATIENCE_MS;
+        until(over.signal, load).then(
+            (data) => take({ data }),
+            (error: unknown) => take((old) => ({ ...old, error })),
+        );
+        return () => over.abort();
     }, [...deps, turn]);
     useEffect(() => {
         if (everyMs === undefined) return undefined;
         const timer = setInterval(() => {
-            if (!document.hidden) setTurn((n) => n + 1);
+            if (!document.hidden && Date.now() >= waitsUntil_ms.current) setTurn((n) => n + 1);
         }, everyMs);
         return () => clearInterval(timer);
     }, [everyMs]);

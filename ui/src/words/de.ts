@@ -21,6 +21,9 @@ export const de: Record<string, string> = {
     'Node {name} does not answer': 'Knoten {name} antwortet nicht',
     '{n} nodes are down: {nodes}': '{n} Knoten sind ausgefallen: {nodes}',
     '{n} guests stand still': '{n} Gäste stehen still',
+    'To see the state of the cluster takes Sys.Audit on /': 'Den Zustand des Clusters sieht, wer Sys.Audit auf / hat',
+    'The API of {nodes} does not answer: nothing can be done there from here':
+        'Die API von {nodes} antwortet nicht: Von hier aus lässt sich dort nichts tun',
     'Node {name} is down': 'Knoten {name} ist ausgefallen',
     'Guest {vmid} ({name}) stands still: its storage is full or fails':
         'Gast {vmid} ({name}) steht still: sein Speicher ist voll oder gestört',
@@ -835,6 +838,8 @@ export const de: Record<string, string> = {
     'No quorum: nothing can be changed now': 'Kein Quorum: Jetzt lässt sich nichts ändern',
     'Done at {time}, but: {text}': 'Um {time} erledigt, aber: {text}',
     Understood: 'Verstanden',
+    'An administrator can give what is missing, under Permissions.':
+        'Was fehlt, kann ein Administrator unter Berechtigungen geben.',
     'Try again': 'Noch einmal',
     Close: 'Schließen',
     'That did not work': 'Das hat nicht geklappt',
