@@ -33,7 +33,7 @@ interface TableProps<Row> {
     tone?: (row: Row) => string | undefined;
 }
 
-const AHEAD = 12;
+const AHEAD = 6;
 /** Rows that are as high as their words cannot be drawn by place: of these, so many at a time. All nodes fit. */
 const PAGE = 32;
 const rowHeight = () => (matchMedia('(pointer: coarse)').matches ? 44 : 28);
@@ -112,7 +112,7 @@ function Pager({ first, end, count, turn }: { first: number; end: number; count:
 const inRow = (row: Element | null | undefined) => [...(row?.querySelectorAll<HTMLElement>('a, button, input') ?? [])];
 
 /**
- * A long table draws other guests into the rows that it has: making new ones takes twice as long. The focus stays
+ * A long or paged table draws other guests into the rows that it has: making new ones takes twice as long. The focus stays
  * with its guest, or goes back to the table, so that no key acts on another one.
  */
 function useFocus(box: RefObject<HTMLDivElement | null>) {
@@ -165,6 +165,7 @@ export function Table<Row>({
     const ordered = useOrder(rows, columns, sort, id, hovered);
     const { box, first, end, height } = useWindow(ordered.length, long, page);
     const noteFocus = useFocus(box);
+    const paged = !long && rows.length > PAGE;
     const width = columns.length + (onSelect ? 1 : 0);
 
     if (rows.length === 0 && empty !== undefined) return <div class="empty">{empty}</div>;
@@ -179,7 +180,7 @@ export function Table<Row>({
         <div
             ref={box}
             class={`table ${long ? 'long' : ''}`}
-            tabIndex={long ? 0 : undefined}
+            tabIndex={long ? 0 : paged ? -1 : undefined}
             role={long ? 'region' : undefined}
             aria-label={long ? label : undefined}
             onPointerEnter={() => setHovered(true)}
@@ -240,8 +241,8 @@ export function Table<Row>({
                         const key = id(row);
                         return (
                             <tr
-                                key={long ? first + place : key}
-                                data-id={long ? key : undefined}
+                                key={long ? first + place : paged ? place : key}
+                                data-id={long || paged ? key : undefined}
                                 aria-rowindex={long ? first + place + 2 : undefined}
                                 class={tone?.(row)}
                                 aria-selected={onSelect ? (selected?.has(key) ?? false) : undefined}
@@ -282,7 +283,7 @@ export function Table<Row>({
                     )}
                 </tbody>
             </table>
-            {!long && rows.length > PAGE && <Pager first={first} end={end} count={rows.length} turn={turn} />}
+            {paged && <Pager first={first} end={end} count={rows.length} turn={turn} />}
             {rows.length === 0 && <p class="empty">{t('Nothing here.')}</p>}
         </div>
     );
