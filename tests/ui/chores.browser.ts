@@ -87,22 +87,36 @@ journey('guests are started and moved together, and what a filter shows is taken
     );
 });
 
-journey('a reboot says what it stops, and a display what is switched on', async (it) => {
-    await go(it, '/node/node2');
-    await it.getByText(/^Quorate \d/).waitFor();
-    await inMain(it, 'More actions').click();
-    await it.getByRole('menuitem', { name: 'Reboot' }).click();
-    await it
-        .getByRole('dialog')
-        .getByText(/^2 guests run there/)
-        .waitFor();
-    await close(it);
-    await go(it, '/guest/100/console');
-    for (const name of ['View only', 'True size']) {
-        await it.getByRole('button', { name, pressed: false }).click();
-        await it.getByRole('button', { name, pressed: true }).waitFor();
-    }
-});
+journey(
+    'a reboot and a service say what they stop, a journal the newest first, a display what is switched on',
+    async (it) => {
+        await go(it, '/node/node2');
+        await it.getByText(/^Quorate \d/).waitFor();
+        await inMain(it, 'More actions').click();
+        await it.getByRole('menuitem', { name: 'Reboot' }).click();
+        await it
+            .getByRole('dialog')
+            .getByText(/^2 guests run there/)
+            .waitFor();
+        await close(it);
+        await go(it, '/node/node2/services');
+        await inMain(it, 'More about corosync').click();
+        await it.getByRole('menuitem', { name: 'Stop' }).click();
+        await it
+            .getByRole('dialog')
+            .getByText(/node2 ends its guests under HA/)
+            .waitFor();
+        await go(it, '/node/node2/journal');
+        const lines = (await it.locator('pre.log').innerText()).split('\n');
+        assert.match(`${lines[0]}\n${lines.at(-1)}`, /^\d{4}-.*\n\d{4}-/);
+        assert.ok(lines[0]! > lines.at(-1)!);
+        await go(it, '/guest/100/console');
+        for (const name of ['View only', 'True size']) {
+            await it.getByRole('button', { name, pressed: false }).click();
+            await it.getByRole('button', { name, pressed: true }).waitFor();
+        }
+    },
+);
 
 journey('a task is stopped; it is found by a link, opened by a double click, and its UPID copied', async (it) => {
     const dialog = it.getByRole('dialog');

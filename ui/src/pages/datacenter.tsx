@@ -8,11 +8,11 @@ import { changes, openForm } from '../parts/form.tsx';
 import { Card, Page, Show, Tabs, useLoad } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
-import { LANGUAGES, said, t } from '../words/words.ts';
+import { LANGUAGES, t } from '../words/words.ts';
 import { ClusterPage } from './cluster.tsx';
 import { Fencing } from './fencing.tsx';
 import { Guests } from './guests.tsx';
-import { HaStatus } from './ha.tsx';
+import { HaStatus, statusText } from './ha.tsx';
 import { Settings } from './options.tsx';
 import { Overview } from './overview.tsx';
 import { Permissions } from './permissions.tsx';
@@ -87,7 +87,10 @@ const Nodes = () => (
                 key: 'lrm',
                 title: t('HA'),
                 wide: true,
-                value: (row) => said(ha.value.find((one) => one.id === `lrm:${row.node}`)?.status ?? '–'),
+                value: (row) => {
+                    const lrm = ha.value.find((one) => one.id === `lrm:${row.node}`);
+                    return lrm && statusText(lrm);
+                },
             },
         ]}
     />

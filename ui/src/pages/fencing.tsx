@@ -47,7 +47,7 @@ export function Fencing() {
                             value: (row) => `${Number(conditionOf(row) !== 'error')} ${row.node}`,
                             cell: (row) => <MemberStatus row={row} />,
                         },
-                        { key: 'lease', title: t('Lease'), value: leaseText },
+                        { key: 'lease', title: t('Lease'), wide: true, value: leaseText },
                         {
                             key: 'device',
                             title: t('Power device'),

@@ -82,10 +82,17 @@ export const leaseText = ({ lease, lease_left }: Pick<HaRow, 'lease' | 'lease_le
             ? t('none')
             : t('has run out');
 
+/** The manager's line; the time in it only where it is old. */
+export const statusText = ({ status, timestamp }: HaRow) =>
+    said(status).replace(
+        /, \w{3} \w{3} +\d+ [\d:]{8} \d{4}\)$/,
+        status.includes('dead?') ? `, ${dateTime(timestamp)})` : ')',
+    );
+
 export const MemberStatus = ({ row }: { row: HaRow }) => (
     <span class="with-icon" title={dateTime(row.timestamp)}>
         <State of={conditionOf(row)} bare />
-        {said(row.status)}
+        {statusText(row)}
     </span>
 );
 

@@ -9,11 +9,11 @@ import { Card, Facts, First, Page, Show, useLoad } from '../parts/page.tsx';
 import { Meter, State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
 import { follow } from '../parts/task.tsx';
-import { said, t } from '../words/words.ts';
+import { t } from '../words/words.ts';
 import { Doings } from './doings.tsx';
 import { openConsole } from './guest-actions.ts';
 import { Guests } from './guests.tsx';
-import { leaseText } from './ha.tsx';
+import { leaseText, statusText } from './ha.tsx';
 import { Links } from './links.tsx';
 import { PermissionsOn } from './acl.tsx';
 import { Replication } from './replication.tsx';
@@ -210,7 +210,7 @@ function Summary({ node }: { node: string }) {
                                 of={[
                                     [t('Uptime'), duration(now.uptime)],
                                     [t('Address'), member?.ip],
-                                    [t('HA'), lrm && said(lrm.status)],
+                                    [t('HA'), lrm && statusText(lrm)],
                                     [t('Lease'), lrm && <Lease node={node} />],
                                     [t('Processors'), `${now.cpuinfo.cpus} × ${now.cpuinfo.model}`],
                                     [t('Kernel'), now.kversion.replace(/ #.*/, '')],
@@ -238,7 +238,24 @@ function Services({ node }: { node: string }) {
         10_000,
     );
     const act = (service: string, what: string) =>
-        void call(`POST /nodes/{node}/services/{service}/${what}`, { node, service }).then(follow).then(list.reload);
+        call(`POST /nodes/{node}/services/{service}/${what}`, { node, service }).then(follow).then(list.reload);
+    const ask = (service: string, what: string, action: string) =>
+        confirm({
+            title: `${action}: ${service}`,
+            text: t(
+                'Without Corosync, the cluster filesystem or its HA services, {node} ends its guests under HA, and may be reset.',
+                { node },
+            ),
+            action,
+            danger: true,
+            run: () => act(service, what),
+        });
+    const vital = (service: string) => /^(corosync|pve-cluster|pve-ha-|quorate-watchdogd)/.test(service);
+    const choose = (service: string, what: string, text: string) => ({
+        text,
+        danger: what === 'stop',
+        run: () => (what !== 'start' && vital(service) ? ask(service, what, text) : void act(service, what)),
+    });
     return (
         <Show of={list}>
             {(rows) => (
@@ -269,9 +286,9 @@ function Services({ node }: { node: string }) {
                                     label={t('More about {key}', { key: row.service })}
                                     onClick={(event) =>
                                         openMenu(event, [
-                                            { text: t('Start'), run: () => act(row.service, 'start') },
-                                            { text: t('Restart'), run: () => act(row.service, 'restart') },
-                                            { text: t('Stop'), danger: true, run: () => act(row.service, 'stop') },
+                                            choose(row.service, 'start', t('Start')),
+                                            choose(row.service, 'restart', t('Restart')),
+                                            choose(row.service, 'stop', t('Stop')),
                                         ])
                                     }
                                 />
@@ -355,7 +372,8 @@ function Journal({ node }: { node: string }) {
         <Show of={lines}>
             {(rows) => (
                 <pre class="log tall" tabIndex={0} aria-label={t('Journal')}>
-                    {rows.join('\n')}
+                    {/* Between two cursors; the newest is what one has come for. */}
+                    {rows.slice(1, -1).reverse().join('\n')}
                 </pre>
             )}
         </Show>

@@ -60,8 +60,16 @@ export function Tabs({
     shown: Tab;
     minor?: boolean;
 }) {
+    const bar = useRef<HTMLElement>(null);
+    /* On a telephone most tabs are out of sight: not the one that is shown, nor its neighbours. */
+    useEffect(() => {
+        const { clientWidth, scrollWidth } = bar.current!;
+        const tab = bar.current!.querySelector<HTMLElement>('[aria-current]')!;
+        if (scrollWidth > clientWidth) bar.current!.scrollLeft = tab.offsetLeft - (clientWidth - tab.offsetWidth) / 2;
+    }, [shown.id]);
     return (
         <nav
+            ref={bar}
             class={`tabs ${minor ? 'minor' : ''}`}
             aria-label={minor ? t('Sections of the tab') : t('Sections of the page')}
         >

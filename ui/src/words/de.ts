@@ -155,7 +155,7 @@ export const de: Record<string, string> = {
     'If {node} fails, it fits on {nodes}.': 'Fällt {node} aus, passt er auf {nodes}.',
     'No other node has room for it.': 'Kein anderer Knoten hat Platz für ihn.',
     'The id {vmid} was taken meanwhile: it is {next} now. Create it again.':
-        'Die ID {vmid} wurde inzwischen vergeben: Jetzt ist es {next}. Erstellen Sie ihn noch einmal.',
+        'Die ID {vmid} wurde inzwischen vergeben: Jetzt ist es {next}. Legen Sie ihn noch einmal an.',
     'Guest {vmid} is not ready': 'Gast {vmid} ist nicht bereit',
     'Create VM': 'VM anlegen',
     Cancel: 'Abbrechen',
@@ -443,6 +443,8 @@ export const de: Record<string, string> = {
     Processors: 'Prozessoren',
     Kernel: 'Kernel',
     Version: 'Version',
+    'Without Corosync, the cluster filesystem or its HA services, {node} ends its guests under HA, and may be reset.':
+        'Ohne Corosync, das Cluster-Dateisystem oder seine HA-Dienste beendet {node} seine Gäste unter HA und wird womöglich zurückgesetzt.',
     Services: 'Dienste',
     Service: 'Dienst',
     Restart: 'Neu starten',
@@ -723,7 +725,7 @@ export const de: Record<string, string> = {
     Duration: 'Dauer',
     'No tasks.': 'Keine Aufgaben.',
     'Filter tasks': 'Aufgaben filtern',
-    'Filter the log': 'Protokoll filtern',
+    'Filter the log': 'Log filtern',
     'Only failed': 'Nur misslungene',
     'Recent tasks of all nodes; older ones are at each node.':
         'Jüngste Aufgaben aller Knoten; ältere stehen beim jeweiligen Knoten.',
