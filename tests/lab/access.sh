@@ -60,8 +60,11 @@ is "$(on node1 cat /etc/pve/priv/token.cfg)" "ada@pve!ci sha256:*" "its secret i
 isnt "$(token "$(on node1 sed 's/.* //' /etc/pve/priv/token.cfg)")" '*VM.Audit*' "nor does its hash open anything"
 token "$secret=$secret" > /dev/null
 same "$(on node1 grep -rlF "$secret" /var/log)" "" "pasted twice, it is in no log"
+on node1 sh -c 'printf "[access]\nhash_tokens=false\n" >> /etc/quorate/quorate.conf'
 old=$secret secret=$(on node1 pvesh set /access/users/ada@pve/token/ci --regenerate 1 --output-format json | jq -r .value)
 is "$(token "$secret")" '*VM.Audit*' "it can get a new one"
+is "$(on node1 cat /etc/pve/priv/token.cfg)" "ada@pve!ci $secret" "which is kept as it is where that is asked for"
+on node1 sed -i /^hash_tokens/d /etc/quorate/quorate.conf
 gone() { [[ $(token "$old") != *VM.Audit* ]]; }
 within 3 gone
 ok "which ends the old one"

@@ -3,6 +3,7 @@
 #include "access/users.h"
 #include "api/access/access_priv.h"
 #include "base/sorted.h"
+#include "sys/conf.h"
 
 /* API tokens: rows in user.cfg, secrets in priv/token.cfg. */
 
@@ -167,7 +168,9 @@ change_secret(const char *text, gpointer data, GError **error)
             g_string_append_printf(out, "%s\n", *line);
         }
     }
-    if (secret->secret != NULL) {
+    if (secret->secret != NULL && !q_conf_bool("access", "hash_tokens", true)) {
+        g_string_append_printf(out, "%s%s\n", mark, secret->secret);
+    } else if (secret->secret != NULL) {
         /* Random, so that no slow hash is needed: nobody guesses 122 bits. */
         g_autofree char *hash =
             g_compute_checksum_for_string(G_CHECKSUM_SHA256, secret->secret, -1);
