@@ -287,7 +287,7 @@ login_refuse(const char *client, const char *user, const GError *why, GError **e
 
     remember_failure(client, user);
     q_notice("%s", line);
-    return q_set_error(error, Q_ERROR_UNAUTHENTICATED, "authentication failure");
+    return q_set_error(error, Q_ERROR_UNAUTHENTICATED, LOGIN_REFUSED);
 }
 
 bool

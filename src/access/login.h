@@ -1,6 +1,9 @@
 #pragma once
 #include "base/error.h"
 
+/* The answer to a failed login, whatever was wrong. */
+#define LOGIN_REFUSED "authentication failure"
+
 /* The answer to who shows a ticket that was good once: he is no guesser, and does not wait. */
 #define LOGIN_OUTLIVED "permission denied - invalid PVE ticket"
 
@@ -24,7 +27,7 @@ typedef struct {
  * good for any user. Thread-safe; waits for PAM and directories. Every failure is logged with its
  * reason, which the caller does not learn.
  *
- * Errors: Q_ERROR_UNAUTHENTICATED "authentication failure", or LOGIN_OUTLIVED, which is not counted
+ * Errors: Q_ERROR_UNAUTHENTICATED LOGIN_REFUSED, or LOGIN_OUTLIVED, which is not counted
  *   as a failure; Q_ERROR_BUSY with HTTP status 429: too many failures from there or for that name
  */
 bool login_check(const LoginRequest *request, char **user, char **half, GError **error);
@@ -46,5 +49,5 @@ bool login_confirm(const char *user, const char *password, const char *client, G
 /** login_throttled: Q_ERROR_BUSY with HTTP status 429 after too many failures; @user (nullable) */
 bool login_throttled(const char *client, const char *user, GError **error);
 
-/** login_refuse: logs and counts a failure. Returns: false with "authentication failure" */
+/** login_refuse: logs and counts a failure. Returns: false with LOGIN_REFUSED */
 bool login_refuse(const char *client, const char *user, const GError *why, GError **error);

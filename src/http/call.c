@@ -1,6 +1,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "access/core/trail.h"
+#include "access/login.h"
 #include "access/users.h"
 #include "api/access/methods.h"
 #include "api/audit.h"
@@ -243,9 +244,10 @@ audit_login(const Call *call, JsonObject *raw, JsonNode *answer, const GError *e
 {
     JsonObject *data =
         answer != NULL && JSON_NODE_HOLDS_OBJECT(answer) ? json_node_get_object(answer) : NULL;
+    bool refused = g_error_matches(error, Q_ERROR, Q_ERROR_UNAUTHENTICATED)
+                   && strcmp(error->message, LOGIN_REFUSED) == 0;
 
-    if (data != NULL ? q_json_bool(data, "NeedTFA", false)
-                     : error == NULL || q_error_http_status(error) != 401) {
+    if (data != NULL ? q_json_bool(data, "NeedTFA", false) : !refused) {
         return;
     }
     api_audit(&(ApiAudit){ .user = data != NULL ? q_json_string(data, "username", NULL) : NULL,

@@ -27,8 +27,9 @@ is "$(login ada@pve first-secret)" '*authentication failure*' "the old password 
 is "$(login ada@pve second-secret)" '*"ticket":"PVE:ada@pve:*' "the new one is"
 is "$(on node1 cat /etc/pve/priv/shadow.cfg)" 'ada:$5$????????$*:' "and is kept in the form that others read"
 is "$(login ada@pve "$ticket")" '*invalid PVE ticket*' "nor does a ticket renew itself that was had by the old one"
-is "$(on node1 pvesh get /cluster/history --path /access/ticket --limit 3 --output-format json | jq -r '.[] | "\(.ok) \(.user) \(.parameters)"')" \
-    '0 *1 ada@pve password=\* *0  password=\* username="ada@pve"' "logins are in the history, good and bad"
+login forged@pve x -H 'Authorization: PVENODE=x' > /dev/null # no throttle sees it: it is not to be among them
+is "$(on node1 pvesh get /cluster/history --path /access/ticket --limit 2 --output-format json | jq -r '.[] | "\(.ok) \(.user) \(.parameters)"' | sort)" \
+    '0  password=\* username="ada@pve"?1 ada@pve password=\* username="ada@pve"' "logins are in the history, good and bad"
 
 # --- a page that was open over night shows its old ticket: once a day, and nobody bans its address for that
 signed() { on node1 sh -c "printf %s '$1' | openssl dgst -sha256 -sign /etc/pve/priv/authkey.key | base64 -w 0"; }

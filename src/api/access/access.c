@@ -231,7 +231,9 @@ ticket_run(ApiCall *call, const void *data, GError **error)
     }
     g_autoptr(UserCfg) cfg = users_read();
     if (!access_holds(cfg, user, args->path, (const char *const *)args->privs, false)) {
-        q_set_error(error, Q_ERROR_UNAUTHENTICATED, "authentication failure");
+        /* It is answered like a failed login, and is none. */
+        q_set_error(error, Q_ERROR_DENIED, LOGIN_REFUSED);
+        q_error_set_http_status(*error, 401);
         return NULL;
     }
     JsonObject *answer = json_object_new();
@@ -349,7 +351,7 @@ vncticket_run(ApiCall *call, const void *data, GError **error)
     if (!access_check_user(cfg, args->authid, q_clock_wall_s(), NULL)
         || !console_ticket_check(args->vncticket, args->authid, args->path, args->port, NULL)
         || !access_holds(cfg, args->authid, args->path, (const char *const *)args->privs, false)) {
-        q_set_error(error, Q_ERROR_UNAUTHENTICATED, "authentication failure");
+        q_set_error(error, Q_ERROR_UNAUTHENTICATED, LOGIN_REFUSED);
         return NULL;
     }
     return q_json_node_null();
