@@ -11,6 +11,7 @@ static const struct {
     { "*fence.cfg*",   NULL },          /* passwords of power devices */
     { "*",             "cipassword:" }, /* of a guest's first user */
     { "*",             "http_proxy:" }, /* may have user and password in it */
+    { "*domains.cfg*", "client-key" },  /* of an OpenID realm that was taken over from elsewhere */
     { "*",             "type=yubico" }, /* a realm's key for that service */
 };
 /* clang-format on */
