@@ -444,16 +444,15 @@ ha_fence_problem_text(const HaFenceProblem *problem)
         { "node-connected-twice", "this node is connected to the device already" },
         { "bad-agent", "not the name of a fence agent, as fence_ipmilan is" },
     };
+    /* It may be an option, or the whole line, and auditors read this: no value is shown. */
+    int shown = (int)strcspn(problem->name, "=");
+    const char *text = "expected \"device NAME[:SUB] AGENT KEY=VALUE…\" or \"connect NAME[:SUB] "
+                       "node=NODE KEY=VALUE…\"";
 
     for (size_t i = 0; i < G_N_ELEMENTS(texts); i++) {
         if (g_str_equal(problem->reason, texts[i].reason))
-            return g_strdup_printf("ha/fence.cfg, line %d: '%s': %s", problem->line, problem->name,
-                                   texts[i].text);
+            text = texts[i].text;
     }
-    /* It may be the whole line, and auditors read this: no option's value is shown. */
-    int shown = (int)strcspn(problem->name, "=");
-    return g_strdup_printf("ha/fence.cfg, line %d: '%.*s%s': expected \"device NAME[:SUB] AGENT "
-                           "KEY=VALUE…\" or \"connect NAME[:SUB] node=NODE KEY=VALUE…\"",
-                           problem->line, shown, problem->name,
-                           problem->name[shown] != '\0' ? "=…" : "");
+    return g_strdup_printf("ha/fence.cfg, line %d: '%.*s%s': %s", problem->line, shown,
+                           problem->name, problem->name[shown] != '\0' ? "=…" : "", text);
 }

@@ -493,6 +493,9 @@ crm_power_put(const Crm *crm, GString *out)
         ha_put_int(out, "own", run->own, 0);
         ha_put_int(out, "seen_ms", run->seen_ms, 0);
         ha_put_int(out, "again_ms", run->again_ms, 0);
+        ha_put_int(out, "begun", run->begun, 0);
+        ha_put_int(out, "ending", run->ending, 0);
+        ha_put_int(out, "lied_ms", run->lied_ms, 0);
         ha_put_int(out, "lied", run->lied, 0);
         g_string_append_c(out, '}');
     }
@@ -516,6 +519,9 @@ crm_power_restore(Crm *crm, JsonObject *object)
         run->proposed = q_json_bool(row, "proposed", false);
         run->own = q_json_bool(row, "own", false);
         run->again_ms = q_json_int(row, "again_ms", 0);
+        run->begun = q_json_bool(row, "begun", false);
+        run->ending = q_json_bool(row, "ending", false);
+        run->lied_ms = q_json_int(row, "lied_ms", 0);
         run->lied = q_json_bool(row, "lied", false);
     }
 }

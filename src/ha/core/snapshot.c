@@ -89,12 +89,15 @@ put_probe(GString *out, const HaProbe *probe)
 {
     if (probe == NULL)
         return;
+    /* Its query may be a secret, and only the node that asks needs it. */
+    g_autofree char *path =
+        probe->path != NULL ? g_strndup(probe->path, strcspn(probe->path, "?")) : NULL;
     ha_put_name(out, "probe");
     g_string_append_c(out, '{');
     ha_put_int(out, "type", probe->type, -1);
     ha_put_string(out, "address", probe->address);
     ha_put_int(out, "port", probe->port, 0);
-    ha_put_string(out, "path", probe->path);
+    ha_put_string(out, "path", path);
     ha_put_int(out, "interval_s", probe->interval_s, 0);
     ha_put_int(out, "timeout_s", probe->timeout_s, 0);
     ha_put_int(out, "failures", probe->failures, 0);

@@ -121,14 +121,16 @@ test_secrets(void)
 static void
 test_secrets_of_a_faulty_line(void)
 {
-    static const char text[] = "device a fence_apc password=\"s3cret\n";
+    static const char text[] = "device a fence_apc password=\"s3cret\ndevice b password=s3cret\n";
     g_autoptr(HaFenceConfig) config = ha_fence_parse(text);
     g_autofree char *said = ha_fence_problem_text(ha_fence_problems(config)->pdata[0]);
+    g_autofree char *no_agent = ha_fence_problem_text(ha_fence_problems(config)->pdata[1]);
     g_autofree char *bare_text = NULL, *bare_status = NULL;
 
     ha_fence_without_secrets(text, NULL, &bare_text, &bare_status);
     g_autoptr(HaFenceConfig) bare = ha_fence_parse(bare_text);
     g_assert_null(strstr(said, "s3cret"));
+    g_assert_null(strstr(no_agent, "s3cret"));
     g_assert_null(strstr(bare_text, "s3cret"));
     g_assert_cmpuint(ha_fence_problems(bare)->len, ==, 1);
 }
