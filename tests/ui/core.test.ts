@@ -388,6 +388,24 @@ test('decisions become stories with lanes', () => {
     ]);
 });
 
+test('a master that is switched off before it is missed, and a node lost in maintenance, are one story each', () => {
+    const decided = (at_s: number, ...events: string[]) => ({ n: at_s, at_s, node: 'n1', events });
+    const [second, first, changes] = episodes([
+        decided(90, 'service-added sid=vm:1 node=n2'),
+        decided(100, 'power-begun node=n2'),
+        decided(102, 'node-state node=n2 from=online to=unknown seconds=4'),
+        decided(
+            300,
+            'service-state sid=vm:1 from=started to=fence node=n3',
+            'node-state node=n3 from=maintenance to=fence seconds=7',
+        ),
+    ]);
+    const states = (lane: { spans: { state: string }[] }) => lane.spans.map(({ state }) => state).join(' ');
+    assert.deepEqual([changes!.failed, first!.failed, second!.failed], [[], ['n2'], ['n3']]);
+    assert.deepEqual(first!.lanes.map(states), ['online silent fence unknown']);
+    assert.deepEqual(second!.lanes.map(states), ['maintenance silent fence', 'started lost fence']);
+});
+
 test('a log tells how far memory and each disk are', () => {
     const lines = [
         '2026-12-23 17:15:20 virtio0: transferred 0.5 GiB of 1.0 GiB (50.00%)',

@@ -160,8 +160,8 @@ static const ApiColumn timeline_columns[] = {
       .doc = "When it renewed its lease for the last time." },
     { "begin_s", API_INTEGER, .renderer = "timestamp", .doc = "When the manager noticed." },
     { "phase", API_STRING,
-      .doc =
-          "waiting (for the proof that it is dead), recovering, done; back: it returned before." },
+      .doc = "waiting (for the proof that it is dead), recovering, done; back: it returned before; "
+             "empty: it had nothing to be fenced for." },
     { "power_s", API_INTEGER, .optional = true, .renderer = "timestamp",
       .doc = "When a power device was told to switch it off." },
     { "fenced_s", API_INTEGER, .optional = true, .renderer = "timestamp",
@@ -171,7 +171,8 @@ static const ApiColumn timeline_columns[] = {
     { "waiting", API_STRINGS, .doc = "Its services that have no other node yet." },
     { "services", API_ANY,
       .doc = "The others: sid, to, cause, placed_s; started_s, or the state that keeps it down; "
-             "with a probe, answers_s; from a copy, lost_s (at most) and lost_bytes (estimated)." },
+             "with a probe, answers_s; from a copy, copy_s, lost_s (at most) and lost_bytes "
+             "(estimated)." },
     { "steps", API_ANY, .doc = "What was decided about it: at_s, event, text." },
     { 0 },
 };
@@ -179,7 +180,7 @@ static const ApiColumn timeline_columns[] = {
 static void
 add_lost_bytes(JsonObject *failover, JsonObject *service, int64_t now_s)
 {
-    int64_t age_s = now_s - q_json_int(service, "placed_s", 0) + q_json_int(service, "lost_s", 0);
+    int64_t age_s = now_s - q_json_int(service, "copy_s", 0);
 
     if (!json_object_has_member(service, "lost_s")
         || now_s - q_json_int(failover, "begin_s", 0) > DAY_S) {

@@ -16,16 +16,39 @@ silent_s(const HaWorld *world, const char *node)
     return (int)CLAMP(world->wall_s - lease->heard_s, 0, G_MAXINT);
 }
 
+/* How many services on @node will have it fenced if it stays away. */
+static int
+count_dependents(HaRound *round, const char *node)
+{
+    GHashTableIter iter;
+    gpointer value;
+    int count = 0;
+
+    g_hash_table_iter_init(&iter, round->status->services); /* a sum: in any order */
+    while (g_hash_table_iter_next(&iter, NULL, &value)) {
+        const HaService *service = value;
+        bool rests = service->state == HA_STATE_STOPPED
+                     && round_request(round, service->sid) == HA_REQUEST_DISABLED;
+
+        count += g_strcmp0(service->node, node) == 0 && !rests && service->state != HA_STATE_FREEZE
+                 && service->state != HA_STATE_ERROR;
+    }
+    return count;
+}
+
 static void
 set_node(HaRound *round, const char *node, HaNodeState state)
 {
     HaNodeState before = ha_status_node(round->status, node);
-    bool lost = before == HA_NODE_ONLINE || before == HA_NODE_MAINTENANCE;
+    bool lost = !round->env->timing->classic
+                && (before == HA_NODE_ONLINE || before == HA_NODE_MAINTENANCE)
+                && (state == HA_NODE_UNKNOWN || state == HA_NODE_FENCE);
 
     round_emit(round,
                ha_event_new(HA_EVENT_NODE_STATE, HA_F_NODE, node, HA_F_FROM,
                             ha_node_state_name(before), HA_F_TO, ha_node_state_name(state),
-                            HA_F_SECONDS, lost ? silent_s(round->world, node) : -1, HA_F_END));
+                            HA_F_SECONDS, lost ? silent_s(round->world, node) : -1, HA_F_SERVICES,
+                            lost ? count_dependents(round, node) : -1, HA_F_END));
     g_hash_table_insert(round->status->nodes, g_strdup(node), GINT_TO_POINTER(state));
 }
 

@@ -2,14 +2,19 @@
 #include <string.h>
 #include "base/sorted.h"
 
-enum { RATE_AGE_S = 180 }; /* an older figure says nothing of a guest's last minute */
+enum {
+    SAME_LOSS_S = 60, /* what is said of a node within this time is of one loss */
+    RATE_AGE_S = 180, /* an older figure says nothing of a guest's last minute */
+};
 
 /* A node that is lost, and what became of everything that it had. */
 typedef struct {
     JsonObject *row;
     JsonArray *steps, *services; /* the row's */
     GHashTable *waiting;         /* sids that are to be placed */
-    bool fenced, back;
+    int64_t opened_s;
+    bool empty; /* nothing was there that it would be fenced for */
+    bool missed, fenced, back;
 } Incident;
 
 /* A service of a lost node, until its outage is over. */
@@ -62,22 +67,31 @@ incident_free(gpointer data)
 }
 
 static Incident *
-incident_new(const Event *loss)
+incident_new(const Event *event)
 {
     Incident *incident = g_new0(Incident, 1);
-    int64_t silent_s = q_json_int(loss->fields, "seconds", -1);
 
     incident->row = json_object_new();
     incident->steps = json_array_new();
     incident->services = json_array_new();
     incident->waiting = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-    copy_field(incident->row, "node", loss, "node");
-    if (silent_s >= 0)
-        json_object_set_int_member(incident->row, "seen_s", loss->at_s - silent_s);
-    json_object_set_int_member(incident->row, "begin_s", loss->at_s);
+    incident->opened_s = event->at_s;
+    copy_field(incident->row, "node", event, "node");
     json_object_set_array_member(incident->row, "services", incident->services);
     json_object_set_array_member(incident->row, "steps", incident->steps);
     return incident;
+}
+
+static void
+take_loss(Incident *incident, const Event *loss)
+{
+    int64_t silent_s = q_json_int(loss->fields, "seconds", -1);
+
+    if (silent_s >= 0)
+        json_object_set_int_member(incident->row, "seen_s", loss->at_s - silent_s);
+    json_object_set_int_member(incident->row, "begin_s", loss->at_s);
+    incident->missed = true;
+    incident->empty = q_json_int(loss->fields, "services", -1) == 0;
 }
 
 static void
@@ -99,13 +113,25 @@ is_loss(const Event *event)
            && (is(event, "to", "unknown") || is(event, "to", "fence"));
 }
 
+/* A lost master is switched off before its successor misses it. And the return between two losses
+ * may be in the record of a node that is away. @open: (nullable) */
+static bool
+opens_another(const Incident *open, const Event *event)
+{
+    bool old = open == NULL || open->fenced || event->at_s - open->opened_s > SAME_LOSS_S;
+
+    if (is(event, "event", "power-begun"))
+        return old && (open == NULL || !open->missed);
+    return old && is_loss(event);
+}
+
 static void
 take_node_event(Timeline *timeline, const Event *event)
 {
     const char *node = field(event, "node");
     Incident *incident = g_hash_table_lookup(timeline->away, node);
 
-    if (incident == NULL && is_loss(event)) {
+    if (opens_another(incident, event)) {
         incident = incident_new(event);
         g_hash_table_insert(timeline->away, g_strdup(node), incident);
         g_ptr_array_add(timeline->all, incident);
@@ -113,13 +139,16 @@ take_node_event(Timeline *timeline, const Event *event)
     if (incident == NULL)
         return;
     add_step(incident, event);
-    if (is(event, "event", "power-begun") && !json_object_has_member(incident->row, "power_s")) {
+    if (is_loss(event)) {
+        take_loss(incident, event);
+    } else if (is(event, "event", "power-begun")
+               && !json_object_has_member(incident->row, "power_s")) {
         json_object_set_int_member(incident->row, "power_s", event->at_s);
     } else if (is(event, "event", "fence-acknowledged") && !incident->fenced) {
         incident->fenced = true;
         json_object_set_int_member(incident->row, "fenced_s", event->at_s);
-    } else if (is(event, "event", "node-state") && is(event, "to", "online")) {
-        incident->back = true;
+    } else if (is(event, "to", "online") || is(event, "to", "gone")) {
+        incident->back = is(event, "to", "online");
         g_hash_table_remove(timeline->away, node);
     }
 }
@@ -135,6 +164,19 @@ casualty_free(gpointer data)
     g_free(casualty);
 }
 
+/* Nothing more will come of it. @state: (nullable): why it did not get as far as it should */
+static void
+end_casualty(Timeline *timeline, Casualty *casualty, const char *state)
+{
+    g_autofree char *sid = g_strdup(q_json_string(casualty->row, "sid", ""));
+
+    if (state != NULL)
+        json_object_set_string_member(casualty->row, "state", state);
+    if (g_hash_table_remove(casualty->incident->waiting, sid))
+        json_array_add_object_element(casualty->incident->services, json_object_ref(casualty->row));
+    g_hash_table_remove(timeline->casualties, sid);
+}
+
 /* Returns: (nullable): the casualty that @event is about, or makes of its service */
 static Casualty *
 find_casualty(Timeline *timeline, const Event *event)
@@ -146,13 +188,15 @@ find_casualty(Timeline *timeline, const Event *event)
     Incident *incident = hit ? g_hash_table_lookup(timeline->away, field(event, "node")) : NULL;
 
     if (incident != NULL && (casualty == NULL || casualty->incident != incident)) {
+        if (casualty != NULL)
+            end_casualty(timeline, casualty, "lost-again");
         casualty = g_new(Casualty, 1);
         *casualty = (Casualty){ incident, json_object_new() };
         copy_field(casualty->row, "sid", event, "sid");
         g_hash_table_insert(timeline->casualties, g_strdup(sid), casualty);
         g_hash_table_add(incident->waiting, g_strdup(sid));
     } else if (changes && casualty != NULL && json_object_has_member(casualty->row, "started_s")) {
-        g_hash_table_remove(timeline->casualties, sid); /* that is another story */
+        end_casualty(timeline, casualty, "left"); /* that is another story */
         return NULL;
     }
     return casualty;
@@ -171,29 +215,25 @@ take_placed(Casualty *casualty, const Event *event)
         json_array_add_object_element(incident->services, json_object_ref(casualty->row));
 }
 
-/* Returns: true: nothing more will come of it */
-static bool
-take_casualty_event(Casualty *casualty, const Event *event)
+/* The manager counts until it decides; but a node that is fenced writes nothing any more. */
+static void
+take_copy(Casualty *casualty, const Event *event)
 {
-    if (is(event, "event", "replica-used")) {
-        copy_field(casualty->row, "lost_s", event, "seconds");
-    } else if (is(event, "event", "service-recovered")) {
-        take_placed(casualty, event);
-    } else if (is(event, "event", "service-runs")) {
-        if (g_strcmp0(q_json_string(casualty->row, "to", NULL), field(event, "node")) != 0)
-            json_object_remove_member(casualty->row, "cause"); /* it did not start there */
-        copy_field(casualty->row, "to", event, "node");
-        copy_field(casualty->row, "probe", event, "with");
-        json_object_set_int_member(casualty->row, "started_s", event->at_s);
-        return !json_object_has_member(casualty->row, "probe");
-    } else if (is(event, "event", "service-answers")) {
-        json_object_set_int_member(casualty->row, "answers_s", event->at_s);
-        return true;
-    } else if (is(event, "to", "stopped") || is(event, "to", "error")) {
-        copy_field(casualty->row, "state", event, "to");
-        return true;
-    }
-    return is(event, "event", "service-removed");
+    int64_t copy_s = event->at_s - q_json_int(event->fields, "seconds", 0);
+    int64_t dead_s = q_json_int(casualty->incident->row, "fenced_s", event->at_s);
+
+    json_object_set_int_member(casualty->row, "copy_s", copy_s);
+    json_object_set_int_member(casualty->row, "lost_s", MAX(dead_s - copy_s, 0));
+}
+
+static void
+take_running(Casualty *casualty, const Event *event)
+{
+    if (g_strcmp0(q_json_string(casualty->row, "to", NULL), field(event, "node")) != 0)
+        json_object_remove_member(casualty->row, "cause"); /* it did not start there */
+    copy_field(casualty->row, "to", event, "node");
+    copy_field(casualty->row, "probe", event, "with");
+    json_object_set_int_member(casualty->row, "started_s", event->at_s);
 }
 
 static void
@@ -204,9 +244,21 @@ take_service_event(Timeline *timeline, const Event *event)
     if (casualty == NULL)
         return;
     add_step(casualty->incident, event);
-    if (take_casualty_event(casualty, event)) {
-        g_hash_table_remove(casualty->incident->waiting, field(event, "sid"));
-        g_hash_table_remove(timeline->casualties, field(event, "sid"));
+    if (is(event, "event", "replica-used")) {
+        take_copy(casualty, event);
+    } else if (is(event, "event", "service-recovered")) {
+        take_placed(casualty, event);
+    } else if (is(event, "event", "service-runs")) {
+        take_running(casualty, event);
+        if (!json_object_has_member(casualty->row, "probe"))
+            end_casualty(timeline, casualty, NULL);
+    } else if (is(event, "event", "service-answers")) {
+        json_object_set_int_member(casualty->row, "answers_s", event->at_s);
+        end_casualty(timeline, casualty, NULL);
+    } else if (is(event, "event", "service-removed")) {
+        end_casualty(timeline, casualty, "removed");
+    } else if (is(event, "to", "stopped") || is(event, "to", "error")) {
+        end_casualty(timeline, casualty, field(event, "to"));
     }
 }
 
@@ -234,7 +286,7 @@ static const char *
 phase_of(const Incident *incident)
 {
     if (!incident->fenced)
-        return incident->back ? "back" : "waiting";
+        return incident->back ? "back" : incident->empty ? "empty" : "waiting";
     return g_hash_table_size(incident->waiting) > 0 ? "recovering" : "done";
 }
 
@@ -263,8 +315,11 @@ ha_timeline(JsonArray *decisions)
 
     for (guint i = 0; i < json_array_get_length(decisions); i++)
         take_decision(&timeline, json_array_get_object_element(decisions, i));
-    for (guint i = all->len; i > 0; i--)
-        json_array_add_object_element(rows, finished_row(all->pdata[i - 1]));
+    for (guint i = all->len; i-- > 0;) {
+        const Incident *incident = all->pdata[i];
+        if (incident->missed)
+            json_array_add_object_element(rows, finished_row(incident));
+    }
     return rows;
 }
 
@@ -272,7 +327,7 @@ int64_t
 ha_timeline_lost_bytes(JsonObject *failover, JsonObject *service, JsonArray *rates)
 {
     int64_t seen_s = q_json_int(failover, "seen_s", q_json_int(failover, "begin_s", 0));
-    int64_t copy_s = q_json_int(service, "placed_s", 0) - q_json_int(service, "lost_s", 0);
+    int64_t copy_s = q_json_int(service, "copy_s", 0);
     double sum = 0;
     int count = 0;
 

@@ -11,21 +11,23 @@
  *
  *   node       who was lost
  *   phase      "waiting": it is not proven dead; "recovering": services wait for another node;
- *              "done"; "back": it came back before it was fenced
+ *              "done"; "back": it came back before it was fenced; "empty": it had no service that
+ *              it would be fenced for
  *   seen_s     its last renewal of its lease
  *   begin_s    the manager noticed that it is no member any more
  *   power_s    a power device was told to switch it off
  *   fenced_s   it was proven dead
  *   end_s      the last service was placed
  *   waiting    [sid]: not placed yet
- *   services   those that were placed:
+ *   services   the others:
  *                sid, to, placed_s
  *                cause      "only-node", "priority", "together", "apart", "newest-copy", "home",
  *                           "least-load"; "alive": it had never ended
- *                started_s  its process lives; or
- *                state      "stopped", "error": why it will not
+ *                copy_s     of the copy that it went on from; lost_s: from then to the fence
+ *                started_s  its process lives
  *                probe      its kind, if it has one; then answers_s: its first answer
- *                lost_s     age of the copy that it went on from
+ *                state      why it got no further: "stopped", "error", "removed", "lost-again";
+ *                           "left": it was stopped or moved before it answered
  *   steps      [{at_s, event, text}]: everything that was decided about it
  *
  * Returns: (transfer full)

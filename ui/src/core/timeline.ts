@@ -87,23 +87,25 @@ function nodeTurns(event: HaEvent): Turn[] {
 }
 
 /** And it calls a guest started until its node is fenced, and as soon as it has another. */
-function guestTurns({ name, fields, at }: HaEvent, lostAt: ReadonlyMap<string, number>): Turn[] {
+function guestTurns({ name, fields, at }: HaEvent, lostAt: (node: string, at: number) => number | undefined): Turn[] {
     const { from: before = 'started', to: state = 'started', node = '', sid = '' } = fields;
     const turn: Turn = { subject: sid, kind: 'guest', at, before, state, ...(state === 'started' && { node }) };
     if (name === 'service-answers') return [turn];
     if (name === 'service-runs') return [{ ...turn, state: fields.with ? 'unanswered' : 'started' }];
     if (name !== 'service-state') return [];
     if (before === 'recovery' && state === 'started') return [{ ...turn, state: 'starting' }];
-    const since = before === 'started' && state === 'fence' ? lostAt.get(node) : undefined;
+    const since = before === 'started' && state === 'fence' ? lostAt(node, at) : undefined;
     return since === undefined ? [turn] : [{ ...turn, at: since, state: 'lost' }, turn];
 }
 
 function turnsOf(events: readonly HaEvent[]): Turn[] {
-    const lostAt = new Map<string, number>();
-    return events.flatMap((event) => {
-        if (isLoss(event)) lostAt.set(event.fields.node!, silentSince(event));
-        return event.fields.sid === undefined ? nodeTurns(event) : guestTurns(event, lostAt);
-    });
+    const turns = events.flatMap((event) => (event.fields.sid === undefined ? nodeTurns(event) : []));
+    const lostAt = (node: string, at: number) =>
+        turns.filter((turn) => turn.subject === node && turn.state === 'silent' && turn.at <= at).at(-1)?.at;
+    return [
+        ...turns.sort((a, b) => a.at - b.at),
+        ...events.flatMap((event) => (event.fields.sid === undefined ? [] : guestTurns(event, lostAt))),
+    ];
 }
 
 function lanesOf(events: readonly HaEvent[], from: number, to: number): Lane[] {
@@ -124,8 +126,11 @@ function lanesOf(events: readonly HaEvent[], from: number, to: number): Lane[] {
         );
 }
 
-export const isLoss = ({ name, fields }: HaEvent) =>
-    name === 'node-state' && (fields.from === 'online' || fields.from === 'maintenance') && fields.to === 'unknown';
+export const isLoss = ({ name, fields: { from = '', to = '' } }: HaEvent) =>
+    name === 'node-state' && ['online', 'maintenance'].includes(from) && ['unknown', 'fence'].includes(to);
+
+/** A lost master is switched off before its successor misses it. */
+const tellsOfLoss = (event: HaEvent) => isLoss(event) || event.name === 'power-begun';
 
 /** However long a guest takes to come up, it is the end of what went before. */
 const isArrival = ({ name }: HaEvent) => name === 'service-runs' || name === 'service-answers';
@@ -145,15 +150,13 @@ function failedIn(events: readonly HaEvent[]): string[] {
 
 /** Decisions with quiet between them are different stories, and a node's loss begins one; the newest comes first. */
 export function episodes(decisions: readonly Decision[]): Episode[] {
-    const events = decisions
-        .flatMap(({ events: texts, at_s, node, n }) => texts.map((text) => ({ ...parseEvent(text, at_s, node), n })))
-        .sort((a, b) => a.at - b.at);
     const groups: HaEvent[][] = [];
-    for (const event of events) {
+    for (const { events: texts, at_s, node, n } of [...decisions].sort((a, b) => a.at_s - b.at_s)) {
+        const events = texts.map((text) => ({ ...parseEvent(text, at_s, node), n }));
         const group = groups.at(-1);
-        const soon = group && (event.at - group.at(-1)!.at <= QUIET_S || isArrival(event));
-        if (soon && (!isLoss(event) || group.some(isLoss))) group.push(event);
-        else groups.push([event]);
+        const soon = group && (at_s - group.at(-1)!.at <= QUIET_S || events.every(isArrival));
+        if (soon && (!events.some(tellsOfLoss) || group.some(tellsOfLoss))) group.push(...events);
+        else if (events.length > 0) groups.push(events);
     }
     return groups
         .map((group) => {

@@ -143,7 +143,7 @@ function Forecast({ node, here }: { node: string; here: Resource[] }) {
 
 /** Of a node that is down: since when, and what has become of its guests. */
 function Aftermath({ loss, here }: { loss: Failover | undefined; here: Resource[] }) {
-    const went = loss?.services ?? [];
+    const went = (loss?.services ?? []).filter(({ placed_s }) => placed_s !== undefined);
     const bare = here.filter((guest) => !guest.hastate && !guest.template).length;
     const parts = [
         loss ? t('down since {time}', { time: shortTime(downSince(loss), now.value) }) : t('down'),
@@ -151,7 +151,7 @@ function Aftermath({ loss, here }: { loss: Failover | undefined; here: Resource[
             t('{n} went to {nodes} after {time}', {
                 n: went.length,
                 nodes: [...new Set(went.map((one) => one.to))].join(', '),
-                time: duration(went.at(-1)!.placed_s - downSince(loss!)),
+                time: duration(went.at(-1)!.placed_s! - downSince(loss!)),
             }),
         bare > 0 && t('{n} without HA {n:stays|stay} down', { n: bare }),
     ];

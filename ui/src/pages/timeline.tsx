@@ -12,7 +12,7 @@ import {
     type Span,
 } from '../core/timeline.ts';
 import { bytes, clock, dateTime, duration, later } from '../core/text.ts';
-import { guestOf, ha } from '../live/store.ts';
+import { guestOf, ha, nodes } from '../live/store.ts';
 import { Button, openProblem } from '../parts/dialog.tsx';
 import { download } from '../parts/download.ts';
 import { Card, Facts, Show, useLoad } from '../parts/page.tsx';
@@ -148,13 +148,14 @@ export interface Failover {
     power_s?: number;
     fenced_s?: number;
     waiting: string[];
-    services: (Casualty & { placed_s: number })[];
+    services: Casualty[];
     steps: { event: string }[];
 }
 interface Casualty {
     sid: string;
     to?: string;
     cause?: string;
+    placed_s?: number;
     started_s?: number;
     state?: string;
     probe?: string;
@@ -188,11 +189,19 @@ const PHASES: Record<string, [string, string]> = {
     waiting: ['fence', later('it is not proven dead yet')],
     recovering: ['recovery', later('its guests are being placed')],
     done: ['ok', later('its guests were placed')],
-    back: ['ok', later('it came back in time')],
+    partly: ['warn', later('not all of its guests came up again')],
+    back: ['ok', later('it is back, and was not fenced')],
+    empty: ['idle', later('it had nothing under HA, and is not fenced')],
 };
 
 function outcomeOf(failover: Failover): [string, ComponentChildren][] {
-    const [state, text] = PHASES[failover.phase] ?? ['unknown', failover.phase];
+    const failed = failover.services.some(
+        ({ to, state }) => to === undefined || state === 'error' || state === 'lost-again',
+    );
+    const [state, text] = PHASES[failed && failover.phase === 'done' ? 'partly' : failover.phase] ?? [
+        'unknown',
+        failover.phase,
+    ];
     const byPower = failover.steps.some((step) => step.event === 'power-off');
     return [
         [t('Phase'), <State of={state} text={t(text)} />],
@@ -221,15 +230,27 @@ const CAUSES: Record<string, string> = {
     alive: later('it had never ended'),
 };
 
-function runsText(failover: Failover, { to, state, started_s }: Casualty): ComponentChildren {
-    if (to === undefined) return <State of="recovery" text={t('waits for a node')} />;
-    if (state !== undefined) return <State of={state} />;
-    return after(failover, started_s) ?? t('not yet');
+const ENDS: Record<string, [state: string, text: string]> = {
+    stopped: ['stopped', later('stopped')],
+    error: ['error', later('error')],
+    removed: ['idle', later('it left HA')],
+    'lost-again': ['fence', later('that node was lost too')],
+    left: ['idle', later('stopped or moved before')],
+};
+
+/** Why it has not come as far as that. */
+function notYet({ to, state }: Casualty): ComponentChildren {
+    if (state === undefined)
+        return to === undefined ? <State of="recovery" text={t('waits for a node')} /> : t('not yet');
+    const [shape, text] = ENDS[state] ?? ['unknown', state];
+    return <State of={shape} text={t(text)} />;
 }
 
-function answersText(failover: Failover, { started_s, probe, answers_s }: Casualty): string {
-    if (started_s === undefined) return '–';
-    return probe === undefined ? t('no probe asks') : (after(failover, answers_s) ?? t('not yet'));
+const runsText = (failover: Failover, one: Casualty) => after(failover, one.started_s) ?? notYet(one);
+
+function answersText(failover: Failover, one: Casualty): ComponentChildren {
+    if (one.started_s === undefined) return '–';
+    return one.probe === undefined ? t('no probe asks') : (after(failover, one.answers_s) ?? notYet(one));
 }
 
 function lostText({ to, lost_s, lost_bytes }: Casualty): string {
@@ -361,15 +382,24 @@ function Stories({ decisions, failovers }: { decisions: readonly Decision[]; fai
 export function Timeline() {
     const latest = ha.value.map((row) => `${row.id}${row.state}`).join();
     const list = useLoad(
-        () => call('GET /cluster/ha/history', { limit: 400 }) as unknown as Promise<Decision[]>,
+        () => call('GET /cluster/ha/history', { limit: 1000 }) as unknown as Promise<Decision[]>,
         [latest],
         5000,
     );
     const failovers = useFailovers();
+    const away = nodes.value.filter(({ status }) => status !== 'online').map(({ node }) => node);
     return (
         <>
             <Doings />
             <Show of={list}>{(decisions) => <Stories decisions={decisions} failovers={failovers.data ?? []} />}</Show>
+            {away.length > 0 && (
+                <p class="muted">
+                    {t('What {nodes} decided as master is missing here until {n:it is|they are} back.', {
+                        nodes: away.join(', '),
+                        n: away.length,
+                    })}
+                </p>
+            )}
         </>
     );
 }

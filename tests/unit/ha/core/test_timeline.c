@@ -67,7 +67,9 @@ test_phases(void)
         { LOST, "waiting" },
         { "10 node-state node=n3 from=maintenance to=unknown\n", "waiting" },
         { LOST "12 node-state node=n3 from=unknown to=online\n", "back" },
+        { "10 node-state node=n3 from=online to=unknown services=0\n", "empty" },
         { FENCED, "recovering" },
+        { FENCED "900 node-state node=n3 from=online to=unknown\n", "waiting" },
         { FENCED "30 node-state node=n3 from=unknown to=online\n", "recovering" },
         { FENCED "19 service-recovered sid=vm:2 from=n3 to=n1\n", "done" },
         { FENCED "19 service-removed sid=vm:2\n", "done" },
@@ -98,6 +100,38 @@ test_node(void)
         g_str_has_prefix(q_json_string(first(failover, "steps"), "text", ""), "node-state"));
 }
 
+/* Its successor misses a master only when that is off. */
+static void
+test_master_switched_off(void)
+{
+    g_autoptr(JsonObject) failover =
+        failover_of("7 power-begun node=n3\n8 power-off node=n3\n"
+                    "9 node-state node=n3 from=online to=unknown seconds=4\n",
+                    0);
+
+    g_assert_cmpint(q_json_int(failover, "seen_s", 0), ==, 5);
+    g_assert_cmpint(q_json_int(failover, "power_s", 0), ==, 7);
+    g_assert_cmpint(q_json_int(failover, "begin_s", 0), ==, 9);
+    g_assert_cmpuint(json_array_get_length(q_json_array(failover, "steps")), ==, 3);
+}
+
+/* One is given up without a node; another waited for hours with a copy that was a minute old. */
+static void
+test_late(void)
+{
+    g_autoptr(JsonObject) given_up = failover_of(FENCED "19 service-removed sid=vm:2\n", 0);
+    g_autoptr(JsonObject) held =
+        failover_of(FENCED "9018 replica-used sid=vm:2 node=n1 seconds=9060\n"
+                           "9018 service-recovered sid=vm:2 from=n3 to=n1\n",
+                    0);
+    JsonObject *service = json_array_get_object_element(q_json_array(given_up, "services"), 1);
+
+    g_assert_cmpstr(q_json_string(service, "state", ""), ==, "removed");
+    g_assert_false(json_object_has_member(service, "to"));
+    service = json_array_get_object_element(q_json_array(held, "services"), 1);
+    g_assert_cmpint(q_json_int(service, "lost_s", 0), ==, 60);
+}
+
 static void
 test_services(void)
 {
@@ -119,12 +153,12 @@ test_services(void)
         /* What comes of a later move, or of the loss of its new node, is not of this failover. */
         { RUNS "90 service-state sid=vm:1 from=started to=migrate\n"
                "99 service-answers sid=vm:1 node=n1\n",
-          0, "n2", "newest-copy", NULL, 19, 0 },
+          0, "n2", "newest-copy", "left", 19, 0 },
         { FENCED "20 node-state node=n2 from=online to=unknown\n"
                  "28 service-state sid=vm:1 from=started to=fence node=n2\n"
                  "28 service-recovered sid=vm:1 from=n2 to=n1\n"
                  "29 service-runs sid=vm:1 node=n1\n",
-          1, "n2", "newest-copy", NULL, 0, 0 },
+          1, "n2", "newest-copy", "lost-again", 0, 0 },
     };
 
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
@@ -172,6 +206,8 @@ main(int argc, char **argv)
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/ha/timeline/phases", test_phases);
     g_test_add_func("/ha/timeline/node", test_node);
+    g_test_add_func("/ha/timeline/master-switched-off", test_master_switched_off);
+    g_test_add_func("/ha/timeline/late", test_late);
     g_test_add_func("/ha/timeline/services", test_services);
     g_test_add_func("/ha/timeline/lost-bytes", test_lost_bytes);
     return g_test_run();
