@@ -35,7 +35,7 @@ journey('a quiet evening', async (it) => {
         .waitFor();
     await card(it, 'What HA is doing').waitFor({ state: 'detached' });
     await it.getByRole('heading', { name: 'Everything is safe' }).waitFor();
-    await it.waitForFunction(() => !/–/.test(document.querySelector<HTMLElement>('main table')!.innerText));
+    await it.waitForFunction(() => !/–|\s0 %/.test(document.querySelector<HTMLElement>('main table')!.innerText));
     await look(it, 'console'); /* docs/console.png */
 });
 

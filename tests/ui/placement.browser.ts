@@ -183,6 +183,7 @@ journey('so is a guest that could not restart elsewhere, in the dialog that cove
     await dialog.getByLabel('Size (GiB)').fill('1');
     await dialog.getByRole('button', { name: 'Memory' }).click();
     await dialog.getByLabel(/^Memory \(MiB\)/).fill('128');
+    await dialog.getByText('If node1 fails, it stays down: its disk is there alone.').waitFor();
     await dialog.getByRole('button', { name: 'To the end' }).click();
     await dialog.getByRole('button', { name: 'Create', exact: true }).click();
     await dialog

@@ -278,8 +278,8 @@ function config(values: Values): any {
     };
 }
 
-/** "Fits; survives the loss of a node", from what is known of memory. */
-function Fit({ values }: { values: Values }) {
+/** "Fits; survives the loss of a node", from what is known of memory, and where its disk is. */
+function Fit({ values, choices }: { values: Values; choices: Choices }) {
     const needs = Number(values.memory) * 1024 * 1024;
     const free = (name: string) => {
         const row = nodes.value.find((node) => node.node === name);
@@ -287,7 +287,9 @@ function Fit({ values }: { values: Values }) {
     };
     const here = free(values.node ?? '');
     const known = onlineNodes.value.filter((name) => name !== values.node && Number.isFinite(free(name)));
-    const others = known.filter((name) => free(name) >= needs);
+    const isLocal = canReplicate(choices, values);
+    const replica = replicaOf(choices, values);
+    const others = known.filter((name) => free(name) >= needs && (!isLocal || name === replica));
     if (!Number.isFinite(here)) return null;
     return (
         <ul class="fit">
@@ -311,7 +313,9 @@ function Fit({ values }: { values: Values }) {
                                       node: values.node,
                                       nodes: few(others),
                                   })
-                                : t('No other node has room for it.')
+                                : isLocal && !replica
+                                  ? t('If {node} fails, it stays down: its disk is there alone.', { node: values.node })
+                                  : t('No other node has room for it.')
                         }
                     />
                 </li>
@@ -430,7 +434,7 @@ function Create() {
                 </ol>
                 <div class="wizard-body">
                     <Fields fields={step.fields} values={values} set={set} errors={errors} />
-                    {(step.id === 'memory' || step.id === 'confirm') && <Fit values={values} />}
+                    {(step.id === 'memory' || step.id === 'confirm') && <Fit values={values} choices={choices} />}
                     {step.id === 'confirm' && (
                         <Facts
                             of={Object.entries({ ...config(values), [t('Replicate to')]: replica || undefined })

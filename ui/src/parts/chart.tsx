@@ -25,6 +25,7 @@ const show = {
 const COLOURS = ['--link', '--busy', '--ok', '--warn'];
 
 const LEAST_S = 600;
+const DAYS_S = 3 * 86400; /* over more, the axis has dates for times */
 
 function Plot({ chart, data }: { chart: Chart; data: Point[] }) {
     const box = useRef<HTMLDivElement>(null);
@@ -43,6 +44,7 @@ function Plot({ chart, data }: { chart: Chart; data: Point[] }) {
                 return found;
             };
             const last_s = data.at(-1)!.time!;
+            const days = last_s - data[0]!.time! > DAYS_S;
             const axis = {
                 stroke: style.color,
                 grid: { stroke: probe('--faint'), width: 1 },
@@ -76,7 +78,11 @@ function Plot({ chart, data }: { chart: Chart; data: Point[] }) {
                         })),
                     ],
                     axes: [
-                        axis,
+                        {
+                            ...axis,
+                            values: (_plot, ticks) =>
+                                ticks.map((at) => dateTime(at).slice(...(days ? [5, 10] : [11, 16]))),
+                        },
                         { ...axis, size: 68, values: (_plot, ticks) => ticks.map((tick) => show[chart.kind](tick)) },
                     ],
                 },

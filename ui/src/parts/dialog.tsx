@@ -2,7 +2,7 @@ import { signal } from '@preact/signals';
 import type { ComponentChildren, JSX } from 'preact';
 import { useEffect, useId, useRef, useState } from 'preact/hooks';
 import { ApiError, caution } from '../api/call.ts';
-import { clock } from '../core/text.ts';
+import { clock, later } from '../core/text.ts';
 import { quorate } from '../live/store.ts';
 import { said, t } from '../words/words.ts';
 import { Icon, type IconName } from './icon.tsx';
@@ -56,12 +56,18 @@ export function Button({
 
 /* ------------------------------------------------------------------ errors */
 
+const WAYS_OUT: Record<number, string> = {
+    403: later('An administrator can give what is missing, under Permissions.'),
+    596: later('See whether the node is on, and its quorate-proxyd runs.'),
+};
+
 /** What went wrong, why, and the way out; stays until it is mended. */
 export function Problem({ error, what, retry }: { error: unknown; what?: string; retry?: () => void }) {
     if (error === undefined || error === null) return null;
     const missing = error instanceof ApiError && error.isMissing;
     const text = error instanceof Error ? error.message : String(error);
     if (missing) return <p class="note">{t('Not in Quorate: {method}', { method: error.method })}</p>;
+    const wayOut = error instanceof ApiError && WAYS_OUT[error.status];
     const other = error instanceof ApiError ? Object.entries(error.errors) : [];
     return (
         <div class="problem" role="alert">
@@ -69,9 +75,7 @@ export function Problem({ error, what, retry }: { error: unknown; what?: string;
             <div>
                 {what && <strong>{what} </strong>}
                 <span class="reason">{text}</span>
-                {error instanceof ApiError && error.status === 403 && (
-                    <p>{t('An administrator can give what is missing, under Permissions.')}</p>
-                )}
+                {wayOut && <p>{t(wayOut)}</p>}
                 {other.length > 0 && (
                     <ul>
                         {other.map(([name, why]) => (

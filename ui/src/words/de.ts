@@ -153,6 +153,8 @@ export const de: Record<string, string> = {
     'Fits on {node}: {size} are free.': 'Passt auf {node}: {size} sind frei.',
     '{node} has only {size} free.': '{node} hat nur {size} frei.',
     'If {node} fails, it fits on {nodes}.': 'Fällt {node} aus, passt er auf {nodes}.',
+    'If {node} fails, it stays down: its disk is there alone.':
+        'Fällt {node} aus, bleibt er aus: Seine Platte liegt allein dort.',
     'No other node has room for it.': 'Kein anderer Knoten hat Platz für ihn.',
     'The id {vmid} was taken meanwhile: it is {next} now. Create it again.':
         'Die ID {vmid} wurde inzwischen vergeben: Jetzt ist es {next}. Legen Sie ihn noch einmal an.',
@@ -842,6 +844,8 @@ export const de: Record<string, string> = {
     Understood: 'Verstanden',
     'An administrator can give what is missing, under Permissions.':
         'Was fehlt, kann ein Administrator unter Berechtigungen geben.',
+    'See whether the node is on, and its quorate-proxyd runs.':
+        'Sehen Sie nach, ob der Knoten an ist und sein quorate-proxyd läuft.',
     'Try again': 'Noch einmal',
     Close: 'Schließen',
     'That did not work': 'Das hat nicht geklappt',
