@@ -20,7 +20,7 @@ import { judge, type Facts } from '../../ui/src/core/safety.ts';
 import { episodes, parseEvent, recordsOf } from '../../ui/src/core/timeline.ts';
 import { bytes, byText, compare, duration, joinCommand, linksOf, percent } from '../../ui/src/core/text.ts';
 import { treeItems } from '../../ui/src/core/tree.ts';
-import { outcome, parseUpid } from '../../ui/src/core/upid.ts';
+import { newestFirst, outcome, parseUpid } from '../../ui/src/core/upid.ts';
 
 const guest = (vmid: number, more: Partial<Resource> = {}): Resource => ({
     id: `qemu/${vmid}`,
@@ -166,6 +166,20 @@ test('a link that is down is told once, and not for a node that is away or has o
     assert.equal(level(ends().map((end) => ({ ...end, flapping: end.node === 'a' }))), 'warn');
     assert.equal(level(ends().map((end) => (end.node === 'a' ? { ...end, up: [], unknown: end.up } : end))), 'unknown');
     assert.equal(level([]), 'unknown');
+});
+
+test('tasks of one second stand in the order in which they began', () => {
+    const task = (starttime: number, pid: string, ticks: string) => ({
+        starttime,
+        upid: `UPID:node1:${pid}:${ticks}:0:qmstart:100:root@pam:`,
+    });
+    const newest = [
+        task(8, '00000001', '00000001'),
+        task(7, '00000002', '100000000'),
+        task(7, '000000B0', '000000FF'),
+        task(7, '000000A9', '000000FF'),
+    ];
+    assert.deepEqual([...newest].reverse().sort(newestFirst), newest);
 });
 
 test('of the largest cluster in the worst night, each kind of trouble is one line', () => {

@@ -19,3 +19,11 @@ export function outcome(status: string | undefined): 'running' | 'ok' | 'warn' |
     if (status === 'OK') return 'ok';
     return status.startsWith('WARNINGS') ? 'warn' : 'error';
 }
+
+/* Times are whole seconds. Within one, a node's own clock ticks and process ids tell, both in hex of a fixed width. */
+function turnOf(upid: string): string {
+    const [, node, pid, ticks = ''] = upid.split(':');
+    return `${node}:${ticks.padStart(16, '0')}:${pid}`;
+}
+export const newestFirst = (a: { upid: string; starttime: number }, b: { upid: string; starttime: number }) =>
+    b.starttime - a.starttime || (turnOf(a.upid) < turnOf(b.upid) ? 1 : -1);

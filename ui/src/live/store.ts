@@ -6,6 +6,7 @@ import { isLate } from '../core/replication.ts';
 import { isGuest, isMissing, isStuck, type Resource } from '../core/resource.ts';
 import { judge, type Verdict } from '../core/safety.ts';
 import { compare } from '../core/text.ts';
+import { newestFirst } from '../core/upid.ts';
 import { asked, liveness, startStream } from './stream.ts';
 
 /** The cluster as this window knows it: lists loaded once, then changed by events. */
@@ -147,7 +148,6 @@ export const verdict = computed((): Verdict =>
 
 /* ------------------------------------------------------------------ loading */
 
-const newest = (a: Task, b: Task) => b.starttime - a.starttime;
 const KEPT_TASKS = 500;
 const JOBS_MS = 1500;
 
@@ -170,7 +170,7 @@ async function loadLinks(): Promise<void> {
 
 export async function loadTasks(): Promise<void> {
     const rows = await attempt('GET /cluster/tasks');
-    if (rows) tasks.value = (rows as Task[]).sort(newest);
+    if (rows) tasks.value = (rows as Task[]).sort(newestFirst);
 }
 
 export async function reload(): Promise<void> {
@@ -260,7 +260,7 @@ function hear({ type, data }: StreamEvent): void {
     } else if (type === 'task') {
         const known = new Map(tasks.value.map((task) => [task.upid, task]));
         for (const row of rows as Task[]) known.set(row.upid, row);
-        tasks.value = [...known.values()].sort(newest).slice(0, KEPT_TASKS);
+        tasks.value = [...known.values()].sort(newestFirst).slice(0, KEPT_TASKS);
     } else if (type === 'ha' || type === 'quorum') {
         haSoon();
     } else if (type === 'link') {
