@@ -284,3 +284,11 @@ journey('charts have figures, for readers as a table', async (it) => {
     await isAccessible(it);
     await shoot(it, 'charts');
 });
+
+journey('another page opens at its top', async (it) => {
+    await it.setViewportSize({ width: 1440, height: 500 });
+    await it.getByText('As a table').last().scrollIntoViewIfNeeded();
+    await go(it, '/dc/overview');
+    await it.getByRole('region', { name: 'Verdict' }).waitFor();
+    await it.waitForFunction(() => document.querySelector('main')!.scrollTop === 0);
+});

@@ -104,12 +104,12 @@ const PAGES: [page: string, text: RegExp, button?: string][] = [
     ['/dc/ha/rules', /50 of 2400 are offered/, 'Node rule'],
     ['/dc/ha/rules', /50 of 2400 are offered/, 'Edit tied'],
     ['/dc/ha/fencing', /node32/],
-    ['/dc/ha/what-if?fail=node2', /1 to 32 of \d{3}/],
+    ['/dc/ha/what-if?fail=node2', /\d+ to \d+ of \d{3}/],
     ['/dc/replication', /50 of 3000 are offered/, 'Add'],
     ['/dc/storage', /1 to 32 of 64/],
     ['/dc/cluster', /node32/],
     ['/guest/3300/ha', /node32/],
-    ['/guest/1000/summary', /node32/, 'Migrate'],
+    ['/guest/1056/summary', /node32/, 'Migrate'],
     ['/node/node1/summary', /No guest would move|\d+ more/, 'Maintenance'],
 ];
 

@@ -213,6 +213,7 @@ export function Shell() {
     useKeys();
     useEffect(() => {
         drawer.value = false;
+        document.getElementById('main')!.scrollTop = 0; /* else a verdict may open out of sight */
     }, [page.value]);
     return (
         <div class={`shell ${liveness.value === 'silent' ? 'stale' : ''} ${drawer.value ? 'with-drawer' : ''}`}>
