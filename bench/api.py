@@ -131,8 +131,9 @@ try:
         peer.append(rate(f'https://127.0.0.1:9443/{script}'))
     ratio = max(ours) / max(peer)
     figure(f'static file of 20 kB: {max(ours):.0f}/s, nginx {max(peer):.0f}/s, ratio', round(ratio, 2), 0.2, ratio >= 0.2)
-    ours = rate('https://127.0.0.1:8006/api2/json/version', f'Authorization: {token}')
-    peer = rate('https://127.0.0.1:9443/version.json')
+    turns = [(rate('https://127.0.0.1:8006/api2/json/version', f'Authorization: {token}'),
+              rate('https://127.0.0.1:9443/version.json')) for _ in range(3)]
+    ours, peer = map(statistics.median, zip(*turns))
     figure(f'/version: {ours:.0f}/s, nginx {peer:.0f}/s, ratio', round(ours / peer, 2), 0.2, ours / peer >= 0.2)
 
     on('pveum', 'acl', 'modify', '/storage/local', '--users', 'bench@pve', '--roles', 'PVEDatastoreAdmin')

@@ -15,6 +15,7 @@ static GMutex mutex;
 static UserCfg *kept;
 static struct stat kept_info;
 static int64_t kept_at_ms;
+static int64_t looked_us; /* when the last look that confirmed it began */
 
 static bool
 is_kept(const struct stat *info, int64_t now_ms)
@@ -27,9 +28,15 @@ is_kept(const struct stat *info, int64_t now_ms)
 UserCfg *
 users_read(void)
 {
+    int64_t asked_us = g_get_monotonic_time();
     g_autoptr(GMutexLocker) locker = g_mutex_locker_new(&mutex);
+    int64_t look_us = g_get_monotonic_time();
     struct stat info;
 
+    /* Each look is a round trip to cfsd. One that began while we waited is as good as our own. */
+    if (kept != NULL && looked_us > asked_us) {
+        return user_cfg_ref(kept);
+    }
     if (stat(FILE_NAME, &info) != 0) {
         return user_cfg_parse("");
     }
@@ -40,5 +47,6 @@ users_read(void)
         kept_info = info;
         kept_at_ms = q_clock_mono_ms();
     }
+    looked_us = look_us;
     return user_cfg_ref(kept);
 }

@@ -604,7 +604,9 @@ JsonNode *
 api_call(const ApiSession *session, const ApiMethod *method, JsonObject *raw, ApiExtra *extra,
          GError **error)
 {
+    UserCfg *users = extra != NULL ? extra->users : NULL;
     struct ApiCallPriv priv = { .session = session,
+                                .users = users != NULL ? user_cfg_ref(users) : NULL,
                                 .total = -1,
                                 .takes_text = extra != NULL && extra->takes_text };
     ApiCall call = { .method = method,

@@ -1,4 +1,5 @@
 #pragma once
+#include "access/core/user_cfg.h"
 #include "api/bind.h"
 #include "task/worker.h"
 #include "view/view.h"
@@ -17,6 +18,7 @@ typedef struct {
     char *caution;   /* out (transfer full) (nullable): of api_caution() */
     bool takes_text; /* in: an answer may come as text: */
     GBytes *text;    /* out (transfer full): JSON of the answer; the returned node is null then */
+    UserCfg *users;  /* in (nullable): as the caller has just read them; a look asks cfsd */
 } ApiExtra;
 
 /* What a program brings: things that stand above this folder. */

@@ -56,15 +56,25 @@ static const ApiMethod *const *const tables[] = {
 };
 /* clang-format on */
 
+static gpointer
+list_all(gpointer unused)
+{
+    GPtrArray *all = g_ptr_array_new();
+
+    for (size_t i = 0; i < G_N_ELEMENTS(tables); i++) {
+        for (const ApiMethod *const *row = tables[i]; *row != NULL; row++) {
+            g_ptr_array_add(all, (gpointer)*row);
+        }
+    }
+    return all;
+}
+
+/* Each call asks for every row. */
 const ApiMethod *
 api_method_at(size_t n)
 {
-    for (size_t i = 0; i < G_N_ELEMENTS(tables); i++) {
-        for (const ApiMethod *const *row = tables[i]; *row != NULL; row++) {
-            if (n-- == 0) {
-                return *row;
-            }
-        }
-    }
-    return NULL;
+    static GOnce once = G_ONCE_INIT;
+    const GPtrArray *all = g_once(&once, list_all, NULL);
+
+    return n < all->len ? all->pdata[n] : NULL;
 }

@@ -99,9 +99,10 @@ judge_node_ticket(Call *call, GError **error)
     return true;
 }
 
-/* Whoever was disabled or deleted since is nobody, at once. */
+/* Whoever was disabled or deleted since is nobody, at once.
+ * @users: (out) (transfer full): set if they were read */
 static bool
-judge_user(const Call *call, const ApiMethod *method, GError **error)
+judge_user(const Call *call, const ApiMethod *method, UserCfg **users, GError **error)
 {
     if (method->access != NULL && api_access_is_world(method->access)) {
         return true;
@@ -116,8 +117,8 @@ judge_user(const Call *call, const ApiMethod *method, GError **error)
     if (strcmp(call->user, ACCESS_ROOT) == 0 && (call->member != NULL || call->client == NULL)) {
         return true;
     }
-    g_autoptr(UserCfg) cfg = users_read();
-    return access_check_user(cfg, call->user, q_clock_wall_s(), error);
+    *users = users_read();
+    return access_check_user(*users, call->user, q_clock_wall_s(), error);
 }
 
 /* ------------------------------------------------------------------ the console's cookie */
@@ -216,7 +217,9 @@ run_method(Call *call, JsonObject *raw, ApiExtra *extra, GError **error)
         method = &api_access_greeting;
     }
     call->method = method;
-    if (method == NULL || !judge_node_ticket(call, error) || !judge_user(call, method, error)) {
+    g_autoptr(UserCfg) users = NULL;
+    if (method == NULL || !judge_node_ticket(call, error)
+        || !judge_user(call, method, &users, error)) {
         return NULL;
     }
     Session whole = { .call = call };
@@ -234,7 +237,10 @@ run_method(Call *call, JsonObject *raw, ApiExtra *extra, GError **error)
         json_object_remove_member(raw, "download");
         json_object_set_int_member(raw, "limit", 0);
     }
-    return api_call(&whole.session, method, raw, extra, error);
+    extra->users = users;
+    JsonNode *answer = api_call(&whole.session, method, raw, extra, error);
+    extra->users = NULL;
+    return answer;
 }
 
 /* Only those that were judged, and are limited by that. Who failed is nobody: a name that he makes
@@ -436,7 +442,8 @@ take_upload(Call *call, JsonObject *raw, ApiExtra *extra, GError **error)
     const ApiMethod *method = api_find(call->verb, call->path, true, raw, error);
     g_autofree char *path = NULL;
 
-    if (method == NULL || !judge_user(call, method, error)) {
+    g_autoptr(UserCfg) users = NULL;
+    if (method == NULL || !judge_user(call, method, &users, error)) {
         return NULL;
     }
     call->method = method;

@@ -56,6 +56,8 @@ typedef struct {
     GHashTable *known; /* secret text of a token or ticket → until when it needs no new look, ms */
     char *node;
     FILE *access_log;
+    int64_t logged_s;  /* of the access log's last line, */
+    char *logged_time; /* and as it stands there */
 } Proxy;
 
 /* One request on its way to apid and back. */
@@ -87,11 +89,25 @@ client_of(const HttpRequest *request, const HttpSettings *settings, bool *believ
                                 name != NULL ? http_request_header(request, name) : NULL, believed);
 }
 
+/* Made once a second: GLib looks for the time zone's file each time. */
+static const char *
+log_time(Proxy *proxy)
+{
+    int64_t now_s = q_clock_wall_s();
+
+    if (now_s != proxy->logged_s) {
+        g_autoptr(GDateTime) now = g_date_time_new_from_unix_local(now_s);
+        g_free(proxy->logged_time);
+        proxy->logged_time = g_date_time_format(now, "%d/%m/%Y:%H:%M:%S %z");
+        proxy->logged_s = now_s;
+    }
+    return proxy->logged_time;
+}
+
 static void
 log_access(const Relay *relay, int status, size_t length)
 {
-    g_autoptr(GDateTime) now = g_date_time_new_now_local();
-    g_autofree char *time = g_date_time_format(now, "%d/%m/%Y:%H:%M:%S %z");
+    const char *time = log_time(relay->proxy);
     const HttpRequest *request = relay->request;
     /* What is secret in a change only its method knows; apid's log has the rest. */
     bool changes = strcmp(http_request_verb(request), "GET") != 0;
