@@ -177,6 +177,21 @@ is_down(const WhatIf *what, const HaService *service)
            || !ha_world_online(world, service->node);
 }
 
+/* Returns: (transfer full): @service, and why not to each node. @view: made when first needed */
+static JsonObject *
+stuck_row(WhatIf *what, HaView **view, const HaService *service)
+{
+    if (*view == NULL)
+        *view = ha_view_new(ha_trial_world(what->trial), what->timing, "what-if");
+    g_autoptr(GPtrArray) verdicts = ha_view_verdicts(*view, service);
+    JsonObject *row = json_object_new();
+
+    json_object_set_string_member(row, "sid", service->sid);
+    json_object_set_string_member(row, "node", service->node);
+    json_object_set_array_member(row, "nodes", verdicts_json(verdicts));
+    return row;
+}
+
 static void
 tell_unplaced(WhatIf *what)
 {
@@ -189,15 +204,9 @@ tell_unplaced(WhatIf *what)
         const HaService *service = ha_status_service(world->status, sids->pdata[i]);
         if (!is_down(what, service))
             continue;
-        if (view == NULL)
-            view = ha_view_new(world, what->timing, "what-if");
-        g_autoptr(GPtrArray) verdicts = ha_view_verdicts(view, service);
-        JsonObject *row = json_object_new();
-        json_object_set_string_member(row, "sid", service->sid);
-        json_object_set_string_member(row, "node", service->node);
+        JsonObject *row = stuck_row(what, &view, service);
         json_object_set_string_member(
             row, "why", why_unplaced(what, service, ha_world_config(world, service->sid)));
-        json_object_set_array_member(row, "nodes", verdicts_json(verdicts));
         json_array_add_object_element(rows, row);
     }
     json_object_set_array_member(what->answer, "unplaced", rows);
@@ -218,14 +227,7 @@ tell_staying(WhatIf *what)
         if (config == NULL || config->unmanaged || config->state != HA_REQUEST_STARTED
             || service->node == NULL || !is_in(what->question->maintenance, service->node))
             continue;
-        if (view == NULL)
-            view = ha_view_new(world, what->timing, "what-if");
-        g_autoptr(GPtrArray) verdicts = ha_view_verdicts(view, service);
-        JsonObject *row = json_object_new();
-        json_object_set_string_member(row, "sid", service->sid);
-        json_object_set_string_member(row, "node", service->node);
-        json_object_set_array_member(row, "nodes", verdicts_json(verdicts));
-        json_array_add_object_element(rows, row);
+        json_array_add_object_element(rows, stuck_row(what, &view, service));
     }
     json_object_set_array_member(what->answer, "staying", rows);
 }
