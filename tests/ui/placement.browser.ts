@@ -84,7 +84,7 @@ journey('the timeline tells of the moves that there were', async (it) => {
     await go(it, '/dc/ha/timeline');
     const story = it.getByRole('region', { name: /node2 failed/ }).first();
     await story
-        .getByText(/to node3 after/)
+        .getByRole('row', { name: /node3 highest priority in its rule after \d+s/ })
         .first()
         .waitFor();
     await shoot(it, 'timeline-priorities');
