@@ -4,7 +4,7 @@ ASAN ?= build-asan
 NINJA_FLAGS ?=
 MESON_FLAGS ?= -Dwerror=true
 
-.PHONY: all demo check check-asan soak bench fmt fuzz mutants deps install clean
+.PHONY: all demo check check-asan soak bench lint fmt fuzz mutants deps install clean
 
 all: $(BUILD)/build.ninja
 	@ninja -C $(BUILD) $(NINJA_FLAGS)
@@ -43,6 +43,10 @@ fuzz: deps all
 # Seeded mistakes, one at a time in a copy of the code: stories and random histories must notice each.
 mutants: deps
 	@tests/sim/ha-mutants; ha=$$?; tests/sim/cfs-mutants && exit $$ha
+
+# Files that are newer than the first release; part of `make check`.
+lint: deps $(BUILD)/build.ninja
+	@tools/lint $(BUILD)
 
 fmt:
 	@git ls-files -z '*.c' '*.h' | xargs -0 clang-format -i

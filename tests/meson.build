@@ -25,6 +25,8 @@ subdir('ui')
 
 test('tools', find_program('house/test-tools'), suite: 'house', protocol: 'tap')
 test('tidy', find_program('../tools/tidy'), args: [meson.project_source_root()], suite: 'house', timeout: 120)
+test('lint', find_program('../tools/lint'), args: [meson.project_build_root()], suite: 'house', timeout: 900)
+test('linters', find_program('house/test-lint'), suite: 'house', protocol: 'tap', timeout: 600)
 test('reference', find_program('house/test-reference'), suite: 'house', protocol: 'tap',
   args: [meson.project_build_root() / 'quorate', meson.project_source_root()])
 test('guide', find_program('house/test-guide'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()])
