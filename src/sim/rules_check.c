@@ -133,7 +133,7 @@ check(JsonObject *object)
     for (guint i = 0; names != NULL && i < json_array_get_length(names); i++)
         g_ptr_array_add(nodes, (gpointer)json_array_get_string_element(names, i));
     g_ptr_array_sort(nodes, q_strcmp_ptr);
-    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes->len, true);
+    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes->len);
     g_autoptr(HaAffinity) affinity = ha_affinity_new(rules, nodes);
     if (expect == NULL)
         return g_strdup("it expects nothing");

@@ -2,7 +2,6 @@
 #include <stdio.h>
 #include <string.h>
 #include "base/sorted.h"
-#include "sim/classic/classic.h"
 #include "sim/fast/fast.h"
 
 Story *
@@ -205,8 +204,7 @@ story_run(const Story *story, GError **error)
 {
     g_autoptr(GPtrArray) events = g_ptr_array_new_with_free_func(g_free);
 
-    bool classic = g_str_equal(story->profile, "classic");
-    if (!(classic ? classic_run : fast_tell)(story, keep_event, events, error))
+    if (!fast_tell(story, keep_event, events, error))
         return NULL;
     return g_steal_pointer(&events);
 }

@@ -207,7 +207,7 @@ static void
 run_ha(const char *text, size_t length)
 {
     g_autoptr(GPtrArray) rules = ha_rules_parse(text, NULL);
-    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, 3, false);
+    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, 3);
     g_autoptr(GPtrArray) warnings = g_ptr_array_new_with_free_func(g_free);
 
     ha_datacenter_free(ha_datacenter_parse(text, "fast", warnings));

@@ -125,7 +125,7 @@ read_affinity(ApiCall *call, CfsClient *cfs, GError **error)
     }
     g_autofree char *text = q_section_config_text(sections->config);
     g_autoptr(GPtrArray) rules = ha_rules_parse(text, NULL);
-    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes->len, false);
+    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes->len);
 
     return ha_affinity_new(rules, nodes);
 }
@@ -228,7 +228,7 @@ ha_move_obstacles(ApiCall *call, CfsClient *cfs, const char *sid, const char *no
         return;
     }
     check_node(cfs, status, affinity, sid, node, reasons);
-    g_autoptr(GPtrArray) blockers = ha_motion_blockers(affinity, status, sid, node, false);
+    g_autoptr(GPtrArray) blockers = ha_motion_blockers(affinity, status, sid, node);
     for (guint i = 0; i < blockers->len; i++) {
         g_ptr_array_add(reasons, ha_apart_text(sid, blockers->pdata[i], node));
     }
@@ -244,7 +244,7 @@ ha_move_blockers(ApiCall *call, CfsClient *cfs, const char *sid, const char *nod
     if (affinity == NULL) {
         return json_array_new();
     }
-    g_autoptr(GPtrArray) blockers = ha_motion_blockers(affinity, status, sid, node, false);
+    g_autoptr(GPtrArray) blockers = ha_motion_blockers(affinity, status, sid, node);
     JsonArray *rows = blocking_rows(blockers);
     if (!ha_motion_allowed(affinity, sid, node)) {
         JsonObject *row = json_object_new();
@@ -274,7 +274,7 @@ ha_request_move(ApiCall *call, CfsClient *cfs, const char *action, const char *s
         return NULL;
     }
     /* The master looks again in any case. */
-    g_autoptr(GPtrArray) blockers = ha_motion_blockers(affinity, status, sid, node, false);
+    g_autoptr(GPtrArray) blockers = ha_motion_blockers(affinity, status, sid, node);
     g_autoptr(GPtrArray) companions = ha_motion_companions(affinity, status, sid, node);
     const HaService *service = ha_status_service(status, sid);
 

@@ -94,7 +94,7 @@ problems_of(const HaSections *rules, guint nodes)
     g_autofree char *text = q_section_config_text(rules->config);
     g_autoptr(GPtrArray) parsed = ha_rules_parse(text, NULL);
 
-    return ha_rules_check(parsed, nodes, false);
+    return ha_rules_check(parsed, nodes);
 }
 
 static bool

@@ -10,8 +10,6 @@ enum { FIRST_S = 10, MOST_S = 600, MOST_TO_LEAVE_S = 60 };
 void
 round_own_move(HaRound *round, HaService *service, const char *to)
 {
-    if (round->env->timing->classic)
-        return;
     if (service->own_move == NULL)
         service->own_move = g_new0(HaOwnMove, 1);
     g_free(service->own_move->to);
@@ -88,9 +86,8 @@ round_goes_home(HaRound *round, const HaService *service)
     const char *home = service->maintenance_node;
     const HaConfig *config = round_config(round, service->sid);
 
-    if (round->env->timing->classic || home == NULL || service->state != HA_STATE_STARTED
-        || g_strcmp0(home, service->node) == 0 || !round_online(round, home) || config == NULL
-        || !round_failback(round, config))
+    if (home == NULL || service->state != HA_STATE_STARTED || g_strcmp0(home, service->node) == 0
+        || !round_online(round, home) || config == NULL || !round_failback(round, config))
         return false;
     g_autoptr(GPtrArray) allowed = NULL;
     g_autoptr(GPtrArray) preferred = NULL;

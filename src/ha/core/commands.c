@@ -19,8 +19,7 @@ round_queue_motion(HaRound *round, const char *action, const char *sid, const ch
 {
     const char *argv[] = { action, sid, node, NULL };
     const HaAffinity *affinity = round->crm->affinity;
-    g_autoptr(GPtrArray) blockers =
-        ha_motion_blockers(affinity, round->status, sid, node, round->env->timing->classic);
+    g_autoptr(GPtrArray) blockers = ha_motion_blockers(affinity, round->status, sid, node);
     g_autoptr(GPtrArray) companions = ha_motion_companions(affinity, round->status, sid, node);
 
     if (blockers->len > 0) {
@@ -51,8 +50,7 @@ take_motion(HaRound *round, char **words)
         round_report(round, words[1], "%s: node %s is not online", words[0], words[2]);
     else if (g_strcmp0(service->node, words[2]) == 0)
         round_report(round, words[1], "%s: is on %s already", words[0], words[2]);
-    else if (!round->env->timing->classic
-             && !ha_motion_allowed(round->crm->affinity, words[1], words[2]))
+    else if (!ha_motion_allowed(round->crm->affinity, words[1], words[2]))
         /* The existing system moves it there, and at once back. */
         round_emit(round, ha_event_new(HA_EVENT_CRM_COMMAND_REJECTED, HA_F_ARGV, words, HA_F_REASON,
                                        "not-allowed-by-rule", HA_F_END));

@@ -100,44 +100,13 @@ crm_shutdown(Crm *crm, HaEnv *env)
     emit(env, ha_event_new(HA_EVENT_CRM_SHUTDOWN_REQUESTED, HA_F_END));
 }
 
-/* ------------------------------------------------------------------ lease and watchdog */
-
-/* The classic manager has a watchdog of its own; else its updates are conditioned on its lease. */
-static void
-close_watchdog(Crm *crm, HaEnv *env)
-{
-    if (crm->watchdog)
-        env->guard(env, HA_GUARD_CLOSE, (HaGeneration){ 0, 0 }, env->now(env));
-    crm->watchdog = false;
-}
-
-static void
-feed_watchdog(Crm *crm, HaEnv *env, const HaWorld *world)
-{
-    if (!env->timing->classic)
-        return;
-    if (!crm->watchdog) {
-        const HaStatus *status = crm->status != NULL ? crm->status : world->status;
-        bool disarmed = status != NULL && g_strcmp0(status->disarm_state, "disarmed") == 0;
-        if (disarmed && !crm->disarmed) {
-            emit(env, ha_event_new(HA_EVENT_DISARMED_TAKEOVER, HA_F_END));
-            crm->disarmed = true;
-        }
-        if (crm->disarmed)
-            return;
-        crm->watchdog =
-            env->guard(env, HA_GUARD_ARM, (HaGeneration){ 0, 0 }, env->now(env)) == HA_DONE;
-    }
-    HaTime now = env->now(env);
-    env->guard(env, HA_GUARD_PROMISE, (HaGeneration){ 0, 0 },
-               ha_time_after(now, env->timing->fires_ms));
-}
+/* ------------------------------------------------------------------ lease */
 
 static void
 drop_lease(Crm *crm, HaEnv *env)
 {
     /* Whatever comes of it: this process acts under that generation no more. */
-    if (crm->has_lease && !env->timing->classic)
+    if (crm->has_lease)
         env->lease_release(env, HA_MANAGER_LEASE, crm->lease.generation);
     crm->has_lease = false;
     crm->has_asked = false;
@@ -145,20 +114,18 @@ drop_lease(Crm *crm, HaEnv *env)
 
 /* Holds the manager lease at this instant: taken or renewed, and not past s + K. */
 static bool
-hold(Crm *crm, HaEnv *env, const HaWorld *world)
+hold(Crm *crm, HaEnv *env)
 {
     HaTime now = env->now(env);
     const HaTiming *timing = env->timing;
 
     /* The clock first: what ran out stays so, whatever was heard meanwhile (S20). */
-    if (!timing->classic && crm->has_lease
-        && ha_elapsed_ms(crm->lease.heard, now) >= timing->local_end_ms) {
+    if (crm->has_lease && ha_elapsed_ms(crm->lease.heard, now) >= timing->local_end_ms) {
         drop_lease(crm, env);
         return false;
     }
     HaLease lease = { .left_ms = -1 };
-    lease.renew =
-        timing->classic || !crm->has_asked || ha_elapsed_ms(crm->asked, now) >= timing->renew_ms;
+    lease.renew = !crm->has_asked || ha_elapsed_ms(crm->asked, now) >= timing->renew_ms;
     if (lease.renew) {
         crm->asked = now;
         crm->has_asked = true;
@@ -171,13 +138,12 @@ hold(Crm *crm, HaEnv *env, const HaWorld *world)
             crm->wake_ms = MIN(crm->wake_ms, now.boot_ms + lease.left_ms);
         return false;
     }
-    if (!timing->classic && ha_elapsed_ms(lease.heard, now) >= timing->local_end_ms)
+    if (ha_elapsed_ms(lease.heard, now) >= timing->local_end_ms)
         return false;
     if (lease.fresh)
         emit(env, ha_event_new(HA_EVENT_LOCK_ACQUIRED, HA_F_LOCK, "manager", HA_F_END));
     crm->lease = lease;
     crm->has_lease = true;
-    feed_watchdog(crm, env, world);
     return true;
 }
 
@@ -190,9 +156,7 @@ set_state(Crm *crm, HaEnv *env, CrmState state)
                            state_names[state], HA_F_END));
     if (crm->state == CRM_MASTER) {
         forget_state(crm);
-        /* Classic: the count is the daemon's, and goes on when it is master again (ha.md 4). */
-        if (!env->timing->classic)
-            crm->idle_rounds = 0;
+        crm->idle_rounds = 0;
     }
     crm->state = state;
 }
@@ -203,11 +167,11 @@ healthy(const HaWorld *world, HaEnv *env)
     GHashTableIter iter;
     gpointer value;
 
-    if (!world->quorate || !world->updated)
+    if (!world->quorate)
         return false;
     if (world->error != NULL) {
         emit(env, ha_event_new(HA_EVENT_CFS_ERROR, HA_F_OP, "read-manager-status", HA_F_TEXT,
-                               env->timing->classic ? NULL : world->error, HA_F_END));
+                               world->error, HA_F_END));
         return false;
     }
     g_hash_table_iter_init(&iter, world->status->services); /* any: the order does not matter */
@@ -290,8 +254,7 @@ count_idle(Crm *crm, HaEnv *env, const HaWorld *world)
         crm->idle_rounds = 0;
         return;
     }
-    if (!env->timing->classic && crm->has_counted
-        && ha_elapsed_ms(crm->counted, env->now(env)) < env->timing->round_ms)
+    if (crm->has_counted && ha_elapsed_ms(crm->counted, env->now(env)) < env->timing->round_ms)
         return;
     if (++crm->idle_rounds <= env->timing->crm_idle_rounds)
         return;
@@ -299,7 +262,6 @@ count_idle(Crm *crm, HaEnv *env, const HaWorld *world)
     emit(env, ha_event_new(HA_EVENT_CRM_IDLE, HA_F_ROUNDS, env->timing->crm_idle_rounds, HA_F_END));
     env->lease_release(env, HA_MANAGER_LEASE, crm->lease.generation);
     crm->has_lease = crm->has_asked = false;
-    close_watchdog(crm, env);
     set_state(crm, env, CRM_WAIT_FOR_QUORUM);
 }
 
@@ -310,7 +272,7 @@ transition(Crm *crm, HaEnv *env, const HaWorld *world)
     case CRM_WAIT_FOR_QUORUM:
         if (!may_be_active(world, env, true))
             break;
-        if (hold(crm, env, world))
+        if (hold(crm, env))
             become_master(crm, env, world);
         else
             set_state(crm, env, CRM_SLAVE);
@@ -318,17 +280,17 @@ transition(Crm *crm, HaEnv *env, const HaWorld *world)
     case CRM_SLAVE:
         if (!may_be_active(world, env, true))
             set_state(crm, env, CRM_WAIT_FOR_QUORUM);
-        else if (hold(crm, env, world))
+        else if (hold(crm, env))
             become_master(crm, env, world);
         else
             crm_power_depose(crm, env, world);
         break;
     case CRM_LOST_MANAGER_LOCK:
-        if (may_be_active(world, env, false) && hold(crm, env, world))
+        if (may_be_active(world, env, false) && hold(crm, env))
             become_master(crm, env, world);
         break;
     case CRM_MASTER:
-        if (hold(crm, env, world))
+        if (hold(crm, env))
             count_idle(crm, env, world);
         else
             set_state(crm, env, CRM_LOST_MANAGER_LOCK);
@@ -435,9 +397,8 @@ commit_round(HaRound *round, bool news)
     Crm *crm = round->crm;
     HaEnv *env = round->env;
     g_autoptr(GError) error = NULL;
-    bool classic = env->timing->classic;
 
-    if (!round->stopped && (classic || news || round->commit->changes->len > 0))
+    if (!round->stopped && (news || round->commit->changes->len > 0))
         add_status(round);
     else if (round->stopped)
         g_ptr_array_set_size(round->commit->changes, 0);
@@ -450,8 +411,8 @@ commit_round(HaRound *round, bool news)
     if (outcome != HA_PENDING)
         crm_power_decided(crm, outcome);
     if (outcome == HA_REFUSED) {
-        emit(env, ha_event_new(HA_EVENT_CFS_ERROR, HA_F_OP, "manage", HA_F_TEXT,
-                               classic ? NULL : error->message, HA_F_END));
+        emit(env, ha_event_new(HA_EVENT_CFS_ERROR, HA_F_OP, "manage", HA_F_TEXT, error->message,
+                               HA_F_END));
         return;
     }
     crm->next = g_steal_pointer(&round->status);
@@ -465,14 +426,13 @@ commit_round(HaRound *round, bool news)
     }
 }
 
-/* Whether this round counts for those who count rounds: in the classic world each does. */
+/* Whether this round counts for those who count rounds. */
 static bool
 round_counts(Crm *crm, HaEnv *env)
 {
     HaTime now = env->now(env);
 
-    if (!env->timing->classic && crm->has_counted
-        && ha_elapsed_ms(crm->counted, now) < env->timing->round_ms)
+    if (crm->has_counted && ha_elapsed_ms(crm->counted, now) < env->timing->round_ms)
         return false;
     crm->counted = now;
     crm->has_counted = true;
@@ -483,16 +443,14 @@ round_counts(Crm *crm, HaEnv *env)
 static bool
 nothing_new(const Crm *crm, HaEnv *env, const HaWorld *world)
 {
-    return !env->timing->classic && world->version != 0 && world->version == crm->quiet_version
-           && crm->has_counted
+    return world->version != 0 && world->version == crm->quiet_version && crm->has_counted
            && ha_elapsed_ms(crm->counted, env->now(env)) < env->timing->round_ms;
 }
 
 static void
 manage(Crm *crm, HaEnv *env, const HaWorld *world)
 {
-    /* What is committed is the truth; in the classic world only this node writes it. */
-    const HaStatus *base = env->timing->classic ? crm->status : world->status;
+    const HaStatus *base = world->status;
     HaRound round;
 
     round_begin(&round, crm, env, world, base);
@@ -512,7 +470,6 @@ manage(Crm *crm, HaEnv *env, const HaWorld *world)
 
     if (fully_disarmed && !crm->disarmed) {
         emit(env, ha_event_new(HA_EVENT_DISARM_WATCHDOG_RELEASED, HA_F_END));
-        close_watchdog(crm, env);
         crm->disarmed = true;
     } else if (!fully_disarmed && crm->disarmed) {
         emit(env, ha_event_new(HA_EVENT_REARMING, HA_F_END));
@@ -524,15 +481,12 @@ static void
 work_as_master(Crm *crm, HaEnv *env, const HaWorld *world)
 {
     if (crm->shutdown_requested) {
-        close_watchdog(crm, env);
         emit(env, ha_event_new(HA_EVENT_MANAGER_LOCK_RELEASED, HA_F_END));
         env->lease_release(env, HA_MANAGER_LEASE, crm->lease.generation);
         crm->left = true;
-    } else if (!world->updated) {
-        emit(env, ha_event_new(HA_EVENT_ROUND_INCONSISTENT, HA_F_END));
     } else if (world->error != NULL) {
-        emit(env, ha_event_new(HA_EVENT_CFS_ERROR, HA_F_OP, "manage", HA_F_TEXT,
-                               env->timing->classic ? NULL : world->error, HA_F_END));
+        emit(env, ha_event_new(HA_EVENT_CFS_ERROR, HA_F_OP, "manage", HA_F_TEXT, world->error,
+                               HA_F_END));
     } else if (world->quorate && !nothing_new(crm, env, world)) {
         manage(crm, env, world);
     }
@@ -545,8 +499,6 @@ work(Crm *crm, HaEnv *env, const HaWorld *world)
         work_as_master(crm, env, world);
         return;
     }
-    if (crm->state == CRM_LOST_MANAGER_LOCK)
-        close_watchdog(crm, env);
     if (crm->shutdown_requested)
         crm->left = true;
     else if (crm->state == CRM_LOST_MANAGER_LOCK)
@@ -561,14 +513,12 @@ crm_step(Crm *crm, HaEnv *env)
 
     if (crm->left)
         return;
-    crm->wake_ms = now_ms
-                   + (env->timing->classic ? env->timing->round_ms
-                                           : MIN(env->timing->round_ms, env->timing->renew_ms));
+    crm->wake_ms = now_ms + MIN(env->timing->round_ms, env->timing->renew_ms);
     if (crm->state != CRM_MASTER)
         crm_power_notice(crm, env, world);
     if (crm->commit_pending) {
         /* Renews and watches its lease, decides nothing before the outcome is known. */
-        if (crm->state == CRM_MASTER && !hold(crm, env, world))
+        if (crm->state == CRM_MASTER && !hold(crm, env))
             set_state(crm, env, CRM_LOST_MANAGER_LOCK);
         return;
     }

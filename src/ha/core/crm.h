@@ -14,7 +14,7 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(Crm, crm_free)
 /**
  * crm_step:
  *
- * One iteration. Classic: a round. Else: call it whenever anything that it may see has changed
+ * One iteration. Call it whenever anything that it may see has changed
  * (snapshot, lease, answer) and at crm_wake_ms(); it renews, decides and commits as needed.
  */
 void crm_step(Crm *crm, HaEnv *env);

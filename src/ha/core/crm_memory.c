@@ -45,7 +45,6 @@ crm_memory_text(const Crm *crm)
 
     ha_put_int(out, "state", crm->state, -1);
     ha_put_int(out, "shutdown_requested", crm->shutdown_requested, 0);
-    ha_put_int(out, "watchdog", crm->watchdog, 0);
     ha_put_int(out, "disarmed", crm->disarmed, 0);
     ha_put_int(out, "idle_rounds", crm->idle_rounds, 0);
     ha_put_generation(out, "generation", crm->lease.generation);
@@ -123,7 +122,6 @@ crm_memory_restore(JsonObject *memory, HaEnv *env, const HaWorld *world)
 
     crm->state = CLAMP(state, CRM_WAIT_FOR_QUORUM, CRM_LOST_MANAGER_LOCK);
     crm->shutdown_requested = q_json_bool(memory, "shutdown_requested", false);
-    crm->watchdog = q_json_bool(memory, "watchdog", false);
     crm->disarmed = q_json_bool(memory, "disarmed", false);
     crm->idle_rounds = (int)q_json_int(memory, "idle_rounds", 0);
     ha_generation_parse(q_json_string(memory, "generation", NULL), &crm->lease.generation);

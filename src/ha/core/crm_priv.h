@@ -15,8 +15,7 @@ struct Crm {
     CrmState state;
     bool shutdown_requested;
     bool left;
-    bool watchdog; /* classic: ours is open */
-    bool disarmed; /* we hold the manager lock without a watchdog */
+    bool disarmed; /* the completed disarm has been logged */
     int idle_rounds;
     HaLease lease;
     bool has_lease;
@@ -40,7 +39,7 @@ struct Crm {
     char *mode;       /* placement mode as reported last */
     char *unmeasured; /* node for whose figures services are only counted, as said; or NULL */
     uint64_t uids;
-    GHashTable *unplaced; /* sids already reported to have no node (not classic): a set */
+    GHashTable *unplaced; /* sids already reported to have no node: a set */
     GHashTable *silent;   /* node -> whose local manager does not answer (silent.c), or NULL */
     char *brake; /* nodes that a round before wanted to fence at once (S37), joined; or NULL */
 
@@ -67,7 +66,7 @@ typedef struct {
     GPtrArray *online; /* const HaNode *: online when the round began, sorted */
     GPtrArray *events;
     HaCommit *commit;
-    GHashTable *lost; /* nodes proven to be lost, this round (not classic): name -> HaOutcome + 1 */
+    GHashTable *lost;       /* nodes proven to be lost, this round: name -> HaOutcome + 1 */
     GHashTable *wanted;     /* nodes that power was asked for, this round (a set) */
     bool power_runs;        /* a fence run is under way: look again at every step */
     GPtrArray *to_fence;    /* nodes that this round began to fence */

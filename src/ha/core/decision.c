@@ -114,7 +114,6 @@ timing_text(const HaTiming *timing)
     const int *numbers = &timing->nodes;
 
     ha_put_string(out, "profile", timing->profile);
-    ha_put_int(out, "classic", timing->classic, 0);
     ha_put_name(out, "numbers");
     for (int i = 0; i < TIMING_INTS; i++)
         g_string_append_printf(out, "%c%d", i == 0 ? '[' : ',', numbers[i]);
@@ -127,14 +126,17 @@ timing_read(JsonObject *rows, HaTiming *timing, GError **error)
     JsonObject *row = q_json_object(rows, "timing");
     JsonArray *numbers = row != NULL ? q_json_array(row, "numbers") : NULL;
     int *into = &timing->nodes;
+    guint length = numbers != NULL ? json_array_get_length(numbers) : 0;
+    /* Records of the first release have three more: two after round_ms, and one at the end. */
+    guint unused = length == TIMING_INTS + 3 ? 2 : 0;
 
-    if (numbers == NULL || json_array_get_length(numbers) != TIMING_INTS)
+    if (length != TIMING_INTS && unused == 0)
         return q_set_error(error, Q_ERROR_INVALID,
                            "the record's times are not those of this version");
     timing->profile = q_json_string(row, "profile", "fast");
-    timing->classic = q_json_bool(row, "classic", false);
     for (int i = 0; i < TIMING_INTS; i++)
-        into[i] = (int)json_array_get_int_element(numbers, i);
+        into[i] =
+            (int)json_array_get_int_element(numbers, &into[i] > &timing->round_ms ? i + unused : i);
     return true;
 }
 

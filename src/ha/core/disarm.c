@@ -58,9 +58,8 @@ round_has_disarmed(const HaRound *round, const char *node)
     const HaLrmStatus *lrm = g_hash_table_lookup(round->world->lrm, node);
     HaMode mode;
 
-    return round_mode(round, node, &mode) && mode == HA_MODE_DISARM
-           && (round->env->timing->classic
-               || (lrm != NULL && g_strcmp0(lrm->state, "wait_for_agent_lock") == 0));
+    return round_mode(round, node, &mode) && mode == HA_MODE_DISARM && lrm != NULL
+           && g_strcmp0(lrm->state, "wait_for_agent_lock") == 0;
 }
 
 /* Where no local manager runs there is no lease, and nobody to say so. */
@@ -77,9 +76,9 @@ all_disarmed(HaRound *round)
 
     for (guint i = 0; i < nodes->len; i++) {
         HaNodeState state = round_node(round, nodes->pdata[i]);
-        bool counts = state == HA_NODE_ONLINE
-                      || (!round->env->timing->classic && state == HA_NODE_MAINTENANCE
-                          && ha_world_online(round->world, nodes->pdata[i]));
+        bool counts =
+            state == HA_NODE_ONLINE
+            || (state == HA_NODE_MAINTENANCE && ha_world_online(round->world, nodes->pdata[i]));
         if (counts && !is_disarmed(round, nodes->pdata[i]))
             return false;
     }
@@ -133,7 +132,7 @@ take_back(HaRound *round, HaService *service)
 static void
 take_back_ended(HaRound *round, GPtrArray *sids)
 {
-    if (round->env->timing->classic || g_str_equal(round->status->disarm_state, "disarmed"))
+    if (g_str_equal(round->status->disarm_state, "disarmed"))
         return;
     for (guint i = 0; i < sids->len; i++) {
         HaService *service = ha_status_service(round->status, sids->pdata[i]);
@@ -153,7 +152,6 @@ bool
 round_disarm(HaRound *round, GPtrArray **held_up)
 {
     HaStatus *status = round->status;
-    bool classic = round->env->timing->classic;
     bool said = g_str_equal(status->disarm_state, "deferred");
     g_autoptr(GPtrArray) sids = round_sids(round);
     g_autoptr(GPtrArray) deferred = g_ptr_array_new();
@@ -168,8 +166,8 @@ round_disarm(HaRound *round, GPtrArray **held_up)
         g_ptr_array_add(deferred, service->sid);
     }
     if (deferred->len > 0) {
-        if (!classic)
-            set_state(status, "deferred");
+
+        set_state(status, "deferred");
         *held_up = g_steal_pointer(&deferred);
         return false;
     }

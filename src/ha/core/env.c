@@ -179,7 +179,6 @@ ha_world_new(void)
 {
     HaWorld *world = g_new0(HaWorld, 1);
 
-    world->updated = true;
     world->nodes =
         g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)ha_node_free);
     world->lrm =

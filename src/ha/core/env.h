@@ -12,7 +12,7 @@
  *
  * No call waits. Where an answer takes time, the call returns HA_PENDING and the owner of the
  * environment steps the core again (crm_step, lrm_step) when the answer is there; the same call
- * then tells it. In the classic profile nothing is ever pending.
+ * then tells it.
  */
 
 typedef struct {
@@ -192,7 +192,6 @@ typedef struct {
     char *error;        /* why files cannot be read; NULL: all of this is valid, else up to nodes */
     bool quorate;       /* this node is in an open epoch (S1) */
     bool witness;       /* there is one: half of the votes may go on too (S3) */
-    bool updated;       /* the view could be refreshed; false only in the classic world */
     char *boot;         /* of this node */
     int64_t wall_s;     /* for time stamps that people read */
     const HaLocal *local;
@@ -210,7 +209,7 @@ typedef struct {
     GPtrArray *commands;       /* char *: lines of crm_commands */
     uint64_t commands_version;
     HaDatacenter *datacenter;
-    GHashTable *leases;        /* lease name -> HaLeaseView; empty in the classic world */
+    GHashTable *leases;        /* lease name -> HaLeaseView */
     GHashTable *offs;          /* node -> HaOff: its last fence run; NULL: none ever */
     char *fence_text;          /* ha/fence.cfg, NULL if none */
     char *fence_status_text;   /* ha/fence_status, NULL if none: what was tested */
@@ -243,7 +242,7 @@ typedef struct {
     HaGeneration generation;
     HaTime heard;    /* s: read before the newest renewal was sent that a majority has heard */
     bool renew;      /* in: send a renewal now, or ask for it; false: only tell what is known */
-    bool fresh;      /* taken by this very call, not renewed (classic) */
+    bool fresh;      /* taken by this very call, not renewed */
     int64_t left_ms; /* with HA_REFUSED: how long it may still live; -1: unknown */
 } HaLease;
 

@@ -20,7 +20,6 @@ typedef enum {
     HA_EVENT_CRM_STATUS,
     HA_EVENT_LRM_STATUS,
     HA_EVENT_LOCK_ACQUIRED,
-    HA_EVENT_ROUND_INCONSISTENT,
     HA_EVENT_CFS_ERROR,
     /* the cluster manager */
     HA_EVENT_SCHEDULER_MODE,
@@ -62,7 +61,6 @@ typedef enum {
     HA_EVENT_DISARM_COMPLETE,
     HA_EVENT_DISARM_WATCHDOG_RELEASED,
     HA_EVENT_REARMING,
-    HA_EVENT_DISARMED_TAKEOVER,
     HA_EVENT_DISARM_IGNORED,
     HA_EVENT_ARM_IGNORED,
     HA_EVENT_SERVICE_NODE_UPDATED,
@@ -76,7 +74,6 @@ typedef enum {
     HA_EVENT_LRM_DISARMED,
     HA_EVENT_SHUTDOWN_REQUESTED,
     HA_EVENT_SHUTDOWN_PLAN,
-    HA_EVENT_SHUTDOWN_BLOCKED,
     HA_EVENT_LRM_IDLE,
     HA_EVENT_SERVICE_STARTING,
     HA_EVENT_SERVICE_STARTED,
@@ -90,7 +87,7 @@ typedef enum {
     HA_EVENT_SERVICE_LOCKED,
     HA_EVENT_SERVICE_NOT_HERE,
     HA_EVENT_SERVICE_IN_ERROR,
-    /* of ours: what the fast profiles add; never in the classic one */
+    /* those that the reference scenarios do not have */
     HA_EVENT_REPORT,            /* a remark for the log alone, not compared by stories */
     HA_EVENT_LOCAL_END,         /* the lease ran out: this node ends its guarded guests */
     HA_EVENT_LOCAL_END_PROVEN,  /* they are dead, the watchdog is closed */

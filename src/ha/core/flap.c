@@ -28,7 +28,7 @@ round_node_back(HaRound *round, const char *node)
     GHashTable *all = round->status->flaps;
 
     /* One that nobody has known yet has not been away. */
-    if (round->env->timing->classic || !g_hash_table_contains(round->status->nodes, node))
+    if (!g_hash_table_contains(round->status->nodes, node))
         return;
     HaFlaps *flaps = g_hash_table_lookup(all, node);
     if (flaps == NULL) {
@@ -57,7 +57,7 @@ round_link_flaps(const HaRound *round, const char *node)
 {
     const HaNode *known = ha_world_node(round->world, node);
 
-    return !round->env->timing->classic && known != NULL && known->link_flaps;
+    return known != NULL && known->link_flaps;
 }
 
 void

@@ -184,8 +184,6 @@ unused_groups(HaRound *round)
     g_autoptr(QSectionConfig) groups = parse_groups(round);
     GPtrArray *sections = q_section_config_sections(groups);
 
-    if (round->env->timing->classic)
-        return NULL;
     for (guint i = 0; i < sections->len;) {
         g_autofree char *id = g_strdup(q_section_id(sections->pdata[i]));
         g_autofree char *members = members_of(round, id);
@@ -200,8 +198,6 @@ unused_groups(HaRound *round)
 static bool
 has_used_groups(HaRound *round)
 {
-    if (round->env->timing->classic)
-        return true;
     g_autofree char *rules = rules_with_groups(round, NULL);
     return rules[0] != '\0';
 }

@@ -97,13 +97,9 @@ lrm_set_state(Lrm *lrm, HaEnv *env, LrmState state)
 {
     lrm_emit(env, ha_event_new(HA_EVENT_LRM_STATUS, HA_F_FROM, state_names[lrm->state], HA_F_TO,
                                state_names[state], HA_F_END));
-    if (state == LRM_LOST_AGENT_LOCK)
-        lrm->lost_since = env->now(env);
     lrm->state = state;
     lrm->released = false;
-    /* Classic: only a round that is not idle ends the count (ha.md 12.2). */
-    if (!env->timing->classic)
-        lrm->idle_rounds = 0;
+    lrm->idle_rounds = 0;
     lrm->dirty = true;
 }
 
@@ -158,24 +154,19 @@ is_on_file(const Lrm *lrm, HaEnv *env, const HaWorld *world)
     return true;
 }
 
-/* Returns: false: it could not be written. Said if it is the storage's fault. */
-static bool
+static void
 write_status(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
     g_autoptr(GError) error = NULL;
 
     if (!world->quorate)
-        return false;
+        return;
     /* Gone with the tree that it was written to: this node has joined another cluster since. */
-    if (!env->timing->classic && world->error == NULL
-        && !g_hash_table_contains(world->lrm, env->node))
+    if (world->error == NULL && !g_hash_table_contains(world->lrm, env->node))
         lrm->dirty = true;
-    if (!env->timing->classic) {
-        if (lrm->status_commit != 0 || world->error != NULL)
-            return lrm->status_commit != 0;
-        if (!lrm->dirty && is_on_file(lrm, env, world))
-            return true;
-    }
+    if (lrm->status_commit != 0 || world->error != NULL
+        || (!lrm->dirty && is_on_file(lrm, env, world)))
+        return;
     g_free(lrm->status->state);
     lrm->status->state = g_strdup(state_names[lrm->state]);
     lrm->status->mode = lrm->mode;
@@ -189,13 +180,12 @@ write_status(Lrm *lrm, HaEnv *env, const HaWorld *world)
     HaOutcome outcome = env->commit(env, commit, &error);
     if (outcome == HA_REFUSED) {
         lrm_emit(env, ha_event_new(HA_EVENT_CFS_ERROR, HA_F_OP, "write-lrm-status", HA_F_TEXT,
-                                   env->timing->classic ? NULL : error->message, HA_F_END));
-        return false;
+                                   error->message, HA_F_END));
+        return;
     }
     if (outcome == HA_PENDING)
         lrm->status_commit = commit->id;
     lrm->dirty = false;
-    return true;
 }
 
 /* HA is switched off by now; what had to be done before that is done. */
@@ -209,21 +199,16 @@ is_suspended(const Lrm *lrm)
 static bool
 refresh_view(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
-    if (world->error != NULL) {
-        if (env->timing->classic)
-            lrm_emit(env,
-                     ha_event_new(HA_EVENT_CFS_ERROR, HA_F_OP, "update-service-status", HA_F_END));
+    if (world->error != NULL)
         return false;
-    }
     if (lrm->view == NULL || lrm->view_version != world->status_version) {
         ha_status_free(lrm->view);
         lrm->view = ha_status_copy(world->status);
         lrm->view_version = world->status_version;
     }
-    lrm->node_state = ha_status_node(lrm->view, env->node);
     /* Nobody moves guests off a node while HA is switched off: it lets go of them where they are.
      */
-    bool lets_go = !env->timing->classic && is_suspended(lrm);
+    bool lets_go = is_suspended(lrm);
     if (lrm->shutdown_requested && !(lets_go && lrm->mode == HA_MODE_MAINTENANCE))
         return true;
     if (!lets_go && g_hash_table_contains(lrm->view->requests, env->node))
@@ -285,7 +270,7 @@ awaits_guest(Lrm *lrm, HaEnv *env)
     GHashTableIter iter;
     gpointer value;
 
-    if (env->timing->classic || lrm->view == NULL)
+    if (lrm->view == NULL)
         return false;
     g_hash_table_iter_init(&iter, lrm->view->services); /* any: the order does not matter */
     while (g_hash_table_iter_next(&iter, NULL, &value)) {
@@ -304,31 +289,9 @@ awaits_guest(Lrm *lrm, HaEnv *env)
 static bool
 needs_lease(Lrm *lrm, HaEnv *env)
 {
-    if (!env->timing->classic && (lrm->has_lease || lrm->shutdown_requested))
+    if (lrm->has_lease || lrm->shutdown_requested)
         return lrm->has_lease;
     return lrm->mode != HA_MODE_DISARM && count_active(lrm, env) > 0;
-}
-
-/*
- * The classic master may fence a node that still works, which then has to notice. Else fencing
- * begins where the lease has ended, and the lease itself tells.
- */
-static bool
-fence_requested(Lrm *lrm, HaEnv *env)
-{
-    GHashTableIter iter;
-    gpointer value;
-
-    if (!env->timing->classic || lrm->view == NULL)
-        return false;
-    if (lrm->node_state == HA_NODE_FENCE)
-        return true;
-    g_hash_table_iter_init(&iter, lrm->view->services); /* any: the order does not matter */
-    while (g_hash_table_iter_next(&iter, NULL, &value)) {
-        if (is_at(value, env->node) && ((HaService *)value)->state == HA_STATE_FENCE)
-            return true;
-    }
-    return false;
 }
 
 /* ------------------------------------------------------------------ transitions (12.2) */
@@ -337,7 +300,7 @@ fence_requested(Lrm *lrm, HaEnv *env)
 static bool
 is_disarming(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
-    for (guint i = lrm->workers->len; !env->timing->classic && i-- > 0;) {
+    for (guint i = lrm->workers->len; i-- > 0;) {
         if (((Worker *)lrm->workers->pdata[i])->job_id == 0)
             g_ptr_array_remove_index(lrm->workers, i);
     }
@@ -347,10 +310,7 @@ is_disarming(Lrm *lrm, HaEnv *env, const HaWorld *world)
 static void
 from_active(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
-    if (fence_requested(lrm, env)) {
-        report(env, "this node is to be fenced");
-        lrm_set_state(lrm, env, LRM_LOST_AGENT_LOCK);
-    } else if (!lrm->released && !lrm_hold(lrm, env, world)) {
+    if (!lrm->released && !lrm_hold(lrm, env, world)) {
         lrm_set_state(lrm, env, LRM_LOST_AGENT_LOCK);
     } else if (lrm->released && lrm->mode == HA_MODE_ACTIVE
                && (has_any_service(lrm, env) || awaits_guest(lrm, env))) {
@@ -379,25 +339,22 @@ from_active(Lrm *lrm, HaEnv *env, const HaWorld *world)
 static void
 from_maintenance(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
-    bool disarms = !env->timing->classic && lrm->mode == HA_MODE_DISARM;
+    bool disarms = lrm->mode == HA_MODE_DISARM;
     int active = disarms ? 0 : count_active(lrm, env);
     bool busy = disarms ? is_disarming(lrm, env, world) : lrm->workers->len > 0;
 
-    if (fence_requested(lrm, env)) {
-        report(env, "this node is to be fenced");
-        lrm_set_state(lrm, env, LRM_LOST_AGENT_LOCK);
-    } else if (lrm->mode == HA_MODE_DISARM && active == 0 && !busy) {
+    if (lrm->mode == HA_MODE_DISARM && active == 0 && !busy) {
         if (!lrm_release(lrm, env, world))
             return;
         lrm_emit(env, ha_event_new(HA_EVENT_LRM_DISARMED, HA_F_MAINTENANCE, 1, HA_F_END));
         lrm_set_state(lrm, env, LRM_WAIT_FOR_AGENT_LOCK);
     } else if ((active > 0 || busy) && !lrm_hold(lrm, env, world)) {
-        if (env->timing->classic || lrm->ending)
+        if (lrm->ending)
             lrm_set_state(lrm, env, LRM_LOST_AGENT_LOCK);
     } else if (lrm->mode != HA_MODE_MAINTENANCE) {
         if (lrm_hold(lrm, env, world))
             lrm_set_state(lrm, env, LRM_ACTIVE);
-        else if (env->timing->classic || lrm->ending)
+        else if (lrm->ending)
             lrm_set_state(lrm, env, LRM_LOST_AGENT_LOCK);
     }
 }
@@ -407,15 +364,14 @@ transition(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
     switch (lrm->state) {
     case LRM_WAIT_FOR_AGENT_LOCK:
-        if (!fence_requested(lrm, env) && needs_lease(lrm, env) && world->quorate
-            && lrm_hold(lrm, env, world))
+        if (needs_lease(lrm, env) && world->quorate && lrm_hold(lrm, env, world))
             lrm_set_state(lrm, env, LRM_ACTIVE);
         break;
     case LRM_LOST_AGENT_LOCK:
         /* Nobody gives a lease back while HA is disarmed; without one there is nothing to lose. */
-        if (!env->timing->classic && lrm->mode == HA_MODE_DISARM && !lrm->has_lease && !lrm->ending)
+        if (lrm->mode == HA_MODE_DISARM && !lrm->has_lease && !lrm->ending)
             lrm_set_state(lrm, env, LRM_WAIT_FOR_AGENT_LOCK);
-        else if (!fence_requested(lrm, env) && world->quorate && lrm_hold(lrm, env, world))
+        else if (world->quorate && lrm_hold(lrm, env, world))
             lrm_set_state(lrm, env, LRM_ACTIVE);
         break;
     case LRM_ACTIVE:
@@ -434,14 +390,14 @@ transition(Lrm *lrm, HaEnv *env, const HaWorld *world)
 static bool
 waits_for_freeze(Lrm *lrm, HaEnv *env)
 {
-    return (env->timing->classic || !is_suspended(lrm)) && count_active(lrm, env) > 0;
+    return !is_suspended(lrm) && count_active(lrm, env) > 0;
 }
 
 static void
 leave_active(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
     /* What a local end has interrupted is taken up again; services that run are frozen instead. */
-    if (!env->timing->classic && lrm->mode == HA_MODE_RESTART)
+    if (lrm->mode == HA_MODE_RESTART)
         lrm_queue_services(lrm, env, world);
     bool busy = lrm_run_workers(lrm, env, world);
 
@@ -459,20 +415,19 @@ leave_active(Lrm *lrm, HaEnv *env, const HaWorld *world)
 
 /* Nothing is left to do on this very snapshot; looked at anew each round all the same. */
 static bool
-nothing_new(const Lrm *lrm, HaEnv *env, const HaWorld *world)
+nothing_new(const Lrm *lrm, const HaWorld *world)
 {
-    return !env->timing->classic && world->version != 0 && world->version == lrm->quiet_version
-           && !lrm->counts && !lrm->dirty && !lrm->shutdown_requested
+    return world->version != 0 && world->version == lrm->quiet_version && !lrm->counts
+           && !lrm->dirty && !lrm->shutdown_requested
            && (world->local->sick == NULL || g_hash_table_size(world->local->sick) == 0);
 }
 
 /* The same, and it has its lease and services for it: all that is left to do is to renew that. */
 static bool
-only_renews(const Lrm *lrm, HaEnv *env, const HaWorld *world)
+only_renews(const Lrm *lrm, const HaWorld *world)
 {
     return lrm->state == LRM_ACTIVE && lrm->mode == HA_MODE_ACTIVE && lrm->has_lease && lrm->kept
-           && !lrm->closing && !lrm->released && lrm->idle_rounds == 0
-           && nothing_new(lrm, env, world);
+           && !lrm->closing && !lrm->released && lrm->idle_rounds == 0 && nothing_new(lrm, world);
 }
 
 static void
@@ -486,17 +441,14 @@ note_quiet(Lrm *lrm, const HaWorld *world)
 static void
 work_active(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
-    if (nothing_new(lrm, env, world))
+    if (nothing_new(lrm, world))
         return;
     if (!refresh_view(lrm, env, world)) {
         /* nothing new to carry out */
-    } else if (lrm->shutdown_requested
-               && (env->timing->classic || lrm->mode != HA_MODE_MAINTENANCE)) {
+    } else if (lrm->shutdown_requested && lrm->mode != HA_MODE_MAINTENANCE) {
         /* One that moves its services away first goes on to do that. */
         leave_active(lrm, env, world);
-    } else if (!world->updated) {
-        lrm_emit(env, ha_event_new(HA_EVENT_ROUND_INCONSISTENT, HA_F_END));
-    } else if (lrm->mode != HA_MODE_DISARM || env->timing->classic) {
+    } else if (lrm->mode != HA_MODE_DISARM) {
         lrm_queue_services(lrm, env, world);
         lrm_check_health(lrm, env, world);
         lrm_run_workers(lrm, env, world);
@@ -506,35 +458,14 @@ work_active(Lrm *lrm, HaEnv *env, const HaWorld *world)
     note_quiet(lrm, world);
 }
 
-/* Waits for the lease that it needs to stop its services; while they may run, it cannot leave. */
-static void
-leave_lost_classic(Lrm *lrm, HaEnv *env)
-{
-    int active = count_active(lrm, env);
-
-    if (active == 0) {
-        lrm->left = lrm_close_watchdog(lrm, env);
-        return;
-    }
-    lrm_emit(env, ha_event_new(HA_EVENT_SHUTDOWN_BLOCKED, HA_F_SERVICES, active, HA_F_END));
-    if (lrm->mode == HA_MODE_RESTART
-        && ha_elapsed_ms(lrm->lost_since, env->now(env)) > env->timing->lost_give_up_ms) {
-        report(env, "the lease does not come back, leaving without it");
-        lrm->left = true;
-    }
-}
-
 static void
 work_lost(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
-    if (!env->timing->classic)
-        write_status(lrm, env, world);
+    write_status(lrm, env, world);
     if (!lrm->shutdown_requested || lrm->ending)
         return;
-    if (env->timing->classic)
-        leave_lost_classic(lrm, env);
-    else /* the local end is proven: nothing of ours runs any more, and nobody has to wait */
-        lrm->left = lrm_release(lrm, env, world) && lrm_may_leave(lrm, env, world);
+    /* the local end is proven: nothing of ours runs any more, and nobody has to wait */
+    lrm->left = lrm_release(lrm, env, world) && lrm_may_leave(lrm, env, world);
 }
 
 /* With the policy to move them away: who has nobody to take them would wait for ever. */
@@ -550,10 +481,10 @@ static void
 work_maintenance(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
     /* Its lease was taken for the time after: given back here, it would be taken on and on. */
-    bool is_over = !env->timing->classic && lrm->mode == HA_MODE_ACTIVE;
+    bool is_over = lrm->mode == HA_MODE_ACTIVE;
 
     if (refresh_view(lrm, env, world)) {
-        if (!env->timing->classic && lrm->mode == HA_MODE_DISARM) {
+        if (lrm->mode == HA_MODE_DISARM) {
             write_status(lrm, env, world); /* it is letting go of them */
             return;
         }
@@ -574,9 +505,6 @@ work_maintenance(Lrm *lrm, HaEnv *env, const HaWorld *world)
         lrm_run_workers(lrm, env, world);
         if (!lets_go) /* else what runs on here in state error would be guarded again */
             lrm_keep_records(lrm, env, world);
-    } else if (env->timing->classic) {
-        lrm->left = true; /* the existing system's end, its watchdog open (ha.md 19) */
-        return;
     }
     write_status(lrm, env, world);
 }
@@ -585,8 +513,8 @@ work_maintenance(Lrm *lrm, HaEnv *env, const HaWorld *world)
 static void
 close_unused(Lrm *lrm, HaEnv *env, const HaLocal *local)
 {
-    if (!env->timing->classic && lrm->mode == HA_MODE_DISARM && !lrm->has_lease && !lrm->ending
-        && local->watchdog_open && ha_generation_none(local->owner))
+    if (lrm->mode == HA_MODE_DISARM && !lrm->has_lease && !lrm->ending && local->watchdog_open
+        && ha_generation_none(local->owner))
         env->guard(env, HA_GUARD_CLOSE, (HaGeneration){ 0, 0 }, (HaTime){ 0, 0 });
 }
 
@@ -596,8 +524,7 @@ work(Lrm *lrm, HaEnv *env, const HaWorld *world)
     switch (lrm->state) {
     case LRM_WAIT_FOR_AGENT_LOCK:
         close_unused(lrm, env, world->local);
-        if (lrm->shutdown_requested && (env->timing->classic || !lrm->has_lease)
-            && lrm_may_leave(lrm, env, world))
+        if (lrm->shutdown_requested && !lrm->has_lease && lrm_may_leave(lrm, env, world))
             lrm->left = true;
         else
             write_status(lrm, env, world);
@@ -621,8 +548,7 @@ count_round(Lrm *lrm, HaEnv *env)
 {
     HaTime now = env->now(env);
 
-    if (!env->timing->classic && lrm->has_counted
-        && ha_elapsed_ms(lrm->counted, now) < env->timing->round_ms)
+    if (lrm->has_counted && ha_elapsed_ms(lrm->counted, now) < env->timing->round_ms)
         return false;
     lrm->counted = now;
     lrm->has_counted = true;
@@ -636,23 +562,13 @@ lrm_step(Lrm *lrm, HaEnv *env)
 
     if (lrm->left)
         return;
-    lrm->wake_ms = env->now(env).boot_ms
-                   + (env->timing->classic ? env->timing->round_ms
-                                           : MIN(env->timing->round_ms, env->timing->renew_ms));
+    lrm->wake_ms = env->now(env).boot_ms + MIN(env->timing->round_ms, env->timing->renew_ms);
     lrm->counts = count_round(lrm, env);
-    if (!env->timing->classic) {
-        lrm_keep(lrm, env, world);
-        if (lrm->ending && (lrm->state == LRM_ACTIVE || lrm->state == LRM_MAINTENANCE))
-            lrm_set_state(lrm, env, LRM_LOST_AGENT_LOCK);
-    } else if (!lrm->written) {
-        lrm->written = write_status(lrm, env, world);
-        if (!lrm->written) {
-            lrm->left = lrm->shutdown_requested;
-            return;
-        }
-    }
+    lrm_keep(lrm, env, world);
+    if (lrm->ending && (lrm->state == LRM_ACTIVE || lrm->state == LRM_MAINTENANCE))
+        lrm_set_state(lrm, env, LRM_LOST_AGENT_LOCK);
     lrm_note_ready(lrm, world);
-    if (only_renews(lrm, env, world))
+    if (only_renews(lrm, world))
         return;
     refresh_view(lrm, env, world);
     lrm_note_up(lrm, env, world);

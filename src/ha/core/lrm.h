@@ -15,7 +15,7 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(Lrm, lrm_free)
 /**
  * lrm_step:
  *
- * One iteration. Classic: a round. Else: call it on any change (snapshot, heard renewal, answer of
+ * One iteration. Call it on any change (snapshot, heard renewal, answer of
  * watchdogd, a guest's process ended) and at lrm_wake_ms(). It must be called by then: the local
  * end at s + K hangs on it, and nothing on the way there may wait.
  */

@@ -63,8 +63,6 @@ is_answered(Lrm *lrm, HaEnv *env, const HaWorld *world, const HaService *service
 
     if (result == NULL)
         return false;
-    if (env->timing->classic)
-        return service->state != HA_STATE_STOPPED;
     if (service->state == HA_STATE_STOPPED)
         return !runs_here(world, service->sid);
     if (service->state != HA_STATE_STARTED || result->rc != HA_RC_OK
@@ -160,7 +158,7 @@ finish(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, int rc, const
         /* Of one that is not here nothing has to be ended by a reset. */
         lrm->stop_failed = lrm->stop_failed
                            || (rc != HA_RC_OK
-                               && (env->timing->classic || runs_here(world, worker->sid)
+                               && (runs_here(world, worker->sid)
                                    || g_hash_table_contains(world->local->gates, worker->sid)));
     } else {
         bool again = false;
@@ -220,7 +218,7 @@ submit(Lrm *lrm, HaEnv *env, Worker *worker, HaJobKind kind)
         .timeout_s = worker->timeout_s,
         .live = worker->command == HA_STATE_MIGRATE,
         .with_host = worker->uid == NULL,
-        .generation = env->timing->classic ? (HaGeneration){ 0, 0 } : lrm->lease.generation,
+        .generation = lrm->lease.generation,
     };
     int rc = HA_RC_ERROR;
 
@@ -241,18 +239,18 @@ execute_start(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, const 
     if (runs_here(world, worker->sid))
         return HA_RC_OK;
     /* S40: no record of an earlier start may be left; lrm_keep_records() is at it. */
-    if (!env->timing->classic && config->run != NULL && g_strcmp0(config->run->node, env->node) == 0
+    if (config->run != NULL && g_strcmp0(config->run->node, env->node) == 0
         && g_strcmp0(config->run->boot, world->boot) == 0)
         return NOT_YET;
     /* In maintenance the lease may just have been given up, or taken: S26. */
-    if (!env->timing->classic && !(lrm->has_lease && lrm->kept))
+    if (!(lrm->has_lease && lrm->kept))
         return NOT_YET;
     /* It would fail, and count as failed: the master moves it, or the storage comes back; a backup
      * comes to its end. */
     const char *lacks = !ha_config_fits(config, env->node) ? "a storage that is lost here"
                         : config->lock != NULL             ? "the end of its lock"
                                                            : NULL;
-    if (!env->timing->classic && lacks != NULL) {
+    if (lacks != NULL) {
         if (worker->waited == 0 && lrm->counts)
             lrm_emit(env, ha_event_new(HA_EVENT_START_WAITS, HA_F_SID, worker->sid, HA_F_WITH,
                                        lacks, HA_F_END));
@@ -270,7 +268,7 @@ execute_stop(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, const H
     if (!runs_here(world, worker->sid))
         return HA_RC_OK;
     /* It would be refused at once, and tried at once again. Who shuts the node down cannot wait. */
-    if (!env->timing->classic && worker->uid != NULL && config->lock != NULL)
+    if (worker->uid != NULL && config->lock != NULL)
         return NOT_YET;
     lrm_emit(env, ha_event_new(HA_EVENT_SERVICE_STOPPING, HA_F_SID, worker->sid, HA_F_TIMEOUT,
                                worker->timeout_s, HA_F_END));
@@ -283,7 +281,7 @@ execute_move(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, const H
     if (g_strcmp0(config->node, worker->target) == 0)
         return HA_RC_OK;
     /* Gone since that was decided: there it would stay down until its node is back. */
-    if (!env->timing->classic && !ha_world_online(world, worker->target))
+    if (!ha_world_online(world, worker->target))
         return job_result(env, worker, HA_RC_ERROR);
     if (worker->target == NULL) /* forgotten while HA was disarmed */
         return HA_RC_INVALID;
@@ -300,7 +298,7 @@ execute(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker)
 {
     const HaConfig *config = ha_world_config(world, worker->sid);
 
-    if (!env->timing->classic && g_hash_table_contains(world->local->busy, worker->sid))
+    if (g_hash_table_contains(world->local->busy, worker->sid))
         return NOT_YET;
     if (config == NULL || config->node == NULL)
         return HA_RC_UNKNOWN_SERVICE;
@@ -310,7 +308,7 @@ execute(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker)
     }
     if (!g_str_equal(config->node, env->node)) {
         /* A move that this node has carried out, seen again. */
-        if (!env->timing->classic && g_strcmp0(config->node, worker->target) == 0)
+        if (g_strcmp0(config->node, worker->target) == 0)
             return HA_RC_OK;
         lrm_emit(env, ha_event_new(HA_EVENT_SERVICE_NOT_HERE, HA_F_SID, worker->sid, HA_F_END));
         return HA_RC_WRONG_NODE;
@@ -339,10 +337,9 @@ compare_waiting(gconstpointer a, gconstpointer b)
 
 /* While it waited, its guest was taken out of HA: that is neither started nor stopped by us. */
 static bool
-is_void(const Lrm *lrm, HaEnv *env, const Worker *worker)
+is_void(const Lrm *lrm, const Worker *worker)
 {
-    return !env->timing->classic && worker->uid != NULL
-           && ha_status_service(lrm->view, worker->sid) == NULL;
+    return worker->uid != NULL && ha_status_service(lrm->view, worker->sid) == NULL;
 }
 
 bool
@@ -356,7 +353,7 @@ lrm_run_workers(Lrm *lrm, HaEnv *env, const HaWorld *world)
         Worker *worker = lrm->workers->pdata[i];
         if (worker->job_id != 0)
             under_way++;
-        else if (is_void(lrm, env, worker))
+        else if (is_void(lrm, worker))
             g_ptr_array_remove_index(lrm->workers, i);
         else
             g_ptr_array_add(waiting, worker);
@@ -364,7 +361,7 @@ lrm_run_workers(Lrm *lrm, HaEnv *env, const HaWorld *world)
     g_ptr_array_sort(waiting, compare_waiting);
     for (guint i = 0; i < waiting->len; i++) {
         Worker *worker = waiting->pdata[i];
-        if (!env->timing->classic && most > 0 && under_way >= most) {
+        if (most > 0 && under_way >= most) {
             worker->waited += lrm->counts;
             continue;
         }

@@ -2,8 +2,7 @@
 #include "ha/core/ends.h"
 #include "ha/core/order.h"
 
-/* Services that live and do not answer, and services that wait for others. Not in the classic
- * world, where nothing is probed and nothing has an order. */
+/* Services that live and do not answer, and services that wait for others. */
 
 enum { RESETS_MAX = 3, HOUR_MS = 3600 * 1000 };
 
@@ -47,7 +46,7 @@ reset(Lrm *lrm, HaEnv *env, const HaService *service, const char *why)
 void
 lrm_check_health(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
-    if (env->timing->classic || world->local->sick == NULL)
+    if (world->local->sick == NULL)
         return;
     g_autoptr(GPtrArray) sids = q_sorted_keys(world->local->sick);
     for (guint i = 0; i < sids->len; i++) {
@@ -142,7 +141,7 @@ lrm_note_up(Lrm *lrm, HaEnv *env, const HaWorld *world)
     GHashTableIter iter;
     gpointer sid, config;
 
-    if (env->timing->classic || lrm->view == NULL)
+    if (lrm->view == NULL)
         return;
     g_hash_table_iter_init(&iter, lrm->up_since); /* each for itself: in any order */
     while (g_hash_table_iter_next(&iter, &sid, NULL)) {
@@ -184,7 +183,7 @@ comes_too_soon(Lrm *lrm, HaEnv *env, const HaWorld *world, const HaConfig *confi
 bool
 lrm_must_wait(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, const HaConfig *config)
 {
-    if (env->timing->classic || (config->depends == NULL && config->order <= 0))
+    if (config->depends == NULL && config->order <= 0)
         return false;
     const HaConfig *before = ha_order_before(
         world, lrm->view, config, (int64_t)worker->waited * env->timing->round_ms / 1000);

@@ -3,7 +3,6 @@
 
 /*
  * The lease of this node, and the promises that hang on it (safety.md S18, S20, S26 to S29, S33).
- * In the classic world a lock, renewed each round, and a watchdog fed with it.
  */
 
 static HaTime
@@ -150,25 +149,6 @@ lrm_keep(Lrm *lrm, HaEnv *env, const HaWorld *world)
         continue_end(lrm, env, world->local);
 }
 
-static bool
-hold_classic(Lrm *lrm, HaEnv *env)
-{
-    HaLease lease = { .renew = true, .left_ms = -1 };
-
-    if (env->lease_hold(env, lrm->lease_name, &lease) != HA_DONE)
-        return false;
-    if (lease.fresh)
-        lrm_emit(env, ha_event_new(HA_EVENT_LOCK_ACQUIRED, HA_F_NODE, env->node, HA_F_LOCK, "agent",
-                                   HA_F_END));
-    lrm->lease = lease;
-    lrm->has_lease = true;
-    if (!lrm->watchdog)
-        lrm->watchdog = env->guard(env, HA_GUARD_ARM, lease.generation, no_time()) == HA_DONE;
-    env->guard(env, HA_GUARD_PROMISE, lease.generation,
-               ha_time_after(env->now(env), env->timing->fires_ms));
-    return true;
-}
-
 /* S26: device armed, then the lease, then its first heard renewal, kept as a deadline. */
 bool
 lrm_hold(Lrm *lrm, HaEnv *env, const HaWorld *world)
@@ -176,8 +156,6 @@ lrm_hold(Lrm *lrm, HaEnv *env, const HaWorld *world)
     HaTime now = env->now(env);
     HaLease lease;
 
-    if (env->timing->classic)
-        return hold_classic(lrm, env);
     if (lrm->ending)
         return false;
     if (lrm->has_lease) {
@@ -334,8 +312,7 @@ lrm_keep_records(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
     const HaLocal *local = world->local;
 
-    if (env->timing->classic || !lrm->has_lease || !lrm->kept || lrm->view == NULL
-        || lrm->records_commit != 0)
+    if (!lrm->has_lease || !lrm->kept || lrm->view == NULL || lrm->records_commit != 0)
         return;
     g_autoptr(HaCommit) commit = ha_commit_new(lrm->lease_name, lrm->lease.generation);
     g_autoptr(GPtrArray) own = own_records(env, world);
@@ -395,29 +372,8 @@ unguard_all(Lrm *lrm, HaEnv *env, const HaWorld *world)
 }
 
 bool
-lrm_close_watchdog(Lrm *lrm, HaEnv *env)
-{
-    if (lrm->watchdog)
-        env->guard(env, HA_GUARD_CLOSE, lrm->lease.generation, no_time());
-    lrm->watchdog = false;
-    return true;
-}
-
-static void
-release_classic(Lrm *lrm, HaEnv *env)
-{
-    lrm_close_watchdog(lrm, env);
-    env->lease_release(env, lrm->lease_name, lrm->lease.generation);
-    lrm->has_lease = false;
-}
-
-bool
 lrm_release(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
-    if (env->timing->classic) {
-        release_classic(lrm, env);
-        return true;
-    }
     if (lrm->ending)
         return false;
     if (lrm->released)

@@ -66,8 +66,8 @@ lrm_may_leave(Lrm *lrm, HaEnv *env, const HaWorld *world)
     int64_t since_ms = ha_elapsed_ms(lrm->told_to_leave, env->now(env));
     bool leaving;
 
-    if (env->timing->classic || lrm->shutdown == HA_SHUTDOWN_DAEMON || !world->quorate
-        || world->error != NULL || since_ms >= MOST_MS || !others_guard(env, world, &leaving))
+    if (lrm->shutdown == HA_SHUTDOWN_DAEMON || !world->quorate || world->error != NULL
+        || since_ms >= MOST_MS || !others_guard(env, world, &leaving))
         return true;
     if (since_ms < SPREAD_MS)
         return false;
@@ -87,7 +87,7 @@ lrm_has_nowhere_to_go(const Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
     g_autoptr(GPtrArray) names = q_sorted_keys(world->nodes);
 
-    if (env->timing->classic || !lrm->shutdown_requested || lrm->shutdown == HA_SHUTDOWN_DAEMON
+    if (!lrm->shutdown_requested || lrm->shutdown == HA_SHUTDOWN_DAEMON
         || lrm->mode != HA_MODE_MAINTENANCE || !world->quorate || world->error != NULL
         || ha_elapsed_ms(lrm->told_to_leave, env->now(env)) < SPREAD_MS)
         return false;

@@ -29,9 +29,7 @@ struct Lrm {
     bool stays; /* said: others need its vote */
     bool stop_failed;
     bool left;
-    bool written; /* the status file has been written once */
     int idle_rounds;
-    HaTime lost_since;
     HaTime counted; /* as the cluster manager's */
     bool has_counted;
     bool counts;
@@ -40,7 +38,6 @@ struct Lrm {
     /* what the master wants */
     HaStatus *view;
     uint64_t view_version;
-    HaNodeState node_state;
 
     GPtrArray *workers;     /* Worker */
     GHashTable *retries;    /* sid -> count */
@@ -55,11 +52,10 @@ struct Lrm {
     uint64_t status_commit;  /* pending; 0: none */
     uint64_t records_commit; /* pending; 0: none */
 
-    /* the lease and what hangs on it; classic: lease and watchdog only */
+    /* the lease and what hangs on it */
     char *lease_name;
     HaLease lease;
     bool has_lease; /* ours, and not past s + K when last looked at */
-    bool watchdog;  /* classic: ours is open */
     HaTime asked;
     bool has_asked;
     HaTime promised; /* D */
@@ -88,7 +84,7 @@ bool lrm_run_workers(Lrm *lrm, HaEnv *env, const HaWorld *world); /* false: none
 void lrm_check_health(Lrm *lrm, HaEnv *env, const HaWorld *world); /* before workers are run */
 void lrm_note_ready(Lrm *lrm, const HaWorld *world);
 void lrm_note_up(Lrm *lrm, HaEnv *env, const HaWorld *world); /* who came up, for `up=` */
-/** lrm_note_end: its guest is gone, and nobody had asked for that (not classic) */
+/** lrm_note_end: its guest is gone, and nobody had asked for that */
 void lrm_note_end(Lrm *lrm, HaEnv *env, const HaWorld *world, HaResult *result);
 bool lrm_pauses(const Lrm *lrm, const HaWorld *world, const Worker *worker); /* after that */
 /** lrm_reset_done: the worker of a reset has ended. */
@@ -104,9 +100,8 @@ bool lrm_may_leave(Lrm *lrm, HaEnv *env, const HaWorld *world);
 bool lrm_has_nowhere_to_go(const Lrm *lrm, HaEnv *env, const HaWorld *world);
 
 /* lrm_lease.c */
-void lrm_keep(Lrm *lrm, HaEnv *env, const HaWorld *world); /* not classic: first in each step */
+void lrm_keep(Lrm *lrm, HaEnv *env, const HaWorld *world); /* first in each step */
 bool lrm_hold(Lrm *lrm, HaEnv *env, const HaWorld *world); /* the agent lease is ours, armed */
-bool lrm_close_watchdog(Lrm *lrm, HaEnv *env);             /* classic, the lease being lost; true */
 bool lrm_release(Lrm *lrm, HaEnv *env,
                  const HaWorld *world); /* true: lease and watchdog given up */
 void lrm_keep_records(Lrm *lrm, HaEnv *env, const HaWorld *world);

@@ -2,7 +2,7 @@
 
 GPtrArray *
 ha_motion_blockers(const HaAffinity *affinity, const HaStatus *status, const char *sid,
-                   const char *node, bool classic)
+                   const char *node)
 {
     GPtrArray *blockers = g_ptr_array_new();
     GPtrArray *apart = affinity != NULL ? ha_affinity_apart(affinity, sid) : NULL;
@@ -13,8 +13,7 @@ ha_motion_blockers(const HaAffinity *affinity, const HaStatus *status, const cha
             continue;
         bool stays = other->target == NULL || g_str_equal(other->target, node);
         bool comes =
-            !classic
-            && (g_strcmp0(other->target, node) == 0 || g_strcmp0(other->command_node, node) == 0);
+            g_strcmp0(other->target, node) == 0 || g_strcmp0(other->command_node, node) == 0;
         if (comes || (stays && g_strcmp0(other->node, node) == 0))
             g_ptr_array_add(blockers, other->sid);
     }

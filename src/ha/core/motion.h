@@ -8,9 +8,9 @@
  */
 
 /** ha_motion_blockers: (transfer container) (element-type utf8): services that @sid must be apart
- *  from and that are on @node or, unless @classic, on their way there; sorted */
+ *  from and that are on @node or on their way there; sorted */
 GPtrArray *ha_motion_blockers(const HaAffinity *affinity, const HaStatus *status, const char *sid,
-                              const char *node, bool classic);
+                              const char *node);
 
 /** ha_motion_companions: (transfer container) (element-type utf8): services that go along, as they
  *  are kept together with @sid and are not on @node nor on their way there; sorted */

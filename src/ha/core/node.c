@@ -40,8 +40,7 @@ static void
 set_node(HaRound *round, const char *node, HaNodeState state)
 {
     HaNodeState before = ha_status_node(round->status, node);
-    bool lost = !round->env->timing->classic
-                && (before == HA_NODE_ONLINE || before == HA_NODE_MAINTENANCE)
+    bool lost = (before == HA_NODE_ONLINE || before == HA_NODE_MAINTENANCE)
                 && (state == HA_NODE_UNKNOWN || state == HA_NODE_FENCE);
 
     round_emit(round,
@@ -85,8 +84,7 @@ is_in_maintenance(HaRound *round, const char *node)
 
     return round_mode(round, node, &mode)
            && (mode == HA_MODE_MAINTENANCE
-               || (!round->env->timing->classic && mode == HA_MODE_DISARM
-                   && g_hash_table_contains(round->status->requests, node)));
+               || (mode == HA_MODE_DISARM && g_hash_table_contains(round->status->requests, node)));
 }
 
 static void
@@ -180,7 +178,7 @@ names_away(const HaWorld *world)
 void
 round_brake(HaRound *round)
 {
-    if (round->env->timing->classic || !ha_world_most_are_away(round->world)) {
+    if (!ha_world_most_are_away(round->world)) {
         g_clear_pointer(&round->crm->brake, g_free);
         return;
     }
@@ -203,7 +201,7 @@ round_take_lease(HaRound *round, const char *node)
 
     if (known != NULL)
         return GPOINTER_TO_INT(known) - 1;
-    if (!round->env->timing->classic && round_power_only(round, node)) {
+    if (round_power_only(round, node)) {
         g_hash_table_insert(round->lost, g_strdup(node), GINT_TO_POINTER(HA_PENDING + 1));
         return HA_PENDING;
     }
@@ -214,20 +212,17 @@ round_take_lease(HaRound *round, const char *node)
                                        HA_F_END));
     if (outcome != HA_DONE && lease.left_ms > 0)
         round->crm->wake_ms = MIN(round->crm->wake_ms, round->now_ms + lease.left_ms);
-    if (!round->env->timing->classic)
-        g_hash_table_insert(round->lost, g_strdup(node), GINT_TO_POINTER((int)outcome + 1));
+    g_hash_table_insert(round->lost, g_strdup(node), GINT_TO_POINTER((int)outcome + 1));
     return outcome;
 }
 
 /*
- * Classic: away for a minute. Else only a lapsed lease tells that a node will not come back to its
+ * Only a lapsed lease tells that a node will not come back to its
  * guests, so a node that was away for a moment is never fenced for it.
  */
 bool
 round_node_lost(HaRound *round, const char *node)
 {
-    if (round->env->timing->classic)
-        return away_for(round, node, round->env->timing->fence_delay_ms);
     if (round_online(round, node) || ha_world_online(round->world, node))
         return false;
     const HaLeaseView *lease = ha_world_agent_lease(round->world, node);

@@ -26,8 +26,7 @@ is_leaving(const HaRound *round, const char *node)
 {
     HaMode mode;
 
-    return !round->env->timing->classic && round_mode(round, node, &mode)
-           && (mode == HA_MODE_RESTART || mode == HA_MODE_SHUTDOWN);
+    return round_mode(round, node, &mode) && (mode == HA_MODE_RESTART || mode == HA_MODE_SHUTDOWN);
 }
 
 /* It comes and goes, or cannot have its lease before a power-off that was begun for it is over. */
@@ -210,7 +209,7 @@ make_room(HaRound *round, const char *sid, GPtrArray *allowed, GHashTable *toget
     while ((*preferred)->len > 0) {
         const char *above = (*preferred)->pdata[0];
         apply_partners(*preferred, together, apart);
-        if ((*preferred)->len > 0 || round->env->timing->classic)
+        if ((*preferred)->len > 0)
             return;
         g_ptr_array_unref(*preferred);
         *preferred = next_class(round, sid, allowed, above);
@@ -263,8 +262,7 @@ choose_by_score(HaRound *round, const HaService *service, HaPreference preferenc
     for (guint i = 0; i < preferred->len; i++) {
         const char *node = preferred->pdata[i];
         int index = ha_usage_find(round->usage, node);
-        bool full =
-            !round->env->timing->classic && !has_room(round, config, together, (guint)index);
+        bool full = !has_room(round, config, together, (guint)index);
         sorted[i] = (Scored){ node, full, scores[index] };
     }
     qsort(sorted, preferred->len, sizeof *sorted, compare_scored);
@@ -339,14 +337,14 @@ prefer_newest(HaRound *round, const HaService *service, const HaConfig *config, 
 /* Not to fail back is about the priorities of nodes; the existing system also leaves such a service
  * away from those that it is to be together with. */
 static bool
-partners_let_stay(const HaRound *round, const char *node, GHashTable *together, GHashTable *apart)
+partners_let_stay(const char *node, GHashTable *together, GHashTable *apart)
 {
     int here = GPOINTER_TO_INT(g_hash_table_lookup(together, node));
     GHashTableIter iter;
     gpointer count;
 
     g_hash_table_iter_init(&iter, together); /* any: the order does not matter */
-    while (!round->env->timing->classic && g_hash_table_iter_next(&iter, NULL, &count)) {
+    while (g_hash_table_iter_next(&iter, NULL, &count)) {
         if (GPOINTER_TO_INT(count) > here)
             return false;
     }
@@ -388,8 +386,7 @@ choose(HaRound *round, const HaService *service, HaPreference preference, bool s
         return NULL;
 
     if (preference == HA_PREFER_STAY && config != NULL && !round_failback(round, config)
-        && contains(allowed, service->node)
-        && partners_let_stay(round, service->node, together, apart))
+        && contains(allowed, service->node) && partners_let_stay(service->node, together, apart))
         return service->node;
     for (guint i = 0; preference == HA_PREFER_NEXT && service->failed_nodes != NULL
                       && i < service->failed_nodes->len;
@@ -483,8 +480,6 @@ round_build_usage(HaRound *round)
     }
     say_unmeasured(round, unmeasured);
     round->usage = ha_usage_new(round->usage_mode, round->online);
-    if (!round->env->timing->classic)
-        ha_usage_count_apart(round->usage);
 
     GHashTableIter iter;
     gpointer sid, value;
@@ -529,8 +524,7 @@ round_compile_rules(HaRound *round)
         g_ptr_array_add(rules, from_groups->pdata[i]);
 
     g_autoptr(GPtrArray) nodes = q_sorted_keys(round->status->nodes);
-    g_autoptr(GPtrArray) problems =
-        ha_rules_transform(rules, nodes->len, round->env->timing->classic);
+    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes->len);
     for (guint i = 0; i < warnings->len; i++)
         round_report(round, NULL, "rules: %s", (char *)warnings->pdata[i]);
     for (guint i = 0; i < problems->len; i++) {

@@ -106,7 +106,7 @@ trusted_tries(const HaWorld *world, const char *node, GString *names)
 static bool
 devices_used(const HaEnv *env, const HaWorld *world)
 {
-    return env->power != NULL && !env->timing->classic && world->fence_text != NULL
+    return env->power != NULL && world->fence_text != NULL
            && world->datacenter->fencing != HA_FENCING_WATCHDOG;
 }
 
@@ -246,8 +246,7 @@ round_power_want(HaRound *round, const char *node)
 void
 crm_power_notice(Crm *crm, HaEnv *env, const HaWorld *world)
 {
-    if (env->timing->classic || world->error != NULL || world->offs == NULL
-        || g_hash_table_size(world->offs) == 0)
+    if (world->error != NULL || world->offs == NULL || g_hash_table_size(world->offs) == 0)
         return;
     g_autoptr(GPtrArray) nodes = q_sorted_keys(world->offs);
     for (guint i = 0; i < nodes->len; i++) {
@@ -346,7 +345,7 @@ round_power_lied(const HaRound *round, const char *node)
 void
 round_power_step(HaRound *round)
 {
-    if (round->world->offs == NULL || round->env->timing->classic)
+    if (round->world->offs == NULL)
         return;
     g_autoptr(GPtrArray) nodes = q_sorted_keys(round->world->offs);
     for (guint i = 0; i < nodes->len; i++) {
@@ -463,7 +462,7 @@ begin_for_master(Crm *crm, HaEnv *env, const HaWorld *world, HaCommit *commit, G
 void
 crm_power_depose(Crm *crm, HaEnv *env, const HaWorld *world)
 {
-    if (env->power == NULL || env->timing->classic || world->offs == NULL
+    if (env->power == NULL || world->offs == NULL
         || (g_hash_table_size(world->offs) == 0 && !master_is_lost(env, world)))
         return;
     g_autoptr(HaCommit) commit = ha_commit_new(NULL, (HaGeneration){ 0, 0 });

@@ -97,8 +97,6 @@ has_room(const HaRound *round, const HaUsageMove *move)
 {
     const HaNode *node = round->online->pdata[move->to];
 
-    if (round->env->timing->classic)
-        return true;
     if (round->usage_mode == HA_USAGE_DYNAMIC)
         return !node->has_capacity || node->mem + move->mem <= node->max_mem;
     return ha_usage_fits(round->usage, move->to, move->mem);
@@ -168,7 +166,7 @@ least_gain(const HaRound *round)
 {
     double margin = round->world->datacenter->margin;
 
-    return round->env->timing->classic ? margin : margin * MIN(1, 3.0 / round->online->len);
+    return margin * MIN(1, 3.0 / round->online->len);
 }
 
 static void
@@ -204,7 +202,7 @@ hold_rounds(const HaRound *round)
     const HaTiming *timing = round->env->timing;
     int hold = round->world->datacenter->hold_rounds;
 
-    return timing->classic ? hold : hold * (10000 / timing->round_ms);
+    return hold * (10000 / timing->round_ms);
 }
 
 void

@@ -37,7 +37,7 @@ may_recover(HaRound *round, HaService *service, const HaConfig *config, HaChange
 {
     const HaRun *run = config->run;
 
-    if (round->env->timing->classic || run == NULL)
+    if (run == NULL)
         return true;
     const HaLeaseView *lease = ha_world_agent_lease(round->world, run->node);
     const HaNode *node = ha_world_node(round->world, run->node);
@@ -92,11 +92,9 @@ clear_leftover_lock(HaRound *round, HaService *service, HaConfig *config)
 static void
 no_recovery_node(HaRound *round, HaService *service)
 {
-    bool classic = round->env->timing->classic;
-
-    if (classic || g_hash_table_add(round->crm->unplaced, g_strdup(service->sid))) {
-        g_autoptr(HaView) view = classic ? NULL : ha_view_of_round(round);
-        g_autofree char *why = view != NULL ? ha_view_unplaced_text(view, service) : NULL;
+    if (g_hash_table_add(round->crm->unplaced, g_strdup(service->sid))) {
+        g_autoptr(HaView) view = ha_view_of_round(round);
+        g_autofree char *why = ha_view_unplaced_text(view, service);
         round_emit(round, ha_event_new(HA_EVENT_NO_RECOVERY_NODE, HA_F_SID, service->sid, HA_F_NODE,
                                        service->node, HA_F_REASON, why, HA_F_END));
     }
@@ -165,8 +163,7 @@ service_recover(HaRound *round, HaService *service)
     service->loss = HA_LOSS_NONE;
     g_autofree char *to = g_strdup(chosen);
     round_emit(round, ha_event_new(HA_EVENT_SERVICE_RECOVERED, HA_F_SID, service->sid, HA_F_FROM,
-                                   service->node, HA_F_TO, to, HA_F_CAUSE,
-                                   round->env->timing->classic ? NULL : cause, HA_F_END));
+                                   service->node, HA_F_TO, to, HA_F_CAUSE, cause, HA_F_END));
     if (config != NULL && config->node != NULL) {
         HaConfig *changed = round_change_config(round, service->sid);
         clear_leftover_lock(round, service, changed);

@@ -254,8 +254,8 @@ run_machine(HaRound *round, GPtrArray *held_up)
         services[held_up->len] = NULL;
     }
     do {
-        if (!round->env->timing->classic)
-            order_recoveries(round, services);
+
+        order_recoveries(round, services);
         moved = step_services(round, services);
         moved = fence_nodes(round, services) || moved;
     } while (moved);
@@ -404,6 +404,6 @@ round_run(HaRound *round)
         round_rebalance(round);
     }
     run_machine(round, held_up);
-    if (!round->env->timing->classic)
-        give_leases_back(round);
+
+    give_leases_back(round);
 }

@@ -274,7 +274,7 @@ group_shares(GPtrArray *group, const HaRule *rule)
 }
 
 GPtrArray *
-ha_rules_positive_groups(GPtrArray *rules, bool classic)
+ha_rules_positive_groups(GPtrArray *rules)
 {
     GPtrArray *groups = g_ptr_array_new_with_free_func((GDestroyNotify)g_ptr_array_unref);
     g_autoptr(GPtrArray) positive = g_ptr_array_new();
@@ -286,7 +286,7 @@ ha_rules_positive_groups(GPtrArray *rules, bool classic)
     g_ptr_array_sort(positive, compare_by_resource);
     for (guint i = 0; i < positive->len; i++) {
         GPtrArray *home = NULL;
-        for (guint g = 0; g < groups->len && (home == NULL || !classic); g++) {
+        for (guint g = 0; g < groups->len; g++) {
             GPtrArray *group = groups->pdata[g];
             if (!group_shares(group, positive->pdata[i]))
                 continue;
@@ -396,27 +396,15 @@ node_rules_of(const HaNodeRules *index, GPtrArray *group)
 
 /* Checks 5 and 7, of each resource rule against the node rules of its resources. */
 static void
-check_against_nodes(const HaNodeRules *index, GPtrArray *groups, HaRule *rule, bool classic,
-                    GPtrArray *problems)
+check_against_nodes(const HaNodeRules *index, GPtrArray *groups, HaRule *rule, GPtrArray *problems)
 {
     g_autoptr(GPtrArray) found = ha_node_rules_of(index, rule->resources);
-    g_autoptr(GHashTable) nodes = g_hash_table_new(g_str_hash, g_str_equal);
     bool priorities = false;
-    guint covered = 0;
 
-    for (guint i = 0; i < found->len; i++) {
-        const HaRule *other = found->pdata[i];
-        g_autoptr(GPtrArray) names = q_sorted_keys(other->nodes);
-        for (guint n = 0; n < names->len; n++)
-            g_hash_table_add(nodes, names->pdata[n]);
-        priorities = priorities || has_priorities(other);
-    }
-    for (guint r = 0; r < rule->resources->len; r++)
-        covered += group_has(found, rule->resources->pdata[r]);
+    for (guint i = 0; i < found->len; i++)
+        priorities = priorities || has_priorities(found->pdata[i]);
     /* A node rule may bind its resources by way of others that they are kept together with. */
-    bool too_few = rule->negative
-                   && (classic ? found->len > 0 && g_hash_table_size(nodes) < covered
-                               : !ha_rules_leave_room(index, groups, rule));
+    bool too_few = rule->negative && !ha_rules_leave_room(index, groups, rule);
 
     if (priorities)
         add_problem_once(problems, rule, HAVE_PRIORITIES, NULL);
@@ -447,10 +435,10 @@ check_groups(const HaNodeRules *index, GPtrArray *groups, GPtrArray *problems)
 }
 
 GPtrArray *
-ha_rules_check(GPtrArray *rules, size_t nodes, bool classic)
+ha_rules_check(GPtrArray *rules, size_t nodes)
 {
     GPtrArray *problems = g_ptr_array_new_with_free_func((GDestroyNotify)ha_rule_problem_free);
-    g_autoptr(GPtrArray) groups = ha_rules_positive_groups(rules, classic);
+    g_autoptr(GPtrArray) groups = ha_rules_positive_groups(rules);
     g_autoptr(HaNodeRules) index = ha_node_rules_new(rules);
 
     check_node_rules(rules, index, problems);
@@ -459,7 +447,7 @@ ha_rules_check(GPtrArray *rules, size_t nodes, bool classic)
     for (guint i = 0; i < rules->len; i++) {
         HaRule *rule = rules->pdata[i];
         if (!rule->disabled && rule->type == HA_RULE_RESOURCE)
-            check_against_nodes(index, groups, rule, classic, problems);
+            check_against_nodes(index, groups, rule, problems);
     }
     check_groups(index, groups, problems);
     g_ptr_array_sort(problems, compare_problems);

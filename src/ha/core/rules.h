@@ -43,18 +43,16 @@ void ha_rule_problem_free(HaRuleProblem *problem);
  * ha_rules_check:
  * @rules: (element-type HaRule)
  * @nodes: how many nodes the cluster has
- * @classic: as the existing system: overlaps of rules are not followed to their end, and a rule of
- *   services to be kept apart is held against a count of nodes (ha.md 19)
  *
  * Returns: (element-type HaRuleProblem) (transfer full): sorted by id, then in the order of checks;
  *   empty if all enabled rules can hold together
  */
-GPtrArray *ha_rules_check(GPtrArray *rules, size_t nodes, bool classic);
+GPtrArray *ha_rules_check(GPtrArray *rules, size_t nodes);
 
 /** ha_rules_transform: removes offending rules from @rules (in place) and adds what
  *  follows from the others (merged positive, implicit negative, inferred node affinity). Stays
  *  sorted by id. Returns: as ha_rules_check() */
-GPtrArray *ha_rules_transform(GPtrArray *rules, size_t nodes, bool classic);
+GPtrArray *ha_rules_transform(GPtrArray *rules, size_t nodes);
 
 typedef struct HaAffinity HaAffinity; /* compiled: by service */
 

@@ -48,9 +48,9 @@ remove_offenders(GPtrArray *rules, GPtrArray *problems)
 
 /* 9.3, 1: positive rules that overlap become one. */
 static void
-merge_positive(GPtrArray *rules, bool classic)
+merge_positive(GPtrArray *rules)
 {
-    g_autoptr(GPtrArray) groups = ha_rules_positive_groups(rules, classic);
+    g_autoptr(GPtrArray) groups = ha_rules_positive_groups(rules);
 
     for (guint g = 0; g < groups->len; g++) {
         GPtrArray *group = groups->pdata[g];
@@ -162,14 +162,14 @@ infer_node_affinity(GPtrArray *rules)
 }
 
 GPtrArray *
-ha_rules_transform(GPtrArray *rules, size_t nodes, bool classic)
+ha_rules_transform(GPtrArray *rules, size_t nodes)
 {
-    GPtrArray *problems = ha_rules_check(rules, nodes, classic);
+    GPtrArray *problems = ha_rules_check(rules, nodes);
 
     remove_offenders(rules, problems);
-    merge_positive(rules, classic);
+    merge_positive(rules);
     /* With {a,b} and {c,d} together and a apart from c, b is apart from d by the second pass. */
-    while (imply_negative(rules) && !classic)
+    while (imply_negative(rules))
         continue;
     infer_node_affinity(rules);
     return problems;

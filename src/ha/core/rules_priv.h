@@ -2,8 +2,8 @@
 #include "ha/core/rules.h"
 
 /* Groups of overlapping positive rules, as ha.md 9.3 has them: (element-type GPtrArray of HaRule),
- * borrowed rules, by lowest resource and id. Not @classic: no two groups share a resource. */
-GPtrArray *ha_rules_positive_groups(GPtrArray *rules, bool classic);
+ * borrowed rules, by lowest resource and id. No two groups share a resource. */
+GPtrArray *ha_rules_positive_groups(GPtrArray *rules);
 
 /* The enabled node rules by their resources: there may be as many rules as services. */
 typedef struct HaNodeRules HaNodeRules;

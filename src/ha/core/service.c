@@ -44,12 +44,6 @@ static const HaServiceMove moves[] = {
     { HA_STATE_STARTED,               HA_STATE_FREEZE,                "its local manager restarts" },
     { HA_STATE_STARTED,               HA_STATE_RECOVERY,              "its node cannot start it" },
     { HA_STATE_FENCE,                 HA_STATE_RECOVERY,              "its node is fenced" },
-    /* Classic only, a quirk of the existing system (ha.md 19): a started service on a maintenance
-     * node that was switched off is looked at further after it went to fence. */
-    { HA_STATE_FENCE,                 HA_STATE_REQUEST_STOP,          "it is to stop" },
-    { HA_STATE_FENCE,                 HA_STATE_MIGRATE,               "another node chosen" },
-    { HA_STATE_FENCE,                 HA_STATE_RELOCATE,              "another node chosen" },
-    { HA_STATE_FENCE,                 HA_STATE_ERROR,                 "it does not start" },
     { HA_STATE_RECOVERY,              HA_STATE_STARTED,               "node chosen" },
     { HA_STATE_RECOVERY,              HA_STATE_REQUEST_STOP,          "node chosen; it is to stop" },
     { HA_STATE_RECOVERY,              HA_STATE_STOPPED,               "no node, and it is disabled" },
@@ -57,8 +51,6 @@ static const HaServiceMove moves[] = {
     { HA_STATE_FREEZE,                HA_STATE_REQUEST_STOP,          "its local manager is back" },
     { HA_STATE_FREEZE,                HA_STATE_RECOVERY,              "its node is back without one" },
     { HA_STATE_ERROR,                 HA_STATE_STOPPED,               "a person disabled it" },
-    /* Classic only: a move that ended with "wrong node" or "ignored" on a node that is lost since. */
-    { HA_STATE_ERROR,                 HA_STATE_FENCE,                 "its node is lost" },
 };
 /* clang-format on */
 
@@ -155,8 +147,7 @@ service_set(HaRound *round, HaService *service, HaState state, const char *node,
     bool was_taken = service->state == HA_STATE_MIGRATE || service->state == HA_STATE_RELOCATE
                      || service->state == HA_STATE_RECOVERY;
     /* Whose loss it is lost by: several nodes may be away. */
-    bool lost =
-        !round->env->timing->classic && (state == HA_STATE_FENCE || state == HA_STATE_RECOVERY);
+    bool lost = state == HA_STATE_FENCE || state == HA_STATE_RECOVERY;
 
     g_assert(move != NULL);
     round_emit(round, ha_event_new(HA_EVENT_SERVICE_STATE, HA_F_SID, service->sid, HA_F_FROM,
@@ -169,7 +160,7 @@ service_set(HaRound *round, HaService *service, HaState state, const char *node,
     replace(&service->target, target);
     service->timeout_s = timeout_s;
     service->running = service->unanswered = false;
-    service->awaited = was_taken && state == HA_STATE_STARTED && !round->env->timing->classic;
+    service->awaited = was_taken && state == HA_STATE_STARTED;
     /* Who asked while it was on its way is heard when it has arrived. The existing system forgets.
      */
     if (!service->awaited)
@@ -229,9 +220,7 @@ step_stopped(HaRound *round, HaService *service)
     if (request == HA_REQUEST_DISABLED || request == HA_REQUEST_IGNORED)
         return;
     bool maintenance = round_node(round, service->node) == HA_NODE_MAINTENANCE;
-    /* Classic: the question alone begins the count of how long the node is away. */
-    if ((!maintenance || round->env->timing->classic) && round_node_lost(round, service->node)
-        && !maintenance) {
+    if (!maintenance && round_node_lost(round, service->node)) {
         service_set(round, service, HA_STATE_FENCE, NULL, NULL, -1);
         return;
     }
@@ -263,8 +252,8 @@ is_stranded(HaRound *round, const HaService *service)
 {
     const HaConfig *config = round_config(round, service->sid);
 
-    return !round->env->timing->classic && round_refusal(round, service->node) != NULL
-           && config != NULL && config->copies == NULL && !round_is_there(round, service);
+    return round_refusal(round, service->node) != NULL && config != NULL && config->copies == NULL
+           && !round_is_there(round, service);
 }
 
 static void
@@ -295,14 +284,6 @@ step_request_stop(HaRound *round, HaService *service)
     }
 }
 
-/* The existing system goes on to this question after these two answers (ha.md 7). */
-static void
-classic_lost_after_move(HaRound *round, HaService *service)
-{
-    if (round->env->timing->classic && round_node_lost(round, service->node))
-        service_set(round, service, HA_STATE_FENCE, NULL, NULL, -1);
-}
-
 static void
 step_moving(HaRound *round, HaService *service)
 {
@@ -321,8 +302,7 @@ step_moving(HaRound *round, HaService *service)
     case HA_RC_OK: {
         g_autofree char *target = g_strdup(service->target);
         g_clear_pointer(&service->own_move, ha_own_move_free);
-        /* Classic: it is found at home, and that is said, once it is looked at there. */
-        if (!round->env->timing->classic && g_strcmp0(service->maintenance_node, target) == 0)
+        if (g_strcmp0(service->maintenance_node, target) == 0)
             g_clear_pointer(&service->maintenance_node, g_free);
         service_set(round, service, next, target, NULL, -1);
         break;
@@ -330,13 +310,11 @@ step_moving(HaRound *round, HaService *service)
     case HA_RC_WRONG_NODE:
         round_emit(round, ha_event_new(HA_EVENT_MOVE_WRONG_NODE, HA_F_SID, service->sid, HA_F_END));
         service_set(round, service, HA_STATE_ERROR, NULL, NULL, -1);
-        classic_lost_after_move(round, service);
         break;
     case HA_RC_IGNORED:
         round_emit(round,
                    ha_event_new(HA_EVENT_START_BALANCE_IGNORED, HA_F_SID, service->sid, HA_F_END));
         service_set(round, service, next, service->node, NULL, -1);
-        classic_lost_after_move(round, service);
         break;
     default:
         round_emit(round, ha_event_new(HA_EVENT_MOVE_FAILED, HA_F_SID, service->sid, HA_F_RC,
@@ -371,8 +349,7 @@ is_success(HaRound *round, const HaService *service)
 {
     const HaConfig *config = round_config(round, service->sid);
 
-    return round->env->timing->classic || config == NULL || config->probe == NULL
-           || ha_order_is_up(round->world, config);
+    return config == NULL || config->probe == NULL || ha_order_is_up(round->world, config);
 }
 
 /* People want to know when an outage is over: that is when the guest runs, and when it answers. */
@@ -464,8 +441,7 @@ static void
 decided_by_hand(HaRound *round, HaService *service)
 {
     g_clear_pointer(&service->own_move, ha_own_move_free);
-    if (!round->env->timing->classic && service->maintenance_node != NULL
-        && round_online(round, service->maintenance_node))
+    if (service->maintenance_node != NULL && round_online(round, service->maintenance_node))
         g_clear_pointer(&service->maintenance_node, g_free);
 }
 
@@ -504,9 +480,8 @@ keeps_home(HaRound *round, const HaService *service)
 {
     const char *home = service->maintenance_node;
 
-    return !round->env->timing->classic
-           && (round_node(round, home) == HA_NODE_MAINTENANCE
-               || round_own_move_avoids(round, service, home));
+    return round_node(round, home) == HA_NODE_MAINTENANCE
+           || round_own_move_avoids(round, service, home);
 }
 
 static void
@@ -521,8 +496,6 @@ started_move(HaRound *round, HaService *service, const char *chosen)
     if (g_strcmp0(service->maintenance_node, target) == 0) {
         round_emit(round, ha_event_new(HA_EVENT_MAINTENANCE_RETURN, HA_F_SID, service->sid,
                                        HA_F_NODE, target, HA_F_END));
-        if (round->env->timing->classic) /* else it is home when it has arrived */
-            g_clear_pointer(&service->maintenance_node, g_free);
     } else if (service->maintenance_node != NULL
                && !g_str_equal(service->maintenance_node, service->node)
                && !keeps_home(round, service)) {
@@ -541,8 +514,6 @@ say_if_stuck(HaRound *round, HaService *service, bool stuck)
 {
     GHashTable *said = round->crm->unplaced;
 
-    if (round->env->timing->classic)
-        return;
     if (!stuck) {
         g_hash_table_remove(said, service->sid);
     } else if (g_hash_table_add(said, g_strdup(service->sid))) {
@@ -559,7 +530,7 @@ forget_lost_home(HaRound *round, HaService *service)
 {
     const char *home = service->maintenance_node;
 
-    if (round->env->timing->classic || home == NULL || ha_world_node(round->world, home) != NULL)
+    if (home == NULL || ha_world_node(round->world, home) != NULL)
         return;
     round_report(round, service->sid, "does not return to %s, which is no longer in the cluster",
                  home);
@@ -577,7 +548,7 @@ step_started(HaRound *round, HaService *service)
         bool lost = round_node_lost(round, service->node);
         if (lost)
             service_set(round, service, HA_STATE_FENCE, NULL, NULL, -1);
-        if (node != HA_NODE_MAINTENANCE || (lost && !round->env->timing->classic))
+        if (node != HA_NODE_MAINTENANCE || lost)
             return;
         if (service->maintenance_node == NULL || !keeps_home(round, service))
             replace(&service->maintenance_node, service->node);
@@ -615,11 +586,8 @@ step_started(HaRound *round, HaService *service)
                                        HA_F_NODE, service->node, HA_F_END));
         g_clear_pointer(&service->maintenance_node, g_free);
     }
-    /*
-     * A new uid makes the local manager look again. The classic world finds crashed guests that
-     * way, at the price of two writes a round; else the local manager watches them itself.
-     */
-    if (result != NULL && (round->env->timing->classic || result->rc != HA_RC_OK)) {
+    /* A new uid makes the LRM try again. It notices a crashed VM by itself. */
+    if (result != NULL && result->rc != HA_RC_OK) {
         g_free(service->uid);
         service->uid = round_uid(round);
     }
@@ -631,8 +599,8 @@ is_stated_dead(HaRound *round, const HaService *service)
 {
     const HaConfig *config = round_config(round, service->sid);
 
-    return !round->env->timing->classic && config != NULL && config->run != NULL
-           && config->run->stated_dead && !ha_world_online(round->world, service->node)
+    return config != NULL && config->run != NULL && config->run->stated_dead
+           && !ha_world_online(round->world, service->node)
            && round_request(round, service->sid) == HA_REQUEST_STARTED;
 }
 
@@ -647,8 +615,7 @@ step_freeze(HaRound *round, HaService *service)
     }
     /* In maintenance it goes on as well: only so can it leave. */
     if (round_mode(round, service->node, &mode)
-        && (mode == HA_MODE_ACTIVE
-            || (!round->env->timing->classic && mode == HA_MODE_MAINTENANCE)))
+        && (mode == HA_MODE_ACTIVE || mode == HA_MODE_MAINTENANCE))
         service_set(round, service,
                     round_request(round, service->sid) == HA_REQUEST_STARTED
                         ? HA_STATE_STARTED

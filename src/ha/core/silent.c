@@ -153,8 +153,6 @@ round_listen(HaRound *round)
     GHashTableIter iter;
     gpointer node;
 
-    if (round->env->timing->classic)
-        return;
     if (round->crm->silent == NULL)
         round->crm->silent = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     g_hash_table_iter_init(&iter, round->world->nodes); /* each for itself: in any order */

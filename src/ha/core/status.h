@@ -94,7 +94,7 @@ typedef struct {
     GHashTable *requests; /* names of nodes with a maintenance request (a set) */
     GHashTable *flaps;    /* name -> HaFlaps, of those that came back lately (flap.c) */
     char *disarm_mode;    /* "freeze", "ignore"; NULL: armed */
-    char *disarm_state;   /* "deferred" (not classic), "disarming", "disarmed" */
+    char *disarm_state;   /* "deferred", "disarming", "disarmed" */
     GHashTable *services; /* sid -> HaService */
 } HaStatus;
 

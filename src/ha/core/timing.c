@@ -1,6 +1,6 @@
 #include "ha/core/timing.h"
 
-enum { TOKEN_MAX_MS = 3600000, FORGET_MS = 3600000, LOST_GIVE_UP_MS = 90000 };
+enum { TOKEN_MAX_MS = 3600000, FORGET_MS = 3600000 };
 
 int64_t
 ha_elapsed_ms(HaTime since, HaTime now)
@@ -21,27 +21,6 @@ round_up(int value, int step)
 }
 
 enum { CLASSIC_FIRES_MS = 60000, CLASSIC_LAPSE_MS = 120000 };
-
-/* 10 s rounds, 60 s watchdog, 120 s locks; a node is fenced once it is away 60 s (ha.md 1). */
-void
-ha_timing_stories(HaTiming *timing)
-{
-    *timing = (HaTiming){
-        .profile = "classic",
-        .classic = true,
-        .nodes = 3,
-        .fires_ms = CLASSIC_FIRES_MS,
-        .lapse_ms = CLASSIC_LAPSE_MS,
-        .device_ms = 10000,
-        .round_ms = 10000,
-        .idle_round_ms = 5000,
-        .fence_delay_ms = 60000,
-        .crm_idle_rounds = 90,
-        .lrm_idle_rounds = 60,
-        .forget_ms = FORGET_MS,
-        .lost_give_up_ms = LOST_GIVE_UP_MS,
-    };
-}
 
 /*
  * S38's table, computed: T and a by the number of nodes; then each time is the smallest that its
@@ -76,7 +55,6 @@ computed(HaTiming *timing, const HaTimingFacts *facts, int slack_ms)
                                / (1000 - rho),
                            500);
     t->round_ms = 1000;
-    t->idle_round_ms = 1000;
     t->crm_idle_rounds = 900;
     t->lrm_idle_rounds = 600;
 }
@@ -94,7 +72,7 @@ bool
 ha_timing(const char *profile, const HaTimingFacts *facts, HaTiming *timing, GError **error)
 {
     static const HaTimingFacts unknown = { .granularity_ms = -1, .standstill_ms = -1 };
-    HaTiming result = { .forget_ms = FORGET_MS, .lost_give_up_ms = LOST_GIVE_UP_MS };
+    HaTiming result = { .forget_ms = FORGET_MS };
 
     facts = facts != NULL ? facts : &unknown;
     result.nodes = facts->nodes > 0 ? facts->nodes : 3;
@@ -146,9 +124,6 @@ ha_timing_with_token(const char *profile, const HaTimingFacts *facts, int64_t to
 bool
 ha_timing_check(const HaTiming *t, GError **error)
 {
-    if (t->classic)
-        return true;
-
     /* In millionths where rates come in, so that nothing is rounded in the wrong direction. */
     int64_t w_slow = (int64_t)t->fires_ms * (1000 + t->rate_permille);
     int64_t l_fast = (int64_t)t->lapse_ms * (1000 - t->rate_permille);

@@ -7,7 +7,6 @@
  */
 typedef struct {
     const char *profile; /* "fast", "steady", "classic" */
-    bool classic; /* rounds, locks and watchdog of the existing system: ha_timing_stories() */
     int nodes;
 
     int token_ms;       /* T: Corosync's token timeout */
@@ -27,13 +26,10 @@ typedef struct {
     int lapse_ms;       /* L */
     int rate_permille;  /* rho: how far clock rates may be off */
 
-    int round_ms;       /* a round at least this often */
-    int idle_round_ms;  /* the same while passive */
-    int fence_delay_ms; /* classic: how long a node is away before it is fenced; else 0 */
-    int forget_ms;      /* a node that is gone this long is forgotten */
+    int round_ms;  /* a round at least this often */
+    int forget_ms; /* a node that is gone this long is forgotten */
     int crm_idle_rounds;
     int lrm_idle_rounds;
-    int lost_give_up_ms; /* a restarting local manager without its lease gives up */
 } HaTiming;
 
 typedef struct {
@@ -54,10 +50,6 @@ typedef struct {
  */
 bool ha_timing(const char *profile, const HaTimingFacts *facts, HaTiming *timing, GError **error);
 
-/** ha_timing_stories: the rounds, locks and watchdog of the existing system, as its stories have
- *  them, without leases: for the simulator alone. */
-void ha_timing_stories(HaTiming *timing);
-
 /**
  * ha_timing_with_token: as ha_timing(), with the token timeout that Corosync really has: where that
  *  is longer than the profile's own, a membership change takes longer and nothing else.
@@ -67,7 +59,7 @@ bool ha_timing_with_token(const char *profile, const HaTimingFacts *facts, int64
                           HaTiming *timing, GError **error);
 
 /** ha_timing_check: the inequalities (1) to (5) of S38. Errors: Q_ERROR_INVALID, naming the first
- *  that fails with its numbers. Those of the stories have none. */
+ *  that fails with its numbers. */
 bool ha_timing_check(const HaTiming *timing, GError **error);
 
 /* A point in time on the clocks that a holder reads (S24): elapsed is the larger difference. */

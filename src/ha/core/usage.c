@@ -21,7 +21,6 @@ typedef struct {
 
 struct HaUsage {
     HaUsageMode mode;
-    bool apart;
     guint count;
     Node *nodes;
     GHashTable *index;    /* name -> index + 1 */
@@ -299,12 +298,6 @@ ha_usage_score(HaUsage *usage, const HaConfig *config, double *scores)
 
 /* ------------------------------------------------------------------ imbalance */
 
-void
-ha_usage_count_apart(HaUsage *usage)
-{
-    usage->apart = true;
-}
-
 static double
 deviation(const double *loads, guint count, double *mean)
 {
@@ -324,19 +317,15 @@ imbalance(const HaUsage *usage, const Figures *figures)
     guint count = usage->count;
     g_autofree double *cpu = g_new(double, MAX(count, 1));
     g_autofree double *mem = g_new(double, MAX(count, 1));
-    double mean_cpu, mean_mem = 0, spread;
+    double mean_cpu, mean_mem;
 
     if (count == 0)
         return 0;
     for (guint i = 0; i < count; i++) {
         cpu[i] = figures[i].cpu / figures[i].max_cpu;
         mem[i] = figures[i].mem / figures[i].max_mem;
-        if (!usage->apart)
-            cpu[i] = (cpu[i] + mem[i]) / 2;
     }
-    spread = deviation(cpu, count, &mean_cpu);
-    if (usage->apart)
-        spread += deviation(mem, count, &mean_mem);
+    double spread = deviation(cpu, count, &mean_cpu) + deviation(mem, count, &mean_mem);
     return mean_cpu + mean_mem > 0 ? spread / (mean_cpu + mean_mem) : 0;
 }
 

@@ -13,11 +13,6 @@ HaUsage *ha_usage_new(HaUsageMode mode, GPtrArray *nodes);
 void ha_usage_free(HaUsage *usage);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(HaUsage, ha_usage_free)
 
-/** ha_usage_count_apart: imbalance counts processors and memory each for itself: a node that is
- * short of the one is no match for a node that is short of the other. Without it, their mean
- * counts. */
-void ha_usage_count_apart(HaUsage *usage);
-
 guint ha_usage_nodes(const HaUsage *usage);
 const char *ha_usage_node_name(const HaUsage *usage, guint index);
 int ha_usage_find(const HaUsage *usage, const char *node); /* -1: not in the table, also for NULL */
@@ -38,7 +33,8 @@ bool ha_usage_fits(const HaUsage *usage, guint node, double bytes);
 /** ha_usage_score: @scores (array length=ha_usage_nodes()): lower is better, for placing @config */
 void ha_usage_score(HaUsage *usage, const HaConfig *config, double *scores);
 
-/** ha_usage_imbalance: the coefficient of variation of the nodes' loads; 0 in basic mode */
+/** ha_usage_imbalance: the coefficient of variation of the nodes' loads; 0 in basic mode. CPU and
+ * memory count separately, so that a shortage of one does not offset a shortage of the other. */
 double ha_usage_imbalance(HaUsage *usage);
 
 typedef struct {

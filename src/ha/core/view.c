@@ -31,7 +31,7 @@ read_rules(HaView *view)
     g_autoptr(GPtrArray) nodes = q_sorted_keys(view->round->status->nodes);
 
     view->rules = ha_rules_parse(view->round->rules_text, NULL);
-    view->problems = ha_rules_check(view->rules, nodes->len, view->round->env->timing->classic);
+    view->problems = ha_rules_check(view->rules, nodes->len);
 }
 
 /* Nothing is asked of leases here: that a node is lost is never decided in a view. */

@@ -237,7 +237,7 @@ tell_rules(WhatIf *what)
 {
     const HaWorld *world = ha_trial_world(what->trial);
     g_autoptr(GPtrArray) rules = ha_rules_parse(world->rules_text, NULL);
-    g_autoptr(GPtrArray) problems = ha_rules_check(rules, g_hash_table_size(world->nodes), false);
+    g_autoptr(GPtrArray) problems = ha_rules_check(rules, g_hash_table_size(world->nodes));
     JsonArray *rows = json_array_new();
 
     for (guint i = 0; i < problems->len; i++) {

@@ -627,7 +627,6 @@ cfs_begin(Fast *fast)
     fast->tail = g_ptr_array_new();
     state->refs = 1;
     state->world = (HaWorld){
-        .updated = true,
         .configs = g_hash_table_new(g_str_hash, g_str_equal),
         .leases = g_hash_table_new(g_str_hash, g_str_equal),
         .lrm = g_hash_table_new(g_str_hash, g_str_equal),

@@ -111,7 +111,6 @@ env_read(HaEnv *env)
     else if (host->visible->damaged)
         seen->error = (char *)"ha/manager_status: half of it is missing";
     seen->quorate = host->quorate && host->procs[PROC_CFSD].alive && host->visible != NULL;
-    seen->updated = true;
     seen->boot = host->boot;
     seen->wall_s = host->fast->now_ms / 1000 + host->wall_offset_s;
     seen->local = &host->local;

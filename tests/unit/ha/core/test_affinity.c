@@ -49,7 +49,7 @@ test_disabled(void)
     g_autoptr(GPtrArray) nodes = node_names();
     g_autoptr(GPtrArray) rules = ha_rules_parse(
         "node-affinity: off\n\tresources vm:1\n\tnodes node1\n\tstrict 1\n\tdisable\n", NULL);
-    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes->len, true);
+    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes->len);
     g_autoptr(HaAffinity) affinity = ha_affinity_new(rules, nodes);
 
     g_assert_cmpuint(rules->len, ==, 1);
@@ -68,7 +68,7 @@ test_priorities(void)
     g_autoptr(GPtrArray) nodes = node_names();
     g_autoptr(GPtrArray) rules =
         ha_rules_parse("node-affinity: a\n\tresources vm:1\n\tnodes node2:5\n", NULL);
-    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes->len, true);
+    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes->len);
     g_autoptr(HaAffinity) affinity = ha_affinity_new(rules, nodes);
     GHashTable *priorities = ha_affinity_nodes(affinity, "vm:1");
 
@@ -87,7 +87,7 @@ test_implied(void)
         ha_rules_parse("resource-affinity: t\n\tresources vm:1,vm:2\n\taffinity positive\n\n"
                        "resource-affinity: s\n\tresources vm:2,vm:3\n\taffinity negative\n",
                        NULL);
-    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes->len, true);
+    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes->len);
     g_autoptr(HaAffinity) affinity = ha_affinity_new(rules, nodes);
 
     g_assert_cmpuint(problems->len, ==, 0);
@@ -96,10 +96,10 @@ test_implied(void)
 }
 
 static guint
-count_problems(const char *text, bool classic)
+count_problems(const char *text)
 {
     g_autoptr(GPtrArray) rules = ha_rules_parse(text, NULL);
-    g_autoptr(GPtrArray) problems = ha_rules_check(rules, 4, classic);
+    g_autoptr(GPtrArray) problems = ha_rules_check(rules, 4);
 
     return problems->len;
 }
@@ -114,8 +114,7 @@ test_joined_groups(void)
         "resource-affinity: c\n\tresources vm:5,vm:6\n\taffinity positive\n\n"
         "resource-affinity: d\n\tresources vm:1,vm:2\n\taffinity negative\n";
 
-    g_assert_cmpuint(count_problems(text, false), ==, 4);
-    g_assert_cmpuint(count_problems(text, true), ==, 0);
+    g_assert_cmpuint(count_problems(text), ==, 4);
 }
 
 /* With 1 and 2 together, 3 and 4 together, and 1 apart from 3, 2 is apart from 4. */
@@ -128,7 +127,7 @@ test_implied_twice(void)
                        "resource-affinity: b\n\tresources vm:3,vm:4\n\taffinity positive\n\n"
                        "resource-affinity: c\n\tresources vm:1,vm:3\n\taffinity negative\n",
                        NULL);
-    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes->len, false);
+    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes->len);
     g_autoptr(HaAffinity) affinity = ha_affinity_new(rules, nodes);
 
     g_assert_cmpuint(problems->len, ==, 0);
@@ -149,10 +148,8 @@ test_room(void)
     g_autofree char *held = g_strconcat(first, "\n\tstrict 1", other, apart, NULL);
     g_autofree char *preferred = g_strconcat(first, apart, NULL);
 
-    g_assert_cmpuint(count_problems(held, false), ==, 3);
-    g_assert_cmpuint(count_problems(held, true), ==, 0);
-    g_assert_cmpuint(count_problems(preferred, false), ==, 0);
-    g_assert_cmpuint(count_problems(preferred, true), ==, 2);
+    g_assert_cmpuint(count_problems(held), ==, 3);
+    g_assert_cmpuint(count_problems(preferred), ==, 0);
 }
 
 /* Nothing names the two that are apart; those that they are together with are held to one node. */
@@ -165,8 +162,7 @@ test_no_room_by_way_of_others(void)
         "resource-affinity: b\n\tresources vm:2,vm:4\n\taffinity positive\n\n"
         "node-affinity: home\n\tresources vm:3,vm:4\n\tnodes node1\n\tstrict 1\n";
 
-    g_assert_cmpuint(count_problems(text, false), ==, 1);
-    g_assert_cmpuint(count_problems(text, true), ==, 0);
+    g_assert_cmpuint(count_problems(text), ==, 1);
 }
 
 int

@@ -11,13 +11,11 @@ typedef struct {
 } Fixture;
 
 static void
-set_up(Fixture *f, bool stories)
+set_up(Fixture *f)
 {
     *f = (Fixture){ .world = ha_world_new() };
-    if (stories)
-        ha_timing_stories(&f->timing);
-    else
-        ha_timing("fast", NULL, &f->timing, NULL);
+
+    ha_timing("fast", NULL, &f->timing, NULL);
     f->env.timing = &f->timing;
     f->round.env = &f->env;
     f->round.world = f->world;
@@ -58,7 +56,7 @@ test_three_times(void)
 {
     Fixture f;
 
-    set_up(&f, false);
+    set_up(&f);
     back_at(&f, 1 * MINUTE);
     back_at(&f, 2 * MINUTE);
     g_assert_false(round_flaps(&f.round, "node1"));
@@ -88,7 +86,7 @@ test_slowly(void)
 {
     Fixture f;
 
-    set_up(&f, false);
+    set_up(&f);
     for (int i = 1; i < 9; i++) {
         back_at(&f, i * 6 * MINUTE); /* never three in ten minutes */
         round_settle_flaps(&f.round);
@@ -102,14 +100,8 @@ test_not_counted(void)
 {
     Fixture f;
 
-    set_up(&f, false);
+    set_up(&f);
     g_hash_table_remove_all(f.round.status->nodes); /* it has just joined the cluster */
-    for (int i = 1; i < 5; i++)
-        back_at(&f, i);
-    g_assert_false(round_flaps(&f.round, "node1"));
-    tear_down(&f);
-
-    set_up(&f, true);
     for (int i = 1; i < 5; i++)
         back_at(&f, i);
     g_assert_false(round_flaps(&f.round, "node1"));

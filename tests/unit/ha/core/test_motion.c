@@ -21,7 +21,7 @@ add(HaStatus *status, const char *sid, HaState state, const char *node, const ch
     return service;
 }
 
-/* One that is there blocks, one that leaves does not; one that comes does, other than classic. */
+/* One that is there blocks, one that leaves does not; one that comes does. */
 static void
 test_blockers(void)
 {
@@ -33,12 +33,9 @@ test_blockers(void)
     add(status, "vm:2", HA_STATE_STARTED, "node2", NULL);
     add(status, "vm:3", HA_STATE_MIGRATE, "node2", "node3");
     add(status, "vm:4", HA_STATE_MIGRATE, "node3", "node2");
-    g_autoptr(GPtrArray) blockers = ha_motion_blockers(affinity, status, "vm:1", "node2", false);
-    g_autoptr(GPtrArray) classic = ha_motion_blockers(affinity, status, "vm:1", "node2", true);
+    g_autoptr(GPtrArray) blockers = ha_motion_blockers(affinity, status, "vm:1", "node2");
     g_assert_cmpuint(blockers->len, ==, 2);
     g_assert_cmpstr(blockers->pdata[1], ==, "vm:4");
-    g_assert_cmpuint(classic->len, ==, 1);
-    g_assert_cmpstr(classic->pdata[0], ==, "vm:2");
     ha_status_free(status);
 }
 
@@ -52,10 +49,8 @@ test_pending_blocks(void)
 
     add(status, "vm:1", HA_STATE_STARTED, "node1", NULL);
     add(status, "vm:2", HA_STATE_STARTED, "node3", NULL)->command_node = g_strdup("node2");
-    g_autoptr(GPtrArray) blockers = ha_motion_blockers(affinity, status, "vm:1", "node2", false);
-    g_autoptr(GPtrArray) classic = ha_motion_blockers(affinity, status, "vm:1", "node2", true);
+    g_autoptr(GPtrArray) blockers = ha_motion_blockers(affinity, status, "vm:1", "node2");
     g_assert_cmpuint(blockers->len, ==, 1);
-    g_assert_cmpuint(classic->len, ==, 0);
     ha_status_free(status);
 }
 

@@ -147,8 +147,6 @@ test_taken(void)
     g_hash_table_insert(table->round.status->services, g_strdup("vm:112"),
                         ha_service_new("vm:112", HA_STATE_STARTED, "node1"));
     choose(table, HA_PREFER_BEST, "node2");
-    table->timing.classic = true;
-    g_assert_null(round_choose(&table->round, table->service, HA_PREFER_BEST));
     table_free(table);
 }
 

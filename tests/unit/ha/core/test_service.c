@@ -139,31 +139,25 @@ test_ended_with_the_lease(void)
 static void
 test_asked_on_the_way(void)
 {
-    for (int i = 0; i < 2; i++) {
-        g_autoptr(HaWorld) world = cluster_new(3, 1);
-        HaTiming timing;
-        HaRound round;
+    g_autoptr(HaWorld) world = cluster_new(3, 1);
+    HaTiming timing;
+    HaRound round;
 
-        g_test_message("%d", i);
-        if (i == 0)
-            ha_timing("fast", NULL, &timing, NULL);
-        else
-            ha_timing_stories(&timing);
-        HaEnv env = { .node = "node1", .timing = &timing, .now = now_of, .emit = emit_nothing };
-        Crm crm = { .unplaced = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL) };
-        round_begin(&round, &crm, &env, world, world->status);
-        round_build_usage(&round);
-        HaService *service = ha_status_service(round.status, "vm:100");
+    ha_timing("fast", NULL, &timing, NULL);
+    HaEnv env = { .node = "node1", .timing = &timing, .now = now_of, .emit = emit_nothing };
+    Crm crm = { .unplaced = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL) };
+    round_begin(&round, &crm, &env, world, world->status);
+    round_build_usage(&round);
+    HaService *service = ha_status_service(round.status, "vm:100");
 
-        service_set(&round, service, HA_STATE_MIGRATE, "node1", "node2", -1);
-        round_queue_motion(&round, "migrate", "vm:100", "node3");
-        service_set(&round, service, HA_STATE_STARTED, "node2", NULL, -1);
-        g_assert_cmpstr(service->command_node, ==, timing.classic ? NULL : "node3");
-        service_set(&round, service, HA_STATE_MIGRATE, "node2", "node3", -1);
-        g_assert_null(service->command); /* obeyed */
-        round_end(&round);
-        g_hash_table_unref(crm.unplaced);
-    }
+    service_set(&round, service, HA_STATE_MIGRATE, "node1", "node2", -1);
+    round_queue_motion(&round, "migrate", "vm:100", "node3");
+    service_set(&round, service, HA_STATE_STARTED, "node2", NULL, -1);
+    g_assert_cmpstr(service->command_node, ==, "node3");
+    service_set(&round, service, HA_STATE_MIGRATE, "node2", "node3", -1);
+    g_assert_null(service->command); /* obeyed */
+    round_end(&round);
+    g_hash_table_unref(crm.unplaced);
 }
 
 /* It starts well wherever it is sent, and never answers: that ends where failed starts end. */

@@ -76,8 +76,7 @@ test_profiles(void)
     HaTimingFacts coarse = { 3, 2000, -1, 0 }, qdevice = { 3, -1, -1, 30000 };
     g_autoptr(GError) error = NULL;
 
-    ha_timing_stories(&timing);
-    g_assert_true(timing.classic);
+    g_assert_true(ha_timing("classic", NULL, &timing, NULL));
     g_assert_cmpint(timing.lapse_ms, ==, 120000);
     g_assert_false(ha_timing("quick", NULL, &timing, &error));
     g_assert_error(error, Q_ERROR, Q_ERROR_INVALID);

@@ -71,8 +71,6 @@ test_apart(void)
     g_autoptr(HaUsage) usage = ha_usage_new(HA_USAGE_STATIC, list);
     ha_usage_set(usage, "vm:1", "a", NULL, true, &thick);
     ha_usage_set(usage, "vm:2", "b", NULL, true, &busy);
-    g_assert_cmpfloat(ha_usage_imbalance(usage), ==, 0);
-    ha_usage_count_apart(usage);
     g_assert_cmpfloat_with_epsilon(ha_usage_imbalance(usage), 0.8, 1e-6);
 }
 
