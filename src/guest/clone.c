@@ -2,13 +2,16 @@
 #include <string.h>
 #include "guest/agent.h"
 #include "guest/copy.h"
+#include "guest/core/disk_history.h"
 #include "guest/core/drive.h"
 #include "guest/core/volumes.h"
 #include "guest/disks.h"
 #include "guest/making.h"
+#include "guest/snapshot.h"
 #include "guest/unfinished.h"
 #include "storage/core/volume_id.h"
 #include "storage/volume.h"
+#include "sys/clock.h"
 #include "sys/stop.h"
 
 #define NEW_LOCK_MS 1000
@@ -62,6 +65,11 @@ check_image(const Cloning *cloning, const GuestImage *image, GError **error)
         return q_set_error(error, Q_ERROR_UNSUPPORTED, "%s: '%s' cannot be %s%s", image->key,
                            image->volume, linked ? "cloned without a copy: use --full 1" : "copied",
                            clone->snapshot != NULL ? " (of a snapshot)" : "");
+    }
+    if (clone->snapshot != NULL
+        && !guest_snapshot_check_volume(cloning->set, cloning->file->config, clone->snapshot,
+                                        image->volume, error)) {
+        return q_prefix_error(error, "%s: ", image->key);
     }
     g_autofree char *storage = g_strndup(image->volume, strcspn(image->volume, ":"));
     Storage *there =
@@ -302,6 +310,7 @@ fill(Cloning *cloning, GError **error)
         return false;
     }
     guest_clone_section(source_section(cloning), cloning->call->vmid, to, &clone->identity);
+    guest_set_created(to, q_clock_wall_s());
     rename_cloudinit(cloning, to);
     if (!clone_images(cloning, to, error) || !end_mirrors(cloning, error)) {
         return false;

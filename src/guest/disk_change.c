@@ -5,6 +5,7 @@
 #include "guest/core/drive.h"
 #include "guest/core/volumes.h"
 #include "guest/disks.h"
+#include "guest/history.h"
 #include "guest/making.h"
 #include "guest/plug.h"
 #include "storage/core/volume_id.h"
@@ -169,6 +170,11 @@ guest_resize(const GuestCall *call, const char *key, const char *size, const cha
     guest_making_larger(call);
     if (bytes > present && !grow(&disk, bytes, error)) {
         return false; /* how large it is now is seen when the note is settled */
+    }
+    if (bytes > present
+        && !guest_history_record(call->cfs, call->vmid, DISK_EVENT_VOLUME_RESIZED, disk.volume,
+                                 error)) {
+        return false;
     }
     guest_volume_moved(disk.file->config, key, disk.volume, bytes);
     if (!guest_file_write(call->cfs, disk.file, error)) {

@@ -3,6 +3,7 @@
 #include <unistd.h>
 #include "guest/disk_change.h"
 #include "guest/disks.h"
+#include "guest/history.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/unfinished.h"
 #include "storage/core/volume_id.h"
@@ -77,8 +78,8 @@ write_notes(uint32_t vmid, GPtrArray *notes, GError **error)
                                  && q_file_write_atomic(path, text->str, text->len, 0600, error);
 }
 
-void
-guest_making(const GuestCall *call, const char *volume)
+static void
+add_note(const GuestCall *call, const char *what)
 {
     g_autoptr(GPtrArray) notes = read_notes(call->vmid);
     g_autoptr(GError) error = NULL;
@@ -86,7 +87,7 @@ guest_making(const GuestCall *call, const char *volume)
 
     note->pid = getpid();
     note->ticks = q_process_start_ticks(note->pid);
-    note->what = g_strdup(volume != NULL ? volume : ITSELF);
+    note->what = g_strdup(what);
     g_ptr_array_add(notes, note);
     if (!write_notes(call->vmid, notes, &error)) {
         guest_say(call, "WARN: %s", error->message);
@@ -94,9 +95,22 @@ guest_making(const GuestCall *call, const char *volume)
 }
 
 void
+guest_making(const GuestCall *call, const char *volume)
+{
+    g_autoptr(GError) error = NULL;
+
+    add_note(call, volume != NULL ? volume : ITSELF);
+    if (volume != NULL
+        && !guest_history_record(call->cfs, call->vmid, DISK_EVENT_VOLUME_REPLACED, volume,
+                                 &error)) {
+        guest_say(call, "WARN: %s", error->message);
+    }
+}
+
+void
 guest_making_larger(const GuestCall *call)
 {
-    guest_making(call, LARGER);
+    add_note(call, LARGER);
 }
 
 void
@@ -104,7 +118,7 @@ guest_making_gift(const GuestCall *call, const char *volume, uint32_t to, const 
 {
     g_autofree char *what = g_strdup_printf(GIFT "%s %u %s", volume, to, name);
 
-    guest_making(call, what);
+    add_note(call, what);
 }
 
 void

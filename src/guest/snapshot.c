@@ -3,6 +3,7 @@
 #include "guest/agent.h"
 #include "guest/core/snapshot.h"
 #include "guest/disks.h"
+#include "guest/history.h"
 #include "guest/state.h"
 #include "guest/unfinished.h"
 #include "storage/volume.h"
@@ -54,6 +55,30 @@ guest_snapshot_unable(StorageSet *set, const GuestSection *section)
         }
     }
     return NULL;
+}
+
+bool
+guest_snapshot_check_volume(StorageSet *set, const GuestConfig *config, const char *name,
+                            const char *volid, GError **error)
+{
+    g_autofree char *id = g_strndup(volid, strcspn(volid, ":"));
+    Storage *storage = storage_get(set, id, error);
+
+    /* Only local volumes are replicated, and a storage server may have another clock. */
+    if (storage == NULL || storage_is_shared(storage)) {
+        return storage != NULL;
+    }
+    g_autoptr(GPtrArray) snapshots = storage_snapshots(set, volid, error);
+    const StorageSnapshot *found =
+        snapshots != NULL ? storage_snapshots_find(snapshots, name) : NULL;
+    if (found != NULL
+        && guest_snapshot_is_newer(guest_config_snapshot(config, name), found->created_s)) {
+        return q_set_error(error, Q_ERROR_CONFLICT,
+                           "'%s' does not have snapshot '%s', only an older, deleted one with the "
+                           "same name: remove it with qm delsnapshot",
+                           volid, name);
+    }
+    return snapshots != NULL;
 }
 
 static bool
@@ -425,7 +450,8 @@ guest_snapshot_delete(const GuestCall *call, const char *name, bool force, GErro
     }
     bool held = work.running ? guest_check_recorded(call->cfs, call->vmid, error)
                              : (hold = guest_hold_take(call, error)) != NULL;
-    if (held && remove_disks(&work, force, error)) {
+    if (held && remove_disks(&work, force, error)
+        && guest_history_record(call->cfs, call->vmid, DISK_EVENT_SNAPSHOT_DELETED, name, error)) {
         return write_end(&work, guest_snapshot_forget, error);
     }
     set_lock(call, NULL, NULL); /* the guest is whole, and the snapshot says that it is not */
@@ -469,12 +495,13 @@ check_rollback(const GuestCall *call, const GuestFile *file, const char *name, G
 
 /* Before the guest is stopped for it. */
 static bool
-check_disks(const Work *work, GError **error)
+check_disks(const Work *work, const GuestConfig *config, GError **error)
 {
     for (guint i = 0; i < work->disks->len; i++) {
         const GuestImage *image = work->disks->pdata[i];
 
-        if (!storage_check_rollback(work->set, image->volume, work->name, error)) {
+        if (!storage_check_rollback(work->set, image->volume, work->name, error)
+            || !guest_snapshot_check_volume(work->set, config, work->name, image->volume, error)) {
             return q_prefix_error(error, "%s: ", image->key);
         }
     }
@@ -521,7 +548,8 @@ roll_back(Work *work, GError **error)
         return false;
     }
     if (roll_back_disks(work, &done, &failed)) {
-        return write_end(work, end_rollback, error);
+        return guest_history_record(call->cfs, call->vmid, DISK_EVENT_ROLLBACK, work->name, error)
+               && write_end(work, end_rollback, error);
     }
     /* Disks may be of two times now, one alone too if it was cut off in the middle: the lock stays
      * until somebody has rolled back in full. */
@@ -553,7 +581,8 @@ guest_rollback(const GuestCall *call, const char *name, bool start, GError **err
     if (!guest_file_check_lock(file, call->skiplock || work.half, error)
         || !check_rollback(call, file, name, error)
         || !work_open(&work, file, guest_config_snapshot(file->config, name), error)
-        || !check_disks(&work, error) || !end_guest(call, error) || !roll_back(&work, error)) {
+        || !check_disks(&work, file->config, error) || !end_guest(call, error)
+        || !roll_back(&work, error)) {
         return false;
     }
     GuestCall again_running = *call;

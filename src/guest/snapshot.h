@@ -24,3 +24,8 @@ bool guest_rollback(const GuestCall *call, const char *name, bool start, GError 
 
 /** guest_snapshot_unable: (transfer full): why @section's guest cannot have a snapshot, or NULL. */
 char *guest_snapshot_unable(StorageSet *set, const GuestSection *section);
+
+/** guest_snapshot_check_volume: the snapshot @name in @volid, if it has one, is the one in @config.
+ *  A replica can keep a deleted snapshot whose name the VM has reused. Errors: Q_ERROR_CONFLICT */
+bool guest_snapshot_check_volume(StorageSet *set, const GuestConfig *config, const char *name,
+                                 const char *volid, GError **error);

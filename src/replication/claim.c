@@ -7,6 +7,7 @@
 #include "guest/file.h"
 #include "replication/image.h"
 #include "replication/points.h"
+#include "replication/stale.h"
 #include "replication/store.h"
 #include "replication/volumes.h"
 #include "sys/clock.h"
@@ -201,16 +202,34 @@ replica_accept_images(CfsClient *cfs, uint32_t vmid, GError **error)
     g_autoptr(GuestFile) file = set != NULL ? guest_file_read(cfs, node, vmid, error) : NULL;
     g_autoptr(GPtrArray) volumes = file != NULL ? find_own(file->config, vmid, set, error) : NULL;
 
-    for (guint i = 0; volumes != NULL && i < replicas->len; i++) {
+    g_auto(ReplicaContext) context = { 0 };
+    if (volumes == NULL || !replica_context_read(cfs, vmid, file->config, &context, error)) {
+        return false;
+    }
+    for (guint i = 0; i < replicas->len; i++) {
         if (!replica_settle(replicas->pdata[i], set, error)
+            || !replica_check_not_stale(replicas->pdata[i], &context, volumes, error)
             || !accept(replicas->pdata[i], set, volumes, error)) {
             return false;
         }
     }
-    return volumes != NULL;
+    return true;
 }
 
 /* ------------------------------------------------------------------ the guest starts here */
+
+/* Before the images of @replica are used as the disks of the VM on this node. */
+static bool
+prepare_use(Replica *replica, const ReplicaContext *context, StorageSet *set,
+            const GuestConfig *config, GError **error)
+{
+    g_autoptr(GPtrArray) volumes = guest_disks_owned(config, replica->vmid);
+
+    return replica_settle(replica, set, error)
+           && replica_check_not_stale(replica, context, volumes, error)
+           && (replica_origin(replica, context) != REPLICA_OF_THIS_VM
+               || replica_remove_stale_snapshots(replica, context, set, config, error));
+}
 
 /* @volumes: that the guest's configuration names */
 static bool
@@ -219,9 +238,6 @@ claim(Replica *replica, StorageSet *set, const GuestConfig *config, GPtrArray *v
 {
     if (replica->state == REPLICA_PROMOTED) {
         return check_doubt(replica, set, volumes, error);
-    }
-    if (!replica_settle(replica, set, error)) {
-        return false;
     }
     replica_look_again(replica, set);
     if (replica->state != REPLICA_IDLE) {
@@ -263,13 +279,16 @@ replica_claim(CfsClient *cfs, uint32_t vmid, void (*say)(const char *line, gpoin
     g_autoptr(QFileLock) lock = replica_lock(vmid, REPLICA_WAIT_MS, error);
     g_autoptr(StorageSet) set = lock != NULL ? storage_set_read(cfs, error) : NULL;
     g_autoptr(GuestFile) file = set != NULL ? guest_file_read(cfs, NULL, vmid, error) : NULL;
-    if (file == NULL) {
+    g_auto(ReplicaContext) context = { 0 };
+    if (file == NULL || !replica_context_read(cfs, vmid, file->config, &context, error)) {
         return false;
     }
     g_autoptr(GPtrArray) volumes = guest_disks_owned(file->config, vmid);
     for (guint i = 0; i < replicas->len; i++) {
         g_autoptr(Replica) replica = replica_read(vmid, ((Replica *)replicas->pdata[i])->job);
-        if (!claim(replica, set, file->config, volumes, say, data, error)) {
+        if (!prepare_use(replica, &context, set, file->config, error)
+            || (replica_origin(replica, &context) == REPLICA_OF_THIS_VM
+                && !claim(replica, set, file->config, volumes, say, data, error))) {
             return false;
         }
     }
@@ -279,19 +298,31 @@ replica_claim(CfsClient *cfs, uint32_t vmid, void (*say)(const char *line, gpoin
 bool
 replica_settle_own(CfsClient *cfs, uint32_t vmid, GError **error)
 {
-    g_autoptr(GPtrArray) replicas = replica_list(vmid);
+    g_autoptr(GPtrArray) seen = replica_list(vmid);
+    bool unclaimed = false, receiving = false;
 
-    for (guint i = 0; i < replicas->len; i++) {
-        const Replica *seen = replicas->pdata[i];
+    for (guint i = 0; i < seen->len; i++) {
+        const Replica *replica = seen->pdata[i];
 
-        if (replica_duty(seen) == REPLICA_NOTHING_TO_DO) {
-            continue;
-        }
+        unclaimed = unclaimed || replica->state != REPLICA_PROMOTED;
+        receiving = receiving || replica_duty(replica) != REPLICA_NOTHING_TO_DO;
+    }
+    if (!unclaimed) {
+        return true;
+    }
+    if (receiving) {
         end_receiver(vmid);
-        g_autoptr(QFileLock) lock = replica_lock(vmid, REPLICA_WAIT_MS, error);
-        g_autoptr(StorageSet) set = lock != NULL ? storage_set_read(cfs, error) : NULL;
-        g_autoptr(Replica) replica = replica_read(vmid, seen->job);
-        if (set == NULL || !replica_settle(replica, set, error)) {
+    }
+    g_autoptr(QFileLock) lock = replica_lock(vmid, REPLICA_WAIT_MS, error);
+    g_autoptr(StorageSet) set = lock != NULL ? storage_set_read(cfs, error) : NULL;
+    g_autoptr(GuestFile) file = set != NULL ? guest_file_read(cfs, NULL, vmid, error) : NULL;
+    g_auto(ReplicaContext) context = { 0 };
+    if (file == NULL || !replica_context_read(cfs, vmid, file->config, &context, error)) {
+        return false;
+    }
+    g_autoptr(GPtrArray) replicas = replica_list(vmid);
+    for (guint i = 0; i < replicas->len; i++) {
+        if (!prepare_use(replicas->pdata[i], &context, set, file->config, error)) {
             return false;
         }
     }

@@ -4,12 +4,14 @@
 #include "guest/core/volumes.h"
 #include "guest/disks.h"
 #include "guest/file.h"
+#include "guest/history.h"
 #include "guest/lifecycle.h"
 #include "guest/migrate/migrate.h"
 #include "replication/files.h"
 #include "replication/follow.h"
 #include "replication/left.h"
 #include "replication/points.h"
+#include "replication/stale.h"
 #include "replication/store.h"
 #include "replication/volumes.h"
 #include "storage/core/volume_id.h"
@@ -34,7 +36,8 @@ struct ReplicationMove {
     GHashTable *names;         /* volume id -> on the target, where it is another */
     GHashTable *files;         /* volume ids: these go with the snapshots in them */
     char *names_text;
-    bool own; /* no job copies there: ours ends with the move */
+    int64_t serial; /* position in the VM's disk history before the migration */
+    bool own;       /* no job copies there: ours ends with the move */
     bool begun;
     bool silent;            /* the target did not answer any more */
     uint64_t changed_bytes; /* of the last round */
@@ -333,6 +336,11 @@ replication_move_copy(GuestCopyPhase phase, gpointer data, GError **error)
     if (!move->begun && !left_note(move->run.cfs, move->job->vmid, move->volumes, error)) {
         return false;
     }
+    if (!move->begun && !move->own
+        && !guest_history_start(move->run.cfs, move->job->vmid, &move->serial, error)) {
+        left_forget(move->run.cfs, move->job->vmid);
+        return false;
+    }
     move->begun = true;
     if (copy(move, phase, &failed)) {
         return true;
@@ -371,13 +379,16 @@ keep_as_copy(ReplicationMove *move)
     g_auto(ReplicationState) state = { 0 };
     g_autoptr(GError) error = NULL;
     g_autoptr(QFileLock) lock = replica_lock(move->job->vmid, REPLICA_MS, &error);
+    g_auto(ReplicaContext) context = { 0 };
 
-    if (lock == NULL) {
+    if (lock == NULL
+        || !replica_context_read(move->run.cfs, move->job->vmid, NULL, &context, &error)) {
         move->run.say(error->message, move->run.data);
         return;
     }
     replication_read_state(move->job->id, &state);
     replica_begin(replica, move->job->target, move->volumes);
+    replica_identify(replica, move->serial, context.created_s);
     replica_complete(replica, state.seq, is_as_sent(move, &state) ? state.generation : NO_RECORD,
                      state.last_sync_s);
     replica_applied(replica);

@@ -1,7 +1,9 @@
 #include "replication/orphan.h"
 #include <string.h>
 #include "guest/file.h"
+#include "guest/history.h"
 #include "guest/lifecycle.h"
+#include "replication/core/validity.h"
 #include "replication/store.h"
 #include "sys/clock.h"
 #include "sys/log.h"
@@ -20,6 +22,15 @@ orphan_is_wanted(const Replica *replica, GPtrArray *jobs, const char *node)
     const ReplicationJob *job = replication_jobs_find(jobs, replica->job);
 
     return job != NULL && strcmp(job->target, node) == 0;
+}
+
+bool
+orphan_is_destroyed(CfsClient *cfs, const Replica *replica)
+{
+    g_auto(ReplicaContext) context = { .history = guest_history_read(cfs, replica->vmid, NULL),
+                                       .node = cfs_client_node(cfs) };
+
+    return context.history != NULL && replica_origin(replica, &context) == REPLICA_OF_DESTROYED_VM;
 }
 
 /* Nodes that have been taken out of the cluster for good never come back. */
@@ -50,6 +61,7 @@ is_orphan(CfsClient *cfs, const Replica *replica, GPtrArray *jobs, bool over)
     ReplicaWorld world = {
         .of_move = replica_is_of_move(replica),
         .wanted = orphan_is_wanted(replica, jobs, cfs_client_node(cfs)),
+        .destroyed = orphan_is_destroyed(cfs, replica),
         .moving = is_moving(cfs, replica->vmid),
         .lost = is_lost(cfs, replica, owner),
         .own = unknown != NULL || g_strcmp0(owner, cfs_client_node(cfs)) == 0

@@ -1,6 +1,7 @@
 #include "replication/points.h"
 #include <string.h>
 #include "guest/core/drive.h"
+#include "guest/core/snapshot.h"
 #include "guest/file.h"
 #include "replication/files.h"
 #include "replication/volumes.h"
@@ -115,8 +116,9 @@ points_remove_unknown(StorageSet *set, const GuestConfig *config, const char *vo
 
     for (guint i = 0; there != NULL && i < there->len; i++) {
         const StorageSnapshot *snapshot = there->pdata[i];
+        const GuestSection *section = guest_config_snapshot(config, snapshot->name);
 
-        if (guest_config_snapshot(config, snapshot->name) == NULL) {
+        if (section == NULL || guest_snapshot_is_newer(section, snapshot->created_s)) {
             points_remove(set, volid, snapshot->name);
         }
     }

@@ -17,8 +17,8 @@ bool points_remove(StorageSet *set, const char *volid, const char *snapshot);
 /** points_forget: removes those of @job from @volumes (element-type utf8) (nullable). */
 void points_forget(StorageSet *set, GPtrArray *volumes, const char *job);
 
-/** points_remove_unknown: the snapshots of @volid that @config does not have. Nobody has it open.
- */
+/** points_remove_unknown: the snapshots of @volid that @config does not have, or has only
+ *  as a newer one with the same name. Nobody has it open. */
 void points_remove_unknown(StorageSet *set, const GuestConfig *config, const char *volid);
 
 /** points_warn_if_any: @volid is copied as blocks: says what that means if it has snapshots. */

@@ -7,6 +7,7 @@
 #include "guest/changes.h"
 #include "guest/disks.h"
 #include "guest/file.h"
+#include "guest/history.h"
 #include "guest/lifecycle.h"
 #include "replication/diverged.h"
 #include "replication/files.h"
@@ -15,6 +16,7 @@
 #include "replication/points.h"
 #include "replication/claim.h"
 #include "replication/receive_priv.h"
+#include "replication/stale.h"
 #include "replication/transfer.h"
 #include "replication/volumes.h"
 #include "storage/volume.h"
@@ -248,6 +250,47 @@ settle(Receiver *receiver, GError **error)
     return replica_settle(receiver->replica, receiver->set, error);
 }
 
+/* The source may have seen an event that is not visible on this node yet. A source of an older
+ * version sends no serial number. */
+static bool
+read_context(Receiver *receiver, JsonObject *request, GError **error)
+{
+    int64_t end_ms = q_clock_mono_ms() + HEARD_MS;
+
+    receiver->serial = q_json_int(request, "serial", 0);
+    if (receiver->serial == 0 && receiver->number != REPLICATION_MOVING
+        && !guest_history_start(receiver->cfs, receiver->vmid, &receiver->serial, error)) {
+        return false;
+    }
+    while (replica_context_read(receiver->cfs, receiver->vmid, NULL, &receiver->context, error)) {
+        int64_t seen = disk_history_serial(receiver->context.history);
+
+        if (seen >= receiver->serial) {
+            receiver->serial = receiver->serial != 0 ? receiver->serial : seen;
+            return true;
+        }
+        replica_context_clear(&receiver->context);
+        if (q_clock_mono_ms() > end_ms) {
+            return q_set_error(error, Q_ERROR_TIMEOUT,
+                               "the disk history of VM %u on the target is behind the source's",
+                               receiver->vmid);
+        }
+        g_usleep((gulong)LOOK_MS * 1000);
+    }
+    return false;
+}
+
+static bool
+purge(Receiver *receiver, GError **error)
+{
+    bool done =
+        replica_purge(receiver->cfs, receiver->set, receiver->vmid, &receiver->context, error);
+
+    replica_record_free(receiver->replica);
+    receiver->replica = replica_read(receiver->vmid, receiver->job);
+    return done;
+}
+
 static bool
 succeed(Receiver *receiver, GError **error)
 {
@@ -328,9 +371,13 @@ begin(Receiver *receiver, GError **error)
     if (removes != NULL) {
         return end_job(receiver, removes, error);
     }
+    if (!read_context(receiver, request, error) || !receive_work_long(receiver, purge, error)) {
+        return false;
+    }
     if (receiver->replica->state == REPLICA_PROMOTED) {
         replica_yield(receiver->replica);
     }
+    replica_identify(receiver->replica, receiver->serial, receiver->context.created_s);
     receiver->in_place =
         receiver->number == REPLICATION_MOVING && q_json_bool(request, "in-place", false);
     receiver->sign = q_json_string(request, "sign", NULL);
@@ -348,6 +395,7 @@ begin(Receiver *receiver, GError **error)
         replica_open(receiver->replica);
     }
     replica_begin(receiver->replica, receiver->source, volids);
+    replica_identify(receiver->replica, receiver->serial, receiver->context.created_s);
     if (!replica_write(receiver->replica, error)
         || !receive_work_long(receiver, receive_prepare_images, error)) {
         return false;
@@ -624,5 +672,6 @@ replication_receive_main(const char *job, const char *source)
         remove_given_up(&receiver);
     }
     replication_stream_free(receiver.stream);
+    replica_context_clear(&receiver.context);
     return done ? 0 : 1;
 }

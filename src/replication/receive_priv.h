@@ -1,4 +1,5 @@
 #pragma once
+#include "replication/core/validity.h"
 #include "replication/image.h"
 #include "replication/store.h"
 #include "replication/stream.h"
@@ -25,6 +26,8 @@ typedef struct {
     StorageSet *set;
     QFileLock *lock;
     Replica *replica;
+    ReplicaContext context;
+    int64_t serial; /* position in the VM's disk history that this run replicates */
     GPtrArray *volumes;
     const char *job, *source;
     char *aside;        /* name of what was set aside for this run, or NULL */

@@ -1,4 +1,5 @@
 #include "replication/run_priv.h"
+#include "guest/history.h"
 #include "replication/target_watch.h"
 #include <errno.h>
 #include <glib/gstdio.h>
@@ -278,6 +279,7 @@ run_ask_target(Run *run, GError **error)
     run->stream = replication_stream_of(stream);
     replication_stream_cancel_by(run->stream, run->run->cancel);
     json_object_set_boolean_member(request, "in-place", run->in_place);
+    json_object_set_int_member(request, "serial", run->serial);
     run->begun = ask_with_sign(run, request, error);
     if (run->begun == NULL) {
         return false;
@@ -565,6 +567,10 @@ tidy(const Run *run, GError **error)
 static bool
 work(Run *run, GError **error)
 {
+    if (run->job->number != REPLICATION_MOVING && run->job->remove_job == NULL
+        && !guest_history_start(run->run->cfs, run->job->vmid, &run->serial, error)) {
+        return false;
+    }
     run->file = guest_file_read(run->run->cfs, NULL, run->job->vmid, error);
     if (run->file != NULL && run->job->remove_job != NULL) {
         return end_job(run, error);

@@ -22,6 +22,7 @@ typedef struct {
     char *generation;  /* that this run makes */
     JsonObject *begun; /* the target's answer */
     int64_t seq, started_s, started_ms, time_s, paused_ms;
+    int64_t serial; /* position in the VM's disk history, read before its configuration; or 0 */
     char *marks;
     const char *method;
     GHashTable *chains; /* volumes that go as snapshots → those that the target has. NULL: all go as

@@ -14,6 +14,7 @@
 #include "replication/mail.h"
 #include "replication/orphan.h"
 #include "replication/claim.h"
+#include "replication/stale.h"
 #include "replication/store.h"
 #include "replication/volumes.h"
 #include "sys/clock.h"
@@ -21,6 +22,7 @@
 
 enum {
     TICK_MS = 1000,
+    SWEEP_MS = 10000,
     WORKERS = 4,     /* runs at once, unless datacenter.cfg says otherwise */
     BACK_LOOKS = 5,  /* until a node that is back has all of its services */
     LEAST_S = 5,     /* between runs of a job, whatever its schedule says */
@@ -37,6 +39,7 @@ struct ReplicationSchedule {
     char *warned;       /* of what is wrong with the file; likewise */
     GHashTable *away;   /* targets that were away → looks since they are back; of the thread */
     int64_t house_ms;   /* monotonic: of the last look for what nobody wants any more; likewise */
+    int64_t sweep_ms;   /* monotonic: of the last check for replicas of destroyed VMs; likewise */
 };
 
 /* What one look has found; made in a thread, since it waits for files and for cfsd. */
@@ -276,7 +279,7 @@ max_loss_s(GPtrArray *jobs, const Replica *replica)
 }
 
 static JsonObject *
-copy_status(CfsClient *cfs, StorageSet *set, GPtrArray *jobs, const Replica *replica, bool lost)
+copy_status(CfsClient *cfs, StorageSet *set, GPtrArray *jobs, Replica *replica, bool lost)
 {
     g_autoptr(GError) error = NULL;
     g_autofree char *node = guest_find_node(cfs, replica->vmid, NULL);
@@ -298,7 +301,17 @@ copy_status(CfsClient *cfs, StorageSet *set, GPtrArray *jobs, const Replica *rep
         replication_volumes(set, file->config, replica->vmid, true, &error);
     JsonObject *row = json_object_new();
     json_object_set_string_member(row, "job", replica->job);
-    if (volumes != NULL && replica_usable(replica, volumes, &missing)) {
+    g_auto(ReplicaContext) context = { 0 };
+    bool known =
+        volumes != NULL && replica_context_read(cfs, replica->vmid, file->config, &context, &error);
+    if (known && replica_origin(replica, &context) != REPLICA_OF_THIS_VM) {
+        json_object_set_string_member(row, "why", "its replica is of an earlier VM with this ID");
+        return row;
+    }
+    if (known) {
+        replica_drop_stale(replica, &context);
+    }
+    if (known && replica_usable(replica, volumes, &missing)) {
         g_autofree char *doubt = replica_doubt(replica, set, volumes);
         json_object_set_int_member(row, "time", replica_newest(replica)->time_s);
         json_object_set_int_member(row, "max_loss",
@@ -375,7 +388,7 @@ tell_copies(ReplicationSchedule *schedule, CfsClient *cfs, GPtrArray *jobs)
     g_autoptr(JsonObject) status = json_object_new();
 
     for (guint i = 0; set != NULL && i < replicas->len; i++) {
-        const Replica *replica = replicas->pdata[i];
+        Replica *replica = replicas->pdata[i];
         g_autofree char *name = g_strdup_printf("%u", replica->vmid);
         bool lost = is_on_lost_storage(replica, set);
         if (!lost) {
@@ -459,15 +472,19 @@ static void
 keep_house(ReplicationSchedule *schedule, CfsClient *cfs, GPtrArray *jobs)
 {
     bool all = q_clock_mono_ms() - schedule->house_ms >= REPLICA_LOOK_S * 1000;
+    bool sweep = q_clock_mono_ms() - schedule->sweep_ms >= SWEEP_MS;
     g_autoptr(GPtrArray) replicas = replica_list(0);
 
+    if (sweep) {
+        schedule->sweep_ms = q_clock_mono_ms();
+    }
     for (guint i = 0; i < replicas->len; i++) {
         const Replica *replica = replicas->pdata[i];
 
         if (all && !replica_is_of_move(replica)) {
             count_look(replica, orphan_is_wanted(replica, jobs, cfs_client_node(cfs)));
         }
-        if (all || replica_is_of_move(replica)) {
+        if (all || replica_is_of_move(replica) || (sweep && orphan_is_destroyed(cfs, replica))) {
             orphan_remove(cfs, replica, jobs, false);
         }
     }

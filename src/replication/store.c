@@ -8,8 +8,10 @@
 #include <unistd.h>
 #include "guest/disks.h"
 #include "guest/file.h"
+#include "guest/history.h"
 #include "replication/core/job.h"
 #include "replication/image.h"
+#include "replication/stale.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
 #include "sys/paths.h"
@@ -494,30 +496,39 @@ replica_succeed(Replica *heir, StorageSet *set, GError **error)
     return true;
 }
 
+static bool
+forget_all(CfsClient *cfs, uint32_t vmid, GError **error)
+{
+    g_autoptr(QFileLock) lock = replica_lock(vmid, REPLICA_WAIT_MS, error);
+    g_autoptr(StorageSet) set = lock != NULL ? storage_set_read(cfs, error) : NULL;
+    g_auto(ReplicaContext) context = { 0 };
+
+    if (set == NULL || !replica_context_read(cfs, vmid, NULL, &context, error)
+        || !replica_purge(cfs, set, vmid, &context, error)) {
+        return false;
+    }
+    g_autoptr(GPtrArray) replicas = replica_list(vmid);
+    for (guint i = 0; i < replicas->len; i++) {
+        replica_forget(vmid, ((Replica *)replicas->pdata[i])->job);
+    }
+    return true;
+}
+
 bool
 replica_abandon(CfsClient *cfs, uint32_t vmid, GError **error)
 {
     g_autoptr(GPtrArray) replicas = replica_list(vmid);
     g_autoptr(GError) unknown = NULL;
-    g_autofree char *node = replicas->len > 0 ? guest_find_node(cfs, vmid, &unknown) : NULL;
+    g_autofree char *node = guest_find_node(cfs, vmid, &unknown);
 
-    if (unknown != NULL) {
+    /* The directory of nodes does not exist before the first VM. */
+    if (unknown != NULL && !g_error_matches(unknown, Q_ERROR, Q_ERROR_NOT_FOUND)) {
         g_propagate_error(error, g_steal_pointer(&unknown));
         return false;
     }
-    if (replicas->len == 0 || node != NULL) {
-        return true;
-    }
-    g_autoptr(QFileLock) lock = replica_lock(vmid, REPLICA_WAIT_MS, error);
-    g_autoptr(StorageSet) set = lock != NULL ? storage_set_read(cfs, error) : NULL;
-    for (guint i = 0; set != NULL && i < replicas->len; i++) {
-        g_autoptr(Replica) replica = replica_read(vmid, ((Replica *)replicas->pdata[i])->job);
-        if (!replica_settle(replica, set, error)) {
-            return false;
-        }
-        replica_forget(vmid, replica->job);
-    }
-    return set != NULL;
+    return node != NULL
+           || ((replicas->len == 0 || forget_all(cfs, vmid, error))
+               && guest_history_record(cfs, vmid, DISK_EVENT_VM_CREATED, NULL, error));
 }
 
 /* ------------------------------------------------------------------ the guest is here */

@@ -54,8 +54,9 @@ bool replica_settle(Replica *replica, StorageSet *set, GError **error);
  * what other jobs have left of the guest here becomes a part of it. The caller has the lock. */
 bool replica_succeed(Replica *heir, StorageSet *set, GError **error);
 
-/** replica_abandon: a new guest gets the number of one that is gone: what this node has of that is
- * no copy any more. It stays, as unused disks. Does nothing while there is a guest @vmid. */
+/** replica_abandon: before a new VM gets the ID @vmid: invalidates the replicas of earlier VMs on
+ * all nodes. On this node those of a destroyed VM are deleted, and others stay as unreferenced
+ * volumes. Does nothing while there is a VM @vmid. */
 bool replica_abandon(CfsClient *cfs, uint32_t vmid, GError **error);
 
 /** replica_shed: deletes the images of volumes that the guest had once. @named: (element-type

@@ -66,6 +66,13 @@ guest_snapshot_done(GuestConfig *config, const char *name)
     guest_set(guest_config_main(config), "lock", NULL);
 }
 
+bool
+guest_snapshot_is_newer(const GuestSection *section, int64_t created_s)
+{
+    /* File systems take their time from a coarse clock, which may be a tick behind. */
+    return created_s > 0 && guest_get_int(section, "snaptime", 0) > created_s + 1;
+}
+
 /* ------------------------------------------------------------------ deleting */
 
 bool

@@ -37,3 +37,7 @@ void guest_snapshot_restore(GuestConfig *config, const char *name, const char *g
 /** guest_forget_state: the memory saved by a suspend to disk is used or given up: its keys go from
  *  @main, its volume into @freed. */
 void guest_forget_state(GuestSection *main, GPtrArray *freed);
+
+/** guest_snapshot_is_newer: the snapshot @section was begun after @created_s (0: unknown), so a
+ *  volume's snapshot of that time is not part of it. */
+bool guest_snapshot_is_newer(const GuestSection *section, int64_t created_s);

@@ -62,6 +62,7 @@ generation_read(JsonObject *object, ReplicaGeneration *generation)
     generation->seq = q_json_int(object, "seq", 0);
     generation->id = g_strdup(q_json_string(object, "id", NULL));
     generation->time_s = q_json_int(object, "time", 0);
+    generation->serial = q_json_int(object, "serial", 0);
     generation->volumes = g_ptr_array_new_with_free_func(g_free);
     volumes_read(object, generation->volumes);
     if (q_json_object(object, "staged") != NULL) {
@@ -80,6 +81,9 @@ generation_json(const ReplicaGeneration *generation)
         json_object_set_string_member(object, "id", generation->id);
     }
     json_object_set_int_member(object, "time", generation->time_s);
+    if (generation->serial != 0) {
+        json_object_set_int_member(object, "serial", generation->serial);
+    }
     for (guint i = 0; generation->volumes != NULL && i < generation->volumes->len; i++) {
         json_array_add_string_element(volumes, generation->volumes->pdata[i]);
     }
@@ -131,6 +135,9 @@ replica_parse(const char *text, GError **error)
     replica->source = g_strdup(q_json_string(object, "source", ""));
     replica->changed_s = q_json_int(object, "changed", 0);
     replica->missed = (int)q_json_int(object, "missed", 0);
+    replica->serial = q_json_int(object, "serial", 0);
+    replica->vm_created_s = q_json_int(object, "vm-created", 0);
+    replica->snapshots_serial = q_json_int(object, "snapshots-serial", 0);
     generation_read(q_json_object(object, "now"), &replica->now);
     generation_read(q_json_object(object, "next"), &replica->next);
     if (q_json_object(object, "partial") != NULL) {
@@ -162,6 +169,15 @@ replica_text(const Replica *replica)
     json_object_set_string_member(object, "state", state_names[replica->state]);
     json_object_set_int_member(object, "changed", replica->changed_s);
     json_object_set_int_member(object, "missed", replica->missed);
+    if (replica->serial != 0) {
+        json_object_set_int_member(object, "serial", replica->serial);
+    }
+    if (replica->vm_created_s != 0) {
+        json_object_set_int_member(object, "vm-created", replica->vm_created_s);
+    }
+    if (replica->snapshots_serial != 0) {
+        json_object_set_int_member(object, "snapshots-serial", replica->snapshots_serial);
+    }
     if (replica->now.seq > 0) {
         json_object_set_object_member(object, "now", generation_json(&replica->now));
     }
@@ -300,6 +316,7 @@ replica_inherit(Replica *replica, const Replica *old)
         replica->now = (ReplicaGeneration){ .seq = old->now.seq,
                                             .id = g_strdup(old->now.id),
                                             .time_s = old->now.time_s,
+                                            .serial = old->now.serial,
                                             .volumes = copy_volumes(old->now.volumes) };
         g_free(replica->source);
         replica->source = g_strdup(old->source);
@@ -327,6 +344,16 @@ replica_begin(Replica *replica, const char *source, GPtrArray *volumes)
         replica_add_partial(replica, volumes->pdata[i]);
     }
     replica->state = REPLICA_RECEIVE;
+}
+
+void
+replica_identify(Replica *replica, int64_t serial, int64_t vm_created_s)
+{
+    replica->serial = serial;
+    replica->vm_created_s = vm_created_s;
+    if (replica->state == REPLICA_RECEIVE) {
+        replica->next.serial = serial;
+    }
 }
 
 void
@@ -487,9 +514,12 @@ replica_look(Replica *replica, bool wanted)
 bool
 replica_is_nobodys(const Replica *replica, const ReplicaWorld *world)
 {
-    if (world->wanted || world->moving || world->lost || world->own
+    if ((world->wanted && !world->destroyed) || world->moving || world->lost || world->own
         || replica->state == REPLICA_PROMOTED || replica->changed_s == 0) {
         return false;
+    }
+    if (world->destroyed) {
+        return true;
     }
     return world->of_move ? world->now_s - replica->changed_s >= REPLICA_MOVE_S
                           : replica->missed >= REPLICA_LOOKS;

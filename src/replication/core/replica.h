@@ -24,6 +24,7 @@ typedef struct {
     int64_t seq;        /* counts the generations of a job */
     char *id;           /* names this generation and no other */
     int64_t time_s;     /* the guest's disks are as they were then, by the source's clock */
+    int64_t serial;     /* position in the VM's disk history; 0: not recorded */
     GPtrArray *volumes; /* char *: volume ids, sorted */
     JsonObject *staged; /* (nullable): volumes that come as snapshots → the last that has come */
 } ReplicaGeneration;
@@ -40,6 +41,10 @@ typedef struct {
     GPtrArray *partial;     /* char *: volumes that are ours, but not in the complete generation */
     JsonObject *marks;      /* by volume: what its complete image looks like; NULL: not known */
     bool accepted;          /* somebody has looked at the images, and takes them as they are */
+    /* What the images are of (validity.h); 0: not recorded. */
+    int64_t serial;           /* they were valid at this position in the VM's disk history */
+    int64_t vm_created_s;     /* creation time of the VM */
+    int64_t snapshots_serial; /* deleted snapshots up to this position have been handled */
 } Replica;
 
 Replica *replica_record_new(const char *job, uint32_t vmid);
@@ -95,6 +100,11 @@ void replica_inherit(Replica *replica, const Replica *old);
  * (transfer none) */
 void replica_begin(Replica *replica, const char *source, GPtrArray *volumes);
 void replica_dropped(Replica *replica); /* receive → what there was */
+
+/** replica_identify: the record, and the generation that is being received, are of the VM created
+ * at
+ *  @vm_created_s, at position @serial of its disk history. Stale images must have been dropped. */
+void replica_identify(Replica *replica, int64_t serial, int64_t vm_created_s);
 
 /** replica_stage: in receive: @volid comes as snapshots, into the stage that its storage has.
  *  @snapshot: the last that is there; "": none yet */
@@ -169,11 +179,12 @@ enum {
 
 /* What the cluster says of a copy; only while quorate. */
 typedef struct {
-    bool of_move; /* made by a migration, not by a job */
-    bool wanted;  /* a job copies here */
-    bool moving;  /* a migration of the guest is on record, or may be */
-    bool lost;    /* the node that has the guest is not there: this may be all that is left of it */
-    bool own;     /* the guest is, or may be, on this node: these are its disks */
+    bool of_move;   /* made by a migration, not by a job */
+    bool wanted;    /* a job copies here */
+    bool destroyed; /* the VM that it is of has been destroyed */
+    bool moving;    /* a migration of the guest is on record, or may be */
+    bool lost; /* the node that has the guest is not there: this may be all that is left of it */
+    bool own;  /* the guest is, or may be, on this node: these are its disks */
     int64_t now_s;
 } ReplicaWorld;
 

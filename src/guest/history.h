@@ -1,0 +1,26 @@
+#pragma once
+#include "cfs/client.h"
+#include "guest/core/disk_history.h"
+
+/*
+ * The disk history of a VM ID in the cluster filesystem: priv/disk-history/VMID.json. Only IDs that
+ * have been replicated have one. It outlives the VM, because a node that holds a replica may be
+ * offline for any length of time.
+ */
+
+/** guest_history_read: Returns: (transfer full): an empty history if the file does not exist */
+DiskHistory *guest_history_read(CfsClient *cfs, uint32_t vmid, GError **error);
+
+/**
+ * guest_history_start:
+ * @serial: (out): the current position, never 0
+ *
+ * Creates the history if needed. A replication run calls this before it reads the VM's
+ * configuration: an event that overlaps with the run then counts as later than the replica.
+ */
+bool guest_history_start(CfsClient *cfs, uint32_t vmid, int64_t *serial, GError **error);
+
+/** guest_history_record: adds an event on this node. Does nothing if @vmid has neither a history
+ *  nor a replication job. @subject: (nullable) */
+bool guest_history_record(CfsClient *cfs, uint32_t vmid, DiskEventKind kind, const char *subject,
+                          GError **error);
