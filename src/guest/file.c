@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include "base/section_config.h"
+#include "guest/core/round_trip.h"
 #include "guest/lifecycle_priv.h"
 #include "sys/file_shared.h"
 
@@ -76,9 +77,11 @@ guest_file_read(CfsClient *cfs, const char *node, uint32_t vmid, GError **error)
 bool
 guest_file_write(CfsClient *cfs, GuestFile *file, GError **error)
 {
-    g_autofree char *text = guest_config_text(file->config);
+    g_autofree char *text = guest_config_checked_text(file->config, error);
 
-    return strcmp(text, file->text) == 0 || cfs_write(cfs, file->path, text, file->version, error);
+    return text != NULL
+           && (strcmp(text, file->text) == 0
+               || cfs_write(cfs, file->path, text, file->version, error));
 }
 
 bool

@@ -1,11 +1,13 @@
 #include <string.h>
 #include "access/core/user_cfg.h"
 #include "api/qemu/qemu_priv.h"
+#include "base/round_trip.h"
 #include "base/text_lines.h"
 #include "guest/core/mapping.h"
 #include "guest/core/drive.h"
 #include "guest/core/pending.h"
 #include "guest/core/qemu_args.h"
+#include "guest/core/round_trip.h"
 #include "guest/core/shell_split.h"
 #include "guest/core/tags.h"
 #include "guest/disks.h"
@@ -83,6 +85,16 @@ check_cpu(const char *value, GError **error)
     return true;
 }
 
+/* Returns: (transfer full): @value without the white space that has no meaning at its ends */
+static char *
+trimmed(const GuestKey *key, const char *value)
+{
+    char *copy = g_strdup(value);
+
+    return key->type == GUEST_PROPERTIES || strcmp(key->name, "args") == 0 ? g_strstrip(copy)
+                                                                           : copy;
+}
+
 static bool
 check_key(const char *name, const char *value, GError **error)
 {
@@ -104,7 +116,30 @@ check_key(const char *name, const char *value, GError **error)
         && strcmp(name, "tags") != 0) {
         return q_set_error(error, Q_ERROR_INVALID, "is empty; use --delete %s to remove it", name);
     }
+    /* A password is stored as its hash. A disk may still lack its storage: qm create --storage. */
+    g_autofree char *stored = trimmed(key, checked);
+    if (guest_key_is_disk(key)
+            ? !q_line_round_trips(NULL, stored, error)
+            : strcmp(name, "cipassword") != 0 && !guest_value_round_trips(name, stored, error)) {
+        return false;
+    }
     return strcmp(name, "cpu") != 0 || check_cpu(value, error);
+}
+
+/* Returns: (transfer full): the value of ide2 that the parameter `cdrom` stands for */
+static char *
+cdrom_drive(const char *cdrom)
+{
+    return strstr(cdrom, "media=") != NULL ? g_strdup(cdrom)
+                                           : g_strconcat(cdrom, ",media=cdrom", NULL);
+}
+
+bool
+qemu_check_cdrom(const char *name, const char *value, GError **error)
+{
+    g_autofree char *drive = cdrom_drive(value);
+
+    return check_key("ide2", drive, error);
 }
 
 void
@@ -249,26 +284,84 @@ qemu_named_volumes(const char *name, const char *value)
     return volumes;
 }
 
+static bool
+is_lun(ApiCall *call, const VolumeId *id)
+{
+    CfsClient *cfs = api_cfs(call, NULL);
+    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, NULL) : NULL;
+    const QSection *section =
+        set != NULL ? storage_set_section(set, volume_id_storage(id), NULL) : NULL;
+
+    return section != NULL && q_is_word_of("iscsi iscsidirect", q_section_type(section));
+}
+
 /* The host's own drive, and LUNs, whose names do not say whose data is on them: only who looks
  * after the one or the other gives them to a guest. */
 static bool
 check_unowned(ApiCall *call, const char *file, GError **error)
 {
     g_autoptr(VolumeId) id = file[0] != '/' ? volume_id_parse(file, NULL) : NULL;
-    CfsClient *cfs = id != NULL ? api_cfs(call, NULL) : NULL;
-    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, NULL) : NULL;
-    const QSection *section =
-        set != NULL ? storage_set_section(set, volume_id_storage(id), NULL) : NULL;
 
     if (strcmp(file, "cdrom") == 0) {
         return api_may(call, "/", "Sys.Console") || denied(error, "/", "Sys.Console");
     }
-    if (section == NULL || !q_is_word_of("iscsi iscsidirect", q_section_type(section))) {
+    if (id == NULL || !is_lun(call, id)) {
         return true;
     }
     g_autofree char *storage = g_strdup_printf("/storage/%s", volume_id_storage(id));
     return api_may(call, storage, "Datastore.Allocate")
            || denied(error, storage, "Datastore.Allocate");
+}
+
+/* Returns: the content types, as a list of words, that @volume may have in @value of @key */
+static const char *
+allowed_content(const GuestKey *key, const char *value, const char *volume)
+{
+    g_autoptr(QPropertyString) string =
+        q_property_string_parse(key->properties, value, Q_PROPERTY_LENIENT, NULL);
+
+    if (key->properties == guest_cicustom_rows) {
+        return "snippets";
+    }
+    if (strcmp(q_property_get(string, "file", ""), volume) != 0) {
+        return "images import iso"; /* import-from */
+    }
+    return strcmp(q_property_get(string, "media", "disk"), "cdrom") == 0
+                   && !q_matches(".*vm-\\d+-cloudinit(\\..*)?", volume)
+               ? "images iso"
+               : "images";
+}
+
+/* A name that no parser understands has no known owner, so it must not pass as ownerless. An upload
+ * (ISO, import, backup) must not be used as a disk image: its header can name any file of the host.
+ */
+static bool
+check_name(ApiCall *call, const char *name, const char *value, const char *volume, GError **error)
+{
+    g_autoptr(VolumeId) id = volume_id_parse(volume, NULL);
+    g_auto(FileVolume) file = { 0 };
+    g_auto(BlockName) block = { 0 };
+    const GuestKey *key = guest_key_find(name, NULL);
+    const char *allowed = allowed_content(key, value, volume);
+    bool allocates = key->properties != guest_unused_rows && key->properties != guest_cicustom_rows;
+
+    if (id == NULL
+        || (allocates && q_matches("[-+]?[\\d.]+[A-Za-z]{0,3}|cloudinit", volume_id_name(id)))) {
+        return true; /* no volume yet, or refused by check_volume() */
+    }
+    const char *content = file_volume_parse(volume_id_name(id), &file, NULL) ? file.content
+                          : block_name_parse(volume_id_name(id), &block, NULL) || is_lun(call, id)
+                              ? "images"
+                              : NULL;
+    if (content != NULL && q_is_word_of(allowed, content)) {
+        return true;
+    }
+    g_autofree char *why =
+        content == NULL
+            ? g_strdup_printf("unable to parse volume name '%s'", volume_id_name(id))
+            : g_strdup_printf("'%s' is no %s", volume,
+                              key->properties == guest_cicustom_rows ? "snippet" : "disk image");
+    return qemu_blame(call, error, name, why);
 }
 
 /* What the guest has there already, somebody gave it who may. */
@@ -283,7 +376,8 @@ check_volumes(ApiCall *call, uint32_t vmid, const char *name, const char *value,
         const char *volume = volumes->pdata[i];
         if (!check_owner(call, vmid, volume, error) || !check_volume(call, volume, error)
             || (!g_ptr_array_find_with_equal_func(before, volume, g_str_equal, NULL)
-                && !check_unowned(call, volume, error))) {
+                && !(check_unowned(call, volume, error)
+                     && check_name(call, name, value, volume, error)))) {
             return false;
         }
     }
@@ -505,10 +599,7 @@ qemu_take_cdrom(GHashTable *keys, const char *cdrom)
 {
     complete_empty_drives(keys);
     if (cdrom != NULL && !g_hash_table_contains(keys, "ide2")) {
-        g_hash_table_insert(keys, g_strdup("ide2"),
-                            strstr(cdrom, "media=") != NULL
-                                ? g_strdup(cdrom)
-                                : g_strconcat(cdrom, ",media=cdrom", NULL));
+        g_hash_table_insert(keys, g_strdup("ide2"), cdrom_drive(cdrom));
     }
 }
 
@@ -606,7 +697,8 @@ qemu_prepare_value(ApiCall *call, StorageSet *set, uint32_t vmid, const char *ar
     if (prepared == NULL && cause != NULL) {
         qemu_blame(call, error, name, cause->message);
     }
-    return prepared;
+    g_autofree char *untrimmed = prepared;
+    return untrimmed != NULL ? trimmed(key, untrimmed) : NULL;
 }
 
 /* Two drives of one volume destroy what is on it. */

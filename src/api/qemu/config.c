@@ -166,8 +166,7 @@ typedef struct {
 
 #define SET_PARAMS                                                                                 \
     QEMU_PARAM_NODE(SetArgs), QEMU_PARAM_VMID(SetArgs),                                            \
-        API_PARAM(SetArgs, keys, API_SPLICE, .splice = &qemu_keys),                                \
-        API_PARAM(SetArgs, cdrom, API_STRING, .optional = true, .doc = "The same as ide2."),       \
+        API_PARAM(SetArgs, keys, API_SPLICE, .splice = &qemu_keys), QEMU_PARAM_CDROM(SetArgs),     \
         API_PARAM(SetArgs, delete, API_LIST, .optional = true, .doc = "Keys to remove."),          \
         API_PARAM(SetArgs, revert, API_LIST, .optional = true,                                     \
                   .doc = "Keys whose pending change is dropped."),                                 \

@@ -6,6 +6,7 @@
 #include "guest/core/drive.h"
 #include "guest/core/machine.h"
 #include "guest/core/pending.h"
+#include "guest/core/round_trip.h"
 #include "guest/disks.h"
 #include "guest/gate.h"
 #include "guest/host.h"
@@ -45,7 +46,7 @@ static const ApiParam create_params[] = {
     API_PARAM(CreateArgs, storage, API_STORAGE, .optional = true,
               .doc = "Storage for disks that name none (\"SIZE\" alone)."),
     API_PARAM(CreateArgs, pool, API_STRING, .optional = true, .doc = "Pool that it belongs to."),
-    API_PARAM(CreateArgs, cdrom, API_STRING, .optional = true, .doc = "The same as ide2."),
+    QEMU_PARAM_CDROM(CreateArgs),
     API_PARAM(CreateArgs, ha_managed, API_BOOLEAN, API_NAME("ha-managed"), .optional = true,
               .def = "0", .doc = "Put it under high availability."),
     QEMU_PARAM_SMP(CreateArgs),
@@ -253,8 +254,8 @@ fill(Creating *creating, GError **error)
         || !qemu_check_section(creating->call, section, creating->args->keys, error)) {
         return false;
     }
-    g_autofree char *text = guest_config_text(config);
-    return cfs_write(creating->cfs, creating->path, text, creating->version, error);
+    g_autofree char *text = guest_config_checked_text(config, error);
+    return text != NULL && cfs_write(creating->cfs, creating->path, text, creating->version, error);
 }
 
 /* Nothing stays of a creation that failed, unless its last update may still happen (S14). */

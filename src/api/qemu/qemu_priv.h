@@ -83,6 +83,10 @@ void qemu_set_pool(ApiCall *call, uint32_t vmid, const char *pool); /* NULL: out
 /** qemu_take_cdrom: the old option `cdrom` as the key that it means, `ide2`; and "none" alone as an
  * empty CD drive */
 void qemu_take_cdrom(GHashTable *keys, const char *cdrom);
+bool qemu_check_cdrom(const char *name, const char *value, GError **error); /* as ide2 is checked */
+#define QEMU_PARAM_CDROM(Type)                                                                     \
+    API_PARAM(Type, cdrom, API_STRING, .optional = true, .check = qemu_check_cdrom,                \
+              .doc = "The same as ide2.")
 
 /** qemu_take_smp: the old parameter `smp` (0: not given) becomes as many sockets of one core. */
 void qemu_take_smp(GHashTable *keys, int64_t smp);

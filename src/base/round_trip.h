@@ -1,0 +1,26 @@
+#pragma once
+#include "base/error.h"
+
+/*
+ * Round-trip guard (S53): a writer parses its own output and commits only if that gives back the
+ * values that were checked. This file has the parts that all file formats share.
+ */
+
+/**
+ * q_round_trip_refuse:
+ * @key: (nullable): the option that would be read back differently
+ * @value: (nullable): its value; it may be a secret, so only an offending character is quoted
+ *
+ * Sets Q_ERROR_INVALID with the likely cause.
+ *
+ * Returns: false
+ */
+bool q_round_trip_refuse(GError **error, const char *key, const char *value);
+
+/**
+ * q_line_round_trips:
+ * @key: (nullable): named in the error
+ *
+ * Returns: whether q_text_lines() reads @line back as one line, unchanged
+ */
+bool q_line_round_trips(const char *key, const char *line, GError **error);
