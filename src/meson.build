@@ -5,7 +5,7 @@ folders = [
   'sim',
   'sys',
   'lab',
-  'cluster', 'witness', 'cfs', 'access', 'task', 'console', 'storage', 'guest', 'replication', 'stats', 'ha', 'view', 'api', 'http', 'cli', 'programs',
+  'cluster', 'witness', 'cfs', 'access', 'task', 'console', 'storage', 'guest', 'replication', 'stats', 'ha', 'view', 'ops', 'api', 'http', 'cli', 'programs',
 ]
 
 pure = []

@@ -1,10 +1,6 @@
 #pragma once
 #include "api/method.h"
 
-/** api_bandwidth_set: what @text, a value of `bwlimit`, sets for @operation: "migration=1024" or
- *  "default=1024". Returns: KiB/s, 0: no limit; -1: nothing is set */
-int64_t api_bandwidth_set(const char *text, const char *operation);
-
 /**
  * api_bandwidth:
  * @operation: "clone", "migration" or "move"

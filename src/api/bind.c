@@ -2,21 +2,7 @@
 #include <string.h>
 
 static const char *const missing = "property is missing and it is not optional";
-static const char *const unknown =
-    "property is not defined in schema and the schema does not allow additional properties";
-
-const char *
-api_unknown_parameter(const GError *error)
-{
-    const GPtrArray *blames = q_error_blames(error);
-
-    for (guint i = 0; blames != NULL && i + 1 < blames->len; i += 2) {
-        if (g_str_has_prefix(blames->pdata[i + 1], unknown)) {
-            return blames->pdata[i];
-        }
-    }
-    return NULL;
-}
+static const char *const unknown = OPS_UNKNOWN_PARAMETER;
 
 static char **
 split_list(const char *text)

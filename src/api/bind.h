@@ -30,7 +30,3 @@ ApiArgs *api_bind_partly(const ApiParam *params, JsonObject *raw, ApiOrigin orig
                          const char *node, GError **error);
 void api_args_free(ApiArgs *args);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(ApiArgs, api_args_free)
-
-/** api_unknown_parameter: (nullable): one that @error refuses because its method has none of that
- *  name; borrowed from @error */
-const char *api_unknown_parameter(const GError *error);

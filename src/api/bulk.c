@@ -267,7 +267,7 @@ static int64_t
 workers(ApiCall *call, const BulkArgs *args)
 {
     CfsClient *cfs = api_cfs(call, NULL);
-    g_autoptr(JsonObject) options = cfs != NULL ? api_cluster_options(cfs, NULL) : NULL;
+    g_autoptr(JsonObject) options = cfs != NULL ? datacenter_read(cfs, NULL) : NULL;
 
     return api_given(call, "max-workers")  ? args->max_workers
            : api_given(call, "maxworkers") ? args->maxworkers

@@ -13,30 +13,29 @@ enum { VIEW_WAIT_MS = 10000, AGAIN_TRIES = 50, AGAIN_MS = 10 };
 struct ApiCallPriv {
     const ApiSession *session;
     ApiArgs *args;
-    CfsClient *cfs;
+    Ops ops;
     UserCfg *users;
     int64_t total;
     char *task_type, *task_id;
-    int warnings;
     ClusterView *view; /* of this call alone */
     bool takes_text;
     GBytes *text;
     char *changes;
     char *caution;
-    const char *begun; /* by api_log_begin() */
-    bool mid_line;     /* and nothing else was said since */
 };
 
 /* ------------------------------------------------------------------ what run may use */
 
+Ops *
+api_ops(ApiCall *call)
+{
+    return &call->priv->ops;
+}
+
 CfsClient *
 api_cfs(ApiCall *call, GError **error)
 {
-    if (call->priv->cfs == NULL) {
-        call->priv->cfs =
-            cfs_client_connect(call->is_cli || call->is_task ? "quorate" : "quorate-apid", error);
-    }
-    return call->priv->cfs;
+    return ops_cfs(api_ops(call), error);
 }
 
 ClusterView *
@@ -78,48 +77,22 @@ api_given(const ApiCall *call, const char *name)
     return g_hash_table_contains(call->priv->args->given, name);
 }
 
-/* NULL: nobody listens */
-static FILE *
-listener(const ApiCall *call)
-{
-    if (call->is_task || (call->is_cli && call->method->talks)) {
-        return stdout;
-    }
-    return call->is_cli ? stderr : NULL;
-}
-
-static void
-put(ApiCall *call, FILE *out, const char *text, const char *end)
-{
-    if (out != NULL) {
-        fprintf(out, "%s%s%s", call->priv->mid_line ? "\n" : "", text, end);
-        fflush(out);
-    }
-    call->priv->mid_line = false;
-}
-
 void
-api_say(const char *line, gpointer data)
+api_say(const char *line, gpointer call)
 {
-    put(data, listener(data), line, "\n");
+    ops_say(line, api_ops(call));
 }
 
 void
 api_log_begin(ApiCall *call, const char *text)
 {
-    put(call, listener(call), text, "");
-    call->priv->begun = text;
-    call->priv->mid_line = true;
+    ops_log_begin(api_ops(call), text);
 }
 
 void
 api_log_end(ApiCall *call, const char *text)
 {
-    bool mid_line = call->priv->mid_line;
-    g_autofree char *line = g_strconcat(mid_line ? "" : call->priv->begun, text, NULL);
-
-    call->priv->mid_line = false;
-    api_say(line, call);
+    ops_log_end(api_ops(call), text);
 }
 
 void
@@ -141,9 +114,7 @@ api_warn(ApiCall *call, const char *format, ...)
     va_start(args, format);
     g_autofree char *text = g_strdup_vprintf(format, args);
     va_end(args);
-    g_autofree char *line = g_strconcat("WARN: ", text, NULL);
-    call->priv->warnings++;
-    put(call, call->is_task ? stdout : call->is_cli ? stderr : NULL, line, "\n");
+    ops_warn(api_ops(call), "%s", text);
 }
 
 void
@@ -322,6 +293,45 @@ api_tunnel(ApiCall *call, const char *node, const char *address, const char *pat
         return NULL;
     }
     return session->host->tunnel(session, node, address, path, error);
+}
+
+/* ------------------------------------------------------------------ what workflows may use */
+
+static JsonNode *
+host_call_node(gpointer call, const char *node, const char *verb_name, const char *path,
+               JsonObject *parameters, GError **error)
+{
+    ApiVerb verb = API_GET;
+
+    api_verb_parse(verb_name, &verb);
+    return api_as_node(call, node, verb, path, parameters, error);
+}
+
+static GIOStream *
+host_tunnel(gpointer call, const char *node, const char *address, const char *path, GError **error)
+{
+    return api_tunnel(call, node, address, path, error);
+}
+
+static char *
+host_ask_secret(gpointer call, const char *prompt, GError **error)
+{
+    return api_ask_secret(call, prompt, error);
+}
+
+static void
+init_ops(ApiCall *call)
+{
+    static const OpsHost host = { host_call_node, host_tunnel, host_ask_secret };
+    FILE *warn = call->is_task ? stdout : call->is_cli ? stderr : NULL;
+
+    call->priv->ops = (Ops){ .node = call->node,
+                             .is_cli = call->is_cli,
+                             .is_task = call->is_task,
+                             .log = call->is_cli && call->method->talks ? stdout : warn,
+                             .warn = warn,
+                             .host = &host,
+                             .data = call };
 }
 
 /* ------------------------------------------------------------------ placing */
@@ -566,9 +576,6 @@ run_here(ApiCall *call, JsonObject *raw, ApiExtra *extra, GError **error)
     }
     g_autoptr(GError) cause = NULL;
     answer = run_method(call, &cause);
-    if (call->priv->mid_line) {
-        put(call, listener(call), "", ""); /* it failed before the line's end */
-    }
     if (answer == NULL) {
         if (cause == NULL) {
             q_set_error(&cause, Q_ERROR_INTERNAL, "failed without a reason");
@@ -590,7 +597,7 @@ static void
 priv_clear(struct ApiCallPriv *priv)
 {
     api_args_free(priv->args);
-    cfs_client_free(priv->cfs);
+    ops_clear(&priv->ops);
     user_cfg_free(priv->users);
     g_free(priv->task_type);
     g_free(priv->task_id);
@@ -617,6 +624,7 @@ api_call(const ApiSession *session, const ApiMethod *method, JsonObject *raw, Ap
                      .priv = &priv };
     JsonNode *answer = NULL;
 
+    init_ops(&call);
     if (bind_and_allow(&call, raw, error)) {
         const char *node = elsewhere(&call);
         answer =
@@ -667,12 +675,13 @@ api_task_run(const TaskWork *work, int *warnings, GError **error)
     if (method == NULL) {
         return q_set_error(error, Q_ERROR_INTERNAL, "no such method: '%s'", work->method);
     }
+    init_ops(&call);
     priv.args = api_bind(method->params, work->arguments, API_FROM_COMMAND, node, error);
     g_autoptr(JsonNode) answer = NULL;
     if (priv.args != NULL) {
         answer = run_here(&call, work->arguments, NULL, error);
     }
-    *warnings = priv.warnings;
+    *warnings = priv.ops.warnings;
     priv_clear(&priv);
     return answer != NULL;
 }

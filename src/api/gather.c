@@ -23,7 +23,7 @@ api_gather(ApiCall *call, const char *below, JsonObject *arguments, GError **err
 {
     CfsClient *cfs = api_cfs(call, error);
     g_autoptr(GHashTable) online = NULL;
-    g_autoptr(GPtrArray) nodes = cfs != NULL ? ha_cluster_nodes(call, cfs, &online, error) : NULL;
+    g_autoptr(GPtrArray) nodes = cfs != NULL ? ha_cluster_nodes(cfs, &online, error) : NULL;
 
     if (nodes == NULL) {
         return NULL;

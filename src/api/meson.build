@@ -1,5 +1,5 @@
 # Rows of an area stand in its own files; its table is listed in methods.c.
-api_deps = [network_core_dep, view_dep, stats_dep, console_dep, cluster_dep, witness_dep, ha_dep, replication_dep, guest_dep, storage_dep, access_dep, task_dep, cfs_dep, sys_dep]
+api_deps = [ops_dep, network_core_dep, view_dep, stats_dep, console_dep, cluster_dep, witness_dep, ha_dep, replication_dep, guest_dep, storage_dep, access_dep, task_dep, cfs_dep, sys_dep]
 api = static_library('api',
   'answer.c', 'audit.c', 'bandwidth.c', 'bind.c', 'bulk.c', 'call.c', 'console.c', 'find.c', 'format.c', 'gather.c',
   'history.c', 'index.c', 'methods.c', 'migrate_wish.c', 'openapi.c', 'param.c', 'permission.c', 'pools.c', 'rrddata.c',
@@ -8,7 +8,7 @@ api = static_library('api',
   'access/realms.c', 'access/sync.c', 'access/tokens.c', 'access/users.c',
   'cluster/backup.c', 'cluster/certs.c', 'cluster/config.c', 'cluster/cpu.c', 'cluster/delete.c', 'cluster/events.c',
   'cluster/jobs.c', 'cluster/join.c', 'cluster/leave.c', 'cluster/links.c', 'cluster/nodes.c', 'cluster/options.c',
-  'cluster/recover.c', 'cluster/resources.c', 'cluster/status.c', 'cluster/tree.c', 'cluster/witness.c',
+  'cluster/recover.c', 'cluster/resources.c', 'cluster/status.c', 'cluster/witness.c',
   'ha/commands.c', 'ha/common.c', 'ha/fence.c', 'ha/groups.c', 'ha/history.c', 'ha/insight.c', 'ha/resources.c',
   'ha/rules.c', 'ha/status.c', 'ha/tasks.c',
   'nodes/capabilities.c', 'nodes/config.c', 'nodes/host.c', 'nodes/log.c', 'nodes/network.c',

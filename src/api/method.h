@@ -4,6 +4,7 @@
 #include "base/json.h"
 #include "api/stream.h"
 #include "cfs/client.h"
+#include "ops/ops.h"
 #include "view/view.h"
 
 /*
@@ -190,6 +191,9 @@ struct ApiCall {
     bool is_task;       /* in a task's worker */
     struct ApiCallPriv *priv;
 };
+
+/** api_ops: (transfer none): the context in which this call runs a workflow of src/ops. */
+Ops *api_ops(ApiCall *call);
 
 /** api_cfs: Returns: (transfer none): a client of cfsd for this call alone; NULL with
  *  Q_ERROR_UNREACHABLE if cfsd does not run. */

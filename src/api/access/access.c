@@ -286,7 +286,7 @@ greeting_run(ApiCall *call, const void *args, GError **error)
 {
     static const char *const told[] = { "consent-text", "language" };
     CfsClient *cfs = api_cfs(call, NULL);
-    g_autoptr(JsonObject) options = cfs != NULL ? api_cluster_options(cfs, NULL) : NULL;
+    g_autoptr(JsonObject) options = cfs != NULL ? datacenter_read(cfs, NULL) : NULL;
     JsonObject *answer = json_object_new();
 
     json_object_set_string_member(answer, "node", call->node);

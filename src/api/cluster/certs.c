@@ -1,6 +1,6 @@
 #include "api/cluster/certs.h"
 #include <string.h>
-#include "api/cluster/tree.h"
+#include "ops/cluster/tree.h"
 #include "cluster/host_address.h"
 #include "cluster/pki.h"
 #include "sys/clock.h"

@@ -4,7 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "api/cluster/certs.h"
-#include "api/cluster/tree.h"
+#include "ops/cluster/tree.h"
 #include "api/index.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/host_address.h"

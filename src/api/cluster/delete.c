@@ -1,7 +1,7 @@
 #include "api/cluster/config_priv.h"
 #include <string.h>
 #include "access/keys.h"
-#include "api/cluster/tree.h"
+#include "ops/cluster/tree.h"
 #include "api/ha/ha_priv.h"
 #include "base/section_config.h"
 #include "cluster/cluster_paths.h"

@@ -3,7 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "api/cluster/certs.h"
-#include "api/cluster/tree.h"
+#include "ops/cluster/tree.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/host_address.h"
 #include "cluster/join_client.h"

@@ -1,5 +1,5 @@
 #include "api/cluster/config_priv.h"
-#include "api/cluster/tree.h"
+#include "ops/cluster/tree.h"
 #include "cluster/link_report.h"
 #include "sys/clock.h"
 

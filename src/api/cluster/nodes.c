@@ -1,7 +1,7 @@
 #include "api/cluster/config_priv.h"
 #include <stdlib.h>
 #include <string.h>
-#include "api/cluster/tree.h"
+#include "ops/cluster/tree.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/host_address.h"
 #include "cluster/join_token.h"

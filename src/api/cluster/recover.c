@@ -1,7 +1,7 @@
 #include "api/cluster/config_priv.h"
 #include <gio/gio.h>
 #include <string.h>
-#include "api/cluster/tree.h"
+#include "ops/cluster/tree.h"
 #include "api/ha/ha_priv.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/quorum_status.h"

@@ -106,7 +106,7 @@ nextid_run(ApiCall *call, const void *data, GError **error)
 {
     const NextidArgs *args = data;
     CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(JsonObject) options = cfs != NULL ? api_cluster_options(cfs, error) : NULL;
+    g_autoptr(JsonObject) options = cfs != NULL ? datacenter_read(cfs, error) : NULL;
     g_autofree char *text = options != NULL ? cfs_read(cfs, ".vmlist", NULL, NULL, error) : NULL;
     g_autoptr(JsonObject) list = text != NULL ? q_json_parse_object(text, -1, error) : NULL;
 

@@ -1,6 +1,6 @@
 #include "api/cluster/config_priv.h"
 #include <string.h>
-#include "api/cluster/tree.h"
+#include "ops/cluster/tree.h"
 #include "cluster/quorum_status.h"
 
 /* ------------------------------------------------------------------ GET /cluster/status */

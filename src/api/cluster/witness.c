@@ -1,6 +1,6 @@
 #include "api/cluster/config_priv.h"
 #include <string.h>
-#include "api/cluster/tree.h"
+#include "ops/cluster/tree.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/join_token.h"
 #include "cluster/pki.h"

@@ -49,7 +49,7 @@ static bool
 is_online(const Test *test)
 {
     g_autoptr(GHashTable) online = NULL;
-    g_autoptr(GPtrArray) nodes = ha_cluster_nodes(test->call, test->cfs, &online, NULL);
+    g_autoptr(GPtrArray) nodes = ha_cluster_nodes(test->cfs, &online, NULL);
 
     return nodes != NULL && g_hash_table_contains(online, test->node);
 }
@@ -139,7 +139,7 @@ quorum_stays(const Test *test, GError **error)
 static bool
 may_test(const Test *test, GError **error)
 {
-    g_autoptr(GPtrArray) nodes = ha_cluster_nodes(test->call, test->cfs, NULL, error);
+    g_autoptr(GPtrArray) nodes = ha_cluster_nodes(test->cfs, NULL, error);
 
     if (nodes == NULL) {
         return false;

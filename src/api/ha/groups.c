@@ -72,7 +72,7 @@ find_group(const HaSections *groups, const char *id, GError **error)
 static bool
 check_nodes(ApiCall *call, CfsClient *cfs, const char *list, GError **error)
 {
-    g_autoptr(GPtrArray) known = ha_cluster_nodes(call, cfs, NULL, error);
+    g_autoptr(GPtrArray) known = ha_cluster_nodes(cfs, NULL, error);
     g_auto(GStrv) nodes = q_split_list(list);
 
     if (known == NULL) {

@@ -414,7 +414,7 @@ static JsonNode *
 safety_run(ApiCall *call, const void *data, GError **error)
 {
     CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(GPtrArray) nodes = cfs != NULL ? ha_cluster_nodes(call, cfs, NULL, error) : NULL;
+    g_autoptr(GPtrArray) nodes = cfs != NULL ? ha_cluster_nodes(cfs, NULL, error) : NULL;
     JsonObject *answer = nodes != NULL ? ha_admission_now(error) : NULL;
 
     if (answer == NULL) {

@@ -503,58 +503,6 @@ static const ApiParam delete_params[] = {
     { 0 },
 };
 
-/* Takes @sid out of every rule. Returns: whether anything changed. */
-static bool
-purge_rules(QSectionConfig *rules, const char *sid)
-{
-    g_autoptr(GPtrArray) empty = g_ptr_array_new_with_free_func(g_free);
-    GPtrArray *sections = q_section_config_sections(rules);
-    bool changed = false;
-
-    for (guint i = 0; i < sections->len; i++) {
-        QSection *rule = sections->pdata[i];
-        g_auto(GStrv) sids = q_split_list(q_section_get(rule, "resources", ""));
-        g_autoptr(GString) rest = g_string_new(NULL);
-
-        if (!g_strv_contains((const char *const *)sids, sid)) {
-            continue;
-        }
-        for (int s = 0; sids[s] != NULL; s++) {
-            if (strcmp(sids[s], sid) != 0) {
-                g_string_append_printf(rest, "%s%s", rest->len > 0 ? "," : "", sids[s]);
-            }
-        }
-        changed = true;
-        q_section_set(rule, "resources", rest->str);
-        if (rest->len == 0) {
-            g_ptr_array_add(empty, g_strdup(q_section_id(rule)));
-        }
-    }
-    for (guint i = 0; i < empty->len; i++) {
-        q_section_config_remove(rules, empty->pdata[i]);
-    }
-    return changed;
-}
-
-bool
-ha_forget_resource(CfsClient *cfs, const char *sid, bool purge, GError **error)
-{
-    g_autoptr(HaSections) resources = ha_sections_read(cfs, HA_RESOURCES_FILE, error);
-    g_autoptr(HaSections) rules =
-        resources != NULL ? ha_sections_read(cfs, HA_RULES_FILE, error) : NULL;
-
-    if (rules == NULL || ha_find_resource(resources, sid, error) == NULL) {
-        return false;
-    }
-    q_section_config_remove(resources->config, strchr(sid, ':') + 1);
-    CfsTxn *txn = cfs_txn_new();
-    ha_sections_add(resources, txn);
-    if (purge && purge_rules(rules->config, sid)) {
-        ha_sections_add(rules, txn); /* together: no rule names a service that is gone */
-    }
-    return cfs_txn_commit(cfs, txn, NULL, error);
-}
-
 static JsonNode *
 delete_run(ApiCall *call, const void *data, GError **error)
 {

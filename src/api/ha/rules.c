@@ -100,7 +100,7 @@ problems_of(const HaSections *rules, guint nodes)
 static bool
 check_nodes(ApiCall *call, CfsClient *cfs, const HaRule *rule, GError **error)
 {
-    g_autoptr(GPtrArray) known = ha_cluster_nodes(call, cfs, NULL, error);
+    g_autoptr(GPtrArray) known = ha_cluster_nodes(cfs, NULL, error);
     GHashTableIter iter;
     gpointer name;
 
@@ -183,7 +183,7 @@ check_rule(ApiCall *call, CfsClient *cfs, const HaSections *rules, const QSectio
     }
     bool ok = check_nodes(call, cfs, rule, error) && check_resources(cfs, rule, error);
     ha_rule_free(rule);
-    g_autoptr(GPtrArray) nodes = ok ? ha_cluster_nodes(call, cfs, NULL, error) : NULL;
+    g_autoptr(GPtrArray) nodes = ok ? ha_cluster_nodes(cfs, NULL, error) : NULL;
     if (nodes == NULL) {
         return false;
     }
@@ -314,7 +314,7 @@ list_run(ApiCall *call, const void *data, GError **error)
     const RuleArgs *args = data;
     CfsClient *cfs = api_cfs(call, error);
     g_autoptr(HaSections) rules = cfs != NULL ? ha_sections_read(cfs, HA_RULES_FILE, error) : NULL;
-    g_autoptr(GPtrArray) nodes = rules != NULL ? ha_cluster_nodes(call, cfs, NULL, error) : NULL;
+    g_autoptr(GPtrArray) nodes = rules != NULL ? ha_cluster_nodes(cfs, NULL, error) : NULL;
 
     if (nodes == NULL) {
         return NULL;

@@ -101,7 +101,7 @@ view_read(View *view, ApiCall *call, GError **error)
         return false;
     }
     view->resources = ha_sections_read(view->cfs, HA_RESOURCES_FILE, error);
-    view->nodes = ha_cluster_nodes(call, view->cfs, &view->online, error);
+    view->nodes = ha_cluster_nodes(view->cfs, &view->online, error);
     view->alive = read_alive(view->cfs);
     view->places = read_places(view->cfs);
     return view->resources != NULL && view->nodes != NULL;
@@ -549,7 +549,7 @@ static JsonNode *
 manager_status_run(ApiCall *call, const void *data, GError **error)
 {
     CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(GPtrArray) nodes = cfs != NULL ? ha_cluster_nodes(call, cfs, NULL, error) : NULL;
+    g_autoptr(GPtrArray) nodes = cfs != NULL ? ha_cluster_nodes(cfs, NULL, error) : NULL;
 
     if (nodes == NULL) {
         return NULL;

@@ -166,7 +166,7 @@ static bool
 is_online(ApiCall *call, CfsClient *cfs, const char *node, GError **error)
 {
     g_autoptr(GHashTable) online = NULL;
-    g_autoptr(GPtrArray) nodes = ha_cluster_nodes(call, cfs, &online, error);
+    g_autoptr(GPtrArray) nodes = ha_cluster_nodes(cfs, &online, error);
 
     return nodes != NULL
            && (g_hash_table_contains(online, node)
@@ -210,8 +210,12 @@ move_run(ApiCall *call, const void *data, GError **error)
     }
     g_auto(MigrateWish) wish = migrate_wish_take(args->vmid, args->target);
     if (args->live && guest_running(args->vmid)) {
-        return ended(qemu_migrate_guest(call, &guest, args->target, true, false, wish.bwlimit_kib_s,
-                                        wish.network, NULL, wish.postcopy, error));
+        VmMigrate options = { .target = args->target,
+                              .online = true,
+                              .postcopy = wish.postcopy,
+                              .bwlimit_kib_s = wish.bwlimit_kib_s,
+                              .network = wish.network };
+        return ended(vm_migrate(api_ops(call), &guest, &options, error));
     }
     g_autofree char *text = cfs_read(guest.cfs, path, NULL, NULL, error);
     if (text == NULL || !disks_are_there(call, guest.cfs, text, args->target, error)) {

@@ -140,7 +140,7 @@ clone_prepare(ApiCall *call, const void *data, GError **error)
 static char *
 new_mac(gpointer call)
 {
-    return qemu_new_mac(call);
+    return qemu_new_mac(api_ops(call));
 }
 
 static int64_t
@@ -186,7 +186,7 @@ clone_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     if (args->pool != NULL) {
-        qemu_set_pool(call, args->newid, args->pool);
+        qemu_set_pool(api_ops(call), args->newid, args->pool);
     }
     return q_json_node_null();
 }

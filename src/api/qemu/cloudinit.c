@@ -1,4 +1,3 @@
-#include <crypt.h>
 #include <string.h>
 #include "api/call.h"
 #include "api/qemu/qemu_priv.h"
@@ -9,43 +8,6 @@
 
 #define UPDATE_MS 120000
 #define CLOUDINIT "/nodes/{node}/qemu/{vmid}/cloudinit"
-
-/* As crypt(5) describes them: what only begins like one is a password that somebody has chosen. */
-static bool
-is_hash(const char *text)
-{
-#define LETTERS "[./A-Za-z0-9]"
-    static const char *const forms[] = {
-        "\\$g?y\\$" LETTERS "+\\$" LETTERS "{0,86}\\$" LETTERS "{43}",
-        "\\$7\\$" LETTERS "{11,97}\\$" LETTERS "{43}",
-        "\\$2[abxy]\\$[0-9]{2}\\$" LETTERS "{53}",
-        "\\$6\\$(rounds=[1-9][0-9]+\\$)?[^$:\n]{1,16}\\$" LETTERS "{86}",
-        "\\$5\\$(rounds=[1-9][0-9]+\\$)?[^$:\n]{1,16}\\$" LETTERS "{43}",
-        "\\$1\\$[^$:\n]{1,8}\\$" LETTERS "{22}",
-    };
-#undef LETTERS
-
-    for (size_t i = 0; i < G_N_ELEMENTS(forms); i++) {
-        if (q_matches(forms[i], text)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-char *
-qemu_hash_password(const char *password, const char *ostype)
-{
-    struct crypt_data data = { 0 };
-    char salt[CRYPT_GENSALT_OUTPUT_SIZE];
-
-    /* Windows takes it as it is; a hash is one already. */
-    if (is_hash(password) || guest_windows_version(ostype) > 0
-        || crypt_gensalt_rn("$6$", 0, NULL, 0, salt, sizeof(salt)) == NULL) {
-        return g_strdup(password);
-    }
-    return g_strdup(crypt_r(password, salt, &data));
-}
 
 typedef struct {
     char *node;

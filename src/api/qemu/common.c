@@ -2,7 +2,7 @@
 #include "access/core/user_cfg.h"
 #include "api/qemu/qemu_priv.h"
 #include "base/round_trip.h"
-#include "base/text_lines.h"
+#include "cfs/datacenter.h"
 #include "guest/core/mapping.h"
 #include "guest/core/drive.h"
 #include "guest/core/pending.h"
@@ -85,16 +85,6 @@ check_cpu(const char *value, GError **error)
     return true;
 }
 
-/* Returns: (transfer full): @value without the white space that has no meaning at its ends */
-static char *
-trimmed(const GuestKey *key, const char *value)
-{
-    char *copy = g_strdup(value);
-
-    return key->type == GUEST_PROPERTIES || strcmp(key->name, "args") == 0 ? g_strstrip(copy)
-                                                                           : copy;
-}
-
 static bool
 check_key(const char *name, const char *value, GError **error)
 {
@@ -117,7 +107,7 @@ check_key(const char *name, const char *value, GError **error)
         return q_set_error(error, Q_ERROR_INVALID, "is empty; use --delete %s to remove it", name);
     }
     /* A password is stored as its hash. A disk may still lack its storage: qm create --storage. */
-    g_autofree char *stored = trimmed(key, checked);
+    g_autofree char *stored = qemu_trim_value(key, checked);
     if (guest_key_is_disk(key)
             ? !q_line_round_trips(NULL, stored, error)
             : strcmp(name, "cipassword") != 0 && !guest_value_round_trips(name, stored, error)) {
@@ -156,8 +146,7 @@ const ApiSplice qemu_keys = { .describe = describe, .check = check_key };
 bool
 qemu_blame(ApiCall *call, GError **error, const char *key, const char *why)
 {
-    return call->is_task ? q_set_error(error, Q_ERROR_INVALID, "%s: %s", key, why)
-                         : api_blame(error, key, "%s", why);
+    return ops_blame(api_ops(call), error, key, why);
 }
 
 bool
@@ -463,16 +452,6 @@ check_own_model(ApiCall *call, const char *value, const char *present, GError **
            || denied(error, path, "Mapping.Use");
 }
 
-/* (transfer full): the value of @name in datacenter.cfg; NULL if it is not there */
-static char *
-datacenter_option(ApiCall *call, const char *name)
-{
-    CfsClient *cfs = api_cfs(call, NULL);
-    g_autofree char *text = cfs != NULL ? cfs_read(cfs, "datacenter.cfg", NULL, NULL, NULL) : NULL;
-
-    return q_text_option(text, name);
-}
-
 /* (transfer full): the tags of all guests, also of those that the caller does not see */
 static char *
 existing_tags(ApiCall *call)
@@ -498,9 +477,9 @@ check_tags(ApiCall *call, const char *before, const char *after, GError **error)
     if (api_may(call, "/", "Sys.Modify")) {
         return true;
     }
-    g_autofree char *style = datacenter_option(call, "tag-style");
-    g_autofree char *registered = datacenter_option(call, "registered-tags");
-    g_autofree char *access = datacenter_option(call, "user-tag-access");
+    g_autofree char *style = datacenter_get(api_cfs(call, NULL), "tag-style");
+    g_autofree char *registered = datacenter_get(api_cfs(call, NULL), "registered-tags");
+    g_autofree char *access = datacenter_get(api_cfs(call, NULL), "user-tag-access");
     bool by_use = access != NULL && strstr(access, "existing") != NULL;
     g_autofree char *existing = by_use ? existing_tags(call) : NULL;
     const GuestTagRules rules = { style, registered, access, existing };
@@ -603,180 +582,12 @@ qemu_take_cdrom(GHashTable *keys, const char *cdrom)
     }
 }
 
-bool
-qemu_imports(GHashTable *keys)
-{
-    GHashTableIter iter;
-    gpointer value;
-
-    g_hash_table_iter_init(&iter, keys);
-    while (g_hash_table_iter_next(&iter, NULL, &value)) {
-        if (strstr(value, "import-from=") != NULL) {
-            return true;
-        }
-    }
-    return false;
-}
-
-char *
-qemu_new_mac(ApiCall *call)
-{
-    g_autofree char *prefix = datacenter_option(call, "mac_prefix");
-    bool usable = prefix != NULL && q_matches("([0-9a-fA-F]{2}:){0,4}[0-9a-fA-F]{2}:?", prefix);
-    guint8 bytes[6];
-
-    for (int i = 0; i < 6; i++) {
-        bytes[i] = g_random_int_range(0, 256);
-    }
-    bytes[0] = (bytes[0] & 0x3c) | 0x02; /* locally administered, for one: nobody else's address */
-    g_auto(GStrv) given = g_strsplit(usable ? prefix : "", ":", -1);
-    for (int i = 0; i < 6 && given[i] != NULL && given[i][0] != '\0'; i++) {
-        bytes[i] = g_ascii_strtoull(given[i], NULL, 16);
-    }
-    bytes[0] &= 0xfe; /* never a group's address */
-    return g_strdup_printf("%02X:%02X:%02X:%02X:%02X:%02X", bytes[0], bytes[1], bytes[2], bytes[3],
-                           bytes[4], bytes[5]);
-}
-
-static char *
-prepare_net(ApiCall *call, const char *value, GError **error)
-{
-    g_autoptr(QPropertyString) net =
-        q_property_string_parse(guest_net_rows, value, Q_PROPERTY_STRICT, error);
-
-    if (net == NULL) {
-        return NULL;
-    }
-    const char *given = q_property_get(net, "macaddr", NULL);
-    g_autofree char *mac = given != NULL ? g_ascii_strup(given, -1) : qemu_new_mac(call);
-    q_property_set(net, "macaddr", mac);
-    return q_property_string_text(net);
-}
-
-char *
-qemu_prepare_value(ApiCall *call, StorageSet *set, uint32_t vmid, const char *arch,
-                   const char *name, const char *value, GPtrArray *made, GError **error)
-{
-    const GuestKey *key = guest_key_find(name, NULL);
-    g_autoptr(GError) cause = NULL;
-    char *prepared = NULL;
-
-    if (guest_key_is_disk(key)) {
-        GuestCall guest;
-        prepared = qemu_guest_call(call, vmid, &guest, error)
-                       ? guest_disk_prepare(set, &guest, name, value, made, &cause)
-                       : NULL;
-        /* What the storage refuses is no mistake in the parameter's form; what is not there is one,
-         * and no 404, which would say that the guest is gone. */
-        if (prepared == NULL && cause != NULL && cause->code != Q_ERROR_INVALID
-            && cause->code != Q_ERROR_NOT_FOUND) {
-            g_propagate_prefixed_error(error, g_steal_pointer(&cause), "%s: ", name);
-            return NULL;
-        }
-    } else if (key->properties == guest_efidisk_rows || key->properties == guest_tpm_rows) {
-        GuestCall guest;
-        prepared = qemu_guest_call(call, vmid, &guest, error)
-                       ? guest_firmware_prepare(set, &guest, arch, name, value, made, &cause)
-                       : NULL;
-    } else if (key->properties == guest_net_rows) {
-        prepared = prepare_net(call, value, &cause);
-    } else if (strcmp(name, "tags") == 0) {
-        g_autofree char *style = datacenter_option(call, "tag-style");
-        prepared = guest_tags_text(value, style);
-    } else if (strcmp(name, "vmgenid") == 0 && strcmp(value, "1") == 0) {
-        prepared = g_uuid_string_random();
-    } else if (strcmp(name, "args") == 0) {
-        g_autoptr(GPtrArray) words = guest_shell_split(value, &cause);
-        prepared = words != NULL ? g_strdup(value) : NULL;
-    } else if (strcmp(name, "hookscript") == 0) {
-        g_autofree char *path = guest_hook_path(set, value, &cause);
-        prepared = path != NULL ? g_strdup(value) : NULL;
-    } else {
-        prepared = guest_key_check(key, value, Q_PROPERTY_STRICT, &cause);
-    }
-    if (prepared == NULL && cause != NULL) {
-        qemu_blame(call, error, name, cause->message);
-    }
-    g_autofree char *untrimmed = prepared;
-    return untrimmed != NULL ? trimmed(key, untrimmed) : NULL;
-}
-
-/* Two drives of one volume destroy what is on it. */
-static bool
-check_disks(ApiCall *call, const GuestSection *section, GHashTable *changed, GError **error)
-{
-    g_autoptr(GPtrArray) images = guest_images(section);
-    g_autoptr(GHashTable) seen = g_hash_table_new(g_str_hash, g_str_equal);
-
-    for (guint i = 0; i < images->len; i++) {
-        const GuestImage *image = images->pdata[i];
-        const char *other = g_hash_table_lookup(seen, image->volume);
-        const char *blamed = g_hash_table_contains(changed, image->key) ? image->key : other;
-
-        if (q_matches("[^:]+:[\\d.]+", image->volume)) {
-            continue; /* a size: yet to be made */
-        }
-        if (other != NULL && g_hash_table_contains(changed, blamed)) {
-            g_autofree char *why =
-                g_strdup_printf("'%s' is the guest's disk '%s' already", image->volume,
-                                blamed == other ? image->key : other);
-            return qemu_blame(call, error, blamed, why);
-        }
-        g_hash_table_insert(seen, image->volume, image->key);
-    }
-    return true;
-}
-
-/* It would wait for the next start and make that fail. */
-static bool
-check_cpus(ApiCall *call, const GuestSection *section, GHashTable *changed, GError **error)
-{
-    static const char *const keys[] = { "vcpus", "cores", "sockets" };
-    int64_t all = guest_get_int(section, "sockets", 1) * guest_get_int(section, "cores", 1);
-
-    for (size_t i = 0; guest_get_int(section, "vcpus", all) > all && i < G_N_ELEMENTS(keys); i++) {
-        if (g_hash_table_contains(changed, keys[i])) {
-            return qemu_blame(call, error, keys[i], "vcpus must be between 1 and sockets x cores");
-        }
-    }
-    return true;
-}
-
-bool
-qemu_check_section(ApiCall *call, const GuestSection *section, GHashTable *changed, GError **error)
-{
-    g_autoptr(GError) bad_boot = NULL;
-    bool memory =
-        g_hash_table_contains(changed, "balloon") || g_hash_table_contains(changed, "memory");
-
-    if (g_hash_table_contains(changed, "boot") && !guest_check_boot(section, &bad_boot)) {
-        return qemu_blame(call, error, "boot", bad_boot->message);
-    }
-    if (!check_disks(call, section, changed, error) || !check_cpus(call, section, changed, error)) {
-        return false;
-    }
-    return !memory || guest_get_int(section, "balloon", 0) <= guest_config_memory_mib(section)
-           || qemu_blame(call, error, "balloon",
-                         "balloon value too large (must be smaller than assigned memory)");
-}
-
 /* ------------------------------------------------------------------ small things */
-
-bool
-qemu_claim_disks(const GuestCall *call, GError **error)
-{
-    return replica_claim(call->cfs, call->vmid, call->say, call->data, error);
-}
 
 bool
 qemu_guest_call(ApiCall *call, uint32_t vmid, GuestCall *guest, GError **error)
 {
-    CfsClient *cfs = api_cfs(call, error);
-
-    *guest = (GuestCall){
-        .cfs = cfs, .vmid = vmid, .claim = qemu_claim_disks, .say = api_say, .data = call
-    };
-    return cfs != NULL;
+    return ops_guest_call(api_ops(call), vmid, guest, error);
 }
 
 bool

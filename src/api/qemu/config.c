@@ -311,8 +311,8 @@ set_keys(Setting *setting, GError **error)
         }
         const char *arch = guest_get(guest_config_main(setting->file->config), "arch");
         g_autofree char *prepared =
-            qemu_prepare_value(setting->call, setting->set, setting->args->vmid, arch, name, value,
-                               setting->made, error);
+            qemu_prepare_value(api_ops(setting->call), setting->set, setting->args->vmid, arch,
+                               name, value, setting->made, error);
         if (prepared == NULL) {
             return false;
         }
@@ -444,7 +444,8 @@ change_config(Setting *setting, GError **error)
         guest_pending_apply(setting->file->config, &setting->change);
     }
     g_autoptr(GuestConfig) effective = guest_config_effective(setting->file->config);
-    return qemu_check_section(setting->call, guest_config_main(effective), args->keys, error)
+    return qemu_check_section(api_ops(setting->call), guest_config_main(effective), args->keys,
+                              error)
            && check_replicated(setting, guest_config_main(effective), error)
            && guest_file_write(setting->cfs, setting->file, error);
 }

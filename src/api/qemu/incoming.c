@@ -1,6 +1,6 @@
 #include <string.h>
 #include "api/qemu/qemu_priv.h"
-#include "api/stream_network.h"
+#include "ops/stream_network.h"
 #include "cluster/pki.h"
 #include "guest/migrate/migrate.h"
 

@@ -1,19 +1,8 @@
 #include <string.h>
 #include "api/bandwidth.h"
-#include "api/bind.h"
-#include "api/cluster/options.h"
 #include "api/ha/ha_priv.h"
 #include "api/migrate_wish.h"
 #include "api/qemu/qemu_priv.h"
-#include "api/stream_network.h"
-#include "base/property_string.h"
-#include "guest/core/volumes.h"
-#include "guest/hardware.h"
-#include "guest/migrate/migrate.h"
-#include "replication/files.h"
-#include "replication/move.h"
-#include "replication/volumes.h"
-#include "storage/state.h"
 #include "sys/clock.h"
 
 /* Moving a guest to another node: the task, and the look before it. */
@@ -33,322 +22,12 @@ typedef struct {
     bool dry_run;
 } MigrateArgs;
 
-/* ------------------------------------------------------------------ the other node */
-
-typedef struct {
-    ApiCall *call;
-    const char *target;
-    uint32_t vmid;
-} Asker;
-
-/* A node of an older version looks at what it knows of. But it must not receive a guest without
- * what it cannot be told: that would be another guest. */
-static JsonObject *
-ask_target(bool begin, JsonObject *parameters, gpointer data, GError **error)
-{
-    const Asker *asker = data;
-    g_autofree char *path =
-        g_strdup_printf("/nodes/%s/qemu/%u/incoming", asker->target, asker->vmid);
-    g_autoptr(GError) failed = NULL;
-    g_autoptr(JsonNode) answer = api_as_node(asker->call, asker->target, begin ? API_POST : API_GET,
-                                             path, parameters, &failed);
-    const char *unknown = answer == NULL ? api_unknown_parameter(failed) : NULL;
-
-    if (unknown != NULL && !begin && json_object_has_member(parameters, unknown)) {
-        json_object_remove_member(parameters, unknown);
-        return ask_target(false, parameters, data, error);
-    }
-    if (unknown != NULL) {
-        q_set_error(error, Q_ERROR_UNSUPPORTED,
-                    "node '%s' runs an older version, which does not know '%s': upgrade it first",
-                    asker->target, unknown);
-        return NULL;
-    }
-    if (answer == NULL) {
-        g_propagate_error(error, g_steal_pointer(&failed));
-        return NULL;
-    }
-    return JSON_NODE_HOLDS_OBJECT(answer) ? json_object_ref(json_node_get_object(answer))
-                                          : json_object_new();
-}
-
-static GIOStream *
-open_tunnel(const char *path, gpointer data, GError **error)
-{
-    const Asker *asker = data;
-
-    return stream_open(asker->target, NULL, path, asker->call, error);
-}
-
-char *
-qemu_node_address(CfsClient *cfs, const char *node)
-{
-    g_autoptr(JsonObject) members = cfs_client_call(cfs, "members", NULL, CFS_TIMEOUT_MS, NULL);
-    JsonObject *list = members != NULL ? q_json_object(members, "nodelist") : NULL;
-    JsonObject *member = list != NULL ? q_json_object(list, node) : NULL;
-
-    return member != NULL ? g_strdup(q_json_string(member, "ip", NULL)) : NULL;
-}
-
-/* (transfer full) (element-type utf8): ids of the storages whose disks are copied */
-static GPtrArray *
-copied_storages(CfsClient *cfs, uint32_t vmid)
-{
-    GPtrArray *ids = g_ptr_array_new_with_free_func(g_free);
-    g_autoptr(GuestFile) file = guest_file_read(cfs, NULL, vmid, NULL);
-    g_autoptr(StorageSet) set = storage_set_read(cfs, NULL);
-    g_autoptr(GPtrArray) volumes = file != NULL && set != NULL
-                                       ? replication_volumes(set, file->config, vmid, true, NULL)
-                                       : NULL;
-
-    for (guint i = 0; volumes != NULL && i < volumes->len; i++) {
-        const char *volume = volumes->pdata[i];
-        g_ptr_array_add(ids, g_strndup(volume, strcspn(volume, ":")));
-    }
-    return ids;
-}
-
 int64_t
 qemu_migration_limit(ApiCall *call, CfsClient *cfs, uint32_t vmid, int64_t asked)
 {
-    g_autoptr(GPtrArray) storages = copied_storages(cfs, vmid);
+    g_autoptr(GPtrArray) storages = vm_migrate_storages(cfs, vmid);
 
     return api_bandwidth(call, "migration", storages, asked);
-}
-
-static bool
-allows_postcopy(CfsClient *cfs)
-{
-    g_autoptr(JsonObject) options = api_cluster_options(cfs, NULL);
-    JsonObject *migration = options != NULL ? q_json_object(options, "migration") : NULL;
-
-    return migration != NULL && q_json_bool(migration, "postcopy", false);
-}
-
-/* Warnings are counted by how their lines begin. */
-static void
-say_stamped(const char *line, gpointer call)
-{
-    if (g_str_has_prefix(line, "WARN")) {
-        api_say(line, call);
-    } else {
-        migrate_stamp(&(GuestCall){ .say = api_say, .data = call }, "%s", line);
-    }
-}
-
-bool
-qemu_migrate_guest(ApiCall *call, const GuestCall *guest, const char *target, bool online,
-                   bool force, int64_t bwlimit, const char *network, const char *targetstorage,
-                   bool postcopy, GError **error)
-{
-    g_autoptr(GCancellable) cancel = g_cancellable_new();
-    Asker asker = { call, target, guest->vmid };
-    int64_t kib_s = qemu_migration_limit(call, guest->cfs, guest->vmid, bwlimit);
-    g_autofree char *address = qemu_node_address(guest->cfs, target);
-    g_autofree char *fallback = network == NULL ? stream_network(guest->cfs, "migration") : NULL;
-    GuestPace pace = { .cfs = guest->cfs, .shared = bwlimit < 0 };
-    GuestMigrate job = {
-        .call = *guest,
-        .target = target,
-        .address = address,
-        .online = online,
-        .force = force,
-        .postcopy = postcopy || allows_postcopy(guest->cfs),
-        .bwlimit_kib_s = kib_s,
-        .pace = &pace,
-        .network = network != NULL ? network : fallback,
-        .targetstorage = targetstorage,
-        .cancel = cancel,
-        .ask = ask_target,
-        .ask_data = &asker,
-        .open = open_tunnel,
-    };
-    ReplicationRun run = { .cfs = guest->cfs,
-                           .open = stream_open,
-                           .network = job.network,
-                           .data = call,
-                           .say = say_stamped,
-                           .pace = &pace,
-                           .cancel = cancel };
-    g_autoptr(GError) failed = NULL;
-    ReplicationMove *move =
-        replication_move_new(&run, guest->vmid, target, targetstorage, kib_s, &failed);
-
-    if (failed != NULL) {
-        g_propagate_error(error, g_steal_pointer(&failed));
-        return false;
-    }
-    job.copy_disks = move != NULL ? replication_move_copy : NULL;
-    job.copy_data = move;
-    job.volumes = move != NULL ? replication_move_names(move) : NULL;
-    bool moved = guest_migrate(&job, &failed);
-    if (move != NULL) {
-        /* Not known: whoever it belongs to needs its disks. */
-        bool unknown = g_error_matches(failed, Q_ERROR, Q_ERROR_UNKNOWN);
-        replication_move_end(move, moved, unknown);
-    }
-    if (!moved) {
-        g_propagate_error(error, g_steal_pointer(&failed));
-    }
-    return moved;
-}
-
-/* ------------------------------------------------------------------ the look before */
-
-/* Who has a copy on one node and names another has mostly made a slip, which costs a full copy. */
-static bool
-check_replicated(CfsClient *cfs, uint32_t vmid, const char *target, GError **error)
-{
-    g_autoptr(GPtrArray) jobs = guest_running(vmid) ? replication_read_jobs(cfs, NULL) : NULL;
-    bool replicated = false, there = false;
-
-    for (guint i = 0; jobs != NULL && i < jobs->len; i++) {
-        const ReplicationJob *job = jobs->pdata[i];
-
-        if (job->vmid == vmid && job->remove_job == NULL) {
-            replicated = true;
-            there = there || strcmp(job->target, target) == 0;
-        }
-    }
-    return !replicated || there
-           || q_set_error(error, Q_ERROR_CONFLICT,
-                          "Cannot live-migrate replicated VM to node '%s' - not a replication "
-                          "target. Use 'force' to override.",
-                          target);
-}
-
-#define HA_KEEPS_STORAGES                                                                          \
-    "a guest under HA keeps its storages when it moves; move its disks afterwards: qm disk move"
-
-static bool
-changes_storages(const char *pairs)
-{
-    return pairs != NULL && strcmp(pairs, "1") != 0;
-}
-
-typedef struct {
-    ApiCall *call;
-    CfsClient *cfs;
-    StorageSet *set;
-    const GuestFile *file;
-    const char *pairs, *network;
-    bool force, managed;
-    const GuestHardware *hardware; /* empty if it does not run, or QEMU is too busy to say */
-} Look;
-
-/* What speaks against @target, as far as this node knows. */
-static GPtrArray *
-reasons_here(const Look *look, const char *target)
-{
-    const GuestFile *file = look->file;
-    bool running = guest_running(file->vmid);
-    g_autoptr(JsonObject) states = storage_states_read(look->cfs, target);
-    g_autoptr(GError) locked = NULL, replicated = NULL;
-    GPtrArray *reasons = guest_migrate_obstacles(look->set, file->config, look->call->node, target,
-                                                 look->pairs, running, look->force && !running);
-
-    guest_migrate_volume_obstacles(look->set, file, target, look->pairs, states, reasons);
-    guest_migrate_mapping_obstacles(look->cfs, file->config, target, reasons);
-    /* That opens the images, and would say again much of what has been said. */
-    char *copying = reasons->len == 0
-                        ? replication_move_obstacle(look->cfs, file->vmid, target, look->pairs)
-                        : NULL;
-    if (copying != NULL) {
-        g_ptr_array_add(reasons, copying);
-    }
-    if (!guest_file_check_lock(file, false, &locked)) {
-        g_ptr_array_add(reasons, g_strdup(locked->message));
-    }
-    if (!look->force && !look->managed
-        && !check_replicated(look->cfs, file->vmid, target, &replicated)) {
-        g_ptr_array_add(reasons, g_strdup(replicated->message));
-    }
-    if (look->managed) {
-        g_autofree char *sid = g_strdup_printf("vm:%u", file->vmid);
-        ha_move_obstacles(look->call, look->cfs, sid, target, reasons);
-    }
-    if (look->managed && changes_storages(look->pairs)) {
-        g_ptr_array_add(reasons, g_strdup(HA_KEEPS_STORAGES));
-    }
-    return reasons;
-}
-
-/* Of a stopped guest on shared storage nothing goes by it. */
-static void
-check_network(const Look *look, const char *target, GPtrArray *reasons)
-{
-    g_autoptr(GPtrArray) copied = copied_storages(look->cfs, look->file->vmid);
-    g_autoptr(GError) failed = NULL;
-
-    if (look->network == NULL || (!guest_running(look->file->vmid) && copied->len == 0)) {
-        return;
-    }
-    g_autofree char *address = stream_address_there(look->call, target, look->network, &failed);
-    if (failed != NULL) {
-        g_ptr_array_add(reasons, g_strdup(failed->message));
-    }
-}
-
-/* Everything that speaks against @target, from here and from there. */
-static GPtrArray *
-find_reasons(const Look *look, const char *target, GHashTable *online)
-{
-    GPtrArray *reasons = reasons_here(look, target);
-    Asker asker = { look->call, target, look->file->vmid };
-    g_autoptr(JsonObject) parameters = json_object_new();
-    g_autoptr(GError) failed = NULL;
-
-    if (!g_hash_table_contains(online, target)) {
-        g_ptr_array_add(reasons, g_strdup("the node is offline"));
-        return reasons;
-    }
-    json_object_set_string_member(parameters, "source", look->call->node);
-    if (look->hardware->machine != NULL) {
-        json_object_set_string_member(parameters, "machine", look->hardware->machine);
-        json_object_set_boolean_member(parameters, "kvm", look->hardware->kvm);
-    }
-    if (look->hardware->nets_mtu != NULL) {
-        json_object_set_string_member(parameters, "nets-host-mtu", look->hardware->nets_mtu);
-    }
-    g_autoptr(JsonObject) answer = ask_target(false, parameters, &asker, &failed);
-    JsonArray *rows = answer != NULL ? q_json_array(answer, "reasons") : NULL;
-    if (answer == NULL) {
-        g_ptr_array_add(reasons, g_strdup(failed->message));
-        return reasons;
-    }
-    check_network(look, target, reasons);
-    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
-        g_ptr_array_add(reasons, g_strdup(json_array_get_string_element(rows, i)));
-    }
-    return reasons;
-}
-
-bool
-qemu_look_at_nodes(ApiCall *call, const GuestFile *file, const char *only, const char *pairs,
-                   const char *network, bool force, QemuNodeFunc each, gpointer data,
-                   GError **error)
-{
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
-    g_autoptr(GHashTable) online = NULL;
-    g_autoptr(GPtrArray) nodes = set != NULL ? ha_cluster_nodes(call, cfs, &online, error) : NULL;
-    g_auto(GuestHardware) hardware = { 0 };
-    g_auto(GuestHa) ha = { 0 };
-
-    if (nodes == NULL || !guest_ha_read(cfs, file->vmid, &ha, error)) {
-        return false;
-    }
-    guest_hardware_read(file->vmid, guest_config_main(file->config), &hardware, NULL);
-    g_autofree char *way = network != NULL ? g_strdup(network) : stream_network(cfs, "migration");
-    Look look = { call, cfs, set, file, pairs, way, force, ha.managed, &hardware };
-    for (guint i = 0; i < nodes->len; i++) {
-        const char *node = nodes->pdata[i];
-        if (strcmp(node, call->node) != 0 && (only == NULL || strcmp(node, only) == 0)) {
-            g_autoptr(GPtrArray) reasons = find_reasons(&look, node, online);
-            each(node, reasons, data);
-        }
-    }
-    return true;
 }
 
 /* ------------------------------------------------------------------ the task */
@@ -392,7 +71,7 @@ qemu_check_target(ApiCall *call, const char *target, bool is_online, GError **er
 {
     CfsClient *cfs = api_cfs(call, error);
     g_autoptr(GHashTable) online = NULL;
-    g_autoptr(GPtrArray) nodes = cfs != NULL ? ha_cluster_nodes(call, cfs, &online, error) : NULL;
+    g_autoptr(GPtrArray) nodes = cfs != NULL ? ha_cluster_nodes(cfs, &online, error) : NULL;
 
     if (nodes == NULL) {
         return false;
@@ -477,13 +156,13 @@ migrate_prepare(ApiCall *call, const void *data, GError **error)
     if (!ha.managed && guest_running(args->vmid) && !args->online) {
         return q_set_error(error, Q_ERROR_INVALID, "can't migrate running VM without --online");
     }
-    if (ha.managed && changes_storages(args->targetstorage)) {
+    if (ha.managed && vm_changes_storages(args->targetstorage)) {
         return api_blame(error, "targetstorage", HA_KEEPS_STORAGES);
     }
     if (ha.managed) {
         api_set_task(call, "hamigrate", NULL);
     }
-    return ha.managed || args->force || check_replicated(cfs, args->vmid, args->target, error);
+    return ha.managed || args->force || vm_check_replicated(cfs, args->vmid, args->target, error);
 }
 
 static void
@@ -570,7 +249,8 @@ request_ha(ApiCall *call, CfsClient *cfs, const MigrateArgs *args, GError **erro
         return false;
     }
     api_log(call, "Requesting HA migration for VM %u to node %s", args->vmid, args->target);
-    g_autoptr(JsonObject) answer = ha_request_move(call, cfs, "migrate", sid, args->target, error);
+    g_autoptr(JsonObject) answer =
+        ha_request_move(api_ops(call), cfs, "migrate", sid, args->target, error);
     JsonArray *blocking = answer != NULL ? q_json_array(answer, "blocking-resources") : NULL;
     if (blocking != NULL) {
         JsonObject *first = json_array_get_object_element(blocking, 0);
@@ -593,8 +273,9 @@ migrate(ApiCall *call, const MigrateArgs *args, GError **error)
     if (args->dry_run) {
         g_autoptr(GuestFile) file = guest_file_read(guest.cfs, NULL, args->vmid, error);
         return file != NULL
-               && qemu_look_at_nodes(call, file, NULL, args->targetstorage, args->migration_network,
-                                     args->force, say_verdict, call, error);
+               && qemu_look_at_nodes(api_ops(call), file, NULL, args->targetstorage,
+                                     args->migration_network, args->force, say_verdict, call,
+                                     error);
     }
     if (g_strcmp0(args->migration_type, "insecure") == 0) {
         api_log(call, "migration_type insecure: migration streams are always encrypted");
@@ -602,9 +283,18 @@ migrate(ApiCall *call, const MigrateArgs *args, GError **error)
     if (ha.managed) {
         return request_ha(call, guest.cfs, args, error);
     }
-    return qemu_migrate_guest(call, &guest, args->target, args->online, args->force,
-                              api_given(call, "bwlimit") ? args->bwlimit : -1,
-                              args->migration_network, args->targetstorage, args->postcopy, error);
+    VmMigrate options = {
+        .target = args->target,
+        .online = args->online,
+        .force = args->force,
+        .postcopy = args->postcopy,
+        .bwlimit_kib_s = api_given(call, "bwlimit")
+                             ? qemu_migration_limit(call, guest.cfs, args->vmid, args->bwlimit)
+                             : -1,
+        .network = args->migration_network,
+        .targetstorage = args->targetstorage,
+    };
+    return vm_migrate(api_ops(call), &guest, &options, error);
 }
 
 static JsonNode *

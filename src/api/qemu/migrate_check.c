@@ -103,7 +103,7 @@ add_verdict(const char *node, GPtrArray *reasons, gpointer data)
     json_object_set_array_member(row, "reasons", list);
     put_unless_empty(row, "unavailable_storages", unavailable_storages(verdicts, node));
     put_unless_empty(row, "blocking-ha-resources",
-                     ha_move_blockers(verdicts->call, verdicts->cfs, verdicts->sid, node));
+                     ha_move_blockers(verdicts->cfs, verdicts->sid, node));
     json_object_set_object_member(verdicts->refused, node, row);
 }
 
@@ -189,15 +189,15 @@ check_run(ApiCall *call, const void *data, GError **error)
     json_object_set_array_member(answer, "allowed_nodes", verdicts.allowed);
     json_object_set_object_member(answer, "not_allowed_nodes", verdicts.refused);
     if (set == NULL
-        || !qemu_look_at_nodes(call, file, args->target, NULL, NULL, false, add_verdict, &verdicts,
-                               error)) {
+        || !qemu_look_at_nodes(api_ops(call), file, args->target, NULL, NULL, false, add_verdict,
+                               &verdicts, error)) {
         return NULL;
     }
     json_object_set_int_member(answer, "running", guest_running(args->vmid));
     json_object_set_int_member(answer, "has-dbus-vmstate", 0);
     json_object_set_array_member(answer, "local_disks", local_disks(&verdicts));
     put_devices(guest_config_main(file->config), answer);
-    json_object_set_array_member(answer, "dependent-ha-resources", ha_kept_with(call, cfs, sid));
+    json_object_set_array_member(answer, "dependent-ha-resources", ha_kept_with(cfs, sid));
     return q_json_node_object(g_steal_pointer(&answer));
 }
 

@@ -231,13 +231,13 @@ placement_run(ApiCall *call, const void *data, GError **error)
         .jobs = jobs,
         .rows = json_array_new(),
     };
-    if (!qemu_look_at_nodes(call, file, NULL, args->targetstorage, NULL, false, add_place,
+    if (!qemu_look_at_nodes(api_ops(call), file, NULL, args->targetstorage, NULL, false, add_place,
                             &placement, error)) {
         json_array_unref(placement.rows);
         return NULL;
     }
     g_autofree char *sid = g_strdup_printf("vm:%u", args->vmid);
-    ha_put_companions(call, cfs, sid, placement.rows);
+    ha_put_companions(cfs, sid, placement.rows);
     return q_json_node_array(placement.rows);
 }
 

@@ -3,6 +3,9 @@
 #include "guest/file.h"
 #include "guest/hold.h"
 #include "guest/lifecycle.h"
+#include "ops/vm/config.h"
+#include "ops/vm/migrate.h"
+#include "ops/vm/obstacles.h"
 #include "storage/storage.h"
 
 #define QEMU_LOCK_MS 10000
@@ -22,12 +25,6 @@ bool qemu_blame(ApiCall *call, GError **error, const char *key, const char *why)
 
 /** qemu_vnc_password: of the guest's screen, for 40 s; VNC looks at its first 8 characters. */
 bool qemu_vnc_password(uint32_t vmid, const char *password, GError **error);
-
-/** qemu_check_section: what no key shows alone: the boot order, the balloon against the memory,
- *  a volume in two drives.
- * Only for keys in @changed: a file edited by hand can still be changed elsewhere. */
-bool qemu_check_section(ApiCall *call, const GuestSection *section, GHashTable *changed,
-                        GError **error);
 
 /** qemu_check_value: what can be told of a drive before anything is made: storage, image, size. */
 bool qemu_check_value(ApiCall *call, StorageSet *set, const char *key, const char *value,
@@ -64,21 +61,8 @@ GPtrArray *qemu_named_volumes(const char *key, const char *value);
  *  or not known */
 uint32_t qemu_volume_owner(const char *volume);
 
-/**
- * qemu_prepare_value: what is written for what a user gave: makes disks, MAC addresses, ids, puts
- * tags in order. @made: volumes made are added. Returns: (transfer full); NULL with an error that
- * blames @key
- */
-char *qemu_prepare_value(ApiCall *call, StorageSet *set, uint32_t vmid, const char *arch,
-                         const char *key, const char *value, GPtrArray *made, GError **error);
-
-/** qemu_imports: whether a value of @keys copies an image from elsewhere: that is done in the
- * guest's gate (guest/hold.h), which a daemon cannot enter. */
-bool qemu_imports(GHashTable *keys);
-
 /** qemu_check_pool: may the caller put guests into @pool (nullable)? */
 bool qemu_check_pool(ApiCall *call, const char *pool, GError **error);
-void qemu_set_pool(ApiCall *call, uint32_t vmid, const char *pool); /* NULL: out; failure warns */
 
 /** qemu_take_cdrom: the old option `cdrom` as the key that it means, `ide2`; and "none" alone as an
  * empty CD drive */
@@ -97,17 +81,9 @@ void qemu_take_smp(GHashTable *keys, int64_t smp);
     API_REFUSED("import-working-storage", API_STORAGE,                                             \
                 "Leave it out: images are imported in place, and no archives are unpacked.")
 
-/** qemu_hash_password: (transfer full): as a guest of @ostype (nullable) is told of it */
-char *qemu_hash_password(const char *password, const char *ostype);
-
-char *qemu_new_mac(ApiCall *call); /* (transfer full): by `mac_prefix` of datacenter.cfg */
-
 /** qemu_update_cloudinit: the guest's cloud-init image, made anew and put into its drive. Takes the
  *  guest's lock; waits for a worker if called in a daemon. */
 bool qemu_update_cloudinit(ApiCall *call, uint32_t vmid, GError **error);
-
-/** qemu_claim_disks: GuestCall's claim: what was replicated to this node is the guest's now. */
-bool qemu_claim_disks(const GuestCall *call, GError **error);
 
 /** qemu_guest_call: for guest/lifecycle.h, logging to the task. */
 bool qemu_guest_call(ApiCall *call, uint32_t vmid, GuestCall *guest, GError **error);
@@ -118,29 +94,8 @@ bool qemu_check_exists(ApiCall *call, uint32_t vmid, GError **error);
 /** qemu_config_json: the keys of @section as an answer: numbers where the key is one. */
 JsonObject *qemu_config_json(const GuestSection *section);
 
-/** QemuNodeFunc: @reasons: (element-type utf8): why the guest cannot go to @node; none: it can */
-typedef void (*QemuNodeFunc)(const char *node, GPtrArray *reasons, gpointer data);
-
-/** qemu_look_at_nodes: calls @each for every other node, or @only for that one. @pairs: (nullable):
- *  as `targetstorage`. @network (nullable), @force: as of a migration */
-bool qemu_look_at_nodes(ApiCall *call, const GuestFile *file, const char *only, const char *pairs,
-                        const char *network, bool force, QemuNodeFunc each, gpointer data,
-                        GError **error);
-
 /** qemu_check_target: is there such a node, and does it answer, if @is_online? Blames `target`. */
 bool qemu_check_target(ApiCall *call, const char *target, bool is_online, GError **error);
 
-char *qemu_node_address(CfsClient *cfs, const char *node); /* (transfer full) (nullable) */
-
 /** qemu_migration_limit: @asked: KiB/s, -1: nothing. Returns: what holds, as api_bandwidth() */
 int64_t qemu_migration_limit(ApiCall *call, CfsClient *cfs, uint32_t vmid, int64_t asked);
-
-/**
- * qemu_migrate_guest: moves the guest of @guest (generation set if it is under HA) to @target, live
- * if it runs. @force: devices of this node are no obstacle for a stopped one. @bwlimit in KiB/s,
- * 0: none, -1: as it is set; @network (nullable): CIDR. @postcopy: allowed; datacenter.cfg may do
- * so, too.
- */
-bool qemu_migrate_guest(ApiCall *call, const GuestCall *guest, const char *target, bool online,
-                        bool force, int64_t bwlimit, const char *network, const char *targetstorage,
-                        bool postcopy, GError **error);

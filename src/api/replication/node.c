@@ -139,7 +139,7 @@ status_run(ApiCall *call, const void *data, GError **error)
     CfsClient *cfs = api_cfs(call, error);
     g_autoptr(GPtrArray) jobs = cfs != NULL ? replication_read_jobs(cfs, error) : NULL;
     g_autoptr(GHashTable) online = NULL;
-    g_autoptr(GPtrArray) nodes = jobs != NULL ? ha_cluster_nodes(call, cfs, &online, error) : NULL;
+    g_autoptr(GPtrArray) nodes = jobs != NULL ? ha_cluster_nodes(cfs, &online, error) : NULL;
 
     if (nodes == NULL) {
         return NULL;
@@ -264,7 +264,7 @@ job_status_run(ApiCall *call, const void *data, GError **error)
     CfsClient *cfs = api_cfs(call, error);
     g_autoptr(GPtrArray) jobs = cfs != NULL ? replication_read_jobs(cfs, error) : NULL;
     g_autoptr(GHashTable) online = NULL;
-    g_autoptr(GPtrArray) nodes = jobs != NULL ? ha_cluster_nodes(call, cfs, &online, error) : NULL;
+    g_autoptr(GPtrArray) nodes = jobs != NULL ? ha_cluster_nodes(cfs, &online, error) : NULL;
     ReplicationJob *job = nodes != NULL ? find_job(call, jobs, args->id, "VM.Audit", error) : NULL;
 
     return job != NULL ? q_json_node_object(

@@ -273,7 +273,7 @@ static bool
 check_target(ApiCall *call, CfsClient *cfs, const HaSections *jobs, const char *node,
              const char *target, uint32_t vmid, GError **error)
 {
-    g_autoptr(GPtrArray) nodes = ha_cluster_nodes(call, cfs, NULL, error);
+    g_autoptr(GPtrArray) nodes = ha_cluster_nodes(cfs, NULL, error);
     g_autoptr(GPtrArray) present = replication_jobs(jobs->config, NULL);
 
     if (nodes == NULL) {

@@ -1,6 +1,7 @@
 #include <stdio.h>
 #include "api/replication/methods.h"
-#include "api/stream_network.h"
+#include "cfs/datacenter.h"
+#include "ops/stream_network.h"
 #include "replication/files.h"
 #include "replication/left.h"
 #include "replication/mail.h"
@@ -27,13 +28,13 @@ static const ApiParam run_params[] = {
 static bool
 run_job(ApiCall *call, CfsClient *cfs, const ReplicationJob *job, bool verbose, GError **error)
 {
-    g_autofree char *network = stream_network(cfs, "replication migration");
+    g_autofree char *network = datacenter_network(cfs, "replication");
     ReplicationRun run = { .cfs = cfs,
                            .job = job,
                            .open = stream_open,
                            .network = network,
-                           .data = call,
-                           .say = verbose ? api_say : NULL };
+                           .data = api_ops(call),
+                           .say = verbose ? ops_say : NULL };
 
     return replication_run(&run, error);
 }
@@ -42,7 +43,7 @@ run_job(ApiCall *call, CfsClient *cfs, const ReplicationJob *job, bool verbose, 
 static bool
 tidy_up(ApiCall *call, CfsClient *cfs, uint32_t vmid, GError **error)
 {
-    ReplicationRun run = { .cfs = cfs, .open = stream_open, .data = call, .say = api_say };
+    ReplicationRun run = { .cfs = cfs, .open = stream_open, .data = api_ops(call), .say = ops_say };
     g_autoptr(QFileLock) lock = left_lock(vmid, 0, error);
 
     return lock != NULL && left_settle(&run, vmid, error);
@@ -91,7 +92,7 @@ run_due(ApiCall *call, CfsClient *cfs, const RunArgs *args, GError **error)
         }
         failed++;
         g_autofree char *line = g_strdup_printf("%s: %s", job->id, why->message);
-        api_say(line, call);
+        ops_say(line, call);
         if (args->mail) {
             replication_mail_failure(cfs, job);
         }

@@ -227,7 +227,7 @@ static char *
 proxy_line(ApiCall *call, GError **error)
 {
     CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(JsonObject) options = cfs != NULL ? api_cluster_options(cfs, error) : NULL;
+    g_autoptr(JsonObject) options = cfs != NULL ? datacenter_read(cfs, error) : NULL;
 
     if (options == NULL) {
         return NULL;

@@ -1,4 +1,4 @@
-#include "api/bandwidth.h"
+#include "ops/bandwidth.h"
 
 static void
 test_set(void)
@@ -19,7 +19,7 @@ test_set(void)
 
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
         g_test_message("%s of '%s'", cases[i].operation, cases[i].text);
-        g_assert_cmpint(api_bandwidth_set(cases[i].text, cases[i].operation), ==, cases[i].kib_s);
+        g_assert_cmpint(bandwidth_parse(cases[i].text, cases[i].operation), ==, cases[i].kib_s);
     }
 }
 

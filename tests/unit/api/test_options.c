@@ -37,7 +37,7 @@ test_types(void)
     };
 
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
-        g_autoptr(JsonObject) answer = api_cluster_options_parse(cases[i].line);
+        g_autoptr(JsonObject) answer = datacenter_parse(cases[i].line);
         g_autofree char *text = q_json_object_text(answer, Q_JSON_COMPACT);
         g_assert_cmpstr(text, ==, cases[i].json);
     }
@@ -46,11 +46,11 @@ test_types(void)
 static void
 test_hidden(void)
 {
-    g_autoptr(JsonObject) answer = api_cluster_options_parse("#secret\n"
-                                                             "keyboard: de\n"
-                                                             "http_proxy: http://u:p@proxy\n"
-                                                             "of-tomorrow: 7\n"
-                                                             "tag-style: shape=none\n");
+    g_autoptr(JsonObject) answer = datacenter_parse("#secret\n"
+                                                    "keyboard: de\n"
+                                                    "http_proxy: http://u:p@proxy\n"
+                                                    "of-tomorrow: 7\n"
+                                                    "tag-style: shape=none\n");
 
     api_cluster_options_hide(answer);
     g_autofree char *text = q_json_object_text(answer, Q_JSON_COMPACT);

@@ -1,4 +1,4 @@
-#include "api/cluster/tree.h"
+#include "ops/cluster/tree.h"
 #include <string.h>
 #include "sys/clock.h"
 #include "sys/paths.h"

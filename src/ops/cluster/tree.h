@@ -1,8 +1,8 @@
 #pragma once
-#include "api/method.h"
+#include "cfs/client.h"
 #include "cluster/corosync_conf.h"
 
-/* What the rows of /cluster/config share: corosync.conf of the tree, read and changed in order. */
+/* What the cluster operations share: corosync.conf of the tree, read and changed in order. */
 #define CLUSTER_CONF_PATH "corosync.conf"
 /* For so long nodes that join, one after the other, may keep a cluster from having quorum. */
 #define CLUSTER_SETTLE_MS 15000

@@ -1,0 +1,37 @@
+#pragma once
+#include "cfs/client.h"
+
+/*
+ * /etc/pve/datacenter.cfg: its formats, reading it and changing it. The HA core, which does no I/O,
+ * is handed the text and parses the options that it defines (`ha`, `crs`, `fencing`) itself.
+ */
+#define DATACENTER_FILE "datacenter.cfg"
+#define DATACENTER_TAG "[a-zA-Z0-9_][a-zA-Z0-9_+.-]*"
+#define DATACENTER_TAGS DATACENTER_TAG "(;" DATACENTER_TAG ")*"
+
+/** datacenter_read: Returns: (transfer full): datacenter.cfg, as GET answers it. No file:
+ * empty.
+ */
+JsonObject *datacenter_read(CfsClient *cfs, GError **error);
+
+/** datacenter_parse: Returns: (transfer full): options in their types: text formats are
+ *  objects (but bwlimit), lists of tags arrays, booleans 0 and 1. What we do not know is text. */
+JsonObject *datacenter_parse(const char *text);
+
+/** datacenter_check: whether @value has the format of the option @name. */
+bool datacenter_check(const char *name, const char *value, GError **error);
+
+/** datacenter_update: sets @options (name to text) and removes those in @delete (nullable). */
+bool datacenter_update(CfsClient *cfs, GHashTable *options, char **delete, GError **error);
+
+/* The functions below treat an unreadable file, or a NULL @cfs, as an empty file. */
+
+/** datacenter_get: (transfer full) (nullable): the value of the option @key as it is written */
+char *datacenter_get(CfsClient *cfs, const char *key);
+
+/** datacenter_network: (transfer full) (nullable): the CIDR for @key, "migration" or "replication".
+ *  Replication falls back to the migration network. NULL: use the cluster network. */
+char *datacenter_network(CfsClient *cfs, const char *key);
+
+bool datacenter_postcopy(CfsClient *cfs);
+int datacenter_max_workers(CfsClient *cfs, int fallback); /* at least 1 */

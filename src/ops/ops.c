@@ -1,0 +1,100 @@
+#include "ops/ops.h"
+
+CfsClient *
+ops_cfs(Ops *ops, GError **error)
+{
+    if (ops->cfs == NULL) {
+        ops->cfs =
+            cfs_client_connect(ops->is_cli || ops->is_task ? "quorate" : "quorate-apid", error);
+    }
+    return ops->cfs;
+}
+
+static void
+put(Ops *ops, FILE *out, const char *text, const char *end)
+{
+    if (out != NULL) {
+        fprintf(out, "%s%s%s", ops->mid_line ? "\n" : "", text, end);
+        fflush(out);
+    }
+    ops->mid_line = false;
+}
+
+void
+ops_say(const char *line, gpointer data)
+{
+    Ops *ops = data;
+
+    put(ops, ops->log, line, "\n");
+}
+
+void
+ops_log_begin(Ops *ops, const char *text)
+{
+    put(ops, ops->log, text, "");
+    ops->begun = text;
+    ops->mid_line = true;
+}
+
+void
+ops_log_end(Ops *ops, const char *text)
+{
+    bool mid_line = ops->mid_line;
+    g_autofree char *line = g_strconcat(mid_line ? "" : ops->begun, text, NULL);
+
+    ops->mid_line = false;
+    ops_say(line, ops);
+}
+
+void
+ops_log(Ops *ops, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    g_autofree char *line = g_strdup_vprintf(format, args);
+    va_end(args);
+    ops_say(line, ops);
+}
+
+void
+ops_warn(Ops *ops, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    g_autofree char *text = g_strdup_vprintf(format, args);
+    va_end(args);
+    g_autofree char *line = g_strconcat("WARN: ", text, NULL);
+    ops->warnings++;
+    put(ops, ops->warn, line, "\n");
+}
+
+bool
+ops_blame(const Ops *ops, GError **error, const char *key, const char *why)
+{
+    return ops->is_task ? q_set_error(error, Q_ERROR_INVALID, "%s: %s", key, why)
+                        : q_error_blame(error, key, "%s", why);
+}
+
+void
+ops_clear(Ops *ops)
+{
+    if (ops->mid_line) {
+        put(ops, ops->log, "", "");
+    }
+    g_clear_pointer(&ops->cfs, cfs_client_free);
+}
+
+const char *
+ops_unknown_parameter(const GError *error)
+{
+    const GPtrArray *blames = q_error_blames(error);
+
+    for (guint i = 0; blames != NULL && i + 1 < blames->len; i += 2) {
+        if (g_str_has_prefix(blames->pdata[i + 1], OPS_UNKNOWN_PARAMETER)) {
+            return blames->pdata[i];
+        }
+    }
+    return NULL;
+}

@@ -1,0 +1,70 @@
+#include "ops/stream_network.h"
+#include <arpa/inet.h>
+#include <ifaddrs.h>
+#include <netdb.h>
+
+static char *
+address_text(const struct sockaddr *address)
+{
+    char text[NI_MAXHOST];
+    socklen_t length =
+        address->sa_family == AF_INET ? sizeof(struct sockaddr_in) : sizeof(struct sockaddr_in6);
+
+    return getnameinfo(address, length, text, sizeof text, NULL, 0, NI_NUMERICHOST) == 0
+               ? g_strdup(text)
+               : NULL;
+}
+
+char *
+stream_address_here(const char *network, GError **error)
+{
+    g_autoptr(GInetAddressMask) mask = g_inet_address_mask_new_from_string(network, NULL);
+    struct ifaddrs *all = NULL;
+    char *found = NULL;
+
+    if (mask == NULL) {
+        q_set_error(error, Q_ERROR_INVALID, "'%s' is no network", network);
+        return NULL;
+    }
+    getifaddrs(&all);
+    for (struct ifaddrs *one = all; one != NULL && found == NULL; one = one->ifa_next) {
+        bool inet =
+            one->ifa_addr != NULL
+            && (one->ifa_addr->sa_family == AF_INET || one->ifa_addr->sa_family == AF_INET6);
+        g_autofree char *text = inet ? address_text(one->ifa_addr) : NULL;
+        g_autoptr(GInetAddress) address =
+            text != NULL ? g_inet_address_new_from_string(text) : NULL;
+        if (address != NULL && g_inet_address_mask_matches(mask, address)) {
+            found = g_steal_pointer(&text);
+        }
+    }
+    freeifaddrs(all);
+    if (found == NULL) {
+        q_set_error(error, Q_ERROR_INVALID, "this node has no address in network %s", network);
+    }
+    return found;
+}
+
+char *
+stream_address_there(Ops *ops, const char *node, const char *network, GError **error)
+{
+    g_autofree char *path = g_strdup_printf("/nodes/%s/stream-address", node);
+    g_autoptr(JsonObject) parameters = json_object_new();
+
+    json_object_set_string_member(parameters, "network", network);
+    g_autoptr(JsonNode) answer =
+        ops->host->call_node(ops->data, node, "GET", path, parameters, error);
+    return answer != NULL && JSON_NODE_HOLDS_VALUE(answer) ? json_node_dup_string(answer) : NULL;
+}
+
+GIOStream *
+stream_open(const char *node, const char *network, const char *path, gpointer data, GError **error)
+{
+    Ops *ops = data;
+    g_autofree char *address =
+        network != NULL ? stream_address_there(ops, node, network, error) : NULL;
+
+    return network == NULL || address != NULL
+               ? ops->host->tunnel(ops->data, node, address, path, error)
+               : NULL;
+}

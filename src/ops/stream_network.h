@@ -1,0 +1,19 @@
+#pragma once
+#include "ops/ops.h"
+
+/*
+ * The network through which guests and their disks go from node to node: datacenter.cfg may keep
+ * them away from the cluster's own, "migration: secure,network=10.1.0.0/24", and `replication:`
+ * likewise.
+ */
+
+/** stream_address_here: (transfer full): this node's address in @network. Errors:
+ *  Q_ERROR_INVALID "this node has no address in network …" */
+char *stream_address_here(const char *network, GError **error);
+
+/** stream_address_there: (transfer full): the same of @node, which is asked. */
+char *stream_address_there(Ops *ops, const char *node, const char *network, GError **error);
+
+/** stream_open: a tunnel through @network (nullable): a ReplicationOpen with the Ops as data. */
+GIOStream *stream_open(const char *node, const char *network, const char *path, gpointer ops,
+                       GError **error);

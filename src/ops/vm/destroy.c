@@ -1,0 +1,184 @@
+#include "ops/vm/destroy.h"
+#include "guest/disks.h"
+#include "guest/gate.h"
+#include "guest/making.h"
+#include "guest/record.h"
+#include "ops/ha/files.h"
+#include "ops/vm/config.h"
+#include "replication/files.h"
+#include "storage/volume.h"
+
+#define DESTROY_LOCK_MS 10000
+
+/* What linked clones stand on stays, and so does its guest. */
+static bool
+check_bases(CfsClient *cfs, const GuestFile *file, uint32_t vmid, GError **error)
+{
+    g_autoptr(StorageSet) set = storage_set_read(cfs, error);
+    g_autoptr(GPtrArray) owned = guest_disks_owned(file->config, vmid);
+
+    for (guint i = 0; set != NULL && i < owned->len; i++) {
+        g_autoptr(GError) why = NULL;
+
+        if (!storage_check_unused(set, owned->pdata[i], &why) && why->code == Q_ERROR_BUSY) {
+            g_propagate_error(error, g_steal_pointer(&why));
+            return false;
+        }
+    }
+    return set != NULL;
+}
+
+/* Its copies go by themselves when the nodes that keep them find no job any more. */
+static char *
+without_replication(const char *text, gpointer vmid, GError **error)
+{
+    g_autoptr(QSectionConfig) config = q_section_config_parse(text);
+    g_autoptr(GPtrArray) jobs = replication_jobs(config, NULL);
+
+    for (guint i = 0; i < jobs->len; i++) {
+        const ReplicationJob *job = jobs->pdata[i];
+        if (job->vmid == *(uint32_t *)vmid) {
+            q_section_config_remove(config, job->id);
+        }
+    }
+    return q_section_config_text(config);
+}
+
+bool
+vm_destroy_check(const VmDestroy *args, CfsClient *cfs, const GuestFile *file, GError **error)
+{
+    g_auto(GuestHa) ha = { 0 };
+    g_auto(GuestRecord) record = { 0 };
+
+    /* What was left in the middle of a destroy is destroyed to the end, what of its making too: who
+     * is still at it has the guest's file lock. A saved state goes with its guest. */
+    const char *lock = guest_get(guest_config_main(file->config), "lock");
+    bool passes = lock != NULL && q_is_word_of("create clone destroyed suspended", lock);
+
+    if (!guest_file_check_lock(file, args->skiplock || passes, error)
+        || !guest_ha_read(cfs, args->vmid, &ha, error)) {
+        return false;
+    }
+    if (guest_get_bool(guest_config_main(file->config), "protection", false)) {
+        return q_set_error(error, Q_ERROR_DENIED, "can't remove VM %u - protection mode enabled",
+                           args->vmid);
+    }
+    if (ha.state != NULL && !args->purge) {
+        return q_set_error(
+            error, Q_ERROR_BUSY,
+            "unable to remove VM %u - used in HA resources and purge parameter not set",
+            args->vmid);
+    }
+    if (!args->purge && replication_has_jobs(cfs, args->vmid)) {
+        return q_set_error(
+            error, Q_ERROR_BUSY,
+            "unable to remove VM %u - used in replication jobs and purge parameter not set",
+            args->vmid);
+    }
+    if (guest_running(args->vmid)) {
+        return q_set_error(error, Q_ERROR_BUSY, "VM %u is running - destroy failed", args->vmid);
+    }
+    if (!guest_record_read(cfs, args->vmid, &record, error)
+        || !check_bases(cfs, file, args->vmid, error)) {
+        return false;
+    }
+    return record.kind != GUEST_RECORD_OTHERS
+           || q_set_error(
+               error, Q_ERROR_BUSY,
+               "VM %u may still run on node '%s' - destroy failed; when that node is off: "
+               "qm recover %u --node-is-off %s",
+               args->vmid, record.node, args->vmid, record.node);
+}
+
+/* From here on nobody starts it; the file goes last, so that its id is not used again too early. */
+static bool
+mark_destroyed(CfsClient *cfs, GuestFile *file, GError **error)
+{
+    guest_set(guest_config_main(file->config), "lock", "destroyed");
+    if (!guest_file_write(cfs, file, error)) {
+        return false;
+    }
+    g_autofree char *text = cfs_read(cfs, file->path, &file->version, NULL, error);
+    return text != NULL;
+}
+
+static void
+free_unreferenced(Ops *ops, CfsClient *cfs, StorageSet *set, uint32_t vmid)
+{
+    g_autoptr(GPtrArray) ids = storage_set_ids(set);
+
+    for (guint i = 0; i < ids->len; i++) {
+        Storage *storage = storage_get(set, ids->pdata[i], NULL);
+        g_autoptr(GError) error = NULL;
+        g_autoptr(GPtrArray) volumes = storage != NULL && storage_has_content(storage, "images")
+                                           ? storage_list(storage, "images", vmid, &error)
+                                           : NULL;
+        g_autoptr(GPtrArray) owned = g_ptr_array_new_with_free_func(g_free);
+
+        for (guint v = 0; volumes != NULL && v < volumes->len; v++) {
+            g_ptr_array_add(owned, g_strdup(((StorageVolume *)volumes->pdata[v])->volid));
+        }
+        if (error != NULL) {
+            ops_warn(ops, "%s", error->message);
+        }
+        guest_disks_free(set, cfs, owned, ops_say, ops);
+    }
+}
+
+/* Runs of this node that have ended leave a record; a configuration without guest needs none. */
+static bool
+clear_own_record(CfsClient *cfs, uint32_t vmid, GError **error)
+{
+    g_auto(GuestRecord) record = { 0 };
+
+    if (!guest_record_read(cfs, vmid, &record, error)) {
+        return false;
+    }
+    if (record.kind == GUEST_RECORD_NONE) {
+        return true;
+    }
+    if (record.kind == GUEST_RECORD_OURS && !gate_empty(vmid)) {
+        return q_set_error(error, Q_ERROR_BUSY, "processes of VM %u still live", vmid);
+    }
+    return guest_record_remove(cfs, vmid, record.start_id, error);
+}
+
+bool
+vm_destroy(Ops *ops, const VmDestroy *args, GError **error)
+{
+    CfsClient *cfs = ops_cfs(ops, error);
+    g_autoptr(QFileLock) lock =
+        cfs != NULL ? guest_lock_file(args->vmid, DESTROY_LOCK_MS, ops_say, ops, error) : NULL;
+    g_autoptr(GuestFile) file = lock != NULL ? guest_file_read(cfs, NULL, args->vmid, error) : NULL;
+    g_autoptr(StorageSet) set = file != NULL ? storage_set_read(cfs, error) : NULL;
+    uint32_t vmid = args->vmid;
+    GuestCall guest;
+
+    if (set == NULL || !vm_destroy_check(args, cfs, file, error)
+        || !mark_destroyed(cfs, file, error) || !clear_own_record(cfs, vmid, error)) {
+        return false;
+    }
+    g_autoptr(GPtrArray) owned = guest_disks_owned(file->config, vmid);
+    guest_disks_free(set, cfs, owned, ops_say, ops);
+    if (ops_guest_call(ops, vmid, &guest, NULL)) {
+        guest_making_free(&guest, set, file);
+    }
+    if (args->unreferenced) {
+        free_unreferenced(ops, cfs, set, vmid);
+    }
+    qemu_set_pool(ops, args->vmid, NULL);
+    g_autofree char *sid = g_strdup_printf("vm:%u", vmid);
+    g_auto(GuestHa) ha = { 0 };
+    if (!guest_ha_read(cfs, vmid, &ha, error)
+        || (args->purge && ha.state != NULL && !ha_forget_resource(cfs, sid, true, error))) {
+        return false;
+    }
+    if (replication_has_jobs(cfs, vmid)
+        && !cfs_modify(cfs, REPLICATION_CFG, without_replication, &vmid, error)) {
+        return false;
+    }
+    g_autoptr(CfsTxn) txn = cfs_txn_new();
+    cfs_txn_if_version(txn, file->path, file->version);
+    cfs_txn_remove(txn, file->path);
+    return cfs_txn_commit(cfs, g_steal_pointer(&txn), NULL, error);
+}

@@ -1,0 +1,16 @@
+#pragma once
+#include "guest/file.h"
+#include "ops/ops.h"
+
+typedef struct {
+    uint32_t vmid;
+    bool purge; /* also remove the VM from HA and replication */
+    bool skiplock;
+    bool unreferenced; /* also delete its images that the configuration does not name */
+} VmDestroy;
+
+/** vm_destroy_check: whether vm_destroy() would accept the VM in @file. Changes nothing. */
+bool vm_destroy_check(const VmDestroy *args, CfsClient *cfs, const GuestFile *file, GError **error);
+
+/** vm_destroy: deletes the VM and its volumes. Calling it again completes an interrupted run. */
+bool vm_destroy(Ops *ops, const VmDestroy *args, GError **error);

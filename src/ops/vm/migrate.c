@@ -1,0 +1,144 @@
+#include "ops/vm/migrate.h"
+#include <string.h>
+#include "cfs/datacenter.h"
+#include "guest/migrate/migrate.h"
+#include "ops/bandwidth.h"
+#include "ops/stream_network.h"
+#include "replication/move.h"
+#include "replication/volumes.h"
+
+/* A node of an older version looks at what it knows of. But it must not receive a guest without
+ * what it cannot be told: that would be another guest. */
+JsonObject *
+vm_migrate_ask(bool begin, JsonObject *parameters, gpointer data, GError **error)
+{
+    const VmMigratePeer *asker = data;
+    g_autofree char *path =
+        g_strdup_printf("/nodes/%s/qemu/%u/incoming", asker->target, asker->vmid);
+    g_autoptr(GError) failed = NULL;
+    g_autoptr(JsonNode) answer = asker->ops->host->call_node(
+        asker->ops->data, asker->target, begin ? "POST" : "GET", path, parameters, &failed);
+    const char *unknown = answer == NULL ? ops_unknown_parameter(failed) : NULL;
+
+    if (unknown != NULL && !begin && json_object_has_member(parameters, unknown)) {
+        json_object_remove_member(parameters, unknown);
+        return vm_migrate_ask(false, parameters, data, error);
+    }
+    if (unknown != NULL) {
+        q_set_error(error, Q_ERROR_UNSUPPORTED,
+                    "node '%s' runs an older version, which does not know '%s': upgrade it first",
+                    asker->target, unknown);
+        return NULL;
+    }
+    if (answer == NULL) {
+        g_propagate_error(error, g_steal_pointer(&failed));
+        return NULL;
+    }
+    return JSON_NODE_HOLDS_OBJECT(answer) ? json_object_ref(json_node_get_object(answer))
+                                          : json_object_new();
+}
+
+static GIOStream *
+open_tunnel(const char *path, gpointer data, GError **error)
+{
+    const VmMigratePeer *asker = data;
+
+    return stream_open(asker->target, NULL, path, asker->ops, error);
+}
+
+char *
+qemu_node_address(CfsClient *cfs, const char *node)
+{
+    g_autoptr(JsonObject) members = cfs_client_call(cfs, "members", NULL, CFS_TIMEOUT_MS, NULL);
+    JsonObject *list = members != NULL ? q_json_object(members, "nodelist") : NULL;
+    JsonObject *member = list != NULL ? q_json_object(list, node) : NULL;
+
+    return member != NULL ? g_strdup(q_json_string(member, "ip", NULL)) : NULL;
+}
+
+GPtrArray *
+vm_migrate_storages(CfsClient *cfs, uint32_t vmid)
+{
+    GPtrArray *ids = g_ptr_array_new_with_free_func(g_free);
+    g_autoptr(GuestFile) file = guest_file_read(cfs, NULL, vmid, NULL);
+    g_autoptr(StorageSet) set = storage_set_read(cfs, NULL);
+    g_autoptr(GPtrArray) volumes = file != NULL && set != NULL
+                                       ? replication_volumes(set, file->config, vmid, true, NULL)
+                                       : NULL;
+
+    for (guint i = 0; volumes != NULL && i < volumes->len; i++) {
+        const char *volume = volumes->pdata[i];
+        g_ptr_array_add(ids, g_strndup(volume, strcspn(volume, ":")));
+    }
+    return ids;
+}
+
+/* Warnings are counted by how their lines begin. */
+static void
+say_stamped(const char *line, gpointer ops)
+{
+    if (g_str_has_prefix(line, "WARN")) {
+        ops_say(line, ops);
+    } else {
+        migrate_stamp(&(GuestCall){ .say = ops_say, .data = ops }, "%s", line);
+    }
+}
+
+bool
+vm_migrate(Ops *ops, const GuestCall *guest, const VmMigrate *options, GError **error)
+{
+    const char *target = options->target, *network = options->network;
+    int64_t bwlimit = options->bwlimit_kib_s;
+    g_autoptr(GPtrArray) storages = vm_migrate_storages(guest->cfs, guest->vmid);
+    g_autoptr(GCancellable) cancel = g_cancellable_new();
+    VmMigratePeer asker = { ops, target, guest->vmid };
+    int64_t kib_s = bwlimit >= 0 ? bwlimit : bandwidth_limit(guest->cfs, "migration", storages);
+    g_autofree char *address = qemu_node_address(guest->cfs, target);
+    g_autofree char *fallback =
+        network == NULL ? datacenter_network(guest->cfs, "migration") : NULL;
+    GuestPace pace = { .cfs = guest->cfs, .shared = bwlimit < 0 };
+    GuestMigrate job = {
+        .call = *guest,
+        .target = target,
+        .address = address,
+        .online = options->online,
+        .force = options->force,
+        .postcopy = options->postcopy || datacenter_postcopy(guest->cfs),
+        .bwlimit_kib_s = kib_s,
+        .pace = &pace,
+        .network = network != NULL ? network : fallback,
+        .targetstorage = options->targetstorage,
+        .cancel = cancel,
+        .ask = vm_migrate_ask,
+        .ask_data = &asker,
+        .open = open_tunnel,
+    };
+    ReplicationRun run = { .cfs = guest->cfs,
+                           .open = stream_open,
+                           .network = job.network,
+                           .data = ops,
+                           .say = say_stamped,
+                           .pace = &pace,
+                           .cancel = cancel };
+    g_autoptr(GError) failed = NULL;
+    ReplicationMove *move =
+        replication_move_new(&run, guest->vmid, target, options->targetstorage, kib_s, &failed);
+
+    if (failed != NULL) {
+        g_propagate_error(error, g_steal_pointer(&failed));
+        return false;
+    }
+    job.copy_disks = move != NULL ? replication_move_copy : NULL;
+    job.copy_data = move;
+    job.volumes = move != NULL ? replication_move_names(move) : NULL;
+    bool moved = guest_migrate(&job, &failed);
+    if (move != NULL) {
+        /* Not known: whoever it belongs to needs its disks. */
+        bool unknown = g_error_matches(failed, Q_ERROR, Q_ERROR_UNKNOWN);
+        replication_move_end(move, moved, unknown);
+    }
+    if (!moved) {
+        g_propagate_error(error, g_steal_pointer(&failed));
+    }
+    return moved;
+}

@@ -1,0 +1,165 @@
+#include "ops/vm/obstacles.h"
+#include <string.h>
+#include "cfs/datacenter.h"
+#include "guest/hardware.h"
+#include "guest/migrate/migrate.h"
+#include "ops/ha/request.h"
+#include "ops/stream_network.h"
+#include "ops/vm/migrate.h"
+#include "replication/files.h"
+#include "replication/move.h"
+#include "storage/state.h"
+
+/* Who has a copy on one node and names another has mostly made a slip, which costs a full copy. */
+bool
+vm_check_replicated(CfsClient *cfs, uint32_t vmid, const char *target, GError **error)
+{
+    g_autoptr(GPtrArray) jobs = guest_running(vmid) ? replication_read_jobs(cfs, NULL) : NULL;
+    bool replicated = false, there = false;
+
+    for (guint i = 0; jobs != NULL && i < jobs->len; i++) {
+        const ReplicationJob *job = jobs->pdata[i];
+
+        if (job->vmid == vmid && job->remove_job == NULL) {
+            replicated = true;
+            there = there || strcmp(job->target, target) == 0;
+        }
+    }
+    return !replicated || there
+           || q_set_error(error, Q_ERROR_CONFLICT,
+                          "Cannot live-migrate replicated VM to node '%s' - not a replication "
+                          "target. Use 'force' to override.",
+                          target);
+}
+
+bool
+vm_changes_storages(const char *pairs)
+{
+    return pairs != NULL && strcmp(pairs, "1") != 0;
+}
+
+typedef struct {
+    Ops *ops;
+    CfsClient *cfs;
+    StorageSet *set;
+    const GuestFile *file;
+    const char *pairs, *network;
+    bool force, managed;
+    const GuestHardware *hardware; /* empty if it does not run, or QEMU is too busy to say */
+} Look;
+
+/* What speaks against @target, as far as this node knows. */
+static GPtrArray *
+reasons_here(const Look *look, const char *target)
+{
+    const GuestFile *file = look->file;
+    bool running = guest_running(file->vmid);
+    g_autoptr(JsonObject) states = storage_states_read(look->cfs, target);
+    g_autoptr(GError) locked = NULL, replicated = NULL;
+    GPtrArray *reasons = guest_migrate_obstacles(look->set, file->config, look->ops->node, target,
+                                                 look->pairs, running, look->force && !running);
+
+    guest_migrate_volume_obstacles(look->set, file, target, look->pairs, states, reasons);
+    guest_migrate_mapping_obstacles(look->cfs, file->config, target, reasons);
+    /* That opens the images, and would say again much of what has been said. */
+    char *copying = reasons->len == 0
+                        ? replication_move_obstacle(look->cfs, file->vmid, target, look->pairs)
+                        : NULL;
+    if (copying != NULL) {
+        g_ptr_array_add(reasons, copying);
+    }
+    if (!guest_file_check_lock(file, false, &locked)) {
+        g_ptr_array_add(reasons, g_strdup(locked->message));
+    }
+    if (!look->force && !look->managed
+        && !vm_check_replicated(look->cfs, file->vmid, target, &replicated)) {
+        g_ptr_array_add(reasons, g_strdup(replicated->message));
+    }
+    if (look->managed) {
+        g_autofree char *sid = g_strdup_printf("vm:%u", file->vmid);
+        ha_move_obstacles(look->cfs, sid, target, reasons);
+    }
+    if (look->managed && vm_changes_storages(look->pairs)) {
+        g_ptr_array_add(reasons, g_strdup(HA_KEEPS_STORAGES));
+    }
+    return reasons;
+}
+
+/* Of a stopped guest on shared storage nothing goes by it. */
+static void
+check_network(const Look *look, const char *target, GPtrArray *reasons)
+{
+    g_autoptr(GPtrArray) copied = vm_migrate_storages(look->cfs, look->file->vmid);
+    g_autoptr(GError) failed = NULL;
+
+    if (look->network == NULL || (!guest_running(look->file->vmid) && copied->len == 0)) {
+        return;
+    }
+    g_autofree char *address = stream_address_there(look->ops, target, look->network, &failed);
+    if (failed != NULL) {
+        g_ptr_array_add(reasons, g_strdup(failed->message));
+    }
+}
+
+/* Everything that speaks against @target, from here and from there. */
+static GPtrArray *
+find_reasons(const Look *look, const char *target, GHashTable *online)
+{
+    GPtrArray *reasons = reasons_here(look, target);
+    VmMigratePeer asker = { look->ops, target, look->file->vmid };
+    g_autoptr(JsonObject) parameters = json_object_new();
+    g_autoptr(GError) failed = NULL;
+
+    if (!g_hash_table_contains(online, target)) {
+        g_ptr_array_add(reasons, g_strdup("the node is offline"));
+        return reasons;
+    }
+    json_object_set_string_member(parameters, "source", look->ops->node);
+    if (look->hardware->machine != NULL) {
+        json_object_set_string_member(parameters, "machine", look->hardware->machine);
+        json_object_set_boolean_member(parameters, "kvm", look->hardware->kvm);
+    }
+    if (look->hardware->nets_mtu != NULL) {
+        json_object_set_string_member(parameters, "nets-host-mtu", look->hardware->nets_mtu);
+    }
+    g_autoptr(JsonObject) answer = vm_migrate_ask(false, parameters, &asker, &failed);
+    JsonArray *rows = answer != NULL ? q_json_array(answer, "reasons") : NULL;
+    if (answer == NULL) {
+        g_ptr_array_add(reasons, g_strdup(failed->message));
+        return reasons;
+    }
+    check_network(look, target, reasons);
+    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
+        g_ptr_array_add(reasons, g_strdup(json_array_get_string_element(rows, i)));
+    }
+    return reasons;
+}
+
+bool
+qemu_look_at_nodes(Ops *ops, const GuestFile *file, const char *only, const char *pairs,
+                   const char *network, bool force, QemuNodeFunc each, gpointer data,
+                   GError **error)
+{
+    CfsClient *cfs = ops_cfs(ops, error);
+    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
+    g_autoptr(GHashTable) online = NULL;
+    g_autoptr(GPtrArray) nodes = set != NULL ? ha_cluster_nodes(cfs, &online, error) : NULL;
+    g_auto(GuestHardware) hardware = { 0 };
+    g_auto(GuestHa) ha = { 0 };
+
+    if (nodes == NULL || !guest_ha_read(cfs, file->vmid, &ha, error)) {
+        return false;
+    }
+    guest_hardware_read(file->vmid, guest_config_main(file->config), &hardware, NULL);
+    g_autofree char *way =
+        network != NULL ? g_strdup(network) : datacenter_network(cfs, "migration");
+    Look look = { ops, cfs, set, file, pairs, way, force, ha.managed, &hardware };
+    for (guint i = 0; i < nodes->len; i++) {
+        const char *node = nodes->pdata[i];
+        if (strcmp(node, ops->node) != 0 && (only == NULL || strcmp(node, only) == 0)) {
+            g_autoptr(GPtrArray) reasons = find_reasons(&look, node, online);
+            each(node, reasons, data);
+        }
+    }
+    return true;
+}

@@ -1,0 +1,23 @@
+#pragma once
+#include "guest/file.h"
+#include "ops/ops.h"
+
+/* Why a VM cannot migrate to a node: for the dry run, the precondition check and placement. */
+
+#define HA_KEEPS_STORAGES                                                                          \
+    "a guest under HA keeps its storages when it moves; move its disks afterwards: qm disk move"
+
+/** QemuNodeFunc: @reasons: (element-type utf8): why the guest cannot go to @node; none: it can */
+typedef void (*QemuNodeFunc)(const char *node, GPtrArray *reasons, gpointer data);
+
+/** qemu_look_at_nodes: calls @each for every other node, or @only for that one. @pairs: (nullable):
+ *  as `targetstorage`. @network (nullable), @force: as of a migration */
+bool qemu_look_at_nodes(Ops *ops, const GuestFile *file, const char *only, const char *pairs,
+                        const char *network, bool force, QemuNodeFunc each, gpointer data,
+                        GError **error);
+
+/** vm_check_replicated: Errors: Q_ERROR_CONFLICT if the VM runs and is replicated, but not to
+ * @target */
+bool vm_check_replicated(CfsClient *cfs, uint32_t vmid, const char *target, GError **error);
+
+bool vm_changes_storages(const char *pairs); /* @pairs (nullable): a value of `targetstorage` */
