@@ -84,18 +84,6 @@ api_say(const char *line, gpointer call)
 }
 
 void
-api_log_begin(ApiCall *call, const char *text)
-{
-    ops_log_begin(api_ops(call), text);
-}
-
-void
-api_log_end(ApiCall *call, const char *text)
-{
-    ops_log_end(api_ops(call), text);
-}
-
-void
 api_log(ApiCall *call, const char *format, ...)
 {
     va_list args;

@@ -213,10 +213,6 @@ bool api_given(const ApiCall *call,
  *  its row talks); else dropped. */
 void api_log(ApiCall *call, const char *format, ...) G_GNUC_PRINTF(2, 3);
 void api_say(const char *line, gpointer call); /* the same as a callback (guest/lifecycle.h) */
-/** api_log_begin: as api_log(), and the line waits for api_log_end(): "waiting...", "OK". A line
- *  that comes between them stands alone. @text: a static string */
-void api_log_begin(ApiCall *call, const char *text);
-void api_log_end(ApiCall *call, const char *text);
 
 /** api_warn: as api_log() with "WARN: " before; a task with warnings ends "WARNINGS: N". */
 void api_warn(ApiCall *call, const char *format, ...) G_GNUC_PRINTF(2, 3);

@@ -1,7 +1,7 @@
 #pragma once
 #include "access/keys.h"
 #include "api/call.h"
-#include "api/cluster/config.h"
+#include "ops/cluster/membership.h"
 #include "http/callers.h"
 #include "http/kept.h"
 #include "http/server.h"

@@ -16,11 +16,3 @@ extern const ApiMethod api_pvecm_token, api_pvecm_keygen, api_pvecm_updatecerts,
     api_pvecm_config_check, api_pvecm_mtunnel;
 
 extern const ApiMethod *const api_cluster_config_methods[];
-
-/** cluster_upkeep: once a minute by apid, in a thread: ends entries of nodes that never completed
- *  their join (ten minutes after this process first saw them), completes a join of this node that
- *  was interrupted after its vote was asked for. Says what it did in the log. */
-typedef struct ClusterUpkeep ClusterUpkeep;
-ClusterUpkeep *cluster_upkeep_new(void);
-void cluster_upkeep_free(ClusterUpkeep *upkeep);
-void cluster_upkeep(ClusterUpkeep *upkeep, CfsClient *cfs, const char *node);

@@ -1,300 +1,19 @@
 #include "api/cluster/config_priv.h"
-#include <string.h>
-#include "ops/cluster/tree.h"
-#include "cluster/cluster_paths.h"
-#include "cluster/join_token.h"
-#include "cluster/pki.h"
-#include "sys/clock.h"
-#include "sys/file.h"
-#include "witness/client.h"
-
-/* The witness of an even cluster (safety.md S3): set up, removed, shown. */
-
-enum { CALL_S = 5, LOOK_S = 1, IN_FORCE_MS = 15000, LOOK_MS = 200, ID_DIGITS = 16 };
-
-/* ------------------------------------------------------------------ how it stands */
-
-static JsonObject *
-quorum_of(CfsClient *cfs, GError **error)
-{
-    return cfs_client_call(cfs, "quorum", NULL, CFS_TIMEOUT_MS, error);
-}
-
-/* Until the cluster has agreed on this register, "0…0" for none: S4. */
-static bool
-wait_in_force(CfsClient *cfs, const char *id, GError **error)
-{
-    int64_t end_ms = q_clock_mono_ms() + IN_FORCE_MS;
-
-    for (;;) {
-        g_autoptr(JsonObject) quorum = quorum_of(cfs, error);
-        JsonObject *witness = quorum != NULL ? q_json_object(quorum, "witness") : NULL;
-        if (quorum == NULL)
-            return false;
-        bool there = witness != NULL && strcmp(q_json_string(witness, "register", ""), id) == 0;
-        if (there && q_json_bool(witness, "in_force", false) == (strspn(id, "0") < ID_DIGITS))
-            return true;
-        if (q_clock_mono_ms() >= end_ms)
-            return q_set_error(
-                error, Q_ERROR_TIMEOUT,
-                "the cluster does not agree on it: more than half of the votes have to "
-                "be there, without the word of a witness");
-        g_usleep(LOOK_MS * 1000);
-    }
-}
-
-/* (transfer full): certificate and key by which the witness knows us, as PEM. One that was set up
- * by an earlier version knows each node by its own. */
-static char *
-identity_of(CfsClient *cfs, const char *node, GError **error)
-{
-    char *shared = cluster_tree_text(cfs, WITNESS_MEMBER_FILE, NULL, NULL);
-
-    if (shared != NULL)
-        return shared;
-    g_autofree char *cert_path = g_strdup_printf("nodes/%s/pve-ssl.pem", node);
-    g_autofree char *key_path = g_strdup_printf("nodes/%s/pve-ssl.key", node);
-    g_autofree char *cert = cfs_read(cfs, cert_path, NULL, NULL, error);
-    g_autofree char *key = cert != NULL ? cfs_read(cfs, key_path, NULL, NULL, error) : NULL;
-    return key != NULL ? g_strconcat(cert, "\n", key, NULL) : NULL;
-}
-
-static JsonObject *
-ask_as(const char *identity, const WitnessConf *conf, const char *op, int timeout_s, GError **error)
-{
-    g_autoptr(JsonObject) question = json_object_new();
-    WitnessPeer peer = { conf->address, conf->fingerprint, identity };
-
-    json_object_set_string_member(question, "op", op);
-    return witness_call(&peer, question, timeout_s, error);
-}
-
-static JsonObject *
-ask(CfsClient *cfs, const char *node, const WitnessConf *conf, const char *op, int timeout_s,
-    GError **error)
-{
-    g_autofree char *identity = identity_of(cfs, node, error);
-
-    return identity != NULL ? ask_as(identity, conf, op, timeout_s, error) : NULL;
-}
-
-static bool
-read_conf(CfsClient *cfs, WitnessConf *conf, uint64_t *version)
-{
-    g_autofree char *text = cluster_tree_text(cfs, WITNESS_FILE, version, NULL);
-
-    return witness_conf_parse(text, conf);
-}
-
-/* ------------------------------------------------------------------ what the tree says of it */
-
-typedef struct {
-    char *conf, *identity; /* content of WITNESS_FILE and WITNESS_MEMBER_FILE; NULL: no such file */
-    uint64_t version;      /* of WITNESS_FILE */
-} Files;
-
-static void
-files_clear(Files *files)
-{
-    g_free(files->conf);
-    g_free(files->identity);
-}
-G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Files, files_clear)
-
-static bool
-read_files(CfsClient *cfs, Files *files, GError **error)
-{
-    g_autoptr(GError) why = NULL;
-
-    files->conf = cluster_tree_text(cfs, WITNESS_FILE, &files->version, &why);
-    if (why == NULL)
-        files->identity = cluster_tree_text(cfs, WITNESS_MEMBER_FILE, NULL, &why);
-    if (why == NULL)
-        return true;
-    g_propagate_error(error, g_steal_pointer(&why));
-    return false;
-}
-
-static void
-put_file(CfsTxn *txn, const char *path, const char *old, const char *next)
-{
-    if (next != NULL)
-        cfs_txn_write(txn, path, next);
-    else if (old != NULL)
-        cfs_txn_remove(txn, path);
-}
-
-static bool
-write_files(CfsClient *cfs, const Files *old, const Files *next, GError **error)
-{
-    CfsTxn *txn = cfs_txn_new();
-
-    cfs_txn_if_version(txn, WITNESS_FILE, old->version);
-    put_file(txn, WITNESS_FILE, old->conf, next->conf);
-    put_file(txn, WITNESS_MEMBER_FILE, old->identity, next->identity);
-    return cfs_txn_commit(cfs, txn, NULL, error);
-}
-
-/* By these files half of the votes asks for the word that it goes on by, after a restart, too. So
- * they never say anything else for long than what the cluster has agreed on. */
-static bool
-change_witness(CfsClient *cfs, const Files *old, const Files *next, const char *id, GError **error)
-{
-    g_auto(Files) now = { 0 };
-    g_autoptr(GError) why = NULL;
-
-    if (!write_files(cfs, old, next, error))
-        return false;
-    if (wait_in_force(cfs, id, error))
-        return true;
-    if (read_files(cfs, &now, &why) && write_files(cfs, &now, old, &why))
-        return q_prefix_error(error, "nothing was changed: ");
-    return q_prefix_error(error, "'" WITNESS_FILE "' could not be put back (%s): ", why->message);
-}
-
-/* ------------------------------------------------------------------ setup */
-
-typedef struct {
-    char *token;
-    bool force;
-} SetupArgs;
 
 static const ApiParam setup_params[] = {
-    API_PARAM(SetupArgs, token, API_STRING, .secret = true,
+    API_PARAM(ClusterWitnessSetup, token, API_STRING, .secret = true,
               .doc = "What 'quorate-witnessd setup ADDRESS' printed on the third host: "
                      "ADDRESS#FINGERPRINT#SECRET."),
-    API_PARAM(SetupArgs, force, API_BOOLEAN, .optional = true, .def = "0",
+    API_PARAM(ClusterWitnessSetup, force, API_BOOLEAN, .optional = true, .def = "0",
               .doc = "Also with an odd number of votes, and in place of the witness that there "
                      "is."),
     { 0 },
 };
 
-/* A third host: what a member's failure takes along cannot decide about it. */
-static bool
-check_cluster(const CorosyncConf *conf, const char *address, bool force, GError **error)
-{
-    g_autoptr(GArray) nodes = corosync_conf_nodes(conf);
-    int64_t votes = 0;
-
-    for (guint i = 0; i < nodes->len; i++) {
-        const CorosyncNode *node = &g_array_index(nodes, CorosyncNode, i);
-        size_t length = strcspn(address, ":");
-        bool same = strlen(node->name) == length && strncmp(node->name, address, length) == 0;
-        for (int link = 0; link < COROSYNC_LINKS && !same; link++)
-            same = node->addr[link] != NULL
-                   && (strcmp(node->addr[link], address) == 0
-                       || (strlen(node->addr[link]) == length
-                           && strncmp(node->addr[link], address, length) == 0));
-        if (same)
-            return q_set_error(error, Q_ERROR_INVALID,
-                               "'%s' is node '%s' of this cluster: a witness runs on a third host",
-                               address, node->name);
-        votes += node->votes;
-    }
-    if (votes % 2 != 0 && !force)
-        return q_set_error(error, Q_ERROR_INVALID,
-                           "the cluster has %" G_GINT64_FORMAT
-                           " votes: a witness decides only even "
-                           "splits and would never be asked (--force sets it up all the same)",
-                           votes);
-    return true;
-}
-
-static bool
-make_pair(const char *ca, const char *ca_key, const PkiSubject *subject, char **cert, char **key,
-          GError **error)
-{
-    *key = pki_key_new(PKI_NODE_BITS, error);
-    *cert = *key != NULL ? pki_cert_new(ca, ca_key, *key, subject, q_clock_wall_s(), error) : NULL;
-    return *cert != NULL;
-}
-
-/* Certificates for the witness and for the members, and the CA of just these two. The cluster's
- * own has no part in it: what that signs is a member to the nodes, and the third host is none; and
- * when it is replaced, the witness need not hear of it. */
-static bool
-make_identities(const char *address, char **ca, char **cert, char **key, char **identity,
-                GError **error)
-{
-    const char *const addresses[] = { address, NULL };
-    PkiSubject witness = { .node = "witness", .addresses = addresses },
-               members = { .node = "member" };
-    g_autofree char *ca_key = pki_key_new(PKI_NODE_BITS, error);
-    g_autofree char *own_cert = NULL, *own_key = NULL;
-
-    *ca = ca_key != NULL ? pki_ca_new(ca_key, q_clock_wall_s(), error) : NULL;
-    if (*ca == NULL || !make_pair(*ca, ca_key, &witness, cert, key, error)
-        || !make_pair(*ca, ca_key, &members, &own_cert, &own_key, error))
-        return false;
-    *identity = g_strconcat(own_cert, own_key, NULL);
-    return true;
-}
-
-/* @conf, @identity: (out): what the tree shall say */
-static bool
-enrol(CfsClient *cfs, const JoinToken *token, WitnessConf *conf, char **identity, GError **error)
-{
-    g_autofree char *ca = NULL, *cert = NULL, *key = NULL;
-    g_autofree char *random = join_secret_new();
-    g_autoptr(JsonObject) quorum = quorum_of(cfs, error);
-    JsonObject *witness = quorum != NULL ? q_json_object(quorum, "witness") : NULL;
-    g_autoptr(JsonObject) question = json_object_new();
-    WitnessPeer peer = { .address = token->host, .fingerprint = token->fingerprint };
-
-    if (witness == NULL || !make_identities(token->host, &ca, &cert, &key, identity, error))
-        return false;
-    conf->id = g_strndup(random, ID_DIGITS);
-    conf->address = g_strdup(token->host);
-    conf->fingerprint = pki_fingerprint(cert, error);
-    json_object_set_string_member(question, "op", "enrol");
-    json_object_set_string_member(question, "secret", token->secret);
-    json_object_set_string_member(question, "register", conf->id);
-    json_object_set_string_member(question, "cluster", q_json_string(witness, "cluster", ""));
-    json_object_set_string_member(question, "ca", ca);
-    json_object_set_string_member(question, "cert", cert);
-    json_object_set_string_member(question, "key", key);
-    g_autoptr(JsonObject) answer =
-        conf->fingerprint != NULL ? witness_call(&peer, question, CALL_S, error) : NULL;
-    return answer != NULL;
-}
-
 static JsonNode *
 setup_run(ApiCall *call, const void *data, GError **error)
 {
-    const SetupArgs *args = data;
-    g_autoptr(QFileLock) lock = q_file_lock(PVECM_LOCK_FILE, PVECM_LOCK_WAIT_MS, error);
-    CfsClient *cfs = lock != NULL ? api_cfs(call, error) : NULL;
-    g_autoptr(CorosyncConf) conf = cfs != NULL ? cluster_tree_conf(cfs, NULL, error) : NULL;
-    g_auto(JoinToken) token = { 0 };
-    g_auto(WitnessConf) old = { 0 }, next = { 0 };
-    g_auto(Files) before = { 0 }, after = { 0 };
-
-    if (conf == NULL || !read_files(cfs, &before, error))
-        return NULL;
-    if (!join_token_parse(args->token, &token, NULL)) {
-        q_set_error(error, Q_ERROR_INVALID,
-                    "token: expected ADDRESS#FINGERPRINT#SECRET, as 'quorate-witnessd setup "
-                    "ADDRESS' prints it on the third host");
-        return NULL;
-    }
-    if (witness_conf_parse(before.conf, &old) && !args->force) {
-        q_set_error(error, Q_ERROR_EXISTS,
-                    "QDevice already configured! The witness is '%s'; 'pvecm qdevice remove' first",
-                    old.address);
-        return NULL;
-    }
-    if (!check_cluster(conf, token.host, args->force, error)
-        || !enrol(cfs, &token, &next, &after.identity, error))
-        return NULL;
-    g_autoptr(JsonObject) test = ask_as(after.identity, &next, "status", CALL_S, error);
-    if (test == NULL)
-        return NULL;
-    api_log(call, "witness '%s' keeps register %s", next.address, next.id);
-    after.conf = witness_conf_text(&next);
-    if (!change_witness(cfs, &before, &after, next.id, error))
-        return NULL;
-    api_log(call, "the witness decides even splits from now on");
-    return q_json_node_null();
+    return cluster_witness_setup(api_ops(call), data, error) ? q_json_node_null() : NULL;
 }
 
 const ApiMethod api_pvecm_qdevice_setup = {
@@ -307,35 +26,10 @@ const ApiMethod api_pvecm_qdevice_setup = {
     .run = setup_run,
 };
 
-/* ------------------------------------------------------------------ remove */
-
 static JsonNode *
-remove_run(ApiCall *call, const void *args, GError **error)
+remove_run(ApiCall *call, const void *data, GError **error)
 {
-    g_autoptr(QFileLock) lock = q_file_lock(PVECM_LOCK_FILE, PVECM_LOCK_WAIT_MS, error);
-    CfsClient *cfs = lock != NULL ? api_cfs(call, error) : NULL;
-    g_auto(WitnessConf) conf = { 0 };
-    g_auto(Files) before = { 0 };
-    const Files none = { 0 };
-    g_autoptr(GError) why = NULL;
-
-    if (cfs == NULL || !read_files(cfs, &before, error))
-        return NULL;
-    if (before.conf == NULL) {
-        q_set_error(error, Q_ERROR_NOT_FOUND, "No QDevice configured!");
-        return NULL;
-    }
-    bool readable = witness_conf_parse(before.conf, &conf);
-    g_autofree char *identity = readable ? identity_of(cfs, call->node, &why) : NULL;
-    if (!change_witness(cfs, &before, &none, "0000000000000000", error))
-        return NULL;
-    g_autoptr(JsonObject) gone =
-        identity != NULL ? ask_as(identity, &conf, "retire", CALL_S, &why) : NULL;
-    if (gone == NULL)
-        api_warn(call, "the witness was not told: %s",
-                 why != NULL ? why->message : WITNESS_FILE " was damaged");
-    api_log(call, "the cluster has no witness any more");
-    return q_json_node_null();
+    return cluster_witness_remove(api_ops(call), error) ? q_json_node_null() : NULL;
 }
 
 const ApiMethod api_pvecm_qdevice_remove = {
@@ -347,69 +41,23 @@ const ApiMethod api_pvecm_qdevice_remove = {
     .run = remove_run,
 };
 
-/* ------------------------------------------------------------------ shown */
-
-/* (transfer full) (nullable): lines for people: how the witness stands. */
-char *
-cluster_witness_text(CfsClient *cfs, const char *node, bool *decides)
-{
-    g_auto(WitnessConf) conf = { 0 };
-    g_autoptr(GError) why = NULL;
-    g_autoptr(JsonObject) quorum = quorum_of(cfs, NULL);
-    JsonObject *state = quorum != NULL ? q_json_object(quorum, "witness") : NULL;
-    uint64_t version = 0;
-
-    *decides = state != NULL && q_json_bool(state, "decides", false);
-    if (!read_conf(cfs, &conf, &version) || state == NULL)
-        return version != 0 ? g_strdup("witness: " WITNESS_FILE " cannot be read") : NULL;
-    g_autoptr(JsonObject) look = ask(cfs, node, &conf, "status", LOOK_S, &why);
-    bool same = look != NULL && strcmp(q_json_string(look, "register", ""), conf.id) == 0;
-    const char *said = q_json_string(state, "why", ""); /* "has given its word to others" */
-    return g_strdup_printf("witness %s: %s, %s%s%s%s%s", conf.address,
-                           strcmp(q_json_string(state, "register", ""), conf.id) == 0
-                                   && q_json_bool(state, "in_force", false)
-                               ? "in force"
-                               : "not yet agreed on",
-                           look == NULL ? "not reachable from here: "
-                           : same       ? "reachable"
-                                        : "serves another cluster",
-                           look == NULL ? why->message : "",
-                           *decides ? "; this half of the votes goes on by its word" : "",
-                           look != NULL && said[0] != '\0' ? "; it " : "",
-                           look != NULL ? said : "");
-}
-
-bool
-cluster_witness_answers(CfsClient *cfs, const char *node)
-{
-    g_auto(WitnessConf) conf = { 0 };
-    g_autoptr(JsonObject) quorum = quorum_of(cfs, NULL);
-    JsonObject *state = quorum != NULL ? q_json_object(quorum, "witness") : NULL;
-
-    if (state == NULL || !q_json_bool(state, "in_force", false) || !read_conf(cfs, &conf, NULL))
-        return false;
-    g_autoptr(JsonObject) look = ask(cfs, node, &conf, "status", LOOK_S, NULL);
-    return look != NULL && strcmp(q_json_string(look, "register", ""), conf.id) == 0;
-}
-
 static JsonNode *
 qdevice_run(ApiCall *call, const void *args, GError **error)
 {
     CfsClient *cfs = api_cfs(call, error);
-    JsonObject *answer;
-    g_auto(WitnessConf) conf = { 0 };
+    bool connected;
 
     if (cfs == NULL)
         return NULL;
-    answer = json_object_new();
-    if (!read_conf(cfs, &conf, NULL))
+    JsonObject *answer = json_object_new();
+    g_autofree char *address = cluster_witness_address(cfs, call->node, &connected);
+    if (address == NULL)
         return q_json_node_object(answer);
-    g_autoptr(JsonObject) look = ask(cfs, call->node, &conf, "status", LOOK_S, NULL);
     json_object_set_string_member(answer, "Model", "Register");
     json_object_set_string_member(answer, "Algorithm", "Compare and set");
-    json_object_set_string_member(answer, "QNetd host", conf.address);
+    json_object_set_string_member(answer, "QNetd host", address);
     json_object_set_string_member(answer, "Tie-breaker", "First half that knows the newest state");
-    json_object_set_string_member(answer, "State", look != NULL ? "Connected" : "Disconnected");
+    json_object_set_string_member(answer, "State", connected ? "Connected" : "Disconnected");
     return q_json_node_object(answer);
 }
 

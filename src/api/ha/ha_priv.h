@@ -17,10 +17,6 @@ char *ha_full_sids(const char *list, GError **error);
  *  Q_ERROR_NOT_FOUND */
 char *ha_guest_node(CfsClient *cfs, const char *sid, GError **error);
 
-/** ha_fence_device_on: (transfer full): a tested device by which @node has power now; NULL: none
- * says so */
-char *ha_fence_device_on(CfsClient *cfs, const char *node);
-
 /** ha_fence_rows: appends a status row for each of @nodes: its power devices, tested or not. */
 void ha_fence_rows(CfsClient *cfs, GPtrArray *nodes, JsonArray *rows);
 

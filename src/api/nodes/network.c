@@ -3,7 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "api/nodes/methods.h"
-#include "api/nodes/network_priv.h"
+#include "ops/network/apply.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/process.h"
@@ -94,16 +94,6 @@ static const ApiSplice option_splice = { .describe = describe_option, .check = c
 
 /* ------------------------------------------------------------------ the files */
 
-Interfaces *
-nodes_network_plan(void)
-{
-    g_autofree char *text =
-        q_file_read(access(INTERFACES_PLANNED, F_OK) == 0 ? INTERFACES_PLANNED : INTERFACES_FILE,
-                    INTERFACES_MAX_BYTES, NULL, NULL);
-
-    return interfaces_parse(text);
-}
-
 /* From reading the plan until it is written: tools change ten interfaces at once. */
 static QFileLock *
 lock_plan(GError **error)
@@ -127,15 +117,6 @@ exists(const char *name)
     g_autofree char *path = g_build_filename("/sys/class/net", name, NULL);
 
     return access(path, F_OK) == 0;
-}
-
-bool
-nodes_network_is_up(const char *name)
-{
-    g_autofree char *path = g_build_filename("/sys/class/net", name, "flags", NULL);
-    g_autofree char *text = q_file_read(path, 64, NULL, NULL);
-
-    return text != NULL && (g_ascii_strtoll(text, NULL, 16) & 1) != 0;
 }
 
 static const char *

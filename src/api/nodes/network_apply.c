@@ -1,15 +1,5 @@
-#include <stdio.h>
-#include <string.h>
-#include <unistd.h>
 #include "api/nodes/methods.h"
-#include "api/nodes/network_priv.h"
-#include "sys/file.h"
-#include "sys/process.h"
-
-/* The planned network of a node put into force, by ifupdown2 or ifupdown; back again if that fails.
- */
-
-enum { APPLY_MS = 120000 };
+#include "ops/network/apply.h"
 
 typedef struct {
     char *node;
@@ -24,125 +14,16 @@ static const ApiParam reload_params[] = {
 };
 
 static bool
-run(ApiCall *call, const char *const *argv, GError **error)
+prepare_reload(ApiCall *call, const void *data, GError **error)
 {
-    g_autofree char *command = g_strjoinv(" ", (char **)argv);
-
-    api_log(call, "%s", command);
-    return q_run_ok(argv, &(QRunOptions){ .timeout_ms = APPLY_MS, .outlives = true }, NULL, error);
-}
-
-/* ifupdown takes interfaces down by the old file and up by the new one; those that did not change
- * are left alone. */
-static bool
-apply_one_by_one(ApiCall *call, const Interfaces *before, const Interfaces *after, GError **error)
-{
-    g_autoptr(GPtrArray) old = interfaces_names(before);
-    g_autoptr(GPtrArray) new = interfaces_names(after);
-    g_autoptr(GPtrArray) failed = g_ptr_array_new();
-
-    for (guint i = old->len; i > 0; i--) {
-        const char *argv[] = { "ifdown", "--force", old->pdata[i - 1], NULL };
-        if (!interfaces_same(before, after, old->pdata[i - 1])
-            && nodes_network_is_up(old->pdata[i - 1])) {
-            g_autoptr(GError) why = NULL;
-            if (!run(call, argv, &why)) {
-                api_warn(call, "%s", why->message);
-            }
-        }
-    }
-    if (rename(INTERFACES_PLANNED, INTERFACES_FILE) != 0) {
-        return q_set_error(error, Q_ERROR_IO, "cannot replace " INTERFACES_FILE);
-    }
-    for (guint i = 0; i < new->len; i++) {
-        const char *argv[] = { "ifup", new->pdata[i], NULL };
-        g_autoptr(GError) why = NULL;
-        if (!interfaces_same(before, after, new->pdata[i])
-            && interfaces_is_auto(after, new->pdata[i]) && !run(call, argv, &why)) {
-            api_warn(call, "%s", why->message);
-            g_ptr_array_add(failed, new->pdata[i]);
-        }
-    }
-    return failed->len == 0
-           || q_set_error(error, Q_ERROR_IO,
-                          "%u interfaces did not come up, the first is '%s': see above",
-                          failed->len, (char *)failed->pdata[0]);
-}
-
-/* The plan goes back to where it waits, and the file is what the node had: after its next start the
- * node would be as unreachable as the plan makes it. */
-static void
-take_back(ApiCall *call, const char *before, const char *const *argv)
-{
-    g_autoptr(GError) why = NULL;
-
-    if (before == NULL || rename(INTERFACES_FILE, INTERFACES_PLANNED) != 0
-        || !q_file_write_atomic(INTERFACES_FILE, before, strlen(before), 0644, &why)) {
-        api_warn(call, INTERFACES_FILE " is the plan that failed%s%s", why != NULL ? ": " : "",
-                 why != NULL ? why->message : "");
-        return;
-    }
-    api_log(call, "back to the configuration before; the plan waits in " INTERFACES_PLANNED);
-    if (!run(call, argv, &why)) {
-        api_warn(call, "%s", why->message);
-    }
-}
-
-/* ifupdown2 finds out itself what has changed. */
-static bool
-apply_at_once(ApiCall *call, const char *before, GError **error)
-{
-    static const char *const argv[] = { "ifreload", "-a", NULL };
-    bool planned = access(INTERFACES_PLANNED, F_OK) == 0;
-
-    if (planned && rename(INTERFACES_PLANNED, INTERFACES_FILE) != 0) {
-        return q_set_error(error, Q_ERROR_IO, "cannot replace " INTERFACES_FILE);
-    }
-    if (run(call, argv, error)) {
-        return true;
-    }
-    if (planned) {
-        take_back(call, before, argv);
-    }
-    return false;
+    api_set_task(call, NULL, "networking");
+    return network_can_apply(error);
 }
 
 static JsonNode *
 reload_run(ApiCall *call, const void *data, GError **error)
 {
-    g_autofree char *ifreload = g_find_program_in_path("ifreload");
-    g_autofree char *current = q_file_read(INTERFACES_FILE, INTERFACES_MAX_BYTES, NULL, NULL);
-    g_autoptr(Interfaces) before = interfaces_parse(current);
-    g_autoptr(Interfaces) after = nodes_network_plan();
-    bool ok;
-
-    if (ifreload != NULL) {
-        ok = apply_at_once(call, current, error);
-    } else if (access(INTERFACES_PLANNED, F_OK) != 0) {
-        api_log(call, "nothing was planned");
-        ok = true;
-    } else {
-        ok = apply_one_by_one(call, before, after, error);
-    }
-    return ok ? q_json_node_null() : NULL;
-}
-
-static bool
-prepare_reload(ApiCall *call, const void *data, GError **error)
-{
-    static const char *const programs[] = { "ifreload", "ifup" };
-
-    for (size_t i = 0; i < G_N_ELEMENTS(programs); i++) {
-        g_autofree char *path = g_find_program_in_path(programs[i]);
-        if (path != NULL) {
-            api_set_task(call, NULL, "networking");
-            return true;
-        }
-    }
-    return q_set_error(
-        error, Q_ERROR_UNSUPPORTED,
-        "this node has neither ifupdown2 nor ifupdown: install one, or apply " INTERFACES_PLANNED
-        " by hand");
+    return network_apply(api_ops(call), error) ? q_json_node_null() : NULL;
 }
 
 const ApiMethod api_nodes_network_reload = {

@@ -1,8 +1,8 @@
-#include "api/cluster/config_priv.h"
+#include "ops/cluster/membership.h"
 #include <gio/gio.h>
 #include <string.h>
 #include "ops/cluster/tree.h"
-#include "api/ha/ha_priv.h"
+#include "ops/ha/fence.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/quorum_status.h"
 #include "sys/file.h"
@@ -10,17 +10,6 @@
 /* Forced recovery (safety.md S5): a majority is gone for good, and an administrator says so. */
 
 enum { API_PORT = 8006, KNOCK_S = 2, QUORUM_MS = 30000 };
-
-typedef struct {
-    char **lost;
-} RecoverArgs;
-
-static const ApiParam recover_params[] = {
-    API_PARAM(RecoverArgs, lost, API_LIST,
-              .doc = "Every node that is gone for good: destroyed, or off and never to be started "
-                     "with its old disk again."),
-    { 0 },
-};
 
 /* ------------------------------------------------------------------ signs of life */
 
@@ -84,14 +73,14 @@ remove_lost(CfsClient *cfs, CorosyncConf *conf, CfsTxn *txn, gpointer data, GErr
 }
 
 static void
-tell_guests(ApiCall *call, CfsClient *cfs, char **lost)
+tell_guests(Ops *ops, CfsClient *cfs, char **lost)
 {
     g_autoptr(GPtrArray) runs = cfs_runs(cfs, 0, NULL);
 
     for (guint i = 0; runs != NULL && i < runs->len; i++) {
         const CfsRun *run = runs->pdata[i];
         if (!run->dead && g_strv_contains((const char *const *)lost, run->node))
-            api_log(call,
+            ops_log(ops,
                     "guest %u ran on '%s' and stays where it is until you say that it is dead: "
                     "qm recover %u --node-is-off %s",
                     run->vmid, run->node, run->vmid, run->node);
@@ -111,49 +100,36 @@ begin_lineage(CfsClient *cfs, char **lost, GError **error)
     return ok != NULL;
 }
 
-static JsonNode *
-recover_run(ApiCall *call, const void *data, GError **error)
+bool
+cluster_recover(Ops *ops, char **lost, GError **error)
 {
-    const RecoverArgs *args = data;
     g_autoptr(QFileLock) lock = q_file_lock(PVECM_LOCK_FILE, PVECM_LOCK_WAIT_MS, error);
-    CfsClient *cfs = lock != NULL ? api_cfs(call, error) : NULL;
+    CfsClient *cfs = lock != NULL ? ops_cfs(ops, error) : NULL;
     g_autoptr(CorosyncConf) conf = cfs != NULL ? cluster_tree_conf(cfs, NULL, error) : NULL;
     g_autoptr(QuorumStatus) status = conf != NULL ? quorum_status_read(error) : NULL;
     g_autoptr(GError) why = NULL;
 
     if (status == NULL)
-        return NULL;
-    for (int i = 0; args->lost[i] != NULL; i++)
-        if (!check_silent(conf, status, args->lost[i], error)
-            || !check_unpowered(cfs, args->lost[i], error))
-            return NULL;
-    if (!begin_lineage(cfs, args->lost, error))
-        return NULL;
-    api_log(call, "a new lineage begins on this node");
+        return false;
+    for (int i = 0; lost[i] != NULL; i++)
+        if (!check_silent(conf, status, lost[i], error) || !check_unpowered(cfs, lost[i], error))
+            return false;
+    if (!begin_lineage(cfs, lost, error))
+        return false;
+    ops_log(ops, "a new lineage begins on this node");
     /* Corosync's own count would forbid it until it has read the shorter list. */
     if (status->total_votes > 0 && !quorum_expect(status->total_votes, &why))
-        api_warn(call, "corosync: %s", why->message);
+        ops_warn(ops, "corosync: %s", why->message);
     if (!cluster_wait_quorum(QUORUM_MS, error)
-        || !cluster_tree_change(cfs, remove_lost, args->lost, NULL, error))
-        return NULL;
-    for (int i = 0; args->lost[i] != NULL; i++) {
+        || !cluster_tree_change(cfs, remove_lost, lost, NULL, error))
+        return false;
+    for (int i = 0; lost[i] != NULL; i++) {
         CorosyncNode node;
-        if (corosync_conf_node(conf, args->lost[i], &node))
+        if (corosync_conf_node(conf, lost[i], &node))
             quorum_forget_node(node.id, NULL);
     }
-    g_autofree char *names = g_strjoinv(", ", args->lost);
-    api_log(call, "the cluster goes on without: %s", names);
-    tell_guests(call, cfs, args->lost);
-    return q_json_node_null();
+    g_autofree char *names = g_strjoinv(", ", lost);
+    ops_log(ops, "the cluster goes on without: %s", names);
+    tell_guests(ops, cfs, lost);
+    return true;
 }
-
-const ApiMethod api_pvecm_recover = {
-    .name = "pvecm_recover",
-    .doc = "Go on without a majority that is gone for good. Refused while one of the lost nodes "
-           "shows a sign of life. A node that was named lost is never let in again with its old "
-           "disk: install it anew and add it.",
-    .params = recover_params,
-    .returns = API_NULL,
-    .access = "root",
-    .run = recover_run,
-};

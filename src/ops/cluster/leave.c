@@ -1,8 +1,8 @@
-#include "api/cluster/config_priv.h"
+#include "ops/cluster/membership.h"
 #include <errno.h>
 #include <string.h>
 #include <unistd.h>
-#include "api/cluster/certs.h"
+#include "ops/cluster/certs.h"
 #include "ops/cluster/tree.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/join_client.h"
@@ -93,15 +93,14 @@ check_empty(CfsClient *cfs, const char *node, GError **error)
 
 /* The cluster's tree becomes a backup, Corosync's files go, cfsd starts with an empty tree. */
 static bool
-become_alone(ApiCall *call, JoinState *state, GError **error)
+become_alone(Ops *ops, JoinState *state, GError **error)
 {
-    if (!q_service_stop(COROSYNC_SERVICE, error)
-        || !join_swap_database(state, api_say, call, error))
+    if (!q_service_stop(COROSYNC_SERVICE, error) || !join_swap_database(state, ops_say, ops, error))
         return false;
     if ((unlink(COROSYNC_CONF_FILE) != 0 && errno != ENOENT)
         || (unlink(COROSYNC_KEY_FILE) != 0 && errno != ENOENT))
         return q_set_error_errno(error, errno, "removing the files in " COROSYNC_DIR);
-    return q_service_start(CFSD_SERVICE, error) && join_finish(state, api_say, call, error)
+    return q_service_start(CFSD_SERVICE, error) && join_finish(state, ops_say, ops, error)
            && cluster_wait_quorum(ALONE_QUORUM_MS, error);
 }
 
@@ -117,46 +116,33 @@ check_heard(CfsClient *cfs, GError **error)
                           " /var/lib/pve-cluster/config.db*; reboot");
 }
 
-static JsonNode *
-leave_run(ApiCall *call, const void *args, GError **error)
+bool
+cluster_leave(Ops *ops, GError **error)
 {
     g_autoptr(QFileLock) lock = q_file_lock(PVECM_LOCK_FILE, PVECM_LOCK_WAIT_MS, error);
-    CfsClient *cfs = lock != NULL ? api_cfs(call, error) : NULL;
+    CfsClient *cfs = lock != NULL ? ops_cfs(ops, error) : NULL;
     g_autoptr(CorosyncConf) conf = cfs != NULL ? cluster_tree_conf(cfs, NULL, error) : NULL;
-    g_auto(JoinState) state = { .node = g_strdup(call->node), .secret = join_secret_new() };
-    Leaving leaving = { call->node, state.secret };
+    g_auto(JoinState) state = { .node = g_strdup(ops->node), .secret = join_secret_new() };
+    Leaving leaving = { ops->node, state.secret };
     g_autoptr(GError) why = NULL;
 
-    if (conf == NULL || !check_heard(cfs, error) || !check_empty(cfs, call->node, error)
-        || !find_member(cfs, conf, call->node, &state, error)
+    if (conf == NULL || !check_heard(cfs, error) || !check_empty(cfs, ops->node, error)
+        || !find_member(cfs, conf, ops->node, &state, error)
         || !cluster_tree_change(cfs, leave_change, &leaving, NULL, error))
-        return NULL;
-    api_log(call, "this node has no vote any more");
-    if (!become_alone(call, &state, error))
-        return NULL;
-    g_autoptr(JoinClient) client = join_client_new(state.host, state.fingerprint);
-    g_autoptr(JsonObject) parameters = json_object_new();
-    json_object_set_string_member(parameters, "node", call->node);
-    json_object_set_string_member(parameters, "join-secret", state.secret);
-    g_autoptr(JsonNode) said =
-        join_client_call(client, "POST", "/cluster/config/join-undo", parameters, &why);
+        return false;
+    ops_log(ops, "this node has no vote any more");
+    if (!become_alone(ops, &state, error))
+        return false;
+    g_autofree char *said = cluster_join_request(&state, "/cluster/config/join-undo", &why);
     if (said == NULL)
-        api_warn(call, "its entry could not be taken out on '%s': %s; it ends within 10 minutes",
+        ops_warn(ops, "its entry could not be taken out on '%s': %s; it ends within 10 minutes",
                  state.host, why->message);
     g_autoptr(CfsClient) alone = cfs_client_connect("pvecm", error);
-    if (alone == NULL || !cluster_certs_ensure(alone, call->node, NULL, error))
-        return NULL;
-    api_log(call, "left the cluster; it keeps no trace of this node but nodes/%s", call->node);
-    return q_json_node_null();
+    if (alone == NULL || !cluster_certs_ensure(alone, ops->node, NULL, error))
+        return false;
+    ops_log(ops, "left the cluster; it keeps no trace of this node but nodes/%s", ops->node);
+    return true;
 }
-
-const ApiMethod api_pvecm_leave = {
-    .name = "pvecm_leave",
-    .doc = "Leave the cluster: this node must be without guests; its tree becomes a backup.",
-    .access = "root",
-    .talks = true,
-    .run = leave_run,
-};
 
 /* ------------------------------------------------------------------ once a minute */
 

@@ -1,8 +1,8 @@
-#include "api/cluster/config_priv.h"
+#include "ops/cluster/membership.h"
 #include <string.h>
 #include "access/keys.h"
 #include "ops/cluster/tree.h"
-#include "api/ha/ha_priv.h"
+#include "ops/ha/files.h"
 #include "base/section_config.h"
 #include "cluster/cluster_paths.h"
 #include "cluster/join_token.h"
@@ -12,18 +12,6 @@
 #include "sys/file.h"
 
 /* Removing a node for good. What safety.md S4 asks holds also with --force. */
-
-typedef struct {
-    char *node;
-    bool force;
-} DeleteArgs;
-
-static const ApiParam delete_params[] = {
-    API_PARAM(DeleteArgs, node, API_STRING, .doc = "Name of the node, or one of its addresses."),
-    API_PARAM(DeleteArgs, force, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "Also if guests, rules of high availability or replication still name it."),
-    { 0 },
-};
 
 static bool
 check_not_member(const CorosyncNode *node, GError **error)
@@ -154,7 +142,7 @@ check_names(CfsClient *cfs, const char *node, GError **error)
 
 /* Who takes the name later is another node, whose services need not leave. */
 static void
-end_maintenance(ApiCall *call, CfsClient *cfs, const char *node)
+end_maintenance(Ops *ops, CfsClient *cfs, const char *node)
 {
     g_autofree char *text = cluster_tree_text(cfs, "ha/manager_status", NULL, NULL);
     g_autofree char *line = g_strdup_printf("disable-node-maintenance %s", node);
@@ -163,7 +151,7 @@ end_maintenance(ApiCall *call, CfsClient *cfs, const char *node)
 
     if (status != NULL && g_hash_table_contains(status->requests, node)
         && !ha_queue_command(cfs, line, &why))
-        api_warn(call, "a new node '%s' would be in maintenance: %s", node, why->message);
+        ops_warn(ops, "a new node '%s' would be in maintenance: %s", node, why->message);
 }
 
 /* ------------------------------------------------------------------ the folder of the node */
@@ -230,59 +218,40 @@ delete_change(CfsClient *cfs, CorosyncConf *conf, CfsTxn *txn, gpointer data, GE
                && move_aside(cfs, txn, path, aside, error));
 }
 
-static JsonNode *
-delete_run(ApiCall *call, const void *data, GError **error)
+bool
+cluster_delete_node(Ops *ops, const ClusterDelete *args, GError **error)
 {
-    const DeleteArgs *args = data;
     g_autoptr(QFileLock) lock = q_file_lock(PVECM_LOCK_FILE, PVECM_LOCK_WAIT_MS, error);
-    CfsClient *cfs = lock != NULL ? api_cfs(call, error) : NULL;
+    CfsClient *cfs = lock != NULL ? ops_cfs(ops, error) : NULL;
     g_autoptr(CorosyncConf) conf = cfs != NULL ? cluster_tree_conf(cfs, NULL, error) : NULL;
     g_autoptr(GError) ignored = NULL;
     CorosyncNode node;
     bool guests;
 
     if (conf == NULL)
-        return NULL;
-    if (!corosync_conf_node(conf, args->node, &node)) {
-        q_set_error(error, Q_ERROR_NOT_FOUND, "Node/IP: %s is not a known host of the cluster.",
-                    args->node);
-        return NULL;
-    }
-    if (strcmp(node.name, call->node) == 0) {
-        q_set_error(error, Q_ERROR_INVALID, "Cannot delete myself from cluster!");
-        return NULL;
-    }
+        return false;
+    if (!corosync_conf_node(conf, args->node, &node))
+        return q_set_error(error, Q_ERROR_NOT_FOUND,
+                           "Node/IP: %s is not a known host of the cluster.", args->node);
+    if (strcmp(node.name, ops->node) == 0)
+        return q_set_error(error, Q_ERROR_INVALID, "Cannot delete myself from cluster!");
     if (!check_not_member(&node, error) || !check_lease(cfs, &node, error)
         || !check_runs(cfs, &node, error) || !check_guests(cfs, &node, &guests, error))
-        return NULL;
-    if (guests && !args->force) {
-        q_set_error(error, Q_ERROR_BUSY,
-                    "node '%s' still has guests: move their configurations, or --force", node.name);
-        return NULL;
-    }
+        return false;
+    if (guests && !args->force)
+        return q_set_error(error, Q_ERROR_BUSY,
+                           "node '%s' still has guests: move their configurations, or --force",
+                           node.name);
     if (!args->force && !check_names(cfs, node.name, error))
-        return NULL;
+        return false;
     Deleting deleting = { node.name, !guests };
     if (!cluster_tree_change(cfs, delete_change, &deleting, NULL, error))
-        return NULL;
-    end_maintenance(call, cfs, node.name);
-    if (call->is_cli)
-        api_log(call, "Killing node %u", node.id);
+        return false;
+    end_maintenance(ops, cfs, node.name);
+    if (ops->is_cli)
+        ops_log(ops, "Killing node %u", node.id);
     /* It is not there, or it must not be: Corosync forgets it either way when it reloads. */
     if (!quorum_forget_node(node.id, &ignored))
-        api_log(call, "%s", ignored->message);
-    return q_json_node_null();
+        ops_log(ops, "%s", ignored->message);
+    return true;
 }
-
-const ApiMethod api_cluster_config_delete_node = {
-    .verb = API_DELETE,
-    .path = "/cluster/config/nodes/{node}",
-    .doc = "Remove a node that is off for good.",
-    .params = delete_params,
-    .returns = API_NULL,
-    .access = "root",
-    .as_root = true,
-    .needs_quorum = true,
-    .talks = true,
-    .run = delete_run,
-};

@@ -1,4 +1,4 @@
-#include "api/cluster/certs.h"
+#include "ops/cluster/certs.h"
 #include <string.h>
 #include "ops/cluster/tree.h"
 #include "cluster/host_address.h"

@@ -1,5 +1,5 @@
 #pragma once
-#include "api/method.h"
+#include "cfs/client.h"
 
 /*
  * The files that a node and its cluster need beside guests: folders, the cluster's CA, ticket keys,

@@ -1,0 +1,597 @@
+#include "ops/cluster/membership.h"
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+#include "ops/cluster/certs.h"
+#include "ops/cluster/tree.h"
+#include "cluster/cluster_paths.h"
+#include "cluster/host_address.h"
+#include "cluster/join_client.h"
+#include "cluster/join_state.h"
+#include "cluster/join_token.h"
+#include "cluster/pki.h"
+#include "cluster/probe.h"
+#include "cluster/quorum_status.h"
+#include "sys/clock.h"
+#include "sys/file.h"
+#include "sys/paths.h"
+#include "sys/service.h"
+
+#define JOIN_QUORUM_MS 60000
+#define JOIN_LOOK_MS 4000 /* a join takes about 2.5 s from here */
+#define JOIN_COUNTED_MS 10000
+#define JOIN_COUNTED_LOOK_US 50000
+#define CONF_MAX (1024 * 1024)
+
+/* The new node's side of a join. Steps and what each leaves behind: cluster/join_state.h. */
+
+typedef struct {
+    Ops *ops;
+    const ClusterJoin *args;
+    CorosyncLink links[COROSYNC_LINKS];
+    char *own_ip; /* NULL: links are given */
+    JoinClient *client;
+    JoinState state;
+} Join;
+
+static void
+join_clear(Join *join)
+{
+    corosync_links_clear(join->links);
+    g_free(join->own_ip);
+    join_client_free(join->client);
+    join_state_clear(&join->state);
+}
+G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Join, join_clear)
+
+/* ------------------------------------------------------------------ before anything happens */
+
+static void
+check_files(GPtrArray *errors)
+{
+    g_autofree char *text = q_file_read(COROSYNC_CONF_FILE, CONF_MAX, NULL, NULL);
+    g_autoptr(CorosyncConf) conf = text != NULL ? corosync_conf_parse(text, NULL) : NULL;
+    bool sample = conf != NULL && corosync_conf_is_sample(conf);
+
+    if (access(COROSYNC_KEY_FILE, F_OK) == 0)
+        g_ptr_array_add(errors,
+                        g_strdup("authentication key '" COROSYNC_KEY_FILE "' already exists"));
+    if (text != NULL && !sample)
+        g_ptr_array_add(errors, g_strdup("cluster config '" COROSYNC_CONF_FILE "' already exists"));
+    /* What the package brings runs alone, on the loopback. */
+    if (q_service_running(COROSYNC_SERVICE) && !sample)
+        g_ptr_array_add(errors, g_strdup("corosync is already running, is this node already in a "
+                                         "cluster?!"));
+}
+
+static void
+check_tree(Join *join, GPtrArray *errors)
+{
+    CfsClient *cfs = ops_cfs(join->ops, NULL);
+    g_autofree char *vmlist = cfs != NULL ? cfs_read(cfs, ".vmlist", NULL, NULL, NULL) : NULL;
+    g_autoptr(JsonObject) list = vmlist != NULL ? q_json_parse_object(vmlist, -1, NULL) : NULL;
+    JsonObject *ids = list != NULL ? q_json_object(list, "ids") : NULL;
+    bool there = false;
+
+    if (cfs != NULL && cluster_tree_has(cfs, CLUSTER_CONF_PATH, &there, NULL) && there)
+        g_ptr_array_add(errors, g_strdup("cluster config '" Q_PVE_DIR "/" CLUSTER_CONF_PATH
+                                         "' already exists; to leave that cluster: pvecm leave"));
+    if (ids != NULL && json_object_get_size(ids) > 0)
+        g_ptr_array_add(errors, g_strdup("this host already contains virtual guests"));
+}
+
+/* All complaints at once, as an administrator wants them. */
+static bool
+check_local(Join *join, GError **error)
+{
+    g_autoptr(GPtrArray) errors = g_ptr_array_new_with_free_func(g_free);
+    g_autofree char *folder = g_get_current_dir();
+
+    if (g_str_has_prefix(folder, Q_PVE_DIR))
+        return q_set_error(error, Q_ERROR_INVALID,
+                           "the working directory is under " Q_PVE_DIR ": the tree is about to be "
+                           "replaced; change to another one");
+    check_files(errors);
+    check_tree(join, errors);
+    for (int i = 0; i < COROSYNC_LINKS; i++)
+        if (join->links[i].addr != NULL && !host_address_is_ours(join->links[i].addr))
+            g_ptr_array_add(errors,
+                            g_strdup_printf("link%d: cannot use IP '%s', not found on local "
+                                            "node!",
+                                            i, join->links[i].addr));
+    if (errors->len == 0)
+        return true;
+    GString *text = g_string_new("detected the following error(s):");
+    for (guint i = 0; i < errors->len; i++)
+        g_string_append_printf(text, "\n* %s", (char *)errors->pdata[i]);
+    if (join->args->force) {
+        ops_log(join->ops, "%s", text->str);
+        ops_log(join->ops, "WARNING : detected error but forced to continue!");
+    } else {
+        q_set_error(error, Q_ERROR_EXISTS, "%s\nCheck if node may join a cluster failed!",
+                    text->str);
+    }
+    g_string_free(text, TRUE);
+    return join->args->force;
+}
+
+/* ------------------------------------------------------------------ trust and login */
+
+static bool
+ask_yes(const char *question)
+{
+    char line[16] = "";
+
+    fputs(question, stdout);
+    fflush(stdout);
+    return fgets(line, sizeof line, stdin) != NULL && strcmp(g_strstrip(line), "yes") == 0;
+}
+
+static char *
+ask_password(Join *join, GError **error)
+{
+    g_autofree char *prompt =
+        g_strdup_printf("Please enter superuser (root) password for '%s': ", join->args->hostname);
+    char line[256] = "";
+
+    if (isatty(STDIN_FILENO))
+        return join->ops->host->ask_secret(join->ops->data, prompt, error);
+    if (fgets(line, sizeof line, stdin) == NULL) {
+        q_set_error(error, Q_ERROR_INVALID,
+                    "no password given, neither on a terminal nor on standard "
+                    "input");
+        return NULL;
+    }
+    line[strcspn(line, "\n")] = '\0';
+    return g_strdup(line);
+}
+
+static bool
+trust(Join *join, GError **error)
+{
+    const ClusterJoin *args = join->args;
+    g_autofree char *shown = join_client_look(join->client, error);
+
+    if (shown == NULL)
+        return false;
+    if (args->fingerprint != NULL) {
+        join_client_trust(join->client, args->fingerprint);
+        return pki_fingerprint_same(shown, args->fingerprint)
+               || q_set_error(
+                   error, Q_ERROR_DENIED,
+                   "'%s' shows another certificate than expected: fingerprint %s, not %s",
+                   args->hostname, shown, args->fingerprint);
+    }
+    g_autofree char *question = g_strdup_printf(
+        "The authenticity of host '%s' can't be established.\nX509 SHA256 key fingerprint is %s.\n"
+        "Are you sure you want to continue connecting (yes/no)? ",
+        args->hostname, shown);
+    if (!join->ops->is_cli || !ask_yes(question))
+        return q_set_error(error, Q_ERROR_DENIED,
+                           "the certificate of '%s', fingerprint %s, was not accepted",
+                           args->hostname, shown);
+    join_client_trust(join->client, shown);
+    return true;
+}
+
+static bool
+login(Join *join, GError **error)
+{
+    const ClusterJoin *args = join->args;
+    g_autofree char *password = NULL;
+    int64_t version;
+
+    ops_log(join->ops, "Establishing API connection with host '%s'", args->hostname);
+    if (!trust(join, error))
+        return false;
+    if (args->token != NULL)
+        return true;
+    password = args->password != NULL ? g_strdup(args->password) : ask_password(join, error);
+    if (password == NULL || !join_client_login(join->client, "root@pam", password, error))
+        return false;
+    ops_log(join->ops, "Login succeeded.");
+    ops_log(join->ops, "check cluster join API version");
+    g_autoptr(JsonNode) answer =
+        join_client_call(join->client, "GET", "/cluster/config/apiversion", NULL, error);
+    if (answer == NULL)
+        return false;
+    version = JSON_NODE_HOLDS_VALUE(answer) ? json_node_get_int(answer) : 0;
+    return version == CLUSTER_JOIN_API
+           || q_set_error(error, Q_ERROR_UNSUPPORTED,
+                          "'%s' joins nodes by version %" G_GINT64_FORMAT ", this node by %d",
+                          args->hostname, version, CLUSTER_JOIN_API);
+}
+
+/* ------------------------------------------------------------------ the request */
+
+static JsonObject *
+request_parameters(Join *join)
+{
+    const ClusterJoin *args = join->args;
+    JsonObject *parameters = json_object_new();
+
+    json_object_set_int_member(parameters, "apiversion", CLUSTER_JOIN_API);
+    json_object_set_int_member(parameters, "votes", args->votes);
+    json_object_set_int_member(parameters, "now-ms", q_clock_wall_ms());
+    json_object_set_int_member(parameters, "probe-port", PROBE_PORT);
+    json_object_set_string_member(parameters, "version", QUORATE_VERSION);
+    json_object_set_string_member(parameters, "join-secret", join->state.secret);
+    if (args->nodeid > 0)
+        json_object_set_int_member(parameters, "nodeid", args->nodeid);
+    if (args->force)
+        json_object_set_int_member(parameters, "force", 1);
+    if (join->own_ip != NULL)
+        json_object_set_string_member(parameters, "new_node_ip", join->own_ip);
+    for (int i = 0; i < COROSYNC_LINKS; i++) {
+        g_autofree char *name = g_strdup_printf("link%d", i);
+        if (join->links[i].addr != NULL)
+            json_object_set_string_member(parameters, name, join->links[i].addr);
+    }
+    if (args->token != NULL) {
+        json_object_set_string_member(parameters, "node", join->ops->node);
+        json_object_set_string_member(parameters, "token", args->token);
+    }
+    return parameters;
+}
+
+/* What the cluster holds against it, a line each: errors with "!", warnings with "*". */
+static void
+set_refusal(GError **error, const GError *why)
+{
+    const GPtrArray *blames = why != NULL ? q_error_blames(why) : NULL;
+    g_autoptr(GString) text = g_string_new(why != NULL ? why->message : "it answered nonsense");
+
+    for (guint i = 0; blames != NULL && i + 1 < blames->len; i += 2) {
+        const char *name = blames->pdata[i], *complaint = blames->pdata[i + 1];
+        if (g_str_has_prefix(name, "warning"))
+            g_string_append_printf(text, "\n* %s", complaint);
+        else if (g_str_has_prefix(name, "error"))
+            g_string_append_printf(text, "\n! %s", complaint);
+        else
+            g_string_append_printf(text, "\n! %s: %s", name, complaint);
+    }
+    q_set_error(error, why != NULL && why->domain == Q_ERROR ? (QError)why->code : Q_ERROR_IO,
+                "An error occurred on the cluster node: %s\nCluster join aborted!", text->str);
+}
+
+static JsonObject *
+request_addition(Join *join, GError **error)
+{
+    g_autofree char *path = join->args->token != NULL
+                                ? g_strdup("/cluster/config/token-join")
+                                : g_strdup_printf("/cluster/config/nodes/%s", join->ops->node);
+    const char *addresses[COROSYNC_LINKS] = { NULL };
+    g_autoptr(GError) why = NULL;
+
+    if (join->own_ip != NULL)
+        ops_log(join->ops,
+                "No cluster network links passed explicitly, fallback to local node IP '%s'",
+                join->own_ip);
+    ops_log(join->ops, "Request addition of this node");
+    for (int i = 0; i < COROSYNC_LINKS; i++)
+        addresses[i] = join->links[i].addr;
+    if (join->own_ip != NULL)
+        addresses[0] = join->own_ip;
+    g_autoptr(ProbeEcho) echo = probe_echo_start(addresses, COROSYNC_LINKS);
+    g_autoptr(JsonObject) parameters = request_parameters(join);
+    g_autoptr(JsonNode) answer = join_client_call(join->client, "POST", path, parameters, &why);
+    if (answer != NULL && JSON_NODE_HOLDS_OBJECT(answer))
+        return json_node_dup_object(answer);
+    set_refusal(error, why);
+    return NULL;
+}
+
+static unsigned char *
+answer_key(JsonObject *answer, gsize *length)
+{
+    const char *base64 = q_json_string(answer, "corosync_authkey_base64", NULL);
+    const char *text = q_json_string(answer, "corosync_authkey", "");
+    GByteArray *key;
+
+    if (base64 != NULL)
+        return g_base64_decode(base64, length);
+    key = g_byte_array_new();
+    for (const char *p = text; *p != '\0'; p = g_utf8_next_char(p)) {
+        guint8 byte = (guint8)g_utf8_get_char(p);
+        g_byte_array_append(key, &byte, 1);
+    }
+    *length = key->len;
+    return g_byte_array_free(key, FALSE);
+}
+
+static bool
+install(Join *join, JsonObject *answer, GError **error)
+{
+    const char *text = q_json_string(answer, "corosync_conf", "");
+    JsonArray *warnings = q_json_array(answer, "warnings");
+    gsize length = 0;
+    g_autofree unsigned char *key = answer_key(answer, &length);
+
+    for (guint i = 0; warnings != NULL && i < json_array_get_length(warnings); i++)
+        ops_warn(join->ops, "%s", json_array_get_string_element(warnings, i));
+    if (!corosync_conf_check_change(NULL, text, join->ops->node, NULL, error))
+        return false;
+    if (length < 128)
+        return q_set_error(error, Q_ERROR_IO, "the cluster node gave no key for Corosync");
+    ops_log(join->ops, "Join request OK, finishing setup locally");
+    return join_install_files(&join->state, key, length, text, error)
+           && join_swap_database(&join->state, ops_say, join->ops, error)
+           && join_start_services(error);
+}
+
+/* ------------------------------------------------------------------ the wait, and the vote */
+
+/* Links without contact, for who wonders why there is no quorum. */
+static char *
+missing_links(void)
+{
+    g_autoptr(QuorumStatus) status = quorum_status_read(NULL);
+
+    if (status == NULL)
+        return g_strdup("corosync does not answer");
+    if (status->remarks->len == 0)
+        return g_strdup("all links have contact");
+    g_ptr_array_add(status->remarks, NULL);
+    return g_strjoinv("; ", (char **)status->remarks->pdata);
+}
+
+/* Whoever joined meanwhile has changed the cluster's file; with an older one Corosync stays out. */
+static void
+follow_cluster(Join *join)
+{
+
+    g_autofree char *text = q_file_read(COROSYNC_CONF_FILE, CONF_MAX, NULL, NULL);
+    g_autoptr(GError) why = NULL;
+
+    g_autofree char *fresh = cluster_join_request(&join->state, "/cluster/config/join-conf", NULL);
+    if (fresh == NULL || text == NULL
+        || !corosync_conf_check_change(text, fresh, join->state.node, NULL, NULL))
+        return;
+    ops_log(join->ops, "corosync.conf has changed meanwhile: restarting corosync");
+    if (!q_file_write_atomic(COROSYNC_CONF_FILE, fresh, strlen(fresh), 0644, &why)
+        || !q_service_restart(COROSYNC_SERVICE, &why))
+        ops_warn(join->ops, "%s", why->message);
+}
+
+static bool
+wait_quorum(Join *join, GError **error)
+{
+    int64_t deadline = q_clock_mono_ms() + JOIN_QUORUM_MS;
+
+    while (true) {
+        g_autoptr(GError) why = NULL;
+        if (cluster_wait_quorum(JOIN_LOOK_MS, &why))
+            return true;
+        if (q_clock_mono_ms() >= deadline) {
+            g_autofree char *links = missing_links();
+            g_autofree char *reason = g_strdup(strchr(why->message, ':'));
+            return q_set_error(error, Q_ERROR_NO_QUORUM, "no quorum within %d s%s (%s)",
+                               JOIN_QUORUM_MS / 1000, reason != NULL ? reason : "", links);
+        }
+        follow_cluster(join);
+    }
+}
+
+static bool
+wait_and_vote(Join *join, GError **error)
+{
+    ops_log_begin(join->ops, "waiting for quorum...");
+    if (!wait_quorum(join, error))
+        return false;
+    ops_log_end(join->ops, "OK");
+    g_autoptr(CfsClient) cfs = cfs_client_connect("pvecm", error);
+    return cfs != NULL && join_state_enter(&join->state, JOIN_VOTE, error)
+           && cluster_give_vote(cfs, join->ops->node, error);
+}
+
+static bool
+is_counted(const Join *join)
+{
+    g_autoptr(QuorumStatus) status = quorum_status_read(NULL);
+
+    for (guint i = 0; status != NULL && i < status->members->len; i++) {
+        const QuorumMember *member = &g_array_index(status->members, QuorumMember, i);
+        if (member->local)
+            return member->votes >= join->args->votes;
+    }
+    return false;
+}
+
+/* Corosync learns of the vote by a reload. Until then `pvecm status` shows none, and the loss of
+ * another node could cost a quorum that whoever has just added this one counts on. */
+static void
+wait_counted(Join *join)
+{
+    int64_t deadline = q_clock_mono_ms() + JOIN_COUNTED_MS;
+
+    while (!is_counted(join)) {
+        if (q_clock_mono_ms() >= deadline) {
+            ops_warn(join->ops, "Corosync does not count this node's vote yet; if 'pvecm status' "
+                                "goes on saying so, run 'corosync-cfgtool -R'");
+            return;
+        }
+        g_usleep(JOIN_COUNTED_LOOK_US);
+    }
+}
+
+/* ------------------------------------------------------------------ taking it back */
+
+char *
+cluster_join_request(const JoinState *state, const char *path, GError **error)
+{
+    g_autoptr(JoinClient) client = join_client_new(state->host, state->fingerprint);
+    g_autoptr(JsonObject) parameters = json_object_new();
+
+    json_object_set_string_member(parameters, "node", state->node);
+    json_object_set_string_member(parameters, "join-secret", state->secret);
+    g_autoptr(JsonNode) answer = join_client_call(client, "POST", path, parameters, error);
+    if (answer != NULL && json_node_get_value_type(answer) != G_TYPE_STRING) {
+        q_set_error(error, Q_ERROR_IO, "unexpected response to %s", path);
+        return NULL;
+    }
+    return answer != NULL ? json_node_dup_string(answer) : NULL;
+}
+
+static bool
+finish(Ops *ops, JoinState *state, GError **error)
+{
+    g_autoptr(CfsClient) cfs = cfs_client_connect("pvecm", error);
+    const ClusterCertsOptions certs = { .say = ops_say, .data = ops };
+
+    return cfs != NULL && cluster_certs_ensure(cfs, ops->node, &certs, error)
+           && join_finish(state, certs.say, certs.data, error);
+}
+
+/**
+ * Both sides as they were before. While our vote may have been given, only the cluster can tell,
+ * and if it has been, the join is completed instead.
+ */
+static bool
+undo(Join *join, GError **error)
+{
+    g_autoptr(GError) why = NULL;
+    bool voted = join->state.step == JOIN_VOTE;
+    g_autofree char *said = NULL;
+
+    if (!voted && !join_stop_services(&join->state, error))
+        return false;
+    said = cluster_join_request(&join->state, "/cluster/config/join-undo", &why);
+    if (said == NULL && voted)
+        return q_set_error(
+            error, Q_ERROR_UNREACHABLE,
+            "whether this node has its vote already, only the cluster can tell, and '%s' does "
+            "not answer: %s; try again: pvecm add --abort",
+            join->state.host, why->message);
+    if (g_strcmp0(said, "member") == 0 && join->state.step >= JOIN_DATABASE) {
+        ops_log(join->ops, "this node is a member with its vote already: completing the join");
+        return join_start_services(error) && cluster_wait_quorum(JOIN_QUORUM_MS, error)
+               && finish(join->ops, &join->state, error);
+    }
+    if (voted && !join_stop_services(&join->state, error))
+        return false;
+    if (!join_undo_files(&join->state, error) || !join_state_end(error))
+        return false;
+    if (said == NULL)
+        ops_log(
+            join->ops,
+            "the entry of this node could not be taken back on '%s': %s; it ends by itself within "
+            "10 minutes",
+            join->state.host, why->message);
+    ops_log(join->ops, "the join is undone: this node is as it was before");
+    return true;
+}
+
+static bool
+undo_former(Join *join, GError **error)
+{
+    if (!join_state_load(&join->state, error))
+        return false;
+    if (join->state.step == JOIN_NONE)
+        return true;
+    ops_log(join->ops, "undoing an interrupted join to '%s'", join->state.host);
+    return undo(join, error);
+}
+
+bool
+cluster_join_resume(const char *node, GError **error)
+{
+    g_auto(JoinState) state = { 0 };
+    g_autoptr(QFileLock) lock = q_file_lock(PVECM_LOCK_FILE, 0, NULL);
+
+    if (lock == NULL) /* it is not interrupted */
+        return true;
+    if (!join_state_load(&state, error))
+        return false;
+    if (state.step != JOIN_VOTE)
+        return true;
+    g_autoptr(CfsClient) cfs = cfs_client_connect("apid", error);
+    g_autoptr(GError) why = NULL;
+    if (cfs == NULL)
+        return false;
+    if (!cluster_give_vote(cfs, node, &why) && !g_error_matches(why, Q_ERROR, Q_ERROR_NOT_FOUND)) {
+        g_propagate_error(error, g_steal_pointer(&why));
+        return false;
+    }
+    Ops quiet = { .node = node };
+    return finish(&quiet, &state, error);
+}
+
+/* ------------------------------------------------------------------ the whole */
+
+static bool
+prepare_join(Join *join, GError **error)
+{
+    const ClusterJoin *args = join->args;
+    int links = cluster_parse_links(args->link, join->links, error);
+
+    if (links < 0)
+        return false;
+    if (!cluster_check_own_name(join->ops, error))
+        return false;
+    if (links == 0) {
+        join->own_ip = host_address_of(join->ops->node, error);
+        if (join->own_ip == NULL)
+            return false;
+    }
+    join->client = join_client_new(args->hostname, args->fingerprint);
+    return true;
+}
+
+static bool
+carry_out(Join *join, GError **error)
+{
+    g_autofree char *shown = NULL;
+
+    if (!prepare_join(join, error) || !check_local(join, error) || !login(join, error))
+        return false;
+    shown = join_client_look(join->client, error);
+    if (shown == NULL)
+        return false;
+    join_state_clear(&join->state);
+    join->state = (JoinState){ .host = g_strdup(join->args->hostname),
+                               .fingerprint = g_steal_pointer(&shown),
+                               .node = g_strdup(join->ops->node),
+                               .secret = join_secret_new() };
+    if (!join_state_enter(&join->state, JOIN_REQUEST, error))
+        return false;
+    g_autoptr(JsonObject) answer = request_addition(join, error);
+    return answer != NULL && install(join, answer, error) && wait_and_vote(join, error);
+}
+
+bool
+cluster_join(Ops *ops, const ClusterJoin *args, GError **error)
+{
+    g_auto(Join) join = { .ops = ops, .args = args };
+    g_autoptr(QFileLock) lock = q_file_lock(PVECM_LOCK_FILE, PVECM_LOCK_WAIT_MS, error);
+    g_autoptr(GError) why = NULL;
+
+    if (lock == NULL || !undo_former(&join, error))
+        return false;
+    if (carry_out(&join, &why)) {
+        if (!finish(ops, &join.state, &why)) /* a member for good: apid tries again */
+            ops_warn(ops, "%s", why->message);
+        wait_counted(&join);
+        ops_log(ops, "successfully added node '%s' to cluster.", ops->node);
+        return true;
+    }
+    if (join.state.step != JOIN_NONE) {
+        g_autoptr(GError) worse = NULL;
+        if (!undo(&join, &worse))
+            q_prefix_error(&why, "%s; then: ", worse->message);
+    }
+    g_propagate_error(error, g_steal_pointer(&why));
+    return false;
+}
+
+bool
+cluster_join_abort(Ops *ops, const ClusterJoin *args, GError **error)
+{
+    g_auto(Join) join = { .ops = ops, .args = args };
+    g_autoptr(QFileLock) lock = q_file_lock(PVECM_LOCK_FILE, PVECM_LOCK_WAIT_MS, error);
+
+    if (lock == NULL || !join_state_load(&join.state, error))
+        return false;
+    if (join.state.step == JOIN_NONE)
+        return q_set_error(error, Q_ERROR_NOT_FOUND, "there is no interrupted join on this node");
+    return undo(&join, error);
+}

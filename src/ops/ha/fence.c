@@ -1,0 +1,342 @@
+#include "ops/ha/fence.h"
+#include <string.h>
+#include "ha/core/env.h"
+#include "ha/core/fence.h"
+#include "ha/fence_run.h"
+#include "ops/cluster/witness.h"
+#include "ops/ha/files.h"
+#include "sys/clock.h"
+
+/*
+ * The test that ties a power device to its node (safety.md S35): off, and the node is gone; on, and
+ * it comes back under a new boot. A device that has not passed it is never used.
+ */
+
+enum { CFS_WAIT_MS = 5000, SWITCH_MS = 12000, GONE_MS = 8000, BACK_MS = 600000, POLL_MS = 200 };
+
+typedef struct {
+    Ops *ops;
+    CfsClient *cfs;
+    const char *node;
+    HaFenceConfig *config;
+    guint try;
+} Test;
+
+static JsonObject *
+records(CfsClient *cfs, GError **error)
+{
+    return cfs_client_call(cfs, "records", json_object_new(), CFS_WAIT_MS, error);
+}
+
+static char *
+boot_of(const Test *test)
+{
+    g_autoptr(JsonObject) answer = records(test->cfs, NULL);
+    JsonObject *boots = answer != NULL ? q_json_object(answer, "boots") : NULL;
+
+    return boots != NULL ? g_strdup(q_json_string(boots, test->node, NULL)) : NULL;
+}
+
+static bool
+is_online(const Test *test)
+{
+    g_autoptr(GHashTable) online = NULL;
+    g_autoptr(GPtrArray) nodes = ha_cluster_nodes(test->cfs, &online, NULL);
+
+    return nodes != NULL && g_hash_table_contains(online, test->node);
+}
+
+/* ------------------------------------------------------------------ may it be switched off? */
+
+static HaFenceConfig *
+read_config(CfsClient *cfs, GError **error)
+{
+    g_autoptr(GError) failed = NULL;
+    g_autofree char *text = cfs_read(cfs, FENCE_FILE, NULL, NULL, &failed);
+    g_autoptr(HaFenceConfig) config = text != NULL ? ha_fence_parse(text) : NULL;
+
+    if (config == NULL && g_error_matches(failed, Q_ERROR, Q_ERROR_NOT_FOUND)) {
+        q_set_error(error, Q_ERROR_NOT_FOUND,
+                    "no power device is configured: describe them in /etc/pve/" FENCE_FILE);
+        return NULL;
+    }
+    if (config == NULL) {
+        g_propagate_error(error, g_steal_pointer(&failed));
+        return NULL;
+    }
+    GPtrArray *problems = ha_fence_problems(config);
+    g_autoptr(GString) all = g_string_new(NULL);
+    for (guint i = 0; i < problems->len; i++) {
+        g_autofree char *line = ha_fence_problem_text(problems->pdata[i]);
+        g_string_append_printf(all, "%s%s", i > 0 ? "\n" : "", line);
+    }
+    if (problems->len > 0) {
+        q_set_error(error, Q_ERROR_INVALID, "%s", all->str);
+        return NULL;
+    }
+    return g_steal_pointer(&config);
+}
+
+static bool
+runs_nothing(const Test *test, GError **error)
+{
+    g_autoptr(JsonObject) answer = records(test->cfs, error);
+    JsonArray *rows = answer != NULL ? q_json_array(answer, "records") : NULL;
+    g_autoptr(GString) guests = g_string_new(NULL);
+
+    if (answer == NULL) {
+        return false;
+    }
+    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
+        JsonObject *row = json_array_get_object_element(rows, i);
+        if (strcmp(q_json_string(row, "node", ""), test->node) == 0
+            && !q_json_bool(row, "dead", false)) {
+            g_string_append_printf(guests, " %d", (int)q_json_int(row, "vmid", 0));
+        }
+    }
+    return guests->len == 0
+           || q_set_error(error, Q_ERROR_BUSY,
+                          "the test cuts the power of '%s', where these guests run:%s; move them "
+                          "away first: ha-manager crm-command node-maintenance enable %s",
+                          test->node, guests->str, test->node);
+}
+
+static bool
+quorum_stays(const Test *test, GError **error)
+{
+    g_autoptr(JsonObject) answer =
+        cfs_client_call(test->cfs, "quorum", json_object_new(), CFS_WAIT_MS, error);
+    JsonArray *voters = answer != NULL ? q_json_array(answer, "voters") : NULL;
+    int64_t all = 0, left = 0;
+
+    if (answer == NULL) {
+        return false;
+    }
+    for (guint i = 0; voters != NULL && i < json_array_get_length(voters); i++) {
+        JsonObject *voter = json_array_get_object_element(voters, i);
+        int64_t weight = q_json_int(voter, "weight", 0);
+        bool stays = q_json_bool(voter, "installed", false)
+                     && strcmp(q_json_string(voter, "node", ""), test->node) != 0;
+        all += weight;
+        left += stays ? weight : 0;
+    }
+    return 2 * left > all
+           || (2 * left == all && cluster_witness_answers(test->cfs, test->ops->node))
+           || q_set_error(error, Q_ERROR_NO_QUORUM,
+                          "without '%s' the cluster would have no quorum, and nobody could say "
+                          "that it is gone",
+                          test->node);
+}
+
+static bool
+may_test(const Test *test, GError **error)
+{
+    g_autoptr(GPtrArray) nodes = ha_cluster_nodes(test->cfs, NULL, error);
+
+    if (nodes == NULL) {
+        return false;
+    }
+    if (!g_ptr_array_find_with_equal_func(nodes, test->node, g_str_equal, NULL)) {
+        return q_error_blame(error, "node", "no such cluster node '%s'", test->node);
+    }
+    if (strcmp(test->node, test->ops->node) == 0) {
+        return q_error_blame(error, "node",
+                             "the test cuts this node's own power: run it on another");
+    }
+    if (!is_online(test)) {
+        return q_error_blame(error, "node",
+                             "node '%s' is offline: only a node that is seen to go, and "
+                             "to come back, proves whose power it is",
+                             test->node);
+    }
+    return quorum_stays(test, error) && runs_nothing(test, error);
+}
+
+/* ------------------------------------------------------------------ what is written down */
+
+typedef struct {
+    const Test *test;
+    const char *why; /* NULL: trusted */
+} Verdict;
+
+static char *
+with_verdict(const char *text, gpointer data, GError **error)
+{
+    const Verdict *verdict = data;
+    const Test *test = verdict->test;
+    g_autoptr(HaFenceTrust) trust = ha_fence_trust_parse(text);
+    g_autofree char *digest = ha_fence_digest(test->config, test->node, test->try);
+
+    ha_fence_trust_set(trust, test->node, ha_fence_device(test->config, test->node, test->try),
+                       digest, q_clock_wall_s(), verdict->why);
+    return ha_fence_trust_text(trust);
+}
+
+static bool
+judge(const Test *test, const char *why, GError **error)
+{
+    Verdict verdict = { test, why };
+
+    return cfs_modify(test->cfs, FENCE_STATUS, with_verdict, &verdict, error);
+}
+
+/* A run of nobody's generation: a test is no manager's. It ends under the deadline it began with.
+ */
+static bool
+record(const Test *test, const char *boot, int64_t deadline_s, const char *state, GError **error)
+{
+    CfsTxn *txn = cfs_txn_new();
+
+    cfs_txn_off(txn, test->node, boot, (CfsGeneration){ 0, 0 }, deadline_s, state);
+    return cfs_txn_commit(test->cfs, txn, NULL, error);
+}
+
+/* ------------------------------------------------------------------ the test */
+
+static bool
+switch_power(const Test *test, bool off, GError **error)
+{
+    g_autoptr(GPtrArray) tries = g_ptr_array_new_with_free_func((GDestroyNotify)g_ptr_array_unref);
+
+    g_ptr_array_add(tries, ha_fence_outlets(test->config, test->node, test->try));
+    g_autoptr(FenceRun) run = fence_run_new(tries, off, SWITCH_MS, NULL);
+    return fence_run_wait(run, error);
+}
+
+static bool
+is_gone(const Test *test)
+{
+    for (int64_t end_ms = q_clock_mono_ms() + GONE_MS; q_clock_mono_ms() < end_ms;
+         g_usleep(POLL_MS * 1000)) {
+        if (!is_online(test)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool
+is_back(const Test *test, const char *old_boot, GError **error)
+{
+    for (int64_t end_ms = q_clock_mono_ms() + BACK_MS; q_clock_mono_ms() < end_ms;
+         g_usleep(POLL_MS * 1000)) {
+        g_autofree char *boot = boot_of(test);
+        if (boot != NULL && strcmp(boot, old_boot) != 0 && is_online(test)) {
+            return true;
+        }
+    }
+    return q_set_error(error, Q_ERROR_TIMEOUT,
+                       "switched on, and not back as a member under a new boot within %d s",
+                       BACK_MS / 1000);
+}
+
+static bool
+go_off(const Test *test, const char *boot, GError **error)
+{
+    int64_t deadline_s = q_clock_wall_s() + HA_OFF_RUN_MS / 1000;
+    g_autoptr(GError) cause = NULL;
+
+    if (!record(test, boot, deadline_s, "running", error)) {
+        return q_prefix_error(error, "recording the run: ");
+    }
+    ops_log(test->ops, "switching '%s' off by '%s'", test->node,
+            ha_fence_device(test->config, test->node, test->try));
+    if (switch_power(test, true, &cause) && is_gone(test)) {
+        ops_log(test->ops, "'%s' is gone", test->node);
+        if (record(test, boot, deadline_s, "done", error)) {
+            return true;
+        }
+        switch_power(test, false, NULL); /* nobody else would switch it on again */
+        return false;
+    }
+    if (!record(test, boot, deadline_s, "failed", NULL)) {
+        ops_warn(test->ops, "the end of the run is not on record; the manager waits it out");
+    }
+    if (cause == NULL) {
+        switch_power(test, false, NULL); /* whatever it was that went off */
+        return q_set_error(error, Q_ERROR_INVALID,
+                           "the device says off, and '%s' is alive: it switches something else, or "
+                           "one of two supplies",
+                           test->node);
+    }
+    g_propagate_error(error, g_steal_pointer(&cause));
+    return false;
+}
+
+static bool
+go_on(const Test *test, const char *boot, GError **error)
+{
+    ops_log(test->ops, "switching '%s' on", test->node);
+    if (!switch_power(test, false, error) || !is_back(test, boot, error)) {
+        return false;
+    }
+    ops_log(test->ops, "'%s' is back under a new boot", test->node);
+    return true;
+}
+
+static bool
+test_device(const Test *test, GError **error)
+{
+    const char *device = ha_fence_device(test->config, test->node, test->try);
+    g_autofree char *boot = boot_of(test);
+    g_autoptr(GError) cause = NULL;
+
+    if (boot == NULL) {
+        return q_set_error(error, Q_ERROR_NOT_FOUND, "no boot of '%s' is on record", test->node);
+    }
+    if (go_off(test, boot, &cause) && go_on(test, boot, &cause)) {
+        ops_log(test->ops, "device '%s' is the power of '%s': it will be used", device, test->node);
+        return judge(test, NULL, error);
+    }
+    judge(test, cause->message, NULL);
+    g_propagate_error(error, g_steal_pointer(&cause));
+    return q_prefix_error(error, "device '%s' of '%s': ", device, test->node);
+}
+
+bool
+ha_fence_run_test(Ops *ops, const HaFenceTestOptions *args, GError **error)
+{
+    Test test = { ops, ops_cfs(ops, error), args->node, NULL, 0 };
+    g_autoptr(HaFenceConfig) config = test.cfs != NULL ? read_config(test.cfs, error) : NULL;
+    bool any = false;
+
+    test.config = config;
+    if (config == NULL || !may_test(&test, error)) {
+        return false;
+    }
+    for (; ha_fence_device(config, args->node, test.try) != NULL; test.try++) {
+        if (args->device != NULL
+            && strcmp(args->device, ha_fence_device(config, args->node, test.try)) != 0) {
+            continue;
+        }
+        any = true;
+        if (!test_device(&test, error)) {
+            return false;
+        }
+    }
+    if (!any) {
+        return q_set_error(error, Q_ERROR_NOT_FOUND, "%s connects no device%s%s to '%s'",
+                           FENCE_FILE, args->device != NULL ? " " : "",
+                           args->device != NULL ? args->device : "", args->node);
+    }
+    return true;
+}
+
+/* ------------------------------------------------------------------ status */
+
+char *
+ha_fence_device_on(CfsClient *cfs, const char *node)
+{
+    g_autofree char *file = cfs_read(cfs, FENCE_FILE, NULL, NULL, NULL);
+    g_autofree char *status = cfs_read(cfs, FENCE_STATUS, NULL, NULL, NULL);
+    g_autoptr(HaFenceConfig) config = ha_fence_parse(file);
+    g_autoptr(HaFenceTrust) trust = ha_fence_trust_parse(status);
+
+    for (guint try = 0; ha_fence_device(config, node, try) != NULL; try++) {
+        g_autoptr(GPtrArray) outlets = ha_fence_outlets(config, node, try);
+        if (ha_fence_trusted(config, trust, node, try) && fence_reads_on(outlets, SWITCH_MS)) {
+            return g_strdup(ha_fence_device(config, node, try));
+        }
+    }
+    return NULL;
+}

@@ -1,0 +1,151 @@
+#include "ops/network/apply.h"
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+#include "sys/file.h"
+#include "sys/process.h"
+
+/* The planned network of a node put into force, by ifupdown2 or ifupdown; back again if that fails.
+ */
+
+enum { APPLY_MS = 120000 };
+
+static bool
+run(Ops *ops, const char *const *argv, GError **error)
+{
+    g_autofree char *command = g_strjoinv(" ", (char **)argv);
+
+    ops_log(ops, "%s", command);
+    return q_run_ok(argv, &(QRunOptions){ .timeout_ms = APPLY_MS, .outlives = true }, NULL, error);
+}
+
+/* ifupdown takes interfaces down by the old file and up by the new one; those that did not change
+ * are left alone. */
+static bool
+apply_one_by_one(Ops *ops, const Interfaces *before, const Interfaces *after, GError **error)
+{
+    g_autoptr(GPtrArray) old = interfaces_names(before);
+    g_autoptr(GPtrArray) new = interfaces_names(after);
+    g_autoptr(GPtrArray) failed = g_ptr_array_new();
+
+    for (guint i = old->len; i > 0; i--) {
+        const char *argv[] = { "ifdown", "--force", old->pdata[i - 1], NULL };
+        if (!interfaces_same(before, after, old->pdata[i - 1])
+            && nodes_network_is_up(old->pdata[i - 1])) {
+            g_autoptr(GError) why = NULL;
+            if (!run(ops, argv, &why)) {
+                ops_warn(ops, "%s", why->message);
+            }
+        }
+    }
+    if (rename(INTERFACES_PLANNED, INTERFACES_FILE) != 0) {
+        return q_set_error(error, Q_ERROR_IO, "cannot replace " INTERFACES_FILE);
+    }
+    for (guint i = 0; i < new->len; i++) {
+        const char *argv[] = { "ifup", new->pdata[i], NULL };
+        g_autoptr(GError) why = NULL;
+        if (!interfaces_same(before, after, new->pdata[i])
+            && interfaces_is_auto(after, new->pdata[i]) && !run(ops, argv, &why)) {
+            ops_warn(ops, "%s", why->message);
+            g_ptr_array_add(failed, new->pdata[i]);
+        }
+    }
+    return failed->len == 0
+           || q_set_error(error, Q_ERROR_IO,
+                          "%u interfaces did not come up, the first is '%s': see above",
+                          failed->len, (char *)failed->pdata[0]);
+}
+
+/* The plan goes back to where it waits, and the file is what the node had: after its next start the
+ * node would be as unreachable as the plan makes it. */
+static void
+take_back(Ops *ops, const char *before, const char *const *argv)
+{
+    g_autoptr(GError) why = NULL;
+
+    if (before == NULL || rename(INTERFACES_FILE, INTERFACES_PLANNED) != 0
+        || !q_file_write_atomic(INTERFACES_FILE, before, strlen(before), 0644, &why)) {
+        ops_warn(ops, INTERFACES_FILE " is the plan that failed%s%s", why != NULL ? ": " : "",
+                 why != NULL ? why->message : "");
+        return;
+    }
+    ops_log(ops, "back to the configuration before; the plan waits in " INTERFACES_PLANNED);
+    if (!run(ops, argv, &why)) {
+        ops_warn(ops, "%s", why->message);
+    }
+}
+
+/* ifupdown2 finds out itself what has changed. */
+static bool
+apply_at_once(Ops *ops, const char *before, GError **error)
+{
+    static const char *const argv[] = { "ifreload", "-a", NULL };
+    bool planned = access(INTERFACES_PLANNED, F_OK) == 0;
+
+    if (planned && rename(INTERFACES_PLANNED, INTERFACES_FILE) != 0) {
+        return q_set_error(error, Q_ERROR_IO, "cannot replace " INTERFACES_FILE);
+    }
+    if (run(ops, argv, error)) {
+        return true;
+    }
+    if (planned) {
+        take_back(ops, before, argv);
+    }
+    return false;
+}
+
+bool
+network_apply(Ops *ops, GError **error)
+{
+    g_autofree char *ifreload = g_find_program_in_path("ifreload");
+    g_autofree char *current = q_file_read(INTERFACES_FILE, INTERFACES_MAX_BYTES, NULL, NULL);
+    g_autoptr(Interfaces) before = interfaces_parse(current);
+    g_autoptr(Interfaces) after = nodes_network_plan();
+    bool ok;
+
+    if (ifreload != NULL) {
+        ok = apply_at_once(ops, current, error);
+    } else if (access(INTERFACES_PLANNED, F_OK) != 0) {
+        ops_log(ops, "nothing was planned");
+        ok = true;
+    } else {
+        ok = apply_one_by_one(ops, before, after, error);
+    }
+    return ok;
+}
+
+bool
+network_can_apply(GError **error)
+{
+    static const char *const programs[] = { "ifreload", "ifup" };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(programs); i++) {
+        g_autofree char *path = g_find_program_in_path(programs[i]);
+        if (path != NULL) {
+            return true;
+        }
+    }
+    return q_set_error(
+        error, Q_ERROR_UNSUPPORTED,
+        "this node has neither ifupdown2 nor ifupdown: install one, or apply " INTERFACES_PLANNED
+        " by hand");
+}
+
+Interfaces *
+nodes_network_plan(void)
+{
+    g_autofree char *text =
+        q_file_read(access(INTERFACES_PLANNED, F_OK) == 0 ? INTERFACES_PLANNED : INTERFACES_FILE,
+                    INTERFACES_MAX_BYTES, NULL, NULL);
+
+    return interfaces_parse(text);
+}
+
+bool
+nodes_network_is_up(const char *name)
+{
+    g_autofree char *path = g_build_filename("/sys/class/net", name, "flags", NULL);
+    g_autofree char *text = q_file_read(path, 64, NULL, NULL);
+
+    return text != NULL && (g_ascii_strtoll(text, NULL, 16) & 1) != 0;
+}
