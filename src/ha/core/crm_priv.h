@@ -170,6 +170,8 @@ GHashTable *round_together(HaRound *round, const char *sid); /* node -> count; (
  */
 bool round_is_stuck(HaRound *round, const HaService *service);
 void round_build_usage(HaRound *round);
+/** round_rules: (transfer full): rules.cfg and the legacy groups, as ha_rules_parse() */
+GPtrArray *round_rules(HaRound *round, GPtrArray *warnings);
 void round_compile_rules(HaRound *round);
 
 /* commands.c */

@@ -510,6 +510,17 @@ rules_current(HaRound *round)
                || !round_has_groups(round));
 }
 
+GPtrArray *
+round_rules(HaRound *round, GPtrArray *warnings)
+{
+    GPtrArray *rules = ha_rules_parse(round->rules_text, warnings);
+    g_autoptr(GPtrArray) from_groups = round_group_rules(round);
+
+    for (guint i = 0; from_groups != NULL && i < from_groups->len; i++)
+        g_ptr_array_add(rules, from_groups->pdata[i]);
+    return rules;
+}
+
 void
 round_compile_rules(HaRound *round)
 {
@@ -518,11 +529,7 @@ round_compile_rules(HaRound *round)
     if (rules_current(round))
         return;
     g_autoptr(GPtrArray) warnings = g_ptr_array_new_with_free_func(g_free);
-    g_autoptr(GPtrArray) rules = ha_rules_parse(round->rules_text, warnings);
-    g_autoptr(GPtrArray) from_groups = round_group_rules(round);
-    for (guint i = 0; from_groups != NULL && i < from_groups->len; i++)
-        g_ptr_array_add(rules, from_groups->pdata[i]);
-
+    g_autoptr(GPtrArray) rules = round_rules(round, warnings);
     g_autoptr(GPtrArray) nodes = q_sorted_keys(round->status->nodes);
     g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes->len);
     for (guint i = 0; i < warnings->len; i++)

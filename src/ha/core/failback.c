@@ -1,0 +1,100 @@
+#include "ha/core/failback.h"
+#include "ha/core/motion.h"
+#include "ha/core/view.h"
+
+void
+ha_failback_free(HaFailback *failback)
+{
+    if (failback == NULL)
+        return;
+    g_free(failback->node);
+    g_strfreev(failback->rules);
+    g_free(failback->via);
+    g_free(failback);
+}
+
+/* Changes the round's copy of the status to what it is after the migration. */
+static void
+arrive(HaRound *round, const char *sid, const char *target)
+{
+    HaService *service = ha_status_service(round->status, sid);
+
+    if (service == NULL || round_request(round, sid) != HA_REQUEST_STARTED
+        || service->state == HA_STATE_ERROR)
+        return;
+    service->state = HA_STATE_STARTED;
+    g_free(service->node);
+    service->node = g_strdup(target);
+    g_clear_pointer(&service->target, g_free);
+    g_clear_pointer(&service->own_move, ha_own_move_free);
+    if (round_online(round, service->maintenance_node))
+        g_clear_pointer(&service->maintenance_node, g_free);
+    service_load(round, service);
+}
+
+static int
+priority_of(const HaRule *rule, const char *node)
+{
+    gpointer value;
+
+    return g_hash_table_lookup_extended(rule->nodes, node, NULL, &value) ? GPOINTER_TO_INT(value)
+                                                                         : -1;
+}
+
+/* @members: the resource first, then its partners */
+static HaFailback *
+name_rules(GPtrArray *rules, GPtrArray *members, const char *target, const char *preferred)
+{
+    g_autoptr(GPtrArray) ids = g_ptr_array_new_with_free_func(g_free);
+    const char *via = NULL;
+
+    for (guint m = 0; m < members->len; m++) {
+        for (guint i = 0; i < rules->len; i++) {
+            const HaRule *rule = rules->pdata[i];
+            if (rule->disabled || rule->type != HA_RULE_NODE
+                || priority_of(rule, preferred) <= priority_of(rule, target)
+                || !g_ptr_array_find_with_equal_func(rule->resources, members->pdata[m],
+                                                     g_str_equal, NULL)
+                || g_ptr_array_find_with_equal_func(ids, rule->id, g_str_equal, NULL))
+                continue;
+            if (ids->len == 0 && m > 0)
+                via = members->pdata[m];
+            g_ptr_array_add(ids, g_strdup(rule->id));
+        }
+    }
+    if (ids->len == 0)
+        return NULL;
+    g_ptr_array_add(ids, NULL);
+    HaFailback *failback = g_new(HaFailback, 1);
+    *failback = (HaFailback){ g_strdup(preferred), g_strdupv((char **)ids->pdata), g_strdup(via) };
+    return failback;
+}
+
+HaFailback *
+ha_failback_predict(const HaWorld *world, const HaTiming *timing, const char *sid,
+                    const char *target)
+{
+    g_autoptr(HaView) view = ha_view_new(world, timing, target);
+    HaRound *round = ha_view_round(view);
+    const HaAffinity *affinity = round->crm->affinity;
+    const HaService *service = ha_status_service(round->status, sid);
+    g_autoptr(GPtrArray) blockers = ha_motion_blockers(affinity, round->status, sid, target);
+    g_autoptr(GPtrArray) members = g_ptr_array_new();
+    GPtrArray *together = ha_affinity_together(affinity, sid);
+
+    if (service == NULL || round_request(round, sid) != HA_REQUEST_STARTED || blockers->len > 0
+        || !round_online(round, target) || !ha_motion_allowed(affinity, sid, target))
+        return NULL;
+    g_ptr_array_add(members, (gpointer)sid);
+    if (together != NULL)
+        g_ptr_array_extend(members, together, NULL, NULL);
+    for (guint i = 0; i < members->len; i++)
+        arrive(round, members->pdata[i], target);
+
+    const char *next = round_choose(round, service, HA_PREFER_STAY);
+    if (next == NULL || g_str_equal(next, target))
+        return NULL;
+    g_autoptr(GPtrArray) rules = round_rules(round, NULL);
+    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, g_hash_table_size(world->nodes));
+    return name_rules(rules, members, target, next);
+}

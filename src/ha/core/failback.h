@@ -1,0 +1,23 @@
+#pragma once
+#include "ha/core/env.h"
+
+/* Predicts whether HA would undo a manual migration because of node priorities. */
+typedef struct {
+    char *node;   /* where HA would migrate the resource next */
+    char **rules; /* ids of the node affinity rules that prefer that node; at least one */
+    char *via; /* the keep-together partner that the first rule names; NULL: the resource itself */
+} HaFailback;
+
+/**
+ * ha_failback_predict:
+ * @sid: a resource that is about to be migrated to @target by hand, with its partners
+ *
+ * Uses the CRM's placement code on @world.
+ *
+ * Returns: (transfer full): NULL if the resource would stay on @target, if it is not started, or if
+ *   a rule forbids the migration in the first place
+ */
+HaFailback *ha_failback_predict(const HaWorld *world, const HaTiming *timing, const char *sid,
+                                const char *target);
+void ha_failback_free(HaFailback *failback);
+G_DEFINE_AUTOPTR_CLEANUP_FUNC(HaFailback, ha_failback_free)
