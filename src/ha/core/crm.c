@@ -164,9 +164,6 @@ set_state(Crm *crm, HaEnv *env, CrmState state)
 static bool
 healthy(const HaWorld *world, HaEnv *env)
 {
-    GHashTableIter iter;
-    gpointer value;
-
     if (!world->quorate)
         return false;
     if (world->error != NULL) {
@@ -174,13 +171,7 @@ healthy(const HaWorld *world, HaEnv *env)
                                world->error, HA_F_END));
         return false;
     }
-    g_hash_table_iter_init(&iter, world->status->services); /* any: the order does not matter */
-    while (g_hash_table_iter_next(&iter, NULL, &value)) {
-        const HaService *service = value;
-        if (service->state == HA_STATE_FENCE && g_strcmp0(service->node, env->node) == 0)
-            return false;
-    }
-    return true;
+    return !ha_status_awaits_fencing(world->status, env->node);
 }
 
 static bool

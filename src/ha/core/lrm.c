@@ -291,7 +291,8 @@ needs_lease(Lrm *lrm, HaEnv *env)
 {
     if (lrm->has_lease || lrm->shutdown_requested)
         return lrm->has_lease;
-    return lrm->mode != HA_MODE_DISARM && count_active(lrm, env) > 0;
+    return lrm->mode != HA_MODE_DISARM && count_active(lrm, env) > 0
+           && !ha_status_awaits_fencing(lrm->view, env->node);
 }
 
 /* ------------------------------------------------------------------ transitions (12.2) */

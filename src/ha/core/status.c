@@ -203,6 +203,21 @@ ha_status_node(const HaStatus *status, const char *node)
     return GPOINTER_TO_INT(g_hash_table_lookup(status->nodes, node));
 }
 
+bool
+ha_status_awaits_fencing(const HaStatus *status, const char *node)
+{
+    GHashTableIter iter;
+    gpointer value;
+
+    g_hash_table_iter_init(&iter, status->services); /* any: the order does not matter */
+    while (g_hash_table_iter_next(&iter, NULL, &value)) {
+        const HaService *service = value;
+        if (service->state == HA_STATE_FENCE && g_strcmp0(service->node, node) == 0)
+            return true;
+    }
+    return ha_status_node(status, node) == HA_NODE_FENCE;
+}
+
 HaService *
 ha_status_service(const HaStatus *status, const char *sid)
 {

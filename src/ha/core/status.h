@@ -106,7 +106,10 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(HaStatus, ha_status_free)
 HaStatus *ha_status_parse(const char *text, GError **error);
 char *
 ha_status_text(const HaStatus *status); /* (transfer full): keys sorted: equal text if equal */
-HaNodeState ha_status_node(const HaStatus *status, const char *node);  /* absent: unknown */
+HaNodeState ha_status_node(const HaStatus *status, const char *node); /* absent: unknown */
+/** ha_status_awaits_fencing: @node or one of its resources is in state fence. Such a node takes no
+ *  lease: the CRM could never complete the fencing. */
+bool ha_status_awaits_fencing(const HaStatus *status, const char *node);
 HaService *ha_status_service(const HaStatus *status, const char *sid); /* borrowed, or NULL */
 
 HaService *ha_service_new(const char *sid, HaState state, const char *node);
