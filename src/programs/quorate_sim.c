@@ -17,8 +17,9 @@ typedef struct {
 
 /* clang-format off */
 static const Word words[] = {
-    { "story", sim_ha_main, "FILE...", "tell stories and compare their events with what they expect" },
+    { "story", sim_ha_main, "FILE...", "run scenarios and compare the result with what they expect" },
     { "events", sim_ha_main, "FILE", "the events of a story, a line of JSON each" },
+    { "outcome", sim_ha_main, "FILE", "the outcome of a scenario, as its file records it" },
     { "rules", sim_ha_main, "FILE...", "check rules as the files say" },
     { "fence", sim_ha_main, "FILE...", "what fence devices would be asked to do" },
     { "plan", sim_ha_main, "[--json] FILE", "one decision for a cluster that has lost nodes" },

@@ -1,6 +1,8 @@
 #include "sim/ha.h"
 #include <stdio.h>
 #include <string.h>
+#include "base/sorted.h"
+#include "sim/outcome.h"
 #include "sim/plan.h"
 #include "sim/rules_check.h"
 #include "sim/story.h"
@@ -58,8 +60,29 @@ check_all(int count, char **paths, bool (*check)(const char *path))
     return failed > 0;
 }
 
+static void
+print_events(const Story *story, GPtrArray *events)
+{
+    for (guint i = 0; i < events->len; i++)
+        printf("%s\n", (char *)events->pdata[i]);
+}
+
+static void
+print_outcome(const Story *story, GPtrArray *events)
+{
+    g_autoptr(GHashTable) facts = outcome_of_events(story, events);
+    g_autoptr(GPtrArray) keys = q_sorted_keys(facts);
+    g_autoptr(JsonObject) object = json_object_new();
+
+    for (guint i = 0; i < keys->len; i++)
+        json_object_set_string_member(object, keys->pdata[i],
+                                      g_hash_table_lookup(facts, keys->pdata[i]));
+    g_autofree char *text = q_json_object_text(object, Q_JSON_PRETTY);
+    printf("%s\n", text);
+}
+
 static int
-print_events(const char *path)
+run_and_print(const char *path, void (*print)(const Story *story, GPtrArray *events))
 {
     g_autoptr(GError) error = NULL;
     g_autoptr(Story) story = story_read(path, &error);
@@ -69,8 +92,7 @@ print_events(const char *path)
         fprintf(stderr, "%s\n", error->message);
         return 1;
     }
-    for (guint i = 0; i < events->len; i++)
-        printf("%s\n", (char *)events->pdata[i]);
+    print(story, events);
     return 0;
 }
 
@@ -82,7 +104,9 @@ sim_ha_main(int argc, char **argv)
     if (g_str_equal(word, "story") && argc > 1)
         return check_all(argc - 1, argv + 1, check_story);
     if (g_str_equal(word, "events") && argc == 2)
-        return print_events(argv[1]);
+        return run_and_print(argv[1], print_events);
+    if (g_str_equal(word, "outcome") && argc == 2)
+        return run_and_print(argv[1], print_outcome);
     if (g_str_equal(word, "rules") && argc > 1)
         return check_all(argc - 1, argv + 1, check_rules);
     if (g_str_equal(word, "fence") && argc > 1)

@@ -3,6 +3,7 @@
 #include <string.h>
 #include "base/sorted.h"
 #include "sim/fast/fast.h"
+#include "sim/outcome.h"
 
 Story *
 story_read(const char *path, GError **error)
@@ -23,7 +24,9 @@ story_read(const char *path, GError **error)
     Story *story = g_new0(Story, 1);
     story->object = object;
     story->name = g_strdup(q_json_string(object, "name", path));
-    story->profile = g_strdup(q_json_string(object, "profile", "classic"));
+    story->profile = g_strdup(q_json_string(object, "profile", "fast"));
+    story->is_reference = q_json_array(object, "expect") != NULL
+                          && g_str_equal(q_json_string(object, "profile", "classic"), "classic");
     return story;
 }
 
@@ -169,6 +172,9 @@ story_datacenter(const Story *story)
             ha_datacenter_set(datacenter, sections->pdata[i], keys->pdata[k], value);
         }
     }
+    /* The hold duration counts rounds: 20 s each in that harness, 10 s on real nodes. */
+    if (!json_object_has_member(story->object, "profile"))
+        datacenter->hold_rounds *= 2;
     return datacenter;
 }
 
@@ -218,8 +224,8 @@ canonical(const char *line)
     return q_json_object_text(object, Q_JSON_COMPACT);
 }
 
-char *
-story_compare(const Story *story, GPtrArray *events)
+static char *
+compare_events(const Story *story, GPtrArray *events)
 {
     JsonArray *expect = q_json_array(story->object, "expect");
     guint count = expect != NULL ? json_array_get_length(expect) : 0;
@@ -233,4 +239,29 @@ story_compare(const Story *story, GPtrArray *events)
             return g_strdup_printf("event %u\n  expected %s\n  got      %s", i + 1, wanted, got);
     }
     return NULL;
+}
+
+static char *
+compare_outcome(const Story *story, JsonObject *outcome, GPtrArray *events)
+{
+    g_autoptr(GHashTable) expected = outcome_new();
+    g_autoptr(GHashTable) got = outcome_of_events(story, events);
+    g_autoptr(GPtrArray) keys = members(outcome);
+
+    for (guint i = 0; i < keys->len; i++)
+        g_hash_table_insert(expected, g_strdup(keys->pdata[i]),
+                            g_strdup(q_json_string(outcome, keys->pdata[i], "")));
+    return outcome_compare(expected, got);
+}
+
+char *
+story_compare(const Story *story, GPtrArray *events)
+{
+    JsonObject *outcome = q_json_object(story->object, "outcome");
+
+    if (outcome != NULL)
+        return compare_outcome(story, outcome, events);
+    if (story->is_reference)
+        return outcome_compare_reference(story, events);
+    return compare_events(story, events);
 }

@@ -3,12 +3,13 @@
 #include "ha/core/env.h"
 
 /*
- * A story: a cluster, batches of commands, and the events that must come of them
- * (docs/internals/simulator.md has the format).
+ * A story: a cluster, batches of commands, and what must come of them
+ * (tests/scenarios/README.md has the format).
  */
 typedef struct {
     char *name;
-    char *profile; /* "classic" unless the story says otherwise */
+    char *profile;     /* "fast" unless the file names another */
+    bool is_reference; /* its `expect` has the events of Proxmox VE's test harness */
     JsonObject *object;
 } Story;
 
@@ -33,6 +34,6 @@ typedef void (*StoryEvent)(double t, const char *by, const HaEvent *event, gpoin
 /** story_run: Returns: (transfer full) (element-type utf8): the events as JSON lines */
 GPtrArray *story_run(const Story *story, GError **error);
 
-/** story_compare: @events as story_run() gives them against `expect`. Returns: (transfer full):
- *  the first difference in words; NULL if there is none */
+/** story_compare: @events as story_run() gives them against what the file expects.
+ *  Returns: (transfer full): the difference in words; NULL if there is none */
 char *story_compare(const Story *story, GPtrArray *events);

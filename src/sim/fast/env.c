@@ -108,6 +108,8 @@ env_read(HaEnv *env)
     seen->error = NULL;
     if (!host->procs[PROC_CFSD].alive || host->visible == NULL)
         seen->error = (char *)"cfsd does not answer";
+    else if (host->unreadable)
+        seen->error = (char *)"input/output error";
     else if (host->visible->damaged)
         seen->error = (char *)"ha/manager_status: half of it is missing";
     seen->quorate = host->quorate && host->procs[PROC_CFSD].alive && host->visible != NULL;

@@ -105,9 +105,8 @@ void fast_report(uint64_t seed, const FastOptions *options, const GArray *faults
                  const FastResult *result, const char *out);
 
 /**
- * fast_tell: a story of the profile fast or steady. Its commands come when those of a classic one
- * do: the first batch after 20 s, the next ones 100 s apart.
- * Errors: Q_ERROR_INVALID: what cannot be; Q_ERROR_INTERNAL: an invariant that did not hold
+ * fast_tell: runs a scenario. The first batch of commands comes after 20 s, the next ones 100 s
+ * apart. Errors: Q_ERROR_INVALID: what cannot be; Q_ERROR_INTERNAL: an invariant that did not hold
  */
 bool fast_tell(const Story *story, StoryEvent tell, gpointer data, GError **error);
 

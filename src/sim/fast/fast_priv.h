@@ -162,6 +162,7 @@ struct Host {
     State *visible;
     Ring *ring;
     bool quorate;
+    bool unreadable; /* its managers cannot read the files, though leases work */
     uint64_t last_epoch;
     int64_t voter_mono_ms, voter_raw_ms; /* no yes from before: start, or entry after a gap */
     GPtrArray *waiting;                  /* Op: no message passes */
@@ -331,12 +332,13 @@ struct Fast {
     bool has_power;     /* each node hangs on a power device that was tested */
     int fence_slow;
     double start_fails, stop_fails, move_fails, fence_fails;
-    double swapped_out;   /* how many tasks, everywhere and always */
-    GHashTable *failures; /* of services that fail on purpose (command.h) */
-    GHashTable *sick;     /* sids of guests that do not answer (a set) */
-    bool probes;          /* some service is, or was, probed */
-    bool measures;        /* what the guests of each node use is known */
-    Copies *copies;       /* NULL: in a story */
+    double swapped_out;    /* how many tasks, everywhere and always */
+    GHashTable *failures;  /* of services that fail on purpose (command.h) */
+    GHashTable *sick;      /* sids of guests that do not answer (a set) */
+    bool probes;           /* some service is, or was, probed */
+    bool orderly_shutdown; /* a host waits for its LRM without limit, then stops its CRM */
+    bool measures;         /* what the guests of each node use is known */
+    Copies *copies;        /* NULL: in a story */
     /* checkers */
     GHashTable *truths;   /* HaGeneration -> Truth */
     GHashTable *decided;  /* Move -> GINT_TO_POINTER(1 + OpKind): what became of it */

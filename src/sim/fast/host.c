@@ -89,6 +89,8 @@ left(Host *host, ProcKind proc)
     fast_say(fast, host, "process %d has left", (int)proc);
     tell_end(host, proc, HA_EVENT_EXITED);
     forget_proc(host, proc);
+    if (host->going_down && proc == PROC_LRMD && fast->orderly_shutdown)
+        proc_leave(host, PROC_CRMD);
     if (host->going_down && proc == PROC_LRMD)
         fast_at(fast, fast->now_ms + fast_dice(fast, 300, 2000), host, -1, power_down, host->boots,
                 NULL, NULL);
@@ -431,7 +433,8 @@ host_shut_down(Host *host, HaShutdown kind)
     check_disturbed(fast, host->index);
     lrm_shutdown(host->lrm, &host->lrm_seat.env, kind);
     host_step_soon(host, PROC_LRMD);
-    fast_at(fast, fast->now_ms + 60000, host, -1, power_down, host->boots, NULL, NULL);
+    if (!fast->orderly_shutdown)
+        fast_at(fast, fast->now_ms + 60000, host, -1, power_down, host->boots, NULL, NULL);
 }
 
 void

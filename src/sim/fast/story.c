@@ -2,14 +2,22 @@
 #include "sim/fast/fast_priv.h"
 
 /*
- * Stories in the fast world: their commands are carried out on its hosts, links, daemons and files.
+ * Scenarios: their commands are carried out on the simulated hosts, links, daemons and files.
  * What an administrator writes into the cluster filesystem waits until there is a majority.
  */
 
-enum { FIRST_MS = 20000, BATCH_MS = 100000, QUIET_MS = 500000, AGAIN_MS = 1000, REBOOT_TRIES = 90 };
+enum {
+    FIRST_MS = 20000,
+    BATCH_MS = 100000,
+    QUIET_MS = 500000,
+    AGAIN_MS = 1000,
+    REBOOT_TRIES = 3600,
+    HEAD_START_MS = 3000
+};
 
 typedef struct {
     Fast fast; /* first: events find it by this */
+    const Story *story;
     GPtrArray *batches;
     guint next;
     int64_t last_ms;      /* when the last command came */
@@ -48,12 +56,39 @@ set_network(Fast *fast, Host *host, bool on)
 }
 
 static void
+resume_daemon(Fast *fast, Host *host, uint64_t proc, gpointer boots)
+{
+    if (host->power && host->boots == GPOINTER_TO_UINT(boots) && host->procs[proc].stopped > 0)
+        proc_continue(host, (ProcKind)proc);
+}
+
+/* Of hosts that boot together the first becomes master, so that a scenario can aim at the master.
+ */
+static void
+give_head_start(Fast *fast, Host *host)
+{
+    for (guint i = 0; i < host->index; i++) {
+        if (fast->hosts[i]->power && fast->hosts[i]->powered_ms == fast->now_ms) {
+            proc_stop(host, PROC_CRMD);
+            fast_at(fast, fast->now_ms + HEAD_START_MS, host, -1, resume_daemon, PROC_CRMD,
+                    GUINT_TO_POINTER(host->boots), NULL);
+            return;
+        }
+    }
+}
+
+static void
 set_power(Fast *fast, Host *host, bool on)
 {
+    bool was_on = host->power;
+
+    host->unreadable = host->unreadable && was_on;
     if (on)
         host_switch_on(host);
     else if (host->power)
         host_power_off(host, "command");
+    if (host->power && !was_on)
+        give_head_start(fast, host);
     set_network(fast, host, on);
 }
 
@@ -112,8 +147,9 @@ host_command(Fast *fast, Host *host, char **words)
         proc_leave(host, PROC_LRMD);
     } else if (g_str_equal(verb, "pve-manager-version") && words[2] != NULL && words[3] != NULL) {
         set_version(fast, host, words[3]);
-    } else if (g_str_equal(verb, "cfs") && g_str_equal(what, "rw") && words[3] != NULL) {
-        set_daemon(host, PROC_CFSD, g_str_equal(words[3], "work"));
+    } else if (g_str_equal(verb, "cfs") && words[2] != NULL && words[3] != NULL) {
+        host->unreadable = !g_str_equal(words[3], "work");
+        host->news++;
     } else if (g_str_equal(verb, "crm")
                && (g_str_equal(what, "stop") || g_str_equal(what, "start"))) {
         set_daemon(host, PROC_CRMD, g_str_equal(what, "start"));
@@ -178,10 +214,12 @@ edit(Fast *fast, State *state, gpointer data)
         g_ptr_array_add(state_commands(state), line);
         return true;
     }
-    if (added != NULL)
+    if (added != NULL) {
+        story_set_figures(((Telling *)fast)->story, added);
         state_add_config(fast, state, added);
-    else if (!g_str_equal(words[0], "service") || !edit_service(fast, state, words))
-        give_up(fast, words, "is not known in a story of this profile");
+    } else if (!g_str_equal(words[0], "service") || !edit_service(fast, state, words)) {
+        give_up(fast, words, "is not known");
+    }
     state->world.resources_version++;
     return true;
 }
@@ -210,6 +248,20 @@ change_files(Fast *fast, Host *host, uint64_t number, gpointer data)
 
 /* ------------------------------------------------------------------ the calendar */
 
+/* "skip-round crm|lrm [COUNT]": that daemon is paused on every host for so many rounds. */
+static void
+skip_rounds(Fast *fast, char **words)
+{
+    ProcKind proc = g_str_equal(words[1], "crm") ? PROC_CRMD : PROC_LRMD;
+    int64_t rounds = words[2] != NULL ? g_ascii_strtoll(words[2], NULL, 10) : 1;
+
+    for (guint i = 0; i < fast->count; i++) {
+        proc_stop(fast->hosts[i], proc);
+        fast_at(fast, fast->now_ms + rounds * fast->timing.round_ms, fast->hosts[i], -1,
+                resume_daemon, proc, GUINT_TO_POINTER(fast->hosts[i]->boots), NULL);
+    }
+}
+
 static void
 carry_out(Fast *fast, const char *line, int64_t *wait_ms)
 {
@@ -221,12 +273,14 @@ carry_out(Fast *fast, const char *line, int64_t *wait_ms)
     Host *host = count > 1 ? find_host(fast, words[1]) : NULL;
     if (count == 2 && g_str_equal(words[0], "delay"))
         *wait_ms += g_ascii_strtoll(words[1], NULL, 10) * 1000;
+    else if (count > 1 && g_str_equal(words[0], "skip-round"))
+        skip_rounds(fast, words);
     else if (host != NULL && host_command(fast, host, words))
         return;
     else if (count > 2)
         change_files(fast, NULL, 0, words);
     else
-        give_up(fast, words, "is not known in a story of this profile");
+        give_up(fast, words, "is not known");
 }
 
 static void
@@ -324,7 +378,7 @@ fast_tell(const Story *story, StoryEvent tell, gpointer data, GError **error)
     g_autofree char *text = status != NULL ? q_json_object_text(status, Q_JSON_COMPACT) : NULL;
     HaTimingFacts facts = { .nodes = (int)nodes->len, .granularity_ms = -1, .standstill_ms = -1 };
     FastResult result;
-    Telling telling = { .batches = batches };
+    Telling telling = { .story = story, .batches = batches };
 
     telling.fast = (Fast){ .options = &options,
                            .result = &result,
@@ -332,6 +386,7 @@ fast_tell(const Story *story, StoryEvent tell, gpointer data, GError **error)
                            .tell_data = data,
                            .profile = story->profile,
                            .count = nodes->len,
+                           .orderly_shutdown = true,
                            .measures = true };
     if (services == NULL || !ha_timing(story->profile, &facts, &telling.fast.timing, error))
         return false;
