@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "api/nodes/methods.h"
+#include "base/property_string.h"
 #include "ops/network/apply.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -206,7 +207,8 @@ put_lines(JsonObject *row, const Interfaces *file, const char *name)
             continue;
         }
         if (strcmp(lines[i].name, "bridge_vlan_aware") == 0) {
-            json_object_set_int_member(row, lines[i].name, strcmp(value, "yes") == 0);
+            bool on;
+            json_object_set_int_member(row, lines[i].name, q_parse_bool(value, &on) && on);
         } else {
             json_object_set_string_member(row, lines[i].name,
                                           strcmp(value, "none") == 0 ? "" : value);
@@ -214,8 +216,9 @@ put_lines(JsonObject *row, const Interfaces *file, const char *name)
     }
 }
 
+/* @priority: the place of the interface in the file, from 1; 0 if it is not there */
 static JsonObject *
-describe(const Interfaces *file, const char *name)
+describe(const Interfaces *file, const char *name, guint priority)
 {
     JsonObject *row = json_object_new();
     JsonArray *families = json_array_new();
@@ -223,8 +226,6 @@ describe(const Interfaces *file, const char *name)
                *method6 = interfaces_method(file, name, INTERFACES_IPV6);
     g_autofree char *comments = interfaces_comment(file, name, INTERFACES_IPV4);
     g_autofree char *comments6 = interfaces_comment(file, name, INTERFACES_IPV6);
-    g_autoptr(GPtrArray) known = interfaces_names(file);
-    guint place;
 
     json_object_set_string_member(row, "iface", name);
     json_object_set_string_member(row, "type", type_of(file, name));
@@ -240,8 +241,8 @@ describe(const Interfaces *file, const char *name)
     if (interfaces_is_auto(file, name)) {
         json_object_set_int_member(row, "autostart", 1);
     }
-    if (g_ptr_array_find_with_equal_func(known, name, g_str_equal, &place)) {
-        json_object_set_int_member(row, "priority", place + 1);
+    if (priority > 0) {
+        json_object_set_int_member(row, "priority", priority);
     }
     if (exists(name)) {
         json_object_set_int_member(row, "exists", 1);
@@ -264,7 +265,7 @@ describe(const Interfaces *file, const char *name)
     return row;
 }
 
-/* Those of the file, and real links that it does not name; not those of guests, nor "lo". */
+/* Those of the file, and real links that it does not name; not those of guests. */
 static GPtrArray *
 all_names(const Interfaces *file)
 {
@@ -277,13 +278,10 @@ all_names(const Interfaces *file)
     const char *name;
 
     for (guint i = 0; i < known->len; i++) {
-        if (strcmp(known->pdata[i], "lo") != 0) {
-            g_ptr_array_add(names, g_strdup(known->pdata[i]));
-        }
+        g_ptr_array_add(names, g_strdup(known->pdata[i]));
     }
     while (dir != NULL && (name = g_dir_read_name(dir)) != NULL) {
-        bool ours = strcmp(name, "lo") != 0
-                    && !g_ptr_array_find_with_equal_func(names, name, g_str_equal, NULL);
+        bool ours = !interfaces_has(file, name);
         for (int i = 0; others[i] != NULL; i++) {
             ours = ours && !g_str_has_prefix(name, others[i]);
         }
@@ -329,6 +327,17 @@ is_wanted(const char *type, const char *wanted)
            || (g_str_has_prefix(wanted, "any_") && strcmp(type, "bridge") == 0);
 }
 
+static void
+warn_about_lines(ApiCall *call, const Interfaces *file)
+{
+    const GPtrArray *warnings = interfaces_warnings(file);
+    const char *path = access(INTERFACES_PLANNED, F_OK) == 0 ? INTERFACES_PLANNED : INTERFACES_FILE;
+
+    for (guint i = 0; i < warnings->len; i++) {
+        api_warn(call, "%s: %s", path, (char *)warnings->pdata[i]);
+    }
+}
+
 static JsonNode *
 list_run(ApiCall *call, const void *data, GError **error)
 {
@@ -337,9 +346,13 @@ list_run(ApiCall *call, const void *data, GError **error)
     g_autoptr(GPtrArray) names = all_names(file);
     JsonArray *rows = json_array_new();
 
+    warn_about_lines(call, file);
     for (guint i = 0; i < names->len; i++) {
-        if (is_wanted(type_of(file, names->pdata[i]), args->type)) {
-            json_array_add_object_element(rows, describe(file, names->pdata[i]));
+        const char *name = names->pdata[i];
+
+        if (strcmp(name, "lo") != 0 && is_wanted(type_of(file, name), args->type)) {
+            json_array_add_object_element(
+                rows, describe(file, name, interfaces_has(file, name) ? i + 1 : 0));
         }
     }
     if (access(INTERFACES_PLANNED, F_OK) == 0) {
@@ -370,9 +383,7 @@ static const ApiParam one_params[] = { PARAM_NODE, PARAM_IFACE, { 0 } };
 static bool
 check_there(const Interfaces *file, const char *name, GError **error)
 {
-    g_autoptr(GPtrArray) names = interfaces_names(file);
-
-    return g_ptr_array_find_with_equal_func(names, name, g_str_equal, NULL)
+    return interfaces_has(file, name)
            || api_blame(error, "iface", "interface does not exist: '%s'", name);
 }
 
@@ -381,11 +392,15 @@ read_run(ApiCall *call, const void *data, GError **error)
 {
     const NetArgs *args = data;
     g_autoptr(Interfaces) file = nodes_network_plan();
+    g_autoptr(GPtrArray) names = interfaces_names(file);
+    guint place;
 
+    warn_about_lines(call, file);
     if (!exists(args->iface) && !check_there(file, args->iface, error)) {
         return NULL;
     }
-    return q_json_node_object(describe(file, args->iface));
+    bool listed = g_ptr_array_find_with_equal_func(names, args->iface, g_str_equal, &place);
+    return q_json_node_object(describe(file, args->iface, listed ? place + 1 : 0));
 }
 
 const ApiMethod api_nodes_network_read = {

@@ -5,6 +5,7 @@
 /*
  * The file of ifupdown, interfaces(5): stanzas "iface NAME inet METHOD" with options, and "auto
  * NAME". What is not changed is written back as it was read: comments, sources, mappings.
+ * The forms of ifupdown2 are read too: "iface NAME" alone, and both address families in one stanza.
  */
 typedef struct Interfaces Interfaces;
 
@@ -15,8 +16,12 @@ char *interfaces_text(const Interfaces *file);
 void interfaces_free(Interfaces *file);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(Interfaces, interfaces_free)
 
+/** interfaces_warnings: char *, borrowed: the lines that are ambiguous or wrong, by number */
+const GPtrArray *interfaces_warnings(const Interfaces *file);
+
 /** interfaces_names: (transfer container) const char *, in the order of the file */
 GPtrArray *interfaces_names(const Interfaces *file);
+bool interfaces_has(const Interfaces *file, const char *name);
 void interfaces_remove(Interfaces *file, const char *name);
 
 /** interfaces_method: "static", "dhcp", "manual", "loopback", …; NULL: no such stanza */
@@ -25,7 +30,8 @@ const char *interfaces_method(const Interfaces *file, const char *name, Interfac
 void interfaces_set_method(Interfaces *file, const char *name, InterfacesFamily family,
                            const char *method);
 
-/* Options. "bridge-ports" and "bridge_ports" are the same one. */
+/* Options. "bridge-ports" and "bridge_ports" are the same one. Of several lines with one key the
+ * first is read and set. @family matters for address, netmask and gateway, and for a new line. */
 const char *interfaces_get(const Interfaces *file, const char *name, InterfacesFamily family,
                            const char *key);
 void interfaces_set(Interfaces *file, const char *name, InterfacesFamily family, const char *key,
