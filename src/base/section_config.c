@@ -1,11 +1,21 @@
 #include "base/section_config.h"
 #include <string.h>
 #include "base/property_string.h"
+#include "base/section_syntax.h"
 #include "base/text_lines.h"
 
+/* Separates indented lines that belong to no section from the section that is written above. */
+#define NO_SECTION_MARK "# The following lines belong to no section:"
+
+enum {
+    WARNINGS_MAX = 100,
+    INDEX_FROM_LINES = 32, /* shorter sections are searched line by line */
+};
+
 typedef struct {
-    char *key; /* NULL: a comment line, kept in @value */
+    char *key; /* NULL: a comment or an unreadable line, kept in @value */
     char *value;
+    char *written; /* the line as it was read, if that is more than "KEY VALUE"; else NULL */
 } Line;
 
 struct QSection {
@@ -14,6 +24,8 @@ struct QSection {
     GPtrArray
         *before;   /* lines between it and the section above: comments, and what is no section */
     GArray *lines; /* Line */
+    char *remark;  /* comment at the end of the header, or NULL */
+    GHashTable *index; /* key (borrowed) -> its first place in @lines; NULL in a short section */
 };
 
 struct QSectionConfig {
@@ -30,6 +42,7 @@ line_clear(gpointer data)
 
     g_free(line->key);
     g_free(line->value);
+    g_free(line->written);
 }
 
 static void
@@ -39,6 +52,8 @@ section_free(gpointer data)
 
     g_free(section->type);
     g_free(section->id);
+    g_free(section->remark);
+    g_clear_pointer(&section->index, g_hash_table_unref);
     g_ptr_array_unref(section->before);
     g_array_unref(section->lines);
     g_free(section);
@@ -67,93 +82,271 @@ append(QSectionConfig *config, QSection *section)
 }
 
 static void
-warn(QSectionConfig *config, int number, const char *format, const char *detail)
+index_line(QSection *section, guint place)
 {
-    g_autofree char *text = g_strdup_printf(format, detail);
+    char *key = g_array_index(section->lines, Line, place).key;
 
-    g_ptr_array_add(config->warnings, g_strdup_printf("line %d: %s", number, text));
-}
-
-/* "TYPE: ID": the type may be in any case. */
-static bool
-split_header(const char *text, char **type, char **id)
-{
-    const char *colon = strchr(text, ':');
-
-    *type = colon != NULL ? g_strstrip(g_ascii_strdown(text, colon - text)) : NULL;
-    *id = colon != NULL ? g_strstrip(g_strdup(colon + 1)) : NULL;
-    return colon != NULL && **type != '\0' && **id != '\0' && strpbrk(*type, " \t") == NULL
-           && strpbrk(*id, " \t") == NULL;
-}
-
-/* What is no header is kept in @before. */
-static QSection *
-parse_header(QSectionConfig *config, const char *text, int number, GPtrArray *before)
-{
-    g_autofree char *type = NULL, *id = NULL;
-
-    if (!split_header(text, &type, &id)) {
-        warn(config, number, "expected 'TYPE: ID', found '%s'", text);
-        g_ptr_array_add(before, g_strdup(text));
-        return NULL;
+    if (key != NULL && !g_hash_table_contains(section->index, key)) {
+        g_hash_table_insert(section->index, key, GUINT_TO_POINTER(place));
     }
-    if (q_section_config_find(config, id) != NULL) {
-        warn(config, number, "section '%s' is there twice, the first one counts", id);
-    }
-    QSection *section = section_new(type, id);
-    append(config, section);
-    g_ptr_array_extend_and_steal(section->before, g_ptr_array_ref(before));
-    return section;
 }
 
 static void
-parse_line(QSectionConfig *config, QSection *section, const char *text, int number)
+reindex(QSection *section)
 {
-    if (*text == '#') {
-        Line comment = { NULL, g_strdup(text) };
-        g_array_append_val(section->lines, comment);
-        return;
+    g_clear_pointer(&section->index, g_hash_table_unref);
+    if (section->lines->len >= INDEX_FROM_LINES) {
+        section->index = g_hash_table_new(g_str_hash, g_str_equal);
+        for (guint i = 0; i < section->lines->len; i++) {
+            index_line(section, i);
+        }
     }
-    size_t length = strcspn(text, " \t");
-    Line line = {
-        .key = g_strndup(text, length),
-        .value = g_strdup(g_strchug((char *)text + length)),
-    };
+}
 
-    if (q_section_get(section, line.key, NULL) != NULL) {
-        warn(config, number, "'%s' is there twice, the first one counts", line.key);
-    }
-    if (line.value[0] == '\0') {
-        g_free(line.value);
-        line.value = g_strdup("1");
-    }
+static void
+add_line(QSection *section, Line line)
+{
     g_array_append_val(section->lines, line);
+    if (section->index != NULL) {
+        index_line(section, section->lines->len - 1);
+    } else {
+        reindex(section);
+    }
 }
 
-/* Whether the last of these lines belongs to something that is no section. */
-static bool
-ends_unknown(const GPtrArray *before)
+static Line *
+find_line(const QSection *section, const char *key)
 {
-    const char *last = before->len > 0 ? before->pdata[before->len - 1] : "";
+    gpointer place;
 
-    return *last != '\0' && *last != '#';
+    if (section->index != NULL) {
+        return g_hash_table_lookup_extended(section->index, key, NULL, &place)
+                   ? &g_array_index(section->lines, Line, GPOINTER_TO_UINT(place))
+                   : NULL;
+    }
+    for (guint i = 0; i < section->lines->len; i++) {
+        Line *line = &g_array_index(section->lines, Line, i);
+
+        if (g_strcmp0(line->key, key) == 0) {
+            return line;
+        }
+    }
+    return NULL;
 }
 
-/* Whether an unindented line right below those of a section is one of them: a comment, if indented
- * lines follow; another line that is no header, if none do: pasted text has lost its indentation.
- */
+/* ------------------------------------------------------------------ reading */
+
+typedef struct {
+    QSectionConfig *config;
+    char **lines;
+    int at;            /* index into @lines */
+    int after_remarks; /* index of the line after the comments that were last looked past */
+    QSection *section; /* takes the next setting; NULL: no section is open */
+    const char *type;  /* of the latest section, or NULL */
+    GPtrArray *before; /* lines outside sections since the latest one */
+    bool after_blank;  /* an empty line has come since the last line of @section */
+    bool reported;     /* the current block of lines outside sections has had its warning */
+} Reader;
+
+static void
+warn(const Reader *reader, const char *format, const char *detail)
+{
+    GPtrArray *warnings = reader->config->warnings;
+
+    if (warnings->len < WARNINGS_MAX) {
+        g_autofree char *excerpt = q_text_excerpt(detail);
+        g_autofree char *text = g_strdup_printf(format, excerpt);
+        g_ptr_array_add(warnings, g_strdup_printf("line %d: %s", reader->at + 1, text));
+    } else if (warnings->len == WARNINGS_MAX) {
+        g_ptr_array_add(
+            warnings, g_strdup_printf("line %d: further problems are not listed", reader->at + 1));
+    }
+}
+
+static const char *
+unindented(const char *line)
+{
+    while (g_ascii_isspace(*line)) {
+        line++;
+    }
+    return line;
+}
+
 static bool
-belongs_above(char **line)
+is_indented(const char *line)
+{
+    return line != NULL && g_ascii_isspace(*line);
+}
+
+static bool
+read_header(Reader *reader, const char *text, bool indented)
 {
     g_autofree char *type = NULL, *id = NULL;
-    bool is_comment = **line == '#';
-    char **next = line + 1;
+    char *remark;
 
-    while (is_comment && *next != NULL && **next == '#') {
-        next++;
+    if (!q_section_line_header(text, indented, reader->type, &type, &id, &remark)) {
+        return false;
     }
-    bool goes_on = *next != NULL && g_ascii_isspace(**next);
-    return is_comment ? goes_on : !goes_on && !split_header(*line, &type, &id);
+    if (q_section_config_find(reader->config, id) != NULL) {
+        warn(reader, "section '%s' is there twice, the first one counts", id);
+    }
+    QSection *section = section_new(type, id);
+    section->remark = remark;
+    append(reader->config, section);
+    g_ptr_array_extend_and_steal(section->before, g_ptr_array_ref(reader->before));
+    reader->section = section;
+    reader->type = section->type;
+    reader->after_blank = reader->reported = false;
+    return true;
+}
+
+/* Whether writing "KEY VALUE" for @text would drop a remark or respell a key that is not ours. */
+static bool
+keeps_spelling(const char *text, const Line *line)
+{
+    if (q_section_line_has_known_key(text)) {
+        return strchr(text, '#') != NULL && strchr(line->value, '#') == NULL;
+    }
+    return !g_str_has_prefix(text, line->key) || strchr(" \t", text[strlen(line->key)]) == NULL;
+}
+
+static void
+read_setting(Reader *reader, const char *text)
+{
+    Line line = { 0 };
+
+    if (!q_section_line_setting(text, &line.key, &line.value)) {
+        warn(reader, "'%s' is ignored: expected 'KEY VALUE'", text);
+        line.value = g_strdup(text);
+    } else {
+        if (find_line(reader->section, line.key) != NULL) {
+            warn(reader, "'%s' is there twice, the first one counts", line.key);
+        }
+        line.written = keeps_spelling(text, &line) ? g_strdup(text) : NULL;
+    }
+    add_line(reader->section, line);
+}
+
+/* Whether the comment in this line stands between the settings of the open section. */
+static bool
+is_inner_comment(Reader *reader)
+{
+    if (is_indented(reader->lines[reader->at])) {
+        return true;
+    }
+    if (reader->after_blank) {
+        return false;
+    }
+    int *next = &reader->after_remarks;
+    for (*next = MAX(*next, reader->at); reader->lines[*next] != NULL; ++*next) {
+        const char *text = unindented(reader->lines[*next]);
+
+        if (q_section_line_ends_section(text, reader->type)) {
+            return false;
+        }
+        if (!q_section_line_is_comment(reader->lines[*next])) {
+            return is_indented(reader->lines[*next]) || q_section_line_has_known_key(text);
+        }
+    }
+    return false;
+}
+
+/* Whether the indented lines from here on repeat a key of the open section: then they are the rest
+ * of a section whose header was deleted. */
+static bool
+repeats_key(const Reader *reader)
+{
+    for (char **line = reader->lines + reader->at; is_indented(*line); line++) {
+        g_autofree char *key = NULL, *value = NULL;
+
+        if (q_section_line_ends_section(unindented(*line), reader->type)) {
+            break;
+        }
+        if (q_section_line_setting(unindented(*line), &key, &value)
+            && find_line(reader->section, key) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether this line, which is neither a header nor a comment, is one of the open section. */
+static bool
+is_inner_setting(Reader *reader, const char *text)
+{
+    bool indented = is_indented(reader->lines[reader->at]);
+
+    if (reader->after_blank) {
+        if (!indented || repeats_key(reader)) {
+            return false;
+        }
+        warn(reader, "'%s' follows an empty line; it counts for the section above", text);
+        reader->after_blank = false;
+    } else if (!indented) {
+        /* Pasted text has lost its indentation; a broken header has indented lines below it. */
+        if (is_indented(reader->lines[reader->at + 1]) && !q_section_line_has_known_key(text)) {
+            return false;
+        }
+        warn(reader, "'%s' is not indented; it counts for the section above", text);
+    }
+    return true;
+}
+
+static void
+read_outside(Reader *reader, const char *text)
+{
+    const char *line = reader->lines[reader->at];
+
+    reader->section = NULL;
+    if (q_section_line_is_comment(text)) {
+        reader->reported = reader->reported && is_indented(line);
+    } else if (!is_indented(line)) {
+        warn(reader, "expected 'TYPE: ID', found '%s'", text);
+        reader->reported = true;
+    } else if (!reader->reported) {
+        warn(reader,
+             "'%s' and the indented lines below it belong to no section and are ignored; restore "
+             "their header or comment them out",
+             text);
+        reader->reported = true;
+    }
+    g_ptr_array_add(reader->before, g_strdup(line));
+}
+
+static void
+read_blank(Reader *reader)
+{
+    GPtrArray *before = reader->before;
+    bool is_last = reader->lines[reader->at + 1] == NULL; /* behind the last newline is no line */
+
+    if (!is_last && before->len > 0 && *(char *)before->pdata[before->len - 1] != '\0') {
+        g_ptr_array_add(before, g_strdup(""));
+    }
+    reader->after_blank = true;
+    reader->reported = false;
+}
+
+static void
+read_line(Reader *reader)
+{
+    const char *line = reader->lines[reader->at], *text = unindented(line);
+
+    if (*text == '\0') {
+        read_blank(reader);
+        return;
+    }
+    if (read_header(reader, text, text != line)) {
+        return;
+    }
+    bool is_open = reader->section != NULL && !q_section_line_ends_section(text, reader->type);
+    bool is_comment = q_section_line_is_comment(text);
+    if (is_open && is_comment && is_inner_comment(reader)) {
+        add_line(reader->section, (Line){ .value = g_strdup(text) });
+    } else if (is_open && !is_comment && is_inner_setting(reader, text)) {
+        read_setting(reader, text);
+    } else {
+        read_outside(reader, text);
+    }
 }
 
 QSectionConfig *
@@ -162,38 +355,14 @@ q_section_config_parse(const char *text)
     QSectionConfig *config = g_new0(QSectionConfig, 1);
     g_auto(GStrv) lines = q_text_lines(text);
     g_autoptr(GPtrArray) before = g_ptr_array_new_with_free_func(g_free);
-    QSection *section = NULL;
+    Reader reader = { .config = config, .lines = lines, .before = before };
 
     config->sections = g_ptr_array_new_with_free_func(section_free);
     config->by_id = g_hash_table_new(g_str_hash, g_str_equal);
     config->trailing = g_ptr_array_new_with_free_func(g_free);
     config->warnings = g_ptr_array_new_with_free_func(g_free);
-    for (int i = 0; lines[i] != NULL; i++) {
-        g_autofree char *line = g_strstrip(g_strdup(lines[i]));
-        bool follows_unknown = section == NULL && ends_unknown(before);
-        bool below = section != NULL && before->len == 0 && *lines[i - 1] != '\0';
-        bool indented = g_ascii_isspace(lines[i][0]);
-        bool inside = indented || (below && *line != '\0' && belongs_above(lines + i));
-
-        if (*line == '\0') {
-            if (follows_unknown && lines[i + 1] != NULL) { /* behind the last newline is no line */
-                g_ptr_array_add(before, g_strdup(""));
-            }
-        } else if (*line == '#' && !inside) {
-            g_ptr_array_add(before, g_steal_pointer(&line));
-        } else if (!inside) {
-            section = parse_header(config, line, i + 1, before);
-        } else if (section != NULL) {
-            if (!indented && *line != '#') {
-                warn(config, i + 1, "'%s' is not indented; it counts for the section above", line);
-            }
-            parse_line(config, section, line, i + 1);
-        } else {
-            if (!follows_unknown) {
-                warn(config, i + 1, "'%s' stands in no section", line);
-            }
-            g_ptr_array_add(before, g_strdup(lines[i]));
-        }
+    for (; lines[reader.at] != NULL; reader.at++) {
+        read_line(&reader);
     }
     g_ptr_array_extend_and_steal(config->trailing, g_ptr_array_ref(before));
     return config;
@@ -211,6 +380,31 @@ q_section_config_free(QSectionConfig *config)
     }
 }
 
+/* ------------------------------------------------------------------ writing */
+
+static void
+write_outside(GString *out, const GPtrArray *lines)
+{
+    if (out->len > 0 && lines->len > 0 && is_indented(lines->pdata[0])) {
+        g_string_append(out, NO_SECTION_MARK "\n");
+    }
+    for (guint i = 0; i < lines->len; i++) {
+        g_string_append_printf(out, "%s\n", (char *)lines->pdata[i]);
+    }
+}
+
+static void
+write_line(GString *out, const Line *line)
+{
+    if (line->key == NULL || line->written != NULL) {
+        g_string_append_printf(out, "\t%s\n", line->key == NULL ? line->value : line->written);
+    } else if (strcmp(line->key, "disable") == 0 && strcmp(line->value, "1") == 0) {
+        g_string_append(out, "\tdisable\n");
+    } else {
+        g_string_append_printf(out, "\t%s %s\n", line->key, line->value);
+    }
+}
+
 char *
 q_section_config_text(const QSectionConfig *config)
 {
@@ -219,28 +413,20 @@ q_section_config_text(const QSectionConfig *config)
     for (guint i = 0; i < config->sections->len; i++) {
         const QSection *section = config->sections->pdata[i];
 
-        for (guint c = 0; c < section->before->len; c++) {
-            g_string_append_printf(out, "%s\n", (char *)section->before->pdata[c]);
-        }
-        g_string_append_printf(out, "%s: %s\n", section->type, section->id);
+        write_outside(out, section->before);
+        g_string_append_printf(out, "%s: %s%s%s\n", section->type, section->id,
+                               section->remark != NULL ? " " : "",
+                               section->remark != NULL ? section->remark : "");
         for (guint l = 0; l < section->lines->len; l++) {
-            const Line *line = &g_array_index(section->lines, Line, l);
-
-            bool is_flag = g_strcmp0(line->key, "disable") == 0 && strcmp(line->value, "1") == 0;
-
-            if (line->key == NULL || is_flag) {
-                g_string_append_printf(out, "\t%s\n", is_flag ? line->key : line->value);
-            } else {
-                g_string_append_printf(out, "\t%s %s\n", line->key, line->value);
-            }
+            write_line(out, &g_array_index(section->lines, Line, l));
         }
         g_string_append_c(out, '\n');
     }
-    for (guint c = 0; c < config->trailing->len; c++) {
-        g_string_append_printf(out, "%s\n", (char *)config->trailing->pdata[c]);
-    }
+    write_outside(out, config->trailing);
     return g_string_free(out, FALSE);
 }
+
+/* ------------------------------------------------------------------ sections and their keys */
 
 GPtrArray *
 q_section_config_warnings(const QSectionConfig *config)
@@ -276,40 +462,62 @@ q_section_config_add(QSectionConfig *config, const char *type, const char *id, G
     return section;
 }
 
-/* The comments before a section go with it; what nobody understood has nothing to do with it. */
+/* Adds to @kept what stands before @section, except the comments directly above it, which are about
+ * the section. A section that is commented out is not such a comment. */
 static void
-keep_unknown(const GPtrArray *from, GPtrArray *to)
+keep_before(const QSection *section, GPtrArray *kept)
 {
-    guint length = from->len;
+    char **lines = (char **)section->before->pdata;
+    guint length = section->before->len;
 
-    while (length > 0 && ((char *)from->pdata[length - 1])[0] == '#') {
-        length--;
+    while (length > 0 && q_section_line_is_comment(lines[length - 1])) {
+        if (q_section_line_ends_section(lines[--length], section->type)) {
+            length = section->before->len;
+            break;
+        }
     }
-    while (length-- > 0) {
-        g_ptr_array_insert(to, 0, g_strdup(from->pdata[length]));
+    for (guint i = 0; i < length; i++) {
+        g_ptr_array_add(kept, g_strdup(lines[i]));
+    }
+    if (length > 0 && *lines[length - 1] != '\0') {
+        g_ptr_array_add(kept, g_strdup(""));
+    }
+}
+
+/* Moves the lines of @first to the start of @lines. */
+static void
+prepend(GPtrArray *lines, GPtrArray *first)
+{
+    if (first->len > 0) {
+        g_ptr_array_extend_and_steal(first, g_ptr_array_ref(lines));
+        g_ptr_array_extend_and_steal(lines, g_ptr_array_ref(first));
     }
 }
 
 bool
 q_section_config_remove(QSectionConfig *config, const char *id)
 {
-    GPtrArray *sections = config->sections;
-    guint before = sections->len;
+    g_autofree char *name = g_strdup(id); /* @id may be the section's own */
+    g_autoptr(GPtrArray) kept = g_ptr_array_new_with_free_func(g_free);
+    gsize count;
 
-    g_hash_table_remove(config->by_id, id);
-    /* From the end: the second of a name, which did not count, must not take the first one's place.
-     */
-    for (guint i = sections->len; i-- > 0;) {
-        QSection *section = sections->pdata[i];
-
-        if (strcmp(section->id, id) == 0) {
-            keep_unknown(section->before, i + 1 < sections->len
-                                              ? ((QSection *)sections->pdata[i + 1])->before
-                                              : config->trailing);
-            g_ptr_array_remove_index(sections, i);
+    if (!g_hash_table_remove(config->by_id, name)) {
+        return false;
+    }
+    g_autofree QSection **all = (QSection **)g_ptr_array_steal(config->sections, &count);
+    for (gsize i = 0; i < count; i++) {
+        /* A second section of the name, which did not count, must not take the first one's place.
+         */
+        if (strcmp(all[i]->id, name) == 0) {
+            keep_before(all[i], kept);
+            section_free(all[i]);
+        } else {
+            prepend(all[i]->before, kept);
+            g_ptr_array_add(config->sections, all[i]);
         }
     }
-    return sections->len < before;
+    prepend(config->trailing, kept);
+    return true;
 }
 
 const char *
@@ -322,19 +530,6 @@ const char *
 q_section_id(const QSection *section)
 {
     return section->id;
-}
-
-static Line *
-find_line(const QSection *section, const char *key)
-{
-    for (guint i = 0; i < section->lines->len; i++) {
-        Line *line = &g_array_index(section->lines, Line, i);
-
-        if (g_strcmp0(line->key, key) == 0) {
-            return line;
-        }
-    }
-    return NULL;
 }
 
 const char *
@@ -374,21 +569,60 @@ q_section_get_int(const QSection *section, const char *key, int64_t fallback)
                : fallback;
 }
 
+static void
+remove_key(QSection *section, const char *key)
+{
+    g_autofree char *name = g_strdup(key); /* @key may be the line's own */
+    gsize count;
+    g_autofree Line *all = g_array_steal(section->lines, &count);
+
+    for (gsize i = 0; i < count; i++) {
+        if (g_strcmp0(all[i].key, name) == 0) {
+            line_clear(&all[i]);
+        } else {
+            g_array_append_val(section->lines, all[i]);
+        }
+    }
+    reindex(section);
+}
+
 void
 q_section_set(QSection *section, const char *key, const char *value)
 {
     Line *line = find_line(section, key);
 
-    value = value != NULL && *value != '\0' ? value : NULL;
-    if (line != NULL && value != NULL) {
+    if (value == NULL || *value == '\0') {
+        if (line != NULL) {
+            remove_key(section, key);
+        }
+    } else if (line == NULL) {
+        add_line(section, (Line){ .key = g_strdup(key), .value = g_strdup(value) });
+    } else if (strcmp(line->value, value) != 0) {
         g_autofree char *old = line->value;
         line->value = g_strdup(value);
-    } else if (value != NULL) {
-        Line added = { g_strdup(key), g_strdup(value) };
-        g_array_append_val(section->lines, added);
+        g_clear_pointer(&line->written, g_free);
     }
-    while (value == NULL && (line = find_line(section, key)) != NULL) {
-        g_array_remove_index(section->lines, line - (Line *)section->lines->data);
+}
+
+void
+q_section_check_keys(const QSection *section, const char *known, const char *flags,
+                     GPtrArray *warnings)
+{
+    for (guint i = 0; warnings != NULL && i < section->lines->len; i++) {
+        const Line *line = &g_array_index(section->lines, Line, i);
+        bool on;
+
+        if (line->key == NULL || q_is_word_of(known, line->key)) {
+            continue;
+        }
+        bool is_flag = q_is_word_of(flags, line->key);
+        if (!is_flag || !q_parse_bool(line->value, &on)) {
+            g_autofree char *id = q_text_excerpt(section->id);
+            g_ptr_array_add(warnings,
+                            g_strdup_printf("'%s: %s': '%s %s': %s", section->type, id, line->key,
+                                            line->value,
+                                            is_flag ? "expected 0 or 1" : "unknown key, ignored"));
+        }
     }
 }
 
@@ -415,6 +649,7 @@ void
 q_section_arrange(QSection *section, const char *required)
 {
     g_array_sort_with_data(section->lines, compare_lines, (gpointer)required);
+    reindex(section);
 }
 
 GPtrArray *

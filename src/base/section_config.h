@@ -11,6 +11,10 @@
  * on), an empty line after each section, `#` comments. Reading never loses anything: keys,
  * sections and other lines that we do not understand stay in place and are written back; what is
  * wrong is reported as warnings with line numbers. Sections keep their order, keys keep theirs.
+ *
+ * Other spellings of a line (section_syntax.h) read as the canonical one. A header that is
+ * commented out or broken ends the section above it, and its lines belong to no section.
+ * Reading takes time linear in the size of the file.
  */
 typedef struct QSectionConfig QSectionConfig;
 typedef struct QSection QSection;
@@ -47,6 +51,11 @@ int64_t q_section_get_int(const QSection *section, const char *key, int64_t fall
 
 /** q_section_set: @value: NULL or "" removes the key, for a key alone would be read as "1". */
 void q_section_set(QSection *section, const char *key, const char *value);
+
+/** q_section_check_keys: adds a message to @warnings (nullable) for each key that is in neither
+ *  @known nor @flags (words, blank between), and for each of @flags that is not a boolean. */
+void q_section_check_keys(const QSection *section, const char *known, const char *flags,
+                          GPtrArray *warnings);
 
 /** q_section_arrange: puts the keys into the order in which other programs write them: comment,
  *  disable, those in @required (words, blank between), the others; each group by name. */

@@ -62,12 +62,13 @@ plain_line(const char *line)
 {
     g_autofree char *text = q_text_utf8(line);
     GString *out = g_string_new(NULL);
-    bool is_comment = false;
+    bool is_comment = false, is_blank = true; /* so far */
 
     for (const char *at = text; *at != '\0'; at = g_utf8_next_char(at)) {
         gunichar c = g_utf8_get_char(at);
 
-        is_comment = is_comment || (c == '#' && strspn(out->str, " \t") == out->len);
+        is_comment = is_comment || (c == '#' && is_blank);
+        is_blank = is_blank && (g_unichar_isspace(c) || is_unseen(c));
         if (is_comment || c < 0x80) {
             g_string_append_unichar(out, c);
         } else if (!is_unseen(c)) {
@@ -92,6 +93,18 @@ q_text_lines(const char *text)
         g_strchomp(*line);
     }
     return lines;
+}
+
+char *
+q_text_excerpt(const char *text)
+{
+    enum { CHARACTERS_MAX = 80 };
+    const char *end = text;
+
+    for (int i = 0; i < CHARACTERS_MAX && *end != '\0'; i++) {
+        end = g_utf8_find_next_char(end, NULL);
+    }
+    return g_strdup_printf("%.*s%s", (int)(end - text), text, *end != '\0' ? "..." : "");
 }
 
 char *

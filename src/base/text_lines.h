@@ -24,6 +24,9 @@ char **q_text_lines(const char *text);
  *  contains Latin-1 */
 char *q_text_utf8(const char *text);
 
+/** q_text_excerpt: (transfer full): @text, shortened to fit into a message */
+char *q_text_excerpt(const char *text);
+
 /**
  * q_text_option: a value of a file of "KEY: VALUE" lines (datacenter.cfg)
  *

@@ -6,6 +6,8 @@
 
 #define MOUNTED "nfs cifs cephfs" /* their path may be left out */
 
+enum { WARNINGS_MAX = 200 };
+
 struct StorageConfig {
     QSectionConfig *file;     /* all that stands there: this is changed, and written back */
     QSectionConfig *storages; /* what counts of it, and `local` always */
@@ -19,6 +21,9 @@ warn(StorageConfig *config, const char *format, ...)
 {
     va_list args;
 
+    if (config->warnings->len >= WARNINGS_MAX) {
+        return;
+    }
     va_start(args, format);
     g_ptr_array_add(config->warnings, g_strdup_vprintf(format, args));
     va_end(args);
@@ -43,12 +48,13 @@ settle_content(StorageConfig *config, const QSection *section)
     return g_strdup(kept->len > 0 ? kept->str : "none");
 }
 
-static void
-settle_key(StorageConfig *config, QSection *section, const char *name)
+/* (transfer full) (nullable): the value of @name in @section, if it is valid */
+static char *
+valid_value(StorageConfig *config, const QSection *section, const char *name)
 {
     const StorageKey *key = storage_key_find(name);
     const char *id = q_section_id(section), *type = q_section_type(section);
-    g_autofree char *value = NULL;
+    char *value = NULL;
     g_autoptr(GError) error = NULL;
 
     if (key == NULL || !storage_key_is_of(key, type)) {
@@ -61,43 +67,48 @@ settle_key(StorageConfig *config, QSection *section, const char *name)
     if (error != NULL) {
         warn(config, "storage '%s': key '%s' does not count: %s", id, name, error->message);
     }
-    q_section_set(section, name, value);
+    return value;
 }
 
-/* Leaves what counts of a section. Returns: false if nothing does */
-static bool
-settle(StorageConfig *config, QSection *section)
+/* Adds the valid keys of @section to the storages, unless the section as a whole is invalid. */
+static void
+add_storage(StorageConfig *config, const QSection *section)
 {
     const char *id = q_section_id(section), *type = q_section_type(section);
     g_autoptr(GPtrArray) keys = q_section_keys(section);
-    g_autoptr(GHashTable) names = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    g_autoptr(GHashTable) values = g_hash_table_new_full(g_str_hash, g_str_equal, NULL, g_free);
 
     if (storage_type_find(type) == NULL) {
         warn(config, "storage '%s' does not count: its type '%s' is not known here", id, type);
-        return false;
+        return;
     }
     if (!storage_id_is_valid(id)) {
         warn(config, "storage '%s' does not count: that is no valid id", id);
-        return false;
+        return;
     }
     for (guint i = 0; i < keys->len; i++) {
-        g_hash_table_add(names, g_strdup(keys->pdata[i]));
-    }
-    g_autoptr(GPtrArray) sorted = q_sorted_keys(names);
-    for (guint i = 0; i < sorted->len; i++) {
-        settle_key(config, section, sorted->pdata[i]);
-    }
-    if (q_is_word_of(MOUNTED, type) && q_section_get(section, "path", NULL) == NULL) {
-        g_autofree char *path = g_strdup_printf("/mnt/pve/%s", id);
-        q_section_set(section, "path", path);
-    }
-    for (const StorageKey *key = storage_keys; key->name != NULL; key++) {
-        if (storage_key_is_fixed(key, type) && q_section_get(section, key->name, NULL) == NULL) {
-            warn(config, "storage '%s' does not count: '%s' is missing", id, key->name);
-            return false;
+        if (!g_hash_table_contains(values, keys->pdata[i])) {
+            g_hash_table_insert(values, keys->pdata[i],
+                                valid_value(config, section, keys->pdata[i]));
         }
     }
-    return true;
+    if (q_is_word_of(MOUNTED, type) && g_hash_table_lookup(values, "path") == NULL) {
+        g_hash_table_insert(values, (char *)"path", g_strdup_printf("/mnt/pve/%s", id));
+        g_ptr_array_add(keys, (char *)"path");
+    }
+    for (const StorageKey *key = storage_keys; key->name != NULL; key++) {
+        if (storage_key_is_fixed(key, type) && g_hash_table_lookup(values, key->name) == NULL) {
+            warn(config, "storage '%s' does not count: '%s' is missing", id, key->name);
+            return;
+        }
+    }
+    QSection *storage = q_section_config_add(config->storages, type, id, NULL);
+    for (guint i = 0; i < keys->len; i++) {
+        g_autofree char *value = NULL;
+        if (g_hash_table_steal_extended(values, keys->pdata[i], NULL, (gpointer *)&value)) {
+            q_section_set(storage, keys->pdata[i], value);
+        }
+    }
 }
 
 /* `local` is the node's own folder whatever the file says, or fails to say. */
@@ -121,25 +132,20 @@ ensure_local(QSectionConfig *storages)
 static void
 read_storages(StorageConfig *config)
 {
-    g_autofree char *text = q_section_config_text(config->file);
-    g_autoptr(GHashTable) useless = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-
     g_clear_pointer(&config->storages, q_section_config_free);
     g_ptr_array_set_size(config->warnings, 0);
-    config->storages = q_section_config_parse(text);
+    config->storages = q_section_config_parse(NULL);
     GPtrArray *told = q_section_config_warnings(config->file);
     for (guint i = 0; i < told->len; i++) {
         warn(config, "%s", (char *)told->pdata[i]);
     }
-    GPtrArray *sections = q_section_config_sections(config->storages);
+    GPtrArray *sections = q_section_config_sections(config->file);
     for (guint i = 0; i < sections->len; i++) {
-        if (!settle(config, sections->pdata[i])) {
-            g_hash_table_add(useless, g_strdup(q_section_id(sections->pdata[i])));
+        const QSection *section = sections->pdata[i];
+
+        if (q_section_config_find(config->file, q_section_id(section)) == section) {
+            add_storage(config, section);
         }
-    }
-    g_autoptr(GPtrArray) ids = q_sorted_keys(useless);
-    for (guint i = 0; i < ids->len; i++) {
-        q_section_config_remove(config->storages, ids->pdata[i]);
     }
     ensure_local(config->storages);
 }

@@ -1,4 +1,5 @@
 #include "base/section_config.h"
+#include <string.h>
 
 static const char sample[] = "# ours\n"
                              "dir: local\n"
@@ -129,6 +130,123 @@ test_below_comment(void)
     g_assert_null(q_section_get(q_section_config_find(config, "a"), "dir", NULL));
 }
 
+static const char *
+state_of(const QSectionConfig *config, const char *id)
+{
+    return q_section_get(q_section_config_find(config, id), "state", NULL);
+}
+
+static void
+test_key_spellings(void)
+{
+    static const char *const cases[] = {
+        "vm: 100\n\tState ignored\n",
+        "vm: 100\n\tstate: ignored\n",
+        "vm: 100\n\tSTATE:Ignored\n",
+        "vm: 100\n\tstate=ignored\n",
+        "vm: 100\n\tstate = \"ignored\"\n",
+        "vm: 100\n\tstate : ignored # until May\n",
+        "vm: 100\nstate: ignored\n\tmax_restart 2\n",
+        "vm: 100 # database\n\tstate ignored\n",
+        "  vm: 99\n    state stopped\n  vm: 100\n    state ignored\n",
+        "vm: 100\n#state: stopped\n# vm: the database server\n\tstate ignored\n",
+        "vm: 100\n\n\tstate ignored\n",
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_test_message("%s", cases[i]);
+        g_autoptr(QSectionConfig) config = q_section_config_parse(cases[i]);
+        g_autofree char *text = q_section_config_text(config);
+        g_autoptr(QSectionConfig) again = q_section_config_parse(text);
+        g_assert_cmpstr(state_of(config, "100"), ==, "ignored");
+        g_assert_cmpstr(state_of(again, "100"), ==, "ignored");
+        g_assert_true((strchr(cases[i], '#') != NULL) == (strchr(text, '#') != NULL));
+    }
+}
+
+static void
+test_literal_values(void)
+{
+    static const char text[] = "nfs: a\n\tcomment = \"Old\" #1 =\n\tserver ::1\n\tFuture=Key\n"
+                               "\tshared:\n\t=======\n\n";
+    g_autoptr(QSectionConfig) config = q_section_config_parse(text);
+    const QSection *section = q_section_config_find(config, "a");
+    g_autofree char *same = q_section_config_text(config);
+
+    g_assert_cmpstr(q_section_get(section, "comment", NULL), ==, "= \"Old\" #1 =");
+    g_assert_cmpstr(q_section_get(section, "server", NULL), ==, "::1");
+    g_assert_null(q_section_get(section, "shared", NULL));
+    g_assert_cmpint(q_section_config_warnings(config)->len, ==, 2);
+    g_assert_cmpstr(same, ==, text);
+}
+
+/* The lines of a section without a valid header count for no other, before and after any write. */
+static void
+test_lost_header(void)
+{
+    static const char *const cases[] = {
+        "\n#vm: 102\n\tstate stopped\n",
+        "#vm: 102\n\tstate stopped\n",
+        "\t# VM:102 (old)\n\tstate stopped\n",
+        "#vm: 102\n\n\tstate stopped\n",
+        "\n# the old one\n\tstate stopped\n",
+        ";vm: 102\n\tstate stopped\n",
+        "vm 102\nstate stopped\n",
+        "#vm: 102\nstate: stopped\n",
+        "# why\n#ct: 102\n\tstate stopped\n",
+        "\n\tstate stopped\n\tmax_restart 5\n",
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_test_message("%s", cases[i]);
+        g_autofree char *text =
+            g_strconcat("vm: 100\n\nvm: 101\n\tmax_restart 2\n", cases[i], "vm: 103\n", NULL);
+        g_autoptr(QSectionConfig) config = q_section_config_parse(text);
+        g_assert_null(state_of(config, "101"));
+        g_assert_cmpint(q_section_config_warnings(config)->len, >, 0);
+
+        q_section_config_remove(config, "101");
+        q_section_config_remove(config, "103");
+        q_section_config_add(config, "vm", "104", NULL);
+        g_autofree char *written = q_section_config_text(config);
+        g_autoptr(QSectionConfig) again = q_section_config_parse(written);
+        g_assert_null(state_of(again, "100"));
+        g_assert_null(state_of(again, "104"));
+        g_assert_nonnull(strstr(written, " stopped\n"));
+        g_assert_cmpint(q_section_config_warnings(again)->len, >, 0);
+    }
+}
+
+static void
+test_commented_section_survives(void)
+{
+    g_autoptr(QSectionConfig) config =
+        q_section_config_parse("# our VMs\n\n#vm: 100\n#\tstate started\nvm: 101\n");
+
+    q_section_config_remove(config, "101");
+    g_autofree char *text = q_section_config_text(config);
+    g_assert_cmpstr(text, ==, "# our VMs\n\n#vm: 100\n#\tstate started\n\n");
+}
+
+/* A quadratic reader would run into the time limit of the test with any of these. */
+static void
+test_largest_files(void)
+{
+    static const char *const patterns[] = { "\tk%x 1\n", "#%.0u\n", "vm: %u\n",
+                                            "vm: 1\nx %u\n\ty\n", "\n\tk%x\n" };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(patterns); i++) {
+        g_autoptr(GString) text = g_string_new("vm: 1\n");
+        for (guint n = 0; text->len < 1024 * 1024; n++) {
+            g_string_append_printf(text, patterns[i], n);
+        }
+        g_string_append(text, "\tstate stopped\n");
+        g_autoptr(QSectionConfig) config = q_section_config_parse(text->str);
+        g_assert_cmpint(q_section_config_warnings(config)->len, <=, 101);
+        g_assert_true(q_section_config_remove(config, "1"));
+    }
+}
+
 static void
 test_change(void)
 {
@@ -159,7 +277,7 @@ test_warnings(void)
     static const char *const cases[] = { "no header\n",   "\tkey value\n",   ": id\n",
                                          "type:\n",       "a: b\n\n a: b\n", "a: b\n\tk 1\n\tk 2\n",
                                          "a: b\n\na: b\n" };
-    static const int warnings[] = { 1, 1, 1, 1, 0, 1, 1 };
+    static const int warnings[] = { 1, 1, 1, 1, 1, 1, 1 };
 
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
         g_test_message("%s", cases[i]);
@@ -188,6 +306,11 @@ main(int argc, char **argv)
     g_test_add_func("/section-config/as-saved", test_as_saved);
     g_test_add_func("/section-config/odd-places", test_odd_places);
     g_test_add_func("/section-config/below-comment", test_below_comment);
+    g_test_add_func("/section-config/key-spellings", test_key_spellings);
+    g_test_add_func("/section-config/literal-values", test_literal_values);
+    g_test_add_func("/section-config/lost-header", test_lost_header);
+    g_test_add_func("/section-config/commented-section", test_commented_section_survives);
+    g_test_add_func("/section-config/largest-files", test_largest_files);
     g_test_add_func("/section-config/change", test_change);
     g_test_add_func("/section-config/warnings", test_warnings);
     g_test_add_func("/section-config/lists", test_lists);

@@ -1,0 +1,214 @@
+#include "base/section_syntax.h"
+#include <string.h>
+
+#define BLANKS " \t"
+
+/* The section types of each file. They tell a header that is indented or commented out from a key
+ * or a remark. */
+static const char *const file_types[] = {
+    "vm ct",
+    "node-affinity resource-affinity",
+    "group",
+    "local",
+    "pam pve ldap ad openid",
+    "cpu-model",
+    "dir btrfs nfs cifs cephfs glusterfs zfspool zfs lvm lvmthin iscsi iscsidirect rbd pbs esxi",
+};
+
+/* Keys whose values are keywords, in any letter case. */
+static const char keyword_keys[] = "state affinity content resources depends storage-loss max-loss "
+                                   "format preallocation remove_job mode sslversion";
+
+/* Keys whose values contain neither quotes nor " #", so that these can only be decoration. */
+static const char plain_keys[] =
+    "nodes group target source schedule rate disable strict restricted nofailback failback "
+    "max_restart max_relocate path export server server1 server2 port pool vgname thinpool shared "
+    "sparse mountpoint is_mountpoint blocksize bwlimit options mkdir create-base-path "
+    "create-subdirs content-dirs prune-backups tagged_only saferemove krbd data-pool default "
+    "secure verify user_attr case-sensitive autocreate issuer-url username-claim reported-model";
+
+/* Other keys that are known; their values are taken literally. */
+static const char literal_keys[] = "comment probe base_dn bind_dn group_dn client-id client-key";
+
+/* The end of the key or type at the start of @text. */
+static size_t
+name_length(const char *text)
+{
+    size_t length = 0;
+
+    while (g_ascii_isalpha(text[length])
+           || (length > 0
+               && (g_ascii_isdigit(text[length]) || text[length] == '-' || text[length] == '_'))) {
+        length++;
+    }
+    return length;
+}
+
+static char
+folded(char c)
+{
+    return c == '_' ? '-' : g_ascii_tolower(c);
+}
+
+/* The place of @name in @words, regardless of letter case and of "-" or "_"; NULL: not there. */
+static const char *
+find_word(const char *words, const char *name, size_t length)
+{
+    for (const char *word = words; length > 0 && *word != '\0';) {
+        size_t same = 0;
+
+        while (same < length && folded(word[same]) == folded(name[same])) {
+            same++;
+        }
+        if (same == length && (word[same] == ' ' || word[same] == '\0')) {
+            return word;
+        }
+        word += strcspn(word, " ");
+        word += *word == ' ';
+    }
+    return NULL;
+}
+
+static const char *
+find_key(const char *name, size_t length)
+{
+    const char *known = find_word(keyword_keys, name, length);
+
+    known = known != NULL ? known : find_word(plain_keys, name, length);
+    return known != NULL ? known : find_word(literal_keys, name, length);
+}
+
+/* The types of the file that has sections of type @name; NULL: no such type is known. */
+static const char *
+file_of(const char *name, size_t length)
+{
+    for (size_t i = 0; i < G_N_ELEMENTS(file_types); i++) {
+        if (find_word(file_types[i], name, length) != NULL) {
+            return file_types[i];
+        }
+    }
+    return NULL;
+}
+
+/* Whether @name is a type of the same file as @above; of any file if @above does not tell. */
+static bool
+is_type(const char *name, size_t length, const char *above)
+{
+    const char *file = file_of(name, length);
+    const char *this_file =
+        file != NULL && above != NULL ? file_of(above, name_length(above)) : NULL;
+
+    return file != NULL && (this_file == NULL || this_file == file);
+}
+
+static const char *
+skip_blanks(const char *text)
+{
+    return text + strspn(text, BLANKS);
+}
+
+bool
+q_section_line_is_comment(const char *line)
+{
+    return line[0] == '#' || line[0] == ';' || (line[0] == '/' && line[1] == '/');
+}
+
+bool
+q_section_line_has_known_key(const char *line)
+{
+    return find_key(line, name_length(line)) != NULL;
+}
+
+bool
+q_section_line_header(const char *line, bool indented, const char *above, char **type, char **id,
+                      char **remark)
+{
+    size_t length = name_length(line);
+    const char *colon = skip_blanks(line + length);
+
+    if (length == 0 || *colon != ':') {
+        return false;
+    }
+    const char *name = skip_blanks(colon + 1);
+    size_t id_length = strcspn(name, BLANKS);
+    const char *rest = skip_blanks(name + id_length);
+    if (id_length == 0 || (*rest != '\0' && *rest != '#')) {
+        return false;
+    }
+    if (!is_type(line, length, above) && (indented || find_key(line, length) != NULL)) {
+        return false;
+    }
+    *type = g_ascii_strdown(line, (gssize)length);
+    *id = g_strndup(name, id_length);
+    *remark = *rest != '\0' ? g_strdup(rest) : NULL;
+    return true;
+}
+
+bool
+q_section_line_ends_section(const char *line, const char *above)
+{
+    const char *text = line + strspn(line, "#;/" BLANKS);
+    size_t length = name_length(text);
+    const char *id = skip_blanks(text + length);
+
+    if (!is_type(text, length, above)) {
+        return false;
+    }
+    if (text == line) {
+        return true;
+    }
+    bool has_colon = *id == ':';
+    id = skip_blanks(id + has_colon);
+    const char *rest = skip_blanks(id + strcspn(id, BLANKS));
+    /* "# local disks only" and "# vm: the database server" are remarks. */
+    return *id != '\0'
+           && (has_colon ? g_ascii_isdigit(*id) || !g_ascii_isalpha(*rest)
+                         : g_ascii_isdigit(*id) && *rest == '\0');
+}
+
+/* Removes a comment at the end of @value, then quotes around it. */
+static void
+undecorate(char *value)
+{
+    for (char *hash = strchr(value, '#'); hash != NULL; hash = strchr(hash + 1, '#')) {
+        if (hash == value || hash[-1] == ' ' || hash[-1] == '\t') {
+            *hash = '\0';
+            break;
+        }
+    }
+    size_t length = strlen(g_strchomp(value));
+    if (length > 2 && (value[0] == '"' || value[0] == '\'')
+        && strchr(value + 1, value[0]) == value + length - 1) {
+        memmove(value, value + 1, length - 2);
+        value[length - 2] = '\0';
+    }
+}
+
+bool
+q_section_line_setting(const char *line, char **key, char **value)
+{
+    size_t length = name_length(line);
+    const char *end = line + length, *rest = skip_blanks(end);
+    bool is_keyword = find_word(keyword_keys, line, length) != NULL;
+    bool is_plain = is_keyword || find_word(plain_keys, line, length) != NULL;
+    /* After a blank, ":" and "=" may start the value: "server ::1", "comment = old =". */
+    bool has_separator = (*rest == ':' || *rest == '=')
+                         && (rest == end || (is_plain && (*rest == '=' || rest[1] != ':')));
+
+    if (length == 0 || (rest == end && *rest != '\0' && !has_separator)) {
+        return false;
+    }
+    g_autofree char *text = g_strdup(skip_blanks(rest + has_separator));
+    if (is_plain) {
+        undecorate(text);
+    }
+    if (*text == '\0' && has_separator) {
+        return false;
+    }
+    const char *known = find_key(line, length);
+    *key = known != NULL ? g_strndup(known, length) : g_ascii_strdown(line, (gssize)length);
+    *value = *text == '\0' ? g_strdup("1")
+             : is_keyword  ? g_ascii_strdown(text, -1)
+                           : g_steal_pointer(&text);
+    return true;
+}

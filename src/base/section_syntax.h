@@ -1,0 +1,36 @@
+#pragma once
+#include <glib.h>
+#include <stdbool.h>
+
+/* What one line of a section file means, however it is spelled. Private to section_config.c.
+ * Every @line is free of leading and trailing white space. */
+
+/* A line that starts with "#", ";" or "//". */
+bool q_section_line_is_comment(const char *line);
+
+/**
+ * q_section_line_header: splits "TYPE: ID", which may be followed by a comment
+ * @above: (nullable): the type of the previous section, which tells which file this is
+ * @type: (out): in lower case
+ * @remark: (out): the comment, or NULL
+ *
+ * An @indented line is a header only if TYPE is a section type of this file; an unindented one is
+ * a header unless TYPE is a known key, as in "state: stopped".
+ */
+bool q_section_line_header(const char *line, bool indented, const char *above, char **type,
+                           char **id, char **remark);
+
+/* Whether @line was meant as a header: it is one behind a comment sign, or has lost its colon. */
+bool q_section_line_ends_section(const char *line, const char *above);
+
+/**
+ * q_section_line_setting: splits "KEY VALUE", "KEY: VALUE" or "KEY=VALUE"
+ * @key: (out): in its canonical spelling
+ * @value: (out): "1" for a key alone
+ *
+ * Returns: false if the line has no key, or a separator and no value
+ */
+bool q_section_line_setting(const char *line, char **key, char **value);
+
+/* Whether @line starts with a key that one of the section files is known to have. */
+bool q_section_line_has_known_key(const char *line);
