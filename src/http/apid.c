@@ -155,11 +155,11 @@ pass_on(Call *call)
 static char *
 caller_of(const Call *call)
 {
-    if (g_strcmp0(call->user, ACCESS_ROOT) == 0 || call->member != NULL) {
+    if (g_strcmp0(call->claimed_user, ACCESS_ROOT) == 0 || call->claimed_member != NULL) {
         return NULL;
     }
-    return call->user != NULL ? access_owner(call->user)
-                              : g_strdup(call->client != NULL ? call->client : "");
+    return call->claimed_user != NULL ? access_owner(call->claimed_user)
+                                      : g_strdup(call->client != NULL ? call->client : "");
 }
 
 /* Strangers count as one, too: logins that a directory lets wait must not keep out who is in.
@@ -173,7 +173,7 @@ enter_call(Call *call)
     if (caller == NULL) {
         return true;
     }
-    call->is_stranger = call->user == NULL;
+    call->is_stranger = call->claimed_user == NULL;
     if (call->is_stranger && !http_callers_enter(apid->strangers, caller)) {
         return false;
     }
@@ -318,9 +318,9 @@ read_call(Apid *apid, HttpRequest *request, ApiVerb verb, const char *path, Http
     call->query = g_strdup(http_request_query(request));
     call->content_type = copy_header(request, "Content-Type");
     call->body = g_bytes_ref(http_request_body(request));
-    call->user = copy_header(request, HTTP_USER_HEADER);
+    call->claimed_user = copy_header(request, HTTP_USER_HEADER);
     call->client = copy_header(request, HTTP_CLIENT_HEADER);
-    call->member = copy_header(request, HTTP_NODE_HEADER);
+    call->claimed_member = copy_header(request, HTTP_NODE_HEADER);
     call->reject = copy_header(request, HTTP_REJECT_HEADER);
     call->forwarded = http_request_header(request, HTTP_FORWARDED_HEADER) != NULL;
     call->cookie = copy_header(request, "Cookie");
@@ -338,6 +338,18 @@ read_call(Apid *apid, HttpRequest *request, ApiVerb verb, const char *path, Http
     call->is_websocket = http_request_is_websocket(request);
     call->websocket = call->is_websocket ? websocket_lines(request) : NULL;
     return call;
+}
+
+/* Root may act as any user. With no user, address or credentials it acts as itself. */
+static void
+trust_root(Call *call)
+{
+    if (call->claimed_user == NULL && call->client == NULL && call->cookie == NULL
+        && call->authorization == NULL) {
+        call->claimed_user = g_strdup(ACCESS_ROOT);
+    }
+    call->user = g_strdup(call->claimed_user);
+    call->is_local_root = call->client == NULL && g_strcmp0(call->user, ACCESS_ROOT) == 0;
 }
 
 static void
@@ -363,8 +375,8 @@ on_request(HttpRequest *request, gpointer data)
     }
     Call *call = read_call(apid, request, verb, path, format);
 
-    if (is_root && call->user == NULL && call->client == NULL) {
-        call->user = g_strdup(ACCESS_ROOT);
+    if (is_root) {
+        trust_root(call);
     }
     if (call->upload_length > 0) {
         begin_upload(call);
@@ -442,6 +454,7 @@ http_apid_main(void)
     g_autoptr(GError) error = NULL;
     Apid apid = { .host = { .forward = forward, .tunnel = http_forward_tunnel },
                   .kept = http_kept_new(),
+                  .verifier = http_verifier_new(),
                   .node = q_node_name(),
                   .upkeep = cluster_upkeep_new() };
     struct passwd *proxy = getpwnam(HTTP_PROXY_USER);

@@ -3,7 +3,9 @@
 /** http_apid_main: quorate-apid. Returns: the exit status */
 int http_apid_main(void);
 
-/* Headers on apid's socket, believed from quorate-proxy and root (docs of proxy.h). */
+/* Headers on apid's socket. Only root may name a user with them. From quorate-proxyd the user and
+ * the node decide nothing but whose share of threads a request counts against: apid verifies the
+ * ticket or token itself (http/identity.h). */
 #define HTTP_USER_HEADER "Quorate-User"     /* who has logged in: user or token */
 #define HTTP_CLIENT_HEADER "Quorate-Client" /* address of the caller */
 #define HTTP_NODE_HEADER "Quorate-Node"     /* the member whose certificate was verified */

@@ -31,6 +31,8 @@ http_call_free(Call *call)
     g_free(call->user);
     g_free(call->client);
     g_free(call->member);
+    g_free(call->claimed_user);
+    g_free(call->claimed_member);
     g_free(call->reject);
     g_free(call->cookie);
     g_free(call->authorization);
@@ -73,29 +75,40 @@ read_parameters(const Call *call, GError **error)
     return http_form_decode(form, raw, error) ? g_steal_pointer(&raw) : NULL;
 }
 
-/* A command of root on another member: its certificate was seen by proxyd, but only the ticket,
- * which proxyd cannot make, lets it act as root, or as whoever has started the task that calls. */
+/* Sets call->user and call->member from the ticket or token. quorate-proxyd can only refuse: it
+ * rejects bad CSRF tokens, and a node must also have shown it a certificate with the same name.
+ * Invalid credentials of a user only set call->reject, because some methods need no login. */
 static bool
-judge_node_ticket(Call *call, GError **error)
+authenticate(Call *call, GError **error)
 {
-    const char *mark = "PVENODE=";
-    g_autofree char *node = NULL;
+    bool is_node = call->authorization != NULL && g_str_has_prefix(call->authorization, "PVENODE=");
+    g_autofree char *request =
+        g_strdup_printf("%s %s %s", api_verb_name(call->verb), call->path, call->apid->node);
+    const HttpProof proof = { call->cookie, call->authorization, call->on_behalf, request };
+    g_autofree char *user = NULL, *node = NULL;
+    g_autoptr(GError) failed = NULL;
 
-    if (call->authorization == NULL || !g_str_has_prefix(call->authorization, mark)) {
+    if (call->user != NULL || (call->reject != NULL && !is_node)) {
         return true;
     }
-    g_autofree char *aad =
-        g_strdup_printf("%s %s %s", api_verb_name(call->verb), call->path, call->apid->node);
-    if (call->member == NULL
-        || !keys_ticket_check(call->authorization + strlen(mark), "PVENODE", aad, &node, NULL)
-        || strcmp(node, call->member) != 0) {
+    if (!http_verify(call->apid->verifier, &proof, &user, &node, &failed)) {
+        if (is_node || failed->code != Q_ERROR_UNAUTHENTICATED) {
+            g_propagate_error(error, g_steal_pointer(&failed));
+            return false;
+        }
+        call->reject = g_strdup(failed->message);
+        return true;
+    }
+    if (is_node && (call->reject != NULL || g_strcmp0(node, call->claimed_member) != 0)) {
         return q_set_error(error, Q_ERROR_UNAUTHENTICATED,
                            "permission denied - invalid PVENODE ticket");
     }
-    g_free(call->user);
-    call->user = g_strdup(call->on_behalf != NULL ? call->on_behalf : ACCESS_ROOT);
-    g_clear_pointer(&call->reject, g_free);
-    g_clear_pointer(&call->authorization, g_free); /* good for this one call */
+    if (is_node) {
+        g_clear_pointer(&call->authorization, g_free); /* good for this one call */
+        g_clear_pointer(&call->cookie, g_free);
+    }
+    call->user = g_steal_pointer(&user);
+    call->member = g_steal_pointer(&node);
     return true;
 }
 
@@ -114,7 +127,7 @@ judge_user(const Call *call, const ApiMethod *method, UserCfg **users, GError **
         return q_set_error(error, Q_ERROR_UNAUTHENTICATED, "No ticket");
     }
     /* Commands and nodes are root whatever user.cfg says: one of them has to mend it. */
-    if (strcmp(call->user, ACCESS_ROOT) == 0 && (call->member != NULL || call->client == NULL)) {
+    if (strcmp(call->user, ACCESS_ROOT) == 0 && (call->member != NULL || call->is_local_root)) {
         return true;
     }
     *users = users_read();
@@ -218,8 +231,7 @@ run_method(Call *call, JsonObject *raw, ApiExtra *extra, GError **error)
     }
     call->method = method;
     g_autoptr(UserCfg) users = NULL;
-    if (method == NULL || !judge_node_ticket(call, error)
-        || !judge_user(call, method, &users, error)) {
+    if (method == NULL || !judge_user(call, method, &users, error)) {
         return NULL;
     }
     Session whole = { .call = call };
@@ -318,7 +330,7 @@ judge_tunnel(Call *call)
 {
     g_autoptr(GError) error = NULL;
 
-    if (judge_node_ticket(call, &error)
+    if (authenticate(call, &error)
         && (g_strcmp0(call->user, ACCESS_ROOT) != 0 || call->member == NULL)) {
         q_set_error(&error, Q_ERROR_DENIED, "only nodes of this cluster may open tunnels");
     }
@@ -360,7 +372,7 @@ http_call_work(gpointer data, gpointer unused)
         judge_tunnel(call);
         return;
     }
-    g_autoptr(JsonObject) raw = read_parameters(call, &error);
+    g_autoptr(JsonObject) raw = authenticate(call, &error) ? read_parameters(call, &error) : NULL;
     g_autoptr(JsonNode) answer = raw != NULL ? run_method(call, raw, &extra, &error) : NULL;
 
     audit(call, raw, &extra, error);
@@ -472,7 +484,9 @@ http_call_upload(gpointer data)
     ApiExtra extra = { .total = -1 };
     g_autoptr(JsonObject) raw = json_object_new();
     g_autoptr(JsonNode) answer =
-        http_form_decode(call->query, raw, &error) ? take_upload(call, raw, &extra, &error) : NULL;
+        authenticate(call, &error) && http_form_decode(call->query, raw, &error)
+            ? take_upload(call, raw, &extra, &error)
+            : NULL;
 
     if (call->onward == NULL) {
         audit(call, raw, &extra, error);

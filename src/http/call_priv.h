@@ -3,6 +3,7 @@
 #include "api/call.h"
 #include "ops/cluster/membership.h"
 #include "http/callers.h"
+#include "http/identity.h"
 #include "http/kept.h"
 #include "http/server.h"
 #include "http/shared.h"
@@ -12,6 +13,7 @@
 typedef struct {
     ApiHost host; /* first: what api/ hands back is this */
     HttpKept *kept;
+    HttpVerifier *verifier;
     HttpServer *server;
     GThreadPool *pool;
     char *node;
@@ -34,7 +36,11 @@ typedef struct {
     char *path; /* behind /api2/FORMAT */
     char *query, *content_type;
     GBytes *body;
-    char *user, *client, *member, *reject, *cookie, *authorization, *csrf;
+    char *user,
+        *member; /* verified; NULL until a thread has done that, unless root names the user */
+    char *claimed_user, *claimed_member; /* by the headers */
+    bool is_local_root;                  /* a process of root on this node, as itself */
+    char *client, *reject, *cookie, *authorization, *csrf;
     char *last_event;
     char *caller; /* as whom it counts among them; NULL: not */
     bool is_stranger;

@@ -43,7 +43,8 @@ enum {
 
 #define SETTINGS_FILE "/etc/default/pveproxy"
 #define ACCESS_LOG_DIR "/var/log/pveproxy"
-#define ACCESS_LOG ACCESS_LOG_DIR "/access.log"
+#define ACCESS_LOG_NAME "access.log"
+#define ACCESS_LOG ACCESS_LOG_DIR "/" ACCESS_LOG_NAME
 
 typedef struct {
     HttpServer *server;
@@ -589,7 +590,9 @@ watch_cluster(Proxy *proxy)
 static void
 open_access_log(Proxy *proxy)
 {
-    FILE *log = fopen(ACCESS_LOG, "ae");
+    int fd =
+        open(ACCESS_LOG, O_CREAT | O_APPEND | O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0640);
+    FILE *log = fd >= 0 ? fdopen(fd, "a") : NULL;
 
     if (log == NULL) {
         q_warn("no access log: %s: %s", ACCESS_LOG, g_strerror(errno));
@@ -629,6 +632,28 @@ become_proxy(GError **error)
     return true;
 }
 
+/* Runs as root in a directory that the proxy's user owns, so the log may have been replaced by a
+ * symbolic link, a hard link or a FIFO. Returns: 0, or an errno */
+static int
+chown_log(int directory, uid_t uid, gid_t gid)
+{
+    int fd = openat(directory, ACCESS_LOG_NAME,
+                    O_CREAT | O_APPEND | O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0640);
+    struct stat file;
+    int code = fd < 0 || fstat(fd, &file) != 0 ? errno : 0;
+
+    if (code == 0 && (!S_ISREG(file.st_mode) || file.st_nlink != 1)) {
+        code = EPERM;
+    }
+    if (code == 0 && fchown(fd, uid, gid) != 0) {
+        code = errno;
+    }
+    if (fd >= 0) {
+        close(fd);
+    }
+    return code;
+}
+
 static void
 give_log_away(void)
 {
@@ -638,13 +663,17 @@ give_log_away(void)
     if (user == NULL || group == NULL || !q_file_make_dir(ACCESS_LOG_DIR, 0750, NULL)) {
         return;
     }
-    int fd = open(ACCESS_LOG, O_CREAT | O_APPEND | O_WRONLY | O_CLOEXEC, 0640);
-    if (fd < 0 || fchown(fd, user->pw_uid, group->gr_gid) != 0
-        || chown(ACCESS_LOG_DIR, user->pw_uid, group->gr_gid) != 0) {
-        q_warn("no access log: %s: %s", ACCESS_LOG, g_strerror(errno));
+    int directory = open(ACCESS_LOG_DIR, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    int code = directory < 0 || fchown(directory, user->pw_uid, group->gr_gid) != 0
+                   ? errno
+                   : chown_log(directory, user->pw_uid, group->gr_gid);
+
+    if (code != 0) {
+        q_warn("cannot change the owner of %s (it must be a regular file, not a link): %s",
+               ACCESS_LOG, g_strerror(code));
     }
-    if (fd >= 0) {
-        close(fd);
+    if (directory >= 0) {
+        close(directory);
     }
 }
 
