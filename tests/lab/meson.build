@@ -5,6 +5,7 @@ shared_lab_tests = [
   'replication-btrfs', 'ha-behaviour', 'ha-daemons', 'ha-storage', 'ha-rules', 'ha-shutdown', 'ha-insight',
   'maintenance', 'ha-freeze', 'fence-device', 'recover', 'pvecm-join', 'pvecm-kill', 'access', 'bad-input',
   'api-rights', 'api-clients', 'api-cluster', 'api-edges', 'guest-life', 'guest-cut', 'storage', 'storage-full', 'guest-day', 'chaos',
+  'privileges',
 ]
 # … and those that look at how long things take, one after the other: last, as all others must end before each.
 lab_tests = ['ha-failover', 'daemon-death']

@@ -1,6 +1,7 @@
 #include "access/core/user_cfg.h"
 #include <string.h>
 #include "access/core/roles.h"
+#include "access/core/user_index.h"
 #include "base/sorted.h"
 
 enum { USER_MIN = 3, USER_MAX = 64, REALM_MAX = 32, NAME_LENGTH = 255, PATH_LENGTH = 1023 };
@@ -125,8 +126,8 @@ path_exists(const char *path)
     return false;
 }
 
-static char *
-collapse(const char *path)
+char *
+access_path_normalize(const char *path)
 {
     g_auto(GStrv) parts = g_strsplit(path, "/", -1);
     GString *clean = g_string_new(NULL);
@@ -157,7 +158,7 @@ names_guest(const char *path)
 char *
 access_path(const char *path)
 {
-    g_autofree char *clean = collapse(path);
+    g_autofree char *clean = access_path_normalize(path);
 
     if (strlen(clean) > PATH_LENGTH || !only(clean, strlen(clean), "._/-")
         || !path_exists(clean + 1) || (g_str_has_prefix(clean, "/vms/") && !names_guest(clean))) {
@@ -194,42 +195,32 @@ access_check_user(const UserCfg *cfg, const char *subject, int64_t now_s, GError
     return true;
 }
 
-static bool
-in_group(const UserCfg *cfg, const char *group, const char *user)
+static void
+add_roles(GHashTable *roles, const GPtrArray *entries, bool last)
 {
-    const AccessGroup *found = g_hash_table_lookup(cfg->groups, group);
+    for (guint i = 0; entries != NULL && i < entries->len; i++) {
+        const AccessEntry *entry = entries->pdata[i];
+        bool before = GPOINTER_TO_INT(g_hash_table_lookup(roles, entry->role));
 
-    return found != NULL && g_hash_table_contains(found->members, user);
+        if (entry->propagate || last) {
+            g_hash_table_insert(roles, g_strdup(entry->role),
+                                GINT_TO_POINTER(entry->propagate || before));
+        }
+    }
 }
 
 /* What the lines of one path give: to the subject itself, else to its groups. */
 static GHashTable *
 roles_of_level(const UserCfg *cfg, const char *subject, const char *path, bool last)
 {
-    GHashTable *own = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-    g_autoptr(GHashTable) groups = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-    const GPtrArray *entries = g_hash_table_lookup(cfg->acl, path);
+    GHashTable *roles = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
 
-    for (guint i = 0; entries != NULL && i < entries->len; i++) {
-        const AccessEntry *entry = entries->pdata[i];
-        gpointer spread = GINT_TO_POINTER(entry->propagate);
-        if (!entry->propagate && !last) {
-            continue;
-        }
-        if (strcmp(entry->subject, subject) == 0) {
-            g_hash_table_insert(own, g_strdup(entry->role), spread);
-        } else if (entry->subject[0] == '@' && strchr(subject, '!') == NULL
-                   && in_group(cfg, entry->subject + 1, subject)) {
-            bool before = GPOINTER_TO_INT(g_hash_table_lookup(groups, entry->role));
-            g_hash_table_insert(groups, g_strdup(entry->role),
-                                GINT_TO_POINTER(entry->propagate || before));
-        }
+    add_roles(roles, user_index_entries(cfg->index, path, subject), last);
+    if (g_hash_table_size(roles) == 0 && strchr(subject, '!') == NULL) {
+        g_autoptr(GPtrArray) entries = user_index_group_entries(cfg->index, path, subject);
+        add_roles(roles, entries, last);
     }
-    if (g_hash_table_size(own) == 0 && g_hash_table_size(groups) > 0) {
-        g_hash_table_unref(own);
-        return g_steal_pointer(&groups);
-    }
-    return own;
+    return roles;
 }
 
 /* From "/" down; a level that says something replaces what came from above. */
@@ -254,46 +245,34 @@ roles_by_levels(const UserCfg *cfg, const char *subject, const char *path)
     return roles;
 }
 
-static char *
-pool_of(const UserCfg *cfg, const char *path)
+/* Roles from pools add up and do not propagate. NoAccess on any of them wins. */
+static void
+add_pool_roles(const UserCfg *cfg, const char *subject, const char *pool, GHashTable *roles)
 {
-    bool is_vm = g_str_has_prefix(path, "/vms/"), is_storage = g_str_has_prefix(path, "/storage/");
-    const char *name = is_vm ? path + strlen("/vms/") : path + strlen("/storage/");
+    g_autoptr(GHashTable) more = roles_by_levels(cfg, subject, pool);
+    g_autoptr(GPtrArray) names = q_sorted_keys(more);
 
-    if (!is_vm && !is_storage) {
-        return NULL;
+    if (g_hash_table_contains(more, "NoAccess")) {
+        g_hash_table_remove_all(roles);
+        g_hash_table_insert(roles, g_strdup("NoAccess"), GINT_TO_POINTER(0));
+        return;
     }
-    g_autoptr(GPtrArray) names = q_sorted_keys(cfg->pools);
     for (guint i = 0; i < names->len; i++) {
-        const AccessPool *pool = g_hash_table_lookup(cfg->pools, names->pdata[i]);
-        if (g_hash_table_contains(is_vm ? pool->vms : pool->storages, name)) {
-            return g_strdup_printf("/pool/%s", (const char *)names->pdata[i]);
+        if (!g_hash_table_contains(roles, names->pdata[i])) {
+            g_hash_table_insert(roles, g_strdup(names->pdata[i]), GINT_TO_POINTER(0));
         }
     }
-    return NULL;
 }
 
 GHashTable *
 access_roles_on(const UserCfg *cfg, const char *subject, const char *raw)
 {
-    g_autofree char *path = collapse(raw);
+    g_autofree char *path = access_path_normalize(raw);
     GHashTable *roles = roles_by_levels(cfg, subject, path);
-    g_autofree char *pool = pool_of(cfg, path);
+    const GPtrArray *pools = user_index_pools(cfg->index, path);
 
-    if (pool == NULL || g_hash_table_contains(roles, "NoAccess")) {
-        return roles;
-    }
-    g_autoptr(GHashTable) more = roles_by_levels(cfg, subject, pool);
-    if (g_hash_table_contains(more, "NoAccess")) {
-        g_hash_table_remove_all(roles);
-        g_hash_table_insert(roles, g_strdup("NoAccess"), GINT_TO_POINTER(0));
-        return roles;
-    }
-    g_autoptr(GPtrArray) names = q_sorted_keys(more);
-    for (guint i = 0; i < names->len; i++) {
-        if (!g_hash_table_contains(roles, names->pdata[i])) {
-            g_hash_table_insert(roles, g_strdup(names->pdata[i]), GINT_TO_POINTER(0));
-        }
+    for (guint i = 0; i < pools->len && !g_hash_table_contains(roles, "NoAccess"); i++) {
+        add_pool_roles(cfg, subject, pools->pdata[i], roles);
     }
     return roles;
 }

@@ -39,6 +39,8 @@ typedef struct {
     bool propagate;
 } AccessEntry;
 
+typedef struct UserIndex UserIndex; /* access/core/user_index.h */
+
 typedef struct {
     gatomicrefcount references;
     GHashTable *users;   /* id → AccessUser; root@pam is always there */
@@ -50,6 +52,7 @@ typedef struct {
     GHashTable *acl;     /* path → GPtrArray of AccessEntry */
     GPtrArray *strange;  /* lines that are not understood */
     GPtrArray *warnings; /* char *: of these, those that are no comments, with their numbers */
+    UserIndex *index;    /* of the file as parsed, for permission checks */
 } UserCfg;
 
 UserCfg *user_cfg_parse(const char *text); /* never fails; (transfer full) */
@@ -57,6 +60,10 @@ char *user_cfg_text(const UserCfg *cfg);   /* (transfer full): the file, in its 
 UserCfg *user_cfg_ref(UserCfg *cfg);       /* (transfer full) */
 void user_cfg_free(UserCfg *cfg);          /* gives one reference back */
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(UserCfg, user_cfg_free)
+
+/** user_cfg_checked_text: user_cfg_text() for a commit. Returns: (transfer full): %NULL with
+ *  Q_ERROR_INVALID unless parsing the text gives back exactly @cfg (S53) */
+char *user_cfg_checked_text(const UserCfg *cfg, GError **error);
 
 /** access_add_pool: an empty one; @comment (nullable) */
 AccessPool *access_add_pool(UserCfg *cfg, const char *name, const char *comment);
@@ -78,6 +85,10 @@ bool access_is_own(const char *subject, const char *user);
 /** access_check_tokens: Errors: Q_ERROR_FULL: the lines of @user's tokens take more room than
  *  ACCESS_TOKENS_SIZE */
 bool access_check_tokens(const UserCfg *cfg, const char *user, GError **error);
+
+/** access_path_normalize: (transfer full): @path with one slash before each part, none at the end
+ */
+char *access_path_normalize(const char *path);
 
 /** access_path: (transfer full): slashes collapsed, none at the end; NULL if it is no ACL path that
  *  exists (such can only be deleted). */

@@ -1,6 +1,7 @@
 #include <string.h>
 #include "access/core/roles.h"
 #include "access/core/user_cfg.h"
+#include "access/core/user_index.h"
 #include "base/property_string.h"
 #include "base/sorted.h"
 #include "base/text_lines.h"
@@ -240,19 +241,23 @@ parse_acl(UserCfg *cfg, char **field)
     g_autoptr(GHashTable) role_set = set_parse(field[4]);
     g_autoptr(GPtrArray) subjects = q_sorted_keys(subject_set);
     g_autoptr(GPtrArray) roles = q_sorted_keys(role_set);
-    GPtrArray *entries = g_hash_table_lookup(cfg->acl, field[2]);
+    g_autofree char *path = access_path_normalize(field[2]);
+    g_autofree char *known = *field[2] != '\0' ? access_path(field[2]) : NULL;
+    GPtrArray *entries = g_hash_table_lookup(cfg->acl, path);
+    bool propagate = true;
 
-    if (field[2][0] != '/') {
+    if (field[2][0] != '/' && known == NULL) {
         return false;
     }
+    q_parse_bool(field[1], &propagate);
     if (entries == NULL) {
         entries = g_ptr_array_new_with_free_func((GDestroyNotify)access_entry_free);
-        g_hash_table_insert(cfg->acl, g_strdup(field[2]), entries);
+        g_hash_table_insert(cfg->acl, g_strdup(path), entries);
     }
     for (guint s = 0; s < subjects->len; s++) {
         for (guint r = 0; r < roles->len; r++) {
             AccessEntry *entry = g_new0(AccessEntry, 1);
-            entry->propagate = strcmp(field[1], "0") != 0;
+            entry->propagate = propagate;
             entry->subject = g_strdup(subjects->pdata[s]);
             entry->role = g_strdup(roles->pdata[r]);
             g_ptr_array_add(entries, entry);
@@ -329,6 +334,7 @@ user_cfg_parse(const char *text)
         static const char root_line[] = "user:" ACCESS_ROOT ":1:0::::::";
         parse_line(cfg, root_line);
     }
+    cfg->index = user_index_new(cfg);
     return cfg;
 }
 
@@ -354,25 +360,55 @@ user_cfg_free(UserCfg *cfg)
     g_hash_table_unref(cfg->acl);
     g_ptr_array_unref(cfg->strange);
     g_ptr_array_unref(cfg->warnings);
+    user_index_free(cfg->index);
     g_free(cfg);
 }
 
 /* ------------------------------------------------------------------ lines out */
 
-/* Those of @tokens that are @user's. */
+/* Returns: the index of the first of the sorted @tokens that is not less than @prefix */
+static guint
+first_token(const GPtrArray *tokens, const char *prefix)
+{
+    guint low = 0, high = tokens->len;
+
+    while (low < high) {
+        guint middle = low + (high - low) / 2;
+        if (strcmp(tokens->pdata[middle], prefix) < 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+static GPtrArray *
+tokens_of(const GPtrArray *tokens, const char *user)
+{
+    g_autofree char *prefix = g_strconcat(user, "!", NULL);
+    GPtrArray *own = g_ptr_array_new();
+
+    for (guint i = first_token(tokens, prefix);
+         i < tokens->len && g_str_has_prefix(tokens->pdata[i], prefix); i++) {
+        g_ptr_array_add(own, tokens->pdata[i]);
+    }
+    return own;
+}
+
 static void
 put_tokens(GString *out, const UserCfg *cfg, const GPtrArray *tokens, const char *user)
 {
-    for (guint i = 0; i < tokens->len; i++) {
-        const char *id = tokens->pdata[i];
+    g_autoptr(GPtrArray) own = tokens_of(tokens, user);
+
+    for (guint i = 0; i < own->len; i++) {
+        const char *id = own->pdata[i];
         const AccessToken *token = g_hash_table_lookup(cfg->tokens, id);
-        g_autofree char *owner = access_owner(id);
-        if (strcmp(owner, user) == 0) {
-            g_string_append_printf(out, "token:%s:%" G_GINT64_FORMAT ":%d:", id, token->expires_s,
-                                   token->separated);
-            put_escaped(out, token->comment);
-            g_string_append_c(out, '\n');
-        }
+
+        g_string_append_printf(out, "token:%s:%" G_GINT64_FORMAT ":%d:", id, token->expires_s,
+                               token->separated);
+        put_escaped(out, token->comment);
+        g_string_append_c(out, '\n');
     }
 }
 

@@ -234,7 +234,7 @@ acl_change(ApiCall *call, UserCfg *cfg, const void *data, GError **error)
     if (path == NULL && !args->delete) {
         return api_blame(error, "path", "invalid ACL path '%s'", args->path);
     }
-    const char *key = path != NULL ? path : args->path;
+    g_autofree char *key = access_path_normalize(args->path);
     for (char **role = args->roles; *role != NULL; role++) {
         g_auto(GStrv) privileges = access_role(cfg, *role);
         if (privileges == NULL && !args->delete) {

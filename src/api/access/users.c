@@ -1,4 +1,5 @@
 #include <string.h>
+#include "access/core/user_index.h"
 #include "access/factors.h"
 #include "access/passwords.h"
 #include "access/realms.h"
@@ -20,7 +21,9 @@ change_text(const char *text, gpointer data, GError **error)
     Change *change = data;
     g_autoptr(UserCfg) cfg = user_cfg_parse(text);
 
-    return change->change(change->call, cfg, change->args, error) ? user_cfg_text(cfg) : NULL;
+    return change->change(change->call, cfg, change->args, error)
+               ? user_cfg_checked_text(cfg, error)
+               : NULL;
 }
 
 bool
@@ -112,17 +115,15 @@ access_may_see_user(ApiCall *call, const UserCfg *cfg, const char *userid)
 {
     static const char *const any[] = { "User.Modify", "Sys.Audit", NULL };
     g_autofree char *owner = access_owner(call->user);
-    g_autoptr(GPtrArray) groups = q_sorted_keys(cfg->groups);
+    const GPtrArray *groups = user_index_groups(cfg->index, userid);
 
     if (strcmp(owner, userid) == 0 || access_holds(cfg, call->user, "/access/groups", any, true)) {
         return true;
     }
     for (guint i = 0; i < groups->len; i++) {
-        const AccessGroup *group = g_hash_table_lookup(cfg->groups, groups->pdata[i]);
         g_autofree char *path =
             g_strdup_printf("/access/groups/%s", (const char *)groups->pdata[i]);
-        if (g_hash_table_contains(group->members, userid)
-            && access_holds(cfg, call->user, path, any, true)) {
+        if (access_holds(cfg, call->user, path, any, true)) {
             return true;
         }
     }
@@ -133,14 +134,11 @@ access_may_see_user(ApiCall *call, const UserCfg *cfg, const char *userid)
 static JsonArray *
 groups_of(const UserCfg *cfg, const char *userid)
 {
-    g_autoptr(GPtrArray) names = q_sorted_keys(cfg->groups);
+    const GPtrArray *names = user_index_groups(cfg->index, userid);
     JsonArray *in = json_array_new();
 
     for (guint i = 0; i < names->len; i++) {
-        const AccessGroup *group = g_hash_table_lookup(cfg->groups, names->pdata[i]);
-        if (g_hash_table_contains(group->members, userid)) {
-            json_array_add_string_element(in, names->pdata[i]);
-        }
+        json_array_add_string_element(in, names->pdata[i]);
     }
     return in;
 }

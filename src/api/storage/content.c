@@ -287,14 +287,21 @@ may_see(ApiCall *call, const StorageVolume *volume)
 {
     static const char *const any[] = { "VM.Audit", "VM.Config.Disk", "VM.Backup" };
     g_autofree char *guest = g_strdup_printf("/vms/%u", volume->vmid);
-    g_autofree char *storage =
-        g_strdup_printf("/storage/%.*s", (int)strcspn(volume->volid, ":"), volume->volid);
-    bool may = volume->vmid == 0 || api_may(call, storage, "Datastore.Allocate");
+    bool may = volume->vmid == 0;
 
     for (size_t i = 0; !may && i < G_N_ELEMENTS(any); i++) {
         may = api_may(call, guest, any[i]);
     }
     return may;
+}
+
+/* @id: of a storage, or of one of its volumes */
+static bool
+may_see_all(ApiCall *call, const char *id)
+{
+    g_autofree char *storage = g_strdup_printf("/storage/%.*s", (int)strcspn(id, ":"), id);
+
+    return api_may(call, storage, "Datastore.Allocate");
 }
 
 static JsonNode *
@@ -310,8 +317,9 @@ content_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     JsonArray *rows = json_array_new();
+    bool all = may_see_all(call, args->storage); /* once: the storage may be in many pools */
     for (guint i = 0; i < volumes->len; i++) {
-        if (may_see(call, volumes->pdata[i])) {
+        if (all || may_see(call, volumes->pdata[i])) {
             json_array_add_object_element(rows, volume_json(volumes->pdata[i]));
         }
     }
@@ -480,7 +488,7 @@ volume_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     g_autoptr(StorageVolume) volume = storage_volume_stat(set, volid, error);
-    if (volume != NULL && !may_see(call, volume)) {
+    if (volume != NULL && !may_see_all(call, volid) && !may_see(call, volume)) {
         q_set_error(error, Q_ERROR_DENIED, "Permission check failed (/vms/%u, VM.Audit)",
                     volume->vmid);
         return NULL;

@@ -35,7 +35,7 @@ change_pool(const char *text, gpointer data, GError **error)
     if (target != NULL) {
         g_hash_table_add(target->vms, g_strdup(change->vmid));
     }
-    return user_cfg_text(cfg);
+    return user_cfg_checked_text(cfg, error);
 }
 
 void

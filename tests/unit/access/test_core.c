@@ -415,6 +415,87 @@ test_entry(void)
     }
 }
 
+static bool
+holds(const UserCfg *cfg, const char *user, const char *path, const char *privilege)
+{
+    const char *const privileges[] = { privilege, NULL };
+
+    return access_holds(cfg, user, path, privileges, false);
+}
+
+static void
+test_path_spellings(void)
+{
+    static const char *const spellings[] = { "/vms/100", "/vms/100/", "//vms///100", "vms/100",
+                                             " /vms/100 " };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(spellings); i++) {
+        g_autofree char *text =
+            g_strdup_printf("acl:1:/:a@pve:PVEAdmin:\nacl:1:%s:a@pve:NoAccess:\n", spellings[i]);
+        g_autoptr(UserCfg) cfg = user_cfg_parse(text);
+        g_autofree char *written = user_cfg_checked_text(cfg, NULL);
+
+        g_test_message("'%s'", spellings[i]);
+        g_assert_false(holds(cfg, "a@pve", "/vms/100", "VM.Audit"));
+        g_assert_true(holds(cfg, "a@pve", "/vms/101", "VM.Audit"));
+        g_assert_nonnull(strstr(written, "acl:1:/vms/100:a@pve:NoAccess:\n"));
+    }
+    g_autoptr(UserCfg) empty = user_cfg_parse("acl:1::a@pve:PVEAdmin:\n");
+    g_assert_false(holds(empty, "a@pve", "/", "VM.Audit"));
+}
+
+static void
+test_several_pools(void)
+{
+    g_autoptr(UserCfg) cfg = user_cfg_parse("pool:pa::100:nas:\npool:pb::100:nas:\n"
+                                            "acl:1:/pool/pa:a@pve,c@pve:PVEAuditor:\n"
+                                            "acl:1:/pool/pb:a@pve,b@pve:PVEAdmin:\n"
+                                            "acl:1:/pool/pb:c@pve:NoAccess:\n");
+
+    g_assert_true(holds(cfg, "a@pve", "/storage/nas", "Datastore.Allocate"));
+    g_assert_true(holds(cfg, "b@pve", "/storage/nas", "Datastore.Allocate"));
+    g_assert_false(holds(cfg, "c@pve", "/storage/nas", "Datastore.Audit"));
+    g_assert_false(holds(cfg, "b@pve", "/vms/100", "VM.Audit")); /* a VM is in the first only */
+}
+
+/* The index walks the user's groups or the path's subjects, whichever are fewer. */
+static void
+test_many_groups(void)
+{
+    g_autoptr(UserCfg) cfg =
+        user_cfg_parse("group:g1:a@pve::\ngroup:g2:a@pve::\ngroup:g3:a@pve,b@pve::\n"
+                       "acl:1:/vms/100:@g2:PVEVMUser:\n"
+                       "acl:1:/vms/101:@g3,@g4,@g5,@g6:PVEVMUser:\n"
+                       "acl:1:/vms/102:@g4:PVEVMUser:\n");
+
+    g_assert_true(holds(cfg, "a@pve", "/vms/100", "VM.Audit"));
+    g_assert_false(holds(cfg, "b@pve", "/vms/100", "VM.Audit"));
+    g_assert_true(holds(cfg, "a@pve", "/vms/101", "VM.Audit"));
+    g_assert_true(holds(cfg, "b@pve", "/vms/101", "VM.Audit"));
+    g_assert_false(holds(cfg, "a@pve", "/vms/102", "VM.Audit"));
+}
+
+static void
+test_checked_text(void)
+{
+    static const char *const members[] = { "x,root@pam", "x:", "a\nacl:1:/:a@pve:Administrator",
+                                           "ro\xe2\x80\x8bot@pam" };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(members); i++) {
+        g_autofree char *odd = g_strconcat(file, "what is this\ntoken:gone@pve!ci:0:1::\n", NULL);
+        g_autoptr(UserCfg) cfg = user_cfg_parse(odd);
+        g_autofree char *text = user_cfg_checked_text(cfg, NULL);
+        g_autoptr(GError) error = NULL;
+
+        g_test_message("case %zu", i);
+        g_assert_nonnull(strstr(text, "what is this\n"));
+        g_hash_table_add(((AccessGroup *)g_hash_table_lookup(cfg->groups, "ops"))->members,
+                         g_strdup(members[i]));
+        g_assert_null(user_cfg_checked_text(cfg, &error));
+        g_assert_error(error, Q_ERROR, Q_ERROR_INVALID);
+    }
+}
+
 int
 main(int argc, char **argv)
 {
@@ -430,6 +511,10 @@ main(int argc, char **argv)
     g_test_add_func("/user-cfg/propagates", test_propagates);
     g_test_add_func("/user-cfg/who-may-log-in", test_who_may_log_in);
     g_test_add_func("/user-cfg/paths", test_paths);
+    g_test_add_func("/user-cfg/path-spellings", test_path_spellings);
+    g_test_add_func("/user-cfg/several-pools", test_several_pools);
+    g_test_add_func("/user-cfg/many-groups", test_many_groups);
+    g_test_add_func("/user-cfg/checked-text", test_checked_text);
     g_test_add_func("/ticket/text", test_ticket_text);
     g_test_add_func("/ticket/since", test_ticket_since);
     g_test_add_func("/ticket/refused", test_ticket_refused);

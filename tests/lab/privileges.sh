@@ -1,0 +1,74 @@
+#!/bin/bash
+# A limited user gets no further than his permissions, and quorate-proxyd no further than the tickets it is shown.
+. "$(dirname "$0")/lib.sh"
+lab_up 1 --profile steady
+zero_width=$'\xe2\x80\x8b'
+
+on node1 bash -ec '
+    pvesm add dir mine --path /var/lib/mine --content images,iso,import --create-base-path 1
+    pvesm add dir other --path /var/lib/other --content images --create-base-path 1
+    qm create 200 --memory 32 --scsi0 mine:0.01
+    qm create 300 --memory 32 --scsi0 other:0.01,format=qcow2 --scsi1 mine:0.01,format=qcow2
+    mkdir -p /var/lib/mine/import; qemu-img create -q -f qcow2 /var/lib/mine/import/a.qcow2 1M
+    pveum user add ann@pve
+    pveum acl modify /vms/300 --users ann@pve --roles PVEVMAdmin
+    pveum acl modify /storage/mine --users ann@pve --roles PVEDatastoreUser
+' > /dev/null
+ok "ann administers VM 300 and may allocate on one of two storages"
+secret=$(on node1 pveum user token add ann@pve tok --privsep 0 --output-format json | jq -r .value)
+token="Authorization: PVEAPIToken=ann@pve!tok=$secret"
+
+# ann VERB PATH KEY=VALUE...: prints the response's status line and body
+ann() {
+    local verb=$1 path=$2 words=() word
+    shift 2
+    for word; do words+=(--data-urlencode "$word"); done
+    on node1 curl -ski --noproxy '*' -m 60 -X "$verb" -H "$token" "${words[@]}" "https://127.0.0.1:8006/api2/json$path" |
+        sed -n '1p;$p'
+}
+vm=/nodes/node1/qemu/300
+
+# --- what is checked is what is stored
+before=$(on node1 cat /etc/pve/qemu-server/300.conf)
+is "$(ann PUT $vm/config $'cdrom=none,media=cdrom,serial=a\naffinity: 0')" "* 400 *one line*" "a line break in cdrom"
+is "$(ann PUT $vm/config "unused0=mine:2${zero_width}00/vm-200-disk-0.raw")" "* 400 *U+200B*" "an invisible character in a volume ID"
+is "$(ann PUT $vm/config unused0=mine:0200/vm-200-disk-0.raw)" "* 400 *unable to parse*" "a volume ID that cannot be parsed"
+is "$(ann PUT $vm/config unused0=mine:import/a.qcow2)" "* 400 *no disk image*" "an upload as an unused disk"
+is "$(ann PUT $vm/config ide2=mine:iso/vm-1-cloudinit.iso,media=cdrom)" "* 400 *no disk image*" "an ISO image as a cloud-init drive"
+same "$(on node1 cat /etc/pve/qemu-server/300.conf)" "$before" "none of them changed the file"
+
+# --- ACLs and pools
+on node1 bash -ec '
+    pveum user add bob@pve
+    for pool in pa pb; do pveum pool add $pool; pveum pool modify $pool --storage other; done
+    printf "acl:1:/pool/pb/:bob@pve:PVEDatastoreUser:\nacl:1://vms//200/:bob@pve:PVEVMUser:\n" >> /etc/pve/user.cfg' > /dev/null
+is "$(on node1 pveum user permissions bob@pve --path /storage/other)" "*AllocateSpace*" "a storage has the permissions of its second pool"
+is "$(on node1 pveum user permissions bob@pve --path /vms/200)" "*VM.PowerMgmt*" "an ACL path with extra slashes counts"
+on node1 pveum acl delete /vms/200 --users bob@pve --roles PVEVMUser
+isnt "$(on node1 pveum user permissions bob@pve --path /vms/200)" "*VM.PowerMgmt*" "and can be deleted"
+
+# --- quorate-apid does not believe quorate-proxyd
+# as_proxy PATH CURL-OPTION...: prints the status
+as_proxy() {
+    on node1 setpriv --reuid quorate-proxy --regid www-data --clear-groups \
+        curl -s -m 60 -o /dev/null -w '%{http_code}' --unix-socket /run/quorate/apid.sock "${@:2}" "http://node1/api2/json$1"
+}
+same "$(as_proxy $vm/config -H "$token")" 200 "a valid token is accepted from the proxy"
+same "$(as_proxy $vm/config -H 'Quorate-User: root@pam')" 401 "a user name alone is not"
+same "$(as_proxy $vm/config -H 'Quorate-User: ann@pve!tok' -H "${token}x")" 401 "nor a wrong secret"
+same "$(as_proxy $vm/config -H 'Quorate-User: root@pam' -H 'Cookie: PVEAuthCookie=PVE:root@pam:7FFFFFFF::AAAA')" 401 "nor a forged ticket"
+same "$(as_proxy /nodes/node1/qemu/200/config -H 'Quorate-User: root@pam' -H "$token")" 403 "ann's token stays ann's"
+same "$(as_proxy /guest-memory/200 -H 'Quorate-User: root@pam' -H 'Quorate-Node: node1' -H 'Connection: Upgrade' \
+    -H 'Upgrade: quorate-stream')" 403 "a node's name alone opens no tunnel"
+same "$(on node1 curl -s -o /dev/null -w '%{http_code}' --unix-socket /run/quorate/apid.sock -H 'Quorate-User: ann@pve' \
+    http://node1/api2/json/nodes/node1/qemu/200/config)" 403 "root may act as a user"
+
+# --- the access log
+for link in 'ln -s' ln; do
+    on node1 sh -c "touch /var/log/victim; rm /var/log/pveproxy/access.log; $link /var/log/victim /var/log/pveproxy/access.log"
+    old=$(on node1 pgrep -x quorate-proxyd)
+    on node1 kill "$old"
+    within 30 on node1 test ! -e "/proc/$old"
+    soon 60 "* 200 *" "the proxy restarts with '$link' in place of its log" ann GET $vm/config
+    same "$(on node1 stat -c %U /var/log/victim)" root "the link's target still belongs to root"
+done
