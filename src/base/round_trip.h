@@ -2,7 +2,7 @@
 #include "base/error.h"
 
 /*
- * Round-trip guard (S53): a writer parses its own output and commits only if that gives back the
+ * Round-trip guard: a writer parses its own output and commits only if that gives back the
  * values that were checked. This file has the parts that all file formats share.
  */
 

@@ -3,7 +3,7 @@
 
 /*
  * Who makes a request to quorate-apid. The daemon verifies the ticket or token itself, so that a
- * compromised quorate-proxyd cannot claim to be a user or a node (S54).
+ * compromised quorate-proxyd cannot claim to be a user or a node.
  */
 
 /* Remembers for two seconds which tickets and tokens were valid. Thread-safe. */

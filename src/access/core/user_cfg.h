@@ -62,7 +62,7 @@ void user_cfg_free(UserCfg *cfg);          /* gives one reference back */
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(UserCfg, user_cfg_free)
 
 /** user_cfg_checked_text: user_cfg_text() for a commit. Returns: (transfer full): %NULL with
- *  Q_ERROR_INVALID unless parsing the text gives back exactly @cfg (S53) */
+ *  Q_ERROR_INVALID unless parsing the text gives back exactly @cfg */
 char *user_cfg_checked_text(const UserCfg *cfg, GError **error);
 
 /** access_add_pool: an empty one; @comment (nullable) */

@@ -3,7 +3,7 @@
 #include "base/round_trip.h"
 #include "base/sorted.h"
 
-/* The round-trip guard of user.cfg (S53). Both the configuration and the result of parsing its text
+/* The round-trip guard of user.cfg. Both the configuration and the result of parsing its text
  * are reduced to sets of facts, which must be equal. */
 
 /* A fact is a NULL-terminated list of fields; @subject is what an error names. */

@@ -3,7 +3,7 @@
 
 /*
  * Permissions are checked on values, but QEMU is started from what the parser reads out of the
- * file. These functions refuse any value for which the two would differ (S53).
+ * file. These functions refuse any value for which the two would differ.
  */
 
 /**
