@@ -12,9 +12,17 @@ struct QPropertyString {
 bool
 q_is_word_of(const char *words, const char *text)
 {
-    g_auto(GStrv) list = g_strsplit(words, " ", -1);
+    size_t length = strlen(text);
 
-    return g_strv_contains((const char *const *)list, text);
+    for (const char *word = words; *word != '\0';) {
+        size_t word_length = strcspn(word, " ");
+
+        if (word_length == length && memcmp(word, text, length) == 0) {
+            return true;
+        }
+        word += word_length + (word[word_length] == ' ');
+    }
+    return false;
 }
 
 bool

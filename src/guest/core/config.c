@@ -5,6 +5,7 @@
 #include "base/text_lines.h"
 
 #define CLOUDINIT "special:cloudinit"
+#define KEY_CHARACTERS G_CSET_a_2_z G_CSET_A_2_Z "_-"
 
 typedef enum {
     SECTION_MAIN,
@@ -22,6 +23,7 @@ struct GuestSection {
     bool was_smp;       /* so is this: `sockets` is in fact all CPUs */
     GPtrArray
         *verbatim; /* lines that are no KEY: VALUE, or whose value is none of the key's type */
+    GHashTable *verbatim_keys; /* (nullable) their keys, less those that guest_set() replaced */
 };
 
 struct GuestConfig {
@@ -104,12 +106,29 @@ section_free(gpointer data)
     if (section != NULL) {
         g_free(section->name);
         g_hash_table_unref(section->values);
-        if (section->encoded != NULL) {
-            g_string_free(section->encoded, TRUE);
-        }
         g_ptr_array_unref(section->verbatim);
+        g_clear_pointer(&section->verbatim_keys, g_hash_table_unref);
         g_free(section);
     }
+}
+
+/* Returns: (transfer full): the text before the first colon; "", which is not a key, without one */
+static char *
+verbatim_key(const char *line)
+{
+    const char *colon = strchr(line, ':');
+
+    return g_strndup(line, colon != NULL ? colon - line : 0);
+}
+
+static void
+keep_verbatim(GuestSection *section, const char *line)
+{
+    if (section->verbatim_keys == NULL) {
+        section->verbatim_keys = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    }
+    g_hash_table_add(section->verbatim_keys, verbatim_key(line));
+    g_ptr_array_add(section->verbatim, g_strdup(line));
 }
 
 void
@@ -141,7 +160,8 @@ warn(GuestConfig *config, int line, const char *format, const char *detail)
 static bool
 is_snapshot_name(const char *name)
 {
-    return q_matches("[A-Za-z][A-Za-z0-9_-]*", name) && g_ascii_strcasecmp(name, "pending") != 0;
+    return g_ascii_isalpha(*name) && name[strspn(name, KEY_CHARACTERS G_CSET_DIGITS)] == '\0'
+           && g_ascii_strcasecmp(name, "pending") != 0;
 }
 
 /* Puts @section in @table; one of that name that is there already loses. */
@@ -210,10 +230,20 @@ append_description(GuestSection *section, const char *encoded)
     if (section->encoded == NULL) {
         section->encoded = g_string_new(encoded);
     } else {
-        g_string_append_printf(section->encoded, "\n%s", encoded);
+        g_string_append(g_string_append_c(section->encoded, '\n'), encoded);
     }
-    g_autofree char *text = guest_decode_text(section->encoded->str);
-    g_hash_table_insert(section->values, g_strdup("description"), g_strdup(g_strchomp(text)));
+}
+
+/* The description is decoded once, at the end of its section: per line it would be quadratic. */
+static void
+close_section(GuestSection *section)
+{
+    if (section->encoded != NULL) {
+        g_autofree char *encoded = g_string_free(g_steal_pointer(&section->encoded), FALSE);
+
+        g_hash_table_insert(section->values, g_strdup("description"),
+                            g_strchomp(guest_decode_text(encoded)));
+    }
 }
 
 /* What older files write differently. */
@@ -271,7 +301,7 @@ parse_value(GuestConfig *config, GuestSection *section, const char *line, char *
     if (kept == NULL) {
         g_ptr_array_add(config->warnings,
                         g_strdup_printf("line %d: %s: %s", number, name, error->message));
-        g_ptr_array_add(section->verbatim, g_strdup(line));
+        keep_verbatim(section, line);
         return;
     }
     if (g_hash_table_contains(section->values, name)) {
@@ -288,15 +318,13 @@ parse_value(GuestConfig *config, GuestSection *section, const char *line, char *
 static char *
 split_key(const char *line, const char **value)
 {
-    const char *colon = strchr(line, ':');
+    const char *digits = line + strspn(line, KEY_CHARACTERS);
+    const char *colon = digits + strspn(digits, G_CSET_DIGITS);
 
-    if (colon == NULL) {
+    if (!g_ascii_islower(*line) || *colon != ':') {
         return NULL;
     }
     g_autofree char *key = g_strndup(line, colon - line);
-    if (!q_matches("[a-z][a-zA-Z_-]*\\d*", key)) {
-        return NULL;
-    }
     *value = colon + 1;
     while (g_ascii_isspace(**value)) {
         (*value)++;
@@ -310,7 +338,7 @@ parse_line(GuestConfig *config, GuestSection *section, char *line, int number)
     const char *value;
 
     if (section->kind == SECTION_UNKNOWN) {
-        g_ptr_array_add(section->verbatim, g_strdup(line));
+        keep_verbatim(section, line);
         return;
     }
     if (*line == '#') {
@@ -320,7 +348,7 @@ parse_line(GuestConfig *config, GuestSection *section, char *line, int number)
     char *key = split_key(line, &value);
     if (key == NULL) {
         warn(config, number, "'%s' is no 'KEY: VALUE'; the line is kept as it is", line);
-        g_ptr_array_add(section->verbatim, g_strdup(line));
+        keep_verbatim(section, line);
         return;
     }
     parse_value(config, section, line, key, value, number);
@@ -345,11 +373,13 @@ guest_config_parse(const char *text)
         char *line = lines[i] + strspn(lines[i], " \t");
 
         if (*line == '[') {
+            close_section(section);
             section = open_section(config, line, i + 1);
         } else if (*line != '\0') {
             parse_line(config, section, section->kind == SECTION_UNKNOWN ? lines[i] : line, i + 1);
         }
     }
+    close_section(section);
     return config;
 }
 
@@ -387,7 +417,11 @@ write_values(const GuestSection *section, GString *out)
         }
     }
     for (guint i = 0; i < section->verbatim->len; i++) {
-        g_string_append_printf(out, "%s\n", (char *)section->verbatim->pdata[i]);
+        g_autofree char *key = verbatim_key(section->verbatim->pdata[i]);
+
+        if (g_hash_table_contains(section->verbatim_keys, key)) {
+            g_string_append_printf(out, "%s\n", (char *)section->verbatim->pdata[i]);
+        }
     }
 }
 
@@ -571,7 +605,8 @@ guest_config_cloudinit(GuestConfig *config, bool make)
 bool
 guest_section_is_empty(const GuestSection *section)
 {
-    return g_hash_table_size(section->values) == 0 && section->verbatim->len == 0;
+    return g_hash_table_size(section->values) == 0
+           && (section->verbatim_keys == NULL || g_hash_table_size(section->verbatim_keys) == 0);
 }
 
 const char *
@@ -608,12 +643,8 @@ void
 guest_set(GuestSection *section, const char *key, const char *value)
 {
     /* A line of this key that could not be read is now replaced, or removed, by its user. */
-    for (guint i = section->verbatim->len; i-- > 0;) {
-        g_autofree char *prefix = g_strconcat(key, ":", NULL);
-
-        if (g_str_has_prefix(section->verbatim->pdata[i], prefix)) {
-            g_ptr_array_remove_index(section->verbatim, i);
-        }
+    if (section->verbatim_keys != NULL) {
+        g_hash_table_remove(section->verbatim_keys, key);
     }
     if (value != NULL) {
         g_hash_table_insert(section->values, g_strdup(key), g_strdup(value));

@@ -29,9 +29,10 @@ guest_tags_text(const char *list, const char *text)
     g_autofree char *same = cased ? g_strdup(list) : g_ascii_strdown(list, -1);
     g_auto(GStrv) tags = q_split_list(same);
     g_autoptr(GPtrArray) kept = g_ptr_array_new();
+    g_autoptr(GHashTable) seen = g_hash_table_new(g_str_hash, g_str_equal);
 
     for (int i = 0; tags[i] != NULL; i++) {
-        if (!g_ptr_array_find_with_equal_func(kept, tags[i], g_str_equal, NULL)) {
+        if (g_hash_table_add(seen, tags[i])) {
             g_ptr_array_add(kept, tags[i]);
         }
     }
@@ -57,10 +58,23 @@ words(const char *list, const char *style)
     return q_split_list(text);
 }
 
-static bool
-has(char **tags, const char *tag)
+/* (transfer full): the same as a set */
+static GHashTable *
+word_set(const char *list, const char *style)
 {
-    return g_strv_contains((const char *const *)tags, tag);
+    g_autofree char **tags = words(list, style);
+    GHashTable *set = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+
+    for (char **tag = tags; *tag != NULL; tag++) {
+        g_hash_table_add(set, *tag);
+    }
+    return set;
+}
+
+static bool
+has(GHashTable *tags, const char *tag)
+{
+    return g_hash_table_contains(tags, tag);
 }
 
 char *
@@ -71,17 +85,20 @@ guest_tags_refused(const char *before, const char *after, const GuestTagRules *r
     const char *mode = access != NULL ? q_property_get(access, "user-allow", "free") : "free";
     const char *list = access != NULL ? q_property_get(access, "user-allow-list", "") : "";
     g_auto(GStrv) old = words(before, rules->style), new = words(after, rules->style);
-    g_auto(GStrv) registered = words(rules->registered, rules->style);
-    g_auto(GStrv) listed = words(list, rules->style);
-    g_auto(GStrv) existing = words(rules->existing, rules->style);
+    g_autoptr(GHashTable) old_set = word_set(before, rules->style);
+    g_autoptr(GHashTable) new_set = word_set(after, rules->style);
+    g_autoptr(GHashTable) registered = word_set(rules->registered, rules->style);
+    g_autoptr(GHashTable) listed = word_set(list, rules->style);
+    g_autoptr(GHashTable) existing = word_set(rules->existing, rules->style);
     bool by_list = strcmp(mode, "list") == 0 || strcmp(mode, "existing") == 0;
     char **sides[] = { new, old };
+    GHashTable *other_sides[] = { old_set, new_set };
 
     for (size_t side = 0; side < G_N_ELEMENTS(sides); side++) {
         for (char **tag = sides[side]; *tag != NULL; tag++) {
             bool open = strcmp(mode, "free") == 0 || (by_list && has(listed, *tag))
                         || (strcmp(mode, "existing") == 0 && has(existing, *tag));
-            if (!has(sides[1 - side], *tag) && (!open || has(registered, *tag))) {
+            if (!has(other_sides[side], *tag) && (!open || has(registered, *tag))) {
                 return g_strdup(*tag);
             }
         }

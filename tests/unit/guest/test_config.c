@@ -172,12 +172,31 @@ test_boot_default(void)
     g_assert_null(guest_boot_default(guest_config_main(empty)));
 }
 
+/* As long as a file can be. Decoding the description again for each line would take hours. */
+static void
+test_long_description(void)
+{
+    enum { LINES = 250000 };
+    g_autoptr(GString) text = g_string_new("cores: 1\n\n[s1]\n");
+
+    for (int i = 0; i < LINES; i++) {
+        g_string_append(text, "#ab\n");
+    }
+    g_string_append(text, "cores: 2\n");
+    g_autoptr(GuestConfig) config = guest_config_parse(text->str);
+    const char *description = guest_get(guest_config_snapshot(config, "s1"), "description");
+    g_assert_cmpuint(strlen(description), ==, 3 * LINES - 1);
+    g_autofree char *written = guest_config_text(config);
+    g_assert_true(strcmp(written, text->str) == 0);
+}
+
 int
 main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/guest/config/rewritten", test_rewritten);
     g_test_add_func("/guest/config/description", test_description);
+    g_test_add_func("/guest/config/long-description", test_long_description);
     g_test_add_func("/guest/config/latin1", test_latin1);
     g_test_add_func("/guest/config/bad-line-replaced", test_bad_line_replaced);
     g_test_add_func("/guest/config/random-round-trip", test_random_round_trip);
