@@ -4,6 +4,25 @@
 #include "api/format.h"
 #include "api/param.h"
 
+/* Characters, for a parameter without .max_length (docs/reference/limits.md). */
+enum { TEXT_MAX_LENGTH = 8192, LIST_MAX_LENGTH = 65536 };
+
+static bool
+takes_list(const ApiParam *param)
+{
+    return param->kind == API_LIST
+           || (param->format != NULL && g_str_has_suffix(param->format, "-list"));
+}
+
+static uint32_t
+max_length(const ApiParam *param)
+{
+    if (param->max_length > 0) {
+        return param->max_length;
+    }
+    return takes_list(param) || param->kind == API_ARRAY ? LIST_MAX_LENGTH : TEXT_MAX_LENGTH;
+}
+
 /* ------------------------------------------------------------------ checks of a text */
 
 static bool
@@ -101,8 +120,8 @@ length_complaint(const ApiParam *param, const char *text)
 {
     glong length = g_utf8_strlen(text, -1);
 
-    if (param->max_length > 0 && length > param->max_length) {
-        return g_strdup_printf("value may only be %u characters long", param->max_length);
+    if (length > max_length(param)) {
+        return g_strdup_printf("value may only be %u characters long", max_length(param));
     }
     if (param->min_length > 0 && length < param->min_length) {
         return g_strdup_printf("value must be at least %u characters long", param->min_length);
@@ -166,6 +185,10 @@ api_value_check(const ApiParam *param, const char *name, ApiOrigin origin, char 
         *why = g_strdup("value is not UTF-8");
         return false;
     }
+    /* First, so that no pattern runs on an overlong value and no message repeats it. */
+    if ((*why = length_complaint(param, *text)) != NULL) {
+        return false;
+    }
     if (!type_fits(param, origin, text, &number)) {
         *why = g_strdup_printf("type check ('%s') failed - got '%s'", api_kind_name(param->kind),
                                *text);
@@ -173,7 +196,6 @@ api_value_check(const ApiParam *param, const char *name, ApiOrigin origin, char 
     }
     bool is_list = param->kind == API_LIST;
     if ((*why = bounds_complaint(param, number)) != NULL
-        || (*why = length_complaint(param, *text)) != NULL
         || (*why = pattern_complaint(param, *text)) != NULL
         || (!is_list && (*why = values_complaint(param, *text)) != NULL)) {
         return false;
@@ -222,13 +244,6 @@ scalar_text(const ApiParam *param, JsonNode *node, char **why)
 }
 
 static bool
-takes_list(const ApiParam *param)
-{
-    return param->kind == API_LIST
-           || (param->format != NULL && g_str_has_suffix(param->format, "-list"));
-}
-
-static bool
 add_texts(GStrvBuilder *texts, const ApiParam *param, JsonArray *array, char **why)
 {
     for (guint i = 0; i < json_array_get_length(array); i++) {
@@ -260,6 +275,15 @@ api_value_elements(const ApiParam *param, JsonNode *node, char **why)
     }
     bool ok = add_texts(builder, param, alone != NULL ? alone : json_node_get_array(node), why);
     g_auto(GStrv) texts = g_strv_builder_end(builder);
+    glong length = 0; /* of the elements, joined by commas */
+
+    for (size_t i = 0; ok && texts[i] != NULL; i++) {
+        length += g_utf8_strlen(texts[i], -1) + (i > 0);
+    }
+    if (length > max_length(param)) {
+        *why = g_strdup_printf("value may only be %u characters long", max_length(param));
+        return NULL;
+    }
     return ok ? g_steal_pointer(&texts) : NULL;
 }
 

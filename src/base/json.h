@@ -7,6 +7,11 @@
 /** q_json_parse: Returns: (transfer full): any JSON value, or %NULL with Q_ERROR_INVALID */
 JsonNode *q_json_parse(const char *text, gssize length, GError **error);
 
+/** q_json_parse_limited: as q_json_parse(), for untrusted text. Stops with Q_ERROR_INVALID when all
+ *  objects together have more than @keys_max keys, which also bounds the cost of hash collisions.
+ */
+JsonNode *q_json_parse_limited(const char *text, gssize length, size_t keys_max, GError **error);
+
 /** q_json_parse_object: as q_json_parse(), Q_ERROR_INVALID also if it is no object. */
 JsonObject *q_json_parse_object(const char *text, gssize length, GError **error);
 

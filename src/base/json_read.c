@@ -14,7 +14,8 @@ typedef struct {
     const char *at, *end;
     int depth;
     bool too_deep;
-    GString *string; /* the last one read */
+    size_t keys, keys_max; /* of all objects together */
+    GString *string;       /* the last one read */
 } Reader;
 
 static void
@@ -186,7 +187,7 @@ read_object(Reader *reader)
     if (take(reader, '}'))
         return q_json_node_object(g_steal_pointer(&object));
     do {
-        if (!take(reader, '"') || !read_string(reader))
+        if (!take(reader, '"') || !read_string(reader) || ++reader->keys > reader->keys_max)
             return NULL;
         g_autofree char *name = g_strndup(reader->string->str, reader->string->len);
         JsonNode *value = take(reader, ':') ? read_value(reader) : NULL;
@@ -253,7 +254,9 @@ complain(const Reader *reader, const char *text, GError **error)
         line += *at == '\n';
         line_begin = *at == '\n' ? at + 1 : line_begin;
     }
-    if (reader->too_deep)
+    if (reader->keys > reader->keys_max)
+        q_set_error(error, Q_ERROR_INVALID, "more than %zu keys in JSON", reader->keys_max);
+    else if (reader->too_deep)
         q_set_error(error, Q_ERROR_INVALID, "not JSON: more than %d levels", DEPTH_MAX);
     else if (reader->at == reader->end)
         q_set_error(error, Q_ERROR_INVALID, "not JSON: it ends too early");
@@ -265,6 +268,12 @@ complain(const Reader *reader, const char *text, GError **error)
 JsonNode *
 q_json_parse(const char *text, gssize length, GError **error)
 {
+    return q_json_parse_limited(text, length, G_MAXSIZE, error);
+}
+
+JsonNode *
+q_json_parse_limited(const char *text, gssize length, size_t keys_max, GError **error)
+{
     size_t size = text == NULL ? 0 : length < 0 ? strlen(text) : (size_t)length;
     g_autoptr(GString) string = g_string_new(NULL);
 
@@ -272,7 +281,7 @@ q_json_parse(const char *text, gssize length, GError **error)
         q_set_error(error, Q_ERROR_INVALID, "not JSON: %s", size == 0 ? "empty text" : "not UTF-8");
         return NULL;
     }
-    Reader reader = { .at = text, .end = text + size, .string = string };
+    Reader reader = { .at = text, .end = text + size, .keys_max = keys_max, .string = string };
     take_word(&reader, "\xef\xbb\xbf"); /* the mark that Windows puts in front */
     g_autoptr(JsonNode) value = read_value(&reader);
     skip_blanks(&reader);

@@ -70,7 +70,7 @@ http_form_decode(const char *text, JsonObject *into, GError **error)
 
     while (*text != '\0') {
         size_t length = strcspn(text, "&;");
-        size_t key_length = MIN(length, strcspn(text, "="));
+        size_t key_length = strcspn(text, "=&;");
         size_t skip = key_length < length ? key_length + 1 : length;
         g_autofree char *key = decode(text, key_length);
         g_autoptr(JsonNode) value = decode_value(text + skip, length - skip);
@@ -171,12 +171,15 @@ http_json_decode(const char *text, size_t length, JsonObject *into, GError **err
     if (length == strlen("null") && memcmp(text, "null", length) == 0) {
         return true;
     }
-    g_autoptr(JsonObject) object = q_json_parse_object(text, (gssize)length, error);
-    g_autoptr(GList) names = object != NULL ? json_object_get_members(object) : NULL;
-
-    if (object == NULL) {
+    g_autoptr(JsonNode) body = q_json_parse_limited(text, (gssize)length, KEYS_MAX, error);
+    if (body == NULL) {
         return q_prefix_error(error, "bad request: ");
     }
+    if (!JSON_NODE_HOLDS_OBJECT(body)) {
+        return q_set_error(error, Q_ERROR_INVALID, "bad request: not a JSON object");
+    }
+    JsonObject *object = json_node_get_object(body);
+    g_autoptr(GList) names = json_object_get_members(object);
     for (GList *item = names; item != NULL; item = item->next) {
         if (!json_object_has_member(into, item->data) && strcmp(item->data, "_dc") != 0) {
             json_object_set_member(into, item->data, json_object_dup_member(object, item->data));
@@ -191,7 +194,7 @@ http_form_masked(const char *query, bool all)
     GString *out = g_string_new(NULL);
 
     while (*query != '\0') {
-        size_t length = strcspn(query, "&;"), key_length = MIN(length, strcspn(query, "="));
+        size_t length = strcspn(query, "&;"), key_length = strcspn(query, "=&;");
         g_autofree char *key = decode(query, key_length);
         /* Who writes a key in a way of its own has something to hide. */
         bool masked = all || key == NULL || api_name_is_secret(key) || strcmp(key, "url") == 0;

@@ -12,7 +12,7 @@
 
 #define DISK_NUMBERS 1024
 #define QEMU_IMG_MS 600000
-#define NOTES_MAX_BYTES 16384
+#define NOTES_MAX_BYTES 32768 /* 8192 characters, the limit of the API */
 
 /* ------------------------------------------------------------------ looking at volumes */
 

@@ -26,11 +26,11 @@ static const ApiParam options[] = {
     { .field = "migration_unsecure", .kind = API_BOOLEAN, .optional = true, .doc = "Old form of migration type=insecure." },
     TEXT("next-id", "lower=N,upper=N"),
     TEXT("notify", "Old form of notification settings; only kept."),
-    { .field = "registered-tags", .kind = API_STRING, .optional = true, .pattern = DATACENTER_TAGS, .doc = "Tags that only administrators give." },
+    { .field = "registered-tags", .kind = API_STRING, .optional = true, .max_length = TEXT_MAX, .pattern = DATACENTER_TAGS, .doc = "Tags that only administrators give." },
     TEXT("replication", "[type=]secure|insecure,network=CIDR"),
-    TEXT("tag-style", "How tags look."),
+    { .field = "tag-style", .kind = API_TEXT, .optional = true, .max_length = TEXT_MAX, .doc = "How tags look." },
     TEXT("u2f", "appid=…,origin=…; only kept, see webauthn."),
-    TEXT("user-tag-access", "user-allow=none|list|existing|free"),
+    { .field = "user-tag-access", .kind = API_TEXT, .optional = true, .max_length = TEXT_MAX, .doc = "user-allow=none|list|existing|free" },
     TEXT("webauthn", "rp=…,id=…,origin=…"),
 };
 /* clang-format on */

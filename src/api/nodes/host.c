@@ -149,7 +149,8 @@ set_hosts_run(ApiCall *call, const void *data, GError **error)
 
 static const ApiParam hosts_params[] = {
     PARAM_NODE,
-    API_PARAM(HostArgs, data, API_STRING, .doc = "The whole new file."),
+    API_PARAM(HostArgs, data, API_STRING, .max_length = FILE_MAX_BYTES,
+              .doc = "The whole new file."),
     API_PARAM(HostArgs, digest, API_STRING, .optional = true, .max_length = 64,
               .doc = "Only if the file is the one that was read."),
     { 0 },

@@ -144,7 +144,7 @@ static const ApiParam incoming_params[] = {
               .doc = "It is paused, and stays so."),
     API_PARAM(IncomingArgs, postcopy, API_BOOLEAN, .optional = true, .def = "0",
               .doc = "It may come ahead of its memory."),
-    API_PARAM(IncomingArgs, volumes, API_STRING, .optional = true,
+    API_PARAM(IncomingArgs, volumes, API_STRING, .optional = true, .max_length = 65536,
               .doc = "What disks are called here: OLD=NEW OLD=NEW."),
     { 0 },
 };

@@ -38,7 +38,7 @@ typedef struct {
     API_PARAM(TransferArgs, base, API_STRING, .optional = true,                                    \
               .doc = "Snapshot that the other side has: only what changed since travels.")
 #define PARAM_SNAPSHOT_LIST                                                                        \
-    API_PARAM(TransferArgs, snapshot_list, API_STRING, .optional = true,                           \
+    API_PARAM(TransferArgs, snapshot_list, API_STRING, .optional = true, .max_length = 65536,      \
               API_NAME("snapshot-list"),                                                           \
               .doc = "Older snapshots that travel before it, as btrfs or zfs, oldest first: A,B. " \
                      "Export and import name the same.")

@@ -308,6 +308,38 @@ test_services(void)
     }
 }
 
+/* A parameter without a limit of its own has the default one; the refusal names it. */
+static void
+test_default_length(void)
+{
+    static const struct {
+        const char *before, *after;
+        int limit, other; /* characters of the value that are not the long text */
+    } cases[] = {
+        { "\"link0\":\"", "\"", 8192, 0 },
+        { "\"net0\":\"virtio", "\"", 8192, 6 },
+        { "\"array\":\"", "\"", 65536, 0 },
+        { "\"array\":[\"x\",\"", "\"]", 65536, 2 },
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        for (int over = 0; over <= 1; over++) {
+            g_test_message("%s, %d over", cases[i].before, over);
+            g_autoptr(GError) error = NULL;
+            g_autofree char *text = g_strnfill(cases[i].limit - cases[i].other + over, 'a');
+            g_autofree char *json =
+                g_strconcat("{\"name\":\"abc\",", cases[i].before, text, cases[i].after, "}", NULL);
+            g_autoptr(ApiArgs) args = bind(json, API_FROM_HTTP, &error);
+            g_assert_true((args == NULL) == over);
+            if (over) {
+                g_autofree char *why =
+                    g_strdup_printf("value may only be %d characters long", cases[i].limit);
+                g_assert_cmpstr(q_error_blames(error)->pdata[1], ==, why);
+            }
+        }
+    }
+}
+
 int
 main(int argc, char **argv)
 {
@@ -318,6 +350,7 @@ main(int argc, char **argv)
     g_test_add_func("/bind/node-with-domain", test_node_with_domain);
     g_test_add_func("/bind/defaults", test_defaults);
     g_test_add_func("/bind/refused", test_refused);
+    g_test_add_func("/bind/default-length", test_default_length);
     g_test_add_func("/bind/all-at-once", test_all_at_once);
     g_test_add_func("/bind/words-of-commands", test_words_of_commands);
     g_test_add_func("/bind/no-params", test_no_params);

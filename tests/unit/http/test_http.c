@@ -251,6 +251,25 @@ test_json_nul(void)
     }
 }
 
+/* The keys of nested objects count too. */
+static void
+test_json_key_limit(void)
+{
+    for (int keys = 1000; keys <= 1001; keys++) {
+        g_autoptr(GString) json = g_string_new("{\"a\":{\"b\":1}");
+        g_autoptr(JsonObject) into = json_object_new();
+        g_autoptr(GError) error = NULL;
+
+        for (int i = 2; i < keys; i++) {
+            g_string_append_printf(json, ",\"%d\":1", i);
+        }
+        g_string_append_c(json, '}');
+        g_assert_true(http_json_decode(json->str, json->len, into, &error) == (keys == 1000));
+        g_assert_cmpstr(error != NULL ? error->message : NULL, ==,
+                        keys == 1000 ? NULL : "bad request: more than 1000 keys in JSON");
+    }
+}
+
 /* The query was read first; what it says counts. */
 static void
 test_query_beats_body(void)
@@ -465,6 +484,7 @@ main(int argc, char **argv)
     g_test_add_func("/form/refused", test_form_refused);
     g_test_add_func("/form/json-nul", test_json_nul);
     g_test_add_func("/form/query-beats-body", test_query_beats_body);
+    g_test_add_func("/http/json-key-limit", test_json_key_limit);
     g_test_add_func("/answer/envelopes", test_answers);
     g_test_add_func("/answer/phrase", test_phrase);
     g_test_add_func("/credentials", test_credentials);
