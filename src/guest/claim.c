@@ -13,6 +13,8 @@
 #define UNKNOWN_POLL_MS 250
 #define LEFT_WAIT_MS 3000
 #define LEFT_POLL_MS 10
+#define JOIN_TRIES 5
+#define CGROUP_MAX_BYTES 65536
 
 bool
 guest_is_guarded(const GuestCall *call)
@@ -166,6 +168,56 @@ guest_hold_take(const GuestCall *call, GError **error)
     return g_steal_pointer(&hold);
 }
 
+/* The lease generation of the gate that the VM's QEMU is in; {0,0}: unguarded, or no gate. */
+static CfsGeneration
+gate_of_qemu(uint32_t vmid)
+{
+    CfsGeneration generation = GATE_UNGUARDED;
+    GuestProcess process;
+
+    if (!guest_process(vmid, &process)) {
+        return generation;
+    }
+    g_autofree char *path = g_strdup_printf("/proc/%d/cgroup", process.pid);
+    g_autofree char *text = q_file_read(path, CGROUP_MAX_BYTES, NULL, NULL);
+    g_auto(GStrv) lines = g_strsplit(text != NULL ? text : "", "\n", -1);
+    for (int i = 0; lines[i] != NULL; i++) {
+        g_autofree char *parent = g_path_get_dirname(lines[i]); /* of "0::…/g-GEN/VMID" */
+        g_autofree char *name = g_path_get_basename(parent);
+
+        if (g_str_has_prefix(lines[i], "0::") && g_str_has_prefix(name, "g-")) {
+            cfs_generation_parse(name + strlen("g-"), &generation);
+        }
+    }
+    return generation;
+}
+
+/* The LRM may move the VM to another gate at any moment (S33). It moves every process that is in
+ * QEMU's gate, so it is enough to have been there at the same time as QEMU. */
+static bool
+join_qemu(GuestHold *hold, GError **error)
+{
+    hold->call.generation = gate_of_qemu(hold->call.vmid);
+    if (!guest_enter_gate(&hold->call, &hold->outside, error)) {
+        return false;
+    }
+    for (int i = 0; hold->outside != NULL && i < JOIN_TRIES; i++) {
+        CfsGeneration now = gate_of_qemu(hold->call.vmid), before = hold->call.generation;
+
+        if (cfs_generation_compare(now, before) == 0) {
+            return true;
+        }
+        hold->call.generation = now;
+        if (!gate_enter(now, hold->call.vmid, error)) {
+            return false;
+        }
+        gate_tidy(before, hold->call.vmid);
+    }
+    return hold->outside == NULL
+           || q_set_error(error, Q_ERROR_BUSY, "the HA state of VM %u is changing: try again",
+                          hold->call.vmid);
+}
+
 GuestHold *
 guest_hold_beside(const GuestCall *call, GError **error)
 {
@@ -174,9 +226,9 @@ guest_hold_beside(const GuestCall *call, GError **error)
     }
     g_autoptr(GuestHold) hold = g_new0(GuestHold, 1);
     hold->call = *call;
-    hold->call.generation = (CfsGeneration){ 0, 0 };
-    return guest_check_recorded(call->cfs, call->vmid, error)
-                   && guest_enter_gate(&hold->call, &hold->outside, error)
+    /* Enter first, then check (S41): a self-fence in between has killed QEMU, and the check fails.
+     */
+    return join_qemu(hold, error) && guest_check_recorded(call->cfs, call->vmid, error)
                ? g_steal_pointer(&hold)
                : NULL;
 }

@@ -7,6 +7,7 @@
 #include "guest/core/volumes.h"
 #include "guest/disks.h"
 #include "guest/making.h"
+#include "guest/release.h"
 #include "guest/snapshot.h"
 #include "guest/unfinished.h"
 #include "storage/core/volume_id.h"
@@ -283,15 +284,16 @@ rename_cloudinit(const Cloning *cloning, GuestSection *to)
     for (guint i = 0; drives != NULL && i < drives->len; i++) {
         const GuestDrive *drive = drives->pdata[i];
 
-        if (guest_drive_is_cloudinit(drive)) {
+        if (guest_drive_is_cloudinit(drive) && guest_drive_file(drive)[0] != '/') {
             /* Its image is made at the first start. */
             const char *file = guest_drive_file(drive);
-            int storage = (int)strcspn(file, ":"); /* keeps its name, whatever number is in it */
-            g_autofree char *old = g_strdup_printf("%u", cloning->call->vmid);
-            g_autofree char *own = g_strdup_printf("%u", cloning->clone->vmid);
-            g_auto(GStrv) parts = g_strsplit(file + storage, old, -1);
-            g_autofree char *name = g_strjoinv(own, parts);
-            g_autofree char *volume = g_strdup_printf("%.*s%s", storage, file, name);
+            const char *own = volume_own_name(file), *extension = strchrnul(own, '.');
+            int storage = (int)strcspn(file, ":");
+            uint32_t vmid = cloning->clone->vmid;
+            g_autofree char *directory =
+                strchr(file, '/') != NULL ? g_strdup_printf("%u/", vmid) : g_strdup("");
+            g_autofree char *volume = g_strdup_printf("%.*s:%svm-%u-cloudinit%s", storage, file,
+                                                      directory, vmid, extension);
             q_property_set(drive->options, "file", volume);
             g_autofree char *value = q_property_string_text(drive->options);
             guest_set(to, drive->id, value);
@@ -453,9 +455,10 @@ static bool
 make_base(const GuestCall *call, StorageSet *set, GuestFile *file, const GuestImage *image,
           GError **error)
 {
+    VolumeRelease release = { .set = set, .cfs = call->cfs, .vmid = call->vmid, .key = image->key };
     char *known = made_base(set, image->volume);
     g_autofree char *volume =
-        known != NULL ? known : storage_make_template(set, call->cfs, image->volume, error);
+        known != NULL ? known : volume_release_to_base(&release, image->volume, error);
 
     if (volume == NULL) {
         return q_prefix_error(error, "%s: ", image->key);
@@ -474,13 +477,12 @@ make_base(const GuestCall *call, StorageSet *set, GuestFile *file, const GuestIm
 static bool
 is_base(const GuestImage *image)
 {
-    g_autofree char *name = g_path_get_basename(strchr(image->volume, ':') + 1);
-
-    return g_str_has_prefix(name, "base-");
+    return image->volume[0] != '/' && g_str_has_prefix(volume_own_name(image->volume), "base-");
 }
 
 static bool
-check_template(const GuestCall *call, const GuestFile *file, StorageSet *set, GError **error)
+check_template(const GuestCall *call, const GuestFile *file, StorageSet *set, const char *key,
+               GError **error)
 {
     g_autoptr(GPtrArray) snapshots = guest_config_snapshots(file->config);
     g_autoptr(GPtrArray) images = guest_images(guest_config_main(file->config));
@@ -494,12 +496,19 @@ check_template(const GuestCall *call, const GuestFile *file, StorageSet *set, GE
     guint done = 0;
     for (guint i = 0; i < images->len; i++) {
         const GuestImage *image = images->pdata[i];
+        VolumeRelease release = {
+            .set = set, .cfs = call->cfs, .vmid = call->vmid, .key = image->key
+        };
 
         if (is_base(image)) {
             done++;
         } else if (!storage_can(set, image->volume, STORAGE_CAN_TEMPLATE, NULL)) {
             return q_set_error(error, Q_ERROR_UNSUPPORTED, "%s: '%s' cannot become a template",
                                image->key, image->volume);
+        } else if ((key == NULL || strcmp(key, image->key) == 0)
+                   && !volume_release_check_one(&release, image->volume, error)) {
+            return q_prefix_error(error, "cannot convert VM %u to a template: %s: ", call->vmid,
+                                  image->key);
         }
     }
     return done < images->len || !guest_get_bool(guest_config_main(file->config), "template", false)
@@ -518,7 +527,7 @@ make_template(const GuestCall *call, const char *key, GError **error)
                                     : NULL;
     g_autoptr(GuestHold) hold = NULL;
 
-    if (set == NULL || !check_template(call, file, set, error)
+    if (set == NULL || !check_template(call, file, set, key, error)
         || (hold = guest_hold_take(call, error)) == NULL) {
         return false;
     }

@@ -191,6 +191,24 @@ is_limited(JsonObject *node)
     return g_str_has_prefix(name, "json:") && strstr(name, "\"size\":") != NULL;
 }
 
+/* The drive takes the size of its new image, as it would at the next start. A mirror, a migration
+ * and a replication run all need the two to be equal. */
+static bool
+adopt_size(const GuestCopy *copy, const char *key, GError **error)
+{
+    g_autofree char *volume = guest_volume_of(copy->section, key);
+    g_autoptr(StorageVolume) stat = storage_volume_stat(copy->set, volume, error);
+
+    if (stat == NULL || stat->size_bytes <= guest_image_size(copy, key, NULL, NULL)) {
+        return stat != NULL;
+    }
+    JsonObject *arguments = json_object_new();
+    g_autofree char *drive = g_strdup_printf("drive-%s", key);
+    json_object_set_string_member(arguments, "node-name", drive);
+    json_object_set_int_member(arguments, "size", (int64_t)stat->size_bytes);
+    return qmp_do(copy->qmp, "block_resize", arguments, END_MS, error);
+}
+
 /* The guest is on the new image for good, which may then grow: QEMU lets none that is limited. Not
  * without need: QEMU opens a reopened image anew later, and may then meet its own old locks. */
 static bool
@@ -421,7 +439,11 @@ check_image(const GuestCopy *copy, const char *key, GError **error)
     /* QEMU tells of a node as a path, or as JSON with all that is below it. */
     const char *image = q_json_string(
         file, "filename", q_json_string(file, "image", q_json_string(file, "path", "")));
-    const char *at = strstr(q_json_string(present, "file", ""), image);
+    const char *opened = q_json_string(present, "file", ""), *at = strstr(opened, image);
+    /* A file name must match whole: one storage's directory may end like another's. */
+    if (at != NULL && at != opened && at[-1] != '"' && json_object_has_member(file, "filename")) {
+        at = NULL;
+    }
     char after = at != NULL && *image != '\0' ? at[strlen(image)] : '\0';
     return (at != NULL && (after == '\0' || after == '"'))
            || q_set_error(
@@ -474,7 +496,8 @@ guest_mirror_pivot(const GuestCopy *copy, const char *key, GError **error)
     }
     guest_close_moved(copy->qmp, key);
     /* Flash memory never grows. */
-    if (strcmp(key, "efidisk0") != 0 && !unlimit_size(copy, key, &limited)) {
+    if (strcmp(key, "efidisk0") != 0
+        && !(unlimit_size(copy, key, &limited) && adopt_size(copy, key, &limited))) {
         guest_say(copy->call, "WARN: %s cannot grow before the next start: %s", key,
                   limited->message);
     }

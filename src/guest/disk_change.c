@@ -8,6 +8,7 @@
 #include "guest/history.h"
 #include "guest/making.h"
 #include "guest/plug.h"
+#include "guest/release.h"
 #include "storage/core/volume_id.h"
 #include "storage/volume.h"
 #include "sys/stop.h"
@@ -21,8 +22,8 @@ typedef struct {
     QFileLock *lock;
     GuestFile *file;
     StorageSet *set;
-    GuestHold *hold; /* it does not run */
-    Qmp *qmp;        /* it runs */
+    GuestHold *hold;
+    Qmp *qmp; /* it runs */
     char *volume;
 } Disk;
 
@@ -78,10 +79,12 @@ disk_open(Disk *disk, const char *digest, const char *changed, GError **error)
         disk->hold = guest_hold_take(call, error);
         return disk->hold != NULL;
     }
-    disk->qmp = guest_disks_answer(disk->set, guest_config_main(disk->file->config), error)
-                        && guest_check_recorded(call->cfs, call->vmid, error)
-                    ? qmp_connect(call->vmid, QMP_CONNECT_MS, error)
-                    : NULL;
+    disk->hold = guest_hold_beside(call, error);
+    disk->qmp =
+        disk->hold != NULL
+                && guest_disks_answer(disk->set, guest_config_main(disk->file->config), error)
+            ? qmp_connect(call->vmid, QMP_CONNECT_MS, error)
+            : NULL;
     return disk->qmp != NULL;
 }
 
@@ -91,6 +94,15 @@ is_in_qemu(const Disk *disk)
 {
     return disk->qmp != NULL && !g_str_has_prefix(disk->key, "unused")
            && !g_str_has_prefix(disk->key, "tpmstate");
+}
+
+/* The drive gives up its volume. */
+static VolumeRelease
+release_of(const Disk *disk)
+{
+    return (VolumeRelease){
+        .set = disk->set, .cfs = disk->call->cfs, .vmid = disk->call->vmid, .key = disk->key
+    };
 }
 
 static GuestCopy
@@ -249,7 +261,13 @@ check_move(const Disk *disk, const GuestMove *move, const char *storage, const c
         return q_set_error(error, Q_ERROR_BUSY, "%s moves only while VM %u is off", move->key,
                            disk->call->vmid);
     }
-    return !move->delete || check_no_snapshots(disk, error);
+    if (!move->delete) {
+        return true;
+    }
+    VolumeRelease release = release_of(disk);
+    return check_no_snapshots(disk, error)
+           && (volume_release_check_one(&release, disk->volume, error)
+               || q_prefix_error(error, "cannot delete the source, move it without --delete: "));
 }
 
 /* The drive has @old again, which is therefore not unused. */
@@ -269,6 +287,18 @@ name_old(GuestConfig *config, const char *key, const char *old)
     }
 }
 
+/* A storage may round the size of @volume up. Returns: 0 if the size in the configuration stays:
+ * that of the EFI disk and the TPM state is fixed */
+static uint64_t
+rounded_size(const Disk *disk, const char *volume)
+{
+    g_autoptr(StorageVolume) stat = guest_key_is_disk(guest_key_find(disk->key, NULL))
+                                        ? storage_volume_stat(disk->set, volume, NULL)
+                                        : NULL;
+
+    return stat != NULL ? stat->size_bytes : 0;
+}
+
 /* What the guest writes is on both from the moment the copy is complete; the configuration names
  * the new volume before the old one is left. So a power cut at any point loses nothing. */
 static bool
@@ -277,7 +307,7 @@ change_over(Disk *disk, const GuestCopy *copy, const char *volume, GError **erro
     const GuestCall *call = disk->call;
     g_autofree char *old = g_strdup(disk->volume);
 
-    guest_volume_moved(disk->file->config, disk->key, volume, 0);
+    guest_volume_moved(disk->file->config, disk->key, volume, rounded_size(disk, volume));
     guest_keep_volume(disk->file->config, old, call->vmid);
     if (!guest_file_write(call->cfs, disk->file, error)) {
         return false;
@@ -382,7 +412,7 @@ move_disk(const GuestCall *call, const GuestMove *move, GError **error)
         if (g_strcmp0(used, disk.volume) == 0
             && !g_error_matches(failed, Q_ERROR, Q_ERROR_UNKNOWN)) {
             bool unused = copy.qmp == NULL || !copied || guest_mirror_end(&copy, move->key, NULL);
-            if (unused && storage_free(disk.set, call->cfs, volume, NULL)) {
+            if (unused && guest_free_volume(disk.set, call->cfs, call->vmid, volume, NULL)) {
                 guest_making_end(call->vmid, volume);
             }
         }
@@ -467,12 +497,11 @@ name_for_taker(const Disk *disk, uint32_t to, GError **error)
 
     for (int n = 0; all != NULL; n++) {
         g_autofree char *stem = g_strdup_printf("-%u-disk-%d", to, n);
+        g_autofree char *pattern = g_strdup_printf("[a-z]+%s(\\..*)?", stem);
         bool used = false;
 
         for (guint i = 0; i < all->len && !used; i++) {
-            const char *own = volume_own_name(((StorageVolume *)all->pdata[i])->volid);
-            const char *found = strstr(own, stem); /* vm-, base-, whatever the ending */
-            used = found != NULL && !g_ascii_isdigit(found[strlen(stem)]);
+            used = q_matches(pattern, volume_own_name(((StorageVolume *)all->pdata[i])->volid));
         }
         if (!used) {
             return g_strdup_printf("vm%s%s", stem, ending != NULL ? ending : "");
@@ -501,12 +530,15 @@ give_disk(const GuestCall *call, const char *key, uint32_t to, const char *targe
         return q_set_error(error, Q_ERROR_INVALID, "'%s' is used by a snapshot of VM %u", key,
                            call->vmid);
     }
-    g_autofree char *name = name_for_taker(&disk, to, error);
+    VolumeRelease release = release_of(&disk);
+    g_autofree char *name = volume_release_check_one(&release, disk.volume, error)
+                                ? name_for_taker(&disk, to, error)
+                                : NULL;
     if (name == NULL) {
         return false;
     }
     guest_making_gift(call, disk.volume, to, name);
-    g_autofree char *volume = storage_rename(disk.set, call->cfs, disk.volume, to, name, error);
+    g_autofree char *volume = volume_release_rename(&release, disk.volume, to, name, error);
     if (volume == NULL) {
         return false;
     }
@@ -523,15 +555,17 @@ give_disk(const GuestCall *call, const char *key, uint32_t to, const char *targe
     cfs_txn_write(txn, disk.file->path, giving);
     cfs_txn_write(txn, taker->path, taking);
     g_autoptr(GError) failed = NULL;
-    if (cfs_txn_commit(call->cfs, g_steal_pointer(&txn), NULL, &failed)) {
+    if (guest_history_record(call->cfs, to, DISK_EVENT_VOLUME_REPLACED, volume, &failed)
+        && cfs_txn_commit(call->cfs, g_steal_pointer(&txn), NULL, &failed)) {
         guest_making_end(call->vmid, NULL);
         guest_say(call, "'%s' of VM %u is now '%s' of VM %u", key, call->vmid, target_key, to);
         put_into_taker(call, to);
         return true;
     }
     if (!g_error_matches(failed, Q_ERROR, Q_ERROR_UNKNOWN)) {
-        g_autofree char *back = storage_rename(disk.set, call->cfs, volume, call->vmid,
-                                               volume_own_name(disk.volume), NULL);
+        VolumeRelease undo = { .set = disk.set, .cfs = call->cfs, .vmid = to };
+        g_autofree char *back =
+            volume_release_rename(&undo, volume, call->vmid, volume_own_name(disk.volume), NULL);
         if (back != NULL) {
             guest_making_end(call->vmid, NULL);
         }
@@ -605,9 +639,7 @@ add_forgotten(const GuestCall *call, StorageSet *set, GuestConfig *config)
             const char *volid = ((StorageVolume *)volumes->pdata[v])->volid;
             g_autofree char *named = guest_disk_named(set, config, volid, true);
 
-            if (named == NULL && strstr(volid, "-state-") == NULL
-                && strstr(volid, "-cloudinit") == NULL
-                && strstr(volid, "-diverged-") == NULL /* kept by replication for some days */) {
+            if (named == NULL && !guest_volume_is_internal(volid)) {
                 guest_say(call, "VM %u: add unreferenced volume '%s' as unused disk", call->vmid,
                           volid);
                 guest_keep_volume(config, volid, call->vmid);

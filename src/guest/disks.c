@@ -6,10 +6,14 @@
 #include <unistd.h>
 #include "base/sorted.h"
 #include "guest/core/pending.h"
+#include "guest/core/references.h"
 #include "guest/core/volumes.h"
 #include "guest/import.h"
+#include "guest/lifecycle_priv.h"
 #include "guest/making.h"
+#include "guest/release.h"
 #include "storage/core/volume_id.h"
+#include "storage/identity.h"
 
 #define GIB (1024.0 * 1024 * 1024)
 #define MAX_GIB                                                                                    \
@@ -383,12 +387,12 @@ guest_disk_prepare(StorageSet *set, const GuestCall *call, const char *id, const
 /* ------------------------------------------------------------------ freeing */
 
 static bool
-free_one(StorageSet *set, CfsClient *cfs, const char *volid,
+free_one(StorageSet *set, CfsClient *cfs, uint32_t vmid, const char *volid,
          void (*say)(const char *line, gpointer data), gpointer data)
 {
     g_autoptr(GError) error = NULL;
 
-    if (storage_free(set, cfs, volid, &error)
+    if (guest_free_volume(set, cfs, vmid, volid, &error)
         || g_error_matches(error, Q_ERROR, Q_ERROR_NOT_FOUND)) {
         return true;
     }
@@ -405,23 +409,55 @@ guest_disks_free(StorageSet *set, CfsClient *cfs, GPtrArray *volumes,
     int left = 0;
 
     for (guint i = 0; i < volumes->len; i++) {
-        left += !free_one(set, cfs, volumes->pdata[i], say, data);
+        left += !free_one(set, cfs, 0, volumes->pdata[i], say, data);
     }
     return left;
+}
+
+bool
+guest_disks_check_drop(StorageSet *set, CfsClient *cfs, uint32_t vmid, const GuestConfig *config,
+                       GPtrArray *volumes, GError **error)
+{
+    VolumeRelease release = { .set = set, .cfs = cfs, .vmid = vmid, .others_only = true };
+    g_autoptr(GPtrArray) keys = q_sorted_keys(guest_deletions(config));
+
+    for (guint i = 0; i < keys->len; i++) {
+        g_autofree char *volume = guest_volume_of(guest_config_main(config), keys->pdata[i]);
+        bool forced = g_hash_table_lookup(guest_deletions(config), keys->pdata[i]) != NULL;
+
+        if (forced && volume != NULL && guest_volume_is_owned(volume, vmid)
+            && !volume_release_check_one(&release, volume, error)) {
+            return false;
+        }
+    }
+    return volume_release_check(&release, volumes, error);
 }
 
 void
 guest_disks_drop(const GuestCall *call, StorageSet *set, GPtrArray *volumes)
 {
     g_autoptr(GPtrArray) stay = g_ptr_array_new();
+    g_autoptr(GuestFile) file =
+        volumes->len > 0 ? guest_file_read(call->cfs, NULL, call->vmid, NULL) : NULL;
 
     for (guint i = 0; i < volumes->len; i++) {
-        if (!free_one(set, call->cfs, volumes->pdata[i], call->say, call->data)) {
+        const char *volid = volumes->pdata[i];
+        g_autofree char *alias =
+            file != NULL ? guest_disk_named(set, file->config, volid, false) : NULL;
+
+        if (alias != NULL) {
+            guest_say(call, "WARN: '%s' is not deleted: VM %u still uses it as '%s'", volid,
+                      call->vmid, alias);
+        } else if (!free_one(set, call->cfs, call->vmid, volid, call->say, call->data)
+                   && guest_volume_is_owned(volid, call->vmid)) {
             g_ptr_array_add(stay, volumes->pdata[i]);
         }
     }
-    g_autoptr(GuestFile) file =
-        stay->len > 0 ? guest_file_read(call->cfs, NULL, call->vmid, NULL) : NULL;
+    if (stay->len == 0) {
+        return;
+    }
+    guest_file_free(file);
+    file = guest_file_read(call->cfs, NULL, call->vmid, NULL);
     for (guint i = 0; file != NULL && i < stay->len; i++) {
         guest_keep_volume(file->config, stay->pdata[i], call->vmid);
     }
@@ -473,37 +509,21 @@ guest_disks_owned(const GuestConfig *config, uint32_t vmid)
     return list;
 }
 
-static char *
-named_at(StorageSet *set, const GuestSection *section, const char *path, bool unused)
-{
-    g_autoptr(GPtrArray) keys = guest_section_keys(section);
-
-    for (guint i = 0; i < keys->len; i++) {
-        const GuestKey *key = guest_key_find(keys->pdata[i], NULL);
-        g_autofree char *named = guest_volume_of(section, keys->pdata[i]);
-        g_autofree char *there =
-            named != NULL ? storage_path(set, named, NULL, NULL, NULL, NULL) : NULL;
-
-        if (g_strcmp0(there, path) == 0 && there != NULL
-            && (unused || key == NULL || key->properties != guest_unused_rows)) {
-            return g_steal_pointer(&named);
-        }
-    }
-    return NULL;
-}
-
 char *
 guest_disk_named(StorageSet *set, const GuestConfig *config, const char *volid, bool unused)
 {
-    g_autofree char *path = storage_path(set, volid, NULL, NULL, NULL, NULL);
-    g_autoptr(GPtrArray) snapshots = guest_config_snapshots(config);
-    char *named = path != NULL ? named_at(set, guest_config_main(config), path, unused) : NULL;
+    g_autofree char *text = guest_config_text(config);
+    g_autoptr(GPtrArray) references = guest_references(text, NULL);
+    g_autoptr(VolumeResolver) resolver = volume_resolver_new(set);
 
-    if (named == NULL && path != NULL) {
-        named = named_at(set, guest_config_pending(config), path, unused);
+    for (guint i = 0; i < references->len; i++) {
+        const VolumeReference *reference = references->pdata[i];
+
+        if ((unused || reference->use != VOLUME_USE_UNUSED)
+            && volume_identity_overlaps(volume_resolve(resolver, volid),
+                                        volume_resolve(resolver, reference->volume))) {
+            return g_strdup(reference->volume);
+        }
     }
-    for (guint i = 0; named == NULL && path != NULL && i < snapshots->len; i++) {
-        named = named_at(set, guest_config_snapshot(config, snapshots->pdata[i]), path, unused);
-    }
-    return named;
+    return NULL;
 }

@@ -32,7 +32,8 @@ bool guest_disks_fit_ha(StorageSet *set, const GuestSection *section, GError **e
 /** guest_disk_check: what guest_disk_prepare() would refuse, without making anything. */
 bool guest_disk_check(StorageSet *set, const char *id, const char *value, GError **error);
 
-/** guest_disks_free: deletes volumes; each failure is said, none stops the others.
+/** guest_disks_free: deletes volumes that nothing uses (guest/release.h); each failure is logged,
+ *  none stops the others.
  *  Returns: the number of those left */
 int guest_disks_free(StorageSet *set, CfsClient *cfs, GPtrArray *volumes,
                      void (*say)(const char *line, gpointer data), gpointer data);
@@ -40,6 +41,11 @@ int guest_disks_free(StorageSet *set, CfsClient *cfs, GPtrArray *volumes,
 /** guest_disks_drop: the same for what the guest's configuration has just ceased to name, under its
  *  file lock: what stays is an unused disk again, or nobody would ever find it. */
 void guest_disks_drop(const GuestCall *call, StorageSet *set, GPtrArray *volumes);
+
+/** guest_disks_check_drop: before @config of VM @vmid is written: no other VM uses @volumes, which
+ *  it has ceased to name, or a volume that a pending deletion will free. */
+bool guest_disks_check_drop(StorageSet *set, CfsClient *cfs, uint32_t vmid,
+                            const GuestConfig *config, GPtrArray *volumes, GError **error);
 
 /** guest_disks_owned: (transfer full) (element-type utf8): every volume in all sections of @config
  *  that belongs to @vmid, each once */

@@ -12,8 +12,8 @@ typedef struct GuestHold GuestHold;
  */
 GuestHold *guest_hold_take(const GuestCall *call, GError **error);
 
-/** guest_hold_beside: as guest_hold_take(), but a guest that runs has its record already: for
- * volumes that its QEMU has not opened. */
+/** guest_hold_beside: as guest_hold_take(), but a guest that runs has its record already. The
+ * caller joins the gate of its QEMU, so that whatever kills the VM kills the caller too. */
 GuestHold *guest_hold_beside(const GuestCall *call, GError **error);
 void guest_hold_free(GuestHold *hold);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(GuestHold, guest_hold_free)

@@ -5,6 +5,7 @@
 #include "guest/core/pending.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/making.h"
+#include "guest/release.h"
 #include "storage/core/volume_id.h"
 #include "storage/image.h"
 #include "storage/volume.h"
@@ -140,7 +141,7 @@ guest_import(const GuestCall *call, StorageSet *set, const char *source, const c
                         storage_can(set, volume, STORAGE_CAN_SPARSE, NULL), error);
     q_stop_release();
     if (!done) {
-        if (storage_free(set, call->cfs, volume, NULL)) {
+        if (guest_free_volume(set, call->cfs, call->vmid, volume, NULL)) {
             guest_making_end(call->vmid, volume);
         }
         return NULL;
@@ -201,7 +202,7 @@ guest_import_disk(const GuestCall *call, const char *source, const char *storage
     g_autofree char *place = put_in(call, set, volume, key, &failed);
     if (place == NULL) {
         if (!g_error_matches(failed, Q_ERROR, Q_ERROR_UNKNOWN)
-            && storage_free(set, call->cfs, volume, NULL)) {
+            && guest_free_volume(set, call->cfs, call->vmid, volume, NULL)) {
             guest_making_end(call->vmid, volume);
         }
         g_propagate_error(error, g_steal_pointer(&failed));

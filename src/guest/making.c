@@ -5,6 +5,7 @@
 #include "guest/disks.h"
 #include "guest/history.h"
 #include "guest/lifecycle_priv.h"
+#include "guest/release.h"
 #include "guest/unfinished.h"
 #include "storage/core/volume_id.h"
 #include "storage/volume.h"
@@ -170,8 +171,17 @@ static bool
 free_volume(const GuestCall *call, StorageSet *set, const char *volume)
 {
     g_autoptr(GError) error = NULL;
+    VolumeRelease release = { .set = set, .cfs = call->cfs, .vmid = call->vmid };
 
-    if (storage_free(set, call->cfs, volume, &error)) {
+    /* A retry would delete it as soon as its new user detaches it. */
+    if (!volume_release_check_one(&release, volume, &error)
+        && g_error_matches(error, Q_ERROR, Q_ERROR_BUSY)) {
+        guest_say(call, "VM %u: keeping the volume of an interrupted command: %s", call->vmid,
+                  error->message);
+        return true;
+    }
+    g_clear_error(&error);
+    if (guest_free_volume(set, call->cfs, call->vmid, volume, &error)) {
         guest_say(call, "VM %u: deleted '%s', which a command that has died was making", call->vmid,
                   volume);
         return true;
@@ -295,8 +305,9 @@ take_back(const GuestCall *call, StorageSet *set, const GuestFile *file, const c
     if (given == NULL || names(call->cfs, to, given)) {
         return error == NULL;
     }
+    VolumeRelease release = { .set = set, .cfs = call->cfs, .vmid = to };
     g_autofree char *back =
-        storage_rename(set, call->cfs, given, call->vmid, volume_own_name(words[0]), &error);
+        volume_release_rename(&release, given, call->vmid, volume_own_name(words[0]), &error);
     guest_say(call, "VM %u: '%s', which a command that has died was giving to VM %u: %s",
               call->vmid, words[0], to, back != NULL ? "taken back" : error->message);
     return back != NULL;

@@ -4,6 +4,7 @@
 #include "guest/core/snapshot.h"
 #include "guest/disks.h"
 #include "guest/history.h"
+#include "guest/release.h"
 #include "guest/state.h"
 #include "guest/unfinished.h"
 #include "storage/volume.h"
@@ -251,6 +252,11 @@ static bool
 snapshot_running(Work *work, const GuestSection *section, const char *state, GError **error)
 {
     const GuestCall *call = work->call;
+    g_autoptr(GuestHold) hold = guest_hold_beside(call, error);
+
+    if (hold == NULL) {
+        return false;
+    }
     g_autofree char *status = guest_qmp_status(call->vmid, NULL);
     bool was_running = g_strcmp0(status, "running") == 0;
 
@@ -295,7 +301,7 @@ write_end(const Work *work, ChangeFunc change, GError **error)
     if (!guest_file_write(call->cfs, file, error)) {
         return false;
     }
-    guest_disks_free(work->set, call->cfs, freed, call->say, call->data);
+    guest_disks_drop(call, work->set, freed);
     return true;
 }
 
@@ -309,8 +315,13 @@ static void
 undo_taken(const Work *work)
 {
     g_autoptr(GError) error = NULL;
+    GuestHold *hold = guest_hold_beside(work->call, NULL);
 
-    remove_disks(work, true, NULL);
+    /* Without a hold this node may no longer write to the disks. */
+    if (hold != NULL) {
+        remove_disks(work, true, NULL);
+    }
+    guest_hold_free(hold);
     if (!write_end(work, guest_snapshot_forget, &error)) {
         guest_say(work->call,
                   "WARN: snapshot '%s' stays half made: %s; qm delsnapshot %u %s --force",
@@ -380,7 +391,7 @@ begin(Work *work, const char *description, bool with_ram, char **state, GuestFil
     }
     if (!guest_file_write(call->cfs, file, error)) {
         if (*state != NULL) {
-            storage_free(work->set, call->cfs, *state, NULL);
+            guest_free_volume(work->set, call->cfs, call->vmid, *state, NULL);
         }
         return false;
     }
@@ -448,9 +459,8 @@ guest_snapshot_delete(const GuestCall *call, const char *name, bool force, GErro
         || !work_open(&work, file, section, error) || !guest_file_write(call->cfs, file, error)) {
         return false;
     }
-    bool held = work.running ? guest_check_recorded(call->cfs, call->vmid, error)
-                             : (hold = guest_hold_take(call, error)) != NULL;
-    if (held && remove_disks(&work, force, error)
+    hold = guest_hold_beside(call, error);
+    if (hold != NULL && remove_disks(&work, force, error)
         && guest_history_record(call->cfs, call->vmid, DISK_EVENT_SNAPSHOT_DELETED, name, error)) {
         return write_end(&work, guest_snapshot_forget, error);
     }

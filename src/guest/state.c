@@ -3,7 +3,9 @@
 #include "guest/core/drive.h"
 #include "guest/core/volumes.h"
 #include "guest/hardware.h"
+#include "guest/history.h"
 #include "guest/migrate/migrate_priv.h"
+#include "guest/release.h"
 #include "guest/volume_file.h"
 #include "storage/core/volume_id.h"
 #include "sys/clock.h"
@@ -235,7 +237,8 @@ remove_leftover(const GuestCall *call, StorageSet *set, const char *volume, GErr
     g_autofree char *use = file != NULL ? guest_volume_use(file->config, volume) : NULL;
 
     return there == NULL
-           || (file != NULL && (use != NULL || storage_free(set, call->cfs, volume, error)));
+           || (file != NULL
+               && (use != NULL || guest_free_volume(set, call->cfs, call->vmid, volume, error)));
 }
 
 char *
@@ -263,7 +266,9 @@ guest_state_alloc(const GuestCall *call, StorageSet *set, const GuestSection *se
     g_autofree char *file = g_strdup_printf("vm-%u-%s%s", call->vmid, name, is_file ? ".raw" : "");
     g_autofree char *volume = is_file ? g_strdup_printf("%s:%u/%s", storage, call->vmid, file)
                                       : g_strdup_printf("%s:%s", storage, file);
-    if (!remove_leftover(call, set, volume, error)) {
+    if (!remove_leftover(call, set, volume, error)
+        || !guest_history_record(call->cfs, call->vmid, DISK_EVENT_VOLUME_REPLACED, volume,
+                                 error)) {
         return NULL;
     }
     return storage_alloc(set, call->cfs, storage, call->vmid, file, "raw", bytes, error);

@@ -1,6 +1,8 @@
 #include <string.h>
 #include "guest/changes.h"
 #include "guest/disks.h"
+#include "guest/hold.h"
+#include "guest/release.h"
 #include "guest/state.h"
 #include "guest/unfinished.h"
 
@@ -54,7 +56,7 @@ begin(const GuestCall *call, StorageSet *set, GuestFile *file, const char *stora
     guest_set(main, "lock", "suspending");
     guest_set(main, "vmstate", volume);
     if (!guest_file_write(call->cfs, file, error)) {
-        storage_free(set, call->cfs, volume, NULL);
+        guest_free_volume(set, call->cfs, call->vmid, volume, NULL);
         return NULL;
     }
     return g_steal_pointer(&volume);
@@ -99,7 +101,15 @@ run_on(const GuestCall *call, StorageSet *set, const char *volume)
     } else {
         guest_still_end(call);
     }
-    storage_free(set, call->cfs, volume, NULL);
+    guest_free_volume(set, call->cfs, call->vmid, volume, NULL);
+}
+
+static bool
+save_state(const GuestCall *call, const char *path, GError **error)
+{
+    g_autoptr(GuestHold) hold = guest_hold_beside(call, error);
+
+    return hold != NULL && guest_state_save(call, path, NULL, NULL, error);
 }
 
 static bool
@@ -161,7 +171,7 @@ guest_suspend(const GuestCall *call, const char *storage, GError **error)
     guest_reboot_end(call->vmid);
     guest_still_begin(call);
     guest_say(call, "saving the guest's memory to '%s'", volume);
-    if (path == NULL || !guest_state_save(call, path, NULL, NULL, &failed)) {
+    if (path == NULL || !save_state(call, path, &failed)) {
         run_on(call, set, volume);
         g_propagate_error(error, g_steal_pointer(&failed));
         return false;

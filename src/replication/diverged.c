@@ -8,6 +8,7 @@
 #include <unistd.h>
 #include "guest/disks.h"
 #include "guest/file.h"
+#include "guest/release.h"
 #include "replication/store.h"
 #include "storage/core/chain.h"
 #include "storage/core/volume_id.h"
@@ -196,7 +197,8 @@ diverged_keep(StorageSet *set, CfsClient *cfs, const char *name, const char *vol
     if (!write_record(name, record, error)) {
         return false;
     }
-    g_autofree char *given = storage_rename(set, cfs, volid, vmid, aside, error);
+    VolumeRelease release = { .set = set, .cfs = cfs, .vmid = vmid };
+    g_autofree char *given = volume_release_rename(&release, volid, vmid, aside, error);
     return given != NULL
            || q_prefix_error(error,
                              "'%s' holds data from when the guest was on this node, and cannot be "
@@ -375,7 +377,7 @@ diverged_discard(StorageSet *set, CfsClient *cfs, const char *name, GError **err
         const char *kept = q_json_string(json_array_get_object_element(volumes, i), "kept", "");
         g_autoptr(GError) cause = NULL;
         if (!g_ptr_array_find_with_equal_func(used, kept, g_str_equal, NULL)
-            && !storage_free(set, cfs, kept, &cause) && cause->code != Q_ERROR_NOT_FOUND) {
+            && !guest_free_volume(set, cfs, 0, kept, &cause) && cause->code != Q_ERROR_NOT_FOUND) {
             g_propagate_error(error, g_steal_pointer(&cause));
             return false;
         }

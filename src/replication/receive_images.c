@@ -2,6 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "guest/file.h"
+#include "guest/release.h"
 #include "replication/diverged.h"
 #include "replication/files.h"
 #include "replication/points.h"
@@ -150,7 +151,7 @@ fit_image(Receiver *receiver, Volume *volume, GError **error)
         return false;
     }
     if (there->size_bytes > volume->size) {
-        return storage_free(receiver->set, receiver->cfs, volume->volid, error)
+        return guest_free_volume(receiver->set, receiver->cfs, receiver->vmid, volume->volid, error)
                && make_image(receiver, volume, error);
     }
     return there->size_bytes == volume->size

@@ -9,6 +9,7 @@
 #include "guest/disks.h"
 #include "guest/file.h"
 #include "guest/history.h"
+#include "guest/release.h"
 #include "replication/core/job.h"
 #include "replication/image.h"
 #include "replication/stale.h"
@@ -418,7 +419,8 @@ free_copy(const Replica *replica, const char *volid, StorageSet *set, CfsClient 
 {
     g_autoptr(GError) cause = NULL;
 
-    if (is_guests_own(replica, volid, set, cfs) || storage_free(set, cfs, volid, &cause)
+    if (is_guests_own(replica, volid, set, cfs)
+        || guest_free_volume(set, cfs, replica->vmid, volid, &cause)
         || cause->code == Q_ERROR_NOT_FOUND) {
         return true;
     }

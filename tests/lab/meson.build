@@ -5,7 +5,7 @@ shared_lab_tests = [
   'replication-btrfs', 'ha-behaviour', 'ha-daemons', 'ha-storage', 'ha-rules', 'ha-shutdown', 'ha-insight',
   'maintenance', 'ha-freeze', 'fence-device', 'recover', 'pvecm-join', 'pvecm-kill', 'access', 'bad-input',
   'api-rights', 'api-clients', 'api-cluster', 'api-edges', 'guest-life', 'guest-cut', 'storage', 'storage-full', 'guest-day', 'chaos',
-  'privileges',
+  'privileges', 'volumes-in-use',
 ]
 # … and those that look at how long things take, one after the other: last, as all others must end before each.
 lab_tests = ['ha-failover', 'daemon-death']
@@ -20,7 +20,7 @@ test('migrate-faults', find_program('migrate-faults'), args: [meson.project_buil
 soak_tests = [
   'api-ansible.sh', 'api-noise.sh', 'network.sh', 'api-provisioning.sh', 'openid.sh', 'ldap.sh', 'api-statistics.sh',
   'fence-ipmi.sh', 'ha-probes.sh', 'ha-partial.sh', 'ha-link-flaps.sh', 'witness.sh', 'two-nodes.sh', 'storage-life.sh',
-  'guest-kernel.sh', 'guest-parts.sh', 'storage-lost.sh', 'migrate-postcopy.sh',
+  'guest-kernel.sh', 'guest-parts.sh', 'storage-lost.sh', 'replica-identity.sh', 'migrate-postcopy.sh',
 ]
 foreach file : soak_tests
   test('soak-' + fs.stem(file), find_program(file), args: [meson.project_build_root()],

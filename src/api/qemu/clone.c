@@ -4,6 +4,7 @@
 #include "guest/clone.h"
 #include "guest/core/drive.h"
 #include "guest/import.h"
+#include "replication/claim.h"
 #include "replication/store.h"
 #include "storage/volume.h"
 
@@ -182,7 +183,8 @@ clone_run(ApiCall *call, const void *data, GError **error)
         .kib_s = clone_limit(call, file, args),
         .identity = { args->name, args->description, uuid, generation, new_mac, call },
     };
-    if (!replica_abandon(guest.cfs, args->newid, error) || !guest_clone(&guest, &clone, error)) {
+    if (!replica_settle_own(guest.cfs, args->vmid, error)
+        || !replica_abandon(guest.cfs, args->newid, error) || !guest_clone(&guest, &clone, error)) {
         return NULL;
     }
     if (args->pool != NULL) {

@@ -447,6 +447,9 @@ change_config(Setting *setting, GError **error)
     return qemu_check_section(api_ops(setting->call), guest_config_main(effective), args->keys,
                               error)
            && check_replicated(setting, guest_config_main(effective), error)
+           && (args->delete == NULL
+               || guest_disks_check_drop(setting->set, setting->cfs, args->vmid,
+                                         setting->file->config, setting->change.freed, error))
            && guest_file_write(setting->cfs, setting->file, error);
 }
 

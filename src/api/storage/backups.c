@@ -1,5 +1,6 @@
 #include <string.h>
 #include "api/storage/storage_priv.h"
+#include "guest/release.h"
 #include "storage/backup.h"
 #include "storage/core/prune.h"
 
@@ -114,7 +115,7 @@ mark_backups(StorageSet *set, const PruneArgs *args, GPtrArray **volumes, GError
         g_autofree char *kind =
             g_strdup_printf("backup/vzdump-%s-", args->type != NULL ? args->type : "");
 
-        if (args->type == NULL || strstr(volume->volid, kind) != NULL) {
+        if (args->type == NULL || g_str_has_prefix(strchr(volume->volid, ':') + 1, kind)) {
             StorageBackup *backup = g_new0(StorageBackup, 1);
 
             backup->volid = volume->volid;
@@ -197,7 +198,7 @@ prune_run(ApiCall *call, const void *data, GError **error)
         if (strcmp(backup->mark, "remove") != 0) {
             continue;
         }
-        if (storage_free(set, cfs, backup->volid, &why)) {
+        if (guest_free_volume(set, cfs, 0, backup->volid, &why)) {
             api_log(call, "removed backup '%s'", backup->volid);
         } else {
             api_log(call, "removing backup '%s': %s", backup->volid, why->message);

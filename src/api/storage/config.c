@@ -1,6 +1,7 @@
 #include <string.h>
 #include "api/storage/storage_priv.h"
 #include "base/sorted.h"
+#include "guest/core/references.h"
 #include "guest/file.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/core/storage_key.h"
@@ -407,12 +408,25 @@ const ApiMethod api_storage_update = {
     .run = update_run,
 };
 
+static bool
+names_storage(const GuestFile *file, const char *storage)
+{
+    g_autoptr(GPtrArray) references = guest_references(file->text, NULL);
+    g_autofree char *prefix = g_strconcat(storage, ":", NULL);
+
+    for (guint i = 0; i < references->len; i++) {
+        if (g_str_has_prefix(((VolumeReference *)references->pdata[i])->volume, prefix)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Guests that run go on, and nobody notices until one has to start again. */
 static void
 warn_of_guests(ApiCall *call, CfsClient *cfs, const char *storage)
 {
     g_autoptr(GPtrArray) nodes = cfs_list(cfs, "nodes", NULL);
-    g_autofree char *volume = g_strdup_printf(": %s:", storage); /* "scsi0: nas:100/…" */
     g_autoptr(GString) named = g_string_new(NULL);
 
     for (guint i = 0; nodes != NULL && i < nodes->len; i++) {
@@ -421,7 +435,7 @@ warn_of_guests(ApiCall *call, CfsClient *cfs, const char *storage)
         for (guint n = 0; vmids != NULL && n < vmids->len; n++) {
             uint32_t vmid = g_array_index(vmids, uint32_t, n);
             g_autoptr(GuestFile) file = guest_file_read(cfs, node, vmid, NULL);
-            if (file != NULL && strstr(file->text, volume) != NULL) {
+            if (file != NULL && names_storage(file, storage)) {
                 g_string_append_printf(named, "%s%u", named->len > 0 ? ", " : "", vmid);
             }
         }

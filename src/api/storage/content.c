@@ -1,9 +1,9 @@
 #include <string.h>
 #include "api/await.h"
 #include "api/storage/storage_priv.h"
-#include "guest/core/volumes.h"
-#include "guest/disks.h"
 #include "guest/file.h"
+#include "guest/release.h"
+#include "replication/stale.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/core/storage_key.h"
 #include "storage/core/volume_id.h"
@@ -536,37 +536,15 @@ static const ApiParam free_params[] = {
     { 0 },
 };
 
-/* (transfer full): what needs @volid, also if the configuration has another id for it; or NULL */
-static char *
-find_use(StorageSet *set, const GuestConfig *config, const char *volid)
-{
-    char *use = guest_volume_use(config, volid);
-    g_autofree char *named = use == NULL ? guest_disk_named(set, config, volid, false) : NULL;
-
-    return named != NULL ? guest_volume_use(config, named) : use;
-}
-
-/* A guest whose configuration names the volume would lose its disk under its feet. */
 static bool
-check_unused(ApiCall *call, CfsClient *cfs, StorageSet *set, const char *volid, GError **error)
+check_unused(CfsClient *cfs, StorageSet *set, const char *volid, GError **error)
 {
     uint32_t vmid = 0;
-    g_autofree char *content = NULL;
-    g_autofree char *path = storage_path(set, volid, NULL, &vmid, &content, error);
-    g_autoptr(GError) none = NULL;
-    g_autofree char *node = path != NULL && vmid != 0 ? guest_find_node(cfs, vmid, &none) : NULL;
-    g_autoptr(GuestFile) file = node != NULL ? guest_file_read(cfs, node, vmid, NULL) : NULL;
+    g_autofree char *path = storage_path(set, volid, NULL, &vmid, NULL, error);
 
-    if (path == NULL) {
-        return false;
-    }
-    if (file == NULL || strcmp(content, "images") != 0) {
-        return true;
-    }
-    g_autofree char *use = find_use(set, file->config, volid);
-    return use == NULL
-           || q_set_error(error, Q_ERROR_BUSY, "'%s' is %s of VM %u: remove it there first", volid,
-                          use, vmid);
+    return path != NULL
+           && volume_release_check_one(&(VolumeRelease){ .set = set, .cfs = cfs }, volid, error)
+           && (vmid == 0 || replica_check_not_needed(cfs, set, vmid, volid, error));
 }
 
 static bool
@@ -577,7 +555,7 @@ free_prepare(ApiCall *call, const void *data, GError **error)
     g_autoptr(StorageSet) set = volid != NULL ? storage_set_read(cfs, error) : NULL;
 
     if (set == NULL || !api_storage_may(call, volid, "Datastore.Allocate", error)
-        || !check_unused(call, cfs, set, volid, error)) {
+        || !check_unused(cfs, set, volid, error)) {
         return false;
     }
     g_autoptr(VolumeId) id = volume_id_parse(volid, NULL);
@@ -598,8 +576,8 @@ free_run(ApiCall *call, const void *data, GError **error)
     g_autofree char *volid = cfs != NULL ? full_volid(data, error) : NULL;
     g_autoptr(StorageSet) set = volid != NULL ? storage_set_read(cfs, error) : NULL;
 
-    if (set == NULL || !check_unused(call, cfs, set, volid, error)
-        || !storage_free(set, cfs, volid, error)) {
+    if (set == NULL || !check_unused(cfs, set, volid, error)
+        || !guest_free_volume(set, cfs, 0, volid, error)) {
         return NULL;
     }
     api_log(call, "Removed volume '%s'", volid);

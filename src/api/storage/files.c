@@ -6,6 +6,7 @@
 #include "api/cluster/options.h"
 #include "api/index.h"
 #include "api/storage/storage_priv.h"
+#include "guest/release.h"
 #include "storage/core/volume_id.h"
 #include "storage/upload.h"
 #include "storage/volume.h"
@@ -135,7 +136,7 @@ copy_run(ApiCall *call, const void *data, GError **error)
     if (!storage_copy(set, volid, NULL, made, 0, say_progress, call, error)) {
         g_autoptr(GError) undo = NULL;
 
-        if (!storage_free(set, cfs, made, &undo)) {
+        if (!guest_free_volume(set, cfs, 0, made, &undo)) {
             api_warn(call, "'%s' stays behind: %s", made, undo->message);
         }
         return NULL;

@@ -1,4 +1,5 @@
 #include "guest/core/drive.h"
+#include "guest/core/volumes.h"
 #include <string.h>
 
 static const char *const buses[] = { "ide", "scsi", "virtio",
@@ -78,7 +79,7 @@ guest_drive_is_empty(const GuestDrive *drive)
 bool
 guest_drive_is_cloudinit(const GuestDrive *drive)
 {
-    return g_regex_match_simple("(^|[:/])vm-\\d+-cloudinit(\\.|$)", guest_drive_file(drive), 0, 0);
+    return guest_volume_is_cloudinit(guest_drive_file(drive));
 }
 
 static void

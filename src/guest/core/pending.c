@@ -9,7 +9,9 @@
 bool
 guest_volume_is_owned(const char *volume, uint32_t vmid)
 {
-    g_autofree char *pattern = g_strdup_printf("[^/:]+:(?:.*/)?(?:vm|base|subvol)-%u-[^/]+", vmid);
+    /* STORAGE:[BASE/][VMID/]NAME. In a directory, the subdirectory decides who owns a file. */
+    g_autofree char *pattern = g_strdup_printf(
+        "[^/:]+:(?:(?:\\d+/)?base(?:vol)?-[^/]+/)?(?:%u/)?(?:vm|base|subvol)-%u-[^/]+", vmid, vmid);
 
     return q_matches(pattern, volume);
 }
@@ -118,7 +120,7 @@ settle_volume(GuestConfig *config, const char *volume, bool force, const GuestCh
         || is_used_elsewhere(guest_config_pending(config), "", volume, change->vmid)) {
         return;
     }
-    bool generated = strstr(volume, "-cloudinit") != NULL;
+    bool generated = guest_volume_is_cloudinit(volume);
     if ((force || generated) && !snapshots_use(config, volume, change->vmid)) {
         g_ptr_array_add(change->freed, g_strdup(volume));
     } else {

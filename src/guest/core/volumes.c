@@ -167,6 +167,21 @@ guest_volume_use(const GuestConfig *config, const char *volume)
     return NULL;
 }
 
+#define BEFORE_OWN_NAME "(?:.*/|[^/:]+:)?"
+
+bool
+guest_volume_is_cloudinit(const char *volume)
+{
+    return q_matches(BEFORE_OWN_NAME "vm-\\d+-cloudinit(?:\\.(?:raw|qcow2|vmdk))?", volume);
+}
+
+bool
+guest_volume_is_internal(const char *volume)
+{
+    return guest_volume_is_cloudinit(volume)
+           || q_matches(BEFORE_OWN_NAME "vm-\\d+-(?:state|diverged)-[^/]+", volume);
+}
+
 bool
 guest_volume_is_exclusive(const GuestSection *section, const char *key, uint32_t vmid)
 {

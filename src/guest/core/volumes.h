@@ -32,6 +32,13 @@ bool guest_volume_in_snapshots(const GuestConfig *config, const char *volume);
  * one"; NULL: nothing does, though it may be an unused disk */
 char *guest_volume_use(const GuestConfig *config, const char *volume);
 
+/** guest_volume_is_cloudinit: by the volume's own name, whatever its storage or base is called. */
+bool guest_volume_is_cloudinit(const char *volume);
+
+/** guest_volume_is_internal: a cloud-init image, saved memory, or a disk that replication has set
+ *  aside: not a disk to attach. */
+bool guest_volume_is_internal(const char *volume);
+
 /** guest_volume_is_exclusive: whether nobody but guest @vmid has any business writing the volume of
  *  @key: it is its own, it writes it, and it is not said to be shared with others. */
 bool guest_volume_is_exclusive(const GuestSection *section, const char *key, uint32_t vmid);

@@ -3,45 +3,23 @@
 #include "guest/gate.h"
 #include "guest/making.h"
 #include "guest/record.h"
+#include "guest/release.h"
 #include "ops/ha/files.h"
 #include "ops/vm/config.h"
 #include "replication/files.h"
-#include "storage/volume.h"
+#include "replication/stale.h"
 
 #define DESTROY_LOCK_MS 10000
 
-/* What linked clones stand on stays, and so does its guest. */
+/* A VM stays as long as another one uses one of its volumes, also as the base of a linked clone. */
 static bool
-check_bases(CfsClient *cfs, const GuestFile *file, uint32_t vmid, GError **error)
+check_volumes(CfsClient *cfs, const GuestFile *file, uint32_t vmid, GError **error)
 {
     g_autoptr(StorageSet) set = storage_set_read(cfs, error);
     g_autoptr(GPtrArray) owned = guest_disks_owned(file->config, vmid);
+    VolumeRelease release = { .set = set, .cfs = cfs, .vmid = vmid, .others_only = true };
 
-    for (guint i = 0; set != NULL && i < owned->len; i++) {
-        g_autoptr(GError) why = NULL;
-
-        if (!storage_check_unused(set, owned->pdata[i], &why) && why->code == Q_ERROR_BUSY) {
-            g_propagate_error(error, g_steal_pointer(&why));
-            return false;
-        }
-    }
-    return set != NULL;
-}
-
-/* Its copies go by themselves when the nodes that keep them find no job any more. */
-static char *
-without_replication(const char *text, gpointer vmid, GError **error)
-{
-    g_autoptr(QSectionConfig) config = q_section_config_parse(text);
-    g_autoptr(GPtrArray) jobs = replication_jobs(config, NULL);
-
-    for (guint i = 0; i < jobs->len; i++) {
-        const ReplicationJob *job = jobs->pdata[i];
-        if (job->vmid == *(uint32_t *)vmid) {
-            q_section_config_remove(config, job->id);
-        }
-    }
-    return q_section_config_text(config);
+    return set != NULL && volume_release_check(&release, owned, error);
 }
 
 bool
@@ -79,7 +57,7 @@ vm_destroy_check(const VmDestroy *args, CfsClient *cfs, const GuestFile *file, G
         return q_set_error(error, Q_ERROR_BUSY, "VM %u is running - destroy failed", args->vmid);
     }
     if (!guest_record_read(cfs, args->vmid, &record, error)
-        || !check_bases(cfs, file, args->vmid, error)) {
+        || !check_volumes(cfs, file, args->vmid, error)) {
         return false;
     }
     return record.kind != GUEST_RECORD_OTHERS
@@ -173,8 +151,7 @@ vm_destroy(Ops *ops, const VmDestroy *args, GError **error)
         || (args->purge && ha.state != NULL && !ha_forget_resource(cfs, sid, true, error))) {
         return false;
     }
-    if (replication_has_jobs(cfs, vmid)
-        && !cfs_modify(cfs, REPLICATION_CFG, without_replication, &vmid, error)) {
+    if (!replica_invalidate_all(cfs, vmid, error)) {
         return false;
     }
     g_autoptr(CfsTxn) txn = cfs_txn_new();

@@ -1,0 +1,303 @@
+#include "guest/release.h"
+#include <string.h>
+#include "guest/core/references.h"
+#include "guest/file.h"
+#include "guest/history.h"
+#include "storage/core/storage_cfg.h"
+#include "storage/identity.h"
+#include "storage/volume.h"
+
+/* A volume that is to be freed or renamed. */
+typedef struct {
+    const char *volid;
+    const VolumeIdentity *identity;
+    uint32_t owner; /* 0: none */
+    bool is_image;
+    bool is_shared;
+} Target;
+
+typedef struct {
+    const VolumeRelease *release;
+    VolumeResolver *resolver;
+    GArray *targets; /* Target */
+} Search;
+
+/* A VM or container whose configuration is searched. */
+typedef struct {
+    uint32_t vmid;
+    const char *node;
+    bool is_container;
+    bool is_destroyed;
+} User;
+
+static void
+search_clear(Search *search)
+{
+    volume_resolver_free(search->resolver);
+    g_clear_pointer(&search->targets, g_array_unref);
+}
+G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Search, search_clear)
+
+/* ------------------------------------------------------------------ one reference */
+
+static bool
+is_given_up(const VolumeRelease *release, const Target *target, const User *user,
+            const VolumeReference *reference)
+{
+    if (!target->is_image && reference->use == VOLUME_USE_CDROM) {
+        return true;
+    }
+    if (user->vmid != (release->vmid != 0 ? release->vmid : target->owner)) {
+        return false;
+    }
+    if (release->others_only || user->is_destroyed || reference->use == VOLUME_USE_UNUSED) {
+        return true;
+    }
+    /* Pending changes that name the same ID follow the drive. */
+    return release->key != NULL && strcmp(reference->volume, target->volid) == 0
+           && reference->snapshot == NULL
+           && (reference->pending || strcmp(reference->key, release->key) == 0);
+}
+
+/* On another node, the same name on a local storage is a different object. */
+static bool
+can_reach(const VolumeRelease *release, const Target *target, const User *user,
+          const VolumeReference *reference)
+{
+    if (target->is_shared || strcmp(user->node, cfs_client_node(release->cfs)) == 0) {
+        return true;
+    }
+    if (reference->volume[0] == '/') {
+        return reference->shared;
+    }
+    g_autofree char *id = g_strndup(reference->volume, strcspn(reference->volume, ":"));
+    const QSection *section = storage_set_section(release->set, id, NULL);
+    return section != NULL && storage_section_is_shared(section)
+           && storage_section_is_on(section, cfs_client_node(release->cfs));
+}
+
+static bool
+refuse(const Target *target, const User *user, const VolumeReference *reference, GError **error)
+{
+    g_autofree char *use = volume_reference_describe(reference);
+    g_autofree char *alias = strcmp(reference->volume, target->volid) != 0
+                                 ? g_strdup_printf(" (as '%s')", reference->volume)
+                                 : g_strdup("");
+    const char *kind = user->is_container ? "container" : "VM";
+
+    if (reference->use == VOLUME_USE_BASE) {
+        return q_set_error(error, Q_ERROR_BUSY,
+                           "base volume '%s' is still in use by linked clones: it is %s of %s %u",
+                           target->volid, use, kind, user->vmid);
+    }
+    return q_set_error(error, Q_ERROR_BUSY, "'%s' is %s of %s %u%s: remove it there first",
+                       target->volid, use, kind, user->vmid, alias);
+}
+
+static bool
+check_references(const Search *search, const User *user, GPtrArray *references, GError **error)
+{
+    for (guint i = 0; i < references->len; i++) {
+        const VolumeReference *reference = references->pdata[i];
+
+        for (guint k = 0; k < search->targets->len; k++) {
+            const Target *target = &g_array_index(search->targets, Target, k);
+
+            if (!is_given_up(search->release, target, user, reference)
+                && can_reach(search->release, target, user, reference)
+                && volume_identity_overlaps(target->identity,
+                                            volume_resolve(search->resolver, reference->volume))) {
+                return refuse(target, user, reference, error);
+            }
+        }
+    }
+    return true;
+}
+
+/* ------------------------------------------------------------------ the whole cluster */
+
+static char *
+read_config(CfsClient *cfs, const User *user, GError **error)
+{
+    g_autofree char *path = g_strdup_printf("nodes/%s/%s/%u.conf", user->node,
+                                            user->is_container ? "lxc" : "qemu-server", user->vmid);
+
+    return cfs_read(cfs, path, NULL, NULL, error);
+}
+
+static bool
+check_user(const Search *search, User user, GError **error)
+{
+    CfsClient *cfs = search->release->cfs;
+    g_autoptr(GError) cause = NULL;
+    g_autofree char *text = read_config(cfs, &user, &cause);
+    g_autofree char *moved_to = NULL;
+
+    /* It has migrated or been destroyed since it was listed. */
+    if (g_error_matches(cause, Q_ERROR, Q_ERROR_NOT_FOUND)) {
+        g_clear_error(&cause);
+        user.node = moved_to = guest_find_node(cfs, user.vmid, &cause);
+        if (moved_to == NULL && cause == NULL) {
+            return true;
+        }
+        text = moved_to != NULL ? read_config(cfs, &user, &cause) : NULL;
+    }
+    if (text == NULL) {
+        return q_set_error(error, Q_ERROR_IO, "cannot check whether VM %u uses the volume: %s",
+                           user.vmid, cause->message);
+    }
+    g_autoptr(GPtrArray) references = guest_references(text, &user.is_destroyed);
+    return check_references(search, &user, references, error);
+}
+
+/* .vmlist is one consistent list: a walk over the nodes could miss a VM that migrates. */
+static bool
+check_cluster(const Search *search, GError **error)
+{
+    g_autofree char *text = cfs_read(search->release->cfs, ".vmlist", NULL, NULL, error);
+    g_autoptr(JsonObject) list = text != NULL ? q_json_parse_object(text, -1, error) : NULL;
+    JsonObject *ids = list != NULL ? q_json_object(list, "ids") : NULL;
+    g_autoptr(GList) members = ids != NULL ? json_object_get_members(ids) : NULL;
+
+    for (const GList *item = members; item != NULL; item = item->next) {
+        JsonObject *row = q_json_object(ids, item->data);
+        const char *type = q_json_string(row, "type", "");
+        User user = { .vmid = (uint32_t)g_ascii_strtoull(item->data, NULL, 10),
+                      .node = q_json_string(row, "node", ""),
+                      .is_container = strcmp(type, "lxc") == 0 };
+
+        if (q_is_word_of("qemu lxc", type) && !check_user(search, user, error)) {
+            return false;
+        }
+    }
+    return list != NULL;
+}
+
+/* A volume whose storage is not usable here is left to the operation itself, which then fails. */
+static bool
+add_target(Search *search, const char *volid, GError **error)
+{
+    const VolumeRelease *release = search->release;
+    Target target = { .volid = volid };
+    g_autofree char *content = NULL;
+    g_autofree char *path = storage_path(release->set, volid, NULL, &target.owner, &content, NULL);
+
+    if (path == NULL) {
+        return true;
+    }
+    if (release->vmid != 0 && target.owner != release->vmid) {
+        return target.owner != 0
+                   ? q_set_error(error, Q_ERROR_DENIED, "'%s' belongs to VM %u, not to VM %u",
+                                 volid, target.owner, release->vmid)
+                   : q_set_error(error, Q_ERROR_DENIED, "'%s' does not belong to VM %u", volid,
+                                 release->vmid);
+    }
+    target.identity = volume_resolve(search->resolver, volid);
+    target.is_image = g_strcmp0(content, "images") == 0;
+    target.is_shared = volume_is_shared(search->resolver, volid);
+    g_array_append_val(search->targets, target);
+    return true;
+}
+
+/* The storage also knows linked clones that no configuration names. */
+static bool
+check_clones(const Search *search, GError **error)
+{
+    for (guint i = 0; i < search->targets->len; i++) {
+        const char *volid = g_array_index(search->targets, Target, i).volid;
+        g_autoptr(GError) cause = NULL;
+
+        if (!storage_check_unused(search->release->set, volid, &cause)
+            && g_error_matches(cause, Q_ERROR, Q_ERROR_BUSY)) {
+            g_propagate_error(error, g_steal_pointer(&cause));
+            return false;
+        }
+    }
+    return true;
+}
+
+bool
+volume_release_check(const VolumeRelease *release, GPtrArray *volumes, GError **error)
+{
+    g_auto(Search) search = { release, volume_resolver_new(release->set),
+                              g_array_new(FALSE, FALSE, sizeof(Target)) };
+
+    for (guint i = 0; i < volumes->len; i++) {
+        if (!add_target(&search, volumes->pdata[i], error)) {
+            return false;
+        }
+    }
+    return (search.targets->len == 0 || release->cfs == NULL || check_cluster(&search, error))
+           && check_clones(&search, error);
+}
+
+bool
+volume_release_check_one(const VolumeRelease *release, const char *volid, GError **error)
+{
+    g_autoptr(GPtrArray) volumes = g_ptr_array_new();
+
+    g_ptr_array_add(volumes, (gpointer)volid);
+    return volume_release_check(release, volumes, error);
+}
+
+/* ------------------------------------------------------------------ freeing and renaming */
+
+/* If a local volume of a VM on this node goes, its replicas on other nodes are invalid: the name
+ * may be reused. On any other node, the volume is itself a replica or a leftover. */
+static bool
+invalidate_replicas(const VolumeRelease *release, const char *volid, GError **error)
+{
+    g_autofree char *id = g_strndup(volid, strcspn(volid, ":"));
+    const Storage *storage = storage_get(release->set, id, error);
+    uint32_t owner = 0;
+    g_autofree char *content = NULL;
+    g_autofree char *path =
+        storage != NULL ? storage_path(release->set, volid, NULL, &owner, &content, error) : NULL;
+
+    if (path == NULL || release->cfs == NULL || storage_is_shared(storage)
+        || g_strcmp0(content, "images") != 0) {
+        return path != NULL;
+    }
+    g_autofree char *config = guest_file_path(cfs_client_node(release->cfs), owner);
+    g_autofree char *text = cfs_read(release->cfs, config, NULL, NULL, NULL);
+    return text == NULL
+           || guest_history_record(release->cfs, owner, DISK_EVENT_VOLUME_REPLACED, volid, error);
+}
+
+static bool
+release_volume(const VolumeRelease *release, const char *volid, GError **error)
+{
+    return volume_release_check_one(release, volid, error)
+           && invalidate_replicas(release, volid, error);
+}
+
+bool
+volume_release_free(const VolumeRelease *release, const char *volid, GError **error)
+{
+    return release_volume(release, volid, error)
+           && storage_free(release->set, release->cfs, volid, error);
+}
+
+char *
+volume_release_rename(const VolumeRelease *release, const char *volid, uint32_t to,
+                      const char *name, GError **error)
+{
+    return release_volume(release, volid, error)
+               ? storage_rename(release->set, release->cfs, volid, to, name, error)
+               : NULL;
+}
+
+char *
+volume_release_to_base(const VolumeRelease *release, const char *volid, GError **error)
+{
+    return release_volume(release, volid, error)
+               ? storage_make_template(release->set, release->cfs, volid, error)
+               : NULL;
+}
+
+bool
+guest_free_volume(StorageSet *set, CfsClient *cfs, uint32_t vmid, const char *volid, GError **error)
+{
+    return volume_release_free(&(VolumeRelease){ .set = set, .cfs = cfs, .vmid = vmid }, volid,
+                               error);
+}

@@ -1,0 +1,289 @@
+#include "storage/identity.h"
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include "storage/core/storage_cfg.h"
+#include "storage/deadline.h"
+#include "storage/dir_priv.h"
+
+#define DISK_FILE "disk.raw" /* the image inside a btrfs subvolume or a ZFS file system */
+
+enum { STAT_MS = 3000 };
+
+/* Two identities are the same object if they have a name in common. A name is an absolute path, or
+ * "KIND:…" in a namespace such as that of inodes or of Ceph images. */
+struct VolumeIdentity {
+    GPtrArray *names;
+};
+
+struct VolumeResolver {
+    StorageSet *set;
+    GHashTable *known;        /* volume ID -> VolumeIdentity */
+    GHashTable *unresponsive; /* storage IDs, and directories of absolute paths */
+};
+
+static void
+identity_free(gpointer data)
+{
+    VolumeIdentity *identity = data;
+
+    g_ptr_array_unref(identity->names);
+    g_free(identity);
+}
+
+VolumeResolver *
+volume_resolver_new(StorageSet *set)
+{
+    VolumeResolver *resolver = g_new0(VolumeResolver, 1);
+
+    resolver->set = set;
+    resolver->known = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, identity_free);
+    resolver->unresponsive = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    return resolver;
+}
+
+void
+volume_resolver_free(VolumeResolver *resolver)
+{
+    if (resolver != NULL) {
+        g_hash_table_unref(resolver->known);
+        g_hash_table_unref(resolver->unresponsive);
+        g_free(resolver);
+    }
+}
+
+/* ------------------------------------------------------------------ names from storage.cfg */
+
+static void
+add_path(GPtrArray *names, const char *path)
+{
+    /* POSIX keeps two leading slashes, Linux does not distinguish them. */
+    g_ptr_array_add(names, g_canonicalize_filename(path + strspn(path, "/"), "/"));
+}
+
+static void
+add_file_names(GPtrArray *names, const QSection *section, const char *root, const char *name)
+{
+    g_auto(FileVolume) parsed = { 0 };
+
+    if (!file_volume_parse(name, &parsed, NULL)) {
+        return;
+    }
+    g_autofree char *path = dir_volume_path(section, &parsed);
+    add_path(names, path);
+    if (strcmp(q_section_type(section), "btrfs") == 0 && g_str_has_suffix(path, ".raw")) {
+        g_autofree char *inside =
+            g_strdup_printf("%.*s/" DISK_FILE, (int)(strlen(path) - strlen(".raw")), path);
+        add_path(names, inside);
+    }
+    if (strcmp(q_section_type(section), "nfs") == 0 && g_str_has_prefix(path, root)) {
+        g_autofree char *joined =
+            g_build_filename("/", q_section_get(section, "export", ""), path + strlen(root), NULL);
+        g_autofree char *remote = g_canonicalize_filename(joined, "/");
+        g_autofree char *server = g_ascii_strdown(q_section_get(section, "server", ""), -1);
+        g_ptr_array_add(names, g_strdup_printf("nfs:%s:%s", server, remote));
+    }
+}
+
+static void
+add_zfs_names(GPtrArray *names, const QSection *section, const char *name)
+{
+    const char *pool = q_section_get(section, "pool", "");
+    g_autofree char *device = g_build_filename("/dev/zvol", pool, name, NULL);
+    g_autofree char *file =
+        g_build_filename(q_section_get(section, "mountpoint", pool), name, DISK_FILE, NULL);
+
+    add_path(names, device);
+    add_path(names, file);
+}
+
+/* Device mapper doubles the dashes inside each part of a name. */
+static char *
+mapper_part(const char *name)
+{
+    g_auto(GStrv) parts = g_strsplit(name, "-", -1);
+
+    return g_strjoinv("--", parts);
+}
+
+static void
+add_lvm_names(GPtrArray *names, const QSection *section, const char *name)
+{
+    const char *group = q_section_get(section, "vgname", "");
+    g_autofree char *device = g_build_filename("/dev", group, name, NULL);
+    g_autofree char *first = mapper_part(group), *second = mapper_part(name);
+
+    add_path(names, device);
+    g_ptr_array_add(names, g_strdup_printf("/dev/mapper/%s-%s", first, second));
+}
+
+/* Storages with a monitor in common are on the same Ceph cluster. */
+static void
+add_rbd_names(GPtrArray *names, const QSection *section, const char *name)
+{
+    g_auto(GStrv) monitors = q_split_list(q_section_get(section, "monhost", "local"));
+    g_autofree char *image = g_build_filename(q_section_get(section, "pool", "rbd"),
+                                              q_section_get(section, "namespace", ""), name, NULL);
+
+    for (int i = 0; monitors[i] != NULL; i++) {
+        if (g_str_has_suffix(monitors[i], ":6789") || g_str_has_suffix(monitors[i], ":3300")) {
+            *strrchr(monitors[i], ':') = '\0';
+        }
+        g_ptr_array_add(names, g_strdup_printf("rbd:%s:%s", monitors[i], image));
+    }
+    if (q_section_get_bool(section, "krbd", false)) {
+        g_ptr_array_add(names, g_strconcat("/dev/rbd/", image, NULL));
+    }
+}
+
+static void
+add_storage_names(GPtrArray *names, const QSection *section, const char *name)
+{
+    const char *type = q_section_type(section), *slash = strrchr(name, '/');
+    const char *without_base = slash != NULL ? slash + 1 : name;
+    g_autofree char *root = storage_section_path(section);
+
+    if (root != NULL) {
+        add_file_names(names, section, root, name);
+    } else if (strcmp(type, "zfspool") == 0) {
+        add_zfs_names(names, section, without_base);
+    } else if (q_is_word_of("lvm lvmthin", type)) {
+        add_lvm_names(names, section, without_base);
+    } else if (strcmp(type, "rbd") == 0) {
+        add_rbd_names(names, section, without_base);
+    }
+}
+
+/* ------------------------------------------------------------------ names from the kernel */
+
+/* Runs in a thread that owns @data, a list of names, if it misses its deadline. */
+static void
+stat_paths(gpointer data)
+{
+    GPtrArray *names = data;
+
+    for (guint i = 0, count = names->len; i < count; i++) {
+        const char *path = names->pdata[i];
+        struct stat found;
+
+        if (path[0] != '/' || stat(path, &found) != 0) {
+            continue;
+        }
+        g_ptr_array_add(names, S_ISBLK(found.st_mode)
+                                   ? g_strdup_printf("device:%ju", (uintmax_t)found.st_rdev)
+                                   : g_strdup_printf("inode:%ju:%ju", (uintmax_t)found.st_dev,
+                                                     (uintmax_t)found.st_ino));
+        char *real = realpath(path, NULL);
+        if (real != NULL) {
+            g_ptr_array_add(names, g_strdup(real));
+            free(real);
+        }
+    }
+}
+
+static gpointer
+copy_name(gconstpointer name, gpointer unused)
+{
+    return g_strdup(name);
+}
+
+/* @place: a storage ID or a directory */
+static void
+add_kernel_names(VolumeResolver *resolver, VolumeIdentity *identity, const char *place)
+{
+    if (g_hash_table_contains(resolver->unresponsive, place)) {
+        return;
+    }
+    GPtrArray *names = g_ptr_array_copy(identity->names, copy_name, NULL);
+    if (!storage_within(STAT_MS, stat_paths, names, (GDestroyNotify)g_ptr_array_unref)) {
+        g_hash_table_add(resolver->unresponsive, g_strdup(place));
+        return;
+    }
+    g_ptr_array_unref(identity->names);
+    identity->names = names;
+}
+
+/* ------------------------------------------------------------------ identities */
+
+static void
+resolve_volume(VolumeResolver *resolver, VolumeIdentity *identity, const char *volid)
+{
+    const char *colon = strchr(volid, ':');
+    g_autofree char *id = g_strndup(volid, strcspn(volid, ":"));
+    const QSection *section = colon != NULL ? storage_set_section(resolver->set, id, NULL) : NULL;
+
+    g_ptr_array_add(identity->names, g_strconcat("volume:", volid, NULL));
+    if (section == NULL) {
+        return;
+    }
+    add_storage_names(identity->names, section, colon + 1);
+    const Storage *storage = storage_get(resolver->set, id, NULL);
+    if (storage == NULL || !storage_is_lost(storage)) {
+        add_kernel_names(resolver, identity, id);
+    }
+}
+
+const VolumeIdentity *
+volume_resolve(VolumeResolver *resolver, const char *volid)
+{
+    VolumeIdentity *identity = g_hash_table_lookup(resolver->known, volid);
+
+    if (identity != NULL) {
+        return identity;
+    }
+    identity = g_new0(VolumeIdentity, 1);
+    identity->names = g_ptr_array_new_with_free_func(g_free);
+    g_hash_table_insert(resolver->known, g_strdup(volid), identity);
+    if (volid[0] == '/') {
+        g_autofree char *directory = g_path_get_dirname(volid);
+
+        /* As it is written: the kernel follows links before it applies "..". */
+        g_ptr_array_add(identity->names, g_strdup(volid));
+        add_kernel_names(resolver, identity, directory);
+        add_path(identity->names, volid);
+    } else {
+        resolve_volume(resolver, identity, volid);
+    }
+    return identity;
+}
+
+static bool
+name_covers(const char *name, const char *other)
+{
+    size_t length = strlen(name);
+
+    return strncmp(name, other, length) == 0
+           && (other[length] == '\0' || (name[0] == '/' && other[length] == '/'));
+}
+
+bool
+volume_identity_overlaps(const VolumeIdentity *volume, const VolumeIdentity *other)
+{
+    for (guint i = 0; i < volume->names->len; i++) {
+        for (guint k = 0; k < other->names->len; k++) {
+            if (name_covers(volume->names->pdata[i], other->names->pdata[k])) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+bool
+volume_is_shared(VolumeResolver *resolver, const char *volid)
+{
+    const char *name = volid[0] != '/' ? strchr(volid, ':') : NULL;
+    g_autoptr(GPtrArray) ids = storage_set_ids(resolver->set);
+
+    for (guint i = 0; name != NULL && i < ids->len; i++) {
+        const Storage *storage = storage_get(resolver->set, ids->pdata[i], NULL);
+        g_autofree char *there = g_strconcat(ids->pdata[i], name, NULL);
+
+        if (storage != NULL && storage_is_shared(storage)
+            && volume_identity_overlaps(volume_resolve(resolver, volid),
+                                        volume_resolve(resolver, there))) {
+            return true;
+        }
+    }
+    return false;
+}
