@@ -4,7 +4,7 @@ ASAN ?= build-asan
 NINJA_FLAGS ?=
 MESON_FLAGS ?= -Dwerror=true
 
-.PHONY: all demo check check-asan soak bench lint fmt fuzz mutants deps install clean
+.PHONY: all demo check check-asan check-hosts soak bench lint fmt fuzz mutants deps install clean
 
 all: $(BUILD)/build.ninja
 	@ninja -C $(BUILD) $(NINJA_FLAGS)
@@ -29,6 +29,11 @@ check-asan: deps
 	@test -f $(ASAN)/build.ninja || meson setup $(MESON_FLAGS) -Db_sanitize=address,undefined -Db_lundef=false -Db_asneeded=false $(ASAN)
 	@ninja -C $(ASAN) $(NINJA_FLAGS)
 	@tools/check --asan $(ASAN)
+
+# Real kernels in VMs: docs/guide/testbed.md. DEBIAN_RELEASE=13 selects the release, CASES="failover" the cases.
+check-hosts: deps all
+	@tools/deps hosts
+	@tests/host/run $(BUILD) $(CASES)
 
 # The long ones: hours, not minutes.
 soak: deps all

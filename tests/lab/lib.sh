@@ -19,7 +19,12 @@
 
 [ ! -x "${1:-}/quorate-lab" ] || QUORATE_BUILD=$1
 QUORATE_BUILD=${QUORATE_BUILD:-$(cd "$(dirname "$0")/../.." && pwd)/build}
+# With QUORATE_TESTBED=1 the hosts are VMs with a kernel of their own: docs/guide/testbed.md.
 QUORATE_LAB=$QUORATE_BUILD/quorate-lab
+if [ -n "${QUORATE_TESTBED:-}" ]; then
+    QUORATE_LAB=$(cd "$(dirname "${BASH_SOURCE[0]}")/../host" && pwd)/testbed
+    export QUORATE_BUILD
+fi
 LAB_NAME=${LAB_NAME:-t$$}
 lab_tests=0 lab_failed=0 lab_is_up= lab_size=0
 # The sanitizer's search for leaks never ends in a process whose children get PIDs of their own: who boots a host.

@@ -1,0 +1,187 @@
+"""The hardware: one QEMU for each host, the switches between them, and the history of the VMs inside."""
+
+import contextlib
+import json
+import os
+import select
+import signal
+import subprocess
+import time
+
+from .state import SERVER, control_address, number, read, wait_for
+
+LINKS = (0, 1, 9)  # 9 carries only `exec` and is never cut
+KERNEL_LINE = (
+    "console=ttyS0 loglevel=4 net.ifnames=0 no_timer_check tsc=reliable mitigations=off nokaslr cryptomgr.notests "
+    "init_on_alloc=0 audit=0 apparmor=0 rodata=off nosoftlockup rcupdate.rcu_cpu_stall_suppress=1 "
+    "selinux=0 random.trust_cpu=on systemd.unit=multi-user.target systemd.show_status=error "
+    # With equal addresses in every process, the emulator translates a library once.
+    "norandmaps "
+    # On a busy machine an emulated host can pause for longer than the 2 s that systemd gives quorate-cfsd.
+    "systemd.service_watchdogs=0 systemd.default_timeout_start_sec=900"
+)
+RULES = """table bridge testbed {
+    set cuts { type ifname . ifname; }
+    chain forward { type filter hook forward priority 0; iifname . oifname @cuts drop; }
+}"""
+
+
+def batch(command, lines):
+    subprocess.run([*command, "-"], input="\n".join(lines) + "\n", text=True, check=True)
+
+
+def create_network(bed):
+    subprocess.run(["ip", "netns", "add", bed.namespace], check=True)
+    bed.enter_namespace()
+    lines = []
+    for link in LINKS:
+        lines += [f"link add br{link} address 02:00:00:00:0{link}:00 type bridge", f"link set br{link} up"]
+        for host in bed.config["hosts"]:
+            lines += [f"tuntap add {host}-{link} mode tap", f"link set {host}-{link} master br{link} up"]
+    batch(["ip", "-batch"], [*lines, "address add 10.77.9.100/24 dev br9"])
+    batch(["nft", "-f"], [RULES])
+
+
+def cut(pairs, links=(0, 1)):
+    """Drops the frames from the first to the second host of each pair."""
+    ports = [f'"{a}-{link}" . "{b}-{link}"' for a, b in pairs for link in links]
+    batch(["nft", "-f"], [f"add element bridge testbed cuts {{ {port} }}" for port in ports])
+
+
+def plug(host, links, plugged):
+    """Connects ports to their switches or disconnects them. The host keeps its carrier."""
+    batch(["ip", "-batch"], [f"link set {host}-{n} " + (f"master br{n}" if plugged else "nomaster") for n in links])
+
+
+def heal(bed):
+    batch(["nft", "-f"], ["flush set bridge testbed cuts"])
+    for host in bed.config["hosts"]:
+        plug(host, (0, 1), True)
+
+
+def has_kvm():
+    flags = set(read("/proc/cpuinfo").split())
+    return bool(flags & {"vmx", "svm"}) and os.access("/dev/kvm", os.R_OK | os.W_OK)
+
+
+def qemu_command(bed, host, events_fd):
+    config = bed.config
+    argv = ["qemu-system-x86_64", "-name", f"{bed.name}-{host}", "-nodefaults", "-display", "none", "-qmp", "stdio"]
+    argv += ["-accel", "kvm", "-cpu", "host"] if config["slowdown"] == 1 and has_kvm() else ["-accel", "tcg", "-cpu", "Westmere,+rdrand"]
+    argv += ["-m", "768" if host == SERVER else str(config["memory"])]
+    argv += ["-machine", "q35"] if config["watchdog"] == "itco" else ["-device", "i6300esb"]
+    argv += ["-global", "ICH9-LPC.noreboot=false"] if config["watchdog"] == "itco" else []
+    # All hosts agree on the time of day. It begins ahead, so that certificates made here are valid at once.
+    start_s = config["start_ms"] / 1000
+    now = time.gmtime(start_s + 3600 + (time.time() - start_s) / config["slowdown"])
+    argv += ["-rtc", time.strftime("base=%Y-%m-%dT%H:%M:%S,clock=vm", now)]
+    argv += ["-kernel", f"{config['image']}/vmlinux", "-initrd", bed.path(host, "initrd")]
+    argv += ["-append", f"{KERNEL_LINE} control={control_address(host)}"]
+    argv += ["-chardev", f"file,id=console,append=on,path={bed.path(host, 'console.log')}", "-serial", "chardev:console"]
+    argv += ["-serial", f"file:/proc/self/fd/{events_fd}"]
+    # A power cut loses the host's page cache, not this machine's, so nothing has to reach a real disk.
+    for disk in ("vda", "vdb", "vdc"):
+        argv += ["-drive", f"if=none,id={disk},file={bed.path(host, disk)},format=qcow2,cache=unsafe"]
+        argv += ["-device", f"virtio-blk-pci,drive={disk}"]
+    for link in LINKS:
+        argv += ["-netdev", f"tap,id=link{link},ifname={host}-{link},script=no,downscript=no"]
+        argv += ["-device", f"virtio-net-pci,netdev=link{link},romfile=,mac=52:54:00:00:0{link}:{number(host):02x}"]
+    return argv
+
+
+def supervise(bed, host):
+    """Runs a host's QEMU until it exits, and logs its resets and what its agent reports."""
+    events, events_fd = os.pipe()
+    env = os.environ if bed.config["slowdown"] == 1 else {**os.environ, "LD_PRELOAD": bed.path("slow_clock.so")}
+    command = qemu_command(bed, host, events_fd)
+    qemu = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, pass_fds=[events_fd], env=env)
+    os.close(events_fd)
+    resets = 0
+
+    def note_boot():
+        with open(bed.path(host, "boot.new"), "w") as file:
+            file.write(f"{qemu.pid} {resets}")
+        os.rename(file.name, bed.path(host, "boot"))
+
+    bed.log(host, "on")
+    note_boot()
+    try:
+        os.write(qemu.stdin.fileno(), b'{"execute": "qmp_capabilities"}\n')
+        pending = {events: b"", qemu.stdout.fileno(): b""}
+        while pending:
+            for fd in select.select(list(pending), [], [])[0]:
+                data = os.read(fd, 4096)
+                *lines, pending[fd] = (pending[fd] + data).split(b"\n")
+                if not data:
+                    del pending[fd]
+                for line in lines:
+                    if fd == events:
+                        bed.log(host, line.decode(errors="replace").strip())
+                    elif (event := json.loads(line).get("event")) in ("RESET", "WATCHDOG"):
+                        bed.log(host, event.lower())
+                        resets += 1
+                        note_boot()
+    finally:
+        qemu.kill()
+        qemu.wait()
+        bed.log(host, "off")
+        os.remove(bed.path(host, "boot"))
+
+
+def power_on(bed, host, program):
+    if bed.boot(host) is None:
+        with open(bed.path(host, "qemu.log"), "a") as log:
+            command = [program, "--lab", bed.name, "supervise", host]
+            subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
+        wait_for(lambda: bed.boot(host), 60, f"the QEMU of {host} (see {log.name})")
+
+
+def signal_host(bed, host, signal_number):
+    """Returns whether the host was on."""
+    pid = int((bed.boot(host) or "0").split()[0])
+    if pid == 0 or f"\0{bed.name}-{host}\0" not in (read(f"/proc/{pid}/cmdline") or ""):
+        return False
+    with contextlib.suppress(ProcessLookupError):
+        os.kill(pid, signal_number)
+    return True
+
+
+def power_off(bed, hosts):
+    killed = [host for host in hosts if signal_host(bed, host, signal.SIGKILL)]
+    wait_for(lambda: not any(map(bed.boot, killed)), 60, "QEMU to exit")
+
+
+def history(bed):
+    """When each VM had a process on which node, in the form of `quorate-lab history --json`."""
+    intervals = []
+    for line in (read(bed.path("hardware.log")) or "").splitlines():
+        now, host, *event = line.split()
+        running = [i for i in intervals if i["node"] == host and i["end_ms"] is None]
+        match event:
+            case ["start", pid, vmid, how]:
+                # QEMU forks to become a daemon.
+                same = next((i for i in running if i["vmid"] == int(vmid)), None)
+                if same is None:
+                    same = {"vmid": int(vmid), "node": host, "start_ms": int(now), "end_ms": None, "how": how}
+                    intervals.append(same)
+                same.update(pid=int(pid), end=None)
+            case ["end", pid]:
+                for interval in running:
+                    if interval["pid"] == int(pid):
+                        interval.update(end_ms=int(now), end="exit")
+            case ["off" | "reset" | "watchdog" as cause]:
+                for interval in running:
+                    interval.update(end_ms=int(now), end="power" if cause == "off" else cause)
+    return intervals
+
+
+def overlaps(intervals):
+    """Pairs of processes of one VM that existed at the same time, except the two sides of a migration."""
+    return [
+        [older, newer]
+        for index, newer in enumerate(intervals)
+        for older in intervals[:index]
+        if older["vmid"] == newer["vmid"]
+        and newer["how"] != "incoming"
+        and (older["end_ms"] is None or older["end_ms"] > newer["start_ms"])
+    ]

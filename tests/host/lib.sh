@@ -1,0 +1,52 @@
+# shellcheck shell=bash
+# For cases on the test bed: tests/lab/lib.sh, with hosts that are VMs. See docs/guide/testbed.md.
+#
+#   . "$(dirname "$0")/lib.sh"
+#   bed_up 3 --storage nfs3         as lab_up; with BED=NAME the case runs on that running test bed instead
+#   counter_create node1 100 nfs3   a VM whose boot sector writes a counter to its disk
+#
+# Emulated hosts are slow, so limits are minutes.
+
+QUORATE_TESTBED=1
+[ -z "${BED:-}" ] || LAB_NAME=$BED KEEP=1
+# shellcheck source=tests/lab/lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/../lab/lib.sh"
+
+bed_up() { # NODES [options of up]
+    [ -n "${BED:-}" ] || { lab_up "$@"; return; }
+    lab_size=$1 lab_is_up=1
+    trap lab_end EXIT
+}
+
+lab_logs() {
+    local node
+    tail -n 30 "${QUORATE_LAB_DIR:-/var/lib/quorate-lab}/$LAB_NAME/hardware.log" | sed 's/^/# /'
+    for node in $(lab_nodes); do
+        echo "# --- $node"
+        on "$node" journalctl -q --no-pager -n "${LAB_LOG_LINES:-30}" -u 'quorate-*' 2>&1 | sed 's/^/# /'
+    done
+}
+
+# events HOST EVENT: how often the hardware has logged it (on, off, reset, watchdog)
+events() { grep -c " $1 $2\$" "${QUORATE_LAB_DIR:-/var/lib/quorate-lab}/$LAB_NAME/hardware.log"; }
+
+# rejoin NODE…: switches them on if they are off, and waits until they are members
+rejoin() { lab power on "$@" && lab wait "$@" && within 300 lab_is_whole && caught_up "$@"; }
+
+counter_create() { # NODE VMID STORAGE [more options of qm create]
+    on "$1" qm create "$2" --memory 16 --vga none --balloon 0 --tablet 0 --startup down=1 \
+        --virtio0 "$3:0,import-from=/srv/counter.raw,format=raw" "${@:4}" > /dev/null
+}
+
+# counter_read HOST PATH BOOT: what that boot of the VM last wrote to its disk; BOOT 0 is the number of boots
+counter_read() {
+    on "$1" dd if="$2" iflag=direct bs=4096 skip=$((1 + $3)) count=1 status=none | od -An -tu4 -N4 | tr -d ' '
+}
+
+counter_exceeds() { [ "$(counter_read "$1" "$2" "$3")" -gt "$4" ]; } # HOST PATH BOOT VALUE
+
+# counter_advances HOST PATH BOOT
+counter_advances() {
+    local value
+    value=$(counter_read "$@") && within 300 counter_exceeds "$@" "$value"
+}
