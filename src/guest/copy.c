@@ -5,6 +5,7 @@
 #include "guest/core/drive.h"
 #include "guest/core/volumes.h"
 #include "guest/disks.h"
+#include "guest/nfs_writes.h"
 #include "guest/unfinished.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
@@ -474,7 +475,8 @@ guest_mirror_begin(const GuestCopy *copy, const char *key, const char *value, GE
     }
     q_stop_hold();
     guest_copy_begin(copy->call); /* a mirror outlives the command that is killed */
-    bool ready = start_job(copy, key, target, error) && wait_ready(copy, key, error);
+    bool ready = nfs_writes_record(copy->call->vmid, error) && start_job(copy, key, target, error)
+                 && wait_ready(copy, key, error);
     q_stop_release();
     g_autoptr(GError) goes_on = NULL;
     if (!ready && !guest_mirror_end(copy, key, &goes_on)) {

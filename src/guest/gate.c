@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <unistd.h>
+#include "guest/nfs_writes.h"
 #include "guest/sockets_priv.h"
 #include "sys/clock.h"
 #include "sys/file.h"
@@ -572,6 +573,18 @@ freeze_folders(GPtrArray *folders)
     }
 }
 
+/* Appends the processes in @folder, and records the NFS files that they write to. */
+static bool
+note_processes(const char *folder, GArray *pids)
+{
+    g_autoptr(GArray) own = g_array_new(FALSE, FALSE, sizeof(pid_t));
+    uint32_t vmid;
+
+    append_pids(folder, own);
+    g_array_append_vals(pids, own->data, own->len);
+    return !parse_vmid(strrchr(folder, '/') + 1, &vmid) || nfs_writes_add(vmid, own, NULL);
+}
+
 /* Kills everything in @folders until each of them can be removed: an empty cgroup is removed in one
  * step, so nobody can enter between the last look and the removal. Frozen first, so that no socket
  * is made between noting the sockets and the death of their owner. */
@@ -591,12 +604,13 @@ end_folders(GPtrArray *folders, int64_t deadline_ms, GateSockets *sockets, GErro
         }
         if (left->len == 0) {
             return noted
-                   || q_set_error(error, Q_ERROR_IO,
-                                  "the TCP sockets of the killed processes are not known");
+                   || q_set_error(
+                       error, Q_ERROR_IO,
+                       "the TCP sockets or NFS files of the killed processes are not known");
         }
         freeze_folders(left);
         for (guint i = 0; i < left->len; i++) {
-            append_pids(left->pdata[i], pids);
+            noted = note_processes(left->pdata[i], pids) && noted;
         }
         noted = gate_sockets_note(sockets, pids, NULL) && noted;
         for (guint i = 0; i < left->len; i++) {
@@ -626,15 +640,61 @@ end_sockets(GateSockets *sockets, int64_t deadline_ms, GError **error)
     }
 }
 
+static char *
+unguarded_path(uint32_t vmid)
+{
+    g_autofree char *root = gate_root(NULL);
+
+    return root != NULL ? gate_path(root, GATE_UNGUARDED, vmid) : NULL;
+}
+
+static bool
+is_directory(const char *path)
+{
+    return path != NULL && g_file_test(path, G_FILE_TEST_IS_DIR);
+}
+
+/* S60 for every VM of a closed generation, also one that crashed or was killed earlier. No lease
+ * covers a VM that has an unguarded gate. */
+static bool
+end_nfs_writes(int64_t deadline_ms, GError **error)
+{
+    g_autoptr(GArray) vmids = nfs_writes_vmids();
+
+    for (guint i = 0; i < vmids->len; i++) {
+        uint32_t vmid = g_array_index(vmids, uint32_t, i);
+        g_autofree char *unguarded = unguarded_path(vmid);
+
+        if (!is_directory(unguarded) && gate_empty(vmid)
+            && !nfs_writes_wait(vmid, (int)(deadline_ms - q_clock_mono_ms()), error)) {
+            return q_prefix_error(error, "VM %u: ", vmid);
+        }
+    }
+    return true;
+}
+
 bool
 gate_kill_guest(uint32_t vmid, int wait_ms, GError **error)
 {
     int64_t deadline_ms = q_clock_mono_ms() + wait_ms;
     g_autoptr(GPtrArray) folders = guest_folders(vmid, NULL, error);
     g_autoptr(GateSockets) sockets = gate_sockets_new();
+    g_autofree char *unguarded = unguarded_path(vmid);
+    bool was_unguarded = is_directory(unguarded);
 
-    return folders != NULL && end_folders(folders, deadline_ms, sockets, error)
-           && end_sockets(sockets, deadline_ms, error);
+    if (folders == NULL || !end_folders(folders, deadline_ms, sockets, error)
+        || !end_sockets(sockets, deadline_ms, error)) {
+        return false;
+    }
+    /* Its pending writes must not make a lost lease reset this host: see end_nfs_writes(). */
+    if (was_unguarded) {
+        mkdir(unguarded, 0755);
+    }
+    if (!nfs_writes_wait(vmid, (int)(deadline_ms - q_clock_mono_ms()), error)) {
+        return false;
+    }
+    gate_tidy(GATE_UNGUARDED, vmid);
+    return true;
 }
 
 bool
@@ -658,7 +718,7 @@ gate_close(CfsGeneration generation, int wait_ms, GError **error)
         g_ptr_array_add(folders, g_strdup(whole));
         g_autoptr(GError) late = NULL;
         if (end_folders(folders, MIN(deadline_ms, q_clock_mono_ms() + 100), sockets, &late)) {
-            return end_sockets(sockets, deadline_ms, error);
+            return end_sockets(sockets, deadline_ms, error) && end_nfs_writes(deadline_ms, error);
         }
         if (q_clock_mono_ms() >= deadline_ms || late->code != Q_ERROR_TIMEOUT) {
             g_propagate_error(error, g_steal_pointer(&late));

@@ -79,7 +79,7 @@ GArray *gate_pids(uint32_t vmid);
  * gate_kill_guest:
  *
  * SIGKILL to everything in the gates of @vmid, proves it dead (S30: no process, and its TCP sockets
- * destroyed and seen gone) and removes its folders.
+ * destroyed and seen gone; S60: no write left in the kernel's NFS client) and removes its folders.
  *
  * Returns: false with Q_ERROR_TIMEOUT if that is not proven after @wait_ms
  */

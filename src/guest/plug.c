@@ -9,6 +9,7 @@
 #include "guest/devices.h"
 #include "guest/disks.h"
 #include "guest/lifecycle_priv.h"
+#include "guest/nfs_writes.h"
 #include "guest/ports.h"
 #include "sys/clock.h"
 
@@ -164,7 +165,8 @@ add_part(Plug *plug, const GuestCommand *after, const GuestPlugStep *step, GErro
     for (size_t i = 0; i < G_N_ELEMENTS(commands); i++) {
         if (strcmp(commands[i].option, step->option) == 0) {
             return qmp_do(plug->qmp, commands[i].command, guest_plug_arguments(step),
-                          QMP_COMMAND_MS, error);
+                          QMP_COMMAND_MS, error)
+                   && nfs_writes_record(plug->call->vmid, error);
         }
     }
     g_assert_not_reached();

@@ -4,6 +4,7 @@
 #include "guest/hook.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/migrate/migrate_priv.h"
+#include "guest/nfs_writes.h"
 #include "sys/log.h"
 #include "sys/paths.h"
 
@@ -196,6 +197,9 @@ guest_reconcile(CfsClient *cfs, bool *later, GError **error)
 
         if (!is_recorded(cfs, runs, vmid)) {
             end_unrecorded(cfs, vmid, later, &failed);
+        } else {
+            /* It may have closed a disk, or have been started by a version that records none. */
+            nfs_writes_record(vmid, &failed);
         }
         if (failed != NULL) {
             q_warn("VM %u: %s", vmid, failed->message);

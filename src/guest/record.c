@@ -1,5 +1,8 @@
 #include "guest/record.h"
 #include <string.h>
+#include "guest/nfs_writes.h"
+
+#define NFS_WRITES_WAIT_MS 3000
 
 void
 guest_record_clear(GuestRecord *record)
@@ -42,6 +45,10 @@ guest_record_remove(CfsClient *cfs, uint32_t vmid, const char *start_id, GError 
     g_autoptr(CfsTxn) txn = cfs_txn_new();
     g_autoptr(GError) failed = NULL;
 
+    /* Without the record another node may start the VM, so no write of this start may be left. */
+    if (!nfs_writes_wait(vmid, NFS_WRITES_WAIT_MS, error)) {
+        return q_prefix_error(error, "VM %u: ", vmid);
+    }
     cfs_txn_if_run(txn, vmid, start_id);
     cfs_txn_run_clear(txn, vmid);
     if (cfs_txn_commit(cfs, g_steal_pointer(&txn), NULL, &failed)) {

@@ -16,6 +16,7 @@
 #include "guest/host.h"
 #include "guest/launch.h"
 #include "guest/lifecycle_priv.h"
+#include "guest/nfs_writes.h"
 #include "guest/ports.h"
 #include "guest/qmp.h"
 #include "guest/state.h"
@@ -257,7 +258,7 @@ guest_run_qemu(const GuestCall *call, const GuestSection *section, const GuestCo
     if (*said != '\0') {
         guest_say(call, "%s", said);
     }
-    return true;
+    return nfs_writes_record(call->vmid, error);
 }
 
 bool

@@ -97,3 +97,11 @@ guest_block_address(JsonObject *node, const char *path, GError **error)
     }
     return q_set_error(error, Q_ERROR_INVALID, "QEMU cannot open '%s'", path);
 }
+
+void
+guest_block_disable_locks(JsonObject *node)
+{
+    if (json_object_has_member(node, "filename")) {
+        json_object_set_string_member(node, "locking", "off");
+    }
+}

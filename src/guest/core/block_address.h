@@ -19,3 +19,12 @@
  * Errors: Q_ERROR_INVALID for anything else
  */
 bool guest_block_address(JsonObject *node, const char *path, GError **error);
+
+/**
+ * guest_block_disable_locks:
+ * @node: after guest_block_address(), of a volume on shared storage
+ *
+ * An NFS server keeps the locks of a dead node, which would prevent the failover (S60). The run
+ * record excludes a second QEMU, and guest/nfs_writes.h the late writes of the first.
+ */
+void guest_block_disable_locks(JsonObject *node);

@@ -107,6 +107,9 @@ add_passthrough(QemuBuild *build, const GuestDrive *drive, const GuestVolume *vo
     if (!guest_block_address(node, volume->path, error)) {
         return q_prefix_error(error, "%s: ", drive->id);
     }
+    if (volume->shared) {
+        guest_block_disable_locks(node);
+    }
     if (json_object_has_member(node, "filename")) {
         json_object_set_string_member(node, "aio", aio_mode(build, drive, volume, mode->direct));
     }
@@ -128,6 +131,9 @@ add_blockdev(QemuBuild *build, const GuestDrive *drive, const GuestVolume *volum
     json_object_set_object_member(top, "file", format);
     if (!guest_block_address(file, volume->path, error)) {
         return q_prefix_error(error, "%s: ", drive->id);
+    }
+    if (volume->shared) {
+        guest_block_disable_locks(file);
     }
     if (json_object_has_member(file, "filename")) {
         json_object_set_string_member(file, "aio", aio_mode(build, drive, volume, mode->direct));

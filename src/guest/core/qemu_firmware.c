@@ -68,12 +68,16 @@ add_node(QemuBuild *build, JsonObject *node)
 /* Below a throttle like any disk, though without limits: that keeps its name when the image moves.
  */
 static bool
-add_variables(QemuBuild *build, const char *path, const char *format, int64_t bytes, GError **error)
+add_variables(QemuBuild *build, const char *path, const char *format, bool shared, int64_t bytes,
+              GError **error)
 {
     JsonObject *image = flash_image("format-efidisk0", path, format, true, bytes, error);
 
     if (image == NULL) {
         return q_prefix_error(error, "efidisk0: ");
+    }
+    if (shared) {
+        guest_block_disable_locks(json_object_get_object_member(image, "file"));
     }
     JsonObject *top = json_object_new();
     qemu_add(build, "-object", "throttle-group,id=throttle-drive-efidisk0");
@@ -102,7 +106,7 @@ add_ovmf(QemuBuild *build, GError **error)
         build->command->lost_vars = firmware.vars;
     }
     if (!add_variables(build, vars != NULL ? vars->path : lost, vars != NULL ? vars->format : "raw",
-                       firmware.vars_bytes, error)) {
+                       vars != NULL && vars->shared, firmware.vars_bytes, error)) {
         return false;
     }
     qemu_machine_option(build, "pflash0=pflash0");
