@@ -10,6 +10,7 @@
 #include "storage/core/storage_cfg.h"
 #include "storage/probe.h"
 #include "sys/clock.h"
+#include "sys/file.h"
 #include "sys/log.h"
 
 enum {
@@ -18,15 +19,21 @@ enum {
     WRITE_EVERY_MS = 30000, /* a probe that writes */
     FULL_PERCENT = 85,
     ANSWER_MAX_BYTES = 4096,
+    MOUNTINFO_MAX_BYTES = 4 << 20,
+    STALLED_MS =
+        1000, /* between two ticks: this process did not run, so its helpers may not have */
 };
 
 typedef struct {
     StorageMonitor *monitor;
     char *id;
-    char *text; /* the section */
+    char *text;      /* the section */
+    char *path;      /* of a directory storage, or NULL */
+    bool has_server; /* by its type or `shared` */
     StorageHealth health;
-    bool gone; /* from storage.cfg, but its helper still hangs */
-    pid_t pid; /* of the helper; 0: none */
+    int64_t delayed_since_ms; /* no result since then, and the host may be the cause; 0: none */
+    bool gone;                /* from storage.cfg, but its helper still hangs */
+    pid_t pid;                /* of the helper; 0: none */
     int in, out;
     guint exit_source;
     int64_t started_ms, next_ms, next_write_ms;
@@ -41,7 +48,7 @@ struct StorageMonitor {
     const char *const *helper;
     GHashTable *watched; /* id -> Watched */
     guint tick_source;
-    int64_t next_tell_ms;
+    int64_t next_tell_ms, tick_ms;
     bool told;    /* the last one got there */
     char *warned; /* what is wrong with storage.cfg, as logged */
 };
@@ -60,6 +67,7 @@ watched_free(gpointer data)
     }
     g_free(watched->id);
     g_free(watched->text);
+    g_free(watched->path);
     g_free(watched->why);
     g_free(watched);
 }
@@ -136,6 +144,9 @@ note(Watched *watched, StorageProbe probe, const char *why)
 {
     StorageState before = watched->health.state;
 
+    if (probe == STORAGE_PROBE_OK || probe == STORAGE_PROBE_SLOW) {
+        watched->delayed_since_ms = 0;
+    }
     if (why != NULL || probe == STORAGE_PROBE_OK) {
         g_free(watched->why);
         watched->why = g_strdup(why);
@@ -175,6 +186,46 @@ note_room(Watched *watched)
 
 /* ------------------------------------------------------------------ probes */
 
+static bool
+is_on_local_disk(const Watched *watched)
+{
+    g_autofree char *mounts =
+        !watched->has_server && watched->path != NULL
+            ? q_file_read("/proc/self/mountinfo", MOUNTINFO_MAX_BYTES, NULL, NULL)
+            : NULL;
+
+    return !watched->has_server
+           && (mounts == NULL || !storage_path_is_remote(mounts, watched->path));
+}
+
+/* A helper that waits for a CPU says nothing about its storage. */
+static bool
+helper_is_runnable(const Watched *watched)
+{
+    g_autofree char *path = g_strdup_printf("/proc/%d/stat", watched->pid);
+    g_autofree char *stat = watched->pid != 0 ? q_file_read(path, 4096, NULL, NULL) : NULL;
+    const char *name_end = stat != NULL ? strrchr(stat, ')') : NULL;
+
+    return name_end != NULL && g_str_has_prefix(name_end, ") R");
+}
+
+/* A probe without a definite result. A local disk that is merely slow does not return errors. */
+static void
+note_no_result(Watched *watched, const char *why)
+{
+    int64_t now_ms = q_clock_mono_ms();
+    bool host_may_be_busy = is_on_local_disk(watched) || helper_is_runnable(watched);
+
+    if (host_may_be_busy && watched->delayed_since_ms == 0) {
+        watched->delayed_since_ms = now_ms;
+    }
+    note(watched,
+         host_may_be_busy && now_ms - watched->delayed_since_ms < STORAGE_PROBE_DELAY_MAX_MS
+             ? STORAGE_PROBE_DELAYED
+             : STORAGE_PROBE_FAILED,
+         why);
+}
+
 static void
 on_helper_exit(GPid pid, gint status, gpointer data)
 {
@@ -192,24 +243,23 @@ on_helper_exit(GPid pid, gint status, gpointer data)
         return;
     }
     if (watched->missed > 0) {
-        /* Good news is too old by now. Bad news counts, or the next probe's limit would be late. */
-        if (answer == NULL || !q_json_bool(answer, "active", false)) {
-            note(watched, STORAGE_PROBE_FAILED,
-                 answer != NULL ? q_json_string(answer, "error", NULL) : NULL);
-        }
         watched->next_ms = 0;
-        return;
     }
     if (answer == NULL) {
-        note(watched, STORAGE_PROBE_FAILED, "its probe ended without an answer");
+        note_no_result(watched, "its probe ended without an answer");
     } else if (!q_json_bool(answer, "active", false)) {
-        watched->next_ms = 0;
-        note(watched,
-             q_json_bool(answer, "broken", false) ? STORAGE_PROBE_BROKEN : STORAGE_PROBE_FAILED,
-             q_json_string(answer, "error", "is not active"));
-        if (watched->health.state == STORAGE_LOST) {
-            watched->next_ms = watched->started_ms + STORAGE_PROBE_EVERY_MS;
+        const char *why = q_json_string(answer, "error", "is not active");
+
+        /* A late error may be a command's timeout, which plugins do not tell from others. */
+        if (watched->missed == 0 && q_json_bool(answer, "broken", false)) {
+            note(watched, STORAGE_PROBE_BROKEN, why);
+        } else {
+            note_no_result(watched, why);
         }
+        bool retries_now = watched->health.state != STORAGE_LOST && watched->delayed_since_ms == 0;
+        watched->next_ms = retries_now ? 0 : watched->started_ms + STORAGE_PROBE_EVERY_MS;
+    } else if (watched->missed > 0 && !is_on_local_disk(watched)) {
+        watched->delayed_since_ms = 0; /* good news of a server is too old by now */
     } else {
         watched->total_bytes = q_json_int(answer, "total", 0);
         watched->used_bytes = q_json_int(answer, "used", 0);
@@ -266,7 +316,7 @@ look(Watched *watched, int64_t now_ms)
         g_autofree char *why =
             g_strdup_printf("no answer for %.1f s", (double)(now_ms - watched->started_ms) / 1000);
         watched->missed++;
-        note(watched, STORAGE_PROBE_FAILED, why);
+        note_no_result(watched, why);
     }
 }
 
@@ -278,8 +328,14 @@ on_tick(gpointer data)
     GHashTableIter iter;
     gpointer value;
 
+    int64_t gap_ms = monitor->tick_ms != 0 ? now_ms - monitor->tick_ms : 0;
+
+    monitor->tick_ms = now_ms;
     g_hash_table_iter_init(&iter, monitor->watched);
     while (g_hash_table_iter_next(&iter, NULL, &value)) {
+        if (gap_ms > STALLED_MS) {
+            ((Watched *)value)->started_ms += gap_ms;
+        }
         look(value, now_ms);
     }
     if (now_ms >= monitor->next_tell_ms || !monitor->told) {
@@ -308,6 +364,10 @@ watch(StorageMonitor *monitor, const QSection *section)
     }
     /* Changed: what was known of it may be of another server. */
     watched->health = (StorageHealth){ STORAGE_UNKNOWN };
+    watched->delayed_since_ms = 0;
+    watched->has_server = storage_section_is_shared(section);
+    g_free(watched->path);
+    watched->path = storage_section_path(section);
     watched->gone = false;
     watched->next_ms = 0;
     g_free(watched->text);

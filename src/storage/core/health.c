@@ -1,4 +1,6 @@
 #include "storage/core/health.h"
+#include <string.h>
+#include "base/property_string.h"
 
 enum { FAILURES_TO_LOSE = 2, SUCCESSES_TO_RETURN = 2 };
 
@@ -10,6 +12,8 @@ next_state(const StorageHealth *health, StorageProbe probe)
         return STORAGE_LOST;
     case STORAGE_PROBE_FAILED:
         return health->failures >= FAILURES_TO_LOSE ? STORAGE_LOST : health->state;
+    case STORAGE_PROBE_DELAYED:
+        return health->state == STORAGE_OK ? STORAGE_SLOW : health->state;
     case STORAGE_PROBE_OK:
     case STORAGE_PROBE_SLOW:
         break;
@@ -25,8 +29,10 @@ storage_health_note(StorageHealth *health, StorageProbe probe, int64_t now_s)
 {
     bool good = probe == STORAGE_PROBE_OK || probe == STORAGE_PROBE_SLOW;
 
-    health->failures = good ? 0 : health->failures + 1;
-    health->successes = good ? health->successes + 1 : 0;
+    if (probe != STORAGE_PROBE_DELAYED) {
+        health->failures = good ? 0 : health->failures + 1;
+        health->successes = good ? health->successes + 1 : 0;
+    }
     StorageState next = next_state(health, probe);
     if (next == health->state) {
         return false;
@@ -42,4 +48,33 @@ storage_state_name(StorageState state)
     static const char *const names[] = { "unknown", "ok", "slow", "lost" };
 
     return names[state];
+}
+
+/* A line is "ID PARENT DEVICE ROOT MOUNTPOINT OPTIONS [TAG…] - TYPE SOURCE OPTIONS" (proc(5)). */
+bool
+storage_path_is_remote(const char *mountinfo, const char *path)
+{
+    g_auto(GStrv) lines = g_strsplit(mountinfo, "\n", -1);
+    size_t longest = 0;
+    bool remote = false;
+
+    for (char **line = lines; *line != NULL; line++) {
+        g_auto(GStrv) fields = g_strsplit(*line, " ", 6);
+        const char *dash = g_strv_length(fields) == 6 ? strstr(fields[5], " - ") : NULL;
+
+        if (dash == NULL) {
+            continue;
+        }
+        g_autofree char *point = g_strcompress(fields[4]);
+        g_autofree char *type = g_strndup(dash + 3, strcspn(dash + 3, " ."));
+        size_t length = strlen(point);
+
+        /* Of two mounts on one directory the later one counts. */
+        if (length >= longest && g_str_has_prefix(path, point)
+            && (length == 1 || path[length] == '/' || path[length] == '\0')) {
+            longest = length;
+            remote = q_is_word_of("nfs nfs4 cifs smb3 ceph 9p lustre gfs2 ocfs2 autofs fuse", type);
+        }
+    }
+    return remote;
 }

@@ -1,7 +1,8 @@
 #include <glib.h>
 #include "storage/core/health.h"
 
-/* Probes: o ok, s slow, f failed, b broken. States after each: u unknown, o ok, s slow, l lost. */
+/* Probes: o ok, s slow, f failed, b broken, d delayed. States after each: u unknown, o ok, s slow,
+ * l lost. */
 static const struct {
     const char *probes, *states;
 } cases[] = {
@@ -9,8 +10,9 @@ static const struct {
     { "ofo", "ooo" },                           /* one failure is none */
     { "offoo", "oollo" },                       /* lost after two, back after two */
     { "offofoo", "oollllo" },                   /* one that comes and goes stays lost */
-    { "ob", "ol" },           { "obfoo", "olllo" }, { "oso", "oso" },
-    { "osf", "oss" },         { "offss", "oolls" },
+    { "ob", "ol" },           { "obfoo", "olllo" },   { "oso", "oso" },     { "osf", "oss" },
+    { "offss", "oolls" },     { "oddddo", "osssso" }, /* a busy host loses no storage */
+    { "ddo", "uuo" },         { "odb", "osl" },       { "odfdf", "osssl" }, { "obodo", "olllo" },
 };
 
 static void
@@ -21,7 +23,7 @@ test_sequences(void)
 
         for (int n = 0; cases[i].probes[n] != '\0'; n++) {
             StorageState before = health.state;
-            const char *letters = "osfb";
+            const char *letters = "osfbd";
             StorageProbe probe = 0;
 
             while (letters[probe] != cases[i].probes[n]) {
@@ -45,11 +47,27 @@ test_in_time(void)
     g_assert_cmpint(STORAGE_PROBE_EVERY_MS + 2 * STORAGE_PROBE_LIMIT_MS, <, 10000);
 }
 
+static void
+test_remote_paths(void)
+{
+    static const char mounts[] = "20 1 8:1 / / rw shared:1 - ext4 /dev/sda1 rw\n"
+                                 "21 20 0:5 / /mnt/my\\040nas rw - nfs4 nas:/vms rw\n"
+                                 "22 20 0:6 / /srv rw shared:2 master:1 - fuse.sshfs h: rw\n"
+                                 "23 22 8:2 / /srv/disk rw - xfs /dev/sdb rw\n";
+
+    g_assert_false(storage_path_is_remote(mounts, "/var/lib/vz"));
+    g_assert_true(storage_path_is_remote(mounts, "/mnt/my nas"));
+    g_assert_true(storage_path_is_remote(mounts, "/srv/images"));
+    g_assert_false(storage_path_is_remote(mounts, "/srv2"));
+    g_assert_false(storage_path_is_remote(mounts, "/srv/disk/images"));
+}
+
 int
 main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/storage/health/sequences", test_sequences);
     g_test_add_func("/storage/health/in-time", test_in_time);
+    g_test_add_func("/storage/health/remote-paths", test_remote_paths);
     return g_test_run();
 }
