@@ -78,6 +78,9 @@ print_moves(JsonObject *answer, const char *which, const char *title)
         printf("  %-12s %s -> %s (%s)\n", q_json_string(move, "sid", ""),
                q_json_string(move, "from", ""), q_json_string(move, "to", ""),
                q_json_string(move, "action", ""));
+        if (json_object_has_member(move, "warning")) {
+            printf("    WARN: %s\n", q_json_string(move, "warning", ""));
+        }
     }
 }
 

@@ -160,7 +160,8 @@ all_addresses(const char *list)
 }
 
 static bool
-check_pci(const char *key, const QPropertyString *pci, const GuestMapped *mapped, GError **error)
+check_pci(const char *key, const QPropertyString *pci, const GuestMapped *mapped, bool take,
+          GError **error)
 {
     g_auto(GStrv) devices = all_addresses(host_of(pci, mapped));
 
@@ -186,7 +187,7 @@ check_pci(const char *key, const QPropertyString *pci, const GuestMapped *mapped
                                "or AMD-Vi in the firmware, and intel_iommu=on on the kernel line",
                                key, address);
         }
-        if (strcmp(q_property_get(pci, "driver", "vfio"), "keep") != 0
+        if (take && strcmp(q_property_get(pci, "driver", "vfio"), "keep") != 0
             && !hand_over(key, address, error)) {
             return false;
         }
@@ -297,7 +298,8 @@ guest_huge_pages_ready(const GuestSection *section, int64_t mib, GError **error)
 /* ------------------------------------------------------------------ all of them */
 
 static bool
-check_key(const GuestSection *section, const char *key, const GuestMapped *mapped, GError **error)
+check_key(const GuestSection *section, const char *key, const GuestMapped *mapped, bool take,
+          GError **error)
 {
     const GuestKey *row = guest_key_find(key, NULL);
     const QPropertyRow *rows = row != NULL ? row->properties : NULL;
@@ -307,7 +309,7 @@ check_key(const GuestSection *section, const char *key, const GuestMapped *mappe
 
     if (device != NULL) {
         return rows == guest_usb_rows ? check_usb(key, device, mapped, error)
-                                      : check_pci(key, device, mapped, error);
+                                      : check_pci(key, device, mapped, take, error);
     }
     return mapped == NULL || g_file_test(mapped->place, G_FILE_TEST_IS_DIR)
            || q_set_error(error, Q_ERROR_NOT_FOUND,
@@ -316,8 +318,9 @@ check_key(const GuestSection *section, const char *key, const GuestMapped *mappe
                           key, mapped->place);
 }
 
-bool
-guest_devices_ready(CfsClient *cfs, const GuestSection *section, const char *only, GError **error)
+/* @take: PCI devices are unbound from their drivers */
+static bool
+check_keys(CfsClient *cfs, const GuestSection *section, const char *only, bool take, GError **error)
 {
     g_autoptr(GPtrArray) keys = guest_section_keys(section);
     g_autoptr(GHashTable) mapped = guest_devices_mapped(cfs, section, cfs_client_node(cfs), error);
@@ -326,9 +329,21 @@ guest_devices_ready(CfsClient *cfs, const GuestSection *section, const char *onl
         const char *key = keys->pdata[i];
 
         if ((only == NULL || strcmp(key, only) == 0)
-            && !check_key(section, key, g_hash_table_lookup(mapped, key), error)) {
+            && !check_key(section, key, g_hash_table_lookup(mapped, key), take, error)) {
             return false;
         }
     }
     return mapped != NULL;
+}
+
+bool
+guest_devices_ready(CfsClient *cfs, const GuestSection *section, const char *only, GError **error)
+{
+    return check_keys(cfs, section, only, true, error);
+}
+
+bool
+guest_devices_exist(CfsClient *cfs, const GuestSection *section, GError **error)
+{
+    return check_keys(cfs, section, NULL, false, error);
 }

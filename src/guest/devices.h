@@ -13,6 +13,9 @@ GHashTable *guest_devices_mapped(CfsClient *cfs, const GuestSection *section, co
 bool guest_devices_ready(CfsClient *cfs, const GuestSection *section, const char *only,
                          GError **error);
 
+/** guest_devices_exist: as guest_devices_ready(), but changes nothing on the host. */
+bool guest_devices_exist(CfsClient *cfs, const GuestSection *section, GError **error);
+
 /**
  * guest_huge_pages_ready:
  *

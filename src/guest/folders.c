@@ -13,6 +13,12 @@
 #define OLD_SERVER "/usr/lib/qemu/virtiofsd"
 #define LISTENER_WORD "--fd=" G_STRINGIFY(GUEST_HELPER_FD)
 
+bool
+guest_folders_have_server(void)
+{
+    return access(SERVER, X_OK) == 0 || access(OLD_SERVER, X_OK) == 0;
+}
+
 static void
 add_word(GStrvBuilder *words, bool wanted, const char *word)
 {

@@ -167,9 +167,8 @@ guest_host_look(const char *node, GuestHost *host, GError **error)
 
 enum { NETS_MAX = 32 };
 
-/* 0: there is no such interface. */
-static int
-interface_mtu(const char *name)
+int
+guest_host_interface_mtu(const char *name)
 {
     struct ifreq request = { 0 };
     int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
@@ -188,7 +187,7 @@ find_bridge(const char *id, const QPropertyString *net, int *mtu, GError **error
 {
     const char *bridge = net != NULL ? q_property_get(net, "bridge", NULL) : NULL;
 
-    *mtu = bridge != NULL ? interface_mtu(bridge) : 0;
+    *mtu = bridge != NULL ? guest_host_interface_mtu(bridge) : 0;
     return bridge == NULL || *mtu > 0
            || q_set_error(error, Q_ERROR_NOT_FOUND, "%s: bridge '%s' does not exist on this node",
                           id, bridge);

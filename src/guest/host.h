@@ -10,6 +10,8 @@ bool guest_host_look(const char *node, GuestHost *host, GError **error);
 /** guest_host_kvm: whether KVM really makes a machine here, not only whether /dev/kvm exists. */
 bool guest_host_kvm(void);
 
+int guest_host_interface_mtu(const char *name); /* 0: there is no such interface */
+
 /** guest_host_bridge_mtu: (transfer full): MTU of every bridge that @section names. Errors:
  *  Q_ERROR_NOT_FOUND "bridge 'vmbr9' does not exist" */
 GHashTable *guest_host_bridge_mtu(const GuestSection *section, GError **error);

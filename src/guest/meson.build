@@ -1,3 +1,4 @@
+guest_needs_io = files('facts.c', 'resources.c')
 guest_deps = [base_dep, sys_dep, cfs_dep, ha_core_dep, guest_core_dep, storage_core_dep, storage_dep, task_dep]
 guest = static_library('guest',
   'agent.c', 'ballooning.c', 'changes.c', 'claim.c', 'clone.c', 'cloudinit.c', 'copy.c', 'devices.c', 'disk_change.c',
@@ -9,5 +10,5 @@ guest = static_library('guest',
   'migrate/check.c', 'migrate/end.c', 'migrate/memory.c', 'migrate/pace.c', 'migrate/postcopy.c', 'migrate/prepare.c',
   'migrate/qemu.c', 'migrate/records.c', 'migrate/settle.c', 'migrate/source.c', 'migrate/stopped.c',
   'migrate/stream.c', 'migrate/target.c', 'migrate/volumes.c',
-  dependencies: guest_deps)
+  guest_needs_io, dependencies: guest_deps)
 guest_dep = declare_dependency(link_with: guest, dependencies: guest_deps)

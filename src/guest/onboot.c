@@ -3,8 +3,11 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+#include "guest/core/drive.h"
 #include "guest/file.h"
 #include "guest/lifecycle_priv.h"
+#include "guest/resources.h"
+#include "storage/state.h"
 #include "sys/file.h"
 #include "sys/log.h"
 #include "sys/paths.h"
@@ -19,10 +22,20 @@
 #define DOWN_S 180
 #define START_METHOD "POST /nodes/{node}/qemu/{vmid}/status/start"
 
+/* How long a start at boot waits. After that it is tried, so that its task log has the reason. */
+enum {
+    LOST_STORAGE_WAIT_S = 24 * 3600,
+    MISSING_FILE_WAIT_S = 300, /* its file system may be mounted late */
+    MEDIUM_WAIT_S = 60,        /* then the CD-ROM image is ejected */
+    MONITOR_WAIT_S = 30,       /* for the first report of the storage monitor */
+    ORDER_WAIT_S = 60,         /* for a VM of an earlier order, whose storage may be a later VM */
+};
+
 typedef struct {
     uint32_t vmid;
     int64_t order;
     int64_t delay_s;
+    bool waits; /* has been logged as waiting */
 } Entry;
 
 /* @when: "up" or "down", whose delay is meant. @section may be NULL: it cannot be read. */
@@ -150,23 +163,128 @@ guest_onboot_due(void)
     return lines != NULL;
 }
 
+/* This node's storages at one moment of the boot. */
+typedef struct {
+    CfsClient *cfs;
+    StorageSet *set;
+    JsonObject *states;
+    int64_t waited_s;
+} Boot;
+
+static bool
+check_storages(const Boot *boot, const GuestNeeds *needs, bool media, GError **error)
+{
+    g_autoptr(GPtrArray) ids = guest_needs_storages(needs, media);
+
+    for (guint i = 0; i < ids->len; i++) {
+        const char *id = ids->pdata[i];
+
+        if (storage_get(boot->set, id, NULL) == NULL) {
+            continue; /* disabled or of another node: waiting does not help */
+        }
+        if (boot->waited_s < (media ? MEDIUM_WAIT_S : LOST_STORAGE_WAIT_S)
+            && !storage_state_check(boot->states, cfs_client_node(boot->cfs), id, error)) {
+            return false;
+        }
+        if (boot->waited_s < MONITOR_WAIT_S
+            && (boot->states == NULL || !json_object_has_member(boot->states, id))) {
+            return q_set_error(error, Q_ERROR_BUSY, "storage '%s' has not responded yet", id);
+        }
+    }
+    return true;
+}
+
+/* The monitor takes an empty mount point for a working storage unless is_mountpoint is set. */
+static bool
+check_images(const Boot *boot, const GuestSection *section, GError **error)
+{
+    g_autoptr(GPtrArray) images = guest_images(section);
+
+    for (guint i = 0; boot->waited_s < MISSING_FILE_WAIT_S && i < images->len; i++) {
+        const char *volume = ((const GuestImage *)images->pdata[i])->volume;
+        g_autofree char *id = g_strndup(volume, strcspn(volume, ":"));
+        Storage *storage = storage_get(boot->set, id, NULL);
+        bool is_file = volume[0] == '/'
+                       || (storage != NULL && q_is_word_of("dir btrfs", storage_type(storage)));
+        g_autofree char *path =
+            is_file ? storage_path(boot->set, volume, NULL, NULL, NULL, NULL) : NULL;
+
+        if (path != NULL && access(path, F_OK) != 0) {
+            return q_set_error(error, Q_ERROR_NOT_FOUND, "volume '%s' does not exist", volume);
+        }
+    }
+    return true;
+}
+
+static bool
+is_ready(const Boot *boot, Entry *entry)
+{
+    g_autoptr(GuestFile) file = guest_file_read(boot->cfs, NULL, entry->vmid, NULL);
+    g_autoptr(GuestNeeds) needs = file != NULL ? guest_needs_new(file->config, entry->vmid) : NULL;
+    g_autoptr(GError) why = NULL;
+
+    if (needs == NULL || guest_running(entry->vmid)
+        || (check_storages(boot, needs, false, &why) && check_storages(boot, needs, true, &why)
+            && check_images(boot, guest_config_main(file->config), &why))) {
+        return true;
+    }
+    if (!entry->waits && (why->code != Q_ERROR_BUSY || boot->waited_s > DELAY_S)) {
+        q_notice("VM %u: the start at boot waits for its storage: %s", entry->vmid, why->message);
+        entry->waits = true;
+    }
+    return false;
+}
+
+/* Returns: the index of the first of @entries that can start now; -1: none */
+static int
+next_ready(CfsClient *cfs, GArray *entries, int64_t waited_s)
+{
+    g_autoptr(StorageSet) set = storage_set_read(cfs, NULL);
+    g_autoptr(JsonObject) states = storage_states_read(cfs, cfs_client_node(cfs));
+    Boot boot = { cfs, set, states, waited_s };
+    int64_t first_order = g_array_index(entries, Entry, 0).order;
+
+    for (guint i = 0; set != NULL && i < entries->len; i++) {
+        Entry *entry = &g_array_index(entries, Entry, i);
+
+        if (entry->order != first_order && waited_s < ORDER_WAIT_S) {
+            break;
+        }
+        if (is_ready(&boot, entry)) {
+            return (int)i;
+        }
+    }
+    return -1;
+}
+
 void
 guest_onboot(CfsClient *cfs)
 {
     g_autoptr(GString) lines = read_mark();
     g_autoptr(GArray) entries =
         lines != NULL && cfs_quorate(cfs, NULL) ? entries_to_start(cfs, lines) : NULL;
+    int64_t waited_s = 0;
 
-    for (guint i = 0; entries != NULL && i < entries->len; i++) {
-        const Entry *entry = &g_array_index(entries, Entry, i);
-        g_autofree char *line = g_strdup_printf("%u", entry->vmid);
+    while (entries != NULL && entries->len > 0) {
+        if (!cfs_quorate(cfs, NULL)) {
+            return; /* called again with the next quorum */
+        }
+        int next = next_ready(cfs, entries, waited_s);
+        if (next < 0) {
+            sleep(1);
+            waited_s++;
+            continue;
+        }
+        Entry entry = g_array_index(entries, Entry, next);
+        g_autofree char *line = g_strdup_printf("%u", entry.vmid);
 
+        g_array_remove_index(entries, (guint)next);
         if (!mark(lines, line)) { /* before its start: nobody is started twice */
             return;
         }
-        guest_start_by_task(cfs, entry->vmid);
-        if (i + 1 < entries->len) {
-            sleep(entry->delay_s);
+        if (wants_start(cfs, entry.vmid, &entry)) { /* that may have changed while it waited */
+            guest_start_by_task(cfs, entry.vmid);
+            sleep(entries->len > 0 ? entry.delay_s : 0);
         }
     }
     if (entries != NULL) {

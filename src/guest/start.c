@@ -19,8 +19,10 @@
 #include "guest/nfs_writes.h"
 #include "guest/ports.h"
 #include "guest/qmp.h"
+#include "guest/resources.h"
 #include "guest/state.h"
 #include "guest/unfinished.h"
+#include "storage/state.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -36,6 +38,9 @@
 #define HUGE_PAGES_S 150
 #define INCOMING_S 300
 #define BALLOON_POLL_S 2
+#define STORAGE_WAIT_MS 15000   /* the storage monitor reports a storage within 10 s */
+#define STORAGE_NOTICED_MS 3000 /* and the LRM reads that report within 1.5 s */
+#define STORAGE_POLL_US (500 * 1000)
 
 typedef struct {
     const GuestCall *call;
@@ -186,6 +191,92 @@ guest_build(const GuestCall *call, const GuestSection *section, GuestBuild *buil
         guest_say(call, "%s", (char *)build->command->notes->pdata[i]);
     }
     return build->command != NULL;
+}
+
+/* @lost: (out): the storage monitor has reported the storage that is not ready */
+static bool
+storages_are_ready(CfsClient *cfs, const GPtrArray *ids, bool *lost)
+{
+    g_autoptr(StorageSet) set = storage_set_read(cfs, NULL);
+    g_autoptr(JsonObject) states = storage_states_read(cfs, cfs_client_node(cfs));
+
+    for (guint i = 0; set != NULL && i < ids->len; i++) {
+        Storage *storage = storage_get(set, ids->pdata[i], NULL);
+        bool reported = states != NULL && json_object_has_member(states, ids->pdata[i]);
+
+        *lost = storage != NULL && storage_is_lost(storage);
+        if (*lost || (storage != NULL && !reported && !storage_activate(storage, NULL))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The LRM waits for a lost storage without counting failed starts. Right after a boot it does not
+ * know yet that one is lost, so a start lasts until the storage is ready or the LRM knows. */
+static void
+wait_for_storages(const GuestCall *call, const GuestConfig *config)
+{
+    g_autoptr(GuestNeeds) needs = guest_needs_new(config, call->vmid);
+    g_autoptr(GPtrArray) ids = guest_needs_storages(needs, false);
+    int64_t deadline_ms = q_clock_mono_ms() + STORAGE_WAIT_MS;
+    bool lost = false;
+
+    while (!storages_are_ready(call->cfs, ids, &lost) && q_clock_mono_ms() < deadline_ms) {
+        if (lost) {
+            deadline_ms = MIN(deadline_ms, q_clock_mono_ms() + STORAGE_NOTICED_MS);
+        }
+        g_usleep(STORAGE_POLL_US);
+    }
+}
+
+/* In the configuration too: a live migration builds the target's QEMU from it. */
+static void
+eject(GuestSection *section, const char *key)
+{
+    g_autoptr(QPropertyString) drive = guest_get_properties(section, key, NULL);
+
+    q_property_set(drive, "file", "none");
+    q_property_set(drive, "size", NULL);
+    q_property_set(drive, "format", NULL);
+    g_autofree char *text = q_property_string_text(drive);
+    guest_set(section, key, text);
+}
+
+static bool
+meet_needs(Start *start, const GuestNeeds *needs, GError **error)
+{
+    const GuestCall *call = start->call;
+    g_autoptr(StorageSet) set = storage_set_read(call->cfs, error);
+
+    if (set == NULL) {
+        return false;
+    }
+    g_autoptr(GuestNode) node = guest_node_probe(call->cfs, set, needs);
+    g_autoptr(GPtrArray) obstacles = guest_needs_check_start(needs, node, true);
+    g_autofree char *why = guest_obstacles_text(obstacles, true);
+    if (why != NULL) {
+        return q_set_error(error, Q_ERROR_IO, "%s", why);
+    }
+    for (guint i = 0; i < obstacles->len; i++) {
+        const GuestObstacle *obstacle = obstacles->pdata[i];
+
+        guest_say(call, "WARN: %s", obstacle->text);
+        if (obstacle->kind == GUEST_OBSTACLE_MEDIUM) {
+            eject(guest_config_main(start->config), obstacle->key);
+        }
+    }
+    return true;
+}
+
+/* Of the main section alone: a start from a saved state leaves changes pending. */
+static GuestNeeds *
+needs_of(const Start *start)
+{
+    g_autoptr(GuestConfig) config = guest_config_parse(NULL);
+
+    guest_section_copy(guest_config_main(start->config), guest_config_main(config));
+    return guest_needs_new(config, start->call->vmid);
 }
 
 static bool
@@ -470,6 +561,28 @@ free_given_up(const Start *start)
     }
 }
 
+/* The claim may take volumes out of the configuration. */
+static bool
+claim_disks(Start *start, GError **error)
+{
+    const GuestCall *call = start->call;
+
+    if (call->claim == NULL) {
+        return true;
+    }
+    GuestFile *file =
+        call->claim(call, error) ? guest_file_read(call->cfs, NULL, call->vmid, error) : NULL;
+    if (file == NULL || file->version == start->file->version) {
+        guest_file_free(file);
+        return file != NULL;
+    }
+    guest_file_free(start->file);
+    start->file = file;
+    g_clear_pointer(&start->state, g_free);
+    start->suspended = false;
+    return find_state(start, error) && check_config(start, error);
+}
+
 static bool
 start_inside(Start *start, GError **error)
 {
@@ -484,17 +597,21 @@ start_inside(Start *start, GError **error)
     }
     start->freed = g_ptr_array_new_with_free_func(g_free);
     change.freed = start->freed;
-    start->config = start->file->config;
     start->start_id = g_uuid_string_random();
-    if (call->claim != NULL && !call->claim(call, error)) {
+    if (guest_is_guarded(call)) {
+        wait_for_storages(call, start->file->config);
+    }
+    if (!claim_disks(start, error)) {
         return false;
     }
+    start->config = start->file->config;
     if (start->state == NULL) { /* else pending changes wait for a boot */
         guest_pending_apply(start->config, &change);
         guest_forget_state(guest_config_main(start->config), start->freed); /* after an unlock */
         guest_cloudinit_written(start->config);
     }
-    if (!guest_hook(call, "pre-start", error)
+    g_autoptr(GuestNeeds) needs = needs_of(start);
+    if (!guest_hook(call, "pre-start", error) || !meet_needs(start, needs, error)
         || !guest_devices_ready(call->cfs, guest_config_main(start->config), NULL, error)) {
         return false;
     }

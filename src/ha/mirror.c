@@ -2,6 +2,7 @@
 #include <string.h>
 #include "base/sorted.h"
 #include "cfs/frame.h"
+#include "guest/core/node.h"
 #include "ha/core/status.h"
 #include "storage/monitor.h"
 #include "storage/state.h"
@@ -261,6 +262,7 @@ on_look(gpointer data)
         if (mirror->looks % LOOKS_PER_STORAGES == 1) {
             /* A guest shall not be sent where its storages are lost. */
             want_of_all(mirror, STORAGE_STATUS_KEY);
+            want_of_all(mirror, GUEST_FACTS_KEY);
         }
         pump(mirror);
     }
@@ -285,6 +287,8 @@ ha_mirror_catch_up(HaMirror *mirror)
         /* Any question does: the watch has told of earlier changes before its answer comes. */
         want(mirror, ASK_MEMBERS, NULL);
         want(mirror, ASK_QUORUM, NULL);
+        want_of_all(mirror, GUEST_FACTS_KEY); /* status keys are not watched */
+        want_of_all(mirror, HA_COPIES_KEY);
         mirror->told = true;
         pump(mirror);
     }
@@ -370,6 +374,7 @@ take_nodes(HaMirror *mirror, JsonObject *ok)
         want(mirror, ASK_GUESTS, containers);
         want(mirror, ASK_LEASE, lease);
     }
+    want_of_all(mirror, GUEST_FACTS_KEY); /* before the first decision */
 }
 
 static bool

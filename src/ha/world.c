@@ -5,7 +5,7 @@
 #include "base/sorted.h"
 #include "cluster/corosync_conf.h"
 #include "guest/core/config.h"
-#include "guest/core/drive.h"
+#include "ha/fitness.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/monitor.h"
 #include "storage/state.h"
@@ -23,26 +23,24 @@ typedef struct {
     double memory_bytes;
     int order; /* of `startup`, and one more: order=0 is the first; 0: none */
     int up_s;
-    GPtrArray *storages; /* of its disks */
-    GPtrArray *own;      /* char *: the same without CD-ROMs */
-} GuestFacts;
+    GuestNeeds *needs;
+} GuestSummary;
 
 static void
 facts_free(gpointer data)
 {
-    GuestFacts *facts = data;
+    GuestSummary *facts = data;
 
     g_free(facts->sid);
     g_free(facts->node);
     g_free(facts->lock);
-    g_ptr_array_unref(facts->storages);
-    g_ptr_array_unref(facts->own);
+    guest_needs_free(facts->needs);
     g_free(facts);
 }
 
 /* "order=2,up=30", or the order alone. */
 static void
-note_startup(GuestFacts *facts, const char *text)
+note_startup(GuestSummary *facts, const char *text)
 {
     g_auto(GStrv) parts = q_split_list(text != NULL ? text : "");
 
@@ -56,41 +54,9 @@ note_startup(GuestFacts *facts, const char *text)
     }
 }
 
-static GPtrArray *
-disk_storages(const GuestSection *section)
-{
-    GPtrArray *storages = g_ptr_array_new_with_free_func(g_free);
-    g_autoptr(GPtrArray) drives = guest_drives(section, NULL);
-
-    for (guint i = 0; drives != NULL && i < drives->len; i++) {
-        const char *file = guest_drive_file(drives->pdata[i]);
-        const char *colon = file[0] != '/' ? strchr(file, ':') : NULL;
-
-        if (colon != NULL) {
-            g_ptr_array_add(storages, g_strndup(file, colon - file));
-        }
-    }
-    return storages;
-}
-
-static void
-note_own(GuestFacts *facts, const GuestSection *section)
-{
-    g_autoptr(GPtrArray) drives = guest_drives(section, NULL);
-
-    facts->own = g_ptr_array_new_with_free_func(g_free);
-    for (guint i = 0; drives != NULL && i < drives->len; i++) {
-        const char *file = guest_drive_file(drives->pdata[i]);
-        const char *colon = strchr(file, ':');
-        if (!((GuestDrive *)drives->pdata[i])->cdrom && colon != NULL && file[0] != '/') {
-            g_ptr_array_add(facts->own, g_strndup(file, (gsize)(colon - file)));
-        }
-    }
-}
-
 /* nodes/NODE/qemu-server/VMID.conf, or lxc/ */
 static void
-note_place(GuestFacts *facts, const char *path)
+note_place(GuestSummary *facts, const char *path)
 {
     g_auto(GStrv) parts = g_strsplit(path, "/", 4);
 
@@ -100,21 +66,20 @@ note_place(GuestFacts *facts, const char *path)
 }
 
 /* Read once for each version of the file: a cluster has thousands. */
-static const GuestFacts *
+static const GuestSummary *
 guest_facts(const HaFile *file, const char *path)
 {
     if (file->derived == NULL) {
         g_autoptr(GuestConfig) config = guest_config_parse(file->text);
         GuestSection *section = guest_config_main(config);
-        GuestFacts *facts = g_new0(GuestFacts, 1);
+        GuestSummary *facts = g_new0(GuestSummary, 1);
 
         note_place(facts, path);
         facts->lock = g_strdup(guest_get(section, "lock"));
         facts->cpus = guest_config_cpus(section);
         facts->memory_bytes = (double)guest_config_memory_mib(section) * 1024 * 1024;
         note_startup(facts, guest_get(section, "startup"));
-        facts->storages = disk_storages(section);
-        note_own(facts, section);
+        facts->needs = guest_needs_new(config, ha_sid_vmid(facts->sid));
         ha_file_derive(file, facts, facts_free);
     }
     return file->derived;
@@ -254,31 +219,10 @@ unmanaged_guest(const char *sid)
     return config;
 }
 
-static StorageConfig *
-storages_of(const HaMirror *mirror)
-{
-    const HaFile *file = ha_mirror_file(mirror, "storage.cfg");
-
-    return storage_config_parse(file != NULL ? file->text : NULL);
-}
-
-static bool
-has_own_disks(const GuestFacts *facts, const StorageConfig *storages)
-{
-    for (guint i = 0; i < facts->own->len; i++) {
-        const QSection *section = storage_config_find(storages, facts->own->pdata[i], NULL);
-        if (section != NULL && !storage_section_is_shared(section)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Where each guest is: the folder that its configuration stands in. */
 static void
 add_guests(HaWorld *world, const HaMirror *mirror)
 {
-    g_autoptr(StorageConfig) storages = storages_of(mirror);
     GHashTableIter iter;
     gpointer path, file;
 
@@ -287,7 +231,7 @@ add_guests(HaWorld *world, const HaMirror *mirror)
         if (!ha_is_guest_path(path)) {
             continue;
         }
-        const GuestFacts *facts = guest_facts(file, path);
+        const GuestSummary *facts = guest_facts(file, path);
         HaConfig *config = g_hash_table_lookup(world->configs, facts->sid);
         if (config == NULL) {
             config = unmanaged_guest(facts->sid);
@@ -300,7 +244,6 @@ add_guests(HaWorld *world, const HaMirror *mirror)
         config->max_cpu = facts->cpus;
         config->max_mem = facts->memory_bytes;
         config->has_static = true;
-        config->copies = has_own_disks(facts, storages) ? ha_copies_new() : NULL;
         config->order = facts->order;
         config->up_s = facts->up_s;
     }
@@ -420,27 +363,6 @@ note_usage(HaWorld *world, HaNode *node, JsonObject *usage)
     }
 }
 
-/* What the node has copies of: {VMID: {time, max_loss, doubt}}; without a time nothing can start
- * there. */
-static void
-note_copies(HaWorld *world, const char *node, const char *text)
-{
-    g_autoptr(JsonObject) rows = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
-    g_autoptr(GList) names = rows != NULL ? json_object_get_members(rows) : NULL;
-
-    for (GList *item = names; item != NULL; item = item->next) {
-        JsonObject *row = q_json_object(rows, item->data);
-        g_autofree char *sid = g_strdup_printf("vm:%s", (char *)item->data);
-        HaConfig *config = g_hash_table_lookup(world->configs, sid);
-        int64_t time_s = row != NULL ? q_json_int(row, "time", 0) : 0;
-        if (config != NULL && config->copies != NULL && time_s > 0
-            && g_strcmp0(config->node, node) != 0) {
-            ha_copies_add(config->copies, node, time_s, q_json_int(row, "max_loss", 60));
-            ha_copies_doubt(config->copies, node, q_json_string(row, "doubt", NULL));
-        }
-    }
-}
-
 static void
 add_figures(HaWorld *world, const HaMirror *mirror)
 {
@@ -464,83 +386,29 @@ add_figures(HaWorld *world, const HaMirror *mirror)
         const char *refusal = ha_mirror_figures(mirror, node->name, HA_REFUSAL_KEY);
         node->refusal = refusal != NULL && refusal[0] != '\0' ? g_strdup(refusal) : NULL;
         note_usage(world, node, used);
-        note_copies(world, node->name, ha_mirror_figures(mirror, node->name, HA_COPIES_KEY));
     }
 }
 
-/* Nodes that miss one of @storages, of those in @lost (node -> its lost storages); NULL: none. */
-static char **
-nodes_without(GHashTable *lost, const GPtrArray *storages)
+/* ------------------------------------------------------------------ where VMs can go */
+
+/* @any_gone: (inout): some storage has been lost for long */
+static GuestNode *
+offers_of(const HaMirror *mirror, const StorageConfig *storages, const char *name, bool *any_gone)
 {
-    g_autoptr(GPtrArray) nodes = q_sorted_keys(lost);
-    g_autoptr(GStrvBuilder) without = g_strv_builder_new();
-    bool any = false;
+    GuestNode *node =
+        guest_node_new(name, storages, ha_mirror_figures(mirror, name, GUEST_FACTS_KEY),
+                       ha_mirror_figures(mirror, name, HA_COPIES_KEY));
+    const char *lost = ha_mirror_figures(mirror, name, STORAGE_STATUS_KEY);
+    g_auto(GStrv) ids = g_strsplit(lost != NULL ? lost : "", " ", -1);
 
-    for (guint i = 0; i < nodes->len; i++) {
-        const char *const *missing = g_hash_table_lookup(lost, nodes->pdata[i]);
-        bool fits = true;
+    for (int i = 0; ids[i] != NULL; i++) {
+        bool gone = g_str_has_suffix(ids[i], STORAGE_GONE_MARK);
 
-        for (guint j = 0; j < storages->len; j++) {
-            fits = fits && !g_strv_contains(missing, storages->pdata[j]);
-        }
-        if (!fits) {
-            g_strv_builder_add(without, nodes->pdata[i]);
-            any = true;
-        }
+        ids[i][strcspn(ids[i], STORAGE_GONE_MARK)] = '\0';
+        guest_node_lose_storage(node, ids[i], NULL, gone);
+        *any_gone = *any_gone || gone;
     }
-    return any ? g_strv_builder_end(without) : NULL;
-}
-
-/* Fills @lost and, of that, what is lost for long, @gone: node -> its storages. */
-static void
-read_lost(HaWorld *world, const HaMirror *mirror, GHashTable *lost, GHashTable *gone)
-{
-    GHashTableIter iter;
-    gpointer name;
-
-    g_hash_table_iter_init(&iter, world->nodes);
-    while (g_hash_table_iter_next(&iter, &name, NULL)) {
-        const char *text = ha_mirror_figures(mirror, name, STORAGE_STATUS_KEY);
-
-        if (text == NULL || text[0] == '\0') {
-            continue;
-        }
-        char **ids = g_strsplit(text, " ", -1);
-        g_autoptr(GStrvBuilder) long_lost = g_strv_builder_new();
-        for (int i = 0; ids[i] != NULL; i++) {
-            if (g_str_has_suffix(ids[i], STORAGE_GONE_MARK)) {
-                ids[i][strlen(ids[i]) - strlen(STORAGE_GONE_MARK)] = '\0';
-                g_strv_builder_add(long_lost, ids[i]);
-            }
-        }
-        g_hash_table_insert(lost, name, ids);
-        g_hash_table_insert(gone, name, g_strv_builder_end(long_lost));
-    }
-}
-
-/* A storage that is meant for other nodes is missed as one that is lost. */
-static void
-add_restricted(HaWorld *world, const HaMirror *mirror, GHashTable *lost)
-{
-    g_autoptr(StorageConfig) storages = storages_of(mirror);
-    g_autoptr(GPtrArray) all = storage_config_ids(storages);
-    g_autoptr(GPtrArray) nodes = q_sorted_keys(world->nodes);
-
-    for (guint n = 0; n < nodes->len; n++) {
-        for (guint i = 0; i < all->len; i++) {
-            if (storage_section_is_on(storage_config_find(storages, all->pdata[i], NULL),
-                                      nodes->pdata[n])) {
-                continue;
-            }
-            const char **before = g_hash_table_lookup(lost, nodes->pdata[n]);
-            g_autoptr(GStrvBuilder) ids = g_strv_builder_new();
-            if (before != NULL) {
-                g_strv_builder_addv(ids, before);
-            }
-            g_strv_builder_add(ids, all->pdata[i]);
-            g_hash_table_insert(lost, nodes->pdata[n], g_strv_builder_end(ids));
-        }
-    }
+    return node;
 }
 
 static bool
@@ -554,39 +422,38 @@ is_to_leave(const QSectionConfig *resources, const HaConfig *config)
 }
 
 static void
-add_storages(HaWorld *world, const HaMirror *mirror)
+add_fitness(HaWorld *world, const HaMirror *mirror)
 {
-    g_autoptr(GHashTable) lost =
-        g_hash_table_new_full(g_str_hash, g_str_equal, NULL, (GDestroyNotify)g_strfreev);
-    g_autoptr(GHashTable) gone =
-        g_hash_table_new_full(g_str_hash, g_str_equal, NULL, (GDestroyNotify)g_strfreev);
+    const HaFile *storage_cfg = ha_mirror_file(mirror, "storage.cfg");
+    g_autoptr(StorageConfig) storages =
+        storage_config_parse(storage_cfg != NULL ? storage_cfg->text : NULL);
+    g_autoptr(GPtrArray) names = q_sorted_keys(world->nodes);
+    g_autoptr(GPtrArray) nodes = g_ptr_array_new_with_free_func((GDestroyNotify)guest_node_free);
+    bool any_gone = false;
     GHashTableIter iter;
     gpointer value;
 
-    read_lost(world, mirror, lost, gone);
-    add_restricted(world, mirror, lost);
-    if (g_hash_table_size(lost) == 0) {
-        return; /* as nearly always */
+    for (guint i = 0; i < names->len; i++) {
+        g_ptr_array_add(nodes, offers_of(mirror, storages, names->pdata[i], &any_gone));
     }
-    const HaFile *services = ha_mirror_file(mirror, HA_RESOURCES);
+    guest_nodes_compare_kvm(nodes);
+    const HaFile *services = any_gone ? ha_mirror_file(mirror, HA_RESOURCES) : NULL;
     g_autoptr(QSectionConfig) resources =
         q_section_config_parse(services != NULL ? services->text : NULL);
     g_hash_table_iter_init(&iter, world->configs);
     while (g_hash_table_iter_next(&iter, NULL, &value)) {
         HaConfig *config = value;
-        g_autofree char *path = config->node != NULL && strcmp(config->type, "vm") == 0
-                                    ? g_strdup_printf("nodes/%s/qemu-server/%u.conf", config->node,
-                                                      ha_sid_vmid(config->sid))
-                                    : NULL;
-        const HaFile *file = path != NULL ? ha_mirror_file(mirror, path) : NULL;
 
-        if (file == NULL) {
+        if (config->unmanaged || config->node == NULL || strcmp(config->type, "vm") != 0) {
             continue;
         }
-        const GuestFacts *facts = guest_facts(file, path);
-        config->unfit = nodes_without(lost, facts->storages);
-        /* A CD-ROM is missed by nobody who runs. */
-        config->leaves = is_to_leave(resources, config) ? nodes_without(gone, facts->own) : NULL;
+        g_autofree char *path =
+            g_strdup_printf("nodes/%s/qemu-server/%u.conf", config->node, ha_sid_vmid(config->sid));
+        const HaFile *file = ha_mirror_file(mirror, path);
+        if (file != NULL) {
+            ha_fitness_apply(config, guest_facts(file, path)->needs, nodes,
+                             any_gone && is_to_leave(resources, config));
+        }
     }
 }
 
@@ -730,7 +597,7 @@ ha_world_build(const HaMirror *mirror, const char *node, const char *boot, GPtrA
     add_guests(world, mirror);
     add_runs(world, mirror);
     add_figures(world, mirror);
-    add_storages(world, mirror);
+    add_fitness(world, mirror);
     world->rules_text = text_and_version(mirror, "ha/rules.cfg", &world->rules_version);
     world->groups_text = text_and_version(mirror, "ha/groups.cfg", &world->groups_version);
     add_commands(world, mirror);

@@ -2,6 +2,7 @@
  * replication, watches storages. */
 #include <stdlib.h>
 #include <string.h>
+#include "guest/facts.h"
 #include "replication/schedule.h"
 #include "stats/recorder.h"
 #include "stats/sampler.h"
@@ -32,6 +33,7 @@ main(int argc, char **argv)
     g_autoptr(StatsRecorder) recorder = stats_recorder_new("quorate-schedd");
     g_autoptr(StatsSampler) sampler = stats_sampler_new("quorate-schedd");
     replication_schedule_new(); /* as long as the process */
+    guest_facts_publish("quorate-schedd");
     static const char *const probe[] = { "/proc/self/exe", "probe", NULL };
     g_autoptr(StorageMonitor) monitor = storage_monitor_new("quorate-schedd", probe);
     q_notify("READY=1");

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+#include "guest/core/volumes.h"
 #include "guest/disks.h"
 #include "guest/file.h"
 #include "replication/image.h"
@@ -114,11 +115,13 @@ check_doubt(const Replica *replica, StorageSet *set, GPtrArray *volumes, GError 
     return doubt == NULL || q_set_error(error, Q_ERROR_CONFLICT, "%s", doubt);
 }
 
-/* All that the guest has on this node's own storages, mounted. */
+/* All that the guest needs of this node's own storages, mounted. */
 static GPtrArray *
 find_own(const GuestConfig *config, uint32_t vmid, StorageSet *set, GError **error)
 {
-    g_autoptr(GPtrArray) volumes = replication_volumes(set, config, vmid, true, error);
+    bool resumes = g_strcmp0(guest_get(guest_config_main(config), "lock"), "suspended") == 0;
+    g_autoptr(GPtrArray) volumes = resumes ? replication_volumes(set, config, vmid, true, error)
+                                           : replication_needed_volumes(set, config, vmid, true);
 
     for (guint i = 0; volumes != NULL && i < volumes->len; i++) {
         bool there;
@@ -231,6 +234,58 @@ prepare_use(Replica *replica, const ReplicaContext *context, StorageSet *set,
                || replica_remove_stale_snapshots(replica, context, set, config, error));
 }
 
+/* An unfinished or stale image of a volume that the VM does not need must neither block the start
+ * nor be attached later. */
+static bool
+forget_unusable(CfsClient *cfs, GuestFile *file, Replica *replica, const ReplicaContext *context,
+                StorageSet *set, PointsSay say, gpointer data, GError **error)
+{
+    bool changed = false;
+
+    if (replica->state == REPLICA_PROMOTED || replica_is_of_move(replica)
+        || replica_origin(replica, context) != REPLICA_OF_THIS_VM) {
+        return true;
+    }
+    if (!replica_settle(replica, set, error)) {
+        return false;
+    }
+    replica_look_again(replica, set);
+    g_autoptr(GPtrArray) owned = guest_disks_owned(file->config, file->vmid);
+    g_autoptr(GPtrArray) needed = replication_needed_volumes(set, file->config, file->vmid, true);
+    if (!replica_usable(replica, needed, NULL)) {
+        return true; /* the start fails, and changes nothing */
+    }
+    for (guint i = 0; i < owned->len; i++) {
+        const char *volid = owned->pdata[i];
+        bool unusable = replica_is_stale(replica, context, volid)
+                        || (replica_is_partial(replica, volid) && !replica_has(replica, volid));
+
+        if (unusable && !g_ptr_array_find_with_equal_func(needed, volid, g_str_equal, NULL)) {
+            g_autofree char *line = g_strdup_printf(
+                "WARN: '%s' is not in use and has no valid replica: removed from the configuration",
+                volid);
+            say(line, data);
+            guest_volume_forget(file->config, volid);
+            changed = true;
+        }
+    }
+    return !changed || guest_file_write(cfs, file, error);
+}
+
+static void
+warn_if_outdated(const Replica *replica, const ReplicaContext *context, GPtrArray *volumes,
+                 PointsSay say, gpointer data)
+{
+    g_autofree char *change =
+        replica->state == REPLICA_IDLE ? replica_outdated_by(replica, context, volumes) : NULL;
+
+    if (change != NULL) {
+        g_autofree char *line =
+            g_strdup_printf("WARN: the replica is older than %s, which is undone", change);
+        say(line, data);
+    }
+}
+
 /* @volumes: that the guest's configuration names */
 static bool
 claim(Replica *replica, StorageSet *set, const GuestConfig *config, GPtrArray *volumes,
@@ -283,12 +338,19 @@ replica_claim(CfsClient *cfs, uint32_t vmid, void (*say)(const char *line, gpoin
     if (file == NULL || !replica_context_read(cfs, vmid, file->config, &context, error)) {
         return false;
     }
-    g_autoptr(GPtrArray) volumes = guest_disks_owned(file->config, vmid);
     for (guint i = 0; i < replicas->len; i++) {
         g_autoptr(Replica) replica = replica_read(vmid, ((Replica *)replicas->pdata[i])->job);
-        if (!prepare_use(replica, &context, set, file->config, error)
-            || (replica_origin(replica, &context) == REPLICA_OF_THIS_VM
-                && !claim(replica, set, file->config, volumes, say, data, error))) {
+
+        if (!forget_unusable(cfs, file, replica, &context, set, say, data, error)
+            || !prepare_use(replica, &context, set, file->config, error)) {
+            return false;
+        }
+        if (replica_origin(replica, &context) != REPLICA_OF_THIS_VM) {
+            continue;
+        }
+        g_autoptr(GPtrArray) volumes = guest_disks_owned(file->config, vmid);
+        warn_if_outdated(replica, &context, volumes, say, data);
+        if (!claim(replica, set, file->config, volumes, say, data, error)) {
             return false;
         }
     }

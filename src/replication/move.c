@@ -242,8 +242,9 @@ plan_move(const ReplicationRun *run, uint32_t vmid, const char *target, const ch
     ReplicationMove *move = g_new0(ReplicationMove, 1);
 
     move->set = jobs != NULL ? storage_set_read(run->cfs, error) : NULL;
-    move->volumes =
-        move->set != NULL ? replication_volumes(move->set, file->config, vmid, true, error) : NULL;
+    move->volumes = move->set != NULL
+                        ? replication_present_volumes(move->set, file->config, vmid, true, error)
+                        : NULL;
     move->job = jobs != NULL ? take_job(jobs, vmid, target) : NULL;
     move->own = move->job == NULL;
     if (move->volumes == NULL || move->volumes->len == 0

@@ -145,8 +145,8 @@ bool
 run_find_volumes(Run *run, GError **error)
 {
     run->set = storage_set_read(run->run->cfs, error);
-    run->volumes = run->set != NULL ? replication_volumes(run->set, run->file->config,
-                                                          run->job->vmid, run->run->moving, error)
+    run->volumes = run->set != NULL ? replication_present_volumes(
+                       run->set, run->file->config, run->job->vmid, run->run->moving, error)
                                     : NULL;
     if (run->volumes == NULL) {
         return false;

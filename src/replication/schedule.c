@@ -13,10 +13,7 @@
 #include "replication/left.h"
 #include "replication/mail.h"
 #include "replication/orphan.h"
-#include "replication/claim.h"
-#include "replication/stale.h"
 #include "replication/store.h"
-#include "replication/volumes.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 
@@ -27,19 +24,19 @@ enum {
     BACK_LOOKS = 5,  /* until a node that is back has all of its services */
     LEAST_S = 5,     /* between runs of a job, whatever its schedule says */
     ERROR_MAX = 200, /* characters of it that all nodes hear */
-    ANY_LOSS = -1,   /* what the HA manager reads as: whatever is lost */
 };
 
 struct ReplicationSchedule {
-    GPtrArray *running; /* ReplicationSlot; of the main loop */
-    GPtrArray *waiting; /* likewise: due at the last look, in order, but there was no room */
-    int workers;        /* likewise */
-    char *told;         /* the copies as they were said last; of the thread that watches them */
-    char *told_jobs;    /* likewise the jobs; of the other */
-    char *warned;       /* of what is wrong with the file; likewise */
-    GHashTable *away;   /* targets that were away → looks since they are back; of the thread */
-    int64_t house_ms;   /* monotonic: of the last look for what nobody wants any more; likewise */
-    int64_t sweep_ms;   /* monotonic: of the last check for replicas of destroyed VMs; likewise */
+    GPtrArray *running;    /* ReplicationSlot; of the main loop */
+    GPtrArray *waiting;    /* likewise: due at the last look, in order, but there was no room */
+    int workers;           /* likewise */
+    char *told;            /* the copies as they were said last; of the thread that watches them */
+    char *told_jobs;       /* likewise the jobs; of the other */
+    char *warned;          /* of what is wrong with the file; likewise */
+    GHashTable *away;      /* targets that were away → looks since they are back; of the thread */
+    GHashTable *requested; /* for replication_status_catch_up(); likewise */
+    int64_t house_ms; /* monotonic: of the last look for what nobody wants any more; likewise */
+    int64_t sweep_ms; /* monotonic: of the last check for replicas of destroyed VMs; likewise */
 };
 
 /* What one look has found; made in a thread, since it waits for files and for cfsd. */
@@ -223,6 +220,19 @@ welcome_back(ReplicationSchedule *schedule, GPtrArray *jobs, const Turn *turn, G
     }
 }
 
+static void
+catch_up(ReplicationSchedule *schedule, CfsClient *cfs, GPtrArray *jobs, const Turn *turn)
+{
+    g_autoptr(GPtrArray) ours = g_ptr_array_new();
+
+    for (guint i = 0; i < jobs->len; i++) {
+        if (is_here(turn->here, ((const ReplicationJob *)jobs->pdata[i])->vmid)) {
+            g_ptr_array_add(ours, jobs->pdata[i]);
+        }
+    }
+    replication_status_catch_up(cfs, ours, schedule->requested);
+}
+
 /* (element-type ReplicationJob), borrowed from @jobs */
 static GPtrArray *
 choose(GPtrArray *jobs, const Turn *turn, GHashTable *busy, GHashTable *online)
@@ -267,66 +277,6 @@ replication_due_jobs(CfsClient *cfs, GError **error)
 
 /* ------------------------------------------------------------------ the copies that are here */
 
-/* A copy without a job gets no newer: after a minute its guest's owner is asked. */
-static int64_t
-max_loss_s(GPtrArray *jobs, const Replica *replica)
-{
-    const ReplicationJob *job = replication_jobs_find(jobs, replica->job);
-    g_autoptr(GTimeZone) zone = g_time_zone_new_local();
-
-    return replication_max_loss_s(job != NULL ? job->schedule : "", replica_newest(replica)->time_s,
-                                  zone);
-}
-
-static JsonObject *
-copy_status(CfsClient *cfs, StorageSet *set, GPtrArray *jobs, Replica *replica, bool lost)
-{
-    g_autoptr(GError) error = NULL;
-    g_autofree char *node = guest_find_node(cfs, replica->vmid, NULL);
-    g_autoptr(GuestFile) file =
-        node != NULL ? guest_file_read(cfs, node, replica->vmid, NULL) : NULL;
-    const char *missing = NULL;
-
-    if (file == NULL || strcmp(node, cfs_client_node(cfs)) == 0) {
-        return NULL;
-    }
-    if (lost) {
-        JsonObject *none = json_object_new();
-        json_object_set_string_member(none, "job", replica->job);
-        json_object_set_string_member(none, "why", "its storage does not answer");
-        return none;
-    }
-    /* All disks: one that is not replicated keeps the guest from starting here. */
-    g_autoptr(GPtrArray) volumes =
-        replication_volumes(set, file->config, replica->vmid, true, &error);
-    JsonObject *row = json_object_new();
-    json_object_set_string_member(row, "job", replica->job);
-    g_auto(ReplicaContext) context = { 0 };
-    bool known =
-        volumes != NULL && replica_context_read(cfs, replica->vmid, file->config, &context, &error);
-    if (known && replica_origin(replica, &context) != REPLICA_OF_THIS_VM) {
-        json_object_set_string_member(row, "why", "its replica is of an earlier VM with this ID");
-        return row;
-    }
-    if (known) {
-        replica_drop_stale(replica, &context);
-    }
-    if (known && replica_usable(replica, volumes, &missing)) {
-        g_autofree char *doubt = replica_doubt(replica, set, volumes);
-        json_object_set_int_member(row, "time", replica_newest(replica)->time_s);
-        json_object_set_int_member(row, "max_loss",
-                                   replica->accepted ? ANY_LOSS : max_loss_s(jobs, replica));
-        if (doubt != NULL) {
-            json_object_set_string_member(row, "doubt", doubt);
-        }
-        return row;
-    }
-    g_autofree char *why = missing != NULL ? g_strdup_printf("'%s' is in no copy yet", missing)
-                                           : g_strdup("there is no complete copy yet");
-    json_object_set_string_member(row, "why", error != NULL ? error->message : why);
-    return row;
-}
-
 /* @text (transfer full). Who never had anything to say stays silent. */
 static void
 tell_if_new(CfsClient *cfs, const char *key, char **told, char *text, bool nothing)
@@ -340,69 +290,12 @@ tell_if_new(CfsClient *cfs, const char *key, char **told, char *text, bool nothi
     }
 }
 
-static bool
-lacks_images(const Replica *replica)
-{
-    for (guint i = 0; replica->marks != NULL && i < replica->partial->len; i++) {
-        if (json_object_has_member(replica->marks, replica->partial->pdata[i])) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* A file system that is mounted late brings images back that a run has missed. */
-static void
-look_again(const Replica *seen, StorageSet *set)
-{
-    g_autoptr(QFileLock) lock = lacks_images(seen) ? replica_lock(seen->vmid, 0, NULL) : NULL;
-    g_autoptr(Replica) replica = lock != NULL ? replica_read(seen->vmid, seen->job) : NULL;
-
-    if (replica != NULL && replica_look_again(replica, set)) {
-        q_notice("job %s: images of its copy of guest %u are back", seen->job, seen->vmid);
-    }
-}
-
-/* Whoever looks at images there only waits. */
-static bool
-is_on_lost_storage(const Replica *replica, StorageSet *set)
-{
-    GPtrArray *volumes = replica_newest(replica)->volumes;
-    bool lost = false;
-
-    for (guint i = 0; volumes != NULL && !lost && i < volumes->len; i++) {
-        const char *volid = volumes->pdata[i];
-        g_autofree char *id = g_strndup(volid, strcspn(volid, ":"));
-        Storage *storage = storage_get(set, id, NULL);
-
-        lost = storage != NULL && storage_is_lost(storage);
-    }
-    return lost;
-}
-
 static void
 tell_copies(ReplicationSchedule *schedule, CfsClient *cfs, GPtrArray *jobs)
 {
-    g_autoptr(GPtrArray) replicas = replica_list(0);
-    g_autoptr(StorageSet) set = replicas->len > 0 ? storage_set_read(cfs, NULL) : NULL;
-    g_autoptr(JsonObject) status = json_object_new();
+    char *text = replication_status_text(cfs, jobs);
 
-    for (guint i = 0; set != NULL && i < replicas->len; i++) {
-        Replica *replica = replicas->pdata[i];
-        g_autofree char *name = g_strdup_printf("%u", replica->vmid);
-        bool lost = is_on_lost_storage(replica, set);
-        if (!lost) {
-            look_again(replica, set);
-        }
-        /* Half of a migration is nothing that HA may count on (S51). */
-        JsonObject *row =
-            replica_is_of_move(replica) ? NULL : copy_status(cfs, set, jobs, replica, lost);
-        if (row != NULL) {
-            json_object_set_object_member(status, name, row);
-        }
-    }
-    tell_if_new(cfs, REPLICATION_STATUS_KEY, &schedule->told,
-                q_json_object_text(status, Q_JSON_COMPACT), json_object_get_size(status) == 0);
+    tell_if_new(cfs, REPLICATION_STATUS_KEY, &schedule->told, text, strcmp(text, "{}") == 0);
 }
 
 /* ------------------------------------------------------------------ how the jobs are doing */
@@ -621,6 +514,7 @@ look_in_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancel
         } else {
             g_autoptr(GHashTable) online = online_nodes(cfs);
             welcome_back(look->schedule, jobs, &turn, online);
+            catch_up(look->schedule, cfs, jobs, &turn);
             g_autoptr(GPtrArray) due = choose(jobs, &turn, look->busy, online);
             for (guint i = 0; i < due->len; i++) {
                 add_due_job(look, due->pdata[i]);
@@ -794,6 +688,7 @@ replication_schedule_new(void)
     schedule->running = g_ptr_array_new_with_free_func(slot_free);
     schedule->waiting = g_ptr_array_new_with_free_func(slot_free);
     schedule->away = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    schedule->requested = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     schedule->house_ms = q_clock_mono_ms(); /* the first look after a while */
     on_tick(schedule);
     on_watch(schedule);

@@ -1,5 +1,5 @@
 #pragma once
-#include "cfs/client.h"
+#include "replication/status.h"
 
 /*
  * Runs the jobs of the guests on this node when they are due, each as a process of its own
@@ -8,7 +8,6 @@
  * {VMID: {why}} if nothing can start from it) and how its jobs are doing (status key "replication":
  * [{id, guest, source, target, state, last_sync, last_try, fail_count, error}, …]).
  */
-#define REPLICATION_STATUS_KEY "replica"
 #define REPLICATION_JOBS_KEY "replication"
 
 /** replication_due_jobs: (transfer full) (element-type ReplicationJob): those of this node's guests

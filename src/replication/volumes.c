@@ -1,6 +1,8 @@
 #include "replication/volumes.h"
 #include <string.h>
 #include "guest/core/drive.h"
+#include "guest/core/needs.h"
+#include "guest/core/volumes.h"
 #include "guest/disks.h"
 
 /* Every reference to @volid in @section decides; one that wants the volume copied is enough. */
@@ -82,4 +84,50 @@ replication_volumes(StorageSet *set, const GuestConfig *config, uint32_t vmid, b
         }
     }
     return g_steal_pointer(&volumes);
+}
+
+GPtrArray *
+replication_needed_volumes(StorageSet *set, const GuestConfig *config, uint32_t vmid, bool all)
+{
+    g_autoptr(GuestNeeds) needs = guest_needs_new(config, vmid);
+    g_autoptr(GuestNode) node = guest_node_new("", storage_set_config(set), NULL, NULL);
+    g_autoptr(GArray) disks = guest_needs_local_disks(needs, node);
+    GPtrArray *volumes = g_ptr_array_new_with_free_func(g_free);
+
+    for (guint i = 0; i < disks->len; i++) {
+        const GuestLocalDisk *disk = &g_array_index(disks, GuestLocalDisk, i);
+
+        if (disk->owned && (all || disk->replicate)) {
+            g_ptr_array_add(volumes, g_strdup(disk->volume));
+        }
+    }
+    return volumes;
+}
+
+/* A disk, or the state of a suspended VM: also while its removal is pending. */
+static bool
+is_attached(const GuestConfig *config, const char *volid)
+{
+    g_autofree char *use = guest_volume_use(config, volid);
+
+    return use != NULL && !g_str_has_prefix(use, "snapshot ");
+}
+
+GPtrArray *
+replication_present_volumes(StorageSet *set, const GuestConfig *config, uint32_t vmid, bool all,
+                            GError **error)
+{
+    GPtrArray *volumes = replication_volumes(set, config, vmid, all, error);
+
+    for (guint i = volumes != NULL ? volumes->len : 0; i-- > 0;) {
+        g_autoptr(GError) cause = NULL;
+        g_autoptr(StorageVolume) found = is_attached(config, volumes->pdata[i])
+                                             ? NULL
+                                             : storage_volume_stat(set, volumes->pdata[i], &cause);
+
+        if (found == NULL && g_error_matches(cause, Q_ERROR, Q_ERROR_NOT_FOUND)) {
+            g_ptr_array_remove_index(volumes, i);
+        }
+    }
+    return volumes;
 }

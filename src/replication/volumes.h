@@ -18,3 +18,14 @@ char *replication_foreign(const GuestSection *section);
  */
 GPtrArray *replication_volumes(StorageSet *set, const GuestConfig *config, uint32_t vmid, bool all,
                                GError **error);
+
+/** replication_needed_volumes: (transfer full) (element-type utf8): those of replication_volumes()
+ *  without which the VM cannot start (guest/core/needs.h) */
+GPtrArray *replication_needed_volumes(StorageSet *set, const GuestConfig *config, uint32_t vmid,
+                                      bool all);
+
+/** replication_present_volumes: replication_volumes() without those that the VM does not need and
+ *  this node does not have: an unused disk may have stayed on the node that the VM was recovered
+ *  from. Asks the storages. */
+GPtrArray *replication_present_volumes(StorageSet *set, const GuestConfig *config, uint32_t vmid,
+                                       bool all, GError **error);

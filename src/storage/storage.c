@@ -78,6 +78,12 @@ storage_set_free(StorageSet *set)
     }
 }
 
+const StorageConfig *
+storage_set_config(const StorageSet *set)
+{
+    return set->config;
+}
+
 GPtrArray *
 storage_set_ids(StorageSet *set)
 {

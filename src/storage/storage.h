@@ -1,6 +1,6 @@
 #pragma once
 #include "cfs/client.h"
-#include "base/section_config.h"
+#include "storage/core/storage_cfg.h"
 
 /*
  * Storages as guests and commands use them. Definitions come from storage.cfg (storage/core), work
@@ -17,6 +17,7 @@ StorageSet *storage_set_parse(const char *text, const char *node);
 void storage_set_free(StorageSet *set);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(StorageSet, storage_set_free)
 
+const StorageConfig *storage_set_config(const StorageSet *set); /* borrowed */
 GPtrArray *storage_set_ids(StorageSet *set); /* const char *, sorted; container to free */
 const QSection *storage_set_section(StorageSet *set, const char *id,
                                     GError **error); /* also of disabled ones */

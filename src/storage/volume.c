@@ -493,10 +493,7 @@ storage_streams(StorageSet *set, const char *volid, const char *storage)
     }
     const QSection *there =
         storage != NULL ? storage_set_section(set, storage, NULL) : volume.section;
-    /* A stream of btrfs makes files without that attribute, and each snapshot undoes it. */
-    return there != NULL && strcmp(q_section_type(there), q_section_type(volume.section)) == 0
-           && !q_section_get_bool(there, "nocow", false)
-           && !q_section_get_bool(volume.section, "nocow", false);
+    return there != NULL && storage_section_streams(volume.section, volume.format, there);
 }
 
 bool

@@ -4,11 +4,13 @@
 #include "api/ha/ha_priv.h"
 #include "base/sorted.h"
 #include "guest/file.h"
+#include "guest/resources.h"
 #include "ha/core/admission.h"
 #include "ha/core/explain.h"
 #include "ha/core/rules.h"
 #include "ha/core/what_if.h"
 #include "ha/crm_socket.h"
+#include "ha/fitness.h"
 
 /* What the manager would say if it could be asked: explanations, what-if, admission. */
 
@@ -464,6 +466,23 @@ warn_if_less(ApiCall *call, JsonObject *before, const HaWorld *world, const HaTi
     }
 }
 
+/* The snapshot does not tell where a VM can go that is no resource yet. */
+static void
+add_fitness(ApiCall *call, HaConfig *config)
+{
+    CfsClient *cfs = g_str_has_prefix(config->sid, "vm:") ? api_cfs(call, NULL) : NULL;
+    g_autoptr(GuestFile) file =
+        cfs != NULL ? guest_file_read(cfs, config->node, ha_sid_vmid(config->sid), NULL) : NULL;
+    g_autoptr(StorageSet) set = file != NULL ? storage_set_read(cfs, NULL) : NULL;
+
+    if (set != NULL) {
+        guest_facts_wait(cfs, file->version);
+        g_autoptr(GuestNeeds) needs = guest_needs_new(file->config, file->vmid);
+        g_autoptr(GPtrArray) nodes = guest_nodes_read(cfs, set, NULL);
+        ha_fitness_apply(config, needs, nodes, false);
+    }
+}
+
 void
 ha_warn_admission(ApiCall *call, const char *sid)
 {
@@ -480,6 +499,7 @@ ha_warn_admission(ApiCall *call, const char *sid)
     if (may_fail(before) == 0 && g_hash_table_size(world->nodes) == 2 && !world->witness) {
         api_caution(call, q_json_string(before, "text", ""));
     }
+    add_fitness(call, config);
     config->unmanaged = false;
     config->state = HA_REQUEST_STARTED;
     g_hash_table_insert(world->status->services, g_strdup(sid),

@@ -109,6 +109,39 @@ guest_storage_there(const char *pairs, const char *storage)
     return g_strdup(all != NULL ? all : storage);
 }
 
+static void
+forget_in(GuestConfig *config, GuestSection *section, const char *volume)
+{
+    g_autoptr(GPtrArray) borrowed = guest_section_keys(section);
+
+    g_ptr_array_add(borrowed, NULL);
+    g_auto(GStrv) keys = g_strdupv((char **)borrowed->pdata);
+    for (char **key = keys; *key != NULL; key++) {
+        g_autofree char *named = any_volume_of(section, *key);
+
+        if (g_strcmp0(named, volume) != 0) {
+            continue;
+        }
+        if (section == guest_config_main(config)) {
+            guest_change_take(config, *key); /* out of the boot order, too */
+        } else {
+            guest_set(section, *key, NULL);
+        }
+    }
+}
+
+void
+guest_volume_forget(GuestConfig *config, const char *volume)
+{
+    g_autoptr(GPtrArray) snapshots = guest_config_snapshots(config);
+
+    forget_in(config, guest_config_main(config), volume);
+    forget_in(config, guest_config_pending(config), volume);
+    for (guint i = 0; i < snapshots->len; i++) {
+        forget_in(config, guest_config_snapshot(config, snapshots->pdata[i]), volume);
+    }
+}
+
 bool
 guest_volume_in_snapshots(const GuestConfig *config, const char *volume)
 {

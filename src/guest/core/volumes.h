@@ -25,6 +25,10 @@ void guest_volumes_renamed(GuestConfig *config, const char *names);
  */
 char *guest_storage_there(const char *pairs, const char *storage);
 
+/** guest_volume_forget: removes every key that names @volume, also from pending changes and
+ *  snapshots. The volume itself is left alone. */
+void guest_volume_forget(GuestConfig *config, const char *volume);
+
 /** guest_volume_in_snapshots: whether a snapshot's configuration names @volume. */
 bool guest_volume_in_snapshots(const GuestConfig *config, const char *volume);
 

@@ -21,33 +21,6 @@ add(GPtrArray *reasons, const char *format, ...)
     va_end(args);
 }
 
-static bool
-is_local_device(const char *key, const char *value)
-{
-    if (g_str_has_prefix(key, "hostpci") || g_str_has_prefix(key, "parallel")
-        || g_str_has_prefix(key, "virtiofs") || strcmp(key, "ivshmem") == 0) {
-        return true;
-    }
-    if (g_str_has_prefix(key, "usb")) {
-        return !q_matches("(?i)(.*,)?(host=)?spice(,.*)?", value);
-    }
-    return g_str_has_prefix(key, "serial") && strcmp(value, "socket") != 0;
-}
-
-GPtrArray *
-guest_local_devices(const GuestSection *section)
-{
-    g_autoptr(GPtrArray) keys = guest_section_keys(section);
-    GPtrArray *local = g_ptr_array_new_with_free_func(g_free);
-
-    for (guint i = 0; i < keys->len; i++) {
-        if (is_local_device(keys->pdata[i], guest_get(section, keys->pdata[i]))) {
-            g_ptr_array_add(local, g_strdup(keys->pdata[i]));
-        }
-    }
-    return local;
-}
-
 /* What has a mapping the other node may have too, but no running guest can take it there. */
 static void
 check_devices(const GuestSection *section, bool running, GPtrArray *reasons)

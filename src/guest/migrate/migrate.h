@@ -1,6 +1,7 @@
 #pragma once
 #include <gio/gio.h>
 #include "guest/core/migration.h"
+#include "guest/core/needs.h"
 #include "guest/file.h"
 #include "guest/lifecycle.h"
 #include "guest/migrate/pace.h"
@@ -105,9 +106,6 @@ bool guest_snapshots_stream(StorageSet *set, const char *volume, const char *tar
 /** guest_snapshots_go: whether the snapshots of @volume can go along with a guest that does not
  * run: they are in its image file, and the storage there takes such files. */
 bool guest_snapshots_go(StorageSet *set, const char *volume, const char *targetstorage);
-#define GUEST_SNAPSHOTS_ONLINE                                                                     \
-    "online storage migration not possible if non-replicated snapshot exists: "                    \
-    "shut the guest down first"
 
 /**
  * guest_migrate_obstacles:
@@ -139,10 +137,6 @@ void guest_migrate_volume_obstacles(StorageSet *set, const GuestFile *file, cons
  */
 void guest_migrate_mapping_obstacles(CfsClient *cfs, const GuestConfig *config, const char *target,
                                      GPtrArray *reasons);
-
-/** guest_local_devices: (transfer full) (element-type utf8): keys that name something of this node
- */
-GPtrArray *guest_local_devices(const GuestSection *section);
 
 /** guest_migrate_obstacles_here: the same, asked on the target: processor, bridges, QEMU.
  *  @machine, @nets_mtu: (nullable): as in GuestHardware */

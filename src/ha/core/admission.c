@@ -68,6 +68,17 @@ add_nodes(Table *table, const HaWorld *world)
     }
 }
 
+/* A recovery from a replica that is in doubt or older than max-loss waits for an operator. */
+static bool
+is_held(const Table *table, const HaConfig *config, const char *at, const char *node)
+{
+    bool held;
+
+    ha_copies_loss(config->copies, at, node, ha_view_round(table->view)->world->wall_s,
+                   config->max_loss_s, &held);
+    return held;
+}
+
 static void
 add_item(Table *table, const HaService *service, const HaConfig *config)
 {
@@ -85,7 +96,8 @@ add_item(Table *table, const HaService *service, const HaConfig *config)
             const char *node = table->names->pdata[i];
             item->allowed[i] = (priorities == NULL || g_hash_table_contains(priorities, node))
                                && ha_copies_allow(config->copies, service->node, node)
-                               && ha_config_fits(config, node);
+                               && ha_config_fits(config, node)
+                               && !is_held(table, config, service->node, node);
         }
     }
     g_ptr_array_add(table->items, item);
@@ -202,6 +214,26 @@ compare_items(gconstpointer a, gconstpointer b, gpointer data)
     return strcmp(x->config->sid, y->config->sid);
 }
 
+/* (transfer full) (nullable): why it cannot start on the first node that would otherwise do */
+static char *
+obstacle_text(const Loss *loss, const Item *item)
+{
+    const Table *table = loss->table;
+    const HaConfig *config = item->config;
+
+    for (guint i = 0; i < table->names->len; i++) {
+        const char *node = table->names->pdata[i];
+        const char *why = ha_obstacles_at(config->obstacles, node)->start;
+        if (loss->lost[i] || !table->online[i])
+            continue;
+        if (why != NULL)
+            return g_strdup_printf("it cannot start on %s: %s", node, why);
+        if (is_held(table, config, config->node, node))
+            return g_strdup_printf("its replica on %s is too old or in doubt", node);
+    }
+    return NULL;
+}
+
 /* Not its rules alone: nodes that they allow may be in maintenance, or away. */
 static char *
 away_text(const Loss *loss, const Item *item)
@@ -225,8 +257,13 @@ away_text(const Loss *loss, const Item *item)
                                             : round_online(round, node) ? "takes no part in HA"
                                                                         : "is away"));
     }
-    if (item->config->copies != NULL && g_hash_table_size(item->config->copies) == 0)
-        return g_strdup("its disks are there alone");
+    const char *disks = item->config->local_disks;
+    bool alone = item->config->copies != NULL && g_hash_table_size(item->config->copies) == 0;
+    char *obstacle = away->len == 0 ? obstacle_text(loss, item) : NULL;
+    if (obstacle != NULL)
+        return obstacle;
+    if (alone)
+        return g_strconcat("its disks are there alone", disks != NULL ? ": " : NULL, disks, NULL);
     if (away->len == 0 && item->config->unfit != NULL && item->config->copies == NULL)
         return g_strdup("no node that it may go to has its storages");
     if (away->len == 0)

@@ -98,6 +98,8 @@ ha_config_free(HaConfig *config)
     g_strfreev(config->depends);
     g_strfreev(config->unfit);
     g_strfreev(config->leaves);
+    g_clear_pointer(&config->obstacles, g_hash_table_unref);
+    g_free(config->local_disks);
     ha_probe_free(config->probe);
     g_clear_pointer(&config->copies, g_hash_table_unref);
     ha_run_free(config->run);
@@ -108,6 +110,12 @@ bool
 ha_config_fits(const HaConfig *config, const char *node)
 {
     return config->unfit == NULL || !g_strv_contains((const char *const *)config->unfit, node);
+}
+
+bool
+ha_config_migrates(const HaConfig *config, const char *node)
+{
+    return ha_obstacles_at(config->obstacles, node)->migration == NULL;
 }
 
 bool
@@ -129,6 +137,8 @@ ha_config_copy(const HaConfig *config)
     copy->depends = g_strdupv(config->depends);
     copy->unfit = g_strdupv(config->unfit);
     copy->leaves = g_strdupv(config->leaves);
+    copy->obstacles = ha_obstacles_copy(config->obstacles);
+    copy->local_disks = g_strdup(config->local_disks);
     copy->probe = ha_probe_copy(config->probe);
     copy->copies = ha_copies_copy(config->copies);
     copy->run = ha_run_copy(config->run);

@@ -2,6 +2,7 @@
 #include "base/json.h"
 #include "ha/core/copies.h"
 #include "ha/core/event.h"
+#include "ha/core/obstacles.h"
 #include "ha/core/probe.h"
 #include "ha/core/status.h"
 #include "ha/core/timing.h"
@@ -62,15 +63,17 @@ typedef struct {
     bool failback;
     int max_restart;
     int max_relocate;
-    char *group;        /* legacy, or NULL */
-    char *lock;         /* the guest's lock, or NULL */
-    char **depends;     /* sids that have to be up before it is started, or NULL */
-    char **unfit;       /* nodes on which a storage that it needs is lost, or NULL */
-    char **leaves;      /* of those, nodes that it is to leave even while it runs there, or NULL */
-    int order;          /* of the guest's `startup`; 0: none */
-    int up_s;           /* of the guest's `startup`: those after it wait so much longer */
-    HaProbe *probe;     /* how its health is looked at, or NULL */
-    uint64_t version;   /* of the guest's configuration file */
+    char *group;    /* legacy, or NULL */
+    char *lock;     /* the guest's lock, or NULL */
+    char **depends; /* sids that have to be up before it is started, or NULL */
+    char **unfit;   /* nodes on which it cannot start (its own: for a lost storage), or NULL */
+    char **leaves;  /* of those, nodes that it is to leave even while it runs there, or NULL */
+    GHashTable *obstacles; /* why not, and where it cannot be moved to (obstacles.h), or NULL */
+    char *local_disks;     /* with `copies`, for messages: "scsi0 (tank:vm-100-disk-0), …" */
+    int order;             /* of the guest's `startup`; 0: none */
+    int up_s;              /* of the guest's `startup`: those after it wait so much longer */
+    HaProbe *probe;        /* how its health is looked at, or NULL */
+    uint64_t version;      /* of the guest's configuration file */
     GHashTable *copies; /* of disks that are on its node alone (copies.h); NULL: all reach them */
     int64_t max_loss_s; /* what it may lose by going on from a copy: seconds, or HA_LOSS_… */
     HaRun *run;         /* or NULL: nothing runs, as far as anybody committed */
@@ -82,7 +85,8 @@ typedef struct {
     bool unmanaged; /* a guest that is not in resources.cfg: only its load counts */
     bool runs;      /* unmanaged: it runs */
 } HaConfig;
-bool ha_config_fits(const HaConfig *config, const char *node); /* no storage of it is lost there */
+bool ha_config_fits(const HaConfig *config, const char *node);     /* it can start there */
+bool ha_config_migrates(const HaConfig *config, const char *node); /* it can be moved there */
 bool ha_config_leaves(const HaConfig *config, const char *node);
 void ha_config_free(HaConfig *config);
 HaConfig *ha_config_copy(const HaConfig *config);

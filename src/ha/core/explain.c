@@ -218,6 +218,8 @@ explain_not_running(Explain *explain)
         wait_for(explain, -1, "%s to take part in HA again: %s", node, refusal);
     else
         wait_for(explain, -1, "the local manager of %s: whether it runs", node);
+    if (!ha_config_fits(explain->config, node))
+        wait_for(explain, -1, "its storage on %s", node);
     explain_order(explain);
     if (explain->config->lock != NULL)
         wait_for(explain, -1, "the guest's lock '%s': it is not started while that is set",
@@ -296,7 +298,10 @@ explain_copies(Explain *explain)
 
     if (copies == NULL)
         return;
-    if (nodes->len == 0)
+    if (explain->config->local_disks != NULL)
+        say(explain, "on local storage: %s", explain->config->local_disks);
+    /* With an obstacle there is a replica, and the verdict names the disk that it lacks. */
+    if (nodes->len == 0 && explain->config->obstacles == NULL)
         say(explain,
             "its disks are on %s alone: it cannot be started elsewhere until they are "
             "replicated (pvesr create-local-job)",
@@ -306,6 +311,19 @@ explain_copies(Explain *explain)
         say(explain, "its disks are copied to %s; that copy is %" G_GINT64_FORMAT " s old%s%s",
             (char *)nodes->pdata[i], MAX(explain->world->wall_s - copy->time_s, 0),
             copy->doubt != NULL ? ", and in doubt: " : "", copy->doubt != NULL ? copy->doubt : "");
+    }
+}
+
+static void
+explain_warnings(Explain *explain)
+{
+    GHashTable *obstacles = explain->config != NULL ? explain->config->obstacles : NULL;
+    g_autoptr(GPtrArray) nodes = obstacles != NULL ? q_sorted_keys(obstacles) : NULL;
+
+    for (guint i = 0; nodes != NULL && i < nodes->len; i++) {
+        const char *warning = ha_obstacles_at(obstacles, nodes->pdata[i])->warning;
+        if (warning != NULL)
+            say(explain, "in a recovery on %s: %s", (char *)nodes->pdata[i], warning);
     }
 }
 
@@ -530,6 +548,7 @@ fill(Explain *explain, JsonObject *answer, const char *sid)
         json_object_set_string_member(answer, "state", ha_state_name(explain->service->state));
         explain_state(explain, verdicts);
         explain_copies(explain);
+        explain_warnings(explain);
         json_object_set_array_member(answer, "nodes", nodes_json(verdicts, &next));
     }
     if (explain->config != NULL)

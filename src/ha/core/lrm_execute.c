@@ -136,6 +136,9 @@ tries_again(Lrm *lrm, HaEnv *env, const HaWorld *world, const Worker *worker)
     int tries = GPOINTER_TO_INT(g_hash_table_lookup(lrm->retries, worker->sid));
     int most = config != NULL ? config->max_restart : 0;
 
+    /* A storage that is late at boot is found lost while the start waits for it. */
+    if (config != NULL && !ha_config_fits(config, env->node))
+        return true;
     if (tries >= most) {
         lrm_emit(env, ha_event_new(HA_EVENT_START_RETRIES_EXHAUSTED, HA_F_SID, worker->sid,
                                    HA_F_TRIES, tries, HA_F_END));

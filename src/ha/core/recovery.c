@@ -164,6 +164,9 @@ service_recover(HaRound *round, HaService *service)
     g_autofree char *to = g_strdup(chosen);
     round_emit(round, ha_event_new(HA_EVENT_SERVICE_RECOVERED, HA_F_SID, service->sid, HA_F_FROM,
                                    service->node, HA_F_TO, to, HA_F_CAUSE, cause, HA_F_END));
+    const char *warning = config != NULL ? ha_obstacles_at(config->obstacles, to)->warning : NULL;
+    if (warning != NULL)
+        round_report(round, service->sid, "%s", warning);
     if (config != NULL && config->node != NULL) {
         HaConfig *changed = round_change_config(round, service->sid);
         clear_leftover_lock(round, service, changed);

@@ -127,6 +127,26 @@ put_copies(GString *out, GHashTable *copies)
     g_string_append_c(out, '}');
 }
 
+static void
+put_obstacles(GString *out, GHashTable *obstacles)
+{
+    if (obstacles == NULL)
+        return;
+    g_autoptr(GPtrArray) nodes = q_sorted_keys(obstacles);
+    ha_put_name(out, "obstacles");
+    g_string_append_c(out, '{');
+    for (guint i = 0; i < nodes->len; i++) {
+        const HaObstacle *obstacle = ha_obstacles_at(obstacles, nodes->pdata[i]);
+        ha_put_name(out, nodes->pdata[i]);
+        g_string_append_c(out, '{');
+        ha_put_string(out, "start", obstacle->start);
+        ha_put_string(out, "migration", obstacle->migration);
+        ha_put_string(out, "warning", obstacle->warning);
+        g_string_append_c(out, '}');
+    }
+    g_string_append_c(out, '}');
+}
+
 static GString *
 write_config(const HaConfig *config)
 {
@@ -143,6 +163,8 @@ write_config(const HaConfig *config)
     put_names(out, "depends", config->depends);
     put_names(out, "unfit", config->unfit);
     put_names(out, "leaves", config->leaves);
+    put_obstacles(out, config->obstacles);
+    ha_put_string(out, "local_disks", config->local_disks);
     ha_put_int(out, "order", config->order, 0);
     ha_put_int(out, "up_s", config->up_s, 0);
     put_probe(out, config->probe);
@@ -428,6 +450,22 @@ read_copies(JsonObject *rows)
     return copies;
 }
 
+static GHashTable *
+read_obstacles(JsonObject *rows)
+{
+    g_autoptr(GList) nodes = rows != NULL ? json_object_get_members(rows) : NULL;
+    GHashTable *obstacles = NULL;
+
+    for (GList *node = nodes; node != NULL; node = node->next) {
+        JsonObject *row = q_json_object(rows, node->data);
+        if (row != NULL)
+            ha_obstacles_add(&obstacles, node->data, q_json_string(row, "start", NULL),
+                             q_json_string(row, "migration", NULL),
+                             q_json_string(row, "warning", NULL));
+    }
+    return obstacles;
+}
+
 static void
 read_config(HaWorld *world, const char *sid, JsonObject *row)
 {
@@ -446,6 +484,8 @@ read_config(HaWorld *world, const char *sid, JsonObject *row)
     config->depends = read_names(q_json_array(row, "depends"));
     config->unfit = read_names(q_json_array(row, "unfit"));
     config->leaves = read_names(q_json_array(row, "leaves"));
+    config->obstacles = read_obstacles(q_json_object(row, "obstacles"));
+    config->local_disks = get_string(row, "local_disks");
     config->order = (int)q_json_int(row, "order", 0);
     config->up_s = (int)q_json_int(row, "up_s", 0);
     config->probe = read_probe(q_json_object(row, "probe"));

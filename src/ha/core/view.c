@@ -189,7 +189,7 @@ partner_on(HaView *view, GPtrArray *partners, const char *node, const char **whe
 
 static const char *const verdict_names[] = {
     "offline",  "fenced",   "maintenance", "rule",   "no-replica", "capacity",  "apart",
-    "together", "priority", "failed",      "usable", "chosen",     "out-of-ha",
+    "together", "priority", "failed",      "usable", "chosen",     "out-of-ha", "no-migration",
 };
 
 const char *
@@ -337,13 +337,24 @@ by_partners(const Judged *judged, HaVerdict *verdict)
 static bool
 by_disks(const Judged *judged, HaVerdict *verdict)
 {
-    GHashTable *copies = judged->config != NULL ? judged->config->copies : NULL;
+    const HaConfig *config = judged->config;
+    const HaService *service = judged->service;
 
-    if (judged->config != NULL && !ha_config_fits(judged->config, verdict->node))
+    if (config == NULL)
+        return false;
+    const HaObstacle *obstacle = ha_obstacles_at(config->obstacles, verdict->node);
+    if (!ha_config_fits(config, verdict->node))
         return rejects(verdict, HA_VERDICT_REPLICA,
-                       g_strdup("a storage of its disks is lost there, or not set up"));
-    return !ha_copies_allow(copies, judged->service->node, verdict->node)
-           && rejects(verdict, HA_VERDICT_REPLICA, g_strdup("has no copy of its disks"));
+                       g_strdup(obstacle->start != NULL ? obstacle->start : HA_STORAGE_LOST_TEXT));
+    if (!ha_copies_allow(config->copies, service->node, verdict->node))
+        return rejects(verdict, HA_VERDICT_REPLICA,
+                       g_strconcat("has no copy of its disks",
+                                   config->local_disks != NULL ? ": " : NULL, config->local_disks,
+                                   NULL));
+    return obstacle->migration != NULL && service->state != HA_STATE_RECOVERY
+           && service->state != HA_STATE_FENCE && g_strcmp0(service->node, verdict->node) != 0
+           && rejects(verdict, HA_VERDICT_MIGRATION,
+                      g_strdup_printf("usable only for a recovery: %s", obstacle->migration));
 }
 
 static bool

@@ -23,7 +23,7 @@ typedef enum {
     HA_VERDICT_FENCED,
     HA_VERDICT_MAINTENANCE,
     HA_VERDICT_RULE,     /* a strict node rule leaves it out */
-    HA_VERDICT_REPLICA,  /* its disks are not there */
+    HA_VERDICT_REPLICA,  /* it cannot start there: its disks are not there, say */
     HA_VERDICT_CAPACITY, /* more memory than it has */
     HA_VERDICT_APART,    /* a service that it is to be apart from is there, or on its way */
     HA_VERDICT_TOGETHER, /* those that it is to be with are elsewhere */
@@ -31,7 +31,8 @@ typedef enum {
     HA_VERDICT_FAILED,   /* a start failed there */
     HA_VERDICT_WORSE,    /* usable; another one is better */
     HA_VERDICT_CHOSEN,
-    HA_VERDICT_OUT, /* it takes no lease: no watchdog, say */
+    HA_VERDICT_OUT,       /* it takes no lease: no watchdog, say */
+    HA_VERDICT_MIGRATION, /* it could start there, but cannot be migrated there */
 } HaVerdictKind;
 const char *ha_verdict_name(HaVerdictKind kind);
 

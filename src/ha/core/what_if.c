@@ -113,7 +113,7 @@ tell_nodes(WhatIf *what)
 /* ------------------------------------------------------------------ moves */
 
 static JsonArray *
-moves_json(GPtrArray *moves)
+moves_json(const WhatIf *what, GPtrArray *moves)
 {
     JsonArray *rows = json_array_new();
 
@@ -124,6 +124,12 @@ moves_json(GPtrArray *moves)
         json_object_set_string_member(row, "from", move->from);
         json_object_set_string_member(row, "to", move->to);
         json_object_set_string_member(row, "action", move->action);
+        const HaConfig *config = ha_world_config(ha_trial_world(what->trial), move->sid);
+        const char *warning = config != NULL && g_str_equal(move->action, "recover")
+                                  ? ha_obstacles_at(config->obstacles, move->to)->warning
+                                  : NULL;
+        if (warning != NULL)
+            json_object_set_string_member(row, "warning", warning);
         json_array_add_object_element(rows, row);
     }
     return rows;
@@ -162,6 +168,8 @@ why_unplaced(const WhatIf *what, const HaService *service, const HaConfig *confi
     if (config != NULL && config->run != NULL && ha_generation_none(config->run->guard)
         && !config->run->power_off && !config->run->stated_dead)
         return "it was not under a lease when its node failed: nothing proves it dead";
+    if (service->loss == HA_LOSS_HELD)
+        return "its newest replica is older than max-loss allows, or in doubt";
     return "no node may take it";
 }
 
@@ -353,14 +361,14 @@ answer(WhatIf *what)
     bool settled = ha_trial_run(what->trial);
     g_autoptr(GPtrArray) pending = ha_trial_moves(what->trial);
 
-    json_object_set_array_member(answer, "pending", moves_json(pending));
+    json_object_set_array_member(answer, "pending", moves_json(what, pending));
     what->before = loads_of(ha_trial_world(what->trial));
     ask(what);
     settled = ha_trial_run(what->trial) && settled;
     g_autoptr(GPtrArray) moves = ha_trial_moves(what->trial);
     json_object_set_int_member(answer, "quorate", ha_trial_world(what->trial)->quorate);
     json_object_set_int_member(answer, "settled", settled);
-    json_object_set_array_member(answer, "moves", moves_json(moves));
+    json_object_set_array_member(answer, "moves", moves_json(what, moves));
     tell_unplaced(what);
     if (what->question->maintenance != NULL && ha_trial_world(what->trial)->quorate)
         tell_staying(what);

@@ -66,3 +66,13 @@ storage_section_resizes_by_qemu(const QSection *section)
     return q_is_word_of(FILES " btrfs", type)
            || (strcmp(type, "rbd") == 0 && !q_section_get_bool(section, "krbd", false));
 }
+
+bool
+storage_section_streams(const QSection *here, const char *format, const QSection *there)
+{
+    /* A btrfs stream creates files without the nocow attribute, and each snapshot undoes it. */
+    return storage_section_can(here, format, STORAGE_CAN_REPLICATE, STORAGE_OF_CURRENT)
+           && strcmp(q_section_type(there), q_section_type(here)) == 0
+           && !q_section_get_bool(there, "nocow", false)
+           && !q_section_get_bool(here, "nocow", false);
+}

@@ -23,5 +23,9 @@ bool storage_section_can(const QSection *section, const char *format, StorageAbi
  *  of a volume that a running QEMU has open only QEMU can make them. */
 bool storage_section_snapshots_by_qemu(const QSection *section, const char *format);
 
+/** storage_section_streams: a volume of @format can be sent from @here to @there with its
+ *  snapshots, also while its VM runs. */
+bool storage_section_streams(const QSection *here, const char *format, const QSection *there);
+
 /** storage_section_resizes_by_qemu: a running QEMU's block_resize does all of it. */
 bool storage_section_resizes_by_qemu(const QSection *section);

@@ -27,6 +27,8 @@ static const File files[] = {
       "vm: web\n\tstate started\n\nvm 102\n\tstate started\n\n" /* no reason to forget others */
       "vm: 101\n\tfailback 0\n\n",
       5 },
+    { "storage.cfg", "nfs: nas\n\tserver s\n\texport /a\n\nnfs: iso\n\tserver s\n\texport /b\n",
+      2 },
     { "ha/manager_status", "{\"master_node\":\"n1\",\"service_status\":{}}", 6 },
     { "ha/crm_commands", "migrate vm:100 n2\n\nstop vm:101 5\n", 7 },
     { "nodes/n1/lrm_status", "{\"state\":\"active\",\"mode\":\"active\",\"results\":{}}", 8 },

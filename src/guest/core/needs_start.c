@@ -1,0 +1,345 @@
+#include <string.h>
+#include "base/property_string.h"
+#include "guest/core/needs_priv.h"
+
+/* Whether a VM can start on a node. */
+
+/* ------------------------------------------------------------------ obstacles */
+
+static void
+obstacle_free(gpointer data)
+{
+    GuestObstacle *obstacle = data;
+
+    g_free(obstacle->key);
+    g_free(obstacle->text);
+    g_free(obstacle);
+}
+
+GPtrArray *
+obstacles_new(void)
+{
+    return g_ptr_array_new_with_free_func(obstacle_free);
+}
+
+GuestObstacle *
+obstacles_add(GPtrArray *obstacles, GuestObstacleKind kind, const char *key, const char *format,
+              ...)
+{
+    GuestObstacle *obstacle = g_new0(GuestObstacle, 1);
+    va_list args;
+
+    va_start(args, format);
+    obstacle->text = g_strdup_vprintf(format, args);
+    va_end(args);
+    obstacle->kind = kind;
+    obstacle->key = g_strdup(key);
+    g_ptr_array_add(obstacles, obstacle);
+    return obstacle;
+}
+
+bool
+guest_obstacle_blocks(const GuestObstacle *obstacle)
+{
+    return obstacle->kind < GUEST_OBSTACLE_MEDIUM;
+}
+
+char *
+guest_obstacles_text(const GPtrArray *obstacles, bool blocking)
+{
+    GString *text = NULL;
+
+    for (guint i = 0; i < obstacles->len; i++) {
+        const GuestObstacle *obstacle = obstacles->pdata[i];
+
+        if (guest_obstacle_blocks(obstacle) == blocking) {
+            text = text != NULL ? g_string_append(text, "; ") : g_string_new(NULL);
+            g_string_append(text, obstacle->text);
+        }
+    }
+    return text != NULL ? g_string_free(text, FALSE) : NULL;
+}
+
+GuestObstacle *
+obstacles_check_storage(GPtrArray *obstacles, const GuestNode *node, const char *key,
+                        const char *id)
+{
+    const GuestNodeStorage *storage = g_hash_table_lookup(node->storages, id);
+
+    if (storage == NULL || storage->disabled) {
+        return obstacles_add(obstacles, GUEST_OBSTACLE_OTHER, key, "%s: storage '%s' %s", key, id,
+                             storage == NULL ? "does not exist" : "is disabled");
+    }
+    if (!storage->on_node) {
+        return obstacles_add(obstacles, GUEST_OBSTACLE_OFFLINE, key,
+                             "%s: storage '%s' is not available on node '%s'", key, id, node->name);
+    }
+    if (storage->lost == NULL) {
+        return NULL;
+    }
+    GuestObstacle *obstacle =
+        obstacles_add(obstacles, GUEST_OBSTACLE_OFFLINE, key, "%s: %s", key, storage->lost);
+    obstacle->for_long = storage->lost_for_long;
+    return obstacle;
+}
+
+/* ------------------------------------------------------------------ the host */
+
+static GuestObstacle *
+check_resource(GPtrArray *obstacles, const Need *need, const GuestNode *node)
+{
+    const char *why = need->resource != NULL && node->facts.missing != NULL
+                          ? g_hash_table_lookup(node->facts.missing, need->resource)
+                          : NULL;
+
+    return why != NULL
+               ? obstacles_add(obstacles, GUEST_OBSTACLE_OTHER, need->key, "%s: %s", need->key, why)
+               : NULL;
+}
+
+static void
+check_machine(GPtrArray *obstacles, const NeedList *list, const GuestNode *node)
+{
+    const GuestFacts *facts = &node->facts;
+
+    if (facts->cpus > 0 && list->cpus > facts->cpus) {
+        obstacles_add(obstacles, GUEST_OBSTACLE_OTHER, "cores",
+                      "%" G_GINT64_FORMAT " CPUs are more than the %d of node '%s': lower sockets "
+                      "or cores",
+                      list->cpus, facts->cpus, node->name);
+    }
+    if (facts->qemu_major > 0
+        && (list->machine_major > facts->qemu_major
+            || (list->machine_major == facts->qemu_major
+                && list->machine_minor > facts->qemu_minor))) {
+        obstacles_add(obstacles, GUEST_OBSTACLE_OTHER, "machine",
+                      "machine version %d.%d is newer than QEMU %d.%d of node '%s': upgrade QEMU "
+                      "there",
+                      list->machine_major, list->machine_minor, facts->qemu_major,
+                      facts->qemu_minor, node->name);
+    }
+    if (list->wants_kvm && facts->lacks_kvm && node->kvm_elsewhere) {
+        obstacles_add(obstacles, GUEST_OBSTACLE_OTHER, "kvm",
+                      "KVM does not work on node '%s', unlike on other nodes: enable it there, or "
+                      "set kvm: 0 to accept emulation",
+                      node->name);
+    }
+}
+
+/* A live migration writes a cloud-init drive again only if that is on local storage. */
+static bool
+has_local_cloudinit(const NeedList *list, const GuestNode *node)
+{
+    for (guint i = 0; i < list->all->len; i++) {
+        const Need *need = list->all->pdata[i];
+        const GuestNodeStorage *storage = need->kind == NEED_CLOUDINIT && need->storage != NULL
+                                              ? g_hash_table_lookup(node->storages, need->storage)
+                                              : NULL;
+
+        if (storage != NULL && !storage->shared) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void
+check_host(GPtrArray *obstacles, const NeedList *list, const GuestNode *node, bool snippets)
+{
+    for (guint i = 0; i < list->all->len; i++) {
+        const Need *need = list->all->pdata[i];
+
+        if ((need->kind == NEED_HOST || (need->kind == NEED_SNIPPET && snippets))
+            && (need->storage == NULL
+                || obstacles_check_storage(obstacles, node, need->key, need->storage) == NULL)) {
+            check_resource(obstacles, need, node);
+        }
+    }
+    check_machine(obstacles, list, node);
+}
+
+GPtrArray *
+guest_needs_check_host(const GuestNeeds *needs, const GuestNode *node, bool live)
+{
+    const NeedList *list = live ? needs->current : needs->next;
+    GPtrArray *obstacles = obstacles_new();
+
+    check_host(obstacles, list, node, !live || has_local_cloudinit(list, node));
+    for (guint i = 0; i < list->all->len; i++) {
+        const Need *need = list->all->pdata[i];
+        const GuestNodeStorage *storage =
+            need->storage != NULL ? g_hash_table_lookup(node->storages, need->storage) : NULL;
+
+        /* A migration does not copy these. */
+        if ((need->kind == NEED_DISK || (need->kind == NEED_MEDIUM && live))
+            && (storage != NULL ? storage->shared : need->shared)) {
+            check_resource(obstacles, need, node);
+        }
+    }
+    return obstacles;
+}
+
+/* ------------------------------------------------------------------ volumes */
+
+typedef struct {
+    const GuestNeeds *needs;
+    const GuestNode *node;
+    bool is_home;
+    GPtrArray *obstacles;
+    bool uses_replica;
+} Check;
+
+/* The kernel names disks in the order in which it finds them: another node's /dev/sdb is another
+ * disk, and the VM would write to it. */
+static bool
+is_kernel_name(const char *path)
+{
+    static const char *const prefixes[] = { "/dev/sd",   "/dev/vd", "/dev/hd",  "/dev/xvd",
+                                            "/dev/nvme", "/dev/md", "/dev/dm-", "/dev/loop" };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(prefixes); i++) {
+        if (g_str_has_prefix(path, prefixes[i]) && strchr(path + strlen("/dev/"), '/') == NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static GuestObstacle *
+check_replica(Check *check, const Need *need)
+{
+    GuestReplica replica;
+
+    if (!need->owned) {
+        return obstacles_add(check->obstacles, GUEST_OBSTACLE_REPLICA, need->key,
+                             "%s: local volume '%s' is never replicated, because VM %u does not "
+                             "own it",
+                             need->key, need->volume, check->needs->vmid);
+    }
+    if (guest_node_replica(check->node, check->needs->vmid, &replica)
+        && guest_replica_has(&replica, need->tag)) {
+        check->uses_replica = true;
+        return NULL;
+    }
+    return obstacles_add(check->obstacles, GUEST_OBSTACLE_REPLICA, need->key,
+                         "%s: '%s' has no replica on node '%s'%s", need->key, need->volume,
+                         check->node->name, need->replicate ? "" : " (replicate=0)");
+}
+
+static GuestObstacle *
+check_disk(Check *check, const Need *need)
+{
+    if (need->storage == NULL && !check->is_home && !need->shared && is_kernel_name(need->volume)) {
+        return obstacles_add(check->obstacles, GUEST_OBSTACLE_OTHER, need->key,
+                             "%s: '%s' may be a different disk on another node: use its path in "
+                             "/dev/disk/by-id, or set shared=1",
+                             need->key, need->volume);
+    }
+    if (need->storage == NULL) {
+        return check_resource(check->obstacles, need, check->node);
+    }
+    const GuestNodeStorage *storage = g_hash_table_lookup(check->node->storages, need->storage);
+    GuestObstacle *obstacle =
+        obstacles_check_storage(check->obstacles, check->node, need->key, need->storage);
+    if (obstacle != NULL) {
+        return obstacle;
+    }
+    if (storage->shared) {
+        return check_resource(check->obstacles, need, check->node);
+    }
+    return check->is_home ? NULL : check_replica(check, need);
+}
+
+/* Only HA starts a VM on another node, and it refuses such a disk. */
+static void
+check_cache(const Check *check, const Need *need)
+{
+    const GuestNodeStorage *storage =
+        need->storage != NULL ? g_hash_table_lookup(check->node->storages, need->storage) : NULL;
+
+    if (need->unsafe_cache != NULL && !check->is_home
+        && (storage != NULL ? storage->shared : need->shared)) {
+        obstacles_add(check->obstacles, GUEST_OBSTACLE_OTHER, need->key,
+                      "%s: cache=%s on shared storage is not safe under HA: use none or directsync",
+                      need->key, need->unsafe_cache);
+    }
+}
+
+/* The image is created wherever the VM starts. */
+static void
+check_cloudinit(const Check *check, const Need *need)
+{
+    if (need->storage == NULL
+        || obstacles_check_storage(check->obstacles, check->node, need->key, need->storage)
+               != NULL) {
+        return;
+    }
+    const GuestNodeStorage *storage = g_hash_table_lookup(check->node->storages, need->storage);
+    if (!check->is_home && !storage->shared && !storage->takes_images) {
+        obstacles_add(check->obstacles, GUEST_OBSTACLE_OTHER, need->key,
+                      "%s: storage '%s' does not support content type 'images'", need->key,
+                      need->storage);
+    }
+}
+
+static void
+check_medium(const Check *check, const Need *need)
+{
+    GuestObstacle *obstacle =
+        need->storage != NULL
+            ? obstacles_check_storage(check->obstacles, check->node, need->key, need->storage)
+            : NULL;
+
+    obstacle = obstacle != NULL ? obstacle : check_resource(check->obstacles, need, check->node);
+    if (obstacle != NULL) {
+        g_autofree char *cause = obstacle->text;
+
+        obstacle->kind = GUEST_OBSTACLE_MEDIUM;
+        obstacle->text =
+            g_strdup_printf("%s; the CD-ROM image '%s' is ejected", cause, need->volume);
+    }
+}
+
+static void
+check_volumes(Check *check)
+{
+    const GPtrArray *all = check->needs->next->all;
+
+    for (guint i = 0; i < all->len; i++) {
+        const Need *need = all->pdata[i];
+
+        if (need->kind == NEED_DISK) {
+            GuestObstacle *obstacle = check_disk(check, need);
+
+            if (obstacle != NULL) {
+                obstacle->is_disk = true;
+            } else {
+                check_cache(check, need);
+            }
+        } else if (need->kind == NEED_CLOUDINIT) {
+            check_cloudinit(check, need);
+        } else if (need->kind == NEED_MEDIUM) {
+            check_medium(check, need);
+        }
+    }
+}
+
+GPtrArray *
+guest_needs_check_start(const GuestNeeds *needs, const GuestNode *node, bool is_home)
+{
+    Check check = { needs, node, is_home, obstacles_new(), false };
+    GuestReplica replica;
+
+    if (needs->next->invalid != NULL) {
+        obstacles_add(check.obstacles, GUEST_OBSTACLE_OTHER, NULL, "%s", needs->next->invalid);
+    }
+    check_volumes(&check);
+    check_host(check.obstacles, needs->next, node, true);
+    if (check.uses_replica && guest_node_replica(node, needs->vmid, &replica)
+        && replica.outdated != NULL) {
+        obstacles_add(check.obstacles, GUEST_OBSTACLE_NOTICE, NULL,
+                      "the replica on node '%s' is older than %s, which is undone", node->name,
+                      replica.outdated);
+    }
+    return check.obstacles;
+}

@@ -1,0 +1,198 @@
+#include "guest/core/node.h"
+#include <string.h>
+#include "base/sorted.h"
+
+enum {
+    DEFAULT_MAX_LOSS_S = 60,
+    FIXED_BYTES = 128, /* of the facts without any missing resource */
+    ENTRY_BYTES = 6,   /* quotes, colon and comma */
+};
+
+/* ------------------------------------------------------------------ facts */
+
+static size_t
+escaped_length(const char *text)
+{
+    size_t length = 0;
+
+    for (const unsigned char *c = (const unsigned char *)text; *c != '\0'; c++) {
+        length += *c < ' ' || *c > '~' || *c == '"' || *c == '\\' ? strlen("\\u0000") : 1;
+    }
+    return length;
+}
+
+char *
+guest_facts_text(const GuestFacts *facts, size_t max_bytes, guint *omitted)
+{
+    g_autoptr(JsonObject) object = json_object_new();
+    g_autoptr(GPtrArray) resources =
+        facts->missing != NULL ? q_sorted_keys(facts->missing) : g_ptr_array_new();
+    JsonObject *missing = json_object_new();
+    size_t bytes = FIXED_BYTES;
+
+    json_object_set_int_member(object, "cpus", facts->cpus);
+    json_object_set_int_member(object, "qemu_major", facts->qemu_major);
+    json_object_set_int_member(object, "qemu_minor", facts->qemu_minor);
+    if (facts->has_kvm || facts->lacks_kvm) {
+        json_object_set_boolean_member(object, "kvm", facts->has_kvm);
+    }
+    json_object_set_object_member(object, "missing", missing);
+    for (int media = 0; media < 2; media++) {
+        for (guint i = 0; i < resources->len; i++) {
+            const char *resource = resources->pdata[i];
+            const char *why = g_hash_table_lookup(facts->missing, resource);
+            size_t more = escaped_length(resource) + escaped_length(why) + ENTRY_BYTES;
+
+            if (g_str_has_prefix(resource, "iso ") == media && bytes + more <= max_bytes) {
+                json_object_set_string_member(missing, resource, why);
+                bytes += more;
+            }
+        }
+    }
+    *omitted = resources->len - json_object_get_size(missing);
+    return q_json_object_text(object, Q_JSON_COMPACT);
+}
+
+static void
+parse_facts(const char *text, GuestFacts *facts)
+{
+    g_autoptr(JsonObject) object = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
+
+    if (object == NULL) {
+        return;
+    }
+    facts->cpus = (int)q_json_int(object, "cpus", 0);
+    facts->qemu_major = (int)q_json_int(object, "qemu_major", 0);
+    facts->qemu_minor = (int)q_json_int(object, "qemu_minor", 0);
+    facts->has_kvm = q_json_bool(object, "kvm", false);
+    facts->lacks_kvm = !q_json_bool(object, "kvm", true);
+
+    JsonObject *missing = q_json_object(object, "missing");
+    g_autoptr(GList) resources = missing != NULL ? json_object_get_members(missing) : NULL;
+    if (resources != NULL) {
+        facts->missing = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+    }
+    for (GList *item = resources; item != NULL; item = item->next) {
+        g_hash_table_insert(facts->missing, g_strdup(item->data),
+                            g_strdup(q_json_string(missing, item->data, "")));
+    }
+}
+
+/* ------------------------------------------------------------------ the node */
+
+static void
+storage_free(gpointer data)
+{
+    GuestNodeStorage *storage = data;
+
+    g_free(storage->lost);
+    g_free(storage);
+}
+
+GuestNode *
+guest_node_new(const char *name, const StorageConfig *storages, const char *facts,
+               const char *replicas)
+{
+    GuestNode *node = g_new0(GuestNode, 1);
+    g_autoptr(GPtrArray) ids = storage_config_ids(storages);
+
+    node->name = g_strdup(name);
+    node->replicas = replicas != NULL ? q_json_parse_object(replicas, -1, NULL) : NULL;
+    node->storages = g_hash_table_new_full(g_str_hash, g_str_equal, NULL, storage_free);
+    parse_facts(facts, &node->facts);
+    for (guint i = 0; i < ids->len; i++) {
+        const QSection *section = storage_config_find(storages, ids->pdata[i], NULL);
+        g_auto(GStrv) content = storage_section_content(section);
+        GuestNodeStorage *storage = g_new0(GuestNodeStorage, 1);
+
+        storage->section = section;
+        storage->shared = storage_section_is_shared(section);
+        storage->disabled = storage_section_is_disabled(section);
+        storage->on_node = storage_section_is_on(section, name);
+        storage->takes_images = g_strv_contains((const char *const *)content, "images");
+        g_hash_table_insert(node->storages, (gpointer)q_section_id(section), storage);
+    }
+    return node;
+}
+
+void
+guest_node_free(GuestNode *node)
+{
+    if (node != NULL) {
+        g_free(node->name);
+        g_clear_pointer(&node->facts.missing, g_hash_table_unref);
+        g_hash_table_unref(node->storages);
+        g_clear_pointer(&node->replicas, json_object_unref);
+        g_free(node);
+    }
+}
+
+void
+guest_node_lose_storage(GuestNode *node, const char *id, const char *why, bool for_long)
+{
+    GuestNodeStorage *storage = g_hash_table_lookup(node->storages, id);
+
+    if (storage != NULL) {
+        g_free(storage->lost);
+        storage->lost = why != NULL
+                            ? g_strdup(why)
+                            : g_strdup_printf("storage '%s' on node '%s' is lost", id, node->name);
+        storage->lost_for_long = for_long;
+    }
+}
+
+void
+guest_nodes_compare_kvm(GPtrArray *nodes)
+{
+    bool any = false;
+
+    for (guint i = 0; i < nodes->len; i++) {
+        any = any || ((const GuestNode *)nodes->pdata[i])->facts.has_kvm;
+    }
+    for (guint i = 0; i < nodes->len; i++) {
+        ((GuestNode *)nodes->pdata[i])->kvm_elsewhere = any;
+    }
+}
+
+/* ------------------------------------------------------------------ replicas */
+
+bool
+guest_node_replica(const GuestNode *node, uint32_t vmid, GuestReplica *replica)
+{
+    char name[sizeof "4294967295"];
+
+    g_snprintf(name, sizeof name, "%u", vmid);
+    JsonObject *row = node->replicas != NULL ? q_json_object(node->replicas, name) : NULL;
+    if (row == NULL) {
+        return false;
+    }
+    *replica = (GuestReplica){
+        .time_s = q_json_int(row, "time", q_json_int(row, "partial_time", 0)),
+        .max_loss_s = q_json_int(row, "max_loss", DEFAULT_MAX_LOSS_S),
+        .doubt = q_json_string(row, "doubt", NULL),
+        .outdated = q_json_string(row, "outdated", NULL),
+        .tags = q_json_string(row, "has", json_object_has_member(row, "time") ? NULL : ""),
+    };
+    return replica->time_s > 0;
+}
+
+char *
+guest_replica_tag(const char *volume)
+{
+    g_autofree char *digest = g_compute_checksum_for_string(G_CHECKSUM_SHA256, volume, -1);
+
+    return g_strndup(digest, GUEST_REPLICA_TAG_LENGTH);
+}
+
+bool
+guest_replica_has(const GuestReplica *replica, const char *tag)
+{
+    size_t length = replica->tags != NULL ? strlen(replica->tags) : 0;
+
+    for (size_t at = 0; at + GUEST_REPLICA_TAG_LENGTH <= length; at += GUEST_REPLICA_TAG_LENGTH) {
+        if (strncmp(replica->tags + at, tag, GUEST_REPLICA_TAG_LENGTH) == 0) {
+            return true;
+        }
+    }
+    return replica->tags == NULL;
+}

@@ -1,0 +1,76 @@
+#pragma once
+#include "base/json.h"
+#include "storage/core/storage_cfg.h"
+
+/* What one node offers to VMs: the other input of the checks in needs.h. */
+
+/* Status keys that quorate-schedd publishes. A node of an older version has neither. */
+#define GUEST_FACTS_KEY "vm-facts"           /* guest_facts_text() */
+#define GUEST_FACTS_SEEN_KEY "vm-facts-seen" /* the newest file version that the facts cover */
+
+/* What only the node itself can find out. Whatever is unknown does not rule the node out. */
+typedef struct {
+    int cpus;                   /* 0: unknown */
+    int qemu_major, qemu_minor; /* 0: unknown */
+    bool has_kvm, lacks_kvm;    /* neither: unknown */
+    GHashTable *missing;        /* (nullable): host resource (needs.h) -> why it is not usable */
+} GuestFacts;
+
+/** guest_facts_text: (transfer full): JSON of at most @max_bytes.
+ *  @omitted: (out): how many missing resources did not fit; CD-ROM images go first */
+char *guest_facts_text(const GuestFacts *facts, size_t max_bytes, guint *omitted);
+
+typedef struct {
+    const QSection *section;
+    bool shared, disabled;
+    bool on_node;      /* by the storage's `nodes` */
+    bool takes_images; /* by its `content` */
+    char *lost;        /* why it does not respond on this node; NULL: it does */
+    bool lost_for_long;
+} GuestNodeStorage;
+
+typedef struct {
+    char *name;
+    GuestFacts facts;
+    GHashTable *storages; /* ID -> GuestNodeStorage, all of storage.cfg */
+    JsonObject *replicas; /* (nullable): VMID -> row, see guest_node_replica() */
+    bool kvm_elsewhere;   /* another node has KVM, so emulation is no substitute */
+} GuestNode;
+
+/** guest_node_new: @storages: must outlive the node. @facts, @replicas: (nullable): the texts of
+ *  the node's status keys. */
+GuestNode *guest_node_new(const char *name, const StorageConfig *storages, const char *facts,
+                          const char *replicas);
+void guest_node_free(GuestNode *node);
+G_DEFINE_AUTOPTR_CLEANUP_FUNC(GuestNode, guest_node_free)
+
+/** guest_node_lose_storage: @why: (nullable): a whole message. An unknown @id is ignored. */
+void guest_node_lose_storage(GuestNode *node, const char *id, const char *why, bool for_long);
+
+/** guest_nodes_compare_kvm: sets kvm_elsewhere. @nodes: (element-type GuestNode): the cluster */
+void guest_nodes_compare_kvm(GPtrArray *nodes);
+
+/* The replica of one VM on a node. Strings are borrowed from the node. */
+typedef struct {
+    int64_t time_s;       /* when its disks were captured */
+    int64_t max_loss_s;   /* as in HaCopy */
+    const char *doubt;    /* (nullable): why its disks may be of different times */
+    const char *outdated; /* (nullable): the rollback, resize or replacement that it predates */
+    const char *tags;     /* (nullable): guest_replica_tag() of each volume; NULL: it has all */
+} GuestReplica;
+
+/**
+ * guest_node_replica:
+ *
+ * A row has "time" if the replica is complete for the configuration that its node saw last, which
+ * is all that an older CRM reads, and "partial_time" otherwise. "has" lists its volumes, so that a
+ * disk counts as missing from the moment it is added.
+ *
+ * Returns: false: @node has no usable replica of @vmid
+ */
+bool guest_node_replica(const GuestNode *node, uint32_t vmid, GuestReplica *replica);
+
+/* A status key holds 32 KiB, so a volume is listed by a hash. A start checks the full names. */
+enum { GUEST_REPLICA_TAG_LENGTH = 6 };
+char *guest_replica_tag(const char *volume); /* (transfer full) */
+bool guest_replica_has(const GuestReplica *replica, const char *tag);

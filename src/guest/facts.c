@@ -1,0 +1,491 @@
+#include "guest/facts.h"
+#include <gio/gio.h>
+#include <string.h>
+#include "cfs/status.h"
+#include "guest/host.h"
+#include "guest/resources.h"
+#include "sys/clock.h"
+#include "sys/log.h"
+
+/*
+ * Two workers in threads. The scanner follows the VMs' configurations and looks up what cannot
+ * hang. The other one looks up paths that may be on a dead server, and so delays nothing else.
+ */
+
+enum {
+    TICK_S = 2,
+    DEBOUNCE_MS = 30,
+    HARDWARE_MS = 60000,
+    VOLUME_MS = 30000, /* a disk that was found is looked up this rarely: there are thousands */
+};
+
+typedef struct {
+    uint64_t version;
+    char **resources;
+} ConfigFile;
+
+/* The outcome of one pass of a worker. */
+typedef struct {
+    GHashTable *missing; /* resource -> why */
+    uint64_t seen;       /* the newest file version that it covers */
+    GuestFacts hardware; /* of the scanner */
+    GHashTable *paths;   /* of the scanner: the resources that are left to the other worker */
+} Pass;
+
+typedef struct {
+    const char *program;
+    CfsClient *cfs;
+
+    /* Of the main loop. */
+    GHashTable *changed; /* paths of configuration files */
+    bool rescan;         /* all of them */
+    bool scanning, looking_up, scan_again, look_up_again;
+    guint debounce_source;
+    Pass *scanned, *looked_up; /* the last of each; NULL: none yet */
+    char *published;
+    uint64_t published_seen;
+    guint omitted;
+
+    /* Of the scanner. */
+    GHashTable *files; /* path -> ConfigFile */
+    uint64_t seen;
+    GuestFacts hardware;
+    int64_t hardware_due_ms;
+
+    /* Of the other worker. */
+    GHashTable *found; /* resources of disks that exist */
+    int64_t found_until_ms;
+} Publisher;
+
+typedef struct {
+    Publisher *publisher;
+    GHashTable *names; /* of changed files, or of resources; NULL: all files */
+    uint64_t seen;
+} Job;
+
+static GHashTable *
+string_set_new(void)
+{
+    return g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+}
+
+static void
+config_file_free(gpointer data)
+{
+    ConfigFile *file = data;
+
+    g_strfreev(file->resources);
+    g_free(file);
+}
+
+static void
+pass_free(gpointer data)
+{
+    Pass *pass = data;
+
+    if (pass != NULL) {
+        g_hash_table_unref(pass->missing);
+        g_clear_pointer(&pass->paths, g_hash_table_unref);
+        g_free(pass);
+    }
+}
+
+static void
+job_free(gpointer data)
+{
+    Job *job = data;
+
+    g_clear_pointer(&job->names, g_hash_table_unref);
+    g_free(job);
+}
+
+static bool
+look_up(CfsClient *cfs, StorageSet *set, const char *resource, Pass *pass)
+{
+    g_autoptr(GError) error = NULL;
+
+    if (guest_resource_check(cfs, set, resource, false, &error)) {
+        return true;
+    }
+    g_hash_table_replace(pass->missing, g_strdup(resource), g_utf8_make_valid(error->message, -1));
+    return false;
+}
+
+/* ------------------------------------------------------------------ the scanner */
+
+static bool
+read_config(Publisher *publisher, CfsClient *cfs, const char *path)
+{
+    g_autoptr(GError) error = NULL;
+    uint64_t version = 0;
+    g_autofree char *text = cfs_read(cfs, path, &version, NULL, &error);
+
+    if (text == NULL) {
+        g_hash_table_remove(publisher->files, path);
+        return error->code == Q_ERROR_NOT_FOUND;
+    }
+    g_autoptr(GuestConfig) config = guest_config_parse(text);
+    g_autoptr(GuestNeeds) needs =
+        guest_needs_new(config, (uint32_t)g_ascii_strtoull(strrchr(path, '/') + 1, NULL, 10));
+    g_autoptr(GPtrArray) resources = guest_needs_resources(needs);
+    ConfigFile *file = g_new0(ConfigFile, 1);
+
+    g_ptr_array_add(resources, NULL);
+    file->version = version;
+    file->resources = g_strdupv((char **)resources->pdata);
+    g_hash_table_replace(publisher->files, g_strdup(path), file);
+    publisher->seen = MAX(publisher->seen, version);
+    return true;
+}
+
+static bool
+is_config_path(const char *path)
+{
+    return strstr(path, "/qemu-server/") != NULL && g_str_has_suffix(path, ".conf");
+}
+
+static gboolean
+is_absent(gpointer path, gpointer file, gpointer present)
+{
+    return !g_hash_table_contains(present, path);
+}
+
+static bool
+read_all_configs(Publisher *publisher, CfsClient *cfs)
+{
+    g_autoptr(GPtrArray) nodes = cfs_list(cfs, "nodes", NULL);
+    g_autoptr(GHashTable) present = string_set_new();
+    bool complete = nodes != NULL;
+
+    for (guint n = 0; complete && n < nodes->len; n++) {
+        g_autofree char *directory =
+            g_strdup_printf("nodes/%s/qemu-server", ((const CfsEntry *)nodes->pdata[n])->name);
+        g_autoptr(GPtrArray) entries = cfs_list(cfs, directory, NULL);
+
+        for (guint i = 0; complete && entries != NULL && i < entries->len; i++) {
+            const CfsEntry *entry = entries->pdata[i];
+            char *path = g_strconcat(directory, "/", entry->name, NULL);
+            const ConfigFile *known = g_hash_table_lookup(publisher->files, path);
+
+            complete = !is_config_path(path) || (known != NULL && known->version == entry->version)
+                       || read_config(publisher, cfs, path);
+            g_hash_table_insert(present, path, NULL);
+        }
+    }
+    if (complete) {
+        g_hash_table_foreach_remove(publisher->files, is_absent, present);
+    }
+    return complete;
+}
+
+static bool
+read_configs(Publisher *publisher, CfsClient *cfs, GHashTable *changed)
+{
+    GHashTableIter iter;
+    gpointer path;
+    bool complete = true;
+
+    if (changed == NULL) {
+        return read_all_configs(publisher, cfs);
+    }
+    g_hash_table_iter_init(&iter, changed);
+    while (complete && g_hash_table_iter_next(&iter, &path, NULL)) {
+        complete = read_config(publisher, cfs, path);
+    }
+    return complete;
+}
+
+static void
+read_hardware(Publisher *publisher, CfsClient *cfs)
+{
+    GuestHost host = { 0 };
+
+    if (q_clock_mono_ms() < publisher->hardware_due_ms) {
+        return;
+    }
+    guest_host_look(cfs_client_node(cfs), &host, NULL); /* on error only the version is unknown */
+    publisher->hardware = (GuestFacts){ .cpus = host.cpus,
+                                        .qemu_major = host.newest_major,
+                                        .qemu_minor = host.newest_minor,
+                                        .has_kvm = host.kvm,
+                                        .lacks_kvm = !host.kvm };
+    publisher->hardware_due_ms = q_clock_mono_ms() + HARDWARE_MS;
+}
+
+static Pass *
+scan(Publisher *publisher, CfsClient *cfs, StorageSet *set)
+{
+    g_autoptr(GHashTable) done = g_hash_table_new(g_str_hash, g_str_equal);
+    Pass *pass = g_new0(Pass, 1);
+    GHashTableIter iter;
+    gpointer file;
+
+    read_hardware(publisher, cfs);
+    *pass = (Pass){ string_set_new(), publisher->seen, publisher->hardware, string_set_new() };
+    g_hash_table_iter_init(&iter, publisher->files);
+    while (g_hash_table_iter_next(&iter, NULL, &file)) {
+        for (char **resource = ((ConfigFile *)file)->resources; *resource != NULL; resource++) {
+            if (!g_hash_table_add(done, *resource)) {
+                continue;
+            }
+            if (guest_resource_may_hang(*resource)) {
+                g_hash_table_insert(pass->paths, g_strdup(*resource), NULL);
+            } else {
+                look_up(cfs, set, *resource, pass);
+            }
+        }
+    }
+    return pass;
+}
+
+static void
+scan_in_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancellable)
+{
+    const Job *job = data;
+    g_autoptr(CfsClient) cfs = cfs_client_connect(job->publisher->program, NULL);
+    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, NULL) : NULL;
+    bool complete = set != NULL && read_configs(job->publisher, cfs, job->names);
+
+    g_task_return_pointer(task, complete ? scan(job->publisher, cfs, set) : NULL, pass_free);
+}
+
+/* ------------------------------------------------------------------ paths */
+
+static Pass *
+look_up_paths(const Job *job, CfsClient *cfs, StorageSet *set)
+{
+    Publisher *publisher = job->publisher;
+    Pass *pass = g_new0(Pass, 1);
+    GHashTableIter iter;
+    gpointer resource;
+
+    *pass = (Pass){ .missing = string_set_new(), .seen = job->seen };
+    if (q_clock_mono_ms() >= publisher->found_until_ms) {
+        g_hash_table_remove_all(publisher->found);
+        publisher->found_until_ms = q_clock_mono_ms() + VOLUME_MS;
+    }
+    g_hash_table_iter_init(&iter, job->names);
+    while (g_hash_table_iter_next(&iter, &resource, NULL)) {
+        if (!g_hash_table_contains(publisher->found, resource) && look_up(cfs, set, resource, pass)
+            && g_str_has_prefix(resource, "volume ")) {
+            g_hash_table_insert(publisher->found, g_strdup(resource), NULL);
+        }
+    }
+    return pass;
+}
+
+static void
+look_up_in_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancellable)
+{
+    const Job *job = data;
+    g_autoptr(CfsClient) cfs = cfs_client_connect(job->publisher->program, NULL);
+    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, NULL) : NULL;
+
+    g_task_return_pointer(task, set != NULL ? look_up_paths(job, cfs, set) : NULL, pass_free);
+}
+
+/* ------------------------------------------------------------------ the main loop */
+
+static void
+on_published(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
+{
+    Publisher *publisher = data;
+
+    if (ok == NULL) {
+        g_clear_pointer(&publisher->published, g_free); /* the next pass retries */
+    }
+}
+
+static void
+send_key(Publisher *publisher, const char *key, const char *text)
+{
+    JsonObject *arguments = json_object_new();
+
+    json_object_set_string_member(arguments, "key", key);
+    json_object_set_string_member(arguments, "text", text);
+    cfs_client_send(publisher->cfs, "status.set", arguments, on_published, publisher);
+}
+
+static void
+add_entry(gpointer resource, gpointer why, gpointer table)
+{
+    g_hash_table_insert(table, resource, why);
+}
+
+static void
+publish(Publisher *publisher)
+{
+    g_autoptr(GHashTable) missing = g_hash_table_new(g_str_hash, g_str_equal);
+    GuestFacts facts = publisher->scanned->hardware;
+    uint64_t seen = publisher->looked_up != NULL ? publisher->looked_up->seen : 0;
+    guint omitted = 0;
+
+    g_hash_table_foreach(publisher->scanned->missing, add_entry, missing);
+    if (publisher->looked_up != NULL) {
+        g_hash_table_foreach(publisher->looked_up->missing, add_entry, missing);
+    }
+    facts.missing = missing;
+    g_autofree char *text = guest_facts_text(&facts, CFS_STATUS_VALUE_MAX, &omitted);
+    if (omitted > 0 && publisher->omitted == 0) {
+        q_warn("cannot publish %u of the files and devices that VMs need and this node lacks: HA "
+               "may choose this node for a VM that cannot start here",
+               omitted);
+    }
+    publisher->omitted = omitted;
+    if (g_strcmp0(text, publisher->published) == 0 && seen == publisher->published_seen) {
+        return;
+    }
+    if (g_strcmp0(text, publisher->published) != 0) {
+        send_key(publisher, GUEST_FACTS_KEY, text);
+        g_free(publisher->published);
+        publisher->published = g_steal_pointer(&text);
+    }
+    g_autofree char *number = g_strdup_printf("%" G_GUINT64_FORMAT, seen);
+    send_key(publisher, GUEST_FACTS_SEEN_KEY, number);
+    publisher->published_seen = seen;
+}
+
+/* @names: (transfer full) (nullable) */
+static void
+start_worker(Publisher *publisher, GHashTable *names, GTaskThreadFunc work,
+             GAsyncReadyCallback done)
+{
+    g_autoptr(GTask) task = g_task_new(NULL, NULL, done, publisher);
+    Job *job = g_new0(Job, 1);
+
+    *job = (Job){ publisher, names, publisher->scanned != NULL ? publisher->scanned->seen : 0 };
+    g_task_set_task_data(task, job, job_free);
+    g_task_run_in_thread(task, work);
+}
+
+static void start_look_up(Publisher *publisher);
+static void start_scan(Publisher *publisher);
+
+static void
+on_looked_up(GObject *source, GAsyncResult *result, gpointer data)
+{
+    Publisher *publisher = data;
+    Pass *pass = g_task_propagate_pointer(G_TASK(result), NULL);
+
+    publisher->looking_up = false;
+    if (pass != NULL) {
+        pass_free(publisher->looked_up);
+        publisher->looked_up = pass;
+        publish(publisher);
+    }
+    if (publisher->look_up_again) {
+        start_look_up(publisher);
+    }
+}
+
+static void
+start_look_up(Publisher *publisher)
+{
+    publisher->look_up_again = publisher->looking_up;
+    if (!publisher->looking_up) {
+        publisher->looking_up = true;
+        start_worker(publisher, g_hash_table_ref(publisher->scanned->paths), look_up_in_thread,
+                     on_looked_up);
+    }
+}
+
+static void
+on_scanned(GObject *source, GAsyncResult *result, gpointer data)
+{
+    Publisher *publisher = data;
+    Pass *pass = g_task_propagate_pointer(G_TASK(result), NULL);
+
+    publisher->scanning = false;
+    if (pass == NULL) {
+        publisher->rescan = true;
+        return;
+    }
+    pass_free(publisher->scanned);
+    publisher->scanned = pass;
+    publish(publisher);
+    start_look_up(publisher);
+    if (publisher->scan_again) {
+        start_scan(publisher);
+    }
+}
+
+static void
+start_scan(Publisher *publisher)
+{
+    publisher->scan_again = publisher->scanning;
+    if (publisher->scanning) {
+        return;
+    }
+    g_autoptr(GHashTable) changed = publisher->changed;
+    publisher->changed = string_set_new();
+    publisher->scanning = true;
+    start_worker(publisher, publisher->rescan ? NULL : g_steal_pointer(&changed), scan_in_thread,
+                 on_scanned);
+    publisher->rescan = false;
+}
+
+static gboolean
+on_tick(gpointer publisher)
+{
+    start_scan(publisher);
+    return G_SOURCE_CONTINUE;
+}
+
+static gboolean
+on_debounced(gpointer data)
+{
+    Publisher *publisher = data;
+
+    publisher->debounce_source = 0;
+    start_scan(publisher);
+    return G_SOURCE_REMOVE;
+}
+
+static void
+on_change(CfsClient *client, JsonObject *message, gpointer data)
+{
+    Publisher *publisher = data;
+    JsonArray *paths = message != NULL ? q_json_array(message, "paths") : NULL;
+
+    publisher->rescan |= message == NULL || q_json_bool(message, "reread", false);
+    for (guint i = 0; paths != NULL && i < json_array_get_length(paths); i++) {
+        JsonArray *pair = json_array_get_array_element(paths, i);
+        const char *path = pair != NULL && json_array_get_length(pair) > 0
+                               ? json_array_get_string_element(pair, 0)
+                               : "";
+
+        if (is_config_path(path)) {
+            g_hash_table_insert(publisher->changed, g_strdup(path), NULL);
+        }
+    }
+    if ((publisher->rescan || g_hash_table_size(publisher->changed) > 0)
+        && publisher->debounce_source == 0) {
+        publisher->debounce_source = g_timeout_add(DEBOUNCE_MS, on_debounced, publisher);
+    }
+}
+
+/* Status keys do not outlive quorate-cfsd. */
+static void
+on_connected(CfsClient *client, gpointer data)
+{
+    Publisher *publisher = data;
+
+    g_clear_pointer(&publisher->published, g_free);
+    on_change(client, NULL, publisher);
+}
+
+void
+guest_facts_publish(const char *program)
+{
+    static const char *const prefixes[] = { "nodes", NULL };
+    Publisher *publisher = g_new0(Publisher, 1);
+
+    publisher->program = program;
+    publisher->rescan = true;
+    publisher->changed = string_set_new();
+    publisher->found = string_set_new();
+    publisher->files = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, config_file_free);
+    publisher->cfs = cfs_client_new_async(program, on_connected, NULL, publisher);
+    cfs_client_watch(publisher->cfs, prefixes, NULL, on_change, publisher);
+    g_timeout_add_seconds(TICK_S, on_tick, publisher);
+}

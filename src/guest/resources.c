@@ -1,0 +1,279 @@
+#include "guest/resources.h"
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+#include "base/sorted.h"
+#include "guest/devices.h"
+#include "guest/folders.h"
+#include "guest/hook.h"
+#include "guest/host.h"
+#include "storage/state.h"
+#include "sys/clock.h"
+
+enum { FACTS_WAIT_MS = 2000, FACTS_POLL_US = 20 * 1000 };
+
+#define REPLICAS_KEY "replica"
+
+typedef struct {
+    CfsClient *cfs;
+    StorageSet *set;
+    bool activate;
+} Lookup;
+
+/* ------------------------------------------------------------------ host resources */
+
+static bool
+check_bridge(const Lookup *lookup, const char *subject, GError **error)
+{
+    g_auto(GStrv) words = g_strsplit(subject, " ", 2);
+    const char *name = words[0] != NULL ? words[0] : "";
+    int64_t wanted = words[0] != NULL && words[1] != NULL ? g_ascii_strtoll(words[1], NULL, 10) : 0;
+    int mtu = guest_host_interface_mtu(name);
+
+    if (mtu == 0) {
+        return q_set_error(error, Q_ERROR_NOT_FOUND, "bridge '%s' does not exist on this node",
+                           name);
+    }
+    return wanted <= mtu
+           || q_set_error(error, Q_ERROR_INVALID,
+                          "an MTU of %" G_GINT64_FORMAT " is more than the %d of bridge '%s'",
+                          wanted, mtu, name);
+}
+
+static bool
+check_device(const Lookup *lookup, const char *subject, GError **error)
+{
+    g_auto(GStrv) words = g_strsplit(subject, " ", 2);
+    g_autoptr(GuestConfig) config = guest_config_parse(NULL);
+    g_autoptr(GError) cause = NULL;
+
+    guest_set(guest_config_main(config), words[0], words[1]);
+    if (guest_devices_exist(lookup->cfs, guest_config_main(config), &cause)) {
+        return true;
+    }
+    /* The caller puts the VM's own key in front. */
+    g_autofree char *prefix = g_strconcat(words[0], ": ", NULL);
+    size_t skipped = g_str_has_prefix(cause->message, prefix) ? strlen(prefix) : 0;
+    return q_set_error(error, cause->code, "%s", cause->message + skipped);
+}
+
+static bool
+check_file(const Lookup *lookup, const char *path, GError **error)
+{
+    return access(path, F_OK) == 0
+           || (errno == ENOENT
+                   ? q_set_error(error, Q_ERROR_NOT_FOUND, "'%s' does not exist on this node", path)
+                   : q_set_error_errno(error, errno, "'%s'", path));
+}
+
+static bool
+check_program(const Lookup *lookup, const char *name, GError **error)
+{
+    g_autofree char *path = g_find_program_in_path(name);
+
+    return path != NULL || (strcmp(name, "virtiofsd") == 0 && guest_folders_have_server())
+           || q_set_error(error, Q_ERROR_NOT_FOUND, "%s is not installed on this node", name);
+}
+
+/* @path: (out): NULL if the volume is not to be looked up */
+static bool
+find_volume(const Lookup *lookup, const char *volume, char **path, GError **error)
+{
+    g_autofree char *id = g_strndup(volume, strcspn(volume, ":"));
+    Storage *storage = storage_get(lookup->set, id, NULL);
+
+    *path = NULL;
+    /* The checks report the storage itself. */
+    if (storage == NULL || storage_is_lost(storage)) {
+        return true;
+    }
+    g_autofree char *directory = storage_section_path(storage_set_section(lookup->set, id, NULL));
+    if (!lookup->activate && directory == NULL) {
+        return true;
+    }
+    if (lookup->activate
+        && (!storage_activate(storage, error) || !storage_open(lookup->set, volume, error))) {
+        return false;
+    }
+    *path = storage_path(lookup->set, volume, NULL, NULL, NULL, error);
+    return *path != NULL;
+}
+
+static bool
+check_volume(const Lookup *lookup, const char *volume, GError **error)
+{
+    g_autofree char *path = NULL;
+
+    if (!find_volume(lookup, volume, &path, error)) {
+        return false;
+    }
+    if (path != NULL && path[0] != '/' && lookup->activate) {
+        g_autoptr(StorageVolume) found = storage_volume_stat(lookup->set, volume, error);
+        return found != NULL;
+    }
+    if (path == NULL || path[0] != '/' || access(path, F_OK) == 0) {
+        return true;
+    }
+    return errno == ENOENT
+               ? q_set_error(error, Q_ERROR_NOT_FOUND, "volume '%s' does not exist", volume)
+               : q_set_error_errno(error, errno, "volume '%s'", volume);
+}
+
+/* A directory is shared only because storage.cfg says so, and may be empty on this node. */
+static bool
+check_disk(const Lookup *lookup, const char *volume, GError **error)
+{
+    g_autofree char *id = g_strndup(volume, strcspn(volume, ":"));
+    const QSection *section = storage_set_section(lookup->set, id, NULL);
+
+    return section == NULL || !storage_section_is_shared(section)
+           || !q_is_word_of("dir btrfs", q_section_type(section))
+           || check_volume(lookup, volume, error);
+}
+
+static bool
+check_hook(const Lookup *lookup, const char *volume, GError **error)
+{
+    g_autofree char *path = NULL;
+
+    if (!find_volume(lookup, volume, &path, error)) {
+        return false;
+    }
+    g_autofree char *script = path != NULL ? guest_hook_path(lookup->set, volume, error) : NULL;
+    return path == NULL || script != NULL;
+}
+
+bool
+guest_resource_check(CfsClient *cfs, StorageSet *set, const char *resource, bool activate,
+                     GError **error)
+{
+    static const struct {
+        const char *prefix;
+        bool (*check)(const Lookup *lookup, const char *subject, GError **error);
+    } kinds[] = {
+        { "bridge ", check_bridge },   { "device ", check_device }, { "file ", check_file },
+        { "program ", check_program }, { "hook ", check_hook },     { "snippet ", check_volume },
+        { "iso ", check_volume },      { "volume ", check_disk },
+    };
+    Lookup lookup = { cfs, set, activate };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(kinds); i++) {
+        if (g_str_has_prefix(resource, kinds[i].prefix)) {
+            return kinds[i].check(&lookup, resource + strlen(kinds[i].prefix), error);
+        }
+    }
+    g_assert_not_reached();
+}
+
+bool
+guest_resource_may_hang(const char *resource)
+{
+    static const char *const safe[] = { "bridge ",    "program ",   "device hostpci", "device usb",
+                                        "file /usr/", "file /dev/", "file /sys/" };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(safe); i++) {
+        if (g_str_has_prefix(resource, safe[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ------------------------------------------------------------------ nodes */
+
+GuestNode *
+guest_node_read(CfsClient *cfs, StorageSet *set, const char *name, bool facts)
+{
+    g_autofree char *published = facts ? cfs_status_get(cfs, name, GUEST_FACTS_KEY, NULL) : NULL;
+    g_autofree char *replicas = facts ? cfs_status_get(cfs, name, REPLICAS_KEY, NULL) : NULL;
+    GuestNode *node = guest_node_new(name, storage_set_config(set), published, replicas);
+    g_autoptr(JsonObject) states = storage_states_read(cfs, name);
+    g_autoptr(GList) ids = states != NULL ? json_object_get_members(states) : NULL;
+
+    for (GList *id = ids; id != NULL; id = id->next) {
+        g_autoptr(GError) lost = NULL;
+
+        if (!storage_state_check(states, name, id->data, &lost)) {
+            guest_node_lose_storage(node, id->data, lost->message, false);
+        }
+    }
+    return node;
+}
+
+GuestNode *
+guest_node_probe(CfsClient *cfs, StorageSet *set, const GuestNeeds *needs)
+{
+    GuestNode *node = guest_node_read(cfs, set, cfs_client_node(cfs), false);
+    g_autoptr(GPtrArray) resources = guest_needs_resources(needs);
+
+    node->facts.missing = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+    for (guint i = 0; i < resources->len; i++) {
+        g_autoptr(GError) error = NULL;
+
+        if (!guest_resource_check(cfs, set, resources->pdata[i], true, &error)) {
+            g_hash_table_replace(node->facts.missing, g_strdup(resources->pdata[i]),
+                                 g_strdup(error->message));
+        }
+    }
+    return node;
+}
+
+/* (transfer full): name -> whether it is online, as a pointer */
+static GHashTable *
+read_members(CfsClient *cfs)
+{
+    GHashTable *members = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    g_autoptr(JsonObject) answer = cfs_client_call(cfs, "members", NULL, CFS_TIMEOUT_MS, NULL);
+    JsonObject *list = answer != NULL ? q_json_object(answer, "nodelist") : NULL;
+    g_autoptr(GList) names = list != NULL ? json_object_get_members(list) : NULL;
+
+    for (GList *name = names; name != NULL; name = name->next) {
+        bool online = q_json_bool(q_json_object(list, name->data), "online", false);
+        g_hash_table_insert(members, g_strdup(name->data), GINT_TO_POINTER(online));
+    }
+    g_hash_table_replace(members, g_strdup(cfs_client_node(cfs)), GINT_TO_POINTER(true));
+    return members;
+}
+
+GPtrArray *
+guest_nodes_read(CfsClient *cfs, StorageSet *set, GHashTable **online)
+{
+    g_autoptr(GHashTable) members = read_members(cfs);
+    g_autoptr(GPtrArray) names = q_sorted_keys(members);
+    GPtrArray *nodes = g_ptr_array_new_with_free_func((GDestroyNotify)guest_node_free);
+
+    if (online != NULL) {
+        *online = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    }
+    for (guint i = 0; i < names->len; i++) {
+        g_ptr_array_add(nodes, guest_node_read(cfs, set, names->pdata[i], true));
+        if (online != NULL && g_hash_table_lookup(members, names->pdata[i]) != NULL) {
+            g_hash_table_add(*online, g_strdup(names->pdata[i]));
+        }
+    }
+    guest_nodes_compare_kvm(nodes);
+    return nodes;
+}
+
+static bool
+is_behind(CfsClient *cfs, const char *node, uint64_t version)
+{
+    g_autofree char *seen = cfs_status_get(cfs, node, GUEST_FACTS_SEEN_KEY, NULL);
+
+    return seen != NULL && seen[0] != '\0' && g_ascii_strtoull(seen, NULL, 10) < version;
+}
+
+void
+guest_facts_wait(CfsClient *cfs, uint64_t version)
+{
+    g_autoptr(GHashTable) members = read_members(cfs);
+    g_autoptr(GPtrArray) names = q_sorted_keys(members);
+    int64_t deadline_ms = q_clock_mono_ms() + FACTS_WAIT_MS;
+
+    for (guint i = 0; i < names->len; i++) {
+        while (g_hash_table_lookup(members, names->pdata[i]) != NULL
+               && is_behind(cfs, names->pdata[i], version) && q_clock_mono_ms() < deadline_ms) {
+            g_usleep(FACTS_POLL_US);
+        }
+    }
+}

@@ -1,0 +1,165 @@
+#include "ha/fitness.h"
+#include <string.h>
+
+typedef struct {
+    HaConfig *config;
+    const GuestNeeds *needs;
+    GStrvBuilder *unfit, *leaves; /* NULL while they are empty */
+    bool leaves_lost_storage;
+    GuestMigrationOptions migration;
+} Fitness;
+
+static void
+add_name(GStrvBuilder **names, const char *name)
+{
+    if (*names == NULL) {
+        *names = g_strv_builder_new();
+    }
+    g_strv_builder_add(*names, name);
+}
+
+/* @names: (transfer full) (nullable) */
+static char **
+end_names(GStrvBuilder *names)
+{
+    g_autoptr(GStrvBuilder) builder = names;
+
+    return builder != NULL ? g_strv_builder_end(builder) : NULL;
+}
+
+static bool
+has_kind(const GPtrArray *obstacles, GuestObstacleKind kind)
+{
+    for (guint i = 0; i < obstacles->len; i++) {
+        if (((const GuestObstacle *)obstacles->pdata[i])->kind == kind) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A running VM does not miss its hook script or its cloud-init snippets. */
+static bool
+has_lost_disk(const GPtrArray *obstacles)
+{
+    for (guint i = 0; i < obstacles->len; i++) {
+        const GuestObstacle *obstacle = obstacles->pdata[i];
+
+        if (obstacle->is_disk && obstacle->for_long) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* (transfer full) (nullable). Scripts match the beginning of the text for a lost storage. */
+static char *
+why_no_start(const GPtrArray *obstacles)
+{
+    g_autofree char *why = guest_obstacles_text(obstacles, true);
+
+    return has_kind(obstacles, GUEST_OBSTACLE_OFFLINE)
+               ? g_strconcat(HA_STORAGE_LOST_TEXT ": ", why, NULL)
+               : g_steal_pointer(&why);
+}
+
+static char *
+local_disks_text(const GuestNeeds *needs, const GuestNode *node)
+{
+    g_autoptr(GArray) disks = guest_needs_local_disks(needs, node);
+    GString *text = disks->len > 0 ? g_string_new(NULL) : NULL;
+
+    for (guint i = 0; i < disks->len; i++) {
+        const GuestLocalDisk *disk = &g_array_index(disks, GuestLocalDisk, i);
+        g_string_append_printf(text, "%s%s (%s)", i > 0 ? ", " : "", disk->key, disk->volume);
+    }
+    return text != NULL ? g_string_free(text, FALSE) : NULL;
+}
+
+/* The LRM waits for a storage. With any other obstacle it tries the start, which fails with the
+ * reason and counts towards max_restart. */
+static void
+judge_home(Fitness *fitness, const GuestNode *node)
+{
+    g_autoptr(GPtrArray) obstacles = guest_needs_check_start(fitness->needs, node, true);
+
+    if (!has_kind(obstacles, GUEST_OBSTACLE_OFFLINE)) {
+        return;
+    }
+    g_autofree char *why = why_no_start(obstacles);
+    add_name(&fitness->unfit, node->name);
+    ha_obstacles_add(&fitness->config->obstacles, node->name, why, NULL, NULL);
+    if (fitness->leaves_lost_storage && has_lost_disk(obstacles)) {
+        add_name(&fitness->leaves, node->name);
+        fitness->migration.running = false;
+    }
+}
+
+static void
+judge_other(Fitness *fitness, const GuestNode *node)
+{
+    HaConfig *config = fitness->config;
+    GuestReplica replica;
+
+    /* Not being in `copies` says it all, for what may be most nodes of most VMs. */
+    if (config->copies != NULL && !guest_node_replica(node, ha_sid_vmid(config->sid), &replica)) {
+        return;
+    }
+    g_autoptr(GPtrArray) start = guest_needs_check_start(fitness->needs, node, false);
+    g_autofree char *why = why_no_start(start);
+
+    if (config->copies != NULL && !has_kind(start, GUEST_OBSTACLE_REPLICA)) {
+        ha_copies_add(config->copies, node->name, replica.time_s, replica.max_loss_s);
+        ha_copies_doubt(config->copies, node->name, replica.doubt);
+    }
+    if (why != NULL) {
+        add_name(&fitness->unfit, node->name);
+        ha_obstacles_add(&config->obstacles, node->name, why, NULL, NULL);
+        return;
+    }
+    g_autoptr(GPtrArray) migration =
+        fitness->migration.source != NULL
+            ? guest_needs_check_migration(fitness->needs, node, &fitness->migration)
+            : g_ptr_array_new();
+    g_autofree char *why_not_moved = guest_obstacles_text(migration, true);
+    g_autofree char *warning = guest_obstacles_text(start, false);
+    ha_obstacles_add(&config->obstacles, node->name, NULL, why_not_moved, warning);
+}
+
+void
+ha_fitness_apply(HaConfig *config, const GuestNeeds *needs, const GPtrArray *nodes,
+                 bool leaves_lost_storage)
+{
+    Fitness fitness = {
+        .config = config,
+        .needs = needs,
+        .leaves_lost_storage = leaves_lost_storage,
+        .migration = { .running =
+                           config->run != NULL && g_strcmp0(config->run->node, config->node) == 0,
+                       .forced = true,
+                       .ejects_media = true },
+    };
+
+    g_clear_pointer(&config->unfit, g_strfreev);
+    g_clear_pointer(&config->leaves, g_strfreev);
+    g_clear_pointer(&config->obstacles, g_hash_table_unref);
+    g_clear_pointer(&config->copies, g_hash_table_unref);
+    g_free(config->local_disks);
+    config->local_disks = nodes->len > 0 ? local_disks_text(needs, nodes->pdata[0]) : NULL;
+    config->copies = config->local_disks != NULL ? ha_copies_new() : NULL;
+    for (guint i = 0; i < nodes->len; i++) {
+        const GuestNode *node = nodes->pdata[i];
+
+        if (g_strcmp0(node->name, config->node) == 0) {
+            fitness.migration.source = node;
+            judge_home(&fitness, node);
+        }
+    }
+    for (guint i = 0; i < nodes->len; i++) {
+        if (nodes->pdata[i] != fitness.migration.source) {
+            judge_other(&fitness, nodes->pdata[i]);
+        }
+    }
+    config->unfit = end_names(fitness.unfit);
+    config->leaves = end_names(fitness.leaves);
+}

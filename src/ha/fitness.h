@@ -1,0 +1,15 @@
+#pragma once
+#include "guest/core/needs.h"
+#include "ha/core/env.h"
+
+/**
+ * ha_fitness_apply:
+ * @config: of a VM; its node and run record are set
+ * @nodes: (element-type GuestNode): the cluster, sorted by name
+ * @leaves_lost_storage: its setting storage-loss is "relocate"
+ *
+ * Fills the fields of @config that say where it can go: unfit, leaves, obstacles, copies and
+ * local_disks.
+ */
+void ha_fitness_apply(HaConfig *config, const GuestNeeds *needs, const GPtrArray *nodes,
+                      bool leaves_lost_storage);

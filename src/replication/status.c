@@ -1,0 +1,244 @@
+#include "replication/status.h"
+#include <string.h>
+#include "cfs/status.h"
+#include "guest/core/needs.h"
+#include "guest/file.h"
+#include "replication/claim.h"
+#include "replication/core/plan.h"
+#include "replication/files.h"
+#include "replication/stale.h"
+#include "replication/store.h"
+#include "replication/volumes.h"
+#include "sys/log.h"
+
+enum { ANY_LOSS = -1 }; /* HA_LOSS_UNLIMITED */
+
+/* ------------------------------------------------------------------ on the target */
+
+/* A replica without a job gets no newer: after a minute, HA asks before it is used. */
+static int64_t
+max_loss_s(GPtrArray *jobs, const Replica *replica)
+{
+    const ReplicationJob *job = replication_jobs_find(jobs, replica->job);
+    g_autoptr(GTimeZone) zone = g_time_zone_new_local();
+
+    return replica->accepted ? ANY_LOSS
+                             : replication_max_loss_s(job != NULL ? job->schedule : "",
+                                                      replica_newest(replica)->time_s, zone);
+}
+
+static bool
+has_volume(const Replica *replica, const char *volume)
+{
+    return g_ptr_array_find_with_equal_func(replica_newest(replica)->volumes, volume, g_str_equal,
+                                            NULL);
+}
+
+static void
+put_tags(JsonObject *row, const Replica *replica)
+{
+    const GPtrArray *volumes = replica_newest(replica)->volumes;
+    g_autoptr(GString) tags = g_string_new(NULL);
+
+    for (guint i = 0; i < volumes->len; i++) {
+        g_autofree char *tag = guest_replica_tag(volumes->pdata[i]);
+        g_string_append(tags, tag);
+    }
+    json_object_set_string_member(row, "has", tags->str);
+}
+
+static void
+put_string(JsonObject *row, const char *name, const char *text)
+{
+    if (text != NULL) {
+        json_object_set_string_member(row, name, text);
+    }
+}
+
+static void
+describe(JsonObject *row, Replica *replica, const ReplicaContext *context, StorageSet *set,
+         const GuestConfig *config)
+{
+    g_autoptr(GPtrArray) needed = replication_needed_volumes(set, config, replica->vmid, true);
+    g_autoptr(GPtrArray) sent = replication_needed_volumes(set, config, replica->vmid, false);
+    g_autoptr(GPtrArray) present = g_ptr_array_new();
+    g_autofree char *outdated = replica_outdated_by(replica, context, needed);
+    const char *missing = NULL;
+    const char *unsent = NULL;
+
+    replica_drop_stale(replica, context);
+    bool complete = replica_usable(replica, needed, &missing);
+    for (guint i = 0; i < needed->len; i++) {
+        if (has_volume(replica, needed->pdata[i])) {
+            g_ptr_array_add(present, needed->pdata[i]);
+        }
+    }
+    json_object_set_int_member(row, complete ? "time" : "partial_time",
+                               replica_newest(replica)->time_s);
+    put_tags(row, replica);
+    put_string(row, "outdated", outdated);
+    g_autofree char *doubt = replica_doubt(replica, set, present);
+    put_string(row, "doubt", doubt);
+    g_autofree char *why = complete ? NULL : g_strdup_printf("'%s' is in no copy yet", missing);
+    put_string(row, "why", why);
+
+    if (!replica_usable(replica, sent, &unsent) || outdated != NULL) {
+        g_autofree char *change =
+            g_strdup_printf("%" G_GINT64_FORMAT " %s", disk_history_serial(context->history),
+                            unsent != NULL ? unsent : "");
+        put_string(row, "wants_run", change);
+    }
+}
+
+static bool
+is_on_lost_storage(const Replica *replica, StorageSet *set)
+{
+    GPtrArray *volumes = replica_newest(replica)->volumes;
+    bool lost = false;
+
+    for (guint i = 0; volumes != NULL && !lost && i < volumes->len; i++) {
+        const char *volid = volumes->pdata[i];
+        g_autofree char *id = g_strndup(volid, strcspn(volid, ":"));
+        Storage *storage = storage_get(set, id, NULL);
+
+        lost = storage != NULL && storage_is_lost(storage);
+    }
+    return lost;
+}
+
+static bool
+lacks_images(const Replica *replica)
+{
+    for (guint i = 0; replica->marks != NULL && i < replica->partial->len; i++) {
+        if (json_object_has_member(replica->marks, replica->partial->pdata[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A file system that is mounted late brings images back that a run has missed. */
+static void
+find_late_images(const Replica *seen, StorageSet *set)
+{
+    g_autoptr(QFileLock) lock = lacks_images(seen) ? replica_lock(seen->vmid, 0, NULL) : NULL;
+    g_autoptr(Replica) replica = lock != NULL ? replica_read(seen->vmid, seen->job) : NULL;
+
+    if (replica != NULL && replica_look_again(replica, set)) {
+        q_notice("job %s: images of its copy of guest %u are back", seen->job, seen->vmid);
+    }
+}
+
+/* Returns: NULL if the VM is on this node, or on none. */
+static JsonObject *
+row_of(CfsClient *cfs, StorageSet *set, GPtrArray *jobs, Replica *replica, bool lost)
+{
+    g_autofree char *node = guest_find_node(cfs, replica->vmid, NULL);
+    g_autoptr(GuestFile) file =
+        node != NULL ? guest_file_read(cfs, node, replica->vmid, NULL) : NULL;
+    g_auto(ReplicaContext) context = { 0 };
+    g_autoptr(GError) error = NULL;
+
+    if (file == NULL || strcmp(node, cfs_client_node(cfs)) == 0) {
+        return NULL;
+    }
+    JsonObject *row = json_object_new();
+    put_string(row, "job", replica->job);
+    if (lost) {
+        put_string(row, "why", "its storage does not answer");
+    } else if (!replica_context_read(cfs, replica->vmid, file->config, &context, &error)) {
+        put_string(row, "why", error->message);
+    } else if (replica_origin(replica, &context) != REPLICA_OF_THIS_VM) {
+        put_string(row, "why", "its replica is of an earlier VM with this ID");
+    } else if (replica->state == REPLICA_PROMOTED || replica_newest(replica)->seq == 0) {
+        put_string(row, "why", "there is no complete copy yet");
+    } else {
+        describe(row, replica, &context, set, file->config);
+        json_object_set_int_member(row, "max_loss", max_loss_s(jobs, replica));
+    }
+    return row;
+}
+
+/* A complete replica is usable without these. */
+static void
+shorten(JsonObject *status, const char *name, JsonNode *node, gpointer data)
+{
+    JsonObject *row = json_node_get_object(node);
+
+    json_object_remove_member(row, "job");
+    if (json_object_has_member(row, "time")) {
+        json_object_remove_member(row, "has");
+    }
+}
+
+char *
+replication_status_text(CfsClient *cfs, GPtrArray *jobs)
+{
+    g_autoptr(GPtrArray) replicas = replica_list(0);
+    g_autoptr(StorageSet) set = replicas->len > 0 ? storage_set_read(cfs, NULL) : NULL;
+    g_autoptr(JsonObject) status = json_object_new();
+
+    for (guint i = 0; set != NULL && i < replicas->len; i++) {
+        Replica *replica = replicas->pdata[i];
+        g_autofree char *name = g_strdup_printf("%u", replica->vmid);
+        bool lost = is_on_lost_storage(replica, set); /* then a look at its images would hang */
+
+        if (!lost) {
+            find_late_images(replica, set);
+        }
+        /* HA must not count on half of a migration (S51). */
+        JsonObject *row =
+            replica_is_of_move(replica) ? NULL : row_of(cfs, set, jobs, replica, lost);
+        if (row != NULL) {
+            json_object_set_object_member(status, name, row);
+        }
+    }
+    g_autofree char *text = q_json_object_text(status, Q_JSON_COMPACT);
+    if (strlen(text) <= CFS_STATUS_VALUE_MAX) {
+        return g_steal_pointer(&text);
+    }
+    json_object_foreach_member(status, shorten, NULL);
+    return q_json_object_text(status, Q_JSON_COMPACT);
+}
+
+/* ------------------------------------------------------------------ on the source */
+
+/* @statuses: (inout): node -> JsonObject, as far as they have been read */
+static const char *
+wanted_run(CfsClient *cfs, const ReplicationJob *job, GHashTable *statuses)
+{
+    JsonObject *status = g_hash_table_lookup(statuses, job->target);
+    g_autofree char *name = g_strdup_printf("%u", job->vmid);
+
+    if (status == NULL) {
+        g_autofree char *text = cfs_status_get(cfs, job->target, REPLICATION_STATUS_KEY, NULL);
+
+        status = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
+        status = status != NULL ? status : json_object_new();
+        g_hash_table_insert(statuses, job->target, status);
+    }
+    JsonObject *row = q_json_object(status, name);
+    return row != NULL ? q_json_string(row, "wants_run", NULL) : NULL;
+}
+
+void
+replication_status_catch_up(CfsClient *cfs, GPtrArray *jobs, GHashTable *requested)
+{
+    g_autoptr(GHashTable) statuses =
+        g_hash_table_new_full(g_str_hash, g_str_equal, NULL, (GDestroyNotify)json_object_unref);
+
+    for (guint i = 0; i < jobs->len; i++) {
+        const ReplicationJob *job = jobs->pdata[i];
+        const char *change = job->disabled ? NULL : wanted_run(cfs, job, statuses);
+
+        if (change == NULL) {
+            g_hash_table_remove(requested, job->id);
+        } else if (g_strcmp0(change, g_hash_table_lookup(requested, job->id)) != 0
+                   && replication_request_now(job->id, NULL)) {
+            q_info("job %s: the replica on node '%s' misses a change of the disks of VM %u, "
+                   "starting a run",
+                   job->id, job->target, job->vmid);
+            g_hash_table_replace(requested, g_strdup(job->id), g_strdup(change));
+        }
+    }
+}

@@ -1,0 +1,21 @@
+#pragma once
+#include "cfs/client.h"
+#include "replication/core/job.h"
+
+/* The status key REPLICATION_STATUS_KEY: VMID -> row, for each replica on a node. HA reads a row
+ * through guest_node_replica(). */
+#define REPLICATION_STATUS_KEY "replica"
+
+/** replication_status_text: (transfer full): of this node. May wait for a storage.
+ *  @jobs: (element-type ReplicationJob) */
+char *replication_status_text(CfsClient *cfs, GPtrArray *jobs);
+
+/**
+ * replication_status_catch_up:
+ * @jobs: (element-type ReplicationJob): of VMs on this node
+ * @requested: (inout): job ID -> the change for which a run was requested; both g_free()d
+ *
+ * Requests a run of each job whose target reports that its replica lacks a disk, or predates a
+ * rollback or resize: once for each such change, however the change was made.
+ */
+void replication_status_catch_up(CfsClient *cfs, GPtrArray *jobs, GHashTable *requested);
