@@ -28,6 +28,19 @@ static const struct {
     { "shutdown-policy-migrate-fail1",
       "After a failed migration off a node that is being evacuated, the next attempt uses another target.",
       "2 fa:109=started node2" },
+
+    { "multi-priority-node-affinity-with-resource-affinity-rules",
+      "Node priorities combine with resource affinity.",
+      "dropped vm101-vm102-must-be-kept-separate=; dropped vm101-vm102-should-be-on-node1-or-node2=; "
+      "dropped vm201-vm202-must-be-kept-together=; dropped vm201-vm202-must-be-on-node1-or-node2=; "
+      "negative vm:101=[\"vm:102\"]; negative vm:102=[\"vm:101\"]; positive vm:201=[\"vm:202\"]; positive vm:202=[\"vm:201\"]; "
+      "node-affinity vm:101={\"node1\":1,\"node2\":2,\"node3\":-1}; node-affinity vm:102={\"node1\":1,\"node2\":2,\"node3\":-1}; "
+      "node-affinity vm:201={\"node1\":1,\"node2\":2}; node-affinity vm:202={\"node1\":1,\"node2\":2}" },
+    { "multiple-resource-refs-in-node-affinity-rules",
+      "A resource may be in several node rules: strict sets intersect, and priorities add up.",
+      "dropped same-resource1=; dropped same-resource2=; dropped same-resource3=; "
+      "node-affinity vm:201={\"node3\":2}; node-affinity vm:202={\"node3\":0}; "
+      "node-affinity vm:203={\"node1\":2,\"node2\":-1,\"node3\":3}; node-affinity vm:204={\"node1\":2,\"node2\":-1,\"node3\":3}" },
 };
 /* clang-format on */
 

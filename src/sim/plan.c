@@ -4,6 +4,7 @@
 #include <sys/resource.h>
 #include "base/sorted.h"
 #include "ha/core/crm.h"
+#include "ha/core/trial.h"
 #include "ha/core/view.h"
 #include "sim/story.h"
 #include "sim/usage.h"
@@ -215,9 +216,9 @@ goes_to(const HaService *before, const HaService *after)
 }
 
 static const char *
-why(const HaService *after)
+why(const Plan *plan, const HaService *before)
 {
-    return after->target != NULL ? "placement" : "recovery";
+    return ha_world_online(plan->world, before->node) ? "placement" : "recovery";
 }
 
 static bool
@@ -274,13 +275,32 @@ print_json(const Plan *plan, double plan_ms, double parse_ms)
         if (to != NULL)
             g_string_append_printf(
                 moves, "%s{\"sid\":\"%s\",\"why\":\"%s\",\"from\":\"%s\",\"to\":\"%s\"}",
-                moves->len > 0 ? "," : "", before->sid, why(after), before->node, to);
+                moves->len > 0 ? "," : "", before->sid, why(plan, before), before->node, to);
         else if (is_unplaced(after))
             add_unplaced(plan, after, unplaced);
     }
     printf("{\"plan_ms\":%.3f,\"parse_ms\":%.3f,\"peak_kib\":%ld,\"moves\":[%s],"
            "\"unplaced\":[%s]}\n",
            plan_ms, parse_ms, peak_kib(), moves->str, unplaced->str);
+}
+
+/* A VM that waits for another to make room gets its node in a later round: play those rounds too.
+ */
+static HaStatus *
+final_status(const Plan *plan)
+{
+    HaStatus *first = ha_status_parse(plan->committed, NULL);
+    g_autofree const HaService **services = q_sorted_values(first->services);
+    bool migrates = false;
+
+    for (guint i = 0; services[i] != NULL; i++)
+        migrates = migrates || (services[i]->target != NULL && services[i]->own_move != NULL);
+    if (!migrates)
+        return first;
+    ha_status_free(first);
+    g_autoptr(HaTrial) trial = ha_trial_new(plan->world, &plan->timing);
+    ha_trial_run(trial);
+    return ha_status_copy(ha_trial_world(trial)->status);
 }
 
 int
@@ -306,8 +326,9 @@ plan_main(int argc, char **argv)
     int64_t planned_us = now_us();
     fprintf(stderr, "decided in %.3f ms of processor time\n", cpu_ms() - parsed_cpu_ms);
     if (plan.committed != NULL) {
+        plan.after = final_status(&plan);
         ha_status_free(plan.world->status);
-        plan.world->status = plan.after = ha_status_parse(plan.committed, NULL);
+        plan.world->status = plan.after;
         plan.view = ha_view_new(plan.world, &plan.timing, plan.env.node);
     }
     (json ? print_json : print_text)(&plan, (double)(planned_us - parsed_us) / 1000,

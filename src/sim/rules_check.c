@@ -3,6 +3,8 @@
 #include "base/sorted.h"
 #include "ha/core/fence.h"
 #include "ha/core/rules.h"
+#include "sim/differences.h"
+#include "sim/outcome.h"
 
 static JsonArray *
 string_array(GPtrArray *names)
@@ -12,86 +14,6 @@ string_array(GPtrArray *names)
     for (guint i = 0; names != NULL && i < names->len; i++)
         json_array_add_string_element(array, names->pdata[i]);
     return array;
-}
-
-static JsonObject *
-priorities_object(GHashTable *nodes)
-{
-    JsonObject *object = json_object_new();
-    g_autoptr(GPtrArray) names = q_sorted_keys(nodes);
-
-    for (guint i = 0; i < names->len; i++)
-        json_object_set_int_member(object, names->pdata[i],
-                                   GPOINTER_TO_INT(g_hash_table_lookup(nodes, names->pdata[i])));
-    return object;
-}
-
-static JsonArray *
-dropped_array(GPtrArray *problems)
-{
-    JsonArray *array = json_array_new();
-
-    for (guint i = 0; i < problems->len; i++) {
-        const HaRuleProblem *problem = problems->pdata[i];
-        JsonObject *object = json_object_new();
-        json_object_set_string_member(object, "rule", problem->id);
-        json_object_set_string_member(object, "reason", problem->reason);
-        if (problem->sid != NULL)
-            json_object_set_string_member(object, "sid", problem->sid);
-        json_array_add_object_element(array, object);
-    }
-    return array;
-}
-
-static JsonArray *
-rules_array(GPtrArray *rules)
-{
-    JsonArray *array = json_array_new();
-
-    for (guint i = 0; i < rules->len; i++) {
-        const HaRule *rule = rules->pdata[i];
-        JsonObject *object = json_object_new();
-        json_object_set_string_member(object, "id", rule->id);
-        if (rule->disabled)
-            json_object_set_boolean_member(object, "disable", TRUE);
-        json_object_set_array_member(object, "resources", string_array(rule->resources));
-        if (rule->type == HA_RULE_NODE) {
-            json_object_set_string_member(object, "type", "node-affinity");
-            json_object_set_object_member(object, "nodes", priorities_object(rule->nodes));
-            json_object_set_boolean_member(object, "strict", rule->strict);
-        } else {
-            json_object_set_string_member(object, "type", "resource-affinity");
-            json_object_set_string_member(object, "affinity",
-                                          rule->negative ? "negative" : "positive");
-        }
-        json_array_add_object_element(array, object);
-    }
-    return array;
-}
-
-static JsonObject *
-compiled_object(const HaAffinity *affinity)
-{
-    JsonObject *object = json_object_new(), *nodes = json_object_new();
-    JsonObject *positive = json_object_new(), *negative = json_object_new();
-    g_autoptr(GPtrArray) sids = ha_affinity_sids(affinity);
-
-    for (guint i = 0; i < sids->len; i++) {
-        const char *sid = sids->pdata[i];
-        if (ha_affinity_nodes(affinity, sid) != NULL)
-            json_object_set_object_member(nodes, sid,
-                                          priorities_object(ha_affinity_nodes(affinity, sid)));
-        if (ha_affinity_together(affinity, sid) != NULL)
-            json_object_set_array_member(positive, sid,
-                                         string_array(ha_affinity_together(affinity, sid)));
-        if (ha_affinity_apart(affinity, sid) != NULL)
-            json_object_set_array_member(negative, sid,
-                                         string_array(ha_affinity_apart(affinity, sid)));
-    }
-    json_object_set_object_member(object, "node-affinity", nodes);
-    json_object_set_object_member(object, "positive", positive);
-    json_object_set_object_member(object, "negative", negative);
-    return object;
 }
 
 static char *
@@ -108,18 +30,80 @@ difference(JsonObject *expect, const char *part, JsonNode *got)
     return g_strdup_printf("%s\n  expected %s\n  got      %s", part, wanted_text, got_text);
 }
 
-/* A node rule that does not say so is not strict. */
-static void
-fill_in_defaults(JsonObject *expect)
-{
-    JsonArray *rules = q_json_array(expect, "rules");
+/* ------------------------------------------------------------------ rules */
 
-    for (guint i = 0; rules != NULL && i < json_array_get_length(rules); i++) {
-        JsonObject *rule = json_array_get_object_element(rules, i);
-        if (g_strcmp0(q_json_string(rule, "type", ""), "node-affinity") == 0
-            && !json_object_has_member(rule, "strict"))
-            json_object_set_boolean_member(rule, "strict", FALSE);
+/* A rule file is judged by these facts (outcome.h): "dropped RULE" -> the reason, and
+ * "node-affinity SID", "positive SID", "negative SID" -> what holds for that resource, as JSON. */
+static void
+add_fact(GHashTable *facts, const char *kind, const char *name, char *value)
+{
+    g_hash_table_insert(facts, g_strjoin(" ", kind, name, NULL), value);
+}
+
+static GHashTable *
+expected_facts(JsonObject *expect)
+{
+    static const char *const kinds[] = { "node-affinity", "positive", "negative" };
+    JsonArray *dropped = q_json_array(expect, "dropped");
+    JsonObject *compiled = q_json_object(expect, "compiled");
+    GHashTable *facts = outcome_new();
+
+    for (guint i = dropped != NULL ? json_array_get_length(dropped) : 0; i-- > 0;) {
+        JsonObject *row = json_array_get_object_element(dropped, i);
+        add_fact(facts, "dropped", q_json_string(row, "rule", ""),
+                 g_strdup(q_json_string(row, "reason", "")));
     }
+    for (size_t i = 0; compiled != NULL && i < G_N_ELEMENTS(kinds); i++) {
+        JsonObject *table = q_json_object(compiled, kinds[i]);
+        g_autoptr(GList) sids = table != NULL ? json_object_get_members(table) : NULL;
+        for (GList *sid = sids; sid != NULL; sid = sid->next)
+            add_fact(facts, kinds[i], sid->data,
+                     q_json_text(json_object_get_member(table, sid->data), Q_JSON_COMPACT));
+    }
+    return facts;
+}
+
+static void
+add_partners(GHashTable *facts, const char *kind, const char *sid, GPtrArray *partners)
+{
+    if (partners == NULL)
+        return;
+    g_autoptr(JsonNode) list = q_json_node_array(string_array(partners));
+    add_fact(facts, kind, sid, q_json_text(list, Q_JSON_COMPACT));
+}
+
+static void
+add_priorities(GHashTable *facts, const char *sid, GHashTable *nodes)
+{
+    if (nodes == NULL)
+        return;
+    g_autoptr(JsonObject) object = json_object_new();
+    g_autoptr(GPtrArray) names = q_sorted_keys(nodes);
+    for (guint i = 0; i < names->len; i++)
+        json_object_set_int_member(object, names->pdata[i],
+                                   GPOINTER_TO_INT(g_hash_table_lookup(nodes, names->pdata[i])));
+    add_fact(facts, "node-affinity", sid, q_json_object_text(object, Q_JSON_COMPACT));
+}
+
+static GHashTable *
+found_facts(GPtrArray *rules, GPtrArray *nodes)
+{
+    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes->len);
+    g_autoptr(HaAffinity) affinity = ha_affinity_new(rules, nodes);
+    g_autoptr(GPtrArray) sids = ha_affinity_sids(affinity);
+    GHashTable *facts = outcome_new();
+
+    for (guint i = problems->len; i-- > 0;) {
+        const HaRuleProblem *problem = problems->pdata[i];
+        add_fact(facts, "dropped", problem->id, g_strdup(problem->reason));
+    }
+    for (guint i = 0; i < sids->len; i++) {
+        const char *sid = sids->pdata[i];
+        add_priorities(facts, sid, ha_affinity_nodes(affinity, sid));
+        add_partners(facts, "positive", sid, ha_affinity_together(affinity, sid));
+        add_partners(facts, "negative", sid, ha_affinity_apart(affinity, sid));
+    }
+    return facts;
 }
 
 static char *
@@ -130,21 +114,14 @@ check(JsonObject *object)
     g_autoptr(GPtrArray) nodes = g_ptr_array_new();
     g_autoptr(GPtrArray) rules = ha_rules_parse(q_json_string(object, "input", ""), NULL);
 
-    for (guint i = 0; names != NULL && i < json_array_get_length(names); i++)
-        g_ptr_array_add(nodes, (gpointer)json_array_get_string_element(names, i));
-    g_ptr_array_sort(nodes, q_strcmp_ptr);
-    g_autoptr(GPtrArray) problems = ha_rules_transform(rules, nodes->len);
-    g_autoptr(HaAffinity) affinity = ha_affinity_new(rules, nodes);
     if (expect == NULL)
         return g_strdup("it expects nothing");
-    fill_in_defaults(expect);
-
-    char *why = difference(expect, "dropped", q_json_node_array(dropped_array(problems)));
-    if (why == NULL)
-        why = difference(expect, "rules", q_json_node_array(rules_array(rules)));
-    if (why == NULL)
-        why = difference(expect, "compiled", q_json_node_object(compiled_object(affinity)));
-    return why;
+    for (guint i = 0; names != NULL && i < json_array_get_length(names); i++)
+        g_ptr_array_add(nodes, (gpointer)json_array_get_string_element(names, i));
+    g_autoptr(GHashTable) expected = expected_facts(expect);
+    g_autoptr(GHashTable) found = found_facts(rules, nodes);
+    differences_apply(q_json_string(object, "name", ""), expected);
+    return outcome_compare(expected, found);
 }
 
 /* ------------------------------------------------------------------ fence devices */

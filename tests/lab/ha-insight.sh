@@ -81,7 +81,7 @@ is "$(on node1 ha-manager rules add node-affinity home --resources 100 --nodes n
     "*with this rule, NOT every single node may fail*" "a rule that takes a promise away warns"
 is "$(on node1 ha-manager what-if --maintenance node1)" "*vm:100 cannot leave node1*node2*rule 'home'*" \
     "what-if: why it would stay in spite of a maintenance"
-is "$(no rules add node-affinity away --resources 100 --nodes node2)" "*see rule 'home'*" "a contradiction is named"
+is "$(no rules add node-affinity away --resources 100 --nodes node2 --strict 1)" "*see rule 'home'*" "a contradiction is named"
 on node1 ha-manager rules remove home; ok "it goes again"
 on node1 ha-manager crm-command disarm-ha freeze
 disarmed() { ha_says node1 "fencing disarmed"; }

@@ -138,39 +138,7 @@ check_resources(CfsClient *cfs, const HaRule *rule, GError **error)
     return true;
 }
 
-static bool
-is_in(const GPtrArray *problems, const char *id)
-{
-    for (guint i = 0; i < problems->len; i++) {
-        if (strcmp(((const HaRuleProblem *)problems->pdata[i])->id, id) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Rules that would go out of force with @id: those that it contradicts. ", see rule 'a', 'b'" */
-static char *
-contradicted(CfsClient *cfs, const GPtrArray *problems, const char *id, guint nodes)
-{
-    g_autoptr(HaSections) rules = ha_sections_read(cfs, HA_RULES_FILE, NULL);
-    g_autoptr(GPtrArray) before = rules != NULL ? problems_of(rules, nodes) : g_ptr_array_new();
-    g_autoptr(GHashTable) seen = g_hash_table_new(g_str_hash, g_str_equal);
-    GString *out = g_string_new(NULL);
-
-    for (guint i = 0; i < problems->len; i++) {
-        const HaRuleProblem *problem = problems->pdata[i];
-        if (strcmp(problem->id, id) != 0 && !is_in(before, problem->id)
-            && g_hash_table_add(seen, problem->id)) {
-            g_string_append_printf(out, "%s'%s'", out->len == 0 ? "; see rule " : ", ",
-                                   problem->id);
-        }
-    }
-    return g_string_free(out, FALSE);
-}
-
-/* The rule alone, and with the others: one that would be left out at once is refused, and one for
- * which another would be. */
+/* The rule alone, and with the others. A new conflict always includes the rule that was changed. */
 static bool
 check_rule(ApiCall *call, CfsClient *cfs, const HaSections *rules, const QSection *section,
            GError **error)
@@ -188,20 +156,14 @@ check_rule(ApiCall *call, CfsClient *cfs, const HaSections *rules, const QSectio
         return false;
     }
     g_autoptr(GPtrArray) problems = problems_of(rules, nodes->len);
-    g_autofree char *others = contradicted(cfs, problems, q_section_id(section), nodes->len);
     for (guint i = 0; i < problems->len; i++) {
         const HaRuleProblem *problem = problems->pdata[i];
 
         if (strcmp(problem->id, q_section_id(section)) == 0) {
-            api_blame(error, "resources", "%s%s", problem->text, others);
-            ok = false;
+            return api_blame(error, "resources", "%s", problem->text);
         }
     }
-    if (ok && others[0] != '\0') {
-        return api_blame(error, "resources",
-                         "with it another rule could not be followed any more%s", others);
-    }
-    return ok;
+    return true;
 }
 
 char *

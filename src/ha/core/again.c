@@ -89,6 +89,9 @@ round_goes_home(HaRound *round, const HaService *service)
     if (home == NULL || service->state != HA_STATE_STARTED || g_strcmp0(home, service->node) == 0
         || !round_online(round, home) || config == NULL || !round_failback(round, config))
         return false;
+    const HaGroup *group = ha_affinity_group(round->crm->affinity, service->sid);
+    if (group != NULL && !round_group_fails_back(round, group))
+        return false;
     g_autoptr(GPtrArray) allowed = NULL;
     g_autoptr(GPtrArray) preferred = NULL;
     g_autoptr(GHashTable) apart = round_apart(round, service->sid);

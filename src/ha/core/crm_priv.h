@@ -1,5 +1,6 @@
 #pragma once
 #include "base/sorted.h"
+#include "ha/core/affinity.h"
 #include "ha/core/crm.h"
 #include "ha/core/rules.h"
 #include "ha/core/usage.h"
@@ -72,7 +73,12 @@ typedef struct {
     GPtrArray *to_fence;    /* nodes that this round began to fence */
     const char *rules_text; /* as they are in this round; NULL: none */
     const char *groups_text;
-    char *new_rules; /* written in this round, or NULL */
+    char *new_rules;     /* written in this round, or NULL */
+    GHashTable *plans;   /* component -> its plan (group_plan.h), or NULL */
+    int64_t search_work; /* what those may still spend */
+    bool replanned;      /* a new plan moves a service: another pass is needed */
+    guint changes;       /* counts changes of services */
+    guint *content;      /* by group: changes + 1 when it was last found to be in place; or NULL */
     bool nodes_changed;
     bool braked;  /* nobody is fenced in this round (S37) */
     bool stopped; /* the round ended early */
@@ -149,6 +155,8 @@ bool service_nodes(const HaRound *round, const HaService *service, const char **
 
 /* recovery.c */
 void service_recover(HaRound *round, HaService *service);
+bool service_is_proven_dead(HaRound *round,
+                            const HaService *service); /* so that it may be recovered */
 
 /* again.c */
 void round_own_move(HaRound *round, HaService *service, const char *to); /* it begins */
@@ -159,9 +167,6 @@ bool round_goes_home(HaRound *round, const HaService *service);
 
 /* placement.c */
 typedef enum { HA_PREFER_STAY, HA_PREFER_BEST, HA_PREFER_NEXT } HaPreference;
-const char *round_choose(HaRound *round, const HaService *service, HaPreference preference);
-/* The best node for one whose own is lost. @cause: (out): what decided, as timeline.h lists it */
-const char *round_choose_anew(HaRound *round, const HaService *service, const char **cause);
 /* Nodes of the highest priority that are online, and all allowed ones. (transfer full), sorted */
 void round_candidates(HaRound *round, const char *sid, GPtrArray **allowed, GPtrArray **preferred);
 GHashTable *round_apart(HaRound *round, const char *sid);    /* node -> count; (transfer full) */
@@ -173,6 +178,31 @@ void round_build_usage(HaRound *round);
 /** round_rules: (transfer full): rules.cfg and the legacy groups, as ha_rules_parse() */
 GPtrArray *round_rules(HaRound *round, GPtrArray *warnings);
 void round_compile_rules(HaRound *round);
+
+/** round_rank: the best node for @service alone. @excluded: (nullable): a set of nodes that it must
+ * not take */
+const char *round_rank(HaRound *round, const HaService *service, HaPreference preference,
+                       GHashTable *excluded, const char **cause);
+bool round_is_shaky(const HaRound *round, const char *node); /* it is used only as a last resort */
+bool round_is_lost(const HaRound *round,
+                   const HaService *service); /* its node is offline, or it is in recovery */
+/** round_can_host: @service can run on the online @node, leaving rules aside */
+bool round_can_host(HaRound *round, const HaService *service, const char *node);
+int64_t round_max_loss_s(const HaService *service, const HaConfig *config);
+
+/* group_choice.c */
+const char *round_choose(HaRound *round, const HaService *service, HaPreference preference);
+/* The best node for one whose own is lost. @cause: (out): what decided, as timeline.h lists it */
+const char *round_choose_anew(HaRound *round, const HaService *service, const char **cause);
+/** round_group_nodes: (transfer full): by index of the load table, the nodes that rules allow for
+ *  @group and that can host its members. @except: (nullable): a member to leave out */
+bool *round_group_nodes(HaRound *round, const HaGroup *group, const char *except);
+bool round_group_fails_back(HaRound *round, const HaGroup *group);
+/** round_may_stay: its node is online, can host it, and no hard rule but keep together objects */
+bool round_may_stay(HaRound *round, const HaService *service);
+/** round_shares_node: a service that it is kept separate from stays on its node, or is coming there
+ */
+bool round_shares_node(HaRound *round, const HaService *service);
 
 /* commands.c */
 void round_take_commands(HaRound *round);

@@ -2,6 +2,7 @@
 #include <math.h>
 #include "ha/core/ends.h"
 #include "ha/core/fence.h"
+#include "ha/core/group_plan.h"
 #include "ha/core/order.h"
 #include "ha/core/proof.h"
 #include "ha/core/view.h"
@@ -468,13 +469,13 @@ explain_rules(Explain *explain, const char *sid)
 
     for (guint i = 0; i < rules->len; i++) {
         const HaRule *rule = rules->pdata[i];
-        const char *problem = NULL;
+        const HaRuleProblem *problem = NULL;
         if (!g_ptr_array_find_with_equal_func(rule->resources, sid, g_str_equal, NULL))
             continue;
         for (guint p = 0; p < problems->len; p++) {
             const HaRuleProblem *row = problems->pdata[p];
             if (g_str_equal(row->id, rule->id))
-                problem = row->text;
+                problem = row;
         }
         const char *kind = rule->type == HA_RULE_NODE ? "node affinity"
                            : rule->negative           ? "keep apart"
@@ -482,7 +483,8 @@ explain_rules(Explain *explain, const char *sid)
         if (rule->disabled)
             say(explain, "rule '%s' (%s) is switched off", rule->id, kind);
         else if (problem != NULL)
-            say(explain, "rule '%s' (%s) is not in force: %s", rule->id, kind, problem);
+            say(explain, "rule '%s' (%s) is %s: %s", rule->id, kind,
+                problem->in_force ? "followed as far as possible" : "not in force", problem->text);
         else
             say(explain, "rule '%s' (%s) is in force", rule->id, kind);
     }
@@ -547,6 +549,9 @@ fill(Explain *explain, JsonObject *answer, const char *sid)
         json_object_set_string_member(answer, "node", explain->service->node);
         json_object_set_string_member(answer, "state", ha_state_name(explain->service->state));
         explain_state(explain, verdicts);
+        g_autofree char *plan = group_plan_explain(ha_view_round(explain->view), explain->service);
+        if (plan != NULL)
+            say(explain, "%s", plan);
         explain_copies(explain);
         explain_warnings(explain);
         json_object_set_array_member(answer, "nodes", nodes_json(verdicts, &next));

@@ -32,15 +32,6 @@ arrive(HaRound *round, const char *sid, const char *target)
     service_load(round, service);
 }
 
-static int
-priority_of(const HaRule *rule, const char *node)
-{
-    gpointer value;
-
-    return g_hash_table_lookup_extended(rule->nodes, node, NULL, &value) ? GPOINTER_TO_INT(value)
-                                                                         : -1;
-}
-
 /* @members: the resource first, then its partners */
 static HaFailback *
 name_rules(GPtrArray *rules, GPtrArray *members, const char *target, const char *preferred)
@@ -52,7 +43,7 @@ name_rules(GPtrArray *rules, GPtrArray *members, const char *target, const char 
         for (guint i = 0; i < rules->len; i++) {
             const HaRule *rule = rules->pdata[i];
             if (rule->disabled || rule->type != HA_RULE_NODE
-                || priority_of(rule, preferred) <= priority_of(rule, target)
+                || ha_rule_priority(rule, preferred) <= ha_rule_priority(rule, target)
                 || !g_ptr_array_find_with_equal_func(rule->resources, members->pdata[m],
                                                      g_str_equal, NULL)
                 || g_ptr_array_find_with_equal_func(ids, rule->id, g_str_equal, NULL))

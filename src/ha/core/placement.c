@@ -30,8 +30,8 @@ is_leaving(const HaRound *round, const char *node)
 }
 
 /* It comes and goes, or cannot have its lease before a power-off that was begun for it is over. */
-static bool
-is_shaky(const HaRound *round, const char *node)
+bool
+round_is_shaky(const HaRound *round, const char *node)
 {
     return round_flaps(round, node) || round_link_flaps(round, node)
            || round_power_pending(round, node) || is_leaving(round, node);
@@ -60,37 +60,65 @@ round_is_stuck(HaRound *round, const HaService *service)
            && (config->run == NULL || g_strcmp0(config->run->node, service->node) != 0);
 }
 
+bool
+round_is_lost(const HaRound *round, const HaService *service)
+{
+    HaNodeState node = round_node(round, service->node);
+
+    return service->state == HA_STATE_RECOVERY || service->state == HA_STATE_FENCE
+           || (node != HA_NODE_ONLINE && node != HA_NODE_MAINTENANCE);
+}
+
+/* A lost node that is back begins anew, whatever ran there before. */
+static bool
+is_new_there(const HaService *service, const char *node)
+{
+    return service == NULL || g_strcmp0(service->node, node) != 0
+           || service->state == HA_STATE_RECOVERY;
+}
+
+/* A node that is on record as switched off is refused by all (S35); one that takes no lease starts
+ * nothing. @service: NULL if it is not managed yet */
+static bool
+can_host(HaRound *round, const HaService *service, const HaConfig *config, const char *node)
+{
+    bool new_there = is_new_there(service, node);
+
+    if ((new_there && (round_power_lied(round, node) || round_refusal(round, node) != NULL))
+        || lacks_storage(config, service, node))
+        return false;
+    if (config == NULL || service == NULL)
+        return true;
+    return ha_copies_allow(config->copies, service->node, node)
+           && (!new_there || round_is_lost(round, service) || ha_config_migrates(config, node));
+}
+
+bool
+round_can_host(HaRound *round, const HaService *service, const char *node)
+{
+    return can_host(round, service, round_config(round, service->sid), node);
+}
+
 /* @preferred: the nodes of the highest priority; @shaky: such nodes count too, where the service is
- * not already. One that is on record as switched off is refused by all (S35); one that takes no
- * lease starts nothing. */
+ * not already. */
 static void
 collect_candidates(HaRound *round, const char *sid, bool shaky, GPtrArray *allowed,
                    GPtrArray *preferred)
 {
-    GHashTable *priorities =
-        round->crm->affinity != NULL ? ha_affinity_nodes(round->crm->affinity, sid) : NULL;
+    const HaGroup *group = ha_affinity_group(round->crm->affinity, sid);
+    g_autofree bool *usable = group != NULL ? round_group_nodes(round, group, sid) : NULL;
     const HaService *service = ha_status_service(round->status, sid);
     const HaConfig *config = round_config(round, sid);
     int highest = G_MININT;
 
     for (guint i = 0; i < ha_usage_nodes(round->usage); i++) {
         const char *node = ha_usage_node_name(round->usage, i);
-        gpointer value = NULL;
-        /* A lost node that is back begins anew, whatever ran there before. */
-        bool new_there = service == NULL || g_strcmp0(service->node, node) != 0
-                         || service->state == HA_STATE_RECOVERY;
-        if (new_there
-            && ((!shaky && (is_shaky(round, node) || round_own_move_avoids(round, service, node)))
-                || round_power_lied(round, node) || round_refusal(round, node) != NULL))
+        if ((usable != NULL && !usable[i]) || !can_host(round, service, config, node))
             continue;
-        if (lacks_storage(config, service, node))
+        if (!shaky && is_new_there(service, node)
+            && (round_is_shaky(round, node) || round_own_move_avoids(round, service, node)))
             continue;
-        if (config != NULL && service != NULL
-            && !ha_copies_allow(config->copies, service->node, node))
-            continue;
-        if (priorities != NULL && !g_hash_table_lookup_extended(priorities, node, NULL, &value))
-            continue;
-        int priority = GPOINTER_TO_INT(value);
+        int priority = ha_group_priority(group, node);
         if (priority > highest) {
             highest = priority;
             g_ptr_array_set_size(preferred, 0);
@@ -120,7 +148,10 @@ count_nodes(HaRound *round, GPtrArray *sids, bool both)
     for (guint i = 0; sids != NULL && i < sids->len; i++) {
         const HaService *partner = ha_status_service(round->status, sids->pdata[i]);
         const char *nodes[2] = { NULL, NULL };
-        if (partner == NULL || !service_nodes(round, partner, &nodes[0], &nodes[1]))
+        /* One that waits for recovery has no claim on its old node, should that be back. */
+        if (partner == NULL
+            || (partner->state == HA_STATE_RECOVERY && service_is_proven_dead(round, partner))
+            || !service_nodes(round, partner, &nodes[0], &nodes[1]))
             continue;
         if (!both && round_goes_home(round, partner))
             nodes[1] = partner->maintenance_node;
@@ -179,15 +210,11 @@ static GPtrArray *
 next_class(HaRound *round, const char *sid, GPtrArray *allowed, const char *above)
 {
     GPtrArray *next = g_ptr_array_new();
-    GHashTable *priorities =
-        round->crm->affinity != NULL ? ha_affinity_nodes(round->crm->affinity, sid) : NULL;
-    int highest = G_MININT;
+    const HaGroup *group = ha_affinity_group(round->crm->affinity, sid);
+    int highest = G_MININT, limit = ha_group_priority(group, above);
 
-    if (priorities == NULL)
-        return next;
-    int limit = GPOINTER_TO_INT(g_hash_table_lookup(priorities, above));
     for (guint i = 0; i < allowed->len; i++) {
-        int priority = GPOINTER_TO_INT(g_hash_table_lookup(priorities, allowed->pdata[i]));
+        int priority = ha_group_priority(group, allowed->pdata[i]);
         if (priority >= limit || priority < highest)
             continue;
         if (priority > highest)
@@ -273,48 +300,10 @@ choose_by_score(HaRound *round, const HaService *service, HaPreference preferenc
     return sorted[0].node;
 }
 
-static bool
-is_first_choice(GHashTable *priorities, const char *node)
+int64_t
+round_max_loss_s(const HaService *service, const HaConfig *config)
 {
-    GHashTableIter iter;
-    gpointer own, other;
-
-    if (!g_hash_table_lookup_extended(priorities, node, NULL, &own))
-        return false;
-    g_hash_table_iter_init(&iter, priorities); /* any: the order does not matter */
-    while (g_hash_table_iter_next(&iter, NULL, &other)) {
-        if (GPOINTER_TO_INT(other) > GPOINTER_TO_INT(own))
-            return false;
-    }
-    return true;
-}
-
-/* Whatever the other nodes are like, no rule would rather have it there. */
-static bool
-rules_are_content(HaRound *round, const HaService *service)
-{
-    const HaAffinity *affinity = round->crm->affinity;
-
-    if (affinity == NULL)
-        return true;
-    GHashTable *priorities = ha_affinity_nodes(affinity, service->sid);
-    if (ha_affinity_together(affinity, service->sid) != NULL
-        || (priorities != NULL && !is_first_choice(priorities, service->node)))
-        return false;
-    if (ha_affinity_apart(affinity, service->sid) == NULL)
-        return true;
-    g_autoptr(GHashTable) apart = round_apart(round, service->sid);
-    return !g_hash_table_contains(apart, service->node);
-}
-
-/* Its node is usable and as good as any: nearly all services, nearly always. */
-static bool
-stays_without_ado(HaRound *round, const HaService *service, HaPreference preference)
-{
-    return preference == HA_PREFER_STAY && service->maintenance_node == NULL
-           && ha_usage_find(round->usage, service->node) >= 0
-           && !lacks_storage(round_config(round, service->sid), service, service->node)
-           && rules_are_content(round, service);
+    return service->loss == HA_LOSS_ACCEPTED ? HA_LOSS_UNLIMITED : config->max_loss_s;
 }
 
 /* Data comes before comfort: of the nodes that it may go to at all, those with the newest copy that
@@ -323,15 +312,13 @@ static void
 prefer_newest(HaRound *round, const HaService *service, const HaConfig *config, GPtrArray *allowed,
               GHashTable *apart, GPtrArray *preferred)
 {
-    int64_t max_loss_s = service->loss == HA_LOSS_ACCEPTED ? HA_LOSS_UNLIMITED : config->max_loss_s;
-
     g_ptr_array_set_size(preferred, 0);
     for (guint i = 0; i < allowed->len; i++) {
         if (!g_hash_table_contains(apart, allowed->pdata[i]))
             g_ptr_array_add(preferred, allowed->pdata[i]);
     }
-    ha_copies_keep_newest(config->copies, service->node, round->world->wall_s, max_loss_s,
-                          preferred);
+    ha_copies_keep_newest(config->copies, service->node, round->world->wall_s,
+                          round_max_loss_s(service, config), preferred);
 }
 
 /* Not to fail back is about the priorities of nodes; the existing system also leaves such a service
@@ -348,7 +335,18 @@ partners_let_stay(const char *node, GHashTable *together, GHashTable *apart)
         if (GPOINTER_TO_INT(count) > here)
             return false;
     }
-    return here > 0 || !g_hash_table_contains(apart, node);
+    return !g_hash_table_contains(apart, node);
+}
+
+/* The node of @allowed with the most partners, whatever its priority; NULL if none has any. */
+static const char *
+partners_node(GPtrArray *allowed, GHashTable *together, GHashTable *apart)
+{
+    g_autoptr(GPtrArray) nodes = g_ptr_array_copy(allowed, NULL, NULL);
+
+    apply_partners(nodes, together, apart);
+    return nodes->len == 1 && g_hash_table_contains(together, nodes->pdata[0]) ? nodes->pdata[0]
+                                                                               : NULL;
 }
 
 /* What has left only @preferred of @allowed. @first: the only one before partners were looked at.
@@ -371,7 +369,7 @@ cause_of(const HaConfig *config, GPtrArray *allowed, const char *first, GPtrArra
 /* @cause: (out): not set if it stays, or goes nowhere */
 static const char *
 choose(HaRound *round, const HaService *service, HaPreference preference, bool shaky,
-       const char **cause)
+       GHashTable *apart, const char **cause)
 {
     g_autoptr(GPtrArray) allowed = g_ptr_array_new();
     g_autoptr(GPtrArray) preferred = g_ptr_array_new();
@@ -379,15 +377,24 @@ choose(HaRound *round, const HaService *service, HaPreference preference, bool s
 
     collect_candidates(round, service->sid, shaky, allowed, preferred);
     g_autoptr(GHashTable) together = round_together(round, service->sid);
-    g_autoptr(GHashTable) apart = round_apart(round, service->sid);
     if (service->state == HA_STATE_RECOVERY && config != NULL && config->copies != NULL)
         prefer_newest(round, service, config, allowed, apart, preferred);
     if (preferred->len == 0)
         return NULL;
 
-    if (preference == HA_PREFER_STAY && config != NULL && !round_failback(round, config)
-        && contains(allowed, service->node) && partners_let_stay(service->node, together, apart))
+    const HaGroup *group = ha_affinity_group(round->crm->affinity, service->sid);
+    bool fails_back = (config == NULL || round_failback(round, config))
+                      && (group == NULL || round_group_fails_back(round, group));
+    if (preference == HA_PREFER_STAY && !fails_back && contains(allowed, service->node)
+        && partners_let_stay(service->node, together, apart))
         return service->node;
+    const char *with_partners = preference == HA_PREFER_STAY && !fails_back
+                                    ? partners_node(allowed, together, apart)
+                                    : NULL;
+    if (with_partners != NULL) {
+        *cause = "together";
+        return with_partners;
+    }
     for (guint i = 0; preference == HA_PREFER_NEXT && service->failed_nodes != NULL
                       && i < service->failed_nodes->len;
          i++) {
@@ -408,29 +415,20 @@ choose(HaRound *round, const HaService *service, HaPreference preference, bool s
     return choose_by_score(round, service, preference, preferred);
 }
 
-static const char *
-choose_steady_first(HaRound *round, const HaService *service, HaPreference preference,
-                    const char **cause)
-{
-    const char *node = choose(round, service, preference, false, cause);
-
-    return node != NULL ? node : choose(round, service, preference, true, cause);
-}
-
 const char *
-round_choose_anew(HaRound *round, const HaService *service, const char **cause)
+round_rank(HaRound *round, const HaService *service, HaPreference preference, GHashTable *excluded,
+           const char **cause)
 {
-    return choose_steady_first(round, service, HA_PREFER_BEST, cause);
-}
+    g_autoptr(GHashTable) apart = round_apart(round, service->sid);
+    g_autoptr(GPtrArray) more = excluded != NULL ? q_sorted_keys(excluded) : g_ptr_array_new();
 
-const char *
-round_choose(HaRound *round, const HaService *service, HaPreference preference)
-{
-    const char *cause;
-
-    if (stays_without_ado(round, service, preference))
-        return service->node;
-    return choose_steady_first(round, service, preference, &cause);
+    /* A partner that is migrating away is no reason to leave as well. */
+    if (service->state == HA_STATE_STARTED && !round_shares_node(round, service))
+        g_hash_table_remove(apart, service->node);
+    for (guint i = 0; i < more->len; i++)
+        g_hash_table_add(apart, more->pdata[i]);
+    const char *node = choose(round, service, preference, false, apart, cause);
+    return node != NULL ? node : choose(round, service, preference, true, apart, cause);
 }
 
 /* ------------------------------------------------------------------ the tables of a round */

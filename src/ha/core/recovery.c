@@ -1,4 +1,5 @@
 #include "ha/core/crm_priv.h"
+#include "ha/core/group_plan.h"
 #include "ha/core/order.h"
 #include "ha/core/proof.h"
 #include "ha/core/view.h"
@@ -67,6 +68,19 @@ may_recover(HaRound *round, HaService *service, const HaConfig *config, HaChange
     g_free(change->node);
     change->node = g_strdup(run->node);
     return true;
+}
+
+bool
+service_is_proven_dead(HaRound *round, const HaService *service)
+{
+    const HaConfig *config = round_config(round, service->sid);
+
+    if (config == NULL || config->run == NULL)
+        return true;
+    const HaLeaseView *lease = ha_world_agent_lease(round->world, config->run->node);
+    const HaNode *node = ha_world_node(round->world, config->run->node);
+    return lease != NULL && lease->state == HA_LEASE_FENCED
+           && ha_proof_of_death(config->run, lease, node != NULL ? node->boot : NULL) != HA_ALIVE;
 }
 
 static void
@@ -153,7 +167,8 @@ service_recover(HaRound *round, HaService *service)
     const char *chosen = round_choose_anew(round, service, &cause);
     if (chosen == NULL) {
         g_free(conditions.node);
-        no_recovery_node(round, service);
+        if (!group_plan_waits(round, service))
+            no_recovery_node(round, service);
         return;
     }
     if (!may_lose(round, service, config, chosen)) {

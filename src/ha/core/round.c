@@ -256,7 +256,8 @@ run_machine(HaRound *round, GPtrArray *held_up)
     do {
 
         order_recoveries(round, services);
-        moved = step_services(round, services);
+        round->replanned = false;
+        moved = step_services(round, services) || round->replanned;
         moved = fence_nodes(round, services) || moved;
     } while (moved);
 }
@@ -348,6 +349,8 @@ void
 round_end(HaRound *round)
 {
     ha_status_free(round->status);
+    g_clear_pointer(&round->plans, g_hash_table_unref);
+    g_free(round->content);
     ha_usage_free(round->usage);
     g_free(round->new_rules);
     g_hash_table_unref(round->changed);

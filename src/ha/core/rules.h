@@ -34,8 +34,8 @@ HaRule *ha_rule_parse(const QSection *section, GError **error);
 typedef struct {
     char *id;           /* of the rule that cannot hold */
     const char *reason; /* a word: "too-few-resources", … */
-    char *sid;          /* with "resource-in-several-node-rules", else NULL */
-    char *text;         /* for people */
+    char *text;         /* for people; names the other rules of a minimal conflict */
+    bool in_force;      /* HA follows the rule as far as it can; else it ignores it */
 } HaRuleProblem;
 void ha_rule_problem_free(HaRuleProblem *problem);
 
@@ -44,19 +44,19 @@ void ha_rule_problem_free(HaRuleProblem *problem);
  * @rules: (element-type HaRule)
  * @nodes: how many nodes the cluster has
  *
- * Returns: (element-type HaRuleProblem) (transfer full): sorted by id, then in the order of checks;
- *   empty if all enabled rules can hold together
+ * Returns: (element-type HaRuleProblem) (transfer full): sorted by id; empty if some placement
+ *   satisfies the hard parts of all enabled rules, or if a bounded search could not refute that
  */
 GPtrArray *ha_rules_check(GPtrArray *rules, size_t nodes);
 
-/** ha_rules_transform: removes offending rules from @rules (in place) and adds what
- *  follows from the others (merged positive, implicit negative, inferred node affinity). Stays
- *  sorted by id. Returns: as ha_rules_check() */
+/** ha_rules_transform: removes the rules that are not in force from @rules (in place). It does not
+ *  search, so it is fast. Returns: the problems of the removed rules, as ha_rules_check() */
 GPtrArray *ha_rules_transform(GPtrArray *rules, size_t nodes);
 
 typedef struct HaAffinity HaAffinity; /* compiled: by service */
 
-/** ha_affinity_new: @rules transformed; @nodes (element-type utf8): all known, sorted */
+/** ha_affinity_new: @rules: transformed; referenced, and must not change while the result lives
+ * @nodes: (element-type utf8) (nullable): all known, for ha_affinity_nodes() */
 HaAffinity *ha_affinity_new(GPtrArray *rules, GPtrArray *nodes);
 void ha_affinity_free(HaAffinity *affinity);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(HaAffinity, ha_affinity_free)

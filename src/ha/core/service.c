@@ -1,4 +1,5 @@
 #include "ha/core/crm_priv.h"
+#include "ha/core/group_plan.h"
 #include "ha/core/order.h"
 #include "ha/core/proof.h"
 #include "ha/core/view.h"
@@ -171,6 +172,7 @@ service_set(HaRound *round, HaService *service, HaState state, const char *node,
     if (state != HA_STATE_STARTED && state != HA_STATE_MIGRATE && state != HA_STATE_RELOCATE)
         g_clear_pointer(&service->own_move, ha_own_move_free);
     service_load(round, service);
+    group_plan_update(round, service);
 }
 
 static HaState
@@ -502,6 +504,10 @@ started_move(HaRound *round, HaService *service, const char *chosen)
         round_report(round, service->sid, "does not return to %s", service->maintenance_node);
         g_clear_pointer(&service->maintenance_node, g_free);
     }
+    const HaGroup *group = ha_affinity_group(round->crm->affinity, service->sid);
+    const char *other = group != NULL ? group_plan_makes_room_for(round, group) : NULL;
+    if (other != NULL)
+        round_report(round, service->sid, "leaves %s to make room for %s", service->node, other);
     emit_move(round, service->sid, target, live ? "migrate" : "relocate", "policy");
     round_own_move(round, service, target);
     service_set(round, service, live ? HA_STATE_MIGRATE : HA_STATE_RELOCATE, service->node, target,

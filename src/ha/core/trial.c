@@ -269,8 +269,10 @@ carry_out(HaTrial *trial)
         const HaResult *known = g_hash_table_lookup(lrm->results, service->uid);
         if (known != NULL && known->rc == HA_RC_OK)
             continue;
-        if (config != NULL && service->target != NULL)
+        if (config != NULL && service->target != NULL) {
             replace(&config->node, service->target);
+            g_clear_pointer(&config->run, ha_run_free); /* it named the old node */
+        }
         ha_lrm_status_set(lrm, service->uid, service->sid, service->state, HA_RC_OK, NULL);
         any = true;
     }

@@ -1,6 +1,7 @@
 #include "ha/core/view.h"
 #include <math.h>
 #include <string.h>
+#include "ha/core/group_plan.h"
 
 #define GIB (1024.0 * 1024 * 1024)
 
@@ -25,15 +26,6 @@ view_emit(HaEnv *env, const HaEvent *event)
 {
 }
 
-static void
-read_rules(HaView *view)
-{
-    g_autoptr(GPtrArray) nodes = q_sorted_keys(view->round->status->nodes);
-
-    view->rules = ha_rules_parse(view->round->rules_text, NULL);
-    view->problems = ha_rules_check(view->rules, nodes->len);
-}
-
 /* Nothing is asked of leases here: that a node is lost is never decided in a view. */
 HaView *
 ha_view_new(const HaWorld *world, const HaTiming *timing, const char *node)
@@ -48,7 +40,6 @@ ha_view_new(const HaWorld *world, const HaTiming *timing, const char *node)
     round_update_nodes(view->round);
     round_build_usage(view->round);
     round_compile_rules(view->round);
-    read_rules(view);
     return view;
 }
 
@@ -58,7 +49,6 @@ ha_view_of_round(HaRound *round)
     HaView *view = g_new0(HaView, 1);
 
     view->round = round;
-    read_rules(view);
     return view;
 }
 
@@ -68,8 +58,8 @@ ha_view_free(HaView *view)
     if (view == NULL)
         return;
     g_clear_pointer(&view->used, g_hash_table_unref);
-    g_ptr_array_unref(view->rules);
-    g_ptr_array_unref(view->problems);
+    g_clear_pointer(&view->rules, g_ptr_array_unref);
+    g_clear_pointer(&view->problems, g_ptr_array_unref);
     if (view->crm != NULL) {
         round_end(&view->own);
         crm_free(view->crm);
@@ -84,14 +74,19 @@ ha_view_round(HaView *view)
 }
 
 GPtrArray *
-ha_view_rules(const HaView *view)
+ha_view_rules(HaView *view)
 {
+    if (view->rules == NULL)
+        view->rules = ha_rules_parse(view->round->rules_text, NULL);
     return view->rules;
 }
 
 GPtrArray *
-ha_view_problems(const HaView *view)
+ha_view_problems(HaView *view)
 {
+    if (view->problems == NULL)
+        view->problems =
+            ha_rules_check(ha_view_rules(view), g_hash_table_size(view->round->status->nodes));
     return view->problems;
 }
 
@@ -151,22 +146,50 @@ names(const HaRule *rule, const char *sid)
     return g_ptr_array_find_with_equal_func(rule->resources, sid, g_str_equal, NULL);
 }
 
-/* The enabled rule that binds @sid (to @other, if given), in words: "rule 'web'". */
+/* The resource rule that binds @sid to @other, in words: "rule 'web'". */
 static char *
-rule_words(const HaView *view, HaRuleType type, bool negative, const char *sid, const char *other)
+rule_words(const HaView *view, bool negative, const char *sid, const char *other)
 {
-    for (guint i = 0; i < view->rules->len; i++) {
-        const HaRule *rule = view->rules->pdata[i];
-        if (rule->disabled || rule->type != type || !names(rule, sid)
-            || (type == HA_RULE_RESOURCE && rule->negative != negative)
-            || (other != NULL && !names(rule, other)))
-            continue;
-        return g_strdup_printf("rule '%s'", rule->id);
+    GPtrArray *rules = ha_affinity_rules(view->round->crm->affinity);
+
+    for (guint i = 0; i < rules->len; i++) {
+        const HaRule *rule = rules->pdata[i];
+        if (!rule->disabled && rule->type == HA_RULE_RESOURCE && rule->negative == negative
+            && names(rule, sid) && names(rule, other))
+            return g_strdup_printf("rule '%s'", rule->id);
     }
-    const HaConfig *config = ha_world_config(view->round->world, sid);
-    if (type == HA_RULE_NODE && config != NULL && config->group != NULL)
-        return g_strdup_printf("group '%s'", config->group);
     return g_strdup("a rule that follows from others");
+}
+
+/* The node rule of @sid or of its partners that objects most to @node, compared with @better
+ * (nullable). */
+static const HaRule *
+objecting_rule(const HaView *view, const char *sid, const char *node, const char *better)
+{
+    GPtrArray *rules = ha_affinity_group(view->round->crm->affinity, sid)->node_rules;
+    const HaRule *found = NULL;
+    int most = G_MININT;
+
+    for (guint i = 0; i < rules->len; i++) {
+        int priority = ha_rule_priority(rules->pdata[i], node);
+        if (priority == HA_FORBIDDEN)
+            return rules->pdata[i];
+        int gain = better != NULL ? ha_rule_priority(rules->pdata[i], better) - priority : 0;
+        if (gain > most) {
+            most = gain;
+            found = rules->pdata[i];
+        }
+    }
+    return found;
+}
+
+static char *
+node_rule_words(const HaView *view, const HaRule *rule)
+{
+    if (g_str_has_prefix(rule->id, "ha-group-")
+        && strstr(view->round->rules_text != NULL ? view->round->rules_text : "", rule->id) == NULL)
+        return g_strdup_printf("group '%s'", rule->id + strlen("ha-group-"));
+    return g_strdup_printf("rule '%s'", rule->id);
 }
 
 /* The first of @sid's partners that loads @node (%NULL: any node), or is on its way there. */
@@ -285,9 +308,9 @@ by_node_rule(const Judged *judged, HaVerdict *verdict)
 {
     if (judged->priorities == NULL || g_hash_table_contains(judged->priorities, verdict->node))
         return false;
-    g_autofree char *rule =
-        rule_words(judged->view, HA_RULE_NODE, false, judged->service->sid, NULL);
-    g_autoptr(GPtrArray) allowed = q_sorted_keys(judged->priorities);
+    const HaRule *strict = objecting_rule(judged->view, judged->service->sid, verdict->node, NULL);
+    g_autofree char *rule = node_rule_words(judged->view, strict);
+    g_autoptr(GPtrArray) allowed = q_sorted_keys(strict->nodes);
     g_ptr_array_add(allowed, NULL);
     g_autofree char *list = g_strjoinv(", ", (char **)allowed->pdata);
     return rejects(verdict, HA_VERDICT_RULE, g_strdup_printf("%s allows only %s", rule, list));
@@ -301,12 +324,15 @@ by_priority(const Judged *judged, HaVerdict *verdict)
     int priority = GPOINTER_TO_INT(g_hash_table_lookup(judged->priorities, verdict->node));
     if (priority >= judged->highest)
         return false;
-    g_autofree char *rule =
-        rule_words(judged->view, HA_RULE_NODE, false, judged->service->sid, NULL);
+    const HaRule *most =
+        objecting_rule(judged->view, judged->service->sid, verdict->node, judged->top);
+    g_autofree char *rule = node_rule_words(judged->view, most);
+    priority = ha_rule_priority(most, verdict->node);
     return rejects(verdict, HA_VERDICT_PRIORITY,
-                   priority < 0 ? g_strdup_printf("%s prefers %s", rule, judged->top)
-                                : g_strdup_printf("%s gives it priority %d, and %s has %d", rule,
-                                                  priority, judged->top, judged->highest));
+                   priority < 0
+                       ? g_strdup_printf("%s prefers %s", rule, judged->top)
+                       : g_strdup_printf("%s gives it priority %d, and %s has %d", rule, priority,
+                                         judged->top, ha_rule_priority(most, judged->top)));
 }
 
 static bool
@@ -317,7 +343,7 @@ by_partners(const Judged *judged, HaVerdict *verdict)
     const HaService *partner = partner_on(judged->view, judged->apart, verdict->node, &where);
 
     if (partner != NULL) {
-        g_autofree char *rule = rule_words(judged->view, HA_RULE_RESOURCE, true, sid, partner->sid);
+        g_autofree char *rule = rule_words(judged->view, true, sid, partner->sid);
         return rejects(
             verdict, HA_VERDICT_APART,
             g_strdup_printf("%s keeps it apart from %s, which is %s", rule, partner->sid,
@@ -328,7 +354,7 @@ by_partners(const Judged *judged, HaVerdict *verdict)
     partner = partner_on(judged->view, judged->together, NULL, &where);
     if (partner == NULL)
         return false;
-    g_autofree char *rule = rule_words(judged->view, HA_RULE_RESOURCE, false, sid, partner->sid);
+    g_autofree char *rule = rule_words(judged->view, false, sid, partner->sid);
     return rejects(
         verdict, HA_VERDICT_TOGETHER,
         g_strdup_printf("%s keeps it with %s, which is on %s", rule, partner->sid, where));
@@ -355,6 +381,24 @@ by_disks(const Judged *judged, HaVerdict *verdict)
            && service->state != HA_STATE_FENCE && g_strcmp0(service->node, verdict->node) != 0
            && rejects(verdict, HA_VERDICT_MIGRATION,
                       g_strdup_printf("usable only for a recovery: %s", obstacle->migration));
+}
+
+static bool
+by_partner_needs(const Judged *judged, HaVerdict *verdict)
+{
+    HaRound *round = judged->view->round;
+
+    for (guint i = 0; judged->together != NULL && i < judged->together->len; i++) {
+        const HaService *partner = ha_status_service(round->status, judged->together->pdata[i]);
+        if (partner == NULL || !group_plan_covers(round, partner)
+            || round_can_host(round, partner, verdict->node))
+            continue;
+        g_autofree char *rule = rule_words(judged->view, false, judged->service->sid, partner->sid);
+        return rejects(
+            verdict, HA_VERDICT_TOGETHER,
+            g_strdup_printf("%s keeps it with %s, which cannot go there", rule, partner->sid));
+    }
+    return false;
 }
 
 static bool
@@ -389,8 +433,8 @@ static void
 judge(const Judged *judged, HaVerdict *verdict)
 {
     static bool (*const judges[])(const Judged *, HaVerdict *) = {
-        by_state,  by_refusal,  by_power,    by_node_rule, by_disks,
-        by_memory, by_partners, by_priority, by_failures,  by_flaps,
+        by_state,    by_refusal,       by_power,    by_node_rule, by_disks, by_memory,
+        by_partners, by_partner_needs, by_priority, by_failures,  by_flaps,
     };
     HaRound *round = judged->view->round;
 
@@ -482,5 +526,8 @@ ha_view_unplaced_text(HaView *view, const HaService *service)
         const HaVerdict *verdict = verdicts->pdata[i];
         g_string_append_printf(out, "%s%s: %s", i > 0 ? "; " : "", verdict->node, verdict->text);
     }
+    g_autofree char *plan = group_plan_explain(view->round, service);
+    if (plan != NULL)
+        g_string_append_printf(out, "; %s", plan);
     return g_string_free(out, FALSE);
 }

@@ -14,8 +14,8 @@ HaView *ha_view_of_round(HaRound *round);
 void ha_view_free(HaView *view);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(HaView, ha_view_free)
 HaRound *ha_view_round(HaView *view);
-GPtrArray *ha_view_rules(const HaView *view); /* (element-type HaRule), as configured; borrowed */
-GPtrArray *ha_view_problems(const HaView *view); /* (element-type HaRuleProblem), borrowed */
+GPtrArray *ha_view_rules(HaView *view);    /* (element-type HaRule), as configured; borrowed */
+GPtrArray *ha_view_problems(HaView *view); /* (element-type HaRuleProblem), borrowed */
 
 /* Why a node is or is not where a service goes; the first that holds, in this order. */
 typedef enum {

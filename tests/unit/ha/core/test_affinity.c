@@ -148,7 +148,7 @@ test_room(void)
     g_autofree char *held = g_strconcat(first, "\n\tstrict 1", other, apart, NULL);
     g_autofree char *preferred = g_strconcat(first, apart, NULL);
 
-    g_assert_cmpuint(count_problems(held), ==, 3);
+    g_assert_cmpuint(count_problems(held), ==, 2); /* `rest` has no part in it */
     g_assert_cmpuint(count_problems(preferred), ==, 0);
 }
 
@@ -162,7 +162,7 @@ test_no_room_by_way_of_others(void)
         "resource-affinity: b\n\tresources vm:2,vm:4\n\taffinity positive\n\n"
         "node-affinity: home\n\tresources vm:3,vm:4\n\tnodes node1\n\tstrict 1\n";
 
-    g_assert_cmpuint(count_problems(text), ==, 1);
+    g_assert_cmpuint(count_problems(text), ==, 4);
 }
 
 int

@@ -69,7 +69,8 @@ test_companions(void)
     g_assert_cmpuint(companions->len, ==, 1);
     g_assert_cmpstr(companions->pdata[0], ==, "vm:2");
     g_assert_false(ha_motion_allowed(affinity, "vm:1", "node2"));
-    g_assert_true(ha_motion_allowed(affinity, "vm:2", "node2"));
+    g_assert_false(ha_motion_allowed(affinity, "vm:2", "node2")); /* through its partner */
+    g_assert_true(ha_motion_allowed(affinity, "vm:9", "node2"));
     ha_status_free(status);
 }
 

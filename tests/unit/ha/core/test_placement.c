@@ -63,6 +63,8 @@ table_new(void)
 static void
 table_free(Table *table)
 {
+    g_clear_pointer(&table->round.plans, g_hash_table_unref);
+    g_free(table->round.content);
     ha_usage_free(table->round.usage);
     ha_affinity_free(table->crm.affinity);
     ha_service_free(table->service);
@@ -77,6 +79,7 @@ table_free(Table *table)
 static void
 choose(Table *table, HaPreference preference, const char *expected)
 {
+    table->round.changes++; /* as in a new round */
     const char *node = round_choose(&table->round, table->service, preference);
 
     g_assert_cmpstr(node, ==, expected);
