@@ -4,6 +4,7 @@
 #include "access/users.h"
 #include "api/await.h"
 #include "api/permission.h"
+#include "ops/ha/tasks.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 #include "sys/process.h"
@@ -458,24 +459,6 @@ forward(ApiCall *call, const char *node, JsonObject *raw, GError **error)
     return answer;
 }
 
-static bool
-check_quorum(ApiCall *call, GError **error)
-{
-    if (!call->method->needs_quorum) {
-        return true;
-    }
-    CfsClient *cfs = api_cfs(call, error);
-    if (cfs == NULL) {
-        return false;
-    }
-    g_autofree char *why = NULL;
-    if (!cfs_quorate(cfs, &why)) {
-        return q_set_error(error, Q_ERROR_NO_QUORUM, "cluster not ready - no quorum?%s%s%s",
-                           why[0] != '\0' ? " (" : "", why, why[0] != '\0' ? ")" : "");
-    }
-    return true;
-}
-
 /* ------------------------------------------------------------------ running */
 
 /* "vm:100" has a colon; a task's id must not. */
@@ -556,7 +539,7 @@ run_here(ApiCall *call, JsonObject *raw, ApiExtra *extra, GError **error)
 {
     JsonNode *answer;
 
-    if (!check_quorum(call, error)) {
+    if (call->method->needs_quorum && !ops_check_quorum(api_ops(call), error)) {
         return NULL;
     }
     if (call->method->returns == API_UPID && !call->is_task) {
@@ -659,15 +642,14 @@ api_task_run(const TaskWork *work, int *warnings, GError **error)
                      .client = work->client,
                      .is_task = true,
                      .priv = &priv };
-
-    if (method == NULL) {
-        return q_set_error(error, Q_ERROR_INTERNAL, "no such method: '%s'", work->method);
-    }
-    init_ops(&call);
-    priv.args = api_bind(method->params, work->arguments, API_FROM_COMMAND, node, error);
     g_autoptr(JsonNode) answer = NULL;
-    if (priv.args != NULL) {
-        answer = run_here(&call, work->arguments, NULL, error);
+
+    init_ops(&call);
+    if (method == NULL) {
+        answer = ha_task_run(&priv.ops, work, error) ? q_json_node_null() : NULL;
+    } else {
+        priv.args = api_bind(method->params, work->arguments, API_FROM_COMMAND, node, error);
+        answer = priv.args != NULL ? run_here(&call, work->arguments, NULL, error) : NULL;
     }
     *warnings = priv.ops.warnings;
     priv_clear(&priv);

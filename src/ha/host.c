@@ -256,19 +256,19 @@ ha_host_refusal(const HaHost *host)
 /* ------------------------------------------------------------------ life */
 
 static void
-new_local_parts(HaHost *host)
+new_local_parts(HaHost *host, const HaActions *actions)
 {
     static const HaJobsEvents events = { on_job_done, emit_from_job };
 
     host->watchdog = watchdog_client_new(Q_WATCHDOG_SOCKET, Q_RUN_DIR "/deadlines", on_news, host);
     host->end = ha_local_end_new(on_news, host);
-    host->jobs = ha_jobs_new(&events, host);
+    host->jobs = ha_jobs_new(actions, &events, host);
     ha_jobs_adopt(host->jobs);
     host->health = ha_health_new(on_news, host);
 }
 
 HaHost *
-ha_host_new(HaHostRole role, GError **error)
+ha_host_new(HaHostRole role, const HaActions *actions, GError **error)
 {
     bool local = role == HA_HOST_LRM;
     const char *program = local ? "quorate-lrmd" : "quorate-crmd";
@@ -312,7 +312,7 @@ ha_host_new(HaHostRole role, GError **error)
         g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)ha_keeper_free);
     host->power = ha_host_power_table();
     if (local) {
-        new_local_parts(host);
+        new_local_parts(host, actions);
     }
     return host;
 }

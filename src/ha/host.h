@@ -1,5 +1,6 @@
 #pragma once
 #include "ha/core/env.h"
+#include "ha/jobs.h"
 
 /*
  * The HA core's world on a real node: HaEnv over the cluster filesystem's socket, leases,
@@ -22,8 +23,8 @@ typedef struct {
     bool (*left)(gpointer manager); /* it has nothing more to do here */
 } HaManager;
 
-/** ha_host_new: Errors: Q_ERROR_UNSUPPORTED: LRM without cgroup2 */
-HaHost *ha_host_new(HaHostRole role, GError **error);
+/** ha_host_new: @actions: NULL for the CRM. Errors: Q_ERROR_UNSUPPORTED: LRM without cgroup2 */
+HaHost *ha_host_new(HaHostRole role, const HaActions *actions, GError **error);
 void ha_host_free(HaHost *host);
 
 HaEnv *ha_host_env(HaHost *host);

@@ -4,11 +4,9 @@
 #include "ha/mirror.h"
 #include "sys/log.h"
 #include "task/list.h"
-#include "task/task.h"
-
-#define TASK_USER "root@pam"
 
 struct HaJobs {
+    const HaActions *actions;
     HaJobsEvents events;
     gpointer data;
     GPtrArray *running; /* Running */
@@ -98,37 +96,12 @@ on_task_started(const char *upid, const GError *error, gpointer data)
 static void
 start_task(Running *running, const HaJob *job)
 {
-    static const struct {
-        const char *method, *type;
-    } kinds[] = {
-        [HA_JOB_START] = { "ha_start_guest", "qmstart" },
-        [HA_JOB_STOP] = { "ha_stop_guest", "qmstop" },
-        [HA_JOB_MOVE] = { "ha_move_guest", "qmigrate" },
-    };
-    g_autofree char *vmid = g_strdup_printf("%u", ha_sid_vmid(job->sid));
-    g_autofree char *generation = ha_generation_text(job->generation);
-    g_autoptr(JsonObject) arguments = json_object_new();
+    const HaActions *actions = running->jobs->actions;
+    const HaAction *action = job->kind == HA_JOB_START  ? &actions->start
+                             : job->kind == HA_JOB_STOP ? &actions->stop
+                                                        : &actions->move;
 
-    json_object_set_string_member(arguments, "vmid", vmid);
-    json_object_set_string_member(arguments, "generation", generation);
-    if (job->kind == HA_JOB_STOP && job->timeout_s >= 0) {
-        json_object_set_int_member(arguments, "timeout", job->timeout_s);
-    }
-    if (job->kind == HA_JOB_STOP && job->with_host) {
-        json_object_set_boolean_member(arguments, "skiplock", true);
-    }
-    if (job->kind == HA_JOB_MOVE) {
-        json_object_set_string_member(arguments, "target", job->target);
-        json_object_set_boolean_member(arguments, "live", job->live);
-    }
-    TaskSpec spec = {
-        .type = kinds[job->kind].type,
-        .id = vmid,
-        .user = TASK_USER,
-        .method = kinds[job->kind].method,
-        .arguments = arguments,
-    };
-    task_start_async(&spec, on_task_started, running);
+    action->launch(job, action->task_type, on_task_started, running);
 }
 
 /* ------------------------------------------------------------------ into the gate (S33) */
@@ -243,7 +216,9 @@ ha_jobs_busy(const HaJobs *jobs, GHashTable *busy)
 void
 ha_jobs_adopt(HaJobs *jobs)
 {
-    static const char *const types[] = { "qmstart", "qmstop", "qmigrate", NULL };
+    const HaActions *actions = jobs->actions;
+    const char *const types[] = { actions->start.task_type, actions->stop.task_type,
+                                  actions->move.task_type, NULL };
     g_autoptr(GError) error = NULL;
     g_autoptr(GPtrArray) active = task_list_active(&error);
 
@@ -264,10 +239,11 @@ ha_jobs_adopt(HaJobs *jobs)
 }
 
 HaJobs *
-ha_jobs_new(const HaJobsEvents *events, gpointer data)
+ha_jobs_new(const HaActions *actions, const HaJobsEvents *events, gpointer data)
 {
     HaJobs *jobs = g_new0(HaJobs, 1);
 
+    jobs->actions = actions;
     jobs->events = *events;
     jobs->data = data;
     jobs->running = g_ptr_array_new_with_free_func(running_free);

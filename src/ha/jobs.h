@@ -1,5 +1,6 @@
 #pragma once
 #include "ha/core/env.h"
+#include "task/task.h"
 
 /*
  * What the local manager has done to a guest: start, stop, move, each as a task of this node
@@ -15,7 +16,18 @@ typedef struct {
     void (*emit)(HaEvent *event, gpointer data); /* (transfer full) */
 } HaJobsEvents;
 
-HaJobs *ha_jobs_new(const HaJobsEvents *events, gpointer data);
+/* How one kind of job is carried out. The code is in a higher layer; the program supplies it. */
+typedef struct {
+    const char *task_type;
+    /** launch: starts a task of @task_type for @job without waiting, as task_start_async() does. */
+    void (*launch)(const HaJob *job, const char *task_type, TaskStartedFunc started, gpointer data);
+} HaAction;
+
+typedef struct {
+    HaAction start, stop, move;
+} HaActions;
+
+HaJobs *ha_jobs_new(const HaActions *actions, const HaJobsEvents *events, gpointer data);
 void ha_jobs_free(HaJobs *jobs);
 
 /** ha_jobs_adopt: finds tasks of a manager before us that still run. */

@@ -10,6 +10,21 @@ ops_cfs(Ops *ops, GError **error)
     return ops->cfs;
 }
 
+bool
+ops_check_quorum(Ops *ops, GError **error)
+{
+    CfsClient *cfs = ops_cfs(ops, error);
+    if (cfs == NULL) {
+        return false;
+    }
+    g_autofree char *why = NULL;
+    if (!cfs_quorate(cfs, &why)) {
+        return q_set_error(error, Q_ERROR_NO_QUORUM, "cluster not ready - no quorum?%s%s%s",
+                           why[0] != '\0' ? " (" : "", why, why[0] != '\0' ? ")" : "");
+    }
+    return true;
+}
+
 static void
 put(Ops *ops, FILE *out, const char *text, const char *end)
 {

@@ -42,6 +42,8 @@ G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Ops, ops_clear)
 /** ops_cfs: (transfer none): connects on first use. Errors: Q_ERROR_UNREACHABLE */
 CfsClient *ops_cfs(Ops *ops, GError **error);
 
+bool ops_check_quorum(Ops *ops, GError **error); /* Errors: Q_ERROR_NO_QUORUM, with the reason */
+
 void ops_log(Ops *ops, const char *format, ...) G_GNUC_PRINTF(2, 3);
 void ops_say(const char *line, gpointer ops); /* ops_log() as a callback */
 

@@ -64,7 +64,7 @@ main(int argc, char **argv)
     q_log_init("quorate-crmd");
     /* Two managers of one boot would each take the other's lease (safety.md S18). */
     g_autoptr(QFileLock) lock = q_service_lock("crmd", &error);
-    HaHost *host = lock != NULL ? ha_host_new(HA_HOST_CRM, &error) : NULL;
+    HaHost *host = lock != NULL ? ha_host_new(HA_HOST_CRM, NULL, &error) : NULL;
     if (host == NULL) {
         q_err("cannot start: %s", error->message);
         return EXIT_FAILURE;

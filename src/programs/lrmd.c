@@ -4,6 +4,7 @@
 #include "ha/core/lrm.h"
 #include "ha/host.h"
 #include "ha/lrm_socket.h"
+#include "ops/ha/tasks.h"
 #include "sys/log.h"
 #include "sys/logind.h"
 #include "sys/paths.h"
@@ -129,7 +130,7 @@ main(int argc, char **argv)
     }
     q_log_init("quorate-lrmd");
     g_autoptr(QFileLock) lock = q_service_lock("lrmd", &error);
-    HaHost *host = lock != NULL ? ha_host_new(HA_HOST_LRM, &error) : NULL;
+    HaHost *host = lock != NULL ? ha_host_new(HA_HOST_LRM, &ha_actions, &error) : NULL;
     if (host == NULL) {
         q_err("cannot start: %s", error->message);
         return EXIT_FAILURE;

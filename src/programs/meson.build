@@ -4,7 +4,7 @@ programs += { 'quorate-watchdogd': { 'sources': files('watchdogd.c'), 'dependenc
 endif
 if is_variable('ha_dep')
 programs += { 'quorate-crmd': { 'sources': files('crmd.c'), 'dependencies': [ha_dep] } }
-programs += { 'quorate-lrmd': { 'sources': files('lrmd.c'), 'dependencies': [ha_dep] } }
+programs += { 'quorate-lrmd': { 'sources': files('lrmd.c'), 'dependencies': [ops_dep, ha_dep] } }
 endif
 programs += {
   'quorate-lab': { 'sources': files('quorate_lab.c'), 'dependencies': [lab_dep] },

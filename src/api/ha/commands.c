@@ -70,7 +70,7 @@ queue_move(ApiCall *call, const CommandArgs *args, const char *word, GError **er
         || !node_is_there(call, cfs, args->node, true, error)) {
         return NULL;
     }
-    JsonObject *answer = ha_request_move(api_ops(call), cfs, word, sid, args->node, error);
+    JsonObject *answer = ha_request_move(api_ops(call), cfs, word, sid, args->node, NULL, error);
     return answer != NULL ? q_json_node_object(answer) : NULL;
 }
 

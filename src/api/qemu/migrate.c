@@ -1,9 +1,9 @@
 #include <string.h>
 #include "api/bandwidth.h"
 #include "api/ha/ha_priv.h"
-#include "api/migrate_wish.h"
 #include "api/qemu/qemu_priv.h"
-#include "sys/clock.h"
+#include "ops/ha/failback.h"
+#include "ops/ha/migrate.h"
 
 /* Moving a guest to another node: the task, and the look before it. */
 
@@ -165,99 +165,25 @@ migrate_prepare(ApiCall *call, const void *data, GError **error)
     return ha.managed || args->force || vm_check_replicated(cfs, args->vmid, args->target, error);
 }
 
+typedef struct {
+    ApiCall *call;
+    HaFailbacks *failbacks;
+} DryRun;
+
 static void
 say_verdict(const char *node, GPtrArray *reasons, gpointer data)
 {
-    ApiCall *call = data;
+    const DryRun *run = data;
+    ApiCall *call = run->call;
 
     if (reasons->len == 0) {
-        api_log(call, "%s: can go there", node);
+        g_autofree char *failback = ha_failbacks_text(run->failbacks, node);
+        api_log(call, "%s: can go there%s%s", node, failback != NULL ? ", but " : "",
+                failback != NULL ? failback : "");
     }
     for (guint i = 0; i < reasons->len; i++) {
         api_log(call, "%s: no: %s", node, (char *)reasons->pdata[i]);
     }
-}
-
-/* ------------------------------------------------------------------ under HA */
-
-#define HA_POLL_MS 200
-#define HA_NOTICED_MS 30000 /* until the master has read its queue */
-
-/* State and node of the service as the master has it. */
-static bool
-service_status(CfsClient *cfs, uint32_t vmid, char **state, char **node)
-{
-    g_autofree char *text = cfs_read(cfs, "ha/manager_status", NULL, NULL, NULL);
-    g_autoptr(JsonObject) status = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
-    JsonObject *services = status != NULL ? q_json_object(status, "service_status") : NULL;
-    g_autofree char *sid = g_strdup_printf("vm:%u", vmid);
-    JsonObject *service = services != NULL ? q_json_object(services, sid) : NULL;
-
-    *state = g_strdup(service != NULL ? q_json_string(service, "state", "") : "");
-    *node = g_strdup(service != NULL ? q_json_string(service, "node", "") : "");
-    return service != NULL;
-}
-
-/* The request is one line in a queue; what becomes of it is seen in the master's status. */
-static bool
-follow_service(ApiCall *call, CfsClient *cfs, const MigrateArgs *args, GError **error)
-{
-    int64_t noticed_by_ms = q_clock_mono_ms() + HA_NOTICED_MS;
-    bool moving = false;
-
-    for (;;) {
-        g_autofree char *state = NULL;
-        g_autofree char *node = NULL;
-        bool known = service_status(cfs, args->vmid, &state, &node);
-
-        if (known && strcmp(node, args->target) == 0
-            && q_is_word_of("started request_start stopped request_stop", state)) {
-            api_log(call, "VM %u is on node '%s'", args->vmid, args->target);
-            return true;
-        }
-        bool now = strcmp(state, "migrate") == 0 || strcmp(state, "relocate") == 0;
-        if (moving && !now && known) {
-            return q_set_error(error, Q_ERROR_CONFLICT,
-                               "VM %u is still on node '%s' (%s): see the log of task qmigrate "
-                               "there",
-                               args->vmid, node, state);
-        }
-        moving = moving || now;
-        if (!moving && q_clock_mono_ms() > noticed_by_ms) {
-            return q_set_error(error, Q_ERROR_TIMEOUT,
-                               "the HA manager has not moved VM %u: see ha-manager explain vm:%u",
-                               args->vmid, args->vmid);
-        }
-        g_usleep(HA_POLL_MS * 1000);
-    }
-}
-
-static bool
-request_ha(ApiCall *call, CfsClient *cfs, const MigrateArgs *args, GError **error)
-{
-    g_autofree char *sid = g_strdup_printf("vm:%u", args->vmid);
-    /* The limit by the caller's rights: the manager's task has all. */
-    MigrateWish wish = {
-        .bwlimit_kib_s = api_given(call, "bwlimit")
-                             ? qemu_migration_limit(call, cfs, args->vmid, args->bwlimit)
-                             : -1,
-        .network = args->migration_network,
-        .postcopy = args->postcopy,
-    };
-
-    if (!migrate_wish_leave(args->vmid, args->target, &wish, error)) {
-        return false;
-    }
-    api_log(call, "Requesting HA migration for VM %u to node %s", args->vmid, args->target);
-    g_autoptr(JsonObject) answer =
-        ha_request_move(api_ops(call), cfs, "migrate", sid, args->target, error);
-    JsonArray *blocking = answer != NULL ? q_json_array(answer, "blocking-resources") : NULL;
-    if (blocking != NULL) {
-        JsonObject *first = json_array_get_object_element(blocking, 0);
-        g_autofree char *why = ha_apart_text(sid, q_json_string(first, "sid", ""), args->target);
-        return q_set_error(error, Q_ERROR_CONFLICT, "%s", why);
-    }
-    return answer != NULL && follow_service(call, cfs, args, error);
 }
 
 static bool
@@ -271,17 +197,17 @@ migrate(ApiCall *call, const MigrateArgs *args, GError **error)
         return false;
     }
     if (args->dry_run) {
+        g_autofree char *sid = g_strdup_printf("vm:%u", args->vmid);
+        g_autoptr(HaFailbacks) failbacks = ha.managed ? ha_failbacks_new(sid) : NULL;
+        DryRun run = { call, failbacks };
         g_autoptr(GuestFile) file = guest_file_read(guest.cfs, NULL, args->vmid, error);
         return file != NULL
                && qemu_look_at_nodes(api_ops(call), file, NULL, args->targetstorage,
-                                     args->migration_network, args->force, say_verdict, call,
+                                     args->migration_network, args->force, say_verdict, &run,
                                      error);
     }
     if (g_strcmp0(args->migration_type, "insecure") == 0) {
         api_log(call, "migration_type insecure: migration streams are always encrypted");
-    }
-    if (ha.managed) {
-        return request_ha(call, guest.cfs, args, error);
     }
     VmMigrate options = {
         .target = args->target,
@@ -294,7 +220,8 @@ migrate(ApiCall *call, const MigrateArgs *args, GError **error)
         .network = args->migration_network,
         .targetstorage = args->targetstorage,
     };
-    return vm_migrate(api_ops(call), &guest, &options, error);
+    return ha.managed ? ha_migrate(api_ops(call), args->vmid, &options, error)
+                      : vm_migrate(api_ops(call), &guest, &options, error);
 }
 
 static JsonNode *

@@ -202,6 +202,9 @@ static const ApiColumn placement_columns[] = {
     { "reasons", API_STRINGS, .doc = "Why not: all of them." },
     { "comigrated-resources", API_STRINGS, .optional = true,
       .doc = "Who goes along, by rules of HA." },
+    { "failback", API_OBJECT, .optional = true,
+      .doc = "HA would migrate the VM away again at once: to `node`, because of the priorities in "
+             "`rules`." },
     { "copy-age", API_INTEGER, .optional = true, .renderer = "duration",
       .doc = "Age of the copy of its disks there, in s." },
     { "bytes", API_INTEGER, .optional = true, .renderer = "bytes",

@@ -9,6 +9,7 @@ set_command(HaService *service, const char *action, const char *node, int timeou
 {
     g_free(service->command);
     g_free(service->command_node);
+    g_clear_pointer(&service->command_options, g_free);
     service->command = g_strdup(action);
     service->command_node = g_strdup(node);
     service->command_timeout_s = timeout_s;
@@ -56,6 +57,20 @@ take_motion(HaRound *round, char **words)
                                        "not-allowed-by-rule", HA_F_END));
     else
         round_queue_motion(round, words[0], words[1], words[2]);
+}
+
+/* Follows its "migrate" in the queue. It is a line of its own because a CRM of the first release
+ * drops a command with more words than it expects. */
+static void
+take_migrate_options(HaRound *round, char **words)
+{
+    HaService *service = ha_status_service(round->status, words[1]);
+
+    if (service == NULL || g_strcmp0(service->command, "migrate") != 0
+        || g_strcmp0(service->command_node, words[2]) != 0)
+        return; /* the migration was refused, and that has been reported */
+    g_free(service->command_options);
+    service->command_options = g_strdup(words[3]);
 }
 
 static void
@@ -169,6 +184,7 @@ take_command(HaRound *round, const char *line)
         void (*take)(HaRound *round, char **words);
     } commands[] = {
         { "migrate", 3, take_motion },
+        { "migrate-options", 4, take_migrate_options },
         { "relocate", 3, take_motion },
         { "stop", 3, take_stop },
         { "enable-node-maintenance", 2, take_enable_maintenance },

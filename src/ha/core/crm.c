@@ -313,6 +313,7 @@ services_equal(const HaService *a, const HaService *b)
         || g_strcmp0(a->uid, b->uid) != 0 || g_strcmp0(a->target, b->target) != 0
         || g_strcmp0(a->command, b->command) != 0
         || g_strcmp0(a->command_node, b->command_node) != 0
+        || g_strcmp0(a->command_options, b->command_options) != 0
         || g_strcmp0(a->maintenance_node, b->maintenance_node) != 0
         || !own_moves_equal(a->own_move, b->own_move))
         return false;

@@ -326,7 +326,8 @@ typedef struct {
     const char *target;
     int timeout_s; /* STOP; -1: the guest's own */
     bool live;
-    bool with_host; /* STOP: the host goes down, and with it whoever has the guest locked */
+    const char *options; /* (nullable) MOVE: as they came with the command */
+    bool with_host;      /* STOP: the host goes down, and with it whoever has the guest locked */
     HaGeneration generation;
 } HaJob;
 

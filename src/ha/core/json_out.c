@@ -115,11 +115,13 @@ ha_put_service(GString *out, const HaService *service)
             g_string_append_printf(out, "%d", service->command_timeout_s);
         g_string_append_c(out, ']');
     }
+    ha_put_string(out, "cmd_options", service->command_options);
     put_failed_nodes(out, service->failed_nodes);
     ha_put_int(out, "guarded", service->guarded, 0);
     ha_put_int(out, "loss", service->loss, HA_LOSS_NONE);
     ha_put_string(out, "maintenance_node", service->maintenance_node);
     ha_put_string(out, "node", service->node);
+    ha_put_string(out, "options", service->options);
     put_own_move(out, service->own_move);
     ha_put_int(out, "running", service->running, 0);
     ha_put_string(out, "state", ha_state_name(service->state));

@@ -11,6 +11,7 @@ worker_free(gpointer data)
     g_free(worker->sid);
     g_free(worker->uid);
     g_free(worker->target);
+    g_free(worker->options);
     g_free(worker->behind);
     g_free(worker);
 }
@@ -40,8 +41,10 @@ lrm_queue(Lrm *lrm, const HaService *service, const char *uid, HaState command)
     }
     g_free(worker->uid);
     g_free(worker->target);
+    g_free(worker->options);
     worker->uid = g_strdup(uid);
     worker->target = g_strdup(service->target);
+    worker->options = g_strdup(service->options);
     worker->command = command;
     worker->timeout_s = service->timeout_s;
     worker->reset = worker->give_up = false;
@@ -218,6 +221,7 @@ submit(Lrm *lrm, HaEnv *env, Worker *worker, HaJobKind kind)
         .kind = kind,
         .sid = worker->sid,
         .target = worker->target,
+        .options = worker->options,
         .timeout_s = worker->timeout_s,
         .live = worker->command == HA_STATE_MIGRATE,
         .with_host = worker->uid == NULL,

@@ -12,6 +12,7 @@ typedef struct {
     char *uid; /* NULL: asked for by a shutdown, answers nobody */
     HaState command;
     char *target;
+    char *options;
     int timeout_s;
     int waited;      /* rounds that it was seen waiting */
     bool reset;      /* stops a guest that is not healthy; answers nobody */

@@ -133,6 +133,7 @@ drop_command(HaService *service)
 {
     g_clear_pointer(&service->command, g_free);
     g_clear_pointer(&service->command_node, g_free);
+    g_clear_pointer(&service->command_options, g_free);
     service->command_timeout_s = -1;
 }
 
@@ -159,6 +160,8 @@ service_set(HaRound *round, HaService *service, HaState state, const char *node,
     if (node != NULL)
         replace(&service->node, node);
     replace(&service->target, target);
+    bool as_commanded = state == HA_STATE_MIGRATE && g_strcmp0(target, service->command_node) == 0;
+    replace(&service->options, as_commanded ? service->command_options : NULL);
     service->timeout_s = timeout_s;
     service->running = service->unanswered = false;
     service->awaited = was_taken && state == HA_STATE_STARTED;

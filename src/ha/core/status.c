@@ -112,6 +112,8 @@ ha_service_free(HaService *service)
     g_free(service->target);
     g_free(service->command);
     g_free(service->command_node);
+    g_free(service->command_options);
+    g_free(service->options);
     g_free(service->maintenance_node);
     ha_own_move_free(service->own_move);
     g_clear_pointer(&service->failed_nodes, g_ptr_array_unref);
@@ -129,6 +131,8 @@ service_copy(const HaService *service)
     copy->target = g_strdup(service->target);
     copy->command = g_strdup(service->command);
     copy->command_node = g_strdup(service->command_node);
+    copy->command_options = g_strdup(service->command_options);
+    copy->options = g_strdup(service->options);
     copy->maintenance_node = g_strdup(service->maintenance_node);
     copy->own_move = service->own_move != NULL ? own_move_copy(service->own_move) : NULL;
     copy->failed_nodes = NULL;
@@ -273,6 +277,8 @@ ha_service_from_json(const char *sid, JsonObject *object, GError **error)
     service->maintenance_node = g_strdup(q_json_string(object, "maintenance_node", NULL));
     service->own_move = parse_own_move(q_json_object(object, "own_move"));
     parse_command(service, q_json_array(object, "cmd"));
+    service->command_options = g_strdup(q_json_string(object, "cmd_options", NULL));
+    service->options = g_strdup(q_json_string(object, "options", NULL));
 
     JsonArray *failed = q_json_array(object, "failed_nodes");
     if (failed != NULL && json_array_get_length(failed) > 0) {

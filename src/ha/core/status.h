@@ -67,9 +67,11 @@ typedef struct {
     char *node;
     char *uid; /* changes whenever the local manager has to look again */
     char *target;
-    int timeout_s;      /* of a requested stop; -1: none given */
-    char *command;      /* pending: "migrate", "relocate", "stop"; NULL: none */
-    char *command_node; /* its target */
+    int timeout_s;         /* of a requested stop; -1: none given */
+    char *command;         /* pending: "migrate", "relocate", "stop"; NULL: none */
+    char *command_node;    /* its target */
+    char *command_options; /* of a pending "migrate": one word, which only the LRM's task reads */
+    char *options;         /* the same, of the migration that is under way */
     int command_timeout_s;
     bool running;
     bool awaited;            /* HA has moved or recovered it: a disarm waits until it runs */

@@ -1,6 +1,7 @@
 #include "ops/ha/request.h"
 #include <string.h>
 #include "ha/core/motion.h"
+#include "ops/ha/failback.h"
 
 /* What the master would only drop is refused at once, with the way out. */
 bool
@@ -103,11 +104,14 @@ ha_put_companions(CfsClient *cfs, const char *sid, JsonArray *places)
     g_autoptr(HaAffinity) affinity =
         is_looked_after(cfs, status, sid, NULL) ? read_affinity(cfs, NULL) : NULL;
 
+    g_autoptr(HaFailbacks) failbacks =
+        ha_status_service(status, sid) != NULL ? ha_failbacks_new(sid) : NULL;
     for (guint i = 0; i < json_array_get_length(places); i++) {
         JsonObject *place = json_array_get_object_element(places, i);
         g_autoptr(GPtrArray) companions =
             ha_motion_companions(affinity, status, sid, q_json_string(place, "node", ""));
 
+        ha_failbacks_put(failbacks, q_json_string(place, "node", ""), place);
         if (companions->len > 0) {
             json_object_set_array_member(place, "comigrated-resources", strings(companions));
         }
@@ -188,9 +192,11 @@ ha_move_blockers(CfsClient *cfs, const char *sid, const char *node)
 
 JsonObject *
 ha_request_move(Ops *ops, CfsClient *cfs, const char *action, const char *sid, const char *node,
-                GError **error)
+                const char *options, GError **error)
 {
-    g_autofree char *line = g_strdup_printf("%s %s %s", action, sid, node);
+    g_autofree char *line = options != NULL ? g_strdup_printf("%s %s %s\nmigrate-options %s %s %s",
+                                                              action, sid, node, sid, node, options)
+                                            : g_strdup_printf("%s %s %s", action, sid, node);
     g_autoptr(HaStatus) status = ha_status_read(cfs);
     g_autoptr(HaAffinity) affinity =
         is_looked_after(cfs, status, sid, error) ? read_affinity(cfs, error) : NULL;
@@ -213,12 +219,18 @@ ha_request_move(Ops *ops, CfsClient *cfs, const char *action, const char *sid, c
         ops_warn(ops, "%s is on node '%s' already", sid, node);
     }
 
+    g_autoptr(HaFailbacks) failbacks = blockers->len == 0 ? ha_failbacks_new(sid) : NULL;
+    g_autofree char *failback = ha_failbacks_text(failbacks, node);
+    if (failback != NULL) {
+        ops_warn(ops, "%s", failback);
+    }
     if (blockers->len == 0 && !ha_queue_command(cfs, line, error)) {
         return NULL;
     }
     JsonObject *answer = json_object_new();
     json_object_set_string_member(answer, "sid", sid);
     json_object_set_string_member(answer, "requested-node", node);
+    ha_failbacks_put(failbacks, node, answer);
     if (blockers->len > 0) {
         json_object_set_array_member(answer, "blocking-resources", blocking_rows(blockers));
     } else if (companions->len > 0) {

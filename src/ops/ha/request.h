@@ -14,13 +14,14 @@ bool ha_takes_requests(CfsClient *cfs, const char *sid, GError **error);
 /**
  * ha_request_move:
  * @action: "migrate" or "relocate"
+ * @options: (nullable): of a "migrate", from ha_migrate_options_text()
  * @error: Q_ERROR_INVALID blames `node` if a rule keeps @sid from it
  *
  * Returns: (transfer full): the answer of the API: `comigrated-resources` go along; if there are
  *   `blocking-resources`, which it is to be apart from, the master was not asked
  */
 JsonObject *ha_request_move(Ops *ops, CfsClient *cfs, const char *action, const char *sid,
-                            const char *node, GError **error);
+                            const char *node, const char *options, GError **error);
 
 /** ha_move_obstacles: adds to @reasons (element-type utf8) all for which ha_request_move() would
  * not ask the master. */
@@ -37,5 +38,5 @@ char *ha_apart_text(const char *sid, const char *other, const char *node);
 JsonArray *ha_kept_with(CfsClient *cfs, const char *sid);
 
 /** ha_put_companions: adds to each of @places, by its `node`, the `comigrated-resources` that rules
- *  would take there along with @sid. */
+ *  would take there along with @sid, and `failback` (failback.h). */
 void ha_put_companions(CfsClient *cfs, const char *sid, JsonArray *places);

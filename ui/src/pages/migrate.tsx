@@ -17,6 +17,7 @@ export interface Place {
     bytes?: number;
     seconds?: number;
     'comigrated-resources'?: string[];
+    failback?: { node: string; rules: string[] };
 }
 
 /** Every node at once: may it go there, why not, and what it costs. */
@@ -26,7 +27,7 @@ async function places(guest: Resource, targetstorage: string | undefined): Promi
         vmid: guest.vmid!,
         targetstorage,
     });
-    return rows.map((row) => ({ ...row, possible: !!row.allowed }));
+    return rows.map((row) => ({ ...row, possible: !!row.allowed, failback: row.failback as Place['failback'] }));
 }
 
 const diskStorages = () => [
@@ -78,6 +79,19 @@ function Target({ place, chosen, choose }: { place: Place; chosen: boolean; choo
     );
 }
 
+export function FailbackWarning({ place }: { place?: Place }) {
+    if (!place?.failback) return null;
+    const { node, rules } = place.failback;
+    return (
+        <p class="banner warn" role="status">
+            {t(
+                'HA will migrate the VM straight back to {node}, which the rule {rules} prefers. To keep it on {target}, set failback to 0 for this resource, put {node} into maintenance, or change the priorities in the rule.',
+                { node, rules: rules.join(', '), target: place.node },
+            )}
+        </p>
+    );
+}
+
 function Migrate({ guest }: { guest: Resource }) {
     const [target, setTarget] = useState('');
     const [values, setValues] = useState<Values>({});
@@ -86,7 +100,8 @@ function Migrate({ guest }: { guest: Resource }) {
     const [error, setError] = useState<unknown>();
     const running = guest.status === 'running';
     const possible = (list.data ?? []).filter((place) => place.possible);
-    const chosen = (possible.find((place) => place.node === target) ?? possible[0])?.node;
+    const place = possible.find((it) => it.node === target) ?? possible.find((it) => !it.failback) ?? possible[0];
+    const chosen = place?.node;
     const submit = async (event: Event) => {
         event.preventDefault();
         const close = closerOfThis();
@@ -131,6 +146,7 @@ function Migrate({ guest }: { guest: Resource }) {
                         </div>
                     )}
                 </Show>
+                <FailbackWarning place={place} />
                 <details>
                     <summary>{t('More settings')}</summary>
                     <Fields

@@ -164,22 +164,9 @@ function TaskLog({ lines, error, status }: ReturnType<typeof useTail>) {
     );
 }
 
-/** A migration under HA is asked for by one task and done by another, whose log has what one wants to watch. */
-function useWholeTail(upid: string): ReturnType<typeof useTail> {
-    const tail = useTail(upid);
-    const asking = tasks.value.find((task) => task.upid === upid && task.type === 'hamigrate');
-    const isItsWork = ({ type, id, starttime }: Task) =>
-        type === 'qmigrate' &&
-        id === asking?.id &&
-        starttime >= asking.starttime &&
-        starttime <= (asking.endtime ?? Infinity);
-    const work = useTail(tasks.value.find(isItsWork)?.upid).lines.filter((line) => !line.startsWith('TASK '));
-    return { ...tail, lines: [...tail.lines.slice(0, 1), ...work, ...tail.lines.slice(1)] };
-}
-
 function TaskDialog({ upid }: { upid: string }) {
     const about = parseUpid(upid);
-    const tail = useWholeTail(upid);
+    const tail = useTail(upid);
     const row = tasks.value.find((task) => task.upid === upid);
     const ended = tail.status?.status === 'stopped';
     const until = row?.endtime ?? (ended ? undefined : now.value);

@@ -958,6 +958,8 @@ export const de: Record<string, string> = {
     'Type a filter first': 'Geben Sie zuerst einen Filter ein',
     Views: 'Ansichten',
     'Goes along, by a rule: {guests}': 'Zieht wegen einer Regel mit um: {guests}',
+    'HA will migrate the VM straight back to {node}, which the rule {rules} prefers. To keep it on {target}, set failback to 0 for this resource, put {node} into maintenance, or change the priorities in the rule.':
+        'HA migriert die VM sofort zurück auf {node}, weil die Regel {rules} diesen Knoten bevorzugt. Damit sie auf {target} bleibt, setzen Sie failback für diese Ressource auf 0, versetzen Sie {node} in Wartung oder ändern Sie die Prioritäten der Regel.',
     'Relocate {sid}': '{sid} verlagern',
     Relocate: 'Verlagern',
     'Move {sid}': '{sid} verschieben',

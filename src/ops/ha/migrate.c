@@ -1,0 +1,240 @@
+#include "ops/ha/migrate.h"
+#include <signal.h>
+#include <string.h>
+#include <unistd.h>
+#include "guest/file.h"
+#include "ops/ha/request.h"
+#include "sys/clock.h"
+#include "sys/process.h"
+#include "task/list.h"
+#include "task/task.h"
+
+enum {
+    POLL_MS = 100,
+    CRM_WAIT_MS = 30000, /* for the CRM to take a command, or to note a result */
+};
+
+/* ------------------------------------------------------------------ options */
+
+char *
+ha_migrate_options_text(const VmMigrate *options)
+{
+    g_autoptr(GString) text = g_string_new(NULL);
+
+    if (options->bwlimit_kib_s >= 0) {
+        g_string_append_printf(text, "&bwlimit=%" G_GINT64_FORMAT, options->bwlimit_kib_s);
+    }
+    if (options->network != NULL) {
+        g_string_append(text, "&network=");
+        g_string_append_uri_escaped(text, options->network, ":/", FALSE);
+    }
+    if (options->postcopy) {
+        g_string_append(text, "&postcopy=1");
+    }
+    return text->len > 0 ? g_strdup(text->str + 1) : NULL;
+}
+
+void
+ha_migrate_options_parse(const char *text, VmMigrate *options)
+{
+    g_autoptr(GHashTable) given =
+        text != NULL ? g_uri_parse_params(text, -1, "&", G_URI_PARAMS_NONE, NULL) : NULL;
+    const char *limit = given != NULL ? g_hash_table_lookup(given, "bwlimit") : NULL;
+    gint64 kib_s = -1;
+
+    if (limit != NULL) {
+        g_ascii_string_to_signed(limit, 10, 0, G_MAXINT64, &kib_s, NULL);
+    }
+    options->bwlimit_kib_s = kib_s;
+    options->network =
+        given != NULL ? g_intern_string(g_hash_table_lookup(given, "network")) : NULL;
+    options->postcopy =
+        given != NULL && g_strcmp0(g_hash_table_lookup(given, "postcopy"), "1") == 0;
+}
+
+/* ------------------------------------------------------------------ the LRM's task */
+
+typedef struct {
+    Ops *ops;
+    CfsClient *cfs;
+    uint32_t vmid;
+    const char *sid, *target, *options;
+    uint64_t since_ticks; /* migration tasks that began earlier belong to other commands */
+    int64_t since_s;
+    bool followed; /* the LRM's task has ended */
+    bool arrived;  /* and it has brought the VM to the target */
+    char *failure; /* or its error */
+} Request;
+
+static volatile sig_atomic_t interrupted;
+
+static void
+on_interrupt(int number)
+{
+    interrupted = 1;
+}
+
+/* (transfer full) (nullable): the VM's first migration task since @since_ticks */
+static Upid *
+find_task(const Request *request)
+{
+    g_autoptr(GPtrArray) tasks = task_list_active(NULL);
+    g_autofree char *id = g_strdup_printf("%u", request->vmid);
+
+    for (guint i = tasks != NULL ? tasks->len : 0; i > 0; i--) {
+        const TaskEntry *task = tasks->pdata[i - 1];
+
+        /* Ticks count from the boot, and the list also has tasks of earlier boots. */
+        if (strcmp(task->upid->type, "qmigrate") == 0 && strcmp(task->upid->id, id) == 0
+            && task->upid->start_ticks >= request->since_ticks
+            && task->upid->started_at_s >= request->since_s) {
+            return upid_parse(task->text, NULL);
+        }
+    }
+    return NULL;
+}
+
+static void
+follow_task(Request *request, const Upid *task)
+{
+    struct sigaction action = { .sa_handler = on_interrupt }, old_term, old_int;
+    g_autofree char *upid = upid_text(task);
+
+    sigaction(SIGTERM, &action, &old_term);
+    sigaction(SIGINT, &action, &old_int);
+    g_autofree char *status = task_log_follow(upid, fileno(request->ops->log), &interrupted, NULL);
+    sigaction(SIGTERM, &old_term, NULL);
+    sigaction(SIGINT, &old_int, NULL);
+    request->followed = true;
+    if (status == NULL) {
+        return; /* the CRM's status decides */
+    }
+    if (g_str_has_prefix(status, "WARNINGS: ")) {
+        request->ops->warnings += (int)g_ascii_strtoll(status + strlen("WARNINGS: "), NULL, 10);
+    } else if (strcmp(status, "OK") != 0) {
+        request->failure = g_steal_pointer(&status);
+    }
+}
+
+/* ------------------------------------------------------------------ the CRM */
+
+static bool
+is_queued(const Request *request)
+{
+    g_autoptr(GError) error = NULL;
+    g_autofree char *queue = cfs_read(request->cfs, HA_COMMANDS_FILE, NULL, NULL, &error);
+    g_autofree char *line = g_strdup_printf("migrate %s %s\n", request->sid, request->target);
+
+    return queue != NULL ? strstr(queue, line) != NULL : error->code != Q_ERROR_NOT_FOUND;
+}
+
+typedef enum { PENDING, MIGRATING, DECIDED } Progress;
+
+/* One poll. @node: (out) (transfer full): where the CRM has the VM, once that is DECIDED */
+static Progress
+poll_once(Request *request, char **node)
+{
+    /* In this order: the CRM empties the queue and writes its status in one update, and the LRM
+     * starts its task after that. */
+    g_autoptr(Upid) earlier = find_task(request);
+    bool queued = is_queued(request);
+    g_autoptr(HaStatus) status = ha_status_read(request->cfs);
+    const HaService *service = ha_status_service(status, request->sid);
+    bool moving = service != NULL
+                  && (service->state == HA_STATE_MIGRATE || service->state == HA_STATE_RELOCATE);
+
+    if (!request->followed && (queued || service == NULL || service->command != NULL)) {
+        request->since_ticks = earlier != NULL ? earlier->start_ticks + 1 : request->since_ticks;
+        return moving ? MIGRATING : PENDING;
+    }
+    g_autoptr(Upid) task = !request->followed ? find_task(request) : NULL;
+    if (task != NULL) {
+        bool ours = moving && g_strcmp0(service->target, request->target) == 0;
+        if (ours && request->options != NULL && service->options == NULL) {
+            ops_warn(request->ops,
+                     "the HA master on node '%s' runs an older version, which ignores bwlimit, "
+                     "migration_network and postcopy; the settings of datacenter.cfg apply",
+                     status->master_node);
+        }
+        follow_task(request, task);
+        request->arrived = ours && request->failure == NULL;
+        return MIGRATING;
+    }
+    if (service == NULL || (moving && g_strcmp0(service->node, request->target) != 0)) {
+        return request->followed ? PENDING : MIGRATING;
+    }
+    *node = g_strdup(service->node);
+    return DECIDED;
+}
+
+/* The LRM starts no task for a locked VM. */
+static bool
+report_not_migrated(const Request *request, const char *node, GError **error)
+{
+    g_autoptr(GuestFile) file = guest_file_read(request->cfs, NULL, request->vmid, NULL);
+
+    return (file == NULL || guest_file_check_lock(file, false, error))
+           && q_set_error(
+               error, Q_ERROR_CONFLICT,
+               "HA did not migrate VM %u, which is on node '%s': see ha-manager explain %s",
+               request->vmid, node, request->sid);
+}
+
+static bool
+await_result(Request *request, GError **error)
+{
+    int64_t deadline_ms = q_clock_mono_ms() + CRM_WAIT_MS;
+    g_autofree char *node = NULL;
+    Progress progress;
+
+    while ((progress = poll_once(request, &node)) != DECIDED) {
+        if (progress == MIGRATING) {
+            deadline_ms = q_clock_mono_ms() + CRM_WAIT_MS;
+        } else if (q_clock_mono_ms() > deadline_ms) {
+            break;
+        }
+        g_usleep((gulong)POLL_MS * 1000);
+    }
+    g_autofree char *failure = g_steal_pointer(&request->failure);
+    if (failure != NULL) {
+        return q_set_error(error, Q_ERROR_IO, "%s", failure);
+    }
+    if (request->arrived || g_strcmp0(node, request->target) == 0) {
+        ops_log(request->ops, "VM %u is on node '%s'", request->vmid, request->target);
+        return true;
+    }
+    return node != NULL
+               ? report_not_migrated(request, node, error)
+               : q_set_error(error, Q_ERROR_TIMEOUT,
+                             "the HA manager has not moved VM %u: see ha-manager explain %s",
+                             request->vmid, request->sid);
+}
+
+bool
+ha_migrate(Ops *ops, uint32_t vmid, const VmMigrate *options, GError **error)
+{
+    g_autofree char *sid = g_strdup_printf("vm:%u", vmid);
+    g_autofree char *word = ha_migrate_options_text(options);
+    Request request = { .ops = ops,
+                        .cfs = ops_cfs(ops, error),
+                        .vmid = vmid,
+                        .sid = sid,
+                        .target = options->target,
+                        .options = word,
+                        .since_ticks = q_process_start_ticks(getpid()),
+                        .since_s = q_clock_wall_s() };
+
+    if (request.cfs == NULL) {
+        return false;
+    }
+    ops_log(ops, "Requesting HA migration for VM %u to node %s", vmid, options->target);
+    g_autoptr(JsonObject) answer =
+        ha_request_move(ops, request.cfs, "migrate", sid, options->target, word, error);
+    JsonArray *blocking = answer != NULL ? q_json_array(answer, "blocking-resources") : NULL;
+    if (blocking != NULL) {
+        JsonObject *first = json_array_get_object_element(blocking, 0);
+        g_autofree char *why = ha_apart_text(sid, q_json_string(first, "sid", ""), options->target);
+        return q_set_error(error, Q_ERROR_CONFLICT, "%s", why);
+    }
+    return answer != NULL && await_result(&request, error);
+}
