@@ -7,8 +7,8 @@ pure += cluster_conf
 cluster_conf_dep = declare_dependency(link_with: cluster_conf, dependencies: [base_dep])
 
 # Keys and certificates: only who makes or checks them should load GnuTLS.
-cluster_pki_deps = [base_dep, dependency('gnutls')]
-cluster_pki = static_library('cluster-pki', 'pki.c', 'pki_info.c', dependencies: cluster_pki_deps)
+cluster_pki_deps = [sys_dep, dependency('gnutls')]
+cluster_pki = static_library('cluster-pki', 'pinned_tls.c', 'pki.c', 'pki_info.c', dependencies: cluster_pki_deps)
 cluster_pki_dep = declare_dependency(link_with: cluster_pki, dependencies: cluster_pki_deps)
 
 # What Corosync's statistics say of links.

@@ -11,6 +11,7 @@
 #include "http/seen.h"
 #include "http/upgrade.h"
 #include "sys/clock.h"
+#include "sys/http_response.h"
 #include "sys/paths.h"
 #include "sys/tcp.h"
 
@@ -20,9 +21,7 @@ enum {
     SILENCE_S = 30,
     RECENT_S = 12 * 3600, /* a time of day needs no date */
     PORT = 8006,
-    READ_BYTES = 64 * 1024,
     ANSWER_MAX_BYTES = 64 * 1024 * 1024,
-    HEAD_MAX_BYTES = 8 * 1024,
 };
 
 #define LAST_CALL "Connection: close\r\n"
@@ -251,79 +250,19 @@ request_text(const ApiSession *session, const char *node, ApiVerb verb, const ch
 
 /* ------------------------------------------------------------------ the answer */
 
-/* Returns: (nullable): what follows @name, which begins with its line's CRLF, in a complete head */
-static const char *
-header_of(const GByteArray *bytes, const char *name)
+static HttpResponse *
+read_response(GIOStream *tls, const char *node, bool may_upgrade, GError **error)
 {
-    const char *text = (const char *)bytes->data;
-    const char *end = text != NULL ? memmem(text, bytes->len, "\r\n\r\n", 4) : NULL;
-    const char *line = end != NULL ? memmem(text, (size_t)(end - text), name, strlen(name)) : NULL;
-
-    return line != NULL ? line + strlen(name) : NULL;
-}
-
-/* Head, and a body as long as that says. */
-static bool
-is_whole(const GByteArray *bytes)
-{
-    const char *length = header_of(bytes, "\r\nContent-Length: ");
-    const guint8 *end = length != NULL ? memmem(bytes->data, bytes->len, "\r\n\r\n", 4) : NULL;
-
-    return end != NULL
-           && g_ascii_strtoull(length, NULL, 10) == bytes->len - (size_t)(end + 4 - bytes->data);
-}
-
-/* Until it is whole, or the other side closes. */
-static GByteArray *
-read_all(GIOStream *stream, const char *node, GError **error)
-{
-    g_autoptr(GByteArray) bytes = g_byte_array_new();
-    g_autofree char *buffer = g_malloc(READ_BYTES);
     g_autoptr(GError) cause = NULL;
-    gssize got = 0;
+    HttpResponse *response = http_response_read(g_io_stream_get_input_stream(tls), ANSWER_MAX_BYTES,
+                                                may_upgrade, &cause);
 
-    while (!is_whole(bytes)
-           && (got = g_input_stream_read(g_io_stream_get_input_stream(stream), buffer, READ_BYTES,
-                                         g_cancellable_get_current(), &cause))
-                  > 0) {
-        g_byte_array_append(bytes, (guint8 *)buffer, (guint)got);
-        if (bytes->len > ANSWER_MAX_BYTES) {
-            unreachable(error, 597, node, "the answer is too long");
-            return NULL;
-        }
-    }
-    /* An end without TLS's good-bye is fine: Content-Length tells whether all has come. */
-    if (got < 0 && !g_error_matches(cause, G_TLS_ERROR, G_TLS_ERROR_EOF)) {
+    if (response == NULL) {
         bool timed_out = g_error_matches(cause, G_IO_ERROR, G_IO_ERROR_TIMED_OUT);
         unreachable(error, timed_out ? 596 : 597, node,
                     timed_out ? "Connection timed out" : cause->message);
-        return NULL;
     }
-    return g_steal_pointer(&bytes);
-}
-
-/* "HTTP/1.1 STATUS PHRASE", headers, body. */
-static JsonNode *
-judge_answer(const GByteArray *bytes, const char *node, ApiExtra *extra, GError **error)
-{
-    const char *text = (const char *)bytes->data;
-    const char *end = text != NULL ? memmem(text, bytes->len, "\r\n\r\n", 4) : NULL;
-
-    if (end == NULL || !g_str_has_prefix(text, "HTTP/1.1 ")) {
-        unreachable(error, 597, node, "no answer, or none of ours");
-        return NULL;
-    }
-    g_autofree char *head = g_strndup(text, (gsize)(end - text));
-    const char *status = head + strlen("HTTP/1.1 ");
-    size_t length = bytes->len - (size_t)(end + 4 - text);
-    if (!is_whole(bytes)) {
-        unreachable(error, 597, node, "the answer was cut off");
-        return NULL;
-    }
-    size_t line = strcspn(status, "\r");
-    g_autofree char *phrase = line > 4 ? g_strndup(status + 4, line - 4) : g_strdup("");
-    g_autoptr(GBytes) body = g_bytes_new(end + 4, length);
-    return http_answer_read((int)g_ascii_strtoll(status, NULL, 10), phrase, body, extra, error);
+    return response;
 }
 
 /* ------------------------------------------------------------------ the call */
@@ -378,7 +317,7 @@ open_call(const ApiSession *session, const char *node, const char *given, ApiVer
 }
 
 /* Returns: (transfer full): NULL without an error if @tls has died, and a new one is worth a try */
-static GByteArray *
+static HttpResponse *
 ask_again_by(GIOStream *tls, const GString *request, const char *node, GError **error)
 {
     g_autoptr(GError) failed = NULL;
@@ -387,10 +326,10 @@ ask_again_by(GIOStream *tls, const GString *request, const char *node, GError **
     /* Its link may be down, and another one up: the kernel there acknowledges at once, however
      * long the answer takes. */
     g_socket_set_option(socket_of(tls), IPPROTO_TCP, TCP_USER_TIMEOUT, NEXT_S * 1000, NULL);
-    g_autoptr(GByteArray) answer =
-        say(tls, request, node, &failed) ? read_all(tls, node, &failed) : NULL;
+    g_autoptr(HttpResponse) answer =
+        say(tls, request, node, &failed) ? read_response(tls, node, false, &failed) : NULL;
 
-    if (answer != NULL && is_whole(answer)) {
+    if (answer != NULL) {
         return g_steal_pointer(&answer);
     }
     bool was_silent = q_clock_mono_ms() - begun_ms > (SILENCE_S - 1) * 1000;
@@ -401,7 +340,7 @@ ask_again_by(GIOStream *tls, const GString *request, const char *node, GError **
 }
 
 /* Returns: (transfer full): the answer to a GET */
-static GByteArray *
+static HttpResponse *
 ask_kept(HttpKept *kept, const ApiSession *session, const char *node, const char *path,
          JsonObject *parameters, const char *lines, GError **error)
 {
@@ -411,7 +350,7 @@ ask_kept(HttpKept *kept, const ApiSession *session, const char *node, const char
                           : NULL;
     g_autoptr(GIOStream) tls = request != NULL ? http_kept_take(kept, node) : NULL;
     g_autoptr(GError) failed = NULL;
-    GByteArray *answer = tls != NULL ? ask_again_by(tls, request, node, &failed) : NULL;
+    HttpResponse *answer = tls != NULL ? ask_again_by(tls, request, node, &failed) : NULL;
 
     if (failed != NULL) {
         g_propagate_error(error, g_steal_pointer(&failed));
@@ -425,9 +364,9 @@ ask_kept(HttpKept *kept, const ApiSession *session, const char *node, const char
     }
     if (request != NULL && addresses != NULL && answer == NULL) {
         tls = open_with(request, session->node, node, addresses, error);
-        answer = tls != NULL ? read_all(tls, node, error) : NULL;
+        answer = tls != NULL ? read_response(tls, node, false, error) : NULL;
     }
-    if (answer != NULL && is_whole(answer) && header_of(answer, "\r\nConnection: close") == NULL) {
+    if (answer != NULL && !answer->close) {
         http_kept_put(kept, node, g_steal_pointer(&tls));
     }
     return answer;
@@ -458,20 +397,22 @@ http_forward_kept(HttpKept *kept, const ApiSession *session, const char *node, A
 {
     g_autoptr(CfsClient) cfs = cfs_of_caller(session);
     g_autofree char *lines = with_seen("", cfs);
-    g_autoptr(GByteArray) answer = NULL;
+    g_autoptr(HttpResponse) answer = NULL;
 
     if (kept != NULL && verb == API_GET) {
         answer = ask_kept(kept, session, node, path, parameters, lines, error);
     } else {
         g_autoptr(GIOStream) tls =
             open_call(session, node, NULL, verb, path, parameters, lines, error);
-        answer = tls != NULL ? read_all(tls, node, error) : NULL;
+        answer = tls != NULL ? read_response(tls, node, false, error) : NULL;
     }
     if (answer != NULL && cfs != NULL) {
-        const char *seen = header_of(answer, "\r\n" HTTP_SEEN_HEADER ": ");
+        const char *seen = http_response_header(answer, HTTP_SEEN_HEADER);
         http_seen_await(cfs, seen != NULL ? g_ascii_strtoull(seen, NULL, 10) : 0);
     }
-    return answer != NULL ? judge_answer(answer, node, extra, error) : NULL;
+    return answer != NULL
+               ? http_answer_read(answer->status, answer->phrase, answer->body, extra, error)
+               : NULL;
 }
 
 JsonNode *
@@ -497,31 +438,17 @@ http_forward_open(const ApiSession *session, const char *node, ApiVerb verb, con
 
 /* ------------------------------------------------------------------ tunnels */
 
-/* The head alone, byte by byte: what follows belongs to the tunnel. */
 static bool
 tunnel_is_open(GIOStream *tls, const char *node, GError **error)
 {
-    GInputStream *input = g_io_stream_get_input_stream(tls);
-    g_autoptr(GByteArray) head = g_byte_array_new();
-    guint8 byte;
+    g_autoptr(HttpResponse) response = read_response(tls, node, true, error);
 
-    while (head->len < HEAD_MAX_BYTES
-           && g_input_stream_read(input, &byte, 1, g_cancellable_get_current(), NULL) == 1) {
-        g_byte_array_append(head, &byte, 1);
-        if (head->len >= 4 && memcmp(head->data + head->len - 4, "\r\n\r\n", 4) == 0) {
-            break;
-        }
+    if (response == NULL || response->status == 101) {
+        return response != NULL;
     }
-    if (head->len > 12 && memcmp(head->data, "HTTP/1.1 101", 12) == 0) {
-        return true;
-    }
-    g_autoptr(GByteArray) rest = read_all(tls, node, error);
-    if (rest != NULL) {
-        g_byte_array_append(head, rest->data, rest->len);
-        g_autoptr(JsonNode) answer = judge_answer(head, node, NULL, error);
-        return answer != NULL && unreachable(error, 597, node, "it opens no tunnels");
-    }
-    return false;
+    g_autoptr(JsonNode) answer =
+        http_answer_read(response->status, response->phrase, response->body, NULL, error);
+    return answer != NULL && unreachable(error, 597, node, "it opens no tunnels");
 }
 
 GIOStream *

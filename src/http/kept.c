@@ -37,6 +37,14 @@ idle_free(gpointer data)
     g_free(idle);
 }
 
+void
+http_kept_free(HttpKept *kept)
+{
+    g_queue_clear_full(&kept->idle, idle_free);
+    g_mutex_clear(&kept->mutex);
+    g_free(kept);
+}
+
 /* Closing says good-bye: that is not done under the lock. */
 static void
 drop_old(HttpKept *kept)

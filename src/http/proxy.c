@@ -156,10 +156,10 @@ static void
 pass_stream(Relay *relay, HttpUpstreamAnswer *answer)
 {
     HttpSplice options = { .to_a = answer->said,
-                           .one_way = answer->status != 101,
+                           .one_way = answer->response->status != 101,
                            .silence_s = STREAM_SILENCE_S };
 
-    log_access(relay, answer->status, 0);
+    log_access(relay, answer->response->status, 0);
     GIOStream *client = http_request_take(relay->request, &options.from_a);
     http_splice(client, answer->stream, &options);
     relay_free(relay);
@@ -193,27 +193,27 @@ on_answer(HttpUpstreamAnswer *answer, gpointer data)
                                           "Set-Cookie" };
     Relay *relay = data;
 
-    if (answer->status == 0) {
+    if (answer->response == NULL) {
         g_autofree char *text = g_strdup_printf("quorate-apid does not answer: %s", answer->why);
         finish_error(relay, Q_ERROR_UNREACHABLE, 595, text);
         return;
     }
-    if (answer->body == NULL) {
+    if (answer->response->body == NULL) {
         pass_stream(relay, answer);
         return;
     }
     for (size_t i = 0; i < G_N_ELEMENTS(passed); i++) {
-        const char *value = http_upstream_header(answer, passed[i]);
+        const char *value = http_response_header(answer->response, passed[i]);
         if (value != NULL) {
             http_request_add_header(relay->request, passed[i], value);
         }
     }
-    const char *type = http_upstream_header(answer, "Content-Type");
-    log_access(relay, answer->status, g_bytes_get_size(answer->body));
-    relay->answer.status = answer->status;
-    relay->answer.phrase = g_strdup(answer->phrase);
+    const char *type = http_response_header(answer->response, "Content-Type");
+    log_access(relay, answer->response->status, g_bytes_get_size(answer->response->body));
+    relay->answer.status = answer->response->status;
+    relay->answer.phrase = g_strdup(answer->response->phrase);
     relay->answer.type = g_strdup(type != NULL ? type : HTTP_JSON_TYPE);
-    relay->answer.body = g_bytes_ref(answer->body);
+    relay->answer.body = g_bytes_ref(answer->response->body);
     if (seen_by_sender(relay) != NULL) {
         http_seen_await_async(relay->proxy->cfs, 0, send_answer, relay);
     } else {

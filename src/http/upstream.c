@@ -1,14 +1,10 @@
 #include "http/upstream.h"
 #include <gio/gunixsocketaddress.h>
-#include <stdbool.h>
-#include <string.h>
+#include "http/kept.h"
 
 enum {
     READ_BYTES = 64 * 1024,
-    HEAD_MAX_BYTES = 64 * 1024,
     BODY_MAX_BYTES = 64 * 1024 * 1024,
-    IDLE_MAX = 64,
-    IDLE_MAX_S = 20, /* apid ends them after 30 */
     SILENCE_S = 600, /* a method may take its time */
     CONNECT_TRIES = 200,
     CONNECT_AGAIN_MS = 10,
@@ -16,13 +12,8 @@ enum {
 
 struct HttpUpstream {
     GSocketAddress *address;
-    GQueue idle; /* of Idle, newest first */
+    HttpKept *idle;
 };
-
-typedef struct {
-    GIOStream *stream;
-    gint64 since_us;
-} Idle;
 
 typedef struct {
     HttpUpstream *upstream;
@@ -30,8 +21,7 @@ typedef struct {
     GString *request;
     size_t sent;
     GByteArray *in;
-    size_t head_length, body_length;
-    bool goes_on;
+    HttpResponse *response; /* NULL until its head has arrived */
     GSource *waiting;
     guint timer;
     int tries;
@@ -47,22 +37,14 @@ http_upstream_new(const char *socket_path)
     HttpUpstream *upstream = g_new0(HttpUpstream, 1);
 
     upstream->address = g_unix_socket_address_new(socket_path);
-    g_queue_init(&upstream->idle);
+    upstream->idle = http_kept_new();
     return upstream;
-}
-
-static void
-idle_free(Idle *idle)
-{
-    g_io_stream_close(idle->stream, NULL, NULL);
-    g_object_unref(idle->stream);
-    g_free(idle);
 }
 
 void
 http_upstream_free(HttpUpstream *upstream)
 {
-    g_queue_clear_full(&upstream->idle, (GDestroyNotify)idle_free);
+    http_kept_free(upstream->idle);
     g_object_unref(upstream->address);
     g_free(upstream);
 }
@@ -71,33 +53,16 @@ http_upstream_free(HttpUpstream *upstream)
 static GIOStream *
 take_idle(HttpUpstream *upstream)
 {
-    Idle *idle;
+    GIOStream *stream;
 
-    while ((idle = g_queue_pop_head(&upstream->idle)) != NULL) {
-        GSocket *socket = g_socket_connection_get_socket(G_SOCKET_CONNECTION(idle->stream));
-        bool fresh = g_get_monotonic_time() - idle->since_us < IDLE_MAX_S * G_USEC_PER_SEC;
-        if (fresh && g_socket_condition_check(socket, G_IO_IN | G_IO_HUP | G_IO_ERR) == 0) {
-            GIOStream *stream = g_object_ref(idle->stream);
-            g_object_unref(idle->stream);
-            g_free(idle);
-            return stream;
+    while ((stream = http_kept_take(upstream->idle, "apid")) != NULL) {
+        GSocket *socket = g_socket_connection_get_socket(G_SOCKET_CONNECTION(stream));
+        if (g_socket_condition_check(socket, G_IO_IN | G_IO_HUP | G_IO_ERR) == 0) {
+            break;
         }
-        idle_free(idle);
+        g_object_unref(stream);
     }
-    return NULL;
-}
-
-static void
-keep(HttpUpstream *upstream, GIOStream *stream)
-{
-    Idle *idle = g_new0(Idle, 1);
-
-    idle->stream = stream;
-    idle->since_us = g_get_monotonic_time();
-    g_queue_push_head(&upstream->idle, idle);
-    if (g_queue_get_length(&upstream->idle) > IDLE_MAX) {
-        idle_free(g_queue_pop_tail(&upstream->idle));
-    }
+    return stream;
 }
 
 static GIOStream *
@@ -123,17 +88,6 @@ http_upstream_connect(HttpUpstream *upstream)
 
 /* ------------------------------------------------------------------ an exchange */
 
-const char *
-http_upstream_header(const HttpUpstreamAnswer *answer, const char *name)
-{
-    for (guint i = 0; i + 1 < answer->headers->len; i += 2) {
-        if (g_ascii_strcasecmp(answer->headers->pdata[i], name) == 0) {
-            return answer->headers->pdata[i + 1];
-        }
-    }
-    return NULL;
-}
-
 static void
 stop_waiting(Exchange *exchange)
 {
@@ -152,6 +106,7 @@ finish(Exchange *exchange, HttpUpstreamAnswer *answer)
     exchange->done(answer, exchange->data);
     g_clear_object(&exchange->stream);
     g_clear_pointer(&exchange->in, g_byte_array_unref);
+    http_response_free(exchange->response);
     g_string_free(exchange->request, TRUE);
     g_free(exchange);
 }
@@ -167,64 +122,23 @@ fail(Exchange *exchange, const char *why)
     finish(exchange, &answer);
 }
 
-static GPtrArray *
-read_headers(char **lines)
-{
-    GPtrArray *headers = g_ptr_array_new_with_free_func(g_free);
-
-    for (char **line = lines; *line != NULL && **line != '\0'; line++) {
-        size_t name = strcspn(*line, ":");
-        if ((*line)[name] == ':') {
-            g_ptr_array_add(headers, g_strndup(*line, name));
-            g_ptr_array_add(headers, g_strstrip(g_strdup(*line + name + 1)));
-        }
-    }
-    return headers;
-}
-
-/* All has come: "HTTP/1.1 STATUS PHRASE", headers, body. */
 static void
 deliver(Exchange *exchange)
 {
-    g_autofree char *head = g_strndup((char *)exchange->in->data, exchange->head_length);
-    g_auto(GStrv) lines = g_strsplit(head, "\r\n", -1);
-    g_autoptr(GPtrArray) headers = read_headers(lines + 1);
-    const char *status = lines[0] + strlen("HTTP/1.1 ");
-    HttpUpstreamAnswer answer = { .status = (int)g_ascii_strtoll(status, NULL, 10),
-                                  .phrase = strlen(status) > 4 ? status + 4 : "",
-                                  .headers = headers };
-    g_autoptr(GBytes) body = NULL;
+    HttpResponse *response = exchange->response;
+    HttpUpstreamAnswer answer = { .response = response };
 
-    if (exchange->goes_on) {
+    if (response->body_length < 0) {
         answer.stream = g_steal_pointer(&exchange->stream);
         answer.said = g_steal_pointer(&exchange->in);
     } else {
-        g_byte_array_remove_range(exchange->in, 0, (guint)exchange->head_length);
-        body = g_byte_array_free_to_bytes(g_steal_pointer(&exchange->in));
-        answer.body = body;
-        if (g_strcmp0(http_upstream_header(&answer, "Connection"), "close") != 0) {
-            keep(exchange->upstream, g_steal_pointer(&exchange->stream));
+        g_byte_array_remove_range(exchange->in, 0, (guint)response->head_length);
+        response->body = g_byte_array_free_to_bytes(g_steal_pointer(&exchange->in));
+        if (!response->close) {
+            http_kept_put(exchange->upstream->idle, "apid", g_steal_pointer(&exchange->stream));
         }
     }
     finish(exchange, &answer);
-}
-
-/* Returns: false if it is no answer of ours. */
-static bool
-look_for_head(Exchange *exchange)
-{
-    const GByteArray *in = exchange->in;
-    const char *text = (const char *)in->data;
-    const char *end = memmem(text, in->len, "\r\n\r\n", 4);
-
-    if (end == NULL) {
-        return in->len < HEAD_MAX_BYTES;
-    }
-    exchange->head_length = (size_t)(end - text) + 4;
-    const char *mark = memmem(text, exchange->head_length, "\r\nContent-Length: ", 18);
-    exchange->goes_on = mark == NULL;
-    exchange->body_length = mark != NULL ? g_ascii_strtoull(mark + 18, NULL, 10) : 0;
-    return strncmp(text, "HTTP/1.1 ", 9) == 0 && exchange->body_length <= BODY_MAX_BYTES;
 }
 
 static gboolean
@@ -244,12 +158,15 @@ on_readable(GObject *source, gpointer data)
         return G_SOURCE_REMOVE;
     }
     g_byte_array_append(exchange->in, buffer, (guint)got);
-    if (exchange->head_length == 0 && !look_for_head(exchange)) {
+    if (exchange->response == NULL
+        && !http_response_parse(exchange->in->data, exchange->in->len, BODY_MAX_BYTES,
+                                &exchange->response, NULL)) {
         fail(exchange, "its answer is not understood");
         return G_SOURCE_REMOVE;
     }
-    if (exchange->head_length == 0
-        || exchange->in->len < exchange->head_length + exchange->body_length) {
+    const HttpResponse *response = exchange->response;
+    if (response == NULL
+        || (int64_t)(exchange->in->len - response->head_length) < response->body_length) {
         return G_SOURCE_CONTINUE;
     }
     deliver(exchange);

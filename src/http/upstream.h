@@ -1,5 +1,5 @@
 #pragma once
-#include <gio/gio.h>
+#include "sys/http_response.h"
 
 /*
  * Requests of proxyd to apid's socket, in the main loop. Connections are kept and used again; one
@@ -11,13 +11,11 @@ HttpUpstream *http_upstream_new(const char *socket_path);
 void http_upstream_free(HttpUpstream *upstream); /* not while something is under way */
 
 typedef struct {
-    int status; /* 0: there is no answer; why */
+    const HttpResponse *response; /* NULL: there is none, because of: */
     const char *why;
-    const char *phrase;
-    GPtrArray *headers; /* name, value, name, value, … */
-    GBytes *body;       /* NULL: the answer goes on, on: */
-    GIOStream *stream;  /* (transfer full) */
-    GByteArray *said;   /* (transfer full): the answer's head and what has come behind it */
+    /* A response without a body goes on: */
+    GIOStream *stream; /* (transfer full) */
+    GByteArray *said;  /* (transfer full): the answer's head and what has come behind it */
 } HttpUpstreamAnswer;
 
 typedef void (*HttpUpstreamDone)(HttpUpstreamAnswer *answer, gpointer data);
@@ -28,5 +26,3 @@ void http_upstream_send(HttpUpstream *upstream, GString *request, HttpUpstreamDo
 
 /** http_upstream_connect: a connection for an upload. NULL: apid is not there */
 GIOStream *http_upstream_connect(HttpUpstream *upstream);
-
-const char *http_upstream_header(const HttpUpstreamAnswer *answer, const char *name); /* or NULL */

@@ -1,8 +1,6 @@
 #include "witness/client.h"
 #include <string.h>
-#include <gio/gio.h>
-#include "cluster/pki.h"
-#include "sys/tcp.h"
+#include "cluster/pinned_tls.h"
 
 enum { ANSWER_MAX_BYTES = 64 * 1024 };
 
@@ -51,88 +49,6 @@ witness_conf_clear(WitnessConf *conf)
 
 /* ------------------------------------------------------------------ the connection */
 
-typedef struct {
-    const WitnessPeer *peer;
-    char *shown; /* fingerprint */
-} Look;
-
-static gboolean
-on_certificate(GTlsConnection *tls, GTlsCertificate *certificate, GTlsCertificateFlags flags,
-               gpointer data)
-{
-    Look *look = data;
-    g_autofree char *pem = NULL;
-
-    g_object_get(certificate, "certificate-pem", &pem, NULL);
-    g_free(look->shown);
-    look->shown = pem != NULL ? pki_fingerprint(pem, NULL) : NULL;
-    return look->shown != NULL && pki_fingerprint_same(look->shown, look->peer->fingerprint);
-}
-
-static bool
-show_own(const WitnessPeer *peer, GIOStream *tls, GError **error)
-{
-    g_autoptr(GError) why = NULL;
-
-    if (peer->identity == NULL)
-        return true;
-    g_autoptr(GTlsCertificate) own = g_tls_certificate_new_from_pem(peer->identity, -1, &why);
-    if (own == NULL)
-        return q_set_error(error, Q_ERROR_INVALID, "the certificate to show it: %s", why->message);
-    g_tls_connection_set_certificate(G_TLS_CONNECTION(tls), own);
-    return true;
-}
-
-static GIOStream *
-open_tls(const WitnessPeer *peer, int timeout_s, GError **error)
-{
-    g_autoptr(GSocketClient) sockets = g_socket_client_new();
-    g_autoptr(GError) why = NULL;
-    g_autoptr(GSocketConnectable) target =
-        g_network_address_parse(peer->address, WITNESS_PORT, &why);
-    Look look = { .peer = peer };
-
-    if (target == NULL) {
-        q_set_error(error, Q_ERROR_INVALID, "address '%s': %s", peer->address, why->message);
-        return NULL;
-    }
-    g_socket_client_set_enable_proxy(sockets, FALSE);
-    g_socket_client_set_timeout(sockets, (guint)timeout_s);
-    g_autoptr(GSocketConnection) connection = g_socket_client_connect(sockets, target, NULL, &why);
-    if (connection == NULL) {
-        q_set_error(error, Q_ERROR_UNREACHABLE, "cannot reach the witness '%s': %s", peer->address,
-                    why->message);
-        return NULL;
-    }
-    q_tcp_prepare(g_socket_connection_get_socket(connection));
-    /* The fingerprint decides, not a CA: the handler below sees every certificate. A database of
-     * CAs that is taken away later would have been read already. */
-    GType type = g_tls_backend_get_client_connection_type(g_tls_backend_get_default());
-    g_autoptr(GIOStream) tls =
-        g_initable_new(type, NULL, &why, "base-io-stream", connection, "database", NULL, NULL);
-    if (tls != NULL && !show_own(peer, tls, error))
-        return NULL;
-    if (tls != NULL) {
-        g_tls_connection_set_require_close_notify(G_TLS_CONNECTION(tls), FALSE);
-        g_signal_connect(tls, "accept-certificate", G_CALLBACK(on_certificate), &look);
-    }
-    bool good = tls != NULL && g_tls_connection_handshake(G_TLS_CONNECTION(tls), NULL, &why);
-    if (tls != NULL)
-        g_signal_handlers_disconnect_by_data(tls, &look);
-    g_autofree char *shown = look.shown;
-    if (good)
-        return g_steal_pointer(&tls);
-    if (shown != NULL && !pki_fingerprint_same(shown, peer->fingerprint))
-        q_set_error(error, Q_ERROR_DENIED,
-                    "the witness '%s' shows another certificate than expected: fingerprint %s, "
-                    "not %s",
-                    peer->address, shown, peer->fingerprint);
-    else
-        q_set_error(error, Q_ERROR_UNREACHABLE, "TLS with the witness '%s' failed: %s",
-                    peer->address, why->message);
-    return NULL;
-}
-
 static bool
 take_error(JsonObject *answer, GError **error)
 {
@@ -152,7 +68,10 @@ take_error(JsonObject *answer, GError **error)
 JsonObject *
 witness_call(const WitnessPeer *peer, JsonObject *question, int timeout_s, GError **error)
 {
-    g_autoptr(GIOStream) tls = open_tls(peer, timeout_s, error);
+    g_autofree char *name = g_strdup_printf("the witness '%s'", peer->address);
+    PinnedPeer pinned = { name,           peer->address, WITNESS_PORT, peer->fingerprint,
+                          peer->identity, timeout_s,     timeout_s };
+    g_autoptr(GIOStream) tls = pinned_tls_connect(&pinned, NULL, error);
     g_autofree char *text = q_json_object_text(question, Q_JSON_COMPACT);
     g_autofree char *line = g_strconcat(text, "\n", NULL);
     g_autoptr(GString) got = g_string_new(NULL);

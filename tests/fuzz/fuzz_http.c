@@ -7,6 +7,7 @@
 #include "http/multipart.h"
 #include "http/reply.h"
 #include "http/websocket.h"
+#include "sys/http_response.h"
 
 /* What comes behind the head of a request: uploads, websockets, terminals; second factors; dates.
  */
@@ -155,7 +156,43 @@ run_masked(const char *text, size_t length)
 
 static const char *const masked_seeds[] = { "a=1&password=x;b", "p%61ssword=x", NULL };
 
+/* Reading in one piece and reading byte by byte give the same response, and a 101 leaves the rest.
+ */
+static void
+run_response(const char *text, size_t length)
+{
+    enum { BODY_MAX = 64 };
+    g_autoptr(GInputStream) whole = g_memory_input_stream_new_from_data(text, (gssize)length, NULL);
+    g_autoptr(GInputStream) slow = g_memory_input_stream_new_from_data(text, (gssize)length, NULL);
+    g_autoptr(GError) error = NULL;
+    g_autoptr(HttpResponse) a = http_response_read(whole, BODY_MAX, false, &error);
+    g_autoptr(HttpResponse) b = http_response_read(slow, BODY_MAX, true, NULL);
+
+    g_assert((a == NULL) == (error != NULL) && (a == NULL) == (b == NULL));
+    if (a == NULL) {
+        return;
+    }
+    size_t size = g_bytes_get_size(a->body);
+    g_assert(a->status == b->status && a->status >= 100 && a->status <= 599);
+    g_assert(g_bytes_equal(a->body, b->body) && size <= BODY_MAX
+             && a->head_length + size <= length);
+    g_assert(a->body_length < 0 || (size_t)a->body_length == size);
+    g_assert(a->status != 101 || (size_t)g_seekable_tell(G_SEEKABLE(slow)) == b->head_length);
+    g_assert(strpbrk(a->phrase, "\r\n") == NULL);
+    for (guint i = 0; i < a->headers->len; i++) {
+        g_assert(strpbrk(a->headers->pdata[i], "\r\n") == NULL);
+    }
+}
+
+static const char *const response_seeds[] = {
+    "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 10\r\n\r\n{\"data\":1}",
+    "HTTP/1.1 101 Switching Protocols\r\nUpgrade: quorate-stream\r\n\r\nbytes",
+    "HTTP/1.0 500\r\n\r\nuntil the end",
+    NULL,
+};
+
 static const FuzzTarget targets[] = {
+    { "response", run_response, response_seeds },
     { "websocket", run_websocket, NULL, grow_websocket },
     { "multipart", run_multipart, multipart_seeds },
     { "terminal", run_terminal, terminal_seeds },

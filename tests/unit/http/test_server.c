@@ -81,13 +81,13 @@ on_answer(HttpUpstreamAnswer *answer, gpointer data)
 {
     World *world = data;
 
-    world->status = answer->status;
+    world->status = answer->response != NULL ? answer->response->status : 0;
     g_clear_pointer(&world->body, g_free);
-    if (answer->body != NULL) {
+    if (answer->response != NULL && answer->response->body != NULL) {
         gsize length;
-        const char *bytes = g_bytes_get_data(answer->body, &length);
+        const char *bytes = g_bytes_get_data(answer->response->body, &length);
         world->body = g_strndup(bytes != NULL ? bytes : "", length);
-    } else if (answer->status != 0) {
+    } else if (answer->response != NULL && answer->response->status != 0) {
         world->open = answer->stream;
         world->said = answer->said;
     }
