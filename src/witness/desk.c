@@ -1,13 +1,10 @@
 #include "witness/desk.h"
-#include <jansson.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include "sys/clock.h"
 #include "sys/log.h"
+#include "witness/client.h"
 #include "witness/store.h"
-
-G_DEFINE_AUTOPTR_CLEANUP_FUNC(json_t, json_decref)
 
 struct WitnessDesk {
     char *folder;
@@ -71,7 +68,7 @@ witness_desk_free(WitnessDesk *desk)
     g_free(desk);
 }
 
-SSL *
+gnutls_session_t
 witness_desk_accept(WitnessDesk *desk, int fd)
 {
     g_autofree char *cert = witness_store_cert(desk->store);
@@ -89,22 +86,20 @@ witness_desk_accept(WitnessDesk *desk, int fd)
 /* ------------------------------------------------------------------ members of a question */
 
 static const char *
-text_of(const json_t *question, const char *name)
+text_of(JsonObject *question, const char *name)
 {
-    const char *text = json_string_value(json_object_get(question, name));
-
-    return text != NULL ? text : "";
+    return q_json_string(question, name, "");
 }
 
 static uint64_t
-number_of(const json_t *question, const char *name)
+number_of(JsonObject *question, const char *name)
 {
-    return (uint64_t)json_integer_value(json_object_get(question, name));
+    return (uint64_t)q_json_int(question, name, 0);
 }
 
 /* Ids travel as hexadecimal digits; 0 is none. */
 static uint64_t
-id_of(const json_t *question, const char *name)
+id_of(JsonObject *question, const char *name)
 {
     guint64 id = 0;
 
@@ -114,27 +109,27 @@ id_of(const json_t *question, const char *name)
 
 /* ------------------------------------------------------------------ answers */
 
-static json_t *
-id_new(uint64_t id)
-{
-    return json_sprintf("%016" G_GINT64_MODIFIER "x", id);
-}
-
-static json_t *
+static JsonObject *
 answer_status(const WitnessDesk *desk)
 {
     const WitnessRegister *reg = witness_store_register(desk->store);
+    JsonObject *answer = json_object_new();
 
+    json_object_set_boolean_member(answer, "enrolled", reg != NULL);
     if (reg == NULL)
-        return json_pack("{sb}", "enrolled", false);
+        return answer;
+    g_autofree char *id = witness_hex(reg->id), *cluster = witness_hex(reg->cluster);
     g_autofree char *members = witness_members_text(reg->members);
-    return json_pack("{sb so so sI ss sb}", "enrolled", true, "register", id_new(reg->id),
-                     "cluster", id_new(reg->cluster), "epoch", (json_int_t)reg->epoch, "members",
-                     members, "retired", reg->retired);
+    json_object_set_string_member(answer, "register", id);
+    json_object_set_string_member(answer, "cluster", cluster);
+    json_object_set_int_member(answer, "epoch", (int64_t)reg->epoch);
+    json_object_set_string_member(answer, "members", members);
+    json_object_set_boolean_member(answer, "retired", reg->retired);
+    return answer;
 }
 
-static json_t *
-answer_try(WitnessDesk *desk, const json_t *question, GError **error)
+static JsonObject *
+answer_try(WitnessDesk *desk, JsonObject *question, GError **error)
 {
     static const char *const words[] = { "granted", "low", "others", "old", "foreign" };
     g_autoptr(GArray) members = witness_members_parse(text_of(question, "members"));
@@ -157,12 +152,14 @@ answer_try(WitnessDesk *desk, const json_t *question, GError **error)
     uint64_t held = reg != NULL ? reg->epoch : 0;
     q_info("asked for epoch %" G_GUINT64_FORMAT ": %s; holds %" G_GUINT64_FORMAT, wish.epoch,
            words[verdict], held);
-    return json_pack("{ss sI}", "verdict", words[verdict], "epoch",
-                     (json_int_t)(verdict != WITNESS_FOREIGN ? held : 0));
+    JsonObject *answer = json_object_new();
+    json_object_set_string_member(answer, "verdict", words[verdict]);
+    json_object_set_int_member(answer, "epoch", verdict != WITNESS_FOREIGN ? (int64_t)held : 0);
+    return answer;
 }
 
-static json_t *
-answer_enrol(WitnessDesk *desk, const json_t *question, GError **error)
+static JsonObject *
+answer_enrol(WitnessDesk *desk, JsonObject *question, GError **error)
 {
     if (!reopen(desk, error)
         || !witness_store_enrol(desk->store, text_of(question, "secret"),
@@ -175,8 +172,8 @@ answer_enrol(WitnessDesk *desk, const json_t *question, GError **error)
     return answer_status(desk);
 }
 
-static json_t *
-answer_question(WitnessDesk *desk, const SSL *session, const json_t *question, GError **error)
+static JsonObject *
+answer_question(WitnessDesk *desk, gnutls_session_t session, JsonObject *question, GError **error)
 {
     const char *op = text_of(question, "op");
 
@@ -197,7 +194,7 @@ answer_question(WitnessDesk *desk, const SSL *session, const json_t *question, G
     return NULL;
 }
 
-static json_t *
+static JsonObject *
 failure(const GError *error)
 {
     const char *code = g_error_matches(error, Q_ERROR, Q_ERROR_DENIED)   ? "DENIED"
@@ -206,24 +203,26 @@ failure(const GError *error)
                                                                          : "INVALID";
     g_autofree char *message = g_utf8_make_valid(error->message, -1); /* it may name a path */
 
-    return json_pack("{s{ss ss}}", "error", "code", code, "message", message);
+    JsonObject *answer = json_object_new(), *details = json_object_new();
+    json_object_set_string_member(details, "code", code);
+    json_object_set_string_member(details, "message", message);
+    json_object_set_object_member(answer, "error", details);
+    return answer;
 }
 
 char *
-witness_desk_answer(WitnessDesk *desk, const SSL *session, const char *line, size_t length)
+witness_desk_answer(WitnessDesk *desk, gnutls_session_t session, const char *line, size_t length)
 {
     g_autoptr(GError) error = NULL;
-    g_autoptr(json_t) question = json_loadb(line, length, 0, NULL);
-    g_autoptr(json_t) answer = NULL;
+    g_autoptr(JsonObject) question = q_json_parse_object(line, (gssize)length, NULL);
+    g_autoptr(JsonObject) answer = NULL;
 
-    if (json_is_object(question))
+    if (question != NULL)
         answer = answer_question(desk, session, question, &error);
     else
         q_set_error(&error, Q_ERROR_INVALID, "expected a JSON object in one line");
     if (error != NULL)
         answer = failure(error);
-    char *text = json_dumps(answer, JSON_COMPACT);
-    char *out = g_strconcat(text != NULL ? text : "", "\n", NULL);
-    free(text);
-    return out;
+    g_autofree char *text = q_json_object_text(answer, Q_JSON_COMPACT);
+    return g_strconcat(text, "\n", NULL);
 }

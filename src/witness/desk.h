@@ -13,8 +13,9 @@ WitnessDesk *witness_desk_open(const char *folder, GError **error);
 void witness_desk_free(WitnessDesk *desk); /* NULL is fine */
 
 /** witness_desk_accept: as witness_tls_accept(), with the certificate that the store has now */
-SSL *witness_desk_accept(WitnessDesk *desk, int fd);
+gnutls_session_t witness_desk_accept(WitnessDesk *desk, int fd);
 
 /** witness_desk_answer: (transfer full): the line that answers @line, which came by @session; also
  *  to nonsense. What it says is on the disk. */
-char *witness_desk_answer(WitnessDesk *desk, const SSL *session, const char *line, size_t length);
+char *witness_desk_answer(WitnessDesk *desk, gnutls_session_t session, const char *line,
+                          size_t length);

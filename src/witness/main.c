@@ -48,13 +48,6 @@ set_up(const Options *options, const char *address)
 }
 
 static int
-print_version(void)
-{
-    printf("quorate-witnessd %s, with %s\n", QUORATE_VERSION, witness_tls_version());
-    return 0;
-}
-
-static int
 serve(const Options *options)
 {
     g_autoptr(GError) error = NULL;
@@ -96,7 +89,9 @@ witness_main(int argc, char **argv)
     else if (options.port < 1 || options.port > 65535)
         fprintf(stderr, "port %d: expected 1 to 65535\n", options.port);
     else if (options.version)
-        status = print_version();
+        status = printf("quorate-witnessd %s, with GnuTLS %s\n", QUORATE_VERSION,
+                        gnutls_check_version(NULL))
+                 < 0;
     else if (argc == 1)
         status = serve(&options);
     else if (argc == 3 && strcmp(argv[1], "setup") == 0)

@@ -3,7 +3,6 @@
 #include <glib-unix.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <openssl/err.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -13,6 +12,7 @@ enum {
     CALLS_MAX = 128,
     CALL_S = 10, /* from the connection to the end of the answer */
     QUESTION_MAX_BYTES = 64 * 1024,
+    RECORD_MAX_BYTES = 16 * 1024,
 };
 
 struct WitnessServer {
@@ -27,9 +27,11 @@ typedef struct {
     WitnessServer *server;
     struct in6_addr peer; /* of IPv4: mapped */
     int fd;
-    SSL *session;
+    gnutls_session_t session;
+    bool established; /* the handshake is complete */
     GString *question;
     char *answer; /* NULL: the question is not all here */
+    size_t sent;
     guint watch, deadline;
 } Call;
 
@@ -48,29 +50,33 @@ call_free(gpointer data)
 
     g_clear_handle_id(&call->watch, g_source_remove);
     g_clear_handle_id(&call->deadline, g_source_remove);
-    SSL_free(call->session);
+    witness_tls_end(call->session);
     close(call->fd);
     g_string_free(call->question, TRUE);
     g_free(call->answer);
     g_free(call);
 }
 
-/* After a read or write that returned @rc: what it waits for; 0: it has failed. */
+/* After a GnuTLS call that failed with @rc: what it waits for; 0: the call is over. */
 static GIOCondition
-awaited(const Call *call, int rc)
+awaited(const Call *call, ssize_t rc)
 {
-    int why = SSL_get_error(call->session, rc);
-
-    return why == SSL_ERROR_WANT_READ ? G_IO_IN : why == SSL_ERROR_WANT_WRITE ? G_IO_OUT : 0;
+    if (rc != GNUTLS_E_AGAIN && rc != GNUTLS_E_INTERRUPTED)
+        return 0;
+    return gnutls_record_get_direction(call->session) == 0 ? G_IO_IN : G_IO_OUT;
 }
 
 /* One record a turn; the first reads do the handshake. Returns: what it waits for; 0: it is over */
 static GIOCondition
 read_question(Call *call)
 {
-    char record[SSL3_RT_MAX_PLAIN_LENGTH];
-    int got = SSL_read(call->session, record, sizeof record);
+    char record[RECORD_MAX_BYTES];
+    int rc = call->established ? 0 : gnutls_handshake(call->session);
 
+    if (rc < 0)
+        return awaited(call, rc);
+    call->established = true;
+    ssize_t got = gnutls_record_recv(call->session, record, sizeof record);
     if (got <= 0)
         return awaited(call, got);
     const char *end = memchr(record, '\n', (size_t)got);
@@ -87,11 +93,15 @@ read_question(Call *call)
 static GIOCondition
 write_answer(Call *call)
 {
-    int rc = SSL_write(call->session, call->answer, (int)strlen(call->answer));
+    ssize_t sent = gnutls_record_send(call->session, call->answer + call->sent,
+                                      strlen(call->answer + call->sent));
 
-    if (rc <= 0)
-        return awaited(call, rc);
-    SSL_shutdown(call->session);
+    if (sent <= 0)
+        return awaited(call, sent);
+    call->sent += (size_t)sent;
+    if (call->answer[call->sent] != '\0')
+        return G_IO_OUT;
+    gnutls_bye(call->session, GNUTLS_SHUT_WR);
     return 0;
 }
 
@@ -100,7 +110,6 @@ on_ready(gint fd, GIOCondition condition, gpointer data)
 {
     Call *call = data;
 
-    ERR_clear_error(); /* or those of another call count as this one's */
     GIOCondition next = call->answer == NULL ? read_question(call) : write_answer(call);
     call->watch = next != 0 ? g_unix_fd_add(fd, next, on_ready, call) : 0;
     if (next == 0)
@@ -166,7 +175,7 @@ on_connection(gint listener, GIOCondition condition, gpointer data)
         make_room(server);
     if (fd < 0)
         return G_SOURCE_CONTINUE;
-    SSL *session = witness_desk_accept(server->desk, fd);
+    gnutls_session_t session = witness_desk_accept(server->desk, fd);
     if (session == NULL) {
         close(fd);
         return G_SOURCE_CONTINUE;

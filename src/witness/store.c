@@ -1,12 +1,11 @@
 #include "witness/store.h"
 #include <errno.h>
 #include <pwd.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/random.h>
 #include <unistd.h>
+#include "cluster/pki.h"
 #include "sys/file.h"
-#include "witness/tls.h"
 
 enum { FILE_MAX_BYTES = 64 * 1024, SECRET_BYTES = 32 };
 
@@ -219,37 +218,17 @@ new_secret(void)
     return g_string_free(text, FALSE);
 }
 
-/* From the file: getpwnam() loads the host's libraries, which a static program cannot. */
-static bool
-find_user(uid_t *uid, gid_t *gid)
-{
-    FILE *file = fopen("/etc/passwd", "re");
-    const struct passwd *user;
-
-    if (file == NULL)
-        return false;
-    while ((user = fgetpwent(file)) != NULL && strcmp(user->pw_name, WITNESS_USER) != 0)
-        continue;
-    if (user != NULL) {
-        *uid = user->pw_uid;
-        *gid = user->pw_gid;
-    }
-    fclose(file);
-    return user != NULL;
-}
-
 static bool
 give_to_user(const char *folder, GError **error)
 {
     static const char *const names[] = { "", "key.pem", "cert.pem", "ca.pem", "register", "enrol" };
-    uid_t uid = 0;
-    gid_t gid = 0;
+    const struct passwd *user = geteuid() == 0 ? getpwnam(WITNESS_USER) : NULL;
 
-    if (geteuid() != 0 || !find_user(&uid, &gid))
+    if (user == NULL)
         return true;
     for (size_t i = 0; i < G_N_ELEMENTS(names); i++) {
         g_autofree char *path = path_of(folder, names[i]);
-        if (chown(path, uid, gid) != 0 && errno != ENOENT)
+        if (chown(path, user->pw_uid, user->pw_gid) != 0 && errno != ENOENT)
             return q_set_error_errno(error, errno, "'%s'", path);
     }
     return true;
@@ -265,13 +244,16 @@ serves(const char *folder)
     return exists(folder, "register") && (reg == NULL || !reg->retired);
 }
 
+/* For the time until a cluster gives it one. The token pins its fingerprint, so any CA will do. */
 static bool
 make_identity(const char *folder, int64_t now_s, GError **error)
 {
-    g_autofree char *cert = NULL, *key = NULL;
+    const PkiSubject subject = { .node = "witness" };
+    g_autofree char *key = pki_key_new(PKI_NODE_BITS, error);
+    g_autofree char *ca = key != NULL ? pki_ca_new(key, now_s, error) : NULL;
+    g_autofree char *cert = ca != NULL ? pki_cert_new(ca, key, key, &subject, now_s, error) : NULL;
 
-    return witness_tls_identity_new(now_s, &cert, &key, error)
-           && write_file(folder, "key.pem", key, error)
+    return cert != NULL && write_file(folder, "key.pem", key, error)
            && write_file(folder, "cert.pem", cert, error);
 }
 
@@ -300,7 +282,7 @@ witness_store_setup(const char *folder, bool force, int64_t now_s, char **secret
     g_autofree char *cert = read_file(folder, "cert.pem", error);
     if (cert == NULL || !write_file(folder, "enrol", line, error) || !give_to_user(folder, error))
         return false;
-    *fingerprint = witness_tls_fingerprint(cert, error);
+    *fingerprint = pki_fingerprint(cert, error);
     if (*fingerprint == NULL)
         return false;
     *secret = g_steal_pointer(&own);

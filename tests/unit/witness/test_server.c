@@ -9,10 +9,9 @@
 #include "sys/process.h"
 #include "witness/client.h"
 
-/* The program itself, asked over TLS. Where root runs the test, the program is all that there is on
- * its host. */
+/* The program itself, asked over TLS. */
 
-enum { WAIT_S = 30, SMALL_BYTES = 16 << 20 };
+enum { WAIT_S = 30 };
 
 static const char *program;
 
@@ -23,17 +22,11 @@ typedef struct {
     char *identity; /* of a member, once it is enrolled */
 } Fixture;
 
-static bool
-is_alone(void)
-{
-    return WITNESS_IS_STATIC && geteuid() == 0;
-}
-
 static void
 enter_host(gpointer folder)
 {
     prctl(PR_SET_PDEATHSIG, SIGKILL);
-    if (chdir(folder) != 0 || (is_alone() && chroot(".") != 0))
+    if (chdir(folder) != 0)
         _exit(1);
 }
 
@@ -51,8 +44,8 @@ spawn(const Fixture *fixture, const char *first, const char *second, const char 
     g_subprocess_launcher_setenv(launcher, "JOURNAL_STREAM", stream, TRUE);
     g_subprocess_launcher_set_child_setup(launcher, enter_host, fixture->folder, NULL);
     GSubprocess *child =
-        g_subprocess_launcher_spawn(launcher, &error, is_alone() ? "/witnessd" : program, "--state",
-                                    "state", "--port", fixture->port, first, second, third, NULL);
+        g_subprocess_launcher_spawn(launcher, &error, program, "--state", "state", "--port",
+                                    fixture->port, first, second, third, NULL);
     g_assert_no_error(error);
     return child;
 }
@@ -118,10 +111,6 @@ static void
 set_up(Fixture *fixture, gconstpointer data)
 {
     fixture->folder = g_dir_make_tmp("quorate-witness-XXXXXX", NULL);
-    g_autofree char *copy = g_build_filename(fixture->folder, "witnessd", NULL);
-
-    if (is_alone())
-        g_assert_true(q_run_ok((const char *[]){ "cp", program, copy, NULL }, NULL, NULL, NULL));
     reserve_port(fixture);
     take_token(fixture, false);
     start(fixture);
@@ -293,20 +282,18 @@ test_flood(Fixture *fixture, gconstpointer data)
 }
 
 static void
-test_static(void)
+test_dynamic(void)
 {
     size_t size;
     g_autofree char *file = q_file_read(program, G_MAXINT, &size, NULL);
     const Elf64_Ehdr *header = (const Elf64_Ehdr *)file;
     const Elf64_Phdr *parts = (const Elf64_Phdr *)(file + header->e_phoff);
 
-    if (!WITNESS_IS_STATIC) {
-        g_test_skip("the sanitizers cannot be linked statically");
-        return;
-    }
+    bool has_loader = false;
     for (int i = 0; i < header->e_phnum; i++)
-        g_assert_cmpuint(parts[i].p_type, !=, PT_INTERP);
-    g_assert_cmpuint(size, <, SMALL_BYTES);
+        has_loader = has_loader || parts[i].p_type == PT_INTERP;
+    g_assert_true(has_loader);
+    g_assert_nonnull(memmem(file, size, "libgnutls.so", strlen("libgnutls.so")));
 }
 
 int
@@ -318,7 +305,7 @@ main(int argc, char **argv)
     g_assert_cmpint(argc, ==, 2);
     g_autofree char *path = g_canonicalize_filename(argv[1], NULL);
     program = path;
-    g_test_add_func("/witness/server/static", test_static);
+    g_test_add_func("/witness/server/dynamic", test_dynamic);
     g_test_add("/witness/server/word", Fixture, NULL, set_up_enrolled, test_word, tear_down);
     g_test_add("/witness/server/flood", Fixture, NULL, set_up_enrolled, test_flood, tear_down);
     g_test_add("/witness/server/now", Fixture, &days[0], set_up, test_dates, tear_down);
