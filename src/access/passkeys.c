@@ -4,7 +4,7 @@
 #include "access/core/openid.h"
 #include "access/core/tfa.h"
 #include "access/keys.h"
-#include "base/text_lines.h"
+#include "cfs/datacenter.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -12,7 +12,7 @@
 #define KIND "webauthn"
 
 enum {
-    OPTIONS_MAX_BYTES = 1024 * 1024,
+
     SHOWN_MAX_BYTES = 2400, /* of keys: half a ticket (TICKET_MAX_LENGTH) holds them and the rest */
     ROW_BYTES = 40,         /* of that, around each id */
     USES_MAX = 16,          /* of a key within WEBAUTHN_CHALLENGE_S */
@@ -28,19 +28,10 @@ static const QPropertyRow rows[] = {
     { 0 },
 };
 
-/* (transfer full) (nullable): the value of `webauthn` */
-static char *
-read_option(void)
-{
-    g_autofree char *text = q_file_read(Q_PVE_DIR "/datacenter.cfg", OPTIONS_MAX_BYTES, NULL, NULL);
-
-    return q_text_option(text, KIND);
-}
-
 bool
 passkeys_rules(PasskeyRules *rules, GError **error)
 {
-    g_autofree char *option = read_option();
+    g_autofree char *option = datacenter_get_mounted(KIND);
     QPropertyString *parsed =
         option != NULL ? q_property_string_parse(rows, option, Q_PROPERTY_LENIENT, NULL) : NULL;
     const char *domain = parsed != NULL ? q_property_get(parsed, "id", NULL) : NULL;

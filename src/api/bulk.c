@@ -1,7 +1,7 @@
 #include "api/bulk.h"
 #include <string.h>
 #include "api/call.h"
-#include "api/cluster/options.h"
+#include "cfs/datacenter.h"
 #include "api/index.h"
 #include "guest/file.h"
 
@@ -266,13 +266,10 @@ reap(ApiCall *call, GPtrArray *active, guint leave)
 static int64_t
 workers(ApiCall *call, const BulkArgs *args)
 {
-    CfsClient *cfs = api_cfs(call, NULL);
-    g_autoptr(JsonObject) options = cfs != NULL ? datacenter_read(cfs, NULL) : NULL;
-
-    return api_given(call, "max-workers")  ? args->max_workers
-           : api_given(call, "maxworkers") ? args->maxworkers
-           : options != NULL ? CLAMP(q_json_int(options, "max_workers", WORKERS), 1, 64)
-                             : WORKERS;
+    return api_given(call, "max-workers") ? args->max_workers
+           : api_given(call, "maxworkers")
+               ? args->maxworkers
+               : MIN(datacenter_max_workers(api_cfs(call, NULL), WORKERS), 64);
 }
 
 /* Those of one `order` at once, as far as there are workers; the next ones when they are done.

@@ -5,10 +5,12 @@
 #include "base/sorted.h"
 #include "base/text_lines.h"
 #include "ha/core/env.h"
+#include "sys/file.h"
+#include "sys/paths.h"
 
 /* One "key: value" a line; lines that we do not understand stay as they are. */
 
-enum { NEXT_ID_LOWER = 100, NEXT_ID_UPPER = 1000000 };
+enum { FILE_MAX_BYTES = 1024 * 1024, NEXT_ID_LOWER = 100, NEXT_ID_UPPER = 1000000 };
 
 /* ------------------------------------------------------------------ property strings */
 
@@ -323,9 +325,23 @@ datacenter_update(CfsClient *cfs, GHashTable *options, char **delete, GError **e
 /* ------------------------------------------------------------------ single options */
 
 char *
+datacenter_text(CfsClient *cfs)
+{
+    return cfs != NULL ? cfs_read(cfs, DATACENTER_FILE, NULL, NULL, NULL) : NULL;
+}
+
+char *
+datacenter_get_mounted(const char *key)
+{
+    g_autofree char *text = q_file_read(Q_PVE_DIR "/" DATACENTER_FILE, FILE_MAX_BYTES, NULL, NULL);
+
+    return q_text_option(text, key);
+}
+
+char *
 datacenter_get(CfsClient *cfs, const char *key)
 {
-    g_autofree char *text = cfs != NULL ? cfs_read(cfs, DATACENTER_FILE, NULL, NULL, NULL) : NULL;
+    g_autofree char *text = datacenter_text(cfs);
 
     return q_text_option(text, key);
 }

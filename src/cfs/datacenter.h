@@ -29,6 +29,11 @@ bool datacenter_update(CfsClient *cfs, GHashTable *options, char **delete, GErro
 /** datacenter_get: (transfer full) (nullable): the value of the option @key as it is written */
 char *datacenter_get(CfsClient *cfs, const char *key);
 
+/** datacenter_get_mounted: the same through /etc/pve, for code that has no client of cfsd */
+char *datacenter_get_mounted(const char *key);
+
+char *datacenter_text(CfsClient *cfs); /* (transfer full) (nullable): for ha_datacenter_parse() */
+
 /** datacenter_network: (transfer full) (nullable): the CIDR for @key, "migration" or "replication".
  *  Replication falls back to the migration network. NULL: use the cluster network. */
 char *datacenter_network(CfsClient *cfs, const char *key);

@@ -1,5 +1,6 @@
 #include "cfs/guard.h"
 #include <string.h>
+#include "cfs/datacenter.h"
 #include "cluster/corosync_conf.h"
 #include "ha/core/env.h"
 #include "ha/core/timing.h"
@@ -25,7 +26,7 @@ text_at(const Tree *tree, const char *path)
 static bool
 fits_ha(const Tree *tree, const CorosyncConf *conf, GError **error)
 {
-    g_autofree char *text = text_at(tree, "datacenter.cfg");
+    g_autofree char *text = text_at(tree, DATACENTER_FILE);
     HaDatacenter *datacenter = ha_datacenter_parse(text, "fast", NULL);
     g_autoptr(GArray) nodes = corosync_conf_nodes(conf);
     HaTimingFacts facts = { .nodes = (int)nodes->len,

@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <string.h>
 #include "base/sorted.h"
+#include "cfs/datacenter.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 
@@ -48,7 +49,7 @@ static const char *const observed[] = {
     "priv/tfa.cfg",
     "priv/token.cfg",
     "priv/wg-keys.cfg",
-    "datacenter.cfg",
+    DATACENTER_FILE,
     "vzdump.cron",
     "vzdump.conf",
     "jobs.cfg",

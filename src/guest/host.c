@@ -14,6 +14,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 #include "base/text_lines.h"
+#include "cfs/datacenter.h"
 #include "guest/core/schema.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -242,8 +243,7 @@ guest_cpu_models(CfsClient *cfs)
 const char *
 guest_default_keyboard(CfsClient *cfs)
 {
-    g_autofree char *text = cfs_read(cfs, "datacenter.cfg", NULL, NULL, NULL);
-    g_autofree char *name = q_text_option(text, "keyboard");
+    g_autofree char *name = datacenter_get(cfs, "keyboard");
 
     /* With a slip of the pen in that file, QEMU would start no guest at all. */
     return name != NULL && q_is_word_of(guest_key_find("keyboard", NULL)->words, name)

@@ -1,6 +1,7 @@
 #include "ha/mirror.h"
 #include <string.h>
 #include "base/sorted.h"
+#include "cfs/datacenter.h"
 #include "cfs/frame.h"
 #include "guest/core/node.h"
 #include "ha/core/status.h"
@@ -24,7 +25,7 @@ static const char *const single_files[] = {
     "ha/rules.cfg",
     "ha/groups.cfg",
     "ha/crm_commands",
-    "datacenter.cfg",
+    DATACENTER_FILE,
     "corosync.conf",
     "storage.cfg",
     "ha/fence.cfg",
@@ -218,7 +219,7 @@ on_retry(gpointer data)
 static void
 want_figures(HaMirror *mirror)
 {
-    const HaFile *datacenter = g_hash_table_lookup(mirror->files, "datacenter.cfg");
+    const HaFile *datacenter = g_hash_table_lookup(mirror->files, DATACENTER_FILE);
     bool dynamic = datacenter != NULL && strstr(datacenter->text, "dynamic") != NULL;
 
     for (guint i = 0; i < mirror->nodes->len; i++) {
@@ -740,7 +741,7 @@ ha_mirror_witness(const HaMirror *mirror)
 HaMirror *
 ha_mirror_new(CfsClient *client, HaMirrorNews news, gpointer data)
 {
-    static const char *const prefixes[] = { "ha",          "nodes",         "datacenter.cfg",
+    static const char *const prefixes[] = { "ha",          "nodes",         DATACENTER_FILE,
                                             "storage.cfg", "corosync.conf", NULL };
     static const char *const what[] = { "leases", "records", NULL };
     HaMirror *mirror = g_new0(HaMirror, 1);

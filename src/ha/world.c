@@ -3,6 +3,7 @@
 #include <string.h>
 #include "base/section_config.h"
 #include "base/sorted.h"
+#include "cfs/datacenter.h"
 #include "cluster/corosync_conf.h"
 #include "guest/core/config.h"
 #include "ha/fitness.h"
@@ -585,7 +586,7 @@ HaWorld *
 ha_world_build(const HaMirror *mirror, const char *node, const char *boot, GPtrArray *warnings)
 {
     HaWorld *world = ha_world_new();
-    const HaFile *datacenter = ha_mirror_file(mirror, "datacenter.cfg");
+    const HaFile *datacenter = ha_mirror_file(mirror, DATACENTER_FILE);
 
     world->boot = g_strdup(boot);
     world->quorate = ha_mirror_quorate(mirror);

@@ -1,6 +1,6 @@
 #include "replication/mail.h"
 #include <string.h>
-#include "base/text_lines.h"
+#include "cfs/datacenter.h"
 #include "replication/core/plan.h"
 #include "replication/files.h"
 #include "sys/clock.h"
@@ -29,8 +29,7 @@ root_address(CfsClient *cfs)
 static char *
 from_line(CfsClient *cfs)
 {
-    g_autofree char *text = cfs_read(cfs, "datacenter.cfg", NULL, NULL, NULL);
-    g_autofree char *from = q_text_option(text, "email_from");
+    g_autofree char *from = datacenter_get(cfs, "email_from");
 
     return from != NULL && *from != '\0' ? g_strdup_printf("From: %s\n", from) : g_strdup("");
 }

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <syslog.h>
 #include "base/text_lines.h"
+#include "cfs/datacenter.h"
 #include "guest/file.h"
 #include "guest/lifecycle.h"
 #include "replication/capture.h"
@@ -465,19 +466,6 @@ find_whole(Look *look, GPtrArray *jobs)
     }
 }
 
-static int
-read_workers(CfsClient *cfs)
-{
-    g_autofree char *text = cfs_read(cfs, "datacenter.cfg", NULL, NULL, NULL);
-    g_autofree char *given = text != NULL ? q_text_option(text, "max_workers") : NULL;
-    gint64 workers = WORKERS;
-
-    if (given != NULL) {
-        g_ascii_string_to_signed(given, 10, 1, G_MAXINT, &workers, NULL);
-    }
-    return (int)workers;
-}
-
 /* Says what is wrong with the file, once for each change of it. */
 static GPtrArray *
 read_jobs(ReplicationSchedule *schedule, CfsClient *cfs)
@@ -522,7 +510,7 @@ look_in_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancel
         }
         add_left(look);
         find_whole(look, jobs);
-        look->workers = look->start->len > 0 ? read_workers(cfs) : WORKERS;
+        look->workers = look->start->len > 0 ? datacenter_max_workers(cfs, WORKERS) : WORKERS;
         tell_jobs(look->schedule, cfs, jobs, &turn);
     }
     if (cfs != NULL) {

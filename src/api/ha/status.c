@@ -4,6 +4,7 @@
 #include "api/ha/insight.h"
 #include "api/ha/ha_priv.h"
 #include "base/sorted.h"
+#include "cfs/datacenter.h"
 #include "guest/file.h"
 #include "ha/core/ends.h"
 #include "ha/core/env.h"
@@ -167,7 +168,7 @@ static char *
 master_text(View *view, bool held)
 {
     const HaStatus *status = view->status;
-    g_autofree char *options = cfs_read(view->cfs, "datacenter.cfg", NULL, NULL, NULL);
+    g_autofree char *options = datacenter_text(view->cfs);
     HaDatacenter *datacenter = ha_datacenter_parse(options, NULL, NULL);
     GString *text = g_string_new("old timestamp - dead?");
 
