@@ -2,7 +2,7 @@
 # they are skipped, and say so. Those that wait more than they work run side by side …
 shared_lab_tests = [
   'migrate-disks', 'migrate', 'partition', 'lab-contract', 'replication', 'replication-late', 'replication-targets',
-  'replication-btrfs', 'ha-behaviour', 'ha-daemons', 'ha-storage', 'ha-rules', 'ha-shutdown', 'ha-insight',
+  'replication-btrfs', 'ha-behaviour', 'ha-daemons', 'ha-storage', 'ha-rules', 'ha-migrate', 'ha-shutdown', 'ha-insight',
   'maintenance', 'ha-freeze', 'fence-device', 'recover', 'pvecm-join', 'pvecm-kill', 'access', 'bad-input',
   'api-rights', 'api-clients', 'api-cluster', 'api-edges', 'guest-life', 'guest-cut', 'storage', 'storage-full', 'guest-day', 'chaos',
   'privileges', 'volumes-in-use',

@@ -122,6 +122,55 @@ test_balances_only_into_room(void)
     g_assert_cmpuint(count_moves(world), ==, 0);
 }
 
+/* Runs one round with @commands. Returns: (transfer full): the status, as another CRM would read it
+ */
+static HaStatus *
+round_with(Crm *crm, HaEnv *env, HaWorld *world, const char *commands)
+{
+    g_auto(GStrv) lines = g_strsplit(commands, "\n", -1);
+    HaRound round;
+
+    for (char **line = lines; *line != NULL; line++)
+        g_ptr_array_add(world->commands, g_strdup(*line));
+    round_begin(&round, crm, env, world, world->status);
+    round_run(&round);
+    g_autofree char *text = ha_status_text(round.status);
+    round_end(&round);
+    g_ptr_array_set_size(world->commands, 0);
+    return ha_status_parse(text, NULL);
+}
+
+/* Options belong to one command: no other migration gets them. */
+static void
+test_migrate_options(void)
+{
+    static const struct {
+        const char *commands, *options;
+    } cases[] = {
+        { "migrate vm:100 node2\nmigrate-options vm:100 node2 bwlimit=1", "bwlimit=1" },
+        { "migrate vm:100 node2\nmigrate-options vm:100 node2 bwlimit=1\nmigrate vm:100 node2",
+          NULL },
+        { "migrate vm:100 node2\nmigrate vm:100 node9\nmigrate-options vm:100 node9 bwlimit=1",
+          NULL },
+        { "migrate-options vm:100 node2 bwlimit=1\nmigrate vm:100 node2", NULL },
+    };
+    HaTiming timing;
+
+    ha_timing("fast", NULL, &timing, NULL);
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_autoptr(HaWorld) world = cluster_new(3, 3);
+        HaEnv env = { .node = "node1", .timing = &timing, .now = now, .emit = emit };
+        Crm *crm = crm_new(&env);
+        g_autoptr(HaStatus) status = round_with(crm, &env, world, cases[i].commands);
+        const HaService *service = ha_status_service(status, "vm:100");
+
+        g_assert_cmpint(service->state, ==, HA_STATE_MIGRATE);
+        g_assert_cmpstr(service->options, ==, cases[i].options);
+        g_assert_null(service->command_options);
+        crm_free(crm);
+    }
+}
+
 int
 main(int argc, char **argv)
 {
@@ -130,5 +179,6 @@ main(int argc, char **argv)
                     test_keeps_the_lease_that_recovery_needs);
     g_test_add_func("/ha/core/round/looks-twice", test_looks_twice);
     g_test_add_func("/ha/core/round/balances-only-into-room", test_balances_only_into_room);
+    g_test_add_func("/round/migrate-options", test_migrate_options);
     return g_test_run();
 }
