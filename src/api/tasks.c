@@ -186,12 +186,6 @@ const ApiMethod api_tasks_list = {
 
 static const ApiParam task_params[] = { PARAM_NODE, PARAM_UPID, { 0 } };
 
-static JsonNode *
-index_run(ApiCall *call, const void *args, GError **error)
-{
-    return api_children("/nodes/{node}/tasks/{upid}", "name");
-}
-
 static const ApiColumn index_columns[] = {
     { "name", API_STRING, .doc = "What can be asked of it." },
     { 0 },
@@ -205,7 +199,7 @@ const ApiMethod api_tasks_index = {
     .returns = API_ROWS,
     .columns = index_columns,
     .access = "all",
-    .run = index_run,
+    .run = api_index_run,
 };
 
 static JsonNode *

@@ -30,12 +30,6 @@ version_run(ApiCall *call, const void *args, GError **error)
     return q_json_node_object(version);
 }
 
-static JsonNode *
-root_run(ApiCall *call, const void *args, GError **error)
-{
-    return api_children("/", "subdir");
-}
-
 static const ApiColumn root_columns[] = {
     { "subdir", API_STRING, .doc = "Name of an area." },
     { 0 },
@@ -48,7 +42,7 @@ const ApiMethod api_version_root = {
     .returns = API_ROWS,
     .columns = root_columns,
     .access = "all",
-    .run = root_run,
+    .run = api_index_run,
 };
 
 const ApiMethod api_version_version = {

@@ -4,6 +4,7 @@
 #include "base/section_config.h"
 #include "base/sorted.h"
 #include "base/text_lines.h"
+#include "cfs/queries.h"
 #include "ha/core/env.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -248,14 +249,9 @@ datacenter_parse(const char *text)
 JsonObject *
 datacenter_read(CfsClient *cfs, GError **error)
 {
-    g_autoptr(GError) cause = NULL;
-    g_autofree char *text = cfs_read(cfs, DATACENTER_FILE, NULL, NULL, &cause);
+    g_autofree char *text = cfs_read_or_empty(cfs, DATACENTER_FILE, NULL, error);
 
-    if (cause != NULL && !g_error_matches(cause, Q_ERROR, Q_ERROR_NOT_FOUND)) {
-        g_propagate_error(error, g_steal_pointer(&cause));
-        return NULL;
-    }
-    return datacenter_parse(text != NULL ? text : "");
+    return text != NULL ? datacenter_parse(text) : NULL;
 }
 
 static void

@@ -8,6 +8,7 @@
 #include <unistd.h>
 #include "base/sorted.h"
 #include "cfs/store_vfs.h"
+#include "sys/fd.h"
 #include "sys/file.h"
 
 enum {
@@ -490,21 +491,6 @@ store_file_rollback(StoreFile *file)
 
 /* ------------------------------------------------------------------ a new file */
 
-static bool
-sync_path(const char *path, int flags, GError **error)
-{
-    int fd = open(path, O_RDONLY | O_CLOEXEC | flags);
-    bool ok = fd >= 0 && fsync(fd) == 0;
-
-    if (!ok) {
-        q_set_error_errno(error, errno, "fsync of '%s'", path);
-    }
-    if (fd >= 0) {
-        close(fd);
-    }
-    return ok;
-}
-
 static void
 remove_database(const char *path)
 {
@@ -542,7 +528,7 @@ put_in_place(const char *path, const char *fresh, GError **error)
         || rename(fresh, path) != 0) {
         return q_set_error_errno(error, errno, "replacing database '%s'", path);
     }
-    return sync_path(folder, O_DIRECTORY, error);
+    return q_sync_path(folder, O_DIRECTORY, error);
 }
 
 bool
@@ -559,7 +545,7 @@ make_fresh(const char *path, const char *fresh, const StoreWrite *write, GError 
     g_autofree char *draft = g_strconcat(path, ".tmp", NULL);
 
     remove_database(draft);
-    if (!write_new(draft, write, error) || !sync_path(draft, 0, error)) {
+    if (!write_new(draft, write, error) || !q_sync_path(draft, 0, error)) {
         remove_database(draft);
         return false;
     }
@@ -574,7 +560,7 @@ store_file_replace(const char *path, const StoreWrite *write, GError **error)
     g_autofree char *folder = g_path_get_dirname(path);
 
     if (!q_file_make_dir(folder, 0750, error) || !make_fresh(path, fresh, write, error)
-        || !sync_path(folder, O_DIRECTORY, error) || !put_in_place(path, fresh, error)) {
+        || !q_sync_path(folder, O_DIRECTORY, error) || !put_in_place(path, fresh, error)) {
         return NULL;
     }
     return store_file_open(path, error);
@@ -591,7 +577,7 @@ store_file_create(const char *path, GError **error)
     if (unlink(log) != 0 && errno != ENOENT) {
         return q_set_error_errno(error, errno, "removing '%s'", log);
     }
-    return make_fresh(path, path, NULL, error) && sync_path(folder, O_DIRECTORY, error);
+    return make_fresh(path, path, NULL, error) && q_sync_path(folder, O_DIRECTORY, error);
 }
 
 /* ------------------------------------------------------------------ copies */
@@ -654,7 +640,7 @@ store_file_set_aside(const char *path, GError **error)
         return NULL;
     }
     drop_old_copies(folder);
-    return sync_path(base, O_DIRECTORY, error) ? g_steal_pointer(&copy) : NULL;
+    return q_sync_path(base, O_DIRECTORY, error) ? g_steal_pointer(&copy) : NULL;
 }
 
 bool
@@ -674,7 +660,7 @@ store_file_keep(StoreFile *file, const char *why, GError **error)
         unlink(path);
         return false;
     }
-    if (chmod(path, 0600) != 0 || !sync_path(path, 0, error)) {
+    if (chmod(path, 0600) != 0 || !q_sync_path(path, 0, error)) {
         return false;
     }
     drop_old_copies(folder);

@@ -1,5 +1,6 @@
 #include "cfs/update_json.h"
 #include <string.h>
+#include "cfs/client_priv.h"
 #include "cfs/guard.h"
 
 enum { PARTS_MAX = 1024 }; /* conditions, or changes, of one update */
@@ -14,12 +15,9 @@ typedef struct {
 Generation
 cfs_generation_member(JsonObject *object, const char *name)
 {
-    JsonArray *pair = q_json_array(object, name);
+    CfsGeneration generation = cfs_generation_from_json(object, name);
 
-    if (pair == NULL || json_array_get_length(pair) != 2) {
-        return (Generation){ 0, 0 };
-    }
-    return (Generation){ json_array_get_int_element(pair, 0), json_array_get_int_element(pair, 1) };
+    return (Generation){ generation.epoch, generation.sequence };
 }
 
 void

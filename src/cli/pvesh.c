@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "api/call.h"
+#include "api/index.h"
 #include "api/methods.h"
 #include "cli/help.h"
 #include "cli/options.h"
@@ -190,23 +191,6 @@ print_child(const char *path, const char *name)
     printf("%s        %s\n", flags, name);
 }
 
-/* The name of the variable one level below @pattern: "vmid"; NULL: there is none. */
-static char *
-variable_below(const char *pattern)
-{
-    g_autofree char *below =
-        g_strcmp0(pattern, "/") == 0 ? g_strdup("/{") : g_strconcat(pattern, "/{", NULL);
-    const ApiMethod *method;
-
-    for (size_t n = 0; (method = api_method_at(n)) != NULL; n++) {
-        if (method->path != NULL && g_str_has_prefix(method->path, below)) {
-            const char *name = method->path + strlen(below);
-            return g_strndup(name, strcspn(name, "}"));
-        }
-    }
-    return NULL;
-}
-
 /* What a row of an index calls itself. */
 static char *
 row_name(JsonObject *row, const char *variable)
@@ -238,7 +222,7 @@ run_ls(char **argv)
     if (answer == NULL) {
         return failed(error);
     }
-    g_autofree char *variable = variable_below(method->path);
+    g_autofree char *variable = api_child_variable(method->path);
     g_autofree char *bare = g_strdup(path);
     while (g_str_has_suffix(bare, "/")) {
         bare[strlen(bare) - 1] = '\0';

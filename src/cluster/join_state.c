@@ -8,6 +8,7 @@
 #include "base/sorted.h"
 #include "cluster/cluster_paths.h"
 #include "sys/clock.h"
+#include "sys/fd.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/service.h"
@@ -147,19 +148,6 @@ database_files(const char *folder)
 }
 
 static bool
-sync_folder(const char *path, GError **error)
-{
-    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    bool ok = fd >= 0 && fsync(fd) == 0;
-
-    if (!ok)
-        q_set_error_errno(error, errno, "fsync of '%s'", path);
-    if (fd >= 0)
-        close(fd);
-    return ok;
-}
-
-static bool
 link_all(const char *from, const char *to, GError **error)
 {
     g_autoptr(GPtrArray) names = database_files(from);
@@ -170,7 +158,7 @@ link_all(const char *from, const char *to, GError **error)
         if (link(old, new) != 0)
             return q_set_error_errno(error, errno, "linking '%s' to '%s'", old, new);
     }
-    return sync_folder(to, error);
+    return q_sync_path(to, O_DIRECTORY, error);
 }
 
 static bool
@@ -199,7 +187,7 @@ join_swap_database(JoinState *state, JoinSay say, gpointer data, GError **error)
         || !link_all(Q_DB_DIR, ASIDE_DIR, error) || !join_state_enter(state, JOIN_DATABASE, error)
         || !remove_all(Q_DB_DIR, error))
         return false;
-    return sync_folder(Q_DB_DIR, error);
+    return q_sync_path(Q_DB_DIR, O_DIRECTORY, error);
 }
 
 bool

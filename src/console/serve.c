@@ -11,6 +11,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 #include "console/terminal.h"
+#include "sys/fd.h"
 
 enum {
     PIECE_BYTES = 64 * 1024,
@@ -21,25 +22,6 @@ enum {
     END_TRIES = 40,
     END_STEP_US = 50000
 };
-
-static bool
-write_all(int fd, const void *data, size_t length)
-{
-    const char *bytes = data;
-
-    while (length > 0) {
-        ssize_t sent = write(fd, bytes, length);
-        if (sent < 0 && errno == EINTR) {
-            continue;
-        }
-        if (sent <= 0) {
-            return false;
-        }
-        bytes += sent;
-        length -= (size_t)sent;
-    }
-    return true;
-}
 
 /* ------------------------------------------------------------------ the client comes */
 
@@ -84,7 +66,8 @@ greet(Link *link, GError **error)
     if (colon == NULL || !link->guard->greeting(line, colon + 1, link->guard->data)) {
         return q_set_error(error, Q_ERROR_DENIED, "the terminal showed no good ticket");
     }
-    return write_all(link->client, "OK", 2) || q_set_error(error, Q_ERROR_IO, "the client is gone");
+    return q_write_all(link->client, "OK", 2)
+           || q_set_error(error, Q_ERROR_IO, "the client is gone");
 }
 
 /* ------------------------------------------------------------------ passing bytes */
@@ -100,7 +83,7 @@ pass_typed(Link *link, const char *bytes, size_t length)
         }
         if (message.kind == TERMINAL_BAD
             || (message.kind == TERMINAL_TYPED
-                && !write_all(link->target, message.bytes, message.length))) {
+                && !q_write_all(link->target, message.bytes, message.length))) {
             return false;
         }
         if (message.kind == TERMINAL_SIZE && link->is_pty) {
@@ -152,8 +135,8 @@ pass_until_end(Link *link, GError **error)
             if (got <= 0 /* a shell that ended gives EIO */
                 || !(from_client && is_terminal
                          ? pass_typed(link, buffer, (size_t)got)
-                         : write_all(from_client ? link->target : link->client, buffer,
-                                     (size_t)got))) {
+                         : q_write_all(from_client ? link->target : link->client, buffer,
+                                       (size_t)got))) {
                 return true;
             }
         }

@@ -1,6 +1,7 @@
 #include "guest/history.h"
 #include <string.h>
 #include "base/section_config.h"
+#include "cfs/queries.h"
 #include "sys/clock.h"
 
 #define HISTORY_DIR "priv/disk-history"
@@ -9,20 +10,6 @@ static char *
 history_path(uint32_t vmid)
 {
     return g_strdup_printf(HISTORY_DIR "/%u.json", vmid);
-}
-
-/* (transfer full): "" if the file does not exist */
-static char *
-read_optional(CfsClient *cfs, const char *path, GError **error)
-{
-    g_autoptr(GError) cause = NULL;
-    char *text = cfs_read(cfs, path, NULL, NULL, &cause);
-
-    if (text != NULL || g_error_matches(cause, Q_ERROR, Q_ERROR_NOT_FOUND)) {
-        return text != NULL ? text : g_strdup("");
-    }
-    g_propagate_error(error, g_steal_pointer(&cause));
-    return NULL;
 }
 
 static DiskHistory *
@@ -40,7 +27,7 @@ DiskHistory *
 guest_history_read(CfsClient *cfs, uint32_t vmid, GError **error)
 {
     g_autofree char *path = history_path(vmid);
-    g_autofree char *text = read_optional(cfs, path, error);
+    g_autofree char *text = cfs_read_or_empty(cfs, path, NULL, error);
 
     return text != NULL ? parse(vmid, text, error) : NULL;
 }
@@ -135,7 +122,7 @@ guest_history_record(CfsClient *cfs, uint32_t vmid, DiskEventKind kind, const ch
                      GError **error)
 {
     g_autofree char *path = history_path(vmid);
-    g_autofree char *text = read_optional(cfs, path, error);
+    g_autofree char *text = cfs_read_or_empty(cfs, path, NULL, error);
     Update update = { .vmid = vmid, .kind = &kind, .subject = subject };
 
     if (text == NULL) {
@@ -143,7 +130,7 @@ guest_history_record(CfsClient *cfs, uint32_t vmid, DiskEventKind kind, const ch
     }
     bool is_new = *text == '\0';
     if (is_new) {
-        g_autofree char *jobs = read_optional(cfs, "replication.cfg", error);
+        g_autofree char *jobs = cfs_read_or_empty(cfs, "replication.cfg", NULL, error);
 
         if (jobs == NULL || !has_job(jobs, vmid)) {
             return jobs != NULL;

@@ -1,6 +1,7 @@
 #include "replication/files.h"
 #include <string.h>
 #include <unistd.h>
+#include "cfs/queries.h"
 #include "guest/changes.h"
 #include "guest/file.h"
 #include "sys/clock.h"
@@ -14,11 +15,9 @@ enum { STATE_MAX_BYTES = 1024 * 1024, LOCK_MS = 5000 };
 GPtrArray *
 replication_read_checked(CfsClient *cfs, GPtrArray *warnings, GError **error)
 {
-    g_autoptr(GError) cause = NULL;
-    g_autofree char *text = cfs_read(cfs, REPLICATION_CFG, NULL, NULL, &cause);
+    g_autofree char *text = cfs_read_or_empty(cfs, REPLICATION_CFG, NULL, error);
 
-    if (text == NULL && !g_error_matches(cause, Q_ERROR, Q_ERROR_NOT_FOUND)) {
-        g_propagate_error(error, g_steal_pointer(&cause));
+    if (text == NULL) {
         return NULL;
     }
     g_autoptr(QSectionConfig) config = q_section_config_parse(text);

@@ -10,6 +10,7 @@
 #include "storage/plugin.h"
 #include "storage/transfer_folder.h"
 #include "storage/upload.h"
+#include "sys/fd.h"
 #include "sys/process.h"
 
 #define SPOOL "/var/tmp/quorate-transfer-XXXXXX"
@@ -22,15 +23,7 @@
 static bool
 write_all(int fd, const void *data, size_t length, GError **error)
 {
-    for (size_t done = 0; done < length;) {
-        ssize_t got = write(fd, (const char *)data + done, length - done);
-
-        if (got < 0 && errno != EINTR) {
-            return q_set_error_errno(error, errno, "writing the stream");
-        }
-        done += MAX(got, 0);
-    }
-    return true;
+    return q_write_all(fd, data, length) || q_set_error_errno(error, errno, "writing the stream");
 }
 
 static bool

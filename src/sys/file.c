@@ -8,26 +8,9 @@
 #include <unistd.h>
 #include "base/text_lines.h"
 #include "sys/clock.h"
+#include "sys/fd.h"
 
 enum { LOCK_POLL_MS = 20 };
-
-static bool
-write_all(int fd, const char *data, size_t length)
-{
-    while (length > 0) {
-        ssize_t written = write(fd, data, length);
-
-        if (written < 0 && errno == EINTR) {
-            continue;
-        }
-        if (written < 0) {
-            return false;
-        }
-        data += written;
-        length -= written;
-    }
-    return true;
-}
 
 static bool
 fsync_dir(const char *path)
@@ -56,7 +39,7 @@ q_file_write_atomic(const char *path, const void *data, size_t length, mode_t mo
         return q_set_error_errno(error, errno, "cannot write '%s'", path);
     }
     /* The mode is meant as said, whatever the umask. */
-    if (!write_all(fd, data, length) || fchmod(fd, mode) != 0 || fsync(fd) != 0) {
+    if (!q_write_all(fd, data, length) || fchmod(fd, mode) != 0 || fsync(fd) != 0) {
         q_set_error_errno(error, errno, "cannot write '%s'", path);
         close(fd);
         unlink(temp);

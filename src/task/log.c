@@ -9,6 +9,7 @@
 #include <sys/pidfd.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "sys/fd.h"
 #include "sys/file.h"
 #include "task/list.h"
 #include "task/log_priv.h"
@@ -168,20 +169,6 @@ task_log_lines(const char *upid, int64_t start, int64_t limit, int64_t *total)
 
 /* ------------------------------------------------------------------ following */
 
-static void
-write_all(int fd, const char *data, size_t length)
-{
-    while (length > 0) {
-        ssize_t written = write(fd, data, length);
-
-        if (written < 0 && errno != EINTR) {
-            return; /* nobody reads any more; the task goes on */
-        }
-        data += written > 0 ? written : 0;
-        length -= written > 0 ? written : 0;
-    }
-}
-
 /* Passes on what is new in whole lines. @held: the incomplete last line, or one that may be final.
  */
 static void
@@ -198,7 +185,7 @@ pass_lines(int log, int out, GString *held)
             g_autofree char *line = g_strndup(held->str, length - 1);
             g_autofree char *status = task_status_of_line(line);
             if (status == NULL) {
-                write_all(out, held->str, length);
+                q_write_all(out, held->str, length);
             }
             g_string_erase(held, 0, length);
         }
@@ -240,7 +227,7 @@ task_log_follow(const char *upid, int fd, const volatile sig_atomic_t *stop, GEr
         }
     }
     pass_lines(log, fd, held);
-    write_all(fd, held->str, held->len);
+    q_write_all(fd, held->str, held->len);
     if (worker >= 0) {
         close(worker);
     }

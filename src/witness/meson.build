@@ -5,5 +5,5 @@ witness_dep = declare_dependency(link_with: witness, dependencies: witness_deps)
 
 # The server.
 witness_server = static_library('witness-server', 'desk.c', 'main.c', 'server.c', 'store.c', 'tls.c',
-  dependencies: [witness_dep, witness_core_dep])
-witness_server_dep = declare_dependency(link_with: witness_server, dependencies: [witness_dep, witness_core_dep])
+  dependencies: [witness_dep, witness_core_dep, cluster_dep])
+witness_server_dep = declare_dependency(link_with: witness_server, dependencies: [witness_dep, witness_core_dep, cluster_dep])

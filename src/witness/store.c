@@ -2,12 +2,12 @@
 #include <errno.h>
 #include <pwd.h>
 #include <string.h>
-#include <sys/random.h>
 #include <unistd.h>
+#include "cluster/join_token.h"
 #include "cluster/pki.h"
 #include "sys/file.h"
 
-enum { FILE_MAX_BYTES = 64 * 1024, SECRET_BYTES = 32 };
+enum { FILE_MAX_BYTES = 64 * 1024 };
 
 struct WitnessStore {
     char *folder;
@@ -205,19 +205,6 @@ witness_store_enrol(WitnessStore *store, const char *secret, uint64_t id, uint64
 
 /* ------------------------------------------------------------------ setting up, as root */
 
-static char *
-new_secret(void)
-{
-    unsigned char bytes[SECRET_BYTES];
-    GString *text = g_string_new(NULL);
-
-    while (getrandom(bytes, sizeof bytes, 0) != sizeof bytes)
-        continue;
-    for (size_t i = 0; i < sizeof bytes; i++)
-        g_string_append_printf(text, "%02x", bytes[i]);
-    return g_string_free(text, FALSE);
-}
-
 static bool
 give_to_user(const char *folder, GError **error)
 {
@@ -261,7 +248,7 @@ bool
 witness_store_setup(const char *folder, bool force, int64_t now_s, char **secret,
                     char **fingerprint, GError **error)
 {
-    g_autofree char *own = new_secret();
+    g_autofree char *own = join_secret_new();
     g_autofree char *hash = hash_of(own);
     g_autofree char *line =
         g_strdup_printf("%s %" G_GINT64_FORMAT "\n", hash, now_s + WITNESS_TOKEN_TTL_S);

@@ -1,6 +1,7 @@
 #include "access/core/tfa.h"
 #include <liboath/oath.h>
 #include <string.h>
+#include "access/core/ticket.h"
 
 enum { STEPS_AROUND = 1 };
 
@@ -230,22 +231,6 @@ totp_parse(const char *uri, Totp *totp)
            && totp->digits <= 8 && totp->period >= 10 && totp->period <= 120;
 }
 
-/* Compares all of both, so that the time says nothing about where they differ. */
-static bool
-equal_secret(const char *a, const char *b)
-{
-    size_t length = strlen(a);
-    unsigned char difference = 0;
-
-    if (strlen(b) != length) {
-        return false;
-    }
-    for (size_t i = 0; i < length; i++) {
-        difference |= (unsigned char)a[i] ^ (unsigned char)b[i];
-    }
-    return difference == 0;
-}
-
 /* Returns: the counter of the step that @code is of; -1: of none around now */
 static int64_t
 totp_match(const Totp *totp, const char *code, int64_t now_s)
@@ -256,7 +241,7 @@ totp_match(const Totp *totp, const char *code, int64_t now_s)
         if (oath_totp_generate2(totp->secret, totp->length, (time_t)at_s, (unsigned)totp->period, 0,
                                 (unsigned)totp->digits, totp->flags, expected)
                 == OATH_OK
-            && equal_secret(expected, code)) {
+            && ticket_equal_secret(expected, code)) {
             return at_s / totp->period;
         }
     }
@@ -355,7 +340,7 @@ recovery_takes(JsonObject *user, const char *code)
     bool found = false;
     for (guint i = 0; i < json_array_get_length(entries); i++) {
         const char *entry = recovery_entry(entries, i);
-        bool hit = entry != NULL && equal_secret(entry, hash);
+        bool hit = entry != NULL && ticket_equal_secret(entry, hash);
         found = found || hit;
         if (entry == NULL || hit) {
             json_array_add_null_element(left);

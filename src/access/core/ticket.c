@@ -200,9 +200,8 @@ csrf_token(const char *secret, const char *user, int64_t now_s)
     return g_strdup_printf("%s:%s", time, mac);
 }
 
-/* Takes the same time wherever the difference is. */
-static bool
-equal_secret(const char *a, const char *b)
+bool
+ticket_equal_secret(const char *a, const char *b)
 {
     size_t length = strlen(a);
     unsigned char difference = 0;
@@ -226,5 +225,5 @@ csrf_token_is_good(const char *token, const char *secret, const char *user, int6
         return false;
     }
     g_autofree char *expected = csrf_token(secret, user, made_at_s);
-    return equal_secret(token, expected);
+    return ticket_equal_secret(token, expected);
 }

@@ -35,3 +35,6 @@ bool csrf_token_is_good(const char *token, const char *secret, const char *user,
 
 /** csrf_secret: (transfer full): from the content of pve-www.key. */
 char *csrf_secret(const char *key_file_text);
+
+/** ticket_equal_secret: compares in a time that does not depend on where @a and @b differ. */
+bool ticket_equal_secret(const char *a, const char *b);

@@ -19,12 +19,6 @@ static const ApiColumn index_columns[] = {
     { 0 },
 };
 
-static JsonNode *
-index_run(ApiCall *call, const void *args, GError **error)
-{
-    return api_children("/access", "subdir");
-}
-
 const ApiMethod api_access_index = {
     .verb = API_GET,
     .path = "/access",
@@ -32,7 +26,7 @@ const ApiMethod api_access_index = {
     .returns = API_ROWS,
     .columns = index_columns,
     .access = "all",
-    .run = index_run,
+    .run = api_index_run,
 };
 
 /* ------------------------------------------------------------------ what a page may offer */

@@ -22,12 +22,6 @@ typedef struct {
 
 /* ------------------------------------------------------------------ GET /access/openid */
 
-static JsonNode *
-index_run(ApiCall *call, const void *args, GError **error)
-{
-    return api_children("/access/openid", "subdir");
-}
-
 static const ApiColumn index_columns[] = { { "subdir", API_STRING, .doc = "Step." }, { 0 } };
 
 const ApiMethod api_access_openid_index = {
@@ -37,7 +31,7 @@ const ApiMethod api_access_openid_index = {
     .returns = API_ROWS,
     .columns = index_columns,
     .access = "all",
-    .run = index_run,
+    .run = api_index_run,
 };
 
 /* ------------------------------------------------------------------ POST /access/openid/auth-url

@@ -35,22 +35,6 @@ has_guest(CfsClient *cfs, const char *sid, GError **error)
                           cause->message, sid);
 }
 
-static bool
-node_is_there(ApiCall *call, CfsClient *cfs, const char *node, bool online, GError **error)
-{
-    g_autoptr(GHashTable) alive = NULL;
-    g_autoptr(GPtrArray) known = ha_cluster_nodes(cfs, &alive, error);
-
-    if (known == NULL) {
-        return false;
-    }
-    if (!g_ptr_array_find_with_equal_func(known, node, g_str_equal, NULL)) {
-        return api_blame(error, "node", "no such cluster node '%s'", node);
-    }
-    return !online || g_hash_table_contains(alive, node)
-           || api_blame(error, "node", "node '%s' is offline", node);
-}
-
 /* ------------------------------------------------------------------ moving */
 
 static const ApiParam move_params[] = {
@@ -67,7 +51,7 @@ queue_move(ApiCall *call, const CommandArgs *args, const char *word, GError **er
     CfsClient *cfs = sid != NULL ? api_cfs(call, error) : NULL;
 
     if (cfs == NULL || !is_managed(cfs, sid, error) || !has_guest(cfs, sid, error)
-        || !node_is_there(call, cfs, args->node, true, error)) {
+        || !ha_check_node(cfs, "node", args->node, true, error)) {
         return NULL;
     }
     JsonObject *answer = ha_request_move(api_ops(call), cfs, word, sid, args->node, NULL, error);
@@ -171,7 +155,7 @@ maintenance_run(ApiCall *call, const void *data, GError **error)
     g_autofree char *line = g_strdup_printf("%s-node-maintenance %s", args->action, args->node);
     bool enable = strcmp(args->action, "enable") == 0;
 
-    if (cfs == NULL || !node_is_there(call, cfs, args->node, enable, error)) {
+    if (cfs == NULL || !ha_check_node(cfs, "node", args->node, enable, error)) {
         return NULL;
     }
     g_autoptr(HaStatus) status = ha_status_read(cfs);

@@ -269,12 +269,6 @@ static const ApiParam index_params[] = { QEMU_PARAM_NODE(KeyArgs),
                                          QEMU_PARAM_VMID(KeyArgs),
                                          { 0 } };
 
-static JsonNode *
-index_run(ApiCall *call, const void *data, GError **error)
-{
-    return api_children(call->method->path, "subdir");
-}
-
 static const ApiColumn index_columns[] = { { "subdir", API_STRING, .doc = "What is below." },
                                            { 0 } };
 
@@ -282,7 +276,7 @@ static const ApiColumn index_columns[] = { { "subdir", API_STRING, .doc = "What 
     {                                                                                              \
         .verb = API_GET, .path = "/nodes/{node}/qemu/{vmid}" below, .doc = "What is below.",       \
         .params = index_params, .returns = API_ROWS, .columns = index_columns, .access = "all",    \
-        .on_node = "node", .run = index_run,                                                       \
+        .on_node = "node", .run = api_index_run,                                                   \
     }
 static const ApiMethod guest_index = INDEX_ROW("");
 static const ApiMethod status_index = INDEX_ROW("/status");

@@ -1,5 +1,6 @@
 #include <string.h>
 #include "api/qemu/qemu_priv.h"
+#include "cfs/queries.h"
 #include "ops/stream_network.h"
 #include "cluster/pki.h"
 #include "guest/migrate/migrate.h"
@@ -33,18 +34,6 @@ typedef struct {
 #define PARAM_NETS_MTU                                                                             \
     API_PARAM(IncomingArgs, nets_mtu, API_STRING, API_NAME("nets-host-mtu"), .optional = true,     \
               .doc = "The MTU that its cards were told: net0=9000,net1=0.")
-
-/* ------------------------------------------------------------------ addresses */
-
-static char *
-member_address(CfsClient *cfs, const char *node)
-{
-    g_autoptr(JsonObject) members = cfs_client_call(cfs, "members", NULL, CFS_TIMEOUT_MS, NULL);
-    JsonObject *list = members != NULL ? q_json_object(members, "nodelist") : NULL;
-    JsonObject *member = list != NULL ? q_json_object(list, node) : NULL;
-
-    return g_strdup(member != NULL ? q_json_string(member, "ip", "") : "");
-}
 
 /* ------------------------------------------------------------------ the look */
 
@@ -188,7 +177,11 @@ receive(ApiCall *call, const IncomingArgs *args, GuestIncoming *incoming, GError
     g_autofree char *address = dn == NULL ? NULL
                                : args->migration_network != NULL
                                    ? stream_address_here(args->migration_network, error)
-                                   : member_address(cfs, call->node);
+                                   : cfs_node_address(cfs, call->node);
+
+    if (address == NULL && dn != NULL && args->migration_network == NULL) {
+        address = g_strdup("");
+    }
 
     if (address == NULL) {
         guest_incoming_refuse(incoming, error != NULL ? (*error)->message : "it has no address");

@@ -70,17 +70,8 @@ bool
 qemu_check_target(ApiCall *call, const char *target, bool is_online, GError **error)
 {
     CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(GHashTable) online = NULL;
-    g_autoptr(GPtrArray) nodes = cfs != NULL ? ha_cluster_nodes(cfs, &online, error) : NULL;
 
-    if (nodes == NULL) {
-        return false;
-    }
-    if (!g_ptr_array_find_with_equal_func(nodes, target, g_str_equal, NULL)) {
-        return api_blame(error, "target", "no such cluster node '%s'", target);
-    }
-    return !is_online || g_hash_table_contains(online, target)
-           || api_blame(error, "target", "node '%s' is offline", target);
+    return cfs != NULL && ha_check_node(cfs, "target", target, is_online, error);
 }
 
 /* Disks are made there in the caller's name. @here: (nullable): NULL: whatever has no pair */

@@ -114,7 +114,7 @@ address_towards(const char *address, struct sockaddr_in *own)
 static int64_t
 link_bytes_s(CfsClient *cfs, const char *node)
 {
-    g_autofree char *address = qemu_node_address(cfs, node);
+    g_autofree char *address = cfs_node_address(cfs, node);
     struct sockaddr_in own;
     struct ifaddrs *all = NULL;
     int64_t mbit_s = 0;

@@ -149,6 +149,16 @@ start_prepare(ApiCall *call, const void *data, GError **error)
     return true;
 }
 
+static bool
+prepare_guest(ApiCall *call, const PowerArgs *args, GuestCall *guest, GError **error)
+{
+    bool ok = qemu_guest_call(call, args->vmid, guest, error);
+
+    guest->skiplock = args->skiplock;
+    guest->timeout_s = args->timeout;
+    return ok;
+}
+
 static JsonNode *
 start_run(ApiCall *call, const void *data, GError **error)
 {
@@ -159,12 +169,7 @@ start_run(ApiCall *call, const void *data, GError **error)
     if (request_ha(call, args->vmid, -1, &done, error)) {
         return result(done);
     }
-    if (!qemu_guest_call(call, args->vmid, &guest, error)) {
-        return NULL;
-    }
-    guest.skiplock = args->skiplock;
-    guest.timeout_s = args->timeout;
-    return result(guest_start(&guest, error));
+    return result(prepare_guest(call, args, &guest, error) && guest_start(&guest, error));
 }
 
 #define POWER_ROW(verb_path, text, rows, type, preparing, running)                                 \
@@ -222,12 +227,7 @@ stop_run(ApiCall *call, const void *data, GError **error)
     if (request_ha(call, args->vmid, 0, &done, error)) {
         return result(done);
     }
-    if (!qemu_guest_call(call, args->vmid, &guest, error)) {
-        return NULL;
-    }
-    guest.skiplock = args->skiplock;
-    guest.timeout_s = args->timeout;
-    return result(guest_stop(&guest, error));
+    return result(prepare_guest(call, args, &guest, error) && guest_stop(&guest, error));
 }
 
 const ApiMethod api_qemu_stop = POWER_ROW("stop", "Stop a guest at once, as if its power failed.",
@@ -258,12 +258,8 @@ shutdown_run(ApiCall *call, const void *data, GError **error)
                    error)) {
         return result(done);
     }
-    if (!qemu_guest_call(call, args->vmid, &guest, error)) {
-        return NULL;
-    }
-    guest.skiplock = args->skiplock;
-    guest.timeout_s = args->timeout;
-    return result(guest_shutdown(&guest, args->force, error));
+    return result(prepare_guest(call, args, &guest, error)
+                  && guest_shutdown(&guest, args->force, error));
 }
 
 const ApiMethod api_qemu_shutdown =

@@ -25,12 +25,6 @@ static const ApiParam index_params[] = {
     { 0 },
 };
 
-static JsonNode *
-index_run(ApiCall *call, const void *data, GError **error)
-{
-    return api_children("/nodes/{node}/storage/{storage}", "subdir");
-}
-
 static const ApiColumn parts_columns[] = {
     { "subdir", API_STRING, .doc = "What can be asked of it." },
     { 0 },
@@ -44,7 +38,7 @@ const ApiMethod api_storage_parts = {
     .returns = API_ROWS,
     .columns = parts_columns,
     .access = "any(/storage/{storage}, Datastore.Audit, Datastore.AllocateSpace)",
-    .run = index_run,
+    .run = api_index_run,
 };
 
 /* ------------------------------------------------------------------ copies */

@@ -17,12 +17,6 @@ typedef struct {
 
 static const ApiParam node_params[] = { PARAM_NODE, { 0 } };
 
-static JsonNode *
-index_run(ApiCall *call, const void *data, GError **error)
-{
-    return api_children("/nodes/{node}/scan", "method");
-}
-
 static const ApiColumn index_columns[] = {
     { "method", API_STRING, .doc = "What can be looked for." },
     { 0 },
@@ -36,7 +30,7 @@ const ApiMethod api_storage_scan_index = {
     .returns = API_ROWS,
     .columns = index_columns,
     .access = "all",
-    .run = index_run,
+    .run = api_index_run,
 };
 
 /* Rows of one or two columns out of a flat list. */

@@ -159,15 +159,6 @@ cluster_upkeep_new(void)
     return upkeep;
 }
 
-void
-cluster_upkeep_free(ClusterUpkeep *upkeep)
-{
-    if (upkeep == NULL)
-        return;
-    g_hash_table_unref(upkeep->seen);
-    g_free(upkeep);
-}
-
 /* Ten minutes of our own monotonic clock: nobody's wall clock decides. */
 static void
 end_pending(ClusterUpkeep *upkeep, CfsClient *cfs, const char *text, const char *node)

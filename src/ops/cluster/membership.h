@@ -60,7 +60,6 @@ bool cluster_recover(Ops *ops, char **lost, GError **error);
  *  was interrupted after its vote was asked for. Says what it did in the log. */
 typedef struct ClusterUpkeep ClusterUpkeep;
 ClusterUpkeep *cluster_upkeep_new(void);
-void cluster_upkeep_free(ClusterUpkeep *upkeep);
 void cluster_upkeep(ClusterUpkeep *upkeep, CfsClient *cfs, const char *node);
 
 /* ------------------------------------------------------------------ steps that they share */

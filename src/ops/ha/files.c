@@ -1,6 +1,7 @@
 #include "ops/ha/files.h"
 #include <string.h>
 #include "base/sorted.h"
+#include "cfs/queries.h"
 #include "cluster/corosync_conf.h"
 
 #define DIGEST_TEXT "detected modified configuration - file changed by other user? Try again."
@@ -18,19 +19,17 @@ ha_sections_free(HaSections *sections)
 HaSections *
 ha_sections_read(CfsClient *cfs, const char *path, GError **error)
 {
-    g_autoptr(GError) cause = NULL;
     uint64_t version = CFS_ABSENT;
-    g_autofree char *text = cfs_read(cfs, path, &version, NULL, &cause);
+    g_autofree char *text = cfs_read_or_empty(cfs, path, &version, error);
 
-    if (text == NULL && !g_error_matches(cause, Q_ERROR, Q_ERROR_NOT_FOUND)) {
-        g_propagate_error(error, g_steal_pointer(&cause));
+    if (text == NULL) {
         return NULL;
     }
     HaSections *sections = g_new0(HaSections, 1);
     sections->path = path;
     sections->config = q_section_config_parse(text);
-    sections->version = text != NULL ? version : CFS_ABSENT;
-    sections->digest = g_compute_checksum_for_string(G_CHECKSUM_SHA1, text != NULL ? text : "", -1);
+    sections->version = version;
+    sections->digest = g_compute_checksum_for_string(G_CHECKSUM_SHA1, text, -1);
     return sections;
 }
 
@@ -96,32 +95,14 @@ ha_find_resource(const HaSections *resources, const char *sid, GError **error)
     return NULL;
 }
 
-static void
-note_online(CfsClient *cfs, GHashTable *online)
-{
-    g_autoptr(JsonObject) members = cfs_client_call(cfs, "members", NULL, CFS_TIMEOUT_MS, NULL);
-    JsonObject *list = members != NULL ? q_json_object(members, "nodelist") : NULL;
-    g_autoptr(GList) names = list != NULL ? json_object_get_members(list) : NULL;
-
-    for (GList *item = names; item != NULL; item = item->next) {
-        JsonObject *row = q_json_object(list, item->data);
-
-        if (row != NULL && q_json_bool(row, "online", false)) {
-            g_hash_table_add(online, g_strdup(item->data));
-        }
-    }
-}
-
 GPtrArray *
 ha_cluster_nodes(CfsClient *cfs, GHashTable **online, GError **error)
 {
-    g_autoptr(GError) cause = NULL;
-    g_autofree char *text = cfs_read(cfs, "corosync.conf", NULL, NULL, &cause);
+    g_autofree char *text = cfs_read(cfs, "corosync.conf", NULL, NULL, NULL);
     GPtrArray *names = g_ptr_array_new_with_free_func(g_free);
 
     if (online != NULL) {
-        *online = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-        note_online(cfs, *online);
+        *online = cfs_online_nodes(cfs);
     }
     g_autoptr(CorosyncConf) conf = text != NULL ? corosync_conf_parse(text, NULL) : NULL;
     if (conf == NULL) {
@@ -137,6 +118,20 @@ ha_cluster_nodes(CfsClient *cfs, GHashTable **online, GError **error)
     }
     g_ptr_array_sort(names, q_strcmp_ptr);
     return names;
+}
+
+bool
+ha_check_node(CfsClient *cfs, const char *parameter, const char *node, bool is_online,
+              GError **error)
+{
+    g_autoptr(GHashTable) online = NULL;
+    g_autoptr(GPtrArray) nodes = ha_cluster_nodes(cfs, is_online ? &online : NULL, NULL);
+
+    if (!g_ptr_array_find_with_equal_func(nodes, node, g_str_equal, NULL)) {
+        return q_error_blame(error, parameter, "no such cluster node '%s'", node);
+    }
+    return !is_online || g_hash_table_contains(online, node)
+           || q_error_blame(error, parameter, "node '%s' is offline", node);
 }
 
 static char *

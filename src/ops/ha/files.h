@@ -1,6 +1,7 @@
 #pragma once
 #include "base/section_config.h"
 #include "cfs/client.h"
+#include "cfs/queries.h"
 #include "ha/core/status.h"
 
 /* The files in /etc/pve/ha, as commands and tasks read and write them. */
@@ -40,6 +41,11 @@ QSection *ha_find_resource(const HaSections *resources, const char *sid, GError 
 /** ha_cluster_nodes: (transfer full) (element-type utf8): as configured, sorted. @online (out)
  *  (optional) (transfer full): a set of names */
 GPtrArray *ha_cluster_nodes(CfsClient *cfs, GHashTable **online, GError **error);
+
+/** ha_check_node: whether @node is configured and, if @is_online, online. Errors: blames @parameter
+ */
+bool ha_check_node(CfsClient *cfs, const char *parameter, const char *node, bool is_online,
+                   GError **error);
 
 /** ha_forget_resource: takes @sid out of HA, and with @purge out of every rule: together.
  *  Errors: Q_ERROR_NOT_FOUND */

@@ -46,16 +46,6 @@ open_tunnel(const char *path, gpointer data, GError **error)
     return stream_open(asker->target, NULL, path, asker->ops, error);
 }
 
-char *
-qemu_node_address(CfsClient *cfs, const char *node)
-{
-    g_autoptr(JsonObject) members = cfs_client_call(cfs, "members", NULL, CFS_TIMEOUT_MS, NULL);
-    JsonObject *list = members != NULL ? q_json_object(members, "nodelist") : NULL;
-    JsonObject *member = list != NULL ? q_json_object(list, node) : NULL;
-
-    return member != NULL ? g_strdup(q_json_string(member, "ip", NULL)) : NULL;
-}
-
 GPtrArray *
 vm_migrate_storages(CfsClient *cfs, uint32_t vmid)
 {
@@ -93,7 +83,7 @@ vm_migrate(Ops *ops, const GuestCall *guest, const VmMigrate *options, GError **
     g_autoptr(GCancellable) cancel = g_cancellable_new();
     VmMigratePeer asker = { ops, target, guest->vmid };
     int64_t kib_s = bwlimit >= 0 ? bwlimit : bandwidth_limit(guest->cfs, "migration", storages);
-    g_autofree char *address = qemu_node_address(guest->cfs, target);
+    g_autofree char *address = cfs_node_address(guest->cfs, target);
     g_autofree char *fallback =
         network == NULL ? datacenter_network(guest->cfs, "migration") : NULL;
     GuestPace pace = { .cfs = guest->cfs, .shared = bwlimit < 0 };

@@ -1,5 +1,6 @@
 #pragma once
 #include "guest/lifecycle.h"
+#include "cfs/queries.h"
 #include "ops/ops.h"
 
 /* The source's side of a migration. */
@@ -29,5 +30,3 @@ typedef struct {
 /** vm_migrate_ask: asks the target in @data, a VmMigratePeer, whether it can take the VM, or with
  *  @begin to wait for it. Returns: (transfer full) */
 JsonObject *vm_migrate_ask(bool begin, JsonObject *parameters, gpointer data, GError **error);
-
-char *qemu_node_address(CfsClient *cfs, const char *node); /* (transfer full) (nullable) */
