@@ -184,7 +184,7 @@ test_tasks(void)
 {
     static const char upid[] = "UPID:node1:7FFFFFF0:00C0FFEE:6B05AB47:qmstart:100:ada@pve:";
     g_autoptr(GError) error = NULL;
-    ApiExtra extra;
+    ApiExtra extra = { 0 };
 
     g_assert_true(task_list_add(upid, &error));
     g_assert_no_error(error);
