@@ -8,6 +8,7 @@
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/log.h"
+#include "sys/log_queue.h"
 #include "sys/loop.h"
 #include "sys/process.h"
 
@@ -430,6 +431,7 @@ cfs_host_begin_anew(CfsHost *host)
     close_core(host);
     if (!cfs_host_open_core(host, on_persisted, &error)) {
         q_err("cannot go on: %s", error->message);
+        q_log_queue_flush();
         abort(); /* nobody may look at what is gone; the supervisor starts us again */
     }
 }

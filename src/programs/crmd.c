@@ -4,6 +4,7 @@
 #include "ha/decisions.h"
 #include "ha/host.h"
 #include "sys/log.h"
+#include "sys/log_queue.h"
 #include "sys/paths.h"
 #include "sys/service.h"
 
@@ -62,6 +63,7 @@ main(int argc, char **argv)
         return Q_USAGE_STATUS;
     }
     q_log_init("quorate-crmd");
+    q_log_never_block();
     /* Two managers of one boot would each take the other's lease (safety.md S18). */
     g_autoptr(QFileLock) lock = q_service_lock("crmd", &error);
     HaHost *host = lock != NULL ? ha_host_new(HA_HOST_CRM, NULL, &error) : NULL;

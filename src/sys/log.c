@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
+#include "sys/log_queue.h"
 #include "sys/paths.h"
 
 static struct {
@@ -67,24 +68,23 @@ q_log_init(const char *program)
 }
 
 void
+q_log_never_block(void)
+{
+    tzset(); /* reads a file, which the first time stamp would do otherwise */
+    q_log_queue_start(sink.fd);
+}
+
+void
 q_log_debug_enable(gboolean on)
 {
     sink.debug = on;
 }
 
 static void
-put(int priority, const char *format, va_list args)
+put_line(int priority, const char *text)
 {
-    char text[4096];
     char line[4352];
-    int saved = errno;
 
-    vsnprintf(text, sizeof text, format, args);
-    for (char *p = text; *p != '\0'; p++) {
-        if (*p == '\n') {
-            *p = ' '; /* one event, one line */
-        }
-    }
     if (sink.journal) {
         snprintf(line, sizeof line, "<%d>%s\n", priority, text);
     } else if (sink.fd != STDERR_FILENO) {
@@ -104,9 +104,30 @@ put(int priority, const char *format, va_list args)
         fprintf(stderr, "%s: %s\n", sink.program, text);
     }
     /* A full or broken log must not stop what is being logged. */
-    if (write(sink.fd, line, strlen(line)) < 0) {
-        errno = saved;
+    if (!q_log_queue_put(line)) {
+        (void)!write(sink.fd, line, strlen(line));
     }
+}
+
+static void
+put(int priority, const char *format, va_list args)
+{
+    char text[4096];
+    int saved = errno;
+    unsigned dropped = q_log_queue_take_dropped();
+
+    if (dropped > 0) {
+        snprintf(text, sizeof text, "%u lines were dropped while the log was blocked", dropped);
+        put_line(PRIORITY_WARN, text);
+    }
+    errno = saved;
+    vsnprintf(text, sizeof text, format, args);
+    for (char *p = text; *p != '\0'; p++) {
+        if (*p == '\n') {
+            *p = ' '; /* one event, one line */
+        }
+    }
+    put_line(priority, text);
     errno = saved;
 }
 

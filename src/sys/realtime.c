@@ -1,12 +1,14 @@
 #include "sys/realtime.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <link.h>
 #include <sched.h>
 #include <stdbool.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <unistd.h>
 #include "sys/log.h"
+#include "sys/log_queue.h"
 
 static int
 set_oom_score(const char *text)
@@ -21,6 +23,28 @@ set_oom_score(const char *text)
     return written < 0 ? -1 : 0;
 }
 
+/* Code that first runs in an emergency, such as the local end, must not have to be read from a disk
+ * that hangs. The other libraries are large and not on that path. */
+static int
+load_code(struct dl_phdr_info *object, size_t size, void *data)
+{
+    static const char *const needed[] = { "/ld-", "/libc.", "/libglib-", "/libgobject-",
+                                          "/libjson-glib-" };
+    bool is_needed = object->dlpi_name[0] == '\0'; /* the program itself */
+
+    for (size_t i = 0; i < G_N_ELEMENTS(needed); i++) {
+        is_needed = is_needed || strstr(object->dlpi_name, needed[i]) != NULL;
+    }
+    for (int i = 0; is_needed && i < object->dlpi_phnum; i++) {
+        const ElfW(Phdr) *segment = &object->dlpi_phdr[i];
+
+        if (segment->p_type == PT_LOAD) {
+            mlock((void *)(object->dlpi_addr + segment->p_vaddr), segment->p_filesz);
+        }
+    }
+    return 0;
+}
+
 void
 q_realtime_enter(int priority)
 {
@@ -29,6 +53,8 @@ q_realtime_enter(int priority)
 
     if (mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) != 0) {
         g_string_append_printf(missing, " locked memory (%s)", g_strerror(errno));
+    } else {
+        dl_iterate_phdr(load_code, NULL);
     }
     if (sched_setscheduler(0, SCHED_RR | SCHED_RESET_ON_FORK, &param) != 0) {
         g_string_append_printf(missing, " real-time priority (%s)", g_strerror(errno));
@@ -36,6 +62,7 @@ q_realtime_enter(int priority)
     if (set_oom_score("-1000") != 0) {
         g_string_append_printf(missing, " protection from the OOM killer (%s)", g_strerror(errno));
     }
+    q_log_never_block();
     if (missing->len > 0) {
         q_warn("running without%s: a busy machine may end guests or reset the node", missing->str);
     }

@@ -7,8 +7,9 @@
  * @priority: of SCHED_RR, 1..99
  *
  * For the daemons that a node's safety hangs on (safety.md S17): memory is locked as it is touched,
- * the process runs before ordinary ones and is the last to be killed for memory. Children get none
- * of it but the last; call q_realtime_leave_child() between fork and exec.
+ * the program's code at once; logging does not block (q_log_never_block()); the process runs before
+ * ordinary ones and is the last to be killed for memory. Children get none of it but the last; call
+ * q_realtime_leave_child() between fork and exec.
  *
  * What the machine forbids (containers do) is said once in the log and is not fatal.
  */
