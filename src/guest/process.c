@@ -1,5 +1,6 @@
 #include "guest/process.h"
 #include <errno.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -20,10 +21,32 @@ guest_pid_path(uint32_t vmid)
     return g_strdup_printf(Q_GUEST_RUN_DIR "/%u.pid", vmid);
 }
 
-/* Whether the command line of @pid holds "-pidfile PATH": nobody but this guest's QEMU does. */
+/* QEMU holds a write lock on its pid file until it exits. Returns: the holder; 0: none */
+static pid_t
+pid_file_holder(const char *pid_path)
+{
+    struct flock lock = { .l_type = F_WRLCK, .l_whence = SEEK_SET };
+    int fd = open(pid_path, O_RDONLY | O_CLOEXEC);
+
+    if (fd < 0) {
+        return 0;
+    }
+    bool held = fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type == F_WRLCK && lock.l_pid > 0;
+    close(fd);
+    return held ? lock.l_pid : 0;
+}
+
+/* Whether the command line of @pid holds "-pidfile PATH": nobody but this guest's QEMU does.
+ * Reading it waits for the lock on the process's memory map, which a stuck QEMU may never release;
+ * so the pid file's lock decides where there is one. */
 static bool
 is_qemu_of(pid_t pid, const char *pid_path)
 {
+    pid_t holder = pid_file_holder(pid_path);
+
+    if (holder != 0) {
+        return holder == pid;
+    }
     g_autofree char *path = g_strdup_printf("/proc/%d/cmdline", pid);
     gsize length = 0;
     g_autofree char *words = q_file_read(path, PROC_MAX, &length, NULL);
