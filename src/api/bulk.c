@@ -4,6 +4,7 @@
 #include "cfs/datacenter.h"
 #include "api/index.h"
 #include "guest/file.h"
+#include "task/list.h"
 
 enum { WORKERS = 4, POLL_MS = 500 };
 
@@ -290,6 +291,9 @@ bulk_run(ApiCall *call, const void *data, GError **error)
         api_log(call, "no guest to do this with");
     }
     guint limit = (guint)workers(call, args);
+    if (strcmp(call->user, "root@pam") != 0) {
+        limit = MIN(limit, TASKS_OF_USER_MAX / 2); /* each worker is a task of this user */
+    }
     for (guint i = 0; i < items->len; i++) {
         Item *item = items->pdata[down ? items->len - 1 - i : i];
         if (before != NULL && before->order != item->order) {

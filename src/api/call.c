@@ -8,6 +8,7 @@
 #include "sys/clock.h"
 #include "sys/log.h"
 #include "sys/process.h"
+#include "task/list.h"
 
 enum { VIEW_WAIT_MS = 10000, AGAIN_TRIES = 50, AGAIN_MS = 10 };
 
@@ -489,6 +490,10 @@ start_task(ApiCall *call, JsonObject *raw, ApiExtra *extra, GError **error)
     const ApiMethod *method = call->method;
     struct ApiCallPriv *priv = call->priv;
 
+    /* Before prepare, which may reserve something. The worker checks again, under the lock. */
+    if (!task_list_has_room(call->user, error)) {
+        return NULL;
+    }
     priv->task_type = g_strdup(method->task);
     priv->task_id = task_id_text(
         method->task_id != NULL ? g_hash_table_lookup(priv->args->texts, method->task_id) : NULL);

@@ -17,6 +17,7 @@ enum {
     FILE_MAX_BYTES = 4 * 1024 * 1024,
     LOCK_WAIT_MS = 10000,
     PUBLISH_MAX_BYTES = 32 * 1024,
+    HTTP_TOO_MANY_REQUESTS = 429,
 };
 
 const char *
@@ -223,6 +224,66 @@ list_write(GPtrArray *entries, GError **error)
     return replace_file("active", active, error);
 }
 
+/* "ada@pve" for "ada@pve!token" too. Returns: (transfer full) */
+static char *
+without_token(const char *user)
+{
+    const char *realm = strrchr(user, '@');
+    const char *token = realm != NULL ? strchr(realm, '!') : NULL;
+
+    return token != NULL ? g_strndup(user, token - user) : g_strdup(user);
+}
+
+void
+task_set_limit_error(GError **error, const char *user)
+{
+    g_autofree char *owner = without_token(user);
+
+    q_set_error(error, Q_ERROR_BUSY,
+                "cannot start a task: user '%s' has reached the limit of %d running tasks on this "
+                "node; wait for one to finish, or stop one",
+                owner, TASKS_OF_USER_MAX);
+    if (error != NULL) {
+        q_error_set_http_status(*error, HTTP_TOO_MANY_REQUESTS);
+    }
+}
+
+bool
+task_is_limit_error(const GError *error)
+{
+    return error != NULL && q_error_http_status(error) == HTTP_TOO_MANY_REQUESTS;
+}
+
+static bool
+has_room(const GPtrArray *entries, const char *user, GError **error)
+{
+    g_autofree char *owner = without_token(user);
+    int running = 0;
+
+    if (strcmp(user, "root@pam") == 0) {
+        return true;
+    }
+    for (guint i = 0; i < entries->len; i++) {
+        const TaskEntry *entry = entries->pdata[i];
+        g_autofree char *other = without_token(entry->upid->user);
+
+        running += entry->running && strcmp(other, owner) == 0
+                   && strcmp(entry->upid->user, "root@pam") != 0 && task_running(entry->upid);
+    }
+    if (running >= TASKS_OF_USER_MAX) {
+        task_set_limit_error(error, user);
+    }
+    return running < TASKS_OF_USER_MAX;
+}
+
+bool
+task_list_has_room(const char *user, GError **error)
+{
+    g_autoptr(GPtrArray) entries = entries_read("active", true); /* replaced atomically */
+
+    return has_room(entries, user, error);
+}
+
 bool
 task_list_add(const char *upid, GError **error)
 {
@@ -236,7 +297,7 @@ task_list_add(const char *upid, GError **error)
     entry->upid = upid_parse(upid, error);
     entry->text = g_strdup(upid);
     entry->running = true;
-    if (entry->upid == NULL) {
+    if (entry->upid == NULL || !has_room(entries, entry->upid->user, error)) {
         task_entry_free(entry);
         return false;
     }

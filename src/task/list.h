@@ -18,7 +18,17 @@ void task_entry_free(TaskEntry *entry);
 /** task_folder: Q_TASK_DIR, or $QUORATE_TASK_DIR (tests). */
 const char *task_folder(void);
 
-bool task_list_add(const char *upid, GError **error); /* a running one */
+/* Running tasks of one user, with all of its API tokens, on one node. root@pam has no limit: the
+ * daemons' own tasks run under that name. Its tokens have one. */
+#define TASKS_OF_USER_MAX 64
+
+/** task_list_has_room: whether @user may start another task; for an early refusal. */
+bool task_list_has_room(const char *user, GError **error);
+void task_set_limit_error(GError **error, const char *user);
+bool task_is_limit_error(const GError *error);
+
+/** task_list_add: a running task. Fails, among other reasons, as task_list_has_room(). */
+bool task_list_add(const char *upid, GError **error);
 bool task_list_end(const char *upid, const char *status, GError **error);
 
 /** task_list_active: settles tasks whose worker has died, then

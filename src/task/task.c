@@ -95,7 +95,7 @@ spawn(const TaskSpec *spec, int *teller, GError **error)
     return true;
 }
 
-/* What `task new` told: an UPID, or "error WHY". */
+/* What `task new` told: an UPID, "error WHY" or "limit USER". */
 static char *
 told_upid(const GString *told, GError **error)
 {
@@ -103,6 +103,10 @@ told_upid(const GString *told, GError **error)
 
     if (g_str_has_prefix(line, "error ")) {
         q_set_error(error, Q_ERROR_IO, "cannot start a task: %s", line + strlen("error "));
+        return NULL;
+    }
+    if (g_str_has_prefix(line, "limit ")) {
+        task_set_limit_error(error, line + strlen("limit "));
         return NULL;
     }
     g_autoptr(Upid) upid = upid_parse(line, NULL);

@@ -13,6 +13,7 @@
 #include "sys/process.h"
 #include "task/list.h"
 #include "task/log_priv.h"
+#include "task/task.h"
 
 enum { SPEC_MAX_BYTES = 4 * 1024 * 1024 };
 
@@ -78,7 +79,13 @@ task_new_main(void)
     }
     g_autofree char *text = upid_text(upid);
     /* A list that cannot be written does not stop the task: the log tells all. */
-    task_list_add(text, NULL);
+    if (!task_list_add(text, &error) && task_is_limit_error(error)) {
+        g_autofree char *path = task_log_path(text);
+
+        unlink(path);
+        say(teller, "limit %s\n", upid->user);
+        return 1;
+    }
 
     dup2(log, STDOUT_FILENO);
     dup2(log, STDERR_FILENO);

@@ -353,6 +353,55 @@ test_forgotten(void)
     g_assert_true(g_file_test(second, G_FILE_TEST_EXISTS));
 }
 
+/* The list names this very process as the worker of each of @count tasks of @user. */
+static void
+pretend_running(const char *user, int count)
+{
+    g_autoptr(GString) active = g_string_new(NULL);
+
+    for (int i = 0; i < count; i++) {
+        g_string_append_printf(active,
+                               "UPID:n1:%08X:%08" G_GINT64_MODIFIER "X:00000063:qmtest:%d:%s: 0\n",
+                               getpid(), q_process_start_ticks(getpid()), i, user);
+    }
+    put("active", active->str);
+}
+
+static void
+test_limit(void)
+{
+    static const struct {
+        const char *running;
+        int count;
+        const char *user;
+        bool starts;
+    } cases[] = {
+        { "ada@pve", TASKS_OF_USER_MAX - 1, "ada@pve", true },
+        { "ada@pve", TASKS_OF_USER_MAX, "ada@pve", false },
+        { "ada@pve!ci", TASKS_OF_USER_MAX, "ada@pve!other", false },
+        { "ada@pve", TASKS_OF_USER_MAX, "bob@pve", true },
+        { "root@pam", TASKS_OF_USER_MAX, "root@pam", true },
+        { "root@pam", TASKS_OF_USER_MAX, "root@pam!ci", true },
+        { "root@pam!ci", TASKS_OF_USER_MAX, "root@pam!ci", false },
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_test_message("%d of %s, then %s", cases[i].count, cases[i].running, cases[i].user);
+        g_autoptr(GError) error = NULL;
+        TaskSpec spec = { .type = "qmtest", .user = cases[i].user, .method = "work" };
+        pretend_running(cases[i].running, cases[i].count);
+        g_assert_true(task_list_has_room(cases[i].user, NULL) == cases[i].starts);
+        g_autofree char *upid = task_start(&spec, &error);
+        if (cases[i].starts) {
+            g_assert_no_error(error);
+            assert_ends(upid, "OK");
+        } else {
+            g_assert_cmpint(q_error_http_status(error), ==, 429);
+            g_assert_nonnull(strstr(error->message, "limit of 64 running tasks"));
+        }
+    }
+}
+
 int
 main(int argc, char **argv)
 {
@@ -378,6 +427,7 @@ main(int argc, char **argv)
     g_test_add_func("/task/list", test_list);
     g_test_add_func("/task/log-lines", test_log_lines);
     g_test_add_func("/task/forgotten", test_forgotten);
+    g_test_add_func("/task/limit", test_limit);
     int status = g_test_run();
     const char *const remove[] = { "rm", "-rf", folder, NULL };
     q_run(remove, NULL, NULL, NULL, NULL);
