@@ -4,6 +4,7 @@ fuzz_deps = {
   'edges': [http_dep, access_core_dep],
   'http': [http_dep, access_core_dep, console_dep],
   'config': [cluster_conf_dep, guest_core_dep, storage_core_dep, ha_core_dep],
+  'login': [access_core_dep],
   'cfs': [cfs_dep, cfs_core_dep],
 }
 foreach name, deps : fuzz_deps
@@ -11,3 +12,7 @@ foreach name, deps : fuzz_deps
   test('fuzz-' + name, executable('fuzz-' + name, sources, dependencies: deps),
     args: ['0.5', '1'], suite: 'fuzz', env: test_env, protocol: 'tap', workdir: meson.current_build_dir())
 endforeach
+
+# For bench/parsers.sh.
+executable('parser-scale', 'scale.c', dependencies: [http_dep, access_core_dep, cluster_conf_dep, guest_core_dep,
+  storage_core_dep, ha_core_dep, network_core_dep, replication_core_dep])
