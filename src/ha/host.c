@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <glib-unix.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <sys/timerfd.h>
 #include <unistd.h>
 #include "guest/gate.h"
@@ -80,6 +81,16 @@ on_timer(gint fd, GIOCondition condition, gpointer data)
 }
 
 static gboolean
+on_news_fd(gint fd, GIOCondition condition, gpointer data)
+{
+    eventfd_t count;
+
+    eventfd_read(fd, &count);
+    ha_host_step_soon(data);
+    return G_SOURCE_CONTINUE;
+}
+
+static gboolean
 on_live(gpointer data)
 {
     q_notify("WATCHDOG=1");
@@ -108,6 +119,7 @@ ha_host_run(HaHost *host, const HaManager *calls, gpointer manager)
     host->loop = g_main_loop_new(NULL, FALSE);
     host->timer_source =
         g_unix_fd_add_full(G_PRIORITY_HIGH, host->timer_fd, G_IO_IN, on_timer, host, NULL);
+    guint news = g_unix_fd_add(host->news_fd, G_IO_IN, on_news_fd, host);
     guint live = g_timeout_add(LIVE_MS, on_live, NULL);
     guint term = g_unix_signal_add(SIGTERM, on_terminate, host);
     guint interrupt = g_unix_signal_add(SIGINT, on_terminate, host);
@@ -116,6 +128,7 @@ ha_host_run(HaHost *host, const HaManager *calls, gpointer manager)
     ha_host_step_soon(host);
     q_notify("READY=1");
     g_main_loop_run(host->loop);
+    g_source_remove(news);
     g_source_remove(live);
     g_source_remove(term);
     g_source_remove(interrupt);
@@ -188,10 +201,17 @@ on_news(gpointer data)
     ha_host_step_soon(data);
 }
 
+/* From the lease thread, which must not wait for anything that the main loop may hold. */
+static void
+on_lease_news(gpointer data)
+{
+    eventfd_write(((HaHost *)data)->news_fd, 1);
+}
+
 static void
 on_leases_connected(CfsClient *client, gpointer data)
 {
-    ha_host_step_soon(data); /* a renewal that could not be sent goes out now */
+    on_lease_news(data); /* a renewal that could not be sent goes out now */
 }
 
 static void
@@ -241,6 +261,12 @@ ha_host_env(HaHost *host)
     return &host->env;
 }
 
+LeaseLoop *
+ha_host_lease_loop(HaHost *host)
+{
+    return host->lease_loop;
+}
+
 void
 ha_host_panicked(HaHost *host, uint32_t vmid)
 {
@@ -255,13 +281,36 @@ ha_host_refusal(const HaHost *host)
 
 /* ------------------------------------------------------------------ life */
 
+/* They attach to the thread-default context: the lease thread's, or the CRM's main loop. */
+static void
+new_lease_parts(HaHost *host, const char *program)
+{
+    bool local = host->role == HA_HOST_LRM;
+    g_autofree char *agent = ha_agent_lease(host->node);
+    g_autofree char *process = g_strdup_printf("crmd-%d", (int)getpid());
+
+    host->news_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    if (local) {
+        host->thread = ha_lease_thread_new();
+        g_main_context_push_thread_default(ha_lease_thread_context(host->thread));
+    }
+    host->leases = cfs_client_new_async(program, on_leases_connected, NULL, host);
+    host->own = ha_keeper_new(host->leases, local ? agent : HA_MANAGER_LEASE,
+                              local ? NULL : process, on_lease_news, host);
+    if (local) {
+        host->watchdog =
+            watchdog_client_new(Q_WATCHDOG_SOCKET, Q_RUN_DIR "/deadlines", on_lease_news, host);
+        host->end = ha_local_end_new(on_lease_news, host);
+        g_main_context_pop_thread_default(ha_lease_thread_context(host->thread));
+        ha_host_start_lease_loop(host);
+    }
+}
+
 static void
 new_local_parts(HaHost *host, const HaActions *actions)
 {
     static const HaJobsEvents events = { on_job_done, emit_from_job };
 
-    host->watchdog = watchdog_client_new(Q_WATCHDOG_SOCKET, Q_RUN_DIR "/deadlines", on_news, host);
-    host->end = ha_local_end_new(on_news, host);
     host->jobs = ha_jobs_new(actions, &events, host);
     ha_jobs_adopt(host->jobs);
     host->health = ha_health_new(on_news, host);
@@ -302,12 +351,8 @@ ha_host_new(HaHostRole role, const HaActions *actions, GError **error)
     g_queue_init(&host->commits);
     host->timer_fd = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
     host->cfs = cfs_client_new_async(program, on_connected, on_lost, host);
-    host->leases = cfs_client_new_async(program, on_leases_connected, NULL, host);
     host->mirror = ha_mirror_new(host->cfs, on_mirror_news, host);
-    g_autofree char *agent = ha_agent_lease(host->node);
-    g_autofree char *process = g_strdup_printf("crmd-%d", (int)getpid());
-    host->own = ha_keeper_new(host->leases, local ? agent : HA_MANAGER_LEASE,
-                              local ? NULL : process, on_news, host);
+    new_lease_parts(host, program);
     host->fenced =
         g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)ha_keeper_free);
     host->power = ha_host_power_table();
@@ -323,6 +368,7 @@ ha_host_free(HaHost *host)
     if (host == NULL) {
         return;
     }
+    ha_lease_thread_stop(host->thread);
     /* Clients first: they answer all that is under way, to parts that must still be there. */
     cfs_client_free(host->cfs);
     cfs_client_free(host->leases);
@@ -332,6 +378,8 @@ ha_host_free(HaHost *host)
     g_hash_table_unref(host->power);
     watchdog_client_free(host->watchdog);
     ha_local_end_free(host->end);
+    lease_loop_free(host->lease_loop);
+    ha_lease_thread_free(host->thread);
     ha_jobs_free(host->jobs);
     ha_health_free(host->health);
     ha_host_drop_guests(host);
@@ -344,6 +392,7 @@ ha_host_free(HaHost *host)
     g_hash_table_unref(host->said);
     ha_journal_free(host->journal);
     close(host->timer_fd);
+    close(host->news_fd);
     g_free(host->refusal);
     g_free(host->device_refusal);
     g_free(host->node);

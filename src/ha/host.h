@@ -1,11 +1,12 @@
 #pragma once
 #include "ha/core/env.h"
+#include "ha/core/lease_loop.h"
 #include "ha/jobs.h"
 
 /*
  * The HA core's world on a real node: HaEnv over the cluster filesystem's socket, leases,
  * watchdogd, gates and tasks. One host carries one manager, that of quorate-crmd or of
- * quorate-lrmd, and its main loop; nothing in it waits.
+ * quorate-lrmd, and its main loop. The LRM's lease is kept by a second thread (lease_thread.h).
  */
 typedef struct HaHost HaHost;
 
@@ -28,6 +29,7 @@ HaHost *ha_host_new(HaHostRole role, const HaActions *actions, GError **error);
 void ha_host_free(HaHost *host);
 
 HaEnv *ha_host_env(HaHost *host);
+LeaseLoop *ha_host_lease_loop(HaHost *host); /* borrowed; LRM only */
 
 /** ha_host_run: steps @manager on any news and at its wake time, until it has left; after a signal
  * for at most 10 s, unless it says otherwise. */

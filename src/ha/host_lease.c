@@ -70,6 +70,7 @@ adopt(HaHost *host)
     }
     HaTime heard = ha_time_after(host->local.deadline, -timing.fires_ms);
     if (ha_elapsed_ms(heard, ha_now()) < timing.local_end_ms) {
+        g_autoptr(HaLeaseLock) lock = ha_lease_lock(host->thread);
         host->timing = timing;
         host->opened = generation;
         ha_keeper_adopt(host->own, generation, heard);
@@ -113,6 +114,31 @@ open_own_gate(HaHost *host, HaGeneration generation)
     return true;
 }
 
+static bool
+holds_nothing(HaHost *host)
+{
+    g_autoptr(HaLeaseLock) lock = ha_lease_lock(host->thread);
+
+    return ha_keeper_idle(host->own);
+}
+
+/* @may_take: the old gates are gone. The lease thread may have dropped a new grant since then. */
+static HaOutcome
+hold_locked(HaHost *host, bool may_take, HaLease *lease)
+{
+    g_autoptr(HaLeaseLock) lock = ha_lease_lock(host->thread);
+
+    if (ha_keeper_idle(host->own)) {
+        if (!may_take || !watchdog_client_open(host->watchdog)) {
+            lease->left_ms = -1;
+            return HA_REFUSED;
+        }
+        host->timing = host->profile;
+    }
+    return ha_keeper_hold(host->own, &host->timing, lease);
+}
+
+/* Gates are cgroups, which may block: they are handled without the lease thread's lock. */
 static HaOutcome
 hold_own_agent(HaHost *host, HaLease *lease)
 {
@@ -122,15 +148,8 @@ hold_own_agent(HaHost *host, HaLease *lease)
         }
         adopt(host);
     }
-    if (ha_keeper_idle(host->own)) {
-        if (host->refusal != NULL || !watchdog_client_open(host->watchdog)
-            || !old_gates_are_gone(host)) {
-            lease->left_ms = -1;
-            return HA_REFUSED;
-        }
-        host->timing = host->profile;
-    }
-    HaOutcome outcome = ha_keeper_hold(host->own, &host->timing, lease);
+    bool may_take = holds_nothing(host) && host->refusal == NULL && old_gates_are_gone(host);
+    HaOutcome outcome = hold_locked(host, may_take, lease);
     if (outcome == HA_DONE && !open_own_gate(host, lease->generation)) {
         return HA_REFUSED;
     }
@@ -205,6 +224,7 @@ ha_host_lease_release(HaEnv *env, const char *name, HaGeneration generation)
     if (host->role == HA_HOST_LRM && gate_is_open(generation)) {
         ha_local_end_run(host->end, generation);
     }
+    g_autoptr(HaLeaseLock) lock = ha_lease_lock(host->thread);
     return ha_keeper_release(host->own, generation);
 }
 
@@ -257,6 +277,7 @@ void
 ha_host_try_device(HaHost *host)
 {
     int64_t now_ms = q_clock_boot_ms();
+    g_autoptr(HaLeaseLock) lock = ha_lease_lock(host->thread);
 
     if (host->role != HA_HOST_LRM || now_ms - host->asked_device_ms < TRY_DEVICE_MS) {
         host->tried_device = false; /* the manager is at it */
@@ -274,6 +295,7 @@ HaOutcome
 ha_host_guard(HaEnv *env, HaGuardVerb verb, HaGeneration generation, HaTime deadline)
 {
     HaHost *host = (HaHost *)env;
+    g_autoptr(HaLeaseLock) lock = ha_lease_lock(host->thread);
 
     switch (verb) {
     case HA_GUARD_ARM:
@@ -287,4 +309,79 @@ ha_host_guard(HaEnv *env, HaGuardVerb verb, HaGeneration generation, HaTime dead
         return watchdog_client_close(host->watchdog, generation);
     }
     return HA_REFUSED;
+}
+
+/* ------------------------------------------------------------------ the lease loop's environment
+ */
+
+static HaHost *
+host_of(HaEnv *lease_env)
+{
+    return (HaHost *)((char *)lease_env - offsetof(HaHost, lease_env));
+}
+
+static HaOutcome
+loop_hold(HaEnv *env, const char *name, HaLease *lease)
+{
+    return ha_keeper_hold(host_of(env)->own, env->timing, lease);
+}
+
+static HaOutcome
+loop_release(HaEnv *env, const char *name, HaGeneration generation)
+{
+    return ha_keeper_release(host_of(env)->own, generation);
+}
+
+static HaOutcome
+loop_guard(HaEnv *env, HaGuardVerb verb, HaGeneration generation, HaTime deadline)
+{
+    HaHost *host = host_of(env);
+    HaGeneration owner = { 0, 0 };
+
+    g_assert(verb != HA_GUARD_ARM);
+    HaOutcome outcome = ha_host_guard(&host->env, verb, generation, deadline);
+    if (verb != HA_GUARD_CLOSE || outcome != HA_REFUSED) {
+        return outcome;
+    }
+    /* A watchdogd that keeps no deadline of this generation has closed it already. */
+    watchdog_client_deadline(host->watchdog, &owner, &deadline);
+    return ha_generation_compare(owner, generation) == 0 ? HA_REFUSED : HA_DONE;
+}
+
+static void
+loop_emit(HaEnv *env, const HaEvent *event)
+{
+    ha_journal_event(host_of(env)->journal, event);
+}
+
+static void
+loop_lock(HaEnv *env, bool lock)
+{
+    if (lock) {
+        ha_lease_lock(host_of(env)->thread);
+    } else {
+        ha_lease_unlock(host_of(env)->thread);
+    }
+}
+
+static int64_t
+loop_step(gpointer loop)
+{
+    return lease_loop_step(loop);
+}
+
+void
+ha_host_start_lease_loop(HaHost *host)
+{
+    host->lease_env = (HaEnv){
+        .node = host->node,
+        .timing = &host->timing,
+        .now = host->env.now,
+        .lease_hold = loop_hold,
+        .lease_release = loop_release,
+        .guard = loop_guard,
+        .emit = loop_emit,
+    };
+    host->lease_loop = lease_loop_new(&host->lease_env, loop_lock);
+    ha_lease_thread_start(host->thread, loop_step, host->lease_loop);
 }

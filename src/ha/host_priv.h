@@ -5,6 +5,7 @@
 #include "ha/jobs.h"
 #include "ha/journal.h"
 #include "ha/keeper.h"
+#include "ha/lease_thread.h"
 #include "ha/local_end.h"
 #include "ha/mirror.h"
 #include "ha/watchdog_client.h"
@@ -28,6 +29,7 @@ struct HaHost {
     guint step_source;
     int timer_fd;
     guint timer_source;
+    int news_fd; /* eventfd by which the lease thread asks for a step */
     bool in_step;
     bool terminated, patient;
     int64_t terminated_ms;
@@ -52,6 +54,11 @@ struct HaHost {
 
     /* LRM */
     HaLocal local;
+    /* It runs leases, own, watchdog and end; the main loop uses them, and writes timing, with its
+     * lock. NULL in the CRM, whose lease has to lapse when its main loop is blocked. */
+    HaLeaseThread *thread;
+    LeaseLoop *lease_loop;
+    HaEnv lease_env; /* of the lease loop: reaches only what that lock covers */
     WatchdogClient *watchdog;
     HaLocalEnd *end;
     HaJobs *jobs;
@@ -68,6 +75,7 @@ void ha_host_refresh_local(HaHost *host);
 void ha_host_drop_guests(HaHost *host);
 
 /* host_lease.c */
+void ha_host_start_lease_loop(HaHost *host);
 HaOutcome ha_host_lease_hold(HaEnv *env, const char *name, HaLease *lease);
 HaOutcome ha_host_lease_release(HaEnv *env, const char *name, HaGeneration generation);
 HaOutcome ha_host_guard(HaEnv *env, HaGuardVerb verb, HaGeneration generation, HaTime deadline);

@@ -99,6 +99,7 @@ ha_host_configure(HaHost *host)
     ha_host_refuse(host, host->device_refusal);
     host->profile = timing;
     host->configured = true;
+    g_autoptr(HaLeaseLock) lock = ha_lease_lock(host->thread);
     /* A lease lives by the times under which it was taken (its L is in the grant). */
     if (ha_keeper_idle(host->own)) {
         host->timing = timing;
@@ -221,10 +222,11 @@ ha_host_refresh_local(HaHost *host)
     note_gates(local, host);
     ha_jobs_busy(host->jobs, local->busy);
     ha_health_look(host->health, host->world, local);
-    local->watchdog_open = watchdog_client_open(host->watchdog);
     local->owner = (HaGeneration){ 0, 0 };
     local->deadline = (HaTime){ 0, 0 };
     watchdog_client_deadline(host->watchdog, &local->owner, &local->deadline);
+    g_autoptr(HaLeaseLock) lock = ha_lease_lock(host->thread);
+    local->watchdog_open = watchdog_client_open(host->watchdog);
     local->gate_dead = ha_local_end_proven(host->end, &local->gate_dead_of);
 }
 

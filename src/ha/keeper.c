@@ -40,7 +40,8 @@ struct HaKeeper {
     int hold_ms, lapse_ms; /* of the grant asked for */
     int64_t left_ms;
     int64_t ask_again_ms; /* boot clock: not before; 0: nobody was refused yet */
-    guint timer;
+    GMainContext *context;
+    GSource *timer;
     guint life; /* counts grants: answers to renewals of earlier ones say nothing */
 };
 
@@ -61,6 +62,24 @@ static void
 say_why(const HaKeeper *keeper, const char *why)
 {
     q_debug("lease %s: %s", keeper->name, why);
+}
+
+static void
+stop_timer(HaKeeper *keeper)
+{
+    if (keeper->timer != NULL) {
+        g_source_destroy(keeper->timer);
+        g_clear_pointer(&keeper->timer, g_source_unref);
+    }
+}
+
+static void
+start_timer(HaKeeper *keeper, guint ms, GSourceFunc due)
+{
+    stop_timer(keeper);
+    keeper->timer = g_timeout_source_new(ms);
+    g_source_set_callback(keeper->timer, due, keeper, NULL);
+    g_source_attach(keeper->timer, keeper->context);
 }
 
 static void ask_again_in(HaKeeper *keeper, int64_t ms);
@@ -140,7 +159,7 @@ on_ask_again(gpointer data)
 {
     HaKeeper *keeper = data;
 
-    keeper->timer = 0;
+    stop_timer(keeper);
     keeper->news(keeper->data);
     return G_SOURCE_REMOVE;
 }
@@ -150,10 +169,7 @@ ask_again_in(HaKeeper *keeper, int64_t ms)
 {
     ms = CLAMP(ms, ASK_AGAIN_MIN_MS, ASK_AGAIN_MAX_MS);
     keeper->ask_again_ms = q_clock_boot_ms() + ms;
-    if (keeper->timer != 0) {
-        g_source_remove(keeper->timer);
-    }
-    keeper->timer = g_timeout_add((guint)ms + 1, on_ask_again, keeper);
+    start_timer(keeper, (guint)ms + 1, on_ask_again);
 }
 
 static void
@@ -321,7 +337,7 @@ on_release_again(gpointer data)
 {
     HaKeeper *keeper = data;
 
-    keeper->timer = 0;
+    stop_timer(keeper);
     send_release(keeper);
     return G_SOURCE_REMOVE;
 }
@@ -335,7 +351,7 @@ on_released(CfsClient *client, JsonObject *ok, const GError *error, gpointer dat
         /* Not known, or nothing may change now: asked until it is known. Renewing or taking it
          * meanwhile would be wrong either way. */
         say_why(keeper, error->message);
-        keeper->timer = g_timeout_add(RELEASE_AGAIN_MS, on_release_again, keeper);
+        start_timer(keeper, RELEASE_AGAIN_MS, on_release_again);
         return;
     }
     keeper->state = KEEPER_IDLE;
@@ -366,10 +382,7 @@ ha_keeper_release(HaKeeper *keeper, HaGeneration generation)
         || ha_generation_compare(keeper->released, generation) == 0) {
         return HA_DONE;
     }
-    if (keeper->timer != 0) {
-        g_source_remove(keeper->timer);
-        keeper->timer = 0;
-    }
+    stop_timer(keeper);
     keeper->state = KEEPER_RELEASING;
     keeper->generation = generation; /* also one of a manager before us */
     keeper->life++;                  /* answers to renewals count no more */
@@ -401,6 +414,7 @@ ha_keeper_new(CfsClient *client, const char *name, const char *process, HaKeeper
     HaKeeper *keeper = g_new0(HaKeeper, 1);
 
     keeper->client = client;
+    keeper->context = g_main_context_ref_thread_default();
     keeper->name = g_strdup(name);
     keeper->process = g_strdup(process);
     keeper->news = news;
@@ -415,9 +429,8 @@ ha_keeper_free(HaKeeper *keeper)
     if (keeper == NULL) {
         return;
     }
-    if (keeper->timer != 0) {
-        g_source_remove(keeper->timer);
-    }
+    stop_timer(keeper);
+    g_main_context_unref(keeper->context);
     g_free(keeper->name);
     g_free(keeper->process);
     g_free(keeper);

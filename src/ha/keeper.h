@@ -15,6 +15,8 @@ typedef void (*HaKeeperNews)(gpointer data);
  * @client: borrowed, must outlive the keeper; best one that carries nothing but leases
  * @process: (nullable): who within this node and boot, "crmd-4711": another process of this boot is
  *   then another holder; NULL: the boot itself is
+ *
+ * Its timers and @news run in the thread-default main context, which must be that of @client.
  */
 HaKeeper *ha_keeper_new(CfsClient *client, const char *name, const char *process, HaKeeperNews news,
                         gpointer data);

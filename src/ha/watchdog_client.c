@@ -18,8 +18,9 @@ struct WatchdogClient {
     WatchdogNews news;
     gpointer data;
     int fd;
-    guint readable; /* source ids */
-    guint retry;
+    GMainContext *context;
+    GSource *readable;
+    GSource *retry;
 
     WatchdogRequest asked;   /* under way; verb 0: nothing */
     WatchdogRequest promise; /* the newest, to be sent when there is a way; verb 0: none */
@@ -39,21 +40,35 @@ static gboolean on_retry(gpointer data);
 
 /* ------------------------------------------------------------------ the connection */
 
+static GSource *
+attach(WatchdogClient *client, GSource *source, GSourceFunc func)
+{
+    g_source_set_callback(source, func, client, NULL);
+    g_source_attach(source, client->context);
+    return source;
+}
+
+static void
+detach(GSource **source)
+{
+    if (*source != NULL) {
+        g_source_destroy(*source);
+        g_clear_pointer(source, g_source_unref);
+    }
+}
+
 static void
 drop(WatchdogClient *client)
 {
-    if (client->readable != 0) {
-        g_source_remove(client->readable);
-        client->readable = 0;
-    }
+    detach(&client->readable);
     if (client->fd >= 0) {
         close(client->fd);
         client->fd = -1;
     }
     /* Unknown whether it was done; asking again does no harm. */
     client->asked.verb = 0;
-    if (client->retry == 0) {
-        client->retry = g_timeout_add(RETRY_MS, on_retry, client);
+    if (client->retry == NULL) {
+        client->retry = attach(client, g_timeout_source_new(RETRY_MS), on_retry);
     }
 }
 
@@ -143,7 +158,6 @@ on_readable(gint fd, GIOCondition condition, gpointer data)
         client->news(client->data);
         return G_SOURCE_CONTINUE;
     }
-    client->readable = 0;
     drop(client);
     client->news(client->data);
     return G_SOURCE_REMOVE;
@@ -179,7 +193,8 @@ open_socket(WatchdogClient *client)
         return false;
     }
     client->fd = fd;
-    client->readable = g_unix_fd_add(fd, G_IO_IN, on_readable, client);
+    client->readable =
+        attach(client, g_unix_fd_source_new(fd, G_IO_IN), G_SOURCE_FUNC(on_readable));
     send_request(client, &ask);
     return true;
 }
@@ -197,9 +212,11 @@ on_retry(gpointer data)
         return G_SOURCE_CONTINUE;
     }
     client->said_away = false;
-    client->retry = 0;
+    if (client->fd >= 0) { /* else its first request could not be sent */
+        detach(&client->retry);
+    }
     client->news(client->data);
-    return G_SOURCE_REMOVE;
+    return G_SOURCE_CONTINUE;
 }
 
 /* ------------------------------------------------------------------ requests */
@@ -322,9 +339,10 @@ watchdog_client_new(const char *socket_path, const char *deadlines_path, Watchdo
     client->deadlines_path = g_strdup(deadlines_path);
     client->news = news;
     client->data = data;
+    client->context = g_main_context_ref_thread_default();
     client->fd = -1;
     if (!open_socket(client)) {
-        client->retry = g_timeout_add(RETRY_MS, on_retry, client);
+        client->retry = attach(client, g_timeout_source_new(RETRY_MS), on_retry);
     }
     return client;
 }
@@ -335,12 +353,9 @@ watchdog_client_free(WatchdogClient *client)
     if (client == NULL) {
         return;
     }
-    if (client->readable != 0) {
-        g_source_remove(client->readable);
-    }
-    if (client->retry != 0) {
-        g_source_remove(client->retry);
-    }
+    detach(&client->readable);
+    detach(&client->retry);
+    g_main_context_unref(client->context);
     if (client->fd >= 0) {
         close(client->fd);
     }

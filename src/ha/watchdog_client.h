@@ -3,8 +3,8 @@
 
 /*
  * The local manager's side of watchdog.sock: never waits. One request is under way at a time; its
- * answer comes from the main loop. While quorate-watchdogd is away the client connects again every
- * 100 ms, and what was asked is refused.
+ * answer comes from the thread-default main context. While quorate-watchdogd is away the client
+ * connects again every 100 ms, and what was asked is refused.
  */
 typedef struct WatchdogClient WatchdogClient;
 

@@ -11,7 +11,7 @@
 #include "sys/realtime.h"
 #include "sys/service.h"
 
-enum { PRIORITY = 70 };
+enum { PRIORITY = 70 }; /* of the main loop; the lease thread is above it */
 
 typedef struct {
     HaHost *host;
@@ -136,7 +136,7 @@ main(int argc, char **argv)
         return EXIT_FAILURE;
     }
     q_realtime_enter(PRIORITY);
-    Daemon daemon = { .host = host, .lrm = lrm_new(ha_host_env(host)) };
+    Daemon daemon = { .host = host, .lrm = lrm_new(ha_host_env(host), ha_host_lease_loop(host)) };
     daemon.socket = lrm_socket_new(Q_LRM_SOCKET, host, daemon.lrm, &error);
     if (daemon.socket == NULL) {
         q_err("%s", error->message);

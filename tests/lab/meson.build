@@ -3,7 +3,7 @@
 shared_lab_tests = [
   'migrate-disks', 'migrate', 'partition', 'lab-contract', 'replication', 'replication-late', 'replication-targets',
   'replication-btrfs', 'ha-behaviour', 'ha-daemons', 'ha-storage', 'ha-rules', 'ha-migrate', 'ha-shutdown', 'ha-insight',
-  'maintenance', 'ha-freeze', 'fence-device', 'recover', 'pvecm-join', 'pvecm-kill', 'access', 'bad-input',
+  'maintenance', 'ha-freeze', 'ha-stall', 'fence-device', 'recover', 'pvecm-join', 'pvecm-kill', 'access', 'bad-input',
   'api-rights', 'api-clients', 'api-cluster', 'api-edges', 'guest-life', 'guest-cut', 'storage', 'storage-full', 'guest-day', 'chaos',
   'privileges', 'volumes-in-use',
 ]
@@ -26,6 +26,8 @@ foreach file : soak_tests
   test('soak-' + fs.stem(file), find_program(file), args: [meson.project_build_root()],
     suite: 'soak', is_parallel: false, timeout: 2 * 3600)
 endforeach
+test('soak-ha-stall-bound', find_program('ha-stall.sh'), args: [meson.project_build_root(), 'bound'],
+  suite: 'soak', is_parallel: false, timeout: 900)
 # The whole table of what may die while a guest moves, a step at a time.
 foreach step : ['prepare', 'stream', 'paused', 'complete', 'disks', 'ready', 'follow', 'rest', 'whole']
   test('soak-migrate-faults-' + step, find_program('migrate-faults'), args: [meson.project_build_root(), step],

@@ -20,7 +20,7 @@ report(HaEnv *env, const char *text)
 }
 
 Lrm *
-lrm_new(HaEnv *env)
+lrm_new(HaEnv *env, LeaseLoop *loop)
 {
     Lrm *lrm = g_new0(Lrm, 1);
 
@@ -33,6 +33,7 @@ lrm_new(HaEnv *env)
     lrm->gate_jobs = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     lrm->status = ha_lrm_status_new();
     lrm->lease_name = ha_agent_lease(env->node);
+    lrm->loop = loop;
     lrm->dirty = true;
     lrm_emit(env, ha_event_new(HA_EVENT_LRM_STATUS, HA_F_FROM, "startup", HA_F_TO,
                                state_names[lrm->state], HA_F_END));
@@ -89,7 +90,7 @@ lrm_generation(const Lrm *lrm)
 HaTime
 lrm_deadline(const Lrm *lrm)
 {
-    return lrm->promised;
+    return lrm->lease.deadline;
 }
 
 void
@@ -566,8 +567,9 @@ lrm_step(Lrm *lrm, HaEnv *env)
     lrm->wake_ms = env->now(env).boot_ms + MIN(env->timing->round_ms, env->timing->renew_ms);
     lrm->counts = count_round(lrm, env);
     lrm_keep(lrm, env, world);
-    if (lrm->ending && (lrm->state == LRM_ACTIVE || lrm->state == LRM_MAINTENANCE))
+    if ((lrm->ending || lrm->lost) && (lrm->state == LRM_ACTIVE || lrm->state == LRM_MAINTENANCE))
         lrm_set_state(lrm, env, LRM_LOST_AGENT_LOCK);
+    lrm->lost = false;
     lrm_note_ready(lrm, world);
     if (only_renews(lrm, world))
         return;
@@ -577,6 +579,8 @@ lrm_step(Lrm *lrm, HaEnv *env)
         return; /* begun for whatever reason, it is brought to its end */
     transition(lrm, env, world);
     work(lrm, env, world);
+    if (lrm->left && lrm->has_lease) /* a VM did not stop: the watchdog has to reset this host */
+        lrm_follow_lease(lrm, lease_loop_abandon(lrm->loop));
 }
 
 void

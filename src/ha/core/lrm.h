@@ -1,23 +1,22 @@
 #pragma once
 #include "ha/core/env.h"
+#include "ha/core/lease_loop.h"
 
 /*
- * The local resource manager: one per node. Carries out what the master decided, holds the node's
- * lease, promises the watchdog, and ends its guests before anybody may start them elsewhere
- * (ha.md 12; safety.md S18, S20, S26-S29, S33).
+ * The local resource manager: one per node. Carries out what the master decided, and takes and
+ * releases the node's lease (safety.md S18, S26, S33). In between, a LeaseLoop keeps the lease.
  */
 typedef struct Lrm Lrm;
 
-Lrm *lrm_new(HaEnv *env); /* emits its first state */
+Lrm *lrm_new(HaEnv *env, LeaseLoop *loop); /* emits its first state; @loop: borrowed */
 void lrm_free(Lrm *lrm);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(Lrm, lrm_free)
 
 /**
  * lrm_step:
  *
- * One iteration. Call it on any change (snapshot, heard renewal, answer of
- * watchdogd, a guest's process ended) and at lrm_wake_ms(). It must be called by then: the local
- * end at s + K hangs on it, and nothing on the way there may wait.
+ * One iteration. Call it on any change (snapshot, heard renewal, answer of watchdogd, a guest's
+ * process ended) and at lrm_wake_ms(). Without a call for LEASE_STALL_MS the lease is given up.
  */
 void lrm_step(Lrm *lrm, HaEnv *env);
 int64_t lrm_wake_ms(const Lrm *lrm); /* env->now().boot_ms */

@@ -386,6 +386,8 @@ lrm_run_workers(Lrm *lrm, HaEnv *env, const HaWorld *world)
 void
 lrm_job_done(Lrm *lrm, HaEnv *env, uint64_t id, int rc, const char *why)
 {
+    /* The job may have been killed by a local end that began while the main loop was blocked. */
+    lrm_follow_lease(lrm, lease_loop_check_in(lrm->loop));
     if (!lrm_gate_job_done(lrm, id)) {
         for (guint i = 0; i < lrm->workers->len; i++) {
             Worker *worker = lrm->workers->pdata[i];

@@ -2,27 +2,14 @@
 #include <string.h>
 
 /*
- * The lease of this node, and the promises that hang on it (safety.md S18, S20, S26 to S29, S33).
+ * The main loop's side of this node's lease: it takes the lease (safety.md S18, S26), ties VMs to
+ * it (S33) and decides to release it. Renewals and the local end are in lease_loop.c.
  */
 
-static HaTime
-no_time(void)
-{
-    return (HaTime){ 0, 0 };
-}
-
-/* ------------------------------------------------------------------ local end (S29) */
-
+/* What was under way goes down with the gate; nobody is to count that as a failed start. */
 static void
-begin_end(Lrm *lrm, HaEnv *env, HaGeneration generation)
+forget_work(Lrm *lrm)
 {
-    g_autofree char *text = ha_generation_text(generation);
-
-    lrm_emit(env, ha_event_new(HA_EVENT_LOCAL_END, HA_F_GENERATION, text, HA_F_END));
-    lrm->ending = true;
-    lrm->ending_of = generation;
-    lrm->has_lease = lrm->closing = false;
-    /* What was under way goes down with the gate; nobody is to count that as a failed start. */
     g_ptr_array_set_size(lrm->workers, 0);
     g_hash_table_remove_all(lrm->gate_jobs);
     g_autofree const HaResult **results = q_sorted_values(lrm->status->results);
@@ -30,26 +17,24 @@ begin_end(Lrm *lrm, HaEnv *env, HaGeneration generation)
         g_hash_table_add(lrm->known_down, g_strdup(results[i]->sid));
 }
 
-/* Close the gate, kill, prove, close the device: no step before the one above it is done. */
-static void
-continue_end(Lrm *lrm, HaEnv *env, const HaLocal *local)
+void
+lrm_follow_lease(Lrm *lrm, LeaseState state)
 {
-    if (env->guard(env, HA_GUARD_END, lrm->ending_of, no_time()) != HA_DONE)
-        return; /* not proven: the device stays armed and resets this host by D */
-    HaOutcome closed = env->guard(env, HA_GUARD_CLOSE, lrm->ending_of, no_time());
-    /* Refused by a watchdogd that keeps no deadline of this lease: then it is closed already. */
-    if (closed == HA_PENDING
-        || (closed == HA_REFUSED && ha_generation_compare(local->owner, lrm->ending_of) == 0))
-        return;
-    g_autofree char *text = ha_generation_text(lrm->ending_of);
-    lrm_emit(env, ha_event_new(HA_EVENT_LOCAL_END_PROVEN, HA_F_GENERATION, text, HA_F_END));
-    /* Its guests are dead, so whatever becomes of the release, nobody is misled by it. */
-    env->lease_release(env, lrm->lease_name, lrm->ending_of);
-    lrm->ending = false;
-    lrm->has_asked = false;
+    if (state.local_ends != lrm->lease.local_ends) {
+        forget_work(lrm);
+        lrm->lost = true;
+    } else if (lrm->closing && state.phase == LEASE_NONE) {
+        lrm->released = true;
+    }
+    if (state.phase != lrm->lease.phase)
+        lrm->has_asked = false;
+    lrm->lease = state;
+    lrm->closing = state.phase == LEASE_CLOSING;
+    lrm->has_lease = state.phase == LEASE_HELD || lrm->closing;
+    lrm->ending = state.phase == LEASE_ENDING;
 }
 
-/* ------------------------------------------------------------------ holding */
+/* ------------------------------------------------------------------ taking */
 
 static HaOutcome
 ask(Lrm *lrm, HaEnv *env, HaTime now, HaLease *lease)
@@ -66,27 +51,16 @@ ask(Lrm *lrm, HaEnv *env, HaTime now, HaLease *lease)
     return outcome;
 }
 
-/* s is newer: the device may be fed until s + W. */
-static void
-promise(Lrm *lrm, HaEnv *env)
-{
-    lrm->promised = ha_time_after(lrm->lease.heard, env->timing->fires_ms);
-    if (env->guard(env, HA_GUARD_PROMISE, lrm->lease.generation, lrm->promised) == HA_REFUSED)
-        begin_end(lrm, env, lrm->lease.generation);
-}
-
 static void
 take_over(Lrm *lrm, HaEnv *env, const HaLease *lease, bool adopted)
 {
     g_autofree char *text = ha_generation_text(lease->generation);
 
-    lrm->lease = *lease;
-    lrm->has_lease = true;
     lrm->kept = adopted;
     lrm_emit(env, adopted ? ha_event_new(HA_EVENT_LEASE_ADOPTED, HA_F_GENERATION, text, HA_F_END)
                           : ha_event_new(HA_EVENT_LOCK_ACQUIRED, HA_F_NODE, env->node, HA_F_LOCK,
                                          "agent", HA_F_GENERATION, text, HA_F_END));
-    promise(lrm, env);
+    lrm_follow_lease(lrm, lease_loop_hold(lrm->loop, lease));
 }
 
 /*
@@ -97,56 +71,28 @@ static void
 settle_old_owner(Lrm *lrm, HaEnv *env, const HaLocal *local, HaTime now)
 {
     HaTime heard = ha_time_after(local->deadline, -(int64_t)env->timing->fires_ms);
+    HaOutcome outcome = HA_REFUSED;
     HaLease lease;
 
-    if (ha_elapsed_ms(heard, now) >= env->timing->local_end_ms) {
-        begin_end(lrm, env, local->owner);
-        return;
+    if (ha_elapsed_ms(heard, now) < env->timing->local_end_ms) {
+        lrm->wake_ms = MIN(lrm->wake_ms, heard.boot_ms + env->timing->local_end_ms);
+        outcome = ask(lrm, env, now, &lease);
     }
-    lrm->wake_ms = MIN(lrm->wake_ms, heard.boot_ms + env->timing->local_end_ms);
-    HaOutcome outcome = ask(lrm, env, now, &lease);
     if (outcome == HA_DONE && ha_generation_compare(lease.generation, local->owner) == 0)
         take_over(lrm, env, &lease, true);
     else if (outcome != HA_PENDING)
-        begin_end(lrm, env, local->owner);
-}
-
-static void
-keep_renewing(Lrm *lrm, HaEnv *env, HaTime now)
-{
-    HaLease lease;
-
-    /* The clock first: what ran out stays so, whatever was heard meanwhile (S20). */
-    if (ha_elapsed_ms(lrm->lease.heard, now) >= env->timing->local_end_ms) {
-        begin_end(lrm, env, lrm->lease.generation);
-        return;
-    }
-    HaOutcome outcome = ask(lrm, env, now, &lease);
-    if (outcome == HA_REFUSED
-        || (outcome == HA_DONE
-            && ha_generation_compare(lease.generation, lrm->lease.generation) != 0)) {
-        begin_end(lrm, env, lrm->lease.generation);
-        return;
-    }
-    if (outcome == HA_DONE && ha_elapsed_ms(lrm->lease.heard, lease.heard) > 0) {
-        lrm->lease.heard = lease.heard;
-        if (!lrm->closing)
-            promise(lrm, env);
-    }
-    lrm->wake_ms = MIN(lrm->wake_ms, lrm->lease.heard.boot_ms + env->timing->local_end_ms);
+        lrm_follow_lease(lrm, lease_loop_end(lrm->loop, local->owner));
 }
 
 void
 lrm_keep(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
-    HaTime now = env->now(env);
+    /* Else the deadline in @world may be our own, read before the lease loop closed it. */
+    bool had_none = lrm->lease.phase == LEASE_NONE;
 
-    if (!lrm->ending && lrm->has_lease)
-        keep_renewing(lrm, env, now);
-    else if (!lrm->ending && !ha_generation_none(world->local->owner))
-        settle_old_owner(lrm, env, world->local, now);
-    if (lrm->ending)
-        continue_end(lrm, env, world->local);
+    lrm_follow_lease(lrm, lease_loop_check_in(lrm->loop));
+    if (had_none && !ha_generation_none(world->local->owner))
+        settle_old_owner(lrm, env, world->local, env->now(env));
 }
 
 /* S26: device armed, then the lease, then its first heard renewal, kept as a deadline. */
@@ -167,7 +113,7 @@ lrm_hold(Lrm *lrm, HaEnv *env, const HaWorld *world)
     if (!ha_generation_none(world->local->owner))
         return false; /* settle_old_owner() is at it */
     lrm->released = false;
-    if (env->guard(env, HA_GUARD_ARM, (HaGeneration){ 0, 0 }, no_time()) != HA_DONE
+    if (env->guard(env, HA_GUARD_ARM, (HaGeneration){ 0, 0 }, (HaTime){ 0, 0 }) != HA_DONE
         || ask(lrm, env, now, &lease) != HA_DONE)
         return false;
     if (ha_elapsed_ms(lease.heard, now) >= env->timing->local_end_ms) {
@@ -382,14 +328,8 @@ lrm_release(Lrm *lrm, HaEnv *env, const HaWorld *world)
         return ha_generation_none(world->local->owner);
     if (!lrm->closing && !unguard_all(lrm, env, world))
         return false;
-    /* Once it was asked, watchdogd may have closed the device, whatever we want by now. The gate
-     * goes first: a guest that still arrives must not find one that nobody guards (S41). */
+    /* From here on watchdogd may close the device, whatever we want by then. */
     lrm->closing = true;
-    if (env->guard(env, HA_GUARD_END, lrm->lease.generation, no_time()) != HA_DONE
-        || env->guard(env, HA_GUARD_CLOSE, lrm->lease.generation, no_time()) != HA_DONE)
-        return false;
-    env->lease_release(env, lrm->lease_name, lrm->lease.generation);
-    lrm->has_lease = lrm->has_asked = lrm->closing = false;
-    lrm->released = true;
-    return true;
+    lrm_follow_lease(lrm, lease_loop_close(lrm->loop));
+    return lrm->released;
 }

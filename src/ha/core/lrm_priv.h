@@ -55,16 +55,16 @@ struct Lrm {
 
     /* the lease and what hangs on it */
     char *lease_name;
-    HaLease lease;
-    bool has_lease; /* ours, and not past s + K when last looked at */
+    LeaseLoop *loop;  /* borrowed */
+    LeaseState lease; /* at the last check-in */
+    bool has_lease;   /* ours, and not past s + K when last looked at */
     HaTime asked;
     bool has_asked;
-    HaTime promised; /* D */
-    bool kept;       /* watchdogd has kept a deadline of this lease: it is armed for it */
-    bool closing;    /* watchdogd was asked to close for it: nothing may go on under this lease */
-    bool released;   /* by us, since this state began, and not taken again */
-    bool ending;     /* local end of ending_of under way */
-    HaGeneration ending_of;
+    bool kept;     /* watchdogd has kept a deadline of this lease: it is armed for it */
+    bool closing;  /* watchdogd was asked to close for it: nothing may go on under this lease */
+    bool released; /* by us, since this state began, and not taken again */
+    bool ending;   /* a local end is under way */
+    bool lost;     /* one has begun since the last step, and may be over */
     GHashTable *gate_jobs; /* sid -> uint64_t *: job that moves it into our gate, or out of it */
 };
 
@@ -101,6 +101,7 @@ bool lrm_may_leave(Lrm *lrm, HaEnv *env, const HaWorld *world);
 bool lrm_has_nowhere_to_go(const Lrm *lrm, HaEnv *env, const HaWorld *world);
 
 /* lrm_lease.c */
+void lrm_follow_lease(Lrm *lrm, LeaseState state);         /* with each result of the lease loop */
 void lrm_keep(Lrm *lrm, HaEnv *env, const HaWorld *world); /* first in each step */
 bool lrm_hold(Lrm *lrm, HaEnv *env, const HaWorld *world); /* the agent lease is ours, armed */
 bool lrm_release(Lrm *lrm, HaEnv *env,

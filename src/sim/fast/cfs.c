@@ -218,6 +218,16 @@ answer_free(gpointer data)
 }
 
 static void
+tell_lrm(Fast *fast, Host *host, uint64_t id, gpointer error)
+{
+    if (host->stalled > 0)
+        fast_after_stall(host, tell_lrm, id, error != NULL ? g_error_copy(error) : NULL,
+                         error != NULL ? (GDestroyNotify)g_error_free : NULL);
+    else
+        lrm_committed(host->lrm, &host->lrm_seat.env, id, error);
+}
+
+static void
 tell_manager(Host *host, const Op *op, int outcome)
 {
     g_autoptr(GError) error = NULL;
@@ -233,7 +243,7 @@ tell_manager(Host *host, const Op *op, int outcome)
     if (op->proc == PROC_CRMD && host->crm != NULL)
         crm_committed(host->crm, &host->crm_seat.env, op->commit->id, error);
     else if (op->proc == PROC_LRMD && host->lrm != NULL)
-        lrm_committed(host->lrm, &host->lrm_seat.env, op->commit->id, error);
+        tell_lrm(host->fast, host, op->commit->id, error);
 }
 
 static void

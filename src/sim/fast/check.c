@@ -147,7 +147,7 @@ check_recorded(Qemu *qemu, const HaRun *run)
     Fast *fast = qemu->host->fast;
 
     if (run != NULL || arrives(qemu) || !qemu->host->quorate || !host_runs(qemu->host)
-        || !qemu->host->procs[PROC_LRMD].alive) {
+        || !qemu->host->procs[PROC_LRMD].alive || qemu->host->stalled > 0) {
         qemu->norecord_ms = 0;
         return;
     }
@@ -448,6 +448,8 @@ check_tick(Fast *fast)
         check_guarded(qemu, run);
         check_recorded(qemu, run);
     }
+    for (guint i = 0; i < fast->count; i++)
+        check_stalled(fast->hosts[i]);
     if (fast->ticks++ % 5 == 0)
         check_recovery(fast);
 }

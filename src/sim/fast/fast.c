@@ -149,6 +149,20 @@ deliver(Fast *fast, Event *event)
     event_free(event);
 }
 
+void
+fast_after_stall(Host *host, FastFunc func, uint64_t number, gpointer data,
+                 GDestroyNotify free_data)
+{
+    Fast *fast = host->fast;
+
+    Event *event = g_new(Event, 1);
+    *event = (Event){ NULL,     fast->now_ms, ++fast->events,
+                      host,     PROC_LRMD,    host->procs[PROC_LRMD].life,
+                      func,     number,       data,
+                      free_data };
+    g_ptr_array_add(host->deferred, event);
+}
+
 /* Everything that waited comes in its order, before anything new. */
 void
 fast_resume(Host *host)

@@ -52,6 +52,7 @@ typedef enum {
     FAULT_GROUPS,      /* services are in legacy groups, which are converted */
     FAULT_COMMANDS,    /* commands for whatever there is, and what there is not */
     FAULT_STATED,      /* an administrator says that what ran on nodes that are off is dead (S34) */
+    FAULT_STALL, /* the main loop of lrmd blocks, its lease thread does not */
     FAULT_END
 } FastFault;
 /* clang-format on */

@@ -174,6 +174,9 @@ struct Host {
 
     Crm *crm;
     Lrm *lrm;
+    LeaseLoop *lease_loop;
+    int stalled;        /* how many faults block lrmd's main loop; its lease thread runs on */
+    int64_t stalled_ms; /* since */
     Seat crm_seat, lrm_seat;
     bool step_due[PROCS];
     int64_t wake_ms[PROCS]; /* true time at which a wake is planned */
@@ -365,6 +368,9 @@ void fast_end(Fast *fast);
 void fast_result_begin(FastResult *result);
 void fast_at(Fast *fast, int64_t at_ms, Host *host, int proc, FastFunc func, uint64_t number,
              gpointer data, GDestroyNotify free_data);
+/* An event for the blocked main loop of lrmd: it comes with the next fast_resume(). */
+void fast_after_stall(Host *host, FastFunc func, uint64_t number, gpointer data,
+                      GDestroyNotify free_data);
 void fast_resume(Host *host);        /* events that waited for a stopped process come now */
 void fast_drop_deferred(Host *host); /* its power went: nobody gets them */
 int64_t fast_dice(Fast *fast, int64_t low, int64_t high);
@@ -419,6 +425,7 @@ void proc_kill(Host *host, ProcKind proc, int64_t restart_ms);
 void proc_leave(Host *host, ProcKind proc); /* crmd or lrmd, in order; started again after it */
 void proc_stop(Host *host, ProcKind proc);
 void proc_continue(Host *host, ProcKind proc);
+void host_stall(Host *host, int more); /* one fault more, or less, blocks lrmd's main loop */
 void host_step_soon(Host *host, ProcKind proc);
 /** host_new: @node: (nullable) (transfer full): its name, size and version */
 void host_new(Fast *fast, guint index, HaNode *node);
@@ -569,6 +576,7 @@ void check_heard(Fast *fast, HaGeneration generation, int64_t sent_ms);
 const HaConfig *check_config(Fast *fast, const char *sid); /* as committed */
 const HaRun *check_record(Fast *fast, const Qemu *qemu);
 void check_killed(Host *host);
+void check_stalled(Host *host);
 void check_recovery(Fast *fast);
 void check_disturbed(Fast *fast, guint host); /* FAST_HOSTS: no single one */
 void check_unquiet(Fast *fast, int more);     /* a lasting fault begins or ends */

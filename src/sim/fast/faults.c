@@ -238,6 +238,23 @@ begin_stop(Fast *fast, Host *host, const FaultPlan *plan)
     proc_stop(host, proc);
 }
 
+static void
+end_stall(Fast *fast, Host *host, uint64_t life, gpointer data)
+{
+    if (host->procs[PROC_LRMD].alive && host->procs[PROC_LRMD].life == life)
+        host_stall(host, -1);
+}
+
+static void
+begin_stall(Fast *fast, Host *host, const FaultPlan *plan)
+{
+    if (!host->power || !host->procs[PROC_LRMD].alive)
+        return;
+    fast_at(fast, fast->now_ms + plan->lasts_ms, host, -1, end_stall, host->procs[PROC_LRMD].life,
+            NULL, NULL);
+    host_stall(host, 1);
+}
+
 /* Sometimes it does not come back for long: its database is checked, its start fails. */
 static void
 begin_kill(Fast *fast, Host *host, const FaultPlan *plan)
@@ -580,6 +597,7 @@ static const FaultKind kinds[FAULT_END] = {
     [FAULT_GROUPS]      = { begin_file, end_file, false },
     [FAULT_COMMANDS]    = { begin_file, NULL, false },
     [FAULT_STATED]      = { begin_file, NULL, false },
+    [FAULT_STALL]       = { begin_stall, NULL, false },
 };
 /* clang-format on */
 

@@ -136,7 +136,9 @@ guest_probe(Host *host)
 static void
 job_done(Fast *fast, Host *host, uint64_t id, gpointer data)
 {
-    if (host->lrm != NULL)
+    if (host->stalled > 0)
+        fast_after_stall(host, job_done, id, data, NULL);
+    else if (host->lrm != NULL)
         lrm_job_done(host->lrm, &host->lrm_seat.env, id, GPOINTER_TO_INT(data), NULL);
 }
 

@@ -110,13 +110,17 @@ step(Host *host, ProcKind proc)
         else
             plan_wake(host, proc, crm_wake_ms(host->crm));
     } else if (proc == PROC_LRMD && host->lrm != NULL) {
-        host_reconcile(host);
-        client_try_device(host);
-        lrm_step(host->lrm, &host->lrm_seat.env);
+        int64_t wake_ms = lease_loop_step(host->lease_loop); /* the lease thread */
+        if (host->stalled == 0) {
+            host_reconcile(host);
+            client_try_device(host);
+            lrm_step(host->lrm, &host->lrm_seat.env);
+            wake_ms = MIN(wake_ms, lrm_wake_ms(host->lrm));
+        }
         if (lrm_left(host->lrm))
             left(host, proc);
         else
-            plan_wake(host, proc, lrm_wake_ms(host->lrm));
+            plan_wake(host, proc, wake_ms);
     }
 }
 
@@ -184,7 +188,8 @@ proc_start(Host *host, ProcKind proc)
         memset(&host->client, 0, sizeof host->client);
         client_ask(host);
         host->reconciled_ms = 0;
-        host->lrm = lrm_new(&host->lrm_seat.env);
+        host->lease_loop = lease_loop_new(&host->lrm_seat.env, NULL);
+        host->lrm = lrm_new(&host->lrm_seat.env, host->lease_loop);
         host_step_soon(host, proc);
         break;
     case PROC_WATCHDOGD:
@@ -202,8 +207,11 @@ forget_proc(Host *host, ProcKind proc)
     net_changed(host->fast);
     if (proc == PROC_CRMD)
         g_clear_pointer(&host->crm, crm_free);
-    if (proc == PROC_LRMD)
+    if (proc == PROC_LRMD) {
         g_clear_pointer(&host->lrm, lrm_free);
+        g_clear_pointer(&host->lease_loop, lease_loop_free);
+        host->stalled = 0;
+    }
     if (proc == PROC_WATCHDOGD) {
         watchdogd_end(host);
         host->client.known = host->client.asking = host->client.arming = false;
@@ -250,7 +258,7 @@ proc_leave(Host *host, ProcKind proc)
 {
     Fast *fast = host->fast;
 
-    if (!proc_runs(host, proc) || host->leaving[proc])
+    if (!proc_runs(host, proc) || host->leaving[proc] || (proc == PROC_LRMD && host->stalled > 0))
         return;
     fast_say(fast, host, "process %d is to leave", (int)proc);
     host->leaving[proc] = true;
@@ -304,6 +312,18 @@ proc_continue(Host *host, ProcKind proc)
     }
     if (proc == PROC_CFSD) /* a learner until then (S9) */
         net_form_soon(host->fast, fast_dice(host->fast, 20, 200));
+}
+
+void
+host_stall(Host *host, int more)
+{
+    fast_say(host->fast, host, "the main loop of lrmd %s", more > 0 ? "blocks" : "continues");
+    if (host->stalled == 0)
+        host->stalled_ms = host->fast->now_ms;
+    host->stalled += more;
+    check_disturbed(host->fast, host->index);
+    fast_resume(host);
+    host_step_soon(host, PROC_LRMD);
 }
 
 /* ------------------------------------------------------------------ power */
@@ -426,7 +446,7 @@ host_shut_down(Host *host, HaShutdown kind)
 {
     Fast *fast = host->fast;
 
-    if (host->going_down || !proc_runs(host, PROC_LRMD))
+    if (host->going_down || !proc_runs(host, PROC_LRMD) || host->stalled > 0)
         return;
     fast_say(fast, host, "shuts down");
     host->going_down = true;
@@ -505,6 +525,7 @@ host_free(Host *host)
 {
     crm_free(host->crm);
     lrm_free(host->lrm);
+    lease_loop_free(host->lease_loop);
     watchdog_free(host->watchdog);
     fast_drop_deferred(host);
     g_ptr_array_unref(host->deferred);

@@ -55,12 +55,41 @@ check_killed(Host *host)
     Fast *fast = host->fast;
 
     fast->result->checks++;
+    /* The bound counts on the host's fastest clock, which NTP may speed up by 8.3 % (S24). */
+    if (host->stalled > 0 && fast->now_ms - host->stalled_ms >= LEASE_STALL_MS * 9 / 10)
+        return;
     if (can_lose_one(fast) && !is_alone(fast, host) && fast->now_ms > 20000 && fast->unquiet == 0
         && fast->disturbed_host < FAST_HOSTS && fast->disturbed_host != host->index
         && fast->now_ms - fast->before_ms > 20000 && fast->now_ms - fast->disturbed_ms < 10000
         && fast->losing == 0)
         fast_violate(fast, 32, "%s ends its guests though only %s was lost", host->name,
                      fast->hosts[fast->disturbed_host]->name);
+    if (host->stalled > 0 && fast->disturbed_ms == host->stalled_ms && fast->unquiet == 0
+        && host->stalled_ms - fast->before_ms > 20000 && host->quorate && !is_alone(fast, host))
+        fast_violate(fast, 32, "%s kills its VMs though only its main loop is blocked", host->name);
+}
+
+/* 31: a blocked main loop delays everything up to the bound, and keeps no VM beyond it. */
+void
+check_stalled(Host *host)
+{
+    Fast *fast = host->fast;
+    int64_t end_ms = host->stalled_ms + LEASE_STALL_MS * 11 / 10;
+
+    if (host->stalled == 0)
+        return;
+    fast->late_ms = MAX(fast->late_ms, MIN(fast->now_ms, end_ms));
+    if (fast->now_ms < MAX(end_ms, host->lrmd_runs_ms + 1000) || !proc_runs(host, PROC_LRMD))
+        return;
+    for (guint i = 0; i < fast->alive->len; i++) {
+        const Qemu *qemu = fast->alive->pdata[i];
+        const HaRun *run = check_record(fast, qemu);
+        /* Without a lease there is no renewal: the watchdog resets the host (19). */
+        if (qemu->host == host && run != NULL && !ha_generation_none(run->guard)
+            && fast->now_ms > end_ms + fast->timing.lapse_ms)
+            fast_violate(fast, 31, "%s keeps %s with a main loop that is blocked for good",
+                         host->name, qemu->sid);
+    }
 }
 
 /* It looks as good as any other, until the master finds out that nobody there starts anything. */
@@ -69,7 +98,8 @@ any_is_silent(Fast *fast)
 {
     for (guint i = 0; i < fast->count; i++) {
         const Host *host = fast->hosts[i];
-        if (host->power && (!host->procs[PROC_LRMD].alive || host->device_taken > 0))
+        if (host->power
+            && (!host->procs[PROC_LRMD].alive || host->stalled > 0 || host->device_taken > 0))
             return true;
     }
     return false;
@@ -133,7 +163,7 @@ can_work(Fast *fast, guint host)
         if (!proc_runs(it, (ProcKind)proc))
             return false;
     }
-    return it->quorate && !it->going_down && has_watchdog(it)
+    return it->quorate && !it->going_down && it->stalled == 0 && has_watchdog(it)
            && ha_status_node(status, it->name) == HA_NODE_ONLINE && lrm != NULL
            && (lrm->mode == HA_MODE_ACTIVE
                || (lrm->mode == HA_MODE_DISARM && status->disarm_mode != NULL));
@@ -336,7 +366,7 @@ may_be_reset(const Host *host)
     HaTime deadline;
 
     return host->power && host->device_armed
-           && (host->procs[PROC_LRMD].alive || host->watchdog == NULL
+           && ((host->procs[PROC_LRMD].alive && host->stalled == 0) || host->watchdog == NULL
                || watchdog_deadline(host->watchdog, (HaGeneration){ 0, 0 }, NULL, &deadline));
 }
 

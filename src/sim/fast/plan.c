@@ -10,7 +10,7 @@ static const char *const names[FAULT_END] = {
     "slow-fence", "bad-fence",  "guest",       "request",    "by-hand",   "rules",     "resources",
     "options",    "nodes",      "maintenance", "disarm",     "storage",   "watchdog",  "masked",
     "dying",      "figures",    "lock",        "gone",       "settings",  "sick",      "copies",
-    "status",     "groups",     "commands",    "stated",
+    "status",     "groups",     "commands",    "stated",     "stall",
 };
 
 const char *
@@ -73,6 +73,10 @@ draw(QRandom *random, const FastOptions *options, int64_t from_ms, int64_t to_ms
     case FAULT_COPIES:
     case FAULT_GROUPS:
         plan.lasts_ms = q_random_between(random, 5000, 60000);
+        break;
+    case FAULT_STALL: /* every other one for about as long as the lease is kept, or for good */
+        if (fault_bit(plan.what, 0))
+            plan.lasts_ms = q_random_between(random, LEASE_STALL_MS - 5000, 2 * LEASE_STALL_MS);
         break;
     case FAULT_MASKED: /* for good, as far as anybody waits for it */
         plan.lasts_ms = q_random_between(random, 5000, 120000);

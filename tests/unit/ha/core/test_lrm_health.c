@@ -60,7 +60,7 @@ set_up(Fixture *f)
     f->local.busy = g_hash_table_new(g_str_hash, g_str_equal);
     f->local.sick = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     f->jobs = g_ptr_array_new_with_free_func(g_free);
-    f->lrm = lrm_new(&f->env);
+    f->lrm = lrm_new(&f->env, NULL);
     f->lrm->has_lease = f->lrm->kept = true;
     f->lrm->view = ha_status_copy(f->world->status);
     g_hash_table_add(f->local.running, g_strdup("vm:100"));

@@ -11,6 +11,8 @@ typedef struct {
     GPtrArray *done; /* char *: what was asked for, in order */
     uint64_t job;
     int64_t now_ms;
+    bool end_pending; /* the gate is not proven empty yet */
+    LeaseLoop *loop;
     Lrm *lrm;
 } Fixture;
 
@@ -54,6 +56,8 @@ env_guard(HaEnv *env, HaGuardVerb verb, HaGeneration generation, HaTime deadline
 {
     if (verb == HA_GUARD_PROMISE)
         return HA_DONE;
+    if (((Fixture *)env)->end_pending)
+        return HA_PENDING;
     g_assert_true(verb == HA_GUARD_END || verb == HA_GUARD_CLOSE);
     g_ptr_array_add(((Fixture *)env)->done, g_strdup(verb == HA_GUARD_END ? "end" : "close"));
     return HA_DONE;
@@ -112,9 +116,10 @@ set_up(Fixture *f)
     f->local.running = g_hash_table_new(g_str_hash, g_str_equal);
     f->local.busy = g_hash_table_new(g_str_hash, g_str_equal);
     f->local.gates = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
-    f->lrm = lrm_new(&f->env);
-    f->lrm->has_lease = true;
-    f->lrm->lease.generation = (HaGeneration){ 1, 5 };
+    f->loop = lease_loop_new(&f->env, NULL);
+    f->lrm = lrm_new(&f->env, f->loop);
+    HaLease lease = { .generation = { 1, 5 }, .heard = env_now(&f->env) };
+    lrm_follow_lease(f->lrm, lease_loop_hold(f->loop, &lease));
     lives_in(f, "1.5");
 }
 
@@ -122,6 +127,7 @@ static void
 tear_down(Fixture *f)
 {
     lrm_free(f->lrm);
+    lease_loop_free(f->loop);
     ha_world_free(f->world);
     g_hash_table_unref(f->local.running);
     g_hash_table_unref(f->local.busy);
@@ -180,7 +186,6 @@ work_without_guest(Fixture *f)
     g_hash_table_remove_all(f->local.gates);
     f->local.owner = (HaGeneration){ 1, 5 };
     f->lrm->state = LRM_ACTIVE;
-    f->lrm->lease.heard = env_now(&f->env);
 }
 
 /* vm:100 is to be started and cannot be yet: a disarm does not wait for that. */
@@ -210,7 +215,6 @@ put_into_maintenance(Fixture *f)
 {
     f->local.owner = (HaGeneration){ 1, 5 };
     f->lrm->state = LRM_MAINTENANCE;
-    f->lrm->lease.heard = env_now(&f->env);
     g_hash_table_add(f->local.running, (gpointer) "vm:100");
     g_hash_table_add(f->world->status->requests, g_strdup("node1"));
 }
@@ -275,7 +279,6 @@ test_no_move_to_one_that_is_off(void)
     g_hash_table_add(f.local.running, (gpointer) "vm:100");
     f.local.owner = (HaGeneration){ 1, 5 };
     f.lrm->state = LRM_ACTIVE;
-    f.lrm->lease.heard = env_now(&f.env);
     lrm_step(f.lrm, &f.env);
     const HaResult *result = g_hash_table_lookup(f.lrm->status->results, service->uid);
     g_assert_nonnull(result);
@@ -296,7 +299,6 @@ test_no_start_without_storage(void)
     g_hash_table_remove_all(f.local.gates);
     f.local.owner = (HaGeneration){ 1, 5 };
     f.lrm->state = LRM_ACTIVE;
-    f.lrm->lease.heard = env_now(&f.env);
     lrm_step(f.lrm, &f.env); /* a start would be refused by env_submit() */
     g_assert_cmpuint(f.lrm->workers->len, ==, 1);
     tear_down(&f);
@@ -313,7 +315,6 @@ test_no_start_unwatched(void)
     g_hash_table_remove_all(f.local.gates);
     g_hash_table_add(f.world->status->requests, g_strdup("node1"));
     f.lrm->state = LRM_MAINTENANCE;
-    f.lrm->lease.heard = env_now(&f.env);
     lrm_step(f.lrm, &f.env); /* a start would be refused by env_submit() */
     g_assert_cmpstr(lrm_state(f.lrm), ==, "maintenance");
     g_assert_cmpuint(f.lrm->workers->len, ==, 1);
@@ -333,7 +334,6 @@ test_back_from_maintenance(void)
     g_clear_pointer(&cluster_config(f.world, "vm:100")->run, ha_run_free);
     g_hash_table_remove_all(f.local.gates);
     f.lrm->state = LRM_MAINTENANCE;
-    f.lrm->lease.heard = env_now(&f.env);
     lrm_step(f.lrm, &f.env); /* watchdogd does not keep its deadline yet */
     f.local.owner = (HaGeneration){ 1, 5 };
     lrm_step(f.lrm, &f.env);
@@ -351,10 +351,85 @@ test_ends_what_it_began(void)
 
     set_up(&f);
     work_without_guest(&f);
-    f.lrm->kept = f.lrm->closing = true;
+    f.lrm->kept = f.end_pending = true;
+    lrm_follow_lease(f.lrm, lease_loop_close(f.loop));
+    lrm_step(f.lrm, &f.env);
+    f.end_pending = false;
     lrm_step(f.lrm, &f.env); /* a start would be refused by env_submit() */
     assert_done(&f, "end, close");
     g_assert_false(f.lrm->has_lease);
+    tear_down(&f);
+}
+
+/* Only the lease thread runs for @ms. */
+static void
+block_main_loop(Fixture *f, int64_t ms)
+{
+    for (int64_t until_ms = f->now_ms + ms; f->now_ms < until_ms;) {
+        int64_t wake_ms = lease_loop_step(f->loop);
+        f->now_ms = MIN(wake_ms, until_ms);
+    }
+    lease_loop_step(f->loop);
+}
+
+static void
+run_vm(Fixture *f)
+{
+    f->local.owner = (HaGeneration){ 1, 5 };
+    f->lrm->state = LRM_ACTIVE;
+    g_hash_table_add(f->local.running, (gpointer) "vm:100");
+    lrm_step(f->lrm, &f->env);
+}
+
+static void
+test_blocked_for_a_while(void)
+{
+    Fixture f;
+
+    set_up(&f);
+    run_vm(&f);
+    for (int i = 0; i < 2; i++) {
+        block_main_loop(&f, LEASE_STALL_MS - 1);
+        lrm_step(f.lrm, &f.env);
+    }
+    assert_done(&f, "");
+    g_assert_cmpstr(lrm_state(f.lrm), ==, "active");
+    g_assert_cmpint(lrm_deadline(f.lrm).boot_ms, ==, f.now_ms + f.timing.fires_ms);
+    tear_down(&f);
+}
+
+/* The whole local end passes unseen; the snapshot is from before it. */
+static void
+test_blocked_for_good(void)
+{
+    Fixture f;
+
+    set_up(&f);
+    run_vm(&f);
+    block_main_loop(&f, LEASE_STALL_MS);
+    assert_done(&f, "end, close");
+    lrm_step(f.lrm, &f.env);
+    assert_done(&f, "");
+    g_assert_cmpstr(lrm_state(f.lrm), ==, "lost_agent_lock");
+    tear_down(&f);
+}
+
+/* A VM did not stop at shutdown: without renewals the watchdog resets the host. */
+static void
+test_left_with_a_running_vm(void)
+{
+    Fixture f;
+
+    set_up(&f);
+    run_vm(&f);
+    f.lrm->shutdown_requested = f.lrm->stop_failed = true;
+    f.lrm->mode = HA_MODE_SHUTDOWN;
+    lrm_step(f.lrm, &f.env);
+    g_assert_true(lrm_left(f.lrm));
+    int64_t deadline_ms = lrm_deadline(f.lrm).boot_ms;
+    block_main_loop(&f, 2 * LEASE_STALL_MS);
+    g_assert_cmpint(lease_loop_check_in(f.loop).deadline.boot_ms, ==, deadline_ms);
+    assert_done(&f, "");
     tear_down(&f);
 }
 
@@ -364,7 +439,7 @@ left_behind(Fixture *f, int64_t ago_ms)
 {
     int64_t deadline_ms = f->now_ms - ago_ms + f->timing.fires_ms;
 
-    f->lrm->has_lease = false;
+    lrm_follow_lease(f->lrm, lease_loop_abandon(f->loop));
     f->local.owner = (HaGeneration){ 1, 5 };
     f->local.deadline = (HaTime){ deadline_ms, deadline_ms };
     g_hash_table_add(f->local.running, (gpointer) "vm:100");
@@ -435,7 +510,6 @@ test_let_go(void)
         f.world->boot = g_strdup("boot");
         f.local.owner = (HaGeneration){ 1, 5 };
         f.lrm->state = LRM_ACTIVE;
-        f.lrm->lease.heard = env_now(&f.env);
         g_hash_table_insert(f.local.gates, g_strdup("vm:101"), g_strdup("1.5"));
         g_hash_table_add(f.local.running, (gpointer) "vm:100");
         g_hash_table_add(f.local.running, (gpointer) "vm:101");
@@ -556,6 +630,9 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/lease/back-from-maintenance", test_back_from_maintenance);
     g_test_add_func("/ha/core/lease/ends-what-it-began", test_ends_what_it_began);
     g_test_add_func("/ha/core/lease/kept-for-arrival", test_kept_for_arrival);
+    g_test_add_func("/ha/core/lease/blocked-for-a-while", test_blocked_for_a_while);
+    g_test_add_func("/ha/core/lease/blocked-for-good", test_blocked_for_good);
+    g_test_add_func("/ha/core/lease/left-with-a-running-vm", test_left_with_a_running_vm);
     g_test_add_func("/ha/core/lease/let-go", test_let_go);
     g_test_add_func("/ha/core/lease/leaves", test_leaves);
     g_test_add_func("/ha/core/lease/leaves-last", test_leaves_last);
