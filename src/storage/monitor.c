@@ -29,7 +29,7 @@ typedef struct {
     char *id;
     char *text;      /* the section */
     char *path;      /* of a directory storage, or NULL */
-    bool has_server; /* by its type or `shared` */
+    bool has_server; /* of a directory, its file system tells that */
     StorageHealth health;
     int64_t delayed_since_ms; /* no result since then, and the host may be the cause; 0: none */
     bool gone;                /* from storage.cfg, but its helper still hangs */
@@ -365,7 +365,8 @@ watch(StorageMonitor *monitor, const QSection *section)
     /* Changed: what was known of it may be of another server. */
     watched->health = (StorageHealth){ STORAGE_UNKNOWN };
     watched->delayed_since_ms = 0;
-    watched->has_server = storage_section_is_shared(section);
+    watched->has_server =
+        storage_section_is_shared(section) && !q_is_word_of("dir btrfs", q_section_type(section));
     g_free(watched->path);
     watched->path = storage_section_path(section);
     watched->gone = false;

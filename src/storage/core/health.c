@@ -73,7 +73,8 @@ storage_path_is_remote(const char *mountinfo, const char *path)
         if (length >= longest && g_str_has_prefix(path, point)
             && (length == 1 || path[length] == '/' || path[length] == '\0')) {
             longest = length;
-            remote = q_is_word_of("nfs nfs4 cifs smb3 ceph 9p lustre gfs2 ocfs2 autofs fuse", type);
+            remote =
+                !q_is_word_of("ext2 ext3 ext4 xfs btrfs zfs f2fs bcachefs tmpfs overlay", type);
         }
     }
     return remote;

@@ -41,6 +41,6 @@ bool storage_health_note(StorageHealth *health, StorageProbe probe, int64_t now_
 
 const char *storage_state_name(StorageState state); /* "ok" */
 
-/** storage_path_is_remote: whether @path is on a network or FUSE file system, by @mountinfo, the
- *  text of /proc/self/mountinfo */
+/** storage_path_is_remote: whether @path is on anything but a known file system for local disks, by
+ * @mountinfo, the text of /proc/self/mountinfo */
 bool storage_path_is_remote(const char *mountinfo, const char *path);
