@@ -4,6 +4,7 @@
 #include "access/users.h"
 #include "api/await.h"
 #include "api/permission.h"
+#include "api/protection.h"
 #include "ops/ha/tasks.h"
 #include "sys/clock.h"
 #include "sys/log.h"
@@ -551,6 +552,7 @@ run_here(ApiCall *call, JsonObject *raw, ApiExtra *extra, GError **error)
         return start_task(call, raw, extra, error);
     }
     g_autoptr(GError) cause = NULL;
+    g_autoptr(ApiProtection) protection = api_protection_begin(call, call->priv->args->texts);
     answer = run_method(call, &cause);
     if (answer == NULL) {
         if (cause == NULL) {
@@ -559,6 +561,7 @@ run_here(ApiCall *call, JsonObject *raw, ApiExtra *extra, GError **error)
         g_propagate_error(error, g_steal_pointer(&cause));
         return NULL;
     }
+    api_protection_warn(call, protection);
     g_autofree char *complaint = call->is_task || call->priv->text != NULL
                                      ? NULL
                                      : api_answer_complaint(call->method, answer);

@@ -1,7 +1,7 @@
 # Rows of an area stand in its own files; its table is listed in methods.c.
 api_deps = [ops_dep, network_core_dep, view_dep, stats_dep, console_dep, cluster_dep, witness_dep, ha_dep, replication_dep, guest_dep, storage_dep, access_dep, task_dep, cfs_dep, sys_dep]
 api = static_library('api',
-  'answer.c', 'audit.c', 'bandwidth.c', 'bind.c', 'bulk.c', 'call.c', 'console.c', 'find.c', 'format.c', 'gather.c',
+  'answer.c', 'audit.c', 'bandwidth.c', 'bind.c', 'bulk.c', 'call.c', 'protection.c', 'console.c', 'find.c', 'format.c', 'gather.c',
   'history.c', 'index.c', 'methods.c', 'openapi.c', 'param.c', 'permission.c', 'pools.c', 'rrddata.c',
   'stream.c', 'stream_network.c', 'tasks.c', 'value.c', 'version.c',
   'access/access.c', 'access/acl.c', 'access/commands.c', 'access/factors.c', 'access/groups.c', 'access/openid.c',

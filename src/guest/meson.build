@@ -9,6 +9,6 @@ guest = static_library('guest',
   'nfs_writes.c',
   'migrate/check.c', 'migrate/end.c', 'migrate/memory.c', 'migrate/pace.c', 'migrate/postcopy.c', 'migrate/prepare.c',
   'migrate/qemu.c', 'migrate/records.c', 'migrate/settle.c', 'migrate/source.c', 'migrate/stopped.c',
-  'migrate/stream.c', 'migrate/target.c', 'migrate/volumes.c',
+  'migrate/stream.c', 'migrate/target.c',
   guest_needs_io, dependencies: guest_deps)
 guest_dep = declare_dependency(link_with: guest, dependencies: guest_deps)

@@ -206,13 +206,11 @@ guest_node_probe(CfsClient *cfs, StorageSet *set, const GuestNeeds *needs)
     GuestNode *node = guest_node_read(cfs, set, cfs_client_node(cfs), false);
     g_autoptr(GPtrArray) resources = guest_needs_resources(needs);
 
-    node->facts.missing = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     for (guint i = 0; i < resources->len; i++) {
         g_autoptr(GError) error = NULL;
 
         if (!guest_resource_check(cfs, set, resources->pdata[i], true, &error)) {
-            g_hash_table_replace(node->facts.missing, g_strdup(resources->pdata[i]),
-                                 g_strdup(error->message));
+            guest_node_lose_resource(node, resources->pdata[i], error->message);
         }
     }
     return node;

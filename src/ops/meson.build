@@ -5,6 +5,7 @@ ops = static_library('ops',
   'cluster/admit.c', 'cluster/certs.c', 'cluster/create.c', 'cluster/delete.c', 'cluster/join.c', 'cluster/leave.c',
   'cluster/recover.c', 'cluster/tree.c', 'cluster/witness.c',
   'ha/actions.c', 'ha/failback.c', 'ha/fence.c', 'ha/files.c', 'ha/migrate.c', 'ha/request.c', 'ha/tasks.c',
+  'ha/detach.c', 'ha/protection.c',
   'network/apply.c',
   'vm/config.c', 'vm/create.c', 'vm/destroy.c', 'vm/migrate.c', 'vm/obstacles.c', 'vm/pool.c',
   dependencies: ops_deps)

@@ -7,6 +7,7 @@ shared_lab_tests = [
   'api-rights', 'api-clients', 'api-cluster', 'api-edges', 'guest-life', 'guest-cut', 'storage', 'storage-full', 'guest-day', 'chaos',
   'privileges', 'volumes-in-use',
 ]
+shared_lab_tests += 'ha-predictions'
 # … and those that look at how long things take, one after the other: last, as all others must end before each.
 lab_tests = ['ha-failover', 'daemon-death']
 foreach name : shared_lab_tests + lab_tests
@@ -22,6 +23,7 @@ soak_tests = [
   'fence-ipmi.sh', 'ha-probes.sh', 'ha-partial.sh', 'ha-link-flaps.sh', 'witness.sh', 'two-nodes.sh', 'storage-life.sh',
   'guest-kernel.sh', 'guest-parts.sh', 'storage-lost.sh', 'replica-identity.sh', 'migrate-postcopy.sh',
 ]
+soak_tests += 'ha-protection.sh'
 foreach file : soak_tests
   test('soak-' + fs.stem(file), find_program(file), args: [meson.project_build_root()],
     suite: 'soak', is_parallel: false, timeout: 2 * 3600)
@@ -40,6 +42,11 @@ endforeach
 foreach storage : ['local', 'btrfs', 'zfs']
   test('soak-replication-proofs-' + storage, find_program('replication-proofs'),
     args: [meson.project_build_root(), storage], suite: 'soak', is_parallel: false, timeout: 3600)
+endforeach
+# 200 drawn VMs: prediction against outcome.
+foreach seed : ['11', '12', '13', '14', '15', '16', '17', '18']
+  test('soak-ha-predictions-' + seed, find_program('ha-predictions.sh'), args: [meson.project_build_root(), seed, '25'],
+    suite: 'soak', is_parallel: false, timeout: 1800)
 endforeach
 # Random histories of a whole cluster, each time others; it prints the seed that repeats the choice of faults.
 test('soak-chaos', find_program('chaos'), args: [meson.project_build_root(), '--runs', '100', '--seed', '0'],

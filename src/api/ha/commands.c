@@ -1,6 +1,8 @@
 #include <string.h>
+#include <syslog.h>
 #include "api/ha/methods.h"
 #include "api/ha/ha_priv.h"
+#include "api/ha/insight.h"
 
 #define MAY_ACT "perm(/, Sys.Console)"
 
@@ -215,6 +217,26 @@ static const ApiParam accept_params[] = {
     { 0 },
 };
 
+enum { DECISION_POLLS = 100, DECISION_POLL_US = 100 * 1000 };
+
+/* Without its missing disks the VM is either recovered, or held for the age of its replica.
+ * Returns: it is held */
+static bool
+wait_for_decision(CfsClient *cfs, const char *sid)
+{
+    for (int i = 0; i < DECISION_POLLS; i++) {
+        g_autoptr(HaStatus) status = ha_status_read(cfs);
+        const HaService *service = ha_status_service(status, sid);
+
+        if (service == NULL || service->state != HA_STATE_RECOVERY
+            || service->loss == HA_LOSS_HELD) {
+            return service != NULL && service->state == HA_STATE_RECOVERY;
+        }
+        g_usleep(DECISION_POLL_US);
+    }
+    return false;
+}
+
 static JsonNode *
 accept_run(ApiCall *call, const void *data, GError **error)
 {
@@ -227,9 +249,25 @@ accept_run(ApiCall *call, const void *data, GError **error)
     }
     g_autoptr(HaStatus) status = ha_status_read(cfs);
     const HaService *service = ha_status_service(status, sid);
-    if (service == NULL || service->loss != HA_LOSS_HELD) {
+    g_autoptr(HaDetachPlan) plan = service != NULL && service->state == HA_STATE_RECOVERY
+                                       ? ha_detach_plan_now(call, cfs, sid)
+                                       : NULL;
+    if (plan != NULL) {
+        if (!ha_detach_apply(cfs, plan, error)) {
+            return NULL;
+        }
+        g_autofree char *text =
+            g_strdup_printf("VM %u starts without %s: detached; the data stays on node '%s'",
+                            plan->file->vmid, plan->text, plan->file->node);
+        api_caution(call, text);
+        cfs_log(cfs, LOG_WARNING, "ha-manager", call->user, text);
+        if (!wait_for_decision(cfs, sid)) {
+            return q_json_node_null();
+        }
+    } else if (service == NULL || service->loss != HA_LOSS_HELD) {
         q_set_error(error, Q_ERROR_INVALID,
-                    "'%s' is not held for the age of its copy; what it does: ha-manager explain %s",
+                    "'%s' is not held for the age of its copy, nor for a disk that it can do "
+                    "without; what it does: ha-manager explain %s",
                     sid, sid);
         return NULL;
     }
@@ -240,7 +278,8 @@ accept_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_ha_accept_loss = {
     .verb = API_POST,
     .path = "/cluster/ha/resources/{sid}/accept-loss",
-    .doc = "Let a service that is held go on from its newest copy, whatever was written after it.",
+    .doc = "Recover a VM from its newest replica however old, and without the disks that have no "
+           "replica.",
     .params = accept_params,
     .access = MAY_ACT,
     .as_root = true,

@@ -62,6 +62,8 @@ static const ApiColumn explain_columns[] = {
     { "next", API_STRING, .optional = true, .doc = "Where it stays, or goes; absent: nowhere." },
     { "why", API_STRINGS, .doc = "What holds for it now, and on what grounds." },
     { "waits", API_ANY, .doc = "What it waits for; left_ms where its end is known." },
+    { "missing-disks", API_STRING, .optional = true,
+      .doc = "Disks without which accept-loss would start it." },
     { "nodes", API_ANY, .optional = true, .doc = "Each node's verdict, with words and score." },
     { 0 },
 };
@@ -179,6 +181,31 @@ add_missing(JsonObject *answer, const char *sid, const char *node)
     json_array_add_string_element(q_json_array(answer, "why"), way_out);
 }
 
+static void
+add_way_out(CfsClient *cfs, const char *sid, JsonObject *answer)
+{
+    g_autoptr(HaDetachPlan) plan = ha_detach_plan(cfs, answer);
+
+    if (plan != NULL) {
+        g_autofree char *line = g_strdup_printf(
+            "to start it on %s without %s: ha-manager accept-loss %s", plan->node, plan->text, sid);
+        json_array_add_string_element(q_json_array(answer, "why"), line);
+        json_object_set_string_member(answer, "missing-disks", plan->text);
+    }
+}
+
+HaDetachPlan *
+ha_detach_plan_now(ApiCall *call, CfsClient *cfs, const char *sid)
+{
+    HaTiming timing;
+    g_autoptr(HaWorld) world = crm_world_ask(&timing, NULL);
+    HaExplainFacts facts = { .node = call->node };
+    g_autoptr(JsonObject) explanation =
+        world != NULL ? ha_explain(world, &timing, sid, &facts, NULL) : NULL;
+
+    return explanation != NULL ? ha_detach_plan(cfs, explanation) : NULL;
+}
+
 static JsonNode *
 explain_run(ApiCall *call, const void *data, GError **error)
 {
@@ -202,6 +229,7 @@ explain_run(ApiCall *call, const void *data, GError **error)
     if (missing_from != NULL) {
         add_missing(answer, sid, missing_from);
     }
+    add_way_out(cfs, sid, answer);
     add_last_failure(call, world, sid, answer);
     add_last_decision(call, world, sid, answer);
     return q_json_node_object(answer);
@@ -237,7 +265,7 @@ static const ApiColumn what_if_columns[] = {
     { "quorate", API_BOOLEAN, .doc = "Whether a majority of votes remains." },
     { "settled", API_BOOLEAN, .doc = "Whether all came to rest." },
     { "pending", API_ANY, .doc = "Moves that come anyway." },
-    { "moves", API_ANY, .doc = "Moves that follow: sid, from, to, action." },
+    { "moves", API_ANY, .doc = "Moves that follow: sid, from, to, action, warning." },
     { "unplaced", API_ANY, .doc = "Services that do not run then, and why not on each node." },
     { "staying", API_ANY, .optional = true,
       .doc = "Services that cannot leave the nodes that go into maintenance, and why not to each "

@@ -68,8 +68,8 @@ reasons_json(CfsClient *cfs, const IncomingArgs *args)
         args->source != NULL ? guest_file_read(cfs, args->source, args->vmid, NULL) : NULL;
 
     if (file != NULL) {
-        g_autoptr(GPtrArray) reasons = guest_migrate_obstacles_here(
-            file->config, args->machine, args->nets_mtu, args->kvm, args->machine != NULL);
+        g_autoptr(GPtrArray) reasons =
+            guest_migrate_obstacles_here(cfs, file, args->machine, args->nets_mtu, args->kvm);
         for (guint i = 0; i < reasons->len; i++) {
             json_array_add_string_element(rows, reasons->pdata[i]);
         }

@@ -4,6 +4,7 @@
 #include <unistd.h>
 #include "api/ha/ha_priv.h"
 #include "api/qemu/qemu_priv.h"
+#include "guest/resources.h"
 #include "replication/capture.h"
 #include "replication/files.h"
 #include "replication/schedule.h"
@@ -168,6 +169,26 @@ put_copy_age(const Placement *placement, const char *node, JsonObject *row)
     }
 }
 
+/* A stopped VM can migrate to a node on which it cannot start. */
+static void
+put_warning(const Placement *placement, const char *name, JsonObject *row)
+{
+    const GuestFile *file = placement->file;
+    g_autoptr(StorageSet) set =
+        guest_running(file->vmid) ? NULL : storage_set_read(placement->cfs, NULL);
+
+    if (set == NULL) {
+        return;
+    }
+    g_autoptr(GuestNeeds) needs = guest_needs_new(file->config, file->vmid);
+    g_autoptr(GuestNode) node = guest_node_read(placement->cfs, set, name, true);
+    g_autoptr(GPtrArray) obstacles = guest_needs_check_host(needs, node, false);
+    g_autofree char *why = guest_obstacles_text(obstacles, true);
+    if (why != NULL) {
+        json_object_set_string_member(row, "cannot-start", why);
+    }
+}
+
 static void
 add_place(const char *node, GPtrArray *reasons, gpointer data)
 {
@@ -184,6 +205,7 @@ add_place(const char *node, GPtrArray *reasons, gpointer data)
     put_copy_age(placement, node, row);
     if (reasons->len == 0) {
         put_cost(placement, node, row);
+        put_warning(placement, node, row);
     }
     json_array_add_object_element(placement->rows, row);
 }
@@ -200,6 +222,8 @@ static const ApiColumn placement_columns[] = {
     { "node", API_STRING, .doc = "Another node." },
     { "allowed", API_BOOLEAN, .doc = "The guest can go there now." },
     { "reasons", API_STRINGS, .doc = "Why not: all of them." },
+    { "cannot-start", API_STRING, .optional = true,
+      .doc = "Why the stopped VM could not start there." },
     { "comigrated-resources", API_STRINGS, .optional = true,
       .doc = "Who goes along, by rules of HA." },
     { "failback", API_OBJECT, .optional = true,

@@ -55,7 +55,8 @@ typedef struct {
     char *key;     /* (nullable): of the configuration */
     char *text;    /* the whole message */
     bool is_disk;  /* detaching the disk .key removes the obstacle */
-    bool for_long; /* OFFLINE: for longer than a restart of the server takes */
+    bool is_lost;  /* OFFLINE: the storage may come back */
+    bool for_long; /* lost for longer than a restart of the server takes */
 } GuestObstacle;
 
 bool guest_obstacle_blocks(const GuestObstacle *obstacle);

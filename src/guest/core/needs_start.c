@@ -79,6 +79,7 @@ obstacles_check_storage(GPtrArray *obstacles, const GuestNode *node, const char 
     }
     GuestObstacle *obstacle =
         obstacles_add(obstacles, GUEST_OBSTACLE_OFFLINE, key, "%s: %s", key, storage->lost);
+    obstacle->is_lost = true;
     obstacle->for_long = storage->lost_for_long;
     return obstacle;
 }

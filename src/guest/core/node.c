@@ -54,8 +54,9 @@ guest_facts_text(const GuestFacts *facts, size_t max_bytes, guint *omitted)
 }
 
 static void
-parse_facts(const char *text, GuestFacts *facts)
+parse_facts(const char *text, GuestNode *node)
 {
+    GuestFacts *facts = &node->facts;
     g_autoptr(JsonObject) object = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
 
     if (object == NULL) {
@@ -69,12 +70,8 @@ parse_facts(const char *text, GuestFacts *facts)
 
     JsonObject *missing = q_json_object(object, "missing");
     g_autoptr(GList) resources = missing != NULL ? json_object_get_members(missing) : NULL;
-    if (resources != NULL) {
-        facts->missing = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
-    }
     for (GList *item = resources; item != NULL; item = item->next) {
-        g_hash_table_insert(facts->missing, g_strdup(item->data),
-                            g_strdup(q_json_string(missing, item->data, "")));
+        guest_node_lose_resource(node, item->data, q_json_string(missing, item->data, ""));
     }
 }
 
@@ -99,7 +96,7 @@ guest_node_new(const char *name, const StorageConfig *storages, const char *fact
     node->name = g_strdup(name);
     node->replicas = replicas != NULL ? q_json_parse_object(replicas, -1, NULL) : NULL;
     node->storages = g_hash_table_new_full(g_str_hash, g_str_equal, NULL, storage_free);
-    parse_facts(facts, &node->facts);
+    parse_facts(facts, node);
     for (guint i = 0; i < ids->len; i++) {
         const QSection *section = storage_config_find(storages, ids->pdata[i], NULL);
         g_auto(GStrv) content = storage_section_content(section);
@@ -139,6 +136,15 @@ guest_node_lose_storage(GuestNode *node, const char *id, const char *why, bool f
                             : g_strdup_printf("storage '%s' on node '%s' is lost", id, node->name);
         storage->lost_for_long = for_long;
     }
+}
+
+void
+guest_node_lose_resource(GuestNode *node, const char *resource, const char *why)
+{
+    if (node->facts.missing == NULL) {
+        node->facts.missing = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+    }
+    g_hash_table_replace(node->facts.missing, g_strdup(resource), g_strdup(why));
 }
 
 void

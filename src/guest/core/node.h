@@ -47,6 +47,8 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(GuestNode, guest_node_free)
 /** guest_node_lose_storage: @why: (nullable): a whole message. An unknown @id is ignored. */
 void guest_node_lose_storage(GuestNode *node, const char *id, const char *why, bool for_long);
 
+void guest_node_lose_resource(GuestNode *node, const char *resource, const char *why);
+
 /** guest_nodes_compare_kvm: sets kvm_elsewhere. @nodes: (element-type GuestNode): the cluster */
 void guest_nodes_compare_kvm(GPtrArray *nodes);
 

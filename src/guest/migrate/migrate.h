@@ -107,41 +107,15 @@ bool guest_snapshots_stream(StorageSet *set, const char *volume, const char *tar
  * run: they are in its image file, and the storage there takes such files. */
 bool guest_snapshots_go(StorageSet *set, const char *volume, const char *targetstorage);
 
-/**
- * guest_migrate_obstacles:
- * @target: a node
- * @targetstorage: (nullable): where disks go that the target does not share
- * @running: the guest runs, and is to go on running
- * @forced: devices of this node are left behind: the guest does not run, and its owner knows
- *
- * Returns: (transfer full) (element-type utf8): why the guest cannot go there, by what its
- *   configuration and the storages say; empty: it can
- */
-GPtrArray *guest_migrate_obstacles(StorageSet *set, const GuestConfig *config, const char *source,
-                                   const char *target, const char *targetstorage, bool running,
-                                   bool forced);
+/** guest_migrate_obstacles: (transfer full) (element-type utf8): why the VM of @file, which is on
+ *  this node, cannot go to @target, as far as this node knows. @options: without .source */
+GPtrArray *guest_migrate_obstacles(CfsClient *cfs, StorageSet *set, const GuestFile *file,
+                                   const char *target, GuestMigrationOptions options);
 
-/**
- * guest_migrate_volume_obstacles:
- * @states: (nullable): of the storages on @target, as storage_states_read() gives them
- * @reasons: (element-type utf8): added to
- *
- * More of them, for every volume that @file names, in use or not: one that would be left behind, or
- * whose storage the target lacks or has lost.
- */
-void guest_migrate_volume_obstacles(StorageSet *set, const GuestFile *file, const char *target,
-                                    const char *targetstorage, JsonObject *states,
-                                    GPtrArray *reasons);
-
-/** guest_migrate_mapping_obstacles: adds to @reasons that @target lacks a mapping of the guest's.
- */
-void guest_migrate_mapping_obstacles(CfsClient *cfs, const GuestConfig *config, const char *target,
-                                     GPtrArray *reasons);
-
-/** guest_migrate_obstacles_here: the same, asked on the target: processor, bridges, QEMU.
- *  @machine, @nets_mtu: (nullable): as in GuestHardware */
-GPtrArray *guest_migrate_obstacles_here(const GuestConfig *config, const char *machine,
-                                        const char *nets_mtu, bool kvm, bool running);
+/** guest_migrate_obstacles_here: (transfer full) (element-type utf8): on the target: why the VM
+ *  could not run here. @machine, @nets_mtu: as in GuestHardware; NULL for a stopped VM */
+GPtrArray *guest_migrate_obstacles_here(CfsClient *cfs, const GuestFile *file, const char *machine,
+                                        const char *nets_mtu, bool kvm);
 
 /**
  * guest_migrate_settle:

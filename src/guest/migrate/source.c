@@ -5,7 +5,6 @@
 #include "guest/making.h"
 #include "guest/migrate/source_priv.h"
 #include "guest/unfinished.h"
-#include "storage/state.h"
 #include "sys/clock.h"
 
 /*
@@ -180,13 +179,12 @@ check_obstacles(const Source *source, bool running, GError **error)
     if (set == NULL) {
         return false;
     }
+    GuestMigrationOptions options = { .targetstorage = job->targetstorage,
+                                      .running = running,
+                                      .forced = job->force,
+                                      .ejects_media = migrate_is_guarded(job->call.generation) };
     g_autoptr(GPtrArray) reasons =
-        guest_migrate_obstacles(set, source->file->config, cfs_client_node(job->call.cfs),
-                                job->target, job->targetstorage, running, job->force && !running);
-    g_autoptr(JsonObject) states = storage_states_read(job->call.cfs, job->target);
-    guest_migrate_volume_obstacles(set, source->file, job->target, job->targetstorage, states,
-                                   reasons);
-    guest_migrate_mapping_obstacles(job->call.cfs, source->file->config, job->target, reasons);
+        guest_migrate_obstacles(job->call.cfs, set, source->file, job->target, options);
     for (guint i = 0; i < reasons->len; i++) {
         migrate_stamp(&job->call, "ERROR: %s", (char *)reasons->pdata[i]);
     }

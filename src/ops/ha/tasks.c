@@ -1,6 +1,7 @@
 #include "ops/ha/tasks.h"
 #include <string.h>
-#include "guest/core/drive.h"
+#include "guest/migrate/migrate.h"
+#include "guest/resources.h"
 #include "ha/commit.h"
 #include "ops/ha/files.h"
 #include "ops/ha/migrate.h"
@@ -18,38 +19,35 @@ stop_guest(GuestCall *guest, int64_t timeout_s, GError **error)
     return guest_shutdown(guest, true, error);
 }
 
-/* Looked at before the guest is stopped: one that cannot start there is better left running here.
- */
+/* Before the VM is stopped: one that cannot start there is better left running here.
+ * @copies_disks: (out) */
 static bool
-disks_are_there(CfsClient *cfs, const char *text, const char *target, GError **error)
+check_target(CfsClient *cfs, uint32_t vmid, const char *target, bool *copies_disks, GError **error)
 {
-    g_autoptr(GuestConfig) config = guest_config_parse(text);
-    g_autoptr(GPtrArray) drives = guest_drives(guest_config_main(config), error);
-    g_autoptr(StorageSet) storages = drives != NULL ? storage_set_read(cfs, error) : NULL;
+    g_autoptr(GuestFile) file = guest_file_read(cfs, NULL, vmid, error);
+    g_autoptr(StorageSet) set = file != NULL ? storage_set_read(cfs, error) : NULL;
+    g_auto(GuestHa) ha = { 0 };
 
-    if (storages == NULL) {
+    if (set == NULL || !guest_ha_read(cfs, vmid, &ha, error)) {
         return false;
     }
-    for (guint i = 0; i < drives->len; i++) {
-        const GuestDrive *drive = drives->pdata[i];
-        const char *file = guest_drive_file(drive);
-        const char *colon = strchr(file, ':');
-
-        if (guest_drive_is_empty(drive) || colon == NULL) {
-            continue;
-        }
-        g_autofree char *id = g_strndup(file, colon - file);
-        Storage *storage = storage_get(storages, id, error);
-        if (storage == NULL) {
-            return false;
-        }
-        if (!storage_is_shared(storage) || !storage_available_on(storages, id, target, NULL)) {
-            return q_set_error(error, Q_ERROR_INVALID,
-                               "disk '%s' is on storage '%s', which node '%s' does not share",
-                               drive->id, id, target);
-        }
+    GuestMigrationOptions options = { .forced = true, .ejects_media = true };
+    g_autoptr(GPtrArray) reasons = guest_migrate_obstacles(cfs, set, file, target, options);
+    if (reasons->len > 0) {
+        return q_set_error(error, Q_ERROR_CONFLICT, "%s", (const char *)reasons->pdata[0]);
     }
-    return true;
+    g_autoptr(GPtrArray) copied = vm_migrate_storages(cfs, vmid);
+    *copies_disks = copied->len > 0;
+    if (!ha.managed || !g_str_equal(ha.state, "started")) {
+        return true;
+    }
+    g_autoptr(GuestNeeds) needs = guest_needs_new(file->config, vmid);
+    g_autoptr(GuestNode) node = guest_node_read(cfs, set, target, true);
+    g_autoptr(GPtrArray) obstacles = guest_needs_check_host(needs, node, false);
+    g_autofree char *why = guest_obstacles_text(obstacles, true);
+    return why == NULL
+           || q_set_error(error, Q_ERROR_CONFLICT, "VM %u cannot start on node '%s': %s", vmid,
+                          target, why);
 }
 
 /* It may have gone while the guest was stopped: then that is started again here. */
@@ -93,15 +91,15 @@ static bool
 move_guest(Ops *ops, const GuestCall *guest, JsonObject *arguments, GError **error)
 {
     const char *target = q_json_string(arguments, "target", "");
-    g_autofree char *path = ha_guest_path(ops->node, guest->vmid);
+    VmMigrate options = { .target = target };
+    bool copies_disks = false;
 
+    ha_migrate_options_parse(q_json_string(arguments, "options", NULL), &options);
     if (q_json_bool(arguments, "live", false) && guest_running(guest->vmid)) {
-        VmMigrate options = { .target = target, .online = true };
-        ha_migrate_options_parse(q_json_string(arguments, "options", NULL), &options);
+        options.online = true;
         return vm_migrate(ops, guest, &options, error);
     }
-    g_autofree char *text = cfs_read(guest->cfs, path, NULL, NULL, error);
-    if (text == NULL || !disks_are_there(guest->cfs, text, target, error)) {
+    if (!check_target(guest->cfs, guest->vmid, target, &copies_disks, error)) {
         return false;
     }
     if (guest_running(guest->vmid)) {
@@ -109,6 +107,10 @@ move_guest(Ops *ops, const GuestCall *guest, JsonObject *arguments, GError **err
         if (!guest_shutdown(guest, true, error)) {
             return false;
         }
+    }
+    if (copies_disks) {
+        options.force = true;
+        return vm_migrate(ops, guest, &options, error);
     }
     ops_log(ops, "handing VM %u over to node '%s'", guest->vmid, target);
     return hand_over(ops, guest, target, error);

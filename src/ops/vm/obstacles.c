@@ -8,7 +8,6 @@
 #include "ops/vm/migrate.h"
 #include "replication/files.h"
 #include "replication/move.h"
-#include "storage/state.h"
 
 /* Who has a copy on one node and names another has mostly made a slip, which costs a full copy. */
 bool
@@ -45,6 +44,7 @@ typedef struct {
     const GuestFile *file;
     const char *pairs, *network;
     bool force, managed;
+    bool is_to_run;                /* on the target: it runs, or HA is to start it */
     const GuestHardware *hardware; /* empty if it does not run, or QEMU is too busy to say */
 } Look;
 
@@ -53,14 +53,13 @@ static GPtrArray *
 reasons_here(const Look *look, const char *target)
 {
     const GuestFile *file = look->file;
-    bool running = guest_running(file->vmid);
-    g_autoptr(JsonObject) states = storage_states_read(look->cfs, target);
+    GuestMigrationOptions options = { .targetstorage = look->pairs,
+                                      .running = guest_running(file->vmid),
+                                      .forced = look->force || look->managed,
+                                      .ejects_media = look->managed };
     g_autoptr(GError) locked = NULL, replicated = NULL;
-    GPtrArray *reasons = guest_migrate_obstacles(look->set, file->config, look->ops->node, target,
-                                                 look->pairs, running, look->force && !running);
+    GPtrArray *reasons = guest_migrate_obstacles(look->cfs, look->set, file, target, options);
 
-    guest_migrate_volume_obstacles(look->set, file, target, look->pairs, states, reasons);
-    guest_migrate_mapping_obstacles(look->cfs, file->config, target, reasons);
     /* That opens the images, and would say again much of what has been said. */
     char *copying = reasons->len == 0
                         ? replication_move_obstacle(look->cfs, file->vmid, target, look->pairs)
@@ -130,7 +129,16 @@ find_reasons(const Look *look, const char *target, GHashTable *online)
     }
     check_network(look, target, reasons);
     for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
-        g_ptr_array_add(reasons, g_strdup(json_array_get_string_element(rows, i)));
+        const char *reason = json_array_get_string_element(rows, i);
+
+        if (g_ptr_array_find_with_equal_func(reasons, reason, g_str_equal, NULL)) {
+            continue;
+        }
+        if (look->is_to_run) {
+            g_ptr_array_add(reasons, g_strdup(reason));
+        } else if (look->ops->is_task) {
+            ops_log(look->ops, "%s: warning: the VM cannot start there: %s", target, reason);
+        }
     }
     return reasons;
 }
@@ -153,7 +161,8 @@ qemu_look_at_nodes(Ops *ops, const GuestFile *file, const char *only, const char
     guest_hardware_read(file->vmid, guest_config_main(file->config), &hardware, NULL);
     g_autofree char *way =
         network != NULL ? g_strdup(network) : datacenter_network(cfs, "migration");
-    Look look = { ops, cfs, set, file, pairs, way, force, ha.managed, &hardware };
+    bool is_to_run = guest_running(file->vmid) || (ha.managed && g_str_equal(ha.state, "started"));
+    Look look = { ops, cfs, set, file, pairs, way, force, ha.managed, is_to_run, &hardware };
     for (guint i = 0; i < nodes->len; i++) {
         const char *node = nodes->pdata[i];
         if (strcmp(node, ops->node) != 0 && (only == NULL || strcmp(node, only) == 0)) {

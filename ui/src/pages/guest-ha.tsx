@@ -18,6 +18,7 @@ export interface Explanation {
     state?: string;
     why: string[];
     waits: { what: string; left_ms?: number }[];
+    'missing-disks'?: string;
     decisions?: Decision[];
     nodes?: { node: string; verdict: string; text: string; score?: number }[];
 }
@@ -75,11 +76,20 @@ const Worth = ({ verdict }: { verdict: string }) =>
         <State of="disabled" text={t('rejected')} />
     );
 
+const startWithout = (sid: string, disks: string) =>
+    confirm({
+        title: t('Start {sid} without its missing disks', { sid }),
+        text: t('These disks are detached, and their data stays on the failed node: {disks}', { disks }),
+        action: t('Start without them'),
+        danger: true,
+        run: () => call('POST /cluster/ha/resources/{sid}/accept-loss', { sid }),
+    });
+
 function Reasons({ guest, short }: { guest: Resource; short?: boolean }) {
     const answer = explain(guest);
     return (
         <Show of={answer}>
-            {({ why, waits, nodes, decisions = [] }) => (
+            {({ why, waits, nodes, decisions = [], 'missing-disks': missing }) => (
                 <>
                     <ul class="reasons">
                         {why.map((line) => (
@@ -87,6 +97,11 @@ function Reasons({ guest, short }: { guest: Resource; short?: boolean }) {
                         ))}
                         <Arrival guest={guest} decisions={decisions} />
                     </ul>
+                    {missing && (
+                        <Button writes onClick={() => startWithout(`vm:${guest.vmid}`, missing)}>
+                            {t('Start without the missing disks')}
+                        </Button>
+                    )}
                     {waits.length > 0 && (
                         <>
                             <h3>{t('It waits for')}</h3>

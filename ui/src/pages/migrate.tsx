@@ -14,6 +14,7 @@ export interface Place {
     node: string;
     possible: boolean;
     reasons: string[];
+    'cannot-start'?: string;
     bytes?: number;
     seconds?: number;
     'comigrated-resources'?: string[];
@@ -53,6 +54,9 @@ function Target({ place, chosen, choose }: { place: Place; chosen: boolean; choo
                     {place.reasons.map((reason) => (
                         <small key={reason}>{reason}</small>
                     ))}
+                    {place['cannot-start'] && (
+                        <small>{t('It could not start there: {why}', { why: place['cannot-start'] })}</small>
+                    )}
                     {place.possible && along && (
                         <small>{t('Goes along, by a rule: {guests}', { guests: along.join(', ') })}</small>
                     )}

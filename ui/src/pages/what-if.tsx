@@ -14,6 +14,8 @@ interface Move {
     from: string;
     to: string;
     action: string;
+    /** what the recovery loses */
+    warning?: string;
 }
 export interface Plan {
     quorate: number | boolean;
@@ -103,6 +105,7 @@ export function PlanSummary({ plan: whole }: { plan: Plan }) {
                                 to: move.to,
                             })}
                         />
+                        {move.warning && <small class="detail">{said(move.warning)}</small>}
                     </p>
                 )}
             </First>
@@ -155,7 +158,11 @@ function Result({ plan: whole, command }: { plan: Plan; command: string }) {
             text: said(one.why),
             more: plan.quorate ? one.nodes : [],
         })),
-        ...plan.moves.map((move) => ({ ...move, text: causeOf(move), more: [] })),
+        ...plan.moves.map((move) => ({
+            ...move,
+            text: causeOf(move),
+            more: move.warning ? [{ node: move.to, verdict: 'chosen', text: move.warning }] : [],
+        })),
     ];
     return (
         <>

@@ -126,6 +126,24 @@ export const deManager: Sayings = {
     '%t keeps it with %s, which is on %s': '%1 hält ihn bei %2, der auf %3 ist',
     'a storage of its disks is lost there, or not set up':
         'ein Speicher seiner Platten ist dort verloren oder nicht eingerichtet',
+    'a storage of its disks is lost there, or not set up: %t':
+        'ein Speicher seiner Platten ist dort ausgefallen oder nicht eingerichtet: %1',
+    'has no copy of its disks: %t': 'hat keine Kopie seiner Platten: %1',
+    'its disks are there alone: %t': 'seine Platten liegen allein dort: %1',
+    'on local storage: %t': 'auf lokalem Speicher: %1',
+    'usable only for a recovery: %t': 'nur für einen Neustart nach Ausfall geeignet: %1',
+    'it cannot start on %s: %t': 'er kann auf %1 nicht starten: %2',
+    'its replica on %s is too old or in doubt': 'seine Kopie auf %1 ist zu alt oder zweifelhaft',
+    'its newest replica is older than max-loss allows, or in doubt':
+        'seine neueste Kopie ist älter, als max-loss erlaubt, oder zweifelhaft',
+    'in a recovery on %s: %t': 'bei einem Neustart auf %1: %2',
+    'its storage on %s': 'seinen Speicher auf %1',
+    'to start it on %s without %t: ha-manager accept-loss %s':
+        'um ihn auf %1 ohne %2 zu starten: ha-manager accept-loss %3',
+    "%s: '%s' has no replica on node '%s'": "%1: '%2' hat keine Kopie auf Knoten '%3'",
+    "%t; the CD-ROM image '%s' is ejected": "%1; das CD-ROM-Abbild '%2' wird ausgeworfen",
+    "the replica on node '%s' is older than %t, which is undone":
+        "die Kopie auf Knoten '%1' ist älter als diese Änderung, die verloren geht: %2",
     'has no copy of its disks': 'hat keine Kopie seiner Platten',
     'it needs %s GiB, %s GiB are left': 'er braucht %1 GiB, frei sind %2 GiB',
     'a start failed there': 'ein Start schlug dort fehl',

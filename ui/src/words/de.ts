@@ -95,6 +95,12 @@ export const de: Record<string, string> = {
     'ADDRESS is that of the new node on each link.': 'ADDRESS ist die des neuen Knotens in jedem der Netze.',
     '{sid} waits for your word: its newest copy is older than it may be':
         '{sid} wartet auf Ihr Wort: Die neueste Kopie ist älter, als sie sein darf',
+    'Start {sid} without its missing disks': '{sid} ohne die fehlenden Platten starten',
+    'These disks are detached, and their data stays on the failed node: {disks}':
+        'Diese Platten werden getrennt, ihre Daten bleiben auf dem ausgefallenen Knoten: {disks}',
+    'Start without them': 'Ohne sie starten',
+    'Start without the missing disks': 'Ohne die fehlenden Platten starten',
+    'It could not start there: {why}': 'Er könnte dort nicht starten: {why}',
     'Start from the copy': 'Aus der Kopie starten',
     'Start {sid} from its newest copy': '{sid} aus der neuesten Kopie starten',
     'What the guest wrote after that copy is lost. If its old node comes back, nothing has to be.':

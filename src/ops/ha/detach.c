@@ -1,0 +1,145 @@
+#include "ops/ha/detach.h"
+#include <string.h>
+#include "guest/core/pending.h"
+#include "guest/core/volumes.h"
+#include "guest/resources.h"
+#include "ha/core/view.h"
+
+void
+ha_detach_plan_free(HaDetachPlan *plan)
+{
+    if (plan != NULL) {
+        guest_file_free(plan->file);
+        g_free(plan->node);
+        g_ptr_array_unref(plan->keys);
+        g_ptr_array_unref(plan->kept);
+        g_free(plan->text);
+        g_free(plan);
+    }
+}
+
+/* The node is online, and no rule excludes it. */
+static bool
+is_candidate(JsonObject *explanation, const char *node)
+{
+    JsonArray *verdicts = q_json_array(explanation, "nodes");
+
+    for (guint i = 0; verdicts != NULL && i < json_array_get_length(verdicts); i++) {
+        JsonObject *row = json_array_get_object_element(verdicts, i);
+
+        if (strcmp(q_json_string(row, "node", ""), node) == 0) {
+            return strcmp(q_json_string(row, "verdict", ""), ha_verdict_name(HA_VERDICT_REPLICA))
+                   == 0;
+        }
+    }
+    return false;
+}
+
+/* Returns: (nullable): a plan without file and text */
+static HaDetachPlan *
+plan_for(const GuestNeeds *needs, const GuestNode *node)
+{
+    g_autoptr(GPtrArray) obstacles = guest_needs_check_start(needs, node, false);
+    g_autoptr(HaDetachPlan) plan = g_new0(HaDetachPlan, 1);
+    guint disks = 0;
+
+    plan->node = g_strdup(node->name);
+    plan->keys = g_ptr_array_new_with_free_func(g_free);
+    plan->kept = g_ptr_array_new_with_free_func(g_free);
+    for (guint i = 0; i < obstacles->len; i++) {
+        const GuestObstacle *obstacle = obstacles->pdata[i];
+
+        if (!guest_obstacle_blocks(obstacle)) {
+            continue;
+        }
+        if (!obstacle->is_disk || obstacle->is_lost) {
+            return NULL;
+        }
+        g_ptr_array_add(plan->keys, g_strdup(obstacle->key));
+        /* A volume on a storage that the node lacks would stop its replication jobs. */
+        if (obstacle->kind == GUEST_OBSTACLE_REPLICA) {
+            g_ptr_array_add(plan->kept, g_strdup(obstacle->key));
+        }
+        disks += !q_is_word_of("efidisk0 tpmstate0", obstacle->key);
+    }
+    return plan->keys->len > 0 && disks < guest_needs_disk_count(needs) ? g_steal_pointer(&plan)
+                                                                        : NULL;
+}
+
+static char *
+disks_text(const HaDetachPlan *plan)
+{
+    g_autoptr(GuestConfig) effective = guest_config_effective(plan->file->config);
+    GString *text = g_string_new(NULL);
+
+    for (guint i = 0; i < plan->keys->len; i++) {
+        const char *key = plan->keys->pdata[i];
+        g_autofree char *volume = guest_volume_of(guest_config_main(effective), key);
+
+        g_string_append_printf(text, "%s%s (%s)", i > 0 ? ", " : "", key, volume);
+    }
+    return g_string_free(text, FALSE);
+}
+
+HaDetachPlan *
+ha_detach_plan(CfsClient *cfs, JsonObject *explanation)
+{
+    const char *sid = q_json_string(explanation, "sid", "");
+    const char *home = q_json_string(explanation, "node", "");
+
+    if (strcmp(q_json_string(explanation, "state", ""), ha_state_name(HA_STATE_RECOVERY)) != 0
+        || json_object_has_member(explanation, "next")) {
+        return NULL;
+    }
+    g_autoptr(GuestFile) file = guest_file_read(cfs, home, ha_sid_vmid(sid), NULL);
+    g_autoptr(StorageSet) set = file != NULL ? storage_set_read(cfs, NULL) : NULL;
+    if (set == NULL) {
+        return NULL;
+    }
+    g_autoptr(GuestNeeds) needs = guest_needs_new(file->config, file->vmid);
+    g_autoptr(GPtrArray) nodes = guest_nodes_read(cfs, set, NULL);
+    g_autoptr(HaDetachPlan) best = NULL;
+    int64_t best_time_s = 0;
+    for (guint i = 0; i < nodes->len; i++) {
+        const GuestNode *node = nodes->pdata[i];
+        GuestReplica replica;
+        int64_t time_s = guest_node_replica(node, file->vmid, &replica) ? replica.time_s : 0;
+        g_autoptr(HaDetachPlan) plan =
+            strcmp(node->name, home) != 0 && is_candidate(explanation, node->name)
+                ? plan_for(needs, node)
+                : NULL;
+
+        if (plan != NULL
+            && (best == NULL || plan->keys->len < best->keys->len
+                || (plan->keys->len == best->keys->len && time_s > best_time_s))) {
+            ha_detach_plan_free(best);
+            best = g_steal_pointer(&plan);
+            best_time_s = time_s;
+        }
+    }
+    if (best != NULL) {
+        best->file = g_steal_pointer(&file);
+        best->text = disks_text(best);
+    }
+    return g_steal_pointer(&best);
+}
+
+bool
+ha_detach_apply(CfsClient *cfs, HaDetachPlan *plan, GError **error)
+{
+    GuestConfig *config = plan->file->config;
+    g_autoptr(GPtrArray) freed = g_ptr_array_new_with_free_func(g_free);
+    GuestChange change = { .vmid = plan->file->vmid, .freed = freed };
+
+    for (guint i = 0; i < plan->keys->len; i++) {
+        const char *key = plan->keys->pdata[i];
+
+        guest_pending_apply_key(config, key, &change);
+        if (g_ptr_array_find_with_equal_func(plan->kept, key, g_str_equal, NULL)) {
+            guest_change_delete(config, key, false, &change);
+        } else {
+            guest_change_take(config, key);
+        }
+    }
+    return guest_file_write(cfs, plan->file, error);
+}

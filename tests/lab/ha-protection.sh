@@ -1,0 +1,77 @@
+#!/bin/bash
+# A change that takes a VM's protection away says so, a recovery says what it loses, and starts at boot wait for a
+# storage that comes late.
+. "$(dirname "$0")/lib.sh"
+
+idle() { on node1 qm create "$1" --memory 32 --startup down=1 "${guest_idle[@]}" "${@:2}" > /dev/null; }
+recovers() { on node2 ha-manager what-if --fail node1 | grep -q "vm:$1 .*node1 -> node2 (recover)"; }
+start_log() { on "$1" sh -c "cat /var/log/pve/tasks/*/*:qmstart:$2:*"; }
+
+lab_up 3 --profile steady --storage btrfs
+far=$(date -d '+12 hours' +%H):00
+on node1 sh -c 'cd /var/lib/vz && mkdir -p template/iso snippets && truncate -s 1M template/iso/setup.iso &&
+    echo "#!/bin/sh" > snippets/hook && chmod +x snippets/hook'
+idle 100 --virtio0 btrfs:0.001
+idle 101 --virtio0 btrfs:0.001
+idle 102 --virtio0 shared:0.001 --ide2 local:iso/setup.iso,media=cdrom
+for vmid in 100 101; do on node1 pvesr create-local-job $vmid-0 node2 --schedule "$far"; done
+for vmid in 100 101 102; do on node1 ha-manager add $vmid 2> /dev/null; done
+within 90 ha_has_started node1 100 101 102 && within 90 recovers 100 && within 90 recovers 101
+ok "three VMs are protected"
+
+same "$(on node1 qm set 102 --description text 2>&1 | grep WARN)" "" "a harmless change does not warn"
+is "$(on node1 qm set 102 --hookscript local:snippets/hook 2>&1)" \
+    "*WARN: VM 102 is not protected by HA now: it cannot fail over to node2 (hookscript: *) or node3 (*" \
+    "a hook script that one node has does, at once"
+is "$(on node2 ha-manager what-if --fail node1)" "*vm:102 does not run*node2*hookscript: 'local:snippets/hook'*" \
+    "and what-if knows by then"
+on node1 qm set 102 --delete hookscript
+is "$(on node1 pvesm set shared --nodes node1,node2 2>&1)" "*WARN: VM 102 cannot fail over to node3 (virtio0: storage 'shared'*" \
+    "so does a storage that is taken from a node"
+is "$(on node1 ha-manager what-if --maintenance node1)" "*vm:102 cannot leave node1*no-migration*local cdrom image*" \
+    "a local ISO keeps a running VM from migrating"
+
+is "$(on node1 qm set 100 --virtio1 btrfs:0.001 2>&1)" "*WARN: VM 100 is not protected*virtio1*job 100-0 runs now*" \
+    "a new disk warns, and starts a run"
+within 90 recovers 100; ok "which restores the protection"
+is "$(on node1 pvesr disable 100-0 2>&1)" "*WARN: VM 100 is not protected*no enabled replication job*" "a disabled job warns"
+on node1 qm set 100 --virtio2 btrfs:0.001 2> /dev/null
+on node1 pvesr disable 101-0 2> /dev/null
+on node1 qm resize 101 virtio0 +1M > /dev/null
+soon 30 "*vm:101*(recover)*WARN: the replica on node 'node2' is older than the resize of*vm:102*(recover)*WARN: ide2*is ejected*vm:100 does not run*virtio2*" \
+    "what-if tells what each recovery loses" on node2 ha-manager what-if --fail node1
+
+# A storage that node1 mounts only some time after its boot.
+on node1 sh -c 'mkdir -p /var/lib/vz/disk /var/lib/vz/late && mount --bind /var/lib/vz/disk /var/lib/vz/late &&
+    pvesm add dir late --path /var/lib/vz/late --is_mountpoint yes --nodes node1 --content images'
+idle 103 --virtio0 late:0.001 --onboot 1 && idle 104 --virtio0 local:0.001 --onboot 1 &&
+    idle 105 --virtio0 late:0.001 && on node1 ha-manager add 105 --max_restart 0 --max_relocate 0 2> /dev/null
+within 90 ha_has_started node1 105; ok "VMs on a mounted disk are to start with their node"
+
+lab power off node1 > /dev/null
+within 120 ha_has_started node2 101 102; ok "two VMs are recovered"
+is "$(start_log node2 102)" "*WARN: ide2: *'local:iso/setup.iso' is ejected*" "one without its ISO, with a warning"
+is "$(on node2 qm config 102)" "*ide2: none,media=cdrom*" "its drive is empty"
+is "$(start_log node2 101)" "*WARN: the replica is older than the resize of 'btrfs:101/*" "one from before its resize, with a warning"
+soon 30 "*older than the resize*" "which explain keeps" on node2 ha-manager explain 101
+is "$(on node2 ha-manager explain 100)" "*start it on node2 without virtio2 (btrfs:100/*): ha-manager accept-loss vm:100*" \
+    "explain names the disk that has no replica, and the command"
+is "$(on node2 ha-manager accept-loss 105 2>&1)" "*is not held*" "a VM's only disk is not given up"
+is "$(on node2 ha-manager accept-loss 100 2>&1)" "*WARN: *virtio2*detached*" "that command detaches the disk"
+within 90 ha_has_started node2 100; ok "and the VM runs"
+is "$(on node2 qm config 100)" "*unused0: btrfs:100/vm-100-disk-2.raw*virtio1: *" "with the other two; the third is an unused disk"
+
+lab power on node1 > /dev/null
+within 120 guest_runs_on 104 node1; ok "at boot a VM starts whose storage is there"
+during 8 guest_is_nowhere 103; ok "another one waits for its own"
+on node1 mount --bind /var/lib/vz/disk /var/lib/vz/late
+within 90 guest_runs_on 103 node1; ok "and starts when that is mounted"
+within 90 ha_has_started node1 105; ok "as does one under HA, without a start being counted as failed"
+
+on node2 pvesr enable 100-0
+since=$(now_s); on node2 pvesr schedule-now 100-0
+within 90 job_has node2 100-0 ".last_sync >= $since"; ok "the VM without its disk is replicated back"
+on node2 ha-manager relocate 100 node1
+within 120 ha_has_started node1 100; ok "and relocated"
+on node1 qm set 100 --virtio2 btrfs:100/vm-100-disk-2.raw 2> /dev/null; ok "where the disk can be attached again"
+is "$(lab history --overlaps)" "" "nothing ever ran twice"
