@@ -343,7 +343,7 @@ typedef struct {
     char section[64], subsection[64]; /* "nodelist", "node" */
     int depth;
     bool has_id;
-    char tie_node[64];
+    char tie_node[64], cluster_name[256];
     bool tie_breaker;
 } ConfReader;
 
@@ -385,6 +385,8 @@ conf_value(ConfReader *conf, const char *key, const char *value)
         } else if (strcmp(key, "quorum_votes") == 0) {
             conf->node.weight = (uint32_t)MIN(g_ascii_strtoull(value, NULL, 10), 1000);
         }
+    } else if (conf->depth == 1 && strcmp(key, "cluster_name") == 0) {
+        g_strlcpy(conf->cluster_name, value, sizeof conf->cluster_name);
     } else if (conf->depth == 1 && strcmp(conf->section, "quorum") == 0) {
         if (strcmp(key, "auto_tie_breaker") == 0)
             conf->tie_breaker = strcmp(value, "1") == 0;
@@ -438,17 +440,34 @@ apply_tie_breaker(ConfReader *conf)
     }
 }
 
-bool
-config_wanted(GBytes *corosync_conf, GArray *voters)
+static void
+conf_read(ConfReader *conf, GBytes *corosync_conf)
 {
-    ConfReader conf = { .voters = voters };
     gsize length;
     const char *data = g_bytes_get_data(corosync_conf, &length);
     g_autofree char *text = g_strndup(length > 0 ? data : "", length);
     g_auto(GStrv) lines = g_strsplit(text, "\n", -1);
 
-    for (char **line = lines; *line != NULL && conf.depth >= 0; line++)
-        conf_line(&conf, *line);
+    for (char **line = lines; *line != NULL && conf->depth >= 0; line++)
+        conf_line(conf, *line);
+}
+
+char *
+config_cluster_name(GBytes *corosync_conf)
+{
+    g_autoptr(GArray) voters = g_array_new(FALSE, TRUE, sizeof(ConfigVoter));
+    ConfReader conf = { .voters = voters };
+
+    conf_read(&conf, corosync_conf);
+    return g_strdup(conf.cluster_name);
+}
+
+bool
+config_wanted(GBytes *corosync_conf, GArray *voters)
+{
+    ConfReader conf = { .voters = voters };
+
+    conf_read(&conf, corosync_conf);
     if (conf.depth != 0 || voters->len == 0)
         return false;
     g_array_sort(voters, compare_voters);

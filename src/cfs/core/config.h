@@ -65,6 +65,7 @@ bool config_has_lost(const Config *config, uint64_t database);
 /** config_wanted: voters as corosync.conf text names them: node ids, names, weights (S2); no ids.
  */
 bool config_wanted(GBytes *corosync_conf, GArray *voters);
+char *config_cluster_name(GBytes *corosync_conf); /* "": it has none */
 /** config_wanted_witness: the register's id in the text of witness.cfg; 0: none is named */
 uint64_t config_wanted_witness(GBytes *witness_cfg);
 

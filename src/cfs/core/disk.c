@@ -95,7 +95,7 @@ load_rows(Replica *r, const ReplicaSetup *setup, GPtrArray *undo)
     return tip;
 }
 
-/* A database that never was in a cluster of ours begins one of which it is the only voter. */
+/* A database that names no other node begins a cluster of which it is the only voter. */
 static void
 found_cluster(Replica *r)
 {
@@ -131,7 +131,7 @@ disk_load(Replica *r, const ReplicaSetup *setup, GError **error)
     if (tip == NULL) {
         r->database = q_random_id(&r->random);
         r->tip_dirty = true;
-        if (!setup->join)
+        if (!setup->join && !adopt_database(r))
             found_cluster(r);
     }
     r->config = config_of(r->accepted->records);

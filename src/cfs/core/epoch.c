@@ -104,8 +104,8 @@ send_state(Replica *r)
     GByteArray *message = replica_message(r, MESSAGE_STATE, false);
 
     q_put_u64(message, r->nonce);
-    q_put_u64(message, r->config == NULL ? 0 : r->config->cluster);
-    q_put_u64(message, r->config == NULL ? 0 : r->config->lineage);
+    q_put_u64(message, r->config == NULL ? adopt_cluster_of(r) : r->config->cluster);
+    q_put_u64(message, r->config == NULL ? adopt_cluster_of(r) : r->config->lineage);
     q_put_u64(message, r->database);
     epoch_put(message, r->promised);
     epoch_put(message, r->installed);
@@ -396,6 +396,8 @@ read_state(Replica *r, const MessageHeader *header, QReader *reader)
         r->late_ms = r->now.mono_ms;
     config_unref(member->config);
     *member = said;
+    if (adopt_take_vote(r))
+        epoch_again(r);
     epoch_consider(r);
 }
 

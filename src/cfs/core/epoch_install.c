@@ -179,7 +179,7 @@ epoch_installed(Replica *r, const MessageHeader *header, QReader *reader)
         open_epoch(r);
     else if (r->plan->open)
         order_commit(r);
-    if (header->node_id == r->node_id)
+    if (header->node_id == r->node_id || (replica_is_ready(r) && r->quorum != QUORUM_YES))
         epoch_quorum(r);
 }
 

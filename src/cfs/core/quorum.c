@@ -27,7 +27,7 @@ missing_voters(const Replica *r, const Config *config, bool half)
 }
 
 static QuorumState
-judge_quorum(const Replica *r, char **why)
+judge_quorum(Replica *r, char **why)
 {
     const Config *config = replica_config(r);
     bool patient = r->now.mono_ms - r->round_ms < FORMING_MS;
@@ -37,6 +37,9 @@ judge_quorum(const Replica *r, char **why)
         return QUORUM_NO;
     }
     if (replica_is_ready(r)) {
+        *why = adopt_split_refusal(r);
+        if (*why != NULL)
+            return patient ? QUORUM_FORMING : QUORUM_NO;
         /* Votequorum counts no witness: of such an epoch it cannot know (S3). */
         if (r->flag || r->alone || r->plan->half != NULL) {
             *why = g_strdup("");
@@ -45,6 +48,9 @@ judge_quorum(const Replica *r, char **why)
         *why = g_strdup("corosync says that there is no quorum");
         return QUORUM_NO;
     }
+    *why = adopt_waits_for(r);
+    if (*why != NULL)
+        return patient ? QUORUM_FORMING : QUORUM_NO;
     if (config != NULL && r->members->len > 0 && config->n > 1) {
         ConfigWeight weight = config_weigh(config, voter_is_present, r);
         if (weight != CONFIG_MORE)

@@ -19,28 +19,46 @@ is_named(const char *const *lost, const char *node)
 }
 
 static const ConfigVoter *
-voter_named(const Config *config, const char *node)
+voter_named(const GArray *voters, const char *node)
 {
-    for (size_t i = 0; i < config->n; i++) {
-        if (strcmp(config->voters[i].node, node) == 0)
-            return &config->voters[i];
+    for (guint i = 0; i < voters->len; i++) {
+        if (strcmp(g_array_index(voters, ConfigVoter, i).node, node) == 0)
+            return &g_array_index(voters, ConfigVoter, i);
     }
     return NULL;
+}
+
+/* The nodes of corosync.conf that the configuration does not list are voters to be, or belong to
+ * another cluster that was made of the same adopted database (adopt.c). */
+static GArray *
+all_voters(const Replica *r)
+{
+    GArray *voters = g_array_new(FALSE, TRUE, sizeof(ConfigVoter));
+
+    g_array_append_vals(voters, r->config->voters, r->config->n);
+    for (guint i = 0; i < r->wanted->len; i++) {
+        const ConfigVoter *wanted = &g_array_index(r->wanted, ConfigVoter, i);
+        if (!config_has_node(r->config, wanted->node_id))
+            g_array_append_vals(voters, wanted, 1);
+    }
+    return voters;
 }
 
 /* Every voter is either here or named, and nobody who is named is here. */
 static char *
 names_refusal(const Replica *r, const char *const *lost)
 {
+    g_autoptr(GArray) voters = all_voters(r);
+
     for (size_t i = 0; lost[i] != NULL; i++) {
-        const ConfigVoter *voter = voter_named(r->config, lost[i]);
+        const ConfigVoter *voter = voter_named(voters, lost[i]);
         if (voter == NULL)
             return g_strdup_printf("'%s' is no node of this cluster's configuration", lost[i]);
         if (replica_member(r, voter->node_id) != NULL)
             return g_strdup_printf("node '%s' is not lost: it is seen here now", lost[i]);
     }
-    for (size_t i = 0; i < r->config->n; i++) {
-        const ConfigVoter *voter = &r->config->voters[i];
+    for (guint i = 0; i < voters->len; i++) {
+        const ConfigVoter *voter = &g_array_index(voters, ConfigVoter, i);
         if (voter->weight > 0 && replica_member(r, voter->node_id) == NULL
             && !is_named(lost, voter->node))
             return g_strdup_printf("node '%s' is not here either: name it too if it is lost for "

@@ -501,3 +501,11 @@ void recover_begin(Replica *r, const char *const *lost);
 
 /* voters.c */
 void voters_idle(Replica *r);
+const GArray *voters_wanted(Replica *r); /* ConfigVoter, as the visible corosync.conf names them */
+
+/* adopt.c */
+bool adopt_database(Replica *r); /* one without a tip; false: it may found a cluster alone */
+uint64_t adopt_cluster_of(const Replica *r); /* what a database without a configuration is for */
+bool adopt_take_vote(Replica *r);            /* true: this empty database has a voter's id now */
+char *adopt_waits_for(const Replica *r);     /* (transfer full) (nullable): why no epoch forms */
+char *adopt_split_refusal(Replica *r);       /* (transfer full) (nullable): why it must not count */

@@ -54,6 +54,14 @@ read_wanted(Replica *r)
     return true;
 }
 
+const GArray *
+voters_wanted(Replica *r)
+{
+    if (read_wanted(r))
+        r->settled_config = 0; /* change_config() has not seen it */
+    return r->wanted;
+}
+
 static void
 ask(Replica *r, UpdateChangeKind kind, uint64_t number, GBytes *data)
 {

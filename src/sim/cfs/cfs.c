@@ -13,7 +13,7 @@ typedef struct {
     int nodes, jobs;
     double hours;
     char *faults, *trace, *script;
-    gboolean witness, changes, recovery;
+    gboolean witness, changes, recovery, adoption;
     gboolean first_only; /* end at the first violation, and do not look for fewer faults */
 } Arguments;
 
@@ -106,7 +106,7 @@ static void
 choose_world(SimRunOptions *options, uint64_t seed)
 {
     options->n_nodes = seed % 4 == 3 ? 5 : seed % 8 == 1 ? 2 : seed % 8 == 5 ? 4 : 3;
-    if (options->recovery) {
+    if (options->recovery || options->adoption) {
         return;
     }
     options->witness = options->witness || seed % 8 == 1 || seed % 8 == 5;
@@ -139,7 +139,7 @@ run_some(const Arguments *arguments, const SimRunOptions *options, const GArray 
         if (result.violation != NULL && totals->violations++ == 0) {
             totals->first_seed = seed;
             totals->first_invariant = result.invariant;
-            if (script == NULL && !arguments->first_only) {
+            if (script == NULL && !arguments->first_only && !mine.adoption) {
                 tell_violation(seed, &mine, &result);
             } else {
                 fprintf(stderr, "%s\n", result.violation);
@@ -243,6 +243,8 @@ parse_arguments(int argc, char **argv, Arguments *arguments)
         { "changes", 0, 0, G_OPTION_ARG_NONE, &arguments->changes, "weights are changed", NULL },
         { "recovery", 0, 0, G_OPTION_ARG_NONE, &arguments->recovery,
           "at the end a majority is lost, and the rest goes on by force", NULL },
+        { "adoption", 0, 0, G_OPTION_ARG_NONE, &arguments->adoption,
+          "the nodes begin with databases of another installation", NULL },
         { "faults", 0, 0, G_OPTION_ARG_STRING, &arguments->faults, "only these kinds", "LIST" },
         { "trace", 0, 0, G_OPTION_ARG_FILENAME, &arguments->trace, "write all events", "FILE" },
         { "first-only", 0, 0, G_OPTION_ARG_NONE, &arguments->first_only,
@@ -271,6 +273,12 @@ parse_arguments(int argc, char **argv, Arguments *arguments)
                 "--recovery needs two nodes or more, and neither --witness nor --changes\n");
         return false;
     }
+    if (arguments->adoption
+        && (arguments->nodes == 1 || arguments->witness || arguments->changes || arguments->recovery
+            || arguments->faults != NULL || arguments->script != NULL)) {
+        fprintf(stderr, "--adoption needs two nodes or more, and draws its own faults\n");
+        return false;
+    }
     if (arguments->jobs < 1 || (arguments->jobs > 1 && arguments->trace != NULL)) {
         fprintf(stderr, "--jobs at least 1, and 1 with --trace, which tells one after the other\n");
         return false;
@@ -296,6 +304,7 @@ sim_cfs_main(int argc, char **argv)
     options.witness = arguments.witness;
     options.changes = arguments.changes;
     options.recovery = arguments.recovery;
+    options.adoption = arguments.adoption;
     options.length_us = (int64_t)(arguments.hours * 3600 * SIM_S);
     if (arguments.trace != NULL && (options.trace = fopen(arguments.trace, "we")) == NULL) {
         fprintf(stderr, "cannot write '%s'\n", arguments.trace);

@@ -1,5 +1,6 @@
 #include "sim/cfs/run.h"
 #include <string.h>
+#include "sim/cfs/adoption.h"
 #include "sim/cfs/check.h"
 #include "sim/cfs/load.h"
 #include "sim/cfs/recovery.h"
@@ -156,6 +157,15 @@ judge(SimWorld *world)
     }
 }
 
+static void
+end_run(SimWorld *world, SimRunResult *result)
+{
+    result->violation = g_steal_pointer(&world->violation);
+    result->invariant = world->invariant;
+    result->steps = world->steps;
+    sim_world_free(world);
+}
+
 void
 sim_run(uint64_t seed, const GArray *given, const SimRunOptions *options, SimRunResult *result)
 {
@@ -168,6 +178,11 @@ sim_run(uint64_t seed, const GArray *given, const SimRunOptions *options, SimRun
 
     world->trace = options->trace;
     world->loss = 0.0005;
+    if (options->adoption) {
+        sim_adoption(world);
+        end_run(world, result);
+        return;
+    }
     world->changes = options->changes;
     if (options->witness) {
         sim_witness_new(world);
@@ -197,12 +212,9 @@ sim_run(uint64_t seed, const GArray *given, const SimRunOptions *options, SimRun
     for (guint i = 0; i < faults->len; i++) {
         result->counts[g_array_index(faults, Fault, i).kind]++;
     }
-    result->violation = g_steal_pointer(&world->violation);
-    result->invariant = world->invariant;
-    result->steps = world->steps;
     sim_load_free(world);
     sim_check_free(world);
-    sim_world_free(world);
+    end_run(world, result);
 }
 
 GArray *

@@ -9,6 +9,7 @@ typedef struct {
     bool witness;   /* there is a third host with a register (S3) */
     bool changes;   /* weights are changed (S4) */
     bool recovery;  /* it ends with the loss of a majority, and forced recovery (S5) */
+    bool adoption;  /* it begins with databases of another installation (S6) */
     FILE *trace;    /* NULL: none */
 } SimRunOptions;
 
