@@ -183,6 +183,12 @@ cfs_host_answer(CfsHost *host, uint64_t number, const UpdateResult *result)
     }
     g_queue_delete_link(&host->by_age, call->link);
     g_hash_table_remove(host->calls, &number);
+    if (call->is_update && result->code == UPDATE_UNKNOWN) {
+        host->unknown_call = MAX(host->unknown_call, number);
+    } else if (call->is_update && result->code == UPDATE_DONE && result->sequence != 0
+               && number > host->unknown_call) {
+        host->unknown_call = 0; /* updates of one process take effect in their order */
+    }
     CfsOutcome outcome = { .result = *result,
                            .timed_out = call->timed_out,
                            .interrupted = call->interrupted };
@@ -195,6 +201,7 @@ cfs_host_update(CfsHost *host, Update *update, CfsOutcomeFunc done, gpointer dat
 {
     Call *call = call_new(host, done, data, number);
 
+    call->is_update = true;
     cfs_host_feed(host, &(ReplicaInput){ .kind = REPLICA_REQUEST,
                                          .request = { .id = call->number, .update = update } });
 }
@@ -286,6 +293,12 @@ bool
 cfs_host_writable(const CfsHost *host)
 {
     return replica_quorum(host->replica).state != QUORUM_NO;
+}
+
+bool
+cfs_host_tree_is_certain(const CfsHost *host)
+{
+    return host->unknown_call == 0 && replica_quorum(host->replica).state == QUORUM_YES;
 }
 
 bool

@@ -13,12 +13,14 @@ typedef struct {
     CfsOutcomeFunc done;
     gpointer data;
     int64_t deadline_ms; /* CLOCK_MONOTONIC */
+    bool is_update;
     bool timed_out;
     bool interrupted; /* the caller does not wait any longer */
     GList *link;      /* in by_age */
 } Call;
 
 struct CfsHost {
+    uint64_t unknown_call; /* newest update that may still take effect unannounced; 0: none */
     char *node;
     char *boot;
     char *folder;

@@ -424,7 +424,8 @@ add_size(CfsMount *mount, Update *update, const TreeEntry *entry, const char *pa
     if (size > TREE_FILE_MAX) {
         return EFBIG;
     }
-    if (!mount_settle(mount, entry) && size == (off_t)tree_entry_size(entry)) {
+    if (!mount_settle(mount, entry) && size == (off_t)tree_entry_size(entry)
+        && cfs_host_tree_is_certain(mount->daemon->host)) {
         return 0;
     }
     int errnum = mount_guard(mount, path, NULL, 0, update); /* a part of it is no configuration */

@@ -154,9 +154,21 @@ mount_remove(fuse_req_t req, fuse_ino_t parent, const char *name)
     mount_call(req, g_steal_pointer(&update), reply_errnum, NULL, 0, NULL);
 }
 
+/* 'sed -i.bak' and its like write a temporary file, rename the original to its backup name, and
+ * rename the temporary file to the original's. */
+static bool
+is_backup_of_conf(const CfsMount *mount, pid_t pid, const char *from, const char *to)
+{
+    return strcmp(from, CFS_GUARDED_PATH) == 0 && strcmp(to, CFS_GUARDED_PATH) != 0
+           && !cfs_host_local(mount->daemon->host) && pid == mount->root_creator
+           && strcmp(to, mount->root_created) != 0
+           && tree_lookup(mount_tree(mount), mount->root_created) != NULL;
+}
+
 /* Returns: errno */
 static int
-add_rename(CfsMount *mount, Update *update, const char *from, const char *to, unsigned flags)
+add_rename(CfsMount *mount, pid_t pid, Update *update, const char *from, const char *to,
+           unsigned flags)
 {
     g_autoptr(GError) error = NULL;
     const CfsHost *host = mount->daemon->host;
@@ -164,6 +176,13 @@ add_rename(CfsMount *mount, Update *update, const char *from, const char *to, un
 
     if (source != NULL) {
         mount_settle(mount, source); /* some rename before they close: never to an empty file */
+    }
+    if (source != NULL && source->type == TREE_FILE && flags == 0
+        && is_backup_of_conf(mount, pid, from, to)) {
+        /* A copy: corosync.conf is never absent, and stays if its replacement is refused. */
+        update_if_version(update, from, source->version);
+        update_write(update, to, source->data);
+        return 0;
     }
     if (!cfs_guard_rename(mount_tree(mount), from, to, cfs_host_node(host), cfs_host_local(host),
                           update, &error)) {
@@ -194,7 +213,7 @@ mount_rename(fuse_req_t req, fuse_ino_t parent, const char *name, fuse_ino_t to_
         } else if (flags & ~RENAME_NOREPLACE) {
             errnum = EINVAL; /* two names cannot be exchanged */
         } else {
-            errnum = add_rename(mount, update, from, to, flags);
+            errnum = add_rename(mount, fuse_req_ctx(req)->pid, update, from, to, flags);
         }
     }
     if (errnum != 0) {

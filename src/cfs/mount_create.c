@@ -331,6 +331,10 @@ mount_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
         create_draft(req, fi);
         return;
     }
+    if (parent == FUSE_ROOT_ID) {
+        mount->root_creator = fuse_req_ctx(req)->pid;
+        g_strlcpy(mount->root_created, name, sizeof mount->root_created);
+    }
     g_autoptr(Update) update = update_new();
     g_autoptr(GBytes) nothing = g_bytes_new(NULL, 0);
     update_create(update, path, nothing, (fi->flags & O_EXCL) != 0);

@@ -10,6 +10,10 @@
  * Open files. Writes are collected and become one update at close(), fsync() or the last release;
  * nothing, if the content did not change. Who reads sees the visible version; who writes sees what
  * it has written.
+ *
+ * A signal ends the wait for a flush, not the flush: the retried call waits for it again. If a
+ * flush fails, every later write, fsync() and close() fails on each handle that may have had data
+ * in it, until that handle truncates the file to nothing.
  */
 
 enum { PIDS_MAX = 16 }; /* writers of one file that are remembered */
@@ -17,8 +21,7 @@ enum { PIDS_MAX = 16 }; /* writers of one file that are remembered */
 /* One flush under way. */
 typedef struct {
     Writing *writing;
-    GPtrArray *reqs; /* fuse_req_t that wait for it */
-    bool *answered;
+    uint64_t serial;
 } Flight;
 
 struct Writing {
@@ -26,8 +29,9 @@ struct Writing {
     uint64_t inode;      /* of the tree; of a draft: the number that the kernel has */
     GPtrArray *handles;  /* Handle that may write */
     WriteBuffer *buffer; /* NULL: nobody has written since the last flush ended */
-    Flight *flight;      /* newest; NULL: none */
-    unsigned flights;
+    GQueue flights;      /* Flight, oldest first */
+    uint64_t last_serial;
+    GQueue waiters; /* Waiter, oldest first */
     pid_t pids[PIDS_MAX];
     unsigned pid_count;
 };
@@ -39,9 +43,22 @@ typedef struct {
     bool append;
     bool gets_no_secret; /* not root has opened it */
     bool ended;          /* the last read found nothing more */
-    bool wrote;          /* since its last flush */
-    int lost_errnum;     /* what it wrote was in a flush that failed elsewhere */
+    bool sync;           /* O_SYNC or O_DSYNC */
+    bool wrote;          /* since the last flush began */
+    uint64_t flushed_by; /* serial of the last flush with its writes */
+    int lost_errnum;     /* what it wrote may not be stored */
+    int missed_errnum;   /* for its next fsync(): what another handle wrote may not be stored */
 } Handle;
+
+/* A close(), fsync() or synchronous write that waits for the flushes up to @serial. */
+typedef struct {
+    Writing *writing;
+    fuse_req_t req;
+    uint64_t serial;
+    int errnum;
+    size_t written; /* of a write; else 0 */
+    guint interrupt_source;
+} Waiter;
 
 static Handle *
 handle_of(struct fuse_file_info *fi)
@@ -80,7 +97,7 @@ writing_join(CfsMount *mount, uint64_t inode, Handle *handle)
 static void
 writing_drop_if_unused(Writing *writing)
 {
-    if (writing->handles->len == 0 && writing->flights == 0) {
+    if (writing->handles->len == 0 && writing->flights.length == 0) {
         g_hash_table_remove(writing->mount->writing, &writing->inode);
     }
 }
@@ -149,43 +166,91 @@ draft_made(Writing *writing)
     g_hash_table_insert(mount->writing, &writing->inode, writing);
 }
 
-/* Handles whose writes were in it and that did not wait learn of it when they flush. */
 static void
-tell_writers(Writing *writing, int errnum)
+reply_flushed(fuse_req_t req, int errnum, size_t written)
 {
-    for (guint i = 0; errnum != 0 && i < writing->handles->len; i++) {
+    if (errnum == 0 && written > 0) {
+        fuse_reply_write(req, written);
+    } else {
+        fuse_reply_err(req, errnum);
+    }
+}
+
+static void
+waiter_end(Waiter *waiter, int errnum)
+{
+    g_queue_remove(&waiter->writing->waiters, waiter);
+    g_clear_handle_id(&waiter->interrupt_source, g_source_remove);
+    reply_flushed(waiter->req, errnum, waiter->written);
+    g_free(waiter);
+}
+
+static gboolean
+on_interrupt_later(gpointer data)
+{
+    Waiter *waiter = data;
+
+    waiter->interrupt_source = 0;
+    waiter_end(waiter, EINTR);
+    return G_SOURCE_REMOVE;
+}
+
+/* libfuse calls this with the request's lock held, under which it cannot be answered. */
+static void
+on_interrupt(fuse_req_t req, void *data)
+{
+    Waiter *waiter = data;
+
+    if (waiter->interrupt_source == 0) {
+        waiter->interrupt_source =
+            g_idle_add_full(G_PRIORITY_HIGH, on_interrupt_later, waiter, NULL);
+    }
+}
+
+/* The flush @serial has failed. Later flushes and the buffer were built on its content, so the
+ * writers of those are told too, and the next writer begins with what is visible. */
+static void
+lose_writes(Writing *writing, uint64_t serial, int errnum)
+{
+    for (guint i = 0; i < writing->handles->len; i++) {
         Handle *handle = writing->handles->pdata[i];
-        if (handle->wrote) {
+
+        if (handle->wrote || handle->flushed_by >= serial) {
             handle->lost_errnum = errnum;
+            handle->wrote = false;
+        } else {
+            handle->missed_errnum = errnum;
         }
     }
+    for (GList *at = writing->waiters.head; at != NULL; at = at->next) {
+        Waiter *waiter = at->data;
+
+        waiter->errnum = waiter->serial >= serial ? errnum : waiter->errnum;
+    }
+    g_clear_pointer(&writing->buffer, write_buffer_free);
 }
 
 static void
 flight_end(Flight *flight, int errnum)
 {
     Writing *writing = flight->writing;
+    Waiter *waiter;
 
-    if (errnum == 0 && is_draft(writing)) {
+    if (errnum != 0) {
+        lose_writes(writing, flight->serial, errnum);
+    } else if (is_draft(writing)) {
         draft_made(writing);
     }
-    for (guint i = 0; i < flight->reqs->len; i++) {
-        /* Only the first was interrupted; for whoever waited along the outcome is as open. */
-        fuse_reply_err(flight->reqs->pdata[i], i > 0 && errnum == EINTR ? EIO : errnum);
+    g_queue_remove(&writing->flights, flight);
+    g_free(flight);
+    const Flight *oldest = g_queue_peek_head(&writing->flights);
+    while ((waiter = g_queue_peek_head(&writing->waiters)) != NULL
+           && (oldest == NULL || waiter->serial < oldest->serial)) {
+        waiter_end(waiter, waiter->errnum);
     }
-    tell_writers(writing, errnum);
-    if (flight == writing->flight) {
-        writing->flight = NULL;
-    }
-    writing->flights--;
-    if (writing->flights == 0 && writing->buffer != NULL && !write_buffer_dirty(writing->buffer)) {
+    if (oldest == NULL && writing->buffer != NULL && !write_buffer_dirty(writing->buffer)) {
         g_clear_pointer(&writing->buffer, write_buffer_free);
     }
-    if (flight->answered != NULL) {
-        *flight->answered = true;
-    }
-    g_ptr_array_unref(flight->reqs);
-    g_free(flight);
     writing_drop_if_unused(writing);
 }
 
@@ -233,7 +298,8 @@ build_flush(Writing *writing, Update **result)
     if (entry == NULL) {
         return ENOENT; /* removed meanwhile, or replaced by another file */
     }
-    if (writing->flights == 0 && write_buffer_equals(writing->buffer, entry->data)) {
+    if (writing->flights.length == 0 && cfs_host_tree_is_certain(mount->daemon->host)
+        && write_buffer_equals(writing->buffer, entry->data)) {
         return 0;
     }
     g_autofree char *path = tree_path(mount_tree(mount), entry);
@@ -247,29 +313,49 @@ build_flush(Writing *writing, Update **result)
     return 0;
 }
 
-/* @req NULL: nobody waits */
+/* What the handles have written is in the flush @serial, or needs none (0). */
 static void
-start_flight(Writing *writing, Update *update, fuse_req_t req)
+hand_over(Writing *writing, uint64_t serial)
 {
-    Flight *flight = g_new0(Flight, 1);
-    bool answered = false;
-    uint64_t number = 0;
+    for (guint i = 0; i < writing->handles->len; i++) {
+        Handle *handle = writing->handles->pdata[i];
 
-    flight->writing = writing;
-    flight->reqs = g_ptr_array_new();
-    if (req != NULL) {
-        g_ptr_array_add(flight->reqs, req);
+        handle->flushed_by = handle->wrote ? serial : handle->flushed_by;
+        handle->wrote = false;
     }
-    flight->answered = &answered;
-    writing->flight = flight;
-    writing->flights++;
-    cfs_host_update(writing->mount->daemon->host, update, on_flushed, flight, &number);
-    if (!answered) {
-        flight->answered = NULL;
-        if (req != NULL) {
-            mount_interruptible(req, number);
-        }
+}
+
+/* Replies to @req (nullable) when the flushes under way have ended. */
+static void
+wait_for_flights(Writing *writing, fuse_req_t req, size_t written)
+{
+    if (req == NULL) {
+        return;
     }
+    if (writing->flights.length == 0) {
+        reply_flushed(req, 0, written);
+        return;
+    }
+    Waiter *waiter = g_new(Waiter, 1);
+    *waiter = (Waiter){
+        .writing = writing, .req = req, .serial = writing->last_serial, .written = written
+    };
+    g_queue_push_tail(&writing->waiters, waiter);
+    if (written == 0) { /* a write that is retried would append its data twice */
+        fuse_req_interrupt_func(req, on_interrupt, waiter);
+    }
+}
+
+static void
+start_flight(Writing *writing, Update *update, fuse_req_t req, size_t written)
+{
+    Flight *flight = g_new(Flight, 1);
+
+    *flight = (Flight){ .writing = writing, .serial = ++writing->last_serial };
+    g_queue_push_tail(&writing->flights, flight);
+    hand_over(writing, flight->serial);
+    wait_for_flights(writing, req, written);
+    cfs_host_update(writing->mount->daemon->host, update, on_flushed, flight, NULL);
 }
 
 /* Shells close a copy of their descriptor before anything is written to the other. An empty
@@ -284,31 +370,31 @@ is_empty_conf(const Writing *writing)
            && (is_draft(writing) || (conf != NULL && conf->inode == writing->inode));
 }
 
-/* Answers @req (nullable) when all that was written so far is durable. */
+/* Replies to @req (nullable) when all that was written so far is durable; to a write with @written.
+ * Without handles, @writing may be freed by it. */
 static void
-flush_for(Writing *writing, fuse_req_t req)
+flush_for(Writing *writing, fuse_req_t req, size_t written)
 {
     Update *update = NULL;
-    int errnum = 0;
 
-    if (writing->buffer != NULL && write_buffer_dirty(writing->buffer)) {
-        bool empty_conf = is_empty_conf(writing);
-        errnum = empty_conf ? EINVAL : build_flush(writing, &update);
-        if (update == NULL && !empty_conf) {
-            /* Unchanged, or never to be: the next writer begins with what is visible. */
-            g_clear_pointer(&writing->buffer, write_buffer_free);
-            if (req == NULL) {
-                tell_writers(writing, errnum);
-            }
-        }
-    } else if (writing->flight != NULL && req != NULL) {
-        g_ptr_array_add(writing->flight->reqs, req);
+    if (writing->buffer == NULL || !write_buffer_dirty(writing->buffer)) {
+        wait_for_flights(writing, req, written);
         return;
     }
+    bool empty_conf = is_empty_conf(writing);
+    int errnum = empty_conf ? EINVAL : build_flush(writing, &update);
     if (update != NULL) {
-        start_flight(writing, update, req);
-    } else if (req != NULL) {
-        fuse_reply_err(req, errnum);
+        start_flight(writing, update, req, written);
+        return;
+    }
+    if (errnum == 0) { /* unchanged */
+        hand_over(writing, 0);
+        g_clear_pointer(&writing->buffer, write_buffer_free);
+    } else if (!empty_conf) {
+        lose_writes(writing, UINT64_MAX, errnum);
+    }
+    if (req != NULL) {
+        reply_flushed(req, errnum, written);
     }
 }
 
@@ -320,35 +406,43 @@ mount_settle(CfsMount *mount, const TreeEntry *entry)
     if (writing == NULL || writing->buffer == NULL) {
         return false;
     }
-    flush_for(writing, NULL);
+    flush_for(writing, NULL, 0);
     return true;
-}
-
-static void
-flush_handle(fuse_req_t req, struct fuse_file_info *fi)
-{
-    Handle *handle = handle_of(fi);
-    int lost = handle->lost_errnum;
-
-    handle->lost_errnum = 0;
-    if (handle->writing == NULL || lost != 0) {
-        fuse_reply_err(req, lost);
-        return;
-    }
-    handle->wrote = false;
-    flush_for(handle->writing, req);
 }
 
 void
 mount_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
-    flush_handle(req, fi);
+    const Handle *handle = handle_of(fi);
+
+    if (handle->writing == NULL || handle->lost_errnum != 0) {
+        fuse_reply_err(req, handle->lost_errnum);
+    } else {
+        flush_for(handle->writing, req, 0);
+    }
 }
 
+/* Covers what any handle has written, also when it is called on one that only reads. */
 void
 mount_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi)
 {
-    flush_handle(req, fi);
+    Handle *handle = handle_of(fi);
+    const TreeEntry *entry = mount_entry(mount_of(req), ino);
+    Writing *writing = handle->writing == NULL && entry != NULL
+                           ? g_hash_table_lookup(mount_of(req)->writing, &entry->inode)
+                           : handle->writing;
+    int errnum = handle->lost_errnum != 0 ? handle->lost_errnum : handle->missed_errnum;
+
+    handle->missed_errnum = 0;
+    for (guint i = 0; handle->writing == NULL && writing != NULL && i < writing->handles->len;
+         i++) {
+        errnum = MAX(errnum, ((const Handle *)writing->handles->pdata[i])->lost_errnum);
+    }
+    if (writing == NULL || errnum != 0) {
+        fuse_reply_err(req, errnum);
+    } else {
+        flush_for(writing, req, 0);
+    }
 }
 
 void
@@ -358,11 +452,11 @@ mount_release(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     Writing *writing = handle->writing;
 
     if (writing != NULL) {
-        g_ptr_array_remove_fast(writing->handles, handle);
-        if (writing->handles->len == 0) {
-            flush_for(writing, NULL);
-            writing_drop_if_unused(writing);
+        if (writing->handles->len == 1) {
+            flush_for(writing, NULL, 0);
         }
+        g_ptr_array_remove_fast(writing->handles, handle);
+        writing_drop_if_unused(writing);
     }
     newborn_released(mount_of(req), ino);
     mount_handle_free(fi);
@@ -384,6 +478,7 @@ mount_handle_new(struct fuse_file_info *fi)
 
     handle->virtual_index = -1;
     handle->append = (fi->flags & O_APPEND) != 0;
+    handle->sync = (fi->flags & O_DSYNC) != 0; /* O_SYNC includes it */
     fi->fh = (uintptr_t)handle;
     fi->direct_io = 1;
 }
@@ -406,7 +501,10 @@ mount_handle_bind(CfsMount *mount, const TreeEntry *entry, struct fuse_file_info
         handle->writing = writing_join(mount, entry->inode, handle);
         remember_pid(handle->writing, pid);
     }
-    if ((fi->flags & O_TRUNC) && (tree_entry_size(entry) > 0 || handle->writing->buffer != NULL)) {
+    if ((fi->flags & O_TRUNC)
+        && (tree_entry_size(entry) > 0 || handle->writing->buffer != NULL
+            || handle->writing->flights.length > 0
+            || !cfs_host_tree_is_certain(mount->daemon->host))) {
         write_buffer_truncate(writing_buffer(handle->writing), 0);
         handle->wrote = true;
     }
@@ -537,6 +635,10 @@ mount_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t
         fuse_reply_err(req, writing == NULL ? EBADF : EACCES);
         return;
     }
+    if (handle->lost_errnum != 0) {
+        fuse_reply_err(req, handle->lost_errnum);
+        return;
+    }
     if (handle->append) {
         offset = write_buffer_length(writing_buffer(writing));
     }
@@ -547,7 +649,11 @@ mount_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t
     write_buffer_write(writing_buffer(writing), offset, data, size);
     handle->wrote = true;
     remember_pid(writing, fuse_req_ctx(req)->pid);
-    fuse_reply_write(req, size);
+    if (handle->sync && size > 0) {
+        flush_for(writing, req, size);
+    } else {
+        fuse_reply_write(req, size);
+    }
 }
 
 int
@@ -565,9 +671,14 @@ mount_truncate(fuse_req_t req, struct fuse_file_info *fi, off_t length)
     if (length > TREE_FILE_MAX) {
         return EFBIG;
     }
-    if ((size_t)length != write_buffer_length(writing_buffer(writing))) {
+    if (handle->lost_errnum != 0 && length > 0) {
+        return handle->lost_errnum;
+    }
+    if ((size_t)length != write_buffer_length(writing_buffer(writing)) || handle->lost_errnum != 0
+        || !cfs_host_tree_is_certain(writing->mount->daemon->host)) {
         write_buffer_truncate(writing->buffer, length);
         handle->wrote = true;
+        handle->lost_errnum = 0;
     }
     remember_pid(writing, fuse_req_ctx(req)->pid);
     return 0;

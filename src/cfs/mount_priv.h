@@ -25,6 +25,8 @@ struct CfsMount {
     fuse_ino_t last_new;
     GHashTable *folders; /* fuse_ino_t: folders whose attributes the kernel may still keep */
     GHashTable *known;   /* fuse_ino_t → Known: what the kernel remembers, mount_attr.c */
+    pid_t root_creator;  /* of the file that was last created in the root directory, */
+    char root_created[TREE_NAME_MAX + 1]; /* and its name */
     GThread *trial;
     gint kernel_asks; /* atomic: mount_create.c says what */
 };

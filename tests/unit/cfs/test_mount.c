@@ -670,6 +670,44 @@ test_guarded(void)
     assert_errno(access(to, F_OK), ENOENT);
 }
 
+/* No call after a failed flush reports success for its data, until the writer starts over. */
+static void
+test_failure_stays(void)
+{
+    g_autofree char *path = at("doomed");
+    int fd = open_at("doomed", O_WRONLY | O_CREAT);
+    int other = open_at("doomed", O_WRONLY);
+
+    g_assert_cmpint(write(fd, "data", 4), ==, 4);
+    g_assert_cmpint(unlink(path), ==, 0);
+    assert_errno(fsync(fd), ENOENT);
+    assert_errno(fsync(fd), ENOENT);
+    assert_errno(write(fd, "more", 4), ENOENT);
+    assert_errno(close(fd), ENOENT);
+    assert_errno(fsync(other), ENOENT);
+    g_assert_cmpint(close(other), ==, 0);
+}
+
+static void
+test_synchronous(void)
+{
+    put("f", "");
+    int64_t start = sequence();
+    int fd = open_at("f", O_WRONLY | O_SYNC);
+    g_assert_cmpint(write(fd, "one", 3), ==, 3);
+    g_assert_cmpint(sequence(), ==, start + 1);
+    g_assert_cmpint(close(fd), ==, 0);
+
+    fd = open_at("f", O_WRONLY | O_APPEND);
+    int reader = open_at("f", O_RDONLY);
+    g_assert_cmpint(write(fd, "two", 3), ==, 3);
+    g_assert_cmpint(fsync(reader), ==, 0);
+    g_assert_cmpint(sequence(), ==, start + 2);
+    assert_text("f", "onetwo");
+    close(reader);
+    close(fd);
+}
+
 /* A good corosync.conf may be written like any file; it is never seen in part. */
 static void
 test_guarded_made(void)
@@ -744,6 +782,8 @@ main(int argc, char **argv)
     add("kept-attributes", test_kept_attributes);
     add("fixed", test_fixed);
     add("virtual", test_virtual);
+    add("failure-stays", test_failure_stays);
+    add("synchronous", test_synchronous);
     add("guarded", test_guarded);
     add("guarded-made", test_guarded_made);
     return g_test_run();
