@@ -84,7 +84,10 @@ reload_all(void)
     g_autoptr(GError) error = NULL;
 
     if (!q_run_ok(argv, &(QRunOptions){ .timeout_ms = RELOAD_MS }, NULL, &error)) {
-        q_warn("Corosync did not reload: %s; run 'corosync-cfgtool -R'", error->message);
+        q_warn(
+            "Corosync did not reload corosync.conf (%s); its log has the cause. If it cannot "
+            "apply the change while it runs, as with a new link address, " COROSYNC_RESTART_ADVICE,
+            error->message);
     }
 }
 
@@ -100,6 +103,10 @@ propagate_thread(GTask *task, gpointer source, gpointer data, GCancellable *canc
             q_err("corosync.conf did not reach the host: %s", error->message);
         } else {
             q_notice("'%s' is written anew from the cluster's file", job->path);
+        }
+        g_autofree char *advice = corosync_conf_restart_advice(present, job->text);
+        if (error == NULL && advice != NULL) {
+            q_warn("%s", advice);
         }
         if (error == NULL && job->reload && present != NULL) {
             g_usleep(RELOAD_AFTER_US);

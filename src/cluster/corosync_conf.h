@@ -145,3 +145,11 @@ bool corosync_conf_add_node(CorosyncConf *conf, const CorosyncNode *node, bool f
 void corosync_conf_fit_token(CorosyncConf *conf, guint nodes_before);
 bool corosync_conf_remove_node(CorosyncConf *conf, const char *name); /* false: it was not there */
 bool corosync_conf_set_votes(CorosyncConf *conf, const char *name, uint32_t votes);
+
+#define COROSYNC_RESTART_ADVICE                                                                    \
+    "run 'systemctl restart corosync' on every node, one at a time. Nodes can lose quorum "        \
+    "meanwhile: with HA, run 'ha-manager crm-command disarm-ha freeze' before and 'arm-ha' after"
+
+/** corosync_conf_restart_advice: (transfer full) (nullable): what to do about a change from
+ *  @old_text (nullable) that a reload does not apply; %NULL: a reload is enough */
+char *corosync_conf_restart_advice(const char *old_text, const char *new_text);

@@ -3,6 +3,7 @@
 
 #define NODE_NAME_MAX 63
 #define CLUSTER_NAME_MAX 15
+#define NODES_MAX 128 /* bounds the checks of all pairs */
 
 static bool
 name_ok(const char *name, size_t max)
@@ -103,6 +104,10 @@ check_node(const ConfBlock *block, GPtrArray *errors)
     if (!linked)
         complain(errors, "node '%s' has no address (ring0_addr)", node.name);
     for (int i = 0; i < COROSYNC_LINKS; i++)
+        if (node.addr[i] != NULL && strpbrk(node.addr[i], " \t#\"',;/") != NULL)
+            complain(errors, "node '%s': ring%d_addr '%s' must be an address or a host name alone",
+                     node.name, i, node.addr[i]);
+    for (int i = 0; i < COROSYNC_LINKS; i++)
         for (int k = i + 1; k < COROSYNC_LINKS; k++)
             if (node.addr[i] != NULL && g_strcmp0(node.addr[i], node.addr[k]) == 0)
                 complain(errors, "node '%s': links %d and %d have the same address '%s'", node.name,
@@ -142,6 +147,10 @@ check_nodes(const CorosyncConf *conf, GPtrArray *errors)
     }
     if (nodes->len == 0) {
         complain(errors, "nodelist: no nodes");
+        return;
+    }
+    if (nodes->len > NODES_MAX) {
+        complain(errors, "nodelist: %u nodes; the limit is %d", nodes->len, NODES_MAX);
         return;
     }
     for (guint i = 0; i < nodes->len; i++) {
@@ -190,12 +199,35 @@ check_interfaces(const CorosyncConf *conf, GPtrArray *errors)
     }
 }
 
+/* Lines that Corosync accepts and does not read as they were meant. */
+static void
+check_spelling(const ConfBlock *block, const char *name, GPtrArray *warnings)
+{
+    for (guint i = 0; i < block->items->len; i++) {
+        const ConfItem *item = block->items->pdata[i];
+        g_autofree char *lower = g_ascii_strdown(item->name, -1);
+
+        if (strcmp(lower, item->name) != 0)
+            complain(warnings, "%s: '%s' has no effect: Corosync expects '%s'", name, item->name,
+                     lower);
+        else if (item->value != NULL && strcmp(name, "nodelist") == 0)
+            complain(warnings, "nodelist: '%s: %s' is outside a 'node' block and has no effect",
+                     item->name, item->value);
+        else if (item->value != NULL && strstr(item->value, " #") != NULL)
+            complain(warnings, "%s: '%s: %s': Corosync reads the comment as part of the value",
+                     name, item->name, item->value);
+        if (item->block != NULL)
+            check_spelling(item->block, item->name, warnings);
+    }
+}
+
 static void
 check_all(const CorosyncConf *conf, GPtrArray *errors, GPtrArray *warnings)
 {
     check_totem(conf, errors, warnings);
     check_nodes(conf, errors);
     check_interfaces(conf, errors);
+    check_spelling(conf->root, "corosync.conf", warnings);
 }
 
 static void
@@ -257,6 +289,48 @@ check_identities(const CorosyncConf *old, const CorosyncConf *fresh, GError **er
         }
     }
     return true;
+}
+
+/* (transfer full) (nullable): the first change that a running Corosync does not apply. */
+static char *
+fixed_setting_changed(const CorosyncConf *old, const CorosyncConf *fresh)
+{
+    static const char *const fixed[][2] = { { "transport", "knet" }, { "ip_version", "ipv6-4" } };
+    g_autoptr(GArray) before = corosync_conf_nodes(old);
+
+    for (guint i = 0; i < MIN(before->len, NODES_MAX); i++) {
+        const CorosyncNode *was = &g_array_index(before, CorosyncNode, i);
+        CorosyncNode is;
+
+        for (int link = 0; link < COROSYNC_LINKS && corosync_conf_node(fresh, was->name, &is);
+             link++)
+            if (was->addr[link] != NULL && is.addr[link] != NULL
+                && strcmp(was->addr[link], is.addr[link]) != 0)
+                return g_strdup_printf("the address of link %d of node '%s' (%s to %s)", link,
+                                       was->name, was->addr[link], is.addr[link]);
+    }
+    for (size_t i = 0; i < G_N_ELEMENTS(fixed); i++) {
+        const char *was = corosync_conf_get(old, "totem", fixed[i][0]);
+        const char *is = corosync_conf_get(fresh, "totem", fixed[i][0]);
+
+        if (strcmp(was != NULL ? was : fixed[i][1], is != NULL ? is : fixed[i][1]) != 0)
+            return g_strdup_printf("'%s'", fixed[i][0]);
+    }
+    return NULL;
+}
+
+char *
+corosync_conf_restart_advice(const char *old_text, const char *new_text)
+{
+    g_autoptr(CorosyncConf) old = old_text != NULL ? corosync_conf_parse(old_text, NULL) : NULL;
+    g_autoptr(CorosyncConf) fresh = corosync_conf_parse(new_text, NULL);
+    g_autofree char *change =
+        old != NULL && fresh != NULL ? fixed_setting_changed(old, fresh) : NULL;
+
+    return change != NULL ? g_strdup_printf("a running Corosync cannot change %s. To apply the new "
+                                            "corosync.conf, " COROSYNC_RESTART_ADVICE,
+                                            change)
+                          : NULL;
 }
 
 /* Corosync reads the same file, and takes what nobody sees for a part of a name or value. */

@@ -488,8 +488,11 @@ config_check_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     for (guint i = 0; i < warnings->len; i++)
         api_warn(call, "%s", (char *)warnings->pdata[i]);
-    g_autofree char *line = g_strdup_printf("%s: good, config_version %" G_GINT64_FORMAT,
-                                            args->file, corosync_conf_version(fresh));
+    g_autofree char *advice = corosync_conf_restart_advice(old, text);
+    g_autofree char *line = g_strdup_printf(
+        "%s: %s, config_version %" G_GINT64_FORMAT "%s%s", args->file,
+        advice == NULL ? "good" : "needs a restart of Corosync", corosync_conf_version(fresh),
+        advice != NULL ? ": " : "", advice != NULL ? advice : "");
     return q_json_node_string(line);
 }
 

@@ -369,6 +369,40 @@ test_names(void)
         g_assert_false(corosync_node_name_ok(bad[i]));
 }
 
+static char *
+conf_with(const char *address, const char *totem)
+{
+    return g_strdup_printf("nodelist {\nnode {\nname: a\nnodeid: 1\nring0_addr: %s\n}\n}\n"
+                           "quorum {\nprovider: corosync_votequorum\n}\ntotem {\nversion: 2\n"
+                           "cluster_name: c\nconfig_version: 1\nsecauth: on\n%s\n}\n",
+                           address, totem);
+}
+
+static void
+test_restart_advice(void)
+{
+    g_autofree char *old = conf_with("10.0.0.1", ""), *moved = conf_with("10.0.0.2", "");
+    g_autofree char *token = conf_with("10.0.0.1", "token: 2000");
+    g_autofree char *advice = corosync_conf_restart_advice(old, moved);
+
+    g_assert_nonnull(strstr(advice, "link 0 of node 'a' (10.0.0.1 to 10.0.0.2)"));
+    g_assert_null(corosync_conf_restart_advice(old, token));
+}
+
+static void
+test_misspelt(void)
+{
+    g_autofree char *remark = conf_with("10.0.0.1 # old", "");
+    g_autofree char *capital = conf_with("10.0.0.1", "Token: 2000");
+    g_autoptr(CorosyncConf) conf = corosync_conf_parse(capital, NULL);
+    g_autoptr(GPtrArray) warnings = NULL;
+
+    g_assert_false(corosync_conf_check_change(NULL, remark, NULL, NULL, NULL));
+    g_assert_true(corosync_conf_check(conf, &warnings, NULL));
+    g_assert_cmpuint(warnings->len, ==, 1);
+    g_assert_nonnull(strstr(warnings->pdata[0], "'Token' has no effect"));
+}
+
 int
 main(int argc, char **argv)
 {
@@ -384,5 +418,7 @@ main(int argc, char **argv)
     g_test_add_func("/cluster/corosync_conf/add", test_add);
     g_test_add_func("/cluster/corosync_conf/lowest-free-id", test_lowest_free_id);
     g_test_add_func("/cluster/corosync_conf/names", test_names);
+    g_test_add_func("/cluster/corosync_conf/restart-advice", test_restart_advice);
+    g_test_add_func("/cluster/corosync_conf/misspelt", test_misspelt);
     return g_test_run();
 }
