@@ -93,7 +93,10 @@ soon 60 "*lrm node3 (old timestamp - dead?*" "who is off is not shown as idle" o
 caught_up node1
 on node1 sh -c 'printf "local: 100-0\n\ttarget node3\n" > /etc/pve/replication.cfg'
 is "$(on node1 pvecm delnode node3 2>&1)" "*replication job 100-0 goes to node 'node3'*" "nor is one deleted that a job still needs"
-on node1 rm /etc/pve/replication.cfg
+on node1 sh -c 'printf "local: 101-0\n\ttarget node3\n" >> /etc/pve/replication.cfg
+    printf "node-affinity: home\n\tresources vm:100\n\tnodes node1,node3:2\n" > /etc/pve/ha/rules.cfg'
+is "$(on node1 pvecm delnode node3 2>&1)" "*job 100-0 *job 101-0 *HA rule home names node 'node3'*" "every job and rule is named"
+on node1 rm /etc/pve/replication.cfg /etc/pve/ha/rules.cfg
 key=$(on node1 cat /etc/pve/authkey.pub)
 within 60 on node1 pvecm delnode node3
 ok "a node that is off is deleted"

@@ -91,53 +91,59 @@ check_guests(CfsClient *cfs, const CorosyncNode *node, bool *any, GError **error
 }
 
 static bool
-rules_name(CfsClient *cfs, const char *node)
+names_node(const QSection *section, const char *key, const char *node)
 {
-    g_autofree char *text = cluster_tree_text(cfs, "ha/rules.cfg", NULL, NULL);
-    g_autoptr(QSectionConfig) rules = q_section_config_parse(text);
-    GPtrArray *sections = q_section_config_sections(rules);
+    g_auto(GStrv) nodes = q_split_list(q_section_get(section, key, ""));
 
-    for (guint i = 0; i < sections->len; i++) {
-        g_auto(GStrv) nodes = q_split_list(q_section_get(sections->pdata[i], "nodes", ""));
-        for (int k = 0; nodes[k] != NULL; k++) {
-            nodes[k][strcspn(nodes[k], ":")] = '\0';
-            if (strcmp(nodes[k], node) == 0)
-                return true;
-        }
+    for (int i = 0; nodes[i] != NULL; i++) {
+        nodes[i][strcspn(nodes[i], ":")] = '\0'; /* a priority */
+        if (strcmp(nodes[i], node) == 0)
+            return true;
     }
     return false;
 }
 
-/* Returns: (transfer full) (nullable): a job that would fail for ever */
+typedef struct {
+    const char *file, *key;
+    const char *kind, *verb, *remedy; /* @remedy: %s is the ID */
+    bool blocks; /* it would fail, or place VMs wrongly, once the node is gone */
+} Reference;
+
+/* clang-format off */
+static const Reference references[] = {
+    { "replication.cfg", "target", "replication job", "goes to", "pvesr delete %s --force 1", true },
+    { HA_RULES_FILE,     "nodes",  "HA rule",         "names",   "ha-manager rules set node-affinity %s --nodes ...", true },
+    { HA_GROUPS_FILE,    "nodes",  "HA group",        "names",   "ha-manager groupset %s --nodes ...", false },
+    { "storage.cfg",     "nodes",  "storage",         "names",   "pvesm set %s --nodes ...", false },
+};
+/* clang-format on */
+
+/* (transfer full) (nullable): the sections that name @node, and how to change them.
+ * @blocks: (out): one of them is a reason to refuse */
 static char *
-replication_to(CfsClient *cfs, const char *node)
+find_references(CfsClient *cfs, const char *node, bool *blocks)
 {
-    g_autofree char *text = cluster_tree_text(cfs, "replication.cfg", NULL, NULL);
-    g_autoptr(QSectionConfig) jobs = q_section_config_parse(text);
-    GPtrArray *sections = q_section_config_sections(jobs);
+    GString *found = g_string_new(NULL);
 
-    for (guint i = 0; i < sections->len; i++)
-        if (strcmp(q_section_get(sections->pdata[i], "target", ""), node) == 0)
-            return g_strdup(q_section_id(sections->pdata[i]));
-    return NULL;
-}
+    *blocks = false;
+    for (size_t r = 0; r < G_N_ELEMENTS(references); r++) {
+        const Reference *reference = &references[r];
+        g_autofree char *text = cluster_tree_text(cfs, reference->file, NULL, NULL);
+        g_autoptr(QSectionConfig) config = q_section_config_parse(text);
+        const GPtrArray *sections = q_section_config_sections(config);
 
-/* What somebody may have forgotten about, and --force leaves behind. */
-static bool
-check_names(CfsClient *cfs, const char *node, GError **error)
-{
-    g_autofree char *job = replication_to(cfs, node);
+        for (guint i = 0; i < sections->len; i++) {
+            const char *id = q_section_id(sections->pdata[i]);
 
-    if (rules_name(cfs, node))
-        return q_set_error(error, Q_ERROR_BUSY,
-                           "rules of high availability name node '%s': change them (ha-manager "
-                           "rules list), or --force",
-                           node);
-    return job == NULL
-           || q_set_error(error, Q_ERROR_BUSY,
-                          "replication job %s goes to node '%s' and would fail for ever: pvesr "
-                          "delete %s --force 1; to leave it behind: --force here",
-                          job, node, job);
+            if (!names_node(sections->pdata[i], reference->key, node))
+                continue;
+            g_autofree char *remedy = g_strdup_printf(reference->remedy, id);
+            g_string_append_printf(found, "%s%s %s %s node '%s' (%s)", found->len > 0 ? "; " : "",
+                                   reference->kind, id, reference->verb, node, remedy);
+            *blocks = *blocks || reference->blocks;
+        }
+    }
+    return g_string_free(found, found->len == 0);
 }
 
 /* Who takes the name later is another node, whose services need not leave. */
@@ -238,16 +244,22 @@ cluster_delete_node(Ops *ops, const ClusterDelete *args, GError **error)
     if (!check_not_member(&node, error) || !check_lease(cfs, &node, error)
         || !check_runs(cfs, &node, error) || !check_guests(cfs, &node, &guests, error))
         return false;
+    bool blocks;
+    g_autofree char *users = find_references(cfs, node.name, &blocks);
     if (guests && !args->force)
         return q_set_error(error, Q_ERROR_BUSY,
-                           "node '%s' still has guests: move their configurations, or --force",
-                           node.name);
-    if (!args->force && !check_names(cfs, node.name, error))
-        return false;
+                           "node '%s' still has guests: move their configurations, or --force%s%s",
+                           node.name, users != NULL ? ". Also, " : "", users != NULL ? users : "");
+    if (blocks && !args->force)
+        return q_set_error(error, Q_ERROR_BUSY,
+                           "cannot delete node '%s': %s. Change that first, or use --force",
+                           node.name, users);
     Deleting deleting = { node.name, !guests };
     if (!cluster_tree_change(cfs, delete_change, &deleting, NULL, error))
         return false;
     end_maintenance(ops, cfs, node.name);
+    if (users != NULL)
+        ops_warn(ops, "left to change: %s", users);
     if (ops->is_cli)
         ops_log(ops, "Killing node %u", node.id);
     /* It is not there, or it must not be: Corosync forgets it either way when it reloads. */
