@@ -6,6 +6,7 @@
 #include "replication/files.h"
 #include "replication/points.h"
 #include "replication/volumes.h"
+#include "sys/clock.h"
 
 /* The jobs of the cluster: /cluster/replication. Who may see a guest sees its jobs; who may
  * replicate it changes them. */
@@ -44,8 +45,18 @@ static bool
 check_schedule(const char *name, const char *value, GError **error)
 {
     g_autoptr(Calendar) calendar = calendar_parse(value, error);
+    g_autoptr(GTimeZone) zone = g_time_zone_new_local();
 
-    return calendar != NULL;
+    if (calendar == NULL) {
+        return false;
+    }
+    if (!calendar_has_date(calendar)) {
+        return q_set_error(error, Q_ERROR_INVALID,
+                           "calendar event '%s' never occurs: there is no such date", value);
+    }
+    return calendar_next(calendar, q_clock_wall_s(), zone) != 0
+           || q_set_error(error, Q_ERROR_INVALID,
+                          "calendar event '%s' never occurs in the next 60 years", value);
 }
 
 #define PARAM_ID                                                                                   \

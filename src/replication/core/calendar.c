@@ -285,6 +285,30 @@ date_matches(const Calendar *calendar, int64_t local_s)
            && has(&calendar->weekdays, (int)g_date_get_weekday(&date) - 1);
 }
 
+bool
+calendar_has_date(const Calendar *calendar)
+{
+    enum { YEAR_FIRST = 1970 };
+
+    for (int month = of_month.first; month <= of_month.last; month++) {
+        for (int day = of_day.first; has(&calendar->months, month) && day <= of_day.last; day++) {
+            for (int year = YEAR_FIRST; has(&calendar->days, day) && year <= YEAR_LAST; year++) {
+                GDate date;
+
+                if (!has(&calendar->years, year) || !g_date_valid_dmy(day, month, year)) {
+                    continue;
+                }
+                g_date_clear(&date, 1);
+                g_date_set_dmy(&date, day, month, year);
+                if (has(&calendar->weekdays, (int)g_date_get_weekday(&date) - 1)) {
+                    return true;
+                }
+            }
+        }
+    }
+    return false;
+}
+
 /* Did the clock show the same a moment ago, before it was put back? */
 static bool
 came_before(const Calendar *calendar, GTimeZone *zone, int64_t at_s, int offset_s)

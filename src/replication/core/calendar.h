@@ -14,6 +14,9 @@ Calendar *calendar_parse(const char *text, GError **error);
 void calendar_free(Calendar *calendar);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(Calendar, calendar_free)
 
+/** calendar_has_date: false if no day from 1970 on matches, as with 30 February */
+bool calendar_has_date(const Calendar *calendar);
+
 /**
  * calendar_next:
  * @after_s: epoch

@@ -65,7 +65,10 @@ complain(GPtrArray *warnings, const QSection *section, const char *why)
 static void
 read_times(ReplicationJob *job, const QSection *section, GPtrArray *warnings)
 {
-    const char *schedule = q_section_get(section, "schedule", REPLICATION_SCHEDULE);
+    const char *written = q_section_get(section, "schedule", REPLICATION_SCHEDULE);
+    g_autofree char *lower = g_ascii_strdown(written, -1);
+    bool is_keyword = g_str_has_suffix(lower, "ly"); /* "Hourly" */
+    const char *schedule = is_keyword ? lower : written;
     const char *rate = q_section_get(section, "rate", "0");
     g_autoptr(GError) error = NULL;
     g_autoptr(Calendar) calendar = calendar_parse(schedule, &error);
@@ -76,6 +79,8 @@ read_times(ReplicationJob *job, const QSection *section, GPtrArray *warnings)
         g_autofree char *why =
             g_strdup_printf("%s; it runs by '%s'", error->message, REPLICATION_SCHEDULE);
         complain(warnings, section, why);
+    } else if (warnings != NULL && !calendar_has_date(calendar)) {
+        complain(warnings, section, "its schedule names a date that does not exist; it never runs");
     }
     job->rate_mb_s = g_ascii_strtod(rate, &end);
     if (*end != '\0' || !(job->rate_mb_s >= 0)) {
@@ -97,6 +102,8 @@ job_of(const QSection *section, GPtrArray *warnings)
                  "does not count: a job is 'local: VMID-NUMBER', with a line 'target NODE'");
         return NULL;
     }
+    q_section_check_keys(section, "target schedule rate comment source remove_job", "disable",
+                         warnings);
     read_times(job, section, warnings);
     job->comment = comment != NULL ? g_uri_unescape_string(comment, NULL) : NULL;
     if (comment != NULL && job->comment == NULL) {
@@ -131,7 +138,10 @@ replication_jobs(const QSectionConfig *config, GPtrArray *warnings)
         g_ptr_array_add(warnings, g_strdup(of_file->pdata[i]));
     }
     for (guint i = 0; i < sections->len; i++) {
-        g_autoptr(ReplicationJob) job = job_of(sections->pdata[i], warnings);
+        /* A second section of one id is among the warnings of the file. */
+        bool is_first =
+            q_section_config_find(config, q_section_id(sections->pdata[i])) == sections->pdata[i];
+        g_autoptr(ReplicationJob) job = is_first ? job_of(sections->pdata[i], warnings) : NULL;
         if (job == NULL) {
             continue;
         }

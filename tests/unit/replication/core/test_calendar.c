@@ -122,6 +122,22 @@ test_refused(void)
     }
 }
 
+static void
+test_has_date(void)
+{
+    static const struct {
+        const char *text;
+        bool has_date;
+    } cases[] = { { "*-02-30", false },        { "2027-02-29", false }, { "mon 2030-01-01", false },
+                  { "*-4,6-31 12:00", false }, { "sun *-02-29", true }, { "daily UTC", true } };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_test_message("'%s'", cases[i].text);
+        g_autoptr(Calendar) calendar = calendar_parse(cases[i].text, NULL);
+        g_assert_cmpint(calendar_has_date(calendar), ==, cases[i].has_date);
+    }
+}
+
 int
 main(int argc, char **argv)
 {
@@ -129,5 +145,6 @@ main(int argc, char **argv)
     g_test_add_func("/calendar/next", test_next);
     g_test_add_func("/calendar/summer-time", test_summer_time);
     g_test_add_func("/calendar/refused", test_refused);
+    g_test_add_func("/calendar/has-date", test_has_date);
     return g_test_run();
 }
