@@ -182,15 +182,13 @@ names_guest(const QSection *section)
            && g_ascii_string_to_unsigned(id, 10, 100, 999999999, &vmid, NULL);
 }
 
+/* @configs: sid -> HaConfig */
 static void
-add_services(HaWorld *world, const HaMirror *mirror, GPtrArray *warnings)
+read_services(const QSectionConfig *resources, GHashTable *configs, GPtrArray *warnings)
 {
-    const HaFile *file = ha_mirror_file(mirror, HA_RESOURCES);
-    g_autoptr(QSectionConfig) resources = q_section_config_parse(file != NULL ? file->text : NULL);
     GPtrArray *sections = q_section_config_sections(resources);
     GPtrArray *complaints = q_section_config_warnings(resources);
 
-    world->resources_version = file != NULL ? file->version : 0;
     for (guint i = 0; i < sections->len; i++) {
         const QSection *section = sections->pdata[i];
 
@@ -199,13 +197,31 @@ add_services(HaWorld *world, const HaMirror *mirror, GPtrArray *warnings)
         } else if (q_section_config_find(resources, q_section_id(section)) == section) {
             /* The first of two sections counts, as for everybody else who reads the file. */
             HaConfig *config = config_of_section(section, warnings);
-            g_hash_table_replace(world->configs, g_strdup(config->sid), config);
+            g_hash_table_replace(configs, g_strdup(config->sid), config);
         }
     }
     for (guint i = 0; warnings != NULL && i < complaints->len; i++) {
         g_ptr_array_add(warnings,
                         g_strdup_printf(HA_RESOURCES ": %s", (char *)complaints->pdata[i]));
     }
+}
+
+void
+ha_resources_check(const QSectionConfig *resources, GPtrArray *warnings)
+{
+    g_autoptr(HaWorld) world = ha_world_new();
+
+    read_services(resources, world->configs, warnings);
+}
+
+static void
+add_services(HaWorld *world, const HaMirror *mirror, GPtrArray *warnings)
+{
+    const HaFile *file = ha_mirror_file(mirror, HA_RESOURCES);
+    g_autoptr(QSectionConfig) resources = q_section_config_parse(file != NULL ? file->text : NULL);
+
+    world->resources_version = file != NULL ? file->version : 0;
+    read_services(resources, world->configs, warnings);
 }
 
 static HaConfig *

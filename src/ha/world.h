@@ -1,4 +1,5 @@
 #pragma once
+#include "base/section_config.h"
 #include "ha/core/env.h"
 #include "ha/mirror.h"
 
@@ -13,3 +14,6 @@
  */
 HaWorld *ha_world_build(const HaMirror *mirror, const char *node, const char *boot,
                         GPtrArray *warnings);
+
+/** ha_resources_check: adds to @warnings (char *) what in ha/resources.cfg cannot be used. */
+void ha_resources_check(const QSectionConfig *resources, GPtrArray *warnings);

@@ -1,13 +1,58 @@
 #include <string.h>
 #include "api/ha/ha_priv.h"
 #include "ha/core/env.h"
+#include "ha/core/rules.h"
 #include "ha/core/status.h"
+#include "ha/world.h"
+
+static void
+check_rule(const QSection *section, GPtrArray *warnings)
+{
+    g_autoptr(GError) error = NULL;
+
+    ha_rule_free(ha_rule_parse(section, &error));
+    if (error != NULL) {
+        g_ptr_array_add(warnings, g_strdup_printf("%s; the rule is ignored", error->message));
+    }
+    q_section_check_keys(section, "resources nodes affinity comment", "disable strict", warnings);
+}
+
+static void
+check_group(const QSection *section, GPtrArray *warnings)
+{
+    if (strcmp(q_section_type(section), "group") != 0
+        || q_section_get(section, "nodes", NULL) == NULL) {
+        g_ptr_array_add(warnings,
+                        g_strdup_printf("'%s: %s': expected 'group: NAME' with a line 'nodes LIST'",
+                                        q_section_type(section), q_section_id(section)));
+    }
+    q_section_check_keys(section, "nodes comment", "restricted nofailback", warnings);
+}
 
 void
 ha_sections_warn(ApiCall *call, const HaSections *sections)
 {
-    GPtrArray *warnings = q_section_config_warnings(sections->config);
+    g_autoptr(GPtrArray) warnings = g_ptr_array_new_with_free_func(g_free);
+    const GPtrArray *all = q_section_config_sections(sections->config);
+    bool is_rules = strcmp(sections->path, HA_RULES_FILE) == 0;
 
+    if (!call->is_cli) {
+        return; /* only a command shows warnings */
+    }
+    if (strcmp(sections->path, HA_RESOURCES_FILE) == 0) {
+        ha_resources_check(sections->config, warnings);
+        for (guint i = 0; i < warnings->len; i++) {
+            api_warn(call, "%s", (char *)warnings->pdata[i]);
+        }
+        return;
+    }
+    const GPtrArray *of_lines = q_section_config_warnings(sections->config);
+    for (guint i = 0; i < of_lines->len; i++) {
+        g_ptr_array_add(warnings, g_strdup(of_lines->pdata[i]));
+    }
+    for (guint i = 0; i < all->len; i++) {
+        (is_rules ? check_rule : check_group)(all->pdata[i], warnings);
+    }
     for (guint i = 0; i < warnings->len; i++) {
         api_warn(call, "%s: %s", sections->path, (char *)warnings->pdata[i]);
     }

@@ -74,15 +74,13 @@ ha_fence_rows(CfsClient *cfs, GPtrArray *nodes, JsonArray *rows)
     g_autoptr(JsonObject) answer =
         file != NULL ? cfs_client_call(cfs, "records", NULL, CFS_TIMEOUT_MS, NULL) : NULL;
     GPtrArray *problems = ha_fence_problems(config);
+    enum { PROBLEMS_SHOWN = 3 };
 
     for (guint i = 0; file != NULL && i < nodes->len; i++) {
         const char *node = nodes->pdata[i];
         g_autofree char *id = g_strdup_printf("fencing:%s", node);
         g_autoptr(GString) text = g_string_new(NULL);
-        if (problems->len > 0) {
-            g_autofree char *line = ha_fence_problem_text(problems->pdata[0]);
-            g_string_append_printf(text, "%s: no power device is used: %s", node, line);
-        } else if (ha_fence_device(config, node, 0) == NULL) {
+        if (ha_fence_device(config, node, 0) == NULL) {
             g_string_append_printf(text, "%s: no power device", node);
         } else {
             g_string_append_printf(text, "%s: ", node);
@@ -91,6 +89,10 @@ ha_fence_rows(CfsClient *cfs, GPtrArray *nodes, JsonArray *rows)
                 g_string_append_printf(text, "%s%s", t > 0 ? ", " : "", device);
             }
             add_off_text(answer, node, text);
+        }
+        for (guint p = 0; p < MIN(problems->len, PROBLEMS_SHOWN); p++) {
+            g_autofree char *line = ha_fence_problem_text(problems->pdata[p]);
+            g_string_append_printf(text, "; %s", line);
         }
         JsonObject *row = json_object_new();
         json_object_set_string_member(row, "id", id);

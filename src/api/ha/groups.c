@@ -4,7 +4,6 @@
 
 #define MAY_LOOK "perm(/, Sys.Audit)"
 #define MAY_ACT "perm(/, Sys.Console)"
-#define HA_GROUPS_FILE "ha/groups.cfg"
 
 /* Groups, the old kind of node affinity: read and written for clusters that still have them. The
  * manager turns them into rules once all nodes can (ha/core/groups.c). */
@@ -132,6 +131,7 @@ list_run(ApiCall *call, const void *data, GError **error)
     if (groups == NULL) {
         return NULL;
     }
+    ha_sections_warn(call, groups);
     GPtrArray *sections = q_section_config_sections(groups->config);
     JsonArray *rows = json_array_new();
     for (guint i = 0; i < sections->len; i++) {

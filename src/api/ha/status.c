@@ -105,6 +105,9 @@ view_read(View *view, ApiCall *call, GError **error)
     view->nodes = ha_cluster_nodes(view->cfs, &view->online, error);
     view->alive = read_alive(view->cfs);
     view->places = read_places(view->cfs);
+    if (view->resources != NULL) {
+        ha_sections_warn(call, view->resources);
+    }
     return view->resources != NULL && view->nodes != NULL;
 }
 

@@ -2,6 +2,8 @@
 #include <string.h>
 #include "base/text_lines.h"
 
+enum { NODE_NAME_MAX = 63 };
+
 typedef struct {
     char *node;
     char **arguments;
@@ -13,11 +15,15 @@ typedef struct {
     char *agent;
     char **arguments;
     GPtrArray *connections;
+    GHashTable *by_node; /* of @connections */
 } Device;
 
 struct HaFenceConfig {
-    GPtrArray *devices; /* Device, in the order of the file */
-    GPtrArray *groups;  /* NAME, in that order */
+    GPtrArray *devices;   /* Device, in the order of the file */
+    GPtrArray *groups;    /* NAME, in that order */
+    GHashTable *by_name;  /* "NAME:SUB" -> Device */
+    GHashTable *by_group; /* NAME -> GPtrArray of its Device, borrowed */
+    GHashTable *unusable; /* "NAME", or "NAME NODE": a faulty line may be one of its outlets */
     GPtrArray *problems;
 };
 
@@ -40,6 +46,7 @@ device_free(gpointer data)
     g_free(device->group);
     g_free(device->agent);
     g_strfreev(device->arguments);
+    g_hash_table_unref(device->by_node);
     g_ptr_array_unref(device->connections);
     g_free(device);
 }
@@ -65,12 +72,7 @@ add_problem(HaFenceConfig *config, int line, const char *name, const char *reaso
 static Device *
 find_device(const HaFenceConfig *config, const char *name)
 {
-    for (guint i = 0; i < config->devices->len; i++) {
-        Device *device = config->devices->pdata[i];
-        if (g_str_equal(device->name, name))
-            return device;
-    }
-    return NULL;
+    return g_hash_table_lookup(config->by_name, name);
 }
 
 static char *
@@ -140,20 +142,29 @@ parse_device(HaFenceConfig *config, int line, char **words)
     device->agent = g_strdup(words[2]);
     device->arguments = g_strdupv(words + 3);
     device->connections = g_ptr_array_new_with_free_func(connection_free);
+    device->by_node = g_hash_table_new(g_str_hash, g_str_equal);
     g_ptr_array_add(config->devices, device);
-    if (!g_ptr_array_find_with_equal_func(config->groups, device->group, g_str_equal, NULL))
+    g_hash_table_insert(config->by_name, device->name, device);
+    if (!g_hash_table_contains(config->by_group, device->group)) {
+        g_hash_table_insert(config->by_group, device->group, g_ptr_array_new());
         g_ptr_array_add(config->groups, device->group);
+    }
+    g_ptr_array_add(g_hash_table_lookup(config->by_group, device->group), device);
 }
 
 static const Connection *
 find_connection(const Device *device, const char *node)
 {
-    for (guint i = 0; i < device->connections->len; i++) {
-        const Connection *connection = device->connections->pdata[i];
-        if (g_str_equal(connection->node, node))
-            return connection;
-    }
-    return NULL;
+    return g_hash_table_lookup(device->by_node, node);
+}
+
+/* The node of a word "node=NODE", or NULL. */
+static const char *
+node_of(const char *word)
+{
+    return word != NULL && g_ascii_strncasecmp(word, "node=", strlen("node=")) == 0
+               ? word + strlen("node=")
+               : NULL;
 }
 
 static void
@@ -162,7 +173,7 @@ parse_connect(HaFenceConfig *config, int line, char **words)
     g_autofree char *name = full_name(words[1]);
     Device *device = find_device(config, name);
 
-    if (words[2] == NULL || !g_str_has_prefix(words[2], "node=")) {
+    if (node_of(words[2]) == NULL) {
         add_problem(config, line, words[1], "syntax");
         return;
     }
@@ -170,7 +181,7 @@ parse_connect(HaFenceConfig *config, int line, char **words)
         add_problem(config, line, words[1], "device-not-declared");
         return;
     }
-    const char *node = words[2] + strlen("node=");
+    const char *node = node_of(words[2]);
     if (find_connection(device, node) != NULL) {
         add_problem(config, line, node, "node-connected-twice");
         return;
@@ -179,6 +190,23 @@ parse_connect(HaFenceConfig *config, int line, char **words)
     connection->node = g_strdup(node);
     connection->arguments = g_strdupv(words + 3);
     g_ptr_array_add(device->connections, connection);
+    g_hash_table_insert(device->by_node, connection->node, connection);
+}
+
+/* Switching only some outlets of a device leaves the node running. So a device that a faulty line
+ * names is not used: for the node that the line names, or else for any. */
+static void
+mark_unusable(HaFenceConfig *config, const char *line)
+{
+    g_auto(GStrv) words = g_strsplit_set(line, " \t:\"'", -1);
+    const char *node = NULL;
+
+    for (char **word = words; *word != NULL && node == NULL; word++)
+        node = node_of(*word) != NULL && *node_of(*word) != '\0' ? node_of(*word) : NULL;
+    if (node != NULL && strlen(node) > NODE_NAME_MAX)
+        node = NULL;
+    for (char **word = words; *word != NULL; word++)
+        g_hash_table_add(config->unusable, g_strjoin(" ", *word, node, NULL));
 }
 
 HaFenceConfig *
@@ -189,20 +217,27 @@ ha_fence_parse(const char *text)
 
     config->devices = g_ptr_array_new_with_free_func(device_free);
     config->groups = g_ptr_array_new();
+    config->by_name = g_hash_table_new(g_str_hash, g_str_equal);
+    config->by_group =
+        g_hash_table_new_full(g_str_hash, g_str_equal, NULL, (GDestroyNotify)g_ptr_array_unref);
+    config->unusable = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     config->problems = g_ptr_array_new_with_free_func(problem_free);
     for (int i = 0; lines[i] != NULL; i++) {
         g_auto(GStrv) words = NULL;
         char *line = g_strstrip(lines[i]);
+        guint problems = config->problems->len;
         if (*line == '\0' || *line == '#')
             continue;
         if (!g_shell_parse_argv(line, NULL, &words, NULL) || words[1] == NULL)
             add_problem(config, i + 1, line, "syntax");
-        else if (g_str_equal(words[0], "device"))
+        else if (g_ascii_strcasecmp(words[0], "device") == 0)
             parse_device(config, i + 1, words);
-        else if (g_str_equal(words[0], "connect"))
+        else if (g_ascii_strcasecmp(words[0], "connect") == 0)
             parse_connect(config, i + 1, words);
         else
             add_problem(config, i + 1, words[0], "syntax");
+        if (config->problems->len > problems)
+            mark_unusable(config, line);
     }
     return config;
 }
@@ -212,6 +247,9 @@ ha_fence_free(HaFenceConfig *config)
 {
     if (config == NULL)
         return;
+    g_hash_table_unref(config->by_name);
+    g_hash_table_unref(config->by_group);
+    g_hash_table_unref(config->unusable);
     g_ptr_array_unref(config->devices);
     g_ptr_array_unref(config->groups);
     g_ptr_array_unref(config->problems);
@@ -257,11 +295,23 @@ append_arguments(GString *line, char **arguments)
 }
 
 static bool
+is_usable(const HaFenceConfig *config, const char *group, const char *node)
+{
+    g_autofree char *pair = g_strjoin(" ", group, node, NULL);
+
+    return !g_hash_table_contains(config->unusable, group)
+           && !g_hash_table_contains(config->unusable, pair);
+}
+
+static bool
 group_knows(const HaFenceConfig *config, const char *group, const char *node)
 {
-    for (guint i = 0; i < config->devices->len; i++) {
-        const Device *device = config->devices->pdata[i];
-        if (g_str_equal(device->group, group) && find_connection(device, node) != NULL)
+    const GPtrArray *devices = g_hash_table_lookup(config->by_group, group);
+
+    if (!is_usable(config, group, node))
+        return false;
+    for (guint i = 0; i < devices->len; i++) {
+        if (find_connection(devices->pdata[i], node) != NULL)
             return true;
     }
     return false;
@@ -391,7 +441,8 @@ bare_text(const HaFenceConfig *config)
         for (guint k = 0; k < device->connections->len; k++) {
             const Connection *connection = device->connections->pdata[k];
             g_autofree char *node = g_shell_quote(connection->node);
-            g_string_append_printf(text, "connect %s node=%s\n", name, node);
+            if (is_usable(config, device->group, connection->node))
+                g_string_append_printf(text, "connect %s node=%s\n", name, node);
         }
     }
     return g_string_free(text, FALSE);

@@ -14,7 +14,8 @@ typedef struct {
 /** ha_fence_problem_text: (transfer full): "ha/fence.cfg, line 3: …", with the way out */
 char *ha_fence_problem_text(const HaFenceProblem *problem);
 
-/** ha_fence_parse: never fails; what is wrong is in ha_fence_problems(), and then nothing counts.
+/** ha_fence_parse: never fails; what is wrong is in ha_fence_problems(). A device that a
+ * faulty line names is left out, for the node of that line or else for all.
  */
 HaFenceConfig *ha_fence_parse(const char *text);
 void ha_fence_free(HaFenceConfig *config);

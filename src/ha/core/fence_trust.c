@@ -125,7 +125,7 @@ ha_fence_any_trusted(const char *config_text, const char *status_text, const cha
     g_autoptr(HaFenceTrust) trust = ha_fence_trust_parse(status_text);
 
     for (guint i = 0; ha_fence_device(config, node, i) != NULL; i++) {
-        if (ha_fence_problems(config)->len == 0 && ha_fence_trusted(config, trust, node, i))
+        if (ha_fence_trusted(config, trust, node, i))
             return true;
     }
     return false;

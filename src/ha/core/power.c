@@ -90,8 +90,6 @@ trusted_tries(const HaWorld *world, const char *node, GString *names)
     g_autoptr(HaFenceTrust) trust = ha_fence_trust_parse(world->fence_status_text);
     g_autoptr(GPtrArray) tries = g_ptr_array_new_with_free_func((GDestroyNotify)g_ptr_array_unref);
 
-    if (ha_fence_problems(config)->len > 0)
-        return NULL;
     for (guint i = 0; ha_fence_device(config, node, i) != NULL; i++) {
         if (!ha_fence_trusted(config, trust, node, i))
             continue;

@@ -49,7 +49,7 @@ is_online(const Test *test)
 /* ------------------------------------------------------------------ may it be switched off? */
 
 static HaFenceConfig *
-read_config(CfsClient *cfs, GError **error)
+read_config(Ops *ops, CfsClient *cfs, GError **error)
 {
     g_autoptr(GError) failed = NULL;
     g_autofree char *text = cfs_read(cfs, FENCE_FILE, NULL, NULL, &failed);
@@ -65,14 +65,9 @@ read_config(CfsClient *cfs, GError **error)
         return NULL;
     }
     GPtrArray *problems = ha_fence_problems(config);
-    g_autoptr(GString) all = g_string_new(NULL);
     for (guint i = 0; i < problems->len; i++) {
         g_autofree char *line = ha_fence_problem_text(problems->pdata[i]);
-        g_string_append_printf(all, "%s%s", i > 0 ? "\n" : "", line);
-    }
-    if (problems->len > 0) {
-        q_set_error(error, Q_ERROR_INVALID, "%s", all->str);
-        return NULL;
+        ops_warn(ops, "%s", line);
     }
     return g_steal_pointer(&config);
 }
@@ -297,7 +292,7 @@ bool
 ha_fence_run_test(Ops *ops, const HaFenceTestOptions *args, GError **error)
 {
     Test test = { ops, ops_cfs(ops, error), args->node, NULL, 0 };
-    g_autoptr(HaFenceConfig) config = test.cfs != NULL ? read_config(test.cfs, error) : NULL;
+    g_autoptr(HaFenceConfig) config = test.cfs != NULL ? read_config(ops, test.cfs, error) : NULL;
     bool any = false;
 
     test.config = config;

@@ -8,6 +8,7 @@
 
 #define HA_RESOURCES_FILE "ha/resources.cfg"
 #define HA_RULES_FILE "ha/rules.cfg"
+#define HA_GROUPS_FILE "ha/groups.cfg"
 #define HA_COMMANDS_FILE "ha/crm_commands"
 
 /* One file of sections, read to be shown or changed. */

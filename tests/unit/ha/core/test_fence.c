@@ -135,6 +135,21 @@ test_secrets_of_a_faulty_line(void)
     g_assert_cmpuint(ha_fence_problems(bare)->len, ==, 1);
 }
 
+/* A faulty line may be a second outlet: its device is not used, and no other is affected. */
+static void
+test_faulty_line(void)
+{
+    g_autoptr(HaFenceConfig) config = ha_fence_parse(
+        "stray text\ndevice strip:1 fence_a\ndevice strip:2 fence_a\ndevice bmc fence_b\n"
+        "connect strip:1 node=n\nconect strip:2 node=n\nconnect bmc node=n\n"
+        "Connect strip:1 Node=m\n");
+
+    g_assert_cmpuint(ha_fence_problems(config)->len, ==, 2);
+    g_assert_cmpstr(ha_fence_device(config, "n", 0), ==, "bmc");
+    g_assert_null(ha_fence_device(config, "n", 1));
+    g_assert_cmpstr(ha_fence_device(config, "m", 0), ==, "strip");
+}
+
 int
 main(int argc, char **argv)
 {
@@ -146,5 +161,6 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/fence/trust", test_trust);
     g_test_add_func("/ha/core/fence/secrets", test_secrets);
     g_test_add_func("/ha/core/fence/secrets-of-a-faulty-line", test_secrets_of_a_faulty_line);
+    g_test_add_func("/ha/fence/faulty-line", test_faulty_line);
     return g_test_run();
 }
