@@ -28,7 +28,11 @@ static const char plain_keys[] =
     "secure verify user_attr case-sensitive autocreate issuer-url username-claim reported-model";
 
 /* Other keys that are known; their values are taken literally. */
-static const char literal_keys[] = "comment probe base_dn bind_dn group_dn client-id client-key";
+static const char literal_keys[] =
+    "comment probe base_dn bind_dn group_dn group_classes group_filter group_name_attr "
+    "user_classes "
+    "sync_attributes sync-defaults-options acr-values client-id client-key groups-autocreate "
+    "groups-claim groups-overwrite query-userinfo";
 
 /* The end of the key or type at the start of @text. */
 static size_t

@@ -110,14 +110,26 @@ q_text_excerpt(const char *text)
 char *
 q_text_option_split(char *line)
 {
-    char *colon = *g_strchug(line) != '#' ? strchr(line, ':') : NULL;
+    size_t length = strspn(g_strchug(line), G_CSET_a_2_z G_CSET_A_2_Z G_CSET_DIGITS "_-");
+    char *separator = line + length + strspn(line + length, " \t");
 
-    if (colon == NULL) {
+    if (length == 0 || (*separator != ':' && *separator != '=')) {
         return NULL;
     }
-    *colon = '\0';
-    g_strchomp(line);
-    return g_strstrip(colon + 1);
+    line[length] = '\0';
+    for (char *letter = line; *letter != '\0'; letter++) {
+        *letter = g_ascii_tolower(*letter);
+    }
+    return g_strstrip(separator + 1);
+}
+
+bool
+q_text_key_equal(const char *a, const char *b)
+{
+    for (; *a != '\0' && (*a == '_' ? '-' : *a) == (*b == '_' ? '-' : *b); a++) {
+        b++;
+    }
+    return *a == '\0' && *b == '\0';
 }
 
 char *
@@ -129,7 +141,7 @@ q_text_option(const char *text, const char *key)
     for (char **line = lines; *line != NULL; line++) {
         const char *value = q_text_option_split(*line);
 
-        if (value != NULL && strcmp(*line, key) == 0) {
+        if (value != NULL && q_text_key_equal(*line, key)) {
             found = value;
         }
     }

@@ -35,5 +35,9 @@ char *q_text_excerpt(const char *text);
 char *q_text_option(const char *text, const char *key);
 
 /** q_text_option_split: cuts such a line in two, in place. Returns: (transfer none) (nullable): the
- *  value; @line is the key then. %NULL: a comment, or no such line */
+ *  value; @line is the key then, in lower case. "=" may stand for the colon. %NULL: a comment, or
+ * no such line */
 char *q_text_option_split(char *line);
+
+/** q_text_key_equal: "max_workers" and "max-workers" are the same key. */
+bool q_text_key_equal(const char *a, const char *b);

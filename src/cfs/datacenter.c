@@ -216,10 +216,23 @@ lines_of(const char *text)
     return lines;
 }
 
+char *
+datacenter_split_line(char *line)
+{
+    static const char underscored[] =
+        "email_from http_proxy mac_prefix max_workers migration_unsecure";
+    char *value = q_text_option_split(line);
+
+    if (value != NULL && !q_is_word_of(underscored, g_strdelimit(line, "-", '_'))) {
+        g_strdelimit(line, "_", '-');
+    }
+    return value;
+}
+
 static void
 take_line(JsonObject *object, GString *description, char *line)
 {
-    const char *value = q_text_option_split(line);
+    const char *value = datacenter_split_line(line);
 
     if (line[0] == '#') {
         g_string_append_printf(description, "%s\n", line + 1);
@@ -273,7 +286,7 @@ static bool
 is_replaced(const Update *args, const char *line)
 {
     g_autofree char *copy = g_strdup(line);
-    bool has_key = q_text_option_split(copy) != NULL;
+    bool has_key = datacenter_split_line(copy) != NULL;
     const char *key = copy[0] == '#' ? "description" : copy;
 
     return (has_key || copy[0] == '#')

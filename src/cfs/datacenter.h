@@ -40,3 +40,6 @@ char *datacenter_network(CfsClient *cfs, const char *key);
 
 bool datacenter_postcopy(CfsClient *cfs);
 int datacenter_max_workers(CfsClient *cfs, int fallback); /* at least 1 */
+
+/** datacenter_split_line: as q_text_option_split(), with the key in its canonical spelling */
+char *datacenter_split_line(char *line);

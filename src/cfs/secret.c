@@ -25,6 +25,21 @@ is_proxys_key(const char *path, const char *node)
            || (g_str_has_prefix(path, own) && strchr(path + strlen(own), '/') == NULL);
 }
 
+/* (transfer full): @text without the differences that readers of configuration files ignore */
+static char *
+fold(const char *text, size_t length)
+{
+    char *folded = g_malloc(length + 1), *end = folded;
+
+    for (size_t i = 0; i < length; i++) {
+        if (g_ascii_isgraph(text[i]) || text[i] == '\n') {
+            *end++ = text[i] == '-' ? '_' : text[i] == '=' ? ':' : g_ascii_tolower(text[i]);
+        }
+    }
+    *end = '\0';
+    return folded;
+}
+
 bool
 cfs_secret_is_roots(const Tree *tree, const TreeEntry *entry, const char *node)
 {
@@ -35,11 +50,13 @@ cfs_secret_is_roots(const Tree *tree, const TreeEntry *entry, const char *node)
     if (entry->type != TREE_FILE || is_proxys_key(path, node)) {
         return false;
     }
+    g_autofree char *folded = fold(text, length);
     for (size_t i = 0; i < G_N_ELEMENTS(secrets); i++) {
-        const char *mark = secrets[i].mark;
+        const char *given = secrets[i].mark;
+        g_autofree char *mark = given != NULL ? fold(given, strlen(given)) : NULL;
 
         if (g_pattern_match_simple(secrets[i].paths, path)
-            && (mark == NULL || (length > 0 && memmem(text, length, mark, strlen(mark)) != NULL))) {
+            && (mark == NULL || strstr(folded, mark) != NULL)) {
             return true;
         }
     }

@@ -1,6 +1,7 @@
 # End to end, in an administrator's words, on a lab of its own each. Root and namespaces needed: elsewhere
 # they are skipped, and say so. Those that wait more than they work run side by side …
 shared_lab_tests = [
+  'cfs-stored', 'edited-files',
   'migrate-disks', 'migrate', 'partition', 'lab-contract', 'replication', 'replication-late', 'replication-targets',
   'replication-btrfs', 'ha-behaviour', 'ha-daemons', 'ha-storage', 'ha-rules', 'ha-migrate', 'ha-shutdown', 'ha-insight',
   'maintenance', 'ha-freeze', 'ha-stall', 'fence-device', 'recover', 'pvecm-join', 'pvecm-kill', 'access', 'bad-input',

@@ -125,6 +125,33 @@ typedef struct {
 
 /* ------------------------------------------------------------------ reading */
 
+static void
+warn_about_realm(ApiCall *call, const QSection *section)
+{
+    g_autoptr(GPtrArray) warnings = g_ptr_array_new_with_free_func(g_free);
+    g_autoptr(GString) known = g_string_new("comment"), flags = g_string_new("default");
+    unsigned mark = 0;
+
+    for (size_t i = 0; i < G_N_ELEMENTS(types); i++) {
+        mark = strcmp(types[i].type, q_section_type(section)) == 0 ? types[i].mark : mark;
+    }
+    if (mark == 0) {
+        api_warn(call, REALMS_FILE ": realm '%s' has the unknown type '%s'", q_section_id(section),
+                 q_section_type(section));
+        return;
+    }
+    for (size_t i = 0; i < G_N_ELEMENTS(keys); i++) {
+        if ((keys[i].types & mark) != 0) {
+            g_string_append_printf(keys[i].kind == API_BOOLEAN ? flags : known, " %s",
+                                   keys[i].name);
+        }
+    }
+    q_section_check_keys(section, known->str, flags->str, warnings);
+    for (guint i = 0; i < warnings->len; i++) {
+        api_warn(call, REALMS_FILE ": %s", (char *)warnings->pdata[i]);
+    }
+}
+
 static JsonNode *
 index_run(ApiCall *call, const void *args, GError **error)
 {
@@ -136,6 +163,9 @@ index_run(ApiCall *call, const void *args, GError **error)
         const QSection *section = sections->pdata[i];
         const char *tfa = q_section_get(section, "tfa", NULL);
         JsonObject *row = json_object_new();
+        if (call->is_cli) {
+            warn_about_realm(call, section);
+        }
         json_object_set_string_member(row, "realm", q_section_id(section));
         json_object_set_string_member(row, "type", q_section_type(section));
         json_object_set_string_member(row, "comment", q_section_get(section, "comment", ""));

@@ -172,6 +172,10 @@ api_cluster_cpu_models(ApiCall *call, GError **error)
     if (text == NULL) {
         return NULL;
     }
+    const GPtrArray *warnings = q_section_config_warnings(models);
+    for (guint i = 0; i < warnings->len; i++) {
+        api_warn(call, MODELS_FILE ": %s", (char *)warnings->pdata[i]);
+    }
     JsonArray *rows = json_array_new();
     for (guint i = 0; i < sections->len; i++) {
         if (may_see(call, q_section_id(sections->pdata[i]))) {

@@ -1,5 +1,7 @@
 #include "api/cluster/options.h"
 #include <string.h>
+#include "base/property_string.h"
+#include "base/text_lines.h"
 #include "cfs/datacenter.h"
 
 enum { TEXT_MAX = 65536 };
@@ -74,6 +76,56 @@ api_cluster_options_hide(JsonObject *answer)
     }
 }
 
+static bool
+check_line(const char *key, const char *value, GError **error)
+{
+    const ApiParam *option = option_of(key);
+    bool yes;
+
+    if (option == NULL) {
+        return q_set_error(error, Q_ERROR_INVALID, "unknown option");
+    }
+    if (option->kind == API_ENUM && !g_strv_contains(option->values, value)) {
+        g_autofree char *values = g_strjoinv(", ", (char **)option->values);
+        return q_set_error(error, Q_ERROR_INVALID, "expected one of %s", values);
+    }
+    if (option->kind == API_INTEGER
+        && !g_ascii_string_to_signed(value, 10, 1, G_MAXINT, NULL, NULL)) {
+        return q_set_error(error, Q_ERROR_INVALID, "expected a number from 1");
+    }
+    if ((option->kind == API_BOOLEAN && !q_parse_bool(value, &yes))
+        || (option->pattern != NULL && !q_matches(option->pattern, value))) {
+        return q_set_error(error, Q_ERROR_INVALID, "invalid value");
+    }
+    return datacenter_check(key, value, error);
+}
+
+static void
+warn_about_lines(ApiCall *call, CfsClient *cfs)
+{
+    g_autofree char *text = cfs_read(cfs, DATACENTER_FILE, NULL, NULL, NULL);
+    g_auto(GStrv) lines = q_text_lines(text);
+    g_autoptr(GHashTable) seen = g_hash_table_new(g_str_hash, g_str_equal);
+
+    for (int i = 0; lines[i] != NULL; i++) {
+        g_autofree char *excerpt = q_text_excerpt(g_strchug(lines[i]));
+        const char *value = datacenter_split_line(lines[i]);
+        g_autoptr(GError) error = NULL;
+        const char *problem = NULL;
+
+        if (value == NULL) {
+            problem = *excerpt != '\0' && *excerpt != '#' ? "expected 'KEY: VALUE'" : NULL;
+        } else if (!g_hash_table_add(seen, lines[i])) {
+            problem = "the option is set twice; the last line counts";
+        } else if (!check_line(lines[i], value, &error)) {
+            problem = error->message;
+        }
+        if (problem != NULL) {
+            api_warn(call, DATACENTER_FILE ": line %d: '%s': %s", i + 1, excerpt, problem);
+        }
+    }
+}
+
 static JsonNode *
 get_run(ApiCall *call, const void *data, GError **error)
 {
@@ -82,6 +134,8 @@ get_run(ApiCall *call, const void *data, GError **error)
 
     if (answer != NULL && !api_may(call, "/", "Sys.Audit")) {
         api_cluster_options_hide(answer);
+    } else if (answer != NULL && call->is_cli) {
+        warn_about_lines(call, cfs);
     }
     return answer != NULL ? q_json_node_object(answer) : NULL;
 }

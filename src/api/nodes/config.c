@@ -1,5 +1,6 @@
 #include <string.h>
 #include "api/nodes/methods.h"
+#include "base/text_lines.h"
 #include "guest/core/balloon.h"
 
 /* Options of one node, in the file nodes/NODE/config. Lines of other keys stay as they are. */
@@ -21,6 +22,26 @@ static const ApiColumn read_columns[] = {
     { 0 },
 };
 
+static void
+warn_about_lines(ApiCall *call, const char *path, const char *text)
+{
+    g_auto(GStrv) lines = q_text_lines(text);
+
+    for (int i = 0; lines[i] != NULL; i++) {
+        g_autofree char *excerpt = q_text_excerpt(g_strchug(lines[i]));
+        bool is_valid = guest_balloon_target(lines[i], -1) >= 0;
+
+        if (*excerpt == '\0' || *excerpt == '#' || is_valid) {
+            continue;
+        }
+        const char *problem = q_text_option_split(lines[i]) == NULL ? "expected 'KEY: VALUE'"
+                              : q_text_key_equal(lines[i], GUEST_BALLOON_TARGET)
+                                  ? "expected a number from 0 to 100"
+                                  : "the option is not supported";
+        api_warn(call, "%s: line %d: '%s' is ignored: %s", path, i + 1, excerpt, problem);
+    }
+}
+
 static JsonNode *
 read_run(ApiCall *call, const void *data, GError **error)
 {
@@ -38,6 +59,7 @@ read_run(ApiCall *call, const void *data, GError **error)
     }
     g_autofree char *digest =
         g_compute_checksum_for_string(G_CHECKSUM_SHA1, text != NULL ? text : "", -1);
+    warn_about_lines(call, path, text);
     int target = guest_balloon_target(text, -1);
     JsonObject *answer = json_object_new();
     json_object_set_string_member(answer, "digest", digest);

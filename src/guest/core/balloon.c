@@ -1,4 +1,5 @@
 #include "guest/core/balloon.h"
+#include "base/text_lines.h"
 #include <string.h>
 
 enum {
@@ -72,24 +73,26 @@ guest_balloon_plan(GuestBalloon *balloons, size_t count, int64_t spare_mib)
 int
 guest_balloon_target(const char *text, int fallback)
 {
-    g_auto(GStrv) lines = g_strsplit(text != NULL ? text : "", "\n", -1);
+    g_autofree char *value = q_text_option(text, GUEST_BALLOON_TARGET);
+    guint64 percent;
 
-    for (char **line = lines; *line != NULL; line++) {
-        if (q_matches(GUEST_BALLOON_TARGET ":\\s*(\\d\\d?|100)\\s*", *line)) {
-            return (int)g_ascii_strtoll(strchr(*line, ':') + 1, NULL, 10);
-        }
-    }
-    return fallback;
+    return value != NULL && g_ascii_string_to_unsigned(value, 10, 0, 100, &percent, NULL)
+               ? (int)percent
+               : fallback;
 }
 
 char *
 guest_balloon_with_target(const char *text, int percent)
 {
-    g_auto(GStrv) lines = g_strsplit(text, "\n", -1);
+    g_auto(GStrv) lines = q_text_lines(text);
     GString *out = g_string_new(NULL);
 
     for (char **line = lines; *line != NULL; line++) {
-        if (**line != '\0' && !g_str_has_prefix(*line, GUEST_BALLOON_TARGET ":")) {
+        g_autofree char *key = g_strdup(*line);
+        bool is_target =
+            q_text_option_split(key) != NULL && q_text_key_equal(key, GUEST_BALLOON_TARGET);
+
+        if (**line != '\0' && !is_target) {
             g_string_append_printf(out, "%s\n", *line);
         }
     }

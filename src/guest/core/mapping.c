@@ -1,5 +1,6 @@
 #include "guest/core/mapping.h"
 #include <string.h>
+#include "base/text_lines.h"
 #include "guest/core/schema.h"
 
 #define ID "[0-9A-Fa-f]{4}:[0-9A-Fa-f]{4}"
@@ -55,30 +56,67 @@ part(char **parts, const char *name)
     size_t length = strlen(name);
 
     for (int i = 0; parts[i] != NULL; i++) {
-        if (strncmp(parts[i], name, length) == 0 && parts[i][length] == '=') {
-            return parts[i] + length + 1;
+        const char *text = g_strstrip(parts[i]);
+
+        if (g_ascii_strncasecmp(text, name, length) == 0) {
+            text += length + strspn(text + length, " \t");
+            if (*text == '=') {
+                return text + 1 + strspn(text + 1, " \t");
+            }
         }
     }
     return NULL;
+}
+
+/* What follows "map" or "map:" in @text; NULL if it is another line. */
+static const char *
+map_value(const char *text)
+{
+    size_t length = strlen("map");
+
+    if (g_ascii_strncasecmp(text, "map", length) != 0 || text[length] == '\0'
+        || strchr(" \t:", text[length]) == NULL) {
+        return NULL;
+    }
+    return text + length + strspn(text + length, " \t:");
+}
+
+/* Whether @lines[@at] ends the mapping above: a name, a name that is commented out, or any comment
+ * that starts a paragraph. */
+static bool
+is_header(char **lines, int at)
+{
+    const char *line = lines[at], *text = line + strspn(line, "# \t");
+    bool is_word = *text != '\0' && strpbrk(text, " \t=") == NULL;
+
+    if (*line == '#') {
+        return is_word || (at > 0 && *lines[at - 1] == '\0');
+    }
+    if (text != line) {
+        return is_word && (at == 0 || *lines[at - 1] == '\0' || strchr(line, '#') != NULL);
+    }
+    return is_word
+           || (*text != '\0' && map_value(text) == NULL && !g_str_has_prefix(text, "description"));
 }
 
 /* @known: (out): there is such a mapping, for whichever nodes */
 static char **
 find_line(const char *text, const char *name, const char *node, bool *known)
 {
-    g_auto(GStrv) lines = g_strsplit(text != NULL ? text : "", "\n", -1);
+    g_auto(GStrv) lines = q_text_lines(text);
     bool inside = false;
 
     *known = false;
     for (int i = 0; lines[i] != NULL; i++) {
-        bool is_header = g_ascii_isalpha(lines[i][0]);
-        char *line = g_strstrip(lines[i]);
+        const char *line = lines[i] + strspn(lines[i], " \t");
 
-        if (is_header) {
-            inside = strcmp(line, name) == 0;
+        if (is_header(lines, i)) {
+            size_t length = strcspn(line, " \t:");
+
+            inside = length == strlen(name) && strncmp(line, name, length) == 0;
             *known = *known || inside;
-        } else if (inside && g_str_has_prefix(line, "map") && g_ascii_isspace(line[3])) {
-            g_auto(GStrv) parts = g_strsplit(g_strchug(line + 3), ",", -1);
+        } else if (inside && map_value(line) != NULL) {
+            g_auto(GStrv) parts = g_strsplit(map_value(line), ",", -1);
 
             if (g_strcmp0(part(parts, "node"), node) == 0) {
                 return g_steal_pointer(&parts);

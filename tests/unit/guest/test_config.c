@@ -1,6 +1,7 @@
 #include "guest/core/config.h"
 #include <string.h>
 #include "guest/core/drive.h"
+#include "guest/core/mapping.h"
 #include "guest/core/shell_split.h"
 
 /* A file as read and rewritten, and how many complaints there are. */
@@ -190,6 +191,34 @@ test_long_description(void)
     g_assert_true(strcmp(written, text->str) == 0);
 }
 
+static char *
+read_mapping(const char *file, gpointer text, GError **error)
+{
+    return g_strdup(text);
+}
+
+static void
+test_mapping_spellings(void)
+{
+    static const struct {
+        const char *text, *place;
+    } cases[] = {
+        { "\xef\xbb\xbfshare \r\n Map: Node = n1, path=/srv \r\n", "/srv" },
+        { "share\nmap node=n1,path=/srv", "/srv" },
+        { "share\n\tmap node=n2,path=/srv\n\n#other\n\tmap node=n1,path=/secret\n", NULL },
+        { "share\n\tmap node=n2,path=/srv\n2nd\n\tmap node=n1,path=/secret\n", NULL },
+    };
+    g_autoptr(GuestConfig) config = guest_config_parse("virtiofs0: share\n");
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_test_message("%s", cases[i].text);
+        g_autoptr(GHashTable) all = guest_mappings_find(
+            guest_config_main(config), "n1", read_mapping, (gpointer)cases[i].text, NULL);
+        const GuestMapped *mapped = all != NULL ? g_hash_table_lookup(all, "virtiofs0") : NULL;
+        g_assert_cmpstr(mapped != NULL ? mapped->place : NULL, ==, cases[i].place);
+    }
+}
+
 int
 main(int argc, char **argv)
 {
@@ -202,5 +231,6 @@ main(int argc, char **argv)
     g_test_add_func("/guest/config/random-round-trip", test_random_round_trip);
     g_test_add_func("/guest/shell-split", test_shell_split);
     g_test_add_func("/guest/boot-default", test_boot_default);
+    g_test_add_func("/guest/mapping/spellings", test_mapping_spellings);
     return g_test_run();
 }

@@ -1,0 +1,53 @@
+#!/bin/bash
+# Files as people write them: another spelling gives the same result, an ambiguous line affects nothing
+# else and survives the next write, and the command that shows the file names it.
+# shellcheck source=tests/lab/lib.sh
+. "$(dirname "$0")/lib.sh"
+
+put() { on node1 bash -c 'mkdir -p "${0%/*}" && printf "$1" > "$0"' "$1" "$2"; } # PATH PRINTF-FORMAT
+get() { on node1 pvesh get "$1" --output-format json 2> /dev/null | jq -c "$2"; }
+warnings() { { on node1 "$@" > /dev/null; } 2>&1; }
+
+lab_up 1 --profile steady
+
+put /etc/pve/qemu-server/401.conf '\xef\xbb\xbfMemory = 64\r\n  name : db \r\n\r\n#[old]\r\nmemory: 4096\r\nsnaptime: 1'
+same "$(get /nodes/node1/qemu/401/config '[(.memory | tonumber), .name]')" '[64,"db"]' "VM: a commented-out snapshot does not count"
+is "$(warnings qm config 401)" '*line 4*old*' "qm config names it"
+on node1 qm set 401 --cores 2 > /dev/null
+same "$(get /nodes/node1/qemu/401/config '[(.memory | tonumber), .cores]')" '[64,2]' "nor after a write"
+is "$(on node1 cat /etc/pve/qemu-server/401.conf)" '*memory: 4096*' "which keeps its lines"
+
+put /etc/pve/storage.cfg 'DIR: local\n\tPath: /var/lib/vz\n\tcontent ISO, images\n\n#dir: nas\n\tpath /mnt/nas\n\tshared 1\n'
+same "$(get /storage/local '[.path, .shared]')" '["/var/lib/vz",null]' "storage.cfg: a commented-out storage does not make another shared"
+is "$(warnings pvesm status)" "*line 6*/mnt/nas*" "pvesm status names its lines"
+
+put /etc/pve/ha/resources.cfg 'vm: 401\n\tState: Ignored\n\tmax-restart 2\n\tfailbck 0\n\n#vm: 402\n\tmax_relocate 7\n'
+same "$(get /cluster/ha/resources/vm:401 '[.state, .max_restart, .max_relocate != 7]')" '["ignored",2,true]' "resources.cfg"
+is "$(warnings ha-manager config)" "*failbck*line 7*" "ha-manager config names an unknown key and the stray line"
+is "$(warnings ha-manager status)" "*failbck*line 7*" "so does ha-manager status"
+
+put /etc/pve/ha/rules.cfg 'node-affinity: home\n\tresources vm:401\n\tnodes node1\n\tstrict maybe\n\nnode-afinity: typo\n\tnodes node1\n'
+is "$(warnings ha-manager rules config)" "*strict maybe*rule 'typo'*" "rules.cfg: a bad flag and a bad type are named"
+put /etc/pve/ha/groups.cfg 'group: front\n\tnode node1\n'
+is "$(warnings ha-manager groupconfig)" "*'node node1'*" "groups.cfg: an unknown key is named"
+
+put /etc/pve/ha/fence.cfg 'our devices\nDevice a fence_dummy\nconnect a node=node1\ndevice b:1 fence_dummy\nconnect b:1 node=node1\nconect b:2 node=node1\n'
+is "$(on node1 ha-manager status 2> /dev/null | grep 'fencing node1')" "fencing node1: a NOT TESTED, not used; *line 1*line 6*" \
+    "fence.cfg: a faulty line disables only the device that it names"
+
+put /etc/pve/replication.cfg 'local: 401-0\n\tTarget: node2\n\tschedule *-02-30\n\tratte 5\n'
+is "$(warnings pvesr list)" "*ratte*never runs*" "replication.cfg: an unknown key and a date that does not exist are named"
+is "$(warnings pvesr update 401-0 --schedule '*-04-31')" "*never occurs*" "such a schedule is refused"
+is "$(warnings pvesr update 401-0 --schedule 2020-01-01)" "*never occurs*" "as is one that is over"
+
+put /etc/pve/datacenter.cfg 'Keyboard = de\r\nmax-workers: 3\r\nconsole html5\r\nha: shutdown_policy=migrat\r\n'
+same "$(get /cluster/options '[.keyboard, .max_workers]')" '["de",3]' "datacenter.cfg"
+is "$(warnings pvesh get /cluster/options)" "*line 3*console html5*line 4*migrat*" "its faulty lines are named"
+
+put /etc/pve/nodes/node1/config ' Ballooning-Target = 70\r\nwake up\r\n'
+same "$(get /nodes/node1/config '."ballooning-target"')" 70 "node config"
+is "$(warnings pvesh get /nodes/node1/config)" "*line 2*wake up*" "its faulty line is named"
+
+put /etc/network/interfaces 'auto vmbr5\niface vmbr5\n\taddress 10.9.5.1/24\n\n\tbridge-ports none\n\n#iface vmbr6 inet manual\n\tmtu 9000\n'
+same "$(get /nodes/node1/network/vmbr5 '[.type, .cidr, .mtu]')" '["bridge","10.9.5.1/24",null]' "interfaces"
+is "$(warnings pvesh get /nodes/node1/network)" "*line 8*mtu 9000*" "an option without a stanza is named"
