@@ -185,7 +185,8 @@ parse_token(UserCfg *cfg, char **field)
     }
     AccessToken *token = g_new0(AccessToken, 1);
     token->expires_s = expires_s;
-    token->separated = strcmp(field[3], "0") != 0;
+    token->separated = true;
+    q_parse_bool(field[3], &token->separated);
     token->comment = unescape(field[4]);
     g_hash_table_replace(cfg->tokens, g_strdup(field[1]), token);
     return true;
@@ -290,7 +291,7 @@ parse_line(UserCfg *cfg, const char *line)
         field[i] = i < count ? parts[i] : empty; /* lines of older versions are shorter */
     }
     for (size_t i = 0; i < G_N_ELEMENTS(lines_known); i++) {
-        if (strcmp(g_strstrip(field[0]), lines_known[i].kind) == 0) {
+        if (g_ascii_strcasecmp(g_strstrip(field[0]), lines_known[i].kind) == 0) {
             for (guint word = 1; word < lines_known[i].words; word++) {
                 g_strstrip(field[word]);
             }

@@ -5,6 +5,7 @@
 #include "base/text_lines.h"
 
 #define CLOUDINIT "special:cloudinit"
+#define DISABLED_MARK " (disabled)" /* after a section header that is commented out */
 #define KEY_CHARACTERS G_CSET_a_2_z G_CSET_A_2_Z "_-"
 
 typedef enum {
@@ -112,13 +113,41 @@ section_free(gpointer data)
     }
 }
 
-/* Returns: (transfer full): the text before the first colon; "", which is not a key, without one */
+/* "KEY: VALUE", or a known key in another letter case, before a blank or with "=".
+ * Returns: (transfer full) (nullable): the key */
+static char *
+key_of(const char *line, const char **value)
+{
+    const char *digits = line + strspn(line, KEY_CHARACTERS);
+    const char *end = digits + strspn(digits, G_CSET_DIGITS);
+    const char *separator = end + strspn(end, " \t");
+
+    if (!g_ascii_isalpha(*line) || (*separator != ':' && *separator != '=')) {
+        return NULL;
+    }
+    *value = separator + 1;
+    while (g_ascii_isspace(**value)) {
+        (*value)++;
+    }
+    g_autofree char *written = g_strndup(line, end - line);
+    g_autofree char *lower = g_ascii_strdown(written, -1);
+    bool is_plain = g_ascii_islower(*line) && *end == ':';
+    if (is_plain && strcmp(written, lower) == 0) {
+        return g_steal_pointer(&written);
+    }
+    return guest_key_find(lower, NULL) != NULL ? g_steal_pointer(&lower)
+           : is_plain                          ? g_steal_pointer(&written)
+                                               : NULL;
+}
+
+/* Returns: (transfer full): the key of @line; "", which is not a key, without one */
 static char *
 verbatim_key(const char *line)
 {
-    const char *colon = strchr(line, ':');
+    const char *value;
+    char *key = key_of(line, &value);
 
-    return g_strndup(line, colon != NULL ? colon - line : 0);
+    return key != NULL ? key : g_strdup("");
 }
 
 static void
@@ -318,18 +347,10 @@ parse_value(GuestConfig *config, GuestSection *section, const char *line, char *
 static char *
 split_key(const char *line, const char **value)
 {
-    const char *digits = line + strspn(line, KEY_CHARACTERS);
-    const char *colon = digits + strspn(digits, G_CSET_DIGITS);
+    g_autofree char *key = key_of(line, value);
 
-    if (!g_ascii_islower(*line) || *colon != ':') {
-        return NULL;
-    }
-    g_autofree char *key = g_strndup(line, colon - line);
-    *value = colon + 1;
-    while (g_ascii_isspace(**value)) {
-        (*value)++;
-    }
-    return (**value != '\0' || strcmp(key, "boot") == 0) ? g_steal_pointer(&key) : NULL;
+    return key != NULL && (**value != '\0' || strcmp(key, "boot") == 0) ? g_steal_pointer(&key)
+                                                                        : NULL;
 }
 
 static void
@@ -351,7 +372,67 @@ parse_line(GuestConfig *config, GuestSection *section, char *line, int number)
         keep_verbatim(section, line);
         return;
     }
+    bool is_respelled = !g_str_has_prefix(line, key) || line[strlen(key)] != ':';
+    if (is_respelled && g_hash_table_contains(section->values, key)) {
+        warn(config, number, "'%s' is ignored: the option is already set above", line);
+        keep_verbatim(section, line);
+        g_free(key);
+        return;
+    }
     parse_value(config, section, line, key, value, number);
+}
+
+/* What follows "#" in "#[NAME]"; NULL for any other line. */
+static const char *
+commented_header(const char *line)
+{
+    const char *text = line + strspn(line, "# \t");
+
+    return line[strspn(line, " \t")] == '#' && *text == '[' && strchr(text, ']') != NULL ? text
+                                                                                         : NULL;
+}
+
+/* Whether @lines[@at] is a section header that is commented out, so that the lines below it must
+ * not count for @section. A line of a description precedes all keys, and below a heading such as
+ * "# [network]" come neither a snapshot's time nor keys that the VM has already. */
+static bool
+is_disabled_header(const GuestConfig *config, const GuestSection *section, char **lines, int at)
+{
+    const char *header = commented_header(lines[at]);
+
+    if (header == NULL
+        || (g_hash_table_size(section->values) == 0 && (at == 0 || *lines[at - 1] != '\0'))) {
+        return false;
+    }
+    if (g_str_has_suffix(header, DISABLED_MARK) || g_ascii_strcasecmp(header, "[PENDING]") == 0
+        || g_str_has_prefix(header, "[special:")) {
+        return true;
+    }
+    for (char **line = lines + at + 1; *line != NULL && commented_header(*line) == NULL; line++) {
+        const char *text = *line + strspn(*line, " \t"), *value;
+        g_autofree char *key = key_of(text, &value);
+
+        if (*text == '[') {
+            break;
+        }
+        if (key != NULL
+            && (strcmp(key, "snaptime") == 0 || g_hash_table_contains(config->main->values, key))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static GuestSection *
+open_disabled_section(GuestConfig *config, const char *line, int number)
+{
+    g_autofree char *name =
+        g_strconcat(line, g_str_has_suffix(line, DISABLED_MARK) ? "" : DISABLED_MARK, NULL);
+    GuestSection *section = section_new(SECTION_UNKNOWN, name);
+
+    warn(config, number, "'%s' is commented out; the lines of that section are ignored", line);
+    g_ptr_array_add(config->unknown, section);
+    return section;
 }
 
 GuestConfig *
@@ -375,6 +456,9 @@ guest_config_parse(const char *text)
         if (*line == '[') {
             close_section(section);
             section = open_section(config, line, i + 1);
+        } else if (is_disabled_header(config, section, lines, i)) {
+            close_section(section);
+            section = open_disabled_section(config, line, i + 1);
         } else if (*line != '\0') {
             parse_line(config, section, section->kind == SECTION_UNKNOWN ? lines[i] : line, i + 1);
         }

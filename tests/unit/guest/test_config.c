@@ -41,6 +41,12 @@ static const struct {
     { "#\ncores: 1\n", "cores: 1\n", 0 },
     { "#%00x%zz%4\n", "#x%25zz%254\n", 0 },
     { "\xef\xbb\xbfname: web\r\nmemory:\xc2\xa0" "512\r\n", "memory: 512\nname: web\n", 0 },
+    { "Cores = 2\nNAME : web\n", "cores: 2\nname: web\n", 0 },
+    { "cores: 2\nCores: 4\n", "cores: 2\nCores: 4\n", 1 },
+    { "cores: 2\n#[old]\ncores: 4\n[s]\ncores: 3\n", "cores: 2\n\n[s]\ncores: 3\n\n#[old] (disabled)\ncores: 4\n", 1 },
+    { "cores: 2\n\n# [PENDING]\nname: new\n", "cores: 2\n\n# [PENDING] (disabled)\nname: new\n", 1 },
+    { "cores: 2\n\n#[network]\nname: web\n", "#[network]\ncores: 2\nname: web\n", 0 },
+    { "#[PENDING]\ncores: 2\n\n[s]\n#[old]\nsnaptime: 1\n", "#[PENDING]\ncores: 2\n\n[s]\n#[old]\nsnaptime: 1\n", 0 },
     { "cores: 2\ncores: 4\n", "cores: 4\n", 1 },
     { "  #a\n  cores: 2\n  [foo]\n  cores: 4\n", "#a\ncores: 2\n\n[foo]\ncores: 4\n", 0 },
 };
