@@ -25,10 +25,9 @@ for node in $(lab_nodes); do
 done
 
 # --- fsync --------------------------------------------------------------------------------------
-# The other nodes' cfsd is paused for SECONDS, so that fsync waits; signals keep interrupting it.
+# write_interrupted TEXT COMMAND…: after the write, COMMAND keeps fsync waiting while signals interrupt it.
 # Prints the result of fsync and of two later calls on the file.
-write_interrupted() { # TEXT SECONDS
-    local pids=("$(daemon_pid node2 quorate-cfsd)" "$(daemon_pid node3 quorate-cfsd)")
+write_interrupted() {
     on node1 rm -f /run/opened /run/paused
     on node1 python3 -c '
 import os, signal, sys, time
@@ -45,41 +44,49 @@ for call in os.fsync, os.fsync, os.close:
         print("ok", end=" ")
     except OSError:
         print("failed", end=" ")
-signal.setitimer(signal.ITIMER_REAL, 0)
-os.remove("/run/opened")' "$1" &
+signal.setitimer(signal.ITIMER_REAL, 0)' "$1" &
     within 30 on node1 test -e /run/opened
-    on node2 kill -STOP "${pids[0]}"
-    on node3 kill -STOP "${pids[1]}"
-    on node1 touch /run/paused
-    within "$2" on node1 test ! -e /run/opened > /dev/null
-    on node2 kill -CONT "${pids[0]}"
-    on node3 kill -CONT "${pids[1]}"
+    "${@:2}" > /dev/null
     wait
 }
-outcome=$(write_interrupted kept 1)
-caught_up node2
+pause_others() {
+    local second third
+    second=$(daemon_pid node2 quorate-cfsd) third=$(daemon_pid node3 quorate-cfsd)
+    on node2 kill -STOP "$second"
+    on node3 kill -STOP "$third"
+    on node1 touch /run/paused
+    sleep 0.5
+    on node2 kill -CONT "$second"
+    on node3 kill -CONT "$third"
+}
+lose_majority() { lab power off node2; on node1 touch /run/paused; }
+
+outcome=$(write_interrupted kept pause_others)
+caught_up node2 node3
 [ "$outcome" = "failed failed failed " ] || [ "$outcome$(on node2 cat /etc/pve/note)" = "ok ok ok kept" ]
 ok "an interrupted fsync that is retried succeeds only if the data is stored ($outcome)"
-same "$(write_interrupted open 40)" "failed failed failed " "after a failed fsync, no later call on the file succeeds"
-caught_up node1 node2 node3
+lab power off node3
+caught_up node1
+on node1 sh -c 'echo yes > /etc/pve/newer'
+same "$(write_interrupted lost lose_majority)" "failed failed failed " "after a failed fsync, no later call on the file succeeds"
 
 # --- adoption -----------------------------------------------------------------------------------
-on node1 sh -c 'echo old > /etc/pve/note'
-caught_up node2 node3
-daemons stop cfsd node3
-on node1 sh -c 'echo new > /etc/pve/note'
-caught_up node2
-daemons stop cfsd node1 node2
-for node in $(lab_nodes); do
-    on "$node" python3 -c 'import sqlite3; sqlite3.connect("/var/lib/pve-cluster/config.db").execute("DROP TABLE quorate")'
+# node1 has no database; node2 and node3 have one without Quorate's table, and that of node2 is newer.
+lab power off node1
+databases=${QUORATE_LAB_DIR:-/var/lib/quorate-lab}/$LAB_NAME/nodes
+rm "$databases"/node1/disk/var-lib-pve-cluster/config.db*
+for node in node2 node3; do
+    python3 -c 'import sqlite3, sys; sqlite3.connect(sys.argv[1]).execute("DROP TABLE quorate")' \
+        "$databases/$node/disk/var-lib-pve-cluster/config.db"
 done
-daemons start cfsd node3
-soon 30 "*adopted database*node1, node2*" "one node with an adopted database names those it waits for" on node3 pvecm status
+lab power on node1
+lab power on node3
+soon 60 "*Quorate: *Yes*adopted database*start quorate-cfsd on node2,*" "a node with an adopted database names the node it waits for" \
+    on node3 pvecm status
 ! on node3 touch /etc/pve/alone 2> /dev/null; ok "and accepts no write, although Corosync has quorum"
-daemons start cfsd node2
-caught_up node3; ok "two of three form the cluster"
-same "$(on node3 cat /etc/pve/note)" new "from the newer database"
-daemons start cfsd node1
+lab power on node2
+caught_up node3; ok "the nodes form a cluster"
+same "$(on node3 cat /etc/pve/newer)" yes "from the newer database"
 on node3 sh -c 'echo one > /etc/pve/note'
-caught_up node1
-same "$(on node1 cat /etc/pve/note)" one "the third node joins the same cluster"
+caught_up node1 node2
+same "$(on node1 cat /etc/pve/note) $(on node2 cat /etc/pve/note)" "one one" "it is one cluster"

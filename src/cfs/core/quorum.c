@@ -26,6 +26,17 @@ missing_voters(const Replica *r, const Config *config, bool half)
     return g_string_free(text, FALSE);
 }
 
+static bool
+sees_other_cluster(const Replica *r, const Config *config)
+{
+    for (guint i = 0; config != NULL && r->plan == NULL && i < r->members->len; i++) {
+        const Member *member = &g_array_index(r->members, Member, i);
+        if (member->has_state && member->config != NULL && member->cluster != config->cluster)
+            return true;
+    }
+    return false;
+}
+
 static QuorumState
 judge_quorum(Replica *r, char **why)
 {
@@ -64,6 +75,9 @@ judge_quorum(Replica *r, char **why)
         *why = g_strdup("this node cannot write its database");
     else if (r->plan != NULL && r->plan->open)
         *why = g_strdup("this node is still fetching the present state");
+    else if (sees_other_cluster(r, config))
+        *why = g_strdup("other nodes have the database of another cluster (see 'Separate clusters "
+                        "after an adoption' in the upgrade guide)");
     else
         *why = g_strdup("a majority is forming an epoch");
     return patient ? QUORUM_FORMING : QUORUM_NO;
