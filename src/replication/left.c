@@ -52,6 +52,24 @@ read_note(uint32_t vmid, GError **error)
     return text != NULL ? q_json_parse_object(text, -1, error) : NULL;
 }
 
+/* Local volumes that the configuration names and this node does not have. @sent: all others */
+static JsonArray *
+absent_volumes(CfsClient *cfs, uint32_t vmid, GPtrArray *sent)
+{
+    g_autoptr(GuestFile) file = guest_file_read(cfs, NULL, vmid, NULL);
+    g_autoptr(StorageSet) set = file != NULL ? storage_set_read(cfs, NULL) : NULL;
+    g_autoptr(GPtrArray) all =
+        set != NULL ? replication_volumes(set, file->config, vmid, true, NULL) : NULL;
+    JsonArray *absent = json_array_new();
+
+    for (guint i = 0; all != NULL && i < all->len; i++) {
+        if (!g_ptr_array_find_with_equal_func(sent, all->pdata[i], g_str_equal, NULL)) {
+            json_array_add_string_element(absent, all->pdata[i]);
+        }
+    }
+    return absent;
+}
+
 bool
 left_note(CfsClient *cfs, uint32_t vmid, GPtrArray *volumes, GError **error)
 {
@@ -73,6 +91,7 @@ left_note(CfsClient *cfs, uint32_t vmid, GPtrArray *volumes, GError **error)
         json_array_add_string_element(rows, volumes->pdata[i]);
     }
     json_object_set_array_member(note, "volumes", rows);
+    json_object_set_array_member(note, "absent", absent_volumes(cfs, vmid, volumes));
     return write_note(vmid, note, error);
 }
 
@@ -115,8 +134,13 @@ left_confirm(const ReplicationRun *run, const char *job, const char *node, GErro
     GIOStream *whole = run->open(node, run->network, path, run->data, error);
     g_autoptr(ReplicationStream) stream = whole != NULL ? replication_stream_of(whole) : NULL;
     g_autoptr(JsonObject) question = json_object_new();
+    g_autoptr(JsonObject) note = read_note((uint32_t)g_ascii_strtoull(job, NULL, 10), NULL);
+    JsonArray *absent = note != NULL ? q_json_array(note, "absent") : NULL;
 
     json_object_set_boolean_member(question, "arrived", TRUE);
+    if (absent != NULL) {
+        json_object_set_array_member(question, "absent", json_array_ref(absent));
+    }
     g_autoptr(JsonObject) answer =
         stream != NULL && replication_send_json(stream, REPLICATION_BEGIN, question, error)
             ? replication_answer_json(stream, error)

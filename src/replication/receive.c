@@ -329,6 +329,16 @@ confirm(Receiver *receiver, JsonObject *request, GError **error)
     volids = file != NULL
                  ? replication_volumes(receiver->set, file->config, receiver->vmid, true, error)
                  : NULL;
+    /* The source did not have these either: unused disks that a recovery left on another node. */
+    JsonArray *absent = q_json_array(request, "absent");
+    for (guint i = 0; volids != NULL && absent != NULL && i < json_array_get_length(absent); i++) {
+        const char *volid = json_array_get_string_element(absent, i);
+        guint index = 0;
+
+        if (volid != NULL && g_ptr_array_find_with_equal_func(volids, volid, g_str_equal, &index)) {
+            g_ptr_array_remove_index(volids, index);
+        }
+    }
     for (guint i = 0; volids != NULL && i < volids->len; i++) {
         g_autoptr(StorageVolume) there =
             storage_volume_stat(receiver->set, volids->pdata[i], error);
