@@ -249,7 +249,7 @@ guest_nodes_read(CfsClient *cfs, StorageSet *set, GHashTable **online)
             g_hash_table_add(*online, g_strdup(names->pdata[i]));
         }
     }
-    guest_nodes_compare_kvm(nodes);
+    guest_nodes_compare(nodes);
     return nodes;
 }
 

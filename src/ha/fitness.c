@@ -95,7 +95,8 @@ judge_home(Fitness *fitness, const GuestNode *node)
     }
 }
 
-static void
+/* Returns: whether the VM can go there without any obstacle, warning or replica */
+static bool
 judge_other(Fitness *fitness, const GuestNode *node)
 {
     HaConfig *config = fitness->config;
@@ -103,7 +104,7 @@ judge_other(Fitness *fitness, const GuestNode *node)
 
     /* Not being in `copies` says it all, for what may be most nodes of most VMs. */
     if (config->copies != NULL && !guest_node_replica(node, ha_sid_vmid(config->sid), &replica)) {
-        return;
+        return false;
     }
     g_autoptr(GPtrArray) start = guest_needs_check_start(fitness->needs, node, false);
     g_autofree char *why = why_no_start(start);
@@ -115,7 +116,7 @@ judge_other(Fitness *fitness, const GuestNode *node)
     if (why != NULL) {
         add_name(&fitness->unfit, node->name);
         ha_obstacles_add(&config->obstacles, node->name, why, NULL, NULL);
-        return;
+        return false;
     }
     g_autoptr(GPtrArray) migration =
         fitness->migration.source != NULL
@@ -124,6 +125,7 @@ judge_other(Fitness *fitness, const GuestNode *node)
     g_autofree char *why_not_moved = guest_obstacles_text(migration, true);
     g_autofree char *warning = guest_obstacles_text(start, false);
     ha_obstacles_add(&config->obstacles, node->name, NULL, why_not_moved, warning);
+    return start->len == 0 && migration->len == 0 && config->local_disks == NULL;
 }
 
 void
@@ -155,9 +157,13 @@ ha_fitness_apply(HaConfig *config, const GuestNeeds *needs, const GPtrArray *nod
             judge_home(&fitness, node);
         }
     }
+    /* Most nodes are alike, and the snapshot is built on every change. */
+    g_autofree bool *is_clear = g_new0(bool, nodes->len);
     for (guint i = 0; i < nodes->len; i++) {
-        if (nodes->pdata[i] != fitness.migration.source) {
-            judge_other(&fitness, nodes->pdata[i]);
+        const GuestNode *node = nodes->pdata[i];
+
+        if (node != fitness.migration.source && !is_clear[node->peer]) {
+            is_clear[node->peer] = judge_other(&fitness, node);
         }
     }
     config->unfit = end_names(fitness.unfit);

@@ -5,7 +5,7 @@
 /**
  * ha_fitness_apply:
  * @config: of a VM; its node and run record are set
- * @nodes: (element-type GuestNode): the cluster, sorted by name
+ * @nodes: (element-type GuestNode): the cluster, sorted by name, after guest_nodes_compare()
  * @leaves_lost_storage: its setting storage-loss is "relocate"
  *
  * Fills the fields of @config that say where it can go: unfit, leaves, obstacles, copies and

@@ -453,7 +453,7 @@ add_fitness(HaWorld *world, const HaMirror *mirror)
     for (guint i = 0; i < names->len; i++) {
         g_ptr_array_add(nodes, offers_of(mirror, storages, names->pdata[i], &any_gone));
     }
-    guest_nodes_compare_kvm(nodes);
+    guest_nodes_compare(nodes);
     const HaFile *services = any_gone ? ha_mirror_file(mirror, HA_RESOURCES) : NULL;
     g_autoptr(QSectionConfig) resources =
         q_section_config_parse(services != NULL ? services->text : NULL);

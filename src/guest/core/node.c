@@ -147,16 +147,43 @@ guest_node_lose_resource(GuestNode *node, const char *resource, const char *why)
     g_hash_table_replace(node->facts.missing, g_strdup(resource), g_strdup(why));
 }
 
-void
-guest_nodes_compare_kvm(GPtrArray *nodes)
+static char *
+signature_of(const GuestNode *node)
 {
-    bool any = false;
+    const GuestFacts *facts = &node->facts;
+    g_autoptr(GPtrArray) ids = q_sorted_keys(node->storages);
+    g_autoptr(GPtrArray) missing = facts->missing != NULL ? q_sorted_keys(facts->missing) : NULL;
+    GString *text = g_string_new(NULL);
+
+    g_string_printf(text, "%d %d.%d %d ", facts->cpus, facts->qemu_major, facts->qemu_minor,
+                    facts->lacks_kvm);
+    for (guint i = 0; i < ids->len; i++) {
+        const GuestNodeStorage *storage = g_hash_table_lookup(node->storages, ids->pdata[i]);
+        g_string_append_c(text, storage->on_node && storage->lost == NULL ? '+' : '-');
+        g_string_append_c(text, storage->lost != NULL ? 'l' : ' ');
+    }
+    for (guint i = 0; missing != NULL && i < missing->len; i++) {
+        g_string_append_printf(text, "\n%s", (const char *)missing->pdata[i]);
+    }
+    return g_string_free(text, FALSE);
+}
+
+void
+guest_nodes_compare(GPtrArray *nodes)
+{
+    g_autoptr(GPtrArray) signatures = g_ptr_array_new_with_free_func(g_free);
+    bool any_kvm = false;
 
     for (guint i = 0; i < nodes->len; i++) {
-        any = any || ((const GuestNode *)nodes->pdata[i])->facts.has_kvm;
+        any_kvm = any_kvm || ((const GuestNode *)nodes->pdata[i])->facts.has_kvm;
     }
     for (guint i = 0; i < nodes->len; i++) {
-        ((GuestNode *)nodes->pdata[i])->kvm_elsewhere = any;
+        GuestNode *node = nodes->pdata[i];
+
+        node->kvm_elsewhere = any_kvm;
+        g_ptr_array_add(signatures, signature_of(node));
+        g_ptr_array_find_with_equal_func(signatures, signatures->pdata[i], g_str_equal,
+                                         &node->peer);
     }
 }
 

@@ -35,6 +35,7 @@ typedef struct {
     GHashTable *storages; /* ID -> GuestNodeStorage, all of storage.cfg */
     JsonObject *replicas; /* (nullable): VMID -> row, see guest_node_replica() */
     bool kvm_elsewhere;   /* another node has KVM, so emulation is no substitute */
+    guint peer; /* index of the first node that differs from this one only in name and replicas */
 } GuestNode;
 
 /** guest_node_new: @storages: must outlive the node. @facts, @replicas: (nullable): the texts of
@@ -49,8 +50,9 @@ void guest_node_lose_storage(GuestNode *node, const char *id, const char *why, b
 
 void guest_node_lose_resource(GuestNode *node, const char *resource, const char *why);
 
-/** guest_nodes_compare_kvm: sets kvm_elsewhere. @nodes: (element-type GuestNode): the cluster */
-void guest_nodes_compare_kvm(GPtrArray *nodes);
+/** guest_nodes_compare: sets kvm_elsewhere and peer. @nodes: (element-type GuestNode): the cluster,
+ *  all made from one StorageConfig */
+void guest_nodes_compare(GPtrArray *nodes);
 
 /* The replica of one VM on a node. Strings are borrowed from the node. */
 typedef struct {

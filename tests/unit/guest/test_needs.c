@@ -163,13 +163,42 @@ test_kvm(Fixture *fixture, gconstpointer data)
 
     g_ptr_array_add(nodes, slow);
     g_ptr_array_add(nodes, fixture->source);
-    guest_nodes_compare_kvm(nodes);
+    guest_nodes_compare(nodes);
     assert_start(slow, "", NULL, NULL);
     g_ptr_array_add(nodes, fixture->target);
-    guest_nodes_compare_kvm(nodes);
+    guest_nodes_compare(nodes);
     assert_start(slow, "", "KVM does not work on node 'n'", NULL);
     assert_start(slow, "kvm: 0\n", NULL, NULL);
     assert_start(fixture->source, "", NULL, NULL);
+}
+
+static void
+test_peers(Fixture *fixture, gconstpointer data)
+{
+    g_autoptr(GPtrArray) nodes = g_ptr_array_new_with_free_func((GDestroyNotify)guest_node_free);
+    static const struct {
+        const char *name, *facts, *lost;
+        guint peer;
+    } cases[] = {
+        { "node2", FACTS, NULL, 0 },
+        { "node3", FACTS, NULL, 0 },
+        { "node1", FACTS, NULL, 2 }, /* it alone has the storage "mine" */
+        { "node4", FACTS, "far", 3 },
+        { "node5", NULL, NULL, 4 },
+        { "node6", "{\"missing\":{\"bridge a\":\"\"}}", NULL, 5 },
+        { "node7", NULL, NULL, 4 },
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        GuestNode *node = guest_node_new(cases[i].name, fixture->storages, cases[i].facts, NULL);
+
+        guest_node_lose_storage(node, cases[i].lost != NULL ? cases[i].lost : "", NULL, false);
+        g_ptr_array_add(nodes, node);
+    }
+    guest_nodes_compare(nodes);
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_assert_cmpuint(((const GuestNode *)nodes->pdata[i])->peer, ==, cases[i].peer);
+    }
 }
 
 /* It publishes no facts, and a replica without a list of volumes. */
@@ -317,6 +346,7 @@ main(int argc, char **argv)
     ADD("start", test_start);
     ADD("firmware", test_firmware);
     ADD("kvm", test_kvm);
+    ADD("peers", test_peers);
     ADD("older-node", test_older_node);
     ADD("outdated-replica", test_outdated_replica);
     ADD("facts-limit", test_facts_limit);
