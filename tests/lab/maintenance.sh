@@ -63,3 +63,17 @@ same "$(most_at_once)" 3        "never more at once than allowed"
 within 60 all_beat;             ok "all work"
 same "$(boots)" "$before"       "and none was ever started again"
 is "$(lab history --overlaps)" "" "or ran twice"
+
+# The target's task fails, and the target cleans up before the source has asked why.
+on node2 sh -c 'printf "%s\n" "$1" > /mnt/shared/snippets/slow; chmod +x /mnt/shared/snippets/slow' sh '#!/bin/sh
+[ "$2" = pre-start ] && [ -n "$PVE_MIGRATED_FROM" ] || exit 0
+touch /mnt/shared/asked; until [ -e /mnt/shared/answer ]; do sleep 0.1; done; echo "the rack is full" >&2; exit 1'
+guest_create_idle node2 110 --hookscript shared:snippets/slow > /dev/null
+on node2 qm start 110
+on node2 qm migrate 110 node3 --online > "/tmp/lab-$LAB_NAME.said" 2>&1 &
+within 60 on node2 test -e /mnt/shared/asked
+task=$((16#$(on node2 awk -F: '/:qmigrate:110:/ { print $3; exit }' /var/log/pve/tasks/active)))
+on node2 sh -c "kill -STOP $task; touch /mnt/shared/answer"
+soon 90 "*110*the rack is full*" "a target that cleans up first logs why its task failed" on node3 cat /etc/pve/.clusterlog
+on node2 kill -CONT "$task"; wait $!
+is "$(cat "/tmp/lab-$LAB_NAME.said"; rm "/tmp/lab-$LAB_NAME.said")" "*the rack is full*" "and the source still gets that reason"

@@ -131,6 +131,12 @@ settle_waiting(CfsClient *cfs, const CfsMig *mig)
     }
     Migration migration = migration_of(cfs, mig, source);
     g_autoptr(JsonObject) state = lock != NULL ? guest_incoming_state(mig->vmid) : NULL;
+    /* A task that failed has left its own reason, which the source may not have read yet. */
+    bool failed = state != NULL && strcmp(q_json_string(state, "state", ""), "failed") == 0;
+    if (failed) {
+        give_up(&migration, q_json_string(state, "error", why));
+        return;
+    }
     /* Not before: a guest that was handed over after all is still to be let run. */
     if (give_up(&migration, why) && state != NULL) {
         tell_source(mig->vmid, state, "failed", why);
