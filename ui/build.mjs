@@ -33,6 +33,24 @@ function writePages(outputs) {
     writeFileSync(join(fresh, 'favicon.svg'), readFileSync(join(here, 'src', 'favicon.svg')));
 }
 
+/** The bundler strips licence comments, so the notices of every bundled package go into one file. */
+function writeNotices(inputs) {
+    const read = (file) => readFileSync(resolve(here, file), 'utf8');
+    const packages = new Set(inputs.flatMap((file) => file.match(/^.*node_modules\/(@[^/]+\/)?[^/]+/)?.[0] ?? []));
+    const sections = [...packages].sort().map((root) => {
+        const { name, version } = JSON.parse(read(join(root, 'package.json')));
+        const files = readdirSync(resolve(here, root), { recursive: true }).filter((file) => /(^|\/)LICENSE(\.txt|\.MPL-2\.0)?$/.test(file));
+        if (files.length === 0) throw new Error(`${name}: the package has no licence file`);
+        // A leading comment that states terms of its own, as in noVNC's DES code.
+        const own = inputs
+            .filter((file) => file.startsWith(`${root}/`))
+            .map((file) => read(file).match(/^\/\*[^]*?\*\//)?.[0] ?? '')
+            .filter((comment) => /Redistribution|@license/.test(comment));
+        return [`===== ${name} ${version} =====`, ...files.sort().map((file) => read(join(root, file))), ...own].join('\n\n');
+    });
+    writeFileSync(join(fresh, 'notices.txt'), sections.join('\n\n'));
+}
+
 /** Compressed once here instead of at each request. */
 function compress() {
     for (const name of readdirSync(fresh)) {
@@ -51,6 +69,7 @@ const finish = {
         plugin.onEnd(({ errors, metafile }) => {
             if (errors.length > 0) return;
             writePages(metafile.outputs);
+            writeNotices(Object.keys(metafile.inputs));
             compress();
             rmSync(folder, { recursive: true, force: true });
             renameSync(fresh, folder);
