@@ -168,6 +168,27 @@ reap(pid_t pid, int64_t deadline_ms)
     }
 }
 
+static gpointer
+reap_later(gpointer pid)
+{
+    reap(GPOINTER_TO_INT(pid), 0);
+    return NULL;
+}
+
+/* SIGKILL does not end a process in uninterruptible sleep, such as one that waits for a suspended
+ * ZFS pool. The caller's time limit holds anyway: a thread collects such a process when it exits.
+ */
+static void
+kill_and_reap(pid_t pid)
+{
+    enum { KILL_WAIT_MS = 2000 };
+
+    kill(-pid, SIGKILL);
+    if (reap(pid, q_clock_mono_ms() + KILL_WAIT_MS) < 0) {
+        g_thread_unref(g_thread_new("reap", reap_later, GINT_TO_POINTER(pid)));
+    }
+}
+
 int
 q_run(const char *const *argv, const QRunOptions *options, char **out, char **err, GError **error)
 {
@@ -192,8 +213,7 @@ q_run(const char *const *argv, const QRunOptions *options, char **out, char **er
         }
     }
     if (status < 0) {
-        kill(-pid, SIGKILL);
-        reap(pid, 0);
+        kill_and_reap(pid);
         if (why != NULL) {
             q_set_error(error, Q_ERROR_BUSY, "%s", why);
         } else {

@@ -2,6 +2,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ptrace.h>
 #include <sys/wait.h>
 #include <unistd.h>
 #include "sys/clock.h"
@@ -125,6 +126,57 @@ test_names(void)
     g_assert_null(strchr(node, '.'));
 }
 
+typedef struct {
+    pid_t child, tracer;
+    bool traced;
+} Stuck;
+
+/* A process cannot be collected while its tracer does not look at it: to its parent that is the
+ * same as uninterruptible sleep. */
+static bool
+make_stuck(const char *out, gpointer data)
+{
+    Stuck *stuck = data;
+    int done[2];
+
+    if (strchr(out, '\n') == NULL) {
+        return true;
+    }
+    stuck->child = (pid_t)g_ascii_strtoll(out, NULL, 10);
+    g_assert_cmpint(pipe(done), ==, 0);
+    stuck->tracer = fork();
+    if (stuck->tracer == 0) {
+        bool traced = ptrace(PTRACE_SEIZE, stuck->child, NULL, NULL) == 0;
+        _exit(write(done[1], &traced, 1) == 1 ? (int)sleep(600) : 1);
+    }
+    g_assert_cmpint(read(done[0], &stuck->traced, 1), ==, 1);
+    close(done[0]);
+    close(done[1]);
+    return false;
+}
+
+static void
+test_unkillable(void)
+{
+    const char *argv[] = { "sh", "-c", "echo $$; exec sleep 600", NULL };
+    Stuck stuck = { 0 };
+    QRunOptions options = { .tick = make_stuck, .tick_ms = 10, .data = &stuck };
+    g_autofree char *out = NULL;
+
+    g_assert_cmpint(q_run(argv, &options, &out, NULL, NULL), ==, -1);
+    bool outlived = kill(stuck.child, 0) == 0;
+    kill(stuck.tracer, SIGKILL);
+    waitpid(stuck.tracer, NULL, 0);
+    if (!stuck.traced) {
+        g_test_skip("ptrace is not permitted");
+        return;
+    }
+    g_assert_true(outlived);
+    while (kill(stuck.child, 0) == 0) { /* no zombie stays */
+        g_usleep(10000);
+    }
+}
+
 int
 main(int argc, char **argv)
 {
@@ -132,6 +184,7 @@ main(int argc, char **argv)
     g_test_add_func("/process/output", test_output);
     g_test_add_func("/process/timeout", test_timeout);
     g_test_add_func("/process/left-behind", test_left_behind);
+    g_test_add_func("/process/unkillable", test_unkillable);
     g_test_add_func("/process/missing", test_missing);
     g_test_add_func("/process/large-output", test_large_output);
     g_test_add_func("/process/alive", test_alive);
