@@ -3,6 +3,7 @@
 #include "guest/core/balloon.h"
 #include "guest/lifecycle_priv.h"
 #include "sys/log.h"
+#include "sys/memory.h"
 
 enum { ANSWER_MS = 1000, MEMINFO_MAX_BYTES = 65536 };
 
@@ -66,7 +67,7 @@ spare_mib(CfsClient *cfs)
     g_autofree char *config = cfs_read(cfs, path, NULL, NULL, NULL);
     g_autofree char *meminfo = q_file_read("/proc/meminfo", MEMINFO_MAX_BYTES, NULL, NULL);
     int64_t total_mib = meminfo_mib(meminfo, "MemTotal:");
-    int64_t used_mib = total_mib - meminfo_mib(meminfo, "MemAvailable:");
+    int64_t used_mib = total_mib - (q_memory_available_bytes(meminfo) >> 20);
 
     return total_mib * guest_balloon_target(config, GUEST_BALLOON_TARGET_PERCENT) / 100 - used_mib;
 }

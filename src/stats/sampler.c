@@ -16,6 +16,7 @@
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/log.h"
+#include "sys/memory.h"
 #include "sys/process.h"
 
 enum {
@@ -175,7 +176,7 @@ used_memory(const StatsSampler *sampler, const char *meminfo, bool container)
         container ? q_file_read("/sys/fs/cgroup/memory.current", 64, NULL, NULL) : NULL;
 
     if (!container) {
-        return stats_meminfo(meminfo, "MemTotal:") - stats_meminfo(meminfo, "MemAvailable:");
+        return stats_meminfo(meminfo, "MemTotal:") - q_memory_available_bytes(meminfo);
     }
     if (text == NULL) {
         return guests_memory(sampler); /* its memory is not counted by itself */
@@ -263,7 +264,7 @@ tell_node_line(StatsSampler *sampler, const char *meminfo, int64_t used)
     add_number(line, "%.0f", block * (double)(root.f_blocks - root.f_bfree));
     add_number(line, "%.0f", (double)received);
     add_number(line, "%.0f", (double)sent);
-    add_number(line, "%.0f", (double)stats_meminfo(meminfo, "MemAvailable:"));
+    add_number(line, "%.0f", (double)q_memory_available_bytes(meminfo));
     g_autofree char *arc =
         q_file_read("/proc/spl/kstat/zfs/arcstats", SMALL_FILE_BYTES, NULL, NULL);
     add_number(line, "%.0f", arc != NULL ? (double)stats_counter(arc, "size") : 0);

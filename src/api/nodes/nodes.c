@@ -10,6 +10,7 @@
 #include "cluster/pki.h"
 #include "sys/clock.h"
 #include "sys/file.h"
+#include "sys/memory.h"
 #include "sys/paths.h"
 
 enum { SMALL_FILE_BYTES = 1024 * 1024, TICKS = 7, NODE_BUSY = 5, NODE_WAIT = 6 };
@@ -89,7 +90,7 @@ put_memory(JsonObject *status)
 {
     g_autofree char *text = read_small("/proc/meminfo");
     g_autofree char *shared = read_small("/sys/kernel/mm/ksm/pages_sharing");
-    int64_t available = meminfo_bytes(text, "MemAvailable:");
+    int64_t available = q_memory_available_bytes(text);
     JsonObject *ksm = json_object_new();
     struct statvfs root = { 0 };
 
