@@ -148,6 +148,24 @@ port_of(const GuestCommand *command, const char *id)
     return NULL;
 }
 
+/* An unknown driver has no properties; device_add then reports it. */
+static JsonObject *
+arguments_of(Plug *plug, const GuestPlugStep *step)
+{
+    JsonObject *arguments = guest_plug_arguments(step);
+    g_autoptr(JsonNode) properties =
+        strcmp(step->option, "-device") == 0
+            ? qmp_command(plug->qmp, "device-list-properties",
+                          named("typename", q_json_string(arguments, "driver", "")), QMP_COMMAND_MS,
+                          NULL)
+            : NULL;
+
+    if (properties != NULL && JSON_NODE_HOLDS_ARRAY(properties)) {
+        guest_plug_type_device(arguments, json_node_get_array(properties));
+    }
+    return arguments;
+}
+
 static bool
 add_part(Plug *plug, const GuestCommand *after, const GuestPlugStep *step, GError **error)
 {
@@ -164,8 +182,8 @@ add_part(Plug *plug, const GuestCommand *after, const GuestPlugStep *step, GErro
     }
     for (size_t i = 0; i < G_N_ELEMENTS(commands); i++) {
         if (strcmp(commands[i].option, step->option) == 0) {
-            return qmp_do(plug->qmp, commands[i].command, guest_plug_arguments(step),
-                          QMP_COMMAND_MS, error)
+            return qmp_do(plug->qmp, commands[i].command, arguments_of(plug, step), QMP_COMMAND_MS,
+                          error)
                    && nfs_writes_record(plug->call->vmid, error);
         }
     }

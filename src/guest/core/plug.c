@@ -348,7 +348,7 @@ split_options(const char *text, const char *first)
     return object;
 }
 
-/* Devices take texts for everything; backends want numbers and truths as such. */
+/* Backends want numbers and truths as such. For devices see guest_plug_type_device(). */
 static void
 give_types(JsonObject *object)
 {
@@ -383,4 +383,47 @@ guest_plug_arguments(const GuestPlugStep *step)
         give_types(object);
     }
     return object;
+}
+
+/* As QEMU reads numbers in options: "0x" is hexadecimal, and sizes may have a unit. A number of 64
+ * bits, such as a WWN, may become negative here; QEMU wraps it back. */
+static bool
+parse_number(const char *type, const char *text, int64_t *number)
+{
+    uint64_t size;
+    char *end = NULL;
+
+    if (strcmp(type, "size") == 0 && q_parse_size(text, &size)) {
+        *number = (int64_t)size;
+        return true;
+    }
+    if (!q_matches("u?int(8|16|32|64)?|size", type)) {
+        return false;
+    }
+    *number = (int64_t)g_ascii_strtoull(text, &end, 0);
+    return end != text && *end == '\0';
+}
+
+void
+guest_plug_type_device(JsonObject *arguments, JsonArray *properties)
+{
+    for (guint i = 0; i < json_array_get_length(properties); i++) {
+        JsonObject *property = json_array_get_object_element(properties, i);
+        const char *name = q_json_string(property, "name", "");
+        const char *type = q_json_string(property, "type", "");
+        JsonNode *given = json_object_get_member(arguments, name);
+        int64_t number;
+
+        /* A PCI address is a slot as a string, but slot and function as a number. */
+        if (given == NULL || json_node_get_value_type(given) != G_TYPE_STRING
+            || strcmp(name, "addr") == 0) {
+            continue;
+        }
+        const char *text = json_node_get_string(given);
+        if (strcmp(type, "bool") == 0 && q_is_word_of("on off true false yes no", text)) {
+            json_object_set_boolean_member(arguments, name, q_is_word_of("on true yes", text));
+        } else if (parse_number(type, text, &number)) {
+            json_object_set_int_member(arguments, name, number);
+        }
+    }
 }

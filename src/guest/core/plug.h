@@ -35,3 +35,7 @@ GPtrArray *guest_plug_plan(const GuestCommand *before, const GuestCommand *after
 
 /** guest_plug_arguments: (transfer full): @step->value as arguments of its machine command. */
 JsonObject *guest_plug_arguments(const GuestPlugStep *step);
+
+/** guest_plug_type_device: gives the values of a device's @arguments the types that QEMU requires
+ *  from version 9.2 on. @properties: its response to device-list-properties. */
+void guest_plug_type_device(JsonObject *arguments, JsonArray *properties);

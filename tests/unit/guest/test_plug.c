@@ -125,11 +125,35 @@ test_arguments(void)
         "{\"id\":\"net0\",\"queues\":4,\"script\":\"no\",\"type\":\"tap\",\"vhost\":true}");
 }
 
+static void
+test_device_types(void)
+{
+    GuestPlugStep step = { .option = "-device",
+                           .value = (char *)"scsi-hd,id=scsi1,scsi-id=1,serial=42,addr=0x12,"
+                                            "write-cache=on,share-rw=on,wwn=0x10,bootindex=-1" };
+    g_autoptr(JsonObject) device = guest_plug_arguments(&step);
+    g_autoptr(JsonNode) properties = q_json_parse(
+        "[{\"name\":\"scsi-id\",\"type\":\"uint32\"}, {\"name\":\"serial\",\"type\":\"str\"},"
+        " {\"name\":\"addr\",\"type\":\"int32\"}, {\"name\":\"share-rw\",\"type\":\"bool\"},"
+        " {\"name\":\"write-cache\",\"type\":\"OnOffAuto\"}, "
+        "{\"name\":\"lun\",\"type\":\"uint32\"},"
+        " {\"name\":\"wwn\",\"type\":\"uint64\"}, {\"name\":\"bootindex\",\"type\":\"int32\"}]",
+        -1, NULL);
+
+    guest_plug_type_device(device, json_node_get_array(properties));
+    g_autofree char *text = q_json_object_text(device, Q_JSON_COMPACT);
+    g_assert_cmpstr(text, ==,
+                    "{\"addr\":\"0x12\",\"bootindex\":-1,\"driver\":\"scsi-hd\",\"id\":\"scsi1\","
+                    "\"scsi-id\":1,\"serial\":\"42\",\"share-rw\":true,\"write-cache\":\"on\","
+                    "\"wwn\":16}");
+}
+
 int
 main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/guest/plug/plans", test_plans);
     g_test_add_func("/guest/plug/arguments", test_arguments);
+    g_test_add_func("/guest/plug/device-types", test_device_types);
     return g_test_run();
 }
