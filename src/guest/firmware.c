@@ -123,6 +123,13 @@ guest_firmware_prepare(StorageSet *set, const GuestCall *call, const char *arch,
         g_autoptr(StorageVolume) there = storage_volume_stat(set, file, error);
         return there != NULL ? g_strdup(value) : NULL;
     }
+    /* Debian 13 has no 2 MB firmware. A disk without `efitype` still means that one. */
+    if (!is_tpm && !guest_is_arm(section) && q_property_get(options, "efitype", NULL) == NULL
+        && q_property_get(options, "import-from", NULL) == NULL) {
+        q_property_set(options, "efitype", "4m");
+        g_autofree char *typed = q_property_string_text(options);
+        guest_set(section, key, typed);
+    }
     guest_firmware_files(section, false, &firmware);
     g_autofree char *storage = g_strndup(file, strcspn(file, ":"));
     const char *format = is_tpm ? "raw" : q_property_get(options, "format", NULL);

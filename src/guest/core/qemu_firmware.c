@@ -7,6 +7,7 @@
 
 #define OVMF "/usr/share/OVMF/"
 #define AAVMF "/usr/share/AAVMF/"
+#define SMALL_VARS_BYTES 131072
 #define AAVMF_BYTES (64 << 20)
 
 void
@@ -31,7 +32,7 @@ guest_firmware_files(const GuestSection *section, bool q35, GuestFirmware *firmw
     firmware->vars = small  ? (keys ? OVMF "OVMF_VARS.ms.fd" : OVMF "OVMF_VARS.fd")
                      : keys ? OVMF "OVMF_VARS_4M.ms.fd"
                             : OVMF "OVMF_VARS_4M.fd";
-    firmware->vars_bytes = small ? 131072 : 540672;
+    firmware->vars_bytes = small ? SMALL_VARS_BYTES : 540672;
 }
 
 static JsonObject *
@@ -98,6 +99,10 @@ add_ovmf(QemuBuild *build, GError **error)
     guest_firmware_files(build->section, build->machine.q35, &firmware);
     if (guest_get(build->section, "efidisk0") != NULL && vars == NULL) {
         return q_set_error(error, Q_ERROR_INVALID, "efidisk0: the volume is not known");
+    }
+    if (firmware.vars_bytes == SMALL_VARS_BYTES) {
+        qemu_note(build, "efidisk0 needs the 2 MB firmware " OVMF "OVMF_CODE.fd, which Debian 13 "
+                         "does not ship: replace it by a disk with efitype=4m before that upgrade");
     }
     add_node(build, flash_image("pflash0", firmware.code, "raw", false, 0, NULL));
     g_autofree char *lost = g_strdup_printf("%s/%u.efivars", build->host->run_dir, build->vmid);
