@@ -79,6 +79,30 @@ guest_port_bridge(const GuestPort *port, GError **error)
     return TOOL(error, "ip", "link", "set", name, "up") ? g_steal_pointer(&name) : NULL;
 }
 
+void
+guest_port_retire_bridge(const GuestPort *port, const char *bridge)
+{
+    g_autofree char *made = g_strdup_printf("%sv%d", port->bridge, port->tag);
+    g_autofree char *folder = g_strdup_printf("/sys/class/net/%s/brif", bridge);
+    g_autofree char *suffix = g_strdup_printf(".%d", port->tag);
+    g_autoptr(GDir) ports = strcmp(bridge, made) == 0 ? g_dir_open(folder, 0, NULL) : NULL;
+    g_autoptr(GPtrArray) uplinks = g_ptr_array_new_with_free_func(g_free);
+
+    if (ports == NULL) {
+        return;
+    }
+    for (const char *name; (name = g_dir_read_name(ports)) != NULL;) {
+        if (!g_str_has_suffix(name, suffix)) {
+            return;
+        }
+        g_ptr_array_add(uplinks, g_strdup(name));
+    }
+    for (guint i = 0; i < uplinks->len; i++) {
+        TOOL(NULL, "ip", "link", "del", uplinks->pdata[i]);
+    }
+    TOOL(NULL, "ip", "link", "del", bridge);
+}
+
 /* Untagged frames are in the port's VLAN; tagged ones pass if they are in a trunk, or, without a
  * tag and trunks of its own, always. */
 bool

@@ -207,13 +207,20 @@ guest_port_make(const GuestPort *port, GError **error)
     return true;
 }
 
+char *
+guest_port_master(const char *ifname)
+{
+    g_autofree char *link = g_strdup_printf("/sys/class/net/%s/master", ifname);
+    g_autofree char *target = g_file_read_link(link, NULL);
+
+    return target != NULL ? g_path_get_basename(target) : NULL;
+}
+
 bool
 guest_port_change(const GuestPort *port, GError **error)
 {
     struct ifreq request = { .ifr_ifindex = if_nametoindex(port->ifname) };
-    g_autofree char *link = g_strdup_printf("/sys/class/net/%s/master", port->ifname);
-    g_autofree char *target = g_file_read_link(link, NULL);
-    g_autofree char *master = target != NULL ? g_path_get_basename(target) : NULL;
+    g_autofree char *master = guest_port_master(port->ifname);
     g_autofree char *bridge = guest_port_bridge(port, error);
     int fd = bridge != NULL ? socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0) : -1;
 

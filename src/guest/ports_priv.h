@@ -6,6 +6,11 @@
 /** guest_port_bridge: (transfer full): the bridge that the port joins: its own, or, for a VLAN
  * where that does not filter, one made for this VLAN over the same cards ("vmbr0v5"). */
 char *guest_port_bridge(const GuestPort *port, GError **error);
+/** guest_port_retire_bridge: removes @bridge and its uplinks if guest_port_bridge() made it for the
+ *  VLAN of @port and no VM is on it. They would take that VLAN's frames from a VLAN-aware bridge.
+ */
+void guest_port_retire_bridge(const GuestPort *port, const char *bridge);
+char *guest_port_master(const char *ifname); /* (transfer full) (nullable): its bridge now */
 bool guest_port_set_vlan(const GuestPort *port, GError **error); /* on a bridge that filters */
 bool guest_port_set_rate(const GuestPort *port, GError **error);
 bool guest_port_has_rate(const char *ifname);

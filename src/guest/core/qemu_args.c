@@ -435,11 +435,12 @@ build_all(QemuBuild *build, GError **error)
     return add_args(build, error);
 }
 
-static void
-port_free(gpointer data)
+void
+guest_port_free(GuestPort *port)
 {
-    GuestPort *port = data;
-
+    if (port == NULL) {
+        return;
+    }
     g_free(port->id);
     g_free(port->ifname);
     g_free(port->bridge);
@@ -467,7 +468,7 @@ guest_qemu_command(uint32_t vmid, const GuestSection *section, const GuestHost *
     QemuBuild build = { .vmid = vmid, .section = section, .host = host, .command = command };
 
     command->argv = g_ptr_array_new_with_free_func(g_free);
-    command->ports = g_ptr_array_new_with_free_func(port_free);
+    command->ports = g_ptr_array_new_with_free_func((GDestroyNotify)guest_port_free);
     command->folders = g_ptr_array_new_with_free_func(folder_free);
     command->links_down = g_ptr_array_new_with_free_func(g_free);
     command->notes = g_ptr_array_new_with_free_func(g_free);

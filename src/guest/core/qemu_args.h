@@ -57,6 +57,10 @@ typedef struct {
     int queues;    /* 0, 1: a single one */
 } GuestPort;
 
+/** guest_port_new: of NIC number @index, whose options @net name a bridge. */
+GuestPort *guest_port_new(uint32_t vmid, int index, const QPropertyString *net);
+void guest_port_free(GuestPort *port); /* NULL is fine */
+
 /* A folder of the host whose server must listen before QEMU runs. */
 typedef struct {
     char *id; /* "virtiofs0": its socket is run_dir/VMID.ID */

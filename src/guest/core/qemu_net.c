@@ -66,6 +66,24 @@ guest_net_check_mtu(const char *id, const QPropertyString *net, const char *nets
                           id, mtu, bridge_mtu, q_property_get(net, "bridge", ""));
 }
 
+GuestPort *
+guest_port_new(uint32_t vmid, int index, const QPropertyString *net)
+{
+    GuestPort *port = g_new0(GuestPort, 1);
+
+    port->id = g_strdup_printf("net%d", index);
+    port->ifname = g_strdup_printf("tap%ui%d", vmid, index);
+    port->bridge = g_strdup(q_property_get(net, "bridge", NULL));
+    port->mac = g_strdup(q_property_get(net, "macaddr", NULL));
+    port->tag = q_property_int(net, "tag", 0);
+    port->trunks = g_strdup(q_property_get(net, "trunks", NULL));
+    port->rate_mbps = q_property_number(net, "rate", 0);
+    port->link_down = q_property_bool(net, "link_down", false);
+    port->vnet_hdr = strcmp(q_property_get(net, "model", ""), "virtio") == 0;
+    port->queues = port->vnet_hdr ? q_property_int(net, "queues", 0) : 0;
+    return port;
+}
+
 static void
 add_backend(QemuBuild *build, const char *id, int index, const QPropertyString *net, bool is_virtio)
 {
@@ -79,17 +97,7 @@ add_backend(QemuBuild *build, const char *id, int index, const QPropertyString *
         qemu_add(build, "-netdev", "user,id=%s%s", id, hostname);
         return;
     }
-    GuestPort *port = g_new0(GuestPort, 1);
-    port->id = g_strdup(id);
-    port->ifname = g_strdup_printf("tap%ui%d", build->vmid, index);
-    port->bridge = g_strdup(bridge);
-    port->mac = g_strdup(q_property_get(net, "macaddr", NULL));
-    port->tag = q_property_int(net, "tag", 0);
-    port->trunks = g_strdup(q_property_get(net, "trunks", NULL));
-    port->rate_mbps = q_property_number(net, "rate", 0);
-    port->link_down = q_property_bool(net, "link_down", false);
-    port->vnet_hdr = is_virtio;
-    port->queues = queues;
+    GuestPort *port = guest_port_new(build->vmid, index, net);
     g_ptr_array_add(build->command->ports, port);
     g_autofree char *many =
         queues > 1 ? g_strdup_printf(",queues=%" G_GINT64_FORMAT, queues) : g_strdup("");

@@ -2,11 +2,15 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+#include "guest/reconnect.h"
 #include "sys/file.h"
 #include "sys/process.h"
 
 /* The planned network of a node put into force, by ifupdown2 or ifupdown; back again if that fails.
  */
+
+#define CONDONE "bridge-ports-condone-regex"
+#define VM_PORTS "^tap[0-9]+i[0-9]+"
 
 enum { APPLY_MS = 120000 };
 
@@ -75,13 +79,41 @@ take_back(Ops *ops, const char *before, const char *const *argv)
     }
 }
 
+/* ifreload takes every port that the file does not list off its bridge, unless the bridge condones
+ * it. The option stays in the file, so that `ifreload -a` by hand spares the VMs too. */
+static bool
+condone_vm_ports(Ops *ops, Interfaces *file, const char *path, GError **error)
+{
+    g_autoptr(GPtrArray) names = interfaces_names(file);
+    bool changed = false;
+
+    for (guint i = 0; i < names->len; i++) {
+        const char *name = names->pdata[i];
+
+        for (InterfacesFamily family = INTERFACES_IPV4; family <= INTERFACES_IPV6; family++) {
+            if (interfaces_method(file, name, family) != NULL
+                && interfaces_get(file, name, family, "bridge-ports") != NULL
+                && interfaces_get(file, name, family, CONDONE) == NULL) {
+                ops_log(ops, "%s: adding '" CONDONE " " VM_PORTS "' for the ports of VMs", name);
+                interfaces_set(file, name, family, CONDONE, VM_PORTS);
+                changed = true;
+            }
+        }
+    }
+    g_autofree char *text = interfaces_text(file);
+    return !changed || q_file_write_atomic(path, text, strlen(text), 0644, error);
+}
+
 /* ifupdown2 finds out itself what has changed. */
 static bool
-apply_at_once(Ops *ops, const char *before, GError **error)
+apply_at_once(Ops *ops, const char *before, Interfaces *after, GError **error)
 {
     static const char *const argv[] = { "ifreload", "-a", NULL };
     bool planned = access(INTERFACES_PLANNED, F_OK) == 0;
 
+    if (!condone_vm_ports(ops, after, planned ? INTERFACES_PLANNED : INTERFACES_FILE, error)) {
+        return false;
+    }
     if (planned && rename(INTERFACES_PLANNED, INTERFACES_FILE) != 0) {
         return q_set_error(error, Q_ERROR_IO, "cannot replace " INTERFACES_FILE);
     }
@@ -94,6 +126,29 @@ apply_at_once(Ops *ops, const char *before, GError **error)
     return false;
 }
 
+static bool
+check_bridges_stay(const GuestLinks *links, const Interfaces *before, const Interfaces *after,
+                   GError **error)
+{
+    g_autoptr(GPtrArray) names = interfaces_names(before);
+
+    for (guint i = 0; i < names->len; i++) {
+        const char *name = names->pdata[i];
+        bool stays = interfaces_has(after, name)
+                     && (interfaces_is_auto(after, name) || !interfaces_is_auto(before, name));
+        g_autofree char *users = stays ? NULL : guest_links_users(links, name);
+
+        if (users != NULL) {
+            return q_set_error(
+                error, Q_ERROR_BUSY,
+                "cannot apply the network configuration: it takes down bridge '%s', "
+                "which running VMs use (%s); move them to another bridge or stop them",
+                name, users);
+        }
+    }
+    return true;
+}
+
 bool
 network_apply(Ops *ops, GError **error)
 {
@@ -101,17 +156,33 @@ network_apply(Ops *ops, GError **error)
     g_autofree char *current = q_file_read(INTERFACES_FILE, INTERFACES_MAX_BYTES, NULL, NULL);
     g_autoptr(Interfaces) before = interfaces_parse(current);
     g_autoptr(Interfaces) after = nodes_network_plan();
+    g_autoptr(GError) no_cfs = NULL, disconnected = NULL;
+    CfsClient *cfs = ops_cfs(ops, &no_cfs);
+    g_autoptr(GuestLinks) links = cfs != NULL ? guest_links_read(cfs) : NULL;
     bool ok;
 
+    if (links == NULL) {
+        ops_warn(ops, "running VMs will not be reconnected: %s", no_cfs->message);
+    } else if (!check_bridges_stay(links, before, after, error)) {
+        return false;
+    }
     if (ifreload != NULL) {
-        ok = apply_at_once(ops, current, error);
+        ok = apply_at_once(ops, current, after, error);
     } else if (access(INTERFACES_PLANNED, F_OK) != 0) {
         ops_log(ops, "nothing was planned");
         ok = true;
     } else {
         ok = apply_one_by_one(ops, before, after, error);
     }
-    return ok;
+    if (links == NULL || guest_links_restore(links, ops_say, ops, &disconnected)) {
+        return ok;
+    }
+    if (ok) {
+        g_propagate_error(error, g_steal_pointer(&disconnected));
+    } else {
+        ops_warn(ops, "%s", disconnected->message);
+    }
+    return false;
 }
 
 bool

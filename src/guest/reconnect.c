@@ -1,0 +1,143 @@
+#include "guest/reconnect.h"
+#include <net/if.h>
+#include <string.h>
+#include "guest/file.h"
+#include "guest/ports_priv.h"
+
+typedef struct {
+    uint32_t vmid;
+    GuestPort *port;
+    char *master; /* the bridge that it was a port of: port->bridge, or that of its VLAN */
+} Link;
+
+struct GuestLinks {
+    GPtrArray *all; /* Link */
+};
+
+static void
+link_free(gpointer data)
+{
+    Link *link = data;
+
+    guest_port_free(link->port);
+    g_free(link->master);
+    g_free(link);
+}
+
+/* The configuration is still on the source node while a VM migrates here. */
+static GuestPort *
+read_port(CfsClient *cfs, uint32_t vmid, int index)
+{
+    g_autofree char *node = guest_find_node(cfs, vmid, NULL);
+    g_autoptr(GuestFile) file = node != NULL ? guest_file_read(cfs, node, vmid, NULL) : NULL;
+    g_autofree char *id = g_strdup_printf("net%d", index);
+    g_autoptr(QPropertyString) net =
+        file != NULL ? guest_get_properties(guest_config_main(file->config), id, NULL) : NULL;
+
+    return net != NULL && q_property_get(net, "bridge", NULL) != NULL
+               ? guest_port_new(vmid, index, net)
+               : NULL;
+}
+
+GuestLinks *
+guest_links_read(CfsClient *cfs)
+{
+    GuestLinks *links = g_new0(GuestLinks, 1);
+    struct if_nameindex *interfaces = if_nameindex();
+
+    links->all = g_ptr_array_new_with_free_func(link_free);
+    for (const struct if_nameindex *at = interfaces; at != NULL && at->if_name != NULL; at++) {
+        char *rest = NULL;
+
+        if (!q_matches("tap\\d+i\\d+", at->if_name)) {
+            continue;
+        }
+        Link *link = g_new0(Link, 1);
+        link->vmid = g_ascii_strtoull(at->if_name + strlen("tap"), &rest, 10);
+        link->master = guest_port_master(at->if_name);
+        link->port = read_port(cfs, link->vmid, (int)g_ascii_strtoull(rest + 1, NULL, 10));
+        if (link->port != NULL) {
+            g_ptr_array_add(links->all, link);
+        } else {
+            link_free(link);
+        }
+    }
+    g_clear_pointer(&interfaces, if_freenameindex);
+    return links;
+}
+
+void
+guest_links_free(GuestLinks *links)
+{
+    if (links != NULL) {
+        g_ptr_array_unref(links->all);
+        g_free(links);
+    }
+}
+
+char *
+guest_links_users(const GuestLinks *links, const char *bridge)
+{
+    GString *users = g_string_new(NULL);
+
+    for (guint i = 0; i < links->all->len; i++) {
+        const Link *link = links->all->pdata[i];
+
+        if (strcmp(link->port->bridge, bridge) == 0) {
+            g_string_append_printf(users, "%sVM %u %s", users->len > 0 ? ", " : "", link->vmid,
+                                   link->port->id);
+        }
+    }
+    return g_string_free(users, users->len == 0);
+}
+
+/* Also recreates the bridge and the uplinks of a VLAN, which go when the interface below does. */
+static bool
+restore(const Link *link, bool *moved, GError **error)
+{
+    const GuestPort *port = link->port;
+    g_autofree char *wanted = guest_port_bridge(port, error);
+    g_autofree char *master = guest_port_master(port->ifname);
+
+    if (wanted == NULL) {
+        return false;
+    }
+    *moved = g_strcmp0(master, wanted) != 0;
+    if (!*moved) {
+        return strcmp(wanted, port->bridge) != 0 || guest_port_set_vlan(port, error);
+    }
+    if (!guest_port_change(port, error)) {
+        return false;
+    }
+    if (link->master != NULL && strcmp(link->master, wanted) != 0) {
+        guest_port_retire_bridge(port, link->master);
+    }
+    return true;
+}
+
+bool
+guest_links_restore(const GuestLinks *links, void (*say)(const char *line, gpointer data),
+                    gpointer data, GError **error)
+{
+    g_autoptr(GString) failures = g_string_new(NULL);
+
+    for (guint i = 0; i < links->all->len; i++) {
+        const Link *link = links->all->pdata[i];
+        g_autoptr(GError) cause = NULL;
+        bool moved = false;
+
+        if (if_nametoindex(link->port->ifname) == 0) {
+            continue; /* the VM has stopped meanwhile */
+        }
+        if (!restore(link, &moved, &cause)) {
+            g_string_append_printf(failures, "%sVM %u %s: %s", failures->len > 0 ? "; " : "",
+                                   link->vmid, link->port->id, cause->message);
+        } else if (moved) {
+            g_autofree char *line = g_strdup_printf("reconnected VM %u %s to %s", link->vmid,
+                                                    link->port->id, link->port->bridge);
+            say(line, data);
+        }
+    }
+    return failures->len == 0
+           || q_set_error(error, Q_ERROR_IO, "cannot reconnect %s", failures->str);
+}
