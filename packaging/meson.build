@@ -6,8 +6,10 @@ install_data('systemd/corosync.service.d/quorate.conf', install_dir: units / 'co
 install_data('sysusers.conf', rename: 'quorate.conf', install_dir: 'lib/sysusers.d')
 install_data('sysusers-witness.conf', rename: 'quorate-witness.conf', install_dir: 'lib/sysusers.d')
 install_data('tmpfiles.conf', rename: 'quorate.conf', install_dir: 'lib/tmpfiles.d')
+install_data('udev/59-quorate-disks.rules', install_dir: 'lib/udev/rules.d')
 
 install_data('pam/proxmox-ve-auth', install_dir: get_option('sysconfdir') / 'pam.d')
+install_data('network/quorate-vlans', install_dir: get_option('sysconfdir') / 'network' / 'if-up.d', install_mode: 'rwxr-xr-x')
 install_data('quorate.conf', install_dir: get_option('sysconfdir') / 'quorate')
 install_data('logrotate', rename: 'quorate', install_dir: get_option('sysconfdir') / 'logrotate.d')
 install_data('softdog/modules-load.conf', 'softdog/sysctl.conf',

@@ -5,6 +5,7 @@
 #include "guest/disks.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/plug.h"
+#include "storage/activation.h"
 #include "storage/core/volume_id.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -155,7 +156,7 @@ write_image(const GuestCall *call, StorageSet *set, const GuestSection *section,
     g_autofree char *iso = g_strconcat(folder, ".iso", NULL);
     g_autofree char *format = NULL;
     g_autofree char *path = make_volume(call, set, volume, error)
-                                ? storage_path(set, volume, &format, NULL, NULL, error)
+                                ? storage_open_path(set, volume, &format, NULL, error)
                                 : NULL;
     const char *const make[] = { "genisoimage", "-quiet", "-R",
                                  "-J",          "-V",     guest_cloudinit_label(section),
@@ -235,6 +236,25 @@ guest_cloudinit_arrive(const GuestCall *call, const GuestConfig *config, GError 
                || write_drive(call, set, main, drives->pdata[i], error);
     }
     return done;
+}
+
+bool
+guest_cloudinit_restore(const GuestCall *call, StorageSet *set, const GuestConfig *config,
+                        GError **error)
+{
+    g_autoptr(GPtrArray) drives = guest_drives(guest_config_main(config), error);
+
+    for (guint i = 0; drives != NULL && i < drives->len; i++) {
+        g_autoptr(StorageVolume) there =
+            is_only_here(set, drives->pdata[i])
+                ? storage_volume_stat(set, guest_drive_file(drives->pdata[i]), NULL)
+                : NULL;
+
+        if (there == NULL && is_only_here(set, drives->pdata[i])) {
+            return guest_cloudinit_arrive(call, config, error);
+        }
+    }
+    return drives != NULL;
 }
 
 void

@@ -22,3 +22,8 @@ char *guest_cloudinit_show(const GuestCall *call, StorageSet *set, const GuestSe
 
 /** guest_cloudinit_update: now, with a new medium in the drive of a running guest. */
 bool guest_cloudinit_update(const GuestCall *call, GError **error);
+
+/** guest_cloudinit_restore: for a start from saved memory, which must not change the drive: creates
+ *  it only if this node lacks it, as after a failover. */
+bool guest_cloudinit_restore(const GuestCall *call, StorageSet *set, const GuestConfig *config,
+                             GError **error);

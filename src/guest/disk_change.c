@@ -144,7 +144,7 @@ grow(Disk *disk, uint64_t bytes, GError **error)
 {
     bool by_qemu = is_in_qemu(disk) && storage_resize_by_qemu(disk->set, disk->volume);
 
-    if (!by_qemu && !storage_resize(disk->set, disk->volume, bytes, error)) {
+    if (!by_qemu && !storage_resize(disk->set, disk->call->cfs, disk->volume, bytes, error)) {
         return false;
     }
     if (!is_in_qemu(disk)) {

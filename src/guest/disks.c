@@ -12,6 +12,7 @@
 #include "guest/lifecycle_priv.h"
 #include "guest/making.h"
 #include "guest/release.h"
+#include "storage/activation.h"
 #include "storage/core/volume_id.h"
 #include "storage/identity.h"
 
@@ -63,6 +64,15 @@ is_there(StorageSet *set, const char *file, const char *path, GError **error)
                    : q_set_error_errno(error, errno, "volume '%s'", file));
 }
 
+static bool
+is_missing(StorageSet *set, const char *volid)
+{
+    g_autoptr(GError) error = NULL;
+    g_autoptr(StorageVolume) found = storage_volume_stat(set, volid, &error);
+
+    return g_error_matches(error, Q_ERROR, Q_ERROR_NOT_FOUND);
+}
+
 static GuestRing
 ring_of(const Storage *storage, const char *path)
 {
@@ -82,13 +92,16 @@ open_volume(StorageSet *set, const GuestDrive *drive, bool must_exist, GError **
     g_autoptr(GuestVolume) volume = g_new0(GuestVolume, 1);
     g_autofree char *content = NULL;
 
-    if (file[0] != '/'
-        && (storage == NULL
-            || (must_exist
-                && (!storage_activate(storage, error) || !storage_open(set, file, error))))) {
+    if (file[0] != '/' && storage == NULL) {
         return NULL;
     }
-    volume->path = storage_path(set, file, &volume->format, NULL, &content, error);
+    if (must_exist && storage != NULL && !storage_activate(storage, error)) {
+        return NULL;
+    }
+    /* A cloud-init drive that this node lacks is created by the start. */
+    bool opens = must_exist && !(guest_drive_is_cloudinit(drive) && is_missing(set, file));
+    volume->path = opens ? storage_open_path(set, file, &volume->format, &content, error)
+                         : storage_path(set, file, &volume->format, NULL, &content, error);
     if (volume->path == NULL || !check_content(drive, content, error)) {
         return NULL;
     }
@@ -110,8 +123,7 @@ open_volume(StorageSet *set, const GuestDrive *drive, bool must_exist, GError **
     volume->ring = ring_of(storage, volume->path);
     volume->shared = storage != NULL ? storage_is_shared(storage)
                                      : q_property_bool(drive->options, "shared", false);
-    if (must_exist && !guest_drive_is_cloudinit(drive)
-        && !is_there(set, file, volume->path, error)) {
+    if (opens && !is_there(set, file, volume->path, error)) {
         return NULL;
     }
     volume->cached = must_exist && volume->path[0] == '/' && !takes_direct(volume->path);

@@ -6,6 +6,7 @@
 #include "guest/lifecycle_priv.h"
 #include "guest/making.h"
 #include "guest/release.h"
+#include "storage/activation.h"
 #include "storage/core/volume_id.h"
 #include "storage/image.h"
 #include "storage/volume.h"
@@ -15,12 +16,14 @@
 typedef struct {
     char *path;
     StorageImage is;
+    StorageUse *use; /* NULL for a path */
 } Image;
 
 static void
 image_clear(Image *image)
 {
     g_free(image->path);
+    storage_use_end(image->use);
     storage_image_clear(&image->is);
 }
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Image, image_clear)
@@ -57,6 +60,10 @@ find_image(StorageSet *set, const char *source, Image *image, GError **error)
     }
     if (!q_is_word_of("images import iso", content)) {
         return q_set_error(error, Q_ERROR_INVALID, "'%s' is no disk image", source);
+    }
+    image->use = storage_use(set, source, error);
+    if (image->use == NULL) {
+        return false;
     }
     /* A name says what an image is; what it says itself may be a trick. */
     const char *dot = strrchr(path, '.');
@@ -124,8 +131,9 @@ guest_import(const GuestCall *call, StorageSet *set, const char *source, const c
     uint64_t bytes = (image.is.size_bytes + 4095) / 4096 * 4096;
     g_autofree char *volume =
         storage_alloc(set, call->cfs, storage, call->vmid, NULL, format, bytes, error);
+    g_autoptr(StorageUse) target = volume != NULL ? storage_use(set, volume, error) : NULL;
     g_autofree char *path =
-        volume != NULL ? storage_path(set, volume, &made, NULL, NULL, error) : NULL;
+        target != NULL ? storage_path(set, volume, &made, NULL, NULL, error) : NULL;
     if (volume == NULL) {
         return NULL;
     }
@@ -140,6 +148,7 @@ guest_import(const GuestCall *call, StorageSet *set, const char *source, const c
                 && copy(call, &image, path, made,
                         storage_can(set, volume, STORAGE_CAN_SPARSE, NULL), error);
     q_stop_release();
+    g_clear_pointer(&target, storage_use_end);
     if (!done) {
         if (guest_free_volume(set, call->cfs, call->vmid, volume, NULL)) {
             guest_making_end(call->vmid, volume);

@@ -13,6 +13,7 @@
 #include "guest/ports.h"
 #include "guest/qmp.h"
 #include "guest/unfinished.h"
+#include "storage/activation.h"
 #include "sys/clock.h"
 
 #define STOP_S 60
@@ -104,7 +105,12 @@ guest_remove_traces(const GuestCall *call)
     guest_ports_remove(call->vmid);
     guest_remove_run_files(call->vmid);
     if (call->cfs != NULL) {
+        g_autoptr(StorageSet) set = storage_set_read(call->cfs, NULL);
+
         remove_shared_memory(call);
+        if (set != NULL) {
+            storage_close(set, call->vmid);
+        }
     }
 }
 

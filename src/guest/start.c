@@ -22,6 +22,7 @@
 #include "guest/resources.h"
 #include "guest/state.h"
 #include "guest/unfinished.h"
+#include "storage/activation.h"
 #include "storage/state.h"
 #include "sys/clock.h"
 #include "sys/file.h"
@@ -439,7 +440,7 @@ load_state(const Start *start, Qmp *qmp, GError **error)
     const GuestCall *call = start->call;
     g_autoptr(StorageSet) set = storage_set_read(call->cfs, error);
     g_autofree char *path =
-        set != NULL ? storage_path(set, start->state, NULL, NULL, NULL, error) : NULL;
+        set != NULL ? storage_open_path(set, start->state, NULL, NULL, error) : NULL;
 
     if (path == NULL) {
         return false;
@@ -491,12 +492,13 @@ guest_undo_start(const GuestCall *call, const char *outside)
 static bool
 write_cloudinit(const Start *start, GError **error)
 {
-    g_autoptr(StorageSet) set =
-        start->state == NULL ? storage_set_read(start->call->cfs, error) : NULL;
+    g_autoptr(StorageSet) set = storage_set_read(start->call->cfs, error);
 
-    return start->state != NULL
-           || (set != NULL
-               && guest_cloudinit_write(start->call, set, guest_config_main(start->config), error));
+    return set != NULL
+           && (start->state != NULL
+                   ? guest_cloudinit_restore(start->call, set, start->config, error)
+                   : guest_cloudinit_write(start->call, set, guest_config_main(start->config),
+                                           error));
 }
 
 /* On record, its own disks are ours alone (S39); who holds any other may be alive, and must not be

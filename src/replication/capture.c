@@ -6,7 +6,9 @@
 #include "guest/changes.h"
 #include "guest/copy.h"
 #include "guest/lifecycle.h"
+#include "replication/device_mark.h"
 #include "replication/live.h"
+#include "storage/group_snapshot.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
 #include "sys/file.h"
@@ -33,6 +35,8 @@ struct ReplicationCapture {
     GPtrArray *bitmaps; /* of each of these: SENT, or NULL: nothing is known */
     GPtrArray *marks;   /* char *: of each volume that no QEMU has open; else NULL */
     JsonObject *were;   /* the marks of the base, by volume */
+    GPtrArray *pointed; /* ids of the volumes that are captured by a snapshot of their storage */
+    bool together;      /* one atomic snapshot covers all of these */
     char *socket;
     ReplicationImage *image; /* open now */
     int64_t time_s, paused_ms;
@@ -186,21 +190,33 @@ write_out(const ReplicationCapture *capture, GError **error)
     return ok;
 }
 
+static void
+find_pointed(ReplicationCapture *capture)
+{
+    capture->pointed = g_ptr_array_new();
+    for (guint i = 0; i < capture->ask.volumes->len; i++) {
+        if (is_by_point(capture, capture->ask.volumes->pdata[i])) {
+            g_ptr_array_add(capture->pointed, capture->ask.volumes->pdata[i]);
+        }
+    }
+    capture->together = storage_can_snapshot_together(capture->ask.set, capture->pointed);
+}
+
 static bool
 make_points(const ReplicationCapture *capture, GError **error)
 {
-    for (guint i = 0; i < capture->ask.volumes->len; i++) {
-        const char *volid = capture->ask.volumes->pdata[i];
+    const ReplicationAsk *ask = &capture->ask;
 
-        if (!is_by_point(capture, volid)) {
-            continue;
-        }
-        say(capture, "create snapshot '%s' on %s", capture->ask.point, volid);
-        if (!storage_snapshot(capture->ask.set, volid, capture->ask.point, error)) {
+    for (guint i = 0; i < capture->pointed->len; i++) {
+        const char *volid = capture->pointed->pdata[i];
+
+        say(capture, "create snapshot '%s' on %s", ask->point, volid);
+        if (!capture->together && !storage_snapshot(ask->set, volid, ask->point, error)) {
             return false;
         }
     }
-    return true;
+    return !capture->together
+           || storage_snapshot_together(ask->set, capture->pointed, ask->point, error);
 }
 
 /* ------------------------------------------------------------------ a running guest */
@@ -220,6 +236,9 @@ hold_all(Qmp *qmp, GPtrArray *disks, GError **error)
 static bool
 needs_pause(const ReplicationCapture *capture)
 {
+    if (capture->together && capture->served->len == 0) {
+        return false;
+    }
     return capture->disks->len > 1
            || (capture->served->len > 0 && ((LiveDisk *)capture->served->pdata[0])->thread != NULL);
 }
@@ -393,13 +412,20 @@ capture_running(ReplicationCapture *capture, Qmp *qmp, GError **error)
 
 /* ------------------------------------------------------------------ images that nobody has open */
 
+static char *
+mark_of(const char *path)
+{
+    char *mark = guest_changes_mark(path);
+
+    return mark != NULL ? mark : replication_device_mark(path);
+}
+
 static void
 take_marks(ReplicationCapture *capture)
 {
     for (guint i = 0; i < capture->ask.volumes->len; i++) {
         bool live = live_disk_of(capture, capture->ask.volumes->pdata[i]) != NULL;
-        g_ptr_array_add(capture->marks,
-                        live ? NULL : guest_changes_mark(capture->ask.paths->pdata[i]));
+        g_ptr_array_add(capture->marks, live ? NULL : mark_of(capture->ask.paths->pdata[i]));
     }
 }
 
@@ -434,7 +460,7 @@ check_untouched(const ReplicationCapture *capture, bool by_point, GError **error
         if (is_by_point(capture, capture->ask.volumes->pdata[i]) != by_point) {
             continue;
         }
-        g_autofree char *now = guest_changes_mark(capture->ask.paths->pdata[i]);
+        g_autofree char *now = mark_of(capture->ask.paths->pdata[i]);
         if (capture->marks->pdata[i] != NULL && g_strcmp0(capture->marks->pdata[i], now) != 0) {
             return q_set_error(error, Q_ERROR_CONFLICT,
                                "volume '%s' was written to while it was copied; the next run "
@@ -482,6 +508,7 @@ capture_free(ReplicationCapture *capture)
     g_ptr_array_unref(capture->served);
     g_ptr_array_unref(capture->bitmaps);
     g_ptr_array_unref(capture->marks);
+    g_ptr_array_unref(capture->pointed);
     g_clear_pointer(&capture->were, json_object_unref);
     g_free(capture->socket);
     g_free(capture);
@@ -500,6 +527,7 @@ replication_capture(const ReplicationAsk *ask, GError **error)
     capture->were = ask->unchanged != NULL ? q_json_parse_object(ask->unchanged, -1, NULL) : NULL;
     capture->socket = g_strdup_printf(RUN_DIR "/%u.sock", ask->vmid);
     capture->time_s = q_clock_wall_s();
+    find_pointed(capture);
     if (!q_file_make_dir(RUN_DIR, 0700, error)) {
         capture_free(capture);
         return NULL;

@@ -130,7 +130,10 @@ bytes_for_copy(StorageSet *set, const char *volid)
     }
     /* Snapshots of ZFS are passed on as streams, whatever its files could share. */
     bool is_zfs = strcmp(storage_type(storage_get(set, id, NULL)), "zfspool") == 0;
-    return !is_zfs && shares_blocks(path) ? 0 : volume->used_bytes;
+    uint64_t data_bytes = volume->used_bytes - volume->reserved_bytes;
+    /* diverged_keep() releases the reservation, and the copy gets that space. */
+    return !is_zfs && shares_blocks(path) ? 0
+                                          : data_bytes - MIN(data_bytes, volume->reserved_bytes);
 }
 
 bool
@@ -199,6 +202,9 @@ diverged_keep(StorageSet *set, CfsClient *cfs, const char *name, const char *vol
     }
     VolumeRelease release = { .set = set, .cfs = cfs, .vmid = vmid };
     g_autofree char *given = volume_release_rename(&release, volid, vmid, aside, error);
+    if (given != NULL && found->reserved_bytes > 0) {
+        return storage_unreserve(set, given, error);
+    }
     return given != NULL
            || q_prefix_error(error,
                              "'%s' holds data from when the guest was on this node, and cannot be "

@@ -132,7 +132,7 @@ grow_copy(Receiver *receiver, const Volume *volume, GError **error)
     if (there == NULL || there->size_bytes >= volume->size) {
         return there != NULL;
     }
-    if (!storage_resize(receiver->set, volume->volid, volume->size, error)) {
+    if (!storage_resize(receiver->set, receiver->cfs, volume->volid, volume->size, error)) {
         return false;
     }
     if (as_left) {
@@ -155,7 +155,7 @@ fit_image(Receiver *receiver, Volume *volume, GError **error)
                && make_image(receiver, volume, error);
     }
     return there->size_bytes == volume->size
-           || storage_resize(receiver->set, volume->volid, volume->size, error);
+           || storage_resize(receiver->set, receiver->cfs, volume->volid, volume->size, error);
 }
 
 /* An image of the complete copy cannot be used: the others stay, this one comes in full. */

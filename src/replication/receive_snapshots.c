@@ -46,7 +46,8 @@ has_room_for_second(const Receiver *receiver, const Volume *volume)
     storage_status_clear(&status);
     /* Not to the last byte: other guests live there. */
     return first != NULL
-           && status.avail_bytes > first->used_bytes + status.total_bytes / SPARE_PART;
+           && status.avail_bytes
+                  > first->used_bytes - first->reserved_bytes + status.total_bytes / SPARE_PART;
 }
 
 bool

@@ -12,6 +12,7 @@
 #include "replication/core/plan.h"
 #include "replication/points.h"
 #include "replication/volumes.h"
+#include "storage/activation.h"
 #include "sys/clock.h"
 #include "sys/process.h"
 
@@ -155,7 +156,7 @@ run_find_volumes(Run *run, GError **error)
     run->formats = g_ptr_array_new_with_free_func(g_free);
     for (guint i = 0; i < run->volumes->len; i++) {
         char *format = NULL;
-        char *path = storage_path(run->set, run->volumes->pdata[i], &format, NULL, NULL, error);
+        char *path = storage_open_path(run->set, run->volumes->pdata[i], &format, NULL, error);
         if (path == NULL) {
             return false;
         }

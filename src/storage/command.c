@@ -2,8 +2,6 @@
 #include <stdarg.h>
 #include "sys/process.h"
 
-#define COMMAND_MS 60000
-
 bool
 storage_command(char **out, GError **error, ...)
 {
@@ -18,6 +16,6 @@ storage_command(char **out, GError **error, ...)
     }
     va_end(args);
     g_ptr_array_add(argv, NULL);
-    return q_run_ok((const char *const *)argv->pdata, &(QRunOptions){ .timeout_ms = COMMAND_MS },
-                    out, error);
+    return q_run_ok((const char *const *)argv->pdata,
+                    &(QRunOptions){ .timeout_ms = STORAGE_COMMAND_MS }, out, error);
 }

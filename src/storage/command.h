@@ -1,6 +1,8 @@
 #pragma once
 #include "base/error.h"
 
+enum { STORAGE_COMMAND_MS = 60000 };
+
 /**
  * storage_command: runs a tool of a storage's own, at most a minute
  * @out: (out) (optional): its standard output

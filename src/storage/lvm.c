@@ -4,6 +4,7 @@
 #include "base/json.h"
 #include "storage/command.h"
 #include "storage/core/block_name.h"
+#include "storage/lvm_mapping.h"
 #include "storage/plugin.h"
 #include "sys/process.h"
 
@@ -174,15 +175,37 @@ lvm_stat(const QSection *section, const char *name, GError **error)
 }
 
 static bool
+remove_stale_mapping(const QSection *section, const char *name, GError **error)
+{
+    g_autofree char *volume = lv(section, name);
+    g_autoptr(JsonArray) rows = report("lvs", "lv", "lv_uuid", volume, error);
+
+    if (rows == NULL || json_array_get_length(rows) == 0) {
+        return rows != NULL && q_set_error(error, Q_ERROR_NOT_FOUND, "%s does not exist", volume);
+    }
+    const char *uuid = q_json_string(json_array_get_object_element(rows, 0), "lv_uuid", "");
+    return lvm_mapping_remove_stale(q_section_get(section, "vgname", ""), name, uuid, error);
+}
+
+/* lvchange waits for udev. A volume that has stayed active here may have been resized or replaced
+ * on another node since. */
+static bool
 lvm_open(const QSection *section, const char *name, GError **error)
 {
     g_autofree char *volume = lv(section, name);
+    bool shared = q_section_get_bool(section, "shared", false);
+    bool may_be_stale = shared && lvm_mapping_exists(q_section_get(section, "vgname", ""), name);
 
-    /* One that has stayed active here may have grown on another node since. */
-    return storage_command(NULL, error, "lvchange", "-ay", is_thin(section) ? "-K" : "", volume,
-                           NULL)
-           && (!q_section_get_bool(section, "shared", false)
-               || storage_command(NULL, error, "lvchange", "--refresh", volume, NULL));
+    return (!may_be_stale || remove_stale_mapping(section, name, error))
+           && storage_command(NULL, error, "lvchange", "-ay", is_thin(section) ? "-K" : "", volume,
+                              NULL)
+           && (!shared || storage_command(NULL, error, "lvchange", "--refresh", volume, NULL));
+}
+
+static void
+lvm_close(const QSection *section, uint32_t vmid, const char *name)
+{
+    lvm_mapping_remove_idle(q_section_get(section, "vgname", ""), vmid, name);
 }
 
 /* ------------------------------------------------------------------ making and removing */
@@ -205,8 +228,12 @@ static char *
 choose(const QSection *section, uint32_t vmid, const char *wanted, GError **error)
 {
     g_autoptr(GPtrArray) used = used_names(section, error);
+    g_autofree char *name = used != NULL ? block_name_choose(used, vmid, wanted, error) : NULL;
+    const char *group = q_section_get(section, "vgname", "");
 
-    return used != NULL ? block_name_choose(used, vmid, wanted, error) : NULL;
+    return name != NULL && lvm_mapping_remove_stale(group, name, NULL, error)
+               ? g_steal_pointer(&name)
+               : NULL;
 }
 
 static char *
@@ -430,6 +457,7 @@ const StoragePlugin storage_lvm = {
     .path = lvm_path,
     .stat = lvm_stat,
     .open = lvm_open,
+    .close = lvm_close,
     .reserve = lvm_reserve,
     .wipe = lvm_wipe,
     .free = lvm_free,

@@ -35,6 +35,10 @@ typedef struct {
 
     /** open: makes a volume usable on this node (mapped, mounted); NULL: it always is. */
     bool (*open)(const QSection *section, const char *name, GError **error);
+    /** close: undoes open() for volume @name, or if that is NULL for the volumes of VM @vmid,
+     * unless a process has them open. Called for shared storages only, also unreachable ones. NULL:
+     * open() leaves nothing that can become stale. */
+    void (*close)(const QSection *section, uint32_t vmid, const char *name);
     /** take: as storage_take(); NULL: nobody can hold a volume. */
     bool (*take)(const QSection *section, const char *name, GError **error);
 
@@ -48,6 +52,8 @@ typedef struct {
     /** wipe: before free(), without the lock; NULL: nothing to do */
     bool (*wipe)(const QSection *section, const char *name, GError **error);
     bool (*free)(const QSection *section, const char *name, GError **error);
+    /** unreserve: as storage_unreserve(); NULL: volumes have no reserved_bytes */
+    bool (*unreserve)(const QSection *section, const char *name, GError **error);
 
     /* What follows is asked only for where storage_section_can() says so; else it may be NULL.
      * Snapshots are named as users name them. */
@@ -56,6 +62,11 @@ typedef struct {
     bool (*snapshots)(const QSection *section, const char *name, GPtrArray *found, GError **error);
     bool (*snapshot)(const QSection *section, const char *name, const char *snapshot,
                      GError **error);
+    /** snapshot_group: (transfer full) (nullable): volumes with the same result can be passed to
+     *  snapshot_together(), which snapshots all of them at one instant. Both may be NULL. */
+    char *(*snapshot_group)(const QSection *section, const char *name);
+    bool (*snapshot_together)(const QSection *const *sections, const char *const *names,
+                              guint count, const char *snapshot, GError **error);
     bool (*snapshot_remove)(const QSection *section, const char *name, const char *snapshot,
                             GError **error);
     bool (*rollback)(const QSection *section, const char *name, const char *snapshot,

@@ -32,7 +32,7 @@ static const StoragePlugin *const plugins[] = {
 };
 
 static void
-storage_close(gpointer data)
+free_storage(gpointer data)
 {
     Storage *storage = data;
 
@@ -62,7 +62,7 @@ storage_set_parse(const char *text, const char *node)
 
     set->config = storage_config_parse(text);
     set->node = g_strdup(node);
-    set->open = g_hash_table_new_full(g_str_hash, g_str_equal, NULL, storage_close);
+    set->open = g_hash_table_new_full(g_str_hash, g_str_equal, NULL, free_storage);
     return set;
 }
 
@@ -520,9 +520,17 @@ storage_alloc(StorageSet *set, CfsClient *cfs, const char *id, uint32_t vmid, co
     if (reserved == NULL) {
         return NULL;
     }
-    if (storage->plugin->make != NULL
-        && !storage->plugin->make(storage->section, reserved, wanted, size_bytes, error)) {
-        storage->plugin->free(storage->section, reserved, NULL);
+    const StoragePlugin *plugin = storage->plugin;
+    /* Callers write to a new volume at once: its device must be there. */
+    if ((plugin->make != NULL
+         && !plugin->make(storage->section, reserved, wanted, size_bytes, error))
+        || (plugin->open != NULL && !plugin->open(storage->section, reserved, error))) {
+        g_autoptr(StorageLock) lock =
+            storage_lock(cfs, storage->section, STORAGE_LOCK_WAIT_MS, NULL);
+
+        if (lock != NULL) {
+            plugin->free(storage->section, reserved, NULL);
+        }
         q_prefix_error(error, "storage '%s': ", id);
         return NULL;
     }

@@ -61,6 +61,7 @@ typedef struct {
     char *format;
     uint32_t vmid; /* owner; 0: none */
     uint64_t size_bytes, used_bytes;
+    uint64_t reserved_bytes; /* the part of @used_bytes that is only reserved (thick zvols) */
     int64_t ctime_s;
     char *parent; /* backing volume, or NULL */
     char *notes;  /* of a backup, or NULL */

@@ -1,6 +1,7 @@
 #include "storage/volume.h"
 #include <string.h>
 #include "base/property_string.h"
+#include "storage/activation.h"
 #include "storage/core/volume_id.h"
 #include "storage/lock.h"
 #include "storage/plugin.h"
@@ -283,7 +284,8 @@ storage_check_growth(StorageSet *set, const char *volid, uint64_t from_bytes, ui
 }
 
 bool
-storage_resize(StorageSet *set, const char *volid, uint64_t size_bytes, GError **error)
+storage_resize(StorageSet *set, CfsClient *cfs, const char *volid, uint64_t size_bytes,
+               GError **error)
 {
     g_auto(Volume) volume = { 0 };
 
@@ -299,8 +301,20 @@ storage_resize(StorageSet *set, const char *volid, uint64_t size_bytes, GError *
         return q_set_error(error, Q_ERROR_INVALID,
                            "shrinking disks is not supported: '%s' has %s already", volid, now);
     }
-    return volume.plugin->resize(volume.section, volume.name, size_bytes, error)
+    /* Nothing else keeps two nodes from changing the metadata of a shared volume group at once. */
+    g_autoptr(StorageLock) lock = storage_lock(cfs, volume.section, STORAGE_LOCK_WAIT_MS, error);
+    return (lock != NULL && volume.plugin->resize(volume.section, volume.name, size_bytes, error))
            || q_prefix_error(error, "resizing '%s': ", volid);
+}
+
+bool
+storage_unreserve(StorageSet *set, const char *volid, GError **error)
+{
+    g_auto(Volume) volume = { 0 };
+
+    return find(set, volid, &volume, error)
+           && (volume.plugin->unreserve == NULL
+               || volume.plugin->unreserve(volume.section, volume.name, error));
 }
 
 static char *
@@ -437,19 +451,19 @@ storage_copy(StorageSet *set, const char *from, const char *snapshot, const char
         return false;
     }
     g_autoptr(StorageVolume) stat = source.plugin->stat(source.section, source.name, error);
-    g_autofree char *write_at =
-        stat != NULL ? target.plugin->path(target.section, target.name, NULL, NULL, NULL, error)
-                     : NULL;
-    if (write_at == NULL) {
-        return false;
+    g_autoptr(StorageUse) writing = stat != NULL ? storage_use(set, to, error) : NULL;
+    g_autoptr(StorageUse) reading =
+        writing != NULL && snapshot == NULL ? storage_use(set, from, error) : NULL;
+    if (reading != NULL) {
+        read_at = g_strdup(storage_use_path(reading));
+    } else if (writing != NULL && snapshot != NULL) {
+        read_at =
+            source.plugin->open_snapshot(source.section, source.name, snapshot, &inside, error);
     }
-    read_at =
-        snapshot == NULL
-            ? source.plugin->path(source.section, source.name, NULL, NULL, NULL, error)
-            : source.plugin->open_snapshot(source.section, source.name, snapshot, &inside, error);
     if (read_at == NULL) {
         return false;
     }
+    const char *write_at = storage_use_path(writing);
     Progress told = { stat->size_bytes, progress, data };
     bool ok = convert(&source, read_at, inside, &target, write_at, kib_s, &told, error)
               || q_prefix_error(error, "copying '%s' to '%s': ", from, to);

@@ -37,7 +37,11 @@ bool storage_check_growth(StorageSet *set, const char *volid, uint64_t from_byte
                           uint64_t to_bytes, GError **error);
 
 /** storage_resize: grows only. A running QEMU is told by the caller afterwards (block_resize). */
-bool storage_resize(StorageSet *set, const char *volid, uint64_t size_bytes, GError **error);
+bool storage_resize(StorageSet *set, CfsClient *cfs, const char *volid, uint64_t size_bytes,
+                    GError **error);
+
+/** storage_unreserve: releases the reserved_bytes of a volume that will not be written again. */
+bool storage_unreserve(StorageSet *set, const char *volid, GError **error);
 
 /** storage_resize_by_qemu: true: while a guest runs, block_resize alone grows the volume, and
  *  storage_resize() would meet QEMU's lock on the image. */

@@ -8,6 +8,7 @@
 #include "storage/command.h"
 #include "storage/core/block_name.h"
 #include "storage/zfspool_priv.h"
+#include "storage/zvol.h"
 #include "sys/process.h"
 
 /*
@@ -22,6 +23,7 @@
 #define DISK_FILE "disk.raw"
 #define TEMPLATE_SNAPSHOT "__base__"
 #define COPY_PREFIX "copy-"
+#define VOLUME_PROPERTIES "type,volsize,used,usedbyrefreservation,origin,creation"
 #define MIB ((uint64_t)1 << 20)
 
 enum { BUSY_TRIES = 50, BUSY_WAIT_US = 100000 };
@@ -51,16 +53,9 @@ snapshot_of(const QSection *section, const char *name, const char *snapshot)
 
 /* ------------------------------------------------------------------ asking */
 
-/* name -> (property -> value); @what and, if @deep, everything below it. (transfer full) */
-GHashTable *
-zfs_get(const char *what, const char *properties, bool deep, GError **error)
+static GHashTable *
+parse_properties(const char *text)
 {
-    g_autofree char *text = NULL;
-
-    if (!storage_command(&text, error, "zfs", "get", deep ? "-rHp" : "-Hp", "-o",
-                         "name,property,value", properties, what, NULL)) {
-        return NULL;
-    }
     GHashTable *found =
         g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)g_hash_table_unref);
     g_auto(GStrv) lines = g_strsplit(text, "\n", -1);
@@ -78,6 +73,43 @@ zfs_get(const char *what, const char *properties, bool deep, GError **error)
         g_hash_table_insert(values, g_strdup(fields[1]), g_strdup(fields[2]));
     }
     return found;
+}
+
+/* name -> (property -> value); @what and, if @children, its child datasets and its own snapshots.
+ * (transfer full) */
+GHashTable *
+zfs_get(const char *what, const char *properties, bool children, GError **error)
+{
+    g_autofree char *text = NULL;
+
+    return storage_command(&text, error, "zfs", "get", "-Hp", children ? "-d1" : "", "-o",
+                           "name,property,value", properties, what, NULL)
+               ? parse_properties(text)
+               : NULL;
+}
+
+GHashTable *
+zfs_get_existing(const char *const *names, const char *properties, GError **error)
+{
+    static const char *const env[] = { "LC_ALL=C", NULL };
+    g_autoptr(GStrvBuilder) builder = g_strv_builder_new();
+    g_autofree char *out = NULL, *err = NULL;
+
+    g_strv_builder_add_many(builder, "zfs", "get", "-Hp", "-o", "name,property,value", properties,
+                            NULL);
+    g_strv_builder_addv(builder, (const char **)names);
+    g_auto(GStrv) argv = g_strv_builder_end(builder);
+    int status =
+        q_run((const char *const *)argv,
+              &(QRunOptions){ .timeout_ms = STORAGE_COMMAND_MS, .env = env }, &out, &err, error);
+    if (status < 0) {
+        return NULL;
+    }
+    if (status != 0 && !q_matches("(cannot open '[^']+': dataset does not exist\\n)+", err)) {
+        q_set_error(error, Q_ERROR_IO, "'zfs' failed with status %d: %s", status, g_strchomp(err));
+        return NULL;
+    }
+    return parse_properties(out);
 }
 
 /* One property of one dataset; NULL if there is no such dataset. (transfer full) */
@@ -116,10 +148,15 @@ disk_file(const QSection *section, const char *name)
 }
 
 /* A volume that exists tells by its type; else what new ones become. */
-static bool
-is_file(const QSection *section, const char *name)
+bool
+zfs_is_file(const QSection *section, const char *name)
 {
     g_autofree char *what = zfs_dataset(section, name);
+    g_autofree char *device = zvol_path(what);
+
+    if (access(device, F_OK) == 0) {
+        return false;
+    }
     g_autofree char *type = zfs_get_one(what, "type", NULL);
     g_autofree char *mode =
         type == NULL ? zfs_get_one(zfs_pool(section), "quorate:volumes", NULL) : NULL;
@@ -132,6 +169,9 @@ is_file(const QSection *section, const char *name)
 static bool
 zfs_activate(const QSection *section, GError **error)
 {
+    if (zvol_pool_is_imported(zfs_pool(section))) {
+        return true;
+    }
     g_autofree char *top = g_strndup(zfs_pool(section), strcspn(zfs_pool(section), "/"));
     g_autofree char *type = zfs_get_one(zfs_pool(section), "type", NULL);
 
@@ -167,9 +207,8 @@ zfs_path(const QSection *section, const char *name, char **format, uint32_t *vmi
     if (!block_name_describe(name, &parsed, format, vmid, content, error)) {
         return NULL;
     }
-    return is_file(section, name)
-               ? disk_file(section, name)
-               : g_strdup_printf("/dev/zvol/%s/%s", zfs_pool(section), parsed.name);
+    g_autofree char *what = zfs_dataset(section, name);
+    return zfs_is_file(section, name) ? disk_file(section, name) : zvol_path(what);
 }
 
 /* "tank/base-100-disk-0@__base__" -> "base-100-disk-0", of a linked clone */
@@ -201,6 +240,7 @@ describe(const QSection *section, const BlockName *name, GHashTable *values)
     volume->vmid = name->vmid;
     volume->size_bytes = number(values, "volsize");
     volume->used_bytes = number(values, "used");
+    volume->reserved_bytes = number(values, "usedbyrefreservation");
     volume->ctime_s = number(values, "creation");
     g_autofree char *file = disk_file(section, name->name);
     if (volume->size_bytes == 0 && stat(file, &info) == 0) {
@@ -213,8 +253,7 @@ static bool
 zfs_list(const QSection *section, const char *content, uint32_t vmid, GPtrArray *volumes,
          GError **error)
 {
-    g_autoptr(GHashTable) found =
-        zfs_get(zfs_pool(section), "type,volsize,used,origin,creation", true, error);
+    g_autoptr(GHashTable) found = zfs_get(zfs_pool(section), VOLUME_PROPERTIES, true, error);
     g_autofree char *prefix = g_strconcat(zfs_pool(section), "/", NULL);
     GHashTableIter iter;
     gpointer what, values;
@@ -238,24 +277,53 @@ zfs_list(const QSection *section, const char *content, uint32_t vmid, GPtrArray 
 static StorageVolume *
 zfs_stat(const QSection *section, const char *name, GError **error)
 {
-    const char *slash = strchr(name, '/');
-    /* The copy of a linked clone on another node stands on nothing. */
-    StorageVolume *whole =
-        slash != NULL ? storage_find_in_list(section, zfs_list, slash + 1, NULL) : NULL;
+    g_autofree char *what = zfs_dataset(section, name);
+    g_autofree char *volid = g_strdup_printf("%s:%s", q_section_id(section), name);
+    g_auto(BlockName) parsed = { 0 };
 
-    return whole != NULL ? whole : storage_find_in_list(section, zfs_list, name, error);
+    if (block_name_parse(name, &parsed, NULL)) {
+        g_autoptr(GHashTable) found =
+            zfs_get_existing((const char *[]){ what, NULL }, VOLUME_PROPERTIES, error);
+        if (found == NULL) {
+            return NULL;
+        }
+        GHashTable *values = g_hash_table_lookup(found, what);
+        g_autoptr(StorageVolume) volume =
+            values != NULL ? describe(section, &parsed, values) : NULL;
+        /* The replica of a linked clone on another node has no base. */
+        if (volume != NULL && (volume->parent == NULL || strcmp(volume->volid, volid) == 0)) {
+            return g_steal_pointer(&volume);
+        }
+    }
+    q_set_error(error, Q_ERROR_NOT_FOUND, "volume '%s' does not exist", volid);
+    return NULL;
 }
 
-/* Volumes of file mode have to be mounted. */
+/* Mounts a volume of file mode; waits for the device of a zvol. */
 bool
 zfs_open(const QSection *section, const char *name, GError **error)
 {
     g_autofree char *what = zfs_dataset(section, name);
-    g_autofree char *mounted = zfs_get_one(what, "mounted", error);
 
-    return mounted != NULL
-           && (strcmp(mounted, "no") != 0
-               || storage_command(NULL, error, "zfs", "mount", what, NULL));
+    if (zvol_is_ready(what)) {
+        return true;
+    }
+    g_autoptr(GError) cause = NULL;
+    g_autofree char *mounted = zfs_get_one(what, "mounted", &cause);
+    if (cause != NULL) {
+        g_propagate_error(error, g_steal_pointer(&cause));
+        return false;
+    }
+    if (g_strcmp0(mounted, "no") == 0) {
+        return storage_command(NULL, error, "zfs", "mount", what, NULL);
+    }
+    bool is_zvol = g_strcmp0(mounted, "-") == 0 && zvol_pool_is_imported(what);
+    g_autofree char *mode = is_zvol ? zfs_get_one(what, "volmode", NULL) : NULL;
+    if (g_strcmp0(mode, "none") == 0) {
+        return q_set_error(error, Q_ERROR_INVALID,
+                           "the zvol has no device; run: zfs set volmode=dev %s", what);
+    }
+    return !is_zvol || zvol_wait(what, error);
 }
 
 /* ------------------------------------------------------------------ making and removing */
@@ -318,7 +386,7 @@ zfs_reserve(const QSection *section, uint32_t vmid, const char *wanted, const ch
         return NULL;
     }
     g_autofree char *what = zfs_dataset(section, name);
-    if (is_file(section, name)) {
+    if (zfs_is_file(section, name)) {
         if (!storage_command(NULL, error, "zfs", "create", what, NULL)) {
             return NULL;
         }
@@ -330,8 +398,8 @@ zfs_reserve(const QSection *section, uint32_t vmid, const char *wanted, const ch
     }
     return storage_command(NULL, error, "zfs", "create",
                            q_section_get_bool(section, "sparse", false) ? "-s" : "",
-                           block != NULL ? "-b" : "", block != NULL ? block : "", "-V", size, what,
-                           NULL)
+                           block != NULL ? "-b" : "", block != NULL ? block : "", "-o",
+                           ZFS_NO_PARTITIONS, "-V", size, what, NULL)
                ? g_steal_pointer(&name)
                : NULL;
 }
@@ -361,7 +429,22 @@ zfs_insist(const char *verb, const char *first, const char *second, GError **err
 bool
 zfs_destroy(const char *what, GError **error)
 {
-    return zfs_insist("destroy", "-r", what, error);
+    if (zfs_insist("destroy", "-r", what, error)) {
+        return true;
+    }
+    g_autofree char *holders = zvol_holders(what);
+    return holders != NULL
+           && q_prefix_error(error,
+                             "the host has activated %s inside %s; deactivate that (vgchange -an, "
+                             "mdadm --stop): ",
+                             holders, what);
+}
+
+bool
+zfs_clone_dataset(const char *snapshot, const char *to, bool is_file, GError **error)
+{
+    return storage_command(NULL, error, "zfs", "clone", is_file ? "" : "-o",
+                           is_file ? "" : ZFS_NO_PARTITIONS, snapshot, to, NULL);
 }
 
 static bool
@@ -380,14 +463,23 @@ zfs_free(const QSection *section, const char *name, GError **error)
 }
 
 static bool
+zfs_unreserve(const QSection *section, const char *name, GError **error)
+{
+    g_autofree char *what = zfs_dataset(section, name);
+
+    return storage_command(NULL, error, "zfs", "set", "refreservation=none", what, NULL);
+}
+
+static bool
 zfs_resize(const QSection *section, const char *name, uint64_t size_bytes, GError **error)
 {
     g_autofree char *what = zfs_dataset(section, name);
     g_autofree char *size = whole_mib(size_bytes);
     g_autofree char *value = g_strconcat("volsize=", size, NULL);
 
-    return is_file(section, name) ? set_file_size(section, name, size_bytes, error)
-                                  : storage_command(NULL, error, "zfs", "set", value, what, NULL);
+    return zfs_is_file(section, name)
+               ? set_file_size(section, name, size_bytes, error)
+               : storage_command(NULL, error, "zfs", "set", value, what, NULL);
 }
 
 /* ------------------------------------------------------------------ snapshots */
@@ -425,6 +517,30 @@ zfs_snapshot(const QSection *section, const char *name, const char *snapshot, GE
     g_autofree char *what = snapshot_of(section, name, snapshot);
 
     return storage_command(NULL, error, "zfs", "snapshot", what, NULL);
+}
+
+/* One `zfs snapshot` is atomic within a pool. zfs-fuse, which has no zvols, takes one name only. */
+static char *
+zfs_snapshot_group(const QSection *section, const char *name)
+{
+    const char *pool = zfs_pool(section);
+
+    return zfs_is_file(section, name) ? NULL : g_strndup(pool, strcspn(pool, "/"));
+}
+
+static bool
+zfs_snapshot_together(const QSection *const *sections, const char *const *names, guint count,
+                      const char *snapshot, GError **error)
+{
+    g_autoptr(GPtrArray) argv = g_ptr_array_new_null_terminated(count + 2, g_free, TRUE);
+
+    g_ptr_array_add(argv, g_strdup("zfs"));
+    g_ptr_array_add(argv, g_strdup("snapshot"));
+    for (guint i = 0; i < count; i++) {
+        g_ptr_array_add(argv, snapshot_of(sections[i], names[i], snapshot));
+    }
+    return q_run_ok((const char *const *)argv->pdata,
+                    &(QRunOptions){ .timeout_ms = STORAGE_COMMAND_MS }, NULL, error);
 }
 
 static bool
@@ -526,7 +642,7 @@ zfs_clone(const QSection *section, const char *name, const char *snapshot, uint3
         return NULL;
     }
     g_autofree char *to = zfs_dataset(section, made);
-    return storage_command(NULL, error, "zfs", "clone", from, to, NULL)
+    return zfs_clone_dataset(from, to, zfs_is_file(section, name), error)
                ? g_strdup_printf("%s/%s", slash != NULL ? slash + 1 : name, made)
                : NULL;
 }
@@ -556,12 +672,16 @@ zfs_open_snapshot(const QSection *section, const char *name, const char *snapsho
     g_autofree char *copy = copy_name(name, snapshot);
     g_autofree char *from = snapshot_of(section, name, snapshot), *to = zfs_dataset(section, copy);
     g_autofree char *old = zfs_get_one(to, "type", NULL); /* of one that was killed */
+    bool is_file = zfs_is_file(section, name);
 
-    if ((old != NULL && !zfs_destroy(to, error))
-        || !storage_command(NULL, error, "zfs", "clone", from, to, NULL)) {
+    if ((old != NULL && !zfs_destroy(to, error)) || !zfs_clone_dataset(from, to, is_file, error)) {
         return NULL;
     }
-    return is_file(section, copy) ? disk_file(section, copy) : g_strconcat("/dev/zvol/", to, NULL);
+    if (!zfs_open(section, copy, error)) {
+        zfs_destroy(to, NULL);
+        return NULL;
+    }
+    return is_file ? disk_file(section, copy) : zvol_path(to);
 }
 
 /* ------------------------------------------------------------------ between nodes */
@@ -610,9 +730,12 @@ const StoragePlugin storage_zfspool = {
     .open = zfs_open,
     .reserve = zfs_reserve,
     .free = zfs_free,
+    .unreserve = zfs_unreserve,
     .resize = zfs_resize,
     .snapshots = zfs_snapshots,
     .snapshot = zfs_snapshot,
+    .snapshot_group = zfs_snapshot_group,
+    .snapshot_together = zfs_snapshot_together,
     .snapshot_remove = zfs_snapshot_remove,
     .rollback = zfs_rollback,
     .rolls_back_to_newest = true,

@@ -3,15 +3,22 @@
 
 /* What zfspool.c and zfspool_stage.c share. @name is a volume's, @what a dataset or a snapshot. */
 
+/* For every zvol that is created: the host's kernel does not read the guest's partition table. */
+#define ZFS_NO_PARTITIONS "volmode=dev"
+
 const char *zfs_pool(const QSection *section);
 char *zfs_dataset(const QSection *section, const char *name);
-GHashTable *zfs_get(const char *what, const char *properties, bool deep, GError **error);
+GHashTable *zfs_get(const char *what, const char *properties, bool children, GError **error);
+/** zfs_get_existing: as zfs_get(), for those of the NULL-terminated @names that exist. */
+GHashTable *zfs_get_existing(const char *const *names, const char *properties, GError **error);
 char *zfs_get_one(const char *what, const char *property, GError **error);
 
 /** zfs_insist: zfs VERB FIRST [SECOND], for some seconds again while ZFS says "busy" */
 bool zfs_insist(const char *verb, const char *first, const char *second, GError **error);
 bool zfs_destroy(const char *what, GError **error); /* with its snapshots */
 
+bool zfs_clone_dataset(const char *snapshot, const char *to, bool is_file, GError **error);
+bool zfs_is_file(const QSection *section, const char *name);
 bool zfs_open(const QSection *section, const char *name, GError **error);
 bool zfs_send(const QSection *section, const char *name, const char *base, const char *snapshot,
               int fd, GError **error);

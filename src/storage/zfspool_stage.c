@@ -2,6 +2,7 @@
 #include "storage/command.h"
 #include "storage/pump.h"
 #include "storage/zfspool_priv.h"
+#include "sys/log.h"
 #include "sys/process.h"
 
 /*
@@ -16,7 +17,7 @@ typedef struct {
     char *room;        /* the parent of the next two: nothing below it is ever mounted */
     char *next;        /* the stage */
     char *spent;       /* what the volume was, on its way out */
-    GHashTable *found; /* all of the pool: what is not in it is certainly not there */
+    GHashTable *found; /* those of the datasets above that exist */
 } Stage;
 
 static void
@@ -30,15 +31,21 @@ stage_clear(Stage *stage)
 }
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Stage, stage_clear)
 
+/* @snapshot: (nullable): of the stage, to be looked up as well */
 static bool
-stage_look(const QSection *section, const char *name, Stage *stage, GError **error)
+stage_look(const QSection *section, const char *name, const char *snapshot, Stage *stage,
+           GError **error)
 {
     stage->volume = zfs_dataset(section, name);
     const char *own = strrchr(stage->volume, '/') + 1;
     stage->room = zfs_dataset(section, "quorate-stage");
     stage->next = g_strdup_printf("%s/next-%s", stage->room, own);
     stage->spent = g_strdup_printf("%s/spent-%s", stage->room, own);
-    stage->found = zfs_get(zfs_pool(section), "type,origin,mounted", true, error);
+    g_autofree char *more = snapshot != NULL ? g_strconcat(stage->next, "@", snapshot, NULL) : NULL;
+    const char *const names[] = {
+        stage->volume, stage->room, stage->next, stage->spent, more, NULL
+    };
+    stage->found = zfs_get_existing(names, "type,origin,mounted", error);
     return stage->found != NULL;
 }
 
@@ -86,7 +93,7 @@ stage_drop(const QSection *section, const char *name, GError **error)
 {
     g_auto(Stage) stage = { 0 };
 
-    if (!stage_look(section, name, &stage, error) || !take_back(&stage, error)) {
+    if (!stage_look(section, name, NULL, &stage, error) || !take_back(&stage, error)) {
         return false;
     }
     clear_away(&stage, NULL); /* no reason not to start a guest: the next stage says it */
@@ -98,7 +105,7 @@ stage_begin(const QSection *section, const char *name, const char *base, GError 
 {
     g_auto(Stage) stage = { 0 };
 
-    if (!stage_look(section, name, &stage, error) || !take_back(&stage, error)
+    if (!stage_look(section, name, NULL, &stage, error) || !take_back(&stage, error)
         || !clear_away(&stage, error)) {
         return false;
     }
@@ -111,7 +118,8 @@ stage_begin(const QSection *section, const char *name, const char *base, GError 
         return true;
     }
     g_autofree char *origin = g_strconcat(stage.volume, "@", base, NULL);
-    return zfs_insist("clone", origin, stage.next, error)
+    bool is_file = strcmp(property(&stage, stage.volume, "type"), "volume") != 0;
+    return zfs_clone_dataset(origin, stage.next, is_file, error)
            && zfs_insist("promote", stage.next, NULL, error);
 }
 
@@ -121,11 +129,14 @@ stage_receive(const QSection *section, const char *name, const char *snapshot, i
 {
     g_auto(Stage) stage = { 0 };
 
-    if (!stage_look(section, name, &stage, error)) {
+    if (!stage_look(section, name, snapshot, &stage, error)) {
         return false;
     }
     g_autofree char *what = g_strconcat(stage.next, "@", snapshot, NULL);
-    const char *const argv[] = { "zfs", "receive", "-F", stage.next, NULL };
+    bool creates_zvol = !exists(&stage, stage.next) && !zfs_is_file(section, name);
+    const char *const plain[] = { "zfs", "receive", "-F", stage.next, NULL };
+    const char *const of_zvol[] = { "zfs", "receive", "-o", ZFS_NO_PARTITIONS, stage.next, NULL };
+    const char *const *argv = creates_zvol ? of_zvol : plain;
     /* One of this name that is here was deleted at home, and the name given again. */
     if ((exists(&stage, what) && !zfs_destroy(what, error))
         || !q_run_ok(argv, &(QRunOptions){ .input_fd = fd }, NULL, error)) {
@@ -136,15 +147,17 @@ stage_receive(const QSection *section, const char *name, const char *snapshot, i
            || q_set_error(error, Q_ERROR_INVALID, "the stream held no snapshot '%s'", snapshot);
 }
 
-/* A stream brings no reservation, and the device gets its new name from udev. Who opens it says
- * so if it is missing; a pool without room to reserve still has a good copy. */
+/* A stream carries no reservation. A pool without space to reserve still has a good replica. */
 static void
-finish_zvol(const QSection *section, const Stage *stage)
+reserve_space(const QSection *section, const Stage *stage)
 {
-    if (!q_section_get_bool(section, "sparse", false)) {
-        zfs_insist("set", "refreservation=auto", stage->volume, NULL);
+    g_autoptr(GError) error = NULL;
+
+    if (!q_section_get_bool(section, "sparse", false)
+        && !zfs_insist("set", "refreservation=auto", stage->volume, &error)) {
+        q_warn("cannot reserve space for %s, which stays thin-provisioned: %s", stage->volume,
+               error->message);
     }
-    storage_command(NULL, NULL, "udevadm", "settle", "--timeout=10", NULL);
 }
 
 static bool
@@ -158,7 +171,7 @@ stage_commit(const QSection *section, const char *name, GError **error)
 {
     g_auto(Stage) stage = { 0 };
 
-    if (!stage_look(section, name, &stage, error)) {
+    if (!stage_look(section, name, NULL, &stage, error)) {
         return false;
     }
     bool waits = exists(&stage, stage.next), replaces = waits && exists(&stage, stage.volume);
@@ -173,7 +186,7 @@ stage_commit(const QSection *section, const char *name, GError **error)
         zfs_destroy(stage.spent, NULL); /* no reason not to start a guest: the next stage says it */
     }
     if (strcmp(property(&stage, waits ? stage.next : stage.volume, "type"), "volume") == 0) {
-        finish_zvol(section, &stage);
+        reserve_space(section, &stage);
     }
     return zfs_open(section, name, error);
 }

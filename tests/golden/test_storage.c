@@ -89,7 +89,7 @@ live(const char *config)
     STEP_TEXT("alloc 1 GiB", storage_alloc(set, NULL, "it", 100, NULL, NULL, 1 << 30, &error));
     STEP("open", storage_open(set, disk, &error));
     STEP("growth to 1 PiB", storage_check_growth(set, disk, 1 << 30, (uint64_t)1 << 50, &error));
-    STEP("resize to 8 GiB", storage_resize(set, disk, (uint64_t)8 << 30, &error));
+    STEP("resize to 8 GiB", storage_resize(set, NULL, disk, (uint64_t)8 << 30, &error));
     STEP("snapshot", storage_snapshot(set, disk, "new", &error));
     STEP("rollback to an older one", storage_check_rollback(set, disk, "older", &error));
     STEP("rollback", storage_rollback(set, disk, "old", &error));

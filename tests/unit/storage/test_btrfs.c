@@ -114,7 +114,7 @@ test_life(void)
     g_assert_true(storage_rollback(p.set, disk, "s1", &error));
     g_assert_no_error(error);
     assert_reads(&p, disk, "first");
-    g_assert_true(storage_resize(p.set, disk, 8 << 20, &error));
+    g_assert_true(storage_resize(p.set, NULL, disk, 8 << 20, &error));
     g_autoptr(StorageVolume) stat = storage_volume_stat(p.set, disk, &error);
     g_assert_cmpuint(stat->size_bytes, ==, 8 << 20);
 

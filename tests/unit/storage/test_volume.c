@@ -151,11 +151,11 @@ test_resize(void)
         g_autoptr(GError) error = NULL;
         g_autofree char *disk = make(&p, 100, formats[i], 1 << 20);
 
-        g_assert_true(storage_resize(p.set, disk, 3 << 20, &error));
+        g_assert_true(storage_resize(p.set, NULL, disk, 3 << 20, &error));
         g_assert_no_error(error);
         g_autoptr(StorageVolume) stat = storage_volume_stat(p.set, disk, &error);
         g_assert_cmpuint(stat->size_bytes, ==, 3 << 20);
-        g_assert_false(storage_resize(p.set, disk, 2 << 20, &error)); /* never smaller */
+        g_assert_false(storage_resize(p.set, NULL, disk, 2 << 20, &error)); /* never smaller */
         g_assert_error(error, Q_ERROR, Q_ERROR_INVALID);
     }
     place_end(&p);
