@@ -24,8 +24,11 @@ q_notify(const char *state)
     }
     fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (fd >= 0) {
-        /* A supervisor that does not listen is its problem, not ours. */
-        (void)!sendto(fd, state, strlen(state), MSG_NOSIGNAL, (struct sockaddr *)&address, length);
+        /* A busy supervisor must not stall a lease: a sign of life is dropped, the next one
+         * follows. */
+        int flags = MSG_NOSIGNAL | (strcmp(state, "WATCHDOG=1") == 0 ? MSG_DONTWAIT : 0);
+
+        (void)!sendto(fd, state, strlen(state), flags, (struct sockaddr *)&address, length);
         close(fd);
     }
 }
