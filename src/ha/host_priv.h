@@ -49,6 +49,7 @@ struct HaHost {
     bool dirty;
     int64_t rebuild_ms; /* not before, unless what we did ourselves is to be seen; 0: at once */
     bool configured;    /* timing was computed from files at least once */
+    bool timing_read;   /* LRM: the step before the first snapshot has had its chance */
     void (*current)(gpointer data); /* waits for the mirror to catch up; NULL: nobody does */
     gpointer current_data;
 

@@ -4,6 +4,7 @@
 #include <sys/pidfd.h>
 #include <unistd.h>
 #include "base/section_config.h"
+#include "cfs/datacenter.h"
 #include "cluster/corosync_conf.h"
 #include "guest/gate.h"
 #include "guest/lifecycle.h"
@@ -306,14 +307,42 @@ rebuild(HaHost *host)
     host->rebuild_ms = q_clock_boot_ms() + MIN(pause_ms, REBUILD_PAUSE_MS);
 }
 
+/* S18: a restarted LRM has less than K to continue the lease of its predecessor. That needs only
+ * the timing, so it gets one step before the first snapshot, for which every VM's file is parsed.
+ */
+static bool
+configure_for_adoption(HaHost *host)
+{
+    HaGeneration owner;
+    HaTime deadline;
+
+    if (host->role != HA_HOST_LRM || host->timing_read || !ha_mirror_settled(host->mirror)) {
+        return false;
+    }
+    host->timing_read = true;
+    if (!watchdog_client_deadline(host->watchdog, &owner, &deadline)) {
+        return false;
+    }
+    const HaFile *file = ha_mirror_file(host->mirror, DATACENTER_FILE);
+    g_clear_pointer(&host->world, ha_world_free);
+    host->world = blind_world(host);
+    ha_datacenter_free(host->world->datacenter);
+    host->world->datacenter = ha_datacenter_parse(file != NULL ? file->text : NULL, "fast", NULL);
+    ha_host_configure(host);
+    host->dirty = true;
+    return true;
+}
+
 const HaWorld *
 ha_host_read(HaEnv *env)
 {
     HaHost *host = (HaHost *)env;
 
-    if (host->dirty && ha_mirror_settled(host->mirror)
-        && (host->world == NULL || host->world->error != NULL
-            || q_clock_boot_ms() >= host->rebuild_ms)) {
+    if (configure_for_adoption(host)) {
+        ha_host_step_soon(host);
+    } else if (host->dirty && ha_mirror_settled(host->mirror)
+               && (host->world == NULL || host->world->error != NULL
+                   || q_clock_boot_ms() >= host->rebuild_ms)) {
         rebuild(host);
     } else if (host->world == NULL
                || (host->world->error == NULL && !ha_mirror_alive(host->mirror))) {

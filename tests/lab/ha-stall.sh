@@ -50,6 +50,14 @@ same "$(on node1 pvesh get /nodes/node1/qemu/300/snapshot/s1/config --output-for
     "and is read whole"
 on node1 qm destroy 300; ok "its VM can be destroyed"
 
+# Like that of a QEMU that holds the lock on its memory map, this command line can never be read.
+cmdline=/proc/$(on node1 cat /run/qemu-server/100.pid)/cmdline
+on node1 sh -ec "mkfifo /run/stuck; mount --bind /run/stuck $cmdline"; ok "the command line of the HA VM blocks its readers"
+is "$(on node1 timeout 20 qm status 100)" "*running*" "its status is known without it"
+sleep 1 # two steps of lrmd
+[[ $(on node1 timeout 20 sh -c 'cat "/proc/$(pgrep -o -x quorate-lrmd)/wchan"') != *partner* ]]; ok "and lrmd does not wait for it"
+on node1 sh -c ": <> /run/stuck; umount -l $cmdline"
+
 block_main_loop node1 100; ok "the main loop of lrmd is blocked"
 sleep 11 # the lease lapses after 9 s
 main_loop_is_blocked node1; ok "for longer than a lease lasts"
