@@ -1,5 +1,6 @@
 #include "ha/core/rules.h"
 #include <string.h>
+#include "base/sorted.h"
 
 /* Parses rules.cfg. rules_check.c finds conflicts, affinity.c compiles the rules. */
 
@@ -15,20 +16,21 @@ ha_rule_free(HaRule *rule)
     g_free(rule);
 }
 
-static void
-add_sorted(GPtrArray *names, const char *name)
+/* Returns: (transfer full): the sids of the list @text, sorted, each once */
+static GPtrArray *
+parse_resources(const char *text)
 {
-    guint i = 0;
+    g_auto(GStrv) words = q_split_list(text);
+    g_autoptr(GHashTable) sids = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
 
-    for (guint end = names->len; i < end;) { /* by halves: a rule may name thousands */
-        guint middle = (i + end) / 2;
-        if (strcmp(names->pdata[middle], name) < 0)
-            i = middle + 1;
-        else
-            end = middle;
+    for (char **sid = words; *sid != NULL; sid++) {
+        bool bare = strspn(*sid, "0123456789") == strlen(*sid); /* as commands take it, too */
+        g_hash_table_add(sids, g_strconcat(bare ? "vm:" : "", *sid, NULL));
     }
-    if (i == names->len || strcmp(names->pdata[i], name) != 0)
-        g_ptr_array_insert(names, (gint)i, g_strdup(name));
+    GPtrArray *sorted = q_sorted_keys(sids);
+    g_hash_table_steal_all(sids);
+    g_ptr_array_set_free_func(sorted, g_free);
+    return sorted;
 }
 
 static bool
@@ -80,7 +82,6 @@ ha_rule_parse(const QSection *section, GError **error)
         return NULL;
     }
     HaRule *rule = g_new0(HaRule, 1);
-    g_auto(GStrv) resources = q_split_list(q_section_get(section, "resources", ""));
 
     rule->type = node ? HA_RULE_NODE : HA_RULE_RESOURCE;
     rule->id = g_strdup(id);
@@ -88,12 +89,7 @@ ha_rule_parse(const QSection *section, GError **error)
         q_section_get_bool(section, "disable", q_section_get(section, "disable", NULL) != NULL);
     rule->strict = q_section_get_bool(section, "strict", false);
     rule->comment = g_strdup(q_section_get(section, "comment", NULL));
-    rule->resources = g_ptr_array_new_with_free_func(g_free);
-    for (char **sid = resources; *sid != NULL; sid++) {
-        bool bare = strspn(*sid, "0123456789") == strlen(*sid); /* as commands take it, too */
-        g_autofree char *full = g_strconcat(bare ? "vm:" : "", *sid, NULL);
-        add_sorted(rule->resources, full);
-    }
+    rule->resources = parse_resources(q_section_get(section, "resources", ""));
     if (node ? parse_nodes(rule, q_section_get(section, "nodes", ""), error)
              : parse_affinity(rule, q_section_get(section, "affinity", NULL), error))
         return rule;

@@ -245,6 +245,21 @@ check_more(const StorageType *type, const char *key, const char *value, GError *
                           type->type, value);
 }
 
+/* NODE_LIST, without the backtracking frame that the regular expression keeps for each name. */
+static bool
+is_node_list(const char *text)
+{
+    do {
+        size_t length = strspn(text, G_CSET_a_2_z G_CSET_A_2_Z G_CSET_DIGITS "-");
+
+        if (length == 0 || text[0] == '-' || text[length - 1] == '-') {
+            return false;
+        }
+        text += length + strspn(text + length, ",; ");
+    } while (*text != '\0');
+    return true;
+}
+
 static bool
 check_simple(const StorageKey *key, const char *value, GError **error)
 {
@@ -261,7 +276,9 @@ check_simple(const StorageKey *key, const char *value, GError **error)
                            "value '%s' does not have a value in the enumeration '%s'", value,
                            key->words);
     }
-    return key->pattern == NULL || q_matches(key->pattern, value)
+    return key->pattern == NULL
+           || (strcmp(key->name, "nodes") == 0 ? is_node_list(value)
+                                               : q_matches(key->pattern, value))
            || q_set_error(error, Q_ERROR_INVALID,
                           "value does not match the regex pattern: '%s' (%s)", value, key->doc);
 }
