@@ -52,3 +52,50 @@ q_line_round_trips(const char *key, const char *line, GError **error)
 
     return strcmp(lines[0], line) == 0 || q_round_trip_refuse(error, key, line);
 }
+
+/* ------------------------------------------------------------------ section files */
+
+static bool
+same_values(const QSection *wanted, const QSection *section, const QSection *other, GError **error)
+{
+    g_autoptr(GPtrArray) keys = q_section_keys(section);
+
+    for (guint i = 0; i < keys->len; i++) {
+        const char *key = keys->pdata[i];
+
+        if (g_strcmp0(q_section_get(section, key, NULL), q_section_get(other, key, NULL)) != 0) {
+            return q_round_trip_refuse(error, key, q_section_get(wanted, key, NULL));
+        }
+    }
+    return true;
+}
+
+static bool
+same_section(const QSection *wanted, const QSection *read, GError **error)
+{
+    if (read == NULL || strcmp(q_section_type(wanted), q_section_type(read)) != 0
+        || strcmp(q_section_id(wanted), q_section_id(read)) != 0) {
+        return q_round_trip_refuse(error, q_section_id(wanted), q_section_id(wanted));
+    }
+    return same_values(wanted, wanted, read, error) && same_values(wanted, read, wanted, error);
+}
+
+char *
+q_section_config_checked_text(const QSectionConfig *config, GError **error)
+{
+    g_autofree char *text = q_section_config_text(config);
+    g_autoptr(QSectionConfig) parsed = q_section_config_parse(text);
+    const GPtrArray *wanted = q_section_config_sections(config);
+    const GPtrArray *read = q_section_config_sections(parsed);
+
+    for (guint i = 0; i < wanted->len; i++) {
+        if (!same_section(wanted->pdata[i], i < read->len ? read->pdata[i] : NULL, error)) {
+            return NULL;
+        }
+    }
+    if (read->len > wanted->len) {
+        q_round_trip_refuse(error, q_section_id(read->pdata[wanted->len]), NULL);
+        return NULL;
+    }
+    return g_steal_pointer(&text);
+}

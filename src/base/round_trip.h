@@ -1,5 +1,5 @@
 #pragma once
-#include "base/error.h"
+#include "base/section_config.h"
 
 /*
  * Round-trip guard: a writer parses its own output and commits only if that gives back the
@@ -24,3 +24,14 @@ bool q_round_trip_refuse(GError **error, const char *key, const char *value);
  * Returns: whether q_text_lines() reads @line back as one line, unchanged
  */
 bool q_line_round_trips(const char *key, const char *line, GError **error);
+
+/**
+ * q_section_config_checked_text:
+ * @error: Q_ERROR_INVALID, naming the first key or section that would be read back differently
+ *
+ * q_section_config_text() for a commit. Lines that the parser does not understand are written back
+ * verbatim and never cause a refusal.
+ *
+ * Returns: (transfer full) (nullable): the text
+ */
+char *q_section_config_checked_text(const QSectionConfig *config, GError **error);

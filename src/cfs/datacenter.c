@@ -1,6 +1,7 @@
 #include "cfs/datacenter.h"
 #include <string.h>
 #include "base/property_string.h"
+#include "base/round_trip.h"
 #include "base/section_config.h"
 #include "base/sorted.h"
 #include "base/text_lines.h"
@@ -295,6 +296,23 @@ is_replaced(const Update *args, const char *line)
                    && g_strv_contains((const char *const *)args->delete, key)));
 }
 
+/* The round-trip guard. The lines that stay are copied, so only new values can differ. */
+static bool
+is_read_back(const char *text, const char *key, const char *value, GError **error)
+{
+    if (strcmp(key, "description") != 0) {
+        g_autofree char *read = q_text_option(text, key);
+        return g_strcmp0(read, value) == 0 || q_round_trip_refuse(error, key, value);
+    }
+    g_autoptr(JsonObject) options = datacenter_parse(text);
+    g_autofree char *read = g_strdup(q_json_string(options, key, ""));
+    g_autoptr(GString) wanted = g_string_new(value);
+
+    g_string_replace(wanted, "\r\n", "\n", 0); /* browsers send notes with Windows line ends */
+    return strcmp(g_strchomp(read), g_strchomp(wanted->str)) == 0
+           || q_round_trip_refuse(error, key, value);
+}
+
 /* What stays, in its order; then what is set. */
 static char *
 change(const char *text, gpointer data, GError **error)
@@ -320,7 +338,13 @@ change(const char *text, gpointer data, GError **error)
             g_string_append_printf(fresh, "%s: %s\n", key, value);
         }
     }
-    return g_string_free(fresh, FALSE);
+    g_string_replace(fresh, "\r\n", "\n", 0);
+    bool same = true;
+    for (guint i = 0; same && i < keys->len; i++) {
+        same = is_read_back(fresh->str, keys->pdata[i],
+                            g_hash_table_lookup(args->options, keys->pdata[i]), error);
+    }
+    return g_string_free(fresh, !same);
 }
 
 bool

@@ -25,6 +25,10 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(CorosyncConf, corosync_conf_free)
 
 char *corosync_conf_text(const CorosyncConf *conf); /* (transfer full) */
 
+/** corosync_conf_checked_text: the same for a commit. Returns: %NULL with Q_ERROR_INVALID unless
+ *  parsing the text gives back exactly @conf */
+char *corosync_conf_checked_text(const CorosyncConf *conf, GError **error);
+
 /* ------------------------------------------------------------------ looking */
 
 /** corosync_conf_get: @block: "totem", "quorum", "quorum.device.net", …; the first of that name.

@@ -1,7 +1,7 @@
 # What needs Corosync's libraries is a library of its own: a client of corosync.conf as a value
 # should not have to load them.
 cluster_conf = static_library('cluster-conf',
-  'corosync_conf.c', 'corosync_conf_check.c', 'corosync_conf_edit.c',
+  'corosync_conf.c', 'corosync_conf_check.c', 'corosync_conf_edit.c', 'corosync_conf_round_trip.c',
   dependencies: [base_dep])
 pure += cluster_conf
 cluster_conf_dep = declare_dependency(link_with: cluster_conf, dependencies: [base_dep])

@@ -1,6 +1,7 @@
 #include "guest/file.h"
 #include <stdlib.h>
 #include <string.h>
+#include "base/round_trip.h"
 #include "base/section_config.h"
 #include "guest/core/round_trip.h"
 #include "guest/lifecycle_priv.h"
@@ -319,7 +320,7 @@ change_state(const char *text, gpointer data, GError **error)
         if (strcmp(q_section_type(section), "vm") == 0
             && strcmp(q_section_id(section), change->id) == 0) {
             q_section_set(section, "state", change->state);
-            return q_section_config_text(resources);
+            return q_section_config_checked_text(resources, error);
         }
     }
     q_set_error(error, Q_ERROR_NOT_FOUND, "no such resource 'vm:%s'", change->id);

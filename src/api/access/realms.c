@@ -3,6 +3,7 @@
 #include "access/realms.h"
 #include "access/users.h"
 #include "api/access/access_priv.h"
+#include "base/round_trip.h"
 #include "base/sorted.h"
 
 /* Realms: sections of domains.cfg. */
@@ -382,7 +383,7 @@ change_text(const char *text, const Change *change, GError **error)
         g_propagate_error(error, cause);
         return NULL;
     }
-    return q_section_config_text(config);
+    return q_section_config_checked_text(config, error);
 }
 
 /* A secret stands in a file of its own. @value: (nullable): none was given */

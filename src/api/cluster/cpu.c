@@ -1,6 +1,7 @@
 #include "api/cluster/cpu.h"
 #include <string.h>
 #include "api/index.h"
+#include "base/round_trip.h"
 #include "base/section_config.h"
 #include "guest/core/qemu_args.h"
 #include "guest/core/schema.h"
@@ -269,7 +270,7 @@ change(const char *text, gpointer data, GError **error)
     if (what->action == DELETE) {
         q_section_config_remove(models, name);
     }
-    return q_section_config_text(models);
+    return q_section_config_checked_text(models, error);
 }
 
 static JsonNode *

@@ -1,5 +1,6 @@
 #include <string.h>
 #include "api/nodes/methods.h"
+#include "base/round_trip.h"
 #include "base/text_lines.h"
 #include "guest/core/balloon.h"
 
@@ -105,7 +106,12 @@ change(const char *text, gpointer data, GError **error)
                     "detected modified configuration - file changed by other user? Try again.");
         return NULL;
     }
-    return guest_balloon_with_target(text, args->delete != NULL ? -1 : (int)args->target);
+    int target = args->delete != NULL ? -1 : (int)args->target;
+    g_autofree char *changed = guest_balloon_with_target(text, target);
+    return guest_balloon_target(changed, -1) == target
+                   || q_round_trip_refuse(error, GUEST_BALLOON_TARGET, NULL)
+               ? g_steal_pointer(&changed)
+               : NULL;
 }
 
 static JsonNode *

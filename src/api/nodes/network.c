@@ -4,6 +4,7 @@
 #include <unistd.h>
 #include "api/nodes/methods.h"
 #include "base/property_string.h"
+#include "base/round_trip.h"
 #include "ops/network/apply.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -87,8 +88,12 @@ check_option(const char *name, const char *value, GError **error)
         return q_set_error(error, Q_ERROR_INVALID, "'%s' is no IPv%d address", value, six ? 6 : 4);
     }
     /* A line of its own in the file: ifupdown would run what it says. */
-    return strpbrk(value, g_str_has_prefix(name, "comments") ? "\r" : "\r\n") == NULL
-           || q_set_error(error, Q_ERROR_INVALID, "must be one line");
+    if (strpbrk(value, g_str_has_prefix(name, "comments") ? "\r" : "\r\n") != NULL) {
+        return q_set_error(error, Q_ERROR_INVALID, "must be one line");
+    }
+    return g_str_has_prefix(name, "comments") || strchr(value, '\\') == NULL
+           || q_set_error(error, Q_ERROR_INVALID,
+                          "must not contain a backslash, which would join the next line");
 }
 
 static const ApiSplice option_splice = { .describe = describe_option, .check = check_option };
@@ -106,7 +111,16 @@ static bool
 write_plan(const Interfaces *file, GError **error)
 {
     g_autofree char *text = interfaces_text(file);
+    g_autoptr(Interfaces) read = interfaces_parse(text);
+    g_autoptr(GPtrArray) names = interfaces_names(file);
 
+    /* The round-trip guard. */
+    g_ptr_array_extend_and_steal(names, interfaces_names(read));
+    for (guint i = 0; i < names->len; i++) {
+        if (!interfaces_same(file, read, names->pdata[i])) {
+            return q_round_trip_refuse(error, names->pdata[i], NULL);
+        }
+    }
     return q_file_write_atomic(INTERFACES_PLANNED, text, strlen(text), 0644, error);
 }
 

@@ -345,9 +345,7 @@ add_job(ApiCall *call, CfsClient *cfs, const JobArgs *args, GError **error)
     q_section_arrange(section, "target");
     /* The scheduler does so, too, but not between a deletion by force and this. */
     replication_forget_ended(id);
-    CfsTxn *txn = cfs_txn_new();
-    ha_sections_add(jobs, txn);
-    return cfs_txn_commit(cfs, txn, NULL, error);
+    return ha_sections_commit(jobs, cfs, error);
 }
 
 static JsonNode *
@@ -413,9 +411,7 @@ update_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     apply_settings(call, args, section);
-    CfsTxn *txn = cfs_txn_new();
-    ha_sections_add(jobs, txn);
-    return cfs_txn_commit(cfs, txn, NULL, error) ? q_json_node_null() : NULL;
+    return ha_sections_commit(jobs, cfs, error) ? q_json_node_null() : NULL;
 }
 
 const ApiMethod api_replication_update = {
@@ -467,9 +463,7 @@ delete_run(ApiCall *call, const void *data, GError **error)
     } else {
         q_section_set(section, "remove_job", args->keep ? "local" : "full");
     }
-    CfsTxn *txn = cfs_txn_new();
-    ha_sections_add(jobs, txn);
-    return cfs_txn_commit(cfs, txn, NULL, error) ? q_json_node_null() : NULL;
+    return ha_sections_commit(jobs, cfs, error) ? q_json_node_null() : NULL;
 }
 
 const ApiMethod api_replication_delete = {

@@ -232,7 +232,10 @@ change_file(CfsClient *cfs, const ConfigArgs *args, const Change *change, GError
             g_propagate_error(error, g_steal_pointer(&failed));
             return false;
         }
-        g_autofree char *text = storage_config_text(file.config);
+        g_autofree char *text = storage_config_checked_text(file.config, error);
+        if (text == NULL) {
+            return false;
+        }
         CfsTxn *txn = cfs_txn_new();
         cfs_txn_if_version(txn, STORAGE_CFG, file.version);
         cfs_txn_write(txn, STORAGE_CFG, text);

@@ -172,8 +172,9 @@ cluster_create(Ops *ops, const ClusterCreate *args, GError **error)
     };
     g_autoptr(CorosyncConf) conf = corosync_conf_new(&options);
     corosync_links_clear(links);
-    g_autofree char *text = corosync_conf_text(conf);
-    if (!corosync_conf_check(conf, NULL, error))
+    g_autofree char *text =
+        corosync_conf_check(conf, NULL, error) ? corosync_conf_checked_text(conf, error) : NULL;
+    if (text == NULL)
         return false;
     ops_log(ops, "Corosync Cluster Engine Authentication key: %s", COROSYNC_KEY_FILE);
     ops_log(ops, "Writing corosync config to %s/%s", Q_PVE_DIR, CLUSTER_CONF_PATH);

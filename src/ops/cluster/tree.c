@@ -74,7 +74,9 @@ try_change(CfsClient *cfs, ClusterChange change, gpointer data, CorosyncConf **f
     corosync_conf_bump(conf);
     if (!corosync_conf_check(conf, NULL, error))
         return false;
-    g_autofree char *text = corosync_conf_text(conf);
+    g_autofree char *text = corosync_conf_checked_text(conf, error);
+    if (text == NULL)
+        return false;
     cfs_txn_write(txn, CLUSTER_CONF_PATH, text);
     if (cfs_txn_commit(cfs, g_steal_pointer(&txn), NULL, &why)) {
         if (fresh != NULL)

@@ -1,5 +1,6 @@
 #include "ops/ha/files.h"
 #include <string.h>
+#include "base/round_trip.h"
 #include "base/sorted.h"
 #include "cfs/queries.h"
 #include "cluster/corosync_conf.h"
@@ -40,13 +41,26 @@ ha_sections_check_digest(const HaSections *sections, const char *digest, GError 
            || q_set_error(error, Q_ERROR_CONFLICT, "%s", DIGEST_TEXT);
 }
 
-void
-ha_sections_add(const HaSections *sections, CfsTxn *txn)
+static bool
+add_sections(const HaSections *sections, CfsTxn *txn, GError **error)
 {
-    g_autofree char *text = q_section_config_text(sections->config);
+    g_autofree char *text = q_section_config_checked_text(sections->config, error);
 
+    if (text == NULL) {
+        return false;
+    }
     cfs_txn_if_version(txn, sections->path, sections->version);
     cfs_txn_write(txn, sections->path, text);
+    return true;
+}
+
+bool
+ha_sections_commit(const HaSections *sections, CfsClient *cfs, GError **error)
+{
+    g_autoptr(CfsTxn) txn = cfs_txn_new();
+
+    return add_sections(sections, txn, error)
+           && cfs_txn_commit(cfs, g_steal_pointer(&txn), NULL, error);
 }
 
 bool
@@ -71,12 +85,7 @@ ha_make_folder(CfsClient *cfs, GError **error)
 bool
 ha_sections_write(const HaSections *sections, CfsClient *cfs, GError **error)
 {
-    if (!ha_make_folder(cfs, error)) {
-        return false;
-    }
-    CfsTxn *txn = cfs_txn_new();
-    ha_sections_add(sections, txn);
-    return cfs_txn_commit(cfs, txn, NULL, error);
+    return ha_make_folder(cfs, error) && ha_sections_commit(sections, cfs, error);
 }
 
 QSection *
@@ -145,7 +154,7 @@ append_line(const char *text, gpointer line, GError **error)
 bool
 ha_queue_command(CfsClient *cfs, const char *line, GError **error)
 {
-    return ha_make_folder(cfs, error)
+    return q_line_round_trips("command", line, error) && ha_make_folder(cfs, error)
            && cfs_modify(cfs, HA_COMMANDS_FILE, append_line, (gpointer)line, error);
 }
 
@@ -193,12 +202,11 @@ ha_forget_resource(CfsClient *cfs, const char *sid, bool purge, GError **error)
         return false;
     }
     q_section_config_remove(resources->config, strchr(sid, ':') + 1);
-    CfsTxn *txn = cfs_txn_new();
-    ha_sections_add(resources, txn);
-    if (purge && purge_rules(rules->config, sid)) {
-        ha_sections_add(rules, txn); /* together: no rule names a service that is gone */
-    }
-    return cfs_txn_commit(cfs, txn, NULL, error);
+    g_autoptr(CfsTxn) txn = cfs_txn_new();
+    /* In one update, so that no rule names a service that is gone. */
+    return add_sections(resources, txn, error)
+           && (!purge || !purge_rules(rules->config, sid) || add_sections(rules, txn, error))
+           && cfs_txn_commit(cfs, g_steal_pointer(&txn), NULL, error);
 }
 
 HaStatus *

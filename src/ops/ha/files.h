@@ -26,8 +26,8 @@ HaSections *ha_sections_read(CfsClient *cfs, const char *path, GError **error);
 /** ha_sections_check_digest: @digest (nullable). Errors: Q_ERROR_CONFLICT "detected modified …" */
 bool ha_sections_check_digest(const HaSections *sections, const char *digest, GError **error);
 
-/** ha_sections_add: adds the new text of @sections to @txn, on condition of the version read. */
-void ha_sections_add(const HaSections *sections, CfsTxn *txn);
+/** ha_sections_commit: writes @sections on condition of the version read. */
+bool ha_sections_commit(const HaSections *sections, CfsClient *cfs, GError **error);
 
 /** ha_make_folder: a cluster that never had a service has no folder ha/. */
 bool ha_make_folder(CfsClient *cfs, GError **error);

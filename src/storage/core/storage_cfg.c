@@ -1,5 +1,6 @@
 #include "storage/core/storage_cfg.h"
 #include <string.h>
+#include "base/round_trip.h"
 #include "base/sorted.h"
 #include "storage/core/storage_key.h"
 #include "storage/core/volume_id.h"
@@ -176,6 +177,12 @@ char *
 storage_config_text(const StorageConfig *config)
 {
     return q_section_config_text(config->file);
+}
+
+char *
+storage_config_checked_text(const StorageConfig *config, GError **error)
+{
+    return q_section_config_checked_text(config->file, error);
 }
 
 GPtrArray *

@@ -12,6 +12,7 @@ StorageConfig *storage_config_parse(const char *text); /* NULL: no file. Never f
 void storage_config_free(StorageConfig *config);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(StorageConfig, storage_config_free)
 char *storage_config_text(const StorageConfig *config);
+char *storage_config_checked_text(const StorageConfig *config, GError **error); /* for a commit */
 GPtrArray *storage_config_warnings(const StorageConfig *config); /* char *, borrowed */
 
 /** storage_config_ids: (transfer container): const char *, sorted; `local` is always there */

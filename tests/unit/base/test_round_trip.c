@@ -35,11 +35,89 @@ test_secret_is_not_quoted(void)
     g_assert_cmpstr(error->message, ==, "cannot store 'password': it contains a line break");
 }
 
+static void
+test_sections(void)
+{
+    static const char *const refused[] = { "a\n\tpath /", "a\n\ndir: forged", " a", "a ",
+                                           "a\xef\xbb\xbfz" };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(refused); i++) {
+        g_autoptr(QSectionConfig) config =
+            q_section_config_parse("dir: one\n\tpath /a\n\ndir: two\n");
+        g_autoptr(GError) error = NULL;
+
+        g_test_message("case %zu", i);
+        q_section_set(q_section_config_find(config, "one"), "comment", refused[i]);
+        g_assert_null(q_section_config_checked_text(config, &error));
+        g_assert_true(g_str_has_prefix(error->message, "cannot store 'comment': "));
+    }
+    g_autoptr(QSectionConfig) config = q_section_config_parse(NULL);
+    q_section_config_add(config, "dir", "two words", NULL);
+    g_assert_null(q_section_config_checked_text(config, NULL));
+}
+
+/* Whatever a person has written, setting a key, adding a section and removing one must still work.
+ */
+static void
+test_odd_files_do_not_block(void)
+{
+    static const char *const lines[] = {
+        "dir: a",
+        "dir: b",
+        "DIR:c",
+        "#dir: d",
+        " dir: e",
+        "dir a",
+        "dir: f g",
+        "",
+        "",
+        "\t",
+        "# note",
+        "\t# note",
+        "\tpath /x",
+        "\tpath /y",
+        "path /z",
+        "\tPath: /w",
+        "\tpath=/v",
+        "\tdisable",
+        "\tcomment a\xc2\xa0z\r",
+        "???",
+        "\t: x",
+        "\tcomment = = x",
+    };
+    g_autoptr(GRand) random = g_rand_new_with_seed(1);
+
+    for (int round = 0; round < 3000; round++) {
+        g_autoptr(GString) text = g_string_new(NULL);
+        g_autoptr(GError) error = NULL;
+
+        for (int n = g_rand_int_range(random, 1, 9); n > 0; n--) {
+            g_string_append_printf(text, "%s\n",
+                                   lines[g_rand_int_range(random, 0, G_N_ELEMENTS(lines))]);
+        }
+        g_autoptr(QSectionConfig) config = q_section_config_parse(text->str);
+        QSection *section = q_section_config_find(config, "a");
+        if (section != NULL) {
+            q_section_set(section, "shared", "1");
+        }
+        if (round % 2 == 0) {
+            q_section_set(q_section_config_add(config, "dir", "new", NULL), "path", "/n");
+        }
+        q_section_config_remove(config, round % 3 == 0 ? "b" : "none");
+        g_autofree char *written = q_section_config_checked_text(config, &error);
+        if (written == NULL) {
+            g_error("round %d: %s, with this file:\n%s", round, error->message, text->str);
+        }
+    }
+}
+
 int
 main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/round-trip/lines", test_lines);
     g_test_add_func("/round-trip/secret", test_secret_is_not_quoted);
+    g_test_add_func("/round-trip/sections", test_sections);
+    g_test_add_func("/round-trip/odd-files", test_odd_files_do_not_block);
     return g_test_run();
 }
