@@ -276,6 +276,20 @@ drop_mirrors(Cloning *cloning)
 
 /* ------------------------------------------------------------------ the new configuration */
 
+/* The caller's permission was checked on the target storage, so the drive goes there with the
+ * disks. Returns: (transfer full) (nullable): its volume there, if that is not the storage of @file
+ */
+static char *
+cloudinit_on_target(const Cloning *cloning, const char *file)
+{
+    const char *id = cloning->clone->storage;
+    g_autofree char *present = g_strndup(file, strcspn(file, ":"));
+    const Storage *storage =
+        id != NULL && strcmp(id, present) != 0 ? storage_get(cloning->set, id, NULL) : NULL;
+
+    return storage != NULL ? guest_cloudinit_volume(storage, cloning->clone->vmid, "raw") : NULL;
+}
+
 static void
 rename_cloudinit(const Cloning *cloning, GuestSection *to)
 {
@@ -294,7 +308,8 @@ rename_cloudinit(const Cloning *cloning, GuestSection *to)
                 strchr(file, '/') != NULL ? g_strdup_printf("%u/", vmid) : g_strdup("");
             g_autofree char *volume = g_strdup_printf("%.*s:%svm-%u-cloudinit%s", storage, file,
                                                       directory, vmid, extension);
-            q_property_set(drive->options, "file", volume);
+            g_autofree char *moved = cloudinit_on_target(cloning, file);
+            q_property_set(drive->options, "file", moved != NULL ? moved : volume);
             g_autofree char *value = q_property_string_text(drive->options);
             guest_set(to, drive->id, value);
         }

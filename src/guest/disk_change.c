@@ -3,6 +3,7 @@
 #include "guest/agent.h"
 #include "guest/copy.h"
 #include "guest/core/drive.h"
+#include "guest/core/round_trip.h"
 #include "guest/core/volumes.h"
 #include "guest/disks.h"
 #include "guest/history.h"
@@ -547,15 +548,19 @@ give_disk(const GuestCall *call, const char *key, uint32_t to, const char *targe
     g_autofree char *value = value_for_taker(&disk, target_key, volume);
     guest_change_set(taker->config, target_key, value, &change);
     guest_change_take(disk.file->config, key);
-    g_autofree char *giving = guest_config_text(disk.file->config);
-    g_autofree char *taking = guest_config_text(taker->config);
+    g_autoptr(GError) failed = NULL;
+    g_autofree char *giving = guest_config_checked_text(disk.file->config, &failed);
+    g_autofree char *taking =
+        giving != NULL ? guest_config_checked_text(taker->config, &failed) : NULL;
     g_autoptr(CfsTxn) txn = cfs_txn_new();
     cfs_txn_if_version(txn, disk.file->path, disk.file->version);
     cfs_txn_if_version(txn, taker->path, taker->version);
-    cfs_txn_write(txn, disk.file->path, giving);
-    cfs_txn_write(txn, taker->path, taking);
-    g_autoptr(GError) failed = NULL;
-    if (guest_history_record(call->cfs, to, DISK_EVENT_VOLUME_REPLACED, volume, &failed)
+    if (taking != NULL) {
+        cfs_txn_write(txn, disk.file->path, giving);
+        cfs_txn_write(txn, taker->path, taking);
+    }
+    if (taking != NULL
+        && guest_history_record(call->cfs, to, DISK_EVENT_VOLUME_REPLACED, volume, &failed)
         && cfs_txn_commit(call->cfs, g_steal_pointer(&txn), NULL, &failed)) {
         guest_making_end(call->vmid, NULL);
         guest_say(call, "'%s' of VM %u is now '%s' of VM %u", key, call->vmid, target_key, to);

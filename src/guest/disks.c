@@ -281,6 +281,15 @@ allocate(StorageSet *set, const GuestCall *call, const char *storage, double gib
     return volid;
 }
 
+char *
+guest_cloudinit_volume(const Storage *storage, uint32_t vmid, const char *format)
+{
+    return q_is_word_of("dir nfs cifs btrfs", storage_type(storage))
+               ? g_strdup_printf("%s:%u/vm-%u-cloudinit.%s", storage_id(storage), vmid, vmid,
+                                 format)
+               : g_strdup_printf("%s:vm-%u-cloudinit", storage_id(storage), vmid);
+}
+
 /* "local:cloudinit": a drive whose image is made at each start. */
 static char *
 cloudinit_drive(StorageSet *set, uint32_t vmid, GuestDrive *drive, GError **error)
@@ -295,11 +304,8 @@ cloudinit_drive(StorageSet *set, uint32_t vmid, GuestDrive *drive, GError **erro
         q_set_error(error, Q_ERROR_INVALID, "a CD-ROM drive cannot be on virtio");
         return NULL;
     }
-    bool is_file = q_is_word_of("dir nfs cifs btrfs", storage_type(storage));
-    const char *format = q_property_get(drive->options, "format", "raw");
     g_autofree char *file =
-        is_file ? g_strdup_printf("%s:%u/vm-%u-cloudinit.%s", id, vmid, vmid, format)
-                : g_strdup_printf("%s:vm-%u-cloudinit", id, vmid);
+        guest_cloudinit_volume(storage, vmid, q_property_get(drive->options, "format", "raw"));
     q_property_set(drive->options, "file", file);
     q_property_set(drive->options, "format", NULL); /* a CD has none; the name says it */
     q_property_set(drive->options, "media", "cdrom");

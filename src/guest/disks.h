@@ -61,3 +61,7 @@ GPtrArray *guest_disks_owned(const GuestConfig *config, uint32_t vmid);
  * Returns: (transfer full): the one by which @config names what @volid is, or NULL
  */
 char *guest_disk_named(StorageSet *set, const GuestConfig *config, const char *volid, bool unused);
+
+/** guest_cloudinit_volume: (transfer full): the ID of a VM's cloud-init image on @storage.
+ *  @format: ignored on block storages */
+char *guest_cloudinit_volume(const Storage *storage, uint32_t vmid, const char *format);

@@ -242,12 +242,9 @@ remove_leftover(const GuestCall *call, StorageSet *set, const char *volume, GErr
 }
 
 char *
-guest_state_alloc(const GuestCall *call, StorageSet *set, const GuestSection *section,
-                  const char *storage, const char *name, GError **error)
+guest_state_storage(StorageSet *set, const GuestSection *section, const char *storage)
 {
     g_autofree char *of_disks = NULL;
-    /* Twice the memory: what changes while it is written is written again. */
-    uint64_t bytes = (guest_config_memory_mib(section) * 2 + 500) * 1024 * 1024;
 
     if (storage == NULL) {
         storage = guest_get(section, "vmstatestorage");
@@ -255,9 +252,16 @@ guest_state_alloc(const GuestCall *call, StorageSet *set, const GuestSection *se
     if (storage == NULL) {
         storage = storage_of_disks(set, section, &of_disks);
     }
-    if (storage == NULL) {
-        storage = "local";
-    }
+    return g_strdup(storage != NULL ? storage : "local");
+}
+
+char *
+guest_state_alloc(const GuestCall *call, StorageSet *set, const GuestSection *section,
+                  const char *wanted, const char *name, GError **error)
+{
+    g_autofree char *storage = guest_state_storage(set, section, wanted);
+    /* Twice the memory: what changes while it is written is written again. */
+    uint64_t bytes = (guest_config_memory_mib(section) * 2 + 500) * 1024 * 1024;
     Storage *there = storage_get(set, storage, error);
     if (there == NULL || !storage_activate(there, error)) {
         return NULL;

@@ -19,11 +19,14 @@ bool guest_state_save(const GuestCall *call, const char *path, GuestRestFunc res
 /** guest_state_load: into a QEMU that was started with `-incoming defer`; it stays stopped. */
 bool guest_state_load(const GuestCall *call, Qmp *qmp, const char *path, GError **error);
 
-/** guest_state_alloc: a volume for the state of @section's guest: on @storage (nullable), else
- *  `vmstatestorage`, else where its disks are, shared storage first, else `local`.
+/** guest_state_storage: (transfer full): where a VM's memory is saved: @storage (nullable), else
+ *  `vmstatestorage`, else where its disks are, shared storage first, else `local`. */
+char *guest_state_storage(StorageSet *set, const GuestSection *section, const char *storage);
+
+/** guest_state_alloc: a volume for the state of @section's guest, on guest_state_storage(@wanted).
  *  @name: "state-NAME". Returns: (transfer full): the volume id */
 char *guest_state_alloc(const GuestCall *call, StorageSet *set, const GuestSection *section,
-                        const char *storage, const char *name, GError **error);
+                        const char *wanted, const char *name, GError **error);
 
 /** guest_state_describe: writes into @to what the guest that runs with @main needs to go on from a
  *  state that is saved now: machine, CPU and cards as QEMU was told. */

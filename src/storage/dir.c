@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include "base/round_trip.h"
 #include "storage/core/volume_id.h"
 #include "storage/dir_priv.h"
 #include "storage/folder.h"
@@ -281,7 +282,9 @@ dir_check_wanted(const char *wanted, const char *format, GError **error)
 {
     g_autofree char *extension = g_strdup_printf(".%s", format);
 
-    if (strchr(wanted, '/') != NULL || wanted[0] == '.') {
+    /* It must be possible to write the name into a VM's configuration and read it back. */
+    if (strpbrk(wanted, "/,=") != NULL || wanted[0] == '.'
+        || !q_line_round_trips(NULL, wanted, NULL) || !q_matches("[^\\x00-\\x1f\\x7f]*", wanted)) {
         return q_set_error(error, Q_ERROR_INVALID, "illegal name '%s'", wanted);
     }
     return g_str_has_suffix(wanted, extension)

@@ -90,8 +90,12 @@ files_address(const QSection *section, const char *path)
         return g_strdup(path);
     }
     g_autofree char *root = storage_section_path(section);
-    return g_strdup_printf("nfs://%s%s%s", q_section_get(section, "server", ""),
-                           q_section_get(section, "export", ""), path + strlen(root));
+    g_autofree char *file =
+        g_strconcat(q_section_get(section, "export", ""), path + strlen(root), NULL);
+    /* qemu-img decodes a URL: unescaped, the name "a%2f..%2f" would leave the VM's directory. */
+    g_autofree char *escaped =
+        g_uri_escape_string(file, G_URI_RESERVED_CHARS_ALLOWED_IN_PATH, FALSE);
+    return g_strdup_printf("nfs://%s%s", q_section_get(section, "server", ""), escaped);
 }
 
 NfsFiles *

@@ -42,6 +42,23 @@ is_description(const char *path, const char *format)
                : g_regex_match_simple("\\A(#.*\\R| *\\R)*version=", head, G_REGEX_RAW, 0);
 }
 
+/* QEMU may open a qcow2 image's external data file just to describe the image, so the header is
+ * read here first: bit 2 of the incompatible features, a big-endian field at offset 72 in
+ * version 3. */
+static bool
+has_data_file(const char *path, const char *format)
+{
+    unsigned char head[80] = { 0 };
+    int fd = format == NULL || strcmp(format, "qcow2") == 0 ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+    ssize_t length = fd >= 0 ? read(fd, head, sizeof head) : 0;
+
+    if (fd >= 0) {
+        close(fd);
+    }
+    return length == sizeof head && memcmp(head, "QFI\xfb", 4) == 0 && head[7] >= 3
+           && (head[79] & 4) != 0;
+}
+
 static bool
 refuse(const char *why, GError **error)
 {
@@ -98,7 +115,7 @@ storage_image_look(const char *path, const char *format, StorageImage *image, GE
     };
     g_autofree char *text = NULL;
 
-    if (is_description(path, format)) {
+    if (is_description(path, format) || has_data_file(path, format)) {
         return refuse("keeps its data elsewhere", error);
     }
     g_autoptr(JsonObject) info =

@@ -35,7 +35,33 @@ is "$(ann PUT $vm/config "unused0=mine:2${zero_width}00/vm-200-disk-0.raw")" "* 
 is "$(ann PUT $vm/config unused0=mine:0200/vm-200-disk-0.raw)" "* 400 *unable to parse*" "a volume ID that cannot be parsed"
 is "$(ann PUT $vm/config unused0=mine:import/a.qcow2)" "* 400 *no disk image*" "an upload as an unused disk"
 is "$(ann PUT $vm/config ide2=mine:iso/vm-1-cloudinit.iso,media=cdrom)" "* 400 *no disk image*" "an ISO image as a cloud-init drive"
+is "$(ann PUT $vm/config hostpci0=mapping=gpu,romfile=../../../etc/shadow)" "* 400 *romfile*" "a ROM file outside its directory"
+is "$(ann POST /nodes/node1/storage/mine/content vmid=300 size=1M filename=vm-300-a,b.raw)" "*illegal name*" "a comma in an image's name"
 same "$(on node1 cat /etc/pve/qemu-server/300.conf)" "$before" "none of them changed the file"
+
+# --- whatever allocates space needs the permission on that storage
+refused="* 403 *(/storage/other, Datastore.AllocateSpace)*"
+is "$(ann PUT $vm/resize disk=scsi0 size=+1M)" "$refused" "growing a disk"
+is "$(ann PUT $vm/resize disk=scsi1 size=+1M)" "* 200 *" "but on her own storage she may"
+is "$(ann POST $vm/snapshot snapname=ram vmstate=1)" "$refused" "a snapshot with memory, which goes beside the first disk"
+is "$(ann POST $vm/status/suspend todisk=1)" "$refused" "suspending to disk"
+is "$(ann POST $vm/move_disk disk=scsi1 storage=other)" "$refused" "moving a disk"
+for key in scsi2=other:1 efidisk0=other:1 tpmstate0=other:1 ide0=other:cloudinit; do
+    is "$(ann PUT $vm/config $key)" "$refused" "$key"
+done
+on node1 bash -ec '
+    qm create 400 --memory 32 --ide0 other:cloudinit
+    pveum acl modify /vms/400 --users ann@pve --roles PVEVMAdmin
+    pveum acl modify /vms/401 --users ann@pve --roles PVEVMAdmin' > /dev/null
+is "$(ann POST /nodes/node1/qemu vmid=401 scsi0=other:0,import-from=mine:import/a.qcow2)" "$refused" "importing an image"
+is "$(ann POST /nodes/node1/qemu/400/clone newid=401)" "$refused" "cloning a cloud-init drive"
+ann POST /nodes/node1/qemu/400/clone newid=401 storage=mine > /dev/null
+soon 60 "*ide0: mine:401/vm-401-cloudinit.raw*" "which goes to the clone's storage" on node1 qm config 401
+
+# --- a CD's privilege does not detach a disk
+on node1 pveum acl modify /vms/200 --users ann@pve --roles PVEVMUser
+is "$(ann PUT /nodes/node1/qemu/200/config scsi0=none,media=cdrom)" "* 403 *VM.Config.Disk*" "replacing a disk by a CD"
+on node1 pveum acl delete /vms/200 --users ann@pve --roles PVEVMUser
 
 # --- ACLs and pools
 on node1 bash -ec '

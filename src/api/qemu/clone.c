@@ -90,6 +90,11 @@ may_have_parts(ApiCall *call, const GuestSection *section, const char *storage, 
             && !api_may(call, "/", "Sys.Console")) {
             return q_set_error(error, Q_ERROR_DENIED, "Permission check failed (/, Sys.Console)");
         }
+        if (drive != NULL && guest_drive_is_cloudinit(drive)
+            && !qemu_check_space(call, storage != NULL ? storage : guest_drive_file(drive),
+                                 error)) {
+            return false;
+        }
         if ((key != NULL && strcmp(key->name, "net") == 0
              && !qemu_check_network(call, value, error))
             || !qemu_check_mapping(call, name, value, error)) {

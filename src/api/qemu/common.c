@@ -12,6 +12,7 @@
 #include "guest/core/tags.h"
 #include "guest/disks.h"
 #include "guest/hook.h"
+#include "guest/state.h"
 #include "replication/claim.h"
 #include "replication/store.h"
 #include "guest/firmware.h"
@@ -193,6 +194,39 @@ denied(GError **error, const char *path, const char *privilege)
     return q_set_error(error, Q_ERROR_DENIED, "Permission check failed (%s, %s)", path, privilege);
 }
 
+bool
+qemu_check_space(ApiCall *call, const char *id, GError **error)
+{
+    g_autofree char *path = g_strdup_printf("/storage/%.*s", (int)strcspn(id, ":"), id);
+
+    if (id[0] == '/') {
+        return api_is_root(call)
+               || q_set_error(error, Q_ERROR_DENIED,
+                              "only root can allocate space at the path '%s'", id);
+    }
+    return api_may(call, path, "Datastore.AllocateSpace")
+           || denied(error, path, "Datastore.AllocateSpace");
+}
+
+bool
+qemu_check_state_space(ApiCall *call, uint32_t vmid, const char *storage, GError **error)
+{
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(GuestFile) file = cfs != NULL ? guest_file_read(cfs, NULL, vmid, error) : NULL;
+    g_autoptr(StorageSet) set = file != NULL ? storage_set_read(cfs, error) : NULL;
+    g_autofree char *chosen =
+        set != NULL ? guest_state_storage(set, guest_config_main(file->config), storage) : NULL;
+
+    return chosen != NULL && qemu_check_space(call, chosen, error);
+}
+
+/* "STORAGE:32", "STORAGE:cloudinit", or a mistyped size, which is refused later with a hint */
+static bool
+is_new_volume(const VolumeId *id)
+{
+    return q_matches("[-+]?[0-9.]+[A-Za-z]{0,3}|cloudinit", volume_id_name(id));
+}
+
 static bool
 check_volume(ApiCall *call, const char *file, GError **error)
 {
@@ -204,6 +238,9 @@ check_volume(ApiCall *call, const char *file, GError **error)
     if (id == NULL) {
         return q_set_error(error, Q_ERROR_DENIED, "only root can use the path '%s' as a disk",
                            file);
+    }
+    if (is_new_volume(id)) {
+        return qemu_check_space(call, file, error);
     }
     g_autofree char *storage = g_strdup_printf("/storage/%s", volume_id_storage(id));
     if (api_may(call, storage, "Datastore.AllocateSpace")
@@ -334,8 +371,7 @@ check_name(ApiCall *call, const char *name, const char *value, const char *volum
     const char *allowed = allowed_content(key, value, volume);
     bool allocates = key->properties != guest_unused_rows && key->properties != guest_cicustom_rows;
 
-    if (id == NULL
-        || (allocates && q_matches("[-+]?[\\d.]+[A-Za-z]{0,3}|cloudinit", volume_id_name(id)))) {
+    if (id == NULL || (allocates && is_new_volume(id))) {
         return true; /* no volume yet, or refused by check_volume() */
     }
     const char *content = file_volume_parse(volume_id_name(id), &file, NULL) ? file.content
@@ -534,6 +570,11 @@ qemu_check_key(ApiCall *call, uint32_t vmid, const char *pool, const char *name,
     const char *meant = value != NULL || key->properties == guest_cicustom_rows ? value : present;
     if (guest_key_is_disk(key) ? !check_drive(call, vmid, pool, name, meant, error)
                                : !check_guest(call, vmid, pool, key->privilege, error)) {
+        return false;
+    }
+    /* Putting a CD in the place of a disk detaches that disk. */
+    if (guest_key_is_disk(key) && value != NULL && present != NULL
+        && !check_drive(call, vmid, pool, name, present, error)) {
         return false;
     }
     /* Memory is saved there in the guest's name. */

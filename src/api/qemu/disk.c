@@ -89,7 +89,17 @@ check_disk(ApiCall *call, const DiskArgs *args, const char *changed, GError **er
 static bool
 resize_prepare(ApiCall *call, const void *data, GError **error)
 {
-    return check_disk(call, data, GUEST_FILE_CHANGED, error);
+    const DiskArgs *args = data;
+    CfsClient *cfs =
+        check_disk(call, args, GUEST_FILE_CHANGED, error) ? api_cfs(call, error) : NULL;
+    g_autoptr(GuestFile) file = cfs != NULL ? guest_file_read(cfs, NULL, args->vmid, error) : NULL;
+    g_autofree char *volume =
+        file != NULL ? guest_volume_of(guest_config_main(file->config), args->disk) : NULL;
+
+    /* An empty drive has no storage: the task refuses it. */
+    return file != NULL
+           && (volume == NULL || q_is_word_of("none cdrom", volume)
+               || qemu_check_space(call, volume, error));
 }
 
 static JsonNode *
@@ -114,7 +124,7 @@ const ApiMethod api_qemu_resize = {
     .returns = API_UPID,
     .task = "resize",
     .task_id = "vmid",
-    .access = "perm(/vms/{vmid}, VM.Config.Disk)",
+    .access = "perm(/vms/{vmid}, VM.Config.Disk)+",
     .on_node = "node",
     .as_root = true,
     .needs_quorum = true,
@@ -178,9 +188,7 @@ check_makes_another(ApiCall *call, const DiskArgs *args, GError **error)
 
     return file != NULL
            && (volume == NULL
-               || ((args->storage != NULL
-                    || may(call, error, "Datastore.AllocateSpace", "/storage/%.*s",
-                           (int)strcspn(volume, ":"), volume))
+               || ((args->storage != NULL || qemu_check_space(call, volume, error))
                    && guest_check_move(volume, args->storage, args->format, error)));
 }
 
@@ -209,7 +217,7 @@ move_prepare(ApiCall *call, const void *data, GError **error)
         return api_blame(error, "storage", "say where to, or another format");
     }
     return (args->storage == NULL
-            || (may(call, error, "Datastore.AllocateSpace", "/storage/%s", args->storage)
+            || (qemu_check_space(call, args->storage, error)
                 && qemu_check_storage(call, args->storage, error)))
            && check_disk(call, args, GUEST_FILE_CHANGED_MOVE, error)
            && check_makes_another(call, args, error);

@@ -376,7 +376,6 @@ suspend_prepare(ApiCall *call, const void *data, GError **error)
 {
     const PowerArgs *args = data;
     g_autofree char *path = g_strdup_printf("/vms/%u", args->vmid);
-    g_autofree char *storage = g_strdup_printf("/storage/%s", args->statestorage);
 
     if (args->todisk) {
         api_set_task(call, "qmsuspend", NULL);
@@ -384,9 +383,8 @@ suspend_prepare(ApiCall *call, const void *data, GError **error)
             return q_set_error(error, Q_ERROR_DENIED,
                                "Permission check failed (%s, VM.Config.Disk)", path);
         }
-        if (args->statestorage != NULL && !api_may(call, storage, "Datastore.AllocateSpace")) {
-            return q_set_error(error, Q_ERROR_DENIED,
-                               "Permission check failed (%s, Datastore.AllocateSpace)", storage);
+        if (!qemu_check_state_space(call, args->vmid, args->statestorage, error)) {
+            return false;
         }
     }
     return plain_prepare(call, data, error);

@@ -64,6 +64,14 @@ uint32_t qemu_volume_owner(const char *volume);
 /** qemu_check_pool: may the caller put guests into @pool (nullable)? */
 bool qemu_check_pool(ApiCall *call, const char *pool, GError **error);
 
+/** qemu_check_space: Datastore.AllocateSpace on a storage. @id: of the storage or of one of its
+ *  volumes; a path of the host needs root. */
+bool qemu_check_space(ApiCall *call, const char *id, GError **error);
+
+/** qemu_check_state_space: the same on the storage that the VM's memory would be saved to.
+ *  @storage: (nullable): the one that the request names */
+bool qemu_check_state_space(ApiCall *call, uint32_t vmid, const char *storage, GError **error);
+
 /** qemu_take_cdrom: the old option `cdrom` as the key that it means, `ide2`; and "none" alone as an
  * empty CD drive */
 void qemu_take_cdrom(GHashTable *keys, const char *cdrom);

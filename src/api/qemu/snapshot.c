@@ -127,6 +127,9 @@ take_prepare(ApiCall *call, const void *data, GError **error)
     if (file == NULL || !guest_file_check_lock(file, false, error)) {
         return false;
     }
+    if (args->vmstate && !qemu_check_state_space(call, args->vmid, NULL, error)) {
+        return false;
+    }
     if (guest_snapshot_begin(file->config, args->snapname, NULL, 0, &bad) == NULL) {
         return bad->code == Q_ERROR_INVALID
                    ? api_blame(error, "snapname", "%s", bad->message)
@@ -158,7 +161,7 @@ const ApiMethod api_qemu_snapshot = {
     .returns = API_UPID,
     .task = "qmsnapshot",
     .task_id = "vmid",
-    .access = "perm(/vms/{vmid}, VM.Snapshot)",
+    .access = "perm(/vms/{vmid}, VM.Snapshot)+",
     .on_node = "node",
     .as_root = true,
     .needs_quorum = true,

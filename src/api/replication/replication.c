@@ -1,6 +1,7 @@
 #include "api/replication/methods.h"
 #include <string.h>
 #include "api/ha/ha_priv.h"
+#include "api/qemu/qemu_priv.h"
 #include "guest/file.h"
 #include "replication/core/calendar.h"
 #include "replication/files.h"
@@ -255,7 +256,8 @@ apply_settings(ApiCall *call, const JobArgs *args, QSection *section)
 
 /* A copy must be possible: a disk that is here alone, on storages that the target has as well. */
 static bool
-check_volumes(CfsClient *cfs, const char *node, const char *target, uint32_t vmid, GError **error)
+check_volumes(ApiCall *call, CfsClient *cfs, const char *node, const char *target, uint32_t vmid,
+              GError **error)
 {
     g_autoptr(StorageSet) set = storage_set_read(cfs, error);
     g_autoptr(GuestFile) file = set != NULL ? guest_file_read(cfs, node, vmid, error) : NULL;
@@ -268,6 +270,9 @@ check_volumes(CfsClient *cfs, const char *node, const char *target, uint32_t vmi
     for (guint i = 0; i < volumes->len; i++) {
         const char *volid = volumes->pdata[i];
         g_autofree char *storage = g_strndup(volid, strcspn(volid, ":"));
+        if (!qemu_check_space(call, storage, error)) {
+            return false;
+        }
         if (!storage_available_on(set, storage, target, error)) {
             return q_prefix_error(error, "volume '%s' cannot be copied: ", volid);
         }
@@ -335,7 +340,7 @@ add_job(ApiCall *call, CfsClient *cfs, const JobArgs *args, GError **error)
         return api_blame(error, "id", "job '%s' exists already", id);
     }
     if (!check_target(call, cfs, jobs, node, args->target, vmid, error)
-        || !check_volumes(cfs, node, args->target, vmid, error)) {
+        || !check_volumes(call, cfs, node, args->target, vmid, error)) {
         return false;
     }
     QSection *section = q_section_config_add(jobs->config, "local", id, error);

@@ -7,8 +7,9 @@ static bool
 nfs_address(JsonObject *node, const char *rest)
 {
     const char *slash = strchr(rest, '/');
+    g_autofree char *path = slash != NULL ? g_uri_unescape_string(slash, NULL) : NULL;
 
-    if (slash == NULL || slash == rest) {
+    if (path == NULL || slash == rest) {
         return false;
     }
     g_autofree char *host = g_strndup(rest, slash - rest);
@@ -16,7 +17,7 @@ nfs_address(JsonObject *node, const char *rest)
     json_object_set_string_member(server, "type", "inet");
     json_object_set_string_member(server, "host", host);
     json_object_set_object_member(node, "server", server);
-    json_object_set_string_member(node, "path", slash);
+    json_object_set_string_member(node, "path", path);
     return true;
 }
 

@@ -487,6 +487,18 @@ write_description(const GuestSection *section, GString *out)
     }
 }
 
+/* The parser trims a value, and then removes one pair of quotes from a string. */
+static bool
+needs_quotes(const char *key, const char *value)
+{
+    const GuestKey *row = guest_key_find(key, NULL);
+    size_t length = strlen(value);
+
+    return row != NULL && row->type == GUEST_STRING && strcmp(key, "args") != 0 && length > 0
+           && (g_ascii_isspace(value[0]) || g_ascii_isspace(value[length - 1])
+               || (length >= 2 && value[0] == '"' && value[length - 1] == '"'));
+}
+
 static void
 write_values(const GuestSection *section, GString *out)
 {
@@ -494,10 +506,11 @@ write_values(const GuestSection *section, GString *out)
 
     for (guint i = 0; i < keys->len; i++) {
         const char *key = keys->pdata[i];
+        const char *value = g_hash_table_lookup(section->values, key);
+        const char *quote = needs_quotes(key, value) ? "\"" : "";
 
-        if (strcmp(key, "description") != 0) {
-            g_string_append_printf(out, "%s: %s\n", key,
-                                   (char *)g_hash_table_lookup(section->values, key));
+        if (strcmp(key, "description") != 0 && (*value != '\0' || strcmp(key, "boot") == 0)) {
+            g_string_append_printf(out, "%s: %s%s%s\n", key, quote, value, quote);
         }
     }
     for (guint i = 0; i < section->verbatim->len; i++) {

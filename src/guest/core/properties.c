@@ -191,7 +191,7 @@ const QPropertyRow guest_tpm_rows[] = {
 const QPropertyRow guest_hostpci_rows[] = {
     { "host", Q_PROPERTY_STRING, .is_default = true, .pattern = PCI "(;" PCI ")*", .doc = "Address of the device on the host: 01:00.0, or 01:00 for all its functions." },
     { "mapping", Q_PROPERTY_STRING, .pattern = MAPPING }, { "pcie", Q_PROPERTY_BOOL }, { "rombar", Q_PROPERTY_BOOL, .standard = "1" },
-    { "romfile", Q_PROPERTY_STRING, .pattern = "[^,;]+" }, { "x-vga", Q_PROPERTY_BOOL }, { "legacy-igd", Q_PROPERTY_BOOL },
+    { "romfile", Q_PROPERTY_STRING, .pattern = "(?!/|(.*/)?\\.\\.(/|$))[^,;]+", .doc = "A file below /usr/share/kvm." }, { "x-vga", Q_PROPERTY_BOOL }, { "legacy-igd", Q_PROPERTY_BOOL },
     { "mdev", Q_PROPERTY_STRING, .pattern = "[^/\\.:]+" },
     { "vendor-id", Q_PROPERTY_STRING, .pattern = HEX4 }, { "device-id", Q_PROPERTY_STRING, .pattern = HEX4 },
     { "sub-vendor-id", Q_PROPERTY_STRING, .pattern = HEX4 }, { "sub-device-id", Q_PROPERTY_STRING, .pattern = HEX4 },

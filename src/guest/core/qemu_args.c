@@ -236,7 +236,8 @@ add_control(QemuBuild *build)
         g_free(name);
         name = g_strdup_printf("vm%u", vmid);
     }
-    qemu_add(build, "-name", "guest=%s,debug-threads=on", name);
+    g_autofree char *escaped = qemu_comma(name);
+    qemu_add(build, "-name", "guest=%s,debug-threads=on", escaped);
     qemu_add(build, "-no-user-config", NULL);
     qemu_add(build, "-nodefaults", NULL);
     qemu_add(build, "-no-shutdown", NULL);

@@ -111,8 +111,9 @@ add_parallel(QemuBuild *build)
         const char *path = guest_get(build->section, key);
 
         if (path != NULL) {
+            g_autofree char *escaped = qemu_comma(path);
             qemu_add(build, "-chardev", "%s,id=%s,path=%s",
-                     g_str_has_prefix(path, "/dev/usb/") ? "serial" : "parallel", key, path);
+                     g_str_has_prefix(path, "/dev/usb/") ? "serial" : "parallel", key, escaped);
             qemu_add(build, "-device", "isa-parallel,chardev=%s", key);
         }
     }
@@ -413,6 +414,12 @@ add_pci(QemuBuild *build, GError **error)
             return q_set_error(error, Q_ERROR_UNSUPPORTED,
                                "%s: a part of a device (mdev) is not supported, only all of it",
                                key);
+        }
+        /* Only root can set `host`, but any user of a mapping may have written this file name. */
+        if (q_property_get(pci, "host", NULL) == NULL
+            && q_matches("(.*/)?\\.\\.(/.*)?", q_property_get(pci, "romfile", ""))) {
+            return q_set_error(error, Q_ERROR_INVALID,
+                               "%s: romfile is outside /usr/share/kvm: put the file there", key);
         }
         if (q_property_bool(pci, "legacy-igd", false)) {
             return q_set_error(error, Q_ERROR_UNSUPPORTED,

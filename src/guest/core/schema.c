@@ -82,7 +82,7 @@ const GuestKey guest_keys[] = {
     { "scsi",         31, GUEST_PROPERTIES, guest_disk_rows,     GUEST_APPLY_PENDING,  true,  "VM.Config.Disk", .doc = "SCSI disk or CD." },
     { "scsihw",        0, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.HWType", .words = "lsi lsi53c810 virtio-scsi-pci virtio-scsi-single megasas pvscsi", .standard = "lsi", .doc = "SCSI controller." },
     { "searchdomain",  0, GUEST_STRING,     NULL,                GUEST_APPLY_NOW,      true, "VM.Config.Cloudinit|VM.Config.Network", .doc = "Cloud-init: DNS domain." },
-    { "serial",        4, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.HWType", .pattern = "/dev/.+|socket", .doc = "Serial port: socket, or a device of the host." },
+    { "serial",        4, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.HWType", .pattern = "/dev(?!.*/\\.\\.(/|$))/.+|socket", .doc = "Serial port: socket, or a device of the host." },
     { "shares",        0, GUEST_INT,        NULL,                GUEST_APPLY_NOW,      true,  "VM.Config.Memory", .min = 0, .max = 50000, .standard = "1000", .doc = "Weight of automatic ballooning." },
     { "smbios1",       0, GUEST_PROPERTIES, guest_smbios_rows,   GUEST_APPLY_PENDING,  true,  "VM.Config.HWType", .max_length = 512, .doc = "SMBIOS fields." },
     { "snapstate",     0, GUEST_STRING,     NULL,                GUEST_APPLY_INTERNAL, true,  ROOT_ONLY, .doc = "Snapshot that is being made or removed." },

@@ -55,6 +55,7 @@ test_descriptions_hold_any_text(void)
     g_assert_true(guest_value_round_trips("description", "a\nargs: x\r\n" ZERO_WIDTH_SPACE, NULL));
     g_assert_true(guest_value_round_trips("description", "ends with a line break\n", NULL));
     g_assert_true(guest_value_round_trips("description", "", NULL));
+    g_assert_true(guest_value_round_trips("ciuser", "\"quoted\"", NULL));
 }
 
 static void
@@ -65,6 +66,7 @@ test_odd_lines_do_not_block(void)
         "name: a" ZERO_WIDTH_SPACE "b\r\nciuser: \xe4\n",
         "cdrom: foo.iso\nsmp: 2\ncores: 3\n[:3]\nwhat: ever\n",
         "unused0: st:vm-100-disk-0\nscsi0: st:vm-100-disk-0\n[special:cloudinit]\nname: a\n",
+        "ciuser: \"\"a\"\"\nsearchdomain: \" b \"\n",
         "tags: \"\"\n[PENDING]\n#\ndelete: !!x, y\n",
     };
 
