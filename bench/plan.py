@@ -21,19 +21,26 @@ PEER_MOST = 3000  # the peer needs minutes beyond
 TRIES = 7
 
 
-def cluster(nodes, guests):
+def cluster(nodes, guests, combined=False):
     """Guests dealt out in turn; each tenth is bound to half of the nodes, each twentieth kept apart
-    from the one dealt out halfway between."""
+    from the one dealt out halfway between. `combined`: another tenth has the priorities 100 and 10, half of
+    it kept apart from its neighbour and half together with a guest of its node."""
     names = ["node%02d" % (i + 1) for i in range(nodes)]
     sids = list(range(100, 100 + guests))
     place = {vmid: names[i % nodes] for i, vmid in enumerate(sids)}
     bound = {vmid: sorted(set(names[i % 2::2]) | {place[vmid]})
              for i, vmid in enumerate(sids) if i % 10 == 0}
     apart = [(vmid, sids[i + 1]) for i, vmid in enumerate(sids[:-1]) if i % 20 == 5]
+    ranked = {vmid: (place[vmid], names[(i + 1) % nodes])
+              for i, vmid in enumerate(sids) if combined and i % 20 in (8, 12)}
+    apart += [(vmid, sids[i + 1]) for i, vmid in enumerate(sids[:-1]) if combined and i % 20 == 8]
+    named = set(bound) | set(ranked) | {vmid for pair in apart for vmid in pair}
+    together = [(vmid, vmid + nodes) for i, vmid in enumerate(sids[:-nodes])
+                if combined and i % 20 == 12 and vmid + nodes not in named]
     mem = {vmid: (1 + i % 4) * GIB for i, vmid in enumerate(sids)}
     per_node = sum(mem.values()) // nodes
     return {"names": names, "sids": sids, "place": place, "bound": bound, "apart": apart, "mem": mem,
-            "max_mem": 2 * per_node + 64 * GIB, "lost": names[0]}
+            "ranked": ranked, "together": together, "max_mem": 2 * per_node + 64 * GIB, "lost": names[0]}
 
 
 def story(c):
@@ -43,6 +50,10 @@ def story(c):
             vmid, vmid, ",".join(allowed))
     for a, b in c["apart"]:
         rules += "resource-affinity: a%d\n\tresources vm:%d,vm:%d\n\taffinity negative\n\n" % (a, a, b)
+    for vmid, (first, second) in c["ranked"].items():
+        rules += "node-affinity: p%d\n\tresources vm:%d\n\tnodes %s:100,%s:10\n\n" % (vmid, vmid, first, second)
+    for a, b in c["together"]:
+        rules += "resource-affinity: t%d\n\tresources vm:%d,vm:%d\n\taffinity positive\n\n" % (a, a, b)
     return json.dumps({
         "name": "plan", "profile": "classic", "lost": [c["lost"]], "rules": rules,
         "nodes": {n: {"power": "on", "network": "on", "maxcpu": 256, "maxmem": c["max_mem"]}
@@ -138,6 +149,7 @@ def faults(c, moves):
               if after[v] not in ok and v in moves]
     wrong += ["vm:%d and vm:%d are both on %s" % (a, b, after[a]) for a, b in c["apart"]
               if after[a] == after[b]]
+    wrong += ["vm:%d and vm:%d are not together" % (a, b) for a, b in c["together"] if after[a] != after[b]]
     used = {}
     for v in c["sids"]:
         used[after[v]] = used.get(after[v], 0) + c["mem"][v]
@@ -146,8 +158,8 @@ def faults(c, moves):
     return wrong
 
 
-def measure(build, folder, nodes, guests, peer):
-    c = cluster(nodes, guests)
+def measure(build, folder, nodes, guests, peer, combined):
+    c = cluster(nodes, guests, combined)
     ours = os.path.join(folder, "story.json")
     theirs = os.path.join(folder, "cib.xml")
     with open(ours, "w") as f:
@@ -211,10 +223,11 @@ def main():
                                               "peer +read ms", "KiB", "plans"))
     rows, bad = [], 0
     with tempfile.TemporaryDirectory() as folder:
-        for nodes, guests in sizes:
-            row = measure(build, folder, nodes, guests, peer)
-            rows.append(row)
+        for nodes, guests, combined in [(*s, False) for s in sizes] + [(*s, True) for s in sizes if s in LIMITS]:
+            row = measure(build, folder, nodes, guests, peer and not combined, combined)
+            rows += [] if combined else [row]
             verdict = "ours ok" if not row["faults"] else "OURS: " + row["faults"][0]
+            verdict += " (combined rules)" if combined else ""
             if row["peer_ms"] is not None:
                 verdict += ", peer's ok" if not row["peer_faults"] else (
                     ", peer's: %d faults, such as %s" % (len(row["peer_faults"]),

@@ -1,6 +1,7 @@
 #include "ha/core/admission.h"
 #include <string.h>
 #include "ha/core/fence.h"
+#include "ha/core/group_plan.h"
 #include "ha/core/view.h"
 
 #define GIB (1024.0 * 1024 * 1024)
@@ -143,6 +144,9 @@ typedef struct {
     const bool *lost;
     int *at; /* item -> node; -1: not placed */
     double *left;
+    HaRound
+        *round; /* the CRM's tables after the loss, whose plans decide; NULL: they are not asked */
+    bool needs_plans; /* the nodes of a service are taken by its partners */
 } Loss;
 
 typedef enum { FITS, NO_NODE, NO_MEMORY, NO_PROOF } Fit;
@@ -167,6 +171,47 @@ is_placed(const Loss *loss, GArray *partners)
     return false;
 }
 
+/* (nullable): its group, if the CRM's plan for that counts */
+static const HaGroup *
+planned_group(const Loss *loss, const Item *item)
+{
+    bool tied = item->together->len > 0 || item->apart->len > 0;
+
+    return loss->round != NULL && tied
+               ? ha_affinity_group(loss->round->crm->affinity, item->config->sid)
+               : NULL;
+}
+
+/* Running services that the plans migrate to make room. */
+static void
+follow_plans(Loss *loss)
+{
+    const Table *table = loss->table;
+
+    for (guint i = 0; i < table->items->len; i++) {
+        const Item *item = table->items->pdata[i];
+        const HaGroup *group = loss->at[i] >= 0 ? planned_group(loss, item) : NULL;
+        int to = group != NULL ? node_index(table, group_plan_node(loss->round, group)) : -1;
+        if (to < 0 || to == loss->at[i])
+            continue;
+        if (table->left[to] >= 0)
+            loss->left[to] -= item->config->max_mem;
+        if (table->left[loss->at[i]] >= 0)
+            loss->left[loss->at[i]] += item->config->max_mem;
+        loss->at[i] = to;
+    }
+}
+
+static bool
+plan_objects(const Loss *loss, const Item *item, int node)
+{
+    const HaGroup *group = planned_group(loss, item);
+    const char *name = loss->table->names->pdata[node];
+
+    return group != NULL && g_strcmp0(group_plan_node(loss->round, group), name) != 0
+           && !group_plan_permits(loss->round, group, name, false);
+}
+
 /* The node with most memory left of those that may take it; unknown memory comes last. */
 static Fit
 place(Loss *loss, int index)
@@ -174,6 +219,7 @@ place(Loss *loss, int index)
     const Table *table = loss->table;
     const Item *item = table->items->pdata[index];
     bool bound = is_placed(loss, item->together);
+    bool taken = false;
     int best = -1;
     Fit fit = NO_NODE;
 
@@ -181,8 +227,13 @@ place(Loss *loss, int index)
         return NO_PROOF;
     for (int node = 0; node < (int)table->names->len; node++) {
         if (loss->lost[node] || !table->online[node]
-            || (item->allowed != NULL && !item->allowed[node]) || on(loss, item->apart, node)
-            || (bound && !on(loss, item->together, node)))
+            || (item->allowed != NULL && !item->allowed[node]))
+            continue;
+        if (on(loss, item->apart, node) || (bound && !on(loss, item->together, node))) {
+            taken = true;
+            continue;
+        }
+        if (plan_objects(loss, item, node))
             continue;
         if (table->left[node] >= 0 && loss->left[node] < item->config->max_mem) {
             fit = NO_MEMORY;
@@ -191,8 +242,12 @@ place(Loss *loss, int index)
         if (best < 0 || loss->left[node] > loss->left[best])
             best = node;
     }
+    loss->needs_plans = loss->needs_plans || (fit == NO_NODE && best < 0 && taken);
     if (best < 0)
         return fit;
+    const HaGroup *group = planned_group(loss, item);
+    if (group != NULL && !plan_objects(loss, item, best))
+        group_plan_keep(loss->round, group);
     loss->at[index] = best;
     if (table->left[best] >= 0)
         loss->left[best] -= item->config->max_mem;
@@ -319,6 +374,8 @@ place_all(Loss *loss)
         loss->at[i] = -1;
         g_array_append_val(waiting, i);
     }
+    if (loss->round != NULL)
+        follow_plans(loss);
     g_array_sort_with_data(waiting, compare_items, (gpointer)table);
     for (guint i = 0; i < waiting->len; i++) {
         int index = g_array_index(waiting, int, i);
@@ -329,6 +386,30 @@ place_all(Loss *loss)
     return unplaced;
 }
 
+/* Placing one service after the other is fast, and nearly always enough. Where it is not, the CRM's
+ * search may still find a placement. */
+static JsonArray *
+place_or_plan(Loss *loss)
+{
+    const Table *table = loss->table;
+    JsonArray *unplaced = place_all(loss);
+
+    if (!loss->needs_plans)
+        return unplaced;
+    json_array_unref(unplaced);
+    g_autoptr(GHashTable) lost = g_hash_table_new(g_str_hash, g_str_equal);
+    for (guint i = 0; i < table->names->len; i++) {
+        loss->left[i] = table->left[i];
+        if (loss->lost[i])
+            g_hash_table_add(lost, table->names->pdata[i]);
+    }
+    g_autoptr(HaView) view = ha_view_after_loss(table->view, lost);
+    loss->round = ha_view_round(view);
+    unplaced = place_all(loss);
+    loss->round = NULL;
+    return unplaced;
+}
+
 /* Adds the loss of @lost to @losses unless it can be absorbed. */
 static void
 try_loss(const Table *table, const bool *lost, JsonArray *losses)
@@ -336,7 +417,7 @@ try_loss(const Table *table, const bool *lost, JsonArray *losses)
     Loss loss = { table, lost, g_new(int, MAX(table->items->len, 1)),
                   g_memdup2(table->left, table->names->len * sizeof(double)) };
     bool quorate = keeps_quorum(table, lost);
-    JsonArray *unplaced = quorate ? place_all(&loss) : json_array_new();
+    JsonArray *unplaced = quorate ? place_or_plan(&loss) : json_array_new();
 
     if (!quorate || json_array_get_length(unplaced) > 0) {
         JsonObject *row = json_object_new();

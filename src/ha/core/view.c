@@ -44,6 +44,35 @@ ha_view_new(const HaWorld *world, const HaTiming *timing, const char *node)
 }
 
 HaView *
+ha_view_after_loss(HaView *base, GHashTable *lost)
+{
+    HaView *view = g_new0(HaView, 1);
+    HaRound *round = view->round = &view->own;
+    GHashTableIter iter;
+    gpointer value;
+
+    round_begin(round, base->round->crm, base->round->env, base->round->world, base->round->status);
+    round_read_local_managers(round);
+    g_hash_table_iter_init(&iter, lost); /* into a table: in any order */
+    while (g_hash_table_iter_next(&iter, &value, NULL))
+        g_hash_table_insert(round->status->nodes, g_strdup(value),
+                            GINT_TO_POINTER(HA_NODE_UNKNOWN));
+    g_hash_table_iter_init(&iter, round->status->services); /* each for itself: in any order */
+    while (g_hash_table_iter_next(&iter, NULL, &value)) {
+        HaService *service = value;
+        const char *node = service->target != NULL ? service->target : service->node;
+        if (node == NULL || !g_hash_table_contains(lost, node) || service->state == HA_STATE_ERROR
+            || round_request(round, service->sid) != HA_REQUEST_STARTED)
+            continue;
+        service->state = HA_STATE_RECOVERY;
+        g_clear_pointer(&service->target, g_free);
+        g_clear_pointer(&round_change_config(round, service->sid)->run, ha_run_free);
+    }
+    round_build_usage(round);
+    return view;
+}
+
+HaView *
 ha_view_of_round(HaRound *round)
 {
     HaView *view = g_new0(HaView, 1);
@@ -60,10 +89,9 @@ ha_view_free(HaView *view)
     g_clear_pointer(&view->used, g_hash_table_unref);
     g_clear_pointer(&view->rules, g_ptr_array_unref);
     g_clear_pointer(&view->problems, g_ptr_array_unref);
-    if (view->crm != NULL) {
+    if (view->round == &view->own)
         round_end(&view->own);
-        crm_free(view->crm);
-    }
+    crm_free(view->crm);
     g_free(view);
 }
 

@@ -9,6 +9,9 @@ typedef struct HaView HaView;
 
 /** ha_view_new: @world, @timing borrowed; @node: whose eyes, for messages */
 HaView *ha_view_new(const HaWorld *world, const HaTiming *timing, const char *node);
+/** ha_view_after_loss: @base, which must outlive it, once @lost (a set of node names) are fenced
+ * and their services wait for recovery */
+HaView *ha_view_after_loss(HaView *base, GHashTable *lost);
 /** ha_view_of_round: of a round under way, which must outlive it */
 HaView *ha_view_of_round(HaRound *round);
 void ha_view_free(HaView *view);

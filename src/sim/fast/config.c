@@ -210,6 +210,14 @@ edit_rules(Fast *fast, State *state, gpointer data)
 }
 
 static bool
+edit_combined_rules(Fast *fast, State *state, gpointer data)
+{
+    state->world.rules_text = (char *)combined_draw(fast, ((const FaultPlan *)data)->what);
+    state->world.rules_version++;
+    return true;
+}
+
+static bool
 edit_no_rules(Fast *fast, State *state, gpointer data)
 {
     state->world.rules_text = NULL;
@@ -220,13 +228,14 @@ edit_no_rules(Fast *fast, State *state, gpointer data)
 void
 begin_rules(Fast *fast, Host *host, const FaultPlan *plan)
 {
-    cfs_edit(fast, edit_rules, (gpointer)plan);
+    cfs_edit(fast, fast->combined != NULL ? edit_combined_rules : edit_rules, (gpointer)plan);
 }
 
 void
 end_rules(Fast *fast, Host *host, const FaultPlan *plan)
 {
-    cfs_edit(fast, edit_no_rules, NULL);
+    if (fast->combined == NULL)
+        cfs_edit(fast, edit_no_rules, NULL);
 }
 
 static bool

@@ -224,6 +224,8 @@ tick(Fast *fast, Host *host, uint64_t number, gpointer data)
     check_tick(fast);
     if (fast->copies != NULL)
         copies_tick(fast);
+    if (fast->combined != NULL)
+        combined_tick(fast);
     fast_at(fast, fast->now_ms + 200, NULL, -1, tick, 0, NULL, NULL);
 }
 
@@ -244,6 +246,8 @@ first_files(Fast *fast, State *state, gpointer data)
         state->world.rules_text = fast_keep(
             fast, g_strdup("node-affinity: home\n\tresources vm:100\n\tnodes node2:2,node1\n"),
             g_free);
+    if (fast->options->combined_rules)
+        state->world.rules_text = (char *)combined_draw(fast, fast_dice(fast, 0, G_MAXINT));
     if (fast->has_power)
         power_configure(fast, state);
     return true;

@@ -71,6 +71,7 @@ typedef struct {
     int64_t length_ms;
     uint64_t kinds;      /* bit mask of FastFault; 0: all */
     const char *profile; /* NULL: drawn by the seed, fast or steady */
+    bool combined_rules; /* all kinds of affinity rules at once, from the start */
     FILE *trace;
 } FastOptions;
 

@@ -13,6 +13,7 @@
  * S18 to S23 and is as slow, stale and uncertain as those rules let it be. True time in ms; each
  * host reads it through clocks of its own.
  */
+typedef struct Combined Combined;
 typedef struct Copies Copies;
 typedef struct Host Host;
 typedef struct Qemu Qemu;
@@ -342,6 +343,7 @@ struct Fast {
     bool orderly_shutdown; /* a host waits for its LRM without limit, then stops its CRM */
     bool measures;         /* what the guests of each node use is known */
     Copies *copies;        /* NULL: in a story */
+    Combined *combined;    /* NULL unless options->combined_rules */
     /* checkers */
     GHashTable *truths;   /* HaGeneration -> Truth */
     GHashTable *decided;  /* Move -> GINT_TO_POINTER(1 + OpKind): what became of it */
@@ -548,6 +550,10 @@ bool storage_holds_up(const Qemu *qemu); /* it lives, and does nothing */
 void copies_begin(Fast *fast, uint64_t seed);
 void copies_tick(Fast *fast);
 void copies_claim(Host *host, const char *sid); /* what replica_claim() does */
+
+/* combined.c */
+const char *combined_draw(Fast *fast, uint64_t dice); /* rules.cfg; lives as long as the history */
+void combined_tick(Fast *fast);
 
 /* rules.c */
 bool rules_surely_allow(const HaWorld *world, const char *sid, const char *node);

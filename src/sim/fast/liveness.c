@@ -113,6 +113,21 @@ has_start_order(Fast *fast, const char *sid)
     return config != NULL && (config->order > 0 || config->depends != NULL);
 }
 
+/* A VM may have waited for one that it is kept separate from to be migrated away. */
+static bool
+room_was_made(Fast *fast, const Host *lost)
+{
+    const char *rules = fast->committed->world.rules_text;
+
+    for (guint i = 0; rules != NULL && strstr(rules, "negative") != NULL && i < fast->qemus->len;
+         i++) {
+        const Qemu *other = fast->qemus->pdata[i];
+        if (other->host != lost && !other->alive && other->dead_ms >= lost->powered_ms)
+            return true;
+    }
+    return false;
+}
+
 /* From the loss of power to the process elsewhere, when nothing else happened meanwhile. */
 void
 check_created(Qemu *qemu)
@@ -130,7 +145,7 @@ check_created(Qemu *qemu)
         || last->dead_ms != lost->powered_ms + fast->timing.under_way_ms
         || fast->disturbed_ms != lost->powered_ms || fast->disturbed_ms - fast->before_ms < 20000
         || fast->edited_ms >= lost->powered_ms || fast->unquiet > 0 || fast->swapped_out > 0
-        || any_is_silent(fast) || has_start_order(fast, qemu->sid))
+        || any_is_silent(fast) || has_start_order(fast, qemu->sid) || room_was_made(fast, lost))
         return;
     int64_t took_ms = fast->now_ms - lost->powered_ms;
     g_array_append_val(fast->result->failovers, took_ms);

@@ -86,6 +86,8 @@ parse_arguments(int argc, char **argv, Fuzz *fuzz)
             fuzz->options.profile = value;
         else if (g_str_equal(name, "--faults") && parse_kinds(value, &fuzz->options.kinds))
             continue;
+        else if (g_str_equal(name, "--rules") && g_str_equal(value, "combined"))
+            fuzz->options.combined_rules = true;
         else if (g_str_equal(name, "--story"))
             fuzz->story = argv[i + 1];
         else if (g_str_equal(name, "--out"))
@@ -150,6 +152,7 @@ run_story(Fuzz *fuzz)
     options.guests = (guint)q_json_int(object, "guests", options.guests);
     options.length_ms = q_json_int(object, "length_ms", options.length_ms);
     options.profile = q_json_string(object, "profile", NULL);
+    options.combined_rules = q_json_bool(object, "combined_rules", false);
     fast_run(g_ascii_strtoull(q_json_string(object, "seed", "0"), NULL, 10), &options, faults,
              &result);
     bool bad = result.invariant != 0;

@@ -54,6 +54,20 @@ is_taken(const HaWorld *world, GPtrArray *rules, const QSection *rule, const cha
     return false;
 }
 
+/* A service that may be kept together with @sid cannot run on @node, or is bound by its disks. */
+static bool
+partner_objects(const HaWorld *world, GPtrArray *rules, const char *sid, const char *node)
+{
+    g_autofree const HaConfig **configs = q_sorted_values(world->configs);
+
+    for (guint i = 0; may_bind(rules, NULL, sid) && configs[i] != NULL; i++) {
+        if ((configs[i]->copies != NULL || !ha_config_fits(configs[i], node))
+            && may_bind(rules, NULL, configs[i]->sid))
+            return true;
+    }
+    return false;
+}
+
 bool
 rules_surely_allow(const HaWorld *world, const char *sid, const char *node)
 {
@@ -71,5 +85,5 @@ rules_surely_allow(const HaWorld *world, const char *sid, const char *node)
         if (has_affinity(rule, "negative") && is_taken(world, rules, rule, sid, node))
             return false;
     }
-    return true;
+    return !partner_objects(world, rules, sid, node);
 }

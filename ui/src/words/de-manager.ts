@@ -94,6 +94,10 @@ export const deManager: Sayings = {
     'keep together': 'zusammen halten',
     "rule '%s' (%t) is switched off": "Regel '%1' (%2) ist abgeschaltet",
     "rule '%s' (%t) is not in force: %t": "Regel '%1' (%2) gilt nicht: %3",
+    "rule '%s' (%t) is followed as far as possible: %t": "Regel '%1' (%2) wird so weit wie möglich befolgt: %3",
+    '%s is planned for it, as soon as %s has left that node': '%1 ist für ihn vorgesehen, sobald %2 diesen Knoten verlassen hat',
+    'the search for a placement that satisfies the affinity rules was stopped at its bound, so one may exist: migrate a VM that is in the way, or relax a rule':
+        'die Suche nach einer Verteilung gemäß den Affinitätsregeln wurde an ihrer Grenze abgebrochen, es kann also eine geben: Migrieren Sie eine VM, die im Weg ist, oder lockern Sie eine Regel',
     "rule '%s' (%t) is in force": "Regel '%1' (%2) gilt",
     'failback is off: it does not go back to a better node by itself':
         'Failback ist aus: Er kehrt nicht von selbst auf einen besseren Knoten zurück',
@@ -123,6 +127,7 @@ export const deManager: Sayings = {
     '%t gives it priority %s, and %s has %s': '%1 gibt ihm die Priorität %2, und %3 hat %4',
     '%t keeps it apart from %s, which is there': '%1 hält ihn getrennt von %2, der dort ist',
     '%t keeps it apart from %s, which is leaving there': '%1 hält ihn getrennt von %2, der gerade von dort weggeht',
+    '%t keeps it with %s, which cannot go there': '%1 hält ihn bei %2, der dort nicht hinkann',
     '%t keeps it with %s, which is on %s': '%1 hält ihn bei %2, der auf %3 ist',
     'a storage of its disks is lost there, or not set up':
         'ein Speicher seiner Platten ist dort verloren oder nicht eingerichtet',

@@ -1,5 +1,6 @@
 #include "base/random.h"
 #include "cluster.h"
+#include "ha/core/admission.h"
 #include "ha/core/explain.h"
 #include "ha/core/failback.h"
 #include "ha/core/trial.h"
@@ -200,6 +201,21 @@ set_online(HaTrial *trial, Drawn *drawn, guint online)
     }
 }
 
+/* Admission must promise what the CRM does: that any one node may fail. */
+static void
+check_admission(HaTrial *trial, Drawn drawn)
+{
+    g_autoptr(JsonObject) answer = ha_admission(ha_trial_world(trial), timing());
+    guint all = drawn.online;
+    bool any_one = true;
+
+    for (int node = 0; node < drawn.nodes; node++) {
+        drawn.online = all & ~(1U << node);
+        any_one = any_one && can_place(&drawn, G_MAXUINT, NULL);
+    }
+    g_assert_cmpint(q_json_bool(q_json_object(answer, "one"), "ok", false), ==, any_one);
+}
+
 typedef struct {
     int refused, complete, with_migration, incomplete;
 } Counts;
@@ -218,6 +234,8 @@ fail_and_return(QRandom *random, Drawn *drawn, const char *text, Counts *counts)
     }
     g_autoptr(HaTrial) trial = ha_trial_new(world, timing());
     g_assert_cmpint(settle(trial, drawn, before), ==, drawn->vms);
+    if (counts->complete % 4 == 0)
+        check_admission(trial, *drawn);
 
     set_online(trial, drawn,
                all
