@@ -3,7 +3,7 @@
 shared_lab_tests = [
   'cfs-stored', 'edited-files',
   'migrate-disks', 'migrate', 'partition', 'lab-contract', 'replication', 'replication-late', 'replication-targets',
-  'replication-btrfs', 'ha-behaviour', 'ha-daemons', 'ha-storage', 'ha-rules', 'ha-migrate', 'ha-shutdown', 'ha-insight',
+  'replication-btrfs', 'ha-behaviour', 'ha-daemons', 'ha-storage', 'ha-rules', 'ha-affinity', 'ha-migrate', 'ha-shutdown', 'ha-insight',
   'maintenance', 'ha-freeze', 'ha-stall', 'fence-device', 'recover', 'pvecm-join', 'pvecm-kill', 'access', 'bad-input',
   'api-rights', 'api-clients', 'api-cluster', 'api-edges', 'guest-life', 'guest-cut', 'storage', 'storage-full', 'guest-day', 'chaos',
   'privileges', 'volumes-in-use',
