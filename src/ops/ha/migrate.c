@@ -105,15 +105,17 @@ follow_task(Request *request, const Upid *task)
     g_autofree char *status = task_log_follow(upid, fileno(request->ops->log), &interrupted, NULL);
     sigaction(SIGTERM, &old_term, NULL);
     sigaction(SIGINT, &old_int, NULL);
-    request->followed = true;
-    if (status == NULL) {
-        return; /* the CRM's status decides */
-    }
-    if (g_str_has_prefix(status, "WARNINGS: ")) {
+    if (status != NULL && g_str_has_prefix(status, "WARNINGS: ")) {
         request->ops->warnings += (int)g_ascii_strtoll(status + strlen("WARNINGS: "), NULL, 10);
-    } else if (strcmp(status, "OK") != 0) {
+    } else if (status != NULL && strcmp(status, "OK") != 0) {
         request->failure = g_steal_pointer(&status);
     }
+    /* A task that succeeds and leaves the VM here was somebody's dry run: wait for the next. */
+    g_autoptr(GuestFile) there =
+        guest_file_read(request->cfs, request->target, request->vmid, NULL);
+    request->arrived = there != NULL;
+    request->followed = request->arrived || request->failure != NULL;
+    request->since_ticks = task->start_ticks + 1;
 }
 
 /* ------------------------------------------------------------------ the CRM */
@@ -157,7 +159,6 @@ poll_once(Request *request, char **node)
                      status->master_node);
         }
         follow_task(request, task);
-        request->arrived = ours && request->failure == NULL;
         return MIGRATING;
     }
     if (service == NULL || (moving && g_strcmp0(service->node, request->target) != 0)) {

@@ -83,7 +83,7 @@ function Target({ place, chosen, choose }: { place: Place; chosen: boolean; choo
     );
 }
 
-export function FailbackWarning({ place }: { place?: Place }) {
+function FailbackWarning({ place }: { place?: Place }) {
     if (!place?.failback) return null;
     const { node, rules } = place.failback;
     return (
