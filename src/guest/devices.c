@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
+#include "cfs/queries.h"
 #include "guest/core/mapping.h"
 #include "sys/file.h"
 
@@ -16,14 +17,9 @@
 static char *
 read_mappings(const char *file, gpointer cfs, GError **error)
 {
-    g_autoptr(GError) unread = NULL;
-    char *text = cfs_read(cfs, file, NULL, NULL, &unread);
+    char *text = cfs_read_or_empty(cfs, file, NULL, error);
 
-    if (text == NULL && !g_error_matches(unread, Q_ERROR, Q_ERROR_NOT_FOUND)) {
-        g_propagate_error(error, g_steal_pointer(&unread));
-        return NULL;
-    }
-    return text != NULL ? text : g_strdup("");
+    return text;
 }
 
 GHashTable *

@@ -36,11 +36,9 @@ put(Ops *ops, FILE *out, const char *text, const char *end)
 }
 
 void
-ops_say(const char *line, gpointer data)
+ops_say(const char *line, gpointer ops)
 {
-    Ops *ops = data;
-
-    put(ops, ops->log, line, "\n");
+    put(ops, ((Ops *)ops)->log, line, "\n");
 }
 
 void
@@ -98,7 +96,8 @@ ops_clear(Ops *ops)
     if (ops->mid_line) {
         put(ops, ops->log, "", "");
     }
-    g_clear_pointer(&ops->cfs, cfs_client_free);
+    cfs_client_free(ops->cfs);
+    ops->cfs = NULL;
 }
 
 const char *

@@ -15,5 +15,5 @@ char *stream_address_here(const char *network, GError **error);
 char *stream_address_there(Ops *ops, const char *node, const char *network, GError **error);
 
 /** stream_open: a tunnel through @network (nullable): a ReplicationOpen with the Ops as data. */
-GIOStream *stream_open(const char *node, const char *network, const char *path, gpointer ops,
+GIOStream *stream_open(const char *node, const char *network, const char *path, gpointer data,
                        GError **error);

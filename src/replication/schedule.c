@@ -5,6 +5,7 @@
 #include <syslog.h>
 #include "base/text_lines.h"
 #include "cfs/datacenter.h"
+#include "cfs/queries.h"
 #include "guest/file.h"
 #include "guest/lifecycle.h"
 #include "replication/capture.h"
@@ -136,22 +137,6 @@ any_moved(GPtrArray *jobs, const Turn *turn)
 
 /* ------------------------------------------------------------------ what is due */
 
-static GHashTable *
-online_nodes(CfsClient *cfs)
-{
-    GHashTable *online = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
-    g_autoptr(JsonObject) members = cfs_client_call(cfs, "members", NULL, CFS_TIMEOUT_MS, NULL);
-    JsonObject *list = members != NULL ? q_json_object(members, "nodelist") : NULL;
-    g_autoptr(GList) names = list != NULL ? json_object_get_members(list) : NULL;
-
-    for (GList *item = names; item != NULL; item = item->next) {
-        if (q_json_bool(q_json_object(list, item->data), "online", false)) {
-            g_hash_table_add(online, g_strdup(item->data));
-        }
-    }
-    return online;
-}
-
 static void
 add_due(GHashTable *busy, GArray *due, const ReplicationJob *job, GHashTable *online,
         GTimeZone *zone)
@@ -265,7 +250,7 @@ replication_due_jobs(CfsClient *cfs, GError **error)
         return NULL;
     }
     Turn turn = { cfs_client_node(cfs), here };
-    g_autoptr(GHashTable) online = online_nodes(cfs);
+    g_autoptr(GHashTable) online = cfs_online_nodes(cfs);
     g_autoptr(GPtrArray) chosen = choose(jobs, &turn, NULL, online);
     GPtrArray *due = g_ptr_array_new_with_free_func((GDestroyNotify)replication_job_free);
     for (guint i = 0; i < chosen->len; i++) {
@@ -500,7 +485,7 @@ look_in_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancel
         if (any_moved(jobs, &turn)) {
             cfs_modify(cfs, REPLICATION_CFG, turn_round, &turn, NULL);
         } else {
-            g_autoptr(GHashTable) online = online_nodes(cfs);
+            g_autoptr(GHashTable) online = cfs_online_nodes(cfs);
             welcome_back(look->schedule, jobs, &turn, online);
             catch_up(look->schedule, cfs, jobs, &turn);
             g_autoptr(GPtrArray) due = choose(jobs, &turn, look->busy, online);

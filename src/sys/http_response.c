@@ -12,7 +12,7 @@ http_response_free(HttpResponse *response)
     if (response != NULL) {
         g_free(response->phrase);
         g_ptr_array_unref(response->headers);
-        g_clear_pointer(&response->body, g_bytes_unref);
+        g_bytes_unref(response->body); /* accepts NULL */
         g_free(response);
     }
 }

@@ -3,6 +3,7 @@
 #include "api/index.h"
 #include "base/round_trip.h"
 #include "base/section_config.h"
+#include "cfs/queries.h"
 #include "guest/core/qemu_args.h"
 #include "guest/core/schema.h"
 
@@ -124,16 +125,8 @@ static char *
 read_models(ApiCall *call, GError **error)
 {
     CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(GError) cause = NULL;
-    char *text = cfs != NULL ? cfs_read(cfs, MODELS_FILE, NULL, NULL, &cause) : NULL;
 
-    if (g_error_matches(cause, Q_ERROR, Q_ERROR_NOT_FOUND)) {
-        return g_strdup("");
-    }
-    if (cause != NULL) {
-        g_propagate_error(error, g_steal_pointer(&cause));
-    }
-    return text;
+    return cfs != NULL ? cfs_read_or_empty(cfs, MODELS_FILE, NULL, error) : NULL;
 }
 
 static JsonObject *

@@ -261,12 +261,6 @@ static const ApiColumn index_columns[] = {
     { 0 },
 };
 
-static JsonNode *
-index_run(ApiCall *call, const void *args, GError **error)
-{
-    return api_children("/nodes/{node}", "name");
-}
-
 const ApiMethod api_nodes_index = {
     .verb = API_GET,
     .path = "/nodes/{node}",
@@ -275,7 +269,7 @@ const ApiMethod api_nodes_index = {
     .returns = API_ROWS,
     .columns = index_columns,
     .access = "all",
-    .run = index_run,
+    .run = api_index_run,
 };
 
 static JsonNode *

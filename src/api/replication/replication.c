@@ -289,14 +289,10 @@ static bool
 check_target(ApiCall *call, CfsClient *cfs, const HaSections *jobs, const char *node,
              const char *target, uint32_t vmid, GError **error)
 {
-    g_autoptr(GPtrArray) nodes = ha_cluster_nodes(cfs, NULL, error);
     g_autoptr(GPtrArray) present = replication_jobs(jobs->config, NULL);
 
-    if (nodes == NULL) {
+    if (!ha_check_node(cfs, "target", target, false, error)) {
         return false;
-    }
-    if (!g_ptr_array_find_with_equal_func(nodes, target, g_str_equal, NULL)) {
-        return api_blame(error, "target", "no such cluster node '%s'", target);
     }
     if (strcmp(target, node) == 0) {
         return api_blame(error, "target", "guest %u is on node '%s' itself", vmid, node);

@@ -126,13 +126,8 @@ quorum_stays(const Test *test, GError **error)
 static bool
 may_test(const Test *test, GError **error)
 {
-    g_autoptr(GPtrArray) nodes = ha_cluster_nodes(test->cfs, NULL, error);
-
-    if (nodes == NULL) {
+    if (!ha_check_node(test->cfs, "node", test->node, false, error)) {
         return false;
-    }
-    if (!g_ptr_array_find_with_equal_func(nodes, test->node, g_str_equal, NULL)) {
-        return q_error_blame(error, "node", "no such cluster node '%s'", test->node);
     }
     if (strcmp(test->node, test->ops->node) == 0) {
         return q_error_blame(error, "node",

@@ -73,51 +73,51 @@ qemu_trim_value(const GuestKey *key, const char *value)
 }
 
 char *
-qemu_prepare_value(Ops *ops, StorageSet *set, uint32_t vmid, const char *arch, const char *name,
+qemu_prepare_value(Ops *ops, StorageSet *set, uint32_t vmid, const char *arch, const char *key,
                    const char *value, GPtrArray *made, GError **error)
 {
-    const GuestKey *key = guest_key_find(name, NULL);
+    const GuestKey *row = guest_key_find(key, NULL);
     g_autoptr(GError) cause = NULL;
     char *prepared = NULL;
 
-    if (guest_key_is_disk(key)) {
+    if (guest_key_is_disk(row)) {
         GuestCall guest;
         prepared = ops_guest_call(ops, vmid, &guest, error)
-                       ? guest_disk_prepare(set, &guest, name, value, made, &cause)
+                       ? guest_disk_prepare(set, &guest, key, value, made, &cause)
                        : NULL;
         /* What the storage refuses is no mistake in the parameter's form; what is not there is one,
          * and no 404, which would say that the guest is gone. */
         if (prepared == NULL && cause != NULL && cause->code != Q_ERROR_INVALID
             && cause->code != Q_ERROR_NOT_FOUND) {
-            g_propagate_prefixed_error(error, g_steal_pointer(&cause), "%s: ", name);
+            g_propagate_prefixed_error(error, g_steal_pointer(&cause), "%s: ", key);
             return NULL;
         }
-    } else if (key->properties == guest_efidisk_rows || key->properties == guest_tpm_rows) {
+    } else if (row->properties == guest_efidisk_rows || row->properties == guest_tpm_rows) {
         GuestCall guest;
         prepared = ops_guest_call(ops, vmid, &guest, error)
-                       ? guest_firmware_prepare(set, &guest, arch, name, value, made, &cause)
+                       ? guest_firmware_prepare(set, &guest, arch, key, value, made, &cause)
                        : NULL;
-    } else if (key->properties == guest_net_rows) {
+    } else if (row->properties == guest_net_rows) {
         prepared = prepare_net(ops, value, &cause);
-    } else if (strcmp(name, "tags") == 0) {
+    } else if (strcmp(key, "tags") == 0) {
         g_autofree char *style = datacenter_get(ops_cfs(ops, NULL), "tag-style");
         prepared = guest_tags_text(value, style);
-    } else if (strcmp(name, "vmgenid") == 0 && strcmp(value, "1") == 0) {
+    } else if (strcmp(key, "vmgenid") == 0 && strcmp(value, "1") == 0) {
         prepared = g_uuid_string_random();
-    } else if (strcmp(name, "args") == 0) {
+    } else if (strcmp(key, "args") == 0) {
         g_autoptr(GPtrArray) words = guest_shell_split(value, &cause);
         prepared = words != NULL ? g_strdup(value) : NULL;
-    } else if (strcmp(name, "hookscript") == 0) {
+    } else if (strcmp(key, "hookscript") == 0) {
         g_autofree char *path = guest_hook_path(set, value, &cause);
         prepared = path != NULL ? g_strdup(value) : NULL;
     } else {
-        prepared = guest_key_check(key, value, Q_PROPERTY_STRICT, &cause);
+        prepared = guest_key_check(row, value, Q_PROPERTY_STRICT, &cause);
     }
     if (prepared == NULL && cause != NULL) {
-        ops_blame(ops, error, name, cause->message);
+        ops_blame(ops, error, key, cause->message);
     }
     g_autofree char *untrimmed = prepared;
-    return untrimmed != NULL ? qemu_trim_value(key, untrimmed) : NULL;
+    return untrimmed != NULL ? qemu_trim_value(row, untrimmed) : NULL;
 }
 
 /* Two drives of one volume destroy what is on it. */
