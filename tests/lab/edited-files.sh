@@ -51,3 +51,6 @@ is "$(warnings pvesh get /nodes/node1/config)" "*line 2*wake up*" "its faulty li
 put /etc/network/interfaces 'auto vmbr5\niface vmbr5\n\taddress 10.9.5.1/24\n\n\tbridge-ports none\n\n#iface vmbr6 inet manual\n\tmtu 9000\n'
 same "$(get /nodes/node1/network/vmbr5 '[.type, .cidr, .mtu]')" '["bridge","10.9.5.1/24",null]' "interfaces"
 is "$(warnings pvesh get /nodes/node1/network)" "*line 8*mtu 9000*" "an option without a stanza is named"
+put /etc/network/interfaces.d/more 'iface vmbr0\n\tbridge-ports eth0\n'
+is "$(warnings pvesh set /nodes/node1/network/vmbr0 --type bridge --comments uplink)" "*configured in /etc/network/interfaces.d/more*" \
+    "an interface of an included file gets no second stanza"

@@ -624,6 +624,27 @@ unset(Interfaces *file, const char *name, const char *option)
     }
 }
 
+/* A second stanza, with our defaults such as "bridge-ports none", would damage the interface. */
+static bool
+check_not_included(const Interfaces *file, const char *name, GError **error)
+{
+    g_autoptr(GDir) dir =
+        interfaces_has(file, name) ? NULL : g_dir_open(INTERFACES_FILE ".d", 0, NULL);
+    const char *entry;
+
+    while (dir != NULL && (entry = g_dir_read_name(dir)) != NULL) {
+        g_autofree char *path = g_build_filename(INTERFACES_FILE ".d", entry, NULL);
+        g_autofree char *text = q_file_read(path, INTERFACES_MAX_BYTES, NULL, NULL);
+        g_autoptr(Interfaces) included = interfaces_parse(text);
+
+        if (interfaces_has(included, name)) {
+            return api_blame(error, "iface", "interface '%s' is configured in %s: change it there",
+                             name, path);
+        }
+    }
+    return true;
+}
+
 static JsonNode *
 update_run(ApiCall *call, const void *data, GError **error)
 {
@@ -632,6 +653,7 @@ update_run(ApiCall *call, const void *data, GError **error)
     g_autoptr(Interfaces) file = nodes_network_plan();
 
     if (lock == NULL || !check_type(args->type, error)
+        || !check_not_included(file, args->iface, error)
         || (!exists(args->iface) && !check_there(file, args->iface, error))) {
         return NULL;
     }
