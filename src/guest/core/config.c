@@ -298,8 +298,8 @@ modernize(char **key, const char *value)
         }
     }
     size_t length = strlen(value);
-    if (row != NULL && row->type == GUEST_STRING && strcmp(row->name, "args") != 0 && length >= 2
-        && value[0] == '"' && value[length - 1] == '"') {
+    if (row != NULL && strcmp(row->name, "args") != 0 && length >= 2 && value[0] == '"'
+        && value[length - 1] == '"') {
         return g_strndup(value + 1, length - 2);
     }
     return g_strdup(value);

@@ -41,6 +41,7 @@ static const struct {
     { "#\ncores: 1\n", "cores: 1\n", 0 },
     { "#%00x%zz%4\n", "#x%25zz%254\n", 0 },
     { "\xef\xbb\xbfname: web\r\nmemory:\xc2\xa0" "512\r\n", "memory: 512\nname: web\n", 0 },
+    { "cores: \"2\"\n", "cores: 2\n", 0 },
     { "Cores = 2\nNAME : web\n", "cores: 2\nname: web\n", 0 },
     { "cores: 2\nCores: 4\n", "cores: 2\nCores: 4\n", 1 },
     { "cores: 2\n#[old]\ncores: 4\n[s]\ncores: 3\n", "cores: 2\n\n[s]\ncores: 3\n\n#[old] (disabled)\ncores: 4\n", 1 },
