@@ -36,6 +36,7 @@ create 104 new
 quiet node1 qm destroy 101 --purge 1
 within 60 on node2 test ! -e "$(path_of node2 101)"
 ok "the replica of a destroyed VM is deleted"
+daemons stop schedd node2 # it would reverse the jobs of VMs that come here
 
 # --- a disk is deleted, and created again under the same name
 quiet node1 qm disk unlink 102 --idlist virtio0 --force 1
