@@ -34,7 +34,7 @@ static void
 search_clear(Search *search)
 {
     volume_resolver_free(search->resolver);
-    g_clear_pointer(&search->targets, g_array_unref);
+    g_array_unref(search->targets);
 }
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Search, search_clear)
 

@@ -7,6 +7,7 @@
 #include "guest/history.h"
 #include "guest/lifecycle.h"
 #include "guest/migrate/migrate.h"
+#include "guest/release.h"
 #include "replication/files.h"
 #include "replication/follow.h"
 #include "replication/left.h"
@@ -132,6 +133,23 @@ check_snapshots(ReplicationMove *move, const GuestConfig *config, uint32_t vmid,
     return true;
 }
 
+/* With a job, the disks that stay here become a replica, which later runs overwrite. Base images
+ * never change. */
+static bool
+check_no_other_user(const ReplicationMove *move, CfsClient *cfs, uint32_t vmid, GError **error)
+{
+    VolumeRelease release = { .set = move->set, .cfs = cfs, .vmid = vmid, .others_only = true };
+    g_autoptr(GPtrArray) volumes = g_ptr_array_new();
+
+    for (guint i = 0; !move->own && i < move->volumes->len; i++) {
+        if (!g_str_has_prefix(volume_own_name(move->volumes->pdata[i]), "base-")) {
+            g_ptr_array_add(volumes, move->volumes->pdata[i]);
+        }
+    }
+    return volume_release_check(&release, volumes, error)
+           || q_prefix_error(error, "cannot migrate VM %u to its replica: ", vmid);
+}
+
 /* ------------------------------------------------------------------ names on other storages */
 
 /* Does @volid have number @number of @vmid on @storage, in whatever format? */
@@ -249,6 +267,7 @@ plan_move(const ReplicationRun *run, uint32_t vmid, const char *target, const ch
     move->own = move->job == NULL;
     if (move->volumes == NULL || move->volumes->len == 0
         || !check_snapshots(move, file->config, vmid, targetstorage, error)
+        || !check_no_other_user(move, run->cfs, vmid, error)
         || !choose_names(move, file->config, vmid, targetstorage, error)) {
         move_free(move);
         return NULL;

@@ -25,6 +25,10 @@ create 104 old && replicate 104 node3
 ok "five VMs are replicated"
 is "$(on node2 pvesm free btrfs:101/vm-101-disk-0.raw 2>&1)" "*replica*VM 101*" "a replica in use is not freed"
 
+quiet node1 qm create 105 --scsi0 btrfs:101/vm-101-disk-0.raw
+is "$(on node1 qm migrate 101 node2 2>&1)" "*VM 105*" "a disk that another VM uses does not become a replica"
+quiet node1 qm destroy 105
+
 # --- the target is offline while the VM is destroyed
 lab power off node3
 within 60 on node1 qm destroy 100 --purge 1

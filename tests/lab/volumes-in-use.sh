@@ -100,6 +100,7 @@ soon 30 "g-*/120" "a VM under HA is in the gate of a lease" gate_of 'cat /run/qe
 gate=$lab_said
 quiet qm disk move 120 unused0 other-cloudinit --bwlimit 2048 &
 soon 30 "$gate" "a copy of a running VM's disk runs in the gate of its QEMU" gate_of 'pgrep -o -x qemu-img'
+refused 120 "the volume that it fills is not freed" pvesm free other-cloudinit:120/vm-120-disk-0.raw
 wait
 
 # The new volume grows before QEMU opens it, as on a storage that rounds sizes.

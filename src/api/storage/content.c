@@ -526,6 +526,8 @@ const ApiMethod api_storage_volume = {
     .run = volume_run,
 };
 
+enum { OWNER_LOCK_MS = 10000 };
+
 static const ApiParam free_params[] = {
     API_PARAM(VolumeArgs, node, API_NODE, .doc = "Node on which it is deleted."),
     API_PARAM(VolumeArgs, storage, API_STORAGE, .optional = true,
@@ -569,15 +571,33 @@ free_started(ApiCall *call, const void *data, const char *upid, GError **error)
     return api_await_task(upid, ((const VolumeArgs *)data)->delay, error);
 }
 
+/* A task that moves, clones or imports a disk holds this lock while it fills a volume that no
+ * configuration names yet. @lock: (out): stays NULL if the volume is not the disk of a VM */
+static bool
+lock_owner(ApiCall *call, StorageSet *set, const char *volid, QFileLock **lock, GError **error)
+{
+    uint32_t vmid = 0;
+    g_autofree char *content = NULL;
+    g_autofree char *path = storage_path(set, volid, NULL, &vmid, &content, error);
+
+    if (path == NULL || vmid == 0 || g_strcmp0(content, "images") != 0) {
+        return path != NULL;
+    }
+    *lock = guest_lock_file(vmid, OWNER_LOCK_MS, ops_say, api_ops(call), error);
+    return *lock != NULL
+           || q_prefix_error(error, "cannot delete '%s' while a task of VM %u runs: ", volid, vmid);
+}
+
 static JsonNode *
 free_run(ApiCall *call, const void *data, GError **error)
 {
     CfsClient *cfs = api_cfs(call, error);
     g_autofree char *volid = cfs != NULL ? full_volid(data, error) : NULL;
     g_autoptr(StorageSet) set = volid != NULL ? storage_set_read(cfs, error) : NULL;
+    g_autoptr(QFileLock) lock = NULL;
 
-    if (set == NULL || !check_unused(cfs, set, volid, error)
-        || !guest_free_volume(set, cfs, 0, volid, error)) {
+    if (set == NULL || !lock_owner(call, set, volid, &lock, error)
+        || !check_unused(cfs, set, volid, error) || !guest_free_volume(set, cfs, 0, volid, error)) {
         return NULL;
     }
     api_log(call, "Removed volume '%s'", volid);

@@ -4,7 +4,8 @@
 void
 replica_context_clear(ReplicaContext *context)
 {
-    g_clear_pointer(&context->history, disk_history_free);
+    disk_history_free(context->history);
+    context->history = NULL;
 }
 
 /* A record without a serial number counts from the start of the second in which its disks were
