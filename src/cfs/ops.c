@@ -1,5 +1,6 @@
 #include "cfs/daemon.h"
 #include <string.h>
+#include "base/text_lines.h"
 #include "cfs/ops_priv.h"
 #include "cfs/secret.h"
 #include "cfs/update_json.h"
@@ -15,6 +16,8 @@ enum {
     LEASE_LAPSE_MS = 8000,
     LEASE_MAX_MS = 10 * 60 * 1000,
     LOG_SHOWN_MAX = 1000,
+    GUESTS_PAGE_BYTES = 128 * 1024, /* bounds the time that one response takes from leases */
+    GUEST_ROW_BYTES = 64,
 };
 
 static void refuse(CfsRequest *request, QError code, const char *format, ...) G_GNUC_PRINTF(3, 4);
@@ -121,6 +124,41 @@ op_list(CfsRequest *request, gpointer data)
     }
     JsonObject *ok = json_object_new();
     json_object_set_array_member(ok, "entries", rows);
+    cfs_request_ok(request, ok);
+}
+
+/* Pages go by VM ID, so a VM that migrates between two of them is still listed once. */
+static void
+op_guests(CfsRequest *request, gpointer data)
+{
+    CfsDaemon *daemon = data;
+    int64_t after = q_json_int(cfs_request_arguments(request), "after", 0);
+    g_autoptr(GArray) guests = tree_guests(cfs_host_tree(daemon->host));
+    JsonArray *rows = json_array_new();
+    size_t bytes = 0;
+    guint i = 0;
+
+    for (; i < guests->len && bytes < GUESTS_PAGE_BYTES; i++) {
+        const TreeGuest *guest = &g_array_index(guests, TreeGuest, i);
+        gsize length;
+
+        if (guest->vmid <= after) {
+            continue;
+        }
+        const void *content = g_bytes_get_data(guest->entry->data, &length);
+        g_autofree char *text = q_text_from(content, length);
+        g_autofree char *valid = q_text_utf8(text);
+        JsonObject *row = json_object_new();
+        json_object_set_int_member(row, "vmid", guest->vmid);
+        json_object_set_string_member(row, "node", guest->node);
+        json_object_set_string_member(row, "type", tree_guest_type_name(guest->type));
+        json_object_set_string_member(row, "config", valid);
+        json_array_add_object_element(rows, row);
+        bytes += length + GUEST_ROW_BYTES;
+    }
+    JsonObject *ok = json_object_new();
+    json_object_set_array_member(ok, "guests", rows);
+    json_object_set_boolean_member(ok, "more", i < guests->len);
     cfs_request_ok(request, ok);
 }
 
@@ -650,6 +688,7 @@ op_watch(CfsRequest *request, gpointer data)
 const CfsOp cfs_ops[] = {
     { "get",           CFS_OP_ALL,  op_get },
     { "list",          CFS_OP_ALL,  op_list },
+    { "guests",        CFS_OP_ROOT, op_guests },
     { "update",        CFS_OP_ROOT, op_update },
     { "quorum",        CFS_OP_ALL,  op_quorum },
     { "members",       CFS_OP_ALL,  op_members },

@@ -77,6 +77,14 @@ can_reach(const VolumeRelease *release, const Target *target, const User *user,
 }
 
 static bool
+is_relevant(const Search *search, const Target *target, const User *user,
+            const VolumeReference *reference)
+{
+    return !is_given_up(search->release, target, user, reference)
+           && can_reach(search->release, target, user, reference);
+}
+
+static bool
 refuse(const Target *target, const User *user, const VolumeReference *reference, GError **error)
 {
     g_autofree char *use = volume_reference_describe(reference);
@@ -103,8 +111,7 @@ check_references(const Search *search, const User *user, GPtrArray *references, 
         for (guint k = 0; k < search->targets->len; k++) {
             const Target *target = &g_array_index(search->targets, Target, k);
 
-            if (!is_given_up(search->release, target, user, reference)
-                && can_reach(search->release, target, user, reference)
+            if (is_relevant(search, target, user, reference)
                 && volume_identity_overlaps(target->identity,
                                             volume_resolve(search->resolver, reference->volume))) {
                 return refuse(target, user, reference, error);
@@ -116,61 +123,91 @@ check_references(const Search *search, const User *user, GPtrArray *references, 
 
 /* ------------------------------------------------------------------ the whole cluster */
 
-static char *
-read_config(CfsClient *cfs, const User *user, GError **error)
-{
-    g_autofree char *path = g_strdup_printf("nodes/%s/%s/%u.conf", user->node,
-                                            user->is_container ? "lxc" : "qemu-server", user->vmid);
+typedef struct {
+    User user;
+    GPtrArray *references; /* VolumeReference */
+} Config;
 
-    return cfs_read(cfs, path, NULL, NULL, error);
+static void
+config_clear(gpointer data)
+{
+    g_ptr_array_unref(((Config *)data)->references);
 }
 
-static bool
-check_user(const Search *search, User user, GError **error)
+/* One batch is much faster than a thread for each volume. */
+static void
+resolve_references(const Search *search, GArray *configs)
 {
-    CfsClient *cfs = search->release->cfs;
-    g_autoptr(GError) cause = NULL;
-    g_autofree char *text = read_config(cfs, &user, &cause);
-    g_autofree char *moved_to = NULL;
+    g_autoptr(GPtrArray) volumes = g_ptr_array_new();
 
-    /* It has migrated or been destroyed since it was listed. */
-    if (g_error_matches(cause, Q_ERROR, Q_ERROR_NOT_FOUND)) {
-        g_clear_error(&cause);
-        user.node = moved_to = guest_find_node(cfs, user.vmid, &cause);
-        if (moved_to == NULL && cause == NULL) {
-            return true;
+    for (guint n = 0; n < configs->len; n++) {
+        const Config *config = &g_array_index(configs, Config, n);
+
+        for (guint i = 0; i < config->references->len; i++) {
+            const VolumeReference *reference = config->references->pdata[i];
+
+            for (guint k = 0; k < search->targets->len; k++) {
+                if (is_relevant(search, &g_array_index(search->targets, Target, k), &config->user,
+                                reference)) {
+                    g_ptr_array_add(volumes, reference->volume);
+                    break;
+                }
+            }
         }
-        text = moved_to != NULL ? read_config(cfs, &user, &cause) : NULL;
     }
-    if (text == NULL) {
-        return q_set_error(error, Q_ERROR_IO, "cannot check whether VM %u uses the volume: %s",
-                           user.vmid, cause->message);
-    }
-    g_autoptr(GPtrArray) references = guest_references(text, &user.is_destroyed);
-    return check_references(search, &user, references, error);
+    volume_resolve_all(search->resolver, volumes);
 }
 
-/* .vmlist is one consistent list: a walk over the nodes could miss a VM that migrates. */
+/* @last: (inout): the highest VM ID seen */
 static bool
-check_cluster(const Search *search, GError **error)
+check_page(const Search *search, JsonArray *rows, uint32_t *last, GError **error)
 {
-    g_autofree char *text = cfs_read(search->release->cfs, ".vmlist", NULL, NULL, error);
-    g_autoptr(JsonObject) list = text != NULL ? q_json_parse_object(text, -1, error) : NULL;
-    JsonObject *ids = list != NULL ? q_json_object(list, "ids") : NULL;
-    g_autoptr(GList) members = ids != NULL ? json_object_get_members(ids) : NULL;
+    g_autoptr(GArray) configs = g_array_new(FALSE, FALSE, sizeof(Config));
 
-    for (const GList *item = members; item != NULL; item = item->next) {
-        JsonObject *row = q_json_object(ids, item->data);
-        const char *type = q_json_string(row, "type", "");
-        User user = { .vmid = (uint32_t)g_ascii_strtoull(item->data, NULL, 10),
-                      .node = q_json_string(row, "node", ""),
-                      .is_container = strcmp(type, "lxc") == 0 };
+    g_array_set_clear_func(configs, config_clear);
+    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
+        JsonObject *row = json_array_get_object_element(rows, i);
+        Config config = { .user = { .vmid = (uint32_t)q_json_int(row, "vmid", 0),
+                                    .node = q_json_string(row, "node", ""),
+                                    .is_container =
+                                        strcmp(q_json_string(row, "type", ""), "qemu") != 0 } };
 
-        if (q_is_word_of("qemu lxc", type) && !check_user(search, user, error)) {
+        config.references =
+            guest_references(q_json_string(row, "config", ""), &config.user.is_destroyed);
+        g_array_append_val(configs, config);
+        *last = config.user.vmid;
+    }
+    resolve_references(search, configs);
+    for (guint i = 0; i < configs->len; i++) {
+        const Config *config = &g_array_index(configs, Config, i);
+
+        if (!check_references(search, &config->user, config->references, error)) {
             return false;
         }
     }
-    return list != NULL;
+    return true;
+}
+
+static bool
+check_cluster(const Search *search, GError **error)
+{
+    uint32_t last = 0;
+
+    for (bool more = true; more;) {
+        JsonObject *arguments = json_object_new();
+
+        json_object_set_int_member(arguments, "after", last);
+        g_autoptr(JsonObject) page =
+            cfs_client_call(search->release->cfs, "guests", arguments, CFS_TIMEOUT_MS, error);
+        if (page == NULL) {
+            return q_prefix_error(error, "cannot check which VMs use the volume: ");
+        }
+        if (!check_page(search, q_json_array(page, "guests"), &last, error)) {
+            return false;
+        }
+        more = q_json_bool(page, "more", false);
+    }
+    return true;
 }
 
 /* A volume whose storage is not usable here is left to the operation itself, which then fails. */
@@ -193,6 +230,10 @@ add_target(Search *search, const char *volid, GError **error)
                                  release->vmid);
     }
     target.identity = volume_resolve(search->resolver, volid);
+    if (volume_identity_timed_out(target.identity)) {
+        return q_set_error(error, Q_ERROR_TIMEOUT,
+                           "cannot check which VMs use '%s': its storage does not respond", volid);
+    }
     target.is_image = g_strcmp0(content, "images") == 0;
     target.is_shared = volume_is_shared(search->resolver, volid);
     g_array_append_val(search->targets, target);

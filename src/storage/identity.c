@@ -8,12 +8,13 @@
 
 #define DISK_FILE "disk.raw" /* the image inside a btrfs subvolume or a ZFS file system */
 
-enum { STAT_MS = 3000 };
+enum { BATCH_MS = 5000, BATCH_VOLUMES = 64 };
 
 /* Two identities are the same object if they have a name in common. A name is an absolute path, or
  * "KIND:…" in a namespace such as that of inodes or of Ceph images. */
 struct VolumeIdentity {
     GPtrArray *names;
+    bool timed_out;
 };
 
 struct VolumeResolver {
@@ -156,12 +157,9 @@ add_storage_names(GPtrArray *names, const QSection *section, const char *name)
 
 /* ------------------------------------------------------------------ names from the kernel */
 
-/* Runs in a thread that owns @data, a list of names, if it misses its deadline. */
 static void
-stat_paths(gpointer data)
+stat_paths(GPtrArray *names)
 {
-    GPtrArray *names = data;
-
     for (guint i = 0, count = names->len; i < count; i++) {
         const char *path = names->pdata[i];
         struct stat found;
@@ -181,70 +179,133 @@ stat_paths(gpointer data)
     }
 }
 
+/* Runs in a thread, which owns @data if it misses its deadline. */
+static void
+stat_batch(gpointer data)
+{
+    GPtrArray *lists = data;
+
+    for (guint i = 0; i < lists->len; i++) {
+        stat_paths(lists->pdata[i]);
+    }
+}
+
 static gpointer
 copy_name(gconstpointer name, gpointer unused)
 {
     return g_strdup(name);
 }
 
-/* @place: a storage ID or a directory */
-static void
-add_kernel_names(VolumeResolver *resolver, VolumeIdentity *identity, const char *place)
+/* Returns: false if the file system did not respond in time */
+static bool
+add_kernel_names(VolumeIdentity **identities, guint count)
 {
-    if (g_hash_table_contains(resolver->unresponsive, place)) {
-        return;
+    GPtrArray *lists = g_ptr_array_new_with_free_func((GDestroyNotify)g_ptr_array_unref);
+
+    for (guint i = 0; i < count; i++) {
+        g_ptr_array_add(lists, g_ptr_array_copy(identities[i]->names, copy_name, NULL));
     }
-    GPtrArray *names = g_ptr_array_copy(identity->names, copy_name, NULL);
-    if (!storage_within(STAT_MS, stat_paths, names, (GDestroyNotify)g_ptr_array_unref)) {
-        g_hash_table_add(resolver->unresponsive, g_strdup(place));
-        return;
+    if (!storage_within(BATCH_MS, stat_batch, lists, (GDestroyNotify)g_ptr_array_unref)) {
+        return false;
     }
-    g_ptr_array_unref(identity->names);
-    identity->names = names;
+    for (guint i = 0; i < count; i++) {
+        g_ptr_array_unref(identities[i]->names);
+        identities[i]->names = g_ptr_array_ref(lists->pdata[i]);
+    }
+    g_ptr_array_unref(lists);
+    return true;
+}
+
+/* @place: the storage ID or the directory that all of @identities are in */
+static void
+query_place(VolumeResolver *resolver, const char *place, GPtrArray *identities)
+{
+    for (guint first = 0; first < identities->len; first += BATCH_VOLUMES) {
+        VolumeIdentity **batch = (VolumeIdentity **)identities->pdata + first;
+        guint count = MIN(BATCH_VOLUMES, identities->len - first);
+
+        if (g_hash_table_contains(resolver->unresponsive, place)
+            || !add_kernel_names(batch, count)) {
+            g_hash_table_add(resolver->unresponsive, g_strdup(place));
+            for (guint i = 0; i < count; i++) {
+                batch[i]->timed_out = true;
+            }
+        }
+    }
 }
 
 /* ------------------------------------------------------------------ identities */
 
-static void
-resolve_volume(VolumeResolver *resolver, VolumeIdentity *identity, const char *volid)
+/* Returns: (transfer full): the place to query for more names; NULL: none, or known to be offline
+ */
+static char *
+add_configured_names(VolumeResolver *resolver, GPtrArray *names, const char *volid)
 {
+    if (volid[0] == '/') {
+        /* Also as it is written: the kernel follows links before it applies "..". */
+        g_ptr_array_add(names, g_strdup(volid));
+        add_path(names, volid);
+        return g_path_get_dirname(volid);
+    }
     const char *colon = strchr(volid, ':');
     g_autofree char *id = g_strndup(volid, strcspn(volid, ":"));
     const QSection *section = colon != NULL ? storage_set_section(resolver->set, id, NULL) : NULL;
 
-    g_ptr_array_add(identity->names, g_strconcat("volume:", volid, NULL));
+    g_ptr_array_add(names, g_strconcat("volume:", volid, NULL));
     if (section == NULL) {
-        return;
+        return NULL;
     }
-    add_storage_names(identity->names, section, colon + 1);
+    add_storage_names(names, section, colon + 1);
     const Storage *storage = storage_get(resolver->set, id, NULL);
-    if (storage == NULL || !storage_is_lost(storage)) {
-        add_kernel_names(resolver, identity, id);
+    return storage == NULL || !storage_is_lost(storage) ? g_steal_pointer(&id) : NULL;
+}
+
+void
+volume_resolve_all(VolumeResolver *resolver, GPtrArray *volids)
+{
+    g_autoptr(GHashTable) places =
+        g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)g_ptr_array_unref);
+    GHashTableIter iter;
+    gpointer key, identities;
+
+    for (guint i = 0; i < volids->len; i++) {
+        if (g_hash_table_contains(resolver->known, volids->pdata[i])) {
+            continue;
+        }
+        VolumeIdentity *identity = g_new0(VolumeIdentity, 1);
+        identity->names = g_ptr_array_new_with_free_func(g_free);
+        g_hash_table_insert(resolver->known, g_strdup(volids->pdata[i]), identity);
+        g_autofree char *place = add_configured_names(resolver, identity->names, volids->pdata[i]);
+        if (place == NULL) {
+            continue;
+        }
+        if (!g_hash_table_contains(places, place)) {
+            g_hash_table_insert(places, g_strdup(place), g_ptr_array_new());
+        }
+        g_ptr_array_add(g_hash_table_lookup(places, place), identity);
+    }
+    g_hash_table_iter_init(&iter, places);
+    while (g_hash_table_iter_next(&iter, &key, &identities)) {
+        query_place(resolver, key, identities);
     }
 }
 
 const VolumeIdentity *
 volume_resolve(VolumeResolver *resolver, const char *volid)
 {
-    VolumeIdentity *identity = g_hash_table_lookup(resolver->known, volid);
+    if (!g_hash_table_contains(resolver->known, volid)) {
+        g_autoptr(GPtrArray) volids = g_ptr_array_new();
 
-    if (identity != NULL) {
-        return identity;
+        g_ptr_array_add(volids, (gpointer)volid);
+        volume_resolve_all(resolver, volids);
     }
-    identity = g_new0(VolumeIdentity, 1);
-    identity->names = g_ptr_array_new_with_free_func(g_free);
-    g_hash_table_insert(resolver->known, g_strdup(volid), identity);
-    if (volid[0] == '/') {
-        g_autofree char *directory = g_path_get_dirname(volid);
+    return g_hash_table_lookup(resolver->known, volid);
+}
 
-        /* As it is written: the kernel follows links before it applies "..". */
-        g_ptr_array_add(identity->names, g_strdup(volid));
-        add_kernel_names(resolver, identity, directory);
-        add_path(identity->names, volid);
-    } else {
-        resolve_volume(resolver, identity, volid);
-    }
-    return identity;
+bool
+volume_identity_timed_out(const VolumeIdentity *identity)
+{
+    return identity->timed_out;
 }
 
 static bool

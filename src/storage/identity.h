@@ -20,6 +20,12 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(VolumeResolver, volume_resolver_free)
  *  Returns: (transfer none): never NULL; valid as long as @resolver */
 const VolumeIdentity *volume_resolve(VolumeResolver *resolver, const char *volid);
 
+/** volume_resolve_all: resolves @volids (element-type utf8) in advance, in batches. */
+void volume_resolve_all(VolumeResolver *resolver, GPtrArray *volids);
+
+/** volume_identity_timed_out: its file system did not respond, so links to it are not detected. */
+bool volume_identity_timed_out(const VolumeIdentity *identity);
+
 /** volume_identity_overlaps: @other is the same object as @volume, or a file inside it. */
 bool volume_identity_overlaps(const VolumeIdentity *volume, const VolumeIdentity *other);
 

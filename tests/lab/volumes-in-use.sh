@@ -21,16 +21,16 @@ write_config() {
     on node1 sh -c 'mkdir -p "$0" && printf "$2\n" > "$0/$1.conf"' "/etc/pve/nodes/$1/qemu-server" "$2" "$3"
 }
 
-quiet ln -s /mnt/shared /mnt/link
-quiet pvesm add dir alias --path /mnt/link --content images
+quiet ln -s /mnt/shared /run/link
+quiet pvesm add dir alias --path /run/link --content images
 quiet pvesm add dir other-cloudinit --path /mnt/shared/other --content images --create-base-path 1
 disk=shared:100/vm-100-disk-0.raw file=$images/100/vm-100-disk-0.raw
 quiet qm create 100 --scsi0 shared:0.01
 quiet qm create 102
-quiet ln -s "$file" /mnt/disk-link
+quiet ln -s "$file" /run/disk-link
 
 # --- another VM uses the volume
-for use in "scsi0: $disk" "virtio1: file=alias:100/vm-100-disk-0.raw,cache=none" "sata0: /mnt/disk-link" \
+for use in "scsi0: $disk" "virtio1: file=alias:100/vm-100-disk-0.raw,cache=none" "sata0: /run/disk-link" \
     "unused3: $disk" "[PENDING]\nscsi1: $disk" "[old]\nscsi0: $disk" "scsi0: $disk,cache=bogus" \
     "args: -drive file=$file,if=virtio"; do
     write_config node1 101 "$use"
@@ -53,12 +53,14 @@ ok "the volume survives all of that, and the destruction of the other VM"
 
 # --- other nodes
 quiet qm set 102 --scsi0 local:0.01
+write_config node9 108 "#$(printf '%0100000d' 0)" # these two fill one page of configurations
+write_config node9 107 "#$(printf '%0100000d' 0)"
 write_config node9 109 "scsi0: $disk\nscsi1: local:102/vm-102-disk-0.raw"
 refused 109 "a VM on another node protects a shared volume" pvesm free "$disk"
 refused 109 "also under the name of a local storage" pvesm free alias:100/vm-100-disk-0.raw
 quiet qm destroy 102 && ! exists /var/lib/vz/images/102
 ok "but not a local volume with the same name"
-quiet rm /etc/pve/nodes/node9/qemu-server/109.conf
+quiet rm /etc/pve/nodes/node9/qemu-server/10{7,8,9}.conf
 
 # --- one VM, two names
 quiet qm set 100 --scsi0 alias:100/vm-100-disk-0.raw
@@ -100,14 +102,15 @@ soon 30 "g-*/120" "a VM under HA is in the gate of a lease" gate_of 'cat /run/qe
 gate=$lab_said
 quiet qm disk move 120 unused0 other-cloudinit --bwlimit 2048 &
 soon 30 "$gate" "a copy of a running VM's disk runs in the gate of its QEMU" gate_of 'pgrep -o -x qemu-img'
-refused 120 "the volume that it fills is not freed" pvesm free other-cloudinit:120/vm-120-disk-0.raw
-wait
+run pvesm free other-cloudinit:120/vm-120-disk-0.raw > /dev/null # before the move has ended, it would fail that
+wait $!
+ok "the volume that it fills is not freed meanwhile"
 
-# The new volume grows before QEMU opens it, as on a storage that rounds sizes.
+# The new volume grows before QEMU opens it, as on a storage that rounds sizes: a full pipe holds the task at its
+# first line of output.
 new=/var/lib/vz/images/120/vm-120-disk-0.raw
-on node1 timeout 60 bash -c "until [ -s $new ]; do :; done; truncate -s 12M $new" &
-quiet qm disk move 120 virtio0 local --delete 1
-wait
+quiet timeout 120 sh -c "{ head -c 65536 /dev/zero; qm disk move 120 virtio0 local --delete 1; } |
+    { until [ -s $new ]; do sleep 0.1; done; truncate -s 12M $new; cat; }"
 quiet qm disk move 120 virtio0 shared --delete 1
 ok "a disk moves again after a move to a larger volume"
 is "$(run qm config 120)" "*virtio0: shared:*size=12M*" "and the configuration has its real size"
