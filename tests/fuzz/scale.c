@@ -6,6 +6,7 @@
 #include "base/section_config.h"
 #include "cluster/corosync_conf.h"
 #include "guest/core/config.h"
+#include "guest/core/needs.h"
 #include "guest/core/shell_split.h"
 #include "guest/core/tags.h"
 #include "ha/core/env.h"
@@ -34,6 +35,7 @@ vm_config(const char *text)
 {
     g_autoptr(GuestConfig) config = guest_config_parse(text);
 
+    guest_needs_free(guest_needs_new(config, 100)); /* as the HA daemons do for every VM */
     g_free(guest_config_text(config));
 }
 
@@ -170,6 +172,7 @@ static const Shape shapes[] = {
     { vm_config,   "VM: description lines",       "[s1]\n", "#a\n", "" },
     { vm_config,   "VM: description keys",        "", "description: a\n", "" },
     { vm_config,   "VM: snapshots",               "", "[s$]\nparent: s$\n", "" },
+    { vm_config,   "VM: snapshots with disks",    "", "[s$]\nscsi0: st:vm-100-disk-$\n", "" },
     { vm_config,   "VM: one snapshot, repeated",  "", "[a]\n#a\n", "" },
     { vm_config,   "VM: unknown keys",            "", "a$: b\n", "" },
     { vm_config,   "VM: disks",                   "", "scsi0: a:b,size=1G\n", "" },
