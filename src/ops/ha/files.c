@@ -152,10 +152,23 @@ append_line(const char *text, gpointer line, GError **error)
 }
 
 bool
+ha_queue_commands(CfsClient *cfs, const char *const *lines, GError **error)
+{
+    g_autofree char *text = g_strjoinv("\n", (char **)lines);
+
+    for (const char *const *line = lines; *line != NULL; line++) {
+        if (!q_line_round_trips("command", *line, error)) {
+            return false;
+        }
+    }
+    return ha_make_folder(cfs, error)
+           && cfs_modify(cfs, HA_COMMANDS_FILE, append_line, text, error);
+}
+
+bool
 ha_queue_command(CfsClient *cfs, const char *line, GError **error)
 {
-    return q_line_round_trips("command", line, error) && ha_make_folder(cfs, error)
-           && cfs_modify(cfs, HA_COMMANDS_FILE, append_line, (gpointer)line, error);
+    return ha_queue_commands(cfs, (const char *const[]){ line, NULL }, error);
 }
 
 /* Takes @sid out of every rule. Returns: whether anything changed. */

@@ -55,5 +55,8 @@ bool ha_forget_resource(CfsClient *cfs, const char *sid, bool purge, GError **er
 /** ha_queue_command: appends a line to the master's queue. */
 bool ha_queue_command(CfsClient *cfs, const char *line, GError **error);
 
+/** ha_queue_commands: appends @lines, NULL-terminated, in one update. */
+bool ha_queue_commands(CfsClient *cfs, const char *const *lines, GError **error);
+
 /** ha_status_read: (transfer full): the CRM's status; empty if there is none yet */
 HaStatus *ha_status_read(CfsClient *cfs);

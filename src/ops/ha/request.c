@@ -194,9 +194,10 @@ JsonObject *
 ha_request_move(Ops *ops, CfsClient *cfs, const char *action, const char *sid, const char *node,
                 const char *options, GError **error)
 {
-    g_autofree char *line = options != NULL ? g_strdup_printf("%s %s %s\nmigrate-options %s %s %s",
-                                                              action, sid, node, sid, node, options)
-                                            : g_strdup_printf("%s %s %s", action, sid, node);
+    g_autofree char *line = g_strdup_printf("%s %s %s", action, sid, node);
+    g_autofree char *second =
+        options != NULL ? g_strdup_printf("migrate-options %s %s %s", sid, node, options) : NULL;
+    const char *const lines[] = { line, second, NULL };
     g_autoptr(HaStatus) status = ha_status_read(cfs);
     g_autoptr(HaAffinity) affinity =
         is_looked_after(cfs, status, sid, error) ? read_affinity(cfs, error) : NULL;
@@ -224,7 +225,7 @@ ha_request_move(Ops *ops, CfsClient *cfs, const char *action, const char *sid, c
     if (failback != NULL) {
         ops_warn(ops, "%s", failback);
     }
-    if (blockers->len == 0 && !ha_queue_command(cfs, line, error)) {
+    if (blockers->len == 0 && !ha_queue_commands(cfs, lines, error)) {
         return NULL;
     }
     JsonObject *answer = json_object_new();

@@ -105,9 +105,11 @@ test_migrate_options(void)
 static void
 test_request_keeps_the_old_command(void)
 {
+    g_autoptr(GError) error = NULL;
     g_autoptr(JsonObject) answer =
-        ha_request_move(&ops, ops.cfs, "migrate", "vm:200", "node1", "bwlimit=1", NULL);
+        ha_request_move(&ops, ops.cfs, "migrate", "vm:200", "node1", "bwlimit=1", &error);
 
+    g_assert_no_error(error);
     g_assert_nonnull(answer);
     assert_file(HA_COMMANDS_FILE, "migrate vm:200 node1\nmigrate-options vm:200 node1 bwlimit=1\n");
 }
