@@ -5,7 +5,6 @@
  * A client sends a 32-bit length, the NUL-terminated arguments, and then standard input. It
  * receives frames: a type ('1' output, '2' error output, 'x' exit status), a 32-bit length, data.
  */
-#define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <dirent.h>
 #include <err.h>

@@ -67,7 +67,8 @@ def has_kvm():
 def qemu_command(bed, host, events_fd):
     config = bed.config
     argv = ["qemu-system-x86_64", "-name", f"{bed.name}-{host}", "-nodefaults", "-display", "none", "-qmp", "stdio"]
-    argv += ["-accel", "kvm", "-cpu", "host"] if config["slowdown"] == 1 and has_kvm() else ["-accel", "tcg", "-cpu", "Westmere,+rdrand"]
+    use_kvm = config["slowdown"] == 1 and has_kvm()
+    argv += ["-accel", "kvm", "-cpu", "host"] if use_kvm else ["-accel", "tcg", "-cpu", "Westmere,+rdrand"]
     argv += ["-m", "768" if host == SERVER else str(config["memory"])]
     argv += ["-machine", "q35"] if config["watchdog"] == "itco" else ["-device", "i6300esb"]
     argv += ["-global", "ICH9-LPC.noreboot=false"] if config["watchdog"] == "itco" else []

@@ -17,6 +17,7 @@ from .state import SERVER, BedError, control_address, number, read, wait_for
 HERE = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 BOOT_SECONDS = 900
 SLOWDOWN = 8
+CC = ("cc", "-O2", "-D_GNU_SOURCE")
 PASSWORD = "a-secret"
 SERVER_ADDRESS = "10.77.0.254"
 TARGET = "iqn.2026-01.test.quorate:shared"
@@ -37,9 +38,9 @@ MASKED_UNITS = """getty.target timers.target e2scrub_reap.service zfs-zed.servic
     proc-sys-fs-binfmt_misc.automount dev-mqueue.mount sys-fs-fuse-connections.mount sys-kernel-config.mount
     sys-kernel-tracing.mount systemd-random-seed.service systemd-update-utmp.service systemd-user-sessions.service
     systemd-update-utmp-runlevel.service modprobe@.service lvm2-monitor.service auth-rpcgss-module.service
-    rpc-statd-notify.service systemd-pstore.service""".split()
+    rpc-statd-notify.service systemd-pstore.service"""
 MASKED_GENERATORS = """cryptsetup debug getty gpt-auto hibernate-resume integritysetup rc-local run ssh system-update sysv
-    tpm2 veritysetup""".split()
+    tpm2 veritysetup"""
 COLDPLUG = """[Service]
 ExecStart=
 ExecStart=udevadm trigger --action=add -s block -s net -s pci -s platform -s misc
@@ -139,8 +140,9 @@ def create_host(bed, host, root_disk, build):
             entry = tarfile.TarInfo(name)
             entry.size, entry.mtime = len(text), int(time.time())
             archive.addfile(entry, io.BytesIO(text.encode()))
-        masked = [f"system/{unit}" for unit in MASKED_UNITS]
-        for name in masked + [f"system-generators/systemd-{name}-generator" for name in MASKED_GENERATORS]:
+        masked = [f"system/{unit}" for unit in MASKED_UNITS.split()]
+        masked += [f"system-generators/systemd-{name}-generator" for name in MASKED_GENERATORS.split()]
+        for name in masked:
             entry = tarfile.TarInfo(f"etc/systemd/{name}")
             entry.type, entry.linkname = tarfile.SYMTYPE, "/dev/null"
             archive.addfile(entry)
@@ -158,8 +160,8 @@ def create_host(bed, host, root_disk, build):
 
 
 def compile_helpers(bed):
-    subprocess.run(["cc", "-O1", "-Wall", "-o", bed.path("agent"), f"{HERE}/bed/agent.c"], check=True)
-    library = ["cc", "-O2", "-shared", "-fPIC", f"-DSLOWDOWN={bed.config['slowdown']}"]
+    subprocess.run([*CC, "-o", bed.path("agent"), f"{HERE}/bed/agent.c"], check=True)
+    library = [*CC, "-shared", "-fPIC", f"-DSLOWDOWN={bed.config['slowdown']}"]
     subprocess.run([*library, "-o", bed.path("slow_clock.so"), f"{HERE}/bed/slow_clock.c"], check=True)
     subprocess.run(["as", "--32", "-o", bed.path("counter.o"), f"{HERE}/bed/counter.s"], check=True)
     link = ["ld", "-m", "elf_i386", "-e", "0x7c00", "-Ttext", "0x7c00", "--oformat", "binary"]

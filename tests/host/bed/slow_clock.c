@@ -3,7 +3,6 @@
  * watchdog of the host, runs SLOWDOWN times slower. An emulated host then meets the product's real
  * time limits, and its periodic work leaves CPU time for the test.
  */
-#define _GNU_SOURCE
 #include <dlfcn.h>
 #include <poll.h>
 #include <pthread.h>
