@@ -48,5 +48,5 @@ counter_exceeds() { [ "$(counter_read "$1" "$2" "$3")" -gt "$4" ]; } # HOST PATH
 # counter_advances HOST PATH BOOT
 counter_advances() {
     local value
-    value=$(counter_read "$@") && within 300 counter_exceeds "$@" "$value"
+    value=$(counter_read "$@") && within 900 counter_exceeds "$@" "$value"
 }

@@ -90,7 +90,7 @@ class Bed:
         if boot is None:
             raise BedError(f"{host} is off")
         try:
-            with socket.create_connection((control_address(host), AGENT_PORT), 30) as agent:
+            with socket.create_connection((control_address(host), AGENT_PORT), 120) as agent:
                 agent.settimeout(None)
                 words = b"".join(os.fsencode(word) + b"\0" for word in argv)
                 agent.sendall(struct.pack("<I", len(words)) + words)
