@@ -28,6 +28,7 @@ static gpointer
 look_for_client(gpointer data)
 {
     const char *const argv[] = { "modprobe", "-q", "nfs", NULL };
+    g_autoptr(GError) error = NULL;
 
     for (int try = 0; try < 2; try++) {
         g_autofree char *known = q_file_read("/proc/filesystems", 65536, NULL, NULL);
@@ -35,8 +36,10 @@ look_for_client(gpointer data)
         if (known != NULL && strstr(known, "\tnfs") != NULL) {
             return GINT_TO_POINTER(1);
         }
-        if (try == 0) {
-            q_run(argv, &(QRunOptions){ .timeout_ms = 10000 }, NULL, NULL, NULL);
+        /* On a busy host modprobe is slow only if it has found the module. */
+        if (try == 0 && q_run(argv, &(QRunOptions){ .timeout_ms = 10000 }, NULL, NULL, &error) < 0
+            && g_error_matches(error, Q_ERROR, Q_ERROR_TIMEOUT)) {
+            return GINT_TO_POINTER(1);
         }
     }
     return NULL;
