@@ -20,6 +20,7 @@ test('migrate-faults', find_program('migrate-faults'), args: [meson.project_buil
   suite: 'lab', timeout: 600)
 # Longer ones, for `make soak`: not part of `make check`.
 soak_tests = [
+  'round-trip.sh',
   'api-ansible.sh', 'api-noise.sh', 'network.sh', 'api-provisioning.sh', 'openid.sh', 'ldap.sh', 'api-statistics.sh',
   'fence-ipmi.sh', 'ha-probes.sh', 'ha-partial.sh', 'ha-link-flaps.sh', 'witness.sh', 'two-nodes.sh', 'storage-life.sh',
   'guest-kernel.sh', 'guest-parts.sh', 'storage-lost.sh', 'replica-identity.sh', 'migrate-postcopy.sh',

@@ -5,11 +5,11 @@ lab_up 1 --profile steady
 zero_width=$'\xe2\x80\x8b'
 
 on node1 bash -ec '
-    pvesm add dir mine --path /var/lib/mine --content images,iso,import --create-base-path 1
-    pvesm add dir other --path /var/lib/other --content images --create-base-path 1
+    pvesm add dir mine --path /mnt/shared/mine --content images,iso,import --create-base-path 1
+    pvesm add dir other --path /mnt/shared/other --content images --create-base-path 1
     qm create 200 --memory 32 --scsi0 mine:0.01
     qm create 300 --memory 32 --scsi0 other:0.01,format=qcow2 --scsi1 mine:0.01,format=qcow2
-    mkdir -p /var/lib/mine/import; qemu-img create -q -f qcow2 /var/lib/mine/import/a.qcow2 1M
+    mkdir -p /mnt/shared/mine/import; qemu-img create -q -f qcow2 /mnt/shared/mine/import/a.qcow2 1M
     pveum user add ann@pve
     pveum acl modify /vms/300 --users ann@pve --roles PVEVMAdmin
     pveum acl modify /storage/mine --users ann@pve --roles PVEDatastoreUser

@@ -27,10 +27,10 @@ FORGED = ["forged: 1", "forged 1", "[forged]", "user:forged@pve:1:0::::::", "dir
 # These would stop the node, change its cluster or contact a server: a user without rights calls them.
 UNPRIVILEGED = re.compile(
     r"^/cluster/config|/status(/|$)|/services/|/(download-url|query-url-metadata|sync|scan|migrate|openid|fence)"
-    r"|all$|/bulk-action|arm-ha|(proxy|shell|websocket)$|/(password|time|hosts|monitor|template)$"
+    r"|all$|/bulk-action|arm-ha|(proxy|shell|websocket)$|/(password|time|hosts|dns|monitor|template)$"
 )
 NOT_CALLED = ("/events", "/openapi", "/access/ticket")  # a stream; no parameters; three seconds per failed login
-EXTRA_FILES = ["/etc/network/interfaces.new", "/etc/resolv.conf"]
+EXTRA_FILES = ["/etc/network/interfaces.new"]
 VOLATILE_FILES = re.compile(r"_status$|/lock/|/crm_commands$|/ha/(timeline|history)|authkey|\.pem$|\.key$")
 VOLATILE_FIELDS = {"digest", "meta", "smbios1", "vmgenid", "snaptime", "boot"}
 # Lists and property strings: separators have a meaning, and the server writes them in canonical form.
@@ -67,7 +67,7 @@ ARGUMENTS = {
     "POST /access/users/{userid}/token/{tokenid}": {"tokenid": "word"},
     "POST /access/domains": {"realm": "word", "type": "ldap", "base_dn": "dc=a", "user_attr": "uid", "server1": "127.0.0.1"},
     "PUT /access/acl": {"path": "/vms/100", "users": "ada@pve"},
-    "POST /storage": {"storage": "word", "type": "dir", "path": "/var/lib/word"},
+    "POST /storage": {"storage": "word", "type": "dir", "path": "/mnt/shared/word"},
     "POST /cluster/ha/resources": {"sid": "vm:100", "state": "ignored"},
     "POST /cluster/ha/rules": {"rule": "word", "type": "node-affinity", "nodes": "node1", "resources": "vm:103"},
     "PUT /cluster/ha/rules/{rule}": {"type": "node-affinity"},
@@ -91,14 +91,16 @@ def request(verb, path, body=None, user="root@pam"):
     """Returns the status and the data. A task counts as the request's result."""
     link, form = Socket("node"), urllib.parse.urlencode(body or {})
     in_body = verb in ("POST", "PUT")
-    link.request(verb, f"/api2/json{path}" + ("" if in_body else f"?{form}"), form if in_body else None, {"Quorate-User": user})
+    url = f"/api2/json{path}" + ("" if in_body else f"?{form}")
+    link.request(verb, url, form if in_body else None, {"Quorate-User": user})
     response = link.getresponse()
     text = response.read()
     link.close()
     data = json.loads(text) if text.startswith(b"{") else {}
     data = data.get("data", data)
     if response.status == 200 and isinstance(data, str) and data.startswith("UPID:"):
-        while (task := request("GET", f"/nodes/node1/tasks/{urllib.parse.quote(data, safe='')}/status")[1])["status"] == "running":
+        status_path = f"/nodes/node1/tasks/{urllib.parse.quote(data, safe='')}/status"
+        while (task := request("GET", status_path)[1])["status"] == "running":
             time.sleep(0.02)
         return (200 if task["exitstatus"].startswith(("OK", "WARN")) else 500), None
     return response.status, data
@@ -134,7 +136,8 @@ def mutate(value, number):
         return value + random.choice(BREAKS[:4] if number == 0 else BREAKS) + random.choice(FORGED)
     if kind == 3:
         return random.choice([f'"{value}"', f" {value}", f"{value} ", f"#{value}", f"{value}\n"])
-    at = random.randint(0, len(value))
+    # A storage's path is created, so it has to stay below the lab's own directory.
+    at = random.randint(value.rfind("/") + 1 if value.startswith("/mnt/") else 0, len(value))
     return value[:at] + random.choice(INVISIBLE if kind == 1 else SEPARATORS) + value[at:]
 
 

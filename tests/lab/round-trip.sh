@@ -4,10 +4,10 @@
 . "$(dirname "$0")/lib.sh"
 lab_up 1 --profile steady
 on node1 bash -ec '
-    pvesm add dir extra --path /var/lib/extra --content images,iso,snippets --create-base-path 1
+    pvesm add dir extra --path /mnt/shared/extra --content images,iso,snippets --create-base-path 1
     for id in 100 101 102 103; do qm create $id --memory 32; done
     pvesm alloc extra 102 vm-102-disk-0.raw 1M
-    mkdir -p /var/lib/extra/template/iso; truncate -s 1M /var/lib/extra/template/iso/a.iso
+    mkdir -p /mnt/shared/extra/template/iso; truncate -s 1M /mnt/shared/extra/template/iso/a.iso
     qm snapshot 100 old
     pveum group add ops; pveum role add Own --privs VM.Audit; pveum pool add lab
     pveum user add eve@pve; pveum user add ada@pve; pveum user token add ada@pve tok

@@ -92,8 +92,9 @@ add_backend(QemuBuild *build, const char *id, int index, const QPropertyString *
     int64_t queues = is_virtio ? q_property_int(net, "queues", 0) : 0;
 
     if (bridge == NULL) {
+        g_autofree char *escaped = name != NULL ? qemu_comma(name) : NULL;
         g_autofree char *hostname =
-            name != NULL ? g_strdup_printf(",hostname=%s", name) : g_strdup("");
+            name != NULL ? g_strdup_printf(",hostname=%s", escaped) : g_strdup("");
         qemu_add(build, "-netdev", "user,id=%s%s", id, hostname);
         return;
     }

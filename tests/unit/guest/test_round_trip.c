@@ -63,7 +63,7 @@ test_odd_lines_do_not_block(void)
 {
     static const char *const files[] = {
         "no colon\nUPPER: 1\ncores: two\n",
-        "name: a" ZERO_WIDTH_SPACE "b\r\nciuser: \xe4\n",
+        "name: a\xe2\x80\x8bz\r\nciuser: \xe4\n",
         "cdrom: foo.iso\nsmp: 2\ncores: 3\n[:3]\nwhat: ever\n",
         "unused0: st:vm-100-disk-0\nscsi0: st:vm-100-disk-0\n[special:cloudinit]\nname: a\n",
         "ciuser: \"\"a\"\"\nsearchdomain: \" b \"\n",
