@@ -2,7 +2,7 @@
 folders = [
   'base',
   'cfs/core', 'ha/core', 'storage/core', 'guest/core', 'access/core', 'witness/core', 'replication/core', 'network/core',
-  'sim',
+  'needs', 'sim',
   'sys',
   'lab',
   'cluster', 'witness', 'cfs', 'access', 'task', 'console', 'storage', 'guest', 'replication', 'stats', 'ha', 'view', 'ops', 'api', 'http', 'cli', 'programs',

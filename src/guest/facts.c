@@ -85,7 +85,9 @@ pass_free(gpointer data)
 
     if (pass != NULL) {
         g_hash_table_unref(pass->missing);
-        g_clear_pointer(&pass->paths, g_hash_table_unref);
+        if (pass->paths != NULL) {
+            g_hash_table_unref(pass->paths);
+        }
         g_free(pass);
     }
 }
@@ -95,7 +97,9 @@ job_free(gpointer data)
 {
     Job *job = data;
 
-    g_clear_pointer(&job->names, g_hash_table_unref);
+    if (job->names != NULL) {
+        g_hash_table_unref(job->names);
+    }
     g_free(job);
 }
 

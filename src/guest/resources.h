@@ -1,12 +1,12 @@
 #pragma once
-#include "guest/core/needs.h"
+#include "needs/needs.h"
 #include "storage/storage.h"
 
-/* The inputs of the checks in core/needs.h: looked up on this node, or read from the cluster. */
+/* The inputs of the checks in needs/needs.h: looked up on this node, or read from the cluster. */
 
 /**
  * guest_resource_check:
- * @resource: a host resource (core/needs.h)
+ * @resource: a host resource (needs/needs.h)
  * @activate: for a start: activates the storage, and may wait for its server. Otherwise only paths
  *   on storages that are mounted already are looked up, and the rest passes.
  *

@@ -144,8 +144,12 @@ ha_fitness_apply(HaConfig *config, const GuestNeeds *needs, const GPtrArray *nod
 
     g_clear_pointer(&config->unfit, g_strfreev);
     g_clear_pointer(&config->leaves, g_strfreev);
-    g_clear_pointer(&config->obstacles, g_hash_table_unref);
-    g_clear_pointer(&config->copies, g_hash_table_unref);
+    if (config->obstacles != NULL) {
+        g_hash_table_unref(g_steal_pointer(&config->obstacles));
+    }
+    if (config->copies != NULL) {
+        g_hash_table_unref(g_steal_pointer(&config->copies));
+    }
     g_free(config->local_disks);
     config->local_disks = nodes->len > 0 ? local_disks_text(needs, nodes->pdata[0]) : NULL;
     config->copies = config->local_disks != NULL ? ha_copies_new() : NULL;

@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/core/needs.h"
+#include "needs/needs.h"
 #include "ha/core/env.h"
 
 /**

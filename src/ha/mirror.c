@@ -3,7 +3,7 @@
 #include "base/sorted.h"
 #include "cfs/datacenter.h"
 #include "cfs/frame.h"
-#include "guest/core/node.h"
+#include "needs/node.h"
 #include "ha/core/status.h"
 #include "storage/monitor.h"
 #include "storage/state.h"

@@ -1,7 +1,7 @@
 #include "replication/status.h"
 #include <string.h>
 #include "cfs/status.h"
-#include "guest/core/needs.h"
+#include "needs/needs.h"
 #include "guest/file.h"
 #include "replication/claim.h"
 #include "replication/core/plan.h"

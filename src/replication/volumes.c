@@ -1,7 +1,7 @@
 #include "replication/volumes.h"
 #include <string.h>
 #include "guest/core/drive.h"
-#include "guest/core/needs.h"
+#include "needs/needs.h"
 #include "guest/core/volumes.h"
 #include "guest/disks.h"
 

@@ -20,7 +20,7 @@ GPtrArray *replication_volumes(StorageSet *set, const GuestConfig *config, uint3
                                GError **error);
 
 /** replication_needed_volumes: (transfer full) (element-type utf8): those of replication_volumes()
- *  without which the VM cannot start (guest/core/needs.h) */
+ *  without which the VM cannot start (needs/needs.h) */
 GPtrArray *replication_needed_volumes(StorageSet *set, const GuestConfig *config, uint32_t vmid,
                                       bool all);
 

@@ -7,7 +7,7 @@
 #include "guest/resources.h"
 #include "storage/volume.h"
 
-/* The checks of core/needs.h for a real migration: the source runs those that follow from
+/* The checks of needs/needs.h for a real migration: the source runs those that follow from
  * configuration files, and the target looks up its own host resources. */
 
 bool

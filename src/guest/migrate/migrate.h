@@ -1,7 +1,7 @@
 #pragma once
 #include <gio/gio.h>
 #include "guest/core/migration.h"
-#include "guest/core/needs.h"
+#include "needs/needs.h"
 #include "guest/file.h"
 #include "guest/lifecycle.h"
 #include "guest/migrate/pace.h"

@@ -28,8 +28,12 @@ typedef struct {
 static void
 cluster_clear(Cluster *cluster)
 {
-    g_clear_pointer(&cluster->nodes, g_ptr_array_unref);
-    g_clear_pointer(&cluster->jobs, g_ptr_array_unref);
+    if (cluster->nodes != NULL) {
+        g_ptr_array_unref(cluster->nodes);
+    }
+    if (cluster->jobs != NULL) {
+        g_ptr_array_unref(cluster->jobs);
+    }
     storage_set_free(cluster->set);
 }
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Cluster, cluster_clear)

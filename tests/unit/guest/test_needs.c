@@ -1,5 +1,5 @@
 #include <string.h>
-#include "guest/core/needs.h"
+#include "needs/needs.h"
 
 static const char storage_cfg[] =
     "dir: local\n\tpath /var/lib/vz\n\tcontent images,iso,snippets\n\n"
@@ -313,7 +313,9 @@ test_migration(Fixture *fixture, gconstpointer data)
           NULL },
     };
 
-    g_clear_pointer(&fixture->target->replicas, json_object_unref);
+    if (fixture->target->replicas != NULL) {
+        json_object_unref(g_steal_pointer(&fixture->target->replicas));
+    }
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
         GuestMigrationOptions options = { fixture->source, cases[i].pairs, !cases[i].stopped };
         g_autoptr(GuestNeeds) needs = needs_of(cases[i].config);

@@ -1,4 +1,4 @@
-#include "guest/core/node.h"
+#include "needs/node.h"
 #include <string.h>
 #include "base/sorted.h"
 
@@ -117,9 +117,13 @@ guest_node_free(GuestNode *node)
 {
     if (node != NULL) {
         g_free(node->name);
-        g_clear_pointer(&node->facts.missing, g_hash_table_unref);
+        if (node->facts.missing != NULL) {
+            g_hash_table_unref(node->facts.missing);
+        }
         g_hash_table_unref(node->storages);
-        g_clear_pointer(&node->replicas, json_object_unref);
+        if (node->replicas != NULL) {
+            json_object_unref(node->replicas);
+        }
         g_free(node);
     }
 }

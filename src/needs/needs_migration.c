@@ -1,5 +1,5 @@
 #include <string.h>
-#include "guest/core/needs_priv.h"
+#include "needs/needs_priv.h"
 #include "guest/core/volumes.h"
 #include "storage/core/ability.h"
 

@@ -1,6 +1,6 @@
 #include <string.h>
 #include "base/property_string.h"
-#include "guest/core/needs_priv.h"
+#include "needs/needs_priv.h"
 
 /* Whether a VM can start on a node. */
 

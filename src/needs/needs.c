@@ -1,6 +1,6 @@
 #include <string.h>
 #include "guest/core/mapping.h"
-#include "guest/core/needs_priv.h"
+#include "needs/needs_priv.h"
 #include "guest/core/qemu_args.h"
 #include "guest/core/volumes.h"
 

@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/core/needs.h"
+#include "needs/needs.h"
 
 typedef enum {
     NEED_DISK, /* also the EFI disk and the TPM state */

@@ -1,6 +1,6 @@
 #pragma once
 #include "guest/core/config.h"
-#include "guest/core/node.h"
+#include "needs/node.h"
 
 /*
  * What a VM needs on a node in order to start there, and in order to migrate there. Every
