@@ -21,7 +21,7 @@ ok "priorities combine with keep separate and keep together"
 rule node-affinity licensed --resources 102 --nodes node1,node2 --strict 1; ok "and with a second, strict node rule"
 within 90 placed node1 node2; ok "each VM runs on its preferred node"
 is "$(! on node2 ha-manager rules add node-affinity third --resources 100 --nodes node3 --strict 1 2>&1)" \
-    "*no node in common*see rule 'licensed', 'pair'*" "a conflict is refused with the rules that cause it"
+    "*no common node*see rule 'licensed', 'pair'*" "a conflict is refused with the rules that cause it"
 
 # The pair may only go to node2, so VM 101 has to make room.
 lab power off node1

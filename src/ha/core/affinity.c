@@ -59,7 +59,8 @@ resource_free(gpointer data)
 {
     Resource *resource = data;
 
-    g_clear_pointer(&resource->together, g_ptr_array_unref);
+    if (resource->together != NULL)
+        g_ptr_array_unref(resource->together);
     g_free(resource);
 }
 
@@ -73,8 +74,10 @@ group_free(gpointer data)
     g_ptr_array_unref(group->group.together_rules);
     g_ptr_array_unref(group->group.sets);
     g_ptr_array_unref(group->group.apart);
-    g_clear_pointer(&group->nodes, g_hash_table_unref);
-    g_clear_pointer(&group->apart_sids, g_ptr_array_unref);
+    if (group->nodes != NULL)
+        g_hash_table_unref(group->nodes);
+    if (group->apart_sids != NULL)
+        g_ptr_array_unref(group->apart_sids);
     g_free(group);
 }
 

@@ -26,7 +26,8 @@ arrive(HaRound *round, const char *sid, const char *target)
     g_free(service->node);
     service->node = g_strdup(target);
     g_clear_pointer(&service->target, g_free);
-    g_clear_pointer(&service->own_move, ha_own_move_free);
+    ha_own_move_free(service->own_move);
+    service->own_move = NULL;
     if (round_online(round, service->maintenance_node))
         g_clear_pointer(&service->maintenance_node, g_free);
     service_load(round, service);

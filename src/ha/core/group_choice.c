@@ -195,12 +195,12 @@ follow_partners(HaRound *round, const HaGroup *group, const HaService *service)
         if (partner != NULL && partner != service && !round_is_lost(round, partner))
             node = drawn_by(round, group, service, partner);
     }
-    if (group->sids->len < 2 || ha_usage_find(round->usage, node) < 0
+    if (node == NULL || group->sids->len < 2 || ha_usage_find(round->usage, node) < 0
         || ha_group_priority(group, node) == HA_FORBIDDEN || !round_can_host(round, service, node)
         || round_own_move_avoids(round, service, node))
         return NULL;
     /* In a swap the first member has gone to a node that is still taken. */
-    return !is_taken(round, group, node) || g_str_equal(node, service->node)
+    return !is_taken(round, group, node) || g_strcmp0(node, service->node) == 0
                    || group_plan_decided(round, group) != NULL
                ? node
                : NULL;
@@ -268,7 +268,7 @@ outranks_others_there(HaRound *round, const HaGroup *group, const char *node)
 
     for (guint i = 0; i < group->sids->len; i++) {
         const HaService *member = covered(round, group->sids->pdata[i]);
-        if (member != NULL && !g_str_equal(member->node, node))
+        if (member != NULL && g_strcmp0(member->node, node) != 0)
             return false; /* it would draw that member to a node that is taken */
     }
     for (guint i = 0; i < group->apart->len; i++) {
@@ -340,8 +340,9 @@ choose_by_plan(HaRound *round, Request *request, const char **cause)
     const char *planned = group_plan_node(round, group);
     if (planned == NULL || !runs)
         return NULL;
-    return !g_str_equal(planned, service->node) && group_plan_is_swap(round, group) ? planned
-                                                                                    : service->node;
+    return g_strcmp0(planned, service->node) != 0 && group_plan_is_swap(round, group)
+               ? planned
+               : service->node;
 }
 
 static const char *

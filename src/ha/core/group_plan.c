@@ -439,7 +439,8 @@ awaited_by(HaRound *round, const HaService *service, const char **node)
         || group_plan_role(round, group) == HA_PLAN_FREE)
         return NULL;
     *node = group_plan_node(round, group);
-    if (*node == NULL || (g_str_equal(*node, service->node) && service->state != HA_STATE_RECOVERY))
+    if (*node == NULL
+        || (g_strcmp0(*node, service->node) == 0 && service->state != HA_STATE_RECOVERY))
         return NULL;
     return occupant(round, group, *node, &from);
 }
