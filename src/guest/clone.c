@@ -2,10 +2,10 @@
 #include <string.h>
 #include "guest/agent.h"
 #include "guest/copy.h"
-#include "guest/core/disk_history.h"
 #include "guest/core/drive.h"
 #include "guest/core/volumes.h"
 #include "guest/disks.h"
+#include "guest/history.h"
 #include "guest/making.h"
 #include "guest/release.h"
 #include "guest/snapshot.h"

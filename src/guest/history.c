@@ -138,3 +138,34 @@ guest_history_record(CfsClient *cfs, uint32_t vmid, DiskEventKind kind, const ch
     }
     return commit_update(cfs, &update, is_new, error);
 }
+
+int64_t
+guest_created_s(const GuestSection *section)
+{
+    const char *meta = guest_get(section, "meta");
+    g_auto(GStrv) fields = g_strsplit(meta != NULL ? meta : "", ",", -1);
+
+    for (int i = 0; fields[i] != NULL; i++) {
+        if (g_str_has_prefix(fields[i], "ctime=")) {
+            return g_ascii_strtoll(fields[i] + strlen("ctime="), NULL, 10);
+        }
+    }
+    return 0;
+}
+
+void
+guest_set_created(GuestSection *section, int64_t now_s)
+{
+    if (guest_created_s(section) == 0) {
+        return;
+    }
+    g_auto(GStrv) fields = g_strsplit(guest_get(section, "meta"), ",", -1);
+    for (int i = 0; fields[i] != NULL; i++) {
+        if (g_str_has_prefix(fields[i], "ctime=")) {
+            g_free(fields[i]);
+            fields[i] = g_strdup_printf("ctime=%" G_GINT64_FORMAT, now_s);
+        }
+    }
+    g_autofree char *meta = g_strjoinv(",", fields);
+    guest_set(section, "meta", meta);
+}

@@ -1,6 +1,7 @@
 #pragma once
+#include "base/disk_history.h"
 #include "cfs/client.h"
-#include "guest/core/disk_history.h"
+#include "guest/core/config.h"
 
 /*
  * The disk history of a VM ID in the cluster filesystem: priv/disk-history/VMID.json. Only IDs that
@@ -24,3 +25,9 @@ bool guest_history_start(CfsClient *cfs, uint32_t vmid, int64_t *serial, GError 
  *  nor a replication job. @subject: (nullable) */
 bool guest_history_record(CfsClient *cfs, uint32_t vmid, DiskEventKind kind, const char *subject,
                           GError **error);
+
+/** guest_created_s: the creation time in the key `meta` of @section; 0: unknown. */
+int64_t guest_created_s(const GuestSection *section);
+
+/** guest_set_created: replaces the creation time in `meta`, if @section has one. */
+void guest_set_created(GuestSection *section, int64_t now_s);

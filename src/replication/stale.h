@@ -1,4 +1,5 @@
 #pragma once
+#include "guest/core/config.h"
 #include "replication/core/validity.h"
 #include "storage/storage.h"
 

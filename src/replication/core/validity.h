@@ -1,5 +1,5 @@
 #pragma once
-#include "guest/core/disk_history.h"
+#include "base/disk_history.h"
 #include "replication/core/replica.h"
 
 /* Whether a replica is of the VM and the volumes that have its names today, and what it misses. */

@@ -1,4 +1,5 @@
 #include "replication/core/validity.h"
+#include "base/disk_history.h"
 
 #define DISK "tank:vm-100-disk-0"
 #define OTHER "tank:vm-100-disk-1"

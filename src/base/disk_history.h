@@ -1,5 +1,6 @@
 #pragma once
-#include "guest/core/config.h"
+#include <stdint.h>
+#include "base/error.h"
 
 /*
  * The events that make a replica of a VM's disks invalid or outdated. VM IDs, volume names and
@@ -54,9 +55,3 @@ void disk_history_add(DiskHistory *history, DiskEventKind kind, const char *subj
  */
 const DiskEvent *disk_history_find(const DiskHistory *history, DiskEventKind kind,
                                    const char *subject);
-
-/** guest_created_s: the creation time in the key `meta` of @section; 0: unknown. */
-int64_t guest_created_s(const GuestSection *section);
-
-/** guest_set_created: replaces the creation time in `meta`, if @section has one. */
-void guest_set_created(GuestSection *section, int64_t now_s);
