@@ -2,7 +2,7 @@ foreach name : ['balloon', 'block_address', 'cloudinit', 'config', 'machine', 'm
   test('guest-' + name, executable('test-guest-' + name, 'test_' + name + '.c', dependencies: guest_core_dep),
     suite: 'unit', env: test_env, protocol: 'tap')
 endforeach
-foreach name : ['disks', 'migrate_check', 'needs']
+foreach name : ['disks', 'migrate_check']
   test('guest-' + name, executable('test-guest-' + name, 'test_' + name + '.c', dependencies: guest_dep),
     suite: 'unit', env: test_env, protocol: 'tap')
 endforeach

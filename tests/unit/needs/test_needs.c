@@ -1,5 +1,6 @@
 #include <string.h>
 #include "needs/needs.h"
+#include "needs/node.h"
 
 static const char storage_cfg[] =
     "dir: local\n\tpath /var/lib/vz\n\tcontent images,iso,snippets\n\n"
@@ -344,7 +345,7 @@ int
 main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
-#define ADD(name, func) g_test_add("/guest/needs/" name, Fixture, NULL, set_up, func, tear_down)
+#define ADD(name, func) g_test_add("/needs/" name, Fixture, NULL, set_up, func, tear_down)
     ADD("start", test_start);
     ADD("firmware", test_firmware);
     ADD("kvm", test_kvm);

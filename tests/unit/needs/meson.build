@@ -1,0 +1,2 @@
+test('needs', executable('test-needs', 'test_needs.c', dependencies: needs_dep),
+  suite: 'unit', env: test_env, protocol: 'tap')
