@@ -36,6 +36,7 @@ VOLATILE_FIELDS = {"digest", "meta", "smbios1", "vmgenid", "snaptime", "boot"}
 # Lists and property strings: separators have a meaning, and the server writes them in canonical form.
 STRUCTURED = re.compile(r"[,;= ]")
 LISTS = {"groups", "tags", "content", "nodes", "resources", "privs", "vms", "storage", "registered-tags"}
+LISTS |= {"bridge_ports", "bridge_vids", "slaves"}
 
 # Objects that the shell script has created, by the name of the path parameter.
 EXISTING = {

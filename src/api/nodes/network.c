@@ -91,6 +91,10 @@ check_option(const char *name, const char *value, GError **error)
     if (strpbrk(value, g_str_has_prefix(name, "comments") ? "\r" : "\r\n") != NULL) {
         return q_set_error(error, Q_ERROR_INVALID, "must be one line");
     }
+    g_autofree char *words = g_strstrip(g_strdup(value));
+    if (!g_str_has_prefix(name, "comments") && !q_line_round_trips(NULL, words, error)) {
+        return false;
+    }
     return g_str_has_prefix(name, "comments") || strchr(value, '\\') == NULL
            || q_set_error(error, Q_ERROR_INVALID,
                           "must not contain a backslash, which would join the next line");
