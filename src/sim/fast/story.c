@@ -262,10 +262,34 @@ skip_rounds(Fast *fast, char **words)
     }
 }
 
-static void
-carry_out(Fast *fast, const char *line, int64_t *wait_ms)
+/* "power|network NODE off", and no command in the @rest of its batch names that node. */
+static bool
+is_lasting_loss(char **words, char **rest)
 {
-    char **words = fast_keep(fast, g_strsplit(line, " ", -1), (GDestroyNotify)g_strfreev);
+    if (g_strv_length(words) != 3 || !g_str_equal(words[2], "off")
+        || (!g_str_equal(words[0], "power") && !g_str_equal(words[0], "network")))
+        return false;
+    for (; *rest != NULL; rest++) {
+        g_auto(GStrv) later = g_strsplit(*rest, " ", -1);
+        if (later[0] != NULL && g_strcmp0(later[1], words[1]) == 0)
+            return false;
+    }
+    return true;
+}
+
+static void
+lose_host(Fast *fast, Host *host, uint64_t number, gpointer words)
+{
+    host_command(fast, host, words);
+}
+
+/* Hosts that one batch takes away fail a membership change and a renewal apart, so that their
+ * leases expire in the order of the commands and not by chance. @losses: (inout): how many there
+ * were */
+static void
+carry_out(Fast *fast, char **batch, int64_t *wait_ms, int64_t *losses)
+{
+    char **words = fast_keep(fast, g_strsplit(batch[0], " ", -1), (GDestroyNotify)g_strfreev);
     g_autoptr(HaEvent) event = ha_event_new(HA_EVENT_COMMAND, HA_F_ARGV, words, HA_F_END);
     guint count = g_strv_length(words);
 
@@ -275,6 +299,12 @@ carry_out(Fast *fast, const char *line, int64_t *wait_ms)
         *wait_ms += g_ascii_strtoll(words[1], NULL, 10) * 1000;
     else if (count > 1 && g_str_equal(words[0], "skip-round"))
         skip_rounds(fast, words);
+    else if (host != NULL && is_lasting_loss(words, batch + 1) && (*losses)++ > 0)
+        fast_at(
+            fast,
+            fast->now_ms
+                + ((*losses - 1) * (fast->timing.membership_ms + (fast->timing.renew_ms * 3 / 2))),
+            host, -1, lose_host, 0, words, NULL);
     else if (host != NULL && host_command(fast, host, words))
         return;
     else if (count > 2)
@@ -289,7 +319,7 @@ next_batch(Fast *fast, Host *host, uint64_t number, gpointer data)
     Telling *telling = (Telling *)fast;
     char **batch =
         telling->next < telling->batches->len ? telling->batches->pdata[telling->next++] : NULL;
-    int64_t wait_ms = BATCH_MS;
+    int64_t wait_ms = BATCH_MS, losses = 0;
 
     if (batch == NULL && fast->now_ms - telling->last_ms > QUIET_MS) {
         g_autoptr(HaEvent) end = ha_event_new(HA_EVENT_SIM_END, HA_F_END);
@@ -299,7 +329,7 @@ next_batch(Fast *fast, Host *host, uint64_t number, gpointer data)
     }
     for (; batch != NULL && *batch != NULL && !fast->over; batch++) {
         telling->last_ms = fast->now_ms;
-        carry_out(fast, *batch, &wait_ms);
+        carry_out(fast, batch, &wait_ms, &losses);
     }
     fast_at(fast, fast->now_ms + wait_ms, NULL, -1, next_batch, 0, NULL, NULL);
 }
