@@ -52,7 +52,10 @@ base_of(const char *volume)
 static void
 add_drive(GPtrArray *references, VolumeReference place, const char *value)
 {
-    g_auto(GStrv) options = g_strsplit(value, ",", -1);
+    size_t length = strlen(value);
+    bool is_quoted = length >= 2 && value[0] == '"' && value[length - 1] == '"';
+    g_autofree char *plain = is_quoted ? g_strndup(value + 1, length - 2) : g_strdup(value);
+    g_auto(GStrv) options = g_strsplit(plain, ",", -1);
     const char *volume = NULL;
 
     for (int i = 0; options[i] != NULL; i++) {
@@ -117,18 +120,19 @@ guest_references(const char *text, bool *destroyed)
     bool locked = false, special = false;
 
     for (int i = 0; lines[i] != NULL; i++) {
-        char *line = lines[i] + strspn(lines[i], " \t"), *colon = strchr(line, ':');
+        char *line = lines[i] + strspn(lines[i], " \t");
 
         if (line[0] == '[') {
             line[strcspn(line, "]")] = '\0';
             special = strcmp(line + 1, "special:cloudinit") == 0;
             place.pending = g_ascii_strcasecmp(line + 1, "pending") == 0;
             place.snapshot = place.pending ? NULL : line + 1;
-        } else if (line[0] != '#' && colon != NULL && !special) {
-            const char *value = g_strstrip(colon + 1);
-
-            *colon = '\0';
-            place.key = g_strchomp(line);
+            continue;
+        }
+        /* Every spelling that the parser of a configuration accepts is a reference. */
+        const char *value = special ? NULL : q_text_option_split(line);
+        if (value != NULL) {
+            place.key = line;
             if (strcmp(place.key, "lock") == 0 && !place.pending && place.snapshot == NULL) {
                 locked = strcmp(value, "destroyed") == 0;
             }

@@ -18,6 +18,8 @@ test_references(void)
           "unused0=a:base-9-disk-0/vm-1-disk-0;the base of unused0=a:base-9-disk-0;" },
         { "scsi0: a:9/base-9-disk-0.raw", "scsi0=a:9/base-9-disk-0.raw;" },
         { "args: -drive file=/a.img,if=ide -hdb '/b.img'", "args=/a.img;args=/b.img;" },
+        { "SCSI0: a:b\nsata1 = a:c,size=1G\nide0=/dev/sda", "scsi0=a:b;sata1=a:c;ide0=/dev/sda;" },
+        { "scsi0: \"a:b\"\nscsi1: \"a:c,size=1G\"", "scsi0=a:b;scsi1=a:c;" },
         { "mp0: a:subvol-1-disk-0,mp=/srv", "mp0=a:subvol-1-disk-0;" },
     };
 
