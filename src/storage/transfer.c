@@ -467,6 +467,13 @@ static char *
 import_snapshot(StorageSet *set, CfsClient *cfs, const char *volid, const StorageTransfer *transfer,
                 bool allow_rename, int fd, GError **error)
 {
+    g_autofree char *storage = g_strndup(volid, strcspn(volid, ":"));
+    Storage *target = storage_get(set, storage, error);
+
+    /* A volume that only seems to be missing would be deleted below, after a failure. */
+    if (target == NULL || !storage_activate(target, error)) {
+        return NULL;
+    }
     g_autoptr(GError) missing = NULL;
     g_autoptr(StorageVolume) there = storage_volume_stat(set, volid, &missing);
     bool is_taken = there != NULL && transfer->base == NULL;
@@ -479,7 +486,6 @@ import_snapshot(StorageSet *set, CfsClient *cfs, const char *volid, const Storag
         g_propagate_error(error, g_steal_pointer(&missing));
         return NULL;
     }
-    g_autofree char *storage = g_strndup(volid, strcspn(volid, ":"));
     /* An empty volume keeps the free name, until what comes takes its place. */
     g_autofree char *into = is_taken ? storage_alloc(set, cfs, storage, there->vmid, NULL,
                                                      there->format, there->size_bytes, error)

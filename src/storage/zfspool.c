@@ -89,14 +89,15 @@ zfs_get(const char *what, const char *properties, bool children, GError **error)
 }
 
 GHashTable *
-zfs_get_existing(const char *const *names, const char *properties, GError **error)
+zfs_get_existing(const QSection *section, const char *const *names, const char *properties,
+                 GError **error)
 {
     static const char *const env[] = { "LC_ALL=C", NULL };
     g_autoptr(GStrvBuilder) builder = g_strv_builder_new();
     g_autofree char *out = NULL, *err = NULL;
 
     g_strv_builder_add_many(builder, "zfs", "get", "-Hp", "-o", "name,property,value", properties,
-                            NULL);
+                            zfs_pool(section), NULL);
     g_strv_builder_addv(builder, (const char **)names);
     g_auto(GStrv) argv = g_strv_builder_end(builder);
     int status =
@@ -109,7 +110,15 @@ zfs_get_existing(const char *const *names, const char *properties, GError **erro
         q_set_error(error, Q_ERROR_IO, "'zfs' failed with status %d: %s", status, g_strchomp(err));
         return NULL;
     }
-    return parse_properties(out);
+    g_autoptr(GHashTable) found = parse_properties(out);
+    /* Of a pool that is not imported, zfs reports every dataset as nonexistent. */
+    if (!g_hash_table_contains(found, zfs_pool(section))) {
+        q_set_error(error, Q_ERROR_IO,
+                    "storage '%s': ZFS dataset '%s' does not exist, or its pool is not imported",
+                    q_section_id(section), zfs_pool(section));
+        return NULL;
+    }
+    return g_steal_pointer(&found);
 }
 
 /* One property of one dataset; NULL if there is no such dataset. (transfer full) */
@@ -283,7 +292,7 @@ zfs_stat(const QSection *section, const char *name, GError **error)
 
     if (block_name_parse(name, &parsed, NULL)) {
         g_autoptr(GHashTable) found =
-            zfs_get_existing((const char *[]){ what, NULL }, VOLUME_PROPERTIES, error);
+            zfs_get_existing(section, (const char *[]){ what, NULL }, VOLUME_PROPERTIES, error);
         if (found == NULL) {
             return NULL;
         }

@@ -9,8 +9,10 @@
 const char *zfs_pool(const QSection *section);
 char *zfs_dataset(const QSection *section, const char *name);
 GHashTable *zfs_get(const char *what, const char *properties, bool children, GError **error);
-/** zfs_get_existing: as zfs_get(), for those of the NULL-terminated @names that exist. */
-GHashTable *zfs_get_existing(const char *const *names, const char *properties, GError **error);
+/** zfs_get_existing: as zfs_get(), for those of the NULL-terminated @names that exist.
+ *  Errors: Q_ERROR_IO if the storage's own dataset is missing, so that nothing is known of them */
+GHashTable *zfs_get_existing(const QSection *section, const char *const *names,
+                             const char *properties, GError **error);
 char *zfs_get_one(const char *what, const char *property, GError **error);
 
 /** zfs_insist: zfs VERB FIRST [SECOND], for some seconds again while ZFS says "busy" */

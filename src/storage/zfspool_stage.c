@@ -45,7 +45,7 @@ stage_look(const QSection *section, const char *name, const char *snapshot, Stag
     const char *const names[] = {
         stage->volume, stage->room, stage->next, stage->spent, more, NULL
     };
-    stage->found = zfs_get_existing(names, "type,origin,mounted", error);
+    stage->found = zfs_get_existing(section, names, "type,origin,mounted", error);
     return stage->found != NULL;
 }
 
