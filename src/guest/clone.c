@@ -154,14 +154,13 @@ copy_image(Cloning *cloning, const GuestImage *image, GError **error)
     const char *storage = clone->storage != NULL ? clone->storage : here;
     g_autofree char *format = target_format(cloning, storage, image->volume);
     uint64_t bytes = guest_image_size(&copy, image->key, image->volume, error);
-    g_autofree char *volume = bytes > 0 ? storage_alloc(cloning->set, cloning->call->cfs, storage,
-                                                        clone->vmid, NULL, format, bytes, error)
-                                        : NULL;
+    g_autofree char *volume =
+        bytes > 0 ? guest_making_alloc(&cloning->own, cloning->set, storage, format, bytes, error)
+                  : NULL;
 
     if (volume == NULL) {
         return NULL;
     }
-    guest_making(&cloning->own, volume);
     g_ptr_array_add(cloning->volumes, g_strdup(volume));
     guest_say(cloning->call, "create full clone of drive %s (%s)", image->key, image->volume);
     if (copy.qmp == NULL) {

@@ -395,13 +395,11 @@ move_disk(const GuestCall *call, const GuestMove *move, GError **error)
     uint64_t bytes = check_move(&disk, move, storage, format, error)
                          ? guest_image_size(&copy, move->key, disk.volume, error)
                          : 0;
-    g_autofree char *volume = bytes > 0 ? storage_alloc(disk.set, call->cfs, storage, call->vmid,
-                                                        NULL, format, bytes, error)
-                                        : NULL;
+    g_autofree char *volume =
+        bytes > 0 ? guest_making_alloc(call, disk.set, storage, format, bytes, error) : NULL;
     if (volume == NULL) {
         return false;
     }
-    guest_making(call, volume);
     guest_say(call, "moving '%s' to '%s'", disk.volume, volume);
     g_autoptr(GError) failed = NULL;
     bool copied = copy_content(&disk, &copy, volume, &failed);

@@ -268,12 +268,8 @@ allocate(StorageSet *set, const GuestCall *call, const char *storage, double gib
     /* Whole sectors of 4 KiB, whatever fraction was asked for. */
     uint64_t bytes = ((uint64_t)(gib * GIB) + 4095) / 4096 * 4096;
     char *volid = source != NULL ? guest_import(call, set, source, storage, format, error)
-                                 : storage_alloc(set, call->cfs, storage, call->vmid, NULL, format,
-                                                 bytes, error);
+                                 : guest_making_alloc(call, set, storage, format, bytes, error);
     if (volid != NULL) {
-        if (source == NULL) {
-            guest_making(call, volid);
-        }
         g_ptr_array_add(made, g_strdup(volid));
         q_property_set(drive->options, "format", NULL); /* the name says it */
         q_property_set(drive->options, "import-from", NULL);

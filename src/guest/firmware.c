@@ -4,6 +4,7 @@
 #include <unistd.h>
 #include "guest/import.h"
 #include "guest/lifecycle_priv.h"
+#include "guest/making.h"
 #include "guest/qmp.h"
 #include "storage/core/volume_id.h"
 #include "sys/file.h"
@@ -135,9 +136,10 @@ guest_firmware_prepare(StorageSet *set, const GuestCall *call, const char *arch,
     const char *format = is_tpm ? "raw" : q_property_get(options, "format", NULL);
     const char *source = q_property_get(options, "import-from", NULL);
     /* Sizes are given by firmware and TPM, whatever was asked for. */
-    char *volume = source != NULL ? guest_import(call, set, source, storage, format, error)
-                                  : storage_alloc(set, call->cfs, storage, call->vmid, NULL, format,
-                                                  is_tpm ? TPM_BYTES : firmware.vars_bytes, error);
+    char *volume = source != NULL
+                       ? guest_import(call, set, source, storage, format, error)
+                       : guest_making_alloc(call, set, storage, format,
+                                            is_tpm ? TPM_BYTES : firmware.vars_bytes, error);
     if (volume == NULL) {
         return NULL;
     }

@@ -129,15 +129,13 @@ guest_import(const GuestCall *call, StorageSet *set, const char *source, const c
         return NULL;
     }
     uint64_t bytes = (image.is.size_bytes + 4095) / 4096 * 4096;
-    g_autofree char *volume =
-        storage_alloc(set, call->cfs, storage, call->vmid, NULL, format, bytes, error);
+    g_autofree char *volume = guest_making_alloc(call, set, storage, format, bytes, error);
     g_autoptr(StorageUse) target = volume != NULL ? storage_use(set, volume, error) : NULL;
     g_autofree char *path =
         target != NULL ? storage_path(set, volume, &made, NULL, NULL, error) : NULL;
     if (volume == NULL) {
         return NULL;
     }
-    guest_making(call, volume);
     guest_say(call, "importing '%s' to '%s'", source, volume);
     if (image.is.snapshots > 0) {
         guest_say(call, "WARN: as it is now: the %d snapshots in it stay where they are",

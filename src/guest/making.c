@@ -8,6 +8,7 @@
 #include "guest/release.h"
 #include "guest/unfinished.h"
 #include "storage/core/volume_id.h"
+#include "storage/reserve.h"
 #include "storage/volume.h"
 #include "sys/file.h"
 #include "sys/log.h"
@@ -106,6 +107,35 @@ guest_making(const GuestCall *call, const char *volume)
                                  &error)) {
         guest_say(call, "WARN: %s", error->message);
     }
+}
+
+typedef struct {
+    const GuestCall *call;
+    char *noted;
+} Allocation;
+
+static void
+note_reserved(const char *volume, gpointer data)
+{
+    Allocation *allocation = data;
+
+    allocation->noted = g_strdup(volume);
+    guest_making(allocation->call, volume);
+}
+
+char *
+guest_making_alloc(const GuestCall *call, StorageSet *set, const char *storage, const char *format,
+                   uint64_t size_bytes, GError **error)
+{
+    Allocation allocation = { .call = call };
+    char *volume = storage_alloc_noted(set, call->cfs, storage, call->vmid, NULL, format,
+                                       size_bytes, note_reserved, &allocation, error);
+
+    if (volume == NULL && allocation.noted != NULL) {
+        guest_making_end(call->vmid, allocation.noted);
+    }
+    g_free(allocation.noted);
+    return volume;
 }
 
 void

@@ -13,6 +13,11 @@
 /** guest_making: @volume was made; NULL: the guest itself is being made. */
 void guest_making(const GuestCall *call, const char *volume);
 
+/** guest_making_alloc: storage_alloc() of the VM's next disk, noted as soon as it has a name.
+ *  Returns: (transfer full): the volume ID */
+char *guest_making_alloc(const GuestCall *call, StorageSet *set, const char *storage,
+                         const char *format, uint64_t size_bytes, GError **error);
+
 /** guest_making_larger: a disk of the guest is about to grow, of which the configuration does not
  * know yet. */
 void guest_making_larger(const GuestCall *call);

@@ -7,6 +7,7 @@
 #include "storage/lock.h"
 #include "storage/plugin.h"
 #include "storage/probe.h"
+#include "storage/reserve.h"
 #include "storage/state.h"
 
 #define LOOK_MS 5000
@@ -493,6 +494,14 @@ char *
 storage_alloc(StorageSet *set, CfsClient *cfs, const char *id, uint32_t vmid, const char *name,
               const char *format, uint64_t size_bytes, GError **error)
 {
+    return storage_alloc_noted(set, cfs, id, vmid, name, format, size_bytes, NULL, NULL, error);
+}
+
+char *
+storage_alloc_noted(StorageSet *set, CfsClient *cfs, const char *id, uint32_t vmid,
+                    const char *name, const char *format, uint64_t size_bytes,
+                    StorageReserved on_reserved, gpointer data, GError **error)
+{
     Storage *storage = storage_get(set, id, error);
     g_autofree char *reserved = NULL;
 
@@ -520,6 +529,10 @@ storage_alloc(StorageSet *set, CfsClient *cfs, const char *id, uint32_t vmid, co
     if (reserved == NULL) {
         return NULL;
     }
+    g_autofree char *volid = g_strdup_printf("%s:%s", id, reserved);
+    if (on_reserved != NULL) {
+        on_reserved(volid, data);
+    }
     const StoragePlugin *plugin = storage->plugin;
     /* Callers write to a new volume at once: its device must be there. */
     if ((plugin->make != NULL
@@ -534,7 +547,7 @@ storage_alloc(StorageSet *set, CfsClient *cfs, const char *id, uint32_t vmid, co
         q_prefix_error(error, "storage '%s': ", id);
         return NULL;
     }
-    return g_strdup_printf("%s:%s", id, reserved);
+    return g_steal_pointer(&volid);
 }
 
 bool

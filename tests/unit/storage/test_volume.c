@@ -3,6 +3,7 @@
 #include <unistd.h>
 #include "storage/backup.h"
 #include "storage/plugin.h"
+#include "storage/reserve.h"
 #include "storage/volume.h"
 
 /* What volume.h promises, on a real folder: the lock is a file, so no cluster is needed. */
@@ -230,6 +231,36 @@ test_protected_backups(void)
     place_end(&p);
 }
 
+static void
+put_marker(const char *volid, gpointer data)
+{
+    const Place *p = data;
+    g_autofree char *path = storage_path(p->set, volid, NULL, NULL, NULL, NULL);
+    g_autofree char *marker = g_build_filename(p->path, "noted", NULL);
+    g_autofree char *content = NULL;
+    gsize length = 1;
+
+    g_assert_true(g_file_get_contents(path, &content, &length, NULL));
+    g_assert_cmpuint(length, ==, 0);
+    g_assert_true(g_file_set_contents(marker, volid, -1, NULL));
+}
+
+/* The caller learns the name before the image is written. */
+static void
+test_alloc_noted(void)
+{
+    Place p = place();
+    g_autoptr(GError) error = NULL;
+    g_autofree char *marker = g_build_filename(p.path, "noted", NULL), *noted = NULL;
+    g_autofree char *volid = storage_alloc_noted(p.set, NULL, "test", 100, NULL, "qcow2", 1 << 20,
+                                                 put_marker, &p, &error);
+
+    g_assert_no_error(error);
+    g_assert_true(g_file_get_contents(marker, &noted, NULL, NULL));
+    g_assert_cmpstr(noted, ==, volid);
+    place_end(&p);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -240,5 +271,6 @@ main(int argc, char **argv)
     g_test_add_func("/storage/volume/protected-backups", test_protected_backups);
     g_test_add_func("/storage/volume/no-room", test_no_room);
     g_test_add_func("/storage/volume/copy-cancelled", test_copy_cancelled);
+    g_test_add_func("/storage/volume/alloc-noted", test_alloc_noted);
     return g_test_run();
 }
