@@ -8,6 +8,7 @@
 #include "cluster/corosync_conf.h"
 #include "guest/gate.h"
 #include "guest/lifecycle.h"
+#include "guest/nfs_writes.h"
 #include "ha/host_priv.h"
 #include "ha/world.h"
 #include "sys/clock.h"
@@ -204,6 +205,23 @@ note_gates(HaLocal *local, HaHost *host)
     }
 }
 
+/* S60: a VM without processes is not dead while the kernel may hold its NFS writes. It counts as
+ * being in the unguarded gate, so the LRM keeps its run record; guest_reconcile() waits for the
+ * writes and then clears it. */
+static void
+note_nfs_writes(HaLocal *local)
+{
+    g_autoptr(GArray) vmids = nfs_writes_vmids();
+
+    for (guint i = 0; i < vmids->len; i++) {
+        g_autofree char *sid = g_strdup_printf("vm:%u", g_array_index(vmids, uint32_t, i));
+
+        if (!g_hash_table_contains(local->gates, sid)) {
+            g_hash_table_insert(local->gates, g_steal_pointer(&sid), g_strdup("u"));
+        }
+    }
+}
+
 void
 ha_host_refresh_local(HaHost *host)
 {
@@ -221,6 +239,7 @@ ha_host_refresh_local(HaHost *host)
         return;
     }
     note_gates(local, host);
+    note_nfs_writes(local);
     ha_jobs_busy(host->jobs, local->busy);
     ha_health_look(host->health, host->world, local);
     local->owner = (HaGeneration){ 0, 0 };

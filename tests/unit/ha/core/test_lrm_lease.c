@@ -304,6 +304,22 @@ test_no_start_without_storage(void)
     tear_down(&f);
 }
 
+/* S60: QEMU has exited with NFS writes pending, which the host reports as the unguarded gate. */
+static void
+test_record_kept_for_pending_writes(void)
+{
+    Fixture f;
+
+    set_up(&f);
+    lives_in(&f, "u");
+    f.local.owner = (HaGeneration){ 1, 5 };
+    f.lrm->state = LRM_ACTIVE;
+    lrm_step(f.lrm, &f.env); /* env_commit() refuses a clearing, env_submit() a start */
+    assert_done(&f, "");
+    g_assert_cmpuint(f.lrm->workers->len, ==, 1);
+    tear_down(&f);
+}
+
 /* S26: in maintenance too, nothing starts before watchdogd keeps the deadline of a new lease. */
 static void
 test_no_start_unwatched(void)
@@ -624,6 +640,7 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/lease/maintenance-with-an-error", test_maintenance_with_an_error);
     g_test_add_func("/ha/core/lease/no-move-to-one-that-is-off", test_no_move_to_one_that_is_off);
     g_test_add_func("/ha/core/lease/no-start-without-storage", test_no_start_without_storage);
+    g_test_add_func("/ha/core/lease/pending-writes", test_record_kept_for_pending_writes);
     g_test_add_func("/ha/core/lease/no-start-unwatched", test_no_start_unwatched);
     g_test_add_func("/ha/core/lease/goes-on-with-a-young-lease", test_goes_on_with_a_young_lease);
     g_test_add_func("/ha/core/lease/ends-an-old-lease", test_ends_an_old_lease);
