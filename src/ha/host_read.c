@@ -13,7 +13,7 @@
 #include "ha/world.h"
 #include "sys/clock.h"
 
-enum { REBUILD_PAUSE_MS = 250 };
+enum { REBUILD_PAUSE_MS = 250, PARSE_SLICE_MS = 250 };
 
 /* ------------------------------------------------------------------ timing (S38) */
 
@@ -352,6 +352,18 @@ configure_for_adoption(HaHost *host)
     return true;
 }
 
+static bool
+may_rebuild(HaHost *host)
+{
+    if (!host->dirty || !ha_mirror_settled(host->mirror)
+        || (host->world != NULL && host->world->error == NULL
+            && q_clock_boot_ms() < host->rebuild_ms)) {
+        return false;
+    }
+    /* The CRM renews its lease between steps, so it parses many large files over several. */
+    return host->role == HA_HOST_LRM || ha_world_parse_guests(host->mirror, PARSE_SLICE_MS);
+}
+
 const HaWorld *
 ha_host_read(HaEnv *env)
 {
@@ -359,9 +371,7 @@ ha_host_read(HaEnv *env)
 
     if (configure_for_adoption(host)) {
         ha_host_step_soon(host);
-    } else if (host->dirty && ha_mirror_settled(host->mirror)
-               && (host->world == NULL || host->world->error != NULL
-                   || q_clock_boot_ms() >= host->rebuild_ms)) {
+    } else if (may_rebuild(host)) {
         rebuild(host);
     } else if (host->world == NULL
                || (host->world->error == NULL && !ha_mirror_alive(host->mirror))) {

@@ -86,6 +86,25 @@ guest_facts(const HaFile *file, const char *path)
     return file->derived;
 }
 
+bool
+ha_world_parse_guests(const HaMirror *mirror, int limit_ms)
+{
+    int64_t until_ms = q_clock_mono_ms() + limit_ms;
+    GHashTableIter iter;
+    gpointer path, file;
+
+    g_hash_table_iter_init(&iter, ha_mirror_files(mirror));
+    while (g_hash_table_iter_next(&iter, &path, &file)) {
+        if (((const HaFile *)file)->derived == NULL && ha_is_guest_path(path)) {
+            guest_facts(file, path);
+            if (q_clock_mono_ms() >= until_ms) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
 /* ------------------------------------------------------------------ services */
 
 static void complain(GPtrArray *warnings, const QSection *section, const char *format, ...)

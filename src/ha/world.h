@@ -15,5 +15,9 @@
 HaWorld *ha_world_build(const HaMirror *mirror, const char *node, const char *boot,
                         GPtrArray *warnings);
 
+/** ha_world_parse_guests: parses changed VM files ahead of ha_world_build(): at least one, and no
+ *  more after @limit_ms. Returns: false: it stopped at that limit, and more may be left */
+bool ha_world_parse_guests(const HaMirror *mirror, int limit_ms);
+
 /** ha_resources_check: adds to @warnings (char *) what in ha/resources.cfg cannot be used. */
 void ha_resources_check(const QSectionConfig *resources, GPtrArray *warnings);

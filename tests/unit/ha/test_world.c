@@ -422,12 +422,31 @@ test_new_copy(Bench *bench, gconstpointer data)
     }
 }
 
+/* Without time for more, each call parses one VM's file. */
+static void
+test_parsed_in_slices(Bench *bench, gconstpointer data)
+{
+    g_autoptr(GPtrArray) paths = ha_mirror_paths(bench->mirror);
+    int guests = 0;
+
+    for (guint i = 0; i < paths->len; i++) {
+        if (ha_is_guest_path(paths->pdata[i])) {
+            g_assert_false(ha_world_parse_guests(bench->mirror, 0));
+            guests++;
+        }
+    }
+    g_assert_cmpint(guests, >, 1);
+    g_assert_true(ha_world_parse_guests(bench->mirror, 0));
+    test_world(bench, data);
+}
+
 int
 main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
 #define ADD(name, func) g_test_add("/ha/world/" name, Bench, NULL, bench_start, func, bench_stop)
     ADD("snapshot", test_world);
+    ADD("parsed-in-slices", test_parsed_in_slices);
     ADD("recovery", test_recovery);
     ADD("leftover-lock", test_leftover_lock);
     ADD("stale", test_stale_is_refused);
