@@ -188,6 +188,10 @@ gate_enter(CfsGeneration generation, uint32_t vmid, GError **error)
     if (root == NULL || !make_guest_folder(root, generation, vmid, &folder, error)) {
         return false;
     }
+    /* An empty one, left by an earlier run outside HA, would exempt it in end_nfs_writes(). */
+    if (!is_unguarded(generation)) {
+        gate_tidy(GATE_UNGUARDED, vmid);
+    }
     return write_pid(folder, "0", error);
 }
 

@@ -79,6 +79,32 @@ test_late_comer(void)
     waitpid(late, NULL, 0);
 }
 
+/* A VM that exited by itself outside HA has left its cgroup; then HA starts it. */
+static void
+test_unguarded_leftover(void)
+{
+    bool inside;
+    if (!can_gate()) {
+        return;
+    }
+    pid_t child = child_inside(GATE_UNGUARDED, &inside);
+    g_assert_true(inside);
+    kill(child, SIGKILL);
+    waitpid(child, NULL, 0);
+
+    g_assert_true(gate_open(new_term, NULL));
+    child = child_inside(new_term, &inside);
+    g_assert_true(inside);
+    g_autoptr(GPtrArray) gates = gate_list(NULL);
+    int count = 0;
+    for (guint i = 0; i < gates->len; i++) {
+        count += ((const Gate *)gates->pdata[i])->vmid == VMID;
+    }
+    g_assert_true(gate_close(new_term, 3000, NULL));
+    waitpid(child, NULL, 0);
+    g_assert_cmpint(count, ==, 1);
+}
+
 static void
 test_adopt(void)
 {
@@ -197,6 +223,7 @@ main(int argc, char **argv)
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/guest/gate/late-comer", test_late_comer);
     g_test_add_func("/guest/gate/adopt", test_adopt);
+    g_test_add_func("/guest/gate/unguarded-leftover", test_unguarded_leftover);
     g_test_add_func("/guest/gate/fork-storm", test_fork_storm);
     g_test_add_func("/guest/gate/sockets-die", test_sockets_die);
     return g_test_run();
