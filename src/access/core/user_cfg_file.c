@@ -100,12 +100,18 @@ put_escaped(GString *out, const char *text)
 }
 
 /* The set of words in a comma list. A tab or a lone '\r' is a blank here as it is around a field.
- */
+ * A blank and "#" start a comment, whose words must not become roles or members. */
 static GHashTable *
 set_parse(const char *list)
 {
     GHashTable *set = map_new(NULL);
-    g_auto(GStrv) words = g_strsplit_set(list, ",; \t\r\v\f", -1);
+    const char *end = list;
+
+    while (*end != '\0' && !(g_ascii_isspace(*end) && end[1] == '#')) {
+        end++;
+    }
+    g_autofree char *plain = g_strndup(list, (size_t)(end - list));
+    g_auto(GStrv) words = g_strsplit_set(plain, ",; \t\r\v\f", -1);
 
     for (char **word = words; *word != NULL; word++) {
         if (**word != '\0') {
@@ -301,6 +307,14 @@ parse_line(UserCfg *cfg, const char *line)
     return false;
 }
 
+static guint
+count_definitions(const UserCfg *cfg)
+{
+    return g_hash_table_size(cfg->users) + g_hash_table_size(cfg->tokens)
+           + g_hash_table_size(cfg->groups) + g_hash_table_size(cfg->pools)
+           + g_hash_table_size(cfg->roles);
+}
+
 UserCfg *
 user_cfg_parse(const char *text)
 {
@@ -319,8 +333,21 @@ user_cfg_parse(const char *text)
     cfg->warnings = g_ptr_array_new_with_free_func(g_free);
     for (int i = 0; lines[i] != NULL; i++) {
         const char *line = g_strstrip(lines[i]);
+        guint defined = count_definitions(cfg);
 
-        if (*line == '\0' || parse_line(cfg, line)) {
+        if (*line == '\0') {
+            continue;
+        }
+        if (parse_line(cfg, line)) {
+            if (count_definitions(cfg) == defined && g_ascii_strncasecmp(line, "acl", 3) != 0) {
+                size_t length = strcspn(line, ":");
+
+                length += line[length] != '\0' ? 1 + strcspn(line + length + 1, ":") : 0;
+                g_autofree char *name = g_strndup(line, length);
+                g_ptr_array_add(cfg->warnings,
+                                g_strdup_printf("line %d: '%s' is there twice, the last one counts",
+                                                i + 1, name));
+            }
             continue;
         }
         g_ptr_array_add(cfg->strange, g_strdup(line));

@@ -156,6 +156,25 @@ test_as_saved(void)
 }
 
 static void
+test_remarks(void)
+{
+    g_autoptr(UserCfg) cfg = user_cfg_parse("group:admins:old@pve::\n"
+                                            "group:admins:ada@pve # not bob@pve\n"
+                                            "acl:1:/:ada@pve:PVEAuditor # was Administrator\n"
+                                            "acl:1:/:bob@pve:NoAccess:\n");
+    const AccessGroup *group = g_hash_table_lookup(cfg->groups, "admins");
+    const GPtrArray *entries = g_hash_table_lookup(cfg->acl, "/");
+
+    g_assert_cmpuint(g_hash_table_size(group->members), ==, 1);
+    g_assert_true(g_hash_table_contains(group->members, "ada@pve"));
+    g_assert_cmpuint(entries->len, ==, 2);
+    g_assert_cmpstr(((AccessEntry *)entries->pdata[0])->role, ==, "PVEAuditor");
+    g_assert_cmpuint(cfg->warnings->len, ==, 1);
+    g_assert_cmpstr(cfg->warnings->pdata[0], ==,
+                    "line 2: 'group:admins' is there twice, the last one counts");
+}
+
+static void
 test_rules(void)
 {
     static const struct {
@@ -507,6 +526,7 @@ main(int argc, char **argv)
     g_test_add_func("/user-cfg/limits", test_limits);
     g_test_add_func("/user-cfg/strange-lines", test_strange_lines);
     g_test_add_func("/user-cfg/as-saved", test_as_saved);
+    g_test_add_func("/user-cfg/remarks", test_remarks);
     g_test_add_func("/user-cfg/rules", test_rules);
     g_test_add_func("/user-cfg/propagates", test_propagates);
     g_test_add_func("/user-cfg/who-may-log-in", test_who_may_log_in);
