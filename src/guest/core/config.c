@@ -25,6 +25,7 @@ struct GuestSection {
     GPtrArray
         *verbatim; /* lines that are no KEY: VALUE, or whose value is none of the key's type */
     GHashTable *verbatim_keys; /* (nullable) their keys, less those that guest_set() replaced */
+    GHashTable *remarks;       /* (nullable) key -> the comment after its value, with the "#" */
 };
 
 struct GuestConfig {
@@ -109,6 +110,7 @@ section_free(gpointer data)
         g_hash_table_unref(section->values);
         g_ptr_array_unref(section->verbatim);
         g_clear_pointer(&section->verbatim_keys, g_hash_table_unref);
+        g_clear_pointer(&section->remarks, g_hash_table_unref);
         g_free(section);
     }
 }
@@ -305,6 +307,46 @@ modernize(char **key, const char *value)
     return g_strdup(value);
 }
 
+/* Removes a comment from @value if the value is valid only without it, so that "#" stays a part of
+ * a password or a file name. Returns: (transfer full) (nullable): the comment */
+static char *
+take_remark(char **key, const char *raw, char **value)
+{
+    const GuestKey *row = guest_key_find(*key, NULL);
+    const char *remark = strchr(raw, '#');
+
+    while (remark != NULL && (remark == raw || !g_ascii_isspace(remark[-1]))) {
+        remark = strchr(remark + 1, '#');
+    }
+    if (row == NULL || remark == NULL) {
+        return NULL;
+    }
+    g_autofree char *before = g_strchomp(g_strndup(raw, (size_t)(remark - raw)));
+    g_autofree char *plain = modernize(key, before);
+    g_autofree char *with = guest_key_check(row, *value, Q_PROPERTY_STRICT, NULL);
+    g_autofree char *without = guest_key_check(row, plain, Q_PROPERTY_STRICT, NULL);
+    if (with != NULL || without == NULL) {
+        return NULL;
+    }
+    g_free(*value);
+    *value = g_steal_pointer(&plain);
+    return g_strdup(remark);
+}
+
+/* @remark: (transfer full) (nullable) */
+static void
+set_remark(GuestSection *section, const char *key, char *remark)
+{
+    if (remark != NULL) {
+        if (section->remarks == NULL) {
+            section->remarks = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+        }
+        g_hash_table_insert(section->remarks, g_strdup(key), remark);
+    } else if (section->remarks != NULL) {
+        g_hash_table_remove(section->remarks, key);
+    }
+}
+
 static void
 parse_value(GuestConfig *config, GuestSection *section, const char *line, char *key,
             const char *raw, int number)
@@ -324,6 +366,9 @@ parse_value(GuestConfig *config, GuestSection *section, const char *line, char *
         append_description(section, encoded);
         return;
     }
+    g_autofree char *remark = section->kind != SECTION_SPECIAL && guest_get(section, name) == NULL
+                                  ? take_remark(&name, raw, &value)
+                                  : NULL;
     char *kept = row == NULL || section->kind == SECTION_SPECIAL
                      ? g_strdup(value)
                      : guest_key_check(row, value, Q_PROPERTY_LENIENT, &error);
@@ -338,6 +383,7 @@ parse_value(GuestConfig *config, GuestSection *section, const char *line, char *
     }
     section->was_smp = section->was_smp || was_smp;
     g_hash_table_insert(section->values, g_strdup(name), kept);
+    set_remark(section, name, g_steal_pointer(&remark));
     if (section->was_smp) {
         g_hash_table_remove(section->values, "cores");
     }
@@ -508,9 +554,12 @@ write_values(const GuestSection *section, GString *out)
         const char *key = keys->pdata[i];
         const char *value = g_hash_table_lookup(section->values, key);
         const char *quote = needs_quotes(key, value) ? "\"" : "";
+        const char *remark =
+            section->remarks != NULL ? g_hash_table_lookup(section->remarks, key) : NULL;
 
         if (strcmp(key, "description") != 0 && (*value != '\0' || strcmp(key, "boot") == 0)) {
-            g_string_append_printf(out, "%s: %s%s%s\n", key, quote, value, quote);
+            g_string_append_printf(out, "%s: %s%s%s%s%s\n", key, quote, value, quote,
+                                   remark != NULL ? " " : "", remark != NULL ? remark : "");
         }
     }
     for (guint i = 0; i < section->verbatim->len; i++) {
@@ -742,6 +791,9 @@ guest_set(GuestSection *section, const char *key, const char *value)
     /* A line of this key that could not be read is now replaced, or removed, by its user. */
     if (section->verbatim_keys != NULL) {
         g_hash_table_remove(section->verbatim_keys, key);
+    }
+    if (g_strcmp0(guest_get(section, key), value) != 0) {
+        set_remark(section, key, NULL);
     }
     if (value != NULL) {
         g_hash_table_insert(section->values, g_strdup(key), g_strdup(value));

@@ -82,7 +82,7 @@ map_value(const char *text)
 }
 
 /* Whether @lines[@at] ends the mapping above: a name, a name that is commented out, or any comment
- * that starts a paragraph. */
+ * that starts a paragraph. A comment that is indented like the next line does not. */
 static bool
 is_header(char **lines, int at)
 {
@@ -93,34 +93,46 @@ is_header(char **lines, int at)
         return is_word || (at > 0 && *lines[at - 1] == '\0');
     }
     if (text != line) {
-        return is_word && (at == 0 || *lines[at - 1] == '\0' || strchr(line, '#') != NULL);
+        const char *next = lines[at + 1] != NULL ? lines[at + 1] : "";
+        size_t indent = strspn(line, " \t");
+        bool is_aligned = strspn(next, " \t") == indent && strncmp(line, next, indent) == 0;
+
+        return is_word
+               && (at == 0 || *lines[at - 1] == '\0' || (line[indent] == '#' && !is_aligned));
     }
     return is_word
            || (*text != '\0' && map_value(text) == NULL && !g_str_has_prefix(text, "description"));
 }
 
-/* @known: (out): there is such a mapping, for whichever nodes */
+/* @known: (out): there is such a mapping, for whichever nodes
+ * @stray: (out): the number of a line for @node that a comment separates from the mapping, or 0 */
 static char **
-find_line(const char *text, const char *name, const char *node, bool *known)
+find_line(const char *text, const char *name, const char *node, bool *known, int *stray)
 {
     g_auto(GStrv) lines = q_text_lines(text);
-    bool inside = false;
+    bool inside = false, cut_off = false;
 
     *known = false;
+    *stray = 0;
     for (int i = 0; lines[i] != NULL; i++) {
         const char *line = lines[i] + strspn(lines[i], " \t");
 
         if (is_header(lines, i)) {
             size_t length = strcspn(line, " \t:");
 
+            cut_off = (inside || cut_off) && *line == '#';
             inside = length == strlen(name) && strncmp(line, name, length) == 0;
             *known = *known || inside;
-        } else if (inside && map_value(line) != NULL) {
+        } else if ((inside || cut_off) && map_value(line) != NULL) {
             g_auto(GStrv) parts = g_strsplit(map_value(line), ",", -1);
 
-            if (g_strcmp0(part(parts, "node"), node) == 0) {
+            if (g_strcmp0(part(parts, "node"), node) != 0) {
+                continue;
+            }
+            if (inside) {
                 return g_steal_pointer(&parts);
             }
+            *stray = i + 1;
         }
     }
     return NULL;
@@ -133,11 +145,20 @@ find_mapped(const GuestMappingKind *kind, const char *text, const char *name, co
 {
     size_t row = 0;
     bool known;
-    g_auto(GStrv) parts = find_line(text, name, node, &known);
+    int stray;
+    g_auto(GStrv) parts = find_line(text, name, node, &known, &stray);
 
     while (&kinds[row].kind != kind) {
         row++;
         g_assert(row < G_N_ELEMENTS(kinds));
+    }
+    if (parts == NULL && stray > 0) {
+        q_set_error(error, Q_ERROR_NOT_FOUND,
+                    "mapping '%s' has nothing for that node: line %d of /etc/pve/%s is ignored, "
+                    "because the comment above it may be the name of another mapping; if the line "
+                    "belongs to '%s', remove that comment",
+                    name, stray, kind->file, name);
+        return NULL;
     }
     if (parts == NULL) {
         q_set_error(error, Q_ERROR_NOT_FOUND,

@@ -212,6 +212,7 @@ test_mapping_spellings(void)
     } cases[] = {
         { "\xef\xbb\xbfshare \r\n Map: Node = n1, path=/srv \r\n", "/srv" },
         { "share\nmap node=n1,path=/srv", "/srv" },
+        { "share\n\t# first\n\tmap node=n2,path=/a\n\t#n1\n\tmap node=n1,path=/srv\n", "/srv" },
         { "share\n\tmap node=n2,path=/srv\n\n#other\n\tmap node=n1,path=/secret\n", NULL },
         { "share\n\tmap node=n2,path=/srv\n2nd\n\tmap node=n1,path=/secret\n", NULL },
     };
@@ -224,6 +225,42 @@ test_mapping_spellings(void)
         const GuestMapped *mapped = all != NULL ? g_hash_table_lookup(all, "virtiofs0") : NULL;
         g_assert_cmpstr(mapped != NULL ? mapped->place : NULL, ==, cases[i].place);
     }
+}
+
+static void
+test_mapping_stray_line(void)
+{
+    char text[] = "share\n\tmap node=n2,path=/srv\n#n1\n\tmap node=n1,path=/srv\n";
+    g_autoptr(GuestConfig) config = guest_config_parse("virtiofs0: share\n");
+    g_autoptr(GError) error = NULL;
+
+    g_assert_null(guest_mappings_find(guest_config_main(config), "n1", read_mapping, text, &error));
+    g_assert_nonnull(strstr(error->message, "line 4 of /etc/pve/mapping/directory.cfg is ignored"));
+}
+
+static void
+test_remarks(void)
+{
+    static const char text[] = "args: -name a #b\ncipassword: a #b\ncores: 2 # licence\n"
+                               "name: web # old: www\nscsi0: a:vm-1-disk-0,size=1G # root, fast\n";
+    g_autoptr(GuestConfig) config = guest_config_parse(text);
+    GuestSection *section = guest_config_main(config);
+    g_autofree char *same = guest_config_text(config);
+
+    g_assert_cmpuint(guest_config_warnings(config)->len, ==, 0);
+    g_assert_cmpstr(guest_get(section, "args"), ==, "-name a #b");
+    g_assert_cmpstr(guest_get(section, "cipassword"), ==, "a #b");
+    g_assert_cmpstr(guest_get(section, "cores"), ==, "2");
+    g_assert_cmpstr(guest_get(section, "name"), ==, "web");
+    g_assert_cmpstr(guest_get(section, "scsi0"), ==, "a:vm-1-disk-0,size=1G");
+    g_assert_cmpstr(same, ==, text);
+    guest_set(section, "cores", "4");
+    g_autofree char *changed = guest_config_text(config);
+    g_assert_nonnull(strstr(changed, "cores: 4\n"));
+
+    g_autoptr(GuestConfig) twice = guest_config_parse("cores: 4\ncores: 2 # before\n");
+    g_assert_cmpstr(guest_get(guest_config_main(twice), "cores"), ==, "4");
+    g_assert_cmpuint(guest_config_warnings(twice)->len, ==, 1);
 }
 
 int
@@ -239,5 +276,7 @@ main(int argc, char **argv)
     g_test_add_func("/guest/shell-split", test_shell_split);
     g_test_add_func("/guest/boot-default", test_boot_default);
     g_test_add_func("/guest/mapping/spellings", test_mapping_spellings);
+    g_test_add_func("/guest/mapping/stray-line", test_mapping_stray_line);
+    g_test_add_func("/guest/config/remarks", test_remarks);
     return g_test_run();
 }
