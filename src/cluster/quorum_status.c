@@ -246,6 +246,7 @@ quorum_status_read(GError **error)
     }
     status->date = date_text();
     status->provider = cmap_text(services.cmap, "quorum.provider");
+    cmap_get_uint64(services.cmap, "totem.config_version", &status->config_version);
     status->local_id = info.node_id;
     status->ring_id = view.ring.nodeid;
     status->ring_seq = view.ring.seq;

@@ -40,9 +40,10 @@ typedef struct {
     uint32_t expected, highest_expected, total_votes, quorum;
     uint32_t flags;
     uint32_t qdevice_votes;
-    char *qdevice;      /* its name; NULL: none */
-    GArray *members;    /* QuorumMember, present ones only, by address */
-    GPtrArray *remarks; /* char *: "link 1: n3 not reached" */
+    char *qdevice;           /* its name; NULL: none */
+    GArray *members;         /* QuorumMember, present ones only, by address */
+    GPtrArray *remarks;      /* char *: "link 1: n3 not reached" */
+    uint64_t config_version; /* of the corosync.conf that Corosync runs with; 0: unknown */
 } QuorumStatus;
 
 /** quorum_status_read: asks the running Corosync. Errors: Q_ERROR_UNREACHABLE: it does not run. */

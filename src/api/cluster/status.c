@@ -99,6 +99,13 @@ pvecm_status_run(ApiCall *call, const void *args, GError **error)
     if (!cfs_quorate(cfs, &why) && status->quorate)
         g_ptr_array_add(status->remarks,
                         g_strdup_printf("the cluster filesystem takes no changes: %s", why));
+    uint64_t running = status->config_version;
+    if (running > 0 && running < (uint64_t)corosync_conf_version(conf))
+        g_ptr_array_add(status->remarks,
+                        g_strdup_printf("Corosync still runs with version %" G_GUINT64_FORMAT
+                                        " of corosync.conf. If it does not reload the file within "
+                                        "seconds, " COROSYNC_RESTART_ADVICE,
+                                        running));
     bool decides = false;
     char *witness = cluster_witness_text(cfs, call->node, &decides);
     if (witness != NULL)
