@@ -83,6 +83,30 @@ add_drive(GPtrArray *references, VolumeReference place, const char *value)
     }
 }
 
+/* " #" starts a comment or is a part of a file name: a volume of either reading is referenced. */
+static void
+add_both_readings(GPtrArray *references, VolumeReference place, const char *value)
+{
+    size_t length = 0;
+    guint first = references->len;
+
+    while (value[length] != '\0' && !(g_ascii_isspace(value[length]) && value[length + 1] == '#')) {
+        length++;
+    }
+    g_autofree char *plain = g_strchomp(g_strndup(value, length));
+    add_drive(references, place, plain);
+    guint second = references->len;
+    if (value[length] != '\0') {
+        add_drive(references, place, value);
+    }
+    if (first < second && second < references->len
+        && strcmp(((VolumeReference *)references->pdata[first])->volume,
+                  ((VolumeReference *)references->pdata[second])->volume)
+               == 0) {
+        g_ptr_array_set_size(references, (gint)second);
+    }
+}
+
 /* Absolute paths among extra QEMU arguments: "-drive file=/path,if=virtio", "-hda /path". */
 static void
 add_arguments(GPtrArray *references, const VolumeReference *place, const char *value)
@@ -107,7 +131,7 @@ add_line(GPtrArray *references, VolumeReference place, const char *value)
         place.use = strcmp(family, "unused") == 0  ? VOLUME_USE_UNUSED
                     : strcmp(family, "cdrom") == 0 ? VOLUME_USE_CDROM
                                                    : VOLUME_USE_DISK;
-        add_drive(references, place, value);
+        add_both_readings(references, place, value);
     }
 }
 

@@ -20,6 +20,8 @@ test_references(void)
         { "args: -drive file=/a.img,if=ide -hdb '/b.img'", "args=/a.img;args=/b.img;" },
         { "SCSI0: a:b\nsata1 = a:c,size=1G\nide0=/dev/sda", "scsi0=a:b;sata1=a:c;ide0=/dev/sda;" },
         { "scsi0: \"a:b\"\nscsi1: \"a:c,size=1G\"", "scsi0=a:b;scsi1=a:c;" },
+        { "scsi0: a:b,size=1G # root", "scsi0=a:b;" },
+        { "scsi0: a:b # root, fast", "scsi0=a:b;scsi0=a:b # root;" },
         { "mp0: a:subvol-1-disk-0,mp=/srv", "mp0=a:subvol-1-disk-0;" },
     };
 
