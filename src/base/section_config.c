@@ -400,6 +400,8 @@ write_line(GString *out, const Line *line)
         g_string_append_printf(out, "\t%s\n", line->key == NULL ? line->value : line->written);
     } else if (strcmp(line->key, "disable") == 0 && strcmp(line->value, "1") == 0) {
         g_string_append(out, "\tdisable\n");
+    } else if (q_section_value_needs_quotes(line->key, line->value)) {
+        g_string_append_printf(out, "\t%s \"%s\"\n", line->key, line->value);
     } else {
         g_string_append_printf(out, "\t%s %s\n", line->key, line->value);
     }

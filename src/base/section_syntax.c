@@ -189,6 +189,27 @@ undecorate(char *value)
 }
 
 bool
+q_section_value_needs_quotes(const char *key, const char *value)
+{
+    return strcmp(key, "comment") == 0 && *value != '\0'
+           && (strchr(BLANKS, *value) != NULL || strchr(BLANKS, value[strlen(value) - 1]) != NULL);
+}
+
+/* Removes only quotes that the writer would have added; others are part of the text. */
+static void
+remove_needed_quotes(const char *key, char *value)
+{
+    size_t length = strlen(value);
+    g_autofree char *inner = length > 2 && value[0] == '"' && value[length - 1] == '"'
+                                 ? g_strndup(value + 1, length - 2)
+                                 : NULL;
+
+    if (inner != NULL && q_section_value_needs_quotes(key, inner)) {
+        memcpy(value, inner, length - 1);
+    }
+}
+
+bool
 q_section_line_setting(const char *line, char **key, char **value)
 {
     size_t length = name_length(line);
@@ -211,6 +232,7 @@ q_section_line_setting(const char *line, char **key, char **value)
     }
     const char *known = find_key(line, length);
     *key = known != NULL ? g_strndup(known, length) : g_ascii_strdown(line, (gssize)length);
+    remove_needed_quotes(*key, text);
     *value = *text == '\0' ? g_strdup("1")
              : is_keyword  ? g_ascii_strdown(text, -1)
                            : g_steal_pointer(&text);

@@ -32,5 +32,8 @@ bool q_section_line_ends_section(const char *line, const char *above);
  */
 bool q_section_line_setting(const char *line, char **key, char **value);
 
+/* Whether @value is written in double quotes: a comment that begins or ends with a blank. */
+bool q_section_value_needs_quotes(const char *key, const char *value);
+
 /* Whether @line starts with a key that one of the section files is known to have. */
 bool q_section_line_has_known_key(const char *line);

@@ -302,7 +302,13 @@ is_read_back(const char *text, const char *key, const char *value, GError **erro
 {
     if (strcmp(key, "description") != 0) {
         g_autofree char *read = q_text_option(text, key);
-        return g_strcmp0(read, value) == 0 || q_round_trip_refuse(error, key, value);
+        g_autofree char *checked = g_strdup(value);
+        const Format *format = format_of(key);
+
+        if (format != NULL && format->rows != NULL) {
+            g_strstrip(checked); /* as the parser of property strings did for the check */
+        }
+        return g_strcmp0(read, checked) == 0 || q_round_trip_refuse(error, key, value);
     }
     g_autoptr(JsonObject) options = datacenter_parse(text);
     g_autofree char *read = g_strdup(q_json_string(options, key, ""));

@@ -147,6 +147,8 @@ def same_value(name, valid, sent, read):
         return re.sub(r"\s*\n", "\n", f"{sent}\n", flags=re.ASCII) == read
     if name == "description":  # notes end without white space, and with Unix line ends
         return sent.replace("\r\n", "\n").rstrip() == read.replace("\r\n", "\n").rstrip()
+    if name == "schedule":  # blanks around a calendar event have no meaning
+        return sent.strip(" \t\r\n\f") == read
     if name in LISTS or STRUCTURED.search(valid):
         return sent == read or set(re.findall(r"[^,;\s]+", sent, re.ASCII)) <= set(re.findall(r"[^,;\s]+", read, re.ASCII))
     return sent == read

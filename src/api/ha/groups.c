@@ -105,7 +105,8 @@ apply_settings(ApiCall *call, CfsClient *cfs, const GroupArgs *args, QSection *s
         if (!check_nodes(call, cfs, args->nodes, error)) {
             return false;
         }
-        q_section_set(section, "nodes", args->nodes);
+        g_autofree char *nodes = g_strstrip(g_strdup(args->nodes));
+        q_section_set(section, "nodes", nodes);
     }
     if (api_given(call, "restricted")) {
         q_section_set(section, "restricted", args->restricted ? "1" : "0");

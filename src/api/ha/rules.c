@@ -210,7 +210,8 @@ apply_settings(ApiCall *call, const RuleArgs *args, QSection *section, GError **
                          "not an option of a rule of type '%s'", q_section_type(section));
     }
     if (api_given(call, "nodes")) {
-        q_section_set(section, "nodes", args->nodes);
+        g_autofree char *nodes = g_strstrip(g_strdup(args->nodes));
+        q_section_set(section, "nodes", nodes);
     }
     if (api_given(call, "affinity")) {
         q_section_set(section, "affinity", args->affinity);

@@ -233,7 +233,8 @@ static void
 apply_settings(ApiCall *call, const JobArgs *args, QSection *section)
 {
     if (api_given(call, "schedule")) {
-        q_section_set(section, "schedule", args->schedule);
+        g_autofree char *schedule = g_strstrip(g_strdup(args->schedule));
+        q_section_set(section, "schedule", schedule);
     }
     if (api_given(call, "rate")) {
         char text[G_ASCII_DTOSTR_BUF_SIZE];

@@ -43,7 +43,9 @@ replication_comment_encode(const char *text)
     GString *out = g_string_new(NULL);
 
     for (const unsigned char *p = (const unsigned char *)text; *p != '\0'; p++) {
-        if (*p < 0x20 || *p >= 0x7f || *p == ':' || *p == '%') {
+        bool is_outer_space = *p == ' ' && (out->len == 0 || p[1] == '\0');
+
+        if (*p < 0x20 || *p >= 0x7f || *p == ':' || *p == '%' || is_outer_space) {
             g_string_append_printf(out, "%%%02X", *p);
         } else {
             g_string_append_c(out, (char)*p);

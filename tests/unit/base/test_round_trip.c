@@ -38,7 +38,7 @@ test_secret_is_not_quoted(void)
 static void
 test_sections(void)
 {
-    static const char *const refused[] = { "a\n\tpath /", "a\n\ndir: forged", " a", "a ",
+    static const char *const refused[] = { "a\n\tpath /", "a\n\ndir: forged", "a\n", " a\n\tb ",
                                            "a\xef\xbb\xbfz" };
 
     for (size_t i = 0; i < G_N_ELEMENTS(refused); i++) {
@@ -53,6 +53,35 @@ test_sections(void)
     }
     g_autoptr(QSectionConfig) config = q_section_config_parse(NULL);
     q_section_config_add(config, "dir", "two words", NULL);
+    g_assert_null(q_section_config_checked_text(config, NULL));
+}
+
+static void
+test_comments_come_back_unchanged(void)
+{
+    static const char *const comments[] = {
+        " a", "a ", " ", "a\t", "\"a\"", "\"a\" ", "a # b ", "\U0001F469\u200D\U0001F4BB",
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(comments); i++) {
+        g_autoptr(QSectionConfig) config = q_section_config_parse("vm: 100\n");
+
+        g_test_message("case %zu", i);
+        q_section_set(q_section_config_find(config, "100"), "comment", comments[i]);
+        g_autofree char *text = q_section_config_checked_text(config, NULL);
+        g_assert_nonnull(text);
+        g_autoptr(QSectionConfig) read = q_section_config_parse(text);
+        g_assert_cmpstr(q_section_get(q_section_config_find(read, "100"), "comment", NULL), ==,
+                        comments[i]);
+    }
+}
+
+static void
+test_outer_space_of_a_path_is_refused(void)
+{
+    g_autoptr(QSectionConfig) config = q_section_config_parse("dir: one\n");
+
+    q_section_set(q_section_config_find(config, "one"), "path", "/etc ");
     g_assert_null(q_section_config_checked_text(config, NULL));
 }
 
@@ -118,6 +147,8 @@ main(int argc, char **argv)
     g_test_add_func("/round-trip/lines", test_lines);
     g_test_add_func("/round-trip/secret", test_secret_is_not_quoted);
     g_test_add_func("/round-trip/sections", test_sections);
+    g_test_add_func("/round-trip/comments", test_comments_come_back_unchanged);
+    g_test_add_func("/round-trip/outer-space", test_outer_space_of_a_path_is_refused);
     g_test_add_func("/round-trip/odd-files", test_odd_files_do_not_block);
     return g_test_run();
 }
