@@ -283,13 +283,24 @@ check_simple(const StorageKey *key, const char *value, GError **error)
                           "value does not match the regex pattern: '%s' (%s)", value, key->doc);
 }
 
+/* A keyring has several lines. A password may end with a line break, which is not stored; any other
+ * would add a line to the credentials file of mount.cifs. */
+static bool
+has_line_break(const StorageKey *key, const char *value)
+{
+    g_autofree char *copy = g_strdup(value);
+
+    return strcmp(key->name, "keyring") != 0
+           && strpbrk(key->secret ? g_strchomp(copy) : copy, "\n\r") != NULL;
+}
+
 char *
 storage_key_check(const StorageKey *key, const char *type, const char *value, GError **error)
 {
     const StorageType *found = storage_type_find(type);
     bool yes;
 
-    if (*value == '\0' || (strpbrk(value, "\n\r") != NULL && !key->secret)) {
+    if (*value == '\0' || has_line_break(key, value)) {
         q_set_error(error, Q_ERROR_INVALID, "the value must be one line of text");
         return NULL;
     }

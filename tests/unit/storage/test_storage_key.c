@@ -58,6 +58,19 @@ test_examples(void)
     }
 }
 
+static void
+test_line_breaks_in_secrets(void)
+{
+    const StorageKey *password = storage_key_find("password");
+    g_autofree char *ended = storage_key_check(password, "cifs", "word\n", NULL);
+    g_autofree char *keyring =
+        storage_key_check(storage_key_find("keyring"), "rbd", "[client.a]\n\tkey = b\n", NULL);
+
+    g_assert_nonnull(ended);
+    g_assert_nonnull(keyring);
+    g_assert_null(storage_key_check(password, "cifs", "word\nusername=other", NULL));
+}
+
 int
 main(int argc, char **argv)
 {
@@ -65,5 +78,6 @@ main(int argc, char **argv)
     g_test_add_func("/storage/key/check", test_check);
     g_test_add_func("/storage/key/of-type", test_of_type);
     g_test_add_func("/storage/key/examples", test_examples);
+    g_test_add_func("/storage-key/line-breaks-in-secrets", test_line_breaks_in_secrets);
     return g_test_run();
 }
