@@ -139,7 +139,10 @@ clone_prepare(ApiCall *call, const void *data, GError **error)
         return api_status(error, Q_ERROR_NOT_FOUND, 500, "snapshot '%s' does not exist",
                           args->snapname);
     }
+    /* A linked clone of a snapshot stays on the original's storages, whatever `storage` says. */
+    bool linked = api_given(call, "full") && !args->full;
     return may_have_parts(call, section, args->storage, error)
+           && (!linked || may_have_parts(call, section, NULL, error))
            && qemu_check_storage(call, args->storage, error);
 }
 

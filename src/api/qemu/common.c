@@ -427,9 +427,9 @@ check_guest(ApiCall *call, uint32_t vmid, const char *pool, const char *privileg
 }
 
 /* A cloud-init drive tells the guest who may log in: its own privilege, beside that of a CD. */
-static bool
-check_drive(ApiCall *call, uint32_t vmid, const char *pool, const char *key, const char *value,
-            GError **error)
+bool
+qemu_check_drive(ApiCall *call, uint32_t vmid, const char *pool, const char *key, const char *value,
+                 GError **error)
 {
     g_autoptr(GuestDrive) drive = value != NULL ? guest_drive_parse(key, value, NULL) : NULL;
     bool cloudinit = drive != NULL
@@ -568,13 +568,13 @@ qemu_check_key(ApiCall *call, uint32_t vmid, const char *pool, const char *name,
     /* Who deletes a disk acts on its volume; who deletes `cicustom` does nothing to the snippets.
      */
     const char *meant = value != NULL || key->properties == guest_cicustom_rows ? value : present;
-    if (guest_key_is_disk(key) ? !check_drive(call, vmid, pool, name, meant, error)
+    if (guest_key_is_disk(key) ? !qemu_check_drive(call, vmid, pool, name, meant, error)
                                : !check_guest(call, vmid, pool, key->privilege, error)) {
         return false;
     }
     /* Putting a CD in the place of a disk detaches that disk. */
     if (guest_key_is_disk(key) && value != NULL && present != NULL
-        && !check_drive(call, vmid, pool, name, present, error)) {
+        && !qemu_check_drive(call, vmid, pool, name, present, error)) {
         return false;
     }
     /* Memory is saved there in the guest's name. */

@@ -305,8 +305,14 @@ set_keys(Setting *setting, GError **error)
         const char *value = g_hash_table_lookup(setting->args->keys, name);
         const char *present = guest_get(guest_config_main(setting->file->config), name);
 
-        if (!qemu_check_key(setting->call, setting->args->vmid, NULL, name, value, present,
-                            error)) {
+        /* A pending value is replaced too: a CD must not displace a disk that waits there. */
+        const char *pending = guest_get(guest_config_pending(setting->file->config), name);
+        bool replaces_drive = pending != NULL && guest_key_is_disk(guest_key_find(name, NULL));
+
+        if (!qemu_check_key(setting->call, setting->args->vmid, NULL, name, value, present, error)
+            || (replaces_drive
+                && !qemu_check_drive(setting->call, setting->args->vmid, NULL, name, pending,
+                                     error))) {
             return false;
         }
         const char *arch = guest_get(guest_config_main(setting->file->config), "arch");

@@ -64,6 +64,10 @@ uint32_t qemu_volume_owner(const char *volume);
 /** qemu_check_pool: may the caller put guests into @pool (nullable)? */
 bool qemu_check_pool(ApiCall *call, const char *pool, GError **error);
 
+/** qemu_check_drive: the privilege on the VM for the kind of drive that @value (nullable) is */
+bool qemu_check_drive(ApiCall *call, uint32_t vmid, const char *pool, const char *key,
+                      const char *value, GError **error);
+
 /** qemu_check_space: Datastore.AllocateSpace on a storage. @id: of the storage or of one of its
  *  volumes; a path of the host needs root. */
 bool qemu_check_space(ApiCall *call, const char *id, GError **error);
