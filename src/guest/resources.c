@@ -244,8 +244,11 @@ guest_nodes_read(CfsClient *cfs, StorageSet *set, GHashTable **online)
         *online = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     }
     for (guint i = 0; i < names->len; i++) {
-        g_ptr_array_add(nodes, guest_node_read(cfs, set, names->pdata[i], true));
-        if (online != NULL && g_hash_table_lookup(members, names->pdata[i]) != NULL) {
+        GuestNode *node = guest_node_read(cfs, set, names->pdata[i], true);
+
+        node->offline = g_hash_table_lookup(members, node->name) == NULL;
+        g_ptr_array_add(nodes, node);
+        if (online != NULL && !node->offline) {
             g_hash_table_add(*online, g_strdup(names->pdata[i]));
         }
     }

@@ -4,6 +4,7 @@
 typedef struct {
     HaConfig *config;
     const GuestNeeds *needs;
+    const GPtrArray *nodes;
     GStrvBuilder *unfit, *leaves; /* NULL while they are empty */
     bool leaves_lost_storage;
     GuestMigrationOptions migration;
@@ -107,6 +108,7 @@ judge_other(Fitness *fitness, const GuestNode *node)
         return false;
     }
     g_autoptr(GPtrArray) start = guest_needs_check_start(fitness->needs, node, false);
+    guest_obstacles_relax(start, fitness->needs, config->node, fitness->nodes);
     g_autofree char *why = why_no_start(start);
 
     if (config->copies != NULL && !has_kind(start, GUEST_OBSTACLE_REPLICA)) {
@@ -135,6 +137,7 @@ ha_fitness_apply(HaConfig *config, const GuestNeeds *needs, const GPtrArray *nod
     Fitness fitness = {
         .config = config,
         .needs = needs,
+        .nodes = nodes,
         .leaves_lost_storage = leaves_lost_storage,
         .migration = { .running =
                            config->run != NULL && g_strcmp0(config->run->node, config->node) == 0,

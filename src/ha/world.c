@@ -470,7 +470,10 @@ add_fitness(HaWorld *world, const HaMirror *mirror)
     gpointer value;
 
     for (guint i = 0; i < names->len; i++) {
-        g_ptr_array_add(nodes, offers_of(mirror, storages, names->pdata[i], &any_gone));
+        GuestNode *node = offers_of(mirror, storages, names->pdata[i], &any_gone);
+
+        node->offline = !ha_world_online(world, node->name);
+        g_ptr_array_add(nodes, node);
     }
     guest_nodes_compare(nodes);
     const HaFile *services = any_gone ? ha_mirror_file(mirror, HA_RESOURCES) : NULL;

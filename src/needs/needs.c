@@ -248,6 +248,18 @@ add_machine(NeedList *list, const GuestSection *section)
 
 /* ------------------------------------------------------------------ the whole configuration */
 
+/* A hook may set up a bridge or a virtual function, open an encrypted disk, or mount a file system
+ * that all nodes reach. Any other file is data that only one node has. */
+static bool
+hook_may_create(const Need *need)
+{
+    const char *resource = need->resource != NULL ? need->resource : "";
+
+    return g_str_has_prefix(resource, "bridge ") || g_str_has_prefix(resource, "device ")
+           || (need->kind != NEED_MEDIUM && g_str_has_prefix(resource, "file /dev/"))
+           || (need->kind == NEED_DISK && need->storage == NULL && need->shared);
+}
+
 static NeedList *
 list_new(const GuestSection *section, uint32_t vmid)
 {
@@ -262,6 +274,10 @@ list_new(const GuestSection *section, uint32_t vmid)
     }
     add_cloudinit(list->all, section);
     add_machine(list, section);
+    for (guint i = 0; guest_get(section, "hookscript") != NULL && i < list->all->len; i++) {
+        Need *need = list->all->pdata[i];
+        need->hook_may_create = hook_may_create(need);
+    }
     return list;
 }
 

@@ -57,6 +57,10 @@ typedef struct {
     bool is_disk;  /* detaching the disk .key removes the obstacle */
     bool is_lost;  /* OFFLINE: the storage may come back */
     bool for_long; /* lost for longer than a restart of the server takes */
+
+    /* (nullable): the missing resource, if the VM's pre-start hook may create it. Borrowed from the
+     * needs. */
+    const char *hook_resource;
 } GuestObstacle;
 
 bool guest_obstacle_blocks(const GuestObstacle *obstacle);
@@ -76,6 +80,18 @@ char *guest_obstacles_text(const GPtrArray *obstacles, bool blocking);
  * Returns: (transfer full) (element-type GuestObstacle)
  */
 GPtrArray *guest_needs_check_start(const GuestNeeds *needs, const GuestNode *node, bool is_home);
+
+/**
+ * guest_obstacles_relax:
+ * @obstacles: of a start of the VM on a node other than @home
+ * @nodes: (nullable) (element-type GuestNode): the cluster; NULL: the target is already chosen
+ *
+ * Turns into warnings the obstacles in spite of which a start may succeed, unless an online node
+ * other than @home is a better choice: the lack of KVM, and a bridge or device that the VM's
+ * pre-start hook may create.
+ */
+void guest_obstacles_relax(GPtrArray *obstacles, const GuestNeeds *needs, const char *home,
+                           const GPtrArray *nodes);
 
 typedef struct {
     const GuestNode *source;

@@ -187,6 +187,13 @@ check_host(const Check *check)
         obstacle->text = g_strdup_printf("VM %u cannot start on node '%s': %s", check->needs->vmid,
                                          check->target->name, cause);
     }
+    for (guint i = 0; running && check->options->source->facts.lacks_kvm && i < found->len; i++) {
+        GuestObstacle *obstacle = found->pdata[i];
+
+        if (g_strcmp0(obstacle->key, "kvm") == 0) {
+            obstacle->kind = GUEST_OBSTACLE_NOTICE; /* the VM is emulated already */
+        }
+    }
     g_ptr_array_extend_and_steal(check->obstacles, found);
 }
 

@@ -23,6 +23,7 @@ typedef struct {
     bool owned;         /* its name says that it belongs to this VM */
     bool shared;        /* shared=1 */
     bool replicate;
+    bool hook_may_create; /* the resource, before the VM starts */
 } Need;
 
 /* Of one section of the configuration. */

@@ -93,9 +93,23 @@ check_resource(GPtrArray *obstacles, const Need *need, const GuestNode *node)
                           ? g_hash_table_lookup(node->facts.missing, need->resource)
                           : NULL;
 
-    return why != NULL
-               ? obstacles_add(obstacles, GUEST_OBSTACLE_OTHER, need->key, "%s: %s", need->key, why)
-               : NULL;
+    if (why == NULL) {
+        return NULL;
+    }
+    GuestObstacle *obstacle =
+        obstacles_add(obstacles, GUEST_OBSTACLE_OTHER, need->key, "%s: %s", need->key, why);
+    obstacle->hook_resource = need->hook_may_create ? need->resource : NULL;
+    return obstacle;
+}
+
+static void
+leave_to_hook(GuestObstacle *obstacle)
+{
+    g_autofree char *cause = obstacle->text;
+
+    obstacle->kind = GUEST_OBSTACLE_NOTICE;
+    obstacle->text =
+        g_strdup_printf("%s, so the start fails unless the pre-start hook creates it", cause);
 }
 
 static void
@@ -174,7 +188,12 @@ guest_needs_check_host(const GuestNeeds *needs, const GuestNode *node, bool live
         /* A migration does not copy these. */
         if ((need->kind == NEED_DISK || (need->kind == NEED_MEDIUM && live))
             && (storage != NULL ? storage->shared : need->shared)) {
-            check_resource(obstacles, need, node);
+            GuestObstacle *obstacle = check_resource(obstacles, need, node);
+
+            /* The target runs the hook before it opens the disks, and a failure costs nothing. */
+            if (live && obstacle != NULL && obstacle->hook_resource != NULL) {
+                leave_to_hook(obstacle);
+            }
         }
     }
     return obstacles;
@@ -343,4 +362,73 @@ guest_needs_check_start(const GuestNeeds *needs, const GuestNode *node, bool is_
                       replica.outdated);
     }
     return check.obstacles;
+}
+
+/* ------------------------------------------------------------------ last resorts */
+
+static bool
+is_alternative(const GuestNode *node, const char *home)
+{
+    return !node->offline && g_strcmp0(node->name, home) != 0;
+}
+
+static bool
+exists_elsewhere(const char *resource, const char *home, const GPtrArray *nodes)
+{
+    for (guint i = 0; nodes != NULL && i < nodes->len; i++) {
+        const GuestNode *node = nodes->pdata[i];
+
+        if (is_alternative(node, home)
+            && (node->facts.missing == NULL
+                || !g_hash_table_contains(node->facts.missing, resource))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool
+can_start_on(const GuestNeeds *needs, const GuestNode *node)
+{
+    g_autoptr(GPtrArray) obstacles = guest_needs_check_start(needs, node, false);
+    g_autofree char *why = guest_obstacles_text(obstacles, true);
+
+    return why == NULL;
+}
+
+/* A VM that is emulated already loses nothing, and can migrate live only to a node without KVM. */
+static bool
+accepts_emulation(const GuestNeeds *needs, const char *home, const GPtrArray *nodes)
+{
+    bool has_better = false;
+
+    for (guint i = 0; nodes != NULL && i < nodes->len; i++) {
+        const GuestNode *node = nodes->pdata[i];
+
+        if (node->facts.lacks_kvm && g_strcmp0(node->name, home) == 0) {
+            return true;
+        }
+        has_better =
+            has_better
+            || (!node->facts.lacks_kvm && is_alternative(node, home) && can_start_on(needs, node));
+    }
+    return !has_better;
+}
+
+void
+guest_obstacles_relax(GPtrArray *obstacles, const GuestNeeds *needs, const char *home,
+                      const GPtrArray *nodes)
+{
+    for (guint i = 0; i < obstacles->len; i++) {
+        GuestObstacle *obstacle = obstacles->pdata[i];
+
+        if (obstacle->hook_resource != NULL
+            && !exists_elsewhere(obstacle->hook_resource, home, nodes)) {
+            leave_to_hook(obstacle);
+        } else if (g_strcmp0(obstacle->key, "kvm") == 0 && accepts_emulation(needs, home, nodes)) {
+            g_free(obstacle->text);
+            obstacle->kind = GUEST_OBSTACLE_NOTICE;
+            obstacle->text = g_strdup("KVM does not work there, so the VM runs with emulation");
+        }
+    }
 }

@@ -34,7 +34,8 @@ typedef struct {
     GuestFacts facts;
     GHashTable *storages; /* ID -> GuestNodeStorage, all of storage.cfg */
     JsonObject *replicas; /* (nullable): VMID -> row, see guest_node_replica() */
-    bool kvm_elsewhere;   /* another node has KVM, so emulation is no substitute */
+    bool kvm_elsewhere;   /* another node has KVM, so emulation is a last resort */
+    bool offline;         /* its facts are the last that it published */
     guint peer; /* index of the first node that differs from this one only in name and replicas */
 } GuestNode;
 

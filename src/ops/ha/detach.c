@@ -37,12 +37,13 @@ is_candidate(JsonObject *explanation, const char *node)
 
 /* Returns: (nullable): a plan without file and text */
 static HaDetachPlan *
-plan_for(const GuestNeeds *needs, const GuestNode *node)
+plan_for(const GuestNeeds *needs, const GuestNode *node, const char *home, const GPtrArray *nodes)
 {
     g_autoptr(GPtrArray) obstacles = guest_needs_check_start(needs, node, false);
     g_autoptr(HaDetachPlan) plan = g_new0(HaDetachPlan, 1);
     guint disks = 0;
 
+    guest_obstacles_relax(obstacles, needs, home, nodes);
     plan->node = g_strdup(node->name);
     plan->keys = g_ptr_array_new_with_free_func(g_free);
     plan->kept = g_ptr_array_new_with_free_func(g_free);
@@ -106,7 +107,7 @@ ha_detach_plan(CfsClient *cfs, JsonObject *explanation)
         int64_t time_s = guest_node_replica(node, file->vmid, &replica) ? replica.time_s : 0;
         g_autoptr(HaDetachPlan) plan =
             strcmp(node->name, home) != 0 && is_candidate(explanation, node->name)
-                ? plan_for(needs, node)
+                ? plan_for(needs, node, home, nodes)
                 : NULL;
 
         if (plan != NULL

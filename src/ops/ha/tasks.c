@@ -44,6 +44,7 @@ check_target(CfsClient *cfs, uint32_t vmid, const char *target, bool *copies_dis
     g_autoptr(GuestNeeds) needs = guest_needs_new(file->config, vmid);
     g_autoptr(GuestNode) node = guest_node_read(cfs, set, target, true);
     g_autoptr(GPtrArray) obstacles = guest_needs_check_host(needs, node, false);
+    guest_obstacles_relax(obstacles, needs, file->node, NULL);
     g_autofree char *why = guest_obstacles_text(obstacles, true);
     return why == NULL
            || q_set_error(error, Q_ERROR_CONFLICT, "VM %u cannot start on node '%s': %s", vmid,

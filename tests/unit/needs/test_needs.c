@@ -24,6 +24,7 @@ static const char storage_cfg[] =
 
 #define DISK "tank:100/vm-100-disk-0.raw"
 #define DISK1 "tank:100/vm-100-disk-1.raw"
+#define HOOK "hookscript: local:snippets/present\n"
 #define CLOUDINIT "ide0: local:100/vm-100-cloudinit.raw,media=cdrom\n"
 
 typedef struct {
@@ -173,6 +174,74 @@ test_kvm(Fixture *fixture, gconstpointer data)
     assert_start(fixture->source, "", NULL, NULL);
 }
 
+/* The VM is on node1. */
+static void
+assert_last_resort(const GPtrArray *nodes, const GuestNode *node, const char *config,
+                   const char *blocker, const char *warning)
+{
+    g_autoptr(GuestNeeds) needs = needs_of(config);
+    g_autoptr(GPtrArray) obstacles = guest_needs_check_start(needs, node, false);
+
+    guest_obstacles_relax(obstacles, needs, "node1", nodes);
+    assert_obstacle(obstacles, true, blocker);
+    assert_obstacle(obstacles, false, warning);
+}
+
+static void
+test_created_by_hook(Fixture *fixture, gconstpointer data)
+{
+    static const char *const created[] = {
+        HOOK "net0: virtio,bridge=vmbr1\n",
+        HOOK "usb0: mapping=stick\n",
+        HOOK "scsi0: /dev/mapper/secret\n",
+        HOOK "scsi0: /srv/a.raw,shared=1\n",
+    };
+    g_autoptr(GuestNode) third = guest_node_new("node3", fixture->storages, "{}", NULL);
+    g_autoptr(GPtrArray) nodes = g_ptr_array_new();
+    GuestNode *target = fixture->target;
+
+    guest_node_lose_resource(target, "file /dev/mapper/secret", "no device");
+    g_ptr_array_add(nodes, fixture->source);
+    g_ptr_array_add(nodes, target);
+    g_ptr_array_add(nodes, third);
+    for (size_t i = 0; i < G_N_ELEMENTS(created); i++) {
+        third->offline = false;
+        assert_last_resort(nodes, target, created[i], ": no ", NULL);
+        assert_last_resort(NULL, target, created[i], NULL, "unless the pre-start hook");
+        third->offline = true;
+        assert_last_resort(nodes, target, created[i], NULL, "unless the pre-start hook");
+        assert_last_resort(nodes, target, created[i] + strlen(HOOK), ": no ", NULL);
+    }
+    assert_last_resort(nodes, target, HOOK "scsi0: /srv/a.raw\n", "no file", NULL);
+    assert_last_resort(nodes, target, HOOK "scsi0: near:100/gone.raw\n", "no image", NULL);
+}
+
+static void
+test_emulation_as_last_resort(Fixture *fixture, gconstpointer data)
+{
+    g_autoptr(GuestNode) slow = guest_node_new("n", fixture->storages, "{\"kvm\":false}", NULL);
+    g_autoptr(GPtrArray) nodes = g_ptr_array_new();
+    g_autoptr(GuestNeeds) needs = needs_of("");
+    GuestMigrationOptions options = { fixture->source, .running = true };
+
+    g_ptr_array_add(nodes, slow);
+    g_ptr_array_add(nodes, fixture->source);
+    g_ptr_array_add(nodes, fixture->target);
+    guest_nodes_compare(nodes);
+    assert_last_resort(nodes, slow, "", "KVM does not work", NULL);
+    assert_last_resort(nodes, slow, "net0: virtio,bridge=vmbr1\n", NULL, "runs with emulation");
+    fixture->target->offline = true;
+    assert_last_resort(nodes, slow, "", NULL, "runs with emulation");
+    g_autoptr(GPtrArray) from_kvm = guest_needs_check_migration(needs, slow, &options);
+    assert_obstacle(from_kvm, true, "KVM does not work");
+
+    fixture->target->offline = false;
+    fixture->source->facts.lacks_kvm = true;
+    assert_last_resort(nodes, slow, "", NULL, "runs with emulation");
+    g_autoptr(GPtrArray) emulated = guest_needs_check_migration(needs, slow, &options);
+    assert_obstacle(emulated, true, NULL);
+}
+
 static void
 test_peers(Fixture *fixture, gconstpointer data)
 {
@@ -308,6 +377,9 @@ test_migration(Fixture *fixture, gconstpointer data)
         { "net0: virtio,bridge=vmbr1\n", "net0: no vmbr1" },
         { "net0: virtio,bridge=vmbr1\n", NULL, true, NULL, "cannot start on node 'node2': net0" },
         { "[PENDING]\nnet0: virtio,bridge=vmbr1\n", NULL },
+        { HOOK "net0: virtio,bridge=vmbr1\n", "net0: no vmbr1" },
+        { "scsi0: /srv/a.raw,shared=1\n", "scsi0: no file" },
+        { HOOK "scsi0: /srv/a.raw,shared=1\n", NULL, false, NULL, "unless the pre-start hook" },
         { "hookscript: local:snippets/h\n", "hookscript: no hook" },
         { CLOUDINIT "cicustom: user=local:snippets/u\n", "cicustom: no snippet" },
         { "ide0: far:100/vm-100-cloudinit.raw,media=cdrom\ncicustom: user=local:snippets/u\n",
@@ -349,6 +421,8 @@ main(int argc, char **argv)
     ADD("start", test_start);
     ADD("firmware", test_firmware);
     ADD("kvm", test_kvm);
+    ADD("created-by-hook", test_created_by_hook);
+    ADD("emulation-as-last-resort", test_emulation_as_last_resort);
     ADD("peers", test_peers);
     ADD("older-node", test_older_node);
     ADD("outdated-replica", test_outdated_replica);

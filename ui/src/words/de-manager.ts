@@ -147,6 +147,9 @@ export const deManager: Sayings = {
         'um ihn auf %1 ohne %2 zu starten: ha-manager accept-loss %3',
     "%s: '%s' has no replica on node '%s'": "%1: '%2' hat keine Kopie auf Knoten '%3'",
     "%t; the CD-ROM image '%s' is ejected": "%1; das CD-ROM-Abbild '%2' wird ausgeworfen",
+    '%t, so the start fails unless the pre-start hook creates it':
+        '%1; der Start scheitert also, wenn der pre-start-Hook das nicht anlegt',
+    'KVM does not work there, so the VM runs with emulation': 'KVM funktioniert dort nicht, die VM wird also emuliert',
     "the replica on node '%s' is older than %t, which is undone":
         "die Kopie auf Knoten '%1' ist älter als diese Änderung, die verloren geht: %2",
     'has no copy of its disks': 'hat keine Kopie seiner Platten',
