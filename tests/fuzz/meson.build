@@ -15,4 +15,4 @@ endforeach
 
 # For bench/parsers.sh.
 executable('parser-scale', 'scale.c', dependencies: [http_dep, access_core_dep, cluster_conf_dep, guest_core_dep,
-  storage_core_dep, ha_core_dep, network_core_dep, replication_core_dep])
+  storage_core_dep, ha_core_dep, network_core_dep, replication_core_dep, needs_dep])

@@ -6,7 +6,7 @@
 #include "base/section_config.h"
 #include "cluster/corosync_conf.h"
 #include "guest/core/config.h"
-#include "guest/core/needs.h"
+#include "needs/needs.h"
 #include "guest/core/shell_split.h"
 #include "guest/core/tags.h"
 #include "ha/core/env.h"

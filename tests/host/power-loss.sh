@@ -15,11 +15,11 @@ for round in 1 2; do
             > "$acknowledged-$node" 2> /dev/null &
     done
     within 600 all_have_written;                ok "round $round: every node writes"
-    on node1 sh -c "echo cached > /root/unsynced-$round"
+    on node1 sh -c "echo cached > /srv/unsynced-$round"
     lab power off node1 node2 node3
     wait
     rejoin node1 node2 node3;                   ok "round $round: the cluster is back after the power cut" || exit
-    [ "$round" != 1 ] || isnt "$(on node1 cat "/root/unsynced-$round" 2>&1)" cached "a file that was only in the page cache is lost"
+    [ "$round" != 1 ] || isnt "$(on node1 cat "/srv/unsynced-$round" 2>&1)" cached "a file that was only in the page cache is lost"
     expected=$(cat "$acknowledged"-node?)
     for node in $(lab_nodes); do
         same "$(lab exec "$node" -- xargs cat <<< "$expected" 2>&1)" "$expected" \
