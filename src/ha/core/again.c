@@ -67,7 +67,8 @@ round_own_move_waits(HaRound *round, const HaService *service)
     if (move == NULL || move->failed == 0)
         return false;
     int64_t left_s = move->again_s - round->world->wall_s;
-    return left_s > 0 && left_s <= pause_s(round, service);
+    /* The clock counts whole seconds: ending at 0 would cut the pause short by up to one. */
+    return left_s >= 0 && left_s <= pause_s(round, service);
 }
 
 /* Who has to leave tries another node next, if there is one. */
