@@ -269,13 +269,26 @@ execute_start(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, const 
     return submit(lrm, env, worker, HA_JOB_START);
 }
 
+/* The CRM does not act on a failed stop of a service that is in state stopped, so the LRM retries
+ * for as long as the VM runs. Each retry is a task with a log of its own. */
+static bool
+waits_to_retry_stop(const Lrm *lrm, const Worker *worker)
+{
+    enum { RETRY_ROUNDS = 10 };
+    const HaResult *last = worker->command == HA_STATE_STOPPED
+                               ? g_hash_table_lookup(lrm->status->results, worker->uid)
+                               : NULL;
+
+    return last != NULL && last->rc != HA_RC_OK && worker->waited < RETRY_ROUNDS;
+}
+
 static int
 execute_stop(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, const HaConfig *config)
 {
     if (!runs_here(world, worker->sid))
         return HA_RC_OK;
     /* It would be refused at once, and tried at once again. Who shuts the node down cannot wait. */
-    if (worker->uid != NULL && config->lock != NULL)
+    if (worker->uid != NULL && (config->lock != NULL || waits_to_retry_stop(lrm, worker)))
         return NOT_YET;
     lrm_emit(env, ha_event_new(HA_EVENT_SERVICE_STOPPING, HA_F_SID, worker->sid, HA_F_TIMEOUT,
                                worker->timeout_s, HA_F_END));
