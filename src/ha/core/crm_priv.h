@@ -70,7 +70,6 @@ typedef struct {
     GHashTable *lost;       /* nodes proven to be lost, this round: name -> HaOutcome + 1 */
     GHashTable *wanted;     /* nodes that power was asked for, this round (a set) */
     bool power_runs;        /* a fence run is under way: look again at every step */
-    GPtrArray *to_fence;    /* nodes that this round began to fence */
     const char *rules_text; /* as they are in this round; NULL: none */
     const char *groups_text;
     char *new_rules;     /* written in this round, or NULL */
@@ -152,6 +151,9 @@ void service_step(HaRound *round, HaService *service);
 void service_load(HaRound *round, const HaService *service);
 bool service_nodes(const HaRound *round, const HaService *service, const char **current,
                    const char **target);
+/** service_affinity_nodes: the same for resource affinity, where a stopped VM counts on no node */
+bool service_affinity_nodes(HaRound *round, const HaService *service, const char **current,
+                            const char **target);
 
 /* recovery.c */
 void service_recover(HaRound *round, HaService *service);

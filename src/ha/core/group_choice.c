@@ -74,7 +74,8 @@ is_taken(HaRound *round, const HaGroup *group, const char *node)
             if (other == NULL
                 || (g_strcmp0(other->node, node) != 0 && g_strcmp0(other->target, node) != 0))
                 continue;
-            if (service_nodes(round, other, &current, &target) && other->state != HA_STATE_RECOVERY
+            if (service_affinity_nodes(round, other, &current, &target)
+                && other->state != HA_STATE_RECOVERY
                 && g_strcmp0(target != NULL ? target : current, node) == 0)
                 return true;
         }

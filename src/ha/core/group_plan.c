@@ -79,7 +79,7 @@ add_neighbour_costs(HaRound *round, const HaGroup *group, int64_t *costs)
     for (guint i = 0; apart != NULL && i < apart->len; i++) {
         const HaService *other = ha_status_service(round->status, apart->pdata[i]);
         const char *current = NULL, *target = NULL;
-        if (other != NULL && service_nodes(round, other, &current, &target)
+        if (other != NULL && service_affinity_nodes(round, other, &current, &target)
             && other->state != HA_STATE_RECOVERY)
             add_cost(costs, ha_usage_find(round->usage, current),
                      is_pinned(round, other) ? HA_COST_NEVER : HA_COST_DELAY);
@@ -375,7 +375,7 @@ occupant(HaRound *round, const HaGroup *group, const char *node, guint *from)
     while (apart != NULL && *from < apart->len) {
         const HaService *other = ha_status_service(round->status, apart->pdata[(*from)++]);
         const char *current = NULL, *target = NULL;
-        if (other != NULL && service_nodes(round, other, &current, &target)
+        if (other != NULL && service_affinity_nodes(round, other, &current, &target)
             && g_strcmp0(current, node) == 0)
             return other;
     }

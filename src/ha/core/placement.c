@@ -141,9 +141,11 @@ round_candidates(HaRound *round, const char *sid, GPtrArray **allowed, GPtrArray
 
 /* The nodes that the partners in @sids load, with how many do. */
 static GHashTable *
-count_nodes(HaRound *round, GPtrArray *sids, bool both)
+count_nodes(HaRound *round, const char *sid, GPtrArray *sids, bool both)
 {
     GHashTable *counts = g_hash_table_new(g_str_hash, g_str_equal);
+    /* Stopped VMs that are recovered in one round are still placed by their rules. */
+    bool to_run = sids != NULL && round_request(round, sid) == HA_REQUEST_STARTED;
 
     for (guint i = 0; sids != NULL && i < sids->len; i++) {
         const HaService *partner = ha_status_service(round->status, sids->pdata[i]);
@@ -151,7 +153,8 @@ count_nodes(HaRound *round, GPtrArray *sids, bool both)
         /* One that waits for recovery has no claim on its old node, should that be back. */
         if (partner == NULL
             || (partner->state == HA_STATE_RECOVERY && service_is_proven_dead(round, partner))
-            || !service_nodes(round, partner, &nodes[0], &nodes[1]))
+            || !(to_run ? service_affinity_nodes(round, partner, &nodes[0], &nodes[1])
+                        : service_nodes(round, partner, &nodes[0], &nodes[1])))
             continue;
         if (!both && round_goes_home(round, partner))
             nodes[1] = partner->maintenance_node;
@@ -170,14 +173,16 @@ GHashTable *
 round_apart(HaRound *round, const char *sid)
 {
     HaAffinity *affinity = round->crm->affinity;
-    return count_nodes(round, affinity != NULL ? ha_affinity_apart(affinity, sid) : NULL, true);
+    return count_nodes(round, sid, affinity != NULL ? ha_affinity_apart(affinity, sid) : NULL,
+                       true);
 }
 
 GHashTable *
 round_together(HaRound *round, const char *sid)
 {
     HaAffinity *affinity = round->crm->affinity;
-    return count_nodes(round, affinity != NULL ? ha_affinity_together(affinity, sid) : NULL, false);
+    return count_nodes(round, sid, affinity != NULL ? ha_affinity_together(affinity, sid) : NULL,
+                       false);
 }
 
 /* Step 5: nodes where partners are to be apart go; of those with partners to be together with, the

@@ -117,6 +117,23 @@ service_nodes(const HaRound *round, const HaService *service, const char **curre
     return *current != NULL || *target != NULL;
 }
 
+/* A stopped VM passes through freeze and request_stop whenever its LRM restarts. That must not
+ * move the running VMs that a rule ties to it. */
+bool
+service_affinity_nodes(HaRound *round, const HaService *service, const char **current,
+                       const char **target)
+{
+    if ((service->state == HA_STATE_FREEZE || service->state == HA_STATE_REQUEST_STOP)
+        && round_request(round, service->sid) != HA_REQUEST_STARTED) {
+        const HaConfig *config = round_config(round, service->sid);
+        if (config != NULL && config->run == NULL) {
+            *current = *target = NULL;
+            return false;
+        }
+    }
+    return service_nodes(round, service, current, target);
+}
+
 void
 service_load(HaRound *round, const HaService *service)
 {

@@ -227,7 +227,7 @@ partner_on(HaView *view, GPtrArray *partners, const char *node, const char **whe
     for (guint i = 0; partners != NULL && i < partners->len; i++) {
         const HaService *partner = ha_status_service(view->round->status, partners->pdata[i]);
         const char *current, *target;
-        if (partner == NULL || !service_nodes(view->round, partner, &current, &target))
+        if (partner == NULL || !service_affinity_nodes(view->round, partner, &current, &target))
             continue;
         *where = target != NULL ? target : current;
         if (node == NULL || g_strcmp0(current, node) == 0 || g_strcmp0(target, node) == 0)
