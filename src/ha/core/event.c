@@ -42,7 +42,6 @@ static const struct { const char *name; HaLevel level; const char *text; } kinds
     [HA_EVENT_SIM_END] = { "sim-end", HA_INFO, "simulation ends" },
     [HA_EVENT_COMMAND] = { "command", HA_INFO, "execute {argv}" },
     [HA_EVENT_WATCHDOG_POWEROFF] = { "watchdog-poweroff", HA_INFO, "{node}: its watchdog expired, it is off" },
-    [HA_EVENT_ROUND_SKIPPED] = { "round-skipped", HA_INFO, "this round of the {role} is skipped" },
     [HA_EVENT_KILLED] = { "killed", HA_INFO, "killed by power off" },
     [HA_EVENT_EXITED] = { "exited", HA_INFO, "left in order" },
     [HA_EVENT_CRM_STATUS] = { "crm-status", HA_INFO, "cluster manager: {from} => {to}" },

@@ -13,7 +13,6 @@ typedef enum {
     HA_EVENT_SIM_END,
     HA_EVENT_COMMAND,
     HA_EVENT_WATCHDOG_POWEROFF,
-    HA_EVENT_ROUND_SKIPPED,
     HA_EVENT_KILLED,
     HA_EVENT_EXITED,
     /* both managers */
