@@ -58,17 +58,22 @@ folded(char c)
 static const char *
 find_word(const char *words, const char *name, size_t length)
 {
-    for (const char *word = words; length > 0 && *word != '\0';) {
-        size_t same = 0;
+    if (length == 0) {
+        return NULL;
+    }
+    char first = folded(name[0]); /* a letter; those of @words are in lower case */
+    for (const char *word = strchr(words, first); word != NULL; word = strchr(word + 1, first)) {
+        size_t same = 1;
 
+        if (word != words && word[-1] != ' ') {
+            continue;
+        }
         while (same < length && folded(word[same]) == folded(name[same])) {
             same++;
         }
         if (same == length && (word[same] == ' ' || word[same] == '\0')) {
             return word;
         }
-        word += strcspn(word, " ");
-        word += *word == ' ';
     }
     return NULL;
 }
