@@ -283,6 +283,28 @@ test_differs(void)
     world_free(world);
 }
 
+/* The file holds the lines of lived_world() as the first release recorded them. */
+static void
+test_first_release(void)
+{
+    g_autofree char *path = g_build_filename(
+        g_getenv("QUORATE_SOURCE"), "tests/unit/ha/core/first-release-decisions.jsonl", NULL);
+    g_autofree char *text = NULL;
+    g_autoptr(JsonObject) rows = json_object_new();
+
+    g_assert_true(g_file_get_contents(path, &text, NULL, NULL));
+    g_auto(GStrv) lines = g_strsplit(g_strchomp(text), "\n", -1);
+    g_assert_cmpuint(g_strv_length(lines), ==, 7);
+    for (char **next = lines; *next != NULL; next++) {
+        g_autoptr(GError) error = NULL;
+        g_autofree char *decided = NULL;
+        g_autoptr(JsonObject) line = q_json_parse_object(*next, -1, NULL);
+        g_assert_true(ha_decision_apply(rows, line, NULL));
+        ha_decision_replay(rows, line, &decided, &error);
+        g_assert_no_error(error);
+    }
+}
+
 static void
 test_refused(void)
 {
@@ -312,6 +334,7 @@ main(int argc, char **argv)
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/ha/core/decision/replays", test_replays);
     g_test_add_func("/ha/core/decision/differs", test_differs);
+    g_test_add_func("/ha/core/decision/first-release", test_first_release);
     g_test_add_func("/ha/core/decision/refused", test_refused);
     return g_test_run();
 }
