@@ -53,6 +53,16 @@ journey('a rule moves what its preview has said', async (it) => {
     await runsOn(it, 'node2');
 });
 
+journey('the Relocate dialog warns that the priorities would bring the VM back', async (it) => {
+    await go(it, '/dc/ha/status');
+    const dialog = it.getByRole('dialog');
+    await it.getByRole('button', { name: 'Move vm:100', exact: true }).click();
+    await it.getByRole('menuitem', { name: 'Relocate' }).click();
+    await dialog.getByLabel('Target').selectOption('node3');
+    await dialog.getByText(/straight back to node2, which the rule home prefers/).waitFor();
+    await dialog.getByRole('button', { name: 'Cancel' }).click();
+});
+
 journey('where the overview said: to the second priority, and back to the first', async (it) => {
     await go(it, '/dc/overview');
     const plan = it.getByRole('table', { name: 'If a node fails now' }).getByRole('row', { name: /node2/ });

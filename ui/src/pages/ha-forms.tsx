@@ -4,6 +4,7 @@ import { guests, ha, onlineNodes } from '../live/store.ts';
 import { asValues, changes, entered, openForm, unchanged, type Field } from '../parts/form.tsx';
 import { openProblem } from '../parts/dialog.tsx';
 import { t } from '../words/words.ts';
+import { FailbackForecast } from './migrate.tsx';
 
 const fields = (): Field[] => [
     {
@@ -114,6 +115,7 @@ export function relocate(sid: string, from: string): void {
                 options: onlineNodes.value.filter((node) => node !== from),
             },
         ],
+        preview: ({ node }) => <FailbackForecast vmid={Number(sid.split(':')[1])} from={from} target={node} />,
         submit: async ({ node }) => {
             const answer = await call('POST /cluster/ha/resources/{sid}/relocate', { sid, node });
             const blocking = (answer['blocking-resources'] ?? []) as { sid: string }[];

@@ -22,7 +22,7 @@ export interface Place {
 }
 
 /** Every node at once: may it go there, why not, and what it costs. */
-async function places(guest: Resource, targetstorage: string | undefined): Promise<Place[]> {
+async function places(guest: Pick<Resource, 'node' | 'vmid'>, targetstorage: string | undefined): Promise<Place[]> {
     const rows = await call('GET /nodes/{node}/qemu/{vmid}/placement', {
         node: guest.node!,
         vmid: guest.vmid!,
@@ -94,6 +94,12 @@ function FailbackWarning({ place }: { place?: Place }) {
             )}
         </p>
     );
+}
+
+/** The same warning for a dialog that has not loaded the placement. The forecast is advice: an error is not shown. */
+export function FailbackForecast({ vmid, from, target }: { vmid: number; from: string; target?: string }) {
+    const list = useLoad(() => places({ node: from, vmid }, undefined), [vmid, from]);
+    return <FailbackWarning place={list.data?.find((place) => place.node === target)} />;
 }
 
 function Migrate({ guest }: { guest: Resource }) {
