@@ -194,10 +194,12 @@ on node1 qm unlock 103
 bridge_on() { on "$1" sh -c "ip link add wide type bridge && ip link set wide mtu $2"; } # set apart, or it goes with the last port
 bridge_on node1 9000; bridge_on node3 9000
 on node1 qm set 103 --net0 virtio,bridge=wide --net1 virtio,bridge=wide > /dev/null
-is "$(look)" "*node2: no: net0: bridge 'wide'*node2: no: net1: bridge 'wide'*" "of every card whose bridge is missing"
+is "$(look)" "*node2: warning: *cannot start there: net0: bridge 'wide'*net1: bridge 'wide'*node2: can go*" \
+    "a stopped VM can migrate to a node without its bridge, with a warning"
 same "$(on node1 pvesh get /nodes/node1/qemu/103/migrate --output-format json | jq -c '[.local_disks[].is_unused]')" "[0,1]" \
     "and which disk is unused"
 on node1 qm start 103 > /dev/null
+is "$(look)" "*node2: no: net0: bridge 'wide'*node2: no: net1: bridge 'wide'*" "of every card whose bridge is missing"
 bridge_on node2 1400
 is "$(look)" "*node2: no: net0: an MTU of 9000 is more than the 1400 of bridge 'wide'*node3: can go*" "and a bridge too narrow for what the guest was told"
 on node2 ip link set wide mtu 9000
