@@ -92,7 +92,7 @@ run_due(ApiCall *call, CfsClient *cfs, const RunArgs *args, GError **error)
         }
         failed++;
         g_autofree char *line = g_strdup_printf("%s: %s", job->id, why->message);
-        ops_say(line, call);
+        ops_say(line, api_ops(call));
         if (args->mail) {
             replication_mail_failure(cfs, job);
         }
