@@ -153,8 +153,8 @@ device_is_reliable(int fd, bool accept_virtual, GError **error)
         return q_set_error(
             error, Q_ERROR_UNSUPPORTED,
             "this host is a virtual machine: its watchdog stands still when the host "
-            "is paused; use a power device, or say accept_virtual=true in [watchdog] "
-            "of quorate.conf if it is never paused, saved or moved");
+            "is paused; set accept_virtual=true in [watchdog] of quorate.conf if it is never "
+            "paused, saved or migrated, or if the cluster uses 'fencing: hardware'");
     }
     return true;
 }
