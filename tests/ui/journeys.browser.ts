@@ -76,6 +76,7 @@ journey('rules that contradict each other are refused before they are saved', as
     await dialog.getByLabel('Name').fill('away');
     await dialog.getByLabel(/vm:100/).check();
     await dialog.getByLabel('Priority of node2').selectOption('1');
+    await dialog.getByLabel('Strict').check();
     await dialog.getByText('Contradiction').first().waitFor();
     await shoot(it, 'contradiction');
     await dialog.getByRole('button', { name: 'Cancel' }).click();
