@@ -320,6 +320,37 @@ test_record_kept_for_pending_writes(void)
     tear_down(&f);
 }
 
+static HaOutcome
+submit_into_gate(HaEnv *env, const HaJob *job, int *rc)
+{
+    g_assert_cmpint(job->kind, ==, HA_JOB_GUARD);
+    g_assert_false(ha_generation_none(job->generation));
+    return HA_PENDING;
+}
+
+/* S33: a running VM that comes under HA gets its guard only once it is in the lease's gate. */
+static void
+test_gate_before_guard(void)
+{
+    Fixture f;
+
+    set_up(&f);
+    HaRun *run = cluster_config(f.world, "vm:100")->run;
+    run->guard = (HaGeneration){ 0, 0 };
+    lives_in(&f, "u");
+    g_hash_table_add(f.local.running, (gpointer) "vm:100");
+    f.env.submit = submit_into_gate;
+    f.local.owner = (HaGeneration){ 1, 5 };
+    f.lrm->state = LRM_ACTIVE;
+    lrm_step(f.lrm, &f.env);
+    g_assert_true(ha_generation_none(run->guard));
+
+    lives_in(&f, "1.5");
+    lrm_keep_records(f.lrm, &f.env, f.world);
+    g_assert_cmpint(ha_generation_compare(run->guard, f.local.owner), ==, 0);
+    tear_down(&f);
+}
+
 /* S26: in maintenance too, nothing starts before watchdogd keeps the deadline of a new lease. */
 static void
 test_no_start_unwatched(void)
@@ -640,6 +671,7 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/lease/maintenance-with-an-error", test_maintenance_with_an_error);
     g_test_add_func("/ha/core/lease/no-move-to-one-that-is-off", test_no_move_to_one_that_is_off);
     g_test_add_func("/ha/core/lease/no-start-without-storage", test_no_start_without_storage);
+    g_test_add_func("/ha/core/lease/gate-before-guard", test_gate_before_guard);
     g_test_add_func("/ha/core/lease/pending-writes", test_record_kept_for_pending_writes);
     g_test_add_func("/ha/core/lease/no-start-unwatched", test_no_start_unwatched);
     g_test_add_func("/ha/core/lease/goes-on-with-a-young-lease", test_goes_on_with_a_young_lease);
