@@ -55,7 +55,10 @@ begin(const GuestCall *call, StorageSet *set, GuestFile *file, const char *stora
     }
     guest_set(main, "lock", "suspending");
     guest_set(main, "vmstate", volume);
+    /* The note first: without it nothing would remove the lock if this task were killed. */
+    guest_still_begin(call);
     if (!guest_file_write(call->cfs, file, error)) {
+        guest_still_end(call);
         guest_free_volume(set, call->cfs, call->vmid, volume, NULL);
         return NULL;
     }
@@ -169,7 +172,6 @@ guest_suspend(const GuestCall *call, const char *storage, GError **error)
         return false;
     }
     guest_reboot_end(call->vmid);
-    guest_still_begin(call);
     guest_say(call, "saving the guest's memory to '%s'", volume);
     if (path == NULL || !save_state(call, path, &failed)) {
         run_on(call, set, volume);
