@@ -208,7 +208,7 @@ on_interrupt(fuse_req_t req, void *data)
 }
 
 /* The flush @serial has failed. Later flushes and the buffer were built on its content, so the
- * writers of those are told too, and the next writer begins with what is visible. */
+ * writers of those fail too, and the next writer begins with what is visible. */
 static void
 lose_writes(Writing *writing, uint64_t serial, int errnum)
 {

@@ -16,7 +16,7 @@
 typedef struct {
     StorageSet *set;
     CfsClient *cfs;   /* (nullable): as for storage_free(); no cluster, so no references */
-    uint32_t vmid;    /* the VM on whose behalf this happens; 0: whoever owns the volume */
+    uint32_t vmid;    /* the VM on whose behalf this happens; 0: the volume's owner */
     const char *key;  /* (nullable): the drive of @vmid that is about to give up this volume ID */
     bool others_only; /* the references of @vmid do not count: a check before it is destroyed, or
                        * before its changed configuration is written */

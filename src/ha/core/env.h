@@ -327,7 +327,7 @@ typedef struct {
     int timeout_s; /* STOP; -1: the guest's own */
     bool live;
     const char *options; /* (nullable) MOVE: as they came with the command */
-    bool with_host;      /* STOP: the host goes down, and with it whoever has the guest locked */
+    bool with_host;      /* STOP: the host goes down, and with it the task that locked the VM */
     HaGeneration generation;
 } HaJob;
 

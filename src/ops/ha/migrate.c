@@ -110,7 +110,7 @@ follow_task(Request *request, const Upid *task)
     } else if (status != NULL && strcmp(status, "OK") != 0) {
         request->failure = g_steal_pointer(&status);
     }
-    /* A task that succeeds and leaves the VM here was somebody's dry run: wait for the next. */
+    /* A task that succeeds and leaves the VM here was a dry run: wait for the next. */
     g_autoptr(GuestFile) there =
         guest_file_read(request->cfs, request->target, request->vmid, NULL);
     request->arrived = there != NULL;

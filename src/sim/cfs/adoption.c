@@ -188,7 +188,7 @@ heal(SimWorld *world)
     sim_run_until(world, world->now_us + PEACE_US);
 }
 
-/* What the administrator of separate clusters is told to do. */
+/* The documented steps that merge separate clusters. */
 static void
 keep_first_database(SimWorld *world)
 {
