@@ -1,0 +1,165 @@
+#include "notify/core/event.h"
+#include <string.h>
+
+enum { ID_MAX_BYTES = 128 };
+
+static const char *const severity_names[] = { "info", "notice", "unknown", "warning", "error" };
+
+const char *
+notify_severity_name(NotifySeverity severity)
+{
+    return severity_names[severity];
+}
+
+bool
+notify_severity_parse(const char *name, NotifySeverity *severity)
+{
+    for (size_t i = 0; i < G_N_ELEMENTS(severity_names); i++) {
+        if (g_strcmp0(name, severity_names[i]) == 0) {
+            *severity = (NotifySeverity)i;
+            return true;
+        }
+    }
+    return false;
+}
+
+static size_t
+character_start(const char *text, size_t at)
+{
+    while (at > 0 && ((unsigned char)text[at] & 0xc0) == 0x80) {
+        at--;
+    }
+    return at;
+}
+
+char *
+notify_text_shorten(const char *text, size_t max_bytes)
+{
+    static const char mark[] = " [...] ";
+    g_autofree char *valid = g_utf8_make_valid(text != NULL ? text : "", -1);
+    size_t length = strlen(valid);
+
+    if (length <= max_bytes) {
+        return g_steal_pointer(&valid);
+    }
+    size_t half = (max_bytes - sizeof mark) / 2 - 2; /* the tail may grow by 3 bytes */
+    return g_strdup_printf("%.*s%s%s", (int)character_start(valid, half), valid, mark,
+                           valid + character_start(valid, length - half));
+}
+
+NotifyEvent *
+notify_event_new(const char *type, const char *hostname, NotifySeverity severity, const char *title,
+                 const char *message)
+{
+    NotifyEvent *event = g_new0(NotifyEvent, 1);
+
+    event->severity = severity;
+    event->title = notify_text_shorten(title, NOTIFY_TITLE_MAX_BYTES);
+    event->message = notify_text_shorten(message, NOTIFY_MESSAGE_MAX_BYTES);
+    event->fields = json_object_new();
+    notify_event_set_field(event, "type", type);
+    notify_event_set_field(event, "hostname", hostname);
+    return event;
+}
+
+void
+notify_event_free(NotifyEvent *event)
+{
+    if (event == NULL) {
+        return;
+    }
+    g_free(event->id);
+    g_free(event->title);
+    g_free(event->message);
+    json_object_unref(event->fields);
+    g_strfreev(event->mailto);
+    g_free(event);
+}
+
+void
+notify_event_set_field(NotifyEvent *event, const char *name, const char *value)
+{
+    if (value != NULL) {
+        g_autofree char *text = notify_text_shorten(value, NOTIFY_TITLE_MAX_BYTES);
+        json_object_set_string_member(event->fields, name, text);
+    }
+}
+
+const char *
+notify_event_field(const NotifyEvent *event, const char *name)
+{
+    return q_json_string(event->fields, name, NULL);
+}
+
+JsonObject *
+notify_event_to_json(const NotifyEvent *event)
+{
+    JsonObject *object = json_object_new();
+
+    json_object_set_string_member(object, "id", event->id);
+    json_object_set_int_member(object, "time-ms", event->time_ms);
+    json_object_set_string_member(object, "severity", notify_severity_name(event->severity));
+    json_object_set_string_member(object, "title", event->title);
+    json_object_set_string_member(object, "message", event->message);
+    json_object_set_object_member(object, "fields", json_object_ref(event->fields));
+    if (event->mailto != NULL) {
+        JsonArray *mailto = json_array_new();
+
+        for (char **address = event->mailto; *address != NULL; address++) {
+            json_array_add_string_element(mailto, *address);
+        }
+        json_object_set_array_member(object, "mailto", mailto);
+    }
+    return object;
+}
+
+/* The ID becomes a file name and part of mail and HTTP headers. */
+static bool
+id_is_valid(const char *id)
+{
+    size_t length = id != NULL ? strspn(id, G_CSET_a_2_z G_CSET_A_2_Z G_CSET_DIGITS ".-") : 0;
+
+    return length > 0 && length <= ID_MAX_BYTES && id[length] == '\0' && id[0] != '.';
+}
+
+static char **
+strings_of(JsonArray *array)
+{
+    g_autoptr(GStrvBuilder) strings = g_strv_builder_new();
+
+    for (guint i = 0; i < json_array_get_length(array); i++) {
+        JsonNode *node = json_array_get_element(array, i);
+
+        if (json_node_get_value_type(node) == G_TYPE_STRING) {
+            g_strv_builder_add(strings, json_node_get_string(node));
+        }
+    }
+    return g_strv_builder_end(strings);
+}
+
+NotifyEvent *
+notify_event_from_json(JsonObject *object, GError **error)
+{
+    const char *id = q_json_string(object, "id", NULL);
+    const char *title = q_json_string(object, "title", NULL);
+    NotifySeverity severity;
+
+    if (!id_is_valid(id) || title == NULL
+        || !notify_severity_parse(q_json_string(object, "severity", NULL), &severity)) {
+        q_set_error(error, Q_ERROR_INVALID, "the event has no valid ID, severity or title");
+        return NULL;
+    }
+    NotifyEvent *event =
+        notify_event_new(NULL, NULL, severity, title, q_json_string(object, "message", ""));
+    JsonObject *fields = q_json_object(object, "fields");
+    JsonArray *mailto = q_json_array(object, "mailto");
+    g_autoptr(GList) names = fields != NULL ? json_object_get_members(fields) : NULL;
+
+    event->id = g_strdup(id);
+    event->time_ms = q_json_int(object, "time-ms", 0);
+    for (GList *name = names; name != NULL; name = name->next) {
+        notify_event_set_field(event, name->data, q_json_string(fields, name->data, NULL));
+    }
+    event->mailto = mailto != NULL ? strings_of(mailto) : NULL;
+    return event;
+}

@@ -1,0 +1,55 @@
+#pragma once
+#include "base/json.h"
+
+/* One notification, before any matcher or target has seen it. */
+
+/* Longer texts are shortened in the middle: queued events are stored in the cluster database. */
+enum { NOTIFY_TITLE_MAX_BYTES = 512, NOTIFY_MESSAGE_MAX_BYTES = 48 * 1024 };
+
+/* In rising order of importance. */
+typedef enum {
+    NOTIFY_INFO,
+    NOTIFY_NOTICE,
+    NOTIFY_UNKNOWN,
+    NOTIFY_WARNING,
+    NOTIFY_ERROR,
+} NotifySeverity;
+
+const char *notify_severity_name(NotifySeverity severity);
+bool notify_severity_parse(const char *name, NotifySeverity *severity);
+
+typedef struct {
+    char *id;        /* letters, digits, "." and "-"; NULL until the event is submitted */
+    int64_t time_ms; /* Unix time; 0 until the event is submitted */
+    NotifySeverity severity;
+    char *title;
+    char *message;      /* plain text */
+    JsonObject *fields; /* strings: "type", "hostname", and others depending on the type */
+    /* vzdump's `legacy-sendmail` mode: addresses or user IDs that get the event through sendmail.
+     * The matchers are then not applied. NULL: apply the matchers. */
+    char **mailto;
+} NotifyEvent;
+
+/**
+ * notify_event_new:
+ * @type: (nullable): the field "type", such as "vzdump"
+ * @hostname: (nullable): the field "hostname", a node name
+ *
+ * All texts are copied and made valid UTF-8.
+ */
+NotifyEvent *notify_event_new(const char *type, const char *hostname, NotifySeverity severity,
+                              const char *title, const char *message);
+void notify_event_free(NotifyEvent *event);
+G_DEFINE_AUTOPTR_CLEANUP_FUNC(NotifyEvent, notify_event_free)
+
+/** notify_event_set_field: does nothing if @value is %NULL */
+void notify_event_set_field(NotifyEvent *event, const char *name, const char *value);
+const char *notify_event_field(const NotifyEvent *event, const char *name); /* NULL: absent */
+
+JsonObject *notify_event_to_json(const NotifyEvent *event); /* (transfer full) */
+
+/** notify_event_from_json: Errors: Q_ERROR_INVALID if the ID, severity or title is bad or absent */
+NotifyEvent *notify_event_from_json(JsonObject *object, GError **error);
+
+/** notify_text_shorten: (transfer full): @text as valid UTF-8 of at most @max_bytes (64 or more) */
+char *notify_text_shorten(const char *text, size_t max_bytes);
