@@ -1,5 +1,7 @@
+#include "api/answer.h"
 #include <string.h>
 #include "api/call.h"
+#include "base/property_string.h"
 
 /* Does an answer look like what its row promises? Asked of every answer; a difference is logged and
  * fails in tests. */
@@ -74,6 +76,84 @@ api_answer_complaint(const ApiMethod *method, JsonNode *answer)
         }
     }
     return NULL;
+}
+
+/* Returns: (transfer full) (nullable): the scalar @node as @kind */
+static JsonNode *
+convert(ApiKind kind, JsonNode *node)
+{
+    bool is_string = json_node_get_value_type(node) == G_TYPE_STRING;
+    g_autofree char *text =
+        is_string ? json_node_dup_string(node) : q_json_text(node, Q_JSON_COMPACT);
+    bool flag;
+
+    switch (kind) {
+    case API_BOOLEAN:
+        return q_parse_bool(text, &flag) ? q_json_node_int(flag) : NULL;
+    case API_INTEGER:
+    case API_VMID:
+    case API_KIB_S:
+    case API_NUMBER:
+        if (q_matches("-?\\d{1,18}(\\.0+)?", text)) {
+            return q_json_node_int(g_ascii_strtoll(text, NULL, 10));
+        }
+        return kind == API_NUMBER && q_matches("-?\\d{1,18}\\.\\d+", text)
+                   ? json_node_init_double(json_node_alloc(), g_ascii_strtod(text, NULL))
+                   : NULL;
+    case API_STRING:
+    case API_ENUM:
+    case API_TEXT:
+    case API_LIST:
+        return q_json_node_string(text);
+    default:
+        return NULL;
+    }
+}
+
+static void
+normalize_object(const ApiColumn *columns, JsonNode *node)
+{
+    if (!JSON_NODE_HOLDS_OBJECT(node) || json_node_is_immutable(node)) {
+        return;
+    }
+    JsonObject *object = json_node_get_object(node);
+    for (const ApiColumn *column = columns; column->name != NULL; column++) {
+        JsonNode *member = json_object_get_member(object, column->name);
+
+        if (member == NULL || value_fits(column->kind, member)) {
+            continue;
+        }
+        JsonNode *converted = JSON_NODE_HOLDS_VALUE(member) ? convert(column->kind, member) : NULL;
+        if (converted != NULL) {
+            json_object_set_member(object, column->name, converted);
+        } else if (JSON_NODE_HOLDS_NULL(member) && column->optional) {
+            json_object_remove_member(object, column->name);
+        }
+    }
+}
+
+void
+api_answer_normalize(const ApiMethod *method, JsonNode *answer)
+{
+    if (method->columns == NULL) {
+        return;
+    }
+    if (!JSON_NODE_HOLDS_ARRAY(answer)) {
+        normalize_object(method->columns, answer);
+        return;
+    }
+    JsonArray *rows = json_node_get_array(answer);
+    for (guint i = 0; i < json_array_get_length(rows); i++) {
+        normalize_object(method->columns, json_array_get_element(rows, i));
+    }
+}
+
+void
+api_error_normalize(GError *error)
+{
+    if (error != NULL && q_error_http_status(error) == 400 && q_error_blames(error) == NULL) {
+        q_error_set_http_status(error, 500);
+    }
 }
 
 char *

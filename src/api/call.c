@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 #include "access/users.h"
+#include "api/answer.h"
 #include "api/await.h"
 #include "api/permission.h"
 #include "api/protection.h"
@@ -562,6 +563,7 @@ run_here(ApiCall *call, JsonObject *raw, ApiExtra *extra, GError **error)
         return NULL;
     }
     api_protection_warn(call, protection);
+    api_answer_normalize(call->method, answer);
     g_autofree char *complaint = call->is_task || call->priv->text != NULL
                                      ? NULL
                                      : api_answer_complaint(call->method, answer);
@@ -608,6 +610,7 @@ api_call(const ApiSession *session, const ApiMethod *method, JsonObject *raw, Ap
         const char *node = elsewhere(&call);
         answer =
             node != NULL ? forward(&call, node, raw, error) : run_here(&call, raw, extra, error);
+        api_error_normalize(error != NULL ? *error : NULL);
     }
     if (extra != NULL && extra->upid == NULL && answer != NULL && method->returns == API_UPID
         && JSON_NODE_HOLDS_VALUE(answer)) {

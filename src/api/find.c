@@ -150,8 +150,8 @@ api_find(ApiVerb verb, const char *path, bool encoded, JsonObject *raw, GError *
         }
     }
     if (found == NULL) {
-        q_set_error(error, Q_ERROR_UNSUPPORTED, "Method '%s %s' not implemented%s", verbs[verb],
-                    path, way_round(path));
+        api_status(error, Q_ERROR_UNSUPPORTED, 501, "Method '%s %s' not implemented%s", verbs[verb],
+                   path, way_round(path));
         return NULL;
     }
     g_auto(GStrv) pattern = split(found->path, false);

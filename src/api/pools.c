@@ -85,6 +85,7 @@ describe(ApiCall *call, const UserCfg *cfg, const char *name, const char *type, 
     if (pool->comment != NULL && *pool->comment != '\0') {
         json_object_set_string_member(answer, "comment", pool->comment);
     }
+    json_object_set_string_member(answer, "poolid", name);
     json_object_set_array_member(answer, "members",
                                  members(json_node_get_array(all), name, pool, type, call->node));
     return answer;
@@ -158,6 +159,7 @@ static const ApiParam read_params[] = {
 };
 
 static const ApiColumn read_columns[] = {
+    { "poolid", API_STRING, .doc = "Name of the pool." },
     { "comment", API_STRING, .optional = true, .doc = "For people." },
     { "members", API_ROWS, .doc = "Its guests and storages." },
     { 0 },
@@ -211,7 +213,7 @@ create(ApiCall *call, UserCfg *cfg, const void *data, GError **error)
 static JsonNode *
 create_run(ApiCall *call, const void *data, GError **error)
 {
-    return access_change(call, create, data, error) ? q_json_node_null() : NULL;
+    return access_change_run(call, "create pool", create, data, error);
 }
 
 const ApiMethod api_pools_create = {
@@ -261,7 +263,7 @@ remove_pool(ApiCall *call, UserCfg *cfg, const void *data, GError **error)
 static JsonNode *
 delete_run(ApiCall *call, const void *data, GError **error)
 {
-    return access_change(call, remove_pool, data, error) ? q_json_node_null() : NULL;
+    return access_change_run(call, "delete pool", remove_pool, data, error);
 }
 
 #define DELETE_ROW(PATH, NAME)                                                                     \
@@ -409,7 +411,7 @@ update(ApiCall *call, UserCfg *cfg, const void *data, GError **error)
 static JsonNode *
 update_run(ApiCall *call, const void *data, GError **error)
 {
-    return access_change(call, update, data, error) ? q_json_node_null() : NULL;
+    return access_change_run(call, "update pools", update, data, error);
 }
 
 #define UPDATE_ROW(PATH, NAME)                                                                     \

@@ -2,6 +2,8 @@
 #include <errno.h>
 #include <string.h>
 
+/* Clients read 404 as success or as a deleted object, 501 as an unknown path, and 595 as an
+ * unreachable node. The few places that mean this set the status themselves. */
 /* clang-format off */
 static const struct {
     const char *name;
@@ -11,7 +13,7 @@ static const struct {
     [Q_ERROR_INVALID]         = { "INVALID",         400, 255 },
     [Q_ERROR_UNAUTHENTICATED] = { "UNAUTHENTICATED", 401, 1 },
     [Q_ERROR_DENIED]          = { "DENIED",          403, 1 },
-    [Q_ERROR_NOT_FOUND]       = { "NOT_FOUND",       404, 1 },
+    [Q_ERROR_NOT_FOUND]       = { "NOT_FOUND",       500, 1 },
     [Q_ERROR_EXISTS]          = { "EXISTS",          500, 1 },
     [Q_ERROR_BUSY]            = { "BUSY",            500, 1 },
     [Q_ERROR_CONFLICT]        = { "CONFLICT",        500, 1 },
@@ -21,8 +23,8 @@ static const struct {
     [Q_ERROR_INTERNAL]        = { "INTERNAL",        500, 1 },
     [Q_ERROR_UNKNOWN]         = { "UNKNOWN",         500, 1 },
     [Q_ERROR_NO_QUORUM]       = { "NO_QUORUM",       500, 1 },
-    [Q_ERROR_UNREACHABLE]     = { "UNREACHABLE",     595, 1 },
-    [Q_ERROR_UNSUPPORTED]     = { "UNSUPPORTED",     501, 1 },
+    [Q_ERROR_UNREACHABLE]     = { "UNREACHABLE",     500, 1 },
+    [Q_ERROR_UNSUPPORTED]     = { "UNSUPPORTED",     500, 1 },
 };
 /* clang-format on */
 
@@ -127,6 +129,7 @@ q_set_error_errno(GError **error, int errnum, const char *format, ...)
         g_autofree char *text = g_strdup_vprintf(format, args);
         va_end(args);
         q_set_error(error, code_from_errno(errnum), "%s: %s", text, g_strerror(errnum));
+        q_error_set_http_status(*error, 500); /* EACCES and EINVAL are not the client's fault */
     }
     return false;
 }

@@ -103,6 +103,20 @@ show_config(const CliCall *call, JsonNode *answer)
     return 0;
 }
 
+/* Returns: (transfer full) (nullable): member @name of a row of pending changes, on one line */
+static char *
+pending_text(JsonObject *row, const char *name)
+{
+    JsonNode *member = json_object_get_member(row, name);
+    const char *text = q_json_string(row, name, NULL);
+
+    if (text == NULL) {
+        return member != NULL ? q_json_text(member, Q_JSON_COMPACT) : NULL;
+    }
+    return strcmp(q_json_string(row, "key", ""), "description") == 0 ? guest_encode_text(text)
+                                                                     : g_strdup(text);
+}
+
 static int
 show_pending(const CliCall *call, JsonNode *answer)
 {
@@ -111,13 +125,8 @@ show_pending(const CliCall *call, JsonNode *answer)
     for (guint i = 0; i < json_array_get_length(rows); i++) {
         JsonObject *row = json_array_get_object_element(rows, i);
         const char *key = q_json_string(row, "key", "");
-        const char *value = q_json_string(row, "value", NULL),
-                   *pending = q_json_string(row, "pending", NULL);
-        bool is_text = strcmp(key, "description") == 0;
-        g_autofree char *shown =
-            value != NULL && is_text ? guest_encode_text(value) : g_strdup(value);
-        g_autofree char *waiting =
-            pending != NULL && is_text ? guest_encode_text(pending) : g_strdup(pending);
+        g_autofree char *shown = pending_text(row, "value");
+        g_autofree char *waiting = pending_text(row, "pending");
 
         if (q_json_int(row, "delete", 0) != 0) {
             printf("del %s: %s\n", key, shown != NULL ? shown : "");

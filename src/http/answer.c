@@ -125,8 +125,16 @@ errors_object(const GPtrArray *blames)
     return errors;
 }
 
-HttpAnswer
-http_answer_error(HttpFormat format, const GError *error)
+/* Codes that status 500 hides, and that a calling node acts on or derives its exit code from. */
+static bool
+is_code_forwarded(int code)
+{
+    return code == Q_ERROR_INVALID || code == Q_ERROR_DENIED || code == Q_ERROR_NOT_FOUND
+           || code == Q_ERROR_UNREACHABLE || code == Q_ERROR_UNSUPPORTED;
+}
+
+static HttpAnswer
+answer_error(HttpFormat format, const GError *error, bool with_code)
 {
     const GPtrArray *blames = q_error_blames(error);
     int status = q_error_http_status(error);
@@ -148,6 +156,9 @@ http_answer_error(HttpFormat format, const GError *error)
     if (blames != NULL) {
         json_object_set_object_member(envelope, "errors", errors_object(blames));
     }
+    if (with_code && error->domain == Q_ERROR && is_code_forwarded(error->code)) {
+        json_object_set_string_member(envelope, "code", q_error_code_name(error->code));
+    }
     if (is_extjs(format)) {
         json_object_set_int_member(envelope, "success", 0);
         json_object_set_int_member(envelope, "status", status);
@@ -158,6 +169,18 @@ http_answer_error(HttpFormat format, const GError *error)
     return (HttpAnswer){ .status = is_extjs(format) ? 200 : status,
                          .phrase = is_extjs(format) ? g_strdup("OK") : phrase_of(error->message),
                          .body = envelope_text(format, envelope) };
+}
+
+HttpAnswer
+http_answer_error(HttpFormat format, const GError *error)
+{
+    return answer_error(format, error, false);
+}
+
+HttpAnswer
+http_answer_error_to_node(HttpFormat format, const GError *error)
+{
+    return answer_error(format, error, true);
 }
 
 /* ------------------------------------------------------------------ reading */
@@ -211,7 +234,9 @@ read_error(int status, const char *phrase, JsonObject *envelope)
         g_autofree char *text = g_strchomp(g_strdup(message != NULL  ? message
                                                     : phrase != NULL ? phrase
                                                                      : "no reason given"));
-        q_set_error(&cause, code_of_status(status), "%s", text);
+        const char *code = envelope != NULL ? q_json_string(envelope, "code", NULL) : NULL;
+        q_set_error(&cause, code != NULL ? q_error_code_parse(code) : code_of_status(status), "%s",
+                    text);
     }
     q_error_set_http_status(cause, status);
     return cause;

@@ -26,6 +26,9 @@ HttpAnswer http_answer_ok(HttpFormat format, JsonNode *data, const ApiExtra *ext
 /** http_answer_text: the same of data that is JSON already */
 HttpAnswer http_answer_text(HttpFormat format, GBytes *data);
 HttpAnswer http_answer_error(HttpFormat format, const GError *error);
+/** http_answer_error_to_node: the same with the error's "code", which http_answer_read() restores
+ */
+HttpAnswer http_answer_error_to_node(HttpFormat format, const GError *error);
 
 /** http_answer_read: the other way: what another node answered. @extra (out) (optional)
  *  Returns: (transfer full): its data; NULL with the error that it told */

@@ -382,7 +382,8 @@ http_call_work(gpointer data, gpointer unused)
     g_free(extra.upid);
     if (answer == NULL) {
         g_clear_pointer(&call->stream, api_stream_unref);
-        call->answer = http_answer_error(call->format, error);
+        call->answer = call->forwarded ? http_answer_error_to_node(call->format, error)
+                                       : http_answer_error(call->format, error);
         if (is_nobody(call, error)) {
             g_clear_pointer(&call->answer.body, g_free);
         }

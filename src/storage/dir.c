@@ -435,8 +435,11 @@ dir_free(const QSection *section, const char *name, GError **error)
         return false;
     }
     if (strcmp(parsed.content, "backup") == 0 && files_exist(files, guard)) {
-        return q_set_error(error, Q_ERROR_DENIED, "can't remove '%s:%s': it is protected", id,
-                           name);
+        q_set_error(error, Q_ERROR_DENIED, "can't remove '%s:%s': it is protected", id, name);
+        if (error != NULL) {
+            q_error_set_http_status(*error, 500); /* clients log in again after a 403 */
+        }
+        return false;
     }
     if (parsed.is_base) {
         files_protect(files, path, false);

@@ -7,6 +7,11 @@
 typedef bool (*AccessChange)(ApiCall *call, UserCfg *cfg, const void *args, GError **error);
 bool access_change(ApiCall *call, AccessChange change, const void *args, GError **error);
 
+/** access_change_run: access_change() as the whole of a method. Clients recognize a failure by its
+ *  prefix, "@action failed: ", which permission and parameter errors do not get. */
+JsonNode *access_change_run(ApiCall *call, const char *action, AccessChange change,
+                            const void *args, GError **error);
+
 /** access_login_answer: (transfer full): ticket, CSRF token and capabilities of who has just logged
  * in, or since @since_s. */
 JsonNode *access_login_answer(ApiCall *call, const char *user, int64_t since_s, GError **error);

@@ -162,19 +162,19 @@ group_delete_change(ApiCall *call, UserCfg *cfg, const void *data, GError **erro
 static JsonNode *
 group_create_run(ApiCall *call, const void *args, GError **error)
 {
-    return access_change(call, group_create_change, args, error) ? q_json_node_null() : NULL;
+    return access_change_run(call, "create group", group_create_change, args, error);
 }
 
 static JsonNode *
 group_update_run(ApiCall *call, const void *args, GError **error)
 {
-    return access_change(call, group_update_change, args, error) ? q_json_node_null() : NULL;
+    return access_change_run(call, "update group", group_update_change, args, error);
 }
 
 static JsonNode *
 group_delete_run(ApiCall *call, const void *args, GError **error)
 {
-    return access_change(call, group_delete_change, args, error) ? q_json_node_null() : NULL;
+    return access_change_run(call, "delete group", group_delete_change, args, error);
 }
 
 const ApiMethod api_access_group_create = {
@@ -322,19 +322,19 @@ role_delete_change(ApiCall *call, UserCfg *cfg, const void *data, GError **error
 static JsonNode *
 role_create_run(ApiCall *call, const void *args, GError **error)
 {
-    return access_change(call, role_create_change, args, error) ? q_json_node_null() : NULL;
+    return access_change_run(call, "create role", role_create_change, args, error);
 }
 
 static JsonNode *
 role_update_run(ApiCall *call, const void *args, GError **error)
 {
-    return access_change(call, role_update_change, args, error) ? q_json_node_null() : NULL;
+    return access_change_run(call, "update role", role_update_change, args, error);
 }
 
 static JsonNode *
 role_delete_run(ApiCall *call, const void *args, GError **error)
 {
-    return access_change(call, role_delete_change, args, error) ? q_json_node_null() : NULL;
+    return access_change_run(call, "delete role", role_delete_change, args, error);
 }
 
 const ApiMethod api_access_role_create = {

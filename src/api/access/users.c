@@ -35,6 +35,22 @@ access_change(ApiCall *call, AccessChange change, const void *args, GError **err
     return cfs != NULL && cfs_modify(cfs, "user.cfg", change_text, &data, error);
 }
 
+JsonNode *
+access_change_run(ApiCall *call, const char *action, AccessChange change, const void *args,
+                  GError **error)
+{
+    g_autoptr(GError) cause = NULL;
+
+    if (access_change(call, change, args, &cause)) {
+        return q_json_node_null();
+    }
+    if (cause->code != Q_ERROR_DENIED && q_error_blames(cause) == NULL) {
+        q_prefix_error(&cause, "%s failed: ", action);
+    }
+    g_propagate_error(error, g_steal_pointer(&cause));
+    return NULL;
+}
+
 static void
 put_text(JsonObject *row, const char *name, const char *text)
 {
@@ -382,7 +398,8 @@ is_new(const char *userid, GError **error)
     g_autoptr(UserCfg) cfg = users_read();
 
     return !g_hash_table_contains(cfg->users, userid)
-           || q_set_error(error, Q_ERROR_EXISTS, "user '%s' already exists", userid);
+           || q_set_error(error, Q_ERROR_EXISTS, "create user failed: user '%s' already exists",
+                          userid);
 }
 
 static bool
@@ -558,7 +575,10 @@ access_remove_user(UserCfg *cfg, const char *userid, GError **error)
 static bool
 delete_change(ApiCall *call, UserCfg *cfg, const void *data, GError **error)
 {
-    return access_remove_user(cfg, ((const UserArgs *)data)->userid, error);
+    const char *userid = ((const UserArgs *)data)->userid;
+
+    /* Terraform deletes a user without checking for it first. */
+    return !g_hash_table_contains(cfg->users, userid) || access_remove_user(cfg, userid, error);
 }
 
 static bool
@@ -595,6 +615,9 @@ delete_run(ApiCall *call, const void *data, GError **error)
 
     if (!access_change(call, delete_change, args, error)) {
         return NULL;
+    }
+    if (!g_hash_table_contains(before->users, args->userid)) {
+        api_warn(call, "no such user ('%s'): nothing was deleted", args->userid);
     }
     access_forget_user(call, before, args->userid);
     return q_json_node_null();

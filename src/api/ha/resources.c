@@ -510,8 +510,14 @@ delete_run(ApiCall *call, const void *data, GError **error)
     g_autofree char *sid = ha_sid_parse(args->sid, NULL, error);
     CfsClient *cfs = sid != NULL ? api_cfs(call, error) : NULL;
 
-    return cfs != NULL && ha_forget_resource(cfs, sid, args->purge, error) ? q_json_node_null()
-                                                                           : NULL;
+    if (cfs == NULL) {
+        return NULL;
+    }
+    if (!ha_forget_resource(cfs, sid, args->purge, error)) {
+        q_prefix_error(error, "cannot delete service '%s': ", sid); /* clients match on it */
+        return NULL;
+    }
+    return q_json_node_null();
 }
 
 const ApiMethod api_ha_resource_delete = {

@@ -640,6 +640,20 @@ qemu_check_exists(ApiCall *call, uint32_t vmid, GError **error)
     return file != NULL;
 }
 
+JsonNode *
+qemu_value_json(const char *name, const char *value)
+{
+    const GuestKey *key = guest_key_find(name, NULL);
+
+    if (key != NULL && (key->type == GUEST_INT || key->type == GUEST_BOOL)) {
+        return q_json_node_int(g_ascii_strtoll(value, NULL, 10));
+    }
+    if (key != NULL && key->type == GUEST_NUMBER) {
+        return json_node_init_double(json_node_alloc(), g_ascii_strtod(value, NULL));
+    }
+    return q_json_node_string(strcmp(name, "cipassword") == 0 ? "**********" : value);
+}
+
 JsonObject *
 qemu_config_json(const GuestSection *section)
 {
@@ -647,18 +661,9 @@ qemu_config_json(const GuestSection *section)
     g_autoptr(GPtrArray) keys = guest_section_keys(section);
 
     for (guint i = 0; i < keys->len; i++) {
-        const char *name = keys->pdata[i], *value = guest_get(section, name);
-        const GuestKey *key = guest_key_find(name, NULL);
+        const char *name = keys->pdata[i];
 
-        if (key != NULL && (key->type == GUEST_INT || key->type == GUEST_BOOL)) {
-            json_object_set_int_member(object, name, g_ascii_strtoll(value, NULL, 10));
-        } else if (key != NULL && key->type == GUEST_NUMBER) {
-            json_object_set_double_member(object, name, g_ascii_strtod(value, NULL));
-        } else if (strcmp(name, "cipassword") == 0) {
-            json_object_set_string_member(object, name, "**********");
-        } else {
-            json_object_set_string_member(object, name, value);
-        }
+        json_object_set_member(object, name, qemu_value_json(name, guest_get(section, name)));
     }
     return object;
 }

@@ -96,8 +96,8 @@ static const ApiParam guest_params[] = { QEMU_PARAM_NODE(GuestArgs),
 
 static const ApiColumn pending_columns[] = {
     { "key", API_STRING, .doc = "Key." },
-    { "value", API_STRING, .optional = true, .doc = "Present value." },
-    { "pending", API_STRING, .optional = true, .doc = "Value from the next start on." },
+    { "value", API_ANY, .optional = true, .doc = "Present value, in the type of its option." },
+    { "pending", API_ANY, .optional = true, .doc = "Value from the next start on." },
     { "delete", API_INTEGER, .optional = true,
       .doc = "1: removed at the next start; 2: with its volume." },
     { 0 },
@@ -117,15 +117,14 @@ pending_run(ApiCall *call, const void *data, GError **error)
 
     for (guint i = 0; i < rows->len; i++) {
         const GuestPendingRow *row = rows->pdata[i];
-        bool secret = strcmp(row->key, "cipassword") == 0;
         JsonObject *object = json_object_new();
 
         json_object_set_string_member(object, "key", row->key);
         if (row->value != NULL) {
-            json_object_set_string_member(object, "value", secret ? "**********" : row->value);
+            json_object_set_member(object, "value", qemu_value_json(row->key, row->value));
         }
         if (row->pending != NULL) {
-            json_object_set_string_member(object, "pending", secret ? "**********" : row->pending);
+            json_object_set_member(object, "pending", qemu_value_json(row->key, row->pending));
         }
         if (row->removal != 0) {
             json_object_set_int_member(object, "delete", row->removal);
@@ -208,7 +207,7 @@ is_removal_protected(const Setting *setting, const char *name, GError **error)
         || !guest_get_bool(guest_config_main(setting->file->config), "protection", false)) {
         return false;
     }
-    q_set_error(error, Q_ERROR_DENIED, "can't remove drive '%s' - protection mode enabled", name);
+    q_set_error(error, Q_ERROR_BUSY, "can't remove drive '%s' - protection mode enabled", name);
     return true;
 }
 

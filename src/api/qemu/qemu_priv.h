@@ -103,6 +103,9 @@ bool qemu_guest_call(ApiCall *call, uint32_t vmid, GuestCall *guest, GError **er
 /** qemu_check_exists: an early, clear refusal. */
 bool qemu_check_exists(ApiCall *call, uint32_t vmid, GError **error);
 
+/** qemu_value_json: (transfer full): @value in the JSON type of option @name; secrets masked. */
+JsonNode *qemu_value_json(const char *name, const char *value);
+
 /** qemu_config_json: the keys of @section as an answer: numbers where the key is one. */
 JsonObject *qemu_config_json(const GuestSection *section);
 

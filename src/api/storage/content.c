@@ -204,9 +204,17 @@ one_run(ApiCall *call, const void *data, GError **error)
     const OneArgs *args = data;
     CfsClient *cfs = api_cfs(call, error);
     g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
-    const QSection *section = set != NULL ? storage_set_section(set, args->storage, error) : NULL;
-
-    return section != NULL ? q_json_node_object(state_row(set, section)) : NULL;
+    if (set == NULL) {
+        return NULL;
+    }
+    const QSection *section = storage_set_section(set, args->storage, NULL);
+    if (section == NULL) {
+        /* The CSI plugin matches the first words, other clients the last. */
+        q_set_error(error, Q_ERROR_NOT_FOUND, "No such storage: storage '%s' does not exist",
+                    args->storage);
+        return NULL;
+    }
+    return q_json_node_object(state_row(set, section));
 }
 
 const ApiMethod api_storage_one = {

@@ -41,11 +41,6 @@ rows_of(GPtrArray *found, const char *first, const char *second, GError **error)
     guint step = second != NULL ? 2 : 1;
 
     if (found == NULL) {
-        /* Whatever was asked does not answer: 595 and 404 would speak of the node and of the path.
-         */
-        if (error != NULL) {
-            q_error_set_http_status(*error, 500);
-        }
         return NULL;
     }
     JsonArray *rows = json_array_new();

@@ -38,7 +38,7 @@ vm_destroy_check(const VmDestroy *args, CfsClient *cfs, const GuestFile *file, G
         return false;
     }
     if (guest_get_bool(guest_config_main(file->config), "protection", false)) {
-        return q_set_error(error, Q_ERROR_DENIED, "can't remove VM %u - protection mode enabled",
+        return q_set_error(error, Q_ERROR_BUSY, "can't remove VM %u - protection mode enabled",
                            args->vmid);
     }
     if (ha.state != NULL && !args->purge) {

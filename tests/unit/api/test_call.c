@@ -1,4 +1,6 @@
+#include <errno.h>
 #include <string.h>
+#include "api/answer.h"
 #include "api/call.h"
 #include "api/index.h"
 #include "api/nodes/methods.h"
@@ -240,6 +242,80 @@ test_answers(void)
     }
 }
 
+static void
+test_types(void)
+{
+    static const ApiColumn columns[] = {
+        { "flag", API_BOOLEAN, .optional = true },
+        { "count", API_INTEGER, .optional = true },
+        { "rate", API_NUMBER, .optional = true },
+        { "port", API_STRING, .optional = true },
+        { 0 },
+    };
+    static const ApiMethod method = { .returns = API_ROWS, .columns = columns };
+    static const char *const cases[][2] = {
+        { "[{\"flag\":true},{\"flag\":\"no\"}]", "[{\"flag\":1},{\"flag\":0}]" },
+        { "[{\"count\":\"12\"},{\"count\":3.0}]", "[{\"count\":12},{\"count\":3}]" },
+        { "[{\"count\":\"many\"},{\"count\":1.5}]", "[{\"count\":\"many\"},{\"count\":1.5}]" },
+        { "[{\"port\":22,\"rate\":\"0.5\"}]", "[{\"port\":\"22\",\"rate\":0.5}]" },
+        { "[{\"count\":null,\"other\":true}]", "[{\"other\":true}]" },
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_autoptr(JsonNode) node = q_json_parse(cases[i][0], -1, NULL);
+        api_answer_normalize(&method, node);
+        g_autofree char *text = q_json_text(node, Q_JSON_COMPACT);
+        g_assert_cmpstr(text, ==, cases[i][1]);
+    }
+}
+
+/* Fails with the error code in @code; -1 blames a parameter, -2 is a failed system call. */
+typedef struct {
+    int64_t code;
+} FailArgs;
+
+static JsonNode *
+fail_run(ApiCall *call, const void *data, GError **error)
+{
+    int64_t code = ((const FailArgs *)data)->code;
+
+    if (code == -1) {
+        api_blame(error, "code", "wrong");
+    } else if (code == -2) {
+        q_set_error_errno(error, EACCES, "open");
+    } else {
+        q_set_error(error, (QError)code, "failed");
+    }
+    return NULL;
+}
+
+static void
+test_status_codes(void)
+{
+    static const ApiParam params[] = { API_PARAM(FailArgs, code, API_INTEGER, .doc = "Code."),
+                                       { 0 } };
+    static const ApiMethod method = {
+        .name = "fail", .params = params, .access = "all", .run = fail_run
+    };
+    ApiSession session = { .user = "root@pam", .node = "node1", .origin = API_FROM_HTTP };
+
+    for (int code = -2; code < Q_ERROR_CODES; code++) {
+        g_autoptr(JsonObject) raw = json_object_new();
+        g_autoptr(GError) error = NULL;
+        int expected = code == -1                        ? 400
+                       : code == Q_ERROR_UNAUTHENTICATED ? 401
+                       : code == Q_ERROR_DENIED          ? 403
+                                                         : 500;
+
+        json_object_set_int_member(raw, "code", code);
+        g_assert_null(api_call(&session, &method, raw, NULL, &error));
+        g_assert_cmpint(q_error_http_status(error), ==, expected);
+    }
+    g_autoptr(GError) unknown = NULL;
+    g_assert_null(call_as("root@pam", API_GET, "/nothing", "{}", NULL, &unknown));
+    g_assert_cmpint(q_error_http_status(unknown), ==, 501);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -255,6 +331,8 @@ main(int argc, char **argv)
     g_test_add_func("/call/tasks", test_tasks);
     g_test_add_func("/call/index", test_index);
     g_test_add_func("/call/answers", test_answers);
+    g_test_add_func("/call/types", test_types);
+    g_test_add_func("/call/status-codes", test_status_codes);
     int status = g_test_run();
     const char *const remove[] = { "rm", "-rf", folder, NULL };
     q_run(remove, NULL, NULL, NULL, NULL);

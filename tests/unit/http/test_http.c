@@ -365,6 +365,16 @@ test_answers(void)
     g_assert_cmpstr(q_error_blames(read)->pdata[0], ==, "memory");
     g_assert_cmpstr(q_error_blames(read)->pdata[1], ==, "too small");
     http_answer_clear(&bad);
+
+    /* Status 500 says nothing about the cause, so nodes send each other the code. */
+    g_autoptr(GError) missing = g_error_new(Q_ERROR, Q_ERROR_NOT_FOUND, "no such job");
+    HttpAnswer gone = http_answer_error_to_node(HTTP_JSON, missing);
+    g_autoptr(GBytes) gone_body = g_bytes_new(gone.body, strlen(gone.body));
+    g_clear_error(&read);
+    g_assert_null(http_answer_read(gone.status, gone.phrase, gone_body, NULL, &read));
+    g_assert_error(read, Q_ERROR, Q_ERROR_NOT_FOUND);
+    g_assert_cmpint(q_error_http_status(read), ==, 500);
+    http_answer_clear(&gone);
     http_answer_clear(&ext);
 }
 
