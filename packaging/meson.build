@@ -1,5 +1,5 @@
 units = 'lib' / 'systemd' / 'system'
-foreach name : ['apid', 'cfsd', 'crmd', 'guests', 'lrmd', 'proxyd', 'schedd', 'watchdogd', 'witnessd']
+foreach name : ['apid', 'cfsd', 'crmd', 'guests', 'lrmd', 'netd', 'proxyd', 'schedd', 'watchdogd', 'witnessd']
   install_data('systemd' / 'quorate-' + name + '.service', install_dir: units)
 endforeach
 install_data('systemd/corosync.service.d/quorate.conf', install_dir: units / 'corosync.service.d')

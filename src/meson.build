@@ -5,7 +5,7 @@ folders = [
   'needs', 'sim',
   'sys',
   'lab',
-  'cluster', 'witness', 'cfs', 'notify', 'access', 'task', 'console', 'storage', 'guest', 'replication', 'stats', 'ha', 'view', 'ops', 'api', 'http', 'cli', 'programs',
+  'cluster', 'witness', 'cfs', 'notify', 'netd', 'access', 'task', 'console', 'storage', 'guest', 'replication', 'stats', 'ha', 'view', 'ops', 'api', 'http', 'cli', 'programs',
 ]
 
 pure = []

@@ -262,7 +262,7 @@ static int
 run_daemon(Lab *lab, char **args, GError **error)
 {
     static const char *const names[] = { "corosync", "cfsd", "crmd",   "lrmd", "watchdogd",
-                                         "schedd",   "apid", "proxyd", NULL };
+                                         "schedd",   "apid", "proxyd", "netd", NULL };
     const char *verb = args[0], *name = args[2];
     int node = lab_node_index(lab, args[1], error);
 

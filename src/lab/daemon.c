@@ -32,6 +32,7 @@ static const Unit units[] = {
     { "quorate-watchdogd" },
     { "quorate-cfsd", .argument = "-f", .watchdog_ms = 2000 },
     { "corosync", .argument = "-f", .needs = { "/etc/corosync/corosync.conf", "/etc/corosync/authkey" } },
+    { "quorate-netd" },
     { "quorate-lrmd" },
     { "quorate-crmd" },
     { "quorate-schedd" },
@@ -41,8 +42,8 @@ static const Unit units[] = {
 /* clang-format on */
 
 const char *const lab_daemon_names[] = {
-    "quorate-watchdogd", "quorate-cfsd", "corosync",       "quorate-lrmd", "quorate-crmd",
-    "quorate-schedd",    "quorate-apid", "quorate-proxyd", NULL,
+    "quorate-watchdogd", "quorate-cfsd",   "corosync",     "quorate-netd",   "quorate-lrmd",
+    "quorate-crmd",      "quorate-schedd", "quorate-apid", "quorate-proxyd", NULL,
 };
 
 struct LabDaemon {

@@ -22,5 +22,6 @@ programs += { 'quorate-apid': { 'sources': files('apid.c'), 'dependencies': [htt
 programs += { 'quorate-proxyd': { 'sources': files('proxyd.c'), 'dependencies': [http_dep] } }
 command_links += ['ha-manager', 'pvecm', 'pvesh', 'pvesm', 'pvesr', 'pveum', 'qm']
 endif
+programs += { 'quorate-netd': { 'sources': files('netd.c'), 'dependencies': [netd_daemon_dep] } }
 programs += { 'quorate-witnessd': { 'sources': files('witnessd.c'), 'dependencies': [witness_server_dep] } }
 programs += { 'quorate-sim': { 'sources': files('quorate_sim.c'), 'dependencies': [sim_dep] } }

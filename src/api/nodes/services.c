@@ -15,6 +15,7 @@ static const struct {
     { "cron",               "cron",              "Regular jobs" },
     { "postfix",            "postfix",           "Mail" },
     { "pve-cluster",        "quorate-cfsd",      "Cluster filesystem at /etc/pve", .needed = true },
+    { "pve-firewall",       "quorate-netd",      "Firewall and software-defined networks" },
     { "pve-ha-crm",         "quorate-crmd",      "High availability: manager of the cluster" },
     { "pve-ha-lrm",         "quorate-lrmd",      "High availability: services of this node" },
     { "pvedaemon",          "quorate-apid",      "API, privileged part", .needed = true },
@@ -28,9 +29,9 @@ static const struct {
 };
 /* clang-format on */
 #define NAMES                                                                                      \
-    API_VALUES("chrony", "corosync", "cron", "postfix", "pve-cluster", "pve-ha-crm", "pve-ha-lrm", \
-               "pvedaemon", "pveproxy", "pvescheduler", "pvestatd", "quorate-watchdogd", "sshd",   \
-               "syslog", "systemd-journald", "systemd-timesyncd")
+    API_VALUES("chrony", "corosync", "cron", "postfix", "pve-cluster", "pve-firewall",             \
+               "pve-ha-crm", "pve-ha-lrm", "pvedaemon", "pveproxy", "pvescheduler", "pvestatd",    \
+               "quorate-watchdogd", "sshd", "syslog", "systemd-journald", "systemd-timesyncd")
 
 typedef struct {
     char *node, *service;

@@ -22,7 +22,7 @@ PASSWORD = "a-secret"
 SERVER_ADDRESS = "10.77.0.254"
 TARGET = "iqn.2026-01.test.quorate:shared"
 STORAGES = ("zfs", "nfs3", "nfs4", "lvm", "shared")
-DAEMONS = ("watchdogd", "cfsd", "apid", "proxyd", "crmd", "lrmd", "schedd")
+DAEMONS = ("watchdogd", "cfsd", "apid", "proxyd", "crmd", "lrmd", "schedd", "netd")
 
 AGENT_UNIT = """[Unit]
 DefaultDependencies=no
