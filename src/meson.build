@@ -1,11 +1,11 @@
 # Bottom-up. A folder may include only folders listed before it.
 folders = [
   'base',
-  'cfs/core', 'ha/core', 'storage/core', 'guest/core', 'access/core', 'witness/core', 'replication/core', 'network/core', 'notify/core',
+  'cfs/core', 'ha/core', 'storage/core', 'guest/core', 'access/core', 'witness/core', 'replication/core', 'network/core', 'firewall/core', 'notify/core',
   'needs', 'sim',
   'sys',
   'lab',
-  'cluster', 'witness', 'cfs', 'notify', 'netd', 'access', 'task', 'console', 'storage', 'guest', 'replication', 'stats', 'ha', 'view', 'ops', 'api', 'http', 'cli', 'programs',
+  'cluster', 'witness', 'cfs', 'firewall', 'notify', 'netd', 'access', 'task', 'console', 'storage', 'guest', 'replication', 'stats', 'ha', 'view', 'ops', 'api', 'http', 'cli', 'programs',
 ]
 
 pure = []

@@ -1,0 +1,30 @@
+#pragma once
+#include "cfs/client.h"
+#include "firewall/core/inputs.h"
+
+/* Fills FwInputs from /etc/pve and from this host. All calls wait for cfsd. */
+
+/** fw_load: Returns: (transfer full): facts, SDN, all firewall files with their good versions, and
+ *  the NICs of the VMs on this node */
+FwInputs *fw_load(CfsClient *cfs, GError **error);
+
+/** fw_load_prefixes: Returns: (transfer none): the paths to watch, for cfs_client_watch() */
+const char *const *fw_load_prefixes(void);
+
+/** fw_load_path: updates @inputs after a change of the file or directory @path. @changed is set to
+ *  true if that can affect the ruleset, and is otherwise left as it is. */
+bool fw_load_path(FwInputs *inputs, CfsClient *cfs, const char *path, bool *changed,
+                  GError **error);
+
+/** fw_load_facts: the time, and the addresses of this host, the nodes and the witness */
+bool fw_load_facts(FwInputs *inputs, CfsClient *cfs, GError **error);
+
+/** fw_load_guest_nics: replaces the NICs of a VM by those in its configuration (nullable) */
+void fw_load_guest_nics(FwInputs *inputs, uint32_t vmid, const char *config_text);
+
+/*
+ * A valid file is held back, and its good version stays in force, while the file at fw_held_path()
+ * contains fw_held_text() of the file's present text.
+ */
+char *fw_held_path(const char *path);
+char *fw_held_text(const char *text, const char *reason);
