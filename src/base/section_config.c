@@ -1,6 +1,7 @@
 #include "base/section_config.h"
 #include <string.h>
 #include "base/property_string.h"
+#include "base/section_repeat.h"
 #include "base/section_syntax.h"
 #include "base/text_lines.h"
 
@@ -219,7 +220,7 @@ read_setting(Reader *reader, const char *text)
         warn(reader, "'%s' is ignored: expected 'KEY VALUE'", text);
         line.value = g_strdup(text);
     } else {
-        if (find_line(reader->section, line.key) != NULL) {
+        if (find_line(reader->section, line.key) != NULL && !q_section_key_repeats(line.key)) {
             warn(reader, "'%s' is there twice, the first one counts", line.key);
         }
         line.written = keeps_spelling(text, &line) ? g_strdup(text) : NULL;
@@ -603,6 +604,30 @@ q_section_set(QSection *section, const char *key, const char *value)
         g_autofree char *old = line->value;
         line->value = g_strdup(value);
         g_clear_pointer(&line->written, g_free);
+    }
+}
+
+char **
+q_section_get_all(const QSection *section, const char *key)
+{
+    g_autoptr(GStrvBuilder) values = g_strv_builder_new();
+
+    for (guint i = 0; i < section->lines->len; i++) {
+        const Line *line = &g_array_index(section->lines, Line, i);
+
+        if (g_strcmp0(line->key, key) == 0) {
+            g_strv_builder_add(values, line->value);
+        }
+    }
+    return g_strv_builder_end(values);
+}
+
+void
+q_section_set_all(QSection *section, const char *key, const char *const *values)
+{
+    remove_key(section, key);
+    for (; values != NULL && *values != NULL; values++) {
+        add_line(section, (Line){ .key = g_strdup(key), .value = g_strdup(*values) });
     }
 }
 

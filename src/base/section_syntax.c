@@ -1,5 +1,6 @@
 #include "base/section_syntax.h"
 #include <string.h>
+#include "base/section_repeat.h"
 
 #define BLANKS " \t"
 
@@ -12,6 +13,9 @@ static const char *const file_types[] = {
     "local",
     "pam pve ldap ad openid",
     "cpu-model",
+    "simple vlan qinq vxlan evpn faucet bgp isis",
+    "vnet",
+    "subnet",
     "dir btrfs nfs cifs cephfs glusterfs zfspool zfs lvm lvmthin iscsi iscsidirect rbd pbs esxi",
 };
 
@@ -33,6 +37,8 @@ static const char literal_keys[] =
     "user_classes "
     "sync_attributes sync-defaults-options acr-values client-id client-key groups-autocreate "
     "groups-claim groups-overwrite query-userinfo";
+
+static const char repeating_keys[] = "dhcp-range";
 
 /* The end of the key or type at the start of @text. */
 static size_t
@@ -126,6 +132,12 @@ bool
 q_section_line_has_known_key(const char *line)
 {
     return find_key(line, name_length(line)) != NULL;
+}
+
+bool
+q_section_key_repeats(const char *key)
+{
+    return find_word(repeating_keys, key, strlen(key)) != NULL;
 }
 
 bool
