@@ -133,7 +133,8 @@ files_set_size(Files *files, const char *path, uint64_t size_bytes, bool allocat
     if (files->nfs != NULL) {
         return nfs_files_set_size(files->nfs, path, size_bytes);
     }
-    int fd = open(path, O_WRONLY | O_CLOEXEC);
+    /* Where fallocate() is unsupported, as on NFSv3, posix_fallocate() reads and writes. */
+    int fd = open(path, O_RDWR | O_CLOEXEC);
     if (fd < 0) {
         return errno;
     }
