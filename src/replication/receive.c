@@ -20,6 +20,7 @@
 #include "replication/transfer.h"
 #include "replication/volumes.h"
 #include "storage/volume.h"
+#include "storage/zfs_cache.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 
@@ -599,6 +600,7 @@ open_store(Receiver *receiver, GError **error)
     if (receiver->lock == NULL || !replica_receiver(receiver->vmid, error)) {
         return false;
     }
+    zfs_cache_enable(receiver->number != REPLICATION_MOVING);
     /* Again, now that nobody else can promote it. */
     receiver->replica = replica_read(receiver->vmid, receiver->job);
     return check_source(receiver, true, error);
@@ -670,6 +672,7 @@ replication_receive_main(const char *job, const char *source)
         q_notice("copy of guest %u from node '%s' (job %s): %s", receiver.vmid, source, job,
                  error->message);
     }
+    zfs_cache_enable(false);
     g_ptr_array_unref(receiver.volumes); /* images are closed before their parts are dropped */
     if (!done && receiver.replica != NULL) {
         replica_settle(receiver.replica, receiver.set, NULL);

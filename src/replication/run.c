@@ -13,6 +13,7 @@
 #include "replication/points.h"
 #include "replication/volumes.h"
 #include "storage/activation.h"
+#include "storage/zfs_cache.h"
 #include "sys/clock.h"
 #include "sys/process.h"
 
@@ -653,7 +654,9 @@ work_watched(Run *run, GError **error)
     run->run = &watched;
     TargetWatch *watch = target_watch_new(run->job->target, cancel);
     g_cancellable_push_current(cancel);
+    zfs_cache_enable(true);
     bool done = work(run, &failed);
+    zfs_cache_enable(false);
     g_cancellable_pop_current(cancel);
     target_watch_free(watch);
     run->run = asked;

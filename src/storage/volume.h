@@ -92,10 +92,10 @@ bool storage_receive(StorageSet *set, const char *volid, const char *base, const
                      int fd, GError **error);
 
 /*
- * The stage of a volume: its next state, received beside it. The volume, which need not exist,
- * reads as before until the stage is committed, whoever dies and whatever a receiving tool still
- * does. Only where STORAGE_CAN_REPLICATE; nobody else works on the volume or its snapshots
- * meanwhile.
+ * The stage of a volume: its next state, received beside it or so that it can be undone. After a
+ * drop the volume, which need not exist, reads as before, whichever process died and whatever a
+ * receiving tool still does. Only where STORAGE_CAN_REPLICATE; nothing else uses the volume or its
+ * snapshots until the commit or drop.
  */
 
 /** storage_streams: whether copies of @volid are best made of its snapshots, on @storage (NULL: the

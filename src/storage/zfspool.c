@@ -16,8 +16,6 @@
  * files, a mounted dataset with one file, disk.raw. What new ones are says the user property
  * quorate:volumes=zvol|file of the pool's dataset; what one is, its ZFS type. Snapshots, clones and
  * streams are the same for both.
- *
- * Only `zfs get -Hp -o name,property,value` is parsed: every ZFS has it alike.
  */
 
 #define DISK_FILE "disk.raw"
@@ -25,8 +23,6 @@
 #define COPY_PREFIX "copy-"
 #define VOLUME_PROPERTIES "type,volsize,used,usedbyrefreservation,origin,creation"
 #define MIB ((uint64_t)1 << 20)
-
-enum { BUSY_TRIES = 50, BUSY_WAIT_US = 100000 };
 
 const char *
 zfs_pool(const QSection *section)
@@ -52,84 +48,6 @@ snapshot_of(const QSection *section, const char *name, const char *snapshot)
 }
 
 /* ------------------------------------------------------------------ asking */
-
-static GHashTable *
-parse_properties(const char *text)
-{
-    GHashTable *found =
-        g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)g_hash_table_unref);
-    g_auto(GStrv) lines = g_strsplit(text, "\n", -1);
-    for (int i = 0; lines[i] != NULL; i++) {
-        g_auto(GStrv) fields = g_strsplit(lines[i], "\t", 3);
-
-        if (g_strv_length(fields) != 3) {
-            continue;
-        }
-        GHashTable *values = g_hash_table_lookup(found, fields[0]);
-        if (values == NULL) {
-            values = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
-            g_hash_table_insert(found, g_strdup(fields[0]), values);
-        }
-        g_hash_table_insert(values, g_strdup(fields[1]), g_strdup(fields[2]));
-    }
-    return found;
-}
-
-/* name -> (property -> value); @what and, if @children, its child datasets and its own snapshots.
- * (transfer full) */
-GHashTable *
-zfs_get(const char *what, const char *properties, bool children, GError **error)
-{
-    g_autofree char *text = NULL;
-
-    return storage_command(&text, error, "zfs", "get", "-Hp", children ? "-d1" : "", "-o",
-                           "name,property,value", properties, what, NULL)
-               ? parse_properties(text)
-               : NULL;
-}
-
-GHashTable *
-zfs_get_existing(const QSection *section, const char *const *names, const char *properties,
-                 GError **error)
-{
-    static const char *const env[] = { "LC_ALL=C", NULL };
-    g_autoptr(GStrvBuilder) builder = g_strv_builder_new();
-    g_autofree char *out = NULL, *err = NULL;
-
-    g_strv_builder_add_many(builder, "zfs", "get", "-Hp", "-o", "name,property,value", properties,
-                            zfs_pool(section), NULL);
-    g_strv_builder_addv(builder, (const char **)names);
-    g_auto(GStrv) argv = g_strv_builder_end(builder);
-    int status =
-        q_run((const char *const *)argv,
-              &(QRunOptions){ .timeout_ms = STORAGE_COMMAND_MS, .env = env }, &out, &err, error);
-    if (status < 0) {
-        return NULL;
-    }
-    if (status != 0 && !q_matches("(cannot open '[^']+': dataset does not exist\\n)+", err)) {
-        q_set_error(error, Q_ERROR_IO, "'zfs' failed with status %d: %s", status, g_strchomp(err));
-        return NULL;
-    }
-    g_autoptr(GHashTable) found = parse_properties(out);
-    /* Of a pool that is not imported, zfs reports every dataset as nonexistent. */
-    if (!g_hash_table_contains(found, zfs_pool(section))) {
-        q_set_error(error, Q_ERROR_IO,
-                    "storage '%s': ZFS dataset '%s' does not exist, or its pool is not imported",
-                    q_section_id(section), zfs_pool(section));
-        return NULL;
-    }
-    return g_steal_pointer(&found);
-}
-
-/* One property of one dataset; NULL if there is no such dataset. (transfer full) */
-char *
-zfs_get_one(const char *what, const char *property, GError **error)
-{
-    g_autoptr(GHashTable) found = zfs_get(what, property, false, error);
-    GHashTable *values = found != NULL ? g_hash_table_lookup(found, what) : NULL;
-
-    return values != NULL ? g_strdup(g_hash_table_lookup(values, property)) : NULL;
-}
 
 static uint64_t
 number(GHashTable *values, const char *property)
@@ -187,7 +105,7 @@ zfs_activate(const QSection *section, GError **error)
     return type != NULL
            || (storage_command(NULL, error, "zpool", "import", "-d", "/dev/disk/by-id", "-o",
                                "cachefile=none", top, NULL)
-               && storage_command(NULL, error, "zfs", "mount", "-a", NULL));
+               && ZFS(error, "mount", "-a"));
 }
 
 static void
@@ -324,7 +242,7 @@ zfs_open(const QSection *section, const char *name, GError **error)
         return false;
     }
     if (g_strcmp0(mounted, "no") == 0) {
-        return storage_command(NULL, error, "zfs", "mount", what, NULL);
+        return ZFS(error, "mount", what);
     }
     bool is_zvol = g_strcmp0(mounted, "-") == 0 && zvol_pool_is_imported(what);
     g_autofree char *mode = is_zvol ? zfs_get_one(what, "volmode", NULL) : NULL;
@@ -396,43 +314,20 @@ zfs_reserve(const QSection *section, uint32_t vmid, const char *wanted, const ch
     }
     g_autofree char *what = zfs_dataset(section, name);
     if (zfs_is_file(section, name)) {
-        if (!storage_command(NULL, error, "zfs", "create", what, NULL)) {
+        if (!ZFS(error, "create", what)) {
             return NULL;
         }
         if (!set_file_size(section, name, size_bytes, error)) {
-            storage_command(NULL, NULL, "zfs", "destroy", what, NULL);
+            ZFS(NULL, "destroy", what);
             return NULL;
         }
         return g_steal_pointer(&name);
     }
-    return storage_command(NULL, error, "zfs", "create",
-                           q_section_get_bool(section, "sparse", false) ? "-s" : "",
-                           block != NULL ? "-b" : "", block != NULL ? block : "", "-o",
-                           ZFS_NO_PARTITIONS, "-V", size, what, NULL)
+    return ZFS(error, "create", q_section_get_bool(section, "sparse", false) ? "-s" : "",
+               block != NULL ? "-b" : "", block != NULL ? block : "", "-o", ZFS_NO_PARTITIONS, "-V",
+               size, what)
                ? g_steal_pointer(&name)
                : NULL;
-}
-
-/* Somebody may still look at a volume that was just closed. zfs-fuse lets go of a dataset only
- * a moment after it was unmounted, and calls that an I/O error in a rollback. */
-bool
-zfs_insist(const char *verb, const char *first, const char *second, GError **error)
-{
-    for (int try = 1;; try++) {
-        g_autoptr(GError) why = NULL;
-
-        if (storage_command(NULL, &why, "zfs", verb, first, second, NULL)) {
-            return true;
-        }
-        bool in_use =
-            strstr(why->message, "busy") != NULL
-            || (strcmp(verb, "rollback") == 0 && strstr(why->message, "I/O error") != NULL);
-        if (!in_use || try == BUSY_TRIES) {
-            g_propagate_error(error, g_steal_pointer(&why));
-            return false;
-        }
-        g_usleep(BUSY_WAIT_US);
-    }
 }
 
 bool
@@ -452,8 +347,7 @@ zfs_destroy(const char *what, GError **error)
 bool
 zfs_clone_dataset(const char *snapshot, const char *to, bool is_file, GError **error)
 {
-    return storage_command(NULL, error, "zfs", "clone", is_file ? "" : "-o",
-                           is_file ? "" : ZFS_NO_PARTITIONS, snapshot, to, NULL);
+    return ZFS(error, "clone", is_file ? "" : "-o", is_file ? "" : ZFS_NO_PARTITIONS, snapshot, to);
 }
 
 static bool
@@ -476,7 +370,7 @@ zfs_unreserve(const QSection *section, const char *name, GError **error)
 {
     g_autofree char *what = zfs_dataset(section, name);
 
-    return storage_command(NULL, error, "zfs", "set", "refreservation=none", what, NULL);
+    return ZFS(error, "set", "refreservation=none", what);
 }
 
 static bool
@@ -486,9 +380,8 @@ zfs_resize(const QSection *section, const char *name, uint64_t size_bytes, GErro
     g_autofree char *size = whole_mib(size_bytes);
     g_autofree char *value = g_strconcat("volsize=", size, NULL);
 
-    return zfs_is_file(section, name)
-               ? set_file_size(section, name, size_bytes, error)
-               : storage_command(NULL, error, "zfs", "set", value, what, NULL);
+    return zfs_is_file(section, name) ? set_file_size(section, name, size_bytes, error)
+                                      : ZFS(error, "set", value, what);
 }
 
 /* ------------------------------------------------------------------ snapshots */
@@ -525,7 +418,7 @@ zfs_snapshot(const QSection *section, const char *name, const char *snapshot, GE
 {
     g_autofree char *what = snapshot_of(section, name, snapshot);
 
-    return storage_command(NULL, error, "zfs", "snapshot", what, NULL);
+    return ZFS(error, "snapshot", what);
 }
 
 /* One `zfs snapshot` is atomic within a pool. zfs-fuse, which has no zvols, takes one name only. */
@@ -548,8 +441,8 @@ zfs_snapshot_together(const QSection *const *sections, const char *const *names,
     for (guint i = 0; i < count; i++) {
         g_ptr_array_add(argv, snapshot_of(sections[i], names[i], snapshot));
     }
-    return q_run_ok((const char *const *)argv->pdata,
-                    &(QRunOptions){ .timeout_ms = STORAGE_COMMAND_MS }, NULL, error);
+    return zfs_run((const char *const *)argv->pdata,
+                   &(QRunOptions){ .timeout_ms = STORAGE_COMMAND_MS }, error);
 }
 
 static bool
@@ -574,9 +467,7 @@ unmounted(const QSection *section, const char *name,
     }
     bool ok = work(what, data, error);
     g_autofree char *after = zfs_get_one(what, "mounted", NULL);
-    return (g_strcmp0(after, "no") != 0
-            || storage_command(NULL, ok ? error : NULL, "zfs", "mount", what, NULL))
-           && ok;
+    return (g_strcmp0(after, "no") != 0 || ZFS(ok ? error : NULL, "mount", what)) && ok;
 }
 
 static bool
@@ -703,7 +594,7 @@ zfs_send(const QSection *section, const char *name, const char *base, const char
     g_autofree char *from = base != NULL ? g_strconcat("@", base, NULL) : NULL;
     const char *const argv[] = { "zfs", "send", from != NULL ? "-i" : what, from, what, NULL };
 
-    return q_run_ok(argv, &(QRunOptions){ .output_fd = fd }, NULL, error);
+    return zfs_run(argv, &(QRunOptions){ .output_fd = fd }, error);
 }
 
 static bool
@@ -711,7 +602,7 @@ do_receive(const char *what, gpointer fd, GError **error)
 {
     const char *const argv[] = { "zfs", "receive", "-F", what, NULL };
 
-    return q_run_ok(argv, &(QRunOptions){ .input_fd = *(int *)fd }, NULL, error);
+    return zfs_run(argv, &(QRunOptions){ .input_fd = *(int *)fd }, error);
 }
 
 static bool

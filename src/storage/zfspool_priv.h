@@ -1,19 +1,28 @@
 #pragma once
 #include "storage/plugin.h"
+#include "sys/process.h"
 
-/* What zfspool.c and zfspool_stage.c share. @name is a volume's, @what a dataset or a snapshot. */
+/* What the files zfspool*.c share. @name is a volume's, @what a dataset or a snapshot. */
 
 /* For every zvol that is created: the host's kernel does not read the guest's partition table. */
 #define ZFS_NO_PARTITIONS "volmode=dev"
 
 const char *zfs_pool(const QSection *section);
 char *zfs_dataset(const QSection *section, const char *name);
+/** zfs_get: (transfer full): name -> (property -> value), of @what and, if @children, of its child
+ *  datasets and its own snapshots. It may hold more than was asked for. */
 GHashTable *zfs_get(const char *what, const char *properties, bool children, GError **error);
 /** zfs_get_existing: as zfs_get(), for those of the NULL-terminated @names that exist.
  *  Errors: Q_ERROR_IO if the storage's own dataset is missing, so that nothing is known of them */
 GHashTable *zfs_get_existing(const QSection *section, const char *const *names,
                              const char *properties, GError **error);
 char *zfs_get_one(const char *what, const char *property, GError **error);
+
+/** zfs_run: every `zfs` command that changes something. Empty words are left out.
+ *  @options: (nullable): NULL sets the usual time limit */
+bool zfs_run(const char *const *argv, const QRunOptions *options, GError **error);
+#define ZFS(error, ...) zfs_run((const char *[]){ "zfs", __VA_ARGS__, NULL }, NULL, error)
+void zfs_cache_flush(void);
 
 /** zfs_insist: zfs VERB FIRST [SECOND], for some seconds again while ZFS says "busy" */
 bool zfs_insist(const char *verb, const char *first, const char *second, GError **error);
@@ -24,5 +33,14 @@ bool zfs_is_file(const QSection *section, const char *name);
 bool zfs_open(const QSection *section, const char *name, GError **error);
 bool zfs_send(const QSection *section, const char *name, const char *base, const char *snapshot,
               int fd, GError **error);
+
+/* A stage that is the zvol @what itself; see zfspool_direct.c. */
+
+/** zfs_direct_begin: @direct: (out): whether streams that build on @base can go into @what */
+bool zfs_direct_begin(const char *what, const char *base, bool *direct, GError **error);
+bool zfs_direct_is_open(const char *what);
+bool zfs_direct_receive(const char *what, const char *snapshot, int fd, GError **error);
+bool zfs_direct_commit(const char *what, GError **error); /* both: fine if it is not open */
+bool zfs_direct_drop(const char *what, GError **error);
 
 extern const StorageStage zfs_stage;

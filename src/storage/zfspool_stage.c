@@ -9,7 +9,8 @@
  * `zfs receive` into a volume first takes it back to the base, and what it had beyond that is gone:
  * after a migration or a rollback that is the only complete copy. So streams go into a clone of the
  * base. ZFS wants that clone to own the base: it is promoted, and has the volume's older snapshots
- * until it takes the volume's name, or gives them back.
+ * until it takes the volume's name, or gives them back. Only a zvol that has nothing beyond the
+ * base needs no clone (zfspool_direct.c).
  */
 
 typedef struct {
@@ -93,7 +94,9 @@ stage_drop(const QSection *section, const char *name, GError **error)
 {
     g_auto(Stage) stage = { 0 };
 
-    if (!stage_look(section, name, NULL, &stage, error) || !take_back(&stage, error)) {
+    if (!stage_look(section, name, NULL, &stage, error) || !take_back(&stage, error)
+        || !(exists(&stage, stage.volume) ? zfs_direct_drop(stage.volume, error)
+                                          : zfs_direct_commit(stage.volume, error))) {
         return false;
     }
     clear_away(&stage, NULL); /* no reason not to start a guest: the next stage says it */
@@ -101,17 +104,22 @@ stage_drop(const QSection *section, const char *name, GError **error)
 }
 
 static bool
-stage_begin(const QSection *section, const char *name, const char *base, GError **error)
+begin(const QSection *section, const char *name, const char *base, bool may_be_direct,
+      GError **error)
 {
     g_auto(Stage) stage = { 0 };
+    bool direct = false;
 
     if (!stage_look(section, name, NULL, &stage, error) || !take_back(&stage, error)
-        || !clear_away(&stage, error)) {
+        || !clear_away(&stage, error)
+        || !zfs_direct_begin(stage.volume, may_be_direct ? base : NULL, &direct, error)) {
         return false;
     }
+    if (direct) {
+        return true;
+    }
     if (!exists(&stage, stage.room)
-        && !storage_command(NULL, error, "zfs", "create", "-p", "-o", "mountpoint=none", stage.room,
-                            NULL)) {
+        && !ZFS(error, "create", "-p", "-o", "mountpoint=none", stage.room)) {
         return false;
     }
     if (base == NULL) {
@@ -124,8 +132,24 @@ stage_begin(const QSection *section, const char *name, const char *base, GError 
 }
 
 static bool
-stage_receive(const QSection *section, const char *name, const char *snapshot, int fd,
-              GError **error)
+stage_begin(const QSection *section, const char *name, const char *base, GError **error)
+{
+    return begin(section, name, base, true, error);
+}
+
+static bool
+check_arrived(const char *dataset, const char *snapshot, GError **error)
+{
+    g_autofree char *what = g_strconcat(dataset, "@", snapshot, NULL);
+    g_autofree char *type = zfs_get_one(what, "type", NULL);
+
+    return type != NULL
+           || q_set_error(error, Q_ERROR_INVALID, "the stream held no snapshot '%s'", snapshot);
+}
+
+static bool
+receive_beside(const QSection *section, const char *name, const char *snapshot, int fd,
+               GError **error)
 {
     g_auto(Stage) stage = { 0 };
 
@@ -138,24 +162,37 @@ stage_receive(const QSection *section, const char *name, const char *snapshot, i
     const char *const of_zvol[] = { "zfs", "receive", "-o", ZFS_NO_PARTITIONS, stage.next, NULL };
     const char *const *argv = creates_zvol ? of_zvol : plain;
     /* One of this name that is here was deleted at home, and the name given again. */
-    if ((exists(&stage, what) && !zfs_destroy(what, error))
-        || !q_run_ok(argv, &(QRunOptions){ .input_fd = fd }, NULL, error)) {
-        return false;
-    }
-    g_autofree char *type = zfs_get_one(what, "type", NULL);
-    return type != NULL
-           || q_set_error(error, Q_ERROR_INVALID, "the stream held no snapshot '%s'", snapshot);
+    return (!exists(&stage, what) || zfs_destroy(what, error))
+           && zfs_run(argv, &(QRunOptions){ .input_fd = fd }, error)
+           && check_arrived(stage.next, snapshot, error);
+}
+
+static bool
+stage_receive(const QSection *section, const char *name, const char *snapshot, int fd,
+              GError **error)
+{
+    g_autofree char *volume = zfs_dataset(section, name);
+
+    return zfs_direct_is_open(volume) ? zfs_direct_receive(volume, snapshot, fd, error)
+                                            && check_arrived(volume, snapshot, error)
+                                      : receive_beside(section, name, snapshot, fd, error);
 }
 
 /* A stream carries no reservation. A pool without space to reserve still has a good replica. */
 static void
-reserve_space(const QSection *section, const Stage *stage)
+reserve_space(const QSection *section, const char *volume)
 {
     g_autoptr(GError) error = NULL;
 
-    if (!q_section_get_bool(section, "sparse", false)
-        && !zfs_insist("set", "refreservation=auto", stage->volume, &error)) {
-        q_warn("cannot reserve space for %s, which stays thin-provisioned: %s", stage->volume,
+    if (q_section_get_bool(section, "sparse", false)) {
+        return;
+    }
+    g_autofree char *size = zfs_get_one(volume, "volsize", NULL);
+    g_autofree char *reserved = zfs_get_one(volume, "refreservation", NULL);
+    bool is_reserved = size != NULL && reserved != NULL
+                       && g_ascii_strtoull(reserved, NULL, 10) >= g_ascii_strtoull(size, NULL, 10);
+    if (!is_reserved && !zfs_insist("set", "refreservation=auto", volume, &error)) {
+        q_warn("cannot reserve space for %s, which stays thin-provisioned: %s", volume,
                error->message);
     }
 }
@@ -167,7 +204,7 @@ give_name(const Stage *stage, const char *what, const char *name, GError **error
 }
 
 static bool
-stage_commit(const QSection *section, const char *name, GError **error)
+commit_beside(const QSection *section, const char *name, GError **error)
 {
     g_auto(Stage) stage = { 0 };
 
@@ -186,9 +223,21 @@ stage_commit(const QSection *section, const char *name, GError **error)
         zfs_destroy(stage.spent, NULL); /* no reason not to start a guest: the next stage says it */
     }
     if (strcmp(property(&stage, waits ? stage.next : stage.volume, "type"), "volume") == 0) {
-        reserve_space(section, &stage);
+        reserve_space(section, stage.volume);
     }
     return zfs_open(section, name, error);
+}
+
+static bool
+stage_commit(const QSection *section, const char *name, GError **error)
+{
+    g_autofree char *volume = zfs_dataset(section, name);
+    bool direct = zfs_direct_is_open(volume);
+
+    if (direct) {
+        reserve_space(section, volume);
+    }
+    return zfs_direct_commit(volume, error) && (direct || commit_beside(section, name, error));
 }
 
 /* ------------------------------------------------------------------ inside the pool */
@@ -212,19 +261,19 @@ pass_on(const QSection *section, const char *from, const char *base, const char 
         const char *to, GError **error)
 {
     Sending sending = { section, from, base, snapshot };
-    StoragePump *pump = stage_begin(section, to, base, error)
+    StoragePump *pump = begin(section, to, base, false, error)
                             ? storage_pump_new(STORAGE_PUMP_WRITES, send_into, &sending, error)
                             : NULL;
 
     if (pump == NULL) {
         return false;
     }
-    bool ok = stage_receive(section, to, snapshot, storage_pump_fd(pump), error);
+    bool ok = receive_beside(section, to, snapshot, storage_pump_fd(pump), error);
     if (!storage_pump_end(pump, ok ? error : NULL) || !ok) {
         stage_drop(section, to, NULL); /* else the next stage does */
         return false;
     }
-    return stage_commit(section, to, error);
+    return commit_beside(section, to, error);
 }
 
 const StorageStage zfs_stage = { stage_begin, stage_receive, stage_commit, stage_drop, pass_on };

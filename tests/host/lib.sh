@@ -50,3 +50,13 @@ counter_advances() {
     local value
     value=$(counter_read "$@") && within 900 counter_exceeds "$@" "$value"
 }
+
+# zfs_trace NODE [SCRIPT]: from now on the node's calls of zfs are logged, and SCRIPT runs after each, with its arguments
+zfs_trace() {
+    # shellcheck disable=SC2016 # for the host
+    printf '#!/bin/sh\necho "$*" >> /run/zfs-calls\n/sbin/zfs "$@" || exit\n%s\n' "${2:-}" |
+        lab exec "$1" -- sh -c 'cat > $0.new; chmod +x $0.new; mv $0.new $0; : > /run/zfs-calls' /usr/local/sbin/zfs
+}
+
+# zfs_calls NODE: ends that, and prints the calls except the storage monitor's
+zfs_calls() { on "$1" sh -c 'rm /usr/local/sbin/zfs; grep -v used,available /run/zfs-calls'; }

@@ -34,6 +34,17 @@ same "$(on node1 zfs list -Hp -t snapshot -o name,createtxg | awk '/vm-100-/ { p
 ! host_sees_guest_lvm node2;                    ok "nor has the target activated the volume group"
 same "$(on node2 zfs list -H -r -o name tank/quorate-stage)" tank/quorate-stage "and nothing is left in its staging dataset"
 
+# The receiving process dies when one of the disks has arrived.
+snapshots_on() { on "$1" zfs list -H -t snapshot -o name | grep vm-100-; }
+interrupted_run() {
+    # shellcheck disable=SC2016 # for the host
+    zfs_trace node2 '[ "$1" != receive ] || kill -KILL $PPID'
+    ! on node1 pvesr run 100-0 2> /dev/null && zfs_calls node2 | grep -q '^receive tank/vm-100-'
+}
+interrupted_run;                                ok "a run is interrupted after one disk has arrived in the replica"
+replicate node1;                                ok "the next run succeeds"
+same "$(snapshots_on node2)" "$(snapshots_on node1)" "both nodes have the same snapshots"
+
 is "$(on node1 qm migrate 100 node2 --online --with-local-disks --bwlimit 20000 2>&1 | tee /dev/stderr)" "*finished successfully*" \
     "it migrates live" || exit
 counter_advances node2 "$disk" 1;               ok "and writes on, in the same boot"
@@ -44,10 +55,16 @@ on node3 ha-manager add vm:101 --max-loss unlimited
 on node3 ha-manager rules add node-affinity home --resources vm:100 --nodes node1:100,node2:10
 within 600 ha_has_started node1 100 101;        ok "they are HA resources"
 written=$(counter_read node1 "$disk" 1)
-replicate node1
+replicate node1 && replicate node1
+complete=$(snapshots_on node2) replicated=$(counter_read node2 "$disk" 1)
+on node1 pvesr disable 100-0 # or it would repeat the run
+counter_advances node1 "$disk" 1 && interrupted_run; ok "the last run before a power cut is interrupted"
 lab power off node1
+within 300 on node3 pvesr enable 100-0
 within 900 guest_runs_on 100 node2 && counter_advances node2 "$disk" 2; ok "after a power cut it runs from its replica" || exit
-[ "$(counter_read node2 "$disk" 1)" -ge "$written" ]; ok "with the data of the last run"
+[ "$replicated" -ge "$written" ] && [ "$(counter_read node2 "$disk" 1)" = "$replicated" ]
+ok "with the data of the last complete run"
+same "$(snapshots_on node2)" "$complete"        "on all its disks"
 within 600 guest_runs_on 101 node2;             ok "so does the UEFI VM, with a new cloud-init drive"
 on node3 ha-manager set vm:101 --state stopped
 
