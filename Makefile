@@ -17,7 +17,7 @@ deps:
 
 # A three-node cluster, a guest, a power cut: what Quorate is for. KEEP=1 leaves the lab.
 demo: deps all
-	@tools/demo $(BUILD)
+	@$(BUILD)/quorate-lab demo
 
 # Unit, golden, simulator and lab tests; ends with "N passed, N failed".
 check: deps all

@@ -37,10 +37,14 @@ programs = {}
 command_links = []
 subdir('src')
 
-# The laboratory runs the programs that lie beside it: it stays in the build folder.
+# The lab runs the programs that lie beside it, and reads its scripts from lab-data there.
+lab_data = custom_target('lab-data', output: 'lab-data',
+  input: ['src/lab/leftovers.sh', 'packaging/pam/proxmox-ve-auth', 'tools/demo', 'tools/guest/mkguest', 'tools/guest/beat.c', 'tools/guest/init'],
+  command: ['sh', '-ec', 'rm -rf "$0"; mkdir "$0"; cp "$@" "$0"', '@OUTPUT@', '@INPUT@'])
 built = {}
 foreach name, parts : programs
   built += { name: executable(name, parts['sources'], dependencies: parts['dependencies'],
+    link_depends: name == 'quorate-lab' ? lab_data : [],
     install: not name.endswith('lab'),
     install_dir: name in ['quorate', 'quorate-sim'] ? get_option('bindir') : get_option('libexecdir') / 'quorate') }
 endforeach
@@ -68,6 +72,8 @@ if node.found() and npm.found()
 else
   warning('The web console is not built: there is no Node here (apt install nodejs npm)')
 endif
+
+meson.add_install_script('packaging/install-lab', get_option('bindir'), get_option('libexecdir'), programs.keys(), command_links)
 
 subdir('packaging')
 if get_option('tests')

@@ -368,6 +368,20 @@ run_guest_image(Lab *lab, char **args, GError **error)
     return 0;
 }
 
+static int
+run_demo(Lab *lab, char **args, GError **error)
+{
+    g_autofree char *script = lab_data_path("demo");
+
+    /* The demonstration removes its lab first, so it never takes the default one. */
+    if (strcmp(lab->name, "lab") != 0) {
+        g_setenv("DEMO_LAB", lab->name, TRUE);
+    }
+    execl(script, script, lab->program_dir, NULL);
+    q_set_error_errno(error, errno, "cannot run %s, which needs python3", script);
+    return -1;
+}
+
 /* Not for people: the processes that a lab is made of. */
 static int
 run_switch(Lab *lab, char **args, GError **error)
@@ -428,6 +442,7 @@ static const Word words[] = {
     { "up", 0, -1, true, run_up, "[--nodes N] [--no-cluster] [--profile fast|steady|classic]\n"
       "             [--watchdog-only|--power-fencing] [--storage LIST] [--boot-delay S] [--keep]",
       "bring a lab up; ends when the cluster is quorate and its API answers on every node" },
+    { "demo",        0,  0, true,  run_demo,        "",                       "form a cluster, cut a node's power, and show the failover" },
     { "down",        0,  0, true,  run_down,        "",                       "remove everything of it" },
     { "exec",        1, -1, false, run_exec,        "NODE -- CMD…",           "run CMD inside the host" },
     { "shell",       1,  1, false, run_shell,       "NODE",                   "a shell inside the host" },

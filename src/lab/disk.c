@@ -11,6 +11,7 @@
 #include "sys/process.h"
 
 enum { FILE_MAX_BYTES = 1024 * 1024, PASSWORD_LENGTH = 16, COPY_TIMEOUT_MS = 60000 };
+#define PAM_SERVICE "proxmox-ve-auth"
 #define PROXY_USER "quorate-proxy"
 #define PROXY_GROUP "www-data"
 
@@ -170,19 +171,10 @@ put_files(const Lab *lab, int node, const char *disk, GError **error)
 static bool
 add_pam_services(const char *disk, GError **error)
 {
-    g_autoptr(GDir) dir = g_dir_open(LAB_SOURCE_DIR "/packaging/pam", 0, NULL);
-    const char *name;
+    g_autofree char *source = lab_data_path(PAM_SERVICE);
+    g_autofree char *text = q_file_read(source, FILE_MAX_BYTES, NULL, error);
 
-    while (dir != NULL && (name = g_dir_read_name(dir)) != NULL) {
-        g_autofree char *source = g_build_filename(LAB_SOURCE_DIR "/packaging/pam", name, NULL);
-        g_autofree char *text = q_file_read(source, FILE_MAX_BYTES, NULL, error);
-        g_autofree char *target = g_build_filename("etc-pam.d", name, NULL);
-
-        if (text == NULL || !put(disk, target, text, 0644, error)) {
-            return false;
-        }
-    }
-    return true;
+    return text != NULL && put(disk, "etc-pam.d/" PAM_SERVICE, text, 0644, error);
 }
 
 bool

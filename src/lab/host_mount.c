@@ -10,6 +10,9 @@
 #include "lab/host.h"
 #include "lab/server.h"
 #include "sys/file.h"
+#include "sys/process.h"
+
+#define ETC_COPY "/run/etc"
 
 enum { DISK_MAX = 16, MOUNTS_MAX_BYTES = 4 * 1024 * 1024 };
 
@@ -97,13 +100,20 @@ mount_own(GError **error)
     return true;
 }
 
-/* What of /etc is not the host's own is the machine's: to be read, not to be set from here. */
+/* The host's own files are mounted into a read-only copy of the machine's /etc. In the machine's
+ * own, replacing a file such as /etc/shadow would remove the mount on it, and uncover that file. */
 static bool
 protect_etc(GError **error)
 {
-    return (mount("/etc", "/etc", NULL, MS_BIND, NULL) == 0
-            && mount(NULL, "/etc", NULL, MS_REMOUNT | MS_BIND | MS_RDONLY, NULL) == 0)
-           || q_set_error_errno(error, errno, "cannot protect the machine's /etc");
+    const char *const copy[] = { "cp", "-a", "--one-file-system", "/etc/.", ETC_COPY, NULL };
+
+    if (mkdir(ETC_COPY, 0755) != 0 || mount("tmpfs", ETC_COPY, "tmpfs", MS_NOSUID, NULL) != 0) {
+        return q_set_error_errno(error, errno, "cannot mount %s", ETC_COPY);
+    }
+    return q_run_ok(copy, NULL, NULL, error)
+           && ((mount(NULL, ETC_COPY, NULL, MS_REMOUNT | MS_NOSUID | MS_RDONLY, NULL) == 0
+                && mount(ETC_COPY, "/etc", NULL, MS_MOVE, NULL) == 0 && rmdir(ETC_COPY) == 0)
+               || q_set_error_errno(error, errno, "cannot mount a copy of the machine's /etc"));
 }
 
 /* What systemd-tmpfiles and package scripts would make in a fresh /run. */

@@ -200,3 +200,12 @@ lab_host_frozen(const Lab *lab, int node)
 
     return lab_cgroup_is_frozen(cgroup);
 }
+
+char *
+lab_data_path(const char *name)
+{
+    g_autofree char *program = g_file_read_link("/proc/self/exe", NULL);
+    g_autofree char *folder = g_path_get_dirname(program);
+
+    return g_build_filename(folder, "lab-data", name, NULL);
+}

@@ -53,3 +53,6 @@ pid_t lab_pid_read(const char *path); /* 0: no such file, or that process is gon
  */
 pid_t lab_host_pid(const Lab *lab, int node, GError **error);
 bool lab_host_frozen(const Lab *lab, int node);
+
+/** lab_data_path: (transfer full): a script or other file that is installed beside the program. */
+char *lab_data_path(const char *name);

@@ -16,7 +16,8 @@ typedef struct {
 static Look
 look(const Lab *lab, bool *hangs)
 {
-    const char *const argv[] = { "bash", LAB_SOURCE_DIR "/src/lab/leftovers.sh", lab->dir, NULL };
+    g_autofree char *script = lab_data_path("leftovers.sh");
+    const char *const argv[] = { "bash", script, lab->dir, NULL };
     Look all = { .lines = g_ptr_array_new_with_free_func(g_free), .whole = true };
 
     for (int node = 1; node <= lab->nodes; node++) {

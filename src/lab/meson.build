@@ -4,7 +4,5 @@ lab = static_library('lab',
   'forward.c', 'guest_image.c', 'hardware.c', 'history.c', 'host.c', 'host_mount.c', 'init.c',
   'init_client.c', 'init_requests.c', 'lab.c', 'leftovers.c', 'machine.c', 'net.c', 'power.c', 'server.c',
   'socket.c', 'status.c', 'up.c', 'watch.c', 'watchdog.c',
-  # What a lab takes from the source tree: tools/mkguest, packaging/pam, leftovers.sh.
-  c_args: '-DLAB_SOURCE_DIR="' + meson.project_source_root() + '"',
   dependencies: [base_dep, sys_dep, gio_dep, crypt_dep])
 lab_dep = declare_dependency(link_with: lab, dependencies: [base_dep, sys_dep, crypt_dep])

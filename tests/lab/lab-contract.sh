@@ -217,6 +217,17 @@ fi
 [ "${PIPESTATUS[0]}" = 0 ]; ok "a second lab beside the first, also if nobody reads what it says"
 is "$("$QUORATE_LAB" --lab "${LAB_NAME}b" exec node1 -- hostname) $("$QUORATE_LAB" --lab "${LAB_NAME}b" exec node1 -- busybox ping -c 1 -W 1 10.77.0.2 > /dev/null; echo $?)" "node1 1" "they do not see each other"
 
+# The machine is a mount namespace with a copy of /etc here, in which the files are replaced as useradd does it.
+# shellcheck disable=SC2016 # for that shell
+accounts=$(unshare -m sh -c 'mount -t tmpfs etc /srv && cp -ax /etc/. /srv && mount --move /srv /etc || exit
+    "$@" up --nodes 1 --no-cluster > /dev/null
+    for round in before after; do
+        "$@" exec node1 -- cat /etc/shadow /etc/passwd /etc/group | md5sum
+        for file in shadow passwd group; do cp -p /etc/$file /etc/$file+ && mv /etc/$file+ /etc/$file; done
+    done
+    "$@" exec node1 -- id -un quorate-proxy; "$@" down' sh "$QUORATE_LAB" --lab "${LAB_NAME}c" | uniq -c)
+is "$accounts" "* 2 * 1 quorate-proxy" "a host keeps its accounts when the machine's files are replaced"
+
 # --- what is left -------------------------------------------------------------------------------
 second=$(cat "$QUORATE_LAB_DIR/${LAB_NAME}b/hardware.pid"); kill -9 "${second%% *}"
 is "$("$QUORATE_LAB" --lab "${LAB_NAME}b" status) $("$QUORATE_LAB" --lab "${LAB_NAME}b" exec node1 -- hostname)" "*hardware process is gone*on*node1" "the hardware's death ends nothing else, and is said"

@@ -26,6 +26,7 @@ soak_tests = [
   'guest-kernel.sh', 'guest-parts.sh', 'storage-lost.sh', 'replica-identity.sh', 'migrate-postcopy.sh',
 ]
 soak_tests += 'ha-protection.sh'
+soak_tests += 'packages.sh'
 foreach file : soak_tests
   test('soak-' + fs.stem(file), find_program(file), args: [meson.project_build_root()],
     suite: 'soak', is_parallel: false, timeout: 2 * 3600)
