@@ -2,10 +2,11 @@
 folders = [
   'base',
   'cfs/core', 'ha/core', 'storage/core', 'guest/core', 'access/core', 'witness/core', 'replication/core', 'network/core', 'firewall/core', 'notify/core',
+  'backup/core',
   'needs', 'sim',
   'sys',
   'lab',
-  'cluster', 'witness', 'cfs', 'firewall', 'notify', 'netd', 'access', 'task', 'console', 'storage', 'guest', 'replication', 'stats', 'ha', 'view', 'ops', 'api', 'http', 'cli', 'programs',
+  'cluster', 'witness', 'cfs', 'firewall', 'notify', 'netd', 'access', 'task', 'console', 'storage', 'guest', 'replication', 'backup', 'stats', 'ha', 'view', 'ops', 'api', 'http', 'cli', 'programs',
 ]
 
 pure = []

@@ -5,6 +5,7 @@ fuzz_deps = {
   'http': [http_dep, access_core_dep, console_dep],
   'config': [cluster_conf_dep, guest_core_dep, storage_core_dep, ha_core_dep],
   'login': [access_core_dep],
+  'backup': [backup_core_dep],
   'cfs': [cfs_dep, cfs_core_dep],
 }
 foreach name, deps : fuzz_deps

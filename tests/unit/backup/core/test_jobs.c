@@ -1,0 +1,152 @@
+#include <string.h>
+#include "backup/core/job_state.h"
+#include "backup/core/selection.h"
+
+static void
+test_coverage(void)
+{
+    g_autoptr(BackupCoverage) none = backup_coverage_new(NULL);
+    g_autoptr(BackupCoverage) coverage =
+        backup_coverage_new("vzdump: list\n\tvmid 102,100\n\tenabled 0\n\n"
+                            "vzdump: pool\n\tpool web\n\n"
+                            "vzdump: node\n\texclude 201\n\tnode node2\n\n"
+                            "realm-sync: other\n\tall 1\n");
+
+    g_assert_false(backup_coverage_has(none, 100, "node1", NULL));
+    g_assert_true(backup_coverage_has(coverage, 100, "node1", NULL));
+    g_assert_false(backup_coverage_has(coverage, 101, "node1", "db"));
+    g_assert_true(backup_coverage_has(coverage, 101, "node1", "web"));
+    g_assert_true(backup_coverage_has(coverage, 200, "node2", NULL));
+    g_assert_false(backup_coverage_has(coverage, 201, "node2", NULL));
+}
+
+static void
+test_selection_conflicts(void)
+{
+    static const struct {
+        const char *keys;
+        bool valid;
+    } cases[] = {
+        { "", false },
+        { "\tall 0\n", false },
+        { "\tvmid 100\n\tall 1\n", false },
+        { "\tvmid 100\n\texclude 101\n", false },
+        { "\tvmid 100\n\tpool a\n", false },
+        { "\tall 1\n\tpool a\n", false },
+        { "\tvmid 100\n\tall 0\n", true },
+        { "\texclude 100\n", true },
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_autofree char *text = g_strconcat("vzdump: job\n", cases[i].keys, NULL);
+        g_autoptr(QSectionConfig) config = q_section_config_parse(text);
+        g_autoptr(GHashTable) options = backup_job_options(q_section_config_find(config, "job"));
+
+        g_test_message("%s", text);
+        g_assert_cmpint(backup_selection_check(options, NULL), ==, cases[i].valid);
+    }
+}
+
+static int64_t
+every_hour(int64_t after_s, gpointer data)
+{
+    return (after_s / 3600 + 1) * 3600;
+}
+
+static BackupJobStep
+advance(BackupJobState *state, int64_t now_s, int64_t quorate_since_s, bool repeat_missed)
+{
+    BackupJobClock clock = { "hourly", repeat_missed, every_hour, NULL, now_s, quorate_since_s };
+
+    return backup_job_state_advance(state, &clock);
+}
+
+static void
+test_due(void)
+{
+    g_autoptr(BackupJobState) state = backup_job_state_parse(NULL);
+
+    g_assert_cmpint(advance(state, 4000, 0, true), ==, BACKUP_JOB_CHANGED); /* new: not missed */
+    g_assert_cmpint(advance(state, 7199, 0, false), ==, BACKUP_JOB_WAITS);
+    g_assert_cmpint(advance(state, 7200, 0, false), ==, BACKUP_JOB_DUE);
+    g_assert_cmpint(advance(state, 7201, 0, false), ==, BACKUP_JOB_WAITS);
+    /* A node that has just booted does not skip a run that the others are about to begin. */
+    g_assert_cmpint(advance(state, 10801, 10801, false), ==, BACKUP_JOB_DUE);
+    g_assert_cmpint(advance(state, 14500, 14499, false), ==, BACKUP_JOB_CHANGED);
+    g_assert_cmpint(advance(state, 14501, 14499, true), ==, BACKUP_JOB_WAITS);
+    g_assert_cmpint(advance(state, 90100, 90099, true), ==, BACKUP_JOB_DUE);
+    g_assert_cmpint(advance(state, 90101, 90099, true), ==, BACKUP_JOB_WAITS); /* only once */
+    g_assert_cmpint(advance(state, 100, 0, true), ==, BACKUP_JOB_CHANGED);     /* a wrong clock */
+    g_assert_cmpint(advance(state, 3600, 0, true), ==, BACKUP_JOB_DUE);
+}
+
+/* Returns: the number of overdue VMs */
+static guint
+begin(BackupJobState *state, const char *list)
+{
+    g_autoptr(GArray) vmids = backup_vmid_list(list);
+    g_autoptr(GHashTable) online = g_hash_table_new(g_str_hash, g_str_equal);
+
+    g_hash_table_add(online, (char *)"node1");
+    g_autoptr(GArray) overdue = backup_job_state_begin(state, vmids, online, 1000);
+    return overdue->len;
+}
+
+static void
+store_and_load(BackupJobState **state)
+{
+    g_autofree char *text = backup_job_state_text(*state);
+
+    backup_job_state_free(*state);
+    *state = backup_job_state_parse(text);
+}
+
+static void
+test_tries(void)
+{
+    g_autoptr(BackupJobState) state = backup_job_state_parse("damaged");
+    g_autoptr(GError) error = NULL;
+
+    begin(state, "101,100,100,102");
+    g_assert_true(backup_job_state_claim(state, 100, "node1", NULL));
+    backup_job_state_finish(state, 100, NULL);
+    g_assert_false(backup_job_state_claim(state, 100, "node2", NULL)); /* only once */
+    for (int i = 0; i < BACKUP_TRIES_MAX; i++) {
+        g_assert_true(backup_job_state_claim(state, 101, "node2", NULL)); /* the node dies */
+        g_assert_true(backup_job_state_claim(state, 102, "node2", NULL));
+        g_assert_null(state->result);
+        backup_job_state_interrupt(state, 102, "cancelled");
+        store_and_load(&state);
+    }
+    g_assert_false(backup_job_state_claim(state, 101, "node1", &error));
+    g_assert_error(error, Q_ERROR, Q_ERROR_FULL);
+    g_assert_cmpstr(state->result, ==, "2 of 3 backups failed; VM 102: cancelled");
+}
+
+static void
+test_overdue(void)
+{
+    g_autoptr(BackupJobState) state = backup_job_state_parse(NULL);
+
+    begin(state, "100,101,102");
+    backup_job_state_claim(state, 100, "node1", NULL);
+    backup_job_state_claim(state, 101, "offline", NULL);
+    g_assert_cmpuint(begin(state, "100,101"), ==, 2);
+    g_assert_nonnull(strstr(state->result, "VM 101: not backed up before"));
+    g_assert_cmpint(backup_job_state_find(state, 101)->tries, ==, 0);
+    backup_job_state_finish(state, 100, NULL);
+    backup_job_state_drop(state, 101);
+    g_assert_cmpstr(state->result, ==, "OK");
+}
+
+int
+main(int argc, char **argv)
+{
+    g_test_init(&argc, &argv, NULL);
+    g_test_add_func("/backup/coverage", test_coverage);
+    g_test_add_func("/backup/selection-conflicts", test_selection_conflicts);
+    g_test_add_func("/backup/due", test_due);
+    g_test_add_func("/backup/tries", test_tries);
+    g_test_add_func("/backup/overdue", test_overdue);
+    return g_test_run();
+}
