@@ -3,6 +3,7 @@
 #include "api/cluster/config.h"
 #include "api/cluster/cpu.h"
 #include "api/cluster/events.h"
+#include "api/cluster/mapping.h"
 #include "api/cluster/options.h"
 #include "api/cluster/resources.h"
 #include "api/access/methods.h"
@@ -11,6 +12,9 @@
 #include "api/ha/history.h"
 #include "api/ha/insight.h"
 #include "api/history.h"
+#include "api/nodes/apt.h"
+#include "api/nodes/certificates.h"
+#include "api/nodes/disks.h"
 #include "api/nodes/methods.h"
 #include "api/openapi.h"
 #include "api/pools.h"
@@ -34,6 +38,10 @@ static const ApiMethod *const *const tables[] = {
     api_access_methods,
     api_pools_methods,
     api_nodes_methods,
+    api_nodes_apt_methods,
+    api_nodes_certificates_methods,
+    api_nodes_disks_methods,
+    api_cluster_mapping_methods,
     api_tasks_methods,
     api_bulk_methods,
     api_ha_methods,

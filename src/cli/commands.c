@@ -6,11 +6,13 @@
 #include "cli/pvesm.h"
 #include "cli/pvesr.h"
 #include "cli/pveum.h"
+#include "cli/pveversion.h"
 #include "cli/qm.h"
 
 /* Every command of the house; a new file of rows adds its program here. */
 static const CliProgram *const programs[] = {
-    &cli_pvecm, &cli_ha_manager, &cli_pvesh, &cli_pvesm, &cli_pvesr, &cli_pveum, &cli_qm,
+    &cli_pvecm, &cli_ha_manager, &cli_pvesh,      &cli_pvesm,
+    &cli_pvesr, &cli_pveum,      &cli_pveversion, &cli_qm,
 };
 
 const CliProgram *

@@ -352,7 +352,9 @@ cli_complete(const CliProgram *program, char **words)
     int used;
 
     if (program->commands == NULL) {
-        offer_pvesh(&complete, count);
+        if (strcmp(program->name, "pvesh") == 0) {
+            offer_pvesh(&complete, count);
+        }
         return complete.found;
     }
     g_autofree char **before = g_memdup2(words, (count + 1) * sizeof *words);

@@ -63,7 +63,7 @@ bool pki_fingerprint_same(const char *a, const char *b);
 
 /* What the first certificate of a file says of itself. */
 typedef struct {
-    char *subject, *issuer; /* as pki_distinguished_name() */
+    char *subject, *issuer; /* "/O=A/CN=B" */
     char **names;           /* DNS names and addresses */
     int64_t from_s, until_s;
     const char *key_type; /* "rsaEncryption", "id-ecPublicKey", …; static */
@@ -72,3 +72,6 @@ typedef struct {
 void pki_info_free(PkiInfo *info);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(PkiInfo, pki_info_free)
 PkiInfo *pki_info(const char *pem, GError **error);
+
+/** pki_check_pair: whether a TLS server can use @chain with @key. Errors: Q_ERROR_INVALID */
+bool pki_check_pair(const char *chain, const char *key, GError **error);

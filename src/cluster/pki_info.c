@@ -17,15 +17,22 @@ pki_info_free(PkiInfo *info)
     }
 }
 
+/* "O=A\, Inc.,CN=B" becomes "/O=A, Inc./CN=B". */
 static char *
 take_name(int rc, gnutls_datum_t *name)
 {
-    char *text = rc == 0 ? g_strndup((const char *)name->data, name->size) : g_strdup("");
-
-    if (rc == 0) {
-        gnutls_free(name->data);
+    if (rc != 0) {
+        return g_strdup("");
     }
-    return text;
+    GString *text = g_string_new("/");
+    for (unsigned int i = 0; i < name->size; i++) {
+        bool escaped = name->data[i] == '\\' && i + 1 < name->size;
+
+        i += escaped;
+        g_string_append_c(text, name->data[i] == ',' && !escaped ? '/' : (char)name->data[i]);
+    }
+    gnutls_free(name->data);
+    return g_string_free(text, FALSE);
 }
 
 static char **
@@ -78,8 +85,10 @@ pki_info(const char *pem, GError **error)
     int rc = gnutls_x509_crt_import(cert, &data, GNUTLS_X509_FMT_PEM);
     if (rc == 0) {
         info = g_new0(PkiInfo, 1);
-        info->subject = take_name(gnutls_x509_crt_get_dn3(cert, &name, 0), &name);
-        info->issuer = take_name(gnutls_x509_crt_get_issuer_dn3(cert, &name, 0), &name);
+        info->subject =
+            take_name(gnutls_x509_crt_get_dn3(cert, &name, GNUTLS_X509_DN_FLAG_COMPAT), &name);
+        info->issuer = take_name(
+            gnutls_x509_crt_get_issuer_dn3(cert, &name, GNUTLS_X509_DN_FLAG_COMPAT), &name);
         info->names = read_names(cert);
         info->from_s = gnutls_x509_crt_get_activation_time(cert);
         info->until_s = gnutls_x509_crt_get_expiration_time(cert);
@@ -89,4 +98,25 @@ pki_info(const char *pem, GError **error)
     }
     gnutls_x509_crt_deinit(cert);
     return info;
+}
+
+bool
+pki_check_pair(const char *chain, const char *key, GError **error)
+{
+    gnutls_datum_t chain_data = { (unsigned char *)chain, (unsigned int)strlen(chain) };
+    gnutls_datum_t key_data = { (unsigned char *)key, (unsigned int)strlen(key) };
+    gnutls_certificate_credentials_t credentials;
+    int rc = gnutls_certificate_allocate_credentials(&credentials);
+
+    if (rc >= 0) {
+        rc = gnutls_certificate_set_x509_key_mem(credentials, &chain_data, &key_data,
+                                                 GNUTLS_X509_FMT_PEM);
+        gnutls_certificate_free_credentials(credentials);
+    }
+    if (rc == GNUTLS_E_CERTIFICATE_KEY_MISMATCH) {
+        return q_set_error(error, Q_ERROR_INVALID, "the key does not match the first certificate");
+    }
+    return rc >= 0
+           || q_set_error(error, Q_ERROR_INVALID, "cannot use the key with the certificates: %s",
+                          gnutls_strerror(rc));
 }

@@ -154,6 +154,27 @@ own_certificate(const char *node, GError **error)
     return certificate;
 }
 
+/* A node with a custom certificate presents that one. The cluster's CA has not signed it, so it is
+ * compared with the copy in the node's directory. */
+static gboolean
+accept_custom(GTlsConnection *tls, GTlsCertificate *shown, GTlsCertificateFlags flags,
+              gpointer node)
+{
+    g_autofree char *path =
+        g_strdup_printf("%s/nodes/%s/pveproxy-ssl.pem", Q_PVE_DIR, (char *)node);
+    GList *chain = g_tls_certificate_list_new_from_file(path, NULL);
+    bool same = chain != NULL && g_tls_certificate_is_same(chain->data, shown);
+
+    g_list_free_full(chain, g_object_unref);
+    return same;
+}
+
+static void
+free_node_name(gpointer node, GClosure *closure)
+{
+    g_free(node);
+}
+
 /* TLS with both certificates checked: ours there, the other's here, by its name. */
 static GIOStream *
 start_tls(GSocketConnection *connection, const char *own_node, const char *node, GError **error)
@@ -175,6 +196,8 @@ start_tls(GSocketConnection *connection, const char *own_node, const char *node,
     }
     if (tls != NULL) {
         g_tls_connection_set_certificate(G_TLS_CONNECTION(tls), own);
+        g_signal_connect_data(tls, "accept-certificate", G_CALLBACK(accept_custom), g_strdup(node),
+                              free_node_name, 0);
     }
     if (tls == NULL
         || !g_tls_connection_handshake(G_TLS_CONNECTION(tls), g_cancellable_get_current(),

@@ -9,6 +9,7 @@ shared_lab_tests = [
   'privileges', 'volumes-in-use',
 ]
 shared_lab_tests += 'ha-predictions'
+shared_lab_tests += 'api-compat'
 # … and those that look at how long things take, one after the other: last, as all others must end before each.
 lab_tests = ['ha-failover', 'daemon-death']
 foreach name : shared_lab_tests + lab_tests

@@ -1,11 +1,10 @@
 #include <arpa/inet.h>
 #include <string.h>
-#include "api/index.h"
 #include "api/nodes/methods.h"
 #include "sys/file.h"
 #include "sys/process.h"
 
-/* Settings of the host itself: names, time zone, disks. */
+/* Settings of the host itself: names, time zone. */
 #define RESOLV_FILE "/etc/resolv.conf"
 #define HOSTS_FILE "/etc/hosts"
 #define ZONE_DIR "/usr/share/zoneinfo/"
@@ -13,8 +12,7 @@
 enum { FILE_MAX_BYTES = 1024 * 1024, SERVERS = 3, COMMAND_MS = 20000 };
 
 typedef struct {
-    char *node, *search, *dns1, *dns2, *dns3, *data, *digest, *timezone, *type;
-    bool partitions, skipsmart;
+    char *node, *search, *dns1, *dns2, *dns3, *data, *digest, *timezone;
 } HostArgs;
 
 /* clang-format off */
@@ -187,148 +185,6 @@ static const ApiParam time_params[] = {
 };
 WRITE(api_nodes_set_time, API_PUT, "/nodes/{node}/time", "Set the time zone of a node.",
       time_params, set_time_run);
-
-/* ------------------------------------------------------------------ disks */
-
-static const ApiColumn index_columns[] = {
-    { "name", API_STRING, .doc = "What can be asked." },
-    { 0 },
-};
-const ApiMethod api_nodes_disks = {
-    .verb = API_GET,
-    .path = "/nodes/{node}/disks",
-    .doc = "What can be asked of the disks of a node.",
-    .params = node_params,
-    .returns = API_ROWS,
-    .columns = index_columns,
-    .access = "all",
-    .on_node = "node",
-    .run = api_index_run,
-};
-
-/* What a disk or one of its partitions is used for: "mounted", "LVM", "ZFS", a file system. */
-static const char *
-use_of(JsonObject *disk, bool *mounted)
-{
-    const char *type = q_json_string(disk, "fstype", NULL);
-    JsonArray *children = q_json_array(disk, "children");
-    const char *use = type == NULL                       ? NULL
-                      : strcmp(type, "LVM2_member") == 0 ? "LVM"
-                      : strcmp(type, "zfs_member") == 0  ? "ZFS"
-                                                         : type;
-
-    *mounted = *mounted || q_json_string(disk, "mountpoint", NULL) != NULL;
-    for (guint i = 0; children != NULL && i < json_array_get_length(children); i++) {
-        const char *inner = use_of(json_array_get_object_element(children, i), mounted);
-        use = use != NULL ? use : inner != NULL ? inner : "partitions";
-    }
-    return use;
-}
-
-static void
-add_disk(JsonArray *rows, JsonObject *disk, const char *parent, const HostArgs *args)
-{
-    static const char *const texts[] = { "model", "serial", "vendor", "wwn" };
-    JsonObject *row = json_object_new();
-    JsonArray *children = q_json_array(disk, "children");
-    bool mounted = false;
-    const char *use = use_of(disk, &mounted);
-
-    json_object_set_string_member(row, "devpath", q_json_string(disk, "path", ""));
-    json_object_set_int_member(row, "size", q_json_int(disk, "size", 0));
-    json_object_set_int_member(row, "gpt",
-                               g_strcmp0(q_json_string(disk, "pttype", ""), "gpt") == 0);
-    json_object_set_int_member(row, "mounted", mounted);
-    json_object_set_int_member(row, "osdid", -1);
-    json_object_set_array_member(row, "osdid-list", json_array_new());
-    for (size_t i = 0; i < G_N_ELEMENTS(texts); i++) {
-        g_autofree char *value = g_strstrip(g_strdup(q_json_string(disk, texts[i], "")));
-        if (*value != '\0') {
-            json_object_set_string_member(row, texts[i], value);
-        }
-    }
-    if (use != NULL || mounted) {
-        json_object_set_string_member(row, "used", use != NULL ? use : "mounted");
-    }
-    if (parent != NULL) {
-        json_object_set_string_member(row, "parent", parent);
-    }
-    if (args->type == NULL || (use == NULL && !mounted)) {
-        json_array_add_object_element(rows, row);
-    } else {
-        json_object_unref(row);
-    }
-    for (guint i = 0; args->partitions && children != NULL && i < json_array_get_length(children);
-         i++) {
-        add_disk(rows, json_array_get_object_element(children, i), q_json_string(disk, "path", ""),
-                 args);
-    }
-}
-
-static JsonNode *
-disks_run(ApiCall *call, const void *data, GError **error)
-{
-    const char *argv[] = { "lsblk",
-                           "--json",
-                           "--bytes",
-                           "--output",
-                           "PATH,TYPE,SIZE,MODEL,SERIAL,VENDOR,WWN,FSTYPE,MOUNTPOINT,PTTYPE",
-                           NULL };
-    g_autofree char *text = NULL;
-
-    if (!q_run_ok(argv, &(QRunOptions){ .timeout_ms = COMMAND_MS }, &text, error)) {
-        return NULL;
-    }
-    g_autoptr(JsonObject) all = q_json_parse_object(text, -1, error);
-    JsonArray *disks = all != NULL ? q_json_array(all, "blockdevices") : NULL;
-    if (all == NULL) {
-        return NULL;
-    }
-    JsonArray *rows = json_array_new();
-    for (guint i = 0; disks != NULL && i < json_array_get_length(disks); i++) {
-        JsonObject *disk = json_array_get_object_element(disks, i);
-        if (strcmp(q_json_string(disk, "type", ""), "disk") == 0) {
-            add_disk(rows, disk, NULL, data);
-        }
-    }
-    return q_json_node_array(rows);
-}
-
-static const ApiParam disks_params[] = {
-    PARAM_NODE,
-    API_PARAM(HostArgs, partitions, API_BOOLEAN, API_NAME("include-partitions"), .optional = true,
-              .def = "0", .doc = "Partitions too."),
-    API_PARAM(HostArgs, skipsmart, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "Without effect: the disks' health is not asked."),
-    API_PARAM(HostArgs, type, API_ENUM, .optional = true, API_VALUES("unused", "journal_disks"),
-              .doc = "Only those that are free."),
-    { 0 },
-};
-static const ApiColumn disks_columns[] = {
-    { "devpath", API_STRING, .doc = "Device." },
-    { "size", API_INTEGER, .renderer = "bytes", .doc = "Size." },
-    { "used", API_STRING, .optional = true, .doc = "What it is used for." },
-    { "model", API_STRING, .optional = true, .doc = "Model." },
-    { "serial", API_STRING, .optional = true, .doc = "Serial number." },
-    { "mounted", API_BOOLEAN, .doc = "Is something on it mounted?" },
-    { "gpt", API_BOOLEAN, .doc = "Does it have a GPT?" },
-    { "osdid", API_INTEGER, .doc = "Always -1: there is no Ceph." },
-    { "osdid-list", API_STRINGS, .doc = "Always empty." },
-    { "vendor", API_STRING, .optional = true, .doc = "Vendor." },
-    { 0 },
-};
-const ApiMethod api_nodes_disks_list = {
-    .verb = API_GET,
-    .path = "/nodes/{node}/disks/list",
-    .doc = "Disks of a node.",
-    .params = disks_params,
-    .returns = API_ROWS,
-    .columns = disks_columns,
-    .access = "or(perm(/, Sys.Audit), perm(/nodes/{node}, Sys.Audit))",
-    .on_node = "node",
-    .as_root = true,
-    .run = disks_run,
-};
 
 /* ------------------------------------------------------------------ what exporters ask */
 

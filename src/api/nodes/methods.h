@@ -10,8 +10,6 @@ extern const ApiMethod api_nodes_time;
 /* system.c */
 extern const ApiMethod api_nodes_command;
 extern const ApiMethod api_nodes_lxc;
-extern const ApiMethod api_nodes_certificates;
-extern const ApiMethod api_nodes_certificates_info;
 
 /* services.c */
 extern const ApiMethod api_nodes_services;
@@ -43,8 +41,6 @@ extern const ApiMethod api_nodes_set_dns;
 extern const ApiMethod api_nodes_hosts;
 extern const ApiMethod api_nodes_set_hosts;
 extern const ApiMethod api_nodes_set_time;
-extern const ApiMethod api_nodes_disks;
-extern const ApiMethod api_nodes_disks_list;
 extern const ApiMethod api_nodes_subscription;
 
 /* capabilities.c */

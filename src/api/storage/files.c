@@ -6,7 +6,9 @@
 #include "api/cluster/options.h"
 #include "api/index.h"
 #include "api/storage/storage_priv.h"
+#include "base/text_lines.h"
 #include "guest/release.h"
+#include "storage/core/storage_cfg.h"
 #include "storage/core/volume_id.h"
 #include "storage/upload.h"
 #include "storage/volume.h"
@@ -56,26 +58,52 @@ static const ApiParam copy_params[] = {
     API_PARAM(CopyArgs, storage, API_STORAGE, .optional = true,
               .doc = "Storage, if the volume names none."),
     API_PARAM(CopyArgs, volume, API_STRING, .doc = "Disk image, STORAGE:VOLUME."),
-    API_PARAM(CopyArgs, target, API_STRING, .doc = "Its copy, STORAGE:VOLUME; must not exist."),
-    API_PARAM(CopyArgs, target_node, API_NODE, .optional = true, .doc = "This node."),
+    API_PARAM(CopyArgs, target, API_STRING,
+              .doc = "New volume, [STORAGE:]VOLUME. Without a storage it is that of the source."),
+    API_PARAM(CopyArgs, target_node, API_NODE, .optional = true,
+              .doc = "Node that is to have the copy. Another node needs a shared target storage."),
     { 0 },
 };
+
+/* (transfer full): the target as a volume ID. @source: a volume ID */
+static char *
+target_volid(const CopyArgs *args, const char *source)
+{
+    return strchr(args->target, ':') != NULL
+               ? g_strdup(args->target)
+               : g_strdup_printf("%.*s:%s", (int)strcspn(source, ":"), source, args->target);
+}
+
+static bool
+check_target_node(ApiCall *call, const char *node, const char *target, GError **error)
+{
+    if (node == NULL || strcmp(node, call->node) == 0) {
+        return true;
+    }
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
+    g_autofree char *id = g_strndup(target, strcspn(target, ":"));
+    const QSection *section = set != NULL ? storage_set_section(set, id, error) : NULL;
+
+    return section != NULL
+           && ((storage_section_is_shared(section) && storage_section_is_on(section, node))
+               || api_blame(error, "target_node",
+                            "storage '%s' is not shared with node '%s'; to move a VM's local "
+                            "disks: qm migrate VMID %s --with-local-disks",
+                            id, node, node));
+}
 
 static bool
 copy_prepare(ApiCall *call, const void *data, GError **error)
 {
     const CopyArgs *args = data;
     g_autofree char *volid = api_storage_volid(args->storage, args->volume, error);
+    g_autofree char *target = volid != NULL ? target_volid(args, volid) : NULL;
 
     if (volid == NULL || !api_storage_may(call, volid, "Datastore.Allocate", error)
-        || !api_storage_may(call, args->target, "Datastore.AllocateSpace", error)) {
+        || !api_storage_may(call, target, "Datastore.AllocateSpace", error)
+        || !check_target_node(call, args->target_node, target, error)) {
         return false;
-    }
-    if (args->target_node != NULL && strcmp(args->target_node, call->node) != 0) {
-        return api_blame(error, "target_node",
-                         "volumes are copied on one node; a guest's disks move with it: qm migrate "
-                         "VMID %s --with-local-disks",
-                         args->target_node);
     }
     g_autoptr(VolumeId) id = volume_id_parse(volid, NULL);
     api_set_task(call, NULL, volume_id_storage(id));
@@ -121,8 +149,9 @@ copy_run(ApiCall *call, const void *data, GError **error)
         cfs != NULL ? api_storage_volid(args->storage, args->volume, error) : NULL;
     g_autoptr(StorageSet) set = volid != NULL ? storage_set_read(cfs, error) : NULL;
     g_autoptr(StorageVolume) stat = set != NULL ? storage_volume_stat(set, volid, error) : NULL;
+    g_autofree char *target = stat != NULL ? target_volid(args, volid) : NULL;
     g_autofree char *made =
-        stat != NULL ? make_target(set, cfs, args->target, stat->size_bytes, error) : NULL;
+        stat != NULL ? make_target(set, cfs, target, stat->size_bytes, error) : NULL;
 
     if (made == NULL) {
         return NULL;
@@ -168,11 +197,19 @@ typedef struct {
     bool verify_certificates;
 } DownloadArgs;
 
+#define PARAM_URL                                                                                  \
+    API_PARAM(DownloadArgs, url, API_STRING, .pattern = "https?://[^\\s\"\\\\]+",                  \
+              .doc = "Where the file is.")
+#define PARAM_VERIFY                                                                               \
+    API_PARAM(DownloadArgs, verify_certificates, API_BOOLEAN, .optional = true, .def = "1",        \
+              API_NAME("verify-certificates"), .doc = "Check the server's certificate.")
+#define MAY_REACH_NETWORK                                                                          \
+    "or(perm(/, Sys.Audit, Sys.Modify), perm(/nodes/{node}, Sys.AccessNetwork))"
+
 static const ApiParam download_params[] = {
     API_PARAM(DownloadArgs, node, API_NODE, .doc = "Node that downloads."),
     API_PARAM(DownloadArgs, storage, API_STORAGE, .doc = "Storage."),
-    API_PARAM(DownloadArgs, url, API_STRING, .pattern = "https?://[^\\s\"\\\\]+",
-              .doc = "Where the file is."),
+    PARAM_URL,
     API_PARAM(DownloadArgs, content, API_ENUM, API_VALUES("iso", "vztmpl", "import"),
               .doc = "What it is."),
     API_PARAM(DownloadArgs, filename, API_STRING, .max_length = 255, .doc = "Name that it gets."),
@@ -183,8 +220,7 @@ static const ApiParam download_params[] = {
               .doc = "Kind of the checksum."),
     API_PARAM(DownloadArgs, compression, API_ENUM, .optional = true,
               API_VALUES("gz", "lzo", "zst", "bz2"), .doc = "Unpack an ISO image after download."),
-    API_PARAM(DownloadArgs, verify_certificates, API_BOOLEAN, .optional = true, .def = "1",
-              API_NAME("verify-certificates"), .doc = "Check the server's certificate."),
+    PARAM_VERIFY,
     { 0 },
 };
 
@@ -232,29 +268,40 @@ proxy_line(ApiCall *call, GError **error)
     return *proxy != '\0' ? g_strdup_printf("proxy = \"%s\"\n", proxy) : g_strdup("");
 }
 
-/* The address goes by standard input: it may hold a password, and everybody reads command lines. */
+/* The address goes by standard input: it may hold a password, and everybody reads command lines.
+ * @extra: more lines of curl's configuration. @out: (out) (optional) */
 static bool
-fetch(ApiCall *call, const DownloadArgs *args, const char *path, GError **error)
+run_curl(ApiCall *call, const DownloadArgs *args, const char *extra, QRunOptions options,
+         char **out, GError **error)
 {
     g_autofree char *proxy = proxy_line(call, error);
     if (proxy == NULL) {
         return false;
     }
-    g_autofree char *config =
-        g_strdup_printf("url = \"%s\"\ngloboff\noutput = \"%s\"\n%s%s", args->url, path, proxy,
-                        args->verify_certificates ? "" : "insecure\n");
-    const char *const argv[] = { "curl",    "-K",          "-",        "--fail",       "--location",
-                                 "--proto", "=http,https", "--silent", "--show-error", NULL };
-    Download download = { call, path, 0 };
+    g_autofree char *config = g_strdup_printf("url = \"%s\"\ngloboff\n%s%s%s", args->url, extra,
+                                              proxy, args->verify_certificates ? "" : "insecure\n");
+    const char *const argv[] = { "curl",       "-K",           "-",
+                                 "--location", "--proto",      "=http,https",
+                                 "--silent",   "--show-error", NULL };
     g_autoptr(GError) why = NULL;
 
-    if (q_run_ok(argv, &(QRunOptions){ .input = config, .tick = on_tick, .data = &download }, NULL,
-                 &why)) {
+    options.input = config;
+    if (q_run_ok(argv, &options, out, &why)) {
         return true;
     }
     /* curl repeats an address that it cannot read, and others read the log of a task. */
     g_autofree char *said = trail_shown(why->message, TRAIL_TEXT_BYTES);
     return q_set_error(error, why->code, "%s", said);
+}
+
+static bool
+fetch(ApiCall *call, const DownloadArgs *args, const char *path, GError **error)
+{
+    g_autofree char *extra = g_strdup_printf("output = \"%s\"\nfail\n", path);
+    Download download = { call, path, 0 };
+
+    return run_curl(call, args, extra, (QRunOptions){ .tick = on_tick, .data = &download }, NULL,
+                    error);
 }
 
 /* The tools take these endings off the name and leave the rest. */
@@ -342,10 +389,106 @@ const ApiMethod api_storage_download = {
     .returns = API_UPID,
     .task = "download",
     .task_id = "storage",
-    .access = "and(perm(/storage/{storage}, Datastore.AllocateTemplate), "
-              "or(perm(/, Sys.Audit, Sys.Modify), perm(/nodes/{node}, Sys.AccessNetwork)))",
+    .access = "and(perm(/storage/{storage}, Datastore.AllocateTemplate), " MAY_REACH_NETWORK ")",
     .on_node = "node",
     .as_root = true,
     .prepare = download_prepare,
     .run = download_run,
+};
+
+/* ------------------------------------------------------------------ metadata of a URL */
+
+/* (transfer full): the first group of @pattern that matches in @text, ignoring case; else "" */
+static char *
+find_group(const char *pattern, const char *text)
+{
+    g_autoptr(GRegex) regex = g_regex_new(pattern, G_REGEX_CASELESS | G_REGEX_MULTILINE, 0, NULL);
+    g_autoptr(GMatchInfo) match = NULL;
+    char *group = g_regex_match(regex, text, 0, &match) ? g_match_info_fetch(match, 1) : NULL;
+
+    return group != NULL ? g_strstrip(group) : g_strdup("");
+}
+
+static char *
+file_name_of(const char *head, const char *url)
+{
+    g_autofree char *disposition = find_group("^Content-Disposition:(.*)", head);
+    g_autofree char *encoded =
+        find_group("\\bfilename\\*\\s*=\\s*UTF-8'[^']*'([^;]+)", disposition);
+    g_autofree char *name = g_uri_unescape_string(encoded, NULL);
+
+    if (name == NULL || *name == '\0') {
+        g_free(name);
+        name = find_group("\\bfilename\\s*=\\s*(?|\"([^\"]*)\"|([^;]+))", disposition);
+    }
+    if (*name == '\0') {
+        return find_group("^https?://[^?#]*/([^/?#]*)(?:[?#].*)?$", url);
+    }
+    /* Clients use the name as a path. */
+    g_strdelimit(name, "\\", '/');
+    return q_text_utf8(strrchr(name, '/') != NULL ? strrchr(name, '/') + 1 : name);
+}
+
+static JsonNode *
+metadata_run(ApiCall *call, const void *data, GError **error)
+{
+    enum { KILL_MS = 12000 }; /* curl stops by itself after max-time */
+    const DownloadArgs *args = data;
+    g_autofree char *out = NULL;
+
+    if (!run_curl(call, args, "head\nmax-time = 10\n", (QRunOptions){ .timeout_ms = KILL_MS }, &out,
+                  error)) {
+        return NULL;
+    }
+    /* Each redirect, and a proxy's response, comes first with a head of its own. */
+    g_autofree char *heads = q_text_utf8(out);
+    const char *last = g_strrstr(heads, "\nHTTP/");
+    const char *head = last != NULL ? last + 1 : heads;
+    g_autofree char *status = find_group("\\AHTTP/\\S+ (.*)", head);
+    if (!g_str_has_prefix(status, "200")) {
+        g_autofree char *shown = trail_shown(status, TRAIL_TEXT_BYTES);
+        q_set_error(error, Q_ERROR_IO, "invalid server response: '%s'", shown);
+        return NULL;
+    }
+    g_autofree char *name = file_name_of(head, args->url);
+    g_autofree char *type = find_group("^Content-Type:([^;\\n]*)", head);
+    g_autofree char *length = find_group("^Content-Length: *(\\d{1,18})\\s*$", head);
+    JsonObject *answer = json_object_new();
+    if (*name != '\0') {
+        json_object_set_string_member(answer, "filename", name);
+    }
+    if (*type != '\0') {
+        json_object_set_string_member(answer, "mimetype", type);
+    }
+    if (g_ascii_strtoll(length, NULL, 10) > 0) {
+        json_object_set_int_member(answer, "size", g_ascii_strtoll(length, NULL, 10));
+    }
+    return q_json_node_object(answer);
+}
+
+static const ApiParam metadata_params[] = {
+    API_PARAM(DownloadArgs, node, API_NODE, .doc = "Node that sends the request."),
+    PARAM_URL,
+    PARAM_VERIFY,
+    { 0 },
+};
+
+static const ApiColumn metadata_columns[] = {
+    { "filename", API_STRING, .optional = true, .doc = "From Content-Disposition, else the URL." },
+    { "size", API_INTEGER, .optional = true, .renderer = "bytes", .doc = "From Content-Length." },
+    { "mimetype", API_STRING, .optional = true, .doc = "From Content-Type." },
+    { 0 },
+};
+
+const ApiMethod api_storage_url_metadata = {
+    .verb = API_GET,
+    .path = "/nodes/{node}/query-url-metadata",
+    .doc = "Name, size and type of the file at a URL, from a HEAD request.",
+    .params = metadata_params,
+    .returns = API_OBJECT,
+    .columns = metadata_columns,
+    .access = MAY_REACH_NETWORK,
+    .on_node = "node",
+    .as_root = true,
+    .run = metadata_run,
 };

@@ -20,6 +20,7 @@ extern const ApiMethod api_storage_parts;
 extern const ApiMethod api_storage_mark; /* notes, protection */
 extern const ApiMethod api_storage_copy;
 extern const ApiMethod api_storage_download;
+extern const ApiMethod api_storage_url_metadata;
 extern const ApiMethod api_storage_prune_list;
 extern const ApiMethod api_storage_prune;
 extern const ApiMethod api_storage_prune_command;

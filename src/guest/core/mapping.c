@@ -138,20 +138,28 @@ find_line(const char *text, const char *name, const char *node, bool *known, int
     return NULL;
 }
 
-/* By the first line for @node of mapping @name in @text, which is @kind's file. */
-static GuestMapped *
-find_mapped(const GuestMappingKind *kind, const char *text, const char *name, const char *node,
-            GError **error)
+static size_t
+kind_row(const GuestMappingKind *kind)
 {
     size_t row = 0;
-    bool known;
-    int stray;
-    g_auto(GStrv) parts = find_line(text, name, node, &known, &stray);
 
     while (&kinds[row].kind != kind) {
         row++;
         g_assert(row < G_N_ELEMENTS(kinds));
     }
+    return row;
+}
+
+/* By the first line for @node of mapping @name in @text, which is @kind's file. */
+static GuestMapped *
+find_mapped(const GuestMappingKind *kind, const char *text, const char *name, const char *node,
+            GError **error)
+{
+    size_t row = kind_row(kind);
+    bool known;
+    int stray;
+    g_auto(GStrv) parts = find_line(text, name, node, &known, &stray);
+
     if (parts == NULL && stray > 0) {
         q_set_error(error, Q_ERROR_NOT_FOUND,
                     "mapping '%s' has nothing for that node: line %d of /etc/pve/%s is ignored, "
@@ -208,4 +216,261 @@ guest_mappings_find(const GuestSection *section, const char *node, GuestMappingR
         g_hash_table_insert(all, g_strdup(key), mapped);
     }
     return g_steal_pointer(&all);
+}
+
+/* ------------------------------------------------------------------ editing the files */
+
+GuestMapping *
+guest_mapping_new(const char *id)
+{
+    GuestMapping *mapping = g_new0(GuestMapping, 1);
+
+    mapping->id = g_strdup(id);
+    mapping->description = g_strdup("");
+    mapping->map = g_new0(char *, 1);
+    return mapping;
+}
+
+void
+guest_mapping_free(GuestMapping *mapping)
+{
+    if (mapping != NULL) {
+        g_free(mapping->id);
+        g_free(mapping->description);
+        g_strfreev(mapping->map);
+        g_free(mapping);
+    }
+}
+
+const GuestMappingKind *
+guest_mapping_kind(const char *name)
+{
+    for (size_t i = 0; i < G_N_ELEMENTS(kinds); i++) {
+        if (strcmp(kinds[i].kind.name, name) == 0) {
+            return &kinds[i].kind;
+        }
+    }
+    return NULL;
+}
+
+/* (transfer full) (nullable): the name in a header, unless it is commented out */
+static char *
+header_name(const char *line)
+{
+    line += strspn(line, " \t");
+    return *line != '#' ? g_strndup(line, strcspn(line, " \t:")) : NULL;
+}
+
+/* Returns: whether @line is an option that GuestMapping holds */
+static bool
+read_option(GuestMapping *mapping, const char *line)
+{
+    const char *text = line + strspn(line, " \t");
+    g_autofree char *key = g_strndup(text, strcspn(text, " \t:"));
+    const char *value = text + strlen(key) + strspn(text + strlen(key), " \t:");
+    bool *flag = strcmp(key, "mdev") == 0                     ? &mapping->mdev
+                 : strcmp(key, "live-migration-capable") == 0 ? &mapping->live
+                                                              : NULL;
+
+    if (map_value(text) != NULL) {
+        guint count = g_strv_length(mapping->map);
+
+        mapping->map = g_renew(char *, mapping->map, count + 2);
+        mapping->map[count] = g_strdup(map_value(text));
+        mapping->map[count + 1] = NULL;
+    } else if (strcmp(key, "description") == 0) {
+        g_free(mapping->description);
+        mapping->description = g_strdup(text + strlen(key) + (text[strlen(key)] != '\0'));
+        g_strstrip(mapping->description);
+    } else if (flag != NULL && !q_parse_bool(value, flag)) {
+        *flag = *value == '\0';
+    }
+    return map_value(text) != NULL || strcmp(key, "description") == 0 || flag != NULL;
+}
+
+GPtrArray *
+guest_mapping_list(const char *text)
+{
+    g_auto(GStrv) lines = q_text_lines(text);
+    g_autoptr(GHashTable) by_id = g_hash_table_new(g_str_hash, g_str_equal);
+    GPtrArray *mappings = g_ptr_array_new_with_free_func((GDestroyNotify)guest_mapping_free);
+    GuestMapping *current = NULL;
+
+    for (int i = 0; lines[i] != NULL; i++) {
+        if (!is_header(lines, i)) {
+            if (current != NULL) {
+                read_option(current, lines[i]);
+            }
+            continue;
+        }
+        g_autofree char *name = header_name(lines[i]);
+        current = name != NULL ? g_hash_table_lookup(by_id, name) : NULL;
+        if (name != NULL && current == NULL) {
+            current = guest_mapping_new(name);
+            g_ptr_array_add(mappings, current);
+            g_hash_table_insert(by_id, current->id, current);
+        }
+    }
+    return mappings;
+}
+
+static void
+append_mapping(GString *out, const GuestMapping *mapping)
+{
+    g_string_append_printf(out, "%s\n", mapping->id);
+    if (*mapping->description != '\0') {
+        g_string_append_printf(out, "\tdescription %s\n", mapping->description);
+    }
+    if (mapping->live) {
+        g_string_append(out, "\tlive-migration-capable 1\n");
+    }
+    for (char **entry = mapping->map; *entry != NULL; entry++) {
+        g_string_append_printf(out, "\tmap %s\n", *entry);
+    }
+    if (mapping->mdev) {
+        g_string_append(out, "\tmdev 1\n");
+    }
+}
+
+char *
+guest_mapping_replace(const char *text, const char *id, const GuestMapping *mapping)
+{
+    g_auto(GStrv) lines = q_text_lines(text);
+    g_autoptr(GuestMapping) old = guest_mapping_new(id);
+    GString *out = g_string_new(NULL);
+    bool inside = false;
+    bool pending = mapping != NULL;
+
+    for (int i = 0; lines[i] != NULL && (*lines[i] != '\0' || lines[i + 1] != NULL); i++) {
+        bool keep;
+
+        if (is_header(lines, i)) {
+            g_autofree char *name = header_name(lines[i]);
+
+            inside = g_strcmp0(name, id) == 0;
+            keep = !inside;
+        } else {
+            keep = !inside || (mapping != NULL && !read_option(old, lines[i]));
+        }
+        if (inside && pending) {
+            append_mapping(out, mapping);
+            pending = false;
+        }
+        if (keep) {
+            g_string_append_printf(out, "%s\n", lines[i]);
+        }
+    }
+    if (pending) {
+        g_string_append(out, out->len > 0 && !g_str_has_suffix(out->str, "\n\n") ? "\n" : "");
+        append_mapping(out, mapping);
+    }
+    return g_string_free(out, FALSE);
+}
+
+/* clang-format off */
+#define ROW_NODE { "node", .required = true, .pattern = "[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?" }
+static const QPropertyRow dir_rows[] = {
+    ROW_NODE, { "path", .required = true, .pattern = "/[^\\\\;=()]*" }, { NULL },
+};
+static const QPropertyRow pci_rows[] = {
+    ROW_NODE, { "path", .required = true, .pattern = PCI "(;" PCI ")*" }, { "id", .required = true, .pattern = ID },
+    { "subsystem-id", .pattern = ID }, { "iommugroup", Q_PROPERTY_INT }, { "description", .max_length = 4096 }, { NULL },
+};
+static const QPropertyRow usb_rows[] = {
+    ROW_NODE, { "path", .pattern = "\\d+-\\d+(\\.\\d+)*" }, { "id", .required = true, .pattern = ID },
+    { "description", .max_length = 4096 }, { NULL },
+};
+/* clang-format on */
+
+/* (transfer full) (nullable) */
+static char *
+node_of(const char *entry)
+{
+    g_auto(GStrv) parts = g_strsplit(entry, ",", -1);
+
+    return g_strdup(part(parts, "node"));
+}
+
+guint
+guest_mapping_count(const GuestMapping *mapping, const char *node)
+{
+    guint count = 0;
+
+    for (char **entry = mapping->map; *entry != NULL; entry++) {
+        g_autofree char *named = node_of(*entry);
+        count += g_strcmp0(named, node) == 0;
+    }
+    return count;
+}
+
+/* (transfer full) (nullable): a node with several entries */
+static char *
+repeated_node(const GuestMapping *mapping)
+{
+    g_autoptr(GHashTable) seen = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+
+    for (char **entry = mapping->map; *entry != NULL; entry++) {
+        g_autofree char *node = node_of(*entry);
+
+        if (node != NULL && !g_hash_table_add(seen, g_strdup(node))) {
+            return g_steal_pointer(&node);
+        }
+    }
+    return NULL;
+}
+
+bool
+guest_mapping_check(const GuestMappingKind *kind, const GuestMapping *mapping, GError **error)
+{
+    const QPropertyRow *rows = strcmp(kind->name, "dir") == 0   ? dir_rows
+                               : strcmp(kind->name, "pci") == 0 ? pci_rows
+                                                                : usb_rows;
+
+    if (mapping->map[0] == NULL) {
+        return q_set_error(error, Q_ERROR_INVALID, "a mapping needs at least one entry");
+    }
+    for (char **entry = mapping->map; *entry != NULL; entry++) {
+        if (strpbrk(*entry, "\r\n") != NULL) {
+            return q_set_error(error, Q_ERROR_INVALID, "an entry must be one line");
+        }
+        g_autoptr(QPropertyString) parsed =
+            q_property_string_parse(rows, *entry, Q_PROPERTY_STRICT, error);
+        if (parsed == NULL) {
+            return false;
+        }
+    }
+    g_autofree char *node = rows != pci_rows ? repeated_node(mapping) : NULL;
+    return node == NULL
+           || q_set_error(error, Q_ERROR_INVALID, "node '%s' has more than one entry", node);
+}
+
+char *
+guest_mapping_without_effect(const GuestMapping *mapping)
+{
+    g_autofree char *node = repeated_node(mapping);
+    GString *text = g_string_new(NULL);
+
+    if (mapping->mdev) {
+        g_string_append(text, "; mdev has no effect, because mediated devices are not supported");
+    }
+    if (mapping->live) {
+        g_string_append(text, "; live-migration-capable has no effect, because a VM with a PCI "
+                              "device cannot be live-migrated");
+    }
+    if (node != NULL) {
+        g_string_append_printf(text, "; only the first entry for node '%s' is used", node);
+    }
+    g_autofree char *all = g_string_free(text, FALSE);
+    return *all != '\0' ? g_strdup_printf("mapping '%s':%s", mapping->id, all + 1) : NULL;
+}
+
+char *
+guest_mapping_attach(const GuestMappingKind *kind, const char *id, GuestSection *section)
+{
+    size_t row = kind_row(kind);
+    char *key = g_strconcat(kinds[row].key, "0", NULL);
+    g_autofree char *value = g_strdup_printf("%s=%s", kinds[row].property, id);
+
+    guest_set(section, key, value);
+    return key;
 }

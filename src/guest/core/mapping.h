@@ -41,3 +41,37 @@ typedef char *(*GuestMappingRead)(const char *file, gpointer data, GError **erro
  */
 GHashTable *guest_mappings_find(const GuestSection *section, const char *node,
                                 GuestMappingRead read, gpointer data, GError **error);
+
+/* ------------------------------------------------------------------ editing the files */
+
+typedef struct {
+    char *id;
+    char *description; /* "" if it has none */
+    char **map;        /* "node=node1,path=/srv/share" */
+    bool mdev, live;   /* of a PCI mapping; stored without effect */
+} GuestMapping;
+
+GuestMapping *guest_mapping_new(const char *id);
+void guest_mapping_free(GuestMapping *mapping);
+G_DEFINE_AUTOPTR_CLEANUP_FUNC(GuestMapping, guest_mapping_free)
+
+const GuestMappingKind *guest_mapping_kind(const char *name); /* NULL unless dir, pci or usb */
+
+/** guest_mapping_list: (transfer full) (element-type GuestMapping): those in a file's @text */
+GPtrArray *guest_mapping_list(const char *text);
+
+/** guest_mapping_replace: (transfer full): @text with @mapping as @id, or without @id if @mapping
+ *  is NULL. Other mappings, comments and unknown options stay. */
+char *guest_mapping_replace(const char *text, const char *id, const GuestMapping *mapping);
+
+/** guest_mapping_check: validates .map as a user has given it. Errors: Q_ERROR_INVALID */
+bool guest_mapping_check(const GuestMappingKind *kind, const GuestMapping *mapping, GError **error);
+
+guint guest_mapping_count(const GuestMapping *mapping, const char *node); /* of its entries */
+
+/** guest_mapping_without_effect: (transfer full) (nullable): a warning about settings that Quorate
+ *  stores but does not use */
+char *guest_mapping_without_effect(const GuestMapping *mapping);
+
+/** guest_mapping_attach: adds a device that uses mapping @id. Returns: (transfer full): its key */
+char *guest_mapping_attach(const GuestMappingKind *kind, const char *id, GuestSection *section);

@@ -192,12 +192,12 @@ static const struct {
     { "GET /nodes/{node}/ha", NULL, "leads to it" },
     { "GET /nodes/{node}/ha/history", NULL, "its part on one node" },
     { "GET /nodes/{node}/ha/record", NULL, "the same for the simulator" },
+    { "PUT /cluster/mapping/usb/{id}", "map", "optional, as for the other kinds" },
     { "GET /cluster/links", NULL, "whom each node reaches by each link" },
     { "GET /cluster/safety", NULL, "whether any node may fail" },
     { "GET /cluster/ha/timeline", NULL, "failovers, step by step" },
     { "GET /cluster/events", NULL, "changes as they happen" },
     { "GET /openapi", NULL, "this table as a document" },
-    { "GET /nodes/{node}/certificates", NULL, "what can be asked of them" },
     { "POST /nodes/{node}/qemu/{vmid}/incoming", NULL, "a migration's other half" },
     { "GET /nodes/{node}/qemu/{vmid}/incoming", NULL, "what the other half says" },
     { "GET /nodes/{node}/stream-address", NULL, "by which network guests come" },
@@ -300,7 +300,9 @@ compare_method(const ApiMethod *method, JsonArray *endpoints, GString *out)
     bool console = strstr(method->path, "proxy") != NULL || strstr(method->path, "vnc") != NULL;
     /* What a storage holds may differ from node to node: the one named is asked. */
     bool storage = strstr(method->path, "/storage/{storage}") != NULL;
-    if (forwarded != (method->on_node != NULL) && !console && !storage) {
+    /* The published data cannot express that an optional parameter selects the node. */
+    bool check = g_strcmp0(method->on_node, "check-node") == 0;
+    if (forwarded != (method->on_node != NULL) && !console && !storage && !check) {
         g_string_append_printf(out, "%s: forwarding differs\n", id);
     }
 }
