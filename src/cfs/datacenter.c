@@ -6,7 +6,6 @@
 #include "base/sorted.h"
 #include "base/text_lines.h"
 #include "cfs/queries.h"
-#include "ha/core/env.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 
@@ -34,6 +33,23 @@ static const QPropertyRow bwlimit_rows[] = {
     { "migration", Q_PROPERTY_NUMBER, .min = 0, .max = 1e15, .doc = "KiB/s." },
     { "move", Q_PROPERTY_NUMBER, .min = 0, .max = 1e15, .doc = "KiB/s." },
     { "restore", Q_PROPERTY_NUMBER, .min = 0, .max = 1e15, .doc = "KiB/s." },
+    { 0 },
+};
+static const QPropertyRow ha_rows[] = {
+    { "shutdown_policy", Q_PROPERTY_STRING, .words = "freeze failover conditional migrate",
+      .standard = "conditional", .doc = "What becomes of services when their node shuts down." },
+    { "profile", Q_PROPERTY_STRING, .words = "fast steady classic", .standard = "fast", .doc = "A preset for the tolerance: 4, 5 or 58 s with up to 8 nodes." },
+    { "tolerance", Q_PROPERTY_INT, .min = 1, .max = 3600, .doc = "Seconds that HA VMs keep running on a node without quorum. Overrides the profile; failover takes about 5 s longer than this." },
+    { 0 },
+};
+static const QPropertyRow crs_rows[] = {
+    { "ha", Q_PROPERTY_STRING, .words = "basic static dynamic", .standard = "basic", .doc = "Placement." },
+    { "ha-rebalance-on-start", Q_PROPERTY_BOOL, .standard = "0", .doc = "Choose a node at each start." },
+    { "ha-auto-rebalance", Q_PROPERTY_BOOL, .standard = "0", .doc = "Move services when load is uneven." },
+    { "ha-auto-rebalance-threshold", Q_PROPERTY_NUMBER, .min = 0, .max = 1e6, .standard = "0.3", .doc = "Imbalance that is borne." },
+    { "ha-auto-rebalance-method", Q_PROPERTY_STRING, .words = "bruteforce topsis", .standard = "bruteforce", .doc = "How a move is chosen." },
+    { "ha-auto-rebalance-hold-duration", Q_PROPERTY_NUMBER, .min = 0, .max = 1e6, .standard = "3", .doc = "Rounds that it has to last." },
+    { "ha-auto-rebalance-margin", Q_PROPERTY_NUMBER, .min = 0, .max = 1e6, .standard = "0.1", .doc = "Least gain of a move." },
     { 0 },
 };
 static const QPropertyRow next_id_rows[] = {
@@ -84,8 +100,8 @@ typedef struct {
 } Format;
 static const Format formats[] = {
     { "bwlimit", bwlimit_rows, .stays_text = true },
-    { "crs", ha_crs_rows },
-    { "ha", ha_option_rows },
+    { "crs", crs_rows },
+    { "ha", ha_rows },
     { "migration", moving_rows },
     { "next-id", next_id_rows },
     { "notify", notify_rows },
@@ -361,12 +377,114 @@ datacenter_update(CfsClient *cfs, GHashTable *options, char **delete, GError **e
     return cfs_modify(cfs, DATACENTER_FILE, change, &update, error);
 }
 
+/* ------------------------------------------------------------------ the options of HA */
+
+static void
+warn_ignored(GPtrArray *warnings, const char *key, const char *why)
+{
+    if (warnings != NULL) {
+        g_ptr_array_add(warnings,
+                        g_strdup_printf(DATACENTER_FILE ": %s: %s; it does not count", key, why));
+    }
+}
+
+/* One property at a time, so that a bad one leaves the others in force. */
+static void
+take_ha_properties(HaDatacenter *options, const char *key, const char *value, GPtrArray *warnings)
+{
+    const QPropertyRow *rows = format_of(key)->rows;
+    g_auto(GStrv) properties = g_strsplit(value, ",", -1);
+
+    for (char **property = properties; *property != NULL; property++) {
+        g_autoptr(GError) error = NULL;
+        g_autoptr(QPropertyString) one =
+            q_property_string_parse(rows, *property, Q_PROPERTY_STRICT, &error);
+
+        if (one == NULL) {
+            warn_ignored(warnings, key, error->message);
+        }
+        for (const QPropertyRow *row = rows; one != NULL && row->name != NULL; row++) {
+            if (q_property_get(one, row->name, NULL) != NULL) {
+                ha_datacenter_set(options, key, row->name, q_property_get(one, row->name, NULL));
+            }
+        }
+    }
+}
+
+static void
+take_ha_option(HaDatacenter *options, const char *key, const char *value, GPtrArray *warnings)
+{
+    guint64 workers;
+
+    if (strcmp(key, "fencing") == 0) {
+        if (!ha_datacenter_set(options, key, "", value)) {
+            warn_ignored(warnings, key, "expected watchdog, hardware or both");
+        }
+    } else if (strcmp(key, "max_workers") != 0) {
+        take_ha_properties(options, key, value, warnings);
+    } else if (g_ascii_string_to_unsigned(value, 10, 1, G_MAXINT16, &workers, NULL)) {
+        options->max_workers = (int)workers;
+    } else {
+        warn_ignored(warnings, key, "expected a number from 1 on");
+    }
+}
+
+HaDatacenter *
+datacenter_parse_ha(const char *text, GPtrArray *warnings)
+{
+    static const char *const keys[] = { "ha", "crs", "max_workers", "fencing" };
+    HaDatacenter *options = ha_datacenter_new("fast");
+    g_auto(GStrv) lines = lines_of(text);
+
+    for (char **line = lines; *line != NULL; line++) {
+        if (datacenter_split_line(*line) == NULL && **line != '\0' && **line != '#') {
+            warn_ignored(warnings, *line, "expected 'KEY: VALUE'");
+        }
+    }
+    for (size_t i = 0; i < G_N_ELEMENTS(keys); i++) {
+        g_autofree char *value = q_text_option(text, keys[i]);
+
+        if (value != NULL) {
+            take_ha_option(options, keys[i], value, warnings);
+        }
+    }
+    return options;
+}
+
+bool
+datacenter_ha_timing(const HaDatacenter *options, const CorosyncConf *conf, HaTiming *timing,
+                     GError **error)
+{
+    HaTimingFacts facts = { .nodes = 1,
+                            .granularity_ms = -1,
+                            .standstill_ms = -1,
+                            .tolerance_ms = options->tolerance_s * 1000 };
+
+    if (conf != NULL) {
+        g_autoptr(GArray) nodes = corosync_conf_nodes(conf);
+
+        facts.nodes = (int)nodes->len;
+        facts.sync_timeout_ms = corosync_conf_sync_timeout_ms(conf);
+        facts.token_ms = corosync_conf_token_ms(conf);
+        facts.consensus_ms = corosync_conf_consensus_ms(conf);
+    }
+    return ha_timing(options->profile, &facts, timing, error);
+}
+
 /* ------------------------------------------------------------------ single options */
 
-char *
+static char *
 datacenter_text(CfsClient *cfs)
 {
     return cfs != NULL ? cfs_read(cfs, DATACENTER_FILE, NULL, NULL, NULL) : NULL;
+}
+
+HaDatacenter *
+datacenter_read_ha(CfsClient *cfs)
+{
+    g_autofree char *text = datacenter_text(cfs);
+
+    return datacenter_parse_ha(text, NULL);
 }
 
 char *

@@ -1,10 +1,9 @@
 #pragma once
 #include "cfs/client.h"
+#include "cluster/corosync_conf.h"
+#include "ha/core/env.h"
 
-/*
- * /etc/pve/datacenter.cfg: its formats, reading it and changing it. The HA core, which does no I/O,
- * is handed the text and parses the options that it defines (`ha`, `crs`, `fencing`) itself.
- */
+/* /etc/pve/datacenter.cfg: its formats, reading it and changing it. */
 #define DATACENTER_FILE "datacenter.cfg"
 #define DATACENTER_TAG "[a-zA-Z0-9_][a-zA-Z0-9_+.-]*"
 #define DATACENTER_TAGS DATACENTER_TAG "(;" DATACENTER_TAG ")*"
@@ -17,6 +16,15 @@ JsonObject *datacenter_read(CfsClient *cfs, GError **error);
 /** datacenter_parse: Returns: (transfer full): options in their types: text formats are
  *  objects (but bwlimit), lists of tags arrays, booleans 0 and 1. What we do not know is text. */
 JsonObject *datacenter_parse(const char *text);
+
+/** datacenter_parse_ha: (transfer full): the options that HA uses. @text (nullable): the file.
+ *  @warnings (nullable): gets a line for each bad value, whose default then applies. */
+HaDatacenter *datacenter_parse_ha(const char *text, GPtrArray *warnings);
+
+/** datacenter_ha_timing: the HA times that follow from @options and @conf (nullable: a single
+ *  node), for a watchdog that is at most 1 s late. Errors: those of ha_timing() */
+bool datacenter_ha_timing(const HaDatacenter *options, const CorosyncConf *conf, HaTiming *timing,
+                          GError **error);
 
 /** datacenter_check: whether @value has the format of the option @name. */
 bool datacenter_check(const char *name, const char *value, GError **error);
@@ -32,7 +40,7 @@ char *datacenter_get(CfsClient *cfs, const char *key);
 /** datacenter_get_mounted: the same through /etc/pve, for code that has no client of cfsd */
 char *datacenter_get_mounted(const char *key);
 
-char *datacenter_text(CfsClient *cfs); /* (transfer full) (nullable): for ha_datacenter_parse() */
+HaDatacenter *datacenter_read_ha(CfsClient *cfs); /* (transfer full) */
 
 /** datacenter_network: (transfer full) (nullable): the CIDR for @key, "migration" or "replication".
  *  Replication falls back to the migration network. NULL: use the cluster network. */

@@ -27,16 +27,10 @@ static bool
 fits_ha(const Tree *tree, const CorosyncConf *conf, GError **error)
 {
     g_autofree char *text = text_at(tree, DATACENTER_FILE);
-    HaDatacenter *datacenter = ha_datacenter_parse(text, "fast", NULL);
-    g_autoptr(GArray) nodes = corosync_conf_nodes(conf);
-    HaTimingFacts facts = { .nodes = (int)nodes->len,
-                            .granularity_ms = -1,
-                            .standstill_ms = -1,
-                            .sync_timeout_ms = corosync_conf_sync_timeout_ms(conf) };
+    HaDatacenter *datacenter = datacenter_parse_ha(text, NULL);
     HaTiming timing;
 
-    bool fits = ha_timing_with_token(datacenter->profile, &facts, corosync_conf_token_ms(conf),
-                                     &timing, error);
+    bool fits = datacenter_ha_timing(datacenter, conf, &timing, error);
     ha_datacenter_free(datacenter);
     return fits;
 }

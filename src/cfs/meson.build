@@ -3,7 +3,7 @@
 cfs = static_library('cfs',
   'client.c', 'client_calls.c', 'client_link.c', 'client_wait.c', 'datacenter.c', 'frame.c', 'queries.c', 'txn.c',
   dependencies: [sys_dep])
-cfs_dep = declare_dependency(link_with: cfs, dependencies: [sys_dep, ha_core_dep])
+cfs_dep = declare_dependency(link_with: cfs, dependencies: [sys_dep, ha_core_dep, cluster_conf_dep])
 
 # The socket's machinery alone: lrm.sock speaks the same.
 cfs_server = static_library('cfs-server', 'server.c', dependencies: [sys_dep, cfs_dep])

@@ -14,7 +14,7 @@
 enum {
     LEASE_HOLD_MS = 4000, /* K and L of profile fast (safety.md S38), for who names none */
     LEASE_LAPSE_MS = 8000,
-    LEASE_MAX_MS = 10 * 60 * 1000,
+    LEASE_MAX_MS = 3 * 60 * 60 * 1000, /* enough for a Corosync token of one hour */
     LOG_SHOWN_MAX = 1000,
     GUESTS_PAGE_BYTES = 128 * 1024, /* bounds the time that one response takes from leases */
     GUEST_ROW_BYTES = 64,
@@ -370,6 +370,30 @@ op_lease_renew(CfsRequest *request, gpointer data)
     cfs_host_lease(daemon->host, &op, on_lease, request, NULL);
 }
 
+static void
+op_lease_times(CfsRequest *request, gpointer data)
+{
+    CfsDaemon *daemon = data;
+    JsonObject *arguments = cfs_request_arguments(request);
+    const char *name = lease_name(request);
+
+    if (name == NULL) {
+        return;
+    }
+    LeaseOp op = { .kind = LEASE_TIMES,
+                   .name = name,
+                   .generation = cfs_generation_member(arguments, "generation"),
+                   .hold_ms = q_json_int(arguments, "hold_ms", 0),
+                   .fires_ms = q_json_int(arguments, "fires_ms", 0),
+                   .lapse_ms = q_json_int(arguments, "lapse_ms", 0),
+                   .serial = (uint32_t)q_json_int(arguments, "serial", 0) };
+    if (op.lapse_ms > LEASE_MAX_MS) {
+        refuse(request, Q_ERROR_INVALID, "lease '%s': lapse_ms is at most %d", name, LEASE_MAX_MS);
+        return;
+    }
+    cfs_host_lease(daemon->host, &op, on_lease, request, NULL);
+}
+
 static const char *
 lease_state(const LeaseView *view)
 {
@@ -421,6 +445,8 @@ op_lease_get(CfsRequest *request, gpointer data)
     json_object_set_int_member(ok, "heard_ms", lease_heard_ms(&view, &now));
     json_object_set_int_member(ok, "hold_ms", view.hold_ms);
     json_object_set_int_member(ok, "lapse_ms", view.lapse_ms);
+    json_object_set_int_member(ok, "fires_ms", view.fires_ms);
+    json_object_set_int_member(ok, "serial", view.serial);
     cfs_request_ok(request, ok);
 }
 
@@ -696,6 +722,7 @@ const CfsOp cfs_ops[] = {
     { "lease.take",    CFS_OP_ROOT, op_lease_take },
     { "lease.release", CFS_OP_ROOT, op_lease_release },
     { "lease.renew",   CFS_OP_ROOT, op_lease_renew },
+    { "lease.times",   CFS_OP_ROOT, op_lease_times },
     { "lease.get",     CFS_OP_ALL,  op_lease_get },
     { "records",       CFS_OP_ALL,  op_records },
     { "status.set",    CFS_OP_ROOT, op_status_set },

@@ -500,6 +500,15 @@ corosync_conf_token_ms(const CorosyncConf *conf)
     return (int64_t)(token + (nodes->len > 2 ? (nodes->len - 2) * coefficient : 0));
 }
 
+int64_t
+corosync_conf_consensus_ms(const CorosyncConf *conf)
+{
+    uint64_t ms = 0;
+
+    conf_number(corosync_conf_get(conf, "totem", "consensus"), 1, G_MAXINT32, &ms);
+    return (int64_t)ms;
+}
+
 int
 corosync_conf_sync_timeout_ms(const CorosyncConf *conf)
 {

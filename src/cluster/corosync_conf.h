@@ -65,6 +65,8 @@ bool corosync_conf_is_sample(const CorosyncConf *conf);
  * token_coefficient (650 if absent) from three nodes on. */
 int64_t corosync_conf_token_ms(const CorosyncConf *conf);
 
+int64_t corosync_conf_consensus_ms(const CorosyncConf *conf); /* 0 if absent: 1.2 tokens */
+
 /** corosync_conf_sync_timeout_ms: of a registered qdevice (30 s if absent); 0 without one. */
 int corosync_conf_sync_timeout_ms(const CorosyncConf *conf);
 

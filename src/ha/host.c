@@ -42,6 +42,8 @@ step(HaHost *host)
     host->in_step = true;
     host->calls.step(&host->env, host->manager);
     host->in_step = false;
+    ha_host_retime(host);
+    ha_host_publish_watchdog(host, false);
     set_timer(host);
     bool late = host->terminated && !host->patient
                 && q_clock_boot_ms() - host->terminated_ms >= TERMINATE_WAIT_MS;
@@ -184,6 +186,7 @@ on_connected(CfsClient *client, gpointer data)
 
     ha_mirror_connected(host->mirror);
     ha_host_publish_refusal(host);
+    ha_host_publish_watchdog(host, true);
 }
 
 static void
@@ -393,6 +396,7 @@ ha_host_free(HaHost *host)
     ha_journal_free(host->journal);
     close(host->timer_fd);
     close(host->news_fd);
+    g_free(host->watchdog_report);
     g_free(host->refusal);
     g_free(host->device_refusal);
     g_free(host->node);

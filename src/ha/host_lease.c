@@ -27,28 +27,6 @@ gate_is_open(HaGeneration generation)
     return false;
 }
 
-/* The times under which the grant was taken: its L says of which profile they are. */
-static bool
-timing_of_grant(const HaHost *host, JsonObject *lease, HaTiming *timing)
-{
-    static const char *const profiles[] = { "fast", "steady", "classic" };
-    int64_t lapse_ms = q_json_int(lease, "lapse_ms", host->profile.lapse_ms);
-    HaTimingFacts facts = { .nodes = host->profile.nodes,
-                            .granularity_ms = -1,
-                            .standstill_ms = -1 };
-
-    if (lapse_ms == host->profile.lapse_ms) {
-        *timing = host->profile;
-        return true;
-    }
-    for (size_t i = 0; i < G_N_ELEMENTS(profiles); i++) {
-        if (ha_timing(profiles[i], &facts, timing, NULL) && timing->lapse_ms == lapse_ms) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* A lease that a local manager of this boot held goes on, if watchdogd knows its deadline and less
  * than K has passed: then the guests in its gate have never been unguarded. */
 static void
@@ -58,17 +36,17 @@ adopt(HaHost *host)
     JsonObject *lease = ha_mirror_lease(host->mirror, name);
     HaGeneration generation =
         lease != NULL ? ha_generation_from_json(lease, "generation") : (HaGeneration){ 0, 0 };
-    HaTiming timing;
 
     host->adopted = true;
     if (ha_generation_none(generation) || strcmp(q_json_string(lease, "state", ""), "held") != 0
         || strcmp(q_json_string(lease, "node", ""), host->node) != 0
         || strcmp(q_json_string(lease, "boot", ""), host->boot) != 0
-        || ha_generation_compare(host->local.owner, generation) != 0 || !gate_is_open(generation)
-        || !timing_of_grant(host, lease, &timing)) {
+        || ha_generation_compare(host->local.owner, generation) != 0 || !gate_is_open(generation)) {
         return;
     }
-    HaTime heard = ha_time_after(host->local.deadline, -timing.fires_ms);
+    HaLeaseView record = { .generation = generation, .times = ha_mirror_lease_times(lease) };
+    HaTiming timing = host->profile;
+    HaTime heard = ha_retime_adopt(&host->retime, &timing, &record, host->local.deadline, ha_now());
     if (ha_elapsed_ms(heard, ha_now()) < timing.local_end_ms) {
         g_autoptr(HaLeaseLock) lock = ha_lease_lock(host->thread);
         host->timing = timing;
@@ -133,7 +111,7 @@ hold_locked(HaHost *host, bool may_take, HaLease *lease)
             lease->left_ms = -1;
             return HA_REFUSED;
         }
-        host->timing = host->profile;
+        host->timing = ha_host_wanted_timing(host);
     }
     return ha_keeper_hold(host->own, &host->timing, lease);
 }
@@ -230,16 +208,13 @@ ha_host_lease_release(HaEnv *env, const char *name, HaGeneration generation)
 
 /* ------------------------------------------------------------------ watchdog and gate */
 
-/* S38 with what the device really does: (3) and (4) depend on it. */
+/* The times adapt to the device, unless its timeout is too short to be fed. */
 static bool
 device_fits(HaHost *host)
 {
     g_autoptr(GError) error = NULL;
-    HaTiming timing = host->timing;
+    HaTiming timing = ha_host_wanted_timing(host);
 
-    timing.device_ms = watchdog_client_timeout_ms(host->watchdog);
-    timing.granularity_ms =
-        MAX(timing.granularity_ms, watchdog_client_granularity_ms(host->watchdog));
     g_clear_pointer(&host->device_refusal, g_free);
     if (ha_timing_check(&timing, &error)) {
         return true;

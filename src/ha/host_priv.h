@@ -1,5 +1,6 @@
 #pragma once
 #include "cfs/client.h"
+#include "ha/core/retime.h"
 #include "ha/health.h"
 #include "ha/host.h"
 #include "ha/jobs.h"
@@ -14,8 +15,11 @@ struct HaHost {
     HaEnv env; /* first: the core hands it back */
     HaHostRole role;
     HaTiming timing;  /* in force */
-    HaTiming profile; /* of the configuration as it is now; in force when no lease is held */
-    char *refusal;    /* why no lease is taken */
+    HaTiming profile; /* of the configuration as it is now, before the watchdog's lateness */
+    HaRetime retime;
+    char *watchdog_report; /* as published */
+    int64_t report_ms;     /* when it is read again */
+    char *refusal;         /* why no lease is taken */
     char *device_refusal;
     int64_t asked_device_ms; /* when the manager wanted it last */
     int64_t try_device_ms;   /* not before, by ourselves */
@@ -71,9 +75,15 @@ struct HaHost {
 
 /* host_read.c */
 const HaWorld *ha_host_read(HaEnv *env);
-void ha_host_configure(HaHost *host); /* timing by profile and cluster */
 void ha_host_refresh_local(HaHost *host);
 void ha_host_drop_guests(HaHost *host);
+
+/* host_times.c */
+void ha_host_configure(HaHost *host); /* computes host->profile from the files */
+/* For a lease of this node: the profile, fitted to its watchdog. Needs the lease thread's lock. */
+HaTiming ha_host_wanted_timing(const HaHost *host);
+void ha_host_retime(HaHost *host); /* after each step: S61 for the lease that is held */
+void ha_host_publish_watchdog(HaHost *host, bool always); /* else only if it has changed */
 
 /* host_lease.c */
 void ha_host_start_lease_loop(HaHost *host);

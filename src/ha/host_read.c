@@ -5,7 +5,6 @@
 #include <unistd.h>
 #include "base/section_config.h"
 #include "cfs/datacenter.h"
-#include "cluster/corosync_conf.h"
 #include "guest/gate.h"
 #include "guest/lifecycle.h"
 #include "guest/nfs_writes.h"
@@ -15,42 +14,7 @@
 
 enum { REBUILD_PAUSE_MS = 250, PARSE_SLICE_MS = 250 };
 
-/* ------------------------------------------------------------------ timing (S38) */
-
-static CorosyncConf *
-corosync_conf(const HaHost *host)
-{
-    const HaFile *file = ha_mirror_file(host->mirror, "corosync.conf");
-
-    return file != NULL ? corosync_conf_parse(file->text, NULL) : NULL;
-}
-
-static HaTimingFacts
-timing_facts(const CorosyncConf *conf)
-{
-    HaTimingFacts facts = { .nodes = 1, .granularity_ms = -1, .standstill_ms = -1 };
-
-    if (conf != NULL) {
-        g_autoptr(GArray) nodes = corosync_conf_nodes(conf);
-        facts.nodes = (int)nodes->len;
-    }
-    if (conf != NULL) {
-        facts.sync_timeout_ms = corosync_conf_sync_timeout_ms(conf);
-    }
-    return facts;
-}
-
-/* The profile's times, with the token timeout that Corosync really has. */
-static bool
-compute_timing(const HaHost *host, HaTiming *timing, GError **error)
-{
-    g_autoptr(CorosyncConf) conf = corosync_conf(host);
-    HaTimingFacts facts = timing_facts(conf);
-    const char *profile = host->world->datacenter->profile;
-
-    return ha_timing_with_token(profile, &facts, conf != NULL ? corosync_conf_token_ms(conf) : 0,
-                                timing, error);
-}
+/* ------------------------------------------------------------------ staying out of HA */
 
 void
 ha_host_refuse(HaHost *host, const char *why)
@@ -85,33 +49,6 @@ ha_host_publish_refusal(HaHost *host)
         json_object_set_string_member(arguments, "text",
                                       host->refusal != NULL ? host->refusal : "");
         cfs_client_send(host->cfs, "status.set", arguments, on_published, NULL);
-    }
-}
-
-void
-ha_host_configure(HaHost *host)
-{
-    g_autoptr(GError) error = NULL;
-    HaTiming timing;
-
-    if (!compute_timing(host, &timing, &error)) {
-        ha_host_refuse(host, error->message);
-        return;
-    }
-    ha_host_refuse(host, host->device_refusal);
-    host->profile = timing;
-    host->configured = true;
-    g_autoptr(HaLeaseLock) lock = ha_lease_lock(host->thread);
-    /* A lease lives by the times under which it was taken (its L is in the grant). */
-    if (ha_keeper_idle(host->own)) {
-        host->timing = timing;
-    } else if (strcmp(host->timing.profile, timing.profile) != 0) {
-        g_autofree char *text =
-            g_strdup_printf("profile %s is in force until this node's lease is taken anew; then %s",
-                            host->timing.profile, timing.profile);
-        if (g_hash_table_add(host->said, g_strdup(text))) {
-            ha_journal_line(host->journal, HA_NOTICE, "%s", text);
-        }
     }
 }
 
@@ -346,7 +283,7 @@ configure_for_adoption(HaHost *host)
     g_clear_pointer(&host->world, ha_world_free);
     host->world = blind_world(host);
     ha_datacenter_free(host->world->datacenter);
-    host->world->datacenter = ha_datacenter_parse(file != NULL ? file->text : NULL, "fast", NULL);
+    host->world->datacenter = datacenter_parse_ha(file != NULL ? file->text : NULL, NULL);
     ha_host_configure(host);
     host->dirty = true;
     return true;

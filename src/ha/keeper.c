@@ -37,7 +37,7 @@ struct HaKeeper {
     bool fresh;            /* taken, and not told yet */
     bool hurry;            /* the holder is known to be off */
     bool refused;          /* the last take was, and it is not told yet */
-    int hold_ms, lapse_ms; /* of the grant asked for */
+    int hold_ms, lapse_ms; /* in force, or of the grant asked for */
     int64_t left_ms;
     int64_t ask_again_ms; /* boot clock: not before; 0: nobody was refused yet */
     GMainContext *context;
@@ -49,7 +49,6 @@ typedef struct {
     HaKeeper *keeper;
     HaTime sent;
     guint life;
-    int hold_ms;
 } Renewal;
 
 HaTime
@@ -118,7 +117,7 @@ on_renewed(CfsClient *client, JsonObject *ok, const GError *error, gpointer data
         return;
     }
     keeper->renewals--;
-    if (keeper->any_heard && ha_elapsed_ms(keeper->heard, now) >= renewal->hold_ms) {
+    if (keeper->any_heard && ha_elapsed_ms(keeper->heard, now) >= keeper->hold_ms) {
         end_generation(keeper, "no renewal was heard by a majority in time");
     } else if (ok != NULL) {
         if (!keeper->any_heard || renewal->sent.boot_ms > keeper->heard.boot_ms) {
@@ -134,7 +133,7 @@ on_renewed(CfsClient *client, JsonObject *ok, const GError *error, gpointer data
 }
 
 static void
-renew(HaKeeper *keeper, const HaTiming *timing)
+renew(HaKeeper *keeper)
 {
     HaTime now = ha_now(); /* S19: read before it is handed over */
 
@@ -143,7 +142,7 @@ renew(HaKeeper *keeper, const HaTiming *timing)
     }
     JsonObject *arguments = json_object_new();
     Renewal *renewal = g_new0(Renewal, 1);
-    *renewal = (Renewal){ keeper, now, keeper->life, timing->local_end_ms };
+    *renewal = (Renewal){ keeper, now, keeper->life };
     json_object_set_string_member(arguments, "name", keeper->name);
     ha_generation_to_json(arguments, "generation", keeper->generation);
     json_object_set_int_member(arguments, "sent_ms", now.boot_ms);
@@ -295,8 +294,9 @@ ha_keeper_hold(HaKeeper *keeper, const HaTiming *timing, HaLease *lease)
     if (keeper->state != KEEPER_HELD) {
         return HA_PENDING;
     }
+    keeper->hold_ms = timing->local_end_ms;
     if (lease->renew || !keeper->any_heard) {
-        renew(keeper, timing);
+        renew(keeper);
     }
     return keeper->any_heard ? tell(keeper, lease) : HA_PENDING;
 }
@@ -308,6 +308,36 @@ ha_keeper_fence(HaKeeper *keeper, const HaTiming *timing, HaLease *lease)
         return take(keeper, timing, lease);
     }
     return keeper->state == KEEPER_HELD ? tell(keeper, lease) : HA_PENDING;
+}
+
+bool
+ha_keeper_heard(const HaKeeper *keeper, HaGeneration *generation, HaTime *heard)
+{
+    *generation = keeper->generation;
+    *heard = keeper->heard;
+    return keeper->state == KEEPER_HELD && keeper->any_heard;
+}
+
+static void
+on_times_changed(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
+{
+    if (ok == NULL) {
+        say_why(data, error->message);
+    }
+}
+
+void
+ha_keeper_change_times(HaKeeper *keeper, const HaLeaseTimes *times)
+{
+    JsonObject *arguments = json_object_new();
+
+    json_object_set_string_member(arguments, "name", keeper->name);
+    ha_generation_to_json(arguments, "generation", keeper->generation);
+    json_object_set_int_member(arguments, "hold_ms", times->hold_ms);
+    json_object_set_int_member(arguments, "fires_ms", times->fires_ms);
+    json_object_set_int_member(arguments, "lapse_ms", times->lapse_ms);
+    json_object_set_int_member(arguments, "serial", times->serial);
+    cfs_client_send(keeper->client, "lease.times", arguments, on_times_changed, keeper);
 }
 
 void

@@ -32,6 +32,12 @@ HaOutcome ha_keeper_hold(HaKeeper *keeper, const HaTiming *timing, HaLease *leas
  *  before. */
 HaOutcome ha_keeper_fence(HaKeeper *keeper, const HaTiming *timing, HaLease *lease);
 
+/** ha_keeper_heard: Returns: whether the lease is held; @heard is then its s. */
+bool ha_keeper_heard(const HaKeeper *keeper, HaGeneration *generation, HaTime *heard);
+
+/** ha_keeper_change_times: sends a request of ha_retime_step() for the lease that is held. */
+void ha_keeper_change_times(HaKeeper *keeper, const HaLeaseTimes *times);
+
 /** ha_keeper_hurry: the holder is proven off: it is asked for now, whatever time it has left. */
 void ha_keeper_hurry(HaKeeper *keeper);
 

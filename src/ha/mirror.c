@@ -398,7 +398,8 @@ take_lease(HaMirror *mirror, const char *name, JsonObject *ok)
     if (!differs) {
         differs = ha_generation_compare(ha_generation_from_json(old, "generation"),
                                         ha_generation_from_json(ok, "generation"))
-                  != 0;
+                      != 0
+                  || q_json_int(old, "serial", 0) != q_json_int(ok, "serial", 0);
     }
     mirror->changed |= differs;
     g_hash_table_replace(mirror->leases, g_strdup(name),
@@ -712,6 +713,15 @@ GPtrArray *
 ha_mirror_lease_names(const HaMirror *mirror)
 {
     return q_sorted_keys(mirror->leases);
+}
+
+HaLeaseTimes
+ha_mirror_lease_times(JsonObject *lease)
+{
+    return (HaLeaseTimes){ .hold_ms = (int)q_json_int(lease, "hold_ms", 0),
+                           .fires_ms = (int)q_json_int(lease, "fires_ms", 0),
+                           .lapse_ms = (int)q_json_int(lease, "lapse_ms", 0),
+                           .serial = (uint32_t)q_json_int(lease, "serial", 0) };
 }
 
 JsonObject *

@@ -10,7 +10,7 @@
 #include "sys/file.h"
 #include "sys/log.h"
 
-enum { RETRY_MS = 100, FILE_MAX_BYTES = 64 * 1024 };
+enum { RETRY_MS = 100, TEST_WAIT_S = 3, FILE_MAX_BYTES = 64 * 1024 };
 
 struct WatchdogClient {
     char *socket_path;
@@ -31,6 +31,7 @@ struct WatchdogClient {
 
     bool armed;
     uint32_t timeout_ms, granularity_ms;
+    uint32_t wish_ms;   /* for the timeout; 0: none */
     HaGeneration owner; /* of the newest promise that was kept */
     HaTime deadline;
     char *why;
@@ -128,6 +129,11 @@ take_answer(WatchdogClient *client, const WatchdogAnswer *answer)
     client->timeout_ms = answer->timeout_ms;
     client->granularity_ms = answer->granularity_ms;
     client->armed = answer->timeout_ms > 0;
+    if (client->asked.verb == WATCHDOG_TIMEOUT) { /* a watchdogd of the first release refuses it */
+        client->asked.verb = 0;
+        send_promise(client);
+        return;
+    }
     client->done = client->asked;
     client->done_status = answer->status;
     client->asked.verb = 0;
@@ -139,8 +145,16 @@ take_answer(WatchdogClient *client, const WatchdogAnswer *answer)
     if (client->done.verb == WATCHDOG_CLOSE && answer->status == 0) {
         client->owner = (HaGeneration){ 0, 0 };
         client->promise.verb = 0;
+        client->wish_ms = 0;
     }
     send_promise(client);
+    /* Right after a promise the deadline is farthest away, and a longer timeout fits. */
+    if (client->done.verb == WATCHDOG_PROMISE && answer->status == 0 && client->asked.verb == 0
+        && client->wish_ms != 0 && client->wish_ms != client->timeout_ms) {
+        send_request(client, &(WatchdogRequest){ .magic = WATCHDOG_MAGIC,
+                                                 .verb = WATCHDOG_TIMEOUT,
+                                                 .sequence = client->wish_ms });
+    }
 }
 
 static gboolean
@@ -291,6 +305,12 @@ watchdog_client_close(WatchdogClient *client, HaGeneration owner)
     return ask(client, WATCHDOG_CLOSE, owner, (HaTime){ 0, 0 });
 }
 
+void
+watchdog_client_wish(WatchdogClient *client, int timeout_ms)
+{
+    client->wish_ms = (uint32_t)timeout_ms;
+}
+
 bool
 watchdog_client_open(const WatchdogClient *client)
 {
@@ -325,6 +345,33 @@ watchdog_client_deadline(WatchdogClient *client, HaGeneration *owner, HaTime *de
     }
     g_autoptr(Watchdog) kept = watchdog_new(0, 0, text, true);
     return watchdog_deadline(kept, (HaGeneration){ 0, 0 }, owner, deadline);
+}
+
+bool
+watchdog_client_test(const char *socket_path, GError **error)
+{
+    struct sockaddr_un address = { .sun_family = AF_UNIX };
+    struct timeval wait = { .tv_sec = TEST_WAIT_S };
+    WatchdogRequest request = { .magic = WATCHDOG_MAGIC, .verb = WATCHDOG_TEST };
+    WatchdogAnswer answer;
+    int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
+
+    g_strlcpy(address.sun_path, socket_path, sizeof address.sun_path);
+    bool answered = fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &wait, sizeof wait) == 0
+                    && connect(fd, (struct sockaddr *)&address, sizeof address) == 0
+                    && send(fd, &request, sizeof request, MSG_NOSIGNAL) == sizeof request
+                    && recv(fd, &answer, sizeof answer, 0) == sizeof answer;
+    int saved = errno;
+    if (fd >= 0) {
+        close(fd);
+    }
+    if (!answered) {
+        return q_set_error_errno(error, saved, "quorate-watchdogd does not respond");
+    }
+    return answer.status == 0
+           || q_set_error(error, Q_ERROR_UNSUPPORTED, "%s",
+                          answer.status == EPERM ? "a test is already running"
+                                                 : reason(answer.status));
 }
 
 /* ------------------------------------------------------------------ life */

@@ -34,3 +34,10 @@ const char *watchdog_client_why(const WatchdogClient *client);    /* of the last
 /** watchdog_client_deadline: whose deadline stands in the file of watchdogd, the earliest; false:
  *  nobody's. Also of a local manager before us. */
 bool watchdog_client_deadline(WatchdogClient *client, HaGeneration *owner, HaTime *deadline);
+
+/** watchdog_client_wish: the H to ask for after each promise, until the device is closed (S61). */
+void watchdog_client_wish(WatchdogClient *client, int timeout_ms);
+
+/** watchdog_client_test: makes watchdogd stop feeding and measure the device, which resets this
+ *  host. Uses a connection of its own, and waits for the response. */
+bool watchdog_client_test(const char *socket_path, GError **error);

@@ -10,16 +10,17 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
+#include "ha/core/watchdog_lateness.h"
 #include "sys/file.h"
 
-enum { SOCKET_WAIT_MS = 200, HARDWARE_GRANULARITY_MS = 1000, SMALL_FILE_BYTES = 1024 * 1024 };
+enum { SOCKET_WAIT_MS = 200, LONGEST_MINIMUM_S = 60, SMALL_FILE_BYTES = 1024 * 1024 };
 
 struct WatchdogDevice {
     char *path;
     int fd; /* -1: the lab's socket broke; the next feed connects again */
     bool is_socket;
     int timeout_ms;
-    int granularity_ms;
+    char *driver;
 };
 
 /* ------------------------------------------------------------------ the lab's socket */
@@ -86,15 +87,24 @@ socket_feed(WatchdogDevice *device)
 }
 
 static bool
-socket_start(WatchdogDevice *device, int timeout_s, GError **error)
+socket_set_timeout(WatchdogDevice *device, int timeout_s)
 {
     g_autofree char *set = g_strdup_printf("T %d", timeout_s);
+    int timeout_ms = socket_ask(device->fd, set) < 0 ? -1 : socket_ask(device->fd, "?");
 
+    device->timeout_ms = timeout_ms >= 0 ? timeout_ms : device->timeout_ms;
+    return timeout_ms >= 0;
+}
+
+static bool
+socket_start(WatchdogDevice *device, int timeout_s, GError **error)
+{
+    device->driver = g_strdup(WATCHDOG_LAB_DRIVER);
     device->fd = socket_connect(device->path);
     if (device->fd < 0) {
         return q_set_error_errno(error, errno, "cannot open watchdog '%s'", device->path);
     }
-    if (socket_ask(device->fd, set) < 0 || (device->timeout_ms = socket_ask(device->fd, "?")) < 0) {
+    if (!socket_set_timeout(device, timeout_s)) {
         q_set_error_errno(error, errno, "watchdog '%s' does not answer", device->path);
         socket_ask(device->fd, "V");
         return false;
@@ -141,12 +151,9 @@ host_is_virtual(void)
 }
 
 static bool
-device_is_reliable(int fd, bool accept_virtual, GError **error)
+device_is_reliable(const char *driver, bool accept_virtual, GError **error)
 {
-    struct watchdog_info info = { 0 };
-
-    if (ioctl(fd, WDIOC_GETSUPPORT, &info) == 0
-        && strcmp((char *)info.identity, "Software Watchdog") == 0 && !softdog_is_safe(error)) {
+    if (strcmp(driver, "Software Watchdog") == 0 && !softdog_is_safe(error)) {
         return false;
     }
     if (!accept_virtual && host_is_virtual()) {
@@ -160,31 +167,46 @@ device_is_reliable(int fd, bool accept_virtual, GError **error)
 }
 
 static bool
-hardware_start(WatchdogDevice *device, int timeout_s, bool accept_virtual, GError **error)
+hardware_set_timeout(WatchdogDevice *device, int timeout_s)
 {
     int seconds = timeout_s;
 
-    device->fd = open(device->path, O_WRONLY | O_CLOEXEC);
-    if (device->fd < 0) {
-        return q_set_error_errno(error, errno, "cannot open watchdog '%s'", device->path);
-    }
-    if (!device_is_reliable(device->fd, accept_virtual, error)) {
-        return false;
-    }
     if (ioctl(device->fd, WDIOC_SETTIMEOUT, &seconds) != 0
         || ioctl(device->fd, WDIOC_GETTIMEOUT, &seconds) != 0) {
-        return q_set_error_errno(error, errno, "watchdog '%s' does not take a timeout of %d s",
-                                 device->path, timeout_s);
+        return false;
     }
     device->timeout_ms = seconds * 1000;
     return true;
 }
 
+static bool
+hardware_start(WatchdogDevice *device, int timeout_s, bool accept_virtual, GError **error)
+{
+    struct watchdog_info info = { 0 };
+
+    device->fd = open(device->path, O_WRONLY | O_CLOEXEC);
+    if (device->fd < 0) {
+        return q_set_error_errno(error, errno, "cannot open watchdog '%s'", device->path);
+    }
+    ioctl(device->fd, WDIOC_GETSUPPORT, &info); /* on failure the driver is unknown */
+    device->driver = g_strndup((char *)info.identity, sizeof info.identity);
+    if (!device_is_reliable(device->driver, accept_virtual, error)) {
+        return false;
+    }
+    /* Some devices have a longer minimum: iTCO version 1, for example, 5 s. */
+    for (int seconds = timeout_s; seconds <= MAX(timeout_s, LONGEST_MINIMUM_S); seconds++) {
+        if (hardware_set_timeout(device, seconds)) {
+            return true;
+        }
+    }
+    return q_set_error_errno(error, errno, "watchdog '%s' does not take a timeout of %d s",
+                             device->path, timeout_s);
+}
+
 /* ------------------------------------------------------------------ both */
 
 WatchdogDevice *
-watchdog_device_open(const char *path, int timeout_s, int granularity_ms, bool accept_virtual,
-                     GError **error)
+watchdog_device_open(const char *path, int timeout_s, bool accept_virtual, GError **error)
 {
     struct stat st;
 
@@ -196,9 +218,6 @@ watchdog_device_open(const char *path, int timeout_s, int granularity_ms, bool a
     device->path = g_strdup(path);
     device->fd = -1;
     device->is_socket = S_ISSOCK(st.st_mode);
-    device->granularity_ms = granularity_ms >= 0 ? granularity_ms
-                             : device->is_socket ? 0
-                                                 : HARDWARE_GRANULARITY_MS;
     if (device->is_socket ? socket_start(device, timeout_s, error)
                           : hardware_start(device, timeout_s, accept_virtual, error)) {
         return device;
@@ -221,10 +240,21 @@ watchdog_device_timeout_ms(const WatchdogDevice *device)
     return device->timeout_ms;
 }
 
-int
-watchdog_device_granularity_ms(const WatchdogDevice *device)
+bool
+watchdog_device_set_timeout(WatchdogDevice *device, int timeout_s, GError **error)
 {
-    return device->granularity_ms;
+    bool set = device->is_socket ? socket_set_timeout(device, timeout_s)
+                                 : hardware_set_timeout(device, timeout_s);
+
+    return set
+           || q_set_error_errno(error, errno, "watchdog '%s' does not take a timeout of %d s",
+                                device->path, timeout_s);
+}
+
+const char *
+watchdog_device_driver(const WatchdogDevice *device)
+{
+    return device->driver;
 }
 
 void
@@ -251,18 +281,38 @@ watchdog_device_abandon(WatchdogDevice *device)
         if (device->fd >= 0) {
             close(device->fd);
         }
+        g_free(device->driver);
         g_free(device->path);
         g_free(device);
     }
 }
 
+static char *
+sysfs_attribute(const char *path, const char *attribute)
+{
+    g_autofree char *name = g_path_get_basename(path);
+    g_autofree char *file = g_strdup_printf(
+        "/sys/class/watchdog/%s/%s", strcmp(name, "watchdog") == 0 ? "watchdog0" : name, attribute);
+
+    return q_file_read(file, SMALL_FILE_BYTES, NULL, NULL);
+}
+
 bool
 watchdog_device_runs(const char *path)
 {
-    g_autofree char *name = g_path_get_basename(path);
-    g_autofree char *file = g_strdup_printf("/sys/class/watchdog/%s/state",
-                                            strcmp(name, "watchdog") == 0 ? "watchdog0" : name);
-    g_autofree char *state = q_file_read(file, SMALL_FILE_BYTES, NULL, NULL);
+    g_autofree char *state = sysfs_attribute(path, "state");
 
     return state != NULL && g_str_has_prefix(state, "active");
+}
+
+char *
+watchdog_device_find_driver(const char *path)
+{
+    struct stat st;
+
+    if (stat(path, &st) == 0 && S_ISSOCK(st.st_mode)) {
+        return g_strdup(WATCHDOG_LAB_DRIVER);
+    }
+    char *identity = sysfs_attribute(path, "identity");
+    return identity != NULL ? g_strchomp(identity) : g_strdup("");
 }

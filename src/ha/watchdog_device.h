@@ -10,8 +10,6 @@ typedef struct WatchdogDevice WatchdogDevice;
 
 /**
  * watchdog_device_open:
- * @granularity_ms: g of safety.md S31, what the device may fire too late; -1: what is known of its
- * kind (0 for the lab's, else 1000)
  *
  * Opens it, which starts it, sets the timeout and reads it back: the device may have chosen
  * another.
@@ -19,12 +17,17 @@ typedef struct WatchdogDevice WatchdogDevice;
  * Errors: Q_ERROR_NOT_FOUND (no such device), Q_ERROR_BUSY (another program has it),
  *   Q_ERROR_UNSUPPORTED (one that cannot be relied upon, S31 and S32, with the reason)
  */
-WatchdogDevice *watchdog_device_open(const char *path, int timeout_s, int granularity_ms,
-                                     bool accept_virtual, GError **error);
+WatchdogDevice *watchdog_device_open(const char *path, int timeout_s, bool accept_virtual,
+                                     GError **error);
 
 bool watchdog_device_feed(WatchdogDevice *device, GError **error);
 int watchdog_device_timeout_ms(const WatchdogDevice *device);
-int watchdog_device_granularity_ms(const WatchdogDevice *device);
+/** watchdog_device_set_timeout: feeds the device too, and reads the timeout back. */
+bool watchdog_device_set_timeout(WatchdogDevice *device, int timeout_s, GError **error);
+
+const char *watchdog_device_driver(const WatchdogDevice *device); /* its identity; "": unknown */
+/** watchdog_device_find_driver: (transfer full): the same without opening the device. */
+char *watchdog_device_find_driver(const char *path);
 
 /** watchdog_device_close: in order: it stops. */
 void watchdog_device_close(WatchdogDevice *device);

@@ -9,6 +9,7 @@
 #include <unistd.h>
 #include "ha/core/watchdog.h"
 #include "ha/watchdog_device.h"
+#include "ha/watchdog_measure.h"
 #include "ha/watchdog_wire.h"
 #include "sys/clock.h"
 #include "sys/file.h"
@@ -20,15 +21,25 @@ enum {
     CLIENTS_MAX = 16,
     FIRST_CLIENT = 3,
     FILE_MAX_BYTES = 64 * 1024,
-    UNKNOWN_GRANULARITY_MS = 1000,
+    FIRST_RELEASE_LATE_MS = 1000, /* what it assumed of every hardware device */
+    PROMISE_GAP_MS = 600,         /* until the next promise, in normal operation */
+    TIMEOUT_MAX_MS = 600000,
 };
 
 typedef struct {
     const WatchdogSettings *settings;
     Watchdog *rule;         /* who has promised what, and whether the device may be fed */
     WatchdogDevice *device; /* NULL: closed, or could not be opened again yet */
-    char *said;             /* the refusal that is in the log already */
-    bool holding;           /* a deadline has come too near: not fed any more */
+    int timeout_ms;         /* H, and */
+    int assumed_ms;         /* g, as the rule has them */
+    int refused_ms;         /* a timeout that the device did not take */
+    char *driver;
+    WatchdogTraits traits;
+    JsonObject *measurement; /* NULL: none */
+    bool silent;             /* the device did not reset the host when it was tested */
+    WatchdogMeasure *test;   /* under way: nothing is fed or promised */
+    char *said;              /* the refusal that is in the log already */
+    bool holding;            /* a deadline has come too near: not fed any more */
     struct pollfd poll[FIRST_CLIENT + CLIENTS_MAX]; /* stop, timer, listen, clients */
     int clients;
 } Server;
@@ -39,8 +50,127 @@ now(void)
     return (HaTime){ q_clock_boot_ms(), q_clock_raw_ms() };
 }
 
-/* Opens the device if it is not open. It tells the timeout that it really has; until then what was
- * configured is believed. */
+/* ------------------------------------------------------------------ timeout and lateness */
+
+static int
+base_timeout_ms(const Server *server)
+{
+    int fixed_s = server->settings->timeout_s;
+
+    return fixed_s > 0 ? fixed_s * 1000 : WATCHDOG_BASE_TIMEOUT_MS;
+}
+
+static int
+late_ms(const Server *server, int timeout_ms)
+{
+    return watchdog_lateness_ms(&server->traits, timeout_ms, NULL);
+}
+
+/* @driver: (transfer full) */
+static void
+set_driver(Server *server, char *driver)
+{
+    g_free(server->driver);
+    server->traits.driver = server->driver = driver;
+    server->silent = !watchdog_measure_apply(server->measurement, &server->traits);
+}
+
+static bool
+write_report(const Server *server)
+{
+    g_autoptr(JsonObject) report = json_object_new();
+    g_autoptr(GError) error = NULL;
+    const char *source;
+    int real_ms = watchdog_lateness_ms(&server->traits, server->timeout_ms, &source);
+
+    json_object_set_string_member(report, "driver", server->driver);
+    json_object_set_int_member(report, "timeout_ms",
+                               watchdog_armed(server->rule) ? server->timeout_ms : 0);
+    json_object_set_int_member(report, "late_ms", real_ms);
+    json_object_set_string_member(report, "source", source);
+    json_object_set_int_member(report, "assumed_ms", server->assumed_ms);
+    if (server->measurement != NULL) {
+        json_object_set_object_member(report, "test", json_object_ref(server->measurement));
+    }
+    g_autofree char *text = q_json_object_text(report, Q_JSON_COMPACT);
+    if (!q_file_write_atomic(server->settings->report_path, text, strlen(text), 0644, &error)) {
+        q_warn("%s", error->message);
+    }
+    return error == NULL;
+}
+
+/* Returns: whether the next watchdogd will know these times */
+static bool
+assume(Server *server, int timeout_ms, int assumed_ms)
+{
+    server->timeout_ms = timeout_ms;
+    server->assumed_ms = assumed_ms;
+    watchdog_set_device(server->rule, timeout_ms, assumed_ms);
+    return write_report(server);
+}
+
+/* A deadline that was promised for a more punctual device is kept as before, so that an upgrade
+ * does not reset the host. The real lateness applies once the LRM has made room for it. */
+static void
+assume_real_lateness(Server *server)
+{
+    int real_ms = late_ms(server, server->timeout_ms);
+
+    if (real_ms < server->assumed_ms
+        || (real_ms > server->assumed_ms
+            && watchdog_may_set_device(server->rule, server->timeout_ms, real_ms + PROMISE_GAP_MS,
+                                       now()))) {
+        assume(server, server->timeout_ms, real_ms);
+    }
+}
+
+/* Returns: false if the open deadlines or the device do not allow it */
+static bool
+set_timeout(Server *server, int timeout_ms)
+{
+    g_autoptr(GError) error = NULL;
+    int old_ms = server->timeout_ms;
+    int old_assumed_ms = server->assumed_ms;
+
+    if (!watchdog_may_set_device(server->rule, timeout_ms, late_ms(server, timeout_ms), now())) {
+        return false;
+    }
+    /* A successor feeds the device by opening it, so it must know a longer timeout beforehand. */
+    bool set = (timeout_ms < old_ms || assume(server, timeout_ms, late_ms(server, timeout_ms)))
+               && watchdog_device_set_timeout(server->device, timeout_ms / 1000, &error);
+    if (set && watchdog_device_timeout_ms(server->device) > MAX(timeout_ms, old_ms)) {
+        watchdog_device_set_timeout(server->device, old_ms / 1000, NULL); /* it rounded up */
+    }
+    int real_ms = watchdog_device_timeout_ms(server->device);
+    assume(server, real_ms, real_ms == old_ms ? old_assumed_ms : late_ms(server, real_ms));
+    if (real_ms != timeout_ms) {
+        server->refused_ms = timeout_ms;
+    }
+    q_info("watchdog timeout is %d s (%d s requested)", real_ms / 1000, timeout_ms / 1000);
+    return real_ms == timeout_ms;
+}
+
+/* S61. Without a deadline the timeout stays short: the next owner's W is not known. */
+static void
+follow_wish(Server *server, uint64_t wish_ms)
+{
+    int timeout_ms =
+        watchdog_longest_timeout_ms(&server->traits, (int)MIN(wish_ms, TIMEOUT_MAX_MS));
+    HaTime deadline;
+
+    if (server->settings->timeout_s > 0) {
+        timeout_ms = base_timeout_ms(server);
+    }
+    if (server->device != NULL && timeout_ms != server->timeout_ms
+        && timeout_ms != server->refused_ms
+        && watchdog_deadline(server->rule, (HaGeneration){ 0, 0 }, NULL, &deadline)) {
+        set_timeout(server, timeout_ms);
+    }
+}
+
+/* ------------------------------------------------------------------ the device */
+
+/* Opens the device if it is not open. It tells the timeout that it really has. */
 static bool
 open_device(Server *server, GError **error)
 {
@@ -49,16 +179,15 @@ open_device(Server *server, GError **error)
     if (server->device != NULL) {
         return true;
     }
-    server->device = watchdog_device_open(s->device_path, s->timeout_s, s->granularity_ms,
-                                          s->accept_virtual, error);
+    server->device =
+        watchdog_device_open(s->device_path, server->timeout_ms / 1000, s->accept_virtual, error);
     if (server->device == NULL) {
         return false;
     }
-    g_autofree char *text = watchdog_text(server->rule);
-    watchdog_free(server->rule);
-    server->rule = watchdog_new(watchdog_device_timeout_ms(server->device),
-                                watchdog_device_granularity_ms(server->device), text, true);
-    q_info("watchdog '%s' open, %d ms", s->device_path, watchdog_device_timeout_ms(server->device));
+    set_driver(server, g_strdup(watchdog_device_driver(server->device)));
+    assume(server, watchdog_device_timeout_ms(server->device), server->assumed_ms);
+    assume_real_lateness(server);
+    q_info("watchdog '%s' open, %d ms", s->device_path, server->timeout_ms);
     return true;
 }
 
@@ -68,10 +197,22 @@ load(Server *server)
 {
     const WatchdogSettings *s = server->settings;
     g_autofree char *text = q_file_read(s->deadlines_path, FILE_MAX_BYTES, NULL, NULL);
+    g_autofree char *report_text = q_file_read(s->report_path, FILE_MAX_BYTES, NULL, NULL);
+    g_autoptr(JsonObject) report =
+        q_json_parse_object(report_text != NULL ? report_text : "{}", -1, NULL);
     bool running = text != NULL ? text[0] != '\0' : watchdog_device_runs(s->device_path);
+    int timeout_ms = base_timeout_ms(server);
+    int assumed_ms = MAX(s->granularity_ms, FIRST_RELEASE_LATE_MS);
 
-    server->rule = watchdog_new(s->timeout_s * 1000, MAX(s->granularity_ms, UNKNOWN_GRANULARITY_MS),
-                                text, running);
+    server->traits.configured_ms = s->granularity_ms;
+    server->measurement = watchdog_measure_load(s->measurement_path);
+    set_driver(server, watchdog_device_find_driver(s->device_path));
+    server->rule = watchdog_new(timeout_ms, assumed_ms, text, running);
+    if (running && report != NULL && q_json_int(report, "timeout_ms", 0) > 0) {
+        timeout_ms = (int)q_json_int(report, "timeout_ms", 0);
+        assumed_ms = (int)q_json_int(report, "assumed_ms", assumed_ms);
+    }
+    assume(server, timeout_ms, assumed_ms);
     if (running) {
         q_info("taking up a running watchdog%s",
                text == NULL ? " that somebody unknown started" : "");
@@ -83,7 +224,7 @@ feed(Server *server)
 {
     g_autoptr(GError) error = NULL;
 
-    if (!watchdog_armed(server->rule)) {
+    if (!watchdog_armed(server->rule) || server->test != NULL) {
         return;
     }
     if (!watchdog_may_feed(server->rule, now())) {
@@ -161,6 +302,7 @@ promise(Server *server, HaGeneration owner, const WatchdogRequest *request, GErr
     if (server->device == NULL) {
         feed(server);
     }
+    assume_real_lateness(server);
     return true;
 }
 
@@ -171,7 +313,7 @@ close_device(Server *server, GError **error)
     const WatchdogSettings *s = server->settings;
 
     if (server->device == NULL) {
-        server->device = watchdog_device_open(s->device_path, s->timeout_s, s->granularity_ms,
+        server->device = watchdog_device_open(s->device_path, server->timeout_ms / 1000,
                                               s->accept_virtual, error);
     }
     if (server->device == NULL) {
@@ -179,6 +321,7 @@ close_device(Server *server, GError **error)
     }
     g_clear_pointer(&server->device, watchdog_device_close);
     server->holding = false;
+    assume(server, base_timeout_ms(server), late_ms(server, base_timeout_ms(server)));
     q_info("watchdog closed in order");
     return true;
 }
@@ -186,7 +329,6 @@ close_device(Server *server, GError **error)
 static bool
 close_owner(Server *server, HaGeneration owner, GError **error)
 {
-    const WatchdogSettings *s = server->settings;
     g_autofree char *before = watchdog_text(server->rule);
     bool device_too = false;
 
@@ -198,11 +340,53 @@ close_owner(Server *server, HaGeneration owner, GError **error)
     }
     if (device_too && !close_device(server, error)) {
         watchdog_free(server->rule); /* it runs on, so the promise stands */
-        server->rule = watchdog_new(s->timeout_s * 1000,
-                                    MAX(s->granularity_ms, UNKNOWN_GRANULARITY_MS), before, true);
+        server->rule = watchdog_new(server->timeout_ms, server->assumed_ms, before, true);
         return false;
     }
     return save(server, error);
+}
+
+static bool
+begin_test(Server *server, GError **error)
+{
+    bool was_armed = watchdog_armed(server->rule);
+
+    if (!arm(server, error)) {
+        return false;
+    }
+    if (server->timeout_ms > base_timeout_ms(server)) {
+        set_timeout(server, base_timeout_ms(server));
+    }
+    server->test = watchdog_measure_begin(server->settings->measurement_path, server->driver,
+                                          server->timeout_ms, error);
+    if (server->test != NULL) {
+        watchdog_measure_fed(server->test);
+        if (watchdog_may_feed(server->rule, now())
+                ? watchdog_device_feed(server->device, error)
+                : q_set_error(error, Q_ERROR_BUSY, "a deadline promised before is too near")) {
+            q_warn("watchdog test: not feeding the device; it will reset this host");
+            return true;
+        }
+    }
+    g_clear_pointer(&server->test, watchdog_measure_free);
+    if (!was_armed) {
+        close_owner(server, (HaGeneration){ 0, 0 }, NULL);
+    }
+    return false;
+}
+
+static void
+continue_test(Server *server)
+{
+    if (server->test == NULL || watchdog_measure_step(server->test)) {
+        return;
+    }
+    g_clear_pointer(&server->test, watchdog_measure_free);
+    g_clear_pointer(&server->measurement, json_object_unref);
+    server->measurement = watchdog_measure_load(server->settings->measurement_path);
+    set_driver(server, g_strdup(server->driver));
+    close_owner(server, (HaGeneration){ 0, 0 }, NULL); /* refused while an owner has a deadline */
+    write_report(server);
 }
 
 static bool
@@ -210,11 +394,24 @@ carry_out(Server *server, const WatchdogRequest *request, GError **error)
 {
     HaGeneration owner = { request->epoch, request->sequence };
 
+    /* A refused promise makes the LRM give up its lease, so that no HA VM starts here. */
+    if (server->test != NULL && request->verb != WATCHDOG_ASK) {
+        return q_set_error(error, Q_ERROR_DENIED, "the watchdog is being tested");
+    }
     switch (request->magic == WATCHDOG_MAGIC ? request->verb : 0) {
     case WATCHDOG_ASK:
         return true;
     case WATCHDOG_ARM:
-        return arm(server, error);
+        return server->silent ? q_set_error(
+                   error, Q_ERROR_UNSUPPORTED,
+                   "the watchdog did not reset this host in its last test; fix it and "
+                   "repeat 'ha-manager watchdog-test'")
+                              : arm(server, error);
+    case WATCHDOG_TIMEOUT:
+        follow_wish(server, request->sequence);
+        return true;
+    case WATCHDOG_TEST:
+        return begin_test(server, error);
     case WATCHDOG_PROMISE:
         return promise(server, owner, request, error);
     case WATCHDOG_CLOSE:
@@ -270,8 +467,8 @@ answer(Server *server, int client, const WatchdogRequest *request)
     }
     if (server->device != NULL) {
         reply.timeout_ms = watchdog_device_timeout_ms(server->device);
-        reply.granularity_ms = watchdog_device_granularity_ms(server->device);
     }
+    reply.granularity_ms = late_ms(server, server->timeout_ms);
     if (watchdog_deadline(server->rule, (HaGeneration){ 0, 0 }, NULL, &deadline)) {
         reply.deadline_ms = deadline.boot_ms;
     }
@@ -339,9 +536,12 @@ serve(Server *server)
     uint64_t ticks;
 
     while (server->poll[0].revents == 0) {
-        if (poll(server->poll, FIRST_CLIENT + server->clients, -1) < 0) {
+        int wait_ms = server->test != NULL ? WATCHDOG_MEASURE_STEP_MS : -1;
+
+        if (poll(server->poll, FIRST_CLIENT + server->clients, wait_ms) < 0) {
             continue;
         }
+        continue_test(server);
         for (int i = server->clients - 1; i >= 0; i--) {
             if (server->poll[FIRST_CLIENT + i].revents != 0) {
                 serve_client(server, i);
@@ -374,6 +574,7 @@ watchdog_server_run(const WatchdogSettings *settings, int stop_fd, GError **erro
     server.poll[2] = (struct pollfd){ listening, POLLIN };
     q_notify("READY=1");
     serve(&server);
+    g_clear_pointer(&server.test, watchdog_measure_free);
 
     /* With a promise open this is refused, and the device runs on for whoever reads the deadlines.
      */
@@ -384,6 +585,8 @@ watchdog_server_run(const WatchdogSettings *settings, int stop_fd, GError **erro
         g_clear_pointer(&server.device, watchdog_device_abandon);
     }
     watchdog_free(server.rule);
+    g_clear_pointer(&server.measurement, json_object_unref);
+    g_free(server.driver);
     g_free(server.said);
     unlink(settings->socket_path);
     for (int i = 1; i < FIRST_CLIENT + server.clients; i++) {

@@ -5,8 +5,10 @@ typedef struct {
     const char *socket_path;    /* made, mode 0600 */
     const char *deadlines_path; /* "/run/quorate/deadlines" */
     const char *device_path;
-    int timeout_s;      /* H, what is asked of the device */
-    int granularity_ms; /* -1: what is known of the device's kind */
+    const char *report_path;      /* watchdog_report.h */
+    const char *measurement_path; /* watchdog_measure.h */
+    int timeout_s;                /* a fixed H; 0: it follows the LRM's wish */
+    int granularity_ms;           /* -1: from the driver or the measurement */
     bool accept_virtual;
 } WatchdogSettings;
 

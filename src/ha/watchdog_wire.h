@@ -13,6 +13,9 @@ enum {
     WATCHDOG_ARM = 2,     /* open the device; from here the host is reset unless it is fed */
     WATCHDOG_PROMISE = 3, /* the owner's new deadline */
     WATCHDOG_CLOSE = 4,   /* the owner states that all it guarded is dead */
+    WATCHDOG_TIMEOUT = 5, /* a wish for H, in milliseconds in `sequence`; granted as far as the
+                             device and the open deadlines allow */
+    WATCHDOG_TEST = 6,    /* let the device reset the host, and measure when it does */
 };
 
 typedef struct {
@@ -29,6 +32,6 @@ typedef struct {
     uint32_t status;         /* 0 or an errno: ENODEV no device, EBUSY runs without our deadlines,
                               * EPERM not this owner's, EINVAL */
     uint32_t timeout_ms;     /* H, as read back from the device; 0: it is closed */
-    uint32_t granularity_ms; /* g */
+    uint32_t granularity_ms; /* g; while the device is closed, the expected one */
     int64_t deadline_ms;     /* the earliest kept, on BOOTTIME; 0: none */
 } WatchdogAnswer;

@@ -12,7 +12,6 @@
 #include "storage/state.h"
 #include "sys/clock.h"
 
-#define DEFAULT_PROFILE "fast"
 #define HA_RESOURCES "ha/resources.cfg"
 
 /* ------------------------------------------------------------------ guest configurations */
@@ -555,6 +554,7 @@ add_leases(HaWorld *world, const HaMirror *mirror)
         view->node = g_strdup(q_json_string(lease, "node", ""));
         view->boot = g_strdup(q_json_string(lease, "boot", ""));
         view->generation = ha_generation_from_json(lease, "generation");
+        view->times = ha_mirror_lease_times(lease);
         view->heard_s = ha_world_online(world, view->node) ? 0 : heard_s(lease);
         g_hash_table_replace(world->leases, g_strdup(name), view);
     }
@@ -640,8 +640,7 @@ ha_world_build(const HaMirror *mirror, const char *node, const char *boot, GPtrA
     world->rules_text = text_and_version(mirror, "ha/rules.cfg", &world->rules_version);
     world->groups_text = text_and_version(mirror, "ha/groups.cfg", &world->groups_version);
     add_commands(world, mirror);
-    world->datacenter = ha_datacenter_parse(datacenter != NULL ? datacenter->text : NULL,
-                                            DEFAULT_PROFILE, warnings);
+    world->datacenter = datacenter_parse_ha(datacenter != NULL ? datacenter->text : NULL, warnings);
     add_leases(world, mirror);
     add_offs(world, mirror);
     uint64_t version;

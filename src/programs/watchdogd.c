@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <sys/signalfd.h>
 #include <unistd.h>
+#include "ha/watchdog_report.h"
 #include "ha/watchdog_server.h"
 #include "sys/conf.h"
 #include "sys/log.h"
@@ -10,7 +11,7 @@
 #include "sys/realtime.h"
 #include "sys/service.h"
 
-enum { PRIORITY = 90, TIMEOUT_S = 4 };
+enum { PRIORITY = 90 };
 
 int
 main(int argc, char **argv)
@@ -38,8 +39,10 @@ main(int argc, char **argv)
     WatchdogSettings settings = {
         .socket_path = Q_WATCHDOG_SOCKET,
         .deadlines_path = Q_RUN_DIR "/deadlines",
+        .report_path = WATCHDOG_REPORT_PATH,
+        .measurement_path = Q_STATE_DIR "/watchdog-test",
         .device_path = device,
-        .timeout_s = (int)q_conf_int("watchdog", "timeout", TIMEOUT_S),
+        .timeout_s = (int)q_conf_int("watchdog", "timeout", 0),
         .granularity_ms = (int)q_conf_int("watchdog", "granularity_ms", -1),
         .accept_virtual = q_conf_bool("watchdog", "accept_virtual", false),
     };

@@ -1,6 +1,7 @@
 #include <string.h>
 #include "base/property_string.h"
 #include "base/section_config.h"
+#include "cfs/datacenter.h"
 #include "cluster/corosync_conf.h"
 #include "cluster/join_token.h"
 #include "fuzz.h"
@@ -210,7 +211,7 @@ run_ha(const char *text, size_t length)
     g_autoptr(GPtrArray) problems = ha_rules_transform(rules, 3);
     g_autoptr(GPtrArray) warnings = g_ptr_array_new_with_free_func(g_free);
 
-    ha_datacenter_free(ha_datacenter_parse(text, "fast", warnings));
+    ha_datacenter_free(datacenter_parse_ha(text, warnings));
     ha_fence_free(ha_fence_parse(text));
     ha_status_free(ha_status_parse(text, NULL));
     ha_lrm_status_free(ha_lrm_status_parse(text, NULL));

@@ -3,7 +3,7 @@
 fuzz_deps = {
   'edges': [http_dep, access_core_dep],
   'http': [http_dep, access_core_dep, console_dep],
-  'config': [cluster_conf_dep, guest_core_dep, storage_core_dep, ha_core_dep],
+  'config': [cfs_dep, cluster_conf_dep, guest_core_dep, storage_core_dep, ha_core_dep],
   'login': [access_core_dep],
   'backup': [backup_core_dep],
   'cfs': [cfs_dep, cfs_core_dep],
@@ -15,5 +15,5 @@ foreach name, deps : fuzz_deps
 endforeach
 
 # For bench/parsers.sh.
-executable('parser-scale', 'scale.c', dependencies: [http_dep, access_core_dep, cluster_conf_dep, guest_core_dep,
+executable('parser-scale', 'scale.c', dependencies: [http_dep, access_core_dep, cfs_dep, cluster_conf_dep, guest_core_dep,
   storage_core_dep, ha_core_dep, network_core_dep, replication_core_dep, needs_dep])

@@ -4,6 +4,7 @@
 #include "access/core/tfa.h"
 #include "access/core/user_cfg.h"
 #include "base/section_config.h"
+#include "cfs/datacenter.h"
 #include "cluster/corosync_conf.h"
 #include "guest/core/config.h"
 #include "needs/needs.h"
@@ -64,7 +65,7 @@ datacenter(const char *text)
 {
     g_autoptr(GPtrArray) warnings = g_ptr_array_new_with_free_func(g_free);
 
-    ha_datacenter_free(ha_datacenter_parse(text, "fast", warnings));
+    ha_datacenter_free(datacenter_parse_ha(text, warnings));
 }
 
 static void

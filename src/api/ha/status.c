@@ -171,8 +171,7 @@ static char *
 master_text(View *view, bool held)
 {
     const HaStatus *status = view->status;
-    g_autofree char *options = datacenter_text(view->cfs);
-    HaDatacenter *datacenter = ha_datacenter_parse(options, NULL, NULL);
+    HaDatacenter *datacenter = datacenter_read_ha(view->cfs);
     GString *text = g_string_new("old timestamp - dead?");
 
     if (held) {

@@ -24,6 +24,8 @@ typedef struct {
     const char *process;
     int64_t hold_ms;  /* K: the holder's own end, counted from a heard renewal */
     int64_t lapse_ms; /* L: what voters wait */
+    int64_t fires_ms; /* W, once the times were changed (S61); else 0 */
+    uint32_t serial;  /* how often they were changed */
     /* As this node sees it now: */
     int64_t left_ms;         /* until L has passed here; 0 may mean lapsed. Never a proof */
     int64_t heard_sent_ms;   /* held here: the holder's clock of the last heard renewal; else 0 */
@@ -34,6 +36,7 @@ typedef enum {
     LEASE_TAKE,    /* answered with a generation; UPDATE_HELD if another's */
     LEASE_RELEASE, /* by the holder at its generation */
     LEASE_RENEW,   /* answered when a majority heard it, UPDATE_OVER when it cannot be any more */
+    LEASE_TIMES,   /* by the holder: other times for the same generation (S61) */
 } LeaseOpKind;
 
 /** One call about a lease. */
@@ -41,10 +44,12 @@ typedef struct {
     LeaseOpKind kind;
     const char *name;
     const char *process;   /* TAKE: who, within this node and boot: "crmd-4711" */
-    int64_t hold_ms;       /* TAKE: K */
-    int64_t lapse_ms;      /* TAKE: L; S38 relates them, the caller checks */
-    Generation generation; /* RELEASE, RENEW */
+    int64_t hold_ms;       /* TAKE, TIMES: K */
+    int64_t lapse_ms;      /* TAKE, TIMES: L; S38 relates them, the caller checks */
+    Generation generation; /* RELEASE, RENEW, TIMES */
     int64_t sent_ms;       /* RENEW: the holder's clock, read before it asked (S19) */
+    int64_t fires_ms;      /* TIMES: W */
+    uint32_t serial;       /* TIMES: that the lease must still have, else UPDATE_CONFLICT */
 } LeaseOp;
 
 /**

@@ -1,4 +1,5 @@
 #include <string.h>
+#include "cfs/core/lease_times.h"
 #include "cfs/core/replica_priv.h"
 
 /* Taking, renewing and lapsing of leases between nodes (S18-S22). */
@@ -67,6 +68,7 @@ lease_learned(Replica *r, const char *name)
         clock->heard_sent_ms = 0;
         lease_hold_start(&clock->hold, lease.hold_ms);
     }
+    clock->hold.hold_ms = lease.hold_ms; /* S61 */
 }
 
 void
@@ -538,6 +540,8 @@ lease_request(Replica *r, uint64_t client, uint64_t id, const LeaseOp *op)
         ask_take(r, client, id, op);
     } else if (op->kind == LEASE_RENEW) {
         ask_renewal(r, client, id, op);
+    } else if (op->kind == LEASE_TIMES) {
+        sender_request(r, client, id, lease_times_update(op));
     } else {
         Update *update = update_new();
         UpdateChange *change = update_add_change(update, CHANGE_LEASE_RELEASE);

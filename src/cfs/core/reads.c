@@ -1,4 +1,5 @@
 #include <string.h>
+#include "cfs/core/lease_times.h"
 #include "cfs/core/replica_priv.h"
 
 /* What readers may ask: committed state, and how things stand (S13). */
@@ -95,6 +96,7 @@ replica_lease(const Replica *r, const char *name, const Clocks *now, LeaseView *
 
     if (strlen(name) > LEASE_NAME_MAX || !record_lease(r->visible->records, name, &lease))
         return false;
+    LeaseTimesRecord times = lease_times_of(r->visible->records, name, lease.generation);
     *view = (LeaseView){ .name = keep(r, name),
                          .state = lease.state,
                          .generation = lease.generation,
@@ -104,6 +106,8 @@ replica_lease(const Replica *r, const char *name, const Clocks *now, LeaseView *
                          .process = keep(r, lease.process),
                          .hold_ms = lease.hold_ms,
                          .lapse_ms = lease.lapse_ms,
+                         .fires_ms = times.fires_ms,
+                         .serial = times.serial,
                          .left_ms = lease.lapse_ms };
     if (clock != NULL && generation_compare(clock->generation, lease.generation) == 0) {
         view->left_ms = MAX(lease.lapse_ms - clocks_elapsed_voter(&clock->since, now), 0);

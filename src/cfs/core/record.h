@@ -8,7 +8,7 @@
  *   epochs            the last epochs: number, plan, sequence they began at
  *   sender/NODEID     last update accepted of a node, results not yet known to be answered (S14)
  *   boot/NODE         the boot under which a node sends updates: plain text
- *   lease/NAME  run/VMID  mig/VMID  off/NODE  dead/VMID
+ *   lease/NAME  times/NAME  run/VMID  mig/VMID  off/NODE  dead/VMID
  */
 typedef struct Records Records;
 

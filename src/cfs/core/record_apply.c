@@ -1,5 +1,6 @@
 #include <string.h>
 #include "cfs/core/config.h"
+#include "cfs/core/lease_times.h"
 #include "cfs/core/state.h"
 
 /* Conditions, and changes of records: leases, runs, migrations, fence runs, the configuration. */
@@ -349,6 +350,8 @@ record_change_apply(Edit *edit, const UpdateChange *change, const UpdateEnvelope
         return apply_lease_take(edit, change, envelope, place);
     case CHANGE_LEASE_RELEASE:
         return apply_lease_release(edit, change, envelope);
+    case CHANGE_LEASE_TIMES:
+        return lease_times_apply(edit, change, envelope);
     case CHANGE_CONFIG:
     case CHANGE_CONFIG_DONE:
     case CHANGE_EPOCH:

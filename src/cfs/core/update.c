@@ -439,11 +439,12 @@ static bool
 change_is_complete(const UpdateChange *change)
 {
     static const uint8_t texts[CHANGE_KINDS] = {
-        [CHANGE_CREATE] = 1,     [CHANGE_WRITE] = 1,      [CHANGE_PATCH] = 1,
-        [CHANGE_REMOVE] = 1,     [CHANGE_MKDIR] = 1,      [CHANGE_RENAME] = 2,
-        [CHANGE_MTIME] = 1,      [CHANGE_UNLOCK] = 1,     [CHANGE_RUN] = 3,
-        [CHANGE_MIG] = 5,        [CHANGE_OFF] = 2,        [CHANGE_DEAD] = 1,
-        [CHANGE_LEASE_GIVE] = 1, [CHANGE_LEASE_TAKE] = 2, [CHANGE_LEASE_RELEASE] = 1,
+        [CHANGE_CREATE] = 1,      [CHANGE_WRITE] = 1,      [CHANGE_PATCH] = 1,
+        [CHANGE_REMOVE] = 1,      [CHANGE_MKDIR] = 1,      [CHANGE_RENAME] = 2,
+        [CHANGE_MTIME] = 1,       [CHANGE_UNLOCK] = 1,     [CHANGE_RUN] = 3,
+        [CHANGE_MIG] = 5,         [CHANGE_OFF] = 2,        [CHANGE_DEAD] = 1,
+        [CHANGE_LEASE_GIVE] = 1,  [CHANGE_LEASE_TAKE] = 2, [CHANGE_LEASE_RELEASE] = 1,
+        [CHANGE_LEASE_TIMES] = 1,
     };
     bool needs_data = change->kind == CHANGE_CREATE || change->kind == CHANGE_WRITE
                       || change->kind == CHANGE_CONFIG || change->kind == CHANGE_EPOCH;

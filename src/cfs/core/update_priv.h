@@ -51,8 +51,10 @@ typedef enum {
     CHANGE_CONFIG_DONE, /* number: of the configuration that is committed */
     CHANGE_EPOCH,       /* data: database ids that joined the epoch `number` (S6) */
     CHANGE_HELLO,       /* nothing: the envelope says the boot */
+    /* unknown to the first release: sent only when every voter knows them */
+    CHANGE_LEASE_TIMES, /* name, generation, number: K, number2: L, data: lease_times.c */
 } UpdateChangeKind;
-#define CHANGE_KINDS (CHANGE_HELLO + 1)
+#define CHANGE_KINDS (CHANGE_LEASE_TIMES + 1)
 #define CHANGE_TREE_LAST CHANGE_UNLOCK
 #define UPDATE_TEXTS 5
 #define UPDATE_PARTS_MAX 1024 /* conditions, changes, ranges of a change */

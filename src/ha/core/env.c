@@ -306,25 +306,6 @@ ha_world_agent_lease(const HaWorld *world, const char *node)
 
 /* ------------------------------------------------------------------ datacenter.cfg */
 
-/* clang-format off */
-const QPropertyRow ha_option_rows[] = {
-    { "shutdown_policy", Q_PROPERTY_STRING, .words = "freeze failover conditional migrate",
-      .standard = "conditional", .doc = "What becomes of services when their node shuts down." },
-    { "profile", Q_PROPERTY_STRING, .words = "fast steady classic", .standard = "fast", .doc = "Times of leases and watchdogs." },
-    { 0 },
-};
-const QPropertyRow ha_crs_rows[] = {
-    { "ha", Q_PROPERTY_STRING, .words = "basic static dynamic", .standard = "basic", .doc = "Placement." },
-    { "ha-rebalance-on-start", Q_PROPERTY_BOOL, .standard = "0", .doc = "Choose a node at each start." },
-    { "ha-auto-rebalance", Q_PROPERTY_BOOL, .standard = "0", .doc = "Move services when load is uneven." },
-    { "ha-auto-rebalance-threshold", Q_PROPERTY_NUMBER, .min = 0, .max = 1e6, .standard = "0.3", .doc = "Imbalance that is borne." },
-    { "ha-auto-rebalance-method", Q_PROPERTY_STRING, .words = "bruteforce topsis", .standard = "bruteforce", .doc = "How a move is chosen." },
-    { "ha-auto-rebalance-hold-duration", Q_PROPERTY_NUMBER, .min = 0, .max = 1e6, .standard = "3", .doc = "Rounds that it has to last." },
-    { "ha-auto-rebalance-margin", Q_PROPERTY_NUMBER, .min = 0, .max = 1e6, .standard = "0.1", .doc = "Least gain of a move." },
-    { 0 },
-};
-/* clang-format on */
-
 HaDatacenter *
 ha_datacenter_new(const char *default_profile)
 {
@@ -398,6 +379,8 @@ ha_datacenter_set(HaDatacenter *datacenter, const char *section, const char *key
         replace(&datacenter->shutdown_policy, value);
     else if (g_str_equal(section, "ha") && g_str_equal(key, "profile"))
         replace(&datacenter->profile, value);
+    else if (g_str_equal(section, "ha") && g_str_equal(key, "tolerance"))
+        datacenter->tolerance_s = (int)g_ascii_strtoll(value, NULL, 10);
     else if (g_str_equal(section, "fencing"))
         return fencing_parse(value, &datacenter->fencing);
     else if (!g_str_equal(section, "crs"))
@@ -419,68 +402,6 @@ ha_datacenter_set(HaDatacenter *datacenter, const char *section, const char *key
     else
         return false;
     return true;
-}
-
-static void
-complain(GPtrArray *warnings, const char *key, const char *why)
-{
-    if (warnings != NULL)
-        g_ptr_array_add(warnings,
-                        g_strdup_printf("datacenter.cfg: %s: %s; it does not count", key, why));
-}
-
-/* One by one, so that a bad part leaves the others in force. */
-static void
-parse_properties(HaDatacenter *datacenter, const char *file, const char *section,
-                 const QPropertyRow *rows, GPtrArray *warnings)
-{
-    g_autofree char *text = q_text_option(file, section);
-    g_auto(GStrv) parts = g_strsplit(text != NULL ? text : "", ",", -1);
-
-    for (char **part = parts; *part != NULL; part++) {
-        g_autoptr(GError) error = NULL;
-        g_autoptr(QPropertyString) one =
-            q_property_string_parse(rows, *part, Q_PROPERTY_STRICT, &error);
-
-        if (one == NULL)
-            complain(warnings, section, error->message);
-        for (const QPropertyRow *row = rows; one != NULL && row->name != NULL; row++) {
-            const char *value = q_property_get(one, row->name, NULL);
-            if (value != NULL)
-                ha_datacenter_set(datacenter, section, row->name, value);
-        }
-    }
-}
-
-static void
-check_lines(const char *file, GPtrArray *warnings)
-{
-    g_auto(GStrv) lines = q_text_lines(file);
-
-    for (char **line = lines; warnings != NULL && *line != NULL; line++) {
-        if (q_text_option_split(*line) == NULL && **line != '\0' && **line != '#')
-            complain(warnings, *line, "expected 'KEY: VALUE'");
-    }
-}
-
-HaDatacenter *
-ha_datacenter_parse(const char *text, const char *default_profile, GPtrArray *warnings)
-{
-    HaDatacenter *datacenter = ha_datacenter_new(default_profile);
-    g_autofree char *fencing = q_text_option(text, "fencing");
-    g_autofree char *workers = q_text_option(text, "max_workers");
-    guint64 most;
-
-    check_lines(text, warnings);
-    parse_properties(datacenter, text, "ha", ha_option_rows, warnings);
-    parse_properties(datacenter, text, "crs", ha_crs_rows, warnings);
-    if (workers != NULL && g_ascii_string_to_unsigned(workers, 10, 1, G_MAXINT16, &most, NULL))
-        datacenter->max_workers = (int)most;
-    else if (workers != NULL)
-        complain(warnings, "max_workers", "expected a number from 1 on");
-    if (fencing != NULL && !ha_datacenter_set(datacenter, "fencing", "", fencing))
-        complain(warnings, "fencing", "expected watchdog, hardware or both");
-    return datacenter;
 }
 
 /* ------------------------------------------------------------------ commits */

@@ -124,6 +124,7 @@ typedef struct {
     char *boot;
     HaGeneration generation; /* of the newest grant, also if free or fenced */
     int64_t heard_s; /* for people: the last renewal of a holder that is away; 0: not known */
+    HaLeaseTimes times;
 } HaLeaseView;
 void ha_lease_view_free(HaLeaseView *view);
 
@@ -161,20 +162,15 @@ typedef struct {
     char *shutdown_policy; /* "conditional", "freeze", "failover", "migrate" */
     int max_workers;       /* 4; 0: run in line */
     char *profile;         /* "fast", "steady", "classic" */
+    int tolerance_s;       /* K, in place of the profile's; 0: not set */
     HaFencing fencing;
 } HaDatacenter;
 HaDatacenter *ha_datacenter_new(const char *default_profile); /* all defaults */
 HaDatacenter *ha_datacenter_copy(const HaDatacenter *datacenter);
 void ha_datacenter_free(HaDatacenter *datacenter);
-/* What `ha` and `crs` of datacenter.cfg may say. */
-extern const QPropertyRow ha_option_rows[], ha_crs_rows[];
 /** ha_datacenter_set: one property of "ha" or "crs". Returns: false: without effect */
 bool ha_datacenter_set(HaDatacenter *datacenter, const char *section, const char *key,
                        const char *value);
-/** ha_datacenter_parse: @text of datacenter.cfg, NULL if there is none. @warnings (nullable): what
- *  does not count, so that its default does. */
-HaDatacenter *ha_datacenter_parse(const char *text, const char *default_profile,
-                                  GPtrArray *warnings);
 
 /* What this node itself knows, not through the cluster filesystem; read without waiting. */
 typedef struct {
@@ -343,7 +339,7 @@ typedef struct {
 typedef struct HaEnv HaEnv;
 struct HaEnv {
     const char *node;       /* this node's name */
-    const HaTiming *timing; /* of the profile in force */
+    const HaTiming *timing; /* in force; may change while a lease is held (S61) */
 
     HaTime (*now)(HaEnv *env);
 

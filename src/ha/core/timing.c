@@ -1,6 +1,14 @@
 #include "ha/core/timing.h"
 
-enum { TOKEN_MAX_MS = 3600000, FORGET_MS = 3600000 };
+enum {
+    TOKEN_MAX_MS = 3600000,
+    FORGET_MS = 3600000,
+    LEAST_SLACK_MS = 1000,
+    STEADY_SLACK_MS = 2000,
+    CLASSIC_FIRES_MS = 60000,
+    CLASSIC_LAPSE_MS = 120000,
+    DEVICE_MAX_MS = 60000, /* most watchdog devices can count this far */
+};
 
 int64_t
 ha_elapsed_ms(HaTime since, HaTime now)
@@ -20,149 +28,216 @@ round_up(int value, int step)
     return (value + step - 1) / step * step;
 }
 
-enum { CLASSIC_FIRES_MS = 60000, CLASSIC_LAPSE_MS = 120000 };
+/* ------------------------------------------------------------------ the inequalities, solved */
 
-/*
- * S38's table, computed: T and a by the number of nodes; then each time is the smallest that its
- * inequality allows, rounded up to what people can remember.
- */
-static void
-computed(HaTiming *timing, const HaTimingFacts *facts, int slack_ms)
+/* (2) without its slack: the age of the last heard renewal after one membership change. */
+static int
+change_ms(const HaTiming *t)
 {
-    HaTiming *t = timing;
-    int n = t->nodes, rho = t->rate_permille = 5;
-
-    t->token_ms = 1000 + (n > 8 ? (n - 8) * 125 / 2 : 0);
-    t->membership_ms = t->token_ms * 22 / 10 + 50 + facts->sync_timeout_ms;
-    t->renew_ms = 500;
-    t->heard_ms = n <= 8 ? 100 : n <= 16 ? 150 : 200;
-    t->reaction_ms = 50;
-    t->kill_ms = 750;
-    t->feed_check_ms = 250;
-    t->under_way_ms = 500;
-    t->slack_ms = slack_ms;
-    t->granularity_ms = facts->granularity_ms >= 0 ? facts->granularity_ms : 1000;
-    t->standstill_ms = facts->standstill_ms >= 0 ? facts->standstill_ms : 1000;
-
-    t->local_end_ms =
-        round_up(t->renew_ms + 2 * t->heard_ms + t->membership_ms + t->reaction_ms + slack_ms, 250);
-    t->fires_ms = t->local_end_ms + t->kill_ms + t->feed_check_ms + t->granularity_ms;
-    /* Devices count in whole seconds. */
-    t->device_ms = (t->fires_ms - t->granularity_ms - t->renew_ms - t->heard_ms - t->feed_check_ms)
-                   / 1000 * 1000;
-    t->lapse_ms = round_up(((int64_t)t->fires_ms * (1000 + rho)
-                            + 1000 * (int64_t)(t->standstill_ms + t->under_way_ms) + 999 - rho)
-                               / (1000 - rho),
-                           500);
-    t->round_ms = 1000;
-    t->crm_idle_rounds = 900;
-    t->lrm_idle_rounds = 600;
+    return t->renew_ms + (2 * t->heard_ms) + t->membership_ms + t->reaction_ms;
 }
 
-/* Guests and hosts may stand still for as long as with the existing system, and wait as long. */
-static void
-classic(HaTiming *timing, const HaTimingFacts *facts)
+/* (3) */
+static int
+fires_after_end_ms(const HaTiming *t, int local_end_ms)
 {
-    computed(timing, facts, 1000);
-    computed(timing, facts, 1000 + (CLASSIC_FIRES_MS - timing->fires_ms) / 250 * 250);
-    timing->lapse_ms = MAX(timing->lapse_ms, CLASSIC_LAPSE_MS);
+    return local_end_ms + t->kill_ms + t->feed_check_ms + t->granularity_ms;
+}
+
+/* (4) */
+static int
+fires_while_fed_ms(const HaTiming *t)
+{
+    return t->device_ms + t->granularity_ms + t->renew_ms + t->heard_ms + t->feed_check_ms;
+}
+
+/* (1), for L */
+static int
+least_lapse_ms(const HaTiming *t, int fires_ms)
+{
+    int64_t needed = ((int64_t)fires_ms * (1000 + t->rate_permille))
+                     + (1000 * (int64_t)(t->standstill_ms + t->under_way_ms));
+
+    return (int)((needed + 999 - t->rate_permille) / (1000 - t->rate_permille));
+}
+
+/* (1), for W */
+static int
+latest_fires_ms(const HaTiming *t, int lapse_ms)
+{
+    int64_t room = ((int64_t)lapse_ms * (1000 - t->rate_permille))
+                   - (1000 * (int64_t)(t->standstill_ms + t->under_way_ms));
+
+    return (int)(room / (1000 + t->rate_permille));
+}
+
+static int
+lapse_for_ms(const HaTiming *t, int fires_ms)
+{
+    return round_up(least_lapse_ms(t, fires_ms), 500);
+}
+
+int
+ha_timing_least_local_end_ms(const HaTiming *timing)
+{
+    return round_up(change_ms(timing) + LEAST_SLACK_MS, 250);
+}
+
+int
+ha_timing_device_ms(const HaTiming *timing, int local_end_ms)
+{
+    int room_ms = local_end_ms + timing->kill_ms - timing->renew_ms - timing->heard_ms;
+
+    return MIN(room_ms / 1000 * 1000, DEVICE_MAX_MS); /* devices count in whole seconds */
+}
+
+int
+ha_timing_default_token_ms(int nodes)
+{
+    return 1000 + (nodes > 8 ? (nodes - 8) * 125 / 2 : 0);
+}
+
+/* ------------------------------------------------------------------ times of a cluster */
+
+/* F6. A token below our default does not shorten the times. */
+static void
+set_token(HaTiming *t, int64_t token_ms, int64_t consensus_ms, int sync_timeout_ms)
+{
+    t->token_ms = (int)CLAMP(token_ms, ha_timing_default_token_ms(t->nodes), TOKEN_MAX_MS);
+    consensus_ms = MAX(MIN(consensus_ms, TOKEN_MAX_MS), t->token_ms * 12 / 10);
+    t->membership_ms = t->token_ms + (int)consensus_ms + 50 + sync_timeout_ms;
+}
+
+/* S38's constants, with the default token. */
+static HaTiming
+constants(const HaTimingFacts *facts)
+{
+    HaTiming t = {
+        .nodes = facts->nodes > 0 ? facts->nodes : 3,
+        .tolerance_ms = facts->tolerance_ms,
+        .renew_ms = 500,
+        .heard_ms = 100,
+        .reaction_ms = 50,
+        .kill_ms = 750,
+        .feed_check_ms = 250,
+        .under_way_ms = 500,
+        .slack_ms = LEAST_SLACK_MS,
+        .granularity_ms = facts->granularity_ms >= 0 ? facts->granularity_ms : 1000,
+        .standstill_ms = facts->standstill_ms >= 0 ? facts->standstill_ms : 1000,
+        .rate_permille = 5,
+        .round_ms = 1000,
+        .forget_ms = FORGET_MS,
+        .crm_idle_rounds = 900,
+        .lrm_idle_rounds = 600,
+    };
+
+    if (t.nodes > 8) {
+        t.heard_ms = t.nodes <= 16 ? 150 : 200;
+    }
+    set_token(&t, 0, 0, facts->sync_timeout_ms);
+    return t;
+}
+
+/* Sets the profile's name, its K, and for `classic` the least L. */
+static bool
+set_profile(HaTiming *t, const char *profile, GError **error)
+{
+    if (g_str_equal(profile, "fast")) {
+        t->profile = "fast";
+        t->local_end_ms = ha_timing_least_local_end_ms(t);
+    } else if (g_str_equal(profile, "steady")) {
+        t->profile = "steady";
+        t->local_end_ms = round_up(change_ms(t) + STEADY_SLACK_MS, 250);
+    } else if (g_str_equal(profile, "classic")) {
+        t->profile = "classic"; /* the times of Proxmox VE */
+        t->local_end_ms = (CLASSIC_FIRES_MS - fires_after_end_ms(t, 0)) / 250 * 250;
+        t->lapse_ms = CLASSIC_LAPSE_MS;
+    } else {
+        return q_set_error(error, Q_ERROR_INVALID,
+                           "ha profile '%s': expected fast, steady or classic", profile);
+    }
+    return true;
 }
 
 bool
 ha_timing(const char *profile, const HaTimingFacts *facts, HaTiming *timing, GError **error)
 {
     static const HaTimingFacts unknown = { .granularity_ms = -1, .standstill_ms = -1 };
-    HaTiming result = { .forget_ms = FORGET_MS };
 
     facts = facts != NULL ? facts : &unknown;
-    result.nodes = facts->nodes > 0 ? facts->nodes : 3;
-    if (g_str_equal(profile, "classic")) {
-        result.profile = "classic";
-        classic(&result, facts);
-    } else if (g_str_equal(profile, "fast")) {
-        result.profile = "fast";
-        if (facts->sync_timeout_ms > 0)
-            return q_set_error(error, Q_ERROR_INVALID,
-                               "profile fast: a qdevice is registered, whose sync_timeout of %d ms "
-                               "adds to the time of a membership change; use steady or the witness",
-                               facts->sync_timeout_ms);
-        computed(&result, facts, 1000);
-    } else if (g_str_equal(profile, "steady")) {
-        result.profile = "steady";
-        computed(&result, facts, 2000);
-    } else {
-        return q_set_error(error, Q_ERROR_INVALID,
-                           "ha profile '%s': expected fast, steady or classic", profile);
+    HaTiming t = constants(facts);
+    if (!set_profile(&t, profile, error)) {
+        return false;
     }
-    /* `fast` promises ten seconds; a device too coarse for that is refused, not stretched. */
-    if (g_str_equal(profile, "fast") && result.granularity_ms > 1000)
-        return q_set_error(
-            error, Q_ERROR_INVALID,
-            "profile fast: the watchdog device counts in steps of %d ms, at most 1000 "
-            "ms fit; use steady or another device",
-            result.granularity_ms);
-    if (!ha_timing_check(&result, error))
-        return q_prefix_error(error, "profile %s: ", profile);
-    *timing = result;
+    if (t.tolerance_ms > 0) {
+        t.local_end_ms = t.tolerance_ms;
+        t.lapse_ms = 0;
+    } else if (g_str_equal(profile, "fast") && facts->sync_timeout_ms > 0) {
+        return q_set_error(error, Q_ERROR_INVALID,
+                           "HA profile fast cannot be used with a Corosync QDevice, which delays "
+                           "each membership change by up to %d s; set 'ha: tolerance' in "
+                           "datacenter.cfg, or use the witness",
+                           facts->sync_timeout_ms / 1000);
+    }
+    set_token(&t, facts->token_ms, facts->consensus_ms, facts->sync_timeout_ms);
+    t.local_end_ms = MAX(t.local_end_ms, ha_timing_least_local_end_ms(&t));
+    t.slack_ms = t.local_end_ms - change_ms(&t);
+    t.device_ms = ha_timing_device_ms(&t, t.local_end_ms);
+    ha_timing_fit_device(&t, 0, 0);
+    if (!ha_timing_check(&t, error)) {
+        return false;
+    }
+    *timing = t;
     return true;
 }
 
-bool
-ha_timing_with_token(const char *profile, const HaTimingFacts *facts, int64_t token_ms,
-                     HaTiming *timing, GError **error)
+void
+ha_timing_fit_device(HaTiming *timing, int timeout_ms, int late_ms)
 {
-    if (!ha_timing(profile, facts, timing, error))
-        return q_prefix_error(error, "datacenter.cfg: ");
-    if (token_ms <= timing->token_ms)
-        return true;
-    timing->token_ms = (int)MIN(token_ms, TOKEN_MAX_MS);
-    timing->membership_ms = timing->token_ms * 22 / 10 + 50 + facts->sync_timeout_ms;
-    return ha_timing_check(timing, error)
-           || q_prefix_error(error, "corosync.conf: token of %d ms: ", timing->token_ms);
+    HaTiming *t = timing;
+
+    t->device_ms = timeout_ms > 0 ? timeout_ms : t->device_ms;
+    t->granularity_ms = MAX(t->granularity_ms, late_ms);
+    t->fires_ms = MAX(fires_after_end_ms(t, t->local_end_ms), round_up(fires_while_fed_ms(t), 50));
+    t->lapse_ms = MAX(t->lapse_ms, lapse_for_ms(t, t->fires_ms));
+}
+
+/* A grant records K and L. An L above what K needs was chosen for a late watchdog, or by `classic`.
+ */
+static int
+fires_of_grant_ms(const HaTiming *t, const HaLeaseTimes *times)
+{
+    int usual_ms = fires_after_end_ms(t, times->hold_ms);
+    bool is_usual =
+        times->lapse_ms == lapse_for_ms(t, usual_ms) || times->lapse_ms == CLASSIC_LAPSE_MS;
+    int latest_ms = latest_fires_ms(t, times->lapse_ms);
+
+    return is_usual ? MIN(usual_ms, latest_ms) : latest_ms;
+}
+
+void
+ha_timing_follow_record(HaTiming *timing, const HaLeaseTimes *times)
+{
+    timing->local_end_ms = times->hold_ms;
+    timing->fires_ms = times->serial > 0 ? times->fires_ms : fires_of_grant_ms(timing, times);
+    timing->lapse_ms = times->lapse_ms;
 }
 
 bool
 ha_timing_check(const HaTiming *t, GError **error)
 {
-    /* In millionths where rates come in, so that nothing is rounded in the wrong direction. */
-    int64_t w_slow = (int64_t)t->fires_ms * (1000 + t->rate_permille);
-    int64_t l_fast = (int64_t)t->lapse_ms * (1000 - t->rate_permille);
-    int64_t rest = 1000 * (int64_t)(t->standstill_ms + t->under_way_ms);
-    if (w_slow + rest > l_fast)
-        return q_set_error(
-            error, Q_ERROR_INVALID,
-            "inequality (1) W(1+rho) + R + X <= L(1-rho) fails: %.1f + %d + %d > %.1f ms: "
-            "a guest could run twice",
-            w_slow / 1000.0, t->standstill_ms, t->under_way_ms, l_fast / 1000.0);
+    const char *problem = NULL;
 
-    int change = t->renew_ms + 2 * t->heard_ms + t->membership_ms + t->reaction_ms;
-    if (t->slack_ms < 1000 || change + t->slack_ms > t->local_end_ms)
-        return q_set_error(
-            error, Q_ERROR_INVALID,
-            "inequality (2) r + 2a + M + j + S <= K, S >= 1 s fails: %d + %d + %d + %d + "
-            "%d > %d ms: one membership change would end healthy guests",
-            t->renew_ms, 2 * t->heard_ms, t->membership_ms, t->reaction_ms, t->slack_ms,
-            t->local_end_ms);
-    if (t->local_end_ms + t->kill_ms + t->feed_check_ms + t->granularity_ms > t->fires_ms)
-        return q_set_error(
-            error, Q_ERROR_INVALID,
-            "inequality (3) K + t + f + g <= W fails: %d + %d + %d + %d > %d ms: the host "
-            "would be reset before its guests are ended",
-            t->local_end_ms, t->kill_ms, t->feed_check_ms, t->granularity_ms, t->fires_ms);
-    if (t->device_ms < 2000
-        || t->device_ms + t->granularity_ms + t->renew_ms + t->heard_ms + t->feed_check_ms
-               > t->fires_ms)
-        return q_set_error(
-            error, Q_ERROR_INVALID,
-            "inequality (4) H + g + r + a + f <= W, H >= 2 s fails: %d + %d + %d + %d + "
-            "%d > %d ms: the device would fire in normal operation",
-            t->device_ms, t->granularity_ms, t->renew_ms, t->heard_ms, t->feed_check_ms,
-            t->fires_ms);
-    if (t->membership_ms + 200 >= t->lapse_ms)
-        return q_set_error(
-            error, Q_ERROR_INVALID,
-            "inequality (5) M + 0.2 s < L fails: %d + 200 >= %d ms: leases would lapse "
-            "before an epoch can be open",
-            t->membership_ms, t->lapse_ms);
-    return true;
+    if (t->lapse_ms < least_lapse_ms(t, t->fires_ms)) {
+        problem = "a lease could expire before its node is reset, so a VM could run twice";
+    } else if (t->slack_ms < LEAST_SLACK_MS || change_ms(t) + t->slack_ms > t->local_end_ms) {
+        problem = "the loss of one node would interrupt the VMs of the others";
+    } else if (fires_after_end_ms(t, t->local_end_ms) > t->fires_ms) {
+        problem = "a node would be reset before it has stopped its VMs";
+    } else if (t->device_ms < 2000 || fires_while_fed_ms(t) > t->fires_ms) {
+        problem = "the watchdog would reset a healthy node; its timeout must be at least 2 s";
+    } else if (t->membership_ms + 200 >= t->lapse_ms) {
+        problem = "leases would expire before the cluster has a new membership";
+    }
+    return problem == NULL || q_set_error(error, Q_ERROR_INVALID, "unsafe HA times: %s", problem);
 }

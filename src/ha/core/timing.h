@@ -8,6 +8,7 @@
 typedef struct {
     const char *profile; /* "fast", "steady", "classic" */
     int nodes;
+    int tolerance_ms; /* as configured, in place of the profile's K; 0: not set */
 
     int token_ms;       /* T: Corosync's token timeout */
     int membership_ms;  /* M: silent death to new membership */
@@ -33,10 +34,13 @@ typedef struct {
 } HaTiming;
 
 typedef struct {
-    int nodes;           /* of the cluster; 0 counts as 3 */
-    int granularity_ms;  /* g of the device; -1: unknown, counts as 1000 */
-    int standstill_ms;   /* R; -1: unknown, counts as 1000 */
-    int sync_timeout_ms; /* of a registered qdevice, else 0: adds to M */
+    int nodes;            /* of the cluster; 0 counts as 3 */
+    int granularity_ms;   /* g of the device; -1: unknown, counts as 1000 */
+    int standstill_ms;    /* R; -1: unknown, counts as 1000 */
+    int sync_timeout_ms;  /* of a registered qdevice, else 0: adds to M */
+    int tolerance_ms;     /* `ha: tolerance`; 0: not set, the profile decides */
+    int64_t token_ms;     /* Corosync's token timeout; 0: the one that `pvecm create` writes */
+    int64_t consensus_ms; /* Corosync's consensus timeout; 0: its default, 1.2 tokens */
 } HaTimingFacts;
 
 /**
@@ -44,23 +48,40 @@ typedef struct {
  * @profile: "fast", "steady" or "classic"
  * @facts: (nullable)
  *
- * Computes the profile's times for this cluster and checks them with ha_timing_check().
+ * Computes the times for this cluster. K is the tolerance, or else the profile's, and at least what
+ * one membership change needs with Corosync's timeouts. W and L follow from K.
  *
- * Errors: Q_ERROR_INVALID: unknown profile, or the inequality that fails
+ * Errors: Q_ERROR_INVALID: unknown profile, or `fast` with a QDevice
  */
 bool ha_timing(const char *profile, const HaTimingFacts *facts, HaTiming *timing, GError **error);
 
-/**
- * ha_timing_with_token: as ha_timing(), with the token timeout that Corosync really has: where that
- *  is longer than the profile's own, a membership change takes longer and nothing else.
- * @token_ms: 0: the profile's
- */
-bool ha_timing_with_token(const char *profile, const HaTimingFacts *facts, int64_t token_ms,
-                          HaTiming *timing, GError **error);
+/** ha_timing_fit_device: raises W and L as far as a node's watchdog needs it. @timeout_ms: H as
+ *  read back, 0 if the device is closed. @late_ms: g. */
+void ha_timing_fit_device(HaTiming *timing, int timeout_ms, int late_ms);
 
-/** ha_timing_check: the inequalities (1) to (5) of S38. Errors: Q_ERROR_INVALID, naming the first
- *  that fails with its numbers. */
+/** ha_timing_device_ms: the longest H that costs no failover time when K is @local_end_ms. */
+int ha_timing_device_ms(const HaTiming *timing, int local_end_ms);
+
+/** ha_timing_least_local_end_ms: the shortest K that survives one membership change. */
+int ha_timing_least_local_end_ms(const HaTiming *timing);
+
+/** ha_timing_default_token_ms: the token timeout that `pvecm` writes for so many nodes. */
+int ha_timing_default_token_ms(int nodes);
+
+/** ha_timing_check: the inequalities (1) to (5) of S38. Errors: Q_ERROR_INVALID, for the first
+ *  that fails. */
 bool ha_timing_check(const HaTiming *timing, GError **error);
+
+/* The times on record for one lease generation. Its holder changes them (S61, retime.h). */
+typedef struct {
+    int hold_ms;     /* K */
+    int fires_ms;    /* W; 0 while @serial is, because a grant does not record it */
+    int lapse_ms;    /* L */
+    uint32_t serial; /* counts the changes since the grant */
+} HaLeaseTimes;
+
+/** ha_timing_follow_record: sets K, W and L to those of @times. */
+void ha_timing_follow_record(HaTiming *timing, const HaLeaseTimes *times);
 
 /* A point in time on the clocks that a holder reads (S24): elapsed is the larger difference. */
 typedef struct {

@@ -124,10 +124,23 @@ watchdog_close(Watchdog *watchdog, HaGeneration owner, bool *device_too, GError 
     return true;
 }
 
+void
+watchdog_set_device(Watchdog *watchdog, int device_ms, int granularity_ms)
+{
+    watchdog->device_ms = device_ms;
+    watchdog->granularity_ms = granularity_ms;
+}
+
 bool
 watchdog_may_feed(const Watchdog *watchdog, HaTime now)
 {
-    HaTime fires = ha_time_after(now, watchdog->device_ms + watchdog->granularity_ms);
+    return watchdog_may_set_device(watchdog, watchdog->device_ms, watchdog->granularity_ms, now);
+}
+
+bool
+watchdog_may_set_device(const Watchdog *watchdog, int device_ms, int granularity_ms, HaTime now)
+{
+    HaTime fires = ha_time_after(now, device_ms + granularity_ms);
 
     if (!watchdog->armed || watchdog->strange)
         return false;

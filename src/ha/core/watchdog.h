@@ -34,6 +34,12 @@ bool watchdog_close(Watchdog *watchdog, HaGeneration owner, bool *device_too, GE
 
 bool watchdog_may_feed(const Watchdog *watchdog, HaTime now);
 
+/** watchdog_may_set_device: whether the device would still fire by every open deadline if it were
+ *  fed now with this H and g. Setting a timeout feeds the device. */
+bool watchdog_may_set_device(const Watchdog *watchdog, int device_ms, int granularity_ms,
+                             HaTime now);
+void watchdog_set_device(Watchdog *watchdog, int device_ms, int granularity_ms);
+
 /** watchdog_deadline: of @owner ({0, 0}: the earliest, its owner in *@owner_out). */
 bool watchdog_deadline(const Watchdog *watchdog, HaGeneration owner, HaGeneration *owner_out,
                        HaTime *deadline);

@@ -253,6 +253,8 @@ apply_op(Fast *fast, Op *op, State *state)
         return apply_commit(fast, op, state);
     case OP_RELEASE:
         return apply_release(fast, op, state);
+    case OP_TIMES:
+        return times_apply(fast, op, state);
     case OP_RUN:
         return apply_run(fast, op, state);
     case OP_RUN_CLEAR:

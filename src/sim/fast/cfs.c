@@ -258,7 +258,7 @@ give_answer(Fast *fast, Host *host, uint64_t number, gpointer data)
         guest_task_answer(op, answer->outcome);
     else if (op->kind == OP_COMMIT)
         tell_manager(host, op, answer->outcome);
-    else if (host->procs[op->proc].life == op->life)
+    else if (op->kind != OP_TIMES && host->procs[op->proc].life == op->life)
         keep_answer(op, answer->outcome, answer->left_ms);
 }
 

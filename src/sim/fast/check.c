@@ -290,6 +290,9 @@ check_promised(Host *host, HaGeneration owner, HaTime deadline)
         && fast->now_ms + left_ms > truth->s_ms + longest(fast, fast->timing.fires_ms))
         fast_violate(fast, 19, "%s promises to be reset only %d ms after the last renewal",
                      host->name, (int)(fast->now_ms + left_ms - truth->s_ms));
+    Promise made = { owner, deadline };
+    times_check_deadline(host, ha_world_agent_lease(&fast->state->world, host->name), &made);
+    times_check_deadline(host, ha_world_agent_lease(&fast->committed->world, host->name), &made);
     if (kept == NULL) {
         if (host->promises->len > 0)
             fast_violate(fast, 19, "%s has a new lease, and has not ended what hangs on the old",
@@ -338,7 +341,7 @@ check_fed(Host *host)
 {
     Fast *fast = host->fast;
     HaTime now = host_now(host);
-    int64_t fires_ms = fast->timing.device_ms + fast->timing.granularity_ms;
+    int64_t fires_ms = host->device_ms + fast->timing.granularity_ms;
 
     fast->result->checks++;
     for (guint i = 0; i < host->promises->len; i++) {
@@ -389,7 +392,9 @@ check_granted(Fast *fast, const char *lease, HaGeneration before, HaGeneration g
     if (newest != NULL && ha_generation_compare(generation, *newest) <= 0)
         fast_violate(fast, 15, "%s is granted at a generation that does not rise", lease);
     if (by_lapse && old != NULL
-        && old->s_ms + (int64_t)fast->timing.lapse_ms * (1000 - fast->timing.rate_permille) / 1000
+        && old->s_ms
+                   + (int64_t)lease_accepted(fast, lease)->times.lapse_ms
+                         * (1000 - fast->timing.rate_permille) / 1000
                > fast->now_ms + 5)
         fast_violate(fast, 16, "%s lapses %d ms after a renewal of it was sent", lease,
                      (int)(fast->now_ms - old->s_ms));

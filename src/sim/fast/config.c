@@ -249,6 +249,7 @@ edit_options(Fast *fast, State *state, gpointer data)
     fast_keep(fast, options, (GDestroyNotify)ha_datacenter_free);
     ha_datacenter_set(options, "crs", "ha", modes[plan->what % 3]);
     ha_datacenter_set(options, "ha", "shutdown_policy", policies[plan->what / 3 % 4]);
+    options->tolerance_s = state->world.datacenter->tolerance_s;
     options->rebalance_on_start = fault_bit(plan->what, 20);
     options->auto_rebalance = fault_bit(plan->what, 21);
     options->max_workers = 1 + (int)(plan->what >> 22) % 6;

@@ -147,6 +147,8 @@ keep_call(Seat *seat, Keep *keep, OpKind kind)
 
     op->lease = g_strdup(keep->name);
     op->generation = keep->generation;
+    op->times =
+        (HaLeaseTimes){ .hold_ms = seat->timing.local_end_ms, .lapse_ms = seat->timing.lapse_ms };
     op->sent = host_now(seat->host); /* S19: read before it is handed over */
     op->sent_ms = seat->fast->now_ms;
     op->grant = keep->grant;
@@ -216,8 +218,8 @@ keep_answer(Op *op, int outcome, int64_t left_ms)
             ask_again(op, left_ms > 0 ? left_ms + 20 : 200);
         }
     } else if (op->kind == OP_RENEW && keep->state == KEEP_HELD) {
-        bool late = keep->any_heard
-                    && ha_elapsed_ms(keep->heard, now) >= op->host->fast->timing.local_end_ms;
+        const Seat *seat = op->proc == PROC_CRMD ? &op->host->crm_seat : &op->host->lrm_seat;
+        bool late = keep->any_heard && ha_elapsed_ms(keep->heard, now) >= seat->timing.local_end_ms;
         if (late || outcome == ANSWER_CONFLICT) {
             end_generation(op);
         } else if (outcome == ANSWER_OK
@@ -243,15 +245,15 @@ adopt_lease(Seat *seat, Keep *keep)
     Host *host = seat->host;
     const HaLeaseView *lease =
         host->visible != NULL ? g_hash_table_lookup(host->visible->world.leases, keep->name) : NULL;
-    HaTime heard = ha_time_after(host->file_deadline, -(int64_t)seat->fast->timing.fires_ms);
 
     if (lease == NULL || lease->state != HA_LEASE_HELD || !g_str_equal(lease->node, host->name)
         || !g_str_equal(lease->boot, host->boot)
         || ha_generation_compare(lease->generation, host->file_owner) != 0)
         return;
     g_autofree char *gate = ha_generation_text(lease->generation);
+    HaTime heard = times_adopt(seat, lease);
     if (!g_hash_table_contains(host->gates, gate)
-        || ha_elapsed_ms(heard, host_now(host)) >= seat->fast->timing.local_end_ms)
+        || ha_elapsed_ms(heard, host_now(host)) >= seat->timing.local_end_ms)
         return;
     keep->state = KEEP_HELD;
     keep->generation = lease->generation;
@@ -303,6 +305,7 @@ hold(Seat *seat, Keep *keep, HaLease *lease)
         if (agent && (!host->client.armed || !old_gates_are_gone(host)))
             return HA_REFUSED;
         keep->state = KEEP_TAKING;
+        times_configure(seat);
         keep_call(seat, keep, OP_TAKE);
         return HA_PENDING;
     }
@@ -444,7 +447,7 @@ seat_init(Seat *seat, Host *host, ProcKind proc)
 {
     seat->env = (HaEnv){
         .node = host->name,
-        .timing = &host->fast->timing,
+        .timing = &seat->timing,
         .now = env_now,
         .read = env_read,
         .lease_hold = env_lease_hold,
@@ -466,6 +469,8 @@ void
 seat_reset(Seat *seat)
 {
     keep_clear(&seat->lease);
+    seat->timing = seat->fast->first_timing;
+    seat->retime = (HaRetime){ 0 };
     g_hash_table_remove_all(seat->fences);
 }
 

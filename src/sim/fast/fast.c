@@ -287,6 +287,7 @@ draw_world(Fast *fast)
     }
     bool known = ha_timing(fast->profile, &facts, &fast->timing, NULL);
     g_assert(known);
+    fast->first_timing = fast->timing;
 }
 
 void

@@ -53,6 +53,7 @@ typedef enum {
     FAULT_COMMANDS,    /* commands for whatever there is, and what there is not */
     FAULT_STATED,      /* an administrator says that what ran on nodes that are off is dead (S34) */
     FAULT_STALL, /* the main loop of lrmd blocks, its lease thread does not */
+    FAULT_TIMES, /* the tolerance is changed, and changed again later (S61) */
     FAULT_END
 } FastFault;
 /* clang-format on */

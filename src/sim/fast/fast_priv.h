@@ -4,6 +4,7 @@
 #include "ha/core/crm.h"
 #include "ha/core/lrm.h"
 #include "ha/core/proof.h"
+#include "ha/core/retime.h"
 #include "ha/core/watchdog.h"
 #include "sim/fast/fast.h"
 
@@ -85,6 +86,7 @@ typedef struct {
 
 /* What is known of a lease beside the history. */
 typedef struct {
+    const char *name;
     Heard heard[FAST_HOSTS]; /* by each voter */
     uint64_t renewed;        /* stamp of its last renewal in order */
     uint64_t life;           /* of the process that took it last */
@@ -128,6 +130,8 @@ typedef struct {
     ProcKind proc;
     HaWorld seen; /* shallow: tables are those of the state and of the host */
     Keep lease;
+    HaTiming timing; /* in force */
+    HaRetime retime;
     GHashTable *fences; /* name -> Keep */
 } Seat;
 
@@ -194,6 +198,8 @@ struct Host {
     HaGeneration file_owner; /* the earliest in it, as lrmd reads it */
     HaTime file_deadline;
     bool device_armed;
+    int device_ms;      /* H */
+    int device_wish_ms; /* the H that lrmd asks for with each promise */
     int64_t device_fires_ms;
     uint64_t device_feeds;
     int device_taken, device_deaf; /* how many faults keep it from being opened, from being fed */
@@ -248,6 +254,7 @@ typedef enum {
     OP_FENCE,
     OP_RELEASE,
     OP_RENEW,
+    OP_TIMES,
     OP_RUN,
     OP_RUN_CLEAR,
     OP_MOVE,
@@ -267,6 +274,7 @@ typedef struct {
     HaCommit *commit;
     char *lease;
     HaGeneration generation;
+    HaLeaseTimes times; /* of a take, or to be committed */
     HaTime sent;
     int64_t sent_ms; /* true time */
     uint64_t grant;
@@ -309,9 +317,10 @@ struct Fast {
     gpointer tell_data;
     const char *profile;
     QRandom random;
-    HaTiming timing;
-    Slot *wheel;     /* what is to come (fast.c) */
-    GPtrArray *kept; /* Kept: what lives as long as the history */
+    HaTiming timing; /* K, W and L: the longest that the history has had, as bounds for checkers */
+    HaTiming first_timing; /* of the profile */
+    Slot *wheel;           /* what is to come (fast.c) */
+    GPtrArray *kept;       /* Kept: what lives as long as the history */
     uint64_t events;
     int64_t now_ms;
     Host *hosts[FAST_HOSTS];
@@ -513,6 +522,16 @@ void seat_clear(Seat *seat);
 void keep_answer(Op *op, int outcome, int64_t left_ms);
 void host_reset_nodes(Host *host);
 void host_reconcile(Host *host);
+
+/* times.c: times that change while leases are held (S61) */
+void times_configure(Seat *seat);                         /* for a lease that it is about to take */
+void times_step(Seat *seat);                              /* after each step of its manager */
+HaTime times_adopt(Seat *seat, const HaLeaseView *lease); /* Returns: s */
+bool times_apply(Fast *fast, Op *op, State *state);
+bool times_set_device(Host *host, int device_ms); /* in watchdogd; true: the device is fed by it */
+void times_check_deadline(Host *host, const HaLeaseView *lease, const Promise *promise);
+void begin_times(Fast *fast, Host *host, const FaultPlan *plan);
+void end_times(Fast *fast, Host *host, const FaultPlan *plan);
 
 /* guest.c */
 HaOutcome guest_submit(HaEnv *env, const HaJob *job, int *rc);

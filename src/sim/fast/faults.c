@@ -598,6 +598,7 @@ static const FaultKind kinds[FAULT_END] = {
     [FAULT_COMMANDS]    = { begin_file, NULL, false },
     [FAULT_STATED]      = { begin_file, NULL, false },
     [FAULT_STALL]       = { begin_stall, NULL, false },
+    [FAULT_TIMES]       = { begin_times, end_times, false },
 };
 /* clang-format on */
 

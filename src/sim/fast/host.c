@@ -105,6 +105,7 @@ step(Host *host, ProcKind proc)
     host->step_due[proc] = false;
     if (proc == PROC_CRMD && host->crm != NULL) {
         crm_step(host->crm, &host->crm_seat.env);
+        times_step(&host->crm_seat);
         if (crm_left(host->crm))
             left(host, proc);
         else
@@ -115,6 +116,7 @@ step(Host *host, ProcKind proc)
             host_reconcile(host);
             client_try_device(host);
             lrm_step(host->lrm, &host->lrm_seat.env);
+            times_step(&host->lrm_seat);
             wake_ms = MIN(wake_ms, lrm_wake_ms(host->lrm));
         }
         if (lrm_left(host->lrm))

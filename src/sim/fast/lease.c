@@ -15,7 +15,9 @@ lease_memory(Fast *fast, const char *name)
 
     if (memory == NULL) {
         memory = g_new0(LeaseMemory, 1);
-        g_hash_table_insert(fast->leases, g_strdup(name), memory);
+        char *key = g_strdup(name);
+        memory->name = key;
+        g_hash_table_insert(fast->leases, key, memory);
     }
     return memory;
 }
@@ -44,7 +46,9 @@ lease_left_for(const Host *voter, const LeaseMemory *memory, HaGeneration genera
             since = MIN(since,
                         MIN(now.boot_ms - heard->of[i].mono_ms, now.raw_ms - heard->of[i].raw_ms));
     }
-    return voter->fast->timing.lapse_ms - since;
+    const HaLeaseView *lease = lease_accepted(voter->fast, memory->name);
+    int64_t lapse_ms = lease != NULL ? lease->times.lapse_ms : voter->fast->timing.lapse_ms;
+    return lapse_ms - since;
 }
 
 static void
@@ -74,6 +78,7 @@ grant(Fast *fast, Op *op, bool by_lapse)
     view->node = g_strdup(op->kind == OP_FENCE ? "" : op->host->name);
     view->boot = g_strdup(op->host->boot);
     view->generation = (HaGeneration){ ring->epoch, state->sequence };
+    view->times = op->times;
     op->generation = view->generation;
     if (op->kind == OP_TAKE)
         memory->life = op->life;

@@ -420,6 +420,7 @@ fast_tell(const Story *story, StoryEvent tell, gpointer data, GError **error)
                            .measures = true };
     if (services == NULL || !ha_timing(story->profile, &facts, &telling.fast.timing, error))
         return false;
+    telling.fast.first_timing = telling.fast.timing;
     if (nodes->len == 0 || nodes->len > FAST_HOSTS)
         return q_set_error(error, Q_ERROR_INVALID, "a story has 1 to %d nodes, this one %u",
                            FAST_HOSTS, nodes->len);

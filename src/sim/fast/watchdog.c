@@ -30,7 +30,7 @@ device_feed(Host *host)
     host->device_armed = true;
     host->device_feeds++;
     host->device_fires_ms =
-        fast->now_ms + fast->timing.device_ms + fast_dice(fast, 0, fast->timing.granularity_ms);
+        fast->now_ms + host->device_ms + fast_dice(fast, 0, fast->timing.granularity_ms);
     fast_at(fast, host->device_fires_ms, host, -1, device_due, host->device_feeds, NULL, NULL);
 }
 
@@ -58,8 +58,10 @@ watchdogd_begin(Host *host)
 {
     const HaTiming *timing = &host->fast->timing;
 
-    host->watchdog = watchdog_new(timing->device_ms, timing->granularity_ms, host->deadlines,
-                                  host->device_armed);
+    if (!host->device_armed)
+        host->device_ms = timing->device_ms;
+    host->watchdog =
+        watchdog_new(host->device_ms, timing->granularity_ms, host->deadlines, host->device_armed);
     fast_at(host->fast, host->fast->now_ms + 1, host, PROC_WATCHDOGD, look, 0, NULL, NULL);
     if (host->procs[PROC_LRMD].alive)
         client_ask(host);
@@ -70,6 +72,7 @@ typedef struct {
     bool asks;
     HaGeneration generation;
     HaTime deadline;
+    int device_ms;
     bool ok;
     HaGeneration owner;
     HaTime kept;
@@ -168,6 +171,8 @@ carry_out(Host *host, Message *message)
         save(host);
         if (message->ok)
             check_promised(host, message->generation, message->deadline);
+        if (message->ok && times_set_device(host, message->device_ms))
+            device_feed(host);
         break;
     case HA_GUARD_CLOSE:
         message->ok = watchdog_close(watchdog, message->generation, &device_too, NULL);
@@ -317,7 +322,10 @@ client_guard(Host *host, HaGuardVerb verb, HaGeneration generation, HaTime deadl
             host->client.denied = false;
             return HA_REFUSED;
         }
-        send(host, &(Message){ .verb = verb, .generation = generation, .deadline = deadline });
+        send(host, &(Message){ .verb = verb,
+                               .generation = generation,
+                               .deadline = deadline,
+                               .device_ms = host->device_wish_ms });
         return HA_PENDING;
     case HA_GUARD_END:
         return end_gate(host, generation);

@@ -14,7 +14,9 @@
 /* A device that says what was done to it; the server under test in a thread of its own. */
 typedef struct {
     char *folder;
-    char *device_path, *socket_path, *deadlines_path;
+    char *device_path, *socket_path, *deadlines_path, *report_path, *measurement_path;
+    bool follows; /* no fixed timeout */
+    int granularity_ms;
     int listener;
     GThread *device_thread, *server_thread;
     int stop_device, stop_server;
@@ -77,8 +79,10 @@ run_server(gpointer data)
         .socket_path = bench->socket_path,
         .deadlines_path = bench->deadlines_path,
         .device_path = bench->device_path,
-        .timeout_s = 2,
-        .granularity_ms = -1,
+        .report_path = bench->report_path,
+        .measurement_path = bench->measurement_path,
+        .timeout_s = bench->follows ? 0 : 2,
+        .granularity_ms = bench->granularity_ms,
     };
     g_autoptr(GError) error = NULL;
 
@@ -115,6 +119,9 @@ bench_start(Bench *bench, gconstpointer data)
     bench->device_path = g_build_filename(bench->folder, "device", NULL);
     bench->socket_path = g_build_filename(bench->folder, "socket", NULL);
     bench->deadlines_path = g_build_filename(bench->folder, "deadlines", NULL);
+    bench->report_path = g_build_filename(bench->folder, "report", NULL);
+    bench->measurement_path = g_build_filename(bench->folder, "measurement", NULL);
+    bench->granularity_ms = -1;
     bench->listener = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
     g_strlcpy(address.sun_path, bench->device_path, sizeof address.sun_path);
     g_assert_cmpint(bind(bench->listener, (struct sockaddr *)&address, sizeof address), ==, 0);
@@ -140,6 +147,10 @@ bench_stop(Bench *bench, gconstpointer data)
     close(bench->stop_device);
     unlink(bench->device_path);
     unlink(bench->deadlines_path);
+    unlink(bench->report_path);
+    unlink(bench->measurement_path);
+    g_free(bench->report_path);
+    g_free(bench->measurement_path);
     g_assert_cmpint(rmdir(bench->folder), ==, 0);
     g_free(bench->folder);
     g_free(bench->device_path);
@@ -257,6 +268,73 @@ test_damaged_file_feeds_nothing(Bench *bench, gconstpointer data)
     g_assert_cmpint(g_atomic_int_get(&bench->closed), ==, 0);
 }
 
+/* S61: a longer timeout is set only under a deadline that leaves room for it. */
+static void
+test_timeout_follows(Bench *bench, gconstpointer data)
+{
+    stop_server(bench);
+    bench->follows = true;
+    start_server(bench);
+    g_assert_cmpuint(ask(bench, WATCHDOG_ARM, 0, 0).timeout_ms, ==, 4000);
+    g_assert_cmpuint(ask(bench, WATCHDOG_TIMEOUT, 30000, 0).timeout_ms, ==, 4000);
+    ask(bench, WATCHDOG_PROMISE, 1, 20000);
+    g_assert_cmpuint(ask(bench, WATCHDOG_TIMEOUT, 30000, 0).timeout_ms, ==, 4000);
+    ask(bench, WATCHDOG_PROMISE, 1, 60000);
+    g_assert_cmpuint(ask(bench, WATCHDOG_TIMEOUT, 30000, 0).timeout_ms, ==, 30000);
+    stop_server(bench);
+    start_server(bench);
+    g_assert_cmpuint(ask(bench, WATCHDOG_ARM, 0, 0).timeout_ms, ==, 30000);
+    g_assert_cmpuint(ask(bench, WATCHDOG_TIMEOUT, 4000, 0).timeout_ms, ==, 4000);
+    g_assert_cmpint(bench->timeout_s, ==, 4);
+}
+
+/* An upgrade finds the device later than the open deadline allows for, and keeps feeding it. */
+static void
+test_lateness_found_while_armed(Bench *bench, gconstpointer data)
+{
+    ask(bench, WATCHDOG_ARM, 0, 0);
+    ask(bench, WATCHDOG_PROMISE, 1, 20000);
+    stop_server(bench);
+    unlink(bench->report_path);
+    bench->granularity_ms = 0;
+    static const char result[] =
+        "{\"result\":\"fired\",\"driver\":\"lab\",\"timeout_ms\":2000,\"fired_ms\":41400}";
+    g_assert_true(q_file_write_atomic(bench->measurement_path, result, strlen(result), 0600, NULL));
+    start_server(bench);
+    g_assert_cmpuint(ask(bench, WATCHDOG_ASK, 0, 0).granularity_ms, ==, 40000);
+    g_assert_cmpint(fed_within(bench, 800), >=, 2);
+
+    /* Once a deadline has had room for the real lateness, that applies to every deadline. */
+    ask(bench, WATCHDOG_PROMISE, 1, 60000);
+    ask(bench, WATCHDOG_PROMISE, 2, 20000);
+    g_assert_cmpint(fed_within(bench, 600), ==, 0);
+}
+
+static void
+test_measurement_stops_feeding(Bench *bench, gconstpointer data)
+{
+    g_assert_true(watchdog_client_test(bench->socket_path, NULL));
+    g_assert_false(watchdog_client_test(bench->socket_path, NULL));
+    g_assert_cmpuint(ask(bench, WATCHDOG_PROMISE, 1, 60000).status, ==, EPERM);
+    g_assert_cmpint(fed_within(bench, 600), ==, 0);
+    stop_server(bench); /* aborts the test */
+    g_assert_cmpint(g_atomic_int_get(&bench->closed), ==, 1);
+    start_server(bench);
+    g_assert_false(g_file_test(bench->measurement_path, G_FILE_TEST_EXISTS));
+}
+
+static void
+test_silent_device_is_refused(Bench *bench, gconstpointer data)
+{
+    static const char result[] = "{\"result\":\"silent\",\"driver\":\"lab\"}";
+
+    stop_server(bench);
+    g_assert_true(q_file_write_atomic(bench->measurement_path, result, strlen(result), 0600, NULL));
+    start_server(bench);
+    g_assert_cmpuint(ask(bench, WATCHDOG_ARM, 0, 0).status, ==, EOPNOTSUPP);
+    g_assert_true(watchdog_client_test(bench->socket_path, NULL));
+}
+
 /* ------------------------------------------------------------------ the local manager's side */
 
 static const HaGeneration owner = { 7, 1 };
@@ -352,5 +430,13 @@ main(int argc, char **argv)
     ADD("damaged-file", "armed\n7.1 12", test_damaged_file_feeds_nothing);
     ADD("client", NULL, test_client);
     ADD("client-too-late", NULL, test_client_too_late);
+    g_test_add("/ha/watchdog/timeout-follows", Bench, NULL, bench_start, test_timeout_follows,
+               bench_stop);
+    g_test_add("/ha/watchdog/lateness-found-while-armed", Bench, NULL, bench_start,
+               test_lateness_found_while_armed, bench_stop);
+    g_test_add("/ha/watchdog/measurement-stops-feeding", Bench, NULL, bench_start,
+               test_measurement_stops_feeding, bench_stop);
+    g_test_add("/ha/watchdog/silent-device-is-refused", Bench, NULL, bench_start,
+               test_silent_device_is_refused, bench_stop);
     return g_test_run();
 }

@@ -41,6 +41,44 @@ test_generations_rise(void)
     }
 }
 
+/* S61: the times change, the generation stays, and a request takes effect at most once. */
+static void
+test_times(void)
+{
+    g_autoptr(Bench) bench = bench_new(true);
+    const char *name = "ha_manager_lock";
+    Generation generation = take(bench, name).generation;
+    LeaseOp change = { .kind = LEASE_TIMES,
+                       .name = name,
+                       .generation = generation,
+                       .hold_ms = 30000,
+                       .fires_ms = 32000,
+                       .lapse_ms = 34000 };
+    Clocks now = { 0 };
+    LeaseView view;
+
+    g_assert_cmpint(lease_call(bench, LEASE_RENEW, name, generation).code, ==, UPDATE_DONE);
+    g_assert_cmpint(bench_lease(bench, &change).code, ==, UPDATE_DONE);
+    g_assert_cmpint(bench_lease(bench, &change).code, ==, UPDATE_CONFLICT);
+    bench->now_ms += 20000;
+    g_assert_cmpint(lease_call(bench, LEASE_RENEW, name, generation).code, ==, UPDATE_DONE);
+
+    bench_restart(bench);
+    g_assert_true(replica_lease(bench->replica, name, &now, &view));
+    g_assert_cmpint(generation_compare(view.generation, generation), ==, 0);
+    g_assert_cmpint(view.lapse_ms, ==, 34000);
+    g_assert_cmpint(view.fires_ms, ==, 32000);
+    change.serial = view.serial;
+    change.lapse_ms = 31000;
+    g_assert_cmpint(bench_lease(bench, &change).code, ==, UPDATE_BAD);
+
+    change.lapse_ms = 40000;
+    take(bench, name);
+    g_assert_cmpint(bench_lease(bench, &change).code, ==, UPDATE_OVER);
+    g_assert_true(replica_lease(bench->replica, name, &now, &view));
+    g_assert_cmpuint(view.serial, ==, 0);
+}
+
 static void
 test_renew(void)
 {
@@ -218,5 +256,6 @@ main(int argc, char **argv)
     g_test_add_func("/cfs/core/records/late-end", test_late_end);
     g_test_add_func("/cfs/core/records/refused-boot", test_refused_boot);
     g_test_add_func("/cfs/core/records/proofs", test_proofs);
+    g_test_add_func("/cfs/core/records/times", test_times);
     return g_test_run();
 }

@@ -51,41 +51,6 @@ test_generation(void)
     g_assert_false(ha_generation_parse("u", &parsed));
 }
 
-static void
-test_datacenter(void)
-{
-    g_autoptr(GPtrArray) warnings = g_ptr_array_new_with_free_func(g_free);
-    HaDatacenter *datacenter =
-        ha_datacenter_parse("ha: shutdown_policy=migrate,profile=steady\n"
-                            "crs: ha=static,ha-auto-rebalance=true,odd=2\nmax_workers: 9\n",
-                            "fast", warnings);
-
-    g_assert_cmpstr(datacenter->profile, ==, "steady");
-    g_assert_cmpstr(datacenter->shutdown_policy, ==, "migrate");
-    g_assert_cmpstr(datacenter->mode, ==, "static");
-    g_assert_true(datacenter->auto_rebalance);
-    g_assert_cmpint(datacenter->max_workers, ==, 9);
-    g_assert_cmpuint(warnings->len, ==, 1);
-    ha_datacenter_free(datacenter);
-}
-
-/* A word that is none leaves the default in force, and the rest: HA goes on. */
-static void
-test_datacenter_wrong(void)
-{
-    g_autoptr(GPtrArray) warnings = g_ptr_array_new_with_free_func(g_free);
-    HaDatacenter *datacenter =
-        ha_datacenter_parse("\xef\xbb\xbf ha: profile=fats, shutdown_policy=migrate\r\n"
-                            "crs ha=static\r\nmax_workers: many\r\nfencing: maybe\r\n",
-                            "fast", warnings);
-
-    g_assert_cmpstr(datacenter->profile, ==, "fast");
-    g_assert_cmpstr(datacenter->shutdown_policy, ==, "migrate");
-    g_assert_cmpint(datacenter->max_workers, ==, 4);
-    g_assert_cmpuint(warnings->len, ==, 4);
-    ha_datacenter_free(datacenter);
-}
-
 int
 main(int argc, char **argv)
 {
@@ -93,7 +58,5 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/status/round-trip", test_round_trip);
     g_test_add_func("/ha/core/status/bad", test_bad);
     g_test_add_func("/ha/core/env/generation", test_generation);
-    g_test_add_func("/ha/core/env/datacenter", test_datacenter);
-    g_test_add_func("/ha/core/env/datacenter-wrong", test_datacenter_wrong);
     return g_test_run();
 }

@@ -1,5 +1,6 @@
 #include <string.h>
-#include "ha/core/timing.h"
+#include "ha/core/retime.h"
+#include "ha/core/watchdog_lateness.h"
 
 /* The rows of S38's table, as computed from the number of nodes and the device. */
 static void
@@ -54,12 +55,13 @@ test_refused(void)
     bad[4].membership_ms = 8000;
     bad[4].token_ms = 3600;
 
+    static const char *const named[] = { "run twice", "interrupt the VMs", "before it has stopped",
+                                         "reset a healthy node" };
     for (int i = 0; i < 4; i++) {
         g_autoptr(GError) error = NULL;
-        g_autofree char *named = g_strdup_printf("inequality (%d)", i + 1);
         g_assert_false(ha_timing_check(&bad[i], &error));
         g_assert_error(error, Q_ERROR, Q_ERROR_INVALID);
-        g_assert_nonnull(strstr(error->message, named));
+        g_assert_nonnull(strstr(error->message, named[i]));
     }
     g_assert_true(ha_timing_check(&bad[4], NULL));
     /* (5) alone can only fail where K does not follow M. */
@@ -80,8 +82,145 @@ test_profiles(void)
     g_assert_cmpint(timing.lapse_ms, ==, 120000);
     g_assert_false(ha_timing("quick", NULL, &timing, &error));
     g_assert_error(error, Q_ERROR, Q_ERROR_INVALID);
-    g_assert_false(ha_timing("fast", &coarse, &timing, NULL));
+    g_assert_true(ha_timing("fast", &coarse, &timing, NULL));
+    g_assert_cmpint(timing.lapse_ms, ==, 9000);
     g_assert_false(ha_timing("fast", &qdevice, &timing, NULL));
+}
+
+static void
+test_tolerance_and_token(void)
+{
+    static const struct {
+        const char *profile;
+        int tolerance_ms, token_ms, k, w, h, l;
+    } rows[] = {
+        { "fast", 1000, 0, 4000, 6000, 4000, 8000 },
+        { "fast", 0, 300, 4000, 6000, 4000, 8000 },
+        { "fast", 30000, 0, 30000, 32000, 30000, 34000 },
+        { "classic", 10000, 0, 10000, 12000, 10000, 14000 },
+        { "fast", 0, 3000, 8500, 10500, 8000, 12500 },
+        { "steady", 0, 3000, 8500, 10500, 8000, 12500 },
+        { "classic", 0, 3000, 58000, 60000, 58000, 120000 },
+        { "classic", 0, 60000, 134000, 136000, 60000, 139000 },
+        { "fast", 3600000, 0, 3600000, 3602000, 60000, 3640000 },
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(rows); i++) {
+        HaTimingFacts facts = { 3, -1, -1, 0, rows[i].tolerance_ms, rows[i].token_ms };
+        HaTiming timing;
+
+        g_test_message("row %zu", i);
+        g_assert_true(ha_timing(rows[i].profile, &facts, &timing, NULL));
+        g_assert_cmpint(timing.local_end_ms, ==, rows[i].k);
+        g_assert_cmpint(timing.fires_ms, ==, rows[i].w);
+        g_assert_cmpint(timing.device_ms, ==, rows[i].h);
+        g_assert_cmpint(timing.lapse_ms, ==, rows[i].l);
+    }
+}
+
+/* Any token and any device give safe times, and a successor derives a safe W from the grant. */
+static void
+test_any_token_and_device(void)
+{
+    for (int token_ms = 1; token_ms < G_MAXINT / 2; token_ms += (token_ms / 2) + 1) {
+        for (int device_ms = 2000; device_ms <= 60000; device_ms += 1000) {
+            HaTimingFacts facts = { 1 + (device_ms / 2000), -1, -1, .token_ms = token_ms };
+            HaTiming plain;
+
+            g_assert_true(ha_timing("fast", &facts, &plain, NULL));
+            HaTiming fitted = plain;
+            ha_timing_fit_device(&fitted, device_ms, device_ms % 7000);
+            g_assert_true(ha_timing_check(&fitted, NULL));
+            ha_timing_follow_record(
+                &plain, &(HaLeaseTimes){ fitted.local_end_ms, .lapse_ms = fitted.lapse_ms });
+            g_assert_true(ha_timing_check(&plain, NULL));
+        }
+    }
+}
+
+static void
+test_lateness(void)
+{
+    static const struct {
+        WatchdogTraits traits;
+        int late_ms, longest_ms;
+    } rows[] = {
+        { { "iTCO_wdt", -1 }, 4600, 4000 },
+        { { "iTCO_wdt", -1, 4000, 3200, true }, 3800, 4000 },
+        { { "iTCO_wdt", -1, 4000, -350, true }, 600, 58000 },
+        { { "iTCO_wdt", -1, 4000, -350, false }, 4600, 4000 }, /* another kernel */
+        { { "iTCO_wdt", 500 }, 500, 8000 },
+        { { "IPMI", -1 }, 1000, 4000 },
+        { { "IPMI", -1, 4000, 80, true }, 680, 20000 },
+        { { "IPMI", 0, 4000, 2000, false }, 2600, 4000 },
+        { { "Software Watchdog", -1 }, 1000, 58000 },
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(rows); i++) {
+        g_test_message("row %zu", i);
+        g_assert_cmpint(watchdog_lateness_ms(&rows[i].traits, 4000, NULL), ==, rows[i].late_ms);
+        g_assert_cmpint(watchdog_longest_timeout_ms(&rows[i].traits, 58000), ==,
+                        rows[i].longest_ms);
+    }
+}
+
+typedef struct {
+    HaRetime retime;
+    HaTiming timing, wanted;
+    HaLeaseView record;
+    int64_t now_ms;
+} Holder;
+
+/* One step 500 ms later, whose request is committed at once. @age_ms: of the heard renewal. */
+static void
+holder_step(Holder *holder, int64_t age_ms)
+{
+    int64_t now_ms = holder->now_ms += 500;
+    HaRetimeInput input = { .now = { now_ms, now_ms },
+                            .generation = holder->record.generation,
+                            .heard = { now_ms - age_ms, now_ms - age_ms },
+                            .record = &holder->record,
+                            .wanted = &holder->wanted,
+                            .guards = true };
+    HaLeaseTimes request;
+
+    if (ha_retime_step(&holder->retime, &holder->timing, &input, &request)) {
+        g_assert_cmpuint(request.serial, ==, holder->record.times.serial);
+        holder->record.times = request;
+        holder->record.times.serial++;
+    }
+}
+
+/* S61: L grows before K and W, and shrinks one old W after them. */
+static void
+test_change_while_held(void)
+{
+    Holder holder = { .record = { HA_LEASE_HELD, .generation = { 1, 1 },
+                                  .times = { 4000, 0, 8000 } } };
+
+    g_assert_true(ha_timing("fast", NULL, &holder.timing, NULL));
+    g_assert_true(ha_timing("classic", NULL, &holder.wanted, NULL));
+    holder_step(&holder, 100);
+    g_assert_cmpint(holder.record.times.lapse_ms, ==, 120000);
+    holder_step(&holder, 100);
+    holder_step(&holder, 600); /* sent before the commit was seen */
+    g_assert_cmpint(holder.timing.fires_ms, ==, 6000);
+    g_assert_cmpint(ha_retime_device_ms(&holder.timing, &holder.wanted), ==, 4000);
+    holder_step(&holder, 100);
+    g_assert_cmpint(holder.timing.fires_ms, ==, 60000);
+    g_assert_cmpint(ha_retime_device_ms(&holder.timing, &holder.wanted), ==, 58000);
+
+    g_assert_true(ha_timing("fast", NULL, &holder.wanted, NULL));
+    g_assert_cmpint(ha_retime_device_ms(&holder.timing, &holder.wanted), ==, 4000);
+    for (int i = 0; i < 3; i++) {
+        holder_step(&holder, 100);
+    }
+    g_assert_cmpint(holder.timing.local_end_ms, ==, 4000);
+    int64_t shortened_ms = holder.now_ms;
+    while (holder.record.times.lapse_ms != 8000 && holder.now_ms < 1000000) {
+        holder_step(&holder, 100);
+    }
+    g_assert_cmpint(holder.now_ms - shortened_ms, ==, 60000);
 }
 
 /* S24: elapsed is what the faster clock says. */
@@ -102,5 +241,9 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/timing/refused", test_refused);
     g_test_add_func("/ha/core/timing/profiles", test_profiles);
     g_test_add_func("/ha/core/timing/clocks", test_clocks);
+    g_test_add_func("/ha/core/timing/tolerance-and-token", test_tolerance_and_token);
+    g_test_add_func("/ha/core/timing/any-token-and-device", test_any_token_and_device);
+    g_test_add_func("/ha/core/timing/lateness", test_lateness);
+    g_test_add_func("/ha/core/timing/change-while-held", test_change_while_held);
     return g_test_run();
 }
