@@ -357,8 +357,8 @@ corosync_conf_keys(const CorosyncConf *conf, const char *path)
     return g_strv_builder_end(builder);
 }
 
-bool
-corosync_conf_interface(const CorosyncConf *conf, int link, int *priority)
+static const ConfBlock *
+interface_block(const CorosyncConf *conf, int link)
 {
     const ConfBlock *totem = conf_block_child(conf->root, "totem");
 
@@ -368,14 +368,31 @@ corosync_conf_interface(const CorosyncConf *conf, int link, int *priority)
         if (item->block == NULL || strcmp(item->name, "interface") != 0)
             continue;
         conf_number(conf_block_get(item->block, "linknumber"), 0, COROSYNC_LINKS - 1, &number);
-        if ((int)number != link)
-            continue;
-        number = 0;
-        conf_number(conf_block_get(item->block, "knet_link_priority"), 0, 255, &number);
-        *priority = (int)number;
-        return true;
+        if ((int)number == link)
+            return item->block;
     }
-    return false;
+    return NULL;
+}
+
+bool
+corosync_conf_interface(const CorosyncConf *conf, int link, int *priority)
+{
+    const ConfBlock *block = interface_block(conf, link);
+    uint64_t number = 0;
+
+    if (block == NULL)
+        return false;
+    conf_number(conf_block_get(block, "knet_link_priority"), 0, 255, &number);
+    *priority = (int)number;
+    return true;
+}
+
+const char *
+corosync_conf_link_option(const CorosyncConf *conf, int link, const char *key)
+{
+    const ConfBlock *block = interface_block(conf, link);
+
+    return block != NULL ? conf_block_get(block, key) : NULL;
 }
 
 int64_t

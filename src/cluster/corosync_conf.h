@@ -38,6 +38,8 @@ bool corosync_conf_has_block(const CorosyncConf *conf, const char *block);
 char **corosync_conf_keys(const CorosyncConf *conf, const char *block); /* (transfer full) sorted */
 /** corosync_conf_interface: is there an interface block for @link? @priority (out): 0 if absent */
 bool corosync_conf_interface(const CorosyncConf *conf, int link, int *priority);
+/** corosync_conf_link_option: (transfer none) (nullable): a value of @link's interface block */
+const char *corosync_conf_link_option(const CorosyncConf *conf, int link, const char *key);
 
 int64_t corosync_conf_version(const CorosyncConf *conf); /* config_version; 0 if absent or bad */
 const char *corosync_conf_cluster_name(const CorosyncConf *conf); /* "" if absent */

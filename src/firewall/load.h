@@ -8,6 +8,22 @@
  *  the NICs of the VMs on this node */
 FwInputs *fw_load(CfsClient *cfs, GError **error);
 
+/** fw_load_base: as fw_load(), but without any firewall file and without NICs */
+FwInputs *fw_load_base(CfsClient *cfs, GError **error);
+
+/** fw_load_file: one firewall file with its good version */
+bool fw_load_file(FwInputs *inputs, CfsClient *cfs, const char *path, GError **error);
+
+/** fw_load_files: all firewall files; those that have not changed are not read again */
+bool fw_load_files(FwInputs *inputs, CfsClient *cfs, GError **error);
+
+/** fw_load_guest: the NICs of one VM, on whichever node it is. Errors: Q_ERROR_NOT_FOUND */
+bool fw_load_guest(FwInputs *inputs, CfsClient *cfs, uint32_t vmid, GError **error);
+
+/** fw_load_directory: the firewall files and the NICs of all VMs from @directory, which is laid out
+ *  like /etc/pve. @cfs: (nullable): for the facts. Returns: (transfer full) */
+FwInputs *fw_load_directory(CfsClient *cfs, const char *directory, GError **error);
+
 /** fw_load_prefixes: Returns: (transfer none): the paths to watch, for cfs_client_watch() */
 const char *const *fw_load_prefixes(void);
 
@@ -16,7 +32,8 @@ const char *const *fw_load_prefixes(void);
 bool fw_load_path(FwInputs *inputs, CfsClient *cfs, const char *path, bool *changed,
                   GError **error);
 
-/** fw_load_facts: the time, and the addresses of this host, the nodes and the witness */
+/** fw_load_facts: the time, and the addresses of this host, the nodes and the witness. Without
+ *  @cfs (nullable), those of this host alone. */
 bool fw_load_facts(FwInputs *inputs, CfsClient *cfs, GError **error);
 
 /** fw_load_guest_nics: replaces the NICs of a VM by those in its configuration (nullable) */

@@ -4,6 +4,7 @@ fuzz_deps = {
   'edges': [http_dep, access_core_dep],
   'http': [http_dep, access_core_dep, console_dep],
   'config': [cfs_dep, cluster_conf_dep, guest_core_dep, storage_core_dep, ha_core_dep],
+  'firewall': [firewall_core_dep],
   'login': [access_core_dep],
   'backup': [backup_core_dep],
   'cfs': [cfs_dep, cfs_core_dep],

@@ -31,10 +31,11 @@ typedef struct FwNames FwNames;
 typedef struct {
     char *path;
     FwFileKind kind;
-    char *text;                        /* NULL: absent */
-    char *good;                        /* the last good version, or NULL */
-    char *held;                        /* if set, `text` counts as broken for this reason */
-    FwFile *parsed_text, *parsed_good; /* caches */
+    char *text; /* NULL: absent */
+    char *good; /* the last good version, or NULL */
+    char *held; /* if set, `text` counts as broken for this reason */
+    uint64_t text_version, good_version, held_version; /* in /etc/pve, for whoever loads them */
+    FwFile *parsed_text, *parsed_good;                 /* caches */
 } FwSource;
 
 typedef struct {

@@ -24,3 +24,7 @@ typedef struct {
 
 /** fw_judge: @chain: (nullable): an entry chain. %NULL accepts, with the origin "disabled". */
 FwDecision fw_judge(const FwChain *chain, const FwPacket *packet);
+
+/** fw_judge_traced: also adds to @tried (element-type FwRule) each rule of a file that the packet
+ *  reached, once for each line */
+FwDecision fw_judge_traced(const FwChain *chain, const FwPacket *packet, GPtrArray *tried);

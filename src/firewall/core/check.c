@@ -1,0 +1,265 @@
+#include "firewall/core/check.h"
+#include <stdlib.h>
+#include "base/sorted.h"
+#include "firewall/core/resolve.h"
+
+static void
+error_clear(gpointer data)
+{
+    g_free(((FwLineError *)data)->reason);
+}
+
+static GArray *
+errors_new(void)
+{
+    GArray *errors = g_array_new(FALSE, FALSE, sizeof(FwLineError));
+
+    g_array_set_clear_func(errors, error_clear);
+    return errors;
+}
+
+static void
+add_error(GArray *errors, int line, const char *field, const char *reason)
+{
+    FwLineError error = { line, field, g_strdup(reason), false };
+
+    g_array_append_val(errors, error);
+}
+
+/* @reason: (transfer full) */
+static void
+add_file_error(GArray *errors, int line, char *reason)
+{
+    FwLineError error = { line, NULL, reason, true };
+
+    g_array_append_val(errors, error);
+}
+
+static void
+check_syntax(const GArray *items, GArray *errors)
+{
+    for (guint i = 0; i < items->len; i++) {
+        const FwItem *item = &g_array_index(items, FwItem, i);
+        if (item->error != NULL) {
+            add_error(errors, item->line, item->error_field, item->error);
+        }
+    }
+}
+
+static void
+check_rules(const FwScope *scope, const FwSection *section, GArray *errors)
+{
+    check_syntax(section->items, errors);
+    for (guint i = 0; i < section->items->len; i++) {
+        const FwItem *item = fw_section_item(section, i);
+        g_autoptr(GError) error = NULL;
+        FwResolvedRule rule;
+        FwField field;
+
+        if (item->error == NULL
+            && !fw_rule_resolve(scope, item->words, section->kind == FW_SECTION_GROUP, &rule,
+                                &field, &error)) {
+            add_error(errors, item->line, fw_field_name(field), error->message);
+        }
+    }
+}
+
+static void
+check_set(const FwScope *scope, const FwSection *set, GArray *errors)
+{
+    for (guint i = 0; i < set->indirect->len; i++) {
+        const FwItem *item = fw_section_item(set, g_array_index(set->indirect, guint, i));
+        g_autoptr(GError) error = NULL;
+        FwPrefix prefix;
+
+        if (!fw_scope_entry(scope, item, &prefix, &error)) {
+            add_error(errors, item->line, "cidr", error->message);
+        }
+    }
+}
+
+static int
+compare_lines(gconstpointer a, gconstpointer b)
+{
+    return ((const FwLineError *)a)->line - ((const FwLineError *)b)->line;
+}
+
+GArray *
+fw_check(const FwScope *scope)
+{
+    const FwFile *file = scope->file;
+    GArray *errors = errors_new();
+
+    if (file == NULL) {
+        return errors;
+    }
+    check_syntax(file->strays, errors);
+    check_syntax(file->options->items, errors);
+    check_syntax(file->aliases->items, errors);
+    check_rules(scope, file->rules, errors);
+    for (guint i = 0; i < file->sets->len; i++) {
+        check_set(scope, file->sets->pdata[i], errors);
+    }
+    for (guint i = 0; i < file->groups->len; i++) {
+        check_rules(scope, file->groups->pdata[i], errors);
+    }
+    g_array_sort(errors, compare_lines);
+    return errors;
+}
+
+const FwLineError *
+fw_errors_find(const GArray *errors, int line)
+{
+    const FwLineError key = { .line = line };
+    const FwLineError *found =
+        errors->len > 0 ? bsearch(&key, errors->data, errors->len, sizeof key, compare_lines)
+                        : NULL;
+
+    return found != NULL && !found->whole_file ? found : NULL;
+}
+
+/* ------------------------------------------------------------------ versions in force */
+
+static GArray *
+check_under(const FwInputs *inputs, const FwFile *file, const FwFile *cluster)
+{
+    FwScope scope = fw_scope(inputs, file, cluster);
+
+    return fw_check(&scope);
+}
+
+static bool
+is_valid_under(const FwInputs *inputs, const FwFile *file, const FwFile *cluster)
+{
+    g_autoptr(GArray) errors = check_under(inputs, file, cluster);
+
+    return errors->len == 0;
+}
+
+/* The line of @cluster that defines what line @line of @user refers to, or 1. */
+static int
+definition_line(const FwInputs *inputs, const FwFile *user, const FwLineError *error,
+                const FwFile *cluster)
+{
+    g_auto(GStrv) quoted = g_strsplit(error->reason, "'", 3);
+    const char *name = quoted[0] != NULL && quoted[1] != NULL ? quoted[1] : "";
+    FwScope scope = fw_scope(inputs, user, cluster);
+    FwRef ref;
+
+    for (FwRefKind kind = FW_REF_ALIAS; kind <= FW_REF_GROUP; kind++) {
+        if (!fw_scope_find(&scope, kind, name, &ref, NULL) || ref.level != FW_LEVEL_DC) {
+            continue;
+        }
+        const FwItem *alias = g_hash_table_lookup(cluster->alias_names, ref.name);
+        if (ref.section != NULL || alias != NULL) {
+            return ref.section != NULL ? g_array_index(ref.section->headers, int, 0) : alias->line;
+        }
+    }
+    return 1;
+}
+
+/* Adds an error for each file that the new cluster.fw would leave without a valid version. */
+static void
+check_users(FwInputs *inputs, FwSource *cluster, GArray *errors)
+{
+    const FwFile *new = fw_source_text(cluster), *old = fw_source_good(cluster);
+    if (old == NULL || old == new) {
+        return;
+    }
+    g_autofree FwSource **sources = q_sorted_values(inputs->sources);
+    for (FwSource **source = sources; *source != NULL; source++) {
+        const FwFile *good = *source != cluster ? fw_source_good(*source) : NULL;
+        const FwFile *text = (*source)->held == NULL ? fw_source_text(*source) : NULL;
+        g_autoptr(GArray) caused = check_under(inputs, good, new);
+
+        if (caused->len == 0 || !is_valid_under(inputs, good, old)
+            || (text != NULL && is_valid_under(inputs, text, new))) {
+            continue;
+        }
+        const FwLineError *first = &g_array_index(caused, FwLineError, 0);
+        add_file_error(errors, definition_line(inputs, good, first, old),
+                       g_strdup_printf("this change would break %s:%d (%s): undo it, or change "
+                                       "that file too",
+                                       (*source)->path, first->line, first->reason));
+    }
+    g_array_sort(errors, compare_lines);
+}
+
+static FwSelected *
+select_version(FwInputs *inputs, FwSource *source, const FwFile *cluster)
+{
+    FwSelected *selected = g_new0(FwSelected, 1);
+    const FwFile *text = fw_source_text(source);
+
+    selected->source = source;
+    selected->errors = check_under(inputs, text, cluster);
+    if (text != NULL && selected->errors->len == 0 && source->held != NULL) {
+        add_file_error(selected->errors, 1, g_strdup(source->held));
+    }
+    if (text != NULL && selected->errors->len == 0 && source->kind == FW_FILE_CLUSTER) {
+        check_users(inputs, source, selected->errors);
+    }
+    if (text != NULL && selected->errors->len == 0) {
+        selected->used = FW_USED_TEXT;
+        selected->in_force = text;
+    } else if (fw_source_good(source) != NULL) {
+        selected->used = FW_USED_GOOD;
+        selected->in_force = fw_source_good(source);
+    } else if (text != NULL && (source->kind == FW_FILE_GUEST || source->kind == FW_FILE_VNET)) {
+        selected->used = FW_USED_VALID_LINES;
+        selected->in_force = text;
+    }
+    return selected;
+}
+
+static void
+selected_free(gpointer data)
+{
+    g_array_unref(((FwSelected *)data)->errors);
+    g_free(data);
+}
+
+FwSelection *
+fw_select(FwInputs *inputs)
+{
+    FwSelection *selection = g_new0(FwSelection, 1);
+    FwSource *cluster = fw_inputs_source(inputs, FW_CLUSTER_PATH);
+    g_autofree FwSource **sources = q_sorted_values(inputs->sources);
+
+    selection->files = g_hash_table_new_full(g_str_hash, g_str_equal, NULL, selected_free);
+    if (cluster != NULL) {
+        FwSelected *selected = select_version(inputs, cluster, NULL);
+        selection->cluster = selected->in_force;
+        g_hash_table_insert(selection->files, cluster->path, selected);
+    }
+    for (FwSource **source = sources; *source != NULL; source++) {
+        if (*source != cluster) {
+            g_hash_table_insert(selection->files, (*source)->path,
+                                select_version(inputs, *source, selection->cluster));
+        }
+    }
+    return selection;
+}
+
+void
+fw_selection_free(FwSelection *selection)
+{
+    if (selection != NULL) {
+        g_hash_table_unref(selection->files);
+        g_free(selection);
+    }
+}
+
+const FwSelected *
+fw_selection_get(const FwSelection *selection, const char *path)
+{
+    return g_hash_table_lookup(selection->files, path);
+}
+
+const FwFile *
+fw_selection_in_force(const FwSelection *selection, const char *path)
+{
+    const FwSelected *selected = fw_selection_get(selection, path);
+
+    return selected != NULL ? selected->in_force : NULL;
+}

@@ -1,0 +1,45 @@
+#pragma once
+#include "firewall/core/scope.h"
+
+/* Finds the errors of files, and decides which version of each file is in force. */
+
+typedef struct {
+    int line;
+    const char *field; /* the API's name for what is at fault, or NULL; borrowed from the file */
+    char *reason;
+    bool whole_file; /* the line itself is valid; it may be a line of the good version */
+} FwLineError;
+
+/** fw_check: Returns: (transfer full) (element-type FwLineError): of `scope->file`, by line */
+GArray *fw_check(const FwScope *scope);
+
+/** fw_errors_find: Returns: (nullable): the error of the line @line itself */
+const FwLineError *fw_errors_find(const GArray *errors, int line);
+
+typedef struct {
+    FwSource *source;
+    FwUsed used;
+    const FwFile *in_force; /* or NULL */
+    GArray *errors;         /* FwLineError of the file's present text */
+} FwSelected;
+
+typedef struct {
+    const FwFile *cluster; /* the cluster.fw that is in force, or NULL */
+    GHashTable *files;     /* path -> FwSelected */
+} FwSelection;
+
+/**
+ * fw_select:
+ *
+ * A file with any error is not applied: its good version stays in force. Without one, cluster.fw
+ * and host.fw count as absent, and the valid lines of other files apply. It is also an error of
+ * cluster.fw if it would leave another file with neither a valid text nor a valid good version.
+ *
+ * Returns: (transfer full): valid until @inputs is changed
+ */
+FwSelection *fw_select(FwInputs *inputs);
+void fw_selection_free(FwSelection *selection);
+G_DEFINE_AUTOPTR_CLEANUP_FUNC(FwSelection, fw_selection_free)
+
+const FwSelected *fw_selection_get(const FwSelection *selection, const char *path);  /* or NULL */
+const FwFile *fw_selection_in_force(const FwSelection *selection, const char *path); /* or NULL */

@@ -1,0 +1,245 @@
+/* The chains of the host and of vnets. */
+#include "firewall/core/compile_priv.h"
+#include "firewall/core/names.h"
+#include "firewall/core/options.h"
+
+#define CLUSTER "builtin:cluster"
+#define API_PORT FW_PORT(8006)
+#define MIGRATION_PORTS FW_PORTS(60000, 60050)
+
+static const FwSet *
+nodes_set(FwCompiler *compiler, uint8_t family)
+{
+    const FwInputs *inputs = compiler->inputs;
+    g_autoptr(GArray) entries = fw_set_entries_new();
+    FwPrefix own = fw_prefix_of(&inputs->address);
+
+    fw_set_entries_add(entries, &own, FW_INCLUDE);
+    for (guint i = 0; i < inputs->cluster_addresses->len; i++) {
+        fw_set_entries_add(entries, &g_array_index(inputs->cluster_addresses, FwPrefix, i),
+                           FW_INCLUDE);
+    }
+    return fw_compile_set(compiler, "builtin.nodes", NULL, entries, family);
+}
+
+static void
+add_between_nodes(FwCompiler *compiler, FwChain *chain, uint8_t family, FwRule rule)
+{
+    rule.family = family;
+    rule.source = rule.dest = fw_match_set(nodes_set(compiler, family));
+    rule.origin = CLUSTER;
+    fw_chain_add(chain, &rule);
+}
+
+static void
+add_corosync(FwCompiler *compiler, FwChain *chain, uint8_t family, FwVerdict verdict)
+{
+    const GArray *ports = compiler->inputs->corosync_ports;
+
+    for (guint i = 0; i < MAX(ports->len, 1); i++) {
+        FwPorts dport = ports->len > 0 ? g_array_index(ports, FwPorts, i) : FW_PORTS(5404, 5412);
+        add_between_nodes(compiler, chain, family,
+                          (FwRule){ .protocol = FW_PROTO_UDP, .dport = dport, .verdict = verdict });
+    }
+}
+
+/* No rule of the administrator can cut the nodes from each other, so a change can be undone. */
+static void
+add_cluster_traffic(FwCompiler *compiler, const FwTarget *target)
+{
+    const FwInputs *inputs = compiler->inputs;
+    FwChain *chain = target->chain;
+    FwRule loopback = { .origin = CLUSTER };
+
+    *(target->direction == FW_IN ? &loopback.in_interface : &loopback.out_interface) = "lo";
+    fw_chain_add(chain, &loopback);
+    for (uint8_t family = 4; family <= 6; family += 2) {
+        add_corosync(compiler, chain, family, FW_ACCEPT);
+        add_between_nodes(compiler, chain, family,
+                          (FwRule){ .protocol = FW_PROTO_TCP, .dport = API_PORT });
+        add_between_nodes(compiler, chain, family,
+                          (FwRule){ .protocol = FW_PROTO_TCP, .dport = MIGRATION_PORTS });
+        add_between_nodes(compiler, chain, family,
+                          fw_icmp_rule(family, family == 4 ? 8 : 128, FW_ACCEPT, CLUSTER));
+    }
+    for (guint i = 0; target->direction == FW_OUT && i < inputs->witness_addresses->len; i++) {
+        const FwPrefix *witness = &g_array_index(inputs->witness_addresses, FwPrefix, i);
+        fw_chain_add(chain, &(FwRule){ .family = witness->address.family,
+                                       .protocol = FW_PROTO_TCP,
+                                       .dest = fw_match_prefix(witness),
+                                       .dport = FW_PORT(inputs->witness_port),
+                                       .origin = CLUSTER });
+    }
+}
+
+/* @rule has its addresses. */
+static void
+add_management_ports(FwChain *chain, FwRule rule)
+{
+    const FwPorts ports[] = {
+        FW_PORT(22), FW_PORT(3128), FW_PORTS(5900, 5999), API_PORT, MIGRATION_PORTS,
+    };
+
+    rule.protocol = FW_PROTO_TCP;
+    rule.origin = "builtin:management";
+    for (size_t i = 0; i < G_N_ELEMENTS(ports); i++) {
+        rule.dport = ports[i];
+        fw_chain_add(chain, &rule);
+    }
+}
+
+static void
+add_management(FwCompiler *compiler, const FwTarget *target)
+{
+    FwScope scope = fw_scope(compiler->inputs, compiler->cluster, NULL);
+    FwRef ref;
+
+    if (target->direction == FW_IN) {
+        fw_scope_find(&scope, FW_REF_SET, FW_MANAGEMENT, &ref, NULL);
+        for (uint8_t family = 4; family <= 6; family += 2) {
+            const FwSet *set = fw_compile_named_set(compiler, &scope, 0, &ref, family);
+            add_management_ports(target->chain,
+                                 (FwRule){ .family = family, .source = fw_match_set(set) });
+        }
+        return;
+    }
+    fw_scope_find(&scope, FW_REF_ALIAS, FW_LOCAL_NETWORK, &ref, NULL);
+    if (ref.prefix.address.family != 0) {
+        add_management_ports(target->chain, (FwRule){ .family = ref.prefix.address.family,
+                                                      .dest = fw_match_prefix(&ref.prefix) });
+    }
+}
+
+static void
+add_sdn(FwCompiler *compiler, const FwTarget *target)
+{
+    const GArray *accepts = compiler->inputs->sdn_accepts;
+    bool outgoing = target->direction == FW_OUT;
+
+    for (guint i = 0; i < accepts->len; i++) {
+        const FwSdnAccept *accept = &g_array_index(accepts, FwSdnAccept, i);
+        FwRule rule = { .family =
+                            accept->family ? accept->family : fw_protocol_family(accept->protocol),
+                        .protocol = accept->protocol,
+                        .dport = accept->dport,
+                        .icmp = accept->icmp,
+                        .origin = "builtin:sdn" };
+
+        if (accept->outgoing != outgoing) {
+            continue;
+        }
+        if (accept->peer.address.family != 0) {
+            rule.family = accept->peer.address.family;
+            *(outgoing ? &rule.dest : &rule.source) = fw_match_prefix(&accept->peer);
+        }
+        if (accept->interface[0] != '\0') {
+            *(outgoing ? &rule.out_interface : &rule.in_interface) =
+                g_string_chunk_insert(compiler->ruleset->strings, accept->interface);
+        }
+        fw_chain_add(target->chain, &rule);
+    }
+}
+
+static void
+add_host_rules(FwCompiler *compiler, const FwTarget *target)
+{
+    g_autofree char *path = fw_host_path(compiler->inputs->node);
+
+    fw_compile_rules(compiler, target, path, compiler->host);
+    fw_compile_rules(compiler, target, FW_CLUSTER_PATH, compiler->cluster);
+}
+
+static void
+add_local_steps(FwCompiler *compiler, const FwTarget *target)
+{
+    FwChain *chain = target->chain;
+    bool incoming = target->direction == FW_IN;
+
+    add_cluster_traffic(compiler, target);
+    fw_add_states(chain, true);
+    if (fw_option_int(compiler->host, FW_FILE_HOST, "ndp")) {
+        fw_add_ndp(chain, incoming);
+    }
+    if (incoming) {
+        fw_add_screening(compiler, chain);
+    }
+    fw_chain_add(chain, &(FwRule){ .protocol = FW_PROTO_IGMP, .origin = "builtin:igmp" });
+    add_host_rules(compiler, target);
+    add_management(compiler, target);
+    add_sdn(compiler, target);
+    if (!incoming) { /* a member probes the links of a joining node */
+        fw_chain_add(chain, &(FwRule){ .protocol = FW_PROTO_UDP,
+                                       .dport = FW_PORTS(5405, 5412),
+                                       .origin = CLUSTER });
+    }
+}
+
+static const FwChain *
+host_chain(FwCompiler *compiler, FwDirection direction)
+{
+    /* clang-format off */
+    static const struct {
+        const char *chain, *log_name, *policy, *log_level;
+    } names[] = {
+        [FW_IN]      = { "host.in",      "PVEFW-HOST-IN",  "policy_in",      "log_level_in" },
+        [FW_OUT]     = { "host.out",     "PVEFW-HOST-OUT", "policy_out",     "log_level_out" },
+        [FW_FORWARD] = { "host.forward", "PVEFW-FORWARD",  "policy_forward", "log_level_forward" },
+    };
+    /* clang-format on */
+    FwTarget target = { .chain = fw_chain_begin(names[direction].chain),
+                        .direction = direction,
+                        .log_name = names[direction].log_name };
+
+    if (!fw_option_int(compiler->host, FW_FILE_HOST, "enable")) {
+        fw_chain_add(target.chain, &(FwRule){ .origin = "disabled" });
+        return fw_chain_end(compiler, target.chain);
+    }
+    if (direction == FW_FORWARD) {
+        fw_add_states(target.chain, fw_drops_invalid(compiler));
+        add_host_rules(compiler, &target);
+    } else {
+        add_local_steps(compiler, &target);
+    }
+    fw_add_policy(compiler, &target,
+                  fw_option_policy(compiler->cluster, FW_FILE_CLUSTER, names[direction].policy),
+                  fw_option_log_level(compiler->host, FW_FILE_HOST, names[direction].log_level));
+    return fw_chain_end(compiler, target.chain);
+}
+
+void
+fw_compile_host(FwCompiler *compiler)
+{
+    FwRuleset *ruleset = compiler->ruleset;
+    FwChain *notrack = fw_chain_begin("builtin.untracked");
+
+    add_corosync(compiler, notrack, 4, FW_NOTRACK);
+    add_corosync(compiler, notrack, 6, FW_NOTRACK);
+    ruleset->notrack = fw_chain_end(compiler, notrack);
+    ruleset->host_in = host_chain(compiler, FW_IN);
+    ruleset->host_out = host_chain(compiler, FW_OUT);
+    ruleset->host_forward = host_chain(compiler, FW_FORWARD);
+}
+
+void
+fw_compile_vnet(FwCompiler *compiler, const char *path, const FwFile *file)
+{
+    g_autofree char *name = NULL;
+
+    if (!fw_option_int(file, FW_FILE_VNET, "enable") || !fw_path_parse(path, NULL, &name)) {
+        return;
+    }
+    FwTarget target = {
+        .chain = fw_chain_begin(fw_compiler_printf(compiler, "vnet.%s.forward", name)),
+        .direction = FW_FORWARD,
+        .log_name = fw_compiler_printf(compiler, "%s-FORWARD", name),
+    };
+    fw_add_states(target.chain, fw_drops_invalid(compiler));
+    fw_add_ndp(target.chain, true);
+    fw_compile_rules(compiler, &target, path, file);
+    fw_add_policy(compiler, &target, fw_option_policy(file, FW_FILE_VNET, "policy_forward"),
+                  fw_option_log_level(file, FW_FILE_VNET, "log_level_forward"));
+
+    FwVnet vnet = { fw_compiler_printf(compiler, "%s", name),
+                    fw_chain_end(compiler, target.chain) };
+    g_array_append_val(compiler->ruleset->vnets, vnet);
+}
