@@ -50,7 +50,7 @@ is "$(on node1 qm migrate 100 node2 --online --with-local-disks --bwlimit 20000 
 counter_advances node2 "$disk" 1;               ok "and writes on, in the same boot"
 on node2 qm migrate 100 node1 --online --with-local-disks > /dev/null; ok "and migrates back" || exit
 
-with_master node3 on node3 ha-manager add vm:100 --max-loss unlimited
+on node3 ha-manager add vm:100 --max-loss unlimited
 on node3 ha-manager add vm:101 --max-loss unlimited
 on node3 ha-manager rules add node-affinity home --resources vm:100 --nodes node1:100,node2:10
 within 600 ha_has_started node1 100 101;        ok "they are HA resources"
