@@ -169,6 +169,16 @@ zfs_get_one(const char *what, const char *property, GError **error)
     return values != NULL ? g_strdup(g_hash_table_lookup(values, property)) : NULL;
 }
 
+/* A zvol that is created with a volmode appears, disappears and appears again. Until udev has
+ * processed all three events, a link that is there now can still go away. */
+static void
+wait_for_udev(void)
+{
+    const char *const argv[] = { "udevadm", "settle", "--timeout=30", NULL };
+
+    q_run_ok(argv, &(QRunOptions){ .timeout_ms = STORAGE_COMMAND_MS }, NULL, NULL);
+}
+
 bool
 zfs_run(const char *const *argv, const QRunOptions *options, GError **error)
 {
@@ -184,6 +194,9 @@ zfs_run(const char *const *argv, const QRunOptions *options, GError **error)
                  options != NULL ? options : &(QRunOptions){ .timeout_ms = STORAGE_COMMAND_MS },
                  NULL, error);
     zfs_cache_flush();
+    if (ok && g_strv_contains(argv, ZFS_NO_PARTITIONS)) {
+        wait_for_udev();
+    }
     return ok;
 }
 
