@@ -525,7 +525,7 @@ replication_capture(const ReplicationAsk *ask, GError **error)
     capture->bitmaps = g_ptr_array_new();
     capture->marks = g_ptr_array_new_with_free_func(g_free);
     capture->were = ask->unchanged != NULL ? q_json_parse_object(ask->unchanged, -1, NULL) : NULL;
-    capture->socket = g_strdup_printf(RUN_DIR "/%u.sock", ask->vmid);
+    capture->socket = live_socket_path(ask->vmid);
     capture->time_s = q_clock_wall_s();
     find_pointed(capture);
     if (!q_file_make_dir(RUN_DIR, 0700, error)) {
@@ -646,7 +646,9 @@ replication_capture_end(ReplicationCapture *capture, bool complete)
                 live_bitmap_remove(qmp, capture->disks->pdata[i], base);
             }
         }
-        unlink(capture->socket);
+        if (!guest_running(capture->ask.vmid)) { /* else QEMU does so, unless a backup needs it */
+            unlink(capture->socket);
+        }
     }
     capture_free(capture);
 }

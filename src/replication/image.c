@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "base/json.h"
+#include "guest/core/block_address.h"
 #include "replication/stream.h"
 #include "storage/deadline.h"
 
@@ -109,9 +110,7 @@ reading_name(const char *path, const char *format)
     g_autoptr(JsonObject) top = json_object_new();
     JsonObject *file = json_object_new();
 
-    json_object_set_string_member(file, "driver",
-                                  g_str_has_prefix(path, "/dev/") ? "host_device" : "file");
-    json_object_set_string_member(file, "filename", path);
+    guest_block_address(file, path, NULL); /* qemu-nbd refuses a node without a driver */
     json_object_set_string_member(top, "driver", format);
     json_object_set_boolean_member(top, "force-share", TRUE);
     json_object_set_object_member(top, "file", file);

@@ -5,13 +5,25 @@
 #include <string.h>
 #include <unistd.h>
 #include "replication/stream.h"
+#include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/process.h"
 
-#define DISK_EXPORT "replica"
-#define SAVED_EXPORT "replica-saved" /* the scratch image */
+#define DISK_EXPORT ""
+#define SAVED_EXPORT "-saved" /* the scratch image */
+#define SCRATCH_DIR Q_STATE_DIR "/replication"
 
-enum { CREATE_MS = 20000, THREADS_MENDED = 9 /* the version of QEMU */ };
+enum {
+    CREATE_MS = 20000,
+    THREADS_MENDED = 9, /* the version of QEMU */
+    /* How long a write may wait for the scratch image. Before version 9, QEMU keeps this as 32 bits
+     * of nanoseconds, so 5 s would become 0.7 s. */
+    BACKUP_SAVE_S = 4,
+};
+
+static const char *const owner_names[] = {
+    [LIVE_REPLICATION] = "replica", [LIVE_BACKUP] = "backup"
+};
 
 void
 live_disk_free(LiveDisk *disk)
@@ -30,6 +42,28 @@ static char *
 node_name(const LiveDisk *disk, const char *kind)
 {
     return g_strdup_printf("%s-%s", kind, disk->drive->id);
+}
+
+/* "replica-filter-scsi0" for the @kind "-filter" */
+static char *
+own_name(const LiveDisk *disk, const char *kind)
+{
+    return g_strdup_printf("%s%s-%s", owner_names[disk->owner], kind, disk->drive->id);
+}
+
+/* The same node of the other owner's capture. */
+static char *
+other_name(const LiveDisk *disk, const char *kind)
+{
+    LiveOwner other = disk->owner == LIVE_BACKUP ? LIVE_REPLICATION : LIVE_BACKUP;
+
+    return g_strdup_printf("%s%s-%s", owner_names[other], kind, disk->drive->id);
+}
+
+char *
+live_socket_path(uint32_t vmid)
+{
+    return g_strdup_printf(Q_RUN_DIR "/replication/%u.sock", vmid);
 }
 
 /* { "name": value, … } of strings. */
@@ -76,6 +110,55 @@ find_node(JsonArray *nodes, const char *name)
     return NULL;
 }
 
+/* If QEMU does not tell, it may. */
+static bool
+may_have_node(Qmp *qmp, const char *name)
+{
+    g_autoptr(JsonNode) nodes = query_nodes(qmp, NULL);
+
+    return nodes == NULL || !JSON_NODE_HOLDS_ARRAY(nodes)
+           || find_node(json_node_get_array(nodes), name) != NULL;
+}
+
+/* Returns: (transfer full): node name -> name of its child "file"; empty unless the other owner has
+ * a filter on @disk */
+static GHashTable *
+find_stack(Qmp *qmp, const LiveDisk *disk, GError **error)
+{
+    g_autoptr(GHashTable) children = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+    g_autoptr(GHashTable) names = g_hash_table_new(NULL, NULL);
+    g_autofree char *other = other_name(disk, "-filter");
+
+    if (!may_have_node(qmp, other)) {
+        return g_steal_pointer(&children);
+    }
+    g_autoptr(JsonNode) graph =
+        qmp_command(qmp, "x-debug-query-block-graph", NULL, QMP_COMMAND_MS, error);
+    if (graph == NULL) {
+        return NULL;
+    }
+    JsonArray *nodes = q_json_array(json_node_get_object(graph), "nodes");
+    JsonArray *edges = q_json_array(json_node_get_object(graph), "edges");
+    for (guint i = 0; i < json_array_get_length(nodes); i++) {
+        JsonObject *node = json_array_get_object_element(nodes, i);
+
+        g_hash_table_insert(names, GSIZE_TO_POINTER(q_json_int(node, "id", 0)),
+                            (char *)q_json_string(node, "name", ""));
+    }
+    for (guint i = 0; i < json_array_get_length(edges); i++) {
+        JsonObject *edge = json_array_get_object_element(edges, i);
+        const char *parent =
+            g_hash_table_lookup(names, GSIZE_TO_POINTER(q_json_int(edge, "parent", 0)));
+        const char *child =
+            g_hash_table_lookup(names, GSIZE_TO_POINTER(q_json_int(edge, "child", 0)));
+
+        if (parent != NULL && strcmp(q_json_string(edge, "name", ""), "file") == 0) {
+            g_hash_table_insert(children, g_strdup(parent), g_strdup(child));
+        }
+    }
+    return g_steal_pointer(&children);
+}
+
 /* The image below @drive; it has a name of its own since its disk was moved to another storage.
  * NULL: there is none, or two of them: it is being moved. */
 static JsonObject *
@@ -96,8 +179,9 @@ find_image(JsonArray *nodes, const GuestDrive *drive, const char *kind)
     return found;
 }
 
+/* The result, if there is one, owns @drive. */
 static LiveDisk *
-read_disk(JsonArray *nodes, const GuestDrive *drive)
+read_disk(JsonArray *nodes, GuestDrive *drive)
 {
     g_autofree char *top_name = g_strdup_printf("drive-%s", drive->id);
     JsonObject *top = find_node(nodes, top_name), *format = find_image(nodes, drive, "format"),
@@ -109,8 +193,7 @@ read_disk(JsonArray *nodes, const GuestDrive *drive)
     }
     LiveDisk *disk = g_new0(LiveDisk, 1);
     JsonArray *bitmaps = q_json_array(format, "dirty-bitmaps");
-    g_autofree char *value = q_property_string_text(drive->options);
-    disk->drive = guest_drive_parse(drive->id, value, NULL);
+    disk->drive = drive;
     disk->volid = g_strdup(guest_drive_file(drive));
     disk->path = g_strdup(file != NULL ? q_json_string(file, "file", "") : "");
     disk->format = g_strdup(q_json_string(format, "node-name", ""));
@@ -159,8 +242,21 @@ thread_of(const GuestDrive *drive, GHashTable *threads)
     return g_hash_table_contains(threads, id) ? g_steal_pointer(&id) : NULL;
 }
 
-GPtrArray *
-live_disks(Qmp *qmp, const GuestSection *config, GError **error)
+static void
+add_efi_disk(GPtrArray *drives, const GuestSection *config)
+{
+    QPropertyString *options = guest_get_properties(config, "efidisk0", NULL);
+
+    if (options != NULL) {
+        GuestDrive *drive = g_new0(GuestDrive, 1);
+
+        *drive = (GuestDrive){ .id = g_strdup("efidisk0"), .bus = "", .options = options };
+        g_ptr_array_add(drives, drive);
+    }
+}
+
+static GPtrArray *
+find_disks(Qmp *qmp, const GuestSection *config, LiveOwner owner, GError **error)
 {
     g_autoptr(GPtrArray) drives = guest_drives(config, error);
     g_autoptr(GHashTable) threads = drives != NULL ? find_threads(qmp, error) : NULL;
@@ -170,15 +266,34 @@ live_disks(Qmp *qmp, const GuestSection *config, GError **error)
         return NULL;
     }
     GPtrArray *disks = g_ptr_array_new_with_free_func((GDestroyNotify)live_disk_free);
-    for (guint i = 0; i < drives->len; i++) {
-        const GuestDrive *drive = drives->pdata[i];
+    if (owner == LIVE_BACKUP) {
+        add_efi_disk(drives, config);
+    }
+    while (drives->len > 0) {
+        GuestDrive *drive = g_ptr_array_steal_index(drives, 0);
         LiveDisk *disk = drive->cdrom ? NULL : read_disk(json_node_get_array(answer), drive);
-        if (disk != NULL) {
-            disk->thread = thread_of(drive, threads);
-            g_ptr_array_add(disks, disk);
+
+        if (disk == NULL) {
+            guest_drive_free(drive);
+            continue;
         }
+        disk->owner = owner;
+        disk->thread = thread_of(drive, threads);
+        g_ptr_array_add(disks, disk);
     }
     return disks;
+}
+
+GPtrArray *
+live_disks(Qmp *qmp, const GuestSection *config, GError **error)
+{
+    return find_disks(qmp, config, LIVE_REPLICATION, error);
+}
+
+GPtrArray *
+live_backup_disks(Qmp *qmp, const GuestSection *config, GError **error)
+{
+    return find_disks(qmp, config, LIVE_BACKUP, error);
 }
 
 /* ------------------------------------------------------------------ bitmaps */
@@ -239,16 +354,13 @@ live_bitmap_remove(Qmp *qmp, const LiveDisk *disk, const char *name)
 
 /* ------------------------------------------------------------------ holding a disk */
 
-/* Beside the image, where there is room for images; a block device has no such place. */
+/* Beside the image, where there is room for images. Only a file of this node has such a place. */
 static char *
-scratch_path(const LiveDisk *disk)
+scratch_directory(const LiveDisk *disk)
 {
-    g_autofree char *folder = g_path_get_dirname(disk->path);
-    g_autofree char *name = g_path_get_basename(disk->path);
-
-    return g_str_has_prefix(disk->path, "/dev/")
-               ? g_strdup_printf(Q_STATE_DIR "/replication/%s.scratch", name)
-               : g_strdup_printf("%s/.%s.scratch", folder, name);
+    return disk->path[0] == '/' && !g_str_has_prefix(disk->path, "/dev/")
+               ? g_path_get_dirname(disk->path)
+               : g_strdup(SCRATCH_DIR);
 }
 
 /* @path: of a file that we have open, and that has no name any more */
@@ -256,7 +368,7 @@ static bool
 add_scratch(Qmp *qmp, const LiveDisk *disk, const char *path, GError **error)
 {
     g_autofree char *size = g_strdup_printf("%" G_GUINT64_FORMAT, disk->size);
-    g_autofree char *name = node_name(disk, "replica-scratch");
+    g_autofree char *name = own_name(disk, "-scratch");
     const char *const argv[] = { "qemu-img", "create", "-q", "-f", "qcow2", path, size, NULL };
     QRunOptions options = { .timeout_ms = CREATE_MS };
 
@@ -270,21 +382,38 @@ add_scratch(Qmp *qmp, const LiveDisk *disk, const char *path, GError **error)
 }
 
 /* Without a name its room comes back when QEMU lets go of it, also by a crash or a power cut. */
-bool
-live_prepare(Qmp *qmp, const LiveDisk *disk, GError **error)
+int
+live_prepare_in(Qmp *qmp, const LiveDisk *disk, const char *directory, GError **error)
 {
-    g_autofree char *path = scratch_path(disk);
-    int fd = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    g_autofree char *place = directory != NULL ? g_strdup(directory) : scratch_directory(disk);
+    g_autofree char *path = g_strdup_printf("%s/.%s-XXXXXX.scratch", place, disk->drive->id);
 
+    if (strcmp(place, SCRATCH_DIR) == 0 && !q_file_make_dir(place, 0700, error)) {
+        return -1;
+    }
+    int fd = g_mkstemp_full(path, O_RDWR | O_CLOEXEC, 0600);
     if (fd < 0) {
-        return q_set_error_errno(error, errno, "room for what %s overwrites: %s", disk->drive->id,
-                                 path);
+        q_set_error_errno(error, errno, "room for what %s overwrites: %s", disk->drive->id, place);
+        return -1;
     }
     unlink(path);
     g_autofree char *nameless = g_strdup_printf("/proc/%d/fd/%d", getpid(), fd);
-    bool added = add_scratch(qmp, disk, nameless, error);
-    close(fd);
-    return added;
+    if (!add_scratch(qmp, disk, nameless, error)) {
+        close(fd);
+        return -1;
+    }
+    return fd;
+}
+
+bool
+live_prepare(Qmp *qmp, const LiveDisk *disk, GError **error)
+{
+    int fd = live_prepare_in(qmp, disk, NULL, error);
+
+    if (fd >= 0) {
+        close(fd);
+    }
+    return fd >= 0;
 }
 
 /* The limiting node over another child; all else as it was opened. @also: (transfer full)
@@ -318,51 +447,52 @@ put_under_limits(Qmp *qmp, const LiveDisk *disk, const char *child, JsonObject *
 static bool
 add_filter(Qmp *qmp, const LiveDisk *disk, const char *child, GError **error)
 {
-    g_autofree char *filter = node_name(disk, "replica-filter");
-    g_autofree char *scratch = node_name(disk, "replica-scratch");
+    g_autofree char *filter = own_name(disk, "-filter");
+    g_autofree char *scratch = own_name(disk, "-scratch");
+    JsonObject *node = arguments("driver", "copy-before-write", "node-name", filter, "file", child,
+                                 "target", scratch, "on-cbw-error", "break-snapshot", NULL);
 
-    return command(qmp, "blockdev-add",
-                   arguments("driver", "copy-before-write", "node-name", filter, "file", child,
-                             "target", scratch, "on-cbw-error", "break-snapshot", NULL),
-                   error);
+    if (disk->owner == LIVE_BACKUP) {
+        json_object_set_int_member(node, "cbw-timeout", BACKUP_SAVE_S);
+    }
+    return command(qmp, "blockdev-add", node, error);
 }
 
 static bool
 add_held(Qmp *qmp, const LiveDisk *disk, GError **error)
 {
-    g_autofree char *filter = node_name(disk, "replica-filter");
-    g_autofree char *held = node_name(disk, "replica-held");
+    g_autofree char *filter = own_name(disk, "-filter");
+    g_autofree char *held = own_name(disk, "-held");
 
     return command(qmp, "blockdev-add",
                    arguments("driver", "snapshot-access", "node-name", held, "file", filter, NULL),
                    error);
 }
 
+/* A node that only passes requests on. Unlike a filter, it can be given another child. */
 static JsonObject *
-stand_in_over(const LiveDisk *disk, const char *child)
+stand_in_over(const char *name, const char *child)
 {
-    g_autofree char *name = node_name(disk, "replica-stand-in");
-
     return arguments("driver", "raw", "node-name", name, "file", child, "discard", "unmap", NULL);
 }
 
 /* QEMU aborts when a node is added over one in an I/O thread. So all are added over nothing, go to
  * that thread, and get the disk for that nothing. */
 static bool
-hold_in_thread(Qmp *qmp, const LiveDisk *disk, GError **error)
+hold_in_thread(Qmp *qmp, const LiveDisk *disk, const char *below, GError **error)
 {
-    g_autofree char *filter = node_name(disk, "replica-filter");
-    g_autofree char *stand_in = node_name(disk, "replica-stand-in");
-    g_autofree char *nothing = node_name(disk, "replica-nothing");
+    g_autofree char *filter = own_name(disk, "-filter");
+    g_autofree char *stand_in = own_name(disk, "-stand-in");
+    g_autofree char *nothing = own_name(disk, "-nothing");
     JsonObject *empty = arguments("driver", "null-co", "node-name", nothing, NULL);
 
     json_object_set_int_member(empty, "size", (int64_t)disk->size);
     return command(qmp, "blockdev-add", empty, error)
-           && command(qmp, "blockdev-add", stand_in_over(disk, nothing), error)
+           && command(qmp, "blockdev-add", stand_in_over(stand_in, nothing), error)
            && add_filter(qmp, disk, stand_in, error) && add_held(qmp, disk, error)
            && command(qmp, "x-blockdev-set-iothread",
                       arguments("node-name", filter, "iothread", disk->thread, NULL), error)
-           && put_under_limits(qmp, disk, filter, stand_in_over(disk, disk->format), error);
+           && put_under_limits(qmp, disk, filter, stand_in_over(stand_in, below), error);
 }
 
 /* A virtio disk is only while its guest uses it. QEMU does not tell, but refuses to move a disk
@@ -379,12 +509,19 @@ is_in_thread(Qmp *qmp, const LiveDisk *disk)
 bool
 live_hold(Qmp *qmp, const LiveDisk *disk, GError **error)
 {
-    g_autofree char *filter = node_name(disk, "replica-filter");
+    g_autofree char *filter = own_name(disk, "-filter");
+    g_autofree char *top = node_name(disk, "drive"), *stand_in = own_name(disk, "-stand-in");
+    g_autoptr(GHashTable) stack = find_stack(qmp, disk, error);
 
-    if (disk->thread != NULL && is_in_thread(qmp, disk)) {
-        return hold_in_thread(qmp, disk, error);
+    if (stack == NULL) {
+        return false;
     }
-    return add_filter(qmp, disk, disk->format, error)
+    const char *lower = g_hash_table_lookup(stack, top); /* as a rule the other owner's filter */
+    if (disk->thread != NULL && is_in_thread(qmp, disk)) {
+        return hold_in_thread(qmp, disk, lower != NULL ? lower : disk->format, error);
+    }
+    return (lower == NULL || command(qmp, "blockdev-add", stand_in_over(stand_in, lower), error))
+           && add_filter(qmp, disk, lower != NULL ? stand_in : disk->format, error)
            && put_under_limits(qmp, disk, filter, NULL, error) && add_held(qmp, disk, error);
 }
 
@@ -392,7 +529,7 @@ static bool
 serve_node(Qmp *qmp, const LiveDisk *disk, const char *kind, const char *node, const char *bitmap,
            GError **error)
 {
-    g_autofree char *id = node_name(disk, kind);
+    g_autofree char *id = own_name(disk, kind);
     JsonObject *object = arguments("type", "nbd", "id", id, "node-name", node, "name", id, NULL);
 
     json_object_set_boolean_member(object, "writable", FALSE);
@@ -408,27 +545,40 @@ serve_node(Qmp *qmp, const LiveDisk *disk, const char *kind, const char *node, c
 static bool
 serve_disk(Qmp *qmp, const LiveDisk *disk, bool is_held, const char *bitmap, GError **error)
 {
-    g_autofree char *held = node_name(disk, "replica-held");
-    g_autofree char *scratch = node_name(disk, "replica-scratch");
+    g_autofree char *held = own_name(disk, "-held");
+    g_autofree char *scratch = own_name(disk, "-scratch");
 
     return serve_node(qmp, disk, DISK_EXPORT, is_held ? held : disk->format, bitmap, error)
            && (!is_held || serve_node(qmp, disk, SAVED_EXPORT, scratch, NULL, error));
+}
+
+/* The other owner may have started it already. */
+static bool
+start_server(Qmp *qmp, const char *socket, GError **error)
+{
+    JsonObject *address = json_object_new(), *object = json_object_new();
+    g_autoptr(GError) refusal = NULL;
+
+    json_object_set_string_member(address, "type", "unix");
+    json_object_set_object_member(address, "data", arguments("path", socket, NULL));
+    json_object_set_object_member(object, "addr", address);
+    if (command(qmp, "nbd-server-start", object, &refusal)
+        || strstr(refusal->message, "already running") != NULL) {
+        return true;
+    }
+    g_propagate_error(error, g_steal_pointer(&refusal));
+    return false;
 }
 
 bool
 live_serve(Qmp *qmp, GPtrArray *disks, bool held, const char *socket, const char *const *bitmaps,
            GError **error)
 {
-    JsonObject *address = json_object_new(), *object = json_object_new();
-
-    json_object_set_string_member(address, "type", "unix");
-    json_object_set_object_member(address, "data", arguments("path", socket, NULL));
-    json_object_set_object_member(object, "addr", address);
-    if (!command(qmp, "nbd-server-start", object, error)) {
+    if (!start_server(qmp, socket, error)) {
         return false;
     }
     for (guint i = 0; i < disks->len; i++) {
-        if (!serve_disk(qmp, disks->pdata[i], held, bitmaps[i], error)) {
+        if (!serve_disk(qmp, disks->pdata[i], held, bitmaps != NULL ? bitmaps[i] : NULL, error)) {
             return false;
         }
     }
@@ -441,7 +591,7 @@ static ReplicationImage *
 connect_to(uint32_t vmid, const LiveDisk *disk, const char *kind, const char *socket,
            const char *bitmap, GError **error)
 {
-    g_autofree char *id = node_name(disk, kind);
+    g_autofree char *id = own_name(disk, kind);
 
     if (disk->thread == NULL) {
         return replication_image_connect(socket, id, bitmap, error);
@@ -478,29 +628,58 @@ live_open(uint32_t vmid, const LiveDisk *disk, bool held, const char *socket, co
     return g_steal_pointer(&image);
 }
 
-/* QEMU forgets an export a moment after it was told to. */
-static void
-wait_until_unserved(Qmp *qmp)
+/* QEMU forgets an export a moment after it was told to. Returns: whether the other owner has any */
+static bool
+wait_until_unserved(Qmp *qmp, LiveOwner owner)
 {
+    guint others = 0;
+
     for (int tries = 0; tries < 500; tries++) {
-        g_autoptr(JsonNode) exports =
+        g_autoptr(JsonNode) answer =
             qmp_command(qmp, "query-block-exports", NULL, QMP_COMMAND_MS, NULL);
-        if (exports == NULL || !JSON_NODE_HOLDS_ARRAY(exports)
-            || json_array_get_length(json_node_get_array(exports)) == 0) {
-            return;
+        if (answer == NULL || !JSON_NODE_HOLDS_ARRAY(answer)) {
+            return true;
+        }
+        JsonArray *exports = json_node_get_array(answer);
+        others = 0;
+        for (guint i = 0; i < json_array_get_length(exports); i++) {
+            const char *id = q_json_string(json_array_get_object_element(exports, i), "id", "");
+
+            others += g_str_has_prefix(id, owner_names[LIVE_BACKUP]) != (owner == LIVE_BACKUP);
+        }
+        if (others == json_array_get_length(exports)) {
+            break;
         }
         g_usleep(2 * 1000);
     }
+    return others > 0;
 }
 
-/* If QEMU does not tell, it may. */
+/* The parent of our filter gets the node that is below it. */
 static bool
-may_have_node(Qmp *qmp, const char *name)
+bypass_filter(Qmp *qmp, const LiveDisk *disk, GError **error)
 {
-    g_autoptr(JsonNode) nodes = query_nodes(qmp, NULL);
+    g_autoptr(GHashTable) stack = find_stack(qmp, disk, error);
+    g_autofree char *top = node_name(disk, "drive"), *filter = own_name(disk, "-filter");
+    g_autofree char *stand_in = own_name(disk, "-stand-in");
+    g_autofree char *upper = other_name(disk, "-stand-in");
 
-    return nodes == NULL || !JSON_NODE_HOLDS_ARRAY(nodes)
-           || find_node(json_node_get_array(nodes), name) != NULL;
+    if (stack == NULL || g_hash_table_size(stack) == 0) {
+        return stack != NULL && put_under_limits(qmp, disk, disk->format, NULL, error);
+    }
+    const char *below =
+        g_hash_table_lookup(stack, g_hash_table_contains(stack, stand_in) ? stand_in : filter);
+    if (g_strcmp0(g_hash_table_lookup(stack, top), filter) == 0) {
+        return put_under_limits(qmp, disk, below, NULL, error);
+    }
+    if (g_strcmp0(g_hash_table_lookup(stack, upper), filter) != 0) {
+        return true; /* no write passes through it */
+    }
+    JsonObject *object = json_object_new();
+    JsonArray *nodes = json_array_new();
+    json_array_add_object_element(nodes, stand_in_over(upper, below));
+    json_object_set_array_member(object, "options", nodes);
+    return command(qmp, "blockdev-reopen", object, error);
 }
 
 /*
@@ -512,13 +691,13 @@ may_have_node(Qmp *qmp, const char *name)
 static bool
 take_filter_out(Qmp *qmp, const LiveDisk *disk, GError **error)
 {
-    g_autofree char *filter = node_name(disk, "replica-filter");
+    g_autofree char *filter = own_name(disk, "-filter");
 
     if (command(qmp, "blockdev-del", arguments("node-name", filter, NULL), NULL)
         || !may_have_node(qmp, filter)) {
         return true;
     }
-    if (!put_under_limits(qmp, disk, disk->format, NULL, error)) {
+    if (!bypass_filter(qmp, disk, error)) {
         return false;
     }
     command(qmp, "blockdev-del", arguments("node-name", filter, NULL), NULL);
@@ -528,11 +707,11 @@ take_filter_out(Qmp *qmp, const LiveDisk *disk, GError **error)
 static void
 remove_stand_in(Qmp *qmp, const LiveDisk *disk)
 {
-    g_autofree char *stand_in = node_name(disk, "replica-stand-in");
-    g_autofree char *nothing = node_name(disk, "replica-nothing");
+    g_autofree char *stand_in = own_name(disk, "-stand-in");
+    g_autofree char *nothing = own_name(disk, "-nothing");
 
+    command(qmp, "blockdev-del", arguments("node-name", stand_in, NULL), NULL);
     if (disk->thread != NULL) {
-        command(qmp, "blockdev-del", arguments("node-name", stand_in, NULL), NULL);
         command(qmp, "blockdev-del", arguments("node-name", nothing, NULL), NULL);
     }
 }
@@ -540,8 +719,8 @@ remove_stand_in(Qmp *qmp, const LiveDisk *disk)
 static bool
 release_disk(Qmp *qmp, const LiveDisk *disk, GError **error)
 {
-    g_autofree char *held = node_name(disk, "replica-held");
-    g_autofree char *scratch = node_name(disk, "replica-scratch");
+    g_autofree char *held = own_name(disk, "-held");
+    g_autofree char *scratch = own_name(disk, "-scratch");
 
     command(qmp, "blockdev-del", arguments("node-name", held, NULL), NULL);
     bool out = take_filter_out(qmp, disk, error);
@@ -556,12 +735,13 @@ static void
 stop_serving(Qmp *qmp, GPtrArray *disks, bool held)
 {
     g_autoptr(GPtrArray) lent = g_ptr_array_new_with_free_func(g_free);
+    LiveOwner owner = disks->len > 0 ? ((LiveDisk *)disks->pdata[0])->owner : LIVE_REPLICATION;
 
     for (guint i = 0; i < disks->len; i++) {
         const LiveDisk *disk = disks->pdata[i];
 
         for (int saved = 0; saved <= held; saved++) {
-            g_autofree char *id = node_name(disk, saved ? SAVED_EXPORT : DISK_EXPORT);
+            g_autofree char *id = own_name(disk, saved ? SAVED_EXPORT : DISK_EXPORT);
 
             command(qmp, "block-export-del", arguments("id", id, "mode", "hard", NULL), NULL);
             if (disk->thread != NULL) {
@@ -569,16 +749,18 @@ stop_serving(Qmp *qmp, GPtrArray *disks, bool held)
             }
         }
     }
-    wait_until_unserved(qmp);
+    bool shared = wait_until_unserved(qmp, owner);
     for (guint i = 0; i < lent->len; i++) {
         command(qmp, "closefd", arguments("fdname", lent->pdata[i], NULL), NULL);
     }
     /* QEMU hangs for ever if its server is stopped while a client has not named an export yet. One
      * more question gives it the turn in which it sees that such a one has gone. */
     if (lent->len > 0) {
-        wait_until_unserved(qmp);
+        wait_until_unserved(qmp, owner);
     }
-    command(qmp, "nbd-server-stop", NULL, NULL);
+    if (!shared) {
+        command(qmp, "nbd-server-stop", NULL, NULL);
+    }
 }
 
 bool

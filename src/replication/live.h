@@ -6,8 +6,15 @@
 /*
  * One disk of a running guest, seen through its QEMU: drive-ID limits it, @format is its image.
  * A capture puts a filter between the two that saves what is overwritten.
+ *
+ * A replication run and a backup can hold the same disk. Each has its own nodes and exports, the
+ * later filter is stacked on the earlier one, and either can be removed first. They share QEMU's
+ * only NBD server. The monitor serves one client at a time, which keeps their changes apart.
  */
+typedef enum { LIVE_REPLICATION, LIVE_BACKUP } LiveOwner;
+
 typedef struct {
+    LiveOwner owner;
     GuestDrive *drive; /* owned */
     char *volid;
     char *path;
@@ -22,6 +29,11 @@ void live_disk_free(LiveDisk *disk);
 /** live_disks: (element-type LiveDisk): the disks that @qmp's QEMU has open, of @config. */
 GPtrArray *live_disks(Qmp *qmp, const GuestSection *config, GError **error);
 
+/** live_backup_disks: the same for a backup, with the EFI disk. */
+GPtrArray *live_backup_disks(Qmp *qmp, const GuestSection *config, GError **error);
+
+char *live_socket_path(uint32_t vmid); /* (transfer full): of QEMU's NBD server */
+
 char *live_bitmap_name(const char *job, const char *generation); /* (transfer full) */
 bool live_bitmap_add(Qmp *qmp, const LiveDisk *disk, const char *name, bool recording,
                      GError **error);
@@ -34,6 +46,10 @@ void live_bitmap_remove(Qmp *qmp, const LiveDisk *disk, const char *name);
 /** live_prepare: an empty scratch image, known to QEMU. Before the guest is paused: it takes time.
  */
 bool live_prepare(Qmp *qmp, const LiveDisk *disk, GError **error);
+
+/** live_prepare_in: as live_prepare(). @directory: (nullable): instead of the default place.
+ *  Returns: a descriptor of the scratch image, which the caller closes; -1 on failure */
+int live_prepare_in(Qmp *qmp, const LiveDisk *disk, const char *directory, GError **error);
 
 /** live_hold: from now on the disk as it is can be read, whatever the guest writes. With a
  *  @disk->thread the guest has to stand still for it. */

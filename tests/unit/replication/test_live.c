@@ -226,6 +226,96 @@ test_thread(void)
     check_instants("scsi0: files:100/vm-100-disk-1.raw\n", "scsi0");
 }
 
+static void
+fill_disk(const char *device, int byte)
+{
+    g_autoptr(Qmp) qmp = connect_to_qemu();
+
+    g_assert_true(qmp_human(qmp, NULL, "qemu-io -d %s \"write -q -P %d 0 1M\"", device, byte));
+}
+
+static ReplicationImage *
+hold_and_open(GPtrArray *disks)
+{
+    g_autoptr(Qmp) qmp = connect_to_qemu();
+    g_autoptr(GError) error = NULL;
+    bool served = live_release(qmp, disks, true, &error) /* each begins by tidying up */
+                  && live_prepare(qmp, disks->pdata[0], &error)
+                  && live_hold(qmp, disks->pdata[0], &error)
+                  && live_serve(qmp, disks, true, "/run/100.sock", NULL, &error);
+
+    g_clear_pointer(&qmp, qmp_free);
+    ReplicationImage *image =
+        served ? live_open(100, disks->pdata[0], true, "/run/100.sock", NULL, &error) : NULL;
+    g_assert_no_error(error);
+    return image;
+}
+
+static void
+close_and_release(ReplicationImage *image, GPtrArray *disks)
+{
+    g_autoptr(Qmp) qmp = connect_to_qemu();
+    g_autoptr(GError) error = NULL;
+
+    replication_image_close(image);
+    live_release(qmp, disks, true, &error);
+    g_assert_no_error(error);
+}
+
+/* A backup and a replication run hold one disk. They end and begin again in every order, and each
+ * keeps its own instant. */
+static void
+check_shared(const char *text, const char *device)
+{
+    static const int restarts[] = { 1, 1, 0, 0, 1, 0, 1 };
+    g_autoptr(GuestConfig) config = guest_config_parse(text);
+    Qmp *qmp = connect_to_qemu();
+    GPtrArray *disks[] = { live_backup_disks(qmp, guest_config_main(config), NULL),
+                           live_disks(qmp, guest_config_main(config), NULL) };
+    ReplicationImage *images[2] = { NULL };
+    int held[2] = { 1, 0 }, byte = 1;
+
+    qmp_free(qmp);
+    fill_disk(device, byte);
+    images[0] = hold_and_open(disks[0]);
+    for (size_t i = 0; i < G_N_ELEMENTS(restarts); i++) {
+        int owner = restarts[i];
+
+        if (images[owner] != NULL) {
+            close_and_release(images[owner], disks[owner]);
+        }
+        fill_disk(device, held[owner] = ++byte);
+        images[owner] = hold_and_open(disks[owner]);
+        fill_disk(device, ++byte);
+        assert_holds(images[0], (uint8_t)held[0]);
+        assert_holds(images[1], (uint8_t)held[1]);
+    }
+    for (int owner = 0; owner < 2; owner++) {
+        close_and_release(images[owner], disks[owner]);
+        g_ptr_array_unref(disks[owner]);
+    }
+    qmp = connect_to_qemu();
+    assert_nothing_left(qmp);
+    g_assert_false(qmp_do(qmp, "nbd-server-stop", NULL, QMP_COMMAND_MS, NULL));
+    qmp_free(qmp);
+}
+
+static void
+test_shared(void)
+{
+    g_autofree char *program = g_find_program_in_path("qemu-system-x86_64");
+
+    if (program == NULL) {
+        g_test_skip("needs QEMU");
+        return;
+    }
+    pid_t qemu = run_qemu();
+    check_shared("virtio0: files:100/vm-100-disk-0.raw\n", "virtio0/virtio-backend");
+    check_shared("scsi0: files:100/vm-100-disk-1.raw\n", "scsi0");
+    kill(qemu, SIGKILL);
+    waitpid(qemu, NULL, 0);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -237,5 +327,6 @@ main(int argc, char **argv)
     g_test_add_func("/live/busy-disk", test_busy_disk);
     g_test_add_func("/live/instant", test_instant);
     g_test_add_func("/live/thread", test_thread);
+    g_test_add_func("/live/shared", test_shared);
     return g_test_run();
 }
