@@ -14,16 +14,13 @@
 #define FILE_MODE 0640
 #define PROTECTED_MODE 0444
 
-struct Files {
-    NfsFiles *nfs; /* NULL: the node's own file system */
-};
-
 Files *
 files_open(const QSection *section, GError **error)
 {
     NfsFiles *nfs = NULL;
 
-    if (files_by_nfs(section) && (nfs = nfs_files_open(section, error)) == NULL) {
+    if (section != NULL && files_by_nfs(section)
+        && (nfs = nfs_files_open(section, error)) == NULL) {
         return NULL;
     }
     Files *files = g_new0(Files, 1);

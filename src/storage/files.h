@@ -9,7 +9,8 @@
  */
 typedef struct Files Files;
 
-/** files_open: for one piece of work; connects to the server where there is one. */
+/** files_open: for one piece of work; connects to the server where there is one.
+ *  @section: (nullable): NULL for paths of this node that belong to no storage */
 Files *files_open(const QSection *section, GError **error);
 void files_close(Files *files);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(Files, files_close)
@@ -34,8 +35,26 @@ int files_create(Files *files, const char *path);      /* empty; EEXIST if it is
 int files_set_size(Files *files, const char *path, uint64_t size_bytes, bool allocate);
 int files_write(Files *files, const char *path, const char *text); /* the whole of a small file */
 int files_rename(Files *files, const char *from, const char *to);
+/** files_publish: a rename that fails with EEXIST instead of replacing, and survives a power cut */
+int files_publish(Files *files, const char *from, const char *to);
 int files_remove(Files *files, const char *path);
 int files_remove_folder(Files *files, const char *path); /* only an empty one */
+
+/* A large file that is read or written once, from start to end. */
+typedef struct FileStream FileStream;
+
+/** files_stream_open: a regular file. @create: a new one, to write. @files must outlive it.
+ *  @stream: (out) */
+int files_stream_open(Files *files, const char *path, bool create, FileStream **stream);
+FileStream *files_stream_of(int fd); /* takes @fd, which may be a pipe or a socket */
+void files_stream_close(FileStream *stream);
+G_DEFINE_AUTOPTR_CLEANUP_FUNC(FileStream, files_stream_close)
+
+/** files_stream_read: @got: (out): 0 at the end. EAGAIN: a pipe has no data yet, call again */
+int files_stream_read(FileStream *stream, void *into, size_t length, size_t *got);
+/** files_stream_write: waits for the disk as it goes, so that files_stream_sync() is short. */
+int files_stream_write(FileStream *stream, const void *bytes, size_t length);
+int files_stream_sync(FileStream *stream);
 
 /** files_protect: read-only, and immutable where the file system knows that; or writable again */
 int files_protect(Files *files, const char *path, bool on);

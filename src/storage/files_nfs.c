@@ -251,3 +251,42 @@ nfs_files_chmod(NfsFiles *files, const char *path, int mode)
 {
     return -nfs_chmod(files->context, remote(files, path), mode);
 }
+
+int
+nfs_files_link(NfsFiles *files, const char *from, const char *to)
+{
+    return -nfs_link(files->context, remote(files, from), remote(files, to));
+}
+
+int
+nfs_file_open(NfsFiles *files, const char *path, bool create, struct nfsfh **file)
+{
+    int flags = create ? O_CREAT | O_EXCL | O_WRONLY : O_RDONLY;
+
+    return -nfs_open2(files->context, remote(files, path), flags, FILE_MODE, file);
+}
+
+void
+nfs_file_close(NfsFiles *files, struct nfsfh *file)
+{
+    nfs_close(files->context, file);
+}
+
+int
+nfs_file_sync(NfsFiles *files, struct nfsfh *file)
+{
+    return -nfs_fsync(files->context, file);
+}
+
+int
+nfs_file_read(NfsFiles *files, struct nfsfh *file, void *into, size_t length, uint64_t offset)
+{
+    return nfs_pread(files->context, file, offset, length, into);
+}
+
+int
+nfs_file_write(NfsFiles *files, struct nfsfh *file, const void *bytes, size_t length,
+               uint64_t offset)
+{
+    return nfs_pwrite(files->context, file, offset, length, bytes);
+}
