@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "guest/core/drive.h"
+#include "guest/backup_lock.h"
 #include "guest/file.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/resources.h"
@@ -92,7 +93,9 @@ guest_start_by_task(CfsClient *cfs, uint32_t vmid)
 
     json_object_set_string_member(arguments, "node", cfs_client_node(cfs));
     json_object_set_string_member(arguments, "vmid", id);
-    g_autofree char *upid = task_start(&spec, &error);
+    /* A power cut, or a killed backup in stop mode, leaves the VM locked. */
+    g_autofree char *upid =
+        guest_backup_unlock_abandoned(cfs, vmid, &error) ? task_start(&spec, &error) : NULL;
     if (upid == NULL) {
         q_warn("VM %u: cannot be started: %s", vmid, error->message);
     } else {
@@ -362,6 +365,7 @@ end_one(gpointer data)
 bool
 guest_end_with_host(void)
 {
+    guest_backup_signal_all(GUEST_BACKUP_SHUTDOWN_SIGNAL);
     g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-guests", NULL);
     g_autoptr(GArray) entries = running_entries(cfs);
     g_autoptr(GPtrArray) threads = g_ptr_array_new();

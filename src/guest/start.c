@@ -463,6 +463,10 @@ let_run(const Start *start, GError **error)
     }
     guest_changes_go_on(qmp, start->call->vmid);
     guest_watch_memory(qmp);
+    if (start->call->paused && !frozen) {
+        guest_still_begin(start->call);
+        frozen = true;
+    }
     return guest_set_links(qmp, start->build.command, error) && set_balloon(qmp, start, error)
            && (frozen || qmp_do(qmp, "cont", NULL, QMP_COMMAND_MS, error));
 }
