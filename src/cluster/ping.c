@@ -6,7 +6,7 @@
 /* Corosync signs its own packets with the same key: neither can be taken for the other. */
 #define PURPOSE "quorate ping 1"
 
-enum { SIGNATURE_BYTES = 32, DATAGRAM_MAX = 128, FAMILIES = 2 };
+enum { SIGNATURE_BYTES = 32, DATAGRAM_MAX = 512, FAMILIES = 2 };
 
 struct PingSocket {
     uint16_t port;
@@ -58,6 +58,13 @@ ping_encode(const Ping *ping, GBytes *key)
     q_put_svar(bytes, ping->asked_ms);
     q_put_u8(bytes, ping->stalled);
     q_put_u8(bytes, ping->only_you);
+    if (ping->kind == PING_REPORT) {
+        q_put_u8(bytes, ping->quorate);
+        q_put_var(bytes, ping->heard_count);
+        for (size_t i = 0; i < ping->heard_count; i++) {
+            q_put_u32(bytes, ping->heard[i]);
+        }
+    }
     sign(bytes->data, bytes->len, key, signature);
     return g_byte_array_free_to_bytes(g_byte_array_append(bytes, signature, sizeof signature));
 }
@@ -79,7 +86,12 @@ ping_decode(Ping *ping, const void *data, size_t length, GBytes *key)
     ping->asked_ms = q_get_svar(&reader);
     ping->stalled = q_get_u8(&reader) != 0;
     ping->only_you = q_get_u8(&reader) != 0;
-    return q_reader_done(&reader) && ping->kind <= PING_ANSWER;
+    ping->quorate = ping->kind == PING_REPORT && q_get_u8(&reader) != 0;
+    ping->heard_count = ping->kind == PING_REPORT ? q_get_var_max(&reader, RING_PEERS_MAX) : 0;
+    for (size_t i = 0; i < ping->heard_count && !reader.failed; i++) {
+        ping->heard[i] = q_get_u32(&reader);
+    }
+    return q_reader_done(&reader) && ping->kind <= PING_REPORT;
 }
 
 /* ------------------------------------------------------------------ the socket */

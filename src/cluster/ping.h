@@ -2,27 +2,9 @@
 #include <gio/gio.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include "cluster/core/inquiry.h"
 
-/*
- * Datagrams between the nodes beside Corosync, for when its ring stands still: a node that is not
- * heard is asked through a third one, as in SWIM (Das, Gupta, Motivala 2002: "ping-req"). They are
- * signed with Corosync's key, and what is not is dropped. Nothing that is safe depends on them.
- */
-
-typedef enum {
-    PING_WAKE, /* "my ring stands still: look at yours" */
-    PING_QUESTION,
-    PING_ANSWER,
-} PingKind;
-
-typedef struct {
-    PingKind kind;
-    uint32_t from, via, to; /* node ids; @via is 0 on the direct way */
-    uint64_t nonce;         /* of the asking process; the answer repeats it */
-    int64_t asked_ms;       /* by the clock of who asks; likewise */
-    bool stalled;           /* question: the ring of who asks stands still */
-    bool only_you;          /* answer: of its ring it hears all but who asked */
-} Ping;
+/* Pings as UDP datagrams beside Corosync. They are signed with its key; others are dropped. */
 
 /** ping_encode: Returns: (transfer full): the datagram, signed with @key */
 GBytes *ping_encode(const Ping *ping, GBytes *key);

@@ -34,17 +34,34 @@ address_on(cmap_handle_t map, uint32_t id, int link)
     return address;
 }
 
-static void
-see_peer(Sight *sight, cmap_handle_t map, cmap_handle_t stats, uint32_t id, uint32_t votes)
+/* For a node that has not been a member since Corosync started. */
+static GInetAddress *
+listed_address(cmap_handle_t map, unsigned index, int link)
 {
-    int link = cluster_heartbeat_link(stats, id);
-    SightPeer peer = { .id = id,
-                       .member = is_member(map, id),
-                       .heard = link >= 0,
-                       .address = link >= 0 ? address_on(map, id, link) : NULL };
+    g_autofree char *key = g_strdup_printf("nodelist.node.%u.ring%d_addr", index, link);
+    char *text = NULL;
+    GInetAddress *address =
+        cmap_get_string(map, key, &text) == CS_OK ? g_inet_address_new_from_string(text) : NULL;
 
+    free(text);
+    return address;
+}
+
+static void
+see_peer(Sight *sight, cmap_handle_t map, cmap_handle_t stats, unsigned index, RingPeer seen)
+{
+    SightPeer peer = { .id = seen.id, .link = cluster_heartbeat_link(stats, seen.id) };
+
+    for (int link = 0; link < SIGHT_LINKS; link++) {
+        if (peer.link < 0 || peer.link == link) {
+            GInetAddress *address = address_on(map, seen.id, link);
+            peer.addresses[link] = address != NULL ? address : listed_address(map, index, link);
+        }
+    }
     g_array_append_val(sight->peers, peer);
-    sight->ring_votes += peer.member ? votes : 0;
+    seen.member = is_member(map, seen.id);
+    seen.heard = peer.link >= 0;
+    sight->view.peers[sight->view.count++] = seen;
 }
 
 static void
@@ -59,12 +76,10 @@ see_nodes(Sight *sight, cmap_handle_t map, cmap_handle_t stats)
             return;
         }
         cmap_get_uint32(map, votes_key, &votes);
-        sight->all_votes += votes;
-        if (id == sight->own) {
-            sight->own_votes = votes;
-            sight->ring_votes += votes;
-        } else {
-            see_peer(sight, map, stats, id, votes);
+        if (id == sight->view.own) {
+            sight->view.own_votes = votes;
+        } else if (sight->view.count < RING_PEERS_MAX) {
+            see_peer(sight, map, stats, i, (RingPeer){ .id = id, .votes = votes });
         }
     }
 }
@@ -83,8 +98,8 @@ static void
 see_settings(Sight *sight, cmap_handle_t map)
 {
     sight->key = read_key();
-    cmap_get_uint32(map, "runtime.votequorum.this_node_id", &sight->own);
-    cmap_get_uint32(map, "runtime.config.totem.token", &sight->token_ms);
+    cmap_get_uint32(map, "runtime.votequorum.this_node_id", &sight->view.own);
+    cmap_get_uint32(map, "runtime.config.totem.token", &sight->view.token_ms);
     for (int link = 0; link < SIGHT_LINKS; link++) {
         g_autofree char *key = g_strdup_printf("totem.interface.%d.mcastport", link);
         uint16_t port = 0;
@@ -97,7 +112,9 @@ see_settings(Sight *sight, cmap_handle_t map)
 static void
 peer_clear(gpointer data)
 {
-    g_clear_object(&((SightPeer *)data)->address);
+    for (int link = 0; link < SIGHT_LINKS; link++) {
+        g_clear_object(&((SightPeer *)data)->addresses[link]);
+    }
 }
 
 Sight *

@@ -2,6 +2,7 @@
 #include <gio/gio.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include "cluster/core/inquiry.h"
 
 /* What this node's Corosync sees of the others at one moment. */
 
@@ -9,17 +10,14 @@ enum { SIGHT_LINKS = 8 };
 
 typedef struct {
     uint32_t id;
-    bool member;           /* of our ring */
-    bool heard;            /* its heartbeats arrive */
-    GInetAddress *address; /* on a link that is up; NULL: none is, or it never was a member */
+    int link;                             /* the lowest that is up; -1: none */
+    GInetAddress *addresses[SIGHT_LINKS]; /* NULL: no such link, or only a name is known */
 } SightPeer;
 
 typedef struct {
-    uint32_t own; /* 0: Corosync did not answer, and all else is empty */
-    uint32_t token_ms;
+    RingView view;               /* but for `quorate` */
     uint16_t ports[SIGHT_LINKS]; /* UDP, by link */
-    GBytes *key; /* that it signs its packets with; NULL: it has none in the usual file */
-    uint64_t own_votes, ring_votes, all_votes;
+    GBytes *key;   /* that it signs its packets with; NULL: it has none in the usual file */
     GArray *peers; /* SightPeer */
 } Sight;
 

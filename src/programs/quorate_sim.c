@@ -3,6 +3,7 @@
 #include "sim/cfs/cfs.h"
 #include "sim/fast/fast.h"
 #include "sim/ha.h"
+#include "sim/partial.h"
 #include "sim/replay.h"
 #include "sim/usage.h"
 
@@ -28,6 +29,7 @@ static const Word words[] = {
       "[--profile fast|steady|classic] [--rules combined] [--trace FILE] [--out FILE] [--story FILE]", "random histories of HA" },
     { "exhaustive", fast_exhaustive_main, "links|pairs [--slice N/M] [--out FILE]",
       "all histories of one form" },
+    { "partial", sim_partial_main, "[--seeds N] [--first S] [--trace]", "random histories of partial partitions" },
     { "cfs", sim_cfs_main, "--seeds N [--first S] [--nodes N] [--hours H] [--faults LIST] [--trace FILE] "
       "[OPTION...]", "random histories of the cluster filesystem; cfs --help has all options" },
 };

@@ -4,7 +4,7 @@ cluster_tests = {
   'join_token': cluster_dep,
   'link_flaps': cluster_heartbeat_dep,
   'link_report': cluster_heartbeat_dep,
-  'partial_partition': cluster_corosync_dep,
+  'partial_partition': cluster_core_dep,
   'ping': cluster_corosync_dep,
   'pki': cluster_pki_dep,
   'quorum_status': cluster_dep,

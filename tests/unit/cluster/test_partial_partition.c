@@ -1,7 +1,7 @@
-#include "cluster/partial_partition.h"
+#include "cluster/core/step_back.h"
 #include <glib.h>
 
-enum { MEMBER = 1, HEARD = 2, KNOWN = 4, ONLY_US = 8 };
+enum { MEMBER = 1, HEARD = 2, KNOWN = 4, ONLY_US = 8, CONFIRMED = 16, FAR = KNOWN | CONFIRMED };
 enum { HERE = MEMBER | HEARD | KNOWN, SILENT = MEMBER | KNOWN, CUT = SILENT | ONLY_US };
 
 /* @nodes: by number; 0 is for ourselves. Returns: our number */
@@ -15,7 +15,8 @@ read_nodes(const int *nodes, size_t count, PartialPeer *peers)
         if (is == 0) {
             own = id;
         } else {
-            *peers++ = (PartialPeer){ id, is & MEMBER, is & HEARD, is & KNOWN, is & ONLY_US };
+            *peers++ = (PartialPeer){ id,         is & MEMBER,  is & HEARD,
+                                      is & KNOWN, is & ONLY_US, is & CONFIRMED };
         }
     }
     return own;
@@ -26,7 +27,7 @@ judge(const int *nodes, size_t count)
 {
     PartialPeer peers[8];
 
-    return partial_partition_judge(read_nodes(nodes, count, peers), peers, count - 1);
+    return partial_partition_judge(read_nodes(nodes, count, peers), peers, count - 1, false);
 }
 
 static bool
@@ -44,9 +45,9 @@ yields(const int *nodes, size_t count)
 static void
 test_left_out(void)
 {
-    g_assert_cmpint(JUDGE(KNOWN, 0, HEARD | KNOWN), ==, PARTIAL_YES);
-    g_assert_cmpint(JUDGE(0, HEARD | KNOWN, KNOWN), ==, PARTIAL_YES);
-    g_assert_cmpint(JUDGE(KNOWN, 0, HEARD | KNOWN, HERE, HEARD | KNOWN), ==, PARTIAL_YES);
+    g_assert_cmpint(JUDGE(FAR, 0, HEARD | KNOWN), ==, PARTIAL_YES);
+    g_assert_cmpint(JUDGE(0, HEARD | KNOWN, FAR), ==, PARTIAL_YES);
+    g_assert_cmpint(JUDGE(FAR, 0, HEARD | KNOWN, HERE, HEARD | KNOWN), ==, PARTIAL_YES);
 }
 
 static void
@@ -56,20 +57,21 @@ test_not_left_out(void)
     g_assert_cmpint(JUDGE(KNOWN, 0, HERE), ==, PARTIAL_NO);                  /* the other is dead */
     g_assert_cmpint(JUDGE(HEARD | KNOWN, 0, HEARD | KNOWN), ==, PARTIAL_NO); /* it comes back */
     g_assert_cmpint(JUDGE(HEARD | KNOWN, 0), ==, PARTIAL_NO);
+    g_assert_cmpint(JUDGE(KNOWN, 0, HEARD | KNOWN), ==, PARTIAL_NO); /* one dead, one stalled */
 }
 
 /* Who joins is heard by some before others have read of it. */
 static void
 test_joining(void)
 {
-    g_assert_cmpint(JUDGE(MEMBER, 0, HEARD), ==, PARTIAL_STRANGE);
+    g_assert_cmpint(JUDGE(MEMBER | CONFIRMED, 0, HEARD), ==, PARTIAL_STRANGE);
 }
 
 static void
 test_halves(void)
 {
-    g_assert_cmpint(JUDGE(0, KNOWN, HERE, HEARD | KNOWN), ==, PARTIAL_NO);
-    g_assert_cmpint(JUDGE(KNOWN, 0, HEARD | KNOWN, HERE), ==, PARTIAL_YES);
+    g_assert_cmpint(JUDGE(0, FAR, HERE, HEARD | KNOWN), ==, PARTIAL_NO);
+    g_assert_cmpint(JUDGE(FAR, 0, HEARD | KNOWN, HERE), ==, PARTIAL_YES);
 }
 
 static void
