@@ -12,6 +12,7 @@ install_data('pam/proxmox-ve-auth', install_dir: get_option('sysconfdir') / 'pam
 install_data('network/quorate-vlans', install_dir: get_option('sysconfdir') / 'network' / 'if-up.d', install_mode: 'rwxr-xr-x')
 install_data('quorate.conf', install_dir: get_option('sysconfdir') / 'quorate')
 install_data('logrotate', rename: 'quorate', install_dir: get_option('sysconfdir') / 'logrotate.d')
+install_data('prometheus/quorate.rules.yml', install_dir: get_option('datadir') / 'quorate' / 'prometheus')
 install_data('softdog/modules-load.conf', 'softdog/sysctl.conf',
   install_dir: get_option('datadir') / 'quorate' / 'softdog')
 # People call it by hand: 'quorate-witnessd setup ADDRESS'.

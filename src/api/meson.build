@@ -1,5 +1,5 @@
 # Rows of an area stand in its own files; its table is listed in methods.c.
-api_deps = [ops_dep, network_core_dep, view_dep, stats_dep, console_dep, cluster_dep, witness_dep, ha_dep, replication_dep, guest_dep, storage_dep, access_dep, task_dep, cfs_dep, sys_dep]
+api_deps = [ops_dep, network_core_dep, monitor_dep, notify_dep, view_dep, stats_dep, console_dep, cluster_dep, witness_dep, ha_dep, replication_dep, guest_dep, storage_dep, access_dep, task_dep, cfs_dep, sys_dep]
 api = static_library('api',
   'answer.c', 'audit.c', 'bandwidth.c', 'bind.c', 'bulk.c', 'call.c', 'protection.c', 'console.c', 'find.c', 'format.c', 'gather.c',
   'history.c', 'index.c', 'methods.c', 'openapi.c', 'param.c', 'permission.c', 'pools.c', 'rrddata.c',
@@ -14,6 +14,7 @@ api = static_library('api',
   'cluster/mapping.c', 'nodes/apt.c', 'nodes/certificates.c', 'nodes/disks.c',
   'nodes/capabilities.c', 'nodes/config.c', 'nodes/host.c', 'nodes/log.c', 'nodes/network.c',
   'nodes/network_apply.c', 'nodes/nodes.c', 'nodes/services.c', 'nodes/system.c',
+  'notify/config.c', 'notify/targets.c', 'cluster/metrics.c',
   'qemu/admin.c', 'qemu/agent.c', 'qemu/clone.c', 'qemu/cloudinit.c', 'qemu/common.c', 'qemu/config.c',
   'qemu/create.c', 'qemu/disk.c', 'qemu/incoming.c', 'qemu/migrate.c', 'qemu/migrate_check.c',
   'qemu/placement.c', 'qemu/pool.c',

@@ -4,6 +4,7 @@
 #include "api/cluster/cpu.h"
 #include "api/cluster/events.h"
 #include "api/cluster/mapping.h"
+#include "api/cluster/metrics.h"
 #include "api/cluster/options.h"
 #include "api/cluster/resources.h"
 #include "api/access/methods.h"
@@ -16,6 +17,7 @@
 #include "api/nodes/certificates.h"
 #include "api/nodes/disks.h"
 #include "api/nodes/methods.h"
+#include "api/notify/methods.h"
 #include "api/openapi.h"
 #include "api/pools.h"
 #include "api/qemu/methods.h"
@@ -32,12 +34,15 @@ static const ApiMethod *const *const tables[] = {
     api_cluster_config_methods,
     api_cluster_cpu_methods,
     api_cluster_events_methods,
+    api_cluster_metrics_methods,
     api_cluster_options_methods,
     api_cluster_resources_methods,
     api_version_methods,
     api_access_methods,
     api_pools_methods,
     api_nodes_methods,
+    api_notify_config_methods,
+    api_notify_targets_methods,
     api_nodes_apt_methods,
     api_nodes_certificates_methods,
     api_nodes_disks_methods,

@@ -13,6 +13,7 @@ static const char *const file_types[] = {
     "local",
     "pam pve ldap ad openid",
     "cpu-model",
+    "sendmail smtp gotify webhook matcher",
     "simple vlan qinq vxlan evpn faucet bgp isis",
     "vnet",
     "subnet",

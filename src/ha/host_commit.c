@@ -1,5 +1,6 @@
 #include "ha/commit.h"
 #include "ha/host_priv.h"
+#include "ha/notice.h"
 #include "sys/clock.h"
 
 enum { SEEN_WAIT_MS = 300 };
@@ -66,6 +67,7 @@ on_committed(CfsClient *client, JsonObject *ok, const GError *error, gpointer da
 
     pending->sequence = ok != NULL ? (uint64_t)q_json_int(ok, "sequence", 0) : 0;
     pending->error = ok == NULL ? g_error_copy(error) : NULL;
+    pending->host->no_room = g_error_matches(error, Q_ERROR, Q_ERROR_FULL);
     pending->until_ms = q_clock_boot_ms() + SEEN_WAIT_MS;
     pending->timer = g_timeout_add(SEEN_WAIT_MS + 1, on_wait_over, pending);
     if (pending->error != NULL) {
@@ -83,6 +85,9 @@ ha_host_commit(HaEnv *env, const HaCommit *commit, GError **error)
 
     if (txn == NULL) {
         return HA_REFUSED;
+    }
+    if (!host->no_room) { /* a recovery matters more than its notification */
+        ha_notice_add(txn, commit, host->node);
     }
     PendingCommit *pending = g_new0(PendingCommit, 1);
     pending->host = host;

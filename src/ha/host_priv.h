@@ -47,6 +47,7 @@ struct HaHost {
     GQueue commits;     /* PendingCommit: answered, waiting to be seen */
     GHashTable *said;   /* warnings about files, said once (a set) */
     HaJournal *journal;
+    bool no_room; /* the last commit found /etc/pve full: the next has no notice */
 
     /* what was read */
     HaWorld *world;

@@ -17,6 +17,10 @@ static const struct {
 const char *
 http_format_of(const char *path, HttpFormat *format)
 {
+    if (strcmp(path, HTTP_METRICS_PATH) == 0) {
+        *format = HTTP_JSON; /* of its errors */
+        return path;
+    }
     for (size_t i = 0; i < G_N_ELEMENTS(formats); i++) {
         size_t length = strlen(formats[i].prefix);
         if (strncmp(path, formats[i].prefix, length) == 0

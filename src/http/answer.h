@@ -8,6 +8,10 @@
  */
 typedef enum { HTTP_JSON, HTTP_EXTJS, HTTP_HTMLJS, HTTP_HTML } HttpFormat;
 
+/* The one method outside /api2. It responds in Prometheus's text format. */
+#define HTTP_METRICS_PATH "/metrics"
+#define HTTP_METRICS_TYPE "text/plain; version=0.0.4; charset=utf-8"
+
 /** http_format_of: "/api2/json/version" → HTTP_JSON. Returns: "/version", of @path; NULL: no
  *  format that we know */
 const char *http_format_of(const char *path, HttpFormat *format);

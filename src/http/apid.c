@@ -22,6 +22,7 @@
 #include "http/upgrade.h"
 #include "http/upstream.h"
 #include "http/websocket.h"
+#include "monitor/samples.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/log.h"
@@ -62,6 +63,11 @@ send_answer(gpointer data)
                                   ? g_bytes_ref(call->plain)
                                   : g_bytes_new(body, body != NULL ? strlen(body) : 0);
 
+    const char *type = text ? "text/plain"
+                       : call->is_metrics && call->answer.status == 200
+                           ? HTTP_METRICS_TYPE
+                           : http_format_type(call->format);
+
     if (text) {
         http_request_add_header(call->request, "Content-Disposition",
                                 "attachment; filename=\"task.log\"");
@@ -76,8 +82,7 @@ send_answer(gpointer data)
         http_request_add_header(call->request, "Retry-After", "10");
     }
     http_request_answer_bytes(call->request, text ? 200 : call->answer.status,
-                              text ? "OK" : call->answer.phrase,
-                              text ? "text/plain" : http_format_type(call->format), bytes);
+                              text ? "OK" : call->answer.phrase, type, bytes);
     http_call_free(call);
     return G_SOURCE_REMOVE;
 }
@@ -335,6 +340,8 @@ read_call(Apid *apid, HttpRequest *request, ApiVerb verb, const char *path, Http
         strcmp(path, "/access/ticket") == 0 || strcmp(path, "/access/openid/login") == 0;
     call->is_login = verb == API_POST && is_ticket;
     call->is_page = is_ticket && is_own_page(request, format);
+    call->is_metrics =
+        verb == API_GET && strcmp(http_request_path(request), HTTP_METRICS_PATH) == 0;
     call->is_websocket = http_request_is_websocket(request);
     call->websocket = call->is_websocket ? websocket_lines(request) : NULL;
     return call;
@@ -467,6 +474,7 @@ http_apid_main(void)
     }
     apid.view = view_new("quorate-apid");
     view_announce_logs(apid.view);
+    monitor_samples_record("quorate-apid", apid.view);
     apid.shared = http_shared_new();
     apid.callers = http_callers_new(CALLS_OF_ONE_MAX, CALLS_MAX);
     apid.strangers = http_callers_new(LOGINS_OF_ONE_MAX, CALLS_MAX);

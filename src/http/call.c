@@ -5,6 +5,7 @@
 #include "access/users.h"
 #include "api/access/methods.h"
 #include "api/audit.h"
+#include "api/cluster/metrics.h"
 #include "api/permission.h"
 #include "api/storage/methods.h"
 #include "api/tasks.h"
@@ -224,7 +225,8 @@ run_method(Call *call, JsonObject *raw, ApiExtra *extra, GError **error)
     if (call->is_page && call->verb == API_POST && strcmp(call->path, "/access/ticket") == 0) {
         use_cookie_as_password(call, raw);
     }
-    const ApiMethod *method = api_find(call->verb, call->path, true, raw, error);
+    const ApiMethod *method = call->is_metrics ? &api_metrics_prometheus
+                                               : api_find(call->verb, call->path, true, raw, error);
 
     if (call->is_page && method == &api_access_ticket_get) {
         method = &api_access_greeting;
@@ -351,6 +353,17 @@ share(Call *call, GBytes *text)
     call->answer = (HttpAnswer){ .status = 200, .phrase = g_strdup("OK") };
 }
 
+static void
+answer_metrics(Call *call, GBytes *text)
+{
+    if (call->takes_gzip) {
+        call->packed = http_gzip(g_bytes_get_data(text, NULL), g_bytes_get_size(text));
+    } else {
+        call->plain = g_bytes_ref(text);
+    }
+    call->answer = (HttpAnswer){ .status = 200, .phrase = g_strdup("OK") };
+}
+
 /* Nobody has tried to say who asks: the phrase tells it all, and clients expect no more. */
 static bool
 is_nobody(const Call *call, const GError *error)
@@ -389,6 +402,8 @@ http_call_work(gpointer data, gpointer unused)
         }
     } else if (call->download) {
         call->text = download_text(answer);
+    } else if (call->is_metrics) {
+        answer_metrics(call, extra.text);
     } else if (extra.text != NULL) {
         share(call, extra.text);
     } else if (call->stream == NULL) {

@@ -62,6 +62,12 @@ http_credentials_read(const char *cookie, const char *authorization)
         && (authorization[token_length] == '=' || authorization[token_length] == ' ')) {
         return token(authorization + token_length + 1);
     }
+    /* As Prometheus sends a token. Other bearer tokens are meant for a proxy in front of us. */
+    if (authorization != NULL
+        && g_regex_match_simple("^(?i:Bearer) +[^ =]+@[^ =]+![^ =]+=", authorization, 0, 0)) {
+        return token(authorization + strlen("Bearer")
+                     + strspn(authorization + strlen("Bearer"), " "));
+    }
     if (authorization != NULL && g_str_has_prefix(authorization, cookie_name)) {
         const char *value = authorization + strlen(cookie_name);
         return (HttpCredentials){ .kind = HTTP_TICKET,

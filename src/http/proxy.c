@@ -512,7 +512,7 @@ on_request(HttpRequest *request, gpointer data)
 
     relay->proxy = data;
     relay->request = request;
-    if (!g_str_has_prefix(path, "/api2")) {
+    if (!g_str_has_prefix(path, "/api2") && strcmp(path, HTTP_METRICS_PATH) != 0) {
         answer_file(relay);
         return;
     }

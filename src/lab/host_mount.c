@@ -31,6 +31,9 @@ static const OwnMount own_mounts[] = {
     { "tmpfs",   "/dev/shm",          "mode=1777,size=512m", MS_NOSUID | MS_NODEV },
     { "mqueue",  "/dev/mqueue",       NULL,                  MS_NOSUID | MS_NODEV | MS_NOEXEC, .optional = true },
     { "tmpfs",   "/run",              "mode=0755,size=256m", MS_NOSUID | MS_NODEV },
+    /* A host's sendmail is the machine's: its mail must not reach the machine's queue or mailboxes. */
+    { "tmpfs",   "/var/spool",        "mode=0755,size=16m",  MS_NOSUID | MS_NODEV | MS_NOEXEC, .optional = true },
+    { "tmpfs",   "/var/mail",         "mode=0755,size=16m",  MS_NOSUID | MS_NODEV | MS_NOEXEC, .optional = true },
     { "tmpfs",   "/var/lib/corosync", "mode=0755,size=16m",  MS_NOSUID | MS_NODEV | MS_NOEXEC },
 };
 /* clang-format on */

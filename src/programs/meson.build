@@ -11,7 +11,7 @@ programs += {
   'fence_quorate_lab': { 'sources': files('fence_quorate_lab.c'), 'dependencies': [lab_dep] },
 }
 if is_variable('stats_dep')
-programs += { 'quorate-schedd': { 'sources': files('schedd.c'), 'dependencies': [stats_dep, replication_dep] } }
+programs += { 'quorate-schedd': { 'sources': files('schedd.c'), 'dependencies': [monitor_dep, stats_dep, replication_dep] } }
 endif
 if is_variable('cfs_host_dep')
 programs += { 'quorate-cfsd': { 'sources': files('cfsd.c'), 'dependencies': [cfs_host_dep] } }
@@ -23,5 +23,6 @@ programs += { 'quorate-proxyd': { 'sources': files('proxyd.c'), 'dependencies': 
 command_links += ['ha-manager', 'pvecm', 'pvesh', 'pvesm', 'pvesr', 'pveum', 'pveversion', 'qm']
 endif
 programs += { 'quorate-netd': { 'sources': files('netd.c'), 'dependencies': [netd_daemon_dep] } }
+programs += { 'quorate-send': { 'sources': files('send.c'), 'dependencies': [notify_transport_dep] } }
 programs += { 'quorate-witnessd': { 'sources': files('witnessd.c'), 'dependencies': [witness_server_dep] } }
 programs += { 'quorate-sim': { 'sources': files('quorate_sim.c'), 'dependencies': [sim_dep] } }

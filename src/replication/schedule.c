@@ -13,7 +13,7 @@
 #include "replication/diverged.h"
 #include "replication/files.h"
 #include "replication/left.h"
-#include "replication/mail.h"
+#include "replication/report.h"
 #include "replication/orphan.h"
 #include "replication/store.h"
 #include "sys/clock.h"
@@ -33,6 +33,7 @@ struct ReplicationSchedule {
     GPtrArray *waiting;    /* likewise: due at the last look, in order, but there was no room */
     int workers;           /* likewise */
     char *told;            /* the copies as they were said last; of the thread that watches them */
+    char *told_times;      /* likewise their durations and next runs */
     char *told_jobs;       /* likewise the jobs; of the other */
     char *warned;          /* of what is wrong with the file; likewise */
     GHashTable *away;      /* targets that were away → looks since they are back; of the thread */
@@ -314,6 +315,38 @@ job_status(const ReplicationJob *job, const char *node)
     return row;
 }
 
+static JsonArray *
+job_times(const ReplicationJob *job, GHashTable *online, GTimeZone *zone)
+{
+    g_auto(ReplicationState) state = { 0 };
+    JsonArray *pair = json_array_new();
+
+    replication_read_state(job->id, &state);
+    json_array_add_int_element(pair, (int64_t)(state.duration_s * 1000));
+    json_array_add_int_element(
+        pair, job->disabled ? 0
+                            : replication_next(job, &state,
+                                               g_hash_table_contains(online, job->target), zone));
+    return pair;
+}
+
+static void
+tell_times(ReplicationSchedule *schedule, CfsClient *cfs, GPtrArray *jobs, const Turn *turn)
+{
+    g_autoptr(GHashTable) online = jobs->len > 0 ? cfs_online_nodes(cfs) : NULL;
+    g_autoptr(GTimeZone) zone = jobs->len > 0 ? g_time_zone_new_local() : NULL;
+    g_autoptr(JsonObject) times = json_object_new();
+
+    for (guint i = 0; i < jobs->len; i++) {
+        const ReplicationJob *job = jobs->pdata[i];
+        if (is_here(turn->here, job->vmid)) {
+            json_object_set_array_member(times, job->id, job_times(job, online, zone));
+        }
+    }
+    tell_if_new(cfs, REPLICATION_TIMES_KEY, &schedule->told_times,
+                q_json_object_text(times, Q_JSON_COMPACT), json_object_get_size(times) == 0);
+}
+
 static void
 tell_jobs(ReplicationSchedule *schedule, CfsClient *cfs, GPtrArray *jobs, const Turn *turn)
 {
@@ -497,6 +530,7 @@ look_in_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancel
         find_whole(look, jobs);
         look->workers = look->start->len > 0 ? datacenter_max_workers(cfs, WORKERS) : WORKERS;
         tell_jobs(look->schedule, cfs, jobs, &turn);
+        tell_times(look->schedule, cfs, jobs, &turn);
     }
     if (cfs != NULL) {
         let_go_on(cfs);
@@ -519,7 +553,7 @@ watch_in_thread(GTask *task, gpointer source, gpointer schedule, GCancellable *c
     g_task_return_boolean(task, TRUE);
 }
 
-/* Mail takes the time that a mail server likes. */
+/* In a thread, because it waits for the disk. */
 static void
 tell_in_thread(GTask *task, gpointer source, gpointer id, GCancellable *cancellable)
 {
@@ -528,7 +562,7 @@ tell_in_thread(GTask *task, gpointer source, gpointer id, GCancellable *cancella
     const ReplicationJob *job = jobs != NULL ? replication_jobs_find(jobs, id) : NULL;
 
     if (job != NULL && replication_note_death(id, NULL)) {
-        replication_mail_failure(cfs, job);
+        replication_report_failure(job);
     }
     g_task_return_boolean(task, TRUE);
 }

@@ -9,6 +9,8 @@
  * [{id, guest, source, target, state, last_sync, last_try, fail_count, error}, …]).
  */
 #define REPLICATION_JOBS_KEY "replication"
+/* For metrics: {JOB: [duration of the last run in ms, Unix time of the next or 0]} */
+#define REPLICATION_TIMES_KEY "replication-times"
 
 /** replication_due_jobs: (transfer full) (element-type ReplicationJob): those of this node's guests
  *  that are due now, who waits longest first. */

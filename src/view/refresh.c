@@ -36,6 +36,10 @@ put_row(ClusterView *view, ViewRow *row, GPtrArray *parts)
 {
     ViewRow *old = g_hash_table_lookup(view->rows, row->id);
 
+    if (old != NULL) { /* it can differ though the text does not */
+        g_clear_pointer(&old->sample, view_sample_unref);
+        old->sample = g_steal_pointer(&row->sample);
+    }
     if (old != NULL && strcmp(old->text, row->text) == 0) {
         view_row_free(row);
         return;
@@ -357,6 +361,9 @@ view_refresh_states(ClusterView *view)
     }
     g_hash_table_unref(view->states);
     view->states = states;
+    g_mutex_lock(&view->lock);
+    view->ha_disarmed = status != NULL && q_json_object(status, "disarm") != NULL;
+    g_mutex_unlock(&view->lock);
     view_feed_tell(view->feed, "ha", parts);
 }
 

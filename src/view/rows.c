@@ -12,6 +12,7 @@ view_row_free(ViewRow *row)
         g_free(row->path);
         g_free(row->text);
         g_free(row->bare);
+        g_clear_pointer(&row->sample, view_sample_unref);
         g_free(row);
     }
 }
@@ -98,6 +99,7 @@ view_guest_new(const char *config_text)
     guest->tags = g_strdup(guest_get(section, "tags"));
     guest->lock = g_strdup(guest_get(section, "lock"));
     guest->template = guest_get_bool(section, "template", false);
+    guest->onboot = guest_get_bool(section, "onboot", false);
     guest->cpus = guest_config_cpus(section);
     guest->memory_bytes = guest_config_memory_mib(section) * 1024 * 1024;
     guest->disk_bytes = guest_boot_disk_bytes(section);
@@ -114,18 +116,6 @@ view_guest_free(gpointer data)
     g_free(guest->lock);
     g_free(guest);
 }
-
-/* Columns of a guest's line of figures: stats/README.md. */
-enum {
-    GUEST_UPTIME = 0,
-    GUEST_CPU = 6,
-    GUEST_MEM = 8,
-    GUEST_NETIN = 11,
-    GUEST_NETOUT,
-    GUEST_DISKREAD,
-    GUEST_DISKWRITE,
-    GUEST_MEMHOST,
-};
 
 static void
 put_guest_figures(GString *out, const ViewFigures *figures)
@@ -167,6 +157,7 @@ view_guest_row(const ViewGuest *guest, const ViewGuestFacts *facts)
     put_text(out, "tags", guest->tags);
     put_text(out, "pool", facts->pool);
     put_text(out, "hastate", facts->state);
+    row->sample = view_sample_new(guest, facts);
     row->text = end(out);
     return row;
 }

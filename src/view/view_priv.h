@@ -3,6 +3,7 @@
 #include "base/section_config.h"
 #include "guest/core/config.h"
 #include "ha/mirror.h"
+#include "view/samples.h"
 #include "view/view.h"
 
 /* One thing that can be seen, and by whom. */
@@ -11,8 +12,9 @@ typedef struct {
     char *id;         /* "qemu/100" */
     char *path;       /* "/vms/100" */
     const char *privilege;
-    char *text; /* for who holds the privilege there */
-    char *bare; /* for everybody else; NULL: they do not see it */
+    char *text;         /* for who holds the privilege there */
+    char *bare;         /* for everybody else; NULL: they do not see it */
+    ViewSample *sample; /* of a VM; else NULL */
 } ViewRow;
 void view_row_free(ViewRow *row);
 
@@ -24,6 +26,19 @@ typedef struct {
     int64_t time_s;
 } ViewFigures;
 
+/* Columns of a guest's line of figures: stats/README.md. */
+enum {
+    GUEST_UPTIME = 0,
+    GUEST_STATUS = 2,
+    GUEST_CPU = 6,
+    GUEST_MEM = 8,
+    GUEST_NETIN = 11,
+    GUEST_NETOUT,
+    GUEST_DISKREAD,
+    GUEST_DISKWRITE,
+    GUEST_MEMHOST,
+};
+
 GHashTable *view_figures_parse(const char *text); /* .rrd → "pve-vm-9.0/100" → ViewFigures */
 double view_figure(const ViewFigures *figures, int field); /* -1: not known */
 
@@ -32,7 +47,7 @@ double view_figure(const ViewFigures *figures, int field); /* -1: not known */
 /* What a guest's configuration says about its row. */
 typedef struct {
     char *name, *tags, *lock;
-    bool template;
+    bool template, onboot;
     int cpus;
     int64_t memory_bytes, disk_bytes;
 } ViewGuest;
@@ -49,6 +64,8 @@ typedef struct {
 } ViewGuestFacts;
 
 ViewRow *view_guest_row(const ViewGuest *guest, const ViewGuestFacts *facts);
+ViewSample *view_sample_new(const ViewGuest *guest, const ViewGuestFacts *facts);
+void view_sample_unref(gpointer sample);
 /* @status: online, offline, unknown */
 ViewRow *view_node_row(const char *node, const char *status, const char *state,
                        const ViewFigures *figures);
@@ -137,9 +154,10 @@ struct ClusterView {
     GCond settled;
     bool ready;
     uint64_t asked, synced; /* counts of callers that want all that is committed */
-    uint64_t serial;        /* of the rows */
-    GHashTable *rows;       /* id → ViewRow */
-    GPtrArray *order;       /* ViewRow, borrowed; NULL: to be made */
+    bool ha_disarmed;
+    uint64_t serial;  /* of the rows */
+    GHashTable *rows; /* id → ViewRow */
+    GPtrArray *order; /* ViewRow, borrowed; NULL: to be made */
     UserCfg *users;
     GHashTable *rights;     /* user → char *, see rights_of() */
     GHashTable *renderings; /* rights and type → Rendering */

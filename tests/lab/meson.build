@@ -11,7 +11,7 @@ shared_lab_tests = [
 shared_lab_tests += 'ha-predictions'
 shared_lab_tests += 'api-compat'
 # … and those that look at how long things take, one after the other: last, as all others must end before each.
-lab_tests = ['ha-failover', 'daemon-death']
+lab_tests = ['ha-failover', 'daemon-death', 'notify']
 foreach name : shared_lab_tests + lab_tests
   test(name, find_program(name == 'chaos' ? name : name + '.sh'), args: [meson.project_build_root()],
     suite: ['lab'] + (name == 'guest-life' ? ['lab-smoke'] : []), is_parallel: name in shared_lab_tests,
@@ -27,11 +27,14 @@ soak_tests = [
   'guest-parts.sh', 'storage-lost.sh', 'replica-identity.sh', 'migrate-postcopy.sh',
 ]
 soak_tests += 'ha-protection.sh'
+soak_tests += 'notify-targets.sh'
 soak_tests += 'packages.sh'
 foreach file : soak_tests
   test('soak-' + fs.stem(file), find_program(file), args: [meson.project_build_root()],
     suite: 'soak', is_parallel: false, timeout: 2 * 3600)
 endforeach
+test('soak-notify-conditions', find_program('notify-conditions.sh'), args: [meson.project_build_root(), 'redundancy'],
+  suite: 'soak', is_parallel: false, timeout: 1800)
 test('soak-ha-stall-bound', find_program('ha-stall.sh'), args: [meson.project_build_root(), 'bound'],
   suite: 'soak', is_parallel: false, timeout: 900)
 # The whole table of what may die while a guest moves, a step at a time.

@@ -95,14 +95,18 @@ copies() { on node2 pvesr run && copied_since node2 "$1"; }
 within 60 copies "$(now_s)"
 ok "pvesr run copies what is due"
 
-# Of a run that fails, root hears by mail.
+# Of a run that fails, root gets a mail without any setup. Whichever node sends it has this sendmail first in its PATH.
 on node1 mount -t tmpfs -o size=64k tmpfs /var/lib/vz/images
-on node2 sh -c 'mkdir -p /run/bin && printf "#!/bin/sh\ncat > /run/mail.txt\n" > /run/bin/sendmail && chmod +x /run/bin/sendmail'
+for node in $(lab_nodes); do
+    on "$node" sh -c 'mount -t tmpfs tmpfs /usr/local/sbin && cd /usr/local/sbin &&
+        printf "#!/bin/sh\n{ echo \"\$*\"; cat; } >> /mnt/shared/mail.txt\n" > sendmail && chmod +x sendmail'
+done
 on node2 pvesh set /cluster/options --email_from lab@example.org
-within 60 on node2 sh -c '! PATH=/run/bin:$PATH pvesr run --mail'
-is "$(on node2 cat /run/mail.txt)" "From: lab@example.org*Subject: Replication Job: '100-0' failed*count: 1*" "a failure is told by mail"
+within 60 on node2 sh -c '! pvesr run --mail'
 within 30 on node1 umount /var/lib/vz/images
 lab daemon start node2 schedd
+soon 60 "*-- root?From: Quorate <lab@example.org>*Subject: Replication Job: '100-0' failed*count: 1*" "a failure is told by mail" \
+    on node2 cat /mnt/shared/mail.txt
 same "$(lab history --overlaps 100)" "" "it never ran twice"
 
 # Not under HA and not running when its node is lost, it is fetched by hand.

@@ -14,7 +14,7 @@ static const ApiParam options[] = {
     { .field = "console", .kind = API_ENUM, .optional = true, API_VALUES("applet", "vv", "html5", "xtermjs"), .doc = "Only kept, for other tools: the web page has one kind of console." },
     TEXT("crs", "Placement: ha=basic|static|dynamic,ha-rebalance-on-start=1,…"),
     { .field = "description", .kind = API_STRING, .optional = true, .max_length = TEXT_MAX, .doc = "For people." },
-    { .field = "email_from", .kind = API_STRING, .optional = true, .doc = "Sender of the mail about failed replication." },
+    { .field = "email_from", .kind = API_STRING, .optional = true, .doc = "Sender of notification mails whose target has no from-address." },
     { .field = "fencing", .kind = API_ENUM, .optional = true, .def = "watchdog", API_VALUES("watchdog", "hardware", "both"), .doc = "What proves that a node is down. Not set: as both, for a power device counts only once it is tested." },
     TEXT("ha", "shutdown_policy=freeze|failover|conditional|migrate,profile=fast|steady|classic"),
     { .field = "http_proxy", .kind = API_STRING, .optional = true, .pattern = "http://.*", .secret = true, .doc = "Proxy for downloads to a storage: http://[USER:PASSWORD@]HOST:PORT." },

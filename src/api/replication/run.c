@@ -4,7 +4,7 @@
 #include "ops/stream_network.h"
 #include "replication/files.h"
 #include "replication/left.h"
-#include "replication/mail.h"
+#include "replication/report.h"
 #include "replication/run.h"
 #include "replication/schedule.h"
 
@@ -21,7 +21,7 @@ static const ApiParam run_params[] = {
               .doc = "Job; it runs whatever its schedule says. Without it: all that are due."),
     API_PARAM(RunArgs, verbose, API_BOOLEAN, .optional = true, .def = "0", .doc = "Print its log."),
     API_PARAM(RunArgs, mail, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "Tell root by mail of what fails; not with a single job."),
+              .doc = "Send a notification for each job that fails; not with a single job."),
     { 0 },
 };
 
@@ -94,7 +94,7 @@ run_due(ApiCall *call, CfsClient *cfs, const RunArgs *args, GError **error)
         g_autofree char *line = g_strdup_printf("%s: %s", job->id, why->message);
         ops_say(line, api_ops(call));
         if (args->mail) {
-            replication_mail_failure(cfs, job);
+            replication_report_failure(job);
         }
     }
     return due != NULL

@@ -398,6 +398,8 @@ commit_round(HaRound *round, bool news)
     HaOutcome outcome = HA_DONE;
     if (round->commit->changes->len > 0) {
         round->commit->id = ++crm->commit_id;
+        round->commit->events = round->events;
+        round->commit->status = round->status;
         outcome = env->commit(env, round->commit, &error);
     }
     if (outcome != HA_PENDING)

@@ -301,6 +301,9 @@ typedef struct {
     char *lease; /* every change is conditioned on this lease at generation; NULL: none */
     HaGeneration generation;
     GPtrArray *changes; /* HaChange: all or nothing */
+    /* Of a round of the CRM, for its notifications; borrowed during HaEnv.commit(). Else NULL. */
+    const GPtrArray *events; /* HaEvent */
+    const HaStatus *status;
 } HaCommit;
 HaCommit *ha_commit_new(const char *lease, HaGeneration generation);
 HaChange *ha_commit_add(HaCommit *commit, HaChangeKind kind,

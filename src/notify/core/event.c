@@ -1,5 +1,6 @@
 #include "notify/core/event.h"
 #include <string.h>
+#include "base/json_write.h"
 
 enum { ID_MAX_BYTES = 128 };
 
@@ -57,6 +58,7 @@ notify_event_new(const char *type, const char *hostname, NotifySeverity severity
     event->title = notify_text_shorten(title, NOTIFY_TITLE_MAX_BYTES);
     event->message = notify_text_shorten(message, NOTIFY_MESSAGE_MAX_BYTES);
     event->fields = json_object_new();
+    event->sent = json_object_new();
     notify_event_set_field(event, "type", type);
     notify_event_set_field(event, "hostname", hostname);
     return event;
@@ -72,6 +74,7 @@ notify_event_free(NotifyEvent *event)
     g_free(event->title);
     g_free(event->message);
     json_object_unref(event->fields);
+    json_object_unref(event->sent);
     g_strfreev(event->mailto);
     g_free(event);
 }
@@ -91,6 +94,22 @@ notify_event_field(const NotifyEvent *event, const char *name)
     return q_json_string(event->fields, name, NULL);
 }
 
+NotifyEvent *
+notify_event_copy(const NotifyEvent *event)
+{
+    NotifyEvent *copy = g_new0(NotifyEvent, 1);
+
+    *copy = (NotifyEvent){ .id = g_strdup(event->id),
+                           .time_ms = event->time_ms,
+                           .severity = event->severity,
+                           .title = g_strdup(event->title),
+                           .message = g_strdup(event->message),
+                           .fields = q_json_object_copy(event->fields),
+                           .mailto = g_strdupv(event->mailto),
+                           .sent = q_json_object_copy(event->sent) };
+    return copy;
+}
+
 JsonObject *
 notify_event_to_json(const NotifyEvent *event)
 {
@@ -102,6 +121,9 @@ notify_event_to_json(const NotifyEvent *event)
     json_object_set_string_member(object, "title", event->title);
     json_object_set_string_member(object, "message", event->message);
     json_object_set_object_member(object, "fields", json_object_ref(event->fields));
+    if (json_object_get_size(event->sent) > 0) {
+        json_object_set_object_member(object, "sent", json_object_ref(event->sent));
+    }
     if (event->mailto != NULL) {
         JsonArray *mailto = json_array_new();
 
@@ -161,5 +183,49 @@ notify_event_from_json(JsonObject *object, GError **error)
         notify_event_set_field(event, name->data, q_json_string(fields, name->data, NULL));
     }
     event->mailto = mailto != NULL ? strings_of(mailto) : NULL;
+    if (q_json_object(object, "sent") != NULL) {
+        json_object_unref(event->sent);
+        event->sent = q_json_object_copy(q_json_object(object, "sent"));
+    }
     return event;
+}
+
+GPtrArray *
+notify_events_new(void)
+{
+    return g_ptr_array_new_with_free_func((GDestroyNotify)notify_event_free);
+}
+
+char *
+notify_events_text(const GPtrArray *events)
+{
+    GString *text = g_string_new(NULL);
+
+    for (guint i = 0; i < events->len; i++) {
+        g_autoptr(JsonObject) object = notify_event_to_json(events->pdata[i]);
+        g_autofree char *line = q_json_object_text(object, Q_JSON_COMPACT);
+
+        if (text->len + strlen(line) >= NOTIFY_FILE_MAX_BYTES) {
+            break;
+        }
+        g_string_append_printf(text, "%s\n", line);
+    }
+    return g_string_free(text, FALSE);
+}
+
+GPtrArray *
+notify_events_parse(const char *text)
+{
+    g_auto(GStrv) lines = g_strsplit(text, "\n", -1);
+    GPtrArray *events = notify_events_new();
+
+    for (char **line = lines; *line != NULL; line++) {
+        g_autoptr(JsonObject) object = q_json_parse_object(*line, -1, NULL);
+        NotifyEvent *event = object != NULL ? notify_event_from_json(object, NULL) : NULL;
+
+        if (event != NULL) {
+            g_ptr_array_add(events, event);
+        }
+    }
+    return events;
 }

@@ -28,6 +28,8 @@ typedef struct {
     /* vzdump's `legacy-sendmail` mode: addresses or user IDs that get the event through sendmail.
      * The matchers are then not applied. NULL: apply the matchers. */
     char **mailto;
+    /* Target name -> Unix time, for targets that got the event while there was no quorum. */
+    JsonObject *sent;
 } NotifyEvent;
 
 /**
@@ -39,6 +41,7 @@ typedef struct {
  */
 NotifyEvent *notify_event_new(const char *type, const char *hostname, NotifySeverity severity,
                               const char *title, const char *message);
+NotifyEvent *notify_event_copy(const NotifyEvent *event);
 void notify_event_free(NotifyEvent *event);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(NotifyEvent, notify_event_free)
 
@@ -50,6 +53,15 @@ JsonObject *notify_event_to_json(const NotifyEvent *event); /* (transfer full) *
 
 /** notify_event_from_json: Errors: Q_ERROR_INVALID if the ID, severity or title is bad or absent */
 NotifyEvent *notify_event_from_json(JsonObject *object, GError **error);
+
+/* A file of events has one JSON object on each line. */
+enum { NOTIFY_FILE_MAX_BYTES = 900 * 1024 }; /* below the limit of a file in /etc/pve */
+
+GPtrArray *notify_events_new(void); /* (element-type NotifyEvent) */
+/** notify_events_text: (transfer full): as many of @events as fit into one file */
+char *notify_events_text(const GPtrArray *events);
+/** notify_events_parse: (transfer full) (element-type NotifyEvent): skips damaged lines */
+GPtrArray *notify_events_parse(const char *text);
 
 /** notify_text_shorten: (transfer full): @text as valid UTF-8 of at most @max_bytes (64 or more) */
 char *notify_text_shorten(const char *text, size_t max_bytes);

@@ -1,0 +1,19 @@
+#pragma once
+#include "monitor/facts.h"
+#include "notify/core/conditions.h"
+
+/* The checks behind the notification conditions. Each adds what is wrong now to @findings, under
+ * keys that start with the prefix named here. One that returns false could not tell. */
+
+/* "ha/": resources in state error, and recoveries that wait */
+bool monitor_check_ha(const MonitorCluster *cluster, NotifyFindings *findings);
+/* "redundancy": also publishes MONITOR_TOLERANCE_KEY */
+bool monitor_check_redundancy(const MonitorCluster *cluster, NotifyFindings *findings);
+
+bool monitor_check_storages(const MonitorCluster *cluster,
+                            NotifyFindings *findings);                             /* "storage/" */
+bool monitor_check_links(const MonitorCluster *cluster, NotifyFindings *findings); /* "link/" */
+bool monitor_check_replicas(const MonitorCluster *cluster,
+                            NotifyFindings *findings); /* "replica/" */
+/* "certificate/" */
+bool monitor_check_certificates(const MonitorCluster *cluster, NotifyFindings *findings);

@@ -1,0 +1,67 @@
+#pragma once
+#include "cfs/client.h"
+
+/*
+ * Facts about the cluster that both conditions and metrics need. They come from this node's
+ * quorate-cfsd alone: no other node is asked, and no quorum is needed.
+ */
+
+typedef struct {
+    const char *name;
+    uint32_t id; /* 0: the node is in no cluster */
+    bool online;
+} MonitorNode;
+
+typedef struct {
+    CfsClient *cfs;
+    JsonObject *members;
+    JsonObject *cluster; /* of @members: name, version, nodes, quorate; NULL: a single node */
+    GArray *nodes;       /* MonitorNode, by name */
+    int64_t now_s;
+} MonitorCluster;
+
+MonitorCluster *monitor_cluster_read(CfsClient *cfs, GError **error);
+void monitor_cluster_free(MonitorCluster *cluster);
+G_DEFINE_AUTOPTR_CLEANUP_FUNC(MonitorCluster, monitor_cluster_free)
+
+/** monitor_status: (transfer full) (nullable): the status key @key of @node, parsed. The keys of an
+ *  offline node are as it last published them. */
+JsonNode *monitor_status(const MonitorCluster *cluster, const char *node, const char *key);
+
+/* One direction of a Corosync link, as an online node reports it. */
+typedef struct {
+    const MonitorNode *node, *peer;
+    int link;
+    bool up;
+    bool flapping; /* the link of @node, to whichever peer */
+} MonitorLink;
+
+GArray *monitor_links(const MonitorCluster *cluster); /* (element-type MonitorLink) */
+
+typedef struct {
+    const char *node;     /* NULL: the cluster's CA */
+    const char *filename; /* static */
+    int64_t expires_s;
+} MonitorCertificate;
+
+/** monitor_certificates: (element-type MonitorCertificate): NULL if quorate-cfsd does not respond
+ */
+GArray *monitor_certificates(const MonitorCluster *cluster);
+
+/* A replication job, with its state on the source and its replica on the target. */
+typedef struct {
+    char *id, *target;
+    uint32_t vmid;
+    char *source; /* NULL: no node reports the job; the next five are then unknown */
+    int64_t last_sync_s, last_try_s, next_sync_s; /* 0: none */
+    int64_t fail_count;
+    int64_t duration_ms; /* -1: unknown */
+    int64_t replica_s;   /* the time that the replica is of; 0: there is none */
+    int64_t max_loss_s;  /* of the VM; 0: unlimited or unknown */
+} MonitorJob;
+
+/** monitor_jobs: (transfer full) (element-type MonitorJob): sorted by VMID */
+GPtrArray *monitor_jobs(const MonitorCluster *cluster, GError **error);
+
+/* The sender publishes how many nodes may fail: {"time": Unix time, "failures": 0, 1 or 2}. */
+#define MONITOR_TOLERANCE_KEY "ha-tolerance"

@@ -1,0 +1,140 @@
+#include "monitor/observer.h"
+#include "base/json_write.h"
+#include "monitor/checks.h"
+#include "notify/queue.h"
+#include "notify/store.h"
+#include "sys/clock.h"
+
+/* The conditions whose begin was reported. It is the cluster's, so a new sender repeats none. */
+#define REPORTED_FILE "priv/notify-conditions"
+
+enum {
+    TICK_MS = 1000,
+    COST_FACTOR = 20,         /* a check pauses this many times as long as it took, */
+    PAUSE_MAX_MS = 60 * 1000, /* but no longer than this */
+    FORGET_MS = 10 * 1000,    /* without the role of sender for this long, the timers restart */
+};
+
+static const struct {
+    const char *prefix;
+    int interval_ms;
+    bool (*run)(const MonitorCluster *cluster, NotifyFindings *findings);
+} checks[] = {
+    { "ha/", 1000, monitor_check_ha },
+    { "storage/", 2000, monitor_check_storages },
+    { "link/", 2000, monitor_check_links },
+    { "replica/", 2000, monitor_check_replicas },
+    { "certificate/", 10000, monitor_check_certificates },
+    { "redundancy", 5000, monitor_check_redundancy },
+};
+
+typedef struct {
+    char *program;
+    const NotifyService *service;
+    CfsClient *cfs;      /* NULL: not connected */
+    GPtrArray *findings; /* NotifyFindings: the latest of each check; empty: none is current */
+    int64_t next_ms[G_N_ELEMENTS(checks)];
+    GHashTable *since;
+    int64_t stepped_ms;
+    char *failure;
+} Observer;
+
+static void
+run_checks(Observer *observer, const MonitorCluster *cluster)
+{
+    bool all = observer->findings->len == 0;
+
+    g_ptr_array_set_size(observer->findings, G_N_ELEMENTS(checks));
+    for (size_t i = 0; i < G_N_ELEMENTS(checks); i++) {
+        int64_t start_ms = q_clock_mono_ms();
+
+        if (!all && start_ms < observer->next_ms[i]) {
+            continue;
+        }
+        notify_findings_free(observer->findings->pdata[i]);
+        observer->findings->pdata[i] = notify_findings_new();
+        if (!checks[i].run(cluster, observer->findings->pdata[i])) {
+            notify_findings_unknown(observer->findings->pdata[i], checks[i].prefix);
+        }
+        int64_t pause_ms = (q_clock_mono_ms() - start_ms) * COST_FACTOR;
+        observer->next_ms[i] = start_ms + CLAMP(pause_ms, checks[i].interval_ms, PAUSE_MAX_MS);
+    }
+}
+
+/* The events and the record that they were reported are one update. */
+static bool
+report(Observer *observer, GError **error)
+{
+    uint64_t version = CFS_ABSENT;
+    g_autofree char *text = notify_store_read(observer->cfs, REPORTED_FILE, &version, error);
+
+    if (text == NULL) {
+        return false;
+    }
+    g_autoptr(JsonObject) stored = q_json_parse_object(text, -1, NULL);
+    g_autoptr(JsonObject) reported =
+        stored != NULL ? q_json_object_copy(stored) : json_object_new();
+    g_autoptr(GPtrArray) events =
+        notify_conditions_step(reported, observer->since, observer->findings, q_clock_mono_ms());
+    if (events->len == 0) {
+        return true;
+    }
+    g_autofree char *next = q_json_object_text(reported, Q_JSON_COMPACT);
+    g_autoptr(CfsTxn) txn = cfs_txn_new();
+    cfs_txn_if_version(txn, REPORTED_FILE, version);
+    cfs_txn_write(txn, REPORTED_FILE, next);
+    notify_queue_add(txn, events);
+    return notify_queue_prepare(observer->cfs, error)
+           && cfs_txn_commit(observer->cfs, g_steal_pointer(&txn), NULL, error);
+}
+
+static bool
+step(Observer *observer, GError **error)
+{
+    if (observer->cfs == NULL) {
+        observer->cfs = cfs_client_connect(observer->program, error);
+    }
+    g_autoptr(MonitorCluster) cluster =
+        observer->cfs != NULL ? monitor_cluster_read(observer->cfs, error) : NULL;
+
+    if (cluster == NULL) {
+        return false;
+    }
+    run_checks(observer, cluster);
+    return report(observer, error);
+}
+
+static gpointer
+run(gpointer data)
+{
+    Observer *observer = data;
+
+    for (;;) {
+        g_autoptr(GError) error = NULL;
+
+        if (notify_service_is_sender(observer->service) && step(observer, &error)) {
+            observer->stepped_ms = q_clock_mono_ms();
+        } else {
+            g_clear_pointer(&observer->cfs, cfs_client_free);
+            g_ptr_array_set_size(observer->findings, 0);
+        }
+        if (q_clock_mono_ms() - observer->stepped_ms > FORGET_MS) {
+            g_hash_table_remove_all(observer->since);
+        }
+        notify_log_failure(&observer->failure, "check the cluster for notifications", error);
+        g_usleep((gulong)TICK_MS * 1000);
+    }
+    return NULL;
+}
+
+void
+monitor_observer_start(const char *program, const NotifyService *service)
+{
+    Observer *observer = g_new0(Observer, 1);
+
+    observer->program = g_strdup(program);
+    observer->service = service;
+    observer->findings = g_ptr_array_new_with_free_func((GDestroyNotify)notify_findings_free);
+    observer->since = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+    g_thread_unref(g_thread_new("observer", run, observer));
+}

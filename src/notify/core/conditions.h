@@ -1,0 +1,44 @@
+#pragma once
+#include "notify/core/event.h"
+
+/*
+ * Conditions: faults that are reported once when they have lasted long enough (`state` begin), and
+ * once more, as a notice, when they end (`state` end).
+ */
+
+/* What one check of the cluster has found. */
+typedef struct {
+    GPtrArray *present; /* private */
+    GPtrArray *unknown; /* char *: prefixes of keys that could not be checked */
+} NotifyFindings;
+
+NotifyFindings *notify_findings_new(void);
+void notify_findings_free(NotifyFindings *findings);
+G_DEFINE_AUTOPTR_CLEANUP_FUNC(NotifyFindings, notify_findings_free)
+
+/**
+ * notify_findings_add:
+ * @key: names the condition, such as "storage/node1/nas"
+ * @delay_ms: how long it must last before it is reported
+ * @stage: a condition that reaches a higher stage is reported again
+ * @event: (transfer full): what is reported when it begins
+ * @end_title: the title of the notice at its end
+ */
+void notify_findings_add(NotifyFindings *findings, const char *key, int delay_ms, int stage,
+                         NotifyEvent *event, const char *end_title);
+
+/** notify_findings_unknown: conditions whose key starts with @prefix neither begin nor end. */
+void notify_findings_unknown(NotifyFindings *findings, const char *prefix);
+
+/**
+ * notify_conditions_step:
+ * @reported: (inout): the conditions whose begin was reported; the caller stores it
+ * @since: (inout): key -> int64_t *, since when a condition is present; both are g_free()d
+ * @findings: (element-type NotifyFindings): of all checks
+ * @now_ms: monotonic
+ *
+ * Returns: (transfer full) (element-type NotifyEvent): events without ID and time. @reported has
+ *   changed if there are any.
+ */
+GPtrArray *notify_conditions_step(JsonObject *reported, GHashTable *since,
+                                  const GPtrArray *findings, int64_t now_ms);

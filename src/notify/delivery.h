@@ -1,0 +1,12 @@
+#pragma once
+#include "cfs/client.h"
+
+/* The sender's work on the queue: routes new events, starts what is due, stores the results. */
+typedef struct NotifyDeliverer NotifyDeliverer;
+
+NotifyDeliverer *notify_deliverer_new(void); /* lives as long as the process */
+
+/** notify_deliverer_tick: needs quorum. Unless @is_sender, it only stores the results of attempts
+ *  that this node began while it was the sender. */
+bool notify_deliverer_tick(NotifyDeliverer *deliverer, CfsClient *cfs, bool is_sender,
+                           GError **error);

@@ -1,0 +1,60 @@
+#include "replication/report.h"
+#include "notify/notify.h"
+#include "replication/core/plan.h"
+#include "replication/files.h"
+#include "sys/log.h"
+#include "sys/process.h"
+
+static char *
+time_text(int64_t at_s)
+{
+    g_autoptr(GDateTime) time = at_s > 1 ? g_date_time_new_from_unix_local(at_s) : NULL;
+
+    return time != NULL ? g_date_time_format(time, "%Y-%m-%d %H:%M:%S") : g_strdup("-");
+}
+
+static NotifyEvent *
+failure_event(const ReplicationJob *job, const ReplicationState *state)
+{
+    g_autoptr(GTimeZone) zone = g_time_zone_new_local();
+    g_autofree char *node = q_node_name();
+    g_autofree char *last = time_text(state->last_sync_s);
+    g_autofree char *next = time_text(replication_next(job, state, true, zone));
+    g_autofree char *title = g_strdup_printf("Replication Job: '%s' failed", job->id);
+    g_autofree char *message = g_strdup_printf(
+        "Replication job '%s' with target '%s' and schedule '%s' failed!\n\n"
+        "Last successful sync: %s\n"
+        "Next sync try: %s\n"
+        "Failure count: %d\n\n"
+        "Error:\n%s\n",
+        job->id, job->target, job->schedule, last, next, state->fail_count, state->error);
+    NotifyEvent *event = notify_event_new("replication", node, NOTIFY_ERROR, title, message);
+
+    notify_event_set_field(event, "job-id", job->id);
+    return event;
+}
+
+static void
+note_told(ReplicationState *state, gpointer data)
+{
+    state->told = state->fail_count;
+}
+
+void
+replication_report_failure(const ReplicationJob *job)
+{
+    g_auto(ReplicationState) state = { 0 };
+    g_autoptr(GError) error = NULL;
+
+    replication_read_state(job->id, &state);
+    /* A run that did not get the guest's lock ends, too, and is no new failure. */
+    if (state.error == NULL || state.told == state.fail_count
+        || !replication_should_mail(state.fail_count)) {
+        return;
+    }
+    g_autoptr(NotifyEvent) event = failure_event(job, &state);
+    if (!notify_submit(event, &error)
+        || !replication_change_state(job->id, note_told, NULL, &error)) {
+        q_warn("job %s: while reporting failure %d: %s", job->id, state.fail_count, error->message);
+    }
+}

@@ -1,0 +1,6 @@
+#pragma once
+#include "replication/core/job.h"
+
+/** replication_report_failure: submits a `replication` notification if @job's last run has failed
+ *  and is one that is reported: the first three in a row, then ever fewer. */
+void replication_report_failure(const ReplicationJob *job);
