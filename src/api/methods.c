@@ -20,6 +20,7 @@
 #include "api/notify/methods.h"
 #include "api/openapi.h"
 #include "api/pools.h"
+#include "api/qemu/appliance.h"
 #include "api/qemu/methods.h"
 #include "api/replication/methods.h"
 #include "api/rrddata.h"
@@ -55,6 +56,7 @@ static const ApiMethod *const *const tables[] = {
     api_history_methods,
     api_qemu_methods,
     api_qemu_agent_methods,
+    api_qemu_appliance_methods,
     api_qemu_snapshot_methods,
     api_qemu_disk_methods,
     api_storage_methods,

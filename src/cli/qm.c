@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 #include "api/cluster/config.h"
+#include "api/qemu/appliance.h"
 #include "api/qemu/methods.h"
 #include "guest/core/config.h"
 #include "guest/file.h"
@@ -294,6 +295,9 @@ static const CliCommand commands[] = {
     { "cloudinit dump", &api_qemu_cloudinit_dump, CLI_WORDS("vmid", "type"), CLI_ON_THIS_NODE },
     { "cloudinit pending", &api_qemu_cloudinit_pending, CLI_WORDS("vmid"), CLI_ON_THIS_NODE, .show = show_pending },
     { "cloudinit update", &api_qemu_cloudinit_update, CLI_WORDS("vmid"),  CLI_ON_THIS_NODE },
+    { "import",   &api_qm_import,       CLI_WORDS("vmid", "source"),      .prepare = read_ssh_keys },
+    { "importovf", &api_qm_importovf,   CLI_WORDS("vmid", "manifest", "storage") },
+    { "enroll-efi-keys", &api_qm_enroll_efi_keys, CLI_WORDS("vmid") },
     { "disk import", &api_qemu_import,  CLI_WORDS("vmid", "source", "storage") },
     { "importdisk", &api_qemu_import,   CLI_WORDS("vmid", "source", "storage"), CLI_HIDDEN },
     { "disk resize", &api_qemu_resize,  CLI_WORDS("vmid", "disk", "size"), CLI_ON_THIS_NODE },

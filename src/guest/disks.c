@@ -1,7 +1,9 @@
 #include "guest/disks.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <scsi/sg.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include "base/sorted.h"
@@ -33,6 +35,19 @@ takes_direct(const char *path)
     return fd >= 0 || errno != EINVAL;
 }
 
+static bool
+rejects_scsi(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    int version;
+    bool rejects = fd >= 0 && ioctl(fd, SG_GET_VERSION_NUM, &version) < 0;
+
+    if (fd >= 0) {
+        close(fd);
+    }
+    return rejects;
+}
+
 static Storage *
 storage_of(StorageSet *set, const char *volid, GError **error)
 {
@@ -46,7 +61,10 @@ check_content(const GuestDrive *drive, const char *content, GError **error)
 {
     bool is_image = g_strcmp0(content, "images") == 0 || content == NULL;
 
-    return is_image || (drive->cdrom && strcmp(content, "iso") == 0)
+    /* An ISO image is a disk only with an explicit media=disk, as boot loaders for macOS need. */
+    bool has_media = drive->cdrom || q_property_get(drive->options, "media", NULL) != NULL;
+
+    return is_image || (has_media && strcmp(content, "iso") == 0)
            || q_set_error(error, Q_ERROR_INVALID, "'%s' is no disk image", guest_drive_file(drive));
 }
 
@@ -127,6 +145,8 @@ open_volume(StorageSet *set, const GuestDrive *drive, bool must_exist, GError **
         return NULL;
     }
     volume->cached = must_exist && volume->path[0] == '/' && !takes_direct(volume->path);
+    volume->no_scsi = must_exist && file[0] == '/'
+                      && q_property_bool(drive->options, "scsiblock", false) && rejects_scsi(file);
     return g_steal_pointer(&volume);
 }
 

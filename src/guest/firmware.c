@@ -1,11 +1,10 @@
 #include "guest/firmware.h"
-#include <fcntl.h>
 #include <string.h>
-#include <unistd.h>
 #include "guest/import.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/making.h"
 #include "guest/qmp.h"
+#include "guest/tpm.h"
 #include "storage/core/volume_id.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -14,64 +13,6 @@
 #define TPM_BYTES (4 << 20)
 #define VARS_MAX (65 << 20)
 #define TOOL_MS 60000
-
-/* ------------------------------------------------------------------ the TPM */
-
-static bool
-is_blank(const char *path)
-{
-    static const char zeroes[4096];
-    char head[sizeof(zeroes)] = { 0 };
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    bool blank =
-        fd >= 0 && read(fd, head, sizeof(head)) >= 0 && memcmp(head, zeroes, sizeof(head)) == 0;
-
-    if (fd >= 0) {
-        close(fd);
-    }
-    return blank;
-}
-
-static bool
-run_tool(const char *const *argv, GError **error)
-{
-    QRunOptions options = { .timeout_ms = TOOL_MS };
-    g_autofree char *out = NULL;
-
-    return q_run_ok(argv, &options, &out, error) || q_prefix_error(error, "TPM: ");
-}
-
-static bool
-start_tpm(const GuestCall *call, const GuestCommand *command, GError **error)
-{
-    g_autofree char *state = g_strdup_printf("file://%s", command->tpm_state);
-    g_autofree char *backend = g_strdup_printf("backend-uri=%s,mode=0600", state);
-    g_autofree char *socket = qmp_socket_path(call->vmid, "swtpm");
-    g_autofree char *control = g_strdup_printf("type=unixio,path=%s,mode=0600", socket);
-    g_autofree char *pid = g_strdup_printf("file=%s.pid", socket);
-    const char *version = command->tpm_old ? NULL : "--tpm2";
-    const char *const setup[] = { "swtpm_setup",
-                                  "--tpmstate",
-                                  state,
-                                  "--createek",
-                                  "--create-ek-cert",
-                                  "--create-platform-cert",
-                                  "--lock-nvram",
-                                  "--not-overwrite",
-                                  version,
-                                  NULL };
-    const char *const run[] = { "swtpm", "socket", "--tpmstate",  backend,    "--ctrl", control,
-                                "--pid", pid,      "--terminate", "--daemon", version,  NULL };
-
-    if (is_blank(command->tpm_state)) {
-        guest_say(call, "the guest gets a new TPM");
-        if (!run_tool(setup, error)) {
-            return false;
-        }
-    }
-    unlink(socket);
-    return run_tool(run, error);
-}
 
 bool
 guest_firmware_start(const GuestCall *call, const GuestCommand *command, GError **error)
@@ -86,7 +27,7 @@ guest_firmware_start(const GuestCall *call, const GuestCommand *command, GError 
             return q_prefix_error(error, "firmware (package ovmf, or qemu-efi-aarch64): ");
         }
     }
-    return command->tpm_state == NULL || start_tpm(call, command, error);
+    return command->tpm_state == NULL || guest_tpm_start(call, command, error);
 }
 
 /* ------------------------------------------------------------------ their volumes */
@@ -133,7 +74,7 @@ guest_firmware_prepare(StorageSet *set, const GuestCall *call, const char *arch,
     }
     guest_firmware_files(section, false, &firmware);
     g_autofree char *storage = g_strndup(file, strcspn(file, ":"));
-    const char *format = is_tpm ? "raw" : q_property_get(options, "format", NULL);
+    const char *format = q_property_get(options, "format", is_tpm ? "raw" : NULL);
     const char *source = q_property_get(options, "import-from", NULL);
     /* Sizes are given by firmware and TPM, whatever was asked for. */
     char *volume = source != NULL

@@ -15,6 +15,7 @@
 #include <unistd.h>
 #include "base/text_lines.h"
 #include "cfs/datacenter.h"
+#include "guest/core/cpu_model.h"
 #include "guest/core/schema.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -23,6 +24,8 @@
 #define QEMU_VERSION_MS 10000
 #define QEMU_VERSION_FILE Q_RUN_DIR "/qemu-version"
 #define QEMU_VERSION_BYTES 8192
+#define QEMU_CPUS_FILE Q_RUN_DIR "/qemu-cpus"
+#define QEMU_CPUS_BYTES 65536
 #define CPUID_VMX (1u << 5) /* leaf 1, ECX */
 #define CPUID_SVM (1u << 2) /* leaf 0x80000001, ECX */
 #define CPUID_ADDRESS 0x80000008
@@ -148,6 +151,56 @@ read_qemu_version(int *major, int *minor, GError **error)
     return true;
 }
 
+char *
+guest_host_cpu_models(GError **error)
+{
+    const char *const argv[] = { "qemu-system-x86_64", "-cpu", "help", NULL };
+    g_autofree char *identity = qemu_identity();
+    g_autofree char *known = q_file_read(QEMU_CPUS_FILE, QEMU_CPUS_BYTES, NULL, NULL);
+    g_auto(GStrv) lines = g_strsplit(known != NULL ? known : "", "\n", 3);
+    g_autofree char *out = NULL;
+
+    if (g_strv_length(lines) > 1 && g_strcmp0(lines[0], identity) == 0) {
+        return g_strdup(lines[1]);
+    }
+    if (!q_run_ok(argv, &(QRunOptions){ .timeout_ms = QEMU_VERSION_MS }, &out, error)) {
+        return NULL;
+    }
+    char *models = guest_cpu_parse_help(out);
+    if (identity != NULL) {
+        g_autofree char *text = g_strdup_printf("%s\n%s\n", identity, models);
+        q_file_write_atomic(QEMU_CPUS_FILE, text, strlen(text), 0644, NULL);
+    }
+    return models;
+}
+
+static bool
+has_cpu(const char *model)
+{
+    g_autofree char *models = guest_host_cpu_models(NULL);
+
+    return models != NULL && q_is_word_of(models, model);
+}
+
+bool
+guest_cpu_model_exists(const char *name)
+{
+    return guest_cpu_level_flags(name) != NULL || guest_cpu_family(name, NULL) || has_cpu(name);
+}
+
+bool
+guest_host_check_cpu(const char *model, GError **error)
+{
+    g_autofree char *models = guest_host_cpu_models(NULL);
+
+    /* If QEMU cannot be asked, the start reports why. */
+    return models == NULL || *models == '\0' || q_is_word_of(models, model)
+           || q_set_error(
+               error, Q_ERROR_NOT_FOUND,
+               "the QEMU of this node lacks CPU model '%s': upgrade QEMU or choose another model",
+               model);
+}
+
 bool
 guest_host_look(const char *node, GuestHost *host, GError **error)
 {
@@ -158,6 +211,7 @@ guest_host_look(const char *node, GuestHost *host, GError **error)
         .address_bits = address_bits(),
         .kvm = guest_host_kvm(),
         .vhost = access("/dev/vhost-net", R_OK | W_OK) == 0,
+        .has_cpu = has_cpu,
     };
     if (!read_qemu_version(&host->newest_major, &host->newest_minor, error)) {
         return false;

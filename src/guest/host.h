@@ -7,6 +7,16 @@
  * is not installed), Q_ERROR_IO */
 bool guest_host_look(const char *node, GuestHost *host, GError **error);
 
+/** guest_host_cpu_models: (transfer full): the x86 models of the installed QEMU, between blanks */
+char *guest_host_cpu_models(GError **error);
+
+/** guest_host_check_cpu: Errors: Q_ERROR_NOT_FOUND if the installed QEMU lacks @model */
+bool guest_host_check_cpu(const char *model, GError **error);
+
+/** guest_cpu_model_exists: whether a VM may be configured with it: the installed QEMU has it, or a
+ *  newer one may (guest/core/cpu_model.h). */
+bool guest_cpu_model_exists(const char *name);
+
 /** guest_host_kvm: whether KVM really makes a machine here, not only whether /dev/kvm exists. */
 bool guest_host_kvm(void);
 

@@ -8,6 +8,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 #include "guest/core/schema.h"
+#include "guest/tpm.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -177,6 +178,7 @@ guest_remove_run_files(uint32_t vmid)
         g_autofree char *path = g_strdup_printf(Q_GUEST_RUN_DIR "/%u.%s", vmid, kinds[i]);
         unlink(path);
     }
+    guest_tpm_remove_files(vmid);
     for (int n = 0; n < guest_key_find("virtiofs0", NULL)->count; n++) {
         g_autofree char *path = g_strdup_printf(Q_GUEST_RUN_DIR "/%u.virtiofs%d", vmid, n);
         unlink(path);

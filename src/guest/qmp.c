@@ -407,6 +407,12 @@ qmp_connect(uint32_t vmid, int timeout_ms, GError **error)
 }
 
 Qmp *
+qmp_connect_helper(uint32_t vmid, const char *kind, GError **error)
+{
+    return converse(vmid, kind, NULL, QMP_CONNECT_MS, error);
+}
+
+Qmp *
 qmp_connect_urgent(uint32_t vmid, GError **error)
 {
     JsonObject *wishes = json_object_new();

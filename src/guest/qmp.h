@@ -23,6 +23,9 @@ Qmp *qmp_connect(uint32_t vmid, int timeout_ms, GError **error);
  *  commands that it takes then ("out of band"), on the monitor VMID.qmp-urgent. Only a guest that
  *  may come ahead of its memory has that. */
 Qmp *qmp_connect_urgent(uint32_t vmid, GError **error);
+
+/** qmp_connect_helper: to the monitor run_dir/VMID.@kind of a qemu-storage-daemon. */
+Qmp *qmp_connect_helper(uint32_t vmid, const char *kind, GError **error);
 void qmp_free(Qmp *qmp);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(Qmp, qmp_free)
 

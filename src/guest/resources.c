@@ -67,6 +67,12 @@ check_file(const Lookup *lookup, const char *path, GError **error)
 }
 
 static bool
+check_cpu(const Lookup *lookup, const char *model, GError **error)
+{
+    return guest_host_check_cpu(model, error);
+}
+
+static bool
 check_program(const Lookup *lookup, const char *name, GError **error)
 {
     g_autofree char *path = g_find_program_in_path(name);
@@ -153,7 +159,7 @@ guest_resource_check(CfsClient *cfs, StorageSet *set, const char *resource, bool
     } kinds[] = {
         { "bridge ", check_bridge },   { "device ", check_device }, { "file ", check_file },
         { "program ", check_program }, { "hook ", check_hook },     { "snippet ", check_volume },
-        { "iso ", check_volume },      { "volume ", check_disk },
+        { "iso ", check_volume },      { "volume ", check_disk },   { "cpu ", check_cpu },
     };
     Lookup lookup = { cfs, set, activate };
 
@@ -169,7 +175,7 @@ bool
 guest_resource_may_hang(const char *resource)
 {
     static const char *const safe[] = { "bridge ",    "program ",   "device hostpci", "device usb",
-                                        "file /usr/", "file /dev/", "file /sys/" };
+                                        "file /usr/", "file /dev/", "file /sys/",     "cpu " };
 
     for (size_t i = 0; i < G_N_ELEMENTS(safe); i++) {
         if (g_str_has_prefix(resource, safe[i])) {

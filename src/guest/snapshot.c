@@ -6,6 +6,7 @@
 #include "guest/history.h"
 #include "guest/release.h"
 #include "guest/state.h"
+#include "guest/tpm.h"
 #include "guest/unfinished.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
@@ -48,11 +49,9 @@ guest_snapshot_unable(StorageSet *set, const GuestSection *section)
             return g_strdup_printf("%s: '%s' belongs to no storage", image->key, image->volume);
         }
         if (!storage_can(set, image->volume, STORAGE_CAN_SNAPSHOT, NULL)) {
-            bool is_tpm = strcmp(image->key, "tpmstate0") == 0;
             return g_strdup_printf("%s: '%s' can have no snapshots: move it to a storage that "
-                                   "makes them%s",
-                                   image->key, image->volume,
-                                   is_tpm ? "" : ", or to format qcow2 (qm disk move)");
+                                   "makes them, or to format qcow2 (qm disk move)",
+                                   image->key, image->volume);
         }
     }
     return NULL;
@@ -139,12 +138,36 @@ key_in_qemu(const Work *work, const GuestImage *image)
     for (guint i = 0; work->running && i < work->present->len; i++) {
         const GuestImage *now = work->present->pdata[i];
 
-        if (now->in_qemu && strcmp(now->volume, image->volume) == 0
+        if (strcmp(now->volume, image->volume) == 0
             && storage_snapshot_by_qemu(work->set, image->volume)) {
             return now->key;
         }
     }
     return NULL;
+}
+
+/* The state of a TPM is open in its storage daemon, every other image in the VM's QEMU. */
+static Qmp *
+connect_for(const Work *work, const char *key, GError **error)
+{
+    return strcmp(key, "tpmstate0") == 0 ? guest_tpm_connect(work->call->vmid, error)
+                                         : qmp_connect(work->call->vmid, QMP_CONNECT_MS, error);
+}
+
+/* Of an image that is not in QEMU's transaction. */
+static bool
+snapshot_other(const Work *work, const GuestImage *image, GError **error)
+{
+    if (key_in_qemu(work, image) == NULL) {
+        return storage_snapshot(work->set, image->volume, work->name, error);
+    }
+    if (image->in_qemu) {
+        return true;
+    }
+    g_autoptr(Qmp) qmp = connect_for(work, image->key, error);
+    return qmp != NULL
+           && qmp_do(qmp, "blockdev-snapshot-internal-sync", node_and_name(image->key, work->name),
+                     DISK_MS, error);
 }
 
 /* @qmp: NULL: the guest does not run. */
@@ -159,8 +182,7 @@ snapshot_disks(Qmp *qmp, gpointer data, GError **error)
     for (guint i = 0; i < work->disks->len; i++) {
         const GuestImage *image = work->disks->pdata[i];
 
-        if (key_in_qemu(work, image) == NULL
-            && !storage_snapshot(work->set, image->volume, work->name, error)) {
+        if (!snapshot_other(work, image, error)) {
             return q_prefix_error(error, "%s: ", image->key);
         }
     }
@@ -175,7 +197,7 @@ remove_one(const Work *work, const GuestImage *image, GError **error)
     if (key == NULL) {
         return storage_snapshot_remove(work->set, image->volume, work->name, error);
     }
-    g_autoptr(Qmp) qmp = qmp_connect(work->call->vmid, QMP_CONNECT_MS, error);
+    g_autoptr(Qmp) qmp = connect_for(work, key, error);
     g_autoptr(GError) failed = NULL;
     if (qmp == NULL) {
         return false;

@@ -1,4 +1,5 @@
 #include <string.h>
+#include "guest/core/cpu_model.h"
 #include "guest/core/mapping.h"
 #include "needs/needs_priv.h"
 #include "guest/core/qemu_args.h"
@@ -230,6 +231,10 @@ add_machine(NeedList *list, const GuestSection *section)
     } else if (machine.major != ANY_QEMU) {
         list->machine_major = machine.major;
         list->machine_minor = machine.minor;
+    }
+    g_autofree char *cpu = guest_needed_cpu(section);
+    if (cpu != NULL) {
+        add_need(list->all, NEED_HOST, "cpu", "cpu", cpu);
     }
     if (arm) {
         add_need(list->all, NEED_HOST, "arch", "program", "qemu-system-aarch64");

@@ -10,7 +10,7 @@
  * A host resource is something that only the node can look up. It is named "KIND SUBJECT", and the
  * node lists it in GuestFacts if it is missing (guest/resources.h):
  *
- *     bridge NAME [MTU]     device KEY VALUE      file PATH      program NAME
+ *     bridge NAME [MTU]     device KEY VALUE      file PATH      program NAME      cpu MODEL
  *     hook VOLUME           snippet VOLUME        iso VOLUME     volume VOLUME
  *
  * A new kind of requirement is one entry in needs.c and one lookup in resources.c.

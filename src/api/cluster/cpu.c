@@ -6,6 +6,7 @@
 #include "cfs/queries.h"
 #include "guest/core/qemu_args.h"
 #include "guest/core/schema.h"
+#include "guest/host.h"
 
 /* CPU models of one's own: sections "cpu-model: NAME" of a file, which guests name "custom-NAME".
  * Who may is asked of /mapping/cpu/NAME, with and without that prefix the same. */

@@ -167,6 +167,28 @@ static const ApiParam set_params[] = {
     { 0 },
 };
 
+static void
+report_no_effect(ApiCall *call, GHashTable *changed)
+{
+    /* Option, pattern of its values, reason. */
+    static const char *const unused[][3] = {
+        { "console", "applet|vv", "the web console has only noVNC and xterm.js" },
+        { "language", "(?!(en|de)$).*", "the web console has only English and German" },
+        { "notify", ".*", "use /cluster/notifications" },
+        { "u2f", ".*", "use webauthn" },
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(unused); i++) {
+        const char *value = g_hash_table_lookup(changed, unused[i][0]);
+
+        if (value != NULL && q_matches(unused[i][1], value)) {
+            g_autofree char *text =
+                g_strdup_printf("%s: has no effect: %s", unused[i][0], unused[i][2]);
+            api_caution(call, text);
+        }
+    }
+}
+
 static JsonNode *
 set_run(ApiCall *call, const void *data, GError **error)
 {
@@ -187,6 +209,7 @@ set_run(ApiCall *call, const void *data, GError **error)
     if (cfs == NULL || !datacenter_update(cfs, args->options, args->delete, error)) {
         return NULL;
     }
+    report_no_effect(call, args->options);
     return q_json_node_null();
 }
 

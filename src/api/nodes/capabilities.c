@@ -1,9 +1,10 @@
-#include <stdio.h>
 #include <string.h>
 #include "api/cluster/cpu.h"
 #include "api/index.h"
 #include "api/nodes/methods.h"
+#include "guest/core/cpu_model.h"
 #include "guest/core/qemu_args.h"
+#include "guest/host.h"
 #include "sys/process.h"
 
 /* What this node's QEMU can do, in its own words. */
@@ -56,20 +57,10 @@ is_arm(const CapabilityArgs *args)
 static const char *
 vendor_of(const char *model)
 {
-    static const struct {
-        const char *prefix, *vendor;
-    } vendors[] = {
-        { "EPYC", "AuthenticAMD" },   { "Opteron", "AuthenticAMD" }, { "athlon", "AuthenticAMD" },
-        { "phenom", "AuthenticAMD" }, { "Dhyana", "HygonGenuine" },  { "kvm", "default" },
-        { "qemu", "default" },        { "host", "default" },         { "max", "default" },
-        { "x86-64", "default" },      { "", "GenuineIntel" },
-    };
-    size_t i = 0;
+    const char *vendor = NULL;
 
-    while (!g_str_has_prefix(model, vendors[i].prefix)) {
-        i++;
-    }
-    return vendors[i].vendor;
+    guest_cpu_family(model, &vendor);
+    return vendor != NULL ? vendor : "default";
 }
 
 static void
@@ -86,19 +77,22 @@ add_model(JsonArray *rows, const char *name, bool custom, const char *vendor)
 static JsonNode *
 cpu_run(ApiCall *call, const void *data, GError **error)
 {
-    g_auto(GStrv) lines = ask_qemu("-cpu", error);
-    g_autoptr(JsonArray) own = lines != NULL ? api_cluster_cpu_models(call, error) : NULL;
+    g_autofree char *installed = guest_host_cpu_models(error);
+    g_autoptr(JsonArray) own = installed != NULL ? api_cluster_cpu_models(call, error) : NULL;
     JsonArray *rows;
 
     if (own == NULL) {
         return NULL;
     }
     rows = json_array_new();
-    for (char **line = lines; *line != NULL && !is_arm(data); line++) {
-        char name[64] = "";
-        if (sscanf(*line, "x86 %63s", name) == 1 && guest_cpu_model_exists(name)) {
-            add_model(rows, name, false, vendor_of(name));
+    g_auto(GStrv) names = g_strsplit(installed, " ", -1);
+    for (char **name = names; *name != NULL && !is_arm(data); name++) {
+        if (strcmp(*name, "base") != 0) { /* a CPU without any feature, for QEMU's own use */
+            add_model(rows, *name, false, vendor_of(*name));
         }
+    }
+    for (size_t n = 0; guest_cpu_level_at(n) != NULL && !is_arm(data); n++) {
+        add_model(rows, guest_cpu_level_at(n), false, "default");
     }
     for (guint i = 0; i < json_array_get_length(own) && !is_arm(data); i++) {
         JsonObject *model = json_array_get_object_element(own, i);

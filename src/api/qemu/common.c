@@ -6,6 +6,9 @@
 #include "guest/core/mapping.h"
 #include "guest/core/drive.h"
 #include "guest/core/pending.h"
+#include "guest/core/cpu_model.h"
+#include "guest/core/no_effect.h"
+#include "guest/host.h"
 #include "guest/core/qemu_args.h"
 #include "guest/core/round_trip.h"
 #include "guest/core/shell_split.h"
@@ -73,8 +76,8 @@ check_cpu(const char *value, GError **error)
     const char *type = q_property_get(cpu, "cputype", NULL);
     g_auto(GStrv) flags = g_strsplit(q_property_get(cpu, "flags", ""), ";", -1);
 
-    if (type != NULL && !g_str_has_prefix(type, "custom-") && !guest_cpu_model_exists(type)
-        && !guest_cpu_model_is_arm(type)) {
+    if (type != NULL && !g_str_has_prefix(type, "custom-") && !guest_cpu_model_is_arm(type)
+        && !guest_cpu_model_exists(type)) {
         return q_set_error(error, Q_ERROR_INVALID, "cputype: there is no CPU model '%s'", type);
     }
     for (int i = 0; flags[i] != NULL; i++) {
@@ -352,7 +355,7 @@ allowed_content(const GuestKey *key, const char *value, const char *volume)
     if (strcmp(q_property_get(string, "file", ""), volume) != 0) {
         return "images import iso"; /* import-from */
     }
-    return strcmp(q_property_get(string, "media", "disk"), "cdrom") == 0
+    return q_property_get(string, "media", NULL) != NULL
                    && !q_matches(".*vm-\\d+-cloudinit(\\..*)?", volume)
                ? "images iso"
                : "images";
@@ -387,6 +390,36 @@ check_name(ApiCall *call, const char *name, const char *value, const char *volum
             : g_strdup_printf("'%s' is no %s", volume,
                               key->properties == guest_cicustom_rows ? "snippet" : "disk image");
     return qemu_blame(call, error, name, why);
+}
+
+/* (transfer full) (nullable): the ISO image that @value (nullable) attaches as a disk */
+static char *
+iso_as_disk(const char *name, const char *value)
+{
+    g_autoptr(GuestDrive) drive = value != NULL ? guest_drive_parse(name, value, NULL) : NULL;
+    g_autoptr(VolumeId) id =
+        drive != NULL && !drive->cdrom ? volume_id_parse(guest_drive_file(drive), NULL) : NULL;
+    g_auto(FileVolume) file = { 0 };
+
+    return id != NULL && file_volume_parse(volume_id_name(id), &file, NULL)
+                   && strcmp(file.content, "iso") == 0
+               ? g_strdup(guest_drive_file(drive))
+               : NULL;
+}
+
+/* The VM can write to such an image, so it takes the privilege that uploading one takes. */
+static bool
+check_iso_disk(ApiCall *call, const char *name, const char *value, const char *present,
+               GError **error)
+{
+    g_autofree char *iso = iso_as_disk(name, value);
+
+    if (iso == NULL || g_strcmp0(value, present) == 0 || strstr(value, "media=") == NULL) {
+        return true; /* without media=disk, the drive is refused later */
+    }
+    g_autofree char *path = g_strdup_printf("/storage/%.*s", (int)strcspn(iso, ":"), iso);
+    return api_may(call, path, "Datastore.AllocateTemplate")
+           || denied(error, path, "Datastore.AllocateTemplate");
 }
 
 /* What the guest has there already, somebody gave it who may. */
@@ -588,6 +621,7 @@ qemu_check_key(ApiCall *call, uint32_t vmid, const char *pool, const char *name,
         return denied(error, "/", "Sys.Modify");
     }
     return check_volumes(call, vmid, name, meant, present, error)
+           && check_iso_disk(call, name, value, present, error)
            && qemu_check_mapping(call, name, value, error)
            && qemu_check_mapping(call, name, present, error)
            && (strcmp(key->name, "net") != 0 || qemu_check_network(call, value, error))
@@ -666,4 +700,40 @@ qemu_config_json(const GuestSection *section)
         json_object_set_member(object, name, qemu_value_json(name, guest_get(section, name)));
     }
     return object;
+}
+
+static bool
+is_about(const char *message, GHashTable *keys)
+{
+    g_autofree char *key = g_strndup(message, strcspn(message, ":"));
+
+    return g_hash_table_contains(keys, key);
+}
+
+void
+qemu_report_no_effect(ApiCall *call, const GPtrArray *before, const GuestSection *section,
+                      GHashTable *changed)
+{
+    g_autoptr(GPtrArray) messages = guest_no_effect(section);
+    g_autoptr(GString) all = g_string_new(NULL);
+    g_autofree char *cpu = g_hash_table_contains(changed, "cpu") ? guest_needed_cpu(section) : NULL;
+    g_autoptr(GError) missing = NULL;
+
+    if (cpu != NULL && !guest_host_check_cpu(cpu, &missing)) {
+        g_ptr_array_add(messages, g_strdup_printf("cpu: prevents the start: %s", missing->message));
+    }
+    for (guint i = 0; i < messages->len; i++) {
+        const char *message = messages->pdata[i];
+
+        if (before == NULL || is_about(message, changed)
+            || !g_ptr_array_find_with_equal_func((GPtrArray *)before, message, g_str_equal, NULL)) {
+            g_string_append_printf(all, "%s%s", all->len > 0 ? "\n" : "", message);
+        }
+    }
+    /* Terraform and Cluster API take a task that ends with WARNINGS for a failure. */
+    if (all->len > 0 && call->is_task) {
+        api_log(call, "%s", all->str);
+    } else if (all->len > 0) {
+        api_caution(call, all->str);
+    }
 }

@@ -4,6 +4,7 @@
 #include "base/sorted.h"
 #include "guest/core/cloudinit.h"
 #include "guest/core/machine.h"
+#include "guest/core/no_effect.h"
 #include "guest/core/snapshot.h"
 #include "guest/core/volumes.h"
 #include "guest/core/qemu_args.h"
@@ -545,6 +546,8 @@ set_config(ApiCall *call, const SetArgs *args, GError **error)
         .change = { .vmid = args->vmid, .running = guest_running(args->vmid), .freed = freed },
     };
     g_autoptr(GError) failed = NULL;
+    g_autoptr(GuestConfig) before = guest_config_effective(file->config);
+    g_autoptr(GPtrArray) without_effect = guest_no_effect(guest_config_main(before));
     g_autoptr(GuestHold) hold = qemu_imports(args->keys) ? enter_gate(&setting, &failed) : NULL;
     if (failed != NULL || !change_config(&setting, &failed)) {
         /* An update whose outcome is unknown may still name the new volumes: they stay. */
@@ -555,6 +558,8 @@ set_config(ApiCall *call, const SetArgs *args, GError **error)
         g_propagate_error(error, g_steal_pointer(&failed));
         return false;
     }
+    g_autoptr(GuestConfig) after = guest_config_effective(file->config);
+    qemu_report_no_effect(call, without_effect, guest_config_main(after), args->keys);
     guest_making_end(args->vmid, NULL);
     guest_disks_drop(&(GuestCall){ .cfs = cfs, .vmid = args->vmid, .say = api_say, .data = call },
                      set, freed);

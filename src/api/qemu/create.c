@@ -116,6 +116,10 @@ create_run(ApiCall *call, const void *data, GError **error)
     if (!vm_create(api_ops(call), &create, error)) {
         return NULL;
     }
+    g_autoptr(GuestFile) file = guest_file_read(api_cfs(call, NULL), NULL, args->vmid, NULL);
+    if (file != NULL) {
+        qemu_report_no_effect(call, NULL, guest_config_main(file->config), args->keys);
+    }
     if (args->ha_managed) {
         put_under_ha(call, args);
     }

@@ -30,6 +30,11 @@ bool qemu_vnc_password(uint32_t vmid, const char *password, GError **error);
 bool qemu_check_value(ApiCall *call, StorageSet *set, const char *key, const char *value,
                       GError **error);
 
+/** qemu_report_no_effect: reports the options of @section that have no effect, if they are in
+ *  @changed or had one until now. @before: (nullable): guest_no_effect() before the change */
+void qemu_report_no_effect(ApiCall *call, const GPtrArray *before, const GuestSection *section,
+                           GHashTable *changed);
+
 /** qemu_check_storage: is there such a storage (nullable)? Else blames parameter "storage". */
 bool qemu_check_storage(ApiCall *call, const char *storage, GError **error);
 

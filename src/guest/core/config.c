@@ -412,6 +412,9 @@ parse_line(GuestConfig *config, GuestSection *section, char *line, int number)
         append_description(section, line + 1);
         return;
     }
+    if (strcmp(line, "tags:") == 0) { /* what Proxmox VE writes after the last tag is removed */
+        return;
+    }
     char *key = split_key(line, &value);
     if (key == NULL) {
         warn(config, number, "'%s' is no 'KEY: VALUE'; the line is kept as it is", line);

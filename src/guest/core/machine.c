@@ -202,6 +202,9 @@ static const struct {
     { "hostpci",     0,  1, ON_BOTH,   "pci.0",  16, -1 },
     { "hostpci",     2,  3, ON_BOTH,   "pci.0",  27, -1 },
     { "hostpci",     4, 15, ON_BOTH,   "pci.2",  13, -1 },
+    { "hostpcie",    0,  3, ON_Q35,    "pcie.0", 16, -1 }, /* PCIe devices of Windows 7 */
+    { "hostpcie",    4, 10, ON_Q35,    "pcie.0",  9, -1 },
+    { "hostpcie",   11, 15, ON_Q35,    "pcie.0", 21, -1 },
     { "rng",         0,  0, ON_BOTH,   "pci.1",  29, -1 },
     { "pci.0",      -1, -1, ON_Q35,    "pcidmi",  1, -1 },
     { "pci.1",      -1, -1, ON_I440FX, "pci.0",  30, -1 },

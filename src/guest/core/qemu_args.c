@@ -132,6 +132,25 @@ add_board(QemuBuild *build)
     }
 }
 
+/* Every slot of the root bus belongs to some device. This takes the first one whose device the VM
+ * neither has nor can get by hotplug. */
+static bool
+add_i440fx_iommu(QemuBuild *build, GError **error)
+{
+    static const char *const slots[] = { "watchdog", "hostpci0", "hostpci1", "hostpci2",
+                                         "hostpci3" };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(slots); i++) {
+        if (guest_get(build->section, slots[i]) == NULL) {
+            g_autofree char *address = qemu_address(build, slots[i]);
+            qemu_add(build, "-device", "virtio-iommu-pci,%s", address);
+            return true;
+        }
+    }
+    return q_set_error(error, Q_ERROR_INVALID,
+                       "machine: viommu=virtio finds no free PCI slot: use machine q35");
+}
+
 /* Before all devices that it is to stand in front of. */
 static bool
 add_iommu(QemuBuild *build, GError **error)
@@ -142,6 +161,9 @@ add_iommu(QemuBuild *build, GError **error)
 
     if (kind == NULL) {
         return true;
+    }
+    if (!build->machine.q35 && !build->machine.arm && strcmp(kind, "virtio") == 0) {
+        return add_i440fx_iommu(build, error);
     }
     if (!build->machine.q35) {
         return q_set_error(error, Q_ERROR_INVALID, "machine: viommu=%s needs machine q35", kind);
@@ -510,6 +532,7 @@ guest_command_free(GuestCommand *command)
         g_ptr_array_unref(command->notes);
         g_free(command->machine);
         g_free(command->tpm_state);
+        g_free(command->tpm_format);
         g_free(command);
     }
 }

@@ -18,6 +18,7 @@ typedef struct {
     char *format; /* "raw", "qcow2" */
     bool shared;  /* other nodes open it too */
     bool cached;  /* the file system has no O_DIRECT (tmpfs): go through the page cache */
+    bool no_scsi; /* a device that is known not to take SCSI commands */
     GuestRing ring;
 } GuestVolume;
 void guest_volume_free(GuestVolume *volume);
@@ -40,7 +41,8 @@ typedef struct {
     GHashTable *bridge_mtu; /* bridge -> MTU as GINT_TO_POINTER */
     GHashTable *pci;    /* (nullable): "01:00" -> its functions on this node: "01:00.0;01:00.1" */
     GHashTable *mapped; /* (nullable): key -> GuestMapped, for every key that names a mapping */
-    const QSectionConfig *cpu_models; /* virtual-guest/cpu-models.conf; NULL: there is none */
+    const QSectionConfig *cpu_models;   /* virtual-guest/cpu-models.conf; NULL: there is none */
+    bool (*has_cpu)(const char *model); /* (nullable): asks the installed QEMU */
 } GuestHost;
 
 /* A network port that must be there before QEMU runs. */
@@ -79,6 +81,7 @@ typedef struct {
     bool kvm;
     const char *lost_vars; /* firmware variables to begin with, in run_dir/VMID.efivars; or NULL */
     char *tpm_state;       /* of the TPM that must run before QEMU; or NULL */
+    char *tpm_format;      /* of that volume */
     bool tpm_old;          /* it is a TPM 1.2 */
 } GuestCommand;
 
@@ -120,7 +123,5 @@ const char *guest_command_blockdev(const GuestCommand *command, const char *node
 bool guest_net_check_mtu(const char *id, const QPropertyString *net, const char *nets_mtu,
                          int bridge_mtu, GError **error);
 
-/** guest_cpu_model_exists: for checks when a user sets `cpu`. */
-bool guest_cpu_model_exists(const char *name);
 bool guest_cpu_model_is_arm(const char *name);
 bool guest_cpu_flag_is_allowed(const char *flag);

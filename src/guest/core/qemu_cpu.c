@@ -1,73 +1,11 @@
 #include "guest/core/qemu_priv.h"
 #include <string.h>
+#include "guest/core/cpu_model.h"
 
-/* CPU models of QEMU 7.2 and later, with the vendor that each reports, and the abstract levels. */
-/* clang-format off */
-static const struct {
-    const char *names; /* blank separated */
-    const char *vendor;
-} models[] = {
-    { "486 pentium pentium2 pentium3 coreduo core2duo Conroe Penryn Nehalem Nehalem-IBRS Westmere Westmere-IBRS "
-      "SandyBridge SandyBridge-IBRS IvyBridge IvyBridge-IBRS Haswell Haswell-IBRS Haswell-noTSX "
-      "Haswell-noTSX-IBRS Broadwell Broadwell-IBRS Broadwell-noTSX Broadwell-noTSX-IBRS Skylake-Client "
-      "Skylake-Client-IBRS Skylake-Client-noTSX-IBRS Skylake-Client-v4 Skylake-Server Skylake-Server-IBRS "
-      "Skylake-Server-noTSX-IBRS Skylake-Server-v4 Skylake-Server-v5 Cascadelake-Server "
-      "Cascadelake-Server-noTSX Cascadelake-Server-v2 Cascadelake-Server-v4 Cascadelake-Server-v5 "
-      "Cooperlake Cooperlake-v2 Icelake-Client Icelake-Client-noTSX Icelake-Server Icelake-Server-noTSX "
-      "Icelake-Server-v3 Icelake-Server-v4 Icelake-Server-v5 Icelake-Server-v6 KnightsMill SapphireRapids "
-      "SapphireRapids-v2 SapphireRapids-v3 SapphireRapids-v4 GraniteRapids GraniteRapids-v2 SierraForest "
-      "ClearwaterForest Denverton Snowridge n270", "GenuineIntel" },
-    { "athlon phenom Opteron_G1 Opteron_G2 Opteron_G3 Opteron_G4 Opteron_G5 EPYC EPYC-IBPB EPYC-v3 EPYC-v4 "
-      "EPYC-Rome EPYC-Rome-v2 EPYC-Rome-v3 EPYC-Rome-v4 EPYC-Milan EPYC-Milan-v2 EPYC-Genoa EPYC-Genoa-v2 EPYC-Turin",
-      "AuthenticAMD" },
-    { "Dhyana", "HygonGenuine" },
-    { "kvm32 kvm64 qemu32 qemu64 host max", NULL },
-};
-static const struct {
-    const char *name, *flags; /* on top of qemu64 */
-} levels[] = {
-    { "x86-64-v2",     "+popcnt;+pni;+sse4.1;+sse4.2;+ssse3" },
-    { "x86-64-v2-AES", "+aes;+popcnt;+pni;+sse4.1;+sse4.2;+ssse3" },
-    { "x86-64-v3",     "+abm;+aes;+avx;+avx2;+bmi1;+bmi2;+f16c;+fma;+movbe;+popcnt;+pni;+sse4.1;+sse4.2;+ssse3;+xsave" },
-    { "x86-64-v4",     "+abm;+aes;+avx;+avx2;+avx512bw;+avx512cd;+avx512dq;+avx512f;+avx512vl;+bmi1;+bmi2;+f16c;+fma;"
-                       "+movbe;+popcnt;+pni;+sse4.1;+sse4.2;+ssse3;+xsave" },
-};
-/* clang-format on */
 #define MODELS_32_BIT "486 pentium pentium2 pentium3 coreduo n270 athlon kvm32 qemu32"
 #define GUEST_FLAGS                                                                                \
     "aes amd-no-ssb amd-ssbd hv-evmcs hv-tlbflush ibpb md-clear nested-virt pcid pdpe1gb "         \
     "spec-ctrl ssbd virt-ssbd"
-
-static const char *
-find_level(const char *name)
-{
-    for (size_t i = 0; i < G_N_ELEMENTS(levels); i++) {
-        if (strcmp(levels[i].name, name) == 0) {
-            return levels[i].flags;
-        }
-    }
-    return NULL;
-}
-
-static bool
-find_model(const char *name, const char **vendor)
-{
-    for (size_t i = 0; i < G_N_ELEMENTS(models); i++) {
-        if (q_is_word_of(models[i].names, name)) {
-            *vendor = models[i].vendor;
-            return true;
-        }
-    }
-    return false;
-}
-
-bool
-guest_cpu_model_exists(const char *name)
-{
-    const char *vendor;
-
-    return find_level(name) != NULL || find_model(name, &vendor);
-}
 
 bool
 guest_cpu_flag_is_allowed(const char *flag)
@@ -94,6 +32,13 @@ compare_words(gconstpointer a, gconstpointer b)
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
+/* Older versions of Windows do not boot from OVMF with the Hyper-V flags. */
+static bool
+has_hyper_v(const QemuBuild *build)
+{
+    return build->windows >= (g_strcmp0(guest_get(build->section, "bios"), "ovmf") == 0 ? 8 : 6);
+}
+
 /* What KVM offers to each kind of guest; emulation has none of it. */
 static void
 add_kvm_flags(QemuBuild *build, const char *model, bool hidden, GHashTable *flags, GString *out)
@@ -112,9 +57,7 @@ add_kvm_flags(QemuBuild *build, const char *model, bool hidden, GHashTable *flag
     if (!hidden) {
         add_flags(flags, "+kvm_pv_unhalt;+kvm_pv_eoi");
     }
-    /* Older ones do not boot with them from OVMF. */
-    bool ovmf = g_strcmp0(guest_get(build->section, "bios"), "ovmf") == 0;
-    if (build->windows >= (ovmf ? 8 : 6)) {
+    if (has_hyper_v(build)) {
         g_string_append(out,
                         ",hv_spinlocks=0x1fff,hv_vapic,hv_time,hv_reset,hv_vpindex,hv_runtime");
         if (build->windows >= 7) {
@@ -180,13 +123,14 @@ cpu_option(const QPropertyString *cpu, const QSection *custom, const char *name)
     return own != NULL || custom == NULL ? own : q_section_get(custom, name, NULL);
 }
 
+/* GPU drivers refuse to load under a hypervisor that they recognize. */
 static bool
-is_hidden(const QPropertyString *cpu, const QSection *custom)
+is_hidden(const QemuBuild *build, const QPropertyString *cpu, const QSection *custom)
 {
     const char *text = cpu_option(cpu, custom, "hidden");
     bool yes = false;
 
-    return text != NULL && q_parse_bool(text, &yes) && yes;
+    return text != NULL ? q_parse_bool(text, &yes) && yes : qemu_has_primary_gpu(build);
 }
 
 static void
@@ -208,6 +152,9 @@ append_options(QemuBuild *build, const QPropertyString *cpu, const QSection *cus
         g_string_append_printf(out, ",guest-phys-bits=%s", guest_bits);
     } else if (guest_bits != NULL) {
         qemu_note(build, "cpu: guest-phys-bits needs QEMU 9.1, it has no effect");
+    }
+    if (vendor_id == NULL && has_hyper_v(build) && qemu_has_primary_gpu(build)) {
+        vendor_id = "proxmox"; /* the value that the guest saw on Proxmox VE */
     }
     if (build->command->kvm && vendor_id != NULL) {
         g_string_append_printf(out, ",hv_vendor_id=%s", vendor_id);
@@ -258,11 +205,12 @@ cpu_text(QemuBuild *build, char **model, GError **error)
         }
         name = q_section_get(custom, "reported-model", "kvm64");
     }
-    const char *level = name != NULL ? find_level(name) : NULL;
+    const char *level = name != NULL ? guest_cpu_level_flags(name) : NULL;
     if (name == NULL) {
         name = kvm ? "kvm64" : "qemu64";
     }
-    if (level == NULL && !find_model(name, &vendor)) {
+    if (level == NULL && !guest_cpu_family(name, &vendor)
+        && (build->host->has_cpu == NULL || !build->host->has_cpu(name))) {
         q_set_error(error, Q_ERROR_INVALID, "cpu: there is no model '%s'", name);
         return NULL;
     }
@@ -277,12 +225,12 @@ cpu_text(QemuBuild *build, char **model, GError **error)
             "bios: ovmf needs a CPU of 64 bits, which '%s' is not: set cpu, or bios seabios", name);
         return NULL;
     }
-    *model = g_strdup(level != NULL ? "qemu64" : name);
+    *model = g_strdup(guest_cpu_qemu_name(name) != NULL ? guest_cpu_qemu_name(name) : name);
     if (level != NULL) {
         add_flags(flags, level);
     }
     if (kvm) {
-        add_kvm_flags(build, *model, is_hidden(cpu, custom), flags, out);
+        add_kvm_flags(build, *model, is_hidden(build, cpu, custom), flags, out);
     }
     if (custom != NULL) {
         add_flags(flags, q_section_get(custom, "flags", ""));

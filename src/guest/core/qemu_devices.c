@@ -326,6 +326,10 @@ pci_place(QemuBuild *build, const char *key, int n, const QPropertyString *pci, 
         q_set_error(error, Q_ERROR_INVALID, "%s: pcie=1 needs machine q35", key);
         return NULL;
     }
+    if (build->windows == 7) { /* it has no driver for these root ports */
+        g_autofree char *name = g_strdup_printf("hostpcie%d", n);
+        return qemu_address(build, name);
+    }
     add_root_port(build, n + 1);
     return g_strdup_printf("bus=ich9-pcie-port-%d,addr=0x0", n + 1);
 }
@@ -357,7 +361,10 @@ pci_options(QemuBuild *build, const char *key, const QPropertyString *pci)
     static const char *const ids[] = { "vendor-id", "device-id", "sub-vendor-id", "sub-device-id" };
     const char *rom = q_property_get(pci, "romfile", NULL);
     g_autofree char *boot = qemu_boot_index(build, key);
-    g_autoptr(GString) out = g_string_new(q_property_bool(pci, "x-vga", false) ? ",x-vga=on" : "");
+    /* Only SeaBIOS needs the legacy VGA ranges. */
+    bool legacy_vga = q_property_bool(pci, "x-vga", false)
+                      && g_strcmp0(guest_get(build->section, "bios"), "ovmf") != 0;
+    g_autoptr(GString) out = g_string_new(legacy_vga ? ",x-vga=on" : "");
 
     if (rom != NULL) {
         g_string_append_printf(out, ",romfile=/usr/share/kvm/%s", rom);
@@ -395,6 +402,20 @@ add_pci_device(QemuBuild *build, const char *key, int n, const QPropertyString *
                  i == 0 ? options : "");
     }
     return place != NULL;
+}
+
+bool
+qemu_has_primary_gpu(const QemuBuild *build)
+{
+    for (int n = 0; n < 16; n++) {
+        g_autofree char *key = g_strdup_printf("hostpci%d", n);
+        g_autoptr(QPropertyString) pci = guest_get_properties(build->section, key, NULL);
+
+        if (pci != NULL && q_property_bool(pci, "x-vga", false)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static bool

@@ -92,10 +92,16 @@ detect_zeroes(const GuestDrive *drive)
 
 /* The guest speaks SCSI to the device itself: what looks into its requests would be in the way. */
 static bool
-passes_through(const GuestDrive *drive)
+passes_through(const QemuBuild *build, const GuestDrive *drive)
 {
+    const GuestVolume *volume = g_hash_table_lookup(build->host->volumes, drive->id);
+
+    /* An image takes no SCSI commands, and a logical volume would pass them to its whole disk. */
     return !drive->cdrom && strcmp(drive->bus, "scsi") == 0
-           && q_property_bool(drive->options, "scsiblock", false);
+           && q_property_bool(drive->options, "scsiblock", false) && volume != NULL
+           && !volume->no_scsi
+           && (g_str_has_prefix(guest_drive_file(drive), "/dev/")
+               || g_str_has_prefix(volume->path, "iscsi://"));
 }
 
 static bool
@@ -292,13 +298,13 @@ place_drive(QemuBuild *build, const GuestDrive *drive, Place *place, GError **er
 /* ------------------------------------------------------------------ devices */
 
 static const char *
-device_name(const GuestDrive *drive)
+device_name(const QemuBuild *build, const GuestDrive *drive)
 {
     if (strcmp(drive->bus, "virtio") == 0) {
         return "virtio-blk-pci";
     }
     if (strcmp(drive->bus, "scsi") == 0) {
-        return passes_through(drive) ? "scsi-block" : drive->cdrom ? "scsi-cd" : "scsi-hd";
+        return passes_through(build, drive) ? "scsi-block" : drive->cdrom ? "scsi-cd" : "scsi-hd";
     }
     return drive->cdrom ? "ide-cd" : "ide-hd";
 }
@@ -316,11 +322,13 @@ append_text(GString *out, const GuestDrive *drive, const char *option, const cha
 }
 
 static void
-append_disk_options(GString *out, const GuestDrive *drive, const CacheMode *mode)
+append_disk_options(const QemuBuild *build, GString *out, const GuestDrive *drive,
+                    const CacheMode *mode)
 {
     bool is_scsi = strcmp(drive->bus, "scsi") == 0;
     bool is_virtio = strcmp(drive->bus, "virtio") == 0;
-    bool is_itself = passes_through(drive); /* it has a serial number and a cache of its own */
+    bool is_itself =
+        passes_through(build, drive); /* it has a serial number and a cache of its own */
 
     if (!is_itself) {
         append_text(out, drive, "serial", "serial");
@@ -351,7 +359,7 @@ add_drive(QemuBuild *build, const GuestDrive *drive, GError **error)
     const GuestVolume *volume = g_hash_table_lookup(build->host->volumes, drive->id);
     g_auto(Place) place = { 0 };
     g_autofree char *boot = qemu_boot_index(build, drive->id);
-    g_autoptr(GString) device = g_string_new(device_name(drive));
+    g_autoptr(GString) device = g_string_new(device_name(build, drive));
     CacheMode mode;
 
     if (q_property_bool(drive->options, "snapshot", false)) {
@@ -374,23 +382,23 @@ add_drive(QemuBuild *build, const GuestDrive *drive, GError **error)
         if (!cache_mode(build, drive, volume, &mode, error)) {
             return false;
         }
-        if (!passes_through(drive)) {
+        if (!passes_through(build, drive)) {
             add_throttle(build, drive);
         }
-        if (passes_through(drive) ? !add_passthrough(build, drive, volume, &mode, error)
-                                  : !add_blockdev(build, drive, volume, &mode, error)) {
+        if (passes_through(build, drive) ? !add_passthrough(build, drive, volume, &mode, error)
+                                         : !add_blockdev(build, drive, volume, &mode, error)) {
             return false;
         }
         g_string_append_printf(device, ",drive=drive-%s", drive->id);
     }
-    if (strcmp(drive->bus, "scsi") == 0 && !passes_through(drive)) {
+    if (strcmp(drive->bus, "scsi") == 0 && !passes_through(build, drive)) {
         g_string_append_printf(device, ",device_id=drive-%s", drive->id);
     }
     if (place.iothread != NULL) {
         g_string_append_printf(device, ",iothread=%s", place.iothread);
     }
     if (!drive->cdrom) {
-        append_disk_options(device, drive, &mode);
+        append_disk_options(build, device, drive, &mode);
     }
     qemu_add(build, "-device", "%s%s", device->str, boot);
     return true;

@@ -90,7 +90,10 @@ qemu_add_display(QemuBuild *build, GError **error)
     const char *standard = build->machine.arm                         ? "virtio"
                            : build->windows > 0 && build->windows < 6 ? "cirrus"
                                                                       : "std";
-    const char *type = vga != NULL ? q_property_get(vga, "type", standard) : standard;
+    bool replaced = vga == NULL && qemu_has_primary_gpu(build);
+    const char *type = vga != NULL ? q_property_get(vga, "type", standard)
+                       : replaced  ? "none"
+                                   : standard;
     bool headless = strcmp(type, "none") == 0 || g_str_has_prefix(type, "serial");
     const char *keyboard = guest_get(build->section, "keyboard");
 
@@ -100,6 +103,10 @@ qemu_add_display(QemuBuild *build, GError **error)
     }
     if (g_str_has_prefix(type, "serial") && guest_get(build->section, type) == NULL) {
         return q_set_error(error, Q_ERROR_INVALID, "vga: '%s' needs the key '%s'", type, type);
+    }
+    if (replaced) {
+        qemu_note(build,
+                  "the passed-through GPU is the VM's only display: set vga to keep the console");
     }
     if (headless) {
         qemu_add(build, "-display", "none");
@@ -120,7 +127,8 @@ qemu_add_display(QemuBuild *build, GError **error)
             add_clipboard(build);
         }
     }
-    if (guest_get_bool(build->section, "tablet", !headless && !g_str_has_prefix(type, "qxl"))) {
+    if (guest_get_bool(build->section, "tablet",
+                       replaced || (!headless && !g_str_has_prefix(type, "qxl")))) {
         qemu_add(build, "-device", "usb-tablet,id=tablet,bus=%s.0,port=1",
                  build->machine.q35 || build->machine.arm ? "ehci" : "uhci");
     }

@@ -132,14 +132,8 @@ add_tpm(QemuBuild *build, GError **error)
     if (tpm == NULL) {
         return guest_get(build->section, "tpmstate0") == NULL;
     }
-    if (state == NULL || strcmp(state->format, "raw") != 0) {
-        return q_set_error(error, Q_ERROR_INVALID, "tpmstate0: needs a volume of format raw");
-    }
-    if (state->path[0] != '/') {
-        return q_set_error(error, Q_ERROR_UNSUPPORTED,
-                           "tpmstate0: a TPM needs a file or device, and this node has '%s' only "
-                           "by QEMU's own driver: move it to another storage",
-                           state->path);
+    if (state == NULL) {
+        return q_set_error(error, Q_ERROR_INVALID, "tpmstate0: the volume is not known");
     }
     qemu_add(build, "-chardev", "socket,id=tpmchar,path=%s/%u.swtpm", build->host->run_dir,
              build->vmid);
@@ -147,6 +141,7 @@ add_tpm(QemuBuild *build, GError **error)
     qemu_add(build, "-device", "%s,tpmdev=tpmdev",
              build->machine.arm ? "tpm-tis-device" : "tpm-tis");
     build->command->tpm_state = g_strdup(state->path);
+    build->command->tpm_format = g_strdup(state->format);
     build->command->tpm_old = strcmp(q_property_get(tpm, "version", "v1.2"), "v1.2") == 0;
     return true;
 }

@@ -24,7 +24,8 @@ char *qemu_address(QemuBuild *build, const char *name);
 char *qemu_boot_index(QemuBuild *build, const char *id); /* ",bootindex=100" or "" */
 char *qemu_comma(const char *text); /* commas doubled, as QEMU's options want them */
 
-bool qemu_has_folders(const QemuBuild *build); /* their servers read the guest's memory */
+bool qemu_has_primary_gpu(const QemuBuild *build); /* a hostpciN with x-vga=1 */
+bool qemu_has_folders(const QemuBuild *build);     /* their servers read the guest's memory */
 
 bool qemu_arm_check(const QemuBuild *build, GError **error);
 char *qemu_arm_cpu(const QemuBuild *build, GError **error); /* the value of -cpu */

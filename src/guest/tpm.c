@@ -1,0 +1,207 @@
+#include "guest/tpm.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/mount.h>
+#include <unistd.h>
+#include "guest/core/block_address.h"
+#include "guest/lifecycle_priv.h"
+#include "sys/file.h"
+#include "sys/process.h"
+
+#define NODE "format-tpmstate0"
+#define TOP_NODE "drive-tpmstate0"
+
+enum { TOOL_MS = 60000, HEAD_BYTES = 4096, STATE_BYTES = 4 << 20 };
+
+static bool
+is_blank(const char *path)
+{
+    static const char zeroes[HEAD_BYTES];
+    char head[HEAD_BYTES] = { 0 };
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    bool blank =
+        fd >= 0 && read(fd, head, sizeof(head)) >= 0 && memcmp(head, zeroes, sizeof(head)) == 0;
+
+    if (fd >= 0) {
+        close(fd);
+    }
+    return blank;
+}
+
+static bool
+run_tool(const char *const *argv, GError **error)
+{
+    QRunOptions options = { .timeout_ms = TOOL_MS };
+    g_autofree char *out = NULL;
+
+    return q_run_ok(argv, &options, &out, error) || q_prefix_error(error, "TPM: ");
+}
+
+/* Without locks, like the file that swtpm opens itself: clones and replication read the volume. */
+static char *
+blockdev_text(const GuestCommand *command, GError **error)
+{
+    g_autoptr(JsonObject) node = json_object_new();
+    JsonObject *file = json_object_new();
+
+    json_object_set_object_member(node, "file", file);
+    json_object_set_string_member(node, "driver", command->tpm_format);
+    json_object_set_string_member(node, "node-name", NODE);
+    if (!guest_block_address(file, command->tpm_state, error)) {
+        return NULL;
+    }
+    guest_block_disable_locks(file);
+    return q_json_object_text(node, Q_JSON_COMPACT);
+}
+
+static bool
+add_fixed_node(Qmp *qmp, GError **error)
+{
+    JsonObject *node = json_object_new();
+
+    json_object_set_string_member(node, "driver", "raw");
+    json_object_set_string_member(node, "node-name", TOP_NODE);
+    json_object_set_string_member(node, "file", NODE);
+    json_object_set_int_member(node, "size", STATE_BYTES);
+    return qmp_do(qmp, "blockdev-add", node, QMP_COMMAND_MS, error);
+}
+
+static bool
+grow(Qmp *qmp, GError **error)
+{
+    JsonObject *resize = json_object_new();
+
+    json_object_set_string_member(resize, "node-name", NODE);
+    json_object_set_int_member(resize, "size", STATE_BYTES);
+    return qmp_do(qmp, "block_resize", resize, TOOL_MS, error);
+}
+
+/* swtpm truncates a file to the bytes that it needs, and fails if QEMU rounds that down. If the
+ * file cannot be truncated, it uses it as it is. A volume that was such a file once is grown. */
+static bool
+add_export(Qmp *qmp, const char *path, GError **error)
+{
+    if (!add_fixed_node(qmp, NULL) && !(grow(qmp, error) && add_fixed_node(qmp, error))) {
+        return false;
+    }
+    JsonObject *export = json_object_new();
+    json_object_set_string_member(export, "type", "fuse");
+    json_object_set_string_member(export, "id", "state");
+    json_object_set_string_member(export, "node-name", TOP_NODE);
+    json_object_set_string_member(export, "mountpoint", path);
+    json_object_set_string_member(export, "allow-other", "off");
+    json_object_set_boolean_member(export, "writable", TRUE);
+    return qmp_do(qmp, "block-export-add", export, QMP_COMMAND_MS, error);
+}
+
+/* Returns: (transfer full): the path of the exported file */
+static char *
+export_state(uint32_t vmid, const GuestCommand *command, GError **error)
+{
+    g_autofree char *path = qmp_socket_path(vmid, "tpmstate");
+    g_autofree char *socket = qmp_socket_path(vmid, "qmp-tpm");
+    g_autofree char *blockdev = blockdev_text(command, error);
+    g_autofree char *chardev = g_strdup_printf("socket,id=qmp,path=%s,server=on,wait=off", socket);
+    const char *const argv[] = {
+        "qemu-storage-daemon", "--daemonize", "--blockdev", blockdev, "--chardev", chardev,
+        "--monitor",           "chardev=qmp", NULL
+    };
+
+    if (blockdev == NULL || !q_file_write_atomic(path, "", 0, 0600, error)
+        || !run_tool(argv, error)) {
+        return NULL;
+    }
+    g_autoptr(Qmp) qmp = guest_tpm_connect(vmid, error);
+    if (qmp == NULL || !add_export(qmp, path, error)) {
+        q_prefix_error(error, "TPM: ");
+        return NULL;
+    }
+    return g_steal_pointer(&path);
+}
+
+static bool
+initialize(const char *path, const char *version, GError **error)
+{
+    g_autofree char *state = g_strdup_printf("file://%s", path);
+    const char *const argv[] = { "swtpm_setup",
+                                 "--tpmstate",
+                                 state,
+                                 "--createek",
+                                 "--create-ek-cert",
+                                 "--create-platform-cert",
+                                 "--lock-nvram",
+                                 "--not-overwrite",
+                                 version,
+                                 NULL };
+
+    return run_tool(argv, error);
+}
+
+/* swtpm_setup replaces its file, which a mount point does not allow. */
+static bool
+initialize_export(const char *path, const char *version, GError **error)
+{
+    g_autofree char *fresh = g_strconcat(path, ".new", NULL);
+    size_t length = 0;
+
+    unlink(fresh);
+    g_autofree char *state =
+        initialize(fresh, version, error) ? q_file_read(fresh, STATE_BYTES, &length, error) : NULL;
+    unlink(fresh);
+    if (state == NULL) {
+        return false;
+    }
+    int fd = open(path, O_WRONLY | O_CLOEXEC);
+    bool done = (fd >= 0 && write(fd, state, length) == (ssize_t)length && fsync(fd) == 0)
+                || q_set_error_errno(error, errno, "TPM: cannot write its first state");
+    if (fd >= 0) {
+        close(fd);
+    }
+    return done;
+}
+
+bool
+guest_tpm_start(const GuestCall *call, const GuestCommand *command, GError **error)
+{
+    bool is_plain = command->tpm_state[0] == '/' && strcmp(command->tpm_format, "raw") == 0;
+    const char *version = command->tpm_old ? NULL : "--tpm2";
+    g_autofree char *path =
+        is_plain ? g_strdup(command->tpm_state) : export_state(call->vmid, command, error);
+
+    if (path == NULL) {
+        return false;
+    }
+    if (is_blank(path)) {
+        guest_say(call, "the guest gets a new TPM");
+        if (!(is_plain ? initialize(path, version, error)
+                       : initialize_export(path, version, error))) {
+            return false;
+        }
+    }
+    g_autofree char *backend = g_strdup_printf("backend-uri=file://%s,mode=0600", path);
+    g_autofree char *socket = qmp_socket_path(call->vmid, "swtpm");
+    g_autofree char *control = g_strdup_printf("type=unixio,path=%s,mode=0600", socket);
+    g_autofree char *pid = g_strdup_printf("file=%s.pid", socket);
+    const char *const run[] = { "swtpm", "socket", "--tpmstate",  backend,    "--ctrl", control,
+                                "--pid", pid,      "--terminate", "--daemon", version,  NULL };
+    unlink(socket);
+    return run_tool(run, error);
+}
+
+Qmp *
+guest_tpm_connect(uint32_t vmid, GError **error)
+{
+    return qmp_connect_helper(vmid, "qmp-tpm", error);
+}
+
+void
+guest_tpm_remove_files(uint32_t vmid)
+{
+    g_autofree char *path = qmp_socket_path(vmid, "tpmstate");
+    g_autofree char *socket = qmp_socket_path(vmid, "qmp-tpm");
+
+    umount2(path, MNT_DETACH | UMOUNT_NOFOLLOW); /* a killed daemon leaves its mount */
+    unlink(path);
+    unlink(socket);
+}

@@ -1,0 +1,18 @@
+#pragma once
+#include "guest/core/qemu_args.h"
+#include "guest/lifecycle.h"
+#include "guest/qmp.h"
+
+/*
+ * The TPM of a VM: swtpm, which runs in the VM's gate and exits with QEMU. It needs its state in a
+ * plain file or device. Any other volume (qcow2, or one that QEMU reaches through its own driver)
+ * is served by a qemu-storage-daemon as the FUSE file run_dir/VMID.tpmstate.
+ */
+
+/** guest_tpm_start: starts both programs, and initializes a blank state. */
+bool guest_tpm_start(const GuestCall *call, const GuestCommand *command, GError **error);
+
+/** guest_tpm_connect: to the storage daemon, where the volume is the node "drive-tpmstate0". */
+Qmp *guest_tpm_connect(uint32_t vmid, GError **error);
+
+void guest_tpm_remove_files(uint32_t vmid); /* after the programs have exited */
