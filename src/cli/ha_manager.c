@@ -132,6 +132,7 @@ static const CliCommand commands[] = {
     { "crm-command arm-ha", &api_ha_arm },
     { "accept-loss", &api_ha_accept_loss, CLI_WORDS("sid") },
     { "fence-test", &api_ha_fence_test, CLI_WORDS("node", "device") },
+    { "watchdog-test", &api_ha_watchdog_test, CLI_WORDS("node") },
     { "explain", &api_ha_explain, CLI_WORDS("sid"), .show = ha_show_explain },
     { "what-if", &api_ha_what_if, .show = ha_show_what_if },
     { "history", &api_ha_history, CLI_WORDS("sid"), .show = ha_show_history },

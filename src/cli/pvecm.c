@@ -25,6 +25,7 @@ static const CliCommand commands[] = {
     { "create", &api_cluster_config_create, CLI_WORDS("clustername") },
     { "add", &api_pvecm_add, CLI_WORDS("hostname") },
     { "addnode", &api_cluster_config_add_node, CLI_WORDS("node") },
+    { "addlink", &api_pvecm_add_link, CLI_WORDS("addresses...") },
     { "delnode", &api_cluster_config_delete_node, CLI_WORDS("node") },
     { "status", &api_pvecm_status, .show = show_status },
     { "nodes", &api_pvecm_nodes, .show = show_text },

@@ -59,6 +59,12 @@ GArray *corosync_conf_nodes(const CorosyncConf *conf);
  * with that address on any link */
 bool corosync_conf_node(const CorosyncConf *conf, const char *name, CorosyncNode *node);
 
+int corosync_conf_link_count(const CorosyncConf *conf);
+
+#define COROSYNC_SINGLE_LINK_WARNING                                                               \
+    "Corosync has only one link, so an outage of that network interrupts all HA VMs; add a "       \
+    "second link on another network with 'pvecm addlink NETWORK'"
+
 /** corosync_conf_is_sample: every address is a loopback: what Debian's package brings, no cluster.
  */
 bool corosync_conf_is_sample(const CorosyncConf *conf);
@@ -151,6 +157,8 @@ bool corosync_conf_add_node(CorosyncConf *conf, const CorosyncNode *node, bool f
  *  @nodes_before (1000 to 8 nodes, 62.5 more for each beyond, coefficient 0) gets that for the
  *  present number; another one is the administrator's and stays. */
 void corosync_conf_fit_token(CorosyncConf *conf, guint nodes_before);
+/** corosync_conf_add_link: @addresses: node name -> its address on the new @link, for every node */
+void corosync_conf_add_link(CorosyncConf *conf, int link, int priority, GHashTable *addresses);
 bool corosync_conf_remove_node(CorosyncConf *conf, const char *name); /* false: it was not there */
 bool corosync_conf_set_votes(CorosyncConf *conf, const char *name, uint32_t votes);
 

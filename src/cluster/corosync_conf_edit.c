@@ -232,6 +232,38 @@ corosync_conf_fit_token(CorosyncConf *conf, guint nodes_before)
         set_number(make_block(conf->root, "totem"), "token", own_token_ms(nodes->len));
 }
 
+int
+corosync_conf_link_count(const CorosyncConf *conf)
+{
+    g_autoptr(GArray) nodes = corosync_conf_nodes(conf);
+
+    return nodes->len > 0 ? count_links(&g_array_index(nodes, CorosyncNode, 0)) : 0;
+}
+
+void
+corosync_conf_add_link(CorosyncConf *conf, int link, int priority, GHashTable *addresses)
+{
+    g_autoptr(GArray) nodes = corosync_conf_nodes(conf);
+    g_autofree char *key = g_strdup_printf("ring%d_addr", link);
+
+    /* Either every link has an interface block, or none. */
+    for (int i = 0; nodes->len > 0 && i < COROSYNC_LINKS; i++) {
+        bool used = i == link || g_array_index(nodes, CorosyncNode, 0).addr[i] != NULL;
+        int present;
+
+        if (!used || corosync_conf_interface(conf, i, &present))
+            continue;
+        ConfBlock *interface = conf_block_add(make_block(conf->root, "totem"), "interface");
+        set_number(interface, "linknumber", i);
+        if (i == link && priority > 0)
+            set_number(interface, "knet_link_priority", priority);
+    }
+    for (guint i = 0; i < nodes->len; i++) {
+        const char *name = g_array_index(nodes, CorosyncNode, i).name;
+        conf_block_set(find_node(conf, name, NULL), key, g_hash_table_lookup(addresses, name));
+    }
+}
+
 bool
 corosync_conf_remove_node(CorosyncConf *conf, const char *name)
 {

@@ -7,7 +7,8 @@
  *
  *   driver      the driver's identity; "" if there is no device
  *   timeout_ms  H; 0 while the device is closed
- *   late_ms     g at that timeout, or at the base timeout while it is closed
+ *   shortest_ms the least H that the device and the settings allow
+ *   late_ms     g at the present timeout, or at the base timeout while it is closed
  *   source      of late_ms: "driver", "configured" or "measured"
  *   assumed_ms  the g with which the device is fed: that of an earlier watchdogd, until the
  *               deadlines leave room for late_ms

@@ -32,6 +32,7 @@ typedef struct {
     WatchdogDevice *device; /* NULL: closed, or could not be opened again yet */
     int timeout_ms;         /* H, and */
     int assumed_ms;         /* g, as the rule has them */
+    int shortest_ms;        /* the H that the device had when it was opened with the base timeout */
     int refused_ms;         /* a timeout that the device did not take */
     char *driver;
     WatchdogTraits traits;
@@ -86,6 +87,8 @@ write_report(const Server *server)
     json_object_set_string_member(report, "driver", server->driver);
     json_object_set_int_member(report, "timeout_ms",
                                watchdog_armed(server->rule) ? server->timeout_ms : 0);
+    json_object_set_int_member(report, "shortest_ms",
+                               MAX(server->shortest_ms, base_timeout_ms(server)));
     json_object_set_int_member(report, "late_ms", real_ms);
     json_object_set_string_member(report, "source", source);
     json_object_set_int_member(report, "assumed_ms", server->assumed_ms);
@@ -184,6 +187,9 @@ open_device(Server *server, GError **error)
     if (server->device == NULL) {
         return false;
     }
+    if (server->timeout_ms == base_timeout_ms(server)) {
+        server->shortest_ms = watchdog_device_timeout_ms(server->device);
+    }
     set_driver(server, g_strdup(watchdog_device_driver(server->device)));
     assume(server, watchdog_device_timeout_ms(server->device), server->assumed_ms);
     assume_real_lateness(server);
@@ -210,6 +216,7 @@ load(Server *server)
     server->rule = watchdog_new(timeout_ms, assumed_ms, text, running);
     if (running && report != NULL && q_json_int(report, "timeout_ms", 0) > 0) {
         timeout_ms = (int)q_json_int(report, "timeout_ms", 0);
+        server->shortest_ms = (int)q_json_int(report, "shortest_ms", 0);
         assumed_ms = (int)q_json_int(report, "assumed_ms", assumed_ms);
     }
     assume(server, timeout_ms, assumed_ms);

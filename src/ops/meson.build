@@ -1,11 +1,11 @@
-ops_deps = [network_core_dep, cluster_dep, witness_dep, ha_dep, replication_dep, guest_dep, storage_dep, access_dep, task_dep,
+ops_deps = [network_core_dep, cluster_dep, cluster_heartbeat_dep, witness_dep, ha_dep, replication_dep, guest_dep, storage_dep, access_dep, task_dep,
   cfs_dep, sys_dep, cc.find_library('crypt')]
 ops = static_library('ops',
   'bandwidth.c', 'ops.c', 'stream_network.c',
   'cluster/admit.c', 'cluster/certs.c', 'cluster/create.c', 'cluster/delete.c', 'cluster/join.c', 'cluster/leave.c',
-  'cluster/recover.c', 'cluster/tree.c', 'cluster/witness.c',
+  'cluster/add_link.c', 'cluster/recover.c', 'cluster/tree.c', 'cluster/witness.c',
   'ha/actions.c', 'ha/failback.c', 'ha/fence.c', 'ha/files.c', 'ha/migrate.c', 'ha/request.c', 'ha/tasks.c',
-  'ha/detach.c', 'ha/protection.c',
+  'ha/detach.c', 'ha/node_down.c', 'ha/times.c', 'ha/watchdog.c', 'ha/protection.c',
   'network/apply.c',
   'vm/config.c', 'vm/create.c', 'vm/destroy.c', 'vm/migrate.c', 'vm/obstacles.c', 'vm/pool.c',
   dependencies: ops_deps)

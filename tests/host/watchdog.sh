@@ -1,15 +1,29 @@
 #!/bin/bash
-# With lrmd stopped, the watchdog device resets the host before its VM runs elsewhere. WATCHDOG=itco uses Intel's.
+# The watchdog test measures the device, and the node's lease follows. With lrmd stopped, the device then resets the
+# host before its VM runs elsewhere. The device is Intel's iTCO, which fires late; WATCHDOG=i6300esb uses a punctual one.
 . "$(dirname "$0")/lib.sh"
-bed_up 3 --storage nfs4 --watchdog "${WATCHDOG:-i6300esb}"
+bed_up 3 --storage nfs4 --watchdog "${WATCHDOG:=itco}"
 disk=/srv/nfs4/images/120/vm-120-disk-0.raw
-resets=$(events node3 watchdog)
+node3_times() { on node1 pvesh get /cluster/ha/times --output-format json | jq '.nodes[2]'; }
+node3_has() { node3_times | holds "$1"; }
 was_reset() { [ "$(events node3 watchdog)" -gt "$resets" ]; }
+
+if [ "$WATCHDOG" = itco ]; then
+    within 120 node3_has '.watchdog.driver == "iTCO_wdt" and .watchdog.late_ms > 4000 and .reset > 10'
+    ok "an untested iTCO counts as firing at twice its timeout"
+fi
+said=$(on node1 ha-manager watchdog-test node3 2>&1); ok "the watchdog test passes"
+echo "# ${said//$'\n'/$'\n'# }"
+same "$(events node3 watchdog)" 1               "it was the device that reset node3"
+rejoin node3 && node3_has '.watchdog | .source == "measured" and .timeout_ms + 4000 + .late_ms > .test.fired_ms'
+ok "the times of node3 cover what was measured"
+resets=$(events node3 watchdog)
 
 counter_create node3 120 nfs4 && with_master node1 on node1 ha-manager add vm:120 &&
     within 600 ha_has_started node3 120 && counter_advances storage $disk 1
 ok "an HA VM runs on node3" || exit
 same "$(on node3 cat /sys/class/watchdog/watchdog0/state)" active "the watchdog device of node3 runs"
+on node1 ha-manager status | sed -n 's/^times\|^watchdog/# &/p'
 
 lab daemon stop node3 lrmd
 within 300 was_reset;                           ok "with lrmd stopped, the device resets node3"

@@ -9,6 +9,7 @@ shared_lab_tests = [
   'privileges', 'volumes-in-use',
 ]
 shared_lab_tests += 'ha-predictions'
+shared_lab_tests += 'ha-times'
 shared_lab_tests += 'api-compat'
 # … and those that look at how long things take, one after the other: last, as all others must end before each.
 lab_tests = ['ha-failover', 'daemon-death', 'notify']
@@ -36,6 +37,8 @@ foreach file : soak_tests
 endforeach
 test('soak-notify-conditions', find_program('notify-conditions.sh'), args: [meson.project_build_root(), 'redundancy'],
   suite: 'soak', is_parallel: false, timeout: 1800)
+test('soak-ha-times', find_program('ha-times.sh'), args: [meson.project_build_root(), 'long'],
+  suite: 'soak', is_parallel: false, timeout: 900)
 test('soak-ha-stall-bound', find_program('ha-stall.sh'), args: [meson.project_build_root(), 'bound'],
   suite: 'soak', is_parallel: false, timeout: 900)
 # The whole table of what may die while a guest moves, a step at a time.

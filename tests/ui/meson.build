@@ -11,6 +11,7 @@ if node.found() and npm.found()
     'soak-ui-pages': ['more.browser.ts'],
     'soak-ui-night': ['night.browser.ts'],
     'soak-ui-timeline': ['timeline.browser.ts'],
+    'soak-ui-times': ['times.browser.ts', '2'],
     'soak-ui-week': ['week.browser.ts'],
     'soak-ui-trouble': ['trouble.browser.ts', '3', '--storage', 'shared,nfs'],
     'soak-ui-placement': ['placement.browser.ts'],

@@ -59,7 +59,7 @@ static const ApiParam create_params[] = {
     API_PARAM(ClusterCreate, token_coefficient, API_INTEGER, API_NAME("token-coefficient"),
               .optional = true, API_MIN(0), .def = "0",
               .doc = "Milliseconds that Corosync's token timeout grows with each node beyond two. "
-                     "High availability counts on 0."),
+                     "A longer token lengthens the failover."),
     { 0 },
 };
 
@@ -522,6 +522,8 @@ const ApiMethod *const api_cluster_config_methods[] = {
     &api_pvecm_leave,
     &api_cluster_status,
     &api_cluster_links,
+    &api_nodes_addresses,
+    &api_pvecm_add_link,
     &api_pvecm_status,
     &api_pvecm_nodes,
     &api_pvecm_expected,

@@ -1,5 +1,6 @@
 #include "api/cluster/config_priv.h"
 #include "ops/cluster/tree.h"
+#include "cluster/host_address.h"
 #include "cluster/link_report.h"
 #include "sys/clock.h"
 
@@ -96,4 +97,66 @@ const ApiMethod api_cluster_links = {
     .access = "perm(/, Sys.Audit)",
     .as_root = true,
     .run = links_run,
+};
+
+/* ------------------------------------------------------------------ pvecm addlink */
+
+typedef struct {
+    char *node;
+} NodeArgs;
+
+static JsonNode *
+addresses_run(ApiCall *call, const void *args, GError **error)
+{
+    g_auto(GStrv) addresses = host_addresses();
+    JsonArray *list = json_array_new();
+
+    for (int i = 0; addresses[i] != NULL; i++) {
+        json_array_add_string_element(list, addresses[i]);
+    }
+    return q_json_node_array(list);
+}
+
+const ApiMethod api_nodes_addresses = {
+    .verb = API_GET,
+    .path = "/nodes/{node}/addresses",
+    .doc = "The IP addresses that the node's interfaces have now, except loopback and link-local.",
+    .params = (const ApiParam[]){ API_PARAM(NodeArgs, node, API_NODE, .doc = "Node name."), { 0 } },
+    .returns = API_STRINGS,
+    .access = "perm(/nodes/{node}, Sys.Audit)",
+    .on_node = "node",
+    .as_root = true,
+    .run = addresses_run,
+};
+
+static const ApiParam add_link_params[] = {
+    API_PARAM(ClusterAddLink, addresses, API_ARRAY,
+              .doc = "The network of the new link, such as 10.0.1.0/24, in which each node has one "
+                     "address; or NODE=IP-ADDRESS for every node."),
+    API_PARAM(ClusterAddLink, link, API_INTEGER, .optional = true, API_MIN(0),
+              API_MAX(COROSYNC_LINKS - 1), .doc = "Number of the link; else the lowest free one."),
+    API_PARAM(ClusterAddLink, priority, API_INTEGER, .optional = true, API_MIN(0), API_MAX(255),
+              .def = "0", .doc = "Corosync uses the working link with the highest priority."),
+    { 0 },
+};
+
+static JsonNode *
+add_link_run(ApiCall *call, const void *data, GError **error)
+{
+    ClusterAddLink args = *(const ClusterAddLink *)data;
+
+    args.link = api_given(call, "link") ? args.link : -1;
+    return cluster_add_link(api_ops(call), &args, error) ? q_json_node_null() : NULL;
+}
+
+const ApiMethod api_pvecm_add_link = {
+    .name = "pvecm_add_link",
+    .doc = "Add a Corosync link to the running cluster. Every node must be online and have its "
+           "address configured.",
+    .params = add_link_params,
+    .returns = API_NULL,
+    .access = "root",
+    .needs_quorum = true,
+    .talks = true,
+    .run = add_link_run,
 };

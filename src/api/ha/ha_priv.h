@@ -27,3 +27,6 @@ JsonObject *ha_section_json(const QSection *section, const char *const *numbers,
 /** ha_delete_keys: removes each of @keys from @section. Errors: blames `delete`. */
 bool ha_delete_keys(ApiCall *call, QSection *section, char **keys, const char *const *known,
                     GError **error);
+
+/** ha_times_rows: adds the times of each node, advice and warnings to the rows of the status. */
+void ha_times_rows(CfsClient *cfs, JsonArray *rows);

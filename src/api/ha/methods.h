@@ -35,5 +35,6 @@ extern const ApiMethod api_ha_arm;
 extern const ApiMethod api_ha_disarm;
 
 extern const ApiMethod api_ha_fence_test;
+extern const ApiMethod api_ha_times, api_ha_watchdog_test, api_nodes_watchdog_test;
 
 extern const ApiMethod *const api_ha_methods[];

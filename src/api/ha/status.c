@@ -494,6 +494,9 @@ all_rows(ApiCall *call, bool for_people, GError **error)
     for (guint i = 0; i < view.nodes->len; i++) {
         add_lrm(&view, rows, view.nodes->pdata[i]);
     }
+    if (for_people) {
+        ha_times_rows(view.cfs, rows);
+    }
     for (guint i = 0; i < sids->len; i++) {
         add_service(&view, rows, sids->pdata[i]);
         add_ends(&view, rows, sids->pdata[i]);

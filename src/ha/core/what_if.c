@@ -11,6 +11,7 @@ enum { START_S = 2, MOVE_S = 10, DECISION_MS = 300 };
 typedef struct {
     const HaQuestion *question;
     const HaTiming *timing;
+    int lease_ms; /* the longest of the lost nodes */
     HaFencing fencing;
     HaTrial *trial;
     JsonObject *answer;
@@ -321,7 +322,7 @@ tell_time(WhatIf *what, GPtrArray *moves)
     int starts = longest_queue(world, moves, true, &node);
 
     if (starts > 0) {
-        add_part(parts, &total, what->timing->lapse_ms / 1000.0,
+        add_part(parts, &total, what->lease_ms / 1000.0,
                  "until the leases of the lost nodes have certainly ended");
         add_part(parts, &total, DECISION_MS / 1000.0, "the decision and its commit");
         add_part(parts, &total, ceil((double)starts / workers) * START_S,
@@ -377,6 +378,20 @@ answer(WhatIf *what)
     tell_time(what, moves);
 }
 
+/* A node with a late watchdog has a longer lease, and a change of the times takes a while. */
+static int
+longest_lease_ms(const HaWorld *world, const HaTiming *timing, const char *const *lost)
+{
+    int longest_ms = timing->lapse_ms;
+
+    for (guint i = 0; lost != NULL && lost[i] != NULL; i++) {
+        const HaLeaseView *lease = ha_world_agent_lease(world, lost[i]);
+        if (lease != NULL && lease->state == HA_LEASE_HELD)
+            longest_ms = MAX(longest_ms, lease->times.lapse_ms);
+    }
+    return longest_ms;
+}
+
 JsonObject *
 ha_what_if(const HaWorld *world, const HaTiming *timing, const HaQuestion *question, GError **error)
 {
@@ -399,6 +414,7 @@ ha_what_if(const HaWorld *world, const HaTiming *timing, const HaQuestion *quest
         q_set_error(error, Q_ERROR_INVALID, "%s", world->error);
         return NULL;
     }
+    what.lease_ms = longest_lease_ms(world, timing, question->fail);
     what.fencing = world->datacenter->fencing;
     what.trial = ha_trial_new(world, timing);
     what.answer = json_object_new();

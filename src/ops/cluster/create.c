@@ -183,5 +183,6 @@ cluster_create(Ops *ops, const ClusterCreate *args, GError **error)
     ops_log(ops, "Restart corosync and cluster filesystem");
     if (!settle(ops, error))
         return q_prefix_error(error, "cluster '%s' is created, but ", args->clustername);
+    cluster_warn_single_link(ops);
     return true;
 }

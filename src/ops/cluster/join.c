@@ -571,6 +571,7 @@ cluster_join(Ops *ops, const ClusterJoin *args, GError **error)
         if (!finish(ops, &join.state, &why)) /* a member for good: apid tries again */
             ops_warn(ops, "%s", why->message);
         wait_counted(&join);
+        cluster_warn_single_link(ops);
         ops_log(ops, "successfully added node '%s' to cluster.", ops->node);
         return true;
     }

@@ -41,6 +41,18 @@ typedef struct {
  *  Returns: (transfer full): the new corosync.conf */
 CorosyncConf *cluster_admit(Ops *ops, const ClusterAdmit *args, GError **error);
 
+typedef struct {
+    char **addresses; /* one network as CIDR, or NODE=ADDRESS for every node */
+    int64_t link;     /* -1: the lowest free number */
+    int64_t priority;
+} ClusterAddLink;
+
+/** cluster_add_link: adds a Corosync link to the running cluster, and waits until it is up. */
+bool cluster_add_link(Ops *ops, const ClusterAddLink *args, GError **error);
+
+/** cluster_warn_single_link: logs a warning if Corosync has only one link. */
+void cluster_warn_single_link(Ops *ops);
+
 /** cluster_leave: takes this node, which must have no VMs, out of the cluster. */
 bool cluster_leave(Ops *ops, GError **error);
 

@@ -3,8 +3,8 @@
 #include "ha/core/env.h"
 #include "ha/core/fence.h"
 #include "ha/fence_run.h"
-#include "ops/cluster/witness.h"
 #include "ops/ha/files.h"
+#include "ops/ha/node_down.h"
 #include "sys/clock.h"
 
 /*
@@ -12,7 +12,7 @@
  * it comes back under a new boot. A device that has not passed it is never used.
  */
 
-enum { CFS_WAIT_MS = 5000, SWITCH_MS = 12000, GONE_MS = 8000, BACK_MS = 600000, POLL_MS = 200 };
+enum { SWITCH_MS = 12000, GONE_MS = 8000, BACK_MS = 600000, POLL_MS = 200 };
 
 typedef struct {
     Ops *ops;
@@ -21,30 +21,6 @@ typedef struct {
     HaFenceConfig *config;
     guint try;
 } Test;
-
-static JsonObject *
-records(CfsClient *cfs, GError **error)
-{
-    return cfs_client_call(cfs, "records", json_object_new(), CFS_WAIT_MS, error);
-}
-
-static char *
-boot_of(const Test *test)
-{
-    g_autoptr(JsonObject) answer = records(test->cfs, NULL);
-    JsonObject *boots = answer != NULL ? q_json_object(answer, "boots") : NULL;
-
-    return boots != NULL ? g_strdup(q_json_string(boots, test->node, NULL)) : NULL;
-}
-
-static bool
-is_online(const Test *test)
-{
-    g_autoptr(GHashTable) online = NULL;
-    g_autoptr(GPtrArray) nodes = ha_cluster_nodes(test->cfs, &online, NULL);
-
-    return nodes != NULL && g_hash_table_contains(online, test->node);
-}
 
 /* ------------------------------------------------------------------ may it be switched off? */
 
@@ -73,57 +49,6 @@ read_config(Ops *ops, CfsClient *cfs, GError **error)
 }
 
 static bool
-runs_nothing(const Test *test, GError **error)
-{
-    g_autoptr(JsonObject) answer = records(test->cfs, error);
-    JsonArray *rows = answer != NULL ? q_json_array(answer, "records") : NULL;
-    g_autoptr(GString) guests = g_string_new(NULL);
-
-    if (answer == NULL) {
-        return false;
-    }
-    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
-        JsonObject *row = json_array_get_object_element(rows, i);
-        if (strcmp(q_json_string(row, "node", ""), test->node) == 0
-            && !q_json_bool(row, "dead", false)) {
-            g_string_append_printf(guests, " %d", (int)q_json_int(row, "vmid", 0));
-        }
-    }
-    return guests->len == 0
-           || q_set_error(error, Q_ERROR_BUSY,
-                          "the test cuts the power of '%s', where these guests run:%s; move them "
-                          "away first: ha-manager crm-command node-maintenance enable %s",
-                          test->node, guests->str, test->node);
-}
-
-static bool
-quorum_stays(const Test *test, GError **error)
-{
-    g_autoptr(JsonObject) answer =
-        cfs_client_call(test->cfs, "quorum", json_object_new(), CFS_WAIT_MS, error);
-    JsonArray *voters = answer != NULL ? q_json_array(answer, "voters") : NULL;
-    int64_t all = 0, left = 0;
-
-    if (answer == NULL) {
-        return false;
-    }
-    for (guint i = 0; voters != NULL && i < json_array_get_length(voters); i++) {
-        JsonObject *voter = json_array_get_object_element(voters, i);
-        int64_t weight = q_json_int(voter, "weight", 0);
-        bool stays = q_json_bool(voter, "installed", false)
-                     && strcmp(q_json_string(voter, "node", ""), test->node) != 0;
-        all += weight;
-        left += stays ? weight : 0;
-    }
-    return 2 * left > all
-           || (2 * left == all && cluster_witness_answers(test->cfs, test->ops->node))
-           || q_set_error(error, Q_ERROR_NO_QUORUM,
-                          "without '%s' the cluster would have no quorum, and nobody could say "
-                          "that it is gone",
-                          test->node);
-}
-
-static bool
 may_test(const Test *test, GError **error)
 {
     if (!ha_check_node(test->cfs, "node", test->node, false, error)) {
@@ -133,13 +58,13 @@ may_test(const Test *test, GError **error)
         return q_error_blame(error, "node",
                              "the test cuts this node's own power: run it on another");
     }
-    if (!is_online(test)) {
+    if (!node_down_is_online(test->cfs, test->node)) {
         return q_error_blame(error, "node",
                              "node '%s' is offline: only a node that is seen to go, and "
                              "to come back, proves whose power it is",
                              test->node);
     }
-    return quorum_stays(test, error) && runs_nothing(test, error);
+    return node_down_check(test->ops, test->node, "cuts the power of", error);
 }
 
 /* ------------------------------------------------------------------ what is written down */
@@ -198,7 +123,7 @@ is_gone(const Test *test)
 {
     for (int64_t end_ms = q_clock_mono_ms() + GONE_MS; q_clock_mono_ms() < end_ms;
          g_usleep(POLL_MS * 1000)) {
-        if (!is_online(test)) {
+        if (!node_down_is_online(test->cfs, test->node)) {
             return true;
         }
     }
@@ -210,8 +135,9 @@ is_back(const Test *test, const char *old_boot, GError **error)
 {
     for (int64_t end_ms = q_clock_mono_ms() + BACK_MS; q_clock_mono_ms() < end_ms;
          g_usleep(POLL_MS * 1000)) {
-        g_autofree char *boot = boot_of(test);
-        if (boot != NULL && strcmp(boot, old_boot) != 0 && is_online(test)) {
+        g_autofree char *boot = node_down_boot(test->cfs, test->node);
+        if (boot != NULL && strcmp(boot, old_boot) != 0
+            && node_down_is_online(test->cfs, test->node)) {
             return true;
         }
     }
@@ -268,7 +194,7 @@ static bool
 test_device(const Test *test, GError **error)
 {
     const char *device = ha_fence_device(test->config, test->node, test->try);
-    g_autofree char *boot = boot_of(test);
+    g_autofree char *boot = node_down_boot(test->cfs, test->node);
     g_autoptr(GError) cause = NULL;
 
     if (boot == NULL) {

@@ -1,5 +1,6 @@
 #include "cluster/core/step_back.h"
 #include <glib.h>
+#include "cluster/core/inquiry.h"
 
 enum { MEMBER = 1, HEARD = 2, KNOWN = 4, ONLY_US = 8, CONFIRMED = 16, FAR = KNOWN | CONFIRMED };
 enum { HERE = MEMBER | HEARD | KNOWN, SILENT = MEMBER | KNOWN, CUT = SILENT | ONLY_US };
@@ -98,6 +99,42 @@ test_nobody_yields_to_the_dead(void)
     g_assert_false(YIELDS(0, KNOWN | ONLY_US, HERE)); /* it has left the ring already */
 }
 
+static void
+keep_ping(uint32_t next, const Ping *ping, void *last)
+{
+    *(Ping *)last = *ping;
+}
+
+/* A report counts only if it is fresh, from a fresh view, and for this process. */
+static void
+test_survey(void)
+{
+    static const RingView asking = { 1, 1, 1000, false, 1, { { 2, 1, false, true } } };
+    static const RingView asked = { 2,    1, 1000,
+                                    true, 2, { { 1, 1, false, false }, { 3, 1, true, true } } };
+    Ping survey = { 0 }, report = { 0 };
+    Inquiry *one = inquiry_new(11, keep_ping, &survey);
+    Inquiry *two = inquiry_new(22, keep_ping, &report);
+
+    inquiry_see(one, &asking, 5000);
+    inquiry_survey(one, 5000);
+    inquiry_see(two, &asked, 1000);
+    inquiry_receive(two, &survey, 2000);
+    g_assert_cmpuint(report.from, ==, 0);
+    inquiry_receive(two, &survey, 1100);
+    report.nonce++;
+    inquiry_receive(one, &report, 5010);
+    g_assert_null(inquiry_report(one, 2, 5010));
+    report.nonce--;
+    inquiry_receive(one, &report, 5010);
+    g_assert_true(inquiry_report(one, 2, 5010)->quorate);
+    g_assert_cmpuint(inquiry_report(one, 2, 5010)->heard_count, ==, 1);
+    g_assert_cmpuint(inquiry_report(one, 2, 5010)->heard[0], ==, 3);
+    g_assert_null(inquiry_report(one, 2, 6000));
+    inquiry_free(one);
+    inquiry_free(two);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -109,5 +146,6 @@ main(int argc, char **argv)
     g_test_add_func("/partial-partition/one-of-two-yields", test_one_of_two_yields);
     g_test_add_func("/partial-partition/who-misses-more-yields", test_who_misses_more_yields);
     g_test_add_func("/partial-partition/nobody-yields-to-the-dead", test_nobody_yields_to_the_dead);
+    g_test_add_func("/partial-partition/survey", test_survey);
     return g_test_run();
 }

@@ -75,6 +75,8 @@ function judgeLinks({ links, nodes }: Facts, add: Add): void {
     }
     for (const { link, node } of links.filter((end) => end.flapping))
         add('warn', later('Link {link} of {node} comes and goes'), `/node/${node}`, { link, node });
+    if (nodes.length > 1 && new Set(links.map((end) => end.link)).size === 1)
+        add('warn', later('Corosync has only one link. Add a second one with “pvecm addlink NETWORK”'), '/dc/cluster');
     const mute = untold(links, online);
     if (mute.length > 0)
         add('unknown', later('The links of {nodes} are not known'), '/dc/cluster', { nodes: few(mute) });

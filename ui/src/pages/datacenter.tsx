@@ -132,7 +132,7 @@ function Options() {
                         text={text}
                         save={save}
                         fields={[
-                            { name: 'ha', label: t('HA settings'), help: 'shutdown_policy=migrate,profile=fast' },
+                            { name: 'ha', label: t('HA settings'), help: 'shutdown_policy=migrate,tolerance=15' },
                             {
                                 name: 'crs',
                                 label: t('Cluster resource scheduling'),

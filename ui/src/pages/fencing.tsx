@@ -6,6 +6,7 @@ import { State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
 import { t } from '../words/words.ts';
 import { Arming, conditionOf, leaseText, MemberStatus } from './ha.tsx';
+import { Times } from './times.tsx';
 
 const PROOFS: Record<string, string> = {
     both: later('its watchdog, or a tested power device: whichever is faster'),
@@ -34,6 +35,7 @@ export function Fencing() {
                     ]}
                 />
             </Card>
+            <Times />
             <Card title={t('Nodes')} icon="node">
                 <Table<HaRow>
                     label={t('Fencing')}

@@ -1,5 +1,8 @@
+import { deTimes } from './de-times.ts';
+
 /** German, by the English sentence. tests/ui/words.test.ts finds what is missing and what is no longer used. */
 export const de: Record<string, string> = {
+    ...deTimes,
     'There is no guest {vmid}, or you may not see it.': 'Es gibt keinen Gast {vmid}, oder Sie dürfen ihn nicht sehen.',
     'Connect now': 'Jetzt verbinden',
     'The guest is off. It is shown as soon as it runs.': 'Der Gast ist aus. Er wird gezeigt, sobald er läuft.',
