@@ -1,6 +1,9 @@
 #pragma once
 #include <gio/gio.h>
 
+/* The ports of migrations and volume transfers, which the firewall leaves open between nodes. */
+enum { Q_TCP_TRANSFER_FIRST = 60000, Q_TCP_TRANSFER_LAST = 60050 };
+
 /**
  * q_tcp_prepare: for questions and answers between machines.
  * Sends at once: else a short request waits until the end of the handshake before it has been

@@ -12,6 +12,7 @@
 #include "storage/core/volume_id.h"
 #include "storage/transfer.h"
 #include "sys/process.h"
+#include "sys/tcp.h"
 
 /* What only `pvesm` has: volumes as streams, configurations inside backups. */
 
@@ -159,37 +160,55 @@ wait_unix(const char *path, GError **error)
     return fd;
 }
 
+/* Returns: a socket that listens on the first free transfer port, or -1 with errno set */
+static int
+listen_tcp(const struct addrinfo *address, int *port)
+{
+    in_port_t *field = address->ai_family == AF_INET
+                           ? &((struct sockaddr_in *)address->ai_addr)->sin_port
+                           : &((struct sockaddr_in6 *)address->ai_addr)->sin6_port;
+
+    for (*port = Q_TCP_TRANSFER_FIRST;; (*port)++) {
+        int listener = socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+
+        *field = htons((in_port_t)*port);
+        if (listener < 0
+            || (setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &(int){ 1 }, sizeof(int)) == 0
+                && bind(listener, address->ai_addr, address->ai_addrlen) == 0
+                && listen(listener, 1) == 0)) {
+            return listener;
+        }
+        int reason = errno;
+        close(listener);
+        errno = reason;
+        if (reason != EADDRINUSE || *port == Q_TCP_TRANSFER_LAST) {
+            return -1;
+        }
+    }
+}
+
 static int
 wait_tcp(const char *text, GError **error)
 {
     struct addrinfo hints = { .ai_flags = AI_NUMERICHOST | AI_PASSIVE, .ai_socktype = SOCK_STREAM };
     struct addrinfo *found = NULL;
-    struct sockaddr_storage bound;
-    socklen_t length = sizeof bound;
-    char port[NI_MAXSERV] = "";
-    int fd = -1;
+    int fd = -1, port = 0;
 
     if (getaddrinfo(text, NULL, &hints, &found) != 0) {
         q_set_error(error, Q_ERROR_INVALID, "'%s' is no address of this node", text);
         return -1;
     }
-    int listener = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (listener < 0 || bind(listener, found->ai_addr, found->ai_addrlen) != 0
-        || listen(listener, 1) != 0
-        || getsockname(listener, (struct sockaddr *)&bound, &length) != 0
-        || getnameinfo((struct sockaddr *)&bound, length, NULL, 0, port, sizeof port,
-                       NI_NUMERICSERV)
-               != 0) {
-        q_set_error_errno(error, errno, "cannot listen on '%s'", text);
+    int listener = listen_tcp(found, &port);
+    if (listener < 0) {
+        q_set_error_errno(error, errno, "cannot listen on '%s' on a port from %d to %d", text,
+                          Q_TCP_TRANSFER_FIRST, Q_TCP_TRANSFER_LAST);
     } else {
-        printf("%s\n%s\n", text, port);
+        printf("%s\n%d\n", text, port);
         fflush(stdout);
         fd = accept_one(listener, error);
-    }
-    freeaddrinfo(found);
-    if (listener >= 0) {
         close(listener);
     }
+    freeaddrinfo(found);
     return fd;
 }
 

@@ -12,6 +12,7 @@
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"
+#include "sys/tcp.h"
 
 /*
  * The side to which a guest comes. It enters its gate first, like any start (S41), and waits there,
@@ -237,7 +238,7 @@ admit_source(Qmp *qmp, const char *dn, GError **error)
     return qmp_do(qmp, "object-add", arguments, QMP_COMMAND_MS, error);
 }
 
-/* Port 0: the kernel chooses; QEMU says which. */
+/* The port that QEMU has chosen. */
 static bool
 read_port(Target *target, GError **error)
 {
@@ -262,12 +263,16 @@ take_stream(Target *target, GError **error)
 {
     const char *address = target->job->address;
     bool v6 = strchr(address, ':') != NULL;
-    g_autofree char *uri = g_strdup_printf(v6 ? "tcp:[%s]:0" : "tcp:%s:0", address);
+    g_autofree char *uri = g_strdup_printf(v6 ? "tcp:[%s]:%d,to=%d" : "tcp:%s:%d,to=%d", address,
+                                           Q_TCP_TRANSFER_FIRST, Q_TCP_TRANSFER_LAST);
     JsonObject *arguments = json_object_new();
 
     json_object_set_string_member(arguments, "uri", uri);
     return qmp_do(target->qmp, "migrate-incoming", arguments, QMP_COMMAND_MS, error)
-           && read_port(target, error);
+               ? read_port(target, error)
+               : q_prefix_error(error,
+                                "cannot listen on a port from %d to %d: ", Q_TCP_TRANSFER_FIRST,
+                                Q_TCP_TRANSFER_LAST);
 }
 
 static bool
