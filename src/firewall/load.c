@@ -361,15 +361,9 @@ fw_load(CfsClient *cfs, GError **error)
                : NULL;
 }
 
-const char *const *
-fw_load_prefixes(void)
-{
-    static const char *const prefixes[] = {
-        "firewall", "nodes", "sdn", "corosync.conf", "datacenter.cfg", WITNESS_FILE, NULL,
-    };
-
-    return prefixes;
-}
+const char *const fw_load_prefixes[] = {
+    "firewall", "nodes", "sdn", "corosync.conf", "datacenter.cfg", WITNESS_FILE, NULL,
+};
 
 static bool
 holds_firewall_files(const char *path)

@@ -24,8 +24,7 @@ bool fw_load_guest(FwInputs *inputs, CfsClient *cfs, uint32_t vmid, GError **err
  *  like /etc/pve. @cfs: (nullable): for the facts. Returns: (transfer full) */
 FwInputs *fw_load_directory(CfsClient *cfs, const char *directory, GError **error);
 
-/** fw_load_prefixes: Returns: (transfer none): the paths to watch, for cfs_client_watch() */
-const char *const *fw_load_prefixes(void);
+extern const char *const fw_load_prefixes[]; /* the paths to watch; ends with NULL */
 
 /** fw_load_path: updates @inputs after a change of the file or directory @path. @changed is set to
  *  true if that can affect the ruleset, and is otherwise left as it is. */

@@ -1,5 +1,6 @@
 guest_needs_io = files('facts.c', 'resources.c')
 guest_deps = [base_dep, sys_dep, cfs_dep, ha_core_dep, guest_core_dep, needs_dep, storage_core_dep, storage_dep, task_dep]
+guest_deps += netd_client_dep
 guest = static_library('guest',
   'agent.c', 'backup_lock.c', 'ballooning.c', 'changes.c', 'claim.c', 'clone.c', 'cloudinit.c', 'copy.c', 'devices.c', 'disk_change.c',
   'disks.c', 'file.c', 'firmware.c', 'folders.c', 'gate.c', 'hardware.c', 'history.c', 'hook.c', 'host.c', 'import.c', 'launch.c',
@@ -8,6 +9,7 @@ guest = static_library('guest',
   'unfinished.c', 'volume_file.c', 'watch.c',
   'nfs_writes.c',
   'efi_keys.c', 'tpm.c',
+  'port_filter.c', 'migrate/connections.c',
   'migrate/check.c', 'migrate/end.c', 'migrate/memory.c', 'migrate/pace.c', 'migrate/postcopy.c', 'migrate/prepare.c',
   'migrate/qemu.c', 'migrate/records.c', 'migrate/settle.c', 'migrate/source.c', 'migrate/stopped.c',
   'migrate/stream.c', 'migrate/target.c',

@@ -177,7 +177,7 @@ add_part(Plug *plug, const GuestCommand *after, const GuestPlugStep *step, GErro
                      { "-netdev", "netdev_add" } };
     const GuestPort *port = strcmp(step->option, "-netdev") == 0 ? port_of(after, step->id) : NULL;
 
-    if (port != NULL && !guest_port_make(port, error)) {
+    if (port != NULL && !guest_port_make(plug->call, port, error)) {
         return false;
     }
     for (size_t i = 0; i < G_N_ELEMENTS(commands); i++) {
@@ -222,7 +222,7 @@ change_port(Plug *plug, const GuestCommand *after, const GuestPlugStep *step, GE
     if (!set_link(plug, step->id, false, error)) {
         return false;
     }
-    bool changed = guest_port_change(port, error);
+    bool changed = guest_port_change(plug->call, port, error);
     return (port->link_down || set_link(plug, step->id, true, changed ? error : NULL)) && changed;
 }
 

@@ -68,7 +68,8 @@ guest_port_bridge(const GuestPort *port, GError **error)
         return NULL;
     }
     for (const char *card; ports != NULL && (card = g_dir_read_name(ports)) != NULL;) {
-        if (!g_str_has_prefix(card, "tap") && !add_vlan_card(card, port->tag, name, error)) {
+        if (!g_str_has_prefix(card, "tap") && fw_device_parse(card, NULL, NULL) != FW_DEVICE_PORT
+            && !add_vlan_card(card, port->tag, name, error)) {
             q_prefix_error(error, "%s: tag %d: ", port->id, port->tag);
             if (!was_there) {
                 TOOL(NULL, "ip", "link", "del", name);
@@ -111,6 +112,7 @@ guest_port_set_vlan(const GuestPort *port, GError **error)
     g_autofree char *own = g_strdup_printf("%d", port->tag > 0 ? port->tag : 1);
     const char *list = port->trunks != NULL ? port->trunks : port->tag == 0 ? "2-4094" : "";
     g_auto(GStrv) trunks = g_strsplit(list, ";", -1);
+    g_autofree char *uplink = guest_port_uplink(port->ifname);
 
     if (!filters_vlans(port->bridge)) {
         return port->trunks == NULL
@@ -120,15 +122,14 @@ guest_port_set_vlan(const GuestPort *port, GError **error)
                               port->id, port->bridge);
     }
     if (port->tag > 1) {
-        TOOL(NULL, "bridge", "vlan", "del", "dev", port->ifname, "vid", "1");
+        TOOL(NULL, "bridge", "vlan", "del", "dev", uplink, "vid", "1");
     }
-    if (!TOOL(error, "bridge", "vlan", "add", "dev", port->ifname, "vid", own, "pvid",
-              "untagged")) {
+    if (!TOOL(error, "bridge", "vlan", "add", "dev", uplink, "vid", own, "pvid", "untagged")) {
         return false;
     }
     for (int i = 0; trunks[i] != NULL; i++) {
         if (trunks[i][0] != '\0' && strcmp(trunks[i], own) != 0
-            && !TOOL(error, "bridge", "vlan", "add", "dev", port->ifname, "vid", trunks[i])) {
+            && !TOOL(error, "bridge", "vlan", "add", "dev", uplink, "vid", trunks[i])) {
             return false;
         }
     }

@@ -4,17 +4,20 @@
 #include <linux/if_tun.h>
 #include <linux/rtnetlink.h>
 #include <net/if.h>
-#include <net/if_arp.h>
-#include <linux/sockios.h>
 #include <string.h>
 #include <stdio.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
+#include "guest/host.h"
+#include "guest/port_filter.h"
 #include "guest/ports_priv.h"
+#include "netd/link.h"
 #include "sys/log.h"
 
 #define NETS 32
+
+enum { UPLINK_FIRST_BYTE = 0xfe, FILTERED_TAP_FIRST_BYTE = 0xfa };
 
 static bool
 set_persistent(const char *ifname, bool vnet_hdr, bool many, bool keep, GError **error)
@@ -34,99 +37,112 @@ set_persistent(const char *ifname, bool vnet_hdr, bool many, bool keep, GError *
     return done || q_set_error_errno(error, reason, "network port '%s'", ifname);
 }
 
-static bool
-link_request(int fd, unsigned long what, struct ifreq *request, const char *doing, GError **error)
+void
+guest_port_disable_ipv6(const char *ifname)
 {
-    return ioctl(fd, what, request) == 0
-           || q_set_error_errno(error, errno, "network port '%s': %s", request->ifr_name, doing);
-}
+    g_autofree char *name = g_strdup_printf("net/ipv6/conf/%s/disable_ipv6", ifname);
 
-static int
-read_mtu(int fd, const char *name)
-{
-    struct ifreq request = { 0 };
-
-    g_strlcpy(request.ifr_name, name, sizeof(request.ifr_name));
-    return ioctl(fd, SIOCGIFMTU, &request) == 0 ? request.ifr_mtu : 1500;
+    netd_sysctl_set(name, 1, NULL); /* fails if the kernel has no IPv6 */
 }
 
 /* A bridge takes the lowest address of its ports for its own. One that a guest brought would change
  * it, and the node's own traffic would be lost until its neighbours have noticed: the port gets
  * the guest's address with a first byte higher than any card's. */
-static bool
-set_high_address(int fd, const GuestPort *port, GError **error)
+static void
+make_high_address(const GuestPort *port, uint8_t first, uint8_t mac[6])
 {
-    struct ifreq request = { .ifr_hwaddr.sa_family = ARPHRD_ETHER };
     g_auto(GStrv) bytes = g_strsplit(port->mac, ":", 6);
 
-    g_strlcpy(request.ifr_name, port->ifname, sizeof(request.ifr_name));
     for (int i = 0; i < 6 && bytes[i] != NULL; i++) {
-        request.ifr_hwaddr.sa_data[i] = i == 0 ? 0xfe : g_ascii_strtoull(bytes[i], NULL, 16);
+        mac[i] = (uint8_t)g_ascii_strtoull(bytes[i], NULL, 16);
     }
     /* Never the guest's own: the bridge would keep its frames for itself. */
-    if (g_ascii_strncasecmp(port->mac, "fe:", 3) == 0) {
-        request.ifr_hwaddr.sa_data[1] ^= 0x80;
+    if (mac[0] == first) {
+        mac[1] ^= 0x80;
     }
-    return link_request(fd, SIOCSIFHWADDR, &request, "cannot set its address", error);
+    mac[0] = first;
+}
+
+char *
+guest_port_uplink(const char *tap)
+{
+    FwDevices devices = guest_port_devices(tap);
+
+    return g_strdup(guest_filter_exists(tap) ? devices.port : tap);
 }
 
 static bool
-raise_link(const GuestPort *port, const char *bridge, GError **error)
+join_bridge(const GuestPort *port, const char *uplink, const char *bridge, int mtu, GError **error)
 {
-    struct ifreq request = { 0 }, member = { 0 };
-    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    static const uint32_t no_group = 0;
+    uint8_t mac[6] = { 0 };
 
-    if (fd < 0) {
-        return q_set_error_errno(error, errno, "network port '%s'", port->ifname);
-    }
-    g_strlcpy(request.ifr_name, port->ifname, sizeof(request.ifr_name));
-    g_strlcpy(member.ifr_name, bridge, sizeof(member.ifr_name));
-    member.ifr_ifindex = if_nametoindex(port->ifname);
-    request.ifr_mtu = read_mtu(fd, bridge);
-    bool done = set_high_address(fd, port, error)
-                && link_request(fd, SIOCSIFMTU, &request, "cannot set its MTU", error)
-                && (link_request(fd, SIOCBRADDIF, &member, "cannot join the bridge", NULL)
-                    || q_set_error_errno(error, errno, "network port '%s' cannot join bridge '%s'",
-                                         port->ifname, bridge));
-    if (done) {
-        request.ifr_flags = IFF_UP | IFF_PROMISC;
-        done = link_request(fd, SIOCSIFFLAGS, &request, "cannot be raised", error);
-    }
-    close(fd);
-    return done;
+    make_high_address(port, UPLINK_FIRST_BYTE, mac);
+    NetdLinkChange join = { .mac = mac, .mtu = mtu, .group = &no_group, .master = bridge };
+    return netd_link_set(uplink, &(NetdLinkChange){ .master = "" }, error) /* drops its VLANs */
+           && netd_link_set(uplink, &join, error)
+           && (strcmp(bridge, port->bridge) != 0 || guest_port_set_vlan(port, error));
 }
 
-static void
-silence_ipv6(const char *ifname)
+/* The tap moves last and in one step, so a running VM keeps its network. */
+static bool
+join_through_filter(const GuestPort *port, const char *bridge, int mtu, GError **error)
 {
-    g_autofree char *path = g_strdup_printf("/proc/sys/net/ipv6/conf/%s/disable_ipv6", ifname);
-    int fd = open(path, O_WRONLY | O_CLOEXEC);
+    static const uint32_t tap_group = FW_GROUP_TAP;
+    FwDevices devices = guest_port_devices(port->ifname);
+    uint8_t mac[6] = { 0 };
 
-    /* The node itself must not answer on a guest's wire; without IPv6 there is nothing to silence.
-     */
-    if (fd >= 0) {
-        (void)!write(fd, "1", 1);
-        close(fd);
-    }
+    /* Not the uplink's address: the NIC's bridge may take that one, and be the VM's gateway. */
+    make_high_address(port, FILTERED_TAP_FIRST_BYTE, mac);
+    NetdLinkChange tap = { .mac = mac, .mtu = mtu, .group = &tap_group, .master = devices.bridge };
+    return netd_link_set(devices.port, &(NetdLinkChange){ .state = NETD_LINK_DOWN }, error)
+           && netd_link_set(devices.link, &(NetdLinkChange){ .mtu = mtu }, error)
+           && join_bridge(port, devices.port, bridge, mtu, error)
+           && netd_link_set(devices.port, &(NetdLinkChange){ .state = NETD_LINK_UP }, error)
+           && netd_link_set(devices.tap, &tap, error)
+           && netd_link_stop_learning(devices.tap, error);
 }
 
 static bool
-connect_port(const GuestPort *port, const char *bridge, GError **error)
+connect_to(const GuestPort *port, const char *bridge, GError **error)
 {
-    return raise_link(port, bridge, error)
-           && (strcmp(bridge, port->bridge) != 0 || guest_port_set_vlan(port, error))
-           && guest_port_set_rate(port, error);
+    int mtu = guest_host_interface_mtu(bridge);
+
+    return guest_filter_exists(port->ifname) ? join_through_filter(port, bridge, mtu, error)
+                                             : join_bridge(port, port->ifname, bridge, mtu, error);
+}
+
+bool
+guest_port_connect(const GuestPort *port, GError **error)
+{
+    g_autofree char *bridge = guest_port_bridge(port, error);
+
+    return bridge != NULL && connect_to(port, bridge, error);
+}
+
+/* Nothing is connected before quorate-netd has confirmed the rules. */
+static bool
+add_filter(const GuestCall *call, const GuestPort *port, bool warn, GError **error)
+{
+    if (guest_filter_create(port, error) && guest_filter_confirm(call, port, warn, error)) {
+        return true;
+    }
+    guest_filter_remove(port->ifname);
+    return false;
 }
 
 static bool
-make_port(const GuestPort *port, GError **error)
+make_port(const GuestCall *call, const GuestPort *port, bool warn, GError **error)
 {
-    if (!set_persistent(port->ifname, port->vnet_hdr, port->queues > 1, true, error)) {
+    NetdLinkChange up = { .state = NETD_LINK_UP, .add_flags = IFF_PROMISC };
+
+    if ((port->firewall && !add_filter(call, port, warn, error))
+        || !set_persistent(port->ifname, port->vnet_hdr, port->queues > 1, true, error)) {
         return false;
     }
-    silence_ipv6(port->ifname);
-    g_autofree char *bridge = guest_port_bridge(port, error);
-    return bridge != NULL && connect_port(port, bridge, error);
+    guest_port_disable_ipv6(port->ifname);
+    return guest_port_connect(port, error) && netd_link_set(port->ifname, &up, error)
+           && guest_port_set_rate(port, error);
 }
 
 static void
@@ -134,6 +150,7 @@ remove_port(const char *ifname)
 {
     g_autoptr(GError) error = NULL;
 
+    guest_filter_remove(ifname);
     /* Asking the tools in vain would take longer than all the rest. */
     if (if_nametoindex(ifname) != 0 && guest_port_has_rate(ifname)) {
         guest_port_forget_rate(ifname);
@@ -146,18 +163,21 @@ remove_port(const char *ifname)
 }
 
 bool
-guest_ports_make(GPtrArray *ports, GError **error)
+guest_ports_make(const GuestCall *call, GPtrArray *ports, GError **error)
 {
+    bool warned = false;
+
     for (guint i = 0; i < ports->len; i++) {
         const GuestPort *port = ports->pdata[i];
 
         remove_port(port->ifname);
-        if (!make_port(port, error)) {
+        if (!make_port(call, port, !warned, error)) {
             for (guint done = 0; done <= i; done++) {
                 remove_port(((GuestPort *)ports->pdata[done])->ifname);
             }
             return false;
         }
+        warned = warned || port->firewall;
     }
     return true;
 }
@@ -197,10 +217,10 @@ guest_ports_pull(uint32_t vmid)
 }
 
 bool
-guest_port_make(const GuestPort *port, GError **error)
+guest_port_make(const GuestCall *call, const GuestPort *port, GError **error)
 {
     remove_port(port->ifname);
-    if (!make_port(port, error)) {
+    if (!make_port(call, port, true, error)) {
         remove_port(port->ifname);
         return false;
     }
@@ -208,35 +228,31 @@ guest_port_make(const GuestPort *port, GError **error)
 }
 
 char *
-guest_port_master(const char *ifname)
+guest_port_master(const char *tap)
 {
-    g_autofree char *link = g_strdup_printf("/sys/class/net/%s/master", ifname);
+    g_autofree char *uplink = guest_port_uplink(tap);
+    g_autofree char *link = g_strdup_printf("/sys/class/net/%s/master", uplink);
     g_autofree char *target = g_file_read_link(link, NULL);
 
     return target != NULL ? g_path_get_basename(target) : NULL;
 }
 
 bool
-guest_port_change(const GuestPort *port, GError **error)
+guest_port_change(const GuestCall *call, const GuestPort *port, GError **error)
 {
-    struct ifreq request = { .ifr_ifindex = if_nametoindex(port->ifname) };
-    g_autofree char *master = guest_port_master(port->ifname);
     g_autofree char *bridge = guest_port_bridge(port, error);
-    int fd = bridge != NULL ? socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0) : -1;
 
-    /* Where it cannot go it does not leave for. */
-    if (bridge == NULL) {
+    /* What is likely to fail comes first, and leaves the port as it is. */
+    if (bridge == NULL
+        || (port->firewall && !guest_filter_exists(port->ifname)
+            && !add_filter(call, port, true, error))) {
         return false;
     }
-    if (master != NULL && fd >= 0) {
-        g_strlcpy(request.ifr_name, master, sizeof(request.ifr_name));
-        ioctl(fd, SIOCBRDELIF, &request); /* its VLANs go with it */
-    }
-    if (fd >= 0) {
-        close(fd);
+    if (!port->firewall) {
+        guest_filter_remove(port->ifname);
     }
     guest_port_forget_rate(port->ifname);
-    return connect_port(port, bridge, error);
+    return connect_to(port, bridge, error) && guest_port_set_rate(port, error);
 }
 
 void

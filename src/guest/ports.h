@@ -1,11 +1,12 @@
 #pragma once
 #include "guest/core/qemu_args.h"
+#include "guest/lifecycle.h"
 
 /* Network ports of guests on this node: tap devices on bridges. They exist before QEMU opens them
- * and are removed after its end. */
+ * and are removed after its end. With firewall=1, the devices of port_filter.h lie in between. */
 
 /** guest_ports_make: all of @ports, up and on their bridges. Undoes what it did if one fails. */
-bool guest_ports_make(GPtrArray *ports, GError **error);
+bool guest_ports_make(const GuestCall *call, GPtrArray *ports, GError **error);
 
 /** guest_ports_remove: every tap device of @vmid ("tap100i0"), also those of a crashed QEMU. */
 void guest_ports_remove(uint32_t vmid);
@@ -15,6 +16,11 @@ void guest_ports_remove(uint32_t vmid);
 void guest_ports_pull(uint32_t vmid);
 
 /* Single ones, for a guest that runs. @id: "net0". */
-bool guest_port_make(const GuestPort *port, GError **error);
-bool guest_port_change(const GuestPort *port, GError **error); /* other bridge, VLAN or rate */
+bool guest_port_make(const GuestCall *call, const GuestPort *port, GError **error);
+/** guest_port_change: to another bridge, VLAN, rate or value of `firewall`. */
+bool guest_port_change(const GuestCall *call, const GuestPort *port, GError **error);
 void guest_port_remove(uint32_t vmid, const char *id);
+
+/** guest_port_connect: puts the existing tap of @port on its bridge and VLAN, through its firewall
+ *  bridge if it has one. It does not raise the tap. */
+bool guest_port_connect(const GuestPort *port, GError **error);

@@ -1,4 +1,5 @@
 #pragma once
+#include "firewall/core/devices.h"
 #include "guest/ports.h"
 
 /* What a port's wire is like: port_rules.c. */
@@ -10,7 +11,12 @@ char *guest_port_bridge(const GuestPort *port, GError **error);
  *  VLAN of @port and no VM is on it. They would take that VLAN's frames from a VLAN-aware bridge.
  */
 void guest_port_retire_bridge(const GuestPort *port, const char *bridge);
-char *guest_port_master(const char *ifname); /* (transfer full) (nullable): its bridge now */
+FwDevices guest_port_devices(const char *tap);
+/** guest_port_uplink: (transfer full): the device that is a port of the NIC's bridge: @tap, or the
+ *  end of the veth pair of a filtered NIC. It carries the VLANs. */
+char *guest_port_uplink(const char *tap);
+char *guest_port_master(const char *tap); /* (transfer full) (nullable): its uplink's bridge now */
+void guest_port_disable_ipv6(const char *ifname); /* the host must not respond on a VM's wire */
 bool guest_port_set_vlan(const GuestPort *port, GError **error); /* on a bridge that filters */
 bool guest_port_set_rate(const GuestPort *port, GError **error);
 bool guest_port_has_rate(const char *ifname);

@@ -49,7 +49,7 @@ guest_links_read(CfsClient *cfs)
     for (const struct if_nameindex *at = interfaces; at != NULL && at->if_name != NULL; at++) {
         char *rest = NULL;
 
-        if (!q_matches("tap\\d+i\\d+", at->if_name)) {
+        if (fw_device_parse(at->if_name, NULL, NULL) != FW_DEVICE_TAP) {
             continue;
         }
         Link *link = g_new0(Link, 1);
@@ -106,7 +106,7 @@ restore(const Link *link, bool *moved, GError **error)
     if (!*moved) {
         return strcmp(wanted, port->bridge) != 0 || guest_port_set_vlan(port, error);
     }
-    if (!guest_port_change(port, error)) {
+    if (!guest_port_connect(port, error)) {
         return false;
     }
     if (link->master != NULL && strcmp(link->master, wanted) != 0) {

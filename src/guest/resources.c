@@ -7,6 +7,7 @@
 #include "guest/folders.h"
 #include "guest/hook.h"
 #include "guest/host.h"
+#include "netd/firewall_client.h"
 #include "storage/state.h"
 #include "sys/clock.h"
 
@@ -187,6 +188,19 @@ guest_resource_may_hang(const char *resource)
 
 /* ------------------------------------------------------------------ nodes */
 
+static void
+read_firewall(CfsClient *cfs, GuestNode *node)
+{
+    g_autofree char *here = cfs_status_get(cfs, NULL, GUEST_FIREWALL_KEY, NULL);
+
+    /* With a reason in it, this node's own key may be out of date. */
+    if (g_strcmp0(here, "on") == 0
+        || (g_strcmp0(here, "off") != 0 && netd_firewall_may_be_on(cfs))) {
+        g_autofree char *ability = cfs_status_get(cfs, node->name, GUEST_FIREWALL_KEY, NULL);
+        guest_node_check_firewall(node, ability);
+    }
+}
+
 GuestNode *
 guest_node_read(CfsClient *cfs, StorageSet *set, const char *name, bool facts)
 {
@@ -203,6 +217,7 @@ guest_node_read(CfsClient *cfs, StorageSet *set, const char *name, bool facts)
             guest_node_lose_storage(node, id->data, lost->message, false);
         }
     }
+    read_firewall(cfs, node);
     return node;
 }
 

@@ -333,7 +333,7 @@ guest_run_qemu(const GuestCall *call, const GuestSection *section, const GuestCo
 
     if (!q_file_make_dir(Q_GUEST_RUN_DIR, 0755, error)
         || !guest_huge_pages_ready(section, guest_config_memory_mib(section), error)
-        || !guest_ports_make(command->ports, error)) {
+        || !guest_ports_make(call, command->ports, error)) {
         return false;
     }
     for (guint i = 0; i < command->argv->len; i++) {

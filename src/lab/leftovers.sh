@@ -79,6 +79,11 @@ look_at_sockets_and_taps() {
         name=${path##*/tap}
         without_qemu "${name%i*}" "tap tap$name"
     done
+    for path in /sys/class/net/fw@(br|ln|pr|b|l|p)+([0-9])[ip]+([0-9]); do
+        name=${path##*/}
+        path=${name##+([a-z])}
+        without_qemu "${path%[ip]*}" "firewall device $name"
+    done
 }
 
 look_at_locks() {

@@ -218,7 +218,7 @@ guest_needs_check_migration(const GuestNeeds *needs, const GuestNode *target,
     for (guint i = 0; i < needs->current->all->len; i++) {
         const Need *need = needs->current->all->pdata[i];
 
-        if (need->kind != NEED_HOST && need->kind != NEED_SNIPPET) {
+        if (need->kind != NEED_HOST && need->kind != NEED_SNIPPET && need->kind != NEED_FIREWALL) {
             check_volume(&check, need, true);
         }
     }

@@ -8,6 +8,7 @@ typedef enum {
     NEED_HOST_CDROM, /* the host's own drive, which a start leaves empty */
     NEED_KEPT,       /* an unused disk or a saved state */
     NEED_SNIPPET,    /* of cicustom */
+    NEED_FIREWALL,   /* of a NIC with firewall=1 */
     NEED_HOST,       /* any other host resource */
 } NeedKind;
 

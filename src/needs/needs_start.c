@@ -173,6 +173,24 @@ check_host(GPtrArray *obstacles, const NeedList *list, const GuestNode *node, bo
     check_machine(obstacles, list, node);
 }
 
+/* Only for a VM that comes from another node. On its own node a start waits for quorate-netd, which
+ * may not have published anything yet right after a boot. */
+static void
+check_firewall(GPtrArray *obstacles, const NeedList *list, const GuestNode *node)
+{
+    const char *why = node->facts.missing != NULL
+                          ? g_hash_table_lookup(node->facts.missing, GUEST_FIREWALL_RESOURCE)
+                          : NULL;
+
+    for (guint i = 0; why != NULL && i < list->all->len; i++) {
+        const Need *need = list->all->pdata[i];
+
+        if (need->kind == NEED_FIREWALL) {
+            obstacles_add(obstacles, GUEST_OBSTACLE_OTHER, need->key, "%s: %s", need->key, why);
+        }
+    }
+}
+
 GPtrArray *
 guest_needs_check_host(const GuestNeeds *needs, const GuestNode *node, bool live)
 {
@@ -180,6 +198,7 @@ guest_needs_check_host(const GuestNeeds *needs, const GuestNode *node, bool live
     GPtrArray *obstacles = obstacles_new();
 
     check_host(obstacles, list, node, !live || has_local_cloudinit(list, node));
+    check_firewall(obstacles, list, node);
     for (guint i = 0; i < list->all->len; i++) {
         const Need *need = list->all->pdata[i];
         const GuestNodeStorage *storage =
@@ -355,6 +374,9 @@ guest_needs_check_start(const GuestNeeds *needs, const GuestNode *node, bool is_
     }
     check_volumes(&check);
     check_host(check.obstacles, needs->next, node, true);
+    if (!is_home) {
+        check_firewall(check.obstacles, needs->next, node);
+    }
     if (check.uses_replica && guest_node_replica(node, needs->vmid, &replica)
         && replica.outdated != NULL) {
         obstacles_add(check.obstacles, GUEST_OBSTACLE_NOTICE, NULL,

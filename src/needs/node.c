@@ -151,6 +151,26 @@ guest_node_lose_resource(GuestNode *node, const char *resource, const char *why)
     g_hash_table_replace(node->facts.missing, g_strdup(resource), g_strdup(why));
 }
 
+bool
+guest_firewall_is_on(const char *ability)
+{
+    return ability != NULL && g_str_has_prefix(ability, "on");
+}
+
+void
+guest_node_check_firewall(GuestNode *node, const char *ability)
+{
+    const char *cause = ability == NULL || ability[0] == '\0'
+                            ? " it runs an older version, or quorate-netd is not running"
+                            : strchr(ability, ' ');
+
+    if (cause != NULL) {
+        g_autofree char *why =
+            g_strdup_printf("node '%s' cannot apply the firewall:%s", node->name, cause);
+        guest_node_lose_resource(node, GUEST_FIREWALL_RESOURCE, why);
+    }
+}
+
 static char *
 signature_of(const GuestNode *node)
 {

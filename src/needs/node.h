@@ -8,6 +8,11 @@
 #define GUEST_FACTS_KEY "vm-facts"           /* guest_facts_text() */
 #define GUEST_FACTS_SEEN_KEY "vm-facts-seen" /* the newest file version that the facts cover */
 
+/* The status key of quorate-netd: "on" or "off", as the cluster's firewall is, and then a blank and
+ * the reason if this node cannot filter. A node of an older version has no such key. */
+#define GUEST_FIREWALL_KEY "firewall-ability"
+#define GUEST_FIREWALL_RESOURCE "firewall rules" /* what a NIC with firewall=1 needs */
+
 /* What only the node itself can find out. Whatever is unknown does not rule the node out. */
 typedef struct {
     int cpus;                   /* 0: unknown */
@@ -50,6 +55,11 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(GuestNode, guest_node_free)
 void guest_node_lose_storage(GuestNode *node, const char *id, const char *why, bool for_long);
 
 void guest_node_lose_resource(GuestNode *node, const char *resource, const char *why);
+
+bool guest_firewall_is_on(const char *ability); /* @ability: (nullable): of GUEST_FIREWALL_KEY */
+
+/** guest_node_check_firewall: call it if the firewall is on. @ability: (nullable): the node's */
+void guest_node_check_firewall(GuestNode *node, const char *ability);
 
 /** guest_nodes_compare: sets kvm_elsewhere and peer. @nodes: (element-type GuestNode): the cluster,
  *  all made from one StorageConfig */

@@ -1,6 +1,6 @@
 #include "netd/firewall_revert.h"
 #include <string.h>
-#include "cfs/queries.h"
+#include "base/text_lines.h"
 #include "firewall/load.h"
 #include "sys/clock.h"
 
@@ -22,11 +22,20 @@ static char *
 read_pinned(CfsClient *cfs, CfsTxn *txn, const char *path, bool *exists, GError **error)
 {
     uint64_t version = CFS_ABSENT;
-    char *text = cfs_read_or_empty(cfs, path, &version, error);
+    size_t length = 0;
+    g_autoptr(GError) cause = NULL;
+    g_autofree char *data = cfs_read(cfs, path, &version, &length, &cause);
 
-    cfs_txn_if_version(txn, path, version);
-    *exists = version != CFS_ABSENT;
-    return text;
+    *exists = data != NULL;
+    cfs_txn_if_version(txn, path, *exists ? version : CFS_ABSENT);
+    if (data == NULL && cause->code != Q_ERROR_NOT_FOUND) {
+        g_propagate_error(error, g_steal_pointer(&cause));
+        return NULL;
+    }
+    /* As firewall/load.c reads it, so that the digests agree. */
+    return data == NULL             ? g_strdup("")
+           : strlen(data) == length ? g_steal_pointer(&data)
+                                    : q_text_from(data, length);
 }
 
 static bool
@@ -266,6 +275,9 @@ hold_back(CfsClient *cfs, CfsTxn *txn, const NetdRevert *revert, GError **error)
         "within %d s: correct it, or save it again and run 'pve-firewall confirm'",
         revert->node, revert->seconds);
     g_autofree char *held = fw_held_path(revert->path), *marker = fw_held_text(text, reason);
+    if (!exists) {
+        cfs_txn_write(txn, revert->path, ""); /* only a file can be held back */
+    }
     cfs_txn_write(txn, held, marker);
     return true;
 }

@@ -22,7 +22,7 @@ programs += { 'quorate-apid': { 'sources': files('apid.c'), 'dependencies': [htt
 programs += { 'quorate-proxyd': { 'sources': files('proxyd.c'), 'dependencies': [http_dep] } }
 command_links += ['ha-manager', 'pvecm', 'pvesh', 'pvesm', 'pvesr', 'pveum', 'pveversion', 'qm']
 endif
-programs += { 'quorate-netd': { 'sources': files('netd.c'), 'dependencies': [netd_daemon_dep] } }
 programs += { 'quorate-send': { 'sources': files('send.c'), 'dependencies': [notify_transport_dep] } }
+programs += { 'quorate-netd': { 'sources': files('netd.c'), 'dependencies': [firewall_daemon_dep, netd_daemon_dep] } }
 programs += { 'quorate-witnessd': { 'sources': files('witnessd.c'), 'dependencies': [witness_server_dep] } }
 programs += { 'quorate-sim': { 'sources': files('quorate_sim.c'), 'dependencies': [sim_dep] } }

@@ -1,11 +1,13 @@
 /* quorate-netd: applies the firewall and the software-defined networks to this node's kernel. */
 #include <stdlib.h>
+#include "firewall/daemon/module.h"
 #include "netd/daemon.h"
 #include "sys/log.h"
 #include "sys/loop.h"
 #include "sys/service.h"
 
 static const NetdModule *const modules[] = {
+    &fw_netd_module,
     NULL,
 };
 

@@ -234,3 +234,44 @@ const ApiMethod api_qemu_incoming = {
     .needs_quorum = true,
     .run = incoming_run,
 };
+
+/* ------------------------------------------------------------------ the firewall's state */
+
+typedef struct {
+    char *node;
+    uint32_t vmid;
+    int64_t index;
+    char *entries;
+} ConnectionsArgs;
+
+static const ApiParam connections_params[] = {
+    QEMU_PARAM_NODE(ConnectionsArgs),
+    QEMU_PARAM_VMID(ConnectionsArgs),
+    API_PARAM(ConnectionsArgs, index, API_INTEGER, API_MIN(0), API_MAX(31),
+              .doc = "N of the NIC netN."),
+    API_PARAM(ConnectionsArgs, entries, API_STRING, .max_length = 256 * 1024, .secret = true,
+              .doc = "Conntrack entries, one a line."),
+    { 0 },
+};
+
+static JsonNode *
+connections_run(ApiCall *call, const void *data, GError **error)
+{
+    const ConnectionsArgs *args = data;
+
+    return guest_incoming_connections(args->vmid, (int)args->index, args->entries, error)
+               ? q_json_node_null()
+               : NULL;
+}
+
+const ApiMethod api_qemu_incoming_connections = {
+    .verb = API_POST,
+    .path = "/nodes/{node}/qemu/{vmid}/incoming/connections",
+    .doc = "Add the open connections of a migrating VM to this node's firewall (between nodes).",
+    .params = connections_params,
+    .returns = API_NULL,
+    .access = "root",
+    .on_node = "node",
+    .as_root = true,
+    .run = connections_run,
+};

@@ -42,7 +42,7 @@ static const ApiParam migrate_params[] = {
               .optional = true, .doc = "Copy disks that the target does not share."),
     API_PARAM(MigrateArgs, with_conntrack_state, API_BOOLEAN, API_NAME("with-conntrack-state"),
               .optional = true, .def = "0",
-              .doc = "Nothing to do: no firewall keeps track of a guest's connections."),
+              .doc = "Ignored: the firewall's connection states are always copied."),
     API_PARAM(MigrateArgs, targetstorage, API_STRING, .optional = true,
               .format = "storage-pair-list",
               .doc = "Where copied disks go: one storage for all, or "

@@ -123,6 +123,12 @@ fw_nft_new(const FwRuleset *ruleset, const FwNftOptions *options)
     return nft;
 }
 
+bool
+fw_nft_has_tables(const FwNft *nft)
+{
+    return nft->enabled;
+}
+
 void
 fw_nft_free(FwNft *nft)
 {

@@ -27,6 +27,8 @@ FwNft *fw_nft_new(const FwRuleset *ruleset, const FwNftOptions *options);
 void fw_nft_free(FwNft *nft);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(FwNft, fw_nft_free)
 
+bool fw_nft_has_tables(const FwNft *nft);
+
 /** fw_nft_set_zone: gives the traffic of @bridge the conntrack zone @zone; 0: the host's.
  *  @commands (nullable): gets what makes the same change in the kernel */
 void fw_nft_set_zone(FwNft *nft, const char *bridge, uint16_t zone, GString *commands);

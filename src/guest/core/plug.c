@@ -238,7 +238,7 @@ plan_ports(Plan *plan, const GuestCommand *before, const GuestCommand *after)
 
         if (was != NULL
             && (strcmp(port->bridge, was->bridge) != 0 || port->tag != was->tag
-                || port->rate_mbps != was->rate_mbps
+                || port->rate_mbps != was->rate_mbps || port->firewall != was->firewall
                 || g_strcmp0(port->trunks, was->trunks) != 0)) {
             add_step(plan, GUEST_PLUG_PORT, NULL, port->id, NULL);
         }

@@ -55,6 +55,7 @@ typedef struct {
     char *trunks;     /* VLANs passed through, "5;10-20"; NULL: as the bridge does */
     double rate_mbps; /* MiB/s in each direction; 0: no limit */
     bool link_down;
+    bool firewall;
     bool vnet_hdr; /* virtio */
     int queues;    /* 0, 1: a single one */
 } GuestPort;

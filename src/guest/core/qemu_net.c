@@ -79,6 +79,7 @@ guest_port_new(uint32_t vmid, int index, const QPropertyString *net)
     port->trunks = g_strdup(q_property_get(net, "trunks", NULL));
     port->rate_mbps = q_property_number(net, "rate", 0);
     port->link_down = q_property_bool(net, "link_down", false);
+    port->firewall = q_property_bool(net, "firewall", false);
     port->vnet_hdr = strcmp(q_property_get(net, "model", ""), "virtio") == 0;
     port->queues = port->vnet_hdr ? q_property_int(net, "queues", 0) : 0;
     return port;
@@ -150,8 +151,8 @@ add_network(QemuBuild *build, const char *id, int index, GError **error)
     if (q_property_get(net, "rate", NULL) != NULL && bridge == NULL) {
         qemu_note(build, "%s: rate has no effect without a bridge", id);
     }
-    if (q_property_bool(net, "firewall", false)) {
-        qemu_note(build, "%s: firewall is kept, but has no effect yet", id);
+    if (q_property_bool(net, "firewall", false) && bridge == NULL) {
+        qemu_note(build, "%s: firewall has no effect without a bridge", id);
     }
     add_backend(build, id, index, net, is_virtio);
     qemu_add(build, "-device", "%s", device->str);

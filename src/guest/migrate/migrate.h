@@ -49,6 +49,9 @@ typedef struct {
     /** open: (transfer full): a tunnel to the target by any of its addresses: for what is left of
      *  the guest's memory, if QEMU's own stream breaks in post-copy. With @ask_data */
     GIOStream *(*open)(const char *path, gpointer data, GError **error);
+    /** send_connections: (nullable): calls guest_incoming_connections() on the target. With
+     *  @ask_data */
+    bool (*send_connections)(int index, const char *lines, gpointer data, GError **error);
 } GuestMigrate;
 
 /**
@@ -87,6 +90,10 @@ typedef struct {
     gpointer data;
 } GuestIncoming;
 bool guest_incoming(const GuestIncoming *incoming, GError **error);
+
+/** guest_incoming_connections: adds conntrack entries (netd/conntrack.h) to the zone of NIC number
+ *  @index. Does nothing if that NIC is not filtered here. */
+bool guest_incoming_connections(uint32_t vmid, int index, const char *lines, GError **error);
 
 /** guest_incoming_refuse: tells the source, which waits for guest_incoming(), that it cannot be. */
 void guest_incoming_refuse(const GuestIncoming *incoming, const char *why);

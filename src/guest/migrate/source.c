@@ -21,6 +21,7 @@ source_clear(Source *source)
     guest_file_free(source->file);
     migration_progress_clear(&source->progress);
     memory_stream_free(source->memory);
+    migrate_connections_free(source->connections);
     g_clear_object(&source->socket);
     g_free(source->id);
     g_free(source->start_id);
@@ -123,8 +124,11 @@ begin(Source *source, GError **error)
         return q_set_error(error, Q_ERROR_CONFLICT, "received interrupt");
     }
     g_atomic_int_set(&source->ahead, 1);
-    bool begun = go_ahead(source, &port, &address, error)
-                 && migrate_begin_stream(source, address, port, error);
+    bool begun = go_ahead(source, &port, &address, error);
+    if (begun) {
+        migrate_connections_begin(source);
+        begun = migrate_begin_stream(source, address, port, error);
+    }
     g_atomic_int_set(&source->ahead, 0);
     return begun && is_wanted(error);
 }

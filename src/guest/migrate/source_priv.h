@@ -10,6 +10,8 @@
  * them.
  */
 
+typedef struct MigrateConnections MigrateConnections;
+
 typedef struct {
     const GuestMigrate *job;
     Migration migration;
@@ -31,14 +33,15 @@ typedef struct {
     int64_t asked_ms;       /* when all of it began, not only the stream */
     int64_t memory_bytes_s; /* what QEMU was last allowed */
     int refusals;
-    bool copied;                    /* the disks are on the target as the guest leaves them */
-    int64_t followed_ms, follow_ms; /* when changes of disks were last sent; how long that took */
-    int ahead;                      /* the task is busy, long before the hand-over (atomic) */
-    int stands;                     /* the guest stands still while they are copied (atomic) */
-    bool interrupted;               /* the stream of a post-copy is broken */
-    int64_t pressed_ms;             /* when it was last broken off, because it was silent */
-    int offers;                     /* of the target to take a new stream: the last one taken */
-    MemoryStream *memory;           /* that new stream */
+    bool copied;                     /* the disks are on the target as the guest leaves them */
+    int64_t followed_ms, follow_ms;  /* when changes of disks were last sent; how long that took */
+    int ahead;                       /* the task is busy, long before the hand-over (atomic) */
+    int stands;                      /* the guest stands still while they are copied (atomic) */
+    bool interrupted;                /* the stream of a post-copy is broken */
+    int64_t pressed_ms;              /* when it was last broken off, because it was silent */
+    int offers;                      /* of the target to take a new stream: the last one taken */
+    MemoryStream *memory;            /* that new stream */
+    MigrateConnections *connections; /* (nullable) */
 } Source;
 
 void migrate_give_reason(Source *source, const char *format, ...) G_GNUC_PRINTF(2, 3);
@@ -74,6 +77,12 @@ void migrate_decide(Source *source, bool commit);
 void migrate_go_ahead(Source *source, Qmp *qmp);
 void migrate_look_at_peer(Source *source, Qmp *qmp); /* is there somebody who waits for memory? */
 void migrate_recover(Source *source, Qmp *qmp);
+
+/* connections.c: the firewall's conntrack entries. A failure is a warning in the task's log. */
+void migrate_connections_begin(Source *source);   /* once the target listens */
+void migrate_connections_refresh(Source *source); /* often, while the memory is sent */
+void migrate_connections_finish(Source *source);  /* after the switch, before the ports go */
+void migrate_connections_free(MigrateConnections *connections);
 
 /* stopped.c */
 bool migrate_stopped(Source *source, GError **error);

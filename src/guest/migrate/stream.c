@@ -477,6 +477,10 @@ converse(Source *source, MigrationAction *action)
         }
         look_at_qemu(source, qmp);
         look_at_records(source);
+        if (source->view.fate == MIGRATION_TARGET
+            && (source->view.continued || !source->view.early)) {
+            migrate_connections_finish(source);
+        }
         *action = migration_source_next(&source->view);
         if (*action == MIGRATION_RESUME || *action == MIGRATION_END) {
             return true;
@@ -504,6 +508,7 @@ migrate_follow(Source *source)
         } else if (may_follow(source)) {
             copy_disks(source, GUEST_COPY_CHANGES);
         }
+        migrate_connections_refresh(source);
     }
     return action;
 }

@@ -10,7 +10,10 @@
  */
 
 #define CONDONE "bridge-ports-condone-regex"
-#define VM_PORTS "^tap[0-9]+i[0-9]+"
+#define VM_PORTS "^(tap|fwpr?)[0-9]+[ip][0-9]+"
+#define TAPS_ONLY                                                                                  \
+    "^tap[0-9]+i[0-9]+" /* in existing files; it misses the ports of filtered NICs                 \
+                         */
 
 enum { APPLY_MS = 120000 };
 
@@ -93,7 +96,8 @@ condone_vm_ports(Ops *ops, Interfaces *file, const char *path, GError **error)
         for (InterfacesFamily family = INTERFACES_IPV4; family <= INTERFACES_IPV6; family++) {
             if (interfaces_method(file, name, family) != NULL
                 && interfaces_get(file, name, family, "bridge-ports") != NULL
-                && interfaces_get(file, name, family, CONDONE) == NULL) {
+                && (interfaces_get(file, name, family, CONDONE) == NULL
+                    || strcmp(interfaces_get(file, name, family, CONDONE), TAPS_ONLY) == 0)) {
                 ops_log(ops, "%s: adding '" CONDONE " " VM_PORTS "' for the ports of VMs", name);
                 interfaces_set(file, name, family, CONDONE, VM_PORTS);
                 changed = true;

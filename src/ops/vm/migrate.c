@@ -38,6 +38,21 @@ vm_migrate_ask(bool begin, JsonObject *parameters, gpointer data, GError **error
                                           : json_object_new();
 }
 
+static bool
+send_connections(int index, const char *lines, gpointer data, GError **error)
+{
+    const VmMigratePeer *peer = data;
+    g_autofree char *path =
+        g_strdup_printf("/nodes/%s/qemu/%u/incoming/connections", peer->target, peer->vmid);
+    g_autoptr(JsonObject) parameters = json_object_new();
+
+    json_object_set_int_member(parameters, "index", index);
+    json_object_set_string_member(parameters, "entries", lines);
+    g_autoptr(JsonNode) response =
+        peer->ops->host->call_node(peer->ops->data, peer->target, "POST", path, parameters, error);
+    return response != NULL;
+}
+
 static GIOStream *
 open_tunnel(const char *path, gpointer data, GError **error)
 {
@@ -102,6 +117,7 @@ vm_migrate(Ops *ops, const GuestCall *guest, const VmMigrate *options, GError **
         .ask = vm_migrate_ask,
         .ask_data = &asker,
         .open = open_tunnel,
+        .send_connections = send_connections,
     };
     ReplicationRun run = { .cfs = guest->cfs,
                            .open = stream_open,

@@ -199,6 +199,7 @@ static const struct {
     { "GET /cluster/events", NULL, "changes as they happen" },
     { "GET /openapi", NULL, "this table as a document" },
     { "POST /nodes/{node}/qemu/{vmid}/incoming", NULL, "a migration's other half" },
+    { "POST /nodes/{node}/qemu/{vmid}/incoming/connections", NULL, "between nodes" },
     { "GET /nodes/{node}/qemu/{vmid}/incoming", NULL, "what the other half says" },
     { "GET /nodes/{node}/stream-address", NULL, "by which network guests come" },
     { "POST /nodes/{node}/qemu/{vmid}/migrate", "dry-run", "says why not, for every node" },

@@ -1,0 +1,491 @@
+#include "firewall/daemon/kernel.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <glib-unix.h>
+#include <libmnl/libmnl.h>
+#include <libnftnl/expr.h>
+#include <libnftnl/gen.h>
+#include <libnftnl/rule.h>
+#include <libnftnl/udata.h>
+#include <linux/netfilter.h>
+#include <linux/netfilter/nf_tables.h>
+#include <linux/netfilter/nfnetlink.h>
+#include <nftables/libnftables.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include "sys/fd.h"
+#include "sys/log.h"
+
+enum {
+    MESSAGE_BYTES = 32768,
+    ERROR_BYTES = 600,
+    DUMP_TRIES = 5,
+    SINGLE_CHAINS_MAX = 32,  /* for more chains, one dump of the table is quicker */
+    QUIET_BYTES = 32 * 1024, /* the notifications of a longer transaction would overflow */
+    MONITOR_BUFFER_BYTES = 4 << 20,
+    PROCESS_NAME_BYTES = 16,
+};
+
+static const uint8_t protocols[FW_NFT_FAMILIES] = { NFPROTO_INET, NFPROTO_BRIDGE };
+
+struct FwKernel {
+    FwNft *content; /* (nullable): what was applied last */
+    bool trusted;   /* the tables hold `content` */
+    struct mnl_socket *monitor;
+    guint monitor_source, notice_source;
+    bool touched; /* by the transaction whose notifications are being read */
+    void (*tampered)(gpointer data);
+    gpointer data;
+};
+
+/* ------------------------------------------------------------------ transactions */
+
+static void G_GNUC_NORETURN
+run_in_child(const char *commands, bool dry, int error_fd)
+{
+    prctl(PR_SET_PDEATHSIG, SIGKILL); /* it must not overwrite the rules of a restarted daemon */
+    struct nft_ctx *nft = nft_ctx_new(NFT_CTX_DEFAULT);
+
+    nft_ctx_set_dry_run(nft, dry);
+    nft_ctx_buffer_output(nft);
+    nft_ctx_buffer_error(nft);
+    if (nft_run_cmd_from_buffer(nft, commands) == 0) {
+        _exit(0);
+    }
+    const char *message = nft_ctx_get_error_buffer(nft);
+    q_write_all(error_fd, message, strnlen(message, ERROR_BYTES - 1));
+    _exit(1);
+}
+
+/* libnftables needs tens of MiB for a large ruleset and exits on some errors, so it runs in a
+ * process of its own. */
+static bool
+transact(const char *commands, bool dry, GError **error)
+{
+    char message[ERROR_BYTES] = "";
+    int ends[2], status = 0;
+
+    if (pipe2(ends, O_CLOEXEC | O_NONBLOCK) != 0) {
+        return q_set_error_errno(error, errno, "cannot run an nftables transaction");
+    }
+    pid_t pid = fork();
+    if (pid == 0) {
+        run_in_child(commands, dry, ends[1]);
+    }
+    int reason = pid < 0 ? errno : 0;
+    while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR) {
+    }
+    ssize_t length = read(ends[0], message, sizeof message - 1);
+    close(ends[0]);
+    close(ends[1]);
+    if (reason != 0) {
+        return q_set_error_errno(error, reason, "cannot run an nftables transaction");
+    }
+    message[strcspn(message, "^")] = '\0'; /* from there on it only points into the command */
+    return status == 0
+           || q_set_error(error, Q_ERROR_IO, "nftables refused the rules: %s",
+                          length > 0 ? g_strstrip(g_strdelimit(message, "\n\t", ' '))
+                                     : "the transaction was killed");
+}
+
+bool
+fw_kernel_accepts(const char *commands)
+{
+    return transact(commands, true, NULL);
+}
+
+/* ------------------------------------------------------------------ reading */
+
+/* @table, @chain: (nullable). They are attributes 1 and 2 in requests for tables and rules alike.
+ * Returns: 0, or an errno value */
+static int
+query(uint16_t type, uint8_t protocol, const char *table, const char *chain, mnl_cb_t on_message,
+      gpointer data)
+{
+    g_autofree char *buffer = g_malloc0(MESSAGE_BYTES);
+    struct nlmsghdr *request = nftnl_nlmsg_build_hdr(
+        buffer, type, protocol, type == NFT_MSG_GETRULE ? NLM_F_DUMP : NLM_F_ACK, 0);
+    struct mnl_socket *socket = mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC);
+
+    if (socket == NULL) {
+        return errno;
+    }
+    if (table != NULL) {
+        mnl_attr_put_strz(request, NFTA_RULE_TABLE, table);
+    }
+    if (chain != NULL) {
+        mnl_attr_put_strz(request, NFTA_RULE_CHAIN, chain);
+    }
+    int state =
+        mnl_socket_sendto(socket, request, request->nlmsg_len) < 0 ? MNL_CB_ERROR : MNL_CB_OK;
+    while (state == MNL_CB_OK) {
+        ssize_t length = mnl_socket_recvfrom(socket, buffer, MESSAGE_BYTES);
+
+        if (length >= 0) {
+            state = mnl_cb_run(buffer, (size_t)length, 0, 0, on_message, data);
+        } else if (errno != EINTR) {
+            state = MNL_CB_ERROR;
+        }
+    }
+    int reason = state == MNL_CB_ERROR ? errno : 0;
+    mnl_socket_close(socket);
+    return reason;
+}
+
+bool
+fw_kernel_has_tables(void)
+{
+    return query(NFT_MSG_GETTABLE, NFPROTO_INET, FW_NFT_TABLE, NULL, NULL, NULL) == 0
+           || query(NFT_MSG_GETTABLE, NFPROTO_BRIDGE, FW_NFT_TABLE, NULL, NULL, NULL) == 0;
+}
+
+static int
+on_generation(const struct nlmsghdr *message, void *id)
+{
+    struct nftnl_gen *generation = nftnl_gen_alloc();
+
+    if (nftnl_gen_nlmsg_parse(message, generation) == 0) {
+        *(uint32_t *)id = nftnl_gen_get_u32(generation, NFTNL_GEN_ID);
+    }
+    nftnl_gen_free(generation);
+    return MNL_CB_OK;
+}
+
+/* It grows by one with each transaction on any table. */
+static uint32_t
+read_generation(void)
+{
+    uint32_t id = 0;
+
+    query(NFT_MSG_GETGEN, AF_UNSPEC, NULL, NULL, on_generation, &id);
+    return id;
+}
+
+static int
+on_expression(struct nftnl_expr *expression, void *count)
+{
+    if (strcmp(nftnl_expr_get_str(expression, NFTNL_EXPR_NAME), "counter") == 0) {
+        *(FwCount *)count = (FwCount){ nftnl_expr_get_u64(expression, NFTNL_EXPR_CTR_PACKETS),
+                                       nftnl_expr_get_u64(expression, NFTNL_EXPR_CTR_BYTES) };
+    }
+    return 0;
+}
+
+static int
+on_user_data(const struct nftnl_udata *item, void *comment)
+{
+    if (nftnl_udata_type(item) == NFTNL_UDATA_RULE_COMMENT) {
+        g_free(*(char **)comment);
+        *(char **)comment = g_strndup(nftnl_udata_get(item), nftnl_udata_len(item));
+    }
+    return 0;
+}
+
+static int
+on_rule(const struct nlmsghdr *message, void *counters)
+{
+    struct nftnl_rule *rule = nftnl_rule_alloc();
+    g_autofree char *comment = NULL;
+    FwCount count = { 0 };
+    uint32_t length = 0;
+
+    if (nftnl_rule_nlmsg_parse(message, rule) == 0) {
+        const void *user_data = nftnl_rule_get_data(rule, NFTNL_RULE_USERDATA, &length);
+        bool inet = nftnl_rule_get_u32(rule, NFTNL_RULE_FAMILY) == NFPROTO_INET;
+
+        if (user_data != NULL) {
+            nftnl_udata_parse(user_data, length, on_user_data, &comment);
+        }
+        nftnl_expr_foreach(rule, on_expression, &count);
+        fw_nft_counters_add(counters, inet ? FW_NFT_INET : FW_NFT_BRIDGE,
+                            nftnl_rule_get_str(rule, NFTNL_RULE_CHAIN), comment, count);
+    }
+    nftnl_rule_free(rule);
+    return MNL_CB_OK;
+}
+
+/* With libnftnl, because `list` would also read all set elements.
+ * @chains: (nullable): at least these chains of the inet table; NULL: both tables */
+static FwNftCounters *
+read_counters(const GPtrArray *chains, GError **error)
+{
+    bool all = chains == NULL || chains->len > SINGLE_CHAINS_MAX;
+    int reason = EINTR; /* a transaction came in between */
+
+    for (int tries = 0; reason == EINTR && tries < DUMP_TRIES; tries++) {
+        g_autoptr(FwNftCounters) counters = fw_nft_counters_new();
+
+        reason = 0;
+        for (guint i = 0; reason == 0 && i < (all ? FW_NFT_FAMILIES : chains->len); i++) {
+            reason = query(NFT_MSG_GETRULE, all ? protocols[i] : NFPROTO_INET, FW_NFT_TABLE,
+                           all ? NULL : chains->pdata[i], on_rule, counters);
+        }
+        if (reason == 0) {
+            return g_steal_pointer(&counters);
+        }
+    }
+    q_set_error_errno(error, reason, "cannot read the firewall's counters");
+    return NULL;
+}
+
+GHashTable *
+fw_kernel_counters(FwKernel *kernel, GError **error)
+{
+    if (kernel->content == NULL) {
+        return g_hash_table_new(g_str_hash, g_str_equal);
+    }
+    g_autoptr(FwNftCounters) counters = read_counters(NULL, error);
+    return counters != NULL ? fw_nft_counters_sum(counters, kernel->content) : NULL;
+}
+
+/* ------------------------------------------------------------------ changes by others */
+
+static gboolean
+on_notice(gpointer data)
+{
+    FwKernel *kernel = data;
+
+    kernel->notice_source = 0;
+    kernel->tampered(kernel->data);
+    return G_SOURCE_REMOVE;
+}
+
+static void
+notice_tampering(FwKernel *kernel, const char *culprit)
+{
+    kernel->trusted = false;
+    if (kernel->notice_source == 0) {
+        q_warn("the firewall's nftables tables were changed by %s: restoring them", culprit);
+        kernel->notice_source = g_idle_add_full(G_PRIORITY_HIGH, on_notice, kernel, NULL);
+    }
+}
+
+static const char *
+find_text(const struct nlmsghdr *message, uint16_t type)
+{
+    const struct nlattr *attribute;
+
+    mnl_attr_for_each(attribute, message, sizeof(struct nfgenmsg))
+    {
+        if (mnl_attr_get_type(attribute) == type
+            && mnl_attr_validate(attribute, MNL_TYPE_NUL_STRING) == 0) {
+            return mnl_attr_get_str(attribute);
+        }
+    }
+    return "";
+}
+
+/* Each transaction ends in a NEWGEN message with the name of its process. In all other messages
+ * the table's name is attribute 1. */
+static int
+on_notification(const struct nlmsghdr *message, void *data)
+{
+    FwKernel *kernel = data;
+    const struct nfgenmsg *header = mnl_nlmsg_get_payload(message);
+    char own_name[PROCESS_NAME_BYTES] = "";
+
+    if (NFNL_MSG_TYPE(message->nlmsg_type) != NFT_MSG_NEWGEN) {
+        kernel->touched |=
+            (header->nfgen_family == NFPROTO_INET || header->nfgen_family == NFPROTO_BRIDGE)
+            && strcmp(find_text(message, NFTA_TABLE_NAME), FW_NFT_TABLE) == 0;
+        return MNL_CB_OK;
+    }
+    const char *process = find_text(message, NFTA_GEN_PROC_NAME);
+    prctl(PR_GET_NAME, own_name);
+    if (kernel->touched && strcmp(process, own_name) != 0) {
+        g_autofree char *escaped = g_strescape(process, NULL);
+        g_autofree char *culprit = g_strdup_printf("'%s'", escaped);
+        notice_tampering(kernel, culprit);
+    }
+    kernel->touched = false;
+    return MNL_CB_OK;
+}
+
+/* For when notifications are missing. It does not see changes of set elements. */
+static void
+verify(FwKernel *kernel)
+{
+    g_autoptr(FwNftCounters) counters = kernel->content != NULL ? read_counters(NULL, NULL) : NULL;
+
+    if (counters == NULL || !fw_nft_counters_match(counters, kernel->content)) {
+        notice_tampering(kernel, "another program");
+    }
+}
+
+static void
+read_notifications(FwKernel *kernel)
+{
+    g_autofree char *buffer = g_malloc(MESSAGE_BYTES);
+    bool lost = false;
+
+    while (kernel->monitor != NULL) {
+        ssize_t length = mnl_socket_recvfrom(kernel->monitor, buffer, MESSAGE_BYTES);
+
+        if (length >= 0) {
+            mnl_cb_run(buffer, (size_t)length, 0, 0, on_notification, kernel);
+        } else if (errno == ENOBUFS || errno == ENOSPC) {
+            lost = true;
+        } else if (errno != EINTR) {
+            break;
+        }
+    }
+    if (lost) {
+        kernel->touched = false;
+        verify(kernel);
+    }
+}
+
+static gboolean
+on_monitor(int fd, GIOCondition condition, gpointer kernel)
+{
+    read_notifications(kernel);
+    return G_SOURCE_CONTINUE;
+}
+
+static void
+stop_monitor(FwKernel *kernel)
+{
+    g_clear_handle_id(&kernel->monitor_source, g_source_remove);
+    g_clear_pointer(&kernel->monitor, mnl_socket_close);
+    kernel->touched = false;
+}
+
+static void
+start_monitor(FwKernel *kernel)
+{
+    int size = MONITOR_BUFFER_BYTES;
+
+    if (kernel->monitor != NULL) {
+        return;
+    }
+    kernel->monitor = mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC | SOCK_NONBLOCK);
+    if (kernel->monitor == NULL
+        || mnl_socket_bind(kernel->monitor, 1 << (NFNLGRP_NFTABLES - 1), MNL_SOCKET_AUTOPID) != 0) {
+        q_warn("cannot watch nftables, so changes by other programs will not be undone: %s",
+               g_strerror(errno));
+        stop_monitor(kernel);
+        return;
+    }
+    int fd = mnl_socket_get_fd(kernel->monitor);
+    if (setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &size, sizeof size) != 0) {
+        setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof size);
+    }
+    kernel->monitor_source =
+        g_unix_fd_add_full(G_PRIORITY_HIGH, fd, G_IO_IN | G_IO_ERR, on_monitor, kernel, NULL);
+}
+
+/* ------------------------------------------------------------------ applying */
+
+/* @next: (transfer full on success) (nullable): the content afterwards */
+static bool
+commit(FwKernel *kernel, const char *commands, FwNft *next, GError **error)
+{
+    bool quiet = strnlen(commands, QUIET_BYTES) == QUIET_BYTES;
+    uint32_t generation = quiet ? read_generation() : 0;
+
+    if (quiet) {
+        read_notifications(kernel);
+        stop_monitor(kernel);
+    } else {
+        start_monitor(kernel);
+    }
+    bool done = commands[0] == '\0' || transact(commands, false, error);
+    start_monitor(kernel);
+    kernel->trusted = kernel->trusted && done;
+    if (done && next != NULL) {
+        fw_nft_free(kernel->content);
+        kernel->content = next;
+    }
+    if (done && quiet && read_generation() != generation + 1) {
+        verify(kernel);
+    }
+    return done;
+}
+
+bool
+fw_kernel_run(FwKernel *kernel, const char *commands, GError **error)
+{
+    return commit(kernel, commands, NULL, error);
+}
+
+static bool
+apply_difference(FwKernel *kernel, FwNft *nft, GError **error)
+{
+    g_autoptr(GPtrArray) chains = fw_nft_changed_chains(nft, kernel->content);
+    g_autoptr(FwNftCounters) counters = read_counters(chains, NULL);
+    g_autofree char *commands = fw_nft_difference(nft, kernel->content, counters);
+
+    return commit(kernel, commands, nft, error);
+}
+
+static bool
+replace_tables(FwKernel *kernel, FwNft *nft, GError **error)
+{
+    /* After a restart of the daemon, the kernel most likely has the same rules. */
+    const FwNft *old = kernel->content != NULL ? kernel->content : nft;
+    g_autoptr(FwNftCounters) counters = read_counters(NULL, NULL);
+    g_autofree char *commands = fw_nft_replace(nft, old, counters);
+
+    kernel->trusted = true;
+    return commit(kernel, commands, nft, error);
+}
+
+bool
+fw_kernel_apply(FwKernel *kernel, FwNft *nft, GError **error)
+{
+    g_autoptr(GError) cause = NULL;
+
+    if (!fw_nft_has_tables(nft)) {
+        g_autofree char *commands = fw_nft_replace(nft, NULL, NULL);
+
+        stop_monitor(kernel);
+        g_clear_handle_id(&kernel->notice_source, g_source_remove);
+        g_clear_pointer(&kernel->content, fw_nft_free);
+        fw_nft_free(nft);
+        return !fw_kernel_has_tables() || transact(commands, false, error);
+    }
+    if (fw_kernel_content(kernel) != NULL && apply_difference(kernel, nft, &cause)) {
+        return true;
+    }
+    if (cause != NULL) {
+        q_warn("cannot apply a change, so replacing the firewall's tables: %s", cause->message);
+    }
+    if (!replace_tables(kernel, nft, error)) {
+        fw_nft_free(nft);
+        return false;
+    }
+    return true;
+}
+
+void
+fw_kernel_distrust(FwKernel *kernel)
+{
+    kernel->trusted = false;
+}
+
+FwNft *
+fw_kernel_content(FwKernel *kernel)
+{
+    read_notifications(kernel);
+    return kernel->trusted ? kernel->content : NULL;
+}
+
+FwKernel *
+fw_kernel_new(void (*tampered)(gpointer data), gpointer data)
+{
+    FwKernel *kernel = g_new0(FwKernel, 1);
+
+    kernel->tampered = tampered;
+    kernel->data = data;
+    return kernel;
+}
+
+void
+fw_kernel_free(FwKernel *kernel)
+{
+    stop_monitor(kernel);
+    g_clear_handle_id(&kernel->notice_source, g_source_remove);
+    fw_nft_free(kernel->content);
+    g_free(kernel);
+}

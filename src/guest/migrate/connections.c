@@ -1,0 +1,165 @@
+#include <string.h>
+#include "guest/migrate/source_priv.h"
+#include "guest/port_filter.h"
+#include "netd/conntrack.h"
+#include "netd/firewall_client.h"
+#include "sys/clock.h"
+
+/*
+ * The conntrack entries of the VM's filtered NICs. Without them the target's firewall would take
+ * the next packet of an open connection for the first of a new one. They are copied while the VM
+ * runs, and what has changed is copied after the switch, so none of it adds to the downtime.
+ */
+
+enum {
+    NICS_MAX = 32,
+    REFRESH_MS = 5000,
+    SEND_MS = 5000, /* for one request: a lost target must not hold up the recovery of the VM */
+    REQUEST_BYTES = 128 * 1024,
+};
+
+struct MigrateConnections {
+    NetdConntrackExport *nics[NICS_MAX];
+    int64_t sent_ms;
+    bool finished;
+};
+
+void
+migrate_connections_free(MigrateConnections *connections)
+{
+    for (int i = 0; connections != NULL && i < NICS_MAX; i++) {
+        netd_conntrack_export_free(connections->nics[i]);
+    }
+    g_free(connections);
+}
+
+static gpointer
+cancel_when_late(gpointer data)
+{
+    GCancellable *over = data;
+    GPollFD cancelled;
+
+    if (g_cancellable_make_pollfd(over, &cancelled)) {
+        g_poll(&cancelled, 1, SEND_MS);
+        g_cancellable_release_fd(over);
+        g_cancellable_cancel(over);
+    }
+    return NULL;
+}
+
+static bool
+send_in_time(const GuestMigrate *job, int index, const char *lines, GError **error)
+{
+    g_autoptr(GCancellable) over = g_cancellable_new();
+    GThread *timer = g_thread_new("conntrack", cancel_when_late, over);
+
+    g_cancellable_push_current(over);
+    bool sent = job->send_connections(index, lines, job->ask_data, error);
+    g_cancellable_pop_current(over);
+    g_cancellable_cancel(over);
+    g_thread_join(timer);
+    return sent;
+}
+
+static bool
+send_changes(const GuestMigrate *job, int index, NetdConntrackExport *export, GError **error)
+{
+    g_autofree char *text = netd_conntrack_export_changes(export, error);
+
+    for (const char *rest = text; rest != NULL && *rest != '\0';) {
+        const char *end = strchr(rest + strnlen(rest, REQUEST_BYTES) - 1, '\n') + 1;
+        g_autofree char *lines = g_strndup(rest, (gsize)(end - rest));
+
+        if (!send_in_time(job, index, lines, error)) {
+            return false;
+        }
+        rest = end;
+    }
+    return text != NULL;
+}
+
+static void
+warn(const Source *source, int index, const GError *error)
+{
+    guest_say(&source->job->call,
+              "WARN: net%d: cannot copy the firewall's connection states to node '%s', so open "
+              "connections may hang: %s",
+              index, source->job->target, error->message);
+}
+
+static void
+send_all(Source *source)
+{
+    MigrateConnections *connections = source->connections;
+
+    for (int i = 0; i < NICS_MAX; i++) {
+        g_autoptr(GError) error = NULL;
+
+        if (connections->nics[i] != NULL
+            && !send_changes(source->job, i, connections->nics[i], &error)) {
+            warn(source, i, error);
+            g_clear_pointer(&connections->nics[i], netd_conntrack_export_free);
+        }
+    }
+    connections->sent_ms = q_clock_mono_ms();
+}
+
+void
+migrate_connections_begin(Source *source)
+{
+    const GuestCall *call = &source->job->call;
+
+    if (source->job->send_connections == NULL || !netd_firewall_may_be_on(call->cfs)) {
+        return;
+    }
+    source->connections = g_new0(MigrateConnections, 1);
+    for (int i = 0; i < NICS_MAX; i++) {
+        g_autoptr(GError) error = NULL;
+        uint16_t zone = 0;
+
+        if (!guest_filter_zone(call->vmid, i, &zone, &error)) {
+            warn(source, i, error);
+        } else if (zone != 0) {
+            source->connections->nics[i] = netd_conntrack_export_new(zone);
+        }
+    }
+    send_all(source);
+}
+
+void
+migrate_connections_refresh(Source *source)
+{
+    /* A VM that pauses for the switch meanwhile would wait for this. */
+    if (source->connections != NULL && source->view.qemu == MIGRATION_QEMU_ACTIVE
+        && !source->view.cancel && q_clock_mono_ms() - source->connections->sent_ms > REFRESH_MS
+        && !migration_stops_soon(&source->progress, REFRESH_MS)) {
+        send_all(source);
+    }
+}
+
+void
+migrate_connections_finish(Source *source)
+{
+    MigrateConnections *connections = source->connections;
+
+    if (connections == NULL || connections->finished) {
+        return;
+    }
+    connections->finished = true;
+    send_all(source);
+    for (int i = 0; i < NICS_MAX; i++) {
+        if (connections->nics[i] != NULL) {
+            migrate_stamp(&source->job->call, "net%d: copied the state of %u connections", i,
+                          netd_conntrack_export_count(connections->nics[i]));
+        }
+    }
+}
+
+bool
+guest_incoming_connections(uint32_t vmid, int index, const char *lines, GError **error)
+{
+    uint16_t zone = 0;
+
+    return guest_filter_zone(vmid, index, &zone, error)
+           && (zone == 0 || netd_conntrack_import(zone, lines, error));
+}

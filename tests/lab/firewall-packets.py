@@ -1,0 +1,463 @@
+#!/usr/bin/env python3
+"""Sends and observes single packets inside a lab host, for the firewall tests.
+
+The VMs need no operating system: frames are injected through QEMU's filter-redirector (see
+firewall-lib.sh), and a frame has reached a VM when it leaves through the VM's tap. "outside" is a
+veth port of vmbr0. Each packet has a source port, or an ICMP identifier, of its own.
+"""
+import collections
+import ctypes
+import ipaddress
+import json
+import os
+import random
+import select
+import socket
+import struct
+import subprocess
+import sys
+import time
+
+TCP, UDP, ICMP, ICMPV6 = 6, 17, 1, 58
+PROTOCOLS = {"tcp": TCP, "udp": UDP, "icmp": ICMP}
+SYN, RST, ACK = 2, 4, 16
+ALL_ETHER_TYPES, SO_ATTACH_FILTER, SO_RCVBUFFORCE = 3, 26, 33
+OUTSIDE_MAC = bytes.fromhex("0200000000ee")
+BROADCAST = b"\xff" * 6
+OUTSIDE = {4: "198.51.100.9", 6: "fd00:77::9"}
+HOST = {4: "198.51.100.1", 6: "fd00:77::1"}
+PEERS = {4: [f"198.51.100.{n}" for n in (9, 10, 70, 130)] + ["10.77.0.99"],
+         6: [f"fd00:77::{n}" for n in ("9", "a", "1:9")]}
+FIRST_ID, LAST_ID = 10000, 30000
+ALLOWED_PORT, FORBIDDEN_PORT = 7, 9
+
+Packet = collections.namedtuple("Packet", "source dest protocol sport dport flags", defaults=[SYN])
+
+
+def run(command, text=None):
+    return subprocess.run(command, shell=True, input=text, text=True, check=True, stdout=subprocess.PIPE).stdout
+
+
+def vmid_of(place):
+    return int(place.removeprefix("vm"))
+
+
+def mac_of(place):
+    if place == "outside":
+        return OUTSIDE_MAC
+    if place == "host":
+        with open("/sys/class/net/vmbr0/address") as file:
+            return bytes.fromhex(file.read().replace(":", ""))
+    return bytes.fromhex(f"020000000{vmid_of(place)}")
+
+
+def address_of(place, family):
+    if place.startswith("vm"):
+        return f"198.51.100.{vmid_of(place) + 100}" if family == 4 else f"fd00:77::{vmid_of(place)}"
+    return (OUTSIDE if place == "outside" else HOST)[family]
+
+
+# --- frames -------------------------------------------------------------------------------------
+
+def checksum(data):
+    total = sum(struct.unpack(f"!{len(data) // 2}H", data))
+    while total >> 16:
+        total = (total & 0xffff) + (total >> 16)
+    return struct.pack("!H", total ^ 0xffff or 0xffff)
+
+
+def ip_packet(packet, seq=1, ack=0):
+    source, dest = ipaddress.ip_address(packet.source), ipaddress.ip_address(packet.dest)
+    protocol = ICMPV6 if packet.protocol == ICMP and source.version == 6 else packet.protocol
+    if protocol == TCP:
+        body, at = struct.pack("!HHIIBBHHH", packet.sport, packet.dport, seq, ack, 0x50, packet.flags, 9999, 0, 0), 16
+    elif protocol == UDP:
+        body, at = struct.pack("!HHHH", packet.sport, packet.dport, 8, 0), 6
+    else:
+        body, at = struct.pack("!BBHHH", 8 if protocol == ICMP else 128, 0, 0, packet.sport, 1), 2
+    addresses = source.packed + dest.packed
+    pseudo = b"" if protocol == ICMP else addresses + struct.pack("!HH", protocol, len(body))
+    body = body[:at] + checksum(pseudo + body) + body[at + 2:]
+    if source.version == 6:
+        return struct.pack("!IHBB", 6 << 28, len(body), protocol, 64) + addresses + body
+    head = struct.pack("!BBHIBB", 0x45, 0, 20 + len(body), 0x4000, 64, protocol)
+    return head + checksum(head + addresses) + addresses + body
+
+
+def frame(source_mac, dest_mac, data, tags=()):
+    tagged = b"".join(struct.pack("!HH", kind, 5) for kind in tags)
+    return dest_mac + source_mac + tagged + (b"\x08\x00" if data[0] >> 4 == 4 else b"\x86\xdd") + data
+
+
+def transport_of(data):
+    """(protocol, source port or identifier, destination port, TCP flags) of an Ethernet frame, or None."""
+    while data[12:14] in (b"\x81\x00", b"\x88\xa8"):
+        data = data[4:]
+    if data[12:14] not in (b"\x08\x00", b"\x86\xdd"):
+        return None
+    protocol, body = (data[23], data[34:]) if data[12] == 8 else (data[20], data[54:])
+    if protocol in (TCP, UDP):
+        return protocol, *struct.unpack("!HH", body[:4]), body[13] if protocol == TCP else 0
+    if (protocol, body[0]) in ((ICMP, 8), (ICMPV6, 128)):
+        return ICMP, struct.unpack("!H", body[4:6])[0], 0, 0
+    return None
+
+
+def sniffer():
+    """A socket for the short frames on all interfaces; long ones are those of migrations."""
+    listener = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ALL_ETHER_TYPES))
+    # load the length; if above 100 return 0, else return 100
+    steps = ((0x80, 0, 0, 0), (0x25, 0, 1, 100), (6, 0, 0, 0), (6, 0, 0, 100))
+    program = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
+    listener.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack("HP", len(steps), ctypes.addressof(program)))
+    listener.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 32 << 20)
+    return listener
+
+
+def prepare_host():
+    if os.path.exists("/sys/class/net/outside"):
+        return
+    lines = ["link add outside type veth peer name outside-end", "link set outside address fe:00:00:00:00:ee",
+             "link set outside-end addrgenmode none arp off up", "link set outside addrgenmode none master vmbr0 up",
+             f"address add {HOST[4]}/24 dev vmbr0", f"address add {HOST[6]}/64 dev vmbr0 nodad"]
+    for family in (4, 6):
+        neighbours = [(peer, "outside") for peer in PEERS[family]] + [(address_of("vm100", family), "vm100")]
+        lines += [f"neigh replace {address} lladdr {mac_of(place).hex(':')} dev vmbr0" for address, place in neighbours]
+    run("ip -batch -", "\n".join(lines) + "\n")
+
+
+class Wire:
+    """Sends from the VMs, the host and the outside, and records what arrives at each."""
+
+    def __init__(self):
+        prepare_host()
+        self.arrived = set()  # (place, protocol, source port, destination port)
+        self.resets = set()  # destination ports
+        self.other = set()  # (place, Ethernet frame) of what is not IP
+        self.senders = {}
+        self.sniffer = sniffer()
+        # A raw socket gets what has passed the input hook.
+        self.local = {socket.socket(family, socket.SOCK_RAW, protocol): (family, protocol)
+                      for family, icmp in ((socket.AF_INET, ICMP), (socket.AF_INET6, ICMPV6))
+                      for protocol in (TCP, UDP, icmp)}
+        for listener in self.local:
+            listener.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 8 << 20)
+
+    def send_frame(self, place, data):
+        if place not in self.senders and place == "outside":
+            self.senders[place] = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0)
+            self.senders[place].bind(("outside-end", 0))
+        elif place not in self.senders:
+            self.senders[place] = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+            self.senders[place].bind(("127.0.0.1", 8000 + vmid_of(place)))
+            self.senders[place].connect(("127.0.0.1", 7000 + vmid_of(place)))
+        self.senders[place].sendall(data if place == "outside" else struct.pack("!I", len(data)) + data)
+
+    def send(self, sender, receiver, packet, **numbers):
+        data = ip_packet(packet, **numbers)
+        if sender != "host":
+            self.send_frame(sender, frame(mac_of(sender), mac_of(receiver), data))
+            return
+        with socket.socket(socket.AF_INET6 if ":" in packet.dest else socket.AF_INET, socket.SOCK_RAW,
+                           socket.IPPROTO_RAW) as raw:
+            try:
+                raw.sendto(data, (packet.dest, 0))
+            except PermissionError:
+                pass  # the output hook has dropped it
+
+    def note_frame(self, data, interface, direction):
+        place = "outside" if interface == "outside" else f"vm{interface[3:6]}" if interface.startswith("tap") else None
+        found = transport_of(data)
+        if found is not None and found[3] & RST:
+            self.resets.add(found[2])
+        elif place is not None and direction == socket.PACKET_OUTGOING:
+            if found is None:
+                self.other.add((place, data))
+            else:
+                self.arrived.add((place, *found[:3]))
+
+    def note_local(self, data, family, protocol):
+        body = data[20:] if family == socket.AF_INET else data
+        if protocol in (TCP, UDP):
+            self.arrived.add(("host", protocol, *struct.unpack("!HH", body[:4])))
+        elif body[0] in (8, 128):
+            self.arrived.add(("host", ICMP, struct.unpack("!H", body[4:6])[0], 0))
+
+    def wait(self, seconds, done=lambda: False):
+        deadline = time.monotonic() + seconds
+        while True:
+            ready = select.select([self.sniffer, *self.local], [], [], 0)[0]
+            if not ready and (done() or time.monotonic() > deadline):
+                return done()
+            for listener in ready or select.select([self.sniffer, *self.local], [], [], 0.02)[0]:
+                data, origin = listener.recvfrom(200)
+                if listener is self.sniffer:
+                    self.note_frame(data, origin[0], origin[2])
+                else:
+                    self.note_local(data, *self.local[listener])
+
+    def has(self, receiver, packet):
+        return (receiver, packet.protocol, packet.sport, packet.dport) in self.arrived
+
+
+def fresh_ids(count):
+    """Source ports that no earlier packet on this host has had, so that no conntrack entry applies."""
+    with open("/run/packet-ids", "a+") as file:
+        first = file.tell()
+        file.write("." * count)
+    return [FIRST_ID + (first + n) % (LAST_ID - FIRST_ID) for n in range(count)]
+
+
+def between(sender, receiver, family, protocol, sport, dport):
+    return Packet(address_of(sender, family), address_of(receiver, family), protocol, sport,
+                  0 if protocol == ICMP else dport)
+
+
+# --- commands -----------------------------------------------------------------------------------
+
+def probe(sender, receiver, protocol, *ports):
+    """Prints the destination ports that a first packet reaches."""
+    wire = Wire()
+    packets = [between(sender, receiver, 4, PROTOCOLS[protocol], sport, int(port))
+               for sport, port in zip(fresh_ids(len(ports)), ports)]
+    for packet in packets:
+        wire.send(sender, receiver, packet)
+    wire.wait(0.2, lambda: all(wire.has(receiver, packet) for packet in packets))
+    print(*[port for port, packet in zip(ports, packets) if wire.has(receiver, packet)])
+
+
+def spoof(vm):
+    """Prints which of the VM's frames get out. It may use only its own addresses, and no port 9."""
+    wire = Wire()
+    own = mac_of(vm)
+
+    def udp(port, sport, source=None, source_mac=own, tags=()):
+        packet = between(vm, "outside", 4, UDP, sport, port)
+        packet = packet._replace(source=source or packet.source)
+        return frame(source_mac, OUTSIDE_MAC, ip_packet(packet), tags), lambda: wire.has("outside", packet)
+
+    def arp(source, tag=b""):
+        body = bytes.fromhex("0001080006040001") + own + socket.inet_aton(source) + bytes(9) + bytes([len(tag)])
+        return BROADCAST + own + tag + b"\x08\x06" + body, lambda: any(body in data for _, data in wire.other)
+
+    ids = iter(fresh_ids(7))
+    cases = {
+        "foreign-mac": udp(7, next(ids), source_mac=mac_of("vm199")),
+        "foreign-ip": udp(7, next(ids), source="198.51.100.77"),
+        "foreign-arp": arp("198.51.100.77"),
+        "foreign-arp-tagged": arp("198.51.100.77", b"\x81\x00\x00\x05"),
+        "arp-probe": arp("0.0.0.0"),
+        "arp": arp(address_of(vm, 4)),
+        "forbidden-tagged": udp(9, next(ids), tags=[0x8100]),
+        "forbidden-802.1ad": udp(9, next(ids), tags=[0x88a8]),
+        "two-tags": udp(7, next(ids), tags=[0x8100, 0x8100]),
+        "tagged": udp(7, next(ids), tags=[0x8100]),
+        "plain": udp(7, next(ids)),
+    }
+    for data, _ in cases.values():
+        wire.send_frame(vm, data)
+    wire.wait(30, cases["plain"][1])
+    print(*[name for name, (_, passed) in cases.items() if passed()])
+
+
+def connections_of(vm, count):
+    """Two in ten are UDP, and half are IPv6."""
+    return [between(vm, "outside", 4 if n % 2 else 6, UDP if n % 10 < 2 else TCP, LAST_ID + n, 443)
+            for n in range(int(count))]
+
+
+def reply_to(packet, flags):
+    return Packet(packet.dest, packet.source, packet.protocol, packet.dport, packet.sport, flags)
+
+
+def exchange(wire, sender, receiver, packets, seconds, **numbers):
+    """Returns how many of the packets arrive."""
+    wire.arrived.clear()
+    for at in range(0, len(packets), 100):
+        chunk = packets[at:at + 100]
+        for packet in chunk:
+            wire.send(sender, receiver, packet, **numbers)
+        wire.wait(seconds, lambda chunk=chunk: all(wire.has(receiver, packet) for packet in chunk))
+    return sum(wire.has(receiver, packet) for packet in packets)
+
+
+def connect(vm, count):
+    """The VM opens connections to the outside. Prints how many handshakes complete."""
+    wire = Wire()
+    packets = connections_of(vm, count)
+    exchange(wire, vm, "outside", packets, 10, seq=1)
+    exchange(wire, "outside", vm, [reply_to(packet, SYN | ACK) for packet in packets], 10, seq=1, ack=2)
+    print(exchange(wire, vm, "outside", [packet._replace(flags=ACK) for packet in packets], 10, seq=2, ack=2))
+
+
+def poke(vm, count):
+    """The far ends of those connections send first. Prints how many reach the VM."""
+    packets = [reply_to(packet, ACK) for packet in connections_of(vm, count)]
+    print(exchange(Wire(), "outside", vm, packets, 0.5, seq=2, ack=2))
+
+
+def stream(vm):
+    """Floods the network with an allowed and a forbidden packet for the VM, until it is killed."""
+    sender = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0)
+    sender.bind(("vmbr0", 0))
+    frames = [frame(OUTSIDE_MAC, BROADCAST, ip_packet(between("outside", vm, 4, UDP, 999, port)))
+              for port in (ALLOWED_PORT, FORBIDDEN_PORT)]
+    while True:
+        for count in range(20):
+            sender.send(frames[count > 0])
+            time.sleep(0.002)
+
+
+def watch(path):
+    """Appends "HOST TAP PORT" to a file for each packet of the stream that reaches a VM."""
+    listener = sniffer()
+    # Only what is sent, from port 999: Python is too slow to see each frame on each interface.
+    steps = ((0x20, 0, 0, 0xfffff004), (0x15, 0, 3, socket.PACKET_OUTGOING), (0x28, 0, 0, 34), (0x15, 0, 1, 999),
+             (6, 0, 0, 100), (6, 0, 0, 0))
+    program = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
+    listener.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack("HP", len(steps), ctypes.addressof(program)))
+    with open(path, "a", buffering=1) as file:
+        print(socket.gethostname(), "watches", file=file)
+        while True:
+            data, origin = listener.recvfrom(100)
+            found = transport_of(data)
+            if origin[0].startswith("tap") and found is not None and found[:2] == (UDP, 999):
+                print(socket.gethostname(), origin[0], found[2], file=file)
+
+
+# --- simulate against the kernel ----------------------------------------------------------------
+
+PORTS = [22, 25, 53, 80, 135, 443, 445, 1900, 3306, 5900, 6665, 8080]
+
+
+def random_address(dice, family, names):
+    pool = PEERS[family] + [address_of(place, family) for place in ("host", "vm100", "vm101")]
+    first, last = sorted(dice.sample(pool, 2), key=ipaddress.ip_address)
+    network = ipaddress.ip_network(f"{first}/{dice.choice((25, 26, 30) if family == 4 else (64, 112, 124))}", False)
+    return dice.choice([first, str(network), f"{first}-{last}", f"{first},{last}", f"one{family}", *names])
+
+
+def random_rule(dice, sets, interface=None):
+    direction, action = dice.choice(["IN", "OUT"]), dice.choice(["ACCEPT", "ACCEPT", "DROP", "REJECT"])
+    family = dice.choice((4, 4, 6))
+    options = [f"-i {interface}"] if interface and dice.random() < 0.15 else []
+    options += [f"-{side} {random_address(dice, family, sets)}" for side in ("source", "dest") if dice.random() < 0.45]
+    kind = dice.random()
+    if kind < 0.2:
+        action = f"{dice.choice(['SSH', 'Web', 'DNS', 'Ping', 'SMB', 'MySQL'])}({action})"
+    elif kind < 0.3:
+        options.append("-p icmp -icmp-type echo-request" if family == 4 else "-p ipv6-icmp")
+    elif kind < 0.95:
+        ports = [str(port) if dice.random() < 0.7 else f"{port}:{port + 400}" for port in dice.sample(PORTS, 3)]
+        options.append(f"-p {dice.choice(['tcp', 'udp'])} -dport {','.join(ports[:dice.randint(1, 3)])}")
+    if dice.random() < 0.1:
+        options.append("-log info")
+    return " ".join([("|" if dice.random() < 0.05 else "") + direction, action, *options])
+
+
+def random_set(dice, name, filler=0):
+    entries = {dice.choice(["198.51.100.0/24", "198.51.100.0/25", "198.51.100.128/25"]), "fd00:77::/112"}
+    entries |= {dice.choice(["", "!"]) + peer for peer in dice.sample(PEERS[4] + PEERS[6], 4)}
+    entries |= {f"10.{n // 250 + 100}.{n % 250}.0/{dice.choice((25, 28, 32))}" for n in range(filler)}
+    return [f"[IPSET {name}]", *sorted(entries)]
+
+
+def random_files(dice):
+    def rules(count, sets, interface=None, groups=()):
+        return [f"GROUP {dice.choice(groups)}" if groups and dice.random() < 0.15
+                else random_rule(dice, sets, interface) for _ in range(count)]
+
+    def options():
+        return ["[OPTIONS]", "enable: 1", f"policy_in: {dice.choice(['ACCEPT', 'DROP', 'REJECT'])}",
+                f"policy_out: {dice.choice(['ACCEPT', 'ACCEPT', 'ACCEPT', 'DROP', 'REJECT'])}"]
+
+    sets, groups = ["+small", "+dc/large"], ["first", "second"]
+    files = {"firewall/cluster.fw": [
+        *options(), "[ALIASES]", f"one4 {dice.choice(PEERS[4])}", f"one6 {dice.choice(PEERS[6])}",
+        *random_set(dice, "small"), *random_set(dice, "large", 300), "[IPSET blacklist]", dice.choice(PEERS[4][1:]),
+        "[RULES]", *rules(8, sets, "vmbr0", groups), "[group first]", *rules(5, sets), "[group second]", *rules(5, sets)]}
+    files[f"nodes/{socket.gethostname()}/host.fw"] = ["[RULES]", *rules(6, sets, "eth1", groups)]
+    for vmid in (100, 101):
+        files[f"firewall/{vmid}.fw"] = [*options(), *random_set(dice, "own"), "[RULES]",
+                                        *rules(14, [*sets, "+own"], "net0", groups)]
+    return {path: "\n".join(lines) + "\n" for path, lines in files.items()}
+
+
+def netd(op):
+    with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as link:
+        link.connect("/run/quorate/netd.sock")
+        for request in ({"op": "hello", "program": "test", "version": 1}, {"id": 1, "op": op}):
+            link.send(json.dumps(request).encode())
+            response = json.loads(link.recv(65536))
+        return response["ok"]
+
+
+def line_counts():
+    return collections.Counter({origin: count[0] for origin, count in netd("firewall.counters")["counters"].items()
+                                if ".fw:" in origin})
+
+
+def simulate(sender, receiver, packet):
+    """Returns the verdict, and the lines of files that decide a step."""
+    protocol = next(name for name, number in PROTOCOLS.items() if number == packet.protocol)
+    ports = "" if packet.protocol == ICMP else f"--sport {packet.sport} --dport {packet.dport}"
+    lines = subprocess.run(f"pve-firewall simulate --from {sender} --to {receiver} --protocol {protocol} {ports} "
+                           f"--source {packet.source} --dest {packet.dest}".split(),
+                           text=True, check=True, stdout=subprocess.PIPE).stdout.splitlines()
+    reasons = [line.split()[4] for line in lines if line.startswith("STEP:")]
+    return lines[-1].removeprefix("ACTION: "), [reason for reason in reasons if ".fw:" in reason]
+
+
+def random_trial(dice, sport):
+    sender, receiver = dice.choice([("outside", "vm100"), ("outside", "vm101"), ("vm100", "outside"),
+                                    ("vm100", "vm101"), ("vm101", "vm100"), ("outside", "host"), ("vm101", "host"),
+                                    ("host", "vm100"), ("host", "outside")])
+    family = dice.choice((4, 4, 6))
+    packet = between(sender, receiver, family, dice.choice((TCP, TCP, UDP, UDP, ICMP)), sport, dice.choice(PORTS))
+    peer = dice.choice(PEERS[family])
+    if "outside" in (sender, receiver):
+        packet = packet._replace(**{"source" if sender == "outside" else "dest": peer})
+    return sender, receiver, packet
+
+
+def compare(seed, count):
+    """Writes random rules for the host and VMs 100 and 101, and prints where simulate and the kernel disagree."""
+    dice = random.Random(int(seed))
+    wire = Wire()
+    for path, text in random_files(dice).items():
+        with open(f"/etc/pve/{path}", "w") as file:
+            file.write(text)
+    status = netd("firewall.status")
+    if status["status"] != "current":
+        sys.exit(f"the rules are not in force: {status}")
+    trials = [random_trial(dice, sport) for sport in fresh_ids(int(count))]
+    outcomes = [simulate(*trial) for trial in trials]
+    expected = line_counts() + collections.Counter(line for _, lines in outcomes for line in lines)
+    wire.wait(0)
+    for trial in trials:
+        wire.send(*trial)
+        wire.wait(0)
+
+    def wrong(trial, verdict):
+        _, receiver, packet = trial
+        reset = packet.protocol == TCP and packet.sport in wire.resets
+        return (wire.has(receiver, packet) != (verdict == "ACCEPT")
+                or (packet.protocol == TCP and verdict != "ACCEPT" and reset != (verdict == "REJECT")))
+
+    def mismatches():
+        return [(trial, outcome) for trial, outcome in zip(trials, outcomes) if wrong(trial, outcome[0])]
+
+    wire.wait(10, lambda: not mismatches() and line_counts() == expected)
+    wire.wait(0.1)
+    for trial, outcome in mismatches():
+        print("the kernel disagrees with", outcome, "for", *trial)
+    counted = line_counts()
+    for line in sorted((counted - expected) + (expected - counted)):
+        print(f"{line} has counted {counted[line]} packets instead of {expected[line]}")
+    verdicts = collections.Counter(verdict for verdict, _ in outcomes)
+    print(f"{len(trials)} packets:", ", ".join(f"{verdicts[name]} {name}" for name in ("ACCEPT", "DROP", "REJECT")))
+
+
+if __name__ == "__main__":
+    commands = (probe, spoof, connect, poke, stream, watch, compare)
+    {command.__name__: command for command in commands}[sys.argv[1]](*sys.argv[2:])
