@@ -5,6 +5,7 @@ import { bytes, duration, percent } from '../core/text.ts';
 import { cluster, guests, ha, nodes, status } from '../live/store.ts';
 import { Button } from '../parts/dialog.tsx';
 import { changes, openForm } from '../parts/form.tsx';
+import { lazy } from '../parts/lazy.tsx';
 import { Card, Page, Show, Tabs, useLoad } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
@@ -23,6 +24,8 @@ import { StorageConfig } from './storage-config.tsx';
 import { ClusterLogPage, ClusterTasks } from './tasks.tsx';
 import { Timeline } from './timeline.tsx';
 import { WhatIf } from './what-if.tsx';
+
+const Notifications = lazy(async () => (await import('./notifications.tsx')).Notifications);
 
 const Nodes = () => (
     <Table
@@ -228,6 +231,7 @@ export const Datacenter = ({ tab, part }: { tab: string | undefined; part: strin
             { id: 'permissions', title: t('Permissions'), render: () => <Permissions part={part} /> },
             { id: 'pools', title: t('Pools'), render: () => <Pools /> },
             { id: 'cluster', title: t('Cluster'), render: () => <ClusterPage /> },
+            { id: 'notifications', title: t('Notifications'), render: () => <Notifications part={part} /> },
             { id: 'options', title: t('Options'), render: () => <Options /> },
             { id: 'tasks', title: t('Tasks'), render: () => <ClusterTasks /> },
             { id: 'log', title: t('Cluster log'), render: () => <ClusterLogPage /> },

@@ -24,6 +24,7 @@ import { Meter, State } from '../parts/status.tsx';
 import { Button } from '../parts/dialog.tsx';
 import { said, t } from '../words/words.ts';
 import { consequences } from './what-if.tsx';
+import { NotificationWarning } from './deliveries.tsx';
 import { Doings } from './doings.tsx';
 import { protect } from './ha-forms.tsx';
 import { downSince, lossOf, useFailovers, type Failover } from './timeline.tsx';
@@ -410,6 +411,7 @@ export function Overview() {
     return (
         <div class="overview">
             <Verdict />
+            <NotificationWarning />
             <Doings />
             <div class="grid four">
                 <Votes />

@@ -19,6 +19,7 @@ import { Card, Facts, Show, useLoad } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
 import { Table, type Column } from '../parts/table.tsx';
 import { t } from '../words/words.ts';
+import { FenceDeliveries } from './deliveries.tsx';
 import { Doings } from './doings.tsx';
 
 /** Sentences for what matters most; the rest is shown in the manager's own words. */
@@ -43,7 +44,7 @@ const SENTENCES: Record<string, string> = {
     'move-failed': later('The move of {sid} failed'),
     'start-failed-relocating': later('{sid} did not start on {node}: it is tried elsewhere'),
     'start-policy-exhausted': later('{sid} did not start anywhere: it is in error'),
-    notification: later('Administrators were told: {kind} {node}'),
+    notification: later('Notification event for {node}: {kind}'),
     'crm-command': later('Command: {argv}'),
     'disarm-complete': later('High availability is disarmed'),
     rearming: later('High availability is armed again'),
@@ -216,6 +217,7 @@ function outcomeOf(failover: Failover): [string, ComponentChildren][] {
             t('Fenced by'),
             failover.fenced_s && (byPower ? t('its power device') : t('its watchdog: its lease has run out')),
         ],
+        [t('Notifications'), failover.fenced_s && <FenceDeliveries failover={failover} />],
     ];
 }
 

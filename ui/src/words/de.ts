@@ -1,7 +1,9 @@
+import { deNotify } from './de-notify.ts';
 import { deTimes } from './de-times.ts';
 
 /** German, by the English sentence. tests/ui/words.test.ts finds what is missing and what is no longer used. */
 export const de: Record<string, string> = {
+    ...deNotify,
     ...deTimes,
     'There is no guest {vmid}, or you may not see it.': 'Es gibt keinen Gast {vmid}, oder Sie dürfen ihn nicht sehen.',
     'Connect now': 'Jetzt verbinden',
@@ -758,7 +760,6 @@ export const de: Record<string, string> = {
     '{sid} did not start on {node}: it is tried elsewhere':
         '{sid} startete nicht auf {node}: Es wird anderswo versucht',
     '{sid} did not start anywhere: it is in error': '{sid} startete nirgends: Fehlerzustand',
-    'Administrators were told: {kind} {node}': 'Administratoren wurden benachrichtigt: {kind} {node}',
     'Command: {argv}': 'Befehl: {argv}',
     'High availability is disarmed': 'Hochverfügbarkeit ist entschärft',
     'High availability is armed again': 'Hochverfügbarkeit ist wieder scharf',
