@@ -3,6 +3,7 @@
 import gzip
 import http.client
 import json
+import os
 import pathlib
 import ssl
 import statistics
@@ -27,9 +28,16 @@ def create_token() -> str:
     return f"{token['full-tokenid']}={token['value']}"
 
 
+def daemons_cpu_ms() -> float:
+    """CPU time of the daemons that serve a request. Unlike the latency, it does not depend on other load."""
+    pids = subprocess.run(["pgrep", "-x", "quorate-(apid|proxyd|cfsd)"], check=True, stdout=subprocess.PIPE, text=True)
+    fields = [pathlib.Path(f"/proc/{pid}/stat").read_text().split() for pid in pids.stdout.split()]
+    return sum(int(one[13]) + int(one[14]) for one in fields) * 1000 / os.sysconf("SC_CLK_TCK")
+
+
 def measure(link: http.client.HTTPSConnection, token: str, path: str, encoding: str) -> tuple[float, bytes]:
     """Prints the result, and returns the median in ms and the last body."""
-    took_ms, body = [], b""
+    took_ms, body, cpu_ms = [], b"", daemons_cpu_ms()
     for _ in range(int(sys.argv[1])):
         start = time.monotonic()
         link.request("GET", path, headers={"Authorization": f"Bearer {token}", "Accept-Encoding": encoding})
@@ -39,7 +47,8 @@ def measure(link: http.client.HTTPSConnection, token: str, path: str, encoding: 
         assert response.status == 200, response.status
     median_ms = statistics.median(took_ms)
     print(json.dumps({"path": path, "encoding": encoding, "bytes": len(body), "min_ms": round(min(took_ms), 1),
-                      "p50_ms": round(median_ms, 1), "max_ms": round(max(took_ms), 1)}))
+                      "p50_ms": round(median_ms, 1), "max_ms": round(max(took_ms), 1),
+                      "cpu_ms": round((daemons_cpu_ms() - cpu_ms) / len(took_ms), 1)}))
     return median_ms, gzip.decompress(body) if encoding == "gzip" else body
 
 
@@ -49,8 +58,8 @@ def main() -> None:
     context = ssl.create_default_context(cafile="/etc/pve/pve-root-ca.pem")
     link = http.client.HTTPSConnection("127.0.0.1", 8006, context=context, timeout=60)
     measure(link, token, "/api2/json/cluster/resources", "gzip")
-    for encoding in ("gzip", "identity"):
-        median_ms, body = measure(link, token, "/metrics", encoding)
+    results = [measure(link, token, "/metrics", encoding) for encoding in ("gzip", "identity")]
+    for median_ms, body in results:
         assert body.count(b"\npve_guest_info{") == VMS
         if median_ms > LIMIT_MS:
             sys.exit(f"more than {LIMIT_MS} ms")
