@@ -74,8 +74,14 @@ is_variable(const char *part)
     return part[0] == '{';
 }
 
-/* How well @pattern ("/nodes/{node}/qemu") fits: the number of literal parts + 1; 0: not. A last
- * {volume} takes the rest, for volume ids have slashes and not every caller escapes them. Looked at
+/* Volume ids and networks have slashes, and not every caller escapes them. */
+static bool
+takes_rest(const char *last_part)
+{
+    return strcmp(last_part, "{volume}") == 0 || strcmp(last_part, "{cidr}") == 0;
+}
+
+/* How well @pattern ("/nodes/{node}/qemu") fits: the number of literal parts + 1; 0: not. Looked at
  * for every row at every call: nothing is copied. */
 static int
 fit(const char *pattern, char **parts)
@@ -93,7 +99,7 @@ fit(const char *pattern, char **parts)
                 return 0;
             }
             literal++;
-        } else if (strcmp(pattern, "{volume}") == 0) {
+        } else if (takes_rest(pattern)) {
             return literal;
         }
         pattern += length;
@@ -104,8 +110,7 @@ static bool
 put_variable(JsonObject *raw, const char *part, char **values, GError **error)
 {
     g_autofree char *name = g_strndup(part + 1, strlen(part) - 2);
-    g_autofree char *value =
-        strcmp(name, "volume") == 0 ? g_strjoinv("/", values) : g_strdup(values[0]);
+    g_autofree char *value = takes_rest(part) ? g_strjoinv("/", values) : g_strdup(values[0]);
     JsonNode *before = json_object_get_member(raw, name);
 
     if (before != NULL && !JSON_NODE_HOLDS_NULL(before)

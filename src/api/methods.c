@@ -9,6 +9,7 @@
 #include "api/cluster/resources.h"
 #include "api/access/methods.h"
 #include "api/console.h"
+#include "api/firewall/methods.h"
 #include "api/ha/methods.h"
 #include "api/ha/history.h"
 #include "api/ha/insight.h"
@@ -50,6 +51,14 @@ static const ApiMethod *const *const tables[] = {
     api_cluster_mapping_methods,
     api_tasks_methods,
     api_bulk_methods,
+    api_firewall_option_methods,
+    api_firewall_rule_methods,
+    api_firewall_name_methods,
+    api_firewall_entry_methods,
+    api_firewall_log_methods,
+    api_firewall_status_methods,
+    api_firewall_simulate_methods,
+    api_firewall_command_methods,
     api_ha_methods,
     api_ha_insight_methods,
     api_ha_history_methods,

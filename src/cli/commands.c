@@ -1,5 +1,6 @@
 #include "cli/commands.h"
 #include <string.h>
+#include "cli/pve_firewall.h"
 #include "cli/pvecm.h"
 #include "cli/ha_manager.h"
 #include "cli/pvesh.h"
@@ -11,8 +12,8 @@
 
 /* Every command of the house; a new file of rows adds its program here. */
 static const CliProgram *const programs[] = {
-    &cli_pvecm, &cli_ha_manager, &cli_pvesh,      &cli_pvesm,
-    &cli_pvesr, &cli_pveum,      &cli_pveversion, &cli_qm,
+    &cli_pvecm, &cli_ha_manager, &cli_pve_firewall, &cli_pvesh, &cli_pvesm,
+    &cli_pvesr, &cli_pveum,      &cli_pveversion,   &cli_qm,
 };
 
 const CliProgram *

@@ -1,5 +1,6 @@
 /* The addresses of this host, of the other nodes and of the witness. */
 #include "firewall/load.h"
+#include <gio/gio.h>
 #include <ifaddrs.h>
 #include <netdb.h>
 #include <netinet/in.h>
@@ -32,20 +33,58 @@ fw_address_from_socket(const struct sockaddr *socket)
 }
 
 bool
+fw_address_is_loopback(const FwAddress *address)
+{
+    return fw_prefix_contains(&(FwPrefix){ { 4, { 127 } }, 8 }, address)
+           || fw_prefix_contains(&(FwPrefix){ { 6, { [15] = 1 } }, 128 }, address);
+}
+
+bool
 fw_address_is_local(const FwAddress *address)
 {
-    static const FwPrefix local[] = {
-        { { 4, { 127 } }, 8 },
-        { { 6, { [15] = 1 } }, 128 },
-        { { 6, { 0xfe, 0x80 } }, 10 },
-    };
+    return fw_address_is_loopback(address)
+           || fw_prefix_contains(&(FwPrefix){ { 6, { 0xfe, 0x80 } }, 10 }, address);
+}
 
-    for (size_t i = 0; i < G_N_ELEMENTS(local); i++) {
-        if (fw_prefix_contains(&local[i], address)) {
-            return true;
+/* Connecting a UDP socket only looks up the route. */
+static FwAddress
+source_for(const FwAddress *remote)
+{
+    enum { ANY_PORT = 9 };
+    g_autoptr(GInetAddress) address = g_inet_address_new_from_bytes(
+        remote->bytes, remote->family == 4 ? G_SOCKET_FAMILY_IPV4 : G_SOCKET_FAMILY_IPV6);
+    g_autoptr(GSocketAddress) peer = g_inet_socket_address_new(address, ANY_PORT);
+    g_autoptr(GSocket) socket = g_socket_new(g_inet_address_get_family(address),
+                                             G_SOCKET_TYPE_DATAGRAM, G_SOCKET_PROTOCOL_UDP, NULL);
+    struct sockaddr_storage local = { 0 };
+    socklen_t length = sizeof local;
+
+    if (socket == NULL || !g_socket_connect(socket, peer, NULL, NULL)
+        || getsockname(g_socket_get_fd(socket), (struct sockaddr *)&local, &length) != 0) {
+        return (FwAddress){ 0 };
+    }
+    return fw_address_from_socket((const struct sockaddr *)&local);
+}
+
+FwRoute
+fw_route_to(const FwAddress *remote)
+{
+    FwRoute route = { source_for(remote) };
+    struct ifaddrs *list = NULL;
+
+    if (route.source.family == 0 || getifaddrs(&list) != 0) {
+        return route;
+    }
+    for (const struct ifaddrs *each = list; each != NULL; each = each->ifa_next) {
+        FwAddress address = fw_address_from_socket(each->ifa_addr);
+
+        if (fw_address_compare(&address, &route.source) == 0) {
+            g_strlcpy(route.interface, each->ifa_name, sizeof route.interface);
+            route.interface[strcspn(route.interface, ":")] = '\0'; /* the label "eth0:1" */
         }
     }
-    return false;
+    freeifaddrs(list);
+    return route;
 }
 
 void

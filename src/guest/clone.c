@@ -1,5 +1,6 @@
 #include "guest/clone.h"
 #include <string.h>
+#include "firewall/store.h"
 #include "guest/agent.h"
 #include "guest/copy.h"
 #include "guest/core/drive.h"
@@ -357,6 +358,14 @@ reserve(Cloning *cloning, GError **error)
     return cloning->made != NULL;
 }
 
+/* While the clone is still locked, so that it cannot start without its rules. */
+static bool
+copy_firewall(const Cloning *cloning, GError **error)
+{
+    return fw_store_copy_guest(cloning->call->cfs, cloning->call->vmid, cloning->clone->vmid,
+                               error);
+}
+
 static void
 undo(Cloning *cloning, const GError *failed)
 {
@@ -373,7 +382,8 @@ undo(Cloning *cloning, const GError *failed)
     guest_disks_free(cloning->set, cfs, cloning->volumes, cloning->call->say, cloning->call->data);
     cfs_txn_if_version(txn, file->path, file->version);
     cfs_txn_remove(txn, file->path);
-    if (cfs_txn_commit(cfs, g_steal_pointer(&txn), NULL, NULL)) {
+    if (fw_store_remove_guest(cfs, txn, cloning->clone->vmid, NULL)
+        && cfs_txn_commit(cfs, g_steal_pointer(&txn), NULL, NULL)) {
         guest_making_end(cloning->clone->vmid, NULL);
     }
 }
@@ -417,7 +427,7 @@ clone_locked(Cloning *cloning, GError **error)
     if (!open_source(cloning, error) || !reserve(cloning, error)) {
         return false;
     }
-    if (!fill(cloning, &failed)) {
+    if (!copy_firewall(cloning, &failed) || !fill(cloning, &failed)) {
         undo(cloning, failed);
         g_propagate_error(error, g_steal_pointer(&failed));
         return false;

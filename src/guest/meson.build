@@ -1,6 +1,7 @@
 guest_needs_io = files('facts.c', 'resources.c')
 guest_deps = [base_dep, sys_dep, cfs_dep, ha_core_dep, guest_core_dep, needs_dep, storage_core_dep, storage_dep, task_dep]
 guest_deps += netd_client_dep
+guest_deps += firewall_dep
 guest = static_library('guest',
   'agent.c', 'backup_lock.c', 'ballooning.c', 'changes.c', 'claim.c', 'clone.c', 'cloudinit.c', 'copy.c', 'devices.c', 'disk_change.c',
   'disks.c', 'file.c', 'firmware.c', 'folders.c', 'gate.c', 'hardware.c', 'history.c', 'hook.c', 'host.c', 'import.c', 'launch.c',

@@ -11,6 +11,7 @@ shared_lab_tests = [
 shared_lab_tests += 'ha-predictions'
 shared_lab_tests += 'ha-times'
 shared_lab_tests += 'api-compat'
+shared_lab_tests += 'firewall-api'
 # … and those that look at how long things take, one after the other: last, as all others must end before each.
 lab_tests = ['ha-failover', 'daemon-death', 'notify']
 foreach name : shared_lab_tests + lab_tests

@@ -1,4 +1,5 @@
 #include "ops/vm/destroy.h"
+#include "firewall/store.h"
 #include "guest/disks.h"
 #include "guest/gate.h"
 #include "guest/making.h"
@@ -157,5 +158,6 @@ vm_destroy(Ops *ops, const VmDestroy *args, GError **error)
     g_autoptr(CfsTxn) txn = cfs_txn_new();
     cfs_txn_if_version(txn, file->path, file->version);
     cfs_txn_remove(txn, file->path);
-    return cfs_txn_commit(cfs, g_steal_pointer(&txn), NULL, error);
+    return fw_store_remove_guest(cfs, txn, vmid, error)
+           && cfs_txn_commit(cfs, g_steal_pointer(&txn), NULL, error);
 }

@@ -174,6 +174,14 @@ static const struct {
       "its clock, compared before anything changes" },
     { "POST /cluster/config/nodes/{node}", "probe-port", "where it answers the UDP probe" },
     { "DELETE /cluster/config/nodes/{node}", "force", "a node that still answers" },
+    { "GET /cluster/firewall/status", NULL, "what each node enforces" },
+    { "POST /cluster/firewall/confirm", NULL, "keeps a change made with revert-after" },
+    { "GET /nodes/{node}/firewall/counters", NULL, "one node's part of the rule counters" },
+    { "GET /nodes/{node}/firewall/simulate", NULL, "published as a command only" },
+    { NULL, "confirm", "overrides the firewall's lock-out check" },
+    { NULL, "revert-after", "a firewall change on trial" },
+    { NULL, "counters", "of firewall rules" },
+    { NULL, "repair", "of a broken firewall file" },
     { NULL, "probe", "how the health of a service is looked at" },
     { NULL, "depends", "what has to be up before a service" },
     { NULL, "max-loss", "how much a service may lose by going on from a copy of its disks" },
@@ -303,7 +311,9 @@ compare_method(const ApiMethod *method, JsonArray *endpoints, GString *out)
     bool storage = strstr(method->path, "/storage/{storage}") != NULL;
     /* The published data cannot express that an optional parameter selects the node. */
     bool check = g_strcmp0(method->on_node, "check-node") == 0;
-    if (forwarded != (method->on_node != NULL) && !console && !storage && !check) {
+    /* Any node edits a firewall file, so that the rules of an unreachable node can be repaired. */
+    bool firewall = strstr(method->path, "/firewall/") != NULL && !g_str_has_suffix(id, "/log");
+    if (forwarded != (method->on_node != NULL) && !console && !storage && !check && !firewall) {
         g_string_append_printf(out, "%s: forwarding differs\n", id);
     }
 }

@@ -1,0 +1,346 @@
+/* Refuses a change that would cut off the caller, a storage server or a fence device. */
+#include "api/firewall/firewall_priv.h"
+#include <string.h>
+#include "cfs/queries.h"
+#include "firewall/core/simulate.h"
+#include "firewall/facts.h"
+#include "ha/core/fence.h"
+#include "ops/ha/fence.h"
+#include "storage/core/storage_cfg.h"
+
+enum { SSH_PORT = 22, API_PORT = 8006, CLIENT_PORT = 40000 };
+
+typedef struct {
+    char *name;
+    FwAddress address;
+    FwRuleset *before;
+} Node;
+
+struct FirewallLockout {
+    FirewallFile *file;
+    GArray *nodes; /* Node: those that the file applies to */
+};
+
+/* The other end of a connection. */
+typedef struct {
+    const char *what; /* "storage 'nas'" */
+    const char *host; /* name or address, with an optional port */
+    uint8_t protocol;
+    uint16_t port;
+    bool connects; /* to the node, rather than the node to it */
+    const QSection *storage;
+} Peer;
+
+static void
+node_clear(gpointer data)
+{
+    Node *node = data;
+
+    g_free(node->name);
+    fw_ruleset_free(node->before);
+}
+
+void
+firewall_lockout_free(FirewallLockout *lockout)
+{
+    if (lockout != NULL) {
+        g_array_unref(lockout->nodes);
+        g_free(lockout);
+    }
+}
+
+/* Another node is taken to be on this node's networks, with the same interface names. */
+static FwRuleset *
+compile_for(FwInputs *inputs, const Node *node)
+{
+    FwInputs as_node = *inputs;
+
+    as_node.node = node->name;
+    as_node.address = node->address;
+    return fw_compile(&as_node);
+}
+
+static FwAddress
+node_address(const FwInputs *inputs, const char *name, JsonObject *member)
+{
+    g_autoptr(GArray) addresses = fw_prefixes_new();
+
+    if (strcmp(name, inputs->node) == 0) {
+        return inputs->address;
+    }
+    fw_resolve_host(q_json_string(member, "ip", NULL), addresses);
+    return addresses->len > 0 ? g_array_index(addresses, FwPrefix, 0).address : (FwAddress){ 0 };
+}
+
+FirewallLockout *
+firewall_lockout_new(FirewallFile *file, GError **error)
+{
+    g_autoptr(FirewallLockout) lockout = g_new0(FirewallLockout, 1);
+
+    lockout->file = file;
+    lockout->nodes = g_array_new(FALSE, FALSE, sizeof(Node));
+    g_array_set_clear_func(lockout->nodes, node_clear);
+
+    g_autoptr(JsonObject) members = firewall_nodes(file->cfs, error);
+    g_autoptr(GList) names = members != NULL ? json_object_get_members(members) : NULL;
+    for (const GList *name = names; name != NULL; name = name->next) {
+        g_autofree char *path = fw_host_path(name->data);
+        bool is_the_file = strcmp(path, file->path) == 0;
+
+        if (file->file->kind == FW_FILE_HOST && !is_the_file) {
+            continue;
+        }
+        if (!is_the_file && !fw_load_file(file->inputs, file->cfs, path, error)) {
+            return NULL;
+        }
+        Node node = { g_strdup(name->data),
+                      node_address(file->inputs, name->data, q_json_object(members, name->data)) };
+        node.before = compile_for(file->inputs, &node);
+        g_array_append_val(lockout->nodes, node);
+    }
+    return members != NULL ? g_steal_pointer(&lockout) : NULL;
+}
+
+static FwDecision
+decide(const FwInputs *inputs, const FwRuleset *ruleset, const Peer *peer, const char *interface,
+       const FwPacket *packet)
+{
+    FwEnd host = { .kind = FW_END_HOST }, outside = { .kind = FW_END_OUTSIDE };
+
+    g_strlcpy(outside.bridge, interface, sizeof outside.bridge);
+    g_autoptr(GArray) steps = fw_simulate(inputs, ruleset, peer->connects ? &outside : &host,
+                                          peer->connects ? &host : &outside, packet, NULL);
+    return g_array_index(steps, FwStep, steps->len - 1).decision;
+}
+
+static bool
+refuse(const Node *node, const Peer *peer, const FwPacket *packet, const FwDecision *decision,
+       GError **error)
+{
+    char address[FW_ADDRESS_TEXT_MAX];
+    const char *protocol = packet->protocol == FW_PROTO_TCP ? "TCP" : "UDP";
+    g_autofree char *connection =
+        peer->connects ? g_strdup_printf("from %s to %s port %d of node '%s'",
+                                         fw_address_text(&packet->source, address), protocol,
+                                         packet->dport, node->name)
+                       : g_strdup_printf("from node '%s' to %s port %d of %s", node->name, protocol,
+                                         packet->dport, fw_address_text(&packet->dest, address));
+    GError *refusal = NULL;
+
+    api_blame(&refusal, "confirm",
+              "give confirm=1 to make the change anyway, or revert-after=SECONDS to try it");
+    g_free(refusal->message);
+    refusal->message = g_strdup_printf(
+        "this change would cut off %s: a new connection %s would be %s by %s%s%s%s%s%s", peer->what,
+        connection, decision->verdict == FW_DROP ? "dropped" : "rejected", decision->origin,
+        decision->text ? " (" : "", decision->text ? decision->text : "", decision->text ? ")" : "",
+        decision->via ? " via " : "", decision->via ? decision->via : "");
+    g_propagate_error(error, refusal);
+    return false;
+}
+
+static bool
+check_address(const FwInputs *inputs, const Node *node, const FwRuleset *after, const Peer *peer,
+              const FwAddress *remote, GError **error)
+{
+    FwRoute route = fw_route_to(remote);
+    bool is_this_node = strcmp(node->name, inputs->node) == 0;
+    FwAddress local = is_this_node && route.source.family != 0 ? route.source : node->address;
+
+    if (fw_address_compare(&local, remote) == 0 || fw_address_is_loopback(remote)) {
+        return true;
+    }
+    if (local.family != remote->family) {
+        local = (FwAddress){ 0 };
+    }
+    FwPacket packet = { .family = remote->family,
+                        .protocol = peer->protocol,
+                        .source = peer->connects ? *remote : local,
+                        .dest = peer->connects ? local : *remote,
+                        .sport = CLIENT_PORT,
+                        .dport = peer->port };
+    FwDecision decision = decide(inputs, after, peer, route.interface, &packet);
+
+    return decision.verdict == FW_ACCEPT
+           || decide(inputs, node->before, peer, route.interface, &packet).verdict != FW_ACCEPT
+           || refuse(node, peer, &packet, &decision, error);
+}
+
+/* @afters: the new ruleset of each node */
+static bool
+check_peer(const FirewallLockout *lockout, const GPtrArray *afters, Peer peer, GError **error)
+{
+    g_autoptr(GSocketConnectable) parsed =
+        peer.host != NULL ? g_network_address_parse(peer.host, peer.port, NULL) : NULL;
+    g_autoptr(GArray) addresses = fw_prefixes_new();
+
+    if (parsed == NULL) {
+        return true;
+    }
+    peer.port = g_network_address_get_port(G_NETWORK_ADDRESS(parsed));
+    fw_resolve_host(g_network_address_get_hostname(G_NETWORK_ADDRESS(parsed)), addresses);
+    for (guint n = 0; n < lockout->nodes->len; n++) {
+        const Node *node = &g_array_index(lockout->nodes, Node, n);
+        bool concerned = peer.storage == NULL || storage_section_is_on(peer.storage, node->name);
+
+        for (guint i = 0; concerned && i < addresses->len; i++) {
+            if (!check_address(lockout->file->inputs, node, afters->pdata[n], &peer,
+                               &g_array_index(addresses, FwPrefix, i).address, error)) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+static bool
+check_caller(const FirewallLockout *lockout, const GPtrArray *afters, GError **error)
+{
+    const ApiCall *call = lockout->file->call;
+    Peer peer = { "your own access", call->client, FW_PROTO_TCP, API_PORT, .connects = true };
+    /* Both begin with the client's address and end with the server's port: ssh(1). */
+    const char *ssh =
+        g_getenv("SSH_CONNECTION") ? g_getenv("SSH_CONNECTION") : g_getenv("SSH_CLIENT");
+    g_auto(GStrv) words = g_strsplit(call->is_cli && ssh != NULL ? ssh : "", " ", -1);
+    guint count = g_strv_length(words);
+
+    if (count > 0) {
+        guint64 port = SSH_PORT;
+        g_ascii_string_to_unsigned(words[count - 1], 10, 1, UINT16_MAX, &port, NULL);
+        peer.host = words[0];
+        peer.port = (uint16_t)port;
+    }
+    return check_peer(lockout, afters, peer, error);
+}
+
+static bool
+check_storages(const FirewallLockout *lockout, const GPtrArray *afters, GError **error)
+{
+    static const struct {
+        const char *type, *key;
+        uint16_t port;
+    } servers[] = {
+        { "nfs", "server", 2049 },   { "cifs", "server", 445 },         { "pbs", "server", 8007 },
+        { "iscsi", "portal", 3260 }, { "iscsidirect", "portal", 3260 }, { "zfs", "portal", 3260 },
+    };
+    g_autofree char *text = cfs_read_or_empty(lockout->file->cfs, "storage.cfg", NULL, error);
+    if (text == NULL) {
+        return false;
+    }
+    g_autoptr(StorageConfig) config = storage_config_parse(text);
+    g_autoptr(GPtrArray) ids = storage_config_ids(config);
+    for (guint i = 0; i < ids->len; i++) {
+        const QSection *storage = storage_config_find(config, ids->pdata[i], NULL);
+        g_autofree char *what = g_strdup_printf("storage '%s'", (const char *)ids->pdata[i]);
+
+        for (size_t n = 0; n < G_N_ELEMENTS(servers); n++) {
+            Peer peer = { what, q_section_get(storage, servers[n].key, NULL), FW_PROTO_TCP,
+                          servers[n].port, .storage = storage };
+
+            if (strcmp(q_section_type(storage), servers[n].type) == 0
+                && !storage_section_is_disabled(storage)
+                && !check_peer(lockout, afters, peer, error)) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+/* @input: the agent's "key=value" lines. @keys: the names of one option. */
+static char *
+agent_option(const char *input, const char *keys)
+{
+    g_auto(GStrv) lines = g_strsplit(input, "\n", -1);
+
+    for (char **line = lines; *line != NULL; line++) {
+        char *equals = strchr(*line, '=');
+        if (equals != NULL) {
+            *equals = '\0';
+            if (q_is_word_of(keys, *line)) {
+                return g_strdup(equals + 1);
+            }
+        }
+    }
+    return NULL;
+}
+
+static bool
+check_outlet(const FirewallLockout *lockout, const GPtrArray *afters, const HaFenceOutlet *outlet,
+             GError **error)
+{
+    /* clang-format off */
+    static const struct {
+        const char *agents;
+        uint8_t protocol;
+        uint16_t port;
+    } defaults[] = {
+        { ".*(_ssh|virsh|drac5|rsa)",          FW_PROTO_TCP, SSH_PORT },
+        { ".*(ipmi.*|idrac|ilo[345]|imm)",     FW_PROTO_UDP, 623 },
+        { ".*(snmp|ifmib|ipdu|cisco_mds)",     FW_PROTO_UDP, 161 },
+        { ".*(apc|wti)",                       FW_PROTO_TCP, 23 },
+        { ".*pve",                             FW_PROTO_TCP, API_PORT },
+        { ".*",                                FW_PROTO_TCP, 443 },
+    };
+    /* clang-format on */
+    g_autofree char *what = g_strdup_printf("fence device '%s'", outlet->name);
+    g_autofree char *host = agent_option(outlet->input, "ip ipaddr");
+    g_autofree char *port = agent_option(outlet->input, "ipport udpport");
+    g_autofree char *ssh = agent_option(outlet->input, "ssh secure");
+    size_t row = 0;
+
+    while (ssh == NULL && row + 1 < G_N_ELEMENTS(defaults)
+           && !q_matches(defaults[row].agents, outlet->agent)) {
+        row++;
+    }
+    guint64 number = defaults[row].port;
+    if (port != NULL) {
+        g_ascii_string_to_unsigned(port, 10, 1, UINT16_MAX, &number, NULL);
+    }
+    return check_peer(lockout, afters, (Peer){ what, host, defaults[row].protocol, number }, error);
+}
+
+/* Any node can become the one that fences another. */
+static bool
+check_fence_devices(const FirewallLockout *lockout, const GPtrArray *afters, GError **error)
+{
+    CfsClient *cfs = lockout->file->cfs;
+    g_autofree char *text = cfs_read_or_empty(cfs, FENCE_FILE, NULL, error);
+    g_autoptr(JsonObject) members = text != NULL ? firewall_nodes(cfs, error) : NULL;
+
+    if (members == NULL) {
+        return false;
+    }
+    g_autoptr(HaFenceConfig) config = ha_fence_parse(text);
+    g_autoptr(GList) names = json_object_get_members(members);
+    for (const GList *name = names; name != NULL; name = name->next) {
+        for (guint try = 0; ha_fence_device(config, name->data, try) != NULL; try++) {
+            g_autoptr(GPtrArray) outlets = ha_fence_outlets(config, name->data, try);
+
+            for (guint i = 0; i < outlets->len; i++) {
+                if (!check_outlet(lockout, afters, outlets->pdata[i], error)) {
+                    return false;
+                }
+            }
+        }
+    }
+    return true;
+}
+
+bool
+firewall_lockout_check(FirewallLockout *lockout, GError **error)
+{
+    g_autoptr(GPtrArray) afters = g_ptr_array_new_with_free_func((GDestroyNotify)fw_ruleset_free);
+
+    for (guint n = 0; n < lockout->nodes->len; n++) {
+        FwRuleset *after =
+            compile_for(lockout->file->inputs, &g_array_index(lockout->nodes, Node, n));
+
+        g_ptr_array_add(afters, after);
+        if (!after->enabled) {
+            return true;
+        }
+    }
+    return check_caller(lockout, afters, error) && check_storages(lockout, afters, error)
+           && check_fence_devices(lockout, afters, error);
+}

@@ -1,0 +1,128 @@
+#!/bin/bash
+# The firewall as an administrator manages it: the guide's commands, the API, pve-firewall, broken files, the lock-out
+# check and permissions. Real packets are the subject of the other firewall tests.
+# shellcheck source=tests/lab/lib.sh
+. "$(dirname "$0")/lib.sh"
+guide=$(cd "$(dirname "$0")/../.." && pwd)/docs/guide/firewall.md
+lab_up 2 --profile steady
+
+dc=/cluster/firewall vm=/nodes/node1/qemu/100/firewall
+run() { on node1 "$@" 2>&1; }
+get() { on node1 pvesh get "$1" --output-format json | jq -c -r "$2"; }
+file() { on node1 cat "/etc/pve/$1"; }
+save() { lab exec node1 -- sh -c "cat > /etc/pve/$1"; }
+decided() { on node1 pve-firewall simulate "$@" 2> /dev/null | sed -n 's/^DECIDED-BY: //p'; }
+by_ssh() { run env SSH_CONNECTION="10.77.0.98 50000 10.77.0.1 22" pvesh "$@"; }
+
+is "$(run pve-firewall status)" "Status: disabled/*" "the firewall is off at first"
+on node1 qm create 100 --memory 64 > /dev/null
+
+# The guide
+fenced() { awk -v fence="$1" '/^```/ { inside = !open && $0 == fence; open = !open; next } inside' "$guide"; }
+said=$(fenced '```sh' | lab exec node1 -- sh -e 2>&1)
+ok "the guide's commands succeed" || echo "$said"
+is "$said" "*$(fenced '```')*" "simulate prints what the guide shows"
+same "$(run pve-firewall status)" $'Status: enabled/running\nnode1: current\nnode2: current' "both nodes enforce the rules"
+is "$(run pve-firewall localnet)" "local hostname: node1
+local IP address: 10.77.0.*
+network auto detect: 10.77.0.0/24
+using detected local_network: 10.77.0.0/24
+accepting corosync traffic from/to:
+ - node2: * (link: 0)*" "localnet"
+on node1 pvesh set $dc/options --delete policy_out
+
+# Rules
+on node1 pvesh create $vm/rules --type out --action DROP --proto udp --dport "53, ntp" --pos 9 --comment 'ä "b" # <c>'
+same "$(get $vm/rules/2 '[.enable, .dport, .comment]')" '[0,"53,ntp","ä \"b\" # <c>"]' "a new rule is disabled and keeps its comment"
+digest=$(get $vm/rules '.[0].digest')
+on node1 pvesh set $vm/rules/0 --moveto 2 --digest "$digest"
+same "$(get $vm/rules 'map(.action)')" '["web","ACCEPT","DROP"]' "moveto puts a rule before the one at that position"
+is "$(run pvesh delete $vm/rules/0 --digest "$digest")" "*modified configuration*" "a stale digest is refused"
+is "$(run pvesh set $vm/rules/1 --dport 23)" "*dport: *contradicts the macro*" "a bad rule is refused, and the field named"
+is "$(run pvesh set $vm/rules/1 --source $'10.0.0.1\nIN ACCEPT')" "*source: invalid address*" "a value cannot add a line"
+is "$(run pvesh set $vm/rules/1 --comment $'a\nIN ACCEPT')" "*comment: *line break*" "nor can a comment"
+is "$(run pvesh set /nodes/node1/qemu/999/firewall/options --enable 1)" "*VM 999 does not exist*" "a missing VM has no rules"
+
+# Names
+on node1 pvesh create $dc/aliases --name backup --cidr 192.0.2.7
+on node1 pvesh create $vm/ipset/ipfilter-net0 --cidr dc/backup --nomatch 1
+is "$(run pvesh delete $dc/aliases/backup)" "*used by firewall/100.fw:*" "a name in use cannot be deleted"
+on node1 pvesh set $dc/aliases/backup --cidr 192.0.2.7 --rename archive
+on node1 pvesh create $dc/groups --group www --rename web
+is "$(file firewall/100.fw)" "*GROUP www*!dc/archive*" "renaming updates the references"
+same "$(get $dc/ipset/management/198.51.100.0/24 .comment)" Office "a network needs no escaping in a path"
+is "$(run pvesh delete $vm/ipset/ipfilter-net0)" "*not empty*" "a set with entries needs force"
+on node1 pvesh delete $vm/ipset/ipfilter-net0 --force 1
+same "$(get $vm/refs 'map(.scope + ":" + .ref)')" '["dc:+management","dc:archive"]' "refs"
+
+# Clone and destroy
+on node1 qm clone 100 101 > /dev/null
+same "$(file firewall/101.fw)" "$(file firewall/100.fw)" "a clone gets the rules"
+on node1 qm destroy 101 > /dev/null
+isnt "$(run find /etc/pve/firewall)" "*101*" "destroy removes them, and their good version"
+on node1 pvesh set /nodes/node2/firewall/options --tcpflags 1
+same "$(get /nodes/node2/firewall/options 'del(.digest)')" '{"tcpflags":1}' "options return only what is set"
+on node1 pvesh set /nodes/node2/firewall/options --delete tcpflags
+isnt "$(run ls /etc/pve/nodes/node2)" "*host.fw*" "a file without content is removed"
+
+# A broken file
+printf '# mine\r\n[OPTIONS]\r\nenable:  1\r\ncolour: red\r\n[RULES]\r\nIN ACCEPT -sorce 192.0.2.1\r\n[RULEZ]\r\nIN DROP\r\n' |
+    save firewall/100.fw
+soon 10 "*firewall/100.fw:4: unknown option 'colour'*" "status reports FILE:LINE" run pve-firewall status
+is "$(on node1 pve-firewall compile 2>&1 > /dev/null; echo $?)" "firewall/100.fw:4: *:6: *:7: *1" "so does compile, and fails"
+is "$(decided --to vm100 --dport 80)" "firewall/cluster.fw:*" "the good version stays in force"
+same "$(get $vm/rules '.[0] | has("errors")')" true "the broken rule is listed with errors"
+is "$(run pvesh set $vm/rules/0 --enable 1)" "*cannot be read*" "a partial change does not widen it"
+on node1 pvesh set $vm/rules/0 --type in --action ACCEPT --source 192.0.2.1 2> /dev/null
+on node1 pvesh set $vm/options --delete colour 2> /dev/null
+on node1 pvesh set $vm/options --repair comment
+same "$(file firewall/100.fw)" $'# mine\r\n[OPTIONS]\r\nenable:  1\r\n[RULES]\r\nIN ACCEPT -source 192.0.2.1\r\n# [RULEZ]\r\n# IN DROP\r' \
+    "the API repairs it and keeps the other lines"
+same "$(decided --to vm100 --source 192.0.2.1)" "firewall/100.fw:5 IN ACCEPT -source 192.0.2.1" "then it is in force"
+
+# Lock-out
+drop=(create "$dc/rules" --type in --action DROP --enable 1)
+is "$(by_ssh "${drop[@]}")" "*cut off your own access*port 22*firewall/cluster.fw:* (IN DROP)*" "a rule that cuts off the caller is refused"
+by_ssh "${drop[@]}" --revert-after 3
+same "$(get $dc/rules/0 .action)" DROP "revert-after lets it through"
+soon 30 ACCEPT "and it is undone" get $dc/rules/0 .action
+printf 'device bmc fence_ipmilan ip=10.77.0.97\nconnect bmc node=node2\n' | save ha/fence.cfg
+is "$(run pvesh set $dc/options --policy_out DROP)" "*fence device 'bmc*UDP port 623*policy:policy_out*" "nor may a fence device be cut off"
+on node1 rm /etc/pve/ha/fence.cfg
+printf 'nfs: nas\n\tserver 10.77.0.97\n\texport /x\n\tpath /mnt/pve/nas\n\tnodes node2\n' | lab exec node1 -- sh -c 'cat >> /etc/pve/storage.cfg'
+cut=(--type out --action REJECT --dest 10.77.0.97 --enable 1)
+on node1 pvesh create /nodes/node1/firewall/rules "${cut[@]}"
+ok "a node that does not use a storage may block it"
+is "$(run pvesh create /nodes/node2/firewall/rules "${cut[@]}")" "*storage 'nas'*nodes/node2/host.fw:2*" "one that uses it may not"
+on node1 pvesh create /nodes/node2/firewall/rules "${cut[@]}" --confirm 1
+ok "unless the change is confirmed"
+
+# Permissions, over HTTPS
+on node1 pveum user add kim@pve
+on node1 pveum acl modify /vms/100 --users kim@pve --roles PVEVMAdmin
+token=$(on node1 pveum user token add kim@pve tk --privsep 0 --output-format json | jq -r .value)
+as_kim() { on node1 curl -sk -H "Authorization: PVEAPIToken=kim@pve!tk=$token" "https://localhost:8006/api2/json$1" "${@:2}"; }
+status_of() { as_kim "$@" -o /dev/null -w '%{http_code}'; }
+same "$(status_of $vm/rules -d type=group -d action=www -d enable=1 -d revert-after=600)" 200 "a VM's administrator changes its rules"
+same "$(status_of $dc/confirm -X POST)" 200 "and confirms that"
+same "$(status_of $dc/rules) $(status_of $dc/options -X PUT -d enable=0) $(status_of $dc/status)" "403 403 403" "but not the cluster's"
+same "$(status_of $dc/groups) $(status_of $vm/rules -d type=in -d action=MAYBE)" "200 400" "lists groups; a bad rule is a 400"
+same "$(as_kim '/nodes/node1/firewall/simulate?to=vm100&dport=80' | jq -c '.data | [.action, .rule]')" '["ACCEPT",null]' \
+    "simulate hides a rule that the caller may not read"
+same "$(status_of '/nodes/node1/firewall/simulate?to=host')" 403 "and the node's verdicts"
+
+# Log
+printf '%s\n' '0 6 PVEFW-HOST-IN 01/Jan/2026:01:00:00 +0100 DROP: a' '100 6 tap100i0-IN 01/Jan/2026:01:00:10 +0100 DROP: b' \
+    '1000 6 tap1000i0-IN 01/Jan/2026:01:00:20 +0100 DROP: c' | lab exec node1 -- sh -c 'cat > /var/log/pve-firewall.log.1'
+same "$(as_kim $vm/log | jq -c '[.total, .data[0].t[-1:]]')" '[1,"b"]' "a VM's log has only its lines"
+is "$(run pvesh get /nodes/node1/firewall/log --since 1767225601 --until 1767225620 --start 1 --output-format json)" \
+    '\[{"n":2,"t":"1000 *c"}\]' "since, until and start"
+
+# Without quorum
+lab power off node2
+soon 30 "*node2: offline*" "status shows an offline node" run pve-firewall status
+soon 30 "*quorum*" "a change needs quorum" run pvesh set $vm/options --dhcp 0
+on node1 pve-firewall stop
+is "$(run pve-firewall status)" "Status: enabled/stopped*" "stop does not"
+on node1 pve-firewall start
+is "$(run pve-firewall status)" "Status: enabled/running*" "nor does start"
