@@ -173,6 +173,14 @@ all_advice(const HaTimes *times)
         add_advice(list, "shortest",
                    "no setting would shorten the failover; only a tested fence device is faster");
     }
+    const HaTiming *set = &times->configured;
+    if (set->tolerance_ms > 0 && set->tolerance_ms + 1000 <= set->local_end_ms) {
+        JsonObject *advice = add_advice(
+            list, "raised",
+            "tolerance=%d is raised to %g s, which Corosync needs to exclude a lost node",
+            set->tolerance_ms / 1000, seconds(set->local_end_ms));
+        json_object_set_double_member(advice, "tolerance", seconds(set->local_end_ms));
+    }
     return list;
 }
 

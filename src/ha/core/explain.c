@@ -92,9 +92,10 @@ wait_for_fence(Explain *explain, const char *node)
         wait_for(explain, left_ms, "fence of %s: lease ends in %" G_GINT64_FORMAT ".%d s", node,
                  left_ms / 1000, (int)(left_ms % 1000 / 100));
     } else {
+        int lapse_ms = MAX(explain->timing->lapse_ms, lease->times.lapse_ms);
         wait_for(explain, -1,
                  "fence of %s: its lease of at most %d.%d s must have ended for every voter", node,
-                 explain->timing->lapse_ms / 1000, explain->timing->lapse_ms % 1000 / 100);
+                 lapse_ms / 1000, lapse_ms % 1000 / 100);
     }
 }
 

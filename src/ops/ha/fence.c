@@ -3,6 +3,7 @@
 #include "ha/core/env.h"
 #include "ha/core/fence.h"
 #include "ha/fence_run.h"
+#include "ops/cluster/tree.h"
 #include "ops/ha/files.h"
 #include "ops/ha/node_down.h"
 #include "sys/clock.h"
@@ -12,7 +13,12 @@
  * it comes back under a new boot. A device that has not passed it is never used.
  */
 
-enum { SWITCH_MS = 12000, GONE_MS = 8000, BACK_MS = 600000, POLL_MS = 200 };
+enum {
+    SWITCH_MS = 12000,
+    GONE_MS = 6000, /* beyond the time of a membership change */
+    BACK_MS = 600000,
+    POLL_MS = 200
+};
 
 typedef struct {
     Ops *ops;
@@ -121,7 +127,13 @@ switch_power(const Test *test, bool off, GError **error)
 static bool
 is_gone(const Test *test)
 {
-    for (int64_t end_ms = q_clock_mono_ms() + GONE_MS; q_clock_mono_ms() < end_ms;
+    g_autoptr(CorosyncConf) conf = cluster_tree_conf(test->cfs, NULL, NULL);
+    int64_t wait_ms =
+        GONE_MS
+        + (conf != NULL ? corosync_conf_token_ms(conf) * 22 / 10 + corosync_conf_consensus_ms(conf)
+                        : 0);
+
+    for (int64_t end_ms = q_clock_mono_ms() + wait_ms; q_clock_mono_ms() < end_ms;
          g_usleep(POLL_MS * 1000)) {
         if (!node_down_is_online(test->cfs, test->node)) {
             return true;

@@ -109,7 +109,7 @@ compute(CfsClient *cfs, HaTimes *times, GError **error)
     options->tolerance_s = 1;
     ok = ok && datacenter_ha_timing(options, conf, &times->shortest, error);
     if (conf != NULL) {
-        times->single_link = times->configured.nodes > 1 && corosync_conf_link_count(conf) == 1;
+        times->single_link = corosync_conf_link_count(conf) == 1;
         corosync_conf_set(conf, "totem", "token", "1");
         corosync_conf_set(conf, "totem", "token_coefficient", "0");
         corosync_conf_set(conf, "totem", "consensus", NULL);

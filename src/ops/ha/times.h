@@ -19,7 +19,7 @@ typedef struct {
     HaNodeTimes manager;    /* of the manager lease; its node is NULL if that is not held */
     GPtrArray *nodes;       /* HaNodeTimes, by name */
     char *outdated_node; /* (nullable): runs the first release, so held leases keep their times */
-    bool single_link;    /* several nodes, and Corosync has one link */
+    bool single_link;    /* there is a cluster, and Corosync has one link */
 } HaTimes;
 
 /** ha_times_read: Errors: those of cfsd, or Q_ERROR_INVALID: the settings give no safe times */

@@ -22,6 +22,7 @@ interface Advice {
     failover?: number;
     node?: string;
     late?: number;
+    tolerance?: number;
 }
 interface Answer {
     nodes: NodeTimes[];
@@ -52,6 +53,10 @@ function adviceText({ kind, text, setting, node, ...times }: Advice): string {
             );
         case 'watchdog':
             return t('The watchdog of {node} fires up to {late} late, which lengthens its failover.', values);
+        case 'raised':
+            return t('The tolerance is raised to {time}, which Corosync needs to exclude a lost node.', {
+                time: seconds(times.tolerance),
+            });
         case 'shortest':
             return t('No setting would shorten the failover; only a tested fence device is faster.');
         default:

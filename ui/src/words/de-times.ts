@@ -19,6 +19,8 @@ export const deTimes: Record<string, string> = {
         'Der Watchdog von {node} kann {late} zu spät auslösen. Zum Messen: ha-manager watchdog-test {node}',
     'The watchdog of {node} fires up to {late} late, which lengthens its failover.':
         'Der Watchdog von {node} löst bis zu {late} zu spät aus; das verlängert sein Failover.',
+    'The tolerance is raised to {time}, which Corosync needs to exclude a lost node.':
+        'Die Toleranz wird auf {time} angehoben; so lange braucht Corosync, um einen ausgefallenen Knoten auszuschließen.',
     'No setting would shorten the failover; only a tested fence device is faster.':
         'Keine Einstellung würde das Failover verkürzen; schneller ist nur ein geprüfter Stromschalter.',
     'Corosync has only one link. Add a second one with “pvecm addlink NETWORK”':
