@@ -1,0 +1,297 @@
+#include <string.h>
+#include "base/sorted.h"
+#include "sdn/core/plan_priv.h"
+
+/* The text of frr.conf, spelled as FRR prints it, so that a reload changes only what differs. */
+
+enum { BACKUP_EXIT_METRIC = 200, LAST_RULE = 65535, LOOPBACK_HOPS = 10 };
+
+typedef struct {
+    const Planner *planner;
+    GString *text;
+    GPtrArray *zones;    /* SdnItem: this node's evpn zones */
+    GPtrArray *exits;    /* those of which it is an exit node */
+    const SdnItem *bgp;  /* (nullable): its bgp controller */
+    GHashTable *vteps;   /* set of the addresses of the EVPN peers */
+    GHashTable *routers; /* likewise of the bgp controller's peers */
+    int64_t asn, evpn_asn;
+    QIp id;
+} Frr;
+
+#define LINE(frr, format, ...) g_string_append_printf((frr)->text, format "\n", ##__VA_ARGS__)
+
+static void
+add_peers(const Frr *frr, const SdnItem *controller, GHashTable *set)
+{
+    g_autoptr(GArray) peers = sdn_get_ips(controller, "peers");
+
+    for (guint i = 0; i < peers->len; i++) {
+        const QIp *peer = &g_array_index(peers, QIp, i);
+
+        if (sdn_host_link_with(frr->planner->host, peer) == NULL) {
+            g_hash_table_add(set, g_strdup(Q_IP_TEXT(peer)));
+        }
+    }
+}
+
+static void
+write_neighbours(const Frr *frr)
+{
+    g_autoptr(GPtrArray) vteps = q_sorted_keys(frr->vteps), routers = q_sorted_keys(frr->routers);
+    bool external = frr->bgp != NULL && sdn_get_bool(frr->bgp, "ebgp");
+
+    if (frr->bgp != NULL) {
+        LINE(frr, " neighbor BGP peer-group");
+        LINE(frr, " neighbor BGP remote-as %s", external ? "external" : "internal");
+        if (sdn_get(frr->bgp, "ebgp-multihop") != NULL) {
+            LINE(frr, " neighbor BGP ebgp-multihop %d",
+                 (int)sdn_get_int(frr->bgp, "ebgp-multihop", 0));
+        }
+    }
+    if (frr->zones->len > 0) {
+        external = external || frr->asn != frr->evpn_asn;
+        LINE(frr, " neighbor VTEP peer-group");
+        LINE(frr, " neighbor VTEP remote-as %s", external ? "external" : "internal");
+        if (external) {
+            LINE(frr, " neighbor VTEP ebgp-multihop %d", LOOPBACK_HOPS);
+        }
+        LINE(frr, " neighbor VTEP update-source %s", Q_IP_TEXT(&frr->id));
+    }
+    for (guint i = 0; i < routers->len; i++) {
+        if (!g_hash_table_contains(frr->vteps, routers->pdata[i])) {
+            LINE(frr, " neighbor %s peer-group BGP", (char *)routers->pdata[i]);
+        }
+    }
+    for (guint i = 0; i < vteps->len; i++) {
+        LINE(frr, " neighbor %s peer-group VTEP", (char *)vteps->pdata[i]);
+    }
+}
+
+static void
+write_unicast(const Frr *frr, int family)
+{
+    g_autoptr(GPtrArray) routers = q_sorted_keys(frr->routers);
+
+    if (frr->bgp == NULL && frr->exits->len == 0) {
+        return;
+    }
+    LINE(frr, " address-family ipv%d unicast", family);
+    if (frr->bgp != NULL && family == 4 && sdn_get(frr->bgp, "loopback") != NULL) {
+        LINE(frr, "  network %s/32", Q_IP_TEXT(&frr->id));
+    }
+    if (frr->bgp != NULL) {
+        LINE(frr, "  neighbor BGP activate");
+    }
+    /* A neighbour can be in only one peer group. */
+    for (guint i = 0; i < routers->len; i++) {
+        if (g_hash_table_contains(frr->vteps, routers->pdata[i])) {
+            LINE(frr, "  neighbor %s activate", (char *)routers->pdata[i]);
+        }
+    }
+    for (guint i = 0; i < frr->exits->len; i++) {
+        LINE(frr, "  import vrf vrf_%s", ((SdnItem *)frr->exits->pdata[i])->id);
+    }
+    LINE(frr, " exit-address-family");
+}
+
+static void
+write_router(const Frr *frr)
+{
+    LINE(frr, "router bgp %" G_GINT64_FORMAT, frr->asn);
+    LINE(frr, " bgp router-id %s", Q_IP_TEXT(&frr->id));
+    LINE(frr, " no bgp default ipv4-unicast");
+    if (frr->bgp != NULL && sdn_get_bool(frr->bgp, "bgp-multipath-as-path-relax")) {
+        LINE(frr, " bgp bestpath as-path multipath-relax");
+    }
+    write_neighbours(frr);
+    write_unicast(frr, 4);
+    write_unicast(frr, 6);
+    if (frr->zones->len > 0) {
+        LINE(frr, " address-family l2vpn evpn");
+        LINE(frr, "  neighbor VTEP activate");
+        if (frr->exits->len > 0) {
+            LINE(frr, "  neighbor VTEP route-map VTEP_IN in");
+            LINE(frr, "  neighbor VTEP route-map VTEP_OUT out");
+        }
+        LINE(frr, "  advertise-all-vni");
+        LINE(frr, " exit-address-family");
+    }
+    LINE(frr, "exit\n!");
+}
+
+/* A configured import replaces the automatic one, so the zone's own target is listed too. */
+static void
+write_route_targets(const Frr *frr, const SdnItem *zone)
+{
+    g_auto(GStrv) targets = q_split_list(sdn_get(zone, "rt-import"));
+    g_autofree char *own = g_strdup_printf("%d:%d", (int)(frr->evpn_asn & G_MAXUINT16),
+                                           (int)sdn_get_int(zone, "vrf-vxlan", 0));
+
+    for (char **target = targets; *target != NULL; target++) {
+        if (strcmp(*target, own) != 0) {
+            LINE(frr, "  route-target import %s", *target);
+        }
+    }
+    LINE(frr, "  route-target import %s", own);
+    LINE(frr, "  route-target export %s", own);
+}
+
+static void
+write_vrf_router(const Frr *frr, const SdnItem *zone)
+{
+    bool is_exit = g_ptr_array_find(frr->exits, zone, NULL);
+    bool advertises = sdn_get_bool(zone, "advertise-subnets");
+    int last_family = plan_zone_has_gateway(zone, 6) ? 6 : 4;
+
+    LINE(frr, "router bgp %" G_GINT64_FORMAT " vrf vrf_%s", frr->asn, zone->id);
+    LINE(frr, " bgp router-id %s", Q_IP_TEXT(&frr->id));
+    for (int family = 4; (is_exit || advertises) && family <= last_family; family += 2) {
+        LINE(frr, " address-family ipv%d unicast\n  redistribute connected", family);
+        LINE(frr, " exit-address-family");
+    }
+    if (is_exit || advertises || sdn_get(zone, "rt-import") != NULL) {
+        LINE(frr, " address-family l2vpn evpn");
+        for (int family = 4; family <= last_family; family += 2) {
+            if (advertises) {
+                LINE(frr, "  advertise ipv%d unicast", family);
+            }
+            if (is_exit) {
+                LINE(frr, "  default-originate ipv%d", family);
+            }
+        }
+        if (sdn_get(zone, "rt-import") != NULL) {
+            write_route_targets(frr, zone);
+        }
+        LINE(frr, " exit-address-family");
+    }
+    LINE(frr, "exit\n!");
+}
+
+/* An exit node ignores the default routes of the others, or traffic would circle between them. */
+static void
+write_route_maps(const Frr *frr)
+{
+    for (guint i = 0; i < frr->exits->len; i++) {
+        const SdnItem *zone = frr->exits->pdata[i];
+        const char *primary = sdn_get(zone, "exitnodes-primary");
+        int vni = (int)sdn_get_int(zone, "vrf-vxlan", 0);
+
+        LINE(frr, "route-map VTEP_IN deny %u", i + 1);
+        LINE(frr, " match evpn default-route\n match evpn vni %d\nexit\n!", vni);
+        if (primary != NULL && strcmp(primary, frr->planner->host->node) != 0) {
+            LINE(frr, "route-map VTEP_OUT permit %u", i + 1);
+            LINE(frr, " match evpn default-route\n match evpn vni %d", vni);
+            LINE(frr, " set metric %d\nexit\n!", BACKUP_EXIT_METRIC);
+        }
+    }
+    if (frr->exits->len > 0) {
+        LINE(frr, "route-map VTEP_IN permit %d\nexit\n!", LAST_RULE);
+        LINE(frr, "route-map VTEP_OUT permit %d\nexit\n!", LAST_RULE);
+    }
+}
+
+static void
+write_text(const Frr *frr)
+{
+    LINE(frr, SDN_FRR_MARK " Put your own lines into /etc/frr/frr.conf.local.");
+    LINE(frr, "frr defaults datacenter\nlog syslog informational");
+    LINE(frr, "service integrated-vtysh-config\n!");
+    for (guint i = 0; i < frr->zones->len; i++) {
+        const SdnItem *zone = frr->zones->pdata[i];
+
+        if (plan_zone_is_routed(zone)) {
+            LINE(frr, "vrf vrf_%s\n vni %d\nexit-vrf\n!", zone->id,
+                 (int)sdn_get_int(zone, "vrf-vxlan", 0));
+        }
+    }
+    write_route_maps(frr);
+    write_router(frr);
+    for (guint i = 0; i < frr->zones->len; i++) {
+        if (plan_zone_is_routed(frr->zones->pdata[i])) {
+            write_vrf_router(frr, frr->zones->pdata[i]);
+        }
+    }
+}
+
+/* Returns: whether the node has an evpn zone, usable or not */
+static bool
+collect_zones(Frr *frr)
+{
+    const Planner *planner = frr->planner;
+    bool any = false;
+
+    for (guint i = 0; i < planner->config->items[SDN_ZONE]->len; i++) {
+        SdnItem *zone = planner->config->items[SDN_ZONE]->pdata[i];
+        const QIp *local = g_hash_table_lookup(planner->locals, zone->id);
+
+        any = any || (sdn_is(zone, "evpn") && sdn_zone_is_on(zone, planner->host->node));
+        if (local == NULL) {
+            continue;
+        }
+        const SdnItem *controller =
+            sdn_config_find(planner->config, SDN_CONTROLLER, sdn_get(zone, "controller"));
+        if (frr->zones->len == 0) {
+            frr->id = *local;
+            frr->asn = frr->evpn_asn = sdn_get_int(controller, "asn", 0);
+        }
+        add_peers(frr, controller, frr->vteps);
+        g_ptr_array_add(frr->zones, zone);
+        g_ptr_array_add(planner->plan->frr_owners, zone->subject);
+        if (sdn_lists(zone, "exitnodes", planner->host->node)) {
+            g_ptr_array_add(frr->exits, zone);
+        }
+    }
+    return any;
+}
+
+static bool
+collect_controller(Frr *frr, const SdnItem *bgp)
+{
+    const Planner *planner = frr->planner;
+    const char *loopback = sdn_get(bgp, "loopback");
+    QIp id = frr->id.family != 0 ? frr->id : plan_tunnel_address(planner, bgp);
+    const SdnLink *link = sdn_host_link_with(planner->host, &id);
+
+    if (planner->host->frr_obstacle != NULL) {
+        sdn_plan_fail(planner->plan, bgp->subject, "%s", planner->host->frr_obstacle);
+    } else if (loopback != NULL && (link == NULL || strcmp(link->name, loopback) != 0)) {
+        sdn_plan_fail(planner->plan, bgp->subject,
+                      "loopback '%s' does not exist or has no IPv4 address", loopback);
+    } else if (id.family != 4) {
+        sdn_plan_fail(planner->plan, bgp->subject,
+                      "no IPv4 address leads to its peers, so it has no router ID: set loopback");
+    } else {
+        frr->id = id;
+        frr->bgp = bgp;
+        frr->asn = sdn_get_int(bgp, "asn", 0);
+        add_peers(frr, bgp, frr->routers);
+        g_ptr_array_add(planner->plan->frr_owners, bgp->subject);
+        return true;
+    }
+    return false;
+}
+
+void
+plan_frr(Planner *planner)
+{
+    g_autoptr(GString) text = g_string_new(NULL);
+    g_autoptr(GPtrArray) zones = g_ptr_array_new(), exits = g_ptr_array_new();
+    g_autoptr(GHashTable) vteps = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    g_autoptr(GHashTable) routers = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    Frr frr = { planner, text, zones, exits, .vteps = vteps, .routers = routers };
+    const SdnItem *bgp = sdn_node_controller(planner->config, planner->host->node);
+    bool is_needed = collect_zones(&frr) || bgp != NULL;
+    bool is_complete =
+        bgp == NULL || (!plan_is_invalid(planner, bgp) && collect_controller(&frr, bgp));
+
+    if (!is_complete || frr.id.family == 0 || planner->host->frr_obstacle != NULL) {
+        planner->plan->frr_unknown = is_needed;
+        for (guint i = 0; !is_complete && i < zones->len; i++) {
+            sdn_plan_fail(planner->plan, ((SdnItem *)zones->pdata[i])->subject, "%s",
+                          (char *)g_hash_table_lookup(planner->plan->faults, bgp->subject));
+        }
+        return;
+    }
+    write_text(&frr);
+    planner->plan->frr = g_strdup(text->str);
+}

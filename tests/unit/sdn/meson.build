@@ -1,0 +1,2 @@
+test('sdn-core', executable('test-sdn-core', 'test_core.c', dependencies: sdn_core_dep),
+  suite: 'unit', env: test_env, protocol: 'tap')
