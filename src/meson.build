@@ -1,12 +1,12 @@
 # Bottom-up. A folder may include only folders listed before it.
 folders = [
   'base',
-  'cfs/core', 'cluster/core', 'ha/core', 'storage/core', 'guest/core', 'access/core', 'witness/core', 'replication/core', 'network/core', 'firewall/core', 'notify/core',
+  'cfs/core', 'cluster/core', 'ha/core', 'storage/core', 'guest/core', 'access/core', 'witness/core', 'replication/core', 'network/core', 'sdn/core', 'firewall/core', 'notify/core',
   'backup/core',
   'needs', 'sim',
   'sys',
   'lab',
-  'cluster', 'witness', 'cfs', 'firewall', 'notify', 'netd', 'access', 'task', 'console', 'storage', 'guest', 'firewall/daemon', 'replication', 'backup', 'stats', 'ha', 'view', 'monitor', 'ops', 'api', 'http', 'cli', 'programs',
+  'cluster', 'witness', 'cfs', 'firewall', 'notify', 'netd', 'sdn', 'access', 'task', 'console', 'storage', 'guest', 'firewall/daemon', 'replication', 'backup', 'stats', 'ha', 'view', 'monitor', 'ops', 'api', 'http', 'cli', 'programs',
 ]
 
 pure = []

@@ -24,6 +24,7 @@ api = static_library('api',
   'qemu/power.c', 'qemu/shell.c', 'qemu/snapshot.c', 'qemu/status.c',
   'replication/copies.c', 'replication/diverged.c', 'replication/node.c', 'replication/replication.c',
   'replication/run.c',
+  'sdn/cluster.c', 'sdn/common.c', 'sdn/ipam.c', 'sdn/node.c', 'sdn/object_rows.c', 'sdn/objects.c',
   'storage/backups.c', 'storage/config.c', 'storage/content.c', 'storage/files.c', 'storage/scan.c',
   'storage/secrets.c', 'storage/transfer.c', 'storage/upload.c',
   dependencies: [api_deps, cc.find_library('crypt')])

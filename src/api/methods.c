@@ -25,6 +25,7 @@
 #include "api/qemu/methods.h"
 #include "api/replication/methods.h"
 #include "api/rrddata.h"
+#include "api/sdn/methods.h"
 #include "api/storage/methods.h"
 #include "api/stream_network.h"
 #include "api/tasks.h"
@@ -68,6 +69,10 @@ static const ApiMethod *const *const tables[] = {
     api_qemu_appliance_methods,
     api_qemu_snapshot_methods,
     api_qemu_disk_methods,
+    api_sdn_cluster_methods,
+    api_sdn_object_methods,
+    api_sdn_ipam_methods,
+    api_sdn_node_methods,
     api_storage_methods,
     api_replication_methods,
     api_rrddata_methods,

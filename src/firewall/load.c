@@ -2,6 +2,7 @@
 #include <string.h>
 #include "base/text_lines.h"
 #include "firewall/core/names.h"
+#include "firewall/load_sdn.h"
 #include "guest/core/config.h"
 #include "sys/file.h"
 #include "witness/client.h"
@@ -347,7 +348,9 @@ fw_load_base(CfsClient *cfs, GError **error)
 {
     g_autoptr(FwInputs) inputs = inputs_new(cfs_client_node(cfs));
 
-    return fw_load_facts(inputs, cfs, error) ? g_steal_pointer(&inputs) : NULL;
+    return fw_load_facts(inputs, cfs, error) && fw_load_sdn(inputs, cfs, error)
+               ? g_steal_pointer(&inputs)
+               : NULL;
 }
 
 FwInputs *
@@ -389,6 +392,12 @@ fw_load_path(FwInputs *inputs, CfsClient *cfs, const char *path, bool *changed, 
     if (q_is_word_of("corosync.conf datacenter.cfg " WITNESS_FILE, path)) {
         *changed = true;
         return fw_load_facts(inputs, cfs, error);
+    }
+    if (fw_load_sdn_reads(path)) {
+        *changed = true;
+        if (!fw_load_sdn(inputs, cfs, error)) {
+            return false;
+        }
     }
     if (holds_firewall_files(path) && !load_files(inputs, cfs, changed, error)) {
         return false;

@@ -104,11 +104,11 @@ job_free(gpointer data)
 }
 
 static bool
-look_up(CfsClient *cfs, StorageSet *set, const char *resource, Pass *pass)
+look_up(CfsClient *cfs, StorageSet *set, SdnLookup *sdn, const char *resource, Pass *pass)
 {
     g_autoptr(GError) error = NULL;
 
-    if (guest_resource_check(cfs, set, resource, false, &error)) {
+    if (guest_resource_check(cfs, set, sdn, resource, false, &error)) {
         return true;
     }
     g_hash_table_replace(pass->missing, g_strdup(resource), g_utf8_make_valid(error->message, -1));
@@ -220,6 +220,7 @@ static Pass *
 scan(Publisher *publisher, CfsClient *cfs, StorageSet *set)
 {
     g_autoptr(GHashTable) done = g_hash_table_new(g_str_hash, g_str_equal);
+    g_autoptr(SdnLookup) sdn = sdn_lookup_new(cfs);
     Pass *pass = g_new0(Pass, 1);
     GHashTableIter iter;
     gpointer file;
@@ -235,7 +236,7 @@ scan(Publisher *publisher, CfsClient *cfs, StorageSet *set)
             if (guest_resource_may_hang(*resource)) {
                 g_hash_table_insert(pass->paths, g_strdup(*resource), NULL);
             } else {
-                look_up(cfs, set, *resource, pass);
+                look_up(cfs, set, sdn, *resource, pass);
             }
         }
     }
@@ -259,6 +260,7 @@ static Pass *
 look_up_paths(const Job *job, CfsClient *cfs, StorageSet *set)
 {
     Publisher *publisher = job->publisher;
+    g_autoptr(SdnLookup) sdn = sdn_lookup_new(cfs);
     Pass *pass = g_new0(Pass, 1);
     GHashTableIter iter;
     gpointer resource;
@@ -270,8 +272,8 @@ look_up_paths(const Job *job, CfsClient *cfs, StorageSet *set)
     }
     g_hash_table_iter_init(&iter, job->names);
     while (g_hash_table_iter_next(&iter, &resource, NULL)) {
-        if (!g_hash_table_contains(publisher->found, resource) && look_up(cfs, set, resource, pass)
-            && g_str_has_prefix(resource, "volume ")) {
+        if (!g_hash_table_contains(publisher->found, resource)
+            && look_up(cfs, set, sdn, resource, pass) && g_str_has_prefix(resource, "volume ")) {
             g_hash_table_insert(publisher->found, g_strdup(resource), NULL);
         }
     }
@@ -450,6 +452,7 @@ on_change(CfsClient *client, JsonObject *message, gpointer data)
 {
     Publisher *publisher = data;
     JsonArray *paths = message != NULL ? q_json_array(message, "paths") : NULL;
+    bool has_new_vnets = false;
 
     publisher->rescan |= message == NULL || q_json_bool(message, "reread", false);
     for (guint i = 0; paths != NULL && i < json_array_get_length(paths); i++) {
@@ -458,11 +461,12 @@ on_change(CfsClient *client, JsonObject *message, gpointer data)
                                ? json_array_get_string_element(pair, 0)
                                : "";
 
+        has_new_vnets = has_new_vnets || strcmp(path, SDN_RUNNING_PATH) == 0;
         if (is_config_path(path)) {
             g_hash_table_insert(publisher->changed, g_strdup(path), NULL);
         }
     }
-    if ((publisher->rescan || g_hash_table_size(publisher->changed) > 0)
+    if ((publisher->rescan || has_new_vnets || g_hash_table_size(publisher->changed) > 0)
         && publisher->debounce_source == 0) {
         publisher->debounce_source = g_timeout_add(DEBOUNCE_MS, on_debounced, publisher);
     }
@@ -481,7 +485,7 @@ on_connected(CfsClient *client, gpointer data)
 void
 guest_facts_publish(const char *program)
 {
-    static const char *const prefixes[] = { "nodes", NULL };
+    static const char *const prefixes[] = { "nodes", SDN_RUNNING_PATH, NULL };
     Publisher *publisher = g_new0(Publisher, 1);
 
     publisher->program = program;

@@ -3,6 +3,7 @@
 #include <string.h>
 #include "base/round_trip.h"
 #include "base/section_config.h"
+#include "guest/addresses.h"
 #include "guest/core/round_trip.h"
 #include "guest/lifecycle_priv.h"
 #include "sys/file_shared.h"
@@ -75,14 +76,21 @@ guest_file_read(CfsClient *cfs, const char *node, uint32_t vmid, GError **error)
     return g_steal_pointer(&file);
 }
 
+static bool
+write_text(CfsClient *cfs, const GuestFile *file, const char *text, GError **error)
+{
+    g_autoptr(GuestConfig) before = guest_config_parse(file->text);
+
+    return guest_addresses_write(cfs, (GuestUpdate){ file->vmid, before, file->config }, file->path,
+                                 file->version, text, error);
+}
+
 bool
 guest_file_write(CfsClient *cfs, GuestFile *file, GError **error)
 {
     g_autofree char *text = guest_config_checked_text(file->config, error);
 
-    return text != NULL
-           && (strcmp(text, file->text) == 0
-               || cfs_write(cfs, file->path, text, file->version, error));
+    return text != NULL && (strcmp(text, file->text) == 0 || write_text(cfs, file, text, error));
 }
 
 bool

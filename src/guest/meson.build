@@ -2,6 +2,7 @@ guest_needs_io = files('facts.c', 'resources.c')
 guest_deps = [base_dep, sys_dep, cfs_dep, ha_core_dep, guest_core_dep, needs_dep, storage_core_dep, storage_dep, task_dep]
 guest_deps += netd_client_dep
 guest_deps += firewall_dep
+guest_deps += sdn_dep
 guest = static_library('guest',
   'agent.c', 'backup_lock.c', 'ballooning.c', 'changes.c', 'claim.c', 'clone.c', 'cloudinit.c', 'copy.c', 'devices.c', 'disk_change.c',
   'disks.c', 'file.c', 'firmware.c', 'folders.c', 'gate.c', 'hardware.c', 'history.c', 'hook.c', 'host.c', 'import.c', 'launch.c',
@@ -9,6 +10,7 @@ guest = static_library('guest',
   'reconcile.c', 'reconnect.c', 'record.c', 'release.c', 'snapshot.c', 'sockets.c', 'start.c', 'state.c', 'steward.c', 'suspend.c',
   'unfinished.c', 'volume_file.c', 'watch.c',
   'nfs_writes.c',
+  'addresses.c',
   'efi_keys.c', 'tpm.c',
   'port_filter.c', 'migrate/connections.c',
   'migrate/check.c', 'migrate/end.c', 'migrate/memory.c', 'migrate/pace.c', 'migrate/postcopy.c', 'migrate/prepare.c',

@@ -18,6 +18,7 @@ enum { FACTS_WAIT_MS = 2000, FACTS_POLL_US = 20 * 1000 };
 typedef struct {
     CfsClient *cfs;
     StorageSet *set;
+    SdnLookup *sdn;
     bool activate;
 } Lookup;
 
@@ -29,16 +30,29 @@ check_bridge(const Lookup *lookup, const char *subject, GError **error)
     g_auto(GStrv) words = g_strsplit(subject, " ", 2);
     const char *name = words[0] != NULL ? words[0] : "";
     int64_t wanted = words[0] != NULL && words[1] != NULL ? g_ascii_strtoll(words[1], NULL, 10) : 0;
-    int mtu = guest_host_interface_mtu(name);
+    const SdnItem *vnet = sdn_lookup_vnet(lookup->sdn, name);
 
+    if (vnet != NULL && !sdn_lookup_check(lookup->sdn, vnet, lookup->activate, error)) {
+        return false;
+    }
+    int mtu = guest_host_interface_mtu(name);
     if (mtu == 0) {
-        return q_set_error(error, Q_ERROR_NOT_FOUND, "bridge '%s' does not exist on this node",
-                           name);
+        return vnet != NULL /* it is pending */
+               || q_set_error(error, Q_ERROR_NOT_FOUND, "bridge '%s' does not exist on this node",
+                              name);
     }
     return wanted <= mtu
            || q_set_error(error, Q_ERROR_INVALID,
                           "an MTU of %" G_GINT64_FORMAT " is more than the %d of bridge '%s'",
                           wanted, mtu, name);
+}
+
+static bool
+check_tags(const Lookup *lookup, const char *bridge, GError **error)
+{
+    const SdnItem *vnet = sdn_lookup_vnet(lookup->sdn, bridge);
+
+    return vnet == NULL || sdn_vnet_check_tags(vnet, error);
 }
 
 static bool
@@ -151,18 +165,19 @@ check_hook(const Lookup *lookup, const char *volume, GError **error)
 }
 
 bool
-guest_resource_check(CfsClient *cfs, StorageSet *set, const char *resource, bool activate,
-                     GError **error)
+guest_resource_check(CfsClient *cfs, StorageSet *set, SdnLookup *sdn, const char *resource,
+                     bool activate, GError **error)
 {
     static const struct {
         const char *prefix;
         bool (*check)(const Lookup *lookup, const char *subject, GError **error);
     } kinds[] = {
-        { "bridge ", check_bridge },   { "device ", check_device }, { "file ", check_file },
-        { "program ", check_program }, { "hook ", check_hook },     { "snippet ", check_volume },
-        { "iso ", check_volume },      { "volume ", check_disk },   { "cpu ", check_cpu },
+        { "bridge ", check_bridge },  { "tags ", check_tags },       { "device ", check_device },
+        { "file ", check_file },      { "program ", check_program }, { "hook ", check_hook },
+        { "snippet ", check_volume }, { "iso ", check_volume },      { "volume ", check_disk },
+        { "cpu ", check_cpu },
     };
-    Lookup lookup = { cfs, set, activate };
+    Lookup lookup = { cfs, set, sdn, activate };
 
     for (size_t i = 0; i < G_N_ELEMENTS(kinds); i++) {
         if (g_str_has_prefix(resource, kinds[i].prefix)) {
@@ -175,8 +190,9 @@ guest_resource_check(CfsClient *cfs, StorageSet *set, const char *resource, bool
 bool
 guest_resource_may_hang(const char *resource)
 {
-    static const char *const safe[] = { "bridge ",    "program ",   "device hostpci", "device usb",
-                                        "file /usr/", "file /dev/", "file /sys/",     "cpu " };
+    static const char *const safe[] = { "bridge ",        "tags ",      "program ",
+                                        "device hostpci", "device usb", "file /usr/",
+                                        "file /dev/",     "file /sys/", "cpu " };
 
     for (size_t i = 0; i < G_N_ELEMENTS(safe); i++) {
         if (g_str_has_prefix(resource, safe[i])) {
@@ -226,11 +242,12 @@ guest_node_probe(CfsClient *cfs, StorageSet *set, const GuestNeeds *needs)
 {
     GuestNode *node = guest_node_read(cfs, set, cfs_client_node(cfs), false);
     g_autoptr(GPtrArray) resources = guest_needs_resources(needs);
+    g_autoptr(SdnLookup) sdn = sdn_lookup_new(cfs);
 
     for (guint i = 0; i < resources->len; i++) {
         g_autoptr(GError) error = NULL;
 
-        if (!guest_resource_check(cfs, set, resources->pdata[i], true, &error)) {
+        if (!guest_resource_check(cfs, set, sdn, resources->pdata[i], true, &error)) {
             guest_node_lose_resource(node, resources->pdata[i], error->message);
         }
     }

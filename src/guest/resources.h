@@ -1,5 +1,6 @@
 #pragma once
 #include "needs/needs.h"
+#include "sdn/lookup.h"
 #include "storage/storage.h"
 
 /* The inputs of the checks in needs/needs.h: looked up on this node, or read from the cluster. */
@@ -7,13 +8,13 @@
 /**
  * guest_resource_check:
  * @resource: a host resource (needs/needs.h)
- * @activate: for a start: activates the storage, and may wait for its server. Otherwise only paths
- *   on storages that are mounted already are looked up, and the rest passes.
+ * @activate: for a start: activates the storage, and may wait for its server or for a vnet.
+ * Otherwise only paths on storages that are mounted already are looked up, and the rest passes.
  *
  * Returns: whether this node has @resource
  */
-bool guest_resource_check(CfsClient *cfs, StorageSet *set, const char *resource, bool activate,
-                          GError **error);
+bool guest_resource_check(CfsClient *cfs, StorageSet *set, SdnLookup *sdn, const char *resource,
+                          bool activate, GError **error);
 
 /** guest_resource_may_hang: its lookup touches a file system that may be remote. */
 bool guest_resource_may_hang(const char *resource);

@@ -22,6 +22,7 @@ const LabDiskEntry lab_disk_entries[] = {
     { "/etc/quorate",         .is_file = false },
     { "/etc/network",         .is_file = false },
     { "/etc/pam.d",           .is_file = false, .from_machine = true },
+    { "/etc/frr",             .is_file = false, .from_machine = true },
     { "/etc/hosts",           .is_file = true },
     { "/etc/hostname",        .is_file = true },
     { "/etc/shadow",          .is_file = true },

@@ -188,6 +188,9 @@ add_network(GPtrArray *all, const GuestSection *section, const char *key)
     g_autofree char *subject =
         mtu > 1 ? g_strdup_printf("%s %" G_GINT64_FORMAT, bridge, mtu) : g_strdup(bridge);
     add_need(all, NEED_HOST, key, "bridge", subject);
+    if (q_property_get(net, "tag", NULL) != NULL || q_property_get(net, "trunks", NULL) != NULL) {
+        add_need(all, NEED_HOST, key, "tags", bridge);
+    }
     if (q_property_bool(net, "firewall", false)) {
         add_need(all, NEED_FIREWALL, key, NULL, NULL);
     }

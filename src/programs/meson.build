@@ -23,6 +23,6 @@ programs += { 'quorate-proxyd': { 'sources': files('proxyd.c'), 'dependencies': 
 command_links += ['ha-manager', 'pve-firewall', 'pvecm', 'pvesh', 'pvesm', 'pvesr', 'pveum', 'pveversion', 'qm']
 endif
 programs += { 'quorate-send': { 'sources': files('send.c'), 'dependencies': [notify_transport_dep] } }
-programs += { 'quorate-netd': { 'sources': files('netd.c'), 'dependencies': [firewall_daemon_dep, netd_daemon_dep] } }
+programs += { 'quorate-netd': { 'sources': files('netd.c'), 'dependencies': [firewall_daemon_dep, netd_daemon_dep, sdn_module_dep] } }
 programs += { 'quorate-witnessd': { 'sources': files('witnessd.c'), 'dependencies': [witness_server_dep] } }
 programs += { 'quorate-sim': { 'sources': files('quorate_sim.c'), 'dependencies': [sim_dep] } }

@@ -2,11 +2,13 @@
 #include <stdlib.h>
 #include "firewall/daemon/module.h"
 #include "netd/daemon.h"
+#include "sdn/module.h"
 #include "sys/log.h"
 #include "sys/loop.h"
 #include "sys/service.h"
 
 static const NetdModule *const modules[] = {
+    &sdn_module,
     &fw_netd_module,
     NULL,
 };

@@ -249,12 +249,13 @@ refresh_nodes(ClusterView *view, GHashTable *present, GPtrArray *parts)
         const char *status = !online                                ? "offline"
                              : view_silence_is(view->silence, node) ? "unknown"
                                                                     : "online";
-        ViewRow *rows[] = { view_node_row(node, status, g_hash_table_lookup(view->states, name),
-                                          g_hash_table_lookup(view->figures, key)),
-                            view_zone_row(node, online) };
-        for (size_t i = 0; i < G_N_ELEMENTS(rows); i++) {
-            g_hash_table_add(present, g_strdup(rows[i]->id));
-            put_row(view, rows[i], parts);
+        g_autoptr(GPtrArray) rows = view_zones_rows(view->zones, node, online);
+        g_ptr_array_insert(rows, 0,
+                           view_node_row(node, status, g_hash_table_lookup(view->states, name),
+                                         g_hash_table_lookup(view->figures, key)));
+        for (guint i = 0; i < rows->len; i++) {
+            g_hash_table_add(present, g_strdup(((ViewRow *)rows->pdata[i])->id));
+            put_row(view, rows->pdata[i], parts);
         }
         for (guint i = 0; i < ids->len; i++) {
             const QSection *section = storage_config_find(storages, ids->pdata[i], NULL);

@@ -237,17 +237,16 @@ view_pool_row(const char *pool)
     return row;
 }
 
-/* The bridges of a node: the one zone that is always there. */
 ViewRow *
-view_zone_row(const char *node, bool online)
+view_zone_row(const char *node, const char *zone, const char *status)
 {
-    ViewRow *row = row_new("sdn", "/sdn/zones/localnetwork", "SDN.Audit",
-                           g_strdup_printf("sdn/%s/localnetwork", node));
+    g_autofree char *path = g_strconcat("/sdn/zones/", zone, NULL);
+    ViewRow *row = row_new("sdn", path, "SDN.Audit", g_strdup_printf("sdn/%s/%s", node, zone));
     GString *out = begin(row, "sdn");
 
-    put_text(out, "sdn", "localnetwork");
+    put_text(out, "sdn", zone);
     put_text(out, "node", node);
-    put_text(out, "status", online ? "ok" : "unknown");
+    put_text(out, "status", status);
     row->text = end(out);
     return row;
 }

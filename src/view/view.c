@@ -26,7 +26,7 @@ on_refresh(gpointer data)
 
     view->refresh_source = 0;
     if (!ha_mirror_alive(view->mirror) || !view->users_read || !view->figures_read
-        || (!view->ready && view->halted_asked > 0)) {
+        || (!view->ready && (view->halted_asked > 0 || !view_zones_settled(view->zones)))) {
         g_ptr_array_unref(parts);
         return G_SOURCE_REMOVE;
     }
@@ -433,12 +433,19 @@ on_watch(CfsClient *client, JsonObject *message, gpointer data)
 }
 
 static void
+on_zones(gpointer view)
+{
+    refresh_soon(view);
+}
+
+static void
 on_connected(CfsClient *client, gpointer data)
 {
     ClusterView *view = data;
 
     view->halted_due = true;
     ha_mirror_connected(view->mirror);
+    view_zones_connected(view->zones);
     if (view->tails != NULL) {
         ask(view, "status.get", "key", "tasklist", on_tasks); /* tasks outlive this daemon */
     }
@@ -485,6 +492,7 @@ view_new(const char *program)
     view->cfs = cfs_client_new_async(program, on_connected, on_lost, view);
     view->mirror = ha_mirror_new(view->cfs, on_news, view);
     cfs_client_watch(view->cfs, prefixes, what, on_watch, view);
+    view->zones = view_zones_new(view->cfs, on_zones, view);
     view->silence = view_silence_new(on_silence, view);
     view->log_source = g_timeout_add(LOG_MS, on_log_time, view);
     return view;
@@ -503,6 +511,7 @@ view_free(ClusterView *view)
     view_silence_free(view->silence);
     cfs_client_free(view->cfs);
     view_tails_free(view->tails);
+    view_zones_free(view->zones);
     ha_mirror_free(view->mirror);
     view_feed_free(view->feed);
     g_hash_table_unref(view->figures);
@@ -535,7 +544,8 @@ on_sync_time(gpointer data)
 {
     ClusterView *view = data;
 
-    if (!ha_mirror_settled(view->mirror) || view->users_asked > 0) {
+    if (!ha_mirror_settled(view->mirror) || view->users_asked > 0
+        || !view_zones_settled(view->zones)) {
         return G_SOURCE_CONTINUE;
     }
     if (view->refresh_source != 0) {

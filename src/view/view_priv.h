@@ -5,6 +5,7 @@
 #include "ha/mirror.h"
 #include "view/samples.h"
 #include "view/view.h"
+#include "view/zones.h"
 
 /* One thing that can be seen, and by whom. */
 typedef struct {
@@ -73,7 +74,7 @@ ViewRow *view_node_row(const char *node, const char *status, const char *state,
 ViewRow *view_storage_row(const char *node, const QSection *section, bool answers,
                           const ViewFigures *figures);
 ViewRow *view_pool_row(const char *pool);
-ViewRow *view_zone_row(const char *node, bool online);
+ViewRow *view_zone_row(const char *node, const char *zone, const char *status);
 
 /* ------------------------------------------------------------------ feed.c */
 
@@ -129,6 +130,7 @@ struct ClusterView {
     HaMirror *mirror;
     ViewFeed *feed;
     ViewSilence *silence;
+    ViewZones *zones;
     ViewTails *tails; /* NULL: another view announces them */
     guint refresh_source, figures_source, log_source, silence_source;
     bool figures_due;

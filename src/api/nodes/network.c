@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "api/nodes/methods.h"
+#include "api/sdn/methods.h"
 #include "base/property_string.h"
 #include "base/round_trip.h"
 #include "ops/network/apply.h"
@@ -324,7 +325,7 @@ static const ApiParam list_params[] = {
 };
 static const ApiColumn columns[] = {
     { "iface",     API_STRING,  .doc = "Name." },
-    { "type",      API_STRING,  .doc = "bridge, bond, eth, alias or vlan." },
+    { "type",      API_STRING,  .doc = "bridge, bond, eth, alias, vlan or vnet." },
     { "method",    API_STRING,  .optional = true, .doc = "How it gets its IPv4 address." },
     { "method6",   API_STRING,  .optional = true, .doc = "How it gets its IPv6 address." },
     { "priority",  API_INTEGER, .optional = true, .doc = "Its place in the file; absent: it is not there." },
@@ -372,6 +373,9 @@ list_run(ApiCall *call, const void *data, GError **error)
             json_array_add_object_element(
                 rows, describe(file, name, interfaces_has(file, name) ? i + 1 : 0));
         }
+    }
+    if (args->type != NULL && q_is_word_of("any_bridge include_sdn vnet", args->type)) {
+        api_sdn_add_vnets(call, rows);
     }
     if (access(INTERFACES_PLANNED, F_OK) == 0) {
         const char *argv[] = { "diff", "-b", "-U5", INTERFACES_FILE, INTERFACES_PLANNED, NULL };

@@ -1,6 +1,7 @@
 #include <string.h>
 #include "access/core/user_cfg.h"
 #include "api/qemu/qemu_priv.h"
+#include "api/sdn/methods.h"
 #include "base/round_trip.h"
 #include "cfs/datacenter.h"
 #include "guest/core/mapping.h"
@@ -481,8 +482,7 @@ qemu_check_network(ApiCall *call, const char *value, GError **error)
         value != NULL ? q_property_string_parse(guest_net_rows, value, Q_PROPERTY_LENIENT, NULL)
                       : NULL;
     const char *bridge = net != NULL ? q_property_get(net, "bridge", NULL) : NULL;
-    g_autofree char *path =
-        bridge != NULL ? g_strdup_printf("/sdn/zones/localnetwork/%s", bridge) : NULL;
+    g_autofree char *path = bridge != NULL ? api_sdn_bridge_path(call, bridge) : NULL;
 
     return path == NULL || api_may(call, path, "SDN.Use") || denied(error, path, "SDN.Use");
 }

@@ -1,5 +1,6 @@
 #include <signal.h>
 #include <string.h>
+#include "guest/addresses.h"
 #include "guest/cloudinit.h"
 #include "guest/core/volumes.h"
 #include "guest/making.h"
@@ -193,6 +194,10 @@ check_obstacles(const Source *source, bool running, GError **error)
         migrate_stamp(&job->call, "ERROR: %s", (char *)reasons->pdata[i]);
     }
     if (reasons->len == 0) {
+        g_autofree char *warning = guest_nics_left_behind(job->call.cfs, source->file->config);
+        if (warning != NULL) {
+            migrate_stamp(&job->call, "warning: %s", warning);
+        }
         return true;
     }
     migrate_stamp(&job->call, "ERROR: can't migrate VM - check log");

@@ -261,12 +261,13 @@ static void
 refresh_bridges(CfsClient *cfs, const Cluster *cluster, const GuestNeeds *needs, GuestNode *node)
 {
     g_autoptr(GPtrArray) resources = guest_needs_resources(needs);
+    g_autoptr(SdnLookup) sdn = sdn_lookup_new(cfs);
 
     for (guint i = 0; i < resources->len; i++) {
         g_autoptr(GError) error = NULL;
 
         if (g_str_has_prefix(resources->pdata[i], "bridge ")
-            && !guest_resource_check(cfs, cluster->set, resources->pdata[i], false, &error)) {
+            && !guest_resource_check(cfs, cluster->set, sdn, resources->pdata[i], false, &error)) {
             guest_node_lose_resource(node, resources->pdata[i], error->message);
         }
     }

@@ -1,6 +1,7 @@
 #include "ops/vm/create.h"
 #include <string.h>
 #include "base/sorted.h"
+#include "guest/addresses.h"
 #include "guest/core/drive.h"
 #include "guest/core/machine.h"
 #include "guest/core/pending.h"
@@ -171,7 +172,10 @@ fill(Creating *creating, GError **error)
         return false;
     }
     g_autofree char *text = guest_config_checked_text(config, error);
-    return text != NULL && cfs_write(creating->cfs, creating->path, text, creating->version, error);
+    return text != NULL
+           && guest_addresses_write(creating->cfs,
+                                    (GuestUpdate){ creating->args->vmid, NULL, config },
+                                    creating->path, creating->version, text, error);
 }
 
 /* Nothing stays of a creation that failed, unless its last update may still happen (S14). */

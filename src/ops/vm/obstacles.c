@@ -1,6 +1,7 @@
 #include "ops/vm/obstacles.h"
 #include <string.h>
 #include "cfs/datacenter.h"
+#include "guest/addresses.h"
 #include "guest/hardware.h"
 #include "guest/migrate/migrate.h"
 #include "ops/ha/request.h"
@@ -162,6 +163,10 @@ qemu_look_at_nodes(Ops *ops, const GuestFile *file, const char *only, const char
     g_autofree char *way =
         network != NULL ? g_strdup(network) : datacenter_network(cfs, "migration");
     bool is_to_run = guest_running(file->vmid) || (ha.managed && g_str_equal(ha.state, "started"));
+    g_autofree char *left_behind = ops->is_task ? guest_nics_left_behind(cfs, file->config) : NULL;
+    if (left_behind != NULL) {
+        ops_log(ops, "warning: %s", left_behind);
+    }
     Look look = { ops, cfs, set, file, pairs, way, force, ha.managed, is_to_run, &hardware };
     for (guint i = 0; i < nodes->len; i++) {
         const char *node = nodes->pdata[i];

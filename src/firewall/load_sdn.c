@@ -1,0 +1,113 @@
+#include "firewall/load_sdn.h"
+#include <string.h>
+#include "base/property_string.h"
+#include "firewall/core/devices.h"
+#include "sdn/core/filter.h"
+#include "sdn/core/plan.h"
+
+G_STATIC_ASSERT(SDN_FIREWALL_LINK_GROUP == FW_GROUP_BRIDGE);
+
+static FwAddress
+address_of(const QIp *ip)
+{
+    FwAddress address = { .family = ip->family };
+
+    memcpy(address.bytes, ip->bytes, sizeof address.bytes);
+    return address;
+}
+
+static void
+add_set(gpointer name, gpointer texts, gpointer sets)
+{
+    const GPtrArray *entries = texts;
+    GArray *prefixes = fw_prefixes_new();
+
+    for (guint i = 0; i < entries->len; i++) {
+        fw_prefixes_add(prefixes, entries->pdata[i]);
+    }
+    g_hash_table_insert(sets, g_strdup(name), prefixes);
+}
+
+static void
+add_accepts(FwInputs *inputs, const SdnConfig *running)
+{
+    g_autoptr(GArray) accepts = sdn_filter_accepts(running, inputs->node);
+
+    for (guint i = 0; i < accepts->len; i++) {
+        const SdnAccept *from = &g_array_index(accepts, SdnAccept, i);
+        FwAddress peer = address_of(&from->peer);
+        FwSdnAccept accept = { .outgoing = from->outgoing,
+                               .family = from->family,
+                               .protocol = from->protocol,
+                               .dport = { from->port != 0, from->port, from->port },
+                               .icmp = { .has_type = from->icmp_type != 0,
+                                         .type = from->icmp_type } };
+
+        if (peer.family != 0) {
+            accept.peer = fw_prefix_of(&peer);
+        }
+        g_strlcpy(accept.interface, from->interface != NULL ? from->interface : "",
+                  sizeof accept.interface);
+        g_array_append_val(inputs->sdn_accepts, accept);
+    }
+}
+
+static void
+add_addresses(FwInputs *inputs, const GPtrArray *addresses)
+{
+    for (guint i = 0; addresses != NULL && i < addresses->len; i++) {
+        const SdnAddress *from = addresses->pdata[i];
+        FwSdnAddress address = { .vmid = from->vmid, .address = address_of(&from->ip) };
+
+        if (from->mac != NULL && sdn_mac_parse(from->mac, address.mac)) {
+            g_array_append_val(inputs->sdn_addresses, address);
+        }
+    }
+}
+
+/* @text: (out): NULL if there is no such file */
+static bool
+read_text(CfsClient *cfs, const char *path, char **text, GError **error)
+{
+    g_autoptr(GError) cause = NULL;
+
+    *text = cfs_read(cfs, path, NULL, NULL, &cause);
+    if (*text == NULL && cause->code != Q_ERROR_NOT_FOUND) {
+        g_propagate_error(error, g_steal_pointer(&cause));
+        return false;
+    }
+    return true;
+}
+
+bool
+fw_load_sdn(FwInputs *inputs, CfsClient *cfs, GError **error)
+{
+    g_autofree char *running_text = NULL, *ipam_text = NULL;
+
+    if (!read_text(cfs, SDN_RUNNING_PATH, &running_text, error)
+        || !read_text(cfs, SDN_IPAM_PATH, &ipam_text, error)) {
+        return false;
+    }
+    g_autoptr(SdnConfig) running = sdn_config_parse_running(running_text, NULL);
+    g_autoptr(SdnIpam) ipam = sdn_ipam_parse(ipam_text, NULL);
+    if (running == NULL || (ipam == NULL && inputs->sdn_addresses->len > 0)) {
+        return true;
+    }
+    ipam = ipam != NULL ? ipam : sdn_ipam_parse(NULL, NULL);
+    g_autoptr(GHashTable) sets = sdn_filter_sets(running, ipam);
+    g_hash_table_remove_all(inputs->sdn_sets);
+    g_array_set_size(inputs->sdn_accepts, 0);
+    g_array_set_size(inputs->sdn_addresses, 0);
+    g_hash_table_foreach(sets, add_set, inputs->sdn_sets);
+    add_accepts(inputs, running);
+    for (guint i = 0; i < running->items[SDN_SUBNET]->len; i++) {
+        add_addresses(inputs, sdn_ipam_addresses(ipam, running->items[SDN_SUBNET]->pdata[i]));
+    }
+    return true;
+}
+
+bool
+fw_load_sdn_reads(const char *path)
+{
+    return q_is_word_of(SDN_DIR " " SDN_RUNNING_PATH " " SDN_IPAM_PATH, path);
+}

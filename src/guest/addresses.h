@@ -1,0 +1,48 @@
+#pragma once
+#include "cfs/client.h"
+#include "guest/core/config.h"
+
+/* The addresses that a VM's NICs have in the IPAM of SDN. */
+
+/** guest_nics: Returns: (transfer full) (element-type SdnNic): the NICs of @config (nullable) that
+ *  are on a bridge, pending ones included */
+GArray *guest_nics(const GuestConfig *config);
+
+typedef struct {
+    uint32_t vmid;
+    const GuestConfig *before; /* (nullable): NULL for a new VM */
+    const GuestConfig *after;  /* (nullable): NULL if the VM is removed */
+    /* Adds the caller's part; called for each try. */
+    bool (*build)(CfsClient *cfs, CfsTxn *txn, gconstpointer data, GError **error);
+    gconstpointer data;
+} GuestUpdate;
+
+/**
+ * guest_addresses_commit:
+ *
+ * Commits a change of a VM's configuration. The same update allocates addresses for new NICs and
+ * frees those of NICs that are gone, so none leaks or is given out twice.
+ *
+ * Errors: as cfs_txn_commit(); Q_ERROR_FULL if a vnet has no free address; Q_ERROR_INVALID for a
+ *   VLAN tag on a vnet that is not VLAN-aware
+ */
+bool guest_addresses_commit(CfsClient *cfs, const GuestUpdate *update, GError **error);
+
+/** guest_addresses_write: the same for writing @text, the text of @after, over @version of @path */
+bool guest_addresses_write(CfsClient *cfs, GuestUpdate update, const char *path, uint64_t version,
+                           const char *text, GError **error);
+
+/** guest_nics_left_behind: (transfer full) (nullable): a warning for the migration of a VM with a
+ *  NIC in a simple zone, whose vnets are separate on each node */
+char *guest_nics_left_behind(CfsClient *cfs, const GuestConfig *config);
+
+/**
+ * guest_addresses_prepare:
+ * @warn: gets each problem that must not fail a start
+ *
+ * For the start of a VM that is claimed: allocates what its NICs lack, and warns of NICs that
+ * cannot be told their vnet's MTU.
+ */
+void guest_addresses_prepare(CfsClient *cfs, uint32_t vmid,
+                             void (*warn)(const char *text, gconstpointer data),
+                             gconstpointer data);

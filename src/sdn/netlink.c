@@ -1,0 +1,187 @@
+#include "sdn/netlink.h"
+#include <errno.h>
+#include <string.h>
+#include <sys/socket.h>
+
+enum { REQUEST_BYTES = 2048, RESPONSE_BYTES = 65536 };
+
+struct Netlink {
+    struct mnl_socket *socket;
+    uint32_t sequence;
+    _Alignas(struct nlmsghdr) char request[REQUEST_BYTES];
+    _Alignas(struct nlmsghdr) char response[RESPONSE_BYTES];
+};
+
+Netlink *
+netlink_open(GError **error)
+{
+    g_autoptr(Netlink) netlink = g_new0(Netlink, 1);
+    int on = 1;
+
+    netlink->socket = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC);
+    if (netlink->socket == NULL || mnl_socket_bind(netlink->socket, 0, MNL_SOCKET_AUTOPID) < 0) {
+        q_set_error_errno(error, errno, "cannot open a netlink socket");
+        return NULL;
+    }
+    mnl_socket_setsockopt(netlink->socket, NETLINK_CAP_ACK, &on, sizeof on);
+    mnl_socket_setsockopt(netlink->socket, NETLINK_EXT_ACK, &on, sizeof on);
+    return g_steal_pointer(&netlink);
+}
+
+void
+netlink_close(Netlink *netlink)
+{
+    if (netlink != NULL && netlink->socket != NULL) {
+        mnl_socket_close(netlink->socket);
+    }
+    g_free(netlink);
+}
+
+struct nlmsghdr *
+netlink_begin(Netlink *netlink, uint16_t type, uint16_t flags, size_t header_size, void *header)
+{
+    memset(netlink->request, 0, sizeof netlink->request);
+    struct nlmsghdr *message = mnl_nlmsg_put_header(netlink->request);
+    bool is_dump = (flags & NLM_F_DUMP) == NLM_F_DUMP;
+
+    message->nlmsg_type = type;
+    message->nlmsg_flags = NLM_F_REQUEST | flags | (is_dump ? 0 : NLM_F_ACK);
+    message->nlmsg_seq = ++netlink->sequence;
+    *(void **)header = mnl_nlmsg_put_extra_header(message, header_size);
+    return message;
+}
+
+/* Both NLMSG_ERROR and NLMSG_DONE begin with a negative errno or 0. */
+static int
+outcome(const struct nlmsghdr *message, GError **error)
+{
+    int code = mnl_nlmsg_get_payload_len(message) >= sizeof(int)
+                   ? -*(const int *)mnl_nlmsg_get_payload(message)
+                   : 0;
+
+    if (code == 0) {
+        return 0;
+    }
+    NetlinkAttributes details = { 0 };
+    if (message->nlmsg_type == NLMSG_ERROR && message->nlmsg_flags & NLM_F_CAPPED) {
+        details = netlink_attributes(message, sizeof(struct nlmsgerr));
+    }
+    const char *why = netlink_string(details.at[NLMSGERR_ATTR_MSG]);
+    q_set_error(error, Q_ERROR_IO, "%s", *why != '\0' ? why : g_strerror(code));
+    return code;
+}
+
+int
+netlink_run(Netlink *netlink, void (*each)(const struct nlmsghdr *message, gpointer data),
+            gpointer data, GError **error)
+{
+    const struct nlmsghdr *request = (const struct nlmsghdr *)netlink->request;
+    bool interrupted = false;
+    ssize_t size = mnl_socket_sendto(netlink->socket, request, request->nlmsg_len);
+
+    while (size >= 0 || errno == EINTR) {
+        size = mnl_socket_recvfrom(netlink->socket, netlink->response, sizeof netlink->response);
+        int left = (int)size;
+
+        for (const struct nlmsghdr *message = (const struct nlmsghdr *)netlink->response;
+             mnl_nlmsg_ok(message, left); message = mnl_nlmsg_next(message, &left)) {
+            if (message->nlmsg_seq != netlink->sequence) {
+                continue;
+            }
+            interrupted = interrupted || message->nlmsg_flags & NLM_F_DUMP_INTR;
+            if (message->nlmsg_type != NLMSG_ERROR && message->nlmsg_type != NLMSG_DONE) {
+                if (each != NULL) {
+                    each(message, data);
+                }
+            } else if (interrupted) {
+                q_set_error(error, Q_ERROR_BUSY, "the network devices keep changing");
+                return EINTR;
+            } else {
+                return outcome(message, error);
+            }
+        }
+    }
+    int code = errno;
+    q_set_error_errno(error, code, "netlink");
+    return code;
+}
+
+/* ------------------------------------------------------------------ attributes */
+
+static int
+collect(const struct nlattr *attribute, void *data)
+{
+    NetlinkAttributes *attributes = data;
+
+    if (mnl_attr_get_type(attribute) < NETLINK_ATTRIBUTES) {
+        attributes->at[mnl_attr_get_type(attribute)] = attribute;
+    }
+    return MNL_CB_OK;
+}
+
+NetlinkAttributes
+netlink_attributes(const struct nlmsghdr *message, size_t header_size)
+{
+    NetlinkAttributes attributes = { 0 };
+
+    mnl_attr_parse(message, (unsigned)header_size, collect, &attributes);
+    return attributes;
+}
+
+NetlinkAttributes
+netlink_payload(const void *payload, size_t length)
+{
+    NetlinkAttributes attributes = { 0 };
+
+    mnl_attr_parse_payload(payload, length, collect, &attributes);
+    return attributes;
+}
+
+NetlinkAttributes
+netlink_nested(const struct nlattr *nest)
+{
+    return nest != NULL
+               ? netlink_payload(mnl_attr_get_payload(nest), mnl_attr_get_payload_len(nest))
+               : (NetlinkAttributes){ 0 };
+}
+
+uint32_t
+netlink_number(const struct nlattr *attribute)
+{
+    switch (attribute != NULL ? mnl_attr_get_payload_len(attribute) : 0) {
+    case sizeof(uint8_t):
+        return mnl_attr_get_u8(attribute);
+    case sizeof(uint16_t):
+        return mnl_attr_get_u16(attribute);
+    case sizeof(uint32_t):
+        return mnl_attr_get_u32(attribute);
+    default:
+        return 0;
+    }
+}
+
+const char *
+netlink_string(const struct nlattr *attribute)
+{
+    return attribute != NULL && mnl_attr_validate(attribute, MNL_TYPE_NUL_STRING) == 0
+               ? mnl_attr_get_str(attribute)
+               : "";
+}
+
+QIp
+netlink_ip(const struct nlattr *attribute)
+{
+    size_t length = attribute != NULL ? mnl_attr_get_payload_len(attribute) : 0;
+    QIp address = { .family = length == 4 ? 4 : length == sizeof address.bytes ? 6 : 0 };
+
+    if (address.family != 0) {
+        memcpy(address.bytes, mnl_attr_get_payload(attribute), length);
+    }
+    return address;
+}
+
+void
+netlink_put_ip(struct nlmsghdr *message, uint16_t type, const QIp *address)
+{
+    mnl_attr_put(message, type, (size_t)q_ip_bits(address) / 8, address->bytes);
+}

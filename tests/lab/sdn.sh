@@ -1,0 +1,83 @@
+#!/bin/bash
+# SDN: an apply is checked first, reaches every node and is never left half done; packets cross a vxlan vnet; a NIC gets
+# its address with its configuration; VMs are placed only where their vnets are. sdn-*.sh have the longer cases.
+# shellcheck source=tests/lab/lib.sh
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/lab/sdn-lib.sh
+. "$(dirname "$0")/sdn-lib.sh"
+lab_up 3 --profile steady
+
+# --- pending and running
+sdn create /zones --zone east --type vxlan --peers "10.77.0.1, 10.77.0.2,10.77.0.3" &&
+    sdn create /vnets --vnet web --zone east --tag 100 && sdn create /vnets --vnet db --zone east --tag 200 &&
+    sdn create /zones --zone lab --type simple --ipam pve --dhcp dnsmasq --nodes node1,node2 &&
+    sdn create /vnets --vnet inner --zone lab &&
+    sdn create /vnets/inner/subnets --subnet 10.20.0.0/24 --type subnet --gateway 10.20.0.1 --snat 1 \
+        --dhcp-range start-address=10.20.0.50,end-address=10.20.0.51
+ok "zones, vnets and a subnet are created"
+same "$(sdn_get /cluster/sdn/zones/east '[.state, .pending.peers]' --pending 1)" '["new","10.77.0.1, 10.77.0.2,10.77.0.3"]' "they are pending"
+is "$(sdn create /vnets --vnet dup --zone east --tag 100)" "*VNI 100 is already used*" "a VNI is unique"
+on node3 ip link set vmbr0 mtu 1480
+is "$(sdn_apply)" "*node1: OK*" "the apply reports the nodes" || exit
+for node in 1 2 3; do
+    same "$(vnet_status "node$node" east web) $(on "node$node" cat /sys/class/net/web/mtu)" "available 1430" \
+        "node$node has the vnet, with the MTU that every node can carry"
+done
+! has_link node3 inner;                         ok "a zone exists only on its nodes"
+soon 10 "available available" "the cluster's resources list the zones" \
+    sdn_get /cluster/resources '[.[] | select(.sdn == "lab") | .status] | join(" ")' --type sdn
+
+# --- packets
+probe_add node1 11 web 10.1.0.11/24 && probe_add node2 12 web 10.1.0.12/24 && probe_add node2 13 db 10.1.0.13/24
+within 10 probe_reaches node1 11 -M "do" -s 1402 10.1.0.12; ok "a full-size packet crosses the vxlan vnet"
+! probe_reaches node1 11 10.1.0.13;             ok "another vnet is out of reach"
+on node2 ip link del vxlan_web
+within 10 probe_reaches node1 11 10.1.0.12;     ok "a device that was removed is repaired"
+
+# --- an objection, and a failure in spite of the check
+version=$(sdn_version)
+on node2 ip link add taken type bridge
+sdn create /vnets --vnet taken --zone east --tag 300
+is "$(sdn_apply)" "*node 'node2': vnet 'taken': the device name 'taken' is taken*nothing was changed*" "a node's objection fails the apply"
+[ "$(sdn_version)" = "$version" ] && ! has_link node1 taken; ok "and changes nothing"
+sdn create /rollback
+same "$(sdn_get /cluster/sdn/vnets '[.[].vnet]')" '["db","inner","web"]' "a rollback discards the change"
+
+# Corosync has this UDP port.
+sdn create /zones --zone west --type vxlan --peers 10.77.0.1,10.77.0.2 --vxlan-port 5405 --nodes node2 &&
+    sdn create /vnets --vnet busy --zone west --tag 400 && sdn create /vnets --vnet fine --zone east --tag 500
+is "$(sdn_apply)" "*node 'node2': vnet 'busy': cannot bring up vxlan_busy on UDP port 5405*was restored*" "a node that fails ends the task"
+[ "$(sdn_version)" = $((version + 2)) ] && ! has_link node1 fine && ! has_link node2 busy; ok "the previous version runs again"
+same "$(sdn_get /cluster/sdn/vnets/fine .state --pending 1)" new "the change is still pending"
+sdn create /rollback
+
+# --- addresses
+nic() { on node1 qm create "$1" --memory 32 --startup down=1 "${guest_idle[@]}" --net0 "virtio=02:00:00:00:09:$2,bridge=inner" 2>&1; }
+nic 100 21 && nic 101 22
+is "$(nic 102 23)" "*vnet 'inner' has no free IPv4 address*" "a NIC without a free address is refused"
+probe_add node2 22 inner
+lease() { probe node2 "$1" busybox udhcpc -i eth0 -n -q -t 5 -T 1 -s /bin/true 2>&1; }
+is "$(lease 22)" "*lease of 10.20.0.51 obtained*" "another node's dnsmasq serves the address"
+on node1 qm destroy 101 && nic 102 23
+probe_add node2 23 inner
+is "$(lease 23)" "*lease of 10.20.0.51 obtained*" "a destroyed VM's address goes to the next"
+probe node2 23 sh -ec 'ip address add 10.20.0.51/24 dev eth0; ip route add default via 10.20.0.1'
+probe_reaches node2 23 10.77.0.3;               ok "SNAT reaches a host without a route back"
+
+# --- placement
+on node1 qm start 100;                          ok "a VM starts on a vnet"
+is "$(on node1 qm migrate 100 node3 --online 2>&1)" "*vnet 'inner' is not available on node 'node3': zone 'lab' is limited to*" \
+    "it cannot migrate out of its zone"
+sdn set /zones/lab --nodes node2
+is "$(sdn_apply)" "*node 'node1': vnet 'inner' would be removed, but is used by VM 100*" "its vnet cannot be taken away"
+sdn create /rollback
+on node1 qm stop 100
+
+# --- quorum and a node that was off
+lab power off node3
+sdn create /vnets --vnet late --zone east --tag 600
+soon 60 "*node 'node3' is offline*node2: OK*" "an offline node is a warning" sdn_apply
+lab power off node2
+soon 60 "*quorum*" "without quorum an apply is refused" sdn_apply
+lab power on node3
+within 90 has_link node3 late;                  ok "a node that was off catches up"
