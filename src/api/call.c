@@ -21,6 +21,7 @@ struct ApiCallPriv {
     UserCfg *users;
     int64_t total;
     char *task_type, *task_id;
+    const char *instead_of_task;
     ClusterView *view; /* of this call alone */
     bool takes_text;
     GBytes *text;
@@ -218,6 +219,12 @@ api_set_task(ApiCall *call, const char *type, const char *id)
         g_free(call->priv->task_id);
         call->priv->task_id = g_strdup(id);
     }
+}
+
+void
+api_skip_task(ApiCall *call, const char *answer)
+{
+    call->priv->instead_of_task = answer;
 }
 
 char *
@@ -501,6 +508,9 @@ start_task(ApiCall *call, JsonObject *raw, ApiExtra *extra, GError **error)
         method->task_id != NULL ? g_hash_table_lookup(priv->args->texts, method->task_id) : NULL);
     if (method->prepare != NULL && !method->prepare(call, priv->args->data, error)) {
         return NULL;
+    }
+    if (priv->instead_of_task != NULL) {
+        return q_json_node_string(priv->instead_of_task);
     }
     g_autofree char *id = api_method_id(method);
     g_autofree char *task_id = task_id_text(priv->task_id);

@@ -249,6 +249,10 @@ void api_set_changes(ApiCall *call, const char *changes); /* "changes" beside "d
 /** api_set_task: in .prepare: another type or id for the task (NULL: as it is). */
 void api_set_task(ApiCall *call, const char *type, const char *id);
 
+/** api_skip_task: in .prepare: there is nothing to do, and the response is @answer, a static
+ * string, instead of a UPID. */
+void api_skip_task(ApiCall *call, const char *answer);
+
 /** api_ask_secret: asks on the terminal, without echo. Returns: (transfer full); NULL with
  *  Q_ERROR_INVALID where there is no terminal. */
 char *api_ask_secret(ApiCall *call, const char *prompt, GError **error);

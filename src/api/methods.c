@@ -1,4 +1,5 @@
 #include "api/methods.h"
+#include "api/backup/methods.h"
 #include "api/bulk.h"
 #include "api/cluster/config.h"
 #include "api/cluster/cpu.h"
@@ -60,6 +61,9 @@ static const ApiMethod *const *const tables[] = {
     api_firewall_status_methods,
     api_firewall_simulate_methods,
     api_firewall_command_methods,
+    api_vzdump_methods,
+    api_backup_job_methods,
+    api_backup_info_methods,
     api_ha_methods,
     api_ha_insight_methods,
     api_ha_history_methods,

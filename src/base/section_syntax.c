@@ -13,6 +13,7 @@ static const char *const file_types[] = {
     "local",
     "pam pve ldap ad openid",
     "cpu-model",
+    "vzdump realm-sync",
     "sendmail smtp gotify webhook matcher",
     "simple vlan qinq vxlan evpn faucet bgp isis",
     "vnet",
@@ -39,7 +40,7 @@ static const char literal_keys[] =
     "sync_attributes sync-defaults-options acr-values client-id client-key groups-autocreate "
     "groups-claim groups-overwrite query-userinfo";
 
-static const char repeating_keys[] = "dhcp-range";
+static const char repeating_keys[] = "dhcp-range exclude-path";
 
 /* The end of the key or type at the start of @text. */
 static size_t

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
+#include "backup/helper.h"
 #include "cli/command.h"
 #include "cli/commands.h"
 #include "cli/complete.h"
@@ -260,6 +261,9 @@ run_quorate(char **argv)
     }
     if (strcmp(argv[0], "task") == 0) {
         return run_task(argv + 1);
+    }
+    if (strcmp(argv[0], "backup-helper") == 0 && argv[1] == NULL) {
+        return backup_helper_main();
     }
     if (strcmp(argv[0], "guests") == 0) {
         return run_guests(argv + 1);

@@ -20,7 +20,8 @@ typedef enum {
 } CliFlags;
 
 typedef struct {
-    const char *name; /* "migrate", "rules add": up to three words */
+    const char
+        *name; /* "migrate", "rules add": up to three words; "": the program's only command */
     const ApiMethod *method;
     const char *const *words; /* parameters that are given by position; the last may be "name...":
                                  takes the rest */
@@ -29,6 +30,7 @@ typedef struct {
     const char *const *aliases; /* old name, new name, …: options with two names */
     const char *const *columns; /* of the text table, in order; NULL: by the method's .columns */
     CliShow show;               /* NULL: by the kind of the answer (see README) */
+    CliShow follow;             /* of a task, instead of cli_follow_task() */
     /** prepare: (nullable): changes the parameters as given, where a command means by an option
      *  something else than its method: a file's name for its content */
     bool (*prepare)(JsonObject *raw, GError **error);

@@ -48,10 +48,20 @@ exactly(const CliProgram *program, const char *name)
 }
 
 const CliCommand *
+cli_only_command(const CliProgram *program)
+{
+    return program->commands != NULL ? exactly(program, "") : NULL;
+}
+
+const CliCommand *
 cli_command_find(const CliProgram *program, char **argv, int *used, GError **error)
 {
     g_autoptr(GString) chosen = g_string_new(NULL);
 
+    if (cli_only_command(program) != NULL) {
+        *used = 0;
+        return cli_only_command(program);
+    }
     if (argv[0] == NULL) {
         q_set_error(error, Q_ERROR_INVALID, "no command specified");
         return NULL;

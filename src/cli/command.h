@@ -1,6 +1,9 @@
 #pragma once
 #include "cli/cli.h"
 
+/** cli_only_command: (nullable): of a program that has no subcommands, such as vzdump */
+const CliCommand *cli_only_command(const CliProgram *program);
+
 /**
  * cli_command_find:
  * @argv: %NULL-terminated

@@ -9,11 +9,12 @@
 #include "cli/pveum.h"
 #include "cli/pveversion.h"
 #include "cli/qm.h"
+#include "cli/vzdump.h"
 
 /* Every command of the house; a new file of rows adds its program here. */
 static const CliProgram *const programs[] = {
-    &cli_pvecm, &cli_ha_manager, &cli_pve_firewall, &cli_pvesh, &cli_pvesm,
-    &cli_pvesr, &cli_pveum,      &cli_pveversion,   &cli_qm,
+    &cli_pvecm, &cli_ha_manager, &cli_pve_firewall, &cli_pvesh,     &cli_pvesm,  &cli_pvesr,
+    &cli_pveum, &cli_pveversion, &cli_qm,           &cli_qmrestore, &cli_vzdump,
 };
 
 const CliProgram *

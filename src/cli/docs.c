@@ -156,8 +156,10 @@ program_page(const CliProgram *program)
             continue;
         }
         g_autofree char *help = cli_help_command(program, command);
-        g_string_append_printf(out, "\n## %s %s\n\n```\n%s\n```\n", program->name, command->name,
-                               g_strchomp(help));
+        if (*command->name != '\0') {
+            g_string_append_printf(out, "\n## %s %s\n", program->name, command->name);
+        }
+        g_string_append_printf(out, "\n```\n%s\n```\n", g_strchomp(help));
     }
     return g_string_free(out, FALSE);
 }

@@ -1,6 +1,7 @@
 #include "cli/help.h"
 #include <string.h>
 #include "api/bind.h"
+#include "cli/command.h"
 
 enum { TEXT_WIDTH = 78, INDENT = 13 };
 
@@ -159,7 +160,8 @@ cli_usage_line(const CliProgram *program, const CliCommand *command)
     GString *line = g_string_new(NULL);
     bool options = false;
 
-    g_string_append_printf(line, "%s %s", program->name, command->name);
+    g_string_append_printf(line, "%s%s%s", program->name, *command->name != '\0' ? " " : "",
+                           command->name);
     for (const char *const *word = command->words; word != NULL && *word != NULL; word++) {
         ApiParam param = { 0 };
         g_autofree char *bare = bare_word(*word);
@@ -202,6 +204,9 @@ cli_help_command(const CliProgram *program, const CliCommand *command)
 char *
 cli_help_program(const CliProgram *program, bool verbose)
 {
+    if (cli_only_command(program) != NULL) {
+        return cli_help_command(program, cli_only_command(program));
+    }
     GString *out = g_string_new(NULL);
 
     g_string_append_printf(out, "USAGE: %s <COMMAND> [ARGS] [OPTIONS]\n\n", program->name);

@@ -1,6 +1,7 @@
 #include "cli/docs.h"
 #include <stdio.h>
 #include <string.h>
+#include "cli/command.h"
 #include "cli/commands.h"
 #include "cli/help.h"
 
@@ -106,7 +107,9 @@ man_page(const CliProgram *program)
     put_line(out, ".SH NAME\n", program->name, " \\-");
     g_string_truncate(out, out->len - 1);
     put_line(out, " ", program->doc, "");
-    put_line(out, ".SH SYNOPSIS\n\\fB", program->name, "\\fR <COMMAND> [ARGS] [OPTIONS]");
+    put_line(out, ".SH SYNOPSIS\n\\fB", program->name,
+             cli_only_command(program) != NULL ? "\\fR [ARGS] [OPTIONS]"
+                                               : "\\fR <COMMAND> [ARGS] [OPTIONS]");
     g_string_append(out, ".SH COMMANDS\n");
     if (program->usage != NULL) {
         put_line(out, ".nf\n", program->usage, ".fi");

@@ -156,7 +156,9 @@ cli_output(const CliCall *call, JsonNode *answer)
     bool is_task = call->command != NULL && call->command->method->returns == API_UPID;
 
     if (is_task) {
-        int status = cli_follow_task(call, answer);
+        CliShow follow = call->command->follow != NULL ? call->command->follow : cli_follow_task;
+        int status = follow(call, answer);
+
         if (strcmp(call->format, "text") == 0 || status != 0) {
             return status;
         }

@@ -4,6 +4,7 @@
 #include "api/cluster/config.h"
 #include "api/qemu/appliance.h"
 #include "api/qemu/methods.h"
+#include "cli/vzdump.h"
 #include "guest/core/config.h"
 #include "guest/file.h"
 
@@ -261,10 +262,16 @@ read_ssh_keys(JsonObject *raw, GError **error)
     return true;
 }
 
+static bool
+prepare_create(JsonObject *raw, GError **error)
+{
+    return read_ssh_keys(raw, error) && cli_resolve_archive(raw, error);
+}
+
 /* clang-format off */
 static const CliCommand commands[] = {
     { "list",     &api_qemu_list,       CLI_WORDS(NULL),                  CLI_ON_THIS_NODE, .show = show_list },
-    { "create",   &api_qemu_create,     CLI_WORDS("vmid"),                CLI_ON_THIS_NODE, .prepare = read_ssh_keys },
+    { "create",   &api_qemu_create,     CLI_WORDS("vmid"),                CLI_ON_THIS_NODE, .prepare = prepare_create },
     { "set",      &api_qemu_config_set, CLI_WORDS("vmid"),                CLI_ON_THIS_NODE, .prepare = read_ssh_keys },
     { "config",   &api_qemu_config,     CLI_WORDS("vmid"),                CLI_ON_THIS_NODE | CLI_NO_DIGEST, .prepare = tell_unreadable, .show = show_config },
     { "pending",  &api_qemu_pending,    CLI_WORDS("vmid"),                CLI_ON_THIS_NODE, .prepare = tell_unreadable, .show = show_pending },

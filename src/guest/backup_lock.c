@@ -36,11 +36,17 @@ guest_backup_worker(uint32_t vmid)
 }
 
 bool
-guest_backup_is_abandoned(uint32_t vmid)
+guest_backup_is_noted(uint32_t vmid)
 {
     g_autofree char *path = note_path(vmid);
 
-    return guest_backup_worker(vmid) == 0 && access(path, F_OK) == 0;
+    return access(path, F_OK) == 0;
+}
+
+bool
+guest_backup_is_abandoned(uint32_t vmid)
+{
+    return guest_backup_worker(vmid) == 0 && guest_backup_is_noted(vmid);
 }
 
 GArray *

@@ -26,6 +26,7 @@ void guest_backup_forget(uint32_t vmid);  /* removes the note: nothing is left t
 
 /* These read local files only. */
 pid_t guest_backup_worker(uint32_t vmid); /* 0: no backup of the VM is running */
+bool guest_backup_is_noted(uint32_t vmid);
 bool guest_backup_is_abandoned(uint32_t vmid);
 GArray *guest_backup_noted(void); /* (transfer full) (element-type uint32_t) */
 void guest_backup_signal_all(int signal_number);

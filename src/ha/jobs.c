@@ -1,5 +1,6 @@
 #include "ha/jobs.h"
 #include <string.h>
+#include "guest/backup_lock.h"
 #include "guest/gate.h"
 #include "ha/mirror.h"
 #include "sys/log.h"
@@ -155,6 +156,10 @@ is_locked(HaJobs *jobs, const HaJob *job, const HaConfig *config)
 
     if (config == NULL || config->lock == NULL || job->kind == HA_JOB_GUARD || job->with_host) {
         return false;
+    }
+    if (job->kind == HA_JOB_MOVE && strcmp(config->lock, "backup") == 0
+        && guest_backup_is_noted(ha_sid_vmid(job->sid))) {
+        return false; /* the task cancels the backup */
     }
     jobs->events.emit(ha_event_new(HA_EVENT_SERVICE_LOCKED, HA_F_SID, job->sid, HA_F_LOCK,
                                    config->lock, HA_F_ACTION, action, HA_F_END),

@@ -1,4 +1,4 @@
-ops_deps = [network_core_dep, cluster_dep, cluster_heartbeat_dep, witness_dep, ha_dep, replication_dep, guest_dep, storage_dep, access_dep, task_dep,
+ops_deps = [network_core_dep, cluster_dep, cluster_heartbeat_dep, witness_dep, ha_dep, backup_dep, replication_dep, guest_dep, storage_dep, access_dep, task_dep,
   cfs_dep, sys_dep, cc.find_library('crypt')]
 ops_deps += [sdn_dep, firewall_dep]
 ops = static_library('ops',
@@ -10,5 +10,6 @@ ops = static_library('ops',
   'network/apply.c',
   'sdn/apply.c', 'sdn/apply_nodes.c', 'sdn/check.c',
   'vm/config.c', 'vm/create.c', 'vm/destroy.c', 'vm/migrate.c', 'vm/obstacles.c', 'vm/pool.c',
+  'vm/restore.c', 'vm/restore_plan.c',
   dependencies: ops_deps)
 ops_dep = declare_dependency(link_with: ops, dependencies: ops_deps)

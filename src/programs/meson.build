@@ -11,7 +11,7 @@ programs += {
   'fence_quorate_lab': { 'sources': files('fence_quorate_lab.c'), 'dependencies': [lab_dep] },
 }
 if is_variable('stats_dep')
-programs += { 'quorate-schedd': { 'sources': files('schedd.c'), 'dependencies': [monitor_dep, stats_dep, replication_dep] } }
+programs += { 'quorate-schedd': { 'sources': files('schedd.c'), 'dependencies': [monitor_dep, stats_dep, replication_dep, backup_dep] } }
 endif
 if is_variable('cfs_host_dep')
 programs += { 'quorate-cfsd': { 'sources': files('cfsd.c'), 'dependencies': [cfs_host_dep] } }
@@ -21,6 +21,7 @@ programs += { 'quorate': { 'sources': files('quorate.c'), 'dependencies': [cli_d
 programs += { 'quorate-apid': { 'sources': files('apid.c'), 'dependencies': [http_dep] } }
 programs += { 'quorate-proxyd': { 'sources': files('proxyd.c'), 'dependencies': [http_dep] } }
 command_links += ['ha-manager', 'pve-firewall', 'pvecm', 'pvesh', 'pvesm', 'pvesr', 'pveum', 'pveversion', 'qm']
+command_links += ['qmrestore', 'vzdump']
 endif
 programs += { 'quorate-send': { 'sources': files('send.c'), 'dependencies': [notify_transport_dep] } }
 programs += { 'quorate-netd': { 'sources': files('netd.c'), 'dependencies': [firewall_daemon_dep, netd_daemon_dep, sdn_module_dep] } }

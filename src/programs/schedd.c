@@ -1,7 +1,8 @@
 /* quorate-schedd: samples this node and its guests, keeps statistics of the cluster, runs
- * replication, watches storages, sends notifications. */
+ * replication and backup jobs, watches storages, sends notifications. */
 #include <stdlib.h>
 #include <string.h>
+#include "backup/schedule.h"
 #include "guest/facts.h"
 #include "monitor/observer.h"
 #include "replication/schedule.h"
@@ -34,6 +35,7 @@ main(int argc, char **argv)
     g_autoptr(StatsRecorder) recorder = stats_recorder_new("quorate-schedd");
     g_autoptr(StatsSampler) sampler = stats_sampler_new("quorate-schedd");
     replication_schedule_new(); /* as long as the process */
+    backup_schedule_start("quorate-schedd");
     monitor_observer_start("quorate-schedd", notify_service_start("quorate-schedd"));
     guest_facts_publish("quorate-schedd");
     static const char *const probe[] = { "/proc/self/exe", "probe", NULL };

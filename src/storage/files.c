@@ -48,8 +48,8 @@ files_stat(Files *files, const char *path, FileInfo *info)
     if (stat(path, &st) < 0) {
         return errno;
     }
-    *info =
-        (FileInfo){ S_ISDIR(st.st_mode), st.st_size, (uint64_t)st.st_blocks * 512, st.st_ctime };
+    *info = (FileInfo){ S_ISDIR(st.st_mode), st.st_size, (uint64_t)st.st_blocks * 512, st.st_ctime,
+                        st.st_mtime };
     return 0;
 }
 

@@ -18,7 +18,7 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(Files, files_close)
 typedef struct {
     bool is_folder;
     uint64_t size_bytes, used_bytes;
-    int64_t ctime_s;
+    int64_t ctime_s, mtime_s;
 } FileInfo;
 int files_stat(Files *files, const char *path, FileInfo *info);
 bool files_exist(Files *files, const char *path);

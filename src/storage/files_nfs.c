@@ -141,8 +141,8 @@ nfs_files_stat(NfsFiles *files, const char *path, FileInfo *info)
     int result = nfs_stat64(files->context, remote(files, path), &st);
 
     if (result == 0) {
-        *info =
-            (FileInfo){ (st.nfs_mode & S_IFMT) == S_IFDIR, st.nfs_size, st.nfs_used, st.nfs_ctime };
+        *info = (FileInfo){ (st.nfs_mode & S_IFMT) == S_IFDIR, st.nfs_size, st.nfs_used,
+                            st.nfs_ctime, st.nfs_mtime };
     }
     return -result;
 }

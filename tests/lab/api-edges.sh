@@ -40,7 +40,7 @@ ok "whose connection is kept for the next question"
 lab daemon restart node2 proxyd
 within 60 get node2 /version
 is "$(get node1 /nodes/node2/time "${me[@]}")" '{"data":{"localtime":*' "one that has died meanwhile costs no answer"
-is "$(get node1 /nodes/node2/qemu "${write[@]}" -d vmid=301 -d archive=x -d unique=0)" '*"errors":{"archive":"Quorate restores no backups*.\\n"},*' "what is published and cannot be done is refused with its reason"
+is "$(get node1 /nodes/node2/qemu "${write[@]}" -d vmid=301 -d live-restore=1 -d unique=0)" '*"errors":{"live-restore":"Live restore is not supported*.\\n"},*' "what is published and cannot be done is refused with its reason"
 is "$(get node1 /nodes/node9/time "${me[@]}")" "*no such cluster node 'node9'*" "a node that is none is named"
 
 on node2 qm create 300 --name edge --memory 64 --smp 2 "${guest_idle[@]}"

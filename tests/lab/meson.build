@@ -9,6 +9,7 @@ shared_lab_tests = [
   'privileges', 'volumes-in-use',
 ]
 shared_lab_tests += 'ha-predictions'
+shared_lab_tests += 'backup'
 shared_lab_tests += 'ha-times'
 shared_lab_tests += 'api-compat'
 shared_lab_tests += 'firewall-api'

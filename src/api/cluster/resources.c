@@ -213,9 +213,11 @@ const ApiMethod api_cluster_log = {
 };
 
 const ApiMethod *const api_cluster_resources_methods[] = {
-    &api_cluster_index,         &api_cluster_resources,
-    &api_cluster_nextid,        &api_cluster_log,
-    &api_cluster_jobs,          &api_cluster_schedule_analyze,
-    &api_cluster_backup,        &api_cluster_backup_info,
-    &api_cluster_not_backed_up, NULL,
+    &api_cluster_index,
+    &api_cluster_resources,
+    &api_cluster_nextid,
+    &api_cluster_log,
+    &api_cluster_jobs,
+    &api_cluster_schedule_analyze,
+    NULL,
 };

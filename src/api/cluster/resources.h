@@ -8,7 +8,4 @@ extern const ApiMethod api_cluster_nextid;
 extern const ApiMethod api_cluster_log;
 extern const ApiMethod api_cluster_jobs; /* jobs.c */
 extern const ApiMethod api_cluster_schedule_analyze;
-extern const ApiMethod api_cluster_backup; /* backup.c */
-extern const ApiMethod api_cluster_backup_info;
-extern const ApiMethod api_cluster_not_backed_up;
 extern const ApiMethod *const api_cluster_resources_methods[];

@@ -1,3 +1,4 @@
+#include "api/backup/restore.h"
 #include "api/qemu/qemu_priv.h"
 #include "base/sorted.h"
 #include "guest/core/drive.h"
@@ -16,9 +17,10 @@ typedef struct {
     char *cdrom;
     bool ha_managed;
     int64_t smp;
+    char *archive;
+    bool force, unique;
+    int64_t bwlimit;
 } CreateArgs;
-
-#define NO_BACKUPS "Quorate restores no backups: unpack the disks, and use import-from."
 
 static const ApiParam create_params[] = {
     API_PARAM(CreateArgs, node, API_NODE, .doc = "Node that the guest is made on."),
@@ -27,18 +29,17 @@ static const ApiParam create_params[] = {
     API_PARAM(CreateArgs, start, API_BOOLEAN, .optional = true, .def = "0",
               .doc = "Start it afterwards."),
     API_PARAM(CreateArgs, storage, API_STORAGE, .optional = true,
-              .doc = "Storage for disks that name none (\"SIZE\" alone)."),
+              .doc =
+                  "Storage for disks that name none (\"SIZE\" alone), or for all restored disks."),
     API_PARAM(CreateArgs, pool, API_STRING, .optional = true, .doc = "Pool that it belongs to."),
     QEMU_PARAM_CDROM(CreateArgs),
     API_PARAM(CreateArgs, ha_managed, API_BOOLEAN, API_NAME("ha-managed"), .optional = true,
               .def = "0", .doc = "Put it under high availability."),
     QEMU_PARAM_SMP(CreateArgs),
     QEMU_PARAM_WORKING_STORAGE,
-    API_REFUSED("archive", API_STRING, NO_BACKUPS),
-    API_REFUSED("bwlimit", API_KIB_S, NO_BACKUPS),
-    API_REFUSED("force", API_BOOLEAN, NO_BACKUPS),
-    API_REFUSED("live-restore", API_BOOLEAN, NO_BACKUPS),
-    API_REFUSED("unique", API_BOOLEAN, NO_BACKUPS),
+    API_PARAM(CreateArgs, archive, API_STRING, .optional = true, .max_length = 255,
+              .doc = "Restore this backup: a volume ID, or for root@pam a path."),
+    RESTORE_PARAMS(CreateArgs),
     { 0 },
 };
 
@@ -61,11 +62,39 @@ expand_keys(const CreateArgs *args)
     }
 }
 
+static ApiRestore
+restore_of(const CreateArgs *args)
+{
+    expand_keys(args);
+    return (ApiRestore){ .vm = { .vmid = args->vmid,
+                                 .archive = args->archive,
+                                 .storage = args->storage,
+                                 .pool = args->pool,
+                                 .keys = args->keys,
+                                 .force = args->force,
+                                 .unique = args->unique },
+                         .start = args->start,
+                         .kib_s = args->bwlimit };
+}
+
 /* Whatever can be refused is refused here, before there is a task or a file. */
 static bool
 create_prepare(ApiCall *call, const void *data, GError **error)
 {
     const CreateArgs *args = data;
+
+    if (args->archive != NULL) {
+        ApiRestore restore = restore_of(args);
+
+        return api_restore_prepare(call, &restore, error);
+    }
+    if (args->force || args->unique || api_given(call, "bwlimit")) {
+        return api_blame(error,
+                         args->force    ? "force"
+                         : args->unique ? "unique"
+                                        : "bwlimit",
+                         "applies only to a restore (option archive)");
+    }
     CfsClient *cfs = api_cfs(call, error);
     g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
     g_autoptr(GuestConfig) config = guest_config_parse(NULL);
@@ -111,9 +140,11 @@ create_run(ApiCall *call, const void *data, GError **error)
 {
     const CreateArgs *args = data;
     VmCreate create = { args->vmid, args->keys, args->pool, args->start && !args->ha_managed };
+    ApiRestore restore = restore_of(args);
 
-    expand_keys(args);
-    if (!vm_create(api_ops(call), &create, error)) {
+    restore.start = create.start;
+    if (!(args->archive != NULL ? api_restore_run(call, &restore, error)
+                                : vm_create(api_ops(call), &create, error))) {
         return NULL;
     }
     g_autoptr(GuestFile) file = guest_file_read(api_cfs(call, NULL), NULL, args->vmid, NULL);
@@ -129,12 +160,13 @@ create_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_qemu_create = {
     .verb = API_POST,
     .path = "/nodes/{node}/qemu",
-    .doc = "Make a guest.",
+    .doc = "Create a VM, or restore one from a backup.",
     .params = create_params,
     .returns = API_UPID,
     .task = "qmcreate",
     .task_id = "vmid",
-    .access = "or(perm(/vms/{vmid}, VM.Allocate), pool?perm(/pool/{pool}, VM.Allocate))+",
+    .access = "or(perm(/vms/{vmid}, VM.Allocate), pool?perm(/pool/{pool}, VM.Allocate), "
+              "archive?perm(/vms/{vmid}, VM.Backup))+",
     .on_node = "node",
     .as_root = true,
     .needs_quorum = true,
@@ -156,7 +188,7 @@ static const ApiParam destroy_params[] = {
     QEMU_PARAM_NODE(DestroyArgs),
     QEMU_PARAM_VMID(DestroyArgs),
     API_PARAM(DestroyArgs, purge, API_BOOLEAN, .optional = true,
-              .doc = "Remove it from high availability too."),
+              .doc = "Also remove it from HA, replication and backup jobs."),
     QEMU_PARAM_SKIPLOCK(DestroyArgs),
     API_PARAM(DestroyArgs, unreferenced, API_BOOLEAN, API_NAME("destroy-unreferenced-disks"),
               .optional = true, .def = "0",

@@ -9,6 +9,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 #include "api/storage/methods.h"
+#include "backup/archive.h"
 #include "storage/core/volume_id.h"
 #include "storage/transfer.h"
 #include "sys/process.h"
@@ -292,66 +293,15 @@ const ApiMethod api_storage_api_version = {
 
 static const ApiParam extract_params[] = { PARAM_VOLUME, { 0 } };
 
-/* A VMA begins with a header whose blobs hold the configuration, as text with its name before it:
- * enough is read to find "qemu-server.conf". */
-static char *
-find_config(const char *data, size_t length)
-{
-    static const char name[] = "qemu-server.conf";
-    const char *at = memmem(data, length, name, sizeof name); /* with its end */
-    size_t offset = at != NULL ? at - data + sizeof name : 0;
-
-    if (at == NULL || offset + 2 > length) {
-        return NULL;
-    }
-    size_t size = (unsigned char)data[offset] | (unsigned char)data[offset + 1] << 8;
-    if (size == 0 || offset + 2 + size > length) {
-        return NULL;
-    }
-    return g_strndup(data + offset + 2, size);
-}
-
 static JsonNode *
 extract_run(ApiCall *call, const void *data, GError **error)
 {
-    enum { HEAD_WAIT_MS = 60000 };
     const TransferArgs *args = data;
     CfsClient *cfs = api_cfs(call, error);
     g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
-    g_autofree char *format = NULL, *content = NULL, *text = NULL;
-    g_autofree char *path =
-        set != NULL ? storage_path(set, args->volume, &format, NULL, &content, error) : NULL;
+    g_autofree char *config = set != NULL ? backup_archive_config(set, args->volume, error) : NULL;
 
-    if (path == NULL) {
-        return NULL;
-    }
-    if (g_strcmp0(content, "backup") != 0 || !g_str_has_prefix(format, "vma") || path[0] != '/') {
-        q_set_error(error, Q_ERROR_UNSUPPORTED,
-                    "'%s' is no backup of a virtual machine on a "
-                    "mounted storage",
-                    args->volume);
-        return NULL;
-    }
-    /* The first MiB, unpacked; the path is an argument of the shell, not part of its line. */
-    const char *unpack = g_str_has_suffix(format, ".zst")   ? "zstd -dcq"
-                         : g_str_has_suffix(format, ".gz")  ? "gzip -dcq"
-                         : g_str_has_suffix(format, ".lzo") ? "lzop -dcq"
-                         : g_str_has_suffix(format, ".bz2") ? "bzip2 -dcq"
-                                                            : "cat";
-    g_autofree char *line =
-        g_strdup_printf("%s < \"$1\" 2> /dev/null | head -c 1048576 | base64 -w 0", unpack);
-    const char *const argv[] = { "sh", "-c", line, "sh", path, NULL };
-    if (!q_run_ok(argv, &(QRunOptions){ .timeout_ms = HEAD_WAIT_MS }, &text, error)) {
-        return NULL;
-    }
-    gsize length = 0;
-    g_autofree guchar *head = g_base64_decode(text, &length);
-    g_autofree char *config = find_config((const char *)head, length);
-    if (config == NULL) {
-        q_set_error(error, Q_ERROR_NOT_FOUND, "'%s' holds no configuration", args->volume);
-        return NULL;
-    }
-    return q_json_node_string(config);
+    return config != NULL ? q_json_node_string(config) : NULL;
 }
 
 const ApiMethod api_storage_extract_config = {

@@ -2,6 +2,7 @@
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>
+#include "guest/backup_lock.h"
 #include "guest/file.h"
 #include "ops/ha/request.h"
 #include "sys/clock.h"
@@ -227,6 +228,12 @@ ha_migrate(Ops *ops, uint32_t vmid, const VmMigrate *options, GError **error)
 
     if (request.cfs == NULL) {
         return false;
+    }
+    /* HA would cancel the backup, which only its own migrations may do. */
+    if (guest_backup_worker(vmid) != 0) {
+        return q_set_error(error, Q_ERROR_BUSY,
+                           "VM is locked (backup): wait for the backup, or cancel it with "
+                           "ha-manager migrate");
     }
     ops_log(ops, "Requesting HA migration for VM %u to node %s", vmid, options->target);
     g_autoptr(JsonObject) answer =

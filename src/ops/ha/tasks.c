@@ -1,5 +1,6 @@
 #include "ops/ha/tasks.h"
 #include <string.h>
+#include "backup/cancel.h"
 #include "guest/migrate/migrate.h"
 #include "guest/resources.h"
 #include "ha/commit.h"
@@ -117,6 +118,17 @@ move_guest(Ops *ops, const GuestCall *guest, JsonObject *arguments, GError **err
     return hand_over(ops, guest, target, error);
 }
 
+/* If the backup's lock stays, the action itself fails with that. */
+static void
+cancel_backup(Ops *ops, const GuestCall *guest)
+{
+    g_autoptr(GError) error = NULL;
+
+    if (!backup_cancel(guest->cfs, guest->vmid, &error)) {
+        ops_warn(ops, "cannot cancel the backup of VM %u: %s", guest->vmid, error->message);
+    }
+}
+
 bool
 ha_task_run(Ops *ops, const TaskWork *work, GError **error)
 {
@@ -134,6 +146,7 @@ ha_task_run(Ops *ops, const TaskWork *work, GError **error)
     if (!cfs_generation_parse(q_json_string(arguments, "generation", ""), &guest.generation)) {
         return ops_blame(ops, error, "generation", "expected EPOCH.SEQUENCE");
     }
+    cancel_backup(ops, &guest);
     if (kind == HA_JOB_STOP) {
         guest.skiplock = q_json_bool(arguments, "skiplock", false);
         return stop_guest(&guest, q_json_int(arguments, "timeout", -1), error);

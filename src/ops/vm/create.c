@@ -164,6 +164,11 @@ set_defaults(Creating *creating, GuestSection *section, GError **error)
 static bool
 fill(Creating *creating, GError **error)
 {
+    if (creating->args->fill != NULL) {
+        VmReservation reservation = { creating->path, creating->version, creating->made };
+
+        return creating->args->fill(&reservation, creating->args->data, error);
+    }
     g_autoptr(GuestConfig) config = guest_config_parse(NULL);
     GuestSection *section = guest_config_main(config);
 
@@ -217,8 +222,9 @@ create(Creating *creating, GError **error)
         return false;
     }
     g_autoptr(GError) failed = NULL;
-    g_autoptr(GuestHold) hold =
-        qemu_imports(creating->args->keys) ? guest_hold_take(&guest, &failed) : NULL;
+    g_autoptr(GuestHold) hold = creating->args->fill != NULL || qemu_imports(creating->args->keys)
+                                    ? guest_hold_take(&guest, &failed)
+                                    : NULL;
     if (failed != NULL || !fill(creating, &failed)) {
         undo(creating, failed);
         g_propagate_error(error, g_steal_pointer(&failed));

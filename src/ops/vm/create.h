@@ -1,11 +1,22 @@
 #pragma once
 #include "ops/ops.h"
 
+/* The configuration file that reserves the ID of a new VM. */
+typedef struct {
+    const char *path;
+    uint64_t version;
+    GPtrArray *made; /* char *: volumes that a failure frees */
+} VmReservation;
+
 typedef struct {
     uint32_t vmid;
     GHashTable *keys; /* configuration key to value; "STORAGE:SIZE" allocates a disk */
     const char *pool; /* (nullable) */
     bool start;
+    /** fill: (nullable): makes the disks and writes the configuration, instead of @keys. It is
+     *  called in the VM's gate (guest/hold.h). */
+    bool (*fill)(const VmReservation *reservation, gpointer data, GError **error);
+    gpointer data;
 } VmCreate;
 
 /** vm_check_vacant: Errors: Q_ERROR_EXISTS if any node has a VM @vmid */

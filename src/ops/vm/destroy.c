@@ -1,5 +1,6 @@
 #include "ops/vm/destroy.h"
 #include "firewall/store.h"
+#include "backup/jobs.h"
 #include "guest/disks.h"
 #include "guest/gate.h"
 #include "guest/making.h"
@@ -152,7 +153,8 @@ vm_destroy(Ops *ops, const VmDestroy *args, GError **error)
         || (args->purge && ha.state != NULL && !ha_forget_resource(cfs, sid, true, error))) {
         return false;
     }
-    if (!replica_invalidate_all(cfs, vmid, error)) {
+    if (!replica_invalidate_all(cfs, vmid, error)
+        || !backup_forget_vm(cfs, vmid, args->purge, error)) {
         return false;
     }
     g_autoptr(CfsTxn) txn = cfs_txn_new();

@@ -1,0 +1,149 @@
+#include <string.h>
+#include "access/core/user_cfg.h"
+#include "api/backup/backup_priv.h"
+#include "api/qemu/qemu_priv.h"
+#include "backup/options.h"
+#include "cfs/queries.h"
+#include "storage/core/volume_id.h"
+
+static bool
+describe(size_t n, ApiParam *param)
+{
+    static const ApiKind kinds[] = {
+        [BACKUP_TEXT] = API_STRING, [BACKUP_BOOL] = API_BOOLEAN, [BACKUP_INT] = API_INTEGER
+    };
+    const BackupOption *option = &backup_options[n];
+
+    if (option->name == NULL) {
+        return false;
+    }
+    bool is_list = option->format != NULL && g_str_has_suffix(option->format, "-list");
+    *param = (ApiParam){ .field = option->name,
+                         .doc = option->doc,
+                         .kind = is_list ? API_LIST : kinds[option->type],
+                         .optional = true,
+                         .def = option->standard,
+                         .has_min = option->has_min,
+                         .min = option->min,
+                         .has_max = option->max != 0,
+                         .max = option->max,
+                         .max_length = option->max_length,
+                         .words = option->words,
+                         .format = option->format };
+    return true;
+}
+
+static bool
+check(const char *name, const char *value, GError **error)
+{
+    if (*value == '\0') {
+        return true;
+    }
+    return strcmp(name, "script") != 0
+               ? backup_option_check(backup_option_find(name), value, error)
+               : q_set_error(error, Q_ERROR_INVALID, "hook scripts are not supported");
+}
+
+const ApiSplice api_backup_options = { .describe = describe, .check = check };
+
+static gboolean
+is_empty(gpointer name, gpointer value, gpointer data)
+{
+    return *(const char *)value == '\0';
+}
+
+void
+api_backup_drop_empty(GHashTable *given)
+{
+    g_hash_table_foreach_remove(given, is_empty, NULL);
+}
+
+void
+api_backup_put_option(JsonObject *row, const char *name, const char *value)
+{
+    const BackupOption *option = backup_option_find(name);
+    BackupOptionType type = option != NULL                                ? option->type
+                            : q_is_word_of("enabled repeat-missed", name) ? BACKUP_BOOL
+                                                                          : BACKUP_TEXT;
+    bool flag = false;
+
+    if (type == BACKUP_BOOL) {
+        json_object_set_int_member(row, name, q_parse_bool(value, &flag) && flag);
+    } else if (type == BACKUP_INT) {
+        json_object_set_int_member(row, name, g_ascii_strtoll(value, NULL, 10));
+    } else {
+        json_object_set_string_member(row, name, value);
+    }
+}
+
+/* ------------------------------------------------------------------ permissions */
+
+bool
+api_backup_require(ApiCall *call, const char *privilege, GError **error, const char *path_format,
+                   ...)
+{
+    va_list args;
+
+    va_start(args, path_format);
+    g_autofree char *path = g_strdup_vprintf(path_format, args);
+    va_end(args);
+    return api_may(call, path, privilege)
+           || q_set_error(error, Q_ERROR_DENIED, "Permission check failed (%s, %s)", path,
+                          privilege);
+}
+
+bool
+api_backup_check_options(ApiCall *call, GHashTable *given, GError **error)
+{
+    g_autofree char *fleecing = backup_options_fleecing(given);
+
+    for (const BackupOption *option = backup_options; option->name != NULL; option++) {
+        const char *name = option->name;
+
+        if (!g_hash_table_contains(given, name)) {
+            continue;
+        }
+        if (q_is_word_of("dumpdir tmpdir", name) && !api_is_root(call)) {
+            return q_set_error(error, Q_ERROR_DENIED, "only root may use the option '%s'", name);
+        }
+        if (q_is_word_of("bwlimit ionice performance", name)
+            && !api_backup_require(call, "Sys.Modify", error, "/")) {
+            return false;
+        }
+    }
+    return fleecing == NULL || qemu_check_space(call, fleecing, error);
+}
+
+bool
+api_backup_check_archive(ApiCall *call, const char *archive, GError **error)
+{
+    if (archive[0] == '/') {
+        return api_is_root(call)
+               || q_set_error(error, Q_ERROR_DENIED, "only root may read an archive by its path");
+    }
+    g_autoptr(VolumeId) id = volume_id_parse(archive, error);
+    if (id == NULL) {
+        return false;
+    }
+    const char *storage = volume_id_storage(id);
+    uint32_t owner = qemu_volume_owner(archive);
+    if (api_backup_require(call, "Datastore.Allocate", owner == 0 ? error : NULL, "/storage/%s",
+                           storage)) {
+        return true;
+    }
+    return owner != 0 && qemu_check_space(call, storage, error)
+           && api_backup_require(call, "VM.Backup", error, "/vms/%u", owner);
+}
+
+bool
+api_backup_check_pool(ApiCall *call, const char *pool, GError **error)
+{
+    CfsClient *cfs = pool != NULL ? api_cfs(call, error) : NULL;
+    g_autofree char *text = cfs != NULL ? cfs_read_or_empty(cfs, "user.cfg", NULL, error) : NULL;
+    g_autoptr(UserCfg) users = text != NULL ? user_cfg_parse(text) : NULL;
+
+    return pool == NULL
+           || (users != NULL
+               && (g_hash_table_contains(users->pools, pool)
+                   || api_blame(error, "pool", "pool '%s' does not exist", pool)));
+}

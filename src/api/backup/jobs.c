@@ -1,0 +1,506 @@
+#include "backup/jobs.h"
+#include <string.h>
+#include "api/backup/backup_priv.h"
+#include "api/qemu/qemu_priv.h"
+#include "backup/options.h"
+#include "base/round_trip.h"
+#include "base/section_repeat.h"
+#include "base/sorted.h"
+#include "cfs/queries.h"
+#include "replication/core/calendar.h"
+#include "sys/clock.h"
+
+#define JOB_KEYS "schedule enabled node comment repeat-missed exclude-path"
+#define DAYS "(mon|tue|wed|thu|fri|sat|sun)"
+
+#define PARAM_ID(Type)                                                                             \
+    API_PARAM(Type, id, API_STRING, .max_length = 50, .pattern = "\\S+", .doc = "The job.")
+
+/* ------------------------------------------------------------------ reading */
+
+typedef struct {
+    char *id;
+} IdArgs;
+
+static const ApiParam id_params[] = { PARAM_ID(IdArgs), { 0 } };
+
+static const ApiColumn job_columns[] = {
+    { "id", API_STRING, .doc = "The job." },
+    { "type", API_STRING, .doc = "vzdump." },
+    { "schedule", API_STRING, .optional = true, .doc = "Calendar event." },
+    { "enabled", API_BOOLEAN, .doc = "Whether it runs on its schedule." },
+    { "comment", API_STRING, .optional = true, .doc = "Free-form description." },
+    { "node", API_STRING, .optional = true, .doc = "Only VMs on this node." },
+    { "all", API_BOOLEAN, .optional = true, .doc = "All VMs." },
+    { "vmid", API_STRING, .optional = true, .doc = "These VMs." },
+    { "exclude", API_STRING, .optional = true, .doc = "Not these VMs." },
+    { "pool", API_STRING, .optional = true, .doc = "The VMs of this pool." },
+    BACKUP_OPTION_COLUMNS,
+    { "prune-backups", API_OBJECT, .optional = true, .doc = "Retention." },
+    { "repeat-missed", API_BOOLEAN, .optional = true, .doc = "Whether a missed run is made up." },
+    { "next-run", API_INTEGER, .optional = true, .doc = "Next time it is due.",
+      .renderer = "timestamp" },
+    { "last-run", API_INTEGER, .optional = true, .doc = "Start of the newest run.",
+      .renderer = "timestamp" },
+    { "last-result", API_STRING, .optional = true,
+      .doc = "OK, or what failed in the last complete run." },
+    { "pending", API_INTEGER, .optional = true,
+      .doc = "VMs of the newest run that have no result yet." },
+    { 0 },
+};
+
+/* "keep-last=3,keep-daily=7" as an object. */
+static JsonObject *
+properties_json(const char *text)
+{
+    JsonObject *object = json_object_new();
+    g_auto(GStrv) parts = g_strsplit(text, ",", -1);
+
+    for (char **part = parts; *part != NULL; part++) {
+        char *equals = strchr(*part, '=');
+        const char *name = equals != NULL ? *part : "enabled";
+        const char *value = equals != NULL ? equals + 1 : *part;
+        bool flag = false;
+
+        if (equals != NULL) {
+            *equals = '\0';
+        }
+        if (strcmp(name, "storage") == 0) {
+            json_object_set_string_member(object, name, value);
+        } else {
+            json_object_set_int_member(
+                object, name, q_parse_bool(value, &flag) ? flag : g_ascii_strtoll(value, NULL, 10));
+        }
+    }
+    return object;
+}
+
+static void
+put_key(JsonObject *row, const QSection *job, const char *key)
+{
+    const char *value = q_section_get(job, key, "");
+
+    if (q_is_word_of("prune-backups fleecing performance", key)) {
+        json_object_set_object_member(row, key, properties_json(value));
+    } else if (strcmp(key, "exclude-path") == 0) {
+        g_auto(GStrv) paths = q_section_get_all(job, key);
+        JsonArray *list = json_array_new();
+
+        for (char **path = paths; *path != NULL; path++) {
+            json_array_add_string_element(list, *path);
+        }
+        json_object_set_array_member(row, key, list);
+    } else if (strcmp(key, "comment") == 0) {
+        g_autofree char *decoded = guest_decode_text(value);
+
+        json_object_set_string_member(row, key, decoded);
+    } else if (backup_option_find(key) != NULL || q_is_word_of(JOB_KEYS, key)) {
+        api_backup_put_option(row, key, value);
+    }
+}
+
+static JsonObject *
+job_json(CfsClient *cfs, const QSection *job)
+{
+    JsonObject *row = json_object_new();
+    g_autoptr(GPtrArray) keys = q_section_keys(job);
+    g_autoptr(BackupJobState) state = backup_job_state_read(cfs, q_section_id(job), NULL, NULL);
+    int64_t next_s = backup_job_next(q_section_get(job, "schedule", ""), q_clock_wall_s());
+
+    json_object_set_int_member(row, "enabled", 1);
+    for (guint i = 0; i < keys->len; i++) {
+        put_key(row, job, keys->pdata[i]);
+    }
+    json_object_set_string_member(row, "id", q_section_id(job));
+    json_object_set_string_member(row, "type", BACKUP_JOB_TYPE);
+    if (next_s != 0 && q_section_get_bool(job, "enabled", true)) {
+        json_object_set_int_member(row, "next-run", next_s);
+    }
+    if (state != NULL && state->run_s != 0) {
+        json_object_set_int_member(row, "last-run", state->run_s);
+        json_object_set_int_member(row, "pending", state->pending->len);
+    }
+    if (state != NULL && state->result != NULL) {
+        json_object_set_string_member(row, "last-result", state->result);
+    }
+    return row;
+}
+
+static JsonNode *
+list_run(ApiCall *call, const void *data, GError **error)
+{
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(QSectionConfig) config = cfs != NULL ? backup_jobs_read(cfs, error) : NULL;
+
+    if (config == NULL) {
+        return NULL;
+    }
+    g_autoptr(GPtrArray) jobs = backup_jobs_list(config);
+    JsonArray *rows = json_array_new();
+    for (guint i = 0; i < jobs->len; i++) {
+        json_array_add_object_element(rows, job_json(cfs, jobs->pdata[i]));
+    }
+    return q_json_node_array(rows);
+}
+
+static const ApiMethod job_list = {
+    .verb = API_GET,
+    .path = "/cluster/backup",
+    .doc = "List the backup jobs.",
+    .returns = API_ROWS,
+    .columns = job_columns,
+    .access = "perm(/, Sys.Audit)",
+    .as_root = true,
+    .run = list_run,
+};
+
+QSection *
+api_backup_find_job(const QSectionConfig *config, const char *id, GError **error)
+{
+    QSection *job = backup_jobs_find(config, id, NULL);
+
+    if (job == NULL) {
+        api_blame(error, "id", "No such job '%s'", id);
+    }
+    return job;
+}
+
+static JsonNode *
+read_run(ApiCall *call, const void *data, GError **error)
+{
+    const IdArgs *args = data;
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(QSectionConfig) config = cfs != NULL ? backup_jobs_read(cfs, error) : NULL;
+    const QSection *job = config != NULL ? api_backup_find_job(config, args->id, error) : NULL;
+
+    return job != NULL ? q_json_node_object(job_json(cfs, job)) : NULL;
+}
+
+static const ApiMethod job_read = {
+    .verb = API_GET,
+    .path = "/cluster/backup/{id}",
+    .doc = "Read a backup job.",
+    .params = id_params,
+    .returns = API_OBJECT,
+    .columns = job_columns,
+    .access = "perm(/, Sys.Audit)",
+    .as_root = true,
+    .run = read_run,
+};
+
+/* ------------------------------------------------------------------ writing */
+
+typedef struct {
+    char *id;
+    GHashTable *options;
+    char **exclude_path;
+    char *schedule, *starttime, *dow, *comment, *node;
+    bool enabled, repeat_missed;
+    char **delete;
+} JobArgs;
+
+#define JOB_PARAMS                                                                                 \
+    API_PARAM(JobArgs, options, API_SPLICE, .splice = &api_backup_options),                        \
+        BACKUP_PARAM_EXCLUDE_PATH(JobArgs),                                                        \
+        API_PARAM(JobArgs, schedule, API_STRING, .optional = true, .max_length = 128,              \
+                  .format = "pve-calendar-event", .doc = "When it runs, as a calendar event."),    \
+        API_PARAM(JobArgs, starttime, API_STRING, .optional = true,                                \
+                  .pattern = "\\d{1,2}:\\d{1,2}", .doc = "With dow, an older form of schedule."),  \
+        API_PARAM(JobArgs, comment, API_STRING, .optional = true, .max_length = 512,               \
+                  .doc = "Free-form description."),                                                \
+        API_PARAM(JobArgs, node, API_NODE, .optional = true, .doc = "Only VMs on this node."),     \
+        API_PARAM(JobArgs, enabled, API_BOOLEAN, .optional = true, .def = "1",                     \
+                  .doc = "Run it on its schedule."),                                               \
+        API_PARAM(JobArgs, repeat_missed, API_BOOLEAN, API_NAME("repeat-missed"),                  \
+                  .optional = true, .def = "0",                                                    \
+                  .doc = "Make up a run that was due while the cluster had no quorum.")
+
+#define PARAM_DOW(...)                                                                             \
+    API_PARAM(JobArgs, dow, API_STRING, .optional = true, .requires = "starttime",                 \
+              .pattern = DAYS "([,; ]" DAYS ")*", .doc = "Days of the week.", __VA_ARGS__)
+
+static const ApiParam create_params[] = {
+    API_PARAM(JobArgs, id, API_STRING, .optional = true, .format = "pve-configid",
+              .doc = "Name of the job, at most 50 characters; default: a UUID."),
+    JOB_PARAMS,
+    PARAM_DOW(.def = "mon,tue,wed,thu,fri,sat,sun"),
+    { 0 },
+};
+
+static const ApiParam update_params[] = {
+    PARAM_ID(JobArgs),
+    JOB_PARAMS,
+    PARAM_DOW(),
+    API_PARAM(JobArgs, delete, API_LIST, .optional = true, .format = "pve-configid-list",
+              .doc = "Options to remove."),
+    { 0 },
+};
+
+static bool
+set_schedule(ApiCall *call, QSection *job, const JobArgs *args, GError **error)
+{
+    g_autofree char *days =
+        g_strdelimit(g_strdup(api_given(call, "dow") ? args->dow : ""), "; ", ',');
+    g_autofree char *schedule = args->starttime != NULL
+                                    ? g_strstrip(g_strdup_printf("%s %s", days, args->starttime))
+                                    : g_strdup(args->schedule);
+    g_autoptr(GError) cause = NULL;
+
+    if (args->schedule != NULL && args->starttime != NULL) {
+        return api_blame(error, "schedule", "option conflicts with option 'starttime'");
+    }
+    if (schedule == NULL) {
+        return q_section_get(job, "schedule", NULL) != NULL
+               || api_blame(error, "schedule", "neither 'starttime' nor 'schedule' were set");
+    }
+    g_autoptr(Calendar) calendar = calendar_parse(schedule, &cause);
+    if (calendar == NULL || !calendar_has_date(calendar)) {
+        return api_blame(error, args->schedule != NULL ? "schedule" : "starttime", "%s",
+                         cause != NULL ? cause->message : "no day matches this schedule");
+    }
+    q_section_set(job, "schedule", g_strstrip(schedule));
+    return true;
+}
+
+static bool
+delete_keys(ApiCall *call, QSection *job, char **names, GError **error)
+{
+    for (char **name = names; name != NULL && *name != NULL; name++) {
+        if (backup_option_find(*name) == NULL && !q_is_word_of(JOB_KEYS " dow starttime", *name)) {
+            return api_blame(error, "delete", "unknown option '%s'", *name);
+        }
+        if (api_given(call, *name)) {
+            return api_blame(error, "delete", "cannot set and delete '%s' at the same time", *name);
+        }
+        q_section_set_all(job, *name, NULL);
+    }
+    return true;
+}
+
+/* Each option replaces the stored ones that cannot be combined with it. */
+static void
+drop_replaced(QSection *job, GHashTable *given)
+{
+    static const char *const rows[][2] = {
+        { "vmid", "all exclude pool" },  { "all", "vmid pool" },          { "exclude", "vmid" },
+        { "pool", "vmid all exclude" },  { "storage", "dumpdir" },        { "dumpdir", "storage" },
+        { "maxfiles", "prune-backups" }, { "prune-backups", "maxfiles" },
+    };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(rows); i++) {
+        const char *value = g_hash_table_lookup(given, rows[i][0]);
+        g_auto(GStrv) replaced = g_strsplit(rows[i][1], " ", -1);
+
+        for (char **name = replaced;
+             value != NULL && *value != '\0' && strcmp(value, "0") != 0 && *name != NULL; name++) {
+            q_section_set(job, *name, NULL);
+        }
+    }
+}
+
+static void
+set_keys(ApiCall *call, QSection *job, const JobArgs *args)
+{
+    g_autoptr(GPtrArray) names = q_sorted_keys(args->options);
+
+    drop_replaced(job, args->options);
+    for (guint i = 0; i < names->len; i++) {
+        g_autofree char *value = g_strdup(g_hash_table_lookup(args->options, names->pdata[i]));
+
+        q_section_set(job, names->pdata[i], g_strstrip(value));
+    }
+    if (args->exclude_path != NULL) {
+        q_section_set_all(job, "exclude-path", (const char *const *)args->exclude_path);
+    }
+    if (args->comment != NULL) {
+        g_autofree char *encoded = guest_encode_text(args->comment);
+
+        q_section_set(job, "comment", g_strchug(encoded));
+    }
+    if (args->node != NULL) {
+        q_section_set(job, "node", args->node);
+    }
+    if (api_given(call, "enabled") || q_section_get(job, "enabled", NULL) == NULL) {
+        q_section_set(job, "enabled", args->enabled ? "1" : "0");
+    }
+    if (api_given(call, "repeat-missed")) {
+        q_section_set(job, "repeat-missed", args->repeat_missed ? "1" : "0");
+    }
+}
+
+/* A job runs as root, so whoever changes it needs the privileges for what it does. */
+static bool
+check_privileges(ApiCall *call, const QSection *job, GError **error)
+{
+    g_autoptr(GHashTable) options = backup_job_options(job);
+    g_autoptr(GHashTable) defaults = backup_options_read_defaults(NULL);
+    const char *storage = backup_options_storage(options, defaults);
+    const char *pool = backup_option(options, "pool");
+
+    return api_backup_check_options(call, options, error)
+           && (storage == NULL
+               || api_backup_require(call, "Datastore.Allocate", error, "/storage/%s", storage))
+           && (pool == NULL || api_backup_require(call, "VM.Backup", error, "/pool/%s", pool));
+}
+
+static bool
+check_storage(ApiCall *call, const char *id, GError **error)
+{
+    g_autoptr(StorageSet) set = storage_set_read(api_cfs(call, NULL), error);
+
+    if (set == NULL || !qemu_check_storage(call, id, error)) {
+        return false;
+    }
+    const QSection *section = storage_set_section(set, id, error);
+    g_auto(GStrv) content = section != NULL ? storage_section_content(section) : NULL;
+    return content != NULL
+           && (g_strv_contains((const char *const *)content, "backup")
+               || api_blame(error, "storage",
+                            "storage '%s' does not have the content type 'backup'", id));
+}
+
+static bool
+check_job(ApiCall *call, const QSection *job, const JobArgs *args, GError **error)
+{
+    g_autoptr(GHashTable) options = backup_job_options(job);
+    const char *storage = api_given(call, "storage") ? backup_option(options, "storage") : NULL;
+
+    if (g_hash_table_contains(options, "storage") && g_hash_table_contains(options, "dumpdir")) {
+        return api_blame(error, "dumpdir", "option conflicts with option 'storage'");
+    }
+    return check_privileges(call, job, error) && backup_selection_check(options, error)
+           && (storage == NULL || check_storage(call, storage, error))
+           && (!api_given(call, "pool")
+               || api_backup_check_pool(call, backup_option(options, "pool"), error));
+}
+
+typedef bool (*JobsChange)(ApiCall *call, QSectionConfig *config, const void *args, GError **error);
+
+static JsonNode *
+change_jobs(ApiCall *call, JobsChange change, const void *args, GError **error)
+{
+    CfsClient *cfs = api_cfs(call, error);
+    uint64_t version = CFS_ABSENT;
+    g_autofree char *before =
+        cfs != NULL ? cfs_read_or_empty(cfs, BACKUP_JOBS_FILE, &version, error) : NULL;
+    g_autoptr(QSectionConfig) config = q_section_config_parse(before);
+    g_autofree char *text = before != NULL && change(call, config, args, error)
+                                ? q_section_config_checked_text(config, error)
+                                : NULL;
+
+    return text != NULL && cfs_write(cfs, BACKUP_JOBS_FILE, text, version, error)
+               ? q_json_node_null()
+               : NULL;
+}
+
+static bool
+fill_job(ApiCall *call, QSection *job, const JobArgs *args, GError **error)
+{
+    set_keys(call, job, args);
+    if (!set_schedule(call, job, args, error) || !check_job(call, job, args, error)) {
+        return false;
+    }
+    q_section_arrange(job, "schedule");
+    return true;
+}
+
+static bool
+add_job(ApiCall *call, QSectionConfig *config, const void *data, GError **error)
+{
+    const JobArgs *args = data;
+    g_autofree char *id = args->id != NULL ? g_strdup(args->id) : g_uuid_string_random();
+
+    if (strlen(id) > 50) {
+        return api_blame(error, "id", "value may only be 50 characters long");
+    }
+    QSection *job = q_section_config_add(config, BACKUP_JOB_TYPE, id, NULL);
+    return job != NULL ? fill_job(call, job, args, error)
+                       : api_blame(error, "id", "Job '%s' already exists", id);
+}
+
+static JsonNode *
+create_run(ApiCall *call, const void *args, GError **error)
+{
+    return change_jobs(call, add_job, args, error);
+}
+
+static const ApiMethod job_create = {
+    .verb = API_POST,
+    .path = "/cluster/backup",
+    .doc = "Create a backup job.",
+    .params = create_params,
+    .access = "perm(/, Sys.Modify)+",
+    .as_root = true,
+    .needs_quorum = true,
+    .again = true,
+    .run = create_run,
+};
+
+static bool
+update_job(ApiCall *call, QSectionConfig *config, const void *data, GError **error)
+{
+    const JobArgs *args = data;
+    QSection *job = api_backup_find_job(config, args->id, error);
+
+    return job != NULL && check_privileges(call, job, error)
+           && delete_keys(call, job, args->delete, error) && fill_job(call, job, args, error);
+}
+
+static JsonNode *
+update_run(ApiCall *call, const void *args, GError **error)
+{
+    return change_jobs(call, update_job, args, error);
+}
+
+static const ApiMethod job_update = {
+    .verb = API_PUT,
+    .path = "/cluster/backup/{id}",
+    .doc = "Change a backup job.",
+    .params = update_params,
+    .access = "perm(/, Sys.Modify)+",
+    .as_root = true,
+    .needs_quorum = true,
+    .again = true,
+    .run = update_run,
+};
+
+static bool
+remove_job(ApiCall *call, QSectionConfig *config, const void *data, GError **error)
+{
+    const IdArgs *args = data;
+
+    return api_backup_find_job(config, args->id, error) != NULL
+           && q_section_config_remove(config, args->id);
+}
+
+static JsonNode *
+delete_run(ApiCall *call, const void *data, GError **error)
+{
+    const IdArgs *args = data;
+    JsonNode *done = change_jobs(call, remove_job, args, error);
+
+    if (done != NULL) {
+        g_autofree char *path = backup_job_state_path(args->id);
+        CfsTxn *txn = cfs_txn_new();
+
+        cfs_txn_remove(txn, path);
+        cfs_txn_commit(api_cfs(call, NULL), txn, NULL, NULL); /* or quorate-schedd removes it */
+    }
+    return done;
+}
+
+static const ApiMethod job_delete = {
+    .verb = API_DELETE,
+    .path = "/cluster/backup/{id}",
+    .doc = "Delete a backup job. Its archives stay.",
+    .params = id_params,
+    .access = "perm(/, Sys.Modify)",
+    .as_root = true,
+    .needs_quorum = true,
+    .again = true,
+    .run = delete_run,
+};
+
+const ApiMethod *const api_backup_job_methods[] = {
+    &job_list, &job_read, &job_create, &job_update, &job_delete, NULL,
+};

@@ -1,0 +1,177 @@
+#include "backup/disk.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+#include "backup/core/vma_header.h"
+#include "replication/stream.h"
+
+G_STATIC_ASSERT((int)VMA_CLUSTER_BYTES == (int)REPLICATION_BLOCK_BYTES);
+
+enum { WRITEBACK_BYTES = 16 * 1024 * 1024 };
+
+struct BackupDisk {
+    ReplicationImage *image; /* NULL: @fd */
+    int fd;
+    uint64_t size;
+    uint64_t dirty_bytes; /* written since writeback was last started */
+};
+
+BackupDisk *
+backup_disk_of(ReplicationImage *image)
+{
+    BackupDisk *disk = g_new0(BackupDisk, 1);
+
+    disk->image = image;
+    disk->fd = -1;
+    disk->size = replication_image_size(image);
+    return disk;
+}
+
+BackupDisk *
+backup_disk_open(const char *path, const char *format, bool writable, GError **error)
+{
+    if (path[0] != '/' || strcmp(format, "raw") != 0) {
+        ReplicationImage *image = replication_image_open(path, format, writable, error);
+
+        return image != NULL ? backup_disk_of(image) : NULL;
+    }
+    g_autoptr(BackupDisk) disk = g_new0(BackupDisk, 1);
+    disk->fd = open(path, (writable ? O_WRONLY : O_RDONLY) | O_CLOEXEC | O_NOCTTY);
+    off_t end = disk->fd >= 0 ? lseek(disk->fd, 0, SEEK_END) : -1;
+    if (end < 0) {
+        q_set_error_errno(error, errno, "cannot open '%s'", path);
+        return NULL;
+    }
+    disk->size = (uint64_t)end;
+    posix_fadvise(disk->fd, 0, 0, POSIX_FADV_SEQUENTIAL);
+    return g_steal_pointer(&disk);
+}
+
+void
+backup_disk_close(BackupDisk *disk)
+{
+    if (disk == NULL) {
+        return;
+    }
+    replication_image_close(disk->image);
+    if (disk->fd >= 0) {
+        close(disk->fd);
+    }
+    g_free(disk);
+}
+
+uint64_t
+backup_disk_size(const BackupDisk *disk)
+{
+    return disk->size;
+}
+
+/* Where holes cannot be found, as on a device, everything is data. */
+static void
+map_file(const BackupDisk *disk, uint64_t first, size_t count, uint8_t *flags)
+{
+    memset(flags, 0, count);
+    for (uint64_t cluster = first; cluster < first + count;) {
+        off_t at = (off_t)(cluster * VMA_CLUSTER_BYTES), data = lseek(disk->fd, at, SEEK_DATA);
+
+        if (data < 0 && errno == ENXIO) {
+            return;
+        }
+        off_t hole = data >= 0 ? lseek(disk->fd, data, SEEK_HOLE) : -1;
+        uint64_t from = (uint64_t)MAX(data, at) / VMA_CLUSTER_BYTES;
+        uint64_t to = hole > data ? ((uint64_t)hole + VMA_CLUSTER_BYTES - 1) / VMA_CLUSTER_BYTES
+                                  : first + count;
+
+        cluster = MIN(to, first + count);
+        if (from < cluster) {
+            memset(flags + (from - first), REPLICATION_HAS_DATA, (size_t)(cluster - from));
+        }
+    }
+}
+
+bool
+backup_disk_map(BackupDisk *disk, uint64_t first, size_t count, uint8_t *flags, GError **error)
+{
+    if (disk->image != NULL) {
+        return replication_image_map(disk->image, first * VMA_CLUSTER_BYTES, count, flags, error);
+    }
+    map_file(disk, first, count, flags);
+    return true;
+}
+
+bool
+backup_disk_read(BackupDisk *disk, void *buffer, size_t length, uint64_t offset, GError **error)
+{
+    size_t inside = offset < disk->size ? (size_t)MIN(length, disk->size - offset) : 0;
+
+    memset((char *)buffer + inside, 0, length - inside);
+    if (disk->image != NULL) {
+        return replication_image_read(disk->image, buffer, inside, offset, error);
+    }
+    for (size_t done = 0; done < inside;) {
+        ssize_t got = pread(disk->fd, (char *)buffer + done, inside - done, (off_t)(offset + done));
+
+        if (got <= 0) {
+            return q_set_error_errno(error, got < 0 ? errno : EIO, "cannot read the disk");
+        }
+        done += (size_t)got;
+    }
+    return true;
+}
+
+static bool
+write_file(BackupDisk *disk, const char *bytes, size_t length, uint64_t offset, GError **error)
+{
+    for (size_t done = 0; done < length;) {
+        ssize_t written = pwrite(disk->fd, bytes + done, length - done, (off_t)(offset + done));
+
+        if (written < 0 && errno != EINTR) {
+            return q_set_error_errno(error, errno, "cannot write the disk");
+        }
+        done += (size_t)MAX(written, 0);
+    }
+    /* The disk works meanwhile, and little is left for the flush. */
+    disk->dirty_bytes += length;
+    if (disk->dirty_bytes >= WRITEBACK_BYTES) {
+        sync_file_range(disk->fd, 0, 0, SYNC_FILE_RANGE_WRITE);
+        disk->dirty_bytes = 0;
+    }
+    return true;
+}
+
+static bool
+zero_file(BackupDisk *disk, size_t length, uint64_t offset, GError **error)
+{
+    static const char zeros[VMA_CLUSTER_BYTES];
+    bool ok = true;
+
+    if (fallocate(disk->fd, FALLOC_FL_ZERO_RANGE, (off_t)offset, (off_t)length) == 0) {
+        return true;
+    }
+    for (size_t done = 0; ok && done < length; done += sizeof zeros) {
+        ok = write_file(disk, zeros, MIN(length - done, sizeof zeros), offset + done, error);
+    }
+    return ok;
+}
+
+bool
+backup_disk_write(BackupDisk *disk, const void *bytes, size_t length, uint64_t offset,
+                  GError **error)
+{
+    if (disk->image != NULL) {
+        return bytes != NULL ? replication_image_write(disk->image, bytes, length, offset, error)
+                             : replication_image_zero(disk->image, length, offset, error);
+    }
+    return bytes != NULL ? write_file(disk, bytes, length, offset, error)
+                         : zero_file(disk, length, offset, error);
+}
+
+bool
+backup_disk_flush(BackupDisk *disk, GError **error)
+{
+    if (disk->image != NULL) {
+        return replication_image_flush(disk->image, error);
+    }
+    return fsync(disk->fd) == 0 || q_set_error_errno(error, errno, "cannot write the disk");
+}

@@ -1,0 +1,28 @@
+#pragma once
+#include "replication/image.h"
+
+/* The content of a disk as its VM sees it. A raw file or device is accessed directly, everything
+ * else through QEMU's NBD server. */
+typedef struct BackupDisk BackupDisk;
+
+/** backup_disk_open: an image that no VM has open. Its format is never probed. */
+BackupDisk *backup_disk_open(const char *path, const char *format, bool writable, GError **error);
+BackupDisk *backup_disk_of(ReplicationImage *image); /* takes @image */
+void backup_disk_close(BackupDisk *disk);
+G_DEFINE_AUTOPTR_CLEANUP_FUNC(BackupDisk, backup_disk_close)
+
+uint64_t backup_disk_size(const BackupDisk *disk);
+
+/** backup_disk_map: @flags: (out): REPLICATION_HAS_DATA is clear for those of the @count clusters
+ *  from @first on that are holes */
+bool backup_disk_map(BackupDisk *disk, uint64_t first, size_t count, uint8_t *flags,
+                     GError **error);
+
+/** backup_disk_read: bytes past the end of the disk read as zeros. */
+bool backup_disk_read(BackupDisk *disk, void *buffer, size_t length, uint64_t offset,
+                      GError **error);
+
+/** backup_disk_write: @bytes: (nullable): NULL writes zeros */
+bool backup_disk_write(BackupDisk *disk, const void *bytes, size_t length, uint64_t offset,
+                       GError **error);
+bool backup_disk_flush(BackupDisk *disk, GError **error);

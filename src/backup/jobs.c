@@ -1,0 +1,292 @@
+#include "backup/jobs.h"
+#include <stdlib.h>
+#include <string.h>
+#include "access/core/user_cfg.h"
+#include "base/round_trip.h"
+#include "cfs/queries.h"
+#include "replication/core/calendar.h"
+#include "sys/paths.h"
+
+#define LOCK_DIR Q_RUN_DIR "/backup"
+
+QSectionConfig *
+backup_jobs_read(CfsClient *cfs, GError **error)
+{
+    g_autofree char *text = cfs_read_or_empty(cfs, BACKUP_JOBS_FILE, NULL, error);
+
+    return text != NULL ? q_section_config_parse(text) : NULL;
+}
+
+GPtrArray *
+backup_jobs_list(const QSectionConfig *config)
+{
+    GPtrArray *sections = q_section_config_sections(config), *jobs = g_ptr_array_new();
+
+    for (guint i = 0; i < sections->len; i++) {
+        if (strcmp(q_section_type(sections->pdata[i]), BACKUP_JOB_TYPE) == 0) {
+            g_ptr_array_add(jobs, sections->pdata[i]);
+        }
+    }
+    return jobs;
+}
+
+QSection *
+backup_jobs_find(const QSectionConfig *config, const char *id, GError **error)
+{
+    QSection *job = q_section_config_find(config, id);
+
+    if (job == NULL || strcmp(q_section_type(job), BACKUP_JOB_TYPE) != 0) {
+        q_set_error(error, Q_ERROR_NOT_FOUND, "backup job '%s' does not exist", id);
+        return NULL;
+    }
+    return job;
+}
+
+int64_t
+backup_job_next(const char *schedule, int64_t after_s)
+{
+    g_autoptr(Calendar) calendar = calendar_parse(schedule, NULL);
+    g_autoptr(GTimeZone) zone = g_time_zone_new_local();
+
+    return calendar != NULL ? calendar_next(calendar, after_s, zone) : 0;
+}
+
+/* ------------------------------------------------------------------ the state of a job */
+
+/* An ID that was written into jobs.cfg by hand may have any character. */
+static char *
+file_name_of(const char *id)
+{
+    g_autofree char *escaped = g_uri_escape_string(id, NULL, FALSE);
+
+    return escaped[0] == '.' ? g_strconcat("%2E", escaped + 1, NULL) : g_steal_pointer(&escaped);
+}
+
+char *
+backup_job_state_path(const char *id)
+{
+    g_autofree char *name = file_name_of(id);
+
+    return g_strconcat(BACKUP_STATE_DIR "/", name, NULL);
+}
+
+BackupJobState *
+backup_job_state_read(CfsClient *cfs, const char *id, uint64_t *version, GError **error)
+{
+    g_autofree char *path = backup_job_state_path(id);
+    g_autofree char *text = cfs_read_or_empty(cfs, path, version, error);
+
+    return text != NULL ? backup_job_state_parse(text) : NULL;
+}
+
+static void
+make_directory(CfsClient *cfs, const char *path)
+{
+    CfsTxn *txn = cfs_txn_new();
+
+    cfs_txn_mkdir(txn, path);
+    cfs_txn_commit(cfs, txn, NULL, NULL); /* it may exist; otherwise the write reports it */
+}
+
+bool
+backup_job_state_write(CfsClient *cfs, const char *id, const BackupJobState *state,
+                       uint64_t version, GError **error)
+{
+    g_autofree char *path = backup_job_state_path(id), *text = backup_job_state_text(state);
+
+    if (version == CFS_ABSENT) {
+        make_directory(cfs, BACKUP_STATE_DIR);
+    }
+    return cfs_write(cfs, path, text, version, error);
+}
+
+QFileLock *
+backup_job_lock(const char *id, int wait_ms, GError **error)
+{
+    g_autofree char *name = file_name_of(id);
+    g_autofree char *path = g_strdup_printf(LOCK_DIR "/job-%s.lock", name);
+
+    return q_file_make_dir(LOCK_DIR, 0700, error) ? q_file_lock(path, wait_ms, error) : NULL;
+}
+
+/* ------------------------------------------------------------------ the VMs of the cluster */
+
+static void
+guest_free(gpointer data)
+{
+    BackupGuest *guest = data;
+
+    g_free(guest->node);
+    g_free(guest->pool);
+    g_free(guest);
+}
+
+static int
+compare_guests(gconstpointer a, gconstpointer b)
+{
+    uint32_t left = (*(BackupGuest *const *)a)->vmid, right = (*(BackupGuest *const *)b)->vmid;
+
+    return (left > right) - (left < right);
+}
+
+const BackupGuest *
+backup_guests_find(GPtrArray *guests, uint32_t vmid)
+{
+    const BackupGuest *wanted = &(BackupGuest){ .vmid = vmid };
+    BackupGuest **found = guests->len > 0 ? bsearch(&wanted, guests->pdata, guests->len,
+                                                    sizeof(gpointer), compare_guests)
+                                          : NULL;
+
+    return found != NULL ? *found : NULL;
+}
+
+static bool
+add_pools(CfsClient *cfs, GPtrArray *guests, GError **error)
+{
+    g_autofree char *text = cfs_read_or_empty(cfs, "user.cfg", NULL, error);
+    g_autoptr(UserCfg) users = user_cfg_parse(text);
+    GHashTableIter pools, members;
+    gpointer name, pool, id;
+
+    g_hash_table_iter_init(&pools, users->pools);
+    while (g_hash_table_iter_next(&pools, &name, &pool)) {
+        g_hash_table_iter_init(&members, ((AccessPool *)pool)->vms);
+        while (g_hash_table_iter_next(&members, &id, NULL)) {
+            BackupGuest *guest =
+                (BackupGuest *)backup_guests_find(guests, (uint32_t)g_ascii_strtoull(id, NULL, 10));
+
+            if (guest != NULL && guest->pool == NULL) {
+                guest->pool = g_strdup(name);
+            }
+        }
+    }
+    return text != NULL;
+}
+
+/* One request, so that a VM which migrates meanwhile is neither missed nor listed twice. */
+GPtrArray *
+backup_guests(CfsClient *cfs, GError **error)
+{
+    g_autoptr(GPtrArray) guests = g_ptr_array_new_with_free_func(guest_free);
+    g_autofree char *text = cfs_read(cfs, ".vmlist", NULL, NULL, error);
+    g_autoptr(JsonObject) list = text != NULL ? q_json_parse_object(text, -1, error) : NULL;
+    JsonObject *ids = list != NULL ? q_json_object(list, "ids") : NULL;
+    g_autoptr(GList) names = ids != NULL ? json_object_get_members(ids) : NULL;
+
+    for (const GList *name = names; name != NULL; name = name->next) {
+        JsonObject *row = q_json_object(ids, name->data);
+
+        if (strcmp(q_json_string(row, "type", ""), "qemu") == 0) {
+            BackupGuest *guest = g_new0(BackupGuest, 1);
+
+            guest->vmid = (uint32_t)g_ascii_strtoull(name->data, NULL, 10);
+            guest->node = g_strdup(q_json_string(row, "node", ""));
+            g_ptr_array_add(guests, guest);
+        }
+    }
+    g_ptr_array_sort(guests, compare_guests);
+    return list != NULL && add_pools(cfs, guests, error) ? g_steal_pointer(&guests) : NULL;
+}
+
+GArray *
+backup_guests_select(GPtrArray *guests, GHashTable *options)
+{
+    g_autoptr(BackupSelection) selection = backup_selection_new(options);
+    GArray *vmids = g_array_new(FALSE, FALSE, sizeof(uint32_t));
+
+    for (guint i = 0; i < guests->len; i++) {
+        const BackupGuest *guest = guests->pdata[i];
+
+        if (backup_selection_has(selection, guest->vmid, guest->node, guest->pool)) {
+            g_array_append_val(vmids, guest->vmid);
+        }
+    }
+    return vmids;
+}
+
+/* ------------------------------------------------------------------ the last success of each VM */
+
+typedef struct {
+    uint32_t vmid;
+    int64_t started_s; /* 0: remove the entry */
+} Success;
+
+static char *
+change_success(const char *text, gpointer data, GError **error)
+{
+    const Success *success = data;
+    g_autoptr(JsonObject) times = q_json_parse_object(text, -1, NULL);
+    g_autofree char *id = g_strdup_printf("%u", success->vmid);
+
+    times = times != NULL ? times : json_object_new();
+    if (success->started_s != 0) {
+        json_object_set_int_member(times, id, success->started_s);
+    } else if (json_object_has_member(times, id)) {
+        json_object_remove_member(times, id);
+    }
+    return q_json_object_text(times, Q_JSON_COMPACT);
+}
+
+bool
+backup_record_success(CfsClient *cfs, uint32_t vmid, int64_t started_s, GError **error)
+{
+    return cfs_modify(cfs, BACKUP_SUCCESS_FILE, change_success, &(Success){ vmid, started_s },
+                      error);
+}
+
+/* Returns: whether that has emptied the list */
+static bool
+remove_from_list(QSection *job, const char *key, const char *id)
+{
+    g_auto(GStrv) ids = q_split_list(q_section_get(job, key, ""));
+    g_autoptr(GString) rest = g_string_new(NULL);
+
+    if (!g_strv_contains((const char *const *)ids, id)) {
+        return false;
+    }
+    for (char **each = ids; *each != NULL; each++) {
+        if (strcmp(*each, id) != 0) {
+            g_string_append_printf(rest, "%s%s", rest->len > 0 ? "," : "", *each);
+        }
+    }
+    q_section_set(job, key, rest->str);
+    return rest->len == 0;
+}
+
+static char *
+remove_from_jobs(const char *text, gpointer id, GError **error)
+{
+    g_autoptr(QSectionConfig) config = q_section_config_parse(text);
+    g_autoptr(GPtrArray) jobs = backup_jobs_list(config);
+
+    for (guint i = 0; i < jobs->len; i++) {
+        QSection *job = jobs->pdata[i];
+        g_autofree char *job_id = g_strdup(q_section_id(job));
+
+        if (remove_from_list(job, "exclude", id) && q_section_get(job, "pool", NULL) == NULL) {
+            q_section_set(job, "all", "1"); /* which `exclude` has implied */
+        }
+        if (remove_from_list(job, "vmid", id)) {
+            q_section_config_remove(config, job_id);
+        }
+    }
+    return q_section_config_checked_text(config, error);
+}
+
+static bool
+mentions(CfsClient *cfs, const char *path, const char *id)
+{
+    g_autofree char *text = cfs_read(cfs, path, NULL, NULL, NULL);
+
+    return text != NULL && strstr(text, id) != NULL;
+}
+
+bool
+backup_forget_vm(CfsClient *cfs, uint32_t vmid, bool purge, GError **error)
+{
+    g_autofree char *id = g_strdup_printf("%u", vmid);
+
+    return (!mentions(cfs, BACKUP_SUCCESS_FILE, id) || backup_record_success(cfs, vmid, 0, error))
+           && (!purge || !mentions(cfs, BACKUP_JOBS_FILE, id)
+               || cfs_modify(cfs, BACKUP_JOBS_FILE, remove_from_jobs, id, error));
+}

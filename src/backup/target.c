@@ -1,0 +1,286 @@
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+#include "backup/helper_priv.h"
+#include "backup/sha256.h"
+#include "storage/core/prune.h"
+#include "storage/plugin.h"
+#include "sys/clock.h"
+#include "sys/process.h"
+
+/* The directory of archives, in the helper process. */
+
+#define TIME_PATTERN "\\d{4}_\\d\\d_\\d\\d-\\d\\d_\\d\\d_\\d\\d"
+
+enum { STALE_S = 24 * 3600, NAME_TRIES = 50, NAME_WAIT_US = 100 * 1000 };
+
+static Files *
+open_storage(JsonObject *request, bool activate, char **directory, GError **error)
+{
+    g_autofree char *node = q_node_name();
+    g_autoptr(StorageSet) set =
+        storage_set_parse(q_json_string(request, "storage-cfg", NULL), node);
+    Storage *storage = storage_get(set, q_json_string(request, "storage", ""), error);
+
+    if (storage == NULL || (activate && !storage_activate(storage, error))) {
+        return NULL;
+    }
+    *directory = storage_section_folder(storage_section(storage), "backup");
+    if (*directory == NULL) {
+        q_set_error(error, Q_ERROR_UNSUPPORTED, "storage '%s' cannot hold backup archives",
+                    storage_id(storage));
+        return NULL;
+    }
+    return files_open(storage_section(storage), error);
+}
+
+Files *
+target_open(JsonObject *request, bool activate, char **directory, GError **error)
+{
+    g_autofree char *found = g_strdup(q_json_string(request, "dumpdir", NULL));
+    Files *files =
+        found != NULL ? files_open(NULL, error) : open_storage(request, activate, &found, error);
+
+    if (files != NULL && directory != NULL) {
+        *directory = g_steal_pointer(&found);
+    }
+    return files;
+}
+
+/* Returns: (transfer full) (element-type utf8): the paths of the VM's files whose names end in
+ * @suffix, a regular expression */
+static GPtrArray *
+files_of_vm(Files *files, const char *directory, uint32_t vmid, const char *suffix)
+{
+    g_autoptr(GPtrArray) names = files_names(files, directory);
+    g_autofree char *pattern = g_strdup_printf("vzdump-qemu-%u-" TIME_PATTERN "%s", vmid, suffix);
+    GPtrArray *paths = g_ptr_array_new_with_free_func(g_free);
+
+    for (guint i = 0; i < names->len; i++) {
+        if (q_matches(pattern, names->pdata[i])) {
+            g_ptr_array_add(paths, g_build_filename(directory, names->pdata[i], NULL));
+        }
+    }
+    return paths;
+}
+
+static GPtrArray *
+archives_of_vm(Files *files, const char *directory, uint32_t vmid)
+{
+    return files_of_vm(files, directory, vmid, "\\.vma(\\.(gz|lzo|zst|bz2))?");
+}
+
+static bool
+is_protected(Files *files, const char *path)
+{
+    g_autofree char *marker = g_strconcat(path, ".protected", NULL);
+
+    return files_exist(files, marker);
+}
+
+/* ------------------------------------------------------------------ before the backup */
+
+static bool
+check_counts(const Helper *helper, Files *files, const char *directory, GError **error)
+{
+    g_autoptr(GPtrArray) archives = archives_of_vm(files, directory, helper->vmid);
+    int64_t count_max = q_json_int(helper->request, "count-max", -1);
+    int64_t protected_max = q_json_int(helper->request, "protected-max", -1), protected = 0;
+
+    for (guint i = 0; i < archives->len; i++) {
+        protected += is_protected(files, archives->pdata[i]);
+    }
+    if (count_max >= 0 && archives->len - protected >= count_max) {
+        return q_set_error(error, Q_ERROR_FULL,
+                           "There is a max backup limit of %" PRId64 " enforced by the target "
+                           "storage or the vzdump parameters: delete an archive, or use remove=1",
+                           count_max);
+    }
+    return protected_max < 0 || protected < protected_max
+           || q_set_error(error, Q_ERROR_FULL,
+                          "The number of protected backups per guest is limited to %" PRId64
+                          " on storage '%s'",
+                          protected_max, q_json_string(helper->request, "storage", ""));
+}
+
+static void
+remove_stale_partials(Files *files, const char *directory, uint32_t vmid)
+{
+    g_autoptr(GPtrArray) partials = files_of_vm(files, directory, vmid, "(\\.vma)?\\.dat");
+
+    for (guint i = 0; i < partials->len; i++) {
+        const char *path = partials->pdata[i];
+        FileInfo info;
+
+        if (files_stat(files, path, &info) == 0 && q_clock_wall_s() - info.mtime_s > STALE_S
+            && files_remove(files, path) == 0) {
+            helper_log("info", "deleted the stale partial archive '%s'", path);
+        }
+    }
+}
+
+static bool
+is_taken(GPtrArray *paths, const char *stem)
+{
+    for (guint i = 0; i < paths->len; i++) {
+        if (g_str_has_prefix(paths->pdata[i], stem)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A name has one second's resolution, and the previous backup may have been faster than that. */
+static char *
+unused_stem(Files *files, const char *directory, uint32_t vmid, GError **error)
+{
+    g_autoptr(GPtrArray) paths = files_of_vm(files, directory, vmid, ".*");
+
+    for (int i = 0; i < NAME_TRIES; i++) {
+        g_autoptr(GDateTime) now = g_date_time_new_now_local();
+        g_autofree char *time = g_date_time_format(now, "%Y_%m_%d-%H_%M_%S");
+        g_autofree char *name = g_strdup_printf("vzdump-qemu-%u-%s", vmid, time);
+        g_autofree char *stem = g_build_filename(directory, name, NULL);
+
+        if (!is_taken(paths, stem)) {
+            return g_steal_pointer(&stem);
+        }
+        g_usleep(NAME_WAIT_US);
+    }
+    q_set_error(error, Q_ERROR_EXISTS, "'%s' already has archives with the current time",
+                directory);
+    return NULL;
+}
+
+bool
+target_prepare(Helper *helper, GError **error)
+{
+    g_autofree char *directory = NULL;
+    g_autoptr(Files) files = target_open(helper->request, true, &directory, error);
+    FileInfo info;
+
+    if (files == NULL) {
+        return false;
+    }
+    if (files_stat(files, directory, &info) != 0 || !info.is_folder) {
+        return q_set_error(error, Q_ERROR_NOT_FOUND, "directory '%s' does not exist", directory);
+    }
+    remove_stale_partials(files, directory, helper->vmid);
+    g_autofree char *stem = check_counts(helper, files, directory, error)
+                                ? unused_stem(files, directory, helper->vmid, error)
+                                : NULL;
+    if (stem != NULL) {
+        json_object_set_string_member(helper->result, "stem", stem);
+    }
+    return stem != NULL;
+}
+
+/* ------------------------------------------------------------------ after the backup */
+
+static bool
+write_beside(Files *files, const char *path, const char *suffix, const char *text)
+{
+    g_autofree char *name = g_strconcat(path, suffix, NULL);
+    int failed = files_write(files, name, text);
+
+    if (failed != 0) {
+        helper_log("warn", "cannot write '%s': %s", name, g_strerror(failed));
+    }
+    return failed == 0;
+}
+
+static void
+write_log(const Helper *helper, Files *files)
+{
+    write_beside(files, q_json_string(helper->request, "stem", ""), ".log",
+                 q_json_string(helper->request, "log", ""));
+}
+
+static bool
+remove_archive(Files *files, const char *path)
+{
+    g_autofree char *notes = g_strconcat(path, ".notes", NULL), *log = backup_log_path(path);
+    int failed = files_remove(files, path);
+
+    if (failed != 0) {
+        helper_log("warn", "cannot prune '%s': %s", path, g_strerror(failed));
+        return false;
+    }
+    files_remove(files, notes);
+    files_remove(files, log);
+    helper_log("info", "removing backup '%s'", path);
+    return true;
+}
+
+static void
+prune(Helper *helper, Files *files, const char *directory, const char *retention)
+{
+    g_autoptr(GPtrArray) paths = archives_of_vm(files, directory, helper->vmid);
+    g_autoptr(GPtrArray) backups = g_ptr_array_new_with_free_func(g_free);
+    StoragePrune keep = { 0 };
+    int removed = 0;
+
+    helper_log("info", "prune older backups with retention: %s", retention);
+    for (guint i = 0; i < paths->len; i++) {
+        StorageBackup *backup = g_new0(StorageBackup, 1);
+
+        backup->volid = paths->pdata[i];
+        backup->is_protected = is_protected(files, backup->volid);
+        g_ptr_array_add(backups, backup);
+    }
+    storage_prune_parse(retention, &keep, NULL); /* the worker has checked it */
+    storage_prune(&keep, backups);
+    for (guint i = 0; i < backups->len; i++) {
+        const StorageBackup *backup = backups->pdata[i];
+
+        /* After the clock was set back, the new archive has the oldest name. */
+        if (strcmp(backup->mark, "remove") == 0
+            && strcmp(backup->volid, q_json_string(helper->request, "path", "")) != 0) {
+            removed += remove_archive(files, backup->volid);
+            helper->ticks++;
+        }
+    }
+    helper_log("info", "pruned %d backup(s)", removed);
+}
+
+bool
+target_commit(Helper *helper, GError **error)
+{
+    JsonObject *request = helper->request;
+    const char *path = q_json_string(request, "path", "");
+    const char *notes = q_json_string(request, "notes", "");
+    const char *retention = q_json_string(request, "prune", NULL);
+    g_autofree char *directory = NULL;
+    g_autoptr(Files) files = target_open(request, false, &directory, error);
+
+    if (files == NULL) {
+        return false;
+    }
+    write_log(helper, files); /* first, as it has the SHA-256 */
+    int failed = files_publish(files, q_json_string(request, "partial", ""), path);
+    if (failed != 0) {
+        return q_set_error_errno(error, failed, "cannot rename the archive to '%s'", path);
+    }
+    if (q_json_bool(request, "protected", false) && write_beside(files, path, ".protected", "")) {
+        helper_log("info", "marked the backup as protected");
+    }
+    if (*notes != '\0') {
+        write_beside(files, path, ".notes", notes);
+    }
+    if (retention != NULL) {
+        prune(helper, files, directory, retention);
+    }
+    return true;
+}
+
+bool
+target_finish(Helper *helper, GError **error)
+{
+    g_autoptr(Files) files = target_open(helper->request, false, NULL, error);
+
+    if (files != NULL) {
+        files_remove(files, q_json_string(helper->request, "partial", ""));
+        write_log(helper, files);
+    }
+    return files != NULL;
+}

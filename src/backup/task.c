@@ -1,0 +1,406 @@
+#include "backup/task.h"
+#include <inttypes.h>
+#include <signal.h>
+#include <string.h>
+#include <unistd.h>
+#include "backup/cancel.h"
+#include "backup/jobs.h"
+#include "backup/options.h"
+#include "backup/report.h"
+#include "guest/file.h"
+#include "storage/plugin.h"
+#include "sys/clock.h"
+#include "sys/paths.h"
+#include "sys/process.h"
+#include "sys/service.h"
+
+#define SLOT_FILE Q_RUN_DIR "/vzdump.lock"
+#define HOLDER_FILE Q_RUN_DIR "/vzdump.pid" /* "PID TICKS" of the task that has the slot */
+
+enum {
+    SLOT_POLL_MS = 200,
+    STOP_WAIT_MS = 15000,
+    JOB_LOCK_WAIT_MS = 2000,
+    RECORD_WAIT_MS = 120000, /* for quorum, to record a result */
+    RETRY_US = 200 * 1000,
+    PROTECTED_STANDARD = 5,
+};
+
+typedef struct {
+    const BackupTask *task;
+    CfsClient *cfs;
+    BackupLog log;
+    BackupRequest request;
+    GHashTable *options;
+    QFileLock *slot;
+    GPtrArray *results;
+} Run;
+
+static void
+run_clear(Run *run)
+{
+    backup_log_clear(&run->log);
+    g_clear_pointer(&run->options, g_hash_table_unref);
+    q_file_unlock(run->slot);
+    g_ptr_array_unref(run->results);
+}
+G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Run, run_clear)
+
+static Run
+run_of(const BackupTask *task)
+{
+    backup_catch_signals();
+    return (Run){ .task = task,
+                  .cfs = task->guest.cfs,
+                  .log = { .print = task->print, .data = task->data },
+                  .results = g_ptr_array_new_with_free_func((GDestroyNotify)backup_result_free) };
+}
+
+/* ------------------------------------------------------------------ options */
+
+GHashTable *
+backup_task_options(CfsClient *cfs, GHashTable *given, GPtrArray *warnings, GError **error)
+{
+    g_autoptr(GHashTable) defaults = backup_options_read_defaults(warnings);
+    const char *id = backup_options_storage(given, defaults);
+
+    if (id == NULL) {
+        return backup_options_merge(given, defaults, NULL);
+    }
+    g_autoptr(StorageSet) set = storage_set_read(cfs, error);
+    Storage *storage = set != NULL ? storage_get(set, id, error) : NULL;
+    if (storage == NULL) {
+        return NULL;
+    }
+    if (!storage_has_content(storage, "backup")) {
+        q_set_error(error, Q_ERROR_INVALID,
+                    "can't use storage '%s' for backups - wrong content type: add 'backup' to its "
+                    "content",
+                    id);
+        return NULL;
+    }
+    return backup_options_merge(given, defaults,
+                                q_section_get(storage_section(storage), "prune-backups", NULL));
+}
+
+static int
+protected_max(const Run *run)
+{
+    const char *id = backup_option(run->options, "storage");
+    g_autoptr(StorageSet) set = id != NULL ? storage_set_read(run->cfs, NULL) : NULL;
+    const QSection *section = set != NULL ? storage_set_section(set, id, NULL) : NULL;
+    int standard = run->task->may_allocate ? -1 : PROTECTED_STANDARD;
+
+    return section != NULL ? (int)q_section_get_int(section, "max-protected-backups", standard)
+                           : standard;
+}
+
+static bool
+load_options(Run *run, GHashTable *given, GError **error)
+{
+    g_autoptr(GPtrArray) warnings = g_ptr_array_new_with_free_func(g_free);
+
+    run->options = backup_options_check(given, error)
+                       ? backup_task_options(run->cfs, given, warnings, error)
+                       : NULL;
+    for (guint i = 0; i < warnings->len; i++) {
+        backup_warn(&run->log, "%s", (char *)warnings->pdata[i]);
+    }
+    if (run->options == NULL) {
+        return false;
+    }
+    if (backup_option(run->options, "script") != NULL) {
+        backup_warn(&run->log, "hook scripts are not supported: '%s' is not run",
+                    backup_option(run->options, "script"));
+    }
+    if (!q_is_word_of("0 zstd", backup_option(run->options, "compress"))) {
+        backup_warn(&run->log, "gzip and lzo are only read: compressing with zstd");
+    }
+    run->request = (BackupRequest){ .guest = run->task->guest,
+                                    .options = run->options,
+                                    .stream = run->task->stream,
+                                    .protected_max = protected_max(run),
+                                    .log = &run->log };
+    return true;
+}
+
+/* ------------------------------------------------------------------ the node's slot */
+
+bool
+backup_task_stop_running(GError **error)
+{
+    g_autofree char *text = q_file_read(HOLDER_FILE, 64, NULL, NULL);
+    char *end = NULL;
+    pid_t pid = text != NULL ? (pid_t)g_ascii_strtoll(text, &end, 10) : 0;
+    uint64_t ticks = pid > 0 ? g_ascii_strtoull(end, NULL, 10) : 0;
+    int64_t deadline_ms = q_clock_mono_ms() + STOP_WAIT_MS;
+
+    if (pid > 0 && q_process_alive(pid, ticks)) {
+        kill(pid, SIGTERM);
+    }
+    while (pid > 0 && q_process_alive(pid, ticks)) {
+        if (q_clock_mono_ms() > deadline_ms) {
+            return q_set_error(error, Q_ERROR_TIMEOUT,
+                               "the running backup task (process %d) does not stop", pid);
+        }
+        g_usleep(RETRY_US);
+    }
+    return true;
+}
+
+static bool
+take_slot(Run *run, GError **error)
+{
+    int64_t wait_min = backup_option_int(run->options, "lockwait");
+    int64_t deadline_ms = q_clock_mono_ms() + wait_min * 60 * 1000;
+
+    if (backup_option_bool(run->options, "stop") && !backup_task_stop_running(error)) {
+        return false;
+    }
+    run->slot = q_file_lock(SLOT_FILE, 0, NULL);
+    if (run->slot == NULL && wait_min > 0) {
+        backup_info(&run->log, "waiting for another backup task on this node");
+    }
+    while (run->slot == NULL) {
+        if (!backup_check_cancelled(error)) {
+            return false;
+        }
+        if (q_clock_mono_ms() >= deadline_ms) {
+            return q_set_error(error, Q_ERROR_TIMEOUT,
+                               "another backup task is still running on this node after %" PRId64
+                               " minutes (option lockwait)",
+                               wait_min);
+        }
+        run->slot = q_file_lock(SLOT_FILE, SLOT_POLL_MS, NULL);
+    }
+    g_autofree char *holder =
+        g_strdup_printf("%d %" PRIu64, getpid(), q_process_start_ticks(getpid()));
+    return q_file_write_atomic(HOLDER_FILE, holder, strlen(holder), 0600, error);
+}
+
+/* ------------------------------------------------------------------ all tasks */
+
+static bool
+may_begin_vm(GError **error)
+{
+    backup_forget_vm_cancellation();
+    return backup_check_cancelled(error);
+}
+
+static const BackupResult *
+back_up(Run *run, uint32_t vmid)
+{
+    BackupResult *result = backup_vm(&run->request, vmid);
+    g_autoptr(GError) error = NULL;
+
+    g_ptr_array_add(run->results, result);
+    if (result->path != NULL && !backup_record_success(run->cfs, vmid, result->started_s, &error)) {
+        backup_warn(&run->log, "cannot record the time of this backup: %s", error->message);
+    }
+    return result;
+}
+
+/* @failure: (nullable): of the task as a whole */
+static bool
+conclude(Run *run, GHashTable *given, const GError *failure, GError **error)
+{
+    bool clean = failure == NULL;
+    g_autoptr(GError) unsent = NULL;
+
+    for (guint i = 0; i < run->results->len; i++) {
+        clean = clean && ((BackupResult *)run->results->pdata[i])->failure == NULL;
+    }
+    if (failure != NULL) {
+        backup_error(&run->log, "Backup job failed - %s", failure->message);
+    } else {
+        backup_info(&run->log, "Backup job finished %s", clean ? "successfully" : "with errors");
+    }
+    BackupReport report = { .node = cfs_client_node(run->cfs),
+                            .job_id = run->task->job_id,
+                            .options = run->options != NULL ? run->options : given,
+                            .results = run->results,
+                            .failure = failure != NULL ? failure->message : NULL,
+                            .log = run->log.task->str };
+    if ((!clean || run->results->len > 0) && !backup_report_submit(&report, &unsent)) {
+        backup_warn(&run->log, "cannot queue the notification: %s", unsent->message);
+    }
+    return clean
+           || q_set_error(error, Q_ERROR_IO, "%s",
+                          failure != NULL ? failure->message : "job errors");
+}
+
+bool
+backup_task_run(const BackupTask *task, GArray *vmids, GError **error)
+{
+    g_auto(Run) run = run_of(task);
+    g_autoptr(GError) failure = NULL;
+
+    if (load_options(&run, task->given, &failure) && take_slot(&run, &failure)) {
+        for (guint i = 0; i < vmids->len && may_begin_vm(&failure); i++) {
+            back_up(&run, g_array_index(vmids, uint32_t, i));
+        }
+    }
+    return conclude(&run, task->given, failure, error);
+}
+
+/* ------------------------------------------------------------------ the task of a job */
+
+/* A VM that is about to start or leave is backed up afterwards, without using up a try. */
+static bool
+is_ready(CfsClient *cfs, uint32_t vmid)
+{
+    g_autoptr(GPtrArray) migrations = cfs_migs(cfs, vmid, NULL, NULL);
+
+    return migrations != NULL && migrations->len == 0 && backup_ha_needs(cfs, vmid) == NULL;
+}
+
+static GHashTable *
+vms_here(CfsClient *cfs)
+{
+    g_autoptr(GArray) vmids = guest_list(cfs, cfs_client_node(cfs), NULL);
+    GHashTable *here = g_hash_table_new(NULL, NULL);
+
+    for (guint i = 0; vmids != NULL && i < vmids->len; i++) {
+        g_hash_table_add(here, GUINT_TO_POINTER(g_array_index(vmids, uint32_t, i)));
+    }
+    return here;
+}
+
+static uint32_t
+next_pending(CfsClient *cfs, const char *job_id, uint32_t after, bool only_ready)
+{
+    g_autoptr(BackupJobState) state = backup_job_state_read(cfs, job_id, NULL, NULL);
+    g_autoptr(GHashTable) here = state != NULL ? vms_here(cfs) : NULL;
+
+    for (guint i = 0; state != NULL && i < state->pending->len; i++) {
+        uint32_t vmid = g_array_index(state->pending, BackupPending, i).vmid;
+
+        if (vmid > after && g_hash_table_contains(here, GUINT_TO_POINTER(vmid))
+            && (!only_ready || is_ready(cfs, vmid))) {
+            return vmid;
+        }
+    }
+    return 0;
+}
+
+uint32_t
+backup_job_ready_vm(CfsClient *cfs, const char *job_id, uint32_t after)
+{
+    return next_pending(cfs, job_id, after, true);
+}
+
+typedef enum { CLAIM, FINISH, INTERRUPT } Change;
+
+/* @text: the node of a claim, or the failure. @refusal: (out): of a claim that is committed */
+static bool
+change_once(const Run *run, Change change, uint32_t vmid, const char *text, GError **refusal,
+            GError **error)
+{
+    uint64_t version;
+    g_autoptr(BackupJobState) state =
+        backup_job_state_read(run->cfs, run->task->job_id, &version, error);
+
+    if (state == NULL) {
+        return false;
+    }
+    bool pending = backup_job_state_find(state, vmid) != NULL;
+    g_clear_error(refusal);
+    if (change == CLAIM) {
+        backup_job_state_claim(state, vmid, text, refusal);
+    } else if (change == INTERRUPT) {
+        backup_job_state_interrupt(state, vmid, text);
+    } else {
+        backup_job_state_finish(state, vmid, text);
+    }
+    return !pending || backup_job_state_write(run->cfs, run->task->job_id, state, version, error);
+}
+
+static bool
+change_state(const Run *run, Change change, uint32_t vmid, const char *text, GError **refusal,
+             GError **error)
+{
+    int64_t deadline_ms = q_clock_mono_ms() + RECORD_WAIT_MS;
+
+    for (;;) {
+        g_autoptr(GError) cause = NULL;
+
+        if (change_once(run, change, vmid, text, refusal, &cause)) {
+            return true;
+        }
+        bool waits = change != CLAIM && backup_cancellation() <= BACKUP_CANCELLED_VM
+                     && (cause->code == Q_ERROR_NO_QUORUM || cause->code == Q_ERROR_UNKNOWN);
+        if ((cause->code != Q_ERROR_CONFLICT && !waits) || q_clock_mono_ms() > deadline_ms) {
+            g_propagate_prefixed_error(error, g_steal_pointer(&cause),
+                                       "cannot record the state of the job: ");
+            return false;
+        }
+        g_usleep((gulong)g_random_int_range(0, RETRY_US));
+    }
+}
+
+/* systemd sends the same signal at a shutdown as a user who stops the task. */
+static bool
+is_stopped_by_user(void)
+{
+    return backup_cancellation() == BACKUP_CANCELLED_TASK && q_service_host_plan() == Q_HOST_STAYS;
+}
+
+static bool
+back_up_for_job(Run *run, uint32_t vmid, GError **error)
+{
+    g_autoptr(GError) refusal = NULL;
+
+    if (!change_state(run, CLAIM, vmid, cfs_client_node(run->cfs), &refusal, error)) {
+        return false;
+    }
+    if (g_error_matches(refusal, Q_ERROR, Q_ERROR_FULL)) {
+        BackupResult *result = g_new0(BackupResult, 1);
+
+        *result = (BackupResult){ .vmid = vmid, .failure = g_strdup(refusal->message) };
+        g_ptr_array_add(run->results, result);
+        backup_error(&run->log, "Backup of VM %u failed - %s", vmid, refusal->message);
+    }
+    if (refusal != NULL) {
+        return true;
+    }
+    const BackupResult *result = back_up(run, vmid);
+    Change change = result->interrupted && !is_stopped_by_user() ? INTERRUPT : FINISH;
+    return change_state(run, change, vmid, result->failure, NULL, error);
+}
+
+/* Otherwise quorate-schedd would start the task again at once. */
+static void
+fail_remaining(const Run *run, const char *failure)
+{
+    uint32_t vmid = 0;
+
+    while ((vmid = next_pending(run->cfs, run->task->job_id, vmid, false)) != 0
+           && change_state(run, FINISH, vmid, failure, NULL, NULL)) {
+    }
+}
+
+bool
+backup_task_run_job(const BackupTask *task, GError **error)
+{
+    g_auto(Run) run = run_of(task);
+    g_autoptr(QFileLock) lock = backup_job_lock(task->job_id, JOB_LOCK_WAIT_MS, error);
+    g_autoptr(QSectionConfig) jobs = lock != NULL ? backup_jobs_read(run.cfs, error) : NULL;
+    const QSection *job = jobs != NULL ? backup_jobs_find(jobs, task->job_id, error) : NULL;
+    g_autoptr(GError) failure = NULL;
+
+    if (job == NULL) {
+        return false;
+    }
+    g_autoptr(GHashTable) given = backup_job_options(job);
+    backup_info(&run.log, "starting backup job '%s'", task->job_id);
+    bool began = load_options(&run, given, &failure) && take_slot(&run, &failure);
+    uint32_t vmid = 0;
+    while (began && (vmid = backup_job_ready_vm(run.cfs, task->job_id, vmid)) != 0
+           && may_begin_vm(&failure) && back_up_for_job(&run, vmid, &failure)) {
+    }
+    if (failure != NULL
+        && (is_stopped_by_user() || (!began && backup_cancellation() == BACKUP_NOT_CANCELLED))) {
+        fail_remaining(&run, failure->message);
+    }
+    return conclude(&run, given, failure, error);
+}

@@ -1,0 +1,491 @@
+#include "backup/vm.h"
+#include <string.h>
+#include "backup/cancel.h"
+#include "backup/capture.h"
+#include "backup/core/progress.h"
+#include "backup/helper.h"
+#include "backup/options.h"
+#include "backup/sha256.h"
+#include "backup/vm_config.h"
+#include "base/text_lines.h"
+#include "cfs/queries.h"
+#include "guest/backup_lock.h"
+#include "storage/core/prune.h"
+#include "storage/files.h"
+#include "storage/plugin.h"
+#include "sys/clock.h"
+
+enum {
+    LOCK_WAIT_MS = 10000,
+    HA_POLL_MS = 1000,
+    FINISH_STALL_MS = 4000,  /* a task that is stopped is killed after 5 s */
+    QUORUM_WAIT_MS = 120000, /* for the unlock that confirms the backup of a stopped VM */
+    RETRY_US = 500 * 1000,
+    STOP_WAIT_MAX_MIN = 24 * 60,
+};
+
+typedef struct {
+    const BackupRequest *request;
+    GHashTable *options;
+    BackupLog *log;
+    GuestCall call;
+    BackupResult *result;
+
+    StorageSet *set;
+    JsonObject *target; /* the request to the helper, which grows with each step */
+    StoragePrune retention;
+    int retention_count; /* the sum of its numbers; 0: keep all */
+    GPtrArray *volumes;
+    BackupCapture *capture;
+    int64_t ha_polled_ms;
+} Backup;
+
+void
+backup_result_free(BackupResult *result)
+{
+    g_free(result->name);
+    g_free(result->failure);
+    g_free(result->path);
+    g_free(result);
+}
+
+static void
+backup_clear(Backup *backup)
+{
+    backup_capture_free(backup->capture);
+    g_clear_pointer(&backup->volumes, g_ptr_array_unref);
+    g_clear_pointer(&backup->target, json_object_unref);
+    storage_set_free(backup->set);
+}
+G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Backup, backup_clear)
+
+static bool
+has_mode(const Backup *backup, const char *mode)
+{
+    return strcmp(backup_option(backup->options, "mode"), mode) == 0;
+}
+
+static int
+zstd_threads(const Backup *backup)
+{
+    int threads = (int)backup_option_int(backup->options, "zstd");
+
+    if (strcmp(backup_option(backup->options, "compress"), "0") == 0) {
+        return 0;
+    }
+    return threads > 0 ? threads : (int)(g_get_num_processors() + 1) / 2;
+}
+
+/* ------------------------------------------------------------------ the helper */
+
+static bool
+check_ha(Backup *backup, GError **error)
+{
+    if (q_clock_mono_ms() - backup->ha_polled_ms < HA_POLL_MS) {
+        return true;
+    }
+    const char *action = backup_ha_needs(backup->call.cfs, backup->call.vmid);
+    backup->ha_polled_ms = q_clock_mono_ms();
+    return action == NULL
+           || q_set_error(error, Q_ERROR_BUSY, "cancelled: HA has to %s the VM", action);
+}
+
+static bool
+may_continue(gpointer data, GError **error)
+{
+    Backup *backup = data;
+
+    return backup_check_cancelled(error)
+           && (backup->capture == NULL
+               || (backup_capture_check(backup->capture, error) && check_ha(backup, error)));
+}
+
+static JsonObject *
+run_step(Backup *backup, const char *step, GError **error)
+{
+    BackupWatch watch = { backup->log, BACKUP_STALL_MS, may_continue, backup };
+
+    return backup_helper_call(step, backup->target, &watch, error);
+}
+
+/* ------------------------------------------------------------------ before the VM is locked */
+
+static bool
+check_vm(Backup *backup, GError **error)
+{
+    uint32_t vmid = backup->call.vmid;
+    g_autoptr(GError) cause = NULL;
+    g_autoptr(GuestFile) file = guest_file_read(backup->call.cfs, NULL, vmid, &cause);
+    g_auto(GuestHa) ha = { 0 };
+
+    if (file == NULL) {
+        g_autofree char *node = guest_find_node(backup->call.cfs, vmid, NULL);
+
+        if (node == NULL || cause->code != Q_ERROR_NOT_FOUND) {
+            return q_set_error(error, Q_ERROR_NOT_FOUND, "unable to find VM '%u'", vmid);
+        }
+        return strcmp(node, cfs_client_node(backup->call.cfs)) == 0
+                   ? q_set_error(error, Q_ERROR_UNSUPPORTED, "containers cannot be backed up")
+                   : q_set_error(error, Q_ERROR_BUSY, "VM %u is on node '%s' now", vmid, node);
+    }
+    backup->result->name = guest_config_name(guest_config_main(file->config), vmid);
+    backup_info(backup->log, "VM Name: %s", backup->result->name);
+    backup_info(backup->log, "status = %s", guest_running(vmid) ? "running" : "stopped");
+    backup_info(backup->log, "backup mode: %s", backup_option(backup->options, "mode"));
+    if (!has_mode(backup, "stop") || !guest_ha_read(backup->call.cfs, vmid, &ha, error)) {
+        return !has_mode(backup, "stop");
+    }
+    return !ha.managed || (strcmp(ha.state, "started") != 0 && !guest_running(vmid))
+           || q_set_error(error, Q_ERROR_UNSUPPORTED,
+                          "cannot use stop mode for VM %u, which HA manages: use snapshot mode",
+                          vmid);
+}
+
+static bool
+describe_target(Backup *backup, GError **error)
+{
+    const char *storage = backup_option(backup->options, "storage");
+    g_autofree char *text = cfs_read_or_empty(backup->call.cfs, "storage.cfg", NULL, error);
+    const StoragePrune *keep = &backup->retention;
+
+    if (text == NULL || (backup->set = storage_set_read(backup->call.cfs, error)) == NULL
+        || !storage_prune_parse(backup_option(backup->options, "prune-backups"), &backup->retention,
+                                error)) {
+        return false;
+    }
+    backup->retention_count =
+        keep->last + keep->hourly + keep->daily + keep->weekly + keep->monthly + keep->yearly;
+    json_object_set_int_member(backup->target, "vmid", backup->call.vmid);
+    if (backup->request->stream != NULL) {
+        json_object_set_string_member(backup->target, "stream", backup->request->stream);
+    } else if (storage != NULL) {
+        json_object_set_string_member(backup->target, "storage", storage);
+        json_object_set_string_member(backup->target, "storage-cfg", text);
+    } else {
+        json_object_set_string_member(backup->target, "dumpdir",
+                                      backup_option(backup->options, "dumpdir"));
+    }
+    return true;
+}
+
+static bool
+prepare_target(Backup *backup, GError **error)
+{
+    bool protects = backup_option_bool(backup->options, "protected");
+
+    if (backup->retention_count > 0 && !backup_option_bool(backup->options, "remove")
+        && !protects) {
+        json_object_set_int_member(backup->target, "count-max", backup->retention_count);
+    }
+    if (protects) {
+        json_object_set_int_member(backup->target, "protected-max", backup->request->protected_max);
+    }
+    g_autoptr(JsonObject) result = run_step(backup, "prepare", error);
+    if (result == NULL) {
+        return false;
+    }
+    const char *stem = q_json_string(result, "stem", "");
+    bool compresses = zstd_threads(backup) > 0;
+    g_autofree char *path = g_strconcat(stem, compresses ? ".vma.zst" : ".vma", NULL);
+    g_autofree char *partial = g_strconcat(stem, compresses ? ".vma.dat" : ".dat", NULL);
+    json_object_set_string_member(backup->target, "stem", stem);
+    json_object_set_string_member(backup->target, "path", path);
+    json_object_set_string_member(backup->target, "partial", partial);
+    return true;
+}
+
+/* @directory: (out) (transfer full) (nullable) */
+static bool
+find_scratch_dir(Backup *backup, char **directory, GError **error)
+{
+    g_autofree char *id = backup_options_fleecing(backup->options);
+    Storage *storage = id != NULL ? storage_get(backup->set, id, error) : NULL;
+
+    if (storage == NULL) {
+        return id == NULL || q_prefix_error(error, "fleecing: ");
+    }
+    const QSection *section = storage_section(storage);
+    *directory = files_by_nfs(section) ? NULL : storage_section_path(section);
+    if (*directory == NULL) {
+        backup_warn(backup->log,
+                    "fleecing: storage '%s' is not a mounted file system; using the "
+                    "default place for scratch images",
+                    id);
+        return true;
+    }
+    return storage_activate(storage, error) || q_prefix_error(error, "fleecing: ");
+}
+
+/* ------------------------------------------------------------------ while the VM is locked */
+
+static bool
+lock_vm(Backup *backup, GError **error)
+{
+    const GuestCall *call = &backup->call;
+    g_autoptr(QFileLock) lock = guest_lock_file(call->vmid, LOCK_WAIT_MS, NULL, NULL, error);
+    g_autoptr(GuestFile) file = lock != NULL && backup_clean_up(call->cfs, call->vmid, error)
+                                    ? guest_file_read(call->cfs, NULL, call->vmid, error)
+                                    : NULL;
+
+    if (file == NULL) {
+        return false;
+    }
+    /* Not Q_ERROR_BUSY: such a lock may stay for weeks. */
+    const char *reason = guest_get(guest_config_main(file->config), "lock");
+    if (reason != NULL && strcmp(reason, "migrate") != 0) {
+        return q_set_error(error, Q_ERROR_INVALID, "VM is locked (%s)", reason);
+    }
+    return backup_check_drives(file->text, guest_config_main(file->config), error)
+           && guest_backup_lock(call->cfs, file, error);
+}
+
+static bool
+restart_paused(Backup *backup, GError **error)
+{
+    GuestCall call = backup->call;
+    int64_t wait_min = MIN(backup_option_int(backup->options, "stopwait"), STOP_WAIT_MAX_MIN);
+
+    call.skiplock = call.paused = true;
+    call.timeout_s = (int)MAX(wait_min * 60, 1);
+    backup_info(backup->log, "shutting down the VM, and starting it paused");
+    return guest_reboot(&call, error);
+}
+
+static bool
+add_configuration(Backup *backup, const GuestSection *section, GError **error)
+{
+    g_autofree char *path = g_strdup_printf("firewall/%u.fw", backup->call.vmid);
+    g_autofree char *config = backup_config_text(section, backup->volumes);
+    uint64_t version = CFS_ABSENT;
+    g_autofree char *firewall = cfs_read_or_empty(backup->call.cfs, path, &version, error);
+
+    json_object_set_string_member(backup->target, "config", config);
+    if (firewall != NULL && version != CFS_ABSENT) {
+        g_autofree char *text = q_text_utf8(firewall);
+
+        json_object_set_string_member(backup->target, "firewall", text);
+    }
+    return firewall != NULL;
+}
+
+static bool
+take_capture(Backup *backup, const char *scratch_dir, GError **error)
+{
+    const GuestCall *call = &backup->call;
+    g_autoptr(QFileLock) lock = guest_lock_file(call->vmid, LOCK_WAIT_MS, NULL, NULL, error);
+    g_autoptr(GuestFile) file =
+        lock != NULL ? guest_file_read(call->cfs, NULL, call->vmid, error) : NULL;
+
+    if (file == NULL) {
+        return false;
+    }
+    const GuestSection *section = guest_config_main(file->config);
+    backup->volumes = backup_volumes(section);
+    for (guint i = 0; i < backup->volumes->len; i++) {
+        const BackupVolume *volume = backup->volumes->pdata[i];
+
+        backup_info(backup->log, "%s disk '%s' '%s' (%s)", volume->included ? "include" : "exclude",
+                    volume->key, volume->volume, volume->reason);
+    }
+    BackupCaptureOptions options = { .call = call,
+                                     .set = backup->set,
+                                     .section = section,
+                                     .volumes = backup->volumes,
+                                     .scratch_dir = scratch_dir,
+                                     .pause = !has_mode(backup, "snapshot") };
+    backup->capture = backup_capture_take(&options, error);
+    return backup->capture != NULL && add_configuration(backup, section, error);
+}
+
+static bool
+write_data(Backup *backup, GError **error)
+{
+    JsonObject *target = backup->target;
+    const char *path = q_json_string(target, "path", NULL);
+
+    json_object_set_array_member(target, "disks", backup_capture_disks(backup->capture));
+    json_object_set_int_member(target, "threads", zstd_threads(backup));
+    json_object_set_int_member(target, "bwlimit", backup_option_int(backup->options, "bwlimit"));
+    json_object_set_int_member(target, "ionice", backup_option_int(backup->options, "ionice"));
+    if (path != NULL) {
+        backup_info(backup->log, "creating vzdump archive '%s'", path);
+    } else {
+        backup_info(backup->log, "sending the archive to standard output");
+    }
+    g_autoptr(JsonObject) result = run_step(backup, "write", error);
+    if (result == NULL
+        || !(backup_capture_is_live(backup->capture)
+             || backup_capture_check(backup->capture, error))) {
+        return false;
+    }
+    backup->result->size_bytes = (uint64_t)q_json_int(result, "size", 0);
+    g_autofree char *size = backup_size_text(backup->result->size_bytes);
+    g_autofree char *sha256 =
+        backup_sha256_line(q_json_string(result, "sha256", ""), path != NULL ? path : "-");
+    backup_info(backup->log, "archive file size: %s", size);
+    backup_info(backup->log, "%s", sha256);
+    return true;
+}
+
+static bool
+copy_locked(Backup *backup, GError **error)
+{
+    bool running = guest_running(backup->call.vmid);
+    g_autofree char *scratch_dir = NULL;
+
+    return (!running || find_scratch_dir(backup, &scratch_dir, error))
+           && backup_check_cancelled(error)
+           && (!running || !has_mode(backup, "stop") || restart_paused(backup, error))
+           && take_capture(backup, scratch_dir, error) && write_data(backup, error);
+}
+
+/* Only the lock has kept others from starting a stopped VM, on another node too. So its archive
+ * counts only after a committed update has found the lock still there. */
+static bool
+unlock_confirming(Backup *backup, GError **error)
+{
+    int64_t deadline_ms = q_clock_mono_ms() + QUORUM_WAIT_MS;
+    bool removed = false;
+
+    for (;;) {
+        g_autoptr(GError) cause = NULL;
+
+        if (guest_backup_unlock(backup->call.cfs, backup->call.vmid, &removed, &cause)) {
+            return removed
+                   || q_set_error(error, Q_ERROR_CONFLICT,
+                                  "the VM was unlocked or moved, so its disks may have changed");
+        }
+        if (cause->code != Q_ERROR_NO_QUORUM || q_clock_mono_ms() > deadline_ms
+            || backup_cancellation() != BACKUP_NOT_CANCELLED) {
+            g_propagate_prefixed_error(error, g_steal_pointer(&cause), "cannot unlock the VM: ");
+            return false;
+        }
+        g_usleep(RETRY_US);
+    }
+}
+
+static void
+release_vm(Backup *backup)
+{
+    uint32_t vmid = backup->call.vmid;
+    g_autoptr(GError) error = NULL;
+    bool removed;
+
+    g_clear_pointer(&backup->capture, backup_capture_free);
+    if (guest_backup_worker(vmid) == 0) {
+        return; /* it was never locked */
+    }
+    if (backup_capture_release(backup->call.cfs, vmid, &error)
+        && guest_backup_unlock(backup->call.cfs, vmid, &removed, &error)) {
+        guest_backup_forget(vmid);
+        return;
+    }
+    guest_backup_abandon(vmid);
+    backup_warn(backup->log, "cannot release the VM yet, quorate-schedd will retry: %s",
+                error->message);
+}
+
+static bool
+copy(Backup *backup, GError **error)
+{
+    bool copied = lock_vm(backup, error) && copy_locked(backup, error)
+                  && (backup_capture_is_live(backup->capture) || unlock_confirming(backup, error));
+
+    release_vm(backup);
+    return copied;
+}
+
+/* ------------------------------------------------------------------ after the VM is free again */
+
+static bool
+commit(Backup *backup, GError **error)
+{
+    JsonObject *target = backup->target;
+    const char *template = backup_option(backup->options, "notes-template");
+    g_autofree char *vmid = g_strdup_printf("%u", backup->call.vmid);
+    const char *cluster = cfs_client_cluster(backup->call.cfs);
+    BackupNotesValues values = { .cluster = *cluster != '\0' ? cluster : "standalone node",
+                                 .guestname = backup->result->name,
+                                 .node = cfs_client_node(backup->call.cfs),
+                                 .vmid = vmid };
+    g_autofree char *notes = backup_notes_expand(template != NULL ? template : "", &values, error);
+    BackupWatch watch = { backup->log, BACKUP_STALL_MS };
+
+    if (notes == NULL) {
+        return false;
+    }
+    json_object_set_string_member(target, "notes", notes);
+    json_object_set_string_member(target, "log", backup->log->vm->str);
+    json_object_set_boolean_member(target, "protected",
+                                   backup_option_bool(backup->options, "protected"));
+    if (backup->retention_count > 0 && backup_option_bool(backup->options, "remove")) {
+        json_object_set_string_member(target, "prune",
+                                      backup_option(backup->options, "prune-backups"));
+    }
+    g_autoptr(JsonObject) result = backup_helper_call("commit", target, &watch, error);
+    backup->result->path = result != NULL ? g_strdup(q_json_string(target, "path", "")) : NULL;
+    return result != NULL;
+}
+
+static void
+finish(Backup *backup)
+{
+    BackupWatch watch = { backup->log,
+                          backup->result->failure != NULL ? FINISH_STALL_MS : BACKUP_STALL_MS };
+    g_autoptr(GError) error = NULL;
+
+    json_object_set_string_member(backup->target, "log", backup->log->vm->str);
+    g_autoptr(JsonObject) result = backup_helper_call("finish", backup->target, &watch, &error);
+    if (result == NULL) {
+        backup_warn(backup->log, "cannot write the log file: %s", error->message);
+    }
+}
+
+static bool
+run(Backup *backup, GError **error)
+{
+    bool to_file = backup->request->stream == NULL;
+
+    return check_vm(backup, error) && describe_target(backup, error)
+           && (!to_file || prepare_target(backup, error)) && copy(backup, error)
+           && (!to_file || commit(backup, error));
+}
+
+BackupResult *
+backup_vm(const BackupRequest *request, uint32_t vmid)
+{
+    BackupResult *result = g_new0(BackupResult, 1);
+    g_auto(Backup) backup = { .request = request,
+                              .options = request->options,
+                              .log = request->log,
+                              .call = request->guest,
+                              .result = result,
+                              .target = json_object_new() };
+    int64_t started_ms = q_clock_mono_ms();
+    g_autoptr(GError) error = NULL;
+
+    backup.call.vmid = result->vmid = vmid;
+    backup.call.say = backup_log_say;
+    backup.call.data = request->log;
+    result->started_s = q_clock_wall_s();
+    backup_log_begin_vm(request->log);
+    backup_info(request->log, "Starting Backup of VM %u (qemu)", vmid);
+    bool succeeded = run(&backup, &error);
+    result->duration_s = (q_clock_mono_ms() - started_ms) / 1000;
+    if (succeeded) {
+        g_autofree char *duration = backup_duration_text(result->duration_s);
+
+        backup_info(request->log, "Finished Backup of VM %u (%s)", vmid, duration);
+    } else {
+        result->failure = g_strdup(error->message);
+        result->interrupted = error->code == Q_ERROR_BUSY || error->code == Q_ERROR_CONFLICT
+                              || error->code == Q_ERROR_NO_QUORUM || error->code == Q_ERROR_UNKNOWN
+                              || error->code == Q_ERROR_UNREACHABLE;
+        result->size_bytes = 0;
+        backup_error(request->log, "Backup of VM %u failed - %s", vmid, error->message);
+    }
+    if (json_object_has_member(backup.target, "stem")) {
+        finish(&backup);
+    }
+    return result;
+}

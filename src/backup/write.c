@@ -1,0 +1,269 @@
+#include <errno.h>
+#include <string.h>
+#include <sys/random.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+#include "backup/archive.h"
+#include "backup/archive_output.h"
+#include "backup/capture.h"
+#include "backup/core/vma_writer.h"
+#include "backup/disk.h"
+#include "backup/helper_priv.h"
+#include "backup/vm_config.h"
+#include "sys/clock.h"
+
+/* From the disks to the archive, in the helper process. */
+
+enum {
+    MAP_CLUSTERS = 4096,
+    READ_CLUSTERS = 16,
+    SECTOR_BYTES = 512,
+    NAP_MS = 100,
+    IONICE_IDLE = 8,
+};
+
+typedef struct {
+    Helper *helper;
+    JsonArray *rows;  /* the request's "disks" */
+    GPtrArray *disks; /* BackupDisk, for each row; NULL until a captured one is needed */
+    VmaHeader *header;
+    VmaWriter *writer;
+    int64_t kib_s, started_ms;
+    uint64_t read_bytes;
+} Writing;
+
+/* ioprio_set(2) has no wrapper in the C library. */
+static void
+set_io_priority(int64_t ionice)
+{
+    enum { WHO_PROCESS = 1, CLASS_BEST_EFFORT = 2, CLASS_IDLE = 3, CLASS_SHIFT = 13 };
+    int priority = ionice >= IONICE_IDLE ? CLASS_IDLE << CLASS_SHIFT
+                                         : CLASS_BEST_EFFORT << CLASS_SHIFT | (int)ionice;
+
+    if (syscall(SYS_ioprio_set, WHO_PROCESS, 0, priority) != 0) {
+        helper_log("info", "ionice has no effect: %s", g_strerror(errno));
+    }
+}
+
+static bool
+add_text(VmaHeader *header, const char *name, const char *text, GError **error)
+{
+    return text == NULL || vma_header_add_file(header, name, text, strlen(text), error);
+}
+
+static bool
+add_device(Writing *writing, guint index, GError **error)
+{
+    JsonObject *row = json_array_get_object_element(writing->rows, index);
+    const char *path = q_json_string(row, "path", NULL);
+    g_autofree char *name = backup_device_name(q_json_string(row, "key", ""));
+    uint64_t size_bytes = (uint64_t)q_json_int(row, "size", 0);
+    BackupDisk *disk = path != NULL
+                           ? backup_disk_open(path, q_json_string(row, "format", ""), false, error)
+                           : NULL;
+
+    g_ptr_array_add(writing->disks, disk);
+    if (path != NULL && disk == NULL) {
+        return q_prefix_error(error, "%s: ", q_json_string(row, "key", ""));
+    }
+    if (disk != NULL && (size_bytes == 0 || size_bytes > backup_disk_size(disk))) {
+        size_bytes = (backup_disk_size(disk) + SECTOR_BYTES - 1) / SECTOR_BYTES * SECTOR_BYTES;
+    }
+    return vma_header_add_device(writing->header, index + 1, name, size_bytes, error);
+}
+
+static bool
+make_header(Writing *writing, GError **error)
+{
+    JsonObject *request = writing->helper->request;
+    uint8_t uuid[VMA_UUID_BYTES];
+
+    if (getrandom(uuid, sizeof uuid, 0) != sizeof uuid) {
+        return q_set_error_errno(error, errno, "cannot make a UUID");
+    }
+    uuid[6] = (uuid[6] & 0x0f) | 0x40; /* version 4 */
+    uuid[8] = (uuid[8] & 0x3f) | 0x80;
+    writing->header = vma_header_new(uuid, q_clock_wall_s());
+    bool ok =
+        add_text(writing->header, BACKUP_CONFIG_NAME, q_json_string(request, "config", ""), error)
+        && add_text(writing->header, BACKUP_FIREWALL_NAME, q_json_string(request, "firewall", NULL),
+                    error);
+    for (guint i = 0; ok && i < json_array_get_length(writing->rows); i++) {
+        ok = add_device(writing, i, error);
+    }
+    return ok;
+}
+
+static void
+keep_to_limit(Writing *writing)
+{
+    int64_t due_ms =
+        writing->kib_s > 0 ? (int64_t)(writing->read_bytes / 1024 * 1000) / writing->kib_s : 0;
+
+    for (int64_t ahead_ms; (ahead_ms = writing->started_ms + due_ms - q_clock_mono_ms()) > 0;) {
+        g_usleep((gulong)MIN(ahead_ms, NAP_MS) * 1000);
+        writing->helper->ticks++;
+    }
+}
+
+/* Adds up to @count clusters from @first on, all of one kind. Returns: how many; 0 on failure */
+static size_t
+add_run(Writing *writing, BackupDisk *disk, const VmaDevice *device, uint64_t first,
+        const uint8_t *flags, size_t count, GError **error)
+{
+    bool has_data = (flags[0] & REPLICATION_HAS_DATA) != 0;
+    size_t room = 0, run = 1;
+    uint8_t *buffer = vma_writer_buffer(writing->writer, &room);
+    size_t limit = has_data ? MIN(count, MIN(room, READ_CLUSTERS)) : count;
+    uint64_t offset = first * VMA_CLUSTER_BYTES;
+
+    while (run < limit && ((flags[run] & REPLICATION_HAS_DATA) != 0) == has_data) {
+        run++;
+    }
+    size_t length = (size_t)MIN(run * VMA_CLUSTER_BYTES, device->size_bytes - offset);
+    if (has_data && !backup_disk_read(disk, buffer, length, offset, error)) {
+        q_prefix_error(error, "%s: ", device->name);
+        return 0;
+    }
+    if (!(has_data ? vma_writer_add_data : vma_writer_add_holes)(writing->writer, device, first,
+                                                                 run, error)) {
+        return 0;
+    }
+    writing->read_bytes += has_data ? length : 0;
+    /* The last byte is counted when the archive is on disk. */
+    writing->helper->done_bytes =
+        MIN(writing->helper->done_bytes + length, writing->helper->total_bytes - 1);
+    keep_to_limit(writing);
+    return run;
+}
+
+static bool
+add_disk(Writing *writing, BackupDisk *disk, const VmaDevice *device, GError **error)
+{
+    uint64_t clusters = vma_device_clusters(device);
+    uint8_t flags[MAP_CLUSTERS];
+
+    for (uint64_t first = 0; first < clusters; first += MAP_CLUSTERS) {
+        size_t count = (size_t)MIN(MAP_CLUSTERS, clusters - first);
+
+        if (!backup_disk_map(disk, first, count, flags, error)) {
+            return q_prefix_error(error, "%s: ", device->name);
+        }
+        for (size_t done = 0, run; done < count; done += run) {
+            run = add_run(writing, disk, device, first + done, flags + done, count - done, error);
+            if (run == 0) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+/* QEMU refuses every read of a capture that has broken, so one more read shows that it has held. */
+static bool
+add_captured_disk(Writing *writing, const char *key, const VmaDevice *device, GError **error)
+{
+    ReplicationImage *image = backup_capture_connect(
+        writing->helper->vmid, q_json_string(writing->helper->request, "config", ""), key, error);
+    g_autoptr(BackupDisk) disk = image != NULL ? backup_disk_of(image) : NULL;
+    uint8_t sector[SECTOR_BYTES];
+
+    if (disk == NULL) {
+        return q_prefix_error(error, "%s: ", key);
+    }
+    bool added = add_disk(writing, disk, device, error);
+    if (!backup_disk_read(disk, sector, sizeof sector, 0, NULL)) {
+        g_clear_error(error);
+        return q_set_error(error, Q_ERROR_IO,
+                           "the capture of %s was lost: its scratch image was full or too slow "
+                           "(see the option fleecing), or the disk cannot be read",
+                           key);
+    }
+    return added;
+}
+
+static bool
+add_disks(Writing *writing, GError **error)
+{
+    bool ok = true;
+
+    for (guint i = 0; ok && i < writing->disks->len; i++) {
+        const VmaDevice *device = writing->header->devices->pdata[i];
+        const char *key = q_json_string(json_array_get_object_element(writing->rows, i), "key", "");
+
+        ok = writing->disks->pdata[i] != NULL
+                 ? add_disk(writing, writing->disks->pdata[i], device, error)
+                 : add_captured_disk(writing, key, device, error);
+    }
+    return ok;
+}
+
+static bool
+write_to(Writing *writing, FileStream *stream, GError **error)
+{
+    Helper *helper = writing->helper;
+    g_autoptr(ArchiveOutput) output = archive_output_new(
+        stream, (int)q_json_int(helper->request, "threads", 0), &helper->written_bytes, error);
+    g_autoptr(VmaWriter) writer =
+        output != NULL ? vma_writer_new(writing->header, archive_output_write, output, error)
+                       : NULL;
+
+    writing->writer = writer;
+    writing->started_ms = q_clock_mono_ms();
+    helper->total_bytes = vma_header_total_bytes(writing->header);
+    g_autofree char *sha256 =
+        writer != NULL && add_disks(writing, error) && vma_writer_finish(writer, error)
+            ? archive_output_finish(output, error)
+            : NULL;
+    if (sha256 == NULL) {
+        return false;
+    }
+    helper->done_bytes = helper->total_bytes;
+    json_object_set_string_member(helper->result, "sha256", sha256);
+    json_object_set_int_member(helper->result, "size", (int64_t)helper->written_bytes);
+    json_object_set_int_member(helper->result, "total", (int64_t)helper->total_bytes);
+    return true;
+}
+
+static bool
+write_to_target(Writing *writing, GError **error)
+{
+    JsonObject *request = writing->helper->request;
+    const char *partial = q_json_string(request, "partial", "");
+    g_autoptr(Files) files = target_open(request, true, NULL, error);
+    g_autoptr(FileStream) stream = NULL;
+
+    if (files == NULL) {
+        return false;
+    }
+    int failed = files_stream_open(files, partial, true, &stream);
+    return failed == 0 ? write_to(writing, stream, error)
+                       : q_set_error_errno(error, failed, "cannot create '%s'", partial);
+}
+
+static bool
+write_to_command(Writing *writing, const char *path, GError **error)
+{
+    int fd = backup_stream_open(path, true, error);
+    g_autoptr(FileStream) stream = fd >= 0 ? files_stream_of(fd) : NULL;
+
+    return stream != NULL && write_to(writing, stream, error);
+}
+
+bool
+write_archive(Helper *helper, GError **error)
+{
+    const char *command = q_json_string(helper->request, "stream", NULL);
+    g_autoptr(GPtrArray) disks = g_ptr_array_new_with_free_func((GDestroyNotify)backup_disk_close);
+    Writing writing = { .helper = helper,
+                        .rows = q_json_array(helper->request, "disks"),
+                        .disks = disks,
+                        .kib_s = q_json_int(helper->request, "bwlimit", 0) };
+
+    set_io_priority(q_json_int(helper->request, "ionice", 0)); /* threads and children inherit it */
+    bool ok = make_header(&writing, error)
+              && (command != NULL ? write_to_command(&writing, command, error)
+                                  : write_to_target(&writing, error));
+    vma_header_free(writing.header);
+    return ok;
+}

@@ -1,0 +1,463 @@
+#include "ops/vm/restore.h"
+#include <string.h>
+#include "backup/core/progress.h"
+#include "backup/extract.h"
+#include "guest/clone.h"
+#include "guest/core/pending.h"
+#include "guest/core/round_trip.h"
+#include "guest/core/volumes.h"
+#include "guest/disks.h"
+#include "guest/history.h"
+#include "guest/hold.h"
+#include "guest/making.h"
+#include "guest/release.h"
+#include "ops/cluster/tree.h"
+#include "ops/vm/config.h"
+#include "ops/vm/create.h"
+#include "replication/claim.h"
+#include "replication/files.h"
+#include "storage/volume.h"
+#include "sys/clock.h"
+#include "sys/stop.h"
+
+enum { LOCK_WAIT_MS = 10000, REPLICATION_WAIT_MS = 20000, SIZE_UNIT_BYTES = 4096 };
+
+typedef struct {
+    Ops *ops;
+    VmRestorePlan *plan;
+    GuestCall guest;
+    int64_t kib_s;
+    GPtrArray *made;     /* the new volumes; borrowed */
+    GPtrArray *obsolete; /* the old ones that are freed after the switch */
+} Restore;
+
+/* ------------------------------------------------------------------ the configuration */
+
+static void
+change_property(GuestSection *section, const char *key, const char *name, const char *value)
+{
+    g_autoptr(QPropertyString) properties = guest_get_properties(section, key, NULL);
+
+    if (properties != NULL) {
+        q_property_set(properties, name, value);
+        g_autofree char *text = q_property_string_text(properties);
+        guest_set(section, key, text);
+    }
+}
+
+static bool
+prepare_value(Restore *restore, const char *key, GError **error)
+{
+    VmRestorePlan *plan = restore->plan;
+    const char *value = guest_get(plan->section, key);
+    g_autofree char *prepared =
+        qemu_prepare_value(restore->ops, plan->set, plan->args.vmid,
+                           guest_get(plan->section, "arch"), key, value, restore->made, error);
+
+    if (prepared != NULL && strcmp(key, "cipassword") == 0) {
+        g_autofree char *plain = prepared;
+
+        prepared = qemu_hash_password(plain, guest_get(plan->section, "ostype"));
+    }
+    if (prepared != NULL) {
+        guest_set(plan->section, key, prepared);
+    }
+    return prepared != NULL;
+}
+
+/* A missing ISO image must not keep a VM from being restored. */
+static void
+warn_of_kept_drive(const Restore *restore, const char *key)
+{
+    const VmRestorePlan *plan = restore->plan;
+    const char *value = guest_get(plan->section, key);
+    g_autoptr(GError) error = NULL;
+
+    if (strstr(value, "media=cdrom") == NULL) {
+        ops_warn(restore->ops, "%s is not in the archive, and still names its original volume",
+                 key);
+    } else if (!guest_disk_check(plan->set, key, value, &error)) {
+        ops_warn(restore->ops, "%s: %s", key, error->message);
+    }
+}
+
+static bool
+prepare_key(Restore *restore, const char *key, GError **error)
+{
+    VmRestorePlan *plan = restore->plan;
+    bool overridden = g_hash_table_contains(plan->args.keys, key);
+    bool is_nic = guest_key_find(key, NULL)->properties == guest_net_rows;
+    g_autofree char *volume = backup_key_is_drive(key) ? guest_volume_of(plan->section, key) : NULL;
+    bool is_cloudinit = volume != NULL && g_str_has_suffix(volume, ":cloudinit");
+
+    if (is_nic && plan->args.unique && !overridden) {
+        change_property(plan->section, key, "macaddr", NULL);
+    }
+    if (overridden || is_cloudinit
+        || (is_nic && (plan->args.unique || !vm_restore_keeps(plan, key)))) {
+        return prepare_value(restore, key, error);
+    }
+    if (volume != NULL && restore_config_disk(plan->contents, key) == NULL) {
+        warn_of_kept_drive(restore, key);
+    }
+    return true;
+}
+
+/* The VM must notice that it was set back in time. Replicas tell VMs apart by the creation time. */
+static void
+renew_identity(const VmRestorePlan *plan)
+{
+    GuestSection *section = plan->section;
+    const char *generation = guest_get(section, "vmgenid");
+    g_autofree char *new_generation = g_uuid_string_random(), *uuid = g_uuid_string_random();
+    int64_t created_s = plan->present != NULL
+                            ? guest_created_s(guest_config_main(plan->present->config))
+                            : q_clock_wall_s();
+
+    if (generation != NULL && strcmp(generation, "0") != 0
+        && !g_hash_table_contains(plan->args.keys, "vmgenid")) {
+        guest_set(section, "vmgenid", new_generation);
+    }
+    if (plan->args.unique && !g_hash_table_contains(plan->args.keys, "smbios1")) {
+        change_property(section, "smbios1", "uuid", uuid);
+    }
+    if (created_s != 0) {
+        guest_set_created(section, created_s);
+    }
+}
+
+static void
+append_comments(const VmRestorePlan *plan)
+{
+    g_autoptr(GString) text = g_string_new(guest_get(plan->section, "description"));
+
+    for (guint i = 0; i < plan->contents->comments->len; i++) {
+        g_string_append_printf(text, "%s%s", text->len > 0 ? "\n" : "",
+                               (char *)plan->contents->comments->pdata[i]);
+    }
+    guest_set(plan->section, "description", text->len > 0 ? text->str : NULL);
+}
+
+static bool
+prepare_config(Restore *restore, GError **error)
+{
+    VmRestorePlan *plan = restore->plan;
+    g_autoptr(GPtrArray) keys = guest_section_keys(plan->section);
+
+    for (guint i = 0; i < plan->contents->warnings->len; i++) {
+        ops_warn(restore->ops, "%s", (char *)plan->contents->warnings->pdata[i]);
+    }
+    for (guint i = 0; i < keys->len; i++) {
+        g_autofree char *key = g_strdup(keys->pdata[i]);
+
+        if (!prepare_key(restore, key, error)) {
+            return false;
+        }
+    }
+    renew_identity(plan);
+    append_comments(plan);
+    g_autofree char *text = guest_config_checked_text(plan->contents->config, error);
+    return text != NULL;
+}
+
+/* ------------------------------------------------------------------ the disks */
+
+static const char *
+allocate(Restore *restore, const RestoreDisk *disk, GError **error)
+{
+    VmRestorePlan *plan = restore->plan;
+    uint64_t bytes =
+        (disk->device->size_bytes + SIZE_UNIT_BYTES - 1) / SIZE_UNIT_BYTES * SIZE_UNIT_BYTES;
+    char *volume =
+        guest_making_alloc(&restore->guest, plan->set, disk->storage, disk->format, bytes, error);
+
+    if (volume == NULL) {
+        q_prefix_error(error, "%s: ", disk->key);
+        return NULL;
+    }
+    g_ptr_array_add(restore->made, volume);
+    g_autoptr(StorageVolume) stat = storage_volume_stat(plan->set, volume, NULL);
+    guest_volume_moved(plan->contents->config, disk->key, volume,
+                       stat != NULL ? stat->size_bytes : bytes);
+    ops_log(restore->ops, "%s: new volume ID is '%s'", disk->key, volume);
+    return volume;
+}
+
+/* A drive without a map line may name the volume that was just allocated. */
+static bool
+check_distinct(const Restore *restore, GError **error)
+{
+    g_autoptr(GHashTable) drives = g_hash_table_new(g_str_hash, g_str_equal);
+    GPtrArray *disks = restore->plan->contents->disks;
+
+    for (guint i = 0; i < disks->len; i++) {
+        g_hash_table_add(drives, ((RestoreDisk *)disks->pdata[i])->key);
+    }
+    return qemu_check_section(restore->ops, restore->plan->section, drives, error);
+}
+
+static bool
+restore_disks(Restore *restore, GError **error)
+{
+    VmRestorePlan *plan = restore->plan;
+    BackupExtract extract = {
+        .set = plan->set, .kib_s = restore->kib_s, .say = ops_say, .data = restore->ops
+    };
+
+    for (guint i = 0; i < plan->contents->disks->len; i++) {
+        const RestoreDisk *disk = plan->contents->disks->pdata[i];
+
+        extract.volumes[disk->device->id] = allocate(restore, disk, error);
+        if (extract.volumes[disk->device->id] == NULL) {
+            return false;
+        }
+    }
+    return check_distinct(restore, error) && backup_extract(plan->archive, &extract, error);
+}
+
+static bool
+commit(const Restore *restore, const char *path, uint64_t version, GError **error)
+{
+    const RestoreConfig *contents = restore->plan->contents;
+    g_autofree char *firewall = g_strdup_printf("firewall/%u.fw", restore->guest.vmid);
+    g_autofree char *text = guest_config_checked_text(contents->config, error);
+    g_autoptr(CfsTxn) txn = cfs_txn_new();
+
+    cfs_txn_if_version(txn, path, version);
+    if (text == NULL
+        || (contents->firewall != NULL
+            && !cluster_tree_make_dirs(restore->guest.cfs, txn, "firewall", error))) {
+        return false;
+    }
+    if (contents->firewall != NULL) {
+        cfs_txn_write(txn, firewall, contents->firewall);
+    }
+    cfs_txn_write(txn, path, text);
+    return cfs_txn_commit(restore->guest.cfs, g_steal_pointer(&txn), NULL, error);
+}
+
+static bool
+fill_new_vm(const VmReservation *reservation, gpointer data, GError **error)
+{
+    Restore *restore = data;
+
+    restore->made = reservation->made;
+    return prepare_config(restore, error) && restore_disks(restore, error)
+           && commit(restore, reservation->path, reservation->version, error);
+}
+
+/* ------------------------------------------------------------------ replacing a VM */
+
+static bool
+is_obsolete(const VmRestorePlan *plan, const char *volume)
+{
+    const GuestSection *present = guest_config_main(plan->present->config);
+    bool obsolete = guest_volume_is_internal(volume); /* saved memory, a cloud-init image */
+
+    for (guint i = 0; !obsolete && i < plan->contents->disks->len; i++) {
+        g_autofree char *replaced =
+            guest_volume_of(present, ((RestoreDisk *)plan->contents->disks->pdata[i])->key);
+
+        obsolete = g_strcmp0(replaced, volume) == 0;
+    }
+    return obsolete;
+}
+
+/* Each old volume is either still in use, obsolete, or becomes an unused disk. */
+static bool
+sort_old_volumes(Restore *restore, GError **error)
+{
+    VmRestorePlan *plan = restore->plan;
+    uint32_t vmid = plan->args.vmid;
+    g_autoptr(GPtrArray) old = guest_disks_owned(plan->present->config, vmid);
+    VolumeRelease release = {
+        .set = plan->set, .cfs = restore->guest.cfs, .vmid = vmid, .others_only = true
+    };
+
+    for (guint i = 0; i < old->len; i++) {
+        g_autofree char *use = guest_volume_use(plan->contents->config, old->pdata[i]);
+
+        if (use == NULL && is_obsolete(plan, old->pdata[i])) {
+            g_ptr_array_add(restore->obsolete, g_strdup(old->pdata[i]));
+        } else if (use == NULL) {
+            guest_keep_volume(plan->contents->config, old->pdata[i], vmid);
+        }
+    }
+    return volume_release_check(&release, restore->obsolete, error);
+}
+
+static void
+remove_old_snapshot(const Restore *restore, const char *name)
+{
+    const VmRestorePlan *plan = restore->plan;
+    g_autoptr(GPtrArray) volumes =
+        guest_section_volumes(guest_config_snapshot(plan->present->config, name), plan->args.vmid);
+    g_autoptr(GError) error = NULL;
+    bool ok = guest_history_record(restore->guest.cfs, plan->args.vmid, DISK_EVENT_SNAPSHOT_DELETED,
+                                   name, &error);
+
+    for (guint i = 0; ok && i < volumes->len; i++) {
+        const char *volume = volumes->pdata[i];
+
+        ok = g_ptr_array_find_with_equal_func(restore->obsolete, volume, g_str_equal, NULL)
+             || !storage_can(plan->set, volume, STORAGE_CAN_SNAPSHOT, NULL)
+             || storage_snapshot_remove(plan->set, volume, name, &error);
+    }
+    if (!ok) {
+        ops_warn(restore->ops, "cannot remove the old snapshot '%s': %s", name, error->message);
+    }
+}
+
+static void
+remove_old_state(const Restore *restore)
+{
+    const VmRestorePlan *plan = restore->plan;
+    g_autoptr(GPtrArray) snapshots = guest_config_snapshots(plan->present->config);
+    g_autoptr(GPtrArray) jobs = replication_read_jobs(restore->guest.cfs, NULL);
+
+    for (guint i = 0; i < snapshots->len; i++) {
+        remove_old_snapshot(restore, snapshots->pdata[i]);
+    }
+    guest_disks_drop(&restore->guest, plan->set, restore->obsolete);
+    for (guint i = 0; jobs != NULL && i < jobs->len; i++) {
+        const ReplicationJob *job = jobs->pdata[i];
+
+        if (job->vmid == plan->args.vmid) {
+            replication_forget_state(job->id);
+        }
+    }
+}
+
+/* If this process dies, the node deletes whichever noted volumes the configuration does not name:
+ * the new ones before the switch, the obsolete ones after it. */
+static bool
+switch_volumes(Restore *restore, const GuestFile *file, GError **error)
+{
+    for (guint i = 0; i < restore->obsolete->len; i++) {
+        guest_making(&restore->guest, restore->obsolete->pdata[i]);
+    }
+    return commit(restore, file->path, file->version, error);
+}
+
+/* The permissions were checked against the configuration in the plan. */
+static GuestFile *
+read_unchanged(const Restore *restore, GError **error)
+{
+    g_autoptr(GuestFile) file =
+        guest_file_read(restore->guest.cfs, NULL, restore->guest.vmid, error);
+
+    return file != NULL
+                   && guest_file_check_digest(file, restore->plan->present->digest,
+                                              GUEST_FILE_CHANGED_MOVE, error)
+               ? g_steal_pointer(&file)
+               : NULL;
+}
+
+static bool
+replace_vm(Restore *restore, GError **error)
+{
+    const GuestCall *guest = &restore->guest;
+    g_autoptr(GPtrArray) made = g_ptr_array_new_with_free_func(g_free);
+    g_autoptr(QFileLock) lock =
+        guest_lock_file(guest->vmid, LOCK_WAIT_MS, guest->say, guest->data, error);
+    g_autoptr(QFileLock) moving =
+        lock != NULL ? guest_lock_moving(guest->vmid, REPLICATION_WAIT_MS, error) : NULL;
+    g_autoptr(GuestHold) hold = moving != NULL && replica_settle_own(guest->cfs, guest->vmid, error)
+                                    ? guest_hold_take(guest, error)
+                                    : NULL;
+    g_autoptr(GuestFile) file = hold != NULL ? read_unchanged(restore, error) : NULL;
+    g_autoptr(GError) failure = NULL;
+
+    if (file == NULL) {
+        return false;
+    }
+    restore->made = made;
+    if (prepare_config(restore, &failure) && sort_old_volumes(restore, &failure)
+        && restore_disks(restore, &failure) && switch_volumes(restore, file, &failure)) {
+        remove_old_state(restore);
+        guest_making_end(guest->vmid, NULL);
+        return true;
+    }
+    if (failure->code != Q_ERROR_UNKNOWN
+        && guest_disks_free(restore->plan->set, guest->cfs, made, guest->say, guest->data) == 0) {
+        guest_making_end(guest->vmid, NULL);
+    }
+    g_propagate_error(error, g_steal_pointer(&failure));
+    return false;
+}
+
+/* ------------------------------------------------------------------ all of it */
+
+static void
+log_archive(Ops *ops, const char *verb, const char *name, const BackupArchive *archive)
+{
+    const VmaHeader *header = backup_archive_header(archive);
+    g_autofree char *size = backup_size_text(vma_header_total_bytes(header));
+
+    ops_log(ops, "%s vma archive: %s (%u disks, %s)", verb,
+            backup_is_stream_path(name) ? "standard input" : name, header->devices->len, size);
+}
+
+/* Storages without base images keep a template's disks as they are. */
+static void
+make_template(const Restore *restore)
+{
+    g_autoptr(GError) error = NULL;
+
+    if (!guest_make_template(&restore->guest, NULL, &error) && error->code != Q_ERROR_CONFLICT) {
+        ops_warn(restore->ops, "the disks of template %u are not base images: %s",
+                 restore->guest.vmid, error->message);
+    }
+}
+
+bool
+vm_restore_run(Ops *ops, VmRestorePlan *plan, int64_t kib_s, GError **error)
+{
+    g_autoptr(GPtrArray) obsolete = g_ptr_array_new_with_free_func(g_free);
+    Restore restore = { .ops = ops, .plan = plan, .kib_s = kib_s, .obsolete = obsolete };
+    VmCreate create = { .vmid = plan->args.vmid, .fill = fill_new_vm, .data = &restore };
+
+    if (!ops_guest_call(ops, plan->args.vmid, &restore.guest, error)) {
+        return false;
+    }
+    log_archive(ops, "restore", plan->args.archive, plan->archive);
+    q_stop_hold(); /* a task that is stopped rolls back */
+    bool done =
+        plan->present != NULL ? replace_vm(&restore, error) : vm_create(ops, &create, error);
+    q_stop_release();
+    if (!done) {
+        return q_prefix_error(error, "unable to restore VM %u - ", plan->args.vmid);
+    }
+    if (plan->args.pool != NULL) {
+        qemu_set_pool(ops, plan->args.vmid, plan->args.pool);
+    }
+    if (guest_get_bool(plan->section, "template", false)) {
+        make_template(&restore);
+    }
+    ops_log(ops, "restored VM %u", plan->args.vmid);
+    return true;
+}
+
+bool
+vm_restore_verify(Ops *ops, const char *name, int64_t kib_s, GError **error)
+{
+    CfsClient *cfs = name[0] != '/' ? ops_cfs(ops, error) : NULL;
+    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
+    g_autoptr(BackupArchive) archive =
+        name[0] == '/' || set != NULL ? backup_archive_open(set, name, error) : NULL;
+    g_autoptr(RestoreConfig) contents =
+        archive != NULL ? restore_config_read(backup_archive_header(archive), error) : NULL;
+
+    if (contents == NULL) {
+        return false;
+    }
+    log_archive(ops, "verify", name, archive);
+    if (!backup_extract(archive, &(BackupExtract){ .kib_s = kib_s, .say = ops_say, .data = ops },
+                        error)) {
+        return false;
+    }
+    ops_log(ops, "the archive is intact (%s)",
+            backup_archive_has_sha256(archive) ? "its SHA-256 matches its log"
+                                               : "no log with a SHA-256 was found");
+    return true;
+}

@@ -1,0 +1,49 @@
+#pragma once
+#include "backup/archive.h"
+#include "backup/vm_config.h"
+#include "guest/file.h"
+#include "ops/ops.h"
+
+/* Restoring a VM from a backup archive. The caller makes a plan, checks the plan's values and the
+ * permissions for them, and only then runs it. */
+
+typedef struct {
+    uint32_t vmid;
+    const char *archive; /* as for backup_archive_open() */
+    const char *storage; /* (nullable): for all disks */
+    const char *pool;    /* (nullable) */
+    GHashTable *keys;    /* override the archive's configuration; no disks */
+    bool force;          /* replace the VM if it exists */
+    bool unique;
+} VmRestore;
+
+typedef struct {
+    VmRestore args;
+    StorageSet *set;
+    BackupArchive *archive;
+    RestoreConfig *contents; /* each disk has the storage and format of its new volume */
+    GuestSection *section;   /* of @contents, with the overrides. New volumes are named as for a
+                              * create: "STORAGE:1", "STORAGE:cloudinit" */
+    GPtrArray *storages;     /* char *: of the new volumes */
+    GuestFile *present;      /* (nullable): the VM that is replaced */
+} VmRestorePlan;
+
+/** vm_restore_find_present: @present: (out) (transfer full): NULL if the ID is free.
+ *  Errors: the VM exists and cannot be replaced now */
+bool vm_restore_find_present(Ops *ops, const VmRestore *args, GuestFile **present, GError **error);
+
+/** vm_restore_plan: reads the archive's header; changes nothing. @present: (transfer full) */
+VmRestorePlan *vm_restore_plan(Ops *ops, const VmRestore *args, GuestFile *present, GError **error);
+void vm_restore_plan_free(VmRestorePlan *plan);
+G_DEFINE_AUTOPTR_CLEANUP_FUNC(VmRestorePlan, vm_restore_plan_free)
+
+/** vm_restore_keeps: whether the VM that is replaced has this value of @key already. For a restored
+ *  disk, its options count, not its volume. */
+bool vm_restore_keeps(const VmRestorePlan *plan, const char *key);
+
+/** vm_restore_run: writes new volumes, switches the configuration in one update, and then frees the
+ *  old ones. A failure rolls back, unless it is Q_ERROR_UNKNOWN. Must run in a task. */
+bool vm_restore_run(Ops *ops, VmRestorePlan *plan, int64_t kib_s, GError **error);
+
+/** vm_restore_verify: makes the checks of a restore that concern the archive alone. */
+bool vm_restore_verify(Ops *ops, const char *archive, int64_t kib_s, GError **error);
