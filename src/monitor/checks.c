@@ -149,10 +149,12 @@ check_link(const MonitorCluster *cluster, const GArray *links, int number, Notif
 }
 
 static bool
-has_reported(const GArray *links, const MonitorNode *node)
+reports_online_peer(const GArray *links, const MonitorNode *node)
 {
     for (guint i = 0; i < links->len; i++) {
-        if (g_array_index(links, MonitorLink, i).node == node) {
+        const MonitorLink *link = &g_array_index(links, MonitorLink, i);
+
+        if (link->node == node && link->peer->online) {
             return true;
         }
     }
@@ -163,16 +165,19 @@ bool
 monitor_check_links(const MonitorCluster *cluster, NotifyFindings *findings)
 {
     g_autoptr(GArray) links = monitor_links(cluster);
-    bool complete = true;
 
     for (int number = 0; number < COROSYNC_LINKS; number++) {
         check_link(cluster, links, number, findings);
     }
-    for (guint i = 0; i < cluster->nodes->len; i++) {
-        complete = complete && has_reported(links, &g_array_index(cluster->nodes, MonitorNode, i));
+    for (guint i = 0; cluster->nodes->len > 1 && i < cluster->nodes->len; i++) {
+        const MonitorNode *node = &g_array_index(cluster->nodes, MonitorNode, i);
+        g_autofree char *prefix = g_strdup_printf("link/%s/", node->name);
+
+        if (!reports_online_peer(links, node)) {
+            notify_findings_unknown(findings, prefix);
+        }
     }
-    /* A link to an offline node is neither down nor known to work again. */
-    return complete || cluster->nodes->len == 1;
+    return true;
 }
 
 /* ------------------------------------------------------------------ replicas */

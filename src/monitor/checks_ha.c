@@ -82,7 +82,10 @@ add_service(NotifyFindings *findings, Explainer *explainer, const HaService *ser
         g_string_append_printf(body, "HA cannot recover VM %s from node '%s'.\n", vmid,
                                service->node);
     }
-    append_explanation(body, explainer, service);
+    /* A resource can stay in error for days; the CRM is asked only until that is reported. */
+    if (!json_object_has_member(explainer->cluster->reported, key)) {
+        append_explanation(body, explainer, service);
+    }
     NotifyEvent *event = notify_event_new(is_error ? "ha-error" : "ha-held", service->node,
                                           NOTIFY_ERROR, title, body->str);
     notify_event_set_field(event, "vmid", vmid);

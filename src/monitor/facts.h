@@ -18,6 +18,7 @@ typedef struct {
     JsonObject *cluster; /* of @members: name, version, nodes, quorate; NULL: a single node */
     GArray *nodes;       /* MonitorNode, by name */
     int64_t now_s;
+    JsonObject *reported; /* (nullable), borrowed: conditions that have begun, by key */
 } MonitorCluster;
 
 MonitorCluster *monitor_cluster_read(CfsClient *cfs, GError **error);

@@ -6,6 +6,7 @@
 #include "monitor/exposition.h"
 #include "monitor/facts.h"
 #include "notify/store.h"
+#include "storage/state.h"
 #include "view/samples.h"
 
 enum { TOLERANCE_VALID_S = 150, NUMBER_BYTES = 24 };
@@ -334,14 +335,16 @@ put_certificates(const Scrape *scrape)
     }
 }
 
+/* A storage that is not available may just not have been probed yet. */
 static bool
-is_online(const MonitorCluster *cluster, const char *name)
+is_known_lost(const MonitorCluster *cluster, const char *name, const char *storage)
 {
     for (guint i = 0; i < cluster->nodes->len; i++) {
         const MonitorNode *node = &g_array_index(cluster->nodes, MonitorNode, i);
 
-        if (strcmp(node->name, name) == 0) {
-            return node->online;
+        if (node->online && strcmp(node->name, name) == 0) {
+            g_autoptr(JsonObject) states = storage_states_read(cluster->cfs, name);
+            return !storage_state_check(states, name, storage, NULL);
         }
     }
     return false;
@@ -359,7 +362,9 @@ put_storages(const Scrape *scrape)
         bool available = strcmp(q_json_string(row, "status", ""), "available") == 0;
 
         exposition_object(out, NULL, q_json_string(row, "id", ""));
-        exposition_put(out, M_UP, is_online(scrape->cluster, node) ? available : -1);
+        if (available || is_known_lost(scrape->cluster, node, q_json_string(row, "storage", ""))) {
+            exposition_put(out, M_UP, available);
+        }
         exposition_put(out, M_STORAGE_SHARED, number_of(row, "shared"));
         exposition_put(out, M_DISK_SIZE, available ? number_of(row, "maxdisk") : -1);
         exposition_put(out, M_DISK_USAGE, available ? number_of(row, "disk") : -1);
@@ -414,9 +419,9 @@ static bool
 put_vms(const Scrape *scrape, GError **error)
 {
     CfsClient *cfs = scrape->cluster->cfs;
-    g_autofree char *jobs = notify_store_read(cfs, "jobs.cfg", NULL, error);
+    g_autofree char *jobs = notify_store_read(cfs, BACKUP_JOBS_FILE, NULL, error);
     g_autofree char *text =
-        jobs != NULL ? notify_store_read(cfs, "backup-success.json", NULL, error) : NULL;
+        jobs != NULL ? notify_store_read(cfs, BACKUP_SUCCESS_FILE, NULL, error) : NULL;
 
     if (text == NULL) {
         return false;

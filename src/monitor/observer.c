@@ -10,7 +10,7 @@
 
 enum {
     TICK_MS = 1000,
-    COST_FACTOR = 20,         /* a check pauses this many times as long as it took, */
+    COST_FACTOR = 50,         /* a check pauses this many times as long as it took, */
     PAUSE_MAX_MS = 60 * 1000, /* but no longer than this */
     FORGET_MS = 10 * 1000,    /* without the role of sender for this long, the timers restart */
 };
@@ -25,7 +25,7 @@ static const struct {
     { "link/", 2000, monitor_check_links },
     { "replica/", 2000, monitor_check_replicas },
     { "certificate/", 10000, monitor_check_certificates },
-    { "redundancy", 5000, monitor_check_redundancy },
+    { "redundancy", 10000, monitor_check_redundancy },
 };
 
 typedef struct {
@@ -63,19 +63,11 @@ run_checks(Observer *observer, const MonitorCluster *cluster)
 
 /* The events and the record that they were reported are one update. */
 static bool
-report(Observer *observer, GError **error)
+report(Observer *observer, JsonObject *reported, uint64_t version, GError **error)
 {
-    uint64_t version = CFS_ABSENT;
-    g_autofree char *text = notify_store_read(observer->cfs, REPORTED_FILE, &version, error);
-
-    if (text == NULL) {
-        return false;
-    }
-    g_autoptr(JsonObject) stored = q_json_parse_object(text, -1, NULL);
-    g_autoptr(JsonObject) reported =
-        stored != NULL ? q_json_object_copy(stored) : json_object_new();
     g_autoptr(GPtrArray) events =
         notify_conditions_step(reported, observer->since, observer->findings, q_clock_mono_ms());
+
     if (events->len == 0) {
         return true;
     }
@@ -91,17 +83,24 @@ report(Observer *observer, GError **error)
 static bool
 step(Observer *observer, GError **error)
 {
+    uint64_t version = CFS_ABSENT;
+
     if (observer->cfs == NULL) {
         observer->cfs = cfs_client_connect(observer->program, error);
     }
     g_autoptr(MonitorCluster) cluster =
         observer->cfs != NULL ? monitor_cluster_read(observer->cfs, error) : NULL;
-
-    if (cluster == NULL) {
+    g_autofree char *text =
+        cluster != NULL ? notify_store_read(observer->cfs, REPORTED_FILE, &version, error) : NULL;
+    if (text == NULL) {
         return false;
     }
+    g_autoptr(JsonObject) stored = q_json_parse_object(text, -1, NULL);
+    g_autoptr(JsonObject) reported =
+        stored != NULL ? q_json_object_copy(stored) : json_object_new();
+    cluster->reported = reported;
     run_checks(observer, cluster);
-    return report(observer, error);
+    return report(observer, reported, version, error);
 }
 
 static gpointer

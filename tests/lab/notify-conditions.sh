@@ -36,6 +36,7 @@ reported link begin; ok "link begins"
 same "$(received "$(is_of link begin)" 'map([.fields.hostname, .fields.link])')" '[["node2","1"]]' "once, for the node whose cable is out"
 same "$(metric 'quorate_link_up{id="node/node1",link="1",peer="node2"}') $(metric 'quorate_link_up{id="node/node1",link="1",peer="node3"}')" "0 1" "the metrics agree"
 reported storage begin; ok "storage begins"
+same "$(metric 'pve_up{id="storage/node1/nfs"}') $(metric 'pve_up{id="storage/node1/shared"}')" "0 1" "the metrics agree"
 is "$(first storage begin '[.fields.storage, .title]')" '?"nfs",*(and ? more)*' "the events of several nodes are one message"
 
 on node1 ha-manager set 101 --state disabled && on node1 ha-manager set 100 --max-loss 3600

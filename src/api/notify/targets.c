@@ -2,6 +2,7 @@
 #include "api/ha/ha_priv.h"
 #include "api/index.h"
 #include "api/notify/methods.h"
+#include "backup/core/selection.h"
 #include "notify/notify.h"
 #include "notify/send.h"
 #include "notify/store.h"
@@ -243,7 +244,7 @@ add_value(JsonArray *rows, const char *field, const char *value, const char *com
 static bool
 add_backup_jobs(ApiCall *call, CfsClient *cfs, JsonArray *rows, GError **error)
 {
-    g_autofree char *text = notify_store_read(cfs, "jobs.cfg", NULL, error);
+    g_autofree char *text = notify_store_read(cfs, BACKUP_JOBS_FILE, NULL, error);
     g_autoptr(QSectionConfig) jobs = q_section_config_parse(text);
     const GPtrArray *sections = q_section_config_sections(jobs);
 

@@ -2,7 +2,16 @@
 #include <inttypes.h>
 #include <string.h>
 
+#define FENCED_TITLE "Successfully fenced node "
+
 enum { ID_DIGITS = 32 };
+
+bool
+notify_event_is_completed_fence(const NotifyEvent *event)
+{
+    return g_strcmp0(notify_event_field(event, "type"), "fencing") == 0
+           && g_str_has_prefix(event->title, FENCED_TITLE);
+}
 
 static void
 append_nodes(GString *body, JsonObject *notice)
@@ -28,7 +37,7 @@ fence_event(JsonObject *notice, JsonObject *fence)
     bool done = q_json_bool(fence, "done", false);
     JsonArray *vms = q_json_array(fence, "vms");
     g_autofree char *title =
-        g_strdup_printf(done ? "Successfully fenced node '%s'" : "Trying to fence node '%s'", node);
+        g_strdup_printf(done ? FENCED_TITLE "'%s'" : "Trying to fence node '%s'", node);
     g_autoptr(GString) body = g_string_new(NULL);
 
     g_string_append_printf(body,

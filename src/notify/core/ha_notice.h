@@ -21,3 +21,5 @@
  * Returns: (transfer full) (element-type NotifyEvent): empty if @text is no notice
  */
 GPtrArray *notify_notice_events(const char *name, const char *text);
+
+bool notify_event_is_completed_fence(const NotifyEvent *event);

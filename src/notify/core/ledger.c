@@ -2,6 +2,7 @@
 #include <string.h>
 #include "base/json_write.h"
 #include "notify/core/batch.h"
+#include "notify/core/ha_notice.h"
 
 enum { ERROR_MAX_BYTES = 300, SHRINK_STEP = 50 };
 
@@ -171,6 +172,16 @@ notify_ledger_parse(const char *text)
 
 /* ------------------------------------------------------------------ changing */
 
+static int64_t
+last_attempt_s(const NotifyLedger *ledger, const char *target)
+{
+    JsonObject *status = q_json_object(ledger->targets, target);
+
+    return status != NULL
+               ? q_json_int(status, "last-error-time", q_json_int(status, "last-success", 0))
+               : 0;
+}
+
 void
 notify_ledger_add(NotifyLedger *ledger, const NotifyEvent *event, const char *file,
                   const char *const *targets, int64_t now_ms)
@@ -197,10 +208,13 @@ notify_ledger_add(NotifyLedger *ledger, const NotifyEvent *event, const char *fi
             .due_ms = now_ms + (notify_is_collected(event) ? NOTIFY_COLLECT_MS : 0),
         };
         g_ptr_array_add(entry->deliveries, delivery);
+        if (sent_s > 0 && sent_s > last_attempt_s(ledger, *targets)) {
+            notify_ledger_record_target(ledger, *targets, NULL, MIN(sent_s, now_ms / 1000) * 1000);
+        }
     }
     release_file(entry);
     g_ptr_array_add(ledger->entries, entry);
-    if (node != NULL && g_strcmp0(notify_event_field(event, "type"), "fencing") == 0) {
+    if (node != NULL && notify_event_is_completed_fence(event)) {
         json_object_set_int_member(ledger->fenced, node, event->time_ms / 1000);
     }
 }

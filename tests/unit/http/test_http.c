@@ -463,6 +463,8 @@ test_credentials(void)
         { NULL, "PVEAPIToken=nothing", HTTP_TICKET, "", NULL },
         { NULL, "PVENODE=PVENODE:n1:x", HTTP_MEMBER, "PVENODE:n1:x", NULL },
         { NULL, "Basic abc", HTTP_NOBODY, NULL, NULL },
+        { NULL, "Bearer a@pve!ci=uuid", HTTP_TOKEN, "a@pve!ci", "uuid" },
+        { "PVEAuthCookie=x", "Bearer of.a.proxy==", HTTP_TICKET, "x", NULL },
     };
 
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {

@@ -64,7 +64,7 @@ const gotifyFields = (isNew: boolean): Field[] => [
 const webhookFields = (): Field[] => [
     { name: 'method', label: t('HTTP method'), kind: 'select', needed: true, options: ['post', 'put', 'get'] },
     { name: 'url', label: 'URL', needed: true, help: 'https://chat.example.org/hooks/{{ secrets.token }}' },
-    { name: 'header', label: t('HTTP headers'), kind: 'area', help: t('One on each line, as NAME: value.') },
+    { name: 'header', label: t('HTTP headers'), kind: 'area', rows: 2, help: t('One on each line, as NAME: value.') },
     {
         name: 'body',
         label: t('Request body'),
@@ -74,6 +74,7 @@ const webhookFields = (): Field[] => [
     {
         name: 'secret',
         label: t('Secrets'),
+        rows: 2,
         kind: 'area',
         help: t('One on each line, as NAME: value. A name alone keeps its stored value.'),
     },
@@ -100,6 +101,7 @@ async function matcherFields(): Promise<Field[]> {
         ...CONDITIONS.map(([name, label, placeholder]): Field => ({
             name,
             label: t(label),
+            rows: 2,
             kind: 'area',
             placeholder,
             help: help[name],

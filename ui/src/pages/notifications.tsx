@@ -30,6 +30,7 @@ const REFRESH_MS = 5000;
 const nameColumn = <Row extends Section>(): Column<Row> => ({
     key: 'name',
     title: t('Name'),
+    width: '12rem',
     value: (row) => row.name,
     cell: ({ name, origin }) => (
         <>

@@ -19,6 +19,8 @@ export interface Field {
     needed?: boolean;
     min?: number;
     max?: number;
+    /** height of an area */
+    rows?: number;
     fixed?: boolean;
     /** one of many alike: they stand side by side */
     small?: boolean;
@@ -159,7 +161,7 @@ function Input({
             return (
                 <textarea
                     {...common}
-                    rows={6}
+                    rows={field.rows ?? 6}
                     placeholder={field.placeholder}
                     value={value}
                     onInput={(event) => set(event.currentTarget.value)}
