@@ -202,6 +202,8 @@ static const struct {
     { "GET /nodes/{node}/ha/record", NULL, "the same for the simulator" },
     { "PUT /cluster/mapping/usb/{id}", "map", "optional, as for the other kinds" },
     { "GET /cluster/links", NULL, "whom each node reaches by each link" },
+    { "GET /cluster/notifications/history", NULL, "what was delivered, and what was not" },
+    { "GET /nodes/{node}/metric-samples", NULL, "a node's part of the metrics export" },
     { "GET /cluster/safety", NULL, "whether any node may fail" },
     { "GET /cluster/ha/timeline", NULL, "failovers, step by step" },
     { "GET /cluster/events", NULL, "changes as they happen" },
