@@ -47,7 +47,7 @@ for vmid in 113 114; do
     storage=${storages[$vmid]} path=/mnt/pve/$(image $vmid)
     [ "$storage" != nfs3 ] || path=${path/pve/locking}
     on node1 systemd-run --quiet --unit "lock-$vmid" qemu-io -f raw -c 'sleep 900000' "$path"
-    within 600 on storage grep -q ":$(on storage stat -c %i "/srv/$(image $vmid)") 2" /proc/locks
+    within 600 on storage grep -q ":$(on storage stat -c %i "/srv/$(image $vmid)") 100 101" /proc/locks
     ok "$storage: the server has a lock of node1 on the image"
     on node2 qm start $vmid && writes $vmid 3;  ok "$storage: node2 starts the VM all the same"
     on node1 systemctl stop "lock-$vmid"
