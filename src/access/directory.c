@@ -168,7 +168,7 @@ find(LDAP *ldap, const QSection *realm, const char *name, const char *const *wan
         q_set_error(error, Q_ERROR_UNAUTHENTICATED, "the directory has %d entries for '%s'",
                     ldap_count_entries(ldap, found), name);
     } else {
-        check(code, "searching the user", error);
+        check(code, "searching for the user", error);
     }
     ldap_msgfree(found);
     return NULL;
@@ -280,7 +280,7 @@ directory_still_lets(const QSection *realm, const char *name, int64_t since_s, G
             return false;
         }
     }
-    return q_set_error(error, Q_ERROR_UNREACHABLE, "no server of the realm can say");
+    return q_set_error(error, Q_ERROR_UNREACHABLE, "no server of the realm responded");
 }
 
 bool
@@ -401,8 +401,8 @@ take_group(const Listing *listing, LDAPMessage *found, SyncEntry *entry, GError 
 {
     if (is_in_portions(listing->ldap, found)) {
         return q_set_error(error, Q_ERROR_UNSUPPORTED,
-                           "group '%s' has more members than the server tells at once; leave it "
-                           "out by group_filter",
+                           "group '%s' has more members than the server returns in one response; "
+                           "exclude it with group_filter",
                            entry->name);
     }
     for (const char *const *attribute = listing->wanted + 1; *attribute != NULL; attribute++) {

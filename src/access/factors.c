@@ -156,7 +156,7 @@ factors_check(const char *user, const char *response, GError **error)
             g_free(check.state);
             return false;
         }
-        q_notice("second factor of '%s' is judged by this node alone: %s", user, why->message);
+        q_notice("second factor of '%s' is verified by this node only: %s", user, why->message);
         check_change(cfg, &check, NULL);
     }
     factors_keep(user, check.before, written ? NULL : check.state);

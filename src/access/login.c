@@ -96,7 +96,7 @@ is_still_let_in(const Ticket *ticket, GError **error)
     }
     return ticket->made_at_s >= passwords_changed_s(name)
            || q_set_error(error, Q_ERROR_UNAUTHENTICATED,
-                          "the password was changed after the ticket was made");
+                          "the password was changed after the ticket was issued");
 }
 
 int64_t
@@ -118,7 +118,7 @@ check_ticket(const UserCfg *cfg, const char *user, const char *text, GError **er
         return false;
     }
     if (strcmp(holder, user) != 0 && strcmp(holder, ACCESS_ROOT) != 0) {
-        return q_set_error(error, Q_ERROR_UNAUTHENTICATED, "the ticket is that of '%s'", holder);
+        return q_set_error(error, Q_ERROR_UNAUTHENTICATED, "the ticket belongs to '%s'", holder);
     }
     g_autoptr(Ticket) ticket = ticket_parse(text, NULL);
     return access_check_user(cfg, holder, q_clock_wall_s(), error)
@@ -182,7 +182,7 @@ check_factor(const LoginRequest *request, const UserCfg *cfg, const char *user,
     if (challenge == NULL) {
         if (*entry->keys != '\0' || q_section_get(realm, "tfa", NULL) != NULL) {
             return q_set_error(error, Q_ERROR_UNAUTHENTICATED,
-                               "a second factor is demanded, and the user has none");
+                               "the realm requires a second factor, and the user has none");
         }
         return true;
     }
@@ -208,12 +208,13 @@ check_all(const LoginRequest *request, const char *user, char **half, GError **e
         return false;
     }
     if (strlen(request->password) > PASSWORD_MAX_BYTES || *request->password == '\0') {
-        return q_set_error(error, Q_ERROR_UNAUTHENTICATED, "no password, or far too long");
+        return q_set_error(error, Q_ERROR_UNAUTHENTICATED, "the password is missing or too long");
     }
     if (request->half != NULL) {
         return half_is_good(request->half, user)
                    ? factors_check(user, request->password, error)
-                   : q_set_error(error, Q_ERROR_UNAUTHENTICATED, "the first half took too long");
+                   : q_set_error(error, Q_ERROR_UNAUTHENTICATED,
+                                 "the second factor came too late; log in again");
     }
     if (g_str_has_prefix(request->password, "PVE:")) {
         return check_ticket(cfg, user, request->password, error);

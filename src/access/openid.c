@@ -63,7 +63,8 @@ ask(const char *url, GString *more, GError **error)
     g_autofree char *text = NULL;
 
     if (!is_safe(url)) {
-        q_set_error(error, Q_ERROR_INVALID, "'%s' is not asked: it has to be https://", url);
+        q_set_error(error, Q_ERROR_INVALID, "refusing to contact '%s': the URL must use https://",
+                    url);
         return NULL;
     }
     put(config, "url", url);
@@ -75,7 +76,7 @@ ask(const char *url, GString *more, GError **error)
     }
     JsonObject *answer = q_json_parse_object(text, -1, NULL);
     if (answer == NULL) {
-        q_set_error(error, Q_ERROR_IO, "%s does not answer with JSON: is it the provider?", url);
+        q_set_error(error, Q_ERROR_IO, "%s does not respond with JSON: check issuer-url", url);
         return NULL;
     }
     if (json_object_has_member(answer, "error")) {
@@ -105,13 +106,13 @@ discover(const QSection *realm, GError **error)
     size_t length = strlen(issuer);
     if (strncmp(said, issuer, length) != 0
         || (said[length] != '\0' && strcmp(said + length, "/") != 0)) {
-        q_set_error(error, Q_ERROR_INVALID,
-                    "the provider calls itself '%s': set issuer-url to that", said);
+        q_set_error(error, Q_ERROR_INVALID, "the provider's issuer is '%s': set issuer-url to that",
+                    said);
         return NULL;
     }
     for (size_t i = 0; i < G_N_ELEMENTS(needed); i++) {
         if (q_json_string(about, needed[i], NULL) == NULL) {
-            q_set_error(error, Q_ERROR_INVALID, "%s does not tell its %s", url, needed[i]);
+            q_set_error(error, Q_ERROR_INVALID, "%s does not provide its %s", url, needed[i]);
             return NULL;
         }
     }
@@ -277,7 +278,7 @@ openid_verify(const OpenidToken *token, JsonArray *keys, GError **error)
     }
     if (algorithm == G_N_ELEMENTS(algorithms)) {
         return q_set_error(error, Q_ERROR_UNSUPPORTED,
-                           "the provider signs by '%s': set RS256 or ES256 there",
+                           "the provider signs with '%s': configure RS256 or ES256 there",
                            token->algorithm);
     }
     for (guint i = 0; keys != NULL && i < json_array_get_length(keys); i++) {
@@ -288,7 +289,7 @@ openid_verify(const OpenidToken *token, JsonArray *keys, GError **error)
         }
     }
     return q_set_error(error, Q_ERROR_UNAUTHENTICATED,
-                       "the id token has no signature of the provider");
+                       "the id token has no valid signature of the provider");
 }
 
 static bool

@@ -47,7 +47,7 @@ ask(const char *name, const char *password, const char *client, GError **error)
     int code = pam_start(service, name, &conversation, &pam);
 
     if (code != PAM_SUCCESS) {
-        return q_set_error(error, Q_ERROR_UNAUTHENTICATED, "PAM does not start");
+        return q_set_error(error, Q_ERROR_UNAUTHENTICATED, "cannot initialize PAM");
     }
     pam_set_item(pam, PAM_FAIL_DELAY, (const void *)no_delay);
     if (client != NULL) {
@@ -108,5 +108,5 @@ pam_still_lets(const char *name, int64_t since_s, GError **error)
     explicit_bzero(buffer, sizeof buffer);
     return good
            || q_set_error(error, Q_ERROR_UNAUTHENTICATED,
-                          "the password was changed or locked after the ticket was made");
+                          "the password was changed or locked after the ticket was issued");
 }

@@ -39,8 +39,8 @@ passkeys_rules(PasskeyRules *rules, GError **error)
     *rules = (PasskeyRules){ .now_s = q_clock_wall_s(), .parsed = parsed };
     if (domain == NULL) {
         return q_set_error(error, Q_ERROR_UNSUPPORTED,
-                           "passkeys need a domain that the nodes are in: set 'webauthn' to "
-                           "id=example.com in the options of the cluster");
+                           "passkeys need the domain of the nodes: set the datacenter option "
+                           "'webauthn' to id=example.com");
     }
     bool exact = !q_property_bool(parsed, "allow-subdomains", true);
     rules->site = (WebauthnSite){ domain, exact ? q_property_get(parsed, "origin", NULL) : NULL };
@@ -184,7 +184,7 @@ check_client(JsonObject *answer, const char *type, const char *userid, const Pas
         return NULL;
     }
     if (!webauthn_challenge_is_good(challenge, rules->secret, userid, rules->now_s)) {
-        q_set_error(error, Q_ERROR_INVALID, "it took too long, or was not asked for");
+        q_set_error(error, Q_ERROR_INVALID, "the challenge has expired or is unknown");
         return NULL;
     }
     return g_steal_pointer(&challenge);
@@ -306,7 +306,8 @@ passkeys_answer(JsonObject *user, const char *userid, const char *response,
     }
     if (json_object_has_member(uses, challenge)
         || (counter <= before && (counter > 0 || before > 0))) {
-        return q_set_error(error, Q_ERROR_INVALID, "this was used before, or the key is a copy");
+        return q_set_error(error, Q_ERROR_INVALID,
+                           "the response was replayed, or the key was cloned");
     }
     if (!signature_is_good(key, answer)) {
         return q_set_error(error, Q_ERROR_INVALID, "the key's signature is wrong");

@@ -122,7 +122,8 @@ passwords_set(CfsClient *cfs, const char *name, const char *password, GError **e
     const char *crypted = crypt_r(password, setting, &data);
 
     if (crypted == NULL || crypted[0] == '*') {
-        return q_set_error(error, Q_ERROR_INTERNAL, "this system cannot hash passwords by SHA-256");
+        return q_set_error(error, Q_ERROR_INTERNAL,
+                           "this system does not support SHA-256 password hashes");
     }
     if (!cfs_modify(cfs, SHADOW_FILE, change_line, &(Change){ name, crypted }, error)) {
         return false;
@@ -130,8 +131,9 @@ passwords_set(CfsClient *cfs, const char *name, const char *password, GError **e
     /* Afterwards: no ticket that was had by the old password is younger than this. */
     g_autofree char *now_s = g_strdup_printf("%" G_GINT64_FORMAT, q_clock_wall_s());
     return cfs_modify(cfs, CHANGED_FILE, change_line, &(Change){ name, now_s }, error)
-           || q_prefix_error(error, "the password is changed, but older logins still renew "
-                                    "themselves; set it again: ");
+           || q_prefix_error(
+               error,
+               "the password is changed, but existing logins can still be renewed; set it again: ");
 }
 
 bool
@@ -151,7 +153,8 @@ passwords_set_host(const char *name, const char *password, GError **error)
     static const char *const argv[] = { "chpasswd", NULL };
 
     if (strpbrk(name, ":\n") != NULL || strchr(password, '\n') != NULL) {
-        return q_set_error(error, Q_ERROR_INVALID, "the name or the password has a line end in it");
+        return q_set_error(error, Q_ERROR_INVALID,
+                           "the name or the password contains a line break");
     }
     g_autofree char *line = g_strdup_printf("%s:%s\n", name, password); /* never in argv */
     QRunOptions options = { .input = line, .timeout_ms = CHPASSWD_MS };

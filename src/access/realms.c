@@ -8,8 +8,8 @@ QSectionConfig *
 realms_parse(const char *text)
 {
     static const char *const always[][2] = {
-        { "pam", "Accounts of the node that is asked" },
-        { "pve", "Accounts of this cluster" },
+        { "pam", "Linux PAM accounts of the node" },
+        { "pve", "Quorate cluster accounts" },
     };
     QSectionConfig *config = q_section_config_parse(text);
 

@@ -56,7 +56,7 @@ char *
 api_answer_complaint(const ApiMethod *method, JsonNode *answer)
 {
     if (!value_fits(method->returns, answer)) {
-        return g_strdup_printf("the answer is no %s", api_kind_name(method->returns));
+        return g_strdup_printf("the response is not of type %s", api_kind_name(method->returns));
     }
     if (method->returns == API_OBJECT) {
         return object_complaint(method->columns, json_node_get_object(answer));
@@ -69,7 +69,7 @@ api_answer_complaint(const ApiMethod *method, JsonNode *answer)
         JsonNode *row = json_array_get_element(rows, i);
         char *why = JSON_NODE_HOLDS_OBJECT(row)
                         ? object_complaint(method->columns, json_node_get_object(row))
-                        : g_strdup("it is no object");
+                        : g_strdup("it is not an object");
         if (why != NULL) {
             g_autofree char *what = why;
             return g_strdup_printf("row %u: %s", i, what);

@@ -166,7 +166,7 @@ make_room(void)
         unlink(FILE_NOW);
         return;
     }
-    q_warn("the older half of this node's history is given up: %s", error->message);
+    q_warn("dropped the older half of this node's audit log: %s", error->message);
     rename(FILE_NOW, FILE_BEFORE);
 }
 
@@ -200,7 +200,7 @@ api_audit(const ApiAudit *what)
     g_autoptr(GError) error = NULL;
 
     if (!q_file_make_dir(Q_LOG_DIR, 0755, &error) || !append(line, &error)) {
-        q_warn("a change is missing in the history of this node: %s", error->message);
+        q_warn("cannot record a change in this node's audit log: %s", error->message);
     }
 }
 

@@ -143,7 +143,7 @@ find_items(ApiCall *call, const BulkArgs *args, GError **error)
         }
         const char *missing = missing_privilege(call, args, vmid);
         if (missing != NULL) {
-            api_log(call, "VM %s is left out: no %s on /vms/%s", vmid, missing, vmid);
+            api_log(call, "skipping VM %s: no %s on /vms/%s", vmid, missing, vmid);
             continue;
         }
         Item *item = g_new0(Item, 1);
@@ -232,8 +232,7 @@ has_ended(ApiCall *call, const Item *item)
     g_autoptr(JsonNode) answer = api_on_node(call, item->node, API_GET, path, NULL, &error);
 
     if (answer == NULL) {
-        api_warn(call, "VM %u on %s: nobody can tell what became of it: %s", item->vmid, item->node,
-                 error->message);
+        api_warn(call, "VM %u on %s: outcome unknown: %s", item->vmid, item->node, error->message);
         return true;
     }
     JsonObject *status = json_node_get_object(answer);
@@ -288,7 +287,7 @@ bulk_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     if (items->len == 0) {
-        api_log(call, "no guest to do this with");
+        api_log(call, "no matching VM");
     }
     guint limit = (guint)workers(call, args);
     if (strcmp(call->user, "root@pam") != 0) {
@@ -299,7 +298,7 @@ bulk_run(ApiCall *call, const void *data, GError **error)
         if (before != NULL && before->order != item->order) {
             reap(call, active, 0);
             if (!down && before->delay_s > 0) {
-                api_log(call, "waiting %d s, as VM %u asks for", (int)before->delay_s,
+                api_log(call, "waiting %d s for the startup delay of VM %u", (int)before->delay_s,
                         before->vmid);
                 g_usleep((gulong)before->delay_s * G_USEC_PER_SEC);
             }
@@ -343,31 +342,29 @@ prepare(ApiCall *call, const void *data, GError **error)
     }
     return (args->vms != NULL && args->vms[0] != NULL) || api_may(call, "/", privilege)
            || q_set_error(error, Q_ERROR_DENIED,
-                          "Permission check failed (/, %s): name guests by 'vms' to act on yours "
-                          "alone",
-                          privilege);
+                          "Permission check failed (/, %s): list your own VMs in 'vms'", privilege);
 }
 
 /* ------------------------------------------------------------------ rows */
 
 /* clang-format off */
-#define NODE API_PARAM(BulkArgs, node, API_NODE, .doc = "Node whose guests are meant.")
-#define LIST API_PARAM(BulkArgs, vms, API_LIST, .optional = true, .format = "pve-vmid-list", .doc = "Only these guests.")
-#define ARRAY API_PARAM(BulkArgs, vms, API_ARRAY, .optional = true, .format = "pve-vmid", .doc = "Only these guests.")
-#define WORKERS_PARAM(...) API_PARAM(BulkArgs, max_workers, API_INTEGER, API_NAME("max-workers"), .optional = true, API_MIN(1), API_MAX(64), __VA_ARGS__ .doc = "At most so many at once.")
-#define OLD_WORKERS(...) API_PARAM(BulkArgs, maxworkers, API_INTEGER, .optional = true, API_MIN(1), API_MAX(64), __VA_ARGS__ .doc = "Old name of max-workers.")
-#define TARGET API_PARAM(BulkArgs, target, API_NODE, .doc = "Node to move them to.")
-#define DISKS API_PARAM(BulkArgs, with_local_disks, API_BOOLEAN, API_NAME("with-local-disks"), .optional = true, .doc = "Also those with disks on this node alone.")
-#define FORCE_STOP API_PARAM(BulkArgs, force_stop, API_BOOLEAN, API_NAME("force-stop"), .optional = true, .def = "1", .doc = "Stop those that have not shut down in time.")
+#define NODE API_PARAM(BulkArgs, node, API_NODE, .doc = "Node of the VMs.")
+#define LIST API_PARAM(BulkArgs, vms, API_LIST, .optional = true, .format = "pve-vmid-list", .doc = "Only these VMs.")
+#define ARRAY API_PARAM(BulkArgs, vms, API_ARRAY, .optional = true, .format = "pve-vmid", .doc = "Only these VMs.")
+#define WORKERS_PARAM(...) API_PARAM(BulkArgs, max_workers, API_INTEGER, API_NAME("max-workers"), .optional = true, API_MIN(1), API_MAX(64), __VA_ARGS__ .doc = "Maximum number of parallel tasks.")
+#define OLD_WORKERS(...) API_PARAM(BulkArgs, maxworkers, API_INTEGER, .optional = true, API_MIN(1), API_MAX(64), __VA_ARGS__ .doc = "Deprecated name of max-workers.")
+#define TARGET API_PARAM(BulkArgs, target, API_NODE, .doc = "Target node.")
+#define DISKS API_PARAM(BulkArgs, with_local_disks, API_BOOLEAN, API_NAME("with-local-disks"), .optional = true, .doc = "Also migrate VMs with local disks.")
+#define FORCE_STOP API_PARAM(BulkArgs, force_stop, API_BOOLEAN, API_NAME("force-stop"), .optional = true, .def = "1", .doc = "Stop VMs that have not shut down in time.")
 
 static const ApiParam startall_params[] = {
     NODE, LIST, WORKERS_PARAM(),
-    API_PARAM(BulkArgs, force, API_BOOLEAN, .optional = true, .def = "0", .doc = "Also those without onboot."),
+    API_PARAM(BulkArgs, force, API_BOOLEAN, .optional = true, .def = "0", .doc = "Also start VMs without onboot."),
     { 0 },
 };
 static const ApiParam stopall_params[] = {
     NODE, LIST, WORKERS_PARAM(), FORCE_STOP,
-    API_PARAM(BulkArgs, timeout, API_INTEGER, .optional = true, .def = "180", API_MIN(0), API_MAX(7200), .doc = "Seconds for each to shut down."),
+    API_PARAM(BulkArgs, timeout, API_INTEGER, .optional = true, .def = "180", API_MIN(0), API_MAX(7200), .doc = "Shutdown timeout of each VM, in seconds."),
     { 0 },
 };
 static const ApiParam suspendall_params[] = { NODE, LIST, WORKERS_PARAM(), { 0 } };
@@ -375,23 +372,23 @@ static const ApiParam migrateall_params[] = { NODE, LIST, WORKERS_PARAM(), OLD_W
 
 static const ApiParam start_params[] = {
     ARRAY, WORKERS_PARAM(.def = "4",), OLD_WORKERS(.def = "4",),
-    API_PARAM(BulkArgs, timeout, API_INTEGER, .optional = true, .doc = "Seconds for each to start."),
+    API_PARAM(BulkArgs, timeout, API_INTEGER, .optional = true, .doc = "Start timeout of each VM, in seconds."),
     { 0 },
 };
 static const ApiParam shutdown_params[] = {
     ARRAY, WORKERS_PARAM(.def = "4",), OLD_WORKERS(.def = "4",), FORCE_STOP,
-    API_PARAM(BulkArgs, timeout, API_INTEGER, .optional = true, .def = "180", .doc = "Seconds for each to shut down."),
+    API_PARAM(BulkArgs, timeout, API_INTEGER, .optional = true, .def = "180", .doc = "Shutdown timeout of each VM, in seconds."),
     { 0 },
 };
 static const ApiParam suspend_params[] = {
     ARRAY, WORKERS_PARAM(.def = "4",), OLD_WORKERS(.def = "4",),
     API_PARAM(BulkArgs, statestorage, API_STORAGE, .optional = true, .requires = "to-disk", .doc = "Storage for their memory."),
-    API_PARAM(BulkArgs, to_disk, API_BOOLEAN, API_NAME("to-disk"), .optional = true, .def = "0", .doc = "Write their memory to disk and end them."),
+    API_PARAM(BulkArgs, to_disk, API_BOOLEAN, API_NAME("to-disk"), .optional = true, .def = "0", .doc = "Hibernate: write the memory to disk and stop the VM."),
     { 0 },
 };
 static const ApiParam migrate_params[] = {
     ARRAY, WORKERS_PARAM(.def = "1",), OLD_WORKERS(.def = "1",), TARGET, DISKS,
-    API_PARAM(BulkArgs, online, API_BOOLEAN, .optional = true, .doc = "Move running ones while they run."),
+    API_PARAM(BulkArgs, online, API_BOOLEAN, .optional = true, .doc = "Migrate running VMs live."),
     { 0 },
 };
 
@@ -402,21 +399,21 @@ static const ApiParam migrate_params[] = {
         .prepare = prepare, .run = bulk_run, __VA_ARGS__                                           \
     }
 #define OF_NODE .on_node = "node"
-static const ApiMethod startall = BULK("/nodes/{node}/startall", "startall", "Start the guests of a node that start with it, in their order.", startall_params, OF_NODE);
-static const ApiMethod stopall = BULK("/nodes/{node}/stopall", "stopall", "Shut the guests of a node down, in the opposite order.", stopall_params, OF_NODE);
-static const ApiMethod suspendall = BULK("/nodes/{node}/suspendall", "suspendall", "Suspend the guests of a node.", suspendall_params, OF_NODE);
-static const ApiMethod migrateall = BULK("/nodes/{node}/migrateall", "migrateall", "Move all guests of a node to another one.", migrateall_params, OF_NODE);
-static const ApiMethod bulk_start = BULK("/cluster/bulk-action/guest/start", "bulk-start", "Start many guests.", start_params);
-static const ApiMethod bulk_shutdown = BULK("/cluster/bulk-action/guest/shutdown", "bulk-shutdown", "Shut many guests down.", shutdown_params);
-static const ApiMethod bulk_suspend = BULK("/cluster/bulk-action/guest/suspend", "bulk-suspend", "Suspend many guests.", suspend_params);
-static const ApiMethod bulk_migrate = BULK("/cluster/bulk-action/guest/migrate", "bulk-migrate", "Move many guests to one node.", migrate_params);
+static const ApiMethod startall = BULK("/nodes/{node}/startall", "startall", "Start a node's VMs that have onboot set, in startup order.", startall_params, OF_NODE);
+static const ApiMethod stopall = BULK("/nodes/{node}/stopall", "stopall", "Shut down a node's VMs, in reverse startup order.", stopall_params, OF_NODE);
+static const ApiMethod suspendall = BULK("/nodes/{node}/suspendall", "suspendall", "Suspend the VMs of a node.", suspendall_params, OF_NODE);
+static const ApiMethod migrateall = BULK("/nodes/{node}/migrateall", "migrateall", "Migrate all VMs of a node to another node.", migrateall_params, OF_NODE);
+static const ApiMethod bulk_start = BULK("/cluster/bulk-action/guest/start", "bulk-start", "Start many VMs.", start_params);
+static const ApiMethod bulk_shutdown = BULK("/cluster/bulk-action/guest/shutdown", "bulk-shutdown", "Shut many VMs down.", shutdown_params);
+static const ApiMethod bulk_suspend = BULK("/cluster/bulk-action/guest/suspend", "bulk-suspend", "Suspend many VMs.", suspend_params);
+static const ApiMethod bulk_migrate = BULK("/cluster/bulk-action/guest/migrate", "bulk-migrate", "Migrate many VMs to one node.", migrate_params);
 
-static const ApiColumn index_columns[] = { { "name", API_STRING, .doc = "What can be done." }, { 0 } };
+static const ApiColumn index_columns[] = { { "name", API_STRING, .doc = "Subdirectory name." }, { 0 } };
 #define INDEX(PATH, DOC)                                                                           \
     { .verb = API_GET, .path = (PATH), .doc = (DOC), .returns = API_ROWS, .columns = index_columns, \
       .access = "all", .run = api_index_run }
-static const ApiMethod bulk_index = INDEX("/cluster/bulk-action", "What can be acted on in bulk.");
-static const ApiMethod bulk_guest_index = INDEX("/cluster/bulk-action/guest", "What can be done with many guests.");
+static const ApiMethod bulk_index = INDEX("/cluster/bulk-action", "Directory index of bulk actions.");
+static const ApiMethod bulk_guest_index = INDEX("/cluster/bulk-action/guest", "Directory index of bulk actions on VMs.");
 /* clang-format on */
 
 const ApiMethod *const api_bulk_methods[] = {

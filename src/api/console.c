@@ -37,11 +37,11 @@ typedef struct {
 /* clang-format off */
 static const ApiColumn columns[] = {
     { "cert",     API_STRING,  .optional = true, .doc = "The cluster's CA certificate." },
-    { "password", API_STRING,  .optional = true, .doc = "For VNC, if one was asked for; else it is the ticket." },
+    { "password", API_STRING,  .optional = true, .doc = "VNC password, if one was requested; otherwise use the ticket." },
     { "port",     API_INTEGER, .doc = "Port: for vncwebsocket, within 10 s." },
-    { "ticket",   API_STRING,  .doc = "Ticket: for vncwebsocket, and said by terminals first." },
+    { "ticket",   API_STRING,  .doc = "Ticket for vncwebsocket; terminal clients also send it first." },
     { "upid",     API_STRING,  .doc = "The task that serves it." },
-    { "user",     API_STRING,  .doc = "Whom the ticket is for." },
+    { "user",     API_STRING,  .doc = "User that the ticket is issued to." },
     { 0 },
 };
 /* clang-format on */
@@ -57,7 +57,7 @@ typedef struct {
 } ServeArgs;
 
 static const ApiParam serve_params[] = {
-    API_PARAM(ServeArgs, path, API_STRING, .doc = "What it is of."),
+    API_PARAM(ServeArgs, path, API_STRING, .doc = "ACL path of the console."),
     API_PARAM(ServeArgs, socket, API_STRING, .optional = true, .doc = "Socket of QEMU."),
     API_PARAM(ServeArgs, login, API_STRING, .optional = true,
               .doc = "Account that needs no password."),
@@ -65,8 +65,9 @@ static const ApiParam serve_params[] = {
     API_PARAM(ServeArgs, terminal, API_BOOLEAN, .optional = true,
               .doc = "The client is a terminal."),
     API_PARAM(ServeArgs, width, API_INTEGER, .optional = true, .def = "0",
-              .doc = "Show the shell as a picture, so wide."),
-    API_PARAM(ServeArgs, height, API_INTEGER, .optional = true, .def = "0", .doc = "And so high."),
+              .doc = "Width of the shell's VNC screen."),
+    API_PARAM(ServeArgs, height, API_INTEGER, .optional = true, .def = "0",
+              .doc = "Height of the shell's VNC screen."),
     { 0 },
 };
 
@@ -236,7 +237,7 @@ vncproxy_run(ApiCall *call, const void *data, GError **error)
     }
     if (!g_file_test(socket, G_FILE_TEST_EXISTS)) {
         q_set_error(error, Q_ERROR_INVALID,
-                    "VM %u has no screen (vga: none or serial): use its serial console",
+                    "VM %u has no display (vga: none or serial): use its serial console",
                     args->vmid);
         return NULL;
     }
@@ -259,7 +260,7 @@ static const ApiParam vncproxy_params[] = {
     PARAM_NODE,
     PARAM_VMID,
     API_PARAM(ConsoleArgs, websocket, API_BOOLEAN, .optional = true,
-              .doc = "Has no effect: the way in is vncwebsocket."),
+              .doc = "Ignored: clients connect through vncwebsocket."),
     API_PARAM(ConsoleArgs, generate_password, API_BOOLEAN, API_NAME("generate-password"),
               .optional = true, .def = "0",
               .doc = "A short password for VNC instead of the ticket."),
@@ -269,7 +270,7 @@ static const ApiParam vncproxy_params[] = {
 static const ApiMethod vncproxy = {
     .verb = API_POST,
     .path = "/nodes/{node}/qemu/{vmid}/vncproxy",
-    .doc = "Open a guest's screen.",
+    .doc = "Open a VM's VNC console.",
     .params = vncproxy_params,
     .returns = API_OBJECT,
     .columns = columns,
@@ -308,7 +309,7 @@ guest_terminal_run(ApiCall *call, const void *data, GError **error)
     }
     if (socket == NULL) {
         q_set_error(error, Q_ERROR_INVALID,
-                    "VM %u has no %s: set serial0 to 'socket' and start it anew", args->vmid,
+                    "VM %u has no %s: set serial0 to 'socket' and start it again", args->vmid,
                     args->serial != NULL ? args->serial : "serial port");
         return NULL;
     }
@@ -322,14 +323,14 @@ static const ApiParam guest_terminal_params[] = {
     PARAM_VMID,
     API_PARAM(ConsoleArgs, serial, API_ENUM, .optional = true,
               API_VALUES("serial0", "serial1", "serial2", "serial3"),
-              .doc = "Which port; the first, if not given."),
+              .doc = "Serial port; the first one by default."),
     { 0 },
 };
 
 static const ApiMethod guest_terminal = {
     .verb = API_POST,
     .path = "/nodes/{node}/qemu/{vmid}/termproxy",
-    .doc = "Open a guest's serial port.",
+    .doc = "Open a VM's serial port.",
     .params = guest_terminal_params,
     .returns = API_OBJECT,
     .columns = columns,
@@ -346,7 +347,7 @@ check_command(const ConsoleArgs *args, GError **error)
 {
     return args->cmd == NULL || strcmp(args->cmd, "login") == 0
            || api_status(error, Q_ERROR_UNSUPPORTED, 501,
-                         "'%s' is not in Quorate: log in, and run it", args->cmd);
+                         "command '%s' is not supported: log in and run it", args->cmd);
 }
 
 static JsonNode *
@@ -362,17 +363,17 @@ node_terminal_run(ApiCall *call, const void *data, GError **error)
 
 #define PARAMS_COMMAND                                                                             \
     API_PARAM(ConsoleArgs, cmd, API_ENUM, .optional = true, .def = "login",                        \
-              API_VALUES("ceph_install", "login", "upgrade"), .doc = "What runs: login."),         \
+              API_VALUES("ceph_install", "login", "upgrade"), .doc = "Command to run: login."),    \
         API_PARAM(ConsoleArgs, cmd_opts, API_STRING, API_NAME("cmd-opts"), .optional = true,       \
-                  .def = "", .requires = "cmd", .doc = "For commands that Quorate does not have.")
+                  .def = "", .requires = "cmd",                                                    \
+                  .doc = "Ignored: options of unsupported commands.")
 
 static const ApiParam node_terminal_params[] = { PARAM_NODE, PARAMS_COMMAND, { 0 } };
 
 static const ApiMethod node_terminal = {
     .verb = API_POST,
     .path = "/nodes/{node}/termproxy",
-    .doc =
-        "Open a shell on a node: root@pam is logged in, others are asked for account and password.",
+    .doc = "Open a shell on a node. root@pam is logged in; other users get a login prompt.",
     .params = node_terminal_params,
     .returns = API_OBJECT,
     .columns = columns,
@@ -390,7 +391,7 @@ static const ApiParam vncshell_params[] = {
     API_PARAM(ConsoleArgs, width, API_INTEGER, .optional = true, .def = "640", API_MIN(16),
               API_MAX(4096), .doc = "Width in pixels; a character has 8."),
     API_PARAM(ConsoleArgs, websocket, API_BOOLEAN, .optional = true,
-              .doc = "Has no effect: the way in is vncwebsocket."),
+              .doc = "Ignored: clients connect through vncwebsocket."),
     { 0 },
 };
 
@@ -413,8 +414,8 @@ vncshell_run(ApiCall *call, const void *data, GError **error)
 static const ApiMethod vncshell = {
     .verb = API_POST,
     .path = "/nodes/{node}/vncshell",
-    .doc =
-        "Open a shell on a node as a picture, for clients that know only VNC; termproxy is faster.",
+    .doc = "Open a shell on a node over VNC, for clients that support nothing else; termproxy is "
+           "faster.",
     .params = vncshell_params,
     .returns = API_OBJECT,
     .columns = columns,
@@ -459,9 +460,9 @@ node_websocket_run(ApiCall *call, const void *data, GError **error)
 
 #define PARAMS_WEBSOCKET                                                                           \
     API_PARAM(ConsoleArgs, port, API_INTEGER, API_MIN(CONSOLE_PORT_FIRST),                         \
-              API_MAX(CONSOLE_PORT_LAST), .doc = "Port that vncproxy or termproxy told."),         \
+              API_MAX(CONSOLE_PORT_LAST), .doc = "Port returned by vncproxy or termproxy."),       \
         API_PARAM(ConsoleArgs, vncticket, API_STRING, .max_length = 512, .secret = true,           \
-                  .doc = "Ticket that it told.")
+                  .doc = "Ticket returned by vncproxy or termproxy.")
 
 static const ApiParam guest_websocket_params[] = {
     PARAM_NODE, PARAM_VMID, PARAMS_WEBSOCKET, { 0 }
@@ -476,7 +477,7 @@ static const ApiColumn websocket_columns[] = {
 static const ApiMethod guest_websocket = {
     .verb = API_GET,
     .path = "/nodes/{node}/qemu/{vmid}/vncwebsocket",
-    .doc = "The bytes of an open console, by websocket.",
+    .doc = "Connect to an open console by websocket.",
     .params = guest_websocket_params,
     .returns = API_OBJECT,
     .columns = websocket_columns,
@@ -488,7 +489,7 @@ static const ApiMethod guest_websocket = {
 static const ApiMethod node_websocket = {
     .verb = API_GET,
     .path = "/nodes/{node}/vncwebsocket",
-    .doc = "The bytes of an open shell, by websocket.",
+    .doc = "Connect to an open shell by websocket.",
     .params = node_websocket_params,
     .returns = API_OBJECT,
     .columns = websocket_columns,

@@ -133,7 +133,7 @@ static const char *
 way_round(const char *path)
 {
     return g_str_has_suffix(path, "/spiceproxy") || g_str_has_suffix(path, "/spiceshell")
-               ? ": there is no SPICE here, use vncproxy or termproxy"
+               ? ": SPICE is not supported, use vncproxy or termproxy"
                : "";
 }
 

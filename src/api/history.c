@@ -12,19 +12,20 @@ typedef struct {
 #define MAY_LOOK "perm(/, Sys.Audit)"
 #define PARAMS_HISTORY                                                                             \
     API_PARAM(HistoryArgs, limit, API_INTEGER, API_MIN(1), API_MAX(LIMIT_MAX), .optional = true,   \
-              .def = "50", .doc = "At most so many, the newest."),                                 \
+              .def = "50", .doc = "Maximum number of entries; the newest are returned."),          \
         API_PARAM(HistoryArgs, path, API_STRING, .optional = true, .max_length = 255,              \
-                  .doc = "Only calls whose path begins so: /nodes/node1/qemu/100. Logins are "     \
-                         "shown only so: /access/ticket."),                                        \
+                  .doc =                                                                           \
+                      "Only calls whose path has this prefix: /nodes/node1/qemu/100. Logins are "  \
+                      "shown only with /access/ticket."),                                          \
         API_PARAM(HistoryArgs, since, API_INTEGER, .optional = true, API_MIN(0),                   \
-                  .doc = "Not before this time, seconds since the epoch."),                        \
+                  .doc = "Earliest time, in seconds since the epoch."),                            \
         API_PARAM(HistoryArgs, until, API_INTEGER, .optional = true, API_MIN(0),                   \
-                  .doc = "Not after it."),                                                         \
+                  .doc = "Latest time, in seconds since the epoch."),                              \
         API_PARAM(HistoryArgs, user, API_STRING, .optional = true, .max_length = 128,              \
-                  .doc = "Only what this user did, or a token: ada@pve, ada@pve!ci.")
+                  .doc = "Only calls of this user or token: ada@pve, ada@pve!ci.")
 
 static const ApiParam node_params[] = {
-    API_PARAM(HistoryArgs, node, API_NODE, .doc = "Whose record."),
+    API_PARAM(HistoryArgs, node, API_NODE, .doc = "Node that recorded it."),
     PARAMS_HISTORY,
     { 0 },
 };
@@ -32,16 +33,16 @@ static const ApiParam cluster_params[] = { PARAMS_HISTORY, { 0 } };
 
 static const ApiColumn columns[] = {
     { "time", API_INTEGER, .renderer = "timestamp", .doc = "When." },
-    { "node", API_STRING, .doc = "Node that was asked." },
-    { "user", API_STRING, .doc = "Who: a user or a token; empty: nobody had logged in." },
-    { "client", API_STRING, .doc = "Address; empty: on the node itself." },
+    { "node", API_STRING, .doc = "Node that received the call." },
+    { "user", API_STRING, .doc = "User or token; empty if not logged in." },
+    { "client", API_STRING, .doc = "Client address; empty for a local command." },
     { "program", API_STRING, .doc = "api, or the command: qm." },
     { "method", API_STRING, .doc = "POST, PUT, DELETE; GET for commands without a path." },
-    { "path", API_STRING, .doc = "What it was done to." },
+    { "path", API_STRING, .doc = "Path of the call." },
     { "parameters", API_STRING, .doc = "name=value, secrets as *." },
     { "login", API_BOOLEAN, .optional = true, .doc = "It was a login." },
     { "ok", API_BOOLEAN, .doc = "Whether it was accepted." },
-    { "result", API_STRING, .doc = "done, the task that was started, or why it was refused." },
+    { "result", API_STRING, .doc = "done, the UPID of the task, or the reason for the refusal." },
     { 0 },
 };
 
@@ -61,7 +62,7 @@ node_run(ApiCall *call, const void *data, GError **error)
 static const ApiMethod node_history = {
     .verb = API_GET,
     .path = "/nodes/{node}/history",
-    .doc = "Who changed what by way of this node, the newest first.",
+    .doc = "Audit log of the changes made through this node, newest first.",
     .params = node_params,
     .returns = API_ROWS,
     .columns = columns,
@@ -112,7 +113,8 @@ cluster_run(ApiCall *call, const void *data, GError **error)
 static const ApiMethod cluster_history = {
     .verb = API_GET,
     .path = "/cluster/history",
-    .doc = "Who changed what, when, from where and with which result, the newest first.",
+    .doc = "Audit log of the cluster: who changed what, when, from where and with which result, "
+           "newest first.",
     .params = cluster_params,
     .returns = API_ROWS,
     .columns = columns,

@@ -247,7 +247,8 @@ static const struct {
 } logins[] = {
     { "token", "header", "Authorization", "PVEAPIToken=USER@REALM!TOKENID=SECRET" },
     { "ticket", "cookie", "PVEAuthCookie",
-      "Ticket of POST /access/ticket. What is no GET needs the header CSRFPreventionToken, too." },
+      "Ticket from POST /access/ticket. Requests other than GET also need the header "
+      "CSRFPreventionToken." },
 };
 
 /* Where it is, and how one logs in: what generated clients begin with. */
@@ -314,7 +315,7 @@ openapi_run(ApiCall *call, const void *args, GError **error)
 static const ApiMethod get_openapi = {
     .verb = API_GET,
     .path = "/openapi",
-    .doc = "This API as an OpenAPI 3.0 document, behind `data`.",
+    .doc = "This API as an OpenAPI 3.0 document, in `data`.",
     .returns = API_OBJECT,
     .access = "all",
     .run = openapi_run,

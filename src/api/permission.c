@@ -340,7 +340,7 @@ walk_all(Walk *walk, const char *expression)
     accept(walk, '+');
     skip_blanks(walk);
     if (*walk->at != '\0') {
-        complain(walk, "something left over");
+        complain(walk, "trailing text");
     }
     return result;
 }

@@ -103,7 +103,7 @@ static const ApiParam list_params[] = {
 static const ApiColumn list_columns[] = {
     { "poolid", API_STRING, .doc = "Name of the pool." },
     { "comment", API_STRING, .optional = true, .doc = "For people." },
-    { "members", API_ROWS, .optional = true, .doc = "Its guests and storages." },
+    { "members", API_ROWS, .optional = true, .doc = "Its VMs and storages." },
     { 0 },
 };
 
@@ -161,7 +161,7 @@ static const ApiParam read_params[] = {
 static const ApiColumn read_columns[] = {
     { "poolid", API_STRING, .doc = "Name of the pool." },
     { "comment", API_STRING, .optional = true, .doc = "For people." },
-    { "members", API_ROWS, .doc = "Its guests and storages." },
+    { "members", API_ROWS, .doc = "Its VMs and storages." },
     { 0 },
 };
 
@@ -244,7 +244,7 @@ remove_pool(ApiCall *call, UserCfg *cfg, const void *data, GError **error)
     }
     if (g_hash_table_size(pool->vms) + g_hash_table_size(pool->storages) > 0) {
         return api_status(error, Q_ERROR_BUSY, 500,
-                          "pool '%s' is not empty: take its %u guests and %u storages out first",
+                          "pool '%s' is not empty: remove its %u VMs and %u storages first",
                           args->poolid, g_hash_table_size(pool->vms),
                           g_hash_table_size(pool->storages));
     }
@@ -282,13 +282,13 @@ static const ApiParam update_params[] = {
     PARAM_POOL,
     PARAM_COMMENT,
     API_PARAM(PoolArgs, allow_move, API_BOOLEAN, API_NAME("allow-move"), .optional = true,
-              .def = "0", .doc = "Take guests out of the pools that they are in."),
+              .def = "0", .doc = "Allow moving VMs here from another pool."),
     API_PARAM(PoolArgs, delete, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "Take these guests and storages out instead of in."),
+              .doc = "Remove these VMs and storages instead of adding them."),
     API_PARAM(PoolArgs, storage, API_LIST, .optional = true, .format = "pve-storage-id-list",
               .doc = "Storages."),
     API_PARAM(PoolArgs, vms, API_LIST, .optional = true, .format = "pve-vmid-list",
-              .doc = "Guest ids."),
+              .doc = "VM ids."),
     { 0 },
 };
 
@@ -325,7 +325,7 @@ guest_exists(ApiCall *call, const char *vmid, GError **error)
     g_autofree char *node =
         cfs != NULL ? guest_find_node(cfs, (uint32_t)g_ascii_strtoull(vmid, NULL, 10), NULL) : NULL;
 
-    return cfs != NULL && (node != NULL || api_blame(error, "vms", "there is no guest %s", vmid));
+    return cfs != NULL && (node != NULL || api_blame(error, "vms", "there is no VM %s", vmid));
 }
 
 static bool
@@ -417,7 +417,7 @@ update_run(ApiCall *call, const void *data, GError **error)
 #define UPDATE_ROW(PATH, NAME)                                                                     \
     {                                                                                              \
         .verb = API_PUT, .path = (PATH), .name = (NAME),                                           \
-        .doc = "Put guests and storages into a pool, or take them out; set its comment.",          \
+        .doc = "Add VMs and storages to a pool or remove them; set its comment.",                  \
         .params = update_params, .access = "perm(/pool/{poolid}, Pool.Allocate)+",                 \
         .as_root = true, .needs_quorum = true, .run = update_run                                   \
     }

@@ -12,14 +12,14 @@ typedef struct {
 #define PARAM_NODE API_PARAM(RrdArgs, node, API_NODE, .doc = "Node.")
 #define PARAM_CF                                                                                   \
     API_PARAM(RrdArgs, cf, API_ENUM, .optional = true, API_VALUES("AVERAGE", "MAX"),               \
-              .doc = "What stands for a longer time: AVERAGE unless given.")
+              .doc = "Consolidation function; AVERAGE by default.")
 #define PARAM_TIMEFRAME(...)                                                                       \
     API_PARAM(RrdArgs, timeframe, API_ENUM,                                                        \
               API_VALUES("hour", "day", "week", "month", "year" __VA_ARGS__),                      \
-              .doc = "How far back.")
+              .doc = "Time frame.")
 
 static const ApiColumn columns[] = {
-    { "time", API_INTEGER, .renderer = "timestamp", .doc = "End of the time that a row is about." },
+    { "time", API_INTEGER, .renderer = "timestamp", .doc = "End of the row's interval." },
     { 0 },
 };
 
@@ -87,7 +87,7 @@ static const ApiMethod of_node = {
 static const ApiMethod of_guest = {
     .verb = API_GET,
     .path = "/nodes/{node}/qemu/{vmid}/rrddata",
-    .doc = "Load of a guest over time.",
+    .doc = "Load of a VM over time.",
     .params = guest_params,
     .returns = API_ROWS,
     .columns = columns,
@@ -99,7 +99,7 @@ static const ApiMethod of_guest = {
 static const ApiMethod of_storage = {
     .verb = API_GET,
     .path = "/nodes/{node}/storage/{storage}/rrddata",
-    .doc = "How full a storage was over time.",
+    .doc = "Usage of a storage over time.",
     .params = storage_params,
     .returns = API_ROWS,
     .columns = columns,

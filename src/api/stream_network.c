@@ -8,7 +8,8 @@ typedef struct {
 
 static const ApiParam address_params[] = {
     API_PARAM(AddressArgs, node, API_NODE, .doc = "Which."),
-    API_PARAM(AddressArgs, network, API_STRING, .format = "CIDR", .doc = "In which network."),
+    API_PARAM(AddressArgs, network, API_STRING, .format = "CIDR",
+              .doc = "Network in CIDR notation."),
     { 0 },
 };
 
@@ -24,7 +25,7 @@ address_run(ApiCall *call, const void *data, GError **error)
 static const ApiMethod api_stream_address = {
     .verb = API_GET,
     .path = "/nodes/{node}/stream-address",
-    .doc = "The node's address in a network (for the nodes themselves).",
+    .doc = "The node's address in a network (internal).",
     .params = address_params,
     .returns = API_STRING,
     .access = "root",

@@ -82,24 +82,24 @@ typedef struct {
 static const ApiParam list_params[] = {
     API_PARAM(ListArgs, node, API_NODE, .doc = "Node whose tasks are listed."),
     API_PARAM(ListArgs, errors, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "Only those that did not end well."),
+              .doc = "Only tasks that failed."),
     API_PARAM(ListArgs, limit, API_INTEGER, .optional = true, .def = "50", API_MIN(0),
-              .doc = "At most so many; 0: all."),
+              .doc = "Maximum number of tasks; 0: all."),
     API_PARAM(ListArgs, since, API_INTEGER, .optional = true,
               .doc = "Started at or after, unix time."),
     API_PARAM(ListArgs, source, API_ENUM, .optional = true, .def = "archive",
-              API_VALUES("archive", "active", "all"), .doc = "Ended ones, running ones, or both."),
+              API_VALUES("archive", "active", "all"),
+              .doc = "Finished tasks, running tasks, or both."),
     API_PARAM(ListArgs, start, API_INTEGER, .optional = true, .def = "0", API_MIN(0),
-              .doc = "Leave out so many."),
+              .doc = "Number of tasks to skip."),
     API_PARAM(ListArgs, statusfilter, API_LIST, .optional = true,
-              .format = "pve-task-status-type-list",
-              .doc = "How they ended: ok, warning, error, unknown."),
+              .format = "pve-task-status-type-list", .doc = "Result: ok, warning, error, unknown."),
     API_PARAM(ListArgs, typefilter, API_STRING, .optional = true, .doc = "Of this type."),
     API_PARAM(ListArgs, until, API_INTEGER, .optional = true,
               .doc = "Started at or before, unix time."),
     API_PARAM(ListArgs, userfilter, API_STRING, .optional = true,
-              .doc = "Of users with this in their name."),
-    API_PARAM(ListArgs, vmid, API_VMID, .optional = true, .doc = "About this guest."),
+              .doc = "Only tasks of users whose name contains this."),
+    API_PARAM(ListArgs, vmid, API_VMID, .optional = true, .doc = "Only tasks of this VM."),
     { 0 },
 };
 
@@ -153,16 +153,16 @@ list_run(ApiCall *call, const void *data, GError **error)
 
 /* clang-format off */
 static const ApiColumn list_columns[] = {
-    { "endtime",   API_INTEGER, .optional = true, .renderer = "timestamp", .doc = "When it ended." },
-    { "id",        API_STRING,  .doc = "What it is about." },
-    { "node",      API_STRING,  .doc = "Where it runs." },
-    { "pid",       API_INTEGER, .doc = "Its process." },
+    { "endtime",   API_INTEGER, .optional = true, .renderer = "timestamp", .doc = "End time." },
+    { "id",        API_STRING,  .doc = "ID of the object." },
+    { "node",      API_STRING,  .doc = "Node of the task." },
+    { "pid",       API_INTEGER, .doc = "Process ID." },
     { "pstart",    API_INTEGER, .doc = "Start of the process, ticks since boot." },
-    { "starttime", API_INTEGER, .renderer = "timestamp", .doc = "When it began." },
-    { "status",    API_STRING,  .optional = true, .doc = "How it ended, or RUNNING." },
-    { "type",      API_STRING,  .doc = "What it does." },
+    { "starttime", API_INTEGER, .renderer = "timestamp", .doc = "Start time." },
+    { "status",    API_STRING,  .optional = true, .doc = "Result, or RUNNING." },
+    { "type",      API_STRING,  .doc = "Description." },
     { "upid",      API_STRING,  .doc = "Its name." },
-    { "user",      API_STRING,  .doc = "Who started it." },
+    { "user",      API_STRING,  .doc = "User who started it." },
     { 0 },
 };
 /* clang-format on */
@@ -182,19 +182,19 @@ const ApiMethod api_tasks_list = {
 /* ------------------------------------------------------------------ one task */
 
 #define PARAM_NODE API_PARAM(TaskArgs, node, API_NODE, .doc = "Node that it runs on.")
-#define PARAM_UPID API_PARAM(TaskArgs, upid, API_STRING, .doc = "The task's name.")
+#define PARAM_UPID API_PARAM(TaskArgs, upid, API_STRING, .doc = "UPID of the task.")
 
 static const ApiParam task_params[] = { PARAM_NODE, PARAM_UPID, { 0 } };
 
 static const ApiColumn index_columns[] = {
-    { "name", API_STRING, .doc = "What can be asked of it." },
+    { "name", API_STRING, .doc = "Subdirectory name." },
     { 0 },
 };
 
 const ApiMethod api_tasks_index = {
     .verb = API_GET,
     .path = "/nodes/{node}/tasks/{upid}",
-    .doc = "What can be asked of a task.",
+    .doc = "Directory index of a task.",
     .params = task_params,
     .returns = API_ROWS,
     .columns = index_columns,
@@ -224,16 +224,16 @@ status_run(ApiCall *call, const void *data, GError **error)
 
 /* clang-format off */
 static const ApiColumn status_columns[] = {
-    { "exitstatus", API_STRING,  .optional = true, .doc = "How it ended: OK, or why not." },
-    { "id",         API_STRING,  .doc = "What it is about." },
-    { "node",       API_STRING,  .doc = "Where it runs." },
-    { "pid",        API_INTEGER, .doc = "Its process." },
+    { "exitstatus", API_STRING,  .optional = true, .doc = "Result: OK, or the error." },
+    { "id",         API_STRING,  .doc = "ID of the object." },
+    { "node",       API_STRING,  .doc = "Node of the task." },
+    { "pid",        API_INTEGER, .doc = "Process ID." },
     { "pstart",     API_INTEGER, .doc = "Start of the process, ticks since boot." },
-    { "starttime",  API_INTEGER, .renderer = "timestamp", .doc = "When it began." },
+    { "starttime",  API_INTEGER, .renderer = "timestamp", .doc = "Start time." },
     { "status",     API_STRING,  .doc = "running or stopped." },
-    { "type",       API_STRING,  .doc = "What it does." },
+    { "type",       API_STRING,  .doc = "Description." },
     { "upid",       API_STRING,  .doc = "Its name." },
-    { "user",       API_STRING,  .doc = "Who started it." },
+    { "user",       API_STRING,  .doc = "User who started it." },
     { 0 },
 };
 /* clang-format on */
@@ -257,9 +257,9 @@ static const ApiParam log_params[] = {
     API_PARAM(TaskArgs, start, API_INTEGER, .optional = true, .def = "0", API_MIN(0),
               .doc = "First line, from 0."),
     API_PARAM(TaskArgs, limit, API_INTEGER, .optional = true, .def = "50", API_MIN(0),
-              .doc = "At most so many lines; 0: all."),
+              .doc = "Maximum number of lines; 0: all."),
     API_PARAM(TaskArgs, download, API_BOOLEAN, .optional = true,
-              .doc = "The whole log as a file of text."),
+              .doc = "Download the whole log as a text file."),
     { 0 },
 };
 
@@ -396,7 +396,7 @@ cluster_run(ApiCall *call, const void *args, GError **error)
 }
 
 static const ApiColumn cluster_columns[] = {
-    { "upid", API_STRING, .doc = "The task's name." },
+    { "upid", API_STRING, .doc = "UPID of the task." },
     { 0 },
 };
 

@@ -2,9 +2,9 @@
 #include "api/index.h"
 
 static const ApiColumn version_columns[] = {
-    { "release", API_STRING, .doc = "Release whose API is followed." },
-    { "repoid", API_STRING, .doc = "Names this build." },
-    { "version", API_STRING, .doc = "Version whose API is followed." },
+    { "release", API_STRING, .doc = "Release of the implemented API." },
+    { "repoid", API_STRING, .doc = "ID of this build." },
+    { "version", API_STRING, .doc = "Version of the implemented API." },
     { "quorate", API_STRING, .optional = true, .doc = "Version of Quorate." },
     { 0 },
 };
@@ -38,7 +38,7 @@ static const ApiColumn root_columns[] = {
 const ApiMethod api_version_root = {
     .verb = API_GET,
     .path = "/",
-    .doc = "Areas of the API.",
+    .doc = "Directory index of the API.",
     .returns = API_ROWS,
     .columns = root_columns,
     .access = "all",

@@ -259,9 +259,9 @@ complain(const Reader *reader, const char *text, GError **error)
     else if (reader->too_deep)
         q_set_error(error, Q_ERROR_INVALID, "not JSON: more than %d levels", DEPTH_MAX);
     else if (reader->at == reader->end)
-        q_set_error(error, Q_ERROR_INVALID, "not JSON: it ends too early");
+        q_set_error(error, Q_ERROR_INVALID, "not JSON: unexpected end");
     else
-        q_set_error(error, Q_ERROR_INVALID, "not JSON: look at line %d, column %ld", line,
+        q_set_error(error, Q_ERROR_INVALID, "not JSON: error at line %d, column %ld", line,
                     g_utf8_pointer_to_offset(line_begin, reader->at) + 1);
 }
 

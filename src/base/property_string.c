@@ -162,8 +162,10 @@ check_type(const QPropertyRow *row, const char *text, char **canonical, double *
                               row->name, text);
     case Q_PROPERTY_SIZE:
         if (!q_parse_size(text, &bytes)) {
-            return q_set_error(error, Q_ERROR_INVALID,
-                               "%s: '%s' is no size: digits, and one of K M G T", row->name, text);
+            return q_set_error(
+                error, Q_ERROR_INVALID,
+                "%s: '%s' is not a size: expected digits and an optional K, M, G or T", row->name,
+                text);
         }
         *canonical = q_size_text(bytes);
         return true;

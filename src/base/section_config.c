@@ -189,7 +189,7 @@ read_header(Reader *reader, const char *text, bool indented)
         return false;
     }
     if (q_section_config_find(reader->config, id) != NULL) {
-        warn(reader, "section '%s' is there twice, the first one counts", id);
+        warn(reader, "duplicate section '%s'; using the first", id);
     }
     QSection *section = section_new(type, id);
     section->remark = remark;
@@ -221,7 +221,7 @@ read_setting(Reader *reader, const char *text)
         line.value = g_strdup(text);
     } else {
         if (find_line(reader->section, line.key) != NULL && !q_section_key_repeats(line.key)) {
-            warn(reader, "'%s' is there twice, the first one counts", line.key);
+            warn(reader, "duplicate key '%s'; using the first", line.key);
         }
         line.written = keeps_spelling(text, &line) ? g_strdup(text) : NULL;
     }
@@ -288,7 +288,7 @@ is_inner_setting(Reader *reader, const char *text)
         if (is_indented(reader->lines[reader->at + 1]) && !q_section_line_has_known_key(text)) {
             return false;
         }
-        warn(reader, "'%s' is not indented; it counts for the section above", text);
+        warn(reader, "'%s' is not indented; treating it as part of the section above", text);
     }
     return true;
 }

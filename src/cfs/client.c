@@ -72,7 +72,7 @@ cfs_client_free(CfsClient *client)
     cfs_link_drop_source(&client->timer);
     cfs_link_drop_source(&client->deferred_source);
     cfs_link_drop_source(&client->refusal_source);
-    cfs_link_answer_all(client, "the client ends");
+    cfs_link_answer_all(client, "the client is shutting down");
     tell_refusals(client);
     g_queue_clear_full(&client->deferred, (GDestroyNotify)json_object_unref);
     cfs_client_unref(client);
@@ -152,8 +152,8 @@ cfs_client_send(CfsClient *client, const char *op, JsonObject *arguments, CfsRep
         if (arguments != NULL) {
             json_object_unref(arguments);
         }
-        error =
-            g_error_new(Q_ERROR, Q_ERROR_BUSY, "%d requests are under way already", IN_FLIGHT_MAX);
+        error = g_error_new(Q_ERROR, Q_ERROR_BUSY, "%d requests are already in progress",
+                            IN_FLIGHT_MAX);
     } else {
         cfs_link_request(client, op, arguments, reply, data, CFS_TIMEOUT_MS, &error);
     }

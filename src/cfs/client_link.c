@@ -143,10 +143,10 @@ cfs_link_open(CfsClient *client, GError **error)
 
     g_strlcpy(address.sun_path, client->path, sizeof address.sun_path);
     if (fd < 0 || connect(fd, (struct sockaddr *)&address, sizeof address) != 0) {
-        g_set_error(error, Q_ERROR, Q_ERROR_UNREACHABLE,
-                    "quorate-cfsd does not answer on %s: %s; start it with 'systemctl start "
-                    "quorate-cfsd'",
-                    client->path, g_strerror(errno));
+        g_set_error(
+            error, Q_ERROR, Q_ERROR_UNREACHABLE,
+            "quorate-cfsd does not respond on %s: %s; start it with 'systemctl start quorate-cfsd'",
+            client->path, g_strerror(errno));
         if (fd >= 0) {
             close(fd);
         }
@@ -231,7 +231,7 @@ handle_reply(CfsClient *client, JsonObject *message)
                                 ? q_error_code_parse(q_json_string(refusal, "code", "INTERNAL"))
                                 : Q_ERROR_INTERNAL,
                             refusal != NULL ? q_json_string(refusal, "message", "no reason given")
-                                            : "an answer without \"ok\"");
+                                            : "a response without \"ok\"");
         client->refusal = refusal;
         pending->reply(client, NULL, error, pending->data);
         client->refusal = NULL;
@@ -360,7 +360,7 @@ expire_old(CfsClient *client)
         g_autofree Pending *pending = NULL;
         g_autoptr(GError) error = g_error_new_literal(
             Q_ERROR, Q_ERROR_UNKNOWN,
-            "quorate-cfsd did not answer in time: the request may still take effect");
+            "quorate-cfsd did not respond in time: the request may still take effect");
         if (g_hash_table_steal_extended(client->pending, &g_array_index(old, uint64_t, i),
                                         (gpointer *)&id, (gpointer *)&pending)) {
             pending->reply(client, NULL, error, pending->data);
@@ -405,7 +405,7 @@ cfs_link_lost(CfsClient *client)
     if (client->async && !client->ended) {
         cfs_link_start_timer(client, CFS_RETRY_MS);
     }
-    cfs_link_answer_all(client, "the connection to quorate-cfsd broke");
+    cfs_link_answer_all(client, "the connection to quorate-cfsd was lost");
     if (was_up && client->lost != NULL && !client->ended) {
         client->lost(client, client->data);
     }

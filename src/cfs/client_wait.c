@@ -97,7 +97,8 @@ need_link(CfsClient *client, GError **error)
         if (client->link != LINK_UP && q_clock_boot_ms() >= deadline_ms) {
             cfs_link_close(client);
             return q_set_error(error, Q_ERROR_UNREACHABLE,
-                               "quorate-cfsd does not greet on %s; look at its log", client->path);
+                               "quorate-cfsd did not complete the handshake on %s; check its log",
+                               client->path);
         }
     }
     if (client->async) {
@@ -134,7 +135,7 @@ call_once(CfsClient *client, const char *op, JsonObject *arguments, int timeout_
     if (!wait.done) {
         g_hash_table_remove(client->pending, &id);
         q_set_error(error, Q_ERROR_UNKNOWN,
-                    "quorate-cfsd did not answer within %d ms: the request may still take effect",
+                    "quorate-cfsd did not respond within %d ms: the request may still take effect",
                     timeout_ms);
         return NULL;
     }

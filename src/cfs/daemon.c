@@ -108,7 +108,7 @@ make_run_folder(const char *socket_path, gid_t gid, GError **error)
         return false;
     }
     if (chmod(folder, 0750) != 0 || chown(folder, 0, gid) != 0) {
-        return q_set_error_errno(error, errno, "folder '%s'", folder);
+        return q_set_error_errno(error, errno, "directory '%s'", folder);
     }
     return true;
 }

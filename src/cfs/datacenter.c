@@ -17,14 +17,14 @@ enum { FILE_MAX_BYTES = 1024 * 1024, NEXT_ID_LOWER = 100, NEXT_ID_UPPER = 100000
 
 /* clang-format off */
 static const QPropertyRow migration_rows[] = {
-    { "type", Q_PROPERTY_STRING, .is_default = true, .words = "secure insecure", .standard = "secure", .doc = "Encrypted or not." },
+    { "type", Q_PROPERTY_STRING, .is_default = true, .words = "secure insecure", .standard = "secure", .doc = "Transport security." },
     { "network", Q_PROPERTY_STRING, .pattern = "[0-9a-fA-F.:]+/[0-9]+", .doc = "CIDR of the network to be used." },
     { 0 },
 };
 static const QPropertyRow moving_rows[] = {
-    { "type", Q_PROPERTY_STRING, .is_default = true, .words = "secure insecure", .standard = "secure", .doc = "Encrypted or not." },
+    { "type", Q_PROPERTY_STRING, .is_default = true, .words = "secure insecure", .standard = "secure", .doc = "Transport security." },
     { "network", Q_PROPERTY_STRING, .pattern = "[0-9a-fA-F.:]+/[0-9]+", .doc = "CIDR of the network to be used." },
-    { "postcopy", Q_PROPERTY_BOOL, .standard = "0", .doc = "A guest that does not converge goes ahead of its memory." },
+    { "postcopy", Q_PROPERTY_BOOL, .standard = "0", .doc = "Switch to post-copy if a migration does not converge." },
     { 0 },
 };
 static const QPropertyRow bwlimit_rows[] = {
@@ -37,58 +37,58 @@ static const QPropertyRow bwlimit_rows[] = {
 };
 static const QPropertyRow ha_rows[] = {
     { "shutdown_policy", Q_PROPERTY_STRING, .words = "freeze failover conditional migrate",
-      .standard = "conditional", .doc = "What becomes of services when their node shuts down." },
+      .standard = "conditional", .doc = "How HA resources are treated when their node shuts down." },
     { "profile", Q_PROPERTY_STRING, .words = "fast steady classic", .standard = "fast", .doc = "A preset for the tolerance: 4, 5 or 58 s with up to 8 nodes." },
     { "tolerance", Q_PROPERTY_INT, .min = 1, .max = 3600, .doc = "Seconds that HA VMs keep running on a node without quorum. Overrides the profile; failover takes about 5 s longer than this." },
     { 0 },
 };
 static const QPropertyRow crs_rows[] = {
     { "ha", Q_PROPERTY_STRING, .words = "basic static dynamic", .standard = "basic", .doc = "Placement." },
-    { "ha-rebalance-on-start", Q_PROPERTY_BOOL, .standard = "0", .doc = "Choose a node at each start." },
-    { "ha-auto-rebalance", Q_PROPERTY_BOOL, .standard = "0", .doc = "Move services when load is uneven." },
-    { "ha-auto-rebalance-threshold", Q_PROPERTY_NUMBER, .min = 0, .max = 1e6, .standard = "0.3", .doc = "Imbalance that is borne." },
-    { "ha-auto-rebalance-method", Q_PROPERTY_STRING, .words = "bruteforce topsis", .standard = "bruteforce", .doc = "How a move is chosen." },
-    { "ha-auto-rebalance-hold-duration", Q_PROPERTY_NUMBER, .min = 0, .max = 1e6, .standard = "3", .doc = "Rounds that it has to last." },
-    { "ha-auto-rebalance-margin", Q_PROPERTY_NUMBER, .min = 0, .max = 1e6, .standard = "0.1", .doc = "Least gain of a move." },
+    { "ha-rebalance-on-start", Q_PROPERTY_BOOL, .standard = "0", .doc = "Select the best node at each start." },
+    { "ha-auto-rebalance", Q_PROPERTY_BOOL, .standard = "0", .doc = "Migrate HA resources when the load is unbalanced." },
+    { "ha-auto-rebalance-threshold", Q_PROPERTY_NUMBER, .min = 0, .max = 1e6, .standard = "0.3", .doc = "Tolerated imbalance." },
+    { "ha-auto-rebalance-method", Q_PROPERTY_STRING, .words = "bruteforce topsis", .standard = "bruteforce", .doc = "Method that selects a migration." },
+    { "ha-auto-rebalance-hold-duration", Q_PROPERTY_NUMBER, .min = 0, .max = 1e6, .standard = "3", .doc = "Number of rounds that the imbalance must last." },
+    { "ha-auto-rebalance-margin", Q_PROPERTY_NUMBER, .min = 0, .max = 1e6, .standard = "0.1", .doc = "Minimum improvement that a migration must bring." },
     { 0 },
 };
 static const QPropertyRow next_id_rows[] = {
-    { "lower", Q_PROPERTY_INT, .min = 100, .max = 999999999, .standard = "100", .doc = "Lowest id given." },
-    { "upper", Q_PROPERTY_INT, .min = 100, .max = 999999999, .standard = "1000000", .doc = "Ids given are below this." },
+    { "lower", Q_PROPERTY_INT, .min = 100, .max = 999999999, .standard = "100", .doc = "Lowest VM ID to suggest." },
+    { "upper", Q_PROPERTY_INT, .min = 100, .max = 999999999, .standard = "1000000", .doc = "Upper bound (exclusive) of suggested VM IDs." },
     { 0 },
 };
 
 static const QPropertyRow notify_rows[] = {
-    { "fencing", Q_PROPERTY_STRING, .words = "always never", .doc = "Tell of fencing." },
-    { "package-updates", Q_PROPERTY_STRING, .words = "auto always never", .standard = "auto", .doc = "Tell of new packages." },
-    { "replication", Q_PROPERTY_STRING, .words = "always never", .doc = "Tell of failed replication." },
-    { "target-fencing", Q_PROPERTY_STRING, .doc = "Who is told." },
-    { "target-package-updates", Q_PROPERTY_STRING, .doc = "Who is told." },
-    { "target-replication", Q_PROPERTY_STRING, .doc = "Who is told." },
+    { "fencing", Q_PROPERTY_STRING, .words = "always never", .doc = "Notify about fencing." },
+    { "package-updates", Q_PROPERTY_STRING, .words = "auto always never", .standard = "auto", .doc = "Notify about package updates." },
+    { "replication", Q_PROPERTY_STRING, .words = "always never", .doc = "Notify about failed replication." },
+    { "target-fencing", Q_PROPERTY_STRING, .doc = "Notification target." },
+    { "target-package-updates", Q_PROPERTY_STRING, .doc = "Notification target." },
+    { "target-replication", Q_PROPERTY_STRING, .doc = "Notification target." },
     { 0 },
 };
 #define COLORS DATACENTER_TAG "(:[0-9a-fA-F]{6}){1,2}"
 static const QPropertyRow tag_style_rows[] = {
-    { "case-sensitive", Q_PROPERTY_BOOL, .standard = "0", .doc = "Sort capitals apart." },
+    { "case-sensitive", Q_PROPERTY_BOOL, .standard = "0", .doc = "Sort case-sensitively." },
     { "color-map", Q_PROPERTY_STRING, .pattern = COLORS "(;" COLORS ")*", .doc = "TAG:RRGGBB[:RRGGBB of the text];…" },
-    { "ordering", Q_PROPERTY_STRING, .words = "config alphabetical", .standard = "alphabetical", .doc = "Order of a guest's tags." },
-    { "shape", Q_PROPERTY_STRING, .words = "full circle dense none", .standard = "circle", .doc = "In the tree of the web page." },
+    { "ordering", Q_PROPERTY_STRING, .words = "config alphabetical", .standard = "alphabetical", .doc = "Order of a VM's tags." },
+    { "shape", Q_PROPERTY_STRING, .words = "full circle dense none", .standard = "circle", .doc = "Shape of tags in the web console's tree." },
     { 0 },
 };
 static const QPropertyRow u2f_rows[] = {
     { "appid", Q_PROPERTY_STRING, .doc = "URL of the application." },
-    { "origin", Q_PROPERTY_STRING, .doc = "Where the page comes from." },
+    { "origin", Q_PROPERTY_STRING, .doc = "Origin of the web console." },
     { 0 },
 };
 static const QPropertyRow user_tag_access_rows[] = {
-    { "user-allow", Q_PROPERTY_STRING, .words = "none list existing free", .standard = "free", .doc = "Tags that a user may give." },
-    { "user-allow-list", Q_PROPERTY_STRING, .pattern = DATACENTER_TAGS, .doc = "Those of 'list'; separated by ;" },
+    { "user-allow", Q_PROPERTY_STRING, .words = "none list existing free", .standard = "free", .doc = "Tags that users may set." },
+    { "user-allow-list", Q_PROPERTY_STRING, .pattern = DATACENTER_TAGS, .doc = "The tags for mode 'list', separated by ;" },
     { 0 },
 };
 static const QPropertyRow webauthn_rows[] = {
-    { "allow-subdomains", Q_PROPERTY_BOOL, .standard = "1", .doc = "The page may come from below the origin." },
+    { "allow-subdomains", Q_PROPERTY_BOOL, .standard = "1", .doc = "Allow subdomains of the origin." },
     { "id", Q_PROPERTY_STRING, .doc = "Domain that passkeys are for." },
-    { "origin", Q_PROPERTY_STRING, .doc = "Where the page comes from." },
+    { "origin", Q_PROPERTY_STRING, .doc = "Origin of the web console." },
     { "rp", Q_PROPERTY_STRING, .doc = "Name shown to the user." },
     { 0 },
 };
@@ -425,7 +425,7 @@ take_ha_option(HaDatacenter *options, const char *key, const char *value, GPtrAr
     } else if (g_ascii_string_to_unsigned(value, 10, 1, G_MAXINT16, &workers, NULL)) {
         options->max_workers = (int)workers;
     } else {
-        warn_ignored(warnings, key, "expected a number from 1 on");
+        warn_ignored(warnings, key, "expected a number of at least 1");
     }
 }
 

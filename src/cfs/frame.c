@@ -67,7 +67,7 @@ decode_base64(const char *text, GError **error)
     size_t padding = length - digits;
 
     if (length % 4 != 0 || padding > 2 || strspn(text + digits, "=") != padding) {
-        q_set_error(error, Q_ERROR_INVALID, "content is no valid base64");
+        q_set_error(error, Q_ERROR_INVALID, "content is not valid base64");
         return NULL;
     }
     gsize size = 0;
@@ -113,7 +113,7 @@ seal_bytes(const void *data, size_t length, GError **error)
         done += MAX(n, 0);
     }
     if (fd < 0 || done < length || fcntl(fd, F_ADD_SEALS, SEALS) != 0) {
-        q_set_error_errno(error, errno, "cannot pass content of %zu bytes on", length);
+        q_set_error_errno(error, errno, "cannot pass content of %zu bytes", length);
         if (fd >= 0) {
             close(fd);
         }

@@ -43,8 +43,8 @@ keeps_ha(const Tree *tree, const CorosyncConf *old, const CorosyncConf *fresh, G
 
     return resources == NULL || resources[0] == '\0' || !fits_ha(tree, old, NULL)
            || fits_ha(tree, fresh, error)
-           || q_prefix_error(error, "HA would stop (or take its guests out of 'ha/resources.cfg' "
-                                    "first): ");
+           || q_prefix_error(error,
+                             "HA would stop (or remove its VMs from 'ha/resources.cfg' first): ");
 }
 
 bool
@@ -67,7 +67,7 @@ cfs_guard_content(const Tree *tree, const char *path, GBytes *content, const cha
     g_autoptr(CorosyncConf) fresh = NULL;
     if (!corosync_conf_check_change(old_text, new_text, node, &fresh, error)
         || (old_text != NULL && !keeps_ha(tree, old, fresh, error))) {
-        return q_prefix_error(error, "'%s' stays as it is: ", path);
+        return q_prefix_error(error, "refusing to change '%s': ", path);
     }
     update_if_version(update, path, present != NULL ? present->version : 0);
     return true;
@@ -78,8 +78,8 @@ cfs_guard_remove(const char *path, bool local, GError **error)
 {
     return local || strcmp(path, CFS_GUARDED_PATH) != 0
            || q_set_error(error, Q_ERROR_DENIED,
-                          "'%s' stays where it is: without it every node would be a cluster of its "
-                          "own; a node leaves by 'pvecm leave' or 'pvecm delnode'",
+                          "refusing to remove '%s': every node would become a cluster of its own; "
+                          "use 'pvecm leave' or 'pvecm delnode'",
                           path);
 }
 

@@ -133,9 +133,9 @@ tell_disk_error(CfsHost *host)
     g_autofree char *why = cfs_store_error(host->store);
 
     if (g_strcmp0(why, host->disk_error) != 0) {
-        q_err("the disk fails; this node announces nothing as durable until it works again, and "
-              "tries each second (if '%s' is full, make room there: for twice the database): %s",
-              host->folder, why != NULL ? why : "no reason known");
+        q_err("cannot write the database; this node acknowledges no writes until it can, and "
+              "retries every second (if '%s' is full, free twice the size of the database): %s",
+              host->folder, why != NULL ? why : "unknown reason");
         g_free(host->disk_error);
         host->disk_error = g_steal_pointer(&why);
     }
@@ -270,7 +270,8 @@ cfs_outcome_error(const CfsOutcome *outcome, const char *what)
     }
     if (outcome->timed_out && code == UPDATE_CANCELLED) {
         return g_error_new(Q_ERROR, Q_ERROR_TIMEOUT,
-                           "%s: nothing was done: the cluster did not come to it in time", what);
+                           "%s: timed out before the cluster processed it; nothing was changed",
+                           what);
     }
     return g_error_new(Q_ERROR, update_code_error(code), "%s: %s", what, update_code_text(code));
 }
@@ -443,7 +444,7 @@ cfs_host_begin_anew(CfsHost *host)
 
     close_core(host);
     if (!cfs_host_open_core(host, on_persisted, &error)) {
-        q_err("cannot go on: %s", error->message);
+        q_err("cannot continue: %s", error->message);
         q_log_queue_flush();
         abort(); /* nobody may look at what is gone; the supervisor starts us again */
     }

@@ -137,7 +137,8 @@ cfs_host_keep_name(CfsHost *host, GPtrArray *entries)
     if (listed == NULL || id_in(text, host->node) != 0 || id_in(text, listed) == 0) {
         return false;
     }
-    q_warn("this host is called '%s' now; in its cluster it goes on as '%s'", host->node, listed);
+    q_warn("the host name is now '%s'; the node keeps the name '%s' in its cluster", host->node,
+           listed);
     g_free(host->node);
     host->node = g_strdup(listed);
     return true;
@@ -178,7 +179,7 @@ follow_config(gpointer data)
 
     host->follow_source = 0;
     if (must_begin_anew(host)) {
-        q_notice("this node has become a cluster");
+        q_notice("this node has created a cluster");
         cfs_host_begin_anew(host);
     } else if (!replica_alone(host->replica) && host->main_group == NULL) {
         host->partial_partition = partial_partition_new();

@@ -16,7 +16,7 @@ mark_suspect(const CfsHost *host)
 
     if (host->suspect_path != NULL
         && !q_file_write_atomic(host->suspect_path, "", 0, 0600, &error)) {
-        q_warn("should this process end before the disk works again: %s", error->message);
+        q_warn("if this process exits before the disk works again: %s", error->message);
     }
 }
 
@@ -40,10 +40,10 @@ log_notice(CfsHost *host, NoticeKind kind, uint32_t node, uint64_t number, const
         q_info("membership changed: epoch %" G_GUINT64_FORMAT " is over", number);
         break;
     case NOTICE_NO_MAJORITY:
-        q_warn("no quorum: reads only; missing: %s", text);
+        q_warn("no quorum, /etc/pve is read-only: %s", text);
         break;
     case NOTICE_LEARNER:
-        q_warn("this node follows but does not count: %s", text);
+        q_warn("this node synchronizes, but has no vote: %s", text);
         break;
     case NOTICE_SYNC_BEGIN:
         q_info("catching up from node %u, %s", node, text);
@@ -52,13 +52,13 @@ log_notice(CfsHost *host, NoticeKind kind, uint32_t node, uint64_t number, const
         q_info("caught up, %" G_GUINT64_FORMAT " bytes received", number);
         break;
     case NOTICE_TAIL_DISCARDED:
-        q_warn(
-            "changes after %" G_GUINT64_FORMAT " that never had a majority are given up; where the "
-            "cluster cannot give them back, the database as it was is kept in its folder backup/",
-            number);
+        q_warn("discarding the changes after %" G_GUINT64_FORMAT
+               " that never reached a majority; where the cluster cannot restore them, the old "
+               "database is kept in its directory backup/",
+               number);
         break;
     case NOTICE_DIVERGED:
-        q_warn("heard another order of messages than the majority: leaving, joining again");
+        q_warn("received messages in a different order than the majority: leaving and rejoining");
         break;
     case NOTICE_DISK_BAD:
         host->disk_bad = true;
@@ -68,7 +68,7 @@ log_notice(CfsHost *host, NoticeKind kind, uint32_t node, uint64_t number, const
         host->disk_bad = false;
         unmark_suspect(host);
         g_clear_pointer(&host->disk_error, g_free);
-        q_notice("the disk works again: the database was written anew");
+        q_notice("the disk works again: the database was rewritten");
         break;
     case NOTICE_CONFIG:
         q_info("voters: %s", text);

@@ -37,8 +37,8 @@ read_own_conf(const CfsHost *host, char **text, GError **error)
     g_autoptr(CorosyncConf) conf = found != NULL ? corosync_conf_parse(found, &why) : NULL;
     if (found != NULL && conf == NULL) {
         q_set_error(error, Q_ERROR_CONFLICT,
-                    "there is no database yet, and '%s' does not tell whether this node is in a "
-                    "cluster: %s; take the file from another member, or remove it",
+                    "there is no database yet, and '%s' does not show whether this node is in a "
+                    "cluster: %s; copy the file from another member, or remove it",
                     CFS_HOST_COROSYNC_CONF, why->message);
     }
     if (conf == NULL) {
@@ -123,8 +123,8 @@ give_up_damaged(CfsHost *host, const GError *damage)
         q_err("the database is damaged, and could not be set aside: %s", error->message);
         return false;
     }
-    q_err("the database is damaged: %s. It is kept as '%s'; this node gets everything from the "
-          "other members, and counts again when it has it",
+    q_err("the database is damaged: %s. It is kept as '%s'; this node resynchronizes from the "
+          "other members, and then votes again",
           damage->message, copy);
     return true;
 }
@@ -136,8 +136,8 @@ add_way_out(const CfsHost *host, GError *damage)
 
     damage->message = g_strdup_printf(
         "the database is damaged, and nothing was changed: %s. If this node is in a cluster, move "
-        "'%s/config.db' and its -wal away and start again: everything comes from the others. If it "
-        "is alone, put a copy in its place ('%s/backup' may have one)",
+        "'%s/config.db' and its -wal away and restart: it resynchronizes from the others. If it is "
+        "a single node, restore a copy ('%s/backup' may have one)",
         what, host->folder, host->folder);
 }
 

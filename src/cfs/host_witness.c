@@ -105,13 +105,13 @@ read_answer(Asked *asked, JsonObject *answer)
     asked->granted = strcmp(verdict, "granted") == 0;
     asked->others = strcmp(verdict, "others") == 0;
     if (asked->others) {
-        asked->text = g_strdup_printf("has given its word to others (epoch %" G_GUINT64_FORMAT ")",
-                                      asked->epoch);
+        asked->text = g_strdup_printf(
+            "has granted quorum to other nodes (epoch %" G_GUINT64_FORMAT ")", asked->epoch);
     } else if (strcmp(verdict, "old") == 0) {
-        asked->text = g_strdup("was put back to an old copy of itself, and has forgotten that it "
-                               "gave its word to others: they have to be there, too");
+        asked->text = g_strdup("was restored from an old copy and has lost its grant of quorum to "
+                               "other nodes: those nodes must be online too");
     } else if (!asked->granted && strcmp(verdict, "low") != 0) {
-        asked->text = g_strdup("does not serve this cluster any more: 'pvecm qdevice setup'");
+        asked->text = g_strdup("no longer serves this cluster: run 'pvecm qdevice setup'");
     }
 }
 
@@ -126,7 +126,7 @@ ask(GTask *task, gpointer source, gpointer data, GCancellable *cancellable)
     if (answer != NULL) {
         read_answer(asked, answer);
     } else {
-        asked->text = g_strdup_printf("does not answer: %s", error->message);
+        asked->text = g_strdup_printf("does not respond: %s", error->message);
     }
     g_task_return_boolean(task, TRUE);
 }
@@ -159,7 +159,7 @@ on_answered(GObject *source, GAsyncResult *result, gpointer data)
         if (asked->text != NULL) {
             q_warn("the witness %s", asked->text);
         } else {
-            q_notice("the witness answers (epoch %" G_GUINT64_FORMAT ")", asked->epoch);
+            q_notice("the witness responds (epoch %" G_GUINT64_FORMAT ")", asked->epoch);
         }
         g_free(host->witness_said);
         host->witness_said = g_strdup(asked->text);
@@ -212,9 +212,9 @@ cfs_host_ask_witness(CfsHost *host, const ReplicaEffect *effect)
     asked->question = question_of(effect);
     asked->identity = tree != NULL ? identity_of(tree, host->node) : NULL;
     if (asked->identity == NULL) {
-        asked->text =
-            g_strdup_printf("cannot be asked: %s", tree == NULL ? WITNESS_FILE " does not name it"
-                                                                : "this node has no certificate");
+        asked->text = g_strdup_printf("cannot be contacted: %s",
+                                      tree == NULL ? WITNESS_FILE " does not name it"
+                                                   : "this node has no certificate");
         g_idle_add_full(G_PRIORITY_DEFAULT, on_unconfigured, g_object_ref(task), g_object_unref);
         return;
     }

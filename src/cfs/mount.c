@@ -67,7 +67,8 @@ on_readable(gint fd, GIOCondition condition, gpointer data)
             break;
         }
         if (length <= 0 || fuse_session_exited(mount->session)) {
-            q_err("'%s' was unmounted by somebody else: ending, so that it is mounted again",
+            q_err("'%s' was unmounted by another process: exiting, so that the restart mounts it "
+                  "again",
                   mount->path);
             mount->source = 0;
             q_loop_quit(EXIT_UNMOUNTED);
@@ -145,7 +146,7 @@ static void
 clear_leftovers(const char *path)
 {
     for (int i = 0; i < LEFTOVER_MAX && is_fuse_mount(path); i++) {
-        q_info("unmounting what a dead predecessor left on '%s'", path);
+        q_info("unmounting the stale mount on '%s'", path);
         if (umount2(path, MNT_DETACH | MNT_FORCE) != 0 && umount2(path, MNT_DETACH) != 0) {
             q_warn("cannot unmount '%s': %s", path, g_strerror(errno));
             return;
@@ -166,7 +167,7 @@ check_mountpoint(const char *path, GError **error)
     }
     return S_ISDIR(st.st_mode)
            || q_set_error(error, Q_ERROR_INVALID,
-                          "mount point '%s' is no folder: move it away and start again", path);
+                          "mount point '%s' is not a directory: move it away and restart", path);
 }
 
 static bool
@@ -178,13 +179,13 @@ open_session(CfsMount *mount, GError **error)
     mount->session = fuse_session_new(&args, &operations, sizeof operations, mount);
     fuse_opt_free_args(&args);
     if (mount->session == NULL) {
-        return q_set_error(error, Q_ERROR_INTERNAL, "libfuse refuses our options");
+        return q_set_error(error, Q_ERROR_INTERNAL, "libfuse rejected the mount options");
     }
     if (fuse_session_mount(mount->session, mount->path) != 0) {
         g_clear_pointer(&mount->session, fuse_session_destroy);
         return q_set_error(error, Q_ERROR_IO,
-                           "cannot mount '%s': is /dev/fuse there ('modprobe fuse'), and may this "
-                           "process mount?",
+                           "cannot mount '%s': check that /dev/fuse exists ('modprobe fuse') and "
+                           "that this process may mount",
                            mount->path);
     }
     int fd = fuse_session_fd(mount->session);

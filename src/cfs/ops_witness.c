@@ -43,11 +43,12 @@ cfs_op_recover(CfsRequest *request, gpointer data)
     const char *const *list = (const char *const *)lost->pdata;
     g_autofree char *refusal = replica_recover_refusal(cfs_host_replica(daemon->host), list);
     if (refusal != NULL) {
-        cfs_request_refuse(request, g_error_new(Q_ERROR, Q_ERROR_BUSY, "no recovery: %s", refusal));
+        cfs_request_refuse(request,
+                           g_error_new(Q_ERROR, Q_ERROR_BUSY, "recovery refused: %s", refusal));
         return;
     }
     g_autofree char *text = g_strjoinv(", ", (char **)lost->pdata);
-    q_warn("forced recovery: a new lineage begins here; lost for good, it is said: %s", text);
+    q_warn("forced recovery: starting a new lineage; declared permanently lost: %s", text);
     cfs_host_feed(daemon->host,
                   &(ReplicaInput){ .kind = REPLICA_RECOVER, .recover = { .lost = list } });
     cfs_request_ok(request, json_object_new());

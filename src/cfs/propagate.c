@@ -59,8 +59,8 @@ is_newer(const Job *job, const char *present)
         return false;
     }
     if (version < host_version) {
-        q_warn("'%s' has version %" G_GINT64_FORMAT ", the cluster's file only %" G_GINT64_FORMAT
-               ": left as it is",
+        q_warn("'%s' has version %" G_GINT64_FORMAT ", but the cluster's file has %" G_GINT64_FORMAT
+               ": not replacing it",
                job->path, host_version, version);
         return false;
     }
@@ -100,9 +100,9 @@ propagate_thread(GTask *task, gpointer source, gpointer data, GCancellable *canc
 
     if (is_newer(job, present)) {
         if (!q_file_write_atomic(job->path, job->text, strlen(job->text), 0644, &error)) {
-            q_err("corosync.conf did not reach the host: %s", error->message);
+            q_err("cannot write corosync.conf to the host: %s", error->message);
         } else {
-            q_notice("'%s' is written anew from the cluster's file", job->path);
+            q_notice("updated '%s' from the cluster's file", job->path);
         }
         g_autofree char *advice = corosync_conf_restart_advice(present, job->text);
         if (error == NULL && advice != NULL) {
@@ -113,7 +113,7 @@ propagate_thread(GTask *task, gpointer source, gpointer data, GCancellable *canc
             reload_all();
         }
     } else if (job->make_up && is_unread(job, present)) {
-        q_notice("Corosync still runs with an older '%s': it is told to reload", job->path);
+        q_notice("Corosync still runs with an older '%s': reloading it", job->path);
         reload_all();
     }
     g_task_return_boolean(task, TRUE);

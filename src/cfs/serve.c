@@ -62,7 +62,7 @@ settle_name(const char *node)
     g_autoptr(GError) error = NULL;
 
     if (!q_file_write_atomic(Q_NODE_FILE, node, strlen(node), 0644, &error)) {
-        q_warn("this node's name is not settled: %s", error->message);
+        q_warn("cannot determine this node's name: %s", error->message);
     }
 }
 

@@ -139,13 +139,13 @@ cfs_peer_send(CfsPeer *peer, JsonObject *message)
     }
     CfsFrame *frame = cfs_frame_new(message, &error);
     if (frame == NULL) {
-        q_warn("control socket: cannot answer %s: %s", cfs_peer_program(peer), error->message);
+        q_warn("control socket: cannot respond to %s: %s", cfs_peer_program(peer), error->message);
         peer_close(peer);
         return;
     }
     g_queue_push_tail(&peer->outgoing, frame);
     if (g_queue_get_length(&peer->outgoing) > OUTGOING_MAX) {
-        q_warn("control socket: %s (pid %d) does not read its answers: cut off",
+        q_warn("control socket: disconnecting %s (pid %d), which does not read its responses",
                cfs_peer_program(peer), peer->cred.pid);
         peer_close(peer);
         return;
@@ -167,7 +167,7 @@ cfs_peer_slow(const CfsPeer *peer)
 const char *
 cfs_peer_program(const CfsPeer *peer)
 {
-    return peer->program != NULL ? peer->program : "a program that has not greeted";
+    return peer->program != NULL ? peer->program : "an unidentified program";
 }
 
 pid_t
@@ -315,7 +315,7 @@ handle_request(CfsPeer *peer, CfsFrame *frame)
     peer->in_flight++;
     if (op == NULL) {
         cfs_request_refuse(
-            request, g_error_new(Q_ERROR, Q_ERROR_UNSUPPORTED, "no operation '%s' here", name));
+            request, g_error_new(Q_ERROR, Q_ERROR_UNSUPPORTED, "unknown operation '%s'", name));
     } else if (op->right == CFS_OP_ROOT && !peer->root) {
         cfs_request_refuse(request,
                            g_error_new(Q_ERROR, Q_ERROR_DENIED, "'%s' is for root only", name));
@@ -337,7 +337,7 @@ read_messages(CfsPeer *peer)
         }
         if (result != CFS_FRAME_DONE) {
             if (result == CFS_FRAME_BAD) {
-                q_warn("control socket: %s (pid %d) is cut off: %s", cfs_peer_program(peer),
+                q_warn("control socket: disconnecting %s (pid %d): %s", cfs_peer_program(peer),
                        peer->cred.pid, error->message);
             }
             peer_close(peer);

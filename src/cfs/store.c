@@ -109,8 +109,7 @@ commit_batch(CfsStore *store, GPtrArray *batch, GError **error)
 {
     if (store->file == NULL) {
         return q_set_error(error, Q_ERROR_IO,
-                           "database '%s' is not believed after an error, and waits to be written "
-                           "anew",
+                           "database '%s' is not trusted after an error, and waits to be rewritten",
                            store->path);
     }
     bool ok = store_file_begin(store->file, error);
@@ -135,7 +134,7 @@ keep_aside(CfsStore *store)
      * can be kept. */
     StoreFile *file = store->file != NULL ? store->file : store_file_open(store->path, &error);
     if (file == NULL || !store_file_keep(file, "discarded", &error)) {
-        q_warn("what the cluster discards could not be kept aside: %s", error->message);
+        q_warn("cannot back up the changes that the cluster discards: %s", error->message);
     }
     if (file != NULL && file != store->file) {
         store_file_doubt(file);
@@ -255,8 +254,8 @@ take_lock(const char *folder, GError **error)
 
     if (lock == NULL && g_error_matches(why, Q_ERROR, Q_ERROR_BUSY)) {
         q_set_error(error, Q_ERROR_BUSY,
-                    "another cluster filesystem daemon holds '%s'; end it first (pmxcfs of Proxmox "
-                    "VE counts too)",
+                    "another cluster filesystem daemon holds '%s'; stop it first (this includes "
+                    "pmxcfs of Proxmox VE)",
                     path);
     } else if (lock == NULL) {
         g_propagate_error(error, g_steal_pointer(&why));

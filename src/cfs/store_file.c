@@ -281,9 +281,9 @@ load_entry(CfsLoaded *loaded, sqlite3_stmt *row, GError **error)
     }
     if (name == NULL || strlen(name) != (size_t)sqlite3_column_bytes(row, 6)
         || (type != TREE_DIR && type != TREE_FILE) || (type == TREE_DIR && has_data)) {
-        return q_set_error(error, Q_ERROR_INVALID,
-                           "row %" G_GINT64_FORMAT " of table 'tree' is no file and no folder",
-                           inode);
+        return q_set_error(
+            error, Q_ERROR_INVALID,
+            "row %" G_GINT64_FORMAT " of table 'tree' is neither a file nor a directory", inode);
     }
     g_ptr_array_add(loaded->entries,
                     tree_entry_new(inode, sqlite3_column_int64(row, 1),
@@ -471,7 +471,7 @@ is_still_there(StoreFile *file, GError **error)
 
     return (is_same_file(&file->main, file->path) && is_same_file(&file->log, log))
            || q_set_error(error, Q_ERROR_IO,
-                          "database '%s': somebody removed or replaced the file or its -wal",
+                          "database '%s': the file or its -wal was removed or replaced",
                           file->path);
 }
 
@@ -656,7 +656,7 @@ store_file_keep(StoreFile *file, const char *why, GError **error)
     if (sqlite3_prepare_v2(file->db, "VACUUM INTO ?1", -1, &copy, NULL) != SQLITE_OK
         || sqlite3_bind_text(copy, 1, path, -1, SQLITE_STATIC) != SQLITE_OK
         || sqlite3_step(copy) != SQLITE_DONE) {
-        set_sql_error(file, error, "cannot be copied aside");
+        set_sql_error(file, error, "cannot be backed up");
         unlink(path);
         return false;
     }

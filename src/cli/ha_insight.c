@@ -45,8 +45,8 @@ ha_show_explain(const CliCall *call, JsonNode *answer)
     JsonObject *row = json_node_get_object(answer);
     JsonArray *why = q_json_array(row, "why"), *waits = q_json_array(row, "waits");
 
-    printf("%s: %s on %s, asked for: %s\n", q_json_string(row, "sid", ""),
-           q_json_string(row, "state", "not taken up"), q_json_string(row, "node", "no node"),
+    printf("%s: %s on %s, requested: %s\n", q_json_string(row, "sid", ""),
+           q_json_string(row, "state", "not managed yet"), q_json_string(row, "node", "no node"),
            q_json_string(row, "request", "nothing"));
     for (guint i = 0; why != NULL && i < json_array_get_length(why); i++) {
         printf("  %s\n", json_array_get_string_element(why, i));
@@ -58,7 +58,7 @@ ha_show_explain(const CliCall *call, JsonNode *answer)
     print_verdicts(row, "  ");
     if (q_json_array(row, "decisions") != NULL
         && json_array_get_length(q_json_array(row, "decisions")) > 0) {
-        printf("last decisions about it:\n");
+        printf("recent decisions:\n");
         print_decisions(q_json_array(row, "decisions"));
     }
     return 0;
@@ -139,7 +139,7 @@ print_time(JsonObject *answer)
     if (parts == NULL || json_array_get_length(parts) == 0) {
         return;
     }
-    printf("all that can be placed runs again after about %.1f s:\n",
+    printf("all resources that can be placed run again after about %.1f s:\n",
            json_object_get_double_member(time, "seconds"));
     for (guint i = 0; i < json_array_get_length(parts); i++) {
         JsonObject *part = json_array_get_object_element(parts, i);
@@ -154,17 +154,17 @@ ha_show_what_if(const CliCall *call, JsonNode *node)
     JsonObject *answer = json_node_get_object(node);
     JsonArray *rules = q_json_array(answer, "rules");
 
-    printf("Nothing is changed: this is what would happen.\n");
+    printf("Prediction only; nothing is changed.\n");
     if (!q_json_bool(answer, "quorate", true)) {
-        printf("No majority of votes would remain: the nodes that are left decide nothing, and end "
-               "what runs under their leases.\n");
+        printf("No majority of votes would remain: the remaining nodes make no decisions, and "
+               "their HA VMs do not keep running.\n");
     }
     for (guint i = 0; rules != NULL && i < json_array_get_length(rules); i++) {
         JsonObject *rule = json_array_get_object_element(rules, i);
         printf("rule '%s' would not be in force: %s\n", q_json_string(rule, "rule", ""),
                q_json_string(rule, "text", ""));
     }
-    print_moves(answer, "pending", "under way anyway:");
+    print_moves(answer, "pending", "in progress anyway:");
     print_moves(answer, "moves", "moves:");
     if (json_array_get_length(q_json_array(answer, "moves")) == 0) {
         printf("no moves\n");
@@ -174,8 +174,8 @@ ha_show_what_if(const CliCall *call, JsonNode *node)
     print_loads(answer);
     print_time(answer);
     if (!q_json_bool(answer, "settled", true)) {
-        printf(
-            "Services still moved when the look was given up: do rules contradict each other?\n");
+        printf("Resources were still migrating when the prediction ended: check for rules that "
+               "contradict each other.\n");
     }
     return 0;
 }
@@ -190,8 +190,8 @@ int
 ha_show_history(const CliCall *call, JsonNode *answer)
 {
     if (json_array_get_length(json_node_get_array(answer)) == 0) {
-        fprintf(stderr, "no such decision is on record; each master keeps its own last 1000, and "
-                        "one that is away is not asked\n");
+        fprintf(stderr, "no such decision is recorded; each master keeps its own last 1000, and "
+                        "offline nodes are not queried\n");
     }
     print_decisions(json_node_get_array(answer));
     return 0;
@@ -208,7 +208,7 @@ print_loss(JsonObject *loss)
     }
     printf(":%s\n", q_json_bool(loss, "quorate", true)
                         ? ""
-                        : " no majority is left, guests under HA end everywhere");
+                        : " no majority remains, so no HA VM keeps running");
     for (guint i = 0; i < json_array_get_length(unplaced); i++) {
         JsonObject *row = json_array_get_object_element(unplaced, i);
         printf("  %s does not run: %s\n", q_json_string(row, "sid", ""),

@@ -83,15 +83,17 @@ show_move(const CliCall *call, JsonNode *answer)
 
     for (guint i = 0; blocking != NULL && i < json_array_get_length(blocking); i++) {
         JsonObject *other = json_array_get_object_element(blocking, i);
-        fprintf(stderr, "%s cannot go to node '%s': it has to be apart from %s, which is there\n",
-                sid, node, q_json_string(other, "sid", ""));
+        fprintf(
+            stderr,
+            "cannot migrate %s to node '%s': it must be kept separate from %s, which is there\n",
+            sid, node, q_json_string(other, "sid", ""));
     }
     if (blocking != NULL) {
         return 1;
     }
     printf("requested: %s to node '%s'\n", sid, node);
     for (guint i = 0; along != NULL && i < json_array_get_length(along); i++) {
-        printf("goes along: %s\n", json_array_get_string_element(along, i));
+        printf("also migrated: %s\n", json_array_get_string_element(along, i));
     }
     return 0;
 }
@@ -152,6 +154,6 @@ static const CliCommand commands[] = {
 
 const CliProgram cli_ha_manager = {
     .name = "ha-manager",
-    .doc = "Keep guests running: services, rules, the managers' state.",
+    .doc = "Manage high availability: resources, rules and status.",
     .commands = commands,
 };

@@ -315,7 +315,7 @@ pvesh_run(int argc, char **argv)
 
 const CliProgram cli_pvesh = {
     .name = "pvesh",
-    .doc = "Every method of the API by its path, as root of this node.",
+    .doc = "Call any API method by its path, as root on this node.",
     .run = pvesh_run,
     .usage = usage_text,
 };

@@ -64,8 +64,8 @@ tell_diverged(const CliCall *call)
         g_autofree char *time = time_text(q_json_int(set, "time", 0));
 
         fprintf(stderr,
-                "WARN: what guest %" G_GINT64_FORMAT " had on this node alone was set aside at %s "
-                "as %s: pvesr diverged list|export|discard\n",
+                "WARN: data of VM %" G_GINT64_FORMAT " that only this node had was set aside at %s "
+                                                     "as %s: pvesr diverged list|export|discard\n",
                 q_json_int(set, "vmid", 0), time, q_json_string(set, "name", ""));
     }
 }
@@ -157,6 +157,6 @@ static const CliCommand commands[] = {
 
 const CliProgram cli_pvesr = {
     .name = "pvesr",
-    .doc = "replication of guests' disks",
+    .doc = "Manage the replication of VM disks.",
     .commands = commands,
 };

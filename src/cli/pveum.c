@@ -28,7 +28,8 @@ tell_wrong(JsonObject *raw, GError **error)
 static int
 show_unlocked(const CliCall *call, JsonNode *answer)
 {
-    printf("%s\n", json_node_get_int(answer) != 0 ? "was locked, is open again" : "was not locked");
+    printf("%s\n",
+           json_node_get_int(answer) != 0 ? "was locked, is now unlocked" : "was not locked");
     return 0;
 }
 
@@ -88,5 +89,5 @@ static const CliCommand commands[] = {
 /* clang-format on */
 
 const CliProgram cli_pveum = { .name = "pveum",
-                               .doc = "users and permissions",
+                               .doc = "Manage users and permissions.",
                                .commands = commands };

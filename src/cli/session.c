@@ -35,7 +35,7 @@ ask_secret(const char *prompt, GError **error)
     tcsetattr(STDIN_FILENO, TCSAFLUSH, &before);
     fputc('\n', stderr);
     if (!got) {
-        q_set_error(error, Q_ERROR_INVALID, "%s: no answer", prompt);
+        q_set_error(error, Q_ERROR_INVALID, "%s: no input", prompt);
         return NULL;
     }
     line[strcspn(line, "\n")] = '\0';

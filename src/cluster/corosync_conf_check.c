@@ -50,7 +50,7 @@ check_number(const CorosyncConf *conf, const char *key, uint64_t min, uint64_t m
     uint64_t number;
 
     if (text != NULL && !conf_number(text, min, max, &number))
-        complain(errors, "totem: %s '%s' is no number from %" G_GUINT64_FORMAT, key, text, min);
+        complain(errors, "totem: %s '%s' is not a number from %" G_GUINT64_FORMAT, key, text, min);
 }
 
 static void
@@ -69,7 +69,7 @@ check_totem(const CorosyncConf *conf, GPtrArray *errors, GPtrArray *warnings)
     if (corosync_conf_cluster_name(conf)[0] == '\0')
         complain(errors, "totem: cluster_name is missing");
     if (corosync_conf_version(conf) == 0)
-        complain(errors, "totem: config_version must be a number from 1");
+        complain(errors, "totem: config_version must be a number of at least 1");
     check_number(conf, "token", 1, G_MAXINT32, errors);
     check_number(conf, "token_coefficient", 0, G_MAXINT32, errors);
     if (transport != NULL && strcmp(transport, "knet") != 0)
@@ -96,11 +96,11 @@ check_node(const ConfBlock *block, GPtrArray *errors)
         return;
     }
     if (conf_block_get(block, "name") != NULL && !corosync_node_name_ok(node.name))
-        complain(errors, "nodelist: '%s' is no valid node name", node.name);
+        complain(errors, "nodelist: '%s' is not a valid node name", node.name);
     if (node.id == 0)
-        complain(errors, "node '%s': nodeid must be a number from 1", node.name);
+        complain(errors, "node '%s': nodeid must be a number of at least 1", node.name);
     if (votes != NULL && !conf_number(votes, 0, G_MAXINT32, &number))
-        complain(errors, "node '%s': quorum_votes '%s' is no number", node.name, votes);
+        complain(errors, "node '%s': quorum_votes '%s' is not a number", node.name, votes);
     if (!linked)
         complain(errors, "node '%s' has no address (ring0_addr)", node.name);
     for (int i = 0; i < COROSYNC_LINKS; i++)
@@ -123,7 +123,7 @@ check_pair(const CorosyncNode *a, const CorosyncNode *b, GPtrArray *errors)
         complain(errors, "nodes '%s' and '%s' have the same nodeid %u", a->name, b->name, a->id);
     for (int i = 0; i < COROSYNC_LINKS; i++) {
         if ((a->addr[i] == NULL) != (b->addr[i] == NULL))
-            complain(errors, "link %d: node '%s' has no address on it, node '%s' has", i,
+            complain(errors, "link %d: node '%s' has no address on it, but node '%s' has one", i,
                      a->addr[i] == NULL ? a->name : b->name,
                      a->addr[i] == NULL ? b->name : a->name);
         for (int k = 0; k < COROSYNC_LINKS; k++)
@@ -283,8 +283,8 @@ check_identities(const CorosyncConf *old, const CorosyncConf *fresh, GError **er
             const CorosyncNode *is = &g_array_index(after, CorosyncNode, k);
             if ((was->id == is->id) != (strcmp(was->name, is->name) == 0))
                 return q_set_error(error, Q_ERROR_INVALID,
-                                   "node '%s' has nodeid %u and node '%s' %u: an id stays with its "
-                                   "name; remove the node and add it again",
+                                   "node '%s' has nodeid %u and node '%s' %u: a node's ID cannot "
+                                   "change; remove the node and add it again",
                                    was->name, was->id, is->name, is->id);
         }
     }
@@ -341,11 +341,10 @@ check_plain(const char *text, GError **error)
 
     for (int i = 0; lines[i] != NULL; i++)
         if (*g_strchug(lines[i]) != '#' && !g_str_is_ascii(lines[i]))
-            return q_set_error(
-                error, Q_ERROR_INVALID,
-                "corosync.conf, line %d: outside of comments only ASCII is possible: "
-                "look for a byte order mark or a no-break space",
-                i + 1);
+            return q_set_error(error, Q_ERROR_INVALID,
+                               "corosync.conf, line %d: only ASCII is allowed outside of comments: "
+                               "check for a byte order mark or a no-break space",
+                               i + 1);
     return true;
 }
 
@@ -358,7 +357,7 @@ corosync_conf_check_change(const char *old_text, const char *new_text, const cha
     if (conf == NULL || !check_plain(new_text, error) || !corosync_conf_check(conf, NULL, error))
         return false;
     if (own_name != NULL && !corosync_conf_node(conf, own_name, NULL))
-        return q_set_error(error, Q_ERROR_INVALID, "corosync.conf: this node, '%s', is not in it",
+        return q_set_error(error, Q_ERROR_INVALID, "corosync.conf: this node, '%s', is not listed",
                            own_name);
     /* An old file that does not parse is what the new one repairs. */
     old = old_text != NULL ? corosync_conf_parse(old_text, NULL) : NULL;
@@ -366,11 +365,11 @@ corosync_conf_check_change(const char *old_text, const char *new_text, const cha
         if (corosync_conf_version(conf) <= corosync_conf_version(old))
             return q_set_error(error, Q_ERROR_INVALID,
                                "corosync.conf: config_version %" G_GINT64_FORMAT
-                               " is not higher than the present %" G_GINT64_FORMAT,
+                               " is not higher than the current %" G_GINT64_FORMAT,
                                corosync_conf_version(conf), corosync_conf_version(old));
         if (strcmp(corosync_conf_cluster_name(conf), corosync_conf_cluster_name(old)) != 0)
             return q_set_error(error, Q_ERROR_INVALID,
-                               "corosync.conf: cluster_name '%s' cannot become '%s'",
+                               "corosync.conf: cluster_name cannot change from '%s' to '%s'",
                                corosync_conf_cluster_name(old), corosync_conf_cluster_name(conf));
         if (!check_identities(old, conf, error))
             return q_prefix_error(error, "corosync.conf: ");

@@ -146,7 +146,7 @@ on_readable(gint fd, GIOCondition condition, gpointer data)
         return G_SOURCE_CONTINUE; /* close_handle() has removed this source */
     }
     if (status != CS_OK && status != CS_ERR_TRY_AGAIN) {
-        q_warn("group %s: lost Corosync (%s)", cpg->group, cs_strerror(status));
+        q_warn("group %s: lost the connection to Corosync (%s)", cpg->group, cs_strerror(status));
         group_lost(cpg);
     }
     return G_SOURCE_CONTINUE;

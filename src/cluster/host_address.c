@@ -101,11 +101,10 @@ host_address_of(const char *name, GError **error)
     for (int i = 0; addresses[i] != NULL; i++)
         if (!is_loopback(addresses[i]) && !g_str_has_prefix(addresses[i], "fe80:"))
             return g_strdup(addresses[i]);
-    q_set_error(
-        error, Q_ERROR_NOT_FOUND,
-        "hostname '%s' has no address but loopback; put its address into /etc/hosts, or give "
-        "the address as --link0",
-        name);
+    q_set_error(error, Q_ERROR_NOT_FOUND,
+                "hostname '%s' resolves only to loopback; put its address into /etc/hosts, or give "
+                "the address as --link0",
+                name);
     return NULL;
 }
 

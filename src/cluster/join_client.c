@@ -164,7 +164,7 @@ join_client_call(JoinClient *client, const char *verb, const char *path, JsonObj
         return NULL;
     }
     if (answer == NULL || !json_object_has_member(answer, "data")) {
-        q_set_error(error, Q_ERROR_UNKNOWN, "'%s' answered without data", client->host);
+        q_set_error(error, Q_ERROR_UNKNOWN, "'%s' responded without data", client->host);
         return NULL;
     }
     return json_node_copy(json_object_get_member(answer, "data"));
@@ -183,7 +183,7 @@ join_client_login(JoinClient *client, const char *user, const char *password, GE
         return q_prefix_error(error, "login on '%s' as %s: ", client->host, user);
     JsonObject *login = JSON_NODE_HOLDS_OBJECT(data) ? json_node_get_object(data) : NULL;
     if (login == NULL || q_json_string(login, "ticket", NULL) == NULL)
-        return q_set_error(error, Q_ERROR_UNAUTHENTICATED, "login on '%s' gave no ticket",
+        return q_set_error(error, Q_ERROR_UNAUTHENTICATED, "login on '%s' returned no ticket",
                            client->host);
     if (q_json_bool(login, "NeedTFA", false))
         return q_set_error(error, Q_ERROR_UNSUPPORTED,

@@ -102,7 +102,7 @@ keep_beside(const char *path, GError **error)
     g_autofree char *kept = g_strconcat(path, KEPT_SUFFIX, NULL);
 
     return link(path, kept) == 0 || errno == EEXIST
-           || q_set_error_errno(error, errno, "keeping '%s'", path);
+           || q_set_error_errno(error, errno, "saving '%s'", path);
 }
 
 bool
@@ -127,7 +127,7 @@ restore_file(const char *path, bool had, GError **error)
         return remove_path(path, error);
     /* Not there: the step ended before it was replaced, or it is back already. */
     return rename(kept, path) == 0 || errno == ENOENT
-           || q_set_error_errno(error, errno, "putting '%s' back", path);
+           || q_set_error_errno(error, errno, "restoring '%s'", path);
 }
 
 /* ------------------------------------------------------------------ the database */

@@ -132,7 +132,7 @@ join_tokens_spend(const char *text, const char *secret, int64_t now_s, GError **
     json_object_set_array_member(file, "tokens", tokens);
     if (!found) {
         q_set_error(error, Q_ERROR_DENIED,
-                    "this join token is unknown, used or over; make another one: pvecm token");
+                    "this join token is unknown, used or expired; create another one: pvecm token");
         return NULL;
     }
     return write_file(file);

@@ -31,7 +31,8 @@ show_own(const PinnedPeer *peer, GIOStream *tls, GError **error)
         return true;
     g_autoptr(GTlsCertificate) own = g_tls_certificate_new_from_pem(peer->identity, -1, &why);
     if (own == NULL)
-        return q_set_error(error, Q_ERROR_INVALID, "the certificate to show it: %s", why->message);
+        return q_set_error(error, Q_ERROR_INVALID, "cannot load the client certificate: %s",
+                           why->message);
     g_tls_connection_set_certificate(G_TLS_CONNECTION(tls), own);
     return true;
 }
@@ -85,6 +86,6 @@ pinned_tls_connect(const PinnedPeer *peer, char **shown, GError **error)
                     peer->name, seen, peer->fingerprint);
     else
         q_set_error(error, Q_ERROR_UNREACHABLE, "TLS with %s failed: %s", peer->name,
-                    why != NULL ? why->message : "no certificate shown");
+                    why != NULL ? why->message : "the peer sent no certificate");
     return NULL;
 }

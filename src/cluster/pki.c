@@ -83,7 +83,7 @@ pki_key_new(int bits, GError **error)
     if (rc == 0)
         rc = gnutls_x509_privkey_export2(key, GNUTLS_X509_FMT_PEM, &pem);
     if (rc < 0) {
-        q_set_error(error, Q_ERROR_INTERNAL, "making a key failed: %s", gnutls_strerror(rc));
+        q_set_error(error, Q_ERROR_INTERNAL, "cannot generate a key: %s", gnutls_strerror(rc));
         return NULL;
     }
     return take_text(&pem);
@@ -167,7 +167,7 @@ end_cert(gnutls_x509_crt_t crt, gnutls_x509_crt_t ca, gnutls_x509_privkey_t ca_k
     if (rc == 0)
         rc = gnutls_x509_crt_export2(crt, GNUTLS_X509_FMT_PEM, &pem);
     if (rc < 0) {
-        q_set_error(error, Q_ERROR_INTERNAL, "making a certificate failed: %s",
+        q_set_error(error, Q_ERROR_INTERNAL, "cannot create a certificate: %s",
                     gnutls_strerror(rc));
         return NULL;
     }
@@ -282,7 +282,7 @@ pki_cert_new(const char *ca_pem, const char *ca_key_pem, const char *key_pem,
     int64_t ca_end_s = gnutls_x509_crt_get_expiration_time(ca.list[0]);
     if (ca_end_s < now_s + PKI_CA_LEFT_DAYS * PKI_DAY_S) {
         q_set_error(error, Q_ERROR_INVALID,
-                    "the cluster's CA ends in less than %d days; make a new one: pvecm updatecerts",
+                    "the cluster's CA expires in less than %d days; renew it: pvecm updatecerts",
                     PKI_CA_LEFT_DAYS);
         return NULL;
     }
@@ -368,11 +368,11 @@ names_complaint(gnutls_x509_crt_t crt, const PkiSubject *subject)
             name = canonical = g_strdup_printf("IP:%s", text);
         }
         if (!g_hash_table_contains(present, name))
-            return g_strdup_printf("%s is not in it", name);
+            return g_strdup_printf("it does not cover %s", name);
         count++;
     }
     return count < g_hash_table_size(present)
-               ? g_strdup("it names addresses that are not ours any more")
+               ? g_strdup("it lists addresses that this node no longer has")
                : NULL;
 }
 
@@ -387,11 +387,11 @@ pki_cert_complaint(const char *cert_pem, const char *key_pem, const char *ca_pem
     if (!load_certs(cert_pem, &cert, &error) || !load_certs(ca_pem, &ca, &error))
         return g_strdup(error->message);
     if (!is_of_key(cert.list[0], key_pem))
-        return g_strdup("it does not belong to the key");
+        return g_strdup("it does not match the key");
     if (!is_signed_by(cert.list[0], ca.list[0]))
         return g_strdup("it is not signed by the cluster's CA");
     if (gnutls_x509_crt_get_expiration_time(cert.list[0]) < now_s + PKI_NODE_RENEW_DAYS * PKI_DAY_S)
-        return g_strdup("it ends within 30 days");
+        return g_strdup("it expires within 30 days");
     /* Before its CA was made there was no certificate: then it is the clock that is wrong. */
     if (gnutls_x509_crt_get_activation_time(cert.list[0]) > now_s
         && gnutls_x509_crt_get_activation_time(ca.list[0]) <= now_s)
@@ -408,14 +408,14 @@ pki_ca_complaint(const char *ca_pem, const char *key_pem, int64_t now_s)
     if (!load_certs(ca_pem, &ca, &error))
         return g_strdup(error->message);
     if (!is_of_key(ca.list[0], key_pem))
-        return g_strdup("it does not belong to its key");
+        return g_strdup("it does not match its key");
     if (now_s == 0)
         return NULL;
     if (gnutls_x509_crt_get_activation_time(ca.list[0]) > now_s)
         return g_strdup("it is not valid yet");
     if (gnutls_x509_crt_get_expiration_time(ca.list[0])
         < now_s + (int64_t)PKI_CA_RENEW_DAYS * PKI_DAY_S)
-        return g_strdup("it ends within two years");
+        return g_strdup("it expires within two years");
     return NULL;
 }
 

@@ -76,7 +76,7 @@ probe_send(const char *from, const char *to, uint16_t port, GError **error)
     int fd = open_udp(from, 0, to, port);
 
     if (fd < 0)
-        return q_set_error_errno(error, errno, "no UDP from %s to %s", from, to);
+        return q_set_error_errno(error, errno, "no UDP connectivity from %s to %s", from, to);
     bool large = echoed(fd, PROBE_BYTES);
     bool small = large || echoed(fd, SMALL_BYTES);
     close(fd);
@@ -88,11 +88,10 @@ probe_send(const char *from, const char *to, uint16_t port, GError **error)
             "UDP packets of %d bytes do not pass between %s and %s, small ones do; check "
             "the MTU of the network",
             PROBE_BYTES, from, to);
-    return q_set_error(
-        error, Q_ERROR_UNREACHABLE,
-        "UDP port %u of %s is not reached from %s, or not back; check addresses, cables "
-        "and firewalls",
-        port, to, from);
+    return q_set_error(error, Q_ERROR_UNREACHABLE,
+                       "UDP port %u of %s is unreachable from %s, or its replies are lost; check "
+                       "addresses, cables and firewalls",
+                       port, to, from);
 }
 
 /* ------------------------------------------------------------------ the other end */

@@ -16,7 +16,7 @@ static bool
 refused(GError **error, const char *what, cs_error_t rc)
 {
     return q_set_error(error, rc == CS_ERR_INVALID_PARAM ? Q_ERROR_INVALID : Q_ERROR_UNREACHABLE,
-                       "corosync: %s: %s; does it run?", what, cs_strerror(rc));
+                       "corosync: %s: %s; is it running?", what, cs_strerror(rc));
 }
 
 /* ------------------------------------------------------------------ reading */
@@ -260,10 +260,9 @@ quorum_status_read(GError **error)
     read_members(&services, &view, status);
     read_links(&services, status);
     if (status->flags & QUORUM_TWO_NODE)
-        g_ptr_array_add(
-            status->remarks,
-            g_strdup("two_node has no effect on the cluster filesystem: one node of two "
-                     "alone changes nothing and recovers nothing"));
+        g_ptr_array_add(status->remarks,
+                        g_strdup("two_node has no effect on the cluster filesystem: one node of "
+                                 "two can neither write nor recover VMs"));
     return g_steal_pointer(&status);
 }
 

@@ -94,11 +94,11 @@ wait_for_machine(int shell, GError **error)
 
     if (ready <= 0) {
         return q_set_error(error, Q_ERROR_TIMEOUT,
-                           "QEMU, which draws the terminal, does not answer");
+                           "the QEMU that renders the terminal does not respond");
     }
     return read(shell, &begins, 1) == 1
            || q_set_error(error, Q_ERROR_NOT_FOUND,
-                          "QEMU, which draws the terminal, does not start: see above; is "
+                          "the QEMU that renders the terminal does not start: see above; is "
                           "qemu-system-x86 installed?");
 }
 
@@ -130,13 +130,13 @@ show(Link *picture, const char *rom, const char *screen, const char *const *argv
         return false;
     }
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) {
-        return q_set_error_errno(error, errno, "cannot make a socket");
+        return q_set_error_errno(error, errno, "cannot create a socket");
     }
     shell.qemu = start_qemu(rom, screen, ends[1], width, height);
     shell.link.client = ends[0];
     close(ends[1]);
     if (shell.qemu < 0) {
-        q_set_error_errno(error, errno, "cannot start QEMU, which draws the terminal");
+        q_set_error_errno(error, errno, "cannot start the QEMU that renders the terminal");
         close(ends[0]);
         return false; /* no other function may see it: kill(-1) is everybody's end */
     }

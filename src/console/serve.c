@@ -40,7 +40,8 @@ accept_one(const char *door, GError **error)
     close(listener);
     console_socket_release(door);
     if (client < 0) {
-        q_set_error(error, Q_ERROR_TIMEOUT, "nobody came within %d s", CONSOLE_WAIT_S);
+        q_set_error(error, Q_ERROR_TIMEOUT, "no client connected to the console within %d s",
+                    CONSOLE_WAIT_S);
     }
     return client;
 }
@@ -64,10 +65,10 @@ greet(Link *link, GError **error)
         *colon = '\0';
     }
     if (colon == NULL || !link->guard->greeting(line, colon + 1, link->guard->data)) {
-        return q_set_error(error, Q_ERROR_DENIED, "the terminal showed no good ticket");
+        return q_set_error(error, Q_ERROR_DENIED, "the terminal client sent no valid ticket");
     }
     return q_write_all(link->client, "OK", 2)
-           || q_set_error(error, Q_ERROR_IO, "the client is gone");
+           || q_set_error(error, Q_ERROR_IO, "the client has disconnected");
 }
 
 /* ------------------------------------------------------------------ passing bytes */
@@ -224,7 +225,7 @@ link_run(Link *link, const char *const *argv, const char *terminal, int columns,
         _exit(127);
     }
     if (child < 0) {
-        q_set_error_errno(error, errno, "cannot make a terminal");
+        q_set_error_errno(error, errno, "cannot create a terminal");
     }
     link->is_pty = true;
     return child;

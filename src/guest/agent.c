@@ -111,7 +111,7 @@ guest_agent_trim(const GuestCall *call)
     g_autoptr(JsonNode) trimmed =
         qmp_agent(call->vmid, "guest-fstrim", NULL, true, GUEST_FREEZE_MS, &error);
     if (trimmed != NULL) {
-        guest_say(call, "the guest has trimmed its file systems");
+        guest_say(call, "the VM has trimmed its file systems");
     } else {
         guest_say(call, "WARN: the file systems are not trimmed: %s", error->message);
     }
@@ -148,8 +148,7 @@ guest_agent_thaw(const GuestCall *call)
             return;
         }
     }
-    guest_say(
-        call,
-        "WARN: the guest's file systems may still be frozen (%s): qm guest cmd %u fsfreeze-thaw",
-        error->message, call->vmid);
+    guest_say(call,
+              "WARN: the VM's file systems may still be frozen (%s): qm guest cmd %u fsfreeze-thaw",
+              error->message, call->vmid);
 }

@@ -81,7 +81,8 @@ move_balloon(const GuestBalloon *balloon)
 
     json_object_set_int_member(arguments, "value", balloon->next_mib << 20);
     if (!qmp_do(qmp, "balloon", arguments, ANSWER_MS, &error)) {
-        q_debug("VM %u: its balloon waits for the next round: %s", balloon->vmid, error->message);
+        q_debug("VM %u: cannot adjust its balloon, retrying later: %s", balloon->vmid,
+                error->message);
     }
 }
 

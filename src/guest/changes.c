@@ -363,7 +363,8 @@ keep_disk(Qmp *qmp, uint32_t vmid, JsonObject *node, const char *mark)
             continue;
         }
         if (!save(qmp, &bitmap, q_json_int(image, "virtual-size", 0), path, &error)) {
-            q_warn("VM %u: its next copy has to compare the disks: %s", vmid, error->message);
+            q_warn("VM %u: its next replication has to compare the disks: %s", vmid,
+                   error->message);
         }
     }
 }
@@ -414,7 +415,8 @@ go_on_with_disk(Qmp *qmp, uint32_t vmid, JsonObject *node, const char *mark, GPt
             && guest_changes_find(vmid, bitmap.name, mark, &path, NULL)
             && !(path != NULL ? load(qmp, &bitmap, path, &error)
                               : make_bitmap(qmp, &bitmap, NULL, &error))) {
-            q_warn("VM %u: its next copy has to compare the disks: %s", vmid, error->message);
+            q_warn("VM %u: its next replication has to compare the disks: %s", vmid,
+                   error->message);
         }
     }
 }

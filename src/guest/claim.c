@@ -63,8 +63,8 @@ guest_settle_record(const GuestCall *call, GuestRecord *record, GError **error)
     if (record->kind == GUEST_RECORD_OTHERS) {
         return q_set_error(
             error, Q_ERROR_CONFLICT,
-            "VM %u may still run on node '%s': wait until it has ended there, fence that node, or, "
-            "if you know that it is off: qm recover %u --node-is-off %s",
+            "VM %u may still run on node '%s': wait until it has stopped there, fence that node, "
+            "or, if you know that it is off: qm recover %u --node-is-off %s",
             call->vmid, record->node, call->vmid, record->node);
     }
     if (record->kind != GUEST_RECORD_OURS) {
@@ -72,8 +72,9 @@ guest_settle_record(const GuestCall *call, GuestRecord *record, GError **error)
     }
     pid_t left = wait_for_others(call->vmid);
     if (left != 0) {
-        return q_set_error(error, Q_ERROR_BUSY, "VM %u: process %d of an earlier start still lives",
-                           call->vmid, left);
+        return q_set_error(error, Q_ERROR_BUSY,
+                           "VM %u: process %d of an earlier start is still running", call->vmid,
+                           left);
     }
     if (!guest_record_remove(call->cfs, call->vmid, record->start_id, error)) {
         return false;
@@ -248,7 +249,8 @@ guest_hold_free(GuestHold *hold)
     /* What stays is cleared by the node's own look at what is on record (S43). */
     if (hold->start_id != NULL
         && !guest_record_remove(hold->call.cfs, hold->call.vmid, hold->start_id, &error)) {
-        guest_say(&hold->call, "WARN: the run record of VM %u is cleared within a minute: %s",
+        guest_say(&hold->call,
+                  "WARN: cannot record that VM %u has stopped, retrying within a minute: %s",
                   hold->call.vmid, error->message);
     }
     g_free(hold->start_id);

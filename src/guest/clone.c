@@ -65,7 +65,8 @@ check_image(const Cloning *cloning, const GuestImage *image, GError **error)
     if (!storage_can(cloning->set, image->volume, linked ? STORAGE_CAN_CLONE : STORAGE_CAN_COPY,
                      clone->snapshot)) {
         return q_set_error(error, Q_ERROR_UNSUPPORTED, "%s: '%s' cannot be %s%s", image->key,
-                           image->volume, linked ? "cloned without a copy: use --full 1" : "copied",
+                           image->volume,
+                           linked ? "cloned as a linked clone: use --full 1" : "copied",
                            clone->snapshot != NULL ? " (of a snapshot)" : "");
     }
     if (clone->snapshot != NULL
@@ -375,7 +376,8 @@ undo(Cloning *cloning, const GError *failed)
 
     bool dropped = drop_mirrors(cloning);
     if (!dropped || g_error_matches(failed, Q_ERROR, Q_ERROR_UNKNOWN) || file == NULL) {
-        guest_say(cloning->call, "WARN: it is not known whether VM %u was made: qm config %u",
+        guest_say(cloning->call,
+                  "WARN: it is unknown whether VM %u was created; check with qm config %u",
                   cloning->clone->vmid, cloning->clone->vmid);
         return;
     }
@@ -402,7 +404,7 @@ hand_over(const Cloning *cloning, GError **error)
     cfs_txn_if_run(txn, cloning->clone->vmid, NULL);
     cfs_txn_rename(txn, cloning->made->path, to);
     return cfs_txn_commit(cfs, g_steal_pointer(&txn), NULL, error)
-           || q_prefix_error(error, "VM %u was made, but on this node: ", cloning->clone->vmid);
+           || q_prefix_error(error, "VM %u was created, but on this node: ", cloning->clone->vmid);
 }
 
 /* Many are made of one at a time. A guest that runs is copied by its QEMU, for one alone. */
@@ -536,7 +538,7 @@ check_template(const GuestCall *call, const GuestFile *file, StorageSet *set, co
         }
     }
     return done < images->len || !guest_get_bool(guest_config_main(file->config), "template", false)
-           || q_set_error(error, Q_ERROR_CONFLICT, "VM %u is a template already", call->vmid);
+           || q_set_error(error, Q_ERROR_CONFLICT, "VM %u is already a template", call->vmid);
 }
 
 static bool

@@ -77,7 +77,8 @@ read_custom(StorageSet *set, const GuestSection *section, Surroundings *around, 
         }
         if (path == NULL || strcmp(content, "snippets") != 0) {
             return path != NULL
-                   && q_set_error(error, Q_ERROR_INVALID, "cicustom: '%s' is no snippet", volume);
+                   && q_set_error(error, Q_ERROR_INVALID, "cicustom: '%s' is not a snippet",
+                                  volume);
         }
         around->texts[i] = q_file_read(path, SNIPPET_MAX, NULL, error);
         if (around->texts[i] == NULL) {

@@ -147,7 +147,7 @@ target_node(const GuestCopy *copy, const char *key, const char *value, const cha
     g_autoptr(JsonObject) drive = text != NULL ? q_json_parse_object(text, -1, error) : NULL;
     JsonObject *format = drive != NULL ? q_json_object(drive, "file") : NULL;
     if (format == NULL) {
-        q_set_error(error, Q_ERROR_INTERNAL, "%s: no disk of QEMU's", key);
+        q_set_error(error, Q_ERROR_INTERNAL, "%s: QEMU has no such disk", key);
         return NULL;
     }
     json_object_ref(format);
@@ -320,7 +320,7 @@ wait_end(const GuestCopy *copy, const char *key, int wait_ms, GError **error)
         const char *name = event != NULL ? q_json_string(event, "event", "") : "";
 
         if (event == NULL) {
-            return q_set_error(error, Q_ERROR_UNKNOWN, "%s: it is not known how the copy ended: %s",
+            return q_set_error(error, Q_ERROR_UNKNOWN, "%s: the result of the copy is unknown: %s",
                                key, unheard->message);
         }
         if (data == NULL || strcmp(q_json_string(data, "device", ""), id) != 0
@@ -352,7 +352,7 @@ wait_ready(const GuestCopy *copy, const char *key, GError **error)
         if (job == NULL) {
             wait_end(copy, key, 0, &unheard); /* it has ended: only the reason may be unknown */
             return q_set_error(error, Q_ERROR_IO, "%s",
-                               unheard != NULL ? unheard->message : "the copy has ended too early");
+                               unheard != NULL ? unheard->message : "the copy ended prematurely");
         }
         int64_t done = q_json_int(job, "offset", 0), all = q_json_int(job, "len", 0);
         if (q_json_bool(job, "ready", false)) {
@@ -447,11 +447,10 @@ check_image(const GuestCopy *copy, const char *key, GError **error)
     }
     char after = at != NULL && *image != '\0' ? at[strlen(image)] : '\0';
     return (at != NULL && (after == '\0' || after == '"'))
-           || q_set_error(
-               error, Q_ERROR_CONFLICT,
-               "%s: the guest runs on another volume than its configuration names, since "
-               "moving the disk was interrupted: stop and start it first",
-               key);
+           || q_set_error(error, Q_ERROR_CONFLICT,
+                          "%s: the VM uses a different volume than its configuration names, "
+                          "because a disk move was interrupted: stop and start it first",
+                          key);
 }
 
 bool
@@ -482,8 +481,8 @@ guest_mirror_begin(const GuestCopy *copy, const char *key, const char *value, GE
     if (!ready && !guest_mirror_end(copy, key, &goes_on)) {
         g_clear_error(error);
         return q_set_error(error, Q_ERROR_UNKNOWN,
-                           "%s: the guest may still write to the new volume, which stays: %s", key,
-                           goes_on->message);
+                           "%s: keeping the new volume, because the VM may still write to it: %s",
+                           key, goes_on->message);
     }
     return ready;
 }
@@ -518,7 +517,7 @@ guest_mirror_keep(const GuestCopy *copy, const char *key, GError **error)
     }
     if (job == NULL || !q_json_bool(job, "ready", false)
         || strcmp(q_json_string(job, "io-status", "ok"), "ok") != 0) {
-        return q_set_error(error, Q_ERROR_IO, "%s: the new volume could not be written to the end",
+        return q_set_error(error, Q_ERROR_IO, "%s: the new volume could not be written completely",
                            key);
     }
     if (!end_job(copy, key, "block-job-cancel", error)) {

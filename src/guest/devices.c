@@ -63,8 +63,8 @@ check_id(const char *key, const GuestMapped *mapped, const char *found, GError *
 {
     return mapped == NULL || mapped->id == NULL || g_ascii_strcasecmp(mapped->id, found) == 0
            || q_set_error(error, Q_ERROR_NOT_FOUND,
-                          "%s: its mapping means device %s, but at '%s' this node has %s: correct "
-                          "it in /etc/pve/mapping",
+                          "%s: its mapping expects device %s, but at '%s' this node has %s: "
+                          "correct it in /etc/pve/mapping",
                           key, mapped->id, mapped->place, found);
 }
 
@@ -99,7 +99,7 @@ hand_over(const char *key, const char *address, GError **error)
     return (write_sys(override, "vfio-pci", error)
             && (present == NULL || write_sys(unbind, address, error))
             && write_sys("/sys/bus/pci/drivers_probe", address, error))
-           || q_prefix_error(error, "%s: '%s' cannot be given to a guest: ", key, address);
+           || q_prefix_error(error, "%s: cannot pass '%s' through: ", key, address);
 }
 
 /* "01:00.0" -> "0000:01:00.0"; without a function all that there are, between semicolons. */
@@ -178,10 +178,11 @@ check_pci(const char *key, const QPropertyString *pci, const GuestMapped *mapped
             return false;
         }
         if (access(group, F_OK) < 0) {
-            return q_set_error(error, Q_ERROR_UNSUPPORTED,
-                               "%s: '%s' cannot be given to a guest: the IOMMU is off: enable VT-d "
-                               "or AMD-Vi in the firmware, and intel_iommu=on on the kernel line",
-                               key, address);
+            return q_set_error(
+                error, Q_ERROR_UNSUPPORTED,
+                "%s: cannot pass '%s' through: the IOMMU is off: enable VT-d or AMD-Vi in the "
+                "firmware, and intel_iommu=on on the kernel command line",
+                key, address);
         }
         if (take && strcmp(q_property_get(pci, "driver", "vfio"), "keep") != 0
             && !hand_over(key, address, error)) {
@@ -284,8 +285,8 @@ guest_huge_pages_ready(const GuestSection *section, int64_t mib, GError **error)
     if (missing_pages(pool, wanted) > 0) {
         write_pages(pool, "nr_hugepages", before, NULL);
         return q_set_error(error, Q_ERROR_UNSUPPORTED,
-                           "hugepages: this node cannot set %" G_GINT64_FORMAT
-                           " more of %d MiB aside: reserve them on its kernel line",
+                           "hugepages: this node cannot allocate %" G_GINT64_FORMAT
+                           " more pages of %d MiB: reserve them on its kernel command line",
                            missing, page_mib);
     }
     return true;
@@ -309,7 +310,7 @@ check_key(const GuestSection *section, const char *key, const GuestMapped *mappe
     }
     return mapped == NULL || g_file_test(mapped->place, G_FILE_TEST_IS_DIR)
            || q_set_error(error, Q_ERROR_NOT_FOUND,
-                          "%s: this node has no folder '%s': make it, or correct "
+                          "%s: this node has no directory '%s': create it, or correct "
                           "/etc/pve/mapping/directory.cfg",
                           key, mapped->place);
 }

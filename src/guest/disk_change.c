@@ -125,15 +125,16 @@ wanted_size(const char *text, uint64_t present, uint64_t *bytes, GError **error)
     uint64_t number;
 
     if (!q_parse_size(text + more, &number)) {
-        return q_set_error(error, Q_ERROR_INVALID, "'%s' is no size: 40G, or +10G for more", text);
+        return q_set_error(error, Q_ERROR_INVALID,
+                           "'%s' is not a size: expected 40G, or +10G to add to it", text);
     }
     *bytes = (more ? present + number : number) / 512 * 512;
     g_autofree char *now = q_size_text(present);
     /* Nobody counts a disk in bytes: what was meant are GiB. */
     if (number > 0 && number < 1024 * 1024 && g_ascii_isdigit(text[strlen(text) - 1])) {
         return q_set_error(error, Q_ERROR_INVALID,
-                           "'%s' is a size in bytes; with a unit: %sG (it has %s)", text, text,
-                           now);
+                           "'%s' is a size in bytes; did you mean %sG? (the disk has %s)", text,
+                           text, now);
     }
     return *bytes >= present
            || q_set_error(error, Q_ERROR_INVALID, "shrinking disks is not supported: it has %s",
@@ -166,8 +167,7 @@ guest_resize(const GuestCall *call, const char *key, const char *size, const cha
     uint64_t bytes = 0;
 
     if (q_is_word_of("efidisk0 tpmstate0", key)) {
-        return q_set_error(error, Q_ERROR_UNSUPPORTED,
-                           "%s: its size is given by what is kept there", key);
+        return q_set_error(error, Q_ERROR_UNSUPPORTED, "%s has a fixed size", key);
     }
     if (!disk_open(&disk, digest, GUEST_FILE_CHANGED, error)) {
         return false;
@@ -259,8 +259,8 @@ check_move(const Disk *disk, const GuestMove *move, const char *storage, const c
         return false;
     }
     if (strcmp(move->key, "tpmstate0") == 0 && disk->qmp != NULL) {
-        return q_set_error(error, Q_ERROR_BUSY, "%s moves only while VM %u is off", move->key,
-                           disk->call->vmid);
+        return q_set_error(error, Q_ERROR_BUSY, "%s can be moved only while VM %u is stopped",
+                           move->key, disk->call->vmid);
     }
     if (!move->delete) {
         return true;
@@ -317,9 +317,8 @@ change_over(Disk *disk, const GuestCopy *copy, const char *volume, GError **erro
         return true;
     }
     if ((*error)->code == Q_ERROR_UNKNOWN) {
-        return q_prefix_error(error,
-                              "both volumes stay, and the configuration names the new one; 'info "
-                              "block' shows which one the guest is on: ");
+        return q_prefix_error(error, "both volumes are kept, and the configuration names the new "
+                                     "one; 'info block' shows which one the VM uses: ");
     }
     /* It goes on with the old one: that must be on record before it starts again. */
     g_autoptr(GuestFile) file = guest_file_read(call->cfs, NULL, call->vmid, NULL);
@@ -330,8 +329,8 @@ change_over(Disk *disk, const GuestCopy *copy, const char *volume, GError **erro
         }
     }
     return q_prefix_error(error,
-                          "the guest goes on with '%s', but its configuration names '%s': correct "
-                          "that before it is stopped: ",
+                          "the VM continues on '%s', but its configuration names '%s': correct "
+                          "that before you stop it: ",
                           old, volume);
 }
 
@@ -448,7 +447,7 @@ check_taker(const GuestFile *taker, const char *key, GError **error)
         return q_set_error(error, Q_ERROR_INVALID, "VM %u is a template", taker->vmid);
     }
     return guest_get(main, key) == NULL
-           || q_set_error(error, Q_ERROR_EXISTS, "VM %u has a disk '%s' already", taker->vmid, key);
+           || q_set_error(error, Q_ERROR_EXISTS, "VM %u already has a disk '%s'", taker->vmid, key);
 }
 
 /* What @target_key of the taker says: the drive's options go along, if it has a drive there. */
@@ -480,7 +479,7 @@ put_into_taker(const GuestCall *call, uint32_t to)
 
     taker.vmid = to;
     if (guest_running(to) && !guest_plug(&taker, &waits)) {
-        guest_say(call, "WARN: VM %u runs, and gets the disk at its next start: %s", to,
+        guest_say(call, "WARN: VM %u is running, and gets the disk at its next start: %s", to,
                   waits->message);
     }
 }
@@ -522,8 +521,8 @@ give_disk(const GuestCall *call, const char *key, uint32_t to, const char *targe
         return false;
     }
     if (is_in_qemu(&disk)) {
-        return q_set_error(error, Q_ERROR_BUSY, "VM %u runs with '%s': stop it first", call->vmid,
-                           key);
+        return q_set_error(error, Q_ERROR_BUSY, "VM %u is running and uses '%s': stop it first",
+                           call->vmid, key);
     }
     if (guest_volume_in_snapshots(disk.file->config, disk.volume)) {
         return q_set_error(error, Q_ERROR_INVALID, "'%s' is used by a snapshot of VM %u", key,

@@ -65,7 +65,8 @@ check_content(const GuestDrive *drive, const char *content, GError **error)
     bool has_media = drive->cdrom || q_property_get(drive->options, "media", NULL) != NULL;
 
     return is_image || (has_media && strcmp(content, "iso") == 0)
-           || q_set_error(error, Q_ERROR_INVALID, "'%s' is no disk image", guest_drive_file(drive));
+           || q_set_error(error, Q_ERROR_INVALID, "'%s' is not a disk image",
+                          guest_drive_file(drive));
 }
 
 /* Only the storage can say it of what QEMU reaches by a driver of its own (nfs://…, rbd:…). */
@@ -127,7 +128,7 @@ open_volume(StorageSet *set, const GuestDrive *drive, bool must_exist, GError **
     /* Whoever uploads an ISO decides what it looks like: read as an image of another format, it
      * could name any file of the host as the one that it stands on. */
     if (g_strcmp0(content, "iso") == 0 && format != NULL && strcmp(format, "raw") != 0) {
-        q_set_error(error, Q_ERROR_INVALID, "an ISO image has no format '%s'", format);
+        q_set_error(error, Q_ERROR_INVALID, "an ISO image cannot have format '%s'", format);
         return NULL;
     }
     if (g_strcmp0(content, "images") != 0) {
@@ -267,11 +268,11 @@ check_allocation(StorageSet *set, const char *id, double gib, const GuestDrive *
     if (q_property_get(drive->options, "import-from", NULL) != NULL) {
         return gib == 0
                || q_set_error(error, Q_ERROR_INVALID,
-                              "import-from takes the image's size: %s:0,import-from=…", id);
+                              "import-from uses the image's size: write %s:0,import-from=…", id);
     }
     return (gib > 0 && gib <= MAX_GIB)
            || q_set_error(error, Q_ERROR_INVALID,
-                          "a size of %g GiB is not possible: more than 0, at most %.0f", gib,
+                          "invalid size of %g GiB: it must be more than 0 and at most %.0f", gib,
                           MAX_GIB);
 }
 

@@ -39,18 +39,19 @@ guest_hook_path(StorageSet *set, const char *volume, GError **error)
     }
     if (strcmp(content, "snippets") != 0) {
         q_set_error(error, Q_ERROR_INVALID,
-                    "'%s' is no snippet: STORAGE:snippets/NAME, on a storage with that content",
+                    "'%s' is not a snippet: expected STORAGE:snippets/NAME, on a storage with that "
+                    "content type",
                     volume);
         return NULL;
     }
     if (access(path, X_OK) < 0) {
-        q_set_error(error, Q_ERROR_INVALID, "'%s' is not there, or not executable: %s", volume,
+        q_set_error(error, Q_ERROR_INVALID, "'%s' does not exist or is not executable: %s", volume,
                     path);
         return NULL;
     }
     if (is_from_windows(path)) {
         q_set_error(error, Q_ERROR_INVALID,
-                    "'%s' was saved on Windows, so that its interpreter is not found: dos2unix %s",
+                    "'%s' has Windows line endings, so its interpreter is not found: dos2unix %s",
                     volume, path);
         return NULL;
     }

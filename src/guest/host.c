@@ -109,7 +109,7 @@ ask_qemu_version(int *major, int *minor, GError **error)
     *major = version != NULL ? strtol(version + strlen("version "), &end, 10) : 0;
     *minor = *major > 0 && *end == '.' ? strtol(end + 1, NULL, 10) : 0;
     return *major > 0
-           || q_set_error(error, Q_ERROR_IO, "qemu-system-x86_64 does not tell its version: %s",
+           || q_set_error(error, Q_ERROR_IO, "cannot get the version of qemu-system-x86_64: %s",
                           out);
 }
 

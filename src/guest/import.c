@@ -59,7 +59,7 @@ find_image(StorageSet *set, const char *source, Image *image, GError **error)
         return false;
     }
     if (!q_is_word_of("images import iso", content)) {
-        return q_set_error(error, Q_ERROR_INVALID, "'%s' is no disk image", source);
+        return q_set_error(error, Q_ERROR_INVALID, "'%s' is not a disk image", source);
     }
     image->use = storage_use(set, source, error);
     if (image->use == NULL) {
@@ -138,8 +138,10 @@ guest_import(const GuestCall *call, StorageSet *set, const char *source, const c
     }
     guest_say(call, "importing '%s' to '%s'", source, volume);
     if (image.is.snapshots > 0) {
-        guest_say(call, "WARN: as it is now: the %d snapshots in it stay where they are",
-                  image.is.snapshots);
+        guest_say(
+            call,
+            "WARN: importing only the current state; the image's %d snapshots are not imported",
+            image.is.snapshots);
     }
     q_stop_hold();
     bool done = path != NULL

@@ -104,7 +104,7 @@ guest_launch(uint32_t vmid, const char *const *argv, const char *variable, int t
             kill(pid, SIGKILL); /* our child, not yet waited for: nobody else has this pid */
             waitpid(pid, NULL, 0);
             return q_set_error(error, Q_ERROR_TIMEOUT,
-                               "start failed: QEMU does not answer after %d s", timeout_ms / 1000);
+                               "start failed: QEMU does not respond after %d s", timeout_ms / 1000);
         }
         g_usleep(POLL_MS * 1000);
     }

@@ -212,15 +212,15 @@ free_volume(const GuestCall *call, StorageSet *set, const char *volume)
     }
     g_clear_error(&error);
     if (guest_free_volume(set, call->cfs, call->vmid, volume, &error)) {
-        guest_say(call, "VM %u: deleted '%s', which a command that has died was making", call->vmid,
+        guest_say(call, "VM %u: deleted '%s', left over from an interrupted command", call->vmid,
                   volume);
         return true;
     }
     if (g_error_matches(error, Q_ERROR, Q_ERROR_NOT_FOUND)) {
         return true;
     }
-    guest_say(call, "VM %u: '%s' cannot be deleted yet, which is tried again each minute: %s",
-              call->vmid, volume, error->message);
+    guest_say(call, "VM %u: cannot delete '%s' yet, retrying every minute: %s", call->vmid, volume,
+              error->message);
     return false;
 }
 
@@ -278,8 +278,8 @@ remove_half_made(const GuestCall *call, const GuestFile *file)
     cfs_txn_if_version(txn, file->path, file->version);
     cfs_txn_remove(txn, file->path);
     bool removed = cfs_txn_commit(call->cfs, g_steal_pointer(&txn), NULL, &error);
-    guest_say(call, "VM %u was being made by a command that has died: %s", call->vmid,
-              removed ? "it is gone" : error->message);
+    guest_say(call, "VM %u was left incomplete by an interrupted command: %s", call->vmid,
+              removed ? "removed it" : error->message);
 }
 
 /* ------------------------------------------------------------------ what was changed */
@@ -338,8 +338,8 @@ take_back(const GuestCall *call, StorageSet *set, const GuestFile *file, const c
     VolumeRelease release = { .set = set, .cfs = call->cfs, .vmid = to };
     g_autofree char *back =
         volume_release_rename(&release, given, call->vmid, volume_own_name(words[0]), &error);
-    guest_say(call, "VM %u: '%s', which a command that has died was giving to VM %u: %s",
-              call->vmid, words[0], to, back != NULL ? "taken back" : error->message);
+    guest_say(call, "VM %u: '%s', which an interrupted command was reassigning to VM %u: %s",
+              call->vmid, words[0], to, back != NULL ? "rolled back" : error->message);
     return back != NULL;
 }
 
@@ -387,7 +387,8 @@ guest_making_settle(const GuestCall *call)
     bool half = itself && lock != NULL && q_is_word_of("create clone", lock);
     g_autoptr(StorageSet) set = storage_set_read(call->cfs, &error);
     if (set == NULL || ((half || !all) && !shut_out(call, file, &error))) {
-        guest_say(call, "VM %u: what a command has left: %s", call->vmid, error->message);
+        guest_say(call, "VM %u: cannot clean up after an interrupted command: %s", call->vmid,
+                  error->message);
         return;
     }
     if (changed) {

@@ -131,13 +131,13 @@ memory_stream_main(const char *vmid, const char *source)
     g_autoptr(GSocketClient) client = g_socket_client_new();
 
     if (!is_expected(number, source)) {
-        g_printerr("VM %s waits for no memory from node '%s'\n", vmid, source);
+        g_printerr("VM %s is not waiting for memory from node '%s'\n", vmid, source);
         return 1;
     }
     g_autoptr(GSocketConnection) qemu =
         g_socket_client_connect(client, G_SOCKET_CONNECTABLE(address), NULL, NULL);
     if (qemu == NULL) {
-        g_printerr("VM %s: its QEMU takes no memory\n", vmid);
+        g_printerr("VM %s: its QEMU does not accept the memory stream\n", vmid);
         return 1;
     }
     g_unix_set_fd_nonblocking(STDIN_FILENO, TRUE, NULL);

@@ -75,10 +75,10 @@ wait_deleted(Plug *plug, const char *id, GError **error)
             return true;
         }
         if (strcmp(name, "DEVICE_UNPLUG_GUEST_ERROR") == 0) {
-            return q_set_error(error, Q_ERROR_IO, "the guest refuses to give '%s' back", id);
+            return q_set_error(error, Q_ERROR_IO, "the guest refuses to release '%s'", id);
         }
     }
-    return q_set_error(error, Q_ERROR_TIMEOUT, "the guest does not let go of '%s' within %d s", id,
+    return q_set_error(error, Q_ERROR_TIMEOUT, "the guest did not release '%s' within %d s", id,
                        LET_GO_MS / 1000);
 }
 
@@ -269,8 +269,8 @@ undo(Plug *plug, const GuestCommand *before, GPtrArray *steps, guint done)
             remove_part(plug, step, NULL);
         } else if (step->kind == GUEST_PLUG_REMOVE && q_matches("net\\d+", step->id)
                    && !put_back(plug, before, step, &failed)) {
-            guest_say(plug->call, "WARN: '%s' is out of the guest until its next start: %s",
-                      step->id, failed->message);
+            guest_say(plug->call, "WARN: '%s' is unplugged until the VM's next start: %s", step->id,
+                      failed->message);
         }
     }
 }
@@ -418,7 +418,7 @@ plug_key(Plug *plug, const char *key, GError **error)
         return false;
     }
     if (takes_boot_disk(steps, main)) {
-        guest_say(plug->call, "%s waits for the next start: the guest has booted from it", key);
+        guest_say(plug->call, "%s waits for the next start: the VM has booted from it", key);
         return false;
     }
     if (steps->len == 0 && q_matches("(virtiofs|hostpci)\\d+", key)) {

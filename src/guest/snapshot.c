@@ -251,7 +251,7 @@ snapshot_with_ram(Work *work, const char *volume, GError **error)
     if (path == NULL) {
         return false;
     }
-    guest_say(work->call, "saving the guest's memory to '%s'", volume);
+    guest_say(work->call, "saving the VM's memory to '%s'", volume);
     return guest_state_save(work->call, path, snapshot_disks, work, error);
 }
 
@@ -262,7 +262,7 @@ go_on(const GuestCall *call)
     g_autoptr(Qmp) qmp = qmp_connect(call->vmid, QMP_CONNECT_MS, &error);
 
     if (qmp == NULL || !qmp_let_run(qmp, &error)) {
-        guest_say(call, "WARN: the guest does not run on: %s", error->message);
+        guest_say(call, "WARN: cannot resume the VM: %s", error->message);
         return; /* its note stays: the node tries again */
     }
     guest_still_end(call);
@@ -346,7 +346,7 @@ undo_taken(const Work *work)
     guest_hold_free(hold);
     if (!write_end(work, guest_snapshot_forget, &error)) {
         guest_say(work->call,
-                  "WARN: snapshot '%s' stays half made: %s; qm delsnapshot %u %s --force",
+                  "WARN: snapshot '%s' remains incomplete: %s; qm delsnapshot %u %s --force",
                   work->name, error->message, work->call->vmid, work->name);
     }
 }
@@ -365,10 +365,10 @@ check_name(const Work *work, GError **error)
         }
         for (guint k = 0; k < there->len; k++) {
             if (strcmp(((StorageSnapshot *)there->pdata[k])->name, work->name) == 0) {
-                return q_set_error(error, Q_ERROR_EXISTS,
-                                   "%s: '%s' has a snapshot '%s' that is not this guest's: choose "
-                                   "another name",
-                                   image->key, image->volume, work->name);
+                return q_set_error(
+                    error, Q_ERROR_EXISTS,
+                    "%s: '%s' has a snapshot '%s' that is not this VM's: choose another name",
+                    image->key, image->volume, work->name);
             }
         }
     }
@@ -402,7 +402,7 @@ begin(Work *work, const char *description, bool with_ram, char **state, GuestFil
         return false;
     }
     if (with_ram && !work->running) {
-        guest_say(call, "VM %u does not run: there is no memory to save", call->vmid);
+        guest_say(call, "VM %u is not running: there is no memory to save", call->vmid);
     } else if (with_ram) {
         g_autofree char *name = g_strdup_printf("state-%s", work->name);
         if (!guest_state_describe(call, main, section, error)
@@ -562,7 +562,7 @@ end_guest(const GuestCall *call, GError **error)
     if (!guest_running(call->vmid)) {
         return true;
     }
-    guest_say(call, "VM %u runs: it is stopped, as if its power failed", call->vmid);
+    guest_say(call, "VM %u is running: stopping it, like a power cut", call->vmid);
     return guest_stop(&stop, error);
 }
 
@@ -592,11 +592,10 @@ roll_back(Work *work, GError **error)
         g_propagate_error(error, g_steal_pointer(&failed));
         return false;
     }
-    return q_set_error(
-        error, Q_ERROR_IO,
-        "%s; disks may be of different times, or half rolled back: the guest stays locked until a "
-        "rollback has worked",
-        failed->message);
+    return q_set_error(error, Q_ERROR_IO,
+                       "%s; the disks may be inconsistent or partly rolled back: the VM stays "
+                       "locked until a rollback succeeds",
+                       failed->message);
 }
 
 bool

@@ -46,7 +46,7 @@ wait_for(const GuestCall *call, Qmp *qmp, bool pause, GError **error)
         }
         /* A guest that changes its memory faster than the storage takes it must stand still. */
         if (pause && ram != NULL && !stopped && done / 4 * 3 > q_json_int(ram, "total", 0)) {
-            guest_say(call, "the guest changes too much: it stands still for the rest");
+            guest_say(call, "the VM changes its memory too fast: pausing it for the rest");
             stopped = qmp_do(qmp, "stop", NULL, QMP_COMMAND_MS, NULL);
         }
         if (done != seen) {
@@ -54,7 +54,8 @@ wait_for(const GuestCall *call, Qmp *qmp, bool pause, GError **error)
             moved_ms = now_ms;
         }
         if (now_ms - moved_ms > STALL_MS) {
-            return q_set_error(error, Q_ERROR_TIMEOUT, "the storage of the state hangs");
+            return q_set_error(error, Q_ERROR_TIMEOUT,
+                               "the storage for the state does not respond");
         }
         if (now_ms - said_ms > SAY_MS && done > 0) {
             guest_say(call, "%" G_GINT64_FORMAT " MiB of state written", done >> 20);
@@ -178,7 +179,7 @@ check_savable(const GuestSection *main, GError **error)
     for (guint i = 0; i < keys->len; i++) {
         if (q_matches("(hostpci|virtiofs)\\d+", keys->pdata[i])) {
             return q_set_error(error, Q_ERROR_UNSUPPORTED,
-                               "%s: the state of a device or folder of the host cannot be saved",
+                               "%s: the state of a device or directory of the host cannot be saved",
                                (char *)keys->pdata[i]);
         }
     }

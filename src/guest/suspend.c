@@ -94,13 +94,13 @@ run_on(const GuestCall *call, StorageSet *set, const char *volume)
 
     /* First the file: a guest that runs on must never be started from what was saved. */
     if (!settle(call, false, &error)) {
-        guest_say(call, "WARN: the guest stays paused and locked: %s; qm unlock %u, qm resume %u",
+        guest_say(call, "WARN: the VM stays paused and locked: %s; qm unlock %u, qm resume %u",
                   error->message, call->vmid, call->vmid);
         return;
     }
     qmp = qmp_connect(call->vmid, QMP_CONNECT_MS, &error);
     if (qmp == NULL || !qmp_let_run(qmp, &error)) {
-        guest_say(call, "WARN: the guest does not run on: %s", error->message);
+        guest_say(call, "WARN: cannot resume the VM: %s", error->message);
     } else {
         guest_still_end(call);
     }
@@ -172,7 +172,7 @@ guest_suspend(const GuestCall *call, const char *storage, GError **error)
         return false;
     }
     guest_reboot_end(call->vmid);
-    guest_say(call, "saving the guest's memory to '%s'", volume);
+    guest_say(call, "saving the VM's memory to '%s'", volume);
     if (path == NULL || !save_state(call, path, &failed)) {
         run_on(call, set, volume);
         g_propagate_error(error, g_steal_pointer(&failed));
@@ -185,8 +185,7 @@ guest_suspend(const GuestCall *call, const char *storage, GError **error)
             return false;
         }
         /* It may be on record as suspended: then it must not run on. The state is complete. */
-        guest_say(call,
-                  "WARN: %s; if the guest stays locked as 'suspending', qm unlock %u boots it",
+        guest_say(call, "WARN: %s; if the VM stays locked as 'suspending', qm unlock %u boots it",
                   failed->message, call->vmid);
     }
     return end(call, error);

@@ -173,7 +173,7 @@ guest_tpm_start(const GuestCall *call, const GuestCommand *command, GError **err
         return false;
     }
     if (is_blank(path)) {
-        guest_say(call, "the guest gets a new TPM");
+        guest_say(call, "the VM gets a new TPM");
         if (!(is_plain ? initialize(path, version, error)
                        : initialize_export(path, version, error))) {
             return false;

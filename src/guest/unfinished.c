@@ -257,7 +257,7 @@ after_command(const GuestCall *call, const GuestFile *file)
 {
     g_autoptr(GError) error = NULL;
 
-    q_warn("VM %u was stopped for a moment by a command that has died", call->vmid);
+    q_warn("VM %u was left paused by an interrupted command", call->vmid);
     if (!let_go_on(call, file, &error)) {
         q_warn("VM %u: %s", call->vmid, error->message);
         return false; /* the next round tries again */
@@ -293,7 +293,7 @@ after_start(const GuestCall *call, const GuestFile *file)
     if (g_strcmp0(status, "running") == 0) {
         return true;
     }
-    q_warn("VM %u was being started by a command that has died", call->vmid);
+    q_warn("the start of VM %u was interrupted", call->vmid);
     bool loaded = g_strcmp0(status, "paused") == 0 && g_strcmp0(lock, "suspended") != 0;
     if (loaded ? guest_resume(call, &error) : guest_kill(call, &error)) {
         return true;
@@ -372,7 +372,7 @@ go_on_with_reboot(CfsClient *cfs, uint32_t vmid)
     unlink(path); /* before its start: nobody is started twice */
     if (run == NULL && file != NULL && !ha.managed) {
         g_clear_pointer(&lock, q_file_unlock);
-        q_warn("VM %u was being rebooted by a command that has died: starting it", vmid);
+        q_warn("the reboot of VM %u was interrupted: starting it", vmid);
         guest_start_by_task(cfs, vmid);
     }
 }
@@ -428,8 +428,8 @@ remove_half_snapshot(CfsClient *cfs, uint32_t vmid)
     json_object_set_string_member(arguments, "snapname", name);
     g_clear_pointer(&lock, q_file_unlock);
     g_autofree char *upid = task_start(&spec, &error);
-    q_warn("VM %u: the command that made or removed snapshot '%s' has died: %s", vmid, name,
-           upid != NULL ? "removing what is left of it" : error->message);
+    q_warn("VM %u: creating or deleting snapshot '%s' was interrupted: %s", vmid, name,
+           upid != NULL ? "removing its remains" : error->message);
 }
 
 void

@@ -69,7 +69,7 @@ make_mount_point(GError **error)
     }
     int fd = open(MOUNT_POINT, O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
     if (fd < 0) {
-        return q_set_error_errno(error, errno, "cannot make '%s'", MOUNT_POINT);
+        return q_set_error_errno(error, errno, "cannot create '%s'", MOUNT_POINT);
     }
     close(fd);
     return true;
@@ -178,7 +178,7 @@ bool
 volume_file_sync(VolumeFile *file, GError **error)
 {
     return fsync(file->fd) == 0
-           || q_set_error_errno(error, errno, "what was written to a volume is not on its disk");
+           || q_set_error_errno(error, errno, "cannot flush a volume to its disk");
 }
 
 void

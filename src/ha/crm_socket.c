@@ -115,8 +115,9 @@ crm_world_ask(HaTiming *timing, GError **error)
 
     if (answer == NULL) {
         if (error != NULL && *error == NULL) {
-            q_set_error(error, Q_ERROR_UNREACHABLE,
-                        "quorate-crmd does not answer on this node: systemctl status quorate-crmd");
+            q_set_error(
+                error, Q_ERROR_UNREACHABLE,
+                "quorate-crmd does not respond on this node: systemctl status quorate-crmd");
         }
         return NULL;
     }

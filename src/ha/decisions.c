@@ -275,7 +275,7 @@ ha_decisions_export(const char *folder, uint64_t first, uint64_t last, GError **
     }
     if (reached < first) {
         q_set_error(error, Q_ERROR_NOT_FOUND,
-                    "no such decision is on record here: 'ha-manager history' shows which are");
+                    "no such decision is recorded on this node: see 'ha-manager history'");
         return NULL;
     }
     return g_string_free(g_steal_pointer(&out), FALSE);

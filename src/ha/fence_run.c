@@ -142,9 +142,10 @@ judge(Child *child, int status)
     g_autofree char *said = last_words(child);
     g_autofree char *what = NULL;
     if (child->hung || code < 0) {
-        what = g_strdup_printf("'%s' did not answer in time", asked);
+        what = g_strdup_printf("'%s' did not respond in time", asked);
     } else if (run->phase == PHASE_STATUS && (code == RC_DONE || code == RC_OFF)) {
-        what = g_strdup_printf("obeyed, but its status is %s", code == RC_DONE ? "on" : "off");
+        what = g_strdup_printf("accepted the command, but its status is %s",
+                               code == RC_DONE ? "on" : "off");
     } else {
         what = g_strdup_printf("'%s' failed with status %d%s%s", asked, code,
                                *said != '\0' ? ": " : "", said);

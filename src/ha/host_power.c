@@ -44,16 +44,16 @@ may_go_on(gpointer data, GError **error)
     g_autofree char *agent = ha_agent_lease(power->node);
 
     if (!ha_mirror_quorate(host->mirror)) {
-        return q_set_error(error, Q_ERROR_NO_QUORUM, "this node has no quorum any more");
+        return q_set_error(error, Q_ERROR_NO_QUORUM, "this node has lost quorum");
     }
     if (ha_mirror_online(host->mirror, power->node)) {
         return q_set_error(error, Q_ERROR_CONFLICT, "the node is a member again");
     }
     if (boot != NULL && strcmp(boot, power->boot) != 0) {
-        return q_set_error(error, Q_ERROR_CONFLICT, "the node has booted anew since");
+        return q_set_error(error, Q_ERROR_CONFLICT, "the node has rebooted since");
     }
     if (!is_held(host, agent, power) && !is_held(host, HA_MANAGER_LEASE, power)) {
-        return q_set_error(error, Q_ERROR_CONFLICT, "its lease has changed hands");
+        return q_set_error(error, Q_ERROR_CONFLICT, "its lease has a new holder");
     }
     return true;
 }

@@ -85,7 +85,7 @@ run_thread(gpointer data)
         int dropped = g_atomic_int_exchange(&journal->dropped, 0);
 
         if (dropped > 0) {
-            q_warn("%d lines of the log were lost here", dropped);
+            q_warn("%d log lines were dropped here", dropped);
         }
         if (line->text != NULL) {
             log_line(line->level, line->text);

@@ -78,13 +78,13 @@ reason(uint32_t status)
 {
     switch (status) {
     case ENODEV:
-        return "no watchdog device; look at the log of quorate-watchdogd";
+        return "no watchdog device; check the log of quorate-watchdogd";
     case EBUSY:
-        return "the watchdog device is in use by another program, or runs for somebody unknown";
+        return "the watchdog device is in use by another program, or was started by an unknown one";
     case EOPNOTSUPP:
-        return "the watchdog device cannot be relied upon; look at the log of quorate-watchdogd";
+        return "the watchdog device is not reliable; check the log of quorate-watchdogd";
     case ETIME:
-        return "the deadline promised last has passed";
+        return "the last deadline has passed";
     default:
         return g_strerror(status);
     }
@@ -220,7 +220,7 @@ on_retry(gpointer data)
 
     if (!open_socket(client)) {
         if (!client->said_away) {
-            q_warn("quorate-watchdogd does not answer on %s", client->socket_path);
+            q_warn("quorate-watchdogd does not respond on %s", client->socket_path);
             client->said_away = true;
         }
         return G_SOURCE_CONTINUE;
@@ -332,7 +332,7 @@ watchdog_client_granularity_ms(const WatchdogClient *client)
 const char *
 watchdog_client_why(const WatchdogClient *client)
 {
-    return client->fd < 0 ? "quorate-watchdogd does not run" : client->why;
+    return client->fd < 0 ? "quorate-watchdogd is not running" : client->why;
 }
 
 bool

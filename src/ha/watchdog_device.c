@@ -105,7 +105,7 @@ socket_start(WatchdogDevice *device, int timeout_s, GError **error)
         return q_set_error_errno(error, errno, "cannot open watchdog '%s'", device->path);
     }
     if (!socket_set_timeout(device, timeout_s)) {
-        q_set_error_errno(error, errno, "watchdog '%s' does not answer", device->path);
+        q_set_error_errno(error, errno, "watchdog '%s' does not respond", device->path);
         socket_ask(device->fd, "V");
         return false;
     }
@@ -134,7 +134,7 @@ softdog_is_safe(GError **error)
     for (size_t i = 0; i < G_N_ELEMENTS(needed); i++) {
         if (sysctl_number(needed[i]) == 0) {
             return q_set_error(error, Q_ERROR_UNSUPPORTED,
-                               "the software watchdog cannot be relied upon: set kernel.%s=1 "
+                               "the software watchdog is not reliable: set kernel.%s=1 "
                                "(kernel.panic, panic_on_oops, softlockup_panic, hardlockup_panic)",
                                needed[i]);
         }
@@ -199,7 +199,7 @@ hardware_start(WatchdogDevice *device, int timeout_s, bool accept_virtual, GErro
             return true;
         }
     }
-    return q_set_error_errno(error, errno, "watchdog '%s' does not take a timeout of %d s",
+    return q_set_error_errno(error, errno, "watchdog '%s' does not accept a timeout of %d s",
                              device->path, timeout_s);
 }
 
@@ -247,7 +247,7 @@ watchdog_device_set_timeout(WatchdogDevice *device, int timeout_s, GError **erro
                                  : hardware_set_timeout(device, timeout_s);
 
     return set
-           || q_set_error_errno(error, errno, "watchdog '%s' does not take a timeout of %d s",
+           || q_set_error_errno(error, errno, "watchdog '%s' does not accept a timeout of %d s",
                                 device->path, timeout_s);
 }
 

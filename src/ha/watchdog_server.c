@@ -221,8 +221,8 @@ load(Server *server)
     }
     assume(server, timeout_ms, assumed_ms);
     if (running) {
-        q_info("taking up a running watchdog%s",
-               text == NULL ? " that somebody unknown started" : "");
+        q_info("taking over a running watchdog%s",
+               text == NULL ? " that an unknown program started" : "");
     }
 }
 
@@ -236,13 +236,13 @@ feed(Server *server)
     }
     if (!watchdog_may_feed(server->rule, now())) {
         if (!server->holding) {
-            q_warn("not feeding the watchdog: the deadline promised for guests is too near");
+            q_warn("not feeding the watchdog: the deadline of the HA VMs is too near");
         }
         server->holding = true;
         return;
     }
     if (server->holding) {
-        q_info("a later deadline was promised: feeding the watchdog again");
+        q_info("the deadline was extended: feeding the watchdog again");
     }
     server->holding = false;
     if (!open_device(server, &error) || !watchdog_device_feed(server->device, &error)) {
@@ -280,7 +280,7 @@ arm(Server *server, GError **error)
     }
     /* Opening feeds once, which an open deadline may forbid. */
     if (watchdog_armed(server->rule) && !watchdog_may_feed(server->rule, now())) {
-        return q_set_error(error, Q_ERROR_BUSY, "a deadline promised before is too near");
+        return q_set_error(error, Q_ERROR_BUSY, "an earlier deadline is too near");
     }
     /* On record before the device runs: whoever comes after us knows that it is ours. */
     if (!watchdog_arm(server->rule, error) || !save(server, error)) {
@@ -329,7 +329,7 @@ close_device(Server *server, GError **error)
     g_clear_pointer(&server->device, watchdog_device_close);
     server->holding = false;
     assume(server, base_timeout_ms(server), late_ms(server, base_timeout_ms(server)));
-    q_info("watchdog closed in order");
+    q_info("watchdog closed cleanly");
     return true;
 }
 
@@ -370,7 +370,7 @@ begin_test(Server *server, GError **error)
         watchdog_measure_fed(server->test);
         if (watchdog_may_feed(server->rule, now())
                 ? watchdog_device_feed(server->device, error)
-                : q_set_error(error, Q_ERROR_BUSY, "a deadline promised before is too near")) {
+                : q_set_error(error, Q_ERROR_BUSY, "an earlier deadline is too near")) {
             q_warn("watchdog test: not feeding the device; it will reset this host");
             return true;
         }
@@ -424,7 +424,7 @@ carry_out(Server *server, const WatchdogRequest *request, GError **error)
     case WATCHDOG_CLOSE:
         return close_owner(server, owner, error);
     default:
-        return q_set_error(error, Q_ERROR_INVALID, "not a request to the watchdog");
+        return q_set_error(error, Q_ERROR_INVALID, "invalid watchdog request");
     }
 }
 
@@ -455,7 +455,7 @@ say_once(Server *server, const char *why)
     if (g_strcmp0(server->said, why) != 0) {
         g_free(server->said);
         server->said = g_strdup(why);
-        q_warn("request of a guardian refused: %s", why);
+        q_warn("watchdog request refused: %s", why);
     }
 }
 
@@ -480,7 +480,7 @@ answer(Server *server, int client, const WatchdogRequest *request)
         reply.deadline_ms = deadline.boot_ms;
     }
     if (send(client, &reply, sizeof reply, MSG_NOSIGNAL | MSG_DONTWAIT) < 0) {
-        q_warn("a client of the watchdog does not read its answer: %s", g_strerror(errno));
+        q_warn("a watchdog client does not read its response: %s", g_strerror(errno));
     }
 }
 
@@ -588,7 +588,7 @@ watchdog_server_run(const WatchdogSettings *settings, int stop_fd, GError **erro
     if (close_owner(&server, (HaGeneration){ 0, 0 }, NULL)) {
         g_clear_pointer(&server.device, watchdog_device_close);
     } else {
-        q_warn("ending while guests are guarded: the watchdog runs on, unfed");
+        q_warn("exiting while HA VMs run: the watchdog keeps running and is not fed");
         g_clear_pointer(&server.device, watchdog_device_abandon);
     }
     watchdog_free(server.rule);

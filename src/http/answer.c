@@ -260,7 +260,7 @@ http_answer_read(int status, const char *phrase, GBytes *body, ApiExtra *extra, 
     }
     if (envelope == NULL || !json_object_has_member(envelope, "data")) {
         GError *cause = NULL;
-        q_set_error(&cause, Q_ERROR_INTERNAL, "the other node's answer is not understood");
+        q_set_error(&cause, Q_ERROR_INTERNAL, "invalid response from the other node");
         q_error_set_http_status(cause, 597);
         g_propagate_error(error, cause);
         return NULL;

@@ -134,7 +134,7 @@ enter_console(gpointer data)
         http_websocket_start(call->request, stream, console_farewell, call->console);
     } else {
         refuse(call->request, call->format, Q_ERROR_UNREACHABLE, 500,
-               "nobody serves this console (any more): open it anew");
+               "this console has been closed: open it again");
     }
     http_call_free(call);
     return G_SOURCE_REMOVE;
@@ -419,9 +419,9 @@ keep_house(GTask *task, gpointer source, gpointer data, GCancellable *cancellabl
     }
     cluster_upkeep(apid->upkeep, cfs, apid->node);
     if (keys_rotate(cfs, &error)) {
-        q_info("new key for tickets");
+        q_info("rotated the ticket key");
     } else if (error != NULL && !g_error_matches(error, Q_ERROR, Q_ERROR_CONFLICT)) {
-        q_warn("the key for tickets stays as it is: %s", error->message);
+        q_warn("cannot rotate the ticket key: %s", error->message);
     }
     g_task_return_boolean(task, TRUE);
 }

@@ -445,7 +445,7 @@ look_at_input(HttpConnection *connection)
     g_autoptr(GError) error = NULL;
 
     if (length > HTTP_HEAD_MAX_BYTES || (length == 0 && input->len > HTTP_HEAD_MAX_BYTES)) {
-        q_set_error(&error, Q_ERROR_FULL, "head of the request too long: at most %d bytes",
+        q_set_error(&error, Q_ERROR_FULL, "request header too long: at most %d bytes",
                     HTTP_HEAD_MAX_BYTES);
         q_error_set_http_status(error, 431);
         refuse(connection, error);

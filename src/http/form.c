@@ -165,7 +165,7 @@ bool
 http_json_decode(const char *text, size_t length, JsonObject *into, GError **error)
 {
     if (has_nul(text, length)) {
-        return q_set_error(error, Q_ERROR_INVALID, "bad request: a NUL in a text");
+        return q_set_error(error, Q_ERROR_INVALID, "bad request: a value contains NUL");
     }
     /* What Go makes of a structure that is not there: no parameters. */
     if (length == strlen("null") && memcmp(text, "null", length) == 0) {

@@ -471,7 +471,7 @@ tunnel_is_open(GIOStream *tls, const char *node, GError **error)
     }
     g_autoptr(JsonNode) answer =
         http_answer_read(response->status, response->phrase, response->body, NULL, error);
-    return answer != NULL && unreachable(error, 597, node, "it opens no tunnels");
+    return answer != NULL && unreachable(error, 597, node, "it does not accept tunnels");
 }
 
 GIOStream *

@@ -95,7 +95,7 @@ user_of_token(const HttpCredentials *token, GError **error)
         }
         if (cause->code == Q_ERROR_NOT_FOUND) {
             q_set_error(error, Q_ERROR_UNAUTHENTICATED,
-                        "authentication failed: no such token, or another secret");
+                        "authentication failed: no such token, or wrong secret");
             return NULL;
         }
         if (q_clock_mono_ms() >= deadline_ms) {

@@ -194,7 +194,7 @@ on_answer(HttpUpstreamAnswer *answer, gpointer data)
     Relay *relay = data;
 
     if (answer->response == NULL) {
-        g_autofree char *text = g_strdup_printf("quorate-apid does not answer: %s", answer->why);
+        g_autofree char *text = g_strdup_printf("quorate-apid does not respond: %s", answer->why);
         finish_error(relay, Q_ERROR_UNREACHABLE, 595, text);
         return;
     }
@@ -286,7 +286,7 @@ pass_upload(Relay *relay, size_t length)
     HttpSplice options = { .from_a_max = length, .silence_s = UPLOAD_SILENCE_S };
 
     if (apid == NULL) {
-        finish_error(relay, Q_ERROR_UNREACHABLE, 595, "quorate-apid does not answer");
+        finish_error(relay, Q_ERROR_UNREACHABLE, 595, "quorate-apid does not respond");
         return;
     }
     GString *head = request_head(relay, length);
@@ -424,7 +424,7 @@ on_token_checked(CfsClient *cfs, JsonObject *ok, const GError *error, gpointer d
     } else {
         g_autofree char *client = client_address(relay);
         throttle_failed(relay->proxy->throttle, client, NULL, q_clock_mono_ms());
-        relay->reject = g_strdup("authentication failed: no such token, or another secret");
+        relay->reject = g_strdup("authentication failed: no such token, or wrong secret");
         /* Who has pasted the secret twice, or first, has it in what we took for the name. */
         g_autofree char *name =
             g_strndup(relay->credentials.text, strcspn(relay->credentials.text, "= "));
@@ -550,7 +550,7 @@ load_certificate(Proxy *proxy)
     if (certificate != NULL) {
         http_server_set_certificate(proxy->server, certificate);
     } else {
-        q_notice("showing this machine's own certificate: %s", error->message);
+        q_notice("using this machine's self-signed certificate: %s", error->message);
         http_server_set_certificate(proxy->server, proxy->of_machine);
     }
 }

@@ -215,7 +215,7 @@ listen_on_address(HttpServer *server, const char *text, guint16 port, GError **e
     g_autoptr(GError) cause = NULL;
 
     if (address == NULL) {
-        return q_set_error(error, Q_ERROR_INVALID, "cannot listen on '%s': it is no address", text);
+        return q_set_error(error, Q_ERROR_INVALID, "cannot listen on '%s': invalid address", text);
     }
     return g_socket_listener_add_address(G_SOCKET_LISTENER(server->service), address,
                                          G_SOCKET_TYPE_STREAM, G_SOCKET_PROTOCOL_TCP, NULL, NULL,

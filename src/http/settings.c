@@ -55,7 +55,7 @@ list_of(const char *text, const char *key, bool *broken, GPtrArray *complaints)
     if (bad != NULL) {
         *broken = true;
         g_ptr_array_add(complaints,
-                        g_strdup_printf("%s: '%s' is no address, prefix or range", key, bad));
+                        g_strdup_printf("%s: '%s' is not an address, prefix or range", key, bad));
     }
     return list;
 }
@@ -66,9 +66,10 @@ refuses(const char *text, GPtrArray *complaints)
     g_autofree char *policy = value_of(text, "POLICY");
 
     if (policy != NULL && strcmp(policy, "allow") != 0 && strcmp(policy, "deny") != 0) {
-        g_ptr_array_add(complaints, g_strdup_printf("POLICY is '%s', which counts as 'deny'; it is "
-                                                    "'allow' or 'deny'",
-                                                    policy));
+        g_ptr_array_add(
+            complaints,
+            g_strdup_printf("POLICY '%s' is treated as 'deny'; expected 'allow' or 'deny'",
+                            policy));
     }
     return policy != NULL && strcmp(policy, "allow") != 0;
 }
@@ -101,7 +102,7 @@ complain_of_unknown(const char *text, GPtrArray *complaints)
             g_ptr_array_add(complaints,
                             g_strdup("DHPARAMS has no effect: the groups of RFC 7919 are used"));
         } else if (!g_strv_contains(known, *line)) {
-            g_ptr_array_add(complaints, g_strdup_printf("'%s' is no setting", *line));
+            g_ptr_array_add(complaints, g_strdup_printf("unknown setting '%s'", *line));
         }
     }
 }
@@ -125,7 +126,7 @@ http_settings_parse(const char *text, GPtrArray *complaints)
     if (settings->broken) {
         g_ptr_array_add(
             complaints,
-            g_strdup("until that is mended only 127.0.0.1, ::1 and members of the cluster get in"));
+            g_strdup("until that is fixed, only 127.0.0.1, ::1 and cluster members can connect"));
     }
     settings->listen_ip = value_of(text, "LISTEN_IP");
     settings->no_compression = !flag(text, "COMPRESSION", true);

@@ -92,11 +92,9 @@ chosen_of(const char *key, const char *list, bool (*add)(GString *, const char *
 
     for (char **name = names; *name != NULL; name++) {
         if (**name != '\0' && !g_strv_contains(never_offered, *name) && !add(chosen, *name)) {
-            g_ptr_array_add(
-                complaints,
-                g_strdup_printf("%s has no effect: '%s' is not understood, only names of "
-                                "suites are",
-                                key, *name));
+            g_ptr_array_add(complaints,
+                            g_strdup_printf("%s is ignored: '%s' is not the name of a cipher suite",
+                                            key, *name));
             return NULL;
         }
     }
@@ -111,8 +109,10 @@ tls_priority(const TlsWishes *wishes, GPtrArray *complaints)
     GString *text = g_string_new("NORMAL:-VERS-ALL");
 
     if (wishes->no_tls12 && wishes->no_tls13) {
-        g_ptr_array_add(complaints, g_strdup("DISABLE_TLS_1_2 and DISABLE_TLS_1_3 together leave "
-                                             "nothing: TLS 1.3 is spoken"));
+        g_ptr_array_add(
+            complaints,
+            g_strdup(
+                "DISABLE_TLS_1_2 and DISABLE_TLS_1_3 together leave no protocol: using TLS 1.3"));
     }
     if (!wishes->no_tls13 || wishes->no_tls12) {
         g_string_append(text, ":+VERS-TLS1.3");

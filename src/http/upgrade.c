@@ -39,7 +39,7 @@ http_tunnel_serve(HttpRequest *request, const char *path, const char *member)
     g_autoptr(GSubprocess) child =
         g_subprocess_launcher_spawn(launcher, &cause, "quorate", "stream", path, member, NULL);
     if (child == NULL) {
-        q_warn("a tunnel from node '%s' is not served: %s", member, cause->message);
+        q_warn("cannot serve a tunnel from node '%s': %s", member, cause->message);
         return;
     }
     g_subprocess_wait_async(child, NULL, on_ended, NULL);

@@ -40,10 +40,10 @@ on_field(const char *name, const char *value, gpointer data, GError **error)
     Upload *upload = data;
 
     if (strcmp(name, "tmpfilename") == 0) {
-        return q_error_blame(error, name, "only the server may say this");
+        return q_error_blame(error, name, "only the server may set this");
     }
     if (upload->path != NULL) {
-        return q_error_blame(error, name, "has to stand before the file");
+        return q_error_blame(error, name, "must come before the file");
     }
     json_object_set_string_member(upload->fields, name, value);
     return true;
@@ -64,7 +64,7 @@ begin_hash(Upload *upload, GError **error)
             return true;
         }
     }
-    return q_error_blame(error, "checksum-algorithm", "'%s' is not known", name);
+    return q_error_blame(error, "checksum-algorithm", "unknown field '%s'", name);
 }
 
 static bool
@@ -121,8 +121,7 @@ hash_is_good(Upload *upload, GError **error)
     }
     return g_ascii_strcasecmp(text, told) == 0
            || q_error_blame(error, "checksum",
-                            "the file has %s: it was damaged on its way, or is "
-                            "another one",
+                            "the file has %s: it was damaged in transit, or is a different file",
                             text);
 }
 
@@ -148,19 +147,20 @@ read_body(GIOStream *stream, GByteArray *unread, HttpMultipart *multipart, size_
         gssize come = g_input_stream_read(g_io_stream_get_input_stream(stream), buffer,
                                           MIN(length, PIECE_BYTES), NULL, &cause);
         if (come <= 0) {
-            return q_set_error(error, Q_ERROR_IO, "the upload was cut off: %s",
-                               cause != NULL ? cause->message : "the client is gone");
+            return q_set_error(error, Q_ERROR_IO, "the upload was interrupted: %s",
+                               cause != NULL ? cause->message : "the client has disconnected");
         }
         got = (size_t)come;
         if (!http_multipart_feed(multipart, buffer, got, error)) {
             return false;
         }
         if (upload->path == NULL && q_clock_mono_ms() > begins_by_ms) {
-            return q_set_error(error, Q_ERROR_TIMEOUT, "no file has begun within %d s", FIELDS_S);
+            return q_set_error(error, Q_ERROR_TIMEOUT, "no file data arrived within %d s",
+                               FIELDS_S);
         }
     }
     return http_multipart_is_complete(multipart)
-           || q_set_error(error, Q_ERROR_INVALID, "bad request: the upload has no end");
+           || q_set_error(error, Q_ERROR_INVALID, "bad request: the upload is truncated");
 }
 
 bool

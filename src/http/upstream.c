@@ -154,14 +154,14 @@ on_readable(GObject *source, gpointer data)
         return G_SOURCE_CONTINUE;
     }
     if (got <= 0) {
-        fail(exchange, "the connection was cut");
+        fail(exchange, "the connection was closed");
         return G_SOURCE_REMOVE;
     }
     g_byte_array_append(exchange->in, buffer, (guint)got);
     if (exchange->response == NULL
         && !http_response_parse(exchange->in->data, exchange->in->len, BODY_MAX_BYTES,
                                 &exchange->response, NULL)) {
-        fail(exchange, "its answer is not understood");
+        fail(exchange, "invalid response");
         return G_SOURCE_REMOVE;
     }
     const HttpResponse *response = exchange->response;

@@ -123,4 +123,4 @@ GPtrArray *guest_local_devices(const GuestSection *section);
 
 #define GUEST_SNAPSHOTS_ONLINE                                                                     \
     "online storage migration not possible if non-replicated snapshot exists: "                    \
-    "shut the guest down first"
+    "shut the VM down first"

@@ -23,7 +23,7 @@ stream_address_here(const char *network, GError **error)
     char *found = NULL;
 
     if (mask == NULL) {
-        q_set_error(error, Q_ERROR_INVALID, "'%s' is no network", network);
+        q_set_error(error, Q_ERROR_INVALID, "'%s' is not a network", network);
         return NULL;
     }
     getifaddrs(&all);

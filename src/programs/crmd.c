@@ -78,7 +78,7 @@ main(int argc, char **argv)
     g_autoptr(GError) deaf = NULL;
     CrmSocket *socket = crm_socket_new(Q_CRM_SOCKET, host, daemon.crm, &deaf);
     if (socket == NULL)
-        q_warn("questions are not answered: %s", deaf->message);
+        q_warn("cannot serve status requests: %s", deaf->message);
     ha_host_run(host, &calls, &daemon);
     crm_socket_free(socket);
     ha_host_free(host);

@@ -85,7 +85,7 @@ on_logind(QHostPlan plan, gpointer data)
 
     daemon->called_off = plan == Q_HOST_STAYS;
     if (daemon->called_off) {
-        q_notice("the shutdown is called off: this daemon ends what it has begun, and starts anew");
+        q_notice("the shutdown was cancelled: this daemon finishes its work and restarts");
     } else {
         q_notice("logind announces a %s", plan == Q_HOST_REBOOTS ? "reboot" : "power-off");
         daemon->announced = true;
@@ -144,8 +144,7 @@ main(int argc, char **argv)
     }
     /* Guests that nobody put under HA are looked after as well. */
     GuestSteward *steward = guest_steward_new("quorate-lrmd", on_guest, host);
-    daemon.logind = q_logind_new(
-        "quorate-lrmd", "guests under high availability are dealt with first", on_logind, &daemon);
+    daemon.logind = q_logind_new("quorate-lrmd", "HA VMs are handled first", on_logind, &daemon);
     ha_host_run(host, &calls, &daemon);
     q_logind_free(daemon.logind);
     guest_steward_free(steward);

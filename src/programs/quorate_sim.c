@@ -19,12 +19,12 @@ typedef struct {
 /* clang-format off */
 static const Word words[] = {
     { "story", sim_ha_main, "FILE...", "run scenarios and compare the result with what they expect" },
-    { "events", sim_ha_main, "FILE", "the events of a story, a line of JSON each" },
+    { "events", sim_ha_main, "FILE", "the events of a scenario, one JSON object per line" },
     { "outcome", sim_ha_main, "FILE", "the outcome of a scenario, as its file records it" },
     { "rules", sim_ha_main, "FILE...", "check rules as the files say" },
     { "fence", sim_ha_main, "FILE...", "what fence devices would be asked to do" },
     { "plan", sim_ha_main, "[--json] FILE", "one decision for a cluster that has lost nodes" },
-    { "replay", replay_main, "FILE [NUMBER]", "recorded decisions of a master, decided again" },
+    { "replay", replay_main, "FILE [NUMBER]", "replay the recorded decisions of a master" },
     { "fuzz", fast_main, "[--seeds N] [--first S] [--nodes N] [--guests N] [--hours H] [--faults LIST] "
       "[--profile fast|steady|classic] [--rules combined] [--trace FILE] [--out FILE] [--story FILE]", "random histories of HA" },
     { "exhaustive", fast_exhaustive_main, "links|pairs [--slice N/M] [--out FILE]",

@@ -101,7 +101,7 @@ check_may_freeze(uint32_t vmid, GError **error)
     return status != NULL
            && ((JSON_NODE_HOLDS_VALUE(status)
                 && g_strcmp0(json_node_get_string(status), "thawed") == 0)
-               || q_set_error(error, Q_ERROR_BUSY, "they have been since before this run"));
+               || q_set_error(error, Q_ERROR_BUSY, "they were already frozen before this run"));
 }
 
 static bool
@@ -116,7 +116,7 @@ freeze(const ReplicationCapture *capture)
             : NULL;
 
     if (answer == NULL) {
-        say(capture, "the guest's file systems are not frozen for this copy: %s", error->message);
+        say(capture, "the VM's file systems are not frozen for this run: %s", error->message);
         return false;
     }
     say(capture, "freeze guest filesystem");
@@ -135,7 +135,7 @@ end_freeze(const ReplicationCapture *capture)
     if (thaw(capture->ask.vmid, FREEZE_MS, &error)) {
         say(capture, "thaw guest filesystem");
     } else {
-        say(capture, "WARN: the guest's file systems are thawed when its agent answers again: %s",
+        say(capture, "WARN: the VM's file systems are thawed when its agent responds again: %s",
             error->message);
     }
 }
@@ -149,7 +149,7 @@ thaw_late(uint32_t vmid)
 
     if (g_stat(note, &noted) == 0 && !thaw(vmid, THAW_AGAIN_MS, NULL)
         && q_clock_wall_s() - noted.st_mtime > THAW_FOR_S) {
-        q_warn("guest %u may still be frozen, but its agent does not answer: qm guest cmd %u "
+        q_warn("VM %u may still be frozen, but its agent does not respond: qm guest cmd %u "
                "fsfreeze-thaw",
                vmid, vmid);
         unlink(note);
@@ -371,8 +371,8 @@ check_all_seen(const ReplicationCapture *capture, GError **error)
             && g_ptr_array_find_with_equal_func(capture->ask.volumes, volid, g_str_equal, NULL);
         if (wanted && live_disk_of(capture, volid) == NULL) {
             return q_set_error(error, Q_ERROR_UNSUPPORTED,
-                               "%s: volume '%s' is being moved, or was attached by hand: its copy "
-                               "begins when that is over, or after a new start of the guest",
+                               "%s: volume '%s' is being moved, or was attached manually: its "
+                               "replication begins after the move, or after the VM is restarted",
                                drive->id, volid);
         }
     }
@@ -451,10 +451,10 @@ check_untouched(const ReplicationCapture *capture, bool by_point, GError **error
     bool any = by_point ? points > 0 : points < capture->ask.volumes->len;
 
     if (any && !capture->running && guest_running(capture->ask.vmid)) {
-        return q_set_error(error, Q_ERROR_CONFLICT,
-                           "guest %u was started while its disks were copied; the next run takes "
-                           "them as they are then",
-                           capture->ask.vmid);
+        return q_set_error(
+            error, Q_ERROR_CONFLICT,
+            "VM %u was started during the run; the next run replicates its disks again",
+            capture->ask.vmid);
     }
     for (guint i = 0; i < capture->ask.volumes->len; i++) {
         if (is_by_point(capture, capture->ask.volumes->pdata[i]) != by_point) {
@@ -462,10 +462,10 @@ check_untouched(const ReplicationCapture *capture, bool by_point, GError **error
         }
         g_autofree char *now = mark_of(capture->ask.paths->pdata[i]);
         if (capture->marks->pdata[i] != NULL && g_strcmp0(capture->marks->pdata[i], now) != 0) {
-            return q_set_error(error, Q_ERROR_CONFLICT,
-                               "volume '%s' was written to while it was copied; the next run "
-                               "takes what is missing",
-                               (char *)capture->ask.volumes->pdata[i]);
+            return q_set_error(
+                error, Q_ERROR_CONFLICT,
+                "volume '%s' was written to during the run; the next run sends the changes",
+                (char *)capture->ask.volumes->pdata[i]);
         }
     }
     return true;
@@ -561,7 +561,7 @@ open_resting(ReplicationCapture *capture, guint n, bool has_base, ReplicationMet
                                                      capture->ask.formats->pdata[n], false, error);
     if (image != NULL && known
         && !replication_image_take_changes(image, file, GUEST_CHANGES_BITMAP, &unread)) {
-        say(capture, "what has changed in '%s' is not known: %s", volid, unread->message);
+        say(capture, "cannot determine the changes of '%s': %s", volid, unread->message);
         *method = REPLICATION_COMPARE;
     }
     return image;
@@ -635,7 +635,8 @@ replication_capture_end(ReplicationCapture *capture, bool complete)
     if (capture->disks != NULL && capture->disks->len > 0) {
         g_autoptr(Qmp) qmp = qmp_connect(capture->ask.vmid, QMP_CONNECT_MS, &error);
         if (qmp != NULL && !live_release(qmp, capture->served, !capture->ask.live, &error)) {
-            say(capture, "WARN: what was put between guest and disk stays until the next run: %s",
+            say(capture,
+                "WARN: cannot remove the copy-before-write filter, retrying in the next run: %s",
                 error->message);
         }
         for (guint i = 0; qmp != NULL && i < capture->disks->len; i++) {

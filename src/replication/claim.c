@@ -73,13 +73,13 @@ doubt_text(const Replica *replica, const char *volid, const char *path, ReplicaI
     g_autofree char *found = replication_image_mark(path);
 
     if (found == NULL) {
-        return g_strdup_printf("disk '%s' is not there: is its file system mounted?", volid);
+        return g_strdup_printf("disk '%s' is missing: is its file system mounted?", volid);
     }
     g_autofree char *left = time_text(replica_mark_s(mark));
     g_autofree char *written = time_text(replica_mark_s(found));
     return g_strdup_printf(
-        "disk '%s' is another than that of %s, and last written %s%s: it may not fit the others; "
-        "to use the disks as they are: pvesr accept-copy %u",
+        "disk '%s' differs from that of %s, and was last written %s%s: it may not match the "
+        "others; to use the disks as they are: pvesr accept-copy %u",
         volid, left, written,
         image == REPLICA_IMAGE_OLDER ? " (a file system that was mounted late?)" : "",
         replica->vmid);
@@ -130,7 +130,7 @@ find_own(const GuestConfig *config, uint32_t vmid, StorageSet *set, GError **err
         }
         if (!there) {
             q_set_error(error, Q_ERROR_NOT_FOUND,
-                        "disk '%s' of guest %u is not on this node: is its file system mounted?",
+                        "disk '%s' of VM %u is not on this node: is its file system mounted?",
                         (char *)volumes->pdata[i], vmid);
             return NULL;
         }
@@ -150,11 +150,10 @@ check_whole(const Replica *replica, StorageSet *set, const GuestConfig *config, 
         return false;
     }
     if (!replica_usable(replica, volumes, &missing)) {
-        return q_set_error(
-            error, Q_ERROR_CONFLICT,
-            "disk '%s' is of another time than the others: it was never copied here; "
-            "to use the disks as they are: pvesr accept-copy %u",
-            missing != NULL ? missing : "", replica->vmid);
+        return q_set_error(error, Q_ERROR_CONFLICT,
+                           "disk '%s' does not match the others: it was never replicated to this "
+                           "node; to use the disks as they are: pvesr accept-copy %u",
+                           missing != NULL ? missing : "", replica->vmid);
     }
     return check_doubt(replica, set, volumes, error);
 }
@@ -167,7 +166,8 @@ accept(Replica *replica, StorageSet *set, GPtrArray *volumes, GError **error)
     const char *half = replica_half(replica, volumes);
 
     if (half != NULL || replica->state == REPLICA_EMPTY) {
-        return q_set_error(error, Q_ERROR_CONFLICT, "disk '%s' is an unfinished copy: of no use",
+        return q_set_error(error, Q_ERROR_CONFLICT,
+                           "disk '%s' is an incomplete replica and cannot be used",
                            half != NULL ? half : "");
     }
     for (guint i = 0; i < volumes->len; i++) {
@@ -192,7 +192,7 @@ replica_accept_images(CfsClient *cfs, uint32_t vmid, GError **error)
     g_autoptr(GPtrArray) replicas = replica_list(vmid);
 
     if (set != NULL && replicas->len == 0) {
-        return q_set_error(error, Q_ERROR_NOT_FOUND, "there is no copy of guest %u on this node",
+        return q_set_error(error, Q_ERROR_NOT_FOUND, "there is no replica of VM %u on this node",
                            vmid);
     }
     g_autoptr(GError) unknown = NULL;
@@ -297,15 +297,15 @@ claim(Replica *replica, StorageSet *set, const GuestConfig *config, GPtrArray *v
     replica_look_again(replica, set);
     if (replica->state != REPLICA_IDLE) {
         return q_set_error(error, Q_ERROR_CONFLICT,
-                           "the disks of guest %u on this node are an unfinished copy (job %s): "
-                           "start it where it was, or restore them",
+                           "the disks of VM %u on this node are an incomplete replica (job %s): "
+                           "start it on its previous node, or restore them",
                            replica->vmid, replica->job);
     }
     const char *half = replica_half(replica, volumes);
     if (half != NULL) {
         return q_set_error(error, Q_ERROR_CONFLICT,
-                           "disk '%s' of guest %u on this node is an unfinished copy (job %s): "
-                           "start the guest where it was, or restore the disk",
+                           "disk '%s' of VM %u on this node is an incomplete replica (job %s): "
+                           "start the VM on its previous node, or restore the disk",
                            half, replica->vmid, replica->job);
     }
     if (!replica_is_of_move(replica) && !check_whole(replica, set, config, error)) {
@@ -313,8 +313,8 @@ claim(Replica *replica, StorageSet *set, const GuestConfig *config, GPtrArray *v
     }
     g_autofree char *time = time_text(replica->now.time_s);
     g_autofree char *line =
-        g_strdup_printf("starting from the copy of %s (job %s, %" G_GINT64_FORMAT " s ago)", time,
-                        replica->job, MAX(q_clock_wall_s() - replica->now.time_s, 0));
+        g_strdup_printf("starting from the replica of %s (job %s, %" G_GINT64_FORMAT " s ago)",
+                        time, replica->job, MAX(q_clock_wall_s() - replica->now.time_s, 0));
     say(line, data);
     points_warn_missing(set, config, replica, say, data);
     return replica_adopt(replica, volumes, error);

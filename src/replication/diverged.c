@@ -154,9 +154,9 @@ diverged_check_room(StorageSet *set, GPtrArray *volids, GError **error)
                 g_format_size_full(wanted - room.avail_bytes, G_FORMAT_SIZE_IEC_UNITS);
             return q_set_error(
                 error, Q_ERROR_FULL,
-                "'%s' on the target holds data from when the guest was there, and "
-                "there is no room for a copy beside it: free %s of that storage, or "
-                "give that data up by deleting the volume with the storage's own tools",
+                "'%s' on the target holds data from when the VM ran there, and there is no space "
+                "for a replica beside it: free %s of that storage, or discard that data by "
+                "deleting the volume with the storage's own tools",
                 volid, more);
         }
     }
@@ -206,10 +206,10 @@ diverged_keep(StorageSet *set, CfsClient *cfs, const char *name, const char *vol
         return storage_unreserve(set, given, error);
     }
     return given != NULL
-           || q_prefix_error(error,
-                             "'%s' holds data from when the guest was on this node, and cannot be "
-                             "set aside: ",
-                             volid);
+           || q_prefix_error(
+               error,
+               "'%s' holds data from when the VM was on this node, and cannot be set aside: ",
+               volid);
 }
 
 static bool
@@ -252,7 +252,8 @@ diverged_go_on(StorageSet *set, CfsClient *cfs, const char *name, const char *vo
                                 : NULL;
 
     if (made == NULL) {
-        return q_prefix_error(error, "beside '%s', which keeps what this node alone had: ", name);
+        return q_prefix_error(error,
+                              "beside '%s', which holds data that only this node had: ", name);
     }
     return g_str_has_prefix(from, "/dev/")
                ? storage_copy(set, kept, NULL, volid, 0, NULL, NULL, error)
@@ -327,7 +328,7 @@ export_volume(StorageSet *set, JsonObject *row, const char *folder, GError **err
     if (from == NULL) {
         return false;
     }
-    return access(to, F_OK) == 0 ? q_set_error(error, Q_ERROR_EXISTS, "'%s' exists already", to)
+    return access(to, F_OK) == 0 ? q_set_error(error, Q_ERROR_EXISTS, "'%s' already exists", to)
                                  : copy_file(from, to, error);
 }
 

@@ -103,8 +103,8 @@ replication_follow_rest(ReplicationFollow *follow, GError **error)
     g_autofree char *rest = g_format_size_full(run->figures.changed_bytes - follow->passed_bytes,
                                                G_FORMAT_SIZE_IEC_UNITS);
     g_autofree char *line = g_strdup_printf(
-        "disks: %s sent while memory moved, %s while the guest stood still (%" G_GINT64_FORMAT
-        " ms, %" G_GINT64_FORMAT " of it until they were on the target's disk)",
+        "disks: %s sent during the memory transfer, %s while the VM was paused (%" G_GINT64_FORMAT
+        " ms, of which %" G_GINT64_FORMAT " ms to flush them on the target)",
         passed, rest, run->paused_ms, q_clock_mono_ms() - sent_ms);
     run_say(line, run);
     return true;

@@ -63,7 +63,7 @@ look(ReplicationImage *image, GError **error)
         return fail(error, "the size of an image");
     }
     if (image->bitmap != NULL && nbd_can_meta_context(image->nbd, image->bitmap) != 1) {
-        return q_set_error(error, Q_ERROR_IO, "QEMU does not tell what has changed");
+        return q_set_error(error, Q_ERROR_IO, "QEMU does not report the changed blocks");
     }
     image->size = (uint64_t)size;
     image->maps = nbd_can_meta_context(image->nbd, ALLOCATION) == 1;
@@ -79,7 +79,7 @@ replication_image_connect(const char *socket, const char *name, const char *bitm
         return NULL;
     }
     if (nbd_set_export_name(image->nbd, name) != 0 || nbd_connect_unix(image->nbd, socket) != 0) {
-        fail(error, "the guest's disk cannot be read");
+        fail(error, "the VM's disk cannot be read");
         return NULL;
     }
     return look(image, error) ? g_steal_pointer(&image) : NULL;
@@ -96,7 +96,7 @@ replication_image_borrow(int fd, const char *name, const char *bitmap, GError **
     image->borrowed = true;
     if (nbd_set_export_name(image->nbd, name) != 0
         || nbd_connect_socket(image->nbd, fcntl(fd, F_DUPFD_CLOEXEC, 0)) != 0) {
-        fail(error, "the guest's disk cannot be read");
+        fail(error, "the VM's disk cannot be read");
         return NULL;
     }
     return look(image, error) ? g_steal_pointer(&image) : NULL;
@@ -157,7 +157,8 @@ replication_image_take_changes(ReplicationImage *image, const char *path, const 
         return false;
     }
     if (changes->size != image->size) {
-        return q_set_error(error, Q_ERROR_INVALID, "'%s' is of a disk of another size", path);
+        return q_set_error(error, Q_ERROR_INVALID, "'%s' belongs to a disk of a different size",
+                           path);
     }
     image->changes = g_steal_pointer(&changes);
     return true;
@@ -291,11 +292,11 @@ map_alone(ReplicationImage *image, uint64_t offset, size_t count, uint8_t *flags
 
         map.known[0] = map.known[1] = end;
         if (nbd_block_status(image->nbd, end - at, at, callback, 0) != 0) {
-            return fail(error, "reading what a disk holds");
+            return fail(error, "reading the allocation of a disk");
         }
         uint64_t next = MIN(map.known[0], map.known[1]);
         if (next <= at) {
-            return q_set_error(error, Q_ERROR_IO, "QEMU does not tell what a disk holds");
+            return q_set_error(error, Q_ERROR_IO, "QEMU does not report the allocation of a disk");
         }
         at = next;
     }

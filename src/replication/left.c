@@ -79,7 +79,7 @@ left_note(CfsClient *cfs, uint32_t vmid, GPtrArray *volumes, GError **error)
         return false;
     }
     if (migs->len == 0) {
-        return q_set_error(error, Q_ERROR_CONFLICT, "no migration of guest %u is on record", vmid);
+        return q_set_error(error, Q_ERROR_CONFLICT, "no migration of VM %u is recorded", vmid);
     }
     g_autoptr(JsonObject) note = json_object_new();
     JsonArray *rows = json_array_new();
@@ -176,7 +176,7 @@ stay(const ReplicationRun *run, uint32_t vmid, GError **error)
         return false;
     }
     if (migs->len > 0) {
-        return q_set_error(error, Q_ERROR_BUSY, "guest %u may still move", vmid);
+        return q_set_error(error, Q_ERROR_BUSY, "VM %u may still migrate", vmid);
     }
     g_autoptr(StorageSet) set = storage_set_read(run->cfs, error);
     if (set == NULL
@@ -200,10 +200,9 @@ leave(const ReplicationRun *run, uint32_t vmid, const char *node, GError **error
         return false;
     }
     if (!moved) {
-        g_autofree char *line =
-            g_strdup_printf("the disks of guest %u stay on node '%s': nothing proves that it has "
-                            "elsewhere all that is on them",
-                            vmid, cfs_client_node(run->cfs));
+        g_autofree char *line = g_strdup_printf("keeping the disks of VM %u on node '%s': it is "
+                                                "not confirmed that the target has all their data",
+                                                vmid, cfs_client_node(run->cfs));
         run->say(line, run->data);
         cfs_log(run->cfs, LOG_WARNING, "replication", "root@pam", line);
         return true;

@@ -373,7 +373,7 @@ add_scratch(Qmp *qmp, const LiveDisk *disk, const char *path, GError **error)
     QRunOptions options = { .timeout_ms = CREATE_MS };
 
     if (!q_run_ok(argv, &options, NULL, error)) {
-        return q_prefix_error(error, "room for what %s overwrites: ", disk->drive->id);
+        return q_prefix_error(error, "scratch space for %s: ", disk->drive->id);
     }
     JsonObject *node = arguments("driver", "qcow2", "node-name", name, NULL);
     json_object_set_object_member(node, "file",
@@ -393,7 +393,7 @@ live_prepare_in(Qmp *qmp, const LiveDisk *disk, const char *directory, GError **
     }
     int fd = g_mkstemp_full(path, O_RDWR | O_CLOEXEC, 0600);
     if (fd < 0) {
-        q_set_error_errno(error, errno, "room for what %s overwrites: %s", disk->drive->id, place);
+        q_set_error_errno(error, errno, "scratch space for %s: %s", disk->drive->id, place);
         return -1;
     }
     unlink(path);
@@ -604,7 +604,7 @@ connect_to(uint32_t vmid, const LiveDisk *disk, const char *kind, const char *so
         return NULL;
     }
     if (line == NULL || !g_socket_connect(line, address, NULL, NULL)) {
-        q_set_error(error, Q_ERROR_IO, "the guest's disk cannot be read at '%s'", socket);
+        q_set_error(error, Q_ERROR_IO, "the VM's disk cannot be read at '%s'", socket);
         return NULL;
     }
     return qmp_give_fd(qmp, id, g_socket_get_fd(line), error)

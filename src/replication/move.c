@@ -92,10 +92,10 @@ why_snapshots_stay(const ReplicationMove *move, uint32_t vmid, const char *volid
         return GUEST_SNAPSHOTS_ONLINE;
     }
     if (!move->own) {
-        return "the copy that its replication job has there lacks them: remove the job first";
+        return "the replica on the target lacks them: remove the replication job first";
     }
     if (volume == NULL || volume->parent != NULL) {
-        return "the image stands on another one";
+        return "the image has a backing file";
     }
     return guest_snapshots_go(move->set, volid, pairs) ? NULL : "they would be lost";
 }
@@ -274,8 +274,8 @@ plan_move(const ReplicationRun *run, uint32_t vmid, const char *target, const ch
     }
     if (!move->own && g_hash_table_size(move->names) > 0) {
         q_set_error(error, Q_ERROR_CONFLICT,
-                    "job %s copies the disks to node '%s' already, where the guest goes on with "
-                    "that copy: migrate without targetstorage, or remove the job",
+                    "job %s already replicates the disks to node '%s', where the VM uses that "
+                    "replica: migrate without targetstorage, or remove the job",
                     move->job->id, target);
         move_free(move);
         return NULL;
@@ -438,8 +438,8 @@ undo(ReplicationMove *move)
      */
     if (move->silent || !replication_run(&move->run, &error)) {
         g_autofree char *line = g_strdup_printf(
-            "WARN: what was copied to node '%s' is removed there later: %s", move->job->target,
-            move->silent ? "it does not answer" : error->message);
+            "WARN: the disks copied to node '%s' are removed there later: %s", move->job->target,
+            move->silent ? "it does not respond" : error->message);
         move->run.say(line, move->run.data);
         points_forget(move->set, move->volumes, move->job->id);
     }
@@ -455,7 +455,7 @@ replication_move_end(ReplicationMove *move, bool moved, bool unknown)
     move->begun = move->begun && !unknown;
     if (move->begun && moved && !leave(move, &error)) {
         const char *what = move->own ? "disks stay on this node for now, and are removed later"
-                                     : "the disks there are not confirmed yet: asked again later";
+                                     : "the target has not confirmed the disks yet: retrying later";
         g_autofree char *line = g_strdup_printf("WARN: %s (%s)", what, error->message);
         move->run.say(line, move->run.data);
     } else if (move->begun) {

@@ -87,9 +87,10 @@ orphan_remove(CfsClient *cfs, const Replica *seen, GPtrArray *jobs, bool over)
     g_autoptr(StorageSet) set =
         is_orphan(cfs, replica, jobs, over) ? storage_set_read(cfs, &error) : NULL;
     if (set != NULL && replica_remove(replica, set, cfs, &error)) {
-        q_notice("job %s is gone: removed its copy of guest %u", replica->job, replica->vmid);
+        q_notice("job %s no longer exists: removed its replica of VM %u", replica->job,
+                 replica->vmid);
     } else if (error != NULL) {
-        q_warn("job %s is gone, but not its copy of guest %u: %s", replica->job, replica->vmid,
-               error->message);
+        q_warn("job %s no longer exists, but its replica of VM %u cannot be removed: %s",
+               replica->job, replica->vmid, error->message);
     }
 }

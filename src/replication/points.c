@@ -24,7 +24,7 @@ points_remove(StorageSet *set, const char *volid, const char *snapshot)
     g_autoptr(GError) error = NULL;
 
     if (!storage_snapshot_remove(set, volid, snapshot, &error)) {
-        q_warn("a snapshot that no copy needs stays for now: %s", error->message);
+        q_warn("cannot remove an unneeded snapshot: %s", error->message);
     }
     return error == NULL;
 }
@@ -82,10 +82,10 @@ void
 points_warn_if_any(const GuestConfig *config, const char *volid, PointsSay say, gpointer data)
 {
     g_autoptr(GPtrArray) names = expected_of(config, volid);
-    g_autofree char *line = g_strdup_printf(
-        "WARN: '%s' is replicated without its snapshots: a failover loses them, and the guest "
-        "cannot migrate to its copy while it has any",
-        volid);
+    g_autofree char *line =
+        g_strdup_printf("WARN: '%s' is replicated without its snapshots: a failover loses them, "
+                        "and the VM cannot migrate to its replica while it has any",
+                        volid);
 
     if (names->len > 0) {
         say(line, data);
@@ -137,10 +137,10 @@ points_warn_missing(StorageSet *set, const GuestConfig *config, const Replica *r
 
         for (guint k = 0; there != NULL && k < names->len; k++) {
             const char *name = names->pdata[k];
-            g_autofree char *line = g_strdup_printf(
-                "WARN: the copy of '%s' lacks snapshot '%s', which is of no use any more: qm "
-                "delsnapshot %u %s",
-                volid, name, replica->vmid, name);
+            g_autofree char *line =
+                g_strdup_printf("WARN: the replica of '%s' lacks snapshot '%s', which can no "
+                                "longer be used: qm delsnapshot %u %s",
+                                volid, name, replica->vmid, name);
             int64_t taken_s = guest_get_int(guest_config_snapshot(config, name), "snaptime", 0);
 
             /* One that is younger than the copy can only have a namesake there. */

@@ -107,8 +107,8 @@ check_migration(const Receiver *receiver, bool removes, GError **error)
     while (receiver->number == REPLICATION_MOVING && is_expected(receiver) == removes) {
         if (q_clock_mono_ms() > end_ms) {
             return q_set_error(error, Q_ERROR_CONFLICT, "guest %u %s", receiver->vmid,
-                               removes ? "is on its way here again: its copy stays"
-                                       : "is not on its way here by what is on record");
+                               removes ? "is migrating here again: keeping its disks"
+                                       : "has no recorded migration to this node");
         }
         g_usleep(LOOK_MS * 1000);
     }
@@ -146,13 +146,13 @@ check_source(Receiver *receiver, bool arrived, GError **error)
     case REPLICA_NO_QUORUM:
         return q_set_error(error, Q_ERROR_NO_QUORUM, "the target has no quorum");
     case REPLICA_RUNS_HERE:
-        return q_set_error(error, Q_ERROR_CONFLICT, "guest %u runs on the target", receiver->vmid);
+        return q_set_error(error, Q_ERROR_CONFLICT, "VM %u runs on the target", receiver->vmid);
     case REPLICA_ARRIVED:
     case REPLICA_NOT_OWNER:
         break;
     }
     return (receiver->arrived && arrived)
-           || q_set_error(error, Q_ERROR_DENIED, "guest %u is on node '%s', not on '%s'",
+           || q_set_error(error, Q_ERROR_DENIED, "VM %u is on node '%s', not on '%s'",
                           receiver->vmid, owner != NULL ? owner : "none", receiver->source);
 }
 
@@ -170,7 +170,7 @@ check_job(Receiver *receiver, GError **error)
     }
     return (job != NULL && job->vmid == receiver->vmid
             && strcmp(job->target, cfs_client_node(receiver->cfs)) == 0)
-           || q_set_error(error, Q_ERROR_NOT_FOUND, "job '%s' does not copy to this node",
+           || q_set_error(error, Q_ERROR_NOT_FOUND, "job '%s' does not replicate to this node",
                           receiver->job);
 }
 
@@ -197,11 +197,12 @@ add_volume(Receiver *receiver, JsonObject *row, GError **error)
     volume->file_bytes = (uint64_t)q_json_int(row, "file", 0);
     if (volume->file_bytes > 0
         && (receiver->number != REPLICATION_MOVING || strcmp(volume->format, "qcow2") != 0)) {
-        return q_set_error(error, Q_ERROR_INVALID, "volume '%s' cannot come with its snapshots",
-                           volume->volid);
+        return q_set_error(error, Q_ERROR_INVALID,
+                           "volume '%s' cannot be received with its snapshots", volume->volid);
     }
     return (owner == receiver->vmid && volume->volid[0] != '/')
-           || q_set_error(error, Q_ERROR_DENIED, "volume '%s' is not the guest's", volume->volid);
+           || q_set_error(error, Q_ERROR_DENIED, "volume '%s' does not belong to the VM",
+                          volume->volid);
 }
 
 static bool
@@ -324,7 +325,8 @@ confirm(Receiver *receiver, JsonObject *request, GError **error)
 
     if (!q_json_bool(request, "arrived", false)) {
         g_clear_error(error);
-        return q_set_error(error, Q_ERROR_DENIED, "guest %u is on this node: its disks are no copy",
+        return q_set_error(error, Q_ERROR_DENIED,
+                           "cannot receive a replica of VM %u: the VM is on this node",
                            receiver->vmid);
     }
     volids = file != NULL
@@ -364,7 +366,8 @@ begin(Receiver *receiver, GError **error)
     }
     g_autoptr(JsonObject) request = replication_payload_json(&message, error);
     if (message.kind != REPLICATION_BEGIN || request == NULL) {
-        return q_set_error(error, Q_ERROR_INVALID, "a copy does not begin like this");
+        return q_set_error(error, Q_ERROR_INVALID,
+                           "unexpected first message of the replication stream");
     }
     if (!receive_work_long(receiver, settle, error)) {
         return false;
@@ -439,7 +442,8 @@ take_blocks(Receiver *receiver, const ReplicationMessage *message, GError **erro
     }
     Volume *volume = receiver->volumes->pdata[message->volume];
     if (volume->offered != NULL) {
-        return q_set_error(error, Q_ERROR_INVALID, "'%s' was to come as snapshots", volume->volid);
+        return q_set_error(error, Q_ERROR_INVALID, "'%s' was announced as snapshots",
+                           volume->volid);
     }
     if (message->kind == REPLICATION_HASH) {
         return answer_hashes(receiver, volume, message, error);
@@ -483,7 +487,7 @@ shed(Receiver *receiver, GError **error)
 
     if (named == NULL
         || !replica_shed(receiver->replica, receiver->set, receiver->cfs, named, &cause)) {
-        q_notice("guest %u: copies of disks that it has no more: %s", receiver->vmid,
+        q_notice("VM %u: cannot remove the replicas of deleted disks: %s", receiver->vmid,
                  cause->message);
     }
     return true;
@@ -580,7 +584,7 @@ receive(Receiver *receiver, GError **error)
         case REPLICATION_FINISH:
             return finish(receiver, &message, error);
         default:
-            return q_set_error(error, Q_ERROR_INVALID, "the source says what is not understood");
+            return q_set_error(error, Q_ERROR_INVALID, "unexpected message from the source");
         }
     }
 }
@@ -669,7 +673,7 @@ replication_receive_main(const char *job, const char *source)
     bool done = id != NULL && open_store(&receiver, &error) && receive(&receiver, &error);
     if (!done && error != NULL) {
         complain(&receiver, error);
-        q_notice("copy of guest %u from node '%s' (job %s): %s", receiver.vmid, source, job,
+        q_notice("replication of VM %u from node '%s' (job %s): %s", receiver.vmid, source, job,
                  error->message);
     }
     zfs_cache_enable(false);

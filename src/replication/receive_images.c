@@ -41,8 +41,8 @@ check_is_another(const Receiver *receiver, const Volume *volume, GError **error)
 
     return found == NULL || g_strcmp0(found, receiver->sign) != 0
            || q_set_error(error, Q_ERROR_CONFLICT,
-                          "storage '%.*s' is one folder for both nodes, and nothing needs to be "
-                          "copied: say so with 'pvesm set %.*s --shared 1'",
+                          "storage '%.*s' is the same directory on both nodes, so nothing needs to "
+                          "be copied: mark it with 'pvesm set %.*s --shared 1'",
                           length, volume->volid, length, volume->volid);
 }
 
@@ -214,7 +214,7 @@ prepare_image(Receiver *receiver, Volume *volume, GError **error)
     }
     if (there && volume->known
         && !replica_is_as_left(receiver->replica, volume->volid, volume->path)) {
-        q_notice("guest %u: somebody has changed the copy of '%s': it is compared", receiver->vmid,
+        q_notice("VM %u: the replica of '%s' was modified; comparing it in full", receiver->vmid,
                  volume->volid);
         receiver->is_other = true;
     }
@@ -223,7 +223,8 @@ prepare_image(Receiver *receiver, Volume *volume, GError **error)
                              : fit_image(receiver, volume, error);
     }
     if (volume->known) {
-        q_warn("guest %u: the copy of '%s' is gone: it comes anew", receiver->vmid, volume->volid);
+        q_warn("VM %u: replica of '%s' is missing, starting a full sync", receiver->vmid,
+               volume->volid);
     }
     return (!volume->known || forget_image(receiver, volume, error))
            && make_image(receiver, volume, error);
@@ -236,7 +237,7 @@ receive_prepare_images(Receiver *receiver, GError **error)
         Volume *volume = receiver->volumes->pdata[i];
 
         if (!prepare_image(receiver, volume, error)) {
-            return q_prefix_error(error, "a copy of '%s': ", volume->volid);
+            return q_prefix_error(error, "replica of '%s': ", volume->volid);
         }
     }
     return true;

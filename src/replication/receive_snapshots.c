@@ -23,7 +23,7 @@ receive_read_offer(const Receiver *receiver, Volume *volume, JsonObject *row, GE
     }
     g_autofree char *kind = points_kind(receiver->set, volume->volid, volume->path);
     if (g_strcmp0(kind, offered) != 0) {
-        volume->declined = "its storage keeps disks in another way";
+        volume->declined = "its storage uses a different volume format";
         return true;
     }
     /* A QEMU that waits for the guest would keep the image that a stage replaces. */
@@ -60,7 +60,7 @@ receive_weigh_offer(const Receiver *receiver, Volume *volume, bool there, GError
     }
     if (there && chain_base(volume->offered, volume->had) < 0
         && !has_room_for_second(receiver, volume)) {
-        volume->declined = "it has no room for a whole new copy beside the one that it has";
+        volume->declined = "it has no space for a full new replica beside the existing one";
         g_clear_pointer(&volume->offered, g_ptr_array_unref);
     }
     return true;
@@ -151,7 +151,7 @@ feed_tool(Receiver *receiver, GError **error)
             continue;
         }
         if (message.kind != REPLICATION_DATA) {
-            return q_set_error(error, Q_ERROR_INVALID, "the source breaks a snapshot off");
+            return q_set_error(error, Q_ERROR_INVALID, "the source interrupted a snapshot stream");
         }
         if (message.length == 0
             || !g_output_stream_write_all(tool, g_bytes_get_data(message.payload, NULL),
@@ -205,8 +205,8 @@ receive_check_point(const Receiver *receiver, const char *point, GError **error)
         const char *last = replica_staged(receiver->replica, volume->volid);
 
         if (last != NULL && (last[0] == '\0' || strcmp(last, point) != 0)) {
-            return q_set_error(error, Q_ERROR_INVALID, "snapshot '%s' of '%s' has not come", point,
-                               volume->volid);
+            return q_set_error(error, Q_ERROR_INVALID, "snapshot '%s' of '%s' has not arrived",
+                               point, volume->volid);
         }
     }
     return true;

@@ -192,7 +192,7 @@ look_at_answers(Run *run, GError **error)
         /* Who does not know of files would write this one into the disk that it holds. */
         if (goes_as_file(run, run->volumes->pdata[i]) != (strcmp(answer, "file") == 0)) {
             return q_set_error(error, Q_ERROR_UNSUPPORTED,
-                               "node '%s' cannot take disks with their snapshots: upgrade it",
+                               "node '%s' cannot receive disks with their snapshots: upgrade it",
                                run->job->target);
         }
     }
@@ -536,7 +536,8 @@ end_job(Run *run, GError **error)
     g_autoptr(StorageSet) set = storage_set_read(run->run->cfs, NULL);
 
     run_sayf(run, "removing the job%s",
-             strcmp(run->job->remove_job, "full") == 0 ? " and its copy" : "; its copy stays");
+             strcmp(run->job->remove_job, "full") == 0 ? " and its replica"
+                                                       : "; its replica is kept");
     replication_capture_forget(run->job->vmid, set, guest_config_main(run->file->config), id);
     g_autoptr(GPtrArray) volumes =
         set != NULL ? replication_volumes(set, run->file->config, run->job->vmid, true, NULL)
@@ -562,7 +563,7 @@ tidy(const Run *run, GError **error)
         return true;
     }
     g_propagate_prefixed_error(error, g_steal_pointer(&cause),
-                               "the guest was stopped for a copy and does not go on: ");
+                               "the VM was paused for replication and cannot be resumed: ");
     return false;
 }
 

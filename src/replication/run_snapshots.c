@@ -45,7 +45,7 @@ go_without(Run *run, const char *volid, const char *why, GError **error)
         return true;
     }
     if (!run->run->moving) {
-        run_sayf(run, "node '%s' takes '%s' as blocks, not as snapshots: %s", run->job->target,
+        run_sayf(run, "node '%s' receives '%s' as blocks, not as snapshots: %s", run->job->target,
                  volid, why);
         return true;
     }
@@ -53,8 +53,8 @@ go_without(Run *run, const char *volid, const char *why, GError **error)
     return own != NULL
            && (own->len == 0
                || q_set_error(error, Q_ERROR_UNSUPPORTED,
-                              "node '%s' cannot take '%s' with its snapshots: %s", run->job->target,
-                              volid, why));
+                              "node '%s' cannot receive '%s' with its snapshots: %s",
+                              run->job->target, volid, why));
 }
 
 /* A point of this job, or of one that is gone. */

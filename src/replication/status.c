@@ -79,7 +79,7 @@ describe(JsonObject *row, Replica *replica, const ReplicaContext *context, Stora
     put_string(row, "outdated", outdated);
     g_autofree char *doubt = replica_doubt(replica, set, present);
     put_string(row, "doubt", doubt);
-    g_autofree char *why = complete ? NULL : g_strdup_printf("'%s' is in no copy yet", missing);
+    g_autofree char *why = complete ? NULL : g_strdup_printf("'%s' is not replicated yet", missing);
     put_string(row, "why", why);
 
     if (!replica_usable(replica, sent, &unsent) || outdated != NULL) {
@@ -125,7 +125,8 @@ find_late_images(const Replica *seen, StorageSet *set)
     g_autoptr(Replica) replica = lock != NULL ? replica_read(seen->vmid, seen->job) : NULL;
 
     if (replica != NULL && replica_look_again(replica, set)) {
-        q_notice("job %s: images of its copy of guest %u are back", seen->job, seen->vmid);
+        q_notice("job %s: the images of its replica of VM %u are available again", seen->job,
+                 seen->vmid);
     }
 }
 
@@ -145,13 +146,13 @@ row_of(CfsClient *cfs, StorageSet *set, GPtrArray *jobs, Replica *replica, bool 
     JsonObject *row = json_object_new();
     put_string(row, "job", replica->job);
     if (lost) {
-        put_string(row, "why", "its storage does not answer");
+        put_string(row, "why", "its storage does not respond");
     } else if (!replica_context_read(cfs, replica->vmid, file->config, &context, &error)) {
         put_string(row, "why", error->message);
     } else if (replica_origin(replica, &context) != REPLICA_OF_THIS_VM) {
         put_string(row, "why", "its replica is of an earlier VM with this ID");
     } else if (replica->state == REPLICA_PROMOTED || replica_newest(replica)->seq == 0) {
-        put_string(row, "why", "there is no complete copy yet");
+        put_string(row, "why", "there is no complete replica yet");
     } else {
         describe(row, replica, &context, set, file->config);
         json_object_set_int_member(row, "max_loss", max_loss_s(jobs, replica));

@@ -187,11 +187,10 @@ replica_check_room(const Replica *replica, StorageSet *set, GError **error)
         }
         uint64_t needed = bytes_to_grow(path, changes, format);
         if (needed > 0 && statvfs(path, &room) == 0 && needed > room.f_bavail * room.f_frsize) {
-            return q_set_error(
-                error, Q_ERROR_IO,
-                "the storage of '%s' is too full to put the new copy into place: the "
-                "one before it stays",
-                volid);
+            return q_set_error(error, Q_ERROR_IO,
+                               "the storage of '%s' is too full to apply the new replica: keeping "
+                               "the previous one",
+                               volid);
         }
     }
     return true;
@@ -252,7 +251,7 @@ apply_volume(const Replica *replica, StorageSet *set, const char *volid, bool *t
         && ((access(changes, F_OK) == 0
              && (!q_run_ok(argv, NULL, NULL, error) || !cut_to(path, format, changes, error)))
             || !replication_image_sync(path, error))) {
-        return q_prefix_error(error, "putting the new copy of '%s' into place: ", volid);
+        return q_prefix_error(error, "applying the new replica of '%s': ", volid);
     }
     unlink(changes);
     return true;
@@ -547,7 +546,7 @@ replica_adopt(Replica *replica, GPtrArray *volids, GError **error)
     const char *half = replica_half(replica, volids);
 
     if (half != NULL || replica_duty(replica) != REPLICA_NOTHING_TO_DO) {
-        return q_set_error(error, Q_ERROR_CONFLICT, "disk '%s' of guest %u is an unfinished copy",
+        return q_set_error(error, Q_ERROR_CONFLICT, "disk '%s' of VM %u is an incomplete replica",
                            half != NULL ? half : "", replica->vmid);
     }
     if (replica_is_of_move(replica)) {
@@ -590,7 +589,7 @@ has_left(CfsClient *cfs, uint32_t vmid, GError **error)
     }
     return migs != NULL
            && ((migs->len == 0 && g_strcmp0(node, cfs_client_node(cfs)) != 0)
-               || q_set_error(error, Q_ERROR_BUSY, "guest %u is on its way back here", vmid));
+               || q_set_error(error, Q_ERROR_BUSY, "VM %u is migrating back to this node", vmid));
 }
 
 bool

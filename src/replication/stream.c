@@ -194,7 +194,7 @@ replication_send(ReplicationStream *stream, ReplicationKind kind, uint32_t volum
         || (payload != NULL
             && !g_output_stream_write_all(stream->output, payload, length, NULL, stream->cancel,
                                           &cause))) {
-        q_set_error(error, code_of(cause), "the other node does not listen any more: %s",
+        q_set_error(error, code_of(cause), "the other node has closed the connection: %s",
                     cause->message);
         bool of_source = kind < REPLICATION_OK || kind == REPLICATION_SNAPSHOT;
         if (of_source && error != NULL && code_of(cause) != Q_ERROR_TIMEOUT) {
@@ -251,7 +251,7 @@ replication_receive(ReplicationStream *stream, ReplicationMessage *message, GErr
                                      .length = take(head + 16, 8) };
     if (message->kind < REPLICATION_BEGIN || message->kind > REPLICATION_SNAPSHOT
         || (has_payload(message->kind) && message->length > REPLICATION_PAYLOAD_MAX)) {
-        return q_set_error(error, Q_ERROR_INVALID, "the other node says what is not understood");
+        return q_set_error(error, Q_ERROR_INVALID, "unexpected message from the other node");
     }
     if (!has_payload(message->kind)) {
         return true;
@@ -301,7 +301,8 @@ replication_answer(ReplicationStream *stream, ReplicationKind kind, GError **err
             return NULL;
         }
         if (message.kind != REPLICATION_WAIT) {
-            q_set_error(error, Q_ERROR_INTERNAL, "the other node answers another question");
+            q_set_error(error, Q_ERROR_INTERNAL,
+                        "the other node's response does not match the request");
             return NULL;
         }
     }

@@ -220,7 +220,7 @@ take_hashes(Window *window, GError **error)
     }
     g_autoptr(GBytes) hashes = replication_answer(window->stream, REPLICATION_HASHES, error);
     if (hashes != NULL && g_bytes_get_size(hashes) != window->count * HASH) {
-        q_set_error(error, Q_ERROR_INTERNAL, "the other node compares another range");
+        q_set_error(error, Q_ERROR_INTERNAL, "the other node compared a different range");
         return NULL;
     }
     return g_steal_pointer(&hashes);

@@ -64,7 +64,7 @@ replication_volumes(StorageSet *set, const GuestConfig *config, uint32_t vmid, b
 
     if (foreign != NULL) {
         q_set_error(error, Q_ERROR_INVALID,
-                    "%s is on no storage and cannot be copied: give it replicate=0", foreign);
+                    "%s is not on a storage and cannot be replicated: set replicate=0", foreign);
         return NULL;
     }
     for (guint i = 0; i < owned->len; i++) {

@@ -98,7 +98,7 @@ stats_archive_note(const char *text, int64_t now_s, GError **error)
     }
     FILE *file = fopen(WAITING, "ae");
     if (file == NULL) {
-        return q_set_error_errno(error, errno, "cannot keep statistics in " WAITING);
+        return q_set_error_errno(error, errno, "cannot store statistics in " WAITING);
     }
     for (char **line = lines; *line != NULL; line++) {
         g_autofree char *kept = waiting_line(*line, now_s - FRESH_S);
@@ -107,7 +107,7 @@ stats_archive_note(const char *text, int64_t now_s, GError **error)
         }
     }
     return fclose(file) == 0
-           || q_set_error_errno(error, errno, "cannot keep statistics in " WAITING);
+           || q_set_error_errno(error, errno, "cannot store statistics in " WAITING);
 }
 
 /* Key → GPtrArray of "TIME:VALUE:…", oldest first. @only (nullable): no other key. */

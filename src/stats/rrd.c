@@ -42,7 +42,7 @@ rrd_load(GError **error)
 
     if (rrd == NULL) {
         q_set_error(error, Q_ERROR_UNSUPPORTED,
-                    "no statistics over time: %s: install package librrd8", complaint);
+                    "no statistics history: %s: install package librrd8", complaint);
     }
     return rrd;
 }

@@ -64,7 +64,7 @@ on_answer(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
     StatsSampler *sampler = data;
 
     if (ok == NULL && sampler->in_order) {
-        q_warn("figures of this node cannot be told: %s", error->message);
+        q_warn("cannot publish node statistics: %s", error->message);
     }
     sampler->in_order = ok != NULL;
 }
@@ -450,11 +450,11 @@ on_links(GObject *source, GAsyncResult *result, gpointer data)
     g_autofree char *report = link_report_text(sampler->node, peers, link, q_clock_wall_s());
 
     if (link >= 0 && link != sampler->flapping_link) {
-        q_warn("link %d of this node comes and goes: it gets no new services until that has held "
-               "for ten minutes; check its cable and port",
+        q_warn("link %d of this node is flapping: the node gets no new services until the link has "
+               "been stable for ten minutes; check its cable and port",
                link);
     } else if (link < 0 && sampler->flapping_link >= 0) {
-        q_notice("link %d of this node holds again", sampler->flapping_link);
+        q_notice("link %d of this node is stable again", sampler->flapping_link);
     }
     sampler->flapping_link = link;
     sampler->asking = false;

@@ -21,7 +21,7 @@ find_beside(StorageSet *set, const char *volid, const char *ending, Files **file
     if (!file_volume_parse(volume_id_name(id), &parsed, NULL)
         || strcmp(parsed.content, "backup") != 0) {
         q_set_error(error, Q_ERROR_INVALID,
-                    "'%s' is no backup: only those have notes and protection", volid);
+                    "'%s' is not a backup: only backups have notes and protection", volid);
         return NULL;
     }
     g_autofree char *path = dir_volume_path(storage_section(storage), &parsed);
@@ -82,10 +82,11 @@ check_limit(StorageSet *set, const char *volid, GError **error)
     }
     return backups != NULL
            && (count < most
-               || q_set_error(error, Q_ERROR_CONFLICT,
-                              "The number of protected backups per guest is limited to "
-                              "%" G_GINT64_FORMAT " on storage '%s'",
-                              most, storage_id(storage)));
+               || q_set_error(
+                   error, Q_ERROR_CONFLICT,
+                   "The number of protected backups per VM is limited to %" G_GINT64_FORMAT
+                   " on storage '%s'",
+                   most, storage_id(storage)));
 }
 
 bool

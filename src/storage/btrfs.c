@@ -207,7 +207,7 @@ make_disk(const Subvolume *subvolume, bool nocow, GError **error)
     }
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0640);
     if (fd < 0) {
-        return q_set_error_errno(error, errno, "cannot make '%s'", path);
+        return q_set_error_errno(error, errno, "cannot create '%s'", path);
     }
     close(fd);
     return true;
@@ -271,7 +271,7 @@ btrfs_resize(const QSection *section, const char *name, uint64_t size_bytes, GEr
     }
     g_autofree char *path = g_build_filename(subvolume.path, DISK_FILE, NULL);
     return truncate(path, size_bytes) == 0
-           || q_set_error_errno(error, errno, "cannot make '%s' %" G_GUINT64_FORMAT " bytes long",
+           || q_set_error_errno(error, errno, "cannot resize '%s' to %" G_GUINT64_FORMAT " bytes",
                                 path, size_bytes);
 }
 

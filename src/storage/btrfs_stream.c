@@ -83,7 +83,7 @@ btrfs_receive(const QSection *section, const char *name, const char *base, const
     g_autofree char *path = btrfs_snapshot_path(&subvolume, snapshot);
     g_autofree char *folder = g_strdup_printf("%s/.%s.recv", subvolume.folder, subvolume.stem);
     if (access(path, F_OK) == 0) {
-        return q_set_error(error, Q_ERROR_EXISTS, "there is a snapshot '%s' already", snapshot);
+        return q_set_error(error, Q_ERROR_EXISTS, "snapshot '%s' already exists", snapshot);
     }
     g_autoptr(Files) files = files_open(section, error);
     if (files == NULL || !dir_make_folder(files, subvolume.folder, error)

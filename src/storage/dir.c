@@ -297,7 +297,7 @@ dir_make_folder(Files *files, const char *path, GError **error)
 {
     int failed = files_make_folder(files, path);
 
-    return failed == 0 || q_set_error_errno(error, failed, "cannot make '%s'", path);
+    return failed == 0 || q_set_error_errno(error, failed, "cannot create '%s'", path);
 }
 
 /* The volume of a container: a folder, of this node's own file system. */
@@ -329,7 +329,7 @@ dir_reserve(const QSection *section, uint32_t vmid, const char *wanted, const ch
         return NULL;
     }
     if (is_subvol && size_bytes > 0) {
-        q_set_error(error, Q_ERROR_INVALID, "a folder (subvol) has no size: give 0");
+        q_set_error(error, Q_ERROR_INVALID, "a directory (subvol) has no size: give 0");
         return NULL;
     }
     g_autoptr(Files) files = wanted == NULL || dir_check_wanted(wanted, format, error)
@@ -353,7 +353,7 @@ dir_reserve(const QSection *section, uint32_t vmid, const char *wanted, const ch
         if (failed == EEXIST) {
             q_set_error(error, Q_ERROR_EXISTS, "disk image '%s' already exists", path);
         } else {
-            q_set_error_errno(error, failed, "cannot make '%s'", path);
+            q_set_error_errno(error, failed, "cannot create '%s'", path);
         }
         return NULL;
     }
@@ -372,7 +372,7 @@ make_raw(const QSection *section, const char *path, uint64_t size_bytes, GError 
     return files != NULL
            && (failed == 0
                || q_set_error_errno(error, failed,
-                                    "cannot make '%s' %" G_GUINT64_FORMAT " bytes long", path,
+                                    "cannot resize '%s' to %" G_GUINT64_FORMAT " bytes", path,
                                     size_bytes));
 }
 

@@ -111,14 +111,14 @@ look(const char *path, GError **error)
 
     found->path = g_strdup(path);
     if (!storage_within(LOOK_MS, look_at, found, look_free)) {
-        q_set_error(error, Q_ERROR_TIMEOUT, "'%s' does not answer within %d ms", path, LOOK_MS);
+        q_set_error(error, Q_ERROR_TIMEOUT, "'%s' does not respond within %d ms", path, LOOK_MS);
         return NULL;
     }
     if (found->reason != 0 || !found->is_folder) {
         if (found->reason != 0) {
             q_set_error_errno(error, found->reason, "'%s'", path);
         } else {
-            q_set_error(error, Q_ERROR_INVALID, "'%s' is no directory", path);
+            q_set_error(error, Q_ERROR_INVALID, "'%s' is not a directory", path);
         }
         look_free(found);
         return NULL;

@@ -63,7 +63,7 @@ static bool
 refuse(const char *why, GError **error)
 {
     return q_set_error(error, Q_ERROR_INVALID,
-                       "the image %s: make it whole with qemu-img convert first", why);
+                       "the image %s: flatten it with qemu-img convert first", why);
 }
 
 static bool
@@ -76,7 +76,7 @@ check_alone(JsonObject *info, GError **error)
         return refuse("has a backing file", error);
     }
     return data == NULL || !json_object_has_member(data, "data-file")
-           || refuse("keeps its data elsewhere", error);
+           || refuse("has an external data file", error);
 }
 
 /* The tables of an image say where its data ends; only the last cluster may be written in part. */
@@ -103,8 +103,8 @@ check_whole(const char *path, const char *format, int64_t cluster_bytes, GError 
     return ((status == CHECK_FINE || status == CHECK_LEAKS) && check != NULL
             && !ends_early(path, check, cluster_bytes))
            || q_set_error(error, Q_ERROR_INVALID,
-                          "the image is damaged, or a part of it is missing (qemu-img check): was "
-                          "it transferred to its end?");
+                          "the image is damaged or truncated (qemu-img check): was it transferred "
+                          "completely?");
 }
 
 bool
@@ -116,7 +116,7 @@ storage_image_look(const char *path, const char *format, StorageImage *image, GE
     g_autofree char *text = NULL;
 
     if (is_description(path, format) || has_data_file(path, format)) {
-        return refuse("keeps its data elsewhere", error);
+        return refuse("has an external data file", error);
     }
     g_autoptr(JsonObject) info =
         q_run_ok(argv, &(QRunOptions){ .timeout_ms = LOOK_MS }, &text, error)

@@ -50,7 +50,7 @@ report(const char *program, const char *kind, const char *columns, const char *w
                           : NULL;
 
     if (answer != NULL && rows == NULL) {
-        q_set_error(error, Q_ERROR_IO, "'%s' gives no report", program);
+        q_set_error(error, Q_ERROR_IO, "'%s' returned no report", program);
     }
     return rows != NULL ? json_array_ref(rows) : NULL;
 }

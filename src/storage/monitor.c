@@ -246,7 +246,7 @@ on_helper_exit(GPid pid, gint status, gpointer data)
         watched->next_ms = 0;
     }
     if (answer == NULL) {
-        note_no_result(watched, "its probe ended without an answer");
+        note_no_result(watched, "its probe exited without a result");
     } else if (!q_json_bool(answer, "active", false)) {
         const char *why = q_json_string(answer, "error", "is not active");
 
@@ -313,8 +313,8 @@ look(Watched *watched, int64_t now_ms)
         return;
     }
     if (now_ms >= watched->started_ms + (int64_t)STORAGE_PROBE_LIMIT_MS * (watched->missed + 1)) {
-        g_autofree char *why =
-            g_strdup_printf("no answer for %.1f s", (double)(now_ms - watched->started_ms) / 1000);
+        g_autofree char *why = g_strdup_printf("no response for %.1f s",
+                                               (double)(now_ms - watched->started_ms) / 1000);
         watched->missed++;
         note_no_result(watched, why);
     }

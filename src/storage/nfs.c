@@ -96,7 +96,7 @@ nfs_status(const QSection *section, StorageStatus *status)
     }
     g_autoptr(Files) files = files_open(section, &error);
     if (files == NULL || files_room(files, &fs) != 0) {
-        status->why = g_strdup(error != NULL ? error->message : "the server does not answer");
+        status->why = g_strdup(error != NULL ? error->message : "the server does not respond");
         return;
     }
     storage_folder_fill_status(&fs, status);

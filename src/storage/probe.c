@@ -59,7 +59,7 @@ try_writing(const QSection *section, GError **error)
     }
     /* One that is full is not lost: nobody could list or free anything there. */
     return failed == 0 || failed == ENOSPC || failed == EDQUOT
-           || q_set_error_errno(error, failed, "cannot write in '%s'", folder);
+           || q_set_error_errno(error, failed, "cannot write to '%s'", folder);
 }
 
 int

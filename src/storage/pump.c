@@ -30,7 +30,7 @@ storage_pump_new(StoragePumpWay way, StoragePumpFunc func, gpointer data, GError
     int fds[2];
 
     if (pipe2(fds, O_CLOEXEC) != 0) {
-        q_set_error_errno(error, errno, "cannot make a pipe");
+        q_set_error_errno(error, errno, "cannot create a pipe");
         return NULL;
     }
     fcntl(fds[0], F_SETPIPE_SZ, PIPE_BYTES); /* a small one is only slower */

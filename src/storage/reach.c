@@ -10,7 +10,8 @@ storage_reach(const char *host, uint16_t port, int wait_ms, GError **error)
     g_autoptr(GSocketConnectable) address = g_network_address_parse(host, port, &cause);
 
     if (address == NULL) {
-        return q_set_error(error, Q_ERROR_INVALID, "'%s' is no server: %s", host, cause->message);
+        return q_set_error(error, Q_ERROR_INVALID, "'%s' is not a server: %s", host,
+                           cause->message);
     }
     g_socket_client_set_enable_proxy(client, FALSE);
     g_socket_client_set_timeout(client, MAX(1, wait_ms / 1000));

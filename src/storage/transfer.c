@@ -89,7 +89,7 @@ open_spool(char *path, GError **error)
     int fd = g_mkstemp_full(path, O_RDWR | O_CLOEXEC, 0600);
 
     if (fd < 0) {
-        q_set_error_errno(error, errno, "cannot make '%s'", path);
+        q_set_error_errno(error, errno, "cannot create '%s'", path);
     }
     return fd;
 }
@@ -240,16 +240,17 @@ storage_export(StorageSet *set, const char *volid, const StorageTransfer *transf
     }
     if ((strcmp(wanted, "tar") == 0) != (strcmp(format, "subvol") == 0)) {
         return q_set_error(error, Q_ERROR_INVALID,
-                           "'%s': tar+size is for folders, and folders travel only so", volid);
+                           "'%s': directories need format tar+size, which is only for directories",
+                           volid);
     }
     if (transfer->snapshot != NULL || transfer->base != NULL || transfer->older != NULL) {
-        return q_set_error(error, Q_ERROR_INVALID, "format '%s' goes without snapshots",
+        return q_set_error(error, Q_ERROR_INVALID, "format '%s' cannot carry snapshots",
                            transfer->format);
     }
     if (transfer->with_snapshots
         && (strcmp(wanted, "qcow2") != 0 || strcmp(format, "qcow2") != 0)) {
         return q_set_error(error, Q_ERROR_INVALID,
-                           "snapshots travel only inside qcow2 images, as qcow2+size");
+                           "snapshots can be exported only inside qcow2 images, as qcow2+size");
     }
     if (strcmp(wanted, "tar") == 0) {
         return send_folder(path, fd, error);
@@ -335,8 +336,8 @@ receive_file(const char *path, const char *format, uint64_t length, int fd, GErr
     return ok && storage_image_look(path, format, &image, error)
            && (image.size_bytes == length
                || q_set_error(error, Q_ERROR_INVALID,
-                              "the stream says %" G_GUINT64_FORMAT
-                              " bytes, its image %" G_GUINT64_FORMAT,
+                              "the stream announces %" G_GUINT64_FORMAT
+                              " bytes, but its image has %" G_GUINT64_FORMAT,
                               length, image.size_bytes));
 }
 
@@ -350,7 +351,7 @@ check_end(int fd, GError **error)
         got = read(fd, &more, 1);
     } while (got < 0 && errno == EINTR);
     return got == 0
-           || q_set_error(error, Q_ERROR_INVALID, "more comes than the stream had announced");
+           || q_set_error(error, Q_ERROR_INVALID, "the stream is longer than it announced");
 }
 
 /* A file of one format cannot become another's without being understood first. */
@@ -365,8 +366,9 @@ check_fits(StorageSet *set, const char *volid, const char *given, GError **error
     }
     if (strcmp(given, "tar") == 0 || strcmp(format, "subvol") == 0) {
         return (strcmp(given, "tar") == 0 && strcmp(format, "subvol") == 0)
-               || q_set_error(error, Q_ERROR_INVALID,
-                              "'%s': tar+size is for folders, and folders travel only so", volid);
+               || q_set_error(
+                   error, Q_ERROR_INVALID,
+                   "'%s': directories need format tar+size, which is only for directories", volid);
     }
     return (path[0] == '/' && strcmp(format, given) == 0)
            || q_set_error(error, Q_ERROR_INVALID,

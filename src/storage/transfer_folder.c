@@ -85,7 +85,7 @@ transfer_receive_folder(const char *path, int fd, GError **error)
     int ends[2];
 
     if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) {
-        return q_set_error_errno(error, errno, "a way to tar");
+        return q_set_error_errno(error, errno, "a pipe to tar");
     }
     Pump pump = { .from = fd, .to = ends[1] };
     GThread *thread = g_thread_new("tar", pump_in_thread, &pump);

@@ -186,7 +186,8 @@ put(Storage *storage, Files *files, const char *from, const char *to, GError **e
         return q_run_ok(argv, &(QRunOptions){ .timeout_ms = SUM_MS }, NULL, error);
     }
     int failed = sync_file(from, error) ? files_rename(files, from, to) : -1;
-    return failed == 0 || (failed > 0 && q_set_error_errno(error, failed, "cannot make '%s'", to));
+    return failed == 0
+           || (failed > 0 && q_set_error_errno(error, failed, "cannot create '%s'", to));
 }
 
 char *

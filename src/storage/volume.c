@@ -56,7 +56,7 @@ find(StorageSet *set, const char *volid, Volume *volume, GError **error)
                                                  &volume->vmid, &content, error);
     return path != NULL
            && (g_strcmp0(content, "images") == 0
-               || q_set_error(error, Q_ERROR_INVALID, "'%s' is no disk image", volid));
+               || q_set_error(error, Q_ERROR_INVALID, "'%s' is not a disk image", volid));
 }
 
 static bool
@@ -185,7 +185,7 @@ storage_snapshot(StorageSet *set, const char *volid, const char *name, GError **
         return false;
     }
     if (storage_snapshots_find(snapshots, name) != NULL) {
-        return q_set_error(error, Q_ERROR_EXISTS, "'%s' has a snapshot '%s' already", volid, name);
+        return q_set_error(error, Q_ERROR_EXISTS, "'%s' already has a snapshot '%s'", volid, name);
     }
     return volume.plugin->snapshot(volume.section, volume.name, name, error)
            || q_prefix_error(error, "snapshot '%s' of '%s': ", name, volid);
@@ -279,7 +279,7 @@ storage_check_growth(StorageSet *set, const char *volid, uint64_t from_bytes, ui
     }
     return to_bytes <= room
            || q_set_error(error, Q_ERROR_FULL,
-                          "storage '%s' has room for %s: a disk of %s could never be filled",
+                          "storage '%s' has space for %s: a disk of %s could never be filled",
                           storage_id(volume.storage), there, wanted);
 }
 
@@ -299,7 +299,7 @@ storage_resize(StorageSet *set, CfsClient *cfs, const char *volid, uint64_t size
     if (stat->size_bytes > size_bytes) {
         g_autofree char *now = q_size_text(stat->size_bytes);
         return q_set_error(error, Q_ERROR_INVALID,
-                           "shrinking disks is not supported: '%s' has %s already", volid, now);
+                           "shrinking disks is not supported: '%s' already has %s", volid, now);
     }
     /* Nothing else keeps two nodes from changing the metadata of a shared volume group at once. */
     g_autoptr(StorageLock) lock = storage_lock(cfs, volume.section, STORAGE_LOCK_WAIT_MS, error);
@@ -538,7 +538,7 @@ storage_stage_commit(StorageSet *set, const char *volid, GError **error)
 
     return open_for(set, volid, STORAGE_CAN_REPLICATE, NULL, "received", &volume, error)
            && (volume.plugin->stage->commit(volume.section, volume.name, error)
-               || q_prefix_error(error, "putting the new copy of '%s' into place: ", volid));
+               || q_prefix_error(error, "applying the new replica of '%s': ", volid));
 }
 
 bool
@@ -548,7 +548,7 @@ storage_stage_drop(StorageSet *set, const char *volid, GError **error)
 
     return open_for(set, volid, STORAGE_CAN_REPLICATE, NULL, "received", &volume, error)
            && (volume.plugin->stage->drop(volume.section, volume.name, error)
-               || q_prefix_error(error, "removing the unfinished copy of '%s': ", volid));
+               || q_prefix_error(error, "removing the incomplete replica of '%s': ", volid));
 }
 
 bool

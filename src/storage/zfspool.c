@@ -282,7 +282,7 @@ set_file_size(const QSection *section, const char *name, uint64_t size_bytes, GE
     bool ok = fd >= 0 && ftruncate(fd, size_bytes) == 0 && fsync(fd) == 0;
 
     if (!ok) {
-        q_set_error_errno(error, errno, "cannot make '%s' %" G_GUINT64_FORMAT " bytes long", path,
+        q_set_error_errno(error, errno, "cannot resize '%s' to %" G_GUINT64_FORMAT " bytes", path,
                           size_bytes);
     }
     if (fd >= 0) {

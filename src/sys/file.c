@@ -111,7 +111,7 @@ bool
 q_file_make_dir(const char *path, mode_t mode, GError **error)
 {
     if (g_mkdir_with_parents(path, mode) != 0) {
-        return q_set_error_errno(error, errno, "cannot make folder '%s'", path);
+        return q_set_error_errno(error, errno, "cannot create directory '%s'", path);
     }
     return true;
 }

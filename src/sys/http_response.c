@@ -3,8 +3,8 @@
 
 enum { READ_BYTES = 64 * 1024 };
 
-#define NOT_HTTP "the answer is not HTTP"
-#define TOO_LONG "the answer is too long"
+#define NOT_HTTP "the response is not HTTP"
+#define TOO_LONG "the response is too long"
 
 void
 http_response_free(HttpResponse *response)
@@ -140,7 +140,7 @@ read_body(GInputStream *input, GByteArray *in, size_t max_bytes, HttpResponse *r
     }
     if (to_end ? in->len >= wanted : in->len < wanted) {
         return q_set_error(error, Q_ERROR_INVALID, "%s",
-                           to_end ? TOO_LONG : "the answer was cut off");
+                           to_end ? TOO_LONG : "the response is truncated");
     }
     response->close = response->close || in->len > wanted;
     response->body = g_bytes_new(in->data, MIN(in->len, wanted));

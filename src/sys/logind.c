@@ -43,8 +43,9 @@ on_locked(GObject *bus, GAsyncResult *result, gpointer data)
     if (answer != NULL)
         g_set_object(&logind->lock, lock);
     else if (!is_cancelled(error))
-        q_warn("logind gives no lock; a shutdown is heard of when this unit is stopped: %s",
-               error->message);
+        q_warn(
+            "cannot take a logind inhibitor lock; a shutdown is noticed when this unit stops: %s",
+            error->message);
 }
 
 static void

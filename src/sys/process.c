@@ -60,7 +60,7 @@ spawn(const char *const *argv, const QRunOptions *options, bool want_out, bool w
             want_out && out_fd < 0 ? &fds[1] : NULL, want_err ? &fds[2] : NULL, &cause)) {
         bool missing = g_error_matches(cause, G_SPAWN_ERROR, G_SPAWN_ERROR_NOENT);
         return q_set_error(error, missing ? Q_ERROR_NOT_FOUND : Q_ERROR_IO, "cannot run '%s': %s",
-                           argv[0], missing ? "it is not installed here" : cause->message);
+                           argv[0], missing ? "it is not installed" : cause->message);
     }
     return true;
 }
@@ -217,7 +217,7 @@ q_run(const char *const *argv, const QRunOptions *options, char **out, char **er
         if (why != NULL) {
             q_set_error(error, Q_ERROR_BUSY, "%s", why);
         } else {
-            q_set_error(error, Q_ERROR_TIMEOUT, "'%s' did not end within %d ms", argv[0],
+            q_set_error(error, Q_ERROR_TIMEOUT, "'%s' did not finish within %d ms", argv[0],
                         timeout_ms);
         }
         return -1;

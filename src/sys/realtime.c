@@ -64,7 +64,8 @@ q_realtime_enter(int priority)
     }
     q_log_never_block();
     if (missing->len > 0) {
-        q_warn("running without%s: a busy machine may end guests or reset the node", missing->str);
+        q_warn("running without%s: under heavy load VMs may be fenced or the node reset",
+               missing->str);
     }
 }
 

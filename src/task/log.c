@@ -53,14 +53,14 @@ task_log_create(const Upid *upid, int *fd, GError **error)
     g_autofree char *folder = path != NULL ? g_path_get_dirname(path) : NULL;
 
     if (path == NULL) {
-        return q_set_error(error, Q_ERROR_INVALID, "'%s' is no task id", text);
+        return q_set_error(error, Q_ERROR_INVALID, "'%s' is not a task id", text);
     }
     if (!q_file_make_dir(folder, 0755, error)) {
         return false;
     }
     int log = open(path, O_WRONLY | O_CREAT | O_EXCL | O_APPEND | O_CLOEXEC, LOG_MODE);
     if (log < 0) {
-        return q_set_error_errno(error, errno, "cannot make the task log '%s'", path);
+        return q_set_error_errno(error, errno, "cannot create the task log '%s'", path);
     }
     give_to_group(log);
     *fd = log;

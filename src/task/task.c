@@ -45,7 +45,7 @@ spec_file(const TaskSpec *spec, GError **error)
     int fd = memfd_create("task", MFD_CLOEXEC);
 
     if (fd < 0 || write(fd, text, length) != (ssize_t)length) {
-        q_set_error_errno(error, errno, "cannot hand over the arguments of the task");
+        q_set_error_errno(error, errno, "cannot pass the arguments to the task");
         if (fd >= 0) {
             close(fd);
         }
@@ -408,5 +408,5 @@ task_stop(const Upid *upid, GError **error)
     if (wait_gone(upid, KILL_WAIT_MS)) {
         return true;
     }
-    return q_set_error(error, Q_ERROR_TIMEOUT, "task of pid %d does not end", (int)upid->pid);
+    return q_set_error(error, Q_ERROR_TIMEOUT, "task with pid %d does not exit", (int)upid->pid);
 }

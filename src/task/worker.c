@@ -25,7 +25,7 @@ read_spec(GError **error)
 
     if (lseek(STDIN_FILENO, 0, SEEK_SET) != 0) {
         q_set_error(error, Q_ERROR_INVALID,
-                    "tasks are started by the daemons and commands, not by hand");
+                    "tasks are started by the daemons and commands, not manually");
         return NULL;
     }
     text = q_file_read("/dev/stdin", SPEC_MAX_BYTES, &length, error);

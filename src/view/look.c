@@ -48,10 +48,10 @@ view_wait(ClusterView *view, int timeout_ms, GError **error)
     bool ready = view->ready;
     g_mutex_unlock(&view->lock);
     return ready
-           || q_set_error(error, Q_ERROR_UNREACHABLE,
-                          "quorate-cfsd has not told the state of the cluster within %d s: is it "
-                          "running?",
-                          timeout_ms / 1000);
+           || q_set_error(
+               error, Q_ERROR_UNREACHABLE,
+               "quorate-cfsd has not reported the cluster state within %d s: is it running?",
+               timeout_ms / 1000);
 }
 
 static gint

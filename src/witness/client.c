@@ -62,7 +62,7 @@ take_error(JsonObject *answer, GError **error)
                        : strcmp(code, "EXISTS") == 0 ? Q_ERROR_EXISTS
                        : strcmp(code, "IO") == 0     ? Q_ERROR_IO
                                                      : Q_ERROR_INVALID,
-                       "the witness says: %s", q_json_string(failure, "message", "no reason"));
+                       "the witness responded: %s", q_json_string(failure, "message", "no reason"));
 }
 
 JsonObject *
@@ -93,7 +93,7 @@ witness_call(const WitnessPeer *peer, JsonObject *question, int timeout_s, GErro
     g_autoptr(JsonObject) answer =
         strchr(got->str, '\n') != NULL ? q_json_parse_object(got->str, -1, NULL) : NULL;
     if (answer == NULL) {
-        q_set_error(error, Q_ERROR_UNREACHABLE, "the witness '%s' gives no answer: %s",
+        q_set_error(error, Q_ERROR_UNREACHABLE, "the witness '%s' does not respond: %s",
                     peer->address, why != NULL ? why->message : "the connection ended");
         return NULL;
     }

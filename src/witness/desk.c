@@ -79,7 +79,7 @@ witness_desk_accept(WitnessDesk *desk, int fd)
     if (stat(cert, &now) == 0
         && (now.st_ino != desk->loaded.st_ino || now.st_mtime != desk->loaded.st_mtime)
         && !reopen(desk, &error))
-        q_warn("goes on as before its last setup: %s", error->message);
+        q_warn("continuing with the previous setup: %s", error->message);
     return witness_tls_accept(desk->tls, fd);
 }
 

@@ -30,7 +30,7 @@ set_up(const Options *options, const char *address)
     g_autofree char *secret = NULL, *fingerprint = NULL;
 
     if (strpbrk(address, "# \t") != NULL || *address == '\0') {
-        fprintf(stderr, "'%s' is no address\n", address);
+        fprintf(stderr, "'%s' is not an address\n", address);
         return EXIT_USAGE;
     }
     if (!witness_store_setup(options->state, options->force, q_clock_wall_s(), &secret,
@@ -70,8 +70,10 @@ witness_main(int argc, char **argv)
     GOptionEntry entries[] = {
         { "state", 0, 0, G_OPTION_ARG_FILENAME, &options.state, "folder", "FOLDER" },
         { "port", 0, 0, G_OPTION_ARG_INT, &options.port, "TCP port", "N" },
-        { "force", 0, 0, G_OPTION_ARG_NONE, &options.force, "take it from its cluster", NULL },
-        { "version", 0, 0, G_OPTION_ARG_NONE, &options.version, "of it, and of its TLS", NULL },
+        { "force", 0, 0, G_OPTION_ARG_NONE, &options.force, "replace the cluster that it serves",
+          NULL },
+        { "version", 0, 0, G_OPTION_ARG_NONE, &options.version,
+          "print the versions of the program and of its TLS library", NULL },
         { NULL },
     };
     g_autoptr(GOptionContext) context =

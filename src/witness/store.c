@@ -66,7 +66,7 @@ witness_store_open(const char *folder, GError **error)
     if (store->reg == NULL) {
         /* A register that was lost must not begin anew: it could give its word twice. */
         q_prefix_error(error,
-                       "the register in '%s' is not believed; set this witness up again "
+                       "the register in '%s' is damaged; set this witness up again "
                        "('quorate-witnessd setup --force', then 'pvecm qdevice setup'): ",
                        folder);
         return NULL;
@@ -175,9 +175,9 @@ check_secret(const WitnessStore *store, const char *secret, int64_t now_s, GErro
     g_strstrip(words[1]);
     if (!g_ascii_string_to_unsigned(words[1], 10, 0, G_MAXINT64, &end_s, NULL)
         || (int64_t)end_s < now_s)
-        return q_set_error(error, Q_ERROR_DENIED,
-                           "the token is over; 'quorate-witnessd setup' on the witness prints a "
-                           "new one");
+        return q_set_error(
+            error, Q_ERROR_DENIED,
+            "the token has expired; 'quorate-witnessd setup' on the witness prints a new one");
     return true;
 }
 
@@ -255,10 +255,10 @@ witness_store_setup(const char *folder, bool force, int64_t now_s, char **secret
     g_autofree char *reg = path_of(folder, "register");
 
     if (!force && serves(folder))
-        return q_set_error(error, Q_ERROR_EXISTS,
-                           "this witness serves a cluster already; with --force it serves the next "
-                           "one that enrols, and the old one has none ('pvecm qdevice remove' "
-                           "there first)");
+        return q_set_error(
+            error, Q_ERROR_EXISTS,
+            "this witness already serves a cluster; with --force it serves the next one that "
+            "enrols, and the old one loses its witness (run 'pvecm qdevice remove' there first)");
     if (!q_file_make_dir(folder, 0700, error))
         return false;
     if (unlink(reg) != 0 && errno != ENOENT)

@@ -28,7 +28,7 @@ on node1 qm suspend 101 # its firmware would keep an emulated CPU busy
 within 600 job_has node1 101-0 '.last_sync > 0'; ok "the UEFI VM is replicated"
 counter_advances node1 "$disk" 1;               ok "the guest writes"
 for run in 1 2 3 4 5; do replicate node1;       ok "replication run $run"; done
-isnt "$(on node1 pvesh get /nodes/node1/replication/100-0/log --output-format json)" "*stood still*" "without a pause of the VM"
+job_has node1 100-0 ".frozen == 0";             ok "without a pause of the VM"
 same "$(on node1 zfs list -Hp -t snapshot -o name,createtxg | awk '/vm-100-/ { print $2 }' | sort -u | wc -l)" 1 \
     "all its zvols have their snapshot in one transaction"
 ! host_sees_guest_lvm node2;                    ok "nor has the target activated the volume group"

@@ -21,7 +21,7 @@ be ada@pve first-secret
 is "$(login ada@pve "$ticket")" '*"ticket":"PVE:ada@pve:*' "a ticket renews itself"
 sleep 1 # tickets count in seconds
 is "$(api /access/permissions "${me[@]}")" '{"data":{"/vms/100":{"VM.Audit":1,"VM.Console":1}}}' "a user has what her group was given"
-is "$(api /access/password -X PUT "${me[@]}" -d userid=ada@pve -d password=second-secret -d confirmation-password=wrong)" "*not your password*" "a stolen session does not change the password"
+is "$(api /access/password -X PUT "${me[@]}" -d userid=ada@pve -d password=second-secret -d confirmation-password=wrong)" "*wrong password*" "a stolen session does not change the password"
 api /access/password -X PUT "${me[@]}" -d userid=ada@pve -d password=second-secret -d confirmation-password=first-secret > /dev/null
 is "$(login ada@pve first-secret)" '*authentication failure*' "the old password is no good any more"
 is "$(login ada@pve second-secret)" '*"ticket":"PVE:ada@pve:*' "the new one is"
@@ -152,11 +152,11 @@ within 60 all_have_left
 shell=$(api /nodes/node2/vncshell -X POST "${me[@]}")
 same "$(jq .data.port <<< "$shell")" "$(jq .data.port <<< "$used")" "ports are used again"
 opened=$used; isnt "$(ticket=$hers enter qemu/100/vncproxy RFB 2>&1)" "*RFB 003*" "nobody comes in by an older ticket"
-soon 60 '*"exitstatus":"nobody came within 10 s"*' "a console that is not used ends" \
+soon 60 '*"exitstatus":"no client connected to the console within 10 s"*' "a console that is not used ends" \
     api "/nodes/node2/tasks/$(jq -r .data.upid <<< "$shell")/status" "${me[@]}"
 is "$(console vncshell RFB)" "RFB 003*" "for clients that know only VNC a shell is a picture"
 
-is "$(console termproxy 'never said' root@pam:wrong 2>&1)" "closed 1008 the terminal showed no good ticket" "a terminal without a good ticket says so"
+is "$(console termproxy 'never said' root@pam:wrong 2>&1)" "closed 1008 the terminal client sent no valid ticket" "a terminal without a good ticket says so"
 is "$(console termproxy 'never said' root@pam: '0:5:exit\n' 2>&1)" "closed 1000" "a shell that has ended says good-bye"
 
 # --- root who is disabled is that for the page, not on the nodes

@@ -58,7 +58,7 @@ ok "bulk shutdown: both are off"
 
 # --- the node
 is "$(api get /nodes/node1/services | jq -r '.[] | select(.service == "pvedaemon") | .state')" running "services: the API runs"
-is "$(api create /nodes/node1/services/pveproxy/stop)" "*is needed to start it again from here*" "services: not the branch that one sits on"
+is "$(api create /nodes/node1/services/pveproxy/stop)" "*cannot be stopped through the API, which needs it*" "services: not the branch that one sits on"
 is "$(api get /nodes/node1/syslog --service quorate-apid --limit 5 | jq -r '.[0].n')" "[0-9]*" "syslog: lines by number"
 is "$(api get /nodes/node1/journal --lastentries 3 | jq length)" 5 "journal: cursor, lines, cursor"
 is "$(api get /nodes/node1/certificates/info | jq -r '.[0].fingerprint')" "??:??:*" "certificates"

@@ -136,7 +136,7 @@ first=$(fresh -d privsep=0)
 is "$(api /nodes/node2/qemu/101/config -H "$first")" '*"name":"open"*' "a new token opens another node at once"
 second=$(fresh -X PUT -d regenerate=1)
 is "$(api /nodes/node2/qemu/101/config -H "$second")" '*"name":"open"*' "and so does its new secret"
-is "$(api /nodes/node2/qemu/101/config -H "$first")" '*no such token, or another secret*' "which has ended the old one"
+is "$(api /nodes/node2/qemu/101/config -H "$first")" '*no such token, or wrong secret*' "which has ended the old one"
 heard=$(mktemp)
 api /cluster/events -N -m 120 -H "$second" > "$heard" & listener=$!
 within 60 grep -q resync "$heard" && on node1 pveum user token delete ada@pve fresh && wait "$listener"

@@ -56,7 +56,7 @@ token=$(on node1 pvecm token)
 print=$(cut -d'#' -f2 <<< "$token")
 join() { refused node2 "$1" pvecm add "${@:2}" --link0 10.77.0.2 --link1 10.77.1.2; }
 join "*expected HOST#FINGERPRINT#SECRET*" 10.77.0.1 --token nonsense
-join "*unknown, used or over*" 10.77.0.1 --token "10.77.0.1#$print#$(printf %064d 1)"
+join "*unknown, used or expired*" 10.77.0.1 --token "10.77.0.1#$print#$(printf %064d 1)"
 join "*no.such.invalid*" no.such.invalid --token "$token"
 join "*fingerprint*" 10.77.0.1 --fingerprint xx
 refused node2 "*cannot use IP '10.77.0.3', not found on local node!*" pvecm add 10.77.0.1 --token "$token" --link0 10.77.0.3 --link1 10.77.1.2
@@ -87,7 +87,7 @@ refused node1 "*there is no CPU model 'nosuch'*" qm create 100 --cpu nosuch
 refused node1 "*unknown option '--bogus'*" qm create 100 --bogus 1
 refused node1 "*scsi0: storage 'nostore' does not exist*" qm create 100 --scsi0 nostore:1
 refused node1 "*scsi1: storage 'nostore' does not exist*" qm create 100 --scsi0 shared:1 --scsi1 nostore:1
-refused node1 "*scsi0: a size of*is not possible*" qm create 100 --scsi0 shared:99999999999
+refused node1 "*scsi0: invalid size of*must be more than 0*" qm create 100 --scsi0 shared:99999999999
 refused node1 "*unable to parse directory volume name*" qm create 100 --scsi0 shared:../../etc/passwd
 refused node1 "*device 'scsi9' does not exist*" qm create 100 --boot order=scsi9
 refused node1 "*4242.conf' does not exist*" qm start 4242
@@ -102,14 +102,14 @@ refused node1 "*vcpus must be between 1 and*" qm create 101 --cores 2 --vcpus 3
 refused node1 "*args:*" qm create 101 --args "-name 'no end"
 refused node1 "*needs a fixed address*" qm create 101 --ipconfig0 ip=dhcp,gw=10.0.0.1
 refused node2 "*'cores' is set and deleted at once*" qm set 100 --cores 2 --delete cores
-refused node2 "*hookscript: 'local:snippets/none' is not there*" qm set 100 --hookscript local:snippets/none
+refused node2 "*hookscript: 'local:snippets/none' does not exist*" qm set 100 --hookscript local:snippets/none
 refused node2 "*revert: unknown option 'bogus'*" qm set 100 --revert bogus
 refused node2 "400 too many arguments: 'maybe'*" qm set 100 --onboot maybe
 refused node2 "*usb0:*VENDOR:PRODUCT*" qm set 100 --usb0 stick
 refused node2 "*ssd:*only of: ide sata scsi*" qm set 100 --virtio0 shared:1,ssd=1
 on node2 qm set 100 --scsi0 shared:1 --efidisk0 shared:1 --protection 1 --cores 4096 > /dev/null
 refused node2 "can't remove drive 'efidisk0' - protection mode enabled" qm set 100 --delete efidisk0
-refused node2 "*'+1' is a size in bytes; with a unit: +1G*" qm disk resize 100 scsi0 +1
+refused node2 "*'+1' is a size in bytes; did you mean +1G*" qm disk resize 100 scsi0 +1
 is "$(on node2 qm status 100 --verbose)" "*cpus: $(getconf _NPROCESSORS_ONLN)"$'\n*' "a guest is told to have no more CPUs than its node"
 on node2 qm set 100 --protection 0 > /dev/null
 on node2 qm set 100 --delete cores,scsi0,efidisk0 --force 1 > /dev/null
@@ -130,23 +130,23 @@ on node1 sh -c 'printf "user:j\366rg@pve:1:0:J\366rg:::::\r\nuser:ann@pve:1:2030
 is "$(on node1 pveum user list 2>&1)" "WARN: user.cfg: line *user:ann@pve*jörg@pve*" "a line of Windows makes a user, a wrong one is told"
 on node1 rm /etc/pve/user.cfg
 on node1 pvesh create /pools --poolid lab > /dev/null
-refused node1 "*there is no guest 4242*" pvesh set /pools --poolid lab --vms 4242
+refused node1 "*there is no VM 4242*" pvesh set /pools --poolid lab --vms 4242
 refused node1 "*storage 'nosuch' does not exist*" pvesh set /pools --poolid lab --storage nosuch
 refused node1 "*valid storage ID*" pvesm add dir 9x --path /mnt
 refused node1 "storage ID 'local' already defined" pvesm add dir local --path /mnt
-refused node1 "*keep-all cannot stand beside other options*" pvesm add dir xx --path /mnt --prune-backups keep-all=1,keep-last=3
+refused node1 "*keep-all cannot be combined with other options*" pvesm add dir xx --path /mnt --prune-backups keep-all=1,keep-last=3
 refused node1 "*delete: no such option 'bogus'*" pvesm set shared --delete bogus
 refused node1 "*'content' is set and deleted at once*" pvesm set shared --content images --delete content
 refused node1 "storage ID 'shared' already defined" pvesm add dir shared --path /mnt
 refused node1 "*'..' is not allowed*" pvesm add dir xx --path /mnt/a/../../etc
-refused node1 "*takes no volumes*" pvesm add dir xx --path /etc/pve
-refused node1 "*from the root on: /srv*" pvesm add dir xx --path relative
+refused node1 "*cannot hold volumes*" pvesm add dir xx --path /etc/pve
+refused node1 "*Absolute path of the directory: /srv*" pvesm add dir xx --path relative
 refused node1 "*images, iso,*" pvesm add dir xx --path /mnt --content image
-refused node1 "*there is no storage type 'dri'; there are dir,*" pvesm add dri xx --path /mnt
-refused node1 "*is no directory*" pvesm add dir xx --path /etc/passwd
+refused node1 "*unknown storage type 'dri'; expected one of dir,*" pvesm add dri xx --path /mnt
+refused node1 "*is not a directory*" pvesm add dir xx --path /etc/passwd
 refused node1 "*not mounted*" pvesm add dir xx --path /mnt --is_mountpoint yes
 refused node1 "storage 'nosuch' does not exist" pvesm alloc nosuch 100 '' 1G
-refused node1 "*no size that a volume can have*" pvesm alloc shared 100 vm-100-disk-0.raw 999999999999G
+refused node1 "*not a valid volume size*" pvesm alloc shared 100 vm-100-disk-0.raw 999999999999G
 refused node1 "unable to parse directory volume name*" pvesm free shared:../../etc/passwd
 refused node1 "*create it first*" ha-manager add vm:4242
 refused node1 "*no such cluster node 'node9'*" ha-manager rules add node-affinity xx --resources vm:100 --nodes node9
@@ -266,7 +266,7 @@ on node3 sh -c 'dd if=/dev/zero of=/var/lib/pve-cluster/filler bs=4k' 2> /dev/nu
 start=$(now_ms)
 on node1 sh -c 'mkdir /etc/pve/more; for i in $(seq 40); do seq $i 2000 > /etc/pve/more/$i || exit 1; done'
 ok "its disk is full: the others write on ($((($(now_ms) - start) / 40)) ms a file)"
-within 60 logged node3 'the disk fails.*make room'; ok "it says so"
+within 60 logged node3 'cannot write the database.*free twice'; ok "it says so"
 is "$(on node3 sh -c 'echo x > /etc/pve/full' 2>&1)" "*Permission denied*" "and takes no changes"
 is "$(on node3 pvecm status 2>&1)" "*cannot write its database*" "pvecm status says why"
 lab daemon kill node3 cfsd; sleep 2

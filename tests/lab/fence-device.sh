@@ -17,7 +17,7 @@ within 60 ha_says node1 'vm:100 (node3, started)'; ok "and its manager knows"
 lab power off node3
 within 10 guest_runs_on 100 node1 node2; ok "power loss: it runs elsewhere within 10 s ($took_ms ms)"
 master_says 'node3: its power is off, its device says so'; ok "for its device had said that the node is off"
-within 30 ha_says node1 'node3: power3 tested; fence run of its present boot: off, confirmed'; ok "which stands in the status"
+within 30 ha_says node1 'node3: power3 tested; fencing of its current boot: off, confirmed'; ok "which stands in the status"
 is "$(lab history --overlaps 100)" "" "it never ran twice"
 record=$(on node1 pvesh get /nodes/node1/ha/record --first 1 --last 1000 --output-format json | jq -j .)
 [[ $record == *power-begun* && $record != *password* ]]; ok "the record of decisions tells of it, without the device's password"
@@ -36,7 +36,7 @@ caught_up node1
 
 on node3 ha-manager fence-test node3 2> /dev/null; [ $? -ne 0 ]; ok "a node does not cut its own power for a test"
 change_device device 'password=[^ ]*/password=wrong'
-ha_says node1 'power3 NOT TRUSTED, not used: configured anew'; ok "a device that was changed is not used"
+ha_says node1 'power3 NOT TRUSTED, not used: changed since its test'; ok "a device that was changed is not used"
 said=$(on node1 ha-manager fence-test node3 2>&1); [ $? -ne 0 ]; ok "a wrong password: the test fails"
 is "$said" "*wrong password*" "and says why"
 ha_says node1 'power3 NOT TRUSTED.*wrong password'; ok "the status says it too"
@@ -46,5 +46,5 @@ secret=$(on node1 sed -n 's/^device power1.*password=\([^ ]*\).*/\1/p' /etc/pve/
 change_device device "password=[^ ]*/password=$secret"
 change_device connect 'plug=node3/plug=node2'
 said=$(on node1 ha-manager fence-test node3 2>&1); [ $? -ne 0 ]; ok "swapped cables: the test fails"
-is "$said" "*it switches something else*" "and says so"
+is "$said" "*the device controls something else*" "and says so"
 within 90 lab_is_whole; ok "what it had switched off is on again"

@@ -39,7 +39,7 @@ quietly node1 qm stop 106
 # --- other hardware
 on node1 sh -c 'mkdir -p /mnt/shared/template/iso && truncate -s 4M /mnt/shared/template/iso/loader.iso'
 iso=shared:iso/loader.iso
-is "$(on node1 qm create 103 --sata0 $iso 2>&1)" "*no disk image*" "an ISO image is not a disk by mistake"
+is "$(on node1 qm create 103 --sata0 $iso 2>&1)" "*not a disk image*" "an ISO image is not a disk by mistake"
 create 103 --sata0 $iso,media=disk --scsi0 shared:0.01,scsiblock=1 --scsihw virtio-scsi-pci --cpu Icelake-Client --machine pc,viommu=virtio &&
     quietly node1 qm start 103 && quietly node1 qm migrate 103 node2 --online
 ok "an ISO image as a disk, scsiblock on an image, Icelake-Client and a virtio IOMMU on i440fx start and migrate"

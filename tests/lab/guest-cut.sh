@@ -52,7 +52,7 @@ node qm snapshot 100 noon --vmstate 1;              ok "memory is saved where a 
 node qm set 100 --delete unused0 > /dev/null 2>&1
 node qm set 100 --scsi3 local:1; node qm stop 100; node qm set 100 --delete scsi3
 refused node qm disk resize 100 unused0 +1G
-is "$said" "*not in use*"                           "an unused disk does not grow"
+is "$said" "*not attached*"                           "an unused disk does not grow"
 
 # --- stopped, and side by side ----------------------------------------------------------------------
 node qm create 102 --memory 32 --scsi0 local:0.0625,format=raw "${guest_idle[@]}"

@@ -17,7 +17,7 @@ is "$said" "*VM 100 already exists on node 'node1'*" "an id is taken in the whol
 refused on node1 qm create 101 --scsi0 nowhere:4
 is "$said" "*storage 'nowhere' does not exist*" "an unknown storage is named"
 refused on node1 qm create 101 --scsi0 shared:999999999
-is "$said" "*scsi0: a size of*" "a size that cannot be is refused"
+is "$said" "*scsi0: invalid size of*" "a size that cannot be is refused"
 refused on node1 qm create 101 --net0 virtio=01:00:00:00:00:01
 is "$said" "*net0:*" "a group's address is refused"
 refused on node1 qm config 101

@@ -37,13 +37,13 @@ on node1 sh -c 'mkdir -p /etc/pve/mapping; cd /etc/pve/mapping
 map_folder gone /srv/no-such-folder node1
 is "$(start_with '--hostpci0 mapping=gpu')" "*hostpci0: *no PCI device '0000:fe:1f.7'*" "so is a card that is mapped"
 is "$(start_with '--usb0 mapping=stick')" "*usb0: *no USB device 'dead:beef'*" "and such a USB device"
-is "$(start_with '--usb0 mapping=far')" "*'far' has nothing for that node*map node=node1*" "one that only another node has"
+is "$(start_with '--usb0 mapping=far')" "*'far' has no entry for that node*map node=node1*" "one that only another node has"
 is "$(start_with '--virtiofs0 nosuch')" "*virtiofs0: mapping 'nosuch' does not exist*directory.cfg*" "a name that nobody knows"
-is "$(start_with '--virtiofs0 gone')" "*virtiofs0: *no folder '/srv/no-such-folder'*" "and a folder that is not there"
+is "$(start_with '--virtiofs0 gone')" "*virtiofs0: *no directory '/srv/no-such-folder'*" "and a folder that is not there"
 card=$(on node1 ls /sys/bus/pci/devices | head -n 1)
 if [ -n "$card" ]; then
     on node1 sh -c "printf 'moved\n\tmap id=dead:beef,node=node1,path=$card\n' >> /etc/pve/mapping/pci.cfg"
-    is "$(start_with '--hostpci0 mapping=moved,driver=keep')" "*means device dead:beef, but at '$card'*" "another card in its place is not given away"
+    is "$(start_with '--hostpci0 mapping=moved,driver=keep')" "*expects device dead:beef, but at '$card'*" "another card in its place is not given away"
 fi
 
 on node1 sh -c 'pveum user add ada@pve && pveum acl modify /vms --users ada@pve --roles PVEVMAdmin && qm create 102 --memory 32' > /dev/null
@@ -81,7 +81,7 @@ fi
 
 on node1 sh -c 'kill -9 $(cat /run/qemu-server/103.pid)'
 within 30 has_no_server; ok "the server ends with its guest"
-is "$(on node1 qm migrate 103 node2 2>&1)" "*'shell103' has nothing for that node*" "stopped, it does not go where its folder is not"
+is "$(on node1 qm migrate 103 node2 2>&1)" "*'shell103' has no entry for that node*" "stopped, it does not go where its folder is not"
 on node1 sh -c 'text=$(sed "/^shell103/a\\\tmap node=node2,path=/mnt/shared/shell-103" /etc/pve/mapping/directory.cfg)
     echo "$text" > /etc/pve/mapping/directory.cfg'
 quietly node1 qm migrate 103 node2 && quietly node2 qm start 103; ok "but where it is"

@@ -19,7 +19,7 @@ within 60 is_new && within 60 ended; ok "a guest that has ended runs again, and 
 soon 60 "*it runs on node1*it ended 1 time in the last 10 minutes*" "nor does explain" on node2 ha-manager explain 100
 caught_up node1
 
-is "$(on node1 ha-manager what-if --fail node1)" "*vm:100*node1 -> *(recover)*runs again after*" \
+is "$(on node1 ha-manager what-if --fail node1)" "*vm:100*node1 -> *(recover)*run again after*" \
     "what-if: the move, and how long"
 is "$(on node1 ha-manager what-if --fail node2,node3)" "*No majority*vm:101 does not run*" \
     "what-if: a majority lost"
@@ -39,7 +39,7 @@ for bad in "" "--fail node9" "--fail node1,node1" "--fail node1 --maintenance no
     [ $? != 0 ] && [ -s /tmp/ha-insight.$$ ]; ok "refused, with a reason: what-if $bad"
 done
 rm -f /tmp/ha-insight.$$
-on node1 ha-manager explain 999 2>&1 | grep -q "not managed by HA; to begin: ha-manager add" \
+on node1 ha-manager explain 999 2>&1 | grep -q "not managed by HA; to add it: ha-manager add" \
    ; ok "explain of a stranger says how to begin"
 
 is "$(on node1 ha-manager rules add resource-affinity apart --resources vm:100,vm:101 \
@@ -51,7 +51,7 @@ is "$(on node1 ha-manager status)" "*admission*node may fail*" "status says what
 rows_of() { on node1 pvesh get "$1" --output-format json; }
 is "$(rows_of /cluster/ha/status/current | jq -r 'map(.type) | unique | join(" ")')" "fencing lrm master quorum service" \
     "clients get the rows that they know"
-is "$(on node1 ha-manager history 999 2>&1)" "*no such decision is on record*" "history says so if there is none"
+is "$(on node1 ha-manager history 999 2>&1)" "*no such decision is recorded*" "history says so if there is none"
 is "$(rows_of /cluster/safety | jq -r '"\(.one.ok) \(.fencing | length)"')" "1 0" "and the rest elsewhere"
 
 # --- a guest that no other node has the memory for; its lock keeps it from being started
@@ -76,7 +76,7 @@ within 60 eval '! ha_says node1 vm:102'
 
 # --- requests that the master would only drop, and rules that take a promise away
 no() { ! on node1 ha-manager "$@" 2>&1; }
-is "$(on node1 ha-manager migrate 100 node1 2>&1)" "*is on node 'node1' already*" "a move to where it is says so"
+is "$(on node1 ha-manager migrate 100 node1 2>&1)" "*is already on node 'node1'*" "a move to where it is says so"
 is "$(on node1 ha-manager rules add node-affinity home --resources 100 --nodes node1 --strict 1 2>&1)" \
     "*with this rule, NOT every single node may fail*" "a rule that takes a promise away warns"
 is "$(on node1 ha-manager what-if --maintenance node1)" "*vm:100 cannot leave node1*node2*rule 'home'*" \

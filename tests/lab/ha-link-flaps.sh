@@ -15,7 +15,7 @@ for time in 1 2 3; do
     within 20 link_is 1; ok "link 1 of node2 goes and comes, time $time"
 done
 verdict() { on node1 ha-manager explain 100 | grep "^ *$1 "; }
-is_avoided() { verdict "$1" | grep -q 'one of its links comes and goes'; }
+is_avoided() { verdict "$1" | grep -q 'one of its links is flapping; waiting'; }
 within 60 is_avoided node2;         ok "explain says why node2 gets nothing"
 is "$(verdict node3)" "*usable*"    "node3, which has lost its link to node2 as often, is not blamed"
 lab power off node1

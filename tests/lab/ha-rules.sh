@@ -15,11 +15,11 @@ within 60 ha_has_started node1 100 101 102; ok "three services run"
 
 # --- what cannot hold
 is "$(refused ha-manager crm-command stop 100 99999999999)" "*timeout: value must have a maximum*" "nobody waits for a guest's end for ever"
-is "$(refused ha-manager rules add node-affinity none --nodes node1 --resources '')" "*names no service*" "a rule for nobody is refused"
+is "$(refused ha-manager rules add node-affinity none --nodes node1 --resources '')" "*lists no resource*" "a rule for nobody is refused"
 is "$(refused ha-manager rules add odd x --resources 100)" "*type*" "a kind of rule that does not exist is refused"
 on node1 ha-manager rules add node-affinity home --nodes node1 --strict 1 --resources 100,101; ok "two services are held to one node"
 is "$(refused ha-manager rules add resource-affinity apart --affinity negative --resources 100,101)" \
-    "*held to fewer nodes*" "then they cannot be kept apart"
+    "*restricted to fewer nodes*" "then they cannot be kept apart"
 is "$(refused ha-manager migrate 100 node2)" "*a rule keeps 'vm:100' from node 'node2'*" "nor go elsewhere by hand"
 is "$(on node1 qm migrate 100 node2 --dry-run 1 2>&1)" "*node2: no: a rule keeps*node3: no: a rule keeps*" "as the look before says"
 on node1 sh -c "printf '\nresource-affinity: apart\n\tresources vm:100,vm:101\n\taffinity negative\n' >> /etc/pve/ha/rules.cfg"
@@ -36,16 +36,16 @@ on node1 ha-manager rules remove apart; on node1 ha-manager rules remove home; o
 on node1 ha-manager rules add resource-affinity pair --affinity positive --resources 100,101; ok "two services are kept together"
 is "$(on node1 pvesh get /nodes/node1/qemu/100/migrate --output-format json | jq -r '."dependent-ha-resources"[]')" "vm:101" \
     "which the look before a move tells"
-is "$(on node1 ha-manager migrate 100 node2)" "*vm:100 to node 'node2'*goes along: vm:101*" "a move says who goes along"
+is "$(on node1 ha-manager migrate 100 node2)" "*vm:100 to node 'node2'*also migrated: vm:101*" "a move says who goes along"
 within 90 guest_runs_on 100 node2; ok "it moves"
 within 60 guest_runs_on 101 node2; ok "and the other one with it"
 within 60 ha_has_started node2 100 101 && caught_up node1
 
 # --- apart
 on node1 ha-manager rules add resource-affinity apart --affinity negative --resources 101,102; ok "a third is kept apart"
-is "$(refused ha-manager migrate 102 node2)" "*has to be apart from vm:100*has to be apart from vm:101*" \
+is "$(refused ha-manager migrate 102 node2)" "*must be kept separate from vm:100*must be kept separate from vm:101*" \
     "it cannot join them: not the one, nor who is kept with it"
-is "$(refused qm migrate 102 node2 --online)" "*has to be apart from*" "qm says the same"
+is "$(refused qm migrate 102 node2 --online)" "*must be kept separate from*" "qm says the same"
 look=$(on node1 pvesh get /nodes/node1/qemu/102/migrate --output-format json | jq .not_allowed_nodes.node2)
 is "$(jq -r '.reasons[]' <<< "$look")" "*apart from vm:100*apart from vm:101*" "and so does the look before"
 same "$(jq -r '.["blocking-ha-resources"][] | .sid, .cause' <<< "$look" | xargs)" \

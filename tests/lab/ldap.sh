@@ -112,14 +112,14 @@ users() { on node1 cat /etc/pve/user.cfg; }
 on node1 pveum acl modify /vms --users kim@corp --roles PVEAuditor
 on node1 pveum user token add kim@corp ci > /dev/null
 before=$(users)
-is "$(realm sync)" "*say users, groups or both*" "a sync is told what to take"
+is "$(realm sync)" "*specify users, groups or both*" "a sync is told what to take"
 realm modify --sync-defaults-options scope=both --sync_attributes firstname=uid
 is "$(realm sync --dry-run --remove-vanished entry)" "*'many600@corp': added*'kim@corp': not in the directory, removed*" "a dry run tells"
 same "$(users)" "$before" "and changes nothing"
 realm sync --enable-new 0 > /dev/null
 is "$(users)" "*user:ada@corp:1:0:ada:x:*user:kim@corp:*user:many600@corp:0:*group:ops-corp:ada@corp,many600@corp:*" "users and groups come, and nobody goes"
 realm modify --filter '(uid=nobody)'
-is "$(realm sync --remove-vanished entry)" "*shows no user at all*" "a wrong filter does not remove everybody"
+is "$(realm sync --remove-vanished entry)" "*returned no users*" "a wrong filter does not remove everybody"
 realm modify --delete filter
 at_admin ldapdelete cn=ops,dc=example,dc=org
 realm sync --remove-vanished entry > /dev/null

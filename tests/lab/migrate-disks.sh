@@ -86,7 +86,7 @@ for slip in a:b:c local: 2; do
     is "$(on node1 qm migrate 113 node2 --targetstorage $slip 2>&1)" "*targetstorage*does not look like*" "'$slip' says nothing of storages"
 done
 is "$(on node1 qm migrate 113 node2 --targetstorage loca:nfs 2>&1)" "*storage 'loca' does not exist*" "a name with a slip is told"
-is "$(on node1 qm migrate 113 node2 --targetstorage local:nfs,local:shared 2>&1)" "*two places*" "so are two places for one disk"
+is "$(on node1 qm migrate 113 node2 --targetstorage local:nfs,local:shared 2>&1)" "*more than one target storage*" "so are two places for one disk"
 is "$(on node1 qm migrate 113 node2 --targetstorage local:nfs 2>&1)" "*could not remove disk*removed later*" "a disk is in use, but its guest moves"
 on node1 umount $left
 is "$(on node2 qm config 113)" "*scsi0: nfs:113/vm-113-disk-0.raw*" "to a server that only QEMU talks to"
@@ -106,7 +106,7 @@ isnt "$(on node2 qm config 111)" "*unused*" "and is not found a second time"
 # A shared folder that somebody has defined as if each node had its own.
 on node1 pvesm add dir mine --path /mnt/shared/mine --content images > /dev/null
 on node1 qm create 112 --memory 32 --scsi0 mine:0.1 > /dev/null
-is "$(on node1 qm migrate 112 node2 2>&1)" "*one folder for both nodes*" "a disk is not copied onto itself"
+is "$(on node1 qm migrate 112 node2 2>&1)" "*the same directory on both nodes*" "a disk is not copied onto itself"
 same "$(on node1 ls -A /mnt/shared/mine/images/112)" "vm-112-disk-0.raw" "and stays"
 on node1 pvesm add dir again --path /mnt/shared/mine --content images > /dev/null
 on node1 qm disk rescan --vmid 112
@@ -171,7 +171,7 @@ within 120 lab_is_whole
 within 100 is_overdue node2 is_settled
 ok "back, the node sees to the disks that it had ($took_ms ms)"
 has_disk node2;           ok "and keeps them: they are the newest"
-soon 30 "*disks of guest 100 stay on node 'node2'*" "and says so" on node3 pvesh get /cluster/log --output-format json
+soon 30 "*keeping the disks of VM 100 on node 'node2'*" "and says so" on node3 pvesh get /cluster/log --output-format json
 within 100 has_no_disk node1; ok "while the half of a copy goes ($took_ms ms)"
 
 # The same when all of the disk is there already, and memory flows: the copy may be all that is left.

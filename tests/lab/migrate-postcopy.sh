@@ -11,7 +11,7 @@ move() { # FROM TO
     on "$1" sh -c "rm -f /run/migrate.log; touch /run/migrate.log
         setsid qm migrate 100 $2 --online --postcopy 1 --bwlimit 3000 --migration_network 10.77.1.0/24 \
             > /run/migrate.log 2>&1 < /dev/null &"
-    within 200 says "$1" 'goes ahead of its memory'
+    within 200 says "$1" 'switching to post-copy'
     within 20 on "$2" grep -q '"running"' /run/quorate/incoming-100.json &&
         on "$1" tc qdisc add dev eth1 root tbf rate 2mbit burst 32k latency 400ms
 }
@@ -40,7 +40,7 @@ has_no node1;                     ok "nothing of it is left"
 # The network that it comes by breaks while memory follows, and stays broken: there is another one.
 move node2 node1
 lab link down node2 1
-within 60 says node2 'looking for a new stream'; ok "cut off, it looks for another stream"
+within 60 says node2 'reconnecting'; ok "cut off, it looks for another stream"
 within 90 says node2 'finished successfully'; ok "and finds it ($took_ms ms)"
 lab link up node2 1
 fast node2
@@ -73,7 +73,7 @@ is_started_on() { on node3 ha-manager status | grep -q "vm:100 ($1, started)"; }
 ask_ha() { # FROM TO RATE
     on "$1" touch /run/asked
     on "$1" ha-manager migrate vm:100 "$2"
-    within 200 task_says "$1" 'goes ahead of its memory'
+    within 200 task_says "$1" 'switching to post-copy'
     within 20 on "$2" grep -q '"running"' /run/quorate/incoming-100.json &&
         on "$1" tc qdisc add dev eth1 root tbf rate "$3" burst 32k latency 400ms
 }

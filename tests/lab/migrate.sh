@@ -215,7 +215,7 @@ on node2 umount -l "$QUORATE_BUILD/quorate-apid"
 lab daemon restart node2 apid
 within 60 lab_says "*node2: can go*" look
 on node1 pvesr create-local-job 103-0 node3 --disable 1
-is "$(look --targetstorage shared)" "*node2: no: *not a replication target*node3: no: job 103-0 copies*" "and what a replication job forbids"
+is "$(look --targetstorage shared)" "*node2: no: *not a replication target*node3: no: job 103-0 already replicates*" "and what a replication job forbids"
 is "$(on node1 qm migrate 103 node2 --online 2>&1)" "*Cannot live-migrate replicated VM to node 'node2'*" "as the move does"
 log=$(on node1 qm migrate 103 node2 --online --force 2>&1); ok "unless it is forced"
 is "$log" "*found local disk '*-0.raw' (attached)*(unused)*drive-scsi0: transferred*(100.00%)*, ready*volume '*' is '*' on the target*all 'mirror' jobs are ready*" \

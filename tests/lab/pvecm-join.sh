@@ -35,8 +35,8 @@ is "$(on node1 bash -c 'diff <(corosync-quorumtool -siH | grep -v ^Date) <(pvecm
 # --- refusals ----------------------------------------------------------------------------------
 before=$(conf node1) print=$(fingerprint) password=$(lab password)
 is "$(add_by_password node2 "not $password" "$print")" "*authentication failure*" "a wrong password is refused"
-is "$(add_by_password node2 "$password" "00${print:2}")" "*shows another certificate than expected*" "so is a wrong fingerprint"
-is "$(add_by_token node2 "10.77.0.1#$print#$(printf %064d 1)")" "*unknown, used or over*" "and a token that nobody made"
+is "$(add_by_password node2 "$password" "00${print:2}")" "*has an unexpected certificate*" "so is a wrong fingerprint"
+is "$(add_by_token node2 "10.77.0.1#$print#$(printf %064d 1)")" "*unknown, used or expired*" "and a token that nobody made"
 is "$(on node2 pvecm add 10.77.0.1 --token "$(on node1 pvecm token)" --link0 10.77.0.2 2>&1)" \
     "*An error occurred on the cluster node: *link 1 exists in cluster config but wasn't specified for new node*Cluster join aborted!" "and a missing link"
 is "$(on node2 pvecm add 10.77.0.77 --token "$(on node1 pvecm token)" --link0 10.77.0.2 2>&1)" "*cannot reach '10.77.0.77'*" "a host that is not there is named"
@@ -57,7 +57,7 @@ stopping pve-cluster service
 waiting for quorum...OK
 successfully added node 'node2' to cluster." "a node joins by token, and says each step as known"
 is "$said" "*backup old database to '/var/lib/pve-cluster/backup/config-*" "its old database is kept"
-is "$(add_by_token node3 "$token")" "*unknown, used or over*" "the token is good for one"
+is "$(add_by_token node3 "$token")" "*unknown, used or expired*" "the token is good for one"
 on node2 test -e /etc/pve/before
 ok "the new node has the cluster's tree"
 on node2 sh -c 'mkdir /etc/pve/priv/lock/mine && rmdir /etc/pve/priv/lock/mine && test -d /etc/pve/ha'

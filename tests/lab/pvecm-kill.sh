@@ -66,7 +66,7 @@ ok "the cluster is as it was"
 
 kill_at database
 lab link down node1
-is "$(on node2 pvecm add --abort 2>&1)" "*ends by itself within 10 minutes*" "without contact the new node still gets back"
+is "$(on node2 pvecm add --abort 2>&1)" "*expires within 10 minutes*" "without contact the new node still gets back"
 soon 60 "$mine" "as it was" here
 lab link up node1
 on node1 pvecm delnode node2 > /dev/null 2>&1

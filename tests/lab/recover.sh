@@ -21,9 +21,9 @@ within 60 is_alone
 is "$(on node1 pvecm recover --lost node2,node3 2>&1)" "*'node3' may only be cut off*has power*" "nor while one of them has power"
 lab power off node3
 lab heal
-is "$(on node1 pvecm recover --lost node2 2>&1)" "*node 'node3' is not here either*" "every lost node must be named"
+is "$(on node1 pvecm recover --lost node2 2>&1)" "*node 'node3' is also offline*" "every lost node must be named"
 is "$(on node1 pvecm recover --lost node2,node3,node9 2>&1)" "*node9 is not a known host*" "and only such"
-is "$(on node1 pvecm recover --lost node2,node3 2>&1)" "*guest 100 ran on 'node3'*qm recover 100 --node-is-off node3*" "it goes on by force, and names the guest"
+is "$(on node1 pvecm recover --lost node2,node3 2>&1)" "*VM 100 ran on 'node3'*qm recover 100 --node-is-off node3*" "it goes on by force, and names the guest"
 within 60 writes node1; ok "it takes writes"
 isnt "$(on node1 cat /etc/pve/corosync.conf)" "*node2*" "the lost nodes are no members any more"
 lab power on node3

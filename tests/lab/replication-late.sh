@@ -6,7 +6,7 @@ lab_up 3
 
 both_copied() { job_copied_since node1 100-0 "$1" && job_copied_since node1 101-0 "$1"; }
 is_held() { ha_says node3 'vm:100.*recovery-held'; }
-in_doubt() { on node3 ha-manager explain vm:100 | grep -q 'in doubt'; }
+in_doubt() { on node3 ha-manager explain vm:100 | grep -q 'may be inconsistent'; }
 mount_it() { on node2 mount --bind /var/lib/vz/platter /var/lib/vz/second; }
 
 on node2 mkdir -p /var/lib/vz/platter /var/lib/vz/second && mount_it

@@ -34,7 +34,7 @@ token=$(witness_token)
 is "$(on node1 pvecm qdevice setup "$token" 2>&1)" "*cannot reach the witness '10.77.0.3'*" "a witness that does not run is named"
 witness_start
 is "$(on node1 pvecm qdevice setup "${token%#*}#$(printf %064d 1)" 2>&1)" "*no such token*" "a wrong secret is refused"
-is "$(on node1 pvecm qdevice setup "10.77.0.3#$(printf '00:%.0s' {1..31})00#${token##*#}" 2>&1)" "*shows another certificate than expected*" "a wrong fingerprint too"
+is "$(on node1 pvecm qdevice setup "10.77.0.3#$(printf '00:%.0s' {1..31})00#${token##*#}" 2>&1)" "*has an unexpected certificate*" "a wrong fingerprint too"
 is "$(on node1 pvecm qdevice setup "10.77.0.2#${token#*#}" 2>&1)" "*is node 'node2' of this cluster*" "a member is no third host"
 is "$(on node1 pvecm qdevice setup "$token" 2>&1)" "*the witness decides even splits from now on*" "the witness is set up"
 is "$(on node1 pvecm qdevice setup "$token" 2>&1)" "*QDevice already configured!*" "not twice"
@@ -46,7 +46,7 @@ on node3 curl -ks --cert $STATE/cert.pem --key $STATE/key.pem -H 'PVEDisableProx
     -d username=eve@pve -d password=guessed https://10.77.0.1:8006/api2/json/access/ticket > /dev/null
 logins=$(on node1 sh -c 'grep -h "user=eve@pve" /var/log/quorate/*')
 is "$logins" "*rhost=10.77.0.3 *" "its certificate makes it no member: nobody believes it who asks"
-is "$(witness_token 2>&1)" "*serves a cluster already*" "its host does not give it away by mistake"
+is "$(witness_token 2>&1)" "*already serves a cluster*" "its host does not give it away by mistake"
 on node1 rm /etc/pve/pve-root-ca.pem /etc/pve/priv/pve-root-ca.key
 on node1 pvecm updatecerts --force > /dev/null && on node2 pvecm updatecerts --force > /dev/null; ok "the cluster gets a new CA"
 witness_answers node1 && witness_answers node2; ok "the witness still knows the nodes"
@@ -61,7 +61,7 @@ lab power off node2
 within 10 writes node1;               ok "with the witness node1 goes on ($took_ms ms)"
 within 20 guest_runs_on 100 node1;    ok "and has the guest ($took_ms ms)"
 on node1 pvecm status > /tmp/status-$LAB_NAME; ok "pvecm status says that it is quorate"
-is "$(cat /tmp/status-$LAB_NAME)" "*this half of the votes goes on by its word*" "and by whose word"
+is "$(cat /tmp/status-$LAB_NAME)" "*it has granted quorum to this half of the votes*" "and by whose word"
 rm -f /tmp/status-$LAB_NAME
 is "$(lab history --overlaps 100)" "" "the guest never ran twice"
 on node1 sh -c 'echo alone > /etc/pve/alone'
@@ -87,7 +87,7 @@ lab power off node1
 lab power on node2
 within 40 reads node2
 during 8 refuses node2;               ok "node2, which missed it, does not go on alone"
-is "$(on node2 pvecm status 2>&1)" "*has given its word to others*" "and says why"
+is "$(on node2 pvecm status 2>&1)" "*has granted quorum to other nodes*" "and says why"
 lab power on node1
 within 60 both_write;                 ok "with node1 it does"
 is "$(on node2 cat /etc/pve/newest)" newest "and nothing was lost"
@@ -112,4 +112,4 @@ witness_start
 within 15 writes node1;               ok "the witness comes back: node1 goes on ($took_ms ms)"
 lab power on node2
 within 60 both_write;                 ok "all are back"
-is "$(on node1 pvecm qdevice remove 2>&1)" "*no witness any more*" "the witness is removed"
+is "$(on node1 pvecm qdevice remove 2>&1)" "*no longer has a witness*" "the witness is removed"

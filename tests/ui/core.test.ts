@@ -424,7 +424,7 @@ test('a log tells how far memory and each disk are', () => {
     const lines = [
         '2026-12-23 17:15:20 virtio0: transferred 0.5 GiB of 1.0 GiB (50.00%)',
         '2026-12-23 17:15:21 virtio0: transferred 1.0 GiB of 1.0 GiB (100.00%), ready',
-        '2026-12-23 17:15:23 migration active, transferred 3.2 MiB of 128.0 MiB VM-state, 4.0 MiB/s, remaining 96.0 MiB, guest slowed by 20 %',
+        '2026-12-23 17:15:23 migration active, transferred 3.2 MiB of 128.0 MiB VM-state, 4.0 MiB/s, remaining 96.0 MiB, VM slowed by 20 %',
     ];
     assert.deepEqual(progressOf(lines), [
         { what: 'virtio0', share: 1 },

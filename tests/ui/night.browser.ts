@@ -223,7 +223,7 @@ journey('a guest that no node may take: the overview says what it waits for', as
     lab('power', 'off', 'node2');
     const doing = card(it, 'What HA is doing');
     await doing.getByText('1 guest of node2 waits for a node to start on').waitFor();
-    await doing.getByText(/It waits for a node that may take it/).waitFor();
+    await doing.getByText(/It waits for a node that can take it/).waitFor();
     await doing.getByText(/node1, node3: .*tied/).waitFor();
     await look(it, 'no-place');
     await go(it, '/dc/ha/status');

@@ -125,7 +125,7 @@ journey('guests without room to be apart: the rule is refused, and names who sta
     await tabTo(dialog.getByRole('button', { name: 'Save' }), 'Enter');
     await dialog
         .locator('.wrong')
-        .getByText(/held to fewer nodes/)
+        .getByText(/restricted to fewer nodes/)
         .waitFor();
     await isAccessible(it);
     await tabTo(dialog.getByRole('button', { name: 'Cancel' }), 'Enter');
@@ -198,7 +198,7 @@ journey('so is a guest that could not restart elsewhere, in the dialog that cove
     await dialog.getByRole('button', { name: 'Create', exact: true }).click();
     await dialog
         .getByRole('alert')
-        .getByText(/with vm:102, NOT every.*its disks are there alone/)
+        .getByText(/with vm:102, NOT every.*its disks are only on that node/)
         .waitFor();
     await shoot(it, 'caution-create');
     await it.keyboard.press('Escape');

@@ -97,15 +97,15 @@ openid_claims_check(JsonObject *claims, const OpenidExpected *expected, GError *
     const char *wrong = NULL;
 
     if (strcmp(q_json_string(claims, "iss", ""), expected->issuer) != 0) {
-        wrong = "it was made by another provider";
+        wrong = "issued by another provider";
     } else if (!is_for(claims, expected->client_id)) {
-        wrong = "it was made for another client";
+        wrong = "issued for another client";
     } else if (strcmp(q_json_string(claims, "nonce", ""), expected->nonce) != 0) {
-        wrong = "it was made for another login";
+        wrong = "issued for another login";
     } else if (q_json_int(claims, "exp", 0) < expected->now_s - LEEWAY_S) {
-        wrong = "it has expired: are the clocks right?";
+        wrong = "expired: check the clocks";
     } else if (q_json_int(claims, "iat", 0) > expected->now_s + LEEWAY_S) {
-        wrong = "it is of the future: are the clocks right?";
+        wrong = "not valid yet: check the clocks";
     }
     return wrong == NULL
            || q_set_error(error, Q_ERROR_UNAUTHENTICATED, "the provider's id token: %s", wrong);
@@ -126,12 +126,12 @@ openid_user(JsonObject *claims, const char *claim, const char *realm, GError **e
     const char *value = q_json_string(claims, name, NULL);
     if (value == NULL) {
         q_set_error(error, Q_ERROR_UNAUTHENTICATED,
-                    "the provider says nothing in claim '%s': set username-claim or scopes", name);
+                    "the provider did not send claim '%s': set username-claim or scopes", name);
         return NULL;
     }
     g_autofree char *user = g_strdup_printf("%s@%s", value, realm);
     if (!access_user_is_valid(user)) {
-        q_set_error(error, Q_ERROR_UNAUTHENTICATED, "'%s' cannot be a user's name", user);
+        q_set_error(error, Q_ERROR_UNAUTHENTICATED, "'%s' is not a valid user name", user);
         return NULL;
     }
     return g_steal_pointer(&user);

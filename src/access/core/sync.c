@@ -137,7 +137,7 @@ sync_users(UserCfg *cfg, const SyncRules *rules, const GPtrArray *entries, GPtrA
         g_hash_table_add(seen, g_strdup(id));
         /* In a list of members, "root@pam,x@corp" would be two. */
         if (!access_user_is_valid(id) || strpbrk(id, ",;!") != NULL || *id == '@') {
-            say(said, "user", id, "left out, no user can be called so");
+            say(said, "user", id, "skipped: invalid user name");
         } else if (user == NULL) {
             user = g_new0(AccessUser, 1);
             *user = (AccessUser){ .enabled = rules->enable_new, .keys = g_strdup("") };
@@ -184,9 +184,9 @@ sync_groups(UserCfg *cfg, const SyncRules *rules, const GPtrArray *entries, GPtr
         AccessGroup *group = g_hash_table_lookup(cfg->groups, id);
 
         if (!access_name_is_valid(id) || !is_of_realm(rules, id, '-')) {
-            say(said, "group", id, "left out, no group of this realm can be called so");
+            say(said, "group", id, "skipped: invalid group name for this realm");
         } else if (!g_hash_table_add(seen, g_strdup(id))) {
-            say(said, "group", id, "a second one of that name is left out");
+            say(said, "group", id, "skipped: duplicate name");
         } else if (group == NULL) {
             group = g_new0(AccessGroup, 1);
             *group = (AccessGroup){ .members = set_new(), .comment = g_strdup("") };

@@ -283,8 +283,7 @@ tfa_add_totp(JsonObject *user, const char *id, const char *description, const ch
         return q_error_blame(error, "totp", "expected otpauth://totp/NAME?secret=BASE32…");
     }
     if (count < 0) {
-        return q_error_blame(error, "value",
-                             "the code does not fit: is the clock of the device right?");
+        return q_error_blame(error, "value", "wrong code: check the clock of the device");
     }
     JsonObject *used = json_object_new();
     json_object_set_string_member(used, "totp", uri);
@@ -442,7 +441,7 @@ conclude(JsonObject *user, bool good, bool totp, int64_t now_s, GError **error)
 {
     if (!good) {
         remember_failure(user, totp, now_s);
-        return q_set_error(error, Q_ERROR_UNAUTHENTICATED, "wrong answer of the second factor");
+        return q_set_error(error, Q_ERROR_UNAUTHENTICATED, "wrong second factor");
     }
     forget(user, "totp-failures");
     forget(user, "tfa-failures");

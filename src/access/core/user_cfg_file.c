@@ -352,10 +352,10 @@ user_cfg_parse(const char *text)
         }
         g_ptr_array_add(cfg->strange, g_strdup(line));
         if (*line != '#') {
-            g_ptr_array_add(cfg->warnings,
-                            g_strdup_printf("line %d: '%s' does not count: no such line is known, "
-                                            "or one of its fields is wrong",
-                                            i + 1, line));
+            g_ptr_array_add(
+                cfg->warnings,
+                g_strdup_printf("line %d: ignoring '%s': unknown entry type or invalid field",
+                                i + 1, line));
         }
     }
     if (!g_hash_table_contains(cfg->users, ACCESS_ROOT)) {
@@ -449,8 +449,8 @@ access_check_tokens(const UserCfg *cfg, const char *user, GError **error)
     put_tokens(lines, cfg, tokens, user);
     return lines->len <= ACCESS_TOKENS_SIZE
            || q_set_error(error, Q_ERROR_FULL,
-                          "the API tokens of '%s' would take more than %d KiB of the file of all "
-                          "users: remove some, or shorten their comments",
+                          "the API tokens of '%s' would take more than %d KiB of user.cfg: remove "
+                          "some, or shorten their comments",
                           user, ACCESS_TOKENS_SIZE / 1024);
 }
 

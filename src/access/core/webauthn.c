@@ -86,11 +86,11 @@ webauthn_client(GBytes *json, const char *type, const WebauthnSite *site, GError
     }
     const char *origin = q_json_string(client, "origin", "");
     if (strcmp(q_json_string(client, "type", ""), type) != 0) {
-        refuse(error, "the key was used for something else");
+        refuse(error, "the response belongs to another WebAuthn operation");
         return NULL;
     }
     if (!is_of_site(origin, site)) {
-        q_set_error(error, Q_ERROR_INVALID, "the page is '%s', which is not of '%s'", origin,
+        q_set_error(error, Q_ERROR_INVALID, "origin '%s' is not within domain '%s'", origin,
                     site->origin != NULL ? site->origin : site->domain);
         return NULL;
     }
@@ -244,7 +244,7 @@ take_head(Cbor *data, const WebauthnSite *site, guint8 *flags, int64_t *counter,
     g_checksum_update(sum, (const guchar *)site->domain, -1);
     g_checksum_get_digest(sum, domain, &length);
     if (!take(data, HEAD_BYTES, &head)) {
-        return refuse(error, "the key's answer is too short");
+        return refuse(error, "the authenticator's response is too short");
     }
     if (memcmp(head, domain, sizeof domain) != 0) {
         return refuse(error, "the key is for another domain");
@@ -254,7 +254,8 @@ take_head(Cbor *data, const WebauthnSite *site, guint8 *flags, int64_t *counter,
     for (int i = 0; i < 4; i++) {
         *counter = *counter << 8 | head[HASH_BYTES + 1 + i];
     }
-    return (*flags & PRESENT) != 0 || refuse(error, "nobody touched the key");
+    return (*flags & PRESENT) != 0
+           || refuse(error, "the authenticator did not confirm user presence");
 }
 
 bool
@@ -276,13 +277,13 @@ webauthn_attested(GBytes *object, const WebauthnSite *site, WebauthnKey *key, GE
 
     all.at = g_bytes_get_data(object, &all.left);
     if (!find_bytes(all, "authData", 0, &data)) {
-        return refuse(error, "the key's answer is malformed");
+        return refuse(error, "the authenticator's response is malformed");
     }
     if (!take_head(&data, site, &flags, &key->counter, error)) {
         return false;
     }
     if ((flags & HAS_KEY) == 0 || !take(&data, AAGUID_BYTES + 2, &bytes)) {
-        return refuse(error, "there is no key in the answer");
+        return refuse(error, "the response contains no public key");
     }
     size_t id_length = (size_t)bytes[AAGUID_BYTES] << 8 | bytes[AAGUID_BYTES + 1];
     if (id_length == 0 || id_length > ID_MAX_BYTES || !take(&data, id_length, &bytes)) {
@@ -292,7 +293,7 @@ webauthn_attested(GBytes *object, const WebauthnSite *site, WebauthnKey *key, GE
     if (!has_number(data, 1, 2) || !has_number(data, 3, -7) || !has_number(data, -1, 1)
         || !find_bytes(data, NULL, -2, &x) || !find_bytes(data, NULL, -3, &y)
         || x.left != WEBAUTHN_COORDINATE || y.left != WEBAUTHN_COORDINATE) {
-        return refuse(error, "the key is not of ES256");
+        return refuse(error, "the key's algorithm is not ES256");
     }
     key->id = openid_base64(bytes, id_length);
     key->x = g_bytes_new(x.at, x.left);

@@ -22,7 +22,7 @@ static const ApiColumn index_columns[] = {
 const ApiMethod api_access_index = {
     .verb = API_GET,
     .path = "/access",
-    .doc = "Areas of access control.",
+    .doc = "Directory index of access control.",
     .returns = API_ROWS,
     .columns = index_columns,
     .access = "all",
@@ -145,13 +145,13 @@ static const ApiParam ticket_params[] = {
     API_PARAM(TicketArgs, otp, API_STRING, .optional = true, .secret = true,
               .doc = "One-time password of a second factor."),
     API_PARAM(TicketArgs, tfa_challenge, API_STRING, API_NAME("tfa-challenge"), .optional = true,
-              .secret = true, .doc = "The half ticket that a second factor completes."),
+              .secret = true, .doc = "The partial ticket that the second factor completes."),
     API_PARAM(TicketArgs, path, API_STRING, .optional = true, .max_length = 64, .requires = "privs",
               .doc = "Only check whether the user holds these privileges here."),
     API_PARAM(TicketArgs, privs, API_LIST, .optional = true, .max_length = 64, .requires = "path",
               .format = "pve-priv-list", .doc = "Privileges to check."),
     API_PARAM(TicketArgs, new_format, API_BOOLEAN, API_NAME("new-format"), .optional = true,
-              .def = "1", .doc = "Has no effect: there is only the new form."),
+              .def = "1", .doc = "Ignored: only the new format exists."),
     { 0 },
 };
 
@@ -238,9 +238,9 @@ ticket_run(ApiCall *call, const void *data, GError **error)
 
 static const ApiColumn ticket_columns[] = {
     { "CSRFPreventionToken", API_STRING, .optional = true,
-      .doc = "For calls that change something." },
+      .doc = "CSRF token for write requests." },
     { "NeedTFA", API_INTEGER, .optional = true,
-      .doc = "A second factor is missing: the ticket goes into tfa-challenge." },
+      .doc = "A second factor is required: pass the ticket as tfa-challenge." },
     { "clustername", API_STRING, .optional = true, .doc = "Name of the cluster." },
     { "ticket", API_STRING, .optional = true, .doc = "For the cookie PVEAuthCookie." },
     { "username", API_STRING, .doc = "User with realm." },
@@ -269,7 +269,7 @@ ticket_get_run(ApiCall *call, const void *args, GError **error)
 const ApiMethod api_access_ticket_get = {
     .verb = API_GET,
     .path = "/access/ticket",
-    .doc = "Does nothing; for pages that look whether somebody is there.",
+    .doc = "Does nothing; lets a login page check the connection.",
     .access = "world",
     .run = ticket_get_run,
 };
@@ -311,7 +311,7 @@ ticket_delete_run(ApiCall *call, const void *args, GError **error)
 const ApiMethod api_access_ticket_delete = {
     .verb = API_DELETE,
     .path = "/access/ticket",
-    .doc = "Log out: the console's cookie ends (a script cannot remove it).",
+    .doc = "Log out by expiring the console's HttpOnly cookie.",
     .access = "world",
     .run = ticket_delete_run,
 };
@@ -326,12 +326,12 @@ typedef struct {
 
 static const ApiParam vncticket_params[] = {
     API_PARAM(VncTicketArgs, authid, API_STRING, .max_length = 64,
-              .doc = "User or token that the ticket was made for."),
-    API_PARAM(VncTicketArgs, path, API_STRING, .max_length = 64, .doc = "What the console is of."),
+              .doc = "User or token that the ticket was issued to."),
+    API_PARAM(VncTicketArgs, path, API_STRING, .max_length = 64, .doc = "ACL path of the console."),
     API_PARAM(VncTicketArgs, port, API_INTEGER, .optional = true,
               .doc = "Port that the ticket opens."),
     API_PARAM(VncTicketArgs, privs, API_LIST, .max_length = 64, .format = "pve-priv-list",
-              .doc = "Privileges that are needed there."),
+              .doc = "Required privileges."),
     API_PARAM(VncTicketArgs, vncticket, API_STRING, .secret = true, .doc = "The ticket."),
     { 0 },
 };
@@ -424,7 +424,7 @@ permissions_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_access_permissions = {
     .verb = API_GET,
     .path = "/access/permissions",
-    .doc = "What a user may, by path; 1: also below it.",
+    .doc = "A user's effective privileges by path; 1 means that they propagate.",
     .params = permission_params,
     .returns = API_OBJECT,
     .access = "all+",

@@ -43,7 +43,7 @@ roles_run(ApiCall *call, const void *args, GError **error)
 static const ApiColumn role_columns[] = {
     { "privs", API_STRING, .optional = true, .doc = "Its privileges." },
     { "roleid", API_STRING, .doc = "Name of the role." },
-    { "special", API_BOOLEAN, .optional = true, .doc = "Is always there." },
+    { "special", API_BOOLEAN, .optional = true, .doc = "Built-in role." },
     { 0 },
 };
 
@@ -131,18 +131,18 @@ acl_run(ApiCall *call, const void *args, GError **error)
 }
 
 static const ApiColumn acl_columns[] = {
-    { "path", API_STRING, .doc = "What the permission is on." },
-    { "propagate", API_BOOLEAN, .optional = true, .doc = "Also below it." },
-    { "roleid", API_STRING, .doc = "Role that is given." },
+    { "path", API_STRING, .doc = "ACL path." },
+    { "propagate", API_BOOLEAN, .optional = true, .doc = "Propagate to the paths below." },
+    { "roleid", API_STRING, .doc = "Granted role." },
     { "type", API_STRING, .doc = "user, group or token." },
-    { "ugid", API_STRING, .doc = "To whom." },
+    { "ugid", API_STRING, .doc = "User, group or token ID." },
     { 0 },
 };
 
 const ApiMethod api_access_acl = {
     .verb = API_GET,
     .path = "/access/acl",
-    .doc = "Permissions that were given.",
+    .doc = "List the access control entries.",
     .returns = API_ROWS,
     .columns = acl_columns,
     .access = "all+",
@@ -156,18 +156,18 @@ typedef struct {
 } AclArgs;
 
 static const ApiParam acl_params[] = {
-    API_PARAM(AclArgs, path, API_STRING, .doc = "What the permission is on."),
+    API_PARAM(AclArgs, path, API_STRING, .doc = "ACL path."),
     API_PARAM(AclArgs, roles, API_LIST, .format = "pve-roleid-list",
-              .doc = "Roles to give or take."),
+              .doc = "Roles to grant or revoke."),
     API_PARAM(AclArgs, users, API_LIST, .optional = true, .format = "pve-userid-list",
-              .doc = "Users to give them to."),
+              .doc = "List of users."),
     API_PARAM(AclArgs, groups, API_LIST, .optional = true, .format = "pve-groupid-list",
-              .doc = "Groups to give them to."),
+              .doc = "List of groups."),
     API_PARAM(AclArgs, tokens, API_LIST, .optional = true, .format = "pve-tokenid-list",
-              .doc = "API tokens to give them to."),
+              .doc = "List of API tokens."),
     API_PARAM(AclArgs, propagate, API_BOOLEAN, .optional = true, .def = "1",
-              .doc = "Also below it."),
-    API_PARAM(AclArgs, delete, API_BOOLEAN, .optional = true, .doc = "Take them away."),
+              .doc = "Propagate to the paths below."),
+    API_PARAM(AclArgs, delete, API_BOOLEAN, .optional = true, .doc = "Revoke instead of grant."),
     { 0 },
 };
 
@@ -218,8 +218,7 @@ may_hand_out(ApiCall *call, const UserCfg *cfg, const AclArgs *args, const char 
     }
     for (char **role = args->roles; *role != NULL; role++) {
         if (!access_may_hand_on(cfg, call->user, path, *role, args->propagate && !args->delete)) {
-            return api_blame(error, "role", "you do not hold everything that role '%s' gives",
-                             *role);
+            return api_blame(error, "role", "you do not hold every privilege of role '%s'", *role);
         }
     }
     return true;
@@ -260,7 +259,7 @@ acl_update_run(ApiCall *call, const void *data, GError **error)
     const AclArgs *args = data;
 
     if (args->users == NULL && args->groups == NULL && args->tokens == NULL) {
-        api_blame(error, "users", "one of 'users', 'groups' and 'tokens' is needed");
+        api_blame(error, "users", "one of 'users', 'groups' and 'tokens' is required");
         return NULL;
     }
     return access_change(call, acl_change, args, error) ? q_json_node_null() : NULL;
@@ -269,7 +268,7 @@ acl_update_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_access_acl_update = {
     .verb = API_PUT,
     .path = "/access/acl",
-    .doc = "Give permissions, or take them away.",
+    .doc = "Grant or revoke permissions.",
     .params = acl_params,
     .access = "modify({path})",
     .as_root = true,

@@ -40,7 +40,7 @@ passwd_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     if (strcmp(first, again) != 0) {
-        q_set_error(error, Q_ERROR_INVALID, "the two passwords differ: nothing was changed");
+        q_set_error(error, Q_ERROR_INVALID, "the passwords do not match: nothing was changed");
         return NULL;
     }
     g_autoptr(JsonObject) parameters = json_object_new();
@@ -51,7 +51,7 @@ passwd_run(ApiCall *call, const void *data, GError **error)
 
 const ApiMethod api_pveum_passwd = {
     .name = "pveum_passwd",
-    .doc = "Change a password; it is asked for.",
+    .doc = "Change a password (prompts for it).",
     .params = user_params,
     .access = "root",
     .run = passwd_run,
@@ -83,7 +83,7 @@ static const ApiParam ticket_params[] = {
 
 const ApiMethod api_pveum_ticket = {
     .name = "pveum_ticket",
-    .doc = "Log in and print the ticket; the password is asked for.",
+    .doc = "Log in and print the ticket (prompts for the password).",
     .params = ticket_params,
     .returns = API_STRING,
     .access = "root",
@@ -129,7 +129,7 @@ permission_rows(const char *subject, const char *only, GError **error)
 
 static const ApiColumn permission_columns[] = {
     { "path", API_STRING, .doc = "Where.", .title = "ACL path" },
-    { "permissions", API_STRING, .doc = "What; (*): also below.",
+    { "permissions", API_STRING, .doc = "Privileges; (*) marks those that propagate.",
       .title = "Permissions (*: also below)" },
     { 0 },
 };
@@ -147,14 +147,14 @@ user_permissions_run(ApiCall *call, const void *data, GError **error)
 
 static const ApiParam user_permission_params[] = {
     API_PARAM(Args, userid, API_STRING, .optional = true, .format = "pve-userid", .max_length = 64,
-              .doc = "User with realm; you, if not given."),
+              .doc = "User with realm; the caller by default."),
     API_PARAM(Args, path, API_STRING, .optional = true, .doc = "Only this path."),
     { 0 },
 };
 
 const ApiMethod api_pveum_user_permissions = {
     .name = "pveum_user_permissions",
-    .doc = "What a user may, and where.",
+    .doc = "Show a user's effective permissions.",
     .params = user_permission_params,
     .returns = API_ROWS,
     .columns = permission_columns,
@@ -178,7 +178,7 @@ token_permissions_run(ApiCall *call, const void *data, GError **error)
 
 static const ApiParam token_permission_params[] = {
     API_PARAM(Args, userid, API_STRING, .format = "pve-userid", .max_length = 64,
-              .doc = "User that the token is of."),
+              .doc = "Owner of the token."),
     API_PARAM(Args, tokenid, API_STRING, .doc = "Name of the token."),
     API_PARAM(Args, path, API_STRING, .optional = true, .doc = "Only this path."),
     { 0 },
@@ -186,7 +186,7 @@ static const ApiParam token_permission_params[] = {
 
 const ApiMethod api_pveum_token_permissions = {
     .name = "pveum_token_permissions",
-    .doc = "What an API token may, and where.",
+    .doc = "Show an API token's effective permissions.",
     .params = token_permission_params,
     .returns = API_ROWS,
     .columns = permission_columns,
@@ -237,12 +237,12 @@ static const ApiParam tfa_list_params[] = {
 };
 
 static const ApiColumn tfa_columns[] = {
-    { "userid", API_STRING, .doc = "Whose it is." },
+    { "userid", API_STRING, .doc = "Owner of the entry." },
     { "id", API_STRING, .doc = "Id of the entry." },
     { "type", API_STRING, .doc = "totp, recovery, …" },
     { "description", API_STRING, .doc = "For people." },
-    { "created", API_INTEGER, .renderer = "timestamp", .doc = "When it was made." },
-    { "enable", API_BOOLEAN, .optional = true, .doc = "May be used." },
+    { "created", API_INTEGER, .renderer = "timestamp", .doc = "Creation time." },
+    { "enable", API_BOOLEAN, .optional = true, .doc = "Enabled." },
     { 0 },
 };
 
@@ -291,7 +291,8 @@ tfa_delete_run(ApiCall *call, const void *data, GError **error)
 static const ApiParam tfa_params[] = {
     API_PARAM(Args, userid, API_STRING, .format = "pve-userid", .max_length = 64,
               .doc = "User with realm."),
-    API_PARAM(Args, id, API_STRING, .optional = true, .doc = "Only this one; else all."),
+    API_PARAM(Args, id, API_STRING, .optional = true,
+              .doc = "Remove only this entry instead of all."),
     { 0 },
 };
 

@@ -18,7 +18,7 @@ typedef struct {
 
 #define PARAM_USER                                                                                 \
     API_PARAM(FactorArgs, userid, API_STRING, .format = "pve-userid", .max_length = 64,            \
-              .doc = "User whose factors they are.")
+              .doc = "Owner of the second factors.")
 #define PARAM_ID API_PARAM(FactorArgs, id, API_STRING, .doc = "Id of the entry.")
 #define PARAM_OWN_PASSWORD                                                                         \
     API_PARAM(FactorArgs, password, API_STRING, .optional = true, .min_length = 5,                 \
@@ -29,16 +29,16 @@ typedef struct {
 
 /* clang-format off */
 static const ApiColumn entry_columns[] = {
-    { "created",     API_INTEGER, .renderer = "timestamp", .doc = "When it was made." },
+    { "created",     API_INTEGER, .renderer = "timestamp", .doc = "Creation time." },
     { "description", API_STRING,  .doc = "For people." },
-    { "enable",      API_BOOLEAN, .optional = true, .doc = "May be used." },
+    { "enable",      API_BOOLEAN, .optional = true, .doc = "Enabled." },
     { "id",          API_STRING,  .doc = "Id of the entry." },
     { "type",        API_STRING,  .doc = "totp, recovery, …" },
     { 0 },
 };
 static const ApiColumn user_columns[] = {
     { "entries",          API_ROWS,    .doc = "The user's factors." },
-    { "tfa-locked-until", API_INTEGER, .optional = true, .renderer = "timestamp", .doc = "Everything is refused until then." },
+    { "tfa-locked-until", API_INTEGER, .optional = true, .renderer = "timestamp", .doc = "All second factors are locked until this time." },
     { "totp-locked",      API_BOOLEAN, .optional = true, .doc = "Codes are refused after too many wrong ones." },
     { "userid",           API_STRING,  .doc = "User." },
     { 0 },
@@ -88,7 +88,7 @@ all_run(ApiCall *call, const void *args, GError **error)
 const ApiMethod api_access_factors = {
     .verb = API_GET,
     .path = "/access/tfa",
-    .doc = "Who has which second factors.",
+    .doc = "List the second factors of all users.",
     .returns = API_ROWS,
     .columns = user_columns,
     .access = "all+",
@@ -196,14 +196,14 @@ types_run(ApiCall *call, const void *data, GError **error)
 static const ApiParam types_params[] = {
     PARAM_USER,
     API_PARAM(FactorArgs, multiple, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "All kinds, not only whether there is one."),
+              .doc = "List the types instead of only whether any exists."),
     { 0 },
 };
 
 const ApiMethod api_access_factor_types = {
     .verb = API_GET,
     .path = "/access/users/{userid}/tfa",
-    .doc = "Kinds of second factors of a user.",
+    .doc = "Types of a user's second factors.",
     .params = types_params,
     .returns = API_OBJECT,
     .access = MAY_SEE,
@@ -231,7 +231,7 @@ confirm(ApiCall *call, const char *name, const char *password, GError **error)
         return true;
     }
     if (password == NULL) {
-        return api_blame(error, name, "your own password is needed for this");
+        return api_blame(error, name, "this operation requires your own password");
     }
     if (login_confirm(call->user, password, call->client, &why)) {
         return true;
@@ -240,7 +240,7 @@ confirm(ApiCall *call, const char *name, const char *password, GError **error)
         g_propagate_error(error, g_steal_pointer(&why));
         return false;
     }
-    return api_blame(error, name, "this is not your password"); /* no 401: the session is good */
+    return api_blame(error, name, "wrong password"); /* no 401: the session is good */
 }
 
 static bool
@@ -290,7 +290,8 @@ add_change(JsonObject *cfg, gpointer data, GError **error)
 
     if (change->codes != NULL) {
         if (tfa_row(user, "recovery") != NULL) {
-            return api_blame(error, "type", "there is a set of recovery keys: delete it first");
+            return api_blame(error, "type",
+                             "a set of recovery keys already exists: delete it first");
         }
         tfa_add_recovery(user, change->secret, (const char *const *)change->codes,
                          q_clock_wall_s());
@@ -352,7 +353,7 @@ add_run(ApiCall *call, const void *data, GError **error)
 
     if (!recovery && !key && strcmp(args->type, "totp") != 0) {
         api_status(error, Q_ERROR_UNSUPPORTED, 501,
-                   "second factors of type '%s' are not in Quorate: use totp, webauthn or recovery",
+                   "second factors of type '%s' are not supported: use totp, webauthn or recovery",
                    args->type);
         return NULL;
     }
@@ -365,7 +366,8 @@ add_run(ApiCall *call, const void *data, GError **error)
     change.rules = key ? &rules : NULL;
     if (!recovery && !key && (args->totp == NULL || args->value == NULL)) {
         api_blame(error, args->totp == NULL ? "totp" : "value",
-                  args->totp == NULL ? "the otpauth URI is needed" : "a current code is needed");
+                  args->totp == NULL ? "the otpauth URI is required"
+                                     : "a current code is required");
         return NULL;
     }
     if (!may_change(call, args, error) || !change_file(call, add_change, &change, error)
@@ -388,24 +390,25 @@ static const ApiParam add_params[] = {
     PARAM_USER,
     API_PARAM(FactorArgs, type, API_ENUM,
               API_VALUES("totp", "u2f", "webauthn", "recovery", "yubico"),
-              .doc = "Kind of factor: totp, webauthn or recovery."),
+              .doc = "Type of the factor: totp, webauthn or recovery."),
     API_PARAM(FactorArgs, description, API_STRING, .optional = true, .max_length = 255,
-              .doc = "For people: which device."),
+              .doc = "Description, such as the name of the device."),
     API_PARAM(FactorArgs, totp, API_STRING, .optional = true, .max_length = 1024, .secret = true,
               .doc = "otpauth://totp/NAME?secret=BASE32."),
     API_PARAM(FactorArgs, value, API_STRING, .optional = true, .max_length = 16384, .secret = true,
-              .doc = "A current code of the device, or what the browser said when it made a key."),
+              .doc = "A current TOTP code, or the browser's WebAuthn registration response."),
     API_PARAM(FactorArgs, challenge, API_STRING, .optional = true, .secret = true,
-              .doc = "Has no effect: what was asked stands in the answer."),
+              .doc = "Ignored: the response contains the challenge."),
     PARAM_OWN_PASSWORD,
     { 0 },
 };
 
 static const ApiColumn add_columns[] = {
     { "challenge", API_STRING, .optional = true,
-      .doc = "For navigator.credentials.create(), as JSON; call again with its answer as value." },
+      .doc = "Options for navigator.credentials.create(), as JSON; call again with its result as "
+             "value." },
     { "id", API_STRING, .optional = true, .doc = "Id of the entry." },
-    { "recovery", API_STRINGS, .optional = true, .doc = "The keys: shown this once." },
+    { "recovery", API_STRINGS, .optional = true, .doc = "The recovery keys, shown only once." },
     { 0 },
 };
 
@@ -448,8 +451,8 @@ static const ApiParam update_params[] = {
     PARAM_USER,
     PARAM_ID,
     API_PARAM(FactorArgs, description, API_STRING, .optional = true, .max_length = 255,
-              .doc = "For people: which device."),
-    API_PARAM(FactorArgs, enable, API_BOOLEAN, .optional = true, .doc = "May be used."),
+              .doc = "Description, such as the name of the device."),
+    API_PARAM(FactorArgs, enable, API_BOOLEAN, .optional = true, .doc = "Enabled."),
     PARAM_OWN_PASSWORD,
     { 0 },
 };
@@ -457,7 +460,7 @@ static const ApiParam update_params[] = {
 const ApiMethod api_access_factor_update = {
     .verb = API_PUT,
     .path = "/access/tfa/{userid}/{id}",
-    .doc = "Rename a second factor, or switch it off or on.",
+    .doc = "Rename, enable or disable a second factor.",
     .params = update_params,
     .access = MAY_CHANGE,
     .no_token = true,
@@ -529,7 +532,7 @@ unlock_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_access_unlock = {
     .verb = API_PUT,
     .path = "/access/users/{userid}/unlock-tfa",
-    .doc = "Let a user answer with second factors again. Tells whether it was locked.",
+    .doc = "Unlock a user's second factors. Returns whether they were locked.",
     .params = user_params,
     .returns = API_BOOLEAN,
     .access = "group(User.Modify)",
@@ -576,7 +579,8 @@ access_set_password(ApiCall *call, const char *userid, const char *password, GEr
         }
         return passwords_set_host(name, password, error);
     }
-    return api_blame(error, "userid", "passwords of realm '%s' are changed where they are kept",
+    return api_blame(error, "userid",
+                     "passwords of realm '%s' must be changed on its authentication server",
                      at + 1);
 }
 
@@ -600,7 +604,7 @@ password_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_access_password = {
     .verb = API_PUT,
     .path = "/access/password",
-    .doc = "Change a password; of realm pam on this node only.",
+    .doc = "Change a password. For realm pam it changes on this node only.",
     .params = password_params,
     .access = "or(self(userid), and(realm(userid), group(User.Modify)))",
     .no_token = true,

@@ -52,7 +52,7 @@ groups_run(ApiCall *call, const void *args, GError **error)
 static const ApiColumn group_columns[] = {
     { "comment", API_STRING, .optional = true, .doc = "For people." },
     { "groupid", API_STRING, .doc = "Name of the group." },
-    { "users", API_STRING, .optional = true, .doc = "Who is in it." },
+    { "users", API_STRING, .optional = true, .doc = "Members of the group." },
     { 0 },
 };
 
@@ -102,7 +102,7 @@ group_read_run(ApiCall *call, const void *data, GError **error)
 
 static const ApiColumn group_read_columns[] = {
     { "comment", API_STRING, .optional = true, .doc = "For people." },
-    { "members", API_STRINGS, .doc = "Who is in it." },
+    { "members", API_STRINGS, .doc = "Members of the group." },
     { 0 },
 };
 
@@ -191,7 +191,7 @@ const ApiMethod api_access_group_create = {
 const ApiMethod api_access_group_update = {
     .verb = API_PUT,
     .path = "/access/groups/{groupid}",
-    .doc = "Change a group. Its members are changed at the users.",
+    .doc = "Change a group. Membership is set on each user.",
     .params = group_change_params,
     .access = "perm(/access/groups, Group.Allocate)",
     .as_root = true,
@@ -202,7 +202,7 @@ const ApiMethod api_access_group_update = {
 const ApiMethod api_access_group_delete = {
     .verb = API_DELETE,
     .path = "/access/groups/{groupid}",
-    .doc = "Delete a group and its permissions; its users stay.",
+    .doc = "Delete a group and its permissions; its users are kept.",
     .params = group_params,
     .access = "perm(/access/groups, Group.Allocate)",
     .as_root = true,
@@ -230,7 +230,7 @@ static const ApiParam role_update_params[] = {
     PARAM_ROLE,
     PARAM_PRIVS,
     API_PARAM(RoleArgs, append, API_BOOLEAN, .optional = true, .requires = "privs",
-              .doc = "Add them to those of before."),
+              .doc = "Append to the existing privileges."),
     { 0 },
 };
 
@@ -250,8 +250,7 @@ role_create_change(ApiCall *call, UserCfg *cfg, const void *data, GError **error
 
     if (g_ascii_strncasecmp(args->roleid, "PVE", 3) == 0) {
         return api_blame(error, "roleid",
-                         "names that begin with 'PVE' are for roles that are "
-                         "always there");
+                         "role names that begin with 'PVE' are reserved for built-in roles");
     }
     if (is_builtin(args->roleid) || g_hash_table_contains(cfg->roles, args->roleid)) {
         return q_set_error(error, Q_ERROR_EXISTS, "role '%s' already exists", args->roleid);
@@ -265,7 +264,7 @@ static bool
 check_own_role(const UserCfg *cfg, const char *role, GError **error)
 {
     if (is_builtin(role)) {
-        return q_set_error(error, Q_ERROR_INVALID, "role '%s' is always there as it is", role);
+        return q_set_error(error, Q_ERROR_INVALID, "built-in role '%s' cannot be changed", role);
     }
     return g_hash_table_contains(cfg->roles, role)
            || api_status(error, Q_ERROR_NOT_FOUND, 500, "role '%s' does not exist", role);
@@ -362,7 +361,7 @@ const ApiMethod api_access_role_update = {
 const ApiMethod api_access_role_delete = {
     .verb = API_DELETE,
     .path = "/access/roles/{roleid}",
-    .doc = "Delete a role, wherever it was given.",
+    .doc = "Delete a role and its access control entries.",
     .params = role_params,
     .access = "perm(/access, Sys.Modify)",
     .as_root = true,

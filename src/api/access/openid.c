@@ -27,7 +27,7 @@ static const ApiColumn index_columns[] = { { "subdir", API_STRING, .doc = "Step.
 const ApiMethod api_access_openid_index = {
     .verb = API_GET,
     .path = "/access/openid",
-    .doc = "The two steps of a login by OpenID Connect.",
+    .doc = "Directory index of the OpenID Connect login.",
     .returns = API_ROWS,
     .columns = index_columns,
     .access = "all",
@@ -72,7 +72,7 @@ static const ApiParam begin_params[] = {
 const ApiMethod api_access_openid_begin = {
     .verb = API_POST,
     .path = "/access/openid/auth-url",
-    .doc = "Begin a login: where the browser has to go.",
+    .doc = "Begin a login; returns the provider's authorization URL.",
     .params = begin_params,
     .returns = API_STRING,
     .access = "world",
@@ -210,16 +210,16 @@ login_run(ApiCall *call, const void *data, GError **error)
 
 static const ApiParam login_params[] = {
     API_PARAM(OpenidArgs, code, API_STRING, .max_length = 4096, .secret = true,
-              .doc = "What the provider gave the browser."),
+              .doc = "Authorization code from the provider."),
     PARAM_REDIRECT,
     API_PARAM(OpenidArgs, state, API_STRING, .max_length = 1024, .secret = true,
-              .doc = "What the browser was sent with."),
+              .doc = "State parameter of the authorization request."),
     { 0 },
 };
 
 static const ApiColumn login_columns[] = {
-    { "CSRFPreventionToken", API_STRING, .doc = "For calls that change something." },
-    { "cap", API_ANY, .doc = "What the user may, by area." },
+    { "CSRFPreventionToken", API_STRING, .doc = "CSRF token for write requests." },
+    { "cap", API_ANY, .doc = "The user's privileges, by area." },
     { "clustername", API_STRING, .optional = true, .doc = "Name of the cluster." },
     { "ticket", API_STRING, .doc = "For the cookie PVEAuthCookie." },
     { "username", API_STRING, .doc = "User with realm." },
@@ -229,7 +229,7 @@ static const ApiColumn login_columns[] = {
 const ApiMethod api_access_openid_login = {
     .verb = API_POST,
     .path = "/access/openid/login",
-    .doc = "Finish a login with what the provider gave the browser.",
+    .doc = "Finish a login with the provider's authorization code.",
     .params = login_params,
     .returns = API_OBJECT,
     .columns = login_columns,

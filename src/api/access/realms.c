@@ -21,40 +21,40 @@ static const struct {
     const char *def;
     const char *doc;
 } keys[] = {
-    { "acr-values",        FOR_OPENID,    API_STRING,  0,    NULL, "What the provider is asked to check." },
-    { "autocreate",        FOR_OPENID,    API_BOOLEAN, 0,    "0",  "Create users when they log in first." },
-    { "base_dn",           FOR_LDAP,      API_STRING,  256,  NULL, "Where users are looked for." },
-    { "bind_dn",           FOR_DIRECTORY, API_STRING,  256,  NULL, "Account that searches; its password is 'password'." },
-    { "capath",            FOR_DIRECTORY, API_STRING,  0,    "/etc/ssl/certs", "CA certificates: a folder or a file." },
-    { "case-sensitive",    FOR_DIRECTORY, API_BOOLEAN, 0,    "1",  "Ada and ada are two users." },
-    { "cert",              FOR_DIRECTORY, API_STRING,  0,    NULL, "Certificate that this node shows." },
-    { "certkey",           FOR_DIRECTORY, API_STRING,  0,    NULL, "File with its key." },
-    { "client-id",         FOR_OPENID,    API_STRING,  256,  NULL, "Id at the provider." },
-    { "client-key",        FOR_OPENID,    API_STRING,  256,  NULL, "Secret at the provider." },
+    { "acr-values",        FOR_OPENID,    API_STRING,  0,    NULL, "Authentication context class references (ACR) to request." },
+    { "autocreate",        FOR_OPENID,    API_BOOLEAN, 0,    "0",  "Create users at their first login." },
+    { "base_dn",           FOR_LDAP,      API_STRING,  256,  NULL, "Base DN for user searches." },
+    { "bind_dn",           FOR_DIRECTORY, API_STRING,  256,  NULL, "DN to bind as for searches; its password is 'password'." },
+    { "capath",            FOR_DIRECTORY, API_STRING,  0,    "/etc/ssl/certs", "CA certificates: a directory or a file." },
+    { "case-sensitive",    FOR_DIRECTORY, API_BOOLEAN, 0,    "1",  "User names are case-sensitive." },
+    { "cert",              FOR_DIRECTORY, API_STRING,  0,    NULL, "Client certificate file." },
+    { "certkey",           FOR_DIRECTORY, API_STRING,  0,    NULL, "Key file of the client certificate." },
+    { "client-id",         FOR_OPENID,    API_STRING,  256,  NULL, "OpenID client ID." },
+    { "client-key",        FOR_OPENID,    API_STRING,  256,  NULL, "OpenID client secret." },
     { "comment",           FOR_ALL,       API_STRING,  4096, NULL, "For people." },
-    { "default",           FOR_ALL,       API_BOOLEAN, 0,    NULL, "Offered first at the login." },
+    { "default",           FOR_ALL,       API_BOOLEAN, 0,    NULL, "Preselect this realm on the login page." },
     { "domain",            FOR_AD,        API_STRING,  256,  NULL, "Domain of Active Directory." },
-    { "filter",            FOR_DIRECTORY, API_STRING,  2048, NULL, "Which entries are users." },
+    { "filter",            FOR_DIRECTORY, API_STRING,  2048, NULL, "LDAP filter for users." },
     { "group_classes",     FOR_DIRECTORY, API_STRING,  0,    DIRECTORY_GROUP_CLASSES, "Object classes of groups." },
-    { "group_dn",          FOR_DIRECTORY, API_STRING,  256,  NULL, "Where groups are looked for." },
-    { "group_filter",      FOR_DIRECTORY, API_STRING,  2048, NULL, "Which entries are groups." },
+    { "group_dn",          FOR_DIRECTORY, API_STRING,  256,  NULL, "Base DN for group searches." },
+    { "group_filter",      FOR_DIRECTORY, API_STRING,  2048, NULL, "LDAP filter for groups." },
     { "group_name_attr",   FOR_DIRECTORY, API_STRING,  256,  NULL, "Attribute with a group's name." },
     { "groups-autocreate", FOR_OPENID,    API_BOOLEAN, 0,    "0",  "Create groups that the provider names." },
     { "groups-claim",      FOR_OPENID,    API_STRING,  256,  NULL, "Claim that names groups." },
-    { "groups-overwrite",  FOR_OPENID,    API_BOOLEAN, 0,    "0",  "Only the provider's groups count." },
-    { "issuer-url",        FOR_OPENID,    API_STRING,  256,  NULL, "Address of the provider." },
+    { "groups-overwrite",  FOR_OPENID,    API_BOOLEAN, 0,    "0",  "Replace the user's groups with those that the provider names." },
+    { "issuer-url",        FOR_OPENID,    API_STRING,  256,  NULL, "Issuer URL of the provider." },
     { "mode",              FOR_DIRECTORY, API_ENUM,    0,    "ldap", "Encryption of the connection." },
     { "port",              FOR_DIRECTORY, API_INTEGER, 0,    NULL, "Port of the servers." },
-    { "prompt",            FOR_OPENID,    API_STRING,  0,    NULL, "Whether the provider asks again." },
-    { "query-userinfo",    FOR_OPENID,    API_BOOLEAN, 0,    "1",  "Ask the provider for more about a user." },
-    { "scopes",            FOR_OPENID,    API_STRING,  0,    "email profile", "What the provider is asked for." },
-    { "secure",            FOR_DIRECTORY, API_BOOLEAN, 0,    NULL, "Old form of mode=ldaps." },
+    { "prompt",            FOR_OPENID,    API_STRING,  0,    NULL, "Whether the provider prompts for login or consent again." },
+    { "query-userinfo",    FOR_OPENID,    API_BOOLEAN, 0,    "1",  "Query the provider's userinfo endpoint." },
+    { "scopes",            FOR_OPENID,    API_STRING,  0,    "email profile", "Scopes to request." },
+    { "secure",            FOR_DIRECTORY, API_BOOLEAN, 0,    NULL, "Deprecated form of mode=ldaps." },
     { "server1",           FOR_DIRECTORY, API_STRING,  256,  NULL, "Server." },
-    { "server2",           FOR_DIRECTORY, API_STRING,  256,  NULL, "Asked when the first does not answer." },
-    { "sslversion",        FOR_DIRECTORY, API_ENUM,    0,    NULL, "Least version of TLS." },
-    { "sync-defaults-options", FOR_DIRECTORY, API_STRING, 0, NULL, "Defaults of a synchronisation." },
-    { "sync_attributes",   FOR_DIRECTORY, API_STRING,  0,    NULL, "Which attribute is the mail address, the first name, …" },
-    { "tfa",               FOR_ALL,       API_STRING,  128,  NULL, "Second factor that is demanded: type=oath,digits=6,step=30." },
+    { "server2",           FOR_DIRECTORY, API_STRING,  256,  NULL, "Fallback server." },
+    { "sslversion",        FOR_DIRECTORY, API_ENUM,    0,    NULL, "Minimum TLS version." },
+    { "sync-defaults-options", FOR_DIRECTORY, API_STRING, 0, NULL, "Default options of a sync." },
+    { "sync_attributes",   FOR_DIRECTORY, API_STRING,  0,    NULL, "Mapping of LDAP attributes to email, firstname and other user properties." },
+    { "tfa",               FOR_ALL,       API_STRING,  128,  NULL, "Required second factor: type=oath,digits=6,step=30." },
     { "user_attr",         FOR_LDAP,      API_STRING,  256,  NULL, "Attribute with a user's name." },
     { "user_classes",      FOR_DIRECTORY, API_STRING,  0,    DIRECTORY_USER_CLASSES, "Object classes of users." },
     { "username-claim",    FOR_OPENID,    API_STRING,  0,    NULL, "Claim that is the user's name." },
@@ -122,7 +122,7 @@ typedef struct {
         API_PARAM(RealmArgs, password, API_STRING, .optional = true, .secret = true,               \
                   .doc = "Password of bind_dn."),                                                  \
         API_PARAM(RealmArgs, check_connection, API_BOOLEAN, API_NAME("check-connection"),          \
-                  .optional = true, .def = "0", .doc = "Refuse if the server does not answer.")
+                  .optional = true, .def = "0", .doc = "Refuse if the server does not respond.")
 
 /* ------------------------------------------------------------------ reading */
 
@@ -185,15 +185,15 @@ index_run(ApiCall *call, const void *args, GError **error)
 static const ApiColumn columns[] = {
     { "comment", API_STRING, .optional = true, .doc = "For people." },
     { "realm", API_STRING, .doc = "Name of the realm." },
-    { "tfa", API_STRING, .optional = true, .doc = "Second factor that it demands." },
-    { "type", API_STRING, .doc = "Kind of realm." },
+    { "tfa", API_STRING, .optional = true, .doc = "Required second factor." },
+    { "type", API_STRING, .doc = "Type of the realm." },
     { 0 },
 };
 
 const ApiMethod api_access_domains = {
     .verb = API_GET,
     .path = "/access/domains",
-    .doc = "Realms that users may be of.",
+    .doc = "List the authentication realms.",
     .returns = API_ROWS,
     .columns = columns,
     .access = "world+",
@@ -344,7 +344,8 @@ apply(QSectionConfig *config, const Change *change, GError **error)
     }
     if (change->create) {
         if (strcmp(args->type, "pam") == 0 || strcmp(args->type, "pve") == 0) {
-            return api_blame(error, "type", "there is one realm of type '%s', always", args->type);
+            return api_blame(error, "type", "only the built-in realm can have type '%s'",
+                             args->type);
         }
         section = q_section_config_add(config, args->type, args->realm, error);
     }
@@ -352,9 +353,9 @@ apply(QSectionConfig *config, const Change *change, GError **error)
         return (error == NULL || *error == NULL) && no_realm(args->realm, error);
     }
     if (change->remove) {
-        return fixed
-                   ? q_set_error(error, Q_ERROR_INVALID, "realm '%s' is always there", args->realm)
-                   : q_section_config_remove(config, args->realm);
+        return fixed ? q_set_error(error, Q_ERROR_INVALID, "built-in realm '%s' cannot be removed",
+                                   args->realm)
+                     : q_section_config_remove(config, args->realm);
     }
     if (!apply_keys(section, args, error)) {
         return false;
@@ -480,7 +481,7 @@ delete_run(ApiCall *call, const void *data, GError **error)
 static const ApiParam create_params[] = {
     PARAM_REALM,
     API_PARAM(RealmArgs, type, API_ENUM, API_VALUES("ad", "ldap", "openid", "pam", "pve"),
-              .doc = "Kind of realm."),
+              .doc = "Type of the realm."),
     PARAMS_SETTINGS,
     { 0 },
 };
@@ -491,7 +492,7 @@ static const ApiParam update_params[] = {
     API_PARAM(RealmArgs, delete, API_LIST, .optional = true, .format = "pve-configid-list",
               .max_length = TEXT_MAX, .doc = "Settings to remove."),
     API_PARAM(RealmArgs, digest, API_DIGEST, .optional = true, .max_length = 64,
-              .doc = "Refuse if the file is not as it was read."),
+              .doc = "Refuse the change if the file has a different digest."),
     { 0 },
 };
 

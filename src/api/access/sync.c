@@ -19,19 +19,19 @@ static const ApiParam sync_params[] = {
     API_PARAM(SyncArgs, realm, API_STRING, .format = "pve-realm", .max_length = 32,
               .doc = "Realm of type ldap or ad."),
     API_PARAM(SyncArgs, scope, API_ENUM, .optional = true, API_VALUES("users", "groups", "both"),
-              .doc = "What is taken; needed unless the realm's sync-defaults-options say it."),
+              .doc = "What to sync; required unless the realm's sync-defaults-options set it."),
     API_PARAM(SyncArgs, remove_vanished, API_STRING, API_NAME("remove-vanished"), .optional = true,
               .def = "none", .pattern = VANISHED_PATTERN,
-              .doc = "What goes when the directory has it no more: entry (with its permissions), "
-                     "acl, properties; separated by ;"),
+              .doc = "What to remove when it has vanished from the directory: entry (with its "
+                     "permissions), acl, properties; separated by ;"),
     API_PARAM(SyncArgs, enable_new, API_BOOLEAN, API_NAME("enable-new"), .optional = true,
-              .def = "1", .doc = "New users may log in at once."),
+              .def = "1", .doc = "Enable new users."),
     API_PARAM(SyncArgs, dry_run, API_BOOLEAN, API_NAME("dry-run"), .optional = true, .def = "0",
-              .doc = "Only tell what would change."),
+              .doc = "Only show what would change."),
     API_PARAM(SyncArgs, full, API_BOOLEAN, .optional = true,
-              .doc = "Old form of remove-vanished entry;properties."),
+              .doc = "Deprecated form of remove-vanished entry;properties."),
     API_PARAM(SyncArgs, purge, API_BOOLEAN, .optional = true,
-              .doc = "Old form of remove-vanished acl."),
+              .doc = "Deprecated form of remove-vanished acl."),
     { 0 },
 };
 
@@ -73,7 +73,7 @@ static bool
 settle(ApiCall *call, const SyncArgs *args, const QSection *realm, Sync *sync, GError **error)
 {
     if (realm == NULL || !q_is_word_of("ldap ad", q_section_type(realm))) {
-        return api_blame(error, "realm", "'%s' is no realm of type ldap or ad", args->realm);
+        return api_blame(error, "realm", "'%s' is not a realm of type ldap or ad", args->realm);
     }
     g_autoptr(QPropertyString) defaults = q_property_string_parse(
         default_rows, q_section_get(realm, "sync-defaults-options", ""), Q_PROPERTY_STRICT, error);
@@ -82,8 +82,9 @@ settle(ApiCall *call, const SyncArgs *args, const QSection *realm, Sync *sync, G
     }
     const char *scope = args->scope != NULL ? args->scope : q_property_get(defaults, "scope", NULL);
     if (scope == NULL) {
-        return api_blame(error, "scope",
-                         "say users, groups or both, here or in the realm's sync-defaults-options");
+        return api_blame(
+            error, "scope",
+            "specify users, groups or both, here or in the realm's sync-defaults-options");
     }
     sync->takes_users = strcmp(scope, "groups") != 0;
     sync->takes_groups = strcmp(scope, "users") != 0;
@@ -140,7 +141,7 @@ sync_change(ApiCall *call, UserCfg *cfg, const void *data, GError **error)
     /* Far more often a wrong filter, or an account that may not read, than the truth. */
     if (sync->users->len == 0) {
         return q_set_error(error, Q_ERROR_NOT_FOUND,
-                           "the directory shows no user at all, so nothing is changed; check "
+                           "the directory returned no users, so nothing was changed; check "
                            "base_dn, bind_dn and filter");
     }
     g_ptr_array_set_size(sync->said, 0);
@@ -206,7 +207,7 @@ sync_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_access_domain_sync = {
     .verb = API_POST,
     .path = "/access/domains/{realm}/sync",
-    .doc = "Take users and groups from a directory; its group NAME is NAME-REALM here.",
+    .doc = "Sync users and groups from a directory. Its group NAME becomes NAME-REALM.",
     .params = sync_params,
     .returns = API_UPID,
     .task = "auth-realm-sync",

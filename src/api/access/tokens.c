@@ -18,30 +18,31 @@ typedef struct {
 
 #define PARAM_USER                                                                                 \
     API_PARAM(TokenArgs, userid, API_STRING, .format = "pve-userid", .max_length = 64,             \
-              .doc = "User that the token is of.")
+              .doc = "Owner of the token.")
 #define PARAM_TOKEN                                                                                \
     API_PARAM(TokenArgs, tokenid, API_STRING, .pattern = "[A-Za-z][A-Za-z0-9._-]+",                \
               .doc = "Name of the token.")
 #define PARAMS_SETTINGS                                                                            \
     API_PARAM(TokenArgs, comment, API_STRING, .optional = true, .doc = "For people."),             \
         API_PARAM(TokenArgs, expire, API_INTEGER, .optional = true, API_MIN(0),                    \
-                  .doc = "When the token ends, unix time; 0: never."),                             \
+                  .doc = "Expiry as Unix time; 0: never."),                                        \
         API_PARAM(TokenArgs, privsep, API_BOOLEAN, .optional = true, .def = "1",                   \
-                  .doc = "With permissions of its own, at most its user's; else just its user's.")
+                  .doc = "Restrict the token to its own permissions, within those of its user. "   \
+                         "Otherwise it has all of the user's.")
 
 #define MAY_CHANGE "or(self(userid), group(User.Modify))"
 
 /* clang-format off */
 static const ApiColumn columns[] = {
     { "comment", API_STRING,  .optional = true, .doc = "For people." },
-    { "expire",  API_INTEGER, .optional = true, .doc = "When the token ends; 0: never." },
-    { "privsep", API_BOOLEAN, .optional = true, .doc = "With permissions of its own." },
+    { "expire",  API_INTEGER, .optional = true, .doc = "Expiry as Unix time; 0: never." },
+    { "privsep", API_BOOLEAN, .optional = true, .doc = "Privilege separation." },
     { 0 },
 };
 static const ApiColumn row_columns[] = {
     { "comment", API_STRING,  .optional = true, .doc = "For people." },
-    { "expire",  API_INTEGER, .optional = true, .doc = "When the token ends; 0: never." },
-    { "privsep", API_BOOLEAN, .optional = true, .doc = "With permissions of its own." },
+    { "expire",  API_INTEGER, .optional = true, .doc = "Expiry as Unix time; 0: never." },
+    { "privsep", API_BOOLEAN, .optional = true, .doc = "Privilege separation." },
     { "tokenid", API_STRING,  .doc = "Name of the token." },
     { 0 },
 };
@@ -194,7 +195,7 @@ access_forget_secrets(ApiCall *call, char **ids)
     for (char **id = ids; *id != NULL; id++) {
         g_autoptr(GError) error = NULL;
         if (!keep_secret(call, *id, NULL, &error)) {
-            api_warn(call, "the secret of '%s' stays behind, without use: %s", *id, error->message);
+            api_warn(call, "cannot remove the unused secret of '%s': %s", *id, error->message);
         }
     }
 }
@@ -276,14 +277,14 @@ static const ApiParam create_params[] = { PARAM_USER, PARAM_TOKEN, PARAMS_SETTIN
 static const ApiColumn created_columns[] = {
     { "full-tokenid", API_STRING, .doc = "USER@REALM!TOKEN." },
     { "info", API_OBJECT, .doc = "Its settings." },
-    { "value", API_STRING, .doc = "The secret: shown this once." },
+    { "value", API_STRING, .doc = "The secret, shown only once." },
     { 0 },
 };
 
 const ApiMethod api_access_token_create = {
     .verb = API_POST,
     .path = "/access/users/{userid}/token/{tokenid}",
-    .doc = "Make an API token. Its secret is shown once.",
+    .doc = "Create an API token. Its secret is shown once.",
     .params = create_params,
     .returns = API_OBJECT,
     .columns = created_columns,
@@ -347,18 +348,18 @@ static const ApiParam update_params[] = {
     PARAM_TOKEN,
     PARAMS_SETTINGS,
     API_PARAM(TokenArgs, delete, API_LIST, .optional = true, .format = "pve-configid-list",
-              .doc = "Settings that go back to their default."),
+              .doc = "Settings to reset to their default."),
     API_PARAM(TokenArgs, regenerate, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "Make a new secret; the old one opens nothing any more."),
+              .doc = "Generate a new secret, which invalidates the old one."),
     { 0 },
 };
 
 static const ApiColumn updated_columns[] = {
     { "comment", API_STRING, .optional = true, .doc = "For people." },
-    { "expire", API_INTEGER, .optional = true, .doc = "When the token ends; 0: never." },
+    { "expire", API_INTEGER, .optional = true, .doc = "Expiry as Unix time; 0: never." },
     { "full-tokenid", API_STRING, .optional = true, .doc = "USER@REALM!TOKEN, of a new secret." },
-    { "privsep", API_BOOLEAN, .optional = true, .doc = "With permissions of its own." },
-    { "value", API_STRING, .optional = true, .doc = "The new secret: shown this once." },
+    { "privsep", API_BOOLEAN, .optional = true, .doc = "Privilege separation." },
+    { "value", API_STRING, .optional = true, .doc = "The new secret, shown only once." },
     { 0 },
 };
 
@@ -406,7 +407,7 @@ delete_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_access_token_delete = {
     .verb = API_DELETE,
     .path = "/access/users/{userid}/token/{tokenid}",
-    .doc = "Revoke an API token: it opens nothing from this moment on.",
+    .doc = "Revoke an API token, with immediate effect.",
     .params = one_params,
     .access = MAY_CHANGE,
     .as_root = true,

@@ -76,17 +76,16 @@ typedef struct {
               .doc = "For people."),                                                               \
         API_PARAM(UserArgs, email, API_STRING, .optional = true, .max_length = 254,                \
                   .format = "email-opt", .doc = "Mail address."),                                  \
-        API_PARAM(UserArgs, enable, API_BOOLEAN, .optional = true, .def = "1",                     \
-                  .doc = "May log in."),                                                           \
+        API_PARAM(UserArgs, enable, API_BOOLEAN, .optional = true, .def = "1", .doc = "Enabled."), \
         API_PARAM(UserArgs, expire, API_INTEGER, .optional = true, API_MIN(0),                     \
-                  .doc = "When the account ends, unix time; 0: never."),                           \
+                  .doc = "Account expiry as Unix time; 0: never."),                                \
         API_PARAM(UserArgs, firstname, API_STRING, .optional = true, .max_length = 1024,           \
                   .doc = "First name."),                                                           \
         API_PARAM(UserArgs, groups, API_LIST, .optional = true, .format = "pve-groupid-list",      \
                   .doc = "Groups that the user is in."),                                           \
         API_PARAM(UserArgs, keys, API_STRING, .optional = true,                                    \
                   .pattern = "[0-9a-zA-Z!=]{0,4096}", .secret = true,                              \
-                  .doc = "Keys of second factors, old form."),                                     \
+                  .doc = "Keys of second factors (deprecated)."),                                  \
         API_PARAM(UserArgs, lastname, API_STRING, .optional = true, .max_length = 1024,            \
                   .doc = "Last name.")
 
@@ -94,8 +93,8 @@ typedef struct {
 static const ApiColumn user_columns[] = {
     { "comment",   API_STRING,  .optional = true, .doc = "For people." },
     { "email",     API_STRING,  .optional = true, .doc = "Mail address." },
-    { "enable",    API_BOOLEAN, .optional = true, .doc = "May log in." },
-    { "expire",    API_INTEGER, .optional = true, .doc = "When the account ends; 0: never." },
+    { "enable",    API_BOOLEAN, .optional = true, .doc = "Enabled." },
+    { "expire",    API_INTEGER, .optional = true, .doc = "Account expiry as Unix time; 0: never." },
     { "firstname", API_STRING,  .optional = true, .doc = "First name." },
     { "keys",      API_STRING,  .optional = true, .doc = "Keys of second factors." },
     { "lastname",  API_STRING,  .optional = true, .doc = "Last name." },
@@ -219,7 +218,7 @@ users_run(ApiCall *call, const void *data, GError **error)
 
 static const ApiParam users_params[] = {
     API_PARAM(UserArgs, enabled, API_BOOLEAN, .optional = true,
-              .doc = "Only those that may log in, or only those that may not."),
+              .doc = "Only enabled, or only disabled users."),
     API_PARAM(UserArgs, full, API_BOOLEAN, .optional = true, .def = "0",
               .doc = "With groups and tokens."),
     { 0 },
@@ -265,8 +264,8 @@ user_read_run(ApiCall *call, const void *data, GError **error)
 }
 
 static const ApiColumn user_read_columns[] = {
-    { "enable", API_BOOLEAN, .optional = true, .doc = "May log in." },
-    { "expire", API_INTEGER, .optional = true, .doc = "When the account ends; 0: never." },
+    { "enable", API_BOOLEAN, .optional = true, .doc = "Enabled." },
+    { "expire", API_INTEGER, .optional = true, .doc = "Account expiry as Unix time; 0: never." },
     { "groups", API_STRINGS, .optional = true, .doc = "Groups that the user is in." },
     { 0 },
 };
@@ -454,7 +453,7 @@ static const ApiParam create_params[] = {
     PARAM_USER,
     PARAMS_SETTINGS,
     API_PARAM(UserArgs, password, API_STRING, .optional = true, .min_length = 8, .max_length = 64,
-              .secret = true, .doc = "First password."),
+              .secret = true, .doc = "Initial password."),
     { 0 },
 };
 
@@ -503,7 +502,7 @@ static const ApiParam update_params[] = {
     PARAM_USER,
     PARAMS_SETTINGS,
     API_PARAM(UserArgs, append, API_BOOLEAN, .optional = true, .requires = "groups",
-              .doc = "Add the groups to those of before."),
+              .doc = "Append to the existing groups."),
     { 0 },
 };
 
@@ -603,7 +602,7 @@ access_forget_user(ApiCall *call, const UserCfg *before, const char *userid)
     access_forget_secrets(call, tokens);
     if (cfs == NULL || !factors_change(cfs, forget_factors, (gpointer)userid, &error)
         || !forget_password(call, userid, &error)) {
-        api_warn(call, "secrets of '%s' stay behind: %s", userid, error->message);
+        api_warn(call, "cannot remove the secrets of '%s': %s", userid, error->message);
     }
 }
 

@@ -108,15 +108,15 @@ find(const QSectionConfig *models, const char *name, GError **error)
 
 /* clang-format off */
 static const ApiColumn columns[] = {
-    { "cputype",         API_STRING,  .doc = "Name, as guests give it: custom-NAME." },
+    { "cputype",         API_STRING,  .doc = "Name as used in a VM's configuration: custom-NAME." },
     { "digest",          API_STRING,  .optional = true, .doc = "SHA-1 of the file." },
     { "flags",           API_STRING,  .optional = true, .doc = "+FLAG;-FLAG." },
-    { "guest-phys-bits", API_INTEGER, .optional = true, .doc = "Physical address bits of the guest." },
-    { "hidden",          API_BOOLEAN, .optional = true, .doc = "Does not show that it is a virtual machine." },
+    { "guest-phys-bits", API_INTEGER, .optional = true, .doc = "Physical address bits of the VM." },
+    { "hidden",          API_BOOLEAN, .optional = true, .doc = "Hide the hypervisor from the guest." },
     { "hv-vendor-id",    API_STRING,  .optional = true, .doc = "Hyper-V vendor." },
     { "level",           API_INTEGER, .optional = true, .doc = "Highest CPUID leaf." },
     { "phys-bits",       API_STRING,  .optional = true, .doc = "Physical address bits." },
-    { "reported-model",  API_STRING,  .optional = true, .doc = "Model that the guest sees." },
+    { "reported-model",  API_STRING,  .optional = true, .doc = "Model that the VM sees." },
     { 0 },
 };
 /* clang-format on */
@@ -307,7 +307,7 @@ delete_run(ApiCall *call, const void *data, GError **error)
               .doc = "Name of the model, with or without 'custom-'.")
 #define PARAM_OPTIONS                                                                              \
     API_PARAM(ModelArgs, options, API_SPLICE, .optional = true, .splice = &option_splice,          \
-              .doc = "What the model is.")
+              .doc = "Model that the guest sees.")
 
 static const ApiParam name_params[] = { PARAM_NAME, { 0 } };
 static const ApiParam create_params[] = { PARAM_NAME, PARAM_OPTIONS, { 0 } };
@@ -317,7 +317,7 @@ static const ApiParam update_params[] = {
     API_PARAM(ModelArgs, delete, API_LIST, .optional = true, .format = "pve-configid-list",
               .doc = "Options to unset."),
     API_PARAM(ModelArgs, digest, API_DIGEST, .optional = true,
-              .doc = "Change only what still has this digest."),
+              .doc = "Refuse the change if the file has a different digest."),
     { 0 },
 };
 static const ApiColumn index_columns[] = {
@@ -330,7 +330,7 @@ static const ApiColumn index_columns[] = {
 static const ApiMethod index_row = {
     .verb = API_GET,
     .path = "/cluster/qemu",
-    .doc = "What guests of the whole cluster share.",
+    .doc = "Directory index of cluster-wide VM settings.",
     .returns = API_ROWS,
     .columns = index_columns,
     .access = "all",
@@ -339,7 +339,7 @@ static const ApiMethod index_row = {
 static const ApiMethod list_row = {
     .verb = API_GET,
     .path = MODELS,
-    .doc = "CPU models of one's own: those that the caller has a right on, /mapping/cpu/NAME.",
+    .doc = "List the custom CPU models on which the caller has a privilege (/mapping/cpu/NAME).",
     .returns = API_ROWS,
     .columns = columns,
     .access = "all+",
@@ -348,7 +348,7 @@ static const ApiMethod list_row = {
 static const ApiMethod read_row = {
     .verb = API_GET,
     .path = MODELS "/{cputype}",
-    .doc = "One CPU model of one's own.",
+    .doc = "Show a custom CPU model.",
     .params = name_params,
     .returns = API_OBJECT,
     .columns = columns,
@@ -366,11 +366,12 @@ static const ApiMethod read_row = {
                                     .needs_quorum = true,                                          \
                                     .run = (RUN) }
 CHANGE(create_row, API_POST, MODELS, create_params, create_run,
-       "Make a CPU model; needs Mapping.Modify on /mapping/cpu/NAME, as all changes do.");
+       "Create a custom CPU model. Like every change, this needs Mapping.Modify on "
+       "/mapping/cpu/NAME.");
 CHANGE(update_row, API_PUT, MODELS "/{cputype}", update_params, update_run,
-       "Change a CPU model: guests have it from their next start on.");
+       "Change a custom CPU model. VMs get the change at their next start.");
 CHANGE(delete_row, API_DELETE, MODELS "/{cputype}", name_params, delete_run,
-       "Remove a CPU model; guests that name it do not start any more.");
+       "Remove a custom CPU model. VMs that use it can no longer start.");
 
 const ApiMethod *const api_cluster_cpu_methods[] = { &index_row,  &list_row,   &read_row,
                                                      &create_row, &update_row, &delete_row,

@@ -9,7 +9,7 @@ typedef struct {
 
 static const ApiParam events_params[] = {
     API_PARAM(EventsArgs, since, API_STRING, .optional = true, .max_length = 255,
-              .doc = "Id of the last event that was heard: go on behind it."),
+              .doc = "Resume after the event with this ID."),
     API_PARAM(
         EventsArgs, types, API_LIST, .optional = true,
         .doc = "Only these: resource, task, tasklog, ha, quorum, link, replication, storage, log."),
@@ -82,8 +82,8 @@ events_run(ApiCall *call, const void *data, GError **error)
     for (int i = 0; args->types != NULL && args->types[i] != NULL; i++) {
         if (!g_strv_contains(view_event_types, args->types[i])) {
             g_autofree char *known = g_strjoinv(", ", (char **)view_event_types);
-            api_blame(error, "types", "there are no events '%s'; there are: %s", args->types[i],
-                      known);
+            api_blame(error, "types", "unknown event type '%s'; expected one of: %s",
+                      args->types[i], known);
             return NULL;
         }
     }
@@ -106,7 +106,7 @@ events_run(ApiCall *call, const void *data, GError **error)
 static const ApiMethod cluster_events = {
     .verb = API_GET,
     .path = "/cluster/events",
-    .doc = "Changes as they happen, as server-sent events, each with what the caller may see "
+    .doc = "Stream changes as server-sent events, filtered by the caller's permissions "
            "(docs/internals/events.md).",
     .params = events_params,
     .returns = API_ANY,

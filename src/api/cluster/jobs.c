@@ -11,7 +11,7 @@ static const ApiColumn index_columns[] = {
 const ApiMethod api_cluster_jobs = {
     .verb = API_GET,
     .path = "/cluster/jobs",
-    .doc = "What is about jobs.",
+    .doc = "Directory index of jobs.",
     .returns = API_ROWS,
     .columns = index_columns,
     .access = "all",
@@ -27,14 +27,14 @@ static const ApiParam analyze_params[] = {
     API_PARAM(AnalyzeArgs, schedule, API_STRING, .max_length = 128, .format = "pve-calendar-event",
               .doc = "Calendar event: \"mon..fri 22:00\", \"*/15\"."),
     API_PARAM(AnalyzeArgs, iterations, API_INTEGER, .optional = true, .def = "10", API_MIN(1),
-              API_MAX(100), .doc = "How many times to tell."),
+              API_MAX(100), .doc = "Number of occurrences to return."),
     API_PARAM(AnalyzeArgs, starttime, API_INTEGER, .optional = true,
-              .doc = "Behind this unix time; now unless given."),
+              .doc = "Start after this Unix time; now by default."),
     { 0 },
 };
 
 static const ApiColumn analyze_columns[] = {
-    { "timestamp", API_INTEGER, .renderer = "timestamp", .doc = "When it comes." },
+    { "timestamp", API_INTEGER, .renderer = "timestamp", .doc = "Time of the occurrence." },
     { "utc", API_STRING, .doc = "The same as text, in UTC." },
     { 0 },
 };
@@ -71,7 +71,7 @@ analyze_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_cluster_schedule_analyze = {
     .verb = API_GET,
     .path = "/cluster/jobs/schedule-analyze",
-    .doc = "When a calendar event comes.",
+    .doc = "List the next occurrences of a calendar event.",
     .params = analyze_params,
     .returns = API_ROWS,
     .columns = analyze_columns,

@@ -13,7 +13,7 @@ check_hostname(const char *name, const char *value, GError **error)
 
     for (const char *p = value; *p != '\0'; p++)
         ok &= g_ascii_isalnum(*p) || strchr("-.:", *p) != NULL;
-    return ok || q_set_error(error, Q_ERROR_INVALID, "'%s' is no host name or address", value);
+    return ok || q_set_error(error, Q_ERROR_INVALID, "'%s' is not a host name or address", value);
 }
 
 #define FINGERPRINT_PATTERN "([A-Fa-f0-9]{2}:){31}[A-Fa-f0-9]{2}"
@@ -25,7 +25,7 @@ check_hostname(const char *name, const char *value, GError **error)
     API_PARAM(ClusterJoin, votes, API_INTEGER, .optional = true, API_MIN(0), .def = "1",               \
               .doc = "Votes of this node."),                                                       \
     API_PARAM(ClusterJoin, force, API_BOOLEAN, .optional = true, .def = "0",                           \
-              .doc = "Go on in spite of what the checks of this node find.")
+              .doc = "Continue even if the checks of this node fail.")
 /* clang-format on */
 
 static const ApiParam join_params[] = {
@@ -34,7 +34,7 @@ static const ApiParam join_params[] = {
     API_PARAM(ClusterJoin, fingerprint, API_STRING, .pattern = FINGERPRINT_PATTERN,
               .doc = "SHA-256 of the member's certificate."),
     API_PARAM(ClusterJoin, password, API_STRING, .secret = true, .max_length = 128,
-              .doc = "Password of root there."),
+              .doc = "Root password of the member."),
     JOIN_PARAMS,
     { 0 },
 };
@@ -59,11 +59,11 @@ const ApiMethod api_cluster_config_join = {
 
 static const ApiParam add_params[] = {
     API_PARAM(ClusterJoin, hostname, API_STRING, .optional = true,
-              .doc = "A member of the cluster: name or address. A token names one itself.",
+              .doc = "A member of the cluster: name or address. Not needed with a token.",
               .check = check_hostname),
     API_PARAM(ClusterJoin, fingerprint, API_STRING, .optional = true,
               .pattern = FINGERPRINT_PATTERN,
-              .doc = "SHA-256 of the member's certificate; asked for unless given."),
+              .doc = "SHA-256 of the member's certificate; prompted for by default."),
     API_PARAM(ClusterJoin, token, API_STRING, .optional = true, .secret = true,
               .doc = "What 'pvecm token' printed on a member, in place of root's password."),
     API_PARAM(ClusterJoin, abort, API_BOOLEAN, .optional = true, .def = "0",
@@ -97,7 +97,8 @@ add_run(ApiCall *call, const void *data, GError **error)
 
 const ApiMethod api_pvecm_add = {
     .name = "pvecm_add",
-    .doc = "Join this node to an existing cluster: by root's password there, or a one-time token.",
+    .doc =
+        "Join this node to an existing cluster, with a member's root password or a one-time token.",
     .params = add_params,
     .access = "root",
     .talks = true,

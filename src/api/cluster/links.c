@@ -77,21 +77,23 @@ links_run(ApiCall *call, const void *args, GError **error)
 }
 
 static const ApiColumn links_columns[] = {
-    { "node", API_STRING, .doc = "Whose end of the link." },
-    { "link", API_INTEGER, .doc = "Its number." },
-    { "address", API_STRING, .doc = "Address of the node on it." },
-    { "up", API_STRINGS, .doc = "Nodes that it reaches by this link." },
-    { "down", API_STRINGS, .doc = "Nodes that it does not; those that are off, too." },
+    { "node", API_STRING, .doc = "Node that reports." },
+    { "link", API_INTEGER, .doc = "Link number." },
+    { "address", API_STRING, .doc = "Address of the node on this link." },
+    { "up", API_STRINGS, .doc = "Nodes that are reachable over this link." },
+    { "down", API_STRINGS,
+      .doc = "Nodes that are unreachable over this link, including offline ones." },
     { "unknown", API_STRINGS,
-      .doc = "Nodes of which it has not told: it is away, or its quorate-schedd stands." },
-    { "flapping", API_BOOLEAN, .doc = "Does the link come and go?" },
+      .doc =
+          "Nodes without a report: this node is offline, or its quorate-schedd is not running." },
+    { "flapping", API_BOOLEAN, .doc = "The link is flapping." },
     { 0 },
 };
 
 const ApiMethod api_cluster_links = {
     .verb = API_GET,
     .path = "/cluster/links",
-    .doc = "Corosync's links: whom each node reaches by each, as it tells every ten seconds.",
+    .doc = "State of the Corosync links of each node, updated every ten seconds.",
     .returns = API_ROWS,
     .columns = links_columns,
     .access = "perm(/, Sys.Audit)",

@@ -16,28 +16,28 @@
     API_PARAM(ClusterAdmit, nodeid, API_INTEGER, .optional = true, API_MIN(1),                           \
               .doc = "Corosync's id of the new node; the lowest free one unless given."),          \
     API_PARAM(ClusterAdmit, votes, API_INTEGER, .optional = true, API_MIN(0), .def = "1",                \
-              .doc = "Votes of the new node, once it holds the cluster's tree."),                  \
+              .doc = "Votes of the new node, once it has synchronized /etc/pve."),                  \
     API_PARAM(ClusterAdmit, apiversion, API_INTEGER, .optional = true, .def = "1",                       \
-              .doc = "Version of the way in which the new node joins."),                           \
+              .doc = "Version of the join protocol."),                           \
     API_PARAM(ClusterAdmit, force, API_BOOLEAN, .optional = true, .def = "0",                            \
-              .doc = "Take an entry of that name again if id and votes fit."),                     \
+              .doc = "Reuse an existing entry of that name if its ID and votes match."),                     \
     API_PARAM(ClusterAdmit, join_secret, API_STRING, API_NAME("join-secret"), .optional = true,          \
               .secret = true, .min_length = 32, .max_length = 128,                                 \
-              .doc = "With it the new node can take its entry back."),                             \
+              .doc = "Secret with which the new node can cancel its join."),                             \
     API_PARAM(ClusterAdmit, version, API_STRING, .optional = true, .max_length = 64,                     \
               .doc = "Version of Quorate on the new node."),                                       \
     API_PARAM(ClusterAdmit, now_ms, API_INTEGER, API_NAME("now-ms"), .optional = true,                   \
               .doc = "The new node's wall clock, unix time in milliseconds."),                     \
     API_PARAM(ClusterAdmit, probe_port, API_INTEGER, API_NAME("probe-port"), .optional = true,           \
               API_MIN(1), API_MAX(65528),                                                           \
-              .doc = "The new node echoes UDP there, link n on this port + n.")
+              .doc = "UDP port on which the new node answers link probes; link n uses this port + n.")
 /* clang-format on */
 
 static const ApiParam add_params[] = { ADD_PARAMS, { 0 } };
 static const ApiParam token_join_params[] = {
     ADD_PARAMS,
     API_PARAM(ClusterAdmit, token, API_STRING, .secret = true, .max_length = 128,
-              .doc = "Secret of a token that 'pvecm token' made."),
+              .doc = "Secret of a token from 'pvecm token'."),
     { 0 },
 };
 
@@ -91,18 +91,18 @@ add_run(ApiCall *call, const void *data, GError **error)
 
 static const ApiColumn add_columns[] = {
     { "corosync_authkey", API_STRING, .optional = true,
-      .doc = "Corosync's key, a character a byte." },
+      .doc = "Corosync's key, one character per byte." },
     { "corosync_authkey_base64", API_STRING, .doc = "The same in base64." },
     { "corosync_conf", API_STRING, .doc = "corosync.conf with the new node." },
-    { "warnings", API_STRINGS, .doc = "What deserves a word." },
+    { "warnings", API_STRINGS, .doc = "Warnings." },
     { 0 },
 };
 
 const ApiMethod api_cluster_config_add_node = {
     .verb = API_POST,
     .path = "/cluster/config/nodes/{node}",
-    .doc = "The cluster's side of a join: an entry without a vote, which it gets when it holds the "
-           "tree, and which ends after ten minutes if it never does.",
+    .doc = "Add a joining node to the cluster. It gets its vote once it has synchronized /etc/pve; "
+           "otherwise the entry expires after ten minutes.",
     .params = add_params,
     .returns = API_OBJECT,
     .columns = add_columns,
@@ -114,7 +114,7 @@ const ApiMethod api_cluster_config_add_node = {
 const ApiMethod api_cluster_config_token_join = {
     .verb = API_POST,
     .path = "/cluster/config/token-join",
-    .doc = "As adding a node, for who has a one-time token; spends it in the same update.",
+    .doc = "Add a joining node with a one-time token, which the same update consumes.",
     .params = token_join_params,
     .returns = API_OBJECT,
     .columns = add_columns,
@@ -157,7 +157,7 @@ join_conf_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_cluster_config_join_conf = {
     .verb = API_POST,
     .path = "/cluster/config/join-conf",
-    .doc = "corosync.conf as it is now, for a node that is joining.",
+    .doc = "The current corosync.conf, for a joining node.",
     .params = undo_params,
     .returns = API_STRING,
     .access = "world",
@@ -180,9 +180,8 @@ undo_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_cluster_config_join_undo = {
     .verb = API_POST,
     .path = "/cluster/config/join-undo",
-    .doc =
-        "A node that did not complete its join takes its entry back. Answers removed, member (it "
-        "has its vote) or absent.",
+    .doc = "Cancel a node's incomplete join. Returns removed, member (it already has its vote) or "
+           "absent.",
     .params = undo_params,
     .returns = API_STRING,
     .access = "world",

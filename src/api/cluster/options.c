@@ -10,28 +10,28 @@ enum { TEXT_MAX = 65536 };
 #define TEXT(NAME, DOC) { .field = NAME, .kind = API_TEXT, .optional = true, .doc = DOC }
 static const ApiParam options[] = {
     TEXT("bwlimit", "Bandwidth limits: migration=KIB,move=KIB,…"),
-    { .field = "consent-text", .kind = API_STRING, .optional = true, .max_length = TEXT_MAX, .doc = "Shown on the login page, to everybody, and to be agreed to there: one line, or text in base64." },
-    { .field = "console", .kind = API_ENUM, .optional = true, API_VALUES("applet", "vv", "html5", "xtermjs"), .doc = "Only kept, for other tools: the web page has one kind of console." },
+    { .field = "consent-text", .kind = API_STRING, .optional = true, .max_length = TEXT_MAX, .doc = "Text that users must accept on the login page: one line, or base64." },
+    { .field = "console", .kind = API_ENUM, .optional = true, API_VALUES("applet", "vv", "html5", "xtermjs"), .doc = "Stored for other tools; the web console has only one console type." },
     TEXT("crs", "Placement: ha=basic|static|dynamic,ha-rebalance-on-start=1,…"),
     { .field = "description", .kind = API_STRING, .optional = true, .max_length = TEXT_MAX, .doc = "For people." },
     { .field = "email_from", .kind = API_STRING, .optional = true, .doc = "Sender of notification mails whose target has no from-address." },
-    { .field = "fencing", .kind = API_ENUM, .optional = true, .def = "watchdog", API_VALUES("watchdog", "hardware", "both"), .doc = "What proves that a node is down. Not set: as both, for a power device counts only once it is tested." },
+    { .field = "fencing", .kind = API_ENUM, .optional = true, .def = "watchdog", API_VALUES("watchdog", "hardware", "both"), .doc = "Fencing method. The default acts as both; a fence device is used only after it has been tested." },
     TEXT("ha", "shutdown_policy=freeze|failover|conditional|migrate,profile=fast|steady|classic"),
     { .field = "http_proxy", .kind = API_STRING, .optional = true, .pattern = "http://.*", .secret = true, .doc = "Proxy for downloads to a storage: http://[USER:PASSWORD@]HOST:PORT." },
-    { .field = "keyboard", .kind = API_ENUM, .optional = true, .doc = "Keyboard of guests that name none, from their next start.",
+    { .field = "keyboard", .kind = API_ENUM, .optional = true, .doc = "Default keyboard layout of VMs, from their next start.",
       API_VALUES("de", "de-ch", "da", "en-gb", "en-us", "es", "fi", "fr", "fr-be", "fr-ca", "fr-ch", "hu", "is", "it", "ja", "lt", "mk", "nl", "no", "pl", "pt", "pt-br", "sv", "sl", "tr") },
-    { .field = "language", .kind = API_ENUM, .optional = true, .doc = "Language of the web page for whoever has not chosen one. It speaks en and de; others are only kept.",
+    { .field = "language", .kind = API_ENUM, .optional = true, .doc = "Default language of the web console. It supports en and de; other values are only stored.",
       API_VALUES("ar", "ca", "da", "de", "en", "es", "eu", "fa", "fr", "hr", "he", "it", "ja", "ka", "kr", "nb", "nl", "nn", "pl", "pt_BR", "ru", "sl", "sv", "tr", "ukr", "zh_CN", "zh_TW") },
-    { .field = "mac_prefix", .kind = API_STRING, .optional = true, .def = "BC:24:11", .pattern = "[0-9a-fA-F][02468aceACE](:[0-9a-fA-F]{2}){0,4}:?", .doc = "Begin of generated hardware addresses." },
-    { .field = "max_workers", .kind = API_INTEGER, .optional = true, .has_min = true, .min = 1, .doc = "Guests that are started, stopped, moved at once on a node." },
+    { .field = "mac_prefix", .kind = API_STRING, .optional = true, .def = "BC:24:11", .pattern = "[0-9a-fA-F][02468aceACE](:[0-9a-fA-F]{2}){0,4}:?", .doc = "Prefix of generated MAC addresses." },
+    { .field = "max_workers", .kind = API_INTEGER, .optional = true, .has_min = true, .min = 1, .doc = "Maximum number of VMs that a node starts, stops or migrates in parallel." },
     TEXT("migration", "[type=]secure|insecure,network=CIDR,postcopy=0|1"),
-    { .field = "migration_unsecure", .kind = API_BOOLEAN, .optional = true, .doc = "Old form of migration type=insecure." },
+    { .field = "migration_unsecure", .kind = API_BOOLEAN, .optional = true, .doc = "Deprecated form of migration type=insecure." },
     TEXT("next-id", "lower=N,upper=N"),
-    TEXT("notify", "Old form of notification settings; only kept."),
-    { .field = "registered-tags", .kind = API_STRING, .optional = true, .max_length = TEXT_MAX, .pattern = DATACENTER_TAGS, .doc = "Tags that only administrators give." },
+    TEXT("notify", "Deprecated notification settings; only stored."),
+    { .field = "registered-tags", .kind = API_STRING, .optional = true, .max_length = TEXT_MAX, .pattern = DATACENTER_TAGS, .doc = "Tags that only administrators can set." },
     TEXT("replication", "[type=]secure|insecure,network=CIDR"),
-    { .field = "tag-style", .kind = API_TEXT, .optional = true, .max_length = TEXT_MAX, .doc = "How tags look." },
-    TEXT("u2f", "appid=…,origin=…; only kept, see webauthn."),
+    { .field = "tag-style", .kind = API_TEXT, .optional = true, .max_length = TEXT_MAX, .doc = "Appearance of tags." },
+    TEXT("u2f", "appid=…,origin=…; only stored, see webauthn."),
     { .field = "user-tag-access", .kind = API_TEXT, .optional = true, .max_length = TEXT_MAX, .doc = "user-allow=none|list|existing|free" },
     TEXT("webauthn", "rp=…,id=…,origin=…"),
 };
@@ -144,9 +144,8 @@ static const ApiMethod get_options = {
     .verb = API_GET,
     .path = "/cluster/options",
     .name = "cluster_options",
-    .doc =
-        "Options of the cluster; text formats as objects. Without Sys.Audit on / only those that "
-        "a page needs for its user.",
+    .doc = "Datacenter options, with property strings as objects. Without Sys.Audit on /, only "
+           "those that the web console needs.",
     .returns = API_OBJECT,
     .access = "all+",
     .run = get_run,
@@ -163,7 +162,7 @@ static const ApiParam set_params[] = {
     API_PARAM(OptionArgs, options, API_SPLICE, .optional = true, .splice = &option_splice,
               .doc = "Options."),
     API_PARAM(OptionArgs, delete, API_LIST, .optional = true, .format = "pve-configid-list",
-              .doc = "Options to go back to their defaults."),
+              .doc = "Options to reset to their defaults."),
     { 0 },
 };
 
@@ -201,7 +200,7 @@ set_run(ApiCall *call, const void *data, GError **error)
             return NULL;
         }
         if (g_hash_table_contains(args->options, args->delete[i])) {
-            api_blame(error, "delete", "option '%s' cannot be set and deleted at once",
+            api_blame(error, "delete", "cannot set and delete option '%s' at the same time",
                       args->delete[i]);
             return NULL;
         }

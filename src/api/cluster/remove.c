@@ -10,7 +10,7 @@ leave_run(ApiCall *call, const void *data, GError **error)
 
 const ApiMethod api_pvecm_leave = {
     .name = "pvecm_leave",
-    .doc = "Leave the cluster: this node must be without guests; its tree becomes a backup.",
+    .doc = "Leave the cluster. This node must have no VMs; its /etc/pve is kept as a backup.",
     .access = "root",
     .talks = true,
     .run = leave_run,
@@ -19,7 +19,7 @@ const ApiMethod api_pvecm_leave = {
 static const ApiParam delete_params[] = {
     API_PARAM(ClusterDelete, node, API_STRING, .doc = "Name of the node, or one of its addresses."),
     API_PARAM(ClusterDelete, force, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "Also if guests, rules of high availability or replication still name it."),
+              .doc = "Remove it even if VMs, HA rules or replication jobs still refer to it."),
     { 0 },
 };
 
@@ -32,7 +32,7 @@ delete_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_cluster_config_delete_node = {
     .verb = API_DELETE,
     .path = "/cluster/config/nodes/{node}",
-    .doc = "Remove a node that is off for good.",
+    .doc = "Remove a node that is permanently off.",
     .params = delete_params,
     .returns = API_NULL,
     .access = "root",
@@ -48,8 +48,8 @@ typedef struct {
 
 static const ApiParam recover_params[] = {
     API_PARAM(RecoverArgs, lost, API_LIST,
-              .doc = "Every node that is gone for good: destroyed, or off and never to be started "
-                     "with its old disk again."),
+              .doc = "Every node that is permanently lost: destroyed, or off and never to be "
+                     "started with its old disk again."),
     { 0 },
 };
 
@@ -63,9 +63,9 @@ recover_run(ApiCall *call, const void *data, GError **error)
 
 const ApiMethod api_pvecm_recover = {
     .name = "pvecm_recover",
-    .doc = "Go on without a majority that is gone for good. Refused while one of the lost nodes "
-           "shows a sign of life. A node that was named lost is never let in again with its old "
-           "disk: install it anew and add it.",
+    .doc =
+        "Continue after the permanent loss of a majority. Refused while a lost node is reachable. "
+        "A node listed as lost can never rejoin with its old disk: reinstall it and add it again.",
     .params = recover_params,
     .returns = API_NULL,
     .access = "root",

@@ -5,8 +5,7 @@ static const ApiParam setup_params[] = {
               .doc = "What 'quorate-witnessd setup ADDRESS' printed on the third host: "
                      "ADDRESS#FINGERPRINT#SECRET."),
     API_PARAM(ClusterWitnessSetup, force, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "Also with an odd number of votes, and in place of the witness that there "
-                     "is."),
+              .doc = "Allow an odd number of votes, and replace an existing witness."),
     { 0 },
 };
 
@@ -18,7 +17,8 @@ setup_run(ApiCall *call, const void *data, GError **error)
 
 const ApiMethod api_pvecm_qdevice_setup = {
     .name = "pvecm_qdevice_setup",
-    .doc = "Let a witness on a third host decide which half of an evenly split cluster goes on.",
+    .doc = "Set up a witness on a third host, which grants quorum to one half of an evenly split "
+           "cluster.",
     .params = setup_params,
     .returns = API_NULL,
     .access = "root",
@@ -34,7 +34,7 @@ remove_run(ApiCall *call, const void *data, GError **error)
 
 const ApiMethod api_pvecm_qdevice_remove = {
     .name = "pvecm_qdevice_remove",
-    .doc = "Do without a witness again: half of the votes go on no longer.",
+    .doc = "Remove the witness. Half of the votes can then no longer have quorum.",
     .returns = API_NULL,
     .access = "root",
     .needs_quorum = true,
@@ -63,9 +63,9 @@ qdevice_run(ApiCall *call, const void *args, GError **error)
 
 static const ApiColumn qdevice_columns[] = {
     { "Model", API_STRING, .optional = true, .doc = "\"Register\"." },
-    { "Algorithm", API_STRING, .optional = true, .doc = "How it decides." },
+    { "Algorithm", API_STRING, .optional = true, .doc = "Algorithm of the witness." },
     { "QNetd host", API_STRING, .optional = true, .doc = "Address of the witness." },
-    { "Tie-breaker", API_STRING, .optional = true, .doc = "Which half goes on." },
+    { "Tie-breaker", API_STRING, .optional = true, .doc = "Tie-breaking rule." },
     { "State", API_STRING, .optional = true, .doc = "\"Connected\" or \"Disconnected\"." },
     { 0 },
 };

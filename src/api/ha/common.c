@@ -69,7 +69,7 @@ ha_sid_parse(const char *text, uint32_t *vmid, GError **error)
 
     if (!g_ascii_string_to_unsigned(number, 10, 100, 999999999, &value, NULL)) {
         api_blame(error, "sid",
-                  "'%s' is no service id; expected vm:NUMBER, ct:NUMBER or a guest's number", text);
+                  "'%s' is not an HA resource ID; expected vm:VMID, ct:VMID or a VMID", text);
         return NULL;
     }
     if (vmid != NULL) {
@@ -146,7 +146,7 @@ ha_delete_keys(ApiCall *call, QSection *section, char **keys, const char *const 
             return api_blame(error, "delete", "no such option '%s'", keys[i]);
         }
         if (api_given(call, keys[i])) {
-            return api_blame(error, "delete", "option '%s' cannot be set and deleted at once",
+            return api_blame(error, "delete", "cannot set and delete option '%s' at the same time",
                              keys[i]);
         }
         q_section_set(section, keys[i], NULL);

@@ -13,14 +13,14 @@ test_run(ApiCall *call, const void *data, GError **error)
 static const ApiParam test_params[] = {
     API_PARAM(HaFenceTestOptions, node, API_NODE, .doc = "Node whose power is cut and restored."),
     API_PARAM(HaFenceTestOptions, device, API_STRING, .optional = true,
-              .doc = "Only this device; else each that the node is connected to."),
+              .doc = "Test only this device instead of each that the node is connected to."),
     { 0 },
 };
 
 const ApiMethod api_ha_fence_test = {
     .name = "ha_fence_test",
-    .doc = "Test a node's power devices: off, the node is gone; on, it is back. A device is used "
-           "for fencing only after this test. No guest may run on the node.",
+    .doc = "Test a node's fence devices by powering it off and on. A device is used for fencing "
+           "only after this test. No VM may run on the node.",
     .params = test_params,
     .returns = API_NULL,
     .access = "root",
@@ -41,7 +41,7 @@ device_text(const HaFenceConfig *config, const HaFenceTrust *trust, const char *
         return g_strdup_printf("%s NOT TESTED, not used", device);
     }
     return g_strdup_printf("%s NOT TRUSTED, not used: %s", device,
-                           test->trusted ? "configured anew since its test" : test->why);
+                           test->trusted ? "changed since its test" : test->why);
 }
 
 static void
@@ -58,7 +58,7 @@ add_off_text(JsonObject *answer, const char *node, GString *text)
         const char *boot = boots != NULL ? q_json_string(boots, node, "") : "";
         const char *state = q_json_string(off, "state", "");
         if (strcmp(boot, q_json_string(off, "boot", "-")) == 0) {
-            g_string_append_printf(text, "; fence run of its present boot: %s",
+            g_string_append_printf(text, "; fencing of its current boot: %s",
                                    strcmp(state, "done") == 0 ? "off, confirmed" : state);
         }
     }
@@ -81,7 +81,7 @@ ha_fence_rows(CfsClient *cfs, GPtrArray *nodes, JsonArray *rows)
         g_autofree char *id = g_strdup_printf("fencing:%s", node);
         g_autoptr(GString) text = g_string_new(NULL);
         if (ha_fence_device(config, node, 0) == NULL) {
-            g_string_append_printf(text, "%s: no power device", node);
+            g_string_append_printf(text, "%s: no fence device", node);
         } else {
             g_string_append_printf(text, "%s: ", node);
             for (guint t = 0; ha_fence_device(config, node, t) != NULL; t++) {

@@ -28,9 +28,9 @@ typedef struct {
     API_PARAM(GroupArgs, nodes, API_STRING, .optional = true, .format = "pve-ha-node-list",        \
               .doc = "Nodes, each with an optional priority: node1:2,node2."),                     \
         API_PARAM(GroupArgs, nofailback, API_BOOLEAN, .optional = true, .def = "0",                \
-                  .doc = "Services stay where they are when a better node comes back."),           \
+                  .doc = "Do not migrate resources back when a node of higher priority returns."), \
         API_PARAM(GroupArgs, restricted, API_BOOLEAN, .optional = true, .def = "0",                \
-                  .doc = "Services run on these nodes only."),                                     \
+                  .doc = "Run resources only on these nodes."),                                    \
         API_PARAM(GroupArgs, comment, API_STRING, .optional = true, .max_length = 4096,            \
                   .doc = "For people.")
 
@@ -39,7 +39,8 @@ static const ApiColumn group_columns[] = {
     { "type", API_STRING, .optional = true, .doc = "Always group." },
     { "nodes", API_STRING, .optional = true, .doc = "Nodes with their priorities." },
     { "restricted", API_BOOLEAN, .optional = true, .doc = "These nodes only." },
-    { "nofailback", API_BOOLEAN, .optional = true, .doc = "No way back to a better node." },
+    { "nofailback", API_BOOLEAN, .optional = true,
+      .doc = "No failback to a node of higher priority." },
     { "comment", API_STRING, .optional = true, .doc = "For people." },
     { "digest", API_STRING, .optional = true, .doc = "SHA-1 of the file." },
     { 0 },
@@ -81,7 +82,7 @@ check_nodes(ApiCall *call, CfsClient *cfs, const char *list, GError **error)
         char *colon = strchr(nodes[i], ':');
         guint64 priority;
         if (colon != NULL && !g_ascii_string_to_unsigned(colon + 1, 10, 0, 1000, &priority, NULL)) {
-            return api_blame(error, "nodes", "priority of '%s' is no number from 0 to 1000",
+            return api_blame(error, "nodes", "priority of '%s' is not a number from 0 to 1000",
                              nodes[i]);
         }
         if (colon != NULL) {
@@ -91,7 +92,7 @@ check_nodes(ApiCall *call, CfsClient *cfs, const char *list, GError **error)
             return api_blame(error, "nodes", "no such cluster node '%s'", nodes[i]);
         }
     }
-    return nodes[0] != NULL || api_blame(error, "nodes", "a group without nodes is of no use");
+    return nodes[0] != NULL || api_blame(error, "nodes", "a group needs at least one node");
 }
 
 static bool
@@ -145,7 +146,7 @@ const ApiMethod api_ha_groups = {
     .verb = API_GET,
     .path = "/cluster/ha/groups",
     .name = "ha_groups",
-    .doc = "List groups of the old kind.",
+    .doc = "List HA groups (deprecated; use node affinity rules).",
     .returns = API_ROWS,
     .columns = group_columns,
     .access = MAY_LOOK,
@@ -170,7 +171,7 @@ const ApiMethod api_ha_group_read = {
     .verb = API_GET,
     .path = "/cluster/ha/groups/{group}",
     .name = "ha_group_read",
-    .doc = "Show a group of the old kind.",
+    .doc = "Show an HA group (deprecated).",
     .params = read_params,
     .returns = API_OBJECT,
     .columns = group_columns,
@@ -218,7 +219,7 @@ const ApiMethod api_ha_group_create = {
     .verb = API_POST,
     .path = "/cluster/ha/groups",
     .name = "ha_group_create",
-    .doc = "Make a group of the old kind; a node affinity rule does the same.",
+    .doc = "Create an HA group (deprecated; use a node affinity rule).",
     .params = create_params,
     .access = MAY_ACT,
     .as_root = true,
@@ -231,9 +232,9 @@ static const ApiParam update_params[] = {
     PARAM_GROUP,
     PARAMS_SETTINGS,
     API_PARAM(GroupArgs, delete, API_LIST, .optional = true, .max_length = 4096,
-              .format = "pve-configid-list", .doc = "Options to go back to their defaults."),
+              .format = "pve-configid-list", .doc = "Options to reset to their defaults."),
     API_PARAM(GroupArgs, digest, API_DIGEST, .optional = true, .max_length = 64,
-              .doc = "Refuse if the file is not the one that has this SHA-1."),
+              .doc = "Refuse the change if the file has a different SHA-1 digest."),
     { 0 },
 };
 
@@ -258,7 +259,7 @@ const ApiMethod api_ha_group_update = {
     .verb = API_PUT,
     .path = "/cluster/ha/groups/{group}",
     .name = "ha_group_update",
-    .doc = "Change a group of the old kind.",
+    .doc = "Change an HA group (deprecated).",
     .params = update_params,
     .access = MAY_ACT,
     .as_root = true,
@@ -307,7 +308,7 @@ const ApiMethod api_ha_group_delete = {
     .verb = API_DELETE,
     .path = "/cluster/ha/groups/{group}",
     .name = "ha_group_delete",
-    .doc = "Remove a group of the old kind.",
+    .doc = "Remove an HA group (deprecated).",
     .params = read_params,
     .access = MAY_ACT,
     .as_root = true,

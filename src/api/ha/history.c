@@ -28,10 +28,11 @@ typedef struct {
     API_PARAM(HistoryArgs, sid, API_STRING, .optional = true,                                      \
               .format = "pve-ha-resource-or-vm-id", .doc = "Only decisions about this service."),  \
         API_PARAM(HistoryArgs, limit, API_INTEGER, API_MIN(1), API_MAX(HISTORY_LIMIT),             \
-                  .optional = true, .def = "50", .doc = "At most so many, the newest.")
+                  .optional = true, .def = "50",                                                   \
+                  .doc = "Maximum number of entries; the newest are returned.")
 
 static const ApiParam node_history_params[] = {
-    API_PARAM(HistoryArgs, node, API_NODE, .doc = "Whose record."),
+    API_PARAM(HistoryArgs, node, API_NODE, .doc = "Node that recorded it."),
     PARAMS_HISTORY,
     { 0 },
 };
@@ -39,14 +40,14 @@ static const ApiParam history_params[] = { PARAMS_HISTORY, { 0 } };
 
 static const ApiColumn history_columns[] = {
     { "n", API_INTEGER, .doc = "Number of the decision in its node's record." },
-    { "at_s", API_INTEGER, .doc = "When, seconds since the epoch." },
-    { "node", API_STRING, .doc = "Who was master." },
+    { "at_s", API_INTEGER, .doc = "Time, in seconds since the epoch." },
+    { "node", API_STRING, .doc = "Node that was master." },
     { "events", API_STRINGS, .doc = "What was decided." },
     { 0 },
 };
 
 static const ApiParam node_params[] = {
-    API_PARAM(HistoryArgs, node, API_NODE, .doc = "Whose record."),
+    API_PARAM(HistoryArgs, node, API_NODE, .doc = "Node that recorded it."),
     { 0 },
 };
 static const ApiColumn node_columns[] = { { "name", API_STRING, .doc = "What can be asked." },
@@ -55,7 +56,7 @@ static const ApiColumn node_columns[] = { { "name", API_STRING, .doc = "What can
 static const ApiMethod node_index = {
     .verb = API_GET,
     .path = "/nodes/{node}/ha",
-    .doc = "What a node knows of high availability.",
+    .doc = "Directory index of a node's HA data.",
     .params = node_params,
     .returns = API_ROWS,
     .columns = node_columns,
@@ -79,7 +80,7 @@ static const ApiMethod node_history = {
     .verb = API_GET,
     .path = "/nodes/{node}/ha/history",
     .name = "ha_node_history",
-    .doc = "Show what the manager decided while it was on this node.",
+    .doc = "Show the decisions that the CRM made on this node.",
     .params = node_history_params,
     .returns = API_ROWS,
     .columns = history_columns,
@@ -143,7 +144,7 @@ const ApiMethod api_ha_history = {
     .verb = API_GET,
     .path = "/cluster/ha/history",
     .name = "ha_history",
-    .doc = "Show what the managers decided, and when; oldest first.",
+    .doc = "Show the CRM's decisions, oldest first.",
     .params = history_params,
     .returns = API_ROWS,
     .columns = history_columns,
@@ -157,22 +158,23 @@ const ApiMethod api_ha_history = {
 static const ApiColumn timeline_columns[] = {
     { "node", API_STRING, .doc = "Node that was lost." },
     { "seen_s", API_INTEGER, .optional = true, .renderer = "timestamp",
-      .doc = "When it renewed its lease for the last time." },
-    { "begin_s", API_INTEGER, .renderer = "timestamp", .doc = "When the manager noticed." },
+      .doc = "Time of its last lease renewal." },
+    { "begin_s", API_INTEGER, .renderer = "timestamp",
+      .doc = "Time when the CRM noticed the loss." },
     { "phase", API_STRING,
-      .doc = "waiting (for the proof that it is dead), recovering, done; back: it returned before; "
-             "empty: it had nothing to be fenced for." },
+      .doc = "waiting (to be fenced), recovering, done; back: it returned before that; empty: it "
+             "had no HA resources." },
     { "power_s", API_INTEGER, .optional = true, .renderer = "timestamp",
-      .doc = "When a power device was told to switch it off." },
+      .doc = "Time when a fence device was asked to power it off." },
     { "fenced_s", API_INTEGER, .optional = true, .renderer = "timestamp",
-      .doc = "When it was proven dead." },
+      .doc = "Time when it was fenced." },
     { "end_s", API_INTEGER, .optional = true, .renderer = "timestamp",
-      .doc = "When the last of its services had another node." },
-    { "waiting", API_STRINGS, .doc = "Its services that have no other node yet." },
+      .doc = "Time when the last of its resources was assigned to another node." },
+    { "waiting", API_STRINGS, .doc = "Its resources that have no other node yet." },
     { "services", API_ANY,
-      .doc = "The others: sid, to, cause, placed_s; started_s, or the state that keeps it down; "
-             "with a probe, answers_s; from a copy, copy_s, lost_s (at most) and lost_bytes "
-             "(estimated)." },
+      .doc = "The other resources: sid, to, cause, placed_s; started_s, or the state that prevents "
+             "the start; with a probe, answers_s; from a replica, copy_s, lost_s (at most) and "
+             "lost_bytes (estimated)." },
     { "steps", API_ANY, .doc = "What was decided about it: at_s, event, text." },
     { 0 },
 };
@@ -220,8 +222,8 @@ static const ApiMethod timeline = {
     .verb = API_GET,
     .path = "/cluster/ha/timeline",
     .name = "ha_timeline",
-    .doc = "Failovers, the newest first: when a node was lost, when it was proven dead, where its "
-           "services went.",
+    .doc = "List failovers, newest first: when a node was lost, when it was fenced, and where its "
+           "resources were recovered.",
     .returns = API_ROWS,
     .columns = timeline_columns,
     .access = MAY_LOOK,
@@ -232,10 +234,10 @@ static const ApiMethod timeline = {
 /* ------------------------------------------------------------------ the record itself */
 
 static const ApiParam record_params[] = {
-    API_PARAM(HistoryArgs, node, API_NODE, .doc = "Whose record."),
+    API_PARAM(HistoryArgs, node, API_NODE, .doc = "Node that recorded it."),
     API_PARAM(HistoryArgs, first, API_INTEGER, API_MIN(1),
-              .doc = "Number of the first decision that is wanted; some before it may come too."),
-    API_PARAM(HistoryArgs, last, API_INTEGER, API_MIN(1), .doc = "Number of the last."),
+              .doc = "Number of the first decision; earlier ones may be included."),
+    API_PARAM(HistoryArgs, last, API_INTEGER, API_MIN(1), .doc = "Number of the last decision."),
     { 0 },
 };
 
@@ -257,7 +259,7 @@ static const ApiMethod record = {
     .verb = API_GET,
     .path = "/nodes/{node}/ha/record",
     .name = "ha_record",
-    .doc = "Get decisions with all that the manager knew, as a file for 'quorate-sim replay'.",
+    .doc = "Export decisions with all of the CRM's input, as a file for 'quorate-sim replay'.",
     .params = record_params,
     .returns = API_TEXT,
     .access = "and(perm(/, Sys.Audit), perm(/vms, VM.Audit))",

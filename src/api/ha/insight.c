@@ -57,14 +57,15 @@ static const ApiParam explain_params[] = {
 static const ApiColumn explain_columns[] = {
     { "sid", API_STRING, .doc = "Service id." },
     { "node", API_STRING, .optional = true, .doc = "Where it is." },
-    { "state", API_STRING, .optional = true, .doc = "State on the manager's side." },
-    { "request", API_STRING, .optional = true, .doc = "State that is asked for." },
-    { "next", API_STRING, .optional = true, .doc = "Where it stays, or goes; absent: nowhere." },
-    { "why", API_STRINGS, .doc = "What holds for it now, and on what grounds." },
+    { "state", API_STRING, .optional = true, .doc = "State in the CRM." },
+    { "request", API_STRING, .optional = true, .doc = "Requested state." },
+    { "next", API_STRING, .optional = true,
+      .doc = "Node where it stays or goes; absent if there is none." },
+    { "why", API_STRINGS, .doc = "Constraints that apply to it, with their sources." },
     { "waits", API_ANY, .doc = "What it waits for; left_ms where its end is known." },
     { "missing-disks", API_STRING, .optional = true,
       .doc = "Disks without which accept-loss would start it." },
-    { "nodes", API_ANY, .optional = true, .doc = "Each node's verdict, with words and score." },
+    { "nodes", API_ANY, .optional = true, .doc = "Verdict, reason and score of each node." },
     { 0 },
 };
 
@@ -83,7 +84,7 @@ add_loss(JsonArray *decisions, JsonArray *why)
                        "replica-used sid=%*s node=%63s seconds=%d", node, &lost_s)
                 == 2) {
                 g_autofree char *line = g_strdup_printf(
-                    "it went on from the copy of its disks on %s; at most %d s of writes are lost",
+                    "it was recovered from its replica on %s; at most %d s of writes are lost",
                     node, lost_s);
                 json_array_add_string_element(why, line);
             }
@@ -137,7 +138,7 @@ add_last_failure(ApiCall *call, const HaWorld *world, const char *sid, JsonObjec
     JsonObject *task = json_array_get_object_element(json_node_get_array(rows), 0);
     g_autofree char *line = g_strdup_printf(
         "what failed last on %s (%s): %s", node, q_json_string(task, "type", "task"),
-        q_json_string(task, "status", "its log does not say why"));
+        q_json_string(task, "status", "its log gives no reason"));
     json_array_add_string_element(q_json_array(answer, "why"), line);
 }
 
@@ -174,7 +175,7 @@ static void
 add_missing(JsonObject *answer, const char *sid, const char *node)
 {
     g_autofree char *way_out =
-        g_strdup_printf("put it back, or end this: ha-manager remove %s", sid);
+        g_strdup_printf("restore it, or remove the resource: ha-manager remove %s", sid);
 
     json_object_set_string_member(answer, "state", "not found");
     json_object_set_string_member(answer, "node", node);
@@ -239,7 +240,7 @@ const ApiMethod api_ha_explain = {
     .verb = API_GET,
     .path = "/cluster/ha/explain/{sid}",
     .name = "ha_explain",
-    .doc = "Explain where a service is, why, and what it waits for.",
+    .doc = "Explain the placement of an HA resource, and what it waits for.",
     .params = explain_params,
     .returns = API_OBJECT,
     .columns = explain_columns,
@@ -256,23 +257,24 @@ static const ApiParam what_if_params[] = {
     API_PARAM(InsightArgs, maintenance, API_LIST, .optional = true, .format = "pve-node-list",
               .doc = "Nodes that go into maintenance."),
     API_PARAM(InsightArgs, add_rule, API_ARRAY, API_NAME("add-rule"), .optional = true,
-              .doc = "A rule that is in force then: 'TYPE NAME KEY=VALUE …', keys and values as in "
-                     "rules.cfg. One of the same name is replaced."),
+              .doc = "A rule to assume: 'TYPE NAME KEY=VALUE …', with keys and values as in "
+                     "rules.cfg. It replaces a rule of the same name."),
     { 0 },
 };
 
 static const ApiColumn what_if_columns[] = {
     { "quorate", API_BOOLEAN, .doc = "Whether a majority of votes remains." },
-    { "settled", API_BOOLEAN, .doc = "Whether all came to rest." },
-    { "pending", API_ANY, .doc = "Moves that come anyway." },
+    { "settled", API_BOOLEAN, .doc = "Whether the placement became stable." },
+    { "pending", API_ANY, .doc = "Migrations that would happen anyway." },
     { "moves", API_ANY, .doc = "Moves that follow: sid, from, to, action, warning." },
-    { "unplaced", API_ANY, .doc = "Services that do not run then, and why not on each node." },
+    { "unplaced", API_ANY, .doc = "Resources that would not run, with the reason for each node." },
     { "staying", API_ANY, .optional = true,
-      .doc = "Services that cannot leave the nodes that go into maintenance, and why not to each "
+      .doc = "Resources that cannot leave the nodes entering maintenance, with the reason for each "
              "node." },
-    { "rules", API_ANY, .doc = "Rules that are not in force then, and why." },
+    { "rules", API_ANY, .doc = "Rules that would not be in force, and why." },
     { "nodes", API_ANY, .doc = "Load of each node, before and after." },
-    { "time", API_ANY, .doc = "Seconds until all that can be placed runs again, in parts." },
+    { "time", API_ANY,
+      .doc = "Seconds until all resources that can be placed run again, by phase." },
     { 0 },
 };
 
@@ -289,8 +291,8 @@ set_of_rule(QSection *section, char *word, GError **error)
     *equals = '\0';
     if (!g_strv_contains(keys, word)) {
         return api_blame(error, "add-rule",
-                         "a rule has no '%s'; there are resources, nodes, strict, affinity, "
-                         "disable, comment",
+                         "unknown rule option '%s'; expected resources, nodes, strict, affinity, "
+                         "disable or comment",
                          word);
     }
     bool sids = strcmp(word, "resources") == 0 && equals[1] != '\0';
@@ -376,7 +378,7 @@ what_if_run(ApiCall *call, const void *data, GError **error)
     g_autofree char *rules = NULL;
 
     if (!asked) {
-        api_blame(error, "fail", "what is to happen? Give fail, maintenance or add-rule");
+        api_blame(error, "fail", "specify fail, maintenance or add-rule");
         return NULL;
     }
     world = crm_world_ask(&timing, error);
@@ -399,7 +401,7 @@ const ApiMethod api_ha_what_if = {
     .verb = API_POST,
     .path = "/cluster/ha/what-if",
     .name = "ha_what_if",
-    .doc = "Tell what a failure, a maintenance or a rule would bring. Changes nothing.",
+    .doc = "Predict the effect of a node failure, maintenance or a rule. Changes nothing.",
     .params = what_if_params,
     .returns = API_OBJECT,
     .columns = what_if_columns,
@@ -422,12 +424,13 @@ ha_preview_rules(const char *rules_text, GError **error)
 /* ------------------------------------------------------------------ admission */
 
 static const ApiColumn safety_columns[] = {
-    { "text", API_STRING, .doc = "One sentence." },
-    { "one", API_ANY, .doc = "Whether any one node may fail; the losses that cannot be absorbed." },
+    { "text", API_STRING, .doc = "Summary in one sentence." },
+    { "one", API_ANY,
+      .doc = "Whether any one node can fail, and the failures that cannot be tolerated." },
     { "two", API_ANY, .optional = true, .doc = "The same for any two." },
-    { "unknown", API_STRINGS, .doc = "Nodes whose memory is not known, and so not a limit." },
+    { "unknown", API_STRINGS, .doc = "Nodes whose memory size is unknown, and so is not a limit." },
     { "fencing", API_ANY,
-      .doc = "Each node's power devices, tested or not; none configured: empty." },
+      .doc = "Each node's fence devices, tested or not; none configured: empty." },
     { 0 },
 };
 
@@ -460,7 +463,7 @@ const ApiMethod api_ha_safety = {
     .verb = API_GET,
     .path = "/cluster/safety",
     .name = "ha_safety",
-    .doc = "Tell whether the loss of any one node, and of any two, can be absorbed.",
+    .doc = "Report whether the cluster tolerates the failure of any one node, and of any two.",
     .returns = API_OBJECT,
     .columns = safety_columns,
     .access = MAY_LOOK,

@@ -32,7 +32,7 @@ check_loss(const char *name, const char *value, GError **error)
 
     return ha_loss_parse(value, &max_loss_s)
            || q_set_error(error, Q_ERROR_INVALID,
-                          "'%s' is no number of seconds, 'auto' or 'unlimited'", value);
+                          "'%s' is not a number of seconds, 'auto' or 'unlimited'", value);
 }
 
 typedef struct {
@@ -59,31 +59,33 @@ typedef struct {
 #define PARAMS_SETTINGS                                                                            \
     API_PARAM(ResourceArgs, state, API_ENUM, .optional = true, .def = "started",                   \
               API_VALUES("started", "stopped", "enabled", "disabled", "ignored"),                  \
-              .doc = "State that the cluster keeps the service in."),                              \
+              .doc = "Requested state of the resource."),                                          \
         API_PARAM(ResourceArgs, group, API_STRING, .optional = true, .format = "pve-configid",     \
-                  .doc = "Group of the old kind; use a node affinity rule."),                      \
+                  .doc = "HA group (deprecated; use a node affinity rule)."),                      \
         API_PARAM(ResourceArgs, comment, API_STRING, .optional = true, .max_length = 4096,         \
                   .doc = "For people."),                                                           \
         API_PARAM(ResourceArgs, failback, API_BOOLEAN, .optional = true, .def = "1",               \
-                  .doc = "Move it back to a node of higher priority when that comes back."),       \
+                  .doc = "Migrate it back when a node of higher priority returns."),               \
         API_PARAM(ResourceArgs, max_restart, API_INTEGER, .optional = true, API_MIN(0),            \
-                  .def = "1", .doc = "How often a failed start is tried again on one node."),      \
+                  .def = "1",                                                                      \
+                  .doc = "Maximum number of restarts on one node after a failed start."),          \
         API_PARAM(ResourceArgs, max_relocate, API_INTEGER, .optional = true, API_MIN(0),           \
-                  .def = "1", .doc = "How many other nodes are tried after failed starts."),       \
+                  .def = "1", .doc = "Maximum number of relocations after failed starts."),        \
         API_PARAM(ResourceArgs, probe, API_TEXT, .optional = true, .check = check_probe,           \
                   .doc_type = "[type=]agent|tcp|http|panic[,address=HOST,port=N,…]",               \
-                  .doc = "How its health is looked at; three resets an hour, then another node."), \
+                  .doc = "Health probe. After three resets in an hour the VM is relocated."),      \
         API_PARAM(ResourceArgs, max_loss, API_TEXT, API_NAME("max-loss"), .optional = true,        \
                   .check = check_loss, .doc_type = "auto|unlimited|SECONDS",                       \
-                  .doc = "How much may be lost by going on from a copy of its disks; auto: three " \
-                         "scheduled runs of replication, at least a minute."),                     \
+                  .doc =                                                                           \
+                      "Maximum age of a replica that the VM may be recovered from; auto: three "   \
+                      "replication intervals, and at least a minute."),                            \
         API_PARAM(ResourceArgs, storage_loss, API_ENUM, API_NAME("storage-loss"),                  \
                   .optional = true, .def = "report", API_VALUES("report", "relocate"),             \
-                  .doc = "What becomes of it where a storage of its disks is lost for 30 s: it "   \
-                         "stays, or is ended and started on a node that has the storage."),        \
+                  .doc = "Action when a storage of its disks is lost for 30 s: the VM "            \
+                         "stays, or is stopped and started on a node that has the storage."),      \
         API_PARAM(ResourceArgs, depends, API_LIST, .optional = true,                               \
                   .format = "pve-ha-resource-id-list",                                             \
-                  .doc = "Services that have to be up before it is started, on any node.")
+                  .doc = "Resources that must be up before it is started, on any node.")
 
 static JsonObject *
 resource_json(const QSection *section, const char *digest)
@@ -154,8 +156,8 @@ check_group(ApiCall *call, CfsClient *cfs, const ResourceArgs *args, GError **er
     g_autoptr(HaSections) rules = ha_sections_read(cfs, HA_RULES_FILE, NULL);
     if (rules != NULL && q_section_config_find(rules->config, rule) != NULL) {
         return api_blame(error, "group",
-                         "group '%s' is a rule now; add the service to it: ha-manager rules set "
-                         "node-affinity %s --resources …",
+                         "group '%s' has become a rule; add the resource to it: ha-manager rules "
+                         "set node-affinity %s --resources …",
                          args->group, rule);
     }
     return q_section_config_find(groups->config, args->group) != NULL
@@ -218,24 +220,27 @@ check_comment(const ResourceArgs *args, GError **error)
 
 static const ApiColumn resource_columns[] = {
     { "sid", API_STRING, .doc = "Service id." },
-    { "type", API_STRING, .optional = true, .doc = "Kind of service." },
+    { "type", API_STRING, .optional = true, .doc = "Resource type." },
     { "state", API_STRING, .optional = true, .doc = "Requested state." },
-    { "failback", API_BOOLEAN, .optional = true, .doc = "Moves back to a better node." },
-    { "max_restart", API_INTEGER, .optional = true, .doc = "Tries on one node." },
-    { "max_relocate", API_INTEGER, .optional = true, .doc = "Other nodes tried." },
-    { "group", API_STRING, .optional = true, .doc = "Group of the old kind." },
+    { "failback", API_BOOLEAN, .optional = true,
+      .doc = "Migrates back to a node of higher priority." },
+    { "max_restart", API_INTEGER, .optional = true,
+      .doc = "Maximum number of restarts on one node." },
+    { "max_relocate", API_INTEGER, .optional = true, .doc = "Maximum number of relocations." },
+    { "group", API_STRING, .optional = true, .doc = "HA group (deprecated)." },
     { "comment", API_STRING, .optional = true, .doc = "For people." },
-    { "probe", API_STRING, .optional = true, .doc = "How its health is looked at." },
-    { "max-loss", API_STRING, .optional = true, .doc = "What it may lose by a copy of its disks." },
-    { "storage-loss", API_STRING, .optional = true, .doc = "Where its storage is lost." },
-    { "depends", API_STRING, .optional = true, .doc = "What has to be up first." },
+    { "probe", API_STRING, .optional = true, .doc = "Health probe." },
+    { "max-loss", API_STRING, .optional = true,
+      .doc = "Maximum age of a replica that it may be recovered from." },
+    { "storage-loss", API_STRING, .optional = true, .doc = "Action when its storage is lost." },
+    { "depends", API_STRING, .optional = true, .doc = "Resources that must be up first." },
     { "digest", API_STRING, .optional = true, .doc = "SHA-1 of the file." },
     { 0 },
 };
 
 static const ApiParam list_params[] = {
     API_PARAM(ResourceArgs, type, API_ENUM, .optional = true, API_VALUES("ct", "vm"),
-              .doc = "Only services of this kind."),
+              .doc = "Only resources of this type."),
     { 0 },
 };
 
@@ -267,7 +272,7 @@ const ApiMethod api_ha_resources = {
     .verb = API_GET,
     .path = "/cluster/ha/resources",
     .name = "ha_resources",
-    .doc = "List services under HA.",
+    .doc = "List HA resources.",
     .params = list_params,
     .returns = API_ROWS,
     .columns = resource_columns,
@@ -296,7 +301,7 @@ const ApiMethod api_ha_resource_read = {
     .verb = API_GET,
     .path = "/cluster/ha/resources/{sid}",
     .name = "ha_resource_read",
-    .doc = "Show how a service is configured.",
+    .doc = "Show the configuration of an HA resource.",
     .params = read_params,
     .returns = API_OBJECT,
     .columns = resource_columns,
@@ -309,7 +314,7 @@ const ApiMethod api_ha_resource_read = {
 static const ApiParam create_params[] = {
     PARAM_SID,
     API_PARAM(ResourceArgs, type, API_ENUM, .optional = true, API_VALUES("ct", "vm"),
-              .doc = "Kind of service."),
+              .doc = "Resource type."),
     PARAMS_SETTINGS,
     { 0 },
 };
@@ -345,7 +350,7 @@ warn_of_deaf_probe(ApiCall *call, CfsClient *cfs, const ResourceArgs *args, cons
     const char *words = file != NULL ? guest_get(guest_config_main(file->config), "args") : NULL;
     if (words == NULL || strstr(words, "pvpanic") == NULL) {
         api_warn(call,
-                 "%s has no panic device: add '-device pvpanic' to its args, and start it anew",
+                 "%s has no panic device: add '-device pvpanic' to its args, and start it again",
                  sid);
     }
 }
@@ -373,7 +378,7 @@ create_run(ApiCall *call, const void *data, GError **error)
     }
     bool container = g_str_has_prefix(sid, "ct:");
     if (args->type != NULL && strncmp(args->type, sid, strlen("vm")) != 0) {
-        api_blame(error, "type", "'%s' does not fit service '%s'", args->type, sid);
+        api_blame(error, "type", "type '%s' does not match resource '%s'", args->type, sid);
         return NULL;
     }
     g_autofree char *node = ha_guest_node(cfs, sid, &cause);
@@ -414,7 +419,7 @@ const ApiMethod api_ha_resource_create = {
     .verb = API_POST,
     .path = "/cluster/ha/resources",
     .name = "ha_resource_create",
-    .doc = "Put a guest under HA.",
+    .doc = "Add a VM as an HA resource.",
     .params = create_params,
     .access = MAY_ACT,
     .as_root = true,
@@ -429,9 +434,9 @@ static const ApiParam update_params[] = {
     PARAM_SID,
     PARAMS_SETTINGS,
     API_PARAM(ResourceArgs, delete, API_LIST, .optional = true, .max_length = 4096,
-              .format = "pve-configid-list", .doc = "Options to go back to their defaults."),
+              .format = "pve-configid-list", .doc = "Options to reset to their defaults."),
     API_PARAM(ResourceArgs, digest, API_DIGEST, .optional = true, .max_length = 64,
-              .doc = "Refuse if the file is not the one that has this SHA-1."),
+              .doc = "Refuse the change if the file has a different SHA-1 digest."),
     { 0 },
 };
 
@@ -485,7 +490,7 @@ const ApiMethod api_ha_resource_update = {
     .verb = API_PUT,
     .path = "/cluster/ha/resources/{sid}",
     .name = "ha_resource_update",
-    .doc = "Change how a service is configured.",
+    .doc = "Change the configuration of an HA resource.",
     .params = update_params,
     .access = MAY_ACT,
     .as_root = true,
@@ -499,7 +504,7 @@ const ApiMethod api_ha_resource_update = {
 static const ApiParam delete_params[] = {
     PARAM_SID,
     API_PARAM(ResourceArgs, purge, API_BOOLEAN, .optional = true, .def = "1",
-              .doc = "Take it out of rules too; a rule left empty goes."),
+              .doc = "Also remove it from rules, and delete rules that become empty."),
     { 0 },
 };
 
@@ -524,7 +529,7 @@ const ApiMethod api_ha_resource_delete = {
     .verb = API_DELETE,
     .path = "/cluster/ha/resources/{sid}",
     .name = "ha_resource_delete",
-    .doc = "Take a guest out of HA; it runs on.",
+    .doc = "Remove an HA resource. The VM keeps running.",
     .params = delete_params,
     .access = MAY_ACT,
     .as_root = true,

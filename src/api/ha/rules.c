@@ -29,35 +29,36 @@ typedef struct {
     API_PARAM(RuleArgs, rule, API_STRING, .doc = "Name of the rule.", .format = "pve-configid")
 #define PARAM_TYPE(...)                                                                            \
     API_PARAM(RuleArgs, type, API_ENUM, API_VALUES("node-affinity", "resource-affinity"),          \
-              .doc = "Kind of rule.", __VA_ARGS__)
+              .doc = "Rule type.", __VA_ARGS__)
 #define PARAM_DRY_RUN                                                                              \
     API_PARAM(RuleArgs, dry_run, API_BOOLEAN, API_NAME("dry-run"), .optional = true, .def = "0",   \
-              .doc = "Change nothing: tell the moves that the rule would cause.")
+              .doc = "Change nothing; show the migrations that the rule would cause.")
 #define PARAMS_SETTINGS                                                                            \
     API_PARAM(RuleArgs, resources, API_STRING, .optional = true,                                   \
-              .format = "pve-ha-resource-id-list", .doc = "Services, separated by commas."),       \
+              .format = "pve-ha-resource-id-list", .doc = "HA resources, separated by commas."),   \
         API_PARAM(RuleArgs, nodes, API_STRING, .optional = true, .format = "pve-ha-node-list",     \
                   .doc = "Node affinity: NODE[:PRIORITY], separated by commas."),                  \
         API_PARAM(RuleArgs, strict, API_BOOLEAN, .optional = true, .def = "0",                     \
-                  .doc = "Node affinity: never on another node."),                                 \
-        API_PARAM(RuleArgs, affinity, API_ENUM, .optional = true,                                  \
-                  API_VALUES("positive", "negative"),                                              \
-                  .doc = "Resource affinity: together, or apart."),                                \
+                  .doc = "Node affinity: never run the resources on other nodes."),                \
+        API_PARAM(                                                                                 \
+            RuleArgs, affinity, API_ENUM, .optional = true, API_VALUES("positive", "negative"),    \
+            .doc = "Resource affinity: keep together (positive) or keep separate (negative)."),    \
         API_PARAM(RuleArgs, comment, API_STRING, .optional = true, .max_length = 4096,             \
                   .doc = "For people."),                                                           \
         API_PARAM(RuleArgs, disable, API_BOOLEAN, .optional = true,                                \
-                  .doc = "Keep the rule, but do not follow it.")
+                  .doc = "Keep the rule, but do not apply it.")
 
 static const ApiColumn rule_columns[] = {
     { "rule", API_STRING, .doc = "Name of the rule." },
-    { "type", API_STRING, .doc = "Kind of rule." },
+    { "type", API_STRING, .doc = "Rule type." },
     { "resources", API_STRING, .optional = true, .doc = "Services." },
     { "nodes", API_STRING, .optional = true, .doc = "Nodes with priorities." },
-    { "strict", API_BOOLEAN, .optional = true, .doc = "Never elsewhere." },
-    { "affinity", API_STRING, .optional = true, .doc = "Together, or apart." },
-    { "disable", API_BOOLEAN, .optional = true, .doc = "Not followed." },
+    { "strict", API_BOOLEAN, .optional = true, .doc = "The resources never run on other nodes." },
+    { "affinity", API_STRING, .optional = true,
+      .doc = "Keep together (positive) or keep separate (negative)." },
+    { "disable", API_BOOLEAN, .optional = true, .doc = "The rule is disabled." },
     { "comment", API_STRING, .optional = true, .doc = "For people." },
-    { "errors", API_ANY, .optional = true, .doc = "Why the rule cannot be followed." },
+    { "errors", API_ANY, .optional = true, .doc = "Why the rule cannot be applied." },
     { "digest", API_STRING, .optional = true, .doc = "SHA-1 of the file." },
     { 0 },
 };
@@ -68,8 +69,8 @@ find_rule(const HaSections *rules, const char *id, GError **error)
     QSection *section = q_section_config_find(rules->config, id);
 
     if (section == NULL) {
-        q_set_error(error, Q_ERROR_NOT_FOUND,
-                    "no such ha rule '%s'; those that there are: ha-manager rules list", id);
+        q_set_error(error, Q_ERROR_NOT_FOUND, "no such ha rule '%s'; see ha-manager rules list",
+                    id);
     }
     return section;
 }
@@ -176,7 +177,7 @@ ha_full_sids(const char *list, GError **error)
     for (int i = 0; parts[i] != NULL; i++) {
         g_autofree char *sid = ha_sid_parse(parts[i], NULL, NULL);
         if (sid == NULL) {
-            api_blame(error, "resources", "'%s' is no service id", parts[i]);
+            api_blame(error, "resources", "'%s' is not an HA resource ID", parts[i]);
             return NULL;
         }
         if (g_hash_table_add(named, g_strdup(sid))) {
@@ -184,7 +185,7 @@ ha_full_sids(const char *list, GError **error)
         }
     }
     if (out->len == 0) {
-        api_blame(error, "resources", "names no service");
+        api_blame(error, "resources", "lists no resource");
         return NULL;
     }
     return g_string_free(g_steal_pointer(&out), FALSE);
@@ -234,7 +235,7 @@ apply_settings(ApiCall *call, const RuleArgs *args, QSection *section, GError **
 static const ApiParam list_params[] = {
     PARAM_TYPE(.optional = true),
     API_PARAM(RuleArgs, resource, API_STRING, .optional = true,
-              .doc = "Only rules that name this service."),
+              .doc = "Only rules that contain this resource."),
     { 0 },
 };
 
@@ -300,7 +301,7 @@ const ApiMethod api_ha_rules = {
     .verb = API_GET,
     .path = "/cluster/ha/rules",
     .name = "ha_rules",
-    .doc = "List rules, with what contradicts them.",
+    .doc = "List rules and their conflicts.",
     .params = list_params,
     .returns = API_ROWS,
     .columns = rule_columns,
@@ -398,7 +399,7 @@ const ApiMethod api_ha_rule_create = {
     .verb = API_POST,
     .path = "/cluster/ha/rules",
     .name = "ha_rule_create",
-    .doc = "Make a rule.",
+    .doc = "Create a rule.",
     .params = create_params,
     .returns = API_ANY,
     .access = MAY_ACT,
@@ -413,9 +414,9 @@ static const ApiParam update_params[] = {
     PARAM_TYPE(.optional = false),
     PARAMS_SETTINGS,
     API_PARAM(RuleArgs, delete, API_LIST, .optional = true, .max_length = 4096,
-              .format = "pve-configid-list", .doc = "Options to go back to their defaults."),
+              .format = "pve-configid-list", .doc = "Options to reset to their defaults."),
     API_PARAM(RuleArgs, digest, API_DIGEST, .optional = true, .max_length = 64,
-              .doc = "Refuse if the file is not the one that has this SHA-1."),
+              .doc = "Refuse the change if the file has a different SHA-1 digest."),
     PARAM_DRY_RUN,
     { 0 },
 };

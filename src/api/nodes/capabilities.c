@@ -21,7 +21,7 @@ typedef struct {
 static const ApiParam node_params[] = { PARAM_NODE, { 0 } };
 static const ApiParam arch_params[] = {
     PARAM_NODE,
-    API_PARAM(CapabilityArgs, arch, API_ENUM, .optional = true, API_VALUES("x86_64", "aarch64"), .doc = "Architecture of the guest: x86_64."),
+    API_PARAM(CapabilityArgs, arch, API_ENUM, .optional = true, API_VALUES("x86_64", "aarch64"), .doc = "Architecture of the VM: x86_64."),
     { 0 },
 };
 static const ApiColumn index_columns[] = { { "name", API_STRING, .doc = "What can be asked." }, { 0 } };
@@ -29,10 +29,12 @@ static const ApiColumn index_columns[] = { { "name", API_STRING, .doc = "What ca
     const ApiMethod VARIABLE = { .verb = API_GET, .path = PATH, .doc = DOC, .params = PARAMS,      \
         .returns = API_ROWS, .columns = COLUMNS, .access = "all", .run = RUN, __VA_ARGS__ }
 /* clang-format on */
-ROW(api_nodes_capabilities, "/nodes/{node}/capabilities", "What a node can do.", node_params,
-    index_columns, api_index_run, .on_node = "node");
-ROW(api_nodes_capabilities_qemu, "/nodes/{node}/capabilities/qemu", "What QEMU on a node can do.",
-    node_params, index_columns, api_index_run, .on_node = "node");
+ROW(api_nodes_capabilities, "/nodes/{node}/capabilities",
+    "Directory index of a node's capabilities.", node_params, index_columns, api_index_run,
+    .on_node = "node");
+ROW(api_nodes_capabilities_qemu, "/nodes/{node}/capabilities/qemu",
+    "Directory index of QEMU's capabilities on a node.", node_params, index_columns, api_index_run,
+    .on_node = "node");
 
 /* (transfer full): what QEMU prints to "-OPTION help", by lines */
 static char **
@@ -103,9 +105,9 @@ cpu_run(ApiCall *call, const void *data, GError **error)
 }
 
 static const ApiColumn cpu_columns[] = {
-    { "name", API_STRING, .doc = "Model, for `cpu` of a guest." },
-    { "vendor", API_STRING, .doc = "Vendor that the guest sees." },
-    { "custom", API_BOOLEAN, .doc = "Was it made here?" },
+    { "name", API_STRING, .doc = "Model, for `cpu` of a VM." },
+    { "vendor", API_STRING, .doc = "Vendor that the VM sees." },
+    { "custom", API_BOOLEAN, .doc = "A custom model." },
     { 0 },
 };
 ROW(api_nodes_capabilities_cpu, "/nodes/{node}/capabilities/qemu/cpu", "CPU models.", arch_params,
@@ -117,19 +119,19 @@ flags_run(ApiCall *call, const void *data, GError **error)
     static const struct {
         const char *name, *doc;
     } flags[] = {
-        { "md-clear", "Buffers can be cleared: needed against MDS on Intel." },
-        { "pcid", "Cheaper protection against Meltdown on Intel." },
+        { "md-clear", "Buffer clearing, which mitigates MDS on Intel." },
+        { "pcid", "Reduces the cost of the Meltdown mitigation on Intel." },
         { "spec-ctrl", "Protection against Spectre on Intel." },
         { "ssbd", "Protection against speculative store bypass on Intel." },
         { "ibpb", "Protection against Spectre on AMD." },
         { "virt-ssbd", "Protection against speculative store bypass on AMD." },
-        { "amd-ssbd", "The same, quicker." },
-        { "amd-no-ssb", "The processor needs no such protection." },
+        { "amd-ssbd", "Faster protection against speculative store bypass on AMD." },
+        { "amd-no-ssb", "The CPU is not vulnerable to speculative store bypass." },
         { "pdpe1gb", "Pages of 1 GiB." },
-        { "hv-tlbflush", "Quicker TLB flushes for Windows." },
-        { "hv-evmcs", "Quicker nested guests of Hyper-V on Intel." },
-        { "aes", "Encryption in hardware." },
-        { "nested-virt", "Guests inside the guest." },
+        { "hv-tlbflush", "Faster TLB flushes for Windows." },
+        { "hv-evmcs", "Faster nested Hyper-V on Intel." },
+        { "aes", "AES instructions." },
+        { "nested-virt", "Nested virtualization." },
     };
     JsonArray *rows = json_array_new();
 
@@ -146,11 +148,11 @@ flags_run(ApiCall *call, const void *data, GError **error)
 
 static const ApiColumn flags_columns[] = {
     { "name", API_STRING, .doc = "Flag." },
-    { "description", API_STRING, .doc = "What it does." },
+    { "description", API_STRING, .doc = "Description." },
     { 0 },
 };
 ROW(api_nodes_capabilities_flags, "/nodes/{node}/capabilities/qemu/cpu-flags",
-    "CPU flags that a guest may be given.", arch_params, flags_columns, flags_run);
+    "CPU flags that a VM may be given.", arch_params, flags_columns, flags_run);
 
 /* ------------------------------------------------------------------ machines */
 
@@ -184,7 +186,7 @@ machines_run(ApiCall *call, const void *data, GError **error)
 }
 
 static const ApiColumn machines_columns[] = {
-    { "id", API_STRING, .doc = "For `machine` of a guest." },
+    { "id", API_STRING, .doc = "For `machine` of a VM." },
     { "type", API_STRING, .doc = "q35 or i440fx." },
     { "version", API_STRING, .doc = "Version." },
     { 0 },

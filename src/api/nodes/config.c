@@ -18,8 +18,8 @@ static const ApiParam read_params[] = {
 
 static const ApiColumn read_columns[] = {
     { GUEST_BALLOON_TARGET, API_INTEGER, .optional = true,
-      .doc = "How full ballooning lets its memory get, in percent." },
-    { "digest", API_STRING, .optional = true, .doc = "To change only what was read." },
+      .doc = "Memory usage of the node that automatic ballooning aims for, in percent." },
+    { "digest", API_STRING, .optional = true, .doc = "Digest of the file." },
     { 0 },
 };
 
@@ -84,14 +84,14 @@ const ApiMethod api_nodes_config = {
 };
 
 static const ApiParam set_params[] = {
-    API_PARAM(ConfigArgs, node, API_NODE, .doc = "Node that is meant."),
+    API_PARAM(ConfigArgs, node, API_NODE, .doc = "Name of the node."),
     API_PARAM(ConfigArgs, target, API_INTEGER, API_NAME(GUEST_BALLOON_TARGET), .optional = true,
               .def = G_STRINGIFY(GUEST_BALLOON_TARGET_PERCENT), API_MIN(0), API_MAX(100),
-              .doc = "How full ballooning lets its memory get, in percent."),
+              .doc = "Memory usage of the node that automatic ballooning aims for, in percent."),
     API_PARAM(ConfigArgs, delete, API_STRING, .optional = true, .pattern = GUEST_BALLOON_TARGET,
-              .doc = "Option that goes back to its default."),
+              .doc = "Option to reset to its default."),
     API_PARAM(ConfigArgs, digest, API_STRING, .optional = true, .max_length = 40,
-              .doc = "Only if the file is the one that was read."),
+              .doc = "Refuse the change if the file has a different digest."),
     { 0 },
 };
 
@@ -121,7 +121,7 @@ set_run(ApiCall *call, const void *data, GError **error)
     g_autofree char *path = g_strdup_printf("nodes/%s/config", call->node);
 
     if (api_given(call, GUEST_BALLOON_TARGET) == (args.delete != NULL)) {
-        api_blame(error, GUEST_BALLOON_TARGET, "either set it or delete it");
+        api_blame(error, GUEST_BALLOON_TARGET, "cannot be set and deleted at the same time");
         return NULL;
     }
     CfsClient *cfs = api_cfs(call, error);

@@ -58,13 +58,13 @@ dns_run(ApiCall *call, const void *data, GError **error)
 }
 
 static const ApiColumn dns_columns[] = {
-    { "search", API_STRING, .optional = true, .doc = "Domain that is added to short names." },
-    { "dns1", API_STRING, .optional = true, .doc = "First server." },
-    { "dns2", API_STRING, .optional = true, .doc = "Second server." },
-    { "dns3", API_STRING, .optional = true, .doc = "Third server." },
+    { "search", API_STRING, .optional = true, .doc = "Search domain." },
+    { "dns1", API_STRING, .optional = true, .doc = "First name server." },
+    { "dns2", API_STRING, .optional = true, .doc = "Second name server." },
+    { "dns3", API_STRING, .optional = true, .doc = "Third name server." },
     { 0 },
 };
-READ(api_nodes_dns, "/nodes/{node}/dns", "Where a node asks for names.", API_OBJECT, dns_columns,
+READ(api_nodes_dns, "/nodes/{node}/dns", "DNS settings of a node.", API_OBJECT, dns_columns,
      "perm(/nodes/{node}, Sys.Audit)", dns_run);
 
 /* Options and comments stay; servers and domain are those that were given. */
@@ -94,15 +94,16 @@ set_dns_run(ApiCall *call, const void *data, GError **error)
 
 static const ApiParam dns_params[] = {
     PARAM_NODE,
-    API_PARAM(HostArgs, search, API_STRING, .pattern = "[A-Za-z0-9. _-]+",
-              .doc = "Domain that is added to short names."),
-    API_PARAM(HostArgs, dns1, API_STRING, .optional = true, .format = "ip", .doc = "First server."),
+    API_PARAM(HostArgs, search, API_STRING, .pattern = "[A-Za-z0-9. _-]+", .doc = "Search domain."),
+    API_PARAM(HostArgs, dns1, API_STRING, .optional = true, .format = "ip",
+              .doc = "First name server."),
     API_PARAM(HostArgs, dns2, API_STRING, .optional = true, .format = "ip",
-              .doc = "Second server."),
-    API_PARAM(HostArgs, dns3, API_STRING, .optional = true, .format = "ip", .doc = "Third server."),
+              .doc = "Second name server."),
+    API_PARAM(HostArgs, dns3, API_STRING, .optional = true, .format = "ip",
+              .doc = "Third name server."),
     { 0 },
 };
-WRITE(api_nodes_set_dns, API_PUT, "/nodes/{node}/dns", "Set where a node asks for names.",
+WRITE(api_nodes_set_dns, API_PUT, "/nodes/{node}/dns", "Change the DNS settings of a node.",
       dns_params, set_dns_run);
 
 static JsonNode *
@@ -123,7 +124,7 @@ hosts_run(ApiCall *call, const void *data, GError **error)
 
 static const ApiColumn hosts_columns[] = {
     { "data", API_STRING, .doc = "The file." },
-    { "digest", API_STRING, .optional = true, .doc = "To change only what was read." },
+    { "digest", API_STRING, .optional = true, .doc = "Digest of the file." },
     { 0 },
 };
 READ(api_nodes_hosts, "/nodes/{node}/hosts", "The file /etc/hosts of a node.", API_OBJECT,
@@ -150,7 +151,7 @@ static const ApiParam hosts_params[] = {
     API_PARAM(HostArgs, data, API_STRING, .max_length = FILE_MAX_BYTES,
               .doc = "The whole new file."),
     API_PARAM(HostArgs, digest, API_STRING, .optional = true, .max_length = 64,
-              .doc = "Only if the file is the one that was read."),
+              .doc = "Refuse the change if the file has a different digest."),
     { 0 },
 };
 WRITE(api_nodes_set_hosts, API_POST, "/nodes/{node}/hosts", "Replace /etc/hosts of a node.",
@@ -167,8 +168,8 @@ set_time_run(ApiCall *call, const void *data, GError **error)
     const char *argv[] = { "ln", "-sfn", target, "/etc/localtime", NULL };
 
     if (strstr(args->timezone, "..") != NULL || !g_file_test(target, G_FILE_TEST_IS_REGULAR)) {
-        api_blame(error, "timezone", "there is no time zone '%s': Europe/Berlin is one",
-                  args->timezone);
+        api_blame(error, "timezone",
+                  "unknown time zone '%s'; expected a name such as Europe/Berlin", args->timezone);
         return NULL;
     }
     return q_run_ok(argv, &(QRunOptions){ .timeout_ms = COMMAND_MS }, NULL, error)
@@ -207,7 +208,7 @@ subscription_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_nodes_subscription = {
     .verb = API_GET,
     .path = "/nodes/{node}/subscription",
-    .doc = "There are no subscriptions; clients ask for them.",
+    .doc = "Subscription status, for clients that request it. Quorate has no subscriptions.",
     .params = node_params,
     .returns = API_OBJECT,
     .columns = subscription_columns,

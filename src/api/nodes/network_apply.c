@@ -9,7 +9,7 @@ typedef struct {
 static const ApiParam reload_params[] = {
     API_PARAM(ReloadArgs, node, API_NODE, .doc = "Node that is asked."),
     API_PARAM(ReloadArgs, regenerate_frr, API_BOOLEAN, API_NAME("regenerate-frr"), .optional = true,
-              .def = "0", .doc = "Without effect: there are no routing daemons."),
+              .def = "0", .doc = "Ignored."),
     { 0 },
 };
 
@@ -29,7 +29,7 @@ reload_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_nodes_network_reload = {
     .verb = API_PUT,
     .path = "/nodes/{node}/network",
-    .doc = "Apply what was planned.",
+    .doc = "Apply the pending network changes.",
     .params = reload_params,
     .returns = API_UPID,
     .access = "perm(/nodes/{node}, Sys.Modify)",

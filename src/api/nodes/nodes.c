@@ -222,15 +222,15 @@ list_run(ApiCall *call, const void *args, GError **error)
 
 /* clang-format off */
 static const ApiColumn list_columns[] = {
-    { "cpu",     API_NUMBER,  .optional = true, .renderer = "fraction_as_percentage", .doc = "Share of its processors that was busy." },
-    { "level",   API_STRING,  .optional = true, .doc = "Level of support: none." },
+    { "cpu",     API_NUMBER,  .optional = true, .renderer = "fraction_as_percentage", .doc = "CPU usage, 0 to 1." },
+    { "level",   API_STRING,  .optional = true, .doc = "Support level; always empty." },
     { "maxcpu",  API_INTEGER, .optional = true, .doc = "Processors." },
     { "maxmem",  API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Memory." },
     { "mem",     API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Memory in use." },
     { "node",    API_STRING,  .doc = "Its name." },
-    { "ssl_fingerprint", API_STRING, .optional = true, .doc = "Of the certificate at its port 8006." },
+    { "ssl_fingerprint", API_STRING, .optional = true, .doc = "Fingerprint of the certificate on port 8006." },
     { "status",  API_STRING,  .doc = "online, offline or unknown." },
-    { "uptime",  API_INTEGER, .optional = true, .renderer = "duration", .doc = "Time since it started." },
+    { "uptime",  API_INTEGER, .optional = true, .renderer = "duration", .doc = "Uptime in seconds." },
     { 0 },
 };
 /* clang-format on */
@@ -264,7 +264,7 @@ static const ApiColumn index_columns[] = {
 const ApiMethod api_nodes_index = {
     .verb = API_GET,
     .path = "/nodes/{node}",
-    .doc = "Areas of a node.",
+    .doc = "Directory index of a node.",
     .params = node_params,
     .returns = API_ROWS,
     .columns = index_columns,
@@ -295,15 +295,15 @@ status_run(ApiCall *call, const void *args, GError **error)
 
 /* clang-format off */
 static const ApiColumn status_columns[] = {
-    { "boot-info",      API_OBJECT,  .doc = "How the machine started." },
-    { "cpu",            API_NUMBER,  .renderer = "fraction_as_percentage", .doc = "Share of the processors that is busy." },
+    { "boot-info",      API_OBJECT,  .doc = "Boot mode of the node." },
+    { "cpu",            API_NUMBER,  .renderer = "fraction_as_percentage", .doc = "CPU usage, 0 to 1." },
     { "cpuinfo",        API_OBJECT,  .doc = "Processors." },
     { "current-kernel", API_OBJECT,  .doc = "The kernel." },
-    { "loadavg",        API_STRINGS, .doc = "Processes that wanted to run, over 1, 5 and 15 minutes." },
+    { "loadavg",        API_STRINGS, .doc = "Load average over 1, 5 and 15 minutes." },
     { "memory",         API_OBJECT,  .doc = "Memory." },
-    { "pveversion",     API_STRING,  .doc = "Version of the API that is followed." },
+    { "pveversion",     API_STRING,  .doc = "Version of the implemented API." },
     { "rootfs",         API_OBJECT,  .optional = true, .doc = "The root filesystem." },
-    { "uptime",         API_INTEGER, .renderer = "duration", .doc = "Time since the start." },
+    { "uptime",         API_INTEGER, .renderer = "duration", .doc = "Uptime in seconds." },
     { 0 },
 };
 /* clang-format on */
@@ -311,7 +311,7 @@ static const ApiColumn status_columns[] = {
 const ApiMethod api_nodes_status = {
     .verb = API_GET,
     .path = "/nodes/{node}/status",
-    .doc = "Figures of a node.",
+    .doc = "Status and statistics of a node.",
     .params = node_params,
     .returns = API_OBJECT,
     .columns = status_columns,
@@ -336,7 +336,7 @@ time_run(ApiCall *call, const void *args, GError **error)
 }
 
 static const ApiColumn time_columns[] = {
-    { "localtime", API_INTEGER, .doc = "Seconds since 1970 as a clock on the wall shows them." },
+    { "localtime", API_INTEGER, .doc = "Local time, in seconds since 1970." },
     { "time", API_INTEGER, .renderer = "timestamp", .doc = "Seconds since 1970, UTC." },
     { "timezone", API_STRING, .doc = "Time zone." },
     { 0 },

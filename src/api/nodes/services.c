@@ -10,14 +10,14 @@ static const struct {
     const char *name, *unit, *doc;
     bool needed; /* without it nobody could start it again from here */
 } services[] = {
-    { "chrony",             "chrony",            "Time from the network" },
+    { "chrony",             "chrony",            "Network time synchronization" },
     { "corosync",           "corosync",          "Cluster membership and messages" },
-    { "cron",               "cron",              "Regular jobs" },
+    { "cron",               "cron",              "Scheduled commands" },
     { "postfix",            "postfix",           "Mail" },
     { "pve-cluster",        "quorate-cfsd",      "Cluster filesystem at /etc/pve", .needed = true },
     { "pve-firewall",       "quorate-netd",      "Firewall and software-defined networks" },
-    { "pve-ha-crm",         "quorate-crmd",      "High availability: manager of the cluster" },
-    { "pve-ha-lrm",         "quorate-lrmd",      "High availability: services of this node" },
+    { "pve-ha-crm",         "quorate-crmd",      "HA cluster resource manager (CRM)" },
+    { "pve-ha-lrm",         "quorate-lrmd",      "HA local resource manager (LRM)" },
     { "pvedaemon",          "quorate-apid",      "API, privileged part", .needed = true },
     { "pveproxy",           "quorate-proxyd",    "API and console at port 8006", .needed = true },
     { "pvescheduler",       "quorate-schedd",    "Schedules and statistics" },
@@ -25,7 +25,7 @@ static const struct {
     { "sshd",               "ssh",               "Remote login" },
     { "syslog",             "rsyslog",           "Log files" },
     { "systemd-journald",   "systemd-journald",  "Journal", .needed = true },
-    { "systemd-timesyncd",  "systemd-timesyncd", "Time from the network" },
+    { "systemd-timesyncd",  "systemd-timesyncd", "Network time synchronization" },
 };
 /* clang-format on */
 #define NAMES                                                                                      \
@@ -106,12 +106,12 @@ describe(int index)
 }
 
 static const ApiColumn columns[] = {
-    { "service", API_STRING, .doc = "Its name here." },
-    { "name", API_STRING, .doc = "Its unit." },
-    { "desc", API_STRING, .doc = "What it does." },
+    { "service", API_STRING, .doc = "Name of the service." },
+    { "name", API_STRING, .doc = "Its systemd unit." },
+    { "desc", API_STRING, .doc = "Description." },
     { "state", API_STRING, .doc = "running, dead, failed, …" },
     { "active-state", API_STRING, .doc = "active, inactive, failed, …" },
-    { "unit-state", API_STRING, .doc = "Does it start with the node?" },
+    { "unit-state", API_STRING, .doc = "Whether it starts at boot." },
     { 0 },
 };
 
@@ -140,14 +140,14 @@ const ApiMethod api_nodes_services = {
 };
 
 static const ApiColumn index_columns[] = {
-    { "subdir", API_STRING, .doc = "What can be done with it." },
+    { "subdir", API_STRING, .doc = "Subdirectory name." },
     { 0 },
 };
 
 const ApiMethod api_nodes_service_index = {
     .verb = API_GET,
     .path = "/nodes/{node}/services/{service}",
-    .doc = "What can be done with a service.",
+    .doc = "Directory index of a service.",
     .params = service_params,
     .returns = API_ROWS,
     .columns = index_columns,
@@ -183,8 +183,8 @@ prepare_stop(ApiCall *call, const void *data, GError **error)
 
     return !services[index].needed
            || api_blame(error, "service",
-                        "'%s' is needed to start it again from here: restart it instead, or use "
-                        "'systemctl stop %s' on the node",
+                        "'%s' cannot be stopped through the API, which needs it: restart it "
+                        "instead, or run 'systemctl stop %s' on the node",
                         services[index].name, services[index].unit);
 }
 
@@ -220,5 +220,5 @@ act(ApiCall *call, const void *data, const char *word, bool (*action)(const char
 
 ACTION(start, "starting", q_service_start, "Start a service.", NULL);
 ACTION(stop, "stopping", q_service_stop, "Stop a service.", prepare_stop);
-ACTION(restart, "restarting", q_service_restart, "Stop and start a service.", NULL);
-ACTION(reload, "reloading", q_service_reload, "Let a service read its configuration again.", NULL);
+ACTION(restart, "restarting", q_service_restart, "Restart a service.", NULL);
+ACTION(reload, "reloading", q_service_reload, "Reload the configuration of a service.", NULL);

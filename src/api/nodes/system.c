@@ -15,7 +15,7 @@ static const ApiParam node_params[] = { PARAM_NODE, { 0 } };
 static const ApiParam command_params[] = {
     PARAM_NODE,
     API_PARAM(SystemArgs, command, API_ENUM, API_VALUES("reboot", "shutdown"),
-              .doc = "What the node is to do."),
+              .doc = "reboot or shutdown."),
     { 0 },
 };
 
@@ -30,8 +30,8 @@ command_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_nodes_command = {
     .verb = API_POST,
     .path = "/nodes/{node}/status",
-    .doc = "Shut a node down, or start it anew; its guests go first, as 'ha: shutdown_policy' of "
-           "the cluster says.",
+    .doc = "Shut down or reboot a node. Its VMs are handled first, according to the datacenter "
+           "option 'ha: shutdown_policy'.",
     .params = command_params,
     .access = "perm(/nodes/{node}, Sys.PowerMgmt)",
     .on_node = "node",
@@ -56,7 +56,8 @@ lxc_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_nodes_lxc = {
     .verb = API_GET,
     .path = "/nodes/{node}/lxc",
-    .doc = "Containers of a node: none, Quorate runs virtual machines. Clients ask for them.",
+    .doc =
+        "Containers of a node, for clients that request them. Always empty: Quorate runs only VMs.",
     .params = node_params,
     .returns = API_ROWS,
     .columns = lxc_columns,

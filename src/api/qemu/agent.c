@@ -136,7 +136,7 @@ named_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_qemu_agent = {
     .verb = API_POST,
     .path = ROOT,
-    .doc = "Run a command of the agent in a guest.",
+    .doc = "Run a guest agent command.",
     .params = named_params,
     .returns = API_OBJECT,
     .access = "perm(/vms/{vmid}, VM.GuestAgent.Unrestricted)",
@@ -154,7 +154,7 @@ index_run(ApiCall *call, const void *data, GError **error)
 static const ApiMethod agent_index = {
     .verb = API_GET,
     .path = ROOT,
-    .doc = "Commands of the agent.",
+    .doc = "Directory index of the guest agent's commands.",
     .params = agent_params,
     .returns = API_ROWS,
     .access = "all",
@@ -206,14 +206,14 @@ exec_run(ApiCall *call, const void *data, GError **error)
 }
 
 static const ApiColumn exec_columns[] = {
-    { "pid", API_INTEGER, .doc = "Process in the guest, for exec-status." },
+    { "pid", API_INTEGER, .doc = "Process in the VM, for exec-status." },
     { 0 },
 };
 
 const ApiMethod api_qemu_agent_exec = {
     .verb = API_POST,
     .path = ROOT "/exec",
-    .doc = "Run a program in the guest; exec-status tells how it went.",
+    .doc = "Run a program in the VM; exec-status returns its result.",
     .params = exec_params,
     .returns = API_OBJECT,
     .columns = exec_columns,
@@ -232,7 +232,7 @@ typedef struct {
 static const ApiParam exec_status_params[] = {
     QEMU_PARAM_NODE(ExecStatusArgs),
     QEMU_PARAM_VMID(ExecStatusArgs),
-    API_PARAM(ExecStatusArgs, pid, API_INTEGER, .doc = "As exec has told it."),
+    API_PARAM(ExecStatusArgs, pid, API_INTEGER, .doc = "Process ID returned by exec."),
     { 0 },
 };
 
@@ -274,13 +274,13 @@ exec_status_run(ApiCall *call, const void *data, GError **error)
 }
 
 static const ApiColumn exec_status_columns[] = {
-    { "exited", API_BOOLEAN, .doc = "It has ended." },
-    { "exitcode", API_INTEGER, .optional = true, .doc = "With this status." },
-    { "signal", API_INTEGER, .optional = true, .doc = "By this signal." },
-    { "out-data", API_STRING, .optional = true, .doc = "What it has printed." },
-    { "out-truncated", API_BOOLEAN, .optional = true, .doc = "It was more." },
+    { "exited", API_BOOLEAN, .doc = "The process has exited." },
+    { "exitcode", API_INTEGER, .optional = true, .doc = "Exit status." },
+    { "signal", API_INTEGER, .optional = true, .doc = "Signal that terminated it." },
+    { "out-data", API_STRING, .optional = true, .doc = "Its standard output." },
+    { "out-truncated", API_BOOLEAN, .optional = true, .doc = "The output was truncated." },
     { "err-data", API_STRING, .optional = true, .doc = "Its standard error." },
-    { "err-truncated", API_BOOLEAN, .optional = true, .doc = "It was more." },
+    { "err-truncated", API_BOOLEAN, .optional = true, .doc = "The output was truncated." },
     { 0 },
 };
 
@@ -378,13 +378,13 @@ read_file(ApiCall *call, const FileArgs *args, int64_t handle, GByteArray *conte
 static const ApiParam read_params[] = {
     QEMU_PARAM_NODE(FileArgs),
     QEMU_PARAM_VMID(FileArgs),
-    API_PARAM(FileArgs, file, API_STRING, .doc = "Path in the guest."),
+    API_PARAM(FileArgs, file, API_STRING, .doc = "Path in the VM."),
     API_PARAM(FileArgs, count, API_INTEGER, .optional = true, API_MIN(1), API_MAX(READ_MAX),
-              .def = "16777216", .doc = "Bytes to read at most."),
+              .def = "16777216", .doc = "Maximum number of bytes to read."),
     API_PARAM(FileArgs, offset, API_INTEGER, .optional = true, API_MIN(0), .def = "0",
-              .doc = "Where to begin."),
+              .doc = "Offset to read from."),
     API_PARAM(FileArgs, decode, API_BOOLEAN, .optional = true, .def = "1",
-              .doc = "Answer text; 0: base64."),
+              .doc = "Return text; 0: base64."),
     { 0 },
 };
 
@@ -418,15 +418,15 @@ read_run(ApiCall *call, const void *data, GError **error)
 }
 
 static const ApiColumn read_columns[] = {
-    { "content", API_STRING, .doc = "What is in it." },
-    { "truncated", API_BOOLEAN, .optional = true, .doc = "It is longer." },
+    { "content", API_STRING, .doc = "Content of the file." },
+    { "truncated", API_BOOLEAN, .optional = true, .doc = "The content was truncated." },
     { 0 },
 };
 
 static const ApiMethod agent_file_read = {
     .verb = API_GET,
     .path = ROOT "/file-read",
-    .doc = "Read a file in the guest.",
+    .doc = "Read a file in the VM.",
     .params = read_params,
     .returns = API_OBJECT,
     .columns = read_columns,
@@ -439,11 +439,11 @@ static const ApiMethod agent_file_read = {
 static const ApiParam write_params[] = {
     QEMU_PARAM_NODE(FileArgs),
     QEMU_PARAM_VMID(FileArgs),
-    API_PARAM(FileArgs, file, API_STRING, .doc = "Path in the guest."),
+    API_PARAM(FileArgs, file, API_STRING, .doc = "Path in the VM."),
     API_PARAM(FileArgs, content, API_STRING, .max_length = 61440, .secret = true,
               .doc = "Its new content."),
     API_PARAM(FileArgs, encode, API_BOOLEAN, .optional = true, .def = "1",
-              .doc = "The content is text; 0: it is in base64 already."),
+              .doc = "Encode the content as base64; 0: it is already encoded."),
     { 0 },
 };
 
@@ -469,7 +469,7 @@ write_run(ApiCall *call, const void *data, GError **error)
 static const ApiMethod agent_file_write = {
     .verb = API_POST,
     .path = ROOT "/file-write",
-    .doc = "Write a file in the guest.",
+    .doc = "Write a file in the VM.",
     .params = write_params,
     .returns = API_NULL,
     .access = "any(/vms/{vmid}, VM.GuestAgent.FileWrite, VM.GuestAgent.Unrestricted)",
@@ -491,11 +491,11 @@ typedef struct {
 static const ApiParam password_params[] = {
     QEMU_PARAM_NODE(PasswordArgs),
     QEMU_PARAM_VMID(PasswordArgs),
-    API_PARAM(PasswordArgs, username, API_STRING, .doc = "User in the guest."),
+    API_PARAM(PasswordArgs, username, API_STRING, .doc = "User in the VM."),
     API_PARAM(PasswordArgs, password, API_STRING, .min_length = 5, .max_length = 1024,
               .secret = true, .doc = "New password."),
     API_PARAM(PasswordArgs, crypted, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "It is a hash, as crypt makes it."),
+              .doc = "The password is a crypt(3) hash."),
     { 0 },
 };
 
@@ -517,7 +517,7 @@ password_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_qemu_agent_password = {
     .verb = API_POST,
     .path = ROOT "/set-user-password",
-    .doc = "Set a user's password in the guest.",
+    .doc = "Set a user's password in the VM.",
     .params = password_params,
     .returns = API_OBJECT,
     .access = "perm(/vms/{vmid}, VM.GuestAgent.Unrestricted)",

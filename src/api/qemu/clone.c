@@ -30,16 +30,17 @@ typedef struct {
 static const ApiParam clone_params[] = {
     QEMU_PARAM_NODE(CloneArgs),
     QEMU_PARAM_VMID(CloneArgs),
-    API_PARAM(CloneArgs, newid, API_VMID, .doc = "Id of the new guest."),
+    API_PARAM(CloneArgs, newid, API_VMID, .doc = "Id of the new VM."),
     API_PARAM(CloneArgs, name, API_STRING, .optional = true, .format = "dns-name",
               .doc = "Its name."),
-    API_PARAM(CloneArgs, description, API_STRING, .optional = true, .doc = "Text for people."),
+    API_PARAM(CloneArgs, description, API_STRING, .optional = true,
+              .doc = "Free-form description."),
     API_PARAM(CloneArgs, full, API_BOOLEAN, .optional = true,
-              .doc = "Copy the disks; always, unless the original is a template."),
+              .doc = "Make a full clone. This is always done unless the source is a template."),
     API_PARAM(CloneArgs, snapname, API_STRING, .optional = true, .max_length = 40,
-              .format = "pve-configid", .doc = "As it was in this snapshot."),
+              .format = "pve-configid", .doc = "Clone from this snapshot."),
     API_PARAM(CloneArgs, storage, API_STORAGE, .optional = true,
-              .doc = "For a full clone's disks."),
+              .doc = "Target storage of a full clone."),
     API_PARAM(CloneArgs, format, API_ENUM, .optional = true, API_VALUES("raw", "qcow2", "vmdk"),
               .doc = "Image format of a full clone."),
     API_PARAM(CloneArgs, target, API_NODE, .optional = true,
@@ -129,8 +130,9 @@ clone_prepare(ApiCall *call, const void *data, GError **error)
                          args->vmid);
     }
     if (!full && (args->storage != NULL || args->format != NULL)) {
-        return api_blame(error, args->storage != NULL ? "storage" : "format",
-                         "only for full clones: a linked one is where its template is");
+        return api_blame(
+            error, args->storage != NULL ? "storage" : "format",
+            "only for full clones: a linked clone stays on the storage of its template");
     }
     const GuestSection *section = args->snapname != NULL
                                       ? guest_config_snapshot(file->config, args->snapname)
@@ -204,7 +206,7 @@ clone_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_qemu_clone = {
     .verb = API_POST,
     .path = "/nodes/{node}/qemu/{vmid}/clone",
-    .doc = "Make a guest like another one.",
+    .doc = "Clone a VM or template.",
     .params = clone_params,
     .returns = API_UPID,
     .task = "qmclone",
@@ -260,7 +262,7 @@ template_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_qemu_template = {
     .verb = API_POST,
     .path = "/nodes/{node}/qemu/{vmid}/template",
-    .doc = "Make a template of a guest: it never starts again, clones of it are quick.",
+    .doc = "Convert a VM to a template, which cannot be started and allows linked clones.",
     .params = template_params,
     .returns = API_UPID,
     .task = "qmtemplate",
@@ -286,9 +288,9 @@ static const ApiParam feature_params[] = {
     QEMU_PARAM_NODE(FeatureArgs),
     QEMU_PARAM_VMID(FeatureArgs),
     API_PARAM(FeatureArgs, feature, API_ENUM, API_VALUES("snapshot", "clone", "copy"),
-              .doc = "What should be possible."),
+              .doc = "Feature to check."),
     API_PARAM(FeatureArgs, snapname, API_STRING, .optional = true, .max_length = 40,
-              .format = "pve-configid", .doc = "Of this snapshot."),
+              .format = "pve-configid", .doc = "Check it for this snapshot."),
     { 0 },
 };
 
@@ -328,7 +330,7 @@ feature_run(ApiCall *call, const void *data, GError **error)
 }
 
 static const ApiColumn feature_columns[] = {
-    { "hasFeature", API_BOOLEAN, .doc = "They do." },
+    { "hasFeature", API_BOOLEAN, .doc = "The disks support the feature." },
     { "nodes", API_STRINGS, .doc = "Where." },
     { 0 },
 };
@@ -336,7 +338,7 @@ static const ApiColumn feature_columns[] = {
 static const ApiMethod feature = {
     .verb = API_GET,
     .path = "/nodes/{node}/qemu/{vmid}/feature",
-    .doc = "Whether a guest's disks allow something.",
+    .doc = "Check whether a VM's disks support a feature.",
     .params = feature_params,
     .returns = API_OBJECT,
     .columns = feature_columns,
@@ -359,11 +361,12 @@ typedef struct {
 static const ApiParam import_params[] = {
     QEMU_PARAM_VMID(ImportArgs),
     API_PARAM(ImportArgs, source, API_STRING, .doc = "File or volume to copy."),
-    API_PARAM(ImportArgs, storage, API_STORAGE, .doc = "Where the new disk is made."),
+    API_PARAM(ImportArgs, storage, API_STORAGE, .doc = "Target storage."),
     API_PARAM(ImportArgs, format, API_ENUM, .optional = true, API_VALUES("raw", "qcow2", "vmdk"),
-              .doc = "Its format."),
+              .doc = "Image format."),
     API_PARAM(ImportArgs, target_disk, API_STRING, API_NAME("target-disk"), .optional = true,
-              .pattern = "(ide|sata|scsi|virtio)\\d+", .doc = "Its place; else it is unused."),
+              .pattern = "(ide|sata|scsi|virtio)\\d+",
+              .doc = "Drive to attach it as; by default it becomes an unused disk."),
     { 0 },
 };
 
@@ -387,7 +390,7 @@ import_run(ApiCall *call, const void *data, GError **error)
 
 const ApiMethod api_qemu_import = {
     .name = "qm_disk_import",
-    .doc = "Copy an image into a new disk of a guest.",
+    .doc = "Copy an image into a new disk of a VM.",
     .params = import_params,
     .returns = API_STRING,
     .access = "root",

@@ -23,9 +23,9 @@ static const ApiParam cloud_params[] = { QEMU_PARAM_NODE(CloudArgs),
 
 static const ApiColumn pending_columns[] = {
     { "key", API_STRING, .doc = "Key." },
-    { "value", API_STRING, .optional = true, .doc = "What the image says." },
-    { "pending", API_STRING, .optional = true, .doc = "What the next one will say." },
-    { "delete", API_INTEGER, .optional = true, .doc = "1: it will say nothing of it." },
+    { "value", API_STRING, .optional = true, .doc = "Value in the current image." },
+    { "pending", API_STRING, .optional = true, .doc = "Value in the next image." },
+    { "delete", API_INTEGER, .optional = true, .doc = "1: the next image omits it." },
     { 0 },
 };
 
@@ -85,7 +85,7 @@ pending_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_qemu_cloudinit_pending = {
     .verb = API_GET,
     .path = CLOUDINIT,
-    .doc = "What a guest's cloud-init image says, and what the next one will.",
+    .doc = "Current and pending cloud-init values of a VM.",
     .params = cloud_params,
     .returns = API_ROWS,
     .columns = pending_columns,
@@ -143,7 +143,7 @@ update_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_qemu_cloudinit_update = {
     .verb = API_PUT,
     .path = CLOUDINIT,
-    .doc = "Make a guest's cloud-init image anew, and put it into its drive.",
+    .doc = "Regenerate a VM's cloud-init image and insert it into its drive.",
     .params = cloud_params,
     .returns = API_NULL,
     .access = "perm(/vms/{vmid}, VM.Config.Cloudinit)",
@@ -159,7 +159,7 @@ static const ApiParam dump_params[] = {
     QEMU_PARAM_NODE(CloudArgs),
     QEMU_PARAM_VMID(CloudArgs),
     API_PARAM(CloudArgs, type, API_ENUM, API_VALUES("user", "network", "meta"),
-              .doc = "Which of them."),
+              .doc = "Type of the file."),
     { 0 },
 };
 
@@ -205,7 +205,7 @@ dump_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_qemu_cloudinit_dump = {
     .verb = API_GET,
     .path = CLOUDINIT "/dump",
-    .doc = "A text of a guest's cloud-init image, as the next one will have it.",
+    .doc = "Show a file of a VM's next cloud-init image.",
     .params = dump_params,
     .returns = API_STRING,
     .access = "perm(/vms/{vmid}, VM.Audit)",

@@ -31,9 +31,9 @@ static const ApiParam config_params[] = {
     QEMU_PARAM_NODE(ConfigArgs),
     QEMU_PARAM_VMID(ConfigArgs),
     API_PARAM(ConfigArgs, current, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "As it is, without pending changes."),
+              .doc = "Return the current values instead of the pending ones."),
     API_PARAM(ConfigArgs, snapshot, API_STRING, .optional = true, .max_length = 40,
-              .doc = "Of this snapshot."),
+              .doc = "Check it for this snapshot."),
     { 0 },
 };
 
@@ -67,14 +67,15 @@ config_run(ApiCall *call, const void *data, GError **error)
 }
 
 static const ApiColumn config_columns[] = {
-    { "digest", API_STRING, .doc = "Of the file; the other members are the options that are set." },
+    { "digest", API_STRING,
+      .doc = "Digest of the file; the other members are the options that are set." },
     { 0 },
 };
 
 const ApiMethod api_qemu_config = {
     .verb = API_GET,
     .path = "/nodes/{node}/qemu/{vmid}/config",
-    .doc = "Configuration of a guest, pending changes applied.",
+    .doc = "Configuration of a VM, pending changes applied.",
     .params = config_params,
     .returns = API_OBJECT,
     .columns = config_columns,
@@ -138,7 +139,7 @@ pending_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_qemu_pending = {
     .verb = API_GET,
     .path = "/nodes/{node}/qemu/{vmid}/pending",
-    .doc = "Configuration of a guest, with what waits for its next start.",
+    .doc = "Configuration of a VM, with current and pending values.",
     .params = guest_params,
     .returns = API_ROWS,
     .columns = pending_columns,
@@ -174,13 +175,13 @@ typedef struct {
                   .doc = "Delete the volumes of removed drives too."),                             \
         QEMU_PARAM_SKIPLOCK(SetArgs), QEMU_PARAM_SMP(SetArgs),                                     \
         API_PARAM(SetArgs, digest, API_DIGEST, .optional = true, .max_length = 40,                 \
-                  .doc = "Refuse if the file is not as it was read.")
+                  .doc = "Refuse the change if the file has a different digest.")
 
 static const ApiParam set_params[] = { SET_PARAMS, { 0 } };
 static const ApiParam async_params[] = {
     SET_PARAMS,
     API_PARAM(SetArgs, background_delay, API_INTEGER, .optional = true, API_MIN(1), API_MAX(30),
-              .doc = "Seconds to wait for the result before the task is left to itself."),
+              .doc = "Seconds to wait for the result before the task continues in the background."),
     QEMU_PARAM_WORKING_STORAGE,
     { 0 },
 };
@@ -399,8 +400,9 @@ tell_pending(const Setting *setting, const GuestConfig *config)
         }
     }
     if (names->len > 0) {
-        api_log(setting->call, "VM %u runs: these wait for its next start: %s", setting->args->vmid,
-                names->str);
+        api_log(setting->call,
+                "VM %u is running, so these changes are pending until its next start: %s",
+                setting->args->vmid, names->str);
     }
 }
 
@@ -507,7 +509,8 @@ enter_gate(const Setting *setting, GError **error)
     GuestCall guest;
 
     if (!setting->call->is_task && !setting->call->is_cli) {
-        api_blame(error, "import-from", "takes long: use POST, which makes a task of it");
+        api_blame(error, "import-from",
+                  "this change takes long: use POST, which runs it as a task");
         return NULL;
     }
     return qemu_guest_call(setting->call, setting->args->vmid, &guest, error)
@@ -576,7 +579,7 @@ renew_cloudinit(ApiCall *call, uint32_t vmid)
 
     if (file != NULL && guest_cloudinit_is_due(file->config)
         && !qemu_update_cloudinit(call, vmid, &failed)) {
-        api_warn(call, "the guest sees its new cloud-init data at its next start: %s",
+        api_warn(call, "the VM sees its new cloud-init data at its next start: %s",
                  failed->message);
     }
 }
@@ -600,7 +603,7 @@ set_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_qemu_config_set = {
     .verb = API_PUT,
     .path = "/nodes/{node}/qemu/{vmid}/config",
-    .doc = "Change a guest's configuration, at once.",
+    .doc = "Change a VM's configuration synchronously.",
     .params = set_params,
     .returns = API_NULL,
     .access = MAY_CHANGE,
@@ -628,7 +631,7 @@ async_started(ApiCall *call, const void *data, const char *upid, GError **error)
 const ApiMethod api_qemu_config_async = {
     .verb = API_POST,
     .path = "/nodes/{node}/qemu/{vmid}/config",
-    .doc = "Change a guest's configuration, as a task.",
+    .doc = "Change a VM's configuration, as a task.",
     .params = async_params,
     .returns = API_UPID,
     .task = "qmconfig",
@@ -653,8 +656,9 @@ typedef struct {
 static const ApiParam show_params[] = {
     QEMU_PARAM_VMID(ShowArgs),
     API_PARAM(ShowArgs, pretty, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "An option a line."),
-    API_PARAM(ShowArgs, snapshot, API_STRING, .optional = true, .doc = "Of this snapshot."),
+              .doc = "Print one option per line."),
+    API_PARAM(ShowArgs, snapshot, API_STRING, .optional = true,
+              .doc = "Check it for this snapshot."),
     { 0 },
 };
 

@@ -37,14 +37,14 @@ check_disk_name(const char *name, const char *value, GError **error)
     return (key != NULL
             && (guest_key_is_disk(key) || key->properties == guest_efidisk_rows
                 || key->properties == guest_tpm_rows || key->properties == guest_unused_rows))
-           || q_set_error(error, Q_ERROR_INVALID,
-                          "'%s' is no disk: ideN, sataN, scsiN, virtioN, efidisk0, tpmstate0, "
-                          "unusedN",
-                          value);
+           || q_set_error(
+               error, Q_ERROR_INVALID,
+               "'%s' is not a disk: ideN, sataN, scsiN, virtioN, efidisk0, tpmstate0, unusedN",
+               value);
 }
 
 #define PARAM_DISK                                                                                 \
-    API_PARAM(DiskArgs, disk, API_TEXT, .check = check_disk_name, .doc = "Disk of the guest.")
+    API_PARAM(DiskArgs, disk, API_TEXT, .check = check_disk_name, .doc = "Disk of the VM.")
 
 /* ------------------------------------------------------------------ resize */
 
@@ -56,17 +56,17 @@ check_used_disk(const char *name, const char *value, GError **error)
     return check_disk_name(name, value, error)
            && (key->properties != guest_unused_rows
                || q_set_error(error, Q_ERROR_INVALID,
-                              "'%s' is not in use: give it a place first (--scsi1 VOLUME)", value));
+                              "'%s' is not attached: attach it first (--scsi1 VOLUME)", value));
 }
 
 static const ApiParam resize_params[] = {
     QEMU_PARAM_NODE(DiskArgs),
     QEMU_PARAM_VMID(DiskArgs),
-    API_PARAM(DiskArgs, disk, API_TEXT, .check = check_used_disk, .doc = "Disk of the guest."),
+    API_PARAM(DiskArgs, disk, API_TEXT, .check = check_used_disk, .doc = "Disk of the VM."),
     API_PARAM(DiskArgs, size, API_STRING, .pattern = "\\+?\\d+(\\.\\d+)?[KMGT]?",
-              .doc = "New size, or with '+' what is added. Disks only grow."),
+              .doc = "New size, or with '+' the amount to add. Disks cannot shrink."),
     API_PARAM(DiskArgs, digest, API_DIGEST, .optional = true, .max_length = 40,
-              .doc = "Refuse if the file is not as it was read."),
+              .doc = "Refuse the change if the file has a different digest."),
     QEMU_PARAM_SKIPLOCK(DiskArgs),
     { 0 },
 };
@@ -119,7 +119,7 @@ resize_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_qemu_resize = {
     .verb = API_PUT,
     .path = "/nodes/{node}/qemu/{vmid}/resize",
-    .doc = "Make a disk larger; a running guest sees it at once.",
+    .doc = "Create a disk larger; a running VM sees it at once.",
     .params = resize_params,
     .returns = API_UPID,
     .task = "resize",
@@ -138,23 +138,23 @@ static const ApiParam move_params[] = {
     QEMU_PARAM_NODE(DiskArgs),
     QEMU_PARAM_VMID(DiskArgs),
     PARAM_DISK,
-    API_PARAM(DiskArgs, storage, API_STORAGE, .optional = true, .doc = "Where it goes."),
+    API_PARAM(DiskArgs, storage, API_STORAGE, .optional = true, .doc = "Target storage."),
     API_PARAM(DiskArgs, format, API_ENUM, .optional = true, API_VALUES("raw", "qcow2", "vmdk"),
-              .doc = "Image format there."),
+              .doc = "Target image format."),
     API_PARAM(DiskArgs, delete, API_BOOLEAN, .optional = true, .def = "0",
               .doc = "Delete the old volume; else it stays as an unused disk."),
     API_PARAM(DiskArgs, bwlimit, API_KIB_S, .optional = true, API_MIN(0),
-              .doc =
-                  "Limit in KiB/s; 0: none. Without it what is set for the cluster or a storage."),
+              .doc = "Limit in KiB/s; 0: none. By default the limit of the datacenter or storage."),
     API_PARAM(DiskArgs, target_vmid, API_VMID, API_NAME("target-vmid"), .optional = true,
-              .doc = "Give it to this guest, on the same storage."),
+              .doc = "Reassign the disk to this VM, on the same storage."),
     API_PARAM(DiskArgs, target_disk, API_TEXT, API_NAME("target-disk"), .optional = true,
-              .requires = "target-vmid", .check = check_disk_name, .doc = "Its place there."),
+              .requires = "target-vmid", .check = check_disk_name,
+              .doc = "Drive key in the target VM."),
     API_PARAM(DiskArgs, digest, API_DIGEST, .optional = true, .max_length = 40,
-              .doc = "Refuse if the file is not as it was read."),
+              .doc = "Refuse the change if the file has a different digest."),
     API_PARAM(DiskArgs, target_digest, API_DIGEST, API_NAME("target-digest"), .optional = true,
               .max_length = 40, .requires = "target-vmid",
-              .doc = "The same for the other guest's file."),
+              .doc = "Digest of the target VM's configuration."),
     { 0 },
 };
 
@@ -200,10 +200,11 @@ move_prepare(ApiCall *call, const void *data, GError **error)
 
     if (args->target_vmid != 0) {
         if (args->storage != NULL) {
-            return api_blame(error, "storage", "a disk is given to another guest where it is");
+            return api_blame(error, "storage",
+                             "a disk that is reassigned to another VM stays on its storage");
         }
         if (args->target_vmid == args->vmid) {
-            return api_blame(error, "target-vmid", "is the guest itself");
+            return api_blame(error, "target-vmid", "is the VM itself");
         }
         g_autoptr(GuestFile) taker =
             cfs != NULL ? guest_file_read(cfs, NULL, args->target_vmid, error) : NULL;
@@ -214,7 +215,7 @@ move_prepare(ApiCall *call, const void *data, GError **error)
                && check_disk(call, args, GUEST_FILE_CHANGED_MOVE, error);
     }
     if (args->storage == NULL && args->format == NULL) {
-        return api_blame(error, "storage", "say where to, or another format");
+        return api_blame(error, "storage", "specify a target storage or another format");
     }
     return (args->storage == NULL
             || (qemu_check_space(call, args->storage, error)
@@ -266,7 +267,7 @@ move_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_qemu_move_disk = {
     .verb = API_POST,
     .path = "/nodes/{node}/qemu/{vmid}/move_disk",
-    .doc = "Move a disk to another storage while the guest runs, or to another guest.",
+    .doc = "Move a disk to another storage while the VM runs, or to another VM.",
     .params = move_params,
     .returns = API_UPID,
     .task = "qmmove",
@@ -284,7 +285,7 @@ const ApiMethod api_qemu_move_disk = {
 static const ApiParam unlink_params[] = {
     QEMU_PARAM_NODE(DiskArgs),
     QEMU_PARAM_VMID(DiskArgs),
-    API_PARAM(DiskArgs, idlist, API_LIST, .doc = "Disks to take off."),
+    API_PARAM(DiskArgs, idlist, API_LIST, .doc = "Disks to detach."),
     API_PARAM(DiskArgs, force, API_BOOLEAN, .optional = true,
               .doc = "Delete their volumes; else they stay as unused disks."),
     { 0 },
@@ -316,7 +317,7 @@ unlink_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_qemu_unlink = {
     .verb = API_PUT,
     .path = "/nodes/{node}/qemu/{vmid}/unlink",
-    .doc = "Take disks off a guest, or delete them.",
+    .doc = "Detach disks from a VM, or delete them.",
     .params = unlink_params,
     .returns = API_NULL,
     .access = "perm(/vms/{vmid}, VM.Config.Disk)",
@@ -330,9 +331,9 @@ const ApiMethod api_qemu_unlink = {
 
 static const ApiParam rescan_params[] = {
     API_PARAM(DiskArgs, target_vmid, API_VMID, API_NAME("vmid"), .optional = true,
-              .doc = "Only this guest."),
+              .doc = "Only this VM."),
     API_PARAM(DiskArgs, dryrun, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "Say it, change nothing."),
+              .doc = "Only show what would change."),
     { 0 },
 };
 
@@ -366,7 +367,7 @@ rescan_run(ApiCall *call, const void *data, GError **error)
 
 const ApiMethod api_qemu_rescan = {
     .name = "qm_disk_rescan",
-    .doc = "Correct the sizes of disks, and add forgotten images as unused disks.",
+    .doc = "Update the sizes of disks, and add unreferenced images as unused disks.",
     .params = rescan_params,
     .returns = API_NULL,
     .access = "root",

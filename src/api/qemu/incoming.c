@@ -24,7 +24,7 @@ typedef struct {
 } IncomingArgs;
 
 #define PARAM_SOURCE                                                                               \
-    API_PARAM(IncomingArgs, source, API_NODE, .optional = true, .doc = "Where the guest is.")
+    API_PARAM(IncomingArgs, source, API_NODE, .optional = true, .doc = "Source node.")
 #define PARAM_MACHINE                                                                              \
     API_PARAM(IncomingArgs, machine, API_STRING, .optional = true,                                 \
               .doc = "Machine type that it runs with.")
@@ -33,7 +33,7 @@ typedef struct {
               .doc = "It runs with KVM.")
 #define PARAM_NETS_MTU                                                                             \
     API_PARAM(IncomingArgs, nets_mtu, API_STRING, API_NAME("nets-host-mtu"), .optional = true,     \
-              .doc = "The MTU that its cards were told: net0=9000,net1=0.")
+              .doc = "The MTU announced to its NICs: net0=9000,net1=0.")
 
 /* ------------------------------------------------------------------ the look */
 
@@ -106,7 +106,7 @@ state_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_qemu_incoming_state = {
     .verb = API_GET,
     .path = "/nodes/{node}/qemu/{vmid}/incoming",
-    .doc = "What a migration to this node needs to know (for the nodes themselves).",
+    .doc = "Parameters for a migration to this node (internal).",
     .params = state_params,
     .returns = API_OBJECT,
     .access = "root",
@@ -120,21 +120,21 @@ const ApiMethod api_qemu_incoming_state = {
 static const ApiParam incoming_params[] = {
     QEMU_PARAM_NODE(IncomingArgs),
     QEMU_PARAM_VMID(IncomingArgs),
-    API_PARAM(IncomingArgs, id, API_STRING, .doc = "Of the migration."),
-    API_PARAM(IncomingArgs, source, API_NODE, .doc = "Where the guest is."),
+    API_PARAM(IncomingArgs, id, API_STRING, .doc = "ID of the migration."),
+    API_PARAM(IncomingArgs, source, API_NODE, .doc = "Source node."),
     API_PARAM(IncomingArgs, machine, API_STRING, .doc = "Machine type that it runs with."),
     PARAM_KVM,
     PARAM_NETS_MTU,
     API_PARAM(IncomingArgs, generation, API_STRING,
-              .doc = "Of this node's lease, 0.0: not under HA."),
+              .doc = "Generation of this node's lease; 0.0 if the VM is not under HA."),
     API_PARAM(IncomingArgs, migration_network, API_STRING, .optional = true, .format = "CIDR",
               .doc = "Network for the stream."),
     API_PARAM(IncomingArgs, paused, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "It is paused, and stays so."),
+              .doc = "The VM is paused, and stays paused."),
     API_PARAM(IncomingArgs, postcopy, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "It may come ahead of its memory."),
+              .doc = "Post-copy is allowed."),
     API_PARAM(IncomingArgs, volumes, API_STRING, .optional = true, .max_length = 65536,
-              .doc = "What disks are called here: OLD=NEW OLD=NEW."),
+              .doc = "Volume names on this node: OLD=NEW OLD=NEW."),
     { 0 },
 };
 
@@ -223,7 +223,7 @@ incoming_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_qemu_incoming = {
     .verb = API_POST,
     .path = "/nodes/{node}/qemu/{vmid}/incoming",
-    .doc = "Wait for a guest that comes from another node (for the nodes themselves).",
+    .doc = "Prepare for an incoming migration (internal).",
     .params = incoming_params,
     .returns = API_UPID,
     .task = "qmincoming",

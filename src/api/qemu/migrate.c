@@ -37,7 +37,7 @@ static const ApiParam migrate_params[] = {
     QEMU_PARAM_VMID(MigrateArgs),
     API_PARAM(MigrateArgs, target, API_NODE, .doc = "Node to move it to."),
     API_PARAM(MigrateArgs, online, API_BOOLEAN, .optional = true,
-              .doc = "Move it while it runs; needed if it does."),
+              .doc = "Migrate live; required if the VM is running."),
     API_PARAM(MigrateArgs, with_local_disks, API_BOOLEAN, API_NAME("with-local-disks"),
               .optional = true, .doc = "Copy disks that the target does not share."),
     API_PARAM(MigrateArgs, with_conntrack_state, API_BOOLEAN, API_NAME("with-conntrack-state"),
@@ -45,24 +45,24 @@ static const ApiParam migrate_params[] = {
               .doc = "Ignored: the firewall's connection states are always copied."),
     API_PARAM(MigrateArgs, targetstorage, API_STRING, .optional = true,
               .format = "storage-pair-list",
-              .doc = "Where copied disks go: one storage for all, or "
-                     "HERE:THERE for each; 1: the same as here."),
+              .doc = "Target storage of local disks: one for all, SOURCE:TARGET for each, or 1 for "
+                     "the same storage."),
     API_PARAM(MigrateArgs, bwlimit, API_KIB_S, .optional = true, API_MIN(0),
               .doc =
-                  "Bandwidth limit; 0: none. Without it what is set for the cluster or a storage."),
+                  "Bandwidth limit; 0: none. By default the limit of the datacenter or storage."),
     API_PARAM(MigrateArgs, migration_type, API_ENUM, .optional = true,
-              API_VALUES("secure", "insecure"), .doc = "Taken, and without effect: always TLS."),
+              API_VALUES("secure", "insecure"), .doc = "Ignored: migration always uses TLS."),
     API_PARAM(MigrateArgs, migration_network, API_STRING, .optional = true, .format = "CIDR",
               .doc = "Network for the stream."),
     API_PARAM(MigrateArgs, force, API_BOOLEAN, .optional = true,
-              .doc = "Move in spite of local devices, or past the targets of its replication "
+              .doc = "Migrate despite local devices, or to a node that is not a replication target "
                      "(root@pam only)."),
     API_PARAM(MigrateArgs, postcopy, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "If the guest writes faster than the link carries, let it go ahead of its "
-                     "memory: should a node or the network fail before that has come, the guest "
-                     "has to be started again."),
+              .doc = "Switch to post-copy if the VM changes memory faster than the link transfers "
+                     "it. If a node or the network then fails before all memory has arrived, the "
+                     "VM must be restarted."),
     API_PARAM(MigrateArgs, dry_run, API_BOOLEAN, API_NAME("dry-run"), .optional = true, .def = "0",
-              .doc = "Only say, for every node, whether the guest can go there, and why not."),
+              .doc = "Only report, for every node, whether the VM can migrate there, and why not."),
     { 0 },
 };
 
@@ -109,7 +109,7 @@ check_storages(ApiCall *call, CfsClient *cfs, const char *pairs, GError **error)
             return false;
         }
         if (!g_hash_table_add(seen, g_strdup(here != NULL ? here : ""))) {
-            return api_blame(error, "targetstorage", "two places for %s%s",
+            return api_blame(error, "targetstorage", "more than one target storage for %s%s",
                              here != NULL ? "the disks of " : "all disks",
                              here != NULL ? here : "");
         }
@@ -224,7 +224,7 @@ migrate_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_qemu_migrate = {
     .verb = API_POST,
     .path = "/nodes/{node}/qemu/{vmid}/migrate",
-    .doc = "Move a guest to another node, live if it runs.",
+    .doc = "Migrate a VM to another node, live if it is running.",
     .params = migrate_params,
     .returns = API_UPID,
     .task = "qmigrate",

@@ -20,7 +20,7 @@ typedef struct {
 static const ApiParam check_params[] = {
     QEMU_PARAM_NODE(CheckArgs),
     QEMU_PARAM_VMID(CheckArgs),
-    API_PARAM(CheckArgs, target, API_NODE, .optional = true, .doc = "Look at this node only."),
+    API_PARAM(CheckArgs, target, API_NODE, .optional = true, .doc = "Check only this node."),
     { 0 },
 };
 
@@ -202,24 +202,25 @@ check_run(ApiCall *call, const void *data, GError **error)
 }
 
 static const ApiColumn check_columns[] = {
-    { "running", API_BOOLEAN, .doc = "It runs." },
-    { "allowed_nodes", API_STRINGS, .optional = true, .doc = "Where it can go." },
+    { "running", API_BOOLEAN, .doc = "The VM is running." },
+    { "allowed_nodes", API_STRINGS, .optional = true, .doc = "Nodes that it can migrate to." },
     { "not_allowed_nodes", API_OBJECT, .optional = true,
-      .doc = "Where not: reasons in words; unavailable_storages, blocking-ha-resources." },
+      .doc = "Nodes that it cannot migrate to, with reasons, unavailable_storages and "
+             "blocking-ha-resources." },
     { "local_disks", API_ROWS, .doc = "Disks that have to be copied, and media of this node." },
-    { "local_resources", API_STRINGS, .doc = "Devices of this node that hold it here." },
-    { "mapped-resources", API_STRINGS, .doc = "Devices that other nodes have too." },
-    { "mapped-resource-info", API_OBJECT, .doc = "More of these." },
+    { "local_resources", API_STRINGS, .doc = "Local devices that prevent the migration." },
+    { "mapped-resources", API_STRINGS, .doc = "Mapped devices." },
+    { "mapped-resource-info", API_OBJECT, .doc = "Details of the mapped devices." },
     { "dependent-ha-resources", API_STRINGS, .optional = true,
-      .doc = "Services that HA moves along with it." },
-    { "has-dbus-vmstate", API_BOOLEAN, .doc = "It has connections that can move." },
+      .doc = "Resources that HA migrates together with it." },
+    { "has-dbus-vmstate", API_BOOLEAN, .doc = "Its tracked connections can be migrated." },
     { 0 },
 };
 
 const ApiMethod api_qemu_migrate_check = {
     .verb = API_GET,
     .path = "/nodes/{node}/qemu/{vmid}/migrate",
-    .doc = "Where a guest can go, and why not elsewhere.",
+    .doc = "Check the preconditions of a migration.",
     .params = check_params,
     .returns = API_OBJECT,
     .columns = check_columns,

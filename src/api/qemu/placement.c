@@ -214,27 +214,28 @@ static const ApiParam placement_params[] = {
     QEMU_PARAM_NODE(PlacementArgs),
     QEMU_PARAM_VMID(PlacementArgs),
     API_PARAM(PlacementArgs, targetstorage, API_STRING, .optional = true,
-              .format = "storage-pair-list", .doc = "Where copied disks go, as of a migration."),
+              .format = "storage-pair-list",
+              .doc = "Target storage of local disks, as for a migration."),
     { 0 },
 };
 
 static const ApiColumn placement_columns[] = {
     { "node", API_STRING, .doc = "Another node." },
-    { "allowed", API_BOOLEAN, .doc = "The guest can go there now." },
-    { "reasons", API_STRINGS, .doc = "Why not: all of them." },
+    { "allowed", API_BOOLEAN, .doc = "The VM can migrate there now." },
+    { "reasons", API_STRINGS, .doc = "All reasons against it." },
     { "cannot-start", API_STRING, .optional = true,
       .doc = "Why the stopped VM could not start there." },
     { "comigrated-resources", API_STRINGS, .optional = true,
-      .doc = "Who goes along, by rules of HA." },
+      .doc = "Resources that HA rules migrate together with it." },
     { "failback", API_OBJECT, .optional = true,
       .doc = "HA would migrate the VM away again at once: to `node`, because of the priorities in "
              "`rules`." },
     { "copy-age", API_INTEGER, .optional = true, .renderer = "duration",
-      .doc = "Age of the copy of its disks there, in s." },
+      .doc = "Age of its replica there, in seconds." },
     { "bytes", API_INTEGER, .optional = true, .renderer = "bytes",
-      .doc = "What has to be sent: memory in use, disks that are not there yet." },
+      .doc = "Bytes to transfer: memory in use, and disks that are not there yet." },
     { "seconds", API_INTEGER, .optional = true, .renderer = "duration",
-      .doc = "How long that takes at the speed of the link, or by the limits that are set." },
+      .doc = "Estimated duration at the link speed or the configured limit." },
     { 0 },
 };
 
@@ -271,7 +272,7 @@ placement_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_qemu_placement = {
     .verb = API_GET,
     .path = "/nodes/{node}/qemu/{vmid}/placement",
-    .doc = "For every other node, whether the guest can go there, why not, and what it costs.",
+    .doc = "For every other node, whether the VM can migrate there, why not, and at what cost.",
     .params = placement_params,
     .returns = API_ROWS,
     .columns = placement_columns,

@@ -10,11 +10,11 @@
 
 #define QEMU_LOCK_MS 10000
 
-#define QEMU_PARAM_NODE(Type) API_PARAM(Type, node, API_NODE, .doc = "Node that the guest is on.")
+#define QEMU_PARAM_NODE(Type) API_PARAM(Type, node, API_NODE, .doc = "Node that the VM is on.")
 #define QEMU_PARAM_VMID(Type) API_PARAM(Type, vmid, API_VMID, .doc = "Guest id.")
 #define QEMU_PARAM_SKIPLOCK(Type)                                                                  \
     API_PARAM(Type, skiplock, API_BOOLEAN, .optional = true,                                       \
-              .doc = "Act in spite of `lock` (root@pam only).")
+              .doc = "Ignore `lock` (root@pam only).")
 
 /* The keys of guest/core/schema.c as parameters. */
 extern const ApiSplice qemu_keys;
@@ -87,13 +87,13 @@ void qemu_take_cdrom(GHashTable *keys, const char *cdrom);
 bool qemu_check_cdrom(const char *name, const char *value, GError **error); /* as ide2 is checked */
 #define QEMU_PARAM_CDROM(Type)                                                                     \
     API_PARAM(Type, cdrom, API_STRING, .optional = true, .check = qemu_check_cdrom,                \
-              .doc = "The same as ide2.")
+              .doc = "Alias of ide2.")
 
 /** qemu_take_smp: the old parameter `smp` (0: not given) becomes as many sockets of one core. */
 void qemu_take_smp(GHashTable *keys, int64_t smp);
 #define QEMU_PARAM_SMP(Type)                                                                       \
     API_PARAM(Type, smp, API_INTEGER, .optional = true, API_MIN(1), API_MAX(64),                   \
-              .doc = "Old: so many sockets of one core.")
+              .doc = "Deprecated: number of sockets with one core each.")
 #define QEMU_PARAM_WORKING_STORAGE                                                                 \
     API_REFUSED("import-working-storage", API_STORAGE,                                             \
                 "Leave it out: images are imported in place, and no archives are unpacked.")

@@ -93,16 +93,15 @@ monitor_run(ApiCall *call, const void *data, GError **error)
     return q_json_node_null();
 }
 
-const ApiMethod api_qm_monitor =
-    SHELL_ROW("qm_monitor", "Talk to QEMU's monitor; 'quit' leaves it.", monitor_params, API_NULL,
-              monitor_run);
+const ApiMethod api_qm_monitor = SHELL_ROW("qm_monitor", "Open QEMU's monitor; 'quit' leaves it.",
+                                           monitor_params, API_NULL, monitor_run);
 
 /* ------------------------------------------------------------------ wait, cleanup, nbdstop */
 
 static const ApiParam wait_params[] = {
     QEMU_PARAM_VMID(ShellArgs),
     API_PARAM(ShellArgs, timeout, API_INTEGER, .optional = true, API_MIN(1), API_MAX(1e6),
-              .doc = "Seconds; without: for ever."),
+              .doc = "Timeout in seconds; none by default."),
     { 0 },
 };
 
@@ -117,7 +116,7 @@ wait_run(ApiCall *call, const void *data, GError **error)
     }
     while (guest_running(args->vmid)) {
         if (args->timeout > 0 && q_clock_mono_ms() >= end_ms) {
-            q_set_error(error, Q_ERROR_TIMEOUT, "timeout: VM %u still runs", args->vmid);
+            q_set_error(error, Q_ERROR_TIMEOUT, "timeout: VM %u is still running", args->vmid);
             return NULL;
         }
         g_usleep(POLL_MS * 1000);
@@ -126,14 +125,14 @@ wait_run(ApiCall *call, const void *data, GError **error)
 }
 
 const ApiMethod api_qm_wait =
-    SHELL_ROW("qm_wait", "Wait until a guest has ended.", wait_params, API_NULL, wait_run);
+    SHELL_ROW("qm_wait", "Wait until a VM has stopped.", wait_params, API_NULL, wait_run);
 
 static const ApiParam cleanup_params[] = {
     QEMU_PARAM_VMID(ShellArgs),
     API_PARAM(ShellArgs, clean, API_BOOLEAN, API_NAME("clean-shutdown"),
-              .doc = "QEMU ended by itself."),
+              .doc = "QEMU exited cleanly."),
     API_PARAM(ShellArgs, guest, API_BOOLEAN, API_NAME("guest-requested"),
-              .doc = "The guest had powered off."),
+              .doc = "The guest requested the shutdown."),
     { 0 },
 };
 
@@ -144,7 +143,7 @@ cleanup_run(ApiCall *call, const void *data, GError **error)
     GuestCall guest;
 
     if (guest_running(args->vmid)) {
-        q_set_error(error, Q_ERROR_BUSY, "VM %u still runs", args->vmid);
+        q_set_error(error, Q_ERROR_BUSY, "VM %u is still running", args->vmid);
         return NULL;
     }
     return qemu_guest_call(call, args->vmid, &guest, error) && guest_stop(&guest, error)
@@ -153,7 +152,8 @@ cleanup_run(ApiCall *call, const void *data, GError **error)
 }
 
 const ApiMethod api_qm_cleanup = SHELL_ROW(
-    "qm_cleanup", "Remove what a guest that has ended left: done by itself within a minute.",
+    "qm_cleanup",
+    "Clean up after a VM that has stopped. This also happens automatically within a minute.",
     cleanup_params, API_NULL, cleanup_run);
 
 static const ApiParam vmid_params[] = { QEMU_PARAM_VMID(ShellArgs), { 0 } };
@@ -169,9 +169,8 @@ nbdstop_run(ApiCall *call, const void *data, GError **error)
                : NULL;
 }
 
-const ApiMethod api_qm_nbdstop =
-    SHELL_ROW("qm_nbdstop", "Stop the server of disks in a guest's QEMU.", vmid_params, API_NULL,
-              nbdstop_run);
+const ApiMethod api_qm_nbdstop = SHELL_ROW("qm_nbdstop", "Stop the NBD server of a VM's QEMU.",
+                                           vmid_params, API_NULL, nbdstop_run);
 
 /* ------------------------------------------------------------------ terminal */
 
@@ -179,9 +178,9 @@ static const ApiParam terminal_params[] = {
     QEMU_PARAM_VMID(ShellArgs),
     API_PARAM(ShellArgs, iface, API_ENUM, .optional = true,
               API_VALUES("serial0", "serial1", "serial2", "serial3"),
-              .doc = "Serial port; without: the first socket."),
+              .doc = "Serial port; the first socket by default."),
     API_PARAM(ShellArgs, escape, API_STRING, .optional = true, .def = "^O",
-              .pattern = "\\^[a-z@A-Z\\[\\\\\\]_^]|\\d+", .doc = "Character that leaves it."),
+              .pattern = "\\^[a-z@A-Z\\[\\\\\\]_^]|\\d+", .doc = "Escape character."),
     { 0 },
 };
 
@@ -279,7 +278,7 @@ terminal_run(ApiCall *call, const void *data, GError **error)
 }
 
 const ApiMethod api_qm_terminal =
-    SHELL_ROW("qm_terminal", "A guest's serial console.", terminal_params, API_NULL, terminal_run);
+    SHELL_ROW("qm_terminal", "A VM's serial console.", terminal_params, API_NULL, terminal_run);
 
 /* ------------------------------------------------------------------ the screen, as a stream */
 
@@ -294,7 +293,7 @@ screen_run(ApiCall *call, const void *data, GError **error)
 
     if (password == NULL || *password == '\0') {
         q_set_error(error, Q_ERROR_DENIED,
-                    "the variable LC_PVE_TICKET is not set: it gives the screen's password");
+                    "the variable LC_PVE_TICKET, which holds the VNC password, is not set");
         return NULL;
     }
     if (!qemu_vnc_password(args->vmid, password, error)) {
@@ -310,8 +309,8 @@ screen_run(ApiCall *call, const void *data, GError **error)
 }
 
 const ApiMethod api_qm_vncproxy =
-    SHELL_ROW("qm_vncproxy", "A guest's screen (VNC) on standard input and output.", screen_params,
-              API_NULL, screen_run);
+    SHELL_ROW("qm_vncproxy", "Proxy a VM's VNC connection to standard input and output.",
+              screen_params, API_NULL, screen_run);
 
 /* ------------------------------------------------------------------ a program in the guest */
 
@@ -322,9 +321,9 @@ static const ApiParam exec_params[] = {
     API_PARAM(ShellArgs, timeout, API_INTEGER, .optional = true, .def = "30", API_MIN(0),
               API_MAX(1e6), .doc = "Seconds to wait for it."),
     API_PARAM(ShellArgs, synchronous, API_BOOLEAN, .optional = true, .def = "1",
-              .doc = "Wait for it; 0: only start it."),
+              .doc = "Wait for the program to exit; 0: only start it."),
     API_PARAM(ShellArgs, pass_stdin, API_BOOLEAN, API_NAME("pass-stdin"), .optional = true,
-              .def = "0", .doc = "Give it our standard input, 1 MiB at most."),
+              .def = "0", .doc = "Pass standard input to the program, at most 1 MiB."),
     { 0 },
 };
 
@@ -378,7 +377,7 @@ exec_run(ApiCall *call, const void *data, GError **error)
     int64_t end_ms = q_clock_mono_ms() + args->timeout * 1000;
 
     if (args->words == NULL || args->words[0] == NULL) {
-        q_set_error(error, Q_ERROR_INVALID, "say which program: qm guest exec %u -- uname -a",
+        q_set_error(error, Q_ERROR_INVALID, "specify a program: qm guest exec %u -- uname -a",
                     args->vmid);
         return NULL;
     }
@@ -404,15 +403,15 @@ exec_run(ApiCall *call, const void *data, GError **error)
 }
 
 const ApiMethod api_qm_guest_exec =
-    SHELL_ROW("qm_guest_exec", "Run a program in a guest.", exec_params, API_OBJECT, exec_run);
+    SHELL_ROW("qm_guest_exec", "Run a program in a VM.", exec_params, API_OBJECT, exec_run);
 
 /* ------------------------------------------------------------------ a password in the guest */
 
 static const ApiParam passwd_params[] = {
     QEMU_PARAM_VMID(ShellArgs),
-    API_PARAM(ShellArgs, username, API_STRING, .doc = "User in the guest."),
+    API_PARAM(ShellArgs, username, API_STRING, .doc = "User in the VM."),
     API_PARAM(ShellArgs, crypted, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "What is typed is a hash."),
+              .doc = "The password is a crypt(3) hash."),
     { 0 },
 };
 
@@ -431,7 +430,7 @@ passwd_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     if (strcmp(password, again) != 0) {
-        q_set_error(error, Q_ERROR_INVALID, "the two passwords differ");
+        q_set_error(error, Q_ERROR_INVALID, "the passwords do not match");
         return NULL;
     }
     json_object_set_string_member(parameters, "username", args->username);
@@ -441,8 +440,8 @@ passwd_run(ApiCall *call, const void *data, GError **error)
     return done != NULL ? q_json_node_null() : NULL;
 }
 
-const ApiMethod api_qm_guest_passwd = SHELL_ROW(
-    "qm_guest_passwd", "Set a user's password in a guest.", passwd_params, API_NULL, passwd_run);
+const ApiMethod api_qm_guest_passwd = SHELL_ROW("qm_guest_passwd", "Set a user's password in a VM.",
+                                                passwd_params, API_NULL, passwd_run);
 
 const ApiMethod *const api_qemu_shell_methods[] = {
     &api_qm_monitor,    &api_qm_wait,         &api_qm_cleanup,

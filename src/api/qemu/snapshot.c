@@ -25,7 +25,8 @@ typedef struct {
     API_PARAM(SnapshotArgs, snapname, API_STRING, .max_length = 40, .format = "pve-configid",      \
               .doc = "Name of the snapshot.")
 #define PARAM_DESCRIPTION                                                                          \
-    API_PARAM(SnapshotArgs, description, API_STRING, .optional = true, .doc = "Text for people.")
+    API_PARAM(SnapshotArgs, description, API_STRING, .optional = true,                             \
+              .doc = "Free-form description.")
 
 /* ------------------------------------------------------------------ list */
 
@@ -34,11 +35,11 @@ static const ApiParam list_params[] = { QEMU_PARAM_NODE(SnapshotArgs),
                                         { 0 } };
 
 static const ApiColumn list_columns[] = {
-    { "name", API_STRING, .doc = "Name; `current` is the present state." },
-    { "description", API_STRING, .optional = true, .doc = "Text for people." },
+    { "name", API_STRING, .doc = "Name; `current` is the current state." },
+    { "description", API_STRING, .optional = true, .doc = "Free-form description." },
     { "snaptime", API_INTEGER, .optional = true, .doc = "When.", .renderer = "timestamp" },
     { "vmstate", API_INTEGER, .optional = true, .doc = "1: with memory." },
-    { "parent", API_STRING, .optional = true, .doc = "Snapshot that it comes from." },
+    { "parent", API_STRING, .optional = true, .doc = "Parent snapshot." },
     { 0 },
 };
 
@@ -95,7 +96,7 @@ list_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_qemu_snapshots = {
     .verb = API_GET,
     .path = SNAPSHOT,
-    .doc = "Snapshots of a guest.",
+    .doc = "Snapshots of a VM.",
     .params = list_params,
     .returns = API_ROWS,
     .columns = list_columns,
@@ -112,7 +113,8 @@ static const ApiParam take_params[] = {
     QEMU_PARAM_VMID(SnapshotArgs),
     PARAM_NAME,
     PARAM_DESCRIPTION,
-    API_PARAM(SnapshotArgs, vmstate, API_BOOLEAN, .optional = true, .doc = "With memory."),
+    API_PARAM(SnapshotArgs, vmstate, API_BOOLEAN, .optional = true,
+              .doc = "Include the VM's memory."),
     { 0 },
 };
 
@@ -156,7 +158,7 @@ take_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_qemu_snapshot = {
     .verb = API_POST,
     .path = SNAPSHOT,
-    .doc = "Take a snapshot of a guest.",
+    .doc = "Take a snapshot of a VM.",
     .params = take_params,
     .returns = API_UPID,
     .task = "qmsnapshot",
@@ -196,7 +198,8 @@ static const ApiParam delete_params[] = {
     QEMU_PARAM_VMID(SnapshotArgs),
     PARAM_NAME,
     API_PARAM(SnapshotArgs, force, API_BOOLEAN, .optional = true,
-              .doc = "Out of the configuration also if a disk's snapshot cannot be removed."),
+              .doc =
+                  "Remove it from the configuration even if a disk's snapshot cannot be removed."),
     { 0 },
 };
 
@@ -235,7 +238,7 @@ static const ApiParam rollback_params[] = {
     QEMU_PARAM_VMID(SnapshotArgs),
     PARAM_NAME,
     API_PARAM(SnapshotArgs, start, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "Start the guest afterwards; one with memory runs on in any case."),
+              .doc = "Start the VM afterwards. A snapshot with memory always resumes."),
     { 0 },
 };
 
@@ -257,7 +260,7 @@ rollback_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_qemu_rollback = {
     .verb = API_POST,
     .path = SNAPSHOT "/{snapname}/rollback",
-    .doc = "Take a guest back to a snapshot; what it has written since is lost.",
+    .doc = "Roll a VM back to a snapshot. Everything written since then is lost.",
     .params = rollback_params,
     .returns = API_UPID,
     .task = "qmrollback",
@@ -310,7 +313,7 @@ config_run(ApiCall *call, const void *data, GError **error)
 static const ApiMethod snapshot_config = {
     .verb = API_GET,
     .path = SNAPSHOT "/{snapname}/config",
-    .doc = "Configuration of a guest as it was.",
+    .doc = "Configuration of a VM in a snapshot.",
     .params = one_params,
     .returns = API_OBJECT,
     .access = "any(/vms/{vmid}, VM.Snapshot, VM.Snapshot.Rollback, VM.Audit)",

@@ -24,8 +24,8 @@ accept_run(ApiCall *call, const void *data, GError **error)
 
 const ApiMethod api_replication_accept_copy = {
     .name = "pvesr_accept_copy",
-    .doc = "Let a guest start from the disks on this node as they are, although they may be of "
-           "different times.",
+    .doc = "Allow a VM to start from the disks on this node, although they may come from different "
+           "replication runs.",
     .params = accept_params,
     .access = "root",
     .as_root = true,

@@ -11,7 +11,7 @@ typedef struct {
 
 #define PARAM_NAME                                                                                 \
     API_PARAM(DivergedArgs, name, API_STRING, .pattern = "diverged-[0-9]+-[0-9]+",                 \
-              .doc = "As `diverged list` names it.")
+              .doc = "Name of the set, as `diverged list` shows it.")
 
 static JsonNode *
 list_run(ApiCall *call, const void *data, GError **error)
@@ -23,8 +23,7 @@ static const ApiColumn list_columns[] = {
     { "name", API_STRING, .doc = "Name of the set." },
     { "vmid", API_INTEGER, .doc = "Guest." },
     { "time", API_INTEGER, .renderer = "timestamp", .doc = "When it was set aside." },
-    { "volumes", API_ANY,
-      .doc = "Volumes: what each was called, which one keeps it now, and its size." },
+    { "volumes", API_ANY, .doc = "Volumes: original name, current name and size." },
     { 0 },
 };
 
@@ -40,7 +39,7 @@ const ApiMethod api_replication_diverged = {
 
 static const ApiParam export_params[] = {
     PARAM_NAME,
-    API_PARAM(DivergedArgs, directory, API_STRING, .doc = "Folder that gets the images."),
+    API_PARAM(DivergedArgs, directory, API_STRING, .doc = "Directory to write the images to."),
     { 0 },
 };
 
@@ -58,7 +57,7 @@ export_run(ApiCall *call, const void *data, GError **error)
 
 const ApiMethod api_replication_diverged_export = {
     .name = "pvesr_diverged_export",
-    .doc = "Copy a set of diverged disks into a folder.",
+    .doc = "Copy a set of diverged disks into a directory.",
     .params = export_params,
     .access = "root",
     .as_root = true,
@@ -79,7 +78,7 @@ discard_run(ApiCall *call, const void *data, GError **error)
 
 const ApiMethod api_replication_diverged_discard = {
     .name = "pvesr_diverged_discard",
-    .doc = "Delete a set of diverged disks for good.",
+    .doc = "Permanently delete a set of diverged disks.",
     .params = discard_params,
     .access = "root",
     .as_root = true,

@@ -19,7 +19,7 @@ typedef struct {
     int64_t start, limit;
 } NodeArgs;
 
-#define PARAM_NODE API_PARAM(NodeArgs, node, API_NODE, .doc = "Node that has the guest.")
+#define PARAM_NODE API_PARAM(NodeArgs, node, API_NODE, .doc = "Node that has the VM.")
 #define PARAM_ID                                                                                   \
     API_PARAM(NodeArgs, id, API_TEXT, .format = "pve-replication-job-id", .doc = "Job.")
 
@@ -165,41 +165,43 @@ status_run(ApiCall *call, const void *data, GError **error)
 
 static const ApiParam status_params[] = {
     PARAM_NODE,
-    API_PARAM(NodeArgs, guest, API_VMID, .optional = true, .doc = "Of this guest alone."),
+    API_PARAM(NodeArgs, guest, API_VMID, .optional = true, .doc = "Only jobs of this VM."),
     { 0 },
 };
 
 #define STATUS_COLUMNS                                                                             \
     { "id", API_STRING, .doc = "Job." }, { "guest", API_INTEGER, .doc = "Guest id." },             \
-        { "target", API_STRING, .doc = "Node that gets the copy." },                               \
+        { "target", API_STRING, .doc = "Target node." },                                           \
         { "state", API_STRING, .doc = "ok, syncing, error, pending." },                            \
         { "last_sync", API_INTEGER, .renderer = "timestamp",                                       \
-          .doc = "Start of the last good run; the copy is as the guest was then." },               \
+          .doc =                                                                                   \
+              "Start of the last successful run; the replica has the VM's data of that time." },   \
         { "last_try", API_INTEGER, .renderer = "timestamp", .doc = "Start of the last run." },     \
         { "next_sync", API_INTEGER, .renderer = "timestamp",                                       \
           .doc = "Next run; 1: as soon as possible, 0: none, or when the target is back." },       \
-        { "duration", API_NUMBER, .optional = true, .doc = "Of the last good run, in s." },        \
+        { "duration", API_NUMBER, .optional = true,                                                \
+          .doc = "Duration of the last successful run, in seconds." },                             \
         { "age", API_INTEGER, .optional = true, .renderer = "duration",                            \
-          .doc = "Of the copy, in s: so much would be lost." },                                    \
+          .doc = "Age of the replica in seconds: the writes that a failover would lose." },        \
         { "lag", API_INTEGER, .optional = true, .renderer = "bytes",                               \
-          .doc = "What the guest has changed since, if that is known." },                          \
+          .doc = "Bytes that the VM has changed since, if known." },                               \
         { "max_loss", API_INTEGER, .renderer = "duration",                                         \
-          .doc = "Age at which the copy is late, in s." },                                         \
+          .doc = "Age at which the replica counts as late, in seconds." },                         \
         { "sent", API_INTEGER, .optional = true, .renderer = "bytes",                              \
-          .doc = "By the last good run." },                                                        \
+          .doc = "Bytes sent by the last successful run." },                                       \
         { "changed", API_INTEGER, .optional = true, .renderer = "bytes",                           \
-          .doc = "What the guest had changed since the run before." },                             \
+          .doc = "Bytes that the VM had changed since the run before." },                          \
         { "frozen", API_INTEGER, .optional = true,                                                 \
-          .doc = "The guest stood still for it, in ms." },                                         \
+          .doc = "Milliseconds that the VM was paused for the run." },                             \
         { "quiesced", API_BOOLEAN, .optional = true,                                               \
-          .doc = "Its agent had frozen its file systems for it." },                                \
+          .doc = "The guest agent froze the file systems for the run." },                          \
         { "method", API_STRING, .optional = true,                                                  \
           .doc = "increment, compare, full or unchanged." },                                       \
-        { "seq", API_INTEGER, .doc = "Number of the newest copy." },                               \
-        { "fail_count", API_INTEGER, .doc = "Runs that failed since the last good one." },         \
+        { "seq", API_INTEGER, .doc = "Sequence number of the newest replica." },                   \
+        { "fail_count", API_INTEGER, .doc = "Runs that failed since the last successful one." },   \
         { "error", API_STRING, .optional = true, .doc = "Why the last run failed." },              \
-        { "progress", API_STRING, .optional = true, .doc = "Of a run that takes a while." },       \
-        { "pid", API_INTEGER, .optional = true, .doc = "Of the run under way." },                  \
+        { "progress", API_STRING, .optional = true, .doc = "Progress of a long run." },            \
+        { "pid", API_INTEGER, .optional = true, .doc = "Process ID of the current run." },         \
     {                                                                                              \
         0                                                                                          \
     }
@@ -209,7 +211,7 @@ static const ApiColumn status_columns[] = { STATUS_COLUMNS };
 const ApiMethod api_replication_status = {
     .verb = API_GET,
     .path = "/nodes/{node}/replication",
-    .doc = "How the replication of the guests on a node is doing.",
+    .doc = "Status of the replication jobs on a node.",
     .params = status_params,
     .returns = API_ROWS,
     .columns = status_columns,
@@ -250,7 +252,7 @@ job_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_replication_job = {
     .verb = API_GET,
     .path = "/nodes/{node}/replication/{id}",
-    .doc = "What there is to know about a job.",
+    .doc = "Directory index of a replication job.",
     .params = job_params,
     .returns = API_ROWS,
     .access = "all",
@@ -275,7 +277,7 @@ job_status_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_replication_job_status = {
     .verb = API_GET,
     .path = "/nodes/{node}/replication/{id}/status",
-    .doc = "How a job is doing.",
+    .doc = "Status of a replication job.",
     .params = job_params,
     .returns = API_OBJECT,
     .columns = status_columns,
@@ -333,9 +335,9 @@ static const ApiParam log_params[] = {
     PARAM_NODE,
     PARAM_ID,
     API_PARAM(NodeArgs, start, API_INTEGER, .optional = true, API_MIN(0),
-              .doc = "Leave out so many lines."),
+              .doc = "Number of lines to skip."),
     API_PARAM(NodeArgs, limit, API_INTEGER, .optional = true, API_MIN(0),
-              .doc = "At most so many lines; 50 if not given."),
+              .doc = "Maximum number of lines; 50 by default."),
     { 0 },
 };
 
@@ -384,7 +386,7 @@ now_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_replication_schedule_now = {
     .verb = API_POST,
     .path = "/nodes/{node}/replication/{id}/schedule_now",
-    .doc = "Run a job as soon as possible, whatever its schedule says.",
+    .doc = "Run a job as soon as possible, regardless of its schedule.",
     .params = job_params,
     .returns = API_STRING,
     .access = "all+",

@@ -39,7 +39,7 @@ check_id(const char *name, const char *value, GError **error)
 
     return id != NULL
            || q_set_error(error, Q_ERROR_INVALID,
-                          "'%s' is no replication job; expected VMID-NUMBER, like 100-0", value);
+                          "'%s' is not a replication job; expected VMID-NUMBER, like 100-0", value);
 }
 
 static bool
@@ -62,20 +62,20 @@ check_schedule(const char *name, const char *value, GError **error)
 
 #define PARAM_ID                                                                                   \
     API_PARAM(JobArgs, id, API_TEXT, .format = "pve-replication-job-id", .check = check_id,        \
-              .doc = "Job: the guest's id, '-', and a number.")
+              .doc = "Job ID: the VM ID, '-', and a number.")
 #define PARAMS_SETTINGS                                                                            \
     API_PARAM(JobArgs, schedule, API_TEXT, .optional = true, .def = REPLICATION_SCHEDULE,          \
               .max_length = 128, .format = "pve-calendar-event", .check = check_schedule,          \
-              .doc = "When: a calendar event, like '*/15' or '*:*:0/10' (every 10 s)."),           \
+              .doc = "Schedule: a calendar event, such as '*/15' or '*:*:0/10' (every 10 s)."),    \
         API_PARAM(JobArgs, rate, API_NUMBER, .optional = true, API_MIN(1),                         \
-                  .doc = "At most so many megabytes (10^6) a second."),                            \
+                  .doc = "Rate limit in megabytes (10^6) per second."),                            \
         API_PARAM(JobArgs, comment, API_STRING, .optional = true, .max_length = 4096,              \
                   .doc = "For people."),                                                           \
-        API_PARAM(JobArgs, disable, API_BOOLEAN, .optional = true, .doc = "It does not run."),     \
+        API_PARAM(JobArgs, disable, API_BOOLEAN, .optional = true, .doc = "The job is disabled."), \
         API_PARAM(JobArgs, source, API_NODE, .optional = true,                                     \
-                  .doc = "Where the guest was; set by itself."),                                   \
+                  .doc = "Source node; set automatically."),                                       \
         API_PARAM(JobArgs, remove_job, API_ENUM, .optional = true, API_VALUES("local", "full"),    \
-                  .doc = "The job is to go: with its copy (full), or without (local).")
+                  .doc = "Mark the job for removal: with its replica (full), or without (local).")
 
 static uint32_t
 guest_of(const char *id)
@@ -179,12 +179,12 @@ static const ApiColumn job_columns[] = {
     { "id", API_STRING, .doc = "Job." },
     { "type", API_STRING, .doc = "Always local: between nodes of this cluster." },
     { "guest", API_INTEGER, .doc = "Guest id." },
-    { "jobnum", API_INTEGER, .doc = "Number of the job among those of the guest." },
-    { "target", API_STRING, .optional = true, .doc = "Node that gets the copy." },
+    { "jobnum", API_INTEGER, .doc = "Number of the job among those of the VM." },
+    { "target", API_STRING, .optional = true, .doc = "Target node." },
     { "schedule", API_STRING, .optional = true, .doc = "Calendar event; */15 if not given." },
     { "rate", API_NUMBER, .optional = true, .doc = "Limit in MB/s." },
-    { "source", API_STRING, .optional = true, .doc = "Node that had the guest last." },
-    { "disable", API_BOOLEAN, .optional = true, .doc = "It does not run." },
+    { "source", API_STRING, .optional = true, .doc = "Node that had the VM last." },
+    { "disable", API_BOOLEAN, .optional = true, .doc = "The job is disabled." },
     { "remove_job", API_STRING, .optional = true, .doc = "It is being removed." },
     { "comment", API_STRING, .optional = true, .doc = "For people." },
     { 0 },
@@ -275,14 +275,14 @@ check_volumes(ApiCall *call, CfsClient *cfs, const char *node, const char *targe
             return false;
         }
         if (!storage_available_on(set, storage, target, error)) {
-            return q_prefix_error(error, "volume '%s' cannot be copied: ", volid);
+            return q_prefix_error(error, "volume '%s' cannot be replicated: ", volid);
         }
     }
     return volumes->len > 0
-           || q_set_error(error, Q_ERROR_INVALID,
-                          "No replicatable volumes found: the disks of guest %u are shared, or "
-                          "it has none",
-                          vmid);
+           || q_set_error(
+               error, Q_ERROR_INVALID,
+               "No replicatable volumes found: the disks of VM %u are shared, or it has none",
+               vmid);
 }
 
 /* One job for each guest and target. */
@@ -296,13 +296,13 @@ check_target(ApiCall *call, CfsClient *cfs, const HaSections *jobs, const char *
         return false;
     }
     if (strcmp(target, node) == 0) {
-        return api_blame(error, "target", "guest %u is on node '%s' itself", vmid, node);
+        return api_blame(error, "target", "VM %u is on node '%s' itself", vmid, node);
     }
     for (guint i = 0; i < present->len; i++) {
         const ReplicationJob *job = present->pdata[i];
         if (job->vmid == vmid && strcmp(job->target, target) == 0) {
-            return api_blame(error, "target", "job '%s' copies guest %u there already", job->id,
-                             vmid);
+            return api_blame(error, "target", "job '%s' already replicates VM %u to that node",
+                             job->id, vmid);
         }
     }
     return true;
@@ -322,19 +322,20 @@ add_job(ApiCall *call, CfsClient *cfs, const JobArgs *args, GError **error)
         return false;
     }
     if (node == NULL) {
-        return api_blame(error, "id", "there is no guest %u", vmid);
+        return api_blame(error, "id", "there is no VM %u", vmid);
     }
     if (number == REPLICATION_MOVING) {
-        return api_blame(error, "id", "number %u is for migrations: take another", number);
+        return api_blame(error, "id", "job number %u is reserved for migrations: choose another",
+                         number);
     }
     if (args->target == NULL) {
         return api_blame(error, "target", "property is missing and it is not optional");
     }
     if (args->source != NULL && strcmp(args->source, node) != 0) {
-        return api_blame(error, "source", "guest %u is on node '%s'", vmid, node);
+        return api_blame(error, "source", "VM %u is on node '%s'", vmid, node);
     }
     if (q_section_config_find(jobs->config, id) != NULL) {
-        return api_blame(error, "id", "job '%s' exists already", id);
+        return api_blame(error, "id", "job '%s' already exists", id);
     }
     if (!check_target(call, cfs, jobs, node, args->target, vmid, error)
         || !check_volumes(call, cfs, node, args->target, vmid, error)) {
@@ -370,7 +371,7 @@ static const ApiParam create_params[] = {
     PARAM_ID,
     API_PARAM(JobArgs, type, API_ENUM, API_VALUES("local"),
               .doc = "Between nodes of this cluster."),
-    API_PARAM(JobArgs, target, API_NODE, .optional = true, .doc = "Node that gets the copy."),
+    API_PARAM(JobArgs, target, API_NODE, .optional = true, .doc = "Target node."),
     PARAMS_SETTINGS,
     { 0 },
 };
@@ -378,7 +379,7 @@ static const ApiParam create_params[] = {
 const ApiMethod api_replication_create = {
     .verb = API_POST,
     .path = "/cluster/replication",
-    .doc = "Copy a guest's disks to another node from time to time.",
+    .doc = "Create a job that replicates a VM's disks to another node.",
     .params = create_params,
     .access = "all+",
     .as_root = true,
@@ -391,9 +392,9 @@ static const ApiParam update_params[] = {
     PARAM_ID,
     PARAMS_SETTINGS,
     API_PARAM(JobArgs, delete, API_LIST, .optional = true, .max_length = 4096,
-              .doc = "Settings to take away."),
+              .doc = "Settings to delete."),
     API_PARAM(JobArgs, digest, API_DIGEST, .optional = true, .max_length = 64,
-              .doc = "Refuse if the file is not as it was read."),
+              .doc = "Refuse the change if the file has a different digest."),
     { 0 },
 };
 
@@ -431,9 +432,9 @@ const ApiMethod api_replication_update = {
 static const ApiParam delete_params[] = {
     PARAM_ID,
     API_PARAM(JobArgs, keep, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "The copy stays on the target."),
+              .doc = "Keep the replica on the target."),
     API_PARAM(JobArgs, force, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "Forget the job at once, without cleaning up."),
+              .doc = "Delete the job immediately, without cleaning up."),
     { 0 },
 };
 
@@ -471,7 +472,7 @@ delete_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_replication_delete = {
     .verb = API_DELETE,
     .path = "/cluster/replication/{id}",
-    .doc = "Remove a replication job and, a little later, its copy.",
+    .doc = "Mark a replication job and its replica for removal.",
     .params = delete_params,
     .access = "all+",
     .as_root = true,

@@ -18,7 +18,7 @@ typedef struct {
 
 static const ApiParam run_params[] = {
     API_PARAM(RunArgs, id, API_TEXT, .optional = true, .format = "pve-replication-job-id",
-              .doc = "Job; it runs whatever its schedule says. Without it: all that are due."),
+              .doc = "Job to run, regardless of its schedule. By default, all jobs that are due."),
     API_PARAM(RunArgs, verbose, API_BOOLEAN, .optional = true, .def = "0", .doc = "Print its log."),
     API_PARAM(RunArgs, mail, API_BOOLEAN, .optional = true, .def = "0",
               .doc = "Send a notification for each job that fails; not with a single job."),
@@ -116,7 +116,7 @@ run_run(ApiCall *call, const void *data, GError **error)
 
 const ApiMethod api_replication_run = {
     .name = "pvesr_run",
-    .doc = "Copy a guest's disks now.",
+    .doc = "Run replication jobs now.",
     .params = run_params,
     .access = "root",
     .as_root = true,

@@ -23,7 +23,7 @@ static const ApiParam mark_params[] = {
     API_PARAM(MarkArgs, volume, API_STRING, .doc = "Backup, STORAGE:backup/FILE."),
     API_PARAM(MarkArgs, notes, API_STRING, .optional = true, .doc = "Text; empty removes it."),
     API_PARAM(MarkArgs, protected, API_BOOLEAN, .optional = true,
-              .doc = "Refuse to delete it, also by pruning."),
+              .doc = "Protect it from deletion and pruning."),
     { 0 },
 };
 
@@ -33,7 +33,7 @@ mark_run(ApiCall *call, const void *data, GError **error)
     const MarkArgs *args = data;
 
     if (args->notes == NULL && !api_given(call, "protected")) {
-        api_blame(error, "notes", "nothing is to be changed: give notes or protected");
+        api_blame(error, "notes", "nothing to change: specify notes or protected");
         return NULL;
     }
     CfsClient *cfs = api_cfs(call, error);
@@ -76,17 +76,18 @@ static const ApiParam prune_params[] = {
     API_PARAM(PruneArgs, node, API_NODE, .doc = "Node that is asked."),
     API_PARAM(PruneArgs, storage, API_STORAGE, .doc = "Storage."),
     API_PARAM(PruneArgs, prune_backups, API_STRING, .optional = true, API_NAME("prune-backups"),
-              .doc = "keep-last=N,keep-daily=N,…; else what the storage says."),
+              .doc = "keep-last=N,keep-daily=N,…; the storage's setting by default."),
     API_PARAM(PruneArgs, type, API_ENUM, .optional = true, API_VALUES("qemu", "lxc"),
-              .doc = "Only backups of these."),
-    API_PARAM(PruneArgs, vmid, API_VMID, .optional = true, .doc = "Only this guest's."),
+              .doc = "Only backups of this type."),
+    API_PARAM(PruneArgs, vmid, API_VMID, .optional = true, .doc = "Only this VM's."),
     { 0 },
 };
 
 static const ApiColumn prune_columns[] = {
     { "volid", API_STRING, .doc = "Backup.", .title = "Backup" },
-    { "ctime", API_INTEGER, .doc = "Made at.", .renderer = "timestamp" },
-    { "mark", API_STRING, .doc = "keep, remove, protected, or renamed: not named by a backup." },
+    { "ctime", API_INTEGER, .doc = "Creation time.", .renderer = "timestamp" },
+    { "mark", API_STRING,
+      .doc = "keep, remove, protected, or renamed (it does not have a standard name)." },
     { "type", API_STRING, .doc = "qemu, lxc, or unknown." },
     { "vmid", API_INTEGER, .optional = true, .doc = "Guest." },
     { 0 },
@@ -252,8 +253,8 @@ static const ApiParam command_params[] = {
     KEEP(keep_monthly, "keep-monthly", "Keep one of each of the last N months."),
     KEEP(keep_yearly, "keep-yearly", "Keep one of each of the last N years."),
     API_PARAM(PruneCommandArgs, type, API_ENUM, .optional = true, API_VALUES("qemu", "lxc"),
-              .doc = "Only backups of these."),
-    API_PARAM(PruneCommandArgs, vmid, API_VMID, .optional = true, .doc = "Only this guest's."),
+              .doc = "Only backups of this type."),
+    API_PARAM(PruneCommandArgs, vmid, API_VMID, .optional = true, .doc = "Only this VM's."),
     { 0 },
 };
 

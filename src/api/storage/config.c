@@ -122,7 +122,7 @@ static const ApiParam index_params[] = {
 static const ApiColumn index_columns[] = {
     { "storage", API_STRING, .doc = "Storage." },
     { "type", API_STRING, .doc = "Type." },
-    { "content", API_STRING, .optional = true, .doc = "What may be kept there." },
+    { "content", API_STRING, .optional = true, .doc = "Allowed content types." },
     { 0 },
 };
 
@@ -330,7 +330,7 @@ try_storage(ApiCall *call, CfsClient *cfs, const ConfigArgs *args, GError **erro
 
     if (storage == NULL) {
         if (refused != NULL && refused->code == Q_ERROR_UNSUPPORTED) {
-            api_warn(call, "%s: it is kept, but cannot be used", refused->message);
+            api_warn(call, "%s: the definition is kept, but cannot be used", refused->message);
         }
         return set != NULL; /* disabled, or for other nodes, or not ours to try */
     }
@@ -384,7 +384,7 @@ static const ApiParam update_params[] = {
     API_PARAM(ConfigArgs, delete, API_LIST, .optional = true, .max_length = 4096,
               .doc = "Keys to remove."),
     API_PARAM(ConfigArgs, digest, API_DIGEST, .optional = true, .max_length = 64,
-              .doc = "Refuse if the file is not as it was read."),
+              .doc = "Refuse the change if the file has a different digest."),
     { 0 },
 };
 
@@ -444,7 +444,7 @@ warn_of_guests(ApiCall *call, CfsClient *cfs, const char *storage)
         }
     }
     if (named->len > 0) {
-        api_warn(call, "guests that name '%s' cannot start until it is defined again: %s", storage,
+        api_warn(call, "VMs that use '%s' cannot start until it is defined again: %s", storage,
                  named->str);
     }
 }

@@ -28,33 +28,33 @@ static const ApiParam status_params[] = {
     API_PARAM(StatusArgs, content, API_STRING, .optional = true,
               .format = "pve-storage-content-list", .doc = "Only storages for these contents."),
     API_PARAM(StatusArgs, enabled, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "Only those in use."),
+              .doc = "Only enabled storages."),
     API_PARAM(StatusArgs, target, API_NODE, .optional = true,
-              .doc = "Only those that this node has too."),
+              .doc = "Only storages that this target node has too."),
     API_PARAM(StatusArgs, format, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "With the formats of their images."),
+              .doc = "Include the supported image formats."),
     { 0 },
 };
 
 static const ApiColumn status_columns[] = {
     { "storage", API_STRING, .doc = "Storage.", .title = "Name" },
     { "type", API_STRING, .doc = "Type." },
-    { "content", API_STRING, .doc = "What may be kept there." },
-    { "active", API_BOOLEAN, .optional = true, .doc = "Usable here and now." },
-    { "why", API_STRING, .optional = true, .doc = "Not usable: the reason." },
-    { "since", API_INTEGER, .optional = true, .doc = "Not usable: since when.",
+    { "content", API_STRING, .doc = "Allowed content types." },
+    { "active", API_BOOLEAN, .optional = true, .doc = "The storage is active on this node." },
+    { "why", API_STRING, .optional = true, .doc = "Why it is not active." },
+    { "since", API_INTEGER, .optional = true, .doc = "Since when it is not active.",
       .renderer = "timestamp" },
-    { "enabled", API_BOOLEAN, .optional = true, .doc = "Not disabled." },
-    { "shared", API_BOOLEAN, .optional = true, .doc = "The same on all nodes." },
+    { "enabled", API_BOOLEAN, .optional = true, .doc = "The storage is enabled." },
+    { "shared", API_BOOLEAN, .optional = true, .doc = "The storage is shared by all nodes." },
     { "total", API_INTEGER, .optional = true, .doc = "Size.", .renderer = "bytes" },
-    { "used", API_INTEGER, .optional = true, .doc = "In use.", .renderer = "bytes" },
+    { "used", API_INTEGER, .optional = true, .doc = "Bytes in use.", .renderer = "bytes" },
     { "avail", API_INTEGER, .optional = true, .doc = "Free.", .renderer = "bytes" },
-    { "used_fraction", API_NUMBER, .optional = true, .doc = "Part in use.",
+    { "used_fraction", API_NUMBER, .optional = true, .doc = "Fraction in use.",
       .renderer = "fraction_as_percentage" },
     { "formats", API_OBJECT, .optional = true,
       .doc = "Formats of images: `default`, `supported`." },
     { "select_existing", API_BOOLEAN, .optional = true,
-      .doc = "Images are made on the server; here one is chosen." },
+      .doc = "Images are created on the server, and only selected here." },
     { 0 },
 };
 
@@ -244,7 +244,7 @@ static const ApiParam content_params[] = {
     API_PARAM(ContentArgs, storage, API_STORAGE, .doc = "Storage."),
     API_PARAM(ContentArgs, content, API_STRING, .optional = true, .format = "pve-storage-content",
               .doc = "Only this content."),
-    API_PARAM(ContentArgs, vmid, API_VMID, .optional = true, .doc = "Only this guest's."),
+    API_PARAM(ContentArgs, vmid, API_VMID, .optional = true, .doc = "Only this VM's."),
     { 0 },
 };
 
@@ -255,9 +255,9 @@ static const ApiColumn content_columns[] = {
     { "size", API_INTEGER, .doc = "Bytes.", .title = "Size", .renderer = "bytes" },
     { "vmid", API_INTEGER, .optional = true, .doc = "Owner.", .title = "VMID" },
     { "used", API_INTEGER, .optional = true, .doc = "Bytes on the storage.", .renderer = "bytes" },
-    { "ctime", API_INTEGER, .optional = true, .doc = "Made at.", .renderer = "timestamp" },
+    { "ctime", API_INTEGER, .optional = true, .doc = "Creation time.", .renderer = "timestamp" },
     { "parent", API_STRING, .optional = true, .doc = "Image that it is based on." },
-    { "notes", API_STRING, .optional = true, .doc = "Text that stands beside a backup." },
+    { "notes", API_STRING, .optional = true, .doc = "Notes of a backup." },
     { "protected", API_BOOLEAN, .optional = true, .doc = "It cannot be deleted." },
     { 0 },
 };
@@ -359,7 +359,7 @@ typedef struct {
 } AllocArgs;
 
 static const ApiParam alloc_params[] = {
-    API_PARAM(AllocArgs, node, API_NODE, .doc = "Node on which it is made."),
+    API_PARAM(AllocArgs, node, API_NODE, .doc = "Node on which to create it."),
     API_PARAM(AllocArgs, storage, API_STORAGE, .doc = "Storage."),
     API_PARAM(AllocArgs, vmid, API_VMID, .doc = "Owner."),
     API_PARAM(AllocArgs, filename, API_STRING, .doc = "Name; empty: the next free one."),
@@ -410,7 +410,7 @@ alloc_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     if (!parse_alloc_size(args->size, g_strcmp0(format, "subvol") == 0, &bytes)) {
-        api_blame(error, "size", "'%s' is no size that a volume can have", args->size);
+        api_blame(error, "size", "'%s' is not a valid volume size", args->size);
         return NULL;
     }
     g_autofree char *volid =
@@ -421,7 +421,7 @@ alloc_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_storage_alloc = {
     .verb = API_POST,
     .path = "/nodes/{node}/storage/{storage}/content",
-    .doc = "Make an empty disk image.",
+    .doc = "Create an empty disk image.",
     .params = alloc_params,
     .returns = API_STRING,
     .access = "perm(/storage/{storage}, Datastore.AllocateSpace)",
@@ -512,19 +512,19 @@ volume_run(ApiCall *call, const void *data, GError **error)
 }
 
 static const ApiColumn volume_columns[] = {
-    { "path", API_STRING, .doc = "Where it is on the node." },
-    { "size", API_INTEGER, .renderer = "bytes", .doc = "As the guest sees it." },
-    { "used", API_INTEGER, .renderer = "bytes", .doc = "Room that it takes." },
+    { "path", API_STRING, .doc = "Path on the node." },
+    { "size", API_INTEGER, .renderer = "bytes", .doc = "Virtual size in bytes." },
+    { "used", API_INTEGER, .renderer = "bytes", .doc = "Bytes used on the storage." },
     { "format", API_STRING, .doc = "Image format." },
-    { "notes", API_STRING, .optional = true, .doc = "Text for people." },
-    { "protected", API_BOOLEAN, .optional = true, .doc = "Is not deleted." },
+    { "notes", API_STRING, .optional = true, .doc = "Free-form description." },
+    { "protected", API_BOOLEAN, .optional = true, .doc = "Protected from deletion." },
     { 0 },
 };
 
 const ApiMethod api_storage_volume = {
     .verb = API_GET,
     .path = "/nodes/{node}/storage/{storage}/content/{volume}",
-    .doc = "What is known of a volume.",
+    .doc = "Attributes of a volume.",
     .params = volume_params,
     .returns = API_OBJECT,
     .columns = volume_columns,
@@ -653,7 +653,7 @@ path_run(ApiCall *call, const void *data, GError **error)
 
 const ApiMethod api_storage_path = {
     .name = "pvesm_path",
-    .doc = "Where QEMU opens a volume.",
+    .doc = "Print the path of a volume.",
     .params = path_params,
     .returns = API_STRING,
     .access = "root",

@@ -28,14 +28,14 @@ static const ApiParam index_params[] = {
 };
 
 static const ApiColumn parts_columns[] = {
-    { "subdir", API_STRING, .doc = "What can be asked of it." },
+    { "subdir", API_STRING, .doc = "Subdirectory name." },
     { 0 },
 };
 
 const ApiMethod api_storage_parts = {
     .verb = API_GET,
     .path = "/nodes/{node}/storage/{storage}",
-    .doc = "What can be asked of a storage.",
+    .doc = "Directory index of a storage.",
     .params = index_params,
     .returns = API_ROWS,
     .columns = parts_columns,
@@ -133,7 +133,7 @@ make_target(StorageSet *set, CfsClient *cfs, const char *target, uint64_t size_b
         return NULL;
     }
     if (strcmp(content, "images") != 0 || vmid == 0) {
-        api_blame(error, "target", "'%s' is no name of a guest's disk image", target);
+        api_blame(error, "target", "'%s' is not a valid name for a VM's disk image", target);
         return NULL;
     }
     g_autofree char *name = g_path_get_basename(volume_id_name(id));
@@ -171,7 +171,7 @@ copy_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_storage_copy = {
     .verb = API_POST,
     .path = "/nodes/{node}/storage/{storage}/content/{volume}",
-    .doc = "Copy a disk image that no running guest uses.",
+    .doc = "Copy a disk image that no running VM uses.",
     .params = copy_params,
     .returns = API_UPID,
     .task = "imgcopy",
@@ -199,7 +199,7 @@ typedef struct {
 
 #define PARAM_URL                                                                                  \
     API_PARAM(DownloadArgs, url, API_STRING, .pattern = "https?://[^\\s\"\\\\]+",                  \
-              .doc = "Where the file is.")
+              .doc = "URL of the file.")
 #define PARAM_VERIFY                                                                               \
     API_PARAM(DownloadArgs, verify_certificates, API_BOOLEAN, .optional = true, .def = "1",        \
               API_NAME("verify-certificates"), .doc = "Check the server's certificate.")
@@ -211,13 +211,14 @@ static const ApiParam download_params[] = {
     API_PARAM(DownloadArgs, storage, API_STORAGE, .doc = "Storage."),
     PARAM_URL,
     API_PARAM(DownloadArgs, content, API_ENUM, API_VALUES("iso", "vztmpl", "import"),
-              .doc = "What it is."),
-    API_PARAM(DownloadArgs, filename, API_STRING, .max_length = 255, .doc = "Name that it gets."),
-    API_PARAM(DownloadArgs, checksum, API_STRING, .optional = true, .doc = "What it must have."),
+              .doc = "Content type."),
+    API_PARAM(DownloadArgs, filename, API_STRING, .max_length = 255,
+              .doc = "File name on the storage."),
+    API_PARAM(DownloadArgs, checksum, API_STRING, .optional = true, .doc = "Expected checksum."),
     API_PARAM(DownloadArgs, checksum_algorithm, API_ENUM, .optional = true,
               API_NAME("checksum-algorithm"),
               API_VALUES("md5", "sha1", "sha224", "sha256", "sha384", "sha512"),
-              .doc = "Kind of the checksum."),
+              .doc = "Checksum algorithm."),
     API_PARAM(DownloadArgs, compression, API_ENUM, .optional = true,
               API_VALUES("gz", "lzo", "zst", "bz2"), .doc = "Unpack an ISO image after download."),
     PARAM_VERIFY,
@@ -346,7 +347,7 @@ download_prepare(ApiCall *call, const void *data, GError **error)
 
     if ((args->checksum == NULL) != (args->checksum_algorithm == NULL)) {
         return api_blame(error, args->checksum == NULL ? "checksum" : "checksum-algorithm",
-                         "checksum and checksum-algorithm belong together");
+                         "checksum and checksum-algorithm must be given together");
     }
     return args->compression == NULL || strcmp(args->content, "iso") == 0
            || api_blame(error, "compression", "only ISO images are unpacked");
@@ -360,7 +361,7 @@ download_run(ApiCall *call, const void *data, GError **error)
     CfsClient *cfs = api_cfs(call, error);
     g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
     if (set != NULL && storage_upload_is_there(set, &upload)) {
-        api_log(call, "'%s' is there already, with that checksum", args->filename);
+        api_log(call, "'%s' already exists, with that checksum", args->filename);
         return q_json_node_null();
     }
     g_autofree char *path = set != NULL ? storage_upload_begin(set, &upload, error) : NULL;

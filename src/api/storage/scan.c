@@ -12,20 +12,20 @@ typedef struct {
     char *vg;
 } ScanArgs;
 
-#define PARAM_NODE API_PARAM(ScanArgs, node, API_NODE, .doc = "Node that looks.")
+#define PARAM_NODE API_PARAM(ScanArgs, node, API_NODE, .doc = "Node that scans.")
 #define ACCESS "perm(/storage, Datastore.Allocate)"
 
 static const ApiParam node_params[] = { PARAM_NODE, { 0 } };
 
 static const ApiColumn index_columns[] = {
-    { "method", API_STRING, .doc = "What can be looked for." },
+    { "method", API_STRING, .doc = "Directory index of the scans." },
     { 0 },
 };
 
 const ApiMethod api_storage_scan_index = {
     .verb = API_GET,
     .path = "/nodes/{node}/scan",
-    .doc = "What can be looked for.",
+    .doc = "Directory index of the scans.",
     .params = node_params,
     .returns = API_ROWS,
     .columns = index_columns,
@@ -63,8 +63,8 @@ static const ApiParam nfs_params[] = {
 };
 
 static const ApiColumn nfs_columns[] = {
-    { "path", API_STRING, .doc = "Exported folder." },
-    { "options", API_STRING, .doc = "Who may mount it." },
+    { "path", API_STRING, .doc = "Exported directory." },
+    { "options", API_STRING, .doc = "Clients that may mount it." },
     { 0 },
 };
 
@@ -91,7 +91,8 @@ const ApiMethod api_storage_scan_nfs = {
 
 static const ApiParam iscsi_params[] = {
     PARAM_NODE,
-    API_PARAM(ScanArgs, portal, API_STRING, .doc = "Portal: name or address, with :PORT if other."),
+    API_PARAM(ScanArgs, portal, API_STRING,
+              .doc = "Portal: name or address, with an optional :PORT."),
     { 0 },
 };
 

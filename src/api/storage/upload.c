@@ -13,11 +13,12 @@ typedef struct {
 } UploadArgs;
 
 #define PARAMS_TARGET                                                                              \
-    API_PARAM(UploadArgs, node, API_NODE, .doc = "Node that takes it."),                           \
+    API_PARAM(UploadArgs, node, API_NODE, .doc = "Node to upload to."),                            \
         API_PARAM(UploadArgs, storage, API_STORAGE, .doc = "Storage."),                            \
         API_PARAM(UploadArgs, content, API_ENUM, API_VALUES("iso", "vztmpl", "import"),            \
-                  .doc = "What it is."),                                                           \
-        API_PARAM(UploadArgs, filename, API_STRING, .max_length = 255, .doc = "Its name there.")
+                  .doc = "Content type."),                                                         \
+        API_PARAM(UploadArgs, filename, API_STRING, .max_length = 255,                             \
+                  .doc = "File name on the storage.")
 
 static StorageUpload
 upload_of(const UploadArgs *args)
@@ -113,13 +114,13 @@ upload_run(ApiCall *call, const void *data, GError **error)
 static const ApiParam upload_params[] = {
     PARAMS_TARGET,
     API_PARAM(UploadArgs, checksum, API_STRING, .optional = true, .requires = "checksum-algorithm",
-              .doc = "What its checksum must be."),
+              .doc = "Expected checksum."),
     API_PARAM(UploadArgs, checksum_algorithm, API_ENUM, API_NAME("checksum-algorithm"),
               .optional = true, .requires = "checksum",
               API_VALUES("md5", "sha1", "sha224", "sha256", "sha384", "sha512"),
-              .doc = "Which checksum."),
+              .doc = "Checksum algorithm."),
     API_PARAM(UploadArgs, tmpfilename, API_STRING, .optional = true,
-              .doc = "Where the server has written it; nobody else may say that."),
+              .doc = "Temporary file of the upload; set by the server only."),
     { 0 },
 };
 

@@ -50,7 +50,7 @@ load_tip(Replica *r, GBytes *value, bool edited, GError **error)
         return q_set_error(error, Q_ERROR_INVALID, "row 'tip' cannot be read");
     if (!edited && !digest_equal(content, state_digest(r->accepted)))
         return q_set_error(error, Q_ERROR_INVALID,
-                           "the database does not hold what this node wrote to it");
+                           "the database does not contain what this node wrote to it");
     return true;
 }
 

@@ -418,7 +418,7 @@ check_durable(Replica *r, Member *member)
         if (digest_equal(pending->delta->history, member->durable_history))
             return;
         replica_notice(r, NOTICE_DIVERGED, member->node_id, member->durable, "%s",
-                       "its disk has another history");
+                       "its database has a different history");
         member->durable = 0;
         return;
     }
@@ -540,7 +540,7 @@ order_data(Replica *r, const MessageHeader *header, QReader *reader)
                           differs, 0);
     if (diverged)
         replica_notice(r, NOTICE_DIVERGED, 0, r->plan->position, "%s",
-                       "the majority saw another order");
+                       "the majority saw a different message order");
     if (diverged || (r->plan->held_bytes > STREAM_MAX && !r->plan->installed))
         replica_leave(r); /* or too far behind: begin again, with a newer state */
 }

@@ -22,7 +22,7 @@ missing_voters(const Replica *r, const Config *config, bool half)
     }
     if (half)
         g_string_append_printf(text, "; the witness %s",
-                               r->witness.why != NULL ? r->witness.why : "is asked");
+                               r->witness.why != NULL ? r->witness.why : "is being asked");
     return g_string_free(text, FALSE);
 }
 
@@ -56,7 +56,7 @@ judge_quorum(Replica *r, char **why)
             *why = g_strdup("");
             return QUORUM_YES;
         }
-        *why = g_strdup("corosync says that there is no quorum");
+        *why = g_strdup("corosync reports no quorum");
         return QUORUM_NO;
     }
     *why = adopt_waits_for(r);
@@ -74,12 +74,12 @@ judge_quorum(Replica *r, char **why)
     if (r->disk_bad)
         *why = g_strdup("this node cannot write its database");
     else if (r->plan != NULL && r->plan->open)
-        *why = g_strdup("this node is still fetching the present state");
+        *why = g_strdup("this node is still synchronizing");
     else if (sees_other_cluster(r, config))
         *why = g_strdup("other nodes have the database of another cluster (see 'Separate clusters "
                         "after an adoption' in the upgrade guide)");
     else
-        *why = g_strdup("a majority is forming an epoch");
+        *why = g_strdup("the membership is changing");
     return patient ? QUORUM_FORMING : QUORUM_NO;
 }
 

@@ -53,16 +53,16 @@ names_refusal(const Replica *r, const char *const *lost)
     for (size_t i = 0; lost[i] != NULL; i++) {
         const ConfigVoter *voter = voter_named(voters, lost[i]);
         if (voter == NULL)
-            return g_strdup_printf("'%s' is no node of this cluster's configuration", lost[i]);
+            return g_strdup_printf("'%s' is not a node of this cluster", lost[i]);
         if (replica_member(r, voter->node_id) != NULL)
-            return g_strdup_printf("node '%s' is not lost: it is seen here now", lost[i]);
+            return g_strdup_printf("node '%s' is not lost: it is online", lost[i]);
     }
     for (guint i = 0; i < voters->len; i++) {
         const ConfigVoter *voter = &g_array_index(voters, ConfigVoter, i);
         if (voter->weight > 0 && replica_member(r, voter->node_id) == NULL
             && !is_named(lost, voter->node))
-            return g_strdup_printf("node '%s' is not here either: name it too if it is lost for "
-                                   "good, or bring it back",
+            return g_strdup_printf("node '%s' is also offline: list it too if it is permanently "
+                                   "lost, or bring it back",
                                    voter->node);
     }
     return NULL;
@@ -78,13 +78,14 @@ newest_refusal(const Replica *r)
         const Member *member = &g_array_index(r->members, Member, i);
         const ConfigVoter *voter = config_voter(r->config, member->node_id, member->database);
         if (!member->has_state)
-            return g_strdup_printf("node %u has not said yet what it knows; try again",
+            return g_strdup_printf("node %u has not reported its state yet; try again",
                                    member->node_id);
         if (member_counts(r, r->config, member)
             && (member->installed.number > self->installed.number
                 || (member->installed.number == self->installed.number
                     && member->sequence > self->sequence)))
-            return g_strdup_printf("node '%s' has a newer state: do it there", voter->node);
+            return g_strdup_printf("node '%s' has a newer state: run the command there",
+                                   voter->node);
     }
     return NULL;
 }
@@ -95,17 +96,17 @@ replica_recover_refusal(const Replica *r, const char *const *lost)
     const Member *self = replica_member(r, r->node_id);
 
     if (r->config == NULL || r->alone || r->override != NULL)
-        return g_strdup("this node is in no cluster");
+        return g_strdup("this node is not in a cluster");
     if (lost[0] == NULL)
         return g_strdup("no lost node is named");
     if (r->quorum == QUORUM_YES)
-        return g_strdup("this cluster has a majority: nodes are removed by 'pvecm delnode'");
+        return g_strdup("this cluster has a majority: remove nodes with 'pvecm delnode'");
     if (r->quorum == QUORUM_FORMING)
         return g_strdup("the cluster may just be forming a majority; try again in a moment");
     if (self == NULL || !self->has_state)
-        return g_strdup("corosync does not run here: nobody can say who is seen");
+        return g_strdup("corosync is not running on this node, so the membership is unknown");
     if (!member_counts(r, r->config, self))
-        return g_strdup("this node's database has no vote: another one has to go on");
+        return g_strdup("this node's database has no vote: recover on another node");
     char *refusal = names_refusal(r, lost);
     return refusal != NULL ? refusal : newest_refusal(r);
 }

@@ -358,7 +358,7 @@ open_message(Replica *r, uint32_t node_id, const void *data, size_t length, Mess
         || lacks_plan(header)) {
         if (!is_other_version(r, node_id, data, length))
             replica_notice(r, NOTICE_BAD_MESSAGE, node_id, length, "%s",
-                           "not one of ours, or damaged");
+                           "unknown or damaged message");
         return false;
     }
     const Member *member = replica_member(r, node_id);

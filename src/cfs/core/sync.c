@@ -86,7 +86,7 @@ void
 sync_begin(Replica *r)
 {
     replica_notice(r, NOTICE_SYNC_BEGIN, r->plan->winner, r->accepted->sequence, "%s",
-                   r->accepted->sequence > 0 ? "what has changed" : "all of it");
+                   r->accepted->sequence > 0 ? "what has changed" : "full sync");
     begin(r, false);
 }
 

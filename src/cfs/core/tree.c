@@ -664,12 +664,11 @@ load_link(Tree *tree, TreeEntry *entry, GError **error)
 
     if (parent == NULL || parent->folder == NULL)
         return q_set_error(error, Q_ERROR_INVALID,
-                           "entry %" PRIu64 " ('%s'): its folder %" PRIu64 " is missing",
+                           "entry %" PRIu64 " ('%s'): its directory %" PRIu64 " is missing",
                            entry->inode, entry->name, entry->parent);
     if (g_hash_table_contains(parent->folder->by_name, entry->name))
         return q_set_error(error, Q_ERROR_INVALID,
-                           "entry %" PRIu64 ": name '%s' stands twice in "
-                           "folder %" PRIu64,
+                           "entry %" PRIu64 ": name '%s' occurs twice in directory %" PRIu64,
                            entry->inode, entry->name, entry->parent);
     link_entry(tree, entry);
     return true;
@@ -691,7 +690,7 @@ load_check(Tree *tree, TreeEntry *entry, GError **error)
     uint64_t other = tree_guest_inode(tree, vmid);
     if (other != 0 && other != entry->inode)
         return q_set_error(error, Q_ERROR_INVALID,
-                           "guest %u has two configurations (entries %" PRIu64 " and %" PRIu64 ")",
+                           "VM %u has two configurations (entries %" PRIu64 " and %" PRIu64 ")",
                            vmid, other, entry->inode);
     guest_register(tree, entry);
     return true;
@@ -705,7 +704,7 @@ tree_load(GPtrArray *entries, uint64_t version, uint32_t writer, int64_t mtime_s
     for (guint i = 0; i < entries->len; i++) {
         TreeEntry *entry = entries->pdata[i];
         if (entry->inode == TREE_ROOT || tree_node(tree, entry->inode) != NULL) {
-            q_set_error(error, Q_ERROR_INVALID, "entry %" PRIu64 " stands twice", entry->inode);
+            q_set_error(error, Q_ERROR_INVALID, "entry %" PRIu64 " occurs twice", entry->inode);
             return NULL;
         }
         g_hash_table_insert(tree->nodes, &entry->inode, node_new(tree_entry_ref(entry)));

@@ -291,7 +291,7 @@ witness_tick(Replica *r)
     r->witness.serial = 0;
     r->witness.again_ms = r->now.mono_ms + WITNESS_AGAIN_MS;
     g_clear_pointer(&r->witness.members, g_array_unref);
-    say(r, "does not answer");
+    say(r, "does not respond");
 }
 
 int64_t

@@ -203,7 +203,7 @@ replace_section(GuestConfig *config, GHashTable *table, SectionKind kind, const 
     GuestSection *section = section_new(kind, name);
 
     if (g_hash_table_contains(table, name)) {
-        warn(config, line, "section [%s] is there twice, the second one counts", name);
+        warn(config, line, "duplicate section [%s]; using the second", name);
     }
     g_hash_table_insert(table, g_strdup(name), section);
     return section;
@@ -220,7 +220,7 @@ open_section(GuestConfig *config, const char *line, int number)
         if (g_ascii_strcasecmp(name, "PENDING") == 0) {
             if (!guest_section_is_empty(config->pending)
                 || g_hash_table_size(config->deletions) > 0) {
-                warn(config, number, "section [%s] is there twice, the second one counts", name);
+                warn(config, number, "duplicate section [%s]; using the second", name);
                 g_hash_table_remove_all(config->deletions);
                 section_free(config->pending);
                 config->pending = section_new(SECTION_PENDING, "PENDING");
@@ -234,7 +234,7 @@ open_section(GuestConfig *config, const char *line, int number)
             return replace_section(config, config->snapshots, SECTION_SNAPSHOT, name, number);
         }
     }
-    warn(config, number, "'%s' begins no section that is known here; it is kept as it is", line);
+    warn(config, number, "unknown section '%s'; it is kept unchanged", line);
     GuestSection *unknown = section_new(SECTION_UNKNOWN, line);
     g_ptr_array_add(config->unknown, unknown);
     return unknown;
@@ -379,7 +379,7 @@ parse_value(GuestConfig *config, GuestSection *section, const char *line, char *
         return;
     }
     if (g_hash_table_contains(section->values, name)) {
-        warn(config, number, "'%s' is there twice, the last one counts", name);
+        warn(config, number, "duplicate key '%s'; using the last", name);
     }
     section->was_smp = section->was_smp || was_smp;
     g_hash_table_insert(section->values, g_strdup(name), kept);
@@ -417,7 +417,7 @@ parse_line(GuestConfig *config, GuestSection *section, char *line, int number)
     }
     char *key = split_key(line, &value);
     if (key == NULL) {
-        warn(config, number, "'%s' is no 'KEY: VALUE'; the line is kept as it is", line);
+        warn(config, number, "'%s' is not 'KEY: VALUE'; the line is kept unchanged", line);
         keep_verbatim(section, line);
         return;
     }

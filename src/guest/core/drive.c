@@ -22,7 +22,7 @@ guest_drive_parse(const char *id, const char *value, GError **error)
     const GuestKey *key = guest_key_find(id, &index);
 
     if (key == NULL || !guest_key_is_disk(key)) {
-        q_set_error(error, Q_ERROR_INVALID, "'%s' is no drive", id);
+        q_set_error(error, Q_ERROR_INVALID, "'%s' is not a drive", id);
         return NULL;
     }
     QPropertyString *options =

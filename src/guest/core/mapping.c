@@ -172,7 +172,7 @@ find_mapped(const GuestMappingKind *kind, const char *text, const char *name, co
         q_set_error(error, Q_ERROR_NOT_FOUND,
                     "mapping '%s' %s: in /etc/pve/%s it needs a line '%s', and indented below it "
                     "'map node=%s,%s'",
-                    name, known ? "has nothing for that node" : "does not exist", kind->file, name,
+                    name, known ? "has no entry for that node" : "does not exist", kind->file, name,
                     node, kinds[row].example);
         return NULL;
     }
@@ -181,7 +181,7 @@ find_mapped(const GuestMappingKind *kind, const char *text, const char *name, co
     if (place == NULL || !q_matches(kinds[row].place, place)
         || (id != NULL && !q_matches(ID, id))) {
         q_set_error(error, Q_ERROR_INVALID,
-                    "mapping '%s' in /etc/pve/%s: its line is not like 'map node=%s,%s'", name,
+                    "mapping '%s' in /etc/pve/%s: expected a line such as 'map node=%s,%s'", name,
                     kind->file, node, kinds[row].example);
         return NULL;
     }

@@ -66,7 +66,7 @@ migration_progress_text(const MigrationProgress *progress)
                                progress->expected_downtime_ms);
     }
     if (progress->throttle_percent > 0) {
-        g_string_append_printf(text, ", guest slowed by %d %%", progress->throttle_percent);
+        g_string_append_printf(text, ", VM slowed by %d %%", progress->throttle_percent);
     }
     return g_string_free(text, FALSE);
 }

@@ -295,7 +295,8 @@ guest_check_boot(const GuestSection *section, GError **error)
 
         if (devices[i][0] != '\0' && (!bootable || guest_get(section, devices[i]) == NULL)) {
             return q_set_error(error, Q_ERROR_INVALID,
-                               "device '%s' does not exist, it cannot be booted from", devices[i]);
+                               "device '%s' does not exist, so it cannot be in the boot order",
+                               devices[i]);
         }
     }
     return true;

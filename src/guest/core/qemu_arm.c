@@ -36,7 +36,7 @@ qemu_arm_check(const QemuBuild *build, GError **error)
         for (size_t k = 0; k < G_N_ELEMENTS(lacking); k++) {
             if (q_matches(lacking[k].key, key) && q_matches(lacking[k].value, value)) {
                 return q_set_error(error, Q_ERROR_UNSUPPORTED,
-                                   "%s: a guest of arch aarch64 cannot have '%s': %s", key, value,
+                                   "%s: a VM of arch aarch64 cannot have '%s': %s", key, value,
                                    lacking[k].instead);
             }
         }

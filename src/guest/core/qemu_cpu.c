@@ -151,7 +151,7 @@ append_options(QemuBuild *build, const QPropertyString *cpu, const QSection *cus
     if (guest_bits != NULL && has_guest_bits) {
         g_string_append_printf(out, ",guest-phys-bits=%s", guest_bits);
     } else if (guest_bits != NULL) {
-        qemu_note(build, "cpu: guest-phys-bits needs QEMU 9.1, it has no effect");
+        qemu_note(build, "cpu: guest-phys-bits needs QEMU 9.1 and is ignored");
     }
     if (vendor_id == NULL && has_hyper_v(build) && qemu_has_primary_gpu(build)) {
         vendor_id = "proxmox"; /* the value that the guest saw on Proxmox VE */
@@ -222,7 +222,8 @@ cpu_text(QemuBuild *build, char **model, GError **error)
         && g_strcmp0(guest_get(build->section, "bios"), "ovmf") == 0) {
         q_set_error(
             error, Q_ERROR_INVALID,
-            "bios: ovmf needs a CPU of 64 bits, which '%s' is not: set cpu, or bios seabios", name);
+            "bios: ovmf needs a 64-bit CPU, which '%s' is not: change cpu, or use bios seabios",
+            name);
         return NULL;
     }
     *model = g_strdup(guest_cpu_qemu_name(name) != NULL ? guest_cpu_qemu_name(name) : name);
@@ -420,7 +421,7 @@ add_modules(QemuBuild *build, const char *backend, int64_t mib, GError **error)
         if (all > mib) {
             return q_set_error(
                 error, Q_ERROR_INVALID,
-                "memory: with hotplug it is 1024 MiB and whole modules: %" G_GINT64_FORMAT
+                "memory: with hotplug it must be 1024 MiB plus whole modules: %" G_GINT64_FORMAT
                 " or %" G_GINT64_FORMAT " MiB",
                 all - size, all);
         }
@@ -441,17 +442,17 @@ qemu_add_memory(QemuBuild *build, GError **error)
     g_autofree char *backend = NULL;
 
     if (mib < 16) {
-        return q_set_error(error, Q_ERROR_INVALID, "memory: at least 16 MiB");
+        return q_set_error(error, Q_ERROR_INVALID, "memory: must be at least 16 MiB");
     }
     if (modules && (!numa || mib < STATIC_MIB)) {
         return q_set_error(error, Q_ERROR_INVALID,
-                           numa ? "memory: with hotplug of memory 1024 MiB at least"
-                                : "hotplug of memory needs numa: 1");
+                           numa ? "memory: must be at least 1024 MiB with memory hotplug"
+                                : "memory hotplug needs numa: 1");
     }
     if (modules && mib > most_mib(build)) {
         return q_set_error(error, Q_ERROR_INVALID,
                            "memory: with hotplug at most %" G_GINT64_FORMAT
-                           " MiB, by the address bits of its cpu",
+                           " MiB, because of the CPU's address bits",
                            most_mib(build));
     }
     if (!backend_options(build, &backend, error)) {
@@ -476,9 +477,10 @@ qemu_add_memory(QemuBuild *build, GError **error)
     }
     if (described > 0) {
         return (described == mib && !modules)
-               || q_set_error(error, Q_ERROR_INVALID,
-                              modules ? "hotplug of memory and numa0 exclude each other"
-                                      : "memory of the NUMA nodes is not the guest's memory");
+               || q_set_error(
+                   error, Q_ERROR_INVALID,
+                   modules ? "memory hotplug cannot be combined with numa0"
+                           : "the memory of the NUMA nodes does not add up to the VM's memory");
     }
     if (fixed % sockets != 0) {
         return q_set_error(error, Q_ERROR_INVALID,

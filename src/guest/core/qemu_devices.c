@@ -59,7 +59,7 @@ add_audio(QemuBuild *build, GError **error)
     const char *device = q_property_get(audio, "device", "ich9-intel-hda");
     g_autofree char *address = qemu_address(build, "audiodev0");
     if (strcmp(q_property_get(audio, "driver", "spice"), "spice") == 0) {
-        qemu_note(build, "audio0: there is no SPICE here: the card is there, and silent");
+        qemu_note(build, "audio0: SPICE is not supported: the sound card is present, but silent");
     }
     qemu_add(build, "-audiodev", "none,id=sound0");
     if (strcmp(device, "AC97") == 0) {
@@ -129,7 +129,7 @@ place_of(const QemuBuild *build, const char *key, const char *given, GError **er
         build->host->mapped != NULL ? g_hash_table_lookup(build->host->mapped, key) : NULL;
 
     if (mapped == NULL && given == NULL) {
-        q_set_error(error, Q_ERROR_INVALID, "%s: '%s' names nothing that node '%s' has", key,
+        q_set_error(error, Q_ERROR_INVALID, "%s: '%s' matches no device of node '%s'", key,
                     guest_get(build->section, key), build->host->node);
     }
     return mapped != NULL ? mapped->place : given;
@@ -164,8 +164,8 @@ add_folder(QemuBuild *build, const char *key, GError **error)
     const char *tag = q_property_get(options, "dirid", "");
     if (strlen(tag) > TAG_BYTES) {
         return q_set_error(error, Q_ERROR_INVALID,
-                           "%s: '%s' is too long for a guest to mount: %d characters at most", key,
-                           tag, TAG_BYTES);
+                           "%s: the tag '%s' is too long: at most %d characters", key, tag,
+                           TAG_BYTES);
     }
     g_autofree char *address = qemu_address(build, key);
     GuestFolder *folder = g_new0(GuestFolder, 1);
@@ -249,7 +249,7 @@ add_usb_device(QemuBuild *build, const char *key, int n, bool modern, GError **e
         return false;
     }
     if (g_ascii_strcasecmp(host, "spice") == 0) {
-        qemu_note(build, "%s: there is no SPICE here: the guest does not see this port", key);
+        qemu_note(build, "%s: SPICE is not supported: the VM does not see this port", key);
         return true;
     }
     g_autofree char *device = usb_device(host);
@@ -432,9 +432,10 @@ add_pci(QemuBuild *build, GError **error)
             return false;
         }
         if (q_property_get(pci, "mdev", NULL) != NULL) {
-            return q_set_error(error, Q_ERROR_UNSUPPORTED,
-                               "%s: a part of a device (mdev) is not supported, only all of it",
-                               key);
+            return q_set_error(
+                error, Q_ERROR_UNSUPPORTED,
+                "%s: mediated devices (mdev) are not supported; pass the whole device through",
+                key);
         }
         /* Only root can set `host`, but any user of a mapping may have written this file name. */
         if (q_property_get(pci, "host", NULL) == NULL
@@ -444,7 +445,7 @@ add_pci(QemuBuild *build, GError **error)
         }
         if (q_property_bool(pci, "legacy-igd", false)) {
             return q_set_error(error, Q_ERROR_UNSUPPORTED,
-                               "%s: legacy-igd is not supported: without it the guest has the card "
+                               "%s: legacy-igd is not supported: without it the VM has the card "
                                "beside its own display",
                                key);
         }

@@ -32,9 +32,10 @@ cache_mode(QemuBuild *build, const GuestDrive *drive, const GuestVolume *volume,
             drive->id, cache);
     }
     if (build->host->guarded && volume->shared && volume->cached) {
-        return q_set_error(error, Q_ERROR_INVALID,
-                           "%s: the shared storage has no direct access (O_DIRECT), which HA needs",
-                           drive->id);
+        return q_set_error(
+            error, Q_ERROR_INVALID,
+            "%s: the shared storage does not support direct I/O (O_DIRECT), which HA needs",
+            drive->id);
     }
     return true;
 }
@@ -260,11 +261,10 @@ place_scsi(QemuBuild *build, const GuestDrive *drive, Place *place, GError **err
         add_controller_once(build, id, "virtio-scsi-pci", options);
         place->place = g_strdup_printf("bus=%s.0,channel=0,scsi-id=0,lun=%d", id, n);
     } else {
-        return q_set_error(error, Q_ERROR_INVALID, "scsihw: there is no controller '%s'", type);
+        return q_set_error(error, Q_ERROR_INVALID, "scsihw: unknown controller '%s'", type);
     }
     if (threaded && g_strcmp0(type, "virtio-scsi-single") != 0) {
-        qemu_note(build, "%s: iothread needs scsihw virtio-scsi-single, it has no effect",
-                  drive->id);
+        qemu_note(build, "%s: iothread needs scsihw virtio-scsi-single and is ignored", drive->id);
     }
     return true;
 }

@@ -20,7 +20,7 @@ static void
 add_screens(QemuBuild *build, int screens)
 {
     if (screens > 1) {
-        qemu_note(build, "vga: the console shows the first of its screens");
+        qemu_note(build, "vga: the console shows only the first screen");
     }
     for (int n = 1; build->windows > 0 && n < MIN(screens, 4); n++) {
         g_autofree char *id = g_strdup_printf("vga%d", n);
@@ -55,7 +55,7 @@ add_card(QemuBuild *build, const char *type, int64_t memory, GError **error)
             return true;
         }
     }
-    return q_set_error(error, Q_ERROR_INVALID, "vga: there is no card '%s'", type);
+    return q_set_error(error, Q_ERROR_INVALID, "vga: unknown display type '%s'", type);
 }
 
 /* The guest's clipboard agent speaks to VNC clients as it would to SPICE. */
@@ -153,7 +153,7 @@ smbios_value(const QPropertyString *smbios, const char *name, GError **error)
     g_autofree guchar *bytes = g_base64_decode(padded, &length);
     g_autofree char *plain = g_strndup((const char *)bytes, length);
     if (length == 0 || strlen(plain) != length || !g_utf8_validate(plain, -1, NULL)) {
-        q_set_error(error, Q_ERROR_INVALID, "smbios1: %s is no base64 text", name);
+        q_set_error(error, Q_ERROR_INVALID, "smbios1: %s is not valid base64", name);
         return NULL;
     }
     return g_steal_pointer(&plain);

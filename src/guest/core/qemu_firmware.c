@@ -107,7 +107,7 @@ add_ovmf(QemuBuild *build, GError **error)
     add_node(build, flash_image("pflash0", firmware.code, "raw", false, 0, NULL));
     g_autofree char *lost = g_strdup_printf("%s/%u.efivars", build->host->run_dir, build->vmid);
     if (vars == NULL) {
-        qemu_note(build, "WARN: no efidisk0: what the firmware is told to keep is lost at stop");
+        qemu_note(build, "WARN: no efidisk0: EFI variables are lost when the VM stops");
         build->command->lost_vars = firmware.vars;
     }
     if (!add_variables(build, vars != NULL ? vars->path : lost, vars != NULL ? vars->format : "raw",

@@ -57,8 +57,8 @@ guest_net_check_mtu(const char *id, const QPropertyString *net, const char *nets
 
     if (mtu > 0 && mtu < 576) {
         return q_set_error(error, Q_ERROR_INVALID,
-                           "%s: an MTU of %" G_GINT64_FORMAT " is too small: 576 at least", id,
-                           mtu);
+                           "%s: an MTU of %" G_GINT64_FORMAT " is too small: the minimum is 576",
+                           id, mtu);
     }
     return mtu <= 0 || bridge_mtu <= 0 || mtu <= bridge_mtu
            || q_set_error(error, Q_ERROR_INVALID,
@@ -128,7 +128,7 @@ add_network(QemuBuild *build, const char *id, int index, GError **error)
 
     if (mac == NULL) {
         return q_set_error(error, Q_ERROR_INVALID,
-                           "%s: no macaddr: set the key anew and one is made", id);
+                           "%s: no macaddr: set the option again to generate one", id);
     }
     g_string_append_printf(device, ",mac=%s,netdev=%s,id=%s", mac, id, id);
     if (address != NULL) {

@@ -20,43 +20,43 @@
 const GuestKey guest_keys[] = {
     /* name         count  type              properties           apply                 effect  privilege */
     { "acpi",          0, GUEST_BOOL,       NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.HWType", .standard = "1", .doc = "ACPI." },
-    { "affinity",      0, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  true, ROOT_ONLY, .pattern = "\\d+(-\\d+)?(,\\d+(-\\d+)?)*", .doc = "Host CPUs that the guest's threads may use: 0,5,8-11." },
+    { "affinity",      0, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  true, ROOT_ONLY, .pattern = "\\d+(-\\d+)?(,\\d+(-\\d+)?)*", .doc = "Host CPUs that the VM's threads may use: 0,5,8-11." },
     { "agent",         0, GUEST_PROPERTIES, guest_agent_rows,    GUEST_APPLY_PENDING,  true,  "VM.Config.Options", .doc = "Guest agent." },
-    { "allow-ksm",     0, GUEST_BOOL,       NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.Memory", .standard = "1", .doc = "Pages may be merged with those of other guests." },
-    { "amd-sev",       0, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  false, ROOT_ONLY, .doc = "Confidential guest (AMD)." },
+    { "allow-ksm",     0, GUEST_BOOL,       NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.Memory", .standard = "1", .doc = "Pages may be merged with those of other VMs." },
+    { "amd-sev",       0, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  false, ROOT_ONLY, .doc = "Confidential VM (AMD)." },
     { "arch",          0, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  true,  ROOT_ONLY, .words = "x86_64 aarch64", .doc = "Architecture; aarch64 is emulated." },
-    { "args",          0, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  true,  ROOT_ONLY, .max_length = 65536, .doc = "Further arguments of QEMU, split as a shell does." },
+    { "args",          0, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  true,  ROOT_ONLY, .max_length = 65536, .doc = "Additional QEMU arguments, split as by a shell." },
     { "audio",         1, GUEST_PROPERTIES, guest_audio_rows,    GUEST_APPLY_PENDING,  true, "VM.Config.HWType", .doc = "Sound card." },
     { "autostart",     0, GUEST_BOOL,       NULL,                GUEST_APPLY_NOW,      false, "VM.Config.Options", .standard = "0", .doc = "Ignored." },
     { "balloon",       0, GUEST_INT,        NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.Memory", .max = 4194304, .doc = "Lower bound of memory in MiB; 0: no balloon." },
     { "bios",          0, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.Options", .words = "seabios ovmf", .standard = "seabios", .doc = "Firmware." },
     { "boot",          0, GUEST_PROPERTIES, guest_boot_rows,     GUEST_APPLY_PENDING,  true,  "VM.Config.Disk", .doc = "Boot order." },
-    { "bootdisk",      0, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.Disk", .pattern = "(ide|sata|scsi|virtio)\\d+", .doc = "Old: disk of the legacy boot order." },
+    { "bootdisk",      0, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.Disk", .pattern = "(ide|sata|scsi|virtio)\\d+", .doc = "Deprecated: disk of the legacy boot order." },
     { "cicustom",      0, GUEST_PROPERTIES, guest_cicustom_rows, GUEST_APPLY_NOW,      true, "VM.Config.Cloudinit|VM.Config.Network", .doc = "Cloud-init: files in place of the generated ones." },
     { "cipassword",    0, GUEST_STRING,     NULL,                GUEST_APPLY_NOW,      true, "VM.Config.Cloudinit|VM.Config.Network", .doc = "Cloud-init: password." },
     { "citype",        0, GUEST_STRING,     NULL,                GUEST_APPLY_NOW,      true, "VM.Config.Cloudinit|VM.Config.Network", .words = "configdrive2 nocloud opennebula", .doc = "Cloud-init: format." },
     { "ciupgrade",     0, GUEST_BOOL,       NULL,                GUEST_APPLY_NOW,      true, "VM.Config.Cloudinit|VM.Config.Network", .standard = "1", .doc = "Cloud-init: upgrade packages." },
     { "ciuser",        0, GUEST_STRING,     NULL,                GUEST_APPLY_NOW,      true, "VM.Config.Cloudinit|VM.Config.Network", .doc = "Cloud-init: user." },
-    { "cores",         0, GUEST_INT,        NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.CPU", .min = 1, .max = 8192, .standard = "1", .doc = "Cores of a socket." },
+    { "cores",         0, GUEST_INT,        NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.CPU", .min = 1, .max = 8192, .standard = "1", .doc = "Cores per socket." },
     { "cpu",           0, GUEST_PROPERTIES, guest_cpu_rows,      GUEST_APPLY_PENDING,  true,  "VM.Config.CPU", .doc = "CPU model." },
     { "cpulimit",      0, GUEST_NUMBER,     NULL,                GUEST_APPLY_PENDING,  true, "VM.Config.CPU", .min = 0, .max = 128, .standard = "0", .doc = "Limit in CPUs." },
-    { "cpuunits",      0, GUEST_INT,        NULL,                GUEST_APPLY_PENDING,  true, "VM.Config.CPU", .min = 1, .max = 262144, .standard = "100", .doc = "Weight against other guests." },
-    { "description",   0, GUEST_STRING,     NULL,                GUEST_APPLY_NOW,      true,  "VM.Config.Options", .max_length = 8192, .doc = "Text for people." },
-    { "digest",        0, GUEST_STRING,     NULL,                GUEST_APPLY_INTERNAL, true,  ROOT_ONLY, .doc = "Not a key of the file." },
+    { "cpuunits",      0, GUEST_INT,        NULL,                GUEST_APPLY_PENDING,  true, "VM.Config.CPU", .min = 1, .max = 262144, .standard = "100", .doc = "CPU weight relative to other VMs." },
+    { "description",   0, GUEST_STRING,     NULL,                GUEST_APPLY_NOW,      true,  "VM.Config.Options", .max_length = 8192, .doc = "Free-form description." },
+    { "digest",        0, GUEST_STRING,     NULL,                GUEST_APPLY_INTERNAL, true,  ROOT_ONLY, .doc = "Not stored in the configuration." },
     { "efidisk",       1, GUEST_PROPERTIES, guest_efidisk_rows,  GUEST_APPLY_PENDING,  true, "VM.Config.Disk", .doc = "Variables of OVMF." },
-    { "freeze",        0, GUEST_BOOL,       NULL,                GUEST_APPLY_PENDING,  true,  "VM.PowerMgmt", .doc = "Start with stopped CPUs." },
-    { "hookscript",    0, GUEST_STRING,     NULL,                GUEST_APPLY_NOW,      true, ROOT_ONLY, .doc = "Script that is told of start and stop." },
-    { "hostpci",      16, GUEST_PROPERTIES, guest_hostpci_rows,  GUEST_APPLY_PENDING,  true, "VM.Config.HWType", .doc = "Device of the host." },
-    { "hotplug",       0, GUEST_STRING,     NULL,                GUEST_APPLY_NOW,      true, "VM.Config.HWType", .pattern = "[01]|(network|disk|cpu|memory|usb|cloudinit)(,(network|disk|cpu|memory|usb|cloudinit))*", .standard = "network,disk,usb", .doc = "What may be plugged while it runs: network, disk, cpu, memory, usb, cloudinit; 0: nothing." },
+    { "freeze",        0, GUEST_BOOL,       NULL,                GUEST_APPLY_PENDING,  true,  "VM.PowerMgmt", .doc = "Start with the CPUs paused." },
+    { "hookscript",    0, GUEST_STRING,     NULL,                GUEST_APPLY_NOW,      true, ROOT_ONLY, .doc = "Hook script that runs at start and stop." },
+    { "hostpci",      16, GUEST_PROPERTIES, guest_hostpci_rows,  GUEST_APPLY_PENDING,  true, "VM.Config.HWType", .doc = "Host PCI device." },
+    { "hotplug",       0, GUEST_STRING,     NULL,                GUEST_APPLY_NOW,      true, "VM.Config.HWType", .pattern = "[01]|(network|disk|cpu|memory|usb|cloudinit)(,(network|disk|cpu|memory|usb|cloudinit))*", .standard = "network,disk,usb", .doc = "Device types that can be hot-plugged: network, disk, cpu, memory, usb, cloudinit; 0: none." },
     { "hugepages",     0, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  true, ROOT_ONLY, .words = "any 2 1024", .doc = "Huge pages." },
     { "ide",           4, GUEST_PROPERTIES, guest_disk_rows,     GUEST_APPLY_PENDING,  true,  "VM.Config.Disk", .doc = "IDE disk or CD." },
-    { "intel-tdx",     0, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  false, ROOT_ONLY, .doc = "Confidential guest (Intel)." },
+    { "intel-tdx",     0, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  false, ROOT_ONLY, .doc = "Confidential VM (Intel)." },
     { "ipconfig",     32, GUEST_PROPERTIES, guest_ipconfig_rows, GUEST_APPLY_NOW,      true, "VM.Config.Cloudinit|VM.Config.Network", .doc = "Cloud-init: address." },
-    { "ivshmem",       0, GUEST_PROPERTIES, guest_ivshmem_rows,  GUEST_APPLY_PENDING,  true, ROOT_ONLY, .doc = "Memory shared between guests." },
+    { "ivshmem",       0, GUEST_PROPERTIES, guest_ivshmem_rows,  GUEST_APPLY_PENDING,  true, ROOT_ONLY, .doc = "Memory shared between VMs." },
     { "keephugepages", 0, GUEST_BOOL,       NULL,                GUEST_APPLY_PENDING,  true,  ROOT_ONLY, .standard = "0", .doc = "Keep huge pages after stop." },
-    { "keyboard",      0, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.Options", .words = KEYMAPS, .doc = "Keyboard of VNC." },
+    { "keyboard",      0, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.Options", .words = KEYMAPS, .doc = "Keyboard layout of VNC." },
     { "kvm",           0, GUEST_BOOL,       NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.HWType", .standard = "1", .doc = "Hardware virtualization; 0: emulation." },
-    { "localtime",     0, GUEST_BOOL,       NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.Options", .doc = "The clock shows local time." },
+    { "localtime",     0, GUEST_BOOL,       NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.Options", .doc = "Set the real-time clock to local time." },
     { "lock",          0, GUEST_STRING,     NULL,                GUEST_APPLY_NOW,      true,  ROOT_ONLY, .words = "backup clone create migrate rollback snapshot snapshot-delete suspending suspended", .doc = "Operation under way." },
     { "machine",       0, GUEST_PROPERTIES, guest_machine_rows,  GUEST_APPLY_PENDING,  true,  "VM.Config.HWType", .doc = "Machine type." },
     { "memory",        0, GUEST_PROPERTIES, guest_memory_rows,   GUEST_APPLY_PENDING,  true,  "VM.Config.Memory", .standard = "512", .doc = "Memory in MiB." },
@@ -65,19 +65,19 @@ const GuestKey guest_keys[] = {
     { "migrate_speed", 0, GUEST_INT,        NULL,                GUEST_APPLY_NOW,      false, "VM.Config.Options", .max = 1e9, .standard = "0", .doc = "MiB/s in migration; 0: no limit." },
     { "name",          0, GUEST_STRING,     NULL,                GUEST_APPLY_NOW,      true,  "VM.Config.Options", .pattern = DNS_NAME, .doc = "Name: letters, digits and hyphens, parts joined by dots." },
     { "nameserver",    0, GUEST_STRING,     NULL,                GUEST_APPLY_NOW,      true, "VM.Config.Cloudinit|VM.Config.Network", .pattern = ADDRESSES, .doc = "Cloud-init: addresses of DNS servers." },
-    { "net",          32, GUEST_PROPERTIES, guest_net_rows,      GUEST_APPLY_PENDING,  true,  "VM.Config.Network", .doc = "Network card." },
+    { "net",          32, GUEST_PROPERTIES, guest_net_rows,      GUEST_APPLY_PENDING,  true,  "VM.Config.Network", .doc = "NIC model." },
     { "numa",          0, GUEST_BOOL,       NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.CPU", .standard = "0", .doc = "NUMA." },
     { "numa",          8, GUEST_PROPERTIES, guest_numa_rows,     GUEST_APPLY_PENDING,  true, "VM.Config.CPU", .doc = "NUMA node." },
-    { "onboot",        0, GUEST_BOOL,       NULL,                GUEST_APPLY_NOW,      true,  "VM.Config.Options", .standard = "0", .doc = "Started with the node." },
+    { "onboot",        0, GUEST_BOOL,       NULL,                GUEST_APPLY_NOW,      true,  "VM.Config.Options", .standard = "0", .doc = "Start the VM when the node boots." },
     { "ostype",        0, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.Options", .words = OS_TYPES, .standard = "other", .doc = "Operating system." },
     { "parallel",      3, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  true, ROOT_ONLY, .pattern = "/dev/parport\\d+|/dev/usb/lp\\d+", .doc = "Parallel port: /dev/parport0 or /dev/usb/lp0." },
-    { "parent",        0, GUEST_STRING,     NULL,                GUEST_APPLY_INTERNAL, true,  ROOT_ONLY, .doc = "Snapshot that this state comes from." },
-    { "protection",    0, GUEST_BOOL,       NULL,                GUEST_APPLY_NOW,      true,  "VM.Config.Options", .standard = "0", .doc = "Neither the guest nor its disks can be removed." },
-    { "reboot",        0, GUEST_BOOL,       NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.Options", .standard = "1", .doc = "The guest may reboot; 0: it ends instead." },
-    { "rng",           1, GUEST_PROPERTIES, guest_rng_rows,      GUEST_APPLY_PENDING,  true, "VM.Config.HWType", .doc = "Random numbers." },
-    { "running-nets-host-mtu", 0, GUEST_STRING, NULL,            GUEST_APPLY_INTERNAL, true,  ROOT_ONLY, .doc = "Of a saved state." },
-    { "runningcpu",    0, GUEST_STRING,     NULL,                GUEST_APPLY_INTERNAL, true,  ROOT_ONLY, .doc = "Of a saved state." },
-    { "runningmachine", 0, GUEST_STRING,    NULL,                GUEST_APPLY_INTERNAL, true,  ROOT_ONLY, .doc = "Of a saved state." },
+    { "parent",        0, GUEST_STRING,     NULL,                GUEST_APPLY_INTERNAL, true,  ROOT_ONLY, .doc = "Parent snapshot." },
+    { "protection",    0, GUEST_BOOL,       NULL,                GUEST_APPLY_NOW,      true,  "VM.Config.Options", .standard = "0", .doc = "Neither the VM nor its disks can be removed." },
+    { "reboot",        0, GUEST_BOOL,       NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.Options", .standard = "1", .doc = "Allow reboots; with 0 the VM stops instead." },
+    { "rng",           1, GUEST_PROPERTIES, guest_rng_rows,      GUEST_APPLY_PENDING,  true, "VM.Config.HWType", .doc = "Random number generator." },
+    { "running-nets-host-mtu", 0, GUEST_STRING, NULL,            GUEST_APPLY_INTERNAL, true,  ROOT_ONLY, .doc = "Internal: part of a saved state." },
+    { "runningcpu",    0, GUEST_STRING,     NULL,                GUEST_APPLY_INTERNAL, true,  ROOT_ONLY, .doc = "Internal: part of a saved state." },
+    { "runningmachine", 0, GUEST_STRING,    NULL,                GUEST_APPLY_INTERNAL, true,  ROOT_ONLY, .doc = "Internal: part of a saved state." },
     { "sata",          6, GUEST_PROPERTIES, guest_disk_rows,     GUEST_APPLY_PENDING,  true,  "VM.Config.Disk", .doc = "SATA disk or CD." },
     { "scsi",         31, GUEST_PROPERTIES, guest_disk_rows,     GUEST_APPLY_PENDING,  true,  "VM.Config.Disk", .doc = "SCSI disk or CD." },
     { "scsihw",        0, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.HWType", .words = "lsi lsi53c810 virtio-scsi-pci virtio-scsi-single megasas pvscsi", .standard = "lsi", .doc = "SCSI controller." },
@@ -85,7 +85,7 @@ const GuestKey guest_keys[] = {
     { "serial",        4, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.HWType", .pattern = "/dev(?!.*/\\.\\.(/|$))/.+|socket", .doc = "Serial port: socket, or a device of the host." },
     { "shares",        0, GUEST_INT,        NULL,                GUEST_APPLY_NOW,      true,  "VM.Config.Memory", .min = 0, .max = 50000, .standard = "1000", .doc = "Weight of automatic ballooning." },
     { "smbios1",       0, GUEST_PROPERTIES, guest_smbios_rows,   GUEST_APPLY_PENDING,  true,  "VM.Config.HWType", .max_length = 512, .doc = "SMBIOS fields." },
-    { "snapstate",     0, GUEST_STRING,     NULL,                GUEST_APPLY_INTERNAL, true,  ROOT_ONLY, .doc = "Snapshot that is being made or removed." },
+    { "snapstate",     0, GUEST_STRING,     NULL,                GUEST_APPLY_INTERNAL, true,  ROOT_ONLY, .doc = "Internal: state of a snapshot that is being created or deleted." },
     { "snaptime",      0, GUEST_INT,        NULL,                GUEST_APPLY_INTERNAL, true,  ROOT_ONLY, .doc = "Time of the snapshot." },
     { "sockets",       0, GUEST_INT,        NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.CPU", .min = 1, .max = 64, .standard = "1", .doc = "CPU sockets." },
     { "spice_enhancements", 0, GUEST_PROPERTIES, guest_spice_rows, GUEST_APPLY_PENDING, false, ROOT_ONLY, .doc = "SPICE." },
@@ -95,18 +95,18 @@ const GuestKey guest_keys[] = {
     { "tablet",        0, GUEST_BOOL,       NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.HWType", .standard = "1", .doc = "USB tablet as pointer." },
     { "tags",          0, GUEST_STRING,     NULL,                GUEST_APPLY_NOW,      true,  "VM.Config.Options", .pattern = "(?i)(" TAG ")?([,; ]+(" TAG "))*[,; ]*", .doc = "Tags: letters, digits and _-+., separated by semicolons." },
     { "tdf",           0, GUEST_BOOL,       NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.Options", .standard = "0", .doc = "Correct time drift." },
-    { "template",      0, GUEST_BOOL,       NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.Options", .standard = "0", .doc = "A template; cannot start." },
+    { "template",      0, GUEST_BOOL,       NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.Options", .standard = "0", .doc = "The VM is a template, and cannot start." },
     { "tpmstate",      1, GUEST_PROPERTIES, guest_tpm_rows,      GUEST_APPLY_PENDING,  true, "VM.Config.Disk", .doc = "State of the TPM." },
     { "unused",      256, GUEST_PROPERTIES, guest_unused_rows,   GUEST_APPLY_NOW,      true,  "VM.Config.Disk", .doc = "Volume that is owned but not attached." },
     { "usb",          14, GUEST_PROPERTIES, guest_usb_rows,      GUEST_APPLY_PENDING,  true, "VM.Config.HWType", .doc = "USB device." },
     { "vcpus",         0, GUEST_INT,        NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.CPU", .min = 1, .max = 8192, .doc = "CPUs that are plugged in at start." },
     { "vga",           0, GUEST_PROPERTIES, guest_vga_rows,      GUEST_APPLY_PENDING,  true,  "VM.Config.HWType", .doc = "Display." },
     { "virtio",       16, GUEST_PROPERTIES, guest_disk_rows,     GUEST_APPLY_PENDING,  true,  "VM.Config.Disk", .doc = "virtio disk." },
-    { "virtiofs",     10, GUEST_PROPERTIES, guest_virtiofs_rows, GUEST_APPLY_PENDING,  true, "VM.Config.Disk", .doc = "Folder of the host, by its name in /etc/pve/mapping/directory.cfg." },
-    { "vmgenid",       0, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  true,  ROOT_ONLY, .pattern = UUID "|[01]", .doc = "Generation id; 1 makes one, 0: none." },
+    { "virtiofs",     10, GUEST_PROPERTIES, guest_virtiofs_rows, GUEST_APPLY_PENDING,  true, "VM.Config.Disk", .doc = "Directory of the host, by its name in /etc/pve/mapping/directory.cfg." },
+    { "vmgenid",       0, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  true,  ROOT_ONLY, .pattern = UUID "|[01]", .doc = "VM generation ID; 1 generates one, 0 disables it." },
     { "vmstate",       0, GUEST_STRING,     NULL,                GUEST_APPLY_INTERNAL, true,  ROOT_ONLY, .doc = "Volume of a saved state." },
     { "vmstatestorage", 0, GUEST_STRING,    NULL,                GUEST_APPLY_NOW,      true, "VM.Config.Disk", .pattern = STORAGE_ID, .doc = "Storage for saved states." },
-    { "watchdog",      0, GUEST_PROPERTIES, guest_watchdog_rows, GUEST_APPLY_PENDING,  true, "VM.Config.HWType", .doc = "Watchdog of the guest." },
+    { "watchdog",      0, GUEST_PROPERTIES, guest_watchdog_rows, GUEST_APPLY_PENDING,  true, "VM.Config.HWType", .doc = "Watchdog of the VM." },
     { NULL },
 };
 /* clang-format on */
@@ -255,7 +255,7 @@ check_drive(const QPropertyString *drive, bool is_virtio, GError **error)
             && (q_property_get(drive, limits[i + 1], NULL) != NULL
                 || q_property_get(drive, limits[i + 2], NULL) != NULL)) {
             return q_set_error(error, Q_ERROR_INVALID,
-                               "'%s' cannot be combined with limits for reads or writes alone",
+                               "'%s' cannot be combined with separate limits for reads or writes",
                                limits[i]);
         }
     }
@@ -267,7 +267,7 @@ check_drive(const QPropertyString *drive, bool is_virtio, GError **error)
         && (q_property_get(drive, "format", NULL) != NULL
             || q_property_get(drive, "snapshot", NULL) != NULL)) {
         return q_set_error(error, Q_ERROR_INVALID,
-                           "a CD-ROM drive has neither 'format' nor 'snapshot'");
+                           "a CD-ROM drive cannot have 'format' or 'snapshot'");
     }
     return true;
 }
@@ -311,7 +311,7 @@ check_properties(const GuestKey *key, const QPropertyString *string, QPropertyCh
         const char *order = q_property_get(string, "order", "");
 
         return (strstr(order, "efidisk") == NULL && strstr(order, "tpmstate") == NULL)
-               || q_set_error(error, Q_ERROR_INVALID, "'%s' cannot be booted from", order);
+               || q_set_error(error, Q_ERROR_INVALID, "'%s' is not bootable", order);
     }
     return true;
 }

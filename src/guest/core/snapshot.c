@@ -36,8 +36,8 @@ guest_snapshot_begin(GuestConfig *config, const char *name, const char *descript
     if (!q_matches("[A-Za-z][A-Za-z0-9_-]{1,39}", name) || g_ascii_strcasecmp(name, "pending") == 0
         || strcmp(name, "current") == 0) {
         q_set_error(error, Q_ERROR_INVALID,
-                    "'%s' cannot name a snapshot: a letter, then letters, digits, '-' or '_', 2 to "
-                    "40 in all, neither 'current' nor 'pending'",
+                    "'%s' is not a valid snapshot name: a letter, then letters, digits, '-' or "
+                    "'_', 2 to 40 characters, and neither 'current' nor 'pending'",
                     name);
         return NULL;
     }

@@ -58,7 +58,7 @@ guest_migrate_obstacles(CfsClient *cfs, StorageSet *set, const GuestFile *file, 
     g_autoptr(GError) error = NULL;
 
     if (strcmp(here->name, target) == 0) {
-        g_ptr_array_add(reasons, g_strdup_printf("the guest is on node '%s' already", target));
+        g_ptr_array_add(reasons, g_strdup_printf("the VM is already on node '%s'", target));
     }
     options.source = here;
     g_autoptr(GPtrArray) obstacles = guest_needs_check_migration(needs, there, &options);
@@ -85,7 +85,7 @@ check_running(const GuestHost *host, const char *machine, bool kvm, GPtrArray *r
             reasons, g_strdup_printf("its QEMU is too old for machine '%s': upgrade it", machine));
     }
     if (kvm && !host->kvm) {
-        g_ptr_array_add(reasons, g_strdup("KVM, with which the guest runs, does not work there"));
+        g_ptr_array_add(reasons, g_strdup("the VM runs with KVM, which does not work there"));
     }
 }
 

@@ -167,15 +167,16 @@ end_here(Source *source, GError **error)
     migrate_tls_remove(NULL, call->vmid);
     forget_stop(source);
     if (!guest_kill(call, &left)) {
-        migrate_stamp(call, "WARN: what is left of VM %u here: %s", call->vmid, left->message);
+        migrate_stamp(call, "WARN: cannot clean up VM %u on this node: %s", call->vmid,
+                      left->message);
     }
     if (source->view.early && source->view.asked && source->view.fate != MIGRATION_SOURCE
         && source->view.qemu != MIGRATION_QEMU_COMPLETED) {
         migrate_say_duration(source, false);
         /* UNKNOWN: its disks are where it went; those here are seen to when that is confirmed. */
         return q_set_error(error, Q_ERROR_UNKNOWN,
-                           "VM %u was handed over to node '%s', and has ended there before all of "
-                           "its memory had come (%s): start it there",
+                           "VM %u was handed over to node '%s', and stopped there before all of "
+                           "its memory had arrived (%s): start it there",
                            call->vmid, source->job->target,
                            source->why != NULL ? source->why : "the stream has failed");
     }
@@ -183,12 +184,12 @@ end_here(Source *source, GError **error)
         migrate_say_duration(source, false);
         return q_set_error(error, Q_ERROR_CONFLICT, "%s%s",
                            source->prepared ? "migration problems: " : "",
-                           source->why != NULL ? source->why : "the guest was recovered meanwhile");
+                           source->why != NULL ? source->why : "the VM was recovered meanwhile");
     }
     int64_t paused_ms = wait_until_it_runs(source);
     say_figures(source, paused_ms);
     if (paused_ms < 0) {
-        guest_say(call, "WARN: node '%s' has the guest, but does not say that it runs there",
+        guest_say(call, "WARN: node '%s' has the VM, but has not confirmed that it runs there",
                   source->job->target);
     }
     migrate_say_duration(source, true);
@@ -248,7 +249,7 @@ resume_here(Source *source, bool has_run)
     migrate_tls_remove(qmp, call->vmid);
     forget_stop(source);
     if (!has_run) {
-        migrate_stamp(call, "VM %u goes on here", call->vmid);
+        migrate_stamp(call, "VM %u continues on this node", call->vmid);
     }
 }
 
@@ -279,7 +280,7 @@ migrate_finish(Source *source, MigrationAction action, GError **error)
     }
     bool has_run = has_run_on(source);
     if (has_run) { /* that is all that matters; QEMU may take its time to tidy up */
-        migrate_stamp(&source->job->call, "VM %u goes on here", source->job->call.vmid);
+        migrate_stamp(&source->job->call, "VM %u continues on this node", source->job->call.vmid);
         migrate_say_duration(source, false);
     }
     resume_here(source, has_run);
@@ -289,5 +290,5 @@ migrate_finish(Source *source, MigrationAction action, GError **error)
     }
     return q_set_error(
         error, Q_ERROR_CONFLICT, "%s%s", source->prepared ? "migration problems: " : "",
-        source->why != NULL ? source->why : "it was given up by another: see the cluster's log");
+        source->why != NULL ? source->why : "it was aborted by another task: see the cluster log");
 }

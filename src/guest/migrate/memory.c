@@ -18,10 +18,10 @@
 static bool
 lose_memory(const Target *target, GError **error)
 {
-    return q_set_error(error, Q_ERROR_IO,
-                       "VM %u has ended: the rest of its memory was on node '%s', and is lost; "
-                       "start it again",
-                       target->job->call.vmid, target->job->source);
+    return q_set_error(
+        error, Q_ERROR_IO,
+        "VM %u has stopped: the rest of its memory was on node '%s', and is lost; start it again",
+        target->job->call.vmid, target->job->source);
 }
 
 /* A node that lost its power closes no connection: QEMU would wait for it for a quarter of an hour,
@@ -63,7 +63,7 @@ offer_socket(Target *target)
     }
     target->offers++;
     target->asked_ms = q_clock_mono_ms();
-    migrate_stamp(call, "the stream has broken: waiting for the rest by a new one");
+    migrate_stamp(call, "the stream broke: waiting for a new connection");
     target_tell_state(target, "recovering", NULL);
 }
 
@@ -120,7 +120,7 @@ target_take_memory(Target *target, GError **error)
         case MIGRATION_QEMU_GONE:
         case MIGRATION_QEMU_FAILED:
             return q_set_error(error, Q_ERROR_IO,
-                               "VM %u has ended before all of its memory had come: start it again",
+                               "VM %u stopped before all of its memory had arrived: start it again",
                                target->job->call.vmid);
         case MIGRATION_QEMU_INTERRUPTED:
             if (!recover(target, &whole_ms, error)) {

@@ -25,12 +25,11 @@ migrate_go_ahead(Source *source, Qmp *qmp)
     if (!q_file_write_atomic(stopped, "", 0, 0600, &failed)
         || !qmp_do(qmp, "stop", NULL, QMP_COMMAND_MS, &failed)
         || !qmp_do(qmp, "migrate-start-postcopy", NULL, QMP_COMMAND_MS, &failed)) {
-        migrate_give_reason(source, "it cannot go ahead of its memory: %s", failed->message);
+        migrate_give_reason(source, "cannot switch to post-copy: %s", failed->message);
         source->view.cancel = true;
         return;
     }
-    migrate_stamp(call, "the guest writes faster than it is sent: it goes ahead of its memory "
-                        "(post-copy)");
+    migrate_stamp(call, "the VM writes faster than its memory is sent: switching to post-copy");
 }
 
 static JsonObject *
@@ -53,8 +52,7 @@ press(Source *source, Qmp *qmp)
     if (task != NULL && q_json_bool(task, "whole", false)) {
         source->view.qemu = MIGRATION_QEMU_COMPLETED; /* by the word of the one who has it */
     } else if (source->progress.remaining_bytes > 0) {
-        migrate_stamp(&source->job->call, "no progress for %d s: looking for a new stream",
-                      STALL_MS / 1000);
+        migrate_stamp(&source->job->call, "no progress for %d s: reconnecting", STALL_MS / 1000);
         qmp_do(qmp, "migrate-pause", NULL, QMP_COMMAND_MS, NULL);
     }
     source->pressed_ms = q_clock_mono_ms();
@@ -75,7 +73,7 @@ migrate_look_at_peer(Source *source, Qmp *qmp)
         press(source, qmp);
     }
     if (interrupted && !source->interrupted) {
-        migrate_stamp(call, "the stream to node '%s' is broken: the guest waits for its memory",
+        migrate_stamp(call, "the stream to node '%s' is broken: the VM waits for its memory",
                       source->job->target);
     }
     if (interrupted != source->interrupted) {
@@ -83,7 +81,7 @@ migrate_look_at_peer(Source *source, Qmp *qmp)
     }
     source->interrupted = interrupted;
     if (quiet_ms > SERVE_MS) {
-        migrate_give_reason(source, "node '%s' has not taken the rest of the guest's memory",
+        migrate_give_reason(source, "node '%s' has not received the rest of the VM's memory",
                             source->job->target);
         source->view.peer_lost = true;
     }
@@ -122,7 +120,7 @@ migrate_recover(Source *source, Qmp *qmp)
 
     if (strcmp(state, "failed") == 0) {
         migrate_give_reason(source, "node '%s': %s", source->job->target,
-                            q_json_string(task, "error", "the guest has ended there"));
+                            q_json_string(task, "error", "the VM has stopped there"));
         source->view.peer_lost = true;
         return;
     }
@@ -130,7 +128,8 @@ migrate_recover(Source *source, Qmp *qmp)
         source->offers = offers;
         bool sent = send_rest(source, qmp, &failed);
         migrate_stamp(&source->job->call, "%s%s",
-                      sent ? "the rest of its memory goes by a new stream" : "no new stream yet: ",
+                      sent ? "sending the rest of its memory over a new connection"
+                           : "cannot reconnect yet: ",
                       sent ? "" : failed->message);
     }
     g_usleep(ASK_EACH_MS * 1000);

@@ -41,7 +41,7 @@ look_at_state(Source *source, GError **error)
     source->paused = !source->was_running && !guest_still_is_noted(source->job->call.vmid);
     return status != NULL
            && (source->was_running || g_strcmp0(status, "paused") == 0
-               || q_set_error(error, Q_ERROR_CONFLICT, "VM %u is '%s': it cannot be moved live",
+               || q_set_error(error, Q_ERROR_CONFLICT, "VM %u is '%s': it cannot be migrated live",
                               source->job->call.vmid, status));
 }
 
@@ -153,10 +153,10 @@ migrate_look_there(Source *source, GError **error)
             return true;
         }
         if (migrate_interrupted() || q_clock_mono_ms() >= deadline_ms) {
-            return q_set_error(error, Q_ERROR_BUSY,
-                               "node '%s' does not hold its HA lease: it cannot take over a guest "
-                               "that is under HA",
-                               source->job->target);
+            return q_set_error(
+                error, Q_ERROR_BUSY,
+                "node '%s' does not hold its HA lease: it cannot take over a VM that is under HA",
+                source->job->target);
         }
         g_usleep(LEASE_AGAIN_US);
     }

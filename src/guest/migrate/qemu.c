@@ -54,7 +54,7 @@ migrate_query(Qmp *qmp, MigrationProgress *progress, GError **error)
         return false;
     }
     if (!JSON_NODE_HOLDS_OBJECT(answer)) {
-        return q_set_error(error, Q_ERROR_IO, "query-migrate: a strange answer");
+        return q_set_error(error, Q_ERROR_IO, "query-migrate: unexpected response");
     }
     migration_progress_read(json_node_get_object(answer), progress);
     return true;

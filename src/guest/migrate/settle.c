@@ -64,7 +64,7 @@ give_up(const Migration *migration, const char *why)
 {
     g_autoptr(GError) error = NULL;
 
-    q_warn("VM %u: %s: giving its migration to node '%s' up", migration->vmid, why,
+    q_warn("VM %u: %s: aborting its migration to node '%s'", migration->vmid, why,
            migration->target);
     if (!migrate_abort(migration, &error)) {
         q_warn("VM %u: %s", migration->vmid, error->message);
@@ -83,7 +83,7 @@ settle_source(CfsClient *cfs, const CfsMig *mig)
     if (lock == NULL) {
         return; /* its task is at work */
     }
-    give_up(&migration, "the task that moved it has died");
+    give_up(&migration, "the migration task has died");
     if (migrate_fate(&migration) == MIGRATION_SOURCE && guest_running(mig->vmid)) {
         continue_source(mig);
     }
@@ -96,13 +96,13 @@ why_it_cannot_arrive(CfsClient *cfs, const CfsMig *mig, QFileLock **lock)
     g_autoptr(JsonObject) state = guest_incoming_state(mig->vmid);
 
     if (strcmp(mig->target_boot, cfs_client_boot(cfs)) != 0) {
-        return "this node was started again";
+        return "this node has rebooted";
     }
     if (state == NULL || strcmp(q_json_string(state, "id", ""), mig->id) != 0) {
         return NULL; /* it has not begun */
     }
     *lock = guest_lock_file(mig->vmid, 0, NULL, NULL, NULL);
-    return *lock != NULL ? "the task that waited for it has died" : NULL;
+    return *lock != NULL ? "the receiving task has died" : NULL;
 }
 
 /* In the place of the task that died: who has sent the guest holds its lock until it hears. */

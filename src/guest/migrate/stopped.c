@@ -43,10 +43,10 @@ decide(Source *source, bool copied, GError **error)
             break;
         }
         if (q_clock_mono_ms() > known_by_ms) {
-            return q_set_error(error, Q_ERROR_UNKNOWN,
-                               "the cluster cannot be asked whether VM %u has moved: its disks "
-                               "stay on both nodes",
-                               source->job->call.vmid);
+            return q_set_error(
+                error, Q_ERROR_UNKNOWN,
+                "cannot determine whether VM %u has migrated: its disks are kept on both nodes",
+                source->job->call.vmid);
         }
         if (action == MIGRATION_WAIT) {
             g_usleep(RETRY_MS * 1000);
@@ -58,7 +58,7 @@ decide(Source *source, bool copied, GError **error)
     migrate_say_duration(source, moved);
     return moved
            || q_set_error(error, Q_ERROR_CONFLICT, "%s",
-                          source->why != NULL ? source->why : "it was given up");
+                          source->why != NULL ? source->why : "it was aborted");
 }
 
 bool
@@ -68,7 +68,7 @@ migrate_stopped(Source *source, GError **error)
     g_autoptr(GError) failed = NULL;
 
     if (job->online) {
-        migrate_stamp(&job->call, "VM %u does not run: moving its configuration", job->call.vmid);
+        migrate_stamp(&job->call, "VM %u is not running: moving its configuration", job->call.vmid);
     }
     /* A record of a QEMU that has ended here is ours to clear. */
     if (!guest_finish(&job->call, error)) {

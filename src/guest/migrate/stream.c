@@ -120,9 +120,9 @@ connect_target(Source *source, const char *address, int port, GError **error)
         g_socket_set_timeout(socket, STALL_MS / 1000);
     }
     if (socket == NULL || !g_socket_connect(socket, there, source->job->cancel, &cause)) {
-        return q_set_error(error, Q_ERROR_UNREACHABLE,
-                           "node '%s' is not reached at %s, port %d: %s", source->job->target,
-                           address, port, cause != NULL ? cause->message : "that is no address");
+        return q_set_error(error, Q_ERROR_UNREACHABLE, "cannot reach node '%s' at %s, port %d: %s",
+                           source->job->target, address, port,
+                           cause != NULL ? cause->message : "invalid address");
     }
     g_atomic_pointer_set(&source->socket, g_steal_pointer(&socket));
     return true;
@@ -219,20 +219,19 @@ judge_convergence(Source *source, Qmp *qmp)
     switch (verdict) {
     case MIGRATION_MORE_DOWNTIME:
         migrate_stamp(&source->job->call,
-                      "the guest writes as fast as it is sent: allowing %" G_GINT64_FORMAT
+                      "the VM writes as fast as it is sent: allowing %" G_GINT64_FORMAT
                       " ms of downtime",
                       source->convergence.downtime_ms);
         set_downtime(qmp, source->convergence.downtime_ms, NULL);
         break;
     case MIGRATION_HOPELESS: {
         g_autofree char *dirty = migration_size_text(source->progress.dirty_bytes_s);
-        migrate_give_reason(
-            source,
-            "does not converge: the guest writes %s/s, the link carries %.1f MiB/s, even "
-            "with the guest slowed by %d %%; raise the bandwidth limit or "
-            "migrate_downtime, migrate when it writes less, or allow --postcopy",
-            dirty, source->progress.mbit_s * 1000 * 1000 / 8 / (1024.0 * 1024),
-            source->progress.throttle_percent);
+        migrate_give_reason(source,
+                            "does not converge: the VM writes %s/s, the link carries %.1f MiB/s, "
+                            "even with the VM slowed by %d %%; raise the bandwidth limit or "
+                            "migrate_downtime, migrate when it writes less, or allow --postcopy",
+                            dirty, source->progress.mbit_s * 1000 * 1000 / 8 / (1024.0 * 1024),
+                            source->progress.throttle_percent);
         source->view.cancel = true;
         break;
     }
@@ -309,7 +308,7 @@ look_at_qemu(Source *source, Qmp *qmp)
     migrate_look_at_peer(source, NULL);
     if (guest_process_wait(&source->process, 0)) {
         source->view.qemu = MIGRATION_QEMU_GONE;
-        migrate_give_reason(source, "the guest has ended");
+        migrate_give_reason(source, "the VM has stopped");
     } else if (source->view.continued) {
         /* It answers nobody while it sends the last of the memory, however long that takes. */
         judge_stall(source, q_clock_mono_ms());
@@ -346,7 +345,7 @@ migrate_decide(Source *source, bool commit)
         return;
     }
     if (commit && failed->code == Q_ERROR_CONFLICT && ++source->refusals >= REFUSALS) {
-        migrate_give_reason(source, "handing over was refused: %s", failed->message);
+        migrate_give_reason(source, "the handover was refused: %s", failed->message);
         source->view.refused = true;
     }
     g_usleep((!commit && failed->code == Q_ERROR_CONFLICT ? OVERTAKEN_MS : RETRY_MS) * 1000);

@@ -147,8 +147,8 @@ check_record(Target *target, GError **error)
     if (mig == NULL || strcmp(mig->id, job->id) != 0
         || strcmp(mig->target, cfs_client_node(cfs)) != 0
         || strcmp(mig->target_boot, cfs_client_boot(cfs)) != 0) {
-        return q_set_error(error, Q_ERROR_CONFLICT, "VM %u: this migration is not on record",
-                           job->call.vmid);
+        return q_set_error(error, Q_ERROR_CONFLICT,
+                           "VM %u: this migration is not recorded in the cluster", job->call.vmid);
     }
     target->source_start = g_strdup(mig->start_id);
     target->migration = (Migration){
@@ -171,10 +171,10 @@ over(const Target *target, GError **error)
 {
     if (target->view.fate == MIGRATION_TARGET) {
         return q_set_error(error, Q_ERROR_CONFLICT,
-                           "VM %u was handed over, but its QEMU here has ended",
+                           "VM %u was handed over, but its QEMU on this node has exited",
                            target->job->call.vmid);
     }
-    return q_set_error(error, Q_ERROR_CONFLICT, "the migration of VM %u was given up%s%s",
+    return q_set_error(error, Q_ERROR_CONFLICT, "the migration of VM %u was aborted%s%s",
                        target->job->call.vmid, target->why != NULL ? ": " : "",
                        target->why != NULL ? target->why : "");
 }
@@ -255,7 +255,8 @@ read_port(Target *target, GError **error)
         const char *port = q_json_string(json_array_get_object_element(sockets, 0), "port", "0");
         target->port = (int)g_ascii_strtoull(port, NULL, 10);
     }
-    return target->port > 0 || q_set_error(error, Q_ERROR_IO, "QEMU does not say where it listens");
+    return target->port > 0
+           || q_set_error(error, Q_ERROR_IO, "QEMU does not report where it listens");
 }
 
 static bool
@@ -446,10 +447,9 @@ ask_source(Target *target)
     GuestSourceState there = target->job->ask_source(target->job->data);
     target->view.peer_completed = there == GUEST_SOURCE_OVER;
     if (there == GUEST_SOURCE_UNKNOWN && migrate_commit(&target->migration, true, NULL)) {
-        migrate_stamp(&target->job->call, "node '%s' is known to be dead: the guest goes on here",
+        migrate_stamp(&target->job->call, "node '%s' is fenced: the VM continues on this node",
                       target->job->source);
-        migrate_tell_cluster(&target->migration, "completed by its target",
-                             "the source is known to be dead");
+        migrate_tell_cluster(&target->migration, "completed by its target", "the source is fenced");
     }
 }
 
@@ -536,7 +536,7 @@ receive(Target *target, GError **error)
                 target->view.refused = failed->code == Q_ERROR_CONFLICT;
             } else {
                 migrate_tell_cluster(&target->migration, "completed by its target",
-                                     "all had come, and the source did not say so");
+                                     "all data had arrived, but the source did not confirm");
             }
             break;
         case MIGRATION_ABORT:
@@ -546,9 +546,9 @@ receive(Target *target, GError **error)
                 break;
             }
             target->why = target->view.peer_lost ? "the source node is lost"
-                          : target->view.stalled ? "nothing came"
+                          : target->view.stalled ? "no data arrived"
                                                  : "the stream has failed";
-            migrate_stamp(&target->job->call, "giving up: %s", target->why);
+            migrate_stamp(&target->job->call, "aborting: %s", target->why);
             if (!migrate_abort(&target->migration, &failed) && failed->code != Q_ERROR_CONFLICT) {
                 g_usleep(EVENT_MS * 1000); /* else the source was quicker */
             }

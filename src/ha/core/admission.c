@@ -310,7 +310,7 @@ away_text(const Loss *loss, const Item *item)
                                             round_node(round, node) == HA_NODE_MAINTENANCE
                                                 ? "is in maintenance"
                                             : round_online(round, node) ? "takes no part in HA"
-                                                                        : "is away"));
+                                                                        : "is offline"));
     }
     const char *disks = item->config->local_disks;
     bool alone = item->config->copies != NULL && g_hash_table_size(item->config->copies) == 0;
@@ -318,11 +318,12 @@ away_text(const Loss *loss, const Item *item)
     if (obstacle != NULL)
         return obstacle;
     if (alone)
-        return g_strconcat("its disks are there alone", disks != NULL ? ": " : NULL, disks, NULL);
+        return g_strconcat("its disks are only on that node", disks != NULL ? ": " : NULL, disks,
+                           NULL);
     if (away->len == 0 && item->config->unfit != NULL && item->config->copies == NULL)
-        return g_strdup("no node that it may go to has its storages");
+        return g_strdup("no permitted node has its storages");
     if (away->len == 0)
-        return g_strdup(item->config->copies != NULL ? "no node with a copy of its disks is left"
+        return g_strdup(item->config->copies != NULL ? "no node with a replica of its disks is left"
                                                      : "its rules leave no node");
     if (maintenance && away->len > 1)
         return g_strdup("all other nodes are in maintenance");
@@ -338,8 +339,8 @@ add_unplaced(const Loss *loss, JsonArray *rows, const Item *item, Fit fit)
     g_autofree char *why =
         fit == NO_MEMORY
             ? g_strdup_printf("no node has %.1f GiB of memory left", item->config->max_mem / GIB)
-        : fit == NO_PROOF ? g_strdup("no tested device would confirm that its node is off, as "
-                                     "'fencing: hardware' wants")
+        : fit == NO_PROOF ? g_strdup("no tested fence device could confirm that its node is off, "
+                                     "which 'fencing: hardware' requires")
                           : away_text(loss, item);
 
     json_object_set_string_member(row, "sid", item->config->sid);
@@ -474,7 +475,7 @@ loss_text(JsonObject *loss)
         g_string_append_printf(out, " and %s", json_array_get_string_element(nodes, 1));
     if (!q_json_bool(loss, "quorate", true)) {
         /* Who is left has nobody to hear its renewals (S19, S29). */
-        g_string_append(out, ": no majority is left, guests under HA end everywhere");
+        g_string_append(out, ": no majority remains, so no HA VM keeps running");
     } else {
         JsonObject *first = json_array_get_object_element(unplaced, 0);
         g_string_append_printf(out, ": %u would not run, such as %s: %s",

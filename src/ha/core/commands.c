@@ -46,11 +46,11 @@ take_motion(HaRound *round, char **words)
     const HaService *service = ha_status_service(round->status, words[1]);
 
     if (service == NULL)
-        round_report(round, words[1], "%s: not under management", words[0]);
+        round_report(round, words[1], "%s: not managed by HA", words[0]);
     else if (!round_online(round, words[2]))
         round_report(round, words[1], "%s: node %s is not online", words[0], words[2]);
     else if (g_strcmp0(service->node, words[2]) == 0)
-        round_report(round, words[1], "%s: is on %s already", words[0], words[2]);
+        round_report(round, words[1], "%s: is already on %s", words[0], words[2]);
     else if (!ha_motion_allowed(round->crm->affinity, words[1], words[2]))
         /* The existing system moves it there, and at once back. */
         round_emit(round, ha_event_new(HA_EVENT_CRM_COMMAND_REJECTED, HA_F_ARGV, words, HA_F_REASON,
@@ -79,7 +79,7 @@ take_stop(HaRound *round, char **words)
     HaService *service = ha_status_service(round->status, words[1]);
 
     if (service == NULL) {
-        round_report(round, words[1], "stop: not under management");
+        round_report(round, words[1], "stop: not managed by HA");
         return;
     }
     round_emit(round, ha_event_new(HA_EVENT_CRM_COMMAND, HA_F_ARGV, words, HA_F_END));
@@ -96,7 +96,7 @@ take_enable_maintenance(HaRound *round, char **words)
     else if (state == HA_NODE_ONLINE)
         g_hash_table_add(round->status->requests, g_strdup(words[1]));
     else if (state == HA_NODE_MAINTENANCE)
-        round_report(round, NULL, "%s is in maintenance already", words[1]);
+        round_report(round, NULL, "%s is already in maintenance", words[1]);
     else
         round_emit(round, ha_event_new(HA_EVENT_CRM_COMMAND_REJECTED, HA_F_ARGV, words, HA_F_REASON,
                                        "node-not-online", HA_F_END));
@@ -169,7 +169,7 @@ take_accept_loss(HaRound *round, char **words)
     HaService *service = ha_status_service(round->status, words[1]);
 
     if (service == NULL || service->loss != HA_LOSS_HELD)
-        round_report(round, words[1], "accept-loss: it is not held");
+        round_report(round, words[1], "accept-loss: its recovery is not on hold");
     else
         service->loss = HA_LOSS_ACCEPTED;
 }
@@ -203,7 +203,7 @@ take_command(HaRound *round, const char *line)
             return;
         }
     }
-    round_report(round, NULL, "command '%s' is not understood", line);
+    round_report(round, NULL, "unknown command '%s'", line);
 }
 
 void

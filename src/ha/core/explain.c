@@ -67,9 +67,9 @@ wait_for_power(Explain *explain, const char *node)
         ha_fence_any_trusted(explain->world->fence_text, explain->world->fence_status_text, node);
 
     wait_for(explain, -1,
-             "a power device to confirm that %s is off: datacenter.cfg says 'fencing: hardware'%s. "
+             "a fence device to confirm that %s is off: datacenter.cfg says 'fencing: hardware'%s. "
              "If it is certainly off: qm recover %u --node-is-off %s",
-             node, can ? "" : ", and no tested device can switch it off",
+             node, can ? "" : ", and no tested device can power it off",
              ha_sid_vmid(explain->service->sid), node);
 }
 
@@ -81,21 +81,22 @@ wait_for_fence(Explain *explain, const char *node)
     int64_t left_ms = lease_left_ms(explain, name);
 
     if (ha_world_online(explain->world, node)) {
-        wait_for(explain, -1, "%s is back: it is not fenced, and goes on where it was", node);
+        wait_for(explain, -1, "%s is back: it is not fenced, and its services continue there",
+                 node);
     } else if (lease == NULL || lease->state == HA_LEASE_FREE) {
-        wait_for(explain, -1, "fence of %s: it holds no lease, the manager takes that over", node);
+        wait_for(explain, -1, "fence of %s: it holds no lease, so the CRM takes it over", node);
     } else if (lease->state == HA_LEASE_FENCED) {
         wait_for(explain, -1, "recovery: %s is fenced", node);
     } else if (round_power_only(ha_view_round(explain->view), node)) {
         wait_for_power(explain, node);
     } else if (left_ms > 0) {
-        wait_for(explain, left_ms, "fence of %s: lease ends in %" G_GINT64_FORMAT ".%d s", node,
+        wait_for(explain, left_ms, "fence of %s: lease expires in %" G_GINT64_FORMAT ".%d s", node,
                  left_ms / 1000, (int)(left_ms % 1000 / 100));
     } else {
         int lapse_ms = MAX(explain->timing->lapse_ms, lease->times.lapse_ms);
         wait_for(explain, -1,
-                 "fence of %s: its lease of at most %d.%d s must have ended for every voter", node,
-                 lapse_ms / 1000, lapse_ms % 1000 / 100);
+                 "fence of %s: its lease of at most %d.%d s must have expired on every voting node",
+                 node, lapse_ms / 1000, lapse_ms % 1000 / 100);
     }
 }
 
@@ -108,8 +109,8 @@ wait_for_manager(Explain *explain)
 
     if (!explain->world->quorate) {
         wait_for(explain, -1,
-                 "quorum: this node (%s) sees no majority of the cluster, and nothing is decided "
-                 "here; what runs under a lease here ends when that lapses",
+                 "quorum: this node (%s) sees no majority of the cluster and makes no decisions; "
+                 "its HA VMs do not keep running once its lease expires",
                  explain->facts->node);
         return;
     }
@@ -119,12 +120,12 @@ wait_for_manager(Explain *explain)
     int64_t left_ms = lease_left_ms(explain, HA_MANAGER_LEASE);
     if (lease != NULL && lease->state == HA_LEASE_HELD && left_ms > 0)
         wait_for(explain, left_ms,
-                 "a manager: the lease of the last one, on %s, ends in %" G_GINT64_FORMAT ".%d s",
+                 "a master: the lease of the last one, on %s, expires in %" G_GINT64_FORMAT ".%d s",
                  lease->node, left_ms / 1000, (int)(left_ms % 1000 / 100));
     else
         wait_for(explain, -1,
-                 "a manager: none holds the lease%s%s; does quorate-crmd run on the nodes that are "
-                 "online?",
+                 "a master: no node holds the lease%s%s; check that quorate-crmd runs on the "
+                 "online nodes",
                  master != NULL ? ", the last was on " : "", master != NULL ? master : "");
 }
 
@@ -133,8 +134,8 @@ wait_for_brake(Explain *explain)
 {
     if (ha_world_most_are_away(explain->world))
         wait_for(explain, -1,
-                 "a second look: most of the cluster is away, and is fenced only if the next round "
-                 "sees the same");
+                 "a second check: most of the cluster is offline, and is fenced only if the next "
+                 "round confirms that");
 }
 
 /* ------------------------------------------------------------------ by state */
@@ -145,8 +146,8 @@ explain_lost(Explain *explain)
     const char *node = explain->service->node;
 
     say(explain,
-        "its node %s is away, and it may still run there: it is started elsewhere only "
-        "when it certainly does not",
+        "its node %s is offline, and it may still run there: it starts elsewhere only after that "
+        "node is fenced",
         node);
     wait_for_brake(explain);
     wait_for_fence(explain, node);
@@ -162,20 +163,21 @@ explain_home(Explain *explain)
     bool failback = explain->config == NULL || explain->config->failback;
 
     if (home != NULL && g_str_equal(home, service->node))
-        say(explain, "%s is in maintenance: it is to leave%s", home,
-            failback ? ", and returns after" : "");
+        say(explain, "%s is in maintenance: it has to leave%s", home,
+            failback ? ", and returns afterwards" : "");
     else if (home != NULL && failback)
         say(explain, "it came from %s, %s", home,
-            !ha_world_online(explain->world, home) ? "which is away, and returns when that is back"
+            !ha_world_online(explain->world, home)
+                ? "which is offline; it returns when that node is back"
             : ha_status_node(explain->world->status, home) == HA_NODE_MAINTENANCE
-                ? "which is in maintenance, and returns there after"
-                : "whose maintenance is over, and returns there if its rules let it");
+                ? "which is in maintenance; it returns afterwards"
+                : "whose maintenance is over; it returns if its rules allow that");
     if (move == NULL || move->failed == 0)
         return;
     int64_t left_s = MAX(move->again_s - explain->world->wall_s, 0);
     wait_for(explain, left_s * 1000,
-             "the next try to move it to %s, in %" G_GINT64_FORMAT " s; %d failed%s%s", move->to,
-             left_s, move->failed, move->why != NULL ? ", the last one: " : "",
+             "the next attempt to migrate it to %s, in %" G_GINT64_FORMAT " s; %d failed%s%s",
+             move->to, left_s, move->failed, move->why != NULL ? ", the last one: " : "",
              move->why != NULL ? move->why : "");
 }
 
@@ -215,16 +217,16 @@ explain_not_running(Explain *explain)
     const char *node = explain->service->node;
     const char *refusal = ha_world_refusal(explain->world, node);
 
-    say(explain, "it was given to %s to be started", node);
+    say(explain, "it was assigned to %s to be started", node);
     if (refusal != NULL)
         wait_for(explain, -1, "%s to take part in HA again: %s", node, refusal);
     else
-        wait_for(explain, -1, "the local manager of %s: whether it runs", node);
+        wait_for(explain, -1, "the LRM of %s to report whether it runs", node);
     if (!ha_config_fits(explain->config, node))
         wait_for(explain, -1, "its storage on %s", node);
     explain_order(explain);
     if (explain->config->lock != NULL)
-        wait_for(explain, -1, "the guest's lock '%s': it is not started while that is set",
+        wait_for(explain, -1, "the VM's lock '%s': it is not started while that is set",
                  explain->config->lock);
 }
 
@@ -242,11 +244,11 @@ explain_ends(Explain *explain)
 
     if (text == NULL)
         return;
-    say(explain, "it %s, and was started again: the guest itself, or what its QEMU said, tells why",
-        text);
+    say(explain, "it %s, and was restarted: check the guest and the log of its QEMU", text);
     if (pause_s > 0 && !is_running(explain))
         wait_for(explain, pause_s * 1000,
-                 "its next start, in %d s: it ends too often to be started at once", pause_s);
+                 "its next start, in %d s: it stops too often to be restarted immediately",
+                 pause_s);
 }
 
 /* It runs, and whoever depends on it waits until it answers. */
@@ -256,7 +258,7 @@ explain_probe(Explain *explain)
     const HaConfig *config = explain->config;
 
     if (config->probe != NULL && config->run != NULL && !ha_order_is_up(explain->world, config))
-        wait_for(explain, -1, "an answer to its %s probe; %d failures in a row reset it",
+        wait_for(explain, -1, "a response to its %s probe; %d failures in a row reset it",
                  ha_probe_type_name(config->probe->type), config->probe->failures);
 }
 
@@ -271,13 +273,12 @@ explain_started(Explain *explain)
         return;
     }
     if (request != HA_REQUEST_STARTED) {
-        say(explain, "it is to be %s", ha_request_name(request));
-        wait_for(explain, -1, "the manager's next round, which stops it");
+        say(explain, "its requested state is %s", ha_request_name(request));
+        wait_for(explain, -1, "the CRM's next round, which stops it");
     } else if (is_running(explain)) {
         say(explain, "it runs on %s", service->node);
         if (ha_generation_none(explain->config->run->guard))
-            wait_for(explain, -1,
-                     "the local manager of %s to take it over: until then it is not recovered",
+            wait_for(explain, -1, "the LRM of %s to take it over: until then it is not protected",
                      service->node);
         explain_probe(explain);
     } else {
@@ -305,14 +306,16 @@ explain_copies(Explain *explain)
     /* With an obstacle there is a replica, and the verdict names the disk that it lacks. */
     if (nodes->len == 0 && explain->config->obstacles == NULL)
         say(explain,
-            "its disks are on %s alone: it cannot be started elsewhere until they are "
-            "replicated (pvesr create-local-job)",
+            "its disks are only on %s: it cannot start elsewhere until they are replicated (pvesr "
+            "create-local-job)",
             explain->service->node);
     for (guint i = 0; i < nodes->len; i++) {
         const HaCopy *copy = g_hash_table_lookup(copies, nodes->pdata[i]);
-        say(explain, "its disks are copied to %s; that copy is %" G_GINT64_FORMAT " s old%s%s",
+        say(explain,
+            "its disks are replicated to %s; that replica is %" G_GINT64_FORMAT " s old%s%s",
             (char *)nodes->pdata[i], MAX(explain->world->wall_s - copy->time_s, 0),
-            copy->doubt != NULL ? ", and in doubt: " : "", copy->doubt != NULL ? copy->doubt : "");
+            copy->doubt != NULL ? ", and may be inconsistent: " : "",
+            copy->doubt != NULL ? copy->doubt : "");
     }
 }
 
@@ -338,27 +341,26 @@ explain_recovery(Explain *explain, GPtrArray *verdicts)
     const HaLeaseView *lease = run != NULL ? ha_world_agent_lease(explain->world, run->node) : NULL;
 
     if (ha_world_online(explain->world, explain->service->node))
-        say(explain, "it does not run on %s, and is to be started where it can be",
+        say(explain, "it is not running on %s, and starts on a node that can run it",
             explain->service->node);
     else
         say(explain, "its node %s is fenced", explain->service->node);
     if (run != NULL
         && ha_proof_of_death(run, lease, node != NULL ? node->boot : NULL) == HA_ALIVE) {
         wait_for(explain, -1,
-                 "proof that its last run on %s is dead: it was under no lease there. Start %s "
-                 "again, or switch it off and say so: qm recover %u --node-is-off %s",
+                 "proof that it no longer runs on %s, where HA did not protect it. Start %s again, "
+                 "or power it off and confirm that: qm recover %u --node-is-off %s",
                  run->node, run->node, ha_sid_vmid(explain->service->sid), run->node);
         return;
     }
     const char *doubt = config != NULL ? ha_copies_doubtful(config->copies) : NULL;
     if (explain->service->loss == HA_LOSS_HELD && doubt != NULL) {
-        wait_for(explain, -1, "%s, or a look at the copy of its disks: %s", explain->service->node,
-                 doubt);
+        wait_for(explain, -1, "%s, or a check of its replica: %s", explain->service->node, doubt);
         return;
     }
     if (explain->service->loss == HA_LOSS_HELD) {
         wait_for(explain, -1,
-                 "%s, or your word that what was written after the newest copy is lost: "
+                 "%s, or your confirmation that the writes after the newest replica are lost: "
                  "ha-manager accept-loss %s",
                  explain->service->node, explain->service->sid);
         return;
@@ -366,11 +368,11 @@ explain_recovery(Explain *explain, GPtrArray *verdicts)
     for (guint i = 0; i < verdicts->len; i++) {
         const HaVerdict *verdict = verdicts->pdata[i];
         if (verdict->kind == HA_VERDICT_CHOSEN) {
-            wait_for(explain, -1, "the manager's next round, which gives it to %s", verdict->node);
+            wait_for(explain, -1, "the CRM's next round, which assigns it to %s", verdict->node);
             return;
         }
     }
-    wait_for(explain, -1, "a node that may take it; below is why none may now");
+    wait_for(explain, -1, "a node that can take it; the reasons for each node follow");
 }
 
 static void
@@ -382,11 +384,11 @@ explain_moving(Explain *explain)
         explain_lost(explain);
         return;
     }
-    say(explain, "it is on its way from %s to %s (%s)", service->node, service->target,
+    say(explain, "it is moving from %s to %s (%s)", service->node, service->target,
         ha_state_name(service->state));
-    wait_for(explain, -1, "the local manager of %s: whether it was moved", service->node);
+    wait_for(explain, -1, "the LRM of %s to report the result of the migration", service->node);
     if (!ha_world_online(explain->world, service->target))
-        say(explain, "%s is away: the move will fail, and it stays", service->target);
+        say(explain, "%s is offline: the migration will fail, and it stays", service->target);
 }
 
 static void
@@ -400,9 +402,9 @@ explain_stopping(Explain *explain)
     }
     say(explain, "it is being stopped on %s", service->node);
     if (service->timeout_s >= 0)
-        wait_for(explain, -1, "its end; after %d s it is killed", service->timeout_s);
+        wait_for(explain, -1, "its shutdown; after %d s it is killed", service->timeout_s);
     else
-        wait_for(explain, -1, "its end, within the guest's own time to shut down");
+        wait_for(explain, -1, "its shutdown, within the VM's own timeout");
 }
 
 static void
@@ -433,23 +435,20 @@ explain_state(Explain *explain, GPtrArray *verdicts)
         break;
     case HA_STATE_REQUEST_START:
         say(explain, "it is to be started on %s", service->node);
-        wait_for(explain, -1, "the manager's next round");
+        wait_for(explain, -1, "the CRM's next round");
         break;
     case HA_STATE_FREEZE:
-        say(explain,
-            "it is left alone on %s while that node's local manager restarts, or while HA "
-            "is disarmed",
+        say(explain, "it is frozen on %s while that node's LRM restarts, or while HA is disarmed",
             service->node);
-        wait_for(explain, -1, "the local manager of %s to be active again", service->node);
+        wait_for(explain, -1, "the LRM of %s to be active again", service->node);
         if (!ha_world_online(explain->world, service->node))
             say(explain, "if that node cannot come back: qm recover %s --node-is-off %s",
                 strchr(service->sid, ':') + 1, service->node);
         break;
     case HA_STATE_ERROR:
         say(explain,
-            "it is in error on %s: nothing is done with it until a person says so. When "
-            "it is certainly stopped: ha-manager set %s --state disabled, then --state "
-            "started",
+            "it is in state error on %s: HA does nothing with it until you intervene. When it is "
+            "certainly stopped: ha-manager set %s --state disabled, then --state started",
             service->node, service->sid);
         break;
     case HA_STATE_NONE:
@@ -457,7 +456,7 @@ explain_state(Explain *explain, GPtrArray *verdicts)
         break;
     }
     if (service->command != NULL)
-        wait_for(explain, -1, "the command '%s%s%s', which the manager has taken", service->command,
+        wait_for(explain, -1, "the command '%s%s%s', which the CRM has accepted", service->command,
                  service->command_node != NULL ? " to " : "",
                  service->command_node != NULL ? service->command_node : "");
 }
@@ -479,10 +478,10 @@ explain_rules(Explain *explain, const char *sid)
                 problem = row;
         }
         const char *kind = rule->type == HA_RULE_NODE ? "node affinity"
-                           : rule->negative           ? "keep apart"
+                           : rule->negative           ? "keep separate"
                                                       : "keep together";
         if (rule->disabled)
-            say(explain, "rule '%s' (%s) is switched off", rule->id, kind);
+            say(explain, "rule '%s' (%s) is disabled", rule->id, kind);
         else if (problem != NULL)
             say(explain, "rule '%s' (%s) is %s: %s", rule->id, kind,
                 problem->in_force ? "followed as far as possible" : "not in force", problem->text);
@@ -490,7 +489,8 @@ explain_rules(Explain *explain, const char *sid)
             say(explain, "rule '%s' (%s) is in force", rule->id, kind);
     }
     if (explain->config != NULL && !explain->config->failback)
-        say(explain, "failback is off: it does not go back to a better node by itself");
+        say(explain,
+            "failback is off: it does not return to a node of higher priority automatically");
     if (explain->world->status->disarm_mode != NULL)
         say(explain, "HA is disarmed (%s): nothing is moved or recovered",
             explain->world->status->disarm_mode);
@@ -526,11 +526,11 @@ explain_unmanaged(Explain *explain)
     if (config->state == HA_REQUEST_IGNORED)
         say(explain, "it is ignored: HA does nothing with it");
     else if (config->node == NULL)
-        say(explain, "there is no such guest: its configuration is on no node");
+        say(explain, "there is no such VM: its configuration is on no node");
     else if (explain->world->status->disarm_mode != NULL)
-        wait_for(explain, -1, "the end of the disarm: ha-manager crm-command arm-ha");
+        wait_for(explain, -1, "HA to be armed again: ha-manager crm-command arm-ha");
     else
-        wait_for(explain, -1, "the manager's next round, which takes it up");
+        wait_for(explain, -1, "the CRM's next round, which starts to manage it");
 }
 
 static void
@@ -560,7 +560,7 @@ fill(Explain *explain, JsonObject *answer, const char *sid)
     if (explain->config != NULL)
         json_object_set_string_member(answer, "request", ha_request_name(explain->config->state));
     else
-        say(explain, "it is no longer configured: the manager lets it go");
+        say(explain, "it is no longer configured: the CRM stops managing it");
     explain_rules(explain, sid);
     if (next != NULL)
         json_object_set_string_member(answer, "next", next);
@@ -580,7 +580,7 @@ ha_explain(const HaWorld *world, const HaTiming *timing, const char *sid,
         config = NULL;
     if (config == NULL && service == NULL) {
         q_set_error(error, Q_ERROR_NOT_FOUND,
-                    "%s is not managed by HA; to begin: ha-manager add %s", sid, sid);
+                    "%s is not managed by HA; to add it: ha-manager add %s", sid, sid);
         return NULL;
     }
     JsonObject *answer = json_object_new();

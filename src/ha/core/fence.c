@@ -491,9 +491,9 @@ ha_fence_problem_text(const HaFenceProblem *problem)
         const char *text;
     } texts[] = {
         { "device-not-declared", "no device of this name is declared above it" },
-        { "device-declared-twice", "this device is declared already" },
-        { "node-connected-twice", "this node is connected to the device already" },
-        { "bad-agent", "not the name of a fence agent, as fence_ipmilan is" },
+        { "device-declared-twice", "this device is already declared" },
+        { "node-connected-twice", "this node is already connected to the device" },
+        { "bad-agent", "not the name of a fence agent, such as fence_ipmilan" },
     };
     /* It may be an option, or the whole line, and auditors read this: no value is shown. */
     int shown = (int)strcspn(problem->name, "=");

@@ -75,8 +75,8 @@ lrm_may_leave(Lrm *lrm, HaEnv *env, const HaWorld *world)
         return true;
     if (!lrm->stays)
         lrm_emit(env, ha_event_new(HA_EVENT_REPORT, HA_F_TEXT,
-                                   "this node stays until the guests of others are down: without "
-                                   "its vote they would be ended at once",
+                                   "delaying the shutdown until the other nodes' VMs are down: "
+                                   "they would lose quorum without this node's vote",
                                    HA_F_END));
     lrm->stays = true;
     return false;

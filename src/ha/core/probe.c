@@ -5,20 +5,20 @@ static const char *const type_names[] = { "agent", "tcp", "http", "panic" };
 /* clang-format off */
 const QPropertyRow ha_probe_rows[] = {
     { "type", Q_PROPERTY_STRING, .required = true, .is_default = true, .words = "agent tcp http panic",
-      .doc = "What is asked." },
+      .doc = "Type of the probe." },
     { "address", Q_PROPERTY_STRING, .pattern = "[0-9A-Za-z.:_-]+", .max_length = 255,
-      .doc = "Where the guest is reached (tcp, http)." },
+      .doc = "Address of the VM (tcp, http)." },
     { "port", Q_PROPERTY_INT, .min = 1, .max = 65535, .doc = "Port (tcp; http: 80)." },
     { "path", Q_PROPERTY_STRING, .pattern = "/[!-+./-~-]*", .max_length = 1024, .standard = "/",
-      .doc = "What is fetched (http)." },
-    { "interval", Q_PROPERTY_INT, .min = 1, .max = 3600, .standard = "10", .doc = "Seconds between two looks." },
-    { "timeout", Q_PROPERTY_INT, .min = 1, .max = 60, .standard = "3", .doc = "Seconds that an answer may take." },
+      .doc = "URL path (http)." },
+    { "interval", Q_PROPERTY_INT, .min = 1, .max = 3600, .standard = "10", .doc = "Seconds between two checks." },
+    { "timeout", Q_PROPERTY_INT, .min = 1, .max = 60, .standard = "3", .doc = "Timeout of a check, in seconds." },
     { "failures", Q_PROPERTY_INT, .min = 1, .max = 100, .standard = "3",
-      .doc = "So many failed looks in a row are a failure of the service." },
+      .doc = "Number of consecutive failed checks after which the resource has failed." },
     { "grace", Q_PROPERTY_INT, .min = 0, .max = 86400, .standard = "120",
-      .doc = "Seconds after a start in which failed looks do not count; over with the first answer." },
+      .doc = "Seconds after a start during which failed checks are ignored; ends with the first response." },
     { "quiet", Q_PROPERTY_BOOL, .standard = "0",
-      .doc = "A failed look does not count while the guest's disks or network cards still move data." },
+      .doc = "Ignore a failed check while the VM's disks or NICs are still active." },
     { 0 },
 };
 /* clang-format on */

@@ -23,14 +23,14 @@ typedef enum {
 /* clang-format off */
 static const struct { const char *word; const char *text; } reasons[] = {
     [NO_COMMON_NODE] = { "resource-in-several-node-rules", "the strict node affinity rules of a resource have no node in common" },
-    [TOO_FEW_RESOURCES] = { "too-few-resources", "a resource affinity rule needs two resources at least" },
-    [MORE_THAN_NODES] = { "more-resources-than-nodes", "more resources are to be kept apart than there are nodes" },
-    [CONFLICTS_WITH_NEGATIVE] = { "conflicts-with-negative", "two of its resources are to be kept apart by another rule" },
+    [TOO_FEW_RESOURCES] = { "too-few-resources", "a resource affinity rule needs at least two resources" },
+    [MORE_THAN_NODES] = { "more-resources-than-nodes", "more resources are to be kept separate than there are nodes" },
+    [CONFLICTS_WITH_NEGATIVE] = { "conflicts-with-negative", "two of its resources are to be kept separate by another rule" },
     [CONFLICTS_WITH_POSITIVE] = { "conflicts-with-positive", "two of its resources are to be kept together by other rules" },
     [TOGETHER_WITHOUT_NODE] = { "several-node-rules", "the strict node affinity rules of its resources have no node in common" },
     [NODE_RULE_OF_TOGETHER] = { "positive-rule-has-other-node-rule", "it leaves no common node for resources to be kept together" },
-    [TOO_FEW_NODES] = { "too-few-nodes-for-negative", "its resources are held to fewer nodes than there are resources" },
-    [RESTRICTS_TOO_MUCH] = { "restricts-negative-too-much", "it leaves too few nodes for resources to be kept apart" },
+    [TOO_FEW_NODES] = { "too-few-nodes-for-negative", "its resources are restricted to fewer nodes than there are resources" },
+    [RESTRICTS_TOO_MUCH] = { "restricts-negative-too-much", "it leaves too few nodes for resources to be kept separate" },
     [JOINS_TOO_MUCH] = { "conflicts-with-negative", "with it another rule could not be followed any more: too few nodes are left for resources to be kept apart" },
     [NO_PLACEMENT] = { "no-placement", "no placement on the cluster's nodes satisfies it and the other rules" },
 };

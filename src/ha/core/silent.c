@@ -174,7 +174,7 @@ round_is_silent(const HaRound *round, const char *node)
 const char *
 round_refusal(const HaRound *round, const char *node)
 {
-    return round_is_silent(round, node) ? "its local manager does not answer"
+    return round_is_silent(round, node) ? "its LRM does not respond"
                                         : ha_world_refusal(round->world, node);
 }
 

@@ -304,10 +304,9 @@ by_power(const Judged *judged, HaVerdict *verdict)
 {
     if (round_power_lied(judged->view->round, verdict->node))
         return rejects(verdict, HA_VERDICT_FENCED,
-                       g_strdup("on record as switched off, and alive: reboot it"));
+                       g_strdup("recorded as powered off, but running: reboot it"));
     return round_power_pending(judged->view->round, verdict->node)
-           && rejects(verdict, HA_VERDICT_FENCED,
-                      g_strdup("a power-off that was begun for it is not over"));
+           && rejects(verdict, HA_VERDICT_FENCED, g_strdup("its power-off is still in progress"));
 }
 
 static bool
@@ -323,9 +322,9 @@ static bool
 by_flaps(const Judged *judged, HaVerdict *verdict)
 {
     const HaRound *round = judged->view->round;
-    const char *why = round_flaps(round, verdict->node) ? "comes and goes, waits until it is quiet"
+    const char *why = round_flaps(round, verdict->node) ? "is flapping; waiting until it is stable"
                       : round_link_flaps(round, verdict->node)
-                          ? "one of its links comes and goes, waits until it is quiet"
+                          ? "one of its links is flapping; waiting until it is stable"
                           : NULL;
 
     return why != NULL && rejects(verdict, HA_VERDICT_FAILED, g_strdup(why));
@@ -374,7 +373,7 @@ by_partners(const Judged *judged, HaVerdict *verdict)
         g_autofree char *rule = rule_words(judged->view, true, sid, partner->sid);
         return rejects(
             verdict, HA_VERDICT_APART,
-            g_strdup_printf("%s keeps it apart from %s, which is %s", rule, partner->sid,
+            g_strdup_printf("%s keeps it separate from %s, which is %s", rule, partner->sid,
                             g_strcmp0(where, verdict->node) == 0 ? "there" : "leaving there"));
     }
     if (g_hash_table_size(judged->with) == 0 || g_hash_table_contains(judged->with, verdict->node))
@@ -402,7 +401,7 @@ by_disks(const Judged *judged, HaVerdict *verdict)
                        g_strdup(obstacle->start != NULL ? obstacle->start : HA_STORAGE_LOST_TEXT));
     if (!ha_copies_allow(config->copies, service->node, verdict->node))
         return rejects(verdict, HA_VERDICT_REPLICA,
-                       g_strconcat("has no copy of its disks",
+                       g_strconcat("has no replica of its disks",
                                    config->local_disks != NULL ? ": " : NULL, config->local_disks,
                                    NULL));
     return obstacle->migration != NULL && service->state != HA_STATE_RECOVERY
@@ -481,7 +480,7 @@ judge(const Judged *judged, HaVerdict *verdict)
     g_autofree char *before = verdict->text;
     verdict->text = verdict->kind == HA_VERDICT_WORSE
                         ? g_strdup("chosen")
-                        : g_strdup_printf("chosen, though: %s", before);
+                        : g_strdup_printf("chosen despite: %s", before);
     verdict->kind = HA_VERDICT_CHOSEN;
 }
 
@@ -537,7 +536,7 @@ ha_view_verdicts(HaView *view, const HaService *service)
     for (guint i = 0; i < nodes->len; i++) {
         HaVerdict *verdict = g_new0(HaVerdict, 1);
         *verdict = (HaVerdict){ nodes->pdata[i], HA_VERDICT_WORSE,
-                                g_strdup("usable, another is better"), NAN };
+                                g_strdup("usable, but another is better"), NAN };
         judge(&judged, verdict);
         g_ptr_array_add(verdicts, verdict);
     }

@@ -69,9 +69,9 @@ bool
 watchdog_arm(Watchdog *watchdog, GError **error)
 {
     if (watchdog->strange)
-        return q_set_error(error, Q_ERROR_BUSY,
-                           "the watchdog device runs, and whose deadline it guards is not known; "
-                           "it will reset this node");
+        return q_set_error(
+            error, Q_ERROR_BUSY,
+            "the watchdog device is running with an unknown deadline; it will reset this node");
     watchdog->armed = true;
     return true;
 }
@@ -97,7 +97,7 @@ watchdog_promise(Watchdog *watchdog, HaGeneration owner, HaTime deadline, HaTime
         return q_set_error(error, Q_ERROR_INVALID, "a deadline without an armed watchdog");
     /* Who comes after its own deadline has been unwatched: the reset must come. */
     if (promise != NULL && ha_elapsed_ms(promise->deadline, now) >= 0)
-        return q_set_error(error, Q_ERROR_TIMEOUT, "the deadline kept is past");
+        return q_set_error(error, Q_ERROR_TIMEOUT, "the stored deadline has passed");
     if (promise == NULL) {
         g_array_append_val(watchdog->promises, ((Promise){ owner, deadline }));
         return true;
@@ -114,7 +114,7 @@ watchdog_close(Watchdog *watchdog, HaGeneration owner, bool *device_too, GError 
 
     /* Armed and not promised yet: nothing is guarded, whoever armed it may close it. */
     if (promise == NULL && (watchdog->strange || watchdog->promises->len > 0))
-        return q_set_error(error, Q_ERROR_DENIED, "the deadline is another's");
+        return q_set_error(error, Q_ERROR_DENIED, "the deadline belongs to another client");
     if (promise != NULL)
         g_array_remove_index(watchdog->promises,
                              promise - &g_array_index(watchdog->promises, Promise, 0));

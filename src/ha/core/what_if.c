@@ -156,19 +156,19 @@ static const char *
 why_unplaced(const WhatIf *what, const HaService *service, const HaConfig *config)
 {
     if (!ha_trial_world(what->trial)->quorate)
-        return "too few nodes are left to decide anything";
+        return "too few nodes remain for quorum";
     if (ha_trial_world(what->trial)->status->disarm_mode != NULL)
         return "HA is disarmed: nothing is recovered until: ha-manager crm-command arm-ha";
     if (service->state == HA_STATE_ERROR)
-        return "it is in state error: nobody moves it until it is disabled";
+        return "it is in state error, and is not moved until it is disabled";
     if (service->state != HA_STATE_RECOVERY)
         return what->fencing == HA_FENCING_HARDWARE
-                   ? "no tested device would confirm that its node is off, as 'fencing: hardware' "
-                     "wants"
-                   : "its node is away and not fenced";
+                   ? "no tested fence device could confirm that its node is off, which 'fencing: "
+                     "hardware' requires"
+                   : "its node is offline and not fenced";
     if (config != NULL && config->run != NULL && ha_generation_none(config->run->guard)
         && !config->run->power_off && !config->run->stated_dead)
-        return "it was not under a lease when its node failed: nothing proves it dead";
+        return "HA did not protect it when its node failed: it may still run there";
     if (service->loss == HA_LOSS_HELD)
         return "its newest replica is older than max-loss allows, or in doubt";
     return "no node may take it";
@@ -323,7 +323,7 @@ tell_time(WhatIf *what, GPtrArray *moves)
 
     if (starts > 0) {
         add_part(parts, &total, what->lease_ms / 1000.0,
-                 "until the leases of the lost nodes have certainly ended");
+                 "until the leases of the lost nodes have expired");
         add_part(parts, &total, DECISION_MS / 1000.0, "the decision and its commit");
         add_part(parts, &total, ceil((double)starts / workers) * START_S,
                  "%d starts on %s, %d at a time, %d s each", starts, node, workers, START_S);
@@ -331,7 +331,7 @@ tell_time(WhatIf *what, GPtrArray *moves)
     int leaving = longest_queue(world, moves, false, &node);
     if (leaving > 0)
         add_part(parts, &total, ceil((double)leaving / workers) * MOVE_S,
-                 "%d moves off %s, %d at a time, %d s each", leaving, node, workers, MOVE_S);
+                 "%d migrations off %s, %d at a time, %d s each", leaving, node, workers, MOVE_S);
     json_object_set_double_member(time, "seconds", total);
     json_object_set_array_member(time, "parts", parts);
     json_object_set_object_member(what->answer, "time", time);
@@ -407,7 +407,7 @@ ha_what_if(const HaWorld *world, const HaTiming *timing, const HaQuestion *quest
         }
     }
     if (!world->quorate) {
-        q_set_error(error, Q_ERROR_NO_QUORUM, "no quorum: nothing is decided on this node");
+        q_set_error(error, Q_ERROR_NO_QUORUM, "no quorum: this node makes no decisions");
         return NULL;
     }
     if (world->error != NULL) {

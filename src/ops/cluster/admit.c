@@ -48,9 +48,10 @@ check_joiner(const ClusterAdmit *args, GError **error)
     if (args->join_secret != NULL && args->has_now) {
         int64_t ahead_ms = args->now_ms - q_clock_wall_ms();
         if (ABS(ahead_ms) > CLOCK_SLACK_MS)
-            return q_set_error(error, Q_ERROR_INVALID,
-                               "the new node's clock is %.1f s %s ours; set it first (chrony)",
-                               (double)ABS(ahead_ms) / 1000, ahead_ms > 0 ? "ahead of" : "behind");
+            return q_set_error(
+                error, Q_ERROR_INVALID,
+                "the new node's clock is %.1f s %s this node's; synchronize it first (chrony)",
+                (double)ABS(ahead_ms) / 1000, ahead_ms > 0 ? "ahead of" : "behind");
     }
     return true;
 }
@@ -196,8 +197,7 @@ wait_settled(GError **error)
 
     return cluster_wait_quorum(CLUSTER_SETTLE_MS, &why)
            || q_set_error(error, Q_ERROR_NO_QUORUM,
-                          "cluster not ready: %s; 'pvecm status' there says who is missing, then "
-                          "try again",
+                          "cluster not ready: %s; 'pvecm status' there shows the missing nodes",
                           why->message);
 }
 
@@ -262,13 +262,12 @@ vote_change(CfsClient *cfs, CorosyncConf *conf, CfsTxn *txn, gpointer data, GErr
     }
     if (!join_pending_get(text, node, &pending))
         return q_set_error(error, Q_ERROR_NOT_FOUND,
-                           "the cluster has no pending join of '%s' any more", node);
+                           "the cluster no longer has a pending join of '%s'", node);
     g_autofree char *left = join_pending_remove(text, node);
     cfs_txn_if_version(txn, JOIN_PENDING_FILE, version);
     cfs_txn_write(txn, JOIN_PENDING_FILE, left);
     return corosync_conf_set_votes(conf, node, (uint32_t)pending.votes)
-           || q_set_error(error, Q_ERROR_NOT_FOUND, "corosync.conf does not list '%s' any more",
-                          node);
+           || q_set_error(error, Q_ERROR_NOT_FOUND, "corosync.conf no longer lists '%s'", node);
 }
 
 bool
@@ -302,7 +301,7 @@ drop_change(CfsClient *cfs, CorosyncConf *conf, CfsTxn *txn, gpointer data, GErr
         return q_set_error(error, Q_ERROR_NOT_FOUND, "no pending join of '%s'", dropping->node);
     }
     if (dropping->secret != NULL && !join_pending_knows(text, dropping->node, dropping->secret))
-        return q_set_error(error, Q_ERROR_DENIED, "this is not the secret with which '%s' joins",
+        return q_set_error(error, Q_ERROR_DENIED, "wrong secret for the join of '%s'",
                            dropping->node);
     dropping->state = "removed";
     g_autofree char *left = join_pending_remove(text, dropping->node);

@@ -123,9 +123,9 @@ ensure_ca(const Certs *certs, bool *again, GError **error)
     if (!commit(certs, txn, again, error))
         return false;
     if (!*again && why != NULL)
-        say(certs, "made a new cluster CA, the old one is trusted beside it: %s", why);
+        say(certs, "created a new cluster CA; the old one remains trusted: %s", why);
     else if (!*again)
-        say(certs, "made the cluster's CA");
+        say(certs, "created the cluster CA");
     return true;
 }
 
@@ -272,7 +272,7 @@ cluster_certs_ensure(CfsClient *cfs, const char *node, const ClusterCertsOptions
         }
         if (again)
             return q_set_error(error, Q_ERROR_BUSY,
-                               "keys and certificates: others change them; try again");
+                               "keys and certificates are being changed concurrently; try again");
     }
     return true;
 }

@@ -89,8 +89,8 @@ check_local(Join *join, GError **error)
 
     if (g_str_has_prefix(folder, Q_PVE_DIR))
         return q_set_error(error, Q_ERROR_INVALID,
-                           "the working directory is under " Q_PVE_DIR ": the tree is about to be "
-                           "replaced; change to another one");
+                           "the working directory is under " Q_PVE_DIR
+                           ", which is about to be replaced; change to another directory");
     check_files(errors);
     check_tree(join, errors);
     for (int i = 0; i < COROSYNC_LINKS; i++)
@@ -157,10 +157,9 @@ trust(Join *join, GError **error)
     if (args->fingerprint != NULL) {
         join_client_trust(join->client, args->fingerprint);
         return pki_fingerprint_same(shown, args->fingerprint)
-               || q_set_error(
-                   error, Q_ERROR_DENIED,
-                   "'%s' shows another certificate than expected: fingerprint %s, not %s",
-                   args->hostname, shown, args->fingerprint);
+               || q_set_error(error, Q_ERROR_DENIED,
+                              "'%s' has an unexpected certificate: fingerprint %s, not %s",
+                              args->hostname, shown, args->fingerprint);
     }
     g_autofree char *question = g_strdup_printf(
         "The authenticity of host '%s' can't be established.\nX509 SHA256 key fingerprint is %s.\n"
@@ -198,7 +197,8 @@ login(Join *join, GError **error)
     version = JSON_NODE_HOLDS_VALUE(answer) ? json_node_get_int(answer) : 0;
     return version == CLUSTER_JOIN_API
            || q_set_error(error, Q_ERROR_UNSUPPORTED,
-                          "'%s' joins nodes by version %" G_GINT64_FORMAT ", this node by %d",
+                          "'%s' uses version %" G_GINT64_FORMAT
+                          " of the join protocol, this node version %d",
                           args->hostname, version, CLUSTER_JOIN_API);
 }
 
@@ -239,7 +239,7 @@ static void
 set_refusal(GError **error, const GError *why)
 {
     const GPtrArray *blames = why != NULL ? q_error_blames(why) : NULL;
-    g_autoptr(GString) text = g_string_new(why != NULL ? why->message : "it answered nonsense");
+    g_autoptr(GString) text = g_string_new(why != NULL ? why->message : "invalid response");
 
     for (guint i = 0; blames != NULL && i + 1 < blames->len; i += 2) {
         const char *name = blames->pdata[i], *complaint = blames->pdata[i + 1];
@@ -312,7 +312,7 @@ install(Join *join, JsonObject *answer, GError **error)
     if (!corosync_conf_check_change(NULL, text, join->ops->node, NULL, error))
         return false;
     if (length < 128)
-        return q_set_error(error, Q_ERROR_IO, "the cluster node gave no key for Corosync");
+        return q_set_error(error, Q_ERROR_IO, "the cluster node sent no Corosync key");
     ops_log(join->ops, "Join request OK, finishing setup locally");
     return join_install_files(&join->state, key, length, text, error)
            && join_swap_database(&join->state, ops_say, join->ops, error)
@@ -328,9 +328,9 @@ missing_links(void)
     g_autoptr(QuorumStatus) status = quorum_status_read(NULL);
 
     if (status == NULL)
-        return g_strdup("corosync does not answer");
+        return g_strdup("corosync does not respond");
     if (status->remarks->len == 0)
-        return g_strdup("all links have contact");
+        return g_strdup("all links are connected");
     g_ptr_array_add(status->remarks, NULL);
     return g_strjoinv("; ", (char **)status->remarks->pdata);
 }
@@ -407,7 +407,7 @@ wait_counted(Join *join)
     while (!is_counted(join)) {
         if (q_clock_mono_ms() >= deadline) {
             ops_warn(join->ops, "Corosync does not count this node's vote yet; if 'pvecm status' "
-                                "goes on saying so, run 'corosync-cfgtool -R'");
+                                "continues to show that, run 'corosync-cfgtool -R'");
             return;
         }
         g_usleep(JOIN_COUNTED_LOOK_US);
@@ -457,13 +457,12 @@ undo(Join *join, GError **error)
         return false;
     said = cluster_join_request(&join->state, "/cluster/config/join-undo", &why);
     if (said == NULL && voted)
-        return q_set_error(
-            error, Q_ERROR_UNREACHABLE,
-            "whether this node has its vote already, only the cluster can tell, and '%s' does "
-            "not answer: %s; try again: pvecm add --abort",
-            join->state.host, why->message);
+        return q_set_error(error, Q_ERROR_UNREACHABLE,
+                           "cannot determine whether this node already has its vote, because '%s' "
+                           "does not respond: %s; try again: pvecm add --abort",
+                           join->state.host, why->message);
     if (g_strcmp0(said, "member") == 0 && join->state.step >= JOIN_DATABASE) {
-        ops_log(join->ops, "this node is a member with its vote already: completing the join");
+        ops_log(join->ops, "this node is already a voting member: completing the join");
         return join_start_services(error) && cluster_wait_quorum(JOIN_QUORUM_MS, error)
                && finish(join->ops, &join->state, error);
     }
@@ -472,11 +471,9 @@ undo(Join *join, GError **error)
     if (!join_undo_files(&join->state, error) || !join_state_end(error))
         return false;
     if (said == NULL)
-        ops_log(
-            join->ops,
-            "the entry of this node could not be taken back on '%s': %s; it ends by itself within "
-            "10 minutes",
-            join->state.host, why->message);
+        ops_log(join->ops,
+                "cannot remove this node's entry on '%s': %s; it expires within 10 minutes",
+                join->state.host, why->message);
     ops_log(join->ops, "the join is undone: this node is as it was before");
     return true;
 }

@@ -64,7 +64,7 @@ find_member(CfsClient *cfs, const CorosyncConf *conf, const char *own, JoinState
         }
     }
     return q_set_error(error, Q_ERROR_UNREACHABLE,
-                       "no other member of the cluster answers on port %d", JOIN_PORT);
+                       "no other member of the cluster responds on port %d", JOIN_PORT);
 }
 
 static bool
@@ -79,16 +79,15 @@ check_empty(CfsClient *cfs, const char *node, GError **error)
     if (runs == NULL)
         return false;
     if (guests != NULL && guests->len > 0)
-        return q_set_error(error, Q_ERROR_BUSY, "this node still has guests: migrate them first");
+        return q_set_error(error, Q_ERROR_BUSY, "this node still has VMs: migrate them first");
     for (guint i = 0; i < runs->len; i++) {
         const CfsRun *run = runs->pdata[i];
         if (strcmp(run->node, node) == 0)
-            return q_set_error(error, Q_ERROR_BUSY, "guest %u still runs on this node", run->vmid);
+            return q_set_error(error, Q_ERROR_BUSY, "VM %u still runs on this node", run->vmid);
     }
     return lease == NULL || strcmp(lease->state, "held") != 0
-           || q_set_error(
-               error, Q_ERROR_BUSY,
-               "this node still holds its lease for high availability: stop quorate-lrmd");
+           || q_set_error(error, Q_ERROR_BUSY,
+                          "this node still holds its HA lease: stop quorate-lrmd");
 }
 
 /* The cluster's tree becomes a backup, Corosync's files go, cfsd starts with an empty tree. */
@@ -130,12 +129,12 @@ cluster_leave(Ops *ops, GError **error)
         || !find_member(cfs, conf, ops->node, &state, error)
         || !cluster_tree_change(cfs, leave_change, &leaving, NULL, error))
         return false;
-    ops_log(ops, "this node has no vote any more");
+    ops_log(ops, "this node no longer has a vote");
     if (!become_alone(ops, &state, error))
         return false;
     g_autofree char *said = cluster_join_request(&state, "/cluster/config/join-undo", &why);
     if (said == NULL)
-        ops_warn(ops, "its entry could not be taken out on '%s': %s; it ends within 10 minutes",
+        ops_warn(ops, "cannot remove its entry on '%s': %s; it expires within 10 minutes",
                  state.host, why->message);
     g_autoptr(CfsClient) alone = cfs_client_connect("pvecm", error);
     if (alone == NULL || !cluster_certs_ensure(alone, ops->node, NULL, error))
@@ -178,11 +177,10 @@ end_pending(ClusterUpkeep *upkeep, CfsClient *cfs, const char *text, const char 
     if (now_ms - *since_ms < JOIN_PENDING_S * 1000LL)
         return;
     if (!cluster_drop_pending(cfs, node, NULL, &state, &error))
-        q_warn("the entry of '%s', which never completed its join, stays: %s", node,
+        q_warn("cannot remove the entry of '%s', which never completed its join: %s", node,
                error->message);
     else if (strcmp(state, "removed") == 0)
-        q_notice("the entry of '%s' is taken out: it did not complete its join within 10 minutes",
-                 node);
+        q_notice("removed the entry of '%s': it did not complete its join within 10 minutes", node);
 }
 
 void

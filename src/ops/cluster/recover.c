@@ -41,7 +41,7 @@ check_silent(const CorosyncConf *conf, const QuorumStatus *status, const char *n
                                name);
     for (int link = 0; link < COROSYNC_LINKS; link++)
         if (node.addr[link] != NULL && answers(node.addr[link]))
-            return q_set_error(error, Q_ERROR_BUSY, "node '%s' is not lost: its API answers at %s",
+            return q_set_error(error, Q_ERROR_BUSY, "node '%s' is not lost: its API responds at %s",
                                name, node.addr[link]);
     return true;
 }
@@ -53,8 +53,8 @@ check_unpowered(CfsClient *cfs, const char *name, GError **error)
 
     return device == NULL
            || q_set_error(error, Q_ERROR_BUSY,
-                          "node '%s' may only be cut off: its device '%s' says that it has power; "
-                          "switch it off first",
+                          "node '%s' may only be cut off: its device '%s' reports that it has "
+                          "power; power it off first",
                           name, device);
 }
 
@@ -81,8 +81,8 @@ tell_guests(Ops *ops, CfsClient *cfs, char **lost)
         const CfsRun *run = runs->pdata[i];
         if (!run->dead && g_strv_contains((const char *const *)lost, run->node))
             ops_log(ops,
-                    "guest %u ran on '%s' and stays where it is until you say that it is dead: "
-                    "qm recover %u --node-is-off %s",
+                    "VM %u ran on '%s' and stays there until you confirm that it has stopped: qm "
+                    "recover %u --node-is-off %s",
                     run->vmid, run->node, run->vmid, run->node);
     }
 }
@@ -129,7 +129,7 @@ cluster_recover(Ops *ops, char **lost, GError **error)
             quorum_forget_node(node.id, NULL);
     }
     g_autofree char *names = g_strjoinv(", ", lost);
-    ops_log(ops, "the cluster goes on without: %s", names);
+    ops_log(ops, "the cluster continues without: %s", names);
     tell_guests(ops, cfs, lost);
     return true;
 }

@@ -110,8 +110,7 @@ cluster_tree_change(CfsClient *cfs, ClusterChange change, gpointer data, Corosyn
         g_usleep(RETRY_US);
     }
     return q_set_error(error, Q_ERROR_BUSY,
-                       "corosync.conf was changed by others %d times in a row; try "
-                       "again",
+                       "corosync.conf was changed concurrently %d times in a row; try again",
                        CHANGE_TRIES);
 }
 

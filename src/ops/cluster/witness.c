@@ -37,8 +37,7 @@ wait_in_force(CfsClient *cfs, const char *id, GError **error)
         if (q_clock_mono_ms() >= end_ms)
             return q_set_error(
                 error, Q_ERROR_TIMEOUT,
-                "the cluster does not agree on it: more than half of the votes have to "
-                "be there, without the word of a witness");
+                "this change needs more than half of the votes, not counting the witness");
         g_usleep(LOOK_MS * 1000);
     }
 }
@@ -149,7 +148,7 @@ change_witness(CfsClient *cfs, const Files *old, const Files *next, const char *
         return true;
     if (read_files(cfs, &now, &why) && write_files(cfs, &now, old, &why))
         return q_prefix_error(error, "nothing was changed: ");
-    return q_prefix_error(error, "'" WITNESS_FILE "' could not be put back (%s): ", why->message);
+    return q_prefix_error(error, "'" WITNESS_FILE "' could not be restored (%s): ", why->message);
 }
 
 /* ------------------------------------------------------------------ setup */
@@ -179,8 +178,8 @@ check_cluster(const CorosyncConf *conf, const char *address, bool force, GError 
     if (votes % 2 != 0 && !force)
         return q_set_error(error, Q_ERROR_INVALID,
                            "the cluster has %" G_GINT64_FORMAT
-                           " votes: a witness decides only even "
-                           "splits and would never be asked (--force sets it up all the same)",
+                           " votes: a witness decides only even splits and would never be used "
+                           "(--force sets it up anyway)",
                            votes);
     return true;
 }
@@ -301,9 +300,9 @@ cluster_witness_remove(Ops *ops, GError **error)
     g_autoptr(JsonObject) gone =
         identity != NULL ? ask_as(identity, &conf, "retire", CALL_S, &why) : NULL;
     if (gone == NULL)
-        ops_warn(ops, "the witness was not told: %s",
+        ops_warn(ops, "cannot notify the witness: %s",
                  why != NULL ? why->message : WITNESS_FILE " was damaged");
-    ops_log(ops, "the cluster has no witness any more");
+    ops_log(ops, "the cluster no longer has a witness");
     return true;
 }
 
@@ -329,12 +328,12 @@ cluster_witness_text(CfsClient *cfs, const char *node, bool *decides)
                            strcmp(q_json_string(state, "register", ""), conf.id) == 0
                                    && q_json_bool(state, "in_force", false)
                                ? "in force"
-                               : "not yet agreed on",
+                               : "not yet committed",
                            look == NULL ? "not reachable from here: "
                            : same       ? "reachable"
                                         : "serves another cluster",
                            look == NULL ? why->message : "",
-                           *decides ? "; this half of the votes goes on by its word" : "",
+                           *decides ? "; it has granted quorum to this half of the votes" : "",
                            look != NULL && said[0] != '\0' ? "; it " : "",
                            look != NULL ? said : "");
 }

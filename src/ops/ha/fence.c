@@ -39,7 +39,7 @@ read_config(Ops *ops, CfsClient *cfs, GError **error)
 
     if (config == NULL && g_error_matches(failed, Q_ERROR, Q_ERROR_NOT_FOUND)) {
         q_set_error(error, Q_ERROR_NOT_FOUND,
-                    "no power device is configured: describe them in /etc/pve/" FENCE_FILE);
+                    "no fence device is configured: describe them in /etc/pve/" FENCE_FILE);
         return NULL;
     }
     if (config == NULL) {
@@ -62,12 +62,11 @@ may_test(const Test *test, GError **error)
     }
     if (strcmp(test->node, test->ops->node) == 0) {
         return q_error_blame(error, "node",
-                             "the test cuts this node's own power: run it on another");
+                             "the test would cut this node's own power: run it on another node");
     }
     if (!node_down_is_online(test->cfs, test->node)) {
         return q_error_blame(error, "node",
-                             "node '%s' is offline: only a node that is seen to go, and "
-                             "to come back, proves whose power it is",
+                             "node '%s' is offline: the test has to see it go down and come back",
                              test->node);
     }
     return node_down_check(test->ops, test->node, "cuts the power of", error);
@@ -154,8 +153,7 @@ is_back(const Test *test, const char *old_boot, GError **error)
         }
     }
     return q_set_error(error, Q_ERROR_TIMEOUT,
-                       "switched on, and not back as a member under a new boot within %d s",
-                       BACK_MS / 1000);
+                       "powered on, but it did not rejoin the cluster within %d s", BACK_MS / 1000);
 }
 
 static bool
@@ -170,7 +168,7 @@ go_off(const Test *test, const char *boot, GError **error)
     ops_log(test->ops, "switching '%s' off by '%s'", test->node,
             ha_fence_device(test->config, test->node, test->try));
     if (switch_power(test, true, &cause) && is_gone(test)) {
-        ops_log(test->ops, "'%s' is gone", test->node);
+        ops_log(test->ops, "'%s' is offline", test->node);
         if (record(test, boot, deadline_s, "done", error)) {
             return true;
         }
@@ -178,13 +176,13 @@ go_off(const Test *test, const char *boot, GError **error)
         return false;
     }
     if (!record(test, boot, deadline_s, "failed", NULL)) {
-        ops_warn(test->ops, "the end of the run is not on record; the manager waits it out");
+        ops_warn(test->ops, "cannot record the end of the test; the CRM waits for it to time out");
     }
     if (cause == NULL) {
         switch_power(test, false, NULL); /* whatever it was that went off */
         return q_set_error(error, Q_ERROR_INVALID,
-                           "the device says off, and '%s' is alive: it switches something else, or "
-                           "one of two supplies",
+                           "the device reports off, but '%s' is still running: the device controls "
+                           "something else, or only one of two power supplies",
                            test->node);
     }
     g_propagate_error(error, g_steal_pointer(&cause));
@@ -194,11 +192,11 @@ go_off(const Test *test, const char *boot, GError **error)
 static bool
 go_on(const Test *test, const char *boot, GError **error)
 {
-    ops_log(test->ops, "switching '%s' on", test->node);
+    ops_log(test->ops, "powering '%s' on", test->node);
     if (!switch_power(test, false, error) || !is_back(test, boot, error)) {
         return false;
     }
-    ops_log(test->ops, "'%s' is back under a new boot", test->node);
+    ops_log(test->ops, "'%s' has rebooted and rejoined", test->node);
     return true;
 }
 
@@ -210,10 +208,11 @@ test_device(const Test *test, GError **error)
     g_autoptr(GError) cause = NULL;
 
     if (boot == NULL) {
-        return q_set_error(error, Q_ERROR_NOT_FOUND, "no boot of '%s' is on record", test->node);
+        return q_set_error(error, Q_ERROR_NOT_FOUND, "no boot of '%s' is recorded", test->node);
     }
     if (go_off(test, boot, &cause) && go_on(test, boot, &cause)) {
-        ops_log(test->ops, "device '%s' is the power of '%s': it will be used", device, test->node);
+        ops_log(test->ops, "device '%s' controls the power of '%s': it will be used", device,
+                test->node);
         return judge(test, NULL, error);
     }
     judge(test, cause->message, NULL);

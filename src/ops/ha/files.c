@@ -97,10 +97,10 @@ ha_find_resource(const HaSections *resources, const char *sid, GError **error)
     if (section != NULL && strncmp(q_section_type(section), sid, strlen("vm")) == 0) {
         return section;
     }
-    q_set_error(error, Q_ERROR_NOT_FOUND,
-                "no such resource '%s'; what is under HA: ha-manager config; to begin: ha-manager "
-                "add %s",
-                sid, sid);
+    q_set_error(
+        error, Q_ERROR_NOT_FOUND,
+        "no such resource '%s'; list them with ha-manager config, or add it: ha-manager add %s",
+        sid, sid);
     return NULL;
 }
 

@@ -8,11 +8,10 @@ bool
 ha_check_armed(const HaStatus *status, GError **error)
 {
     return status->disarm_mode == NULL
-           || q_set_error(
-               error, Q_ERROR_CONFLICT,
-               "HA is disarmed (%s), the master takes no such request; first: ha-manager "
-               "crm-command arm-ha",
-               status->disarm_mode);
+           || q_set_error(error, Q_ERROR_CONFLICT,
+                          "HA is disarmed (%s) and accepts no such request; first: ha-manager "
+                          "crm-command arm-ha",
+                          status->disarm_mode);
 }
 
 static bool
@@ -144,8 +143,9 @@ check_node(CfsClient *cfs, const HaStatus *status, const HaAffinity *affinity, c
 char *
 ha_apart_text(const char *sid, const char *other, const char *node)
 {
-    return g_strdup_printf("%s has to be apart from %s, which is on node '%s' or on its way there",
-                           sid, other, node);
+    return g_strdup_printf(
+        "%s must be kept separate from %s, which is on node '%s' or migrating there", sid, other,
+        node);
 }
 
 void
@@ -217,7 +217,7 @@ ha_request_move(Ops *ops, CfsClient *cfs, const char *action, const char *sid, c
     const HaService *service = ha_status_service(status, sid);
 
     if (service != NULL && service->target == NULL && g_strcmp0(service->node, node) == 0) {
-        ops_warn(ops, "%s is on node '%s' already", sid, node);
+        ops_warn(ops, "%s is already on node '%s'", sid, node);
     }
 
     g_autoptr(HaFailbacks) failbacks = blockers->len == 0 ? ha_failbacks_new(sid) : NULL;

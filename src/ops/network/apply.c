@@ -72,11 +72,13 @@ take_back(Ops *ops, const char *before, const char *const *argv)
 
     if (before == NULL || rename(INTERFACES_FILE, INTERFACES_PLANNED) != 0
         || !q_file_write_atomic(INTERFACES_FILE, before, strlen(before), 0644, &why)) {
-        ops_warn(ops, INTERFACES_FILE " is the plan that failed%s%s", why != NULL ? ": " : "",
+        ops_warn(ops, INTERFACES_FILE " has the changes that failed%s%s", why != NULL ? ": " : "",
                  why != NULL ? why->message : "");
         return;
     }
-    ops_log(ops, "back to the configuration before; the plan waits in " INTERFACES_PLANNED);
+    ops_log(
+        ops,
+        "restored the previous configuration; the pending changes remain in " INTERFACES_PLANNED);
     if (!run(ops, argv, &why)) {
         ops_warn(ops, "%s", why->message);
     }
@@ -173,7 +175,7 @@ network_apply(Ops *ops, GError **error)
     if (ifreload != NULL) {
         ok = apply_at_once(ops, current, after, error);
     } else if (access(INTERFACES_PLANNED, F_OK) != 0) {
-        ops_log(ops, "nothing was planned");
+        ops_log(ops, "there are no pending changes");
         ok = true;
     } else {
         ok = apply_one_by_one(ops, before, after, error);
@@ -203,7 +205,7 @@ network_can_apply(GError **error)
     return q_set_error(
         error, Q_ERROR_UNSUPPORTED,
         "this node has neither ifupdown2 nor ifupdown: install one, or apply " INTERFACES_PLANNED
-        " by hand");
+        " manually");
 }
 
 Interfaces *

@@ -137,7 +137,7 @@ check_disks(Ops *ops, const GuestSection *section, GHashTable *changed, GError *
         }
         if (other != NULL && g_hash_table_contains(changed, blamed)) {
             g_autofree char *why =
-                g_strdup_printf("'%s' is the guest's disk '%s' already", image->volume,
+                g_strdup_printf("'%s' is already the VM's disk '%s'", image->volume,
                                 blamed == other ? image->key : other);
             return ops_blame(ops, error, blamed, why);
         }

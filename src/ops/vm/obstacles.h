@@ -5,7 +5,7 @@
 /* Why a VM cannot migrate to a node: for the dry run, the precondition check and placement. */
 
 #define HA_KEEPS_STORAGES                                                                          \
-    "a guest under HA keeps its storages when it moves; move its disks afterwards: qm disk move"
+    "an HA VM cannot change storage during a migration; move its disks afterwards: qm disk move"
 
 /** QemuNodeFunc: @reasons: (element-type utf8): why the guest cannot go to @node; none: it can */
 typedef void (*QemuNodeFunc)(const char *node, GPtrArray *reasons, gpointer data);

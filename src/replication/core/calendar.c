@@ -76,8 +76,8 @@ read_element(const char *text, const Range *range, Field *field, GError **error)
         span = step > 0;
     }
     if (!good || *at != '\0' || from < range->first || to > range->last || from > to) {
-        return q_set_error(error, Q_ERROR_INVALID, "'%s' is no %s (%d to %d)", text, range->name,
-                           range->first, range->last);
+        return q_set_error(error, Q_ERROR_INVALID, "'%s' is not a valid %s (%d to %d)", text,
+                           range->name, range->first, range->last);
     }
     field->any = field->any || (any && (step > 0 || span));
     for (int value = from; value <= (span ? to : from); value += MAX(step, 1)) {
@@ -126,7 +126,8 @@ read_weekdays(const char *text, Field *field, GError **error)
         int to = dots != NULL ? weekday(dots + 2, strlen(dots + 2)) : from;
 
         if (from < 0 || to < 0) {
-            return q_set_error(error, Q_ERROR_INVALID, "'%s' is no weekday and no keyword", *part);
+            return q_set_error(error, Q_ERROR_INVALID, "'%s' is neither a weekday nor a keyword",
+                               *part);
         }
         for (int day = from;; day = (day + 1) % 7) {
             set(field, day);
@@ -145,7 +146,7 @@ read_date(Calendar *calendar, const char *text, GError **error)
     guint count = g_strv_length(parts);
 
     if (count < 2 || count > 3) {
-        return q_set_error(error, Q_ERROR_INVALID, "'%s' is no date: [YEARS-]MONTHS-DAYS", text);
+        return q_set_error(error, Q_ERROR_INVALID, "'%s' is not a date: [YEARS-]MONTHS-DAYS", text);
     }
     return read_field(count == 3 ? parts[0] : "*", &of_year, &calendar->years, error)
            && read_field(parts[count - 2], &of_month, &calendar->months, error)
@@ -159,7 +160,7 @@ read_time(Calendar *calendar, const char *text, GError **error)
     guint count = g_strv_length(parts);
 
     if (count > 3) {
-        return q_set_error(error, Q_ERROR_INVALID, "'%s' is no time: [HOURS:]MINUTES[:SECONDS]",
+        return q_set_error(error, Q_ERROR_INVALID, "'%s' is not a time: [HOURS:]MINUTES[:SECONDS]",
                            text);
     }
     return read_field(count > 1 ? parts[0] : "*", &of_hour, &calendar->hours, error)
@@ -206,7 +207,7 @@ read_parts(Calendar *calendar, char **parts, GError **error)
         } else if (!time) {
             ok = time = read_time(calendar, *part, error);
         } else {
-            return q_set_error(error, Q_ERROR_INVALID, "'%s' is one part too many", *part);
+            return q_set_error(error, Q_ERROR_INVALID, "unexpected trailing '%s'", *part);
         }
         if (!ok) {
             return false;

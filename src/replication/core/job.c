@@ -79,7 +79,7 @@ read_times(ReplicationJob *job, const QSection *section, GPtrArray *warnings)
     job->schedule = g_strdup(calendar != NULL ? schedule : REPLICATION_SCHEDULE);
     if (calendar == NULL) {
         g_autofree char *why =
-            g_strdup_printf("%s; it runs by '%s'", error->message, REPLICATION_SCHEDULE);
+            g_strdup_printf("%s; using schedule '%s'", error->message, REPLICATION_SCHEDULE);
         complain(warnings, section, why);
     } else if (warnings != NULL && !calendar_has_date(calendar)) {
         complain(warnings, section, "its schedule names a date that does not exist; it never runs");
@@ -87,7 +87,8 @@ read_times(ReplicationJob *job, const QSection *section, GPtrArray *warnings)
     job->rate_mb_s = g_ascii_strtod(rate, &end);
     if (*end != '\0' || !(job->rate_mb_s >= 0)) {
         job->rate_mb_s = 0;
-        complain(warnings, section, "its rate is no number of megabytes a second; it has no limit");
+        complain(warnings, section,
+                 "its rate is not a number of megabytes per second; using no limit");
     }
 }
 
@@ -101,7 +102,7 @@ job_of(const QSection *section, GPtrArray *warnings)
     job->target = g_strdup(q_section_get(section, "target", NULL));
     if (job->id == NULL || job->target == NULL || strcmp(q_section_type(section), "local") != 0) {
         complain(warnings, section,
-                 "does not count: a job is 'local: VMID-NUMBER', with a line 'target NODE'");
+                 "is ignored: a job is 'local: VMID-NUMBER', with a line 'target NODE'");
         return NULL;
     }
     q_section_check_keys(section, "target schedule rate comment source remove_job", "disable",
@@ -151,7 +152,7 @@ replication_jobs(const QSectionConfig *config, GPtrArray *warnings)
             g_ptr_array_add(jobs, g_steal_pointer(&job));
         } else {
             complain(warnings, sections->pdata[i],
-                     "does not count: another job copies this guest there already");
+                     "is ignored: another job already replicates this VM to that node");
         }
     }
     g_ptr_array_sort(jobs, by_guest);

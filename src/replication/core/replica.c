@@ -154,7 +154,7 @@ replica_parse(const char *text, GError **error)
             return g_steal_pointer(&replica);
         }
     }
-    q_set_error(error, Q_ERROR_INVALID, "there is no state '%s' of a replica", state);
+    q_set_error(error, Q_ERROR_INVALID, "unknown replica state '%s'", state);
     return NULL;
 }
 

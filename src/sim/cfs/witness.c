@@ -171,14 +171,14 @@ on_question(SimWorld *world, gpointer data, uint64_t number)
     if (witness != NULL && reaches(world, question->node)) {
         set_register(world, question);
     } else {
-        question->answer.witness.text = "does not answer";
+        question->answer.witness.text = "does not respond";
         way_us = q_random_between(random, 1 * SIM_MS, 3 * SIM_S);
     }
     if (question->answer.witness.granted && q_random_chance(random, 0.05)) {
         /* It is set, and the asker is never told so. */
         question->answer.witness.granted = false;
         question->answer.witness.epoch = 0;
-        question->answer.witness.text = "does not answer";
+        question->answer.witness.text = "does not respond";
     }
     sim_at(world, world->now_us + way_us, on_answer, question, 0);
 }

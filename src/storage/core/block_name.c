@@ -101,7 +101,7 @@ block_name_of_template(const char *name, GError **error)
         return NULL;
     }
     if (parsed.is_base) {
-        q_set_error(error, Q_ERROR_INVALID, "'%s' is a template already", parsed.name);
+        q_set_error(error, Q_ERROR_INVALID, "'%s' is already a template", parsed.name);
         return NULL;
     }
     return g_strconcat("base-", parsed.name + strlen("vm-"), NULL);

@@ -35,7 +35,7 @@ chain_parse(JsonArray *rows, GError **error)
 
         if (!chain_name_is_valid(name)) {
             q_set_error(error, Q_ERROR_INVALID,
-                        "a snapshot called '%s' cannot be copied: rename it", name);
+                        "a snapshot named '%s' cannot be replicated: rename it", name);
             return NULL;
         }
         StorageSnapshot *snapshot = g_new0(StorageSnapshot, 1);

@@ -43,7 +43,7 @@ storage_prune_parse(const char *text, StoragePrune *prune, GError **error)
         }
     }
     return !(all && some)
-           || q_set_error(error, Q_ERROR_INVALID, "keep-all cannot stand beside other options");
+           || q_set_error(error, Q_ERROR_INVALID, "keep-all cannot be combined with other options");
 }
 
 /* "vzdump-qemu-100-2026_02_27-21_07_30.vma.zst" */

@@ -80,11 +80,11 @@ add_storage(StorageConfig *config, const QSection *section)
     g_autoptr(GHashTable) values = g_hash_table_new_full(g_str_hash, g_str_equal, NULL, g_free);
 
     if (storage_type_find(type) == NULL) {
-        warn(config, "storage '%s' does not count: its type '%s' is not known here", id, type);
+        warn(config, "ignoring storage '%s': unknown type '%s'", id, type);
         return;
     }
     if (!storage_id_is_valid(id)) {
-        warn(config, "storage '%s' does not count: that is no valid id", id);
+        warn(config, "ignoring storage '%s': invalid ID", id);
         return;
     }
     for (guint i = 0; i < keys->len; i++) {
@@ -230,11 +230,11 @@ static const struct {
     const char *key, *value, *instead; /* @value NULL: any */
 } missing[] = {
     { "snapshot-as-volume-chain", "1", "snapshots are made inside qcow2 images" },
-    { "base", NULL, "make the volume group on the node and leave `base` out" },
+    { "base", NULL, "create the volume group on the node and omit `base`" },
     { "saferemove_throughput", NULL, "use saferemove-stepsize" },
-    { "authsupported", NULL, "leave it out, Ceph ignores it" },
-    { "encryption-key", NULL, "nothing is sent to backup servers from here" },
-    { "master-pubkey", NULL, "nothing is sent to backup servers from here" },
+    { "authsupported", NULL, "omit it, Ceph ignores it" },
+    { "encryption-key", NULL, "backup servers are not supported" },
+    { "master-pubkey", NULL, "backup servers are not supported" },
 };
 
 static bool
@@ -318,14 +318,14 @@ storage_config_add(StorageConfig *config, const char *type, const char *id, GHas
 {
     if (storage_type_find(type) == NULL) {
         g_autofree char *names = storage_type_names();
-        q_set_error(error, Q_ERROR_INVALID, "there is no storage type '%s'; there are %s", type,
+        q_set_error(error, Q_ERROR_INVALID, "unknown storage type '%s'; expected one of %s", type,
                     names);
         return blame_key(blame, "type");
     }
     if (!storage_id_is_valid(id)) {
         q_set_error(error, Q_ERROR_INVALID,
-                    "'%s' is no storage id: a letter, then letters, digits, - _ . and a letter or "
-                    "digit at the end",
+                    "'%s' is not a storage id: a letter, then letters, digits, - _ . and a letter "
+                    "or digit at the end",
                     id);
         return blame_key(blame, "storage");
     }
@@ -437,9 +437,9 @@ storage_config_remove(StorageConfig *config, const char *id, GError **error)
     }
     if (!q_section_config_remove(config->file, id)) {
         if (strcmp(id, "local") == 0) {
-            return q_set_error(error, Q_ERROR_CONFLICT,
-                               "storage 'local' is always there; to use it no more: "
-                               "pvesm set local --disable 1");
+            return q_set_error(
+                error, Q_ERROR_CONFLICT,
+                "storage 'local' cannot be removed; to disable it: pvesm set local --disable 1");
         }
         return q_set_error(error, Q_ERROR_NOT_FOUND, "storage '%s' does not exist", id);
     }
@@ -539,8 +539,9 @@ storage_section_check_folders(const QSection *section, GError **error)
 
             if (other != NULL && strcmp(contents[i], contents[n]) != 0
                 && is_same_folder(folder, other)) {
-                return q_set_error(error, Q_ERROR_INVALID, "'%s' and '%s' have one folder: '%s'",
-                                   contents[n], contents[i], folder);
+                return q_set_error(error, Q_ERROR_INVALID,
+                                   "'%s' and '%s' have the same directory: '%s'", contents[n],
+                                   contents[i], folder);
             }
         }
     }

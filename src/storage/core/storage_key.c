@@ -15,23 +15,23 @@
 /* clang-format off */
 const StorageKey storage_keys[] = {
     /* name            type            fixed in                  optional in */
-    { "authsupported", STORAGE_STRING, NULL,                     "rbd", .doc = "An old option that Ceph ignores." },
+    { "authsupported", STORAGE_STRING, NULL,                     "rbd", .doc = "Deprecated; Ceph ignores it." },
     { "base",          STORAGE_STRING, NULL,                     "lvm", .doc = "Volume on which the group is made." },
     { "blocksize",     STORAGE_STRING, "zfs",                    "zfspool", .pattern = "\\d{1,9}[kKmM]?", .doc = "Block size: a power of two from 512 to 16m." },
     { "bwlimit",       STORAGE_STRING, NULL,                     "dir nfs cifs cephfs zfspool zfs lvm lvmthin iscsi iscsidirect rbd", .pattern = "((default|restore|migration|clone|move)=\\d+(\\.\\d+)?)(,(default|restore|migration|clone|move)=\\d+(\\.\\d+)?)*", .doc = "Limits in KiB/s: migration=10240,clone=5120." },
-    { "comment",       STORAGE_STRING, NULL,                     "*", .doc = "Text for people." },
+    { "comment",       STORAGE_STRING, NULL,                     "*", .doc = "Free-form description." },
     { "comstar_hg",    STORAGE_STRING, NULL,                     "zfs", .doc = "Host group of COMSTAR." },
     { "comstar_tg",    STORAGE_STRING, NULL,                     "zfs", .doc = "Target group of COMSTAR." },
-    { "content",       STORAGE_STRING, NULL,                     "*", .pattern = "(images|rootdir|vztmpl|iso|backup|snippets|import|none)([,; ]+(images|rootdir|vztmpl|iso|backup|snippets|import))*", .doc = "What may be kept there: images, iso, vztmpl, rootdir, snippets, import, backup." },
-    { "content-dirs",  STORAGE_STRING, NULL,                     "dir nfs cifs cephfs", .doc = "Folders of each content." },
-    { "create-base-path", STORAGE_BOOL, NULL,                    FILE_TYPES, .standard = "1", .doc = "Make the folder if it is missing." },
-    { "create-subdirs", STORAGE_BOOL,  NULL,                     FILE_TYPES, .standard = "1", .doc = "Make the folders of the contents." },
+    { "content",       STORAGE_STRING, NULL,                     "*", .pattern = "(images|rootdir|vztmpl|iso|backup|snippets|import|none)([,; ]+(images|rootdir|vztmpl|iso|backup|snippets|import))*", .doc = "Allowed content types: images, iso, vztmpl, rootdir, snippets, import, backup." },
+    { "content-dirs",  STORAGE_STRING, NULL,                     "dir nfs cifs cephfs", .doc = "Directory of each content type." },
+    { "create-base-path", STORAGE_BOOL, NULL,                    FILE_TYPES, .standard = "1", .doc = "Create the directory if it is missing." },
+    { "create-subdirs", STORAGE_BOOL,  NULL,                     FILE_TYPES, .standard = "1", .doc = "Create the directories of the content types." },
     { "data-pool",     STORAGE_STRING, NULL,                     "rbd", .doc = "Pool for data." },
     { "datastore",     STORAGE_STRING, "pbs",                    NULL, .doc = "Datastore." },
-    { "disable",       STORAGE_BOOL,   NULL,                     "*", .doc = "Not in use." },
+    { "disable",       STORAGE_BOOL,   NULL,                     "*", .doc = "Disable the storage." },
     { "domain",        STORAGE_STRING, NULL,                     "cifs", .doc = "Domain." },
     { "encryption-key", STORAGE_STRING, NULL,                    "pbs", .doc = "Key that backups are encrypted with." },
-    { "export",        STORAGE_STRING, "nfs",                    NULL, .pattern = "/[^ ;()]*", .doc = "Exported folder: /srv/vms." },
+    { "export",        STORAGE_STRING, "nfs",                    NULL, .pattern = "/[^ ;()]*", .doc = "Exported directory: /srv/vms." },
     { "fingerprint",   STORAGE_STRING, NULL,                     "pbs esxi", .doc = "Fingerprint of the server's certificate." },
     { "format",        STORAGE_STRING, NULL,                     FILE_TYPES " lvm", .words = "raw qcow2 vmdk subvol", .doc = "Default format of images." },
     { "fs-name",       STORAGE_STRING, NULL,                     "cephfs", .doc = "File system." },
@@ -39,37 +39,37 @@ const StorageKey storage_keys[] = {
     { "is_mountpoint", STORAGE_STRING, NULL,                     "dir btrfs", .pattern = "yes|no|1|0|on|off|true|false|/.*", .standard = "no", .doc = "A file system must be mounted at the path, or at another one: yes, /srv." },
     { "iscsiprovider", STORAGE_STRING, "zfs",                    NULL, .words = "comstar istgt iet LIO", .doc = "iSCSI provider." },
     { "keyring",       STORAGE_STRING, NULL,                     "rbd cephfs", .secret = true, .doc = "Keyring of the user, for a cluster given by its monitors." },
-    { "krbd",          STORAGE_BOOL,   NULL,                     "rbd", .standard = "0", .doc = "Through the kernel." },
+    { "krbd",          STORAGE_BOOL,   NULL,                     "rbd", .standard = "0", .doc = "Access images through the kernel's RBD driver." },
     { "lio_tpg",       STORAGE_STRING, NULL,                     "zfs", .doc = "Portal group of LIO." },
     { "master-pubkey", STORAGE_STRING, NULL,                     "pbs", .doc = "Public key that the encryption key is kept with." },
-    { "max-protected-backups", STORAGE_INT, NULL,                FILE_TYPES " pbs cephfs", .min = -1, .max = 1e9, .doc = "Protected backups of a guest; -1: no limit." },
-    { "mkdir",         STORAGE_BOOL,   NULL,                     FILE_TYPES, .standard = "1", .doc = "Old: both create options." },
+    { "max-protected-backups", STORAGE_INT, NULL,                FILE_TYPES " pbs cephfs", .min = -1, .max = 1e9, .doc = "Maximum number of protected backups per VM; -1: no limit." },
+    { "mkdir",         STORAGE_BOOL,   NULL,                     FILE_TYPES, .standard = "1", .doc = "Deprecated: sets both create options." },
     { "monhost",       STORAGE_STRING, NULL,                     "rbd cephfs", .doc = "Monitors." },
     { "mountpoint",    STORAGE_STRING, NULL,                     "zfspool", .pattern = PATHS, .doc = "Mount point: /tank." },
     { "namespace",     STORAGE_STRING, NULL,                     "rbd pbs", .doc = "Namespace." },
     { "nocow",         STORAGE_BOOL,   NULL,                     "btrfs", .standard = "0", .doc = "No copy on write." },
-    { "nodes",         STORAGE_STRING, NULL,                     "*", .pattern = NODE_LIST, .doc = "Nodes that have it: node1,node2. Absent: all." },
+    { "nodes",         STORAGE_STRING, NULL,                     "*", .pattern = NODE_LIST, .doc = "Nodes that have this storage: node1,node2. All by default." },
     { "nowritecache",  STORAGE_BOOL,   NULL,                     "zfs", .doc = "No write cache on the target." },
     { "options",       STORAGE_STRING, NULL,                     "nfs cifs cephfs", .pattern = "\\S+", .doc = "Mount options, no blanks: soft,vers=4.2." },
     { "password",      STORAGE_STRING, NULL,                     "cifs pbs esxi", .secret = true, .doc = "Password of the user." },
-    { "path",          STORAGE_STRING, "dir btrfs nfs cifs cephfs", NULL, .pattern = "/[^;()]*", .doc = "Folder, from the root on: /srv/vms." },
+    { "path",          STORAGE_STRING, "dir btrfs nfs cifs cephfs", NULL, .pattern = "/[^;()]*", .doc = "Absolute path of the directory: /srv/vms." },
     { "pool",          STORAGE_STRING, "zfspool zfs",            "rbd", .doc = "Pool." },
     { "port",          STORAGE_INT,    NULL,                     "pbs esxi", .min = 1, .max = 65535, .doc = "Port." },
     { "portal",        STORAGE_STRING, "iscsi iscsidirect zfs",  NULL, .doc = "iSCSI portal." },
     { "preallocation", STORAGE_STRING, NULL,                     "dir nfs cifs btrfs", .words = "off metadata falloc full", .standard = "metadata", .doc = "Preallocation of images." },
-    { "prune-backups", STORAGE_STRING, NULL,                     "dir nfs cifs cephfs btrfs pbs", .doc = "Which backups are kept." },
+    { "prune-backups", STORAGE_STRING, NULL,                     "dir nfs cifs cephfs btrfs pbs", .doc = "Backup retention." },
     { "saferemove",    STORAGE_BOOL,   NULL,                     "lvm", .doc = "Zero removed volumes." },
-    { "saferemove-stepsize", STORAGE_STRING, NULL,               "lvm", .words = "1 2 4 8 16 32", .standard = "32", .doc = "MiB a step." },
+    { "saferemove-stepsize", STORAGE_STRING, NULL,               "lvm", .words = "1 2 4 8 16 32", .standard = "32", .doc = "MiB to zero in one step." },
     { "saferemove_throughput", STORAGE_STRING, NULL,             "lvm", .doc = "Throughput of zeroing." },
     { "server",        STORAGE_STRING, "nfs cifs pbs esxi",      NULL, .pattern = SERVER, .doc = "Server: its address or name." },
     { "share",         STORAGE_STRING, "cifs",                   NULL, .doc = "Share." },
-    { "shared",        STORAGE_BOOL,   NULL,                     "dir btrfs lvm esxi", .doc = "The same content on all nodes." },
+    { "shared",        STORAGE_BOOL,   NULL,                     "dir btrfs lvm esxi", .doc = "The storage has the same content on all nodes." },
     { "skip-cert-verification", STORAGE_BOOL, NULL,              "esxi", .standard = "0", .doc = "Do not check the certificate." },
     { "smbversion",    STORAGE_STRING, NULL,                     "cifs", .words = "default 2.0 2.1 3 3.0 3.11", .standard = "default", .doc = "SMB version." },
     { "snapshot-as-volume-chain", STORAGE_BOOL, NULL,            "dir nfs cifs lvm", .standard = "0", .doc = "Snapshots as chains of volumes." },
     { "sparse",        STORAGE_BOOL,   NULL,                     "zfspool zfs", .doc = "Sparse volumes." },
-    { "subdir",        STORAGE_STRING, NULL,                     "cifs cephfs", .doc = "Folder in the share." },
-    { "tagged_only",   STORAGE_BOOL,   NULL,                     "lvm", .doc = "Only volumes with a tag of ours." },
+    { "subdir",        STORAGE_STRING, NULL,                     "cifs cephfs", .doc = "Directory in the share." },
+    { "tagged_only",   STORAGE_BOOL,   NULL,                     "lvm", .doc = "Use only volumes that are tagged for a VM." },
     { "target",        STORAGE_STRING, "iscsi iscsidirect zfs",  NULL, .doc = "iSCSI target." },
     { "thinpool",      STORAGE_STRING, "lvmthin",                NULL, .pattern = NAME, .doc = "Thin pool: its name." },
     { "username",      STORAGE_STRING, NULL,                     "cifs rbd cephfs pbs esxi", .doc = "User." },
@@ -154,11 +154,11 @@ check_path(const StorageType *type, const char *value, GError **error)
     }
     if (strcmp(type->type, "dir") == 0 && !q_matches(PATHS, value)) {
         return q_set_error(error, Q_ERROR_INVALID,
-                           "'%s': only letters, digits and / - _ . @ may be in it", value);
+                           "'%s': only letters, digits and / - _ . @ are allowed", value);
     }
     return !g_regex_match_simple("^/+etc/+pve(/|$)", value, 0, 0)
            || q_set_error(error, Q_ERROR_INVALID,
-                          "'%s': /etc/pve is the cluster's configuration and takes no volumes",
+                          "'%s': /etc/pve is the cluster's configuration and cannot hold volumes",
                           value);
 }
 
@@ -176,7 +176,8 @@ check_content(const StorageType *type, const char *value, GError **error)
             return NULL;
         }
         if (strcmp(parts[i], "none") == 0 && parts[1] != NULL) {
-            q_set_error(error, Q_ERROR_INVALID, "'none' goes with no other content type");
+            q_set_error(error, Q_ERROR_INVALID,
+                        "'none' cannot be combined with another content type");
             return NULL;
         }
     }
@@ -192,7 +193,8 @@ check_block_size(const char *value, GError **error)
 
     size <<= g_ascii_tolower(*end) == 'k' ? 10 : g_ascii_tolower(*end) == 'm' ? 20 : 0;
     return (size >= LEAST && size <= MOST && (size & (size - 1)) == 0)
-           || q_set_error(error, Q_ERROR_INVALID, "'%s' is no power of two from 512 to 16m", value);
+           || q_set_error(error, Q_ERROR_INVALID, "'%s' is not a power of two from 512 to 16m",
+                          value);
 }
 
 /* "iso=my/images,backup=dumps" */
@@ -212,10 +214,10 @@ check_folders(const char *value, GError **error)
         for (int n = 0; names[n] != NULL; n++) {
             if (strcmp(names[n], "..") == 0 || strlen(names[n]) >= NAME_BYTES
                 || strlen(pair[1]) >= PATH_BYTES) {
-                return q_set_error(error, Q_ERROR_INVALID,
-                                   "'%s': the folder must be below the storage's, its name not "
-                                   "too long",
-                                   parts[i]);
+                return q_set_error(
+                    error, Q_ERROR_INVALID,
+                    "'%s': the directory must be below the storage's, its name not too long",
+                    parts[i]);
             }
         }
     }
@@ -268,7 +270,7 @@ check_simple(const StorageKey *key, const char *value, GError **error)
     if (key->type == STORAGE_INT
         && !g_ascii_string_to_signed(value, 10, (gint64)key->min, (gint64)key->max, &number,
                                      NULL)) {
-        return q_set_error(error, Q_ERROR_INVALID, "'%s' is no number from %.0f to %.0f", value,
+        return q_set_error(error, Q_ERROR_INVALID, "'%s' is not a number from %.0f to %.0f", value,
                            key->min, key->max);
     }
     if (key->words != NULL && !q_is_word_of(key->words, value)) {

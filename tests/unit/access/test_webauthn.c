@@ -215,10 +215,11 @@ test_refused(Device *device, gconstpointer unused)
     } cases[] = {
         { "another domain", "evil.com", NULL, "ada@pve", 0, false, false, "another domain" },
         { "a page elsewhere", NULL, "https://example.com.evil.com", "ada@pve", 0, false, false,
-          "not of" },
-        { "no TLS", NULL, "http://pve1.example.com", "ada@pve", 0, false, false, "not of" },
-        { "asked of another user", NULL, NULL, "bob@pve", 0, false, false, "not asked for" },
-        { "too late", NULL, NULL, "ada@pve", 200, false, false, "too long" },
+          "not within" },
+        { "no TLS", NULL, "http://pve1.example.com", "ada@pve", 0, false, false, "not within" },
+        { "asked of another user", NULL, NULL, "bob@pve", 0, false, false,
+          "expired or is unknown" },
+        { "too late", NULL, NULL, "ada@pve", 200, false, false, "expired or is unknown" },
         { "another key", NULL, NULL, "ada@pve", 0, true, false, "signature is wrong" },
         { "a copy of the key", NULL, NULL, "ada@pve", 0, false, true, "copy" },
     };

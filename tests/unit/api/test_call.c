@@ -231,8 +231,8 @@ test_answers(void)
         { "{\"release\":\"9\",\"repoid\":\"a\",\"version\":\"9\"}", NULL },
         { "{\"release\":\"9\",\"repoid\":\"a\"}", "'version' is missing" },
         { "{\"release\":9,\"repoid\":\"a\",\"version\":\"9\"}", "'release' is no string" },
-        { "[]", "the answer is no object" },
-        { "null", "the answer is no object" },
+        { "[]", "the response is not of type object" },
+        { "null", "the response is not of type object" },
     };
 
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {

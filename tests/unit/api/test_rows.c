@@ -119,7 +119,8 @@ test_find(void)
     g_assert_cmpstr(error->message, ==, "Method 'PUT /version' not implemented");
     g_clear_error(&error);
     g_assert_null(api_find(API_POST, "/nodes/n1/qemu/100/spiceproxy", true, raw, &error));
-    g_assert_true(g_str_has_suffix(error->message, "no SPICE here, use vncproxy or termproxy"));
+    g_assert_true(
+        g_str_has_suffix(error->message, "SPICE is not supported, use vncproxy or termproxy"));
     g_clear_error(&error);
     g_autoptr(JsonObject) other = json_object_new();
     json_object_set_string_member(other, "node", "n2");

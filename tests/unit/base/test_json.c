@@ -95,7 +95,7 @@ test_refused(void)
     g_assert_error(error, Q_ERROR, Q_ERROR_INVALID);
     g_clear_error(&error);
     g_assert_null(q_json_parse("{\n \"a\": x}", -1, &error));
-    g_assert_cmpstr(error->message, ==, "not JSON: look at line 2, column 7");
+    g_assert_cmpstr(error->message, ==, "not JSON: error at line 2, column 7");
 }
 
 static void

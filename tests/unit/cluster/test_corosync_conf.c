@@ -174,19 +174,20 @@ test_check(void)
     } cases[] = {
         { "version: 2\n", "version: 1\n", "totem: version must be 2" },
         { "config_version: 2", "config_version: 0",
-          "totem: config_version must be a number from 1" },
+          "totem: config_version must be a number of at least 1" },
         { "config_version: 2", "config_version: -1",
-          "totem: config_version must be a number from 1" },
+          "totem: config_version must be a number of at least 1" },
         { "cluster_name: lab-6", "x: y", "totem: cluster_name is missing" },
-        { "token: 1000", "token: fast", "totem: token 'fast' is no number from 1" },
+        { "token: 1000", "token: fast", "totem: token 'fast' is not a number from 1" },
         { "corosync_votequorum", "other", "quorum: provider must be corosync_votequorum" },
-        { "nodeid: 7", "nodeid: 0", "node 'n1': nodeid must be a number from 1" },
+        { "nodeid: 7", "nodeid: 0", "node 'n1': nodeid must be a number of at least 1" },
         { "nodeid: 7", "nodeid: 1", "nodes 'n1' and 'n2' have the same nodeid 1" },
         { "name: n2", "name: n1", "node 'n1' is listed twice" },
-        { "name: n2", "name: n_2", "nodelist: 'n_2' is no valid node name" },
-        { "quorum_votes: 2", "quorum_votes: many", "node 'n1': quorum_votes 'many' is no number" },
+        { "name: n2", "name: n_2", "nodelist: 'n_2' is not a valid node name" },
+        { "quorum_votes: 2", "quorum_votes: many",
+          "node 'n1': quorum_votes 'many' is not a number" },
         { "    ring1_addr: 10.1.0.2\n", "",
-          "link 1: node 'n2' has no address on it, node 'n1' has" },
+          "link 1: node 'n2' has no address on it, but node 'n1' has" },
         { "ring1_addr: 10.1.0.2", "ring1_addr: 10.1.0.1",
           "address '10.1.0.1' is used by nodes 'n1' and 'n2'" },
         { "linknumber: 1", "linknumber: 2",
@@ -222,7 +223,7 @@ test_check_present(void)
 {
     static const char *const blamed[] = {
         "error0",   "quorum: provider must be corosync_votequorum",
-        "error1",   "node 'a': nodeid must be a number from 1",
+        "error1",   "node 'a': nodeid must be a number of at least 1",
         "warning0", "cluster traffic is not encrypted (totem: secauth)",
     };
     g_autoptr(CorosyncConf) bad = parse("totem {\n  version: 2\n  cluster_name: c\n"
@@ -254,7 +255,7 @@ test_change(void)
     g_autofree char *same = corosync_conf_text(conf);
     g_assert_false(corosync_conf_check_change(three, same, "n1", NULL, &error));
     g_assert_cmpstr(error->message, ==,
-                    "corosync.conf: config_version 3 is not higher than the present 3");
+                    "corosync.conf: config_version 3 is not higher than the current 3");
     g_clear_error(&error);
 
     corosync_conf_bump(conf);
@@ -265,11 +266,11 @@ test_change(void)
     g_assert_true(corosync_conf_check_change("broken {", next, "n1", NULL, &error));
     g_assert_no_error(error);
     g_assert_false(corosync_conf_check_change(three, next, "n4", NULL, &error));
-    g_assert_cmpstr(error->message, ==, "corosync.conf: this node, 'n4', is not in it");
+    g_assert_cmpstr(error->message, ==, "corosync.conf: this node, 'n4', is not listed");
     g_clear_error(&error);
     g_autofree char *marked = g_strconcat("\xef\xbb\xbf", next, NULL);
     g_assert_false(corosync_conf_check_change(three, marked, "n1", NULL, &error));
-    g_assert_nonnull(strstr(error->message, "line 1: outside of comments only ASCII"));
+    g_assert_nonnull(strstr(error->message, "line 1: only ASCII is allowed outside of comments"));
     g_clear_error(&error);
 
     corosync_conf_remove_node(conf, "n3");
@@ -285,7 +286,8 @@ test_change(void)
     corosync_conf_set(conf, "totem", "cluster_name", "other");
     g_autofree char *renamed = corosync_conf_text(conf);
     g_assert_false(corosync_conf_check_change(next, renamed, "n1", NULL, &error));
-    g_assert_cmpstr(error->message, ==, "corosync.conf: cluster_name 'lab' cannot become 'other'");
+    g_assert_cmpstr(error->message, ==,
+                    "corosync.conf: cluster_name cannot change from 'lab' to 'other'");
 }
 
 static void

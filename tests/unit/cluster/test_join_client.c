@@ -130,7 +130,7 @@ test_trust(void)
     wrong[0] = wrong[0] == '0' ? '1' : '0';
     g_assert_null(call(wrong, &error));
     g_assert_error(error, Q_ERROR, Q_ERROR_DENIED);
-    g_assert_true(strstr(error->message, "another certificate than expected") != NULL);
+    g_assert_true(strstr(error->message, "has an unexpected certificate") != NULL);
     g_assert_true(host->request == NULL || host->request[0] == '\0');
 }
 
@@ -155,10 +155,10 @@ test_answers(void)
         { "HTTP/1.1 501 Method not implemented\r\n\r\n", Q_ERROR_UNSUPPORTED,
           "Method not implemented" },
         { "HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\n{\"data\":1}", Q_ERROR_UNKNOWN,
-          "the answer was cut off" },
+          "the response is truncated" },
         { "HTTP/1.1 200 OK\r\n\r\n{\"dat\":1}", Q_ERROR_UNKNOWN, NULL },
-        { "SSH-2.0-OpenSSH\r\n", Q_ERROR_UNKNOWN, "the answer is not HTTP" },
-        { "HTTP/1.1 xxx\r\n\r\n", Q_ERROR_UNKNOWN, "the answer is not HTTP" },
+        { "SSH-2.0-OpenSSH\r\n", Q_ERROR_UNKNOWN, "the response is not HTTP" },
+        { "HTTP/1.1 xxx\r\n\r\n", Q_ERROR_UNKNOWN, "the response is not HTTP" },
     };
 
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {

@@ -111,21 +111,21 @@ test_complaints(void)
     const char *const fewer[] = { "10.0.0.1", NULL };
 
     complains("x", node_key, ca, &subject, NOW, "no certificate: No certificate was found.");
-    complains(cert, ca_key, ca, &subject, NOW, "it does not belong to the key");
+    complains(cert, ca_key, ca, &subject, NOW, "it does not match the key");
     complains(cert, node_key, other_ca, &subject, NOW, "it is not signed by the cluster's CA");
     /* After a change of the CA the old one is trusted, but the first one signs. */
     complains(cert, node_key, both, &subject, NOW, "it is not signed by the cluster's CA");
     complains(cert, node_key, ca, &subject, end - 31 * PKI_DAY_S, NULL);
-    complains(cert, node_key, ca, &subject, end - 29 * PKI_DAY_S, "it ends within 30 days");
+    complains(cert, node_key, ca, &subject, end - 29 * PKI_DAY_S, "it expires within 30 days");
     complains(cert, node_key, ca, &subject, NOW - 366 * PKI_DAY_S, NULL); /* nor is its CA */
     g_autofree char *late = make(ca, &subject, NOW + 9 * PKI_DAY_S);
     complains(late, node_key, ca, &subject, NOW, "it is not valid yet");
     complains(cert, node_key, ca, &(PkiSubject){ "n1", "n1.example.org", moved }, NOW,
               "IP:10.0.0.2 is not in it");
     complains(cert, node_key, ca, &(PkiSubject){ "n1", "n1.example.org", fewer }, NOW,
-              "it names addresses that are not ours any more");
+              "it lists addresses that this node no longer has");
     complains(cert, node_key, ca, &(PkiSubject){ "n2", NULL, addresses }, NOW,
-              "DNS:n2 is not in it");
+              "it does not cover DNS:n2");
 }
 
 static void
@@ -143,8 +143,8 @@ test_ca_end(void)
     gnutls_datum_t data = { (unsigned char *)late, strlen(late) };
 
     g_assert_null(why);
-    g_assert_cmpstr(late_why, ==, "it ends within two years");
-    g_assert_cmpstr(key_why, ==, "it does not belong to its key");
+    g_assert_cmpstr(late_why, ==, "it expires within two years");
+    g_assert_cmpstr(key_why, ==, "it does not match its key");
     g_assert_cmpstr(early_why, ==, "it is not valid yet");
     g_assert_null(undated_why);
     gnutls_x509_crt_init(&cert);

@@ -10,8 +10,8 @@ test_iso_is_raw(void)
     } cases[] = {
         { "test:iso/x.iso,media=cdrom", NULL },
         { "test:iso/x.iso,media=cdrom,format=raw", NULL },
-        { "test:iso/x.iso,media=cdrom,format=qcow", "an ISO image has no format 'qcow'" },
-        { "test:iso/x.iso,media=disk", "'test:iso/x.iso' is no disk image" },
+        { "test:iso/x.iso,media=cdrom,format=qcow", "an ISO image cannot have format 'qcow'" },
+        { "test:iso/x.iso,media=disk", "'test:iso/x.iso' is not a disk image" },
     };
     g_autofree char *path = g_dir_make_tmp("disks-XXXXXX", NULL);
     g_autofree char *folder = g_build_filename(path, "template", "iso", NULL);

@@ -315,7 +315,7 @@ test_progress(void)
     g_autofree char *line = migration_progress_text(&progress);
     g_assert_cmpstr(line, ==,
                     "migration active, transferred 200.0 MiB of 1.0 GiB VM-state, 110.0 MiB/s, "
-                    "remaining 100.0 MiB, expected downtime 300 ms, guest slowed by 20 %");
+                    "remaining 100.0 MiB, expected downtime 300 ms, VM slowed by 20 %");
     g_assert_cmpint(progress.dirty_bytes_s, ==, 40960);
     migration_progress_clear(&progress);
 }

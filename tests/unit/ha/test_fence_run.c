@@ -111,18 +111,18 @@ static const struct {
       "*'off' failed with status 1: wrong password*" },
     { "obeys in words alone",
       "device d fence_test dir=DIR password=right mode=cached\nconnect d node=n plug=1\n",
-      "*obeyed, but its status is on*" },
+      "*accepted the command, but its status is on*" },
     { "hangs", "device d fence_test dir=DIR password=right mode=hang\nconnect d node=n plug=1\n",
-      "*'off' did not answer in time*" },
+      "*'off' did not respond in time*" },
     { "talks much",
       "device d fence_test dir=DIR password=right mode=loud\nconnect d node=n plug=1\n",
       "*'off' failed with status 1: last words*" },
     { "not installed", "device d fence_missing dir=DIR\nconnect d node=n plug=1\n",
       "*fence_missing*" },
-    { "one of two supplies",
+    { "one of two power supplies",
       "device d:1 fence_test dir=DIR password=right\ndevice d:2 fence_test dir=DIR password=right "
       "mode=cached\nconnect d:1 node=n plug=2\nconnect d:2 node=n plug=1\n",
-      "d:2 (fence_test): obeyed, but its status is on" },
+      "d:2 (fence_test): accepted the command, but its status is on" },
 };
 
 static void
@@ -151,7 +151,7 @@ test_second_device(Bench *bench, gconstpointer data)
     switch_on(bench, TWO);
     g_autoptr(FenceRun) run = run_of(bench, config, true, 8000, NULL);
     g_assert_true(fence_run_wait(run, NULL));
-    g_assert_nonnull(strstr(fence_run_why(run), "a:1 (fence_test): 'off' did not answer"));
+    g_assert_nonnull(strstr(fence_run_why(run), "a:1 (fence_test): 'off' did not respond"));
     g_assert_false(is_on(bench, "1"));
 }
 

@@ -62,14 +62,14 @@ test_refused(void)
     static const struct {
         const char *line, *why;
     } cases[] = {
-        { FILLED "qcow2" INTO "truncate -s 2M \"$0\"", "*a part of it is missing*" },
-        { FILLED "qcow2" INTO "truncate -s 300K \"$0\"", "*a part of it is missing*" },
-        { FILLED "qcow2" INTO "truncate -s -66000 \"$0\"", "*a part of it is missing*" },
-        { FILLED "vmdk" INTO "truncate -s 2M \"$0\"", "*a part of it is missing*" },
+        { FILLED "qcow2" INTO "truncate -s 2M \"$0\"", "*truncated*" },
+        { FILLED "qcow2" INTO "truncate -s 300K \"$0\"", "*truncated*" },
+        { FILLED "qcow2" INTO "truncate -s -66000 \"$0\"", "*truncated*" },
+        { FILLED "vmdk" INTO "truncate -s 2M \"$0\"", "*truncated*" },
         { "qemu-img create -q -f qcow2 -u -b /etc/shadow -F raw \"$0\" 1M", "*a backing file*" },
         { "printf '# Disk DescriptorFile\\nversion=1\\nCID=fffffffe\\nparentCID=ffffffff\\n"
           "createType=\"monolithicFlat\"\\nRW 1 FLAT \"/etc/passwd\" 0\\n' > \"$0\"",
-          "*keeps its data elsewhere*" },
+          "*has an external data file*" },
         { "qemu-img create -q -f qcow2 -o data_file=\"$0.d\" \"$0\" 1M; mv \"$0.d\" \"$0.e\"",
           "*" },
     };
@@ -114,7 +114,7 @@ test_untouched(void)
         char event[512];
 
         g_assert_false(look(line, formats[i % 2], &image, &error));
-        g_assert_true(g_pattern_match_simple("*keeps its data elsewhere*", error->message));
+        g_assert_true(g_pattern_match_simple("*has an external data file*", error->message));
         g_assert_cmpint(read(watch, event, sizeof event), ==, -1);
     }
     close(watch);

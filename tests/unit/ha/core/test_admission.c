@@ -61,7 +61,8 @@ test_power_only(void)
     g_autoptr(JsonObject) answer = ha_admission(world, &timing);
 
     g_assert_false(is_ok(answer, "one"));
-    g_assert_nonnull(strstr(q_json_string(answer, "text", ""), "no tested device would confirm"));
+    g_assert_nonnull(
+        strstr(q_json_string(answer, "text", ""), "no tested fence device could confirm"));
 }
 
 /* Nobody can be started on a node that takes no lease. */
@@ -131,7 +132,8 @@ test_disks(void)
     GHashTable *copies = cluster_config(world, "vm:100")->copies = ha_copies_new();
 
     g_autoptr(JsonObject) alone = ha_admission(world, &timing);
-    g_assert_nonnull(strstr(q_json_string(alone, "text", ""), "vm:100: its disks are there alone"));
+    g_assert_nonnull(
+        strstr(q_json_string(alone, "text", ""), "vm:100: its disks are only on that node"));
     ha_copies_add(copies, "node3", 0, 60);
     g_autoptr(JsonObject) copied = ha_admission(world, &timing);
     g_assert_true(is_ok(copied, "one"));
@@ -159,7 +161,7 @@ test_quorum(void)
 
     g_assert_true(is_ok(answer, "one"));
     g_assert_false(is_ok(answer, "two"));
-    g_assert_nonnull(strstr(q_json_string(answer, "text", ""), "no majority is left"));
+    g_assert_nonnull(strstr(q_json_string(answer, "text", ""), "no majority remains"));
     g_autoptr(HaWorld) two = cluster_new(2, 1);
     g_autoptr(JsonObject) small = ha_admission(two, &timing);
     g_assert_false(is_ok(small, "one"));

@@ -89,7 +89,7 @@ test_lost(void)
     cluster_node(world, "node3")->online = false;
     g_autoptr(JsonObject) answer = explain(world, "vm:102", left);
 
-    has(answer, "waits", "fence of node3: lease ends in 2.1 s");
+    has(answer, "waits", "fence of node3: lease expires in 2.1 s");
     JsonObject *row = json_array_get_object_element(q_json_array(answer, "waits"), 0);
     g_assert_cmpint(q_json_int(row, "left_ms", 0), ==, ms);
     g_assert_cmpstr(verdict(answer, "node3", "verdict"), ==, "offline");
@@ -121,13 +121,13 @@ test_rules(void)
     has(home, "why", "rule 'home' (node affinity) is in force");
     g_autoptr(JsonObject) apart = explain(world, "vm:101", NULL);
     g_assert_cmpstr(verdict(apart, "node3", "text"), ==,
-                    "rule 'apart' keeps it apart from vm:102, which is there");
+                    "rule 'apart' keeps it separate from vm:102, which is there");
     g_autoptr(JsonObject) pair = explain(world, "vm:103", NULL);
     g_assert_cmpstr(verdict(pair, "node1", "text"), ==,
                     "rule 'pair' keeps it with vm:107, which is on node4");
     g_autoptr(JsonObject) alone = explain(world, "vm:104", NULL);
     has(alone, "why", "rule 'alone' (keep together) is not in force: ");
-    has(alone, "why", "rule 'off' (node affinity) is switched off");
+    has(alone, "why", "rule 'off' (node affinity) is disabled");
 }
 
 static void
@@ -169,7 +169,7 @@ test_every_state(void)
             cluster_node(world, "node1")->online = !(bits & 4);
             g_autoptr(JsonObject) answer = explain(world, "vm:100", NULL);
             g_assert_cmpuint(json_array_get_length(q_json_array(answer, "why")), >, 0);
-            has(answer, "waits", bits & 2 ? "quorum" : "a manager");
+            has(answer, "waits", bits & 2 ? "quorum" : "a master");
             g_assert_cmpuint(json_array_get_length(q_json_array(answer, "nodes")), ==, 3);
         }
     }
@@ -238,12 +238,12 @@ test_home(void)
     g_hash_table_insert(world->status->nodes, g_strdup("node2"),
                         GINT_TO_POINTER(HA_NODE_MAINTENANCE));
     JsonObject *answer = explain(world, "vm:100", NULL);
-    has(answer, "why", "it came from node2, which is in maintenance, and returns there after");
+    has(answer, "why", "it came from node2, which is in maintenance; it returns afterwards");
     json_object_unref(answer);
 
     cluster_node(world, "node2")->online = false; /* shut down, with the policy to move guests */
     answer = explain(world, "vm:100", NULL);
-    has(answer, "why", "it came from node2, which is away, and returns when that is back");
+    has(answer, "why", "it came from node2, which is offline; it returns when that node is back");
     json_object_unref(answer);
     cluster_node(world, "node2")->online = true;
 
@@ -254,7 +254,7 @@ test_home(void)
     answer = explain(world, "vm:100", NULL);
     has(answer, "why", "it came from node2, whose maintenance is over");
     has(answer, "waits",
-        "the next try to move it to node2, in 20 s; 3 failed, the last one: no room");
+        "the next attempt to migrate it to node2, in 20 s; 3 failed, the last one: no room");
     json_object_unref(answer);
 }
 

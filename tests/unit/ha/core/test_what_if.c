@@ -144,7 +144,7 @@ test_power_only(void)
     g_assert_cmpuint(json_array_get_length(unplaced), ==, 1);
     JsonObject *row = json_array_get_object_element(unplaced, 0);
     g_assert_cmpstr(q_json_string(row, "sid", ""), ==, "vm:102");
-    g_assert_nonnull(strstr(q_json_string(row, "why", ""), "no tested device"));
+    g_assert_nonnull(strstr(q_json_string(row, "why", ""), "no tested fence device"));
 }
 
 /* Whoever is off is noted down elsewhere, which takes no time to speak of. */
@@ -410,7 +410,7 @@ test_unguarded(void)
 
     check_moves(answer, "");
     JsonObject *row = json_array_get_object_element(q_json_array(answer, "unplaced"), 0);
-    g_assert_nonnull(strstr(q_json_string(row, "why", ""), "nothing proves it dead"));
+    g_assert_nonnull(strstr(q_json_string(row, "why", ""), "nothing proves that it has stopped"));
 }
 
 static void
