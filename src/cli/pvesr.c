@@ -65,7 +65,7 @@ tell_diverged(const CliCall *call)
 
         fprintf(stderr,
                 "WARN: data of VM %" G_GINT64_FORMAT " that only this node had was set aside at %s "
-                                                     "as %s: pvesr diverged list|export|discard\n",
+                "as %s: pvesr diverged list|export|discard\n",
                 q_json_int(set, "vmid", 0), time, q_json_string(set, "name", ""));
     }
 }
