@@ -19,6 +19,7 @@ if node.found() and npm.found()
     'soak-ui-careless': ['careless.browser.ts'],
     'soak-ui-chores': ['chores.browser.ts'],
     'soak-ui-cluster': ['cluster.browser.ts', '2', '--no-cluster'],
+    'soak-ui-firewall': ['firewall.browser.ts', '2', '--profile', 'steady'],
     'soak-ui-passkeys': ['passkeys.browser.ts'],
     'soak-ui-keyboard': ['keyboard.browser.ts'],
     'soak-ui-scale': ['scale.browser.ts'],

@@ -12,6 +12,7 @@ import { Table } from '../parts/table.tsx';
 import { LANGUAGES, t } from '../words/words.ts';
 import { ClusterPage } from './cluster.tsx';
 import { Fencing } from './fencing.tsx';
+import { firewallTab } from './firewall/tab.tsx';
 import { Guests } from './guests.tsx';
 import { HaStatus, statusText } from './ha.tsx';
 import { Settings } from './options.tsx';
@@ -228,6 +229,7 @@ export const Datacenter = ({ tab, part }: { tab: string | undefined; part: strin
             { id: 'ha', title: t('HA'), render: () => <HighAvailability part={part} /> },
             { id: 'replication', title: t('Replication'), render: () => <Replication /> },
             { id: 'storage', title: t('Storage'), render: () => <StorageConfig /> },
+            firewallTab(),
             { id: 'permissions', title: t('Permissions'), render: () => <Permissions part={part} /> },
             { id: 'pools', title: t('Pools'), render: () => <Pools /> },
             { id: 'cluster', title: t('Cluster'), render: () => <ClusterPage /> },

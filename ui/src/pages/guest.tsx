@@ -13,6 +13,7 @@ import { openTask, taskText, watch } from '../parts/task.tsx';
 import { openProblem } from '../parts/dialog.tsx';
 import { t } from '../words/words.ts';
 import { ConsoleTab } from './display.tsx';
+import { firewallTab } from './firewall/tab.tsx';
 import { guestActions, openConsole, power } from './guest-actions.ts';
 import { GuestHa, WhyHere } from './guest-ha.tsx';
 import { Hardware } from './hardware.tsx';
@@ -306,6 +307,7 @@ export function GuestPage({ vmid, tab }: { vmid: number; tab: string | undefined
                 { id: 'options', title: t('Options'), render: () => <GuestOptions guest={guest} /> },
                 { id: 'snapshots', title: t('Snapshots'), render: () => <Snapshots guest={guest} /> },
                 { id: 'replication', title: t('Replication'), render: () => <Replication guest={vmid} /> },
+                firewallTab(guest.node, vmid),
                 { id: 'ha', title: t('HA'), render: () => <GuestHa guest={guest} /> },
                 { id: 'tasks', title: t('Task History'), render: () => <TaskHistory node={guest.node!} vmid={vmid} /> },
                 { id: 'permissions', title: t('Permissions'), render: () => <PermissionsOn path={`/vms/${vmid}`} /> },

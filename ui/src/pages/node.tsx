@@ -11,6 +11,7 @@ import { Table } from '../parts/table.tsx';
 import { follow } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
 import { Doings } from './doings.tsx';
+import { firewallTab } from './firewall/tab.tsx';
 import { openConsole } from './guest-actions.ts';
 import { Guests } from './guests.tsx';
 import { leaseText, statusText } from './ha.tsx';
@@ -448,6 +449,7 @@ export function NodePage({ node, tab }: { node: string; tab: string | undefined 
                 { id: 'disks', title: t('Disks'), render: () => <Disks node={node} /> },
                 { id: 'replication', title: t('Replication'), render: () => <Replication node={node} /> },
                 { id: 'network', title: t('Network'), render: () => <Network node={node} /> },
+                firewallTab(node),
                 { id: 'services', title: t('Services'), render: () => <Services node={node} /> },
                 { id: 'journal', title: t('Journal'), render: () => <Journal node={node} /> },
                 { id: 'tasks', title: t('Task History'), render: () => <TaskHistory node={node} /> },
