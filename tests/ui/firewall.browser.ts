@@ -134,7 +134,7 @@ journey('a broken file is shown and restored', async (it) => {
     on('node1', 'sh', '-c', 'printf "[RULES]\\nIN DROP -p tpc\\n" >> /etc/pve/firewall/100.fw');
     await go(it, '/guest/100/firewall/rules');
     await it.getByText(/firewall\/100.fw:\d+: unknown protocol 'tpc'/).waitFor();
-    await rows(it, 'Rules').getByText('IN DROP -p tpc').waitFor();
+    await rows(it, 'Rules').getByText('unknown protocol').waitFor();
     await inspect(it, 'broken');
     await press(it, 'Restore the last good version');
     await it.getByText('The file has errors').waitFor({ state: 'detached' });

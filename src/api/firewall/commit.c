@@ -196,9 +196,11 @@ firewall_commit_text(FirewallFile *file, const char *text, GError **error)
 JsonNode *
 firewall_commit(FirewallFile *file, GError **error)
 {
-    if (fw_edit_is_empty(file->edit)) {
-        return q_json_node_null();
-    }
+    const FwSource *source = fw_inputs_source(file->inputs, file->path);
     g_autofree char *text = fw_edit_text(file->edit);
-    return firewall_commit_text(file, text, error);
+    /* Writing the same text again releases a file that is held back. */
+    bool same = source != NULL && source->held == NULL && g_strcmp0(source->text, text) == 0;
+
+    return same || fw_edit_is_empty(file->edit) ? q_json_node_null()
+                                                : firewall_commit_text(file, text, error);
 }

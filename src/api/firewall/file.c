@@ -1,6 +1,7 @@
 /* Opens the firewall file that a call names. */
 #include "api/firewall/firewall_priv.h"
 #include <string.h>
+#include "sdn/store.h"
 
 JsonObject *
 firewall_nodes(CfsClient *cfs, GError **error)
@@ -22,7 +23,18 @@ firewall_nodes(CfsClient *cfs, GError **error)
 bool
 firewall_may_use_vnet(ApiCall *call, const char *vnet, bool to_change, GError **error)
 {
-    return q_set_error(error, Q_ERROR_NOT_FOUND, "vnet '%s' does not exist", vnet);
+    CfsClient *cfs = api_cfs(call, error);
+    if (cfs == NULL) {
+        return false;
+    }
+    g_autofree char *zone = sdn_zone_of(cfs, vnet);
+    if (zone == NULL) {
+        return q_set_error(error, Q_ERROR_NOT_FOUND, "vnet '%s' does not exist", vnet);
+    }
+    g_autofree char *path = g_strdup_printf("/sdn/zones/%s/%s", zone, vnet);
+    return api_may(call, path, "SDN.Allocate") || (!to_change && api_may(call, path, "SDN.Audit"))
+           || q_set_error(error, Q_ERROR_DENIED, "Permission check failed (%s, %s)", path,
+                          to_change ? "SDN.Allocate" : "SDN.Audit|SDN.Allocate");
 }
 
 bool

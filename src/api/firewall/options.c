@@ -245,6 +245,12 @@ describe_guest(size_t n, ApiParam *param)
     return describe(FW_FILE_GUEST, n, param);
 }
 
+static bool
+describe_vnet(size_t n, ApiParam *param)
+{
+    return describe(FW_FILE_VNET, n, param);
+}
+
 /* clang-format off */
 static const ApiColumn option_columns[] = {
     { "errors", API_OBJECT, true, "Of a broken file: the reason for each FILE:LINE." },
@@ -271,6 +277,7 @@ const ApiMethod *const api_firewall_option_methods[] = {
     OPTION_METHODS(CLUSTER, describe_cluster),
     OPTION_METHODS(HOST, describe_host),
     OPTION_METHODS(GUEST, describe_guest),
+    OPTION_METHODS(VNET, describe_vnet),
     NULL,
 };
 /* clang-format on */

@@ -385,6 +385,7 @@ const ApiMethod *const api_firewall_rule_methods[] = {
     RULE_METHODS(CLUSTER, "/groups/{group}", NAME_PARAM(group, FW_GROUP_NAME_MAX, .doc = "Name of the security group.")),
     RULE_METHODS(HOST, "/rules", ),
     RULE_METHODS(GUEST, "/rules", ),
+    RULE_METHODS(VNET, "/rules", ),
     NULL,
 };
 /* clang-format on */

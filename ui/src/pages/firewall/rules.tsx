@@ -51,12 +51,12 @@ const service = (rule: Rule) =>
         .join(' ');
 
 const matchColumns = <Row extends Rule>(): Column<Row>[] => [
-    { key: 'type', title: t('Direction'), width: '6rem', value: (rule) => rule.type.toUpperCase() },
-    { key: 'action', title: t('Action'), width: '7rem', value: (rule) => rule.action },
-    { key: 'service', title: t('Service'), value: (rule) => rule.text ?? (service(rule) || undefined) },
+    { key: 'type', title: t('Direction'), width: '4rem', value: (rule) => rule.type.toUpperCase() },
+    { key: 'action', title: t('Action'), width: '5rem', value: (rule) => rule.action },
+    { key: 'service', title: t('Service'), value: (rule) => service(rule) || undefined },
     { key: 'source', title: t('Source'), value: (rule) => rule.source },
     { key: 'dest', title: t('Destination'), wide: true, value: (rule) => rule.dest },
-    { key: 'iface', title: t('Interface'), width: '6.5rem', wide: true, value: (rule) => rule.iface },
+    { key: 'iface', title: t('Interface'), width: '4rem', wide: true, value: (rule) => rule.iface },
     {
         key: 'comment',
         title: t('Comment'),
@@ -179,7 +179,7 @@ export function Rules({ place, group }: { place: Place; group?: string }) {
         {
             key: 'pos',
             title: '#',
-            width: '8.5rem',
+            width: '7rem',
             value: (rule) => rule.pos,
             cell: (rule) => (
                 <span class="rule-order">
@@ -215,7 +215,7 @@ export function Rules({ place, group }: { place: Place; group?: string }) {
         {
             key: 'enable',
             title: t('On'),
-            width: '3.5rem',
+            width: '2rem',
             value: (rule) => rule.enable,
             cell: (rule) => (
                 <input
@@ -230,11 +230,11 @@ export function Rules({ place, group }: { place: Place; group?: string }) {
             ),
         },
         ...matchColumns(),
-        { key: 'log', title: t('Log'), width: '5rem', wide: true, value: (rule) => rule.log },
+        { key: 'log', title: t('Log'), width: '3rem', wide: true, value: (rule) => rule.log },
         {
             key: 'packets',
             title: t('Packets'),
-            width: '6rem',
+            width: '4rem',
             numeric: true,
             value: (rule) => counters(rule)?.packets,
             cell: (rule) => <span title={bytes(counters(rule)?.bytes)}>{counters(rule)?.packets ?? '–'}</span>,
