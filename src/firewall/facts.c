@@ -14,10 +14,10 @@
 
 enum { COROSYNC_PORT = 5405 }; /* of link 0; the other links follow (corosync.conf(5)) */
 
-FwAddress
+QIp
 fw_address_from_socket(const struct sockaddr *socket)
 {
-    FwAddress address = { 0 };
+    QIp address = { 0 };
 
     if (socket != NULL && socket->sa_family == AF_INET) {
         address.family = 4;
@@ -33,22 +33,22 @@ fw_address_from_socket(const struct sockaddr *socket)
 }
 
 bool
-fw_address_is_loopback(const FwAddress *address)
+fw_address_is_loopback(const QIp *address)
 {
-    return fw_prefix_contains(&(FwPrefix){ { 4, { 127 } }, 8 }, address)
-           || fw_prefix_contains(&(FwPrefix){ { 6, { [15] = 1 } }, 128 }, address);
+    return q_cidr_contains(&(QCidr){ { 4, { 127 } }, 8 }, address)
+           || q_cidr_contains(&(QCidr){ { 6, { [15] = 1 } }, 128 }, address);
 }
 
 bool
-fw_address_is_local(const FwAddress *address)
+fw_address_is_local(const QIp *address)
 {
     return fw_address_is_loopback(address)
-           || fw_prefix_contains(&(FwPrefix){ { 6, { 0xfe, 0x80 } }, 10 }, address);
+           || q_cidr_contains(&(QCidr){ { 6, { 0xfe, 0x80 } }, 10 }, address);
 }
 
 /* Connecting a UDP socket only looks up the route. */
-static FwAddress
-source_for(const FwAddress *remote)
+static QIp
+source_for(const QIp *remote)
 {
     enum { ANY_PORT = 9 };
     g_autoptr(GInetAddress) address = g_inet_address_new_from_bytes(
@@ -61,13 +61,13 @@ source_for(const FwAddress *remote)
 
     if (socket == NULL || !g_socket_connect(socket, peer, NULL, NULL)
         || getsockname(g_socket_get_fd(socket), (struct sockaddr *)&local, &length) != 0) {
-        return (FwAddress){ 0 };
+        return (QIp){ 0 };
     }
     return fw_address_from_socket((const struct sockaddr *)&local);
 }
 
 FwRoute
-fw_route_to(const FwAddress *remote)
+fw_route_to(const QIp *remote)
 {
     FwRoute route = { source_for(remote) };
     struct ifaddrs *list = NULL;
@@ -76,9 +76,9 @@ fw_route_to(const FwAddress *remote)
         return route;
     }
     for (const struct ifaddrs *each = list; each != NULL; each = each->ifa_next) {
-        FwAddress address = fw_address_from_socket(each->ifa_addr);
+        QIp address = fw_address_from_socket(each->ifa_addr);
 
-        if (fw_address_compare(&address, &route.source) == 0) {
+        if (q_ip_compare(&address, &route.source) == 0) {
             g_strlcpy(route.interface, each->ifa_name, sizeof route.interface);
             route.interface[strcspn(route.interface, ":")] = '\0'; /* the label "eth0:1" */
         }
@@ -97,8 +97,8 @@ fw_resolve_host(const char *name, GArray *prefixes)
         return;
     }
     for (const struct addrinfo *each = list; each != NULL; each = each->ai_next) {
-        FwAddress address = fw_address_from_socket(each->ai_addr);
-        FwPrefix prefix = fw_prefix_of(&address);
+        QIp address = fw_address_from_socket(each->ai_addr);
+        QCidr prefix = q_cidr_of(&address);
 
         if (address.family != 0) {
             g_array_append_val(prefixes, prefix);
@@ -117,8 +117,8 @@ load_interfaces(FwInputs *inputs)
     }
     g_array_set_size(inputs->interfaces, 0);
     for (const struct ifaddrs *each = list; each != NULL; each = each->ifa_next) {
-        FwPrefix prefix = { fw_address_from_socket(each->ifa_addr) };
-        FwAddress mask = fw_address_from_socket(each->ifa_netmask);
+        QCidr prefix = { fw_address_from_socket(each->ifa_addr) };
+        QIp mask = fw_address_from_socket(each->ifa_netmask);
 
         for (size_t i = 0; i < sizeof mask.bytes; i++) {
             prefix.length += __builtin_popcount(mask.bytes[i]);
@@ -139,7 +139,7 @@ load_own_address(FwInputs *inputs, const char *known)
     fw_resolve_host(known != NULL ? known : inputs->node, candidates);
     g_array_append_vals(candidates, inputs->interfaces->data, inputs->interfaces->len);
     for (guint i = 0; i < candidates->len; i++) {
-        const FwAddress *address = &g_array_index(candidates, FwPrefix, i).address;
+        const QIp *address = &g_array_index(candidates, QCidr, i).address;
         if (!fw_address_is_local(address)) {
             inputs->address = *address;
             return;

@@ -3,18 +3,18 @@
 #include "firewall/core/address.h"
 
 /** fw_address_from_socket: @socket (nullable). An IPv4-mapped address becomes IPv4. */
-FwAddress fw_address_from_socket(const struct sockaddr *socket);
+QIp fw_address_from_socket(const struct sockaddr *socket);
 
-bool fw_address_is_loopback(const FwAddress *address);
-bool fw_address_is_local(const FwAddress *address); /* loopback or link-local */
+bool fw_address_is_loopback(const QIp *address);
+bool fw_address_is_local(const QIp *address); /* loopback or link-local */
 
 typedef struct {
-    FwAddress source;   /* family 0: there is no route */
+    QIp source;         /* family 0: there is no route */
     char interface[16]; /* that has the address `source`, or "" */
 } FwRoute;
 
 /** fw_route_to: how this host would reach @remote. Sends nothing. */
-FwRoute fw_route_to(const FwAddress *remote);
+FwRoute fw_route_to(const QIp *remote);
 
 /** fw_resolve_host: appends the addresses of @name (nullable), a host name or an address, to
  *  @prefixes. Appends nothing if it does not resolve. */

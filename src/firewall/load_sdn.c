@@ -7,10 +7,10 @@
 
 G_STATIC_ASSERT(SDN_FIREWALL_LINK_GROUP == FW_GROUP_BRIDGE);
 
-static FwAddress
+static QIp
 address_of(const QIp *ip)
 {
-    FwAddress address = { .family = ip->family };
+    QIp address = { .family = ip->family };
 
     memcpy(address.bytes, ip->bytes, sizeof address.bytes);
     return address;
@@ -35,7 +35,7 @@ add_accepts(FwInputs *inputs, const SdnConfig *running)
 
     for (guint i = 0; i < accepts->len; i++) {
         const SdnAccept *from = &g_array_index(accepts, SdnAccept, i);
-        FwAddress peer = address_of(&from->peer);
+        QIp peer = address_of(&from->peer);
         FwSdnAccept accept = { .outgoing = from->outgoing,
                                .family = from->family,
                                .protocol = from->protocol,
@@ -44,7 +44,7 @@ add_accepts(FwInputs *inputs, const SdnConfig *running)
                                          .type = from->icmp_type } };
 
         if (peer.family != 0) {
-            accept.peer = fw_prefix_of(&peer);
+            accept.peer = q_cidr_of(&peer);
         }
         g_strlcpy(accept.interface, from->interface != NULL ? from->interface : "",
                   sizeof accept.interface);

@@ -165,15 +165,14 @@ netd_conntrack_export_changes(NetdConntrackExport *export, GError **error)
 /* ------------------------------------------------------------------ import */
 
 static bool
-parse_line(const char *line, FwAddress addresses[ADDRESSES], uint32_t numbers[NUMBERS])
+parse_line(const char *line, QIp addresses[ADDRESSES], uint32_t numbers[NUMBERS])
 {
     static const uint32_t largest[NUMBERS] = { G_MAXUINT8, G_MAXUINT16, G_MAXUINT16,
                                                G_MAXUINT8, G_MAXUINT32, G_MAXUINT32 };
     g_auto(GStrv) words = g_strsplit(line, " ", ADDRESSES + NUMBERS);
 
-    if (g_strv_length(words) != ADDRESSES + NUMBERS || !fw_address_parse(words[0], &addresses[0])
-        || !fw_address_parse(words[1], &addresses[1])
-        || addresses[0].family != addresses[1].family) {
+    if (g_strv_length(words) != ADDRESSES + NUMBERS || !q_ip_parse(words[0], &addresses[0])
+        || !q_ip_parse(words[1], &addresses[1]) || addresses[0].family != addresses[1].family) {
         return false;
     }
     for (int i = 0; i < NUMBERS; i++) {
@@ -188,7 +187,7 @@ parse_line(const char *line, FwAddress addresses[ADDRESSES], uint32_t numbers[NU
 }
 
 static void
-set_tuple(Entry *entry, const FwAddress addresses[ADDRESSES], const uint32_t numbers[NUMBERS])
+set_tuple(Entry *entry, const QIp addresses[ADDRESSES], const uint32_t numbers[NUMBERS])
 {
     bool ipv4 = addresses[0].family == 4;
     uint32_t aligned[ADDRESSES][4];
@@ -226,7 +225,7 @@ set_tcp_state(Entry *entry, uint8_t state)
 static bool
 import_line(Handle *handle, uint16_t zone, const char *line, GError **error)
 {
-    FwAddress addresses[ADDRESSES];
+    QIp addresses[ADDRESSES];
     uint32_t numbers[NUMBERS];
     g_autoptr(Entry) entry = nfct_new();
 

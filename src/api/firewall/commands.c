@@ -98,7 +98,7 @@ corosync_peers(const char *text, const char *own)
 
         for (int link = 0; strcmp(node->name, own) != 0 && link < COROSYNC_LINKS; link++) {
             g_autoptr(GArray) addresses = fw_prefixes_new();
-            char address[FW_ADDRESS_TEXT_MAX];
+            char address[Q_IP_TEXT_MAX];
 
             fw_resolve_host(node->addr[link], addresses);
             if (addresses->len == 0) {
@@ -107,7 +107,7 @@ corosync_peers(const char *text, const char *own)
             JsonObject *peer = json_object_new();
             json_object_set_string_member(peer, "node", node->name);
             json_object_set_string_member(
-                peer, "address", fw_prefix_text(&g_array_index(addresses, FwPrefix, 0), address));
+                peer, "address", q_cidr_text(&g_array_index(addresses, QCidr, 0), address));
             json_object_set_int_member(peer, "link", link);
             json_array_add_object_element(peers, peer);
         }
@@ -131,13 +131,13 @@ localnet_run(ApiCall *call, const void *data, GError **error)
         selection->cluster != NULL
             ? g_hash_table_lookup(selection->cluster->alias_names, FW_LOCAL_NETWORK)
             : NULL;
-    FwPrefix detected = fw_inputs_connected_network(inputs);
+    QCidr detected = fw_inputs_connected_network(inputs);
     JsonObject *response = json_object_new();
-    char text[FW_ADDRESS_TEXT_MAX];
+    char text[Q_IP_TEXT_MAX];
 
     json_object_set_string_member(response, "hostname", call->node);
-    json_object_set_string_member(response, "address", fw_address_text(&inputs->address, text));
-    json_object_set_string_member(response, "detected", fw_prefix_text(&detected, text));
+    json_object_set_string_member(response, "address", q_ip_text(&inputs->address, text));
+    json_object_set_string_member(response, "detected", q_cidr_text(&detected, text));
     if (defined != NULL) {
         json_object_set_string_member(response, "defined", defined->value);
     }

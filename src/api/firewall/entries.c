@@ -20,12 +20,12 @@ static const FwItem *
 entry_for(const FirewallFile *file, const FwSection *set, const char *text)
 {
     const FwItem *same = NULL;
-    FwPrefix prefix = { 0 };
+    QCidr prefix = { 0 };
     FwRef wanted, found;
-    bool is_alias = !fw_prefix_parse(text, &prefix)
+    bool is_alias = !q_cidr_parse(text, &prefix)
                     && fw_scope_find(&file->scope, FW_REF_ALIAS, text, &wanted, NULL);
 
-    prefix = fw_prefix_network(&prefix);
+    prefix = q_cidr_network(&prefix);
     for (guint i = 0; i < set->items->len; i++) {
         const FwItem *item = fw_section_item(set, i);
 
@@ -34,7 +34,7 @@ entry_for(const FirewallFile *file, const FwSection *set, const char *text)
         }
         bool equal =
             item->prefix.address.family != 0
-                ? fw_prefix_compare(&item->prefix, &prefix) == 0
+                ? q_cidr_compare(&item->prefix, &prefix) == 0
                 : is_alias && fw_scope_find(&file->scope, FW_REF_ALIAS, item->name, &found, NULL)
                       && found.level == wanted.level
                       && g_ascii_strcasecmp(found.name, wanted.name) == 0;
@@ -110,9 +110,9 @@ static char *
 checked_line(const FirewallFile *file, const char *text, GError **error)
 {
     g_autoptr(GError) cause = NULL;
-    FwPrefix prefix;
+    QCidr prefix;
 
-    if (fw_prefix_parse(text, &prefix)) {
+    if (q_cidr_parse(text, &prefix)) {
         if (prefix.length == 0) {
             api_blame(error, "cidr", "an IP set cannot hold a /0 network");
             return NULL;

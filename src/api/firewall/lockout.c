@@ -12,7 +12,7 @@ enum { SSH_PORT = 22, API_PORT = 8006, CLIENT_PORT = 40000 };
 
 typedef struct {
     char *name;
-    FwAddress address;
+    QIp address;
     FwRuleset *before;
 } Node;
 
@@ -60,7 +60,7 @@ compile_for(FwInputs *inputs, const Node *node)
     return fw_compile(&as_node);
 }
 
-static FwAddress
+static QIp
 node_address(const FwInputs *inputs, const char *name, JsonObject *member)
 {
     g_autoptr(GArray) addresses = fw_prefixes_new();
@@ -69,7 +69,7 @@ node_address(const FwInputs *inputs, const char *name, JsonObject *member)
         return inputs->address;
     }
     fw_resolve_host(q_json_string(member, "ip", NULL), addresses);
-    return addresses->len > 0 ? g_array_index(addresses, FwPrefix, 0).address : (FwAddress){ 0 };
+    return addresses->len > 0 ? g_array_index(addresses, QCidr, 0).address : (QIp){ 0 };
 }
 
 FirewallLockout *
@@ -117,14 +117,14 @@ static bool
 refuse(const Node *node, const Peer *peer, const FwPacket *packet, const FwDecision *decision,
        GError **error)
 {
-    char address[FW_ADDRESS_TEXT_MAX];
+    char address[Q_IP_TEXT_MAX];
     const char *protocol = packet->protocol == FW_PROTO_TCP ? "TCP" : "UDP";
     g_autofree char *connection =
         peer->connects ? g_strdup_printf("from %s to %s port %d of node '%s'",
-                                         fw_address_text(&packet->source, address), protocol,
+                                         q_ip_text(&packet->source, address), protocol,
                                          packet->dport, node->name)
                        : g_strdup_printf("from node '%s' to %s port %d of %s", node->name, protocol,
-                                         packet->dport, fw_address_text(&packet->dest, address));
+                                         packet->dport, q_ip_text(&packet->dest, address));
     GError *refusal = NULL;
 
     api_blame(&refusal, "confirm",
@@ -141,17 +141,17 @@ refuse(const Node *node, const Peer *peer, const FwPacket *packet, const FwDecis
 
 static bool
 check_address(const FwInputs *inputs, const Node *node, const FwRuleset *after, const Peer *peer,
-              const FwAddress *remote, GError **error)
+              const QIp *remote, GError **error)
 {
     FwRoute route = fw_route_to(remote);
     bool is_this_node = strcmp(node->name, inputs->node) == 0;
-    FwAddress local = is_this_node && route.source.family != 0 ? route.source : node->address;
+    QIp local = is_this_node && route.source.family != 0 ? route.source : node->address;
 
-    if (fw_address_compare(&local, remote) == 0 || fw_address_is_loopback(remote)) {
+    if (q_ip_compare(&local, remote) == 0 || fw_address_is_loopback(remote)) {
         return true;
     }
     if (local.family != remote->family) {
-        local = (FwAddress){ 0 };
+        local = (QIp){ 0 };
     }
     FwPacket packet = { .family = remote->family,
                         .protocol = peer->protocol,
@@ -185,7 +185,7 @@ check_peer(const FirewallLockout *lockout, const GPtrArray *afters, Peer peer, G
 
         for (guint i = 0; concerned && i < addresses->len; i++) {
             if (!check_address(lockout->file->inputs, node, afters->pdata[n], &peer,
-                               &g_array_index(addresses, FwPrefix, i).address, error)) {
+                               &g_array_index(addresses, QCidr, i).address, error)) {
                 return false;
             }
         }

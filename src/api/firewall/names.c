@@ -163,7 +163,7 @@ alias_read_run(ApiCall *call, const void *data, GError **error)
 static bool
 check_network(const char *name, const char *value, GError **error)
 {
-    return fw_prefix_parse(value, &(FwPrefix){ 0 })
+    return q_cidr_parse(value, &(QCidr){ 0 })
            || q_set_error(error, Q_ERROR_INVALID, "'%s' is not an IP address or network", value);
 }
 

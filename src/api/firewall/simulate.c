@@ -25,9 +25,9 @@ parse_end(const char *name, const char *text, FwEnd *end, GError **error)
 }
 
 static bool
-parse_address(const char *name, const char *text, FwAddress *address, GError **error)
+parse_address(const char *name, const char *text, QIp *address, GError **error)
 {
-    return text == NULL || fw_address_parse(text, address)
+    return text == NULL || q_ip_parse(text, address)
            || api_blame(error, name, "'%s' is not an IPv4 or IPv6 address", text);
 }
 
@@ -100,16 +100,16 @@ static JsonObject *
 packet_object(const ApiCall *call, const SimulateArgs *args, const FwPacket *packet)
 {
     JsonObject *object = json_object_new();
-    char text[FW_ADDRESS_TEXT_MAX];
+    char text[Q_IP_TEXT_MAX];
 
     json_object_set_string_member(object, "from", args->from);
     json_object_set_string_member(object, "to", args->to);
     json_object_set_string_member(object, "proto", args->protocol);
     if (packet->source.family != 0) {
-        json_object_set_string_member(object, "source", fw_address_text(&packet->source, text));
+        json_object_set_string_member(object, "source", q_ip_text(&packet->source, text));
     }
     if (packet->dest.family != 0) {
-        json_object_set_string_member(object, "dest", fw_address_text(&packet->dest, text));
+        json_object_set_string_member(object, "dest", q_ip_text(&packet->dest, text));
     }
     if (fw_protocol_has_ports(packet->protocol)) {
         if (api_given(call, "dport")) {

@@ -70,7 +70,7 @@ check_set(const FwScope *scope, const FwSection *set, GArray *errors)
     for (guint i = 0; i < set->indirect->len; i++) {
         const FwItem *item = fw_section_item(set, g_array_index(set->indirect, guint, i));
         g_autoptr(GError) error = NULL;
-        FwPrefix prefix;
+        QCidr prefix;
 
         if (!fw_scope_entry(scope, item, &prefix, &error)) {
             add_error(errors, item->line, "cidr", error->message);

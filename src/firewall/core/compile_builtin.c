@@ -25,9 +25,9 @@ fw_match_set(const FwSet *set)
 }
 
 FwAddressMatch
-fw_match_prefix(const FwPrefix *prefix)
+fw_match_prefix(const QCidr *prefix)
 {
-    return (FwAddressMatch){ .kind = FW_ADDRESS_PREFIX, .prefix = fw_prefix_network(prefix) };
+    return (FwAddressMatch){ .kind = FW_ADDRESS_PREFIX, .prefix = q_cidr_network(prefix) };
 }
 
 bool
@@ -66,17 +66,17 @@ broadcast_set(FwCompiler *compiler, uint8_t family)
     static const char *const fixed[] = { "224.0.0.0/4", "255.255.255.255", "ff00::/8" };
     const GArray *interfaces = compiler->inputs->interfaces;
     g_autoptr(GArray) entries = fw_set_entries_new();
-    FwPrefix prefix;
+    QCidr prefix;
 
     for (size_t i = 0; i < G_N_ELEMENTS(fixed); i++) {
-        fw_prefix_parse(fixed[i], &prefix);
+        q_cidr_parse(fixed[i], &prefix);
         fw_set_entries_add(entries, &prefix, FW_INCLUDE);
     }
     for (guint i = 0; i < interfaces->len; i++) {
-        const FwPrefix *network = &g_array_index(interfaces, FwPrefix, i);
+        const QCidr *network = &g_array_index(interfaces, QCidr, i);
 
         if (network->address.family == 4 && network->length < 31) {
-            prefix = (FwPrefix){ fw_prefix_last(network), 32 };
+            prefix = (QCidr){ q_cidr_last(network), 32 };
             fw_set_entries_add(entries, &prefix, FW_INCLUDE);
         }
     }

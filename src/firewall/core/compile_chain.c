@@ -88,7 +88,7 @@ fw_compile_aliases(const FwScope *scope, const FwSection *section, GArray *entri
 {
     for (guint i = 0; section != NULL && i < section->indirect->len; i++) {
         const FwItem *item = fw_section_item(section, g_array_index(section->indirect, guint, i));
-        FwPrefix prefix;
+        QCidr prefix;
 
         if (fw_scope_entry(scope, item, &prefix, NULL)) {
             fw_set_entries_add(entries, &prefix, item->negated ? FW_EXCLUDE : FW_INCLUDE);
@@ -106,7 +106,7 @@ further_entries(const FwScope *scope, const FwRef *ref)
 
     fw_compile_aliases(ref->level == FW_LEVEL_GUEST ? scope : &cluster, ref->section, entries);
     for (guint i = 0; of_sdn != NULL && i < of_sdn->len; i++) {
-        fw_set_entries_add(entries, &g_array_index(of_sdn, FwPrefix, i), FW_INCLUDE);
+        fw_set_entries_add(entries, &g_array_index(of_sdn, QCidr, i), FW_INCLUDE);
     }
     if (ref->level == FW_LEVEL_DC && g_ascii_strcasecmp(ref->name, FW_MANAGEMENT) == 0
         && fw_scope_find(&cluster, FW_REF_ALIAS, FW_LOCAL_NETWORK, &local, NULL)) {

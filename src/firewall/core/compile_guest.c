@@ -27,10 +27,10 @@ add_dhcp(const FwTarget *target)
 }
 
 /* The modified EUI-64 address: RFC 4291, appendix A. */
-static FwPrefix
+static QCidr
 link_local_address(const uint8_t mac[6])
 {
-    return (FwPrefix){
+    return (QCidr){
         { 6, { 0xfe, 0x80, [8] = mac[0] ^ 2, mac[1], mac[2], 0xff, 0xfe, mac[3], mac[4], mac[5] } },
         128,
     };
@@ -43,7 +43,7 @@ allowed_sources(const FwCompiler *compiler, const FwNic *nic, const FwFile *file
     FwScope scope = fw_scope(compiler->inputs, file, compiler->cluster);
     const GArray *ipam = compiler->inputs->sdn_addresses;
     GArray *entries = fw_set_entries_new();
-    FwPrefix prefix = link_local_address(nic->mac);
+    QCidr prefix = link_local_address(nic->mac);
 
     fw_compile_aliases(&scope, set, entries);
     fw_set_entries_add(entries, &prefix, FW_INCLUDE_ALWAYS);
@@ -53,7 +53,7 @@ allowed_sources(const FwCompiler *compiler, const FwNic *nic, const FwFile *file
         const FwSdnAddress *row = &g_array_index(ipam, FwSdnAddress, i);
 
         if (row->vmid == nic->vmid && memcmp(row->mac, nic->mac, sizeof nic->mac) == 0) {
-            prefix = fw_prefix_of(&row->address);
+            prefix = q_cidr_of(&row->address);
             fw_set_entries_add(entries, &prefix, FW_INCLUDE);
         }
     }
@@ -65,7 +65,7 @@ static void
 add_unspecified_source(FwChain *chain)
 {
     enum { MLD_QUERY = 130, MLD_REPORT = 143 };
-    const FwPrefix unspecified = { { .family = 6 }, 128 };
+    const QCidr unspecified = { { .family = 6 }, 128 };
 
     for (int type = MLD_QUERY; type <= MLD_REPORT; type++) {
         if (type <= FW_NEIGHBOR_ADVERTISEMENT || type == MLD_REPORT) {
@@ -104,7 +104,7 @@ add_ip_filter(FwCompiler *compiler, const FwTarget *target, FwNic *nic, const Fw
     /* The /0 matches every real packet. It lets a simulated one without a source address pass,
      * unless no address at all is allowed. */
     for (int i = 0; i < 2; i++) {
-        const FwPrefix all = { .address.family = sets[i]->family };
+        const QCidr all = { .address.family = sets[i]->family };
         fw_chain_add(target->chain,
                      &(FwRule){ .family = sets[i]->family,
                                 .source = sets[i]->prefixes->len > 0 ? fw_match_prefix(&all)

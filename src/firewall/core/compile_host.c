@@ -12,11 +12,11 @@ nodes_set(FwCompiler *compiler, uint8_t family)
 {
     const FwInputs *inputs = compiler->inputs;
     g_autoptr(GArray) entries = fw_set_entries_new();
-    FwPrefix own = fw_prefix_of(&inputs->address);
+    QCidr own = q_cidr_of(&inputs->address);
 
     fw_set_entries_add(entries, &own, FW_INCLUDE);
     for (guint i = 0; i < inputs->cluster_addresses->len; i++) {
-        fw_set_entries_add(entries, &g_array_index(inputs->cluster_addresses, FwPrefix, i),
+        fw_set_entries_add(entries, &g_array_index(inputs->cluster_addresses, QCidr, i),
                            FW_INCLUDE);
     }
     return fw_compile_set(compiler, "builtin.nodes", NULL, entries, family);
@@ -63,7 +63,7 @@ add_cluster_traffic(FwCompiler *compiler, const FwTarget *target)
                           fw_icmp_rule(family, family == 4 ? 8 : 128, FW_ACCEPT, CLUSTER));
     }
     for (guint i = 0; target->direction == FW_OUT && i < inputs->witness_addresses->len; i++) {
-        const FwPrefix *witness = &g_array_index(inputs->witness_addresses, FwPrefix, i);
+        const QCidr *witness = &g_array_index(inputs->witness_addresses, QCidr, i);
         fw_chain_add(chain, &(FwRule){ .family = witness->address.family,
                                        .protocol = FW_PROTO_TCP,
                                        .dest = fw_match_prefix(witness),

@@ -49,7 +49,7 @@ enum { FW_NEIGHBOR_ADVERTISEMENT = 136 };
 
 FwRule fw_icmp_rule(uint8_t family, uint8_t type, FwVerdict verdict, const char *origin);
 FwAddressMatch fw_match_set(const FwSet *set);
-FwAddressMatch fw_match_prefix(const FwPrefix *prefix);
+FwAddressMatch fw_match_prefix(const QCidr *prefix);
 void fw_add_states(FwChain *chain, bool drop_invalid);
 void fw_add_ndp(FwChain *chain, bool router_advertisements);
 /** fw_add_screening: the drops by `blacklist`, `nosmurfs` and `tcpflags` */

@@ -10,7 +10,7 @@ enum { COMBINATIONS_MAX = 32 };
 typedef enum { LIST_SOURCE, LIST_DEST, LIST_DPORT, LIST_SPORT, LISTS } ListKind;
 
 typedef struct {
-    GArray *values[LISTS]; /* FwPrefix or FwPorts; NULL if there is no list */
+    GArray *values[LISTS]; /* QCidr or FwPorts; NULL if there is no list */
 } Lists;
 
 static void
@@ -27,7 +27,7 @@ set_value(FwRule *rule, ListKind kind, const GArray *values, guint index)
 {
     if (kind == LIST_SOURCE || kind == LIST_DEST) {
         *(kind == LIST_SOURCE ? &rule->source : &rule->dest) =
-            fw_match_prefix(&g_array_index(values, FwPrefix, index));
+            fw_match_prefix(&g_array_index(values, QCidr, index));
     } else {
         *(kind == LIST_DPORT ? &rule->dport : &rule->sport) = g_array_index(values, FwPorts, index);
     }
@@ -82,7 +82,7 @@ port_list(const FwCompiler *compiler, const char *text)
 static GArray *
 address_list(const FwOperand *operand)
 {
-    FwPrefix first;
+    QCidr first;
 
     if (operand->list == NULL) {
         return NULL;

@@ -107,11 +107,11 @@ parse_alias(FwFile *file, const char *code, FwItem *item)
                "invalid alias name '%s': expected 2 to 64 letters, digits, '_' or '-', starting "
                "with a letter",
                item->name);
-    } else if (!fw_prefix_parse(item->value, &item->prefix)) {
+    } else if (!q_cidr_parse(item->value, &item->prefix)) {
         refuse(file, item, "cidr", "invalid alias address '%s': expected one address or network",
                item->value);
     } else {
-        item->prefix = fw_prefix_network(&item->prefix);
+        item->prefix = q_cidr_network(&item->prefix);
     }
 }
 
@@ -123,8 +123,8 @@ parse_entry(Parser *parser, const char *code, FwItem *item)
     item->negated = code[0] == '!';
     code += item->negated ? 1 + (code[1] == ' ') : 0;
     item->name = keep(file, code);
-    if (fw_prefix_parse(code, &item->prefix)) {
-        item->prefix = fw_prefix_network(&item->prefix);
+    if (q_cidr_parse(code, &item->prefix)) {
+        item->prefix = q_cidr_network(&item->prefix);
         if (item->prefix.length == 0) {
             refuse(file, item, "cidr", "invalid entry '%s': an IP set cannot hold a /0 network",
                    code);
@@ -330,7 +330,7 @@ index_items(FwFile *file)
 
         if (item->error == NULL && earlier == NULL) {
             g_hash_table_insert(file->alias_names, (char *)item->name, item);
-        } else if (item->error == NULL && fw_prefix_compare(&earlier->prefix, &item->prefix) != 0) {
+        } else if (item->error == NULL && q_cidr_compare(&earlier->prefix, &item->prefix) != 0) {
             refuse(file, item, "name", "alias '%s' is already defined with another address",
                    item->name);
         }

@@ -25,7 +25,7 @@ typedef enum {
 typedef struct {
     int line;            /* from 1 */
     bool negated;        /* "!" of an entry, "|" of a rule */
-    FwPrefix prefix;     /* of an alias or an entry, masked; family 0 if the entry names an alias */
+    QCidr prefix;        /* of an alias or an entry, masked; family 0 if the entry names an alias */
     const char *name;    /* of an option or an alias; the entry; the rule's text */
     const char *value;   /* of an option or an alias */
     const char *comment; /* or NULL */

@@ -296,20 +296,20 @@ fw_inputs_remove_nics(FwInputs *inputs, uint32_t vmid)
     }
 }
 
-FwPrefix
+QCidr
 fw_inputs_connected_network(const FwInputs *inputs)
 {
-    FwPrefix best = fw_prefix_of(&inputs->address);
+    QCidr best = q_cidr_of(&inputs->address);
     bool found = false;
 
     for (guint i = 0; i < inputs->interfaces->len; i++) {
-        const FwPrefix *network = &g_array_index(inputs->interfaces, FwPrefix, i);
+        const QCidr *network = &g_array_index(inputs->interfaces, QCidr, i);
 
         /* A lone address, such as a /32 on the loopback, is not a network. */
-        if (fw_prefix_contains(network, &inputs->address)
-            && network->length < fw_address_bits(&network->address)
+        if (q_cidr_contains(network, &inputs->address)
+            && network->length < q_ip_bits(&network->address)
             && (!found || network->length > best.length)) {
-            best = fw_prefix_network(network);
+            best = q_cidr_network(network);
             found = true;
         }
     }

@@ -54,27 +54,27 @@ typedef struct {
     FwPorts dport;
     FwIcmp icmp;
     char interface[16];
-    FwPrefix peer; /* the source if incoming, the destination if outgoing */
+    QCidr peer; /* the source if incoming, the destination if outgoing */
 } FwSdnAccept;
 
 typedef struct {
     uint32_t vmid;
     uint8_t mac[6];
-    FwAddress address;
+    QIp address;
 } FwSdnAddress;
 
 typedef struct {
     char *node;
-    FwAddress address;  /* of this node, as its name resolves */
-    GArray *interfaces; /* FwPrefix: each address of this host, with the length of its network */
+    QIp address;        /* of this node, as its name resolves */
+    GArray *interfaces; /* QCidr: each address of this host, with the length of its network */
 
-    GArray *cluster_addresses; /* FwPrefix: links, API addresses, the migration network */
+    GArray *cluster_addresses; /* QCidr: links, API addresses, the migration network */
     GArray *corosync_ports;    /* FwPorts; empty: 5404 to 5412 */
-    GArray *witness_addresses; /* FwPrefix */
+    GArray *witness_addresses; /* QCidr */
     uint16_t witness_port;
     int64_t now_s; /* Unix time */
 
-    GHashTable *sdn_sets;  /* lower-case name -> GArray of FwPrefix, in any order */
+    GHashTable *sdn_sets;  /* lower-case name -> GArray of QCidr, in any order */
     GArray *sdn_accepts;   /* FwSdnAccept */
     GArray *sdn_addresses; /* FwSdnAddress: the IPAM */
 
@@ -103,7 +103,7 @@ const FwNicConfig *fw_inputs_nic(const FwInputs *inputs, uint32_t vmid, int inde
 
 /** fw_inputs_connected_network: the network of this host that holds the node's address. Its family
  *  is 0 if the address is unknown. */
-FwPrefix fw_inputs_connected_network(const FwInputs *inputs);
+QCidr fw_inputs_connected_network(const FwInputs *inputs);
 
 /**
  * fw_compile:

@@ -46,24 +46,24 @@ static void
 append_prefixes(ElementCommand *command, const NftObject *set, const NftObject *except)
 {
     const GArray *others = except != NULL ? except->prefixes : NULL;
-    char text[FW_ADDRESS_TEXT_MAX];
+    char text[Q_IP_TEXT_MAX];
     guint at = 0;
 
     for (guint i = 0; set->prefixes != others && i < set->prefixes->len; i++) {
-        const FwPrefix *prefix = &g_array_index(set->prefixes, FwPrefix, i);
+        const QCidr *prefix = &g_array_index(set->prefixes, QCidr, i);
         int order = 1;
 
         if (set->length != NFT_ALL_LENGTHS && prefix->length != set->length) {
             continue;
         }
         while (others != NULL && at < others->len
-               && (order = fw_prefix_compare(&g_array_index(others, FwPrefix, at), prefix)) < 0) {
+               && (order = q_cidr_compare(&g_array_index(others, QCidr, at), prefix)) < 0) {
             at++;
         }
         if (order != 0) {
             g_string_append(next_element(command), set->length == NFT_ALL_LENGTHS
-                                                       ? fw_prefix_text(prefix, text)
-                                                       : fw_address_text(&prefix->address, text));
+                                                       ? q_cidr_text(prefix, text)
+                                                       : q_ip_text(&prefix->address, text));
         }
     }
 }
@@ -104,7 +104,7 @@ static bool
 same_prefixes(const GArray *a, const GArray *b)
 {
     return a->len == b->len
-           && (a->len == 0 || memcmp(a->data, b->data, a->len * sizeof(FwPrefix)) == 0);
+           && (a->len == 0 || memcmp(a->data, b->data, a->len * sizeof(QCidr)) == 0);
 }
 
 /* @old: (nullable) */

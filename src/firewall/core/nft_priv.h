@@ -23,7 +23,7 @@ typedef struct {
     const char *keyword; /* "set", "map" or "ct helper" */
     const char *name;
     const char *declaration;
-    GArray *prefixes;    /* (nullable) FwPrefix, sorted */
+    GArray *prefixes;    /* (nullable) QCidr, sorted */
     int length;          /* the set has only the prefixes of this length, or NFT_ALL_LENGTHS */
     GHashTable *entries; /* (nullable): of a map, interface name -> value */
 } NftObject;

@@ -16,15 +16,15 @@ enum {
 static const char *
 mask_text(FwNft *nft, uint8_t family, int length)
 {
-    FwPrefix ones = { .address.family = family, .length = (uint8_t)length };
-    char text[FW_ADDRESS_TEXT_MAX];
+    QCidr ones = { .address.family = family, .length = (uint8_t)length };
+    char text[Q_IP_TEXT_MAX];
 
-    if (length == fw_address_bits(&ones.address)) {
+    if (length == q_ip_bits(&ones.address)) {
         return "";
     }
-    memset(ones.address.bytes, 0xff, (size_t)fw_address_bits(&ones.address) / 8);
-    FwPrefix mask = fw_prefix_network(&ones);
-    return nft_printf(nft, " & %s", fw_address_text(&mask.address, text));
+    memset(ones.address.bytes, 0xff, (size_t)q_ip_bits(&ones.address) / 8);
+    QCidr mask = q_cidr_network(&ones);
+    return nft_printf(nft, " & %s", q_ip_text(&mask.address, text));
 }
 
 static void
@@ -61,7 +61,7 @@ nft_use_set(NftBuilder *builder, FwNftFamily family, const FwSet *set)
     g_hash_table_insert(builder->parts[family], (gpointer)set, parts);
     has_length[bits] = set->prefixes->len == 0;
     for (guint i = 0; i < set->prefixes->len; i++) {
-        int length = g_array_index(set->prefixes, FwPrefix, i).length;
+        int length = g_array_index(set->prefixes, QCidr, i).length;
 
         has_length[length] = true;
         intervals = intervals || (length < bits && set->prefixes->len <= INTERVAL_SET_MAX);
@@ -84,7 +84,7 @@ static void
 append_address(GString *text, uint8_t family, const char *field, const FwAddressMatch *match,
                const NftSetPart *part)
 {
-    char first[FW_ADDRESS_TEXT_MAX], last[FW_ADDRESS_TEXT_MAX];
+    char first[Q_IP_TEXT_MAX], last[Q_IP_TEXT_MAX];
 
     if (match->kind == FW_ADDRESS_ANY) {
         return;
@@ -94,11 +94,11 @@ append_address(GString *text, uint8_t family, const char *field, const FwAddress
     if (part != NULL) {
         g_string_append_printf(text, "%s @%s ", part->mask, part->name);
     } else if (match->kind == FW_ADDRESS_RANGE) {
-        g_string_append_printf(text, " %s-%s ", fw_address_text(&match->prefix.address, first),
-                               fw_address_text(&match->last, last));
+        g_string_append_printf(text, " %s-%s ", q_ip_text(&match->prefix.address, first),
+                               q_ip_text(&match->last, last));
     } else {
-        FwPrefix network = fw_prefix_network(&match->prefix);
-        g_string_append_printf(text, " %s ", fw_prefix_text(&network, first));
+        QCidr network = q_cidr_network(&match->prefix);
+        g_string_append_printf(text, " %s ", q_cidr_text(&network, first));
     }
 }
 

@@ -44,22 +44,22 @@ fw_nic_index(const char *name)
 /* ------------------------------------------------------------------ addresses */
 
 bool
-fw_address_list_parse(const char *text, GArray *prefixes, FwPrefix *first, GError **error)
+fw_address_list_parse(const char *text, GArray *prefixes, QCidr *first, GError **error)
 {
     for (const char *at = text;; at++) {
-        char word[FW_ADDRESS_TEXT_MAX + 1] = "";
+        char word[Q_IP_TEXT_MAX + 1] = "";
         size_t length = strcspn(at, ",");
-        FwPrefix prefix;
+        QCidr prefix;
 
         memcpy(word, at, MIN(length, sizeof word - 1));
-        if (!fw_prefix_parse(word, &prefix) || length >= sizeof word) {
+        if (!q_cidr_parse(word, &prefix) || length >= sizeof word) {
             g_autofree char *shown = g_utf8_make_valid(word, -1);
             return q_set_error(error, Q_ERROR_INVALID, "invalid address '%s': %s", shown,
                                strchr(text, ',') != NULL
                                    ? "a list can hold only addresses and networks"
                                    : "expected an address, network, range, alias or +IPSET");
         }
-        prefix = fw_prefix_network(&prefix);
+        prefix = q_cidr_network(&prefix);
         if (at == text) {
             *first = prefix;
         } else if (prefix.address.family != first->address.family) {

@@ -10,9 +10,9 @@ const char *fw_direction_name(FwDirection direction); /* "in", "out", "forward" 
 
 typedef struct {
     FwAddressKind kind;
-    uint8_t family;  /* 0 for a set */
-    FwPrefix prefix; /* as in FwAddressMatch; the first of a list */
-    FwAddress last;
+    uint8_t family; /* 0 for a set */
+    QCidr prefix;   /* as in FwAddressMatch; the first of a list */
+    QIp last;
     const char *list; /* if set, the valid comma list that `prefix` is the first of */
     FwRef set;
 } FwOperand;
@@ -41,7 +41,7 @@ bool fw_rule_resolve(const FwScope *scope, const FwRuleWords *words, bool in_gro
 
 /** fw_address_list_parse: a comma list of addresses and networks of one family, appended to
  *  @prefixes (nullable). @first: (out) */
-bool fw_address_list_parse(const char *text, GArray *prefixes, FwPrefix *first, GError **error);
+bool fw_address_list_parse(const char *text, GArray *prefixes, QCidr *first, GError **error);
 
 /** fw_nic_index: Returns: N of "netN", or -1 */
 int fw_nic_index(const char *name);

@@ -17,7 +17,7 @@ typedef struct FwChain FwChain;
 typedef struct {
     const char *name; /* "dc.office.v4"; always ends in ".v4" or ".v6" */
     uint8_t family;
-    GArray *prefixes; /* FwPrefix; sorted, disjoint, possibly empty. Rulesets compiled from the same
+    GArray *prefixes; /* QCidr; sorted, disjoint, possibly empty. Rulesets compiled from the same
                          FwInputs share the array of a large set that has not changed */
 } FwSet;
 
@@ -30,8 +30,8 @@ typedef enum {
 
 typedef struct {
     FwAddressKind kind;
-    FwPrefix prefix;
-    FwAddress last;
+    QCidr prefix;
+    QIp last;
     const FwSet *set;
 } FwAddressMatch;
 

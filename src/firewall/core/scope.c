@@ -108,7 +108,7 @@ fw_scope_find(const FwScope *scope, FwRefKind kind, const char *text, FwRef *ref
 }
 
 bool
-fw_scope_entry(const FwScope *scope, const FwItem *entry, FwPrefix *prefix, GError **error)
+fw_scope_entry(const FwScope *scope, const FwItem *entry, QCidr *prefix, GError **error)
 {
     FwRef ref;
 

@@ -27,7 +27,7 @@ typedef struct {
     FwLevel level;
     bool qualified;           /* the reference names the level */
     const char *name;         /* as written, without "+" and level */
-    FwPrefix prefix;          /* of an alias; family 0 if local_network is unknown */
+    QCidr prefix;             /* of an alias; family 0 if local_network is unknown */
     const FwSection *section; /* of a set or group; NULL for SDN's and an undeclared `management` */
 } FwRef;
 
@@ -36,9 +36,9 @@ bool fw_scope_find(const FwScope *scope, FwRefKind kind, const char *text, FwRef
                    GError **error);
 
 /** fw_scope_entry: the network of an entry of an IP set, which may name an alias */
-bool fw_scope_entry(const FwScope *scope, const FwItem *entry, FwPrefix *prefix, GError **error);
+bool fw_scope_entry(const FwScope *scope, const FwItem *entry, QCidr *prefix, GError **error);
 
-/** fw_scope_sdn_set: Returns: (element-type FwPrefix) (nullable): borrowed */
+/** fw_scope_sdn_set: Returns: (element-type QCidr) (nullable): borrowed */
 const GArray *fw_scope_sdn_set(const FwScope *scope, const char *name);
 
 /** fw_looks_like_name: whether @text is to be read as an alias rather than as an address */

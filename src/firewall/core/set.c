@@ -34,10 +34,10 @@ fw_set_entries_new(void)
 }
 
 void
-fw_set_entries_add(GArray *entries, const FwPrefix *prefix, FwEntryKind kind)
+fw_set_entries_add(GArray *entries, const QCidr *prefix, FwEntryKind kind)
 {
     if (prefix->address.family != 0) {
-        FwSetEntry entry = { fw_prefix_network(prefix), kind };
+        FwSetEntry entry = { q_cidr_network(prefix), kind };
         g_array_append_val(entries, entry);
     }
 }
@@ -50,7 +50,7 @@ compare_entries(gconstpointer a, gconstpointer b)
 
 /* Appends what is included of @block. The sorted entries from @first to before @end lie in it. */
 static void
-reduce_block(GArray *prefixes, FwPrefix block, bool included, const FwSetEntry *first,
+reduce_block(GArray *prefixes, QCidr block, bool included, const FwSetEntry *first,
              const FwSetEntry *end)
 {
     for (; first < end && first->prefix.length == block.length; first++) {
@@ -104,7 +104,7 @@ reduce(const FwSection *section, const GArray *more, uint8_t family)
     const FwSetEntry *sorted = (const FwSetEntry *)entries->data;
     for (guint first = 0, end = 0; first < entries->len; first = end) {
         while (end < entries->len
-               && fw_prefix_contains(&sorted[first].prefix, &sorted[end].prefix.address)) {
+               && q_cidr_contains(&sorted[first].prefix, &sorted[end].prefix.address)) {
             end++;
         }
         reduce_block(prefixes, sorted[first].prefix, false, sorted + first, sorted + end);

@@ -8,20 +8,20 @@
 typedef enum { FW_INCLUDE, FW_EXCLUDE, FW_INCLUDE_ALWAYS } FwEntryKind;
 
 typedef struct {
-    FwPrefix prefix; /* without host bits */
-    uint8_t kind;    /* FwEntryKind */
+    QCidr prefix; /* without host bits */
+    uint8_t kind; /* FwEntryKind */
 } FwSetEntry;
 
 GArray *fw_set_entries_new(void);
 /** fw_set_entries_add: ignores a @prefix without an address */
-void fw_set_entries_add(GArray *entries, const FwPrefix *prefix, FwEntryKind kind);
+void fw_set_entries_add(GArray *entries, const QCidr *prefix, FwEntryKind kind);
 
 /**
  * fw_set_reduce:
  * @section: (nullable): a set whose plain addresses are used. It caches the last result.
  * @more: (element-type FwSetEntry): further entries, such as the section's resolved aliases
  *
- * Returns: (transfer full) (element-type FwPrefix): sorted and disjoint; must not be changed
+ * Returns: (transfer full) (element-type QCidr): sorted and disjoint; must not be changed
  */
 GArray *fw_set_reduce(const FwSection *section, const GArray *more, uint8_t family);
 

@@ -30,19 +30,19 @@ fw_end_parse(const char *text, FwEnd *end, GError **error)
 }
 
 /* The node's address, or another one of this host if the node's is of the other family. */
-static FwAddress
+static QIp
 host_address(const FwInputs *inputs, uint8_t family)
 {
     if (inputs->address.family == family) {
         return inputs->address;
     }
     for (guint i = 0; i < inputs->interfaces->len; i++) {
-        const FwAddress *address = &g_array_index(inputs->interfaces, FwPrefix, i).address;
+        const QIp *address = &g_array_index(inputs->interfaces, QCidr, i).address;
         if (address->family == family) {
             return *address;
         }
     }
-    return (FwAddress){ 0 };
+    return (QIp){ 0 };
 }
 
 bool

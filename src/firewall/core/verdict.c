@@ -1,14 +1,14 @@
 #include "firewall/core/verdict.h"
 
 static bool
-address_matches(const FwAddressMatch *match, const FwAddress *address)
+address_matches(const FwAddressMatch *match, const QIp *address)
 {
     switch (match->kind) {
     case FW_ADDRESS_PREFIX:
-        return fw_prefix_contains(&match->prefix, address);
+        return q_cidr_contains(&match->prefix, address);
     case FW_ADDRESS_RANGE:
-        return fw_address_compare(&match->prefix.address, address) <= 0
-               && fw_address_compare(address, &match->last) <= 0;
+        return q_ip_compare(&match->prefix.address, address) <= 0
+               && q_ip_compare(address, &match->last) <= 0;
     case FW_ADDRESS_SET:
         return fw_prefixes_contain(match->set->prefixes, address);
     default:

@@ -8,8 +8,8 @@ enum { FW_PROTO_ICMPV6 = 58 };
 
 typedef struct {
     uint8_t family;
-    uint8_t protocol;       /* a TCP packet is a SYN */
-    FwAddress source, dest; /* family 0: unknown, which matches no rule that names addresses */
+    uint8_t protocol; /* a TCP packet is a SYN */
+    QIp source, dest; /* family 0: unknown, which matches no rule that names addresses */
     uint16_t sport, dport;
     uint8_t icmp_type, icmp_code;
     const char *in_interface, *out_interface; /* NULL matches no rule that names an interface */

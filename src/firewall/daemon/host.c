@@ -134,14 +134,13 @@ fw_host_save(FwHost *host, const FwRuleset *ruleset, const FwNftOptions *options
 static void
 accept_node(FwKernel *kernel, const char *text)
 {
-    FwAddress address;
-    char normal[FW_ADDRESS_TEXT_MAX];
+    QIp address;
+    char normal[Q_IP_TEXT_MAX];
 
-    if (text != NULL && fw_address_parse(text, &address)) {
-        g_autofree char *command =
-            g_strdup_printf("add element inet " FW_NFT_TABLE " %s { %s }\n",
-                            address.family == 4 ? FW_SET_NODES_4 : FW_SET_NODES_6,
-                            fw_address_text(&address, normal));
+    if (text != NULL && q_ip_parse(text, &address)) {
+        g_autofree char *command = g_strdup_printf(
+            "add element inet " FW_NFT_TABLE " %s { %s }\n",
+            address.family == 4 ? FW_SET_NODES_4 : FW_SET_NODES_6, q_ip_text(&address, normal));
         fw_kernel_run(kernel, command, NULL);
     }
 }

@@ -51,7 +51,7 @@ struct FwLockout {
 
 /* "0100007F:0016": the address is printed as 32-bit words in the host's byte order. */
 static bool
-parse_endpoint(const char *text, FwAddress *address, uint16_t *port)
+parse_endpoint(const char *text, QIp *address, uint16_t *port)
 {
     size_t digits = strcspn(text, ":");
     struct sockaddr_in6 socket = { .sin6_family = AF_INET6 };
@@ -72,12 +72,12 @@ parse_endpoint(const char *text, FwAddress *address, uint16_t *port)
 
 /* Returns: (nullable): the interface that has @address */
 static const char *
-interface_of(const struct ifaddrs *interfaces, const FwAddress *address)
+interface_of(const struct ifaddrs *interfaces, const QIp *address)
 {
     for (const struct ifaddrs *each = interfaces; each != NULL; each = each->ifa_next) {
-        FwAddress own = fw_address_from_socket(each->ifa_addr);
+        QIp own = fw_address_from_socket(each->ifa_addr);
 
-        if (fw_address_compare(&own, address) == 0) {
+        if (q_ip_compare(&own, address) == 0) {
             return each->ifa_name;
         }
     }

@@ -27,9 +27,9 @@ inputs_new(const char *cluster, const char *guest)
 {
     FwInputs *inputs = fw_inputs_new("node1", "ospf 89 OSPFIGP # routing\n",
                                      "ssh 22/tcp\nhttp 80/tcp www\necho 4/ddp\n");
-    FwPrefix own;
+    QCidr own;
 
-    fw_prefix_parse("10.0.0.1/24", &own);
+    q_cidr_parse("10.0.0.1/24", &own);
     inputs->address = own.address;
     inputs->now_s = 1000;
     g_array_append_val(inputs->interfaces, own);
@@ -61,8 +61,8 @@ verdict_of(FwInputs *inputs, const char *query)
 
     g_assert_true(fw_end_parse(words[0], &from, NULL) && fw_end_parse(words[1], &to, NULL));
     g_assert_true(fw_protocol_parse(inputs->names, words[2], &packet.protocol));
-    fw_address_parse(count > 4 ? words[4] : "-", &packet.source);
-    fw_address_parse(count > 5 ? words[5] : "-", &packet.dest);
+    q_ip_parse(count > 4 ? words[4] : "-", &packet.source);
+    q_ip_parse(count > 5 ? words[5] : "-", &packet.dest);
     g_assert_true(fw_simulate_packet(inputs, &from, &to, &packet, NULL));
 
     g_autoptr(GArray) steps = fw_simulate(inputs, ruleset, &from, &to, &packet, NULL);
@@ -392,23 +392,23 @@ test_set_reduction(void)
         g_autoptr(GArray) entries = fw_set_entries_new();
 
         for (int i = 0; i < 12; i++) {
-            FwPrefix prefix = { { 4, { 10, 0, 0, g_rand_int_range(random, 0, 256) } },
-                                g_rand_int_range(random, 24, 33) };
+            QCidr prefix = { { 4, { 10, 0, 0, g_rand_int_range(random, 0, 256) } },
+                             g_rand_int_range(random, 24, 33) };
             fw_set_entries_add(entries, &prefix, g_rand_boolean(random) ? FW_INCLUDE : FW_EXCLUDE);
         }
         g_autoptr(GArray) reduced = fw_set_reduce(NULL, entries, 4);
         for (int last = 0; last < 256; last++) {
-            FwAddress address = { 4, { 10, 0, 0, last } };
+            QIp address = { 4, { 10, 0, 0, last } };
             int best = 0, containing = 0;
 
             for (guint i = 0; i < entries->len; i++) {
                 const FwSetEntry *entry = &g_array_index(entries, FwSetEntry, i);
-                if (fw_prefix_contains(&entry->prefix, &address)) {
+                if (q_cidr_contains(&entry->prefix, &address)) {
                     best = MAX(best, 2 * entry->prefix.length + (entry->kind == FW_EXCLUDE));
                 }
             }
             for (guint i = 0; i < reduced->len; i++) {
-                containing += fw_prefix_contains(&g_array_index(reduced, FwPrefix, i), &address);
+                containing += q_cidr_contains(&g_array_index(reduced, QCidr, i), &address);
             }
             g_assert_cmpint(containing, ==, best > 0 && best % 2 == 0);
             g_assert_cmpint(fw_prefixes_contain(reduced, &address), ==, containing);
