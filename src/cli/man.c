@@ -4,22 +4,23 @@
 #include "cli/command.h"
 #include "cli/commands.h"
 #include "cli/help.h"
+#include "cli/man_text.h"
 
 /* Pages for man(1), from the same tables as the commands themselves. */
 
 static const char common[] =
     ".SH OUTPUT\n"
-    "Every command takes these as well.\n"
+    "Every command accepts these options.\n"
     ".TP\n\\fB\\-\\-output\\-format\\fR <text | json | json\\-pretty | yaml>\n"
-    "How the answer is printed.\n"
+    "Format of the result. On a terminal, a text table is wrapped to fit.\n"
     ".TP\n\\fB\\-\\-noheader\\fR, \\fB\\-\\-noborder\\fR\n"
-    "Tables without their first line, without lines between cells.\n"
+    "Omit the header or the borders of a table.\n"
     ".TP\n\\fB\\-\\-human\\-readable\\fR <boolean>\n"
-    "Times and sizes for people (default) or as plain numbers.\n"
+    "Print times and sizes with units (default), or as plain numbers.\n"
     ".TP\n\\fB\\-\\-quiet\\fR\n"
-    "Print nothing but errors.\n"
+    "Print only errors.\n"
     ".SH EXIT STATUS\n"
-    "0: done. 255: the command was not understood, or a parameter is wrong. 1: it failed.\n";
+    "0: success. 1: the operation failed. 255: unknown command or invalid parameter.\n";
 
 /* Text as roff takes it for text: no line begins with a command, no dash becomes a hyphen. */
 static void
@@ -80,6 +81,19 @@ put_command(GString *out, const CliProgram *program, const CliCommand *command)
     cli_each_param(command, put_param, out);
 }
 
+/* @items: pairs of a term and its explanation */
+static void
+put_list(GString *out, const char *heading, const char *const *items)
+{
+    if (items[0] != NULL) {
+        put_line(out, ".SH ", heading, "");
+    }
+    for (; items[0] != NULL; items += 2) {
+        put_line(out, ".TP\n\\fB", items[0], "\\fR");
+        put_line(out, "", items[1], "");
+    }
+}
+
 static void
 put_see_also(GString *out, const CliProgram *program)
 {
@@ -101,6 +115,7 @@ static char *
 man_page(const CliProgram *program)
 {
     GString *out = g_string_new(".\\\" Made by `quorate docs --man` from the tables in src.\n");
+    const CliManText *text = cli_man_text(program->name);
     g_autofree char *title = g_ascii_strup(program->name, -1);
 
     put_line(out, ".TH ", title, " 1 \"\" \"Quorate " QUORATE_VERSION "\" \"Quorate\"");
@@ -110,6 +125,7 @@ man_page(const CliProgram *program)
     put_line(out, ".SH SYNOPSIS\n\\fB", program->name,
              cli_only_command(program) != NULL ? "\\fR [ARGS] [OPTIONS]"
                                                : "\\fR <COMMAND> [ARGS] [OPTIONS]");
+    put_line(out, ".SH DESCRIPTION\n", text->description, "");
     g_string_append(out, ".SH COMMANDS\n");
     if (program->usage != NULL) {
         put_line(out, ".nf\n", program->usage, ".fi");
@@ -121,6 +137,8 @@ man_page(const CliProgram *program)
         }
     }
     g_string_append(out, common);
+    put_list(out, "EXAMPLES", text->examples);
+    put_list(out, "FILES", text->files);
     put_see_also(out, program);
     return g_string_free(out, FALSE);
 }

@@ -5,12 +5,18 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+enum { SERIAL_COLUMNS = 80 }; /* a serial terminal reports no size */
+
 static int
 terminal_width(void)
 {
     struct winsize size;
 
-    return isatty(STDOUT_FILENO) && ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 ? size.ws_col : 0;
+    if (!isatty(STDOUT_FILENO)) {
+        return 0; /* a script gets one line for each row */
+    }
+    return ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col > 0 ? size.ws_col
+                                                                           : SERIAL_COLUMNS;
 }
 
 static void

@@ -5,7 +5,8 @@
  *  answer. Returns: the exit status */
 int cli_output(const CliCall *call, JsonNode *answer);
 
-/** cli_table_text: (transfer full): a table; @width: cut lines to so many columns, 0: not. */
+/** cli_table_text: (transfer full): a table; @width: (0: none) cells are wrapped to
+ *  fit, and if there are too many columns for that, each row becomes a block of lines. */
 typedef struct {
     const char *const *columns; /* names, NULL-terminated; NULL: by @described, else all keys */
     const ApiColumn *described; /* (nullable) */

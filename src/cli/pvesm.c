@@ -223,4 +223,6 @@ static const CliCommand commands[] = {
 };
 /* clang-format on */
 
-const CliProgram cli_pvesm = { .name = "pvesm", .doc = "storages", .commands = commands };
+const CliProgram cli_pvesm = { .name = "pvesm",
+                               .doc = "Manage storages and volumes.",
+                               .commands = commands };

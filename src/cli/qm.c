@@ -328,4 +328,4 @@ static const CliCommand commands[] = {
 };
 /* clang-format on */
 
-const CliProgram cli_qm = { .name = "qm", .doc = "virtual machines", .commands = commands };
+const CliProgram cli_qm = { .name = "qm", .doc = "Manage virtual machines.", .commands = commands };

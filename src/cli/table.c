@@ -3,6 +3,7 @@
 #include "cli/output.h"
 
 enum { MINUTE_S = 60, HOUR_S = 3600, DAY_S = 86400 };
+enum { WRAP_MIN = 12 }; /* a column that is wrapped to less is hard to read */
 
 /* ------------------------------------------------------------------ values */
 
@@ -190,17 +191,6 @@ static const Rule rules[2][4] = { /* top, below the head, between rows, bottom *
 /* clang-format on */
 
 static void
-put_line(GString *out, const char *line, int width)
-{
-    if (width > 0 && g_utf8_strlen(line, -1) > width) {
-        g_autofree char *cut = g_utf8_substring(line, 0, width);
-        g_string_append_printf(out, "%s\n", cut);
-        return;
-    }
-    g_string_append_printf(out, "%s\n", line);
-}
-
-static void
 put_rule(const CliTable *table, GString *out, GArray *columns, int which)
 {
     const Rule *rule = &rules[table->utf8][which];
@@ -216,7 +206,29 @@ put_rule(const CliTable *table, GString *out, GArray *columns, int which)
         }
     }
     g_string_append(line, rule->right);
-    put_line(out, line->str, table->width);
+    g_string_append_printf(out, "%s\n", line->str);
+}
+
+/* Returns: (transfer full): the lines of @text, broken after a separator where possible */
+static char **
+wrap(const char *text, int width)
+{
+    g_autoptr(GString) wrapped = g_string_new(NULL);
+
+    while (*text != '\0') {
+        const char *end = text, *separator = NULL;
+
+        for (int n = 0; n < MAX(width, 1) && *end != '\0' && *end != '\n'; n++) {
+            separator = strchr(" ,;", *end) != NULL ? end + 1 : separator;
+            end = g_utf8_next_char(end);
+        }
+        bool breaks = *end != '\0' && *end != '\n';
+        end = breaks && *end != ' ' && separator != NULL ? separator : end;
+        g_string_append_len(wrapped, text, end - text);
+        g_string_append(wrapped, *end != '\0' ? "\n" : "");
+        text = end + (*end == '\n' || (breaks && *end == ' '));
+    }
+    return g_strsplit(wrapped->str, "\n", -1);
 }
 
 /* A cell's text may have several lines: the row is as high as its highest cell. */
@@ -231,7 +243,7 @@ put_row(const CliTable *table, GString *out, GArray *columns, char **cells)
         more = false;
         for (guint i = 0; i < columns->len; i++) {
             const Column *column = &g_array_index(columns, Column, i);
-            g_auto(GStrv) lines = g_strsplit(cells[i], "\n", -1);
+            g_auto(GStrv) lines = wrap(cells[i], column->width);
             int count = (int)g_strv_length(lines);
             const char *text = number < count ? lines[number] : "";
             int pad = column->width - (int)g_utf8_strlen(text, -1);
@@ -244,7 +256,7 @@ put_row(const CliTable *table, GString *out, GArray *columns, char **cells)
                 column->right || (last && !table->border) ? 0 : pad, "", table->border ? " " : "");
         }
         g_string_append(line, table->border ? bar : "");
-        put_line(out, line->str, table->width);
+        g_string_append_printf(out, "%s\n", line->str);
     }
 }
 
@@ -298,6 +310,59 @@ make_cells(const CliTable *table, GArray *columns, JsonArray *rows)
     return cells;
 }
 
+/* Narrows the widest columns, to no less than @least. Returns: whether the table fits then */
+static bool
+fit(const CliTable *table, GArray *columns, int least)
+{
+    int total = table->border ? 1 : -1;
+
+    for (guint i = 0; i < columns->len; i++) {
+        total += g_array_index(columns, Column, i).width + (table->border ? 3 : 1);
+    }
+    for (; table->width > 0 && total > table->width; total--) {
+        Column *widest = &g_array_index(columns, Column, 0);
+
+        for (guint i = 1; i < columns->len; i++) {
+            Column *column = &g_array_index(columns, Column, i);
+            widest = column->width >= widest->width ? column : widest;
+        }
+        if (widest->width <= least) {
+            return false;
+        }
+        widest->width--;
+    }
+    return true;
+}
+
+/* For a table with too many columns: a line for each value that is set. */
+static void
+put_blocks(const CliTable *table, GString *out, GArray *columns, GPtrArray *cells)
+{
+    g_autoptr(GArray) two = g_array_new(FALSE, TRUE, sizeof(Column));
+    Column *pair = &g_array_index(g_array_set_size(two, 2), Column, 0);
+
+    for (guint c = 0; c < columns->len; c++) {
+        pair[0].width = MAX(pair[0].width, text_width(g_array_index(columns, Column, c).title));
+        for (guint r = 0; r < cells->len; r++) {
+            pair[1].width = MAX(pair[1].width, text_width(((char **)cells->pdata[r])[c]));
+        }
+    }
+    fit(table, two, 1);
+    for (guint r = 0; r < cells->len; r++) {
+        char **row = cells->pdata[r];
+
+        g_string_append(out, r > 0 && !table->border ? "\n" : "");
+        put_rule(table, out, two, r > 0 ? 2 : 0);
+        for (guint c = 0; c < columns->len; c++) {
+            if (row[c][0] != '\0') {
+                put_row(table, out, two,
+                        (char *[]){ (char *)g_array_index(columns, Column, c).title, row[c] });
+            }
+        }
+    }
+    put_rule(table, out, two, 3);
+}
+
 char *
 cli_table_text(const CliTable *table, JsonArray *rows)
 {
@@ -316,6 +381,10 @@ cli_table_text(const CliTable *table, JsonArray *rows)
         column->width = table->header ? MAX(column->width, text_width(heads[i])) : column->width;
     }
     g_ptr_array_sort(cells, compare_cells);
+    if (!fit(table, columns, WRAP_MIN)) {
+        put_blocks(table, out, columns, cells);
+        return g_string_free(out, FALSE);
+    }
     put_rule(table, out, columns, 0);
     if (table->header) {
         put_row(table, out, columns, heads);

@@ -222,7 +222,9 @@ static JsonNode *
 run_method(Call *call, JsonObject *raw, ApiExtra *extra, GError **error)
 {
     static const ApiHost websocket_host = { .forward = forward_websocket };
-    if (call->is_page && call->verb == API_POST && strcmp(call->path, "/access/ticket") == 0) {
+    bool logs_in =
+        call->is_page && call->verb == API_POST && strcmp(call->path, "/access/ticket") == 0;
+    if (logs_in) {
         use_cookie_as_password(call, raw);
     }
     const ApiMethod *method = call->is_metrics ? &api_metrics_prometheus
@@ -230,6 +232,9 @@ run_method(Call *call, JsonObject *raw, ApiExtra *extra, GError **error)
 
     if (call->is_page && method == &api_access_ticket_get) {
         method = &api_access_greeting;
+    } else if (logs_in && json_object_get_size(raw) == 0) {
+        /* The page cannot see whether it has a cookie. Having none is no error: it gets null. */
+        method = &api_access_ticket_get;
     }
     call->method = method;
     g_autoptr(UserCfg) users = NULL;

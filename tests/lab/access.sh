@@ -121,6 +121,8 @@ on node1 sh -c 'rm /etc/pve/copy /etc/pve/ha/fence.cfg.new && qm destroy 199 && 
 page=$(curl -ksi "$url/api2/json/access/ticket" -H 'Quorate-Page: 1' -d username=ada@pve -d password=second-secret)
 is "$page" '*Set-Cookie: PVEAuthCookie=*HttpOnly; SameSite=Strict*' "the page gets a cookie that no script can read"
 isnt "$page" '*"ticket"*' "and nothing else to lose"
+is "$(curl -ks -w ' %{http_code}' -X POST "$url/api2/json/access/ticket" -H 'Quorate-Page: 1')" '{"data":null} 200' \
+    "a page that has no cookie to renew gets no error"
 is "$(curl -ks "$url/../../etc/passwd" --path-as-is)" "*no such file*" "no path leads out of the page's folder"
 
 # --- consoles, asked for at the other node

@@ -314,11 +314,20 @@ test_table(void)
                     "│ n2   │     1 │\n"
                     "└──────┴───────┘\n");
     table.utf8 = false;
-    table.width = 10;
-    g_autofree char *ascii = cli_table_text(&table, nodes);
-    g_assert_cmpstr(
-        ascii, ==,
-        "+------+--\n| name | v\n+======+==\n| n1   |  \n+------+--\n| n2   |  \n+------+--\n");
+    table.width = 14;
+    g_autofree char *blocks = cli_table_text(&table, nodes);
+    g_assert_cmpstr(blocks, ==,
+                    "+-------+----+\n| name  | n1 |\n| votes | 10 |\n"
+                    "+-------+----+\n| name  | n2 |\n| votes | 1  |\n+-------+----+\n");
+    g_autoptr(JsonNode) wide = json_from_string(
+        "[{\"name\":\"größer than, a narrow terminal-allows-for\",\"votes\":1}]", NULL);
+    table.width = 25;
+    g_autofree char *wrapped = cli_table_text(&table, json_node_get_array(wide));
+    g_assert_cmpstr(wrapped, ==,
+                    "+---------------+-------+\n| name          | votes |\n"
+                    "+===============+=======+\n| größer than,  |     1 |\n"
+                    "| a narrow      |       |\n| terminal-allo |       |\n"
+                    "| ws-for        |       |\n+---------------+-------+\n");
     table.border = table.header = false;
     table.width = 0;
     g_autofree char *bare = cli_table_text(&table, nodes);

@@ -151,8 +151,9 @@ export const attempt = <M extends Name>(method: M, params?: Params<M>): Promise<
 /** The console's cookie may still be good, from another window or before a reload. */
 export async function resume(): Promise<boolean> {
     try {
-        loggedIn((await ask('POST /access/ticket')).data);
-        return true;
+        const { data } = await ask('POST /access/ticket');
+        if (data) loggedIn(data);
+        return Boolean(data);
     } catch {
         return false;
     }
