@@ -81,7 +81,7 @@ pinned_tls_connect(const PinnedPeer *peer, char **shown, GError **error)
     }
     if (seen != NULL && peer->fingerprint != NULL && !pki_fingerprint_same(seen, peer->fingerprint))
         q_set_error(error, Q_ERROR_DENIED,
-                    "%s shows another certificate than expected: fingerprint %s, "
+                    "%s has an unexpected certificate: fingerprint %s, "
                     "not %s",
                     peer->name, seen, peer->fingerprint);
     else

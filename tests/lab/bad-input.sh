@@ -203,7 +203,7 @@ at_rest node1
 refused node1 "'vm:100' is not held*ha-manager explain vm:100" ha-manager accept-loss vm:100
 edit "is not higher than" -e 's/config_version: .*/config_version: 1/'
 edit "line 1" -e '1s/.*/{{{/'
-edit "this node, 'node1', is not in it" -e 's/name: node1/name: other/'
+edit "this node, 'node1', is not listed" -e 's/name: node1/name: other/'
 edit "is used by nodes" -e 's/10.77.0.2/10.77.0.3/'
 edit "have the same nodeid" -e 's/nodeid: 2/nodeid: 3/'
 edit "cannot become" -e 's/cluster_name: lab/cluster_name: x/'

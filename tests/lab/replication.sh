@@ -24,7 +24,7 @@ within 60 grep -q '"id":"100-0".*"state":"ok"' "$events"
 ok "whoever listens on any node is told"
 rm -f "$events"
 soon 60 "*100-0*local/node2*OK*" "between two runs pvesr says that all is well" on node1 pvesr status
-soon 60 "*copied to node2*s old*" "the manager knows how old the copy is" on node1 ha-manager explain vm:100
+soon 60 "*replicated to node2*s old*" "the manager knows how old the copy is" on node1 ha-manager explain vm:100
 
 lab power off node1
 within 60 guest_runs_on 100 node2

@@ -152,7 +152,7 @@ test_as_saved(void)
     g_assert_nonnull(strstr(written, "role:Ops:VM.Audit,VM.OfTomorrow:\n"));
     g_assert_nonnull(strstr(written, "user:bob@pve:1:2030-12-31:::::\n"));
     g_assert_cmpuint(cfg->warnings->len, ==, 2);
-    g_assert_true(g_str_has_prefix(cfg->warnings->pdata[0], "line 5: 'user:bob@pve"));
+    g_assert_true(g_str_has_prefix(cfg->warnings->pdata[0], "line 5: ignoring 'user:bob@pve"));
 }
 
 static void

@@ -221,7 +221,7 @@ test_refused(Device *device, gconstpointer unused)
           "expired or is unknown" },
         { "too late", NULL, NULL, "ada@pve", 200, false, false, "expired or is unknown" },
         { "another key", NULL, NULL, "ada@pve", 0, true, false, "signature is wrong" },
-        { "a copy of the key", NULL, NULL, "ada@pve", 0, false, true, "copy" },
+        { "a copy of the key", NULL, NULL, "ada@pve", 0, false, true, "cloned" },
     };
 
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {

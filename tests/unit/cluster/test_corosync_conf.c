@@ -187,7 +187,7 @@ test_check(void)
         { "quorum_votes: 2", "quorum_votes: many",
           "node 'n1': quorum_votes 'many' is not a number" },
         { "    ring1_addr: 10.1.0.2\n", "",
-          "link 1: node 'n2' has no address on it, but node 'n1' has" },
+          "link 1: node 'n2' has no address on it, but node 'n1' has one" },
         { "ring1_addr: 10.1.0.2", "ring1_addr: 10.1.0.1",
           "address '10.1.0.1' is used by nodes 'n1' and 'n2'" },
         { "linknumber: 1", "linknumber: 2",

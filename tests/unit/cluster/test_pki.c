@@ -121,7 +121,7 @@ test_complaints(void)
     g_autofree char *late = make(ca, &subject, NOW + 9 * PKI_DAY_S);
     complains(late, node_key, ca, &subject, NOW, "it is not valid yet");
     complains(cert, node_key, ca, &(PkiSubject){ "n1", "n1.example.org", moved }, NOW,
-              "IP:10.0.0.2 is not in it");
+              "it does not cover IP:10.0.0.2");
     complains(cert, node_key, ca, &(PkiSubject){ "n1", "n1.example.org", fewer }, NOW,
               "it lists addresses that this node no longer has");
     complains(cert, node_key, ca, &(PkiSubject){ "n2", NULL, addresses }, NOW,

@@ -202,7 +202,7 @@ test_not_started(void)
     g_autoptr(JsonObject) refused = explain(world, "vm:100", NULL);
     has(refused, "waits", "node1 to take part in HA again: no watchdog device");
     g_assert_cmpstr(verdict(refused, "node1", "text"), ==,
-                    "chosen, though: takes no part in HA: no watchdog device");
+                    "chosen despite: takes no part in HA: no watchdog device");
 }
 
 static void

@@ -410,7 +410,7 @@ test_unguarded(void)
 
     check_moves(answer, "");
     JsonObject *row = json_array_get_object_element(q_json_array(answer, "unplaced"), 0);
-    g_assert_nonnull(strstr(q_json_string(row, "why", ""), "nothing proves that it has stopped"));
+    g_assert_nonnull(strstr(q_json_string(row, "why", ""), "it may still run there"));
 }
 
 static void
