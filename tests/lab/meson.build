@@ -30,6 +30,7 @@ soak_tests = [
   'guest-parts.sh', 'storage-lost.sh', 'replica-identity.sh', 'migrate-postcopy.sh',
 ]
 soak_tests += 'ha-protection.sh'
+soak_tests += 'partial-return.sh'
 soak_tests += 'notify-targets.sh'
 soak_tests += 'guest-compat.sh'
 soak_tests += 'packages.sh'
