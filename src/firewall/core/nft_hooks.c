@@ -8,7 +8,8 @@
 /* Bits of the packet mark, used only while a frame crosses a NIC's firewall bridge. */
 #define MARK_FROM_VM 0x20000000u
 #define MARK_JUDGED 0x40000000u
-#define MARK_OTHERS (~(MARK_FROM_VM | MARK_JUDGED))
+#define MARK_NOT_FOR_VM 0x10000000u /* flooded by the NIC's bridge */
+#define MARK_OTHERS (~(MARK_FROM_VM | MARK_JUDGED | MARK_NOT_FOR_VM))
 
 #define VERDICT_MAP "type ifname : verdict;"
 #define IS_SYN "tcp flags & 0x17 == 0x2"
@@ -46,11 +47,17 @@ add_frame_checks(NftBuilder *builder, const FwNic *nic)
     g_autofree char *name = g_strdup_printf("vm%ui%d.frames", nic->vmid, nic->index);
     NftChain *chain = nft_add_chain(nft, FW_NFT_BRIDGE, name, NULL);
     g_autoptr(GString) test = g_string_new(NULL);
-    const uint8_t *mac = nic->mac;
+    g_autofree char *mac =
+        g_strdup_printf("%02x:%02x:%02x:%02x:%02x:%02x", nic->mac[0], nic->mac[1], nic->mac[2],
+                        nic->mac[3], nic->mac[4], nic->mac[5]);
 
     if (nic->mac_filter) {
-        nft_add_rule(nft, chain, "ether saddr != %02x:%02x:%02x:%02x:%02x:%02x counter drop",
-                     mac[0], mac[1], mac[2], mac[3], mac[4], mac[5]);
+        nft_add_rule(nft, chain, "iifgroup %d ether daddr != %s meta mark set meta mark | 0x%x",
+                     FW_GROUP_LINK, mac, MARK_NOT_FOR_VM);
+    }
+    nft_add_rule(nft, chain, "iifgroup %d accept", FW_GROUP_LINK);
+    if (nic->mac_filter) {
+        nft_add_rule(nft, chain, "ether saddr != %s counter drop", mac);
     }
     if (nic->arp_sources != NULL) {
         GArray *parts = nft_use_set(builder, FW_NFT_BRIDGE, nic->arp_sources);
@@ -94,8 +101,8 @@ add_bridge_hooks(FwNft *nft)
     nft_add_rule(nft, entering,
                  "ether type { vlan, 8021ad } @ll,128,16 { 0x8100, 0x88a8 } counter drop");
     nft_add_rule(nft, entering, "meta mark set meta mark & 0x%x", MARK_OTHERS);
-    nft_add_rule(nft, entering, "iifgroup %d accept", FW_GROUP_LINK);
-    nft_add_rule(nft, entering, "meta mark set meta mark | 0x%x", MARK_FROM_VM);
+    nft_add_rule(nft, entering, "iifgroup %d meta mark set meta mark | 0x%x", FW_GROUP_TAP,
+                 MARK_FROM_VM);
     nft_add_rule(nft, entering, "iifname vmap @base.frames");
     nft_add_rule(nft, entering, "counter drop");
 
@@ -122,8 +129,10 @@ add_nics(NftBuilder *builder, const FwNftOptions *options)
     for (guint i = 0; !options->host_only && i < builder->ruleset->nics->len; i++) {
         const FwNic *nic = &g_array_index(builder->ruleset->nics, FwNic, i);
         FwDevices devices = fw_devices(nic->vmid, nic->index);
+        const char *checks = add_frame_checks(builder, nic);
 
-        map_to_chain(frames, devices.tap, add_frame_checks(builder, nic));
+        map_to_chain(frames, devices.tap, checks);
+        map_to_chain(frames, devices.link, checks);
         map_to_chain(in, devices.bridge, nft_use_chain(builder, nic->in));
         map_to_chain(out, devices.bridge, nft_use_chain(builder, nic->out));
     }
@@ -289,6 +298,9 @@ add_reject(FwNft *nft)
     };
     NftChain *chain = nft_add_chain(nft, FW_NFT_INET, NFT_REJECT, NULL);
 
+    /* A reset would end a connection of the VM that the frame is meant for. */
+    nft_add_rule(nft, chain, "iifgroup %d meta mark & 0x%x != 0 drop", FW_GROUP_BRIDGE,
+                 MARK_NOT_FOR_VM);
     for (size_t i = 0; i < G_N_ELEMENTS(rules); i++) {
         nft_add_rule(nft, chain, "%s", rules[i]);
     }
