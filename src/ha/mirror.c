@@ -264,6 +264,7 @@ on_look(gpointer data)
             /* A guest shall not be sent where its storages are lost. */
             want_of_all(mirror, STORAGE_STATUS_KEY);
             want_of_all(mirror, GUEST_FACTS_KEY);
+            want_of_all(mirror, GUEST_FIREWALL_KEY);
         }
         pump(mirror);
     }
@@ -289,6 +290,7 @@ ha_mirror_catch_up(HaMirror *mirror)
         want(mirror, ASK_MEMBERS, NULL);
         want(mirror, ASK_QUORUM, NULL);
         want_of_all(mirror, GUEST_FACTS_KEY); /* status keys are not watched */
+        want_of_all(mirror, GUEST_FIREWALL_KEY);
         want_of_all(mirror, HA_COPIES_KEY);
         mirror->told = true;
         pump(mirror);
@@ -376,6 +378,7 @@ take_nodes(HaMirror *mirror, JsonObject *ok)
         want(mirror, ASK_LEASE, lease);
     }
     want_of_all(mirror, GUEST_FACTS_KEY); /* before the first decision */
+    want_of_all(mirror, GUEST_FIREWALL_KEY);
 }
 
 static bool

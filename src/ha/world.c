@@ -446,6 +446,29 @@ offers_of(const HaMirror *mirror, const StorageConfig *storages, const char *nam
     return node;
 }
 
+/* @nodes: (element-type GuestNode). The key of an offline node may be out of date. */
+static void
+check_firewalls(const HaMirror *mirror, const GPtrArray *nodes)
+{
+    bool on = false;
+
+    for (guint i = 0; i < nodes->len; i++) {
+        const char *name = ((const GuestNode *)nodes->pdata[i])->name;
+
+        on = on
+             || (ha_mirror_online(mirror, name)
+                 && guest_firewall_is_on(ha_mirror_figures(mirror, name, GUEST_FIREWALL_KEY)));
+    }
+    for (guint i = 0; on && i < nodes->len; i++) {
+        GuestNode *node = nodes->pdata[i];
+
+        if (ha_mirror_online(mirror, node->name)) {
+            guest_node_check_firewall(node,
+                                      ha_mirror_figures(mirror, node->name, GUEST_FIREWALL_KEY));
+        }
+    }
+}
+
 static bool
 is_to_leave(const QSectionConfig *resources, const HaConfig *config)
 {
@@ -474,6 +497,7 @@ add_fitness(HaWorld *world, const HaMirror *mirror)
         node->offline = !ha_world_online(world, node->name);
         g_ptr_array_add(nodes, node);
     }
+    check_firewalls(mirror, nodes);
     guest_nodes_compare(nodes);
     const HaFile *services = any_gone ? ha_mirror_file(mirror, HA_RESOURCES) : NULL;
     g_autoptr(QSectionConfig) resources =
