@@ -5,6 +5,7 @@
 #include "netd/client.h"
 #include "netd/firewall_client.h"
 #include "netd/link.h"
+#include "sys/clock.h"
 #include "sys/log.h"
 
 enum { FIRST_TRY_MS = 250 }; /* while the firewall is off, a VM waits no longer for quorate-netd */
@@ -94,6 +95,7 @@ bool
 guest_filter_confirm(const GuestCall *call, const GuestPort *port, bool warn, GError **error)
 {
     g_autoptr(GError) cause = NULL;
+    int64_t deadline_ms = q_clock_mono_ms() + NETD_TIMEOUT_MS;
     int index = 0;
 
     fw_device_parse(port->ifname, NULL, &index);
@@ -105,7 +107,8 @@ guest_filter_confirm(const GuestCall *call, const GuestPort *port, bool warn, GE
             return true;
         }
         g_clear_error(&cause);
-        response = request("firewall.attach", call->vmid, index, NETD_TIMEOUT_MS, &cause);
+        response = request("firewall.attach", call->vmid, index,
+                           (int)(deadline_ms - q_clock_mono_ms()), &cause);
     }
     if (response == NULL) {
         return q_set_error(error, Q_ERROR_IO, "%s: cannot apply the firewall rules of VM %u: %s",

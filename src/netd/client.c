@@ -42,7 +42,6 @@ netd_call(const char *op, JsonObject *arguments, int timeout_ms, GError **error)
         g_usleep(RETRY_MS * G_TIME_SPAN_MILLISECOND);
     }
     q_set_error(error, Q_ERROR_UNREACHABLE,
-                "quorate-netd did not respond within %g s: check 'systemctl status quorate-netd'",
-                timeout_ms / 1000.0);
+                "quorate-netd did not respond in time: check 'systemctl status quorate-netd'");
     return NULL;
 }

@@ -35,3 +35,4 @@ master_of() { on "$1" readlink "/sys/class/net/$2/master" | sed 's,.*/,,'; } # N
 has_rules() { on "$1" nft list table inet quorate > /dev/null 2>&1; }
 firewall_status() { on "$1" pvesh get /cluster/firewall/status --output-format json; }
 statuses() { firewall_status "$1" | jq -r 'sort_by(.node) | map(.status) | join(" ")'; }
+netd_service() { on "$1" pvesh create "/nodes/$1/services/pve-firewall/$2" > /dev/null; } # NODE start|stop

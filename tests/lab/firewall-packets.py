@@ -28,6 +28,7 @@ OUTSIDE = {4: "198.51.100.9", 6: "fd00:77::9"}
 HOST = {4: "198.51.100.1", 6: "fd00:77::1"}
 PEERS = {4: [f"198.51.100.{n}" for n in (9, 10, 70, 130)] + ["10.77.0.99"],
          6: [f"fd00:77::{n}" for n in ("9", "a", "1:9")]}
+VMS = ("vm100", "vm101")
 FIRST_ID, LAST_ID = 10000, 30000
 ALLOWED_PORT, FORBIDDEN_PORT = 7, 9
 
@@ -121,9 +122,10 @@ def prepare_host():
              "link set outside-end addrgenmode none arp off up", "link set outside addrgenmode none master vmbr0 up",
              f"address add {HOST[4]}/24 dev vmbr0", f"address add {HOST[6]}/64 dev vmbr0 nodad"]
     for family in (4, 6):
-        neighbours = [(peer, "outside") for peer in PEERS[family]] + [(address_of("vm100", family), "vm100")]
+        neighbours = [(peer, "outside") for peer in PEERS[family]] + [(address_of(vm, family), vm) for vm in VMS]
         lines += [f"neigh replace {address} lladdr {mac_of(place).hex(':')} dev vmbr0" for address, place in neighbours]
     run("ip -batch -", "\n".join(lines) + "\n")
+    run(f"bridge fdb replace {OUTSIDE_MAC.hex(':')} dev outside master static sticky")  # every host has an outside
 
 
 class Wire:
@@ -226,6 +228,16 @@ def probe(sender, receiver, protocol, *ports):
     print(*[port for port, packet in zip(ports, packets) if wire.has(receiver, packet)])
 
 
+def reset(sender, *receivers):
+    """Prints the receivers whose SYN is answered with a reset."""
+    wire = Wire()
+    ids = dict(zip(receivers, fresh_ids(len(receivers))))
+    for receiver, sport in ids.items():
+        wire.send(sender, receiver, between(sender, receiver, 4, TCP, sport, 23))
+    wire.wait(10, lambda: ids[receivers[-1]] in wire.resets)
+    print(*[receiver for receiver, sport in ids.items() if sport in wire.resets])
+
+
 def spoof(vm):
     """Prints which of the VM's frames get out. It may use only its own addresses, and no port 9."""
     wire = Wire()
@@ -300,7 +312,7 @@ def stream(vm):
     """Floods the network with an allowed and a forbidden packet for the VM, until it is killed."""
     sender = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0)
     sender.bind(("vmbr0", 0))
-    frames = [frame(OUTSIDE_MAC, BROADCAST, ip_packet(between("outside", vm, 4, UDP, 999, port)))
+    frames = [frame(mac_of("host"), BROADCAST, ip_packet(between("outside", vm, 4, UDP, 999, port)))
               for port in (ALLOWED_PORT, FORBIDDEN_PORT)]
     while True:
         for count in range(20):
@@ -392,9 +404,12 @@ def netd(op):
         return response["ok"]
 
 
-def line_counts():
+def line_counts(files):
+    """Without GROUP lines, which count the packets that enter the group."""
+    rules = {f"{path}:{number}" for path, text in files.items()
+             for number, line in enumerate(text.splitlines(), 1) if not line.startswith("GROUP")}
     return collections.Counter({origin: count[0] for origin, count in netd("firewall.counters")["counters"].items()
-                                if ".fw:" in origin})
+                                if origin in rules})
 
 
 def simulate(sender, receiver, packet):
@@ -424,15 +439,18 @@ def compare(seed, count):
     """Writes random rules for the host and VMs 100 and 101, and prints where simulate and the kernel disagree."""
     dice = random.Random(int(seed))
     wire = Wire()
-    for path, text in random_files(dice).items():
+    files = random_files(dice)
+    for path, text in files.items():
         with open(f"/etc/pve/{path}", "w") as file:
             file.write(text)
     status = netd("firewall.status")
     if status["status"] != "current":
         sys.exit(f"the rules are not in force: {status}")
+    for vm in VMS:  # or the bridge would flood the packets of one VM to the other, whose rules would count them
+        run(f"bridge fdb replace {mac_of(vm).hex(':')} dev fwpr{vmid_of(vm)}p0 master static")
     trials = [random_trial(dice, sport) for sport in fresh_ids(int(count))]
     outcomes = [simulate(*trial) for trial in trials]
-    expected = line_counts() + collections.Counter(line for _, lines in outcomes for line in lines)
+    expected = line_counts(files) + collections.Counter(line for _, lines in outcomes for line in lines)
     wire.wait(0)
     for trial in trials:
         wire.send(*trial)
@@ -447,11 +465,11 @@ def compare(seed, count):
     def mismatches():
         return [(trial, outcome) for trial, outcome in zip(trials, outcomes) if wrong(trial, outcome[0])]
 
-    wire.wait(10, lambda: not mismatches() and line_counts() == expected)
+    wire.wait(10, lambda: not mismatches())
     wire.wait(0.1)
     for trial, outcome in mismatches():
         print("the kernel disagrees with", outcome, "for", *trial)
-    counted = line_counts()
+    counted = line_counts(files)
     for line in sorted((counted - expected) + (expected - counted)):
         print(f"{line} has counted {counted[line]} packets instead of {expected[line]}")
     verdicts = collections.Counter(verdict for verdict, _ in outcomes)
@@ -459,5 +477,5 @@ def compare(seed, count):
 
 
 if __name__ == "__main__":
-    commands = (probe, spoof, connect, poke, stream, watch, compare)
+    commands = (probe, reset, spoof, connect, poke, stream, watch, compare)
     {command.__name__: command for command in commands}[sys.argv[1]](*sys.argv[2:])

@@ -10,6 +10,7 @@ shared_lab_tests = [
 ]
 shared_lab_tests += 'ha-predictions'
 shared_lab_tests += 'backup'
+shared_lab_tests += 'firewall-packets'
 shared_lab_tests += 'ha-times'
 shared_lab_tests += 'api-compat'
 shared_lab_tests += 'firewall-api'
@@ -31,6 +32,7 @@ soak_tests = [
 ]
 soak_tests += 'ha-protection.sh'
 soak_tests += 'partial-return.sh'
+soak_tests += 'firewall-host.sh'
 soak_tests += 'notify-targets.sh'
 soak_tests += 'guest-compat.sh'
 soak_tests += 'packages.sh'
@@ -44,6 +46,9 @@ test('soak-ha-times', find_program('ha-times.sh'), args: [meson.project_build_ro
   suite: 'soak', is_parallel: false, timeout: 900)
 test('soak-ha-stall-bound', find_program('ha-stall.sh'), args: [meson.project_build_root(), 'bound'],
   suite: 'soak', is_parallel: false, timeout: 900)
+# 50 starts and 50 migrations, each with 1,000 idle connections.
+test('soak-firewall-packets', find_program('firewall-packets.sh'), args: [meson.project_build_root(), '50', '1000'],
+  suite: 'soak', is_parallel: false, timeout: 3600)
 # The whole table of what may die while a guest moves, a step at a time.
 foreach step : ['prepare', 'stream', 'paused', 'complete', 'disks', 'ready', 'follow', 'rest', 'whole']
   test('soak-migrate-faults-' + step, find_program('migrate-faults'), args: [meson.project_build_root(), step],

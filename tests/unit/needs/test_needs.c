@@ -413,6 +413,32 @@ test_forced_migration(Fixture *fixture, gconstpointer data)
     g_assert_cmpuint(running->len, ==, 2);
 }
 
+static void
+test_firewall(Fixture *fixture, gconstpointer data)
+{
+    static const char filtered[] = "net0: virtio,bridge=vmbr0,firewall=1\n";
+    g_autoptr(GuestNeeds) needs = needs_of(filtered);
+    GuestMigrationOptions options = { fixture->source, .running = true };
+
+    guest_node_check_firewall(fixture->target, "off");
+    assert_start(fixture->target, filtered, NULL, NULL);
+    guest_node_check_firewall(fixture->target, NULL);
+    assert_start(fixture->target, filtered, "cannot apply the firewall: it runs an older", NULL);
+    guest_node_check_firewall(fixture->target, "on it is stopped");
+    assert_start(fixture->target, filtered,
+                 "net0: node 'node2' cannot apply the firewall: it is stopped", NULL);
+    assert_start(fixture->target, "net0: virtio,bridge=vmbr0\n", NULL, NULL);
+
+    g_autoptr(GPtrArray) at_home = guest_needs_check_start(needs, fixture->target, true);
+    g_autoptr(GPtrArray) live = guest_needs_check_migration(needs, fixture->target, &options);
+    options.running = false;
+    g_autoptr(GPtrArray) stopped = guest_needs_check_migration(needs, fixture->target, &options);
+    assert_obstacle(at_home, true, NULL);
+    assert_obstacle(live, true, "cannot apply the firewall");
+    assert_obstacle(stopped, true, NULL);
+    assert_obstacle(stopped, false, "cannot apply the firewall");
+}
+
 int
 main(int argc, char **argv)
 {
@@ -427,6 +453,7 @@ main(int argc, char **argv)
     ADD("older-node", test_older_node);
     ADD("outdated-replica", test_outdated_replica);
     ADD("facts-limit", test_facts_limit);
+    ADD("firewall", test_firewall);
     ADD("migration", test_migration);
     ADD("forced-migration", test_forced_migration);
     return g_test_run();
