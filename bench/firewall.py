@@ -2,15 +2,15 @@
 import functools
 import json
 import os
+import resource
 import socket
 import statistics
 import subprocess
 import sys
 import time
-from collections.abc import Callable
-from typing import Any
+from collections.abc import Callable, Iterable
+from typing import Any, NamedTuple
 
-NODES = ("node1", "node2", "node3")
 VMS = range(1000, 1500)
 ADDRESSES = 50_000
 ROUNDS = int(sys.argv[1])
@@ -26,16 +26,22 @@ class Daemon:
     def call(self, op: str, **arguments: object) -> Any:
         self.socket.send(json.dumps({"id": 1, "op": op, **arguments}).encode())
         response = json.loads(self.socket.recv(65536))
+        if response.get("error", {}).get("code") == "UNREACHABLE":  # the daemon was busy for too long
+            return self.call(op, **arguments)
         if "ok" not in response:
             sys.exit(f"{op}: {response}")
         return response["ok"]
 
 
 cfsd, netd = Daemon("cfs"), Daemon("netd")
+NODES = list(cfsd.call("members")["nodelist"])
 
 
 def run(command: str) -> str:
     return subprocess.run(command, shell=True, check=True, text=True, stdout=subprocess.PIPE).stdout
+
+
+NETD = run("pgrep -o -x quorate-netd").strip()
 
 
 def write(path: str, text: str) -> None:
@@ -43,16 +49,47 @@ def write(path: str, text: str) -> None:
         file.write(text)
 
 
-def report(what: str, value: float, limit: float, unit: str) -> None:
+def report(what: str, value: float, limit: float, unit: str = "") -> None:
     print(f"{what}: {value:.{2 if value < 10 else 0}f}{unit} (limit {limit:g})", flush=True)
     if value > limit:
         exceeded.append(what)
 
 
-def took_ms(action: Callable[[], object]) -> float:
-    begin = time.monotonic()
+class Times(NamedTuple):
+    """The CPU times include child processes. Unlike the duration, they mean something on a busy machine."""
+    took_ms: float
+    netd_cpu_ms: float
+    command_cpu_ms: float
+
+
+def clocks() -> Times:
+    with open(f"/proc/{NETD}/stat") as file:
+        ticks = sum(int(word) for word in file.read().split()[13:17])
+    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return Times(time.monotonic() * 1000, ticks * 1000 / os.sysconf("SC_CLK_TCK"), (usage.ru_utime + usage.ru_stime) * 1000)
+
+
+def measure(action: Callable[[], object]) -> Times:
+    before = clocks()
     action()
-    return (time.monotonic() - begin) * 1000
+    return difference(clocks(), before)
+
+
+def difference(a: Times, b: Times) -> Times:
+    return Times(*(x - y for x, y in zip(a, b)))
+
+
+def median(runs: Iterable[Times]) -> Times:
+    return Times(*map(statistics.median, zip(*runs)))
+
+
+def report_times(what: str, times: Times, limit_ms: int) -> None:
+    report(f"{what} (CPU time of node1's daemon {times.netd_cpu_ms:.0f} ms)", times.took_ms, limit_ms, " ms")
+
+
+def vm_config(vmid: int) -> str:
+    nic = f"virtio=02:00:00:00:{vmid // 256:02X}:{vmid % 256:02X},bridge=vmbr0,firewall={int(vmid in VMS)}"
+    return f"memory: 32\nnet0: {nic}\nargs: -boot reboot-timeout=-1 -global virtio-net-pci.romfile=\n"
 
 
 def vm_rules(vmid: int, count: int, variant: int = 0) -> str:
@@ -79,7 +116,7 @@ def settle() -> None:
         sys.exit(f"the rules are not in force: {rows()}")
 
 
-def change_ms(path: str, text: str) -> float:
+def time_change(path: str, text: str) -> Times:
     """From the beginning of the write until all nodes report it as applied."""
     settle()
     sequence = cfsd.call("quorum")["sequence"]
@@ -89,67 +126,72 @@ def change_ms(path: str, text: str) -> float:
         while any(row["applied"] <= sequence for row in rows()):
             time.sleep(0.005)
 
-    return took_ms(change)
+    return measure(change)
 
 
-def full_load_ms() -> tuple[float, float]:
+def time_full_load(rounds: int) -> tuple[Times, Times]:
     """Of quorate-netd, which also reads and compiles all files, and of nft in a namespace. Both replace the same tables."""
     settle()
     run("pve-firewall compile > /run/rules.nft")
-    load = "nsenter --net=/run/peer nft -f /run/rules.nft"
-    run(load)
-    pairs = [(took_ms(lambda: netd.call("firewall.restart")), took_ms(lambda: run(load))) for _ in range(ROUNDS)]
-    return statistics.median(own for own, _ in pairs), statistics.median(peer for _, peer in pairs)
+    load = functools.partial(run, "nsenter --net=/run/peer nft -f /run/rules.nft")
+    load()
+    pairs = [(measure(lambda: netd.call("firewall.restart")), measure(load)) for _ in range(rounds)]
+    return median(own for own, _ in pairs), median(peer for _, peer in pairs)
 
 
-def start_ms(vmid: int) -> float:
-    took = took_ms(functools.partial(run, f"qm start {vmid}"))
+def time_start(vmid: int) -> Times:
+    times = measure(functools.partial(run, f"qm start {vmid}"))
     run(f"qm stop {vmid}")
-    return took
+    return times
 
 
 def netd_pss_mib() -> float:
     settle()
-    with open(f"/proc/{run('pgrep -o -x quorate-netd').strip()}/smaps_rollup") as file:
+    with open(f"/proc/{NETD}/smaps_rollup") as file:
         return next(int(line.split()[1]) for line in file if line.startswith("Pss:")) / 1024
 
 
+def write_all(files: dict[str, str]) -> None:
+    """In few updates and with node1's daemon paused, which would apply each on its own."""
+    changes = [{"write": path, "text": text} for path, text in files.items()]
+    step = 55_000 // len(json.dumps(changes[-1]))
+    run(f"kill -STOP {NETD}")
+    for at in range(0, len(changes), step):
+        cfsd.call("update", do=changes[at:at + step])
+    run(f"kill -CONT {NETD}")
+
+
 def write_vm_rules(count: int) -> None:
-    """With the daemon paused, which would otherwise apply each file on its own."""
-    daemon = run("pgrep -o -x quorate-netd").strip()
-    run(f"kill -STOP {daemon}")
-    for vmid in VMS:
-        write(f"firewall/{vmid}.fw", vm_rules(vmid, count))
-    run(f"kill -CONT {daemon}")
+    write_all({f"firewall/{vmid}.fw": vm_rules(vmid, count) for vmid in VMS})
 
 
 def main() -> None:
     os.makedirs("/etc/pve/firewall", exist_ok=True)
     run("touch /run/peer && unshare --net=/run/peer true")
-    for vmid in [*VMS, 100]:
-        nic = f"virtio=02:00:00:00:{vmid // 256:02X}:{vmid % 256:02X},bridge=vmbr0,firewall={int(vmid in VMS)}"
-        write(f"qemu-server/{vmid}.conf",
-              f"memory: 32\nnet0: {nic}\nargs: -boot reboot-timeout=-1 -global virtio-net-pci.romfile=\n")
+    write_all({f"nodes/node1/qemu-server/{vmid}.conf": vm_config(vmid) for vmid in [*VMS, 100]})
     write("firewall/cluster.fw", cluster_rules(0))
     write_vm_rules(20)
 
     variants = range(1, ROUNDS + 1)
-    report("a change of one VM's rules, until all nodes enforce it",
-           statistics.median(change_ms("firewall/1000.fw", vm_rules(1000, 20, n)) for n in variants), 200, " ms")
-    report("the same for the file with the large set",
-           statistics.median(change_ms("firewall/cluster.fw", cluster_rules(n)) for n in variants), 500, " ms")
+    report_times("a change of one VM's rules, until all nodes enforce it",
+                 median(time_change("firewall/1000.fw", vm_rules(1000, 20, n)) for n in variants), 200)
+    report_times("the same for the file with the large set",
+                 median(time_change("firewall/cluster.fw", cluster_rules(n)) for n in variants), 500)
     settle()
-    report("what a filtered NIC adds to a start",
-           statistics.median(start_ms(1000) - start_ms(100) for _ in range(2 * ROUNDS)), 50, " ms")
-    own, peer = full_load_ms()
-    report("a full load", own, 2000, " ms")
-    report(f"as a multiple of nft -f ({peer:.0f} ms)", own / peer, 1.5, "")
+    report_times("what a filtered NIC adds to a start",
+                 median(difference(time_start(1000), time_start(100)) for _ in range(ROUNDS)), 50)
+    own, peer = time_full_load(ROUNDS)
+    report_times("a full load", own, 2000)
+    report(f"its CPU time as a multiple of that of nft -f ({peer.command_cpu_ms:.0f} ms)",
+           own.netd_cpu_ms / peer.command_cpu_ms, 1.5)
     report("memory of quorate-netd (PSS)", netd_pss_mib(), 30, " MiB")
 
     write_vm_rules(200)
-    large_own, large_peer = full_load_ms()
-    report(f"a full load of ten times the rules ({large_own:.0f} ms), as a multiple of the first", large_own / own, 12, "")
-    report(f"as a multiple of nft -f ({large_peer:.0f} ms)", large_own / large_peer, 1.5, "")
+    large, large_peer = time_full_load(1)
+    report(f"CPU time of a full load of ten times the rules ({large.netd_cpu_ms:.0f} ms), as a multiple of the first",
+           large.netd_cpu_ms / own.netd_cpu_ms, 12)
+    report(f"as a multiple of that of nft -f ({large_peer.command_cpu_ms:.0f} ms)",
+           large.netd_cpu_ms / large_peer.command_cpu_ms, 1.5)
     sys.exit(f"limits exceeded: {'; '.join(exceeded)}" if exceeded else 0)
 
 

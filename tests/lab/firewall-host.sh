@@ -56,9 +56,10 @@ within 30 is_current
 same "$(packets node1 reset outside vm150 vm101)" vm101 "REJECT resets the VM's own connections, not those that are flooded to it"
 
 # --- files that are removed or broken
-same "$(on node1 sh -c ': > /etc/pve/firewall/100.fw; python3 -B /mnt/shared/firewall-packets.py probe outside vm100 tcp 80 83')" \
-    83 "an emptied file stays in force for a moment"
-soon 30 "80 83" "and then counts as removed" reaches node1 outside vm100 tcp 80 83
+emptied_ms=$(now_ms)
+on node1 sh -c ': > /etc/pve/firewall/100.fw'
+soon 30 "80 83" "an emptied file counts as removed" reaches node1 outside vm100 tcp 80 83
+[ $(($(now_ms) - emptied_ms)) -ge 2000 ];       ok "but only after 2 s"
 write node1 firewall/100.fw "${on_rules[@]}" 'IN ACCEPT -p tcp -dport 81' 'IN DROP -dport' 'IN ACCEPT -p tcp -dport 82'
 soon 30 81 "without a good version, a broken line drops what reaches it" reaches node1 outside vm100 tcp 80 81 82
 on node1 qm stop 100 > /dev/null

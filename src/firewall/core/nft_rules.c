@@ -242,22 +242,77 @@ add_rules(NftBuilder *builder, NftChain *chain, const FwRule *rule, GString *mat
     }
 }
 
-const char *
-nft_use_chain(NftBuilder *builder, const FwChain *chain)
+static void
+add_range(NftBuilder *builder, NftChain *made, const FwChain *chain, guint first, guint end)
 {
-    NftChain *made = nft_find_chain(builder->nft, FW_NFT_INET, chain->name);
-
-    if (made != NULL) {
-        return made->name;
-    }
     g_autoptr(GString) match = g_string_new(NULL);
-    made = nft_add_chain(builder->nft, FW_NFT_INET, chain->name, NULL);
-    for (guint i = 0; i < chain->rules->len; i++) {
+
+    for (guint i = first; i < end; i++) {
         const FwRule *rule = &g_array_index(chain->rules, FwRule, i);
 
         if (can_match(rule->in_interface) && can_match(rule->out_interface)) {
             add_rules(builder, made, rule, match);
         }
     }
+}
+
+const char *
+nft_use_chain(NftBuilder *builder, const FwChain *chain)
+{
+    NftChain *made = nft_find_chain(builder->nft, FW_NFT_INET, chain->name);
+
+    if (made == NULL) {
+        made = nft_add_chain(builder->nft, FW_NFT_INET, chain->name, NULL);
+        add_range(builder, made, chain, 0, chain->rules->len);
+    }
+    return made->name;
+}
+
+/* ------------------------------------------------------------------ NICs */
+
+static bool
+is_common_step(const FwRule *rule)
+{
+    return g_str_has_prefix(rule->origin, "builtin:") && rule->log.what == NULL
+           && rule->verdict != FW_RETURN
+           && (rule->verdict != FW_JUMP || g_str_has_prefix(rule->target->name, "builtin."));
+}
+
+/* Returns: the name of a chain with the first @count rules of @chain. The name follows from the
+ * rules, so that NICs with the same options share the chain. */
+static const char *
+use_common_steps(NftBuilder *builder, const FwChain *chain, guint count)
+{
+    g_autoptr(GArray) rules = g_array_new(FALSE, FALSE, sizeof(NftRule));
+    g_autoptr(GChecksum) digest = g_checksum_new(G_CHECKSUM_SHA1);
+
+    add_range(builder, &(NftChain){ .rules = rules }, chain, 0, count);
+    for (guint i = 0; i < rules->len; i++) {
+        const NftRule *rule = &g_array_index(rules, NftRule, i);
+
+        g_checksum_update(digest, (const guchar *)rule->match, -1);
+        g_checksum_update(digest, (const guchar *)rule->action, (gssize)strlen(rule->action) + 1);
+    }
+    g_autofree char *name = g_strdup_printf("builtin.steps.%.12s", g_checksum_get_string(digest));
+    NftChain *shared = nft_find_chain(builder->nft, FW_NFT_INET, name);
+    if (shared == NULL) {
+        shared = nft_add_chain(builder->nft, FW_NFT_INET, name, NULL);
+        g_array_append_vals(shared->rules, rules->data, rules->len);
+    }
+    return shared->name;
+}
+
+const char *
+nft_add_nic_chain(NftBuilder *builder, const FwChain *chain)
+{
+    NftChain *made = nft_add_chain(builder->nft, FW_NFT_INET, chain->name, NULL);
+    guint common = 0;
+
+    while (common < chain->rules->len
+           && is_common_step(&g_array_index(chain->rules, FwRule, common))) {
+        common++;
+    }
+    nft_add_rule(builder->nft, made, "jump %s", use_common_steps(builder, chain, common));
+    add_range(builder, made, chain, common, chain->rules->len);
     return made->name;
 }

@@ -78,6 +78,7 @@ test_added_and_removed_vm(void)
     g_autofree char *added = difference(ON, NULL, ON, guest);
     g_autofree char *removed = difference(ON, guest, ON, NULL);
 
+    g_assert_null(strstr(added, "ct state")); /* it shares these rules with VM 101 */
     assert_before(added, "chain vm100i0.in {", "{ \"fwbr100i0\" : goto vm100i0.in }");
     assert_before(removed, "delete element inet quorate base.nics.in { \"fwbr100i0\" }",
                   "delete chain inet quorate vm100i0.in\n");
