@@ -20,7 +20,9 @@ is_behind(CfsClient *cfs, const char *node, uint64_t sequence)
 {
     g_autoptr(JsonObject) row = netd_firewall_row(cfs, node);
 
-    return row != NULL && strcmp(q_json_string(row, "status", ""), "stopped") != 0
+    return row != NULL
+           && (strcmp(q_json_string(row, "status", ""), "stopped") != 0
+               || q_json_bool(row, "exited", false))
            && (uint64_t)q_json_int(row, "applied", 0) < sequence;
 }
 

@@ -14,6 +14,8 @@
  * A row has "status" ("current", "behind", "error" or "stopped"), "enabled" (0 or 1), "applied"
  * (sequence number), "applied_at" (Unix time) and "errors" ([{file, line, reason}]; `file` is empty
  * for an error of the node). While a change awaits confirmation it has "revert_at" (Unix time).
+ * "files" is equal on nodes that have applied the same files. The last row of a daemon that exits
+ * has "exited".
  */
 
 #define NETD_FIREWALL_KEY "firewall" /* the status key with a node's row */

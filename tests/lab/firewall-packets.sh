@@ -56,9 +56,15 @@ is "$(on node1 qm set 101 --net0 "$(firewall_nic 101 firewall=1)" 2>&1)" "*quora
     "without quorate-netd a NIC cannot get its filter"
 is "$(on node2 qm migrate 100 node1 --online 2>&1)" "*node 'node1' cannot apply the firewall: quorate-netd is not running*" \
     "and no filtered VM migrates there"
+soon 30 "stopped current current" "the other nodes see that the daemon has exited" statuses node2
 netd_service node1 start
 on node1 qm set 101 --net0 "$(firewall_nic 101 firewall=1)" > /dev/null
 same "$(reaches node1 outside vm101 tcp 22 80)" 80 "firewall=1 takes effect on a running VM"
+
+daemons stop netd node3
+write node1 firewall/101.fw '[OPTIONS]' 'enable: 1' '[RULES]' 'IN ACCEPT -p tcp -dport 80'
+soon 30 "current current behind" "a node whose daemon hangs is reported as behind" statuses node1
+daemons start netd node3
 
 # --- a broken file opens and locks nothing, also after a failover
 write node1 firewall/100.fw '[OPTIONS]' 'enable: 1' '[RULES]' 'IN DORP -p udp -dport 9' 'IN ACCEPT'

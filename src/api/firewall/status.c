@@ -35,6 +35,26 @@ node_row(const ApiCall *call, CfsClient *cfs, const char *node, bool online)
                                                        "or its version has no firewall");
 }
 
+/* A daemon that hangs cannot report that it is behind. @own: this node's row */
+static void
+compare_with_own(JsonArray *rows, JsonObject *own)
+{
+    int64_t files = own != NULL && strcmp(q_json_string(own, "status", ""), "stopped") != 0
+                        ? q_json_int(own, "files", -1)
+                        : -1;
+
+    for (guint i = 0; i < json_array_get_length(rows); i++) {
+        JsonObject *row = json_array_get_object_element(rows, i);
+
+        if (files >= 0 && q_json_int(row, "files", files) != files
+            && strcmp(q_json_string(row, "status", ""), "current") == 0) {
+            json_object_set_string_member(row, "status", "behind");
+        }
+        json_object_remove_member(row, "files");
+        json_object_remove_member(row, "exited");
+    }
+}
+
 JsonArray *
 firewall_status_rows(ApiCall *call, GError **error)
 {
@@ -46,13 +66,16 @@ firewall_status_rows(ApiCall *call, GError **error)
     }
     g_autoptr(GList) names = g_list_sort(json_object_get_members(nodes), (GCompareFunc)strcmp);
     JsonArray *rows = json_array_new();
+    JsonObject *own = NULL;
     for (const GList *name = names; name != NULL; name = name->next) {
         JsonObject *row = node_row(call, cfs, name->data,
                                    q_json_bool(q_json_object(nodes, name->data), "online", false));
 
         json_object_set_string_member(row, "node", name->data);
         json_array_add_object_element(rows, row);
+        own = strcmp(name->data, call->node) == 0 ? row : own;
     }
+    compare_with_own(rows, own);
     return rows;
 }
 

@@ -42,7 +42,7 @@ typedef struct {
     bool old_facts;   /* addresses have changed */
     bool replace;
     bool quorate, enabled, stopped, watches_status;
-    uint64_t sequence, applied;
+    uint64_t sequence, applied, applied_files;
     int64_t applied_at_s, repaired_ms;
     char *failure, *unfiltered; /* (nullable): as in FwNodeState */
 
@@ -66,6 +66,7 @@ state_of(const Firewall *firewall)
         .failure = firewall->failure,
         .unfiltered = firewall->unfiltered,
         .applied = firewall->applied,
+        .files = firewall->applied_files,
         .applied_at_s = firewall->applied_at_s,
         .revert_at_s = fw_lockout_revert_at_s(firewall->lockout),
     };
@@ -422,6 +423,20 @@ bring_kernel_up_to_date(Firewall *firewall)
     set_problem(firewall, &firewall->failure, error != NULL ? error->message : NULL);
 }
 
+static uint64_t
+sum_of_versions(const FwInputs *inputs)
+{
+    GHashTableIter iter;
+    gpointer source;
+    uint64_t sum = 0;
+
+    g_hash_table_iter_init(&iter, inputs->sources);
+    while (g_hash_table_iter_next(&iter, NULL, &source)) {
+        sum += ((const FwSource *)source)->text_version;
+    }
+    return sum;
+}
+
 static void
 refresh(Firewall *firewall)
 {
@@ -440,6 +455,7 @@ refresh(Firewall *firewall)
             firewall->applied = firewall->sequence;
             firewall->applied_at_s = q_clock_wall_s();
         }
+        firewall->applied_files = firewall->inputs != NULL ? sum_of_versions(firewall->inputs) : 0;
         schedule_adoption(firewall);
     }
     publish(firewall, false);
@@ -658,7 +674,8 @@ on_stop(gpointer data)
     Firewall *firewall = data;
 
     if (firewall->inputs != NULL) {
-        fw_status_sign_off(firewall->enabled);
+        FwNodeState state = state_of(firewall);
+        fw_status_sign_off(firewall->status, &state);
     }
     g_clear_handle_id(&firewall->refresh_source, g_source_remove);
     g_clear_handle_id(&firewall->expiry_source, g_source_remove);

@@ -222,6 +222,7 @@ fw_status_row(const FwStatus *status, const FwNodeState *state)
                                                                                       : "current");
     json_object_set_int_member(row, "enabled", state->enabled);
     json_object_set_int_member(row, "applied", (int64_t)state->applied);
+    json_object_set_int_member(row, "files", (int64_t)state->files);
     json_object_set_int_member(row, "applied_at", state->applied_at_s);
     json_object_set_array_member(row, "errors", errors_json(status, state));
     if (state->revert_at_s != 0) {
@@ -307,16 +308,26 @@ fw_status_publish(FwStatus *status, const FwNodeState *state, bool all)
 }
 
 void
-fw_status_sign_off(bool enabled)
+fw_status_sign_off(const FwStatus *status, const FwNodeState *state)
 {
     g_autoptr(CfsClient) cfs =
         access(Q_CFS_SOCKET, F_OK) == 0 ? cfs_client_connect("quorate-netd", NULL) : NULL;
-    g_autofree char *text = ability_text(enabled, "quorate-netd is not running there");
+    FwNodeState last = *state;
 
-    if (cfs != NULL) {
-        g_autoptr(JsonObject) ok = cfs_client_call(
-            cfs, "status.set", key_arguments(GUEST_FIREWALL_KEY, text), SIGN_OFF_MS, NULL);
+    if (cfs == NULL) {
+        return;
     }
+    last.stopped = true;
+    last.failure = "quorate-netd is not running, so changes are not applied";
+    g_autoptr(JsonObject) row = fw_status_row(status, &last);
+    json_object_set_int_member(row, "exited", 1);
+
+    g_autofree char *row_text = q_json_object_text(row, Q_JSON_COMPACT);
+    g_autofree char *ability = ability_text(state->enabled, "quorate-netd is not running there");
+    g_autoptr(JsonObject) first = cfs_client_call(
+        cfs, "status.set", key_arguments(status->ability.name, ability), SIGN_OFF_MS, NULL);
+    g_autoptr(JsonObject) second = cfs_client_call(
+        cfs, "status.set", key_arguments(status->row.name, row_text), SIGN_OFF_MS, NULL);
 }
 
 FwStatus *

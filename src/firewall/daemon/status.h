@@ -12,6 +12,7 @@ typedef struct {
     const char *failure;    /* (nullable): why the kernel does not have the rules */
     const char *unfiltered; /* (nullable): why a running VM is not filtered yet */
     uint64_t applied;
+    uint64_t files; /* the sum of the versions of the files that were applied */
     int64_t applied_at_s, revert_at_s;
 } FwNodeState;
 
@@ -31,7 +32,7 @@ JsonObject *fw_status_row(const FwStatus *status, const FwNodeState *state); /* 
 void fw_status_publish(FwStatus *status, const FwNodeState *state, bool all);
 
 /** fw_status_sign_off: when the daemon exits, on a connection of its own. */
-void fw_status_sign_off(bool enabled);
+void fw_status_sign_off(const FwStatus *status, const FwNodeState *state);
 
 /** fw_status_announce: a warning in the journal and the cluster log. */
 void fw_status_announce(CfsClient *cfs, const char *format, ...) G_GNUC_PRINTF(2, 3);
