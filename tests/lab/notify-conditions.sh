@@ -61,8 +61,9 @@ if [ "${2:-}" = redundancy ]; then
     not_yet() { ! has_received "$(is_of redundancy begin)"; }
     during 270 not_yet && reported redundancy begin; ok "redundancy begins after five minutes"
 fi
+held_before=$(received "$(is_of ha-held begin)" length) # an overloaded machine can cost node3 its lease
 lab power off node3
-reported ha-held begin; ok "ha-held begins"
+within 120 has_received "$(is_of ha-held begin)" $((held_before + 1)); ok "ha-held begins"
 is "$(first ha-held begin '[.fields.vmid, .message]')" '?"102",*tied*ha-manager explain vm:102*' "with the reason"
 same "$(metric 'quorate_ha_recovery_held{id="qemu/102"}')|$(metric 'pve_up{id="qemu/102"}')" "1|" "the metrics agree, and leave out what is unknown"
 export_has 'any(.id == "node/node2") and all(.id != "node/node3")'; ok "the export leaves out an unreachable node"
@@ -79,5 +80,5 @@ both_ended() { get node1 $NOTIFY/history | holds "map(select($(is_of quorum end)
 within 120 both_ended; ok "both report the end, also the node that was reset meanwhile"
 same "$(received "$(is_of quorum begin)" length)" 2 "the begin is not sent again"
 history_has node1 "$(is_of quorum begin) and .targets[0].state == \"sent\""; ok "and is in the history as sent"
-reported ha-held end; ok "ha-held ends"
+within 120 has_received "$(is_of ha-held end)" $((held_before + 1)); ok "ha-held ends"
 soon 60 "" "the queue is empty" on node1 ls /etc/pve/priv/notify-queue

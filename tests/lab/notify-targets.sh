@@ -46,6 +46,9 @@ on node1 pvesh set /cluster/options --email_from lab@example.org
 on node1 env "PATH=/usr/local/sbin:$QUORATE_BUILD:/usr/bin:/bin" pvesh create $NOTIFY/targets/mail-to-root/test
 is "$(on node1 cat /run/mail.txt)" "-i -f lab@example.org -- root@example.org?From: Quorate <lab@example.org>*Subject: Test notification*" \
     "sendmail gets root's address and email_from"
+on node1 qm create 100 --memory 32 && on node1 vzdump 100 --storage local --mailto backup@example.org > /dev/null 2>&1
+soon 60 "*-- backup@example.org?From: *Subject: vzdump backup status (*): backup successful*" \
+    "a backup with its own recipients goes to them, without the matchers" on node1 cat /run/mail.txt
 
 # --- Gotify and webhooks
 create endpoints/gotify --name gotify --server "http://$RECEIVER:8025/gotify/" --token app-token
