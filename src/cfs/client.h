@@ -86,8 +86,11 @@ void cfs_txn_if_version(CfsTxn *txn, const char *path, uint64_t version);
 void cfs_txn_if_lease(CfsTxn *txn, const char *lease, CfsGeneration generation);
 void cfs_txn_if_fenced(CfsTxn *txn, const char *node, CfsGeneration generation);
 void cfs_txn_if_run(CfsTxn *txn, uint32_t vmid, const char *start_id); /* NULL: no run record */
-void cfs_txn_if_dead(CfsTxn *txn,
-                     uint32_t vmid); /* S34 holds for its run record, or there is none */
+/** cfs_txn_if_dead: S34 holds for its run record, or there is none. The update removes that record,
+ *  so that a suspended VM is never resumed (S57). Only this is a proof: CfsRun.dead is not. */
+void cfs_txn_if_dead(CfsTxn *txn, uint32_t vmid);
+void cfs_txn_if_resumable(CfsTxn *txn, uint32_t vmid, const char *start_id,
+                          uint64_t lineage);                         /* S56 */
 void cfs_txn_if_mig(CfsTxn *txn, uint32_t vmid, const char *mig_id); /* NULL: none */
 
 void cfs_txn_create(CfsTxn *txn, const char *path, const char *text); /* fails if it exists */
@@ -145,6 +148,7 @@ typedef struct {
     char *start_id;
     CfsGeneration guard; /* {0,0}: unguarded */
     bool dead;           /* S34 holds for it now */
+    bool is_void;        /* and for good: it cannot be resumed (S57) */
     char *mig_id;        /* a migration is under way, or NULL */
 } CfsRun;
 

@@ -183,6 +183,7 @@ runs_of(JsonObject *ok)
         run->start_id = g_strdup(q_json_string(row, "start", ""));
         run->guard = cfs_generation_from_json(row, "guard");
         run->dead = q_json_bool(row, "dead", false);
+        run->is_void = q_json_bool(row, "void", false);
         run->mig_id = g_strdup(q_json_string(row, "mig", NULL));
         g_ptr_array_add(runs, run);
     }

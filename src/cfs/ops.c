@@ -232,9 +232,11 @@ op_quorum(CfsRequest *request, gpointer data)
     const Replica *replica = cfs_host_replica(daemon->host);
     ReplicaQuorum quorum = replica_quorum(replica);
     g_autofree char *disk = cfs_host_disk_error(daemon->host);
+    Clocks now = cfs_host_clocks();
     JsonObject *ok = json_object_new();
 
     json_object_set_boolean_member(ok, "quorate", quorum.state == QUORUM_YES);
+    json_object_set_boolean_member(ok, "grace", replica_in_grace(replica, &now));
     json_object_set_boolean_member(ok, "forming", quorum.state == QUORUM_FORMING);
     json_object_set_int_member(ok, "epoch", quorum.epoch.number);
     json_object_set_int_member(ok, "sequence", quorum.sequence);
@@ -464,6 +466,7 @@ run_json(const Replica *replica, const RunView *run)
     json_object_set_string_member(row, "start", run->start_id);
     cfs_set_generation(row, "guard", run->guard);
     json_object_set_boolean_member(row, "dead", run->dead);
+    json_object_set_boolean_member(row, "void", run->is_void);
     if (replica_mig(replica, run->vmid, &mig)) {
         json_object_set_string_member(row, "mig", mig.mig_id);
     } else {
@@ -560,6 +563,8 @@ op_records(CfsRequest *request, gpointer data)
     if (vmid == 0) {
         json_object_set_array_member(ok, "offs", offs_json(replica));
         json_object_set_object_member(ok, "boots", boots_json(replica));
+        json_object_set_int_member(ok, "lineage", (int64_t)replica_lineage(replica));
+        json_object_set_int_member(ok, "level", UPDATE_LEVEL);
     }
     cfs_request_ok(request, ok);
 }

@@ -157,6 +157,15 @@ cfs_txn_if_dead(CfsTxn *txn, uint32_t vmid)
 }
 
 void
+cfs_txn_if_resumable(CfsTxn *txn, uint32_t vmid, const char *start_id, uint64_t lineage)
+{
+    JsonObject *condition = add_number(txn->conditions, "resumable", vmid);
+
+    json_object_set_string_member(condition, "start", start_id);
+    json_object_set_int_member(condition, "lineage", (int64_t)lineage);
+}
+
+void
 cfs_txn_if_mig(CfsTxn *txn, uint32_t vmid, const char *mig_id)
 {
     set_text_or_null(add_number(txn->conditions, "mig", vmid), "id", mig_id);

@@ -68,9 +68,16 @@ add_condition(Build *build, JsonObject *condition, GError **error)
         update_if_lease(update, lease, cfs_generation_member(condition, "generation"));
     } else if (fenced != NULL) {
         update_if_fenced(update, fenced, cfs_generation_member(condition, "generation"));
+    } else if (json_object_has_member(condition, "resumable")) {
+        int64_t vmid = q_json_int(condition, "resumable", 0);
+        if (!need_vmid(vmid, error)) {
+            return false;
+        }
+        update_if_resumable(update, vmid, q_json_string(condition, "start", ""),
+                            (uint64_t)q_json_int(condition, "lineage", 0));
     } else if (word == NULL) {
         return q_set_error(error, Q_ERROR_INVALID,
-                           "expected one of path, lease, fenced, run, dead, mig");
+                           "expected one of path, lease, fenced, run, dead, mig, resumable");
     } else {
         int64_t vmid = q_json_int(condition, word, 0);
         if (!need_vmid(vmid, error)) {

@@ -427,7 +427,7 @@ guest_check_recorded(CfsClient *cfs, uint32_t vmid, GError **error)
     if (!guest_record_read(cfs, vmid, &record, error)) {
         return false;
     }
-    return (record.kind == GUEST_RECORD_OURS && !record.migrating
+    return (record.kind == GUEST_RECORD_OURS && !record.migrating && !record.is_void
             && g_strcmp0(record.start_id, start_id) == 0)
            || q_set_error(
                error, Q_ERROR_CONFLICT,

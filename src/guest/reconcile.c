@@ -90,7 +90,8 @@ end_unrecorded(CfsClient *cfs, uint32_t vmid, bool *later, GError **error)
     bool alive = guest_process(vmid, &process);
     g_autofree char *start_id = alive ? guest_process_start_id(process.pid) : NULL;
     if (!guest_record_read(cfs, vmid, &record, error) || record.migrating
-        || (record.kind == GUEST_RECORD_OURS && g_strcmp0(record.start_id, start_id) == 0)
+        || (record.kind == GUEST_RECORD_OURS && !record.is_void
+            && g_strcmp0(record.start_id, start_id) == 0)
         || (record.kind != GUEST_RECORD_NONE && migrate_serves(vmid))) {
         return;
     }
@@ -136,6 +137,9 @@ is_recorded(CfsClient *cfs, GPtrArray *runs, uint32_t vmid)
 
     if (run == NULL || !guest_process(vmid, &process)) {
         return run != NULL;
+    }
+    if (run->is_void && run->mig_id == NULL) {
+        return false; /* S57 */
     }
     g_autofree char *start_id = guest_process_start_id(process.pid);
     return run->mig_id != NULL

@@ -34,9 +34,29 @@ guest_record_read(CfsClient *cfs, uint32_t vmid, GuestRecord *record, GError **e
         record->node = g_strdup(run->node);
         record->start_id = g_strdup(run->start_id);
         record->guard = run->guard;
+        record->is_void = run->is_void;
         record->migrating = run->mig_id != NULL;
     }
     return true;
+}
+
+bool
+guest_record_void(CfsClient *cfs, uint32_t vmid, GError **error)
+{
+    CfsTxn *txn = cfs_txn_new();
+    g_autoptr(GError) failed = NULL;
+
+    cfs_txn_if_dead(txn, vmid);
+    cfs_txn_run_clear(txn, vmid);
+    if (cfs_txn_commit(cfs, txn, NULL, &failed)) {
+        return true;
+    }
+    if (g_error_matches(failed, Q_ERROR, Q_ERROR_CONFLICT)) {
+        return q_set_error(error, Q_ERROR_CONFLICT,
+                           "VM %u is running again: it was resumed or started meanwhile", vmid);
+    }
+    g_propagate_prefixed_error(error, g_steal_pointer(&failed), "run record of VM %u: ", vmid);
+    return false;
 }
 
 bool

@@ -16,11 +16,16 @@ typedef struct {
     char *start_id;
     CfsGeneration guard;
     bool migrating;
+    bool is_void; /* S57: a QEMU of it may only be killed */
 } GuestRecord;
 void guest_record_clear(GuestRecord *record);
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(GuestRecord, guest_record_clear)
 
 bool guest_record_read(CfsClient *cfs, uint32_t vmid, GuestRecord *record, GError **error);
+
+/** guest_record_void: S57: removes a record that was read as dead, on condition that it still is.
+ *  Errors: Q_ERROR_CONFLICT: its node has resumed the VM meanwhile */
+bool guest_record_void(CfsClient *cfs, uint32_t vmid, GError **error);
 
 /** guest_record_remove: the node's own clearing, after proof of death; on condition that it is
  * still that start. A record that is gone is fine. */

@@ -3,6 +3,7 @@
 #include "guest/core/references.h"
 #include "guest/file.h"
 #include "guest/history.h"
+#include "guest/record.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/identity.h"
 #include "storage/volume.h"
@@ -305,10 +306,29 @@ invalidate_replicas(const VolumeRelease *release, const char *volid, GError **er
            || guest_history_record(release->cfs, owner, DISK_EVENT_VOLUME_REPLACED, volid, error);
 }
 
+/* S57: the owner may be suspended on another node, with this volume open. */
+static bool
+void_owner(const VolumeRelease *release, const char *volid, GError **error)
+{
+    g_autofree char *id = g_strndup(volid, strcspn(volid, ":"));
+    const Storage *storage = storage_get(release->set, id, NULL);
+    uint32_t owner = 0;
+    g_autofree char *content = NULL;
+    g_autofree char *path = storage_path(release->set, volid, NULL, &owner, &content, NULL);
+    g_auto(GuestRecord) record = { 0 };
+
+    if (path == NULL || owner == 0 || release->cfs == NULL || storage == NULL
+        || !storage_is_shared(storage) || g_strcmp0(content, "images") != 0) {
+        return true;
+    }
+    return guest_record_read(release->cfs, owner, &record, error)
+           && (record.kind != GUEST_RECORD_DEAD || guest_record_void(release->cfs, owner, error));
+}
+
 static bool
 release_volume(const VolumeRelease *release, const char *volid, GError **error)
 {
-    return volume_release_check_one(release, volid, error)
+    return volume_release_check_one(release, volid, error) && void_owner(release, volid, error)
            && invalidate_replicas(release, volid, error);
 }
 

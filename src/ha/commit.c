@@ -119,8 +119,7 @@ write_unlocked(Build *build, const char *path, uint64_t version, GError **error)
     return true;
 }
 
-/* S44: what makes it safe stands in the conditions. The run record of the dead start stays; the
- * next start may replace it for the same reason that let the guest move. */
+/* S44: the conditions make it safe. cfsd removes the run record that they prove dead (S57). */
 static bool
 recover(Build *build, const HaChange *change, GError **error)
 {

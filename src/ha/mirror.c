@@ -74,6 +74,9 @@ struct HaMirror {
     JsonObject *members;
     bool quorate;
     bool witness;
+    bool grace;
+    int cfsd_level;
+    uint64_t lineage;
     uint64_t epoch;
     guint look_source, retry_source;
     guint looks;
@@ -422,6 +425,8 @@ take_records(HaMirror *mirror, JsonObject *ok)
     JsonObject *boots = ok != NULL ? q_json_object(ok, "boots") : NULL;
     g_clear_pointer(&mirror->boots, json_object_unref);
     mirror->boots = boots != NULL ? json_object_ref(boots) : json_object_new();
+    mirror->cfsd_level = ok != NULL ? (int)q_json_int(ok, "level", 0) : 0;
+    mirror->lineage = ok != NULL ? (uint64_t)q_json_int(ok, "lineage", 0) : 0;
     mirror->changed = true;
 }
 
@@ -491,8 +496,10 @@ take(HaMirror *mirror, const Ask *ask, JsonObject *ok)
         /* One that does not answer is none when a node is lost. */
         bool witness = answer != NULL && q_json_bool(answer, "in_force", false)
                        && *q_json_string(answer, "why", "") == '\0';
-        mirror->changed |=
-            quorate != mirror->quorate || epoch != mirror->epoch || witness != mirror->witness;
+        bool grace = ok != NULL && q_json_bool(ok, "grace", false);
+        mirror->changed |= quorate != mirror->quorate || epoch != mirror->epoch
+                           || witness != mirror->witness || grace != mirror->grace;
+        mirror->grace = grace;
         mirror->quorate = quorate;
         mirror->witness = witness;
         mirror->epoch = epoch;
@@ -749,6 +756,24 @@ bool
 ha_mirror_witness(const HaMirror *mirror)
 {
     return mirror->witness;
+}
+
+bool
+ha_mirror_grace(const HaMirror *mirror)
+{
+    return mirror->grace;
+}
+
+int
+ha_mirror_cfsd_level(const HaMirror *mirror)
+{
+    return mirror->cfsd_level;
+}
+
+uint64_t
+ha_mirror_lineage(const HaMirror *mirror)
+{
+    return mirror->lineage;
 }
 
 HaMirror *

@@ -296,6 +296,7 @@ run_of(JsonObject *row)
     run->power_off = q_json_bool(row, "power_off", false);
     /* cfsd knows of every proof of S34; those that the row does not spell out come in as stated. */
     run->stated_dead = q_json_bool(row, "dead", false);
+    run->is_void = q_json_bool(row, "void", false);
     run->migrating = json_object_has_member(row, "mig") && !json_object_get_null_member(row, "mig");
     return run;
 }
@@ -653,6 +654,9 @@ ha_world_build(const HaMirror *mirror, const char *node, const char *boot, GPtrA
     world->boot = g_strdup(boot);
     world->quorate = ha_mirror_quorate(mirror);
     world->witness = ha_mirror_witness(mirror);
+    world->grace = ha_mirror_grace(mirror);
+    world->cfsd_level = ha_mirror_cfsd_level(mirror);
+    world->lineage = ha_mirror_lineage(mirror);
     add_nodes(world, mirror, node);
     add_status(world, mirror);
     add_lrm_status(world, mirror, warnings);

@@ -124,6 +124,9 @@ recover_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     if (record.kind == GUEST_RECORD_DEAD) {
+        if (!guest_record_void(cfs, args->vmid, error)) {
+            return NULL;
+        }
         api_log(call, "VM %u is known to have ended on node '%s'", args->vmid, record.node);
         return q_json_node_null();
     }

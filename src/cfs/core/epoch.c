@@ -187,6 +187,7 @@ compare_ids(gconstpointer a, gconstpointer b)
 void
 epoch_view(Replica *r, const uint32_t *members, size_t n)
 {
+    grace_leave_view(r);
     drop_plan(r);
     g_array_set_size(r->members, 0);
     g_array_set_clear_func(r->members, member_clear);

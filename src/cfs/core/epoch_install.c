@@ -122,6 +122,7 @@ open_epoch(Replica *r)
     g_autoptr(GString) text = g_string_new(NULL);
 
     r->plan->open = true;
+    grace_open(r);
     epoch_progress(r);
     for (guint i = 0; i < r->members->len; i++) {
         const Member *member = &g_array_index(r->members, Member, i);

@@ -85,6 +85,17 @@ lease_learn_all(Replica *r, bool anew)
     }
 }
 
+void
+lease_restart_clocks(Replica *r)
+{
+    GHashTableIter iter;
+    gpointer clock;
+
+    g_hash_table_iter_init(&iter, r->clocks); /* the same to all: their order does not matter */
+    while (g_hash_table_iter_next(&iter, NULL, &clock))
+        ((LeaseClock *)clock)->since = r->now;
+}
+
 /* Until now a crash would have brought back what the install has undone, and it might have won. */
 void
 lease_install_durable(Replica *r)
@@ -209,6 +220,7 @@ hear_renewal(Replica *r, const MessageHeader *header, QReader *reader)
     if (generation_compare(generation, clock->generation) == 0) {
         clock->since = r->now;
         clock->renewed_mono_ms = r->now.mono_ms;
+        grace_note_renewal(r, name, clock);
     }
     HeardNote note = { header->node_id, serial, generation, clock };
     g_array_append_val(r->heard, note);

@@ -43,6 +43,14 @@ replica_cluster_id(const Replica *r)
     return keep(r, text);
 }
 
+uint64_t
+replica_lineage(const Replica *r)
+{
+    g_autoptr(Config) config = config_of(r->visible->records);
+
+    return config != NULL ? config->lineage : 0;
+}
+
 GArray *
 replica_members(const Replica *r)
 {
@@ -147,7 +155,8 @@ replica_run(const Replica *r, uint32_t vmid, RunView *view)
                        .boot = keep(r, run.boot),
                        .start_id = keep(r, run.start_id),
                        .guard = run.guard,
-                       .dead = record_run_dead(r->visible->records, vmid, &run) };
+                       .dead = record_run_dead(r->visible->records, vmid, &run),
+                       .is_void = record_run_void(r->visible->records, vmid, &run) };
     return true;
 }
 

@@ -485,21 +485,28 @@ record_node_booted_anew(const Records *records, const RunRecord *run)
 }
 
 bool
-record_run_dead(const Records *records, uint32_t vmid, const RunRecord *run)
+record_run_void(const Records *records, uint32_t vmid, const RunRecord *run)
 {
-    char name[RECORD_TEXT_MAX];
-    LeaseRecord lease;
     OffRecord off;
     DeadRecord dead;
 
-    g_snprintf(name, sizeof name, "ha_agent_%s_lock", run->node);
-    if (!generation_is_none(run->guard) && record_lease(records, name, &lease)
-        && generation_compare(run->guard, lease.generation) < 0)
-        return true;
     if (record_off(records, run->node, &off) && off.state == OFF_DONE
         && strcmp(off.boot, run->boot) == 0)
         return true;
     if (record_dead(records, vmid, &dead) && strcmp(dead.start_id, run->start_id) == 0)
         return true;
     return record_node_booted_anew(records, run);
+}
+
+bool
+record_run_dead(const Records *records, uint32_t vmid, const RunRecord *run)
+{
+    char name[RECORD_TEXT_MAX];
+    LeaseRecord lease;
+
+    g_snprintf(name, sizeof name, "ha_agent_%s_lock", run->node);
+    if (!generation_is_none(run->guard) && record_lease(records, name, &lease)
+        && generation_compare(run->guard, lease.generation) < 0)
+        return true;
+    return record_run_void(records, vmid, run);
 }

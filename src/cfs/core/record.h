@@ -108,5 +108,9 @@ Digest digest_get(QReader *reader);
 /** record_node_booted_anew: the node of @run was seen under another boot since. */
 bool record_node_booted_anew(const Records *records, const RunRecord *run);
 
-/** record_run_dead: S34: the start that @run records can do nothing any more. */
+/** record_run_void: S57: a power-off, an operator's statement or a later boot ended @run for good.
+ */
+bool record_run_void(const Records *records, uint32_t vmid, const RunRecord *run);
+
+/** record_run_dead: S34: the start that @run records is dead, or suspended until a RESUME. */
 bool record_run_dead(const Records *records, uint32_t vmid, const RunRecord *run);

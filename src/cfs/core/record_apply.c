@@ -5,6 +5,19 @@
 
 /* Conditions, and changes of records: leases, runs, migrations, fence runs, the configuration. */
 
+static bool
+is_resumable(const Records *records, const UpdateCondition *condition)
+{
+    g_autoptr(Config) config = config_of(records);
+    RunRecord run;
+    MigRecord mig;
+
+    return record_run(records, condition->vmid, &run) && strcmp(run.start_id, condition->name) == 0
+           && !record_run_void(records, condition->vmid, &run)
+           && !record_mig(records, condition->vmid, &mig)
+           && (config != NULL ? config->lineage : 0) == condition->version;
+}
+
 bool
 update_condition_holds(const State *state, const UpdateCondition *condition)
 {
@@ -36,6 +49,8 @@ update_condition_holds(const State *state, const UpdateCondition *condition)
         if (!record_mig(state->records, condition->vmid, &mig))
             return condition->absent;
         return !condition->absent && strcmp(mig.mig_id, condition->name) == 0;
+    case IF_RESUMABLE:
+        return is_resumable(state->records, condition);
     }
     return false;
 }

@@ -222,6 +222,9 @@ typedef struct {
     const char *why;   /* "" if QUORUM_YES; borrowed until the next step */
 } ReplicaQuorum;
 ReplicaQuorum replica_quorum(const Replica *replica);
+/** replica_in_grace: less than L has passed since a time without a majority ended (S59). */
+bool replica_in_grace(const Replica *replica, const Clocks *now);
+uint64_t replica_lineage(const Replica *replica); /* of the committed state (S5); 0: none */
 
 /** What the witness is for this cluster (S3). */
 typedef struct {
@@ -269,6 +272,7 @@ typedef struct {
     const char *node, *boot, *start_id;
     Generation guard; /* {0, 0}: unguarded */
     bool dead;        /* S34 holds for it */
+    bool is_void;     /* for good: it cannot be resumed (S57) */
 } RunView;
 typedef struct {
     uint32_t vmid;

@@ -255,6 +255,16 @@ typedef struct {
     Digest history;
 } Durable;
 
+/* S59: the grace after a time without a majority. */
+typedef struct {
+    bool view_opened; /* an epoch has opened in this view */
+    bool is_due;      /* a view without a majority was left since the last OPEN */
+    Clocks renewed;   /* the last renewal of an HA lease in the open epoch */
+    int64_t hold_ms;  /* K of that lease; 0: there was none */
+    Clocks began;     /* the OPEN of the last grace */
+    bool has_begun;
+} Grace;
+
 struct Replica {
     uint32_t node_id;
     char *node, *boot;
@@ -329,6 +339,7 @@ struct Replica {
     GHashTable *clocks;   /* lease name → LeaseClock */
     GArray *heard;        /* HeardNote */
     int64_t heard_due_ms; /* 0: nothing to say */
+    Grace grace;
 
     /* locks, configuration */
     GHashTable *lock_ages;                  /* name → LockAge */
@@ -451,6 +462,7 @@ void lease_message(Replica *r, const MessageHeader *header, QReader *reader);
 void lease_view(Replica *r);
 void lease_learned(Replica *r, const char *name);
 void lease_learn_all(Replica *r, bool anew);
+void lease_restart_clocks(Replica *r); /* L counts from now for every lease */
 void lease_install_durable(Replica *r);
 GArray *lease_take_votes(const Replica *r, uint32_t taker, uint64_t query);
 bool lease_votes_suffice(const Replica *r, const GArray *yes);
@@ -509,3 +521,8 @@ uint64_t adopt_cluster_of(const Replica *r); /* what a database without a config
 bool adopt_take_vote(Replica *r);            /* true: this empty database has a voter's id now */
 char *adopt_waits_for(const Replica *r);     /* (transfer full) (nullable): why no epoch forms */
 char *adopt_split_refusal(Replica *r);       /* (transfer full) (nullable): why it must not count */
+
+/* grace.c */
+void grace_leave_view(Replica *r);
+void grace_note_renewal(Replica *r, const char *name, const LeaseClock *clock);
+void grace_open(Replica *r);

@@ -64,6 +64,7 @@ sender_request(Replica *r, uint64_t client, uint64_t id, Update *update)
         update_free(update);
         replica_answer_code(r, client, id, UPDATE_OVERLOADED);
     } else {
+        update_void_proofs(update);
         Request *request = sender_add(r, client, id, update);
         if (g_bytes_get_size(request->update) > UPDATE_BYTES_MAX - 1024) {
             g_queue_remove(&r->waiting, request);

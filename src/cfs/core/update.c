@@ -146,6 +146,42 @@ update_if_dead(Update *update, uint32_t vmid)
 }
 
 void
+update_if_resumable(Update *update, uint32_t vmid, const char *start_id, uint64_t lineage)
+{
+    UpdateCondition *condition = add_condition(update, IF_RESUMABLE, start_id);
+
+    condition->vmid = vmid;
+    condition->version = lineage;
+}
+
+static bool
+writes_run(const Update *update, uint32_t vmid)
+{
+    for (guint i = 0; i < update->changes->len; i++) {
+        const UpdateChange *change = &g_array_index(update->changes, UpdateChange, i);
+        if (change->vmid == vmid
+            && (change->kind == CHANGE_RUN || change->kind == CHANGE_RUN_CLEAR))
+            return true;
+    }
+    return false;
+}
+
+/*
+ * S57: an update that relies on a proof of death removes the run record, so that a suspended VM
+ * can never be resumed after it. The sender adds the removal as an ordinary change: nodes of the
+ * first release then compute the same state.
+ */
+void
+update_void_proofs(Update *update)
+{
+    for (guint i = 0; i < update->conditions->len; i++) {
+        const UpdateCondition *condition = &g_array_index(update->conditions, UpdateCondition, i);
+        if (condition->kind == IF_DEAD && !writes_run(update, condition->vmid))
+            update_run_clear(update, condition->vmid);
+    }
+}
+
+void
 update_if_mig(Update *update, uint32_t vmid, const char *mig_id)
 {
     UpdateCondition *condition = add_condition(update, IF_MIG, mig_id);
@@ -375,7 +411,7 @@ decode_condition(QReader *reader, Update *update)
     Generation generation = generation_get(reader);
     g_autofree char *name = q_get_text(reader, TREE_PATH_MAX);
 
-    if ((kind & 0x7f) > IF_MIG || vmid > UINT32_MAX) {
+    if ((kind & 0x7f) > IF_RESUMABLE || vmid > UINT32_MAX) {
         reader->failed = true;
         return;
     }

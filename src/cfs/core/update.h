@@ -8,6 +8,9 @@
  */
 typedef struct Update Update;
 
+/* Which updates this build knows. 0: those of the first release; 1: S56, S57 and S61 as well. */
+#define UPDATE_LEVEL 1
+
 Update *update_new(void);
 void update_free(Update *update);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(Update, update_free)
@@ -17,7 +20,11 @@ void update_if_version(Update *update, const char *path, uint64_t version); /* 0
 void update_if_lease(Update *update, const char *lease, Generation generation);
 void update_if_fenced(Update *update, const char *node, Generation generation);
 void update_if_run(Update *update, uint32_t vmid, const char *start_id); /* NULL: no record */
-void update_if_dead(Update *update, uint32_t vmid); /* S34 holds for its record, or none */
+/** S34 holds for its run record, or there is none. The update removes that record (S57). */
+void update_if_dead(Update *update, uint32_t vmid);
+/** S56: the record is of @start_id and not void, there is no migration, and the lineage is
+ *  @lineage. Nodes of the first release reject this condition: send it only if there is none. */
+void update_if_resumable(Update *update, uint32_t vmid, const char *start_id, uint64_t lineage);
 void update_if_mig(Update *update, uint32_t vmid, const char *mig_id); /* NULL: none */
 
 /* ---- changes of the tree. Content is (transfer none). */

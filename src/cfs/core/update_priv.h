@@ -13,6 +13,7 @@ typedef enum {
     IF_RUN,
     IF_DEAD,
     IF_MIG,
+    IF_RESUMABLE, /* vmid, name: start id, version: lineage */
 } UpdateConditionKind;
 
 typedef struct {
@@ -85,6 +86,7 @@ typedef struct {
 } UpdateEnvelope;
 
 UpdateChange *update_add_change(Update *update, UpdateChangeKind kind);
+void update_void_proofs(Update *update); /* once, before it is sent */
 GBytes *update_encode(const Update *update);
 Update *update_decode(QReader *reader); /* NULL: malformed */
 

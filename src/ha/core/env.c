@@ -251,6 +251,22 @@ ha_world_has_lease(const HaWorld *world, const HaNode *node)
 }
 
 const char *
+ha_world_outdated_node(const HaWorld *world)
+{
+    const char *first = NULL;
+    GHashTableIter iter;
+    gpointer name;
+
+    g_hash_table_iter_init(&iter, world->nodes); /* the smallest name: in any order */
+    while (g_hash_table_iter_next(&iter, &name, NULL)) {
+        const HaLrmStatus *lrm = g_hash_table_lookup(world->lrm, name);
+        if ((lrm == NULL || lrm->cfsd_level < 1) && (first == NULL || g_strcmp0(name, first) < 0))
+            first = name;
+    }
+    return first;
+}
+
+const char *
 ha_world_refusal(const HaWorld *world, const char *name)
 {
     const HaNode *node = ha_world_node(world, name);

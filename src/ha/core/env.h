@@ -52,6 +52,7 @@ typedef struct {
     bool power_off;     /* recorded: the power of that node and boot was cut (S35) */
     bool stated_dead;   /* an operator said so for this guest (S34) */
     bool migrating;     /* a migration record exists */
+    bool is_void;       /* it can never be resumed (S57) */
 } HaRun;
 
 /* A service as configured: its section of resources.cfg and the node whose folder has the guest. */
@@ -192,6 +193,9 @@ typedef struct {
     char *error;        /* why files cannot be read; NULL: all of this is valid, else up to nodes */
     bool quorate;       /* this node is in an open epoch (S1) */
     bool witness;       /* there is one: half of the votes may go on too (S3) */
+    bool grace;         /* less than L has passed since a time without a majority (S59) */
+    int cfsd_level;     /* which updates this node's cfsd knows; 0: those of the first release */
+    uint64_t lineage;   /* changes with a forced recovery (S5) */
     char *boot;         /* of this node */
     int64_t wall_s;     /* for time stamps that people read */
     const HaLocal *local;
@@ -230,6 +234,9 @@ bool ha_world_has_lease(const HaWorld *world, const HaNode *node);
 /** ha_world_refusal: why @name takes no part in HA: no watchdog, say; NULL: it does, or goes on
  * with a lease that it still has */
 const char *ha_world_refusal(const HaWorld *world, const char *name);
+/** ha_world_outdated_node: a node whose cfsd may not know S56, S57 and S61, as its lrm_status
+ *  shows; NULL: all know them */
+const char *ha_world_outdated_node(const HaWorld *world);
 bool ha_world_most_are_away(const HaWorld *world); /* more than half: of nodes, or of votes */
 bool ha_world_goes_on(const HaWorld *world, int left, int total); /* with so many votes left */
 const HaConfig *ha_world_config(const HaWorld *world, const char *sid);          /* NULL: none */

@@ -143,6 +143,7 @@ is_on_file(const Lrm *lrm, HaEnv *env, const HaWorld *world)
     gpointer uid, value;
 
     if (filed == NULL || filed->mode != lrm->mode || !lrm_same_set(filed->ready, lrm->status->ready)
+        || filed->cfsd_level != world->cfsd_level
         || g_strcmp0(filed->state, state_names[lrm->state]) != 0
         || g_hash_table_size(filed->results) != g_hash_table_size(lrm->status->results))
         return false;
@@ -171,6 +172,7 @@ write_status(Lrm *lrm, HaEnv *env, const HaWorld *world)
     g_free(lrm->status->state);
     lrm->status->state = g_strdup(state_names[lrm->state]);
     lrm->status->mode = lrm->mode;
+    lrm->status->cfsd_level = world->cfsd_level;
     lrm->status->timestamp_s = world->wall_s;
 
     g_autoptr(HaCommit) commit = ha_commit_new(NULL, (HaGeneration){ 0, 0 });

@@ -133,6 +133,8 @@ begin(Crm *crm, HaEnv *env, const HaWorld *world, const char *lease_name, const 
     int64_t now_ms = env->now(env).boot_ms;
     g_autoptr(GString) names = g_string_new(NULL);
 
+    if (world->grace) /* S59: the node may be about to return from the same outage */
+        return false;
     /* S36: for the boot that holds the lease, and only if it is the last one that was seen. */
     if (node == NULL || node->online || *lease->boot == '\0'
         || (node->boot != NULL && !g_str_equal(node->boot, lease->boot)))

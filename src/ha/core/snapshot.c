@@ -20,6 +20,7 @@ write_world(const HaWorld *world)
     ha_put_string(out, "error", world->error);
     ha_put_int(out, "quorate", world->quorate, 0);
     ha_put_int(out, "witness", world->witness, 0);
+    ha_put_int(out, "grace", world->grace, 0);
     ha_put_string(out, "boot", world->boot);
     ha_put_int(out, "wall_s", world->wall_s, 0);
     ha_put_int(out, "status_version", (int64_t)world->status_version, 0);
@@ -355,6 +356,7 @@ read_world(HaWorld *world, const char *name, JsonObject *row)
     world->error = get_string(row, "error");
     world->quorate = q_json_bool(row, "quorate", false);
     world->witness = q_json_bool(row, "witness", false);
+    world->grace = q_json_bool(row, "grace", false);
     world->boot = get_string(row, "boot");
     world->wall_s = q_json_int(row, "wall_s", 0);
     world->status_version = (uint64_t)q_json_int(row, "status_version", 0);
@@ -694,6 +696,7 @@ ha_world_copy(const HaWorld *world)
     copy->error = g_strdup(world->error);
     copy->quorate = world->quorate;
     copy->witness = world->witness;
+    copy->grace = world->grace;
     copy->boot = g_strdup(world->boot);
     copy->wall_s = world->wall_s;
     copy->status = world->status != NULL ? ha_status_copy(world->status) : NULL;

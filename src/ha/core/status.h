@@ -133,6 +133,7 @@ typedef struct {
     int64_t timestamp_s;
     GHashTable *results; /* uid -> HaResult */
     GHashTable *ready;   /* sids that are probed and have answered (a set); NULL: none */
+    int cfsd_level;      /* HaWorld.cfsd_level of its node */
 } HaLrmStatus;
 
 HaLrmStatus *ha_lrm_status_new(void);

@@ -7,6 +7,7 @@
 #include "cluster/cluster_paths.h"
 #include "cluster/join_token.h"
 #include "cluster/quorum_status.h"
+#include "guest/record.h"
 #include "ha/core/status.h"
 #include "sys/clock.h"
 #include "sys/file.h"
@@ -68,6 +69,20 @@ check_runs(CfsClient *cfs, const CorosyncNode *node, GError **error)
                 run->vmid, node->name, run->vmid, node->name);
     }
     return true;
+}
+
+/* S57: a VM that is only suspended there must never be resumed. */
+static bool
+void_runs(CfsClient *cfs, const CorosyncNode *node, GError **error)
+{
+    g_autoptr(GPtrArray) runs = cfs_runs(cfs, 0, error);
+
+    for (guint i = 0; runs != NULL && i < runs->len; i++) {
+        const CfsRun *run = runs->pdata[i];
+        if (strcmp(run->node, node->name) == 0 && !guest_record_void(cfs, run->vmid, error))
+            return false;
+    }
+    return runs != NULL;
 }
 
 static bool
@@ -255,7 +270,8 @@ cluster_delete_node(Ops *ops, const ClusterDelete *args, GError **error)
                            "cannot delete node '%s': %s. Change that first, or use --force",
                            node.name, users);
     Deleting deleting = { node.name, !guests };
-    if (!cluster_tree_change(cfs, delete_change, &deleting, NULL, error))
+    if (!void_runs(cfs, &node, error)
+        || !cluster_tree_change(cfs, delete_change, &deleting, NULL, error))
         return false;
     end_maintenance(ops, cfs, node.name);
     if (users != NULL)

@@ -117,7 +117,10 @@ clear_own_record(CfsClient *cfs, uint32_t vmid, GError **error)
     if (record.kind == GUEST_RECORD_NONE) {
         return true;
     }
-    if (record.kind == GUEST_RECORD_OURS && !gate_empty(vmid)) {
+    if (record.kind != GUEST_RECORD_OURS) {
+        return guest_record_void(cfs, vmid, error);
+    }
+    if (!gate_empty(vmid)) {
         return q_set_error(error, Q_ERROR_BUSY, "processes of VM %u still live", vmid);
     }
     return guest_record_remove(cfs, vmid, record.start_id, error);

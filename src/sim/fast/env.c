@@ -114,6 +114,7 @@ env_read(HaEnv *env)
         seen->error = (char *)"ha/manager_status: half of it is missing";
     seen->quorate = host->quorate && host->procs[PROC_CFSD].alive && host->visible != NULL;
     seen->boot = host->boot;
+    seen->cfsd_level = 1;
     seen->wall_s = host->fast->now_ms / 1000 + host->wall_offset_s;
     seen->local = &host->local;
     if (seat->proc == PROC_LRMD) {

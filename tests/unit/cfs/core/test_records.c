@@ -245,6 +245,72 @@ test_proofs(void)
     g_assert_false(is_dead(bench)); /* of another boot */
 }
 
+static UpdateCode
+resume(Bench *bench, const char *start_id, uint64_t lineage, Generation guard)
+{
+    Update *update = update_new();
+
+    update_if_resumable(update, 100, start_id, lineage);
+    update_guard(update, 100, guard);
+    return bench_update(bench, update).code;
+}
+
+static UpdateCode
+write_if_dead(Bench *bench)
+{
+    Update *update = update_new();
+    g_autoptr(GBytes) text = g_bytes_new_static("x", 1);
+
+    update_if_dead(update, 100);
+    update_write(update, "relied", text);
+    return bench_update(bench, update).code;
+}
+
+/* S56, S57: of a RESUME and an update that relies on the proof of death, only the first counts. */
+static void
+test_resume_or_void(void)
+{
+    g_autoptr(Bench) bench = bench_new(true);
+    Generation newer = take(bench, "ha_agent_node2_lock").generation;
+    Generation older = { newer.epoch, newer.sequence - 1 };
+    uint64_t lineage = replica_lineage(bench->replica);
+    RunView view;
+
+    run_on(bench, "s1", older, UPDATE_DONE);
+    g_assert_cmpint(resume(bench, "s0", lineage, newer), ==, UPDATE_CONFLICT);
+    g_assert_cmpint(resume(bench, "s1", lineage + 1, newer), ==, UPDATE_CONFLICT);
+    g_assert_cmpint(resume(bench, "s1", lineage, newer), ==, UPDATE_DONE);
+    g_assert_cmpint(write_if_dead(bench), ==, UPDATE_CONFLICT);
+
+    run_on(bench, "s1", older, UPDATE_DONE);
+    g_assert_cmpint(write_if_dead(bench), ==, UPDATE_DONE);
+    g_assert_false(replica_run(bench->replica, 100, &view));
+    g_assert_cmpint(resume(bench, "s1", lineage, newer), ==, UPDATE_CONFLICT);
+    g_assert_cmpint(write_if_dead(bench), ==, UPDATE_DONE);
+}
+
+static void
+test_not_resumable(void)
+{
+    g_autoptr(Bench) bench = bench_new(true);
+    uint64_t lineage = replica_lineage(bench->replica);
+    Generation guard = { 1, 1 };
+    Update *update = update_new();
+
+    run_on(bench, "s1", guard, UPDATE_DONE);
+    update_mig(update, 100, "m1", "s1", "node3", "boot-3", "moving");
+    g_assert_cmpint(bench_update(bench, update).code, ==, UPDATE_DONE);
+    g_assert_cmpint(resume(bench, "s1", lineage, guard), ==, UPDATE_CONFLICT);
+    update = update_new();
+    update_mig_clear(update, 100);
+    g_assert_cmpint(bench_update(bench, update).code, ==, UPDATE_DONE);
+    g_assert_cmpint(resume(bench, "s1", lineage, guard), ==, UPDATE_DONE);
+    update = update_new();
+    update_dead(update, 100, "node2 is off");
+    g_assert_cmpint(bench_update(bench, update).code, ==, UPDATE_DONE);
+    g_assert_cmpint(resume(bench, "s1", lineage, guard), ==, UPDATE_CONFLICT);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -257,5 +323,7 @@ main(int argc, char **argv)
     g_test_add_func("/cfs/core/records/refused-boot", test_refused_boot);
     g_test_add_func("/cfs/core/records/proofs", test_proofs);
     g_test_add_func("/cfs/core/records/times", test_times);
+    g_test_add_func("/cfs/core/records/resume-or-void", test_resume_or_void);
+    g_test_add_func("/cfs/core/records/not-resumable", test_not_resumable);
     return g_test_run();
 }

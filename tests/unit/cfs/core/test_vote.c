@@ -117,10 +117,61 @@ test_renewed_while_voted_on(void)
     sim_world_free(world);
 }
 
+/* Each node reaches those of its own group only. @groups: a bit mask for each node */
+static void
+connect_groups(SimWorld *world, const SimMask groups[3], bool lost, int64_t for_s)
+{
+    memcpy(world->reach, groups, 3 * sizeof *groups);
+    sim_links_changed(world, lost);
+    sim_run_until(world, world->now_us + for_s * SIM_S);
+    g_assert_null(world->violation);
+}
+
+static int64_t
+left_ms(SimNode *node, bool *in_grace)
+{
+    Clocks now = sim_clocks(node);
+    LeaseView view;
+
+    g_assert_cmpint(replica_quorum(node->replica).state, ==, QUORUM_YES);
+    g_assert_true(replica_lease(node->replica, "ha_manager_lock", &now, &view));
+    *in_grace = replica_in_grace(node->replica, &now);
+    return view.left_ms;
+}
+
+/* S59: L counts again after a time without a majority, but not after the loss of one node. */
+static void
+test_grace(void)
+{
+    static const SimMask alone[] = { 1, 2, 4 }, two_of_three[] = { 3, 3, 4 };
+    SimWorld *world = form();
+    bool in_grace;
+
+    sim_lease(&world->nodes[2], 0,
+              &(LeaseOp){ .kind = LEASE_TAKE,
+                          .name = "ha_manager_lock",
+                          .hold_ms = 4000,
+                          .lapse_ms = SIM_LAPSE_MS });
+    sim_run_until(world, world->now_us + 20 * SIM_S);
+    connect_groups(world, two_of_three, true, 5);
+    g_assert_cmpint(left_ms(&world->nodes[0], &in_grace), ==, 0);
+    g_assert_false(in_grace);
+
+    connect_groups(world, alone, true, 30);
+    connect_groups(world, two_of_three, false, 3);
+    g_assert_cmpint(left_ms(&world->nodes[0], &in_grace), >, SIM_LAPSE_MS - 3500);
+    g_assert_true(in_grace);
+    sim_run_until(world, world->now_us + (SIM_LAPSE_MS + 1000) * SIM_MS);
+    g_assert_cmpint(left_ms(&world->nodes[0], &in_grace), ==, 0);
+    g_assert_false(in_grace);
+    sim_world_free(world);
+}
+
 int
 main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/cfs/core/vote/renewed-meanwhile", test_renewed_while_voted_on);
+    g_test_add_func("/cfs/core/vote/grace", test_grace);
     return g_test_run();
 }
