@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <unistd.h>
+#include "guest/frozen.h"
 #include "guest/nfs_writes.h"
 #include "guest/sockets_priv.h"
 #include "sys/clock.h"
@@ -157,6 +158,17 @@ write_pid(const char *folder, const char *text, GError **error)
     return written > 0 || q_set_error_errno(error, reason, "cannot enter %s", folder);
 }
 
+bool
+gate_is_frozen(CfsGeneration generation, uint32_t vmid)
+{
+    g_autofree char *root = gate_root(NULL);
+    g_autofree char *folder = root != NULL ? gate_path(root, generation, vmid) : NULL;
+    g_autofree char *path = root != NULL ? g_build_filename(folder, "cgroup.freeze", NULL) : NULL;
+    g_autofree char *text = root != NULL ? q_file_read(path, 16, NULL, NULL) : NULL;
+
+    return text != NULL && text[0] == '1';
+}
+
 /* The folder of one guest; that of the generation is never made here, so that a late comer finds
  * the gate closed (S41). */
 static bool
@@ -168,9 +180,10 @@ make_guest_folder(const char *root, CfsGeneration generation, uint32_t vmid, cha
     if (is_unguarded(generation) && !gate_open(generation, error)) {
         return false;
     }
-    if (mkdir(folder, 0755) < 0 && errno != EEXIST) {
+    bool is_frozen = gate_is_frozen(generation, 0);
+    if (is_frozen || (mkdir(folder, 0755) < 0 && errno != EEXIST)) {
         g_autofree char *name = generation_name(generation);
-        return errno == ENOENT
+        return is_frozen || errno == ENOENT
                    ? q_set_error(error, Q_ERROR_NOT_FOUND,
                                  "the gate %s is closed: this node's term is over", name)
                    : q_set_error_errno(error, errno, "cannot make the gate %s", folder);
@@ -355,9 +368,9 @@ guest_folders(uint32_t vmid, const CfsGeneration *only, GError **error)
 
 /* Appends the processes of one cgroup; false if it cannot be read (gone is fine: nobody in it). */
 static bool
-append_pids(const char *folder, GArray *pids)
+append_ids(const char *folder, const char *file, GArray *pids)
 {
-    g_autofree char *path = g_build_filename(folder, "cgroup.procs", NULL);
+    g_autofree char *path = g_build_filename(folder, file, NULL);
     g_autofree char *text = q_file_read(path, 1 << 20, NULL, NULL);
     g_auto(GStrv) lines = g_strsplit(text != NULL ? text : "", "\n", -1);
 
@@ -370,6 +383,22 @@ append_pids(const char *folder, GArray *pids)
         }
     }
     return text != NULL;
+}
+
+static bool
+append_pids(const char *folder, GArray *pids)
+{
+    return append_ids(folder, "cgroup.procs", pids);
+}
+
+GArray *
+gate_members(CfsGeneration generation, uint32_t vmid, const char *file)
+{
+    g_autofree char *root = gate_root(NULL);
+    g_autofree char *folder = root != NULL ? gate_path(root, generation, vmid) : NULL;
+    g_autoptr(GArray) ids = g_array_new(FALSE, FALSE, sizeof(pid_t));
+
+    return folder != NULL && append_ids(folder, file, ids) ? g_steal_pointer(&ids) : NULL;
 }
 
 GArray *
@@ -491,7 +520,18 @@ copy_limits(const char *from, const char *to)
 /* ------------------------------------------------------------------ another term */
 
 bool
-gate_adopt(uint32_t vmid, CfsGeneration generation, GError **error)
+gate_set_frozen(CfsGeneration generation, uint32_t vmid, bool frozen, GError **error)
+{
+    g_autofree char *root = gate_root(error);
+    g_autofree char *folder = root != NULL ? gate_path(root, generation, vmid) : NULL;
+
+    return folder != NULL
+           && (write_setting(folder, "cgroup.freeze", frozen ? "1" : "0")
+               || q_set_error_errno(error, errno, "cannot write %s/cgroup.freeze", folder));
+}
+
+static bool
+move_guest(uint32_t vmid, CfsGeneration generation, bool frozen, GError **error)
 {
     g_autofree char *root = gate_root(error);
     g_autoptr(GPtrArray) folders = root != NULL ? guest_folders(vmid, NULL, error) : NULL;
@@ -503,7 +543,8 @@ gate_adopt(uint32_t vmid, CfsGeneration generation, GError **error)
     if (folders->len == 0) {
         return true;
     }
-    if (!make_guest_folder(root, generation, vmid, &target, error)) {
+    if (!make_guest_folder(root, generation, vmid, &target, error)
+        || (frozen && !gate_set_frozen(generation, vmid, true, error))) {
         return false;
     }
     for (guint i = 0; i < folders->len; i++) {
@@ -536,6 +577,31 @@ gate_adopt(uint32_t vmid, CfsGeneration generation, GError **error)
         }
     }
     return true;
+}
+
+bool
+gate_adopt(uint32_t vmid, CfsGeneration generation, GError **error)
+{
+    g_autoptr(GPtrArray) gates = gate_list(error);
+
+    if (gates == NULL || !guest_check_not_frozen(vmid, error)) {
+        return false;
+    }
+    for (guint i = 0; i < gates->len; i++) {
+        const Gate *gate = gates->pdata[i];
+
+        /* The move would thaw it. */
+        if (gate->vmid == vmid && gate->populated && gate_is_frozen(gate->generation, 0)) {
+            return q_set_error(error, Q_ERROR_BUSY, "VM %u is being suspended", vmid);
+        }
+    }
+    return move_guest(vmid, generation, false, error);
+}
+
+bool
+gate_move_frozen(uint32_t vmid, CfsGeneration generation, GError **error)
+{
+    return move_guest(vmid, generation, true, error);
 }
 
 /* ------------------------------------------------------------------ ending */
@@ -669,7 +735,7 @@ end_nfs_writes(int64_t deadline_ms, GError **error)
         uint32_t vmid = g_array_index(vmids, uint32_t, i);
         g_autofree char *unguarded = unguarded_path(vmid);
 
-        if (!is_directory(unguarded) && gate_empty(vmid)
+        if (!is_directory(unguarded) && gate_empty(vmid) && !guest_is_frozen(vmid)
             && !nfs_writes_wait(vmid, (int)(deadline_ms - q_clock_mono_ms()), error)) {
             return q_prefix_error(error, "VM %u: ", vmid);
         }
@@ -701,6 +767,44 @@ gate_kill_guest(uint32_t vmid, int wait_ms, GError **error)
     return true;
 }
 
+/* Returns: the cgroups that the end of @generation removes: its own last, unless it holds a
+ * suspended VM */
+static GPtrArray *
+folders_to_end(const char *root, CfsGeneration generation, bool *spares, GError **error)
+{
+    g_autoptr(HaSuspensionNote) note = guest_frozen_note();
+    GPtrArray *folders = guest_folders(0, &generation, error);
+
+    *spares = false;
+    for (guint i = folders != NULL ? folders->len : 0; i-- > 0;) {
+        uint32_t vmid;
+
+        if (parse_vmid(strrchr(folders->pdata[i], '/') + 1, &vmid)
+            && guest_frozen_find(note, vmid) != NULL) {
+            g_ptr_array_remove_index(folders, i);
+            *spares = true;
+        }
+    }
+    if (folders != NULL && !*spares) {
+        g_ptr_array_add(folders, gate_path(root, generation, 0));
+    }
+    return folders;
+}
+
+void
+gate_sweep(CfsGeneration generation)
+{
+    g_autofree char *root = gate_root(NULL);
+    g_autoptr(GateSockets) sockets = gate_sockets_new();
+    bool spares;
+    g_autoptr(GPtrArray) folders =
+        root != NULL ? folders_to_end(root, generation, &spares, NULL) : NULL;
+
+    if (folders != NULL) {
+        end_folders(folders, q_clock_mono_ms(), sockets, NULL);
+    }
+}
+
 bool
 gate_close(CfsGeneration generation, int wait_ms, GError **error)
 {
@@ -711,15 +815,14 @@ gate_close(CfsGeneration generation, int wait_ms, GError **error)
     if (root == NULL) {
         return false;
     }
-    g_autofree char *whole = gate_path(root, generation, 0);
     for (;;) {
         /* A task may make a new guest folder after we listed them: the generation's own folder can
          * only be removed when none is left, and nobody makes that one again. */
-        g_autoptr(GPtrArray) folders = guest_folders(0, &generation, error);
-        if (folders == NULL) {
+        bool spares;
+        g_autoptr(GPtrArray) folders = folders_to_end(root, generation, &spares, error);
+        if (folders == NULL || (spares && !gate_set_frozen(generation, 0, true, error))) {
             return false;
         }
-        g_ptr_array_add(folders, g_strdup(whole));
         g_autoptr(GError) late = NULL;
         if (end_folders(folders, MIN(deadline_ms, q_clock_mono_ms() + 100), sockets, &late)) {
             return end_sockets(sockets, deadline_ms, error) && end_nfs_writes(deadline_ms, error);

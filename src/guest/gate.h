@@ -46,6 +46,17 @@ void gate_tidy(CfsGeneration generation, uint32_t vmid);
  *  (S33: first this, then the guard), or with {0,0} back to u/. Fine if there is none. */
 bool gate_adopt(uint32_t vmid, CfsGeneration generation, GError **error);
 
+/* Suspension (S53, S56). A @vmid of 0 means the whole generation, whose gate is then closed. */
+bool gate_set_frozen(CfsGeneration generation, uint32_t vmid, bool frozen, GError **error);
+bool gate_is_frozen(CfsGeneration generation, uint32_t vmid); /* by its own setting */
+/** gate_move_frozen: as gate_adopt(), which refuses a suspended VM, but into a frozen cgroup. */
+bool gate_move_frozen(uint32_t vmid, CfsGeneration generation, GError **error);
+/** gate_members: (transfer full) (element-type pid_t): @file is "cgroup.procs" or
+ *  "cgroup.threads". NULL if it cannot be read. */
+GArray *gate_members(CfsGeneration generation, uint32_t vmid, const char *file);
+/** gate_sweep: for a generation that gate_close() has ended: removes what no suspended VM needs. */
+void gate_sweep(CfsGeneration generation);
+
 /** gate_limit_cpu: @cpus that the processes of @vmid may use in all (0: no limit), and their
  * @weight (1 to 10000) against others. It moves with them. Errors: Q_ERROR_UNSUPPORTED: this
  * machine's cgroup2 has no cpu controller */
@@ -89,7 +100,8 @@ bool gate_kill_guest(uint32_t vmid, int wait_ms, GError **error);
  * gate_close:
  *
  * Ends a whole generation, the local end of S29: kills all of g-GEN, proves it dead (S30) and
- * removes it. true also if it was not there: nothing can have entered.
+ * removes it. true also if it was not there: nothing can have entered. Suspended VMs
+ * (guest/frozen.h) are spared; their gate stays, frozen.
  *
  * Returns: false with Q_ERROR_TIMEOUT if that is not proven after @wait_ms: leave the watchdog
  * armed

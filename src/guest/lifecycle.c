@@ -8,6 +8,7 @@
 #include "guest/core/pending.h"
 #include "guest/core/qemu_args.h"
 #include "guest/disks.h"
+#include "guest/frozen.h"
 #include "guest/hook.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/ports.h"
@@ -224,7 +225,10 @@ stop_run(const GuestCall *call, const GuestProcess *only, GError **error)
     if (lock == NULL || !check_lock(call, error)) {
         return false;
     }
-    if (running) {
+    if (!guest_check_frozen_killable(call->vmid, error)) {
+        return false;
+    }
+    if (running && !guest_is_frozen(call->vmid)) {
         guest_hook(call, "pre-stop", NULL);
         end_process(call, &process, call->timeout_s > 0 ? call->timeout_s : STOP_S);
         guest_still_end(call);

@@ -191,6 +191,30 @@ guest_ports_remove(uint32_t vmid)
     }
 }
 
+bool
+guest_ports_set_up(uint32_t vmid, bool up)
+{
+    int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    bool done = fd >= 0;
+
+    for (int n = 0; fd >= 0 && n < NETS; n++) {
+        struct ifreq request = { 0 };
+
+        g_snprintf(request.ifr_name, sizeof(request.ifr_name), "tap%ui%d", vmid, n);
+        /* By /sys first: for an unknown name the ioctl would try to load a module. */
+        g_autofree char *path = g_build_filename("/sys/class/net", request.ifr_name, NULL);
+        if (access(path, F_OK) == 0 && ioctl(fd, SIOCGIFFLAGS, &request) == 0) {
+            request.ifr_flags =
+                (short)(up ? request.ifr_flags | IFF_UP : request.ifr_flags & ~IFF_UP);
+            done = ioctl(fd, SIOCSIFFLAGS, &request) == 0 && done;
+        }
+    }
+    if (fd >= 0) {
+        close(fd);
+    }
+    return done;
+}
+
 void
 guest_ports_pull(uint32_t vmid)
 {

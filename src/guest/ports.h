@@ -24,3 +24,6 @@ void guest_port_remove(uint32_t vmid, const char *id);
 /** guest_port_connect: puts the existing tap of @port on its bridge and VLAN, through its firewall
  *  bridge if it has one. It does not raise the tap. */
 bool guest_port_connect(const GuestPort *port, GError **error);
+
+/** guest_ports_set_up: takes every tap device of @vmid down or up; it stays in its bridge. */
+bool guest_ports_set_up(uint32_t vmid, bool up);

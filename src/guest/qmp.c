@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
+#include "guest/frozen.h"
 #include "sys/clock.h"
 #include "sys/paths.h"
 
@@ -54,6 +55,10 @@ open_socket(uint32_t vmid, const char *kind, int timeout_ms, GError **error)
 {
     struct sockaddr_un address = { .sun_family = AF_UNIX };
     g_autofree char *path = qmp_socket_path(vmid, kind);
+
+    if (!guest_check_not_frozen(vmid, error)) {
+        return NULL;
+    }
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
     g_strlcpy(address.sun_path, path, sizeof(address.sun_path));

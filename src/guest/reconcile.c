@@ -1,6 +1,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include "guest/gate.h"
+#include "guest/frozen.h"
 #include "guest/hook.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/migrate/migrate_priv.h"
@@ -106,7 +107,8 @@ clear_leftover(CfsClient *cfs, const CfsRun *run, bool *later, GError **error)
     g_autoptr(QFileLock) lock = guest_lock_file(run->vmid, 0, NULL, NULL, NULL);
 
     /* Under the lock nobody starts it; empty gate and no process: it is dead, we know it. */
-    if (lock == NULL || guest_running(run->vmid) || !gate_empty(run->vmid)) {
+    if (lock == NULL || guest_running(run->vmid) || !gate_empty(run->vmid)
+        || guest_is_frozen(run->vmid)) {
         *later = true;
         return;
     }
@@ -199,6 +201,9 @@ guest_reconcile(CfsClient *cfs, bool *later, GError **error)
         uint32_t vmid = GPOINTER_TO_UINT(key);
         g_autoptr(GError) failed = NULL;
 
+        if (guest_is_frozen(vmid)) {
+            continue; /* the LRM resumes or kills it (S56, S58) */
+        }
         if (!is_recorded(cfs, runs, vmid)) {
             end_unrecorded(cfs, vmid, later, &failed);
         } else {

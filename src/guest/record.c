@@ -1,5 +1,6 @@
 #include "guest/record.h"
 #include <string.h>
+#include "guest/frozen.h"
 #include "guest/nfs_writes.h"
 
 #define NFS_WRITES_WAIT_MS 3000
@@ -65,6 +66,9 @@ guest_record_remove(CfsClient *cfs, uint32_t vmid, const char *start_id, GError 
     g_autoptr(CfsTxn) txn = cfs_txn_new();
     g_autoptr(GError) failed = NULL;
 
+    if (!guest_check_not_frozen(vmid, error)) {
+        return false;
+    }
     /* Without the record another node may start the VM, so no write of this start may be left. */
     if (!nfs_writes_wait(vmid, NFS_WRITES_WAIT_MS, error)) {
         return q_prefix_error(error, "VM %u: ", vmid);

@@ -2,6 +2,7 @@
 #include <string.h>
 #include "guest/core/references.h"
 #include "guest/file.h"
+#include "guest/frozen.h"
 #include "guest/history.h"
 #include "guest/record.h"
 #include "storage/core/storage_cfg.h"
@@ -317,6 +318,9 @@ void_owner(const VolumeRelease *release, const char *volid, GError **error)
     g_autofree char *path = storage_path(release->set, volid, NULL, &owner, &content, NULL);
     g_auto(GuestRecord) record = { 0 };
 
+    if (path != NULL && owner != 0 && !guest_check_not_frozen(owner, error)) {
+        return false; /* S58 */
+    }
     if (path == NULL || owner == 0 || release->cfs == NULL || storage == NULL
         || !storage_is_shared(storage) || g_strcmp0(content, "images") != 0) {
         return true;

@@ -178,6 +178,38 @@ gate_sockets_note(GateSockets *sockets, const GArray *pids, GError **error)
 }
 
 static void
+note_orphan(const struct inet_diag_msg *message, gpointer noted)
+{
+    uint64_t cookie = cookie_of(&message->id);
+    Noted orphan = { message->idiag_family, message->id };
+
+    if (message->idiag_inode == 0 && message->idiag_wqueue > 0) {
+        g_hash_table_replace(noted, g_memdup2(&cookie, sizeof(cookie)),
+                             g_memdup2(&orphan, sizeof(orphan)));
+    }
+}
+
+bool
+gate_sockets_note_orphans(GateSockets *sockets, GError **error)
+{
+    return dump_tcp(note_orphan, sockets->noted, error);
+}
+
+static gboolean
+is_local(gpointer cookie, gpointer value, gpointer data)
+{
+    const Noted *noted = value;
+
+    return memcmp(noted->id.idiag_src, noted->id.idiag_dst, sizeof(noted->id.idiag_src)) == 0;
+}
+
+bool
+gate_sockets_any_local(const GateSockets *sockets)
+{
+    return g_hash_table_find(sockets->noted, is_local, NULL) != NULL;
+}
+
+static void
 destroy_one(const Noted *noted)
 {
     struct {

@@ -14,6 +14,10 @@ typedef struct GateSockets GateSockets;
 GateSockets *gate_sockets_new(void);
 bool gate_sockets_note(GateSockets *sockets, const GArray *pids, GError **error);
 
+/** gate_sockets_note_orphans: adds those that no process holds and that have unsent data. */
+bool gate_sockets_note_orphans(GateSockets *sockets, GError **error);
+bool gate_sockets_any_local(const GateSockets *sockets); /* one is connected to this host */
+
 /** gate_sockets_end: destroys the noted ones. Returns: true if none of them is there any more. */
 bool gate_sockets_end(GateSockets *sockets, GError **error);
 void gate_sockets_free(GateSockets *sockets);

@@ -11,6 +11,7 @@
 #include "guest/disks.h"
 #include "guest/firmware.h"
 #include "guest/folders.h"
+#include "guest/frozen.h"
 #include "guest/gate.h"
 #include "guest/hook.h"
 #include "guest/host.h"
@@ -76,6 +77,9 @@ guest_enter_gate(const GuestCall *call, char **outside, GError **error)
 {
     g_autoptr(GError) no_gate = NULL;
 
+    if (!guest_check_not_frozen(call->vmid, error)) {
+        return false;
+    }
     *outside = gate_here(&no_gate);
     if (*outside != NULL) {
         return gate_enter(call->generation, call->vmid, error);

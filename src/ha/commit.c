@@ -157,6 +157,53 @@ clear_lock(Build *build, const HaChange *change, GError **error)
     return write_unlocked(build, path, change->version, error);
 }
 
+/* S56 */
+static bool
+resume(Build *build, const HaChange *change)
+{
+    uint32_t vmid = ha_sid_vmid(change->sid);
+    g_autofree char *path = ha_guest_path(change->from, vmid);
+
+    cfs_txn_if_version(build->txn, path, change->version);
+    cfs_txn_if_resumable(build->txn, vmid, change->start_id, change->lineage);
+    cfs_txn_guard(build->txn, vmid, to_cfs(change->generation));
+    return true;
+}
+
+static const char *
+migration_id(const Build *build, uint32_t vmid)
+{
+    JsonArray *records = ha_mirror_records(build->mirror);
+
+    for (guint i = 0; records != NULL && i < json_array_get_length(records); i++) {
+        JsonObject *row = json_array_get_object_element(records, i);
+
+        if (q_json_int(row, "vmid", 0) == vmid) {
+            return q_json_string(row, "mig", NULL);
+        }
+    }
+    return NULL;
+}
+
+/* S47 */
+static bool
+abort_migration(Build *build, const HaChange *change, GError **error)
+{
+    uint32_t vmid = ha_sid_vmid(change->sid);
+    g_autofree char *path = ha_guest_path(change->from, vmid);
+    const HaFile *file = file_at(build, path, change->version, error);
+
+    if (file == NULL) {
+        return false;
+    }
+    g_autoptr(GuestConfig) config = guest_config_parse(file->text);
+    cfs_txn_if_run(build->txn, vmid, change->start_id);
+    cfs_txn_if_mig(build->txn, vmid, migration_id(build, vmid));
+    cfs_txn_mig_clear(build->txn, vmid);
+    return g_strcmp0(guest_get(guest_config_main(config), "lock"), "migrate") != 0
+           || write_unlocked(build, path, change->version, error);
+}
+
 /* ------------------------------------------------------------------ files */
 
 static bool
@@ -255,6 +302,10 @@ add_change(Build *build, const HaChange *change, GError **error)
         return record_off(build, change);
     case HA_CHANGE_FENCE_STATUS:
         return write_text(build, change, "ha/fence_status");
+    case HA_CHANGE_RESUME:
+        return resume(build, change);
+    case HA_CHANGE_ABORT:
+        return abort_migration(build, change, error);
     case HA_CHANGE_GUARD:
         cfs_txn_if_run(build->txn, vmid, change->start_id);
         cfs_txn_guard(build->txn, vmid, to_cfs(change->generation));

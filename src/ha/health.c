@@ -2,6 +2,7 @@
 #include <gio/gio.h>
 #include <string.h>
 #include "base/sorted.h"
+#include "guest/frozen.h"
 #include "guest/lifecycle.h"
 #include "guest/qmp.h"
 #include "sys/clock.h"
@@ -414,11 +415,12 @@ ha_health_look(HaHealth *health, const HaWorld *world, HaLocal *local)
     if (health == NULL || world == NULL) {
         return;
     }
+    g_autoptr(HaSuspensionNote) note = guest_frozen_note(); /* those begin anew when resumed */
     g_hash_table_iter_init(&iter, health->patients);
     while (g_hash_table_iter_next(&iter, &sid, &value)) {
         const HaConfig *config = ha_world_config(world, sid);
 
-        if (!g_hash_table_contains(local->running, sid)
+        if (!g_hash_table_contains(local->running, sid) || ha_suspended_find(note->vms, sid) != NULL
             || (world->error == NULL && (config == NULL || config->probe == NULL))) {
             g_hash_table_iter_remove(&iter);
         }
@@ -427,6 +429,7 @@ ha_health_look(HaHealth *health, const HaWorld *world, HaLocal *local)
     while (g_hash_table_iter_next(&iter, &sid, NULL)) {
         const HaConfig *config = ha_world_config(world, sid);
         Patient *patient = config != NULL && config->probe != NULL && !config->unmanaged
+                                   && ha_suspended_find(note->vms, sid) == NULL
                                ? admit(health, config)
                                : NULL;
         if (patient == NULL) {

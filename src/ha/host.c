@@ -382,6 +382,7 @@ ha_host_free(HaHost *host)
     watchdog_client_free(host->watchdog);
     ha_local_end_free(host->end);
     lease_loop_free(host->lease_loop);
+    ha_self_fences_close(host->self_fences);
     ha_lease_thread_free(host->thread);
     ha_jobs_free(host->jobs);
     ha_health_free(host->health);

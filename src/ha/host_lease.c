@@ -1,4 +1,6 @@
 #include <string.h>
+#include <sys/eventfd.h>
+#include "guest/frozen.h"
 #include "guest/gate.h"
 #include "ha/host_priv.h"
 #include "sys/clock.h"
@@ -21,7 +23,7 @@ gate_is_open(HaGeneration generation)
     for (guint i = 0; gates != NULL && i < gates->len; i++) {
         if (cfs_generation_compare(*(const CfsGeneration *)gates->pdata[i], to_cfs(generation))
             == 0) {
-            return true;
+            return !gate_is_frozen(to_cfs(generation), 0);
         }
     }
     return false;
@@ -67,11 +69,14 @@ old_gates_are_gone(HaHost *host)
         ha_host_refuse(host, error->message);
         return false;
     }
+    bool gone = true; /* a gate that holds only suspended VMs counts as gone */
     for (guint i = 0; i < gates->len; i++) {
         const CfsGeneration *gate = gates->pdata[i];
-        ha_local_end_run(host->end, (HaGeneration){ gate->epoch, gate->sequence });
+        HaGeneration generation = { gate->epoch, gate->sequence };
+
+        gone = ha_local_end_run(host->end, generation) == HA_DONE && gone;
     }
-    return gates->len == 0;
+    return gone;
 }
 
 /* ------------------------------------------------------------------ leases */
@@ -278,6 +283,11 @@ ha_host_guard(HaEnv *env, HaGuardVerb verb, HaGeneration generation, HaTime dead
         return arm(host);
     case HA_GUARD_PROMISE:
         return watchdog_client_promise(host->watchdog, generation, deadline);
+    case HA_GUARD_EXTEND:
+        /* A restarted LRM has not fitted its times to the device before it takes a lease. */
+        deadline = ha_time_after(
+            deadline, MAX(ha_host_wanted_timing(host).fires_ms - host->timing.fires_ms, 0));
+        return watchdog_client_promise(host->watchdog, generation, deadline);
     case HA_GUARD_END:
         return ha_local_end_run(host->end, generation);
     case HA_GUARD_CLOSE:
@@ -326,7 +336,41 @@ loop_guard(HaEnv *env, HaGuardVerb verb, HaGeneration generation, HaTime deadlin
 static void
 loop_emit(HaEnv *env, const HaEvent *event)
 {
-    ha_journal_event(host_of(env)->journal, event);
+    HaHost *host = host_of(env);
+    const char *why =
+        ha_event_kind(event) == HA_EVENT_RESET_DUE ? ha_local_end_why(host->end) : NULL;
+    g_autoptr(HaEvent) explained =
+        why != NULL ? ha_event_new(ha_event_kind(event), HA_F_REASON, why, HA_F_END) : NULL;
+
+    ha_self_fence_record(host->self_fences, explained != NULL ? explained : event);
+    ha_journal_event(host->journal, explained != NULL ? explained : event);
+    eventfd_write(host->news_fd, 1);
+}
+
+static void
+loop_drop(HaEnv *env)
+{
+    ha_keeper_drop(host_of(env)->own);
+}
+
+static void
+loop_start_step(HaEnv *env, HaStep *step)
+{
+    ha_local_end_step(host_of(env)->end, step, env->timing->kill_ms);
+}
+
+static bool
+loop_save_note(HaEnv *env, const HaSuspensionNote *note)
+{
+    return guest_frozen_save(note, NULL);
+}
+
+static char *
+loop_load_note(HaEnv *env)
+{
+    g_autoptr(HaSuspensionNote) note = guest_frozen_note();
+
+    return ha_suspension_note_text(note);
 }
 
 static void
@@ -356,7 +400,12 @@ ha_host_start_lease_loop(HaHost *host)
         .lease_release = loop_release,
         .guard = loop_guard,
         .emit = loop_emit,
+        .lease_drop = loop_drop,
+        .start_step = loop_start_step,
+        .save_note = loop_save_note,
+        .load_note = loop_load_note,
     };
+    host->self_fences = ha_self_fences_open(HA_SELF_FENCES_FILE, host->boot);
     host->lease_loop = lease_loop_new(&host->lease_env, loop_lock);
     ha_lease_thread_start(host->thread, loop_step, host->lease_loop);
 }

@@ -9,6 +9,7 @@
 #include "ha/lease_thread.h"
 #include "ha/local_end.h"
 #include "ha/mirror.h"
+#include "ha/self_fences.h"
 #include "ha/watchdog_client.h"
 
 struct HaHost {
@@ -67,6 +68,7 @@ struct HaHost {
     HaEnv lease_env; /* of the lease loop: reaches only what that lock covers */
     WatchdogClient *watchdog;
     HaLocalEnd *end;
+    HaSelfFences *self_fences;
     HaJobs *jobs;
     HaHealth *health;
     GHashTable *guests;  /* vmid -> Guest *: processes watched for their end */

@@ -3,11 +3,11 @@
 #include <string.h>
 #include <sys/pidfd.h>
 #include <unistd.h>
-#include "base/section_config.h"
 #include "cfs/datacenter.h"
 #include "guest/gate.h"
 #include "guest/lifecycle.h"
 #include "guest/nfs_writes.h"
+#include "ha/commit.h"
 #include "ha/host_priv.h"
 #include "ha/world.h"
 #include "sys/clock.h"
@@ -199,36 +199,31 @@ say_warnings(HaHost *host, const GPtrArray *warnings)
     }
 }
 
+/* What the end of a lease needs to know, which it cannot ask cfsd then (S29, S53). */
 static void
-add_shared_path(GPtrArray *paths, const QSection *section)
+plan_local_end(HaHost *host)
 {
-    static const char *const network[] = { "nfs", "cifs", "cephfs", "glusterfs", NULL };
-    const char *type = q_section_type(section);
-    const char *path = q_section_get(section, "path", NULL);
+    const HaFile *storages = ha_mirror_file(host->mirror, "storage.cfg");
+    FreezerPlan *plan = freezer_plan_new(storages != NULL ? storages->text : NULL);
+    GHashTableIter iter;
+    gpointer value;
 
-    if (g_strv_contains(network, type)) {
-        g_ptr_array_add(paths, path != NULL
-                                   ? g_strdup(path)
-                                   : g_strdup_printf("/mnt/pve/%s", q_section_id(section)));
-    } else if (path != NULL && q_section_get_bool(section, "shared", false)) {
-        g_ptr_array_add(paths, g_strdup(path));
+    g_hash_table_iter_init(&iter, host->world->configs);
+    while (g_hash_table_iter_next(&iter, NULL, &value)) {
+        const HaConfig *config = value;
+        const HaRun *run = config->run;
+
+        if (run == NULL || strcmp(run->node, host->node) != 0
+            || strcmp(run->boot, host->boot) != 0) {
+            continue;
+        }
+        g_autofree char *path = ha_guest_path(host->node, ha_sid_vmid(config->sid));
+        const HaFile *file = ha_mirror_file(host->mirror, path);
+        if (file != NULL) {
+            freezer_plan_add(plan, ha_sid_vmid(config->sid), run, file->text);
+        }
     }
-}
-
-/* S30: where a guest's writes could outlive it in this host's page cache. */
-static void
-note_shared_storage(HaHost *host)
-{
-    const HaFile *file = ha_mirror_file(host->mirror, "storage.cfg");
-    g_autoptr(QSectionConfig) config = q_section_config_parse(file != NULL ? file->text : NULL);
-    GPtrArray *sections = q_section_config_sections(config);
-    g_autoptr(GPtrArray) paths = g_ptr_array_new_with_free_func(g_free);
-
-    for (guint i = 0; i < sections->len; i++) {
-        add_shared_path(paths, sections->pdata[i]);
-    }
-    g_ptr_array_add(paths, NULL);
-    ha_local_end_set_shared(host->end, (const char *const *)paths->pdata);
+    ha_local_end_set_plan(host->end, plan);
 }
 
 static HaWorld *
@@ -255,7 +250,7 @@ rebuild(HaHost *host)
     host->world = ha_world_build(host->mirror, host->node, host->boot, warnings);
     say_warnings(host, warnings);
     if (host->role == HA_HOST_LRM) {
-        note_shared_storage(host);
+        plan_local_end(host);
     }
     ha_host_configure(host);
     host->dirty = false;

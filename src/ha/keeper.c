@@ -360,6 +360,16 @@ ha_keeper_forget(HaKeeper *keeper)
     }
 }
 
+void
+ha_keeper_drop(HaKeeper *keeper)
+{
+    stop_timer(keeper);
+    keeper->state = KEEPER_IDLE;
+    keeper->life++;
+    keeper->refused = false;
+    ask_again_in(keeper, ASK_AGAIN_MIN_MS);
+}
+
 static void send_release(HaKeeper *keeper);
 
 static gboolean

@@ -53,3 +53,6 @@ void ha_keeper_adopt(HaKeeper *keeper, HaGeneration generation, HaTime heard);
 bool ha_keeper_idle(const HaKeeper *keeper); /* holds nothing, asks for nothing */
 
 HaTime ha_now(void); /* both clocks that a holder reads */
+
+/** ha_keeper_drop: forgets an expired lease without releasing it (S59). */
+void ha_keeper_drop(HaKeeper *keeper);

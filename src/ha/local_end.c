@@ -1,20 +1,28 @@
 #include "ha/local_end.h"
-#include <dirent.h>
-#include <errno.h>
-#include <fcntl.h>
-#include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
+#include "guest/frozen.h"
 #include "guest/gate.h"
-#include "sys/file.h"
+#include "guest/sockets_priv.h"
+#include "ha/storage_block.h"
 #include "sys/paths.h"
 #include "sys/realtime.h"
 
 enum {
     PROOF_WAIT_MS = 60000, /* far beyond W: by then the device has reset this host */
     THREAD_PRIORITY = 80,
-    FDINFO_MAX_BYTES = 64 * 1024,
+    KILL_WAIT_MS = 3000,
+    KILL_PAUSE_MS = 200,
+    KILLERS_MAX = 16,
+    THAW_POLL_MS = 5,
+    SWEEP_MS = 2000,
 };
+
+/* A step, or else the end of a generation; with neither, the thread returns. */
+typedef struct {
+    HaStep *step;
+    int kill_ms;
+    HaGeneration generation;
+} Order;
 
 typedef struct {
     HaGeneration generation;
@@ -27,88 +35,16 @@ struct HaLocalEnd {
     gpointer data;
     GMainContext *context;
     GThread *thread;
-    GAsyncQueue *orders; /* HaGeneration *; {0,0} ends the thread */
+    GAsyncQueue *orders; /* Order */
+    GThreadPool *killers;
+    Freezer *freezer;
+    StorageBlock *block;
     GMutex lock;
-    char **shared;   /* under lock */
-    GPtrArray *ends; /* Ended, under lock: each generation that was asked for */
+    FreezerPlan *plan; /* under lock */
+    GPtrArray *ends;   /* Ended, under lock: each generation that was asked for */
 };
 
-/* ------------------------------------------------------------------ the page cache */
-
-/* "flags:\t0140002" of /proc/PID/fdinfo/FD is octal. */
-static bool
-writes_through_cache(pid_t pid, const char *fd)
-{
-    g_autofree char *path = g_strdup_printf("/proc/%d/fdinfo/%s", (int)pid, fd);
-    g_autofree char *text = q_file_read(path, FDINFO_MAX_BYTES, NULL, NULL);
-    const char *line = text != NULL ? strstr(text, "flags:") : NULL;
-
-    if (line == NULL) {
-        return false;
-    }
-    unsigned long flags = strtoul(line + strlen("flags:"), NULL, 8);
-    return (flags & O_ACCMODE) != O_RDONLY && (flags & O_DIRECT) == 0;
-}
-
-static bool
-is_below(const char *file, const char *const *paths)
-{
-    for (int i = 0; paths != NULL && paths[i] != NULL; i++) {
-        size_t length = strlen(paths[i]);
-
-        if (strncmp(file, paths[i], length) == 0 && file[length] == '/') {
-            return true;
-        }
-    }
-    return false;
-}
-
-static char *
-cache_user(pid_t pid, const char *const *paths)
-{
-    g_autofree char *folder = g_strdup_printf("/proc/%d/fd", (int)pid);
-    DIR *dir = opendir(folder);
-    char *found = NULL;
-
-    if (dir == NULL && errno != ENOENT && errno != ESRCH) {
-        return g_strdup_printf("the files of process %d cannot be looked at: %s", (int)pid,
-                               g_strerror(errno));
-    }
-
-    for (struct dirent *entry; dir != NULL && found == NULL && (entry = readdir(dir)) != NULL;) {
-        char file[4096];
-        ssize_t length = readlinkat(dirfd(dir), entry->d_name, file, sizeof file - 1);
-
-        if (length <= 0) {
-            continue;
-        }
-        file[length] = '\0';
-        if (is_below(file, paths) && writes_through_cache(pid, entry->d_name)) {
-            found = g_strdup_printf("process %d writes '%s' through this host's page cache; use "
-                                    "cache=none or directsync for disks of HA guests",
-                                    (int)pid, file);
-        }
-    }
-    if (dir != NULL) {
-        closedir(dir);
-    }
-    return found;
-}
-
-char *
-ha_page_cache_user(const GArray *pids, const char *const *paths)
-{
-    for (guint i = 0; i < pids->len; i++) {
-        char *found = cache_user(g_array_index(pids, pid_t, i), paths);
-
-        if (found != NULL) {
-            return found;
-        }
-    }
-    return NULL;
-}
-
-/* ------------------------------------------------------------------ the thread */
+/* ------------------------------------------------------------------ S29 */
 
 static CfsGeneration
 to_cfs(HaGeneration generation)
@@ -116,27 +52,35 @@ to_cfs(HaGeneration generation)
     return (CfsGeneration){ generation.epoch, generation.sequence };
 }
 
-static char *
-find_cache_user(HaGeneration generation, const char *const *paths)
+static FreezerPlan *
+plan_of(HaLocalEnd *end)
 {
-    g_autoptr(GError) error = NULL;
-    g_autoptr(GPtrArray) gates = gate_list(&error);
+    g_autoptr(GMutexLocker) locker = g_mutex_locker_new(&end->lock);
 
-    if (gates == NULL) { /* what could not be looked at is not proven (S30) */
-        return g_strdup_printf("the gates cannot be read: %s", error->message);
+    return freezer_plan_ref(end->plan);
+}
+
+/* Returns: (element-type pid_t): the processes that the end of @generation kills; NULL on errors */
+static GArray *
+find_victims(HaGeneration generation, GError **error)
+{
+    g_autoptr(GPtrArray) gates = gate_list(error);
+    g_autoptr(HaSuspensionNote) note = guest_frozen_note();
+
+    if (gates == NULL) {
+        return NULL;
     }
+    GArray *victims = g_array_new(FALSE, FALSE, sizeof(pid_t));
     for (guint i = 0; i < gates->len; i++) {
         const Gate *gate = gates->pdata[i];
 
-        if (cfs_generation_compare(gate->generation, to_cfs(generation)) == 0) {
+        if (cfs_generation_compare(gate->generation, to_cfs(generation)) == 0
+            && guest_frozen_find(note, gate->vmid) == NULL) {
             g_autoptr(GArray) pids = gate_pids(gate->vmid);
-            char *found = ha_page_cache_user(pids, paths);
-            if (found != NULL) {
-                return found;
-            }
+            g_array_append_vals(victims, pids->data, pids->len);
         }
     }
-    return NULL;
+    return victims;
 }
 
 static gboolean
@@ -171,38 +115,189 @@ marker_path(HaGeneration generation)
     return g_strdup_printf("%s/ending-%s", Q_RUN_DIR, text);
 }
 
-static void
-carry_out(HaLocalEnd *end, HaGeneration generation)
+/* Dirty pages outlive their process, so its cached shared files are held and flushed after the
+ * kill. Returns: (transfer full): why the gate is not proven empty; or NULL */
+static char *
+kill_and_prove(HaLocalEnd *end, HaGeneration generation)
 {
     g_autoptr(GError) error = NULL;
+    g_autoptr(FreezerPlan) plan = plan_of(end);
     g_autofree char *marker = marker_path(generation);
-    int fd = open(marker, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
 
-    if (fd >= 0) {
-        close(fd);
+    gate_set_frozen(to_cfs(generation), 0, true, NULL);
+    g_autoptr(GArray) victims = find_victims(generation, &error);
+    if (victims == NULL || victims->len > 0) {
+        g_file_set_contents_full(marker, "", 0, G_FILE_SET_CONTENTS_NONE, 0600, NULL);
     }
-
-    g_mutex_lock(&end->lock);
-    g_auto(GStrv) shared = g_strdupv(end->shared);
-    g_mutex_unlock(&end->lock);
-
-    /* Looked at before the kill: dead processes have no open files. */
-    g_autofree char *cached = find_cache_user(generation, (const char *const *)shared);
-    bool dead = gate_close(to_cfs(generation), PROOF_WAIT_MS, &error);
-
-    if (dead && cached == NULL) {
-        unlink(marker);
+    if (victims == NULL) { /* what could not be looked at is not proven (S30) */
+        gate_close(to_cfs(generation), PROOF_WAIT_MS, NULL);
+        return g_strdup_printf("the gates cannot be read: %s", error->message);
     }
-    g_mutex_lock(&end->lock);
-    Ended *ended = find_ended(end, generation);
-    ended->proven = dead && cached == NULL;
-    ended->why = g_strdup(!dead ? error->message : cached);
-    g_mutex_unlock(&end->lock);
+    g_autoptr(WritePaths) paths = write_paths_find(plan->storages, victims, false);
+    g_autoptr(FileSync) sync = file_sync_new(paths->cached);
+    if (!gate_close(to_cfs(generation), PROOF_WAIT_MS, &error)) {
+        return g_strdup(error->message);
+    }
+    file_sync_begin(sync);
+    if (file_sync_wait(sync, PROOF_WAIT_MS) != FILE_SYNC_DONE) {
+        return g_strdup_printf("cached writes to '%s' cannot be flushed", paths->cached_path);
+    }
+    unlink(marker);
+    return NULL;
+}
 
+static void
+tell(HaLocalEnd *end)
+{
     g_autoptr(GSource) source = g_idle_source_new();
+
     g_source_set_priority(source, G_PRIORITY_HIGH);
     g_source_set_callback(source, on_ended, end, NULL);
     g_source_attach(source, end->context);
+}
+
+static void
+carry_out(HaLocalEnd *end, HaGeneration generation)
+{
+    char *why = kill_and_prove(end, generation);
+
+    g_mutex_lock(&end->lock);
+    Ended *ended = find_ended(end, generation);
+    ended->proven = why == NULL;
+    ended->why = why;
+    g_mutex_unlock(&end->lock);
+    tell(end);
+}
+
+/* ------------------------------------------------------------------ the steps of a suspension */
+
+typedef struct {
+    HaLocalEnd *end;
+    HaStep *step;
+    char *why;
+    GPtrArray *found;
+} Result;
+
+static void
+result_free(gpointer data)
+{
+    Result *result = data;
+
+    ha_step_unref(result->step);
+    g_clear_pointer(&result->found, g_ptr_array_unref);
+    g_free(result->why);
+    g_free(result);
+}
+
+/* In the lease thread, under its lock. */
+static gboolean
+on_result(gpointer data)
+{
+    Result *result = data;
+
+    if (result->found != NULL) {
+        g_ptr_array_extend_and_steal(result->step->found, g_steal_pointer(&result->found));
+    }
+    result->step->outcome = result->why == NULL ? HA_DONE : HA_REFUSED;
+    result->step->why = g_steal_pointer(&result->why);
+    return on_ended(result->end);
+}
+
+/* @found: (transfer full) (nullable) */
+static void
+finish(HaLocalEnd *end, HaStep *step, const char *why, GPtrArray *found)
+{
+    Result result = { end, ha_step_ref(step), g_strdup(why), found };
+    g_autoptr(GSource) source = g_idle_source_new();
+
+    g_source_set_priority(source, G_PRIORITY_HIGH);
+    g_source_set_callback(source, on_result, g_memdup2(&result, sizeof result), result_free);
+    g_source_attach(source, end->context);
+}
+
+static void
+on_thawed(HaStep *step, const char *why, gpointer end)
+{
+    finish(end, step, why, NULL);
+}
+
+/* S58. Only the proof needs the storage, and it does not hold up the other steps. */
+static void
+run_kill(gpointer data, gpointer end)
+{
+    g_autoptr(HaStep) step = data;
+    uint32_t vmid = ha_sid_vmid(((const HaSuspended *)step->vms->pdata[0])->sid);
+    g_autoptr(GError) error = NULL;
+
+    if (gate_kill_guest(vmid, KILL_WAIT_MS, &error)) {
+        finish(end, step, NULL, NULL);
+        return;
+    }
+    g_usleep(KILL_PAUSE_MS * 1000UL);
+    finish(end, step, error->message, NULL);
+}
+
+static bool
+lift(HaLocalEnd *end, GError **error)
+{
+    g_autoptr(GateSockets) orphans = gate_sockets_new();
+
+    return gate_sockets_note_orphans(orphans, error) && gate_sockets_end(orphans, error)
+           && storage_block_lift(end->block, error);
+}
+
+static void
+run_step(HaLocalEnd *end, HaStep *step, int kill_ms)
+{
+    g_autoptr(FreezerPlan) plan = plan_of(end);
+    g_autoptr(GError) error = NULL;
+    GPtrArray *found = NULL;
+
+    switch (step->kind) {
+    case HA_STEP_FREEZE:
+        found = g_ptr_array_new_with_free_func((GDestroyNotify)ha_frozen_free);
+        freezer_freeze(end->freezer, step, plan, kill_ms, found, &error);
+        break;
+    case HA_STEP_BLOCK:
+        storage_block_install(end->block, &error);
+        break;
+    case HA_STEP_CHECK:
+        storage_block_verify(end->block, &error);
+        break;
+    case HA_STEP_LIFT:
+        lift(end, &error);
+        break;
+    case HA_STEP_MOVE:
+        freezer_move(step, &error);
+        break;
+    case HA_STEP_THAW:
+        freezer_thaw(end->freezer, step, plan);
+        return;
+    case HA_STEP_KILL:
+        g_thread_pool_push(end->killers, ha_step_ref(step), NULL);
+        return;
+    }
+    finish(end, step, error != NULL ? error->message : NULL, found);
+}
+
+/* Removes the gates of ended generations once their last suspended VM has left. */
+static void
+sweep(HaLocalEnd *end)
+{
+    g_autoptr(GPtrArray) gates = gate_generations(NULL);
+
+    for (guint i = 0; gates != NULL && i < gates->len; i++) {
+        const CfsGeneration *gate = gates->pdata[i];
+
+        g_mutex_lock(&end->lock);
+        const Ended *ended = find_ended(end, (HaGeneration){ gate->epoch, gate->sequence });
+        bool is_ended = ended != NULL && ended->proven;
+        g_mutex_unlock(&end->lock);
+        if (is_ended) {
+            gate_sweep(*gate);
+        }
+    }
+    freezer_tidy(end->freezer);
 }
 
 static gpointer
@@ -212,13 +307,29 @@ run_thread(gpointer data)
 
     q_realtime_thread(THREAD_PRIORITY);
     for (;;) {
-        g_autofree HaGeneration *order = g_async_queue_pop(end->orders);
+        bool is_thawing = freezer_poll(end->freezer);
+        g_autofree Order *order =
+            g_async_queue_timeout_pop(end->orders, (is_thawing ? THAW_POLL_MS : SWEEP_MS) * 1000UL);
 
-        if (ha_generation_none(*order)) {
+        if (order == NULL) {
+            if (!is_thawing) {
+                sweep(end);
+            }
+        } else if (order->step != NULL) {
+            run_step(end, order->step, order->kill_ms);
+            ha_step_unref(order->step);
+        } else if (!ha_generation_none(order->generation)) {
+            carry_out(end, order->generation);
+        } else {
             return NULL;
         }
-        carry_out(end, *order);
     }
+}
+
+static void
+push(HaLocalEnd *end, Order order)
+{
+    g_async_queue_push(end->orders, g_memdup2(&order, sizeof order));
 }
 
 /* ------------------------------------------------------------------ what the manager calls */
@@ -243,7 +354,7 @@ ha_local_end_run(HaLocalEnd *end, HaGeneration generation)
             ended->why =
                 g_strdup("a local manager before this one began it, and ended without proof");
         } else {
-            g_async_queue_push(end->orders, g_memdup2(&generation, sizeof generation));
+            push(end, (Order){ .generation = generation });
         }
     }
     g_mutex_unlock(&end->lock);
@@ -278,12 +389,18 @@ ha_local_end_why(const HaLocalEnd *end)
 }
 
 void
-ha_local_end_set_shared(HaLocalEnd *end, const char *const *paths)
+ha_local_end_set_plan(HaLocalEnd *end, FreezerPlan *plan)
 {
-    g_mutex_lock(&end->lock);
-    g_strfreev(end->shared);
-    end->shared = g_strdupv((char **)paths);
-    g_mutex_unlock(&end->lock);
+    g_autoptr(GMutexLocker) locker = g_mutex_locker_new(&end->lock);
+
+    freezer_plan_unref(end->plan);
+    end->plan = plan;
+}
+
+void
+ha_local_end_step(HaLocalEnd *end, HaStep *step, int kill_ms)
+{
+    push(end, (Order){ .step = ha_step_ref(step), .kill_ms = kill_ms });
 }
 
 static void
@@ -305,6 +422,10 @@ ha_local_end_new(HaLocalEndNews news, gpointer data)
     end->context = g_main_context_ref_thread_default();
     end->orders = g_async_queue_new_full(g_free);
     end->ends = g_ptr_array_new_with_free_func(ended_free);
+    end->killers = g_thread_pool_new(run_kill, end, KILLERS_MAX, FALSE, NULL);
+    end->freezer = freezer_new(on_thawed, end);
+    end->block = storage_block_new();
+    end->plan = freezer_plan_new(NULL);
     g_mutex_init(&end->lock);
     end->thread = g_thread_new("local-end", run_thread, end);
     return end;
@@ -313,16 +434,17 @@ ha_local_end_new(HaLocalEndNews news, gpointer data)
 void
 ha_local_end_free(HaLocalEnd *end)
 {
-    static const HaGeneration stop = { 0, 0 };
-
     if (end == NULL) {
         return;
     }
-    g_async_queue_push(end->orders, g_memdup2(&stop, sizeof stop));
+    push(end, (Order){ 0 });
     g_thread_join(end->thread);
+    g_thread_pool_free(end->killers, FALSE, TRUE);
+    freezer_free(end->freezer);
+    storage_block_free(end->block);
     g_async_queue_unref(end->orders);
     g_ptr_array_unref(end->ends);
-    g_strfreev(end->shared);
+    freezer_plan_unref(end->plan);
     g_main_context_unref(end->context);
     g_mutex_clear(&end->lock);
     g_free(end);

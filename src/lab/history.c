@@ -4,7 +4,13 @@
 struct LabHistory {
     GArray *intervals; /* LabInterval, in the order in which they were seen */
     GArray *pairs;     /* Pair: those where the older one ran after the younger one had begun */
+    GArray *freezes;   /* Freeze, in the order in which they began */
 };
+
+typedef struct {
+    guint number;
+    int64_t from_ms, to_ms; /* to_ms -1: it has not thawed */
+} Freeze;
 
 typedef struct {
     guint older, younger, times;
@@ -19,6 +25,7 @@ lab_history_new(void)
 
     history->intervals = g_array_new(FALSE, FALSE, sizeof(LabInterval));
     history->pairs = g_array_new(FALSE, FALSE, sizeof(Pair));
+    history->freezes = g_array_new(FALSE, FALSE, sizeof(Freeze));
     return history;
 }
 
@@ -30,6 +37,7 @@ lab_history_free(LabHistory *history)
     }
     g_array_unref(history->intervals);
     g_array_unref(history->pairs);
+    g_array_unref(history->freezes);
     g_free(history);
 }
 
@@ -100,6 +108,52 @@ lab_history_ran(LabHistory *history, guint number, int64_t from_ms, int64_t to_m
     }
 }
 
+static Freeze *
+open_freeze(const LabHistory *history, guint number)
+{
+    for (guint i = 0; i < history->freezes->len; i++) {
+        Freeze *freeze = &g_array_index(history->freezes, Freeze, i);
+        if (freeze->number == number && freeze->to_ms < 0) {
+            return freeze;
+        }
+    }
+    return NULL;
+}
+
+void
+lab_history_set_frozen(LabHistory *history, guint number, bool frozen, int64_t at_ms)
+{
+    Freeze *freeze = open_freeze(history, number);
+
+    if (frozen && freeze == NULL) {
+        g_array_append_vals(history->freezes, &(Freeze){ number, at_ms, -1 }, 1);
+    } else if (!frozen && freeze != NULL) {
+        freeze->to_ms = at_ms;
+    }
+}
+
+static JsonArray *
+freezes_json(const LabHistory *history, guint number)
+{
+    JsonArray *list = json_array_new();
+
+    for (guint i = 0; i < history->freezes->len; i++) {
+        const Freeze *freeze = &g_array_index(history->freezes, Freeze, i);
+        if (freeze->number != number) {
+            continue;
+        }
+        JsonArray *pair = json_array_new();
+        json_array_add_int_element(pair, freeze->from_ms);
+        if (freeze->to_ms < 0) {
+            json_array_add_null_element(pair);
+        } else {
+            json_array_add_int_element(pair, freeze->to_ms);
+        }
+        json_array_add_array_element(list, pair);
+    }
+    return list;
+}
+
 static void
 add_time(JsonObject *object, const char *name, int64_t time_ms)
 {
@@ -111,8 +165,9 @@ add_time(JsonObject *object, const char *name, int64_t time_ms)
 }
 
 static JsonObject *
-interval_json(const LabInterval *interval)
+interval_json(const LabHistory *history, guint number)
 {
+    const LabInterval *interval = &g_array_index(history->intervals, LabInterval, number);
     JsonObject *object = json_object_new();
     g_autofree char *node = g_strdup_printf("node%d", interval->node);
 
@@ -124,6 +179,7 @@ interval_json(const LabInterval *interval)
     json_object_set_string_member(object, "how", interval->incoming ? "incoming" : "started");
     add_time(object, "cont_ms", interval->cont_ms);
     add_time(object, "ran_ms", interval->ran_ms);
+    json_object_set_array_member(object, "suspended", freezes_json(history, number));
     if (interval->end != NULL) {
         json_object_set_string_member(object, "end", interval->end);
     } else {
@@ -140,7 +196,7 @@ lab_history_json(const LabHistory *history, int vmid)
     for (guint i = 0; i < history->intervals->len; i++) {
         const LabInterval *interval = &g_array_index(history->intervals, LabInterval, i);
         if (vmid == 0 || interval->vmid == vmid) {
-            json_array_add_object_element(array, interval_json(interval));
+            json_array_add_object_element(array, interval_json(history, i));
         }
     }
     return array;
@@ -150,6 +206,16 @@ static bool
 have_common_time(const LabInterval *a, const LabInterval *b)
 {
     return (b->end_ms < 0 || a->start_ms < b->end_ms) && (a->end_ms < 0 || b->start_ms < a->end_ms);
+}
+
+/* The older process was frozen before the younger one began, and was never thawed. Its CPU time
+ * says nothing: SIGKILL wakes its threads. */
+static bool
+stayed_frozen(const LabHistory *history, guint older, const LabInterval *younger)
+{
+    const Freeze *freeze = open_freeze(history, older);
+
+    return freeze != NULL && freeze->from_ms <= younger->start_ms;
 }
 
 JsonArray *
@@ -165,11 +231,12 @@ lab_history_overlaps(const LabHistory *history, int vmid)
             if (first->vmid != second->vmid || (vmid != 0 && first->vmid != vmid)) {
                 continue;
             }
-            if (first->incoming || second->incoming ? ran_at_once(history, a, b)
-                                                    : have_common_time(first, second)) {
+            if (first->incoming || second->incoming
+                    ? ran_at_once(history, a, b)
+                    : have_common_time(first, second) && !stayed_frozen(history, a, second)) {
                 JsonArray *pair = json_array_new();
-                json_array_add_object_element(pair, interval_json(first));
-                json_array_add_object_element(pair, interval_json(second));
+                json_array_add_object_element(pair, interval_json(history, a));
+                json_array_add_object_element(pair, interval_json(history, b));
                 json_array_add_array_element(array, pair);
             }
         }

@@ -37,9 +37,13 @@ guint lab_history_length(const LabHistory *history);
  */
 void lab_history_ran(LabHistory *history, guint number, int64_t from_ms, int64_t to_ms);
 
+/** lab_history_set_frozen: its cgroup, or one above it, was seen @frozen at @at_ms. */
+void lab_history_set_frozen(LabHistory *history, guint number, bool frozen, int64_t at_ms);
+
 /** lab_history_json: (transfer full): @vmid 0: all; the format of `history --json` */
 JsonArray *lab_history_json(const LabHistory *history, int vmid);
 
 /** lab_history_overlaps: (transfer full): pairs [A, B] of intervals of one guest that had any
- * common time, or ran at once where one of them is incoming. @vmid 0: all */
+ * common time, or ran at once where one of them is incoming. One that was frozen before the other
+ * began and stayed so does not count. @vmid 0: all */
 JsonArray *lab_history_overlaps(const LabHistory *history, int vmid);

@@ -166,6 +166,16 @@ lab_status_print(JsonObject *status, bool hardware)
     }
 }
 
+static bool
+is_suspended(JsonObject *interval)
+{
+    JsonArray *freezes = q_json_array(interval, "suspended");
+    guint count = freezes != NULL ? json_array_get_length(freezes) : 0;
+
+    return count > 0
+           && json_array_get_null_element(json_array_get_array_element(freezes, count - 1), 1);
+}
+
 static void
 print_interval(JsonObject *interval)
 {
@@ -179,7 +189,8 @@ print_interval(JsonObject *interval)
     } else {
         printf("%12s", "-");
     }
-    printf("  %-8s  %s\n", q_json_string(interval, "how", ""), q_json_string(interval, "end", "-"));
+    printf("  %-8s  %s\n", q_json_string(interval, "how", ""),
+           q_json_string(interval, "end", is_suspended(interval) ? "suspended" : "-"));
 }
 
 void

@@ -17,6 +17,7 @@
 #include <time.h>
 #include <unistd.h>
 #include "lab/socket.h"
+#include "lab/cgroup.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/process.h"
@@ -68,6 +69,7 @@ struct LabWatch {
     guint scan;
     ino_t host_ns[LAB_NODES_MAX + 1]; /* PID namespaces; 0: off */
     int64_t looked_ms;
+    const char *cgroups; /* where cgroup2 is mounted; interned */
 };
 
 static int64_t
@@ -336,11 +338,40 @@ is_stale(gpointer pid, gpointer scan, gpointer data)
     return GPOINTER_TO_UINT(scan) != watch->scan;
 }
 
+/* A process that is exiting or gone stays as it was seen last. */
+static void
+look_at_cgroup(const Process *process, const char *mount)
+{
+    g_autofree char *file = g_strdup_printf("/proc/%d/cgroup", process->pid);
+    g_autofree char *text = q_file_read(file, CMDLINE_MAX_BYTES, NULL, NULL);
+    const char *line = text != NULL ? strstr(text, "0::/") : NULL;
+    bool frozen = false;
+
+    if (line == NULL || mount == NULL) {
+        return;
+    }
+    g_autofree char *path =
+        g_strdup_printf("%s%.*s", mount, (int)strcspn(line + 3, "\n"), line + 3);
+    while (!frozen && strlen(path) > strlen(mount)) {
+        frozen = lab_cgroup_is_frozen(path);
+        *strrchr(path, '/') = '\0';
+    }
+    /* A move to another cgroup between the two reads would look like a thaw. */
+    g_autofree char *again = frozen ? NULL : q_file_read(file, CMDLINE_MAX_BYTES, NULL, NULL);
+    if (frozen || (g_strcmp0(again, text) == 0 && q_process_alive(process->pid, process->ticks))) {
+        lab_history_set_frozen(process->watch->history, process->number, frozen, q_clock_mono_ms());
+    }
+}
+
 static void
 look_at_vcpus(LabWatch *watch)
 {
     g_autoptr(GList) all = g_hash_table_get_values(watch->processes);
 
+    if (watch->cgroups == NULL) {
+        g_autofree char *mount = lab_cgroup_mount();
+        watch->cgroups = g_intern_string(mount);
+    }
     for (GList *at = all; at != NULL; at = at->next) {
         Process *process = at->data;
         uint64_t before = process->cpu_ns;
@@ -353,6 +384,7 @@ look_at_vcpus(LabWatch *watch)
             }
             continue;
         }
+        look_at_cgroup(process, watch->cgroups);
         process->looked_ms = q_clock_mono_ms();
         process->cpu_ns = vcpu_ns(process->pid, &vcpus);
         if (process->cpu_ns > before + RAN_NS && process->cpu_ns > BEGIN_NS) {

@@ -7,14 +7,6 @@ read -r -a storages <<< "${STORAGES:-nfs3 nfs4 lvm}"
 declare -A vmids=([nfs3]=103 [nfs4]=104 [lvm]=105) disks boots last
 bed_up 3 --storage "$(IFS=,; echo "${storages[*]}")"
 
-# The disks are read on their server. A logical volume is mapped there read-only, past every node's cache.
-server_path() { # STORAGE
-    local volume=vm-${vmids[$1]}-disk-0 table
-    [ "$1" = lvm ] || { echo "/srv/$1/images/${vmids[$1]}/$volume.raw"; return; }
-    table=$(on node3 dmsetup table "shared-${volume//-/--}")
-    on storage losetup --find --show --read-only --direct-io=on --offset $((${table##* } * 512)) /dev/vdb
-}
-
 all_count_on() { # NODE WHEN: every VM has booted once more, there, and writes
     local storage
     for storage in "${storages[@]}"; do
@@ -23,7 +15,7 @@ all_count_on() { # NODE WHEN: every VM has booted once more, there, and writes
         [ "${boots[$storage]:-0}" = 0 ] || last[$storage]=$(counter_read storage "${disks[$storage]}" "${boots[$storage]}")
     done
     for storage in "${storages[@]}"; do
-        disks[$storage]=${disks[$storage]:-$(server_path "$storage")}
+        disks[$storage]=${disks[$storage]:-$(counter_server_path node3 "${vmids[$storage]}" "$storage")}
         boots[$storage]=$((${boots[$storage]:-0} + 1))
         guest_runs_on "${vmids[$storage]}" "$1" && counter_advances storage "${disks[$storage]}" "${boots[$storage]}"
         ok "$storage: $2, the VM runs on $1 and writes" || exit
@@ -63,11 +55,13 @@ no_late_write "after a power cut"
 lab partition node2 node1,node3,storage
 all_count_on node3 "after a partition"
 lab heal
+within 600 eval '[ "$(events node2 watchdog)" -gt 0 ]'
 rejoin node2;                                   ok "node2 is back"
 # A request that node2 still held would be sent before this one.
 for storage in "${storages[@]}"; do within 300 on node2 pvesm list "$storage"; ok "$storage: node2 reaches it again"; done
 no_late_write "after a partition"
-same "$(events node2 watchdog)" 1               "node2 could not prove that its writes had ended, so it was reset"
+soon 300 "*was reset by self-fencing*" "node2 reports the reason" on node2 ha-manager status
+same "$(events node2 watchdog)" 1               "node2 held blocked writes of VMs that it could not resume, so it was reset"
 
 # --- only the cluster network fails ---------------------------------------------------------------
 lab partition node3 node1,node2
@@ -75,4 +69,4 @@ all_count_on node2 "when only the cluster network fails"
 lab heal
 rejoin node3;                                   ok "node3 is back"
 no_late_write "when only the cluster network fails"
-same "$(events node3 watchdog)" 0               "node3 proved that its writes had ended, so it was not reset"
+same "$(events node3 watchdog)" 0               "node3 had drained its VMs, so it was not reset"

@@ -43,6 +43,15 @@ counter_read() {
     on "$1" dd if="$2" iflag=direct bs=4096 skip=$((1 + $3)) count=1 status=none | od -An -tu4 -N4 | tr -d ' '
 }
 
+# counter_server_path NODE VMID STORAGE: where the server reads the disk of a VM that runs on NODE. A logical volume is
+# mapped there read-only, past every node's cache.
+counter_server_path() {
+    local volume=vm-$2-disk-0 table
+    [ "$3" = lvm ] || { echo "/srv/$3/images/$2/$volume.raw"; return; }
+    table=$(on "$1" dmsetup table "shared-${volume//-/--}")
+    on storage losetup --find --show --read-only --direct-io=on --offset $((${table##* } * 512)) /dev/vdb
+}
+
 counter_exceeds() { [ "$(counter_read "$1" "$2" "$3")" -gt "$4" ]; } # HOST PATH BOOT VALUE
 
 # counter_advances HOST PATH BOOT

@@ -31,7 +31,7 @@ where=$(guest_node 100)
 within 60 ha_has_started "$where" 100; ok "its manager knows"
 others=$(all_but "$where")
 lab partition "$where" "$(echo "$others" | paste -sd,)"
-within 8 guest_is_nowhere 100; ok "cut off: the minority ends it ($took_ms ms)"
+within 8 guest_is_suspended 100 "$where"; ok "cut off: the minority suspends it ($took_ms ms)"
 # shellcheck disable=SC2086 # a list of names
 within 60 guest_runs_on 100 $others; ok "cut off: the majority starts it"
 node_is_on "$where"; ok "cut off: the host was not reset"

@@ -273,12 +273,12 @@ guest_create_idle() {
         --net0 virtio,bridge=vmbr0 --startup down=1 "${guest_idle[@]}" "$@"
 }
 
-# guest_processes VMID: "NODE PID" of each that lives. Asked for often: it enters no host, and starts no jq.
+# guest_processes VMID: "NODE PID" of each that lives and is not suspended. Asked for often: it enters no host, and starts no jq.
 guest_processes() {
-    local history node pid end
+    local history node pid end state
     history=$(lab history "$1") || return
-    while read -r _ node pid _ end _; do
-        [ "$end" != - ] || echo "$node $pid"
+    while read -r _ node pid _ end _ state; do
+        [ "$end" != - ] || [ "$state" = suspended ] || echo "$node $pid"
     done <<< "$history"
 }
 guest_node() { guest_processes "$1" | command cut -d ' ' -f 1; }
@@ -290,7 +290,8 @@ guest_runs_on() {
     where=$(guest_node "$vmid")
     [ -n "$where" ] && [[ " $* " == *" $where "* ]]
 }
-guest_is_nowhere() { local all; all=$(guest_processes "$1") && [ -z "$all" ]; }
+guest_is_suspended() { lab history "$1" | grep -q " $2 .* suspended$"; } # VMID NODE
+guest_is_nowhere() { local all; all=$(guest_processes "$1") && [ -z "$all" ] && ! guest_is_suspended "$1" 'node[0-9]*'; }
 
 # guest_ask VMID PORT [LINE [SECONDS]]: one line of the guest's answer, asked from any host that reaches it
 guest_ask() {

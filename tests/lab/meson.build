@@ -12,6 +12,7 @@ shared_lab_tests += 'ha-predictions'
 shared_lab_tests += 'backup'
 shared_lab_tests += 'firewall-packets'
 shared_lab_tests += 'ha-times'
+shared_lab_tests += 'ha-suspend'
 shared_lab_tests += 'api-compat'
 shared_lab_tests += 'firewall-api'
 # … and those that look at how long things take, one after the other: last, as all others must end before each.
@@ -44,6 +45,10 @@ test('soak-notify-conditions', find_program('notify-conditions.sh'), args: [meso
   suite: 'soak', is_parallel: false, timeout: 1800)
 test('soak-ha-times', find_program('ha-times.sh'), args: [meson.project_build_root(), 'long'],
   suite: 'soak', is_parallel: false, timeout: 900)
+foreach part : ['lengths', 'storage', 'daemons', 'heals', 'many']
+  test('soak-ha-suspend-' + part, find_program('ha-suspend.sh'), args: [meson.project_build_root(), part],
+    suite: 'soak', is_parallel: false, timeout: 1800)
+endforeach
 test('soak-ha-stall-bound', find_program('ha-stall.sh'), args: [meson.project_build_root(), 'bound'],
   suite: 'soak', is_parallel: false, timeout: 900)
 # 50 starts and 50 migrations, each with 1,000 idle connections.

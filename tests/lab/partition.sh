@@ -1,6 +1,6 @@
 #!/bin/bash
 # A node cut off from the others: it reads on, refuses every write as soon as it knows, shows so in the
-# modes, and has ended its HA guests before the others start them; afterwards all hold the same. Then
+# modes, and has suspended its HA VMs before the others start them; afterwards all hold the same. Then
 # cuts that are no clean halves: one-way loss, and two nodes that only a third one sees.
 . "$(dirname "$0")/lib.sh"
 lab_up 3
@@ -72,9 +72,9 @@ within 30 writes node1; ok "the others write on"
 within 60 guest_runs_on 100 node1 node2; ok "the guest runs on a node that has quorum ($took_ms ms)"
 guest_runs_on 101 node3; ok "one that was taken out of HA runs on where it is"
 kill $writer; wait $writer
-ended=$(lab history --json 100 | jq -r '.[] | select(.node == "node3") | .end_ms')
+ended=$(lab history --json 100 | jq -r '.[] | select(.node == "node3") | .suspended[0][0]')
 began=$(lab history --json 100 | jq -r '.[] | select(.node != "node3") | .start_ms')
-[ "$ended" -lt "$began" ]; ok "it had ended on node3 $((began - ended)) ms before"
+[ "$ended" -lt "$began" ]; ok "it was suspended on node3 $((began - ended)) ms before"
 is "$(lab history --overlaps 100)" "" "it never ran twice"
 known=$(awk '$3 == "known" { print $1 }' "$journal")
 sed -i '$d' "$journal"

@@ -19,11 +19,13 @@ ok "a storage that both have"
 guest_create node1 100
 is "$(on node1 ha-manager add vm:100 2>&1)" "*two nodes need a witness*" "who puts a guest under HA is warned"
 within 60 guest_runs_on 100 node1;    ok "it runs on node1"
+pid=$(guest_pid 100)
 lab power off node2
-within 15 guest_is_nowhere 100;       ok "node2 is lost: the guest on node1 is ended, too ($took_ms ms)"
+within 15 guest_is_suspended 100 node1; ok "node2 is lost: the VM on node1 is suspended ($took_ms ms)"
 is "$(on node1 pvecm expected 1 2>&1)" "*missing node2*pvecm recover --lost*" "'expected 1' changes nothing, and says what does"
 lab power on node2
 within 90 guest_runs_on 100 node1;    ok "node2 is back, and so is the guest ($took_ms ms)"
+same "$(guest_pid 100)" "$pid"        "as the same process"
 
 # --- with one ----------------------------------------------------------------------------------
 STATE=/var/lib/quorate/witness

@@ -28,5 +28,8 @@ JsonObject *ha_section_json(const QSection *section, const char *const *numbers,
 bool ha_delete_keys(ApiCall *call, QSection *section, char **keys, const char *const *known,
                     GError **error);
 
+/** ha_suspension_rows: adds the suspended VMs and recent self-fences of this node, @node. */
+void ha_suspension_rows(const char *node, JsonArray *rows);
+
 /** ha_times_rows: adds the times of each node, advice and warnings to the rows of the status. */
 void ha_times_rows(CfsClient *cfs, JsonArray *rows);

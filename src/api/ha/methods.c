@@ -30,6 +30,7 @@ const ApiMethod *const api_ha_methods[] = {
     &api_ha_disarm,
     &api_ha_fence_test,
     &api_ha_times,
+    &api_ha_self_fencing,
     &api_ha_watchdog_test,
     &api_nodes_watchdog_test,
     NULL,

@@ -1,6 +1,7 @@
 #include <string.h>
 #include "api/ha/ha_priv.h"
 #include "api/qemu/qemu_priv.h"
+#include "guest/frozen.h"
 #include "guest/record.h"
 #include "sys/clock.h"
 
@@ -211,10 +212,21 @@ static const ApiParam stop_params[] = {
     { 0 },
 };
 
+/* Without quorum HA takes no request, but a suspended VM can be killed (S58). */
+static bool
+stops_frozen(ApiCall *call, uint32_t vmid)
+{
+    CfsClient *cfs = api_cfs(call, NULL);
+    g_autofree char *why = NULL;
+
+    return guest_is_frozen(vmid) && cfs != NULL && !cfs_quorate(cfs, &why);
+}
+
 static bool
 stop_prepare(ApiCall *call, const void *data, GError **error)
 {
-    return prepare_ha(call, data, "hastop", error);
+    return stops_frozen(call, ((const PowerArgs *)data)->vmid)
+           || prepare_ha(call, data, "hastop", error);
 }
 
 static JsonNode *
@@ -224,7 +236,7 @@ stop_run(ApiCall *call, const void *data, GError **error)
     GuestCall guest;
     bool done;
 
-    if (request_ha(call, args->vmid, 0, &done, error)) {
+    if (!stops_frozen(call, args->vmid) && request_ha(call, args->vmid, 0, &done, error)) {
         return result(done);
     }
     return result(prepare_guest(call, args, &guest, error) && guest_stop(&guest, error));

@@ -5,6 +5,7 @@
 #include "api/qemu/qemu_priv.h"
 #include "guest/core/drive.h"
 #include "guest/core/pending.h"
+#include "guest/frozen.h"
 #include "guest/gate.h"
 #include "guest/qmp.h"
 #include "stats/figures.h"
@@ -186,6 +187,13 @@ add_qmp_status(JsonObject *object, Qmp *qmp)
         answer != NULL && JSON_NODE_HOLDS_OBJECT(answer) ? json_node_get_object(answer) : object;
 
     json_object_set_string_member(object, "qmpstatus", q_json_string(told, "status", "unknown"));
+    g_autofree char *suspension = qmp == NULL && json_object_has_member(object, "pid")
+                                      ? guest_frozen_text((uint32_t)q_json_int(object, "vmid", 0))
+                                      : NULL;
+    if (suspension != NULL) {
+        json_object_set_string_member(object, "qmpstatus", "ha-suspended");
+        json_object_set_string_member(object, "suspension", suspension);
+    }
 }
 
 /* Returns: (transfer full): the counters of each drive */
@@ -251,6 +259,7 @@ static const ApiParam list_params[] = {
     { "pid", API_INTEGER, .optional = true, .doc = "Process id." }, \
     { "uptime", API_INTEGER, .optional = true, .renderer = "duration", .doc = "Seconds that it runs." }, \
     { "qmpstatus", API_STRING, .optional = true, .doc = "State as QEMU tells it." }, \
+    { "suspension", API_STRING, .optional = true, .doc = "With qmpstatus ha-suspended: since when, and what happens next." }, \
     { "serial", API_BOOLEAN, .optional = true, .doc = "Has a serial port." }, \
     { "template", API_BOOLEAN, .optional = true, .doc = "Is a template." }, \
     { "tags", API_STRING, .optional = true, .doc = "Tags." }, \
@@ -567,6 +576,10 @@ qm_status_run(ApiCall *call, const void *data, GError **error)
     JsonObject *answer = json_object_new();
     json_object_set_string_member(answer, "status",
                                   q_json_string(json_node_get_object(all), "qmpstatus", "unknown"));
+    const char *suspension = q_json_string(json_node_get_object(all), "suspension", NULL);
+    if (suspension != NULL) {
+        json_object_set_string_member(answer, "suspension", suspension);
+    }
     return q_json_node_object(answer);
 }
 

@@ -272,6 +272,9 @@ add_control(QemuBuild *build)
     qemu_add(build, "-chardev", "socket,id=qmp-events,path=%s/%u.qmp-events,server=on,wait=off",
              dir, vmid);
     qemu_add(build, "-mon", "chardev=qmp-events,mode=control");
+    qemu_add(build, "-chardev", "socket,id=qmp-fence,path=%s/%u.qmp-fence,server=on,wait=off", dir,
+             vmid);
+    qemu_add(build, "-mon", "chardev=qmp-fence,mode=control");
     qemu_add(build, "-pidfile", "%s/%u.pid", dir, vmid);
 }
 

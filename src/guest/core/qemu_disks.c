@@ -323,7 +323,7 @@ append_text(GString *out, const GuestDrive *drive, const char *option, const cha
 
 static void
 append_disk_options(const QemuBuild *build, GString *out, const GuestDrive *drive,
-                    const CacheMode *mode)
+                    const CacheMode *mode, bool may_be_suspended)
 {
     bool is_scsi = strcmp(drive->bus, "scsi") == 0;
     bool is_virtio = strcmp(drive->bus, "virtio") == 0;
@@ -350,7 +350,10 @@ append_disk_options(const QemuBuild *build, GString *out, const GuestDrive *driv
     }
     /* A full or lost storage pauses the guest; an error would make it give up its file system. */
     g_string_append_printf(out, ",werror=%s", q_property_get(drive->options, "werror", "stop"));
-    g_string_append_printf(out, ",rerror=%s", q_property_get(drive->options, "rerror", "report"));
+    /* A read that timed out during an outage is repeated when the VM resumes (S55). */
+    g_string_append_printf(
+        out, ",rerror=%s",
+        q_property_get(drive->options, "rerror", may_be_suspended ? "stop" : "report"));
 }
 
 static bool
@@ -398,7 +401,8 @@ add_drive(QemuBuild *build, const GuestDrive *drive, GError **error)
         g_string_append_printf(device, ",iothread=%s", place.iothread);
     }
     if (!drive->cdrom) {
-        append_disk_options(build, device, drive, &mode);
+        append_disk_options(build, device, drive, &mode,
+                            build->host->guarded && volume != NULL && volume->shared);
     }
     qemu_add(build, "-device", "%s%s", device->str, boot);
     return true;

@@ -68,6 +68,7 @@ crm_memory_text(const Crm *crm)
     put_set(out, "unplaced", crm->unplaced);
     ha_put_string(out, "brake", crm->brake);
     crm_silent_put(crm, out);
+    crm_returned_put(crm, out);
     crm_power_put(crm, out);
     ha_put_int(out, "commit_id", (int64_t)crm->commit_id, 0);
     return g_string_free(g_string_append_c(out, '}'), FALSE);
@@ -142,6 +143,7 @@ crm_memory_restore(JsonObject *memory, HaEnv *env, const HaWorld *world)
     crm->commit_id = (uint64_t)q_json_int(memory, "commit_id", 0);
     restore_tables(crm, memory);
     crm_silent_restore(crm, q_json_object(memory, "silent"));
+    crm_returned_restore(crm, q_json_object(memory, "returned"));
     crm_power_restore(crm, q_json_object(memory, "power"));
     if (crm->state == CRM_MASTER)
         crm->status = ha_status_copy(world->status);

@@ -42,6 +42,7 @@ struct Crm {
     uint64_t uids;
     GHashTable *unplaced; /* sids already reported to have no node: a set */
     GHashTable *silent;   /* node -> whose local manager does not answer (silent.c), or NULL */
+    GHashTable *returned; /* node -> its grace for resuming VMs (returned.c), or NULL */
     char *brake; /* nodes that a round before wanted to fence at once (S37), joined; or NULL */
 
     /* a commit under way */
@@ -124,6 +125,12 @@ const char *round_refusal(const HaRound *round, const char *node);
 bool round_is_there(HaRound *round, const HaService *service); /* it runs where it is to */
 /** round_is_left_frozen: its node has booted since it was frozen, so nothing of it runs any more */
 bool round_is_left_frozen(HaRound *round, const HaService *service);
+
+/* returned.c */
+void round_note_returned(HaRound *round);
+/** round_awaits_resume: @run (nullable) may be suspended, and its node has just returned (S59) */
+bool round_awaits_resume(HaRound *round, const HaRun *run);
+bool round_node_resumes(HaRound *round, const char *node); /* the same for any run on @node */
 
 /* power.c */
 void crm_power_free(gpointer run);

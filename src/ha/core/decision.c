@@ -22,6 +22,8 @@ static const char *const change_names[] = {
     [HA_CHANGE_RUN_CLEAR] = "run-clear",
     [HA_CHANGE_OFF] = "off",
     [HA_CHANGE_FENCE_STATUS] = "fence-status",
+    [HA_CHANGE_RESUME] = "resume",
+    [HA_CHANGE_ABORT] = "abort",
 };
 
 static void

@@ -256,7 +256,9 @@ typedef struct {
 typedef enum {
     HA_GUARD_ARM,     /* open the device, set the timeout, read it back (S26) */
     HA_GUARD_PROMISE, /* @deadline: D = s + W for @generation (S27) */
-    HA_GUARD_END, /* close the gate of @generation, kill what is in it, prove it dead (S29, S30) */
+    HA_GUARD_EXTEND,  /* the same for an expired generation, while a storage block stands (S55) */
+    HA_GUARD_END,     /* close the gate of @generation; kill what the saved note does not list as
+                         suspended, and prove it dead (S29, S30) */
     HA_GUARD_CLOSE, /* close the device in order: all of @generation is dead, or nothing is guarded
                      */
 } HaGuardVerb;
@@ -276,6 +278,9 @@ typedef enum {
     HA_CHANGE_RUN_CLEAR,   /* sid: remove the run record with that start id: proven dead here */
     HA_CHANGE_OFF,         /* node, boot text, generation: its fence run is in state count; below */
     HA_CHANGE_FENCE_STATUS, /* ha/fence_status := text, if at version */
+    HA_CHANGE_RESUME, /* sid: guard := generation, if start id, lineage, on node from at version,
+                         not void and not migrating (S56) */
+    HA_CHANGE_ABORT,  /* sid: abort the migration of the run with that start id (S47) */
 } HaChangeKind;
 
 /*
@@ -301,6 +306,7 @@ typedef struct {
     bool fenced;
     HaGeneration generation;
     HaGeneration fenced_at; /* OFF: of the lease */
+    uint64_t lineage;
 } HaChange;
 
 typedef struct {
@@ -345,6 +351,9 @@ typedef struct {
     GPtrArray *tries; /* GPtrArray of HaFenceOutlet: all of one at once; read by the first call */
     int64_t left_ms;  /* of HA_OFF_RUN_MS; read by the first call */
 } HaPowerRun;
+
+typedef struct HaStep HaStep;                     /* suspension.h */
+typedef struct HaSuspensionNote HaSuspensionNote; /* suspended.h */
 
 typedef struct HaEnv HaEnv;
 struct HaEnv {
@@ -391,4 +400,11 @@ struct HaEnv {
     HaOutcome (*power)(HaEnv *env, const HaPowerRun *run, GError **error);
 
     void (*emit)(HaEnv *env, const HaEvent *event);
+
+    /* For the lease loop's suspension (suspension.h); all NULL: VMs are killed instead. */
+    void (*lease_drop)(HaEnv *env); /* forgets an expired lease without releasing it (S59) */
+    void (*start_step)(HaEnv *env, HaStep *step);
+    bool (*save_note)(HaEnv *env,
+                      const HaSuspensionNote *note); /* outlives the process, not the boot */
+    char *(*load_note)(HaEnv *env); /* (transfer full): its text; NULL: there is none */
 };

@@ -113,7 +113,7 @@ static const struct { const char *name; HaLevel level; const char *text; } kinds
     [HA_EVENT_SERVICE_NOT_HERE] = { "service-not-here", HA_ERR, "service {sid}: the configuration says it is not on this node" },
     [HA_EVENT_SERVICE_IN_ERROR] = { "service-in-error", HA_ERR, "service {sid} is in state error: disable it, then start it again" },
     [HA_EVENT_REPORT] = { "report", HA_INFO, "[{sid}: ]{text}" },
-    [HA_EVENT_LOCAL_END] = { "local-end", HA_ERR, "lease {generation} ran out: ending the guests that it guards" },
+    [HA_EVENT_LOCAL_END] = { "local-end", HA_ERR, "lease {generation} ran out: ending the guests that it guards[ ({reason})]" },
     [HA_EVENT_LOCAL_END_PROVEN] = { "local-end-proven", HA_NOTICE, "lease {generation}: its guests are dead, the watchdog is closed" },
     [HA_EVENT_LEASE_ADOPTED] = { "lease-adopted", HA_NOTICE, "going on with lease {generation} of the local manager before" },
     [HA_EVENT_LEASE_GIVEN] = { "lease-given", HA_INFO, "node {node} may take its lease again" },
@@ -139,6 +139,13 @@ static const struct { const char *name; HaLevel level; const char *text; } kinds
     [HA_EVENT_NODE_QUIET] = { "node-quiet", HA_NOTICE, "node {node} is quiet, and may get services again" },
     [HA_EVENT_CANNOT_LEAVE] = { "cannot-leave", HA_WARN, "service {sid}: stays on {node}, though that is in maintenance, as no other node may take it now: {reason}" },
     [HA_EVENT_MOVE_AGAIN] = { "move-again", HA_WARN, "service {sid}: did not get to {to} (try {tries})[: {reason}]; tried again in {seconds} s" },
+    [HA_EVENT_SUSPENDING] = { "suspending", HA_ERR, "HA lease {generation} has expired: suspending the HA VMs of this node" },
+    [HA_EVENT_SUSPENSION_DONE] = { "suspension-done", HA_NOTICE, "HA lease {generation}: {services} VMs are suspended, and no other is left[, after {text}]" },
+    [HA_EVENT_SERVICE_SUSPENDED] = { "service-suspended", HA_WARN, "service {sid}: suspended[; {reason}]" },
+    [HA_EVENT_SERVICE_RESUMED] = { "service-resumed", HA_NOTICE, "service {sid}: resumed" },
+    [HA_EVENT_SERVICE_KILLED] = { "service-killed", HA_ERR, "[service {sid}: ]killed by self-fencing: {reason}" },
+    [HA_EVENT_RESET_DUE] = { "reset-due", HA_ERR, "the HA VMs of an expired lease are not yet suspended or proven dead[ ({reason})]: the watchdog will reset this node" },
+    [HA_EVENT_SELF_RESET] = { "self-reset", HA_ERR, "the watchdog will reset this node: {reason}" },
 };
 /* clang-format on */
 

@@ -114,6 +114,13 @@ typedef enum {
     HA_EVENT_NODE_QUIET,         /* it does not any more */
     HA_EVENT_CANNOT_LEAVE,       /* its node is in maintenance, and no other may take it */
     HA_EVENT_MOVE_AGAIN,         /* a move that HA decided on by itself failed: tried again */
+    HA_EVENT_SUSPENDING,         /* the lease expired: this node suspends its guarded VMs */
+    HA_EVENT_SUSPENSION_DONE,    /* each is suspended or proven dead */
+    HA_EVENT_SERVICE_SUSPENDED,
+    HA_EVENT_SERVICE_RESUMED,
+    HA_EVENT_SERVICE_KILLED, /* it cannot be suspended, or cannot be resumed */
+    HA_EVENT_RESET_DUE,      /* the watchdog resets this host unless a proof comes in time */
+    HA_EVENT_SELF_RESET,     /* the watchdog is left to reset this host */
     HA_EVENT_KINDS
 } HaEventKind;
 

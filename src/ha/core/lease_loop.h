@@ -1,5 +1,5 @@
 #pragma once
-#include "ha/core/env.h"
+#include "ha/core/suspended.h"
 
 /*
  * The time-critical part of the LRM: it renews this node's lease, promises watchdogd a deadline for
@@ -11,8 +11,8 @@
  * If it does not check in for LEASE_STALL_MS, the lease is given up by a local end: the node's VMs
  * would otherwise stay with an LRM that neither starts, stops nor migrates them.
  *
- * Another reaction to an expired lease is another phase between LEASE_HELD and LEASE_NONE; its slow
- * steps belong behind HaEnv.guard, which never waits.
+ * When the lease expires, the VMs are suspended instead of killed (suspension.h) if the main loop
+ * has allowed that. They stay with this loop until they are resumed or proven dead.
  */
 typedef struct LeaseLoop LeaseLoop;
 
@@ -22,7 +22,7 @@ typedef enum {
     LEASE_NONE,
     LEASE_HELD,    /* renewed and promised */
     LEASE_CLOSING, /* being released in order: still renewed, but no VM may use it */
-    LEASE_ENDING,  /* expired or lost: the local end is under way */
+    LEASE_ENDING,  /* expired or lost: its VMs are being suspended or killed */
 } LeasePhase;
 
 typedef struct {
@@ -31,6 +31,12 @@ typedef struct {
     HaTime heard;        /* s */
     HaTime deadline;     /* D, as promised last */
     uint64_t local_ends; /* begun so far: one may begin and finish between two check-ins */
+
+    guint suspended;          /* VMs, including those that are being resumed or killed */
+    bool doomed;              /* the watchdog is left to reset this host */
+    HaGeneration ended;       /* this and earlier generations must not be continued */
+    HaGeneration block_owner; /* expired, but has the deadline of the storage block; or {0, 0} */
+    HaTime block_deadline;    /* the first that this process promised for it */
 } LeaseState;
 
 /** LeaseLockFunc: takes (@lock true) or releases the lock that every call below runs under. */
@@ -38,7 +44,7 @@ typedef void (*LeaseLockFunc)(HaEnv *env, bool lock);
 
 /**
  * lease_loop_new:
- * @env: borrowed; only node, timing, now, lease_hold, lease_release, guard and emit are used, with
+ * @env: borrowed; read, commit, submit and power are not used; the others are, with
  *   the lock held and from either thread
  * @lock: (nullable): NULL if one thread makes all calls
  */
@@ -60,3 +66,15 @@ LeaseState lease_loop_end(LeaseLoop *loop, HaGeneration generation);
 LeaseState lease_loop_close(LeaseLoop *loop);
 /** lease_loop_abandon: stops renewing a held lease and leaves the watchdog to reset the host. */
 LeaseState lease_loop_abandon(LeaseLoop *loop);
+/** lease_loop_give_back: in LEASE_NONE: for a lease that expired before the loop got it. */
+void lease_loop_give_back(LeaseLoop *loop, HaGeneration generation);
+
+/** lease_loop_set_policy: until its first call, an expired lease kills the VMs.
+ *  @outdated: (nullable): a node that does not know S57, so that VMs are killed as well */
+void lease_loop_set_policy(LeaseLoop *loop, const char *outdated, uint64_t lineage);
+GPtrArray *lease_loop_suspended(LeaseLoop *loop); /* (transfer full) (element-type HaSuspended) */
+/* These two take effect with the next check-in. */
+/** lease_loop_resume: the RESUME of a suspended VM is committed under @generation. */
+void lease_loop_resume(LeaseLoop *loop, const char *sid, HaGeneration generation);
+/** lease_loop_discard: a suspended VM cannot be resumed. */
+void lease_loop_discard(LeaseLoop *loop, const char *sid, const char *why);

@@ -53,6 +53,8 @@ lrm_free(Lrm *lrm)
     g_hash_table_unref(lrm->up_since);
     g_hash_table_unref(lrm->gate_jobs);
     ha_lrm_status_free(lrm->status);
+    g_clear_pointer(&lrm->suspended, g_ptr_array_unref);
+    g_free(lrm->outdated);
     g_free(lrm->lease_name);
     g_free(lrm);
 }
@@ -438,7 +440,8 @@ static void
 note_quiet(Lrm *lrm, const HaWorld *world)
 {
     bool quiet = lrm->workers->len == 0 && !lrm->dirty && lrm->status_commit == 0
-                 && lrm->records_commit == 0 && g_hash_table_size(lrm->gate_jobs) == 0;
+                 && lrm->records_commit == 0 && g_hash_table_size(lrm->gate_jobs) == 0
+                 && lrm->suspended == NULL;
     lrm->quiet_version = quiet ? world->version : 0;
 }
 
@@ -528,7 +531,8 @@ work(Lrm *lrm, HaEnv *env, const HaWorld *world)
     switch (lrm->state) {
     case LRM_WAIT_FOR_AGENT_LOCK:
         close_unused(lrm, env, world->local);
-        if (lrm->shutdown_requested && !lrm->has_lease && lrm_may_leave(lrm, env, world))
+        if (lrm->shutdown_requested && !lrm->has_lease && lrm->lease.suspended == 0
+            && lrm_may_leave(lrm, env, world))
             lrm->left = true;
         else
             write_status(lrm, env, world);
@@ -573,6 +577,15 @@ lrm_step(Lrm *lrm, HaEnv *env)
         lrm_set_state(lrm, env, LRM_LOST_AGENT_LOCK);
     lrm->lost = false;
     lrm_note_ready(lrm, world);
+    if (lrm_resume(lrm, env, world)) {
+        refresh_view(lrm, env, world);
+        write_status(lrm, env, world);
+        return;
+    }
+    if (lrm_leaves_suspended(lrm)) {
+        lrm->left = true;
+        return;
+    }
     if (only_renews(lrm, world))
         return;
     refresh_view(lrm, env, world);
@@ -588,7 +601,9 @@ lrm_step(Lrm *lrm, HaEnv *env)
 void
 lrm_committed(Lrm *lrm, HaEnv *env, uint64_t id, const GError *error)
 {
-    if (id == lrm->records_commit) {
+    if (id == lrm->resume_commit) {
+        lrm->resume_commit = 0;
+    } else if (id == lrm->records_commit) {
         /* Whatever came of it: the snapshot tells, and what is missing is asked for again. */
         lrm->records_commit = 0;
     } else if (id == lrm->status_commit) {

@@ -318,7 +318,8 @@ execute(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker)
 {
     const HaConfig *config = ha_world_config(world, worker->sid);
 
-    if (g_hash_table_contains(world->local->busy, worker->sid))
+    if (g_hash_table_contains(world->local->busy, worker->sid)
+        || lrm_is_suspended(lrm, worker->sid))
         return NOT_YET;
     if (config == NULL || config->node == NULL)
         return HA_RC_UNKNOWN_SERVICE;

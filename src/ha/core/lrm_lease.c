@@ -12,6 +12,7 @@ forget_work(Lrm *lrm)
 {
     g_ptr_array_set_size(lrm->workers, 0);
     g_hash_table_remove_all(lrm->gate_jobs);
+    lrm->resume_commit = 0;
     g_autofree const HaResult **results = q_sorted_values(lrm->status->results);
     for (guint i = 0; results[i] != NULL; i++)
         g_hash_table_add(lrm->known_down, g_strdup(results[i]->sid));
@@ -31,7 +32,7 @@ lrm_follow_lease(Lrm *lrm, LeaseState state)
     lrm->lease = state;
     lrm->closing = state.phase == LEASE_CLOSING;
     lrm->has_lease = state.phase == LEASE_HELD || lrm->closing;
-    lrm->ending = state.phase == LEASE_ENDING;
+    lrm->ending = state.phase == LEASE_ENDING || state.doomed;
 }
 
 /* ------------------------------------------------------------------ taking */
@@ -74,7 +75,10 @@ settle_old_owner(Lrm *lrm, HaEnv *env, const HaLocal *local, HaTime now)
     HaOutcome outcome = HA_REFUSED;
     HaLease lease;
 
-    if (ha_elapsed_ms(heard, now) < env->timing->local_end_ms) {
+    /* The deadline of a storage block says nothing about a renewal. */
+    bool is_over = ha_generation_compare(local->owner, lrm->lease.ended) <= 0;
+
+    if (!is_over && ha_elapsed_ms(heard, now) < env->timing->local_end_ms) {
         lrm->wake_ms = MIN(lrm->wake_ms, heard.boot_ms + env->timing->local_end_ms);
         outcome = ask(lrm, env, now, &lease);
     }
@@ -88,11 +92,21 @@ void
 lrm_keep(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
     /* Else the deadline in @world may be our own, read before the lease loop closed it. */
-    bool had_none = lrm->lease.phase == LEASE_NONE;
+    bool had_none = lrm->lease.phase == LEASE_NONE
+                    && ha_generation_compare(world->local->owner, lrm->lease.block_owner) != 0;
 
     lrm_follow_lease(lrm, lease_loop_check_in(lrm->loop));
-    if (had_none && !ha_generation_none(world->local->owner))
+    if (had_none && !lrm->ending && !ha_generation_none(world->local->owner))
         settle_old_owner(lrm, env, world->local, env->now(env));
+}
+
+/* The earliest deadline is one that this process promised for the storage block. So no earlier
+ * process has left one. */
+static bool
+is_block_deadline(const Lrm *lrm, const HaLocal *local)
+{
+    return ha_generation_compare(local->owner, lrm->lease.block_owner) == 0
+           && local->deadline.boot_ms >= lrm->lease.block_deadline.boot_ms;
 }
 
 /* S26: device armed, then the lease, then its first heard renewal, kept as a deadline. */
@@ -110,14 +124,14 @@ lrm_hold(Lrm *lrm, HaEnv *env, const HaWorld *world)
             lrm->kept || ha_generation_compare(world->local->owner, lrm->lease.generation) == 0;
         return lrm->kept;
     }
-    if (!ha_generation_none(world->local->owner))
+    if (!ha_generation_none(world->local->owner) && !is_block_deadline(lrm, world->local))
         return false; /* settle_old_owner() is at it */
     lrm->released = false;
     if (env->guard(env, HA_GUARD_ARM, (HaGeneration){ 0, 0 }, (HaTime){ 0, 0 }) != HA_DONE
         || ask(lrm, env, now, &lease) != HA_DONE)
         return false;
     if (ha_elapsed_ms(lease.heard, now) >= env->timing->local_end_ms) {
-        env->lease_release(env, lrm->lease_name, lease.generation);
+        lease_loop_give_back(lrm->loop, lease.generation);
         lrm->has_asked = false;
         return false;
     }
@@ -239,7 +253,7 @@ let_go(Lrm *lrm, HaEnv *env, const HaWorld *world, HaCommit *commit)
         const HaConfig *config = ha_world_config(world, sid);
         if (config == NULL || !(config->unmanaged || config->state == HA_REQUEST_IGNORED)
             || ha_status_service(lrm->view, sid) != NULL || !is_own_record(env, world, config)
-            || g_hash_table_contains(world->local->busy, sid)
+            || g_hash_table_contains(world->local->busy, sid) || lrm_is_suspended(lrm, sid)
             || !is_in_gate(world->local, sid, lrm->lease.generation))
             continue;
         if (ha_generation_none(config->run->guard))
@@ -265,7 +279,8 @@ lrm_keep_records(Lrm *lrm, HaEnv *env, const HaWorld *world)
     for (guint i = 0; i < own->len; i++) {
         const HaConfig *config = own->pdata[i];
         const HaService *service = ha_status_service(lrm->view, config->sid);
-        if (service == NULL || g_hash_table_contains(local->busy, service->sid))
+        if (service == NULL || g_hash_table_contains(local->busy, service->sid)
+            || lrm_is_suspended(lrm, service->sid))
             continue;
         if (!g_hash_table_contains(local->gates, service->sid)) {
             HaChange *change = ha_commit_add(commit, HA_CHANGE_RUN_CLEAR, service->sid);
@@ -320,7 +335,7 @@ unguard_all(Lrm *lrm, HaEnv *env, const HaWorld *world)
 bool
 lrm_release(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
-    if (lrm->ending)
+    if (lrm->ending || lrm->lease.suspended > 0) /* S59 */
         return false;
     if (lrm->released)
         return true;

@@ -66,6 +66,13 @@ struct Lrm {
     bool ending;   /* a local end is under way */
     bool lost;     /* one has begun since the last step, and may be over */
     GHashTable *gate_jobs; /* sid -> uint64_t *: job that moves it into our gate, or out of it */
+
+    /* suspension */
+    GPtrArray *suspended;   /* HaSuspended, as of this step; NULL: none */
+    uint64_t resume_commit; /* pending; 0: none */
+    bool has_policy;        /* the lease loop knows the next two */
+    char *outdated;
+    uint64_t lineage;
 };
 
 void lrm_emit(HaEnv *env, HaEvent *event); /* (transfer full) */
@@ -99,6 +106,12 @@ bool lrm_must_wait(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker,
 bool lrm_may_leave(Lrm *lrm, HaEnv *env, const HaWorld *world);
 /** lrm_has_nowhere_to_go: the node goes down, and none stays that could take its services */
 bool lrm_has_nowhere_to_go(const Lrm *lrm, HaEnv *env, const HaWorld *world);
+
+/* lrm_resume.c */
+/** lrm_resume: in each step. Returns: true: VMs wait to be resumed, which comes before all else */
+bool lrm_resume(Lrm *lrm, HaEnv *env, const HaWorld *world);
+bool lrm_is_suspended(const Lrm *lrm, const char *sid); /* or being killed: nothing may touch it */
+bool lrm_leaves_suspended(const Lrm *lrm); /* it exits now, and the next LRM takes them over */
 
 /* lrm_lease.c */
 void lrm_follow_lease(Lrm *lrm, LeaseState state);         /* with each result of the lease loop */

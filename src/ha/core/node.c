@@ -201,7 +201,7 @@ round_take_lease(HaRound *round, const char *node)
 
     if (known != NULL)
         return GPOINTER_TO_INT(known) - 1;
-    if (round_power_only(round, node)) {
+    if (round_power_only(round, node) || round_node_resumes(round, node)) {
         g_hash_table_insert(round->lost, g_strdup(node), GINT_TO_POINTER(HA_PENDING + 1));
         return HA_PENDING;
     }
@@ -228,7 +228,8 @@ round_node_lost(HaRound *round, const char *node)
     const HaLeaseView *lease = ha_world_agent_lease(round->world, node);
     if (round->braked && (lease == NULL || lease->state != HA_LEASE_FENCED))
         return false;
-    round_power_want(round, node);
+    if (!round_node_resumes(round, node))
+        round_power_want(round, node);
     return round_take_lease(round, node) == HA_DONE;
 }
 

@@ -48,6 +48,8 @@ may_recover(HaRound *round, HaService *service, const HaConfig *config, HaChange
         adopt(round, service, run->node);
         return false;
     }
+    if (round_awaits_resume(round, run))
+        return false;
     if (lease == NULL || lease->state != HA_LEASE_FENCED) {
         /* Its node had it again, and clears the record, if anybody there can; or is lost once more.
          */
@@ -80,6 +82,7 @@ service_is_proven_dead(HaRound *round, const HaService *service)
     const HaLeaseView *lease = ha_world_agent_lease(round->world, config->run->node);
     const HaNode *node = ha_world_node(round->world, config->run->node);
     return lease != NULL && lease->state == HA_LEASE_FENCED
+           && !round_awaits_resume(round, config->run)
            && ha_proof_of_death(config->run, lease, node != NULL ? node->boot : NULL) != HA_ALIVE;
 }
 

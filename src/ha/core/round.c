@@ -274,6 +274,8 @@ may_give_back(HaRound *round, const char *node)
     /* S36: a late `off` would end what it starts then. S35: that boot is refused by all. */
     if (round_power_pending(round, node) || round_power_lied(round, node))
         return false;
+    if (round_node_resumes(round, node))
+        return true;
     for (guint i = 0; i < sids->len; i++) {
         const HaService *service = ha_status_service(round->status, sids->pdata[i]);
         if (g_strcmp0(service->node, node) != 0)
@@ -302,8 +304,9 @@ any_is_fenced(const HaWorld *world)
     return false;
 }
 
+/* @only_to_resume: HA is disarmed, so a node needs its lease only for its suspended VMs (S56) */
 static void
-give_leases_back(HaRound *round)
+give_leases_back(HaRound *round, bool only_to_resume)
 {
     if (!any_is_fenced(round->world))
         return;
@@ -311,6 +314,7 @@ give_leases_back(HaRound *round)
     for (guint i = 0; i < nodes->len; i++) {
         const HaLeaseView *lease = ha_world_agent_lease(round->world, nodes->pdata[i]);
         if (lease == NULL || lease->state != HA_LEASE_FENCED
+            || (only_to_resume && !round_node_resumes(round, nodes->pdata[i]))
             || !may_give_back(round, nodes->pdata[i]))
             continue;
         HaChange *change = ha_commit_add(round->commit, HA_CHANGE_GIVE, NULL);
@@ -381,6 +385,7 @@ round_run(HaRound *round)
 {
     round_read_local_managers(round);
     round_update_nodes(round);
+    round_note_returned(round);
     round_settle_flaps(round);
     round_listen(round);
     HaNodeState own = round_node(round, round->env->node);
@@ -401,12 +406,14 @@ round_run(HaRound *round)
 
     g_autoptr(GPtrArray) held_up = NULL;
     if (round->status->disarm_mode != NULL) {
-        if (round_disarm(round, &held_up))
+        if (round_disarm(round, &held_up)) {
+            give_leases_back(round, true);
             return;
+        }
     } else {
         round_rebalance(round);
     }
     run_machine(round, held_up);
 
-    give_leases_back(round);
+    give_leases_back(round, false);
 }

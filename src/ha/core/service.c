@@ -275,7 +275,7 @@ is_stranded(HaRound *round, const HaService *service)
     const HaConfig *config = round_config(round, service->sid);
 
     return round_refusal(round, service->node) != NULL && config != NULL && config->copies == NULL
-           && !round_is_there(round, service);
+           && !round_is_there(round, service) && !round_awaits_resume(round, config->run);
 }
 
 static void

@@ -66,6 +66,7 @@ put_run(GString *out, const HaRun *run)
     ha_put_int(out, "power_off", run->power_off, 0);
     ha_put_int(out, "stated_dead", run->stated_dead, 0);
     ha_put_int(out, "migrating", run->migrating, 0);
+    ha_put_int(out, "void", run->is_void, 0);
     g_string_append_c(out, '}');
 }
 
@@ -401,6 +402,7 @@ read_run(JsonObject *row)
     run->power_off = q_json_bool(row, "power_off", false);
     run->stated_dead = q_json_bool(row, "stated_dead", false);
     run->migrating = q_json_bool(row, "migrating", false);
+    run->is_void = q_json_bool(row, "void", false);
     return run;
 }
 

@@ -75,7 +75,7 @@ runs_first_release(CfsClient *cfs, const char *node)
     g_autofree char *text = cfs_read(cfs, path, NULL, NULL, NULL);
     g_autoptr(HaLrmStatus) status = text != NULL ? ha_lrm_status_parse(text, NULL) : NULL;
 
-    return status == NULL;
+    return status == NULL || status->cfsd_level < 1;
 }
 
 static void

@@ -10,12 +10,12 @@
  * of it, or with none; or each with the cluster of its own that version 0.1.0 made of it. Processes
  * die and the network splits while every node tries to write.
  *
- * Invariant 33: a write is acknowledged only if the disks of a majority of the nodes in
+ * Invariant 37: a write is acknowledged only if the disks of a majority of the nodes in
  * corosync.conf belong to the writer's cluster.
  */
 
 enum {
-    INVARIANT_ONE_CLUSTER = 33,
+    INVARIANT_ONE_CLUSTER = 37,
     ROUNDS = 40,
     PEACE_US = 20 * SIM_S,
     OLD_VERSION = 5,

@@ -22,13 +22,20 @@ boot_of(Fast *fast, const char *node)
     return NULL;
 }
 
-static bool
-is_dead(Fast *fast, const HaWorld *world, const HaRun *run)
+bool
+apply_is_dead(Fast *fast, const HaWorld *world, const HaRun *run)
 {
     if (run == NULL)
         return true;
     return ha_proof_of_death(run, ha_world_agent_lease(world, run->node), boot_of(fast, run->node))
            != HA_ALIVE;
+}
+
+void
+apply_void(const Host *sender, HaConfig *config)
+{
+    if (!sender->outdated)
+        g_clear_pointer(&config->run, ha_run_free);
 }
 
 static bool
@@ -42,7 +49,7 @@ recover_holds(Fast *fast, const HaWorld *world, const HaConfig *config, const Ha
     const HaLeaseView *lease = ha_world_agent_lease(world, change->node);
     return lease != NULL && lease->state == HA_LEASE_FENCED
            && ha_generation_compare(lease->generation, change->generation) == 0
-           && is_dead(fast, world, config->run);
+           && apply_is_dead(fast, world, config->run);
 }
 
 static bool
@@ -81,6 +88,12 @@ change_holds(Fast *fast, const State *state, const HaChange *change)
         return power_holds(fast, state, change, boot_of(fast, change->node));
     case HA_CHANGE_FENCE_STATUS:
         return change->version == world->fence_status_version;
+    case HA_CHANGE_RESUME:
+        return has_record(config, change->start_id) && config->version == change->version
+               && g_strcmp0(config->node, change->from) == 0
+               && migrate_of(state, change->sid) == NULL;
+    case HA_CHANGE_ABORT:
+        return has_record(config, change->start_id) && migrate_of(state, change->sid) != NULL;
     case HA_CHANGE_GUARD:
     case HA_CHANGE_RUN_CLEAR:
         return has_record(config, change->start_id);
@@ -90,18 +103,19 @@ change_holds(Fast *fast, const State *state, const HaChange *change)
 }
 
 static void
-apply_recover(Fast *fast, State *state, const HaChange *change)
+apply_recover(Fast *fast, State *state, const Host *sender, const HaChange *change)
 {
     check_recovered(fast, g_hash_table_lookup(state->world.configs, change->sid), change);
     HaConfig *config = state_config(fast, state, change->sid);
     state_set_move(fast, state, change->sid, NULL);
+    apply_void(sender, config);
     g_free(config->node);
     config->node = g_strdup(change->to);
     config->version++;
 }
 
 static void
-apply_change(Fast *fast, State *state, const HaChange *change)
+apply_change(Fast *fast, State *state, const Host *sender, const HaChange *change)
 {
     HaWorld *world = &state->world;
     HaConfig *config;
@@ -115,7 +129,7 @@ apply_change(Fast *fast, State *state, const HaChange *change)
         state_set_lrm(fast, state, change->node, ha_lrm_status_parse(change->text, NULL));
         break;
     case HA_CHANGE_RECOVER:
-        apply_recover(fast, state, change);
+        apply_recover(fast, state, sender, change);
         break;
     case HA_CHANGE_SET_REQUEST:
         ha_request_parse(change->text, &state_config(fast, state, change->sid)->state);
@@ -140,6 +154,11 @@ apply_change(Fast *fast, State *state, const HaChange *change)
         state_lease(fast, state, name)->state = HA_LEASE_FREE;
         break;
     }
+    case HA_CHANGE_ABORT:
+        state_set_move(fast, state, change->sid, NULL);
+        state_config(fast, state, change->sid)->run->migrating = false;
+        break;
+    case HA_CHANGE_RESUME:
     case HA_CHANGE_GUARD:
         state_config(fast, state, change->sid)->run->guard = change->generation;
         break;
@@ -175,7 +194,7 @@ apply_commit(Fast *fast, Op *op, State *state)
     }
     check_accepted(fast, commit);
     for (guint i = 0; i < commit->changes->len; i++)
-        apply_change(fast, state, commit->changes->pdata[i]);
+        apply_change(fast, state, op->host, commit->changes->pdata[i]);
     return true;
 }
 
@@ -188,7 +207,7 @@ apply_run(Fast *fast, Op *op, State *state)
     g_autofree char *name = ha_agent_lease(op->host->name);
 
     if (found == NULL || g_strcmp0(found->node, op->host->name) != 0
-        || migrate_of(state, task->sid) != NULL || !is_dead(fast, &state->world, found->run)
+        || migrate_of(state, task->sid) != NULL || !apply_is_dead(fast, &state->world, found->run)
         || (!ha_generation_none(task->generation)
             && !apply_holds(&state->world, name, task->generation)))
         return false;
@@ -210,10 +229,12 @@ apply_move(Fast *fast, Op *op, State *state)
     g_autofree char *name = ha_agent_lease(op->host->name);
 
     if (found == NULL || g_strcmp0(found->node, op->host->name) != 0
-        || !is_dead(fast, &state->world, found->run) || migrate_of(state, op->task->sid) != NULL
+        || !apply_is_dead(fast, &state->world, found->run)
+        || migrate_of(state, op->task->sid) != NULL
         || !apply_holds(&state->world, name, op->task->generation))
         return false;
     HaConfig *config = state_config(fast, state, op->task->sid);
+    apply_void(op->host, config);
     g_free(config->node);
     config->node = g_strdup(op->task->target);
     config->version++;

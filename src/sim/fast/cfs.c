@@ -57,6 +57,7 @@ state_next(Fast *fast)
     g_ptr_array_ref(state->world.commands);
     state->own_configs = state->own_leases = state->own_lrm = state->own_commands = false;
     state->own_moves = state->own_offs = false;
+    state->changed_disks = NULL;
     return state;
 }
 
@@ -403,6 +404,8 @@ commit_first(Fast *fast)
         fast->committed = state_ref(first->state);
         if (first->state->own_configs)
             check_owners(fast);
+        if (first->state->changed_disks != NULL)
+            suspend_overtake(fast, first->state->changed_disks, NULL);
     }
     if (op != NULL) {
         /* An acknowledgement needs the own disk too (S12). */

@@ -67,13 +67,14 @@ check_continued(Qemu *qemu)
     const HaRun *run = check_record(fast, qemu);
 
     fast->result->checks++;
+    suspend_overtake(fast, qemu->sid, qemu);
     g_hash_table_remove(fast->owed, qemu->sid);
     if (!has_left(qemu->sid, qemu->host, fast))
         g_hash_table_insert(fast->ran_on, qemu->sid, qemu->host);
     for (guint i = 0; i < fast->qemus->len; i++) {
         const Qemu *other = fast->qemus->pdata[i];
         if (other == qemu || !g_str_equal(other->sid, qemu->sid) || !other->continued
-            || (other->paused && other->alive))
+            || ((other->paused || other->frozen) && other->alive))
             continue;
         if (other->alive)
             fast_violate(fast, 1, "%s runs on %s and on %s", qemu->sid, qemu->host->name,
@@ -101,7 +102,8 @@ check_guarded(Qemu *qemu, const HaRun *run)
 {
     Fast *fast = qemu->host->fast;
 
-    if (run == NULL || ha_generation_none(run->guard) || !g_str_equal(run->node, qemu->host->name))
+    if (run == NULL || ha_generation_none(run->guard) || !g_str_equal(run->node, qemu->host->name)
+        || suspend_is_harmless(qemu))
         return;
     const Truth *truth = g_hash_table_lookup(fast->truths, &run->guard);
     fast->result->checks++;
@@ -118,7 +120,7 @@ check_guarded(Qemu *qemu, const HaRun *run)
         truth->s_ms
         + (int64_t)fast->timing.local_end_ms * (1000 + fast->timing.rate_permille) / 1000;
     ended_ms = MAX(ended_ms, host->lrmd_runs_ms + 500) + fast->timing.kill_ms;
-    if (qemu->alive && fast->now_ms > ended_ms && proc_runs(host, PROC_LRMD)
+    if (qemu->alive && !qemu->frozen && fast->now_ms > ended_ms && proc_runs(host, PROC_LRMD)
         && host->procs[PROC_WATCHDOGD].alive)
         fast_violate(fast, 18, "%s lives on %s %d ms after the last renewal, and no local end came",
                      qemu->sid, host->name, (int)(fast->now_ms - truth->s_ms));
@@ -225,7 +227,7 @@ check_committed(Fast *fast, const State *before, const Op *op)
     for (guint i = 0; op->kind == OP_COMMIT && i < op->commit->changes->len; i++) {
         const HaChange *change = op->commit->changes->pdata[i];
         const Move *move = change->sid != NULL ? migrate_of(before, change->sid) : NULL;
-        if (change->kind == HA_CHANGE_RECOVER && move != NULL)
+        if ((change->kind == HA_CHANGE_RECOVER || change->kind == HA_CHANGE_ABORT) && move != NULL)
             note_decided(fast, move, OP_COMMIT);
     }
 }
@@ -290,19 +292,41 @@ check_promised(Host *host, HaGeneration owner, HaTime deadline)
         && fast->now_ms + left_ms > truth->s_ms + longest(fast, fast->timing.fires_ms))
         fast_violate(fast, 19, "%s promises to be reset only %d ms after the last renewal",
                      host->name, (int)(fast->now_ms + left_ms - truth->s_ms));
-    Promise made = { owner, deadline };
+    Promise made = { owner, deadline, false };
     times_check_deadline(host, ha_world_agent_lease(&fast->state->world, host->name), &made);
     times_check_deadline(host, ha_world_agent_lease(&fast->committed->world, host->name), &made);
     if (kept == NULL) {
-        if (host->promises->len > 0)
+        if (host->promises->len > (host->has_blocked ? 1 : 0))
             fast_violate(fast, 19, "%s has a new lease, and has not ended what hangs on the old",
                          host->name);
-        g_array_append_val(host->promises, ((Promise){ owner, deadline }));
+        g_array_append_val(host->promises, made);
         return;
     }
     /* A later one counts, an earlier one that comes after it does not take it back. */
     kept->deadline.boot_ms = MAX(kept->deadline.boot_ms, deadline.boot_ms);
     kept->deadline.raw_ms = MAX(kept->deadline.raw_ms, deadline.raw_ms);
+}
+
+/* 19, 34: the deadline of an expired lease moves only while all in its gate is suspended. */
+void
+check_extended(Host *host, HaGeneration owner, HaTime deadline)
+{
+    Fast *fast = host->fast;
+    Promise *kept = find_promise(host, owner);
+
+    fast->result->checks++;
+    for (guint i = 0; i < fast->alive->len; i++) {
+        const Qemu *qemu = fast->alive->pdata[i];
+        HaGeneration gate;
+        if (qemu->host == host && ha_generation_parse(qemu->gate, &gate)
+            && ha_generation_compare(gate, owner) <= 0 && !suspend_is_harmless(qemu))
+            fast_violate(fast, 19, "%s puts off its reset, and %s is not suspended", host->name,
+                         qemu->sid);
+    }
+    if (kept == NULL)
+        g_array_append_val(host->promises, ((Promise){ owner, deadline, true }));
+    else if (deadline.boot_ms > kept->deadline.boot_ms)
+        *kept = (Promise){ owner, deadline, true };
 }
 
 /* 31: who tries again without a pause keeps a host busy, and comes to its last resort in no time.
@@ -370,7 +394,7 @@ check_closed(Host *host, HaGeneration owner)
     for (guint i = 0; i < fast->alive->len; i++) {
         const Qemu *qemu = fast->alive->pdata[i];
         const HaRun *run = check_record(fast, qemu);
-        if (qemu->host == host
+        if (qemu->host == host && !(qemu->frozen && suspend_holds(host, qemu->sid))
             && (!g_str_equal(qemu->gate, "u") || (run != NULL && !ha_generation_none(run->guard))))
             fast_violate(fast, 21, "%s closes its watchdog while %s lives in gate %s", host->name,
                          qemu->sid, qemu->gate);
@@ -455,6 +479,7 @@ check_tick(Fast *fast)
     }
     for (guint i = 0; i < fast->count; i++)
         check_stalled(fast->hosts[i]);
+    suspend_tick(fast);
     if (fast->ticks++ % 5 == 0)
         check_recovery(fast);
 }

@@ -114,7 +114,8 @@ env_read(HaEnv *env)
         seen->error = (char *)"ha/manager_status: half of it is missing";
     seen->quorate = host->quorate && host->procs[PROC_CFSD].alive && host->visible != NULL;
     seen->boot = host->boot;
-    seen->cfsd_level = 1;
+    seen->cfsd_level = host->outdated ? 0 : 1;
+    seen->grace = host->fast->now_ms < host->grace_ms;
     seen->wall_s = host->fast->now_ms / 1000 + host->wall_offset_s;
     seen->local = &host->local;
     if (seat->proc == PROC_LRMD) {
@@ -268,13 +269,22 @@ old_gates_are_gone(Host *host)
 {
     g_autoptr(GPtrArray) gates = q_sorted_keys(host->gates);
     HaGeneration generation;
+    bool gone = gates->len == 0;
 
+    for (guint i = 0; i < host->fast->alive->len; i++) { /* in a frozen gate */
+        const Qemu *qemu = host->fast->alive->pdata[i];
+        if (qemu->host == host && qemu->frozen && !suspend_holds(host, qemu->sid)
+            && ha_generation_parse(qemu->gate, &generation)) {
+            client_guard(host, HA_GUARD_END, generation, (HaTime){ 0, 0 });
+            return false;
+        }
+    }
     for (guint i = 0; i < gates->len; i++) {
         g_autofree char *gate = g_strdup(gates->pdata[i]);
         if (ha_generation_parse(gate, &generation))
             client_guard(host, HA_GUARD_END, generation, (HaTime){ 0, 0 });
     }
-    return gates->len == 0;
+    return gone;
 }
 
 /* The gate of a generation is made once; one that was ended stays ended. */
@@ -378,6 +388,12 @@ env_lease_release(HaEnv *env, const char *name, HaGeneration generation)
     return HA_PENDING;
 }
 
+static void
+env_lease_drop(HaEnv *env)
+{
+    keep_clear(&((Seat *)env)->lease);
+}
+
 /* ------------------------------------------------------------------ effects */
 
 static HaOutcome
@@ -405,6 +421,7 @@ copy_commit(const HaCommit *commit)
         to->fenced = from->fenced;
         to->generation = from->generation;
         to->fenced_at = from->fenced_at;
+        to->lineage = from->lineage;
     }
     return copy;
 }
@@ -458,6 +475,7 @@ seat_init(Seat *seat, Host *host, ProcKind proc)
         .submit = guest_submit,
         .power = host->fast->has_power ? power_run : NULL,
         .emit = env_emit,
+        .lease_drop = env_lease_drop,
     };
     seat->fast = host->fast;
     seat->host = host;
@@ -470,6 +488,7 @@ void
 seat_reset(Seat *seat)
 {
     keep_clear(&seat->lease);
+    suspend_seat(seat);
     seat->timing = seat->fast->first_timing;
     seat->retime = (HaRetime){ 0 };
     g_hash_table_remove_all(seat->fences);
@@ -518,6 +537,8 @@ host_reconcile(Host *host)
         const HaRun *run = config->run;
         Qemu *qemu = guest_find(host, config->sid);
         bool own = run != NULL && g_str_equal(run->node, host->name);
+        if (suspend_holds(host, config->sid) || (qemu != NULL && qemu->frozen))
+            continue;
         if (own
             && (!g_str_equal(run->boot, host->boot)
                 || !g_hash_table_contains(host->local.gates, config->sid)))

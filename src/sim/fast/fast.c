@@ -320,6 +320,9 @@ set_up(Fast *fast, uint64_t seed, const GArray *faults)
     fast->witness = fast->count % 2 == 0 && seed % 2 == 1; /* without one, two can lose none */
     for (guint i = 0; i < fast->count; i++)
         host_new(fast, i, NULL);
+    fast->disk_dice = fault_mix((guint)seed, 1, 1) | 1;
+    fast->drain_hangs = fault_mix((guint)seed, 2, 2) % 3 == 0 ? 1 : 0.15;
+    fast->hosts[0]->outdated = fault_mix((guint)seed, 3, 3) % 10 == 0;
     copies_begin(fast, seed);
     cfs_begin(fast);
     cfs_edit(fast, first_files, NULL);

@@ -54,6 +54,7 @@ typedef enum {
     FAULT_STATED,      /* an administrator says that what ran on nodes that are off is dead (S34) */
     FAULT_STALL, /* the main loop of lrmd blocks, its lease thread does not */
     FAULT_TIMES, /* the tolerance is changed, and changed again later (S61) */
+    FAULT_OUTAGE, /* all links are cut, and come back one host after the other (S59) */
     FAULT_END
 } FastFault;
 /* clang-format on */
@@ -85,6 +86,7 @@ typedef struct {
     guint counts[FAULT_END];
     GArray
         *failovers; /* int64_t: ms from power loss to the guest's process elsewhere, undisturbed */
+    guint resumes;  /* of suspended VMs */
 } FastResult;
 
 const char *fast_fault_name(FastFault kind);

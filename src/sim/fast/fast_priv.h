@@ -5,6 +5,7 @@
 #include "ha/core/lrm.h"
 #include "ha/core/proof.h"
 #include "ha/core/retime.h"
+#include "ha/core/suspension.h"
 #include "ha/core/watchdog.h"
 #include "sim/fast/fast.h"
 
@@ -56,9 +57,10 @@ typedef struct {
     uint64_t sequence;
     HaWorld world; /* files, records and leases; the rest is each host's */
     SharedStatus *status;
-    guint members;     /* bit mask: the hosts that are configured as nodes */
-    bool damaged;      /* manager_status cannot be read */
-    GHashTable *moves; /* sid -> Move */
+    guint members;             /* bit mask: the hosts that are configured as nodes */
+    bool damaged;              /* manager_status cannot be read */
+    GHashTable *moves;         /* sid -> Move */
+    const char *changed_disks; /* sid: this update lets somebody write to them; or NULL */
     bool own_configs, own_leases, own_lrm, own_commands, own_moves, own_offs;
 } State;
 
@@ -118,8 +120,8 @@ typedef struct {
     int64_t try_ms;   /* not before */
     int64_t there_ms; /* when what was said last arrives: in order */
     int64_t back_ms;
-    HaGeneration owner;
-    HaTime deadline;
+    HaGeneration kept_of; /* the newest promise that watchdogd has confirmed */
+    HaTime kept;
     HaGeneration closed_of;
 } WatchdogClient;
 
@@ -211,6 +213,15 @@ struct Host {
     GHashTable *gates;  /* "E.S" of gates that are open (a set) */
     GHashTable *ending; /* "E.S" -> true time of the proof; 0: proven */
     GPtrArray *tasks;   /* Task */
+
+    HaSuspensionNote *note; /* in /run */
+    GPtrArray *pending;     /* Qemu, alive or dead, with a write that has not left this host */
+    bool blocked, has_blocked;
+    guint steps;      /* of the suspension, under way and in order */
+    int64_t steps_ms; /* when the last of them ends */
+    bool outdated;    /* it runs the release before suspension */
+    int64_t grace_ms; /* S59: until then */
+    bool was_minority;
 };
 
 typedef struct {
@@ -243,6 +254,11 @@ struct Qemu {
     bool paused;      /* the source of a migration, before its end */
     bool irrevocable; /* and beyond step 5 */
     Task *task;       /* of the target of a migration */
+    bool frozen;
+    HaGeneration frozen_in;
+    bool overtaken; /* since it was frozen, its VM ran elsewhere or its disks were changed */
+    bool may_write; /* it was moved after its RESUME */
+    bool is_due;    /* invariant 35 owes it a resume */
     int64_t continued_ms;
     int64_t dead_ms;     /* true time from which nothing of it reaches a disk */
     int64_t norecord_ms; /* since when it lives without a record; 0: it has one */
@@ -295,6 +311,7 @@ typedef struct {
 typedef struct {
     HaGeneration owner;
     HaTime deadline;
+    bool extended; /* for a storage block */
 } Promise;
 
 /* How many jobs there were for a service, since when. */
@@ -353,14 +370,19 @@ struct Fast {
     bool measures;         /* what the guests of each node use is known */
     Copies *copies;        /* NULL: in a story */
     Combined *combined;    /* NULL unless options->combined_rules */
+    guint disk_dice;       /* decides each VM's kind of storage; 0: all are local */
+    double drain_hangs;
+    int rollbacks; /* how many faults change the disks of VMs that are proven dead */
     /* checkers */
-    GHashTable *truths;   /* HaGeneration -> Truth */
-    GHashTable *decided;  /* Move -> GINT_TO_POINTER(1 + OpKind): what became of it */
-    GHashTable *granted;  /* lease -> HaGeneration, the newest */
-    int64_t disturbed_ms; /* last fault, or end of one, or boot */
-    int64_t edited_ms;    /* last change by an administrator */
-    int64_t late_ms;      /* until then a task is swapped out */
-    int unquiet;          /* how many lasting faults are on that are no change of membership */
+    uint64_t fault_events; /* begins and ends */
+    uint64_t calm_outage;  /* fault_events when an outage hit a calm cluster; or 0 */
+    GHashTable *truths;    /* HaGeneration -> Truth */
+    GHashTable *decided;   /* Move -> GINT_TO_POINTER(1 + OpKind): what became of it */
+    GHashTable *granted;   /* lease -> HaGeneration, the newest */
+    int64_t disturbed_ms;  /* last fault, or end of one, or boot */
+    int64_t edited_ms;     /* last change by an administrator */
+    int64_t late_ms;       /* until then a task is swapped out */
+    int unquiet;           /* how many lasting faults are on that are no change of membership */
     guint disturbed_host;
     int64_t before_ms;      /* the disturbance before */
     GHashTable *lost_since; /* sid -> true time since which it should run and does not */
@@ -497,6 +519,21 @@ bool cfs_edit(Fast *fast, bool (*edit)(Fast *fast, State *state, gpointer data),
 bool apply_op(Fast *fast, Op *op, State *state);
 bool apply_holds(const HaWorld *world, const char *lease, HaGeneration generation);
 
+bool apply_is_dead(Fast *fast, const HaWorld *world, const HaRun *run); /* S34 */
+void apply_void(const Host *sender, HaConfig *config);                  /* S57 */
+
+/* suspend.c */
+void suspend_seat(Seat *seat);
+void suspend_power_off(Host *host);
+bool suspend_holds(const Host *host, const char *sid); /* the note lists it */
+bool suspend_is_harmless(const Qemu *qemu);            /* it is suspended */
+bool suspend_prove_dead(Host *host, const char *sid);  /* NULL: all that the note does not list */
+void suspend_overtake(Fast *fast, const char *sid, const Qemu *except);
+void suspend_granted(Host *host);
+void suspend_tick(Fast *fast);
+void begin_outage(Fast *fast, Host *host, const FaultPlan *plan);
+void end_outage(Fast *fast, Host *host, const FaultPlan *plan);
+
 /* power.c */
 HaOutcome power_run(HaEnv *env, const HaPowerRun *wanted, GError **error);
 const PowerRun *power_lives(Fast *fast, const Host *host); /* NULL: none can switch it off */
@@ -527,6 +564,7 @@ void host_reconcile(Host *host);
 void times_configure(Seat *seat);                         /* for a lease that it is about to take */
 void times_step(Seat *seat);                              /* after each step of its manager */
 HaTime times_adopt(Seat *seat, const HaLeaseView *lease); /* Returns: s */
+HaTime times_block_deadline(const Host *host, HaTime deadline); /* fitted to the device */
 bool times_apply(Fast *fast, Op *op, State *state);
 bool times_set_device(Host *host, int device_ms); /* in watchdogd; true: the device is fed by it */
 void times_check_deadline(Host *host, const HaLeaseView *lease, const Promise *promise);
@@ -538,7 +576,8 @@ HaOutcome guest_submit(HaEnv *env, const HaJob *job, int *rc);
 void guest_start_by_hand(Host *host, const char *sid);
 void guest_task_answer(Op *op, int outcome);
 void guest_die(Qemu *qemu, bool cleanly);
-void guest_kill_gate(Host *host, const char *gate);
+void guest_kill_gate(Host *host, const char *gate); /* but what the note lists */
+void guest_kill_tasks(Host *host, const char *gate);
 void guest_changed(Host *host); /* its processes or tasks */
 void guest_refresh_local(Host *host);
 void guest_probe(Host *host); /* who answers, and who does not (what ha/health.c does) */
@@ -595,6 +634,7 @@ void check_submitted(Host *host, const HaJob *job);
 void check_fed(Host *host);
 void check_closed(Host *host, HaGeneration owner);
 void check_promised(Host *host, HaGeneration owner, HaTime deadline);
+void check_extended(Host *host, HaGeneration owner, HaTime deadline);
 void check_granted(Fast *fast, const char *lease, HaGeneration before, HaGeneration generation,
                    bool by_lapse, guint host);
 void check_heard(Fast *fast, HaGeneration generation, int64_t sent_ms);

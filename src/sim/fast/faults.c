@@ -599,6 +599,7 @@ static const FaultKind kinds[FAULT_END] = {
     [FAULT_STATED]      = { begin_file, NULL, false },
     [FAULT_STALL]       = { begin_stall, NULL, false },
     [FAULT_TIMES]       = { begin_times, end_times, false },
+    [FAULT_OUTAGE]      = { begin_outage, end_outage, false },
 };
 /* clang-format on */
 
@@ -607,6 +608,7 @@ end(Fast *fast, Host *host, uint64_t number, gpointer data)
 {
     const FaultPlan *plan = data;
 
+    fast->fault_events++;
     if (number == 0 && kinds[plan->kind].lasting)
         check_unquiet(fast, -1);
     kinds[plan->kind].end(fast, host, plan);
@@ -626,6 +628,7 @@ fault_begin(Fast *fast, Host *host, uint64_t number, gpointer data)
     const FaultKind *kind = &kinds[plan->kind];
 
     fast->result->counts[plan->kind]++;
+    fast->fault_events++;
     if (kind->lasting)
         check_unquiet(fast, 1);
     kind->begin(fast, host, plan);

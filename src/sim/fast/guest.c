@@ -40,7 +40,9 @@ guest_die(Qemu *qemu, bool cleanly)
     g_ptr_array_remove(fast->alive, qemu);
     /* Without proof of its sockets' end, what was under way may still arrive (S30, X of S38); one
      * that was paused to be handed over had waited for all of that. */
-    qemu->dead_ms = fast->now_ms + (cleanly || qemu->paused ? 0 : fast->timing.under_way_ms);
+    qemu->dead_ms =
+        fast->now_ms
+        + (cleanly || qemu->paused || suspend_is_harmless(qemu) ? 0 : fast->timing.under_way_ms);
     check_died(qemu);
 }
 
@@ -52,13 +54,22 @@ guest_kill_gate(Host *host, const char *gate)
 
     for (guint i = fast->alive->len; i-- > 0;) {
         Qemu *qemu = fast->alive->pdata[i];
-        if (qemu->host == host && g_str_equal(qemu->gate, gate)) {
+        if (qemu->host == host && g_str_equal(qemu->gate, gate)
+            && !suspend_holds(host, qemu->sid)) {
             fast_say(fast, host, "%s killed with gate %s", qemu->sid, gate);
             check_ended(qemu);
             guest_die(qemu, true);
-            any = true;
+            any = any || !qemu->frozen;
         }
     }
+    guest_kill_tasks(host, gate);
+    if (any)
+        check_killed(host);
+}
+
+void
+guest_kill_tasks(Host *host, const char *gate)
+{
     for (guint i = host->tasks->len; i-- > 0;) {
         Task *task = host->tasks->pdata[i];
         if (g_strcmp0(task->gate, gate) == 0) {
@@ -67,8 +78,6 @@ guest_kill_gate(Host *host, const char *gate)
             g_ptr_array_remove_index(host->tasks, i);
         }
     }
-    if (any)
-        check_killed(host);
 }
 
 void
@@ -120,7 +129,8 @@ guest_probe(Host *host)
         const Qemu *qemu = fast->alive->pdata[i];
         const HaConfig *config = g_hash_table_lookup(host->visible->world.configs, qemu->sid);
         int64_t since_ms = fast->now_ms - qemu->continued_ms;
-        if (qemu->host != host || !qemu->continued || config == NULL || config->probe == NULL)
+        if (qemu->host != host || !qemu->continued || qemu->frozen || config == NULL
+            || config->probe == NULL)
             continue;
         if (!g_hash_table_contains(fast->sick, qemu->sid) && since_ms >= ANSWERS_MS)
             g_hash_table_add(local->ready, g_strdup(qemu->sid));
@@ -235,6 +245,15 @@ guest_new_qemu(Task *task)
     return qemu;
 }
 
+/* S58: no task touches a VM that is frozen or noted. */
+static bool
+is_off_limits(Host *host, const char *sid)
+{
+    const Qemu *qemu = guest_find(host, sid);
+
+    return suspend_holds(host, sid) || (qemu != NULL && qemu->frozen);
+}
+
 static void
 start_continue(Task *task)
 {
@@ -258,7 +277,8 @@ start_exec(Task *task)
     Host *host = task->host;
     Fast *fast = host->fast;
 
-    if (storage_lacks(host, task->sid) || fast_chance(fast, fast->start_fails)
+    if (is_off_limits(host, task->sid) || storage_lacks(host, task->sid)
+        || fast_chance(fast, fast->start_fails)
         || command_fails(fast->failures, task->sid, host->name, 2)) {
         task_end(task, HA_RC_ERROR);
         return;
@@ -290,7 +310,7 @@ start_enter(Task *task)
     g_autofree char *gate = guarded ? ha_generation_text(task->generation) : g_strdup("u");
 
     /* S41: first into the gate, then check, then exec. */
-    if (guarded && !g_hash_table_contains(host->gates, gate)) {
+    if (is_off_limits(host, task->sid) || (guarded && !g_hash_table_contains(host->gates, gate))) {
         task_end(task, HA_RC_ERROR);
         return;
     }
@@ -333,7 +353,7 @@ stop_kill(Task *task)
     Fast *fast = host->fast;
     Qemu *qemu = guest_find(host, task->sid);
 
-    if ((qemu != NULL && fast_chance(fast, fast->stop_fails))
+    if (is_off_limits(host, task->sid) || (qemu != NULL && fast_chance(fast, fast->stop_fails))
         || (task->kind == HA_JOB_MOVE && fast_chance(fast, fast->move_fails))
         || command_fails(fast->failures, task->sid, host->name,
                          task->kind == HA_JOB_MOVE ? 3 : 4)) {
@@ -362,7 +382,8 @@ guard_move(Task *task)
     bool guarded = !ha_generation_none(task->generation);
     g_autofree char *gate = guarded ? ha_generation_text(task->generation) : g_strdup("u");
 
-    if (qemu == NULL || (guarded && !g_hash_table_contains(host->gates, gate))) {
+    if (qemu == NULL || is_off_limits(host, task->sid)
+        || (guarded && !g_hash_table_contains(host->gates, gate))) {
         task_end(task, HA_RC_ERROR);
         return;
     }

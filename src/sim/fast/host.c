@@ -213,6 +213,7 @@ forget_proc(Host *host, ProcKind proc)
         g_clear_pointer(&host->lrm, lrm_free);
         g_clear_pointer(&host->lease_loop, lease_loop_free);
         host->stalled = 0;
+        host->steps = 0;
     }
     if (proc == PROC_WATCHDOGD) {
         watchdogd_end(host);
@@ -411,6 +412,7 @@ host_power_off(Host *host, const char *how)
     g_ptr_array_set_size(host->waiting, 0);
     g_hash_table_remove_all(host->gates);
     g_hash_table_remove_all(host->ending);
+    suspend_power_off(host);
     lease_forget(host);
     device_off(host);
     g_array_set_size(host->promises, 0);
@@ -506,6 +508,8 @@ host_new(Fast *fast, guint index, HaNode *node)
     guest_changed(host);
     host->promises = g_array_new(FALSE, FALSE, sizeof(Promise));
     host->deferred = g_ptr_array_new();
+    host->pending = g_ptr_array_new();
+    host->note = ha_suspension_note_parse(NULL);
     host->waiting = g_ptr_array_new_with_free_func((GDestroyNotify)op_unref);
     host->nodes =
         g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)ha_node_free);
@@ -532,6 +536,8 @@ host_free(Host *host)
     fast_drop_deferred(host);
     g_ptr_array_unref(host->deferred);
     g_ptr_array_unref(host->waiting);
+    g_ptr_array_unref(host->pending);
+    ha_suspension_note_free(host->note);
     g_ptr_array_unref(host->tasks);
     g_hash_table_unref(host->nodes);
     g_clear_pointer(&host->leases, g_hash_table_unref);

@@ -89,6 +89,8 @@ grant(Fast *fast, Op *op, bool by_lapse)
     }
     state_set_lease(fast, state, op->lease, view);
     cfs_accept(fast, state, op);
+    if (op->kind == OP_TAKE && op->proc == PROC_LRMD)
+        suspend_granted(op->host);
 }
 
 /* Free, of an earlier boot of the same node, or of an earlier crmd there: no vote (S18, S22). */
@@ -103,7 +105,8 @@ needs_no_vote(Fast *fast, Op *op, const HaLeaseView *lease)
     if (op->kind == OP_FENCE || lease->state != HA_LEASE_HELD
         || g_strcmp0(lease->node, op->host->name) != 0)
         return false;
-    if (g_strcmp0(lease->boot, op->host->boot) != 0)
+    if (g_strcmp0(lease->boot, op->host->boot) != 0
+        || (op->proc == PROC_LRMD && op->host->note->vms->len > 0))
         return true;
     uint64_t life = lease_memory(fast, op->lease)->life;
     return g_str_equal(op->lease, HA_MANAGER_LEASE) && life != 0 && life != op->life;

@@ -85,7 +85,7 @@ check_stalled(Host *host)
         const Qemu *qemu = fast->alive->pdata[i];
         const HaRun *run = check_record(fast, qemu);
         /* Without a lease there is no renewal: the watchdog resets the host (19). */
-        if (qemu->host == host && run != NULL && !ha_generation_none(run->guard)
+        if (qemu->host == host && !qemu->frozen && run != NULL && !ha_generation_none(run->guard)
             && fast->now_ms > end_ms + fast->timing.lapse_ms)
             fast_violate(fast, 31, "%s keeps %s with a main loop that is blocked for good",
                          host->name, qemu->sid);
@@ -217,7 +217,7 @@ runs_anywhere(Fast *fast, const char *sid)
 {
     for (guint i = 0; i < fast->alive->len; i++) {
         const Qemu *qemu = fast->alive->pdata[i];
-        if (qemu->continued && !qemu->paused && g_str_equal(qemu->sid, sid)
+        if (qemu->continued && !qemu->paused && !qemu->frozen && g_str_equal(qemu->sid, sid)
             && !storage_holds_up(qemu))
             return true;
     }

@@ -68,7 +68,7 @@ settle_source(Task *task, const HaRun *run)
     Qemu *source = find_start(task->host->fast, task->move->start_id);
 
     if (run != NULL && g_str_equal(run->start_id, task->move->start_id)) { /* aborted */
-        if (source != NULL && source->paused) {
+        if (source != NULL && source->paused && !source->frozen) {
             source->paused = source->irrevocable = false;
             fast_say(task->host->fast, task->host, "%s goes on here", source->sid);
             check_continued(source);
@@ -77,7 +77,7 @@ settle_source(Task *task, const HaRun *run)
         return;
     }
     bool moved = run != NULL && g_str_equal(run->start_id, task->move->target_start);
-    if (source != NULL)
+    if (source != NULL && !source->frozen)
         guest_die(source, true);
     task_end(task, moved ? HA_RC_OK : HA_RC_ERROR);
 }
@@ -110,7 +110,8 @@ streams(const Task *task)
     Fast *fast = task->host->fast;
     const Qemu *source = find_start(fast, task->move->start_id);
 
-    return source != NULL && !source->paused && linked(fast, source->host, task->host);
+    return source != NULL && !source->paused && !source->frozen
+           && linked(fast, source->host, task->host);
 }
 
 /* S47: only committed state of an open epoch tells; until then nothing runs. */
@@ -159,7 +160,7 @@ goes_well(Task *task, Qemu **source, Qemu **target)
 
     *source = find_start(fast, task->move->start_id);
     *target = find_start(fast, task->move->target_start);
-    return *source != NULL && *target != NULL
+    return *source != NULL && *target != NULL && !(*source)->frozen && !(*target)->frozen
            && linked(fast, task->host, find_host(fast, task->move->target));
 }
 
@@ -188,7 +189,7 @@ no_return(Task *task)
         task_later(task, 10, 100, complete);
         return;
     }
-    if (source != NULL && source->paused) {
+    if (source != NULL && source->paused && !source->frozen) {
         source->paused = false;
         check_continued(source);
     }
@@ -229,7 +230,8 @@ open_target(Task *task)
             task_later(task, 20, 100, open_target);
         return;
     }
-    if (guest_find(host, task->sid) != NULL) { /* what an earlier try left is not settled yet */
+    /* What an earlier try left is not settled yet. */
+    if (guest_find(host, task->sid) != NULL || suspend_holds(host, task->sid)) {
         give_up(task);
         return;
     }

@@ -187,7 +187,11 @@ open_ring(Fast *fast, Host *host, uint64_t id, gpointer data)
         Host *member = fast->hosts[i];
         if (!ring->member[i] || !proc_runs(member, PROC_CFSD))
             continue;
-        if (member->last_epoch + 1 != ring->epoch) { /* it missed one (S21) */
+        bool has_grace = member->was_minority && member->last_epoch > 0 && !member->outdated;
+        member->was_minority = false;
+        if (has_grace) /* S59 */
+            member->grace_ms = fast->now_ms + member->lrm_seat.timing.lapse_ms;
+        if (has_grace || member->last_epoch + 1 != ring->epoch) { /* it missed one (S21) */
             member->voter_mono_ms = host_mono(member);
             member->voter_raw_ms = host_now(member).raw_ms;
         }
@@ -267,6 +271,7 @@ install_ring(Fast *fast, Ring *ring)
         ring->refs++;
         host->quorate = false;
         host->news++;
+        host->was_minority = host->was_minority || !may_open;
         if (!may_open)
             cfs_lose(host);
         host_step_soon(host, PROC_LRMD);

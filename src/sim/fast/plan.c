@@ -10,7 +10,7 @@ static const char *const names[FAULT_END] = {
     "slow-fence", "bad-fence",  "guest",       "request",    "by-hand",   "rules",     "resources",
     "options",    "nodes",      "maintenance", "disarm",     "storage",   "watchdog",  "masked",
     "dying",      "figures",    "lock",        "gone",       "settings",  "sick",      "copies",
-    "status",     "groups",     "commands",    "stated",     "stall",     "times",
+    "status",     "groups",     "commands",    "stated",     "stall",     "times",     "outage",
 };
 
 const char *

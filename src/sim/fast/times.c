@@ -87,6 +87,14 @@ times_step(Seat *seat)
     }
 }
 
+HaTime
+times_block_deadline(const Host *host, HaTime deadline)
+{
+    const Seat *seat = &host->lrm_seat;
+
+    return ha_time_after(deadline, MAX(wanted(seat).fires_ms - seat->timing.fires_ms, 0));
+}
+
 bool
 times_set_device(Host *host, int device_ms)
 {
@@ -111,7 +119,7 @@ times_check_deadline(Host *host, const HaLeaseView *lease, const Promise *promis
     const HaTiming *t = &fast->timing;
     const Truth *truth = g_hash_table_lookup(fast->truths, &promise->owner);
 
-    if (truth == NULL || lease == NULL || lease->state != HA_LEASE_HELD
+    if (promise->extended || truth == NULL || lease == NULL || lease->state != HA_LEASE_HELD
         || ha_generation_compare(lease->generation, promise->owner) != 0) {
         return;
     }

@@ -74,10 +74,14 @@ typedef struct {
     HaTime deadline;
     int device_ms;
     bool ok;
-    HaGeneration owner;
-    HaTime kept;
     bool armed;
 } Message;
+
+static bool
+is_promise(const Message *message)
+{
+    return message->verb == HA_GUARD_PROMISE || message->verb == HA_GUARD_EXTEND;
+}
 
 static void
 told(Fast *fast, Host *host, uint64_t boots, gpointer data)
@@ -113,14 +117,16 @@ answered(Fast *fast, Host *host, uint64_t number, gpointer data)
     client->known = true;
     client->asking = false;
     client->armed = message->armed;
-    client->owner = message->owner;
-    client->deadline = message->kept;
+    if (is_promise(message) && message->ok) {
+        client->kept_of = message->generation;
+        client->kept = message->deadline;
+    }
     if (message->verb == HA_GUARD_ARM && !message->asks) {
         client->arming = false;
         client->refused = !message->ok;
         refuse(host, message->ok ? NULL : "no watchdog device");
     }
-    if (message->verb == HA_GUARD_PROMISE && !message->asks && !message->ok)
+    if (is_promise(message) && !message->ok)
         client->denied = true;
     if (message->verb == HA_GUARD_CLOSE) {
         client->closing = false;
@@ -174,6 +180,13 @@ carry_out(Host *host, Message *message)
         if (message->ok && times_set_device(host, message->device_ms))
             device_feed(host);
         break;
+    case HA_GUARD_EXTEND:
+        message->ok = watchdog_promise(watchdog, message->generation, message->deadline,
+                                       host_now(host), NULL);
+        save(host);
+        if (message->ok)
+            check_extended(host, message->generation, message->deadline);
+        break;
     case HA_GUARD_CLOSE:
         message->ok = watchdog_close(watchdog, message->generation, &device_too, NULL);
         save(host);
@@ -185,7 +198,7 @@ carry_out(Host *host, Message *message)
     case HA_GUARD_END:
         break;
     }
-    if (message->verb != HA_GUARD_PROMISE || !message->ok)
+    if (!is_promise(message) || !message->ok)
         fast_say(host->fast, host, "watchdogd: %s %s, device %s",
                  message->verb == HA_GUARD_ARM     ? "arm"
                  : message->verb == HA_GUARD_CLOSE ? "close"
@@ -201,8 +214,6 @@ received(Fast *fast, Host *host, uint64_t number, gpointer data)
     if (!message->asks)
         carry_out(host, message);
     message->armed = watchdog_armed(host->watchdog);
-    message->owner = (HaGeneration){ 0, 0 };
-    watchdog_deadline(host->watchdog, (HaGeneration){ 0, 0 }, &message->owner, &message->kept);
     host->client.back_ms = MAX(host->client.back_ms, fast->now_ms + fast_dice(fast, 0, 3));
     fast_at(fast, host->client.back_ms, host, PROC_LRMD, answered, 0, message, g_free);
 }
@@ -292,18 +303,39 @@ end_gate(Host *host, HaGeneration generation)
     int64_t *proven_ms = g_hash_table_lookup(host->ending, gate);
     Fast *fast = host->fast;
 
+    if (host->steps > 0 && proven_ms == NULL)
+        return HA_PENDING;
     if (proven_ms == NULL) {
         proven_ms = g_new(int64_t, 1);
-        *proven_ms = fast->now_ms + fast_dice(fast, 20, fast->timing.kill_ms);
+        *proven_ms = fast->now_ms + fast_dice(fast, 20, fast->timing.kill_ms / 2);
         g_hash_table_insert(host->ending, g_strdup(gate), proven_ms);
         g_hash_table_remove(host->gates, gate);
-        guest_kill_gate(host, gate);
     }
+    guest_kill_gate(host, gate);
+    if (!suspend_prove_dead(host, NULL))
+        return HA_REFUSED;
     if (fast->now_ms < *proven_ms) {
         fast_at(fast, *proven_ms, host, PROC_LRMD, proven, 0, NULL, NULL);
         return HA_PENDING;
     }
     return HA_DONE;
+}
+
+static HaOutcome
+client_promise(Host *host, HaGuardVerb verb, HaGeneration generation, HaTime deadline)
+{
+    if (ha_generation_compare(host->client.kept_of, generation) == 0
+        && host->client.kept.boot_ms >= deadline.boot_ms)
+        return HA_DONE;
+    if (host->client.denied) {
+        host->client.denied = false;
+        return HA_REFUSED;
+    }
+    send(host, &(Message){ .verb = verb,
+                           .generation = generation,
+                           .deadline = deadline,
+                           .device_ms = host->device_wish_ms });
+    return HA_PENDING;
 }
 
 HaOutcome
@@ -315,18 +347,9 @@ client_guard(Host *host, HaGuardVerb verb, HaGeneration generation, HaTime deadl
         return client_arm(host);
     case HA_GUARD_PROMISE:
         check_acts(host, generation, "promises to be reset");
-        if (ha_generation_compare(host->client.owner, generation) == 0
-            && host->client.deadline.boot_ms >= deadline.boot_ms)
-            return HA_DONE;
-        if (host->client.denied) {
-            host->client.denied = false;
-            return HA_REFUSED;
-        }
-        send(host, &(Message){ .verb = verb,
-                               .generation = generation,
-                               .deadline = deadline,
-                               .device_ms = host->device_wish_ms });
-        return HA_PENDING;
+        return client_promise(host, verb, generation, deadline);
+    case HA_GUARD_EXTEND:
+        return client_promise(host, verb, generation, times_block_deadline(host, deadline));
     case HA_GUARD_END:
         return end_gate(host, generation);
     case HA_GUARD_CLOSE:

@@ -177,10 +177,43 @@ find_new_vms(int port, int *pids, int count)
     return count;
 }
 
+/* Whether the cgroup of @pid, or one above it, is frozen. */
+static bool
+is_frozen(int pid)
+{
+    char path[512], cgroup[256], value[8];
+
+    snprintf(path, sizeof path, "/proc/%d/cgroup", pid);
+    read_file(path, cgroup, sizeof cgroup);
+    cgroup[strcspn(cgroup, "\n")] = '\0';
+    for (char *end; (end = strrchr(cgroup, '/')) != NULL; *end = '\0') {
+        snprintf(path, sizeof path, "/sys/fs/cgroup%s/cgroup.freeze", strchr(cgroup, '/'));
+        if (read_file(path, value, sizeof value) > 0 && value[0] == '1') {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Reports "frozen PID" and "thawed PID". A thaw needs two scans: the VM may be changing cgroups. */
+static void
+report_freeze(int port, int pid, int *frozen_scans)
+{
+    if (is_frozen(pid)) {
+        if (*frozen_scans == 0) {
+            dprintf(port, "frozen %d\n", pid);
+        }
+        *frozen_scans = 2;
+    } else if (*frozen_scans > 0 && --*frozen_scans == 0) {
+        dprintf(port, "thawed %d\n", pid);
+    }
+}
+
 static void
 watch_vms(void)
 {
     int port = open("/dev/ttyS1", O_WRONLY | O_NOCTTY | O_CLOEXEC), pids[VMS_MAX], count = 0;
+    int frozen_scans[VMS_MAX] = { 0 };
 
     for (long scanned_at = 0;; usleep(SCAN_US)) {
         char load[128];
@@ -197,6 +230,10 @@ watch_vms(void)
             if (!is_qemu(pids[i])) {
                 dprintf(port, "end %d\n", pids[i]);
                 pids[i] = pids[--count];
+                frozen_scans[i] = frozen_scans[count];
+                frozen_scans[count] = 0;
+            } else {
+                report_freeze(port, pids[i], &frozen_scans[i]);
             }
         }
     }

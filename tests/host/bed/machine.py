@@ -165,7 +165,13 @@ def history(bed):
                 if same is None:
                     same = {"vmid": int(vmid), "node": host, "start_ms": int(now), "end_ms": None, "how": how}
                     intervals.append(same)
-                same.update(pid=int(pid), end=None)
+                same.update(pid=int(pid), end=None, suspended=[])
+            case ["frozen" | "thawed" as change, pid]:
+                for freezes in (i["suspended"] for i in running if i["pid"] == int(pid)):
+                    if change == "frozen":
+                        freezes.append([int(now), None])
+                    elif freezes:
+                        freezes[-1][1] = int(now)
             case ["end", pid]:
                 for interval in running:
                     if interval["pid"] == int(pid):
@@ -176,8 +182,14 @@ def history(bed):
     return intervals
 
 
+def frozen_since(interval):
+    """When a process was frozen for good; infinity if it was not."""
+    freezes = interval["suspended"]
+    return freezes[-1][0] if freezes and freezes[-1][1] is None else float("inf")
+
+
 def overlaps(intervals):
-    """Pairs of processes of one VM that existed at the same time, except the two sides of a migration."""
+    """Pairs of processes of one VM that existed at the same time, except the two sides of a migration and frozen ones."""
     return [
         [older, newer]
         for index, newer in enumerate(intervals)
@@ -185,4 +197,5 @@ def overlaps(intervals):
         if older["vmid"] == newer["vmid"]
         and newer["how"] != "incoming"
         and (older["end_ms"] is None or older["end_ms"] > newer["start_ms"])
+        and frozen_since(older) > newer["start_ms"]
     ]

@@ -2,6 +2,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <netinet/in.h>
 #include <unistd.h>
@@ -94,24 +95,56 @@ test_ends_and_proves(void)
     ha_local_end_free(end);
 }
 
+static char *
+storage_cfg(const char *shared)
+{
+    return g_strdup_printf("dir: s\n\tpath %s\n\tshared 1\n", shared);
+}
+
 static void
-test_page_cache_is_no_proof(void)
+test_cached_writes_are_flushed(void)
 {
     HaGeneration generation = { EPOCH, 2 };
     CfsGeneration gate = { EPOCH, 2 };
-    g_autofree char *shared = g_dir_make_tmp("shared-XXXXXX", NULL);
-    g_autofree char *file = g_build_filename(shared, "disk.raw", NULL);
-    const char *const paths[] = { shared, NULL };
 
     if (no_cgroups()) {
         return;
     }
+    g_autofree char *shared = g_dir_make_tmp("shared-XXXXXX", NULL);
+    g_autofree char *file = g_build_filename(shared, "disk.raw", NULL);
+    g_autofree char *storages = storage_cfg(shared);
     HaLocalEnd *end = ha_local_end_new(on_news, NULL);
-    ha_local_end_set_shared(end, paths);
+    ha_local_end_set_plan(end, freezer_plan_new(storages));
+    g_assert_true(gate_open(gate, NULL));
+    pid_t pid = start_guest(gate, file, O_RDWR);
+    g_assert_cmpint(run_until_decided(end, generation), ==, HA_DONE);
+    g_assert_true(gate_empty(VMID));
+    waitpid(pid, NULL, 0);
+    ha_local_end_free(end);
+    unlink(file);
+    rmdir(shared);
+}
+
+/* fsync() fails on a FIFO. */
+static void
+test_failed_flush_is_no_proof(void)
+{
+    HaGeneration generation = { EPOCH, 4 };
+    CfsGeneration gate = { EPOCH, 4 };
+
+    if (no_cgroups()) {
+        return;
+    }
+    g_autofree char *shared = g_dir_make_tmp("shared-XXXXXX", NULL);
+    g_autofree char *file = g_build_filename(shared, "disk.raw", NULL);
+    g_autofree char *storages = storage_cfg(shared);
+    HaLocalEnd *end = ha_local_end_new(on_news, NULL);
+    ha_local_end_set_plan(end, freezer_plan_new(storages));
+    g_assert_cmpint(mkfifo(file, 0600), ==, 0);
     g_assert_true(gate_open(gate, NULL));
     pid_t pid = start_guest(gate, file, O_RDWR);
     g_assert_cmpint(run_until_decided(end, generation), ==, HA_REFUSED);
-    g_assert_nonnull(strstr(ha_local_end_why(end), "page cache"));
+    g_assert_nonnull(strstr(ha_local_end_why(end), "cannot be flushed"));
     g_assert_true(gate_empty(VMID)); /* killed all the same */
     waitpid(pid, NULL, 0);
     ha_local_end_free(end);
@@ -120,7 +153,7 @@ test_page_cache_is_no_proof(void)
     end = ha_local_end_new(on_news, NULL);
     if (access("/run/quorate", W_OK) == 0) {
         g_assert_cmpint(run_until_decided(end, generation), ==, HA_REFUSED);
-        unlink("/run/quorate/ending-999000111.2");
+        unlink("/run/quorate/ending-999000111.4");
     }
     ha_local_end_free(end);
     unlink(file);
@@ -149,13 +182,14 @@ test_direct_writes_are_fine(void)
         return;
     }
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
-        const char *const paths[] = { cases[i].path, NULL };
+        g_autofree char *storages = storage_cfg(cases[i].path);
+        g_autoptr(StorageMap) map = storage_map_new(storages);
         g_assert_true(gate_open(gate, NULL));
         pid_t pid = start_guest(gate, file, cases[i].flags);
         g_autoptr(GArray) pids = gate_pids(VMID);
-        g_autofree char *user = ha_page_cache_user(pids, paths);
-        g_test_message("case %zu: %s", i, user);
-        g_assert_cmpint(user != NULL, ==, cases[i].cached);
+        g_autoptr(WritePaths) paths = write_paths_find(map, pids, false);
+        g_test_message("case %zu: %s", i, paths->cached_path);
+        g_assert_cmpint(paths->cached->len > 0, ==, cases[i].cached);
         g_assert_true(gate_close(gate, 5000, NULL));
         waitpid(pid, NULL, 0);
     }
@@ -168,7 +202,8 @@ main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/ha/local-end/proves", test_ends_and_proves);
-    g_test_add_func("/ha/local-end/page-cache", test_page_cache_is_no_proof);
+    g_test_add_func("/ha/local-end/page-cache", test_cached_writes_are_flushed);
+    g_test_add_func("/ha/local-end/failed-flush", test_failed_flush_is_no_proof);
     g_test_add_func("/ha/local-end/direct", test_direct_writes_are_fine);
     return g_test_run();
 }

@@ -18,6 +18,7 @@ import { GuestPage } from './guest.tsx';
 import { NodePage } from './node.tsx';
 import { openPalette } from './palette.tsx';
 import { StoragePage } from './storage.tsx';
+import { Suspended } from './suspension.tsx';
 import { BottomPane } from './tasks.tsx';
 import { ResourceTree } from './tree.tsx';
 
@@ -150,6 +151,7 @@ function Bars() {
     const silent = liveness.value === 'silent';
     return (
         <div class="bars">
+            {quorate.value === false && <Suspended />}
             {quorate.value === false && (
                 <p class="banner bad" role="alert">
                     <Icon name="error" />

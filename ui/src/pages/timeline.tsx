@@ -21,6 +21,7 @@ import { Table, type Column } from '../parts/table.tsx';
 import { t } from '../words/words.ts';
 import { FenceDeliveries } from './deliveries.tsx';
 import { Doings } from './doings.tsx';
+import { Outages } from './suspension.tsx';
 
 /** Sentences for what matters most; the rest is shown in the manager's own words. */
 const SENTENCES: Record<string, string> = {
@@ -393,6 +394,7 @@ export function Timeline() {
     return (
         <>
             <Doings />
+            <Outages />
             <Show of={list}>{(decisions) => <Stories decisions={decisions} failovers={failovers.data ?? []} />}</Show>
             {away.length > 0 && (
                 <p class="muted">

@@ -1,11 +1,13 @@
 import { deFirewall } from './de-firewall.ts';
 import { deNotify } from './de-notify.ts';
+import { deSuspend } from './de-suspend.ts';
 import { deTimes } from './de-times.ts';
 
 /** German, by the English sentence. tests/ui/words.test.ts finds what is missing and what is no longer used. */
 export const de: Record<string, string> = {
     ...deFirewall,
     ...deNotify,
+    ...deSuspend,
     ...deTimes,
     'There is no guest {vmid}, or you may not see it.': 'Es gibt keinen Gast {vmid}, oder Sie dürfen ihn nicht sehen.',
     'Connect now': 'Jetzt verbinden',

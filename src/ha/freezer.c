@@ -1,0 +1,566 @@
+#include "ha/freezer.h"
+#include <string.h>
+#include <unistd.h>
+#include "guest/gate.h"
+#include "guest/ports.h"
+#include "guest/process.h"
+#include "guest/qmp.h"
+#include "guest/qmp_fence.h"
+#include "guest/unfinished.h"
+#include "sys/clock.h"
+#include "sys/file.h"
+#include "sys/paths.h"
+
+enum {
+    POLL_US = 2000,
+    TASK_WAIT_MS = 15000, /* for a task that had paused the VM for an instant of its own */
+    THAW_WAIT_MS = 5000,
+    AGENT_WAIT_MS = 10000,
+    TEXT_MAX_BYTES = 1 << 20,
+    KERNEL_THREAD = 0x00200000, /* PF_KTHREAD in /proc/PID/stat */
+};
+
+struct Freezer {
+    FreezerDone done;
+    gpointer data;
+    GHashTable *monitors; /* VMID -> QmpFence, from the freeze to the end of the thaw */
+    GPtrArray *thaws;     /* Thaw */
+};
+
+/* A VM that is being frozen. */
+typedef struct {
+    uint32_t vmid;
+    QmpFence *monitor;
+    bool owes_continue; /* its thaw was interrupted */
+    GArray *threads;    /* pid_t: not yet seen stopped */
+    WritePaths *paths;
+    FileSync *sync;
+    char *task; /* a process in its gate that is not part of the VM; or NULL */
+} Subject;
+
+typedef struct {
+    HaStep *step;
+    uint32_t vmid;
+    int64_t began_ms;
+    FileSync *sync;
+} Thaw;
+
+static CfsGeneration
+to_cfs(HaGeneration generation)
+{
+    return (CfsGeneration){ generation.epoch, generation.sequence };
+}
+
+static QmpFence *
+monitor_of(const Freezer *freezer, uint32_t vmid)
+{
+    return g_hash_table_lookup(freezer->monitors, GUINT_TO_POINTER(vmid));
+}
+
+static QmpFence *
+open_monitor(Freezer *freezer, uint32_t vmid)
+{
+    g_hash_table_remove(freezer->monitors, GUINT_TO_POINTER(vmid)); /* it serves one client */
+    g_hash_table_insert(freezer->monitors, GUINT_TO_POINTER(vmid), qmp_fence_open(vmid));
+    return monitor_of(freezer, vmid);
+}
+
+/* ------------------------------------------------------------------ the plan */
+
+static void
+vm_free(gpointer data)
+{
+    g_free(((FreezerVm *)data)->start_id);
+    g_free(data);
+}
+
+FreezerPlan *
+freezer_plan_new(const char *storage_cfg)
+{
+    FreezerPlan *plan = g_atomic_rc_box_new0(FreezerPlan);
+
+    plan->storages = storage_map_new(storage_cfg);
+    plan->vms = g_hash_table_new_full(NULL, NULL, NULL, vm_free);
+    return plan;
+}
+
+void
+freezer_plan_add(FreezerPlan *plan, uint32_t vmid, const HaRun *run, const char *config)
+{
+    FreezerVm vm = { g_strdup(run->start_id), storage_map_names_client(plan->storages, config),
+                     run->migrating };
+
+    g_hash_table_insert(plan->vms, GUINT_TO_POINTER(vmid), g_memdup2(&vm, sizeof vm));
+}
+
+FreezerPlan *
+freezer_plan_ref(FreezerPlan *plan)
+{
+    return g_atomic_rc_box_acquire(plan);
+}
+
+static void
+plan_clear(gpointer data)
+{
+    FreezerPlan *plan = data;
+
+    storage_map_unref(plan->storages);
+    g_hash_table_unref(plan->vms);
+}
+
+void
+freezer_plan_unref(FreezerPlan *plan)
+{
+    g_atomic_rc_box_release_full(plan, plan_clear);
+}
+
+/* ------------------------------------------------------------------ threads and processes */
+
+typedef struct {
+    char name[16];
+    char state;
+    bool is_kernel;
+} Stat;
+
+/* Source: proc(5), "stat". Returns: false if the thread is gone */
+static bool
+read_stat(pid_t thread, Stat *stat)
+{
+    g_autofree char *path = g_strdup_printf("/proc/%d/task/%d/stat", (int)thread, (int)thread);
+    g_autofree char *text = q_file_read(path, TEXT_MAX_BYTES, NULL, NULL);
+    char *name = text != NULL ? strchr(text, '(') : NULL;
+    char *end = text != NULL ? strrchr(text, ')') : NULL;
+
+    if (name == NULL || end == NULL) {
+        return false;
+    }
+    g_auto(GStrv) fields = g_strsplit(end + 2, " ", 8);
+    *end = '\0';
+    g_strlcpy(stat->name, name + 1, sizeof stat->name);
+    stat->state = end[2];
+    stat->is_kernel =
+        g_strv_length(fields) == 8 && (g_ascii_strtoull(fields[6], NULL, 10) & KERNEL_THREAD) != 0;
+    return true;
+}
+
+static bool
+threads_have_stopped(GArray *threads)
+{
+    for (guint i = threads->len; i-- > 0;) {
+        Stat stat;
+
+        if (!read_stat(g_array_index(threads, pid_t, i), &stat) || stat.is_kernel
+            || stat.state != 'R') {
+            g_array_remove_index_fast(threads, i);
+        }
+    }
+    return threads->len == 0;
+}
+
+/* Whoever starts a VM, receives it or changes its disks does so in its gate (S41, S52). */
+static char *
+find_task(const GArray *pids)
+{
+    static const char *const own[] = { "qemu-system-", "kvm", "swtpm", "virtiofsd" };
+
+    for (guint i = 0; i < pids->len; i++) {
+        Stat stat;
+        bool is_own = !read_stat(g_array_index(pids, pid_t, i), &stat) || stat.is_kernel;
+
+        for (size_t k = 0; !is_own && k < G_N_ELEMENTS(own); k++) {
+            is_own = g_str_has_prefix(stat.name, own[k]);
+        }
+        if (!is_own) {
+            return g_strdup_printf("a task is starting it or changing its disks (process '%s')",
+                                   stat.name);
+        }
+    }
+    return NULL;
+}
+
+/* ------------------------------------------------------------------ S53 */
+
+static void
+subject_free(gpointer data)
+{
+    Subject *subject = data;
+
+    g_clear_pointer(&subject->threads, g_array_unref);
+    write_paths_free(subject->paths);
+    file_sync_free(subject->sync);
+    g_free(subject->task);
+    g_free(subject);
+}
+
+/* A VM that stopped for an I/O error repeats the request when it continues. */
+static bool
+was_running(const char *status)
+{
+    return status == NULL || strcmp(status, "running") == 0 || strcmp(status, "io-error") == 0;
+}
+
+/* Returns: whether that thaw had yet to continue the VM */
+static bool
+interrupt_thaw(Freezer *freezer, uint32_t vmid)
+{
+    for (guint i = 0; i < freezer->thaws->len; i++) {
+        const Thaw *thaw = freezer->thaws->pdata[i];
+
+        if (thaw->vmid == vmid) {
+            const HaSuspended *vm = thaw->step->vms->pdata[0];
+            bool owes = vm->was_running && !qmp_fence_poll(monitor_of(freezer, vmid))->resumed;
+
+            g_ptr_array_remove_index(freezer->thaws, i);
+            return owes;
+        }
+    }
+    return false;
+}
+
+static GPtrArray *
+ask_to_stop(Freezer *freezer, const HaStep *step, const GPtrArray *gates)
+{
+    GPtrArray *subjects = g_ptr_array_new_with_free_func(subject_free);
+
+    for (guint i = 0; i < gates->len; i++) {
+        const Gate *gate = gates->pdata[i];
+        g_autofree char *sid = g_strdup_printf("vm:%u", gate->vmid);
+
+        if (!gate->populated
+            || cfs_generation_compare(gate->generation, to_cfs(step->generation)) != 0
+            || ha_suspended_find(step->vms, sid) != NULL) {
+            continue;
+        }
+        Subject *subject = g_new0(Subject, 1);
+        subject->vmid = gate->vmid;
+        subject->owes_continue = interrupt_thaw(freezer, gate->vmid);
+        subject->monitor = open_monitor(freezer, gate->vmid);
+        qmp_fence_stop(subject->monitor);
+        g_ptr_array_add(subjects, subject);
+    }
+    return subjects;
+}
+
+static void
+wait_for_all(GPtrArray *subjects, bool (*is_ready)(Subject *subject), int64_t deadline_ms)
+{
+    for (;;) {
+        bool all = true;
+
+        for (guint i = 0; i < subjects->len; i++) {
+            all = is_ready(subjects->pdata[i]) && all;
+        }
+        if (all || q_clock_mono_ms() >= deadline_ms) {
+            return;
+        }
+        g_usleep(POLL_US);
+    }
+}
+
+static bool
+has_stopped(Subject *subject)
+{
+    const QmpFenceState *state = qmp_fence_poll(subject->monitor);
+
+    return state->stopped || state->closed;
+}
+
+static bool
+is_frozen(Subject *subject)
+{
+    return subject->threads == NULL || threads_have_stopped(subject->threads);
+}
+
+static bool
+is_synced(Subject *subject)
+{
+    return subject->sync == NULL || file_sync_state(subject->sync) != FILE_SYNC_PENDING;
+}
+
+static void
+examine(Subject *subject, CfsGeneration generation, const FreezerPlan *plan)
+{
+    const FreezerVm *known = g_hash_table_lookup(plan->vms, GUINT_TO_POINTER(subject->vmid));
+    g_autoptr(GArray) pids = gate_members(generation, subject->vmid, "cgroup.procs");
+
+    if (pids == NULL) {
+        return;
+    }
+    subject->task = find_task(pids);
+    subject->paths = write_paths_find(plan->storages, pids, known != NULL && known->qemu_client);
+    if (qmp_fence_poll(subject->monitor)->stopped) {
+        subject->sync = file_sync_new(subject->paths->cached);
+        file_sync_begin(subject->sync);
+    }
+}
+
+static const char *
+obstacle_of(const Subject *subject, const char *status)
+{
+    if (subject->paths == NULL) {
+        return "its processes cannot be read";
+    }
+    if (g_strcmp0(status, "inmigrate") == 0) {
+        return "it is the target of an unfinished migration";
+    }
+    if (g_strcmp0(status, "prelaunch") == 0) {
+        return "it is being started";
+    }
+    return subject->task != NULL ? subject->task : subject->paths->obstacle;
+}
+
+static void
+describe_storage(HaFrozen *frozen, const WritePaths *paths, const FreezerPlan *plan)
+{
+    frozen->shared = write_paths_are_shared(paths);
+    frozen->directory = paths->directory;
+    frozen->vm->block = paths->kernel_client ? HA_BLOCK_KERNEL : HA_BLOCK_QEMU;
+    frozen->unblockable = g_strdup(paths->unblockable);
+    if (frozen->shared && frozen->unblockable == NULL && !ha_frozen_is_drained(frozen)) {
+        frozen->unblockable =
+            g_strdup(write_paths_host_obstacle(plan->storages, paths->qemu_client));
+    }
+}
+
+static HaFrozen *
+describe(const Subject *subject, const FreezerPlan *plan)
+{
+    const FreezerVm *known = g_hash_table_lookup(plan->vms, GUINT_TO_POINTER(subject->vmid));
+    const QmpFenceState *state = qmp_fence_poll(subject->monitor);
+    HaFrozen *frozen = g_new0(HaFrozen, 1);
+
+    frozen->vm = g_new0(HaSuspended, 1);
+    *frozen->vm = (HaSuspended){
+        .sid = g_strdup_printf("vm:%u", subject->vmid),
+        .start_id = known != NULL ? g_strdup(known->start_id) : NULL,
+        .since_s = q_clock_wall_s(),
+        .was_running = subject->owes_continue || was_running(state->status),
+        .was_migrating = known != NULL && known->migrating,
+    };
+    frozen->obstacle = g_strdup(obstacle_of(subject, state->status));
+    frozen->frozen = subject->threads != NULL && subject->threads->len == 0;
+    frozen->stopped = state->stopped && !state->closed;
+    frozen->continued = state->continued;
+    frozen->io_error = state->io_error;
+    frozen->writers = state->writers;
+    frozen->unsynced = subject->sync == NULL || file_sync_state(subject->sync) != FILE_SYNC_DONE;
+    if (subject->paths != NULL) {
+        describe_storage(frozen, subject->paths, plan);
+    }
+    return frozen;
+}
+
+bool
+freezer_freeze(Freezer *freezer, const HaStep *step, const FreezerPlan *plan, int kill_ms,
+               GPtrArray *found, GError **error)
+{
+    CfsGeneration generation = to_cfs(step->generation);
+    int64_t began_ms = q_clock_mono_ms();
+    g_autoptr(GPtrArray) gates = gate_list(error);
+
+    if (gates == NULL) {
+        return false;
+    }
+    g_autoptr(GPtrArray) subjects = ask_to_stop(freezer, step, gates);
+    wait_for_all(subjects, has_stopped, began_ms + (kill_ms / 3));
+    if (!gate_set_frozen(generation, 0, true, error)) {
+        return false;
+    }
+    for (guint i = 0; i < subjects->len; i++) {
+        Subject *subject = subjects->pdata[i];
+
+        subject->threads = gate_members(generation, subject->vmid, "cgroup.threads");
+    }
+    wait_for_all(subjects, is_frozen, began_ms + (kill_ms * 2 / 3));
+    for (guint i = 0; i < subjects->len; i++) {
+        examine(subjects->pdata[i], generation, plan);
+    }
+    for (guint i = 0; i < subjects->len; i++) {
+        Subject *subject = subjects->pdata[i];
+
+        if (!guest_ports_set_up(subject->vmid, false) && subject->task == NULL) {
+            subject->task = g_strdup("its network ports cannot be taken down");
+        }
+    }
+    wait_for_all(subjects, is_synced, began_ms + (kill_ms * 3 / 4));
+    for (guint i = 0; i < subjects->len; i++) {
+        g_ptr_array_add(found, describe(subjects->pdata[i], plan));
+    }
+    return true;
+}
+
+/* ------------------------------------------------------------------ S56 */
+
+bool
+freezer_move(const HaStep *step, GError **error)
+{
+    const HaSuspended *vm = step->vms->pdata[0];
+    uint32_t vmid = ha_sid_vmid(vm->sid);
+
+    if (!guest_running(vmid)) {
+        return q_set_error(error, Q_ERROR_NOT_FOUND, "its QEMU process has died");
+    }
+    return gate_move_frozen(vmid, to_cfs(step->generation), error);
+}
+
+static gpointer
+set_guest_time(gpointer vmid)
+{
+    JsonObject *arguments = json_object_new();
+    g_autoptr(JsonNode) pong =
+        qmp_agent(GPOINTER_TO_UINT(vmid), "guest-ping", NULL, true, AGENT_WAIT_MS, NULL);
+
+    /* The time is read once the agent is known to respond. */
+    json_object_set_int_member(arguments, "time", g_get_real_time() * 1000);
+    if (pong == NULL) {
+        json_object_unref(arguments);
+        return NULL;
+    }
+    g_autoptr(JsonNode) done =
+        qmp_agent(GPOINTER_TO_UINT(vmid), "guest-set-time", arguments, true, AGENT_WAIT_MS, NULL);
+    return NULL;
+}
+
+static void
+set_guest_time_soon(uint32_t vmid)
+{
+    g_autofree char *socket = qmp_socket_path(vmid, "qga");
+    GThread *thread = access(socket, F_OK) == 0 ? g_thread_try_new("guest-time", set_guest_time,
+                                                                   GUINT_TO_POINTER(vmid), NULL)
+                                                : NULL;
+
+    if (thread != NULL) {
+        g_thread_unref(thread);
+    }
+}
+
+static void
+thaw_free(gpointer data)
+{
+    Thaw *thaw = data;
+
+    ha_step_unref(thaw->step);
+    file_sync_free(thaw->sync);
+    g_free(thaw);
+}
+
+void
+freezer_thaw(Freezer *freezer, HaStep *step, const FreezerPlan *plan)
+{
+    uint32_t vmid = ha_sid_vmid(((const HaSuspended *)step->vms->pdata[0])->sid);
+    CfsGeneration generation = to_cfs(step->generation);
+    g_autoptr(GArray) pids = gate_members(generation, vmid, "cgroup.procs");
+    g_autoptr(GError) error = NULL;
+
+    if (pids == NULL || pids->len == 0) {
+        freezer->done(step, "its QEMU process has died", freezer->data);
+        return;
+    }
+    g_autoptr(WritePaths) paths = write_paths_find(plan->storages, pids, false);
+    guest_ports_set_up(vmid, true);
+    if (!gate_set_frozen(generation, vmid, false, &error)) {
+        freezer->done(step, error->message, freezer->data);
+        return;
+    }
+    if (monitor_of(freezer, vmid) == NULL || qmp_fence_poll(monitor_of(freezer, vmid))->closed) {
+        open_monitor(freezer, vmid);
+    }
+    Thaw thaw = { ha_step_ref(step), vmid, q_clock_mono_ms(), file_sync_new(paths->cached) };
+    file_sync_begin(thaw.sync);
+    g_ptr_array_add(freezer->thaws, g_memdup2(&thaw, sizeof thaw));
+}
+
+/* Continuing the VM now would tear the snapshot or replica that the task is taking. */
+static bool
+is_paused_by_task(uint32_t vmid)
+{
+    g_autofree char *replication = g_strdup_printf(Q_RUN_DIR "/replication/%u.paused", vmid);
+
+    return guest_still_is_noted(vmid) || access(replication, F_OK) == 0;
+}
+
+/* Returns: whether it is complete */
+static bool
+advance_thaw(Freezer *freezer, const Thaw *thaw)
+{
+    const HaSuspended *vm = thaw->step->vms->pdata[0];
+    QmpFence *monitor = monitor_of(freezer, thaw->vmid);
+    const QmpFenceState *state = qmp_fence_poll(monitor);
+    int64_t age_ms = q_clock_mono_ms() - thaw->began_ms;
+    FileSyncState sync = file_sync_state(thaw->sync);
+
+    if (sync == FILE_SYNC_FAILED) {
+        freezer->done(thaw->step, "its cached writes (EFI variables, TPM state) were lost",
+                      freezer->data);
+        return true;
+    }
+    if (vm->was_running && age_ms < TASK_WAIT_MS && !state->resumed
+        && is_paused_by_task(thaw->vmid)) {
+        return false;
+    }
+    if (vm->was_running) {
+        qmp_fence_continue(monitor, vm->was_migrating);
+    }
+    /* A `cont` that waits behind a stuck `stop` takes effect later: its session stays open. */
+    bool runs = !vm->was_running || state->resumed || state->closed;
+    if ((!runs || sync == FILE_SYNC_PENDING) && age_ms < TASK_WAIT_MS + THAW_WAIT_MS
+        && !(runs && age_ms >= THAW_WAIT_MS)) {
+        return false;
+    }
+    if (state->resumed) {
+        set_guest_time_soon(thaw->vmid);
+    }
+    if (runs) {
+        g_hash_table_remove(freezer->monitors, GUINT_TO_POINTER(thaw->vmid));
+    }
+    freezer->done(thaw->step, NULL, freezer->data);
+    return true;
+}
+
+bool
+freezer_poll(Freezer *freezer)
+{
+    for (guint i = freezer->thaws->len; i-- > 0;) {
+        if (advance_thaw(freezer, freezer->thaws->pdata[i])) {
+            g_ptr_array_remove_index(freezer->thaws, i);
+        }
+    }
+    return freezer->thaws->len > 0;
+}
+
+static gboolean
+is_over(gpointer vmid, gpointer monitor, gpointer data)
+{
+    const QmpFenceState *state = qmp_fence_poll(monitor);
+
+    return state->closed || state->resumed;
+}
+
+void
+freezer_tidy(Freezer *freezer)
+{
+    if (freezer->thaws->len == 0) {
+        g_hash_table_foreach_remove(freezer->monitors, is_over, NULL);
+    }
+}
+
+Freezer *
+freezer_new(FreezerDone done, gpointer data)
+{
+    Freezer *freezer = g_new0(Freezer, 1);
+
+    *freezer = (Freezer){ done, data,
+                          g_hash_table_new_full(NULL, NULL, NULL, (GDestroyNotify)qmp_fence_free),
+                          g_ptr_array_new_with_free_func(thaw_free) };
+    return freezer;
+}
+
+void
+freezer_free(Freezer *freezer)
+{
+    if (freezer != NULL) {
+        g_ptr_array_unref(freezer->thaws);
+        g_hash_table_unref(freezer->monitors);
+        g_free(freezer);
+    }
+}

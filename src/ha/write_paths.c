@@ -1,0 +1,487 @@
+#include "ha/write_paths.h"
+#include <fcntl.h>
+#include <netdb.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
+#include "guest/sockets_priv.h"
+#include "storage/core/storage_cfg.h"
+#include "sys/file.h"
+#include "sys/paths.h"
+
+enum { TEXT_MAX_BYTES = 16 * 1024 * 1024 };
+
+/* In the order of what is worse. */
+typedef enum { REACH_LOCAL, REACH_KERNEL_CLIENT, REACH_UNBLOCKABLE } Reach;
+
+/* ------------------------------------------------------------------ storage.cfg */
+
+static void
+add_servers(GStrvBuilder *servers, const QSection *section)
+{
+    static const char *const keys[] = { "server", "server2", "portal", "monhost" };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(keys); i++) {
+        g_auto(GStrv) names = g_strsplit_set(q_section_get(section, keys[i], ""), " ,;", -1);
+
+        g_strv_builder_addv(servers, (const char **)names);
+    }
+}
+
+static char *
+shared_path(const QSection *section)
+{
+    static const char *const network[] = { "nfs", "cifs", "cephfs", "glusterfs", NULL };
+    const char *path = q_section_get(section, "path", NULL);
+
+    if (g_strv_contains(network, q_section_type(section))) {
+        return path != NULL ? g_strdup(path)
+                            : g_strdup_printf("/mnt/pve/%s", q_section_id(section));
+    }
+    return q_section_get_bool(section, "shared", false) ? g_strdup(path) : NULL;
+}
+
+StorageMap *
+storage_map_new(const char *storage_cfg)
+{
+    static const char *const clients[] = { "nfs", "iscsi",     "iscsidirect", "rbd",
+                                           "zfs", "glusterfs", NULL };
+    g_autoptr(QSectionConfig) config = q_section_config_parse(storage_cfg);
+    GPtrArray *sections = q_section_config_sections(config);
+    g_autoptr(GStrvBuilder) paths = g_strv_builder_new();
+    g_autoptr(GStrvBuilder) groups = g_strv_builder_new();
+    g_autoptr(GStrvBuilder) ids = g_strv_builder_new();
+    g_autoptr(GStrvBuilder) servers = g_strv_builder_new();
+    StorageMap *map = g_atomic_rc_box_new0(StorageMap);
+
+    for (guint i = 0; i < sections->len; i++) {
+        const QSection *section = sections->pdata[i];
+        const char *group = q_section_get(section, "vgname", NULL);
+        g_autofree char *path = shared_path(section);
+
+        if (path != NULL) {
+            g_strv_builder_add(paths, path);
+        }
+        if (group != NULL && !storage_section_is_shared(section)) {
+            g_strv_builder_add(groups, group);
+        }
+        if (g_strv_contains(clients, q_section_type(section))) {
+            g_strv_builder_add(ids, q_section_id(section));
+            add_servers(servers, section);
+        }
+    }
+    *map = (StorageMap){ g_strv_builder_end(paths), g_strv_builder_end(groups),
+                         g_strv_builder_end(ids), g_strv_builder_end(servers) };
+    return map;
+}
+
+StorageMap *
+storage_map_ref(StorageMap *map)
+{
+    return g_atomic_rc_box_acquire(map);
+}
+
+static void
+map_clear(gpointer data)
+{
+    StorageMap *map = data;
+
+    g_strfreev(map->shared_paths);
+    g_strfreev(map->local_groups);
+    g_strfreev(map->qemu_storages);
+    g_strfreev(map->servers);
+}
+
+void
+storage_map_unref(StorageMap *map)
+{
+    g_atomic_rc_box_release_full(map, map_clear);
+}
+
+bool
+storage_map_names_client(const StorageMap *map, const char *text)
+{
+    for (char **id = map->qemu_storages; *id != NULL; id++) {
+        g_autofree char *prefix = g_strconcat(*id, ":", NULL);
+
+        if (strstr(text, prefix) != NULL) {
+            return true;
+        }
+    }
+    return g_str_has_prefix(text, "args:") || strstr(text, "\nargs:") != NULL;
+}
+
+/* ------------------------------------------------------------------ addresses, devices, mounts */
+
+static char *
+read_text(const char *directory, const char *name)
+{
+    g_autofree char *path = g_build_filename(directory, name, NULL);
+    char *text = q_file_read(path, TEXT_MAX_BYTES, NULL, NULL);
+
+    return text != NULL ? g_strchomp(text) : NULL;
+}
+
+/* Only an address of this host can be bound to. Names are not resolved. */
+static bool
+is_own_address(const char *address)
+{
+    struct addrinfo hints = { .ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_DGRAM };
+    struct addrinfo *found = NULL;
+
+    if (getaddrinfo(address, NULL, &hints, &found) != 0) {
+        return strcmp(address, "localhost") == 0 || strcmp(address, g_get_host_name()) == 0;
+    }
+    int fd = socket(found->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    bool is_own = fd < 0 || bind(fd, found->ai_addr, found->ai_addrlen) == 0;
+    if (fd >= 0) {
+        close(fd);
+    }
+    freeaddrinfo(found);
+    return is_own;
+}
+
+static bool
+serves_ceph(void)
+{
+    g_autoptr(GDir) osds = g_dir_open("/var/lib/ceph/osd", 0, NULL);
+
+    return osds != NULL && g_dir_read_name(osds) != NULL;
+}
+
+/* @device: "/sys/devices/platform/host3/session1/target3:0:0/…" */
+static Reach
+reach_of_disk(const char *device)
+{
+    const char *host = strstr(device, "/host");
+    const char *session = strstr(device, "/session");
+
+    if (g_str_has_prefix(strrchr(device, '/'), "/rbd")) {
+        return serves_ceph() ? REACH_UNBLOCKABLE : REACH_KERNEL_CLIENT;
+    }
+    if (host == NULL || session == NULL) {
+        return REACH_UNBLOCKABLE;
+    }
+    g_autofree char *adapter =
+        g_strdup_printf("/sys/class/scsi_host/host%ld", strtol(host + strlen("/host"), NULL, 10));
+    g_autofree char *connection = g_strdup_printf("/sys/class/iscsi_connection/connection%ld:0",
+                                                  strtol(session + strlen("/session"), NULL, 10));
+    g_autofree char *driver = read_text(adapter, "proc_name");
+    g_autofree char *portal = read_text(connection, "persistent_address");
+    return g_strcmp0(driver, "iscsi_tcp") == 0 && portal != NULL && !is_own_address(portal)
+               ? REACH_KERNEL_CLIENT
+               : REACH_UNBLOCKABLE;
+}
+
+/* Appends the sysfs paths of the disks at the bottom of the stack of @link. */
+static void
+add_disks(GPtrArray *disks, const char *link)
+{
+    g_autoptr(GPtrArray) open = g_ptr_array_new_with_free_func(g_free);
+
+    g_ptr_array_add(open, g_strdup(link));
+    for (guint i = 0; i < open->len; i++) {
+        g_autofree char *slaves = g_build_filename(open->pdata[i], "slaves", NULL);
+        g_autoptr(GDir) dir = g_dir_open(slaves, 0, NULL);
+        guint before = open->len;
+
+        for (const char *name; dir != NULL && (name = g_dir_read_name(dir)) != NULL;) {
+            g_ptr_array_add(open, g_build_filename("/sys/class/block", name, NULL));
+        }
+        if (open->len == before) {
+            char *path = realpath(open->pdata[i], NULL);
+            g_ptr_array_add(disks, path != NULL ? path : g_strdup("/unknown"));
+        }
+    }
+}
+
+/* LVM names a device "GROUP-VOLUME", with each hyphen in the names doubled. */
+static bool
+is_local_volume(const StorageMap *map, const char *link)
+{
+    g_autofree char *name = read_text(link, "dm/name");
+    g_autofree char *target = g_file_read_link(link, NULL);
+
+    for (char **group = map->local_groups; name != NULL && *group != NULL; group++) {
+        g_autoptr(GString) prefix = g_string_new(*group);
+
+        g_string_replace(prefix, "-", "--", 0);
+        g_string_append_c(prefix, '-');
+        if (g_str_has_prefix(name, prefix->str) && name[prefix->len] != '-') {
+            return true;
+        }
+    }
+    return target != NULL && strstr(target, "/virtual/block/zd") != NULL;
+}
+
+static char *
+device_link(dev_t device)
+{
+    return g_strdup_printf("/sys/dev/block/%u:%u", major(device), minor(device));
+}
+
+static Reach
+reach_of_device(const StorageMap *map, dev_t device)
+{
+    g_autofree char *link = device_link(device);
+    g_autoptr(GPtrArray) disks = g_ptr_array_new_with_free_func(g_free);
+    Reach reach = REACH_KERNEL_CLIENT;
+
+    if (is_local_volume(map, link)) {
+        return REACH_LOCAL;
+    }
+    add_disks(disks, link);
+    for (guint i = 0; i < disks->len; i++) {
+        Reach of_disk = reach_of_disk(disks->pdata[i]);
+
+        reach = MAX(reach, of_disk);
+    }
+    return reach;
+}
+
+/* @line: of mountinfo (proc(5)) */
+static Reach
+reach_of_mount(const char *line)
+{
+    static const char *const local[] = { "ext2",      "ext3",     "ext4",   "xfs",   "btrfs",
+                                         "zfs",       "f2fs",     "tmpfs",  "ramfs", "overlay",
+                                         "hugetlbfs", "devtmpfs", "devpts", "proc",  "sysfs",
+                                         "cgroup2",   "rootfs",   NULL };
+    static const char *const clients[] = { "nfs", "nfs4", "cifs", "smb3", NULL };
+    const char *tail = strstr(line, " - ");
+    g_auto(GStrv) fields = g_strsplit(tail != NULL ? tail + 3 : "?", " ", 2);
+    const char *address = strstr(line, ",addr=");
+
+    if (g_strv_contains(local, fields[0])) {
+        return REACH_LOCAL;
+    }
+    if (strcmp(fields[0], "ceph") == 0) {
+        return serves_ceph() ? REACH_UNBLOCKABLE : REACH_KERNEL_CLIENT;
+    }
+    if (!g_strv_contains(clients, fields[0]) || address == NULL || strstr(tail, "rdma") != NULL
+        || strstr(tail, ",proto=udp") != NULL) {
+        return REACH_UNBLOCKABLE;
+    }
+    address += strlen(",addr=");
+    g_autofree char *server = g_strndup(address, strcspn(address, ","));
+    return is_own_address(server) ? REACH_UNBLOCKABLE : REACH_KERNEL_CLIENT;
+}
+
+/* ------------------------------------------------------------------ one process */
+
+typedef struct {
+    const StorageMap *map;
+    WritePaths *paths;
+    pid_t pid;
+    char *proc;    /* "/proc/PID" */
+    char **mounts; /* its mountinfo */
+} Scan;
+
+static void
+note_reach(WritePaths *paths, Reach reach, const char *what)
+{
+    paths->kernel_client |= reach == REACH_KERNEL_CLIENT;
+    if (reach == REACH_UNBLOCKABLE && paths->unblockable == NULL) {
+        paths->unblockable = g_strdup_printf("writes to '%s' cannot be blocked", what);
+    }
+}
+
+static void
+note_obstacle(WritePaths *paths, const char *why)
+{
+    if (paths->obstacle == NULL) {
+        paths->obstacle = g_strdup(why);
+    }
+}
+
+static bool
+is_below(const char *file, char **directories)
+{
+    for (char **directory = directories; *directory != NULL; directory++) {
+        if (g_str_has_prefix(file, *directory) && file[strlen(*directory)] == '/') {
+            return true;
+        }
+    }
+    return false;
+}
+
+static Reach
+reach_of_file(const Scan *scan, const char *file, long mount_id)
+{
+    for (char **line = scan->mounts; *line != NULL; line++) {
+        if (strtol(*line, NULL, 10) == mount_id) {
+            Reach reach = reach_of_mount(*line);
+
+            return reach == REACH_LOCAL && is_below(file, scan->map->shared_paths)
+                       ? REACH_UNBLOCKABLE
+                       : reach;
+        }
+    }
+    return g_str_has_prefix(file, "/memfd:") ? REACH_LOCAL
+                                             : REACH_UNBLOCKABLE; /* lazily unmounted */
+}
+
+static Reach
+reach_of_node(const Scan *scan, const char *file, const char *link)
+{
+    struct stat status;
+
+    if (g_str_has_prefix(file, "/dev/vfio/")) {
+        note_obstacle(scan->paths, "it has a host PCI device");
+    }
+    if (stat(link, &status) < 0 || g_str_has_prefix(file, "/dev/sg")) {
+        return REACH_UNBLOCKABLE;
+    }
+    return S_ISBLK(status.st_mode) ? reach_of_device(scan->map, status.st_rdev) : REACH_LOCAL;
+}
+
+static long
+fdinfo_number(const char *fdinfo, const char *key, int base)
+{
+    const char *line = strstr(fdinfo, key);
+
+    return line != NULL ? strtol(line + strlen(key), NULL, base) : 0;
+}
+
+static void
+scan_file(const Scan *scan, const char *fd)
+{
+    g_autofree char *link = g_build_filename(scan->proc, "fd", fd, NULL);
+    g_autofree char *file = g_file_read_link(link, NULL);
+
+    if (file == NULL || file[0] != '/' || g_str_has_prefix(file, Q_PVE_DIR "/")) {
+        return;
+    }
+    g_autofree char *name = g_build_filename("fdinfo", fd, NULL);
+    g_autofree char *info = read_text(scan->proc, name);
+    long flags = info != NULL ? fdinfo_number(info, "\nflags:", 8) : O_RDONLY;
+    if ((flags & O_ACCMODE) == O_RDONLY) {
+        return;
+    }
+    Reach reach = g_str_has_prefix(file, "/dev/")
+                      ? reach_of_node(scan, file, link)
+                      : reach_of_file(scan, file, fdinfo_number(info, "\nmnt_id:", 10));
+    note_reach(scan->paths, reach, file);
+    if (reach != REACH_LOCAL && (flags & O_DIRECT) == 0) {
+        OpenFile cached = { scan->pid, (int)strtol(fd, NULL, 10) };
+
+        g_array_append_val(scan->paths->cached, cached);
+        if (scan->paths->cached_path == NULL) {
+            scan->paths->cached_path = g_steal_pointer(&file);
+        }
+    }
+}
+
+/* virtiofsd has a mount namespace that holds the exported directory and nothing else. */
+static void
+scan_directory(const Scan *scan)
+{
+    for (char **line = scan->mounts; *line != NULL; line++) {
+        Reach reach = reach_of_mount(*line);
+
+        scan->paths->directory |= reach != REACH_LOCAL;
+        note_reach(scan->paths, reach, "virtiofs");
+    }
+}
+
+static void
+scan_process(const StorageMap *map, WritePaths *paths, pid_t pid)
+{
+    g_autofree char *proc = g_strdup_printf("/proc/%d", (int)pid);
+    g_autofree char *fds = g_build_filename(proc, "fd", NULL);
+    g_autofree char *name = read_text(proc, "comm");
+    g_autofree char *mountinfo = read_text(proc, "mountinfo");
+    g_auto(GStrv) mounts = g_strsplit(mountinfo != NULL ? mountinfo : "", "\n", -1);
+    g_autoptr(GDir) dir = g_dir_open(fds, 0, NULL);
+    Scan scan = { map, paths, pid, proc, mounts };
+
+    if (dir == NULL && access(proc, F_OK) == 0) {
+        note_obstacle(paths, "its open files cannot be read");
+        note_reach(paths, REACH_UNBLOCKABLE, fds);
+    }
+    for (const char *fd; dir != NULL && (fd = g_dir_read_name(dir)) != NULL;) {
+        scan_file(&scan, fd);
+    }
+    if (g_strcmp0(name, "virtiofsd") == 0) {
+        scan_directory(&scan);
+    }
+}
+
+/* ------------------------------------------------------------------ one VM, and the host */
+
+WritePaths *
+write_paths_find(const StorageMap *map, const GArray *pids, bool qemu_client)
+{
+    WritePaths *paths = g_new0(WritePaths, 1);
+    g_autoptr(GateSockets) sockets = gate_sockets_new();
+
+    paths->cached = g_array_new(FALSE, FALSE, sizeof(OpenFile));
+    paths->qemu_client = qemu_client;
+    for (guint i = 0; i < pids->len; i++) {
+        scan_process(map, paths, g_array_index(pids, pid_t, i));
+    }
+    if (qemu_client
+        && (!gate_sockets_note(sockets, pids, NULL) || gate_sockets_any_local(sockets))) {
+        note_reach(paths, REACH_UNBLOCKABLE, "a server on this node");
+    }
+    return paths;
+}
+
+bool
+write_paths_are_shared(const WritePaths *paths)
+{
+    return paths->kernel_client || paths->qemu_client || paths->unblockable != NULL;
+}
+
+void
+write_paths_free(WritePaths *paths)
+{
+    if (paths != NULL) {
+        g_array_unref(paths->cached);
+        g_free(paths->cached_path);
+        g_free(paths->unblockable);
+        g_free(paths->obstacle);
+        g_free(paths);
+    }
+}
+
+static bool
+has_network_root(void)
+{
+    g_autofree char *mountinfo = read_text("/proc/self", "mountinfo");
+    g_auto(GStrv) lines = g_strsplit(mountinfo != NULL ? mountinfo : "", "\n", -1);
+    g_autoptr(GPtrArray) disks = g_ptr_array_new_with_free_func(g_free);
+    struct stat root;
+
+    for (char **line = lines; *line != NULL; line++) {
+        if (strstr(*line, " / / ") != NULL && reach_of_mount(*line) == REACH_KERNEL_CLIENT) {
+            return true;
+        }
+    }
+    if (stat("/", &root) == 0) {
+        g_autofree char *link = device_link(root.st_dev);
+        add_disks(disks, link);
+    }
+    for (guint i = 0; i < disks->len; i++) {
+        if (reach_of_disk(disks->pdata[i]) == REACH_KERNEL_CLIENT) {
+            return true;
+        }
+    }
+    return false;
+}
+
+const char *
+write_paths_host_obstacle(const StorageMap *map, bool for_qemu_client)
+{
+    for (char **server = map->servers; for_qemu_client && *server != NULL; server++) {
+        if (is_own_address(*server)) {
+            return "this node serves a storage itself";
+        }
+    }
+    if (for_qemu_client && serves_ceph()) {
+        return "this node runs Ceph OSDs";
+    }
+    return has_network_root() ? "this node's root file system is on the network" : NULL;
+}

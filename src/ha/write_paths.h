@@ -1,0 +1,45 @@
+#pragma once
+#include "base/section_config.h"
+#include "ha/file_sync.h"
+
+/*
+ * Where the processes of a VM can write (S54, S55), found in /proc and /sys: nothing here touches
+ * a storage. Whatever is not known to be local counts as shared, and whatever is not known to use
+ * the IP stack counts as unblockable.
+ */
+
+/* What storage.cfg says. Immutable. */
+typedef struct {
+    char **shared_paths;
+    char **local_groups;  /* LVM volume groups that are not shared */
+    char **qemu_storages; /* the IDs of those that QEMU may reach with a client of its own */
+    char **servers;       /* of those */
+} StorageMap;
+
+StorageMap *storage_map_new(const char *storage_cfg); /* (nullable) */
+StorageMap *storage_map_ref(StorageMap *map);
+void storage_map_unref(StorageMap *map);
+G_DEFINE_AUTOPTR_CLEANUP_FUNC(StorageMap, storage_map_unref)
+
+/** storage_map_names_client: whether the VM configuration @text may have a disk that QEMU reaches
+ *  over the network itself. */
+bool storage_map_names_client(const StorageMap *map, const char *text);
+
+typedef struct {
+    bool kernel_client, qemu_client;
+    bool directory;    /* it exports a directory that is not local */
+    char *unblockable; /* why; or NULL */
+    char *obstacle;    /* why it cannot be suspended; or NULL */
+    GArray *cached;    /* OpenFile: shared, and written through the page cache */
+    char *cached_path; /* of the first */
+} WritePaths;
+
+/** write_paths_find: @pids (element-type pid_t) should be frozen.
+ *  @qemu_client: its configuration says so */
+WritePaths *write_paths_find(const StorageMap *map, const GArray *pids, bool qemu_client);
+bool write_paths_are_shared(const WritePaths *paths);
+void write_paths_free(WritePaths *paths);
+G_DEFINE_AUTOPTR_CLEANUP_FUNC(WritePaths, write_paths_free)
+
+/** write_paths_host_obstacle: (nullable): why this host cannot block any storage. */
+const char *write_paths_host_obstacle(const StorageMap *map, bool for_qemu_client);

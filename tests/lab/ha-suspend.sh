@@ -1,0 +1,141 @@
+#!/bin/bash
+# ha-suspend.sh BUILD [CASE…]: a node that loses its HA lease suspends its VMs, and later resumes or kills them
+# (S53 to S59). Cases: outage and alone (the default); lengths, storage, daemons, heals, many.
+. "$(dirname "$0")/lib.sh"
+cases=("${@:2}"); [ $# -gt 1 ] || cases=(outage alone)
+if [[ " ${cases[*]} " == *" storage "* ]]; then lab_up 3 --storage nfs; else lab_up 3; fi
+
+alive() { lab history --json | jq -c '[.[] | select(.end_ms == null) | [.vmid, .node, .pid]] | sort'; }
+suspended_count() { lab history | grep -c ' suspended$'; }
+are_suspended() { [ "$(suspended_count)" = "$1" ]; }
+is_gone() { lab history --json "$1" | holds "all(.[]; .node != \"$2\" or .end_ms != null)"; } # VMID NODE
+qemu_runs() { [ "$(on "$1" qm status "$2")" = "status: running" ]; }
+is_blocked() { on "$1" tc filter show dev vmbr0 egress | grep -q bpf; }
+resets() { grep -c 'watchdog expired' "${QUORATE_LAB_DIR:-/var/lib/quorate-lab}/$LAB_NAME/hardware.log"; }
+cut_all() { lab partition node1 node2 node3 > /dev/null; }
+heal() { lab heal > /dev/null; }
+add() { on "$1" ha-manager add "vm:$2" && within 90 ha_has_started "$1" "$2" && within 60 qemu_runs "$1" "$2"; }
+all_resume() { # PROCESSES-BEFORE WHAT
+    within 60 node_is_quorate node1
+    within 20 are_suspended 0; ok "$2: no VM is suspended $took_ms ms after quorum"
+    same "$(alive)" "$1" "$2: the same QEMU processes"
+    within 30 lab_is_whole
+}
+
+guest_create node1 101 && guest_create_idle node2 102 --bios ovmf --efidisk0 shared:1,efitype=4m --memory 128 \
+    && guest_create_idle node3 103 --virtio0 local:0.01 && guest_create_idle node3 104
+for vmid in 101 102 103; do on node1 ha-manager add "vm:$vmid"; done
+add node3 104 && within 90 ha_has_started node1 101 && within 90 ha_has_started node2 102 && within 90 ha_has_started node3 103
+ok "HA VMs run: a booted one, one with UEFI, one on local storage"
+boot=$(guest_boot_id 101)
+
+case_outage() {
+    local before; on node3 qm suspend 104; before=$(alive)
+    cut_all
+    within 20 are_suspended 4; ok "all nodes cut: every VM is suspended ($took_ms ms)"
+    soon 5 "*status: ha-suspended*suspended since*resumes when*" "qm status says so" on node1 qm status 101
+    is "$(on node2 ha-manager status)" "*suspended node2: VM 102 is suspended since*" "and ha-manager status"
+    is "$(on node1 ip -br link show tap101i0)" "*DOWN*" "its network port is down"
+    isnt "$(on node1 qm resume 101 2>&1)" "" "qm resume is refused"
+    sleep 6
+    heal
+    all_resume "$before" "healed"
+    same "$(guest_boot_id 101)" "$boot" "the guest responds, and has not booted again"
+    is "$(on node3 qm status 104)" "status: paused" "a VM that its user had paused stays paused"
+    on node3 qm resume 104
+    is "$(on node1 pvesh get /nodes/node2/ha/self-fencing --output-format json | jq -r '[.events[].event] | join(" ")')" \
+        "*suspending service-suspended suspension-done service-resumed" "the node has a record of it"
+}
+
+case_alone() {
+    local node; node=$(guest_node 102)
+    lab partition "$node" "$(lab_nodes | grep -vx "$node" | paste -sd,)" > /dev/null
+    within 20 are_suspended 1; ok "one node cut: its VM is suspended"
+    # shellcheck disable=SC2046
+    within 30 guest_runs_on 102 $(lab_nodes | grep -vx "$node"); ok "and runs on another node"
+    heal
+    within 30 is_gone 102 "$node"; ok "healed: the suspended process is killed ($took_ms ms)"
+    soon 10 "*self-fence $node*vm:102*recovered*" "the node says why" on "$node" ha-manager status
+    within 30 lab_is_whole
+}
+
+case_lengths() {
+    local before seconds; before=$(alive)
+    for seconds in 3 6 15 30 120; do
+        cut_all; sleep "$seconds"; heal; sleep 1
+        all_resume "$before" "cut for $seconds s"
+        sleep 3
+    done
+    same "$(guest_boot_id 101)" "$boot" "the guest has not booted again"
+}
+
+# The NFS server stands still, so that a write of the guest cannot be drained.
+case_storage() {
+    local before nfs_boot
+    guest_create node1 105 --virtio0 nfs:0.1,cache=none && add node1 105; ok "a VM runs on NFS"
+    guest_write 105 before; nfs_boot=$(guest_boot_id 105); before=$(alive)
+    lab server stop nfs; sleep 1; cut_all
+    within 20 is_blocked node1; ok "storage and network lost: the node blocks its traffic"
+    lab server cont nfs
+    lab daemon kill node1 lrmd; sleep 12
+    is_blocked node1; ok "the block outlives quorate-lrmd"
+    heal
+    all_resume "$before" "healed"
+    ! is_blocked node1; ok "the block is lifted"
+    guest_write 105 after; ok "the guest writes again"
+    same "$(guest_boot_id 105)" "$nfs_boot" "it has not booted again"
+
+    lab server stop nfs; sleep 1; lab partition node1 node2,node3 > /dev/null
+    within 20 is_blocked node1; lab server cont nfs
+    within 60 guest_runs_on 105 node2 node3; ok "one node cut: the VM is recovered while its old writes are blocked"
+    heal
+    within 30 is_gone 105 node1; ok "healed: the suspended process is killed"
+    within 10 eval '! is_blocked node1'; ok "and only then the block is lifted"
+    same "$(guest_read 105)" after "its disk has what was acknowledged"
+}
+
+case_daemons() {
+    local before daemon; before=$(alive)
+    for daemon in lrmd watchdogd cfsd; do
+        cut_all
+        within 20 are_suspended "$(jq length <<< "$before")"; sleep 1
+        daemons kill "$daemon" node1 node2 node3; sleep 4
+        heal
+        all_resume "$before" "$daemon killed while suspended"
+        sleep 3
+    done
+    cut_all; within 20 are_suspended "$(jq length <<< "$before")"; sleep 1
+    on node3 qm stop 103; ok "qm stop works without quorum"
+    within 5 is_gone 103 node3; ok "and kills the suspended VM"
+    heal; within 60 lab_is_whole; within 60 guest_runs_on 103 node3
+}
+
+# The heal comes before, during and after the recovery.
+case_heals() {
+    local ms node
+    for ms in $(seq 7000 250 10000); do
+        node=$(guest_node 102)
+        lab partition "$node" "$(lab_nodes | grep -vx "$node" | paste -sd,)" > /dev/null
+        sleep "$((ms / 1000)).$(printf %03d $((ms % 1000)))"; heal
+        within 60 lab_is_whole && within 30 are_suspended 0 && within 60 guest_runs_on 102 node1 node2 node3 \
+            && within 60 ha_has_started "$(guest_node 102)" 102
+        ok "healed after $ms ms: the VM from $node runs on $(guest_node 102)"
+        sleep 3
+    done
+}
+
+case_many() {
+    local before vmid
+    for vmid in $(seq 200 248); do guest_create_idle node1 "$vmid" --virtio0 shared:0.01,cache=none && on node1 ha-manager add "vm:$vmid"; done
+    # shellcheck disable=SC2046
+    within 300 ha_has_started node1 $(seq 200 248) && within 120 qemu_runs node1 248; ok "50 HA VMs run on node1"
+    sleep 10; before=$(alive)
+    cut_all; sleep 8
+    echo "# $(on node1 grep 'VMs are suspended' /var/log/quorate/quorate-lrmd.log | tail -n 1)"
+    heal
+    all_resume "$before" "50 VMs"
+}
+
+for name in "${cases[@]}"; do "case_$name"; done
+is "$(lab history --overlaps)" "" "no VM ever ran twice"
+is "$(resets)" 0 "no node was reset"
