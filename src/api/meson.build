@@ -1,6 +1,7 @@
 # Rows of an area stand in its own files; its table is listed in methods.c.
 api_deps = [ops_dep, network_core_dep, monitor_dep, notify_dep, view_dep, stats_dep, console_dep, cluster_dep, witness_dep, ha_dep, replication_dep, guest_dep, storage_dep, access_dep, task_dep, cfs_dep, sys_dep]
 api_deps += [firewall_dep, netd_client_dep]
+api_deps += import_dep
 api = static_library('api',
   'answer.c', 'audit.c', 'bandwidth.c', 'bind.c', 'bulk.c', 'call.c', 'protection.c', 'console.c', 'find.c', 'format.c', 'gather.c',
   'history.c', 'index.c', 'methods.c', 'openapi.c', 'param.c', 'permission.c', 'pools.c', 'rrddata.c',
@@ -15,7 +16,7 @@ api = static_library('api',
   'firewall/log.c', 'firewall/names.c', 'firewall/options.c', 'firewall/rules.c', 'firewall/simulate.c', 'firewall/status.c',
   'ha/commands.c', 'ha/common.c', 'ha/fence.c', 'ha/suspension.c', 'ha/times.c', 'ha/groups.c', 'ha/history.c', 'ha/insight.c', 'ha/resources.c',
   'ha/rules.c', 'ha/status.c', 'ha/methods.c',
-  'cluster/mapping.c', 'nodes/apt.c', 'nodes/certificates.c', 'nodes/disks.c',
+  'cluster/import.c', 'cluster/mapping.c', 'nodes/apt.c', 'nodes/certificates.c', 'nodes/disks.c',
   'nodes/capabilities.c', 'nodes/config.c', 'nodes/host.c', 'nodes/log.c', 'nodes/network.c',
   'nodes/network_apply.c', 'nodes/nodes.c', 'nodes/services.c', 'nodes/system.c',
   'notify/config.c', 'notify/targets.c', 'cluster/metrics.c',

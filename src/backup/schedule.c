@@ -6,6 +6,7 @@
 #include "backup/report.h"
 #include "backup/task.h"
 #include "cfs/queries.h"
+#include "guest/import_hold.h"
 #include "guest/backup_lock.h"
 #include "sys/clock.h"
 #include "sys/log.h"
@@ -251,6 +252,10 @@ run_jobs(gpointer program)
         }
         if (schedule.cfs == NULL || !cfs_quorate(schedule.cfs, NULL)) {
             g_clear_pointer(&schedule.cfs, cfs_client_free);
+            schedule.quorate_since_s = 0;
+            continue;
+        }
+        if (!guest_import_check(schedule.cfs, NULL)) {
             schedule.quorate_since_s = 0;
             continue;
         }

@@ -38,6 +38,7 @@ static const CliCommand commands[] = {
     { "qdevice setup", &api_pvecm_qdevice_setup, CLI_WORDS("token") },
     { "qdevice remove", &api_pvecm_qdevice_remove },
     { "recover", &api_pvecm_recover },
+    { "import", &api_pvecm_import, CLI_WORDS("source"), .show = show_text },
     { "mtunnel", &api_pvecm_mtunnel, CLI_WORDS("extra-args..."), CLI_HIDDEN },
     { "config check", &api_pvecm_config_check, CLI_WORDS("file") },
     { 0 },

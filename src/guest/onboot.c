@@ -6,6 +6,7 @@
 #include "guest/core/drive.h"
 #include "guest/backup_lock.h"
 #include "guest/file.h"
+#include "guest/import_hold.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/resources.h"
 #include "storage/state.h"
@@ -158,14 +159,6 @@ entries_to_start(CfsClient *cfs, const GString *lines)
     return entries;
 }
 
-bool
-guest_onboot_due(void)
-{
-    g_autoptr(GString) lines = read_mark();
-
-    return lines != NULL;
-}
-
 /* This node's storages at one moment of the boot. */
 typedef struct {
     CfsClient *cfs;
@@ -260,10 +253,28 @@ next_ready(CfsClient *cfs, GArray *entries, int64_t waited_s)
     return -1;
 }
 
+/* As read_mark(), but NULL while an import holds the VMs back. Its confirmation counts as a boot,
+ * once: the mark then names it. */
+static GString *
+read_mark_since_import(CfsClient *cfs)
+{
+    g_autofree char *state = guest_import_state(cfs, NULL);
+    g_autofree char *text = q_file_read(MARK, MARK_MAX, NULL, NULL);
+
+    if (state == NULL || guest_import_state_holds(state)) {
+        return NULL;
+    }
+    if (state[0] == '\0' || (text != NULL && strstr(text, state) != NULL)) {
+        return read_mark();
+    }
+    g_autoptr(GString) lines = g_string_new("\n");
+    return mark(lines, state) ? g_steal_pointer(&lines) : NULL;
+}
+
 void
 guest_onboot(CfsClient *cfs)
 {
-    g_autoptr(GString) lines = read_mark();
+    g_autoptr(GString) lines = read_mark_since_import(cfs);
     g_autoptr(GArray) entries =
         lines != NULL && cfs_quorate(cfs, NULL) ? entries_to_start(cfs, lines) : NULL;
     int64_t waited_s = 0;

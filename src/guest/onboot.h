@@ -8,9 +8,9 @@
  * order of `startup order=`, those without last, then by id; each as a task, with the delay of
  * `up=` or 3 s after it. Whoever is restarted in the middle goes on there. Waits for as long as
  * that takes: run it in a thread. Does nothing without quorum (S42), then the next call does it.
+ * Likewise while an import is not confirmed; its confirmation counts as a boot.
  */
 void guest_onboot(CfsClient *cfs);
-bool guest_onboot_due(void); /* not all have been started yet; cheap */
 
 /** guest_start_by_task: for a daemon, which cannot start a guest itself. What fails is logged. */
 void guest_start_by_task(CfsClient *cfs, uint32_t vmid);

@@ -15,6 +15,7 @@
 #include "guest/gate.h"
 #include "guest/hook.h"
 #include "guest/host.h"
+#include "guest/import_hold.h"
 #include "guest/launch.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/nfs_writes.h"
@@ -127,6 +128,25 @@ check_config(const Start *start, GError **error)
         guest_say(start->call, "WARN: %s: %s", start->file->path, (char *)warnings->pdata[i]);
     }
     return guest_file_check_lock(start->file, start->call->skiplock || start->suspended, error);
+}
+
+/* HA is disarmed until an import is confirmed; this holds even if somebody arms it by other means.
+ */
+static bool
+check_import(const GuestCall *call, GError **error)
+{
+    g_autofree char *state = guest_import_state(call->cfs, NULL);
+
+    if (state == NULL || !guest_import_state_holds(state)) {
+        return true;
+    }
+    if (guest_is_guarded(call)) {
+        return q_set_error(error, Q_ERROR_BUSY, "cannot start VM %u: " IMPORT_HOLD_TEXT,
+                           call->vmid);
+    }
+    guest_say(call, "WARN: the import is not confirmed: VM %u must not run on the old cluster too",
+              call->vmid);
+    return true;
 }
 
 /* Where the guest goes on from, if it does not boot. */
@@ -602,7 +622,8 @@ start_inside(Start *start, GError **error)
 
     start->file = guest_file_read(call->cfs, NULL, call->vmid, error);
     if (start->file == NULL || !find_state(start, error) || !check_config(start, error)
-        || !check_not_running(call, error) || !guest_settle_record(call, &record, error)) {
+        || !check_not_running(call, error) || !check_import(call, error)
+        || !guest_settle_record(call, &record, error)) {
         return false;
     }
     start->freed = g_ptr_array_new_with_free_func(g_free);

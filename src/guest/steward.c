@@ -1,6 +1,7 @@
 #include "guest/steward.h"
 #include <gio/gio.h>
 #include "guest/ballooning.h"
+#include "guest/import_hold.h"
 #include "guest/lifecycle.h"
 #include "guest/migrate/migrate.h"
 #include "guest/onboot.h"
@@ -76,7 +77,7 @@ booted(GObject *source, GAsyncResult *result, gpointer data)
 static void
 start_with_node(GuestSteward *steward)
 {
-    if (steward->boots || !guest_onboot_due()) {
+    if (steward->boots) {
         return;
     }
     steward->boots = true;
@@ -245,7 +246,8 @@ on_cluster(CfsClient *client, JsonObject *message, gpointer data)
             steward->soon_source = g_timeout_add(MOVING_MS, look_soon, steward);
         }
     } else if (message == NULL || q_json_bool(message, "quorate", false)
-               || q_json_bool(message, "reread", false)) {
+               || q_json_bool(message, "reread", false)
+               || json_object_has_member(message, "paths")) {
         guest_steward_look(data);
     }
 }
@@ -266,11 +268,11 @@ guest_steward_new(const char *program, GuestWatchFunc notify, gpointer data)
     steward->notify = notify;
     steward->data = data;
     steward->refs = 1;
-    static const char *const no_prefixes[] = { NULL };
+    static const char *const prefixes[] = { IMPORT_STATE_FILE, NULL };
     steward->watch = guest_watch_new(on_event, steward);
     steward->cfs = cfs_client_new_async(program, on_connected, NULL, steward);
     static const char *const records[] = { "records", NULL };
-    cfs_client_watch(steward->cfs, no_prefixes, records, on_cluster, steward);
+    cfs_client_watch(steward->cfs, prefixes, records, on_cluster, steward);
     steward->round_source = g_timeout_add_seconds(ROUND_S, look_again, steward);
     steward->still_source = g_timeout_add_seconds(STILL_S, look_at_still, steward);
     steward->balloon_source = g_timeout_add_seconds(GUEST_BALLOONING_S, look_at_balloons, steward);

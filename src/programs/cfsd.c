@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include "cfs/export.h"
 #include "cfs/serve.h"
 #include "sys/log.h"
 #include "sys/paths.h"
@@ -12,6 +13,7 @@ enum {
 }; /* as Corosync, which otherwise turns its ring while we wait for a processor */
 
 static gboolean foreground, debug, local, show_version;
+static char *export_path;
 
 static const GOptionEntry options[] = {
     { "foreground", 'f', 0, G_OPTION_ARG_NONE, &foreground, "Stay in the foreground", NULL },
@@ -20,9 +22,25 @@ static const GOptionEntry options[] = {
       "Ignore corosync.conf: alone, always writable; what is changed is lost when this node is in "
       "its cluster again",
       NULL },
+    { "export", 0, G_OPTION_FLAG_HIDDEN, G_OPTION_ARG_FILENAME, &export_path, NULL, NULL },
     { "version", 0, 0, G_OPTION_ARG_NONE, &show_version, "Print the version", NULL },
     { NULL },
 };
+
+static int
+print_export(void)
+{
+    g_autoptr(GError) error = NULL;
+    g_autoptr(GVariant) files = cfs_export(export_path, &error);
+
+    if (files == NULL) {
+        fprintf(stderr, "%s\n", error->message);
+        return EXIT_FAILURE;
+    }
+    size_t size = g_variant_get_size(files);
+    bool written = size == 0 || fwrite(g_variant_get_data(files), 1, size, stdout) == size;
+    return written && fflush(stdout) == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
 
 int
 main(int argc, char **argv)
@@ -44,6 +62,9 @@ main(int argc, char **argv)
     if (show_version) {
         puts(QUORATE_VERSION);
         return EXIT_SUCCESS;
+    }
+    if (export_path != NULL) {
+        return print_export();
     }
     int ready = foreground ? -1 : cfs_into_background();
     umask(027);

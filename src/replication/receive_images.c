@@ -7,6 +7,7 @@
 #include "replication/files.h"
 #include "replication/points.h"
 #include "replication/receive_priv.h"
+#include "storage/core/chain.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
 #include "sys/file.h"
@@ -93,6 +94,54 @@ set_volume_aside(Receiver *receiver, const Volume *volume, GError **error)
     return is_larger || go_on_with(receiver, volume, error);
 }
 
+/* As a replica that Proxmox VE has left: it reads like a point that the source has too, and has no
+ * snapshot of its own. */
+static bool
+has_nothing_of_its_own(const Receiver *receiver, const Volume *volume)
+{
+    g_autoptr(GPtrArray) chain =
+        volume->offered != NULL ? storage_snapshots_and_points(receiver->set, volume->volid, NULL)
+                                : NULL;
+    int base = chain != NULL ? chain_base(volume->offered, chain) : -1;
+
+    if (base < 0) {
+        return false;
+    }
+    for (guint i = 0; i < chain->len; i++) {
+        const StorageSnapshot *snapshot = chain->pdata[i];
+
+        if (!storage_is_point(snapshot->name) && !chain_has(volume->offered, snapshot)) {
+            return false;
+        }
+    }
+    const StorageSnapshot *newest = chain->pdata[chain->len - 1];
+    return storage_is_point(newest->name)
+           && strcmp(newest->name, ((StorageSnapshot *)volume->offered->pdata[base])->name) == 0
+           && storage_is_unwritten(receiver->set, volume->volid);
+}
+
+/* All or none: disks that are set aside must be a whole VM. */
+static bool
+can_adopt(const Receiver *receiver, const GPtrArray *volumes)
+{
+    for (guint i = 0; i < volumes->len; i++) {
+        if (!has_nothing_of_its_own(receiver, volumes->pdata[i])) {
+            return false;
+        }
+    }
+    return volumes->len > 0;
+}
+
+static bool
+adopt(Receiver *receiver, const GPtrArray *volids, GError **error)
+{
+    for (guint i = 0; i < volids->len; i++) {
+        q_info("VM %u: '%s' is used as its replica", receiver->vmid, (char *)volids->pdata[i]);
+        replica_add_partial(receiver->replica, volids->pdata[i]);
+    }
+    return replica_write(receiver->replica, error);
+}
+
 /* All are looked at before any is touched. */
 bool
 receive_set_aside(Receiver *receiver, GError **error)
@@ -113,6 +162,9 @@ receive_set_aside(Receiver *receiver, GError **error)
             g_ptr_array_add(found, volume);
             g_ptr_array_add(volids, volume->volid);
         }
+    }
+    if (can_adopt(receiver, found)) {
+        return adopt(receiver, volids, error);
     }
     bool done = diverged_check_room(receiver->set, volids, error);
     for (guint i = 0; done && i < found->len; i++) {

@@ -6,6 +6,7 @@
 #include "base/text_lines.h"
 #include "cfs/datacenter.h"
 #include "cfs/queries.h"
+#include "guest/import_hold.h"
 #include "guest/file.h"
 #include "guest/lifecycle.h"
 #include "replication/capture.h"
@@ -509,7 +510,9 @@ look_in_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancel
     Look *look = data;
     g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-schedd", NULL);
     g_autoptr(GPtrArray) jobs =
-        cfs != NULL && cfs_quorate(cfs, NULL) ? read_jobs(look->schedule, cfs) : NULL;
+        cfs != NULL && cfs_quorate(cfs, NULL) && guest_import_check(cfs, NULL)
+            ? read_jobs(look->schedule, cfs)
+            : NULL;
     g_autoptr(GArray) here = jobs != NULL ? guest_list(cfs, cfs_client_node(cfs), NULL) : NULL;
 
     if (here != NULL) {

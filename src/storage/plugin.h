@@ -11,6 +11,7 @@ typedef struct {
     bool (*drop)(const QSection *section, const char *name, GError **error);
     bool (*pass_on)(const QSection *section, const char *from, const char *base,
                     const char *snapshot, const char *to, GError **error);
+    bool (*is_unwritten)(const QSection *section, const char *name); /* (nullable) */
 } StorageStage;
 
 /*

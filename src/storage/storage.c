@@ -9,6 +9,7 @@
 #include "storage/probe.h"
 #include "storage/reserve.h"
 #include "storage/state.h"
+#include "storage/types.h"
 
 #define LOOK_MS 5000
 #define KEEP_FREE_PERCENT 5 /* no new image on a storage with less room than this */
@@ -98,14 +99,20 @@ storage_set_section(StorageSet *set, const char *id, GError **error)
 }
 
 static const StoragePlugin *
-find_plugin(const QSection *section)
+find_plugin(const char *type)
 {
     for (size_t i = 0; i < G_N_ELEMENTS(plugins); i++) {
-        if (strcmp(plugins[i]->type, q_section_type(section)) == 0) {
+        if (strcmp(plugins[i]->type, type) == 0) {
             return plugins[i];
         }
     }
     return NULL;
+}
+
+bool
+storage_type_is_supported(const char *type)
+{
+    return find_plugin(type) != NULL;
 }
 
 Storage *
@@ -125,7 +132,7 @@ storage_get(StorageSet *set, const char *id, GError **error)
         q_set_error(error, Q_ERROR_IO, "storage '%s' is not available on node '%s'", id, set->node);
         return NULL;
     }
-    const StoragePlugin *plugin = find_plugin(section);
+    const StoragePlugin *plugin = find_plugin(q_section_type(section));
     if (plugin == NULL) {
         q_set_error(error, Q_ERROR_UNSUPPORTED, "storage '%s': type '%s' is not supported yet", id,
                     q_section_type(section));
@@ -144,7 +151,7 @@ bool
 storage_check_makes_images(StorageSet *set, const char *id, GError **error)
 {
     const QSection *section = storage_config_find(set->config, id, error);
-    const StoragePlugin *plugin = section != NULL ? find_plugin(section) : NULL;
+    const StoragePlugin *plugin = section != NULL ? find_plugin(q_section_type(section)) : NULL;
 
     if (section == NULL) {
         return false;

@@ -552,6 +552,16 @@ storage_stage_drop(StorageSet *set, const char *volid, GError **error)
 }
 
 bool
+storage_is_unwritten(StorageSet *set, const char *volid)
+{
+    g_auto(Volume) volume = { 0 };
+
+    return find(set, volid, &volume, NULL) && volume.plugin->stage != NULL
+           && volume.plugin->stage->is_unwritten != NULL
+           && volume.plugin->stage->is_unwritten(volume.section, volume.name);
+}
+
+bool
 storage_pass_on(StorageSet *set, const char *from, const char *base, const char *snapshot,
                 const char *to, GError **error)
 {

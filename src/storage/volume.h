@@ -116,6 +116,9 @@ bool storage_stage_commit(StorageSet *set, const char *volid, GError **error);
 /** storage_stage_drop: instead of a commit, which must not follow; fine if there is no stage. */
 bool storage_stage_drop(StorageSet *set, const char *volid, GError **error);
 
+/** storage_is_unwritten: whether it is certain that @volid reads like its newest snapshot. */
+bool storage_is_unwritten(StorageSet *set, const char *volid);
+
 /** storage_pass_on: volume @to, on the same storage and made if need be, gets @snapshot of @from,
  *  with its id, and reads like it. @from may lose it; neither needs the other afterwards.
  *  @base: (nullable): the one that was passed on before */

@@ -276,4 +276,15 @@ pass_on(const QSection *section, const char *from, const char *base, const char 
     return commit_beside(section, to, error);
 }
 
-const StorageStage zfs_stage = { stage_begin, stage_receive, stage_commit, stage_drop, pass_on };
+/* zfs-fuse does not have the property. */
+static bool
+is_unwritten(const QSection *section, const char *name)
+{
+    g_autofree char *what = zfs_dataset(section, name);
+    g_autofree char *written = zfs_get_one(what, "written", NULL);
+
+    return g_strcmp0(written, "0") == 0;
+}
+
+const StorageStage zfs_stage = { stage_begin, stage_receive, stage_commit,
+                                 stage_drop,  pass_on,       is_unwritten };

@@ -29,6 +29,8 @@ QUERIES = {
     "*/rrddata": ["timeframe=hour"],
     "*/schedule-analyze": ["schedule=daily"],
     "*/cloudinit/dump": ["type=user"],
+    "/cluster/sdn/dry-run": ["node=node1"],
+    "*/vzdump/defaults": ["", "storage=more"],
     "*/feature": ["feature=snapshot"],
     "*/disks/list": ["include-partitions=1"],
     "/cluster/mapping/???": ["check-node=node1"],
@@ -59,13 +61,15 @@ class Api:
         self.connection = http.client.HTTPSConnection("127.0.0.1", 8006, context=context, timeout=60)
         self.headers = {"Content-Type": "application/x-www-form-urlencoded"}
         self.findings, self.checked, self.lists = set(), set(), {}
-        login = self.call("POST", "/access/ticket", urllib.parse.urlencode({"username": "root@pam", "password": password}))[1]["data"]
+        form = urllib.parse.urlencode({"username": "root@pam", "password": password})
+        login = self.call("POST", "/access/ticket", form)[1]["data"]
         self.headers |= {"Cookie": "PVEAuthCookie=" + login["ticket"], "CSRFPreventionToken": login["CSRFPreventionToken"]}
 
     def call(self, verb, path, form=""):
         """Returns status and body, and records what is wrong with them."""
         in_query = verb in ("GET", "DELETE")
-        self.connection.request(verb, f"/api2/json{path}?{form if in_query else ''}", None if in_query else form, self.headers)
+        query, content = (form, None) if in_query else ("", form)
+        self.connection.request(verb, f"/api2/json{path}?{query}", content, self.headers)
         response = self.connection.getresponse()
         body = json.loads(response.read())
         method = f"{verb} {template_of(path)}"
@@ -113,14 +117,16 @@ def template_of(path):
 
 
 def type_of(value):
-    return {dict: "object", list: "array", str: "string", int: "integer", float: "number", bool: "true or false"}.get(type(value), "null")
+    names = {dict: "object", list: "array", str: "string", int: "integer", float: "number", bool: "true or false"}
+    return names.get(type(value), "null")
 
 
 def compare(place, value, want):
     """Differences between a value and its published type. Members that are not published must not be null."""
     have = type_of(value)
     kind = want if isinstance(want, str) else type_of(want)
-    if kind not in ("any", have) and (kind, have) != ("number", "integer") and not (kind == "boolean" and have == "integer" and value in (0, 1)):
+    is_flag = kind == "boolean" and have == "integer" and value in (0, 1)
+    if kind not in ("any", have) and (kind, have) != ("number", "integer") and not is_flag:
         yield f"{place} is {have}, not {kind}"
     elif have == "array":
         for item in value:
@@ -142,7 +148,9 @@ def populate(api):
             continue
         verb, path, *pairs = shlex.split(line)
         status, body = api.call(verb, path, urllib.parse.urlencode([tuple(pair.split("=", 1)) for pair in pairs]))
-        result = api.wait(body["data"]) if str(body["data"]).startswith("UPID:") else "OK" if status == 200 else body["message"]
+        result = "OK" if status == 200 else body["message"]
+        if str(body["data"]).startswith("UPID:"):
+            result = api.wait(body["data"])
         if not result.startswith(("OK", "WARNINGS")):
             yield f"{line}: {result}"
     api.lists.clear()
@@ -153,11 +161,10 @@ def read_everything(api):
         if "get" not in verbs or template == "/cluster/events":
             continue
         queries = next((forms for pattern, forms in QUERIES.items() if fnmatch.fnmatchcase(template, pattern)), [""])
-        for path in api.expand(template):
-            for query in queries:
-                api.call("GET", path, query)
+        bodies = [api.call("GET", path, query)[1] for path in api.expand(template) for query in queries]
         if f"GET {template}" not in api.checked:
-            api.findings.add(f"GET {template} was not reached")
+            cause = f" ({bodies[0].get('message', '').strip()})" if bodies else ""
+            api.findings.add(f"GET {template} was not reached{cause}")
 
 
 def miss_everything(api):
@@ -180,11 +187,11 @@ def report(number, name, problems):
 
 def main():
     api = Api()
-    known = exceptions()
+    known = [line.replace("[]", "[[]]") for line in exceptions()]
 
     def new_findings():
         found, api.findings = api.findings, set()
-        return sorted(text for text in found if not any(fnmatch.fnmatchcase(text, line.replace("[]", "[[]]")) for line in known))
+        return sorted(text for text in found if not any(fnmatch.fnmatchcase(text, pattern) for pattern in known))
 
     failed = report(1, "the cluster is populated", list(populate(api)))
     read_everything(api)

@@ -35,7 +35,7 @@ soak_tests += 'ha-protection.sh'
 soak_tests += 'partial-return.sh'
 soak_tests += 'firewall-host.sh'
 soak_tests += 'notify-targets.sh'
-soak_tests += 'guest-compat.sh'
+soak_tests += ['guest-compat.sh', 'import.sh']
 soak_tests += 'packages.sh'
 foreach file : soak_tests
   test('soak-' + fs.stem(file), find_program(file), args: [meson.project_build_root()],

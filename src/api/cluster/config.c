@@ -536,5 +536,6 @@ const ApiMethod *const api_cluster_config_methods[] = {
     &api_pvecm_qdevice_remove,
     &api_cluster_config_qdevice,
     &api_pvecm_recover,
+    &api_pvecm_import,
     NULL,
 };

@@ -1,5 +1,7 @@
 #include "api/cluster/config_priv.h"
 #include <string.h>
+#include "guest/import_hold.h"
+#include "import/files.h"
 #include "ops/cluster/tree.h"
 #include "cluster/quorum_status.h"
 
@@ -110,6 +112,10 @@ pvecm_status_run(ApiCall *call, const void *args, GError **error)
     char *witness = cluster_witness_text(cfs, call->node, &decides);
     if (witness != NULL)
         g_ptr_array_add(status->remarks, witness);
+    g_autofree char *import = guest_import_state(cfs, NULL);
+    if (import != NULL && guest_import_state_holds(import))
+        g_ptr_array_add(status->remarks, g_strdup("HA, onboot and jobs wait: " IMPORT_HOLD_TEXT));
+    import_files_without_effect(cfs, status->remarks);
     g_autofree char *text = quorum_status_text(status, conf);
     JsonObject *answer = json_object_new();
     json_object_set_string_member(answer, "text", text);

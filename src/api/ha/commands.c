@@ -3,6 +3,7 @@
 #include "api/ha/methods.h"
 #include "api/ha/ha_priv.h"
 #include "api/ha/insight.h"
+#include "guest/import_hold.h"
 
 #define MAY_ACT "perm(/, Sys.Console)"
 
@@ -290,6 +291,12 @@ const ApiMethod api_ha_accept_loss = {
 static JsonNode *
 arm_run(ApiCall *call, const void *data, GError **error)
 {
+    CfsClient *cfs = api_cfs(call, error);
+
+    if (cfs == NULL || !guest_import_check(cfs, error)) {
+        q_prefix_error(error, "cannot arm HA: ");
+        return NULL;
+    }
     return queue(call, "arm-ha", error);
 }
 

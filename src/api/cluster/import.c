@@ -1,0 +1,96 @@
+#include "api/cluster/config.h"
+#include "import/apply.h"
+#include "import/check.h"
+#include "import/files.h"
+
+/* pvecm import */
+
+typedef struct {
+    char *source;
+    bool dry_run, confirm, abort;
+} ImportArgs;
+
+static const ApiParam import_params[] = {
+    API_PARAM(ImportArgs, source, API_STRING, .optional = true,
+              .doc = "A config.db of Proxmox VE, or a directory with a copy of its /etc/pve."),
+    API_PARAM(ImportArgs, dry_run, API_BOOLEAN, API_NAME("dry-run"), .optional = true, .def = "0",
+              .doc = "Only report what works unchanged, what changes and what stops working."),
+    API_PARAM(ImportArgs, confirm, API_BOOLEAN, .optional = true, .def = "0",
+              .doc = "Confirm that no imported VM runs on the old cluster any more. Arms HA, and "
+                     "starts the VMs that have onboot set and the scheduled jobs."),
+    API_PARAM(ImportArgs, abort, API_BOOLEAN, .optional = true, .def = "0",
+              .doc = "Undo an import that is not confirmed yet. No volume is deleted."),
+    { 0 },
+};
+
+static char *
+import_from(ApiCall *call, const ImportArgs *args, GError **error)
+{
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(ImportSource) source = cfs != NULL ? import_source_read(args->source, error) : NULL;
+    g_autoptr(ImportReport) report = import_report_new();
+    g_autoptr(GError) obstacle = NULL;
+
+    if (source == NULL) {
+        return NULL;
+    }
+    import_files_select(source, report);
+    import_check(source, call->node, report);
+    import_files_report_rest(source, report);
+    if (import_check_target(cfs, &obstacle)
+        && !import_report_replaced(cfs, source, report, error)) {
+        return NULL;
+    }
+    g_autofree char *text = import_report_text(report);
+    if (args->dry_run) {
+        return obstacle != NULL
+                   ? g_strdup_printf("%sNothing was changed. The import would be refused: %s\n",
+                                     text, obstacle->message)
+                   : g_strconcat(text, "Nothing was changed.\n", NULL);
+    }
+    if (!import_apply(api_ops(call), source, error)) {
+        return NULL;
+    }
+    return g_strdup_printf("%sImported %u files. HA, onboot, replication and backup jobs wait for "
+                           "your confirmation. Next:\n"
+                           "  1. %soin the other nodes under their old names.\n"
+                           "  2. Make sure that no imported VM runs on the old cluster, or can "
+                           "start there.\n"
+                           "  3. Run 'pvecm import --confirm'. Until then, 'pvecm import --abort' "
+                           "undoes the import.\n",
+                           text, g_hash_table_size(source->files),
+                           cfs_client_cluster(cfs)[0] == '\0' ? "Run 'pvecm create NAME', and j"
+                                                              : "J");
+}
+
+static JsonNode *
+import_run(ApiCall *call, const void *data, GError **error)
+{
+    const ImportArgs *args = data;
+    g_autofree char *text = NULL;
+
+    if ((args->source != NULL) + args->confirm + args->abort != 1
+        || (args->dry_run && args->source == NULL)) {
+        q_error_blame(error, "source",
+                      "give either a source, --confirm or --abort; --dry-run "
+                      "needs a source");
+    } else if (args->source != NULL) {
+        text = import_from(call, args, error);
+    } else if (args->confirm && import_confirm(api_ops(call), error)) {
+        text = g_strdup("The import is confirmed.\n");
+    } else if (args->abort && import_abort(api_ops(call), error)) {
+        text = g_strdup("The import is undone.\n");
+    }
+    return text != NULL ? q_json_node_string(text) : NULL;
+}
+
+const ApiMethod api_pvecm_import = {
+    .name = "pvecm_import",
+    .doc = "Import the configuration of a Proxmox VE cluster into a node or cluster without VMs. "
+           "Nothing starts a VM by itself until the import is confirmed.",
+    .params = import_params,
+    .returns = API_STRING,
+    .access = "root",
+    .talks = true,
+    .run = import_run,
+};

@@ -1,0 +1,27 @@
+#pragma once
+#include "cfs/client.h"
+
+/*
+ * Imported VMs may still run on the cluster that they came from. Until the administrator confirms
+ * that they do not, nothing starts them or touches their disks by itself: not HA, `onboot`,
+ * replication or backup jobs.
+ */
+
+#define IMPORT_DIR "priv/import"
+/* One line: IMPORT_COPYING, IMPORT_HELD, or IMPORT_CONFIRMED and a unique ID. */
+#define IMPORT_STATE_FILE IMPORT_DIR "/state"
+#define IMPORT_COPYING "copying"
+#define IMPORT_HELD "held"
+#define IMPORT_CONFIRMED "confirmed"
+
+#define IMPORT_HOLD_TEXT                                                                           \
+    "the import is not confirmed; when no imported VM runs on the old cluster any more, run "      \
+    "'pvecm import --confirm'"
+
+/** guest_import_state: (transfer full): the line, or "" if nothing was imported */
+char *guest_import_state(CfsClient *cfs, GError **error);
+
+bool guest_import_state_holds(const char *state);
+
+/** guest_import_check: Errors: Q_ERROR_BUSY with IMPORT_HOLD_TEXT, or those of cfsd */
+bool guest_import_check(CfsClient *cfs, GError **error);

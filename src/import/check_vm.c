@@ -1,0 +1,208 @@
+#include <string.h>
+#include "base/sorted.h"
+#include "guest/core/cpu_model.h"
+#include "guest/core/drive.h"
+#include "guest/core/machine.h"
+#include "guest/core/no_effect.h"
+#include "guest/host.h"
+#include "import/check.h"
+#include "needs/needs.h"
+
+typedef struct {
+    const ImportCheck *check;
+    const GuestHost *host; /* (nullable): QEMU is not installed */
+    const ImportGuest *guest;
+    const char *subject;
+    GuestConfig *config;
+    const GuestSection *main;
+} Vm;
+
+static void
+check_machine(const Vm *vm)
+{
+    g_autoptr(GError) machine_error = NULL;
+    g_autoptr(GError) cpu_error = NULL;
+    g_autofree char *cpu = guest_needed_cpu(vm->main);
+    GuestMachine machine = { 0 };
+
+    if (!guest_machine_choose(vm->main, NULL, vm->host->newest_major, vm->host->newest_minor,
+                              vm->check->node, &machine, &machine_error)) {
+        import_report_add(vm->check->report, IMPORT_STOPS, vm->subject, "%s",
+                          machine_error->message);
+    }
+    guest_machine_clear(&machine);
+    if (cpu != NULL && !guest_host_check_cpu(cpu, &cpu_error)) {
+        import_report_add(vm->check->report, IMPORT_STOPS, vm->subject, "%s", cpu_error->message);
+    }
+}
+
+static void
+check_storages(const Vm *vm, const GuestNeeds *needs, bool media)
+{
+    g_autoptr(GPtrArray) ids = guest_needs_storages(needs, media);
+
+    for (guint i = 0; i < ids->len; i++) {
+        g_autofree char *fault = import_storage_fault(vm->check, ids->pdata[i]);
+
+        if (fault != NULL) {
+            import_report_add(
+                vm->check->report, media ? IMPORT_CHANGES : IMPORT_STOPS, vm->subject, "%s; %s",
+                fault, media ? "eject the CD-ROM image" : "move the disks before the import");
+        }
+    }
+}
+
+/* Things outside /etc/pve, which a node that is installed anew does not have. */
+static void
+check_host_resources(const Vm *vm, const GuestNeeds *needs)
+{
+    g_autoptr(GPtrArray) resources = guest_needs_resources(needs);
+
+    for (guint i = 0; i < resources->len; i++) {
+        g_auto(GStrv) words = g_strsplit(resources->pdata[i], " ", 2);
+
+        if (q_is_word_of("hook snippet file device", words[0])) {
+            import_report_add(vm->check->report, IMPORT_CHANGES, vm->subject,
+                              "needs %s '%s' on node '%s', which the import does not copy or check",
+                              words[0], words[1], vm->guest->node);
+        }
+    }
+}
+
+static bool
+has_cloudinit_drive(const GuestSection *section)
+{
+    g_autoptr(GPtrArray) drives = guest_drives(section, NULL);
+
+    for (guint i = 0; drives != NULL && i < drives->len; i++) {
+        if (guest_drive_is_cloudinit(drives->pdata[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The ID is a hash of the user and network data, whose generated text is not Proxmox VE's. */
+static void
+check_cloudinit(const Vm *vm)
+{
+    const char *custom = guest_get(vm->main, "cicustom");
+    bool keeps_id = custom != NULL
+                    && (strstr(custom, "meta=") != NULL
+                        || (strstr(custom, "user=") != NULL && strstr(custom, "network=") != NULL));
+
+    if (has_cloudinit_drive(vm->main) && !keeps_id && !guest_get_bool(vm->main, "template", false)
+        && g_strcmp0(guest_get(vm->main, "citype"), "opennebula") != 0) {
+        import_report_add(
+            vm->check->report, IMPORT_CHANGES, vm->subject,
+            "its cloud-init instance ID changes, so the guest repeats its first boot "
+            "and gets new SSH host keys; to avoid that, save 'qm cloudinit dump %u "
+            "meta' of the old cluster as a snippet, and set it as meta= in 'cicustom'",
+            vm->guest->vmid);
+    }
+}
+
+static void
+check_saved_states(const Vm *vm)
+{
+    g_autoptr(GPtrArray) names = guest_config_snapshots(vm->config);
+    const char *lock = guest_get(vm->main, "lock");
+
+    if (g_strcmp0(lock, "suspended") == 0) {
+        import_report_add(vm->check->report, IMPORT_STOPS, vm->subject,
+                          "it is hibernated, and Debian's QEMU may not load that state; resume it "
+                          "and shut it down before the import");
+    } else if (lock != NULL) {
+        import_report_add(vm->check->report, IMPORT_STOPS, vm->subject,
+                          "it is locked (%s); let that operation end before the import, or run "
+                          "'qm unlock %u'",
+                          lock, vm->guest->vmid);
+    }
+    for (guint i = 0; i < names->len; i++) {
+        if (guest_get(guest_config_snapshot(vm->config, names->pdata[i]), "vmstate") != NULL) {
+            import_report_add(vm->check->report, IMPORT_CHANGES, vm->subject,
+                              "Debian's QEMU may not load the memory of snapshot '%s'",
+                              (char *)names->pdata[i]);
+        }
+    }
+}
+
+static void
+check_vm(const ImportCheck *check, const GuestHost *host, const ImportGuest *guest,
+         const char *path)
+{
+    g_autofree char *subject = g_strdup_printf("VM %u", guest->vmid);
+    g_autofree char *text = import_source_text(check->source, path);
+    g_autoptr(GuestConfig) config = guest_config_parse(text);
+    g_autoptr(GuestNeeds) needs = guest_needs_new(config, guest->vmid);
+    const Vm vm = { check, host, guest, subject, config, guest_config_main(config) };
+    g_autoptr(GPtrArray) ineffective = guest_no_effect(vm.main);
+
+    import_report_add_all(check->report, IMPORT_CHANGES, subject, guest_config_warnings(config));
+    for (guint i = 0; i < ineffective->len; i++) {
+        const char *line = ineffective->pdata[i];
+
+        import_report_add(check->report,
+                          strstr(line, "prevents the start") != NULL ? IMPORT_STOPS
+                                                                     : IMPORT_CHANGES,
+                          subject, "%s", line);
+    }
+    if (host != NULL) {
+        check_machine(&vm);
+    }
+    check_storages(&vm, needs, false);
+    check_storages(&vm, needs, true);
+    check_host_resources(&vm, needs);
+    check_cloudinit(&vm);
+    check_saved_states(&vm);
+    if (!import_report_has(check->report, subject)) {
+        import_report_add(check->report, IMPORT_WORKS, subject, "on node '%s'", guest->node);
+    }
+}
+
+static void
+report_owners(const ImportCheck *check, GHashTable *owners)
+{
+    g_autoptr(GPtrArray) nodes = q_sorted_keys(owners);
+
+    for (guint i = 0; i < nodes->len; i++) {
+        g_autofree char *subject = g_strdup_printf("nodes/%s", (char *)nodes->pdata[i]);
+
+        if (strcmp(nodes->pdata[i], check->node) != 0) {
+            import_report_add(check->report, IMPORT_CHANGES, subject,
+                              "its VMs wait for a node of that name to join");
+        }
+    }
+}
+
+void
+import_check_guests(ImportCheck *check)
+{
+    g_autoptr(GPtrArray) paths = import_source_match(check->source, "nodes/*.conf");
+    g_autoptr(GHashTable) owners = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    g_autoptr(GError) error = NULL;
+    GuestHost host = { 0 };
+
+    if (!guest_host_look(check->node, &host, &error)) {
+        import_report_add(check->report, IMPORT_STOPS, "all VMs", "%s", error->message);
+    }
+    for (guint i = 0; i < paths->len; i++) {
+        ImportGuest guest;
+
+        if (!import_guest_path(paths->pdata[i], &guest)) {
+            continue;
+        }
+        if (guest.is_vm) {
+            g_hash_table_add(owners, g_strdup(guest.node));
+            check_vm(check, error == NULL ? &host : NULL, &guest, paths->pdata[i]);
+            continue;
+        }
+        g_autofree char *subject = g_strdup_printf("container %u", guest.vmid);
+        g_hash_table_add(check->containers, GUINT_TO_POINTER(guest.vmid));
+        import_report_add(check->report, IMPORT_STOPS, subject,
+                          "Quorate does not run containers. %s is copied, so that no VM gets "
+                          "this ID and its volumes",
+                          (char *)paths->pdata[i]);
+    }
+    report_owners(check, owners);
+}
