@@ -1,6 +1,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 #include <sys/stat.h>
 #include "base/round_trip.h"
 #include "storage/core/volume_id.h"
@@ -70,6 +71,19 @@ parent_of(const char *backing)
     return count >= 3 ? g_strdup_printf("%s/%s", parts[count - 2], parts[count - 1]) : NULL;
 }
 
+/* Copying an archive changes the file's times, but not the time in its name. */
+static void
+read_backup_time(const char *name, StorageVolume *volume)
+{
+    const char *dash = g_strrstr(name, "-");
+    struct tm local = { .tm_isdst = -1 };
+
+    if (q_matches("backup/vzdump-.*-\\d{4}_\\d\\d_\\d\\d-\\d\\d_\\d\\d_\\d\\d\\.[^-]*", name)
+        && strptime(dash - strlen("2026_01_31"), "%Y_%m_%d-%H_%M_%S", &local) != NULL) {
+        volume->ctime_s = mktime(&local);
+    }
+}
+
 static void
 read_beside(Files *files, const char *path, StorageVolume *volume)
 {
@@ -112,6 +126,7 @@ stat_file(Files *files, const char *id, const char *name, const FileVolume *pars
     }
     if (strcmp(parsed->content, "backup") == 0) {
         read_beside(files, path, volume);
+        read_backup_time(name, volume);
     }
     volume->parent = parent_of(backing);
     volume->volid = volume->parent != NULL && parsed->base == NULL

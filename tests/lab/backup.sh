@@ -125,6 +125,8 @@ is_released node1 110; ok "and release the VM"
 # --- retention and a job ----------------------------------------------------------------------------
 n sh -c 'cd "$0" && for day in 1 2 3; do : > vzdump-qemu-200-2021_01_0$day-00_00_00.vma; done &&
     : > vzdump-qemu-200-2021_01_01-00_00_00.vma.protected && touch -d "2 days ago" vzdump-qemu-200-2021_01_04-00_00_00.dat' $dump
+same "$(n pvesh get /nodes/node1/storage/local/content --content backup --vmid 200 --output-format json | jq 'map(.ctime) | min')" \
+    "$(n date -d 2020-01-01 +%s)" "the time of an archive is that in its name"
 is "$(run node1 vzdump 200 --remove 0 --maxfiles 3)" "*max backup limit of 3*exit 1" "remove=0 refuses to exceed the retention"
 is "$(n pvesh get /cluster/backup-info/not-backed-up --output-format json | jq -c 'map(.vmid)')" "\[100,101,102,110,200]" "no job selects a VM"
 n pvesm set local --prune-backups keep-last=2 &&
