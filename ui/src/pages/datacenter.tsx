@@ -26,6 +26,7 @@ import { ClusterLogPage, ClusterTasks } from './tasks.tsx';
 import { Timeline } from './timeline.tsx';
 import { WhatIf } from './what-if.tsx';
 
+const BackupJobs = lazy(async () => (await import('./backup-jobs.tsx')).BackupJobs);
 const Notifications = lazy(async () => (await import('./notifications.tsx')).Notifications);
 
 const Nodes = () => (
@@ -227,6 +228,7 @@ export const Datacenter = ({ tab, part }: { tab: string | undefined; part: strin
             { id: 'guests', title: t('Guests'), render: () => <Guests /> },
             { id: 'nodes', title: t('Nodes'), render: () => <Nodes /> },
             { id: 'ha', title: t('HA'), render: () => <HighAvailability part={part} /> },
+            { id: 'backup', title: t('Backup'), render: () => <BackupJobs /> },
             { id: 'replication', title: t('Replication'), render: () => <Replication /> },
             { id: 'storage', title: t('Storage'), render: () => <StorageConfig /> },
             firewallTab(),

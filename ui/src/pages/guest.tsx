@@ -6,6 +6,7 @@ import { armed, guestOf, ha, tasks, type Task } from '../live/store.ts';
 import { Button } from '../parts/dialog.tsx';
 import { Charts } from '../parts/chart.tsx';
 import { Icon } from '../parts/icon.tsx';
+import { lazy } from '../parts/lazy.tsx';
 import { openMenu } from '../parts/menu.tsx';
 import { Card, Facts, Page, Show, useLoad } from '../parts/page.tsx';
 import { Meter, State, Tag } from '../parts/status.tsx';
@@ -22,6 +23,8 @@ import { PermissionsOn } from './acl.tsx';
 import { Replication } from './replication.tsx';
 import { Snapshots } from './snapshots.tsx';
 import { TaskHistory } from './tasks.tsx';
+
+const Backups = lazy(async () => (await import('./backups.tsx')).Backups);
 
 interface Current {
     qmpstatus?: string;
@@ -305,6 +308,7 @@ export function GuestPage({ vmid, tab }: { vmid: number; tab: string | undefined
                 { id: 'hardware', title: t('Hardware'), render: () => <Hardware guest={guest} /> },
                 { id: 'cloud-init', title: t('Cloud-Init'), render: () => <CloudInit guest={guest} /> },
                 { id: 'options', title: t('Options'), render: () => <GuestOptions guest={guest} /> },
+                { id: 'backups', title: t('Backups'), render: () => <Backups guest={guest} /> },
                 { id: 'snapshots', title: t('Snapshots'), render: () => <Snapshots guest={guest} /> },
                 { id: 'replication', title: t('Replication'), render: () => <Replication guest={vmid} /> },
                 firewallTab(guest.node, vmid),

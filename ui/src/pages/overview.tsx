@@ -24,6 +24,7 @@ import { Meter, State } from '../parts/status.tsx';
 import { Button } from '../parts/dialog.tsx';
 import { said, t } from '../words/words.ts';
 import { consequences } from './what-if.tsx';
+import { BackupWarning } from './backup-coverage.tsx';
 import { NotificationWarning } from './deliveries.tsx';
 import { Doings } from './doings.tsx';
 import { protect } from './ha-forms.tsx';
@@ -412,6 +413,7 @@ export function Overview() {
         <div class="overview">
             <Verdict />
             <NotificationWarning />
+            <BackupWarning />
             <Doings />
             <div class="grid four">
                 <Votes />

@@ -1,8 +1,8 @@
 import { call } from '../api/call.ts';
 import type { Resource } from '../core/resource.ts';
 import { bytes, dateTime } from '../core/text.ts';
-import { onlineNodes, storages } from '../live/store.ts';
-import { Button, confirm, openDialog } from '../parts/dialog.tsx';
+import { guestOf, onlineNodes, storages } from '../live/store.ts';
+import { Button, confirm, openDialog, openProblem } from '../parts/dialog.tsx';
 import { Card, Facts, Page, Show, useLoad } from '../parts/page.tsx';
 import { Meter, State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
@@ -27,6 +27,8 @@ function StorageState({ row }: { row: Resource | undefined }) {
     return isAway ? <State of="offline" text={t('does not answer')} /> : <State of={row?.status} />;
 }
 
+const isArchive = (volume: Volume) => volume.content === 'backup' && volume.format.startsWith('vma');
+
 function Content({ node, storage }: { node: string; storage: string }) {
     const list = useLoad(
         () => call('GET /nodes/{node}/storage/{storage}/content', { node, storage }) as unknown as Promise<Volume[]>,
@@ -49,6 +51,8 @@ function Content({ node, storage }: { node: string; storage: string }) {
                 setTimeout(list.reload, 1000);
             },
         });
+    const restore = async ({ volid, vmid = 0 }: Volume) =>
+        (await import('./backup-restore.ts')).openRestore(node, volid, guestOf(vmid));
     return (
         <div class="fill">
             <div class="toolbar">
@@ -110,6 +114,22 @@ function Content({ node, storage }: { node: string; storage: string }) {
                                 wide: true,
                                 value: (row) => row.ctime,
                                 cell: (row) => dateTime(row.ctime),
+                            },
+                            {
+                                key: 'restore',
+                                title: '',
+                                width: rows.some(isArchive) ? '10rem' : '0',
+                                value: () => '',
+                                cell: (row) =>
+                                    isArchive(row) && (
+                                        <Button
+                                            kind="quiet"
+                                            writes
+                                            onClick={() => void restore(row).catch(openProblem)}
+                                        >
+                                            {t('Restore')}
+                                        </Button>
+                                    ),
                             },
                             {
                                 key: 'do',

@@ -1,4 +1,5 @@
 import { deFirewall } from './de-firewall.ts';
+import { deBackup } from './de-backup.ts';
 import { deNotify } from './de-notify.ts';
 import { deSuspend } from './de-suspend.ts';
 import { deTimes } from './de-times.ts';
@@ -6,6 +7,7 @@ import { deTimes } from './de-times.ts';
 /** German, by the English sentence. tests/ui/words.test.ts finds what is missing and what is no longer used. */
 export const de: Record<string, string> = {
     ...deFirewall,
+    ...deBackup,
     ...deNotify,
     ...deSuspend,
     ...deTimes,
