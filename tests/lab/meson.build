@@ -34,6 +34,7 @@ soak_tests = [
 soak_tests += 'ha-protection.sh'
 soak_tests += 'partial-return.sh'
 soak_tests += 'firewall-host.sh'
+soak_tests += ['backup-faults.sh', 'backup-storages.sh']
 soak_tests += 'notify-targets.sh'
 soak_tests += ['guest-compat.sh', 'import.sh']
 soak_tests += 'packages.sh'
