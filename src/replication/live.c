@@ -398,6 +398,14 @@ live_prepare_in(Qmp *qmp, const LiveDisk *disk, const char *directory, GError **
     }
     unlink(path);
     g_autofree char *nameless = g_strdup_printf("/proc/%d/fd/%d", getpid(), fd);
+    /* Some FUSE file systems cannot open a file that has no name. */
+    int again = open(nameless, O_RDWR | O_CLOEXEC);
+    if (again >= 0) {
+        close(again);
+    } else if (directory == NULL) {
+        close(fd);
+        return live_prepare_in(qmp, disk, SCRATCH_DIR, error);
+    }
     if (!add_scratch(qmp, disk, nameless, error)) {
         close(fd);
         return -1;
