@@ -16,13 +16,18 @@ slow_backup() {
 }
 ended() { wait "$backup"; said=$(cat "$out"); }
 
+# A target blocks the helper between two reads of the disk, so it is stopped once it mostly waits for the bandwidth limit.
+freeze_helper() {
+    within 60 grep -q '% (' "$out" && helper=$(helper_pid node1) && on node1 kill -STOP "$helper"
+}
+
 # --- a slow or dead target never stalls or crashes the VM -------------------------------------------
 guest_create node1 100 --virtio0 shared:0.05,cache=none,iothread=1 --agent 1 --args "$(guest_boot 100)" > /dev/null &&
     on node1 qemu-io -f raw -c 'write -q -P 7 16M 4M' "$(path_of node1 100 virtio0)" && on node1 qm start 100 > /dev/null
 guest_write 100 before; ok "a VM writes steadily"
 writes_promptly() { local i; for i in 1 2 3 4 5; do [ "$(guest_ask 100 7001 "put $1 $i" 3)" = ok ] || return; done; }
 
-slow_backup node1 100 --bwlimit 1024 && helper=$(helper_pid node1) && on node1 kill -STOP "$helper"
+slow_backup node1 100 --bwlimit 1024 && freeze_helper
 writes_promptly frozen; ok "its writes complete while the target is frozen"
 on node1 kill -CONT "$helper"; ended
 is "$said" "*exit 0" "the backup ends well when the target is back"
@@ -43,7 +48,7 @@ is "$(guest_beat 100)" "*io_err=0" "it has never seen an error"
 
 is "$(run node1 vzdump 100 --storage shared --mode suspend)" "*resumed the VM after*exit 0" "suspend mode pauses the VM for the capture"
 boot=$(guest_boot_id 100)
-slow_backup node1 100 --mode stop --bwlimit 1024 && helper=$(helper_pid node1) && on node1 kill -STOP "$helper"
+slow_backup node1 100 --mode stop --bwlimit 1024 && freeze_helper
 guest_write 100 rebooted && [ "$(guest_boot_id 100)" != "$boot" ]; ok "stop mode restarts it, and it boots during the backup"
 on node1 kill -CONT "$helper"; ended
 is "$said" "*shutting down the VM*exit 0" "that backup ends well"
@@ -52,10 +57,10 @@ unpack node1 "$(newest node1 shared 100)" /var/lib/vz/x && ! on node1 grep -qa r
 on node1 qm stop 100 > /dev/null
 
 # --- replication continues during a backup ----------------------------------------------------------
-on node1 qm create 101 --memory 32 "${guest_idle[@]}" --virtio0 local:0.01 --onboot 1 > /dev/null &&
+on node1 qm create 101 --memory 32 "${guest_idle[@]}" --virtio0 local:0.01 --onboot 1 --startup down=1 > /dev/null &&
     fill node1 "$(path_of node1 101 virtio0)" raw && on node1 cp "$(path_of node1 101 virtio0)" /var/lib/vz/original &&
     on node1 qm start 101 > /dev/null && on node1 pvesr create-local-job 101-0 node2 --schedule '*:*:0/5'
-slow_backup node1 101 --bwlimit 1024 && helper=$(helper_pid node1) && on node1 kill -STOP "$helper"
+slow_backup node1 101 --bwlimit 256 && freeze_helper
 monitor node1 101 'qemu-io -d virtio0/virtio-backend "write -q -P 99 0 6M"'
 within 60 job_copied_since node1 101-0 "$(now_s)"; ok "a replication run succeeds during a backup"
 same "$(on node2 sha256sum "$(path_of node1 101 virtio0)")" "$(on node1 sha256sum "$(path_of node1 101 virtio0)")" "the replica has the new data"

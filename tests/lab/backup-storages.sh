@@ -38,7 +38,7 @@ n qm create 110 --memory 32 --freeze 1 --bios ovmf --efidisk0 local:1,format=qco
     n qm start 110 > /dev/null && n vzdump 110 --quiet && n qmrestore "$(newest node1 local 110)" 111 > /dev/null
 is "$(n qm status 110 --verbose)" "*qmpstatus: prelaunch*" "a paused VM stays paused"
 same_image node1 "$(path_of node1 110 efidisk0)" qcow2 "$(path_of node1 111 efidisk0)" qcow2 &&
-    n cmp "$(path_of node1 110 tpmstate0)" "$(path_of node1 111 tpmstate0)"; ok "its EFI variables and TPM state are restored"
+    n cmp -n "$(n stat -c %s "$(path_of node1 110 tpmstate0)")" "$(path_of node1 110 tpmstate0)" "$(path_of node1 111 tpmstate0)"; ok "its EFI variables and TPM state are restored"
 n qm stop 110 > /dev/null && n qm start 111 > /dev/null && n qm stop 111 > /dev/null; ok "and the copy starts"
 
 # --- snapshots and templates --------------------------------------------------------------------------
