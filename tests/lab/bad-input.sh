@@ -207,7 +207,7 @@ edit "this node, 'node1', is not listed" -e 's/name: node1/name: other/'
 edit "is used by nodes" -e 's/10.77.0.2/10.77.0.3/'
 edit "have the same nodeid" -e 's/nodeid: 2/nodeid: 3/'
 edit "cannot become" -e 's/cluster_name: lab/cluster_name: x/'
-edit "HA would stop" -e 's/token: .*/token: 30000/'
+edit "HA would stop*QDevice" -e 's/provider: .*/&\n  device {\n    model: net\n  }/'
 on node1 ha-manager remove vm:100 > /dev/null
 
 # --- a damaged database --------------------------------------------------------------------------
