@@ -10,6 +10,10 @@
 
 /* Content shorter than this stays in the text while the whole message fits. */
 enum { INLINE_BYTES = 4096 };
+/* Of an update that travels whole in a memfd: no less than the largest one that cfsd accepts. */
+enum { WHOLE_BYTES_MAX = 4 << 20, WHOLE_CHANGES_MAX = 1024 };
+
+#define WHOLE_MESSAGE "{\"fd\":true}"
 
 #define SEALS (F_SEAL_SEAL | F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_WRITE)
 #define SEALS_NEEDED (F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_WRITE)
@@ -222,6 +226,34 @@ move_out(CfsFrame *frame, JsonObject *message, GError **error)
     return true;
 }
 
+/* An update of many files stays too long, or needs too many memfds, if only its long contents are
+ * moved out. */
+static bool
+must_travel_whole(JsonObject *message, size_t length)
+{
+    JsonArray *changes = q_json_array(message, "do");
+    size_t long_contents = 0;
+
+    if (changes == NULL || length > WHOLE_BYTES_MAX
+        || json_array_get_length(changes) > WHOLE_CHANGES_MAX) {
+        return false;
+    }
+    for (guint i = 0; i < json_array_get_length(changes); i++) {
+        JsonNode *node = json_array_get_element(changes, i);
+        JsonObject *change = JSON_NODE_HOLDS_OBJECT(node) ? json_node_get_object(node) : NULL;
+        size_t size =
+            change != NULL
+                ? strlen(q_json_string(change, "text", q_json_string(change, "base64", "")))
+                : 0;
+
+        if (size >= INLINE_BYTES) {
+            long_contents++;
+            length -= size;
+        }
+    }
+    return length > CFS_FRAME_MAX_BYTES || long_contents > CFS_FRAME_MAX_FDS;
+}
+
 CfsFrame *
 cfs_frame_new(JsonObject *message, GError **error)
 {
@@ -230,6 +262,14 @@ cfs_frame_new(JsonObject *message, GError **error)
 
     frame->text = q_json_object_text(owned, Q_JSON_COMPACT);
     frame->length = strlen(frame->text);
+    if (frame->length > CFS_FRAME_MAX_BYTES && must_travel_whole(owned, frame->length)) {
+        if (!add_memfd(frame, frame->text, frame->length, error)) {
+            return NULL;
+        }
+        g_free(frame->text);
+        frame->text = g_strdup(WHOLE_MESSAGE);
+        frame->length = strlen(frame->text);
+    }
     if (frame->length > CFS_FRAME_MAX_BYTES) {
         if (!move_out(frame, owned, error)) {
             return NULL;
@@ -298,6 +338,23 @@ take_fds(CfsFrame *frame, struct msghdr *message)
     }
 }
 
+static JsonObject *
+read_whole(CfsFrame *frame, GError **error)
+{
+    struct stat st;
+
+    if (frame->fd_count != 1 || fstat(frame->fds[0], &st) != 0 || st.st_size > WHOLE_BYTES_MAX) {
+        q_set_error(error, Q_ERROR_INVALID,
+                    "a whole message must come in one memfd of at most %d MiB",
+                    WHOLE_BYTES_MAX >> 20);
+        return NULL;
+    }
+    g_autoptr(GBytes) bytes = read_sealed(frame->fds[frame->fd_taken++], error);
+    return bytes != NULL ? q_json_parse_object(g_bytes_get_data(bytes, NULL),
+                                               (gssize)g_bytes_get_size(bytes), error)
+                         : NULL;
+}
+
 CfsFrameResult
 cfs_frame_receive(int fd, CfsFrame **result, GError **error)
 {
@@ -333,7 +390,8 @@ cfs_frame_receive(int fd, CfsFrame **result, GError **error)
         return CFS_FRAME_BAD;
     }
     buffer[length] = '\0';
-    frame->object = q_json_parse_object(buffer, length, error);
+    frame->object = strcmp(buffer, WHOLE_MESSAGE) == 0 ? read_whole(frame, error)
+                                                       : q_json_parse_object(buffer, length, error);
     if (frame->object == NULL) {
         return CFS_FRAME_BAD;
     }

@@ -100,6 +100,31 @@ test_long_answer(void)
 }
 
 /* More than a message can carry is refused before anything is sent. */
+/* Too many short contents for the text, and too many long ones for the descriptors. */
+static void
+test_many_files(void)
+{
+    static const size_t lengths[] = { 1000, 5000 };
+    int ends[2];
+
+    for (size_t i = 0; i < G_N_ELEMENTS(lengths); i++) {
+        g_autofree char *text = g_strnfill(lengths[i], 'x');
+        JsonObject *message = json_object_new();
+        JsonArray *changes = json_array_new();
+
+        for (int n = 0; n < 200; n++) {
+            json_array_add_object_element(changes, change("write", "a", text, lengths[i]));
+        }
+        json_object_set_array_member(message, "do", changes);
+        g_autoptr(CfsFrame) frame = pass_on(message, ends);
+        JsonArray *back = q_json_array(cfs_frame_object(frame), "do");
+        g_autoptr(GBytes) last =
+            cfs_frame_take_bytes(frame, json_array_get_object_element(back, 199), NULL);
+        g_assert_cmpmem(g_bytes_get_data(last, NULL), g_bytes_get_size(last), text, lengths[i]);
+        close_ends(ends);
+    }
+}
+
 static void
 test_too_long(void)
 {
@@ -188,6 +213,7 @@ main(int argc, char **argv)
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/cfs/frame/contents", test_contents);
     g_test_add_func("/cfs/frame/long-answer", test_long_answer);
+    g_test_add_func("/cfs/frame/many-files", test_many_files);
     g_test_add_func("/cfs/frame/too-long", test_too_long);
     g_test_add_func("/cfs/frame/unsealed", test_unsealed);
     g_test_add_func("/cfs/frame/base64", test_base64);
