@@ -7,15 +7,6 @@
 
 G_STATIC_ASSERT(SDN_FIREWALL_LINK_GROUP == FW_GROUP_BRIDGE);
 
-static QIp
-address_of(const QIp *ip)
-{
-    QIp address = { .family = ip->family };
-
-    memcpy(address.bytes, ip->bytes, sizeof address.bytes);
-    return address;
-}
-
 static void
 add_set(gpointer name, gpointer texts, gpointer sets)
 {
@@ -35,7 +26,7 @@ add_accepts(FwInputs *inputs, const SdnConfig *running)
 
     for (guint i = 0; i < accepts->len; i++) {
         const SdnAccept *from = &g_array_index(accepts, SdnAccept, i);
-        QIp peer = address_of(&from->peer);
+        QIp peer = from->peer;
         FwSdnAccept accept = { .outgoing = from->outgoing,
                                .family = from->family,
                                .protocol = from->protocol,
@@ -57,7 +48,7 @@ add_addresses(FwInputs *inputs, const GPtrArray *addresses)
 {
     for (guint i = 0; addresses != NULL && i < addresses->len; i++) {
         const SdnAddress *from = addresses->pdata[i];
-        FwSdnAddress address = { .vmid = from->vmid, .address = address_of(&from->ip) };
+        FwSdnAddress address = { .vmid = from->vmid, .address = from->ip };
 
         if (from->mac != NULL && sdn_mac_parse(from->mac, address.mac)) {
             g_array_append_val(inputs->sdn_addresses, address);

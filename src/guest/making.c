@@ -1,6 +1,7 @@
 #include "guest/making.h"
 #include <string.h>
 #include <unistd.h>
+#include "firewall/store.h"
 #include "guest/disk_change.h"
 #include "guest/disks.h"
 #include "guest/history.h"
@@ -277,7 +278,8 @@ remove_half_made(const GuestCall *call, const GuestFile *file)
     }
     cfs_txn_if_version(txn, file->path, file->version);
     cfs_txn_remove(txn, file->path);
-    bool removed = cfs_txn_commit(call->cfs, g_steal_pointer(&txn), NULL, &error);
+    bool removed = fw_store_remove_guest(call->cfs, txn, call->vmid, &error)
+                   && cfs_txn_commit(call->cfs, g_steal_pointer(&txn), NULL, &error);
     guest_say(call, "VM %u was left incomplete by an interrupted command: %s", call->vmid,
               removed ? "removed it" : error->message);
 }
