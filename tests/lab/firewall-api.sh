@@ -55,6 +55,21 @@ is "$(run pvesh delete $vm/ipset/ipfilter-net0)" "*not empty*" "a set with entri
 on node1 pvesh delete $vm/ipset/ipfilter-net0 --force 1
 same "$(get $vm/refs 'map(.scope + ":" + .ref)')" '["dc:+management","dc:archive"]' "refs"
 
+# shellcheck disable=SC2016 # expanded on the node
+on node1 sh -c 'for id in $(seq 200 219); do printf "[RULES]\nGROUP www # %03900d\n" 0 > /etc/pve/firewall/$id.fw; done'
+on node1 pvesh create $dc/groups --group w3 --rename www
+same "$(run sh -c 'grep -l "GROUP w3" /etc/pve/firewall/*.fw | wc -l')" 21 "also in more files than one message to cfsd holds"
+on node1 sh -c 'rm /etc/pve/firewall/2??.fw'
+soon 30 "" "the good versions of removed files go" run find /etc/pve/firewall -name '2??.fw'
+on node1 pvesh create $dc/groups --group www --rename w3
+
+# A vnet
+on node1 pvesh create /cluster/sdn/zones --zone lan --type simple
+on node1 pvesh create /cluster/sdn/vnets --vnet vnet1 --zone lan
+on node1 pvesh set /cluster/sdn/vnets/vnet1/firewall/options --enable 1
+on node1 pvesh create /cluster/sdn/vnets/vnet1/firewall/rules --type forward --action DROP --macro SSH --enable 1
+same "$(decided --from vnet1/a --to vnet1/b --dport 22)" "sdn/firewall/vnet1.fw:5 FORWARD SSH(DROP)" "a vnet has rules of its own"
+
 # Clone and destroy
 on node1 qm clone 100 101 > /dev/null
 same "$(file firewall/101.fw)" "$(file firewall/100.fw)" "a clone gets the rules"
@@ -106,6 +121,7 @@ status_of() { as_kim "$@" -o /dev/null -w '%{http_code}'; }
 same "$(status_of $vm/rules -d type=group -d action=www -d enable=1 -d revert-after=600)" 200 "a VM's administrator changes its rules"
 same "$(status_of $dc/confirm -X POST)" 200 "and confirms that"
 same "$(status_of $dc/rules) $(status_of $dc/options -X PUT -d enable=0) $(status_of $dc/status)" "403 403 403" "but not the cluster's"
+same "$(status_of /cluster/sdn/vnets/vnet1/firewall/rules) $(status_of /nodes/node1/firewall/log)" "403 403" "nor a vnet's, nor the node's log"
 same "$(status_of $dc/groups) $(status_of $vm/rules -d type=in -d action=MAYBE)" "200 400" "lists groups; a bad rule is a 400"
 same "$(as_kim '/nodes/node1/firewall/simulate?to=vm100&dport=80' | jq -c '.data | [.action, .rule]')" '["ACCEPT",null]' \
     "simulate hides a rule that the caller may not read"
@@ -117,6 +133,13 @@ printf '%s\n' '0 6 PVEFW-HOST-IN 01/Jan/2026:01:00:00 +0100 DROP: a' '100 6 tap1
 same "$(as_kim $vm/log | jq -c '[.total, .data[0].t[-1:]]')" '[1,"b"]' "a VM's log has only its lines"
 is "$(run pvesh get /nodes/node1/firewall/log --since 1767225601 --until 1767225620 --start 1 --output-format json)" \
     '\[{"n":2,"t":"1000 *c"}\]' "since, until and start"
+
+# Counters
+on node1 pvesh create $dc/rules --type in --action ACCEPT --proto udp --dport 4999 --enable 1
+on node1 bash -c 'echo > /dev/udp/10.77.0.2/4999'
+on node2 bash -c 'echo > /dev/udp/10.77.0.1/4999'
+counted() { on node1 pvesh get $dc/rules --counters 1 --output-format json | jq -c '.[0] | [.packets, .bytes]'; }
+soon 10 '\[2,58\]' "counters are summed over the nodes" counted
 
 # Without quorum
 lab power off node2
