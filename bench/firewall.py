@@ -76,11 +76,11 @@ def measure(action: Callable[[], object]) -> Times:
 
 
 def difference(a: Times, b: Times) -> Times:
-    return Times(*(x - y for x, y in zip(a, b)))
+    return Times(*(x - y for x, y in zip(a, b, strict=True)))
 
 
 def median(runs: Iterable[Times]) -> Times:
-    return Times(*map(statistics.median, zip(*runs)))
+    return Times(*(statistics.median(column) for column in zip(*runs, strict=True)))
 
 
 def report_times(what: str, times: Times, limit_ms: int) -> None:

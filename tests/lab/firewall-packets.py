@@ -6,6 +6,7 @@ firewall-lib.sh), and a frame has reached a VM when it leaves through the VM's t
 veth port of vmbr0. Each packet has a source port, or an ICMP identifier, of its own.
 """
 import collections
+import contextlib
 import ctypes
 import ipaddress
 import json
@@ -160,12 +161,10 @@ class Wire:
         if sender != "host":
             self.send_frame(sender, frame(mac_of(sender), mac_of(receiver), data))
             return
-        with socket.socket(socket.AF_INET6 if ":" in packet.dest else socket.AF_INET, socket.SOCK_RAW,
-                           socket.IPPROTO_RAW) as raw:
-            try:
-                raw.sendto(data, (packet.dest, 0))
-            except PermissionError:
-                pass  # the output hook has dropped it
+        family = socket.AF_INET6 if ":" in packet.dest else socket.AF_INET
+        # PermissionError: the output hook has dropped it.
+        with socket.socket(family, socket.SOCK_RAW, socket.IPPROTO_RAW) as raw, contextlib.suppress(PermissionError):
+            raw.sendto(data, (packet.dest, 0))
 
     def note_frame(self, data, interface, direction):
         place = "outside" if interface == "outside" else f"vm{interface[3:6]}" if interface.startswith("tap") else None
@@ -221,17 +220,17 @@ def probe(sender, receiver, protocol, *ports):
     """Prints the destination ports that a first packet reaches."""
     wire = Wire()
     packets = [between(sender, receiver, 4, PROTOCOLS[protocol], sport, int(port))
-               for sport, port in zip(fresh_ids(len(ports)), ports)]
+               for sport, port in zip(fresh_ids(len(ports)), ports, strict=True)]
     for packet in packets:
         wire.send(sender, receiver, packet)
     wire.wait(0.2, lambda: all(wire.has(receiver, packet) for packet in packets))
-    print(*[port for port, packet in zip(ports, packets) if wire.has(receiver, packet)])
+    print(*[port for port, packet in zip(ports, packets, strict=True) if wire.has(receiver, packet)])
 
 
 def reset(sender, *receivers):
     """Prints the receivers whose SYN is answered with a reset."""
     wire = Wire()
-    ids = dict(zip(receivers, fresh_ids(len(receivers))))
+    ids = dict(zip(receivers, fresh_ids(len(receivers)), strict=True))
     for receiver, sport in ids.items():
         wire.send(sender, receiver, between(sender, receiver, 4, TCP, sport, 23))
     wire.wait(10, lambda: ids[receivers[-1]] in wire.resets)
@@ -463,7 +462,7 @@ def compare(seed, count):
                 or (packet.protocol == TCP and verdict != "ACCEPT" and reset != (verdict == "REJECT")))
 
     def mismatches():
-        return [(trial, outcome) for trial, outcome in zip(trials, outcomes) if wrong(trial, outcome[0])]
+        return [(trial, outcome) for trial, outcome in zip(trials, outcomes, strict=True) if wrong(trial, outcome[0])]
 
     wire.wait(10, lambda: not mismatches())
     wire.wait(0.1)

@@ -34,17 +34,17 @@ within 30 has_watchers 3
 packets_in_background node3 stream vm100
 here=node1 there=node2 flowing=0
 for round in $(seq "$rounds"); do
-    on $here qm stop 100 > /dev/null && on $here qm start 100 > /dev/null && stream_arrives $here || flowing=1
-    opened=$(packets $here connect vm100 "$connections")
-    said=$(on $here qm migrate 100 $there --online 2>&1) && stream_arrives $there || flowing=1
-    same "$opened $(packets $there poke vm100 "$connections")" "$connections $connections" \
+    on "$here" qm stop 100 > /dev/null && on "$here" qm start 100 > /dev/null && stream_arrives "$here" || flowing=1
+    opened=$(packets "$here" connect vm100 "$connections")
+    said=$(on "$here" qm migrate 100 "$there" --online 2>&1) && stream_arrives "$there" || flowing=1
+    same "$opened $(packets "$there" poke vm100 "$connections")" "$connections $connections" \
         "round $round: $connections idle connections survive a live migration" || echo "$said"
     read -r here there <<< "$there $here"
 done
 lab_result $flowing "allowed packets reach the VM after each start and migration"
 is "$said" "*on tcp:*:600[0-5][0-9] *" "the migration uses a port from 60000 to 60050"
-soon 30 "" "the source's conntrack entries are removed" on $there sh -c 'conntrack -L 2> /dev/null | grep dport=443'
-[ $here = node2 ] || on node1 qm migrate 100 node2 --online > /dev/null
+soon 30 "" "the source's conntrack entries are removed" on "$there" sh -c 'conntrack -L 2> /dev/null | grep dport=443'
+[ "$here" = node2 ] || on node1 qm migrate 100 node2 --online > /dev/null
 same "$(packets node2 spoof vm100)" "arp-probe arp tagged plain" "forged addresses and VLAN tags do not get past the rules"
 
 on node2 qm set 100 --net1 "$(firewall_nic 100 firewall=1)" > /dev/null
