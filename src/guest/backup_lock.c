@@ -168,5 +168,12 @@ guest_backup_unlock_abandoned(CfsClient *cfs, uint32_t vmid, GError **error)
 {
     bool removed;
 
-    return !guest_backup_is_abandoned(vmid) || unlock(cfs, vmid, true, &removed, error);
+    if (!guest_backup_is_abandoned(vmid)) {
+        return true;
+    }
+    /* After a power cut, this node's copy of /etc/pve may lack the lock until it has caught up. */
+    if (!cfs_quorate(cfs, NULL)) {
+        return q_set_error(error, Q_ERROR_NO_QUORUM, "cannot unlock VM %u: no quorum", vmid);
+    }
+    return unlock(cfs, vmid, true, &removed, error);
 }
