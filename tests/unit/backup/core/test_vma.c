@@ -53,7 +53,7 @@ archive_new(size_t disks)
     GByteArray *archive = g_byte_array_new();
 
     g_assert_true(vma_header_add_file(header, "qemu-server.conf", "cores: 2\n", 9, NULL));
-    for (size_t i = 0; i < disks; i++) {
+    for (size_t i = 0; i < MIN(disks, DISKS); i++) {
         g_assert_true(vma_header_add_device(header, (unsigned)i + 1, names[i], sizes[i], NULL));
     }
     g_autoptr(VmaWriter) writer = vma_writer_new(header, append, archive, NULL);
