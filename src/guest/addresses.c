@@ -2,6 +2,7 @@
 #include <string.h>
 #include "guest/file.h"
 #include "guest/host.h"
+#include "guest/lifecycle_priv.h"
 #include "sdn/store.h"
 #include "sys/clock.h"
 
@@ -86,6 +87,8 @@ guest_nics_left_behind(CfsClient *cfs, const GuestConfig *config)
 
 typedef struct {
     const GuestUpdate *update;
+    const char *path, *text; /* no text: the configuration is only a condition */
+    uint64_t version;
     GArray *before, *after;
     GError **shortage; /* NULL: a NIC without an address is an error */
     SdnFile running, ipam;
@@ -186,14 +189,6 @@ has_changed(CfsClient *cfs, const SdnFile *file)
     return sdn_file_read(cfs, file->path, &now, NULL) && now.version != file->version;
 }
 
-static CfsTxn *
-begin(CfsClient *cfs, const GuestUpdate *update, GError **error)
-{
-    g_autoptr(CfsTxn) txn = cfs_txn_new();
-
-    return update->build(cfs, txn, update->data, error) ? g_steal_pointer(&txn) : NULL;
-}
-
 static bool
 commit_with_addresses(CfsClient *cfs, Commit *commit, int limit_ms, GError **error)
 {
@@ -206,12 +201,13 @@ commit_with_addresses(CfsClient *cfs, Commit *commit, int limit_ms, GError **err
         if (!assign(cfs, commit, &text, error)) {
             return false;
         }
-        if (text == NULL && commit->shortage != NULL) {
-            return true; /* a start has no change of its own */
+        if (text == NULL && commit->text == NULL) {
+            return true;
         }
-        CfsTxn *txn = begin(cfs, commit->update, error);
-        if (txn == NULL) {
-            return false;
+        CfsTxn *txn = cfs_txn_new();
+        cfs_txn_if_version(txn, commit->path, commit->version);
+        if (commit->text != NULL) {
+            cfs_txn_write(txn, commit->path, commit->text);
         }
         if (text != NULL) {
             cfs_txn_if_version(txn, SDN_RUNNING_PATH, commit->running.version);
@@ -231,19 +227,21 @@ commit_with_addresses(CfsClient *cfs, Commit *commit, int limit_ms, GError **err
 }
 
 bool
-guest_addresses_commit(CfsClient *cfs, const GuestUpdate *update, GError **error)
+guest_addresses_write(CfsClient *cfs, GuestUpdate update, const char *path, uint64_t version,
+                      const char *text, GError **error)
 {
-    g_auto(Commit) commit = { update, guest_nics(update->before), guest_nics(update->after) };
-    bool is_same = update->after != NULL && commit.before->len == commit.after->len
+    g_auto(Commit) commit = {
+        &update, path, text, version, guest_nics(update.before), guest_nics(update.after)
+    };
+    bool is_same = update.after != NULL && commit.before->len == commit.after->len
                    && (commit.after->len == 0
-                       || (g_strcmp0(name_of(update->before), name_of(update->after)) == 0
+                       || (g_strcmp0(name_of(update.before), name_of(update.after)) == 0
                            && memcmp(commit.before->data, commit.after->data,
                                      commit.after->len * sizeof(SdnNic))
                                   == 0));
 
     if (is_same) {
-        CfsTxn *txn = begin(cfs, update, error);
-        return txn != NULL && cfs_txn_commit(cfs, txn, NULL, error);
+        return cfs_write(cfs, path, text, version, error);
     }
     /* An old NIC without an address must not make an unrelated change fail. */
     for (guint i = 0; i < commit.after->len; i++) {
@@ -253,34 +251,6 @@ guest_addresses_commit(CfsClient *cfs, const GuestUpdate *update, GError **error
         nic->allocate = nic->allocate && (old == NULL || !old->allocate);
     }
     return commit_with_addresses(cfs, &commit, COMMIT_MS, error);
-}
-
-typedef struct {
-    const char *path, *text; /* no text: only the condition */
-    uint64_t version;
-} Write;
-
-static bool
-build_write(CfsClient *cfs, CfsTxn *txn, gconstpointer data, GError **error)
-{
-    const Write *write = data;
-
-    cfs_txn_if_version(txn, write->path, write->version);
-    if (write->text != NULL) {
-        cfs_txn_write(txn, write->path, write->text);
-    }
-    return true;
-}
-
-bool
-guest_addresses_write(CfsClient *cfs, GuestUpdate update, const char *path, uint64_t version,
-                      const char *text, GError **error)
-{
-    Write write = { path, text, version };
-
-    update.build = build_write;
-    update.data = &write;
-    return guest_addresses_commit(cfs, &update, error);
 }
 
 /* ------------------------------------------------------------------ the start */
@@ -302,33 +272,37 @@ mtu_warning(const GuestSection *section, const SdnNic *nic, const SdnConfig *run
 }
 
 void
-guest_addresses_prepare(CfsClient *cfs, uint32_t vmid,
-                        void (*warn)(const char *text, gconstpointer data), gconstpointer data)
+guest_addresses_prepare(const GuestCall *call)
 {
+    CfsClient *cfs = call->cfs;
     g_autoptr(SdnConfig) running = sdn_running_read(cfs, NULL);
     g_autoptr(GuestFile) file = running != NULL && running->items[SDN_VNET]->len > 0
-                                    ? guest_file_read(cfs, NULL, vmid, NULL)
+                                    ? guest_file_read(cfs, NULL, call->vmid, NULL)
                                     : NULL;
     g_autoptr(GError) shortage = NULL, error = NULL;
 
     if (file == NULL) {
         return;
     }
-    Write condition = { file->path, NULL, file->version };
-    GuestUpdate update = { vmid, file->config, file->config, build_write, &condition };
-    g_auto(Commit)
-        commit = { &update, guest_nics(file->config), guest_nics(file->config), &shortage };
+    GuestUpdate update = { call->vmid, file->config, file->config };
+    g_auto(Commit) commit = { &update,
+                              file->path,
+                              NULL,
+                              file->version,
+                              guest_nics(file->config),
+                              guest_nics(file->config),
+                              &shortage };
     if (!commit_with_addresses(cfs, &commit, START_COMMIT_MS, &error)) {
         q_prefix_error(&error, "cannot allocate addresses: ");
     }
     if (error != NULL || shortage != NULL) {
-        warn(error != NULL ? error->message : shortage->message, data);
+        guest_say(call, "WARN: %s", error != NULL ? error->message : shortage->message);
     }
     for (guint i = 0; i < commit.after->len; i++) {
         g_autofree char *text = mtu_warning(guest_config_main(file->config),
                                             &g_array_index(commit.after, SdnNic, i), running);
         if (text != NULL) {
-            warn(text, data);
+            guest_say(call, "WARN: %s", text);
         }
     }
 }

@@ -1,6 +1,7 @@
 #pragma once
 #include "cfs/client.h"
 #include "guest/core/config.h"
+#include "guest/lifecycle.h"
 
 /* The addresses that a VM's NICs have in the IPAM of SDN. */
 
@@ -10,25 +11,19 @@ GArray *guest_nics(const GuestConfig *config);
 
 typedef struct {
     uint32_t vmid;
-    const GuestConfig *before; /* (nullable): NULL for a new VM */
-    const GuestConfig *after;  /* (nullable): NULL if the VM is removed */
-    /* Adds the caller's part; called for each try. */
-    bool (*build)(CfsClient *cfs, CfsTxn *txn, gconstpointer data, GError **error);
-    gconstpointer data;
+    const GuestConfig *before; /* NULL for a new VM */
+    const GuestConfig *after;  /* NULL if the VM is being destroyed */
 } GuestUpdate;
 
 /**
- * guest_addresses_commit:
+ * guest_addresses_write:
  *
- * Commits a change of a VM's configuration. The same update allocates addresses for new NICs and
- * frees those of NICs that are gone, so none leaks or is given out twice.
+ * Writes @text over @version of a VM's configuration. The same update allocates addresses for new
+ * NICs and frees those of NICs that are gone, so none leaks or is given out twice.
  *
  * Errors: as cfs_txn_commit(); Q_ERROR_FULL if a vnet has no free address; Q_ERROR_INVALID for a
  *   VLAN tag on a vnet that is not VLAN-aware
  */
-bool guest_addresses_commit(CfsClient *cfs, const GuestUpdate *update, GError **error);
-
-/** guest_addresses_write: the same for writing @text, the text of @after, over @version of @path */
 bool guest_addresses_write(CfsClient *cfs, GuestUpdate update, const char *path, uint64_t version,
                            const char *text, GError **error);
 
@@ -36,13 +31,6 @@ bool guest_addresses_write(CfsClient *cfs, GuestUpdate update, const char *path,
  *  NIC in a simple zone, whose vnets are separate on each node */
 char *guest_nics_left_behind(CfsClient *cfs, const GuestConfig *config);
 
-/**
- * guest_addresses_prepare:
- * @warn: gets each problem that must not fail a start
- *
- * For the start of a VM that is claimed: allocates what its NICs lack, and warns of NICs that
- * cannot be told their vnet's MTU.
- */
-void guest_addresses_prepare(CfsClient *cfs, uint32_t vmid,
-                             void (*warn)(const char *text, gconstpointer data),
-                             gconstpointer data);
+/** guest_addresses_prepare: for a start or a restore: allocates what its NICs lack,
+ *  and warns of NICs that cannot be told their vnet's MTU. Every problem is only a warning. */
+void guest_addresses_prepare(const GuestCall *call);

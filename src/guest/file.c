@@ -80,8 +80,13 @@ static bool
 write_text(CfsClient *cfs, const GuestFile *file, const char *text, GError **error)
 {
     g_autoptr(GuestConfig) before = guest_config_parse(file->text);
+    /* A VM that is marked as destroyed does not start again, so its addresses are free. */
+    const GuestConfig *after =
+        g_strcmp0(guest_get(guest_config_main(file->config), "lock"), "destroyed") != 0
+            ? file->config
+            : NULL;
 
-    return guest_addresses_write(cfs, (GuestUpdate){ file->vmid, before, file->config }, file->path,
+    return guest_addresses_write(cfs, (GuestUpdate){ file->vmid, before, after }, file->path,
                                  file->version, text, error);
 }
 

@@ -2,6 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "guest/ports_priv.h"
+#include "sdn/node.h"
 #include "sys/file.h"
 #include "sys/process.h"
 
@@ -105,7 +106,7 @@ guest_port_retire_bridge(const GuestPort *port, const char *bridge)
 }
 
 /* Untagged frames are in the port's VLAN; tagged ones pass if they are in a trunk, or, without a
- * tag and trunks of its own, always. */
+ * tag and trunks of its own, always. On a vnet the port also gets its isolation. */
 bool
 guest_port_set_vlan(const GuestPort *port, GError **error)
 {
@@ -114,6 +115,9 @@ guest_port_set_vlan(const GuestPort *port, GError **error)
     g_auto(GStrv) trunks = g_strsplit(list, ";", -1);
     g_autofree char *uplink = guest_port_uplink(port->ifname);
 
+    if (!sdn_node_join(port->bridge, uplink, port->mac, error)) {
+        return false;
+    }
     if (!filters_vlans(port->bridge)) {
         return port->trunks == NULL
                || q_set_error(error, Q_ERROR_UNSUPPORTED,

@@ -194,7 +194,7 @@ update_devices(SdnAgent *agent, GError **error)
         if (!has_work(agent->plan, host)) {
             g_clear_pointer(&agent->monitor, mnl_socket_close);
         }
-        return sdn_kernel_forward(agent->plan, host, error)
+        return sdn_kernel_forward(agent->plan, error)
                || q_prefix_error(error, "cannot switch forwarding on: ");
     }
     g_assert_not_reached();
@@ -392,7 +392,7 @@ work(gpointer data)
         if (set[INBOX].revents != 0 && !read_inbox(agent)) {
             return NULL;
         }
-        if (drain_monitor(agent) || sdn_nat_is_damaged(agent->nat)) {
+        if (drain_monitor(agent) || (set[NAT].revents != 0 && sdn_nat_is_damaged(agent->nat))) {
             schedule(agent, CLAMP(SETTLE_SHARE * agent->pass_ms, SETTLE_MS, SETTLE_MAX_MS));
         }
         bool is_due = agent->due_ms != 0 && q_clock_mono_ms() >= agent->due_ms;

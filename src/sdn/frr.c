@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "sdn/kernel.h"
 #include "sdn/node.h"
 #include "sys/clock.h"
 #include "sys/file.h"
@@ -149,7 +150,13 @@ load(bool is_needed, bool is_changed, GError **error)
         /* At boot its unit is about to start, with the right file. */
         return !is_needed || (!is_changed && control("start", NULL)) || control("restart", error);
     }
-    if (RUN(&failed, PROGRAMS "frr-reload.py", "--reload", CONF)) {
+    /* zebra lists "no ip forwarding" as configuration, and a reload removes what the file lacks. */
+    SdnForwarding forwarding = sdn_kernel_save_forwarding();
+    bool reloaded = RUN(&failed, PROGRAMS "frr-reload.py", "--reload", CONF);
+    if (!sdn_kernel_restore_forwarding(forwarding, error)) {
+        return false;
+    }
+    if (reloaded) {
         return true;
     }
     q_warn("cannot reload FRR, restarting it: %s", failed->message);

@@ -20,7 +20,14 @@ JsonArray *sdn_kernel_routes(uint32_t table, GError **error);
 guint sdn_kernel_apply(SdnPlan *plan, const GArray *steps);
 
 /** sdn_kernel_forward: switches forwarding on where @plan needs it; never off. */
-bool sdn_kernel_forward(const SdnPlan *plan, const SdnHost *host, GError **error);
+bool sdn_kernel_forward(const SdnPlan *plan, GError **error);
+
+/* Around a program that switches forwarding on as a side effect. */
+typedef struct {
+    bool ipv4, ipv6;
+} SdnForwarding;
+SdnForwarding sdn_kernel_save_forwarding(void);
+bool sdn_kernel_restore_forwarding(SdnForwarding saved, GError **error);
 
 /** sdn_kernel_set_port: sets the flags of a bridge's port.
  *  @mac: (nullable): gets a static forwarding entry to it */

@@ -13,6 +13,10 @@
 #include "sys/file.h"
 #include "sys/log.h"
 
+#define FORWARD_IPV4 "/proc/sys/net/ipv4/ip_forward"
+#define IPV6_SETTINGS "/proc/sys/net/ipv6/conf"
+#define FORWARD_IPV6 IPV6_SETTINGS "/all/forwarding"
+
 enum { SYSCTL_MAX_BYTES = 32, ACCEPT_RA_WHILE_FORWARDING = 2 };
 
 static bool
@@ -80,35 +84,49 @@ set_sysctl(const SdnStep *step, GError **error)
     return write_sysctl(path, step->value, error);
 }
 
+/* With accept_ra 1, forwarding would cost the host the default route that it has learnt. Our own
+ * devices have 0, or no IPv6. */
 static bool
-keep_accepting_ra(const char *device, GError **error)
+keep_accepting_ra(GError **error)
 {
-    g_autofree char *path = g_strdup_printf("/proc/sys/net/ipv6/conf/%s/accept_ra", device);
+    g_autoptr(GDir) devices = g_dir_open(IPV6_SETTINGS, 0, NULL);
 
-    return read_sysctl(path) != 1 || write_sysctl(path, ACCEPT_RA_WHILE_FORWARDING, error);
-}
+    for (const char *name; devices != NULL && (name = g_dir_read_name(devices)) != NULL;) {
+        g_autofree char *path = g_build_filename(IPV6_SETTINGS, name, "accept_ra", NULL);
 
-bool
-sdn_kernel_forward(const SdnPlan *plan, const SdnHost *host, GError **error)
-{
-    static const char ipv4[] = "/proc/sys/net/ipv4/ip_forward";
-    static const char ipv6[] = "/proc/sys/net/ipv6/conf/all/forwarding";
-
-    if (plan->forward_ipv4 && read_sysctl(ipv4) == 0 && !write_sysctl(ipv4, 1, error)) {
-        return false;
-    }
-    if (!plan->forward_ipv6 || read_sysctl(ipv6) != 0) {
-        return true;
-    }
-    /* With accept_ra 1, forwarding would cost the host the default route that it has learnt. */
-    for (guint i = 0; i < host->links->len; i++) {
-        const SdnLink *link = host->links->pdata[i];
-
-        if (!link->ours && link->ipv6 && !keep_accepting_ra(link->name, error)) {
+        if (read_sysctl(path) == 1 && !write_sysctl(path, ACCEPT_RA_WHILE_FORWARDING, error)) {
             return false;
         }
     }
-    return keep_accepting_ra("default", error) && write_sysctl(ipv6, 1, error);
+    return true;
+}
+
+bool
+sdn_kernel_forward(const SdnPlan *plan, GError **error)
+{
+    return (!plan->forward_ipv4 || read_sysctl(FORWARD_IPV4) != 0
+            || write_sysctl(FORWARD_IPV4, 1, error))
+           && (!plan->forward_ipv6 || read_sysctl(FORWARD_IPV6) != 0
+               || (keep_accepting_ra(error) && write_sysctl(FORWARD_IPV6, 1, error)));
+}
+
+SdnForwarding
+sdn_kernel_save_forwarding(void)
+{
+    SdnForwarding saved = { read_sysctl(FORWARD_IPV4) != 0, read_sysctl(FORWARD_IPV6) != 0 };
+
+    if (!saved.ipv6) {
+        keep_accepting_ra(NULL);
+    }
+    return saved;
+}
+
+bool
+sdn_kernel_restore_forwarding(SdnForwarding saved, GError **error)
+{
+    return (saved.ipv4 || read_sysctl(FORWARD_IPV4) == 0 || write_sysctl(FORWARD_IPV4, 0, error))
+           && (saved.ipv6 || read_sysctl(FORWARD_IPV6) == 0
+               || write_sysctl(FORWARD_IPV6, 0, error));
 }
 
 /* ------------------------------------------------------------------ links */

@@ -174,6 +174,8 @@ const ApiMethod *const api_sdn_object_methods[] = {
     CHANGE(API_DELETE, vnet, delete, VNETS "/{vnet}", "all+", "Delete a vnet that has no subnets. Needs SDN.Allocate on /sdn/zones/ZONE/VNET."),
 
     LIST(subnet, SUBNETS, "List the subnets of a vnet. Needs SDN.Audit or SDN.Allocate on the vnet."),
+    ROW(API_GET, "/cluster/sdn/subnets", .doc = "List the subnets of all vnets that the caller may audit or allocate.", .params = vnet_list,
+        .returns = API_ROWS, .columns = subnet_columns, .access = "all+", .run = sdn_object_list),
     READ(subnet, SUBNETS "/{subnet}", "all+", "Show a subnet. Needs SDN.Audit or SDN.Allocate on the vnet."),
     CHANGE(API_POST, subnet, create, SUBNETS, "all+", "Create a subnet. Needs SDN.Allocate on the vnet."),
     CHANGE(API_PUT, subnet, update, SUBNETS "/{subnet}", "all+", "Change a subnet. Needs SDN.Allocate on the vnet."),

@@ -21,7 +21,7 @@ find_in(const SdnConfig *config, SdnKind kind, const char *id, const SdnObjectAr
 {
     const SdnItem *item = sdn_config_find(config, kind, id);
 
-    return item != NULL && (kind != SDN_SUBNET || g_strcmp0(sdn_get(item, "vnet"), args->vnet) == 0)
+    return item != NULL && (args->vnet == NULL || g_strcmp0(sdn_get(item, "vnet"), args->vnet) == 0)
                ? item
                : NULL;
 }
@@ -96,7 +96,7 @@ sdn_object_list(ApiCall *call, const void *data, GError **error)
     if (store == NULL) {
         return NULL;
     }
-    if (kind == SDN_SUBNET) {
+    if (args->vnet != NULL) {
         const SdnItem *vnet = sdn_config_find(store->pending, SDN_VNET, args->vnet);
 
         vnet = vnet != NULL ? vnet : sdn_api_find(store->running, SDN_VNET, args->vnet, error);

@@ -2,6 +2,7 @@
 #include <string.h>
 #include "backup/core/progress.h"
 #include "backup/extract.h"
+#include "guest/addresses.h"
 #include "guest/clone.h"
 #include "guest/core/pending.h"
 #include "guest/core/round_trip.h"
@@ -233,7 +234,11 @@ commit(const Restore *restore, const char *path, uint64_t version, GError **erro
         cfs_txn_write(txn, firewall, contents->firewall);
     }
     cfs_txn_write(txn, path, text);
-    return cfs_txn_commit(restore->guest.cfs, g_steal_pointer(&txn), NULL, error);
+    if (!cfs_txn_commit(restore->guest.cfs, g_steal_pointer(&txn), NULL, error)) {
+        return false;
+    }
+    guest_addresses_prepare(&restore->guest); /* a lack of addresses must not fail a restore */
+    return true;
 }
 
 static bool
