@@ -28,6 +28,7 @@ import { WhatIf } from './what-if.tsx';
 
 const BackupJobs = lazy(async () => (await import('./backup-jobs.tsx')).BackupJobs);
 const Notifications = lazy(async () => (await import('./notifications.tsx')).Notifications);
+const SdnPage = lazy(async () => (await import('./sdn.tsx')).SdnPage);
 
 const Nodes = () => (
     <Table
@@ -234,6 +235,7 @@ export const Datacenter = ({ tab, part }: { tab: string | undefined; part: strin
             firewallTab(),
             { id: 'permissions', title: t('Permissions'), render: () => <Permissions part={part} /> },
             { id: 'pools', title: t('Pools'), render: () => <Pools /> },
+            { id: 'sdn', title: 'SDN', render: () => <SdnPage part={part} /> },
             { id: 'cluster', title: t('Cluster'), render: () => <ClusterPage /> },
             { id: 'notifications', title: t('Notifications'), render: () => <Notifications part={part} /> },
             { id: 'options', title: t('Options'), render: () => <Options /> },

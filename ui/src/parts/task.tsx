@@ -47,6 +47,7 @@ const TYPES: Record<string, string> = {
     clustercreate: later('Create cluster'),
     clusterjoin: later('Join cluster'),
     startall: later('Start all'),
+    reloadnetworkall: later('Apply the SDN configuration'),
     stopall: later('Stop all'),
     migrateall: later('Migrate all'),
 };

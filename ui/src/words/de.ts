@@ -2,6 +2,7 @@ import { deFirewall } from './de-firewall.ts';
 import { deBackup } from './de-backup.ts';
 import { deNotify } from './de-notify.ts';
 import { deSuspend } from './de-suspend.ts';
+import { deSdn } from './de-sdn.ts';
 import { deTimes } from './de-times.ts';
 
 /** German, by the English sentence. tests/ui/words.test.ts finds what is missing and what is no longer used. */
@@ -10,6 +11,7 @@ export const de: Record<string, string> = {
     ...deBackup,
     ...deNotify,
     ...deSuspend,
+    ...deSdn,
     ...deTimes,
     'There is no guest {vmid}, or you may not see it.': 'Es gibt keinen Gast {vmid}, oder Sie dürfen ihn nicht sehen.',
     'Connect now': 'Jetzt verbinden',
