@@ -9,6 +9,7 @@ shared_lab_tests = [
   'privileges', 'volumes-in-use',
 ]
 shared_lab_tests += 'ha-predictions'
+shared_lab_tests += 'sdn'
 shared_lab_tests += 'backup'
 shared_lab_tests += 'firewall-packets'
 shared_lab_tests += 'ha-times'
@@ -35,6 +36,7 @@ soak_tests += 'ha-protection.sh'
 soak_tests += 'partial-return.sh'
 soak_tests += 'firewall-host.sh'
 soak_tests += ['backup-faults.sh', 'backup-storages.sh']
+soak_tests += ['sdn-guests.sh', 'sdn-services.sh']
 soak_tests += 'notify-targets.sh'
 soak_tests += ['guest-compat.sh', 'import.sh']
 soak_tests += 'packages.sh'

@@ -23,7 +23,11 @@ probe_add() {
         [ -z "$2" ] || ip -n "p$0" address add "$2" dev eth0 $(case $2 in *:*) echo nodad ;; esac)
         [ -z "$3" ] || ip -n "p$0" route add default via "$3"' "$2" "$3" "${4:-}" "${5:-}"
 }
-probe_remove() { on "$1" sh -ec "ip link del tap$2i9; ip netns del p$2"; } # NODE NAME
+# shellcheck disable=SC2016 # for the host
+probes_remove() { # NODE…: before the lab's leak check takes their ports for a VM's
+    local node
+    for node; do on "$node" sh -c 'for port in /sys/class/net/tap*i9; do [ ! -e "$port" ] || ip link del "${port##*/}"; done'; done
+}
 probe() { on "$1" ip netns exec "p$2" "${@:3}"; }                          # NODE NAME COMMAND…
 probe_reaches() { probe "$1" "$2" ping -c 1 -W "${PING_S:-1}" "${@:3}" > /dev/null 2>&1; }
 

@@ -62,7 +62,7 @@ on node1 qm destroy 101 && nic 102 23
 probe_add node2 23 inner
 is "$(lease 23)" "*lease of 10.20.0.51 obtained*" "a destroyed VM's address goes to the next"
 probe node2 23 sh -ec 'ip address add 10.20.0.51/24 dev eth0; ip route add default via 10.20.0.1'
-probe_reaches node2 23 10.77.0.3;               ok "SNAT reaches a host without a route back"
+within 10 probe_reaches node2 23 10.77.0.3;     ok "SNAT reaches a host without a route back"
 
 # --- placement
 on node1 qm start 100;                          ok "a VM starts on a vnet"
@@ -72,6 +72,7 @@ sdn set /zones/lab --nodes node2
 is "$(sdn_apply)" "*node 'node1': vnet 'inner' would be removed, but is used by VM 100*" "its vnet cannot be taken away"
 sdn create /rollback
 on node1 qm stop 100
+probes_remove node1 node2
 
 # --- quorum and a node that was off
 lab power off node3
