@@ -2,6 +2,7 @@
 #include <signal.h>
 #include <string.h>
 #include <sys/stat.h>
+#include "guest/addresses.h"
 #include "guest/changes.h"
 #include "guest/cloudinit.h"
 #include "guest/core/pending.h"
@@ -554,6 +555,7 @@ static bool
 run(Start *start, GError **error)
 {
     guest_start_begin(start->call, start->start_id);
+    guest_addresses_prepare(start->call);
     take_disks(start);
     bool done = write_cloudinit(start, error)
                 && guest_run_qemu(start->call, guest_config_main(start->config),

@@ -1,7 +1,6 @@
 #include "guest/unfinished.h"
 #include <string.h>
 #include <unistd.h>
-#include "guest/addresses.h"
 #include "guest/agent.h"
 #include "guest/copy.h"
 #include "guest/making.h"
@@ -82,7 +81,6 @@ void
 guest_start_begin(const GuestCall *call, const char *start_id)
 {
     note_for(call, START, start_id);
-    guest_addresses_prepare(call);
 }
 
 void
