@@ -130,14 +130,39 @@ test_json(void)
     lab_history_at(history, 1)->end = "power";
     g_autoptr(JsonNode) all = q_json_node_array(lab_history_json(history, 0));
     g_autofree char *text = q_json_text(all, Q_JSON_COMPACT);
-    g_assert_cmpstr(text, ==,
-                    "[{\"cont_ms\":null,\"end\":null,\"end_ms\":null,\"how\":\"started\",\"node\":"
-                    "\"node1\",\"pid\":1001,\"ran_ms\":null,\"start_ms\":100,\"vmid\":100},"
-                    "{\"cont_ms\":null,\"end\":\"power\",\"end_ms\":300,\"how\":\"incoming\","
-                    "\"node\":\"node2\",\"pid\":1002,\"ran_ms\":null,\"start_ms\":100,"
-                    "\"vmid\":101}]");
+    g_assert_cmpstr(
+        text, ==,
+        "[{\"cont_ms\":null,\"end\":null,\"end_ms\":null,\"how\":\"started\",\"node\":"
+        "\"node1\",\"pid\":1001,\"ran_ms\":null,\"start_ms\":100,\"suspended\":[],\"vmid\":100},"
+        "{\"cont_ms\":null,\"end\":\"power\",\"end_ms\":300,\"how\":\"incoming\","
+        "\"node\":\"node2\",\"pid\":1002,\"ran_ms\":null,\"start_ms\":100,\"suspended\":[],"
+        "\"vmid\":101}]");
     g_autoptr(JsonArray) one = lab_history_json(history, 101);
     g_assert_cmpuint(json_array_get_length(one), ==, 1);
+}
+
+static guint
+count_overlaps(const LabHistory *history)
+{
+    g_autoptr(JsonArray) pairs = lab_history_overlaps(history, 0);
+
+    return json_array_get_length(pairs);
+}
+
+static void
+test_frozen(void)
+{
+    g_autoptr(LabHistory) history = lab_history_new();
+    guint older =
+        lab_history_add(history, &(LabInterval){ .vmid = 100, .start_ms = 100, .end_ms = -1 });
+
+    lab_history_set_frozen(history, older, true, 200);
+    lab_history_add(history, &(LabInterval){ .vmid = 100, .start_ms = 300, .end_ms = -1 });
+    g_assert_cmpuint(count_overlaps(history), ==, 0);
+    lab_history_set_frozen(history, older, false, 400);
+    g_assert_cmpuint(count_overlaps(history), ==, 1);
+    lab_history_set_frozen(history, older, true, 500);
+    g_assert_cmpuint(count_overlaps(history), ==, 1);
 }
 
 int
@@ -150,5 +175,6 @@ main(int argc, char **argv)
     g_test_add_func("/lab/history/late-looks", test_late_looks);
     g_test_add_func("/lab/history/target-ended", test_target_ended);
     g_test_add_func("/lab/history/json", test_json);
+    g_test_add_func("/lab/history/frozen", test_frozen);
     return g_test_run();
 }

@@ -155,6 +155,22 @@ test_unsaved_note_kills(Fixture *f, gconstpointer data)
 }
 
 static void
+test_failed_block_kills(Fixture *f, gconstpointer data)
+{
+    HaFrozen *frozen = drained_vm();
+
+    frozen->stopped = false;
+    suspension_end(f->suspension, old, true, 7);
+    g_ptr_array_add(last_step(f, HA_STEP_FREEZE)->found, frozen);
+    last_step(f, HA_STEP_FREEZE)->outcome = HA_DONE;
+    suspension_end(f->suspension, old, true, 7);
+    last_step(f, HA_STEP_BLOCK)->why = g_strdup("no clsact");
+    last_step(f, HA_STEP_BLOCK)->outcome = HA_REFUSED;
+    suspension_end(f->suspension, old, true, 7);
+    g_assert_cmpuint(suspension_note(f->suspension)->vms->len, ==, 0);
+}
+
+static void
 test_missing_block_resets(Fixture *f, gconstpointer data)
 {
     freeze(f, false);
@@ -196,6 +212,8 @@ main(int argc, char **argv)
     g_test_add("/ha/suspension/missing-block", Fixture, NULL, set_up, test_missing_block_resets,
                tear_down);
     g_test_add("/ha/suspension/old-renewal", Fixture, NULL, set_up, test_old_renewal_lifts_nothing,
+               tear_down);
+    g_test_add("/ha/suspension/failed-block", Fixture, NULL, set_up, test_failed_block_kills,
                tear_down);
     return g_test_run();
 }
