@@ -16,7 +16,7 @@ interface SelfFencing {
 const ask = (node: string) =>
     attempt('GET /nodes/{node}/ha/self-fencing', { node }) as unknown as Promise<SelfFencing | undefined>;
 
-const online = () => nodes.value.filter(({ status }) => status === 'online').map(({ node }) => node);
+const online = () => nodes.value.filter(({ status }) => status === 'online').map(({ node }) => node!);
 
 function useSelfFencing() {
     const names = online();
