@@ -29,12 +29,19 @@ failover_s(const HaTimes *times, const HaNodeTimes *node)
     return ha_failover_s(MAX(node->in_force.lapse_ms, manager_ms));
 }
 
+/* Whether a number that is shown for @node is about to change. */
+static bool
+will_change(const HaTimes *times, const HaNodeTimes *node)
+{
+    return is_changing(node)
+           || failover_s(times, node)
+                  > ha_failover_s(MAX(node->wanted.lapse_ms, times->manager.wanted.lapse_ms));
+}
+
 static void
 append_change(GString *text, const HaTimes *times, const HaNodeTimes *node)
 {
-    const HaNodeTimes *lease = is_changing(node) || !node->is_master ? node : &times->manager;
-
-    if (!is_changing(lease)) {
+    if (!will_change(times, node)) {
         return;
     }
     g_string_append_printf(text, "; tolerance %g s and failover %g s will be in force ",
@@ -42,7 +49,7 @@ append_change(GString *text, const HaTimes *times, const HaNodeTimes *node)
                            ha_failover_s(node->wanted.lapse_ms));
     if (times->outdated_node != NULL) {
         g_string_append_printf(text, "when %s has been upgraded", times->outdated_node);
-    } else if (lease == node && node->in_force.lapse_ms > node->wanted.lapse_ms) {
+    } else if (node->in_force.lapse_ms > node->wanted.lapse_ms) {
         g_string_append_printf(text, "within %d s", (node->in_force.lapse_ms / 1000) + 2);
     } else {
         g_string_append(text, "in a moment");
@@ -66,7 +73,7 @@ node_row(const HaTimes *times, const HaNodeTimes *node)
     json_object_set_double_member(row, "reset", seconds(now->fires_ms));
     json_object_set_double_member(row, "lease", seconds(now->lapse_ms));
     json_object_set_double_member(row, "failover", failover_s(times, node));
-    if (is_changing(node) || (node->is_master && is_changing(&times->manager))) {
+    if (will_change(times, node)) {
         json_object_set_double_member(row, "next-tolerance", seconds(node->wanted.local_end_ms));
         json_object_set_double_member(row, "next-failover", ha_failover_s(node->wanted.lapse_ms));
     }
