@@ -46,7 +46,8 @@ object_complaint(const ApiColumn *columns, JsonObject *object)
             return g_strdup_printf("'%s' is missing", column->name);
         }
         if (member != NULL && !value_fits(column->kind, member)) {
-            return g_strdup_printf("'%s' is no %s", column->name, api_kind_name(column->kind));
+            return g_strdup_printf("'%s' is not of type %s", column->name,
+                                   api_kind_name(column->kind));
         }
     }
     return NULL;

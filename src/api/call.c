@@ -178,7 +178,7 @@ api_stream(ApiCall *call, GError **error)
     const ApiSession *session = call->priv->session;
 
     if (session->stream == NULL) {
-        q_set_error(error, Q_ERROR_UNSUPPORTED, "this answer goes on: read it over HTTP");
+        q_set_error(error, Q_ERROR_UNSUPPORTED, "this response is a stream: request it over HTTP");
         return NULL;
     }
     *session->stream = api_stream_new(call->user, session->last_event);
@@ -233,8 +233,8 @@ api_ask_secret(ApiCall *call, const char *prompt, GError **error)
     const ApiHost *host = call->priv->session->host;
 
     if (!call->is_cli || host == NULL || host->ask == NULL) {
-        q_set_error(error, Q_ERROR_INVALID, "%s is missing, and there is no terminal to ask",
-                    prompt);
+        q_set_error(error, Q_ERROR_INVALID,
+                    "%s is missing, and there is no terminal to prompt for it", prompt);
         return NULL;
     }
     return host->ask(prompt, error);
@@ -246,7 +246,8 @@ call_on(const ApiSession *session, const char *node, ApiVerb verb, const char *p
 {
     if (strcmp(node, session->node) != 0) {
         if (session->host == NULL || session->host->forward == NULL) {
-            q_set_error(error, Q_ERROR_UNREACHABLE, "this program does not speak to other nodes");
+            q_set_error(error, Q_ERROR_UNREACHABLE,
+                        "this program cannot forward requests to other nodes");
             return NULL;
         }
         return session->host->forward(session, node, verb, path, parameters, NULL, error);
@@ -288,7 +289,8 @@ api_tunnel(ApiCall *call, const char *node, const char *address, const char *pat
     const ApiSession *session = call->priv->session;
 
     if (session->host == NULL || session->host->tunnel == NULL) {
-        q_set_error(error, Q_ERROR_UNREACHABLE, "this program does not speak to other nodes");
+        q_set_error(error, Q_ERROR_UNREACHABLE,
+                    "this program cannot forward requests to other nodes");
         return NULL;
     }
     return session->host->tunnel(session, node, address, path, error);
@@ -339,7 +341,8 @@ static bool
 allow_login(const ApiCall *call, GError **error)
 {
     if (call->method->access == NULL) {
-        return q_set_error(error, Q_ERROR_INTERNAL, "nobody may: the method has no permission");
+        return q_set_error(error, Q_ERROR_INTERNAL,
+                           "access denied: the method defines no permission");
     }
     if (call->user == NULL && !api_access_is_world(call->method->access)) {
         return q_set_error(error, Q_ERROR_UNAUTHENTICATED, "No ticket");
@@ -567,7 +570,7 @@ run_here(ApiCall *call, JsonObject *raw, ApiExtra *extra, GError **error)
     answer = run_method(call, &cause);
     if (answer == NULL) {
         if (cause == NULL) {
-            q_set_error(&cause, Q_ERROR_INTERNAL, "failed without a reason");
+            q_set_error(&cause, Q_ERROR_INTERNAL, "failed for an unknown reason");
         }
         g_propagate_error(error, g_steal_pointer(&cause));
         return NULL;

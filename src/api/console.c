@@ -32,7 +32,7 @@ typedef struct {
 } ConsoleArgs;
 
 #define PARAM_NODE API_PARAM(ConsoleArgs, node, API_NODE, .doc = "Node.")
-#define PARAM_VMID API_PARAM(ConsoleArgs, vmid, API_VMID, .doc = "Guest id.")
+#define PARAM_VMID API_PARAM(ConsoleArgs, vmid, API_VMID, .doc = "VM id.")
 
 /* clang-format off */
 static const ApiColumn columns[] = {

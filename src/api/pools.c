@@ -17,7 +17,7 @@ typedef struct {
               .doc = "Name of the pool: \"a\", \"a/b\" or \"a/b/c\".")
 #define PARAM_COMMENT                                                                              \
     API_PARAM(PoolArgs, comment, API_STRING, .optional = true, .max_length = 2048,                 \
-              .doc = "For people.")
+              .doc = "Free-form description.")
 #define TYPES API_VALUES("qemu", "lxc", "storage"), .doc = "Only members of this type."
 
 static const AccessPool *
@@ -102,7 +102,7 @@ static const ApiParam list_params[] = {
 
 static const ApiColumn list_columns[] = {
     { "poolid", API_STRING, .doc = "Name of the pool." },
-    { "comment", API_STRING, .optional = true, .doc = "For people." },
+    { "comment", API_STRING, .optional = true, .doc = "Free-form description." },
     { "members", API_ROWS, .optional = true, .doc = "Its VMs and storages." },
     { 0 },
 };
@@ -160,7 +160,7 @@ static const ApiParam read_params[] = {
 
 static const ApiColumn read_columns[] = {
     { "poolid", API_STRING, .doc = "Name of the pool." },
-    { "comment", API_STRING, .optional = true, .doc = "For people." },
+    { "comment", API_STRING, .optional = true, .doc = "Free-form description." },
     { "members", API_ROWS, .doc = "Its VMs and storages." },
     { 0 },
 };

@@ -61,7 +61,7 @@ storage_run(ApiCall *call, const void *data, GError **error)
 
 static const ApiParam node_params[] = { PARAM_NODE, PARAM_TIMEFRAME(, "decade"), PARAM_CF, { 0 } };
 static const ApiParam guest_params[] = {
-    PARAM_NODE, API_PARAM(RrdArgs, vmid, API_VMID, .doc = "Guest id."), PARAM_TIMEFRAME(), PARAM_CF,
+    PARAM_NODE, API_PARAM(RrdArgs, vmid, API_VMID, .doc = "VM id."), PARAM_TIMEFRAME(), PARAM_CF,
     { 0 },
 };
 static const ApiParam storage_params[] = {

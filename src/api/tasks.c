@@ -161,7 +161,7 @@ static const ApiColumn list_columns[] = {
     { "starttime", API_INTEGER, .renderer = "timestamp", .doc = "Start time." },
     { "status",    API_STRING,  .optional = true, .doc = "Result, or RUNNING." },
     { "type",      API_STRING,  .doc = "Description." },
-    { "upid",      API_STRING,  .doc = "Its name." },
+    { "upid",      API_STRING,  .doc = "Name of the priority." },
     { "user",      API_STRING,  .doc = "User who started it." },
     { 0 },
 };
@@ -232,7 +232,7 @@ static const ApiColumn status_columns[] = {
     { "starttime",  API_INTEGER, .renderer = "timestamp", .doc = "Start time." },
     { "status",     API_STRING,  .doc = "running or stopped." },
     { "type",       API_STRING,  .doc = "Description." },
-    { "upid",       API_STRING,  .doc = "Its name." },
+    { "upid",       API_STRING,  .doc = "Name of the priority." },
     { "user",       API_STRING,  .doc = "User who started it." },
     { 0 },
 };

@@ -31,7 +31,7 @@ version_run(ApiCall *call, const void *args, GError **error)
 }
 
 static const ApiColumn root_columns[] = {
-    { "subdir", API_STRING, .doc = "Name of an area." },
+    { "subdir", API_STRING, .doc = "Subdirectory name." },
     { 0 },
 };
 
@@ -60,7 +60,7 @@ typedef struct {
 } NodeArgs;
 
 static const ApiParam node_params[] = {
-    API_PARAM(NodeArgs, node, API_NODE, .doc = "Node that is asked."),
+    API_PARAM(NodeArgs, node, API_NODE, .doc = "Name of the node."),
     { 0 },
 };
 

@@ -117,7 +117,7 @@ cfs_modify(CfsClient *client, const char *path, CfsChangeFunc change, gpointer d
         }
     }
     return q_set_error(error, Q_ERROR_BUSY,
-                       "'%s' was changed by others %d times in a row; try again", path,
+                       "'%s' was changed concurrently %d times in a row; try again", path,
                        MODIFY_TRIES);
 }
 

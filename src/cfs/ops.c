@@ -84,9 +84,9 @@ op_get(CfsRequest *request, gpointer data)
         refuse(request, Q_ERROR_NOT_FOUND, "'%s': no such file", path);
     } else if (!cfs_request_root(request)
                && cfs_secret_is_roots(tree, entry, cfs_host_node(daemon->host))) {
-        refuse(request, Q_ERROR_DENIED, "'%s' has a secret in it: it is for root only", path);
+        refuse(request, Q_ERROR_DENIED, "'%s' contains a secret and is for root only", path);
     } else if (entry->type != TREE_FILE) {
-        refuse(request, Q_ERROR_INVALID, "'%s' is a folder", path);
+        refuse(request, Q_ERROR_INVALID, "'%s' is a directory", path);
     } else {
         gsize length;
         const void *bytes = g_bytes_get_data(entry->data, &length);
@@ -107,7 +107,7 @@ op_list(CfsRequest *request, gpointer data)
     const TreeEntry *folder = tree_lookup(tree, path);
     if (folder == NULL || folder->type != TREE_DIR) {
         refuse(request, folder == NULL ? Q_ERROR_NOT_FOUND : Q_ERROR_INVALID,
-               folder == NULL ? "'%s': no such folder" : "'%s' is a file", path);
+               folder == NULL ? "'%s': no such directory" : "'%s' is a file", path);
         return;
     }
     g_autoptr(GPtrArray) entries = tree_list(tree, folder->inode);
@@ -365,8 +365,8 @@ op_lease_renew(CfsRequest *request, gpointer data)
                    .generation = cfs_generation_member(arguments, "generation"),
                    .sent_ms = q_json_int(arguments, "sent_ms", 0) };
     if (op.sent_ms <= 0) {
-        refuse(request, Q_ERROR_INVALID, "lease '%s': sent_ms is the clock, read before asking",
-               name);
+        refuse(request, Q_ERROR_INVALID,
+               "lease '%s': sent_ms must be the clock's value before the request", name);
         return;
     }
     cfs_host_lease(daemon->host, &op, on_lease, request, NULL);
@@ -694,7 +694,7 @@ op_token_check(CfsRequest *request, gpointer data)
     if (id[0] == '\0' || secret[0] == '\0' || strpbrk(line, "\r\n") != NULL || text == NULL
         || g_str_has_prefix(secret, "sha256:")
         || (!has_line(text, length, hashed) && !has_line(text, length, line))) {
-        refuse(request, Q_ERROR_NOT_FOUND, "no such token, or another secret");
+        refuse(request, Q_ERROR_NOT_FOUND, "no such token, or wrong secret");
         return;
     }
     cfs_request_ok(request, NULL);

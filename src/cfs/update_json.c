@@ -296,7 +296,7 @@ add_dead(Build *build, JsonObject *change, GError **error)
         return false;
     }
     if (statement[0] == '\0') {
-        return q_set_error(error, Q_ERROR_INVALID, "who says so, and why? (statement)");
+        return q_set_error(error, Q_ERROR_INVALID, "a statement (who and why) is required");
     }
     update_dead(build->update, vmid, statement);
     return true;
@@ -362,7 +362,7 @@ add_all(Build *build, const char *member, AddPart add, GError **error)
     for (guint i = 0; i < count; i++) {
         JsonNode *node = json_array_get_element(parts, i);
         if (!JSON_NODE_HOLDS_OBJECT(node)) {
-            return q_set_error(error, Q_ERROR_INVALID, "\"%s\"[%u] is no object", member, i);
+            return q_set_error(error, Q_ERROR_INVALID, "\"%s\"[%u] is not an object", member, i);
         }
         if (!add(build, json_node_get_object(node), error)) {
             return q_prefix_error(error, "\"%s\"[%u]: ", member, i);

@@ -75,7 +75,7 @@ ask_secrets(const CliOptions *options, GError **error)
             return false;
         }
         if (strcmp(first, second) != 0) {
-            return q_set_error(error, Q_ERROR_INVALID, "%s: the two answers differ", name);
+            return q_set_error(error, Q_ERROR_INVALID, "%s: the two entries do not match", name);
         }
         json_object_set_string_member(options->raw, name, first);
     }
@@ -193,9 +193,9 @@ list_programs(FILE *to)
         fprintf(to, "       %-12s %s\n", program->name, program->doc);
     }
     fprintf(to, "\n       %-12s %s\n       %-12s %s\n       %-12s %s\n       %-12s %s\n",
-            "completion", "bash: a script that completes all of these", "docs",
+            "completion", "bash: prints the completion script", "docs",
             "DIRECTORY: writes the reference of commands and API", "guests",
-            "stop: shuts down all guests of this node, as when the host goes down", "version",
+            "stop: shuts down all VMs of this node, as at a host shutdown", "version",
             "prints the version");
 }
 
@@ -209,7 +209,7 @@ run_task(char **argv)
         api_task_init(cli_host());
         return task_run_main(argv[1], api_task_run);
     }
-    fprintf(stderr, "tasks are started by the daemons and commands, not by hand\n");
+    fprintf(stderr, "tasks are started by the daemons and commands, not manually\n");
     return EXIT_USAGE;
 }
 
@@ -224,7 +224,7 @@ run_guests(char **argv)
         return EXIT_USAGE;
     }
     if (with_host && q_service_host_plan() == Q_HOST_STAYS) {
-        printf("the host stays up: its guests run on\n");
+        printf("the host is not shutting down: its VMs keep running\n");
         return 0;
     }
     return guest_end_with_host() ? 0 : 1;
@@ -312,7 +312,7 @@ cli_main(int argc, char **argv)
     if (strcmp(name, "quorate") == 0) {
         return run_quorate(argv + 1);
     }
-    fprintf(stderr, "ERROR: '%s' is no command of ours\n", name);
+    fprintf(stderr, "ERROR: unknown command '%s'\n", name);
     list_programs(stderr);
     return EXIT_USAGE;
 }

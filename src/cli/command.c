@@ -86,7 +86,6 @@ cli_command_find(const CliProgram *program, char **argv, int *used, GError **err
         }
         g_string_append_c(chosen, ' ');
     }
-    q_set_error(error, Q_ERROR_INVALID, "no command specified behind '%s'",
-                g_strchomp(chosen->str));
+    q_set_error(error, Q_ERROR_INVALID, "no command specified after '%s'", g_strchomp(chosen->str));
     return NULL;
 }

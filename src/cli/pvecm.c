@@ -47,6 +47,6 @@ static const CliCommand commands[] = {
 
 const CliProgram cli_pvecm = {
     .name = "pvecm",
-    .doc = "Form, join and look at the cluster.",
+    .doc = "Create, join and inspect the cluster.",
     .commands = commands,
 };

@@ -259,7 +259,8 @@ guest_lock_moving(uint32_t vmid, int wait_ms, GError **error)
     QFileLock *lock = q_file_lock(path, wait_ms, &cause);
     if (lock == NULL) {
         q_set_error(error, Q_ERROR_BUSY,
-                    "VM %u is being migrated or replicated: try again when that has ended", vmid);
+                    "VM %u is being migrated or replicated: try again when that has finished",
+                    vmid);
     }
     return lock;
 }

@@ -51,7 +51,7 @@ find_mount(GError **error)
     }
     if (mount("cgroup2", own, "cgroup2", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL) < 0) {
         q_set_error(error, Q_ERROR_UNSUPPORTED,
-                    "no cgroup2 file system on this machine, and none can be mounted at %s: %s",
+                    "this machine has no cgroup2 file system, and none can be mounted at %s: %s",
                     own, g_strerror(errno));
         return NULL;
     }
@@ -67,7 +67,7 @@ gate_root(GError **error)
     }
     g_autofree char *root = g_build_filename(mount, GATE_SLICE, NULL);
     if (mkdir(root, 0755) < 0 && errno != EEXIST) {
-        q_set_error_errno(error, errno, "cannot make the cgroup %s", root);
+        q_set_error_errno(error, errno, "cannot create the cgroup %s", root);
         return NULL;
     }
     return g_steal_pointer(&root);
@@ -139,7 +139,7 @@ gate_open(CfsGeneration generation, GError **error)
     }
     g_autofree char *path = gate_path(root, generation, 0);
     return mkdir(path, 0755) == 0 || errno == EEXIST
-           || q_set_error_errno(error, errno, "cannot open the gate %s", path);
+           || q_set_error_errno(error, errno, "cannot open the cgroup %s", path);
 }
 
 /* One write moves one process; it must be a single write(2) without buffering. */
@@ -184,9 +184,9 @@ make_guest_folder(const char *root, CfsGeneration generation, uint32_t vmid, cha
     if (is_frozen || (mkdir(folder, 0755) < 0 && errno != EEXIST)) {
         g_autofree char *name = generation_name(generation);
         return is_frozen || errno == ENOENT
-                   ? q_set_error(error, Q_ERROR_NOT_FOUND,
-                                 "the gate %s is closed: this node's term is over", name)
-                   : q_set_error_errno(error, errno, "cannot make the gate %s", folder);
+                   ? q_set_error(error, Q_ERROR_NOT_FOUND, "this node no longer holds HA lease %s",
+                                 name)
+                   : q_set_error_errno(error, errno, "cannot create the cgroup %s", folder);
     }
     *path = g_steal_pointer(&folder);
     return true;
@@ -221,7 +221,7 @@ gate_here(GError **error)
         }
     }
     if (lines != NULL) {
-        q_set_error(error, Q_ERROR_UNSUPPORTED, "this process is in no cgroup2");
+        q_set_error(error, Q_ERROR_UNSUPPORTED, "this process is not in a cgroup2 hierarchy");
     }
     return NULL;
 }
@@ -572,7 +572,7 @@ move_guest(uint32_t vmid, CfsGeneration generation, bool frozen, GError **error)
             }
         }
         if (g_file_test(folders->pdata[i], G_FILE_TEST_EXISTS)) {
-            return q_set_error(error, Q_ERROR_BUSY, "guest %u does not leave the gate %s", vmid,
+            return q_set_error(error, Q_ERROR_BUSY, "cannot move VM %u out of the cgroup %s", vmid,
                                (char *)folders->pdata[i]);
         }
     }
@@ -687,7 +687,7 @@ end_folders(GPtrArray *folders, int64_t deadline_ms, GateSockets *sockets, GErro
             write_one(left->pdata[i], "cgroup.kill");
         }
         if (q_clock_mono_ms() >= deadline_ms) {
-            return q_set_error(error, Q_ERROR_TIMEOUT, "processes in %s outlive SIGKILL",
+            return q_set_error(error, Q_ERROR_TIMEOUT, "processes in %s did not exit after SIGKILL",
                                (char *)left->pdata[0]);
         }
         g_usleep(GATE_POLL_MS * 1000);

@@ -130,20 +130,21 @@ guest_finish(const GuestCall *call, GError **error)
     if (guest_process(call->vmid, &process)) {
         guest_process_signal(&process, SIGKILL);
         if (!guest_process_wait(&process, GUEST_PROOF_MS)) {
-            return q_set_error(error, Q_ERROR_TIMEOUT, "VM %u: process %d outlives SIGKILL",
-                               call->vmid, process.pid);
+            return q_set_error(error, Q_ERROR_TIMEOUT,
+                               "VM %u: process %d did not exit after SIGKILL", call->vmid,
+                               process.pid);
         }
     }
     guest_remove_traces(call);
     if (call->cfs == NULL) {
-        guest_say(call, "VM %u has ended; its run record is cleared when the cluster can be asked",
+        guest_say(call, "VM %u has stopped; this is recorded when the cluster is available again",
                   call->vmid);
         return true;
     }
     g_autoptr(GError) kept = NULL;
     if (!clear_record(call, &kept)) {
         /* The guest is dead all the same; the record only keeps others from starting it. */
-        guest_say(call, "WARN: VM %u has ended; its run record is cleared within a minute: %s",
+        guest_say(call, "WARN: VM %u has stopped; recording that is retried within a minute: %s",
                   call->vmid, kept->message);
     }
     return true;
@@ -219,7 +220,7 @@ stop_run(const GuestCall *call, const GuestProcess *only, GError **error)
 
     if (lock != NULL && running && only != NULL
         && (process.pid != only->pid || process.start_ticks != only->start_ticks)) {
-        guest_say(call, "VM %u has ended, and was started again by somebody else", call->vmid);
+        guest_say(call, "VM %u has stopped, and was started again by another task", call->vmid);
         return true;
     }
     if (lock == NULL || !check_lock(call, error)) {
@@ -294,7 +295,7 @@ ask_to_shut_down(const GuestCall *call, const GuestFile *file, GError **error)
         if (sent != NULL) {
             return true;
         }
-        guest_say(call, "the guest agent does not answer: using the power button");
+        guest_say(call, "the guest agent does not respond: using the power button");
     }
     return press_power_button(call, error);
 }
@@ -408,7 +409,7 @@ guest_reboot(const GuestCall *call, GError **error)
     if (!guest_reboot_is_noted(call->vmid)) {
         return q_set_error(
             error, Q_ERROR_CONFLICT,
-            "somebody else has stopped or moved VM %u meanwhile: it is not started again",
+            "another task has stopped or migrated VM %u meanwhile: not starting it again",
             call->vmid);
     }
     bool done = guest_start(&start, error);
@@ -433,10 +434,10 @@ guest_check_recorded(CfsClient *cfs, uint32_t vmid, GError **error)
     }
     return (record.kind == GUEST_RECORD_OURS && !record.migrating && !record.is_void
             && g_strcmp0(record.start_id, start_id) == 0)
-           || q_set_error(
-               error, Q_ERROR_CONFLICT,
-               "VM %u: the QEMU that runs here is not the one on record: it may only be stopped",
-               vmid);
+           || q_set_error(error, Q_ERROR_CONFLICT,
+                          "VM %u: the QEMU process on this node is not the recorded one: it can "
+                          "only be stopped",
+                          vmid);
 }
 
 static bool

@@ -100,7 +100,7 @@ guest_start_by_task(CfsClient *cfs, uint32_t vmid)
     if (upid == NULL) {
         q_warn("VM %u: cannot be started: %s", vmid, error->message);
     } else {
-        q_info("VM %u: started by its node: %s", vmid, upid);
+        q_info("VM %u: started at boot: %s", vmid, upid);
     }
 }
 
@@ -121,7 +121,7 @@ mark(GString *lines, const char *line)
 
     g_string_append_printf(lines, "%s\n", line);
     if (!q_file_write_atomic(MARK, lines->str, lines->len, 0600, &error)) {
-        q_warn("guests to start at boot: %s", error->message);
+        q_warn("VMs to start at boot: %s", error->message);
         return false;
     }
     return true;
@@ -143,7 +143,7 @@ entries_to_start(CfsClient *cfs, const GString *lines)
     GArray *entries = g_array_new(FALSE, FALSE, sizeof(Entry));
 
     if (vmids == NULL) {
-        q_warn("guests to start at boot: %s", error->message);
+        q_warn("VMs to start at boot: %s", error->message);
         g_array_unref(entries);
         return NULL;
     }
@@ -355,7 +355,7 @@ end_one(gpointer data)
 
     guest_say(&call, "VM %u: shutting down", entry->vmid);
     if (cfs != NULL && guest_shutdown(&call, true, &error)) {
-        guest_say(&call, "VM %u: is down", entry->vmid);
+        guest_say(&call, "VM %u: has shut down", entry->vmid);
         return NULL;
     }
     /* Without its configuration: cfsd is away, or the guest is only on its way here. */
@@ -367,7 +367,7 @@ end_one(gpointer data)
     if ((g_strcmp0(status, "running") == 0
          && !guest_power_off(&call, NULL, (int)entry->delay_s, &error))
         || !guest_kill(&call, &error)) {
-        guest_say(&call, "VM %u: ended by force: %s", entry->vmid, error->message);
+        guest_say(&call, "VM %u: stopped by force: %s", entry->vmid, error->message);
         guest_kill(&call, NULL);
     }
     return NULL;

@@ -67,7 +67,7 @@ open_socket(uint32_t vmid, const char *kind, int timeout_ms, GError **error)
         if (errno == ENOENT || errno == ECONNREFUSED) {
             q_set_error(error, Q_ERROR_NOT_FOUND, "VM %u is not running", vmid);
         } else if (errno == EAGAIN) {
-            q_set_error(error, Q_ERROR_TIMEOUT, "VM %u: QEMU does not answer", vmid);
+            q_set_error(error, Q_ERROR_TIMEOUT, "VM %u: QEMU does not respond", vmid);
         } else {
             q_set_error_errno(error, errno, "cannot connect to %s", path);
         }
@@ -105,18 +105,19 @@ read_more(Qmp *qmp, int64_t deadline_ms, GError **error)
             continue;
         }
         if (ready == 0 || (ready < 0 && errno == EINTR)) {
-            return q_set_error(error, Q_ERROR_TIMEOUT, "VM %u: QEMU does not answer", qmp->vmid);
+            return q_set_error(error, Q_ERROR_TIMEOUT, "VM %u: QEMU does not respond", qmp->vmid);
         }
         ssize_t got = ready > 0 ? recv(qmp->fd, buffer, sizeof(buffer), 0) : -1;
         if (got < 0 && errno == EINTR) {
             continue;
         }
         if (got <= 0) {
-            return q_set_error(error, Q_ERROR_IO, "VM %u: QEMU closed the conversation", qmp->vmid);
+            return q_set_error(error, Q_ERROR_IO, "VM %u: QEMU closed the connection", qmp->vmid);
         }
         g_string_append_len(qmp->input, buffer, got);
         return qmp->input->len <= MESSAGE_MAX
-               || q_set_error(error, Q_ERROR_IO, "VM %u: an answer of QEMU is too long", qmp->vmid);
+               || q_set_error(error, Q_ERROR_IO, "VM %u: a response of QEMU is too long",
+                              qmp->vmid);
     }
 }
 
@@ -177,7 +178,8 @@ send_with_fd(Qmp *qmp, const char *text, int fd, GError **error)
             continue;
         }
         if (sent < 0) {
-            return q_set_error_errno(error, errno, "VM %u: cannot talk to QEMU", qmp->vmid);
+            return q_set_error_errno(error, errno, "VM %u: cannot communicate with QEMU",
+                                     qmp->vmid);
         }
         text += sent;
         left -= sent;

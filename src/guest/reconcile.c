@@ -96,7 +96,7 @@ end_unrecorded(CfsClient *cfs, uint32_t vmid, bool *later, GError **error)
         || (record.kind != GUEST_RECORD_NONE && migrate_serves(vmid))) {
         return;
     }
-    q_warn("VM %u runs here without its run record (%s): ending it", vmid,
+    q_warn("VM %u runs on this node, but the cluster has no record of that (%s): killing it", vmid,
            record.kind == GUEST_RECORD_NONE ? "there is none" : record.node);
     guest_kill(&call, error);
 }
@@ -113,7 +113,7 @@ clear_leftover(CfsClient *cfs, const CfsRun *run, bool *later, GError **error)
         return;
     }
     GuestCall call = { .cfs = cfs, .vmid = run->vmid, .say = say_log };
-    q_info("VM %u is not running here any more: clearing its run record", run->vmid);
+    q_info("VM %u is no longer running on this node: recording that", run->vmid);
     guest_remove_traces(&call);
     if (guest_record_remove(cfs, run->vmid, run->start_id, error)) {
         guest_hook(&call, "post-stop", NULL);

@@ -52,7 +52,7 @@ diag_open(GError **error)
     int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
 
     if (fd < 0) {
-        q_set_error_errno(error, errno, "cannot ask the kernel for TCP sockets");
+        q_set_error_errno(error, errno, "cannot query the kernel for TCP sockets");
         return -1;
     }
     setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &wait, sizeof(wait));
@@ -113,7 +113,7 @@ dump_tcp(SocketFunc found, gpointer data, GError **error)
         }
         bool done = send(fd, &ask, sizeof(ask), 0) == sizeof(ask)
                         ? read_dump(fd, found, data, error)
-                        : q_set_error_errno(error, errno, "cannot ask for TCP sockets");
+                        : q_set_error_errno(error, errno, "cannot request the list of TCP sockets");
         close(fd);
         if (!done) {
             return false;
@@ -264,6 +264,6 @@ gate_sockets_end(GateSockets *sockets, GError **error)
         return false;
     }
     return walk.left == 0
-           || q_set_error(error, Q_ERROR_BUSY, "%u TCP sockets of ended processes are left",
+           || q_set_error(error, Q_ERROR_BUSY, "%u TCP sockets of exited processes remain",
                           walk.left);
 }

@@ -90,8 +90,7 @@ guest_enter_gate(const GuestCall *call, char **outside, GError **error)
         g_propagate_error(error, g_steal_pointer(&no_gate));
         return false;
     }
-    guest_say(call,
-              "WARN: no cgroup2 here (%s): the guest runs without a gate, and cannot be under HA",
+    guest_say(call, "WARN: this node has no cgroup2 (%s): the VM cannot be under HA",
               no_gate->message);
     return true;
 }
@@ -109,7 +108,7 @@ check_not_running(const GuestCall *call, GError **error)
     if (g_strcmp0(status, "shutdown") != 0) {
         return q_set_error(error, Q_ERROR_EXISTS, "VM %u already running", call->vmid);
     }
-    guest_say(call, "the guest has powered off, ending what is left of it");
+    guest_say(call, "the VM has powered off; stopping its QEMU");
     guest_process_signal(&process, SIGKILL);
     return guest_process_wait(&process, GUEST_PROOF_MS)
            || q_set_error(error, Q_ERROR_TIMEOUT, "process %d of VM %u does not end", process.pid,
@@ -166,8 +165,8 @@ find_state(Start *start, GError **error)
     if (from == NULL || guest_get(from, "vmstate") == NULL) {
         return q_set_error(error, Q_ERROR_NOT_FOUND,
                            name != NULL ? "snapshot '%s' has no memory saved"
-                                        : "the guest is suspended, but its memory is not there: "
-                                          "qm unlock, and it boots",
+                                        : "the VM is suspended, but its saved memory is missing: "
+                                          "after qm unlock it boots normally",
                            name);
     }
     start->state = g_strdup(guest_get(from, "vmstate"));
@@ -470,7 +469,7 @@ load_state(const Start *start, Qmp *qmp, GError **error)
     if (path == NULL) {
         return false;
     }
-    guest_say(call, "loading the guest's memory from '%s'", start->state);
+    guest_say(call, "loading the VM's memory from '%s'", start->state);
     if (!guest_state_load(call, qmp, path, error)) {
         return false;
     }
@@ -545,7 +544,7 @@ take_disks(const Start *start)
         if (guest_volume_is_exclusive(guest_config_main(start->config), image->key,
                                       start->call->vmid)
             && !storage_take(set, image->volume, &error)) {
-            guest_say(start->call, "WARN: %s may be slow to answer: %s", image->key,
+            guest_say(start->call, "WARN: %s may be slow to respond: %s", image->key,
                       error->message);
         }
     }

@@ -107,7 +107,7 @@ reconciled(GObject *source, GAsyncResult *result, gpointer data)
 
     /* A cluster that cannot be asked is no news here: the next round asks again. */
     if (error != NULL && error->code != Q_ERROR_UNREACHABLE) {
-        q_warn("looking after guests: %s", error->message);
+        q_warn("cannot check the VMs: %s", error->message);
     }
     steward->busy = false;
     if (error == NULL && steward->watch != NULL) {
@@ -221,7 +221,7 @@ on_event(uint32_t vmid, GuestWatchEvent event, gpointer data)
     if (event == GUEST_WATCH_SHUTDOWN) {
         q_info("VM %u has powered off", vmid);
     } else if (event == GUEST_WATCH_IO_ERROR) {
-        q_warn("VM %u is paused by an error of its storage: it tries again each minute", vmid);
+        q_warn("VM %u is paused by an I/O error of its storage: retrying every minute", vmid);
         guest_storage_note(vmid);
     } else if (event == GUEST_WATCH_ENDED && steward->soon_source == 0) {
         steward->soon_source = g_timeout_add(SOON_MS, look_soon, steward);

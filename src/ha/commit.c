@@ -55,8 +55,7 @@ section_of(Build *build, const HaChange *change, GError **error)
     }
     QSection *section = colon != NULL ? q_section_config_find(build->resources, colon + 1) : NULL;
     if (section == NULL) {
-        q_set_error(error, Q_ERROR_CONFLICT, "service '%s' is not configured any more",
-                    change->sid);
+        q_set_error(error, Q_ERROR_CONFLICT, "service '%s' is no longer configured", change->sid);
     }
     return section;
 }

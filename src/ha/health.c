@@ -153,7 +153,7 @@ looked(Patient *patient, char *why, const char *status)
         patient->failures = held ? 0 : patient->failures + (!grace && !moves);
         g_free(patient->why);
         patient->why = why;
-        q_debug("%s: %s%s", patient->sid, why, grace || moves || held ? " (does not count)" : "");
+        q_debug("%s: %s%s", patient->sid, why, grace || moves || held ? " (ignored)" : "");
     }
     if (answered != patient->answered || sick != is_sick(patient)) {
         health->news(health->data);
@@ -269,10 +269,11 @@ on_answer(GObject *source, GAsyncResult *result, gpointer data)
         return;
     }
     const HaProbe *probe = question->patient->probe;
-    question_done(question, status > 0 ? g_strdup_printf("http probe of %s port %d: status %d",
-                                                         probe->address, probe->port, (int)status)
-                                       : g_strdup_printf("http probe of %s port %d: no HTTP answer",
-                                                         probe->address, probe->port));
+    question_done(question, status > 0
+                                ? g_strdup_printf("http probe of %s port %d: status %d",
+                                                  probe->address, probe->port, (int)status)
+                                : g_strdup_printf("http probe of %s port %d: no HTTP response",
+                                                  probe->address, probe->port));
 }
 
 static void

@@ -231,7 +231,7 @@ blind_world(const HaHost *host)
 {
     HaWorld *world = ha_world_new();
 
-    world->error = g_strdup("quorate-cfsd does not answer");
+    world->error = g_strdup("quorate-cfsd does not respond");
     world->boot = g_strdup(host->boot);
     world->status = ha_status_new();
     world->datacenter = ha_datacenter_new("fast");

@@ -86,7 +86,7 @@ on_task_started(const char *upid, const GError *error, gpointer data)
     Running *running = data;
 
     if (upid == NULL) {
-        q_warn("%s: no task could be started: %s", running->sid, error->message);
+        q_warn("%s: cannot start a task: %s", running->sid, error->message);
         finish(running, HA_RC_ERROR, error->message);
         return;
     }
@@ -129,7 +129,7 @@ on_adopted(GObject *source, GAsyncResult *result, gpointer data)
     bool ok = g_task_propagate_boolean(G_TASK(result), &error);
 
     if (!ok) {
-        q_warn("%s: cannot put the running guest under this node's lease: %s", running->sid,
+        q_warn("%s: cannot protect the running VM with this node's lease: %s", running->sid,
                error->message);
     }
     finish(running, ok ? HA_RC_OK : HA_RC_ERROR, ok ? NULL : error->message);
@@ -228,7 +228,7 @@ ha_jobs_adopt(HaJobs *jobs)
     g_autoptr(GPtrArray) active = task_list_active(&error);
 
     if (active == NULL) {
-        q_warn("cannot look for tasks of an earlier local manager: %s", error->message);
+        q_warn("cannot list the tasks of the previous LRM: %s", error->message);
         return;
     }
     for (guint i = 0; i < active->len; i++) {

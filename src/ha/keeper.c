@@ -118,7 +118,7 @@ on_renewed(CfsClient *client, JsonObject *ok, const GError *error, gpointer data
     }
     keeper->renewals--;
     if (keeper->any_heard && ha_elapsed_ms(keeper->heard, now) >= keeper->hold_ms) {
-        end_generation(keeper, "no renewal was heard by a majority in time");
+        end_generation(keeper, "no majority confirmed a renewal in time");
     } else if (ok != NULL) {
         if (!keeper->any_heard || renewal->sent.boot_ms > keeper->heard.boot_ms) {
             keeper->heard = renewal->sent;
@@ -283,7 +283,7 @@ ha_keeper_hold(HaKeeper *keeper, const HaTiming *timing, HaLease *lease)
 {
     if (keeper->state == KEEPER_HELD && keeper->any_heard
         && ha_elapsed_ms(keeper->heard, ha_now()) >= timing->local_end_ms) {
-        end_generation(keeper, "no renewal was heard by a majority in time");
+        end_generation(keeper, "no majority confirmed a renewal in time");
     }
     if (keeper->state == KEEPER_OVER) {
         return HA_REFUSED;

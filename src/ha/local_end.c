@@ -131,7 +131,7 @@ kill_and_prove(HaLocalEnd *end, HaGeneration generation)
     }
     if (victims == NULL) { /* what could not be looked at is not proven (S30) */
         gate_close(to_cfs(generation), PROOF_WAIT_MS, NULL);
-        return g_strdup_printf("the gates cannot be read: %s", error->message);
+        return g_strdup_printf("cannot read the cgroups of HA VMs: %s", error->message);
     }
     g_autoptr(WritePaths) paths = write_paths_find(plan->storages, victims, false);
     g_autoptr(FileSync) sync = file_sync_new(paths->cached);

@@ -151,14 +151,14 @@ check_keys(const QSection *section, GPtrArray *warnings)
         bool yes;
 
         if (!q_is_word_of(known, key)) {
-            complain(warnings, section, "'%s' is no setting that is known; it has no effect", key);
+            complain(warnings, section, "unknown setting '%s' is ignored", key);
         } else if (q_is_word_of("max_restart max_relocate", key)
                    && q_section_get_int(section, key, -1) < 0) {
-            complain(warnings, section, "%s '%s' is no number; taken as 1", key, value);
+            complain(warnings, section, "%s '%s' is not a number; using 1", key, value);
         } else if (strcmp(key, "failback") == 0 && !q_parse_bool(value, &yes)) {
-            complain(warnings, section, "%s '%s' is neither 0 nor 1; taken as 1", key, value);
+            complain(warnings, section, "%s '%s' is neither 0 nor 1; using 1", key, value);
         } else if (strcmp(key, "storage-loss") == 0 && !q_is_word_of("report relocate", value)) {
-            complain(warnings, section, "%s '%s' is unknown; taken as report", key, value);
+            complain(warnings, section, "%s '%s' is unknown; using report", key, value);
         }
     }
 }
@@ -182,7 +182,7 @@ config_of_section(const QSection *section, GPtrArray *warnings)
     config->max_loss_s = HA_LOSS_AUTO;
     if (!ha_loss_parse(q_section_get(section, "max-loss", "auto"), &config->max_loss_s)) {
         complain(warnings, section,
-                 "max-loss is no number of seconds, 'auto' or 'unlimited'; taken as auto");
+                 "max-loss is not a number of seconds, 'auto' or 'unlimited'; using auto");
     }
     note_health(config, section, warnings);
     check_keys(section, warnings);
@@ -637,10 +637,9 @@ add_status(HaWorld *world, const HaMirror *mirror)
 
     world->status = ha_status_parse(text, &error);
     if (world->status == NULL) {
-        world->error =
-            g_strdup_printf("%s; HA decides nothing until '/etc/pve/ha/manager_status' is "
-                            "removed: it is made anew then",
-                            error->message);
+        world->error = g_strdup_printf("%s; HA decides nothing until '/etc/pve/ha/manager_status' "
+                                       "is removed; it is then recreated",
+                                       error->message);
         world->status = ha_status_new();
     }
 }

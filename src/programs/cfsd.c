@@ -17,10 +17,10 @@ static char *export_path;
 
 static const GOptionEntry options[] = {
     { "foreground", 'f', 0, G_OPTION_ARG_NONE, &foreground, "Stay in the foreground", NULL },
-    { "debug", 'd', 0, G_OPTION_ARG_NONE, &debug, "Log more", NULL },
+    { "debug", 'd', 0, G_OPTION_ARG_NONE, &debug, "Log debug messages", NULL },
     { "local", 'l', 0, G_OPTION_ARG_NONE, &local,
-      "Ignore corosync.conf: alone, always writable; what is changed is lost when this node is in "
-      "its cluster again",
+      "Ignore corosync.conf and run as a single, writable node; changes are lost when this node "
+      "rejoins its cluster",
       NULL },
     { "export", 0, G_OPTION_FLAG_HIDDEN, G_OPTION_ARG_FILENAME, &export_path, NULL, NULL },
     { "version", 0, 0, G_OPTION_ARG_NONE, &show_version, "Print the version", NULL },
@@ -72,7 +72,7 @@ main(int argc, char **argv)
     q_log_debug_enable(debug);
     q_realtime_enter(PRIORITY);
     if (local) {
-        q_warn("local mode: changes made now are lost when this node is in its cluster again");
+        q_warn("local mode: changes made now are lost when this node rejoins its cluster");
     }
     setup.host.local = local;
     return cfs_serve(&setup, ready);

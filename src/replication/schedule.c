@@ -129,7 +129,7 @@ any_moved(GPtrArray *jobs, const Turn *turn)
     for (guint i = 0; i < jobs->len; i++) {
         const ReplicationJob *job = jobs->pdata[i];
         if (is_here(turn->here, job->vmid) && g_strcmp0(job->source, turn->node) != 0) {
-            q_notice("job %s: guest %u is on this node now: its copies go out from here", job->id,
+            q_notice("job %s: VM %u is now on this node, which becomes the source", job->id,
                      job->vmid);
             return true;
         }
@@ -377,7 +377,7 @@ count_look(const Replica *seen, bool wanted)
 
     if (replica != NULL && replica->changed_s != 0 && replica_look(replica, wanted)
         && !replica_write(replica, &error)) {
-        q_warn("job %s: its copy of guest %u: %s", seen->job, seen->vmid, error->message);
+        q_warn("job %s: its replica of VM %u: %s", seen->job, seen->vmid, error->message);
     }
 }
 
@@ -439,7 +439,7 @@ let_go_on(CfsClient *cfs)
         if (file != NULL
             && replication_capture_tidy(vmid, set, guest_config_main(file->config), NULL)
             && !replication_capture_holds_up(vmid)) {
-            q_notice("guest %u was left standing still by a copy: it goes on", vmid);
+            q_notice("VM %u was left paused by a replication run: resuming it", vmid);
         }
     }
 }

@@ -159,8 +159,8 @@ storage_check_makes_images(StorageSet *set, const char *id, GError **error)
     g_auto(GStrv) contents = storage_section_content(section);
     if (plugin != NULL && plugin->reserve == NULL) {
         return q_set_error(error, Q_ERROR_UNSUPPORTED,
-                           "storage '%s': volumes of type '%s' are made on its server, not here",
-                           id, q_section_type(section));
+                           "storage '%s': volumes of type '%s' must be created on its server", id,
+                           q_section_type(section));
     }
     return g_strv_contains((const char *const *)contents, "images")
            || q_set_error(error, Q_ERROR_INVALID,
@@ -284,7 +284,7 @@ look_now(Storage *storage, StorageStatus *status)
     now->plugin = storage->plugin;
     now->config = storage_config_parse(text);
     if (!storage_within(LOOK_MS, look, now, look_free)) {
-        status->why = g_strdup_printf("does not answer within %d ms", LOOK_MS);
+        status->why = g_strdup_printf("does not respond within %d ms", LOOK_MS);
         return;
     }
     *status = now->status;
@@ -488,7 +488,7 @@ check_room(Storage *storage, const char *format, uint64_t size_bytes, GError **e
     g_autofree char *wanted = g_format_size_full(size_bytes, G_FORMAT_SIZE_IEC_UNITS);
     g_autofree char *free_text = g_format_size_full(status.avail_bytes, G_FORMAT_SIZE_IEC_UNITS);
     if (size_bytes > (whole ? status.avail_bytes : status.total_bytes)) {
-        return q_set_error(error, Q_ERROR_FULL, "no room for an image of %s: %s are free", wanted,
+        return q_set_error(error, Q_ERROR_FULL, "no space for an image of %s: %s are free", wanted,
                            free_text);
     }
     return status.avail_bytes >= status.total_bytes / 100 * KEEP_FREE_PERCENT
@@ -568,7 +568,7 @@ storage_free(StorageSet *set, CfsClient *cfs, const char *volid, GError **error)
     }
     if (storage->plugin->free == NULL) {
         return q_set_error(error, Q_ERROR_UNSUPPORTED,
-                           "'%s': volumes of type '%s' are removed on its server, not here", volid,
+                           "'%s': volumes of type '%s' must be removed on its server", volid,
                            storage_type(storage));
     }
     if (storage->plugin->wipe != NULL

@@ -173,7 +173,7 @@ task_run_main(const char *text, TaskRunFunc run)
                           .client = q_json_string(spec, "client", NULL) };
         bool ok = run(&work, &warnings, &error);
         if (!ok && error == NULL) {
-            q_set_error(&error, Q_ERROR_INTERNAL, "failed without a reason");
+            q_set_error(&error, Q_ERROR_INTERNAL, "failed for an unknown reason");
         }
     }
     signal(SIGTERM, SIG_IGN); /* done: the final line is written once */

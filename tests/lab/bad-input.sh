@@ -101,7 +101,7 @@ refused node1 "*balloon value too large*" qm create 101 --memory 512 --balloon 1
 refused node1 "*vcpus must be between 1 and*" qm create 101 --cores 2 --vcpus 3
 refused node1 "*args:*" qm create 101 --args "-name 'no end"
 refused node1 "*needs a fixed address*" qm create 101 --ipconfig0 ip=dhcp,gw=10.0.0.1
-refused node2 "*'cores' is set and deleted at once*" qm set 100 --cores 2 --delete cores
+refused node2 "*cannot set and delete 'cores' at the same time*" qm set 100 --cores 2 --delete cores
 refused node2 "*hookscript: 'local:snippets/none' does not exist*" qm set 100 --hookscript local:snippets/none
 refused node2 "*revert: unknown option 'bogus'*" qm set 100 --revert bogus
 refused node2 "400 too many arguments: 'maybe'*" qm set 100 --onboot maybe
@@ -136,7 +136,7 @@ refused node1 "*valid storage ID*" pvesm add dir 9x --path /mnt
 refused node1 "storage ID 'local' already defined" pvesm add dir local --path /mnt
 refused node1 "*keep-all cannot be combined with other options*" pvesm add dir xx --path /mnt --prune-backups keep-all=1,keep-last=3
 refused node1 "*delete: no such option 'bogus'*" pvesm set shared --delete bogus
-refused node1 "*'content' is set and deleted at once*" pvesm set shared --content images --delete content
+refused node1 "*cannot set and delete 'content' at the same time*" pvesm set shared --content images --delete content
 refused node1 "storage ID 'shared' already defined" pvesm add dir shared --path /mnt
 refused node1 "*'..' is not allowed*" pvesm add dir xx --path /mnt/a/../../etc
 refused node1 "*cannot hold volumes*" pvesm add dir xx --path /etc/pve

@@ -16,7 +16,7 @@ within 60 guest_runs_on 100 node3; ok "a guest under HA runs"
 within 60 ha_says node1 'vm:100 (node3, started)'; ok "and its manager knows"
 lab power off node3
 within 10 guest_runs_on 100 node1 node2; ok "power loss: it runs elsewhere within 10 s ($took_ms ms)"
-master_says 'node3: its power is off, its device says so'; ok "for its device had said that the node is off"
+master_says 'node3: its fence device confirms that the power is off'; ok "for its device had said that the node is off"
 within 30 ha_says node1 'node3: power3 tested; fencing of its current boot: off, confirmed'; ok "which stands in the status"
 is "$(lab history --overlaps 100)" "" "it never ran twice"
 record=$(on node1 pvesh get /nodes/node1/ha/record --first 1 --last 1000 --output-format json | jq -j .)

@@ -64,5 +64,5 @@ within 90 guest_runs_on 100 node3; ok "a guest under HA runs on node3"
 within 30 ha_says node1 'vm:100 (node3, started)'; ok "and its manager knows"
 lab power off node3
 within 30 guest_runs_on 100 node1 node2; ok "power loss: it runs elsewhere ($took_ms ms)"
-any_log_says 'node3: its power is off, its device says so'; ok "for fence_ipmilan had said that the node is off"
+any_log_says 'node3: its fence device confirms that the power is off'; ok "for fence_ipmilan had said that the node is off"
 is "$(lab history --overlaps 100)" "" "it never ran twice"

@@ -42,7 +42,7 @@ on node2 mv /etc/pve/nodes/node1/qemu-server/100.conf /etc/pve/qemu-server/; ok 
 refused on node2 qm start 100
 is "$said" "*may still run on node 'node1'*qm recover*" "it is not started beside itself"
 refused on node2 qm recover 100 --node-is-off node1
-is "$said" "*is a member of the cluster right now*" "a node that is heard is not off"
+is "$said" "*is currently a member of the cluster*" "a node that is heard is not off"
 # shellcheck disable=SC2016 # for the host's shell
 on node1 bash -c 'kill -9 $(cat /run/qemu-server/100.pid)'
 within 60 on node2 qm start 100; ok "after its crash the record is cleared, it starts there"

@@ -72,7 +72,7 @@ on node1 rm /etc/pve/nodes/node1/lxc/200.conf
 caught_up node2
 is "$(on node2 ha-manager status)" "*ct:200 (node1, not found)*" "whose configuration somebody removes is shown so"
 is "$(on node2 ha-manager explain ct:200)" "ct:200: not found on node1*is on no node*restore it*" "so does explain, with what to do"
-is "$(refused ha-manager migrate ct:200 node2)" "*put its configuration back*" "nobody asks the master to move it"
+is "$(refused ha-manager migrate ct:200 node2)" "*restore its configuration file*" "nobody asks the master to move it"
 on node1 ha-manager remove ct:200; ok "and taken out again"
 
 # --- one that QEMU refuses

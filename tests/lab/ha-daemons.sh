@@ -40,6 +40,6 @@ on "$node" sh -ec 'mkdir -p /run/systemd/system; mount -t tmpfs none /usr/local/
     printf "#!/bin/sh\\necho 71 poweroff.target start waiting\\n" > /usr/local/bin/systemctl
     chmod 755 /usr/local/bin/systemctl'
 lab daemon restart "$node" lrmd
-within 30 node_says 'the node goes down, policy conditional'; ok "$node is shut down by systemd: its local manager knows"
+within 30 node_says 'the node shuts down, policy conditional'; ok "$node is shut down by systemd: its local manager knows"
 within 90 guest_is_new; ok "its guest was ended, and runs again where it may"
 is "$(lab history --overlaps 100)" "" "it never ran twice"

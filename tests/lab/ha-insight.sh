@@ -105,7 +105,7 @@ guards() { on node1 grep -c 'vm:100: guarded by lease' /var/log/quorate/quorate-
 guarded=$(guards)
 lab daemon stop node1 lrmd
 on node1 ha-manager crm-command arm-ha
-soon 60 "*vm:100 (node1, starting)*note guest 100 runs, but is not recovered until*" \
+soon 60 "*vm:100 (node1, starting)*note VM 100 runs, but is not protected until*" \
     "armed, it is not called started before its node has taken it over" on node1 ha-manager status
 lab daemon start node1 lrmd
 within 60 ha_has_started node1 100 && [ "$(guards)" -gt "$guarded" ]; ok "then it is looked after again"

@@ -47,7 +47,7 @@ is "$(refused ha-manager migrate 102 node2)" "*must be kept separate from vm:100
     "it cannot join them: not the one, nor who is kept with it"
 is "$(refused qm migrate 102 node2 --online)" "*must be kept separate from*" "qm says the same"
 look=$(on node1 pvesh get /nodes/node1/qemu/102/migrate --output-format json | jq .not_allowed_nodes.node2)
-is "$(jq -r '.reasons[]' <<< "$look")" "*apart from vm:100*apart from vm:101*" "and so does the look before"
+is "$(jq -r '.reasons[]' <<< "$look")" "*separate from vm:100*separate from vm:101*" "and so does the look before"
 same "$(jq -r '.["blocking-ha-resources"][] | .sid, .cause' <<< "$look" | xargs)" \
     "vm:100 resource-affinity vm:101 resource-affinity" "for programs too"
 

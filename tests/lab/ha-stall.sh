@@ -30,7 +30,7 @@ if [ "${2:-}" = bound ]; then
     block_main_loop node1 100; ok "the main loop of lrmd is blocked"
     sleep 50
     same "$(guest_pid 100)" "$pid" "after 50 s the VM still runs"
-    soon 20 "*blocked for 60 s*its guests are dead*" "after 60 s lrmd kills it, and logs why" lrmd_log node1
+    soon 20 "*blocked for 60 s*its VMs are dead*" "after 60 s lrmd kills it, and logs why" lrmd_log node1
     within 90 guest_runs_on 100 node2 node3; ok "the VM is recovered on another node ($took_ms ms later)"
     main_loop_is_blocked node1; ok "while the main loop is still blocked"
     same "$(resets)" 0 "no host was reset"

@@ -50,7 +50,7 @@ rate=$(cat "/tmp/lab-$LAB_NAME.rate"); rm "/tmp/lab-$LAB_NAME.rate"
 on node1 pvesh set /cluster/options --delete bwlimit
 on node1 touch /mnt/shared/refuse
 on node1 ha-manager crm-command node-maintenance disable node1
-within 90 log_has 'vm:103: did not get to node1 (try 1): .*the rack is full; tried again in 10 s'; ok "one cannot come back, and the log says why"
+within 90 log_has 'vm:103: migration to node1 failed (attempt 1): .*the rack is full; retrying in 10 s'; ok "one cannot come back, and the log says why"
 soon 60 "*the next attempt to migrate it to node1*the rack is full*" "so does explain" on node1 ha-manager explain vm:103
 on node1 rm /mnt/shared/refuse
 within 120 all_are_home; ok "it is tried again: all are back ($took_ms ms)"

@@ -10,7 +10,7 @@ lab_up 1
 on node1 sh -c 'mkdir /run/small && mount -t tmpfs -o size=200m small /run/small'
 on node1 pvesm add dir small --path /run/small --content images; ok "a small storage"
 refused on node1 qm create 100 --virtio0 small:4
-is "$said" "*no room*"                             "a disk that it could never hold is refused"
+is "$said" "*no space*"                            "a disk that it could never hold is refused"
 on node1 qm create 100 --memory 128 --cpu Nehalem --serial0 socket --virtio0 small:0.15,cache=none \
     --net0 virtio,bridge=vmbr0 --args "$(guest_boot 100 wr=5)"
 refused on node1 qm disk resize 100 virtio0 +1000G

@@ -29,7 +29,7 @@ for storage in btrfs nfs iscsi; do
     within 30 storage_is $storage active; ok "$storage is active"
 done
 is "$(on node1 pvesm alloc nfs 110 '' 1G --format qcow2)" "*'nfs:110/vm-110-disk-0.qcow2'" "an image on NFS"
-is "$(on node1 pvesm alloc iscsi 110 '' 1G 2>&1)" "*made on its server*" "LUNs are not made here, and it says so"
+is "$(on node1 pvesm alloc iscsi 110 '' 1G 2>&1)" "*must be created on its server*" "LUNs are not made here, and it says so"
 guest_on 110 nfs:110/vm-110-disk-0.qcow2; ok "a guest on NFS starts"
 guest_on 111 btrfs:1; ok "a guest on btrfs starts"
 guest_on 112 iscsi:0.0.1.lun1; ok "a guest on iSCSI starts"

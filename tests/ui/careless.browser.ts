@@ -96,7 +96,7 @@ journey('the connection goes while a form is sent: it can be sent again', async 
     const save = it.getByRole('dialog').getByRole('button', { name: 'Save' });
     await save.click();
     await it
-        .getByText(/does not answer/)
+        .getByText(/does not respond/)
         .first()
         .waitFor();
     await it.context().setOffline(false);
@@ -244,7 +244,7 @@ journey('who is ignored by HA is not called protected', async (it) => {
     await go(it, '/dc/ha/status');
     await it.getByRole('table', { name: 'Resources' }).getByText('ignored').first().waitFor();
     await go(it, '/dc/overview');
-    await it.getByText('1 running guest is not protected').click();
+    await it.getByText('1 running VM is not protected').click();
     await it.getByRole('button', { name: 'Protect' }).click();
     await it.getByRole('dialog').getByLabel('Request State').selectOption('started');
     await it.getByRole('dialog').getByRole('button', { name: 'Save' }).click();
@@ -264,7 +264,7 @@ journey("a clock that is a day off: times are the cluster's", async () => {
         .getByRole('cell', { name: /Stop 101/ })
         .first()
         .waitFor();
-    assert.equal(await other.getByText(/Not live/).count(), 0);
+    assert.equal(await other.getByText(/No live/).count(), 0);
     await shoot(other, 'wrong-clock');
     await other.context().close();
 });

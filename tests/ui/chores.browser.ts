@@ -39,7 +39,7 @@ journey('the tree has its views, and a filter keeps the parents', async (it) => 
         ['Tag view', 'shop'],
         ['Pool view', 'Without a pool'],
         ['HA view', 'Not under HA'],
-        ['Folder view', 'Guests'],
+        ['Folder view', 'VMs'],
         ['Server view', 'node1'],
     ] as const) {
         await tree.getByLabel('View').selectOption({ label: view });
@@ -66,7 +66,7 @@ journey('guests are started and moved together, and what a filter shows is taken
     await go(it, '/dc/guests');
     await it.getByLabel('Select all').check();
     await inMain(it, 'Start').click();
-    await dialog.getByText('Starts 2 guests.').waitFor();
+    await dialog.getByText('Starts 2 VMs.').waitFor();
     await dialog.getByRole('button', { name: 'Start' }).click();
     await dialog.getByText('2 of 2 done, 0 failed').waitFor();
     await close(it);
@@ -77,8 +77,8 @@ journey('guests are started and moved together, and what a filter shows is taken
     await dialog.getByRole('button', { name: 'Migrate' }).click();
     await dialog.getByText('2 of 2 done, 0 failed').waitFor();
     await close(it);
-    await it.getByLabel('Filter guests').fill('tag:shop node:node2 status:running');
-    await it.getByText('1 guest', { exact: true }).waitFor();
+    await it.getByLabel('Filter VMs').fill('tag:shop node:node2 status:running');
+    await it.getByText('1 VM', { exact: true }).waitFor();
     const download = it.waitForEvent('download');
     await inMain(it, 'CSV').click();
     assert.match(
@@ -96,7 +96,7 @@ journey(
         await it.getByRole('menuitem', { name: 'Reboot' }).click();
         await it
             .getByRole('dialog')
-            .getByText(/^2 guests run there/)
+            .getByText(/^2 VMs run there/)
             .waitFor();
         await close(it);
         await go(it, '/node/node2/services');
@@ -104,14 +104,14 @@ journey(
         await it.getByRole('menuitem', { name: 'Stop' }).click();
         await it
             .getByRole('dialog')
-            .getByText(/node2 ends its guests under HA/)
+            .getByText(/node2 cannot keep its HA VMs running/)
             .waitFor();
         await go(it, '/node/node2/journal');
         const lines = (await it.locator('pre.log').innerText()).split('\n');
         assert.match(`${lines[0]}\n${lines.at(-1)}`, /^\d{4}-.*\n\d{4}-/);
         assert.ok(lines[0]! > lines.at(-1)!);
         await go(it, '/guest/100/console');
-        for (const name of ['View only', 'True size']) {
+        for (const name of ['View only', 'Actual size']) {
             await it.getByRole('button', { name, pressed: false }).click();
             await it.getByRole('button', { name, pressed: true }).waitFor();
         }
@@ -173,7 +173,7 @@ journey('a new guest: whether it fits, a wrong entry at its field, and an id tha
     assert.equal(await dialog.getByLabel('VM ID').inputValue(), '102');
     on('node3', 'qm', 'create', '102');
     await create();
-    await dialog.getByText(/102 was taken meanwhile: it is 103 now/).waitFor();
+    await dialog.getByText(/102 has been taken meanwhile, so it is now 103/).waitFor();
     await shoot(it, 'id-taken');
     await create();
     await dialog.getByText('TASK OK').waitFor();
@@ -191,7 +191,7 @@ journey('a right is given and asked about; who lacks one is told which, and wher
     await dialog.getByRole('button', { name: 'Give' }).click();
     await it.getByRole('cell', { name: 'PVEAuditor' }).waitFor();
     await go(it, '/dc/permissions/acl');
-    const card = it.getByRole('region', { name: 'What may somebody do?' });
+    const card = it.getByRole('region', { name: 'Effective permissions' });
     await card.getByLabel('User').selectOption('ada@pve');
     await card.getByLabel('Path').fill('/vms/103');
     await card.getByRole('button', { name: 'Ask' }).click();
@@ -200,7 +200,7 @@ journey('a right is given and asked about; who lacks one is told which, and wher
     const other = await newPage();
     await logIn(other, 'ada', 'lovelace1815', 'pve');
     await other.getByRole('link', { name: /103 named/ }).waitFor();
-    await other.getByRole('link', { name: /takes Sys.Audit on/ }).waitFor();
+    await other.getByRole('link', { name: /state requires Sys.Audit on/ }).waitFor();
     await shoot(other, 'few-rights');
     await go(other, '/guest/103');
     await inMain(other, 'Start').click();
@@ -258,7 +258,7 @@ journey('a node whose API hangs spoils its own cards alone', async (it) => {
         await it.reload();
         await it.getByText(/whichever is faster/).waitFor(QUICK);
         await go(it, '/dc/overview');
-        await it.getByRole('link', { name: /^The API of node3 does not answer/ }).click();
+        await it.getByRole('link', { name: /^The API of node3 does not respond/ }).click();
         await it.getByRole('region', { name: 'Links' }).getByText('reaches node1, node2').first().waitFor();
         await it.getByRole('region', { name: 'Load' }).getByRole('alert').getByText(/node3/).waitFor();
         await shoot(it, 'node-unreachable');

@@ -9,7 +9,7 @@ let fingerprint = '';
 journey('a node that stands alone forms a cluster', async (it) => {
     await logIn(it);
     await go(it, '/dc/cluster');
-    await it.getByRole('button', { name: 'Form a cluster' }).click();
+    await it.getByRole('button', { name: 'Create a cluster' }).click();
     const dialog = it.getByRole('dialog');
     await dialog.getByLabel('Name').fill('works');
     await dialog.getByRole('button', { name: 'Form', exact: true }).click();
@@ -31,7 +31,7 @@ journey('another one joins it with that', async (it) => {
     const dialog = other.getByRole('dialog');
     await dialog.getByLabel('Address of a member').fill(address);
     await dialog.getByLabel('Fingerprint').fill(fingerprint.replace(/^../, '00'));
-    await dialog.getByLabel('Password of root there').fill(lab('password'));
+    await dialog.getByLabel('Root password of the member').fill(lab('password'));
     await dialog.getByRole('button', { name: 'Join', exact: true }).click();
     await other.getByText(/TASK ERROR.*fingerprint/).waitFor();
     await other.getByRole('button', { name: 'Close', exact: true }).click();
@@ -39,11 +39,11 @@ journey('another one joins it with that', async (it) => {
     await other.getByRole('button', { name: 'Join a cluster' }).click();
     await dialog.getByLabel('Address of a member').fill(address);
     await dialog.getByLabel('Fingerprint').fill(fingerprint);
-    await dialog.getByLabel('Password of root there').fill(lab('password'));
+    await dialog.getByLabel('Root password of the member').fill(lab('password'));
     await dialog.getByRole('button', { name: 'Join', exact: true }).click();
     await it.getByRole('table', { name: 'Members' }).getByRole('link', { name: 'node2' }).waitFor();
     await it
-        .getByText('2 of 2 nodes are here')
+        .getByText('2 of 2 nodes are online')
         .or(it.getByRole('cell', { name: 'online' }).nth(1))
         .first()
         .waitFor();
@@ -57,7 +57,7 @@ journey('another one joins it with that', async (it) => {
 
 journey('a token to join with says until when it is good', async (it) => {
     await it.getByRole('button', { name: 'Join without a password' }).click();
-    await it.getByText(/Good for one node, until \d{4}-/).waitFor();
+    await it.getByText(/Valid for one node, until \d{4}-/).waitFor();
     await it.getByText(`pvecm add --token '${address}#`).waitFor();
     await shoot(it, 'join-token');
 });

@@ -18,7 +18,7 @@ journey('a wrong password is refused, the right one lets in', async (it) => {
 
 journey('the overview says that everything is safe', async (it) => {
     await it.getByRole('heading', { name: 'Everything is safe' }).waitFor();
-    await it.getByText('3 of 3 nodes are here').waitFor();
+    await it.getByText('3 of 3 nodes are online').waitFor();
     await isAccessible(it);
 });
 
@@ -49,7 +49,7 @@ journey('a guest is created, protected and started', async (it) => {
     await dialog.getByLabel('Size (GiB)').fill('1');
     await dialog.getByRole('button', { name: 'Memory' }).click();
     await dialog.getByLabel(/^Memory \(MiB\)/).fill('128');
-    await dialog.getByRole('button', { name: 'To the end' }).click();
+    await dialog.getByRole('button', { name: 'Skip to the end' }).click();
     await isAccessible(it);
     await shoot(it, 'create');
     await dialog.getByRole('button', { name: 'Create', exact: true }).click();
@@ -68,7 +68,7 @@ journey('rules that contradict each other are refused before they are saved', as
     await dialog.getByLabel(/vm:100/).check();
     await dialog.getByLabel('Priority of node1').selectOption('1');
     await dialog.getByLabel('Strict').check();
-    await dialog.getByText('No guest would move.').waitFor();
+    await dialog.getByText('No VM would move.').waitFor();
     await dialog.getByRole('button', { name: 'Save' }).click();
     await it.getByRole('cell', { name: 'home', exact: true }).waitFor();
 
@@ -117,7 +117,7 @@ journey('a node loses power: it is seen at once, and the guest runs again elsewh
     lab('power', 'off', 'node3');
     await it.getByRole('link', { name: 'Node node3 is down' }).waitFor();
     /* A second before the ring is formed without it. */
-    assert.match((await said.jsonValue()).join(), /Node node3 does not answer/);
+    assert.match((await said.jsonValue()).join(), /Node node3 does not respond/);
     await shoot(it, 'node-down');
     await go(it, '/guest/100/ha');
     await it
@@ -127,7 +127,7 @@ journey('a node loses power: it is seen at once, and the guest runs again elsewh
     await it.locator('.page-head').getByText('running').waitFor();
     await go(it, '/dc/ha/timeline');
     await it.getByRole('heading', { name: /node3 failed/ }).waitFor();
-    await it.getByText('node3 is certainly off').first().waitFor();
+    await it.getByText('node3 is fenced').first().waitFor();
     await shoot(it, 'timeline');
     await go(it, '/node/node3');
     await it.getByRole('region', { name: 'node3 is down' }).getByText('Fenced by').waitFor();

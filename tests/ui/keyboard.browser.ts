@@ -82,15 +82,15 @@ journey('a copy that is older than its guest allows is not green', async (it) =>
 });
 
 journey('a filter is kept as a view', async (it) => {
-    await openTab(it, 'Guests');
-    await typeIn(it.getByLabel('Filter guests'), 'tag:shop');
+    await openTab(it, 'VMs');
+    await typeIn(it.getByLabel('Filter VMs'), 'tag:shop');
     await choose(it, 'Views', 'Save this view');
     await typeIn(it.getByRole('dialog').getByLabel('Name'), 'Shop\n');
     await it.getByRole('dialog').waitFor({ state: 'detached' });
     await go(it, '/dc/guests');
     await it.reload();
     await choose(it, 'Views', 'Shop');
-    await it.getByText('No guest matches the filter.').waitFor();
+    await it.getByText('No VM matches the filter.').waitFor();
     await choose(it, 'Views', 'Remove Shop');
 });
 
@@ -102,7 +102,7 @@ journey('on a telephone, in the dark, and at 400 %', async (it) => {
     ]) {
         await it.setViewportSize(size);
         await go(it, '/dc/overview');
-        await openTab(it, 'Guests');
+        await openTab(it, 'VMs');
         await tabTo(it.getByRole('main').getByRole('link', { name: '100', exact: true }), 'Enter');
         await it.getByRole('heading', { name: '100 web' }).waitFor();
         await isAccessible(it);
@@ -112,7 +112,7 @@ journey('on a telephone, in the dark, and at 400 %', async (it) => {
 
 journey("the login page has the cluster's language, and its text to agree to", async (it) => {
     await go(it, '/dc/options');
-    await press(it, 'Edit Text before login');
+    await press(it, 'Edit Consent text at login');
     await typeIn(it.getByRole('dialog').getByRole('textbox'), 'Nur für Befugte.\nAlles wird notiert.');
     await press(it, 'Save');
     await it.getByRole('cell', { name: /Nur für Befugte/ }).waitFor();

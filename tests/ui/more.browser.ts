@@ -215,7 +215,7 @@ journey('the session ends inside a form: nothing is lost', async (it) => {
     await it.getByRole('textbox', { name: 'Notes' }).fill('paid 17 EUR');
     await it.context().clearCookies();
     await it.getByRole('button', { name: 'Save' }).click();
-    await it.getByText('The session has ended').waitFor();
+    await it.getByText('The session has expired').waitFor();
     await it.getByLabel('Password').fill(lab('password'));
     await it.getByRole('button', { name: 'Log in' }).click();
     await it.getByRole('cell', { name: 'paid 17 EUR' }).waitFor();
@@ -257,7 +257,7 @@ journey('a token is made, used and revoked', async (it) => {
     await it.getByRole('button', { name: 'Tokens' }).first().click();
     await it.getByRole('button', { name: 'New token' }).click();
     await it.getByLabel('Name').fill('ci');
-    await it.getByLabel('Rights of its own').uncheck();
+    await it.getByLabel('Privilege separation').uncheck();
     await it.getByRole('button', { name: 'Make', exact: true }).click();
     const secret = await it.locator('code.secret').innerText();
     const use = () =>

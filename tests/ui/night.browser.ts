@@ -41,7 +41,7 @@ journey('a quiet evening', async (it) => {
 
 journey('a guest that is paused says so, and is no alarm', async (it) => {
     on('node1', 'qm', 'suspend', '100');
-    await card(it, 'Guests').getByText('1 is paused').waitFor();
+    await card(it, 'VMs').getByText('1 is paused').waitFor();
     await it.getByText('3 of 4 run').waitFor();
     await it.getByRole('heading', { name: 'Everything is safe' }).waitFor();
     await go(it, '/guest/100');
@@ -67,7 +67,7 @@ journey('a cable is pulled, and the other link holds: that is told, at the node 
         await shoot(it, 'link-down-cluster');
         await go(it, '/dc/overview');
         await it.getByRole('link', { name: /^Link 1 between node2 and node1, node3 is down/ }).waitFor();
-        await it.getByRole('heading', { name: 'It runs, but it is at risk' }).waitFor();
+        await it.getByRole('heading', { name: 'The cluster is running, but at risk' }).waitFor();
     } finally {
         lab('link', 'up', 'node2', '1');
     }
@@ -79,7 +79,7 @@ journey('a node stops telling of its links: they are not green any more', async 
     try {
         await it.getByRole('link', { name: 'The links of node2 are not known' }).waitFor();
         await go(it, '/node/node2');
-        await card(it, 'Links').getByText('not known').nth(1).waitFor();
+        await card(it, 'Links').getByText('unknown').nth(1).waitFor();
     } finally {
         lab('daemon', 'start', 'node2', 'schedd');
     }
@@ -112,13 +112,13 @@ journey('it fills up under a guest, which stands still until there is room', asy
     try {
         on('node1', 'sh', '-c', 'head -c 400M /dev/zero > /run/small/filler || true');
         await go(it, '/dc/overview');
-        const cause = it.getByRole('link', { name: /110 \(logs\) stands still: its storage is full/ });
+        const cause = it.getByRole('link', { name: /110 \(logs\) is paused: its storage is full/ });
         await cause.waitFor();
-        await card(it, 'Guests').getByText('1 stands still').waitFor();
+        await card(it, 'VMs').getByText('1 is halted').waitFor();
         await forecast(it, 'node1').getByText('1 without HA stays down').waitFor();
         await look(it, 'full');
         await cause.click();
-        await it.getByText(/make room or mend the storage/).waitFor();
+        await it.getByText(/free space or fix the storage/).waitFor();
         await look(it, 'full-guest');
         on('node1', 'rm', '/run/small/filler');
         await it.getByRole('button', { name: 'Resume', exact: true }).click();
@@ -149,10 +149,10 @@ journey('a node is emptied: first the plan, then how far it is, and back', async
     await dialog.getByText(/node1, node2: .*tied/).waitFor();
     await look(it, 'maintenance-plan');
     await dialog.getByRole('button', { name: 'Begin' }).click();
-    await it.getByText(/In maintenance, but 1 guest runs here still/).waitFor();
+    await it.getByText(/In maintenance, but 1 VM still runs here/).waitFor();
     await shoot(it, 'maintenance');
     on('node1', 'ha-manager', 'rules', 'remove', 'tied');
-    await it.getByText('In maintenance: no guest runs here any more.').waitFor();
+    await it.getByText('In maintenance: no VM runs here any more.').waitFor();
     await it.getByRole('button', { name: 'End maintenance' }).click();
     await dialog.getByRole('button', { name: 'End', exact: true }).click();
     await go(it, '/dc/overview');
@@ -181,7 +181,7 @@ journey('a node loses power: what is done about it and until when, and it comes 
     const doing = card(it, 'What HA is doing');
     const until = await doing.getByText(/^in \d+s, at \d\d:\d\d:\d\d$/).innerText();
     const promised_s = Date.now() / 1000 + Number(/\d+/.exec(until)![0]);
-    assert.match(await doing.innerText(), /node3 is being fenced: 2 guests restart[^]*102 mail[^]*103 wiki/);
+    assert.match(await doing.innerText(), /node3 is being fenced: 2 VMs restart[^]*102 mail[^]*103 wiki/);
     await shoot(it, 'fencing');
     badge_ms = (await turned.jsonValue()).at_ms - cut_ms;
 
@@ -215,14 +215,14 @@ journey('a guest that no node may take: the overview says what it waits for', as
     lab('power', 'on', 'node3');
     on('node1', 'ha-manager', ...'rules add node-affinity tied --resources 101 --nodes node2 --strict 1'.split(' '));
     await go(it, '/dc/overview');
-    await it.getByText('3 of 3 nodes are here').waitFor();
+    await it.getByText('3 of 3 nodes are online').waitFor();
     await forecast(it, 'node2')
         .getByText(/1 cannot/)
         .waitFor();
     await shoot(it, 'at-risk');
     lab('power', 'off', 'node2');
     const doing = card(it, 'What HA is doing');
-    await doing.getByText('1 guest of node2 waits for a node to start on').waitFor();
+    await doing.getByText('1 VM of node2 waits for a node to start on').waitFor();
     await doing.getByText(/It waits for a node that can take it/).waitFor();
     await doing.getByText(/node1, node3: .*tied/).waitFor();
     await look(it, 'no-place');

@@ -27,7 +27,7 @@ journey('a guest is put under HA by keyboard alone', async (it) => {
     await logIn(it);
     await it.getByRole('heading', { name: 'lab', exact: true }).waitFor();
     await go(it, '/dc/ha/status');
-    await it.getByText('No guest is protected yet.').waitFor();
+    await it.getByText('No VM is protected yet.').waitFor();
     await tabTo(it.getByRole('button', { name: 'Add', exact: true }), 'Enter');
     await it.getByRole('dialog').waitFor();
     await isAccessible(it);
@@ -79,7 +79,7 @@ journey('between equal priorities it stays where it is', async (it) => {
     await it.getByRole('button', { name: 'Edit home' }).click();
     const dialog = it.getByRole('dialog');
     await dialog.getByLabel('Priority of node3').selectOption('100');
-    await dialog.getByText('No guest would move.').waitFor();
+    await dialog.getByText('No VM would move.').waitFor();
     await dialog.getByRole('button', { name: 'Save' }).click();
     await dialog.waitFor({ state: 'detached' });
     lab('power', 'off', 'node2');
@@ -150,7 +150,7 @@ journey('from the list of resources: who goes along is told, and a guest is relo
     const dialog = it.getByRole('dialog');
     await it.getByRole('button', { name: 'Move vm:100', exact: true }).click();
     await it.getByRole('menuitem', { name: 'Migrate' }).click();
-    await dialog.getByRole('radio', { name: /node2.*Goes along, by a rule: vm:101/ }).waitFor();
+    await dialog.getByRole('radio', { name: /node2.*Also migrated, by a rule: vm:101/ }).waitFor();
     await shoot(it, 'goes-along');
     await dialog.getByRole('button', { name: 'Cancel' }).click();
     on('node1', 'ha-manager', 'rules', 'remove', 'pair');
@@ -193,8 +193,8 @@ journey('so is a guest that could not restart elsewhere, in the dialog that cove
     await dialog.getByLabel('Size (GiB)').fill('1');
     await dialog.getByRole('button', { name: 'Memory' }).click();
     await dialog.getByLabel(/^Memory \(MiB\)/).fill('128');
-    await dialog.getByText('If node1 fails, it stays down: its disk is there alone.').waitFor();
-    await dialog.getByRole('button', { name: 'To the end' }).click();
+    await dialog.getByText('If node1 fails, it stays down: its disk is only on that node.').waitFor();
+    await dialog.getByRole('button', { name: 'Skip to the end' }).click();
     await dialog.getByRole('button', { name: 'Create', exact: true }).click();
     await dialog
         .getByRole('alert')

@@ -16,7 +16,7 @@ const sh = (script: string, ...words: string[]) => on('node1', 'sh', '-ec', scri
 journey('the heap stays flat over 10,000 events', async (it) => {
     await logIn(it);
     await go(it, '/dc/guests');
-    await it.getByText('There are no guests yet.').waitFor();
+    await it.getByText('There are no VMs yet.').waitFor();
     const devtools = await it.context().newCDPSession(it);
     /* As the window that reads the stream passes them on: guests that come and go, and their tasks. */
     const heapAfter = async (from: number, to: number) => {
@@ -87,16 +87,16 @@ journey('32 nodes, 3,000 guests, 2,400 of them under HA', async (it) => {
     await go(it, '/dc/nodes');
     await it.getByRole('cell', { name: `node${NODES}`, exact: true }).waitFor();
     await go(it, '/dc/guests');
-    await it.getByText(/3000 guests/).waitFor({ timeout: 300_000 });
+    await it.getByText(/3000 VMs/).waitFor({ timeout: 300_000 });
     await go(it, '/dc/overview');
-    await it.getByRole('link', { name: '100 guests have no node to start on yet' }).waitFor({ timeout: 180_000 });
+    await it.getByRole('link', { name: '100 VMs have no node to start on yet' }).waitFor({ timeout: 180_000 });
     await it.getByRole('link', { name: /^29 nodes are down/ }).waitFor();
 });
 
 /** Page, what is there when it is complete, and a button that opens a dialog on it. */
 const PAGES: [page: string, text: RegExp, button?: string][] = [
     ['/dc/overview', /node32/],
-    ['/dc/guests', /3000 guests/],
+    ['/dc/guests', /3000 VMs/],
     ['/dc/nodes', /node32/],
     ['/dc/ha/status', /1 to 32 of 2400/],
     ['/dc/ha/status', /50 of 600 are offered/, 'Add'],
@@ -110,7 +110,7 @@ const PAGES: [page: string, text: RegExp, button?: string][] = [
     ['/dc/cluster', /node32/],
     ['/guest/3300/ha', /node32/],
     ['/guest/1056/summary', /node32/, 'Migrate'],
-    ['/node/node1/summary', /No guest would move|\d+ more/, 'Maintenance'],
+    ['/node/node1/summary', /No VM would move|\d+ more/, 'Maintenance'],
 ];
 
 async function visit(it: Page, page: string, text: RegExp, button?: string): Promise<void> {
@@ -234,8 +234,8 @@ journey('nor has the timeline, of a failure among thousands of guests', async (i
 
 journey('who is down already is not blamed on a what-if', async (it) => {
     await visit(it, ...WHAT_IF!);
-    await it.getByRole('heading', { name: 'No further guest would stay down' }).waitFor();
-    await it.getByText('100 guests have no place as things are.').waitFor();
+    await it.getByRole('heading', { name: 'No further VM would stay down' }).waitFor();
+    await it.getByText('100 VMs have no node in the current state.').waitFor();
 });
 
 for (const deeds of DEEDS) isQuick('as served', deeds);
@@ -302,11 +302,11 @@ journey('guests are found by keyboard, and the focus stays with its guest', asyn
     await it.reload();
     await go(it, '/dc/guests');
     await tabTo(it.getByRole('link', { name: 'Skip to the page' }), 'Enter');
-    await typeIn(it.getByLabel('Filter guests'), 'many10');
+    await typeIn(it.getByLabel('Filter VMs'), 'many10');
     await tabTo(it.getByRole('link', { name: '1005', exact: true }));
     sh('rm /etc/pve/nodes/*/qemu-server/1003.conf');
-    await it.getByText(/^99 guests/).waitFor();
+    await it.getByText(/^99 VMs/).waitFor();
     assert.equal(await it.evaluate(() => document.activeElement?.textContent), '1005');
-    await it.getByLabel('Filter guests').fill('');
+    await it.getByLabel('Filter VMs').fill('');
     await isAccessible(it);
 });

@@ -14,7 +14,7 @@ journey('who has slept sees what is, not what was', async (it) => {
         .waitFor();
     on('node1', 'pkill', '-STOP', '-x', 'quorate-proxyd'); /* the stream stays, and nothing comes */
     await it
-        .getByText(/^Not live/)
+        .getByText(/^No live/)
         .first()
         .waitFor();
     on('node1', 'qm', 'set', '100', '--name', 'meanwhile');
@@ -30,7 +30,7 @@ journey('who has slept sees what is, not what was', async (it) => {
         .getByRole('link', { name: /guest101/ })
         .first()
         .waitFor();
-    await it.getByText(/^Not live/).waitFor({ state: 'detached' });
+    await it.getByText(/^No live/).waitFor({ state: 'detached' });
     await go(it, '/dc/overview');
     await it.getByRole('link', { name: 'Node node3 is down' }).waitFor();
 });

@@ -11,7 +11,7 @@ const get = (node: string, path: string, ...words: string[]) =>
     JSON.parse(on(node, 'pvesh', 'get', path, ...words, '--output-format', 'json'));
 const manager = (words: string) => on('node3', 'ha-manager', ...words.split(' '));
 const rowOf = (it: Page, vmid: number) =>
-    it.getByRole('table', { name: 'Guests of node3' }).getByRole('row', { name: new RegExp(`^${vmid} `) });
+    it.getByRole('table', { name: 'VMs of node3' }).getByRole('row', { name: new RegExp(`^${vmid} `) });
 const near = (told_s: number, seen_ms: number, what: string) =>
     assert.ok(Math.abs(told_s - seen_ms / 1000) <= 3, `${what}: told ${told_s}, seen ${seen_ms / 1000}`);
 
@@ -55,14 +55,14 @@ journey('it is lost: each guest tells where it went and why, what it has lost, o
     await go(it, '/dc/ha/timeline');
     lab('power', 'off', 'node3');
     await rowOf(it, 102).getByText('waits for a node').waitFor();
-    await it.getByText('its guests are being placed').waitFor();
+    await it.getByText('its VMs are being placed').waitFor();
     await rowOf(it, 100).getByText('highest priority in its rule').waitFor();
-    await rowOf(it, 101).getByText('newest copy of its disks').waitFor();
-    await rowOf(it, 101).getByText('no probe asks').waitFor();
+    await rowOf(it, 101).getByText('newest replica of its disks').waitFor();
+    await rowOf(it, 101).getByText('no health probe').waitFor();
     await rowOf(it, 101)
         .getByText(/^at most .*s?, about [1-9][\d.]* [KM]?i?B$/)
         .waitFor();
-    await it.getByRole('list', { name: 'vm:100' }).getByText('no answer yet on node1').waitFor();
+    await it.getByRole('list', { name: 'vm:100' }).getByText('no response yet on node1').waitFor();
     await shoot(it, 'timeline-under-way');
 });
 
@@ -70,7 +70,7 @@ journey('a guest answers, and the times are those that the lab has seen', async 
     await sleep(5000); /* so that its start is not near enough */
     on('node1', 'busybox', 'httpd', '-p', '127.0.0.1:8080', '-h', '/run');
     const answers_ms = Date.now();
-    await it.getByText('vm:100 answers on node1').waitFor();
+    await it.getByText('vm:100 responds on node1').waitFor();
     await rowOf(it, 100)
         .getByText(/^after /)
         .nth(1)
@@ -97,7 +97,7 @@ journey('the simulator decides all of it again from the file that the page gives
     const saved = it.waitForEvent('download');
     await it
         .getByRole('region', { name: /node3 failed/ })
-        .getByRole('button', { name: 'For the simulator' })
+        .getByRole('button', { name: 'Download the decision record' })
         .click();
     const said = execFileSync(`${process.env.BUILD}/quorate-sim`, ['replay', await (await saved).path()], {
         encoding: 'utf8',
@@ -108,5 +108,5 @@ journey('the simulator decides all of it again from the file that the page gives
 journey('the guest that waited is part of it when its node is back', async (it) => {
     lab('power', 'on', 'node3');
     await rowOf(it, 102).getByText('no other node could take it').waitFor({ timeout: 120_000 });
-    await it.getByText('its guests were placed').waitFor();
+    await it.getByText('its VMs were placed').waitFor();
 });

@@ -78,13 +78,13 @@ journey('a storage that hangs is told where it is, and holds up nothing else', a
     lab('server', 'stop', 'nfs');
     try {
         await row('nfs')
-            .getByText(/offline|does not answer/i)
+            .getByText(/offline|does not respond/i)
             .waitFor();
         await row('shared').getByText('available').waitFor();
         await shoot(it, 'storage-hangs');
         await go(it, '/storage/node1/nfs/summary');
         await it
-            .getByText(/no answer since/i)
+            .getByText(/no response since/i)
             .first()
             .waitFor();
         await isAccessible(it);

@@ -36,14 +36,11 @@ journey('the way in', async (it) => {
 
 journey('why a guest is where it is, and what would be if nodes failed', async (it) => {
     await go(it, '/guest/100/ha');
-    await it
-        .getByRole('table', { name: 'What the nodes are worth to it' })
-        .getByRole('cell', { name: 'node2' })
-        .waitFor();
+    await it.getByRole('table', { name: 'Evaluation of the nodes' }).getByRole('cell', { name: 'node2' }).waitFor();
     await shoot(it, 'why-here');
     await go(it, '/dc/ha/what-if');
     await tabTo(it.getByLabel('node1 fails'), 'Space');
-    await it.getByRole('heading', { name: 'All guests under HA would run again' }).waitFor();
+    await it.getByRole('heading', { name: 'All VMs under HA would run again' }).waitFor();
     await it
         .getByRole('table', { name: 'What would move' })
         .getByRole('cell', { name: /vm:100/ })
@@ -139,7 +136,7 @@ journey('a guest is started from its display, which shows the boot, and stays wh
     await before!.waitForElementState('hidden');
     await showsText();
     on('node2', 'qm', 'stop', '103');
-    await it.getByText('The guest is off.').waitFor();
+    await it.getByText('The VM is stopped.').waitFor();
 });
 
 journey('a serial console stays while its guest moves', async (it) => {
@@ -178,7 +175,7 @@ journey('who leaves a shell is not put into another', async (it) => {
     await window.keyboard.type('exit\n');
     await window.getByText('The shell has ended.').waitFor();
     await shoot(window, 'shell-ended');
-    await window.getByRole('button', { name: 'Connect again' }).click();
+    await window.getByRole('button', { name: 'Reconnect' }).click();
     await window.locator('.xterm-rows').getByText(/[#$]/).first().waitFor();
     await window.close();
 });
@@ -319,7 +316,7 @@ journey('a disk image is sent, and becomes a guest', async (it) => {
     await dialog.getByLabel('VM ID').fill('104');
     await dialog.getByRole('button', { name: 'Disks' }).click();
     await dialog.getByLabel('Import from').selectOption('local:import/old.raw');
-    await dialog.getByRole('button', { name: 'To the end' }).click();
+    await dialog.getByRole('button', { name: 'Skip to the end' }).click();
     await dialog.getByLabel('Start after creation').uncheck();
     await dialog.getByRole('button', { name: 'Create', exact: true }).click();
     await dialog.getByText('TASK OK').waitFor();
@@ -341,7 +338,7 @@ journey('the stream is cut for a while: the page says so, and catches up', async
     await go(it, '/dc/guests');
     lab('daemon', 'stop', 'node1', 'proxyd');
     await it
-        .getByText(/^Not live/)
+        .getByText(/^No live/)
         .first()
         .waitFor();
     await it.getByRole('alert').getByRole('link', { name: 'node2' }).waitFor();
@@ -351,5 +348,5 @@ journey('the stream is cut for a while: the page says so, and catches up', async
         .getByRole('link', { name: /meanwhile/ })
         .first()
         .waitFor();
-    await it.getByText(/^Not live/).waitFor({ state: 'detached' });
+    await it.getByText(/^No live/).waitFor({ state: 'detached' });
 });

@@ -44,9 +44,9 @@ test('translations have the same gaps', () => {
 });
 
 test('a sentence has a form for one and a form for more', () => {
-    const protectedGuests = (n: number) => t('{n} running {n:guest is|guests are} not protected', { n });
-    assert.equal(protectedGuests(1), '1 running guest is not protected');
-    assert.equal(protectedGuests(0), '0 running guests are not protected');
+    const protectedGuests = (n: number) => t('{n} running {n:VM is|VMs are} not protected', { n });
+    assert.equal(protectedGuests(1), '1 running VM is not protected');
+    assert.equal(protectedGuests(0), '0 running VMs are not protected');
 });
 
 test('every state that the API gives a service has a shape and a word', () => {

@@ -15,7 +15,7 @@
 /* ------------------------------------------------------------------ GET /access */
 
 static const ApiColumn index_columns[] = {
-    { "subdir", API_STRING, .doc = "Name of an area." },
+    { "subdir", API_STRING, .doc = "Subdirectory name." },
     { 0 },
 };
 

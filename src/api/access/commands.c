@@ -240,7 +240,7 @@ static const ApiColumn tfa_columns[] = {
     { "userid", API_STRING, .doc = "Owner of the entry." },
     { "id", API_STRING, .doc = "Id of the entry." },
     { "type", API_STRING, .doc = "totp, recovery, …" },
-    { "description", API_STRING, .doc = "For people." },
+    { "description", API_STRING, .doc = "Free-form description." },
     { "created", API_INTEGER, .renderer = "timestamp", .doc = "Creation time." },
     { "enable", API_BOOLEAN, .optional = true, .doc = "Enabled." },
     { 0 },

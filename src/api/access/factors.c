@@ -30,7 +30,7 @@ typedef struct {
 /* clang-format off */
 static const ApiColumn entry_columns[] = {
     { "created",     API_INTEGER, .renderer = "timestamp", .doc = "Creation time." },
-    { "description", API_STRING,  .doc = "For people." },
+    { "description", API_STRING,  .doc = "Free-form description." },
     { "enable",      API_BOOLEAN, .optional = true, .doc = "Enabled." },
     { "id",          API_STRING,  .doc = "Id of the entry." },
     { "type",        API_STRING,  .doc = "totp, recovery, …" },

@@ -16,7 +16,7 @@ typedef struct {
     API_PARAM(GroupArgs, groupid, API_STRING, .format = "pve-groupid", .doc = "Name of the group.")
 #define PARAM_COMMENT                                                                              \
     API_PARAM(GroupArgs, comment, API_STRING, .optional = true, .max_length = 2048,                \
-              .doc = "For people.")
+              .doc = "Free-form description.")
 
 static const ApiParam group_params[] = { PARAM_GROUP, { 0 } };
 static const ApiParam group_change_params[] = { PARAM_GROUP, PARAM_COMMENT, { 0 } };
@@ -50,7 +50,7 @@ groups_run(ApiCall *call, const void *args, GError **error)
 }
 
 static const ApiColumn group_columns[] = {
-    { "comment", API_STRING, .optional = true, .doc = "For people." },
+    { "comment", API_STRING, .optional = true, .doc = "Free-form description." },
     { "groupid", API_STRING, .doc = "Name of the group." },
     { "users", API_STRING, .optional = true, .doc = "Members of the group." },
     { 0 },
@@ -101,7 +101,7 @@ group_read_run(ApiCall *call, const void *data, GError **error)
 }
 
 static const ApiColumn group_read_columns[] = {
-    { "comment", API_STRING, .optional = true, .doc = "For people." },
+    { "comment", API_STRING, .optional = true, .doc = "Free-form description." },
     { "members", API_STRINGS, .doc = "Members of the group." },
     { 0 },
 };

@@ -31,7 +31,7 @@ static const struct {
     { "certkey",           FOR_DIRECTORY, API_STRING,  0,    NULL, "Key file of the client certificate." },
     { "client-id",         FOR_OPENID,    API_STRING,  256,  NULL, "OpenID client ID." },
     { "client-key",        FOR_OPENID,    API_STRING,  256,  NULL, "OpenID client secret." },
-    { "comment",           FOR_ALL,       API_STRING,  4096, NULL, "For people." },
+    { "comment",           FOR_ALL,       API_STRING,  4096, NULL, "Free-form description." },
     { "default",           FOR_ALL,       API_BOOLEAN, 0,    NULL, "Preselect this realm on the login page." },
     { "domain",            FOR_AD,        API_STRING,  256,  NULL, "Domain of Active Directory." },
     { "filter",            FOR_DIRECTORY, API_STRING,  2048, NULL, "LDAP filter for users." },
@@ -183,7 +183,7 @@ index_run(ApiCall *call, const void *args, GError **error)
 }
 
 static const ApiColumn columns[] = {
-    { "comment", API_STRING, .optional = true, .doc = "For people." },
+    { "comment", API_STRING, .optional = true, .doc = "Free-form description." },
     { "realm", API_STRING, .doc = "Name of the realm." },
     { "tfa", API_STRING, .optional = true, .doc = "Required second factor." },
     { "type", API_STRING, .doc = "Type of the realm." },
@@ -301,7 +301,7 @@ apply_keys(QSection *section, const RealmArgs *args, GError **error)
     for (char **key = args->delete; key != NULL && *key != NULL; key++) {
         bool password = strcmp(*key, "password") == 0;
         if (password ? args->password != NULL : g_hash_table_contains(args->keys, *key)) {
-            return api_blame(error, "delete", "'%s' is set and deleted at once", *key);
+            return api_blame(error, "delete", "cannot set and delete '%s' at the same time", *key);
         }
         q_section_set(section, *key, NULL);
     }

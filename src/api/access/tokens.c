@@ -23,7 +23,7 @@ typedef struct {
     API_PARAM(TokenArgs, tokenid, API_STRING, .pattern = "[A-Za-z][A-Za-z0-9._-]+",                \
               .doc = "Name of the token.")
 #define PARAMS_SETTINGS                                                                            \
-    API_PARAM(TokenArgs, comment, API_STRING, .optional = true, .doc = "For people."),             \
+    API_PARAM(TokenArgs, comment, API_STRING, .optional = true, .doc = "Free-form description."),  \
         API_PARAM(TokenArgs, expire, API_INTEGER, .optional = true, API_MIN(0),                    \
                   .doc = "Expiry as Unix time; 0: never."),                                        \
         API_PARAM(TokenArgs, privsep, API_BOOLEAN, .optional = true, .def = "1",                   \
@@ -34,13 +34,13 @@ typedef struct {
 
 /* clang-format off */
 static const ApiColumn columns[] = {
-    { "comment", API_STRING,  .optional = true, .doc = "For people." },
+    { "comment", API_STRING,  .optional = true, .doc = "Free-form description." },
     { "expire",  API_INTEGER, .optional = true, .doc = "Expiry as Unix time; 0: never." },
     { "privsep", API_BOOLEAN, .optional = true, .doc = "Privilege separation." },
     { 0 },
 };
 static const ApiColumn row_columns[] = {
-    { "comment", API_STRING,  .optional = true, .doc = "For people." },
+    { "comment", API_STRING,  .optional = true, .doc = "Free-form description." },
     { "expire",  API_INTEGER, .optional = true, .doc = "Expiry as Unix time; 0: never." },
     { "privsep", API_BOOLEAN, .optional = true, .doc = "Privilege separation." },
     { "tokenid", API_STRING,  .doc = "Name of the token." },
@@ -328,7 +328,7 @@ update_run(ApiCall *call, const void *data, GError **error)
 
     for (char **key = args->delete; key != NULL && *key != NULL; key++) {
         if (api_given(call, *key)) {
-            api_blame(error, "delete", "'%s' is set and deleted at once", *key);
+            api_blame(error, "delete", "cannot set and delete '%s' at the same time", *key);
             return NULL;
         }
     }
@@ -355,7 +355,7 @@ static const ApiParam update_params[] = {
 };
 
 static const ApiColumn updated_columns[] = {
-    { "comment", API_STRING, .optional = true, .doc = "For people." },
+    { "comment", API_STRING, .optional = true, .doc = "Free-form description." },
     { "expire", API_INTEGER, .optional = true, .doc = "Expiry as Unix time; 0: never." },
     { "full-tokenid", API_STRING, .optional = true, .doc = "USER@REALM!TOKEN, of a new secret." },
     { "privsep", API_BOOLEAN, .optional = true, .doc = "Privilege separation." },

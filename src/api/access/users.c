@@ -73,7 +73,7 @@ typedef struct {
               .doc = "User with realm: name@pve.")
 #define PARAMS_SETTINGS                                                                            \
     API_PARAM(UserArgs, comment, API_STRING, .optional = true, .max_length = 2048,                 \
-              .doc = "For people."),                                                               \
+              .doc = "Free-form description."),                                                    \
         API_PARAM(UserArgs, email, API_STRING, .optional = true, .max_length = 254,                \
                   .format = "email-opt", .doc = "Mail address."),                                  \
         API_PARAM(UserArgs, enable, API_BOOLEAN, .optional = true, .def = "1", .doc = "Enabled."), \
@@ -91,7 +91,7 @@ typedef struct {
 
 /* clang-format off */
 static const ApiColumn user_columns[] = {
-    { "comment",   API_STRING,  .optional = true, .doc = "For people." },
+    { "comment",   API_STRING,  .optional = true, .doc = "Free-form description." },
     { "email",     API_STRING,  .optional = true, .doc = "Mail address." },
     { "enable",    API_BOOLEAN, .optional = true, .doc = "Enabled." },
     { "expire",    API_INTEGER, .optional = true, .doc = "Account expiry as Unix time; 0: never." },

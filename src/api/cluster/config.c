@@ -78,7 +78,7 @@ create_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_cluster_config_create = {
     .verb = API_POST,
     .path = "/cluster/config",
-    .doc = "Form a new cluster of this node.",
+    .doc = "Create a new cluster with this node.",
     .params = create_params,
     .returns = API_UPID,
     .task = "clustercreate",
@@ -197,7 +197,7 @@ apiversion_run(ApiCall *call, const void *args, GError **error)
 const ApiMethod api_cluster_config_apiversion = {
     .verb = API_GET,
     .path = "/cluster/config/apiversion",
-    .doc = "Version of the way in which nodes join.",
+    .doc = "Version of the join protocol.",
     .returns = API_INTEGER,
     .access = "perm(/, Sys.Audit)",
     .run = apiversion_run,
@@ -209,7 +209,7 @@ typedef struct {
 
 static const ApiParam tunnel_params[] = {
     API_PARAM(TunnelArgs, words, API_ARRAY, API_NAME("extra-args"), .optional = true,
-              .doc = "Not looked at."),
+              .doc = "Ignored."),
     { 0 },
 };
 
@@ -217,13 +217,13 @@ static JsonNode *
 tunnel_run(ApiCall *call, const void *args, GError **error)
 {
     q_set_error(error, Q_ERROR_UNSUPPORTED,
-                "there is no tunnel over SSH: nodes talk to each other over mutual TLS, port 8006");
+                "there is no SSH tunnel: nodes communicate over mutual TLS on port 8006");
     return NULL;
 }
 
 const ApiMethod api_pvecm_mtunnel = {
     .name = "pvecm_mtunnel",
-    .doc = "Says that migration needs no tunnel; for scripts that ask for one.",
+    .doc = "Report that migration needs no tunnel; for scripts that expect this command.",
     .params = tunnel_params,
     .returns = API_NULL,
     .access = "root",
@@ -236,7 +236,7 @@ typedef struct {
 
 static const ApiParam join_info_params[] = {
     API_PARAM(JoinInfoArgs, node, API_NODE, .optional = true,
-              .doc = "Node through which to join; the one that is asked unless given."),
+              .doc = "Node to join through; this node by default."),
     { 0 },
 };
 
@@ -296,9 +296,9 @@ join_info_run(ApiCall *call, const void *data, GError **error)
 }
 
 static const ApiColumn join_columns[] = {
-    { "config_digest", API_STRING, .doc = "Of corosync.conf." },
+    { "config_digest", API_STRING, .doc = "Digest of corosync.conf." },
     { "nodelist", API_ROWS, .doc = "Members, with addresses and fingerprints." },
-    { "preferred_node", API_STRING, .doc = "Whom to ask." },
+    { "preferred_node", API_STRING, .doc = "Node to join through." },
     { "totem", API_OBJECT, .doc = "Settings of Corosync." },
     { 0 },
 };
@@ -333,7 +333,7 @@ keygen_run(ApiCall *call, const void *data, GError **error)
 
 const ApiMethod api_pvecm_keygen = {
     .name = "pvecm_keygen",
-    .doc = "Make a new key for Corosync.",
+    .doc = "Generate a new Corosync key.",
     .params = keygen_params,
     .access = "root",
     .run = keygen_run,
@@ -345,7 +345,7 @@ typedef struct {
 
 static const ApiParam token_params[] = {
     API_PARAM(TokenArgs, ttl, API_INTEGER, .optional = true, API_MIN(10), API_MAX(86400),
-              .def = G_STRINGIFY(JOIN_TOKEN_TTL_S), .doc = "Seconds for which it is good."),
+              .def = G_STRINGIFY(JOIN_TOKEN_TTL_S), .doc = "Validity in seconds."),
     { 0 },
 };
 
@@ -393,7 +393,7 @@ const ApiMethod api_pvecm_token = {
     .verb = API_POST,
     .path = "/cluster/config/join-token",
     .name = "pvecm_token",
-    .doc = "Make a one-time token with which a new node may join: HOST#FINGERPRINT#SECRET.",
+    .doc = "Create a one-time token with which a new node may join: HOST#FINGERPRINT#SECRET.",
     .params = token_params,
     .returns = API_STRING,
     .access = "root",
@@ -408,11 +408,11 @@ typedef struct {
 
 static const ApiParam updatecerts_params[] = {
     API_PARAM(UpdatecertsArgs, force, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "Make the node's certificate anew in any case."),
+              .doc = "Regenerate the node's certificate even if it is valid."),
     API_PARAM(UpdatecertsArgs, silent, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "Say nothing, also if there is no quorum."),
+              .doc = "Print nothing, even without quorum."),
     API_PARAM(UpdatecertsArgs, unmerge_known_hosts, API_BOOLEAN, API_NAME("unmerge-known-hosts"),
-              .optional = true, .def = "0", .doc = "No effect: nodes do not speak SSH."),
+              .optional = true, .def = "0", .doc = "Ignored: nodes do not use SSH."),
     { 0 },
 };
 
@@ -456,7 +456,7 @@ updatecerts_run(ApiCall *call, const void *data, GError **error)
 
 const ApiMethod api_pvecm_updatecerts = {
     .name = "pvecm_updatecerts",
-    .doc = "Make what is missing of folders, keys and certificates.",
+    .doc = "Create missing directories, keys and certificates.",
     .params = updatecerts_params,
     .access = "root",
     .talks = true,
@@ -464,7 +464,7 @@ const ApiMethod api_pvecm_updatecerts = {
 };
 
 static const ApiParam config_check_params[] = {
-    API_PARAM(FileArgs, file, API_STRING, .doc = "File that is to become corosync.conf."),
+    API_PARAM(FileArgs, file, API_STRING, .doc = "Candidate file for corosync.conf."),
     { 0 },
 };
 
@@ -482,7 +482,8 @@ config_check_run(ApiCall *call, const void *data, GError **error)
     g_autofree char *old =
         cfs != NULL ? cluster_tree_text(cfs, CLUSTER_CONF_PATH, NULL, NULL) : NULL;
     if (cfs == NULL)
-        api_warn(call, "cfsd does not run: the file is not compared with the present one");
+        api_warn(call,
+                 "quorate-cfsd is not running, so the file is not compared with the current one");
     if (!corosync_conf_check_change(old, text, old != NULL ? call->node : NULL, &fresh, error)
         || !corosync_conf_check(fresh, &warnings, error))
         return NULL;
@@ -498,7 +499,7 @@ config_check_run(ApiCall *call, const void *data, GError **error)
 
 const ApiMethod api_pvecm_config_check = {
     .name = "pvecm_config_check",
-    .doc = "Would this file be taken as corosync.conf?",
+    .doc = "Check whether a file would be accepted as corosync.conf.",
     .params = config_check_params,
     .returns = API_STRING,
     .access = "root",

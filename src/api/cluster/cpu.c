@@ -225,7 +225,7 @@ set_options(QSection *model, const ModelArgs *args, GError **error)
             return api_blame(error, "delete", "no such option '%s'", *key);
         }
         if (g_hash_table_contains(args->options, *key)) {
-            return api_blame(error, "delete", "'%s' is set and deleted at once", *key);
+            return api_blame(error, "delete", "cannot set and delete '%s' at the same time", *key);
         }
         q_section_set(model, *key, NULL);
     }
@@ -307,7 +307,7 @@ delete_run(ApiCall *call, const void *data, GError **error)
               .doc = "Name of the model, with or without 'custom-'.")
 #define PARAM_OPTIONS                                                                              \
     API_PARAM(ModelArgs, options, API_SPLICE, .optional = true, .splice = &option_splice,          \
-              .doc = "Model that the guest sees.")
+              .doc = "Model that the VM sees.")
 
 static const ApiParam name_params[] = { PARAM_NAME, { 0 } };
 static const ApiParam create_params[] = { PARAM_NAME, PARAM_OPTIONS, { 0 } };
@@ -321,7 +321,7 @@ static const ApiParam update_params[] = {
     { 0 },
 };
 static const ApiColumn index_columns[] = {
-    { "name", API_STRING, .doc = "Name of an area." },
+    { "name", API_STRING, .doc = "Subdirectory name." },
     { 0 },
 };
 

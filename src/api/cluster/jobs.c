@@ -4,7 +4,7 @@
 #include "sys/clock.h"
 
 static const ApiColumn index_columns[] = {
-    { "subdir", API_STRING, .doc = "Name of an area." },
+    { "subdir", API_STRING, .doc = "Subdirectory name." },
     { 0 },
 };
 

@@ -197,7 +197,7 @@ delete_options(ApiCall *call, const MappingFile *file, const MappingArgs *args,
 
     for (char **name = args->delete; name != NULL && *name != NULL; name++) {
         if (api_given(call, *name)) {
-            return api_blame(error, "delete", "'%s' is set and deleted at once", *name);
+            return api_blame(error, "delete", "cannot set and delete '%s' at the same time", *name);
         }
         if (strcmp(*name, "description") == 0) {
             mapping->description[0] = '\0';

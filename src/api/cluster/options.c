@@ -13,7 +13,7 @@ static const ApiParam options[] = {
     { .field = "consent-text", .kind = API_STRING, .optional = true, .max_length = TEXT_MAX, .doc = "Text that users must accept on the login page: one line, or base64." },
     { .field = "console", .kind = API_ENUM, .optional = true, API_VALUES("applet", "vv", "html5", "xtermjs"), .doc = "Stored for other tools; the web console has only one console type." },
     TEXT("crs", "Placement: ha=basic|static|dynamic,ha-rebalance-on-start=1,…"),
-    { .field = "description", .kind = API_STRING, .optional = true, .max_length = TEXT_MAX, .doc = "For people." },
+    { .field = "description", .kind = API_STRING, .optional = true, .max_length = TEXT_MAX, .doc = "Free-form description." },
     { .field = "email_from", .kind = API_STRING, .optional = true, .doc = "Sender of notification mails whose target has no from-address." },
     { .field = "fencing", .kind = API_ENUM, .optional = true, .def = "watchdog", API_VALUES("watchdog", "hardware", "both"), .doc = "Fencing method. The default acts as both; a fence device is used only after it has been tested." },
     TEXT("ha", "shutdown_policy=freeze|failover|conditional|migrate,profile=fast|steady|classic"),

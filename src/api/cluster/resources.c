@@ -5,14 +5,14 @@
 #include "base/json_write.h"
 
 static const ApiColumn index_columns[] = {
-    { "name", API_STRING, .doc = "Name of an area." },
+    { "name", API_STRING, .doc = "Subdirectory name." },
     { 0 },
 };
 
 const ApiMethod api_cluster_index = {
     .verb = API_GET,
     .path = "/cluster",
-    .doc = "Areas of the cluster.",
+    .doc = "Directory index of the cluster.",
     .returns = API_ROWS,
     .columns = index_columns,
     .access = "all",
@@ -27,7 +27,7 @@ typedef struct {
 
 static const ApiParam resources_params[] = {
     API_PARAM(ResourcesArgs, type, API_ENUM, .optional = true,
-              API_VALUES("vm", "storage", "node", "sdn"), .doc = "Only these."),
+              API_VALUES("vm", "storage", "node", "sdn"), .doc = "Only resources of this type."),
     { 0 },
 };
 
@@ -35,33 +35,33 @@ static const ApiParam resources_params[] = {
 static const ApiColumn resources_columns[] = {
     { "id",         API_STRING,  .doc = "qemu/100, node/NAME, storage/NODE/NAME, /pool/NAME, sdn/NODE/NAME." },
     { "type",       API_STRING,  .doc = "qemu, lxc, node, storage, pool or sdn." },
-    { "node",       API_STRING,  .optional = true, .doc = "Where it is." },
-    { "status",     API_STRING,  .optional = true, .doc = "running, stopped; online, offline; available; unknown: its node does not tell." },
-    { "name",       API_STRING,  .optional = true, .doc = "Name of a guest." },
-    { "vmid",       API_INTEGER, .optional = true, .doc = "Id of a guest." },
-    { "cpu",        API_NUMBER,  .optional = true, .renderer = "fraction_as_percentage", .doc = "Share of its processors that is busy." },
+    { "node",       API_STRING,  .optional = true, .doc = "Node of the resource." },
+    { "status",     API_STRING,  .optional = true, .doc = "running, stopped; online, offline; available; unknown if its node does not report." },
+    { "name",       API_STRING,  .optional = true, .doc = "Name of a VM." },
+    { "vmid",       API_INTEGER, .optional = true, .doc = "Id of a VM." },
+    { "cpu",        API_NUMBER,  .optional = true, .renderer = "fraction_as_percentage", .doc = "CPU usage, 0 to 1." },
     { "maxcpu",     API_NUMBER,  .optional = true, .doc = "Processors." },
     { "mem",        API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Memory in use." },
     { "maxmem",     API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Memory." },
-    { "memhost",    API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Memory of the node that a guest takes." },
+    { "memhost",    API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Host memory that the VM uses." },
     { "disk",       API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Space in use." },
     { "maxdisk",    API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Space." },
-    { "uptime",     API_INTEGER, .optional = true, .renderer = "duration", .doc = "Seconds since it started." },
+    { "uptime",     API_INTEGER, .optional = true, .renderer = "duration", .doc = "Uptime in seconds." },
     { "netin",      API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Received since it started." },
     { "netout",     API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Sent since it started." },
     { "diskread",   API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Read since it started." },
     { "diskwrite",  API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Written since it started." },
-    { "template",   API_BOOLEAN, .optional = true, .doc = "Is it a template?" },
-    { "qmpstatus",  API_STRING,  .optional = true, .doc = "Why a running guest stands still: paused, io-error, …" },
-    { "hastate",    API_STRING,  .optional = true, .doc = "State for high availability." },
-    { "lock",       API_STRING,  .optional = true, .doc = "Operation under way." },
+    { "template",   API_BOOLEAN, .optional = true, .doc = "The VM is a template." },
+    { "qmpstatus",  API_STRING,  .optional = true, .doc = "Why a running VM is paused: paused, io-error, …" },
+    { "hastate",    API_STRING,  .optional = true, .doc = "HA state." },
+    { "lock",       API_STRING,  .optional = true, .doc = "Lock of the operation in progress." },
     { "pool",       API_STRING,  .optional = true, .doc = "Its pool." },
-    { "tags",       API_STRING,  .optional = true, .doc = "Tags of a guest." },
+    { "tags",       API_STRING,  .optional = true, .doc = "Tags of a VM." },
     { "level",      API_STRING,  .optional = true, .doc = "Always empty." },
     { "storage",    API_STRING,  .optional = true, .doc = "Name of a storage." },
     { "plugintype", API_STRING,  .optional = true, .doc = "Type of a storage." },
-    { "content",    API_STRING,  .optional = true, .doc = "What a storage holds." },
-    { "shared",     API_BOOLEAN, .optional = true, .doc = "Is it the same on all nodes?" },
+    { "content",    API_STRING,  .optional = true, .doc = "Content types of a storage." },
+    { "shared",     API_BOOLEAN, .optional = true, .doc = "The storage is shared by all nodes." },
     { "sdn",        API_STRING,  .optional = true, .doc = "Name of a zone." },
     { 0 },
 };
@@ -79,8 +79,8 @@ resources_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_cluster_resources = {
     .verb = API_GET,
     .path = "/cluster/resources",
-    .doc = "Guests, nodes, storages and pools of the whole cluster, as far as the caller may see "
-           "them.",
+    .doc =
+        "VMs, nodes, storages and pools of the whole cluster, as far as the caller may see them.",
     .params = resources_params,
     .returns = API_ROWS,
     .columns = resources_columns,
@@ -97,7 +97,8 @@ typedef struct {
 } NextidArgs;
 
 static const ApiParam nextid_params[] = {
-    API_PARAM(NextidArgs, vmid, API_VMID, .optional = true, .doc = "Is this one free?"),
+    API_PARAM(NextidArgs, vmid, API_VMID, .optional = true,
+              .doc = "Check whether this VM ID is free."),
     { 0 },
 };
 
@@ -131,8 +132,8 @@ nextid_run(ApiCall *call, const void *data, GError **error)
         api_blame(error, "vmid", "VM %u already exists", args->vmid);
     } else {
         q_set_error(error, Q_ERROR_FULL,
-                    "no guest id below %" G_GINT64_FORMAT
-                    " is free: raise 'upper' of next-id in the options of the cluster",
+                    "no VM ID below %" G_GINT64_FORMAT
+                    " is free: raise 'upper' in the datacenter option next-id",
                     above);
     }
     return NULL;
@@ -141,7 +142,7 @@ nextid_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_cluster_nextid = {
     .verb = API_GET,
     .path = "/cluster/nextid",
-    .doc = "The lowest guest id that is free.",
+    .doc = "The lowest VM id that is free.",
     .params = nextid_params,
     .returns = API_STRING,
     .access = "all",
@@ -155,7 +156,8 @@ typedef struct {
 } LogArgs;
 
 static const ApiParam log_params[] = {
-    API_PARAM(LogArgs, max, API_INTEGER, .optional = true, API_MIN(1), .doc = "At most so many."),
+    API_PARAM(LogArgs, max, API_INTEGER, .optional = true, API_MIN(1),
+              .doc = "Maximum number of entries."),
     { 0 },
 };
 
@@ -163,10 +165,10 @@ static const ApiColumn log_columns[] = {
     { "time", API_INTEGER, .renderer = "timestamp", .doc = "When." },
     { "node", API_STRING, .doc = "Where." },
     { "user", API_STRING, .doc = "Who." },
-    { "tag", API_STRING, .doc = "Which program." },
-    { "pri", API_INTEGER, .doc = "Priority, 0 (worst) to 7." },
+    { "tag", API_STRING, .doc = "Program that logged it." },
+    { "pri", API_INTEGER, .doc = "Priority, 0 (most severe) to 7." },
     { "msg", API_STRING, .doc = "What." },
-    { "id", API_STRING, .doc = "Its name." },
+    { "id", API_STRING, .doc = "Name of the priority." },
     { 0 },
 };
 
@@ -204,7 +206,7 @@ log_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_cluster_log = {
     .verb = API_GET,
     .path = "/cluster/log",
-    .doc = "The cluster's log, newest first; without Sys.Syslog only what the caller did.",
+    .doc = "The cluster log, newest first. Without Sys.Syslog, only the caller's own entries.",
     .params = log_params,
     .returns = API_ROWS,
     .columns = log_columns,

@@ -65,12 +65,12 @@ static const ApiColumn status_columns[] = {
     { "name", API_STRING, .doc = "Name of the cluster or node." },
     { "nodeid", API_INTEGER, .optional = true, .doc = "Corosync's id; 0 if there is no cluster." },
     { "ip", API_STRING, .optional = true, .doc = "Address of the node." },
-    { "online", API_BOOLEAN, .optional = true, .doc = "Is the node there?" },
-    { "local", API_BOOLEAN, .optional = true, .doc = "Is it the one that answers?" },
+    { "online", API_BOOLEAN, .optional = true, .doc = "The node is online." },
+    { "local", API_BOOLEAN, .optional = true, .doc = "This is the node that responded." },
     { "level", API_STRING, .optional = true, .doc = "Always empty." },
     { "nodes", API_INTEGER, .optional = true, .doc = "How many nodes the cluster has." },
     { "version", API_INTEGER, .optional = true, .doc = "Version of corosync.conf." },
-    { "quorate", API_BOOLEAN, .optional = true, .doc = "Does it have quorum?" },
+    { "quorate", API_BOOLEAN, .optional = true, .doc = "The cluster has quorum." },
     { 0 },
 };
 
@@ -100,7 +100,7 @@ pvecm_status_run(ApiCall *call, const void *args, GError **error)
     g_autofree char *why = NULL;
     if (!cfs_quorate(cfs, &why) && status->quorate)
         g_ptr_array_add(status->remarks,
-                        g_strdup_printf("the cluster filesystem takes no changes: %s", why));
+                        g_strdup_printf("the cluster filesystem is read-only: %s", why));
     uint64_t running = status->config_version;
     if (running > 0 && running < (uint64_t)corosync_conf_version(conf))
         g_ptr_array_add(status->remarks,
@@ -124,14 +124,15 @@ pvecm_status_run(ApiCall *call, const void *args, GError **error)
 }
 
 static const ApiColumn pvecm_status_columns[] = {
-    { "text", API_STRING, .doc = "As it is printed." },
-    { "quorate", API_BOOLEAN, .doc = "Does Corosync have quorum?" },
+    { "text", API_STRING, .doc = "The status as text." },
+    { "quorate", API_BOOLEAN, .doc = "Corosync has quorum." },
     { 0 },
 };
 
 const ApiMethod api_pvecm_status = {
     .name = "pvecm_status",
-    .doc = "Cluster, quorum and members as Corosync has them. Exit 0: quorate, 2: not.",
+    .doc = "Cluster, quorum and membership according to Corosync. Exit status 0: quorate, 2: not "
+           "quorate.",
     .returns = API_OBJECT,
     .columns = pvecm_status_columns,
     .access = "root",
@@ -153,7 +154,7 @@ pvecm_nodes_run(ApiCall *call, const void *args, GError **error)
 
 const ApiMethod api_pvecm_nodes = {
     .name = "pvecm_nodes",
-    .doc = "Members of the cluster that are there now.",
+    .doc = "Current members of the cluster.",
     .returns = API_STRING,
     .access = "root",
     .run = pvecm_nodes_run,
@@ -178,12 +179,11 @@ expected_run(ApiCall *call, const void *data, GError **error)
 
     /* Elsewhere this is how one node of two is made to go on. */
     if (conf != NULL && !cfs_quorate(cfs, &why)) {
-        q_set_error(
-            error, Q_ERROR_NO_QUORUM,
-            "cluster not ready - no quorum? (%s) Fewer expected votes do not change that: two "
-            "halves could go on. Bring the others back; if they are gone for good, 'pvecm "
-            "recover --lost NODE,…'",
-            why);
+        q_set_error(error, Q_ERROR_NO_QUORUM,
+                    "cluster not ready - no quorum? (%s) Lowering the expected votes is refused, "
+                    "because two partitions could then both continue. Bring the other nodes back; "
+                    "if they are permanently lost, run 'pvecm recover --lost NODE,…'",
+                    why);
         return NULL;
     }
     g_autoptr(QuorumStatus) status = conf != NULL ? quorum_status_read(error) : NULL;
@@ -200,7 +200,7 @@ expected_run(ApiCall *call, const void *data, GError **error)
     if (args->expected / 2 + 1 > status->total_votes) {
         q_set_error(error, Q_ERROR_INVALID,
                     "Unable to set expected votes: with %" G_GINT64_FORMAT
-                    " the %u votes present would be no quorum",
+                    ", the %u votes present would have no quorum",
                     args->expected, status->total_votes);
         return NULL;
     }
@@ -209,9 +209,9 @@ expected_run(ApiCall *call, const void *data, GError **error)
 
 const ApiMethod api_pvecm_expected = {
     .name = "pvecm_expected",
-    .doc =
-        "Set Corosync's expected votes until its membership changes. What the cluster filesystem "
-        "counts are the votes in corosync.conf: this does not change them, and needs a majority.",
+    .doc = "Set Corosync's expected votes until its membership changes. The cluster filesystem "
+           "counts the votes in corosync.conf, which this does not change, and still needs a "
+           "majority of them.",
     .params = expected_params,
     .access = "root",
     .run = expected_run,

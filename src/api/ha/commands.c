@@ -33,17 +33,18 @@ has_guest(CfsClient *cfs, const char *sid, GError **error)
     g_autofree char *node = ha_guest_node(cfs, sid, &cause);
 
     return node != NULL
-           || q_set_error(error, Q_ERROR_NOT_FOUND,
-                          "%s: put its configuration back, or end this: ha-manager remove %s",
-                          cause->message, sid);
+           || q_set_error(
+               error, Q_ERROR_NOT_FOUND,
+               "%s: restore its configuration file, or remove the resource: ha-manager remove %s",
+               cause->message, sid);
 }
 
 /* ------------------------------------------------------------------ moving */
 
 static const ApiParam move_params[] = {
-    API_PARAM(CommandArgs, sid, API_STRING, .doc = "Service id: vm:NUMBER, or the number alone.",
+    API_PARAM(CommandArgs, sid, API_STRING, .doc = "HA resource ID: vm:VMID, or just the VMID.",
               .format = "pve-ha-resource-or-vm-id"),
-    API_PARAM(CommandArgs, node, API_NODE, .doc = "Node to move it to."),
+    API_PARAM(CommandArgs, node, API_NODE, .doc = "Target node."),
     { 0 },
 };
 
@@ -71,7 +72,7 @@ const ApiMethod api_ha_migrate = {
     .verb = API_POST,
     .path = "/cluster/ha/resources/{sid}/migrate",
     .name = "ha_migrate",
-    .doc = "Ask the master to move a service, live if possible.",
+    .doc = "Request the migration of an HA resource, live if possible.",
     .params = move_params,
     .returns = API_OBJECT,
     .access = MAY_ACT,
@@ -90,7 +91,7 @@ const ApiMethod api_ha_relocate = {
     .verb = API_POST,
     .path = "/cluster/ha/resources/{sid}/relocate",
     .name = "ha_relocate",
-    .doc = "Ask the master to stop a service and start it on another node.",
+    .doc = "Request that an HA resource is stopped and started on another node.",
     .params = move_params,
     .returns = API_OBJECT,
     .access = MAY_ACT,
@@ -110,10 +111,10 @@ queue(ApiCall *call, const char *line, GError **error)
 }
 
 static const ApiParam stop_params[] = {
-    API_PARAM(CommandArgs, sid, API_STRING, .doc = "Service id: vm:NUMBER, or the number alone.",
+    API_PARAM(CommandArgs, sid, API_STRING, .doc = "HA resource ID: vm:VMID, or just the VMID.",
               .format = "pve-ha-resource-or-vm-id"),
     API_PARAM(CommandArgs, timeout, API_INTEGER, API_MIN(0), API_MAX(7 * 24 * 3600),
-              .doc = "Seconds until it is killed; 0: at once."),
+              .doc = "Seconds until the VM is killed; 0: immediately."),
     { 0 },
 };
 
@@ -136,7 +137,7 @@ stop_run(ApiCall *call, const void *data, GError **error)
 
 const ApiMethod api_ha_stop = {
     .name = "ha_stop",
-    .doc = "Ask the master to stop a service.",
+    .doc = "Request that an HA resource is stopped.",
     .params = stop_params,
     .access = "root",
     .needs_quorum = true,
@@ -145,7 +146,7 @@ const ApiMethod api_ha_stop = {
 
 static const ApiParam maintenance_params[] = {
     API_PARAM(CommandArgs, action, API_ENUM, API_VALUES("enable", "disable"),
-              .doc = "Into maintenance, or back."),
+              .doc = "Enable or disable maintenance mode."),
     API_PARAM(CommandArgs, node, API_NODE, .doc = "The node."),
     { 0 },
 };
@@ -169,7 +170,8 @@ const ApiMethod api_ha_maintenance = {
     .verb = API_POST,
     .path = "/cluster/ha/status/node-maintenance",
     .name = "ha_node_maintenance",
-    .doc = "Ask the master to move services off a node, or to use it again.",
+    .doc = "Put a node into maintenance mode, which migrates its HA resources away, or take it out "
+           "again.",
     .params = maintenance_params,
     .access = "perm(/, Sys.Console)",
     .needs_quorum = true,
@@ -178,7 +180,8 @@ const ApiMethod api_ha_maintenance = {
 
 static const ApiParam disarm_params[] = {
     API_PARAM(CommandArgs, resource_mode, API_ENUM, API_NAME("resource-mode"),
-              API_VALUES("freeze", "ignore"), .doc = "What happens to services meanwhile."),
+              API_VALUES("freeze", "ignore"),
+              .doc = "How HA resources are treated while HA is disarmed."),
     { 0 },
 };
 
@@ -202,7 +205,7 @@ const ApiMethod api_ha_disarm = {
     .verb = API_POST,
     .path = "/cluster/ha/status/disarm-ha",
     .name = "ha_disarm",
-    .doc = "Release all watchdogs for work on the cluster; services run on.",
+    .doc = "Disarm HA: release all watchdogs for maintenance of the cluster. VMs keep running.",
     .params = disarm_params,
     .access = MAY_ACT,
     .as_root = true,
@@ -213,7 +216,7 @@ const ApiMethod api_ha_disarm = {
 /* ------------------------------------------------------------------ copies that are too old */
 
 static const ApiParam accept_params[] = {
-    API_PARAM(CommandArgs, sid, API_STRING, .doc = "Service id: vm:NUMBER, or the number alone.",
+    API_PARAM(CommandArgs, sid, API_STRING, .doc = "HA resource ID: vm:VMID, or just the VMID.",
               .format = "pve-ha-resource-or-vm-id"),
     { 0 },
 };
@@ -304,7 +307,7 @@ const ApiMethod api_ha_arm = {
     .verb = API_POST,
     .path = "/cluster/ha/status/arm-ha",
     .name = "ha_arm",
-    .doc = "End what disarm-ha began.",
+    .doc = "Arm HA again after disarm-ha.",
     .access = MAY_ACT,
     .as_root = true,
     .needs_quorum = true,

@@ -32,7 +32,7 @@ typedef struct {
         API_PARAM(GroupArgs, restricted, API_BOOLEAN, .optional = true, .def = "0",                \
                   .doc = "Run resources only on these nodes."),                                    \
         API_PARAM(GroupArgs, comment, API_STRING, .optional = true, .max_length = 4096,            \
-                  .doc = "For people.")
+                  .doc = "Free-form description.")
 
 static const ApiColumn group_columns[] = {
     { "group", API_STRING, .doc = "Id of the group." },
@@ -41,7 +41,7 @@ static const ApiColumn group_columns[] = {
     { "restricted", API_BOOLEAN, .optional = true, .doc = "These nodes only." },
     { "nofailback", API_BOOLEAN, .optional = true,
       .doc = "No failback to a node of higher priority." },
-    { "comment", API_STRING, .optional = true, .doc = "For people." },
+    { "comment", API_STRING, .optional = true, .doc = "Free-form description." },
     { "digest", API_STRING, .optional = true, .doc = "SHA-1 of the file." },
     { 0 },
 };

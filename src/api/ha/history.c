@@ -50,7 +50,7 @@ static const ApiParam node_params[] = {
     API_PARAM(HistoryArgs, node, API_NODE, .doc = "Node that recorded it."),
     { 0 },
 };
-static const ApiColumn node_columns[] = { { "name", API_STRING, .doc = "What can be asked." },
+static const ApiColumn node_columns[] = { { "name", API_STRING, .doc = "Subdirectory name." },
                                           { 0 } };
 
 static const ApiMethod node_index = {

@@ -49,14 +49,14 @@ leases_left(CfsClient *cfs, const HaWorld *world)
 /* ------------------------------------------------------------------ explain */
 
 static const ApiParam explain_params[] = {
-    API_PARAM(InsightArgs, sid, API_STRING, .doc = "Service id: vm:NUMBER, or the number alone.",
+    API_PARAM(InsightArgs, sid, API_STRING, .doc = "HA resource ID: vm:VMID, or just the VMID.",
               .format = "pve-ha-resource-or-vm-id"),
     { 0 },
 };
 
 static const ApiColumn explain_columns[] = {
-    { "sid", API_STRING, .doc = "Service id." },
-    { "node", API_STRING, .optional = true, .doc = "Where it is." },
+    { "sid", API_STRING, .doc = "HA resource ID." },
+    { "node", API_STRING, .optional = true, .doc = "Node of the resource." },
     { "state", API_STRING, .optional = true, .doc = "State in the CRM." },
     { "request", API_STRING, .optional = true, .doc = "Requested state." },
     { "next", API_STRING, .optional = true,

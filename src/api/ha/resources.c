@@ -54,7 +54,7 @@ typedef struct {
 } ResourceArgs;
 
 #define PARAM_SID                                                                                  \
-    API_PARAM(ResourceArgs, sid, API_STRING, .doc = "Service id: vm:NUMBER, or the number alone.", \
+    API_PARAM(ResourceArgs, sid, API_STRING, .doc = "HA resource ID: vm:VMID, or just the VMID.",  \
               .format = "pve-ha-resource-or-vm-id")
 #define PARAMS_SETTINGS                                                                            \
     API_PARAM(ResourceArgs, state, API_ENUM, .optional = true, .def = "started",                   \
@@ -63,7 +63,7 @@ typedef struct {
         API_PARAM(ResourceArgs, group, API_STRING, .optional = true, .format = "pve-configid",     \
                   .doc = "HA group (deprecated; use a node affinity rule)."),                      \
         API_PARAM(ResourceArgs, comment, API_STRING, .optional = true, .max_length = 4096,         \
-                  .doc = "For people."),                                                           \
+                  .doc = "Free-form description."),                                                \
         API_PARAM(ResourceArgs, failback, API_BOOLEAN, .optional = true, .def = "1",               \
                   .doc = "Migrate it back when a node of higher priority returns."),               \
         API_PARAM(ResourceArgs, max_restart, API_INTEGER, .optional = true, API_MIN(0),            \
@@ -219,7 +219,7 @@ check_comment(const ResourceArgs *args, GError **error)
 /* ------------------------------------------------------------------ list */
 
 static const ApiColumn resource_columns[] = {
-    { "sid", API_STRING, .doc = "Service id." },
+    { "sid", API_STRING, .doc = "HA resource ID." },
     { "type", API_STRING, .optional = true, .doc = "Resource type." },
     { "state", API_STRING, .optional = true, .doc = "Requested state." },
     { "failback", API_BOOLEAN, .optional = true,
@@ -228,7 +228,7 @@ static const ApiColumn resource_columns[] = {
       .doc = "Maximum number of restarts on one node." },
     { "max_relocate", API_INTEGER, .optional = true, .doc = "Maximum number of relocations." },
     { "group", API_STRING, .optional = true, .doc = "HA group (deprecated)." },
-    { "comment", API_STRING, .optional = true, .doc = "For people." },
+    { "comment", API_STRING, .optional = true, .doc = "Free-form description." },
     { "probe", API_STRING, .optional = true, .doc = "Health probe." },
     { "max-loss", API_STRING, .optional = true,
       .doc = "Maximum age of a replica that it may be recovered from." },

@@ -44,7 +44,7 @@ typedef struct {
             RuleArgs, affinity, API_ENUM, .optional = true, API_VALUES("positive", "negative"),    \
             .doc = "Resource affinity: keep together (positive) or keep separate (negative)."),    \
         API_PARAM(RuleArgs, comment, API_STRING, .optional = true, .max_length = 4096,             \
-                  .doc = "For people."),                                                           \
+                  .doc = "Free-form description."),                                                \
         API_PARAM(RuleArgs, disable, API_BOOLEAN, .optional = true,                                \
                   .doc = "Keep the rule, but do not apply it.")
 
@@ -57,7 +57,7 @@ static const ApiColumn rule_columns[] = {
     { "affinity", API_STRING, .optional = true,
       .doc = "Keep together (positive) or keep separate (negative)." },
     { "disable", API_BOOLEAN, .optional = true, .doc = "The rule is disabled." },
-    { "comment", API_STRING, .optional = true, .doc = "For people." },
+    { "comment", API_STRING, .optional = true, .doc = "Free-form description." },
     { "errors", API_ANY, .optional = true, .doc = "Why the rule cannot be applied." },
     { "digest", API_STRING, .optional = true, .doc = "SHA-1 of the file." },
     { 0 },

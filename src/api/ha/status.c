@@ -83,7 +83,7 @@ read_status(CfsClient *cfs, GError **error)
 
     if (status == NULL) {
         q_prefix_error(error, "HA decides nothing until '/etc/pve/ha/manager_status' is removed "
-                              "(it is made anew then): ");
+                              "(it is then recreated): ");
     }
     return status;
 }
@@ -376,7 +376,7 @@ add_unguarded(JsonArray *rows, const char *sid)
 {
     g_autofree char *id = g_strdup_printf("unguarded:%s", sid);
     g_autofree char *text = g_strdup_printf(
-        "guest %u runs, but is not recovered until the local manager of its node has taken it over",
+        "VM %u runs, but is not protected until the LRM of its node has taken it over",
         ha_sid_vmid(sid));
 
     json_object_set_string_member(new_row(rows, id, "note", ""), "status", text);
@@ -513,18 +513,19 @@ current_run(ApiCall *call, const void *data, GError **error)
 
 static const ApiColumn current_columns[] = {
     { "type", API_STRING, .doc = "quorum, master, fencing, lrm, service." },
-    { "status", API_STRING, .doc = "For people." },
-    { "id", API_STRING, .doc = "Names the row." },
+    { "status", API_STRING, .doc = "Free-form description." },
+    { "id", API_STRING, .doc = "ID of the row." },
     { "node", API_STRING, .doc = "Where." },
-    { "sid", API_STRING, .optional = true, .doc = "Service id." },
-    { "state", API_STRING, .optional = true, .doc = "What is shown as its state." },
-    { "crm_state", API_STRING, .optional = true, .doc = "The manager's state of it." },
-    { "request_state", API_STRING, .optional = true, .doc = "The state asked for." },
-    { "timestamp", API_INTEGER, .optional = true, .doc = "Last heard renewal of the lease." },
-    { "lease", API_STRING, .optional = true, .doc = "Of a node: held, lapsed, fenced, free." },
+    { "sid", API_STRING, .optional = true, .doc = "HA resource ID." },
+    { "state", API_STRING, .optional = true, .doc = "Displayed state." },
+    { "crm_state", API_STRING, .optional = true, .doc = "State in the CRM." },
+    { "request_state", API_STRING, .optional = true, .doc = "Requested state." },
+    { "timestamp", API_INTEGER, .optional = true, .doc = "Time of the last lease renewal." },
+    { "lease", API_STRING, .optional = true,
+      .doc = "Lease state of a node: held, lapsed, fenced, free." },
     { "lease_left", API_INTEGER, .optional = true,
-      .doc = "Seconds until it lapses, unless renewed." },
-    { "quorate", API_BOOLEAN, .optional = true, .doc = "The cluster can decide." },
+      .doc = "Seconds until the lease expires, unless it is renewed." },
+    { "quorate", API_BOOLEAN, .optional = true, .doc = "The cluster has quorum." },
     { "armed-state", API_STRING, .optional = true, .doc = "armed, standby, disarming, disarmed." },
     { "resource_mode", API_STRING, .optional = true, .doc = "While disarmed: freeze, ignore." },
     { 0 },
@@ -534,7 +535,7 @@ const ApiMethod api_ha_status_current = {
     .verb = API_GET,
     .path = "/cluster/ha/status/current",
     .name = "ha_status_current",
-    .doc = "State of quorum, master, fencing, local managers and services.",
+    .doc = "State of quorum, master, fencing, LRMs and resources.",
     .returns = API_ROWS,
     .columns = current_columns,
     .access = MAY_LOOK,
@@ -578,7 +579,7 @@ const ApiMethod api_ha_manager_status = {
     .verb = API_GET,
     .path = "/cluster/ha/status/manager_status",
     .name = "ha_manager_status",
-    .doc = "The managers' files as they are.",
+    .doc = "The raw status files of the CRM and the LRMs.",
     .returns = API_OBJECT,
     .access = MAY_LOOK,
     .run = manager_status_run,
@@ -592,7 +593,7 @@ typedef struct {
 
 static const ApiParam text_params[] = {
     API_PARAM(StatusArgs, verbose, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "The managers' files too."),
+              .doc = "Also show the raw status files."),
     { 0 },
 };
 
@@ -618,7 +619,7 @@ text_run(ApiCall *call, const void *data, GError **error)
 
 const ApiMethod api_ha_status_text = {
     .name = "ha_status_text",
-    .doc = "State of quorum, master, fencing, local managers and services.",
+    .doc = "State of quorum, master, fencing, LRMs and resources.",
     .params = text_params,
     .returns = API_ANY,
     .access = MAY_LOOK,
@@ -652,7 +653,7 @@ const ApiMethod api_ha_index = {
     .verb = API_GET,
     .path = "/cluster/ha",
     .name = "ha_index",
-    .doc = "What there is below.",
+    .doc = "Directory index.",
     .returns = API_ROWS,
     .columns = (const ApiColumn[]){ { "id", API_STRING, .doc = "Name." }, { 0 } },
     .access = MAY_LOOK,
@@ -671,7 +672,7 @@ const ApiMethod api_ha_status = {
     .verb = API_GET,
     .path = "/cluster/ha/status",
     .name = "ha_status",
-    .doc = "What there is below.",
+    .doc = "Directory index.",
     .returns = API_ROWS,
     .columns = (const ApiColumn[]){ { "name", API_STRING, .doc = "Name." }, { 0 } },
     .access = "all",

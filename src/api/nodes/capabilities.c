@@ -17,14 +17,14 @@ typedef struct {
 } CapabilityArgs;
 
 /* clang-format off */
-#define PARAM_NODE API_PARAM(CapabilityArgs, node, API_NODE, .doc = "Node that is asked.")
+#define PARAM_NODE API_PARAM(CapabilityArgs, node, API_NODE, .doc = "Name of the node.")
 static const ApiParam node_params[] = { PARAM_NODE, { 0 } };
 static const ApiParam arch_params[] = {
     PARAM_NODE,
     API_PARAM(CapabilityArgs, arch, API_ENUM, .optional = true, API_VALUES("x86_64", "aarch64"), .doc = "Architecture of the VM: x86_64."),
     { 0 },
 };
-static const ApiColumn index_columns[] = { { "name", API_STRING, .doc = "What can be asked." }, { 0 } };
+static const ApiColumn index_columns[] = { { "name", API_STRING, .doc = "Subdirectory name." }, { 0 } };
 #define ROW(VARIABLE, PATH, DOC, PARAMS, COLUMNS, RUN, ...)                                        \
     const ApiMethod VARIABLE = { .verb = API_GET, .path = PATH, .doc = DOC, .params = PARAMS,      \
         .returns = API_ROWS, .columns = COLUMNS, .access = "all", .run = RUN, __VA_ARGS__ }

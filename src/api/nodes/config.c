@@ -12,7 +12,7 @@ typedef struct {
 } ConfigArgs;
 
 static const ApiParam read_params[] = {
-    API_PARAM(ConfigArgs, node, API_NODE, .doc = "Node that is asked."),
+    API_PARAM(ConfigArgs, node, API_NODE, .doc = "Name of the node."),
     { 0 },
 };
 

@@ -16,7 +16,7 @@ typedef struct {
 } HostArgs;
 
 /* clang-format off */
-#define PARAM_NODE API_PARAM(HostArgs, node, API_NODE, .doc = "Node that is asked.")
+#define PARAM_NODE API_PARAM(HostArgs, node, API_NODE, .doc = "Name of the node.")
 static const ApiParam node_params[] = { PARAM_NODE, { 0 } };
 #define READ(VARIABLE, PATH, DOC, RETURNS, COLUMNS, ACCESS, RUN)                                   \
     const ApiMethod VARIABLE = { .verb = API_GET, .path = PATH, .doc = DOC, .params = node_params, \

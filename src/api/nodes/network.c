@@ -27,20 +27,20 @@ typedef struct {
 static const ApiParam options[] = {
     OPTION("address", API_STRING, .requires = "netmask", .doc = "IPv4 address."),
     OPTION("address6", API_STRING, .requires = "netmask6", .doc = "IPv6 address."),
-    OPTION("autostart", API_BOOLEAN, .doc = "Start it with the node."),
+    OPTION("autostart", API_BOOLEAN, .doc = "Bring the interface up at boot."),
     OPTION("bond-primary", API_STRING, .format = "pve-iface", .doc = "Preferred link of an active-backup bond."),
-    OPTION("bond_mode", API_ENUM, API_VALUES("balance-rr", "active-backup", "balance-xor", "broadcast", "802.3ad", "balance-tlb", "balance-alb", "balance-slb", "lacp-balance-slb", "lacp-balance-tcp"), .doc = "How the links of a bond are used."),
-    OPTION("bond_xmit_hash_policy", API_ENUM, API_VALUES("layer2", "layer2+3", "layer3+4"), .doc = "How a bond chooses the link for a packet."),
+    OPTION("bond_mode", API_ENUM, API_VALUES("balance-rr", "active-backup", "balance-xor", "broadcast", "802.3ad", "balance-tlb", "balance-alb", "balance-slb", "lacp-balance-slb", "lacp-balance-tcp"), .doc = "Bonding mode."),
+    OPTION("bond_xmit_hash_policy", API_ENUM, API_VALUES("layer2", "layer2+3", "layer3+4"), .doc = "Transmit hash policy of a bond."),
     OPTION("bridge_ports", API_STRING, .doc = "Interfaces in the bridge."),
     OPTION("bridge_vids", API_STRING, .doc = "VLANs that may pass: \"2-4094\"."),
-    OPTION("bridge_vlan_aware", API_BOOLEAN, .doc = "The bridge knows VLANs."),
+    OPTION("bridge_vlan_aware", API_BOOLEAN, .doc = "The bridge is VLAN-aware."),
     OPTION("cidr", API_STRING, .format = "CIDR", .doc = "IPv4 address with prefix: 10.0.0.1/24."),
     OPTION("cidr6", API_STRING, .format = "CIDR", .doc = "IPv6 address with prefix."),
-    OPTION("comments", API_STRING, .doc = "For people."),
-    OPTION("comments6", API_STRING, .doc = "For people, at the IPv6 part."),
+    OPTION("comments", API_STRING, .doc = "Free-form description."),
+    OPTION("comments6", API_STRING, .doc = "Comment on the IPv6 configuration."),
     OPTION("gateway", API_STRING, .doc = "IPv4 gateway."),
     OPTION("gateway6", API_STRING, .doc = "IPv6 gateway."),
-    OPTION("mtu", API_INTEGER, API_MIN(1280), API_MAX(65520), .doc = "Largest packet."),
+    OPTION("mtu", API_INTEGER, API_MIN(1280), API_MAX(65520), .doc = "MTU."),
     OPTION("netmask", API_STRING, .requires = "address", .doc = "IPv4 netmask: 24 or 255.255.255.0."),
     OPTION("netmask6", API_INTEGER, API_MIN(0), API_MAX(128), .requires = "address6", .doc = "IPv6 prefix length."),
     OPTION("ovs_bonds", API_STRING, .doc = "Open vSwitch" OVS),
@@ -49,7 +49,7 @@ static const ApiParam options[] = {
     OPTION("ovs_ports", API_STRING, .doc = "Open vSwitch" OVS),
     OPTION("ovs_tag", API_INTEGER, API_MIN(1), API_MAX(4094), .doc = "Open vSwitch" OVS),
     OPTION("slaves", API_STRING, .doc = "Interfaces in the bond."),
-    OPTION("vlan-id", API_INTEGER, API_MIN(1), API_MAX(4094), .doc = "VLAN of an interface that is one."),
+    OPTION("vlan-id", API_INTEGER, API_MIN(1), API_MAX(4094), .doc = "VLAN tag of a VLAN interface."),
     OPTION("vlan-raw-device", API_STRING, .format = "pve-iface", .doc = "Interface that carries the VLAN."),
 };
 
@@ -86,7 +86,8 @@ check_option(const char *name, const char *value, GError **error)
     }
     if ((g_str_has_prefix(name, "address") || g_str_has_prefix(name, "gateway")) && *value != '\0'
         && inet_pton(six ? AF_INET6 : AF_INET, value, address) != 1) {
-        return q_set_error(error, Q_ERROR_INVALID, "'%s' is no IPv%d address", value, six ? 6 : 4);
+        return q_set_error(error, Q_ERROR_INVALID, "'%s' is not an IPv%d address", value,
+                           six ? 6 : 4);
     }
     /* A line of its own in the file: ifupdown would run what it says. */
     if (strpbrk(value, g_str_has_prefix(name, "comments") ? "\r" : "\r\n") != NULL) {
@@ -314,9 +315,9 @@ all_names(const Interfaces *file)
 /* ------------------------------------------------------------------ rows that look */
 
 /* clang-format off */
-#define PARAM_NODE API_PARAM(NetArgs, node, API_NODE, .doc = "Node that is asked.")
+#define PARAM_NODE API_PARAM(NetArgs, node, API_NODE, .doc = "Name of the node.")
 #define PARAM_IFACE API_PARAM(NetArgs, iface, API_STRING, .format = "pve-iface", .min_length = 2, .max_length = 20, .doc = "Name of the interface.")
-#define PARAM_OPTIONS API_PARAM(NetArgs, options, API_SPLICE, .optional = true, .splice = &option_splice, .doc = "What it is like.")
+#define PARAM_OPTIONS API_PARAM(NetArgs, options, API_SPLICE, .optional = true, .splice = &option_splice, .doc = "Type of the interface.")
 #define TYPES "bridge", "bond", "eth", "alias", "vlan", "fabric", "OVSBridge", "OVSBond", "OVSPort", "OVSIntPort", "vnet"
 static const ApiParam list_params[] = {
     PARAM_NODE,
@@ -326,12 +327,12 @@ static const ApiParam list_params[] = {
 static const ApiColumn columns[] = {
     { "iface",     API_STRING,  .doc = "Name." },
     { "type",      API_STRING,  .doc = "bridge, bond, eth, alias, vlan or vnet." },
-    { "method",    API_STRING,  .optional = true, .doc = "How it gets its IPv4 address." },
-    { "method6",   API_STRING,  .optional = true, .doc = "How it gets its IPv6 address." },
-    { "priority",  API_INTEGER, .optional = true, .doc = "Its place in the file; absent: it is not there." },
-    { "active",    API_BOOLEAN, .optional = true, .doc = "It is up now." },
-    { "exists",    API_BOOLEAN, .optional = true, .doc = "It is there now." },
-    { "autostart", API_BOOLEAN, .optional = true, .doc = "It starts with the node." },
+    { "method",    API_STRING,  .optional = true, .doc = "IPv4 configuration method." },
+    { "method6",   API_STRING,  .optional = true, .doc = "IPv6 configuration method." },
+    { "priority",  API_INTEGER, .optional = true, .doc = "Position in the file; absent if it is not configured." },
+    { "active",    API_BOOLEAN, .optional = true, .doc = "The interface is up." },
+    { "exists",    API_BOOLEAN, .optional = true, .doc = "The interface exists." },
+    { "autostart", API_BOOLEAN, .optional = true, .doc = "It is brought up at boot." },
     { "cidr",      API_STRING,  .optional = true, .doc = "IPv4 address with prefix." },
     { "cidr6",     API_STRING,  .optional = true, .doc = "IPv6 address with prefix." },
     { "gateway",   API_STRING,  .optional = true, .doc = "IPv4 gateway." },
@@ -390,8 +391,8 @@ list_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_nodes_network = {
     .verb = API_GET,
     .path = "/nodes/{node}/network",
-    .doc = "Network interfaces as they will be; beside the answer `changes`: what is not applied "
-           "yet.",
+    .doc = "Network interfaces, including pending changes. `changes`, beside `data`, is the diff "
+           "that is not applied yet.",
     .params = list_params,
     .returns = API_ROWS,
     .columns = columns,
@@ -458,7 +459,7 @@ set_address(Interfaces *file, const NetArgs *args, InterfacesFamily family, GErr
     if (cidr == NULL && address != NULL && mask != NULL) {
         int prefix = prefix_of(mask);
         if (prefix < 0) {
-            return api_blame(error, six ? "netmask6" : "netmask", "'%s' is no netmask", mask);
+            return api_blame(error, six ? "netmask6" : "netmask", "'%s' is not a netmask", mask);
         }
         text = g_strdup_printf("%s/%d", address, prefix);
     }
@@ -608,7 +609,7 @@ create_run(ApiCall *call, const void *data, GError **error)
     }
 const ApiMethod api_nodes_network_create =
     ROW(API_POST, "/nodes/{node}/network", create_params, create_run,
-        "Plan a new network interface; PUT on the list applies it.");
+        "Create a network interface as a pending change; PUT on the list applies it.");
 
 static void
 unset(Interfaces *file, const char *name, const char *option)
@@ -670,7 +671,8 @@ update_run(ApiCall *call, const void *data, GError **error)
     }
     for (int i = 0; args->delete != NULL && args->delete[i] != NULL; i++) {
         if (given(args, args->delete[i]) != NULL) {
-            api_blame(error, "delete", "'%s' is set and deleted at once", args->delete[i]);
+            api_blame(error, "delete", "cannot set and delete '%s' at the same time",
+                      args->delete[i]);
             return NULL;
         }
         unset(file, args->iface, args->delete[i]);
@@ -680,7 +682,7 @@ update_run(ApiCall *call, const void *data, GError **error)
 
 const ApiMethod api_nodes_network_update =
     ROW(API_PUT, "/nodes/{node}/network/{iface}", update_params, update_run,
-        "Plan another configuration of a network interface.");
+        "Change a network interface, as a pending change.");
 
 static JsonNode *
 delete_run(ApiCall *call, const void *data, GError **error)
@@ -698,7 +700,7 @@ delete_run(ApiCall *call, const void *data, GError **error)
 
 const ApiMethod api_nodes_network_delete =
     ROW(API_DELETE, "/nodes/{node}/network/{iface}", one_params, delete_run,
-        "Plan the end of a network interface.");
+        "Delete a network interface, as a pending change.");
 
 /* ------------------------------------------------------------------ throwing it away */
 
@@ -711,6 +713,5 @@ revert_run(ApiCall *call, const void *data, GError **error)
     return q_json_node_null();
 }
 
-const ApiMethod api_nodes_network_revert =
-    ROW(API_DELETE, "/nodes/{node}/network", node_params, revert_run,
-        "Throw away what was planned and not applied.");
+const ApiMethod api_nodes_network_revert = ROW(API_DELETE, "/nodes/{node}/network", node_params,
+                                               revert_run, "Discard the pending network changes.");

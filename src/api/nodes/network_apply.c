@@ -7,7 +7,7 @@ typedef struct {
 } ReloadArgs;
 
 static const ApiParam reload_params[] = {
-    API_PARAM(ReloadArgs, node, API_NODE, .doc = "Node that is asked."),
+    API_PARAM(ReloadArgs, node, API_NODE, .doc = "Name of the node."),
     API_PARAM(ReloadArgs, regenerate_frr, API_BOOLEAN, API_NAME("regenerate-frr"), .optional = true,
               .def = "0", .doc = "Ignored."),
     { 0 },

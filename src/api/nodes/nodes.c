@@ -227,7 +227,7 @@ static const ApiColumn list_columns[] = {
     { "maxcpu",  API_INTEGER, .optional = true, .doc = "Processors." },
     { "maxmem",  API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Memory." },
     { "mem",     API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Memory in use." },
-    { "node",    API_STRING,  .doc = "Its name." },
+    { "node",    API_STRING,  .doc = "Name of the priority." },
     { "ssl_fingerprint", API_STRING, .optional = true, .doc = "Fingerprint of the certificate on port 8006." },
     { "status",  API_STRING,  .doc = "online, offline or unknown." },
     { "uptime",  API_INTEGER, .optional = true, .renderer = "duration", .doc = "Uptime in seconds." },
@@ -252,12 +252,12 @@ typedef struct {
 } NodeArgs;
 
 static const ApiParam node_params[] = {
-    API_PARAM(NodeArgs, node, API_NODE, .doc = "Node that is asked."),
+    API_PARAM(NodeArgs, node, API_NODE, .doc = "Name of the node."),
     { 0 },
 };
 
 static const ApiColumn index_columns[] = {
-    { "name", API_STRING, .doc = "Name of an area." },
+    { "name", API_STRING, .doc = "Subdirectory name." },
     { 0 },
 };
 

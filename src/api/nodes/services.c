@@ -37,7 +37,7 @@ typedef struct {
     char *node, *service;
 } ServiceArgs;
 
-#define PARAM_NODE API_PARAM(ServiceArgs, node, API_NODE, .doc = "Node that is asked.")
+#define PARAM_NODE API_PARAM(ServiceArgs, node, API_NODE, .doc = "Name of the node.")
 #define PARAM_SERVICE API_PARAM(ServiceArgs, service, API_ENUM, NAMES, .doc = "Name of a service.")
 
 static const ApiParam list_params[] = { PARAM_NODE, { 0 } };

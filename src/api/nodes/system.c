@@ -6,7 +6,7 @@ typedef struct {
     char *node, *command;
 } SystemArgs;
 
-#define PARAM_NODE API_PARAM(SystemArgs, node, API_NODE, .doc = "Node that is asked.")
+#define PARAM_NODE API_PARAM(SystemArgs, node, API_NODE, .doc = "Name of the node.")
 
 static const ApiParam node_params[] = { PARAM_NODE, { 0 } };
 
@@ -42,7 +42,7 @@ const ApiMethod api_nodes_command = {
 /* ------------------------------------------------------------------ containers */
 
 static const ApiColumn lxc_columns[] = {
-    { "vmid", API_INTEGER, .doc = "Guest id." },
+    { "vmid", API_INTEGER, .doc = "VM id." },
     { "status", API_STRING, .doc = "running or stopped." },
     { 0 },
 };

@@ -48,7 +48,7 @@ unlock_run(ApiCall *call, const void *data, GError **error)
 
 const ApiMethod api_qemu_unlock = {
     .name = "qm_unlock",
-    .doc = "Remove a guest's `lock`, whatever it says.",
+    .doc = "Remove a VM's `lock`, whatever its type.",
     .params = unlock_params,
     .returns = API_NULL,
     .access = "root",
@@ -61,8 +61,8 @@ const ApiMethod api_qemu_unlock = {
 static const ApiParam recover_params[] = {
     QEMU_PARAM_VMID(AdminArgs),
     API_PARAM(AdminArgs, node_is_off, API_STRING, API_NAME("node-is-off"),
-              .doc = "The node that you know to be off. If it is not, the guest runs twice and its "
-                     "disks are lost."),
+              .doc = "The node that you know to be off. If it is not, the VM runs twice and its "
+                     "disks are corrupted."),
     { 0 },
 };
 
@@ -82,7 +82,7 @@ check_is_away(CfsClient *cfs, const char *node, GError **error)
     }
     return member == NULL || !q_json_bool(member, "online", false)
            || q_set_error(error, Q_ERROR_CONFLICT,
-                          "node '%s' is a member of the cluster right now: it is not off", node);
+                          "node '%s' is currently a member of the cluster: it is not off", node);
 }
 
 /* Nothing keeps a guest from being started that runs nowhere; but where its configuration lies on a
@@ -94,7 +94,7 @@ recover_stopped(ApiCall *call, CfsClient *cfs, const AdminArgs *args, GError **e
 
     if (g_strcmp0(node, args->node_is_off) != 0) {
         q_set_error(error, Q_ERROR_CONFLICT,
-                    "VM %u runs nowhere: nothing keeps it from being started", args->vmid);
+                    "VM %u is not running anywhere: nothing prevents its start", args->vmid);
         return NULL;
     }
     if (!check_is_away(cfs, node, error)) {
@@ -127,7 +127,8 @@ recover_run(ApiCall *call, const void *data, GError **error)
         if (!guest_record_void(cfs, args->vmid, error)) {
             return NULL;
         }
-        api_log(call, "VM %u is known to have ended on node '%s'", args->vmid, record.node);
+        api_log(call, "VM %u is already known to have stopped on node '%s'", args->vmid,
+                record.node);
         return q_json_node_null();
     }
     if (!check_is_away(cfs, args->node_is_off, error)) {
@@ -143,14 +144,14 @@ recover_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     g_autofree char *how = how_to_run(call, cfs, args->vmid);
-    api_log(call, "recorded: VM %u has ended on node '%s'; %s", args->vmid, record.node, how);
+    api_log(call, "recorded that VM %u has stopped on node '%s'; %s", args->vmid, record.node, how);
     return q_json_node_null();
 }
 
 const ApiMethod api_qemu_recover = {
     .name = "qm_recover",
-    .doc = "State that the node on which a guest was last started is off, so that it may be "
-           "started elsewhere.",
+    .doc = "Confirm that the node on which a VM was last started is off, so that the VM can start "
+           "elsewhere.",
     .params = recover_params,
     .returns = API_NULL,
     .access = "root",
@@ -257,7 +258,7 @@ sendkey_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_qemu_sendkey = {
     .verb = API_PUT,
     .path = "/nodes/{node}/qemu/{vmid}/sendkey",
-    .doc = "Press a key of a guest's keyboard.",
+    .doc = "Send a key press to a VM.",
     .params = key_params,
     .returns = API_NULL,
     .access = "perm(/vms/{vmid}, VM.Console)",
@@ -272,12 +273,12 @@ static const ApiParam index_params[] = { QEMU_PARAM_NODE(KeyArgs),
                                          QEMU_PARAM_VMID(KeyArgs),
                                          { 0 } };
 
-static const ApiColumn index_columns[] = { { "subdir", API_STRING, .doc = "What is below." },
+static const ApiColumn index_columns[] = { { "subdir", API_STRING, .doc = "Directory index." },
                                            { 0 } };
 
 #define INDEX_ROW(below)                                                                           \
     {                                                                                              \
-        .verb = API_GET, .path = "/nodes/{node}/qemu/{vmid}" below, .doc = "What is below.",       \
+        .verb = API_GET, .path = "/nodes/{node}/qemu/{vmid}" below, .doc = "Directory index.",     \
         .params = index_params, .returns = API_ROWS, .columns = index_columns, .access = "all",    \
         .on_node = "node", .run = api_index_run,                                                   \
     }

@@ -83,7 +83,7 @@ check_cpu(const char *value, GError **error)
     }
     for (int i = 0; flags[i] != NULL; i++) {
         if (flags[i][0] != '\0' && !guest_cpu_flag_is_allowed(flags[i] + 1)) {
-            return q_set_error(error, Q_ERROR_INVALID, "flags: flag '%s' cannot be set for a guest",
+            return q_set_error(error, Q_ERROR_INVALID, "flags: flag '%s' cannot be set for a VM",
                                flags[i] + 1);
         }
     }
@@ -98,7 +98,7 @@ check_key(const char *name, const char *value, GError **error)
         key != NULL ? guest_key_check(key, value, Q_PROPERTY_STRICT, error) : NULL;
 
     if (key == NULL) {
-        return q_set_error(error, Q_ERROR_INVALID, "there is no such key");
+        return q_set_error(error, Q_ERROR_INVALID, "unknown option");
     }
     if (checked == NULL) {
         return false;
@@ -388,7 +388,7 @@ check_name(ApiCall *call, const char *name, const char *value, const char *volum
     g_autofree char *why =
         content == NULL
             ? g_strdup_printf("unable to parse volume name '%s'", volume_id_name(id))
-            : g_strdup_printf("'%s' is no %s", volume,
+            : g_strdup_printf("'%s' is not of type %s", volume,
                               key->properties == guest_cicustom_rows ? "snippet" : "disk image");
     return qemu_blame(call, error, name, why);
 }
@@ -556,8 +556,8 @@ check_tags(ApiCall *call, const char *before, const char *after, GError **error)
 
     return tag == NULL
            || q_set_error(error, Q_ERROR_DENIED,
-                          "Permission check failed (/, Sys.Modify): only administrators give and "
-                          "take the tag '%s'",
+                          "Permission check failed (/, Sys.Modify): only administrators can set or "
+                          "remove the tag '%s'",
                           tag);
 }
 

@@ -255,7 +255,8 @@ delete_keys(Setting *setting, GError **error)
         const GuestKey *key = guest_key_find(names[i], NULL);
 
         if (g_hash_table_contains(setting->args->keys, names[i])) {
-            return api_blame(error, "delete", "'%s' is set and deleted at once", names[i]);
+            return api_blame(error, "delete", "cannot set and delete '%s' at the same time",
+                             names[i]);
         }
         if (!is_there(setting, names[i])) {
             if (key == NULL) {

@@ -23,7 +23,7 @@ typedef struct {
 } CreateArgs;
 
 static const ApiParam create_params[] = {
-    API_PARAM(CreateArgs, node, API_NODE, .doc = "Node that the guest is made on."),
+    API_PARAM(CreateArgs, node, API_NODE, .doc = "Node on which to create the VM."),
     QEMU_PARAM_VMID(CreateArgs),
     API_PARAM(CreateArgs, keys, API_SPLICE, .splice = &qemu_keys),
     API_PARAM(CreateArgs, start, API_BOOLEAN, .optional = true, .def = "0",
@@ -31,10 +31,10 @@ static const ApiParam create_params[] = {
     API_PARAM(CreateArgs, storage, API_STORAGE, .optional = true,
               .doc =
                   "Storage for disks that name none (\"SIZE\" alone), or for all restored disks."),
-    API_PARAM(CreateArgs, pool, API_STRING, .optional = true, .doc = "Pool that it belongs to."),
+    API_PARAM(CreateArgs, pool, API_STRING, .optional = true, .doc = "Pool to add it to."),
     QEMU_PARAM_CDROM(CreateArgs),
     API_PARAM(CreateArgs, ha_managed, API_BOOLEAN, API_NAME("ha-managed"), .optional = true,
-              .def = "0", .doc = "Put it under high availability."),
+              .def = "0", .doc = "Add it as an HA resource."),
     QEMU_PARAM_SMP(CreateArgs),
     QEMU_PARAM_WORKING_STORAGE,
     API_PARAM(CreateArgs, archive, API_STRING, .optional = true, .max_length = 255,
@@ -131,7 +131,8 @@ put_under_ha(ApiCall *call, const CreateArgs *args)
     g_autoptr(JsonNode) done =
         api_on_node(call, call->node, API_POST, "/cluster/ha/resources", parameters, &failed);
     if (done == NULL) {
-        api_warn(call, "VM %u was made, but is not under HA: %s", args->vmid, failed->message);
+        api_warn(call, "VM %u was created, but could not be added to HA: %s", args->vmid,
+                 failed->message);
     }
 }
 
@@ -192,7 +193,7 @@ static const ApiParam destroy_params[] = {
     QEMU_PARAM_SKIPLOCK(DestroyArgs),
     API_PARAM(DestroyArgs, unreferenced, API_BOOLEAN, API_NAME("destroy-unreferenced-disks"),
               .optional = true, .def = "0",
-              .doc = "Also delete images of this guest that its configuration does not name."),
+              .doc = "Also delete images of this VM that its configuration does not name."),
     { 0 },
 };
 
@@ -225,7 +226,7 @@ destroy_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_qemu_destroy = {
     .verb = API_DELETE,
     .path = "/nodes/{node}/qemu/{vmid}",
-    .doc = "Delete a guest and the volumes that it owns.",
+    .doc = "Delete a VM and the volumes that it owns.",
     .params = destroy_params,
     .returns = API_UPID,
     .task = "qmdestroy",

@@ -35,7 +35,7 @@ qemu_migration_limit(ApiCall *call, CfsClient *cfs, uint32_t vmid, int64_t asked
 static const ApiParam migrate_params[] = {
     QEMU_PARAM_NODE(MigrateArgs),
     QEMU_PARAM_VMID(MigrateArgs),
-    API_PARAM(MigrateArgs, target, API_NODE, .doc = "Node to move it to."),
+    API_PARAM(MigrateArgs, target, API_NODE, .doc = "Target node."),
     API_PARAM(MigrateArgs, online, API_BOOLEAN, .optional = true,
               .doc = "Migrate live; required if the VM is running."),
     API_PARAM(MigrateArgs, with_local_disks, API_BOOLEAN, API_NAME("with-local-disks"),

@@ -120,15 +120,15 @@ result(bool done)
 
 /* ------------------------------------------------------------------ start */
 
-#define OF_MIGRATION "Guests come from other nodes by migrate alone, which needs none of this."
+#define OF_MIGRATION "Not supported: use migrate to move a VM between nodes."
 
 static const ApiParam start_params[] = {
     QEMU_PARAM_NODE(PowerArgs),
     QEMU_PARAM_VMID(PowerArgs),
     QEMU_PARAM_SKIPLOCK(PowerArgs),
     PARAM_TIMEOUT("Seconds that QEMU may take to start."),
-    API_REFUSED("force-cpu", API_STRING, "A guest starts as it is configured: set its cpu."),
-    API_REFUSED("machine", API_STRING, "A guest starts as it is configured: set its machine."),
+    API_REFUSED("force-cpu", API_STRING, "Not supported: set the VM's cpu option."),
+    API_REFUSED("machine", API_STRING, "Not supported: set the VM's machine option."),
     API_REFUSED("migratedfrom", API_NODE, OF_MIGRATION),
     API_REFUSED("migration_network", API_STRING, OF_MIGRATION),
     API_REFUSED("migration_type", API_STRING, OF_MIGRATION),
@@ -184,7 +184,7 @@ start_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_qemu_start = {
     .verb = API_POST,
     .path = "/nodes/{node}/qemu/{vmid}/status/start",
-    .doc = "Start a guest.",
+    .doc = "Start a VM.",
     .params = start_params,
     .returns = API_UPID,
     .task = "qmstart",
@@ -205,9 +205,9 @@ static const ApiParam stop_params[] = {
     QEMU_PARAM_SKIPLOCK(PowerArgs),
     PARAM_TIMEOUT("Seconds before force is used."),
     API_PARAM(PowerArgs, keep_active, API_BOOLEAN, API_NAME("keepActive"), .optional = true,
-              .def = "0", .doc = "Leave its volumes active (it always does)."),
+              .def = "0", .doc = "Ignored."),
     API_PARAM(PowerArgs, overrule, API_BOOLEAN, API_NAME("overrule-shutdown"), .optional = true,
-              .def = "0", .doc = "Stop also while a shutdown is under way (it always does)."),
+              .def = "0", .doc = "Ignored: a stop always overrides a running shutdown."),
     API_REFUSED("migratedfrom", API_NODE, OF_MIGRATION),
     { 0 },
 };
@@ -242,7 +242,7 @@ stop_run(ApiCall *call, const void *data, GError **error)
     return result(prepare_guest(call, args, &guest, error) && guest_stop(&guest, error));
 }
 
-const ApiMethod api_qemu_stop = POWER_ROW("stop", "Stop a guest at once, as if its power failed.",
+const ApiMethod api_qemu_stop = POWER_ROW("stop", "Stop a VM immediately, like a power cut.",
                                           stop_params, "qmstop", stop_prepare, stop_run);
 
 /* ------------------------------------------------------------------ shutdown */
@@ -251,11 +251,11 @@ static const ApiParam shutdown_params[] = {
     QEMU_PARAM_NODE(PowerArgs),
     QEMU_PARAM_VMID(PowerArgs),
     QEMU_PARAM_SKIPLOCK(PowerArgs),
-    PARAM_TIMEOUT("Seconds to wait for the guest."),
+    PARAM_TIMEOUT("Seconds to wait for the VM."),
     API_PARAM(PowerArgs, force, API_BOOLEAN, API_NAME("forceStop"), .optional = true, .def = "0",
               .doc = "Stop it if it does not shut down in time."),
     API_PARAM(PowerArgs, keep_active, API_BOOLEAN, API_NAME("keepActive"), .optional = true,
-              .def = "0", .doc = "Leave its volumes active (it always does)."),
+              .def = "0", .doc = "Ignored."),
     { 0 },
 };
 
@@ -274,16 +274,15 @@ shutdown_run(ApiCall *call, const void *data, GError **error)
                   && guest_shutdown(&guest, args->force, error));
 }
 
-const ApiMethod api_qemu_shutdown =
-    POWER_ROW("shutdown", "Ask a guest to shut down.", shutdown_params, "qmshutdown", stop_prepare,
-              shutdown_run);
+const ApiMethod api_qemu_shutdown = POWER_ROW("shutdown", "Ask a VM to shut down.", shutdown_params,
+                                              "qmshutdown", stop_prepare, shutdown_run);
 
 /* ------------------------------------------------------------------ reboot */
 
 static const ApiParam reboot_params[] = {
     QEMU_PARAM_NODE(PowerArgs),
     QEMU_PARAM_VMID(PowerArgs),
-    PARAM_TIMEOUT("Seconds to wait for the guest."),
+    PARAM_TIMEOUT("Seconds to wait for the VM."),
     { 0 },
 };
 
@@ -347,7 +346,7 @@ reboot_run(ApiCall *call, const void *data, GError **error)
 }
 
 const ApiMethod api_qemu_reboot =
-    POWER_ROW("reboot", "Shut a guest down and start it again; pending changes take effect.",
+    POWER_ROW("reboot", "Shut a VM down and start it again; pending changes take effect.",
               reboot_params, "qmreboot", plain_prepare, reboot_run);
 
 /* ------------------------------------------------------------------ reset, pause, resume */
@@ -377,9 +376,9 @@ static const ApiParam suspend_params[] = {
     QEMU_PARAM_VMID(PowerArgs),
     QEMU_PARAM_SKIPLOCK(PowerArgs),
     API_PARAM(PowerArgs, todisk, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "Save memory and end the guest; the next start goes on from there."),
+              .doc = "Hibernate: save the memory and stop the VM. The next start resumes it."),
     API_PARAM(PowerArgs, statestorage, API_STORAGE, .optional = true, .requires = "todisk",
-              .doc = "Where memory is saved."),
+              .doc = "Storage for the saved memory."),
     { 0 },
 };
 
@@ -421,7 +420,7 @@ static const ApiParam resume_params[] = {
     QEMU_PARAM_VMID(PowerArgs),
     QEMU_PARAM_SKIPLOCK(PowerArgs),
     API_PARAM(PowerArgs, nocheck, API_BOOLEAN, .optional = true,
-              .doc = "Taken, and without effect: what may run is always looked at."),
+              .doc = "Ignored: the checks always run."),
     { 0 },
 };
 
@@ -457,10 +456,10 @@ resume_run(ApiCall *call, const void *data, GError **error)
                                                  : guest_resume(&guest, error));
 }
 
-const ApiMethod api_qemu_reset = POWER_ROW("reset", "Press a guest's reset button.", reset_params,
+const ApiMethod api_qemu_reset = POWER_ROW("reset", "Press a VM's reset button.", reset_params,
                                            "qmreset", plain_prepare, reset_run);
 const ApiMethod api_qemu_suspend =
-    POWER_ROW("suspend", "Stop a guest's CPUs, or save it to disk.", suspend_params, "qmpause",
-              suspend_prepare, suspend_run);
-const ApiMethod api_qemu_resume = POWER_ROW("resume", "Let a paused or saved guest run on.",
+    POWER_ROW("suspend", "Pause a VM, or hibernate it.", suspend_params, "qmpause", suspend_prepare,
+              suspend_run);
+const ApiMethod api_qemu_resume = POWER_ROW("resume", "Resume a paused or hibernated VM.",
                                             resume_params, "qmresume", resume_prepare, resume_run);

@@ -288,7 +288,7 @@ index_run(ApiCall *call, const void *data, GError **error)
 static const ApiMethod snapshot_index = {
     .verb = API_GET,
     .path = SNAPSHOT "/{snapname}",
-    .doc = "What is below.",
+    .doc = "Directory index.",
     .params = one_params,
     .returns = API_ROWS,
     .access = "all",

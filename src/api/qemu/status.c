@@ -235,37 +235,37 @@ typedef struct {
 } ListArgs;
 
 static const ApiParam list_params[] = {
-    API_PARAM(ListArgs, node, API_NODE, .doc = "Node whose guests are listed."),
+    API_PARAM(ListArgs, node, API_NODE, .doc = "Node whose VMs are listed."),
     API_PARAM(ListArgs, full, API_BOOLEAN, .optional = true,
-              .doc = "Ask each running guest for its state."),
+              .doc = "Query each running VM for its full state."),
     { 0 },
 };
 
 /* clang-format off */
 #define GUEST_COLUMNS \
-    { "vmid", API_INTEGER, .doc = "Guest id." }, \
+    { "vmid", API_INTEGER, .doc = "VM id." }, \
     { "status", API_STRING, .doc = "running or stopped." }, \
     { "name", API_STRING, .optional = true, .doc = "Name." }, \
     { "cpus", API_NUMBER, .optional = true, .doc = "CPUs." }, \
-    { "cpu", API_NUMBER, .optional = true, .doc = "Part of them that it uses: 0 to 1." }, \
+    { "cpu", API_NUMBER, .optional = true, .doc = "CPU usage, 0 to 1." }, \
     { "maxmem", API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Memory." }, \
     { "mem", API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Memory in use." }, \
-    { "memhost", API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Memory that it takes on the node." }, \
+    { "memhost", API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Host memory that it uses." }, \
     { "diskread", API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Read from disks since its start." }, \
     { "diskwrite", API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Written to disks since its start." }, \
     { "maxdisk", API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Size of the first boot disk." }, \
     { "netin", API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Received since its start." }, \
     { "netout", API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Sent since its start." }, \
     { "pid", API_INTEGER, .optional = true, .doc = "Process id." }, \
-    { "uptime", API_INTEGER, .optional = true, .renderer = "duration", .doc = "Seconds that it runs." }, \
-    { "qmpstatus", API_STRING, .optional = true, .doc = "State as QEMU tells it." }, \
+    { "uptime", API_INTEGER, .optional = true, .renderer = "duration", .doc = "Uptime in seconds." }, \
+    { "qmpstatus", API_STRING, .optional = true, .doc = "Run state according to QEMU." }, \
     { "suspension", API_STRING, .optional = true, .doc = "With qmpstatus ha-suspended: since when, and what happens next." }, \
     { "serial", API_BOOLEAN, .optional = true, .doc = "Has a serial port." }, \
     { "template", API_BOOLEAN, .optional = true, .doc = "Is a template." }, \
     { "tags", API_STRING, .optional = true, .doc = "Tags." }, \
-    { "lock", API_STRING, .optional = true, .doc = "Operation under way." }, \
-    { "pressurecpusome", API_NUMBER, .optional = true, .doc = "Percent of 10 s that a process waited for processors." }, \
-    { "pressurecpufull", API_NUMBER, .optional = true, .doc = "Percent of 10 s that all processes waited for processors." }, \
+    { "lock", API_STRING, .optional = true, .doc = "Lock of the operation in progress." }, \
+    { "pressurecpusome", API_NUMBER, .optional = true, .doc = "Percent of 10 s that a process waited for CPUs." }, \
+    { "pressurecpufull", API_NUMBER, .optional = true, .doc = "Percent of 10 s that all processes waited for CPUs." }, \
     { "pressureiosome", API_NUMBER, .optional = true, .doc = "Percent of 10 s that a process waited for disks." }, \
     { "pressureiofull", API_NUMBER, .optional = true, .doc = "Percent of 10 s that all processes waited for disks." }, \
     { "pressurememorysome", API_NUMBER, .optional = true, .doc = "Percent of 10 s that a process waited for memory." }, \
@@ -274,11 +274,11 @@ static const ApiParam list_params[] = {
 static const ApiColumn list_columns[] = { GUEST_COLUMNS, { 0 } };
 static const ApiColumn status_columns[] = {
     GUEST_COLUMNS,
-    { "agent", API_BOOLEAN, .optional = true, .doc = "The guest agent is switched on." },
-    { "balloon", API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Memory that the balloon leaves it." },
-    { "ballooninfo", API_OBJECT, .optional = true, .doc = "What the balloon driver tells." },
+    { "agent", API_BOOLEAN, .optional = true, .doc = "The guest agent is enabled." },
+    { "balloon", API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Current balloon size." },
+    { "ballooninfo", API_OBJECT, .optional = true, .doc = "Statistics of the balloon driver." },
     { "blockstat", API_OBJECT, .optional = true, .doc = "Counters of each drive." },
-    { "ha", API_OBJECT, .doc = "managed, and the state that is asked for." },
+    { "ha", API_OBJECT, .doc = "Whether HA manages it, and the requested state." },
     { "running-machine", API_STRING, .optional = true, .doc = "Machine type that it was started as." },
     { "running-qemu", API_STRING, .optional = true, .doc = "Version of its QEMU." },
     { 0 },
@@ -353,7 +353,7 @@ list_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_qemu_list = {
     .verb = API_GET,
     .path = "/nodes/{node}/qemu",
-    .doc = "Guests of a node.",
+    .doc = "VMs of a node.",
     .params = list_params,
     .returns = API_ROWS,
     .columns = list_columns,
@@ -542,7 +542,7 @@ status_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_qemu_status = {
     .verb = API_GET,
     .path = "/nodes/{node}/qemu/{vmid}/status/current",
-    .doc = "State of a guest.",
+    .doc = "State of a VM.",
     .params = status_params,
     .returns = API_OBJECT,
     .columns = status_columns,
@@ -560,7 +560,7 @@ typedef struct {
 static const ApiParam qm_status_params[] = {
     QEMU_PARAM_VMID(QmStatusArgs),
     API_PARAM(QmStatusArgs, verbose, API_BOOLEAN, .optional = true, .def = "0",
-              .doc = "Everything that is known."),
+              .doc = "Show all fields."),
     { 0 },
 };
 
@@ -585,7 +585,7 @@ qm_status_run(ApiCall *call, const void *data, GError **error)
 
 const ApiMethod api_qm_status = {
     .name = "qm_status",
-    .doc = "State of a guest.",
+    .doc = "State of a VM.",
     .params = qm_status_params,
     .returns = API_OBJECT,
     .access = "root",

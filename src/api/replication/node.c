@@ -170,7 +170,7 @@ static const ApiParam status_params[] = {
 };
 
 #define STATUS_COLUMNS                                                                             \
-    { "id", API_STRING, .doc = "Job." }, { "guest", API_INTEGER, .doc = "Guest id." },             \
+    { "id", API_STRING, .doc = "Job." }, { "guest", API_INTEGER, .doc = "VM id." },                \
         { "target", API_STRING, .doc = "Target node." },                                           \
         { "state", API_STRING, .doc = "ok, syncing, error, pending." },                            \
         { "last_sync", API_INTEGER, .renderer = "timestamp",                                       \

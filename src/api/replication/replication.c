@@ -70,7 +70,7 @@ check_schedule(const char *name, const char *value, GError **error)
         API_PARAM(JobArgs, rate, API_NUMBER, .optional = true, API_MIN(1),                         \
                   .doc = "Rate limit in megabytes (10^6) per second."),                            \
         API_PARAM(JobArgs, comment, API_STRING, .optional = true, .max_length = 4096,              \
-                  .doc = "For people."),                                                           \
+                  .doc = "Free-form description."),                                                \
         API_PARAM(JobArgs, disable, API_BOOLEAN, .optional = true, .doc = "The job is disabled."), \
         API_PARAM(JobArgs, source, API_NODE, .optional = true,                                     \
                   .doc = "Source node; set automatically."),                                       \
@@ -178,7 +178,7 @@ index_run(ApiCall *call, const void *data, GError **error)
 static const ApiColumn job_columns[] = {
     { "id", API_STRING, .doc = "Job." },
     { "type", API_STRING, .doc = "Always local: between nodes of this cluster." },
-    { "guest", API_INTEGER, .doc = "Guest id." },
+    { "guest", API_INTEGER, .doc = "VM id." },
     { "jobnum", API_INTEGER, .doc = "Number of the job among those of the VM." },
     { "target", API_STRING, .optional = true, .doc = "Target node." },
     { "schedule", API_STRING, .optional = true, .doc = "Calendar event; */15 if not given." },
@@ -186,7 +186,7 @@ static const ApiColumn job_columns[] = {
     { "source", API_STRING, .optional = true, .doc = "Node that had the VM last." },
     { "disable", API_BOOLEAN, .optional = true, .doc = "The job is disabled." },
     { "remove_job", API_STRING, .optional = true, .doc = "It is being removed." },
-    { "comment", API_STRING, .optional = true, .doc = "For people." },
+    { "comment", API_STRING, .optional = true, .doc = "Free-form description." },
     { 0 },
 };
 

@@ -17,7 +17,7 @@ typedef struct {
 } MarkArgs;
 
 static const ApiParam mark_params[] = {
-    API_PARAM(MarkArgs, node, API_NODE, .doc = "Node that is asked."),
+    API_PARAM(MarkArgs, node, API_NODE, .doc = "Name of the node."),
     API_PARAM(MarkArgs, storage, API_STORAGE, .optional = true,
               .doc = "Storage, if the volume names none."),
     API_PARAM(MarkArgs, volume, API_STRING, .doc = "Backup, STORAGE:backup/FILE."),
@@ -73,7 +73,7 @@ typedef struct {
 } PruneArgs;
 
 static const ApiParam prune_params[] = {
-    API_PARAM(PruneArgs, node, API_NODE, .doc = "Node that is asked."),
+    API_PARAM(PruneArgs, node, API_NODE, .doc = "Name of the node."),
     API_PARAM(PruneArgs, storage, API_STORAGE, .doc = "Storage."),
     API_PARAM(PruneArgs, prune_backups, API_STRING, .optional = true, API_NAME("prune-backups"),
               .doc = "keep-last=N,keep-daily=N,…; the storage's setting by default."),

@@ -23,7 +23,7 @@ typedef struct {
 } StatusArgs;
 
 static const ApiParam status_params[] = {
-    API_PARAM(StatusArgs, node, API_NODE, .doc = "Node that is asked."),
+    API_PARAM(StatusArgs, node, API_NODE, .doc = "Name of the node."),
     API_PARAM(StatusArgs, storage, API_STORAGE, .optional = true, .doc = "Only this storage."),
     API_PARAM(StatusArgs, content, API_STRING, .optional = true,
               .format = "pve-storage-content-list", .doc = "Only storages for these contents."),
@@ -193,7 +193,7 @@ typedef struct {
 } OneArgs;
 
 static const ApiParam one_params[] = {
-    API_PARAM(OneArgs, node, API_NODE, .doc = "Node that is asked."),
+    API_PARAM(OneArgs, node, API_NODE, .doc = "Name of the node."),
     API_PARAM(OneArgs, storage, API_STORAGE, .doc = "Storage."),
     { 0 },
 };
@@ -240,7 +240,7 @@ typedef struct {
 } ContentArgs;
 
 static const ApiParam content_params[] = {
-    API_PARAM(ContentArgs, node, API_NODE, .doc = "Node that is asked."),
+    API_PARAM(ContentArgs, node, API_NODE, .doc = "Name of the node."),
     API_PARAM(ContentArgs, storage, API_STORAGE, .doc = "Storage."),
     API_PARAM(ContentArgs, content, API_STRING, .optional = true, .format = "pve-storage-content",
               .doc = "Only this content."),
@@ -441,7 +441,7 @@ typedef struct {
 } VolumeArgs;
 
 static const ApiParam volume_params[] = {
-    API_PARAM(VolumeArgs, node, API_NODE, .doc = "Node that is asked."),
+    API_PARAM(VolumeArgs, node, API_NODE, .doc = "Name of the node."),
     API_PARAM(VolumeArgs, storage, API_STORAGE, .optional = true,
               .doc = "Storage, if the volume names none."),
     API_PARAM(VolumeArgs, volume, API_STRING, .doc = "Volume id, STORAGE:VOLUME."),

@@ -22,7 +22,7 @@ typedef struct {
 } IndexArgs;
 
 static const ApiParam index_params[] = {
-    API_PARAM(IndexArgs, node, API_NODE, .doc = "Node that is asked."),
+    API_PARAM(IndexArgs, node, API_NODE, .doc = "Name of the node."),
     API_PARAM(IndexArgs, storage, API_STORAGE, .doc = "Storage."),
     { 0 },
 };

@@ -34,20 +34,20 @@ typedef struct {
     API_PARAM(TransferArgs, volume, API_STRING, .doc = "Volume id, STORAGE:VOLUME.")
 #define PARAM_SNAPSHOT                                                                             \
     API_PARAM(TransferArgs, snapshot, API_STRING, .optional = true,                                \
-              .doc =                                                                               \
-                  "Snapshot that travels, as btrfs or zfs; without it one is made for the way.")
+              .doc = "Snapshot to export, as btrfs or zfs; by default a temporary one.")
 #define PARAM_BASE                                                                                 \
     API_PARAM(TransferArgs, base, API_STRING, .optional = true,                                    \
-              .doc = "Snapshot that the other side has: only what changed since travels.")
+              .doc = "Base snapshot that the receiver has, for an incremental stream.")
 #define PARAM_SNAPSHOT_LIST                                                                        \
     API_PARAM(TransferArgs, snapshot_list, API_STRING, .optional = true, .max_length = 65536,      \
               API_NAME("snapshot-list"),                                                           \
-              .doc = "Older snapshots that travel before it, as btrfs or zfs, oldest first: A,B. " \
-                     "Export and import name the same.")
+              .doc = "Older snapshots to send first, as btrfs or zfs, oldest first: A,B. "         \
+                     "Use the same list for export and import.")
 
 #define PARAM_WITH_SNAPSHOTS                                                                       \
     API_PARAM(TransferArgs, with_snapshots, API_BOOLEAN, .optional = true,                         \
-              API_NAME("with-snapshots"), .doc = "Refuse what would lose the volume's snapshots.")
+              API_NAME("with-snapshots"),                                                          \
+              .doc = "Include the volume's snapshots; fail if the format cannot carry them.")
 
 /* @older: (out) (transfer full): belongs to it */
 static StorageTransfer
@@ -73,7 +73,7 @@ open_file(const char *name, int standard, int flags, GError **error)
 
 static const ApiParam export_params[] = {
     PARAM_VOLUME,
-    API_PARAM(TransferArgs, format, API_ENUM, FORMATS, .doc = "Form of the stream."),
+    API_PARAM(TransferArgs, format, API_ENUM, FORMATS, .doc = "Stream format."),
     API_PARAM(TransferArgs, filename, API_STRING, .doc = "File, or - for standard output."),
     PARAM_SNAPSHOT,
     PARAM_BASE,
@@ -133,7 +133,7 @@ accept_one(int listener, GError **error)
     int fd = poll(&wait, 1, CALL_MS) == 1 ? accept4(listener, NULL, NULL, SOCK_CLOEXEC) : -1;
 
     if (fd < 0) {
-        q_set_error(error, Q_ERROR_TIMEOUT, "nobody called within %d s", CALL_MS / 1000);
+        q_set_error(error, Q_ERROR_TIMEOUT, "no client connected within %d s", CALL_MS / 1000);
     }
     return fd;
 }
@@ -196,7 +196,7 @@ wait_tcp(const char *text, GError **error)
     int fd = -1, port = 0;
 
     if (getaddrinfo(text, NULL, &hints, &found) != 0) {
-        q_set_error(error, Q_ERROR_INVALID, "'%s' is no address of this node", text);
+        q_set_error(error, Q_ERROR_INVALID, "'%s' is not an address of this node", text);
         return -1;
     }
     int listener = listen_tcp(found, &port);
@@ -223,17 +223,17 @@ open_source(const char *name, GError **error)
 
 static const ApiParam import_params[] = {
     PARAM_VOLUME,
-    API_PARAM(TransferArgs, format, API_ENUM, FORMATS, .doc = "Form of the stream."),
+    API_PARAM(TransferArgs, format, API_ENUM, FORMATS, .doc = "Stream format."),
     API_PARAM(TransferArgs, filename, API_STRING,
-              .doc = "File, - for standard input, tcp://ADDRESS or unix://PATH to be called."),
+              .doc = "File, - for standard input, or tcp://ADDRESS or unix://PATH to listen on."),
     PARAM_SNAPSHOT,
     PARAM_BASE,
     PARAM_SNAPSHOT_LIST,
     PARAM_WITH_SNAPSHOTS,
     API_PARAM(TransferArgs, allow_rename, API_BOOLEAN, .optional = true, API_NAME("allow-rename"),
-              .doc = "Take another number where the volume exists."),
+              .doc = "Choose another name if the volume exists."),
     API_PARAM(TransferArgs, delete_snapshot, API_STRING, .optional = true,
-              API_NAME("delete-snapshot"), .doc = "Snapshot that goes when all has come."),
+              API_NAME("delete-snapshot"), .doc = "Snapshot to delete after the import."),
     { 0 },
 };
 
@@ -263,7 +263,7 @@ import_run(ApiCall *call, const void *data, GError **error)
 
 const ApiMethod api_storage_import = {
     .name = "pvesm_import",
-    .doc = "Make a volume from a file or a pipe.",
+    .doc = "Import a volume from a file or a pipe.",
     .params = import_params,
     .returns = API_STRING,
     .access = "root",
@@ -283,7 +283,7 @@ version_run(ApiCall *call, const void *data, GError **error)
 
 const ApiMethod api_storage_api_version = {
     .name = "pvesm_apiinfo",
-    .doc = "Version of the storage interface that scripts ask for.",
+    .doc = "Version of the storage API.",
     .returns = API_OBJECT,
     .access = "root",
     .run = version_run,
@@ -306,7 +306,7 @@ extract_run(ApiCall *call, const void *data, GError **error)
 
 const ApiMethod api_storage_extract_config = {
     .name = "pvesm_extractconfig",
-    .doc = "Show the guest's configuration that a backup holds.",
+    .doc = "Show the VM's configuration that a backup holds.",
     .params = extract_params,
     .returns = API_STRING,
     .access = "root",

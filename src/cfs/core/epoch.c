@@ -440,7 +440,7 @@ promise(Replica *r)
     r->stale = config_voter(plan->config, r->node_id, r->database) != NULL
                && config_voter(plan->config, r->node_id, r->database)->weight > 0;
     replica_notice(r, NOTICE_LEARNER, r->node_id, 0, "%s",
-                   r->stale ? "this database is an old copy of itself"
+                   r->stale ? "this database was restored from an old copy"
                             : "this database is not listed in the configuration");
 }
 

@@ -162,7 +162,7 @@ epoch_installed(Replica *r, const MessageHeader *header, QReader *reader)
         r->plan->opening = opening;
     } else if (!digest_equal(r->plan->opening, opening)) {
         replica_notice(r, NOTICE_DIVERGED, header->node_id, r->plan->base, "%s",
-                       "installed another state than the first");
+                       "installed a state that differs from the leader's");
         return;
     }
     member->is_installed = true;

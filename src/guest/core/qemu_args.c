@@ -409,8 +409,8 @@ check_supported(QemuBuild *build, GError **error)
     }
     for (size_t i = 0; i < G_N_ELEMENTS(refused); i++) {
         if (guest_get(build->section, refused[i]) != NULL) {
-            return q_set_error(error, Q_ERROR_UNSUPPORTED,
-                               "%s: confidential guests are not supported", refused[i]);
+            return q_set_error(error, Q_ERROR_UNSUPPORTED, "%s: confidential VMs are not supported",
+                               refused[i]);
         }
     }
     for (guint i = 0; i < keys->len; i++) {

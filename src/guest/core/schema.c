@@ -57,7 +57,7 @@ const GuestKey guest_keys[] = {
     { "keyboard",      0, GUEST_STRING,     NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.Options", .words = KEYMAPS, .doc = "Keyboard layout of VNC." },
     { "kvm",           0, GUEST_BOOL,       NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.HWType", .standard = "1", .doc = "Hardware virtualization; 0: emulation." },
     { "localtime",     0, GUEST_BOOL,       NULL,                GUEST_APPLY_PENDING,  true,  "VM.Config.Options", .doc = "Set the real-time clock to local time." },
-    { "lock",          0, GUEST_STRING,     NULL,                GUEST_APPLY_NOW,      true,  ROOT_ONLY, .words = "backup clone create migrate rollback snapshot snapshot-delete suspending suspended", .doc = "Operation under way." },
+    { "lock",          0, GUEST_STRING,     NULL,                GUEST_APPLY_NOW,      true,  ROOT_ONLY, .words = "backup clone create migrate rollback snapshot snapshot-delete suspending suspended", .doc = "Lock of the operation in progress." },
     { "machine",       0, GUEST_PROPERTIES, guest_machine_rows,  GUEST_APPLY_PENDING,  true,  "VM.Config.HWType", .doc = "Machine type." },
     { "memory",        0, GUEST_PROPERTIES, guest_memory_rows,   GUEST_APPLY_PENDING,  true,  "VM.Config.Memory", .standard = "512", .doc = "Memory in MiB." },
     { "meta",          0, GUEST_STRING,     NULL,                GUEST_APPLY_INTERNAL, true,  ROOT_ONLY, .doc = "QEMU version and time of creation." },

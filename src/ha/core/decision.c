@@ -134,7 +134,7 @@ timing_read(JsonObject *rows, HaTiming *timing, GError **error)
 
     if (length != TIMING_INTS && unused == 0)
         return q_set_error(error, Q_ERROR_INVALID,
-                           "the record's times are not those of this version");
+                           "the record's timing differs from this version's");
     timing->profile = q_json_string(row, "profile", "fast");
     for (int i = 0; i < TIMING_INTS; i++)
         into[i] =
@@ -480,8 +480,8 @@ ha_decision_apply(JsonObject *rows, JsonObject *line, GError **error)
         }
     } else if (json_object_get_size(rows) == 0) {
         return q_set_error(error, Q_ERROR_INVALID,
-                           "decision %" G_GINT64_FORMAT " tells only changes, and what they change "
-                           "is not here",
+                           "decision %" G_GINT64_FORMAT
+                           " records only changes, and the decision before it is missing",
                            q_json_int(line, "n", 0));
     }
     g_autoptr(GList) keys = json_object_get_members(changed);

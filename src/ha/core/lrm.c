@@ -479,7 +479,7 @@ work_lost(Lrm *lrm, HaEnv *env, const HaWorld *world)
 static void
 stop_instead(Lrm *lrm, HaEnv *env)
 {
-    report(env, "no node stays that could take the services of this one: they are stopped");
+    report(env, "no remaining node can take this node's services: stopping them");
     lrm_queue_stops(lrm, env);
     set_mode(lrm, lrm->shutdown == HA_SHUTDOWN_REBOOT ? HA_MODE_RESTART : HA_MODE_SHUTDOWN);
 }
@@ -665,7 +665,7 @@ lrm_shutdown(Lrm *lrm, HaEnv *env, HaShutdown kind)
                       world->datacenter != NULL ? world->datacenter->shutdown_policy
                                                 : "conditional");
     } else if (lrm->mode == HA_MODE_MAINTENANCE) {
-        report(env, "restart in maintenance: it waits until all services have moved away");
+        report(env, "reboot in maintenance: waiting until all services have migrated");
     } else {
         lrm_emit(env, ha_event_new(HA_EVENT_SHUTDOWN_PLAN, HA_F_KIND, "restart", HA_F_PLAN,
                                    "freeze", HA_F_END));

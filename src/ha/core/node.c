@@ -122,7 +122,7 @@ update_away(HaRound *round, const char *node)
         break;
     case HA_NODE_GONE:
         if (away_for(round, node, round->env->timing->forget_ms)) {
-            round_report(round, NULL, "node %s is gone for good, forgotten", node);
+            round_report(round, NULL, "node %s was removed from the cluster", node);
             g_hash_table_remove(round->status->nodes, node);
         }
         break;

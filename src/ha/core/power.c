@@ -164,7 +164,7 @@ static HaOutcome
 switch_off(HaEnv *env, CrmPower *known, const HaPowerRun *run, GError **error)
 {
     if (!known->begun && run->left_ms <= 0) {
-        q_set_error(error, Q_ERROR_TIMEOUT, "its time was over when it was on record");
+        q_set_error(error, Q_ERROR_TIMEOUT, "it timed out before it was recorded");
         return HA_REFUSED;
     }
     known->begun = true;
@@ -273,8 +273,9 @@ wait_out(Crm *crm, int64_t now_ms, const HaOff *off, HaCommit *commit, GPtrArray
         return false;
     }
     add_off(commit, off->node, off->boot, off->manager, HA_OFF_FAILED, off->deadline_s);
-    g_ptr_array_add(events, ha_event_new(HA_EVENT_POWER_FAILED, HA_F_NODE, off->node, HA_F_REASON,
-                                         "whoever began it is gone; its time is over", HA_F_END));
+    g_ptr_array_add(events,
+                    ha_event_new(HA_EVENT_POWER_FAILED, HA_F_NODE, off->node, HA_F_REASON,
+                                 "the CRM that began it is gone, and it has timed out", HA_F_END));
     return true;
 }
 
@@ -292,7 +293,7 @@ distrust(HaRound *round, const char *node)
         g_autofree char *digest = ha_fence_digest(config, node, i);
         ha_fence_trust_set(trust, node, ha_fence_device(config, node, i), digest,
                            round->world->wall_s,
-                           "it said that the node is off, and the node was alive");
+                           "it reported the node as off while the node was running");
         any = true;
     }
     if (!any)

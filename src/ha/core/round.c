@@ -390,7 +390,7 @@ round_run(HaRound *round)
     round_listen(round);
     HaNodeState own = round_node(round, round->env->node);
     if (own != HA_NODE_ONLINE && own != HA_NODE_MAINTENANCE) {
-        round_report(round, NULL, "this node is in state %s: nothing is decided here",
+        round_report(round, NULL, "this node is in state %s and makes no decisions",
                      ha_node_state_name(own));
         round->stopped = true;
         return;

@@ -281,7 +281,7 @@ is_stranded(HaRound *round, const HaService *service)
 static void
 leave_stranded(HaRound *round, HaService *service)
 {
-    round_report(round, service->sid, "%s takes no part in HA, another node is looked for: %s",
+    round_report(round, service->sid, "%s takes no part in HA, selecting another node: %s",
                  service->node, round_refusal(round, service->node));
     service_set(round, service, HA_STATE_RECOVERY, NULL, NULL, -1);
 }

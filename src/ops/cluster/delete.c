@@ -23,11 +23,10 @@ check_not_member(const CorosyncNode *node, GError **error)
         return false;
     for (guint i = 0; i < status->members->len; i++)
         if (g_array_index(status->members, QuorumMember, i).id == node->id)
-            return q_set_error(
-                error, Q_ERROR_BUSY,
-                "node '%s' is still a member of the running cluster; switch it off for "
-                "good first (that it is off shows after some seconds)",
-                node->name);
+            return q_set_error(error, Q_ERROR_BUSY,
+                               "node '%s' is still a member of the running cluster; power it off "
+                               "permanently first, and wait a few seconds",
+                               node->name);
     return true;
 }
 
@@ -45,11 +44,10 @@ check_lease(CfsClient *cfs, const CorosyncNode *node, GError **error)
         return false;
     }
     return strcmp(lease->state, "held") != 0
-           || q_set_error(
-               error, Q_ERROR_BUSY,
-               "node '%s' still holds its lease for high availability, for %.1f s more at "
-               "least; wait until it is fenced",
-               node->name, (double)lease->left_ms / 1000);
+           || q_set_error(error, Q_ERROR_BUSY,
+                          "node '%s' still holds its HA lease, for at least %.1f s more; wait "
+                          "until it is fenced",
+                          node->name, (double)lease->left_ms / 1000);
 }
 
 static bool
@@ -62,11 +60,10 @@ check_runs(CfsClient *cfs, const CorosyncNode *node, GError **error)
     for (guint i = 0; i < runs->len; i++) {
         const CfsRun *run = runs->pdata[i];
         if (strcmp(run->node, node->name) == 0 && !run->dead)
-            return q_set_error(
-                error, Q_ERROR_BUSY,
-                "guest %u may still run on node '%s'; if that node is off: qm recover %u "
-                "--node-is-off %s",
-                run->vmid, node->name, run->vmid, node->name);
+            return q_set_error(error, Q_ERROR_BUSY,
+                               "VM %u may still run on node '%s'; if that node is off: qm recover "
+                               "%u --node-is-off %s",
+                               run->vmid, node->name, run->vmid, node->name);
     }
     return true;
 }

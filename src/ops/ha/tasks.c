@@ -105,7 +105,7 @@ move_guest(Ops *ops, const GuestCall *guest, JsonObject *arguments, GError **err
         return false;
     }
     if (guest_running(guest->vmid)) {
-        ops_log(ops, "stopping VM %u to move it", guest->vmid);
+        ops_log(ops, "stopping VM %u to relocate it", guest->vmid);
         if (!guest_shutdown(guest, true, error)) {
             return false;
         }

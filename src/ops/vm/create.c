@@ -191,7 +191,7 @@ undo(Creating *creating, const GError *failed)
     g_autoptr(GError) error = NULL;
 
     if (g_error_matches(failed, Q_ERROR, Q_ERROR_UNKNOWN)) {
-        ops_warn(creating->ops, "it is not known whether VM %u was made: look with qm config %u",
+        ops_warn(creating->ops, "it is unknown whether VM %u was created: check with qm config %u",
                  creating->args->vmid, creating->args->vmid);
         return;
     }
@@ -258,7 +258,7 @@ vm_create(Ops *ops, const VmCreate *args, GError **error)
     if (args->start) {
         g_autoptr(GError) failed = NULL;
         if (!guest_start(&guest, &failed)) {
-            ops_warn(ops, "VM %u was made, but not started: %s", args->vmid, failed->message);
+            ops_warn(ops, "VM %u was created, but not started: %s", args->vmid, failed->message);
         }
     }
     return true;

@@ -121,7 +121,7 @@ clear_own_record(CfsClient *cfs, uint32_t vmid, GError **error)
         return guest_record_void(cfs, vmid, error);
     }
     if (!gate_empty(vmid)) {
-        return q_set_error(error, Q_ERROR_BUSY, "processes of VM %u still live", vmid);
+        return q_set_error(error, Q_ERROR_BUSY, "processes of VM %u are still running", vmid);
     }
     return guest_record_remove(cfs, vmid, record.start_id, error);
 }

@@ -365,7 +365,8 @@ remove_keys(QSection *section, GHashTable *values, char **removed, char **blame,
         const StorageKey *key = storage_key_find(removed[i]);
 
         if (g_hash_table_contains(values, removed[i])) {
-            q_set_error(error, Q_ERROR_INVALID, "'%s' is set and deleted at once", removed[i]);
+            q_set_error(error, Q_ERROR_INVALID, "cannot set and delete '%s' at the same time",
+                        removed[i]);
             return blame_key(blame, "delete");
         }
         if (q_section_get(section, removed[i], NULL) == NULL

@@ -230,7 +230,7 @@ test_answers(void)
     } cases[] = {
         { "{\"release\":\"9\",\"repoid\":\"a\",\"version\":\"9\"}", NULL },
         { "{\"release\":\"9\",\"repoid\":\"a\"}", "'version' is missing" },
-        { "{\"release\":9,\"repoid\":\"a\",\"version\":\"9\"}", "'release' is no string" },
+        { "{\"release\":9,\"repoid\":\"a\",\"version\":\"9\"}", "'release' is not of type string" },
         { "[]", "the response is not of type object" },
         { "null", "the response is not of type object" },
     };

@@ -183,7 +183,7 @@ test_commands(void)
         { "secret", "secret", NULL, 1 },
         { "secr", NULL, "unknown command 'secr'", 0 },
         { "m", NULL, "command 'm' is ambiguous: migrate, monitor", 0 },
-        { "rules", NULL, "no command specified behind 'rules'", 0 },
+        { "rules", NULL, "no command specified after 'rules'", 0 },
         { "rules x", NULL, "unknown command 'rules x'", 0 },
         { "x", NULL, "unknown command 'x'", 0 },
     };

@@ -29,7 +29,8 @@ async function find(where: Where): Promise<Where & { running: boolean }> {
     const rows = where.vmid === undefined ? undefined : await attempt('GET /cluster/resources', { type: 'vm' });
     if (rows === undefined) return { ...where, running: true };
     const guest = rows.find((row: { vmid?: number }) => row.vmid === where.vmid);
-    if (!guest) throw new Error(t('There is no guest {vmid}, or you may not see it.', { vmid: where.vmid }));
+    if (!guest)
+        throw new Error(t('VM {vmid} does not exist, or you have no permission to see it.', { vmid: where.vmid }));
     document.title = `${guest.vmid} ${guest.name ?? ''}`;
     return { ...where, node: guest.node ?? where.node, running: guest.status === 'running' };
 }
@@ -42,13 +43,13 @@ async function connect(wanted: Where): Promise<void> {
     };
     try {
         const where = await find(wanted);
-        if (!where.running) return again(t('The guest is off. It is shown as soon as it runs.'));
+        if (!where.running) return again(t('The VM is stopped. The console connects when it starts.'));
         say(t('Connecting…'));
         const { open } = where.kind === 'kvm' ? await import('./screen.ts') : await import('./terminal.ts');
         const name = where.vmid ? document.title : where.node;
         const screen = await open(where, box, (why, ended) => {
             box.replaceChildren();
-            if (ended) say(why, { text: t('Connect again'), run: () => location.reload() });
+            if (ended) say(why, { text: t('Reconnect'), run: () => location.reload() });
             else again(why);
         });
         say(`${name} ${t('on {node}', { node: where.node })}`, ...screen.buttons);

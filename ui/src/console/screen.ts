@@ -19,10 +19,10 @@ export async function open({ node, vmid }: Where, box: HTMLElement, lost: Lost):
     rfb.background = '#000';
     await new Promise<void>((resolve, reject) => {
         rfb.addEventListener('connect', () => resolve());
-        rfb.addEventListener('disconnect', () => reject(new Error(t('The console did not answer.'))));
+        rfb.addEventListener('disconnect', () => reject(new Error(t('The console did not respond.'))));
         rfb.addEventListener('securityfailure', () => reject(new Error(t('The console refused the password.'))));
     });
-    rfb.addEventListener('disconnect', () => lost(t('The connection ended. Trying again.')));
+    rfb.addEventListener('disconnect', () => lost(t('The connection was closed. Reconnecting.')));
     rfb.addEventListener(
         'clipboard',
         (event) =>
@@ -40,7 +40,7 @@ export async function open({ node, vmid }: Where, box: HTMLElement, lost: Lost):
                 run: () => void navigator.clipboard.readText().then((text) => rfb.clipboardPasteFrom(text)),
             },
             {
-                text: t('True size'),
+                text: t('Actual size'),
                 isOn: () => !rfb.scaleViewport,
                 run: () => {
                     rfb.scaleViewport = !rfb.scaleViewport;

@@ -36,7 +36,7 @@ export async function open({ node, vmid }: Where, box: HTMLElement, lost: Lost):
     };
     await new Promise<void>((resolve, reject) => {
         socket.onopen = () => send(`${proxy.user}:${proxy.ticket}\n`);
-        socket.onclose = () => reject(new Error(t('The console did not answer.')));
+        socket.onclose = () => reject(new Error(t('The console did not respond.')));
         socket.onmessage = ({ data }: MessageEvent<ArrayBuffer>) => {
             let bytes = new Uint8Array(data);
             if (!answered) {
@@ -59,7 +59,7 @@ export async function open({ node, vmid }: Where, box: HTMLElement, lost: Lost):
         terminal.dispose();
         /* A guest's port comes back with the guest; who has left a shell wants no other. */
         if (code === ENDED && !vmid) lost(t('The shell has ended.'), true);
-        else lost(reason || t('The connection ended. Trying again.'));
+        else lost(reason || t('The connection was closed. Reconnecting.'));
     };
     resize();
     terminal.focus();

@@ -46,18 +46,15 @@ export interface Verdict {
 /** Of one service, and of many. */
 const TROUBLE: Record<string, [string, string]> = {
     error: [
-        later('{sid} is in error: HA does nothing with it until you step in'),
-        later('{n} guests are in error: HA does nothing with them until you step in'),
+        later('{sid} is in state error: HA does nothing with it until you intervene'),
+        later('{n} VMs are in state error: HA does nothing with them until you intervene'),
     ],
-    recovery: [later('{sid} has no node to start on yet'), later('{n} guests have no node to start on yet')],
+    recovery: [later('{sid} has no node to start on yet'), later('{n} VMs have no node to start on yet')],
     'recovery-held': [
-        later('{sid} waits for your word: its newest copy is older than it may be'),
-        later('{n} guests wait for your word: their newest copies are older than they may be'),
+        later('{sid} needs your confirmation: its newest replica is older than allowed'),
+        later('{n} VMs need your confirmation: their newest replicas are older than allowed'),
     ],
-    'not found': [
-        later('{sid} is under HA, but there is no such guest'),
-        later('{n} guests are under HA, but do not exist'),
-    ],
+    'not found': [later('{sid} is under HA, but there is no such VM'), later('{n} VMs are under HA, but do not exist')],
 };
 /** Of more guests than this, one line: else they would hide every other cause. */
 const NAMED = 1;
@@ -70,11 +67,11 @@ type Add = (level: Level, text: string, to: string, values?: Cause['values']) =>
 function judgeLinks({ links, nodes }: Facts, add: Add): void {
     const online = nodes.filter((node) => node.online && !node.silent).map((node) => node.name);
     for (const { link, node, peers } of breaks(links, online)) {
-        const text = later('Link {link} between {node} and {peers} is down: another link holds them together');
+        const text = later('Link {link} between {node} and {peers} is down: another link still connects them');
         add('warn', text, `/node/${node}`, { link, node, peers: few(peers) });
     }
     for (const { link, node } of links.filter((end) => end.flapping))
-        add('warn', later('Link {link} of {node} comes and goes'), `/node/${node}`, { link, node });
+        add('warn', later('Link {link} of {node} is flapping'), `/node/${node}`, { link, node });
     if (nodes.length > 1 && new Set(links.map((end) => end.link)).size === 1)
         add('warn', later('Corosync has only one link. Add a second one with “pvecm addlink NETWORK”'), '/dc/cluster');
     const mute = untold(links, online);
@@ -84,14 +81,11 @@ function judgeLinks({ links, nodes }: Facts, add: Add): void {
 
 function judgeNodes({ nodes, deaf = [] }: Facts, add: Add): void {
     if (deaf.length > 0)
-        add(
-            'warn',
-            later('The API of {nodes} does not answer: nothing can be done there from here'),
-            `/node/${deaf[0]}`,
-            { nodes: few(deaf) },
-        );
+        add('warn', later('The API of {nodes} does not respond: no action is possible there'), `/node/${deaf[0]}`, {
+            nodes: few(deaf),
+        });
     for (const { name } of nodes.filter((node) => node.silent))
-        add('bad', later('Node {name} does not answer'), `/node/${name}`, { name });
+        add('bad', later('Node {name} does not respond'), `/node/${name}`, { name });
     const down = nodes.filter((node) => !node.online).map((node) => node.name);
     if (down.length > APART)
         add('bad', later('{n} nodes are down: {nodes}'), '/dc/nodes', { n: down.length, nodes: few(down) });
@@ -104,17 +98,16 @@ function judgeGuests({ services, missing, stuck }: Facts, add: Add): void {
         if (sids.length > NAMED) add('bad', many, '/dc/ha/status', { n: sids.length });
         else for (const sid of sids) add('bad', one, `/guest/${sid.replace(/^\w+:/, '')}/ha`, { sid });
     }
-    if (missing.length > NAMED)
-        add('bad', later('{n} guests should run but do not'), '/dc/guests', { n: missing.length });
+    if (missing.length > NAMED) add('bad', later('{n} VMs should run but do not'), '/dc/guests', { n: missing.length });
     else
         for (const { vmid, name } of missing)
-            add('bad', later('Guest {vmid} ({name}) should run but does not'), `/guest/${vmid}`, { vmid, name });
-    if (stuck.length > APART) return add('bad', later('{n} guests stand still'), '/dc/guests', { n: stuck.length });
+            add('bad', later('VM {vmid} ({name}) should run but does not'), `/guest/${vmid}`, { vmid, name });
+    if (stuck.length > APART) return add('bad', later('{n} VMs are paused'), '/dc/guests', { n: stuck.length });
     for (const { vmid, name, state } of stuck) {
         const text =
             state === 'io-error'
-                ? later('Guest {vmid} ({name}) stands still: its storage is full or fails')
-                : later('Guest {vmid} ({name}) stands still: {state}');
+                ? later('VM {vmid} ({name}) is paused: its storage is full or has failed')
+                : later('VM {vmid} ({name}) is paused: {state}');
         add('bad', text, `/guest/${vmid}`, { vmid, name, state });
     }
 }
@@ -136,27 +129,27 @@ export function judge(facts: Facts): Verdict {
     const causes: Cause[] = [];
     const add: Add = (level, text, to, values = {}) => void causes.push({ level, text, to, values });
 
-    if (!facts.mayLook) add('unknown', later('To see the state of the cluster takes Sys.Audit on /'), '/dc/guests');
+    if (!facts.mayLook) add('unknown', later('Viewing the cluster state requires Sys.Audit on /'), '/dc/guests');
     else if (facts.quorate === undefined || facts.deaf === undefined)
         add('unknown', later('The state of the cluster is not known yet'), '/');
     if (facts.quorate === false) add('bad', later('No quorum: nothing can be changed or started'), '/dc/cluster');
     judgeNodes(facts, add);
     judgeGuests(facts, add);
-    if (facts.disarmed) add('warn', later('High availability is disarmed: no guest is restarted elsewhere'), '/dc/ha');
+    if (facts.disarmed) add('warn', later('High availability is disarmed: no VM is restarted elsewhere'), '/dc/ha');
     else if (facts.quorate && facts.lastVote)
-        add('warn', later('If one more node fails, no majority is left: guests under HA stop'), '/dc/ha/what-if');
+        add('warn', later('If one more node fails, no majority is left: HA VMs stop'), '/dc/ha/what-if');
     else if (facts.quorate && facts.oneMayFail === false)
-        add('warn', later('Not every node may fail: something would be left without a place'), '/dc/ha/what-if');
+        add('warn', later('Not every node failure can be tolerated: some VMs would have no node'), '/dc/ha/what-if');
     if (facts.quorate && facts.oneMayFail === undefined)
-        add('unknown', later('Whether a node may fail is not known'), '/dc/ha/what-if');
+        add('unknown', later('It is unknown whether a node failure can be tolerated'), '/dc/ha/what-if');
     if (facts.quorate) judgeLinks(facts, add);
-    judgeStorages(facts.storagesAway, later('Storage {storage} does not answer on {node}'), add);
+    judgeStorages(facts.storagesAway, later('Storage {storage} does not respond on {node}'), add);
     judgeStorages(facts.storagesFull, later('Storage {storage} is full on {node}'), add);
-    judgeJobs(facts.replicationsFailing, later('Replication {id} fails'), later('{n} replications fail'), add);
+    judgeJobs(facts.replicationsFailing, later('Replication {id} fails'), later('{n} replication jobs fail'), add);
     judgeJobs(
         facts.replicationsLate,
-        later('Replication {id} is late: its copy is older than it may be'),
-        later('{n} replications are late: their copies are older than they may be'),
+        later('Replication {id} is late: its replica is older than allowed'),
+        later('{n} replication jobs are late: their replicas are older than allowed'),
         add,
     );
     causes.sort((a, b) => RANK[a.level] - RANK[b.level]);

@@ -26,7 +26,7 @@ export function PermissionsOn({ path }: { path?: string }) {
             names('/access/groups', 'groupid'),
         ]);
         openForm({
-            title: t('Give a permission'),
+            title: t('Add a permission'),
             action: t('Give'),
             values: { path: path ?? '/', propagate: '1' },
             fields: [
@@ -41,14 +41,14 @@ export function PermissionsOn({ path }: { path?: string }) {
                 { name: 'groups', label: t('Group'), kind: 'select', options: groups, placeholder: '–' },
                 { name: 'tokens', label: t('API token'), placeholder: 'user@realm!name' },
                 { name: 'roles', label: t('Role'), kind: 'select', needed: true, options: roles },
-                { name: 'propagate', label: t('Also below it'), kind: 'check' },
+                { name: 'propagate', label: t('Propagate'), kind: 'check' },
             ],
             submit: (values) => call('PUT /access/acl', entered(values)).then(list.reload),
         });
     };
     const remove = (row: Row) =>
         confirm({
-            title: t('Take the permission away'),
+            title: t('Remove the permission'),
             action: t('Take away'),
             danger: true,
             text: t('{who} loses {role} on {path}.', { who: row.ugid, role: row.roleid, path: row.path }),
@@ -74,7 +74,7 @@ export function PermissionsOn({ path }: { path?: string }) {
                         rows={rows(all)}
                         id={(row) => `${row.path} ${row.ugid} ${row.roleid}`}
                         sort="path"
-                        empty={<p>{t('Nobody but root@pam has rights here.')}</p>}
+                        empty={<p>{t('Only root@pam has permissions here.')}</p>}
                         columns={[
                             {
                                 key: 'path',
@@ -91,7 +91,7 @@ export function PermissionsOn({ path }: { path?: string }) {
                             { key: 'role', title: t('Role'), value: (row) => row.roleid },
                             {
                                 key: 'below',
-                                title: t('Also below it'),
+                                title: t('Propagate'),
                                 width: '8rem',
                                 wide: true,
                                 value: (row) => row.propagate,
@@ -108,7 +108,7 @@ export function PermissionsOn({ path }: { path?: string }) {
                                             kind="quiet"
                                             icon="trash"
                                             writes
-                                            label={t('Take the permission away')}
+                                            label={t('Remove the permission')}
                                             onClick={() => remove(row)}
                                         />
                                     ),
@@ -136,7 +136,7 @@ export function Ask() {
         [asked],
     );
     return (
-        <Card title={t('What may somebody do?')} icon="key">
+        <Card title={t('Effective permissions')} icon="key">
             <form
                 class="toolbar"
                 onSubmit={(event) => {

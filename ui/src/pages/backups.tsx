@@ -179,7 +179,7 @@ export function Backups({ guest }: { guest: Resource }) {
                 <Button
                     icon="download"
                     writes
-                    off={guest.lock && t('The guest is locked: {lock}', { lock: guest.lock })}
+                    off={guest.lock && t('The VM is locked: {lock}', { lock: guest.lock })}
                     onClick={() => void openBackup(guest, list.reload)}
                 >
                     {t('Back up now')}

@@ -19,7 +19,7 @@ export async function storagesFor(node: string, content: string): Promise<Choice
         value: storage,
         shared: !!shared,
         text: `${storage}: ${t('{space} free', { space: bytes(avail) })}${shared ? `, ${t('shared')}` : ''}`,
-        off: active ? undefined : t('does not answer'),
+        off: active ? undefined : t('does not respond'),
     }));
 }
 export const imageStorages = (node: string) => storagesFor(node, 'images');
@@ -63,8 +63,8 @@ export const DISK_OPTIONS = (): Field[] => [
         name: 'discard',
         label: t('Discard'),
         kind: 'select',
-        options: [{ value: 'on', text: t('Give freed space back') }],
-        placeholder: t('Keep freed space'),
+        options: [{ value: 'on', text: t('Pass discards to the storage') }],
+        placeholder: t('Ignore discards'),
     },
-    { name: 'ssd', label: t('Looks like an SSD'), kind: 'check', when: (values) => !/^virtio/.test(values.bus ?? '') },
+    { name: 'ssd', label: t('SSD emulation'), kind: 'check', when: (values) => !/^virtio/.test(values.bus ?? '') },
 ];

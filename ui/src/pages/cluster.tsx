@@ -25,7 +25,7 @@ interface Join {
 
 const create = () =>
     openForm({
-        title: t('Form a cluster'),
+        title: t('Create a cluster'),
         action: t('Form'),
         intro: t('This node becomes its first member; others join it.'),
         fields: [
@@ -35,7 +35,7 @@ const create = () =>
                 name: 'link1',
                 label: t('Address of link 1'),
                 placeholder: t('none'),
-                help: t('A second network keeps the cluster together when the first fails.'),
+                help: t('A second network keeps the nodes connected when the first fails.'),
             },
         ],
         submit: async (values) => follow(await call('POST /cluster/config', entered(values))),
@@ -46,7 +46,7 @@ const join = () =>
         title: t('Join a cluster'),
         action: t('Join'),
         intro: t(
-            'This node takes over the configuration of the cluster. It must not have guests of its own. The page reloads when the certificate is a new one.',
+            'This node takes over the configuration of the cluster. It must not have VMs of its own. The page reloads when the certificate changes.',
         ),
         fields: [
             { name: 'hostname', label: t('Address of a member'), needed: true },
@@ -56,7 +56,7 @@ const join = () =>
                 needed: true,
                 help: t('Shown at the member under Cluster'),
             },
-            { name: 'password', label: t('Password of root there'), kind: 'password', needed: true },
+            { name: 'password', label: t('Root password of the member'), kind: 'password', needed: true },
             { name: 'link0', label: t('Address of link 0'), placeholder: t('address of this node') },
             { name: 'link1', label: t('Address of link 1'), placeholder: t('none') },
         ],
@@ -70,7 +70,7 @@ async function showToken(links: number[]): Promise<void> {
     const command = tokenCommand(await call('POST /cluster/config/join-token', { ttl: TOKEN_S }), links);
     openDialog(() => (
         <Dialog title={t('Join without a password')} wide>
-            <p>{t('On the new node, as root. Good for one node, until {time}.', { time: until })}</p>
+            <p>{t('On the new node, as root. Valid for one node, until {time}.', { time: until })}</p>
             <pre class="command" tabIndex={0}>
                 {command}
             </pre>
@@ -109,7 +109,7 @@ function JoinInformation() {
                             <Button
                                 icon="key"
                                 writes
-                                off={session.value?.username !== 'root@pam' && t('Only root@pam may')}
+                                off={session.value?.username !== 'root@pam' && t('Only root@pam can do this')}
                                 onClick={() => void showToken(links)}
                             >
                                 {t('Join without a password')}
@@ -142,7 +142,7 @@ function Witness() {
                             {even && <Icon name="warn" />}
                             {even
                                 ? t(
-                                      'With an even number of nodes a third host should decide when halves cannot see each other. There: quorate-witnessd setup ADDRESS; here: pvecm qdevice setup TOKEN, with the token that it prints.',
+                                      'With an even number of nodes, a witness on a third host should break ties. On that host run quorate-witnessd setup ADDRESS, then on a node pvecm qdevice setup TOKEN, with the token that it prints.',
                                   )
                                 : t('None; an odd number of nodes needs none.')}
                         </p>
@@ -163,9 +163,9 @@ export function ClusterPage() {
         return (
             <div class="empty">
                 <Icon name="cluster" />
-                <p>{t('This node stands alone. In a cluster of three, guests survive the loss of any node.')}</p>
+                <p>{t('This is a single node. In a cluster of three, VMs survive the loss of any node.')}</p>
                 <Button kind="primary" onClick={create}>
-                    {t('Form a cluster')}
+                    {t('Create a cluster')}
                 </Button>{' '}
                 <Button onClick={join}>{t('Join a cluster')}</Button>
             </div>
@@ -177,7 +177,7 @@ export function ClusterPage() {
             action: t('Remove'),
             danger: true,
             typed: name,
-            text: t('It must be off, and must never come back as it was.'),
+            text: t('It must be off, and must be reinstalled before it joins again.'),
             run: () => call('DELETE /cluster/config/nodes/{node}', { node: name }).then(list.reload),
         });
     return (

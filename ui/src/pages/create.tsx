@@ -155,8 +155,8 @@ const steps = (choices: Choices, node?: string): { id: string; title: string; fi
                 name: 'discard',
                 label: t('Discard'),
                 kind: 'select',
-                options: [{ value: 'on', text: t('Give freed space back') }],
-                placeholder: t('Keep freed space'),
+                options: [{ value: 'on', text: t('Pass discards to the storage') }],
+                placeholder: t('Ignore discards'),
                 when: (values) => !!values.storage,
             },
             {
@@ -184,7 +184,7 @@ const steps = (choices: Choices, node?: string): { id: string; title: string; fi
             { name: 'cores', label: t('Cores'), kind: 'number', min: 1, max: 128, needed: true },
             {
                 name: 'cpu',
-                label: t('Processor type'),
+                label: t('CPU type'),
                 kind: 'select',
                 options: ['x86-64-v2-AES', 'x86-64-v3', 'x86-64-v4', 'host', 'kvm64'],
                 placeholder: 'kvm64',
@@ -196,7 +196,13 @@ const steps = (choices: Choices, node?: string): { id: string; title: string; fi
         title: t('Memory'),
         fields: [
             { name: 'memory', label: t('Memory (MiB)'), kind: 'number', min: 16, needed: true },
-            { name: 'balloon', label: t('Least memory (MiB)'), kind: 'number', min: 0, placeholder: t('as much') },
+            {
+                name: 'balloon',
+                label: t('Minimum memory (MiB)'),
+                kind: 'number',
+                min: 0,
+                placeholder: t('same as memory'),
+            },
         ],
     },
     {
@@ -239,7 +245,7 @@ const steps = (choices: Choices, node?: string): { id: string; title: string; fi
                 label: t('Protect by HA'),
                 kind: 'check',
                 when: () => nodes.value.length > 1,
-                help: t('If its node fails, it runs again on another one.'),
+                help: t('If its node fails, it is restarted on another one.'),
             },
         ],
     },
@@ -314,7 +320,9 @@ function Fit({ values, choices }: { values: Values; choices: Choices }) {
                                       nodes: few(others),
                                   })
                                 : isLocal && !replica
-                                  ? t('If {node} fails, it stays down: its disk is there alone.', { node: values.node })
+                                  ? t('If {node} fails, it stays down: its disk is only on that node.', {
+                                        node: values.node,
+                                    })
                                   : t('No other node has room for it.')
                         }
                     />
@@ -391,7 +399,7 @@ function Create() {
                 .then(() => commission(values, replica))
                 .catch((cause: unknown) =>
                     openDialog(() => (
-                        <Dialog title={t('Guest {vmid} is not ready', { vmid })}>
+                        <Dialog title={t('VM {vmid} is not ready', { vmid })}>
                             <Problem error={cause} />
                         </Dialog>
                     )),
@@ -408,7 +416,7 @@ function Create() {
                 set('vmid', String(next));
                 setError(
                     new Error(
-                        t('The id {vmid} was taken meanwhile: it is {next} now. Create it again.', {
+                        t('The ID {vmid} has been taken meanwhile, so it is now {next}. Create the VM again.', {
                             vmid: values.vmid,
                             next,
                         }),
@@ -448,8 +456,10 @@ function Create() {
                     <Button onClick={closeDialog}>{t('Cancel')}</Button>
                     <span class="space" />
                     {at > 0 && <Button onClick={() => setAt(at - 1)}>{t('Back')}</Button>}
-                    {at < all.length - 1 && <Button onClick={() => setAt(all.length - 1)}>{t('To the end')}</Button>}
-                    <Button type="submit" kind="primary" writes={at === all.length - 1} off={busy && t('Under way')}>
+                    {at < all.length - 1 && (
+                        <Button onClick={() => setAt(all.length - 1)}>{t('Skip to the end')}</Button>
+                    )}
+                    <Button type="submit" kind="primary" writes={at === all.length - 1} off={busy && t('In progress')}>
                         {at < all.length - 1 ? t('Next') : t('Create')}
                     </Button>
                 </div>

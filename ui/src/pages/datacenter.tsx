@@ -75,7 +75,7 @@ const Nodes = () => (
             },
             {
                 key: 'guests',
-                title: t('Guests'),
+                title: t('VMs'),
                 width: '6rem',
                 numeric: true,
                 value: (row) => guests.value.filter((guest) => guest.node === row.node).length,
@@ -158,15 +158,15 @@ function Options() {
                             },
                             { name: 'bwlimit', label: t('Bandwidth limits'), help: 'migration=102400,move=51200' },
                             { name: 'next-id', label: t('Range of new VM IDs'), help: 'lower=100,upper=1000000' },
-                            { name: 'max_workers', label: t('Guests at once in bulk actions'), kind: 'number', min: 1 },
+                            { name: 'max_workers', label: t('Parallel tasks in bulk actions'), kind: 'number', min: 1 },
                             { name: 'mac_prefix', label: t('MAC address prefix') },
-                            { name: 'keyboard', label: t('Keyboard layout'), placeholder: t('of the browser') },
+                            { name: 'keyboard', label: t('Keyboard layout'), placeholder: t('browser default') },
                             {
                                 name: 'language',
                                 label: t('Language'),
                                 kind: 'select',
                                 options: Object.entries(LANGUAGES).map(([value, text]) => ({ value, text })),
-                                placeholder: t('of the browser'),
+                                placeholder: t('browser default'),
                             },
                             {
                                 name: 'http_proxy',
@@ -174,11 +174,11 @@ function Options() {
                                 help: 'http://proxy.example.org:3128',
                                 placeholder: t('none'),
                             },
-                            { name: 'email_from', label: t('Sender of e-mail') },
+                            { name: 'email_from', label: t('Email sender address') },
                             { name: 'registered-tags', label: t('Registered tags') },
                             {
                                 name: 'consent-text',
-                                label: t('Text before login'),
+                                label: t('Consent text at login'),
                                 kind: 'area',
                                 placeholder: t('none'),
                             },
@@ -226,7 +226,7 @@ export const Datacenter = ({ tab, part }: { tab: string | undefined; part: strin
         tab={tab}
         tabs={[
             { id: 'overview', title: t('Overview'), render: () => <Overview /> },
-            { id: 'guests', title: t('Guests'), render: () => <Guests /> },
+            { id: 'guests', title: t('VMs'), render: () => <Guests /> },
             { id: 'nodes', title: t('Nodes'), render: () => <Nodes /> },
             { id: 'ha', title: t('HA'), render: () => <HighAvailability part={part} /> },
             { id: 'backup', title: t('Backup'), render: () => <BackupJobs /> },

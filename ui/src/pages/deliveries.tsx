@@ -44,7 +44,7 @@ export const Deliveries = ({ of: { targets } }: { of: Notice }) => (
 
 export function FenceDeliveries({ failover }: { failover: Parameters<typeof fenceNotices>[1] }) {
     const { data, error } = useLoad(loadHistory, [], 5000);
-    if (data === undefined) return <>{error === undefined ? t('Loading…') : t('not known')}</>;
+    if (data === undefined) return <>{error === undefined ? t('Loading…') : t('unknown')}</>;
     const notices = fenceNotices(data, failover);
     if (notices.length === 0) return <>{t('none in the history')}</>;
     return (

@@ -81,7 +81,7 @@ export const ConsoleTab = ({ guest }: { guest: Resource }) =>
         <Display guest={guest} />
     ) : (
         <div class="empty">
-            <p>{t('The guest is off.')}</p>
+            <p>{t('The VM is stopped.')}</p>
             <Button
                 kind="primary"
                 icon="running"

@@ -7,16 +7,13 @@ import { State } from '../parts/status.tsx';
 import { said, t } from '../words/words.ts';
 
 const SENTENCES: Record<Work, [state: string, text: string]> = {
-    silent: [
-        'warn',
-        later('{node} does not answer: if it stays away, {n} {n:guest restarts|guests restart} elsewhere'),
-    ],
-    lost: ['fence', later('{node} is being fenced: {n} {n:guest restarts|guests restart} when it is certainly off')],
-    left: ['freeze', later('{n} {n:guest is|guests are} left on {node}, which is down: nothing restarts {n:it|them}')],
-    recovery: ['recovery', later('{n} {n:guest|guests} of {node} {n:waits|wait} for a node to start on')],
-    held: ['recovery-held', later('{n} {n:guest|guests} of {node} {n:waits|wait} for your word')],
-    starting: ['starting', later('{n} {n:guest is|guests are} being started on {node}')],
-    moving: ['migrate', later('{n} {n:guest is|guests are} leaving {node}')],
+    silent: ['warn', later('{node} does not respond: if it stays offline, {n} {n:VM restarts|VMs restart} elsewhere')],
+    lost: ['fence', later('{node} is being fenced: {n} {n:VM restarts|VMs restart} afterwards')],
+    left: ['freeze', later('{n} {n:VM is|VMs are} left on {node}, which is down: nothing restarts {n:it|them}')],
+    recovery: ['recovery', later('{n} {n:VM|VMs} of {node} {n:waits|wait} for a node to start on')],
+    held: ['recovery-held', later('{n} {n:VM|VMs} of {node} {n:needs|need} your confirmation')],
+    starting: ['starting', later('{n} {n:VM is|VMs are} being started on {node}')],
+    moving: ['migrate', later('{n} {n:VM is|VMs are} leaving {node}')],
 };
 const LINES = 5;
 const NAMES = 6;

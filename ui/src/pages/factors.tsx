@@ -74,9 +74,9 @@ const addKey = (userid: string, done: () => void) =>
 
 const addRecovery = (userid: string, done: () => void) =>
     openForm({
-        title: t('Make recovery keys'),
+        title: t('Create recovery keys'),
         action: t('Make'),
-        intro: t('Each lets you in once when the authenticator is lost. Older ones end.'),
+        intro: t('Each key allows one login if the authenticator is lost. Older keys become invalid.'),
         fields: ownPassword(),
         submit: async (values) => {
             const made = (await call('POST /access/tfa/{userid}', { userid, type: 'recovery', ...values })) as {
@@ -86,7 +86,7 @@ const addRecovery = (userid: string, done: () => void) =>
             openDialog(() => (
                 <Dialog title={t('Recovery keys')}>
                     <p class="banner warn">
-                        {t('They are shown this once. Print them, or keep them in a safe place.')}
+                        {t('They are shown only once. Print them, or keep them in a safe place.')}
                     </p>
                     <pre class="log">{made.recovery.join('\n')}</pre>
                 </Dialog>
@@ -125,14 +125,14 @@ export function SecondFactors() {
                         label={t('Two Factor')}
                         rows={users.flatMap((user) => user.entries.map((entry) => ({ ...entry, user })))}
                         id={(row) => `${row.user.userid} ${row.id}`}
-                        empty={<p>{t('Nobody has a second factor. A stolen password is enough to get in.')}</p>}
+                        empty={<p>{t('No user has a second factor. A stolen password is enough to log in.')}</p>}
                         columns={[
                             { key: 'user', title: t('User'), value: (row) => row.user.userid },
                             { key: 'type', title: t('Type'), value: (row) => row.type },
                             { key: 'description', title: t('Description'), value: (row) => row.description },
                             {
                                 key: 'created',
-                                title: t('Made'),
+                                title: t('Created'),
                                 wide: true,
                                 value: (row) => row.created,
                                 cell: (row) => dateTime(row.created),

@@ -9,13 +9,13 @@ import { Arming, conditionOf, leaseText, MemberStatus } from './ha.tsx';
 import { Times } from './times.tsx';
 
 const PROOFS: Record<string, string> = {
-    both: later('its watchdog, or a tested power device: whichever is faster'),
-    watchdog: later('its watchdog; no power device is used'),
-    hardware: later('a tested power device alone'),
+    both: later('its watchdog, or a tested fence device: whichever is faster'),
+    watchdog: later('its watchdog; no fence device is used'),
+    hardware: later('only a tested fence device'),
 };
 
 function Device({ node }: { node: string }) {
-    if (!safety.value) return <State of="unknown" text={t('not known')} />;
+    if (!safety.value) return <State of="unknown" text={t('unknown')} />;
     const text = safety.value.fencing.find((row) => row.node === node)?.status.replace(`${node}: `, '');
     if (text === undefined) return <>{t('none')}</>;
     return /NOT |is used:/.test(text) ? <State of="warn" text={text} /> : <>{text}</>;
@@ -31,7 +31,7 @@ export function Fencing() {
                 <Facts
                     of={[
                         [t('State'), arming ? <MemberStatus row={arming} /> : <State of="unknown" />],
-                        [t('Proof that a node is off'), options && t(PROOFS[options.fencing ?? 'both'] ?? '')],
+                        [t('Fencing method'), options && t(PROOFS[options.fencing ?? 'both'] ?? '')],
                     ]}
                 />
             </Card>
@@ -52,7 +52,7 @@ export function Fencing() {
                         { key: 'lease', title: t('Lease'), wide: true, value: leaseText },
                         {
                             key: 'device',
-                            title: t('Power device'),
+                            title: t('Fence device'),
                             value: (row) => row.node,
                             cell: (row) => <Device node={row.node} />,
                         },

@@ -41,16 +41,16 @@ function ask(guest: Resource, what: Power, title: string, text: string): void {
 export function destroy(guest: Resource): void {
     openForm({
         title: t('Destroy {name}', { name: titleOf(guest) }),
-        intro: t('The guest, its disks and its snapshots are deleted for good.'),
+        intro: t('The VM, its disks and its snapshots are permanently deleted.'),
         action: t('Destroy'),
         fields: [
-            { name: 'typed', label: t('Type {name} to go on', { name: String(guest.vmid) }), needed: true },
+            { name: 'typed', label: t('Type {name} to confirm', { name: String(guest.vmid) }), needed: true },
             { name: 'purge', label: t('Also from HA, replication and rules'), kind: 'check' },
         ],
         values: { purge: '1' },
         submit: async (values) => {
             if (values.typed !== String(guest.vmid))
-                throw new Error(t('Type {name} to go on', { name: String(guest.vmid) }));
+                throw new Error(t('Type {name} to confirm', { name: String(guest.vmid) }));
             follow(
                 await call('DELETE /nodes/{node}/qemu/{vmid}', {
                     node: guest.node!,
@@ -65,22 +65,22 @@ export function destroy(guest: Resource): void {
 /** What can be done with a guest; what cannot be done now says why. */
 export function guestActions(guest: Resource): Action[] {
     const running = guest.status === 'running';
-    const off = running ? undefined : t('The guest is off');
-    const locked = guest.lock ? t('The guest is locked: {lock}', { lock: guest.lock }) : undefined;
+    const off = running ? undefined : t('The VM is stopped');
+    const locked = guest.lock ? t('The VM is locked: {lock}', { lock: guest.lock }) : undefined;
     const asleep = guest.lock === 'suspended'; /* to disk: a start wakes it */
     const template = guest.template ? t('A template cannot run') : undefined;
     return [
         {
             text: t('Start'),
             icon: 'running',
-            off: template ?? (running ? t('It runs already') : asleep ? undefined : locked),
+            off: template ?? (running ? t('It is already running') : asleep ? undefined : locked),
             run: () => void power(guest, 'start').then(watch, openProblem),
         },
         {
             text: t('Shutdown'),
             icon: 'power',
             off,
-            run: () => ask(guest, 'shutdown', t('Shutdown'), t('The guest is asked to shut itself down.')),
+            run: () => ask(guest, 'shutdown', t('Shutdown'), t('The guest OS is asked to shut down.')),
         },
         {
             text: t('Reboot'),
@@ -91,7 +91,7 @@ export function guestActions(guest: Resource): Action[] {
                     guest,
                     'reboot',
                     t('Reboot'),
-                    t('The guest shuts itself down and starts again; pending changes take effect.'),
+                    t('The VM shuts down and starts again; pending changes take effect.'),
                 ),
         },
         {
@@ -99,7 +99,7 @@ export function guestActions(guest: Resource): Action[] {
             icon: 'paused',
             off: off ?? locked,
             run: () =>
-                ask(guest, 'suspend', t('Pause'), t('The guest stands still and answers nobody until it is resumed.')),
+                ask(guest, 'suspend', t('Pause'), t('The VM is paused and does not respond until it is resumed.')),
         },
         {
             text: t('Resume'),
@@ -113,12 +113,7 @@ export function guestActions(guest: Resource): Action[] {
             danger: true,
             off,
             run: () =>
-                ask(
-                    guest,
-                    'stop',
-                    t('Stop'),
-                    t('As if the plug was pulled: what the guest has not written yet is lost.'),
-                ),
+                ask(guest, 'stop', t('Stop'), t('Like a power cut: data that the VM has not written yet is lost.')),
         },
         {
             text: t('Reset'),
@@ -130,7 +125,7 @@ export function guestActions(guest: Resource): Action[] {
                     guest,
                     'reset',
                     t('Reset'),
-                    t('As by the reset button: what the guest has not written yet is lost.'),
+                    t('Like the reset button: data that the VM has not written yet is lost.'),
                 ),
         },
         { text: t('Console'), icon: 'console', off, run: () => openConsole(guest, 'kvm') },

@@ -35,7 +35,7 @@ export function WhyHere({ guest }: { guest: Resource }) {
         return (
             <Card title={t('Why here?')} icon="shieldOff">
                 <p>
-                    {t('It is here because somebody put it here. It is not under HA: if {node} fails, it stays down.', {
+                    {t('It was placed here manually. It is not under HA: if {node} fails, it stays down.', {
                         node: guest.node,
                     })}
                 </p>
@@ -119,7 +119,7 @@ function Reasons({ guest, short }: { guest: Resource; short?: boolean }) {
                     )}
                     {!short && nodes && (
                         <Table
-                            label={t('What the nodes are worth to it')}
+                            label={t('Evaluation of the nodes')}
                             rows={nodes}
                             sort="verdict"
                             id={(row) => row.node}
@@ -149,18 +149,18 @@ export function GuestHa({ guest }: { guest: Resource }) {
     const remove = () =>
         confirm({
             title: t('Remove {sid} from HA', { sid }),
-            text: t(
-                'The guest runs on, but nothing restarts it if its node fails. Rules that name it are changed as well.',
-            ),
+            text: t('The VM keeps running, but is not restarted if its node fails. It is also removed from its rules.'),
             action: t('Remove'),
             danger: true,
             run: () => call('DELETE /cluster/ha/resources/{sid}', { sid }),
         });
     const accept = () =>
         confirm({
-            title: t('Start {sid} from its newest copy', { sid }),
-            text: t('What the guest wrote after that copy is lost. If its old node comes back, nothing has to be.'),
-            action: t('Start from the copy'),
+            title: t('Start {sid} from its newest replica', { sid }),
+            text: t(
+                'Everything that the VM wrote after that replica is lost. If you wait for its old node to return, nothing is lost.',
+            ),
+            action: t('Start from the replica'),
             danger: true,
             run: () => call('POST /cluster/ha/resources/{sid}/accept-loss', { sid }),
         });
@@ -173,7 +173,7 @@ export function GuestHa({ guest }: { guest: Resource }) {
                     <>
                         {row.state === 'recovery-held' && (
                             <Button kind="primary" writes onClick={accept}>
-                                {t('Start from the copy')}
+                                {t('Start from the replica')}
                             </Button>
                         )}
                         <Button icon="edit" writes onClick={() => void editResource(sid)}>

@@ -53,15 +53,15 @@ function Addresses({ guest }: { guest: Resource }) {
             port.name === 'lo' ? [] : (port['ip-addresses'] ?? []).map((one: any) => one['ip-address']),
         )
         .filter((one) => !one.startsWith('fe80'));
-    return <>{found === undefined ? t('The agent does not answer.') : found.join(', ') || '–'}</>;
+    return <>{found === undefined ? t('The agent does not respond.') : found.join(', ') || '–'}</>;
 }
 
 const HALTS: Record<string, string> = {
     'io-error': later(
-        'It stands still, as its storage is full or fails. Nothing is lost: make room or mend the storage, and it goes on within a minute.',
+        'It is paused because its storage is full or has failed. Nothing is lost: free space or fix the storage, and it resumes within a minute.',
     ),
-    paused: later('It is paused: it answers nobody until it is resumed.'),
-    suspended: later('It has put itself to sleep: it answers nobody until it is resumed.'),
+    paused: later('It is paused and does not respond until it is resumed.'),
+    suspended: later('The guest OS has suspended itself and does not respond until it is resumed.'),
 };
 
 /** What keeps a guest from its work, and the way out. */
@@ -78,7 +78,7 @@ function Hindrances({ guest }: { guest: Resource }) {
                     <span class="space">
                         {HALTS[guest.qmpstatus]
                             ? t(HALTS[guest.qmpstatus]!)
-                            : t('It stands still ({state}): see its console, then reset it.', {
+                            : t('It is halted ({state}): check its console, then reset it.', {
                                   state: guest.qmpstatus,
                               })}
                     </span>
@@ -99,7 +99,7 @@ function Hindrances({ guest }: { guest: Resource }) {
                                   task: taskText(owner),
                               })
                             : t(
-                                  'It is locked, and no task of it is seen to run. If nothing works on it any more, on {node}: qm unlock {vmid}',
+                                  'It is locked, but no task of it is running. If nothing else works on it, run on {node}: qm unlock {vmid}',
                                   { node: guest.node, vmid: guest.vmid },
                               )}
                     </span>
@@ -218,8 +218,8 @@ export function GuestPage({ vmid, tab }: { vmid: number; tab: string | undefined
         return (
             <div class="empty">
                 <Icon name="unknown" />
-                <p>{t('There is no guest {vmid}, or you may not see it.', { vmid })}</p>
-                <a href="#/dc/guests">{t('All guests')}</a>
+                <p>{t('VM {vmid} does not exist, or you have no permission to see it.', { vmid })}</p>
+                <a href="#/dc/guests">{t('All VMs')}</a>
             </div>
         );
     const running = guest.status === 'running';
@@ -279,7 +279,7 @@ export function GuestPage({ vmid, tab }: { vmid: number; tab: string | undefined
                     )}
                     <Button
                         icon="console"
-                        off={!running && t('The guest is off')}
+                        off={!running && t('The VM is stopped')}
                         onClick={() => openConsole(guest, 'kvm')}
                     >
                         {t('Console')}

@@ -141,7 +141,7 @@ function BulkRun({
                 rows={[...outcomes.value].sort((a, b) => Number(b.state === 'error') - Number(a.state === 'error'))}
                 id={(one) => one.guest.id}
                 columns={[
-                    { key: 'guest', title: t('Guest'), value: ({ guest }) => `${guest.vmid} ${guest.name ?? ''}` },
+                    { key: 'guest', title: t('VM'), value: ({ guest }) => `${guest.vmid} ${guest.name ?? ''}` },
                     {
                         key: 'result',
                         title: t('Result'),
@@ -162,12 +162,12 @@ function bulk(what: 'start' | 'shutdown' | 'migrate' | 'protect', chosen: Resour
     const running = chosen.filter((guest) => guest.status === 'running');
     const others = (fitting: Resource[]) =>
         fitting.length < chosen.length
-            ? ` ${t('{n} of those chosen are left out: there is nothing to do.', { n: chosen.length - fitting.length })}`
+            ? ` ${t('{n} of the selected VMs are skipped: there is nothing to do.', { n: chosen.length - fitting.length })}`
             : '';
     if (what === 'migrate') {
         openForm({
-            title: t('Migrate {n} {n:guest|guests}', { n: chosen.length }),
-            intro: t('Guests go on running while they move; local disks are copied.'),
+            title: t('Migrate {n} {n:VM|VMs}', { n: chosen.length }),
+            intro: t('VMs keep running during the migration; local disks are copied.'),
             action: t('Migrate'),
             fields: [{ name: 'target', label: t('Target'), kind: 'select', needed: true, options: onlineNodes.value }],
             submit: async (values) =>
@@ -193,9 +193,9 @@ function bulk(what: 'start' | 'shutdown' | 'migrate' | 'protect', chosen: Resour
               ? running
               : chosen.filter((guest) => !guest.hastate);
     const texts = {
-        start: [t('Start'), t('Starts {n} {n:guest|guests}.', { n: fitting.length })],
-        shutdown: [t('Shutdown'), t('Shuts {n} {n:guest|guests} down.', { n: fitting.length })],
-        protect: [t('Protect by HA'), t('Puts {n} {n:guest|guests} under HA.', { n: fitting.length })],
+        start: [t('Start'), t('Starts {n} {n:VM|VMs}.', { n: fitting.length })],
+        shutdown: [t('Shutdown'), t('Shuts {n} {n:VM|VMs} down.', { n: fitting.length })],
+        protect: [t('Protect by HA'), t('Puts {n} {n:VM|VMs} under HA.', { n: fitting.length })],
     }[what];
     openForm({
         title: texts[0]!,
@@ -251,15 +251,15 @@ export function Guests({ node }: { node?: string }) {
                     type="search"
                     value={filter}
                     placeholder={t('Filter: words, tag:web node:node1 status:running ha:error')}
-                    aria-label={t('Filter guests')}
+                    aria-label={t('Filter VMs')}
                     onInput={(event) => setQuery('q', event.currentTarget.value)}
                 />
                 <span class="muted" role="status">
-                    {t('{n} {n:guest|guests}', { n: rows.length })}
+                    {t('{n} {n:VM|VMs}', { n: rows.length })}
                 </span>
                 {chosen.length > 0 && (
                     <span class="bulk">
-                        <strong>{t('{n} chosen', { n: chosen.length })}</strong>
+                        <strong>{t('{n} selected', { n: chosen.length })}</strong>
                         <Button icon="running" writes onClick={() => bulk('start', chosen, clear)}>
                             {t('Start')}
                         </Button>
@@ -281,7 +281,7 @@ export function Guests({ node }: { node?: string }) {
                 </Button>
             </div>
             <Table
-                label={t('Guests')}
+                label={t('VMs')}
                 long
                 columns={columns.value}
                 rows={rows}
@@ -294,10 +294,10 @@ export function Guests({ node }: { node?: string }) {
                 tone={(row) => (isMissing(row) || isStuck(row) ? 'bad-row' : undefined)}
                 empty={
                     guests.value.length > 0 ? (
-                        <p>{t('No guest matches the filter.')}</p>
+                        <p>{t('No VM matches the filter.')}</p>
                     ) : (
                         <>
-                            <p>{t('There are no guests yet.')}</p>
+                            <p>{t('There are no VMs yet.')}</p>
                             <p>
                                 {t(
                                     'To import one, upload its disk image to a storage first: the step Disks offers it.',

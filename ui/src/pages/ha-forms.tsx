@@ -13,7 +13,7 @@ const fields = (): Field[] => [
         kind: 'select',
         needed: true,
         options: ['started', 'stopped', 'disabled', 'ignored'],
-        help: t('The state that the cluster keeps the guest in.'),
+        help: t('The state that the cluster keeps the VM in.'),
     },
     {
         name: 'max_restart',
@@ -22,7 +22,7 @@ const fields = (): Field[] => [
         min: 0,
         max: 10,
         placeholder: '1',
-        help: t('How often a failed start is tried again on one node.'),
+        help: t('Maximum number of restarts on one node after a failed start.'),
     },
     {
         name: 'max_relocate',
@@ -37,7 +37,7 @@ const fields = (): Field[] => [
         name: 'failback',
         label: t('Failback'),
         kind: 'check',
-        help: t('Goes back to a node of higher priority when that returns.'),
+        help: t('Migrates back when a node of higher priority returns.'),
     },
     { name: 'comment', label: t('Comment') },
 ];
@@ -55,7 +55,7 @@ export function protect(guest?: Resource): void {
             : t('Add a resource to HA'),
         action: t('Add'),
         intro: t(
-            'If its node fails, the guest runs again on another one within seconds. Its disks have to be there: on shared or replicated storage.',
+            'If its node fails, the VM is restarted on another one within seconds. Its disks must be on shared or replicated storage.',
         ),
         fields: [
             {
@@ -105,7 +105,9 @@ export function relocate(sid: string, from: string): void {
     openForm({
         title: t('Relocate {sid}', { sid }),
         action: t('Relocate'),
-        intro: t('The guest is shut down, and started on the other node. Guests that a rule keeps with it go along.'),
+        intro: t(
+            'The VM is shut down, and started on the other node. VMs that a rule keeps together with it move too.',
+        ),
         fields: [
             {
                 name: 'node',
@@ -121,7 +123,7 @@ export function relocate(sid: string, from: string): void {
             const blocking = (answer['blocking-resources'] ?? []) as { sid: string }[];
             if (blocking.length > 0)
                 throw new Error(
-                    t('A rule keeps it apart from {guests} on {node}.', {
+                    t('A rule keeps it separate from {guests} on {node}.', {
                         guests: blocking.map((one) => one.sid).join(', '),
                         node,
                     }),

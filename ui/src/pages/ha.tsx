@@ -40,7 +40,7 @@ function disarm(): void {
         title: t('Disarm high availability'),
         action: t('Disarm'),
         intro: t(
-            'For work on the network or on Corosync: watchdogs are released and no node is fenced. Until it is armed again, no guest is restarted elsewhere.',
+            'For work on the network or on Corosync: watchdogs are released and no node is fenced. Until it is armed again, no VM is restarted elsewhere.',
         ),
         fields: [
             {
@@ -49,15 +49,15 @@ function disarm(): void {
                 kind: 'select',
                 needed: true,
                 options: [
-                    { value: 'freeze', text: t('Guests stay as they are (freeze)') },
-                    { value: 'ignore', text: t('Guests can be handled by hand (ignore)') },
+                    { value: 'freeze', text: t('VMs stay as they are (freeze)') },
+                    { value: 'ignore', text: t('VMs can be managed manually (ignore)') },
                 ],
             },
-            { name: 'typed', label: t('Type {name} to go on', { name: 'disarm' }), needed: true },
+            { name: 'typed', label: t('Type {name} to confirm', { name: 'disarm' }), needed: true },
         ],
         values: { mode: 'freeze' },
         submit: (values) => {
-            if (values.typed !== 'disarm') throw new Error(t('Type {name} to go on', { name: 'disarm' }));
+            if (values.typed !== 'disarm') throw new Error(t('Type {name} to confirm', { name: 'disarm' }));
             return call('POST /cluster/ha/status/disarm-ha', { 'resource-mode': values.mode as 'freeze' });
         },
     });
@@ -77,10 +77,10 @@ export const leaseText = ({ lease, lease_left }: Pick<HaRow, 'lease' | 'lease_le
     lease === 'held'
         ? t('held: {time} left unless it is renewed', { time: duration(lease_left) })
         : lease === undefined
-          ? t('not known')
+          ? t('unknown')
           : lease === 'free'
             ? t('none')
-            : t('has run out');
+            : t('expired');
 
 /** The manager's line; the time in it only where it is old. */
 export const statusText = ({ status, timestamp }: HaRow) =>
@@ -123,7 +123,7 @@ function Members() {
         fencing: t('Fencing'),
         admission: t('If a node fails now'),
         lrm: t('Node'),
-        note: t('Guest'),
+        note: t('VM'),
     };
     return (
         <Card title={t('Status')} icon="cluster" actions={<Arming />}>
@@ -158,7 +158,7 @@ function Members() {
 
 function moves({ sid = '', node }: HaRow): Action[] {
     const guest = guestOfSid(sid);
-    const off = !guest && t('guest missing');
+    const off = !guest && t('VM missing');
     return [
         { text: t('Migrate'), icon: 'migrate', off, run: () => openMigrate(guest!) },
         { text: t('Relocate'), icon: 'busy', off, run: () => relocate(sid, node) },
@@ -176,9 +176,7 @@ export function HaStatus() {
     const remove = (row: HaRow) =>
         confirm({
             title: t('Remove {sid} from HA', { sid: row.sid }),
-            text: t(
-                'The guest runs on, but nothing restarts it if its node fails. Rules that name it are changed as well.',
-            ),
+            text: t('The VM keeps running, but is not restarted if its node fails. It is also removed from its rules.'),
             action: t('Remove'),
             danger: true,
             run: () => call('DELETE /cluster/ha/resources/{sid}', { sid: row.sid! }),
@@ -211,9 +209,7 @@ export function HaStatus() {
                     id={(row) => row.id}
                     sort="state"
                     onOpen={(row) => void editResource(row.sid!)}
-                    empty={
-                        <p>{all.length > 0 ? t('No guest matches the filter.') : t('No guest is protected yet.')}</p>
-                    }
+                    empty={<p>{all.length > 0 ? t('No VM matches the filter.') : t('No VM is protected yet.')}</p>}
                     columns={[
                         {
                             key: 'state',

@@ -40,10 +40,10 @@ const ORDER = [
 function about(key: string, value: string): [string, IconName] | undefined {
     const simple: Record<string, [string, IconName]> = {
         memory: [t('Memory'), 'memory'],
-        balloon: [t('Least memory (ballooning)'), 'memory'],
+        balloon: [t('Minimum memory (ballooning)'), 'memory'],
         sockets: [t('Sockets'), 'cpu'],
         cores: [t('Cores'), 'cpu'],
-        cpu: [t('Processor type'), 'cpu'],
+        cpu: [t('CPU type'), 'cpu'],
         numa: ['NUMA', 'cpu'],
         bios: ['BIOS', 'wrench'],
         vga: [t('Display'), 'console'],
@@ -78,9 +78,9 @@ const NET = (found: Choice[]): Field[] => [
     },
     { name: 'model', label: t('Model'), kind: 'select', needed: true, options: MODELS },
     { name: 'tag', label: t('VLAN tag'), kind: 'number', min: 1, max: 4094, placeholder: t('none') },
-    { name: 'macaddr', label: t('MAC address'), placeholder: t('made up') },
+    { name: 'macaddr', label: t('MAC address'), placeholder: t('generated') },
     { name: 'firewall', label: t('Firewall'), kind: 'check' },
-    { name: 'link_down', label: t('Unplugged'), kind: 'check' },
+    { name: 'link_down', label: t('Disconnected'), kind: 'check' },
     { name: 'rate', label: t('Limit (MB/s)'), kind: 'number', placeholder: t('none') },
 ];
 
@@ -88,7 +88,7 @@ const VALUES: Record<string, () => Field> = {
     memory: () => ({ name: 'memory', label: t('Memory (MiB)'), kind: 'number', min: 16, needed: true }),
     balloon: () => ({
         name: 'balloon',
-        label: t('Least memory (MiB)'),
+        label: t('Minimum memory (MiB)'),
         kind: 'number',
         min: 0,
         help: t('0 turns ballooning off.'),
@@ -97,8 +97,10 @@ const VALUES: Record<string, () => Field> = {
     cores: () => ({ name: 'cores', label: t('Cores'), kind: 'number', min: 1, max: 128 }),
     cpu: () => ({
         name: 'cpu',
-        label: t('Processor type'),
-        help: t('x86-64-v2-AES moves between most hosts; host is fastest, but only moves between equal ones.'),
+        label: t('CPU type'),
+        help: t(
+            'x86-64-v2-AES can migrate between most hosts; host is fastest, but migrates only between identical CPUs.',
+        ),
     }),
     numa: () => ({ name: 'numa', label: 'NUMA', kind: 'check' }),
     bios: () => ({ name: 'bios', label: 'BIOS', kind: 'select', options: ['seabios', 'ovmf'] }),
@@ -232,7 +234,7 @@ export function Hardware({ guest }: { guest: Resource }) {
             fields: [
                 {
                     name: 'size',
-                    label: t('By how many GiB'),
+                    label: t('Size increment (GiB)'),
                     kind: 'number',
                     min: 1,
                     needed: true,
@@ -283,10 +285,10 @@ export function Hardware({ guest }: { guest: Resource }) {
             danger: true,
             run: () => save({ delete: key }),
             text: /^unused/.test(key)
-                ? t('The volume {value} is deleted for good.', { value })
+                ? t('The volume {value} is permanently deleted.', { value })
                 : DISK.test(key) && !value.includes('media=cdrom')
                   ? t('The disk is detached and kept as an unused disk.')
-                  : t('The device is taken out of the guest.'),
+                  : t('The device is removed from the VM.'),
         });
     const revert = (key: string) =>
         call('PUT /nodes/{node}/qemu/{vmid}/config', { ...where, revert: key }).then(list.reload);

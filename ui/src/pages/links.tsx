@@ -8,13 +8,13 @@ import { t } from '../words/words.ts';
 /** One node's end of a link. Nodes that are down are none of the link's business. */
 export function LinkState({ node, link }: { node: string; link: number }) {
     const end = links.value.find((one) => one.node === node && one.link === link);
-    if (!end) return <State of="unknown" text={t('not known')} />;
+    if (!end) return <State of="unknown" text={t('unknown')} />;
     const { up, down, unknown } = reach(end, links.value, onlineNodes.value);
     if (down.length > 0)
         return <State of="error" text={t('Link {link} to {peers} is down', { link, peers: few(down) })} />;
-    if (end.flapping) return <State of="warn" text={t('comes and goes')} />;
-    if (unknown.length > 0) return <State of="unknown" text={t('not known')} />;
-    if (up.length === 0) return <State of="idle" text={t('no other node is there')} />;
+    if (end.flapping) return <State of="warn" text={t('flapping')} />;
+    if (unknown.length > 0) return <State of="unknown" text={t('unknown')} />;
+    if (up.length === 0) return <State of="idle" text={t('no other node is online')} />;
     return <State of="ok" text={t('reaches {peers}', { peers: few(up) })} />;
 }
 
@@ -28,10 +28,10 @@ export function Links({ node }: { node: string }) {
     if (!cluster.value) return null;
     return (
         <Card title={t('Links')} icon="cluster">
-            {ends.length === 0 && <State of="unknown" text={t('not known')} />}
+            {ends.length === 0 && <State of="unknown" text={t('unknown')} />}
             <Facts of={ends.map((end) => [t('Link {n}', { n: end.link }), fact(end)])} />
             {ends.length === 1 && (
-                <p class="muted">{t('A second network keeps the cluster together when the first fails.')}</p>
+                <p class="muted">{t('A second network keeps the nodes connected when the first fails.')}</p>
             )}
         </Card>
     );

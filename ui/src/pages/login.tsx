@@ -77,7 +77,7 @@ function Hindrances({ ticket }: { ticket: string }) {
         locked === 'totp' &&
             t('Codes are locked after too many wrong ones. Use a recovery key, or ask an administrator.'),
         locked === 'all' &&
-            t('Second factors are locked after too many wrong answers. Wait an hour, or ask an administrator.'),
+            t('Second factors are locked after too many failed attempts. Wait an hour, or ask an administrator.'),
         skew_s > CODE_S &&
             t('The clocks of this device and of the node differ by {time}: codes may be refused.', {
                 time: duration(skew_s),
@@ -184,7 +184,7 @@ export function Login() {
                     <Whereabouts />
                 </div>
             </div>
-            {again && !elsewhere && <p class="note">{t('The session has ended. What you were doing is kept.')}</p>}
+            {again && !elsewhere && <p class="note">{t('The session has expired. Your input is kept.')}</p>}
             {half ? (
                 <>
                     <Hindrances ticket={half.ticket} />
@@ -238,8 +238,8 @@ export function Login() {
             <p class="wrong" role="alert">
                 {error}
             </p>
-            <Button type="submit" kind="primary" off={busy && t('Under way')}>
-                {busy ? t('Logging in…') : elsewhere ? t('Go on at the provider') : t('Log in')}
+            <Button type="submit" kind="primary" off={busy && t('In progress')}>
+                {busy ? t('Logging in…') : elsewhere ? t('Continue at the provider') : t('Log in')}
             </Button>
             <label class="field plain">
                 <span class="unseen">{t('Language')}</span>

@@ -58,7 +58,7 @@ function Target({ place, chosen, choose }: { place: Place; chosen: boolean; choo
                         <small>{t('It could not start there: {why}', { why: place['cannot-start'] })}</small>
                     )}
                     {place.possible && along && (
-                        <small>{t('Goes along, by a rule: {guests}', { guests: along.join(', ') })}</small>
+                        <small>{t('Also migrated, by a rule: {guests}', { guests: along.join(', ') })}</small>
                     )}
                     {place.possible && place.bytes !== undefined && (
                         <small>
@@ -136,8 +136,8 @@ function Migrate({ guest }: { guest: Resource }) {
             <form onSubmit={submit}>
                 <p class="text">
                     {running
-                        ? t('The guest goes on running while it moves; local disks are copied.')
-                        : t('The guest is off: only its configuration and local disks move.')}
+                        ? t('The VM keeps running during the migration; local disks are copied.')
+                        : t('The VM is stopped: only its configuration and local disks are migrated.')}
                 </p>
                 <Show of={list}>
                     {(rows) => (
@@ -188,7 +188,7 @@ function Migrate({ guest }: { guest: Resource }) {
                         kind="primary"
                         icon="migrate"
                         writes
-                        off={!chosen && t('There is nowhere to go')}
+                        off={!chosen && t('No node is available')}
                     >
                         {chosen ? t('Migrate to {node}', { node: chosen }) : t('Migrate')}
                     </Button>

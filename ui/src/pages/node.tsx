@@ -49,7 +49,7 @@ async function maintenance(node: string, on: boolean): Promise<void> {
         action: on ? t('Begin') : t('End'),
         text: on ? (
             <>
-                <p>{t('Guests under HA move to other nodes, live where possible; others stay.')}</p>
+                <p>{t('HA VMs migrate to other nodes, live where possible; other VMs stay.')}</p>
                 {plan && <PlanSummary plan={plan} />}
                 <First of={bare} n={LISTED}>
                     {(guest) => (
@@ -65,7 +65,7 @@ async function maintenance(node: string, on: boolean): Promise<void> {
                 </First>
             </>
         ) : (
-            t('Guests that left for it come back.')
+            t('VMs that were migrated for the maintenance return.')
         ),
         run: () => call('POST /cluster/ha/status/node-maintenance', { node, action: on ? 'enable' : 'disable' }),
     });
@@ -79,11 +79,11 @@ function Emptying({ node }: { node: string }) {
         <p class={`banner ${left.length > 0 ? 'warn' : 'ok'}`} role="status">
             <Icon name="wrench" />
             {left.length > 0
-                ? t('In maintenance, but {n} {n:guest runs|guests run} here still; without HA: {bare}.', {
+                ? t('In maintenance, but {n} {n:VM still runs|VMs still run} here; without HA: {bare}.', {
                       n: left.length,
                       bare,
                   })
-                : t('In maintenance: no guest runs here any more.')}
+                : t('In maintenance: no VM runs here any more.')}
         </p>
     );
 }
@@ -95,12 +95,9 @@ function reboot(node: string, command: 'reboot' | 'shutdown'): void {
         title,
         danger: true,
         action: command === 'reboot' ? t('Reboot') : t('Shutdown'),
-        text: t(
-            '{n} {n:guest runs|guests run} there. Those under HA go on elsewhere as the shutdown policy says; the others stop.',
-            {
-                n: here,
-            },
-        ),
+        text: t('{n} {n:VM runs|VMs run} there. HA VMs are handled by the shutdown policy; the others are shut down.', {
+            n: here,
+        }),
         run: () => call('POST /nodes/{node}/status', { node, command }),
     });
 }
@@ -130,7 +127,7 @@ function Loss({ node }: { node: string }) {
                     <>
                         <Facts
                             of={[
-                                [t('Down since'), loss ? dateTime(downSince(loss)) : t('not known')],
+                                [t('Down since'), loss ? dateTime(downSince(loss)) : t('unknown')],
                                 [t('Lease'), <Lease node={node} />],
                             ]}
                         />
@@ -213,7 +210,7 @@ function Summary({ node }: { node: string }) {
                                     [t('Address'), member?.ip],
                                     [t('HA'), lrm && statusText(lrm)],
                                     [t('Lease'), lrm && <Lease node={node} />],
-                                    [t('Processors'), `${now.cpuinfo.cpus} × ${now.cpuinfo.model}`],
+                                    [t('CPUs'), `${now.cpuinfo.cpus} × ${now.cpuinfo.model}`],
                                     [t('Kernel'), now.kversion.replace(/ #.*/, '')],
                                     [t('Version'), version && `Quorate ${version.quorate}`],
                                     ['API', now.pveversion],
@@ -244,7 +241,7 @@ function Services({ node }: { node: string }) {
         confirm({
             title: `${action}: ${service}`,
             text: t(
-                'Without Corosync, the cluster filesystem or its HA services, {node} ends its guests under HA, and may be reset.',
+                'Without Corosync, the cluster filesystem or its HA services, {node} cannot keep its HA VMs running, and may be reset.',
                 { node },
             ),
             action,
@@ -389,7 +386,7 @@ export function NodePage({ node, tab }: { node: string; tab: string | undefined 
     if (!row)
         return (
             <div class="empty">
-                <p>{t('There is no node {node}, or you may not see it.', { node })}</p>
+                <p>{t('Node {node} does not exist, or you have no permission to see it.', { node })}</p>
             </div>
         );
     const away = row.status === 'online' ? undefined : t('{node} is down', { node });
@@ -444,7 +441,7 @@ export function NodePage({ node, tab }: { node: string; tab: string | undefined 
                         </>
                     ),
                 },
-                { id: 'guests', title: t('Guests'), render: () => <Guests node={node} /> },
+                { id: 'guests', title: t('VMs'), render: () => <Guests node={node} /> },
                 { id: 'storage', title: t('Storage'), render: () => <Storages node={node} /> },
                 { id: 'disks', title: t('Disks'), render: () => <Disks node={node} /> },
                 { id: 'replication', title: t('Replication'), render: () => <Replication node={node} /> },

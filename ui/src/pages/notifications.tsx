@@ -73,7 +73,7 @@ function TestButton({ name, done }: { name: string; done: () => void }) {
         done();
     };
     return (
-        <Button label={t('Test {name}', { name })} off={busy && t('Under way')} onClick={() => void test()}>
+        <Button label={t('Test {name}', { name })} off={busy && t('In progress')} onClick={() => void test()}>
             {t('Test')}
         </Button>
     );

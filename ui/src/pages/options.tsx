@@ -166,16 +166,16 @@ export const GuestOptions = ({ guest }: { guest: Resource }) => (
 
 export const CloudInit = ({ guest }: { guest: Resource }) => (
     <>
-        <p class="note">{t('Taken at the next start by guests that have a Cloud-Init drive.')}</p>
+        <p class="note">{t('Applied at the next start of VMs that have a Cloud-Init drive.')}</p>
         <GuestSettings
             guest={guest}
             label={t('Cloud-Init')}
             fields={[
-                { name: 'ciuser', label: t('User'), placeholder: t('of the image') },
+                { name: 'ciuser', label: t('User'), placeholder: t('image default') },
                 { name: 'cipassword', label: t('Password'), kind: 'password', placeholder: t('none') },
                 { name: 'sshkeys', label: t('SSH public keys'), kind: 'area', placeholder: t('none') },
-                { name: 'nameserver', label: t('DNS servers'), placeholder: t('of the node') },
-                { name: 'searchdomain', label: t('DNS domain'), placeholder: t('of the node') },
+                { name: 'nameserver', label: t('DNS servers'), placeholder: t('node default') },
+                { name: 'searchdomain', label: t('DNS domain'), placeholder: t('node default') },
                 ...[0, 1].map((n) => ({
                     name: `ipconfig${n}`,
                     label: t('Address of net{n}', { n }),

@@ -32,7 +32,7 @@ import { downSince, lossOf, useFailovers, type Failover } from './timeline.tsx';
 
 const SENTENCE: Record<string, [IconName, string]> = {
     ok: ['shield', later('Everything is safe')],
-    warn: ['warn', later('It runs, but it is at risk')],
+    warn: ['warn', later('The cluster is running, but at risk')],
     bad: ['error', later('Something is wrong')],
     unknown: ['unknown', later('Not everything is known')],
 };
@@ -51,8 +51,8 @@ function Verdict() {
                 {causes.length === 0 ? (
                     <p>
                         {cluster.value
-                            ? t('Any one node may fail: all guests under HA would find a place.')
-                            : t('This node stands alone: nothing is wrong, and nothing takes over if it fails.')}
+                            ? t('Any one node may fail: all HA VMs would be recovered.')
+                            : t('This is a single node: nothing is wrong, but nothing takes over if it fails.')}
                     </p>
                 ) : (
                     <ul>
@@ -116,7 +116,7 @@ function Forecast({ node, here }: { node: string; here: Resource[] }) {
         [tries, placed, onlineNodes.value.length, armed.value, loss?.unplaced.length],
     );
     const plan = tries ? data && consequences(data)[0] : safety.value && (loss ?? { quorate: 1, unplaced: [] });
-    if (!plan) return <State of="unknown" text={t('not known')} />;
+    if (!plan) return <State of="unknown" text={t('unknown')} />;
     if (!plan.quorate)
         return <State of="warn" text={t('No majority would be left: nothing is restarted elsewhere.')} />;
     const running = here.filter((guest) => guest.status === 'running');
@@ -135,7 +135,7 @@ function Forecast({ node, here }: { node: string; here: Resource[] }) {
                 <>
                     {' '}
                     <a class="underlined" href={`#/dc/ha/what-if?fail=${node}`}>
-                        {t('Where, and how soon?')}
+                        {t('Failover plan')}
                     </a>
                 </>
             )}
@@ -178,11 +178,11 @@ function NodeRow({ node, here, failovers }: { node: Resource; here: Resource[]; 
             <td class="numeric if-wide">{here.filter((guest) => guest.status === 'running').length}</td>
             <td class="plan">
                 {node.status === 'unknown' ? (
-                    <State of="offline" text={t('does not answer')} />
+                    <State of="offline" text={t('does not respond')} />
                 ) : node.status !== 'online' ? (
                     <Aftermath loss={lossOf(failovers, name)} here={here} />
                 ) : quorate.value === undefined ? (
-                    <State of="unknown" text={t('not known')} />
+                    <State of="unknown" text={t('unknown')} />
                 ) : cluster.value === undefined ? (
                     t('Nothing takes over: there is no cluster.')
                 ) : !quorate.value ? (
@@ -220,7 +220,7 @@ function Losses() {
                             <th>{t('Node')}</th>
                             <th class="if-wide">{t('Processor')}</th>
                             <th class="if-wide">{t('Memory')}</th>
-                            <th class="numeric if-wide">{t('Guests')}</th>
+                            <th class="numeric if-wide">{t('VMs')}</th>
                             <th>{t('If it fails now')}</th>
                         </tr>
                     </thead>
@@ -238,7 +238,7 @@ function Losses() {
 function Votes() {
     const online = status.value.filter((row) => row.type === 'node' && row.online).length;
     const all = cluster.value?.nodes ?? 1;
-    const here = t('{n} of {all} nodes are here', { n: online, all });
+    const here = t('{n} of {all} nodes are online', { n: online, all });
     /* With a witness, half of the nodes is enough: the manager has tried it. */
     const spare = lastVote.value ? 0 : Math.max(online - (Math.floor(all / 2) + 1), safety.value ? 1 : 0);
     return (
@@ -255,7 +255,7 @@ function Votes() {
             {quorate.value !== undefined && (
                 <p class="muted">
                     {cluster.value === undefined
-                        ? t('One node alone.')
+                        ? t('Single node.')
                         : !quorate.value
                           ? here
                           : spare > 0
@@ -275,8 +275,8 @@ function Readiness() {
     if (armed.value === undefined) return <State of="unknown" />;
     const troubled = ha.value.some((row) => /^(error|fence|recovery)/.test(row.state ?? ''));
     if (n > 0 && (troubled || safety.value?.one.ok !== 1 || cluster.value === undefined))
-        return <State of="warn" text={t('{n} {n:guest|guests} under HA', { n })} />;
-    return <State of={n > 0 ? 'ok' : 'idle'} text={t('{n} {n:guest|guests} protected', { n })} />;
+        return <State of="warn" text={t('{n} {n:VM|VMs} under HA', { n })} />;
+    return <State of={n > 0 ? 'ok' : 'idle'} text={t('{n} {n:VM|VMs} protected', { n })} />;
 }
 
 function Protection() {
@@ -300,7 +300,7 @@ function Protection() {
                 <p class="muted">{t('Nothing runs unprotected.')}</p>
             ) : (
                 <details>
-                    <summary>{t('{n} running {n:guest is|guests are} not protected', { n: bare.length })}</summary>
+                    <summary>{t('{n} running {n:VM is|VMs are} not protected', { n: bare.length })}</summary>
                     <ul class="rows">
                         {bare.slice(0, BARE).map((guest) => (
                             <li key={guest.id}>
@@ -332,21 +332,25 @@ function Running() {
     const unknown = all.filter((guest) => guest.status === 'unknown' && !isMissing(guest)).length;
     const notes = [
         missing > 0 && t('{n} should run but {n:does|do} not', { n: missing }),
-        stuck > 0 && t('{n} {n:stands|stand} still', { n: stuck }),
+        stuck > 0 && t('{n} {n:is|are} halted', { n: stuck }),
         still.length > stuck && t('{n} {n:is|are} paused', { n: still.length - stuck }),
-        unknown > 0 && t('{n} {n:is|are} out of sight', { n: unknown }),
+        unknown > 0 && t('{n} {n:has|have} an unknown state', { n: unknown }),
     ].filter(Boolean);
     const running = all.filter((guest) => guest.status === 'running').length - still.length;
     const text = t('{n} of {all} run', { n: running, all: all.length });
     return (
-        <Card title={t('Guests')} icon="guest">
+        <Card title={t('VMs')} icon="guest">
             <p class="big">
                 <a href="#/dc/guests">
                     <State of={missing + stuck > 0 ? 'error' : notes.length > 0 ? 'warn' : 'ok'} text={text} />
                 </a>
             </p>
             <p class="muted">
-                {notes.length > 0 ? <a href="#/dc/guests">{notes.join(', ')}</a> : t('All that should run do.')}
+                {notes.length > 0 ? (
+                    <a href="#/dc/guests">{notes.join(', ')}</a>
+                ) : (
+                    t('All VMs that should run are running.')
+                )}
             </p>
         </Card>
     );
@@ -372,7 +376,7 @@ function Space() {
                 />
             </p>
             <p class="muted">
-                {away > 0 ? t('{n} {n:does|do} not answer.', { n: away }) : t('All answer.')}
+                {away > 0 ? t('{n} {n:does|do} not respond.', { n: away }) : t('All respond.')}
                 {replications.value.length > 0 &&
                     ` ${t('{n} replication {n:job|jobs}.', { n: replications.value.length })}`}
             </p>
@@ -389,7 +393,7 @@ function FirstSteps() {
                 {nodes.value.length < 2 && (
                     <li>
                         <a href="#/dc/cluster">
-                            {t('Form a cluster: two more nodes, and guests survive the loss of one.')}
+                            {t('Create a cluster: with two more nodes, VMs survive the loss of one.')}
                         </a>
                     </li>
                 )}
@@ -398,7 +402,7 @@ function FirstSteps() {
                     <li>
                         <a href="#/dc/storage">
                             {t(
-                                'Add a storage that all nodes share, or replicate disks: guests can restart only where their disks are.',
+                                'Add a storage that all nodes share, or replicate disks: VMs can restart only where their disks are.',
                             )}
                         </a>
                     </li>

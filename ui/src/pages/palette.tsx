@@ -23,7 +23,7 @@ const SHOWN = 30;
 const places = (): Entry[] =>
     [
         ['/dc/overview', t('Overview'), 'cluster'],
-        ['/dc/guests', t('Guests'), 'guest'],
+        ['/dc/guests', t('VMs'), 'guest'],
         ['/dc/nodes', t('Nodes'), 'node'],
         ['/dc/ha/status', t('HA status and resources'), 'shield'],
         ['/dc/ha/rules', t('HA affinity rules'), 'shield'],
@@ -114,7 +114,7 @@ function Palette() {
                     aria-activedescendant={entries.length > 0 ? `palette-${chosen}` : undefined}
                     autofocus
                     aria-label={t('Search or do…')}
-                    placeholder={t('Guest, node, page or action; tag: node: status: ha:')}
+                    placeholder={t('VM, node, page or action; tag: node: status: ha:')}
                     value={text}
                     onInput={(event) => {
                         setText(event.currentTarget.value);

@@ -33,7 +33,7 @@ export function Pools() {
             fields: [
                 {
                     name: 'vms',
-                    label: t('Guests'),
+                    label: t('VMs'),
                     kind: 'many',
                     options: guests.value.map((guest) => ({
                         value: String(guest.vmid),
@@ -68,7 +68,7 @@ export function Pools() {
             title: t('Remove pool {name}', { name: poolid }),
             action: t('Remove'),
             danger: true,
-            text: t('It has to be empty; its guests are not touched.'),
+            text: t('It has to be empty; its VMs are not touched.'),
             run: () => call('DELETE /pools', { poolid }).then(list.reload),
         });
     return (
@@ -91,7 +91,7 @@ export function Pools() {
                             { key: 'name', title: t('Name'), value: (row) => row.poolid },
                             {
                                 key: 'members',
-                                title: t('Guests'),
+                                title: t('VMs'),
                                 value: (row) => members(row.poolid).length,
                                 cell: (row) =>
                                     members(row.poolid)

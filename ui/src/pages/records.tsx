@@ -75,7 +75,7 @@ export function Records({
             title: t('Remove {key}', { key: row[id] }),
             action: t('Remove'),
             danger: true,
-            text: t('What was permitted by it ends at once.'),
+            text: t('The access that it grants ends immediately.'),
             run: () => call(`DELETE ${item}`, { [id]: row[id] }).then(list.reload),
         });
     return (

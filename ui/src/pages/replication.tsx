@@ -162,11 +162,11 @@ export function Replication({ guest, node }: { guest?: number; node?: string }) 
             action: t('Add'),
             preview,
             values: { guest: chosen ? String(chosen) : '', schedule: EVERY },
-            intro: t('Copies the disks of a guest to another node again and again, so that it can restart there.'),
+            intro: t('Replicates the disks of a VM to another node on a schedule, so that it can be restarted there.'),
             fields: [
                 {
                     name: 'guest',
-                    label: t('Guest'),
+                    label: t('VM'),
                     kind: 'select',
                     needed: true,
                     fixed: chosen !== undefined,
@@ -210,7 +210,7 @@ export function Replication({ guest, node }: { guest?: number; node?: string }) 
     const remove = (job: Job) =>
         confirm({
             title: t('Remove replication {id}', { id: job.id }),
-            text: t('The copy on {node} is deleted: the guest cannot restart there any more.', { node: job.target }),
+            text: t('The replica on {node} is deleted: the VM can no longer be restarted there.', { node: job.target }),
             action: t('Remove'),
             danger: true,
             run: () => call('DELETE /cluster/replication/{id}', { id: job.id }).then(list.reload),
@@ -236,7 +236,7 @@ export function Replication({ guest, node }: { guest?: number; node?: string }) 
                         onOpen={edit}
                         empty={
                             <>
-                                <p>{t('No replication: guests with local disks cannot restart on another node.')}</p>
+                                <p>{t('No replication: VMs with local disks cannot restart on another node.')}</p>
                                 {guest === undefined && <Stranded node={node} add={add} />}
                             </>
                         }
@@ -251,7 +251,7 @@ export function Replication({ guest, node }: { guest?: number; node?: string }) 
                             { key: 'id', title: t('Job'), width: '7rem', value: (job) => job.id },
                             {
                                 key: 'guest',
-                                title: t('Guest'),
+                                title: t('VM'),
                                 width: '12rem',
                                 value: (job) => job.guest,
                                 cell: (job) => (
@@ -263,7 +263,7 @@ export function Replication({ guest, node }: { guest?: number; node?: string }) 
                             { key: 'target', title: t('Target'), width: '8rem', value: (job) => job.target },
                             {
                                 key: 'age',
-                                title: t('Newest copy'),
+                                title: t('Last sync'),
                                 width: '9rem',
                                 value: (job) => stateOf(job.id)?.last_sync ?? 0,
                                 cell: (job) => <Ago at={stateOf(job.id)?.last_sync} />,

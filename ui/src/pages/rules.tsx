@@ -75,7 +75,7 @@ function editRule(type: 'node-affinity' | 'resource-affinity', rule?: Rule): voi
                       label: t('Priority of {node}', { node }),
                       kind: 'select',
                       options: ['0', '1', '2', '3', '10', '50', '100', '1000'],
-                      placeholder: t('not there'),
+                      placeholder: t('not allowed'),
                       small: true,
                   })),
                   {
@@ -155,7 +155,7 @@ export function RuleList({ resource }: { resource?: string }) {
     const remove = (rule: Rule) =>
         confirm({
             title: t('Remove rule {name}', { name: rule.rule }),
-            text: t('Guests stay where they are until something else moves them.'),
+            text: t('VMs stay where they are until something else moves them.'),
             action: t('Remove'),
             danger: true,
             run: () => call('DELETE /cluster/ha/rules/{rule}', { rule: rule.rule }).then(list.reload),
@@ -175,7 +175,7 @@ export function RuleList({ resource }: { resource?: string }) {
                     id={(row) => row.rule}
                     sort="state"
                     onOpen={(row) => editRule(row.type as 'node-affinity', row)}
-                    empty={<p>{t('No rules: guests go where there is room.')}</p>}
+                    empty={<p>{t('No rules: VMs go where there is room.')}</p>}
                     columns={[
                         {
                             key: 'state',

@@ -50,7 +50,7 @@ function SafetyBadge() {
 }
 
 function userMenu(event: MouseEvent): void {
-    const themes = { '': t('Colours of the system'), light: t('Light'), dark: t('Dark') };
+    const themes = { '': t('System theme'), light: t('Light'), dark: t('Dark') };
     openMenu(event, [
         ...Object.entries(themes)
             .filter(([name]) => name !== theme.value)
@@ -135,7 +135,7 @@ function OtherNodes() {
     return (
         <>
             {' '}
-            {t('Go on at another node:')}
+            {t('Continue on another node:')}
             {rows.map(({ name, ip }) => (
                 <Fragment key={name}>
                     {' '}
@@ -156,21 +156,23 @@ function Bars() {
                 <p class="banner bad" role="alert">
                     <Icon name="error" />
                     {t(
-                        'No quorum: this part of the cluster has no majority. Reading goes on; nothing can be changed, started or moved until enough nodes are back.',
+                        'No quorum: this part of the cluster has no majority. You can still read, but nothing can be changed, started or migrated until enough nodes are back.',
                     )}
                 </p>
             )}
             {armed.value?.startsWith('disarm') && (
                 <p class="banner warn" role="alert">
                     <Icon name="warn" />
-                    <a href="#/dc/ha/status">{t('High availability is disarmed: no guest is restarted elsewhere')}</a>
+                    <a href="#/dc/ha/status">{t('High availability is disarmed: no VM is restarted elsewhere')}</a>
                 </p>
             )}
             {silent && (
                 <p class="banner warn" role="alert">
                     <Icon name="clock" />
                     <span>
-                        {t('Not live since {time}. Trying again.', { time: clock(clusterTime(lastHeard.value)) })}
+                        {t('No live updates since {time}. Reconnecting.', {
+                            time: clock(clusterTime(lastHeard.value)),
+                        })}
                         <OtherNodes />
                     </span>
                 </p>

@@ -53,10 +53,10 @@ export function Snapshots({ guest }: { guest: Resource }) {
                 { name: 'description', label: t('Description'), kind: 'area' },
                 {
                     name: 'vmstate',
-                    label: t('With memory'),
+                    label: t('Include RAM'),
                     kind: 'check',
                     when: () => guest.status === 'running',
-                    help: t('After a rollback the guest goes on where it was.'),
+                    help: t('After a rollback the VM resumes where it was.'),
                 },
             ],
             submit: async ({ snapname = '', description, vmstate }) =>
@@ -74,7 +74,7 @@ export function Snapshots({ guest }: { guest: Resource }) {
             title: t('Roll back to {name}', { name }),
             action: t('Rollback'),
             danger: true,
-            text: `${t('What the guest has written since then is lost.')} ${vmstate ? t('It goes on as it ran then.') : t('It is off afterwards.')}`,
+            text: `${t('What the VM has written since then is lost.')} ${vmstate ? t('It resumes in the state of the snapshot.') : t('It is stopped afterwards.')}`,
             run: async () =>
                 run(
                     await call('POST /nodes/{node}/qemu/{vmid}/snapshot/{snapname}/rollback', {
@@ -88,7 +88,7 @@ export function Snapshots({ guest }: { guest: Resource }) {
             title: t('Delete snapshot {name}', { name }),
             action: t('Delete'),
             danger: true,
-            text: t('The guest stays as it is now.'),
+            text: t('The VM stays as it is now.'),
             run: async () =>
                 run(await call('DELETE /nodes/{node}/qemu/{vmid}/snapshot/{snapname}', { ...where, snapname: name })),
         });
@@ -98,7 +98,7 @@ export function Snapshots({ guest }: { guest: Resource }) {
                 <Button
                     icon="camera"
                     writes
-                    off={guest.lock && t('The guest is locked: {lock}', { lock: guest.lock })}
+                    off={guest.lock && t('The VM is locked: {lock}', { lock: guest.lock })}
                     onClick={take}
                 >
                     {t('Take a snapshot')}

@@ -13,7 +13,7 @@ import { Storages } from './storage.tsx';
 const CONTENT = ['images', 'iso', 'vztmpl', 'snippets', 'import', 'rootdir'];
 const OWN: Record<string, Field[]> = {
     dir: [
-        { name: 'path', label: t('Folder'), needed: true },
+        { name: 'path', label: t('Directory'), needed: true },
         { name: 'shared', label: t('Shared'), kind: 'check', help: t('The same files are there on all nodes.') },
     ],
     nfs: [
@@ -21,7 +21,7 @@ const OWN: Record<string, Field[]> = {
         { name: 'export', label: t('Export'), needed: true },
         { name: 'options', label: t('Mount options'), placeholder: t('none') },
     ],
-    btrfs: [{ name: 'path', label: t('Folder'), needed: true }],
+    btrfs: [{ name: 'path', label: t('Directory'), needed: true }],
     zfspool: [
         { name: 'pool', label: t('ZFS pool'), needed: true },
         { name: 'sparse', label: t('Thin provisioning'), kind: 'check' },
@@ -72,7 +72,7 @@ export function StorageConfig() {
                     label: t('Nodes'),
                     kind: 'many',
                     options: nodeNames.value,
-                    help: t('None chosen: all'),
+                    help: t('All, if none is selected'),
                 },
                 { name: 'disable', label: t('Disabled'), kind: 'check' },
             ],
@@ -93,7 +93,7 @@ export function StorageConfig() {
             title: t('Remove storage {name}', { name: row.storage }),
             action: t('Remove'),
             danger: true,
-            text: t('Only its entry goes: what is stored there stays.'),
+            text: t('Only its definition is removed; its data is kept.'),
             run: () => call('DELETE /storage/{storage}', { storage: row.storage }).then(list.reload),
         });
     return (

@@ -24,7 +24,7 @@ interface Volume {
 /** One that is unknown to a node that runs has not answered it. */
 function StorageState({ row }: { row: Resource | undefined }) {
     const isAway = row?.status === 'unknown' && onlineNodes.value.includes(row.node!);
-    return isAway ? <State of="offline" text={t('does not answer')} /> : <State of={row?.status} />;
+    return isAway ? <State of="offline" text={t('does not respond')} /> : <State of={row?.status} />;
 }
 
 const isArchive = (volume: Volume) => volume.content === 'backup' && volume.format.startsWith('vma');
@@ -39,7 +39,7 @@ function Content({ node, storage }: { node: string; storage: string }) {
             title: t('Delete {volume}', { volume: volume.volid }),
             action: t('Delete'),
             danger: true,
-            text: t('The volume is deleted for good.'),
+            text: t('The volume is permanently deleted.'),
             run: async () => {
                 follow(
                     await call('DELETE /nodes/{node}/storage/{storage}/content/{volume}', {
@@ -93,7 +93,7 @@ function Content({ node, storage }: { node: string; storage: string }) {
                             },
                             {
                                 key: 'vmid',
-                                title: t('Guest'),
+                                title: t('VM'),
                                 width: '6rem',
                                 wide: true,
                                 value: (row) => row.vmid,
@@ -109,7 +109,7 @@ function Content({ node, storage }: { node: string; storage: string }) {
                             },
                             {
                                 key: 'ctime',
-                                title: t('Made'),
+                                title: t('Created'),
                                 width: '10rem',
                                 wide: true,
                                 value: (row) => row.ctime,
@@ -176,8 +176,8 @@ function StorageSummary({ node, storage }: { node: string; storage: string }) {
                                             row.active
                                                 ? undefined
                                                 : row.since
-                                                  ? t('no answer since {time}', { time: dateTime(row.since) })
-                                                  : t('does not answer')
+                                                  ? t('no response since {time}', { time: dateTime(row.since) })
+                                                  : t('does not respond')
                                         }
                                     />,
                                 ],

@@ -30,21 +30,21 @@ const SENTENCES: Record<string, string> = {
     'service-added': later('{sid} came under HA on {node}'),
     'service-removed': later('{sid} left HA'),
     'lock-acquired': later('A lease was taken: {lock}'),
-    'crm-status': later('The manager went from {from} to {to}'),
-    'fence-acknowledged': later('{node} is certainly off'),
+    'crm-status': later('The master changed from {from} to {to}'),
+    'fence-acknowledged': later('{node} is fenced'),
     'service-recovered': later('{sid} goes from {from} to {to}'),
     'service-runs': later('{sid} runs on {node}'),
-    'service-answers': later('{sid} answers on {node}'),
-    'replica-used': later('{sid} goes on from its copy on {node}: at most {seconds} s of writes are lost'),
-    'recovery-held': later('{sid} waits for your word: its newest copy is older than it may be'),
+    'service-answers': later('{sid} responds on {node}'),
+    'replica-used': later('{sid} is recovered from its replica on {node}: at most {seconds} s of writes are lost'),
+    'recovery-held': later('{sid} needs your confirmation: its newest replica is older than allowed'),
     'power-begun': later('The power of {node} is being switched off'),
     'power-off': later('The power of {node} is off'),
     'power-failed': later('The power of {node} was not switched off: {reason}'),
     'no-recovery-node': later('No node can take {sid}'),
     'move-decided': later('{sid} moves to {to} ({action}: {cause})'),
-    'move-failed': later('The move of {sid} failed'),
+    'move-failed': later('The migration of {sid} failed'),
     'start-failed-relocating': later('{sid} did not start on {node}: it is tried elsewhere'),
-    'start-policy-exhausted': later('{sid} did not start anywhere: it is in error'),
+    'start-policy-exhausted': later('{sid} did not start on any node: it is in state error'),
     notification: later('Notification event for {node}: {kind}'),
     'crm-command': later('Command: {argv}'),
     'disarm-complete': later('High availability is disarmed'),
@@ -62,12 +62,12 @@ const SPANS: Record<string, [tone: string, word: string]> = {
     started: ['ok', later('started')],
     lost: ['bad', later('down')],
     fence: ['bad', later('fencing')],
-    fenced: ['muted', later('certainly off')],
+    fenced: ['muted', later('fenced')],
     error: ['bad', later('error')],
-    silent: ['warn', later('does not answer')],
+    silent: ['warn', later('does not respond')],
     unknown: ['warn', later('has left the cluster')],
     starting: ['busy', later('starting')],
-    unanswered: ['warn', later('no answer yet')],
+    unanswered: ['warn', later('no response yet')],
     recovery: ['busy', later('recovering')],
     migrate: ['busy', later('migrating')],
     relocate: ['busy', later('relocating')],
@@ -188,10 +188,10 @@ export function lossOf(failovers: readonly Failover[], node: string): Failover |
 }
 
 const PHASES: Record<string, [string, string]> = {
-    waiting: ['fence', later('it is not proven dead yet')],
-    recovering: ['recovery', later('its guests are being placed')],
-    done: ['ok', later('its guests were placed')],
-    partly: ['warn', later('not all of its guests came up again')],
+    waiting: ['fence', later('it is not fenced yet')],
+    recovering: ['recovery', later('its VMs are being placed')],
+    done: ['ok', later('its VMs were placed')],
+    partly: ['warn', later('not all of its VMs came up again')],
     back: ['ok', later('it is back, and was not fenced')],
     empty: ['idle', later('it had nothing under HA, and is not fenced')],
 };
@@ -207,16 +207,16 @@ function outcomeOf(failover: Failover): [string, ComponentChildren][] {
     const byPower = failover.steps.some((step) => step.event === 'power-off');
     return [
         [t('Phase'), <State of={state} text={t(text)} />],
-        [t('Last heard'), failover.seen_s !== undefined ? dateTime(failover.seen_s) : t('not known')],
+        [t('Last heard'), failover.seen_s !== undefined ? dateTime(failover.seen_s) : t('unknown')],
         [
-            t('Missed by the manager'),
+            t('Loss detected'),
             failover.seen_s !== undefined ? after(failover, failover.begin_s) : dateTime(failover.begin_s),
         ],
-        [t('Power-off begun'), after(failover, failover.power_s)],
-        [t('Proven dead'), after(failover, failover.fenced_s)],
+        [t('Power-off started'), after(failover, failover.power_s)],
+        [t('Fenced'), after(failover, failover.fenced_s)],
         [
             t('Fenced by'),
-            failover.fenced_s && (byPower ? t('its power device') : t('its watchdog: its lease has run out')),
+            failover.fenced_s && (byPower ? t('its fence device') : t('its watchdog: its lease has expired')),
         ],
         [t('Notifications'), failover.fenced_s && <FenceDeliveries failover={failover} />],
     ];
@@ -227,10 +227,10 @@ const CAUSES: Record<string, string> = {
     priority: later('highest priority in its rule'),
     together: later('kept together with others'),
     apart: later('kept separate from others'),
-    'newest-copy': later('newest copy of its disks'),
+    'newest-copy': later('newest replica of its disks'),
     home: later('back where it was before maintenance'),
     'least-load': later('least load'),
-    alive: later('it had never ended'),
+    alive: later('it had not stopped'),
 };
 
 const ENDS: Record<string, [state: string, text: string]> = {
@@ -253,7 +253,7 @@ const runsText = (failover: Failover, one: Casualty) => after(failover, one.star
 
 function answersText(failover: Failover, one: Casualty): ComponentChildren {
     if (one.started_s === undefined) return '–';
-    return one.probe === undefined ? t('no probe asks') : (after(failover, one.answers_s) ?? notYet(one));
+    return one.probe === undefined ? t('no health probe') : (after(failover, one.answers_s) ?? notYet(one));
 }
 
 function lostText({ to, lost_s, lost_bytes }: Casualty): string {
@@ -271,7 +271,7 @@ function Casualties({ failover }: { failover: Failover }) {
     const columns: Column<Casualty>[] = [
         {
             key: 'guest',
-            title: t('Guest'),
+            title: t('VM'),
             value: vmidOf,
             cell: (one) => (
                 <a href={`#/guest/${vmidOf(one)}/ha`}>
@@ -279,12 +279,16 @@ function Casualties({ failover }: { failover: Failover }) {
                 </a>
             ),
         },
-        { key: 'to', title: t('Went to'), value: (one) => one.to ?? '–' },
-        { key: 'cause', title: t('Why there'), value: ({ cause }) => (cause ? t(CAUSES[cause] ?? cause) : '–') },
+        { key: 'to', title: t('Recovered on'), value: (one) => one.to ?? '–' },
+        {
+            key: 'cause',
+            title: t('Reason for the node'),
+            value: ({ cause }) => (cause ? t(CAUSES[cause] ?? cause) : '–'),
+        },
         { key: 'runs', title: t('Runs again'), value: (one) => one.started_s, cell: (one) => runsText(failover, one) },
         {
             key: 'answers',
-            title: t('Answers'),
+            title: t('Responds'),
             value: (one) => one.answers_s,
             cell: (one) => answersText(failover, one),
         },
@@ -293,7 +297,7 @@ function Casualties({ failover }: { failover: Failover }) {
     return all.length === 0 ? null : (
         <>
             <Table
-                label={t('Guests of {node}', { node: failover.node })}
+                label={t('VMs of {node}', { node: failover.node })}
                 columns={columns}
                 rows={rows}
                 id={({ sid }) => sid}
@@ -349,7 +353,7 @@ function Story({ episode, failovers, first }: { episode: Episode; failovers: rea
                 <>
                     <span class="muted">{duration(episode.to - episode.from - 1 - AFTER_S)}</span>
                     <Button kind="quiet" icon="download" onClick={() => void saveRecord(episode).catch(openProblem)}>
-                        {t('For the simulator')}
+                        {t('Download the decision record')}
                     </Button>
                 </>
             }
@@ -369,7 +373,7 @@ function Stories({ decisions, failovers }: { decisions: readonly Decision[]; fai
     const [stories, more] = useFirst(episodes(decisions), EPISODES);
     return stories.length === 0 ? (
         <div class="empty">
-            <p>{t('The manager has not decided anything yet.')}</p>
+            <p>{t('The CRM has not made any decision yet.')}</p>
         </div>
     ) : (
         <>

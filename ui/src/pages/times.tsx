@@ -70,7 +70,7 @@ function Seconds({ now, next }: { now: number; next: number | undefined }) {
 }
 
 function Watchdog({ of: watchdog }: { of: NodeTimes['watchdog'] }) {
-    if (!watchdog?.driver) return <State of="unknown" text={t('not known')} />;
+    if (!watchdog?.driver) return <State of="unknown" text={t('unknown')} />;
     const { driver, test } = watchdog;
     if (!test) return <>{t('{driver}, not tested', { driver })}</>;
     if (test.result !== 'fired') return <State of="error" text={t('{driver} failed its test', { driver })} />;

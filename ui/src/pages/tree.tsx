@@ -22,7 +22,7 @@ const VIEWS: Record<TreeView, string> = {
     tag: later('Tag view'),
     ha: later('HA view'),
 };
-const GROUPS: Record<string, string> = { nodes: later('Nodes'), storages: later('Storages'), guests: later('Guests') };
+const GROUPS: Record<string, string> = { nodes: later('Nodes'), storages: later('Storages'), guests: later('VMs') };
 const NONE: Partial<Record<TreeView, string>> = {
     pool: later('Without a pool'),
     tag: later('Without a tag'),

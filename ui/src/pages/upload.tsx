@@ -138,7 +138,7 @@ export function Upload({ node, storage, done }: { node: string; storage: string;
                     >
                         {progress ? t('Stop the upload') : t('Cancel')}
                     </Button>
-                    <Button type="submit" kind="primary" icon="upload" writes off={progress && t('Under way')}>
+                    <Button type="submit" kind="primary" icon="upload" writes off={progress && t('In progress')}>
                         {t('Upload')}
                     </Button>
                 </div>

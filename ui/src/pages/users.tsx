@@ -11,7 +11,7 @@ import { names, Records, type Row } from './records.tsx';
 const showSecret = (id: string, value: string) =>
     openDialog(() => (
         <Dialog title={t('Token {id}', { id })}>
-            <p class="banner warn">{t('The secret is shown this once. Keep it in a safe place.')}</p>
+            <p class="banner warn">{t('The secret is shown only once. Keep it in a safe place.')}</p>
             <Facts
                 of={[
                     [t('Token'), <code class="wrap">{id}</code>],
@@ -37,9 +37,9 @@ function Tokens({ userid }: { userid: string }) {
                 { name: 'tokenid', label: t('Name'), needed: true },
                 {
                     name: 'privsep',
-                    label: t('Rights of its own'),
+                    label: t('Privilege separation'),
                     kind: 'check',
-                    help: t('Otherwise it may all that the user may.'),
+                    help: t("Otherwise the token has all of the user's permissions."),
                 },
                 { name: 'comment', label: t('Comment') },
             ],
@@ -56,7 +56,7 @@ function Tokens({ userid }: { userid: string }) {
             title: t('Revoke token {id}', { id: tokenid }),
             action: t('Revoke'),
             danger: true,
-            text: t('Whoever uses it is shut out at once.'),
+            text: t('Clients that use it lose access immediately.'),
             run: () => call('DELETE /access/users/{userid}/token/{tokenid}', { userid, tokenid }),
         });
     return (
@@ -79,7 +79,7 @@ function Tokens({ userid }: { userid: string }) {
                                 key: 'privsep',
                                 title: t('Rights'),
                                 value: (row) => row.privsep,
-                                cell: (row) => (row.privsep ? t('of its own') : t('those of the user')),
+                                cell: (row) => (row.privsep ? t('separate') : t('those of the user')),
                             },
                             {
                                 key: 'expire',
@@ -112,7 +112,7 @@ const password = (userid: string) =>
         title: t('Password of {user}', { user: userid }),
         fields: [
             { name: 'password', label: t('New password'), kind: 'password', needed: true },
-            { name: 'again', label: t('Once more'), kind: 'password', needed: true },
+            { name: 'again', label: t('Confirm password'), kind: 'password', needed: true },
             ...(session.value?.username === 'root@pam'
                 ? []
                 : [
@@ -125,7 +125,7 @@ const password = (userid: string) =>
                   ]),
         ],
         submit: ({ again, ...values }) => {
-            if (again !== values.password) throw new Error(t('The two are not the same.'));
+            if (again !== values.password) throw new Error(t('The passwords do not match.'));
             return call('PUT /access/password', { userid, ...entered(values) });
         },
     });
@@ -166,14 +166,14 @@ export const Users = () => (
                 name: 'password',
                 label: t('Password'),
                 kind: 'password',
-                help: t('At least 8 characters; users of realm pam have that of the host.'),
+                help: t("At least 8 characters; users of realm pam use the host's password."),
             },
             { name: 'groups', label: t('Groups'), kind: 'many', options: await names('/access/groups', 'groupid') },
             { name: 'firstname', label: t('First name') },
             { name: 'lastname', label: t('Last name') },
             { name: 'email', label: t('E-mail') },
             { name: 'comment', label: t('Comment') },
-            { name: 'enable', label: t('May log in'), kind: 'check' },
+            { name: 'enable', label: t('Enabled'), kind: 'check' },
         ]}
         more={(row) => (
             <>

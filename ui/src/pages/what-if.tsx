@@ -39,8 +39,8 @@ export interface Plan {
 }
 
 const CAUSES: Record<string, string> = {
-    recover: later('restarted, as its node is lost'),
-    migrate: later('moved while it runs'),
+    recover: later('restarted, because its node is lost'),
+    migrate: later('migrated live'),
     relocate: later('stopped, moved and started'),
     start: later('started'),
 };
@@ -81,7 +81,7 @@ export function PlanSummary({ plan: whole }: { plan: Plan }) {
     if (plan.moves.length === 0 && plan.unplaced.length === 0 && !plan.staying?.length)
         return (
             <p>
-                <State of="ok" text={t('No guest would move.')} />
+                <State of="ok" text={t('No VM would move.')} />
             </p>
         );
     return (
@@ -123,12 +123,12 @@ function Outcome({ plan, before }: { plan: Plan; before: number }) {
                     {!plan.quorate
                         ? t('No majority would be left: nothing is restarted elsewhere.')
                         : plan.unplaced.length > 0
-                          ? t('{n} {n:guest|guests} would stay down', { n: plan.unplaced.length })
+                          ? t('{n} {n:VM|VMs} would stay down', { n: plan.unplaced.length })
                           : before > 0
-                            ? t('No further guest would stay down')
-                            : t('All guests under HA would run again')}
+                            ? t('No further VM would stay down')
+                            : t('All VMs under HA would run again')}
                 </h2>
-                {before > 0 && <p>{t('{n} {n:guest has|guests have} no place as things are.', { n: before })}</p>}
+                {before > 0 && <p>{t('{n} {n:VM has|VMs have} no node in the current state.', { n: before })}</p>}
                 {!!plan.time?.parts.length && plan.moves.length > 0 && (
                     <p>
                         {t('After about {s} s: {parts}', {
@@ -148,7 +148,7 @@ function Result({ plan: whole, command }: { plan: Plan; command: string }) {
     const [plan, before] = consequences(whole);
     const off = new Set(ha.value.filter((row) => row.request_state !== 'started').map((row) => row.sid));
     const causeOf = ({ sid, action }: Move) =>
-        off.has(sid) ? t('stays off, and belongs there from then on') : t(CAUSES[action] ?? action);
+        off.has(sid) ? t('stays stopped, and is assigned to that node') : t(CAUSES[action] ?? action);
     const rows = [
         ...plan.unplaced.map((one) => ({
             sid: one.sid,
@@ -174,7 +174,7 @@ function Result({ plan: whole, command }: { plan: Plan; command: string }) {
                     rows={rows}
                     id={(row) => row.sid}
                     columns={[
-                        { key: 'sid', title: t('Guest'), value: (row) => row.sid, cell: (row) => sidText(row.sid) },
+                        { key: 'sid', title: t('VM'), value: (row) => row.sid, cell: (row) => sidText(row.sid) },
                         { key: 'from', title: t('From'), width: '8rem', value: (row) => row.from },
                         {
                             key: 'to',
@@ -218,7 +218,7 @@ function Result({ plan: whole, command }: { plan: Plan; command: string }) {
                         { key: 'node', title: t('Node'), value: (row) => row.node },
                         {
                             key: 'services',
-                            title: t('Guests under HA'),
+                            title: t('VMs under HA'),
                             width: '10rem',
                             numeric: true,
                             value: (row) => row.services_after,
@@ -226,7 +226,7 @@ function Result({ plan: whole, command }: { plan: Plan; command: string }) {
                         },
                         {
                             key: 'memory',
-                            title: t('Memory promised'),
+                            title: t('Memory assigned'),
                             value: (row) => row.memory_after,
                             cell: (row) =>
                                 row.max_memory ? (
@@ -277,7 +277,7 @@ export function WhatIf() {
         <>
             <p class="banner info">
                 <Icon name="unknown" />
-                {t('A trial on a copy of the real state: nothing is changed.')}
+                {t('A prediction from the current state: nothing is changed.')}
             </p>
             <div class="grid trial">
                 <Card title={t('What happens to these nodes?')} icon="node">
@@ -325,7 +325,7 @@ export function WhatIf() {
                     {asked ? (
                         <Show of={plan}>{(answer) => answer && <Result plan={answer} command={command} />}</Show>
                     ) : (
-                        <p class="note">{t('Tick a node: what would follow is shown here.')}</p>
+                        <p class="note">{t('Select a node to see the prediction.')}</p>
                     )}
                 </div>
             </div>

@@ -154,7 +154,7 @@ const LINES: Record<'node' | 'guest', () => Chart[]> = {
             kind: 'share',
             lines: [
                 { key: 'cpu', title: t('busy') },
-                { key: 'iowait', title: t('waits for disks') },
+                { key: 'iowait', title: t('I/O wait') },
             ],
         },
         {
@@ -162,7 +162,7 @@ const LINES: Record<'node' | 'guest', () => Chart[]> = {
             kind: 'bytes',
             lines: [
                 { key: 'memused', title: t('used') },
-                { key: 'memtotal', title: t('in all') },
+                { key: 'memtotal', title: t('total') },
             ],
         },
         { title: t('Load'), kind: 'number', lines: [{ key: 'loadavg', title: t('Load') }] },
@@ -182,7 +182,7 @@ const LINES: Record<'node' | 'guest', () => Chart[]> = {
             kind: 'bytes',
             lines: [
                 { key: 'mem', title: t('used') },
-                { key: 'maxmem', title: t('in all') },
+                { key: 'maxmem', title: t('total') },
             ],
         },
         {
@@ -229,7 +229,7 @@ export function Charts({ of: kind, path }: { of: 'node' | 'guest'; path: string 
             <Problem error={error} />
             {data !== undefined && points.length === 0 && (
                 <p class="note">
-                    {t('No figures were recorded for this period. They are taken once a minute by quorate-schedd.')}
+                    {t('No statistics were recorded for this period. quorate-schedd samples them once a minute.')}
                 </p>
             )}
             {points.length > 0 && (

@@ -57,8 +57,8 @@ export function Button({
 /* ------------------------------------------------------------------ errors */
 
 const WAYS_OUT: Record<number, string> = {
-    403: later('An administrator can give what is missing, under Permissions.'),
-    596: later('See whether the node is on, and its quorate-proxyd runs.'),
+    403: later('An administrator can grant the missing privilege under Permissions.'),
+    596: later('Check that the node is on and that its quorate-proxyd runs.'),
 };
 
 /** What went wrong, why, and the way out; stays until it is mended. */
@@ -66,7 +66,7 @@ export function Problem({ error, what, retry }: { error: unknown; what?: string;
     if (error === undefined || error === null) return null;
     const missing = error instanceof ApiError && error.isMissing;
     const text = error instanceof Error ? error.message : String(error);
-    if (missing) return <p class="note">{t('Not in Quorate: {method}', { method: error.method })}</p>;
+    if (missing) return <p class="note">{t('Not supported by Quorate: {method}', { method: error.method })}</p>;
     const wayOut = error instanceof ApiError && WAYS_OUT[error.status];
     const other = error instanceof ApiError ? Object.entries(error.errors) : [];
     return (
@@ -204,7 +204,7 @@ function Confirm({ title, text, action, danger, typed, run }: ConfirmProps) {
                 <div class="text">{text}</div>
                 {typed !== undefined && (
                     <label class="field">
-                        <span>{t('Type {name} to go on', { name: typed })}</span>
+                        <span>{t('Type {name} to confirm', { name: typed })}</span>
                         <input
                             value={entry}
                             autocomplete="off"
@@ -221,8 +221,8 @@ function Confirm({ title, text, action, danger, typed, run }: ConfirmProps) {
                         writes
                         off={
                             busy
-                                ? t('Under way')
-                                : typed !== undefined && entry !== typed && t('Type {name} to go on', { name: typed })
+                                ? t('In progress')
+                                : typed !== undefined && entry !== typed && t('Type {name} to confirm', { name: typed })
                         }
                     >
                         {action}
@@ -238,7 +238,7 @@ export const confirm = (props: ConfirmProps) => openDialog(() => <Confirm {...pr
 /** For what fails outside of a dialog: errors do not vanish by themselves. */
 export const openProblem = (error: unknown) =>
     openDialog(() => (
-        <Dialog title={t('That did not work')}>
+        <Dialog title={t('The operation failed')}>
             <Problem error={error} />
             <div class="actions">
                 <Button kind="primary" onClick={closeDialog}>

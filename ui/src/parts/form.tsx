@@ -72,7 +72,7 @@ function useChoices(field: Field, chosen: readonly string[]): [Choice[], Compone
             />
             <small class="muted" role="status">
                 {t('{n} of {all} are offered', { n: offered.length, all: all.length })}
-                {field.kind === 'many' && `; ${t('{n} chosen', { n: chosen.length })}`}
+                {field.kind === 'many' && `; ${t('{n} selected', { n: chosen.length })}`}
             </small>
         </div>
     );
@@ -210,7 +210,7 @@ export function Fields({
                                 <label for={id}>
                                     {field.label}
                                     {field.needed && (
-                                        <span class="needed" title={t('needed')}>
+                                        <span class="needed" title={t('required')}>
                                             {' '}
                                             *
                                         </span>
@@ -290,7 +290,7 @@ function FormDialog({ title, fields, values: initial = {}, action, wide, intro, 
                 {!elsewhere && <Problem error={error} />}
                 <div class="actions">
                     <Button onClick={closeDialog}>{t('Cancel')}</Button>
-                    <Button type="submit" kind="primary" writes off={busy && t('Under way')}>
+                    <Button type="submit" kind="primary" writes off={busy && t('In progress')}>
                         {action ?? t('Save')}
                     </Button>
                 </div>

@@ -30,7 +30,7 @@ const TYPES: Record<string, string> = {
     qmtemplate: later('Convert to template'),
     qmigrate: later('Migrate'),
     qmmove: later('Move disk'),
-    qmincoming: later('Arrival of'),
+    qmincoming: later('Incoming migration of'),
     qmconfig: later('Configure'),
     resize: later('Resize disk'),
     qmsnapshot: later('Snapshot'),
@@ -162,7 +162,7 @@ function TaskLog({ lines, error, status }: ReturnType<typeof useTail>) {
                 {lines.map((line, n) => (
                     <span key={n} class={tone(line)}>{`${line}\n`}</span>
                 ))}
-                {lines.length === 0 && <span class="muted">{t('Nothing was said yet.')}</span>}
+                {lines.length === 0 && <span class="muted">{t('No output yet.')}</span>}
             </pre>
         </>
     );
