@@ -120,7 +120,7 @@ read_run(ApiCall *call, const void *data, GError **error)
     g_autoptr(FirewallFile) file = firewall_open(call, args, error);
     const FwSection *rules = file != NULL ? find_rules(file, error) : NULL;
 
-    if (find_rule(rules, args->pos, error) == NULL) {
+    if (rules == NULL || find_rule(rules, args->pos, error) == NULL) {
         return NULL;
     }
     g_autofree char *digest = firewall_digest(file->file, rules);
