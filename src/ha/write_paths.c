@@ -260,8 +260,8 @@ reach_of_mount(const char *line)
     if (strcmp(fields[0], "ceph") == 0) {
         return serves_ceph() ? REACH_UNBLOCKABLE : REACH_KERNEL_CLIENT;
     }
-    if (!g_strv_contains(clients, fields[0]) || address == NULL || strstr(tail, "rdma") != NULL
-        || strstr(tail, ",proto=udp") != NULL) {
+    if (!g_strv_contains(clients, fields[0]) || address == NULL || strstr(line, "rdma") != NULL
+        || strstr(line, ",proto=udp") != NULL) {
         return REACH_UNBLOCKABLE;
     }
     address += strlen(",addr=");

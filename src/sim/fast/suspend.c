@@ -156,9 +156,7 @@ lift_block(Host *host)
         const Qemu *qemu = host->pending->pdata[i];
 
         host->fast->result->checks++;
-        if (!qemu->alive && disk_of(qemu) != DISK_KERNEL) {
-            g_ptr_array_remove_index(host->pending, i);
-        } else if (qemu->alive && has_resume(qemu) && !qemu->overtaken) {
+        if (qemu->alive ? has_resume(qemu) && !qemu->overtaken : disk_of(qemu) != DISK_KERNEL) {
             g_ptr_array_remove_index(host->pending, i);
         } else if (!qemu->may_write) {
             fast_violate(host->fast, 34, "%s lifts the block that %s relies on", host->name,
