@@ -285,6 +285,26 @@ read_secrets(Build *build)
     return secrets;
 }
 
+/* A secret can be the whole URL, of which libcurl's errors quote the host. */
+static void
+mask_host(Build *build, const char *url)
+{
+    g_autofree char *host = NULL;
+
+    if (!g_uri_split(url, G_URI_FLAGS_PARSE_RELAXED | G_URI_FLAGS_ENCODED, NULL, NULL, &host, NULL,
+                     NULL, NULL, NULL, NULL)
+        || host == NULL) {
+        return;
+    }
+    JsonArray *mask = q_json_array(build->request, "mask");
+    for (guint i = 0; i < json_array_get_length(mask); i++) {
+        if (strstr(json_array_get_string_element(mask, i), host) != NULL) {
+            add_mask(build, host);
+            return;
+        }
+    }
+}
+
 /* @is_json: (out): whether the Content-Type is JSON */
 static bool
 add_webhook_headers(Build *build, GHashTable *secrets, bool *is_json, GError **error)
@@ -321,7 +341,8 @@ build_webhook(Build *build, GError **error)
         return false;
     }
     /* A secret that was encoded with `echo | base64` ends in a newline. */
-    begin_http(build, option(build, "method", "post"), g_strchomp(url));
+    mask_host(build, g_strchomp(url));
+    begin_http(build, option(build, "method", "post"), url);
     if (!add_webhook_headers(build, secrets, &is_json, error)) {
         return false;
     }

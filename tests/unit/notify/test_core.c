@@ -323,6 +323,14 @@ test_http_requests(void)
     g_autofree char *masked = notify_request_mask(hook, "s 1 at /s%201");
     g_assert_cmpstr(masked, ==, "<masked> at /<masked>");
 
+    /* The secret is "https://k3y.example.org/x\n". */
+    g_autoptr(JsonObject) whole = request_of(
+        "webhook: ww\n\turl {{ secrets.s }}\n\tmethod post\n",
+        "webhook: ww\n\tsecret name=s,value=aHR0cHM6Ly9rM3kuZXhhbXBsZS5vcmcveAo=\n", "ww", event);
+    g_autofree char *host = notify_request_mask(whole, "cannot resolve k3y.example.org");
+    g_assert_cmpstr(q_json_string(whole, "url", ""), ==, "https://k3y.example.org/x");
+    g_assert_cmpstr(host, ==, "cannot resolve <masked>");
+
     g_autoptr(JsonObject) gotify = request_of("gotify: gg\n\tserver http://example.org\n",
                                               "gotify: gg\n\ttoken t\n", "gg", event);
     g_autoptr(JsonObject) body = q_json_parse_object(q_json_string(gotify, "body", ""), -1, NULL);
