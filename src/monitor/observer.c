@@ -40,7 +40,7 @@ typedef struct {
 } Observer;
 
 static void
-run_checks(Observer *observer, const MonitorCluster *cluster)
+run_checks(Observer *observer, const MonitorCluster *cluster, int64_t now_ms)
 {
     bool all = observer->findings->len == 0;
 
@@ -48,7 +48,9 @@ run_checks(Observer *observer, const MonitorCluster *cluster)
     for (size_t i = 0; i < G_N_ELEMENTS(checks); i++) {
         int64_t start_ms = q_clock_mono_ms();
 
-        if (!all && start_ms < observer->next_ms[i]) {
+        if (!all && start_ms < observer->next_ms[i]
+            && !notify_findings_are_due(observer->findings->pdata[i], cluster->reported,
+                                        observer->since, now_ms)) {
             continue;
         }
         notify_findings_free(observer->findings->pdata[i]);
@@ -63,10 +65,10 @@ run_checks(Observer *observer, const MonitorCluster *cluster)
 
 /* The events and the record that they were reported are one update. */
 static bool
-report(Observer *observer, JsonObject *reported, uint64_t version, GError **error)
+report(Observer *observer, JsonObject *reported, uint64_t version, int64_t now_ms, GError **error)
 {
     g_autoptr(GPtrArray) events =
-        notify_conditions_step(reported, observer->since, observer->findings, q_clock_mono_ms());
+        notify_conditions_step(reported, observer->since, observer->findings, now_ms);
 
     if (events->len == 0) {
         return true;
@@ -99,8 +101,9 @@ step(Observer *observer, GError **error)
     g_autoptr(JsonObject) reported =
         stored != NULL ? q_json_object_copy(stored) : json_object_new();
     cluster->reported = reported;
-    run_checks(observer, cluster);
-    return report(observer, reported, version, error);
+    int64_t now_ms = q_clock_mono_ms();
+    run_checks(observer, cluster, now_ms);
+    return report(observer, reported, version, now_ms, error);
 }
 
 static gpointer

@@ -86,16 +86,37 @@ has_lasted(GHashTable *since, const Condition *condition, int64_t now_ms)
     return now_ms - *(int64_t *)g_hash_table_lookup(since, condition->key) >= condition->delay_ms;
 }
 
-static void
-report_begin(JsonObject *reported, const Condition *condition, GPtrArray *events)
+static bool
+needs_report(JsonObject *reported, const Condition *condition)
 {
     JsonObject *record = q_json_object(reported, condition->key);
 
-    if (record != NULL ? q_json_int(record, "stage", 0) >= condition->stage
-                       : json_object_get_size(reported) >= REPORTED_MAX) {
+    return record != NULL ? q_json_int(record, "stage", 0) < condition->stage
+                          : json_object_get_size(reported) < REPORTED_MAX;
+}
+
+bool
+notify_findings_are_due(const NotifyFindings *findings, JsonObject *reported, GHashTable *since,
+                        int64_t now_ms)
+{
+    for (guint i = 0; i < findings->present->len; i++) {
+        const Condition *condition = findings->present->pdata[i];
+
+        if (g_hash_table_contains(since, condition->key) && has_lasted(since, condition, now_ms)
+            && needs_report(reported, condition)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void
+report_begin(JsonObject *reported, const Condition *condition, GPtrArray *events)
+{
+    if (!needs_report(reported, condition)) {
         return;
     }
-    record = json_object_new();
+    JsonObject *record = json_object_new();
     json_object_set_int_member(record, "stage", condition->stage);
     json_object_set_string_member(record, "end", condition->end_title);
     json_object_set_object_member(record, "fields", q_json_object_copy(condition->event->fields));

@@ -30,6 +30,12 @@ void notify_findings_add(NotifyFindings *findings, const char *key, int delay_ms
 /** notify_findings_unknown: conditions whose key starts with @prefix neither begin nor end. */
 void notify_findings_unknown(NotifyFindings *findings, const char *prefix);
 
+/** notify_findings_are_due: whether notify_conditions_step() would report the begin of a condition
+ *  of @findings that an earlier step has seen. The check must then be repeated first, because old
+ *  findings do not show that a condition has lasted. */
+bool notify_findings_are_due(const NotifyFindings *findings, JsonObject *reported,
+                             GHashTable *since, int64_t now_ms);
+
 /**
  * notify_conditions_step:
  * @reported: (inout): the conditions whose begin was reported; the caller stores it

@@ -499,6 +499,24 @@ test_conditions(void)
 }
 
 static void
+test_findings_due(void)
+{
+    g_autoptr(JsonObject) reported = json_object_new();
+    g_autoptr(GHashTable) since = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+    g_autoptr(NotifyFindings) findings = notify_findings_new();
+    g_autoptr(GPtrArray) all = g_ptr_array_new();
+
+    notify_findings_add(findings, "k", 30, 0, notify_event_new("t", "n", NOTIFY_ERROR, "a", ""),
+                        "b");
+    g_ptr_array_add(all, findings);
+    g_ptr_array_unref(notify_conditions_step(reported, since, all, 0));
+    g_assert_false(notify_findings_are_due(findings, reported, since, 29));
+    g_assert_true(notify_findings_are_due(findings, reported, since, 30));
+    g_ptr_array_unref(notify_conditions_step(reported, since, all, 30));
+    g_assert_false(notify_findings_are_due(findings, reported, since, 31));
+}
+
+static void
 test_notice(void)
 {
     static const char text[] =
@@ -534,6 +552,7 @@ main(int argc, char **argv)
     g_test_add_func("/notify/batches", test_batches);
     g_test_add_func("/notify/limits", test_limits);
     g_test_add_func("/notify/conditions", test_conditions);
+    g_test_add_func("/notify/findings-due", test_findings_due);
     g_test_add_func("/notify/notice", test_notice);
     return g_test_run();
 }
