@@ -22,6 +22,16 @@ def create_vms() -> None:
             f"scsi0: local:{vmid}/vm-{vmid}-disk-0.qcow2,size=32G\nboot: order=scsi0\n")
 
 
+def create_history() -> None:
+    """A full history of notifications, as a cluster has after some months."""
+    events = [{"id": f"{number:032x}", "time-ms": 1000 * number, "severity": "info",
+               "title": "vzdump backup status (node1.example.org): backup successful",
+               "fields": {"type": "vzdump", "hostname": "node1", "job-id": "daily"},
+               "targets": [{"name": "mail-to-root", "state": "sent", "attempts": 1, "time": number}]}
+              for number in range(1, 501)]
+    pathlib.Path("/etc/pve/priv/notify-ledger").write_text(json.dumps({"events": events}))
+
+
 def create_token() -> str:
     command = ["pveum", "user", "token", "add", "root@pam", "bench", "--privsep", "0", "--output-format", "json"]
     token = json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE).stdout)
@@ -54,6 +64,7 @@ def measure(link: http.client.HTTPSConnection, token: str, path: str, encoding: 
 
 def main() -> None:
     create_vms()
+    create_history()
     token = create_token()
     context = ssl.create_default_context(cafile="/etc/pve/pve-root-ca.pem")
     link = http.client.HTTPSConnection("127.0.0.1", 8006, context=context, timeout=60)

@@ -3,6 +3,8 @@
 #include <stdint.h>
 #include <string.h>
 
+enum { STATE_END_BYTES = sizeof "\"} 0\n" - 1 };
+
 struct Exposition {
     const ExpositionMetric *metrics;
     size_t count;
@@ -86,12 +88,25 @@ buffer_of(Exposition *exposition, int metric)
     return exposition->buffers[metric];
 }
 
+/* One call for several pieces: g_string_append() for each would take most of a scrape's time.
+ * Returns: @length new bytes at the end of @out */
+static char *
+extend(GString *out, size_t length)
+{
+    g_string_set_size(out, out->len + length);
+    return out->str + out->len - length;
+}
+
 static void
 begin_series(const Exposition *exposition, int metric, GString *out)
 {
-    g_string_append(out, exposition->metrics[metric].name);
-    g_string_append_c(out, '{');
-    g_string_append_len(out, exposition->object->str, (gssize)exposition->object->len);
+    const char *name = exposition->metrics[metric].name;
+    const GString *object = exposition->object;
+    size_t length = strlen(name);
+    char *at = mempcpy(extend(out, length + 1 + object->len), name, length);
+
+    *at = '{';
+    memcpy(at + 1, object->str, object->len);
 }
 
 void
@@ -116,8 +131,7 @@ exposition_put_with(Exposition *exposition, int metric, double value, ...)
         g_string_append_c(out, '"');
     }
     va_end(labels);
-    g_string_append_c(out, '}');
-    g_string_append_c(out, ' ');
+    g_string_append_len(out, "} ", 2);
     exposition_append_number(out, value);
     g_string_append_c(out, '\n');
 }
@@ -138,10 +152,12 @@ exposition_put_states(Exposition *exposition, int metric, const char *const *sta
     begin_series(exposition, metric, start);
     g_string_append(start, ",state=\"");
     for (; *states != NULL; states++) {
-        g_string_append_len(out, start->str, (gssize)start->len);
-        g_string_append(out, *states);
-        g_string_append(out,
-                        current != NULL && strcmp(*states, current) == 0 ? "\"} 1\n" : "\"} 0\n");
+        const char *end = current != NULL && strcmp(*states, current) == 0 ? "\"} 1\n" : "\"} 0\n";
+        size_t length = strlen(*states);
+        char *at =
+            mempcpy(extend(out, start->len + length + STATE_END_BYTES), start->str, start->len);
+
+        memcpy(mempcpy(at, *states, length), end, STATE_END_BYTES);
     }
 }
 

@@ -204,8 +204,11 @@ take_replicas(const MonitorCluster *cluster, const MonitorNode *node, GPtrArray 
         MonitorJob *job = jobs->pdata[i];
         char vmid[16];
 
+        if (strcmp(job->target, node->name) != 0) {
+            continue;
+        }
         g_snprintf(vmid, sizeof vmid, "%u", job->vmid);
-        JsonObject *row = strcmp(job->target, node->name) == 0 ? member_of(replicas, vmid) : NULL;
+        JsonObject *row = member_of(replicas, vmid);
         if (row != NULL) {
             job->replica_s = q_json_int(row, "time", q_json_int(row, "partial_time", 0));
         }

@@ -91,6 +91,52 @@ typedef struct {
     const NotifyLedger *ledger;
 } Scrape;
 
+/* Parsing a full history costs as much as the series of thousands of VMs, and it rarely changes.
+ * Immutable and reference-counted, because scrapes run in parallel. */
+typedef struct {
+    char *text;
+    NotifyLedger *ledger;
+} ParsedLedger;
+
+static void
+parsed_ledger_clear(gpointer data)
+{
+    ParsedLedger *parsed = data;
+
+    g_free(parsed->text);
+    notify_ledger_free(parsed->ledger);
+}
+
+static void
+parsed_ledger_unref(ParsedLedger *parsed)
+{
+    g_atomic_rc_box_release_full(parsed, parsed_ledger_clear);
+}
+
+G_DEFINE_AUTOPTR_CLEANUP_FUNC(ParsedLedger, parsed_ledger_unref)
+
+static ParsedLedger *
+read_ledger(CfsClient *cfs, GError **error)
+{
+    static GMutex lock;
+    static ParsedLedger *last;
+    g_autofree char *text = notify_store_read(cfs, NOTIFY_LEDGER_FILE, NULL, error);
+
+    if (text == NULL) {
+        return NULL;
+    }
+    g_mutex_lock(&lock);
+    if (last == NULL || strcmp(last->text, text) != 0) {
+        g_clear_pointer(&last, parsed_ledger_unref);
+        last = g_atomic_rc_box_new0(ParsedLedger);
+        last->ledger = notify_ledger_parse(text);
+        last->text = g_steal_pointer(&text);
+    }
+    ParsedLedger *parsed = g_atomic_rc_box_acquire(last);
+    g_mutex_unlock(&lock);
+    return parsed;
+}
+
 static double
 number_of(JsonObject *object, const char *name)
 {
@@ -492,12 +538,12 @@ GBytes *
 monitor_metrics(CfsClient *cfs, ClusterView *view, const MonitorVersion *version, GError **error)
 {
     g_autoptr(MonitorCluster) cluster = monitor_cluster_read(cfs, error);
-    g_autoptr(NotifyLedger) ledger = cluster != NULL ? notify_ledger_read(cfs, NULL, error) : NULL;
+    g_autoptr(ParsedLedger) parsed = cluster != NULL ? read_ledger(cfs, error) : NULL;
 
-    if (ledger == NULL) {
+    if (parsed == NULL) {
         return NULL;
     }
-    const Scrape scrape = { exposition_new(metrics, METRICS), cluster, view, ledger };
+    const Scrape scrape = { exposition_new(metrics, METRICS), cluster, view, parsed->ledger };
     exposition_put_with(scrape.out, M_VERSION_INFO, 1, "release", version->release, "repoid",
                         version->repoid, "version", version->version, NULL);
     put_nodes(&scrape);
