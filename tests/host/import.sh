@@ -25,7 +25,7 @@ replica=$(guid node2 tank/vm-100-disk-0)
 on node1 pvecm import /srv/old > /dev/null && on node1 pvecm import --confirm > /dev/null; ok "the import" || exit
 for vmid in 100 101; do
     within 600 job_has node1 $vmid-0 '.last_sync > 0'; ok "VM $vmid is replicated"
-    is "$(on node1 pvesr log $vmid-0)" "*incremental sync*($(point $vmid) =>*" "from the old snapshot on"
+    is "$(on node1 pvesr log $vmid-0)" "*incremental sync* ($(point $vmid) =>*" "from the old snapshot on"
     same "$(sum node2 $vmid)" "$(sum node1 $vmid)" "and its replica has the new data"
 done
 same "$(guid node2 tank/vm-100-disk-0)" "$replica" "the unchanged replica is the same zvol as before"
