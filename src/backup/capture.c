@@ -104,6 +104,12 @@ find_format(StorageSet *set, BackupVolume *volume, GError **error)
     g_clear_pointer(&volume->format, g_free);
     g_autofree char *path =
         storage_path(set, volume->volume, &volume->format, NULL, &content, error);
+    /* An ISO image that is attached with media=disk. */
+    if (path != NULL && g_strcmp0(content, "iso") == 0) {
+        g_free(volume->format);
+        volume->format = g_strdup("raw");
+        return true;
+    }
     return path != NULL
            && (g_strcmp0(content, "images") == 0
                || q_set_error(error, Q_ERROR_INVALID, "'%s' is not a disk image", volume->volume));
@@ -405,7 +411,12 @@ backup_capture_connect(uint32_t vmid, const char *config, const char *key, GErro
     g_autofree char *socket = live_socket_path(vmid);
 
     g_clear_pointer(&qmp, qmp_free);
-    return disk != NULL ? live_open(vmid, disk, true, socket, NULL, error) : NULL;
+    ReplicationImage *image =
+        disk != NULL ? live_open(vmid, disk, true, socket, NULL, error) : NULL;
+    if (image != NULL) {
+        replication_image_limit_reads(image);
+    }
+    return image;
 }
 
 bool

@@ -20,12 +20,13 @@ enum {
     SECTOR_BYTES = 512,
     NAP_MS = 100,
     IONICE_IDLE = 8,
+    CONNECTED_MAX = 32, /* disks: each has two connections, and QEMU accepts 100 */
 };
 
 typedef struct {
     Helper *helper;
     JsonArray *rows;  /* the request's "disks" */
-    GPtrArray *disks; /* BackupDisk, for each row; NULL until a captured one is needed */
+    GPtrArray *disks; /* BackupDisk, for each row; NULL while a captured one is not connected */
     VmaHeader *header;
     VmaWriter *writer;
     int64_t kib_s, started_ms;
@@ -159,25 +160,59 @@ add_disk(Writing *writing, BackupDisk *disk, const VmaDevice *device, GError **e
     return true;
 }
 
-/* QEMU refuses every read of a capture that has broken, so one more read shows that it has held. */
-static bool
-add_captured_disk(Writing *writing, const char *key, const VmaDevice *device, GError **error)
+static const char *
+row_text(const Writing *writing, guint index, const char *name)
 {
+    return q_json_string(json_array_get_object_element(writing->rows, index), name, NULL);
+}
+
+static bool
+connect_disk(Writing *writing, guint index, GError **error)
+{
+    const char *key = row_text(writing, index, "key");
+
+    if (writing->disks->pdata[index] != NULL) {
+        return true;
+    }
     ReplicationImage *image = backup_capture_connect(
         writing->helper->vmid, q_json_string(writing->helper->request, "config", ""), key, error);
-    g_autoptr(BackupDisk) disk = image != NULL ? backup_disk_of(image) : NULL;
-    uint8_t sector[SECTOR_BYTES];
-
-    if (disk == NULL) {
+    if (image == NULL) {
         return q_prefix_error(error, "%s: ", key);
     }
+    writing->disks->pdata[index] = backup_disk_of(image);
+    writing->helper->ticks++;
+    return true;
+}
+
+/* Connecting occupies QEMU's monitor, so it is done before the target can block this process. */
+static bool
+connect_disks(Writing *writing, GError **error)
+{
+    bool ok = true;
+
+    for (guint i = 0; ok && i < MIN(writing->disks->len, CONNECTED_MAX); i++) {
+        ok = connect_disk(writing, i, error);
+    }
+    return ok;
+}
+
+/* QEMU refuses every read of a capture that has broken, so one more read shows that it has held. */
+static bool
+add_captured_disk(Writing *writing, guint index, const VmaDevice *device, GError **error)
+{
+    uint8_t sector[SECTOR_BYTES];
+
+    if (!connect_disk(writing, index, error)) {
+        return false;
+    }
+    g_autoptr(BackupDisk) disk = g_steal_pointer(&writing->disks->pdata[index]);
     bool added = add_disk(writing, disk, device, error);
     if (!backup_disk_read(disk, sector, sizeof sector, 0, NULL)) {
         g_clear_error(error);
         return q_set_error(error, Q_ERROR_IO,
                            "the capture of %s was lost: its scratch image was full or too slow "
                            "(see the option fleecing), or the disk cannot be read",
-                           key);
+                           row_text(writing, index, "key"));
     }
     return added;
 }
@@ -189,11 +224,10 @@ add_disks(Writing *writing, GError **error)
 
     for (guint i = 0; ok && i < writing->disks->len; i++) {
         const VmaDevice *device = writing->header->devices->pdata[i];
-        const char *key = q_json_string(json_array_get_object_element(writing->rows, i), "key", "");
 
-        ok = writing->disks->pdata[i] != NULL
+        ok = row_text(writing, i, "path") != NULL
                  ? add_disk(writing, writing->disks->pdata[i], device, error)
-                 : add_captured_disk(writing, key, device, error);
+                 : add_captured_disk(writing, i, device, error);
     }
     return ok;
 }
@@ -261,7 +295,7 @@ write_archive(Helper *helper, GError **error)
                         .kib_s = q_json_int(helper->request, "bwlimit", 0) };
 
     set_io_priority(q_json_int(helper->request, "ionice", 0)); /* threads and children inherit it */
-    bool ok = make_header(&writing, error)
+    bool ok = make_header(&writing, error) && connect_disks(&writing, error)
               && (command != NULL ? write_to_command(&writing, command, error)
                                   : write_to_target(&writing, error));
     vma_header_free(writing.header);

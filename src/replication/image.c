@@ -29,6 +29,7 @@ struct ReplicationImage {
     uint64_t size;
     bool maps; /* tells holes */
     bool borrowed;
+    bool few_reads;
     ReplicationImage *saved;   /* (nullable) */
     ReplicationImage *changes; /* (nullable): has the bitmap instead */
 };
@@ -168,6 +169,12 @@ void
 replication_image_take_saved(ReplicationImage *image, ReplicationImage *saved)
 {
     image->saved = saved;
+}
+
+void
+replication_image_limit_reads(ReplicationImage *image)
+{
+    image->few_reads = true;
 }
 
 void
@@ -363,7 +370,8 @@ bool
 replication_image_read(ReplicationImage *image, void *buffer, size_t length, uint64_t offset,
                        GError **error)
 {
-    size_t blocks = image->borrowed ? BORROWED_READS_MAX : image->saved != NULL ? READS_MAX : 0;
+    bool few = image->borrowed || image->few_reads;
+    size_t blocks = few ? BORROWED_READS_MAX : image->saved != NULL ? READS_MAX : 0;
 
     for (size_t done = 0; done < length;) {
         size_t piece =

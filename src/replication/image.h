@@ -37,6 +37,10 @@ bool replication_image_take_changes(ReplicationImage *image, const char *path, c
  */
 void replication_image_take_saved(ReplicationImage *image, ReplicationImage *saved);
 
+/** replication_image_limit_reads: requests only as much data at once as fits into the socket. QEMU
+ *  cannot drain a disk, and blocks its main loop, while a reply waits for a client that hangs. */
+void replication_image_limit_reads(ReplicationImage *image);
+
 /** replication_image_close: what was written is safe only after replication_image_flush(). */
 void replication_image_close(ReplicationImage *image);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(ReplicationImage, replication_image_close)

@@ -97,12 +97,19 @@ is "$(as_ada /nodes/node1/qemu -d vmid=101 -d force=1 -d "archive=$(newest node1
 within 60 lab_says "!($old)" volume_of node1 101 scsi0; ok "with new disks"
 
 # --- a running VM -----------------------------------------------------------------------------------
-n qm create 110 --memory 32 "${guest_idle[@]}" --scsihw virtio-scsi-single --scsi0 local:0.01,iothread=1 \
-    --virtio0 local:0.01,format=qcow2 > /dev/null
+iso=/var/lib/vz/template/iso/loader.iso
+n sh -c 'mkdir -p "${0%/*}" && yes loader | head -c 4M > "$0"' $iso
+n qm create 110 --memory 32 "${guest_idle[@]}" --ide0 local:iso/loader.iso,media=disk --scsihw virtio-scsi-single \
+    --scsi0 local:0.01,iothread=1 --virtio0 local:0.01,format=qcow2 > /dev/null
 fill node1 "$(path_of node1 110 scsi0)" raw && fill node1 "$(path_of node1 110 virtio0)" qcow2 && n qm start 110 > /dev/null
 n vzdump 110 --bwlimit 2048 > /dev/null &
-within 60 is_writing node1 $dump 110 && helper=$(helper_pid node1) && n kill -STOP "$helper"
+# QEMU is stopped for longer than the helper waits between two reads, so that the helper is stopped with requests outstanding.
+within 60 is_writing node1 $dump 110 && helper=$(helper_pid node1) &&
+    n sh -c 'qemu=$(cat /run/qemu-server/110.pid) && kill -STOP "$qemu" && sleep 0.7 && kill -STOP "$0"; stopped=$?
+        kill -CONT "$qemu"; exit $stopped' "$helper"
 ok "a running VM is backed up, and the target hangs"
+n timeout 60 pvesh create /nodes/node1/qemu/110/monitor --command 'qemu-io -d ide0 aio_flush' > /dev/null
+ok "QEMU can drain its disks meanwhile"
 monitor node1 110 'qemu-io -d scsi0 "write -q -P 99 0 8M"' && monitor node1 110 'qemu-io -d virtio0/virtio-backend "write -q -P 99 0 8M"'
 is "$(n qm status 110 --verbose)" "*qmpstatus: running*" "the VM runs and writes meanwhile"
 same "$(archives node1 local 110)" "" "the partial archive is not listed"
@@ -111,6 +118,7 @@ is "$(run node1 vzdump 100 --lockwait 0)" "*another backup task*exit 1" "a secon
 n kill -CONT "$helper"; wait $!; ok "the backup continues"
 unpack node1 "$(newest node1 local 110)" $work/y && n cmp $work/y/drive-scsi0.raw $work/x/drive-scsi0.raw &&
     n cmp $work/y/drive-virtio0.raw $work/x/drive-virtio0.raw; ok "both disks are as they were at its start"
+n cmp $work/y/drive-ide0.raw $iso; ok "an ISO image that is attached as a disk is in the archive"
 is_released node1 110; ok "the capture and the lock are gone"
 
 n vzdump 110 --bwlimit 100 --prune-backups keep-last=1 > /dev/null 2>&1 &
