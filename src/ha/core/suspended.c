@@ -2,6 +2,12 @@
 
 /* ------------------------------------------------------------------ values */
 
+bool
+ha_suspended_may_have_thawed(const HaSuspended *vm)
+{
+    return vm->phase == HA_VM_THAWING || vm->thaw_failed;
+}
+
 HaSuspended *
 ha_suspended_copy(const HaSuspended *vm)
 {
@@ -152,6 +158,7 @@ read_vm(JsonObject *row)
     vm->since_s = q_json_int(row, "since", 0);
     vm->was_running = q_json_bool(row, "running", false);
     vm->was_migrating = q_json_bool(row, "migrating", false);
+    vm->thaw_failed = q_json_bool(row, "thaw_failed", false);
     return vm;
 }
 
@@ -201,6 +208,7 @@ write_vm(const HaSuspended *vm)
     json_object_set_int_member(row, "since", vm->since_s);
     json_object_set_boolean_member(row, "running", vm->was_running);
     json_object_set_boolean_member(row, "migrating", vm->was_migrating);
+    json_object_set_boolean_member(row, "thaw_failed", vm->thaw_failed);
     return row;
 }
 
@@ -234,7 +242,7 @@ ha_suspension_note_holds(const HaSuspensionNote *note, const char *sid)
 {
     const HaSuspended *vm = ha_suspended_find(note->vms, sid);
 
-    return vm != NULL && vm->phase != HA_VM_THAWING ? vm : NULL;
+    return vm != NULL && !ha_suspended_may_have_thawed(vm) ? vm : NULL;
 }
 
 const char *

@@ -30,8 +30,10 @@ typedef struct {
     int64_t since_s;  /* wall clock, for people */
     bool was_running; /* else it stays paused */
     bool was_migrating;
+    bool thaw_failed; /* it is dying, and may have executed or written since its suspension */
 } HaSuspended;
 
+bool ha_suspended_may_have_thawed(const HaSuspended *vm);
 HaSuspended *ha_suspended_copy(const HaSuspended *vm);
 void ha_suspended_free(HaSuspended *vm);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(HaSuspended, ha_suspended_free)
@@ -80,7 +82,7 @@ char *ha_suspension_note_text(const HaSuspensionNote *note);
 void ha_suspension_note_free(HaSuspensionNote *note);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(HaSuspensionNote, ha_suspension_note_free)
 
-/** ha_suspension_note_holds: (nullable): the entry of @sid, unless that VM is thawing. */
+/** ha_suspension_note_holds: (nullable): the entry of @sid, unless that VM may have thawed. */
 const HaSuspended *ha_suspension_note_holds(const HaSuspensionNote *note, const char *sid);
 
 /** ha_suspension_outlook: what happens to @vm next, as a sentence without a full stop. */

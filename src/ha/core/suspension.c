@@ -305,11 +305,11 @@ take_back_resumes(Suspension *suspension, HaGeneration generation)
     for (guint i = vms->len; i-- > 0;) {
         HaSuspended *vm = vms->pdata[i];
 
-        if (vm->phase == HA_VM_SUSPENDED || vm->phase == HA_VM_DYING
+        if (vm->phase == HA_VM_SUSPENDED || (vm->phase == HA_VM_DYING && !vm->thaw_failed)
             || ha_generation_compare(vm->resumed, generation) > 0) {
             continue;
         }
-        if (vm->phase == HA_VM_THAWING) {
+        if (ha_suspended_may_have_thawed(vm)) {
             forget(suspension, vm);
         } else {
             g_hash_table_remove(suspension->work, vm->sid);
@@ -542,6 +542,7 @@ thaw_vm(Suspension *suspension, HaSuspended *vm, const HaLease *lease)
         forget(suspension, vm);
     } else if (done != NULL) {
         vm->block = HA_BLOCK_NONE;
+        vm->thaw_failed = true; /* no block covers it, so the end of its lease must prove it dead */
         discard(suspension, vm, done->why);
     } else if (work->step == NULL && is_covered(vm, lease) && save(suspension)) {
         work->step = start_for(suspension, HA_STEP_THAW, vm);

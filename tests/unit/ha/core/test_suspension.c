@@ -201,6 +201,29 @@ test_old_renewal_lifts_nothing(Fixture *f, gconstpointer data)
     last_step(f, HA_STEP_THAW);
 }
 
+/* Its block is gone and it may have written, so the end of the new lease must not spare it. */
+static void
+test_failed_thaw_is_not_suspended(Fixture *f, gconstpointer data)
+{
+    HaLease lease = { .generation = { 2, 1 }, .heard = env_now(&f->env) };
+
+    freeze(f, true);
+    suspension_resume(f->suspension, "vm:100", lease.generation);
+    suspension_step(f->suspension, &lease);
+    last_step(f, HA_STEP_MOVE)->outcome = HA_DONE;
+    suspension_step(f->suspension, &lease);
+    last_step(f, HA_STEP_THAW)->why = g_strdup("fsync failed");
+    last_step(f, HA_STEP_THAW)->outcome = HA_REFUSED;
+    suspension_step(f->suspension, &lease);
+    suspension_step(f->suspension, &lease);
+    last_step(f, HA_STEP_KILL);
+
+    g_autoptr(HaSuspensionNote) note = ha_suspension_note_parse(f->note);
+    g_assert_null(ha_suspension_note_holds(note, "vm:100"));
+    g_assert_false(suspension_end(f->suspension, lease.generation, true, 7));
+    g_assert_cmpuint(last_step(f, HA_STEP_FREEZE)->vms->len, ==, 0);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -215,5 +238,7 @@ main(int argc, char **argv)
                tear_down);
     g_test_add("/ha/suspension/failed-block", Fixture, NULL, set_up, test_failed_block_kills,
                tear_down);
+    g_test_add("/ha/suspension/failed-thaw", Fixture, NULL, set_up,
+               test_failed_thaw_is_not_suspended, tear_down);
     return g_test_run();
 }
