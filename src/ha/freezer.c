@@ -18,7 +18,10 @@ enum {
     AGENT_WAIT_MS = 10000,
     TEXT_MAX_BYTES = 1 << 20,
     KERNEL_THREAD = 0x00200000, /* PF_KTHREAD in /proc/PID/stat */
+    EXITING = 0x00000004,       /* PF_EXITING */
 };
+
+#define TPM_EXPORTER "qemu-storage-da" /* guest/tpm.c; the kernel truncates the name */
 
 struct Freezer {
     FreezerDone done;
@@ -35,7 +38,8 @@ typedef struct {
     GArray *threads;    /* pid_t: not yet seen stopped */
     WritePaths *paths;
     FileSync *sync;
-    char *task; /* a process in its gate that is not part of the VM; or NULL */
+    char *obstacle;  /* why S53 kills it; or NULL */
+    bool tpm_writes; /* the export of its TPM state may have a write under way */
 } Subject;
 
 typedef struct {
@@ -119,7 +123,7 @@ freezer_plan_unref(FreezerPlan *plan)
 typedef struct {
     char name[16];
     char state;
-    bool is_kernel;
+    bool is_kernel, is_exiting;
 } Stat;
 
 /* Source: proc(5), "stat". Returns: false if the thread is gone */
@@ -138,8 +142,9 @@ read_stat(pid_t thread, Stat *stat)
     *end = '\0';
     g_strlcpy(stat->name, name + 1, sizeof stat->name);
     stat->state = end[2];
-    stat->is_kernel =
-        g_strv_length(fields) == 8 && (g_ascii_strtoull(fields[6], NULL, 10) & KERNEL_THREAD) != 0;
+    uint64_t flags = g_strv_length(fields) == 8 ? g_ascii_strtoull(fields[6], NULL, 10) : 0;
+    stat->is_kernel = (flags & KERNEL_THREAD) != 0;
+    stat->is_exiting = (flags & EXITING) != 0;
     return true;
 }
 
@@ -157,25 +162,81 @@ threads_have_stopped(GArray *threads)
     return threads->len == 0;
 }
 
-/* Whoever starts a VM, receives it or changes its disks does so in its gate (S41, S52). */
+/*
+ * Whoever starts a VM, receives it or changes its disks does so in its gate (S41, S52). A process
+ * that exits shows no open files, although its writes may still wait in the kernel (S30, S60).
+ *
+ * Returns: (transfer full): why these processes are not a VM that can be suspended; or NULL
+ */
 static char *
-find_task(const GArray *pids)
+check_processes(const GArray *pids)
 {
-    static const char *const own[] = { "qemu-system-", "kvm", "swtpm", "virtiofsd" };
+    static const char *const helpers[] = { "swtpm", "virtiofsd", TPM_EXPORTER, NULL };
+    bool has_qemu = false;
 
     for (guint i = 0; i < pids->len; i++) {
         Stat stat;
-        bool is_own = !read_stat(g_array_index(pids, pid_t, i), &stat) || stat.is_kernel;
+        bool exists = read_stat(g_array_index(pids, pid_t, i), &stat);
 
-        for (size_t k = 0; !is_own && k < G_N_ELEMENTS(own); k++) {
-            is_own = g_str_has_prefix(stat.name, own[k]);
+        if (exists && stat.is_kernel) {
+            continue;
         }
-        if (!is_own) {
+        if (!exists || stat.is_exiting) {
+            return g_strdup("one of its processes is exiting");
+        }
+        if (g_str_has_prefix(stat.name, "qemu-system-") || g_str_has_prefix(stat.name, "kvm")) {
+            has_qemu = true;
+        } else if (!g_strv_contains(helpers, stat.name)) {
             return g_strdup_printf("a task is starting it or changing its disks (process '%s')",
                                    stat.name);
         }
     }
-    return NULL;
+    return has_qemu ? NULL : g_strdup("its QEMU process has died");
+}
+
+/* A frozen thread is in state S, and one that waits for a storage in state D. */
+static bool
+is_idle(pid_t pid)
+{
+    g_autofree char *path = g_strdup_printf("/proc/%d/task", (int)pid);
+    g_autoptr(GDir) dir = g_dir_open(path, 0, NULL);
+
+    for (const char *name; dir != NULL && (name = g_dir_read_name(dir)) != NULL;) {
+        Stat stat;
+
+        if (read_stat((pid_t)g_ascii_strtoll(name, NULL, 10), &stat) && stat.state != 'S') {
+            return false;
+        }
+    }
+    return dir != NULL;
+}
+
+static bool
+has_cached_file(const WritePaths *paths, pid_t pid)
+{
+    for (guint i = 0; i < paths->cached->len; i++) {
+        if (g_array_index(paths->cached, OpenFile, i).pid == pid) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* `stop` does not drain the daemon that exports a TPM state. The fsync after the freeze does, if
+ * the daemon is idle and does not use a storage client of its own. */
+static bool
+tpm_export_may_write(const GArray *pids, const WritePaths *paths)
+{
+    for (guint i = 0; i < pids->len; i++) {
+        pid_t pid = g_array_index(pids, pid_t, i);
+        Stat stat;
+
+        if (read_stat(pid, &stat) && strcmp(stat.name, TPM_EXPORTER) == 0
+            && (!is_idle(pid) || (paths->qemu_client && !has_cached_file(paths, pid)))) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* ------------------------------------------------------------------ S53 */
@@ -188,7 +249,7 @@ subject_free(gpointer data)
     g_clear_pointer(&subject->threads, g_array_unref);
     write_paths_free(subject->paths);
     file_sync_free(subject->sync);
-    g_free(subject->task);
+    g_free(subject->obstacle);
     g_free(subject);
 }
 
@@ -286,8 +347,9 @@ examine(Subject *subject, CfsGeneration generation, const FreezerPlan *plan)
     if (pids == NULL) {
         return;
     }
-    subject->task = find_task(pids);
     subject->paths = write_paths_find(plan->storages, pids, known != NULL && known->qemu_client);
+    subject->obstacle = check_processes(pids); /* afterwards: none had exited during that scan */
+    subject->tpm_writes = tpm_export_may_write(pids, subject->paths);
     if (qmp_fence_poll(subject->monitor)->stopped) {
         subject->sync = file_sync_new(subject->paths->cached);
         file_sync_begin(subject->sync);
@@ -306,7 +368,7 @@ obstacle_of(const Subject *subject, const char *status)
     if (g_strcmp0(status, "prelaunch") == 0) {
         return "it is being started";
     }
-    return subject->task != NULL ? subject->task : subject->paths->obstacle;
+    return subject->obstacle != NULL ? subject->obstacle : subject->paths->obstacle;
 }
 
 static void
@@ -342,7 +404,7 @@ describe(const Subject *subject, const FreezerPlan *plan)
     frozen->stopped = state->stopped && !state->closed;
     frozen->continued = state->continued;
     frozen->io_error = state->io_error;
-    frozen->writers = state->writers;
+    frozen->writers = state->writers || subject->tpm_writes;
     frozen->unsynced = subject->sync == NULL || file_sync_state(subject->sync) != FILE_SYNC_DONE;
     if (subject->paths != NULL) {
         describe_storage(frozen, subject->paths, plan);
@@ -378,8 +440,8 @@ freezer_freeze(Freezer *freezer, const HaStep *step, const FreezerPlan *plan, in
     for (guint i = 0; i < subjects->len; i++) {
         Subject *subject = subjects->pdata[i];
 
-        if (!guest_ports_set_up(subject->vmid, false) && subject->task == NULL) {
-            subject->task = g_strdup("its network ports cannot be taken down");
+        if (!guest_ports_set_up(subject->vmid, false) && subject->obstacle == NULL) {
+            subject->obstacle = g_strdup("its network ports cannot be taken down");
         }
     }
     wait_for_all(subjects, is_synced, began_ms + (kill_ms * 3 / 4));

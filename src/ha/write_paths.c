@@ -43,6 +43,21 @@ shared_path(const QSection *section)
     return q_section_get_bool(section, "shared", false) ? g_strdup(path) : NULL;
 }
 
+/* Several storages can name one volume group. */
+static bool
+is_shared_group(const GPtrArray *sections, const char *group)
+{
+    for (guint i = 0; i < sections->len; i++) {
+        const QSection *section = sections->pdata[i];
+
+        if (strcmp(q_section_get(section, "vgname", ""), group) == 0
+            && storage_section_is_shared(section)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 StorageMap *
 storage_map_new(const char *storage_cfg)
 {
@@ -64,7 +79,7 @@ storage_map_new(const char *storage_cfg)
         if (path != NULL) {
             g_strv_builder_add(paths, path);
         }
-        if (group != NULL && !storage_section_is_shared(section)) {
+        if (group != NULL && !is_shared_group(sections, group)) {
             g_strv_builder_add(groups, group);
         }
         if (g_strv_contains(clients, q_section_type(section))) {
@@ -345,13 +360,23 @@ fdinfo_number(const char *fdinfo, const char *key, int base)
     return line != NULL ? strtol(line + strlen(key), NULL, base) : 0;
 }
 
+/* The FUSE export of guest/tpm.c. Its writes reach a disk only through a daemon in the same gate,
+ * whose files count instead. It cannot be flushed while that daemon is frozen or dead. */
+static bool
+is_tpm_export(const char *file)
+{
+    /* /proc shows Q_GUEST_RUN_DIR without the link /var/run. */
+    return strstr(file, "/run/qemu-server/") != NULL && g_str_has_suffix(file, ".tpmstate");
+}
+
 static void
 scan_file(const Scan *scan, const char *fd)
 {
     g_autofree char *link = g_build_filename(scan->proc, "fd", fd, NULL);
     g_autofree char *file = g_file_read_link(link, NULL);
 
-    if (file == NULL || file[0] != '/' || g_str_has_prefix(file, Q_PVE_DIR "/")) {
+    if (file == NULL || file[0] != '/' || g_str_has_prefix(file, Q_PVE_DIR "/")
+        || is_tpm_export(file)) {
         return;
     }
     g_autofree char *name = g_build_filename("fdinfo", fd, NULL);

@@ -1,6 +1,6 @@
 #!/bin/bash
 # ha-suspend.sh BUILD [CASE…]: a node that loses its HA lease suspends its VMs, and later resumes or kills them
-# (S53 to S59). Cases: outage and alone (the default); lengths, storage, daemons, heals, many.
+# (S53 to S59). Cases: outage and alone (the default); lengths, storage, daemons, heals, many, tpm.
 . "$(dirname "$0")/lib.sh"
 cases=("${@:2}"); [ $# -gt 1 ] || cases=(outage alone)
 if [[ " ${cases[*]} " == *" storage "* ]]; then lab_up 3 --storage nfs; else lab_up 3; fi
@@ -122,6 +122,21 @@ case_heals() {
         ok "healed after $ms ms: the VM from $node runs on $(guest_node 102)"
         sleep 3
     done
+}
+
+# A TPM state in qcow2 adds qemu-storage-daemon and a FUSE mount to the VM.
+case_tpm() {
+    local before
+    guest_create_idle node2 106 --bios ovmf --efidisk0 shared:1,efitype=4m --memory 128 \
+        --tpmstate0 shared:1,version=v2.0,format=qcow2 && add node2 106
+    ok "a VM runs with its TPM state in qcow2"
+    sleep 2; before=$(alive)
+    cut_all
+    within 20 are_suspended "$(jq length <<< "$before")"; ok "all nodes cut: every VM is suspended"
+    sleep 4
+    ! is_blocked node2; ok "the TPM state is drained, so nothing is blocked"
+    heal
+    all_resume "$before" "healed"
 }
 
 case_many() {

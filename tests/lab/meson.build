@@ -48,7 +48,7 @@ test('soak-notify-conditions', find_program('notify-conditions.sh'), args: [meso
   suite: 'soak', is_parallel: false, timeout: 1800)
 test('soak-ha-times', find_program('ha-times.sh'), args: [meson.project_build_root(), 'long'],
   suite: 'soak', is_parallel: false, timeout: 900)
-foreach part : ['lengths', 'storage', 'daemons', 'heals', 'many']
+foreach part : ['lengths', 'storage', 'daemons', 'heals', 'many', 'tpm']
   test('soak-ha-suspend-' + part, find_program('ha-suspend.sh'), args: [meson.project_build_root(), part],
     suite: 'soak', is_parallel: false, timeout: 1800)
 endforeach

@@ -1,8 +1,11 @@
 #include <fcntl.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <netinet/in.h>
 #include <unistd.h>
@@ -197,6 +200,94 @@ test_direct_writes_are_fine(void)
     rmdir(shared);
 }
 
+static void *
+wait_for_ever(void *data)
+{
+    for (;;) {
+        pause();
+    }
+    return NULL;
+}
+
+/* @exits: only a second thread stays, like one that waits for a storage after SIGKILL */
+static pid_t
+start_named(CfsGeneration generation, const char *name, bool exits)
+{
+    pid_t pid = fork();
+    pthread_t thread;
+
+    if (pid == 0) {
+        prctl(PR_SET_NAME, name);
+        if (!gate_enter(generation, VMID, NULL)
+            || pthread_create(&thread, NULL, wait_for_ever, NULL) != 0) {
+            _exit(1);
+        }
+        if (exits) {
+            syscall(SYS_exit, 0);
+        }
+        wait_for_ever(NULL);
+    }
+    g_autofree char *path = g_strdup_printf("/proc/%d/stat", (int)pid);
+    for (int i = 0; i < 5000; i++) {
+        g_autofree char *stat = NULL;
+
+        if (!gate_empty(VMID) && g_file_get_contents(path, &stat, NULL, NULL)
+            && strstr(stat, exits ? ") Z " : ") S ") != NULL) {
+            break;
+        }
+        g_usleep(2000);
+    }
+    return pid;
+}
+
+/* /proc shows no files of a dead QEMU, which must not be taken for a VM with local disks. */
+static void
+test_dying_vm_is_not_suspended(void)
+{
+    static const struct {
+        const char *name;
+        bool exits;
+        const char *obstacle;
+    } cases[] = {
+        { "kvm", false, NULL },
+        { "kvm", true, "one of its processes is exiting" },
+        { "swtpm", false, "its QEMU process has died" },
+    };
+    CfsGeneration gate = { EPOCH, 5 };
+
+    if (no_cgroups()) {
+        return;
+    }
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_autoptr(FreezerPlan) plan = freezer_plan_new(NULL);
+        g_autoptr(GPtrArray) spared = ha_suspended_list();
+        g_autoptr(GPtrArray) found = g_ptr_array_new_with_free_func((GDestroyNotify)ha_frozen_free);
+        HaStep step = { .kind = HA_STEP_FREEZE, .generation = { EPOCH, 5 }, .vms = spared };
+        Freezer *freezer = freezer_new(NULL, NULL);
+
+        g_assert_true(gate_open(gate, NULL));
+        pid_t pid = start_named(gate, cases[i].name, cases[i].exits);
+        bool froze = freezer_freeze(freezer, &step, plan, 750, found, NULL);
+        kill(pid, SIGKILL);
+        waitpid(pid, NULL, 0);
+        g_assert_true(gate_close(gate, 5000, NULL));
+        freezer_free(freezer);
+        g_assert_true(froze);
+        g_assert_cmpuint(found->len, ==, 1);
+        g_assert_cmpstr(((HaFrozen *)found->pdata[0])->obstacle, ==, cases[i].obstacle);
+    }
+}
+
+static void
+test_group_of_two_storages(void)
+{
+    g_autoptr(StorageMap) map = storage_map_new("lvm: a\n\tvgname san\n\n"
+                                                "lvm: b\n\tvgname san\n\tshared 1\n\n"
+                                                "lvm: c\n\tvgname own\n");
+
+    g_assert_cmpstrv(map->local_groups, ((const char *[]){ "own", NULL }));
+}
+
 int
 main(int argc, char **argv)
 {
@@ -205,5 +296,7 @@ main(int argc, char **argv)
     g_test_add_func("/ha/local-end/page-cache", test_cached_writes_are_flushed);
     g_test_add_func("/ha/local-end/failed-flush", test_failed_flush_is_no_proof);
     g_test_add_func("/ha/local-end/direct", test_direct_writes_are_fine);
+    g_test_add_func("/ha/local-end/dying", test_dying_vm_is_not_suspended);
+    g_test_add_func("/ha/local-end/shared-group", test_group_of_two_storages);
     return g_test_run();
 }
