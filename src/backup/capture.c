@@ -336,6 +336,11 @@ capture_stopped(BackupCapture *capture, const BackupCaptureOptions *options, GEr
         return q_set_error(error, Q_ERROR_BUSY, "VM %u may still be running on node '%s'",
                            capture->vmid, record.node);
     }
+    /* S57: it may be suspended on that node, and must not resume while its disks are read. */
+    if (record.kind == GUEST_RECORD_DEAD
+        && !guest_record_void(options->call->cfs, capture->vmid, error)) {
+        return false;
+    }
     return replica_settle_own(options->call->cfs, capture->vmid, error)
            && add_sources(capture, options, error);
 }
