@@ -1,5 +1,6 @@
 #include "storage/command.h"
 #include <stdarg.h>
+#include "storage/lock.h"
 #include "sys/process.h"
 
 bool
@@ -16,6 +17,7 @@ storage_command(char **out, GError **error, ...)
     }
     va_end(args);
     g_ptr_array_add(argv, NULL);
-    return q_run_ok((const char *const *)argv->pdata,
-                    &(QRunOptions){ .timeout_ms = STORAGE_COMMAND_MS }, out, error);
+    return storage_lock_renew(error)
+           && q_run_ok((const char *const *)argv->pdata,
+                       &(QRunOptions){ .timeout_ms = STORAGE_COMMAND_MS }, out, error);
 }

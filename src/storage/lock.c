@@ -1,4 +1,6 @@
 #include "storage/lock.h"
+#include "cfs/client_priv.h"
+#include "storage/command.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/log.h"
@@ -6,12 +8,21 @@
 #define LOCK_DIR "/var/lock/pve-manager"
 #define RETRY_MS 100
 
+/* The lease of a volume group outlasts the wait for one renewal and the command after it. Killing
+ * LVM when a short lease expires could leave a running VM's device suspended. */
+enum {
+    GROUP_HOLD_MS = CFS_TIMEOUT_MS + STORAGE_COMMAND_MS + 5000,
+    GROUP_LAPSE_MS = GROUP_HOLD_MS + 10000,
+};
+
 struct StorageLock {
     QFileLock *file;
     CfsClient *cfs;
     char *lease;
     CfsGeneration generation;
 };
+
+static _Thread_local StorageLock *group_lock; /* of a shared volume group; locks are not nested */
 
 static StorageLock *
 lock_file(const char *id, int wait_ms, GError **error)
@@ -30,17 +41,38 @@ lock_file(const char *id, int wait_ms, GError **error)
     return lock;
 }
 
+/* Only LVM needs the long lease: a file server or Ceph orders concurrent changes itself. */
+static bool
+request_lease(CfsClient *cfs, const char *name, bool is_group, CfsGeneration *generation,
+              GError **error)
+{
+    if (!is_group) {
+        return cfs_lease_take(cfs, name, generation, NULL, error);
+    }
+    JsonObject *arguments = json_object_new();
+    json_object_set_string_member(arguments, "name", name);
+    json_object_set_int_member(arguments, "hold_ms", GROUP_HOLD_MS);
+    json_object_set_int_member(arguments, "lapse_ms", GROUP_LAPSE_MS);
+    g_autoptr(JsonObject) ok = cfs_client_call(cfs, "lease.take", arguments, CFS_TIMEOUT_MS, error);
+    if (ok != NULL) {
+        *generation = cfs_generation_from_json(ok, "generation");
+    }
+    return ok != NULL;
+}
+
 /* A lease is a node's: it keeps out the others, not our neighbours here. */
 static bool
-take_lease(StorageLock *lock, CfsClient *cfs, const char *id, int64_t until_ms, GError **error)
+take_lease(StorageLock *lock, CfsClient *cfs, const QSection *section, int64_t until_ms,
+           GError **error)
 {
-    g_autofree char *name = g_strdup_printf("storage-%s", id);
+    g_autofree char *name = g_strdup_printf("storage-%s", q_section_id(section));
+    bool is_group = g_str_has_prefix(q_section_type(section), "lvm");
 
     for (;;) {
         g_autoptr(GError) busy = NULL;
-        int64_t left_ms = 0;
 
-        if (cfs_lease_take(cfs, name, &lock->generation, &left_ms, &busy)) {
+        if (request_lease(cfs, name, is_group, &lock->generation, &busy)) {
+            group_lock = is_group ? lock : group_lock;
             lock->cfs = cfs;
             lock->lease = g_steal_pointer(&name);
             return true;
@@ -66,9 +98,26 @@ storage_lock(CfsClient *cfs, const QSection *section, int wait_ms, GError **erro
     g_autoptr(StorageLock) lock = lock_file(id, wait_ms, error);
     bool is_shared = cfs != NULL && storage_section_is_shared(section);
 
-    return lock != NULL && (!is_shared || take_lease(lock, cfs, id, until_ms, error))
+    return lock != NULL && (!is_shared || take_lease(lock, cfs, section, until_ms, error))
                ? g_steal_pointer(&lock)
                : NULL;
+}
+
+bool
+storage_lock_renew(GError **error)
+{
+    const StorageLock *lock = group_lock;
+
+    if (lock == NULL) {
+        return true;
+    }
+    JsonObject *arguments = json_object_new();
+    json_object_set_string_member(arguments, "name", lock->lease);
+    json_object_set_int_member(arguments, "sent_ms", q_clock_boot_ms());
+    cfs_generation_to_json(arguments, "generation", lock->generation);
+    g_autoptr(JsonObject) ok =
+        cfs_client_call(lock->cfs, "lease.renew", arguments, CFS_TIMEOUT_MS, error);
+    return ok != NULL || q_prefix_error(error, "cannot renew the cluster lock '%s': ", lock->lease);
 }
 
 void
@@ -76,6 +125,9 @@ storage_unlock(StorageLock *lock)
 {
     if (lock == NULL) {
         return;
+    }
+    if (lock == group_lock) {
+        group_lock = NULL;
     }
     if (lock->lease != NULL) {
         g_autoptr(GError) error = NULL;

@@ -13,5 +13,10 @@ typedef struct StorageLock StorageLock;
 /** storage_lock: @cfs NULL: for this node alone.
  *  Errors: Q_ERROR_BUSY "… got lock request timeout", Q_ERROR_NO_QUORUM */
 StorageLock *storage_lock(CfsClient *cfs, const QSection *section, int wait_ms, GError **error);
+
+/** storage_lock_renew: if this thread holds the lock of a shared LVM storage, makes sure that no
+ *  other node gets it within STORAGE_COMMAND_MS. storage_command() calls it before each command. */
+bool storage_lock_renew(GError **error);
+
 void storage_unlock(StorageLock *lock);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(StorageLock, storage_unlock)

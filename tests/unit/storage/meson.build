@@ -6,3 +6,8 @@ foreach name : ['btrfs', 'dir', 'identity', 'image', 'state', 'transfer', 'uploa
   test('storage-' + name, executable('test-storage-' + name, 'test_' + name + '.c', dependencies: storage_dep),
     suite: 'unit', env: test_env, protocol: 'tap')
 endforeach
+if is_variable('socket_world')
+  test('storage-lock',
+    executable('test-storage-lock', 'test_lock.c', dependencies: [storage_dep, cfs_host_dep], link_with: socket_world),
+    suite: 'unit', env: test_env, protocol: 'tap')
+endif
