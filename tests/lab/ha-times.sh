@@ -67,6 +67,7 @@ lab power off node2; within 30 on node1 touch /etc/pve/before-stall
 lab freeze node3; sleep 3.6; lab thaw node3
 within 10 on node3 touch /etc/pve/after-stall;                          ok "with one node down, a stall costs no quorum ($took_ms ms)"
 same "$(on node3 grep -c 'partial partition' /var/log/quorate/quorate-cfsd.log)" 0 "and is not taken for a partial partition"
+is "$(on node1 pvecm addlink 10.77.2.0/24 2>&1)" "*node 'node2' is offline*" "no link is added while a node is offline"
 is "$(on node1 ha-manager watchdog-test node3 2>&1)" "*would have no quorum*" "the watchdog test keeps the quorum"
 
 lab power on node2; within 60 lab_is_whole && within 60 node_has_booted node2

@@ -1,5 +1,6 @@
 #include <string.h>
 #include "base/ip.h"
+#include "cfs/queries.h"
 #include "cluster/host_address.h"
 #include "cluster/link_flaps.h"
 #include "cluster/probe.h"
@@ -173,6 +174,26 @@ find_addresses(Ops *ops, const CorosyncConf *conf, NewLink *link, GError **error
 
 /* ------------------------------------------------------------------ the change */
 
+/* A node that misses a change of corosync.conf cannot rejoin by itself. */
+static bool
+check_all_online(CfsClient *cfs, const CorosyncConf *conf, GError **error)
+{
+    g_autoptr(GHashTable) online = cfs_online_nodes(cfs);
+    g_autoptr(GArray) nodes = corosync_conf_nodes(conf);
+
+    for (guint i = 0; i < nodes->len; i++) {
+        const char *name = g_array_index(nodes, CorosyncNode, i).name;
+
+        if (!g_hash_table_contains(online, name)) {
+            return q_set_error(error, Q_ERROR_UNREACHABLE,
+                               "cannot add a link: node '%s' is offline and could not rejoin with "
+                               "its old corosync.conf; every node must be online",
+                               name);
+        }
+    }
+    return true;
+}
+
 static bool
 choose_number(const CorosyncNode *node, NewLink *link, GError **error)
 {
@@ -212,7 +233,8 @@ change_conf(CfsClient *cfs, CorosyncConf *conf, CfsTxn *txn, gpointer data, GErr
                                  address);
         }
     }
-    if (!choose_number(&g_array_index(nodes, CorosyncNode, 0), link, error)) {
+    if (!check_all_online(cfs, conf, error)
+        || !choose_number(&g_array_index(nodes, CorosyncNode, 0), link, error)) {
         return false;
     }
     corosync_conf_add_link(conf, link->link, (int)link->args->priority, link->addresses);
@@ -274,7 +296,8 @@ cluster_add_link(Ops *ops, const ClusterAddLink *args, GError **error)
     g_autoptr(CorosyncConf) conf = cfs != NULL ? cluster_tree_conf(cfs, NULL, error) : NULL;
     g_autoptr(CorosyncConf) fresh = NULL;
 
-    if (conf == NULL || !find_addresses(ops, conf, &link, error)
+    if (conf == NULL || !check_all_online(cfs, conf, error)
+        || !find_addresses(ops, conf, &link, error)
         || !cluster_tree_change(cfs, change_conf, &link, &fresh, error)) {
         return false;
     }
