@@ -66,8 +66,9 @@ replica_in_grace(const Replica *r, const Clocks *now)
     g_autoptr(GPtrArray) names = replica_lease_names(r);
     for (guint i = 0; i < names->len; i++) {
         LeaseView lease;
+        /* A lease without a holder keeps its last L, whatever the settings are now (S61). */
         if (is_ha_lease(names->pdata[i]) && replica_lease(r, names->pdata[i], now, &lease)
-            && elapsed_ms < lease.lapse_ms)
+            && lease.state == LEASE_HELD && elapsed_ms < lease.lapse_ms)
             return true;
     }
     return false;

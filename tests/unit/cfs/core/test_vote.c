@@ -152,6 +152,15 @@ test_grace(void)
                           .name = "ha_manager_lock",
                           .hold_ms = 4000,
                           .lapse_ms = SIM_LAPSE_MS });
+    /* A lease that was released under a long tolerance does not lengthen the grace. */
+    LeaseOp old = {
+        .kind = LEASE_TAKE, .name = "ha_old_lock", .hold_ms = 500000, .lapse_ms = 504000
+    };
+    sim_lease(&world->nodes[0], 1, &old);
+    sim_run_until(world, world->now_us + SIM_S);
+    old.kind = LEASE_RELEASE;
+    old.generation = trials[1].generation;
+    sim_lease(&world->nodes[0], 2, &old);
     sim_run_until(world, world->now_us + 20 * SIM_S);
     connect_groups(world, two_of_three, true, 5);
     g_assert_cmpint(left_ms(&world->nodes[0], &in_grace), ==, 0);
