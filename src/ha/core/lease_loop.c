@@ -234,6 +234,14 @@ report_stall(LeaseLoop *loop)
     emit(loop, ha_event_new(HA_EVENT_REPORT, HA_F_TEXT, text, HA_F_END));
 }
 
+/* S61: a longer K is in force at once, so the deadline must not wait for the next renewal. An
+ * outage before that would reset the host. */
+static bool
+has_grown(const LeaseLoop *loop)
+{
+    return ha_elapsed_ms(loop->state.heard, loop->state.deadline) < loop->env->timing->fires_ms;
+}
+
 static void
 renew(LeaseLoop *loop, HaTime now)
 {
@@ -253,6 +261,8 @@ renew(LeaseLoop *loop, HaTime now)
         /* While closing, watchdogd may have closed the device already. */
         if (loop->state.phase == LEASE_HELD)
             promise(loop);
+    } else if (loop->state.phase == LEASE_HELD && has_grown(loop)) {
+        promise(loop);
     }
 }
 

@@ -660,6 +660,18 @@ test_nowhere_to_go(void)
     tear_down(&f);
 }
 
+/* S61: watchdogd learns of a longer W even if no further renewal is heard. */
+static void
+test_longer_times(void)
+{
+    Fixture f;
+
+    set_up(&f);
+    ha_timing("fast", &(HaTimingFacts){ .tolerance_ms = 30000 }, &f.timing, NULL);
+    g_assert_cmpint(lease_loop_check_in(f.loop).deadline.boot_ms, ==, f.now_ms + f.timing.fires_ms);
+    tear_down(&f);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -682,6 +694,7 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/lease/blocked-for-a-while", test_blocked_for_a_while);
     g_test_add_func("/ha/core/lease/blocked-for-good", test_blocked_for_good);
     g_test_add_func("/ha/core/lease/left-with-a-running-vm", test_left_with_a_running_vm);
+    g_test_add_func("/ha/core/lease/longer-times", test_longer_times);
     g_test_add_func("/ha/core/lease/let-go", test_let_go);
     g_test_add_func("/ha/core/lease/leaves", test_leaves);
     g_test_add_func("/ha/core/lease/leaves-last", test_leaves_last);
