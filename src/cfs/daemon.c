@@ -96,6 +96,7 @@ peer_gone(CfsPeer *peer, gpointer data)
     CfsDaemon *daemon = data;
 
     cfs_watches_peer_gone(daemon->watches, peer);
+    cfs_status_owner_gone(daemon->status, peer);
 }
 
 /* The folder of all our sockets: group www-data may enter. */
@@ -185,6 +186,7 @@ cfs_daemon_free(CfsDaemon *daemon)
     if (daemon == NULL) {
         return;
     }
+    cfs_status_forget_finals(daemon->status);
     /* Whoever still waits is answered while there is somebody to carry the answer. */
     cfs_host_free(daemon->host);
     cfs_mount_free(daemon->mount);

@@ -576,12 +576,21 @@ op_status_set(CfsRequest *request, gpointer data)
 {
     CfsDaemon *daemon = data;
     JsonObject *arguments = cfs_request_arguments(request);
+    const char *key = q_json_string(arguments, "key", "");
+    const char *final = q_json_string(arguments, "final", NULL);
     GError *error = NULL;
 
-    if (!cfs_status_set_own(daemon->status, q_json_string(arguments, "key", ""),
-                            q_json_string(arguments, "text", ""), &error)) {
+    if (final != NULL && strlen(final) > CFS_STATUS_VALUE_MAX) {
+        refuse(request, Q_ERROR_FULL, "status key '%s': more than %d bytes", key,
+               CFS_STATUS_VALUE_MAX);
+        return;
+    }
+    if (!cfs_status_set_own(daemon->status, key, q_json_string(arguments, "text", ""), &error)) {
         cfs_request_refuse(request, error);
         return;
+    }
+    if (final != NULL) {
+        cfs_status_set_final(daemon->status, key, final, cfs_request_peer(request));
     }
     cfs_request_ok(request, NULL);
 }

@@ -27,7 +27,15 @@ struct CfsStatus {
     ClusterCpg *group; /* NULL: alone */
     GArray *members;   /* uint32_t */
     GHashTable *left;  /* node id → when it was seen to leave, unix time */
+
+    GHashTable *finals; /* key → FinalValue */
+    guint finals_source;
 };
+
+typedef struct {
+    gconstpointer owner; /* NULL: it has disconnected */
+    char value[];
+} FinalValue;
 
 /* ------------------------------------------------------------------ keys */
 
@@ -163,9 +171,71 @@ cfs_status_set_own(CfsStatus *status, const char *key, const char *value, GError
         return q_set_error(error, Q_ERROR_FULL, "status key '%s': more than %d bytes", key,
                            CFS_STATUS_VALUE_MAX);
     }
+    g_hash_table_remove(status->finals, key);
     apply(status, status->node, key, value);
     send_key(status, key, value);
     return true;
+}
+
+void
+cfs_status_set_final(CfsStatus *status, const char *key, const char *value, gconstpointer owner)
+{
+    size_t bytes = strlen(value) + 1;
+    FinalValue *final = g_malloc(sizeof *final + bytes);
+
+    final->owner = owner;
+    memcpy(final->value, value, bytes);
+    g_hash_table_insert(status->finals, g_strdup(key), final);
+}
+
+static gboolean
+on_finals(gpointer data)
+{
+    CfsStatus *status = data;
+    GHashTableIter iter;
+    gpointer key, value;
+
+    status->finals_source = 0;
+    g_hash_table_iter_init(&iter, status->finals);
+    while (g_hash_table_iter_next(&iter, &key, &value)) {
+        const FinalValue *final = value;
+
+        if (final->owner == NULL) {
+            apply(status, status->node, key, final->value);
+            send_key(status, key, final->value);
+            g_hash_table_iter_remove(&iter);
+        }
+    }
+    return G_SOURCE_REMOVE;
+}
+
+/* The keys change later: a peer can be closed in the middle of notifying the watches. */
+void
+cfs_status_owner_gone(CfsStatus *status, gconstpointer owner)
+{
+    GHashTableIter iter;
+    gpointer value;
+
+    g_hash_table_iter_init(&iter, status->finals);
+    while (g_hash_table_iter_next(&iter, NULL, &value)) {
+        FinalValue *final = value;
+
+        if (final->owner != owner) {
+            continue;
+        }
+        final->owner = NULL;
+        if (status->finals_source == 0) {
+            status->finals_source = g_idle_add_full(G_PRIORITY_DEFAULT, on_finals, status, NULL);
+        }
+    }
+}
+
+void
+cfs_status_forget_finals(CfsStatus *status)
+{
+    if (status != NULL) {
+        g_hash_table_remove_all(status->finals);
+    }
 }
 
 static void
@@ -336,6 +406,7 @@ cfs_status_new(const char *node, const CfsStatusEvents *events)
     status->log = cluster_log_new();
     status->members = g_array_new(FALSE, FALSE, sizeof(uint32_t));
     status->left = g_hash_table_new_full(NULL, NULL, NULL, g_free);
+    status->finals = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     return status;
 }
 
@@ -350,6 +421,8 @@ cfs_status_free(CfsStatus *status)
     cluster_log_free(status->log);
     g_array_unref(status->members);
     g_hash_table_unref(status->left);
+    g_clear_handle_id(&status->finals_source, g_source_remove);
+    g_hash_table_unref(status->finals);
     g_free(status->node);
     g_free(status);
 }

@@ -35,6 +35,12 @@ int64_t cfs_status_left_s(const CfsStatus *status, uint32_t node_id);
 /** cfs_status_set: a key of this node; @value "" removes it. Errors: Q_ERROR_INVALID, Q_ERROR_FULL
  */
 bool cfs_status_set_own(CfsStatus *status, const char *key, const char *value, GError **error);
+/** cfs_status_set_final: @key, which was just set, gets @value after cfs_status_owner_gone() for
+ *  @owner, unless it is set again first. */
+void cfs_status_set_final(CfsStatus *status, const char *key, const char *value,
+                          gconstpointer owner);
+void cfs_status_owner_gone(CfsStatus *status, gconstpointer owner);
+void cfs_status_forget_finals(CfsStatus *status); /* before a shutdown; NULL is fine */
 const char *cfs_status_value(const CfsStatus *status, const char *node,
                              const char *key);            /* or NULL; borrowed */
 JsonObject *cfs_status_counters(const CfsStatus *status); /* (transfer full): node → key → number */

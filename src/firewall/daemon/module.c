@@ -673,10 +673,6 @@ on_stop(gpointer data)
 {
     Firewall *firewall = data;
 
-    if (firewall->inputs != NULL) {
-        FwNodeState state = state_of(firewall);
-        fw_status_sign_off(firewall->status, &state);
-    }
     g_clear_handle_id(&firewall->refresh_source, g_source_remove);
     g_clear_handle_id(&firewall->expiry_source, g_source_remove);
     g_clear_handle_id(&firewall->adopt_source, g_source_remove);

@@ -1,26 +1,24 @@
 #include "firewall/daemon/status.h"
 #include <string.h>
 #include <syslog.h>
-#include <unistd.h>
 #include "base/sorted.h"
 #include "cfs/queries.h"
 #include "firewall/core/inputs.h"
 #include "needs/node.h"
 #include "netd/firewall_client.h"
 #include "sys/log.h"
-#include "sys/paths.h"
 
 enum {
     ROW_BYTES_MAX = 28 * 1024, /* a status key holds 32 KiB */
     LOGGED_MAX = 10,           /* of the new errors of one change */
     WARNINGS_MAX = 10,
     RETRY_MS = 1000,
-    SIGN_OFF_MS = 200,
 };
 
 typedef struct {
     const char *name;
-    char *text; /* (nullable) */
+    char *text;  /* (nullable) */
+    char *final; /* (nullable): what quorate-cfsd publishes when this daemon exits or crashes */
     FwStatus *status;
 } Key;
 
@@ -233,16 +231,6 @@ fw_status_row(const FwStatus *status, const FwNodeState *state)
 
 /* ------------------------------------------------------------------ status keys */
 
-static JsonObject *
-key_arguments(const char *name, const char *text)
-{
-    JsonObject *arguments = json_object_new();
-
-    json_object_set_string_member(arguments, "key", name);
-    json_object_set_string_member(arguments, "text", text);
-    return arguments;
-}
-
 static void send_key(Key *key);
 
 static gboolean
@@ -270,18 +258,24 @@ on_published(CfsClient *client, JsonObject *ok, const GError *error, gpointer da
 static void
 send_key(Key *key)
 {
-    cfs_client_send(key->status->cfs, "status.set", key_arguments(key->name, key->text),
-                    on_published, key->status);
+    JsonObject *arguments = json_object_new();
+
+    json_object_set_string_member(arguments, "key", key->name);
+    json_object_set_string_member(arguments, "text", key->text);
+    json_object_set_string_member(arguments, "final", key->final);
+    cfs_client_send(key->status->cfs, "status.set", arguments, on_published, key->status);
 }
 
-/* @text: (transfer full) */
+/* @text, @final: (transfer full) */
 static void
-update_key(Key *key, char *text, bool always)
+update_key(Key *key, char *text, char *final, bool always)
 {
     bool changed = g_strcmp0(key->text, text) != 0;
 
     g_free(key->text);
+    g_free(key->final);
     key->text = text;
+    key->final = final;
     if (changed || always) {
         send_key(key);
     }
@@ -294,40 +288,28 @@ ability_text(bool enabled, const char *obstacle)
     return g_strjoin(" ", enabled ? "on" : "off", obstacle, NULL);
 }
 
+static char *
+exited_row_text(const FwStatus *status, FwNodeState state)
+{
+    state.stopped = true;
+    state.failure = "quorate-netd is not running, so changes are not applied";
+
+    g_autoptr(JsonObject) row = fw_status_row(status, &state);
+    json_object_set_int_member(row, "exited", 1);
+    return q_json_object_text(row, Q_JSON_COMPACT);
+}
+
 void
 fw_status_publish(FwStatus *status, const FwNodeState *state, bool all)
 {
     g_autoptr(JsonObject) row = fw_status_row(status, state);
+    const char *obstacle =
+        state->stopped ? "it is stopped there: run 'pve-firewall start'" : state->failure;
 
-    update_key(&status->ability,
-               ability_text(state->enabled, state->stopped
-                                                ? "it is stopped there: run 'pve-firewall start'"
-                                                : state->failure),
-               all);
-    update_key(&status->row, q_json_object_text(row, Q_JSON_COMPACT), all);
-}
-
-void
-fw_status_sign_off(const FwStatus *status, const FwNodeState *state)
-{
-    g_autoptr(CfsClient) cfs =
-        access(Q_CFS_SOCKET, F_OK) == 0 ? cfs_client_connect("quorate-netd", NULL) : NULL;
-    FwNodeState last = *state;
-
-    if (cfs == NULL) {
-        return;
-    }
-    last.stopped = true;
-    last.failure = "quorate-netd is not running, so changes are not applied";
-    g_autoptr(JsonObject) row = fw_status_row(status, &last);
-    json_object_set_int_member(row, "exited", 1);
-
-    g_autofree char *row_text = q_json_object_text(row, Q_JSON_COMPACT);
-    g_autofree char *ability = ability_text(state->enabled, "quorate-netd is not running there");
-    g_autoptr(JsonObject) first = cfs_client_call(
-        cfs, "status.set", key_arguments(status->ability.name, ability), SIGN_OFF_MS, NULL);
-    g_autoptr(JsonObject) second = cfs_client_call(
-        cfs, "status.set", key_arguments(status->row.name, row_text), SIGN_OFF_MS, NULL);
+    update_key(&status->ability, ability_text(state->enabled, obstacle),
+               ability_text(state->enabled, "quorate-netd is not running there"), all);
+    update_key(&status->row, q_json_object_text(row, Q_JSON_COMPACT),
+               exited_row_text(status, *state), all);
 }
 
 FwStatus *
@@ -352,6 +334,8 @@ fw_status_free(FwStatus *status)
     g_string_chunk_free(status->strings);
     g_hash_table_unref(status->logged);
     g_free(status->row.text);
+    g_free(status->row.final);
     g_free(status->ability.text);
+    g_free(status->ability.final);
     g_free(status);
 }

@@ -31,8 +31,5 @@ JsonObject *fw_status_row(const FwStatus *status, const FwNodeState *state); /* 
 /** fw_status_publish: sends what has changed, or (@all) everything. */
 void fw_status_publish(FwStatus *status, const FwNodeState *state, bool all);
 
-/** fw_status_sign_off: when the daemon exits, on a connection of its own. */
-void fw_status_sign_off(const FwStatus *status, const FwNodeState *state);
-
 /** fw_status_announce: a warning in the journal and the cluster log. */
 void fw_status_announce(CfsClient *cfs, const char *format, ...) G_GNUC_PRINTF(2, 3);

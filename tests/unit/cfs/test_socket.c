@@ -200,6 +200,45 @@ test_leases(const char *socket)
 }
 
 static void
+set_with_final(CfsClient *client, const char *key, const char *text, const char *final)
+{
+    JsonObject *arguments = json_object_new();
+
+    json_object_set_string_member(arguments, "key", key);
+    json_object_set_string_member(arguments, "text", text);
+    json_object_set_string_member(arguments, "final", final);
+    g_autoptr(JsonObject) ok =
+        cfs_client_call(client, "status.set", arguments, CFS_TIMEOUT_MS, NULL);
+    g_assert_nonnull(ok);
+}
+
+static bool
+has_status(CfsClient *client, const char *key, const char *text)
+{
+    g_autofree char *value = cfs_status_get(client, NULL, key, NULL);
+
+    return g_strcmp0(value, text) == 0;
+}
+
+static void
+test_final_status(const char *socket)
+{
+    g_autoptr(CfsClient) client = socket_connect(socket);
+    CfsClient *owner = socket_connect(socket);
+    g_autofree char *text = g_strnfill(30000, 't'), *final = g_strnfill(30000, 'f');
+
+    set_with_final(owner, "own", text, final);
+    set_with_final(owner, "taken", "old", "exited");
+    set_with_final(client, "taken", "new", "exited");
+    g_assert_true(has_status(client, "own", text));
+    cfs_client_free(owner);
+    while (!has_status(client, "own", final)) {
+        g_usleep(G_TIME_SPAN_MILLISECOND);
+    }
+    g_assert_true(has_status(client, "taken", "new"));
+}
+
+static void
 test_status(const char *socket)
 {
     g_autoptr(CfsClient) client = socket_connect(socket);
@@ -301,6 +340,7 @@ main(int argc, char **argv)
     socket_test("socket/records", test_records);
     socket_test("socket/leases", test_leases);
     socket_test("socket/status", test_status);
+    socket_test("socket/status-final", test_final_status);
     socket_test("socket/tokens", test_tokens);
     socket_test("socket/guarded", test_guarded);
     return g_test_run();
