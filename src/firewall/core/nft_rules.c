@@ -9,6 +9,7 @@ enum {
     LENGTHS = 129,
     ORIGIN_MAX = 127, /* of a comment, and of a log prefix */
     INTERFACE_MAX = 15,
+    LOG_BURST_MAX = 200000, /* the kernel refuses a burst worth more than 2^64 ns, here at 1/day */
 };
 
 /* ------------------------------------------------------------------ sets */
@@ -191,12 +192,12 @@ add_log_rule(NftBuilder *builder, NftChain *chain, const FwRule *rule, const cha
     const FwSettings *settings = &builder->ruleset->settings;
     g_autofree char *prefix = g_strdup_printf("%u %u %s|%s|%s", rule->log.vmid, rule->log.level,
                                               rule->log.chain, rule->log.what, rule->origin);
-    g_autofree char *limit =
-        settings->log_limited
-            ? g_strdup_printf("limit rate %" G_GINT64_FORMAT "/%s burst %" G_GINT64_FORMAT
-                              " packets ",
-                              settings->log_rate, settings->log_unit, MAX(settings->log_burst, 1))
-            : g_strdup("");
+    g_autofree char *limit = settings->log_limited
+                                 ? g_strdup_printf("limit rate %" G_GINT64_FORMAT
+                                                   "/%s burst %" G_GINT64_FORMAT " packets ",
+                                                   settings->log_rate, settings->log_unit,
+                                                   CLAMP(settings->log_burst, 1, LOG_BURST_MAX))
+                                 : g_strdup("");
 
     if (!settings->log_limited || settings->log_rate > 0) {
         nft_add_rule(builder->nft, chain, "%s%slog prefix \"%.*s\" group %d", match, limit,

@@ -6,6 +6,7 @@
 #include "firewall/core/names.h"
 
 #define INTEGER_MAX G_GINT64_CONSTANT(999999999999)
+#define ETHER_TYPES_MAX 50 /* they go into one nftables rule, which holds 128 expressions */
 
 /* clang-format off */
 static const FwOption options[] = {
@@ -159,7 +160,7 @@ list_is_valid(FwOptionType type, const char *value)
             return false;
         }
     }
-    return true;
+    return type == FW_OPTION_HELPERS || g_strv_length(words) <= ETHER_TYPES_MAX;
 }
 
 /* Returns: (nullable): what was expected instead of @value */
@@ -185,7 +186,9 @@ expected_value(FwOptionType type, const char *value)
                    ? NULL
                    : "a list of amanda, ftp, irc, netbios-ns, pptp, sane, sip, snmp and tftp";
     case FW_OPTION_ETHER_TYPES:
-        return list_is_valid(type, value) ? NULL : "a list of Ethernet types such as ARP or 0x88cc";
+        return list_is_valid(type, value)
+                   ? NULL
+                   : "a list of at most 50 Ethernet types such as ARP or 0x88cc";
     default:
         return NULL;
     }

@@ -38,8 +38,10 @@ has_sdn_set(const FwScope *scope, const char *name)
 {
     int64_t vmid;
 
+    /* Leading zeros could make a name that is too long for nftables. */
     return fw_scope_sdn_set(scope, name) != NULL
            || (g_ascii_strncasecmp(name, IPAM_SET_PREFIX, strlen(IPAM_SET_PREFIX)) == 0
+               && name[strlen(IPAM_SET_PREFIX)] != '0'
                && fw_number_parse(name + strlen(IPAM_SET_PREFIX), UINT32_MAX, &vmid));
 }
 

@@ -248,6 +248,35 @@ test_log_line(void)
         strstr(text->str, "SRC=:: DST=ff02::16 LEN=52 HOPLIMIT=1 PROTO=ICMPV6 TYPE=143"));
 }
 
+static guint
+count_errors(const char *guest)
+{
+    g_autoptr(FwInputs) inputs = fw_inputs_new("node1", NULL, NULL);
+
+    fw_inputs_set_text(inputs, "firewall/100.fw", guest);
+    g_autoptr(FwRuleset) ruleset = fw_compile(inputs);
+    return ruleset->errors->len;
+}
+
+/* If the kernel refuses one rule, it refuses the rules of all VMs. */
+static void
+test_kernel_limits(void)
+{
+    g_autoptr(FwNft) nft =
+        render(ON "log_ratelimit: rate=1/day,burst=2147483647\n", ON "log_level_in: info\n", false);
+    g_autofree char *text = fw_nft_replace(nft, NULL, NULL);
+    g_autoptr(GString) types = g_string_new(ON "layer2_protocols: ARP");
+
+    g_assert_nonnull(strstr(text, "limit rate 1/day burst 200000 packets"));
+    g_assert_cmpuint(count_errors("[RULES]\nIN ACCEPT -source +guest-ipam-100\n"), ==, 0);
+    g_assert_cmpuint(count_errors("[RULES]\nIN ACCEPT -source +guest-ipam-00100\n"), ==, 1);
+    for (int i = 1; i < 50; i++) {
+        g_string_append_printf(types, ",0x%x", 0x9000 + i);
+    }
+    g_assert_cmpuint(count_errors(types->str), ==, 0);
+    g_assert_cmpuint(count_errors(g_string_append(types, ",LLDP")->str), ==, 1);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -259,6 +288,7 @@ main(int argc, char **argv)
     g_test_add_func("/firewall/nft/off-and-boot", test_off_and_boot);
     g_test_add_func("/firewall/nft/zones", test_zones);
     g_test_add_func("/firewall/nft/counters", test_counters);
+    g_test_add_func("/firewall/nft/kernel-limits", test_kernel_limits);
     g_test_add_func("/firewall/devices", test_devices);
     g_test_add_func("/firewall/log-line", test_log_line);
     return g_test_run();
