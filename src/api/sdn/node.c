@@ -302,7 +302,7 @@ static const ApiColumn route_columns[] = {
 
 const ApiMethod *const api_sdn_node_methods[] = {
     ROW(API_GET, "/nodes/{node}/sdn", .doc = "List the parts of a node's SDN.", .params = node_params,
-        .returns = API_ROWS, .columns = name_columns, .access = "all", .run = api_index_run),
+        .returns = API_ROWS, .columns = name_columns, .access = "all", .on_node = "node", .run = api_index_run),
     ROW(API_GET, "/nodes/{node}/sdn/zones", .doc = "Status of the node's zones that the caller may audit or allocate.",
         .params = node_params, .returns = API_ROWS, .columns = zone_columns, .access = "all+", .on_node = "node", .run = zones_run),
     ROW(API_GET, ZONE, .doc = "List the parts of a zone's status.", .params = zone_params,

@@ -179,6 +179,7 @@ static const struct {
 } differences[] = {
     { "POST /access/users", "groups are looked at inside: each one named" },
     { "PUT /access/users/{userid}", "groups are looked at inside: each one named" },
+    { "GET /cluster/sdn/vnets/{vnet}/firewall", "only an index; published for root alone" },
     { "POST /nodes/{node}/qemu", "refused before anything is looked at, not inside" },
     { "POST /nodes/{node}/storage/{storage}/content/{volume}",
       "inside: Datastore.Allocate on the source, Datastore.AllocateSpace on the target" },

@@ -206,6 +206,14 @@ static const struct {
     { "GET /cluster/notifications/history", NULL, "what was delivered, and what was not" },
     { "GET /nodes/{node}/metric-samples", NULL, "a node's part of the metrics export" },
     { "GET /cluster/safety", NULL, "whether any node may fail" },
+    { "GET /nodes/{node}/ha/self-fencing", NULL, "why a node suspended or killed its VMs" },
+    { "GET /cluster/sdn/subnets", NULL, "the subnets of all vnets" },
+    { "POST /nodes/{node}/sdn/check", NULL, "between nodes" },
+    { "POST /nodes/{node}/sdn/probe", NULL, "between nodes" },
+    { "POST /cluster/sdn/vnets", "zone", "a vnet cannot be without one" },
+    { "POST /cluster/sdn/vnets/{vnet}/subnets", "type", "has only one value" },
+    { NULL, "route-map-in", "refused by name, as newer clients may send it" },
+    { NULL, "route-map-out", "refused by name, as newer clients may send it" },
     { "GET /cluster/ha/times", NULL, "the HA times in force" },
     { "GET /nodes/{node}/addresses", NULL, "for pvecm addlink" },
     { "POST /nodes/{node}/watchdog-test", NULL, "for ha-manager watchdog-test" },
@@ -295,6 +303,12 @@ compare_method(const ApiMethod *method, JsonArray *endpoints, GString *out)
         if (!is_ours(id, NULL)) {
             g_string_append_printf(out, "%s is not published\n", id);
         }
+        return;
+    }
+    /* External IPAM and DNS plug-ins are refused as unsupported, whatever the parameters. */
+    if (method->verb != API_GET
+        && (g_str_has_prefix(method->path, "/cluster/sdn/ipams")
+            || g_str_has_prefix(method->path, "/cluster/sdn/dns"))) {
         return;
     }
     JsonObject *parameters = q_json_object(published, "parameters");

@@ -11,7 +11,9 @@ test_iso_is_raw(void)
         { "test:iso/x.iso,media=cdrom", NULL },
         { "test:iso/x.iso,media=cdrom,format=raw", NULL },
         { "test:iso/x.iso,media=cdrom,format=qcow", "an ISO image cannot have format 'qcow'" },
-        { "test:iso/x.iso,media=disk", "'test:iso/x.iso' is not a disk image" },
+        { "test:iso/x.iso,media=disk", NULL },
+        { "test:iso/x.iso,media=disk,format=qcow", "an ISO image cannot have format 'qcow'" },
+        { "test:iso/x.iso", "'test:iso/x.iso' is not a disk image" },
     };
     g_autofree char *path = g_dir_make_tmp("disks-XXXXXX", NULL);
     g_autofree char *folder = g_build_filename(path, "template", "iso", NULL);
