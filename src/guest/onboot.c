@@ -280,8 +280,9 @@ guest_onboot(CfsClient *cfs)
     int64_t waited_s = 0;
 
     while (entries != NULL && entries->len > 0) {
-        if (!cfs_quorate(cfs, NULL)) {
-            return; /* called again with the next quorum */
+        /* An import may have arrived between the first check and the listing of the VMs. */
+        if (!cfs_quorate(cfs, NULL) || !guest_import_check(cfs, NULL)) {
+            return; /* called again with the next quorum, or the confirmation */
         }
         int next = next_ready(cfs, entries, waited_s);
         if (next < 0) {

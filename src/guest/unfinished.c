@@ -3,6 +3,7 @@
 #include <unistd.h>
 #include "guest/agent.h"
 #include "guest/copy.h"
+#include "guest/import_hold.h"
 #include "guest/making.h"
 #include "guest/migrate/migrate_priv.h"
 #include "guest/onboot.h"
@@ -420,7 +421,8 @@ remove_half_snapshot(CfsClient *cfs, uint32_t vmid)
                       .method = REMOVE_METHOD,
                       .arguments = arguments };
 
-    if (name == NULL || is_tried(file)) {
+    /* The old cluster may still be taking this snapshot of an imported VM, on the same disks. */
+    if (name == NULL || !guest_import_check(cfs, NULL) || is_tried(file)) {
         return;
     }
     json_object_set_string_member(arguments, "node", cfs_client_node(cfs));

@@ -510,12 +510,11 @@ look_in_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancel
     Look *look = data;
     g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-schedd", NULL);
     g_autoptr(GPtrArray) jobs =
-        cfs != NULL && cfs_quorate(cfs, NULL) && guest_import_check(cfs, NULL)
-            ? read_jobs(look->schedule, cfs)
-            : NULL;
+        cfs != NULL && cfs_quorate(cfs, NULL) ? read_jobs(look->schedule, cfs) : NULL;
     g_autoptr(GArray) here = jobs != NULL ? guest_list(cfs, cfs_client_node(cfs), NULL) : NULL;
 
-    if (here != NULL) {
+    /* An import writes its hold before the jobs, so the hold is read after them. */
+    if (here != NULL && guest_import_check(cfs, NULL)) {
         Turn turn = { cfs_client_node(cfs), here };
         replication_forget_gone(jobs);
         if (any_moved(jobs, &turn)) {

@@ -1,6 +1,8 @@
 #include <signal.h>
 #include "../replication/place.h"
 #include "cfs/datacenter.h"
+#include "guest/import_hold.h"
+#include "guest/unfinished.h"
 #include "ops/bandwidth.h"
 #include "ops/cluster/membership.h"
 #include "ops/cluster/tree.h"
@@ -185,6 +187,26 @@ start_cfsd(char *program)
     put("storage.cfg", "dir: files\n\tpath /var/lib/files\n\tcontent images\n\tbwlimit move=900\n");
 }
 
+/* The copy of the configuration was taken while the old cluster made a snapshot. */
+static void
+test_import_keeps_half_snapshot(void)
+{
+    const char *path = "nodes/node1/qemu-server/190.conf";
+    CfsTxn *txn = cfs_txn_new();
+
+    g_assert_true(cluster_tree_make_dirs(ops.cfs, txn, IMPORT_DIR, NULL));
+    cfs_txn_write(txn, IMPORT_STATE_FILE, IMPORT_HELD "\n");
+    cfs_txn_write(txn, path, "lock: snapshot\n\n[daily]\nsnapstate: prepare\n");
+    g_assert_true(cfs_txn_commit(ops.cfs, txn, NULL, NULL));
+    guest_unfinished_settle(ops.cfs);
+    g_assert_false(g_file_test(Q_RUN_DIR "/still/190.removed", G_FILE_TEST_EXISTS));
+
+    txn = cfs_txn_new();
+    cfs_txn_remove(txn, path);
+    cfs_txn_remove(txn, IMPORT_STATE_FILE);
+    g_assert_true(cfs_txn_commit(ops.cfs, txn, NULL, NULL));
+}
+
 int
 main(int argc, char **argv)
 {
@@ -204,6 +226,7 @@ main(int argc, char **argv)
     g_test_add_func("/ops/datacenter", test_datacenter);
     g_test_add_func("/ops/cluster/links", test_links);
     g_test_add_func("/ops/cluster/no-cluster", test_no_cluster);
+    g_test_add_func("/ops/import-keeps-half-snapshot", test_import_keeps_half_snapshot);
     int status = g_test_run();
     ops_clear(&ops);
     return status;
