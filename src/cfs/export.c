@@ -1,7 +1,14 @@
 #include "cfs/export.h"
+#include <errno.h>
 #include <gio/gio.h>
 #include <sqlite3.h>
+#include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
+#include "cfs/core/tree.h"
+
+/* STEPS_MAX, in instructions of SQLite, stops a query that a damaged table makes endless. */
+enum { DATABASE_MAX_BYTES = 1 << 30, ROW_MAX_BYTES = 2 * TREE_FILE_MAX, STEPS_MAX = 200000000 };
 
 /* Inode 0 is the root, and also the row of the tree's version. Type 4 is a directory, 8 a file. The
  * limits end the recursion in a damaged database. */
@@ -9,10 +16,10 @@ static const char query[] =
     "WITH RECURSIVE paths(inode, type, path) AS ("
     " SELECT inode, type, name FROM tree WHERE parent = 0 AND inode != 0"
     " UNION ALL SELECT tree.inode, tree.type, path || '/' || name FROM paths JOIN tree"
-    "  ON tree.parent = paths.inode WHERE paths.type = 4 AND length(path) < 4096 LIMIT 1000000)"
+    "  ON tree.parent = paths.inode WHERE paths.type = 4 AND length(path) < 4096 LIMIT 300000)"
     " SELECT path, data FROM paths JOIN tree USING (inode) WHERE paths.type = 8";
 
-static const char *const suffixes[] = { "", "-wal", "-shm" };
+static const char *const suffixes[] = { "", "-wal", "-shm", "-journal" };
 
 static bool
 copy_part(const char *database, const char *copy, const char *suffix, GError **error)
@@ -21,9 +28,54 @@ copy_part(const char *database, const char *copy, const char *suffix, GError **e
     g_autofree char *to_path = g_strconcat(copy, suffix, NULL);
     g_autoptr(GFile) from = g_file_new_for_path(from_path);
     g_autoptr(GFile) to = g_file_new_for_path(to_path);
+    struct stat info;
 
-    return (suffix[0] != '\0' && access(from_path, F_OK) != 0)
-           || g_file_copy(from, to, G_FILE_COPY_TARGET_DEFAULT_PERMS, NULL, NULL, NULL, error);
+    if (stat(from_path, &info) != 0) {
+        return (suffix[0] != '\0' && errno == ENOENT)
+               || q_set_error_errno(error, errno, "cannot read '%s'", from_path);
+    }
+    /* A disk image that was named by mistake must not fill the temporary directory. */
+    if (!S_ISREG(info.st_mode) || info.st_size > DATABASE_MAX_BYTES) {
+        return q_set_error(error, Q_ERROR_INVALID,
+                           "not a readable config.db: '%s' is not a regular file of at most 1 GiB",
+                           from_path);
+    }
+    return g_file_copy(from, to, G_FILE_COPY_TARGET_DEFAULT_PERMS, NULL, NULL, NULL, error);
+}
+
+static int
+interrupt(void *unused)
+{
+    return 1;
+}
+
+static void
+limit_database(sqlite3 *db)
+{
+    sqlite3_db_config(db, SQLITE_DBCONFIG_DEFENSIVE, 1, NULL);
+    sqlite3_db_config(db, SQLITE_DBCONFIG_TRUSTED_SCHEMA, 0, NULL);
+    sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_VIEW, 0, NULL);
+    sqlite3_limit(db, SQLITE_LIMIT_LENGTH, ROW_MAX_BYTES);
+    sqlite3_progress_handler(db, STEPS_MAX, interrupt, NULL);
+}
+
+/* A file whose directory is lost, such as a VM's configuration, must not be left out silently. */
+static bool
+check_complete(sqlite3 *db, int64_t found, GError **error)
+{
+    static const char count[] = "SELECT count(*) FROM tree WHERE type != 4 AND inode != 0";
+    sqlite3_stmt *row = NULL;
+    int64_t stored = -1;
+
+    if (sqlite3_prepare_v2(db, count, -1, &row, NULL) == SQLITE_OK
+        && sqlite3_step(row) == SQLITE_ROW) {
+        stored = sqlite3_column_int64(row, 0);
+    }
+    sqlite3_finalize(row);
+    return stored == found
+           || q_set_error(error, Q_ERROR_INVALID,
+                          "the database is damaged: not every entry is a file in a directory; take "
+                          "a new copy, or import a copy of /etc/pve");
 }
 
 static GVariant *
@@ -33,8 +85,14 @@ read_files(const char *path, GError **error)
     sqlite3 *db = NULL;
     sqlite3_stmt *rows = NULL;
     int status = sqlite3_open_v2(path, &db, SQLITE_OPEN_READWRITE, NULL);
+    int64_t count = 0;
+    size_t bytes = 0;
 
     if (status == SQLITE_OK) {
+        limit_database(db);
+        /* Without it, the query reads the whole table for each directory. */
+        sqlite3_exec(db, "PRAGMA synchronous = OFF; CREATE INDEX export_parent ON tree (parent)",
+                     NULL, NULL, NULL);
         status = sqlite3_prepare_v2(db, query, -1, &rows, NULL);
     }
     while (rows != NULL && (status = sqlite3_step(rows)) == SQLITE_ROW) {
@@ -42,15 +100,22 @@ read_files(const char *path, GError **error)
         const void *data = sqlite3_column_blob(rows, 1);
         gsize size = (gsize)sqlite3_column_bytes(rows, 1);
 
+        bytes += size + (name != NULL ? strlen(name) : 0);
+        if (++count > TREE_ENTRIES_MAX || bytes > TREE_BYTES_MAX) {
+            break;
+        }
         g_variant_builder_add(files, "(^ay@ay)", name != NULL ? name : "",
                               g_variant_new_fixed_array(G_VARIANT_TYPE_BYTE, data, size, 1));
     }
-    if (status != SQLITE_DONE) {
+    if (status == SQLITE_ROW) {
+        q_set_error(error, Q_ERROR_INVALID, CFS_EXPORT_TOO_LARGE);
+    } else if (status != SQLITE_DONE) {
         q_set_error(error, Q_ERROR_INVALID, "not a readable config.db: %s", sqlite3_errmsg(db));
     }
     sqlite3_finalize(rows);
+    bool ok = status == SQLITE_DONE && check_complete(db, count, error);
     sqlite3_close(db);
-    return status == SQLITE_DONE ? g_variant_ref_sink(g_variant_builder_end(files)) : NULL;
+    return ok ? g_variant_ref_sink(g_variant_builder_end(files)) : NULL;
 }
 
 GVariant *

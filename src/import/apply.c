@@ -218,7 +218,9 @@ journal_new(const ImportSource *source, GHashTable *tree)
 static char **
 journal_lines(const char *journal)
 {
-    g_autofree char *text = g_strchomp(g_strdup(journal));
+    /* Only the last newline goes: a file name may end in a space. */
+    g_autofree char *text =
+        g_strndup(journal, strlen(journal) - (g_str_has_suffix(journal, "\n") ? 1 : 0));
 
     return g_strsplit(text, "\n", -1);
 }

@@ -36,7 +36,13 @@ import_report_add(ImportReport *report, ImportEffect effect, const char *subject
     va_start(arguments, format);
     g_autofree char *text = g_strdup_vprintf(format, arguments);
     va_end(arguments);
-    g_string_append_printf(report->sections[effect], "  %s: %s\n", subject, text);
+    g_autofree char *line = g_strdup_printf("  %s: %s", subject, text);
+
+    /* The source's text must not control the terminal, where it could hide a finding. */
+    for (char *c = line; *c != '\0'; c++) {
+        *c = g_ascii_iscntrl(*c) ? '?' : *c;
+    }
+    g_string_append_printf(report->sections[effect], "%s\n", line);
     g_hash_table_add(report->subjects, g_strdup(subject));
 }
 

@@ -85,6 +85,14 @@ import_guest_path(const char *path, ImportGuest *guest)
 /* ------------------------------------------------------------------ reading */
 
 static bool
+count_entry(ImportSource *source, size_t bytes, GError **error)
+{
+    source->read_bytes += bytes;
+    return (++source->read_entries <= TREE_ENTRIES_MAX && source->read_bytes <= TREE_BYTES_MAX)
+           || q_set_error(error, Q_ERROR_INVALID, CFS_EXPORT_TOO_LARGE);
+}
+
+static bool
 read_folder(ImportSource *source, const char *top, const char *below, GError **error)
 {
     g_autofree char *folder = g_build_filename(top, below, NULL);
@@ -101,6 +109,10 @@ read_folder(ImportSource *source, const char *top, const char *below, GError **e
         }
         if (lstat(full, &info) != 0) {
             return q_set_error_errno(error, errno, "cannot read '%s'", full);
+        }
+        if (!count_entry(source, S_ISREG(info.st_mode) ? MIN(info.st_size, TREE_FILE_MAX) : 0,
+                         error)) {
+            return false;
         }
         if (S_ISDIR(info.st_mode)) {
             if (!read_folder(source, top, path, error)) {
@@ -157,7 +169,10 @@ read_database(ImportSource *source, const char *database, GError **error)
         char *path;
 
         g_variant_get_child(files, i, "(^ay@ay)", &path, &data);
-        g_hash_table_insert(source->files, path, g_variant_get_data_as_bytes(data));
+        g_autofree char *escaped = g_strescape(path, NULL);
+        if (!g_hash_table_insert(source->files, path, g_variant_get_data_as_bytes(data))) {
+            return q_set_error(error, Q_ERROR_INVALID, "the database has '%s' twice", escaped);
+        }
     }
     return true;
 }
@@ -166,8 +181,12 @@ static bool
 check_file(const char *path, GBytes *content, GError **error)
 {
     g_auto(GStrv) names = g_strsplit(path, "/", -1);
-    bool valid = names[0] != NULL && g_utf8_validate(path, -1, NULL) && strchr(path, '\n') == NULL;
+    bool valid =
+        names[0] != NULL && g_utf8_validate(path, -1, NULL) && strlen(path) <= TREE_PATH_MAX;
 
+    for (const char *c = path; valid && *c != '\0'; c++) {
+        valid = !g_ascii_iscntrl(*c);
+    }
     for (char **name = names; valid && *name != NULL; name++) {
         valid = **name != '\0' && strlen(*name) <= TREE_NAME_MAX && strcmp(*name, ".") != 0
                 && strcmp(*name, "..") != 0;

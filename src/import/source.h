@@ -4,6 +4,7 @@
 /* The files of another cluster's /etc/pve, in memory. Paths are relative to it. */
 typedef struct {
     GHashTable *files; /* path -> GBytes */
+    size_t read_bytes, read_entries;
 } ImportSource;
 
 ImportSource *import_source_new(void);

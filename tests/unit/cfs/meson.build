@@ -1,5 +1,5 @@
 if is_variable('cfs_host_dep')
-  foreach name : ['cluster_log', 'datacenter', 'frame', 'host', 'mount', 'store', 'writing']
+  foreach name : ['cluster_log', 'datacenter', 'export', 'frame', 'host', 'mount', 'store', 'writing']
     test('cfs-' + name,
       executable('test-cfs-' + name, 'test_' + name + '.c', dependencies: cfs_host_dep),
       suite: 'unit', env: test_env, protocol: 'tap')
