@@ -4,6 +4,7 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 #include "api/qemu/qemu_priv.h"
 #include "base/text_lines.h"
@@ -16,7 +17,7 @@
 #include "sys/process.h"
 #include "sys/stop.h"
 
-enum { MANIFEST_MAX_BYTES = 4 * 1024 * 1024 };
+enum { MANIFEST_MAX_BYTES = 4 * 1024 * 1024, RESERVE_MAX_BYTES = 1 << 30, SPACE_CHECK_MS = 100 };
 
 typedef struct {
     uint32_t vmid;
@@ -87,6 +88,26 @@ read_manifest(Appliance *appliance, GError **error)
     return appliance->machine != NULL;
 }
 
+typedef struct {
+    int fd;
+    bool is_full;
+} Unpacking;
+
+/* A compressed or sparse member can be of any size, and VMs may have their disks on this file
+ * system. 5 % of it stay free, but at most RESERVE_MAX_BYTES. */
+static bool
+has_room(const char *out, gpointer data)
+{
+    Unpacking *unpacking = data;
+    struct statvfs space;
+
+    unpacking->is_full =
+        fstatvfs(unpacking->fd, &space) == 0
+        && (uint64_t)space.f_bavail * space.f_frsize
+               < MIN((uint64_t)space.f_blocks * space.f_frsize / 20, (uint64_t)RESERVE_MAX_BYTES);
+    return !unpacking->is_full;
+}
+
 /* Through standard output, so that the archive cannot create links or choose paths. */
 static bool
 unpack_disk(Appliance *appliance, const OvfDisk *disk, GError **error)
@@ -109,8 +130,17 @@ unpack_disk(Appliance *appliance, const OvfDisk *disk, GError **error)
     if (fd < 0) {
         return q_set_error_errno(error, errno, "'%s'", path);
     }
-    bool done = q_run_ok(argv, &(QRunOptions){ .output_fd = fd }, NULL, error);
+    Unpacking unpacking = { .fd = fd };
+    const QRunOptions options = {
+        .output_fd = fd, .tick = has_room, .tick_ms = SPACE_CHECK_MS, .data = &unpacking
+    };
+    bool done = q_run_ok(argv, &options, NULL, error);
     close(fd);
+    if (unpacking.is_full) {
+        g_clear_error(error);
+        return q_set_error(error, Q_ERROR_FULL, "no room to unpack '%s' beside the archive",
+                           disk->file);
+    }
     return done;
 }
 
@@ -128,6 +158,13 @@ locate_disk(Appliance *appliance, const OvfDisk *disk, GError **error)
     g_autofree char *prefix = g_build_filename(base, "/", NULL);
     if (!g_str_has_prefix(real, prefix)) {
         return q_set_error(error, Q_ERROR_INVALID, "'%s' leads out of '%s'", disk->file, base);
+    }
+    /* An archive that root has unpacked may have left a device node for a disk of the host. */
+    if (!g_file_test(real, G_FILE_TEST_IS_REGULAR)) {
+        return q_set_error(error, Q_ERROR_INVALID, "'%s' is not a regular file", disk->file);
+    }
+    if (strchr(real, ',') != NULL) { /* it would start another option of the drive */
+        return q_set_error(error, Q_ERROR_INVALID, "'%s' leads to a path with a comma", disk->file);
     }
     g_ptr_array_add(appliance->images, g_strdup(real));
     return true;

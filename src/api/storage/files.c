@@ -455,7 +455,7 @@ metadata_run(ApiCall *call, const void *data, GError **error)
     g_autofree char *type = find_group("^Content-Type:([^;\\n]*)", head);
     g_autofree char *length = find_group("^Content-Length: *(\\d{1,18})\\s*$", head);
     JsonObject *answer = json_object_new();
-    if (*name != '\0') {
+    if (*name != '\0' && strcmp(name, ".") != 0 && strcmp(name, "..") != 0) {
         json_object_set_string_member(answer, "filename", name);
     }
     if (*type != '\0') {
