@@ -8,6 +8,10 @@
 /* How long a waiting call tries: a killed cfsd is back by then. */
 enum { CONNECT_MS = 1000 };
 
+/* For the response to the greeting. A new client of cfsd may be one of hundreds that start at once;
+ * a cfsd that hangs is killed by its service watchdog, which ends the wait earlier. */
+enum { HANDSHAKE_MS = 2000, FIRST_HANDSHAKE_MS = CFS_TIMEOUT_MS };
+
 typedef struct {
     bool done;
     JsonObject *ok;
@@ -75,11 +79,11 @@ pump(CfsClient *client, uint64_t id, const bool *done, int64_t deadline_ms)
     }
 }
 
-/* A link that greets, within CONNECT_MS. */
+/* Connects within CONNECT_MS, and completes the handshake within @handshake_ms of the call. */
 static bool
-need_link(CfsClient *client, GError **error)
+need_link(CfsClient *client, int handshake_ms, GError **error)
 {
-    int64_t deadline_ms = q_clock_boot_ms() + CONNECT_MS;
+    int64_t start_ms = q_clock_boot_ms(), deadline_ms = start_ms + CONNECT_MS;
     static const bool never = false;
 
     while (client->link != LINK_UP) {
@@ -93,7 +97,7 @@ need_link(CfsClient *client, GError **error)
             g_usleep(CFS_RETRY_MS * 1000);
             continue;
         }
-        pump(client, 0, &never, deadline_ms + CONNECT_MS);
+        pump(client, 0, &never, start_ms + handshake_ms);
         if (client->link != LINK_UP && q_clock_boot_ms() >= deadline_ms) {
             cfs_link_close(client);
             return q_set_error(error, Q_ERROR_UNREACHABLE,
@@ -121,7 +125,7 @@ call_once(CfsClient *client, const char *op, JsonObject *arguments, int timeout_
     Wait wait = { 0 };
     int64_t deadline_ms = q_clock_boot_ms() + timeout_ms;
 
-    if (!need_link(client, error)) {
+    if (!need_link(client, HANDSHAKE_MS, error)) {
         if (arguments != NULL) {
             json_object_unref(arguments);
         }
@@ -172,12 +176,12 @@ cfs_client_call(CfsClient *client, const char *op, JsonObject *arguments, int ti
     return ok;
 }
 
-CfsClient *
-cfs_client_connect_path(const char *path, const char *program, GError **error)
+static CfsClient *
+connect_to(const char *path, const char *program, int handshake_ms, GError **error)
 {
     CfsClient *client = cfs_client_new(path, program);
 
-    if (!need_link(client, error)) {
+    if (!need_link(client, handshake_ms, error)) {
         cfs_client_free(client);
         return NULL;
     }
@@ -185,7 +189,13 @@ cfs_client_connect_path(const char *path, const char *program, GError **error)
 }
 
 CfsClient *
+cfs_client_connect_path(const char *path, const char *program, GError **error)
+{
+    return connect_to(path, program, HANDSHAKE_MS, error);
+}
+
+CfsClient *
 cfs_client_connect(const char *program, GError **error)
 {
-    return cfs_client_connect_path(Q_CFS_SOCKET, program, error);
+    return connect_to(Q_CFS_SOCKET, program, FIRST_HANDSHAKE_MS, error);
 }

@@ -15,8 +15,8 @@ enum {
     IN_FLIGHT_MAX = 64, /* more are left in the socket until answers went out */
     OUTGOING_MAX = 512, /* messages; a peer that lets them pile up does not read */
     READ_BATCH = 16,    /* messages of one peer in one turn of the loop */
-    BACKLOG = 64,
-    EVENTS_MAX = 16, /* of peers in one turn of the loop */
+    BACKLOG = 1024,     /* commands that start at once; beyond it, connect() fails */
+    EVENTS_MAX = 16,    /* of peers in one turn of the loop */
 };
 
 struct CfsServer {

@@ -20,9 +20,8 @@ typedef struct {
     const char *client; /* (nullable): address of the caller */
 } TaskSpec;
 
-#define TASK_START_MS                                                                              \
-    10000 /* the longest time from the call until the worker has told its UPID                     \
-           */
+/* The longest wait for a worker's UPID. Many tasks may start at once on a busy node. */
+#define TASK_START_MS 25000
 
 /** task_start: waits until log and UPID exist (some 10 ms). For commands and threads.
  *  Returns: (transfer full): the UPID */
