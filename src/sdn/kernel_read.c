@@ -103,6 +103,8 @@ read_settings(SdnLink *link, const struct nlattr *nest)
     const struct nlattr *ipv6 = netlink_nested(families.at[AF_INET6]).at[IFLA_INET6_CONF];
 
     link->checks_source = setting(ipv4, IPV4_DEVCONF_RP_FILTER - 1) != 0;
+    link->accepts_arp = setting(ipv4, IPV4_DEVCONF_ARP_ACCEPT - 1) != 0;
+    link->accepts_na = setting(ipv6, DEVCONF_ACCEPT_UNTRACKED_NA) != 0;
     link->has_ipv6 = ipv6 != NULL;
     link->ipv6 = ipv6 != NULL && setting(ipv6, DEVCONF_DISABLE_IPV6) == 0;
     link->accepts_ra = setting(ipv6, DEVCONF_ACCEPT_RA) != 0;

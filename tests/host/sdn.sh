@@ -24,8 +24,7 @@ vnet: app\n\tzone ev\n\ttag 1001\n
 vnet: db\n\tzone ev\n\ttag 1002\n'
 write subnets 'subnet: ev-10.1.0.0-24\n\tvnet app\n\tgateway 10.1.0.1\n\tsnat 1\n
 subnet: ev-10.2.0.0-24\n\tvnet db\n\tgateway 10.2.0.1\n'
-said=$(sdn_apply)
-is "$said" "*node?: OK*node?: OK*" "all zones are applied" || exit
+sdn_applies "*node?: OK*node?: OK*" "all zones are applied" || exit
 
 # The same addresses on each vnet: host 1 on node1 and host N on node2, which only its own vnet may reach.
 vnets=(v5 trunk q5 bare a5)
@@ -49,7 +48,11 @@ for node in 1 2; do
 done
 within 120 probe_reaches node1 11 10.9.0.11;    ok "a VLAN inside a vlanaware vnet passes"
 within 400 probe_reaches node1 21 10.2.0.22;    ok "evpn routes between two vnets on two hosts"
-within 200 probe_reaches node1 21 10.77.1.1;    ok "and out of the zone, through the exit node's SNAT"
+# An outside host behind node2, without a route back. A node's own address would not do: the node answers it inside the VRF.
+on node2 sh -ec 'ip netns add outside; ip link add outside0 type veth peer name eth0 netns outside
+    ip address add 10.99.0.1/24 dev outside0; ip link set outside0 up
+    ip -n outside address add 10.99.0.2/24 dev eth0; ip -n outside link set eth0 up'
+within 200 probe_reaches node1 21 10.99.0.2;    ok "and out of the zone, through the exit node's SNAT"
 is "$(sdn_get /nodes/node1/sdn/zones/ev/ip-vrf '.[] | select(.ip == "0.0.0.0/0") | .nexthops')" '*10.77.0.2*' "the VRF's routes are listed"
 
 lab power off node1 && rejoin node1;            ok "node1 boots again" || exit
@@ -60,7 +63,7 @@ within 120 probe_reaches node1 10 10.9.0.10 && within 120 probe_reaches node1 12
 ok "packets pass vlan, qinq and routed evpn again"
 
 for file in subnets vnets zones controllers; do write "$file" ""; done
-is "$(sdn_apply)" "*node?: OK*node?: OK*" "all zones are removed"
+sdn_applies "*node?: OK*node?: OK*" "all zones are removed"
 probes_remove node1 node2
 soon 120 "0" "no device stays" on node1 sh -c 'ip link | grep -c "alias quorate-sdn"'
 isnt "$(on node2 vtysh -c 'show running-config')" "*router bgp*" "and no BGP router"

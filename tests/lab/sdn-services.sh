@@ -16,7 +16,7 @@ append vnets 'vnet: app\n\tzone ev\n\ttag 1\n\nvnet: web\n\tzone east\n\ttag 2\n
 append subnets 'subnet: lab-10.20.0.0-24\n\tvnet inner\n\tgateway 10.20.0.1\n\tsnat 1\n
 subnet: lab-fd20::-64\n\tvnet inner\n\tgateway fd20::1\n\tsnat 1\n\nsubnet: lab-10.30.0.7-32\n\tvnet inner\n\tgateway 10.30.0.1\n'
 is "$(sdn_get /cluster/sdn/dry-run '.[]' --node node2)" "*+ neighbor 10.77.0.1 peer-group VTEP*+vxlan_web: vxlan vni 2*" "the dry run shows devices and FRR's lines"
-is "$(sdn_apply)" "*WARN: zone 'lab': dns: DNS plug-ins are not supported*node?: OK*node?: OK*" "files written by hand are applied" || exit
+sdn_applies "*WARN: zone 'lab': dns: DNS plug-ins are not supported*node?: OK*node?: OK*" "files written by hand are applied" || exit
 
 # --- packets, with the host firewall on
 on node1 sh -c 'mkdir -p /etc/pve/firewall && printf "[OPTIONS]\nenable: 1\npolicy_out: DROP\n[RULES]\nIN ACCEPT -source +sdn/inner-no-gateway -p icmp\nIN ACCEPT -p ipv6-icmp\n" > /etc/pve/firewall/cluster.fw'
@@ -53,9 +53,11 @@ within 10 probe_reaches node1 41 10.77.0.2;     ok "the SNAT table is restored"
 on node1 sh -c 'kill "$(cat /run/quorate-sdn/dnsmasq-lab.pid)"'
 is "$(lease 41 5)" "*lease of 10.20.0.41 obtained*" "dnsmasq is restarted"
 index=$(on node1 cat /sys/class/net/vxlan_web/ifindex)
+mac=$(on node1 cat /sys/class/net/inner/address)
 daemons kill netd node1; daemons start netd node1
-is "$(sdn_apply)" "*node1: OK*" "a restarted daemon takes over"
+sdn_applies "*node1: OK*" "a restarted daemon takes over"
 same "$(on node1 pgrep -cx dnsmasq) $(on node1 cat /sys/class/net/vxlan_web/ifindex)" "1 $index" "the devices, with one dnsmasq"
+same "$(on node1 cat /sys/class/net/inner/address)" "$mac" "and keeps the gateway's MAC address"
 
 # --- changes beside traffic
 log=$(mktemp)
@@ -70,7 +72,7 @@ ok "an unchanged vnet loses no packet in 20 applies ($received of $sent)"
 forwarding=$(on node2 cat /proc/sys/net/ipv6/conf/all/forwarding)
 sdn set /vnets/inner --isolate-ports 1 && sdn set /vnets/app --tag 9 && sdn set /zones/ev --bridge-disable-mac-learning 1 &&
     sdn set /controllers/ctl --asn 65001
-is "$(sdn_apply)" "*node?: OK*node?: OK*" "a VNI, the ASN and port options change"
+sdn_applies "*node?: OK*node?: OK*" "a VNI, the ASN and port options change"
 ! probe_reaches node1 41 10.20.0.42;            ok "isolated ports do not reach each other"
 within 10 probe_reaches node1 41 10.20.0.1;     ok "but the gateway"
 within 60 probe_reaches node1 11 10.1.0.2;      ok "the evpn vnet works with its new VNI"
@@ -84,7 +86,7 @@ is "$(sdn_apply)" "*WARN: zone 'east': the path from node 'node1' to node 'node2
 on node2 nft delete table inet small
 
 # --- refusals
-refused() { is "$(sdn_apply)" "*$1*nothing was changed*" "$2"; sdn create /rollback; }
+refused() { is "$(sdn_apply || echo failed)" "*$1*nothing was changed?failed" "$2"; sdn create /rollback; }
 append zones 'simple broken\n'
 refused "sdn/zones.cfg: line" "a syntax error fails the apply"
 sdn set /zones/east --mtu 1500

@@ -18,7 +18,7 @@ ok "zones, vnets and a subnet are created"
 same "$(sdn_get /cluster/sdn/zones/east '[.state, .pending.peers]' --pending 1)" '["new","10.77.0.1, 10.77.0.2,10.77.0.3"]' "they are pending"
 is "$(sdn create /vnets --vnet dup --zone east --tag 100)" "*VNI 100 is already used*" "a VNI is unique"
 on node3 ip link set vmbr0 mtu 1480
-is "$(sdn_apply)" "*node1: OK*" "the apply reports the nodes" || exit
+sdn_applies "*node1: OK*" "the apply reports the nodes" || exit
 for node in 1 2 3; do
     same "$(vnet_status "node$node" east web) $(on "node$node" cat /sys/class/net/web/mtu)" "available 1430" \
         "node$node has the vnet, with the MTU that every node can carry"

@@ -50,6 +50,7 @@ typedef struct {
     bool ipv6;          /* is enabled */
     bool checks_source; /* rp_filter: a device without an address then accepts no IPv4 */
     bool accepts_ra;
+    bool accepts_arp, accepts_na; /* it learns neighbours from replies that it did not request */
     SdnPortFlags port;
     GArray *addresses; /* SdnLinkAddress */
     GArray *flood;     /* QIp: where a VXLAN device sends broadcasts */

@@ -131,7 +131,10 @@ plan_is_invalid(const Planner *planner, const SdnItem *item)
 void
 plan_derive_mac(const Planner *planner, const char *node, const char *name, uint8_t mac[6])
 {
-    g_autofree char *text = g_strconcat(planner->host->cluster, "/", node, "/", name, NULL);
+    /* A gateway's address must not depend on the cluster's name: VMs keep it in their ARP caches
+     * while the node creates a cluster, and a daemon learns the name only when it reconnects. */
+    const char *cluster = *node != '\0' ? planner->host->cluster : "";
+    g_autofree char *text = g_strconcat(cluster, "/", node, "/", name, NULL);
     uint64_t hash[2];
 
     q_hash128(text, strlen(text), 0, hash);

@@ -172,6 +172,7 @@ add_outer_vlan(Planner *planner, const Zone *zone)
     if (outer == NULL) {
         return false;
     }
+    outer->checks_source = true; /* untagged frames that no vnet takes must not reach the node */
     outer->is_8021ad = g_strcmp0(sdn_get(item, "vlan-protocol"), "802.1ad") == 0;
     /* To a bridge that filters the other protocol, the frames are untagged. */
     return !bridge->vlan_filtering || bridge->is_8021ad != outer->is_8021ad
@@ -584,6 +585,10 @@ plan_vnet(Planner *planner, const Zone *zone, const SdnItem *vnet)
     set_gateway_mac(planner, zone->item, bridge);
     if (zone->vrf != NULL) {
         set_master(bridge, zone->vrf);
+        /* All gateways have one MAC address, so a VM's reply to another node's ARP request stays on
+         * the VM's node. That node must learn from it, or BGP never announces a silent VM. */
+        bridge->accepts_arp = bridge->addresses->len > 0;
+        bridge->accepts_na = bridge->ipv6;
     }
     if (sdn_is(zone->item, "simple")) {
         return true;

@@ -152,6 +152,14 @@ set_sysctls(const Diff *diff, const SdnLink *want, const SdnLink *have)
         STEP(diff, SDN_STEP_SYSCTL, want->owner, want->name, .setting = "ipv4/rp_filter",
              .value = RP_FILTER_LOOSE);
     }
+    if (want->accepts_arp && (have == NULL || !have->accepts_arp)) {
+        STEP(diff, SDN_STEP_SYSCTL, want->owner, want->name, .setting = "ipv4/arp_accept",
+             .value = 1);
+    }
+    if (has_ipv6 && want->accepts_na && (have == NULL || !have->accepts_na)) {
+        STEP(diff, SDN_STEP_SYSCTL, want->owner, want->name, .setting = "ipv6/accept_untracked_na",
+             .value = 1);
+    }
 }
 
 static bool
@@ -223,12 +231,14 @@ configure_link(const Diff *diff, const SdnLink *want)
         && want->vlan_filtering != (have != NULL && have->vlan_filtering)) {
         STEP(diff, SDN_STEP_FILTERING, want->owner, want->name, .link = want);
     }
-    if (!stays || have->unmarked || !have->up || (want->mtu != 0 && have->mtu != want->mtu)
+    if (have == NULL || !stays || have->unmarked || !have->up
+        || (want->mtu != 0 && have->mtu != want->mtu)
         || (want->kind == SDN_LINK_BRIDGE && memcmp(have->mac, want->mac, sizeof want->mac) != 0)) {
         STEP(diff, SDN_STEP_CONFIGURE, want->owner, want->name, .link = want);
     }
     if (want->kind == SDN_LINK_VXLAN
-        && memcmp(stays ? &have->port : &defaults, &want->port, sizeof defaults) != 0) {
+        && memcmp(have != NULL && stays ? &have->port : &defaults, &want->port, sizeof defaults)
+               != 0) {
         STEP(diff, SDN_STEP_PORT, want->owner, want->name, .port = want->port);
     }
     if (want->learning) { /* otherwise the entries are FRR's */

@@ -418,6 +418,37 @@ test_steps(void)
 }
 
 static void
+test_gateway_learns_neighbours(void)
+{
+    g_autoptr(SdnConfig) config =
+        config_of(SIMPLE SUBNET "\n" EVPN ROUTED "subnet: ev-fd01::-64;vnet app;gateway fd01::1");
+    g_autoptr(SdnHost) host = host_new(false);
+    g_autoptr(SdnPlan) plan = sdn_plan_new(config, host);
+    g_autoptr(GArray) steps = sdn_steps(plan, host);
+    g_autoptr(GString) all = g_string_new(NULL);
+
+    for (guint i = 0; i < steps->len; i++) {
+        g_autofree char *text = sdn_step_text(&g_array_index(steps, SdnStep, i));
+        g_string_append_printf(all, "%s;", text);
+    }
+    assert_has(all->str, "set ipv4/arp_accept of app to 1;");
+    assert_has(all->str, "set ipv6/accept_untracked_na of app to 1;");
+    g_assert_null(strstr(all->str, "arp_accept of inner"));
+}
+
+static void
+test_gateway_mac(void)
+{
+    g_autoptr(SdnConfig) config = config_of(SIMPLE SUBNET);
+    g_autoptr(SdnHost) alone = sdn_host_new("n1", ""), member = sdn_host_new("n2", "test");
+    g_autoptr(SdnPlan) one = sdn_plan_new(config, alone), other = sdn_plan_new(config, member);
+    g_autofree char *text = sdn_plan_text(one), *other_text = sdn_plan_text(other);
+
+    assert_has(text, "inner: bridge mac ");
+    g_assert_cmpstr(text, ==, other_text);
+}
+
+static void
 test_status(void)
 {
     g_autoptr(SdnConfig) running = config_of(VXLAN "vnet: db;zone east;tag 5");
@@ -452,6 +483,8 @@ main(int argc, char **argv)
     g_test_add_func("/sdn/plan-faults", test_plan_faults);
     g_test_add_func("/sdn/services", test_services);
     g_test_add_func("/sdn/steps", test_steps);
+    g_test_add_func("/sdn/gateway-learns-neighbours", test_gateway_learns_neighbours);
+    g_test_add_func("/sdn/gateway-mac", test_gateway_mac);
     g_test_add_func("/sdn/status", test_status);
     return g_test_run();
 }
