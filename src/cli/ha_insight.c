@@ -58,7 +58,7 @@ ha_show_explain(const CliCall *call, JsonNode *answer)
     print_verdicts(row, "  ");
     if (q_json_array(row, "decisions") != NULL
         && json_array_get_length(q_json_array(row, "decisions")) > 0) {
-        printf("recent decisions:\n");
+        printf("last decisions about it:\n");
         print_decisions(q_json_array(row, "decisions"));
     }
     return 0;

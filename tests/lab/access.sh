@@ -100,7 +100,7 @@ for question in [{"op": "hello", "program": "test", "version": 1}] + [{"id": 1, 
     link.send(json.dumps(question).encode())
     print(json.loads(link.recv(70000)).get("error", {}).get("code", "ok"), end=" ")'
 on node1 sh -c 'cd /etc/pve && cp nodes/node2/pve-ssl.key copy && echo "# password=hush" > ha/fence.cfg.new'
-on node1 qm create 199 --cipassword hush
+on node1 qm create 199 --cipassword hush --ide2 local:cloudinit > /dev/null
 on node1 pvesh set /cluster/options --http_proxy http://ada:hush@127.0.0.1:3128
 same "$(as_proxy grep -rlsE 'PRIVATE KEY|hush|cipassword' /etc/pve /run/quorate /var/lib/{quorate,pve-cluster} /var/log -D skip | sort | xargs)" \
     "/etc/pve/nodes/node1/pve-ssl.key /etc/pve/pve-www.key" "proxyd can read no secret but its node's key and that of CSRF tokens"

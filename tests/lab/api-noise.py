@@ -70,7 +70,7 @@ for path, methods in sorted(api['paths'].items()):
                 filled = filled.replace('{%s}' % name, urllib.parse.quote(value, safe=''))
             status, reason, text = call(verb, '/api2/json' + filled, body)
             count += 1
-            if status in (0, 595, 596, 597) or 'without a reason' in reason:
+            if status in (0, 595, 596, 597) or 'for an unknown reason' in reason:
                 odd.setdefault((verb, path, status, reason[:90]), (filled, json.dumps(body)[:300]))
 for (verb, path, status, reason), example in odd.items():
     print(f'{verb} {path}: {status} {reason}\n    {example}')

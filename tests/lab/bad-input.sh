@@ -206,7 +206,7 @@ edit "line 1" -e '1s/.*/{{{/'
 edit "this node, 'node1', is not listed" -e 's/name: node1/name: other/'
 edit "is used by nodes" -e 's/10.77.0.2/10.77.0.3/'
 edit "have the same nodeid" -e 's/nodeid: 2/nodeid: 3/'
-edit "cannot become" -e 's/cluster_name: lab/cluster_name: x/'
+edit "cluster_name cannot change" -e 's/cluster_name: lab/cluster_name: x/'
 edit "HA would stop*QDevice" -e 's/provider: .*/&\n  device {\n    model: net\n  }/'
 on node1 ha-manager remove vm:100 > /dev/null
 
@@ -244,7 +244,7 @@ damage "with noise in its middle" 'spoil 20000'
 logged node3 'the database is damaged.*kept as'; ok "it says where the damaged one is kept"
 lab daemon restart node3 cfsd; within 60 counts
 damage "with one changed byte in a file" 'spoil 1'
-logged node3 'does not hold what this node wrote'; ok "it was noticed"
+logged node3 'does not contain what this node wrote'; ok "it was noticed"
 lab daemon restart node3 cfsd; within 60 counts
 damage "cut off" 'truncate -s $(($(stat -c %s config.db) / 2)) config.db'
 damage "empty" ': > config.db; rm -f config.db-wal'

@@ -56,5 +56,5 @@ on node1 ha-manager migrate vm:100 node2 > /dev/null
 within 60 guest_runs_on 100 node2;    ok "the guest moves to node2"
 lab power off node2
 within 15 guest_runs_on 100 node1;    ok "node2 is lost: the guest runs on node1 ($took_ms ms)"
-has_log node1 'node2: its power is off, its device says so'; ok "for the device had said that node2 is off"
+has_log node1 'node2: its fence device confirms that the power is off'; ok "for the device had said that node2 is off"
 is "$(lab history --overlaps 100)" "" "it never ran twice"

@@ -249,7 +249,7 @@ journey('without quorum nothing is green', async (it) => {
 
 journey('the node that serves the page dies: the page says since when it is old', async (it) => {
     lab('power', 'off', 'node1');
-    await it.getByText(/^Not live since \d\d:\d\d:\d\d/).waitFor();
+    await it.getByText(/^No live updates since \d\d:\d\d:\d\d/).waitFor();
     await it.getByRole('link', { name: 'State unknown' }).waitFor();
     await look(it, 'not-live');
 });
