@@ -160,8 +160,8 @@ static const ApiColumn list_columns[] = {
     { "pstart",    API_INTEGER, .doc = "Start of the process, ticks since boot." },
     { "starttime", API_INTEGER, .renderer = "timestamp", .doc = "Start time." },
     { "status",    API_STRING,  .optional = true, .doc = "Result, or RUNNING." },
-    { "type",      API_STRING,  .doc = "Description." },
-    { "upid",      API_STRING,  .doc = "Name of the priority." },
+    { "type",      API_STRING,  .doc = "Type of the task." },
+    { "upid",      API_STRING,  .doc = "ID of the task." },
     { "user",      API_STRING,  .doc = "User who started it." },
     { 0 },
 };
@@ -231,8 +231,8 @@ static const ApiColumn status_columns[] = {
     { "pstart",     API_INTEGER, .doc = "Start of the process, ticks since boot." },
     { "starttime",  API_INTEGER, .renderer = "timestamp", .doc = "Start time." },
     { "status",     API_STRING,  .doc = "running or stopped." },
-    { "type",       API_STRING,  .doc = "Description." },
-    { "upid",       API_STRING,  .doc = "Name of the priority." },
+    { "type",       API_STRING,  .doc = "Type of the task." },
+    { "upid",       API_STRING,  .doc = "ID of the task." },
     { "user",       API_STRING,  .doc = "User who started it." },
     { 0 },
 };

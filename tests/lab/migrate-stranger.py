@@ -59,7 +59,7 @@ def disks(address, node, vmid, source):
         heard = talk(address, 8006, how,
                      f"GET /api2/json{path} HTTP/1.1\r\nHost: {node}\r\nConnection: close\r\nUpgrade: quorate-stream\r\n"
                      f"Authorization: PVENODE={ticket(name, f'GET {path} {node}')}\r\n\r\n".encode())
-        refusal = re.search(rb"guest \d+ is on [^\"]*|HTTP/1.1 4\d\d", heard)
+        refusal = re.search(rb"VM \d+ is on [^\"]*|HTTP/1.1 4\d\d", heard)
         print(f"{how}: {refusal[0].decode() if refusal else heard}")
 
 

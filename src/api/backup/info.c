@@ -61,7 +61,7 @@ uncovered_run(ApiCall *call, const void *data, GError **error)
 static const ApiColumn uncovered_columns[] = {
     { "vmid", API_INTEGER, .doc = "The VM." },
     { "type", API_STRING, .doc = "qemu or lxc." },
-    { "name", API_STRING, .optional = true, .doc = "Name of the priority." },
+    { "name", API_STRING, .optional = true, .doc = "Name of the VM." },
     { 0 },
 };
 

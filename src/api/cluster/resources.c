@@ -167,8 +167,8 @@ static const ApiColumn log_columns[] = {
     { "user", API_STRING, .doc = "Who." },
     { "tag", API_STRING, .doc = "Program that logged it." },
     { "pri", API_INTEGER, .doc = "Priority, 0 (most severe) to 7." },
-    { "msg", API_STRING, .doc = "What." },
-    { "id", API_STRING, .doc = "Name of the priority." },
+    { "msg", API_STRING, .doc = "Message." },
+    { "id", API_STRING, .doc = "ID of the entry." },
     { 0 },
 };
 

@@ -227,7 +227,7 @@ static const ApiColumn list_columns[] = {
     { "maxcpu",  API_INTEGER, .optional = true, .doc = "Processors." },
     { "maxmem",  API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Memory." },
     { "mem",     API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Memory in use." },
-    { "node",    API_STRING,  .doc = "Name of the priority." },
+    { "node",    API_STRING,  .doc = "Name of the node." },
     { "ssl_fingerprint", API_STRING, .optional = true, .doc = "Fingerprint of the certificate on port 8006." },
     { "status",  API_STRING,  .doc = "online, offline or unknown." },
     { "uptime",  API_INTEGER, .optional = true, .renderer = "duration", .doc = "Uptime in seconds." },

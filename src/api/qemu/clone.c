@@ -32,7 +32,7 @@ static const ApiParam clone_params[] = {
     QEMU_PARAM_VMID(CloneArgs),
     API_PARAM(CloneArgs, newid, API_VMID, .doc = "Id of the new VM."),
     API_PARAM(CloneArgs, name, API_STRING, .optional = true, .format = "dns-name",
-              .doc = "Name of the priority."),
+              .doc = "Name of the new VM."),
     API_PARAM(CloneArgs, description, API_STRING, .optional = true,
               .doc = "Free-form description."),
     API_PARAM(CloneArgs, full, API_BOOLEAN, .optional = true,

@@ -388,7 +388,7 @@ check_name(ApiCall *call, const char *name, const char *value, const char *volum
     g_autofree char *why =
         content == NULL
             ? g_strdup_printf("unable to parse volume name '%s'", volume_id_name(id))
-            : g_strdup_printf("'%s' is not of type %s", volume,
+            : g_strdup_printf("'%s' is not a %s", volume,
                               key->properties == guest_cicustom_rows ? "snippet" : "disk image");
     return qemu_blame(call, error, name, why);
 }
