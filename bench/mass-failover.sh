@@ -28,7 +28,7 @@ ours=$(($(lab history --json | jq 'map(.cont_ms) | max') - fenced_ms))
 on node1 sh -ec 'for vmid; do ha-manager set vm:$vmid --state ignored; done' sh "${vmids[@]}"
 for node in node1 node2; do
     on "$node" sh -ec 'for vmid in $(qm list | awk "NR > 1 { print \$1 }"); do
-        qm showcmd $vmid > /mnt/shared/$vmid.sh; qm stop $vmid; done' > /dev/null
+        echo "$(qm showcmd $vmid) -daemonize" > /mnt/shared/$vmid.sh; qm stop $vmid; done' > /dev/null
 done
 within 60 none_runs; ok "they are stopped" || exit
 direct=$(on node1 bash -ec 'start=${EPOCHREALTIME/./}; ls /mnt/shared/*.sh | xargs -P 2 -n 1 sh >&2
