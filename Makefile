@@ -4,7 +4,7 @@ ASAN ?= build-asan
 NINJA_FLAGS ?=
 MESON_FLAGS ?= -Dwerror=true
 
-.PHONY: all demo check check-asan check-hosts soak bench lint fmt fuzz mutants deps install clean
+.PHONY: all demo check check-more check-asan check-hosts soak bench lint fmt fuzz mutants deps install clean
 
 all: $(BUILD)/build.ninja
 	@ninja -C $(BUILD) $(NINJA_FLAGS)
@@ -22,6 +22,10 @@ demo: deps all
 # Unit, golden, simulator and lab tests; ends with "N passed, N failed".
 check: deps all
 	@tools/check $(BUILD)
+
+# The lab tests that do not fit into `make check`.
+check-more: deps all
+	@tools/check --more $(BUILD)
 
 # The same code under the address and undefined-behaviour sanitizers: unit tests, simulators, one lab run.
 # Every named library is linked: the sanitizer offers crypt(), and without libcrypt that is empty.

@@ -1,21 +1,12 @@
 # End to end, in an administrator's words, on a lab of its own each. Root and namespaces needed: elsewhere
 # they are skipped, and say so. Those that wait more than they work run side by side …
 shared_lab_tests = [
-  'cfs-stored', 'edited-files',
-  'migrate-disks', 'migrate', 'partition', 'lab-contract', 'replication', 'replication-late', 'replication-targets',
-  'replication-btrfs', 'ha-behaviour', 'ha-daemons', 'ha-storage', 'ha-rules', 'ha-affinity', 'ha-migrate', 'ha-shutdown', 'ha-insight',
-  'maintenance', 'ha-freeze', 'ha-stall', 'fence-device', 'recover', 'pvecm-join', 'pvecm-kill', 'access', 'bad-input',
-  'api-rights', 'api-clients', 'api-cluster', 'api-edges', 'guest-life', 'guest-cut', 'storage', 'storage-full', 'guest-day', 'chaos',
-  'privileges', 'volumes-in-use',
+  'migrate', 'replication', 'maintenance', 'partition', 'cfs-stored', 'edited-files', 'replication-late',
+  'ha-behaviour', 'ha-daemons', 'ha-storage', 'ha-rules', 'ha-affinity', 'ha-migrate', 'ha-freeze', 'ha-stall', 'ha-times',
+  'ha-suspend', 'fence-device', 'pvecm-join', 'pvecm-kill', 'access', 'bad-input', 'api-rights', 'api-clients', 'api-cluster',
+  'api-edges', 'api-compat', 'guest-life', 'guest-cut', 'storage', 'storage-full', 'chaos', 'firewall-packets', 'firewall-api',
+  'backup', 'sdn', 'privileges', 'volumes-in-use',
 ]
-shared_lab_tests += 'ha-predictions'
-shared_lab_tests += 'sdn'
-shared_lab_tests += 'backup'
-shared_lab_tests += 'firewall-packets'
-shared_lab_tests += 'ha-times'
-shared_lab_tests += 'ha-suspend'
-shared_lab_tests += 'api-compat'
-shared_lab_tests += 'firewall-api'
 # … and those that look at how long things take, one after the other: last, as all others must end before each.
 lab_tests = ['ha-failover', 'daemon-death', 'notify']
 foreach name : shared_lab_tests + lab_tests
@@ -25,21 +16,23 @@ foreach name : shared_lab_tests + lab_tests
 endforeach
 test('migrate-faults', find_program('migrate-faults'), args: [meson.project_build_root(), 'short'],
   suite: 'lab', timeout: 600)
+# Tests of the same kind that do not fit into the 25 minutes of `make check`: `make check-more`.
+more_lab_tests = [
+  'migrate-disks', 'lab-contract', 'replication-targets', 'guest-day', 'ha-shutdown', 'ha-predictions', 'ha-insight',
+  'recover', 'replication-btrfs',
+]
+foreach name : more_lab_tests
+  test(name, find_program(name + '.sh'), args: [meson.project_build_root()], suite: 'lab-more', timeout: 900)
+endforeach
 # Longer ones, for `make soak`: not part of `make check`.
 soak_tests = [
   'round-trip.sh',
   'api-ansible.sh', 'api-noise.sh', 'network.sh', 'api-provisioning.sh', 'openid.sh', 'ldap.sh', 'api-statistics.sh',
   'fence-ipmi.sh', 'ha-probes.sh', 'ha-partial.sh', 'ha-link-flaps.sh', 'witness.sh', 'two-nodes.sh', 'storage-life.sh',
   'guest-parts.sh', 'storage-lost.sh', 'replica-identity.sh', 'migrate-postcopy.sh',
+  'ha-protection.sh', 'partial-return.sh', 'firewall-host.sh', 'backup-faults.sh', 'backup-storages.sh', 'sdn-guests.sh',
+  'sdn-services.sh', 'notify-targets.sh', 'guest-compat.sh', 'import.sh', 'packages.sh',
 ]
-soak_tests += 'ha-protection.sh'
-soak_tests += 'partial-return.sh'
-soak_tests += 'firewall-host.sh'
-soak_tests += ['backup-faults.sh', 'backup-storages.sh']
-soak_tests += ['sdn-guests.sh', 'sdn-services.sh']
-soak_tests += 'notify-targets.sh'
-soak_tests += ['guest-compat.sh', 'import.sh']
-soak_tests += 'packages.sh'
 foreach file : soak_tests
   test('soak-' + fs.stem(file), find_program(file), args: [meson.project_build_root()],
     suite: 'soak', is_parallel: false, timeout: 2 * 3600)
