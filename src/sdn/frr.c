@@ -168,7 +168,7 @@ install(const char *wanted, const char *present, GError **error)
 {
     bool is_foreign = *present != '\0' && !g_str_has_prefix(present, SDN_FRR_MARK);
 
-    if (!RUN(error, "vtysh", "--dryrun", "--inputfile", UNLOADED)) {
+    if (!RUN(error, "vtysh", "--dryrun", "--inputfile", (UNLOADED))) {
         return q_prefix_error(error, "check " CONF ".local: ");
     }
     return (!is_foreign || replace_file(CONF ".before-quorate", present, error))

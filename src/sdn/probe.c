@@ -54,7 +54,8 @@ open_probe(Probe *probe, GError **error)
     bool is_ipv6 = probe->path->peer.family == 6;
     SocketAddress local = socket_address(&probe->path->local);
     SocketAddress peer = socket_address(&probe->path->peer);
-    int mode = is_ipv6 ? IPV6_PMTUDISC_PROBE : IP_PMTUDISC_PROBE;
+    G_STATIC_ASSERT(IP_PMTUDISC_PROBE == IPV6_PMTUDISC_PROBE);
+    int mode = IP_PMTUDISC_PROBE;
 
     probe->fd = socket(peer.any.sa_family, SOCK_RAW | SOCK_CLOEXEC | SOCK_NONBLOCK,
                        is_ipv6 ? IPPROTO_ICMPV6 : IPPROTO_ICMP);

@@ -6,7 +6,7 @@
 #include "storage/command.h"
 #include "storage/zfspool_priv.h"
 #include "storage/zvol.h"
-#include "sys/file.h"
+#include "sys/file.h" // NOLINT(readability-duplicate-include): ours, not the system's
 #include "sys/paths.h"
 
 /*

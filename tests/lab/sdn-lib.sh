@@ -4,9 +4,9 @@ SDN_NODE=node1
 
 sdn() { on "$SDN_NODE" pvesh "$1" "/cluster/sdn$2" "${@:3}" 2>&1; } # VERB PATH [options]
 sdn_get() { on "$SDN_NODE" pvesh get "$1" --output-format json "${@:3}" | jq -rc "$2"; } # PATH FILTER [options]
-sdn_apply() { sdn set "" "$@"; }
+sdn_apply() { sdn set ""; }
 # sdn_applies PATTERN NAME [options]: the apply succeeds. One that fails prints "NODE: OK" too, for the version that it restores.
-sdn_applies() { is "$(sdn_apply "${@:3}"; echo "status $?")" "$1status 0" "$2"; }
+sdn_applies() { is "$(sdn set "" "${@:3}"; echo "status $?")" "$1status 0" "$2"; }
 sdn_version() { on "$SDN_NODE" cat /etc/pve/sdn/.running-config | jq .version; }
 
 # vnet_status NODE ZONE VNET: "available", or "error: REASON"

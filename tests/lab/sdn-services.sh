@@ -107,7 +107,7 @@ is "$(sdn create /dns --dns pdns --type powerdns --url http://localhost --key k)
 # --- the lock
 token=$(on node1 pvesh create /cluster/sdn/lock --output-format json | jq -r .)
 is "$(sdn set /vnets/web --alias one)" "*locked by root@pam since*" "a change needs the lock's token"
-sdn set /vnets/web --alias "Web # 1" --lock-token "$token" && sdn_apply --lock-token "$token" > /dev/null && sdn set /vnets/web --alias two
+sdn set /vnets/web --alias "Web # 1" --lock-token "$token" && sdn set "" --lock-token "$token" > /dev/null && sdn set /vnets/web --alias two
 ok "an apply releases the lock"
 is "$(sdn create /lock)" "*pending changes*" "which cannot be taken while changes are pending"
 

@@ -296,11 +296,11 @@ new_id(ApiCall *call, const SdnStore *store, const SdnObjectArgs *args, GError *
         api_blame(error, "subnet", "expected a network such as 10.0.0.0/24");
         return NULL;
     }
-    return sdn_api_find(store->pending, SDN_ZONE, vnet->parent != NULL ? vnet->parent->id : "",
-                        error)
-                   != NULL
-               ? sdn_subnet_id(vnet->parent->id, &network)
-               : NULL;
+    const char *zone = vnet->parent != NULL ? vnet->parent->id : "";
+    if (sdn_api_find(store->pending, SDN_ZONE, zone, error) == NULL) {
+        return NULL;
+    }
+    return sdn_subnet_id(zone, &network);
 }
 
 JsonNode *
