@@ -2,6 +2,7 @@
 # The Debian packages of this build: lintian finds no error, and the lab's package works without the source tree.
 . "$(dirname "$0")/lib.sh"
 source=$(realpath "$(dirname "$0")/../..")
+QUORATE_BUILD=$(realpath "$QUORATE_BUILD")
 [ "$(id -u)" = 0 ] || lab_skip "a lab needs root"
 for program in dh lintian; do command -v $program > /dev/null || lab_skip "there is no $program: tools/deps package"; done
 unpacked=$(mktemp -d)
@@ -14,5 +15,5 @@ dpkg-deb -x "$QUORATE_BUILD"/package/quorate-lab_*.deb "$unpacked"
 same "$(grep -rlF "$source" "$unpacked")" ""    "no file of the lab's package names the source tree"
 # shellcheck disable=SC2016 # for that shell
 is "$(cd / && unshare -m sh -c 'mount -t tmpfs none "$1" && mount -t tmpfs none "$0" && "$2/usr/bin/quorate-lab" --lab "$3" demo' \
-    "$source" "$(realpath "$QUORATE_BUILD")" "$unpacked" "$LAB_NAME" 2>&1)" "*The demonstration succeeded." \
+    "$source" "$QUORATE_BUILD" "$unpacked" "$LAB_NAME" 2>&1)" "*The demonstration succeeded." \
     "with the source tree hidden, it shows a failover"
