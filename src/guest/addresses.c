@@ -266,7 +266,7 @@ mtu_warning(const GuestSection *section, const SdnNic *nic, const SdnConfig *run
         return NULL;
     }
     return g_strdup_printf(
-        "%s: vnet '%s' has an MTU of %d, which only a VirtIO NIC is told: set it "
+        "%s: vnet '%s' has an MTU of %d, which only a VirtIO NIC receives: set it "
         "in the guest, or larger frames are lost",
         nic->key, nic->bridge, mtu);
 }

@@ -130,7 +130,7 @@ check_config(const Start *start, GError **error)
     return guest_file_check_lock(start->file, start->call->skiplock || start->suspended, error);
 }
 
-/* HA is disarmed until an import is confirmed; this holds even if somebody arms it by other means.
+/* HA is disarmed until an import is confirmed; this holds even if it is armed by other means.
  */
 static bool
 check_import(const GuestCall *call, GError **error)

@@ -163,7 +163,7 @@ threads_have_stopped(GArray *threads)
 }
 
 /*
- * Whoever starts a VM, receives it or changes its disks does so in its gate (S41, S52). A process
+ * A task starts a VM, receives it or changes its disks only in its gate (S41, S52). A process
  * that exits shows no open files, although its writes may still wait in the kernel (S30, S60).
  *
  * Returns: (transfer full): why these processes are not a VM that can be suspended; or NULL

@@ -416,7 +416,7 @@ ha_health_look(HaHealth *health, const HaWorld *world, HaLocal *local)
     if (health == NULL || world == NULL) {
         return;
     }
-    g_autoptr(HaSuspensionNote) note = guest_frozen_note(); /* those begin anew when resumed */
+    g_autoptr(HaSuspensionNote) note = guest_frozen_note(); /* their probes restart on resume */
     g_hash_table_iter_init(&iter, health->patients);
     while (g_hash_table_iter_next(&iter, &sid, &value)) {
         const HaConfig *config = ha_world_config(world, sid);

@@ -350,7 +350,7 @@ undo_files(CfsClient *cfs, char **lines, GError **error)
     return ok && batch_flush(&batch, error);
 }
 
-/* One that is not empty stays: a node has joined, or somebody has put a file there. */
+/* One that is not empty stays: a node has joined, or a user has put a file there. */
 static void
 undo_directories(CfsClient *cfs, char **lines)
 {

@@ -52,7 +52,7 @@ check_storages(const Vm *vm, const GuestNeeds *needs, bool media)
     }
 }
 
-/* Things outside /etc/pve, which a node that is installed anew does not have. */
+/* Things outside /etc/pve, which a reinstalled node does not have. */
 static void
 check_host_resources(const Vm *vm, const GuestNeeds *needs)
 {

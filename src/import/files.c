@@ -15,7 +15,7 @@ typedef struct {
 /* With the old identity, the nodes and tickets of one cluster would be valid in the other. */
 static const FileNote dropped[] = {
     { "corosync.conf", "not imported; create the cluster with 'pvecm create', and join the other "
-                       "nodes and a witness anew" },
+                       "nodes and a witness again" },
     { "pve-root-ca.pem",
       "not imported; the cluster has its own CA and node certificates, so update "
       "clients that trust the old CA or pin a fingerprint" },

@@ -328,7 +328,7 @@ set_keys(ApiCall *call, QSection *job, const JobArgs *args)
     }
 }
 
-/* A job runs as root, so whoever changes it needs the privileges for what it does. */
+/* A job runs as root, so a user who changes it needs the privileges for what it does. */
 static bool
 check_privileges(ApiCall *call, const QSection *job, GError **error)
 {

@@ -127,7 +127,7 @@ may_change(ApiCall *call, const char *path)
            || (kind == FW_FILE_VNET && firewall_may_use_vnet(call, owner, true, NULL));
 }
 
-/* Whoever may make a change with revert-after must be able to keep it. */
+/* A user who may make a change with revert-after must be able to confirm it. */
 static JsonNode *
 confirm_run(ApiCall *call, const void *data, GError **error)
 {

@@ -162,7 +162,7 @@ goes_first(const StepBack *self, const RingView *view, const PartialPeer *peers,
            || (view->own < other && count_hearers(self, view, other, true, now_ms) == heard);
 }
 
-/* @alert: some ring is stalled. One that turns is left alone, whoever hears whom. */
+/* @alert: some ring is stalled. A working ring is left alone, even if links are down. */
 static bool
 must_leave(StepBack *self, const RingView *view, bool alert, int64_t now_ms)
 {

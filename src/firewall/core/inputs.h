@@ -34,7 +34,7 @@ typedef struct {
     char *text; /* NULL: absent */
     char *good; /* the last good version, or NULL */
     char *held; /* if set, `text` counts as broken for this reason */
-    uint64_t text_version, good_version, held_version; /* in /etc/pve, for whoever loads them */
+    uint64_t text_version, good_version, held_version; /* in /etc/pve, for the loader */
     FwFile *parsed_text, *parsed_good;                 /* caches */
 } FwSource;
 

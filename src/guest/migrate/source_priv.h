@@ -36,7 +36,7 @@ typedef struct {
     bool copied;                     /* the disks are on the target as the guest leaves them */
     int64_t followed_ms, follow_ms;  /* when changes of disks were last sent; how long that took */
     int ahead;                       /* the task is busy, long before the hand-over (atomic) */
-    int stands;                      /* the guest stands still while they are copied (atomic) */
+    int stands;                      /* the VM is paused while they are copied (atomic) */
     bool interrupted;                /* the stream of a post-copy is broken */
     int64_t pressed_ms;              /* when it was last broken off, because it was silent */
     int offers;                      /* of the target to take a new stream: the last one taken */

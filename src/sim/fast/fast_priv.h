@@ -60,7 +60,7 @@ typedef struct {
     guint members;             /* bit mask: the hosts that are configured as nodes */
     bool damaged;              /* manager_status cannot be read */
     GHashTable *moves;         /* sid -> Move */
-    const char *changed_disks; /* sid: this update lets somebody write to them; or NULL */
+    const char *changed_disks; /* sid: this update allows writes to them; or NULL */
     bool own_configs, own_leases, own_lrm, own_commands, own_moves, own_offs;
 } State;
 
