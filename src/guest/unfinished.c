@@ -16,6 +16,7 @@
 
 #define STILL_DIR Q_RUN_DIR "/still"
 #define NOTE_MAX 4096
+#define START_POLL_MS 10
 #define REMOVE_METHOD "DELETE /nodes/{node}/qemu/{vmid}/snapshot/{snapname}"
 
 /* ------------------------------------------------------------------ guests that stand still */
@@ -88,6 +89,17 @@ void
 guest_start_end(const GuestCall *call)
 {
     forget_note(call->vmid, START);
+}
+
+void
+guest_start_wait(uint32_t vmid, int timeout_ms)
+{
+    g_autofree char *path = note_path(vmid, START);
+    int64_t deadline_ms = q_clock_mono_ms() + timeout_ms;
+
+    while (access(path, F_OK) == 0 && guest_running(vmid) && q_clock_mono_ms() < deadline_ms) {
+        g_usleep(START_POLL_MS * 1000);
+    }
 }
 
 void

@@ -21,6 +21,10 @@ bool guest_still_is_noted(uint32_t vmid); /* it goes on, or was never stopped */
 void guest_start_begin(const GuestCall *call, const char *start_id);
 void guest_start_end(const GuestCall *call); /* it runs, or there is none */
 
+/** guest_start_wait: waits up to @timeout_ms for a start that has launched QEMU to let the VM run,
+ *  or to fail. Call it without a connection to the monitor, which the start needs. */
+void guest_start_wait(uint32_t vmid, int timeout_ms);
+
 bool guest_still_any(void); /* cheap */
 
 /** guest_copy_begin: notes that QEMU is about to copy a disk, which it goes on with even if the

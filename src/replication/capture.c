@@ -6,6 +6,7 @@
 #include "guest/changes.h"
 #include "guest/copy.h"
 #include "guest/lifecycle.h"
+#include "guest/unfinished.h"
 #include "replication/device_mark.h"
 #include "replication/live.h"
 #include "storage/group_snapshot.h"
@@ -519,6 +520,7 @@ replication_capture(const ReplicationAsk *ask, GError **error)
 {
     ReplicationCapture *capture = g_new0(ReplicationCapture, 1);
 
+    guest_start_wait(ask->vmid, QMP_CONNECT_MS);
     capture->running = guest_running(ask->vmid);
     capture->ask = *ask;
     capture->served = g_ptr_array_new();

@@ -35,6 +35,6 @@ fence() {
 }
 is "$(fence --pve-node node1 -n 200 -o status)" "*OFF*" "fence_pve: off"
 is "$(fence --pve-node node1 -n 200 -o on)" "*Powered ON*" "fence_pve: switched on"
-is "$(on node1 qm status 200)" "*running*" "and so it is"
+soon 30 "*running*" "and so it is" on node1 qm status 200
 is "$(fence --pve-node-auto -n 200 -o off)" "*Powered OFF*" "fence_pve: finds one, and switches it off"
 is "$(on node1 qm status 200)" "*stopped*" "and so it is"
