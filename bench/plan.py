@@ -19,12 +19,15 @@ LIMITS = {(32, 1000): (10, 64 << 10), (32, 3000): (40, None)}  # milliseconds, K
 OURS = [(3, 100), (8, 400), (16, 1000), (32, 1000), (32, 3000), (48, 8000), (64, 20000)]
 PEER_MOST = 3000  # the peer needs minutes beyond
 TRIES = 7
+COMBINED, EVERY_VM = "combined rules", "combined rules, one on every VM"
 
 
-def cluster(nodes, guests, combined=False):
+def cluster(nodes, guests, mix=""):
     """Guests dealt out in turn; each tenth is bound to half of the nodes, each twentieth kept apart
-    from the one dealt out halfway between. `combined`: another tenth has the priorities 100 and 10, half of
-    it kept apart from its neighbour and half together with a guest of its node."""
+    from the one dealt out halfway between. With a `mix`, another tenth has the priorities 100 and 10, half of
+    it kept apart from its neighbour and half together with a guest of its node. With EVERY_VM, all guests that
+    are not bound have such priorities."""
+    combined = mix != ""
     names = ["node%02d" % (i + 1) for i in range(nodes)]
     sids = list(range(100, 100 + guests))
     place = {vmid: names[i % nodes] for i, vmid in enumerate(sids)}
@@ -37,6 +40,8 @@ def cluster(nodes, guests, combined=False):
     named = set(bound) | set(ranked) | {vmid for pair in apart for vmid in pair}
     together = [(vmid, vmid + nodes) for i, vmid in enumerate(sids[:-nodes])
                 if combined and i % 20 == 12 and vmid + nodes not in named]
+    if mix == EVERY_VM:
+        ranked = {vmid: (place[vmid], names[(i + 1) % nodes]) for i, vmid in enumerate(sids) if vmid not in bound}
     mem = {vmid: (1 + i % 4) * GIB for i, vmid in enumerate(sids)}
     per_node = sum(mem.values()) // nodes
     return {"names": names, "sids": sids, "place": place, "bound": bound, "apart": apart, "mem": mem,
@@ -158,8 +163,8 @@ def faults(c, moves):
     return wrong
 
 
-def measure(build, folder, nodes, guests, peer, combined):
-    c = cluster(nodes, guests, combined)
+def measure(build, folder, nodes, guests, peer, mix):
+    c = cluster(nodes, guests, mix)
     ours = os.path.join(folder, "story.json")
     theirs = os.path.join(folder, "cib.xml")
     with open(ours, "w") as f:
@@ -223,11 +228,12 @@ def main():
                                               "peer +read ms", "KiB", "plans"))
     rows, bad = [], 0
     with tempfile.TemporaryDirectory() as folder:
-        for nodes, guests, combined in [(*s, False) for s in sizes] + [(*s, True) for s in sizes if s in LIMITS]:
-            row = measure(build, folder, nodes, guests, peer and not combined, combined)
-            rows += [] if combined else [row]
+        mixed = [(*s, mix) for mix in (COMBINED, EVERY_VM) for s in sizes if s in LIMITS]
+        for nodes, guests, mix in [(*s, "") for s in sizes] + mixed:
+            row = measure(build, folder, nodes, guests, peer and not mix, mix)
+            rows += [] if mix else [row]
             verdict = "ours ok" if not row["faults"] else "OURS: " + row["faults"][0]
-            verdict += " (combined rules)" if combined else ""
+            verdict += " (%s)" % mix if mix else ""
             if row["peer_ms"] is not None:
                 verdict += ", peer's ok" if not row["peer_faults"] else (
                     ", peer's: %d faults, such as %s" % (len(row["peer_faults"]),

@@ -10,6 +10,8 @@
 
 enum {
     WARNINGS_MAX = 100,
+    STRINGS_BLOCK_BYTES = 4096,
+    USUAL_LINES = 4,
     INDEX_FROM_LINES = 32, /* shorter sections are searched line by line */
 };
 
@@ -20,6 +22,7 @@ typedef struct {
 } Line;
 
 struct QSection {
+    GStringChunk *strings; /* the file's */
     char *type;
     char *id;
     GPtrArray
@@ -30,6 +33,7 @@ struct QSection {
 };
 
 struct QSectionConfig {
+    GStringChunk *strings; /* all text of the sections: a file may have thousands of them */
     GPtrArray *sections;
     GHashTable *by_id;   /* the first section of each id; both borrowed */
     GPtrArray *trailing; /* such lines after the last section */
@@ -37,49 +41,40 @@ struct QSectionConfig {
 };
 
 static void
-line_clear(gpointer data)
-{
-    Line *line = data;
-
-    g_free(line->key);
-    g_free(line->value);
-    g_free(line->written);
-}
-
-static void
 section_free(gpointer data)
 {
     QSection *section = data;
 
-    g_free(section->type);
-    g_free(section->id);
-    g_free(section->remark);
     g_clear_pointer(&section->index, g_hash_table_unref);
     g_ptr_array_unref(section->before);
     g_array_unref(section->lines);
     g_free(section);
 }
 
+/* @type, @id: stored in @config's strings */
 static QSection *
-section_new(const char *type, const char *id)
+add_section(QSectionConfig *config, char *type, char *id)
 {
-    QSection *section = g_new0(QSection, 1);
+    QSection *section = g_new(QSection, 1);
 
-    section->type = g_strdup(type);
-    section->id = g_strdup(id);
-    section->before = g_ptr_array_new_with_free_func(g_free);
-    section->lines = g_array_new(FALSE, FALSE, sizeof(Line));
-    g_array_set_clear_func(section->lines, line_clear);
+    *section = (QSection){
+        .strings = config->strings,
+        .type = type,
+        .id = id,
+        .before = g_ptr_array_new_with_free_func(g_free),
+        .lines = g_array_sized_new(FALSE, FALSE, sizeof(Line), USUAL_LINES),
+    };
+    g_ptr_array_add(config->sections, section);
+    if (!g_hash_table_contains(config->by_id, id)) {
+        g_hash_table_insert(config->by_id, id, section);
+    }
     return section;
 }
 
-static void
-append(QSectionConfig *config, QSection *section)
+static char *
+stored(const QSection *section, const char *text)
 {
-    g_ptr_array_add(config->sections, section);
-    if (!g_hash_table_contains(config->by_id, section->id)) {
-        g_hash_table_insert(config->by_id, section->id, section);
-    }
+    return g_string_chunk_insert(section->strings, text);
 }
 
 static void
@@ -143,7 +138,7 @@ typedef struct {
     int at;            /* index into @lines */
     int after_remarks; /* index of the line after the comments that were last looked past */
     QSection *section; /* takes the next setting; NULL: no section is open */
-    const char *type;  /* of the latest section, or NULL */
+    QSectionFile file; /* by the type of the latest section */
     GPtrArray *before; /* lines outside sections since the latest one */
     bool after_blank;  /* an empty line has come since the last line of @section */
     bool reported;     /* the current block of lines outside sections has had its warning */
@@ -182,21 +177,23 @@ is_indented(const char *line)
 static bool
 read_header(Reader *reader, const char *text, bool indented)
 {
-    g_autofree char *type = NULL, *id = NULL;
-    char *remark;
+    char *type, *id, *remark;
 
-    if (!q_section_line_header(text, indented, reader->type, &type, &id, &remark)) {
+    if (!q_section_line_header(text, indented, reader->file, reader->config->strings, &type, &id,
+                               &remark)) {
         return false;
     }
-    if (q_section_config_find(reader->config, id) != NULL) {
+    guint known = g_hash_table_size(reader->config->by_id);
+    QSection *section = add_section(reader->config, type, id);
+    if (g_hash_table_size(reader->config->by_id) == known) {
         warn(reader, "duplicate section '%s'; using the first", id);
     }
-    QSection *section = section_new(type, id);
     section->remark = remark;
-    append(reader->config, section);
-    g_ptr_array_extend_and_steal(section->before, g_ptr_array_ref(reader->before));
+    if (reader->before->len > 0) {
+        g_ptr_array_extend_and_steal(section->before, g_ptr_array_ref(reader->before));
+    }
     reader->section = section;
-    reader->type = section->type;
+    reader->file = q_section_file_of(type);
     reader->after_blank = reader->reported = false;
     return true;
 }
@@ -205,10 +202,14 @@ read_header(Reader *reader, const char *text, bool indented)
 static bool
 keeps_spelling(const char *text, const Line *line)
 {
-    if (q_section_line_has_known_key(text)) {
-        return strchr(text, '#') != NULL && strchr(line->value, '#') == NULL;
+    size_t length = strlen(line->key);
+    bool has_remark = strchr(text, '#') != NULL && strchr(line->value, '#') == NULL;
+    bool respelled = strncmp(text, line->key, length) != 0 || strchr(" \t", text[length]) == NULL;
+
+    if (has_remark == respelled) {
+        return respelled;
     }
-    return !g_str_has_prefix(text, line->key) || strchr(" \t", text[strlen(line->key)]) == NULL;
+    return q_section_line_has_known_key(text) ? has_remark : respelled;
 }
 
 static void
@@ -216,14 +217,14 @@ read_setting(Reader *reader, const char *text)
 {
     Line line = { 0 };
 
-    if (!q_section_line_setting(text, &line.key, &line.value)) {
+    if (!q_section_line_setting(text, reader->config->strings, &line.key, &line.value)) {
         warn(reader, "'%s' is ignored: expected 'KEY VALUE'", text);
-        line.value = g_strdup(text);
+        line.value = stored(reader->section, text);
     } else {
         if (find_line(reader->section, line.key) != NULL && !q_section_key_repeats(line.key)) {
             warn(reader, "duplicate key '%s'; using the first", line.key);
         }
-        line.written = keeps_spelling(text, &line) ? g_strdup(text) : NULL;
+        line.written = keeps_spelling(text, &line) ? stored(reader->section, text) : NULL;
     }
     add_line(reader->section, line);
 }
@@ -242,7 +243,7 @@ is_inner_comment(Reader *reader)
     for (*next = MAX(*next, reader->at); reader->lines[*next] != NULL; ++*next) {
         const char *text = unindented(reader->lines[*next]);
 
-        if (q_section_line_ends_section(text, reader->type)) {
+        if (q_section_line_ends_section(text, reader->file)) {
             return false;
         }
         if (!q_section_line_is_comment(reader->lines[*next])) {
@@ -258,12 +259,12 @@ static bool
 repeats_key(const Reader *reader)
 {
     for (char **line = reader->lines + reader->at; is_indented(*line); line++) {
-        g_autofree char *key = NULL, *value = NULL;
+        char *key, *value;
 
-        if (q_section_line_ends_section(unindented(*line), reader->type)) {
+        if (q_section_line_ends_section(unindented(*line), reader->file)) {
             break;
         }
-        if (q_section_line_setting(unindented(*line), &key, &value)
+        if (q_section_line_setting(unindented(*line), reader->config->strings, &key, &value)
             && find_line(reader->section, key) != NULL) {
             return true;
         }
@@ -339,10 +340,10 @@ read_line(Reader *reader)
     if (read_header(reader, text, text != line)) {
         return;
     }
-    bool is_open = reader->section != NULL && !q_section_line_ends_section(text, reader->type);
+    bool is_open = reader->section != NULL && !q_section_line_ends_section(text, reader->file);
     bool is_comment = q_section_line_is_comment(text);
     if (is_open && is_comment && is_inner_comment(reader)) {
-        add_line(reader->section, (Line){ .value = g_strdup(text) });
+        add_line(reader->section, (Line){ .value = stored(reader->section, text) });
     } else if (is_open && !is_comment && is_inner_setting(reader, text)) {
         read_setting(reader, text);
     } else {
@@ -354,10 +355,12 @@ QSectionConfig *
 q_section_config_parse(const char *text)
 {
     QSectionConfig *config = g_new0(QSectionConfig, 1);
-    g_auto(GStrv) lines = q_text_lines(text);
+    g_autoptr(GStringChunk) raw = g_string_chunk_new(STRINGS_BLOCK_BYTES);
+    g_autofree char **lines = q_text_lines_in(raw, text);
     g_autoptr(GPtrArray) before = g_ptr_array_new_with_free_func(g_free);
     Reader reader = { .config = config, .lines = lines, .before = before };
 
+    config->strings = g_string_chunk_new(STRINGS_BLOCK_BYTES);
     config->sections = g_ptr_array_new_with_free_func(section_free);
     config->by_id = g_hash_table_new(g_str_hash, g_str_equal);
     config->trailing = g_ptr_array_new_with_free_func(g_free);
@@ -377,6 +380,7 @@ q_section_config_free(QSectionConfig *config)
         g_ptr_array_unref(config->sections);
         g_ptr_array_unref(config->trailing);
         g_ptr_array_unref(config->warnings);
+        g_string_chunk_free(config->strings);
         g_free(config);
     }
 }
@@ -460,9 +464,8 @@ q_section_config_add(QSectionConfig *config, const char *type, const char *id, G
         q_set_error(error, Q_ERROR_EXISTS, "'%s' already exists", id);
         return NULL;
     }
-    QSection *section = section_new(type, id);
-    append(config, section);
-    return section;
+    return add_section(config, g_string_chunk_insert(config->strings, type),
+                       g_string_chunk_insert(config->strings, id));
 }
 
 /* Adds to @kept what stands before @section, except the comments directly above it, which are about
@@ -474,7 +477,7 @@ keep_before(const QSection *section, GPtrArray *kept)
     guint length = section->before->len;
 
     while (length > 0 && q_section_line_is_comment(lines[length - 1])) {
-        if (q_section_line_ends_section(lines[--length], section->type)) {
+        if (q_section_line_ends_section(lines[--length], q_section_file_of(section->type))) {
             length = section->before->len;
             break;
         }
@@ -500,18 +503,17 @@ prepend(GPtrArray *lines, GPtrArray *first)
 bool
 q_section_config_remove(QSectionConfig *config, const char *id)
 {
-    g_autofree char *name = g_strdup(id); /* @id may be the section's own */
     g_autoptr(GPtrArray) kept = g_ptr_array_new_with_free_func(g_free);
     gsize count;
 
-    if (!g_hash_table_remove(config->by_id, name)) {
+    if (!g_hash_table_remove(config->by_id, id)) {
         return false;
     }
     g_autofree QSection **all = (QSection **)g_ptr_array_steal(config->sections, &count);
     for (gsize i = 0; i < count; i++) {
         /* A second section of the name, which did not count, must not take the first one's place.
          */
-        if (strcmp(all[i]->id, name) == 0) {
+        if (strcmp(all[i]->id, id) == 0) {
             keep_before(all[i], kept);
             section_free(all[i]);
         } else {
@@ -553,11 +555,15 @@ q_section_get_bool(const QSection *section, const char *key, bool fallback)
     if (value == NULL) {
         return fallback;
     }
-    g_autofree char *lower = g_ascii_strdown(value, -1);
-    if (g_strv_contains(on, lower)) {
-        return true;
+    for (size_t i = 0; on[i] != NULL; i++) {
+        if (g_ascii_strcasecmp(value, on[i]) == 0) {
+            return true;
+        }
+        if (g_ascii_strcasecmp(value, off[i]) == 0) {
+            return false;
+        }
     }
-    return g_strv_contains(off, lower) ? false : fallback;
+    return fallback;
 }
 
 int64_t
@@ -575,14 +581,11 @@ q_section_get_int(const QSection *section, const char *key, int64_t fallback)
 static void
 remove_key(QSection *section, const char *key)
 {
-    g_autofree char *name = g_strdup(key); /* @key may be the line's own */
     gsize count;
     g_autofree Line *all = g_array_steal(section->lines, &count);
 
     for (gsize i = 0; i < count; i++) {
-        if (g_strcmp0(all[i].key, name) == 0) {
-            line_clear(&all[i]);
-        } else {
+        if (g_strcmp0(all[i].key, key) != 0) {
             g_array_append_val(section->lines, all[i]);
         }
     }
@@ -599,11 +602,10 @@ q_section_set(QSection *section, const char *key, const char *value)
             remove_key(section, key);
         }
     } else if (line == NULL) {
-        add_line(section, (Line){ .key = g_strdup(key), .value = g_strdup(value) });
+        add_line(section, (Line){ .key = stored(section, key), .value = stored(section, value) });
     } else if (strcmp(line->value, value) != 0) {
-        g_autofree char *old = line->value;
-        line->value = g_strdup(value);
-        g_clear_pointer(&line->written, g_free);
+        line->value = stored(section, value);
+        line->written = NULL;
     }
 }
 
@@ -627,7 +629,7 @@ q_section_set_all(QSection *section, const char *key, const char *const *values)
 {
     remove_key(section, key);
     for (; values != NULL && *values != NULL; values++) {
-        add_line(section, (Line){ .key = g_strdup(key), .value = g_strdup(*values) });
+        add_line(section, (Line){ .key = stored(section, key), .value = stored(section, *values) });
     }
 }
 
@@ -698,14 +700,18 @@ char **
 q_split_list(const char *text)
 {
     static const char between[] = ",; \t\n";
-    GPtrArray *list = g_ptr_array_new();
+    size_t count = 0;
 
-    while (*(text += strspn(text, between)) != '\0') {
+    for (const char *at = text; *(at += strspn(at, between)) != '\0'; at += strcspn(at, between)) {
+        count++;
+    }
+    char **list = g_new(char *, count + 1);
+    for (size_t i = 0; i < count; i++) {
+        text += strspn(text, between);
         size_t length = strcspn(text, between);
-
-        g_ptr_array_add(list, g_strndup(text, length));
+        list[i] = g_strndup(text, length);
         text += length;
     }
-    g_ptr_array_add(list, NULL);
-    return (char **)g_ptr_array_free(list, FALSE);
+    list[count] = NULL;
+    return list;
 }

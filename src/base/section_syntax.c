@@ -59,7 +59,7 @@ name_length(const char *text)
 static char
 folded(char c)
 {
-    return c == '_' ? '-' : g_ascii_tolower(c);
+    return c == '_' ? '-' : g_ascii_isupper(c) ? g_ascii_tolower(c) : c;
 }
 
 /* The place of @name in @words, regardless of letter case and of "-" or "_"; NULL: not there. */
@@ -76,7 +76,8 @@ find_word(const char *words, const char *name, size_t length)
         if (word != words && word[-1] != ' ') {
             continue;
         }
-        while (same < length && folded(word[same]) == folded(name[same])) {
+        while (same < length
+               && (word[same] == name[same] || folded(word[same]) == folded(name[same]))) {
             same++;
         }
         if (same == length && (word[same] == ' ' || word[same] == '\0')) {
@@ -96,7 +97,7 @@ find_key(const char *name, size_t length)
 }
 
 /* The types of the file that has sections of type @name; NULL: no such type is known. */
-static const char *
+static QSectionFile
 file_of(const char *name, size_t length)
 {
     for (size_t i = 0; i < G_N_ELEMENTS(file_types); i++) {
@@ -107,15 +108,28 @@ file_of(const char *name, size_t length)
     return NULL;
 }
 
-/* Whether @name is a type of the same file as @above; of any file if @above does not tell. */
-static bool
-is_type(const char *name, size_t length, const char *above)
+QSectionFile
+q_section_file_of(const char *type)
 {
-    const char *file = file_of(name, length);
-    const char *this_file =
-        file != NULL && above != NULL ? file_of(above, name_length(above)) : NULL;
+    return file_of(type, name_length(type));
+}
 
-    return file != NULL && (this_file == NULL || this_file == file);
+/* Whether @name is a type of @file; of any file if that is not known. */
+static bool
+is_type(const char *name, size_t length, QSectionFile file)
+{
+    return (file != NULL ? find_word(file, name, length) : file_of(name, length)) != NULL;
+}
+
+static char *
+lowered(char *text)
+{
+    for (char *letter = text; *letter != '\0'; letter++) {
+        if (g_ascii_isupper(*letter)) {
+            *letter = g_ascii_tolower(*letter);
+        }
+    }
+    return text;
 }
 
 static const char *
@@ -143,8 +157,8 @@ q_section_key_repeats(const char *key)
 }
 
 bool
-q_section_line_header(const char *line, bool indented, const char *above, char **type, char **id,
-                      char **remark)
+q_section_line_header(const char *line, bool indented, QSectionFile file, GStringChunk *strings,
+                      char **type, char **id, char **remark)
 {
     size_t length = name_length(line);
     const char *colon = skip_blanks(line + length);
@@ -158,23 +172,23 @@ q_section_line_header(const char *line, bool indented, const char *above, char *
     if (id_length == 0 || (*rest != '\0' && *rest != '#')) {
         return false;
     }
-    if (!is_type(line, length, above) && (indented || find_key(line, length) != NULL)) {
+    if (!is_type(line, length, file) && (indented || find_key(line, length) != NULL)) {
         return false;
     }
-    *type = g_ascii_strdown(line, (gssize)length);
-    *id = g_strndup(name, id_length);
-    *remark = *rest != '\0' ? g_strdup(rest) : NULL;
+    *type = lowered(g_string_chunk_insert_len(strings, line, (gssize)length));
+    *id = g_string_chunk_insert_len(strings, name, (gssize)id_length);
+    *remark = *rest != '\0' ? g_string_chunk_insert(strings, rest) : NULL;
     return true;
 }
 
 bool
-q_section_line_ends_section(const char *line, const char *above)
+q_section_line_ends_section(const char *line, QSectionFile file)
 {
     const char *text = line + strspn(line, "#;/" BLANKS);
     size_t length = name_length(text);
     const char *id = skip_blanks(text + length);
 
-    if (!is_type(text, length, above)) {
+    if (!is_type(text, length, file)) {
         return false;
     }
     if (text == line) {
@@ -229,31 +243,32 @@ remove_needed_quotes(const char *key, char *value)
 }
 
 bool
-q_section_line_setting(const char *line, char **key, char **value)
+q_section_line_setting(const char *line, GStringChunk *strings, char **key, char **value)
 {
     size_t length = name_length(line);
     const char *end = line + length, *rest = skip_blanks(end);
-    bool is_keyword = find_word(keyword_keys, line, length) != NULL;
-    bool is_plain = is_keyword || find_word(plain_keys, line, length) != NULL;
+    const char *keyword = find_word(keyword_keys, line, length);
+    const char *plain = keyword != NULL ? keyword : find_word(plain_keys, line, length);
     /* After a blank, ":" and "=" may start the value: "server ::1", "comment = old =". */
     bool has_separator = (*rest == ':' || *rest == '=')
-                         && (rest == end || (is_plain && (*rest == '=' || rest[1] != ':')));
+                         && (rest == end || (plain != NULL && (*rest == '=' || rest[1] != ':')));
 
     if (length == 0 || (rest == end && *rest != '\0' && !has_separator)) {
         return false;
     }
-    g_autofree char *text = g_strdup(skip_blanks(rest + has_separator));
-    if (is_plain) {
+    char *text = g_string_chunk_insert(strings, skip_blanks(rest + has_separator));
+    if (plain != NULL) {
         undecorate(text);
     }
     if (*text == '\0' && has_separator) {
         return false;
     }
-    const char *known = find_key(line, length);
-    *key = known != NULL ? g_strndup(known, length) : g_ascii_strdown(line, (gssize)length);
+    const char *known = plain != NULL ? plain : find_word(literal_keys, line, length);
+    *key = known != NULL ? g_string_chunk_insert_len(strings, known, (gssize)length)
+                         : lowered(g_string_chunk_insert_len(strings, line, (gssize)length));
     remove_needed_quotes(*key, text);
-    *value = *text == '\0' ? g_strdup("1")
-             : is_keyword  ? g_ascii_strdown(text, -1)
-                           : g_steal_pointer(&text);
+    *value = *text == '\0'     ? g_string_chunk_insert(strings, "1")
+             : keyword != NULL ? lowered(text)
+                               : text;
     return true;
 }

@@ -1,5 +1,5 @@
 #include "base/sorted.h"
-#include <stdlib.h>
+#include <stdbool.h>
 #include <string.h>
 
 int
@@ -23,23 +23,39 @@ head_of(const char *key)
     return GUINT64_FROM_BE(head);
 }
 
-static int
-compare_entries(const void *a, const void *b)
+static bool
+is_before(const Entry *left, const Entry *right)
 {
-    const Entry *left = a, *right = b;
+    return left->head != right->head ? left->head < right->head : strcmp(left->key, right->key) < 0;
+}
 
-    if (left->head != right->head)
-        return left->head < right->head ? -1 : 1;
-    return strcmp(left->key, right->key);
+/* Much faster than qsort(), which makes a call for each comparison and each copy.
+ * @spare: room for half of @count */
+static void
+merge_sort(Entry *entries, guint count, Entry *spare)
+{
+    guint half = count / 2, left = 0, right = half;
+
+    if (count < 2)
+        return;
+    merge_sort(entries, half, spare);
+    merge_sort(entries + half, count - half, spare);
+    memcpy(spare, entries, half * sizeof *entries);
+    for (Entry *to = entries; left < half; to++) {
+        bool from_right = right < count && is_before(&entries[right], &spare[left]);
+        *to = from_right ? entries[right++] : spare[left++];
+    }
 }
 
 /* Thousands of keys lie in no cache: each is fetched once, not for each comparison. */
 static void
 sort_many(Entry *entries, guint count)
 {
+    g_autofree Entry *spare = g_new(Entry, count / 2);
+
     for (guint i = 0; i < count; i++)
         entries[i].head = head_of(entries[i].key);
-    qsort(entries, count, sizeof *entries, compare_entries);
+    merge_sort(entries, count, spare);
 }
 
 /* Without calls through pointers: most tables have a few keys, and are sorted all the time. */

@@ -79,20 +79,36 @@ plain_line(const char *line)
 }
 
 char **
+q_text_lines_in(GStringChunk *strings, const char *text)
+{
+    char *rest = text != NULL && *text != '\0' ? g_string_chunk_insert(strings, text) : NULL;
+    char separator = rest != NULL && strchr(rest, '\n') != NULL ? '\n' : '\r';
+    GPtrArray *lines = g_ptr_array_new();
+
+    while (rest != NULL) {
+        char *line = rest;
+
+        rest = strchr(line, separator);
+        if (rest != NULL) {
+            *rest++ = '\0';
+        }
+        if (!g_str_is_ascii(line)) {
+            g_autofree char *plain = plain_line(line);
+            line = g_string_chunk_insert(strings, plain);
+        }
+        g_ptr_array_add(lines, g_strchomp(line));
+    }
+    g_ptr_array_add(lines, NULL);
+    return (char **)g_ptr_array_free(lines, FALSE);
+}
+
+char **
 q_text_lines(const char *text)
 {
-    const char *all = text != NULL ? text : "";
-    char **lines = g_strsplit(all, strchr(all, '\n') != NULL ? "\n" : "\r", -1);
+    g_autoptr(GStringChunk) strings = g_string_chunk_new(1);
+    g_autofree char **lines = q_text_lines_in(strings, text);
 
-    for (char **line = lines; *line != NULL; line++) {
-        if (!g_str_is_ascii(*line)) {
-            char *plain = plain_line(*line);
-            g_free(*line);
-            *line = plain;
-        }
-        g_strchomp(*line);
-    }
-    return lines;
+    return g_strdupv(lines);
 }
 
 char *

@@ -20,6 +20,9 @@ char *q_text_from(const void *data, size_t size);
  */
 char **q_text_lines(const char *text);
 
+/** q_text_lines_in: (transfer container): the same lines, stored in @strings: faster for many */
+char **q_text_lines_in(GStringChunk *strings, const char *text);
+
 /** q_text_utf8: (transfer full): @text; bytes that are not UTF-8 are taken for Windows-1252, which
  *  contains Latin-1 */
 char *q_text_utf8(const char *text);

@@ -26,6 +26,7 @@ struct HaAffinity {
     GPtrArray *groups;
     GPtrArray *sets;
     GPtrArray *components;
+    GPtrArray *none; /* stands in for each list of a group that is empty, as most are */
 };
 
 int
@@ -124,6 +125,17 @@ add_resources(HaAffinity *affinity, const HaRule *rule)
 }
 
 static void
+add_once(const HaAffinity *affinity, GPtrArray **list, gpointer item)
+{
+    if (*list == affinity->none) {
+        g_ptr_array_unref(*list);
+        *list = g_ptr_array_new();
+    }
+    if ((*list)->len == 0 || (*list)->pdata[(*list)->len - 1] != item)
+        g_ptr_array_add(*list, item);
+}
+
+static void
 form_groups(HaAffinity *affinity)
 {
     g_autofree Resource **resources = q_sorted_values(affinity->resources);
@@ -133,23 +145,16 @@ form_groups(HaAffinity *affinity)
         if (root->group == NULL) {
             root->group = g_new0(Group, 1);
             root->group->group = (HaGroup){ .sids = g_ptr_array_new(),
-                                            .node_rules = g_ptr_array_new(),
-                                            .together_rules = g_ptr_array_new(),
-                                            .sets = g_ptr_array_new(),
-                                            .apart = g_ptr_array_new(),
+                                            .node_rules = g_ptr_array_ref(affinity->none),
+                                            .together_rules = g_ptr_array_ref(affinity->none),
+                                            .sets = g_ptr_array_ref(affinity->none),
+                                            .apart = g_ptr_array_ref(affinity->none),
                                             .index = affinity->groups->len };
             g_ptr_array_add(affinity->groups, root->group);
         }
         resources[i]->group = root->group;
         g_ptr_array_add(root->group->group.sids, (gpointer)resources[i]->sid);
     }
-}
-
-static void
-add_once(GPtrArray *list, gpointer item)
-{
-    if (list->len == 0 || list->pdata[list->len - 1] != item)
-        g_ptr_array_add(list, item);
 }
 
 static void
@@ -166,22 +171,24 @@ attach_rule(HaAffinity *affinity, HaRule *rule)
         HaGroup *group = (HaGroup *)ha_affinity_group(affinity, rule->resources->pdata[i]);
         if (set != NULL) {
             g_ptr_array_add(set->groups, group);
-            add_once(group->sets, set);
+            add_once(affinity, &group->sets, set);
         } else {
-            add_once(rule->type == HA_RULE_NODE ? group->node_rules : group->together_rules, rule);
+            add_once(affinity,
+                     rule->type == HA_RULE_NODE ? &group->node_rules : &group->together_rules,
+                     rule);
         }
     }
 }
 
 static void
-list_neighbours(HaGroup *group)
+list_neighbours(const HaAffinity *affinity, HaGroup *group)
 {
     for (guint s = 0; s < group->sets->len; s++) {
         const HaApartSet *set = group->sets->pdata[s];
         for (guint i = 0; i < set->groups->len; i++) {
             Group *other = set->groups->pdata[i];
             if (&other->group != group && other->seen_by != group->index + 1)
-                g_ptr_array_add(group->apart, other);
+                add_once(affinity, &group->apart, other);
             other->seen_by = group->index + 1;
         }
     }
@@ -237,6 +244,7 @@ ha_affinity_new(GPtrArray *rules, GPtrArray *nodes)
         .groups = g_ptr_array_new_with_free_func(group_free),
         .sets = g_ptr_array_new_with_free_func(set_free),
         .components = g_ptr_array_new_with_free_func((GDestroyNotify)g_ptr_array_unref),
+        .none = g_ptr_array_new(),
     };
     for (guint i = 0; nodes != NULL && i < nodes->len; i++)
         g_ptr_array_add(affinity->nodes, g_strdup(nodes->pdata[i]));
@@ -250,7 +258,7 @@ ha_affinity_new(GPtrArray *rules, GPtrArray *nodes)
             attach_rule(affinity, rules->pdata[i]);
     }
     for (guint i = 0; i < affinity->groups->len; i++)
-        list_neighbours(affinity->groups->pdata[i]);
+        list_neighbours(affinity, affinity->groups->pdata[i]);
     for (guint i = 0; i < affinity->groups->len; i++) {
         HaGroup *group = affinity->groups->pdata[i];
         group->top = top_priority(group);
@@ -271,6 +279,7 @@ ha_affinity_free(HaAffinity *affinity)
     g_hash_table_unref(affinity->resources);
     g_ptr_array_unref(affinity->nodes);
     g_ptr_array_unref(affinity->rules);
+    g_ptr_array_unref(affinity->none);
     g_free(affinity);
 }
 

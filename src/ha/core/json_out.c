@@ -49,7 +49,10 @@ ha_put_int(GString *out, const char *name, int64_t value, int64_t usual)
     if (value == usual)
         return;
     ha_put_name(out, name);
-    g_string_append_printf(out, "%" G_GINT64_FORMAT, value);
+    if (value >= 0 && value <= 9) /* the flags of thousands of resources */
+        g_string_append_c(out, (char)('0' + value));
+    else
+        g_string_append_printf(out, "%" G_GINT64_FORMAT, value);
 }
 
 void

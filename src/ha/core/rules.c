@@ -1,4 +1,5 @@
 #include "ha/core/rules.h"
+#include <stdlib.h>
 #include <string.h>
 #include "base/sorted.h"
 
@@ -20,24 +21,37 @@ ha_rule_free(HaRule *rule)
 static GPtrArray *
 parse_resources(const char *text)
 {
-    g_auto(GStrv) words = q_split_list(text);
-    g_autoptr(GHashTable) sids = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    g_autofree char **words = q_split_list(text);
+    guint count = g_strv_length(words);
+    GPtrArray *sids = g_ptr_array_new_full(count, g_free);
 
     for (char **sid = words; *sid != NULL; sid++) {
-        bool bare = strspn(*sid, "0123456789") == strlen(*sid); /* as commands take it, too */
-        g_hash_table_add(sids, g_strconcat(bare ? "vm:" : "", *sid, NULL));
+        if (strspn(*sid, "0123456789") == strlen(*sid)) { /* as commands take it, too */
+            g_autofree char *vmid = *sid;
+            *sid = g_strconcat("vm:", vmid, NULL);
+        }
     }
-    GPtrArray *sorted = q_sorted_keys(sids);
-    g_hash_table_steal_all(sids);
-    g_ptr_array_set_free_func(sorted, g_free);
-    return sorted;
+    qsort(words, count, sizeof *words, q_strcmp_ptr);
+    for (char **sid = words; *sid != NULL; sid++) {
+        if (sids->len > 0 && g_str_equal(sids->pdata[sids->len - 1], *sid))
+            g_free(*sid);
+        else
+            g_ptr_array_add(sids, *sid);
+    }
+    return sids;
 }
 
+/* @parsed: (nullable): text -> the nodes of an earlier rule. Most rules repeat a few lists. */
 static bool
-parse_nodes(HaRule *rule, const char *text, GError **error)
+parse_nodes(HaRule *rule, const char *text, GHashTable *parsed, GError **error)
 {
-    g_auto(GStrv) words = q_split_list(text);
+    GHashTable *known = parsed != NULL ? g_hash_table_lookup(parsed, text) : NULL;
 
+    if (known != NULL) {
+        rule->nodes = g_hash_table_ref(known);
+        return true;
+    }
+    g_auto(GStrv) words = q_split_list(text);
     rule->nodes = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     for (char **word = words; *word != NULL; word++) {
         char *colon = strchr(*word, ':');
@@ -56,6 +70,8 @@ parse_nodes(HaRule *rule, const char *text, GError **error)
     }
     if (g_hash_table_size(rule->nodes) == 0)
         return q_set_error(error, Q_ERROR_INVALID, "rule '%s': no nodes", rule->id);
+    if (parsed != NULL)
+        g_hash_table_insert(parsed, (gpointer)text, rule->nodes);
     return true;
 }
 
@@ -70,8 +86,8 @@ parse_affinity(HaRule *rule, const char *affinity, GError **error)
     return true;
 }
 
-HaRule *
-ha_rule_parse(const QSection *section, GError **error)
+static HaRule *
+parse_rule(const QSection *section, GHashTable *node_lists, GError **error)
 {
     const char *type = q_section_type(section), *id = q_section_id(section);
     bool node = g_str_equal(type, "node-affinity");
@@ -90,11 +106,17 @@ ha_rule_parse(const QSection *section, GError **error)
     rule->strict = q_section_get_bool(section, "strict", false);
     rule->comment = g_strdup(q_section_get(section, "comment", NULL));
     rule->resources = parse_resources(q_section_get(section, "resources", ""));
-    if (node ? parse_nodes(rule, q_section_get(section, "nodes", ""), error)
+    if (node ? parse_nodes(rule, q_section_get(section, "nodes", ""), node_lists, error)
              : parse_affinity(rule, q_section_get(section, "affinity", NULL), error))
         return rule;
     ha_rule_free(rule);
     return NULL;
+}
+
+HaRule *
+ha_rule_parse(const QSection *section, GError **error)
+{
+    return parse_rule(section, NULL, error);
 }
 
 static gint
@@ -110,7 +132,7 @@ ha_rules_parse(const char *text, GPtrArray *warnings)
     g_autoptr(QSectionConfig) config = q_section_config_parse(text);
     GPtrArray *sections = q_section_config_sections(config);
     GPtrArray *of_lines = q_section_config_warnings(config);
-    g_autoptr(GHashTable) ids = g_hash_table_new(g_str_hash, g_str_equal);
+    g_autoptr(GHashTable) node_lists = g_hash_table_new(g_str_hash, g_str_equal);
 
     for (guint i = 0; warnings != NULL && i < of_lines->len; i++)
         g_ptr_array_add(warnings, g_strdup(of_lines->pdata[i]));
@@ -119,8 +141,8 @@ ha_rules_parse(const char *text, GPtrArray *warnings)
         const char *id = q_section_id(sections->pdata[i]);
         HaRule *rule = NULL;
         /* The second of a name is among the warnings already. */
-        if (g_hash_table_add(ids, (gpointer)id))
-            rule = ha_rule_parse(sections->pdata[i], &error);
+        if (q_section_config_find(config, id) == sections->pdata[i])
+            rule = parse_rule(sections->pdata[i], node_lists, &error);
         if (rule != NULL)
             g_ptr_array_add(rules, rule);
         else if (warnings != NULL && error != NULL)

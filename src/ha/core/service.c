@@ -272,10 +272,11 @@ step_request_start(HaRound *round, HaService *service)
 static bool
 is_stranded(HaRound *round, const HaService *service)
 {
-    const HaConfig *config = round_config(round, service->sid);
+    const HaConfig *config =
+        round_refusal(round, service->node) != NULL ? round_config(round, service->sid) : NULL;
 
-    return round_refusal(round, service->node) != NULL && config != NULL && config->copies == NULL
-           && !round_is_there(round, service) && !round_awaits_resume(round, config->run);
+    return config != NULL && config->copies == NULL && !round_is_there(round, service)
+           && !round_awaits_resume(round, config->run);
 }
 
 static void
