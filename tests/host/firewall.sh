@@ -2,7 +2,7 @@
 # The firewall on Debian's kernel: modules and sysctls, filtered NICs with a VLAN tag or trunks, and a reboot.
 # shellcheck source=tests/host/lib.sh
 . "$(dirname "$0")/lib.sh"
-bed_up 1
+bed_up 1 --storage ''
 
 write() { printf '%s\n' "${@:2}" | lab exec node1 -- tee "$1" > /dev/null; }
 port_of() { on node1 ip -br link show master "$1" up | grep -q "^$2[ @]"; } # BRIDGE INTERFACE

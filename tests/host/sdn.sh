@@ -5,7 +5,7 @@
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/lab/sdn-lib.sh
 . "$(dirname "$0")/../lab/sdn-lib.sh"
-bed_up 2
+bed_up 2 --storage ''
 PING_S=3
 
 write() { on node1 sh -c "mkdir -p /etc/pve/sdn && printf '$2' > /etc/pve/sdn/$1.cfg"; }
