@@ -14,12 +14,13 @@
 /*
  * A large import does not fit into one update. The first one therefore writes the hold and a
  * journal, with a line for each path that may change: its kind, a space, and the path. The files
- * that exist are saved next, and only then is anything replaced.
+ * that exist are saved next, and only then is anything replaced. A line of the kind WAS_DISARMED
+ * says that undoing the import must not arm HA.
  */
 #define JOURNAL_FILE IMPORT_DIR "/journal"
 #define STATUS_FILE "ha/manager_status"
 
-enum { NEW_DIRECTORY = 'd', NEW_FILE = 'n', OLD_FILE = 'o' };
+enum { NEW_DIRECTORY = 'd', NEW_FILE = 'n', OLD_FILE = 'o', WAS_DISARMED = 'h' };
 enum { BATCH_PARTS = 256, BATCH_BYTES = 256 * 1024, DISARM_WAIT_MS = 60000, POLL_US = 200000 };
 
 /* ------------------------------------------------------------------ many changes, few updates */
@@ -194,7 +195,7 @@ journal_add_parents(GString *journal, GHashTable *tree, const char *path)
 /* It also lists what daemons derive from the imported files: good versions of firewall files,
  * which would otherwise stay in force, and the rules that HA groups become. */
 static char *
-journal_new(const ImportSource *source, GHashTable *tree)
+journal_new(const ImportSource *source, GHashTable *tree, bool disarmed)
 {
     g_autoptr(GPtrArray) paths = q_sorted_keys(source->files);
     GString *journal = g_string_new(NULL);
@@ -211,6 +212,9 @@ journal_new(const ImportSource *source, GHashTable *tree)
     }
     if (!g_hash_table_contains(source->files, HA_RULES_FILE)) {
         journal_add(journal, tree, HA_RULES_FILE);
+    }
+    if (disarmed) {
+        g_string_append_printf(journal, "%c %s\n", WAS_DISARMED, STATUS_FILE);
     }
     return g_string_free(journal, FALSE);
 }
@@ -378,7 +382,9 @@ undo(CfsClient *cfs, GError **error)
         return false;
     }
     undo_directories(cfs, lines);
-    return arm_ha(cfs, error) && journal_end(cfs, NULL, error);
+    guint count = g_strv_length(lines);
+    bool was_disarmed = count > 0 && lines[count - 1][0] == WAS_DISARMED;
+    return (was_disarmed || arm_ha(cfs, error)) && journal_end(cfs, NULL, error);
 }
 
 /* ------------------------------------------------------------------ writing */
@@ -466,7 +472,7 @@ import_apply(Ops *ops, const ImportSource *source, GError **error)
     CfsClient *cfs = ops->cfs;
     g_autoptr(GHashTable) tree =
         lock != NULL && import_check_target(cfs, error) ? list_tree(cfs, error) : NULL;
-    g_autofree char *journal = tree != NULL ? journal_new(source, tree) : NULL;
+    g_autofree char *journal = tree != NULL ? journal_new(source, tree, is_disarmed(cfs)) : NULL;
 
     if (journal == NULL || !begin(cfs, journal, error)) {
         return q_prefix_error(error, "nothing was imported: ");

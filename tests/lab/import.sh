@@ -63,6 +63,11 @@ is "$(guide --abort)" "*VM 100 is running*" "it is not undone while a VM runs"
 quietly guide "qm stop" && quietly guide --abort && within 5 is_as_before; same "$(tree)" "$before" "the way back"
 within 30 on node1 test ! -e /sys/class/net/desks; ok "removes the vnet"
 on node1 test -e /mnt/shared/images/100/vm-100-disk-0.raw; ok "keeps the disks"
+is_disarmed() { on node1 cat /etc/pve/ha/manager_status | grep -q disarm; }
+within 60 eval '! is_disarmed'; ok "and arms HA again"
+quietly on node1 ha-manager crm-command disarm-ha ignore && within 60 is_disarmed && quietly on node1 pvecm import $old/pve &&
+    quietly guide --abort && during 3 is_disarmed && ! on node1 grep -w arm-ha /etc/pve/ha/crm_commands
+ok "unless it was disarmed before the import"
 
 # --- the import
 is "$(on node1 pvecm import /mnt/shared/config.db 2>&1)" "*Imported * files*pvecm create*" "an import of the database"
