@@ -92,7 +92,7 @@ within 60 is_unlocked node1 200
 same "$(n cat /etc/pve/qemu-server/200.conf)" $'#colour%3A red\nscsi0: local:200/vm-200-disk-0.raw,size=528K' "the key becomes a comment, and the rest is dropped"
 n cmp $work/x/drive-efidisk0.raw "$(path_of node1 200 scsi0)"; ok "clusters in random order are restored correctly"
 is "$(as_ada /nodes/node1/vzdump -d vmid=101)" "*:vzdump:101:* 200" "a user with VM.Backup makes a backup"
-within 60 lab_says "local:*" newest node1 local 101 && old=$(volume_of node1 101 scsi0)
+within 60 lab_says "local:*" newest node1 local 101 && within 60 is_unlocked node1 101 && old=$(volume_of node1 101 scsi0)
 is "$(as_ada /nodes/node1/qemu -d vmid=101 -d force=1 -d "archive=$(newest node1 local 101)")" "* 200" "and restores it, although it has options for root"
 within 60 lab_says "!($old)" volume_of node1 101 scsi0; ok "with new disks"
 
@@ -144,6 +144,6 @@ soon 60 OK "a job runs on its schedule" job '."last-result"'
 same "$(job .comment)" 'a: "b" #c' "its comment is unchanged"
 is "$(n pvesh get /cluster/backup-info/not-backed-up --output-format json | jq -c 'map(.vmid)')" "\[100,101,102,110]" "and its VM counts as backed up"
 n pvesh delete /cluster/backup/often && within 60 lab_says "" worker_pid node1
-left=$(n ls $dump | grep '^vzdump-qemu-200-.*\.\(vma\|dat\)$')
-is "$(wc -l <<< "$left") $left" "3 *2021_01_01-00_00_00.vma*" "the storage's retention keeps two and the protected one, and no stale partial archive"
-is "$(n pvesh get /cluster/notifications/history --output-format json)" "*vzdump backup status (*): backup failed*" "failures are notified"
+kept() { local left; left=$(n ls $dump | grep '^vzdump-qemu-200-.*\.\(vma\|dat\)$'); echo "$(wc -l <<< "$left") $left"; }
+soon 60 "3 *2021_01_01-00_00_00.vma*" "the storage's retention keeps two and the protected one, and no stale partial archive" kept
+soon 60 "*vzdump backup status (*): backup failed*" "failures are notified" n pvesh get /cluster/notifications/history --output-format json

@@ -26,7 +26,12 @@ cut KILL qmclone 'sleep 6' 'qm clone 100 101 --bwlimit 10240'
 node qm suspend 100 --todisk 1;                     ok "a guest is suspended whose copy was killed"
 has_left_nothing() { [ -z "$(volumes local "$1")$(volumes shared "$1")" ] && ! node qm config "$1"; }
 within 60 has_left_nothing 101;                     ok "and of the copy nothing stays"
-cut KILL qmresume '[ -s /run/qemu-server/100.pid ]' 'qm resume 100'
+has_resumed() { is_state 100 running && has_no 100 lock; }
+for try in {1..5}; do # on a busy machine the resume can finish before the signal is sent
+    [ "$try" = 1 ] || node qm suspend 100 --todisk 1
+    cut KILL qmresume '[ -s /run/qemu-server/100.pid ]' 'qm resume 100'
+    has_resumed || break
+done
 within 30 is_state 100 stopped;                     ok "a resume that was killed leaves no QEMU"
 node qm resume 100;                                 ok "and the memory for another one"
 node qm suspend 100 --todisk 1

@@ -74,6 +74,8 @@ same "$(lab history --overlaps 100)" "" "the VM never ran twice"
 
 unblock_main_loop node1 100
 lab heal > /dev/null
-within 60 lab_is_whole && within 60 ha_says node2 'vm:100 (node[23], started)'; ok "node1 is back"
+# The CRM drops a command for a node that it does not count as online yet.
+crm_has_node1() { on node2 cat /etc/pve/ha/manager_status | holds '.node_status.node1 == "online"'; }
+within 60 lab_is_whole && within 60 ha_says node2 'vm:100 (node[23], started)' && within 60 crm_has_node1; ok "node1 is back"
 on node2 ha-manager relocate vm:100 node1
 within 90 guest_runs_on 100 node1; ok "and its lrmd takes the VM again"

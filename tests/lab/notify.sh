@@ -45,8 +45,11 @@ ok "the history shows why a delivery is pending"
 
 lab power off "$victim"
 fenced='.title == "Successfully fenced node '\'$victim\''"'
-within 60 has_received "$fenced and (.via == \"hook\" or .via == \"smtp25\")" 2; ok "the fence is delivered by mail and by webhook"
-fenced_s=$(get "$alive" /cluster/ha/timeline | jq '.[0].fenced_s')
+within 60 has_received "$fenced and .via == \"hook\"" && within 60 has_received "$fenced and .via == \"smtp25\""
+ok "the fence is delivered by mail and by webhook"
+fence_time() { get "$alive" /cluster/ha/timeline 2> /dev/null | jq '.[0].fenced_s'; }
+within 30 lab_says '[1-9]*' fence_time
+fenced_s=$lab_said
 delay_ms=$(($(received "$fenced and (.via == \"hook\" or .via == \"smtp25\")" 'group_by(.via) | map(.[0].at_ms) | max') - fenced_s * 1000))
 [ "$delay_ms" -le 5000 ]; ok "within 5 s of the fence, although a target hangs ($delay_ms ms)"
 same "$(received '.via == "hook" and .fields.type == "fencing"' '.[:2] | map([.title, .severity, .fields.hostname])')" \
@@ -58,7 +61,8 @@ is "$(received "$fenced and .via == \"smtp25\"" '.[0] | [.sender, .to[], .header
 same "$(received "$fenced" 'map(.id) | unique | length')" 1 "all targets get the same ID"
 
 rm "$receiver_dir/broken"
-within 60 has_received '.via == "broken" and .status == 200 and .fields.type == "certificate"'; ok "the next sender delivers what the dead one left"
+# The time between two attempts has been doubling since the first event.
+within 180 has_received '.via == "broken" and .status == 200 and .fields.type == "certificate"'; ok "the next sender delivers what the dead one left"
 same "$(received '.via == "broken" and .fields.type == "certificate"' 'map(.id) | unique | length')" 1 "under the same ID"
 within 60 has_received ".via == \"hook\" and .fields.type == \"ha-recovered\" and .fields.vmid == \"$vmid\" and .severity == \"warning\""
 ok "the recovery is reported"

@@ -22,6 +22,7 @@ cut() { lab partition "$@" > /dev/null; }
 on node1 mkdir /etc/pve/data
 for vmid in 100 101; do guest_create_idle node3 $vmid && on node3 ha-manager add vm:$vmid; done
 within 60 ha_has_started node3 100 101; ok "guests under HA run on node3"
+caught_up node1
 on node1 ha-manager remove vm:101
 within 60 grep -q /u/101 "/proc/$(guest_pid 101)/cgroup"; ok "one is taken out, and no longer guarded"
 on node3 sh -c 'echo before > /etc/pve/data/before'

@@ -68,7 +68,7 @@ on node1 pvesr disable 100-0
 within 60 jobs_rest node1
 guest_write 100 "paid 18 EUR"
 sleep 8
-[ "$(on node1 pvesh get /nodes/node1/replication/100-0/status --output-format json | jq .lag)" -gt 0 ]
+within 60 job_has node1 100-0 '.lag > 0'
 ok "the status says how much is in no copy"
 lab power off node1
 within 60 ha_says node2 'vm:100.*recovery-held'
