@@ -13,7 +13,7 @@
  *
  * A history is a few faults (crash, stall, total outage, cut links), then a quiet end. It checks:
  *   1. a node steps back only if it is cut off from a running node that a peer of both reaches,
- *      or one has vanished so recently that a peer still hears it;
+ *      or if a node that only others heard has just vanished, which looks the same;
  *   2. in the end, a quorate ring turns if the network allows one;
  *   3. a node that has stepped back for the first time returns promptly when no cut is left.
  */
@@ -54,8 +54,7 @@ struct World {
     guint count;
     int token_ms;
     int64_t now_ms;
-    int64_t whole_ms;    /* since when no link is cut and nothing has changed; 0: not so */
-    int64_t vanished_ms; /* when a node last crashed, froze or stepped back */
+    int64_t whole_ms; /* since when no link is cut and nothing has changed; 0: not so */
     Node nodes[NODES_MAX];
     guint cuts[NODES_MAX];
     GArray *datagrams;
@@ -119,6 +118,7 @@ follow_heartbeats(World *world, guint a)
                 world->now_ms + (up ? of_token_ms(world, 25, 50) : of_token_ms(world, 50, 80));
         } else if (world->now_ms >= node->flips_ms[b]) {
             node->heard ^= 1U << b;
+            node->flips_ms[b] = 0;
         }
     }
 }
@@ -222,6 +222,23 @@ deliver_pings(World *world)
     g_array_set_size(world->datagrams, 0);
 }
 
+/* Node @index crashes, freezes or steps back. The nodes that hear it go on reporting so until their
+ * heartbeats time out. */
+static void
+vanish(World *world, guint index)
+{
+    bool is_heard = false;
+
+    for (guint a = 0; a < world->count; a++) {
+        is_heard = is_heard || (runs(&world->nodes[a]) && has(world->nodes[a].heard, index));
+    }
+    for (guint a = 0; is_heard && a < world->count; a++) {
+        if (a != index && !has(world->nodes[a].heard, index)) {
+            world->nodes[a].cut_ms = world->now_ms;
+        }
+    }
+}
+
 static void
 poll_node(World *world, guint index)
 {
@@ -252,10 +269,11 @@ poll_node(World *world, guint index)
         printf("%" PRId64 " node %u %s\n", world->now_ms, index + 1,
                leaves ? "steps back" : "returns");
     }
-    bool stale = world->now_ms - world->vanished_ms <= world->token_ms;
-    world->vanished_ms = leaves ? world->now_ms : world->vanished_ms;
-    if (leaves && !stale
-        && (node->cut_ms == 0 || world->now_ms - node->cut_ms > 2L * world->token_ms)) {
+    if (!leaves) {
+        return;
+    }
+    vanish(world, index);
+    if (node->cut_ms == 0 || world->now_ms - node->cut_ms > 2L * world->token_ms) {
         world->violation = "1: a node steps back without a partial partition";
     }
 }
@@ -379,10 +397,10 @@ inject_fault(World *world)
         boot(world, a);
     } else if (kind == CRASH_OR_BOOT) {
         node->down = true;
-        world->vanished_ms = world->now_ms;
+        vanish(world, a);
     } else if (kind == STALL) {
         node->frozen = true;
-        world->vanished_ms = world->now_ms;
+        vanish(world, a);
         run_for(world, of_token_ms(world, 50, 600));
         node->frozen = false;
     } else if (kind == OUTAGE || kind == HEAL) {
