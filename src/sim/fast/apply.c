@@ -260,6 +260,7 @@ apply_release(Fast *fast, Op *op, State *state)
 {
     if (!apply_holds(&state->world, op->lease, op->generation))
         return false;
+    suspend_check_release(op->host, op->generation);
     state_lease(fast, state, op->lease)->state = HA_LEASE_FREE;
     return true;
 }

@@ -530,6 +530,7 @@ bool suspend_is_harmless(const Qemu *qemu);            /* it is suspended */
 bool suspend_prove_dead(Host *host, const char *sid);  /* NULL: all that the note does not list */
 void suspend_overtake(Fast *fast, const char *sid, const Qemu *except);
 void suspend_granted(Host *host);
+void suspend_check_release(const Host *host, HaGeneration generation);
 void suspend_tick(Fast *fast);
 void begin_outage(Fast *fast, Host *host, const FaultPlan *plan);
 void end_outage(Fast *fast, Host *host, const FaultPlan *plan);

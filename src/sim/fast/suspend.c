@@ -87,6 +87,23 @@ suspend_tick(Fast *fast)
     }
 }
 
+/* S59: anybody could take a free lease at once, and recover the VM without a grace. */
+void
+suspend_check_release(const Host *host, HaGeneration generation)
+{
+    Fast *fast = host->fast;
+
+    for (guint i = 0; i < fast->alive->len; i++) {
+        const Qemu *qemu = fast->alive->pdata[i];
+
+        if (qemu->host == host && qemu->frozen && suspend_holds(host, qemu->sid)
+            && ha_generation_compare(qemu->frozen_in, generation) == 0) {
+            fast_violate(fast, 35, "%s releases the lease under which it suspended %s", host->name,
+                         qemu->sid);
+        }
+    }
+}
+
 static bool
 has_resume(const Qemu *qemu)
 {
