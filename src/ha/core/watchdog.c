@@ -124,6 +124,17 @@ watchdog_close(Watchdog *watchdog, HaGeneration owner, bool *device_too, GError 
     return true;
 }
 
+bool
+watchdog_expire(Watchdog *watchdog, HaTime now)
+{
+    for (guint i = 0; i < watchdog->promises->len; i++) {
+        HaTime *deadline = &g_array_index(watchdog->promises, Promise, i).deadline;
+        *deadline =
+            (HaTime){ MIN(deadline->boot_ms, now.boot_ms), MIN(deadline->raw_ms, now.raw_ms) };
+    }
+    return watchdog->promises->len > 0;
+}
+
 void
 watchdog_set_device(Watchdog *watchdog, int device_ms, int granularity_ms)
 {

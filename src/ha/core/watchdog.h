@@ -32,6 +32,10 @@ bool watchdog_promise(Watchdog *watchdog, HaGeneration owner, HaTime deadline, H
  *  a deadline, so close the device in order. Errors: Q_ERROR_DENIED: @owner has no deadline here */
 bool watchdog_close(Watchdog *watchdog, HaGeneration owner, bool *device_too, GError **error);
 
+/** watchdog_expire: moves every deadline to @now, so that none can be extended or fed on.
+ *  Returns: false if there is no deadline */
+bool watchdog_expire(Watchdog *watchdog, HaTime now);
+
 bool watchdog_may_feed(const Watchdog *watchdog, HaTime now);
 
 /** watchdog_may_set_device: whether the device would still fire by every open deadline if it were
