@@ -28,6 +28,7 @@ struct WatchdogClient {
     uint32_t done_status;
     bool denied; /* the newest promise: it will not be kept */
     bool said_away;
+    bool wants_reset; /* until watchdogd has responded to that */
 
     bool armed;
     uint32_t timeout_ms, granularity_ms;
@@ -102,7 +103,9 @@ static bool send_request(WatchdogClient *client, const WatchdogRequest *request)
 static void
 send_promise(WatchdogClient *client)
 {
-    if (client->promise.verb != 0 && client->asked.verb == 0) {
+    if (client->wants_reset && client->asked.verb == 0) {
+        send_request(client, &(WatchdogRequest){ .magic = WATCHDOG_MAGIC, .verb = WATCHDOG_RESET });
+    } else if (client->promise.verb != 0 && client->asked.verb == 0) {
         send_request(client, &client->promise);
     }
 }
@@ -129,7 +132,9 @@ take_answer(WatchdogClient *client, const WatchdogAnswer *answer)
     client->timeout_ms = answer->timeout_ms;
     client->granularity_ms = answer->granularity_ms;
     client->armed = answer->timeout_ms > 0;
-    if (client->asked.verb == WATCHDOG_TIMEOUT) { /* a watchdogd of the first release refuses it */
+    client->wants_reset = client->wants_reset && client->asked.verb != WATCHDOG_RESET;
+    /* A watchdogd of the first release refuses these. */
+    if (client->asked.verb == WATCHDOG_TIMEOUT || client->asked.verb == WATCHDOG_RESET) {
         client->asked.verb = 0;
         send_promise(client);
         return;
@@ -303,6 +308,13 @@ HaOutcome
 watchdog_client_close(WatchdogClient *client, HaGeneration owner)
 {
     return ask(client, WATCHDOG_CLOSE, owner, (HaTime){ 0, 0 });
+}
+
+void
+watchdog_client_reset(WatchdogClient *client)
+{
+    client->wants_reset = true;
+    send_promise(client);
 }
 
 void

@@ -35,6 +35,9 @@ const char *watchdog_client_why(const WatchdogClient *client);    /* of the last
  *  nobody's. Also of a local manager before us. */
 bool watchdog_client_deadline(WatchdogClient *client, HaGeneration *owner, HaTime *deadline);
 
+/** watchdog_client_reset: asks for a reset of this host before its deadline (S55). */
+void watchdog_client_reset(WatchdogClient *client);
+
 /** watchdog_client_wish: the H to ask for after each promise, until the device is closed (S61). */
 void watchdog_client_wish(WatchdogClient *client, int timeout_ms);
 

@@ -353,6 +353,25 @@ close_owner(Server *server, HaGeneration owner, GError **error)
     return save(server, error);
 }
 
+/* S55. Setting a timeout feeds the device, which must not delay it beyond a deadline. */
+static bool
+reset_soon(Server *server, GError **error)
+{
+    bool may_feed = watchdog_may_feed(server->rule, now());
+
+    if (!watchdog_expire(server->rule, now())) {
+        return q_set_error(error, Q_ERROR_INVALID, "a reset was requested without a deadline");
+    }
+    q_warn("quorate-lrmd requested a reset of this host");
+    for (int seconds = 1; may_feed && server->device != NULL && seconds < server->timeout_ms / 1000;
+         seconds++) {
+        if (watchdog_device_set_timeout(server->device, seconds, NULL)) {
+            break;
+        }
+    }
+    return save(server, error);
+}
+
 static bool
 begin_test(Server *server, GError **error)
 {
@@ -419,6 +438,8 @@ carry_out(Server *server, const WatchdogRequest *request, GError **error)
         return true;
     case WATCHDOG_TEST:
         return begin_test(server, error);
+    case WATCHDOG_RESET:
+        return reset_soon(server, error);
     case WATCHDOG_PROMISE:
         return promise(server, owner, request, error);
     case WATCHDOG_CLOSE:

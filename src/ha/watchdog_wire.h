@@ -16,6 +16,7 @@ enum {
     WATCHDOG_TIMEOUT = 5, /* a wish for H, in milliseconds in `sequence`; granted as far as the
                              device and the open deadlines allow */
     WATCHDOG_TEST = 6,    /* let the device reset the host, and measure when it does */
+    WATCHDOG_RESET = 7,   /* expire every deadline, and reset the host as soon as the device can */
 };
 
 typedef struct {

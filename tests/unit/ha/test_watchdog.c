@@ -417,6 +417,27 @@ test_client_too_late(Bench *bench, gconstpointer data)
     ASSERT_BECOMES(watchdog_client_promise(client, owner, deadline), HA_REFUSED);
 }
 
+/* S55: also a restarted watchdogd must not feed the device again. */
+static void
+test_client_requests_reset(Bench *bench, gconstpointer data)
+{
+    g_autoptr(WatchdogClient) client =
+        watchdog_client_new(bench->socket_path, bench->deadlines_path, on_news, NULL);
+    HaTime deadline = in_ms(600000);
+
+    ASSERT_BECOMES(watchdog_client_arm(client), HA_DONE);
+    g_assert_cmpuint(ask(bench, WATCHDOG_RESET, 0, 0).status, ==, EINVAL);
+    ASSERT_BECOMES(watchdog_client_promise(client, owner, deadline), HA_DONE);
+    watchdog_client_reset(client);
+    ASSERT_BECOMES(watchdog_client_timeout_ms(client), 1000);
+    int fed = g_atomic_int_get(&bench->fed);
+    stop_server(bench);
+    start_server(bench);
+    g_assert_cmpuint(ask(bench, WATCHDOG_PROMISE, 1, 600000).status, ==, ETIME);
+    g_assert_cmpint(g_atomic_int_get(&bench->fed), ==, fed);
+    g_assert_cmpint(g_atomic_int_get(&bench->closed), ==, 0);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -430,6 +451,7 @@ main(int argc, char **argv)
     ADD("damaged-file", "armed\n7.1 12", test_damaged_file_feeds_nothing);
     ADD("client", NULL, test_client);
     ADD("client-too-late", NULL, test_client_too_late);
+    ADD("client-requests-reset", NULL, test_client_requests_reset);
     g_test_add("/ha/watchdog/timeout-follows", Bench, NULL, bench_start, test_timeout_follows,
                bench_stop);
     g_test_add("/ha/watchdog/lateness-found-while-armed", Bench, NULL, bench_start,
