@@ -32,7 +32,7 @@ static const ApiParam node_params[] = {
 static const ApiParam cluster_params[] = { PARAMS_HISTORY, { 0 } };
 
 static const ApiColumn columns[] = {
-    { "time", API_INTEGER, .renderer = "timestamp", .doc = "When." },
+    { "time", API_INTEGER, .renderer = "timestamp", .doc = "Time of the call." },
     { "node", API_STRING, .doc = "Node that received the call." },
     { "user", API_STRING, .doc = "User or token; empty if not logged in." },
     { "client", API_STRING, .doc = "Client address; empty for a local command." },

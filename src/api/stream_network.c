@@ -7,7 +7,7 @@ typedef struct {
 } AddressArgs;
 
 static const ApiParam address_params[] = {
-    API_PARAM(AddressArgs, node, API_NODE, .doc = "Which."),
+    API_PARAM(AddressArgs, node, API_NODE, .doc = "Node name."),
     API_PARAM(AddressArgs, network, API_STRING, .format = "CIDR",
               .doc = "Network in CIDR notation."),
     { 0 },

@@ -26,6 +26,7 @@ typedef struct {
     const char *const *words; /* parameters that are given by position; the last may be "name...":
                                  takes the rest */
     unsigned flags;
+    const char *doc;            /* NULL: that of the method */
     const char *const *fixed;   /* name, value, name, value, …: parameters with a fixed value */
     const char *const *aliases; /* old name, new name, …: options with two names */
     const char *const *columns; /* of the text table, in order; NULL: by the method's .columns */

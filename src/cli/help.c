@@ -195,7 +195,7 @@ cli_help_command(const CliProgram *program, const CliCommand *command)
     g_autofree char *usage = cli_usage_line(program, command);
 
     g_string_append_printf(out, "USAGE: %s\n\n", usage);
-    put_wrapped(out, command->method->doc, 2);
+    put_wrapped(out, command->doc != NULL ? command->doc : command->method->doc, 2);
     g_string_append_c(out, '\n');
     cli_each_param(command, put_param, out);
     return g_string_free(out, FALSE);

@@ -77,7 +77,7 @@ put_command(GString *out, const CliProgram *program, const CliCommand *command)
     g_autofree char *usage = cli_usage_line(program, command);
 
     put_line(out, ".SS ", usage, "");
-    put_line(out, "", command->method->doc, "");
+    put_line(out, "", command->doc != NULL ? command->doc : command->method->doc, "");
     cli_each_param(command, put_param, out);
 }
 

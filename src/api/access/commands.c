@@ -128,7 +128,7 @@ permission_rows(const char *subject, const char *only, GError **error)
 }
 
 static const ApiColumn permission_columns[] = {
-    { "path", API_STRING, .doc = "Where.", .title = "ACL path" },
+    { "path", API_STRING, .doc = "ACL path.", .title = "ACL path" },
     { "permissions", API_STRING, .doc = "Privileges; (*) marks those that propagate.",
       .title = "Permissions (*: also below)" },
     { 0 },

@@ -32,7 +32,7 @@ index_run(ApiCall *call, const void *args, GError **error)
 static const ApiMethod index_row = {
     .verb = API_GET,
     .path = "/cluster/config",
-    .doc = "Directory.",
+    .doc = "Directory index of the cluster configuration.",
     .returns = API_ROWS,
     .access = "perm(/, Sys.Audit)",
     .run = index_run,

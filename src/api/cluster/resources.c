@@ -45,7 +45,7 @@ static const ApiColumn resources_columns[] = {
     { "maxmem",     API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Memory." },
     { "memhost",    API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Host memory that the VM uses." },
     { "disk",       API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Space in use." },
-    { "maxdisk",    API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Space." },
+    { "maxdisk",    API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Total space." },
     { "uptime",     API_INTEGER, .optional = true, .renderer = "duration", .doc = "Uptime in seconds." },
     { "netin",      API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Received since it started." },
     { "netout",     API_INTEGER, .optional = true, .renderer = "bytes", .doc = "Sent since it started." },
@@ -162,9 +162,9 @@ static const ApiParam log_params[] = {
 };
 
 static const ApiColumn log_columns[] = {
-    { "time", API_INTEGER, .renderer = "timestamp", .doc = "When." },
-    { "node", API_STRING, .doc = "Where." },
-    { "user", API_STRING, .doc = "Who." },
+    { "time", API_INTEGER, .renderer = "timestamp", .doc = "Time of the entry." },
+    { "node", API_STRING, .doc = "Node that logged it." },
+    { "user", API_STRING, .doc = "User who caused the entry." },
     { "tag", API_STRING, .doc = "Program that logged it." },
     { "pri", API_INTEGER, .doc = "Priority, 0 (most severe) to 7." },
     { "msg", API_STRING, .doc = "Message." },

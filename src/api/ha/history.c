@@ -26,7 +26,7 @@ typedef struct {
 
 #define PARAMS_HISTORY                                                                             \
     API_PARAM(HistoryArgs, sid, API_STRING, .optional = true,                                      \
-              .format = "pve-ha-resource-or-vm-id", .doc = "Only decisions about this service."),  \
+              .format = "pve-ha-resource-or-vm-id", .doc = "Only decisions about this resource."), \
         API_PARAM(HistoryArgs, limit, API_INTEGER, API_MIN(1), API_MAX(HISTORY_LIMIT),             \
                   .optional = true, .def = "50",                                                   \
                   .doc = "Maximum number of entries; the newest are returned.")

@@ -51,7 +51,7 @@ typedef struct {
 static const ApiColumn rule_columns[] = {
     { "rule", API_STRING, .doc = "Name of the rule." },
     { "type", API_STRING, .doc = "Rule type." },
-    { "resources", API_STRING, .optional = true, .doc = "Services." },
+    { "resources", API_STRING, .optional = true, .doc = "HA resources." },
     { "nodes", API_STRING, .optional = true, .doc = "Nodes with priorities." },
     { "strict", API_BOOLEAN, .optional = true, .doc = "The resources never run on other nodes." },
     { "affinity", API_STRING, .optional = true,

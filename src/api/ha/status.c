@@ -515,7 +515,7 @@ static const ApiColumn current_columns[] = {
     { "type", API_STRING, .doc = "quorum, master, fencing, lrm, service." },
     { "status", API_STRING, .doc = "Free-form description." },
     { "id", API_STRING, .doc = "ID of the row." },
-    { "node", API_STRING, .doc = "Where." },
+    { "node", API_STRING, .doc = "Node name." },
     { "sid", API_STRING, .optional = true, .doc = "HA resource ID." },
     { "state", API_STRING, .optional = true, .doc = "Displayed state." },
     { "crm_state", API_STRING, .optional = true, .doc = "State in the CRM." },

@@ -191,7 +191,7 @@ WRITE(api_nodes_set_time, API_PUT, "/nodes/{node}/time", "Set the time zone of a
 
 static const ApiColumn subscription_columns[] = {
     { "status", API_STRING, .doc = "Always notfound." },
-    { "message", API_STRING, .optional = true, .doc = "Why." },
+    { "message", API_STRING, .optional = true, .doc = "Explanation of the status." },
     { 0 },
 };
 

@@ -331,7 +331,7 @@ feature_run(ApiCall *call, const void *data, GError **error)
 
 static const ApiColumn feature_columns[] = {
     { "hasFeature", API_BOOLEAN, .doc = "The disks support the feature." },
-    { "nodes", API_STRINGS, .doc = "Where." },
+    { "nodes", API_STRINGS, .doc = "Nodes on which it is available." },
     { 0 },
 };
 

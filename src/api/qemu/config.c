@@ -33,7 +33,7 @@ static const ApiParam config_params[] = {
     API_PARAM(ConfigArgs, current, API_BOOLEAN, .optional = true, .def = "0",
               .doc = "Return the current values instead of the pending ones."),
     API_PARAM(ConfigArgs, snapshot, API_STRING, .optional = true, .max_length = 40,
-              .doc = "Check it for this snapshot."),
+              .doc = "Return the configuration of this snapshot."),
     { 0 },
 };
 
@@ -659,7 +659,7 @@ static const ApiParam show_params[] = {
     API_PARAM(ShowArgs, pretty, API_BOOLEAN, .optional = true, .def = "0",
               .doc = "Print one option per line."),
     API_PARAM(ShowArgs, snapshot, API_STRING, .optional = true,
-              .doc = "Check it for this snapshot."),
+              .doc = "Use the configuration of this snapshot."),
     { 0 },
 };
 

@@ -119,7 +119,7 @@ resize_run(ApiCall *call, const void *data, GError **error)
 const ApiMethod api_qemu_resize = {
     .verb = API_PUT,
     .path = "/nodes/{node}/qemu/{vmid}/resize",
-    .doc = "Create a disk larger; a running VM sees it at once.",
+    .doc = "Enlarge a disk; a running VM sees the new size at once.",
     .params = resize_params,
     .returns = API_UPID,
     .task = "resize",

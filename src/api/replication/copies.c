@@ -9,7 +9,7 @@ typedef struct {
 } AcceptArgs;
 
 static const ApiParam accept_params[] = {
-    API_PARAM(AcceptArgs, vmid, API_VMID, .doc = "Guest."),
+    API_PARAM(AcceptArgs, vmid, API_VMID, .doc = "VM id."),
     { 0 },
 };
 

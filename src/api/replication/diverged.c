@@ -21,7 +21,7 @@ list_run(ApiCall *call, const void *data, GError **error)
 
 static const ApiColumn list_columns[] = {
     { "name", API_STRING, .doc = "Name of the set." },
-    { "vmid", API_INTEGER, .doc = "Guest." },
+    { "vmid", API_INTEGER, .doc = "VM id." },
     { "time", API_INTEGER, .renderer = "timestamp", .doc = "When it was set aside." },
     { "volumes", API_ANY, .doc = "Volumes: original name, current name and size." },
     { 0 },

@@ -21,7 +21,7 @@ typedef struct {
 
 #define PARAM_NODE API_PARAM(NodeArgs, node, API_NODE, .doc = "Node that has the VM.")
 #define PARAM_ID                                                                                   \
-    API_PARAM(NodeArgs, id, API_TEXT, .format = "pve-replication-job-id", .doc = "Job.")
+    API_PARAM(NodeArgs, id, API_TEXT, .format = "pve-replication-job-id", .doc = "Job ID.")
 
 enum { LOG_MAX_BYTES = 16 * 1024 * 1024 };
 
@@ -170,7 +170,7 @@ static const ApiParam status_params[] = {
 };
 
 #define STATUS_COLUMNS                                                                             \
-    { "id", API_STRING, .doc = "Job." }, { "guest", API_INTEGER, .doc = "VM id." },                \
+    { "id", API_STRING, .doc = "Job ID." }, { "guest", API_INTEGER, .doc = "VM id." },             \
         { "target", API_STRING, .doc = "Target node." },                                           \
         { "state", API_STRING, .doc = "ok, syncing, error, pending." },                            \
         { "last_sync", API_INTEGER, .renderer = "timestamp",                                       \

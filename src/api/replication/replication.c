@@ -176,7 +176,7 @@ index_run(ApiCall *call, const void *data, GError **error)
 }
 
 static const ApiColumn job_columns[] = {
-    { "id", API_STRING, .doc = "Job." },
+    { "id", API_STRING, .doc = "Job ID." },
     { "type", API_STRING, .doc = "Always local: between nodes of this cluster." },
     { "guest", API_INTEGER, .doc = "VM id." },
     { "jobnum", API_INTEGER, .doc = "Number of the job among those of the VM." },

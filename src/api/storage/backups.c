@@ -89,7 +89,7 @@ static const ApiColumn prune_columns[] = {
     { "mark", API_STRING,
       .doc = "keep, remove, protected, or renamed (it does not have a standard name)." },
     { "type", API_STRING, .doc = "qemu, lxc, or unknown." },
-    { "vmid", API_INTEGER, .optional = true, .doc = "Guest." },
+    { "vmid", API_INTEGER, .optional = true, .doc = "VM id." },
     { 0 },
 };
 

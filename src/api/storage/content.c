@@ -48,7 +48,7 @@ static const ApiColumn status_columns[] = {
     { "shared", API_BOOLEAN, .optional = true, .doc = "The storage is shared by all nodes." },
     { "total", API_INTEGER, .optional = true, .doc = "Size.", .renderer = "bytes" },
     { "used", API_INTEGER, .optional = true, .doc = "Bytes in use.", .renderer = "bytes" },
-    { "avail", API_INTEGER, .optional = true, .doc = "Free.", .renderer = "bytes" },
+    { "avail", API_INTEGER, .optional = true, .doc = "Bytes available.", .renderer = "bytes" },
     { "used_fraction", API_NUMBER, .optional = true, .doc = "Fraction in use.",
       .renderer = "fraction_as_percentage" },
     { "formats", API_OBJECT, .optional = true,
@@ -251,7 +251,7 @@ static const ApiParam content_params[] = {
 static const ApiColumn content_columns[] = {
     { "volid", API_STRING, .doc = "Volume.", .title = "Volid" },
     { "format", API_STRING, .doc = "Format.", .title = "Format" },
-    { "content", API_STRING, .optional = true, .doc = "Kind.", .title = "Type" },
+    { "content", API_STRING, .optional = true, .doc = "Content type.", .title = "Type" },
     { "size", API_INTEGER, .doc = "Bytes.", .title = "Size", .renderer = "bytes" },
     { "vmid", API_INTEGER, .optional = true, .doc = "Owner.", .title = "VMID" },
     { "used", API_INTEGER, .optional = true, .doc = "Bytes on the storage.", .renderer = "bytes" },
