@@ -167,6 +167,10 @@ write_vrf_router(const Frr *frr, const SdnItem *zone)
     LINE(frr, "exit\n!");
 }
 
+/* FRR 8 also takes host and multicast routes for default routes, unless the type is matched. */
+#define MATCH_DEFAULT_ROUTE                                                                        \
+    " match evpn default-route\n match evpn route-type prefix\n match evpn vni %d"
+
 /* An exit node ignores the default routes of the others, or traffic would circle between them. */
 static void
 write_route_maps(const Frr *frr)
@@ -177,10 +181,10 @@ write_route_maps(const Frr *frr)
         int vni = (int)sdn_get_int(zone, "vrf-vxlan", 0);
 
         LINE(frr, "route-map VTEP_IN deny %u", i + 1);
-        LINE(frr, " match evpn default-route\n match evpn vni %d\nexit\n!", vni);
+        LINE(frr, MATCH_DEFAULT_ROUTE "\nexit\n!", vni);
         if (primary != NULL && strcmp(primary, frr->planner->host->node) != 0) {
             LINE(frr, "route-map VTEP_OUT permit %u", i + 1);
-            LINE(frr, " match evpn default-route\n match evpn vni %d", vni);
+            LINE(frr, MATCH_DEFAULT_ROUTE, vni);
             LINE(frr, " set metric %d\nexit\n!", BACKUP_EXIT_METRIC);
         }
     }
