@@ -276,8 +276,7 @@ directory_still_lets(const QSection *realm, const char *name, int64_t since_s, G
             return true;
         }
         if (why->code != Q_ERROR_UNREACHABLE) {
-            g_propagate_error(error, g_steal_pointer(&why));
-            return false;
+            return q_propagate_error(error, &why);
         }
     }
     return q_set_error(error, Q_ERROR_UNREACHABLE, "no server of the realm responded");

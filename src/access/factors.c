@@ -134,9 +134,7 @@ factors_challenge(JsonObject *cfg, const char *name)
         }
     }
     const char *locked = challenge != NULL ? tfa_locked(user, q_clock_wall_s()) : NULL;
-    if (locked != NULL) {
-        json_object_set_string_member(challenge, "locked", locked);
-    }
+    q_json_set_optional(challenge, "locked", locked);
     return challenge;
 }
 

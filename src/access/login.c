@@ -72,8 +72,7 @@ realm_still_lets(const char *name, const char *realm_name, int64_t since_s, GErr
             return true;
         }
         if (why->code != Q_ERROR_UNREACHABLE) {
-            g_propagate_error(error, g_steal_pointer(&why));
-            return false;
+            return q_propagate_error(error, &why);
         }
     }
     return q_clock_wall_s() - since_s <= UNASKED_S

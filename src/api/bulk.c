@@ -183,9 +183,7 @@ parameters_for(ApiCall *call, const BulkArgs *args, const Item *item)
         if (args->to_disk) {
             json_object_set_int_member(parameters, "todisk", 1);
         }
-        if (args->statestorage != NULL) {
-            json_object_set_string_member(parameters, "statestorage", args->statestorage);
-        }
+        q_json_set_optional(parameters, "statestorage", args->statestorage);
         break;
     case BULK_MIGRATE:
         json_object_set_string_member(parameters, "target", args->target);
@@ -408,10 +406,7 @@ static const ApiMethod bulk_shutdown = BULK("/cluster/bulk-action/guest/shutdown
 static const ApiMethod bulk_suspend = BULK("/cluster/bulk-action/guest/suspend", "bulk-suspend", "Suspend many VMs.", suspend_params);
 static const ApiMethod bulk_migrate = BULK("/cluster/bulk-action/guest/migrate", "bulk-migrate", "Migrate many VMs to one node.", migrate_params);
 
-static const ApiColumn index_columns[] = { { "name", API_STRING, .doc = "Subdirectory name." }, { 0 } };
-#define INDEX(PATH, DOC)                                                                           \
-    { .verb = API_GET, .path = (PATH), .doc = (DOC), .returns = API_ROWS, .columns = index_columns, \
-      .access = "all", .run = api_index_run }
+#define INDEX(PATH, DOC) { API_INDEX(PATH, api_index_names), .doc = (DOC), .access = "all" }
 static const ApiMethod bulk_index = INDEX("/cluster/bulk-action", "Directory index of bulk actions.");
 static const ApiMethod bulk_guest_index = INDEX("/cluster/bulk-action/guest", "Directory index of bulk actions on VMs.");
 /* clang-format on */

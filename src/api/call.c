@@ -82,6 +82,21 @@ api_given(const ApiCall *call, const char *name)
     return g_hash_table_contains(call->priv->args->given, name);
 }
 
+const char *
+api_given_text(const ApiCall *call, const char *name)
+{
+    return api_given(call, name) ? g_hash_table_lookup(call->priv->args->texts, name) : NULL;
+}
+
+bool
+api_check_digest(const char *given, const char *actual, GError **error)
+{
+    return given == NULL || strcmp(given, actual) == 0
+           || q_set_error(
+               error, Q_ERROR_CONFLICT,
+               "detected modified configuration - file changed by other user? Try again.");
+}
+
 void
 api_say(const char *line, gpointer call)
 {
@@ -145,17 +160,6 @@ api_may(ApiCall *call, const char *path, const char *privileges)
            || (call->user != NULL
                && access_holds(call_users(call), call->user, path, (const char *const *)names,
                                false));
-}
-
-bool
-api_blame(GError **error, const char *name, const char *format, ...)
-{
-    va_list args;
-
-    va_start(args, format);
-    g_autofree char *why = g_strdup_vprintf(format, args);
-    va_end(args);
-    return q_error_blame(error, name, "%s", why);
 }
 
 bool
@@ -400,12 +404,10 @@ bind_and_allow(ApiCall *call, JsonObject *raw, GError **error)
         api_bind_partly(call->method->params, raw, session->origin, session->node, &blamed);
     allow(call, &refusal);
     if (blamed != NULL && (refusal == NULL || decides(blamed, call->method->access))) {
-        g_propagate_error(error, g_steal_pointer(&blamed));
-        return false;
+        return q_propagate_error(error, &blamed);
     }
     if (refusal != NULL) {
-        g_propagate_error(error, g_steal_pointer(&refusal));
-        return false;
+        return q_propagate_error(error, &refusal);
     }
     return true;
 }

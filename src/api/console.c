@@ -435,9 +435,7 @@ enter(ApiCall *call, const char *path, const ConsoleArgs *args, GError **error)
     }
     api_open_console(call, console_socket((int)args->port, call->user, path));
     g_autofree char *port = g_strdup_printf("%" G_GINT64_FORMAT, args->port);
-    JsonObject *answer = json_object_new();
-    json_object_set_string_member(answer, "port", port);
-    return q_json_node_object(answer);
+    return q_json_node_object(q_json_with_string("port", port));
 }
 
 static JsonNode *

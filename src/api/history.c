@@ -92,12 +92,8 @@ cluster_run(ApiCall *call, const void *data, GError **error)
     if (args->until > 0) {
         json_object_set_int_member(arguments, "until", args->until);
     }
-    if (args->user != NULL) {
-        json_object_set_string_member(arguments, "user", args->user);
-    }
-    if (args->path != NULL) {
-        json_object_set_string_member(arguments, "path", args->path);
-    }
+    q_json_set_optional(arguments, "user", args->user);
+    q_json_set_optional(arguments, "path", args->path);
     g_autoptr(GPtrArray) rows = api_gather(call, "history", arguments, error);
     if (rows == NULL) {
         return NULL;

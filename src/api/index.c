@@ -3,6 +3,10 @@
 #include "api/methods.h"
 #include "base/sorted.h"
 
+const ApiColumn api_index_names[] = { { "name", API_STRING, .doc = "Subdirectory name." }, { 0 } };
+const ApiColumn api_index_subdirs[] = { { "subdir", API_STRING, .doc = "Subdirectory name." },
+                                        { 0 } };
+
 JsonNode *
 api_children(const char *path, const char *key)
 {
@@ -23,9 +27,7 @@ api_children(const char *path, const char *key)
     JsonArray *rows = json_array_new();
     g_autoptr(GPtrArray) sorted = q_sorted_keys(names);
     for (guint i = 0; i < sorted->len; i++) {
-        JsonObject *row = json_object_new();
-        json_object_set_string_member(row, key, sorted->pdata[i]);
-        json_array_add_object_element(rows, row);
+        json_array_add_object_element(rows, q_json_with_string(key, sorted->pdata[i]));
     }
     return q_json_node_array(rows);
 }

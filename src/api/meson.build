@@ -3,7 +3,7 @@ api_deps = [ops_dep, network_core_dep, monitor_dep, notify_dep, view_dep, stats_
 api_deps += [firewall_dep, netd_client_dep]
 api_deps += import_dep
 api = static_library('api',
-  'answer.c', 'audit.c', 'bandwidth.c', 'bind.c', 'bulk.c', 'call.c', 'protection.c', 'console.c', 'find.c', 'format.c', 'gather.c',
+  'answer.c', 'audit.c', 'bandwidth.c', 'bind.c', 'bulk.c', 'call.c', 'protection.c', 'console.c', 'files.c', 'find.c', 'format.c', 'gather.c',
   'history.c', 'index.c', 'methods.c', 'openapi.c', 'param.c', 'permission.c', 'pools.c', 'rrddata.c',
   'stream.c', 'stream_network.c', 'tasks.c', 'value.c', 'version.c',
   'access/access.c', 'access/acl.c', 'access/commands.c', 'access/factors.c', 'access/groups.c', 'access/openid.c',

@@ -209,6 +209,12 @@ JsonNode *api_text(ApiCall *call, GBytes *text, GError **error);
 bool api_given(const ApiCall *call,
                const char *name); /* was the parameter there (not by default)? */
 
+/** api_given_text: (nullable): a parameter as checked text, if it was there; booleans are 0, 1 */
+const char *api_given_text(const ApiCall *call, const char *name);
+
+/** api_check_digest: whether @given (nullable) is the digest @actual. Errors: Q_ERROR_CONFLICT */
+bool api_check_digest(const char *given, const char *actual, GError **error);
+
 /** api_log: a line for the user: the task's log, or standard error of a command (standard output if
  *  its row talks); else dropped. */
 void api_log(ApiCall *call, const char *format, ...) G_GNUC_PRINTF(2, 3);
@@ -228,7 +234,7 @@ bool api_is_root(const ApiCall *call); /* root@pam itself, no token of it */
 
 /** api_blame: sets @error to Q_ERROR_INVALID "Parameter verification failed." that blames parameter
  *  @name; further calls add to it. Returns: always false. */
-bool api_blame(GError **error, const char *name, const char *format, ...) G_GNUC_PRINTF(3, 4);
+#define api_blame q_error_blame
 
 /** api_status: as q_set_error() with an HTTP status of its own (424, 500 for a NOT_FOUND, …).
  *  Returns: always false */

@@ -30,15 +30,6 @@ type_of(ApiKind kind)
     }
 }
 
-static JsonObject *
-items(const char *type)
-{
-    JsonObject *object = json_object_new();
-
-    json_object_set_string_member(object, "type", type);
-    return object;
-}
-
 /* Booleans go over the wire as 0 and 1. */
 static JsonObject *
 schema_of_kind(ApiKind kind)
@@ -54,8 +45,8 @@ schema_of_kind(ApiKind kind)
         json_object_set_int_member(schema, "maximum", kind == API_VMID ? 999999999 : 1);
     }
     if (kind == API_ARRAY || kind == API_STRINGS || kind == API_ROWS) {
-        json_object_set_object_member(schema, "items",
-                                      items(kind == API_ROWS ? "object" : "string"));
+        json_object_set_object_member(
+            schema, "items", q_json_with_string("type", kind == API_ROWS ? "object" : "string"));
     }
     return schema;
 }
@@ -81,25 +72,13 @@ schema_of_param(const ApiParam *param)
     if (param->max_length > 0) {
         json_object_set_int_member(schema, "maxLength", param->max_length);
     }
-    if (param->pattern != NULL) {
-        json_object_set_string_member(schema, "pattern", param->pattern);
-    }
-    if (param->format != NULL) {
-        json_object_set_string_member(schema, "format", param->format);
-    }
-    if (param->def != NULL) {
-        json_object_set_string_member(schema, "x-default", param->def);
-    }
+    q_json_set_optional(schema, "pattern", param->pattern);
+    q_json_set_optional(schema, "format", param->format);
+    q_json_set_optional(schema, "x-default", param->def);
     if (words != NULL) {
-        JsonArray *values = json_array_new();
-        for (int i = 0; words[i] != NULL; i++) {
-            json_array_add_string_element(values, words[i]);
-        }
-        json_object_set_array_member(schema, "enum", values);
+        json_object_set_array_member(schema, "enum", q_json_strv(words));
     }
-    if (param->doc != NULL) {
-        json_object_set_string_member(schema, "description", param->doc);
-    }
+    q_json_set_optional(schema, "description", param->doc);
     return schema;
 }
 

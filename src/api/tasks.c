@@ -62,9 +62,7 @@ put_upid(JsonObject *object, const Upid *upid, const char *text)
     json_object_set_string_member(object, "type", upid->type);
     json_object_set_string_member(object, "id", upid->id);
     json_object_set_string_member(object, "user", user[0]);
-    if (user[1] != NULL) {
-        json_object_set_string_member(object, "tokenid", user[1]);
-    }
+    q_json_set_optional(object, "tokenid", user[1]);
 }
 
 /* ------------------------------------------------------------------ GET /nodes/{node}/tasks */
@@ -186,20 +184,11 @@ const ApiMethod api_tasks_list = {
 
 static const ApiParam task_params[] = { PARAM_NODE, PARAM_UPID, { 0 } };
 
-static const ApiColumn index_columns[] = {
-    { "name", API_STRING, .doc = "Subdirectory name." },
-    { 0 },
-};
-
 const ApiMethod api_tasks_index = {
-    .verb = API_GET,
-    .path = "/nodes/{node}/tasks/{upid}",
+    API_INDEX("/nodes/{node}/tasks/{upid}", api_index_names),
     .doc = "Directory index of a task.",
     .params = task_params,
-    .returns = API_ROWS,
-    .columns = index_columns,
     .access = "all",
-    .run = api_index_run,
 };
 
 static JsonNode *

@@ -30,19 +30,10 @@ version_run(ApiCall *call, const void *args, GError **error)
     return q_json_node_object(version);
 }
 
-static const ApiColumn root_columns[] = {
-    { "subdir", API_STRING, .doc = "Subdirectory name." },
-    { 0 },
-};
-
 const ApiMethod api_version_root = {
-    .verb = API_GET,
-    .path = "/",
+    API_INDEX("/", api_index_subdirs),
     .doc = "Directory index of the API.",
-    .returns = API_ROWS,
-    .columns = root_columns,
     .access = "all",
-    .run = api_index_run,
 };
 
 const ApiMethod api_version_version = {

@@ -121,6 +121,13 @@ code_from_errno(int errnum)
 }
 
 bool
+q_propagate_error(GError **error, GError **cause)
+{
+    g_propagate_error(error, g_steal_pointer(cause));
+    return false;
+}
+
+bool
 q_set_error_errno(GError **error, int errnum, const char *format, ...)
 {
     if (error != NULL) {

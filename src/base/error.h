@@ -41,6 +41,9 @@ bool q_set_error(GError **error, QError code, const char *format, ...) G_GNUC_PR
 /** q_prefix_error: puts context before the message of @error. Returns: always false. */
 bool q_prefix_error(GError **error, const char *format, ...) G_GNUC_PRINTF(2, 3);
 
+/** q_propagate_error: moves @cause, which must be set, into @error. Returns: always false. */
+bool q_propagate_error(GError **error, GError **cause);
+
 /** q_set_error_errno: as q_set_error(), with the code that fits @errnum and ": strerror" appended.
  */
 bool q_set_error_errno(GError **error, int errnum, const char *format, ...) G_GNUC_PRINTF(3, 4);

@@ -264,3 +264,57 @@ q_json_node_null(void)
 {
     return json_node_init_null(json_node_alloc());
 }
+
+JsonArray *
+q_json_rows(JsonNode *node)
+{
+    return node != NULL && JSON_NODE_HOLDS_ARRAY(node) ? json_node_get_array(node) : NULL;
+}
+
+JsonObject *
+q_json_with_string(const char *name, const char *value)
+{
+    JsonObject *object = json_object_new();
+
+    json_object_set_string_member(object, name, value);
+    return object;
+}
+
+JsonObject *
+q_json_with_int(const char *name, int64_t value)
+{
+    JsonObject *object = json_object_new();
+
+    json_object_set_int_member(object, name, value);
+    return object;
+}
+
+JsonArray *
+q_json_strings(const GPtrArray *strings)
+{
+    JsonArray *array = json_array_new();
+
+    for (guint i = 0; i < strings->len; i++) {
+        json_array_add_string_element(array, strings->pdata[i]);
+    }
+    return array;
+}
+
+JsonArray *
+q_json_strv(char **strings)
+{
+    JsonArray *array = json_array_new();
+
+    for (; *strings != NULL; strings++) {
+        json_array_add_string_element(array, *strings);
+    }
+    return array;
+}
+
+void
+q_json_set_optional(JsonObject *object, const char *name, const char *value)
+{
+    if (value != NULL) {
+        json_object_set_string_member(object, name, value);
+    }
+}

@@ -40,3 +40,15 @@ JsonNode *q_json_node_array(JsonArray *array);
 JsonNode *q_json_node_string(const char *text);
 JsonNode *q_json_node_int(int64_t value);
 JsonNode *q_json_node_null(void);
+
+/** q_json_rows: the array in @node (nullable), borrowed; NULL if it holds something else */
+JsonArray *q_json_rows(JsonNode *node);
+
+/* (transfer full): an object with one member; an array of strings. */
+JsonObject *q_json_with_string(const char *name, const char *value);
+JsonObject *q_json_with_int(const char *name, int64_t value);
+JsonArray *q_json_strings(const GPtrArray *strings);
+JsonArray *q_json_strv(char **strings);
+
+/** q_json_set_optional: sets the member unless @value is %NULL */
+void q_json_set_optional(JsonObject *object, const char *name, const char *value);

@@ -1,4 +1,5 @@
 #include "cfs/client_link.h"
+#include "sys/loop.h"
 #include "sys/paths.h"
 
 /* A client's life, and what never waits: requests with a function for the answer, and watches. */
@@ -69,9 +70,9 @@ cfs_client_free(CfsClient *client)
     }
     client->ended = true;
     cfs_link_close(client);
-    cfs_link_drop_source(&client->timer);
-    cfs_link_drop_source(&client->deferred_source);
-    cfs_link_drop_source(&client->refusal_source);
+    q_source_clear(&client->timer);
+    q_source_clear(&client->deferred_source);
+    q_source_clear(&client->refusal_source);
     cfs_link_answer_all(client, "the client is shutting down");
     tell_refusals(client);
     g_queue_clear_full(&client->deferred, (GDestroyNotify)json_object_unref);
@@ -110,7 +111,7 @@ on_refusal(gpointer data)
     CfsClient *client = data;
 
     g_atomic_ref_count_inc(&client->refs);
-    cfs_link_drop_source(&client->refusal_source);
+    q_source_clear(&client->refusal_source);
     tell_refusals(client);
     cfs_client_unref(client);
     return G_SOURCE_REMOVE;

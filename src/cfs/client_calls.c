@@ -7,22 +7,13 @@
 
 enum { MODIFY_TRIES = 20, LOG_WAIT_MS = 1000 };
 
-static JsonObject *
-one_word(const char *name, const char *value)
-{
-    JsonObject *arguments = json_object_new();
-
-    json_object_set_string_member(arguments, name, value);
-    return arguments;
-}
-
 /* ------------------------------------------------------------------ files */
 
 char *
 cfs_read(CfsClient *client, const char *path, uint64_t *version, size_t *length, GError **error)
 {
     g_autoptr(JsonObject) ok =
-        cfs_client_call(client, "get", one_word("path", path), CFS_TIMEOUT_MS, error);
+        cfs_client_call(client, "get", q_json_with_string("path", path), CFS_TIMEOUT_MS, error);
     g_autoptr(GBytes) bytes = ok != NULL ? cfs_json_bytes(ok, error) : NULL;
 
     if (bytes == NULL) {
@@ -56,7 +47,7 @@ GPtrArray *
 cfs_list(CfsClient *client, const char *path, GError **error)
 {
     g_autoptr(JsonObject) ok =
-        cfs_client_call(client, "list", one_word("path", path), CFS_TIMEOUT_MS, error);
+        cfs_client_call(client, "list", q_json_with_string("path", path), CFS_TIMEOUT_MS, error);
     JsonArray *rows = ok != NULL ? q_json_array(ok, "entries") : NULL;
 
     if (ok == NULL) {
@@ -96,8 +87,7 @@ cfs_modify(CfsClient *client, const char *path, CfsChangeFunc change, gpointer d
         g_autoptr(GError) why = NULL;
         g_autofree char *old = cfs_read(client, path, &version, NULL, &why);
         if (old == NULL && !g_error_matches(why, Q_ERROR, Q_ERROR_NOT_FOUND)) {
-            g_propagate_error(error, g_steal_pointer(&why));
-            return false;
+            return q_propagate_error(error, &why);
         }
         g_clear_error(&why);
 
@@ -112,8 +102,7 @@ cfs_modify(CfsClient *client, const char *path, CfsChangeFunc change, gpointer d
             return true;
         }
         if (!g_error_matches(why, Q_ERROR, Q_ERROR_CONFLICT)) {
-            g_propagate_error(error, g_steal_pointer(&why));
-            return false;
+            return q_propagate_error(error, &why);
         }
     }
     return q_set_error(error, Q_ERROR_BUSY,
@@ -252,8 +241,8 @@ cfs_lease_free(CfsLease *lease)
 CfsLease *
 cfs_lease_get(CfsClient *client, const char *name, GError **error)
 {
-    g_autoptr(JsonObject) ok =
-        cfs_client_call(client, "lease.get", one_word("name", name), CFS_TIMEOUT_MS, error);
+    g_autoptr(JsonObject) ok = cfs_client_call(
+        client, "lease.get", q_json_with_string("name", name), CFS_TIMEOUT_MS, error);
 
     if (ok == NULL) {
         return NULL;
@@ -272,8 +261,8 @@ bool
 cfs_lease_take(CfsClient *client, const char *name, CfsGeneration *generation, int64_t *left_ms,
                GError **error)
 {
-    g_autoptr(JsonObject) ok =
-        cfs_client_call(client, "lease.take", one_word("name", name), CFS_TIMEOUT_MS, error);
+    g_autoptr(JsonObject) ok = cfs_client_call(
+        client, "lease.take", q_json_with_string("name", name), CFS_TIMEOUT_MS, error);
 
     if (ok == NULL) {
         if (left_ms != NULL) {
@@ -288,7 +277,7 @@ cfs_lease_take(CfsClient *client, const char *name, CfsGeneration *generation, i
 bool
 cfs_lease_release(CfsClient *client, const char *name, CfsGeneration generation, GError **error)
 {
-    JsonObject *arguments = one_word("name", name);
+    JsonObject *arguments = q_json_with_string("name", name);
 
     cfs_generation_to_json(arguments, "generation", generation);
     g_autoptr(JsonObject) ok =
@@ -301,7 +290,7 @@ cfs_lease_release(CfsClient *client, const char *name, CfsGeneration generation,
 bool
 cfs_status_set(CfsClient *client, const char *key, const char *value, GError **error)
 {
-    JsonObject *arguments = one_word("key", key);
+    JsonObject *arguments = q_json_with_string("key", key);
 
     json_object_set_string_member(arguments, "text", value);
     g_autoptr(JsonObject) ok =
@@ -312,11 +301,9 @@ cfs_status_set(CfsClient *client, const char *key, const char *value, GError **e
 char *
 cfs_status_get(CfsClient *client, const char *node, const char *key, GError **error)
 {
-    JsonObject *arguments = one_word("key", key);
+    JsonObject *arguments = q_json_with_string("key", key);
 
-    if (node != NULL) {
-        json_object_set_string_member(arguments, "node", node);
-    }
+    q_json_set_optional(arguments, "node", node);
     g_autoptr(JsonObject) ok =
         cfs_client_call(client, "status.get", arguments, CFS_TIMEOUT_MS, error);
     return ok != NULL ? g_strdup(q_json_string(ok, "text", "")) : NULL;
@@ -325,7 +312,7 @@ cfs_status_get(CfsClient *client, const char *node, const char *key, GError **er
 void
 cfs_log(CfsClient *client, int priority, const char *tag, const char *user, const char *message)
 {
-    JsonObject *arguments = one_word("tag", tag);
+    JsonObject *arguments = q_json_with_string("tag", tag);
 
     json_object_set_int_member(arguments, "priority", priority);
     json_object_set_string_member(arguments, "user", user);

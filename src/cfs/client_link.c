@@ -3,24 +3,16 @@
 #include <glib-unix.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/un.h>
 #include <unistd.h>
 #include "sys/clock.h"
+#include "sys/fd.h"
+#include "sys/loop.h"
 
 /* The connection of a client to quorate-cfsd: what goes out, what comes in, and what breaks. */
 
 enum { PROTOCOL_VERSION = 1 };
 
 /* ------------------------------------------------------------------ sources */
-
-void
-cfs_link_drop_source(GSource **source)
-{
-    if (*source != NULL) {
-        g_source_destroy(*source);
-        g_clear_pointer(source, g_source_unref);
-    }
-}
 
 GSource *
 cfs_link_add_source(CfsClient *client, GSource *source, GSourceFunc func)
@@ -35,7 +27,7 @@ cfs_link_add_source(CfsClient *client, GSource *source, GSourceFunc func)
 void
 cfs_link_close(CfsClient *client)
 {
-    cfs_link_drop_source(&client->source);
+    q_source_clear(&client->source);
     if (client->fd >= 0) {
         close(client->fd);
     }
@@ -118,15 +110,11 @@ void
 cfs_link_watch(CfsClient *client, Watch *watch)
 {
     JsonObject *message = json_object_new();
-    JsonArray *prefixes = json_array_new();
 
     watch->id = ++client->last_id;
     json_object_set_int_member(message, "id", watch->id);
     json_object_set_string_member(message, "op", "watch");
-    for (char **prefix = watch->prefixes; *prefix != NULL; prefix++) {
-        json_array_add_string_element(prefixes, *prefix);
-    }
-    json_object_set_array_member(message, "prefixes", prefixes);
+    json_object_set_array_member(message, "prefixes", q_json_strv(watch->prefixes));
     for (char **what = watch->what; *what != NULL; what++) {
         json_object_set_boolean_member(message, *what, TRUE);
     }
@@ -138,18 +126,13 @@ cfs_link_watch(CfsClient *client, Watch *watch)
 bool
 cfs_link_open(CfsClient *client, GError **error)
 {
-    struct sockaddr_un address = { .sun_family = AF_UNIX };
-    int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    int fd = q_unix_connect(client->path, SOCK_SEQPACKET | SOCK_NONBLOCK);
 
-    g_strlcpy(address.sun_path, client->path, sizeof address.sun_path);
-    if (fd < 0 || connect(fd, (struct sockaddr *)&address, sizeof address) != 0) {
+    if (fd < 0) {
         g_set_error(
             error, Q_ERROR, Q_ERROR_UNREACHABLE,
             "quorate-cfsd does not respond on %s: %s; start it with 'systemctl start quorate-cfsd'",
             client->path, g_strerror(errno));
-        if (fd >= 0) {
-            close(fd);
-        }
         return false;
     }
     client->fd = fd;
@@ -280,7 +263,7 @@ on_deferred(gpointer data)
     CfsClient *client = data;
 
     g_atomic_ref_count_inc(&client->refs);
-    cfs_link_drop_source(&client->deferred_source);
+    q_source_clear(&client->deferred_source);
     while (!client->ended && !g_queue_is_empty(&client->deferred)) {
         g_autoptr(JsonObject) message = g_queue_pop_head(&client->deferred);
         cfs_link_handle(client, message);
@@ -328,7 +311,7 @@ cfs_link_wake(CfsClient *client)
 {
     GIOCondition condition = G_IO_IN;
 
-    cfs_link_drop_source(&client->source);
+    q_source_clear(&client->source);
     if (client->ended || client->link == LINK_DOWN) {
         return;
     }
@@ -383,7 +366,7 @@ on_timer(gpointer data)
         !client->ended
         && (g_hash_table_size(client->pending) > 0 || (client->async && client->link == LINK_DOWN));
     if (!go_on && !client->ended) {
-        cfs_link_drop_source(&client->timer);
+        q_source_clear(&client->timer);
     }
     cfs_client_unref(client);
     return G_SOURCE_CONTINUE; /* has no effect on a source that was dropped */
@@ -392,7 +375,7 @@ on_timer(gpointer data)
 void
 cfs_link_start_timer(CfsClient *client, int interval_ms)
 {
-    cfs_link_drop_source(&client->timer);
+    q_source_clear(&client->timer);
     client->timer = cfs_link_add_source(client, g_timeout_source_new(interval_ms), on_timer);
 }
 

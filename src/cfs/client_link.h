@@ -84,4 +84,3 @@ void cfs_link_defer(CfsClient *client, JsonObject *message); /* handles it from 
 void cfs_link_wake(CfsClient *client); /* the main loop is to look at the socket */
 void cfs_link_start_timer(CfsClient *client, int interval_ms);
 GSource *cfs_link_add_source(CfsClient *client, GSource *source, GSourceFunc func);
-void cfs_link_drop_source(GSource **source);

@@ -91,8 +91,7 @@ need_link(CfsClient *client, int handshake_ms, GError **error)
         if (client->link == LINK_DOWN && !cfs_link_open(client, &why)) {
             cfs_link_close(client);
             if (q_clock_boot_ms() >= deadline_ms) {
-                g_propagate_error(error, g_steal_pointer(&why));
-                return false;
+                return q_propagate_error(error, &why);
             }
             g_usleep(CFS_RETRY_MS * 1000);
             continue;

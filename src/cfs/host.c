@@ -414,15 +414,6 @@ add_source(CfsHost *host, GSourceFuncs *funcs, int priority)
 }
 
 static void
-drop_source(GSource *source)
-{
-    if (source != NULL) {
-        g_source_destroy(source);
-        g_source_unref(source);
-    }
-}
-
-static void
 close_core(CfsHost *host)
 {
     Call *call;
@@ -494,8 +485,8 @@ cfs_host_free(CfsHost *host)
     }
     host->ending = true;
     close_core(host);
-    drop_source(host->clock);
-    drop_source(host->idle);
+    q_source_clear(&host->clock);
+    q_source_clear(&host->idle);
     g_hash_table_unref(host->calls);
     g_free(host->disk_error);
     g_free(host->folder);

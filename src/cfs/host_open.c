@@ -155,8 +155,7 @@ cfs_host_open_core(CfsHost *host, CfsPersistedFunc persisted, GError **error)
             if (g_error_matches(why, Q_ERROR, Q_ERROR_INVALID)) {
                 add_way_out(host, why);
             }
-            g_propagate_error(error, g_steal_pointer(&why));
-            return false;
+            return q_propagate_error(error, &why);
         }
         if (!load_and_start(host, error)) {
             return false;

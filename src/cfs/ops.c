@@ -185,9 +185,7 @@ on_update(const CfsOutcome *outcome, gpointer data)
         cfs_request_refuse(request, update_error(request, outcome));
         return;
     }
-    JsonObject *ok = json_object_new();
-    json_object_set_int_member(ok, "sequence", outcome->result.sequence);
-    cfs_request_ok(request, ok);
+    cfs_request_ok(request, q_json_with_int("sequence", outcome->result.sequence));
 }
 
 static void
@@ -243,9 +241,7 @@ op_quorum(CfsRequest *request, gpointer data)
     json_object_set_string_member(ok, "why", quorum.why);
     json_object_set_array_member(ok, "voters", voters_json(replica));
     json_object_set_object_member(ok, "witness", cfs_witness_json(replica));
-    if (disk != NULL) {
-        json_object_set_string_member(ok, "disk", disk);
-    }
+    q_json_set_optional(ok, "disk", disk);
     cfs_request_ok(request, ok);
 }
 
@@ -611,9 +607,7 @@ op_status_get(CfsRequest *request, gpointer data)
         refuse(request, Q_ERROR_NOT_FOUND, "node '%s' has no status key '%s'", node, key);
         return;
     }
-    JsonObject *ok = json_object_new();
-    json_object_set_string_member(ok, "text", value);
-    cfs_request_ok(request, ok);
+    cfs_request_ok(request, q_json_with_string("text", value));
 }
 
 static void

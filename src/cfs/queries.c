@@ -45,3 +45,23 @@ cfs_node_address(CfsClient *client, const char *node)
 
     return member != NULL ? g_strdup(q_json_string(member, "ip", NULL)) : NULL;
 }
+
+void
+cfs_try_mkdir(CfsClient *client, const char *path)
+{
+    CfsTxn *txn = cfs_txn_new();
+
+    cfs_txn_mkdir(txn, path);
+    cfs_txn_commit(client, txn, NULL, NULL);
+}
+
+const CfsRun *
+cfs_runs_find(GPtrArray *runs, uint32_t vmid)
+{
+    for (guint i = 0; i < runs->len; i++) {
+        if (((CfsRun *)runs->pdata[i])->vmid == vmid) {
+            return runs->pdata[i];
+        }
+    }
+    return NULL;
+}

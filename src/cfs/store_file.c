@@ -585,16 +585,9 @@ store_file_create(const char *path, GError **error)
 static void
 drop_old_copies(const char *folder)
 {
-    g_autoptr(GDir) dir = g_dir_open(folder, 0, NULL);
-    g_autoptr(GPtrArray) names = g_ptr_array_new_with_free_func(g_free);
-    const char *name;
+    /* Sorted by time: it stands in the name. */
+    g_autoptr(GPtrArray) names = q_dir_names(folder, "config-*.db");
 
-    while (dir != NULL && (name = g_dir_read_name(dir)) != NULL) {
-        if (g_str_has_prefix(name, "config-") && g_str_has_suffix(name, ".db")) {
-            g_ptr_array_add(names, g_strdup(name));
-        }
-    }
-    g_ptr_array_sort(names, q_strcmp_ptr); /* by time: it stands in the name */
     for (guint i = 0; i + COPIES_KEPT < names->len; i++) {
         g_autofree char *path = g_build_filename(folder, names->pdata[i], NULL);
         remove_database(path);

@@ -289,9 +289,7 @@ cfs_virtual_members_json(CfsVirtual *virtual)
             json_object_set_int_member(row, "left_at", left_s);
         }
         const char *address = node_address(virtual, node);
-        if (address != NULL) {
-            json_object_set_string_member(row, "ip", address);
-        }
+        q_json_set_optional(row, "ip", address);
         json_object_set_array_member(row, "addresses", node_addresses(node, address));
         json_object_set_object_member(list, node->name, row);
     }

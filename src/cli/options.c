@@ -170,8 +170,7 @@ parse_option(Parse *parse, const char *argument, GError **error)
         if (engine_option(parse, name, value, &took_next, &cause)) {
             parse->argv += took_next;
             if (cause != NULL) {
-                g_propagate_error(error, g_steal_pointer(&cause));
-                return false;
+                return q_propagate_error(error, &cause);
             }
             return true;
         }

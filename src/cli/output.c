@@ -38,7 +38,7 @@ print_table(const CliCall *call, JsonArray *rows, const char *const *columns,
 int
 cli_show_table(const CliCall *call, JsonNode *answer)
 {
-    JsonArray *rows = JSON_NODE_HOLDS_ARRAY(answer) ? json_node_get_array(answer) : NULL;
+    JsonArray *rows = q_json_rows(answer);
 
     for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
         if (!JSON_NODE_HOLDS_OBJECT(json_array_get_element(rows, i))) {

@@ -227,7 +227,7 @@ run_ls(char **argv)
     while (g_str_has_suffix(bare, "/")) {
         bare[strlen(bare) - 1] = '\0';
     }
-    JsonArray *rows = JSON_NODE_HOLDS_ARRAY(answer) ? json_node_get_array(answer) : NULL;
+    JsonArray *rows = q_json_rows(answer);
     for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
         JsonNode *row = json_array_get_element(rows, i);
         g_autofree char *name =

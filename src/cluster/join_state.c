@@ -231,14 +231,9 @@ join_undo_files(JoinState *state, GError **error)
 static void
 prune_backups(void)
 {
-    g_autoptr(GDir) dir = g_dir_open(BACKUP_DIR, 0, NULL);
-    g_autoptr(GPtrArray) names = g_ptr_array_new_with_free_func(g_free);
-    const char *name;
+    /* Names begin with the time: the oldest first. */
+    g_autoptr(GPtrArray) names = q_dir_names(BACKUP_DIR, "config-*.db");
 
-    while (dir != NULL && (name = g_dir_read_name(dir)) != NULL)
-        if (g_str_has_prefix(name, "config-") && g_str_has_suffix(name, ".db"))
-            g_ptr_array_add(names, g_strdup(name));
-    g_ptr_array_sort(names, q_strcmp_ptr); /* names begin with the time: the oldest first */
     for (guint i = 0; i + BACKUPS_KEPT < names->len; i++) {
         g_autofree char *path = g_build_filename(BACKUP_DIR, names->pdata[i], NULL);
         g_autofree char *wal = g_strconcat(path, "-wal", NULL);

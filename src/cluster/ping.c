@@ -2,6 +2,7 @@
 #include <netinet/in.h>
 #include <string.h>
 #include "base/wire.h"
+#include "sys/loop.h"
 
 /* Corosync signs its own packets with the same key: neither can be taken for the other. */
 #define PURPOSE "quorate ping 1"
@@ -157,10 +158,7 @@ ping_socket_free(PingSocket *pings)
         return;
     }
     for (int i = 0; i < FAMILIES; i++) {
-        if (pings->sources[i] != NULL) {
-            g_source_destroy(pings->sources[i]);
-            g_source_unref(pings->sources[i]);
-        }
+        q_source_clear(&pings->sources[i]);
         g_clear_object(&pings->sockets[i]);
     }
     g_bytes_unref(pings->key);

@@ -3,9 +3,9 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/un.h>
 #include <unistd.h>
 #include "sys/clock.h"
+#include "sys/fd.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 
@@ -40,12 +40,7 @@ clear_if_left_behind(const char *folder)
     if (stat(folder, &info) != 0 || q_clock_wall_s() - info.st_mtime <= LEFT_BEHIND_S) {
         return false;
     }
-    g_autoptr(GDir) dir = g_dir_open(folder, 0, NULL);
-    for (const char *name; dir != NULL && (name = g_dir_read_name(dir)) != NULL;) {
-        g_autofree char *socket = g_build_filename(folder, name, NULL);
-        unlink(socket);
-    }
-    return rmdir(folder) == 0;
+    return q_dir_remove(folder);
 }
 
 int
@@ -69,17 +64,10 @@ console_port_take(GError **error)
 int
 console_socket_listen(const char *path, GError **error)
 {
-    struct sockaddr_un address = { .sun_family = AF_UNIX };
-    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    int fd = q_unix_listen(path);
 
-    g_strlcpy(address.sun_path, path, sizeof address.sun_path);
-    if (fd < 0 || bind(fd, (struct sockaddr *)&address, sizeof address) != 0
-        || listen(fd, 1) != 0) {
-        q_set_error_errno(error, errno, "cannot listen on %s", address.sun_path);
-        if (fd >= 0) {
-            close(fd);
-        }
-        return -1;
+    if (fd < 0) {
+        q_set_error_errno(error, errno, "cannot listen on %s", path);
     }
     return fd;
 }

@@ -7,7 +7,6 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
-#include <sys/un.h>
 #include <sys/wait.h>
 #include <unistd.h>
 #include "console/terminal.h"
@@ -184,16 +183,8 @@ link_serve(Link *link, GError **error)
 bool
 link_connect(Link *link, const char *path, GError **error)
 {
-    struct sockaddr_un address = { .sun_family = AF_UNIX };
-
-    g_strlcpy(address.sun_path, path, sizeof address.sun_path);
-    link->target = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (connect(link->target, (struct sockaddr *)&address, sizeof address) != 0) {
-        q_set_error_errno(error, errno, "cannot reach %s", path);
-        close(link->target);
-        return false;
-    }
-    return true;
+    link->target = q_unix_connect(path, SOCK_STREAM);
+    return link->target >= 0 || q_set_error_errno(error, errno, "cannot reach %s", path);
 }
 
 bool

@@ -219,8 +219,7 @@ commit_with_addresses(CfsClient *cfs, Commit *commit, int limit_ms, GError **err
         }
         if (text == NULL || cause->code != Q_ERROR_CONFLICT || q_clock_mono_ms() > end_ms
             || !(has_changed(cfs, &commit->ipam) || has_changed(cfs, &commit->running))) {
-            g_propagate_error(error, g_steal_pointer(&cause));
-            return false;
+            return q_propagate_error(error, &cause);
         }
         g_usleep((gulong)g_random_int_range(0, backoff_ms * 1000));
     }

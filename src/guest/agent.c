@@ -49,8 +49,7 @@ port_is_open(uint32_t vmid)
 {
     g_autoptr(Qmp) qmp = qmp_connect(vmid, MONITOR_MS, NULL);
     g_autoptr(JsonNode) answer = qmp_command(qmp, "query-chardev", NULL, QMP_COMMAND_MS, NULL);
-    JsonArray *rows =
-        answer != NULL && JSON_NODE_HOLDS_ARRAY(answer) ? json_node_get_array(answer) : NULL;
+    JsonArray *rows = q_json_rows(answer);
 
     for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
         JsonObject *row = json_array_get_object_element(rows, i);

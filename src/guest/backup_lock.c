@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
+#include "sys/file.h"
 #include "sys/log.h"
 #include "sys/paths.h"
 #include "sys/process.h"
@@ -52,18 +53,7 @@ guest_backup_is_abandoned(uint32_t vmid)
 GArray *
 guest_backup_noted(void)
 {
-    GArray *vmids = g_array_new(FALSE, FALSE, sizeof(uint32_t));
-    g_autoptr(GDir) dir = g_dir_open(NOTE_DIR, 0, NULL);
-
-    for (const char *name; dir != NULL && (name = g_dir_read_name(dir)) != NULL;) {
-        guint64 number;
-
-        if (g_ascii_string_to_unsigned(name, 10, 1, G_MAXUINT32, &number, NULL)) {
-            uint32_t vmid = (uint32_t)number;
-            g_array_append_val(vmids, vmid);
-        }
-    }
-    return vmids;
+    return q_dir_numbers(NOTE_DIR, "");
 }
 
 void
@@ -129,8 +119,7 @@ unlock_once(CfsClient *cfs, uint32_t vmid, bool only_abandoned, bool *removed, G
 
     *removed = false;
     if (file == NULL && cause->code != Q_ERROR_NOT_FOUND) {
-        g_propagate_error(error, g_steal_pointer(&cause));
-        return false;
+        return q_propagate_error(error, &cause);
     }
     if (file == NULL || g_strcmp0(guest_get(guest_config_main(file->config), "lock"), "backup") != 0
         || (only_abandoned && !guest_backup_is_abandoned(vmid))) {
@@ -151,8 +140,7 @@ unlock(CfsClient *cfs, uint32_t vmid, bool only_abandoned, bool *removed, GError
             return true;
         }
         if (cause->code != Q_ERROR_CONFLICT || tries == UNLOCK_TRIES) {
-            g_propagate_error(error, g_steal_pointer(&cause));
-            return false;
+            return q_propagate_error(error, &cause);
         }
     }
 }

@@ -53,20 +53,12 @@ find_balloons(CfsClient *cfs)
 }
 
 static int64_t
-meminfo_mib(const char *text, const char *key)
-{
-    const char *at = text != NULL ? strstr(text, key) : NULL;
-
-    return at != NULL ? g_ascii_strtoll(at + strlen(key), NULL, 10) / 1024 : 0;
-}
-
-static int64_t
 spare_mib(CfsClient *cfs)
 {
     g_autofree char *path = g_strdup_printf("nodes/%s/config", cfs_client_node(cfs));
     g_autofree char *config = cfs_read(cfs, path, NULL, NULL, NULL);
     g_autofree char *meminfo = q_file_read("/proc/meminfo", MEMINFO_MAX_BYTES, NULL, NULL);
-    int64_t total_mib = meminfo_mib(meminfo, "MemTotal:");
+    int64_t total_mib = q_meminfo_bytes(meminfo, "MemTotal:") >> 20;
     int64_t used_mib = total_mib - (q_memory_available_bytes(meminfo) >> 20);
 
     return total_mib * guest_balloon_target(config, GUEST_BALLOON_TARGET_PERCENT) / 100 - used_mib;
@@ -77,10 +69,9 @@ move_balloon(const GuestBalloon *balloon)
 {
     g_autoptr(Qmp) qmp = qmp_connect(balloon->vmid, ANSWER_MS, NULL);
     g_autoptr(GError) error = NULL;
-    JsonObject *arguments = json_object_new();
 
-    json_object_set_int_member(arguments, "value", balloon->next_mib << 20);
-    if (!qmp_do(qmp, "balloon", arguments, ANSWER_MS, &error)) {
+    if (!qmp_do(qmp, "balloon", q_json_with_int("value", balloon->next_mib << 20), ANSWER_MS,
+                &error)) {
         q_debug("VM %u: cannot adjust its balloon, retrying later: %s", balloon->vmid,
                 error->message);
     }

@@ -6,6 +6,7 @@
 #include <unistd.h>
 #include "base/property_string.h"
 #include "storage/deadline.h"
+#include "sys/fd.h"
 #include "sys/file.h"
 #include "sys/log.h"
 #include "sys/paths.h"
@@ -36,18 +37,6 @@ look_free(gpointer data)
     g_free(look);
 }
 
-static bool
-write_out(const char *path)
-{
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    bool done = fd >= 0 && fsync(fd) == 0;
-
-    if (fd >= 0) {
-        close(fd);
-    }
-    return done;
-}
-
 /* With the time of the inode, which no tool can set back. */
 static void
 take_mark(gpointer data)
@@ -56,7 +45,7 @@ take_mark(gpointer data)
     struct stat file;
 
     if (stat(look->through, &file) != 0 || !S_ISREG(file.st_mode)
-        || (look->durable && !write_out(look->through))) {
+        || (look->durable && !q_sync_path(look->through, 0, NULL))) {
         return;
     }
     g_autofree char *text =
@@ -124,18 +113,6 @@ path_of(uint32_t vmid, const char *name, const char *mark, const char *kind)
     return g_strdup_printf(CHANGES_DIR "/%u/%s.%s.%s", vmid, name, mark, kind);
 }
 
-static GPtrArray *
-names_in(const char *folder)
-{
-    GPtrArray *names = g_ptr_array_new_with_free_func(g_free);
-    g_autoptr(GDir) dir = g_dir_open(folder, 0, NULL);
-
-    for (const char *name; dir != NULL && (name = g_dir_read_name(dir)) != NULL;) {
-        g_ptr_array_add(names, g_strdup(name));
-    }
-    return names;
-}
-
 void
 guest_changes_want(uint32_t vmid)
 {
@@ -155,7 +132,7 @@ guest_changes_are_wanted(uint32_t vmid)
 GArray *
 guest_changes_guests(void)
 {
-    g_autoptr(GPtrArray) names = names_in(CHANGES_DIR);
+    g_autoptr(GPtrArray) names = q_dir_names(CHANGES_DIR, "*");
     GArray *vmids = g_array_new(FALSE, FALSE, sizeof(uint32_t));
 
     for (guint i = 0; i < names->len; i++) {
@@ -188,7 +165,7 @@ bool
 guest_changes_find(uint32_t vmid, const char *name, const char *mark, char **file, uint64_t *bytes)
 {
     g_autofree char *folder = folder_of(vmid), *prefix = g_strdup_printf("%s.%s.", name, mark);
-    g_autoptr(GPtrArray) files = names_in(folder);
+    g_autoptr(GPtrArray) files = q_dir_names(folder, "*");
 
     for (guint i = 0; i < files->len; i++) {
         const char *found = files->pdata[i];
@@ -211,7 +188,7 @@ void
 guest_changes_forget(uint32_t vmid, const char *prefix, const char *keep)
 {
     g_autofree char *folder = folder_of(vmid);
-    g_autoptr(GPtrArray) files = names_in(folder);
+    g_autoptr(GPtrArray) files = q_dir_names(folder, "*");
 
     for (guint i = 0; i < files->len; i++) {
         const char *file = files->pdata[i];
@@ -276,10 +253,9 @@ open_file(Qmp *qmp, const char *path, bool read_only, GError **error)
 static bool
 close_file(Qmp *qmp, GError **error)
 {
-    JsonObject *node = json_object_new();
 
-    json_object_set_string_member(node, "node-name", NODE);
-    return qmp_do(qmp, "blockdev-del", node, QMP_COMMAND_MS, error);
+    return qmp_do(qmp, "blockdev-del", q_json_with_string("node-name", NODE), QMP_COMMAND_MS,
+                  error);
 }
 
 typedef struct {
@@ -339,7 +315,7 @@ save(Qmp *qmp, const Bitmap *bitmap, int64_t size_bytes, const char *path, GErro
     bool open = q_run_ok(argv, &options, NULL, error) && open_file(qmp, draft, false, error);
     bool made = open && make_bitmap(qmp, &in_file, bitmap, error);
     bool saved = open && close_file(qmp, made ? error : NULL) && made
-                 && ((write_out(draft) && rename(draft, path) == 0)
+                 && ((q_sync_path(draft, 0, NULL) && rename(draft, path) == 0)
                      || q_set_error(error, Q_ERROR_IO, "cannot write '%s'", path));
 
     unlink(draft);
@@ -425,7 +401,7 @@ void
 guest_changes_go_on(Qmp *qmp, uint32_t vmid)
 {
     g_autofree char *folder = folder_of(vmid);
-    g_autoptr(GPtrArray) files = names_in(folder);
+    g_autoptr(GPtrArray) files = q_dir_names(folder, "*");
     GuestProcess process;
 
     if (files->len == 0) {
@@ -444,5 +420,5 @@ guest_changes_go_on(Qmp *qmp, uint32_t vmid)
     }
     /* For good: what a guest writes may outlast a power cut, and the new times of its file not. */
     guest_changes_forget(vmid, "", NULL);
-    write_out(folder);
+    q_sync_path(folder, 0, NULL);
 }

@@ -130,8 +130,7 @@ guest_claim(const GuestCall *call, const GuestFile *file, const char *text,
             && was_committed_after_all(call, start_id))) {
         return true;
     }
-    g_propagate_error(error, g_steal_pointer(&failed));
-    return false;
+    return q_propagate_error(error, &failed);
 }
 
 /* ------------------------------------------------------------------ without a QEMU */

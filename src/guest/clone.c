@@ -431,8 +431,7 @@ clone_locked(Cloning *cloning, GError **error)
     }
     if (!copy_firewall(cloning, &failed) || !fill(cloning, &failed)) {
         undo(cloning, failed);
-        g_propagate_error(error, g_steal_pointer(&failed));
-        return false;
+        return q_propagate_error(error, &failed);
     }
     guest_making_end(cloning->clone->vmid, NULL);
     return hand_over(cloning, error);
@@ -544,10 +543,8 @@ check_template(const GuestCall *call, const GuestFile *file, StorageSet *set, co
 static bool
 make_template(const GuestCall *call, const char *key, GError **error)
 {
-    g_autoptr(QFileLock) lock =
-        guest_lock_file(call->vmid, GUEST_LOCK_MS, call->say, call->data, error);
-    g_autoptr(GuestFile) file =
-        lock != NULL ? guest_file_read(call->cfs, NULL, call->vmid, error) : NULL;
+    g_autoptr(QFileLock) lock = NULL;
+    g_autoptr(GuestFile) file = guest_read_locked(call, &lock, error);
     g_autoptr(StorageSet) set = file != NULL && guest_file_check_lock(file, call->skiplock, error)
                                     ? storage_set_read(call->cfs, error)
                                     : NULL;

@@ -139,8 +139,7 @@ make_volume(const GuestCall *call, StorageSet *set, const char *volume, GError *
         return there != NULL;
     }
     if (missing->code != Q_ERROR_NOT_FOUND) {
-        g_propagate_error(error, g_steal_pointer(&missing));
-        return false;
+        return q_propagate_error(error, &missing);
     }
     const char *slash = strrchr(volume_id_name(id), '/');
     const char *name = slash != NULL ? slash + 1 : volume_id_name(id);
@@ -306,10 +305,8 @@ drive_key(GPtrArray *drives)
 bool
 guest_cloudinit_update(const GuestCall *call, GError **error)
 {
-    g_autoptr(QFileLock) lock =
-        guest_lock_file(call->vmid, GUEST_LOCK_MS, call->say, call->data, error);
-    g_autoptr(GuestFile) file =
-        lock != NULL ? guest_file_read(call->cfs, NULL, call->vmid, error) : NULL;
+    g_autoptr(QFileLock) lock = NULL;
+    g_autoptr(GuestFile) file = guest_read_locked(call, &lock, error);
     g_autoptr(StorageSet) set = file != NULL && guest_file_check_lock(file, call->skiplock, error)
                                     ? storage_set_read(call->cfs, error)
                                     : NULL;

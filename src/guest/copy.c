@@ -78,8 +78,7 @@ find_node(Qmp *qmp, const char *pattern, GError **error)
 {
     g_autoptr(JsonNode) answer =
         qmp_command(qmp, "query-named-block-nodes", NULL, QMP_COMMAND_MS, error);
-    JsonArray *nodes =
-        answer != NULL && JSON_NODE_HOLDS_ARRAY(answer) ? json_node_get_array(answer) : NULL;
+    JsonArray *nodes = q_json_rows(answer);
 
     for (guint i = 0; nodes != NULL && i < json_array_get_length(nodes); i++) {
         JsonObject *node = json_array_get_object_element(nodes, i);
@@ -258,8 +257,7 @@ start_job(const GuestCopy *copy, const char *key, const char *target, GError **e
     /* The image under the throttle: the one that is replaced in the end. Not the new one. */
     g_autoptr(JsonNode) answer =
         qmp_command(copy->qmp, "query-named-block-nodes", NULL, QMP_COMMAND_MS, error);
-    JsonArray *nodes =
-        answer != NULL && JSON_NODE_HOLDS_ARRAY(answer) ? json_node_get_array(answer) : NULL;
+    JsonArray *nodes = q_json_rows(answer);
     for (guint i = 0; nodes != NULL && i < json_array_get_length(nodes); i++) {
         JsonObject *node = json_array_get_object_element(nodes, i);
         const char *name = q_json_string(node, "node-name", "");
@@ -292,8 +290,7 @@ find_job(const GuestCopy *copy, const char *key, GError **error)
     g_autofree char *id = job_id(key);
     g_autoptr(JsonNode) answer =
         qmp_command(copy->qmp, "query-block-jobs", NULL, QMP_COMMAND_MS, error);
-    JsonArray *jobs =
-        answer != NULL && JSON_NODE_HOLDS_ARRAY(answer) ? json_node_get_array(answer) : NULL;
+    JsonArray *jobs = q_json_rows(answer);
 
     for (guint i = 0; jobs != NULL && i < json_array_get_length(jobs); i++) {
         JsonObject *job = json_array_get_object_element(jobs, i);
@@ -346,8 +343,7 @@ wait_ready(const GuestCopy *copy, const char *key, GError **error)
         int64_t now_ms = q_clock_mono_ms();
 
         if (unheard != NULL) {
-            g_propagate_error(error, g_steal_pointer(&unheard));
-            return false;
+            return q_propagate_error(error, &unheard);
         }
         if (job == NULL) {
             wait_end(copy, key, 0, &unheard); /* it has ended: only the reason may be unknown */
@@ -406,16 +402,14 @@ guest_close_moved(Qmp *qmp, const char *key)
     g_autofree char *pattern = g_strdup_printf("format-%s-[0-9a-f]{4}", key);
     g_autoptr(JsonNode) answer =
         qmp_command(qmp, "query-named-block-nodes", NULL, QMP_COMMAND_MS, NULL);
-    JsonArray *nodes =
-        answer != NULL && JSON_NODE_HOLDS_ARRAY(answer) ? json_node_get_array(answer) : NULL;
+    JsonArray *nodes = q_json_rows(answer);
 
     for (guint i = 0; nodes != NULL && i < json_array_get_length(nodes); i++) {
         const char *name = q_json_string(json_array_get_object_element(nodes, i), "node-name", "");
 
         if (q_matches(pattern, name)) {
-            JsonObject *arguments = json_object_new();
-            json_object_set_string_member(arguments, "node-name", name);
-            qmp_do(qmp, "blockdev-del", arguments, QMP_COMMAND_MS, NULL);
+            qmp_do(qmp, "blockdev-del", q_json_with_string("node-name", name), QMP_COMMAND_MS,
+                   NULL);
         }
     }
 }
@@ -512,8 +506,7 @@ guest_mirror_keep(const GuestCopy *copy, const char *key, GError **error)
     g_autoptr(JsonObject) job = find_job(copy, key, &unheard);
 
     if (unheard != NULL) {
-        g_propagate_error(error, g_steal_pointer(&unheard));
-        return false;
+        return q_propagate_error(error, &unheard);
     }
     if (job == NULL || !q_json_bool(job, "ready", false)
         || strcmp(q_json_string(job, "io-status", "ok"), "ok") != 0) {
@@ -539,8 +532,7 @@ guest_mirror_end(const GuestCopy *copy, const char *key, GError **error)
     }
     if (failed != NULL && (job == NULL || failed->code == Q_ERROR_UNKNOWN)
         && guest_running(copy->call->vmid)) {
-        g_propagate_error(error, g_steal_pointer(&failed));
-        return false;
+        return q_propagate_error(error, &failed);
     }
     guest_close_moved(copy->qmp, key);
     return true;
@@ -557,8 +549,7 @@ guest_mirrors_settle(const GuestCopy *copy, GError **error)
         g_autoptr(JsonObject) job = find_job(copy, image->key, &unheard);
 
         if (unheard != NULL) {
-            g_propagate_error(error, g_steal_pointer(&unheard));
-            return false;
+            return q_propagate_error(error, &unheard);
         }
         if (job != NULL
             && (!guest_disks_answer(copy->set, copy->section, error)

@@ -414,8 +414,7 @@ move_disk(const GuestCall *call, const GuestMove *move, GError **error)
                 guest_making_end(call->vmid, volume);
             }
         }
-        g_propagate_error(error, g_steal_pointer(&failed));
-        return false;
+        return q_propagate_error(error, &failed);
     }
     guest_making_end(call->vmid, NULL);
     return !move->delete || remove_old(&disk, error);
@@ -572,8 +571,7 @@ give_disk(const GuestCall *call, const char *key, uint32_t to, const char *targe
             guest_making_end(call->vmid, NULL);
         }
     }
-    g_propagate_error(error, g_steal_pointer(&failed));
-    return false;
+    return q_propagate_error(error, &failed);
 }
 
 bool
@@ -653,10 +651,8 @@ add_forgotten(const GuestCall *call, StorageSet *set, GuestConfig *config)
 bool
 guest_rescan(const GuestCall *call, bool dry_run, GError **error)
 {
-    g_autoptr(QFileLock) lock =
-        guest_lock_file(call->vmid, GUEST_LOCK_MS, call->say, call->data, error);
-    g_autoptr(GuestFile) file =
-        lock != NULL ? guest_file_read(call->cfs, NULL, call->vmid, error) : NULL;
+    g_autoptr(QFileLock) lock = NULL;
+    g_autoptr(GuestFile) file = guest_read_locked(call, &lock, error);
     g_autoptr(StorageSet) set = file != NULL && guest_file_check_lock(file, call->skiplock, error)
                                     ? storage_set_read(call->cfs, error)
                                     : NULL;

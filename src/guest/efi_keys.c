@@ -105,10 +105,8 @@ enroll(const GuestCall *call, GuestFile *file, QPropertyString *disk, GError **e
 bool
 guest_enroll_efi_keys(const GuestCall *call, GError **error)
 {
-    g_autoptr(QFileLock) lock =
-        guest_lock_file(call->vmid, GUEST_LOCK_MS, call->say, call->data, error);
-    g_autoptr(GuestFile) file =
-        lock != NULL ? guest_file_read(call->cfs, NULL, call->vmid, error) : NULL;
+    g_autoptr(QFileLock) lock = NULL;
+    g_autoptr(GuestFile) file = guest_read_locked(call, &lock, error);
 
     if (file == NULL || !guest_file_check_lock(file, false, error)) {
         return false;

@@ -566,8 +566,7 @@ move_guest(uint32_t vmid, CfsGeneration generation, bool frozen, GError **error)
 
                 if (!write_pid(target, text, &failure)
                     && kill(g_array_index(pids, pid_t, p), 0) == 0) {
-                    g_propagate_error(error, g_steal_pointer(&failure));
-                    return false;
+                    return q_propagate_error(error, &failure);
                 }
             }
         }
@@ -828,8 +827,7 @@ gate_close(CfsGeneration generation, int wait_ms, GError **error)
             return end_sockets(sockets, deadline_ms, error) && end_nfs_writes(deadline_ms, error);
         }
         if (q_clock_mono_ms() >= deadline_ms || late->code != Q_ERROR_TIMEOUT) {
-            g_propagate_error(error, g_steal_pointer(&late));
-            return false;
+            return q_propagate_error(error, &late);
         }
     }
 }

@@ -39,10 +39,7 @@ make_directory(CfsClient *cfs, const char *path)
     g_autoptr(GPtrArray) entries = cfs_list(cfs, path, NULL);
 
     if (entries == NULL) {
-        CfsTxn *txn = cfs_txn_new();
-
-        cfs_txn_mkdir(txn, path);
-        cfs_txn_commit(cfs, txn, NULL, NULL);
+        cfs_try_mkdir(cfs, path);
     }
 }
 

@@ -287,11 +287,9 @@ static bool
 ask_to_shut_down(const GuestCall *call, const GuestFile *file, GError **error)
 {
     if (file != NULL && guest_agent_is_enabled(guest_config_main(file->config))) {
-        JsonObject *arguments = json_object_new();
-        g_autoptr(JsonNode) sent = NULL;
-
-        json_object_set_string_member(arguments, "mode", "powerdown");
-        sent = qmp_agent(call->vmid, "guest-shutdown", arguments, false, AGENT_MS, NULL);
+        g_autoptr(JsonNode) sent =
+            qmp_agent(call->vmid, "guest-shutdown", q_json_with_string("mode", "powerdown"), false,
+                      AGENT_MS, NULL);
         if (sent != NULL) {
             return true;
         }
@@ -503,4 +501,11 @@ guest_runs_for_backup(const GuestCall *call)
         guest_running(call->vmid) ? guest_file_read(call->cfs, NULL, call->vmid, NULL) : NULL;
 
     return file != NULL && is_backed_up(file);
+}
+
+GuestFile *
+guest_read_locked(const GuestCall *call, QFileLock **lock, GError **error)
+{
+    *lock = guest_lock_file(call->vmid, GUEST_LOCK_MS, call->say, call->data, error);
+    return *lock != NULL ? guest_file_read(call->cfs, NULL, call->vmid, error) : NULL;
 }

@@ -96,3 +96,7 @@ bool guest_set_links(Qmp *qmp, const GuestCommand *command, GError **error);
 
 /** guest_undo_start: neither process nor port stays; leaves the gate for @outside (nullable). */
 void guest_undo_start(const GuestCall *call, const char *outside);
+
+/** guest_read_locked: takes the lock of the call's VM, then reads its configuration.
+ *  @lock: (out) (transfer full): may be set even if reading fails. Returns: (transfer full) */
+GuestFile *guest_read_locked(const GuestCall *call, QFileLock **lock, GError **error);

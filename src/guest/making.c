@@ -404,27 +404,10 @@ guest_making_settle(const GuestCall *call)
 
 /* ------------------------------------------------------------------ all of them */
 
-static GArray *
-noted_guests(void)
-{
-    GArray *vmids = g_array_new(FALSE, FALSE, sizeof(uint32_t));
-    g_autoptr(GDir) dir = g_dir_open(MAKING_DIR, 0, NULL);
-
-    for (const char *name; dir != NULL && (name = g_dir_read_name(dir)) != NULL;) {
-        guint64 number;
-
-        if (g_ascii_string_to_unsigned(name, 10, 1, G_MAXUINT32, &number, NULL)) {
-            uint32_t vmid = (uint32_t)number;
-            g_array_append_val(vmids, vmid);
-        }
-    }
-    return vmids;
-}
-
 bool
 guest_making_any_dead(void)
 {
-    g_autoptr(GArray) vmids = noted_guests();
+    g_autoptr(GArray) vmids = q_dir_numbers(MAKING_DIR, "");
     bool dead = false;
 
     for (guint i = 0; i < vmids->len; i++) {
@@ -447,7 +430,7 @@ say_log(const char *line, gpointer data)
 void
 guest_making_settle_all(CfsClient *cfs)
 {
-    g_autoptr(GArray) vmids = noted_guests();
+    g_autoptr(GArray) vmids = q_dir_numbers(MAKING_DIR, "");
 
     for (guint i = 0; i < vmids->len; i++) {
         GuestCall call = { .cfs = cfs, .vmid = g_array_index(vmids, uint32_t, i), .say = say_log };

@@ -209,17 +209,7 @@ nfs_writes_add(uint32_t vmid, const GArray *pids, GError **error)
 GArray *
 nfs_writes_vmids(void)
 {
-    GArray *vmids = g_array_new(FALSE, FALSE, sizeof(uint32_t));
-    g_autoptr(GDir) dir = g_dir_open(RECORDS, 0, NULL);
-
-    for (const char *name; dir != NULL && (name = g_dir_read_name(dir)) != NULL;) {
-        guint64 number;
-
-        if (g_ascii_string_to_unsigned(name, 10, 1, G_MAXUINT32, &number, NULL)) {
-            g_array_append_vals(vmids, &(uint32_t){ number }, 1);
-        }
-    }
-    return vmids;
+    return q_dir_numbers(RECORDS, "");
 }
 
 /* ------------------------------------------------------------------ the proof */

@@ -1,5 +1,4 @@
 #include "guest/onboot.h"
-#include <dirent.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -313,22 +312,18 @@ static GArray *
 running_entries(CfsClient *cfs)
 {
     GArray *entries = g_array_new(FALSE, FALSE, sizeof(Entry));
-    DIR *dir = opendir(Q_GUEST_RUN_DIR);
+    g_autoptr(GArray) vmids = q_dir_numbers(Q_GUEST_RUN_DIR, ".pid");
 
-    for (struct dirent *file; dir != NULL && (file = readdir(dir)) != NULL;) {
-        char *end;
-        uint32_t vmid = (uint32_t)g_ascii_strtoull(file->d_name, &end, 10);
+    for (guint i = 0; i < vmids->len; i++) {
+        uint32_t vmid = g_array_index(vmids, uint32_t, i);
 
-        if (end == file->d_name || strcmp(end, ".pid") != 0 || !guest_running(vmid)) {
+        if (!guest_running(vmid)) {
             continue;
         }
         g_autoptr(GuestFile) config = cfs != NULL ? guest_file_read(cfs, NULL, vmid, NULL) : NULL;
         const GuestSection *section = config != NULL ? guest_config_main(config->config) : NULL;
         Entry entry = read_entry(vmid, section, "down", DOWN_S);
         g_array_append_val(entries, entry);
-    }
-    if (dir != NULL) {
-        closedir(dir);
     }
     g_array_sort(entries, compare_entries);
     return entries;

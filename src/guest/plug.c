@@ -37,15 +37,6 @@ G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Plug, plug_clear)
 
 /* ------------------------------------------------------------------ single steps */
 
-static JsonObject *
-named(const char *member, const char *value)
-{
-    JsonObject *arguments = json_object_new();
-
-    json_object_set_string_member(arguments, member, value);
-    return arguments;
-}
-
 static bool
 is_plugged(Plug *plug, const char *id)
 {
@@ -120,8 +111,8 @@ remove_part(Plug *plug, const GuestPlugStep *step, GError **error)
     while (strcmp(commands[i].option, step->option) != 0) {
         g_assert(++i < G_N_ELEMENTS(commands));
     }
-    bool told = qmp_do(plug->qmp, commands[i].command, named(commands[i].name, step->id),
-                       QMP_COMMAND_MS, &failed);
+    bool told = qmp_do(plug->qmp, commands[i].command,
+                       q_json_with_string(commands[i].name, step->id), QMP_COMMAND_MS, &failed);
     if (strcmp(step->option, "-netdev") == 0) {
         guest_port_remove(plug->call->vmid, step->id);
     }
@@ -156,8 +147,8 @@ arguments_of(Plug *plug, const GuestPlugStep *step)
     g_autoptr(JsonNode) properties =
         strcmp(step->option, "-device") == 0
             ? qmp_command(plug->qmp, "device-list-properties",
-                          named("typename", q_json_string(arguments, "driver", "")), QMP_COMMAND_MS,
-                          NULL)
+                          q_json_with_string("typename", q_json_string(arguments, "driver", "")),
+                          QMP_COMMAND_MS, NULL)
             : NULL;
 
     if (properties != NULL && JSON_NODE_HOLDS_ARRAY(properties)) {
@@ -207,7 +198,7 @@ set_limits(Plug *plug, const GuestPlugStep *step, GError **error)
 static bool
 set_link(Plug *plug, const char *id, bool up, GError **error)
 {
-    JsonObject *arguments = named("name", id);
+    JsonObject *arguments = q_json_with_string("name", id);
 
     json_object_set_boolean_member(arguments, "up", up);
     return qmp_do(plug->qmp, "set_link", arguments, QMP_COMMAND_MS, error);
@@ -305,14 +296,16 @@ static bool
 take_medium_out(Plug *plug, const char *key, GError **error)
 {
     g_autofree char *node = g_strdup_printf("drive-%s", key);
-    JsonObject *open = named("id", key);
+    JsonObject *open = q_json_with_string("id", key);
 
     json_object_set_boolean_member(open, "force", TRUE);
     if (!qmp_do(plug->qmp, "blockdev-open-tray", open, MEDIUM_MS, error)
-        || !qmp_do(plug->qmp, "blockdev-remove-medium", named("id", key), MEDIUM_MS, error)) {
+        || !qmp_do(plug->qmp, "blockdev-remove-medium", q_json_with_string("id", key), MEDIUM_MS,
+                   error)) {
         return false;
     }
-    qmp_do(plug->qmp, "blockdev-del", named("node-name", node), MEDIUM_MS, NULL); /* none: empty */
+    qmp_do(plug->qmp, "blockdev-del", q_json_with_string("node-name", node), MEDIUM_MS,
+           NULL); /* none: empty */
     return true;
 }
 
@@ -324,8 +317,8 @@ put_medium_in(Plug *plug, const GuestCommand *after, const char *key, GError **e
     const char *medium = guest_command_blockdev(after, node);
 
     if (medium != NULL) {
-        JsonObject *insert = named("id", key);
-        JsonObject *object = named("id", group);
+        JsonObject *insert = q_json_with_string("id", key);
+        JsonObject *object = q_json_with_string("id", group);
 
         /* The group is there unless the drive was empty at the start. */
         json_object_set_string_member(object, "qom-type", "throttle-group");
@@ -337,7 +330,8 @@ put_medium_in(Plug *plug, const GuestCommand *after, const char *key, GError **e
             return false;
         }
     }
-    return qmp_do(plug->qmp, "blockdev-close-tray", named("id", key), MEDIUM_MS, error);
+    return qmp_do(plug->qmp, "blockdev-close-tray", q_json_with_string("id", key), MEDIUM_MS,
+                  error);
 }
 
 /* ------------------------------------------------------------------ one key */
@@ -362,10 +356,9 @@ set_balloon(Plug *plug, const GuestSection *section, GError **error)
     if (guest_balloon_bounds(section, &automatic)) {
         return true; /* a bound, not a size: the next round of ballooning heeds it */
     }
-    JsonObject *arguments = json_object_new();
-    json_object_set_int_member(arguments, "value",
-                               (target > 0 ? MIN(target, memory) : memory) << 20);
-    return qmp_do(plug->qmp, "balloon", arguments, QMP_COMMAND_MS, error);
+    return qmp_do(plug->qmp, "balloon",
+                  q_json_with_int("value", (target > 0 ? MIN(target, memory) : memory) << 20),
+                  QMP_COMMAND_MS, error);
 }
 
 /* A guest whose system disk vanishes is lost; nobody means that by taking the disk out. */
@@ -517,8 +510,7 @@ guest_plug(const GuestCall *call, GError **error)
         guest_disks_drop(call, set, plug.freed);
     }
     if (problems != NULL) {
-        g_propagate_error(error, g_steal_pointer(&problems));
-        return false;
+        return q_propagate_error(error, &problems);
     }
     return true;
 }

@@ -298,9 +298,7 @@ qmp_give_fd(Qmp *qmp, const char *name, int fd, GError **error)
     if (!is_open(qmp, error)) {
         return false;
     }
-    JsonObject *arguments = json_object_new();
-    json_object_set_string_member(arguments, "fdname", name);
-    if (!send_command_fd(qmp, "getfd", arguments, fd, error)) {
+    if (!send_command_fd(qmp, "getfd", q_json_with_string("fdname", name), fd, error)) {
         return false;
     }
     g_autoptr(JsonNode) answer = read_answer(qmp, "getfd", QMP_COMMAND_MS, error);
@@ -310,15 +308,14 @@ qmp_give_fd(Qmp *qmp, const char *name, int fd, GError **error)
 bool
 qmp_human(Qmp *qmp, GError **error, const char *format, ...)
 {
-    JsonObject *arguments = json_object_new();
     va_list args;
 
     va_start(args, format);
     g_autofree char *line = g_strdup_vprintf(format, args);
     va_end(args);
-    json_object_set_string_member(arguments, "command-line", line);
     g_autoptr(JsonNode) said =
-        qmp_command(qmp, "human-monitor-command", arguments, QMP_COMMAND_MS, error);
+        qmp_command(qmp, "human-monitor-command", q_json_with_string("command-line", line),
+                    QMP_COMMAND_MS, error);
     if (said == NULL) {
         return false;
     }
@@ -380,8 +377,7 @@ qmp_let_run(Qmp *qmp, GError **error)
             return true;
         }
         if (!again || q_clock_mono_ms() >= deadline_ms) {
-            g_propagate_error(error, g_steal_pointer(&refused));
-            return false;
+            return q_propagate_error(error, &refused);
         }
         /* It may have come to its end since it refused: then once more. */
         again = ends_migration(qmp);
@@ -440,12 +436,10 @@ static bool
 agent_sync(Qmp *agent, int64_t deadline_ms, GError **error)
 {
     gint64 token = 1 + (q_clock_mono_ms() & 0x7fffffff);
-    JsonObject *arguments = json_object_new();
 
-    json_object_set_int_member(arguments, "id", token);
     /* 0xff makes the agent forget half a command that somebody else has left behind. */
     if (!send_all(agent, "\xff", error)
-        || !send_command(agent, "guest-sync-delimited", arguments, error)) {
+        || !send_command(agent, "guest-sync-delimited", q_json_with_int("id", token), error)) {
         return false;
     }
     for (;;) {
@@ -467,8 +461,7 @@ qmp_agent_is_silent(GError **error)
 
     q_set_error(&silent, Q_ERROR_UNREACHABLE, "QEMU guest agent is not running");
     q_error_set_http_status(silent, 500); /* 595 would say that the node is away */
-    g_propagate_error(error, g_steal_pointer(&silent));
-    return false;
+    return q_propagate_error(error, &silent);
 }
 
 JsonNode *

@@ -1,11 +1,13 @@
 #include <stdlib.h>
 #include <string.h>
+#include "cfs/queries.h"
 #include "guest/gate.h"
 #include "guest/frozen.h"
 #include "guest/hook.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/migrate/migrate_priv.h"
 #include "guest/nfs_writes.h"
+#include "sys/file.h"
 #include "sys/log.h"
 #include "sys/paths.h"
 
@@ -25,15 +27,10 @@ static GHashTable *
 find_pid_files(void)
 {
     GHashTable *vmids = g_hash_table_new(NULL, NULL);
-    g_autoptr(GDir) dir = g_dir_open(Q_GUEST_RUN_DIR, 0, NULL);
+    g_autoptr(GArray) found = q_dir_numbers(Q_GUEST_RUN_DIR, ".pid");
 
-    for (const char *name; dir != NULL && (name = g_dir_read_name(dir)) != NULL;) {
-        char *end;
-        guint64 vmid = g_ascii_strtoull(name, &end, 10);
-
-        if (end != name && strcmp(end, ".pid") == 0 && vmid <= G_MAXUINT32) {
-            add_vmid(vmids, vmid);
-        }
+    for (guint i = 0; i < found->len; i++) {
+        add_vmid(vmids, g_array_index(found, uint32_t, i));
     }
     return vmids;
 }
@@ -120,21 +117,10 @@ clear_leftover(CfsClient *cfs, const CfsRun *run, bool *later, GError **error)
     }
 }
 
-static const CfsRun *
-find_run(GPtrArray *runs, uint32_t vmid)
-{
-    for (guint i = 0; i < runs->len; i++) {
-        if (((CfsRun *)runs->pdata[i])->vmid == vmid) {
-            return runs->pdata[i];
-        }
-    }
-    return NULL;
-}
-
 static bool
 is_recorded(CfsClient *cfs, GPtrArray *runs, uint32_t vmid)
 {
-    const CfsRun *run = find_run(runs, vmid);
+    const CfsRun *run = cfs_runs_find(runs, vmid);
     GuestProcess process;
 
     if (run == NULL || !guest_process(vmid, &process)) {
@@ -161,7 +147,7 @@ clear_traces(CfsClient *cfs, GHashTable *pid_files, GHashTable *local, GPtrArray
     g_hash_table_iter_init(&iter, pid_files);
     while (g_hash_table_iter_next(&iter, &key, NULL)) {
         GuestCall call = { .cfs = cfs, .vmid = GPOINTER_TO_UINT(key), .say = say_log };
-        const CfsRun *run = find_run(runs, call.vmid);
+        const CfsRun *run = cfs_runs_find(runs, call.vmid);
 
         if (g_hash_table_contains(local, key)
             || (run != NULL

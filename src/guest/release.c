@@ -196,11 +196,9 @@ check_cluster(const Search *search, GError **error)
     uint32_t last = 0;
 
     for (bool more = true; more;) {
-        JsonObject *arguments = json_object_new();
 
-        json_object_set_int_member(arguments, "after", last);
-        g_autoptr(JsonObject) page =
-            cfs_client_call(search->release->cfs, "guests", arguments, CFS_TIMEOUT_MS, error);
+        g_autoptr(JsonObject) page = cfs_client_call(
+            search->release->cfs, "guests", q_json_with_int("after", last), CFS_TIMEOUT_MS, error);
         if (page == NULL) {
             return q_prefix_error(error, "cannot check which VMs use the volume: ");
         }
@@ -252,8 +250,7 @@ check_clones(const Search *search, GError **error)
 
         if (!storage_check_unused(search->release->set, volid, &cause)
             && g_error_matches(cause, Q_ERROR, Q_ERROR_BUSY)) {
-            g_propagate_error(error, g_steal_pointer(&cause));
-            return false;
+            return q_propagate_error(error, &cause);
         }
     }
     return true;

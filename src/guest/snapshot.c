@@ -462,10 +462,8 @@ bool
 guest_snapshot_delete(const GuestCall *call, const char *name, bool force, GError **error)
 {
     g_auto(Work) work = { .call = call, .name = name };
-    g_autoptr(QFileLock) lock =
-        guest_lock_file(call->vmid, GUEST_LOCK_MS, call->say, call->data, error);
-    g_autoptr(GuestFile) file =
-        lock != NULL ? guest_file_read(call->cfs, NULL, call->vmid, error) : NULL;
+    g_autoptr(QFileLock) lock = NULL;
+    g_autoptr(GuestFile) file = guest_read_locked(call, &lock, error);
     g_autoptr(GuestHold) hold = NULL;
 
     if (file == NULL) {
@@ -589,8 +587,7 @@ roll_back(Work *work, GError **error)
                  || g_error_matches(failed, Q_ERROR, Q_ERROR_IO);
     if (done == 0 && !begun && !work->half) {
         set_lock(call, NULL, NULL);
-        g_propagate_error(error, g_steal_pointer(&failed));
-        return false;
+        return q_propagate_error(error, &failed);
     }
     return q_set_error(error, Q_ERROR_IO,
                        "%s; the disks may be inconsistent or partly rolled back: the VM stays "

@@ -87,8 +87,7 @@ guest_enter_gate(const GuestCall *call, char **outside, GError **error)
         return gate_enter(call->generation, call->vmid, error);
     }
     if (guest_is_guarded(call)) {
-        g_propagate_error(error, g_steal_pointer(&no_gate));
-        return false;
+        return q_propagate_error(error, &no_gate);
     }
     guest_say(call, "WARN: this node has no cgroup2 (%s): the VM cannot be under HA",
               no_gate->message);
@@ -414,9 +413,8 @@ set_balloon(Qmp *qmp, const Start *start, GError **error)
     if (start->state != NULL || target <= 0 || target >= guest_config_memory_mib(section)) {
         return true;
     }
-    JsonObject *arguments = json_object_new();
-    json_object_set_int_member(arguments, "value", target * 1024 * 1024);
-    return qmp_do(qmp, "balloon", arguments, QMP_COMMAND_MS, error);
+    return qmp_do(qmp, "balloon", q_json_with_int("value", target * 1024 * 1024), QMP_COMMAND_MS,
+                  error);
 }
 
 /* The hardware that the state was saved with, to the letter. */

@@ -87,10 +87,9 @@ prepare(Qmp *qmp, GError **error)
 static bool
 go_on(Qmp *qmp, GError **error)
 {
-    JsonObject *arguments = json_object_new();
 
-    json_object_set_string_member(arguments, "state", "pre-switchover");
-    return qmp_do(qmp, "migrate-continue", arguments, QMP_COMMAND_MS, error);
+    return qmp_do(qmp, "migrate-continue", q_json_with_string("state", "pre-switchover"),
+                  QMP_COMMAND_MS, error);
 }
 
 static bool

@@ -155,10 +155,8 @@ guest_suspend_settle(const GuestCall *call, const GuestFile *file, GError **erro
 bool
 guest_suspend(const GuestCall *call, const char *storage, GError **error)
 {
-    g_autoptr(QFileLock) lock =
-        guest_lock_file(call->vmid, GUEST_LOCK_MS, call->say, call->data, error);
-    g_autoptr(GuestFile) file =
-        lock != NULL ? guest_file_read(call->cfs, NULL, call->vmid, error) : NULL;
+    g_autoptr(QFileLock) lock = NULL;
+    g_autoptr(GuestFile) file = guest_read_locked(call, &lock, error);
     g_autoptr(StorageSet) set =
         file != NULL && check(call, file, error) && guest_copies_settle(call, file, error)
             ? storage_set_read(call->cfs, error)
@@ -175,14 +173,12 @@ guest_suspend(const GuestCall *call, const char *storage, GError **error)
     guest_say(call, "saving the VM's memory to '%s'", volume);
     if (path == NULL || !save_state(call, path, &failed)) {
         run_on(call, set, volume);
-        g_propagate_error(error, g_steal_pointer(&failed));
-        return false;
+        return q_propagate_error(error, &failed);
     }
     if (!settle(call, true, &failed)) {
         if (!g_error_matches(failed, Q_ERROR, Q_ERROR_UNKNOWN)) {
             run_on(call, set, volume);
-            g_propagate_error(error, g_steal_pointer(&failed));
-            return false;
+            return q_propagate_error(error, &failed);
         }
         /* It may be on record as suspended: then it must not run on. The state is complete. */
         guest_say(call, "WARN: %s; if the VM stays locked as 'suspending', qm unlock %u boots it",

@@ -1,17 +1,16 @@
 #include "guest/watch.h"
-#include <dirent.h>
 #include <errno.h>
 #include <glib-unix.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
-#include <sys/un.h>
 #include <unistd.h>
 #include "base/json.h"
 #include "guest/changes.h"
 #include "guest/process.h"
 #include "guest/qmp.h"
+#include "sys/fd.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/process.h"
@@ -209,15 +208,10 @@ readable(int fd, GIOCondition condition, gpointer data)
 static void
 open_events(Watched *guest)
 {
-    struct sockaddr_un address = { .sun_family = AF_UNIX };
     g_autofree char *path = qmp_socket_path(guest->vmid, "qmp-events");
-    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    int fd = q_unix_connect(path, SOCK_STREAM | SOCK_NONBLOCK);
 
-    g_strlcpy(address.sun_path, path, sizeof(address.sun_path));
-    if (fd < 0 || connect(fd, (struct sockaddr *)&address, sizeof(address)) < 0) {
-        if (fd >= 0) {
-            close(fd);
-        }
+    if (fd < 0) {
         return; /* not yet listening: the next scan tries again */
     }
     guest->socket = fd;
@@ -279,30 +273,22 @@ static gboolean
 scan(gpointer data)
 {
     GuestWatch *watch = data;
-    DIR *dir = opendir(Q_GUEST_RUN_DIR);
+    g_autoptr(GArray) vmids = q_dir_numbers(Q_GUEST_RUN_DIR, ".pid");
 
-    for (struct dirent *entry; dir != NULL && (entry = readdir(dir)) != NULL;) {
-        char *end;
-        guint64 vmid = g_ascii_strtoull(entry->d_name, &end, 10);
+    for (guint i = 0; i < vmids->len; i++) {
+        uint32_t vmid = g_array_index(vmids, uint32_t, i);
         GuestProcess process;
-
-        if (end == entry->d_name || strcmp(end, ".pid") != 0 || vmid > G_MAXUINT32) {
-            continue;
-        }
-        Watched *guest = g_hash_table_lookup(watch->guests, GUINT_TO_POINTER((guint)vmid));
+        Watched *guest = g_hash_table_lookup(watch->guests, GUINT_TO_POINTER(vmid));
         bool is_new = guest == NULL && is_news(watch, vmid);
         if (guest == NULL && guest_process(vmid, &process)) {
             watch_process(watch, vmid, &process);
-            guest = g_hash_table_lookup(watch->guests, GUINT_TO_POINTER((guint)vmid));
+            guest = g_hash_table_lookup(watch->guests, GUINT_TO_POINTER(vmid));
         }
         if (guest != NULL && guest->socket < 0) {
             open_events(guest);
         } else if (guest == NULL && is_new) {
             watch->notify(vmid, GUEST_WATCH_ENDED, watch->data); /* lived shorter than a scan */
         }
-    }
-    if (dir != NULL) {
-        closedir(dir);
     }
     return G_SOURCE_CONTINUE;
 }

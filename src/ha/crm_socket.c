@@ -63,10 +63,8 @@ static JsonObject *
 hello(gpointer data)
 {
     CrmSocket *socket = data;
-    JsonObject *ok = json_object_new();
 
-    json_object_set_string_member(ok, "node", ha_host_env(socket->host)->node);
-    return ok;
+    return q_json_with_string("node", ha_host_env(socket->host)->node);
 }
 
 static void

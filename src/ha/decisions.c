@@ -5,10 +5,12 @@
 #include <glib/gstdio.h>
 #include <unistd.h>
 #include "base/sorted.h"
+#include "sys/file.h"
 #include "sys/log.h"
 #include "sys/paths.h"
 
 #define FOLDER Q_STATE_DIR "/decision-record"
+#define FILES "*.jsonl"
 
 enum {
     KEPT = 1000,          /* decisions */
@@ -26,22 +28,6 @@ struct HaDecisions {
     HaRecorder *recorder; /* borrowed */
     bool complained;
 };
-
-static GPtrArray *
-list_files(const char *folder)
-{
-    GPtrArray *names = g_ptr_array_new_with_free_func(g_free);
-    g_autoptr(GDir) dir = g_dir_open(folder, 0, NULL);
-    const char *name;
-
-    while (dir != NULL && (name = g_dir_read_name(dir)) != NULL) {
-        if (g_str_has_suffix(name, ".jsonl")) {
-            g_ptr_array_add(names, g_strdup(name));
-        }
-    }
-    g_ptr_array_sort(names, q_strcmp_ptr);
-    return names;
-}
 
 static void
 complain(HaDecisions *decisions, const char *what)
@@ -74,7 +60,7 @@ file_size(const HaDecisions *decisions, const char *name)
 static void
 remove_old(HaDecisions *decisions, size_t coming_bytes)
 {
-    g_autoptr(GPtrArray) names = list_files(decisions->folder);
+    g_autoptr(GPtrArray) names = q_dir_names(decisions->folder, FILES);
     goffset total = (goffset)coming_bytes;
 
     for (guint i = names->len; i-- > 0;) {
@@ -217,7 +203,7 @@ JsonArray *
 ha_decisions_read(const char *folder, const char *sid, guint limit)
 {
     JsonArray *rows = json_array_new();
-    g_autoptr(GPtrArray) names = list_files(folder != NULL ? folder : FOLDER);
+    g_autoptr(GPtrArray) names = q_dir_names(folder != NULL ? folder : FOLDER, FILES);
 
     for (guint i = 0; i < names->len; i++) {
         g_autofree char *path =
@@ -262,7 +248,7 @@ export_file(const char *folder, const char *name, uint64_t last, GString *out)
 char *
 ha_decisions_export(const char *folder, uint64_t first, uint64_t last, GError **error)
 {
-    g_autoptr(GPtrArray) names = list_files(folder != NULL ? folder : FOLDER);
+    g_autoptr(GPtrArray) names = q_dir_names(folder != NULL ? folder : FOLDER, FILES);
     g_autoptr(GString) out = g_string_new(NULL);
     uint64_t reached = 0;
 
@@ -287,7 +273,7 @@ ha_decisions_export(const char *folder, uint64_t first, uint64_t last, GError **
 static uint64_t
 last_number(const char *folder)
 {
-    g_autoptr(GPtrArray) names = list_files(folder);
+    g_autoptr(GPtrArray) names = q_dir_names(folder, FILES);
 
     if (names->len == 0) {
         return 0;

@@ -74,9 +74,7 @@ child_free(gpointer data)
         kill(-child->pid, SIGKILL);
         waitpid(child->pid, NULL, 0);
     }
-    if (child->reader != 0) {
-        g_source_remove(child->reader);
-    }
+    g_clear_handle_id(&child->reader, g_source_remove);
     close(child->err_fd);
     g_string_free(child->said, TRUE);
     g_free(child);
@@ -217,10 +215,7 @@ static void
 end(FenceRun *run, FenceState state)
 {
     run->state = state;
-    if (run->timer != 0) {
-        g_source_remove(run->timer);
-        run->timer = 0;
-    }
+    g_clear_handle_id(&run->timer, g_source_remove);
     if (run->calls.ended != NULL) {
         run->calls.ended(run->calls.data);
     }
@@ -330,12 +325,8 @@ fence_run_free(FenceRun *run)
     if (run == NULL) {
         return;
     }
-    if (run->timer != 0) {
-        g_source_remove(run->timer);
-    }
-    if (run->begin != 0) {
-        g_source_remove(run->begin);
-    }
+    g_clear_handle_id(&run->timer, g_source_remove);
+    g_clear_handle_id(&run->begin, g_source_remove);
     g_ptr_array_unref(run->children);
     g_ptr_array_unref(run->tries);
     g_string_free(run->why, TRUE);

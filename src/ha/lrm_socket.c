@@ -16,12 +16,8 @@ static JsonArray *
 running_guests(const HaWorld *world)
 {
     g_autoptr(GPtrArray) sids = q_sorted_keys(world->local->running);
-    JsonArray *guests = json_array_new();
 
-    for (guint i = 0; i < sids->len; i++) {
-        json_array_add_string_element(guests, sids->pdata[i]);
-    }
-    return guests;
+    return q_json_strings(sids);
 }
 
 static void
@@ -70,10 +66,8 @@ static JsonObject *
 hello(gpointer data)
 {
     LrmSocket *socket = data;
-    JsonObject *ok = json_object_new();
 
-    json_object_set_string_member(ok, "node", ha_host_env(socket->host)->node);
-    return ok;
+    return q_json_with_string("node", ha_host_env(socket->host)->node);
 }
 
 static void

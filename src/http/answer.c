@@ -72,12 +72,8 @@ http_answer_ok(HttpFormat format, JsonNode *data, const ApiExtra *extra)
     if (extra->total >= 0) {
         json_object_set_int_member(envelope, "total", extra->total);
     }
-    if (extra->changes != NULL) {
-        json_object_set_string_member(envelope, "changes", extra->changes);
-    }
-    if (extra->caution != NULL) {
-        json_object_set_string_member(envelope, "warning", extra->caution);
-    }
+    q_json_set_optional(envelope, "changes", extra->changes);
+    q_json_set_optional(envelope, "warning", extra->caution);
     if (is_extjs(format)) {
         json_object_set_int_member(envelope, "success", 1);
     }

@@ -94,8 +94,7 @@ authenticate(Call *call, GError **error)
     }
     if (!http_verify(call->apid->verifier, &proof, &user, &node, &failed)) {
         if (is_node || failed->code != Q_ERROR_UNAUTHENTICATED) {
-            g_propagate_error(error, g_steal_pointer(&failed));
-            return false;
+            return q_propagate_error(error, &failed);
         }
         call->reject = g_strdup(failed->message);
         return true;
@@ -178,7 +177,7 @@ static char *
 download_text(JsonNode *lines)
 {
     GString *text = g_string_new(NULL);
-    JsonArray *array = JSON_NODE_HOLDS_ARRAY(lines) ? json_node_get_array(lines) : NULL;
+    JsonArray *array = q_json_rows(lines);
 
     for (guint i = 0; array != NULL && i < json_array_get_length(array); i++) {
         g_string_append_printf(text, "%s\n",

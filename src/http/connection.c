@@ -2,6 +2,7 @@
 #include "http/reply.h"
 #include "http/server_priv.h"
 #include "sys/clock.h"
+#include "sys/loop.h"
 
 /* One connection: reads a request, has it answered, writes the answer, reads the next. */
 
@@ -37,15 +38,6 @@ http_connection_count(HttpServer *server, const char *peer, int change)
     }
 }
 
-static void
-stop_waiting(HttpConnection *connection)
-{
-    if (connection->waiting != NULL) {
-        g_source_destroy(connection->waiting);
-        g_clear_pointer(&connection->waiting, g_source_unref);
-    }
-}
-
 void
 http_connection_leave_idle(HttpConnection *connection)
 {
@@ -70,7 +62,7 @@ connection_free(HttpConnection *connection)
 {
     http_connection_leave_idle(connection);
     g_clear_handle_id(&connection->timer, g_source_remove);
-    stop_waiting(connection);
+    q_source_clear(&connection->waiting);
     g_object_unref(connection->stream);
     g_object_unref(connection->raw);
     g_clear_pointer(&connection->input, g_byte_array_unref);
@@ -115,7 +107,7 @@ typedef gboolean (*OnReady)(GObject *stream, gpointer connection);
 static void
 wait_for(HttpConnection *connection, GSource *ready, OnReady on_ready)
 {
-    stop_waiting(connection);
+    q_source_clear(&connection->waiting);
     connection->waiting = ready;
     g_source_set_callback(ready, G_SOURCE_FUNC(on_ready), connection, NULL);
     g_source_attach(ready, NULL);
@@ -231,8 +223,10 @@ write_on(HttpConnection *connection)
 static gboolean
 on_writable(GObject *stream, gpointer data)
 {
-    stop_waiting(data);
-    write_on(data);
+    HttpConnection *connection = data;
+
+    q_source_clear(&connection->waiting);
+    write_on(connection);
     return G_SOURCE_REMOVE;
 }
 
@@ -483,7 +477,7 @@ on_readable(GObject *stream, gpointer data)
     if (got < 0) {
         return G_SOURCE_CONTINUE;
     }
-    stop_waiting(connection);
+    q_source_clear(&connection->waiting);
     if (got == 0) {
         http_connection_end(connection);
     } else {

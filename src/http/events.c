@@ -2,6 +2,7 @@
 #include <string.h>
 #include "http/reply.h"
 #include "sys/clock.h"
+#include "sys/loop.h"
 
 enum {
     COMMENT_S = 5,
@@ -38,15 +39,6 @@ events_unref(gpointer data)
 }
 
 static void
-stop_waiting(Events *events)
-{
-    if (events->waiting != NULL) {
-        g_source_destroy(events->waiting);
-        g_clear_pointer(&events->waiting, g_source_unref);
-    }
-}
-
-static void
 events_end(Events *events)
 {
     if (events->ended) {
@@ -55,7 +47,7 @@ events_end(Events *events)
     events->ended = true;
     api_stream_close(events->stream);
     g_clear_handle_id(&events->timer, g_source_remove);
-    stop_waiting(events);
+    q_source_clear(&events->waiting);
     g_io_stream_close(events->io, NULL, NULL);
     g_clear_object(&events->io);
     events_unref(events);
@@ -64,8 +56,10 @@ events_end(Events *events)
 static gboolean
 on_writable(GObject *stream, gpointer data)
 {
-    stop_waiting(data);
-    send_next(data);
+    Events *events = data;
+
+    q_source_clear(&events->waiting);
+    send_next(events);
     return G_SOURCE_REMOVE;
 }
 

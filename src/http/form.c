@@ -110,7 +110,7 @@ static void
 encode_one(GString *out, const char *key, JsonNode *value)
 {
     g_autofree char *name = g_uri_escape_string(key, NULL, FALSE);
-    JsonArray *parts = JSON_NODE_HOLDS_ARRAY(value) ? json_node_get_array(value) : NULL;
+    JsonArray *parts = q_json_rows(value);
 
     if (JSON_NODE_HOLDS_NULL(value)) {
         return;

@@ -50,7 +50,7 @@ put_link(GString *out, const char *path, const char *name)
 static void
 put_row_links(GString *out, const char *path, const char *variable, JsonNode *data)
 {
-    JsonArray *rows = JSON_NODE_HOLDS_ARRAY(data) ? json_node_get_array(data) : NULL;
+    JsonArray *rows = q_json_rows(data);
 
     for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
         JsonNode *row = json_array_get_element(rows, i);

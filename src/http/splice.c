@@ -1,4 +1,5 @@
 #include "http/splice.h"
+#include "sys/loop.h"
 
 enum {
     PIECE_BYTES = 16 * 1024,
@@ -35,22 +36,13 @@ struct Pair {
 static void lane_go(Lane *lane);
 
 static void
-lane_stop(Lane *lane)
-{
-    if (lane->waiting != NULL) {
-        g_source_destroy(lane->waiting);
-        g_clear_pointer(&lane->waiting, g_source_unref);
-    }
-}
-
-static void
 pair_end(Pair *pair)
 {
     HttpSplice *options = &pair->options;
 
     g_clear_handle_id(&pair->timer, g_source_remove);
-    lane_stop(&pair->to_a);
-    lane_stop(&pair->to_b);
+    q_source_clear(&pair->to_a.waiting);
+    q_source_clear(&pair->to_b.waiting);
     g_clear_pointer(&pair->to_a.rest, g_byte_array_unref);
     g_clear_pointer(&pair->to_b.rest, g_byte_array_unref);
     g_io_stream_close_async(pair->a, G_PRIORITY_DEFAULT, NULL, NULL, NULL);
@@ -69,15 +61,17 @@ pair_end(Pair *pair)
 static gboolean
 on_ready(GObject *stream, gpointer data)
 {
-    lane_stop(data);
-    lane_go(data);
+    Lane *lane = data;
+
+    q_source_clear(&lane->waiting);
+    lane_go(lane);
     return G_SOURCE_REMOVE;
 }
 
 static void
 lane_wait(Lane *lane, GSource *ready)
 {
-    lane_stop(lane);
+    q_source_clear(&lane->waiting);
     lane->waiting = ready;
     g_source_set_callback(ready, G_SOURCE_FUNC(on_ready), lane, NULL);
     g_source_attach(ready, NULL);
@@ -93,7 +87,7 @@ on_turn(gpointer data)
 static void
 lane_wake(Lane *lane)
 {
-    lane_stop(lane);
+    q_source_clear(&lane->waiting);
     lane->waiting = g_idle_source_new();
     g_source_set_priority(lane->waiting, G_PRIORITY_DEFAULT);
     g_source_set_callback(lane->waiting, on_turn, lane, NULL);
@@ -201,7 +195,7 @@ pair_finish(Lane *ended)
     bool by_b = ended == &pair->to_a;
 
     if (by_b && pair->over && pair->answers) {
-        lane_stop(ended);
+        q_source_clear(&ended->waiting);
         return;
     }
     pair->answers = by_b && !pair->over && say_good_bye(pair);

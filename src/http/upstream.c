@@ -1,6 +1,7 @@
 #include "http/upstream.h"
 #include <gio/gunixsocketaddress.h>
 #include "http/kept.h"
+#include "sys/loop.h"
 
 enum {
     READ_BYTES = 64 * 1024,
@@ -88,20 +89,11 @@ http_upstream_connect(HttpUpstream *upstream)
 
 /* ------------------------------------------------------------------ an exchange */
 
-static void
-stop_waiting(Exchange *exchange)
-{
-    if (exchange->waiting != NULL) {
-        g_source_destroy(exchange->waiting);
-        g_clear_pointer(&exchange->waiting, g_source_unref);
-    }
-}
-
 /* Tells the answer and forgets the exchange. */
 static void
 finish(Exchange *exchange, HttpUpstreamAnswer *answer)
 {
-    stop_waiting(exchange);
+    q_source_clear(&exchange->waiting);
     g_clear_handle_id(&exchange->timer, g_source_remove);
     exchange->done(answer, exchange->data);
     g_clear_object(&exchange->stream);
@@ -176,7 +168,7 @@ on_readable(GObject *source, gpointer data)
 static void
 wait_for(Exchange *exchange, GSource *ready, GPollableSourceFunc on_ready)
 {
-    stop_waiting(exchange);
+    q_source_clear(&exchange->waiting);
     exchange->waiting = ready;
     g_source_set_callback(ready, G_SOURCE_FUNC(on_ready), exchange, NULL);
     g_source_attach(ready, NULL);

@@ -69,19 +69,6 @@ check_host_resources(const Vm *vm, const GuestNeeds *needs)
     }
 }
 
-static bool
-has_cloudinit_drive(const GuestSection *section)
-{
-    g_autoptr(GPtrArray) drives = guest_drives(section, NULL);
-
-    for (guint i = 0; drives != NULL && i < drives->len; i++) {
-        if (guest_drive_is_cloudinit(drives->pdata[i])) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* The ID is a hash of the user and network data, whose generated text is not Proxmox VE's. */
 static void
 check_cloudinit(const Vm *vm)
@@ -91,7 +78,8 @@ check_cloudinit(const Vm *vm)
                     && (strstr(custom, "meta=") != NULL
                         || (strstr(custom, "user=") != NULL && strstr(custom, "network=") != NULL));
 
-    if (has_cloudinit_drive(vm->main) && !keeps_id && !guest_get_bool(vm->main, "template", false)
+    if (guest_has_cloudinit_drive(vm->main) && !keeps_id
+        && !guest_get_bool(vm->main, "template", false)
         && g_strcmp0(guest_get(vm->main, "citype"), "opennebula") != 0) {
         import_report_add(
             vm->check->report, IMPORT_CHANGES, vm->subject,

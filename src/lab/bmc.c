@@ -28,12 +28,8 @@ typedef struct {
 static void
 client_free(Client *client)
 {
-    if (client->source != 0) {
-        g_source_remove(client->source);
-    }
-    if (client->timer != 0) {
-        g_source_remove(client->timer);
-    }
+    g_clear_handle_id(&client->source, g_source_remove);
+    g_clear_handle_id(&client->timer, g_source_remove);
     close(client->fd);
     g_string_free(client->line, TRUE);
     client->bmc->clients--;

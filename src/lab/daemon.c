@@ -115,10 +115,7 @@ static void
 set_state(LabDaemon *daemon, LabDaemonState state, const char *why)
 {
     daemon->state = state;
-    if (daemon->timer != 0) {
-        g_source_remove(daemon->timer);
-        daemon->timer = 0;
-    }
+    g_clear_handle_id(&daemon->timer, g_source_remove);
     daemon->changed(daemon, why, daemon->data);
 }
 

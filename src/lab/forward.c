@@ -37,9 +37,7 @@ static void
 pair_free(Pair *pair)
 {
     for (int i = 0; i < 2; i++) {
-        if (pair->halves[i].source != 0) {
-            g_source_remove(pair->halves[i].source);
-        }
+        g_clear_handle_id(&pair->halves[i].source, g_source_remove);
     }
     close(pair->halves[0].from);
     close(pair->halves[0].to);

@@ -47,9 +47,7 @@ static void
 client_free(Client *client)
 {
     g_ptr_array_remove(client->hardware->clients, client);
-    if (client->source != 0) {
-        g_source_remove(client->source);
-    }
+    g_clear_handle_id(&client->source, g_source_remove);
     close(client->fd);
     if (client->answer != NULL) {
         g_string_free(client->answer, TRUE);
@@ -87,9 +85,7 @@ answer(Client *client, const char *member, JsonNode *value)
     text = q_json_object_text(object, Q_JSON_COMPACT);
     client->answer = g_string_new(text);
     client->node = 0;
-    if (client->source != 0) {
-        g_source_remove(client->source);
-    }
+    g_clear_handle_id(&client->source, g_source_remove);
     client->source = g_unix_fd_add(client->fd, G_IO_OUT | G_IO_HUP, on_writable, client);
 }
 

@@ -32,12 +32,8 @@ static void
 client_free(Client *client)
 {
     g_ptr_array_remove(client->init->waiting, client);
-    if (client->source != 0) {
-        g_source_remove(client->source);
-    }
-    if (client->timer != 0) {
-        g_source_remove(client->timer);
-    }
+    g_clear_handle_id(&client->source, g_source_remove);
+    g_clear_handle_id(&client->timer, g_source_remove);
     close(client->fd);
     g_free(client);
 }
@@ -191,12 +187,8 @@ lrm_done(LrmTalk *talk, const char *why)
     if (why != NULL) {
         q_warn("the guests may not be down: quorate-lrmd %s", why);
     }
-    if (talk->source != 0) {
-        g_source_remove(talk->source);
-    }
-    if (talk->timer != 0) {
-        g_source_remove(talk->timer);
-    }
+    g_clear_handle_id(&talk->source, g_source_remove);
+    g_clear_handle_id(&talk->timer, g_source_remove);
     close(talk->fd);
     g_free(talk);
     end_guests(init);

@@ -121,10 +121,7 @@ lab_power_off(LabPower *power, int node, int64_t boot_after_ms)
     if (host->state == LAB_DYING) {
         return; /* only what comes after it has changed */
     }
-    if (host->timer != 0) {
-        g_source_remove(host->timer);
-        host->timer = 0;
-    }
+    g_clear_handle_id(&host->timer, g_source_remove);
     if (host->state == LAB_OFF) {
         now_off(host);
         return;
@@ -182,10 +179,7 @@ lab_power_on(LabPower *power, int node)
     if (host->state != LAB_OFF || pipe2(report, O_CLOEXEC) != 0) {
         return;
     }
-    if (host->timer != 0) {
-        g_source_remove(host->timer);
-        host->timer = 0;
-    }
+    g_clear_handle_id(&host->timer, g_source_remove);
     g_clear_pointer(&host->why, g_free);
     g_string_truncate(host->report, 0);
     host->helper = fork();

@@ -56,9 +56,8 @@ view_has_online(const View *view, const char *node)
 static JsonObject *
 ask_state(const Lab *lab)
 {
-    g_autoptr(JsonObject) request = json_object_new();
+    g_autoptr(JsonObject) request = q_json_with_string("op", "state");
 
-    json_object_set_string_member(request, "op", "state");
     return lab_hardware_ask(lab, request, HARDWARE_WAIT_MS, NULL);
 }
 

@@ -159,12 +159,8 @@ process_free(gpointer data)
 {
     Process *process = data;
 
-    if (process->source != 0) {
-        g_source_remove(process->source);
-    }
-    if (process->end_timer != 0) {
-        g_source_remove(process->end_timer);
-    }
+    g_clear_handle_id(&process->source, g_source_remove);
+    g_clear_handle_id(&process->end_timer, g_source_remove);
     if (process->pidfd >= 0) {
         close(process->pidfd);
     }

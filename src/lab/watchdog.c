@@ -26,10 +26,7 @@ static void
 stop(LabWatchdog *watchdog)
 {
     watchdog->deadline_ms = 0;
-    if (watchdog->timer != 0) {
-        g_source_remove(watchdog->timer);
-        watchdog->timer = 0;
-    }
+    g_clear_handle_id(&watchdog->timer, g_source_remove);
 }
 
 static void

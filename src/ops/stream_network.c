@@ -49,9 +49,8 @@ char *
 stream_address_there(Ops *ops, const char *node, const char *network, GError **error)
 {
     g_autofree char *path = g_strdup_printf("/nodes/%s/stream-address", node);
-    g_autoptr(JsonObject) parameters = json_object_new();
+    g_autoptr(JsonObject) parameters = q_json_with_string("network", network);
 
-    json_object_set_string_member(parameters, "network", network);
     g_autoptr(JsonNode) answer =
         ops->host->call_node(ops->data, node, "GET", path, parameters, error);
     return answer != NULL && JSON_NODE_HOLDS_VALUE(answer) ? json_node_dup_string(answer) : NULL;

@@ -50,14 +50,6 @@ struct StatsSampler {
     bool in_order;     /* said when it changes */
 };
 
-static char *
-read_small(const char *path)
-{
-    char *text = q_file_read(path, SMALL_FILE_BYTES, NULL, NULL);
-
-    return text != NULL ? text : g_strdup("");
-}
-
 static void
 on_answer(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
 {
@@ -85,7 +77,7 @@ static int64_t
 resident_bytes(pid_t pid)
 {
     g_autofree char *path = g_strdup_printf("/proc/%d/status", pid);
-    g_autofree char *text = read_small(path);
+    g_autofree char *text = q_file_read_or_empty(path);
 
     return MAX(stats_counter(text, "VmRSS"), 0) * 1024;
 }
@@ -95,8 +87,8 @@ sample_guest(StatsSampler *sampler, uint32_t vmid, const GuestProcess *process, 
 {
     g_autofree char *stat_path = g_strdup_printf("/proc/%d/stat", process->pid);
     g_autofree char *io_path = g_strdup_printf("/proc/%d/io", process->pid);
-    g_autofree char *stat_text = read_small(stat_path);
-    g_autofree char *io_text = read_small(io_path);
+    g_autofree char *stat_text = q_file_read_or_empty(stat_path);
+    g_autofree char *io_text = q_file_read_or_empty(io_path);
     Guest *guest = g_hash_table_lookup(sampler->guests, GUINT_TO_POINTER(vmid));
     int64_t ticks = stats_process_ticks(stat_text);
 
@@ -148,7 +140,7 @@ static bool
 group_usec(double *usec)
 {
     g_autofree char *type = q_file_read("/sys/fs/cgroup/cgroup.type", 256, NULL, NULL);
-    g_autofree char *text = type != NULL ? read_small("/sys/fs/cgroup/cpu.stat") : NULL;
+    g_autofree char *text = type != NULL ? q_file_read_or_empty("/sys/fs/cgroup/cpu.stat") : NULL;
     int64_t value = text != NULL ? stats_counter(text, "usage_usec") : -1;
 
     *usec = (double)MAX(value, 0);
@@ -181,7 +173,7 @@ used_memory(const StatsSampler *sampler, const char *meminfo, bool container)
     if (text == NULL) {
         return guests_memory(sampler); /* its memory is not counted by itself */
     }
-    g_autofree char *stat = read_small("/sys/fs/cgroup/memory.stat");
+    g_autofree char *stat = q_file_read_or_empty("/sys/fs/cgroup/memory.stat");
     return g_ascii_strtoll(text, NULL, 10) - MAX(stats_counter(stat, "inactive_file"), 0);
 }
 
@@ -189,7 +181,7 @@ used_memory(const StatsSampler *sampler, const char *meminfo, bool container)
 static bool
 sample_processors(StatsSampler *sampler, int64_t now_ms)
 {
-    g_autofree char *text = read_small("/proc/stat");
+    g_autofree char *text = q_file_read_or_empty("/proc/stat");
     StatsCpu cpu = sampler->cpu;
     double usec;
     bool container = group_usec(&usec);
@@ -230,7 +222,7 @@ add_pressures(GString *line)
                 { "/proc/pressure/memory", "full" } };
 
     for (size_t i = 0; i < G_N_ELEMENTS(all); i++) {
-        g_autofree char *text = read_small(all[i].path);
+        g_autofree char *text = q_file_read_or_empty(all[i].path);
         add_number(line, "%.2f", stats_pressure(text, all[i].kind));
     }
 }
@@ -239,9 +231,9 @@ add_pressures(GString *line)
 static void
 tell_node_line(StatsSampler *sampler, const char *meminfo, int64_t used)
 {
-    g_autofree char *uptime = read_small("/proc/uptime");
-    g_autofree char *load = read_small("/proc/loadavg");
-    g_autofree char *net = read_small("/proc/net/dev");
+    g_autofree char *uptime = q_file_read_or_empty("/proc/uptime");
+    g_autofree char *load = q_file_read_or_empty("/proc/loadavg");
+    g_autofree char *net = q_file_read_or_empty("/proc/net/dev");
     g_autofree char *key = g_strdup_printf("rrd/pve-node-9.0/%s", sampler->node);
     g_autoptr(GString) line = g_string_new(NULL);
     struct statvfs root = { 0 };
@@ -281,7 +273,7 @@ tell_guest_line(StatsSampler *sampler, uint32_t vmid, const Guest *guest, const 
     GuestSection *section = guest_config_main(file->config);
     g_autofree char *key = g_strdup_printf("rrd/pve-vm-9.0/%u", vmid);
     g_autofree char *name = guest_config_name(section, vmid);
-    g_autofree char *uptime = read_small("/proc/uptime");
+    g_autofree char *uptime = q_file_read_or_empty("/proc/uptime");
     g_autoptr(GString) line = g_string_new(NULL);
     int cpus = MAX(guest_config_cpus(section), 1);
     int64_t received = 0, sent = 0;
@@ -356,7 +348,7 @@ tell_guests(StatsSampler *sampler)
 {
     g_autoptr(CfsClient) reader = cfs_client_connect("quorate-schedd", NULL);
     g_autoptr(GArray) vmids = reader != NULL ? guest_list(reader, sampler->node, NULL) : NULL;
-    g_autofree char *net = read_small("/proc/net/dev");
+    g_autofree char *net = q_file_read_or_empty("/proc/net/dev");
     bool all = sampler->samples % SAMPLES_PER_MINUTE == 1;
 
     for (guint i = 0; vmids != NULL && i < vmids->len; i++) {
@@ -489,7 +481,7 @@ on_time(gpointer data)
     if (first) {
         return G_SOURCE_CONTINUE; /* what was used since boot is no use */
     }
-    g_autofree char *meminfo = read_small("/proc/meminfo");
+    g_autofree char *meminfo = q_file_read_or_empty("/proc/meminfo");
     int64_t used = used_memory(sampler, meminfo, container);
     tell_usage(sampler, stats_meminfo(meminfo, "MemTotal:"), used);
     tell_node_line(sampler, meminfo, used);

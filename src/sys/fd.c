@@ -1,6 +1,8 @@
 #include "sys/fd.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 bool
@@ -36,4 +38,35 @@ q_sync_path(const char *path, int flags, GError **error)
         close(fd);
     }
     return ok;
+}
+
+static int
+open_unix(const char *path, int type, bool listens)
+{
+    struct sockaddr_un address = { .sun_family = AF_UNIX };
+    int fd = socket(AF_UNIX, type | SOCK_CLOEXEC, 0);
+
+    g_strlcpy(address.sun_path, path, sizeof address.sun_path);
+    if (fd < 0
+        || (listens
+                ? bind(fd, (struct sockaddr *)&address, sizeof address) == 0 && listen(fd, 1) == 0
+                : connect(fd, (struct sockaddr *)&address, sizeof address) == 0)) {
+        return fd;
+    }
+    int reason = errno;
+    close(fd);
+    errno = reason;
+    return -1;
+}
+
+int
+q_unix_connect(const char *path, int type)
+{
+    return open_unix(path, type, false);
+}
+
+int
+q_unix_listen(const char *path)
+{
+    return open_unix(path, SOCK_STREAM, true);
 }

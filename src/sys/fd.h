@@ -6,3 +6,7 @@ bool q_write_all(int fd, const void *data, size_t length);
 
 /** q_sync_path: fsync of the file or directory @path. @flags: for open(), beside O_RDONLY */
 bool q_sync_path(const char *path, int flags, GError **error);
+
+/* A Unix socket, close-on-exec. Returns: its descriptor, or -1 with errno set */
+int q_unix_connect(const char *path, int type);
+int q_unix_listen(const char *path); /* a stream, for one client */

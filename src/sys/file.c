@@ -1,11 +1,13 @@
 #include "sys/file_shared.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "base/sorted.h"
 #include "base/text_lines.h"
 #include "sys/clock.h"
 #include "sys/fd.h"
@@ -105,6 +107,60 @@ q_file_read(const char *path, size_t max_bytes, size_t *length, GError **error)
     }
     *length = text->len;
     return g_string_free(g_steal_pointer(&text), FALSE);
+}
+
+char *
+q_file_read_or_empty(const char *path)
+{
+    enum { MAX_BYTES = 1024 * 1024 };
+    char *text = q_file_read(path, MAX_BYTES, NULL, NULL);
+
+    return text != NULL ? text : g_strdup("");
+}
+
+GPtrArray *
+q_dir_names(const char *path, const char *pattern)
+{
+    GPtrArray *names = g_ptr_array_new_with_free_func(g_free);
+    g_autoptr(GDir) dir = g_dir_open(path, 0, NULL);
+
+    for (const char *name; dir != NULL && (name = g_dir_read_name(dir)) != NULL;) {
+        if (fnmatch(pattern, name, 0) == 0) {
+            g_ptr_array_add(names, g_strdup(name));
+        }
+    }
+    g_ptr_array_sort(names, q_strcmp_ptr);
+    return names;
+}
+
+GArray *
+q_dir_numbers(const char *path, const char *suffix)
+{
+    GArray *numbers = g_array_new(FALSE, FALSE, sizeof(uint32_t));
+    g_autoptr(GDir) dir = g_dir_open(path, 0, NULL);
+
+    for (const char *name; dir != NULL && (name = g_dir_read_name(dir)) != NULL;) {
+        char *end;
+        guint64 number = g_ascii_strtoull(name, &end, 10);
+
+        if (g_ascii_isdigit(*name) && strcmp(end, suffix) == 0 && number > 0
+            && number <= G_MAXUINT32) {
+            g_array_append_vals(numbers, &(uint32_t){ number }, 1);
+        }
+    }
+    return numbers;
+}
+
+bool
+q_dir_remove(const char *path)
+{
+    g_autoptr(GPtrArray) names = q_dir_names(path, "*");
+
+    for (guint i = 0; i < names->len; i++) {
+        g_autofree char *file = g_build_filename(path, names->pdata[i], NULL);
+        unlink(file);
+    }
+    return rmdir(path) == 0;
 }
 
 bool

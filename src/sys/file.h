@@ -19,6 +19,20 @@ void q_file_forget_attempts(const char *path);
  *  is longer than @max_bytes. @length is optional: without it, it is text (q_text_from). */
 char *q_file_read(const char *path, size_t max_bytes, size_t *length, GError **error);
 
+/** q_file_read_or_empty: (transfer full): a text file of /proc or /sys; "" if it cannot be read */
+char *q_file_read_or_empty(const char *path);
+
+/* These treat a directory that cannot be read as empty. */
+
+/** q_dir_names: (transfer full): the names in @path that match the glob @pattern, sorted */
+GPtrArray *q_dir_names(const char *path, const char *pattern);
+
+/** q_dir_numbers: (transfer full) (element-type uint32_t): N > 0 of each entry named N@suffix */
+GArray *q_dir_numbers(const char *path, const char *suffix);
+
+/** q_dir_remove: removes the files in @path, then @path. Returns: whether that was removed */
+bool q_dir_remove(const char *path);
+
 bool q_file_make_dir(const char *path, mode_t mode,
                      GError **error); /* with parents; fine if there */
 

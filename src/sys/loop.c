@@ -35,3 +35,12 @@ q_loop_quit(int status)
         g_main_loop_quit(running);
     }
 }
+
+void
+q_source_clear(GSource **source)
+{
+    if (*source != NULL) {
+        g_source_destroy(*source);
+        g_clear_pointer(source, g_source_unref);
+    }
+}

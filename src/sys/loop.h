@@ -9,3 +9,6 @@
  */
 int q_loop_run(void);
 void q_loop_quit(int status);
+
+/** q_source_clear: destroys and releases *@source, if it is set, and sets it to %NULL. */
+void q_source_clear(GSource **source);

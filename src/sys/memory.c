@@ -4,8 +4,8 @@
 
 enum { ARCSTATS_BYTES = 64 * 1024 };
 
-static int64_t
-meminfo_bytes(const char *meminfo, const char *key)
+int64_t
+q_meminfo_bytes(const char *meminfo, const char *key)
 {
     const char *line = meminfo != NULL ? strstr(meminfo, key) : NULL;
 
@@ -32,8 +32,8 @@ q_memory_available_from(const char *meminfo, const char *arcstats)
 {
     int64_t reclaimable = MAX(arc_value(arcstats, "size") - arc_value(arcstats, "c_min"), 0);
 
-    return MIN(meminfo_bytes(meminfo, "MemAvailable:") + reclaimable,
-               meminfo_bytes(meminfo, "MemTotal:"));
+    return MIN(q_meminfo_bytes(meminfo, "MemAvailable:") + reclaimable,
+               q_meminfo_bytes(meminfo, "MemTotal:"));
 }
 
 int64_t

@@ -452,9 +452,7 @@ entry_object(const TaskEntry *entry)
     json_object_set_string_member(object, "type", upid->type);
     json_object_set_string_member(object, "id", upid->id);
     json_object_set_string_member(object, "user", user[0]);
-    if (user[1] != NULL) {
-        json_object_set_string_member(object, "tokenid", user[1]);
-    }
+    q_json_set_optional(object, "tokenid", user[1]);
     json_object_set_string_member(object, "saved", entry->running ? "0" : "1");
     if (entry->running) {
         json_object_set_int_member(object, "pid", upid->pid);

@@ -29,9 +29,7 @@ spec_object(const TaskSpec *spec)
     if (spec->arguments != NULL) {
         json_object_set_object_member(object, "arguments", json_object_ref(spec->arguments));
     }
-    if (spec->client != NULL) {
-        json_object_set_string_member(object, "client", spec->client);
-    }
+    q_json_set_optional(object, "client", spec->client);
     return object;
 }
 

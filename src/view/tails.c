@@ -89,8 +89,7 @@ GPtrArray *
 view_tails_parts(const char *text)
 {
     g_autoptr(JsonNode) list = q_json_parse(text, -1, NULL);
-    JsonArray *rows =
-        list != NULL && JSON_NODE_HOLDS_ARRAY(list) ? json_node_get_array(list) : NULL;
+    JsonArray *rows = q_json_rows(list);
     GPtrArray *parts = view_parts_new();
 
     for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {

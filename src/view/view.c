@@ -57,10 +57,8 @@ refresh_soon(ClusterView *view)
 static void
 ask(ClusterView *view, const char *op, const char *name, const char *value, CfsReplyFunc reply)
 {
-    JsonObject *arguments = json_object_new();
 
-    json_object_set_string_member(arguments, name, value);
-    cfs_client_send(view->cfs, op, arguments, reply, view);
+    cfs_client_send(view->cfs, op, q_json_with_string(name, value), reply, view);
 }
 
 static void on_users(CfsClient *client, JsonObject *ok, const GError *error, gpointer data);
@@ -166,8 +164,7 @@ on_tasks(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
     ClusterView *view = data;
     g_autoptr(JsonNode) list =
         ok != NULL ? q_json_parse(q_json_string(ok, "text", "[]"), -1, NULL) : NULL;
-    JsonArray *rows =
-        list != NULL && JSON_NODE_HOLDS_ARRAY(list) ? json_node_get_array(list) : NULL;
+    JsonArray *rows = q_json_rows(list);
 
     if (rows == NULL || json_array_get_length(rows) == 0) {
         return;
@@ -210,8 +207,7 @@ on_jobs(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
     ClusterView *view = data;
     g_autoptr(JsonNode) list =
         ok != NULL ? q_json_parse(q_json_string(ok, "text", "[]"), -1, NULL) : NULL;
-    JsonArray *rows =
-        list != NULL && JSON_NODE_HOLDS_ARRAY(list) ? json_node_get_array(list) : NULL;
+    JsonArray *rows = q_json_rows(list);
     GPtrArray *parts = view_parts_new();
 
     for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
@@ -254,8 +250,7 @@ on_links(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
     char *text = q_json_object_text(state, Q_JSON_COMPACT);
     if (g_strcmp0(g_hash_table_lookup(view->links, node), text) != 0) {
         GPtrArray *parts = view_parts_new();
-        g_autoptr(JsonObject) row = json_object_new();
-        json_object_set_string_member(row, "node", node);
+        g_autoptr(JsonObject) row = q_json_with_string("node", node);
         view_add_part(parts, "/", "Sys.Audit", q_json_object_text(row, Q_JSON_COMPACT));
         view_feed_tell(view->feed, "link", parts);
     }

@@ -95,10 +95,8 @@ on_running(CfsClient *client, JsonObject *ok, const GError *error, gpointer data
 void
 view_zones_connected(ViewZones *zones)
 {
-    JsonObject *arguments = json_object_new();
 
-    json_object_set_string_member(arguments, "path", SDN_RUNNING_PATH);
-    send_request(zones, "get", arguments, on_running, zones);
+    send_request(zones, "get", q_json_with_string("path", SDN_RUNNING_PATH), on_running, zones);
 }
 
 static void

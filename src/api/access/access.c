@@ -14,19 +14,10 @@
 
 /* ------------------------------------------------------------------ GET /access */
 
-static const ApiColumn index_columns[] = {
-    { "subdir", API_STRING, .doc = "Subdirectory name." },
-    { 0 },
-};
-
 const ApiMethod api_access_index = {
-    .verb = API_GET,
-    .path = "/access",
+    API_INDEX("/access", api_index_subdirs),
     .doc = "Directory index of access control.",
-    .returns = API_ROWS,
-    .columns = index_columns,
     .access = "all",
-    .run = api_index_run,
 };
 
 /* ------------------------------------------------------------------ what a page may offer */

@@ -237,8 +237,7 @@ confirm(ApiCall *call, const char *name, const char *password, GError **error)
         return true;
     }
     if (why->code != Q_ERROR_UNAUTHENTICATED) {
-        g_propagate_error(error, g_steal_pointer(&why));
-        return false;
+        return q_propagate_error(error, &why);
     }
     return api_blame(error, name, "wrong password"); /* no 401: the session is good */
 }
@@ -335,9 +334,7 @@ begin_key(ApiCall *call, const FactorArgs *args, const PasskeyRules *rules, GErr
     g_autoptr(JsonObject) options =
         passkeys_creation(tfa_user(cfg, args->userid, false), args->userid, nonce, rules);
     g_autofree char *text = q_json_object_text(options, Q_JSON_COMPACT);
-    JsonObject *answer = json_object_new();
-    json_object_set_string_member(answer, "challenge", text);
-    return q_json_node_object(answer);
+    return q_json_node_object(q_json_with_string("challenge", text));
 }
 
 static JsonNode *
@@ -377,11 +374,7 @@ add_run(ApiCall *call, const void *data, GError **error)
     JsonObject *answer = json_object_new();
     json_object_set_string_member(answer, "id", recovery ? "recovery" : id);
     if (recovery) {
-        JsonArray *shown = json_array_new();
-        for (char **code = codes; *code != NULL; code++) {
-            json_array_add_string_element(shown, *code);
-        }
-        json_object_set_array_member(answer, "recovery", shown);
+        json_object_set_array_member(answer, "recovery", q_json_strv(codes));
     }
     return q_json_node_object(answer);
 }

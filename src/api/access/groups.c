@@ -89,11 +89,7 @@ group_read_run(ApiCall *call, const void *data, GError **error)
     }
     g_autoptr(GPtrArray) users = q_sorted_keys(group->members);
     JsonObject *answer = json_object_new();
-    JsonArray *members = json_array_new();
-    for (guint i = 0; i < users->len; i++) {
-        json_array_add_string_element(members, users->pdata[i]);
-    }
-    json_object_set_array_member(answer, "members", members);
+    json_object_set_array_member(answer, "members", q_json_strings(users));
     if (*group->comment != '\0') {
         json_object_set_string_member(answer, "comment", group->comment);
     }

@@ -25,13 +25,9 @@ typedef struct {
 static const ApiColumn index_columns[] = { { "subdir", API_STRING, .doc = "Step." }, { 0 } };
 
 const ApiMethod api_access_openid_index = {
-    .verb = API_GET,
-    .path = "/access/openid",
+    API_INDEX("/access/openid", index_columns),
     .doc = "Directory index of the OpenID Connect login.",
-    .returns = API_ROWS,
-    .columns = index_columns,
     .access = "all",
-    .run = api_index_run,
 };
 
 /* ------------------------------------------------------------------ POST /access/openid/auth-url

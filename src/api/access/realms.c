@@ -5,6 +5,7 @@
 #include "api/access/access_priv.h"
 #include "base/round_trip.h"
 #include "base/sorted.h"
+#include "cfs/queries.h"
 
 /* Realms: sections of domains.cfg. */
 
@@ -375,9 +376,7 @@ change_text(const char *text, const Change *change, GError **error)
     g_autofree char *digest = digest_of(text);
     GError *cause = NULL;
 
-    if (change->args->digest != NULL && strcmp(change->args->digest, digest) != 0) {
-        q_set_error(error, Q_ERROR_CONFLICT,
-                    "detected modified configuration - file changed by other user? Try again.");
+    if (!api_check_digest(change->args->digest, digest, error)) {
         return NULL;
     }
     if (!apply(config, change, &cause)) {
@@ -396,9 +395,7 @@ change_secret(CfsClient *cfs, const Change *change, const char *name, const char
     bool gone = change->remove || (delete != NULL && g_strv_contains(delete, name));
 
     if (value != NULL) {
-        CfsTxn *folder = cfs_txn_new(); /* it may be there already */
-        cfs_txn_mkdir(folder, "priv/realm");
-        cfs_txn_commit(cfs, folder, NULL, NULL);
+        cfs_try_mkdir(cfs, "priv/realm");
         cfs_txn_write(txn, file, value);
     } else if (gone) {
         g_autofree char *present = cfs_read(cfs, file, NULL, NULL, NULL);
@@ -429,13 +426,8 @@ change_realm(ApiCall *call, const Change *change, GError **error)
     for (int try = 1; cfs != NULL; try++) {
         uint64_t version = CFS_ABSENT;
         g_autoptr(GError) failed = NULL;
-        g_autofree char *old = cfs_read(cfs, REALMS_FILE, &version, NULL, &failed);
-        if (old == NULL && !g_error_matches(failed, Q_ERROR, Q_ERROR_NOT_FOUND)) {
-            g_propagate_error(error, g_steal_pointer(&failed));
-            return NULL;
-        }
-        g_clear_error(&failed);
-        g_autofree char *text = change_text(old != NULL ? old : "", change, error);
+        g_autofree char *old = cfs_read_or_empty(cfs, REALMS_FILE, &version, error);
+        g_autofree char *text = old != NULL ? change_text(old, change, error) : NULL;
         if (text == NULL) {
             return NULL;
         }

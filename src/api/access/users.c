@@ -150,12 +150,8 @@ static JsonArray *
 groups_of(const UserCfg *cfg, const char *userid)
 {
     const GPtrArray *names = user_index_groups(cfg->index, userid);
-    JsonArray *in = json_array_new();
 
-    for (guint i = 0; i < names->len; i++) {
-        json_array_add_string_element(in, names->pdata[i]);
-    }
-    return in;
+    return q_json_strings(names);
 }
 
 static char *

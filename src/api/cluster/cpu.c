@@ -246,9 +246,7 @@ change(const char *text, gpointer data, GError **error)
     g_autoptr(QSectionConfig) models = q_section_config_parse(text);
     g_autofree char *digest = g_compute_checksum_for_string(G_CHECKSUM_SHA1, text, -1);
 
-    if (what->args->digest != NULL && strcmp(what->args->digest, digest) != 0) {
-        q_set_error(error, Q_ERROR_CONFLICT,
-                    "detected modified configuration - file changed by other user? Try again.");
+    if (!api_check_digest(what->args->digest, digest, error)) {
         return NULL;
     }
     if (what->action == CREATE && q_section_config_find(models, name) != NULL) {
@@ -274,9 +272,7 @@ modify(ApiCall *call, Action action, const ModelArgs *args, GError **error)
     CfsClient *cfs = check_modify(call, name_of(args), error) ? api_cfs(call, error) : NULL;
 
     if (cfs != NULL && action == CREATE) {
-        CfsTxn *folder = cfs_txn_new(); /* it may be there already */
-        cfs_txn_mkdir(folder, FOLDER);
-        cfs_txn_commit(cfs, folder, NULL, NULL);
+        cfs_try_mkdir(cfs, FOLDER);
     }
     return cfs != NULL && cfs_modify(cfs, MODELS_FILE, change, &what, error) ? q_json_node_null()
                                                                              : NULL;
@@ -320,21 +316,13 @@ static const ApiParam update_params[] = {
               .doc = "Refuse the change if the file has a different digest."),
     { 0 },
 };
-static const ApiColumn index_columns[] = {
-    { "name", API_STRING, .doc = "Subdirectory name." },
-    { 0 },
-};
 
 #define MODELS "/cluster/qemu/custom-cpu-models"
 
 static const ApiMethod index_row = {
-    .verb = API_GET,
-    .path = "/cluster/qemu",
+    API_INDEX("/cluster/qemu", api_index_names),
     .doc = "Directory index of cluster-wide VM settings.",
-    .returns = API_ROWS,
-    .columns = index_columns,
     .access = "all",
-    .run = api_index_run,
 };
 static const ApiMethod list_row = {
     .verb = API_GET,

@@ -3,19 +3,10 @@
 #include "replication/core/calendar.h"
 #include "sys/clock.h"
 
-static const ApiColumn index_columns[] = {
-    { "subdir", API_STRING, .doc = "Subdirectory name." },
-    { 0 },
-};
-
 const ApiMethod api_cluster_jobs = {
-    .verb = API_GET,
-    .path = "/cluster/jobs",
+    API_INDEX("/cluster/jobs", api_index_subdirs),
     .doc = "Directory index of jobs.",
-    .returns = API_ROWS,
-    .columns = index_columns,
     .access = "all",
-    .run = api_index_run,
 };
 
 typedef struct {

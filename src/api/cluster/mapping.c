@@ -17,13 +17,9 @@ typedef struct {
 static const ApiColumn index_columns[] = { { "name", API_STRING, .doc = "Kind." }, { 0 } };
 
 static const ApiMethod mapping_index = {
-    .verb = API_GET,
-    .path = "/cluster/mapping",
+    API_INDEX("/cluster/mapping", index_columns),
     .doc = "Kinds of resource mappings.",
-    .returns = API_ROWS,
-    .columns = index_columns,
     .access = "all",
-    .run = api_index_run,
 };
 
 /* ------------------------------------------------------------------ the file */
@@ -88,9 +84,7 @@ write_mapping(const MappingFile *file, const char *id, const GuestMapping *mappi
     g_autoptr(GPtrArray) directory = cfs_list(file->cfs, "mapping", NULL);
 
     if (directory == NULL) { /* if this fails, so does the write, or another request made it */
-        CfsTxn *txn = cfs_txn_new();
-        cfs_txn_mkdir(txn, "mapping");
-        cfs_txn_commit(file->cfs, txn, NULL, NULL);
+        cfs_try_mkdir(file->cfs, "mapping");
     }
     return cfs_write(file->cfs, file->kind->file, text, file->version, error) ? q_json_node_null()
                                                                               : NULL;
@@ -102,12 +96,8 @@ static JsonObject *
 mapping_json(const MappingFile *file, const GuestMapping *mapping)
 {
     JsonObject *row = json_object_new();
-    JsonArray *map = json_array_new();
 
-    for (char **entry = mapping->map; *entry != NULL; entry++) {
-        json_array_add_string_element(map, *entry);
-    }
-    json_object_set_array_member(row, "map", map);
+    json_object_set_array_member(row, "map", q_json_strv(mapping->map));
     json_object_set_string_member(row, "description", mapping->description);
     json_object_set_string_member(row, "digest", file->digest);
     if (strcmp(file->kind->name, "pci") == 0) {
@@ -270,9 +260,7 @@ update_run(ApiCall *call, const void *data, GError **error)
     if (mapping == NULL) {
         return NULL;
     }
-    if (args->digest != NULL && strcmp(args->digest, file.digest) != 0) {
-        q_set_error(error, Q_ERROR_CONFLICT,
-                    "detected modified configuration - file changed by other user? Try again.");
+    if (!api_check_digest(args->digest, file.digest, error)) {
         return NULL;
     }
     return delete_options(call, &file, args, mapping, error)

@@ -4,19 +4,10 @@
 #include "api/index.h"
 #include "base/json_write.h"
 
-static const ApiColumn index_columns[] = {
-    { "name", API_STRING, .doc = "Subdirectory name." },
-    { 0 },
-};
-
 const ApiMethod api_cluster_index = {
-    .verb = API_GET,
-    .path = "/cluster",
+    API_INDEX("/cluster", api_index_names),
     .doc = "Directory index of the cluster.",
-    .returns = API_ROWS,
-    .columns = index_columns,
     .access = "all",
-    .run = api_index_run,
 };
 
 /* ------------------------------------------------------------------ GET /cluster/resources */

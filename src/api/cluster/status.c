@@ -19,8 +19,7 @@ status_node(const char *name, JsonObject *member, const ApiCall *call)
     json_object_set_string_member(row, "id", id);
     json_object_set_string_member(row, "name", name);
     json_object_set_int_member(row, "nodeid", member != NULL ? q_json_int(member, "id", 0) : 0);
-    if (ip != NULL)
-        json_object_set_string_member(row, "ip", ip);
+    q_json_set_optional(row, "ip", ip);
     json_object_set_int_member(row, "online",
                                local || (member != NULL && q_json_bool(member, "online", false)));
     json_object_set_int_member(row, "local", local);

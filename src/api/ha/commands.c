@@ -5,8 +5,6 @@
 #include "api/ha/insight.h"
 #include "guest/import_hold.h"
 
-#define MAY_ACT "perm(/, Sys.Console)"
-
 /* Requests to the master: a line each in its queue; the answer says only that it was queued. */
 
 typedef struct {

@@ -153,3 +153,15 @@ ha_delete_keys(ApiCall *call, QSection *section, char **keys, const char *const 
     }
     return true;
 }
+
+void
+ha_set_given(ApiCall *call, QSection *section, const char *names)
+{
+    g_auto(GStrv) list = q_split_list(names);
+
+    for (char **name = list; *name != NULL; name++) {
+        if (api_given(call, *name)) {
+            q_section_set(section, *name, api_given_text(call, *name));
+        }
+    }
+}

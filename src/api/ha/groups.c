@@ -2,9 +2,6 @@
 #include "api/ha/methods.h"
 #include "api/ha/ha_priv.h"
 
-#define MAY_LOOK "perm(/, Sys.Audit)"
-#define MAY_ACT "perm(/, Sys.Console)"
-
 /* Groups, the old kind of node affinity: read and written for clusters that still have them. The
  * manager turns them into rules once all nodes can (ha/core/groups.c). */
 
@@ -109,15 +106,7 @@ apply_settings(ApiCall *call, CfsClient *cfs, const GroupArgs *args, QSection *s
         g_autofree char *nodes = g_strstrip(g_strdup(args->nodes));
         q_section_set(section, "nodes", nodes);
     }
-    if (api_given(call, "restricted")) {
-        q_section_set(section, "restricted", args->restricted ? "1" : "0");
-    }
-    if (api_given(call, "nofailback")) {
-        q_section_set(section, "nofailback", args->nofailback ? "1" : "0");
-    }
-    if (api_given(call, "comment")) {
-        q_section_set(section, "comment", args->comment);
-    }
+    ha_set_given(call, section, "restricted nofailback comment");
     return true;
 }
 

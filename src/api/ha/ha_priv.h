@@ -2,6 +2,12 @@
 #include "api/method.h"
 #include "ops/ha/request.h"
 
+#define MAY_LOOK "perm(/, Sys.Audit)"
+#define MAY_ACT "perm(/, Sys.Console)"
+
+/** ha_set_given: copies the parameters @names (blank between) to @section, if they were given. */
+void ha_set_given(ApiCall *call, QSection *section, const char *names);
+
 /** ha_sections_warn: of lines that nobody understands, to who lists the file. */
 void ha_sections_warn(ApiCall *call, const HaSections *sections);
 

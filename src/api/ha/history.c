@@ -7,8 +7,6 @@
 #include "stats/archive.h"
 #include "sys/clock.h"
 
-#define MAY_LOOK "perm(/, Sys.Audit)"
-
 enum {
     HISTORY_LIMIT = 1000,
     HOUR_S = 3600,
@@ -50,18 +48,12 @@ static const ApiParam node_params[] = {
     API_PARAM(HistoryArgs, node, API_NODE, .doc = "Node that recorded it."),
     { 0 },
 };
-static const ApiColumn node_columns[] = { { "name", API_STRING, .doc = "Subdirectory name." },
-                                          { 0 } };
 
 static const ApiMethod node_index = {
-    .verb = API_GET,
-    .path = "/nodes/{node}/ha",
+    API_INDEX("/nodes/{node}/ha", api_index_names),
     .doc = "Directory index of a node's HA data.",
     .params = node_params,
-    .returns = API_ROWS,
-    .columns = node_columns,
     .access = "all",
-    .run = api_index_run,
 };
 
 static JsonNode *
@@ -115,9 +107,7 @@ whole_history(ApiCall *call, const HistoryArgs *args, GError **error)
     if (args->sid != NULL && sid == NULL) {
         return NULL;
     }
-    if (args->sid != NULL) {
-        json_object_set_string_member(arguments, "sid", args->sid);
-    }
+    q_json_set_optional(arguments, "sid", args->sid);
     json_object_set_int_member(arguments, "limit", args->limit);
     g_autoptr(GPtrArray) rows = api_gather(call, "ha/history", arguments, error);
     if (rows == NULL) {

@@ -14,8 +14,6 @@
 
 /* What the manager would say if it could be asked: explanations, what-if, admission. */
 
-#define MAY_LOOK "perm(/, Sys.Audit)"
-
 typedef struct {
     char *sid;
     char **fail;

@@ -8,9 +8,6 @@
 #include "ha/core/probe.h"
 #include "ha/core/status.h"
 
-#define MAY_LOOK "perm(/, Sys.Audit)"
-#define MAY_ACT "perm(/, Sys.Console)"
-
 static const char *const number_keys[] = { "max_relocate", "max_restart", NULL };
 static const char *const boolean_keys[] = { "failback", NULL };
 static const char *const optional_keys[] = { "state",       "group",        "comment", "failback",
@@ -110,32 +107,8 @@ apply_settings(ApiCall *call, const ResourceArgs *args, QSection *section)
         bool old_word = strcmp(args->state, "enabled") == 0;
         q_section_set(section, "state", old_word ? "started" : args->state);
     }
-    if (api_given(call, "group")) {
-        q_section_set(section, "group", args->group);
-    }
-    if (api_given(call, "comment")) {
-        q_section_set(section, "comment", args->comment);
-    }
-    if (api_given(call, "failback")) {
-        q_section_set(section, "failback", args->failback ? "1" : "0");
-    }
-    if (api_given(call, "max_restart")) {
-        g_autofree char *text = g_strdup_printf("%" G_GINT64_FORMAT, args->max_restart);
-        q_section_set(section, "max_restart", text);
-    }
-    if (api_given(call, "max_relocate")) {
-        g_autofree char *text = g_strdup_printf("%" G_GINT64_FORMAT, args->max_relocate);
-        q_section_set(section, "max_relocate", text);
-    }
-    if (api_given(call, "probe")) {
-        q_section_set(section, "probe", args->probe);
-    }
-    if (api_given(call, "max-loss")) {
-        q_section_set(section, "max-loss", args->max_loss);
-    }
-    if (api_given(call, "storage-loss")) {
-        q_section_set(section, "storage-loss", args->storage_loss);
-    }
+    ha_set_given(call, section,
+                 "group comment failback max_restart max_relocate probe max-loss storage-loss");
     if (api_given(call, "depends")) {
         g_autofree char *text = g_strjoinv(",", args->depends);
         q_section_set(section, "depends", text);
@@ -446,9 +419,8 @@ static bool
 check_error_state(ApiCall *call, CfsClient *cfs, const ResourceArgs *args, const char *sid,
                   GError **error)
 {
-    g_autofree char *text = cfs_read(cfs, "ha/manager_status", NULL, NULL, NULL);
-    g_autoptr(HaStatus) status = ha_status_parse(text, NULL);
-    const HaService *service = status != NULL ? ha_status_service(status, sid) : NULL;
+    g_autoptr(HaStatus) status = ha_status_read(cfs);
+    const HaService *service = ha_status_service(status, sid);
 
     if (service == NULL || service->state != HA_STATE_ERROR
         || (api_given(call, "state") && strcmp(args->state, "disabled") == 0)) {

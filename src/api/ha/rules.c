@@ -4,9 +4,6 @@
 #include "api/ha/ha_priv.h"
 #include "ha/core/rules.h"
 
-#define MAY_LOOK "perm(/, Sys.Audit)"
-#define MAY_ACT "perm(/, Sys.Console)"
-
 static const char *const boolean_keys[] = { "strict", "disable", NULL };
 static const char *const optional_keys[] = { "comment", "disable", "strict", NULL };
 
@@ -214,15 +211,7 @@ apply_settings(ApiCall *call, const RuleArgs *args, QSection *section, GError **
         g_autofree char *nodes = g_strstrip(g_strdup(args->nodes));
         q_section_set(section, "nodes", nodes);
     }
-    if (api_given(call, "affinity")) {
-        q_section_set(section, "affinity", args->affinity);
-    }
-    if (api_given(call, "comment")) {
-        q_section_set(section, "comment", args->comment);
-    }
-    if (api_given(call, "strict")) {
-        q_section_set(section, "strict", args->strict ? "1" : "0");
-    }
+    ha_set_given(call, section, "affinity comment strict");
     if (api_given(call, "disable")) {
         /* Presence alone switches a rule off, so "on" is the key's absence. */
         q_section_set(section, "disable", args->disable ? "1" : NULL);

@@ -12,8 +12,6 @@
 #include "ha/mirror.h"
 #include "sys/clock.h"
 
-#define MAY_LOOK "perm(/, Sys.Audit)"
-
 /* What is on record of a guest. One that no lease guards is not recovered when its node is lost. */
 typedef enum { START_NONE, START_UNGUARDED, START_GUARDED } Start;
 
@@ -226,9 +224,7 @@ add_fencing(View *view, JsonArray *rows, const CfsLease *lease)
                               status->master_node != NULL ? status->master_node : view->call->node);
     json_object_set_string_member(row, "status", text);
     json_object_set_string_member(row, "armed-state", state);
-    if (status->disarm_mode != NULL) {
-        json_object_set_string_member(row, "resource_mode", status->disarm_mode);
-    }
+    q_json_set_optional(row, "resource_mode", status->disarm_mode);
 }
 
 static char *
@@ -634,9 +630,7 @@ names(const char *key, const char *const *values)
     JsonArray *rows = json_array_new();
 
     for (int i = 0; values[i] != NULL; i++) {
-        JsonObject *row = json_object_new();
-        json_object_set_string_member(row, key, values[i]);
-        json_array_add_object_element(rows, row);
+        json_array_add_object_element(rows, q_json_with_string(key, values[i]));
     }
     return q_json_node_array(rows);
 }

@@ -205,9 +205,7 @@ times_object(const HaTimes *times)
     json_object_set_array_member(answer, "nodes", nodes);
     json_object_set_array_member(answer, "advice", all_advice(times));
     json_object_set_int_member(answer, "single-link", times->single_link);
-    if (times->outdated_node != NULL) {
-        json_object_set_string_member(answer, "outdated-node", times->outdated_node);
-    }
+    q_json_set_optional(answer, "outdated-node", times->outdated_node);
     return answer;
 }
 

@@ -1,4 +1,4 @@
-#include "api/nodes/apt.h"
+#include "api/nodes/methods.h"
 #include <string.h>
 #include "api/index.h"
 #include "base/text_lines.h"
@@ -18,14 +18,10 @@ static const ApiParam node_params[] = {
 static const ApiColumn index_columns[] = { { "id", API_STRING, .doc = "Subdirectory." }, { 0 } };
 
 static const ApiMethod apt_index = {
-    .verb = API_GET,
-    .path = "/nodes/{node}/apt",
+    API_INDEX("/nodes/{node}/apt", index_columns),
     .doc = "Index of a node's package methods.",
     .params = node_params,
-    .returns = API_ROWS,
-    .columns = index_columns,
     .access = "all",
-    .run = api_index_run,
 };
 
 /* (transfer full): the output of @argv, in English */

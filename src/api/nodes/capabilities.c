@@ -24,17 +24,16 @@ static const ApiParam arch_params[] = {
     API_PARAM(CapabilityArgs, arch, API_ENUM, .optional = true, API_VALUES("x86_64", "aarch64"), .doc = "Architecture of the VM: x86_64."),
     { 0 },
 };
-static const ApiColumn index_columns[] = { { "name", API_STRING, .doc = "Subdirectory name." }, { 0 } };
 #define ROW(VARIABLE, PATH, DOC, PARAMS, COLUMNS, RUN, ...)                                        \
     const ApiMethod VARIABLE = { .verb = API_GET, .path = PATH, .doc = DOC, .params = PARAMS,      \
         .returns = API_ROWS, .columns = COLUMNS, .access = "all", .run = RUN, __VA_ARGS__ }
 /* clang-format on */
 ROW(api_nodes_capabilities, "/nodes/{node}/capabilities",
-    "Directory index of a node's capabilities.", node_params, index_columns, api_index_run,
+    "Directory index of a node's capabilities.", node_params, api_index_names, api_index_run,
     .on_node = "node");
 ROW(api_nodes_capabilities_qemu, "/nodes/{node}/capabilities/qemu",
-    "Directory index of QEMU's capabilities on a node.", node_params, index_columns, api_index_run,
-    .on_node = "node");
+    "Directory index of QEMU's capabilities on a node.", node_params, api_index_names,
+    api_index_run, .on_node = "node");
 
 /* (transfer full): what QEMU prints to "-OPTION help", by lines */
 static char **

@@ -1,4 +1,4 @@
-#include "api/nodes/certificates.h"
+#include "api/nodes/methods.h"
 #include <string.h>
 #include "api/index.h"
 #include "cfs/queries.h"
@@ -26,14 +26,10 @@ static const ApiParam node_params[] = { PARAM_NODE, { 0 } };
 static const ApiColumn index_columns[] = { { "name", API_STRING, .doc = "Subdirectory." }, { 0 } };
 
 static const ApiMethod certificates_index = {
-    .verb = API_GET,
-    .path = "/nodes/{node}/certificates",
+    API_INDEX("/nodes/{node}/certificates", index_columns),
     .doc = "Index of a node's certificate methods.",
     .params = node_params,
-    .returns = API_ROWS,
-    .columns = index_columns,
     .access = "all",
-    .run = api_index_run,
 };
 
 /* (transfer full): the PEM blocks of @text whose label matches @label, and nothing else */
@@ -65,10 +61,6 @@ describe(const char *name, const char *text)
         return NULL;
     }
     JsonObject *row = json_object_new();
-    JsonArray *names = json_array_new();
-    for (char **san = info->names; *san != NULL; san++) {
-        json_array_add_string_element(names, *san);
-    }
     json_object_set_string_member(row, "filename", name);
     json_object_set_string_member(row, "fingerprint", fingerprint);
     json_object_set_string_member(row, "subject", info->subject);
@@ -77,7 +69,7 @@ describe(const char *name, const char *text)
     json_object_set_int_member(row, "notafter", info->until_s);
     json_object_set_string_member(row, "public-key-type", info->key_type);
     json_object_set_int_member(row, "public-key-bits", info->key_bits);
-    json_object_set_array_member(row, "san", names);
+    json_object_set_array_member(row, "san", q_json_strv(info->names));
     json_object_set_string_member(row, "pem", pem);
     return row;
 }

@@ -2,6 +2,7 @@
 #include "api/nodes/methods.h"
 #include "base/round_trip.h"
 #include "base/text_lines.h"
+#include "cfs/queries.h"
 #include "guest/core/balloon.h"
 
 /* Options of one node, in the file nodes/NODE/config. Lines of other keys stay as they are. */
@@ -48,18 +49,12 @@ read_run(ApiCall *call, const void *data, GError **error)
 {
     CfsClient *cfs = api_cfs(call, error);
     g_autofree char *path = g_strdup_printf("nodes/%s/config", call->node);
-    g_autoptr(GError) unread = NULL;
+    g_autofree char *text = cfs != NULL ? cfs_read_or_empty(cfs, path, NULL, error) : NULL;
 
-    if (cfs == NULL) {
+    if (text == NULL) {
         return NULL;
     }
-    g_autofree char *text = cfs_read(cfs, path, NULL, NULL, &unread);
-    if (text == NULL && unread->code != Q_ERROR_NOT_FOUND) {
-        g_propagate_error(error, g_steal_pointer(&unread));
-        return NULL;
-    }
-    g_autofree char *digest =
-        g_compute_checksum_for_string(G_CHECKSUM_SHA1, text != NULL ? text : "", -1);
+    g_autofree char *digest = g_compute_checksum_for_string(G_CHECKSUM_SHA1, text, -1);
     warn_about_lines(call, path, text);
     int target = guest_balloon_target(text, -1);
     JsonObject *answer = json_object_new();
@@ -101,9 +96,7 @@ change(const char *text, gpointer data, GError **error)
     const ConfigArgs *args = data;
     g_autofree char *digest = g_compute_checksum_for_string(G_CHECKSUM_SHA1, text, -1);
 
-    if (args->digest != NULL && strcmp(args->digest, digest) != 0) {
-        q_set_error(error, Q_ERROR_CONFLICT,
-                    "detected modified configuration - file changed by other user? Try again.");
+    if (!api_check_digest(args->digest, digest, error)) {
         return NULL;
     }
     int target = args->delete != NULL ? -1 : (int)args->target;

@@ -1,4 +1,4 @@
-#include "api/nodes/disks.h"
+#include "api/nodes/methods.h"
 #include <string.h>
 #include <sys/stat.h>
 #include "api/index.h"
@@ -30,15 +30,11 @@ static const ApiParam node_params[] = { PARAM_NODE, { 0 } };
 static const ApiColumn index_columns[] = { { "name", API_STRING, .doc = "Subdirectory." }, { 0 } };
 
 static const ApiMethod disks_index = {
-    .verb = API_GET,
-    .path = "/nodes/{node}/disks",
+    API_INDEX("/nodes/{node}/disks", index_columns),
     .doc = "Index of a node's disk methods.",
     .params = node_params,
-    .returns = API_ROWS,
-    .columns = index_columns,
     .access = "all",
     .on_node = "node",
-    .run = api_index_run,
 };
 
 /* ------------------------------------------------------------------ SMART */
@@ -212,9 +208,7 @@ device_row(JsonObject *device, JsonObject *parent)
     if (use != NULL || mounted) {
         json_object_set_string_member(row, "used", use != NULL ? use : "mounted");
     }
-    if (link != NULL) {
-        json_object_set_string_member(row, "by_id_link", link);
-    }
+    q_json_set_optional(row, "by_id_link", link);
     if (parent != NULL) {
         json_object_set_string_member(row, "parent", q_json_string(parent, "path", ""));
     }

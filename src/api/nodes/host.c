@@ -138,9 +138,7 @@ set_hosts_run(ApiCall *call, const void *data, GError **error)
     g_autofree char *digest =
         g_compute_checksum_for_string(G_CHECKSUM_SHA1, text != NULL ? text : "", -1);
 
-    if (args->digest != NULL && strcmp(args->digest, digest) != 0) {
-        q_set_error(error, Q_ERROR_CONFLICT,
-                    "detected modified configuration - file changed by other user? Try again.");
+    if (!api_check_digest(args->digest, digest, error)) {
         return NULL;
     }
     return write_file(HOSTS_FILE, args->data, error) ? q_json_node_null() : NULL;

@@ -1,5 +1,6 @@
 #include <string.h>
 #include "api/nodes/methods.h"
+#include "base/sorted.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/process.h"
@@ -38,12 +39,6 @@ run_journal(GPtrArray *argv, GError **error)
     return g_strsplit(g_strchomp(text), "\n", -1);
 }
 
-static gint
-by_text(gconstpointer a, gconstpointer b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 /* Lines begin with date and time: the order of texts is that of time. */
 static char **
 read_files(const char *service)
@@ -64,7 +59,7 @@ read_files(const char *service)
             }
         }
     }
-    g_ptr_array_sort(all, by_text);
+    g_ptr_array_sort(all, q_strcmp_ptr);
     g_ptr_array_add(all, NULL);
     return (char **)g_ptr_array_free(all, FALSE);
 }

@@ -55,3 +55,9 @@ extern const ApiMethod api_nodes_config;
 extern const ApiMethod api_nodes_set_config;
 
 extern const ApiMethod *const api_nodes_methods[];
+/* /nodes/{node}/apt: pending package updates. */
+extern const ApiMethod *const api_nodes_apt_methods[];
+/* /nodes/{node}/certificates: the node's certificates, and the custom one for port 8006. */
+extern const ApiMethod *const api_nodes_certificates_methods[];
+/* /nodes/{node}/disks: physical disks, their SMART data, and ZFS pools. */
+extern const ApiMethod *const api_nodes_disks_methods[];

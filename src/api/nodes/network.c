@@ -276,12 +276,8 @@ describe(const Interfaces *file, const char *name, guint priority)
         put_vlan(row, name);
     }
     put_lines(row, file, name);
-    if (comments != NULL) {
-        json_object_set_string_member(row, "comments", comments);
-    }
-    if (comments6 != NULL) {
-        json_object_set_string_member(row, "comments6", comments6);
-    }
+    q_json_set_optional(row, "comments", comments);
+    q_json_set_optional(row, "comments6", comments6);
     return row;
 }
 

@@ -17,23 +17,6 @@ enum { SMALL_FILE_BYTES = 1024 * 1024, TICKS = 7, NODE_BUSY = 5, NODE_WAIT = 6 }
 
 /* ------------------------------------------------------------------ figures of this machine */
 
-static char *
-read_small(const char *path)
-{
-    char *text = q_file_read(path, SMALL_FILE_BYTES, NULL, NULL);
-
-    return text != NULL ? text : g_strdup("");
-}
-
-/* "MemTotal:  16384 kB" in bytes. */
-static int64_t
-meminfo_bytes(const char *text, const char *key)
-{
-    const char *at = strstr(text, key);
-
-    return at != NULL ? g_ascii_strtoll(at + strlen(key), NULL, 10) * 1024 : 0;
-}
-
 /* Busy and waiting share of all processors: as quorate-schedd sampled it last, else since boot. */
 static void
 cpu_shares(ApiCall *call, double *busy, double *wait)
@@ -47,7 +30,7 @@ cpu_shares(ApiCall *call, double *busy, double *wait)
         *wait = g_ascii_strtod(fields[NODE_WAIT], NULL);
         return;
     }
-    g_autofree char *text = read_small("/proc/stat");
+    g_autofree char *text = q_file_read_or_empty("/proc/stat");
     double ticks[TICKS] = { 0 }, all = 0;
 
     /* user nice system idle iowait irq softirq */
@@ -65,7 +48,7 @@ cpu_shares(ApiCall *call, double *busy, double *wait)
 static int64_t
 uptime_s(void)
 {
-    g_autofree char *text = read_small("/proc/uptime");
+    g_autofree char *text = q_file_read_or_empty("/proc/uptime");
 
     return (int64_t)g_ascii_strtod(text, NULL);
 }
@@ -88,19 +71,18 @@ put_bytes(JsonObject *into, const char *name, int64_t total, int64_t free_bytes,
 static void
 put_memory(JsonObject *status)
 {
-    g_autofree char *text = read_small("/proc/meminfo");
-    g_autofree char *shared = read_small("/sys/kernel/mm/ksm/pages_sharing");
+    g_autofree char *text = q_file_read_or_empty("/proc/meminfo");
+    g_autofree char *shared = q_file_read_or_empty("/sys/kernel/mm/ksm/pages_sharing");
     int64_t available = q_memory_available_bytes(text);
-    JsonObject *ksm = json_object_new();
     struct statvfs root = { 0 };
 
-    put_bytes(status, "memory", meminfo_bytes(text, "MemTotal:"), meminfo_bytes(text, "MemFree:"),
-              available, "available");
-    put_bytes(status, "swap", meminfo_bytes(text, "SwapTotal:"), meminfo_bytes(text, "SwapFree:"),
-              0, NULL);
-    json_object_set_int_member(ksm, "shared",
-                               g_ascii_strtoll(shared, NULL, 10) * sysconf(_SC_PAGESIZE));
-    json_object_set_object_member(status, "ksm", ksm);
+    put_bytes(status, "memory", q_meminfo_bytes(text, "MemTotal:"),
+              q_meminfo_bytes(text, "MemFree:"), available, "available");
+    put_bytes(status, "swap", q_meminfo_bytes(text, "SwapTotal:"),
+              q_meminfo_bytes(text, "SwapFree:"), 0, NULL);
+    json_object_set_object_member(
+        status, "ksm",
+        q_json_with_int("shared", g_ascii_strtoll(shared, NULL, 10) * sysconf(_SC_PAGESIZE)));
     if (statvfs("/", &root) == 0) {
         int64_t block = (int64_t)root.f_frsize;
         put_bytes(status, "rootfs", block * (int64_t)root.f_blocks, block * (int64_t)root.f_bfree,
@@ -122,7 +104,7 @@ cpuinfo_value(const char *text, const char *key)
 static void
 put_processors(JsonObject *status)
 {
-    g_autofree char *text = read_small("/proc/cpuinfo");
+    g_autofree char *text = q_file_read_or_empty("/proc/cpuinfo");
     g_autofree char *model = cpuinfo_value(text, "model name");
     g_autofree char *mhz = cpuinfo_value(text, "cpu MHz");
     g_autofree char *flags = cpuinfo_value(text, "flags");
@@ -170,7 +152,7 @@ put_kernel(JsonObject *status)
 static void
 put_load(JsonObject *status)
 {
-    g_autofree char *text = read_small("/proc/loadavg");
+    g_autofree char *text = q_file_read_or_empty("/proc/loadavg");
     g_auto(GStrv) words = g_strsplit(text, " ", 4);
     JsonArray *load = json_array_new();
 
@@ -256,20 +238,11 @@ static const ApiParam node_params[] = {
     { 0 },
 };
 
-static const ApiColumn index_columns[] = {
-    { "name", API_STRING, .doc = "Subdirectory name." },
-    { 0 },
-};
-
 const ApiMethod api_nodes_index = {
-    .verb = API_GET,
-    .path = "/nodes/{node}",
+    API_INDEX("/nodes/{node}", api_index_names),
     .doc = "Directory index of a node.",
     .params = node_params,
-    .returns = API_ROWS,
-    .columns = index_columns,
     .access = "all",
-    .run = api_index_run,
 };
 
 static JsonNode *

@@ -139,20 +139,11 @@ const ApiMethod api_nodes_services = {
     .run = list_run,
 };
 
-static const ApiColumn index_columns[] = {
-    { "subdir", API_STRING, .doc = "Subdirectory name." },
-    { 0 },
-};
-
 const ApiMethod api_nodes_service_index = {
-    .verb = API_GET,
-    .path = "/nodes/{node}/services/{service}",
+    API_INDEX("/nodes/{node}/services/{service}", api_index_subdirs),
     .doc = "Directory index of a service.",
     .params = service_params,
-    .returns = API_ROWS,
-    .columns = index_columns,
     .access = "perm(/nodes/{node}, Sys.Audit)",
-    .run = api_index_run,
 };
 
 static JsonNode *

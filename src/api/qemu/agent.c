@@ -255,10 +255,9 @@ exec_status_run(ApiCall *call, const void *data, GError **error)
 {
     static const char *const flags[] = { "exited", "out-truncated", "err-truncated" };
     const ExecStatusArgs *args = data;
-    JsonObject *arguments = json_object_new();
 
-    json_object_set_int_member(arguments, "pid", args->pid);
-    JsonNode *status = ask(call, args->vmid, "exec-status", arguments, error);
+    JsonNode *status =
+        ask(call, args->vmid, "exec-status", q_json_with_int("pid", args->pid), error);
     if (status == NULL || !JSON_NODE_HOLDS_OBJECT(status)) {
         return status;
     }
@@ -309,15 +308,6 @@ typedef struct {
     int64_t count, offset;
 } FileArgs;
 
-static JsonObject *
-file_handle(int64_t handle)
-{
-    JsonObject *arguments = json_object_new();
-
-    json_object_set_int_member(arguments, "handle", handle);
-    return arguments;
-}
-
 /* -1 with @error set */
 static int64_t
 open_file(ApiCall *call, const FileArgs *args, const char *mode, GError **error)
@@ -333,7 +323,8 @@ open_file(ApiCall *call, const FileArgs *args, const char *mode, GError **error)
 static bool
 close_file(ApiCall *call, const FileArgs *args, int64_t handle, GError **error)
 {
-    g_autoptr(JsonNode) closed = ask(call, args->vmid, "file-close", file_handle(handle), error);
+    g_autoptr(JsonNode) closed =
+        ask(call, args->vmid, "file-close", q_json_with_int("handle", handle), error);
 
     return closed != NULL;
 }
@@ -341,7 +332,7 @@ close_file(ApiCall *call, const FileArgs *args, int64_t handle, GError **error)
 static bool
 seek_file(ApiCall *call, const FileArgs *args, int64_t handle, GError **error)
 {
-    JsonObject *arguments = file_handle(handle);
+    JsonObject *arguments = q_json_with_int("handle", handle);
 
     json_object_set_int_member(arguments, "offset", args->offset);
     json_object_set_int_member(arguments, "whence", 0);
@@ -355,7 +346,7 @@ read_file(ApiCall *call, const FileArgs *args, int64_t handle, GByteArray *conte
           GError **error)
 {
     for (*truncated = true; content->len < (guint)args->count;) {
-        JsonObject *arguments = file_handle(handle);
+        JsonObject *arguments = q_json_with_int("handle", handle);
 
         json_object_set_int_member(arguments, "count",
                                    MIN(READ_CHUNK, args->count - (int64_t)content->len));
@@ -456,7 +447,7 @@ write_run(ApiCall *call, const void *data, GError **error)
     if (handle < 0) {
         return NULL;
     }
-    JsonObject *arguments = file_handle(handle);
+    JsonObject *arguments = q_json_with_int("handle", handle);
     g_autofree char *encoded =
         args->encode ? g_base64_encode((const guchar *)args->content, strlen(args->content))
                      : g_strdup(args->content);

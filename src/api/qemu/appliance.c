@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
+#include "api/files.h"
 #include "api/qemu/qemu_priv.h"
 #include "base/text_lines.h"
 #include "guest/core/ovf.h"
@@ -60,8 +61,7 @@ find_source(ApiCall *call, const char *source, GError **error)
     if (source[0] == '/' || strchr(source, ':') == NULL) {
         return g_canonicalize_filename(source, NULL);
     }
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
+    g_autoptr(StorageSet) set = api_read_storages(call, error);
     g_autofree char *id = g_strndup(source, strcspn(source, ":"));
     Storage *storage = set != NULL ? storage_get(set, id, error) : NULL;
 

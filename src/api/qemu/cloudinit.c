@@ -1,5 +1,6 @@
 #include <string.h>
 #include "api/call.h"
+#include "api/files.h"
 #include "api/qemu/qemu_priv.h"
 #include "base/property_string.h"
 #include "base/sorted.h"
@@ -42,8 +43,7 @@ static JsonNode *
 pending_run(ApiCall *call, const void *data, GError **error)
 {
     const CloudArgs *args = data;
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(GuestFile) file = cfs != NULL ? guest_file_read(cfs, NULL, args->vmid, error) : NULL;
+    g_autoptr(GuestFile) file = api_read_vm(call, args->vmid, error);
     g_autoptr(GHashTable) keys = g_hash_table_new(g_str_hash, g_str_equal);
 
     if (file == NULL) {

@@ -1,5 +1,6 @@
 #include <string.h>
 #include "access/core/user_cfg.h"
+#include "api/files.h"
 #include "api/qemu/qemu_priv.h"
 #include "api/sdn/methods.h"
 #include "base/round_trip.h"
@@ -174,8 +175,7 @@ qemu_check_value(ApiCall *call, StorageSet *set, const char *key, const char *va
 bool
 qemu_check_storage(ApiCall *call, const char *storage, GError **error)
 {
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
+    g_autoptr(StorageSet) set = api_read_storages(call, error);
     g_autoptr(GError) unknown = NULL;
 
     return set != NULL
@@ -668,8 +668,7 @@ qemu_guest_call(ApiCall *call, uint32_t vmid, GuestCall *guest, GError **error)
 bool
 qemu_check_exists(ApiCall *call, uint32_t vmid, GError **error)
 {
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(GuestFile) file = cfs != NULL ? guest_file_read(cfs, NULL, vmid, error) : NULL;
+    g_autoptr(GuestFile) file = api_read_vm(call, vmid, error);
 
     return file != NULL;
 }

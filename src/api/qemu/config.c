@@ -1,5 +1,6 @@
 #include <string.h>
 #include "api/await.h"
+#include "api/files.h"
 #include "api/qemu/qemu_priv.h"
 #include "base/sorted.h"
 #include "guest/core/cloudinit.h"
@@ -41,8 +42,7 @@ static JsonNode *
 config_run(ApiCall *call, const void *data, GError **error)
 {
     const ConfigArgs *args = data;
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(GuestFile) file = cfs != NULL ? guest_file_read(cfs, NULL, args->vmid, error) : NULL;
+    g_autoptr(GuestFile) file = api_read_vm(call, args->vmid, error);
     const GuestSection *section = NULL;
 
     if (file == NULL) {
@@ -109,8 +109,7 @@ static JsonNode *
 pending_run(ApiCall *call, const void *data, GError **error)
 {
     const GuestArgs *args = data;
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(GuestFile) file = cfs != NULL ? guest_file_read(cfs, NULL, args->vmid, error) : NULL;
+    g_autoptr(GuestFile) file = api_read_vm(call, args->vmid, error);
     if (file == NULL) {
         return NULL;
     }
@@ -559,8 +558,7 @@ set_config(ApiCall *call, const SetArgs *args, GError **error)
             && guest_disks_free(set, cfs, made, api_say, call) == 0) {
             guest_making_end(args->vmid, NULL);
         }
-        g_propagate_error(error, g_steal_pointer(&failed));
-        return false;
+        return q_propagate_error(error, &failed);
     }
     g_autoptr(GuestConfig) after = guest_config_effective(file->config);
     qemu_report_no_effect(call, without_effect, guest_config_main(after), args->keys);

@@ -1,4 +1,5 @@
 #include "api/backup/restore.h"
+#include "api/files.h"
 #include "api/qemu/qemu_priv.h"
 #include "base/sorted.h"
 #include "guest/core/drive.h"
@@ -95,8 +96,7 @@ create_prepare(ApiCall *call, const void *data, GError **error)
                                         : "bwlimit",
                          "applies only to a restore (option archive)");
     }
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
+    g_autoptr(StorageSet) set = api_read_storages(call, error);
     g_autoptr(GuestConfig) config = guest_config_parse(NULL);
 
     if (set == NULL || !vm_check_vacant(api_ops(call), args->vmid, error)

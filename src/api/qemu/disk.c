@@ -1,5 +1,6 @@
 #include <string.h>
 #include "api/bandwidth.h"
+#include "api/files.h"
 #include "api/qemu/qemu_priv.h"
 #include "base/sorted.h"
 #include "guest/core/pending.h"
@@ -74,8 +75,7 @@ static const ApiParam resize_params[] = {
 static bool
 check_disk(ApiCall *call, const DiskArgs *args, const char *changed, GError **error)
 {
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(GuestFile) file = cfs != NULL ? guest_file_read(cfs, NULL, args->vmid, error) : NULL;
+    g_autoptr(GuestFile) file = api_read_vm(call, args->vmid, error);
 
     if (file == NULL || !qemu_check_skiplock(call, args->skiplock, error)
         || !guest_file_check_digest(file, args->digest, changed, error)
@@ -181,8 +181,7 @@ may(ApiCall *call, GError **error, const char *privilege, const char *format, ..
 static bool
 check_makes_another(ApiCall *call, const DiskArgs *args, GError **error)
 {
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(GuestFile) file = cfs != NULL ? guest_file_read(cfs, NULL, args->vmid, error) : NULL;
+    g_autoptr(GuestFile) file = api_read_vm(call, args->vmid, error);
     g_autofree char *volume =
         file != NULL ? guest_volume_of(guest_config_main(file->config), args->disk) : NULL;
 

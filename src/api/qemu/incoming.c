@@ -149,9 +149,8 @@ ask_source(gpointer data)
     const Asker *asker = data;
     g_autofree char *path =
         g_strdup_printf("/nodes/%s/qemu/%u/incoming", asker->args->source, asker->args->vmid);
-    g_autoptr(JsonObject) parameters = json_object_new();
+    g_autoptr(JsonObject) parameters = q_json_with_string("source", asker->args->source);
 
-    json_object_set_string_member(parameters, "source", asker->args->source);
     g_autoptr(JsonNode) answer =
         api_as_node(asker->call, asker->args->source, API_GET, path, parameters, NULL);
     JsonObject *object =

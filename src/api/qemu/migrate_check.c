@@ -96,11 +96,7 @@ add_verdict(const char *node, GPtrArray *reasons, gpointer data)
         return;
     }
     JsonObject *row = json_object_new();
-    JsonArray *list = json_array_new();
-    for (guint i = 0; i < reasons->len; i++) {
-        json_array_add_string_element(list, reasons->pdata[i]);
-    }
-    json_object_set_array_member(row, "reasons", list);
+    json_object_set_array_member(row, "reasons", q_json_strings(reasons));
     put_unless_empty(row, "unavailable_storages", unavailable_storages(verdicts, node));
     put_unless_empty(row, "blocking-ha-resources",
                      ha_move_blockers(verdicts->cfs, verdicts->sid, node));
@@ -162,9 +158,7 @@ put_devices(const GuestSection *section, JsonObject *answer)
         g_autofree char *name = guest_mapping_named(key, guest_get(section, key), NULL);
 
         if (name != NULL) {
-            JsonObject *mapping = json_object_new();
-            json_object_set_string_member(mapping, "name", name);
-            json_object_set_object_member(more, key, mapping);
+            json_object_set_object_member(more, key, q_json_with_string("name", name));
             json_array_add_string_element(mapped, key);
         } else if (g_ptr_array_find_with_equal_func(devices, key, g_str_equal, NULL)) {
             json_array_add_string_element(local, key);

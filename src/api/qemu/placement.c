@@ -184,9 +184,7 @@ put_warning(const Placement *placement, const char *name, JsonObject *row)
     g_autoptr(GuestNode) node = guest_node_read(placement->cfs, set, name, true);
     g_autoptr(GPtrArray) obstacles = guest_needs_check_host(needs, node, false);
     g_autofree char *why = guest_obstacles_text(obstacles, true);
-    if (why != NULL) {
-        json_object_set_string_member(row, "cannot-start", why);
-    }
+    q_json_set_optional(row, "cannot-start", why);
 }
 
 static void
@@ -194,14 +192,10 @@ add_place(const char *node, GPtrArray *reasons, gpointer data)
 {
     Placement *placement = data;
     JsonObject *row = json_object_new();
-    JsonArray *list = json_array_new();
 
-    for (guint i = 0; i < reasons->len; i++) {
-        json_array_add_string_element(list, reasons->pdata[i]);
-    }
     json_object_set_string_member(row, "node", node);
     json_object_set_int_member(row, "allowed", reasons->len == 0);
-    json_object_set_array_member(row, "reasons", list);
+    json_object_set_array_member(row, "reasons", q_json_strings(reasons));
     put_copy_age(placement, node, row);
     if (reasons->len == 0) {
         put_cost(placement, node, row);

@@ -3,13 +3,13 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/un.h>
 #include <termios.h>
 #include <unistd.h>
 #include "api/qemu/qemu_priv.h"
 #include "guest/agent.h"
 #include "guest/qmp.h"
 #include "sys/clock.h"
+#include "sys/fd.h"
 
 /* What only `qm` has: an administrator at a terminal of the node that the guest is on. */
 
@@ -187,16 +187,10 @@ static const ApiParam terminal_params[] = {
 static int
 connect_console(const char *path, GError **error)
 {
-    struct sockaddr_un address = { .sun_family = AF_UNIX };
-    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    int fd = q_unix_connect(path, SOCK_STREAM);
 
-    g_strlcpy(address.sun_path, path, sizeof(address.sun_path));
-    if (fd < 0 || connect(fd, (struct sockaddr *)&address, sizeof(address)) < 0) {
+    if (fd < 0) {
         q_set_error_errno(error, errno, "cannot connect to %s", path);
-        if (fd >= 0) {
-            close(fd);
-        }
-        return -1;
     }
     return fd;
 }
@@ -388,18 +382,15 @@ exec_run(ApiCall *call, const void *data, GError **error)
     for (bool waits = args->synchronous; waits; waits = q_clock_mono_ms() < end_ms) {
         g_autofree char *path =
             g_strdup_printf("/nodes/%s/qemu/%u/agent/exec-status", call->node, args->vmid);
-        g_autoptr(JsonObject) ask = json_object_new();
+        g_autoptr(JsonObject) ask = q_json_with_int("pid", pid);
 
-        json_object_set_int_member(ask, "pid", pid);
         g_autoptr(JsonNode) status = api_on_node(call, call->node, API_GET, path, ask, error);
         if (status == NULL || q_json_bool(json_node_get_object(status), "exited", false)) {
             return g_steal_pointer(&status);
         }
         g_usleep(POLL_MS * 1000);
     }
-    JsonObject *answer = json_object_new();
-    json_object_set_int_member(answer, "pid", pid);
-    return q_json_node_object(answer);
+    return q_json_node_object(q_json_with_int("pid", pid));
 }
 
 const ApiMethod api_qm_guest_exec =

@@ -1,4 +1,5 @@
 #include <string.h>
+#include "api/files.h"
 #include "api/index.h"
 #include "api/qemu/qemu_priv.h"
 #include "guest/core/snapshot.h"
@@ -57,12 +58,8 @@ describe_snapshot(const GuestConfig *config, const char *name)
     json_object_set_string_member(row, "description", text != NULL ? text : "");
     json_object_set_int_member(row, "snaptime", guest_get_int(section, "snaptime", 0));
     json_object_set_int_member(row, "vmstate", guest_get(section, "vmstate") != NULL);
-    if (parent != NULL) {
-        json_object_set_string_member(row, "parent", parent);
-    }
-    if (state != NULL) {
-        json_object_set_string_member(row, "snapstate", state);
-    }
+    q_json_set_optional(row, "parent", parent);
+    q_json_set_optional(row, "snapstate", state);
     return row;
 }
 
@@ -70,8 +67,7 @@ static JsonNode *
 list_run(ApiCall *call, const void *data, GError **error)
 {
     const SnapshotArgs *args = data;
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(GuestFile) file = cfs != NULL ? guest_file_read(cfs, NULL, args->vmid, error) : NULL;
+    g_autoptr(GuestFile) file = api_read_vm(call, args->vmid, error);
     if (file == NULL) {
         return NULL;
     }
@@ -87,9 +83,7 @@ list_run(ApiCall *call, const void *data, GError **error)
     json_object_set_string_member(current, "description", "You are here!");
     json_object_set_string_member(current, "digest", file->digest);
     json_object_set_int_member(current, "running", guest_running(args->vmid));
-    if (parent != NULL) {
-        json_object_set_string_member(current, "parent", parent);
-    }
+    q_json_set_optional(current, "parent", parent);
     json_array_add_object_element(rows, current);
     return q_json_node_array(rows);
 }
@@ -123,8 +117,7 @@ static bool
 take_prepare(ApiCall *call, const void *data, GError **error)
 {
     const SnapshotArgs *args = data;
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(GuestFile) file = cfs != NULL ? guest_file_read(cfs, NULL, args->vmid, error) : NULL;
+    g_autoptr(GuestFile) file = api_read_vm(call, args->vmid, error);
     g_autoptr(GError) bad = NULL;
 
     if (file == NULL || !guest_file_check_lock(file, false, error)) {
@@ -176,8 +169,7 @@ static bool
 exists_prepare(ApiCall *call, const void *data, GError **error)
 {
     const SnapshotArgs *args = data;
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(GuestFile) file = cfs != NULL ? guest_file_read(cfs, NULL, args->vmid, error) : NULL;
+    g_autoptr(GuestFile) file = api_read_vm(call, args->vmid, error);
 
     return file != NULL
            && (guest_config_snapshot(file->config, args->snapname) != NULL
@@ -300,8 +292,7 @@ static JsonNode *
 config_run(ApiCall *call, const void *data, GError **error)
 {
     const SnapshotArgs *args = data;
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(GuestFile) file = cfs != NULL ? guest_file_read(cfs, NULL, args->vmid, error) : NULL;
+    g_autoptr(GuestFile) file = api_read_vm(call, args->vmid, error);
     const GuestSection *section =
         file != NULL ? guest_config_snapshot(file->config, args->snapname) : NULL;
 

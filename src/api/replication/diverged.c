@@ -1,4 +1,5 @@
 #include "api/replication/methods.h"
+#include "api/files.h"
 #include "replication/diverged.h"
 
 /* Disks that this node had written to before it was lost, and that were set aside when it came
@@ -47,8 +48,7 @@ static JsonNode *
 export_run(ApiCall *call, const void *data, GError **error)
 {
     const DivergedArgs *args = data;
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
+    g_autoptr(StorageSet) set = api_read_storages(call, error);
 
     return set != NULL && diverged_export(set, args->name, args->directory, error)
                ? q_json_node_null()

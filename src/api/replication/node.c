@@ -34,14 +34,6 @@ may(ApiCall *call, const ReplicationJob *job, const char *privilege)
 }
 
 static void
-put_text(JsonObject *row, const char *name, const char *value)
-{
-    if (value != NULL) {
-        json_object_set_string_member(row, name, value);
-    }
-}
-
-static void
 put_settings(JsonObject *row, const ReplicationJob *job)
 {
     json_object_set_string_member(row, "id", job->id);
@@ -51,9 +43,9 @@ put_settings(JsonObject *row, const ReplicationJob *job)
     json_object_set_string_member(row, "vmtype", "qemu");
     json_object_set_string_member(row, "target", job->target);
     json_object_set_string_member(row, "schedule", job->schedule);
-    put_text(row, "source", job->source);
-    put_text(row, "comment", job->comment);
-    put_text(row, "remove_job", job->remove_job);
+    q_json_set_optional(row, "source", job->source);
+    q_json_set_optional(row, "comment", job->comment);
+    q_json_set_optional(row, "remove_job", job->remove_job);
     if (job->rate_mb_s > 0) {
         json_object_set_double_member(row, "rate", job->rate_mb_s);
     }
@@ -101,8 +93,8 @@ status_json(CfsClient *cfs, const ReplicationJob *job, bool target_online)
     json_object_set_int_member(row, "last_sync", state.last_sync_s);
     json_object_set_int_member(row, "last_try", state.last_try_s);
     json_object_set_int_member(row, "fail_count", state.fail_count);
-    put_text(row, "error", state.error);
-    put_text(row, "method", state.method);
+    q_json_set_optional(row, "error", state.error);
+    q_json_set_optional(row, "method", state.method);
     json_object_set_string_member(row, "state",
                                   running                 ? "syncing"
                                   : state.error != NULL   ? "error"
@@ -124,7 +116,7 @@ status_json(CfsClient *cfs, const ReplicationJob *job, bool target_online)
     }
     if (running) {
         json_object_set_int_member(row, "pid", state.pid);
-        put_text(row, "progress", state.progress);
+        q_json_set_optional(row, "progress", state.progress);
     }
     put_lag(cfs, job, &state, row);
     return row;

@@ -127,16 +127,12 @@ job_json(const QSection *section, const char *digest)
     json_object_set_string_member(row, "type", q_section_type(section));
     json_object_set_int_member(row, "guest", vmid);
     json_object_set_int_member(row, "jobnum", number);
-    if (plain != NULL) {
-        json_object_set_string_member(row, "comment", plain);
-    }
+    q_json_set_optional(row, "comment", plain);
     if (q_section_get(section, "rate", NULL) != NULL) {
         json_object_set_double_member(row, "rate",
                                       g_ascii_strtod(q_section_get(section, "rate", "0"), NULL));
     }
-    if (digest != NULL) {
-        json_object_set_string_member(row, "digest", digest);
-    }
+    q_json_set_optional(row, "digest", digest);
     return row;
 }
 
@@ -318,8 +314,7 @@ add_job(ApiCall *call, CfsClient *cfs, const JobArgs *args, GError **error)
     g_autofree char *node = jobs != NULL ? guest_find_node(cfs, vmid, &unknown) : NULL;
 
     if (unknown != NULL) {
-        g_propagate_error(error, g_steal_pointer(&unknown));
-        return false;
+        return q_propagate_error(error, &unknown);
     }
     if (node == NULL) {
         return api_blame(error, "id", "there is no VM %u", vmid);

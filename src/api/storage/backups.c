@@ -1,4 +1,5 @@
 #include <string.h>
+#include "api/files.h"
 #include "api/storage/storage_priv.h"
 #include "guest/release.h"
 #include "storage/backup.h"
@@ -142,8 +143,7 @@ made_at(GPtrArray *volumes, const char *volid)
 static JsonNode *
 prune_list_run(ApiCall *call, const void *data, GError **error)
 {
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
+    g_autoptr(StorageSet) set = api_read_storages(call, error);
     g_autoptr(GPtrArray) volumes = NULL;
     g_autoptr(GPtrArray) backups = set != NULL ? mark_backups(set, data, &volumes, error) : NULL;
 

@@ -1,6 +1,7 @@
 #include <string.h>
 #include "api/storage/storage_priv.h"
 #include "base/sorted.h"
+#include "cfs/queries.h"
 #include "guest/core/references.h"
 #include "guest/file.h"
 #include "storage/core/storage_cfg.h"
@@ -95,18 +96,13 @@ G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(StorageFile, storage_file_clear)
 static bool
 read_file(CfsClient *cfs, StorageFile *file, GError **error)
 {
-    g_autoptr(GError) missing = NULL;
-    g_autofree char *text = cfs_read(cfs, STORAGE_CFG, &file->version, NULL, &missing);
+    g_autofree char *text = cfs_read_or_empty(cfs, STORAGE_CFG, &file->version, error);
 
-    if (text == NULL && !g_error_matches(missing, Q_ERROR, Q_ERROR_NOT_FOUND)) {
-        g_propagate_error(error, g_steal_pointer(&missing));
+    if (text == NULL) {
         return false;
     }
-    if (text == NULL) {
-        file->version = CFS_ABSENT;
-    }
     file->config = storage_config_parse(text);
-    file->digest = g_compute_checksum_for_string(G_CHECKSUM_SHA1, text != NULL ? text : "", -1);
+    file->digest = g_compute_checksum_for_string(G_CHECKSUM_SHA1, text, -1);
     return true;
 }
 
@@ -220,17 +216,14 @@ change_file(CfsClient *cfs, const ConfigArgs *args, const Change *change, GError
         if (!read_file(cfs, &file, error)) {
             return false;
         }
-        if (args->digest != NULL && strcmp(args->digest, file.digest) != 0) {
-            return q_set_error(
-                error, Q_ERROR_CONFLICT,
-                "detected modified configuration - file changed by other user? Try again.");
+        if (!api_check_digest(args->digest, file.digest, error)) {
+            return false;
         }
         if (!change->change(file.config, args, &blame, &failed)) {
             if (blame != NULL) {
                 return api_blame(error, blame, "%s", failed->message);
             }
-            g_propagate_error(error, g_steal_pointer(&failed));
-            return false;
+            return q_propagate_error(error, &failed);
         }
         g_autofree char *text = storage_config_checked_text(file.config, error);
         if (text == NULL) {
@@ -244,8 +237,7 @@ change_file(CfsClient *cfs, const ConfigArgs *args, const Change *change, GError
             return true;
         }
         if (failed->code != Q_ERROR_CONFLICT || try == TRIES) {
-            g_propagate_error(error, g_steal_pointer(&failed));
-            return false;
+            return q_propagate_error(error, &failed);
         }
     }
 }

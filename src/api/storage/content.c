@@ -1,5 +1,6 @@
 #include <string.h>
 #include "api/await.h"
+#include "api/files.h"
 #include "api/storage/storage_priv.h"
 #include "guest/file.h"
 #include "guest/release.h"
@@ -71,9 +72,7 @@ add_state(JsonObject *row, StorageSet *set, const char *id)
     json_object_set_int_member(row, "total", status.total_bytes);
     json_object_set_int_member(row, "used", status.used_bytes);
     json_object_set_int_member(row, "avail", status.avail_bytes);
-    if (status.why != NULL) {
-        json_object_set_string_member(row, "why", status.why);
-    }
+    q_json_set_optional(row, "why", status.why);
     if (status.lost_since_s > 0) {
         json_object_set_int_member(row, "since", status.lost_since_s);
     }
@@ -115,13 +114,9 @@ add_formats(JsonObject *row, const QSection *section)
     if (formats[0] == NULL) { /* takes no images */
         return;
     }
-    JsonArray *supported = json_array_new();
     JsonObject *answer = json_object_new();
-    for (int i = 0; formats[i] != NULL; i++) {
-        json_array_add_string_element(supported, formats[i]);
-    }
     json_object_set_string_member(answer, "default", standard);
-    json_object_set_array_member(answer, "supported", supported);
+    json_object_set_array_member(answer, "supported", q_json_strv(formats));
     json_object_set_object_member(row, "formats", answer);
     json_object_set_int_member(row, "select_existing",
                                q_is_word_of("iscsi iscsidirect", type->type));
@@ -150,8 +145,7 @@ static JsonNode *
 status_run(ApiCall *call, const void *data, GError **error)
 {
     const StatusArgs *args = data;
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
+    g_autoptr(StorageSet) set = api_read_storages(call, error);
     if (set == NULL
         || (args->storage != NULL && storage_set_section(set, args->storage, error) == NULL)) {
         return NULL;
@@ -202,8 +196,7 @@ static JsonNode *
 one_run(ApiCall *call, const void *data, GError **error)
 {
     const OneArgs *args = data;
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
+    g_autoptr(StorageSet) set = api_read_storages(call, error);
     if (set == NULL) {
         return NULL;
     }
@@ -276,12 +269,8 @@ volume_json(const StorageVolume *volume)
     if (volume->vmid != 0) {
         json_object_set_int_member(row, "vmid", volume->vmid);
     }
-    if (volume->parent != NULL) {
-        json_object_set_string_member(row, "parent", volume->parent);
-    }
-    if (volume->notes != NULL) {
-        json_object_set_string_member(row, "notes", volume->notes);
-    }
+    q_json_set_optional(row, "parent", volume->parent);
+    q_json_set_optional(row, "notes", volume->notes);
     if (volume->is_protected) {
         json_object_set_int_member(row, "protected", 1);
     }
@@ -316,8 +305,7 @@ static JsonNode *
 content_run(ApiCall *call, const void *data, GError **error)
 {
     const ContentArgs *args = data;
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
+    g_autoptr(StorageSet) set = api_read_storages(call, error);
     Storage *storage = set != NULL ? storage_get(set, args->storage, error) : NULL;
     g_autoptr(GPtrArray) volumes =
         storage != NULL ? storage_list(storage, args->content, args->vmid, error) : NULL;
@@ -643,8 +631,7 @@ static JsonNode *
 path_run(ApiCall *call, const void *data, GError **error)
 {
     const PathArgs *args = data;
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
+    g_autoptr(StorageSet) set = api_read_storages(call, error);
     g_autofree char *path =
         set != NULL ? storage_path(set, args->volume, NULL, NULL, NULL, error) : NULL;
 

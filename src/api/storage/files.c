@@ -4,6 +4,7 @@
 #include <unistd.h>
 #include "access/core/trail.h"
 #include "api/cluster/options.h"
+#include "api/files.h"
 #include "api/index.h"
 #include "api/storage/storage_priv.h"
 #include "base/text_lines.h"
@@ -27,20 +28,11 @@ static const ApiParam index_params[] = {
     { 0 },
 };
 
-static const ApiColumn parts_columns[] = {
-    { "subdir", API_STRING, .doc = "Subdirectory name." },
-    { 0 },
-};
-
 const ApiMethod api_storage_parts = {
-    .verb = API_GET,
-    .path = "/nodes/{node}/storage/{storage}",
+    API_INDEX("/nodes/{node}/storage/{storage}", api_index_subdirs),
     .doc = "Directory index of a storage.",
     .params = index_params,
-    .returns = API_ROWS,
-    .columns = parts_columns,
     .access = "any(/storage/{storage}, Datastore.Audit, Datastore.AllocateSpace)",
-    .run = api_index_run,
 };
 
 /* ------------------------------------------------------------------ copies */
@@ -80,8 +72,7 @@ check_target_node(ApiCall *call, const char *node, const char *target, GError **
     if (node == NULL || strcmp(node, call->node) == 0) {
         return true;
     }
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
+    g_autoptr(StorageSet) set = api_read_storages(call, error);
     g_autofree char *id = g_strndup(target, strcspn(target, ":"));
     const QSection *section = set != NULL ? storage_set_section(set, id, error) : NULL;
 
@@ -358,8 +349,7 @@ download_run(ApiCall *call, const void *data, GError **error)
 {
     const DownloadArgs *args = data;
     StorageUpload upload = upload_of(args);
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
+    g_autoptr(StorageSet) set = api_read_storages(call, error);
     if (set != NULL && storage_upload_is_there(set, &upload)) {
         api_log(call, "'%s' already exists, with that checksum", args->filename);
         return q_json_node_null();

@@ -23,14 +23,10 @@ static const ApiColumn index_columns[] = {
 };
 
 const ApiMethod api_storage_scan_index = {
-    .verb = API_GET,
-    .path = "/nodes/{node}/scan",
+    API_INDEX("/nodes/{node}/scan", index_columns),
     .doc = "Directory index of the scans.",
     .params = node_params,
-    .returns = API_ROWS,
-    .columns = index_columns,
     .access = "all",
-    .run = api_index_run,
 };
 
 /* Rows of one or two columns out of a flat list. */

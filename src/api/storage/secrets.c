@@ -1,6 +1,7 @@
 #include <string.h>
 #include "access/core/user_cfg.h"
 #include "api/storage/storage_priv.h"
+#include "cfs/queries.h"
 #include "storage/core/secret.h"
 
 /* What belongs to a storage and stands elsewhere than in storage.cfg: keys, rights, pools. */
@@ -12,10 +13,8 @@ static void
 make_folder(CfsClient *cfs, const char *file)
 {
     g_autofree char *folder = g_path_get_dirname(file);
-    CfsTxn *txn = cfs_txn_new();
 
-    cfs_txn_mkdir(txn, folder);
-    cfs_txn_commit(cfs, txn, NULL, NULL);
+    cfs_try_mkdir(cfs, folder);
 }
 
 static void

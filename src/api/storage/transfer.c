@@ -6,12 +6,13 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/un.h>
 #include <unistd.h>
+#include "api/files.h"
 #include "api/storage/methods.h"
 #include "backup/archive.h"
 #include "storage/core/volume_id.h"
 #include "storage/transfer.h"
+#include "sys/fd.h"
 #include "sys/process.h"
 #include "sys/tcp.h"
 
@@ -88,8 +89,7 @@ export_run(ApiCall *call, const void *data, GError **error)
     const TransferArgs *args = data;
     g_auto(GStrv) older = NULL;
     StorageTransfer transfer = transfer_of(args, &older);
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
+    g_autoptr(StorageSet) set = api_read_storages(call, error);
     bool is_ours = strcmp(args->filename, "-") != 0;
     bool is_new = is_ours && access(args->filename, F_OK) != 0;
     int fd = set != NULL ? open_file(args->filename, STDOUT_FILENO, O_WRONLY | O_CREAT, error) : -1;
@@ -141,23 +141,17 @@ accept_one(int listener, GError **error)
 static int
 wait_unix(const char *path, GError **error)
 {
-    struct sockaddr_un address = { .sun_family = AF_UNIX };
-    int listener = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    int fd = -1;
+    int listener = q_unix_listen(path);
 
-    g_strlcpy(address.sun_path, path, sizeof address.sun_path);
-    if (listener < 0 || bind(listener, (struct sockaddr *)&address, sizeof address) != 0
-        || listen(listener, 1) != 0) {
+    if (listener < 0) {
         q_set_error_errno(error, errno, "'%s'", path);
-    } else {
-        printf("ready\n");
-        fflush(stdout);
-        fd = accept_one(listener, error);
-        unlink(path);
+        return -1;
     }
-    if (listener >= 0) {
-        close(listener);
-    }
+    printf("ready\n");
+    fflush(stdout);
+    int fd = accept_one(listener, error);
+    unlink(path);
+    close(listener);
     return fd;
 }
 
@@ -297,8 +291,7 @@ static JsonNode *
 extract_run(ApiCall *call, const void *data, GError **error)
 {
     const TransferArgs *args = data;
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
+    g_autoptr(StorageSet) set = api_read_storages(call, error);
     g_autofree char *config = set != NULL ? backup_archive_config(set, args->volume, error) : NULL;
 
     return config != NULL ? q_json_node_string(config) : NULL;

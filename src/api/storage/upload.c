@@ -1,5 +1,6 @@
 #include <string.h>
 #include <unistd.h>
+#include "api/files.h"
 #include "api/storage/methods.h"
 #include "storage/upload.h"
 
@@ -37,8 +38,7 @@ upload_of(const UploadArgs *args)
 static char *
 new_target(ApiCall *call, const UploadArgs *args, GError **error)
 {
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
+    g_autoptr(StorageSet) set = api_read_storages(call, error);
     StorageUpload upload = upload_of(args);
     g_autoptr(GError) why = NULL;
     char *path = set != NULL ? storage_upload_begin(set, &upload, &why) : NULL;
@@ -96,8 +96,7 @@ upload_run(ApiCall *call, const void *data, GError **error)
 {
     const UploadArgs *args = data;
     StorageUpload upload = upload_of(args);
-    CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(StorageSet) set = cfs != NULL ? storage_set_read(cfs, error) : NULL;
+    g_autoptr(StorageSet) set = api_read_storages(call, error);
 
     if (set == NULL) {
         unlink(args->tmpfilename);

@@ -315,3 +315,16 @@ guest_boot_disk_bytes(const GuestSection *section)
 
     return disk != NULL ? q_property_int(disk->options, "size", 0) : 0;
 }
+
+bool
+guest_has_cloudinit_drive(const GuestSection *section)
+{
+    g_autoptr(GPtrArray) drives = guest_drives(section, NULL);
+
+    for (guint i = 0; drives != NULL && i < drives->len; i++) {
+        if (guest_drive_is_cloudinit(drives->pdata[i])) {
+            return true;
+        }
+    }
+    return false;
+}

@@ -23,6 +23,7 @@ GPtrArray *guest_drives(const GuestSection *section, GError **error);
 const char *guest_drive_file(const GuestDrive *drive); /* volume, path, "none" or "cdrom" */
 bool guest_drive_is_empty(const GuestDrive *drive);    /* a CD drive without medium of ours */
 bool guest_drive_is_cloudinit(const GuestDrive *drive);
+bool guest_has_cloudinit_drive(const GuestSection *section);
 
 /**
  * guest_boot_indexes:

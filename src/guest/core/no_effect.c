@@ -63,14 +63,7 @@ has_legacy_boot(const Context *context)
 static bool
 has_cloudinit_drive(const Context *context)
 {
-    g_autoptr(GPtrArray) drives = guest_drives(context->section, NULL);
-
-    for (guint i = 0; drives != NULL && i < drives->len; i++) {
-        if (guest_drive_is_cloudinit(drives->pdata[i])) {
-            return true;
-        }
-    }
-    return false;
+    return guest_has_cloudinit_drive(context->section);
 }
 
 static bool

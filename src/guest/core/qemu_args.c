@@ -329,8 +329,7 @@ add_agent(QemuBuild *build, GError **error)
     g_autoptr(QPropertyString) agent = guest_get_properties(build->section, "agent", &bad);
 
     if (bad != NULL) {
-        g_propagate_error(error, g_steal_pointer(&bad));
-        return false;
+        return q_propagate_error(error, &bad);
     }
     if (agent == NULL || !q_property_bool(agent, "enabled", false)) {
         return true;

@@ -1,5 +1,6 @@
 #include "guest/core/qemu_priv.h"
 #include <string.h>
+#include "base/sorted.h"
 #include "guest/core/cpu_model.h"
 
 #define MODELS_32_BIT "486 pentium pentium2 pentium3 coreduo n270 athlon kvm32 qemu32"
@@ -24,12 +25,6 @@ add_flags(GHashTable *flags, const char *list)
             g_hash_table_insert(flags, g_strdup(parts[i] + 1), g_strndup(parts[i], 1));
         }
     }
-}
-
-static gint
-compare_words(gconstpointer a, gconstpointer b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
 /* Older versions of Windows do not boot from OVMF with the Hyper-V flags. */
@@ -83,7 +78,7 @@ append_flags(GHashTable *flags, GString *out)
     while (g_hash_table_iter_next(&iter, &name, NULL)) {
         g_ptr_array_add(names, name);
     }
-    g_ptr_array_sort(names, compare_words);
+    g_ptr_array_sort(names, q_strcmp_ptr);
     for (guint i = 0; i < names->len; i++) {
         g_string_append_printf(out, ",%s%s", (char *)g_hash_table_lookup(flags, names->pdata[i]),
                                (char *)names->pdata[i]);

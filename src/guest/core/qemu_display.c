@@ -98,8 +98,7 @@ qemu_add_display(QemuBuild *build, GError **error)
     const char *keyboard = guest_get(build->section, "keyboard");
 
     if (bad != NULL) {
-        g_propagate_error(error, g_steal_pointer(&bad));
-        return false;
+        return q_propagate_error(error, &bad);
     }
     if (g_str_has_prefix(type, "serial") && guest_get(build->section, type) == NULL) {
         return q_set_error(error, Q_ERROR_INVALID, "vga: '%s' needs the key '%s'", type, type);
@@ -170,8 +169,7 @@ qemu_add_smbios(QemuBuild *build, GError **error)
     g_autoptr(GString) text = g_string_new("type=1");
 
     if (bad != NULL) {
-        g_propagate_error(error, g_steal_pointer(&bad));
-        return false;
+        return q_propagate_error(error, &bad);
     }
     for (size_t i = 0; smbios != NULL && i < G_N_ELEMENTS(names); i++) {
         g_autofree char *value = smbios_value(smbios, names[i], error);

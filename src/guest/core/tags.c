@@ -2,6 +2,7 @@
 #include <string.h>
 #include "base/property_string.h"
 #include "base/section_config.h"
+#include "base/sorted.h"
 
 /* Colours and shapes are the web page's. */
 static const QPropertyRow style_rows[] = {
@@ -11,12 +12,6 @@ static const QPropertyRow style_rows[] = {
     { .name = "shape", .type = Q_PROPERTY_STRING },
     { 0 },
 };
-
-static gint
-compare_tags(gconstpointer a, gconstpointer b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
 
 char *
 guest_tags_text(const char *list, const char *text)
@@ -37,7 +32,7 @@ guest_tags_text(const char *list, const char *text)
         }
     }
     if (sorted) {
-        g_ptr_array_sort(kept, compare_tags);
+        g_ptr_array_sort(kept, q_strcmp_ptr);
     }
     g_ptr_array_add(kept, NULL);
     return g_strjoinv(";", (char **)kept->pdata);

@@ -54,11 +54,10 @@ offer_socket(Target *target)
     const GuestCall *call = &target->job->call;
     g_autofree char *path = qmp_socket_path(call->vmid, MEMORY_SOCKET);
     g_autofree char *uri = g_strconcat("unix:", path, NULL);
-    JsonObject *arguments = json_object_new();
 
     qmp_do(target->urgent, "migrate-pause", NULL, URGENT_MS, NULL);
-    json_object_set_string_member(arguments, "uri", uri);
-    if (!qmp_do(target->urgent, "migrate-recover", arguments, URGENT_MS, NULL)) {
+    if (!qmp_do(target->urgent, "migrate-recover", q_json_with_string("uri", uri), URGENT_MS,
+                NULL)) {
         return; /* not yet */
     }
     target->offers++;

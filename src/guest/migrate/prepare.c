@@ -75,24 +75,18 @@ ask(Source *source, bool begin, GError **error)
     json_object_set_string_member(parameters, "source", source->migration.source);
     json_object_set_string_member(parameters, "machine", source->hardware.machine);
     json_object_set_boolean_member(parameters, "kvm", source->hardware.kvm);
-    if (source->hardware.nets_mtu != NULL) {
-        json_object_set_string_member(parameters, "nets-host-mtu", source->hardware.nets_mtu);
-    }
+    q_json_set_optional(parameters, "nets-host-mtu", source->hardware.nets_mtu);
     if (begin) {
         json_object_set_string_member(parameters, "id", source->id);
         json_object_set_string_member(parameters, "generation", generation);
-        if (job->volumes != NULL) {
-            json_object_set_string_member(parameters, "volumes", job->volumes);
-        }
+        q_json_set_optional(parameters, "volumes", job->volumes);
         if (source->paused) {
             json_object_set_boolean_member(parameters, "paused", TRUE);
         }
         if (job->postcopy) {
             json_object_set_boolean_member(parameters, "postcopy", TRUE);
         }
-        if (job->network != NULL) {
-            json_object_set_string_member(parameters, "migration_network", job->network);
-        }
+        q_json_set_optional(parameters, "migration_network", job->network);
     }
     return job->ask(begin, parameters, job->ask_data, error);
 }
@@ -276,8 +270,7 @@ write_record(Source *source, CfsTxn *conditions, const char *start_id, GError **
         || (failed->code == Q_ERROR_UNKNOWN && is_on_record(source, start_id))) {
         return true;
     }
-    g_propagate_error(error, g_steal_pointer(&failed));
-    return false;
+    return q_propagate_error(error, &failed);
 }
 
 bool

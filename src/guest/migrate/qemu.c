@@ -83,8 +83,7 @@ migrate_query_source(Qmp *qmp, MigrationProgress *progress, GError **error)
     if (progress->qemu == MIGRATION_QEMU_COMPLETED && !has_left(qmp, &failed)) {
         if (failed != NULL) {
             migration_progress_clear(progress);
-            g_propagate_error(error, g_steal_pointer(&failed));
-            return false;
+            return q_propagate_error(error, &failed);
         }
         progress->qemu = MIGRATION_QEMU_NONE;
     }
@@ -124,10 +123,9 @@ migrate_is_broken(uint32_t vmid)
 bool
 migrate_continue(Qmp *qmp, GError **error)
 {
-    JsonObject *arguments = json_object_new();
 
-    json_object_set_string_member(arguments, "state", "pre-switchover");
-    return qmp_do(qmp, "migrate-continue", arguments, QMP_COMMAND_MS, error);
+    return qmp_do(qmp, "migrate-continue", q_json_with_string("state", "pre-switchover"),
+                  QMP_COMMAND_MS, error);
 }
 
 bool
@@ -176,18 +174,6 @@ tls_folder(uint32_t vmid)
     return g_strdup_printf(Q_RUN_DIR "/migrate-%u", vmid);
 }
 
-static void
-remove_folder(const char *folder)
-{
-    g_autoptr(GDir) dir = g_dir_open(folder, 0, NULL);
-
-    for (const char *name; dir != NULL && (name = g_dir_read_name(dir)) != NULL;) {
-        g_autofree char *path = g_build_filename(folder, name, NULL);
-        g_unlink(path);
-    }
-    g_rmdir(folder);
-}
-
 static bool
 copy_into(CfsClient *cfs, const char *from, const char *folder, const char *name, GError **error)
 {
@@ -224,7 +210,7 @@ fill_folder(CfsClient *cfs, const char *folder, bool server, GError **error)
     g_autofree char *cert = g_strdup_printf("nodes/%s/pve-ssl.pem", node);
     g_autofree char *key = g_strdup_printf("nodes/%s/pve-ssl.key", node);
 
-    remove_folder(folder);
+    q_dir_remove(folder);
     return q_file_make_dir(folder, 0700, error)
            && copy_into(cfs, "pve-root-ca.pem", folder, "ca-cert.pem", error)
            && copy_into(cfs, cert, folder, server ? "server-cert.pem" : "client-cert.pem", error)
@@ -235,10 +221,8 @@ fill_folder(CfsClient *cfs, const char *folder, bool server, GError **error)
 static bool
 delete_object(Qmp *qmp, const char *id, GError **error)
 {
-    JsonObject *arguments = json_object_new();
 
-    json_object_set_string_member(arguments, "id", id);
-    return qmp_do(qmp, "object-del", arguments, QMP_COMMAND_MS, error);
+    return qmp_do(qmp, "object-del", q_json_with_string("id", id), QMP_COMMAND_MS, error);
 }
 
 bool
@@ -258,7 +242,7 @@ migrate_tls_add(Qmp *qmp, CfsClient *cfs, uint32_t vmid, bool server, GError **e
     json_object_set_string_member(arguments, "dir", folder);
     json_object_set_boolean_member(arguments, "verify-peer", TRUE);
     bool added = qmp_do(qmp, "object-add", arguments, QMP_COMMAND_MS, error);
-    remove_folder(folder); /* QEMU has read them */
+    q_dir_remove(folder); /* QEMU has read them */
     return added;
 }
 
@@ -270,14 +254,13 @@ migrate_tls_remove(Qmp *qmp, uint32_t vmid)
     if (qmp != NULL) {
         delete_object(qmp, MIGRATE_OBJECT, NULL);
     }
-    remove_folder(folder);
+    q_dir_remove(folder);
 }
 
 bool
 migrate_tls_stop(Qmp *qmp, GError **error)
 {
-    JsonObject *parameters = json_object_new();
 
-    json_object_set_string_member(parameters, "tls-creds", "");
-    return qmp_do(qmp, "migrate-set-parameters", parameters, QMP_COMMAND_MS, error);
+    return qmp_do(qmp, "migrate-set-parameters", q_json_with_string("tls-creds", ""),
+                  QMP_COMMAND_MS, error);
 }

@@ -1,5 +1,6 @@
 #include <string.h>
 #include <unistd.h>
+#include "cfs/queries.h"
 #include "guest/migrate/migrate_priv.h"
 #include "sys/file.h"
 #include "sys/log.h"
@@ -112,9 +113,7 @@ tell_source(uint32_t vmid, JsonObject *state, const char *word, const char *why)
     g_autofree char *path = migrate_state_path(vmid);
 
     json_object_set_string_member(state, "state", word);
-    if (why != NULL) {
-        json_object_set_string_member(state, "error", why);
-    }
+    q_json_set_optional(state, "error", why);
     g_autofree char *text = q_json_object_text(state, Q_JSON_COMPACT);
     q_file_write_atomic(path, text, strlen(text), 0600, NULL);
 }
@@ -193,17 +192,6 @@ settle_target(CfsClient *cfs, const CfsRun *run)
     share_cpu(cfs, run->vmid);
 }
 
-static const CfsRun *
-find_run(GPtrArray *runs, uint32_t vmid)
-{
-    for (guint i = 0; i < runs->len; i++) {
-        if (((CfsRun *)runs->pdata[i])->vmid == vmid) {
-            return runs->pdata[i];
-        }
-    }
-    return NULL;
-}
-
 /* The run that moves is here; or, while it has none elsewhere, the guest itself. */
 static bool
 is_source(CfsClient *cfs, const CfsMig *mig, const CfsRun *run)
@@ -227,7 +215,7 @@ migrate_count_leaving(CfsClient *cfs, int *count)
     *count = 0;
     for (guint i = 0; i < migs->len; i++) {
         const CfsMig *mig = migs->pdata[i];
-        *count += is_source(cfs, mig, find_run(runs, mig->vmid));
+        *count += is_source(cfs, mig, cfs_runs_find(runs, mig->vmid));
     }
 }
 
@@ -247,7 +235,7 @@ guest_migrate_settle(CfsClient *cfs, bool *moving, GError **error)
     }
     for (guint i = 0; i < migs->len; i++) {
         const CfsMig *mig = migs->pdata[i];
-        bool source = is_source(cfs, mig, find_run(runs, mig->vmid));
+        bool source = is_source(cfs, mig, cfs_runs_find(runs, mig->vmid));
         bool target = strcmp(mig->target, cfs_client_node(cfs)) == 0;
 
         *moving = *moving || source || target;

@@ -288,8 +288,7 @@ try_to_move(Source *source, bool running, GError **error)
         migrate_say_aborted(source, failed->message);
         q_prefix_error(&failed, "migration aborted: ");
     }
-    g_propagate_error(error, g_steal_pointer(&failed));
-    return false;
+    return q_propagate_error(error, &failed);
 }
 
 bool

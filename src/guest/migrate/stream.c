@@ -51,9 +51,8 @@ keep_pace(Source *source, Qmp *qmp, GError **error)
     if (bytes_s == source->memory_bytes_s) {
         return true;
     }
-    JsonObject *parameters = json_object_new();
-    json_object_set_int_member(parameters, "max-bandwidth", bytes_s);
-    if (!qmp_do(qmp, "migrate-set-parameters", parameters, QMP_COMMAND_MS, error)) {
+    if (!qmp_do(qmp, "migrate-set-parameters", q_json_with_int("max-bandwidth", bytes_s),
+                QMP_COMMAND_MS, error)) {
         return false;
     }
     source->memory_bytes_s = bytes_s;
@@ -63,10 +62,9 @@ keep_pace(Source *source, Qmp *qmp, GError **error)
 static bool
 set_downtime(Qmp *qmp, int64_t downtime_ms, GError **error)
 {
-    JsonObject *parameters = json_object_new();
 
-    json_object_set_int_member(parameters, "downtime-limit", downtime_ms);
-    return qmp_do(qmp, "migrate-set-parameters", parameters, QMP_COMMAND_MS, error);
+    return qmp_do(qmp, "migrate-set-parameters", q_json_with_int("downtime-limit", downtime_ms),
+                  QMP_COMMAND_MS, error);
 }
 
 static bool
@@ -150,9 +148,8 @@ send_memory(Source *source, Qmp *qmp, GError **error)
         return false;
     }
     g_unix_set_fd_nonblocking(fd, TRUE, NULL);
-    JsonObject *arguments = json_object_new();
-    json_object_set_string_member(arguments, "uri", "fd:" STREAM_FD);
-    if (!qmp_do(qmp, "migrate", arguments, QMP_COMMAND_MS, error)) {
+    if (!qmp_do(qmp, "migrate", q_json_with_string("uri", "fd:" STREAM_FD), QMP_COMMAND_MS,
+                error)) {
         return false;
     }
     source->view.qemu = MIGRATION_QEMU_ACTIVE;

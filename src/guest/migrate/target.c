@@ -81,9 +81,7 @@ target_tell_state(const Target *target, const char *state, const char *error)
     json_object_set_int_member(object, "port", target->port);
     json_object_set_int_member(object, "offers", target->offers);
     json_object_set_boolean_member(object, "stays-paused", target->job->paused);
-    if (error != NULL) {
-        json_object_set_string_member(object, "error", error);
-    }
+    q_json_set_optional(object, "error", error);
     if (target->view.qemu == MIGRATION_QEMU_COMPLETED) {
         json_object_set_boolean_member(object, "whole", TRUE); /* post-copy: its memory, too */
     }
@@ -266,10 +264,9 @@ take_stream(Target *target, GError **error)
     bool v6 = strchr(address, ':') != NULL;
     g_autofree char *uri = g_strdup_printf(v6 ? "tcp:[%s]:%d,to=%d" : "tcp:%s:%d,to=%d", address,
                                            Q_TCP_TRANSFER_FIRST, Q_TCP_TRANSFER_LAST);
-    JsonObject *arguments = json_object_new();
 
-    json_object_set_string_member(arguments, "uri", uri);
-    return qmp_do(target->qmp, "migrate-incoming", arguments, QMP_COMMAND_MS, error)
+    return qmp_do(target->qmp, "migrate-incoming", q_json_with_string("uri", uri), QMP_COMMAND_MS,
+                  error)
                ? read_port(target, error)
                : q_prefix_error(error,
                                 "cannot listen on a port from %d to %d: ", Q_TCP_TRANSFER_FIRST,
@@ -626,6 +623,5 @@ guest_incoming(const GuestIncoming *job, GError **error)
         return true;
     }
     guest_incoming_refuse(job, failed->message);
-    g_propagate_error(error, g_steal_pointer(&failed));
-    return false;
+    return q_propagate_error(error, &failed);
 }

@@ -181,8 +181,7 @@ check_token(CfsClient *cfs, const ClusterAdmit *args, GError **error)
         args->token != NULL ? cluster_tree_text(cfs, JOIN_TOKENS_FILE, NULL, &lost) : NULL;
 
     if (lost != NULL) {
-        g_propagate_error(error, g_steal_pointer(&lost));
-        return false;
+        return q_propagate_error(error, &lost);
     }
     g_autofree char *left =
         args->token != NULL ? join_tokens_spend(text, args->token, q_clock_wall_s(), error) : NULL;
@@ -223,8 +222,7 @@ add_in_turn(Ops *ops, Adding *adding, CorosyncConf **fresh, GError **error)
         if (check_turn(adding, pending, &why) && add_now(ops, adding, fresh, &why))
             return true;
         if (!adding->early || q_clock_mono_ms() >= deadline) {
-            g_propagate_error(error, g_steal_pointer(&why));
-            return false;
+            return q_propagate_error(error, &why);
         }
         g_usleep(ADD_LOOK_MS * 1000);
     }
@@ -326,6 +324,5 @@ cluster_drop_pending(CfsClient *cfs, const char *node, const char *secret, const
         *state = dropping.state;
         return true;
     }
-    g_propagate_error(error, g_steal_pointer(&why));
-    return false;
+    return q_propagate_error(error, &why);
 }

@@ -47,8 +47,7 @@ commit(const Certs *certs, CfsTxn *txn, bool *lost, GError **error)
             || g_error_matches(why, Q_ERROR, Q_ERROR_EXISTS);
     if (*lost)
         return true;
-    g_propagate_error(error, g_steal_pointer(&why));
-    return false;
+    return q_propagate_error(error, &why);
 }
 
 static bool
@@ -95,8 +94,7 @@ ensure_ca(const Certs *certs, bool *again, GError **error)
     g_autofree char *why = NULL;
 
     if (lost != NULL) {
-        g_propagate_error(error, g_steal_pointer(&lost));
-        return false;
+        return q_propagate_error(error, &lost);
     }
     if (cert != NULL && key != NULL) {
         bool by_date = certs->options->force || q_clock_is_set();
@@ -220,8 +218,7 @@ ensure_node_cert(const Certs *certs, bool *again, GError **error)
     if (ca_key == NULL)
         return false;
     if (lost != NULL) {
-        g_propagate_error(error, g_steal_pointer(&lost));
-        return false;
+        return q_propagate_error(error, &lost);
     }
     if (cert != NULL && key != NULL) {
         why = pki_cert_complaint(cert, key, ca, &subject, q_clock_wall_s());

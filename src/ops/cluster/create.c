@@ -143,8 +143,7 @@ settle(Ops *ops, GError **error)
             && cluster_certs_ensure(cfs, ops->node, &certs, &why))
             return true;
         if (q_clock_mono_ms() >= deadline) {
-            g_propagate_error(error, g_steal_pointer(&why));
-            return false;
+            return q_propagate_error(error, &why);
         }
         g_usleep(SETTLE_POLL_US);
     }

@@ -40,8 +40,7 @@ check_lease(CfsClient *cfs, const CorosyncNode *node, GError **error)
     if (lease == NULL) {
         if (g_error_matches(why, Q_ERROR, Q_ERROR_NOT_FOUND))
             return true;
-        g_propagate_error(error, g_steal_pointer(&why));
-        return false;
+        return q_propagate_error(error, &why);
     }
     return strcmp(lease->state, "held") != 0
            || q_set_error(error, Q_ERROR_BUSY,
@@ -93,8 +92,7 @@ check_guests(CfsClient *cfs, const CorosyncNode *node, bool *any, GError **error
         g_autoptr(GError) why = NULL;
         g_autoptr(GPtrArray) entries = cfs_list(cfs, path, &why);
         if (entries == NULL && !g_error_matches(why, Q_ERROR, Q_ERROR_NOT_FOUND)) {
-            g_propagate_error(error, g_steal_pointer(&why));
-            return false;
+            return q_propagate_error(error, &why);
         }
         for (guint k = 0; entries != NULL && k < entries->len; k++)
             *any |= g_str_has_suffix(((CfsEntry *)entries->pdata[k])->name, ".conf");

@@ -220,12 +220,10 @@ request_parameters(Join *join)
         json_object_set_int_member(parameters, "nodeid", args->nodeid);
     if (args->force)
         json_object_set_int_member(parameters, "force", 1);
-    if (join->own_ip != NULL)
-        json_object_set_string_member(parameters, "new_node_ip", join->own_ip);
+    q_json_set_optional(parameters, "new_node_ip", join->own_ip);
     for (int i = 0; i < COROSYNC_LINKS; i++) {
         g_autofree char *name = g_strdup_printf("link%d", i);
-        if (join->links[i].addr != NULL)
-            json_object_set_string_member(parameters, name, join->links[i].addr);
+        q_json_set_optional(parameters, name, join->links[i].addr);
     }
     if (args->token != NULL) {
         json_object_set_string_member(parameters, "node", join->ops->node);
@@ -506,8 +504,7 @@ cluster_join_resume(const char *node, GError **error)
     if (cfs == NULL)
         return false;
     if (!cluster_give_vote(cfs, node, &why) && !g_error_matches(why, Q_ERROR, Q_ERROR_NOT_FOUND)) {
-        g_propagate_error(error, g_steal_pointer(&why));
-        return false;
+        return q_propagate_error(error, &why);
     }
     Ops quiet = { .node = node };
     return finish(&quiet, &state, error);
@@ -577,8 +574,7 @@ cluster_join(Ops *ops, const ClusterJoin *args, GError **error)
         if (!undo(&join, &worse))
             q_prefix_error(&why, "%s; then: ", worse->message);
     }
-    g_propagate_error(error, g_steal_pointer(&why));
-    return false;
+    return q_propagate_error(error, &why);
 }
 
 bool

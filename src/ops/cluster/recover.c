@@ -91,11 +91,8 @@ static bool
 begin_lineage(CfsClient *cfs, char **lost, GError **error)
 {
     JsonObject *arguments = json_object_new();
-    JsonArray *names = json_array_new();
 
-    for (int i = 0; lost[i] != NULL; i++)
-        json_array_add_string_element(names, lost[i]);
-    json_object_set_array_member(arguments, "lost", names);
+    json_object_set_array_member(arguments, "lost", q_json_strv(lost));
     g_autoptr(JsonObject) ok = cfs_client_call(cfs, "recover", arguments, CFS_TIMEOUT_MS, error);
     return ok != NULL;
 }

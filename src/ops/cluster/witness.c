@@ -110,8 +110,7 @@ read_files(CfsClient *cfs, Files *files, GError **error)
         files->identity = cluster_tree_text(cfs, WITNESS_MEMBER_FILE, NULL, &why);
     if (why == NULL)
         return true;
-    g_propagate_error(error, g_steal_pointer(&why));
-    return false;
+    return q_propagate_error(error, &why);
 }
 
 static void

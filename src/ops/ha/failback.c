@@ -71,11 +71,7 @@ ha_failbacks_put(const HaFailbacks *failbacks, const char *target, JsonObject *o
         return;
     }
     JsonObject *member = json_object_new();
-    JsonArray *rules = json_array_new();
-    for (char **rule = back->rules; *rule != NULL; rule++) {
-        json_array_add_string_element(rules, *rule);
-    }
     json_object_set_string_member(member, "node", back->node);
-    json_object_set_array_member(member, "rules", rules);
+    json_object_set_array_member(member, "rules", q_json_strv(back->rules));
     json_object_set_object_member(object, "failback", member);
 }

@@ -185,8 +185,7 @@ go_off(const Test *test, const char *boot, GError **error)
                            "something else, or only one of two power supplies",
                            test->node);
     }
-    g_propagate_error(error, g_steal_pointer(&cause));
-    return false;
+    return q_propagate_error(error, &cause);
 }
 
 static bool

@@ -78,8 +78,7 @@ ha_make_folder(CfsClient *cfs, GError **error)
     if (cfs_txn_commit(cfs, txn, NULL, &cause) || g_error_matches(cause, Q_ERROR, Q_ERROR_EXISTS)) {
         return true;
     }
-    g_propagate_error(error, g_steal_pointer(&cause));
-    return false;
+    return q_propagate_error(error, &cause);
 }
 
 bool

@@ -76,24 +76,13 @@ blocking_rows(const GPtrArray *sids)
     return rows;
 }
 
-static JsonArray *
-strings(const GPtrArray *sids)
-{
-    JsonArray *rows = json_array_new();
-
-    for (guint i = 0; i < sids->len; i++) {
-        json_array_add_string_element(rows, sids->pdata[i]);
-    }
-    return rows;
-}
-
 JsonArray *
 ha_kept_with(CfsClient *cfs, const char *sid)
 {
     g_autoptr(HaAffinity) affinity = read_affinity(cfs, NULL);
     const GPtrArray *together = affinity != NULL ? ha_affinity_together(affinity, sid) : NULL;
 
-    return together != NULL ? strings(together) : json_array_new();
+    return together != NULL ? q_json_strings(together) : json_array_new();
 }
 
 void
@@ -112,7 +101,7 @@ ha_put_companions(CfsClient *cfs, const char *sid, JsonArray *places)
 
         ha_failbacks_put(failbacks, q_json_string(place, "node", ""), place);
         if (companions->len > 0) {
-            json_object_set_array_member(place, "comigrated-resources", strings(companions));
+            json_object_set_array_member(place, "comigrated-resources", q_json_strings(companions));
         }
     }
 }
@@ -235,7 +224,7 @@ ha_request_move(Ops *ops, CfsClient *cfs, const char *action, const char *sid, c
     if (blockers->len > 0) {
         json_object_set_array_member(answer, "blocking-resources", blocking_rows(blockers));
     } else if (companions->len > 0) {
-        json_object_set_array_member(answer, "comigrated-resources", strings(companions));
+        json_object_set_array_member(answer, "comigrated-resources", q_json_strings(companions));
     }
     return answer;
 }

@@ -51,11 +51,9 @@ ha_times_node(const HaTimes *times, const char *node)
 static char *
 read_lease(CfsClient *cfs, const char *name, const HaTiming *configured, HaNodeTimes *times)
 {
-    JsonObject *arguments = json_object_new();
 
-    json_object_set_string_member(arguments, "name", name);
     g_autoptr(JsonObject) lease =
-        cfs_client_call(cfs, "lease.get", arguments, CFS_TIMEOUT_MS, NULL);
+        cfs_client_call(cfs, "lease.get", q_json_with_string("name", name), CFS_TIMEOUT_MS, NULL);
     times->in_force = times->wanted;
     if (lease == NULL || strcmp(q_json_string(lease, "state", ""), "held") != 0) {
         return NULL;

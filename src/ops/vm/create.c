@@ -30,8 +30,7 @@ vm_check_vacant(Ops *ops, uint32_t vmid, GError **error)
     }
     /* Before quorate-apid has run for the first time, there are no nodes, and so no guests. */
     if (failed != NULL && !g_error_matches(failed, Q_ERROR, Q_ERROR_NOT_FOUND)) {
-        g_propagate_error(error, g_steal_pointer(&failed));
-        return false;
+        return q_propagate_error(error, &failed);
     }
     return owner == NULL
            || q_set_error(error, Q_ERROR_EXISTS,
@@ -62,8 +61,7 @@ make_folder(Creating *creating, GError **error)
     }
     if (!cfs_txn_commit(creating->cfs, g_steal_pointer(&txn), NULL, &failed)
         && !g_error_matches(failed, Q_ERROR, Q_ERROR_EXISTS)) {
-        g_propagate_error(error, g_steal_pointer(&failed));
-        return false;
+        return q_propagate_error(error, &failed);
     }
     return true;
 }
@@ -227,8 +225,7 @@ create(Creating *creating, GError **error)
                                     : NULL;
     if (failed != NULL || !fill(creating, &failed)) {
         undo(creating, failed);
-        g_propagate_error(error, g_steal_pointer(&failed));
-        return false;
+        return q_propagate_error(error, &failed);
     }
     guest_making_end(creating->args->vmid, NULL);
     return true;

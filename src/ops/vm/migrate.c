@@ -131,8 +131,7 @@ vm_migrate(Ops *ops, const GuestCall *guest, const VmMigrate *options, GError **
         replication_move_new(&run, guest->vmid, target, options->targetstorage, kib_s, &failed);
 
     if (failed != NULL) {
-        g_propagate_error(error, g_steal_pointer(&failed));
-        return false;
+        return q_propagate_error(error, &failed);
     }
     job.copy_disks = move != NULL ? replication_move_copy : NULL;
     job.copy_data = move;

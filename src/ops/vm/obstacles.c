@@ -119,9 +119,7 @@ find_reasons(const Look *look, const char *target, GHashTable *online)
         json_object_set_string_member(parameters, "machine", look->hardware->machine);
         json_object_set_boolean_member(parameters, "kvm", look->hardware->kvm);
     }
-    if (look->hardware->nets_mtu != NULL) {
-        json_object_set_string_member(parameters, "nets-host-mtu", look->hardware->nets_mtu);
-    }
+    q_json_set_optional(parameters, "nets-host-mtu", look->hardware->nets_mtu);
     g_autoptr(JsonObject) answer = vm_migrate_ask(false, parameters, &asker, &failed);
     JsonArray *rows = answer != NULL ? q_json_array(answer, "reasons") : NULL;
     if (answer == NULL) {

@@ -387,8 +387,7 @@ replace_vm(Restore *restore, GError **error)
         && guest_disks_free(restore->plan->set, guest->cfs, made, guest->say, guest->data) == 0) {
         guest_making_end(guest->vmid, NULL);
     }
-    g_propagate_error(error, g_steal_pointer(&failure));
-    return false;
+    return q_propagate_error(error, &failure);
 }
 
 /* ------------------------------------------------------------------ all of it */
