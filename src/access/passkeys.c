@@ -7,7 +7,6 @@
 #include "cfs/datacenter.h"
 #include "sys/clock.h"
 #include "sys/file.h"
-#include "sys/paths.h"
 
 #define KIND "webauthn"
 

@@ -1,5 +1,4 @@
 #include "api/answer.h"
-#include <string.h>
 #include "api/call.h"
 #include "base/property_string.h"
 

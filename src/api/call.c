@@ -7,7 +7,6 @@
 #include "api/permission.h"
 #include "api/protection.h"
 #include "ops/ha/tasks.h"
-#include "sys/clock.h"
 #include "sys/log.h"
 #include "sys/process.h"
 #include "task/list.h"

@@ -8,8 +8,6 @@
 #include "api/qemu/qemu_priv.h"
 #include "console/picture.h"
 #include "console/serve.h"
-#include "guest/file.h"
-#include "guest/process.h"
 #include "guest/qmp.h"
 #include "sys/file.h"
 #include "sys/paths.h"

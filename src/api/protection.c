@@ -1,5 +1,4 @@
 #include "api/protection.h"
-#include <string.h>
 #include "ops/ha/protection.h"
 
 #define VM "/nodes/{node}/qemu/{vmid}"

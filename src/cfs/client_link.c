@@ -1,7 +1,6 @@
 #include "cfs/client_link.h"
 #include <errno.h>
 #include <glib-unix.h>
-#include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 #include "sys/clock.h"

@@ -2,7 +2,6 @@
 #include <string.h>
 #include "base/property_string.h"
 #include "base/round_trip.h"
-#include "base/section_config.h"
 #include "base/sorted.h"
 #include "base/text_lines.h"
 #include "cfs/queries.h"

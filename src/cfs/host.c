@@ -1,12 +1,10 @@
 #include "cfs/host.h"
 #include <errno.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/random.h>
 #include <unistd.h>
 #include "cfs/host_priv.h"
 #include "sys/clock.h"
-#include "sys/file.h"
 #include "sys/log.h"
 #include "sys/log_queue.h"
 #include "sys/loop.h"

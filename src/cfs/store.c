@@ -1,7 +1,6 @@
 #include "cfs/store.h"
 #include "cfs/store_priv.h"
 #include <sched.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include "sys/file.h"

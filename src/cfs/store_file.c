@@ -6,7 +6,6 @@
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
-#include "base/sorted.h"
 #include "cfs/store_vfs.h"
 #include "sys/fd.h"
 #include "sys/file.h"

@@ -1,7 +1,5 @@
 #include "cfs/client.h"
 #include "cfs/client_priv.h"
-#include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 
 struct CfsTxn {

@@ -1,7 +1,5 @@
 #include "cfs/virtual.h"
-#include <errno.h>
 #include <string.h>
-#include "base/sorted.h"
 #include "cfs/datacenter.h"
 #include "sys/clock.h"
 #include "sys/log.h"

@@ -4,7 +4,6 @@
 #include "api/call.h"
 #include "api/methods.h"
 #include "api/openapi.h"
-#include "base/sorted.h"
 #include "cli/commands.h"
 #include "cli/help.h"
 

@@ -5,7 +5,6 @@
 #include "api/ha/methods.h"
 #include "api/ha/history.h"
 #include "api/ha/insight.h"
-#include "base/sorted.h"
 
 /* A line an entry: its type, a blank, its status. */
 static int

@@ -1,6 +1,5 @@
 #include "cli/docs.h"
 #include <stdio.h>
-#include <string.h>
 #include "cli/command.h"
 #include "cli/commands.h"
 #include "cli/help.h"

@@ -1,6 +1,5 @@
 #include "cluster/ping.h"
 #include <netinet/in.h>
-#include <string.h>
 #include "base/wire.h"
 #include "sys/loop.h"
 

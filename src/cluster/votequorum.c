@@ -3,7 +3,6 @@
 #include <corosync/votequorum.h>
 #include <gio/gio.h>
 #include <glib-unix.h>
-#include "sys/log.h"
 
 enum { RETRY_MS = 50 };
 

@@ -1,5 +1,4 @@
 #include "guest/ballooning.h"
-#include <string.h>
 #include "guest/core/balloon.h"
 #include "guest/lifecycle_priv.h"
 #include "sys/log.h"

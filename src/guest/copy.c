@@ -4,7 +4,6 @@
 #include <unistd.h>
 #include "guest/core/drive.h"
 #include "guest/core/volumes.h"
-#include "guest/disks.h"
 #include "guest/nfs_writes.h"
 #include "guest/unfinished.h"
 #include "storage/volume.h"

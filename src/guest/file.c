@@ -1,5 +1,4 @@
 #include "guest/file.h"
-#include <stdlib.h>
 #include <string.h>
 #include "base/round_trip.h"
 #include "base/section_config.h"

@@ -1,11 +1,9 @@
 #include "guest/firmware.h"
 #include <string.h>
 #include "guest/import.h"
-#include "guest/lifecycle_priv.h"
 #include "guest/making.h"
 #include "guest/qmp.h"
 #include "guest/tpm.h"
-#include "storage/core/volume_id.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/process.h"

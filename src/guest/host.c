@@ -1,6 +1,5 @@
 #include "guest/host.h"
 #include <cpuid.h>
-#include <errno.h>
 #include <fcntl.h>
 #include <linux/io_uring.h>
 #include <linux/kvm.h>
@@ -13,7 +12,6 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
-#include "base/text_lines.h"
 #include "cfs/datacenter.h"
 #include "guest/core/cpu_model.h"
 #include "guest/core/schema.h"

@@ -7,7 +7,6 @@
 #include "guest/making.h"
 #include "guest/release.h"
 #include "storage/activation.h"
-#include "storage/core/volume_id.h"
 #include "storage/image.h"
 #include "storage/volume.h"
 #include "sys/process.h"

@@ -1,7 +1,6 @@
 #include "guest/lifecycle.h"
 #include <signal.h>
 #include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 #include "guest/agent.h"
 #include "guest/changes.h"

@@ -10,7 +10,6 @@
 #include "guest/unfinished.h"
 #include "storage/core/volume_id.h"
 #include "storage/reserve.h"
-#include "storage/volume.h"
 #include "sys/file.h"
 #include "sys/log.h"
 #include "sys/paths.h"

@@ -1,6 +1,5 @@
 #include "guest/plug.h"
 #include <string.h>
-#include "base/sorted.h"
 #include "guest/copy.h"
 #include "guest/core/balloon.h"
 #include "guest/core/drive.h"

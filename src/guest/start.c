@@ -1,6 +1,4 @@
-#include <errno.h>
 #include <signal.h>
-#include <string.h>
 #include <sys/stat.h>
 #include "guest/addresses.h"
 #include "guest/changes.h"
@@ -30,7 +28,6 @@
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"
-#include "sys/process.h"
 
 /*
  * Start (S40, S41): enter the gate, commit the run record, only then QEMU, stopped, then `cont`.

@@ -1,6 +1,4 @@
-#include <string.h>
 #include "guest/changes.h"
-#include "guest/disks.h"
 #include "guest/hold.h"
 #include "guest/release.h"
 #include "guest/state.h"

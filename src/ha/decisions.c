@@ -4,7 +4,6 @@
 #include <string.h>
 #include <glib/gstdio.h>
 #include <unistd.h>
-#include "base/sorted.h"
 #include "sys/file.h"
 #include "sys/log.h"
 #include "sys/paths.h"

@@ -1,5 +1,4 @@
 #include "ha/fence_run.h"
-#include <errno.h>
 #include <fcntl.h>
 #include <glib-unix.h>
 #include <signal.h>

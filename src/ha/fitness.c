@@ -1,5 +1,4 @@
 #include "ha/fitness.h"
-#include <string.h>
 
 typedef struct {
     HaConfig *config;

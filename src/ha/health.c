@@ -1,7 +1,6 @@
 #include "ha/health.h"
 #include <gio/gio.h>
 #include <string.h>
-#include "base/sorted.h"
 #include "guest/frozen.h"
 #include "guest/lifecycle.h"
 #include "guest/qmp.h"

@@ -2,7 +2,6 @@
 #include <string.h>
 #include "guest/backup_lock.h"
 #include "guest/gate.h"
-#include "ha/mirror.h"
 #include "sys/log.h"
 #include "task/list.h"
 

@@ -1,6 +1,5 @@
 #include "ha/notice.h"
 #include <inttypes.h>
-#include <string.h>
 #include "base/sorted.h"
 #include "notify/core/ha_notice.h"
 #include "sys/clock.h"

@@ -1,5 +1,4 @@
 #include "ha/world.h"
-#include <stdlib.h>
 #include <string.h>
 #include "base/section_config.h"
 #include "base/sorted.h"

@@ -1,10 +1,8 @@
 #include "http/files.h"
-#include <errno.h>
 #include <string.h>
 #include <sys/stat.h>
 #include "http/reply.h"
 #include "sys/file.h"
-#include "sys/log.h"
 
 #define INSTALLED "/usr/share/quorate/www"
 

@@ -1,8 +1,6 @@
 #include "http/websocket.h"
 #include <string.h>
-#include "http/reply.h"
 #include "http/splice.h"
-#include "sys/clock.h"
 
 enum { CONTROL_MAX = 125, SILENCE_S = 120 };
 

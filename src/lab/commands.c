@@ -6,7 +6,6 @@
 #include <sys/wait.h>
 #include "base/json.h"
 #include "lab/cgroup.h"
-#include "lab/cluster.h"
 #include "lab/commands_priv.h"
 #include "lab/enter.h"
 #include "lab/forward.h"

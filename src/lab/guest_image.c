@@ -1,5 +1,4 @@
 #include "lab/guest_image.h"
-#include <string.h>
 #include "lab/lab.h"
 #include "sys/file.h"
 #include "sys/process.h"

@@ -1,5 +1,4 @@
 #include "lab/history.h"
-#include <string.h>
 
 struct LabHistory {
     GArray *intervals; /* LabInterval, in the order in which they were seen */

@@ -1,5 +1,4 @@
 #include "lab/init.h"
-#include <errno.h>
 #include <fcntl.h>
 #include <glib-unix.h>
 #include <signal.h>

@@ -1,4 +1,3 @@
-#include <errno.h>
 #include <glib-unix.h>
 #include <signal.h>
 #include <string.h>
@@ -6,7 +5,6 @@
 #include <sys/un.h>
 #include <unistd.h>
 #include "base/json.h"
-#include "lab/init.h"
 #include "lab/init_priv.h"
 #include "lab/socket.h"
 #include "sys/log.h"

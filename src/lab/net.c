@@ -12,7 +12,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "lab/cgroup.h"
-#include "sys/file.h"
 #include "sys/process.h"
 
 enum { COMMAND_TIMEOUT_MS = 10000 };

@@ -1,12 +1,10 @@
 #include "lab/power.h"
 #include <inttypes.h>
-#include <errno.h>
 #include <fcntl.h>
 #include <glib-unix.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/wait.h>
 #include <unistd.h>
 #include "lab/cgroup.h"

@@ -1,5 +1,4 @@
 #include "lab/server.h"
-#include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <sched.h>
@@ -8,7 +7,6 @@
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
-#include "base/property_string.h"
 #include "lab/cgroup.h"
 #include "lab/net.h"
 #include "sys/clock.h"

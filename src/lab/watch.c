@@ -1,7 +1,6 @@
 #include "lab/watch.h"
 #include <ctype.h>
 #include <dirent.h>
-#include <errno.h>
 #include <fcntl.h>
 #include <glib-unix.h>
 #include <linux/ioctl.h>

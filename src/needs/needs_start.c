@@ -1,5 +1,4 @@
 #include <string.h>
-#include "base/property_string.h"
 #include "needs/needs_priv.h"
 
 /* Whether a VM can start on a node. */

@@ -1,6 +1,5 @@
 #include "stats/sampler.h"
 #include <gio/gio.h>
-#include <string.h>
 #include <sys/statvfs.h>
 #include <sys/sysinfo.h>
 #include <unistd.h>

@@ -8,7 +8,6 @@
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"
-#include "task/log_priv.h"
 #include "task/task.h"
 
 enum {

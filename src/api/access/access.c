@@ -1,7 +1,6 @@
 #include "api/access/methods.h"
 #include <string.h>
 #include <syslog.h>
-#include "access/core/roles.h"
 #include "access/console.h"
 #include "access/keys.h"
 #include "access/login.h"

@@ -1,10 +1,8 @@
 #include <string.h>
 #include "access/directory.h"
 #include "access/realms.h"
-#include "access/users.h"
 #include "api/access/access_priv.h"
 #include "base/round_trip.h"
-#include "base/sorted.h"
 #include "cfs/queries.h"
 
 /* Realms: sections of domains.cfg. */

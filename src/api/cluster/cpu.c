@@ -4,7 +4,6 @@
 #include "base/round_trip.h"
 #include "base/section_config.h"
 #include "cfs/queries.h"
-#include "guest/core/qemu_args.h"
 #include "guest/core/schema.h"
 #include "guest/host.h"
 

@@ -1,5 +1,4 @@
 #include "api/cluster/resources.h"
-#include <string.h>
 #include "api/cluster/options.h"
 #include "api/index.h"
 #include "base/json_write.h"

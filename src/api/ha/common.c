@@ -2,7 +2,6 @@
 #include "api/ha/ha_priv.h"
 #include "ha/core/env.h"
 #include "ha/core/rules.h"
-#include "ha/core/status.h"
 #include "ha/world.h"
 
 static void

@@ -1,4 +1,3 @@
-#include <string.h>
 #include "api/ha/ha_priv.h"
 #include "api/ha/methods.h"
 #include "guest/frozen.h"

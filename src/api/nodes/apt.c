@@ -1,5 +1,4 @@
 #include "api/nodes/methods.h"
-#include <string.h>
 #include "api/index.h"
 #include "base/text_lines.h"
 #include "sys/process.h"

@@ -1,5 +1,4 @@
 #include "api/nodes/methods.h"
-#include <string.h>
 #include "api/index.h"
 #include "cfs/queries.h"
 #include "cluster/pki.h"

@@ -1,4 +1,3 @@
-#include <string.h>
 #include "api/nodes/methods.h"
 #include "base/round_trip.h"
 #include "base/text_lines.h"

@@ -12,7 +12,6 @@
 #include "guest/core/ovf.h"
 #include "guest/efi_keys.h"
 #include "ops/vm/create.h"
-#include "storage/activation.h"
 #include "storage/image.h"
 #include "sys/file.h"
 #include "sys/process.h"

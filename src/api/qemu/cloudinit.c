@@ -5,7 +5,6 @@
 #include "base/property_string.h"
 #include "base/sorted.h"
 #include "guest/cloudinit.h"
-#include "guest/core/machine.h"
 
 #define UPDATE_MS 120000
 #define CLOUDINIT "/nodes/{node}/qemu/{vmid}/cloudinit"

@@ -2,7 +2,6 @@
 #include "api/files.h"
 #include "api/qemu/qemu_priv.h"
 #include "base/sorted.h"
-#include "guest/core/drive.h"
 #include "ops/vm/create.h"
 #include "ops/vm/destroy.h"
 

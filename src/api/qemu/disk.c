@@ -2,12 +2,8 @@
 #include "api/bandwidth.h"
 #include "api/files.h"
 #include "api/qemu/qemu_priv.h"
-#include "base/sorted.h"
-#include "guest/core/pending.h"
 #include "guest/core/volumes.h"
 #include "guest/disk_change.h"
-#include "guest/disks.h"
-#include "guest/plug.h"
 
 /* What is done to disks of a guest: /nodes/{node}/qemu/{vmid}/{resize,move_disk,unlink}, rescan. */
 

@@ -1,4 +1,3 @@
-#include <string.h>
 #include "access/users.h"
 #include "api/qemu/qemu_priv.h"
 

@@ -1,4 +1,3 @@
-#include <string.h>
 #include "api/ha/ha_priv.h"
 #include "api/qemu/qemu_priv.h"
 #include "guest/frozen.h"

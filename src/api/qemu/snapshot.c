@@ -1,4 +1,3 @@
-#include <string.h>
 #include "api/files.h"
 #include "api/index.h"
 #include "api/qemu/qemu_priv.h"

@@ -1,4 +1,3 @@
-#include <string.h>
 #include "api/ha/ha_priv.h"
 #include "api/index.h"
 #include "api/replication/methods.h"

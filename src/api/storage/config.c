@@ -1,12 +1,10 @@
 #include <string.h>
 #include "api/storage/storage_priv.h"
-#include "base/sorted.h"
 #include "cfs/queries.h"
 #include "guest/core/references.h"
 #include "guest/file.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/core/storage_key.h"
-#include "storage/core/volume_id.h"
 #include "storage/storage.h"
 
 /* Definitions of storages: /etc/pve/storage.cfg. */

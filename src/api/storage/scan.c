@@ -1,4 +1,3 @@
-#include <string.h>
 #include "api/index.h"
 #include "api/storage/methods.h"
 #include "storage/scan.h"

@@ -10,10 +10,8 @@
 #include "api/files.h"
 #include "api/storage/methods.h"
 #include "backup/archive.h"
-#include "storage/core/volume_id.h"
 #include "storage/transfer.h"
 #include "sys/fd.h"
-#include "sys/process.h"
 #include "sys/tcp.h"
 
 /* What only `pvesm` has: volumes as streams, configurations inside backups. */

@@ -1,6 +1,5 @@
 #include "guest/core/balloon.h"
 #include "base/text_lines.h"
-#include <string.h>
 
 enum {
     STEP_MIB = 100, /* at a time: a guest needs a while to give memory up, or to use it */

@@ -1,7 +1,6 @@
 #include "guest/core/cloudinit.h"
 #include <string.h>
 #include "base/json.h"
-#include "base/sorted.h"
 #include "guest/core/machine.h"
 
 #define NETS 32

@@ -1,4 +1,3 @@
-#include <string.h>
 #include "guest/core/migration.h"
 
 #define MIB (1024.0 * 1024)

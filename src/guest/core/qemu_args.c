@@ -1,6 +1,5 @@
 #include "guest/core/qemu_args.h"
 #include <string.h>
-#include "base/sorted.h"
 #include "guest/core/qemu_priv.h"
 #include "guest/core/shell_split.h"
 

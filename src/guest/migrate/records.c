@@ -1,4 +1,3 @@
-#include <string.h>
 #include <syslog.h>
 #include "guest/core/volumes.h"
 #include "guest/migrate/migrate_priv.h"

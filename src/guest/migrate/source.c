@@ -1,5 +1,4 @@
 #include <signal.h>
-#include <string.h>
 #include "guest/addresses.h"
 #include "guest/cloudinit.h"
 #include "guest/core/volumes.h"

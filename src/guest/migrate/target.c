@@ -5,13 +5,11 @@
 #include "guest/changes.h"
 #include "guest/cloudinit.h"
 #include "guest/core/volumes.h"
-#include "guest/disks.h"
 #include "guest/hook.h"
 #include "guest/migrate/target_priv.h"
 #include "guest/ports.h"
 #include "sys/clock.h"
 #include "sys/file.h"
-#include "sys/paths.h"
 #include "sys/tcp.h"
 
 /*

@@ -3,10 +3,8 @@
 #include <string.h>
 #include "ops/cluster/tree.h"
 #include "cluster/cluster_paths.h"
-#include "cluster/host_address.h"
 #include "cluster/join_token.h"
 #include "cluster/probe.h"
-#include "cluster/quorum_status.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 

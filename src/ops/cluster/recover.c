@@ -1,6 +1,5 @@
 #include "ops/cluster/membership.h"
 #include <gio/gio.h>
-#include <string.h>
 #include "ops/cluster/tree.h"
 #include "ops/ha/fence.h"
 #include "cluster/cluster_paths.h"

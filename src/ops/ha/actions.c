@@ -1,5 +1,3 @@
-#include <string.h>
-#include "ha/core/status.h"
 #include "ops/ha/tasks.h"
 
 /* The LRM's side of tasks.c. It is a file of its own so that quorate-lrmd does not link the

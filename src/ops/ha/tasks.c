@@ -1,5 +1,4 @@
 #include "ops/ha/tasks.h"
-#include <string.h>
 #include "backup/cancel.h"
 #include "guest/migrate/migrate.h"
 #include "guest/resources.h"

@@ -7,7 +7,6 @@
 #include "guest/core/pending.h"
 #include "guest/core/shell_split.h"
 #include "guest/core/tags.h"
-#include "guest/core/volumes.h"
 #include "guest/disks.h"
 #include "guest/firmware.h"
 #include "guest/hook.h"

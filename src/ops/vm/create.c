@@ -4,7 +4,6 @@
 #include "guest/addresses.h"
 #include "guest/core/drive.h"
 #include "guest/core/machine.h"
-#include "guest/core/pending.h"
 #include "guest/core/round_trip.h"
 #include "guest/disks.h"
 #include "guest/hold.h"

@@ -6,7 +6,6 @@
 #include "ops/vm/create.h"
 #include "ops/vm/restore.h"
 #include "storage/core/storage_key.h"
-#include "storage/core/volume_id.h"
 
 static bool
 check_replaceable(CfsClient *cfs, const GuestFile *file, GError **error)
