@@ -264,6 +264,14 @@ run_machine(HaRound *round, GPtrArray *held_up)
 
 /* ------------------------------------------------------------------ leases of fenced nodes */
 
+static bool
+has_run_record(HaRound *round, const HaService *service)
+{
+    const HaConfig *config = round_config(round, service->sid);
+
+    return config != NULL && config->run != NULL;
+}
+
 /* S22: nothing of the node waits for its lease any more; or it is back, and what waits cannot be
  * placed now: then its own reconciliation clears the records. */
 static bool
@@ -285,6 +293,10 @@ may_give_back(HaRound *round, const char *node)
         if (service->state == HA_STATE_RECOVERY
             && !(ha_world_online(round->world, node)
                  && g_hash_table_contains(round->crm->unplaced, service->sid)))
+            return false;
+        /* No LRM there would clear the record, so recovery would take the lease again at once. */
+        if (service->state == HA_STATE_RECOVERY && round_refusal(round, node) != NULL
+            && has_run_record(round, service))
             return false;
     }
     return true;

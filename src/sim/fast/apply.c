@@ -114,6 +114,19 @@ apply_recover(Fast *fast, State *state, const Host *sender, const HaChange *chan
     config->version++;
 }
 
+/* 31: the master must not take a lease and give it back in a loop. */
+static void
+count_give(Fast *fast, const char *node)
+{
+    enum { MOST_GIVES = 200 };
+    int64_t since_ms = MAX(fast->disturbed_ms, fast->edited_ms);
+
+    fast->gives = fast->gives_ms == since_ms ? fast->gives + 1 : 1;
+    fast->gives_ms = since_ms;
+    if (fast->gives > MOST_GIVES)
+        fast_violate(fast, 31, "the lease of %s is taken and given back without end", node);
+}
+
 static void
 apply_change(Fast *fast, State *state, const Host *sender, const HaChange *change)
 {
@@ -152,6 +165,7 @@ apply_change(Fast *fast, State *state, const Host *sender, const HaChange *chang
     case HA_CHANGE_GIVE: {
         g_autofree char *name = ha_agent_lease(change->node);
         state_lease(fast, state, name)->state = HA_LEASE_FREE;
+        count_give(fast, change->node);
         break;
     }
     case HA_CHANGE_ABORT:

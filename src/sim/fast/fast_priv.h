@@ -380,9 +380,11 @@ struct Fast {
     GHashTable *decided;   /* Move -> GINT_TO_POINTER(1 + OpKind): what became of it */
     GHashTable *granted;   /* lease -> HaGeneration, the newest */
     int64_t disturbed_ms;  /* last fault, or end of one, or boot */
-    int64_t edited_ms;     /* last change by an administrator */
-    int64_t late_ms;       /* until then a task is swapped out */
-    int unquiet;           /* how many lasting faults are on that are no change of membership */
+    guint gives;           /* of fenced leases, since @gives_ms */
+    int64_t gives_ms;
+    int64_t edited_ms; /* last change by an administrator */
+    int64_t late_ms;   /* until then a task is swapped out */
+    int unquiet;       /* how many lasting faults are on that are no change of membership */
     guint disturbed_host;
     int64_t before_ms;      /* the disturbance before */
     GHashTable *lost_since; /* sid -> true time since which it should run and does not */

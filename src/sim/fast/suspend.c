@@ -411,6 +411,15 @@ is_calm(Fast *fast)
             return false;
         }
     }
+    /* S56 resumes no VM whose configuration was removed or moved by hand. */
+    for (guint i = 0; i < fast->alive->len; i++) {
+        const Qemu *qemu = fast->alive->pdata[i];
+        const HaConfig *config = g_hash_table_lookup(fast->state->world.configs, qemu->sid);
+
+        if (config == NULL || g_strcmp0(config->node, qemu->host->name) != 0) {
+            return false;
+        }
+    }
     return fast->unquiet == 0 && fast->rollbacks == 0 && !fast->witness && fast->swapped_out == 0
            && fast->now_ms - fast->disturbed_ms > 12000;
 }
