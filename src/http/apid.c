@@ -409,9 +409,13 @@ keep_house(GTask *task, gpointer source, gpointer data, GCancellable *cancellabl
     g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-apid", NULL);
 
     if (cfs == NULL || !cfs_quorate(cfs, NULL)) {
+        if (cfs != NULL) {
+            http_rejoin_step(&apid->rejoin, cfs, apid->node);
+        }
         g_task_return_boolean(task, FALSE);
         return;
     }
+    apid->rejoin = (HttpRejoin){ 0 };
     if (!cluster_certs_ensure(cfs, apid->node, NULL, &error)) {
         q_warn("certificates: %s", error->message);
         g_task_return_boolean(task, FALSE);

@@ -439,6 +439,19 @@ http_forward_kept(HttpKept *kept, const ApiSession *session, const char *node, A
 }
 
 JsonNode *
+http_forward_get_at(const char *own_node, const char *node, const char *address, const char *path,
+                    GError **error)
+{
+    ApiSession own = { .node = own_node };
+    g_autoptr(GIOStream) tls = open_call(&own, node, address, API_GET, path, NULL, "", error);
+    g_autoptr(HttpResponse) response = tls != NULL ? read_response(tls, node, false, error) : NULL;
+
+    return response != NULL
+               ? http_answer_read(response->status, response->phrase, response->body, NULL, error)
+               : NULL;
+}
+
+JsonNode *
 http_forward(const ApiSession *session, const char *node, ApiVerb verb, const char *path,
              JsonObject *parameters, ApiExtra *extra, GError **error)
 {

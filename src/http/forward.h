@@ -21,6 +21,11 @@ JsonNode *http_forward_kept(HttpKept *kept, const ApiSession *session, const cha
                             ApiVerb verb, const char *path, JsonObject *parameters, ApiExtra *extra,
                             GError **error);
 
+/** http_forward_get_at: a GET as root of @own_node, to the numeric @address of @node, even if that
+ *  node counts as offline. Certificates and errors as above. */
+JsonNode *http_forward_get_at(const char *own_node, const char *node, const char *address,
+                              const char *path, GError **error);
+
 /**
  * http_forward_tunnel: an ApiHost's tunnel: a connection for bytes both ways, which the other node
  * gives to a process for @path. As root of this node; certificates and errors as above.

@@ -1,4 +1,5 @@
 #include "api/cluster/config_priv.h"
+#include "cfs/queries.h"
 #include "ops/cluster/tree.h"
 #include "cluster/host_address.h"
 #include "cluster/link_report.h"
@@ -129,6 +130,29 @@ const ApiMethod api_nodes_addresses = {
     .on_node = "node",
     .as_root = true,
     .run = addresses_run,
+};
+
+static JsonNode *
+corosync_conf_run(ApiCall *call, const void *args, GError **error)
+{
+    CfsClient *cfs = api_cfs(call, error);
+    g_autofree char *text =
+        cfs != NULL ? cfs_read_or_empty(cfs, "corosync.conf", NULL, error) : NULL;
+
+    return text != NULL ? q_json_node_string(text) : NULL;
+}
+
+const ApiMethod api_nodes_corosync_conf = {
+    .verb = API_GET,
+    .path = "/nodes/{node}/corosync-conf",
+    .doc = "The cluster's corosync.conf as this node has it; empty outside a cluster. A node that "
+           "missed a change requests it to rejoin.",
+    .params = (const ApiParam[]){ API_PARAM(NodeArgs, node, API_NODE, .doc = "Node name."), { 0 } },
+    .returns = API_STRING,
+    .access = "root",
+    .on_node = "node",
+    .as_root = true,
+    .run = corosync_conf_run,
 };
 
 static const ApiParam add_link_params[] = {

@@ -174,7 +174,6 @@ find_addresses(Ops *ops, const CorosyncConf *conf, NewLink *link, GError **error
 
 /* ------------------------------------------------------------------ the change */
 
-/* A node that misses a change of corosync.conf cannot rejoin by itself. */
 static bool
 check_all_online(CfsClient *cfs, const CorosyncConf *conf, GError **error)
 {
@@ -186,8 +185,8 @@ check_all_online(CfsClient *cfs, const CorosyncConf *conf, GError **error)
 
         if (!g_hash_table_contains(online, name)) {
             return q_set_error(error, Q_ERROR_UNREACHABLE,
-                               "cannot add a link: node '%s' is offline and could not rejoin with "
-                               "its old corosync.conf; every node must be online",
+                               "cannot add a link: node '%s' is offline, so its address cannot be "
+                               "checked; every node must be online",
                                name);
         }
     }

@@ -216,6 +216,7 @@ static const struct {
     { NULL, "route-map-out", "refused by name, as newer clients may send it" },
     { "GET /cluster/ha/times", NULL, "the HA times in force" },
     { "GET /nodes/{node}/addresses", NULL, "for pvecm addlink" },
+    { "GET /nodes/{node}/corosync-conf", NULL, "for a node that rejoins" },
     { "POST /nodes/{node}/watchdog-test", NULL, "for ha-manager watchdog-test" },
     { "GET /cluster/ha/timeline", NULL, "failovers, step by step" },
     { "GET /cluster/events", NULL, "changes as they happen" },
