@@ -395,6 +395,17 @@ corosync_conf_link_option(const CorosyncConf *conf, int link, const char *key)
     return block != NULL ? conf_block_get(block, key) : NULL;
 }
 
+uint16_t
+corosync_conf_link_port(const CorosyncConf *conf, int link)
+{
+    const char *text = corosync_conf_link_option(conf, link, "mcastport");
+    uint64_t port;
+
+    return text != NULL && conf_number(text, 2, UINT16_MAX, &port)
+               ? (uint16_t)port
+               : (uint16_t)(COROSYNC_PORT + link);
+}
+
 int64_t
 corosync_conf_version(const CorosyncConf *conf)
 {

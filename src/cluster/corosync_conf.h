@@ -41,6 +41,10 @@ bool corosync_conf_interface(const CorosyncConf *conf, int link, int *priority);
 /** corosync_conf_link_option: (transfer none) (nullable): a value of @link's interface block */
 const char *corosync_conf_link_option(const CorosyncConf *conf, int link, const char *key);
 
+#define COROSYNC_PORT 5405 /* UDP, of link 0; the other links follow (corosync.conf(5)) */
+uint16_t corosync_conf_link_port(const CorosyncConf *conf,
+                                 int link); /* `mcastport`, if it is set */
+
 int64_t corosync_conf_version(const CorosyncConf *conf); /* config_version; 0 if absent or bad */
 const char *corosync_conf_cluster_name(const CorosyncConf *conf); /* "" if absent */
 bool corosync_conf_encrypted(const CorosyncConf *conf);           /* secauth or a cipher is on */

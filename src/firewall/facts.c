@@ -12,8 +12,6 @@
 #include "firewall/facts.h"
 #include "witness/client.h"
 
-enum { COROSYNC_PORT = 5405 }; /* of link 0; the other links follow (corosync.conf(5)) */
-
 QIp
 fw_address_from_socket(const struct sockaddr *socket)
 {
@@ -163,18 +161,6 @@ load_members(FwInputs *inputs, JsonObject *nodes)
     }
 }
 
-/* The port of @link, from its interface block. */
-static uint16_t
-link_port(const CorosyncConf *conf, int link)
-{
-    int64_t port = 0;
-    const char *text = corosync_conf_link_option(conf, link, "mcastport");
-
-    return text != NULL && fw_number_parse(text, UINT16_MAX, &port) && port > 1
-               ? (uint16_t)port
-               : (uint16_t)(COROSYNC_PORT + link);
-}
-
 static void
 load_corosync_ports(FwInputs *inputs, const char *text)
 {
@@ -182,7 +168,7 @@ load_corosync_ports(FwInputs *inputs, const char *text)
     bool standard = true;
 
     for (int link = 0; conf != NULL && link < COROSYNC_LINKS; link++) {
-        uint16_t port = link_port(conf, link);
+        uint16_t port = corosync_conf_link_port(conf, link);
         /* The nodes ping each other on the port below that of link 0. */
         FwPorts ports = { true, link == 0 ? port - 1 : port, port };
 

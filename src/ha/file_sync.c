@@ -3,7 +3,7 @@
 #include <sys/pidfd.h>
 #include <unistd.h>
 
-enum { STACK_BYTES = 256 * 1024, HOLD_WAIT_MS = 100 };
+enum { STACK_BYTES = 256 * 1024 };
 
 struct FileSync {
     GMutex lock;
@@ -87,20 +87,25 @@ FileSync *
 file_sync_new(const GArray *files)
 {
     FileSync *sync = g_atomic_rc_box_new0(FileSync);
-    int64_t end_us = g_get_monotonic_time() + (HOLD_WAIT_MS * G_TIME_SPAN_MILLISECOND);
 
     g_mutex_init(&sync->lock);
     g_cond_init(&sync->changed);
     sync->files = g_array_copy((GArray *)files);
     if (files->len == 0 || !start_thread(sync)) {
         sync->state = files->len == 0 ? FILE_SYNC_DONE : FILE_SYNC_FAILED;
-        return sync;
     }
-    g_mutex_lock(&sync->lock);
-    while (!sync->is_held && g_cond_wait_until(&sync->changed, &sync->lock, end_us)) {
-    }
-    g_mutex_unlock(&sync->lock);
     return sync;
+}
+
+void
+file_sync_hold(FileSync *sync, int wait_ms)
+{
+    int64_t end_us = g_get_monotonic_time() + (wait_ms * G_TIME_SPAN_MILLISECOND);
+    g_autoptr(GMutexLocker) locker = g_mutex_locker_new(&sync->lock);
+
+    while (sync->state == FILE_SYNC_PENDING && !sync->is_held
+           && g_cond_wait_until(&sync->changed, &sync->lock, end_us)) {
+    }
 }
 
 void

@@ -17,8 +17,9 @@ typedef struct {
 
 typedef enum { FILE_SYNC_PENDING, FILE_SYNC_DONE, FILE_SYNC_FAILED } FileSyncState;
 
-/** file_sync_new: takes hold of @files (element-type OpenFile); waits briefly until it has. */
+/** file_sync_new: begins to take hold of @files (element-type OpenFile). */
 FileSync *file_sync_new(const GArray *files);
+void file_sync_hold(FileSync *sync, int wait_ms); /* waits for that; call it before a kill */
 void file_sync_begin(FileSync *sync);
 FileSyncState file_sync_state(FileSync *sync);
 FileSyncState file_sync_wait(FileSync *sync, int wait_ms);

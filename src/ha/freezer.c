@@ -79,11 +79,12 @@ vm_free(gpointer data)
 }
 
 FreezerPlan *
-freezer_plan_new(const char *storage_cfg)
+freezer_plan_new(const char *storage_cfg, const BlockSources *sources)
 {
     FreezerPlan *plan = g_atomic_rc_box_new0(FreezerPlan);
 
     plan->storages = storage_map_new(storage_cfg);
+    plan->exemptions = block_exemptions_new(sources);
     plan->vms = g_hash_table_new_full(NULL, NULL, NULL, vm_free);
     return plan;
 }
@@ -109,6 +110,7 @@ plan_clear(gpointer data)
     FreezerPlan *plan = data;
 
     storage_map_unref(plan->storages);
+    block_exemptions_free(plan->exemptions);
     g_hash_table_unref(plan->vms);
 }
 

@@ -1,4 +1,5 @@
 #pragma once
+#include "ha/block_exemptions.h"
 #include "ha/core/suspension.h"
 #include "ha/write_paths.h"
 
@@ -19,10 +20,12 @@ typedef struct {
 /* Immutable. */
 typedef struct {
     StorageMap *storages;
+    BlockExemptions *exemptions;
     GHashTable *vms; /* VMID -> FreezerVm */
 } FreezerPlan;
 
-FreezerPlan *freezer_plan_new(const char *storage_cfg); /* (nullable); without VMs */
+/** freezer_plan_new: without VMs. @storage_cfg: (nullable) */
+FreezerPlan *freezer_plan_new(const char *storage_cfg, const BlockSources *sources);
 void freezer_plan_add(FreezerPlan *plan, uint32_t vmid, const HaRun *run, const char *config);
 FreezerPlan *freezer_plan_ref(FreezerPlan *plan);
 void freezer_plan_unref(FreezerPlan *plan);

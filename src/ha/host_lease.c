@@ -344,6 +344,10 @@ loop_emit(HaEnv *env, const HaEvent *event)
 
     ha_self_fence_record(host->self_fences, explained != NULL ? explained : event);
     ha_journal_event(host->journal, explained != NULL ? explained : event);
+    /* S55: without its block the host must not wait for the deadline. */
+    if (ha_event_kind(event) == HA_EVENT_SELF_RESET && ha_local_end_block_failed(host->end)) {
+        watchdog_client_reset(host->watchdog);
+    }
     eventfd_write(host->news_fd, 1);
 }
 

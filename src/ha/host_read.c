@@ -11,6 +11,7 @@
 #include "ha/host_priv.h"
 #include "ha/world.h"
 #include "sys/clock.h"
+#include "witness/client.h"
 
 enum { REBUILD_PAUSE_MS = 250, PARSE_SLICE_MS = 250 };
 
@@ -199,12 +200,21 @@ say_warnings(HaHost *host, const GPtrArray *warnings)
     }
 }
 
+static const char *
+text_of(const HaHost *host, const char *path)
+{
+    const HaFile *file = ha_mirror_file(host->mirror, path);
+
+    return file != NULL ? file->text : NULL;
+}
+
 /* What the end of a lease needs to know, which it cannot ask cfsd then (S29, S53). */
 static void
 plan_local_end(HaHost *host)
 {
-    const HaFile *storages = ha_mirror_file(host->mirror, "storage.cfg");
-    FreezerPlan *plan = freezer_plan_new(storages != NULL ? storages->text : NULL);
+    BlockSources sources = { host->node, text_of(host, "corosync.conf"),
+                             text_of(host, WITNESS_FILE), text_of(host, "ha/fence.cfg") };
+    FreezerPlan *plan = freezer_plan_new(text_of(host, "storage.cfg"), &sources);
     GHashTableIter iter;
     gpointer value;
 

@@ -10,6 +10,7 @@
 enum {
     PROOF_WAIT_MS = 60000, /* far beyond W: by then the device has reset this host */
     THREAD_PRIORITY = 80,
+    HOLD_WAIT_MS = 3000, /* the gate is frozen meanwhile; without the files there is no proof */
     KILL_WAIT_MS = 3000,
     KILL_PAUSE_MS = 200,
     KILLERS_MAX = 16,
@@ -39,6 +40,7 @@ struct HaLocalEnd {
     GThreadPool *killers;
     Freezer *freezer;
     StorageBlock *block;
+    int block_failed; /* atomic */
     GMutex lock;
     FreezerPlan *plan; /* under lock */
     GPtrArray *ends;   /* Ended, under lock: each generation that was asked for */
@@ -135,6 +137,7 @@ kill_and_prove(HaLocalEnd *end, HaGeneration generation)
     }
     g_autoptr(WritePaths) paths = write_paths_find(plan->storages, victims, false);
     g_autoptr(FileSync) sync = file_sync_new(paths->cached);
+    file_sync_hold(sync, HOLD_WAIT_MS);
     if (!gate_close(to_cfs(generation), PROOF_WAIT_MS, &error)) {
         return g_strdup(error->message);
     }
@@ -259,10 +262,12 @@ run_step(HaLocalEnd *end, HaStep *step, int kill_ms)
         freezer_freeze(end->freezer, step, plan, kill_ms, found, &error);
         break;
     case HA_STEP_BLOCK:
-        storage_block_install(end->block, &error);
+        storage_block_install(end->block, plan->exemptions, &error);
         break;
     case HA_STEP_CHECK:
-        storage_block_verify(end->block, &error);
+        if (!storage_block_verify(end->block, plan->exemptions, &error)) {
+            g_atomic_int_set(&end->block_failed, TRUE);
+        }
         break;
     case HA_STEP_LIFT:
         lift(end, &error);
@@ -388,6 +393,12 @@ ha_local_end_why(const HaLocalEnd *end)
     return last != NULL ? last->why : NULL;
 }
 
+bool
+ha_local_end_block_failed(const HaLocalEnd *end)
+{
+    return g_atomic_int_get(&end->block_failed);
+}
+
 void
 ha_local_end_set_plan(HaLocalEnd *end, FreezerPlan *plan)
 {
@@ -425,7 +436,7 @@ ha_local_end_new(HaLocalEndNews news, gpointer data)
     end->killers = g_thread_pool_new(run_kill, end, KILLERS_MAX, FALSE, NULL);
     end->freezer = freezer_new(on_thawed, end);
     end->block = storage_block_new();
-    end->plan = freezer_plan_new(NULL);
+    end->plan = freezer_plan_new(NULL, &(BlockSources){ 0 });
     g_mutex_init(&end->lock);
     end->thread = g_thread_new("local-end", run_thread, end);
     return end;

@@ -28,3 +28,5 @@ HaOutcome ha_local_end_run(HaLocalEnd *end, HaGeneration generation);
 bool ha_local_end_proven(const HaLocalEnd *end, HaGeneration *generation);
 
 const char *ha_local_end_why(const HaLocalEnd *end); /* why it is not proven, or NULL */
+
+bool ha_local_end_block_failed(const HaLocalEnd *end); /* a check of the storage block has */

@@ -1,6 +1,7 @@
 #include "ha/storage_block.h"
 #include <arpa/inet.h>
 #include <errno.h>
+#include <ifaddrs.h>
 #include <linux/filter.h>
 #include <linux/if_ether.h>
 #include <linux/if_packet.h>
@@ -8,23 +9,25 @@
 #include <linux/pkt_sched.h>
 #include <linux/rtnetlink.h>
 #include <net/if.h>
+#include <net/if_arp.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
-#include "witness/port.h"
+#include "sys/file.h"
 
 enum {
     FILTER_PRIORITY = 1,
     FILTER_HANDLE = 0x5155,
     REPLY_WAIT_MS = 500,
-    API_PORT = 8006,
-    SSH_PORT = 22,
-    NFS_PORT = 2049,
-    IPSEC_PORT = 4500,
+    ATTRIBUTES_MAX_BYTES = 16 * 1024, /* five instructions for each exempt port */
+    SYSFS_MAX_BYTES = 4096,
+    PROTOCOL_OSPF = 89,
 };
 
 struct StorageBlock {
     GHashTable *devices; /* the indexes of those that got the filter (a set) */
+    GArray *program;     /* struct sock_filter */
+    bool is_changed;     /* the program, since the devices got it */
 };
 
 /* ------------------------------------------------------------------ the filter */
@@ -35,70 +38,90 @@ enum {
     TYPE_IS_OWN,
     PROTOCOL,
     IS_IPV4,
+    IPV4_OFFSET,
+    IPV4_IS_LATER_FRAGMENT,
     IPV4_LENGTH,
     IPV4_NEXT,
     IPV4_DONE,
     IS_IPV6,
     IPV6_LENGTH,
     IPV6_NEXT,
+    IS_HOP_BY_HOP,
+    HOP_NEXT,
+    HOP_IS_MLD,
     IS_ICMP,
     IS_ICMPV6,
-    IS_UDP,
-    UDP_TO,
-    UDP_IS_NFS,
-    UDP_IS_IPSEC,
-    IS_TCP,
-    TCP_FROM,
-    FROM_SSH,
-    FROM_API,
-    TCP_TO,
-    TO_API,
-    TO_WITNESS,
+    IS_OSPF,
     DROP,
     PASS,
+    KEEP_PROTOCOL,
     INSTRUCTIONS,
 };
 
 #define DO(at, code, value) [at] = BPF_STMT(code, (uint32_t)(value))
-#define IF(at, value, yes, no)                                                                     \
-    [at] = BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, value, (yes) - (at)-1, (no) - (at)-1)
+#define JUMP(at, test, value, yes, no)                                                             \
+    [at] = BPF_JUMP(BPF_JMP | (test) | BPF_K, value, (yes) - (at)-1, (no) - (at)-1)
+#define IF(at, value, yes, no) JUMP(at, BPF_JEQ, value, yes, no)
 
+/* What falls through has its protocol in M[0] and the length of its IP header in X. */
 /* clang-format off */
-static const struct sock_filter program[INSTRUCTIONS] = {
-    DO(TYPE,         BPF_LD | BPF_W | BPF_ABS, SKF_AD_OFF + SKF_AD_PKTTYPE),
-    IF(TYPE_IS_OWN,  PACKET_HOST, PROTOCOL, PASS),
-    DO(PROTOCOL,     BPF_LD | BPF_W | BPF_ABS, SKF_AD_OFF + SKF_AD_PROTOCOL),
-    IF(IS_IPV4,      ETH_P_IP, IPV4_LENGTH, IS_IPV6),
-    DO(IPV4_LENGTH,  BPF_LDX | BPF_B | BPF_MSH, SKF_NET_OFF),
-    DO(IPV4_NEXT,    BPF_LD | BPF_B | BPF_ABS, SKF_NET_OFF + 9),
-    DO(IPV4_DONE,    BPF_JMP | BPF_JA, IS_ICMP - IPV4_DONE - 1),
-    IF(IS_IPV6,      ETH_P_IPV6, IPV6_LENGTH, PASS),
-    DO(IPV6_LENGTH,  BPF_LDX | BPF_IMM, 40),
-    DO(IPV6_NEXT,    BPF_LD | BPF_B | BPF_ABS, SKF_NET_OFF + 6),
-    IF(IS_ICMP,      IPPROTO_ICMP, PASS, IS_ICMPV6),
-    IF(IS_ICMPV6,    IPPROTO_ICMPV6, PASS, IS_UDP),
-    IF(IS_UDP,       IPPROTO_UDP, UDP_TO, IS_TCP),
-    DO(UDP_TO,       BPF_LD | BPF_H | BPF_IND, SKF_NET_OFF + 2),
-    IF(UDP_IS_NFS,   NFS_PORT, DROP, UDP_IS_IPSEC),
-    IF(UDP_IS_IPSEC, IPSEC_PORT, DROP, PASS),
-    IF(IS_TCP,       IPPROTO_TCP, TCP_FROM, DROP),
-    DO(TCP_FROM,     BPF_LD | BPF_H | BPF_IND, SKF_NET_OFF),
-    IF(FROM_SSH,     SSH_PORT, PASS, FROM_API),
-    IF(FROM_API,     API_PORT, PASS, TCP_TO),
-    DO(TCP_TO,       BPF_LD | BPF_H | BPF_IND, SKF_NET_OFF + 2),
-    IF(TO_API,       API_PORT, PASS, TO_WITNESS),
-    IF(TO_WITNESS,   WITNESS_PORT, PASS, DROP),
-    DO(DROP,         BPF_RET | BPF_K, TC_ACT_SHOT),
-    DO(PASS,         BPF_RET | BPF_K, TC_ACT_UNSPEC),
+static const struct sock_filter prologue[INSTRUCTIONS] = {
+    DO(TYPE,          BPF_LD | BPF_W | BPF_ABS, SKF_AD_OFF + SKF_AD_PKTTYPE),
+    IF(TYPE_IS_OWN,   PACKET_HOST, PROTOCOL, PASS),
+    DO(PROTOCOL,      BPF_LD | BPF_W | BPF_ABS, SKF_AD_OFF + SKF_AD_PROTOCOL),
+    IF(IS_IPV4,       ETH_P_IP, IPV4_OFFSET, IS_IPV6),
+    DO(IPV4_OFFSET,   BPF_LD | BPF_H | BPF_ABS, SKF_NET_OFF + 6),
+    JUMP(IPV4_IS_LATER_FRAGMENT, BPF_JSET, 0x1fff, DROP, IPV4_LENGTH),
+    DO(IPV4_LENGTH,   BPF_LDX | BPF_B | BPF_MSH, SKF_NET_OFF),
+    DO(IPV4_NEXT,     BPF_LD | BPF_B | BPF_ABS, SKF_NET_OFF + 9),
+    DO(IPV4_DONE,     BPF_JMP | BPF_JA, IS_ICMP - IPV4_DONE - 1),
+    IF(IS_IPV6,       ETH_P_IPV6, IPV6_LENGTH, PASS),
+    DO(IPV6_LENGTH,   BPF_LDX | BPF_IMM, 40),
+    DO(IPV6_NEXT,     BPF_LD | BPF_B | BPF_ABS, SKF_NET_OFF + 6),
+    IF(IS_HOP_BY_HOP, IPPROTO_HOPOPTS, HOP_NEXT, IS_ICMP),
+    DO(HOP_NEXT,      BPF_LD | BPF_B | BPF_ABS, SKF_NET_OFF + 40),
+    IF(HOP_IS_MLD,    IPPROTO_ICMPV6, PASS, DROP), /* a snooping switch needs it for NDP */
+    IF(IS_ICMP,       IPPROTO_ICMP, PASS, IS_ICMPV6),
+    IF(IS_ICMPV6,     IPPROTO_ICMPV6, PASS, IS_OSPF),
+    IF(IS_OSPF,       PROTOCOL_OSPF, PASS, KEEP_PROTOCOL),
+    DO(DROP,          BPF_RET | BPF_K, TC_ACT_SHOT),
+    DO(PASS,          BPF_RET | BPF_K, TC_ACT_UNSPEC),
+    DO(KEEP_PROTOCOL, BPF_ST, 0),
 };
 /* clang-format on */
+
+static void
+set_program(StorageBlock *block, const GArray *ports)
+{
+    GArray *program = g_array_new(FALSE, FALSE, sizeof(struct sock_filter));
+
+    g_array_append_vals(program, prologue, INSTRUCTIONS);
+    for (guint i = 0; i < ports->len; i++) {
+        const BlockPort *port = &g_array_index(ports, BlockPort, i);
+        const struct sock_filter pass[] = {
+            BPF_STMT(BPF_LD | BPF_MEM, 0),
+            BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, port->protocol, 0, 3),
+            BPF_STMT(BPF_LD | BPF_H | BPF_IND, (uint32_t)(SKF_NET_OFF + (port->is_source ? 0 : 2))),
+            BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, port->port, 0, 1),
+            prologue[PASS],
+        };
+
+        g_array_append_vals(program, pass, G_N_ELEMENTS(pass));
+    }
+    g_array_append_vals(program, &prologue[DROP], 1);
+    block->is_changed =
+        block->is_changed || program->len != block->program->len
+        || memcmp(program->data, block->program->data, program->len * sizeof prologue[0]) != 0;
+    g_array_unref(block->program);
+    block->program = program;
+}
 
 /* ------------------------------------------------------------------ netlink */
 
 typedef struct {
     struct nlmsghdr header;
     struct tcmsg tc;
-    char attributes[512];
+    char attributes[ATTRIBUTES_MAX_BYTES];
 } Request;
 
 static struct rtattr *
@@ -106,6 +129,7 @@ add_attribute(Request *request, int type, const void *data, size_t length)
 {
     struct rtattr *attribute = (struct rtattr *)((char *)request + request->header.nlmsg_len);
 
+    g_assert(request->header.nlmsg_len + RTA_SPACE(length) <= sizeof *request);
     *attribute = (struct rtattr){ .rta_len = RTA_LENGTH(length), .rta_type = type };
     if (length > 0) {
         memcpy(RTA_DATA(attribute), data, length);
@@ -134,7 +158,7 @@ begin_request(Request *request, int type, int flags, guint device, const char *k
 static int
 read_result(int fd)
 {
-    struct nlmsghdr reply[256];
+    struct nlmsghdr reply[2 * sizeof(Request) / sizeof(struct nlmsghdr)];
 
     for (;;) {
         ssize_t length = recv(fd, reply, sizeof reply, 0);
@@ -178,9 +202,9 @@ call_filter(int type, guint device)
 
 /* The first request fails on a device with an `ingress` qdisc, which has no egress hook. */
 static int
-add_filter(guint device)
+add_filter(const GArray *program, guint device)
 {
-    uint16_t count = INSTRUCTIONS;
+    uint16_t count = program->len;
     uint32_t flags = TCA_BPF_FLAG_ACT_DIRECT;
     Request request;
 
@@ -192,7 +216,7 @@ add_filter(guint device)
     begin_request(&request, RTM_NEWTFILTER, NLM_F_CREATE, device, "bpf");
     struct rtattr *options = add_attribute(&request, TCA_OPTIONS, NULL, 0);
     add_attribute(&request, TCA_BPF_OPS_LEN, &count, sizeof count);
-    add_attribute(&request, TCA_BPF_OPS, program, sizeof program);
+    add_attribute(&request, TCA_BPF_OPS, program->data, count * sizeof(struct sock_filter));
     add_attribute(&request, TCA_BPF_FLAGS, &flags, sizeof flags);
     options->rta_len = (char *)&request + request.header.nlmsg_len - (char *)options;
     return call(&request);
@@ -231,7 +255,7 @@ for_each_device(StorageBlock *block, DeviceFunc func, GError **error)
 static bool
 install_on(StorageBlock *block, const struct if_nameindex *device, GError **error)
 {
-    int result = add_filter(device->if_index);
+    int result = add_filter(block->program, device->if_index);
 
     if (result == 0) {
         g_hash_table_add(block->devices, GUINT_TO_POINTER(device->if_index));
@@ -248,9 +272,9 @@ verify_on(StorageBlock *block, const struct if_nameindex *device, GError **error
     }
     int result = call_filter(RTM_GETTFILTER, device->if_index);
     if (result == 0 || result == ENODEV) {
-        return true;
+        return !block->is_changed || install_on(block, device, error);
     }
-    add_filter(device->if_index); /* limits the damage until the reset */
+    add_filter(block->program, device->if_index); /* limits the damage until the reset */
     return q_set_error(error, Q_ERROR_IO, "the tc filter of '%s' was removed", device->if_name);
 }
 
@@ -264,16 +288,80 @@ lift_on(StorageBlock *block, const struct if_nameindex *device, GError **error)
                                 device->if_name);
 }
 
-bool
-storage_block_install(StorageBlock *block, GError **error)
+/* The filter would drop the outer packets, which can hold a write that waits for ARP. */
+static bool
+is_tunnel(const char *device)
 {
-    return for_each_device(block, install_on, error);
+    g_autofree char *type_path = g_strdup_printf("/sys/class/net/%s/type", device);
+    g_autofree char *uevent_path = g_strdup_printf("/sys/class/net/%s/uevent", device);
+    g_autofree char *type = q_file_read(type_path, SYSFS_MAX_BYTES, NULL, NULL);
+    g_autofree char *uevent = q_file_read(uevent_path, SYSFS_MAX_BYTES, NULL, NULL);
+    int64_t number = type != NULL ? g_ascii_strtoll(type, NULL, 10) : ARPHRD_ETHER;
+
+    return (number != ARPHRD_ETHER && number != ARPHRD_LOOPBACK && number != ARPHRD_INFINIBAND)
+           || (uevent != NULL
+               && (strstr(uevent, "DEVTYPE=vxlan") != NULL
+                   || strstr(uevent, "DEVTYPE=geneve") != NULL));
+}
+
+static bool
+is_on_tunnel(const struct ifaddrs *all, const char *address)
+{
+    struct in_addr v4;
+    struct in6_addr v6;
+    bool is_v4 = inet_pton(AF_INET, address, &v4) == 1;
+    bool is_v6 = inet_pton(AF_INET6, address, &v6) == 1;
+
+    for (; all != NULL; all = all->ifa_next) {
+        const void *own = all->ifa_addr;
+        int family = own != NULL ? all->ifa_addr->sa_family : AF_UNSPEC;
+
+        if ((is_v4 && family == AF_INET
+             && ((const struct sockaddr_in *)own)->sin_addr.s_addr == v4.s_addr)
+            || (is_v6 && family == AF_INET6
+                && memcmp(&((const struct sockaddr_in6 *)own)->sin6_addr, &v6, sizeof v6) == 0)) {
+            return is_tunnel(all->ifa_name);
+        }
+    }
+    return false;
+}
+
+static bool
+are_all_tunnels(char **links)
+{
+    struct ifaddrs *addresses = NULL;
+    bool all = links[0] != NULL && getifaddrs(&addresses) == 0;
+
+    for (char **link = links; all && *link != NULL; link++) {
+        all = is_on_tunnel(addresses, *link);
+    }
+    g_clear_pointer(&addresses, freeifaddrs);
+    return all;
+}
+
+static bool
+apply(StorageBlock *block, const BlockExemptions *exemptions, DeviceFunc func, GError **error)
+{
+    set_program(block, exemptions->ports);
+    bool ok = for_each_device(block, func, error);
+    block->is_changed = block->is_changed && !ok;
+    return ok;
 }
 
 bool
-storage_block_verify(StorageBlock *block, GError **error)
+storage_block_install(StorageBlock *block, const BlockExemptions *exemptions, GError **error)
 {
-    return for_each_device(block, verify_on, error);
+    if (are_all_tunnels(exemptions->links)) {
+        return q_set_error(error, Q_ERROR_UNSUPPORTED,
+                           "every Corosync link of this node is a tunnel, which a block would cut");
+    }
+    return apply(block, exemptions, install_on, error);
+}
+
+bool
+storage_block_verify(StorageBlock *block, const BlockExemptions *exemptions, GError **error)
+{
+    return apply(block, exemptions, verify_on, error);
 }
 
 bool
@@ -289,6 +377,7 @@ storage_block_new(void)
     StorageBlock *block = g_new0(StorageBlock, 1);
 
     block->devices = g_hash_table_new(NULL, NULL);
+    block->program = g_array_new(FALSE, FALSE, sizeof(struct sock_filter));
     return block;
 }
 
@@ -297,6 +386,7 @@ storage_block_free(StorageBlock *block)
 {
     if (block != NULL) {
         g_hash_table_unref(block->devices);
+        g_array_unref(block->program);
         g_free(block);
     }
 }

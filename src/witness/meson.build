@@ -1,6 +1,6 @@
 # The client, for cfsd and commands.
 witness_deps = [sys_dep, cluster_pki_dep]
-witness = static_library('witness', 'client.c', dependencies: witness_deps)
+witness = static_library('witness', 'client.c', 'conf.c', dependencies: witness_deps)
 witness_dep = declare_dependency(link_with: witness, dependencies: witness_deps)
 
 # The server.

@@ -4,7 +4,7 @@
 #include "cfs/queries.h"
 #include "firewall/core/simulate.h"
 #include "firewall/facts.h"
-#include "ha/core/fence.h"
+#include "ha/fence_address.h"
 #include "ops/ha/fence.h"
 #include "storage/core/storage_cfg.h"
 
@@ -247,57 +247,15 @@ check_storages(const FirewallLockout *lockout, const GPtrArray *afters, GError *
     return true;
 }
 
-/* @input: the agent's "key=value" lines. @keys: the names of one option. */
-static char *
-agent_option(const char *input, const char *keys)
-{
-    g_auto(GStrv) lines = g_strsplit(input, "\n", -1);
-
-    for (char **line = lines; *line != NULL; line++) {
-        char *equals = strchr(*line, '=');
-        if (equals != NULL) {
-            *equals = '\0';
-            if (q_is_word_of(keys, *line)) {
-                return g_strdup(equals + 1);
-            }
-        }
-    }
-    return NULL;
-}
-
 static bool
 check_outlet(const FirewallLockout *lockout, const GPtrArray *afters, const HaFenceOutlet *outlet,
              GError **error)
 {
-    /* clang-format off */
-    static const struct {
-        const char *agents;
-        uint8_t protocol;
-        uint16_t port;
-    } defaults[] = {
-        { ".*(_ssh|virsh|drac5|rsa)",          FW_PROTO_TCP, SSH_PORT },
-        { ".*(ipmi.*|idrac|ilo[345]|imm)",     FW_PROTO_UDP, 623 },
-        { ".*(snmp|ifmib|ipdu|cisco_mds)",     FW_PROTO_UDP, 161 },
-        { ".*(apc|wti)",                       FW_PROTO_TCP, 23 },
-        { ".*pve",                             FW_PROTO_TCP, API_PORT },
-        { ".*",                                FW_PROTO_TCP, 443 },
-    };
-    /* clang-format on */
     g_autofree char *what = g_strdup_printf("fence device '%s'", outlet->name);
-    g_autofree char *host = agent_option(outlet->input, "ip ipaddr");
-    g_autofree char *port = agent_option(outlet->input, "ipport udpport");
-    g_autofree char *ssh = agent_option(outlet->input, "ssh secure");
-    size_t row = 0;
+    g_auto(FenceAddress) device = fence_address_of(outlet);
 
-    while (ssh == NULL && row + 1 < G_N_ELEMENTS(defaults)
-           && !q_matches(defaults[row].agents, outlet->agent)) {
-        row++;
-    }
-    guint64 number = defaults[row].port;
-    if (port != NULL) {
-        g_ascii_string_to_unsigned(port, 10, 1, UINT16_MAX, &number, NULL);
-    }
-    return check_peer(lockout, afters, (Peer){ what, host, defaults[row].protocol, number }, error);
+    return check_peer(lockout, afters, (Peer){ what, device.host, device.protocol, device.port },
+                      error);
 }
 
 /* Any node can become the one that fences another. */

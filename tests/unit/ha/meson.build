@@ -9,6 +9,8 @@ test('ha-world', executable('test-ha-world', 'test_world.c', dependencies: ha_de
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 60)
 test('ha-fence-run', executable('test-ha-fence-run', 'test_fence_run.c', dependencies: ha_dep),
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 120)
+test('ha-storage-block', executable('test-ha-storage-block', 'test_storage_block.c', dependencies: ha_dep),
+  suite: 'unit', env: test_env, protocol: 'tap', timeout: 120)
 test('ha-local-end', executable('test-ha-local-end', 'test_local_end.c', dependencies: ha_dep),
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 60, is_parallel: false)
 endif

@@ -117,7 +117,7 @@ test_cached_writes_are_flushed(void)
     g_autofree char *file = g_build_filename(shared, "disk.raw", NULL);
     g_autofree char *storages = storage_cfg(shared);
     HaLocalEnd *end = ha_local_end_new(on_news, NULL);
-    ha_local_end_set_plan(end, freezer_plan_new(storages));
+    ha_local_end_set_plan(end, freezer_plan_new(storages, &(BlockSources){ 0 }));
     g_assert_true(gate_open(gate, NULL));
     pid_t pid = start_guest(gate, file, O_RDWR);
     g_assert_cmpint(run_until_decided(end, generation), ==, HA_DONE);
@@ -142,7 +142,7 @@ test_failed_flush_is_no_proof(void)
     g_autofree char *file = g_build_filename(shared, "disk.raw", NULL);
     g_autofree char *storages = storage_cfg(shared);
     HaLocalEnd *end = ha_local_end_new(on_news, NULL);
-    ha_local_end_set_plan(end, freezer_plan_new(storages));
+    ha_local_end_set_plan(end, freezer_plan_new(storages, &(BlockSources){ 0 }));
     g_assert_cmpint(mkfifo(file, 0600), ==, 0);
     g_assert_true(gate_open(gate, NULL));
     pid_t pid = start_guest(gate, file, O_RDWR);
@@ -259,7 +259,7 @@ test_dying_vm_is_not_suspended(void)
         return;
     }
     for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
-        g_autoptr(FreezerPlan) plan = freezer_plan_new(NULL);
+        g_autoptr(FreezerPlan) plan = freezer_plan_new(NULL, &(BlockSources){ 0 });
         g_autoptr(GPtrArray) spared = ha_suspended_list();
         g_autoptr(GPtrArray) found = g_ptr_array_new_with_free_func((GDestroyNotify)ha_frozen_free);
         HaStep step = { .kind = HA_STEP_FREEZE, .generation = { EPOCH, 5 }, .vms = spared };

@@ -1,0 +1,365 @@
+#include <string.h>
+#include "cfs/datacenter.h"
+#include "ha/core/status.h"
+#include "ha/mirror_priv.h"
+#include "needs/node.h"
+#include "storage/monitor.h"
+#include "storage/state.h"
+#include "sys/log.h"
+#include "witness/client.h"
+
+enum {
+    IN_FLIGHT_MAX = 32, /* of the 64 that a client may have */
+    LOOK_MS = 250,      /* members and quorum */
+    LOOKS_PER_SECOND = 4,
+    RETRY_MS = 200,
+    LOOKS_PER_SAMPLE = 40, /* figures are taken every ten seconds */
+    LOOKS_PER_STORAGES = 6,
+};
+
+static const char *const single_files[] = {
+    "ha/manager_status", "ha/resources.cfg", "ha/rules.cfg",    "ha/groups.cfg",
+    "ha/crm_commands",   DATACENTER_FILE,    "corosync.conf",   "storage.cfg",
+    WITNESS_FILE,        "ha/fence.cfg",     "ha/fence_status", NULL,
+};
+
+static void
+ask_free(gpointer data)
+{
+    Ask *ask = data;
+
+    g_free(ask->path);
+    g_free(ask);
+}
+
+/* ------------------------------------------------------------------ asking */
+
+static void pump(HaMirror *mirror);
+
+void
+mirror_want(HaMirror *mirror, AskKind kind, const char *path)
+{
+    for (GList *item = mirror->waiting.head; item != NULL; item = item->next) {
+        const Ask *other = item->data;
+
+        if (other->kind == kind && g_strcmp0(other->path, path) == 0) {
+            return; /* not sent yet: its answer will be new enough */
+        }
+    }
+    Ask *ask = g_new0(Ask, 1);
+    *ask = (Ask){ mirror, mirror->era, kind, g_strdup(path) };
+    g_queue_push_tail(&mirror->waiting, ask);
+}
+
+static bool
+is_status_path(const char *path)
+{
+    return g_str_has_prefix(path, "nodes/") && g_str_has_suffix(path, "/lrm_status");
+}
+
+/* What changed: a file of ours, or a folder that has some. */
+static void
+want_path(HaMirror *mirror, const char *path)
+{
+    if (g_strv_contains(single_files, path) || ha_is_guest_path(path) || is_status_path(path)) {
+        mirror_want(mirror, ASK_FILE, path);
+    }
+    if (strcmp(path, "corosync.conf") == 0 || strcmp(path, "nodes") == 0) {
+        mirror_want(mirror, ASK_NODES, NULL);
+    }
+}
+
+static void
+want_leases(HaMirror *mirror)
+{
+    g_autoptr(GPtrArray) names = ha_mirror_lease_names(mirror);
+
+    for (guint i = 0; i < names->len; i++) {
+        mirror_want(mirror, ASK_LEASE, names->pdata[i]);
+    }
+}
+
+static void
+want_all(HaMirror *mirror)
+{
+    for (int i = 0; single_files[i] != NULL; i++) {
+        mirror_want(mirror, ASK_FILE, single_files[i]);
+    }
+    g_hash_table_remove_all(mirror->leases);
+    mirror_want(mirror, ASK_LEASE, HA_MANAGER_LEASE);
+    mirror_want(mirror, ASK_QUORUM, NULL);
+    mirror_want(mirror, ASK_MEMBERS, NULL);
+    mirror_want(mirror, ASK_NODES, NULL);
+    mirror_want(mirror, ASK_RECORDS, NULL);
+    pump(mirror);
+}
+
+static gboolean
+on_retry(gpointer data)
+{
+    HaMirror *mirror = data;
+
+    mirror->retry_source = 0;
+    mirror->failed = false;
+    if (mirror->connected) {
+        want_all(mirror);
+    }
+    return G_SOURCE_REMOVE;
+}
+
+/* What others measured; the load itself only where somebody places by it. */
+static void
+want_figures(HaMirror *mirror)
+{
+    const HaFile *datacenter = g_hash_table_lookup(mirror->files, DATACENTER_FILE);
+    bool dynamic = datacenter != NULL && strstr(datacenter->text, "dynamic") != NULL;
+
+    for (guint i = 0; i < mirror->nodes->len; i++) {
+        g_autofree char *capacity =
+            g_strdup_printf("%s node-capacity", (char *)mirror->nodes->pdata[i]);
+        g_autofree char *usage = g_strdup_printf("%s node-usage", (char *)mirror->nodes->pdata[i]);
+        mirror_want(mirror, ASK_STATUS, capacity);
+        if (dynamic) {
+            mirror_want(mirror, ASK_STATUS, usage);
+        }
+    }
+}
+
+void
+mirror_want_of_all(HaMirror *mirror, const char *key)
+{
+    for (guint i = 0; i < mirror->nodes->len; i++) {
+        g_autofree char *name = g_strdup_printf("%s %s", (char *)mirror->nodes->pdata[i], key);
+        mirror_want(mirror, ASK_STATUS, name);
+    }
+}
+
+static gboolean
+on_look(gpointer data)
+{
+    HaMirror *mirror = data;
+
+    /* A backlog is not made longer; what is under way brings news enough. */
+    if (mirror->connected && g_queue_is_empty(&mirror->waiting)) {
+        mirror_want(mirror, ASK_QUORUM, NULL);
+        mirror_want(mirror, ASK_MEMBERS, NULL);
+        if (++mirror->looks % LOOKS_PER_SECOND == 0) {
+            want_leases(mirror);
+            /* A recovery takes seconds: it would choose by copies that have long been renewed. */
+            mirror_want_of_all(mirror, HA_COPIES_KEY);
+            mirror_want_of_all(mirror, HA_REFUSAL_KEY);
+        }
+        if (mirror->looks % LOOKS_PER_SAMPLE == 8) {
+            want_figures(mirror);
+        }
+        if (mirror->looks % LOOKS_PER_STORAGES == 1) {
+            /* A guest shall not be sent where its storages are lost. */
+            mirror_want_of_all(mirror, STORAGE_STATUS_KEY);
+            mirror_want_of_all(mirror, GUEST_FACTS_KEY);
+            mirror_want_of_all(mirror, GUEST_FIREWALL_KEY);
+        }
+        pump(mirror);
+    }
+    return G_SOURCE_CONTINUE;
+}
+
+void
+ha_mirror_look(HaMirror *mirror)
+{
+    if (mirror->connected) {
+        mirror_want(mirror, ASK_QUORUM, NULL);
+        mirror_want(mirror, ASK_MEMBERS, NULL);
+        want_leases(mirror);
+        pump(mirror);
+    }
+}
+
+bool
+ha_mirror_catch_up(HaMirror *mirror)
+{
+    if (mirror->connected) {
+        /* Any question does: the watch has told of earlier changes before its answer comes. */
+        mirror_want(mirror, ASK_MEMBERS, NULL);
+        mirror_want(mirror, ASK_QUORUM, NULL);
+        mirror_want_of_all(mirror, GUEST_FACTS_KEY); /* status keys are not watched */
+        mirror_want_of_all(mirror, GUEST_FIREWALL_KEY);
+        mirror_want_of_all(mirror, HA_COPIES_KEY);
+        mirror->told = true;
+        pump(mirror);
+    }
+    return mirror->connected;
+}
+
+/* ------------------------------------------------------------------ sending */
+
+static void
+on_answer(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
+{
+    Ask *ask = data;
+    HaMirror *mirror = ask->mirror;
+
+    if (mirror != NULL && ask->era == mirror->era) {
+        mirror->in_flight--;
+        if (ok == NULL && !g_error_matches(error, Q_ERROR, Q_ERROR_NOT_FOUND)) {
+            q_debug("asking quorate-cfsd for '%s': %s", ask->path != NULL ? ask->path : "state",
+                    error->message);
+            mirror->failed = true;
+        } else {
+            mirror_take(mirror, ask, ok);
+        }
+        pump(mirror);
+    }
+    ask_free(ask);
+}
+
+static void
+send_ask(HaMirror *mirror, Ask *ask)
+{
+    static const struct {
+        const char *op;
+        const char *argument;
+    } ops[] = {
+        [ASK_FILE] = { "get", "path" },        [ASK_NODES] = { "list", "path" },
+        [ASK_GUESTS] = { "list", "path" },     [ASK_RECORDS] = { "records", NULL },
+        [ASK_LEASE] = { "lease.get", "name" }, [ASK_MEMBERS] = { "members", NULL },
+        [ASK_QUORUM] = { "quorum", NULL },     [ASK_STATUS] = { "status.get", "key" },
+    };
+    JsonObject *arguments = json_object_new();
+
+    if (ask->kind == ASK_STATUS) {
+        g_auto(GStrv) words = g_strsplit(ask->path, " ", 2);
+        json_object_set_string_member(arguments, "node", words[0]);
+        json_object_set_string_member(arguments, "key", words[1]);
+    } else if (ops[ask->kind].argument != NULL) {
+        json_object_set_string_member(arguments, ops[ask->kind].argument,
+                                      ask->kind == ASK_NODES ? "nodes" : ask->path);
+    }
+    mirror->in_flight++;
+    cfs_client_send(mirror->client, ops[ask->kind].op, arguments, on_answer, ask);
+}
+
+static void
+pump(HaMirror *mirror)
+{
+    while (mirror->connected && mirror->in_flight < IN_FLIGHT_MAX
+           && !g_queue_is_empty(&mirror->waiting)) {
+        send_ask(mirror, g_queue_pop_head(&mirror->waiting));
+    }
+    if (mirror->in_flight > 0 || !g_queue_is_empty(&mirror->waiting)) {
+        return;
+    }
+    if (mirror->failed && mirror->retry_source == 0) {
+        mirror->retry_source = g_timeout_add(RETRY_MS, on_retry, mirror);
+    }
+    if (!mirror->failed && (mirror->changed || mirror->told || !mirror->alive)) {
+        bool differs = mirror->changed || !mirror->alive;
+
+        mirror->changed = mirror->told = false;
+        mirror->alive = true;
+        mirror->news(differs, mirror->data);
+    }
+}
+
+/* ------------------------------------------------------------------ watching */
+
+static void
+on_watch(CfsClient *client, JsonObject *message, gpointer data)
+{
+    HaMirror *mirror = data;
+
+    if (message == NULL || q_json_bool(message, "reread", false)) {
+        want_all(mirror);
+        return;
+    }
+    JsonArray *paths = q_json_array(message, "paths");
+    for (guint i = 0; paths != NULL && i < json_array_get_length(paths); i++) {
+        JsonArray *pair = json_array_get_array_element(paths, i);
+
+        if (pair != NULL && json_array_get_length(pair) > 0) {
+            want_path(mirror, json_array_get_string_element(pair, 0));
+        }
+    }
+    /* A lease that is fenced proves guests dead: their records say so from then on. */
+    if (json_object_has_member(message, "records") || json_object_has_member(message, "leases")) {
+        mirror_want(mirror, ASK_RECORDS, NULL);
+    }
+    if (json_object_has_member(message, "leases")) {
+        want_leases(mirror);
+    }
+    if (json_object_has_member(message, "quorate")) {
+        mirror_want(mirror, ASK_QUORUM, NULL);
+        mirror_want(mirror, ASK_MEMBERS, NULL);
+        want_leases(mirror);
+    }
+    mirror->sequence = MAX(mirror->sequence, (uint64_t)q_json_int(message, "sequence", 0));
+    mirror->told = true;
+    pump(mirror);
+}
+
+void
+ha_mirror_connected(HaMirror *mirror)
+{
+    mirror->connected = true;
+    mirror->failed = false;
+    want_all(mirror);
+}
+
+void
+ha_mirror_lost(HaMirror *mirror)
+{
+    mirror->connected = false;
+    mirror->alive = false;
+    mirror->quorate = false;
+    mirror->era++;
+    mirror->in_flight = 0;
+    mirror->sequence = 0; /* numbers of a restarted cfsd go on, but who knows which it has told */
+    g_queue_clear_full(&mirror->waiting, ask_free);
+    mirror->news(true, mirror->data);
+}
+
+/* ------------------------------------------------------------------ life */
+
+HaMirror *
+ha_mirror_new(CfsClient *client, HaMirrorNews news, gpointer data)
+{
+    static const char *const prefixes[] = { "ha",          "nodes",         DATACENTER_FILE,
+                                            "storage.cfg", "corosync.conf", WITNESS_FILE,
+                                            NULL };
+    static const char *const what[] = { "leases", "records", NULL };
+    HaMirror *mirror = g_new0(HaMirror, 1);
+
+    mirror->client = client;
+    mirror->news = news;
+    mirror->data = data;
+    g_queue_init(&mirror->waiting);
+    mirror->files = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, mirror_file_free);
+    mirror->leases =
+        g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)json_object_unref);
+    mirror->figures = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+    mirror->nodes = g_ptr_array_new_with_free_func(g_free);
+    mirror->look_source = g_timeout_add(LOOK_MS, on_look, mirror);
+    cfs_client_watch(client, prefixes, what, on_watch, mirror);
+    return mirror;
+}
+
+void
+ha_mirror_free(HaMirror *mirror)
+{
+    if (mirror == NULL) {
+        return;
+    }
+    g_source_remove(mirror->look_source);
+    if (mirror->retry_source != 0) {
+        g_source_remove(mirror->retry_source);
+    }
+    g_queue_clear_full(&mirror->waiting, ask_free);
+    g_hash_table_unref(mirror->files);
+    g_hash_table_unref(mirror->leases);
+    g_hash_table_unref(mirror->figures);
+    g_ptr_array_unref(mirror->nodes);
+    g_clear_pointer(&mirror->offs, json_array_unref);
+    g_clear_pointer(&mirror->boots, json_object_unref);
+    g_clear_pointer(&mirror->records, json_array_unref);
+    g_clear_pointer(&mirror->members, json_object_unref);
+    g_free(mirror);
+}
