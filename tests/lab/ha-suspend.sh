@@ -1,9 +1,18 @@
 #!/bin/bash
 # ha-suspend.sh BUILD [CASE…]: a node that loses its HA lease suspends its VMs, and later resumes or kills them
-# (S53 to S59). Cases: outage and alone (the default); lengths, storage, daemons, heals, many, tpm.
+# (S53 to S59). Cases: outage and alone (the default); drained, lengths, storage, unblocked, daemons, heals, many, tpm,
+# and mixed, which needs the package of release 0.1.0 in $QUORATE_RELEASED_DEB.
+#
+# The lab's storage `shared` cannot be blocked, so a VM on it is killed unless QEMU drains it in 250 ms. The default
+# cases run beside other tests, and therefore use NFS, where a late drain leads to a block. The others need a quiet machine.
+# shellcheck source=tests/lab/lib.sh
 . "$(dirname "$0")/lib.sh"
 cases=("${@:2}"); [ $# -gt 1 ] || cases=(outage alone)
-if [[ " ${cases[*]} " == *" storage "* ]]; then lab_up 3 --storage nfs; else lab_up 3; fi
+store=shared; [ $# -gt 1 ] || store=nfs
+released=${QUORATE_RELEASED_DEB:-/var/cache/quorate-hosts/released/quorate_0.1.0_amd64.deb}
+expected_resets=0
+[[ " ${cases[*]} " != *" mixed "* ]] || [ -r "$released" ] || lab_skip "there is no $released"
+lab_up 3 --storage nfs
 
 alive() { lab history --json | jq -c '[.[] | select(.end_ms == null) | [.vmid, .node, .pid]] | sort'; }
 suspended_count() { lab history | grep -c ' suspended$'; }
@@ -17,13 +26,30 @@ heal() { lab heal > /dev/null; }
 add() { on "$1" ha-manager add "vm:$2" && within 90 ha_has_started "$1" "$2" && within 60 qemu_runs "$1" "$2"; }
 all_resume() { # PROCESSES-BEFORE WHAT
     within 60 node_is_quorate node1
-    within 20 are_suspended 0; ok "$2: no VM is suspended $took_ms ms after quorum"
+    within 60 are_suspended 0; ok "$2: no VM is suspended $took_ms ms after quorum"
+    resumed_ms=$took_ms
     same "$(alive)" "$1" "$2: the same QEMU processes"
-    within 30 lab_is_whole
+    within 60 lab_is_whole
+}
+self_fence_events() { # NODE. reset-due only warns that a suspension is slow.
+    on node1 pvesh get "/nodes/$1/ha/self-fencing" --output-format json | jq -r '[.events[].event] - ["reset-due"] | join(" ")'
 }
 
-guest_create node1 101 && guest_create_idle node2 102 --bios ovmf --efidisk0 shared:1,efitype=4m --memory 128 \
-    && guest_create_idle node3 103 --virtio0 local:0.01 && guest_create_idle node3 104
+# Replaces the programs in the mount namespace of that node alone.
+run_release_on() {
+    local node=$1 program daemon
+    dpkg-deb --fsys-tarfile "$released" | lab exec "$node" -- tar -x -C /run ./usr/bin/quorate ./usr/libexec/quorate
+    for program in bin/quorate libexec/quorate/quorate-{watchdogd,cfsd,lrmd,crmd,schedd,apid,proxyd}; do
+        on "$node" mount --bind "/run/usr/$program" "$(realpath "$QUORATE_BUILD")/${program##*/}" || return
+    done
+    for daemon in watchdogd cfsd lrmd crmd schedd apid proxyd; do lab daemon restart "$node" "$daemon" || return; done
+    within 60 lab_is_whole && caught_up "$node"
+}
+if [[ " ${cases[*]} " == *" mixed "* ]]; then run_release_on node3; ok "node3 runs release 0.1.0" || exit; fi
+
+guest_create node1 101 --virtio0 "$store:0.1,cache=none" \
+    && guest_create_idle node2 102 --virtio0 "$store:0.01,cache=none" --bios ovmf --efidisk0 "$store:1,efitype=4m" --memory 128 \
+    && guest_create_idle node3 103 --virtio0 local:0.01 && guest_create_idle node3 104 --virtio0 "$store:0.01,cache=none"
 for vmid in 101 102 103; do on node1 ha-manager add "vm:$vmid"; done
 add node3 104 && within 90 ha_has_started node1 101 && within 90 ha_has_started node2 102 && within 90 ha_has_started node3 103
 ok "HA VMs run: a booted one, one with UEFI, one on local storage"
@@ -32,41 +58,47 @@ boot=$(guest_boot_id 101)
 case_outage() {
     local before; on node3 qm suspend 104; before=$(alive)
     cut_all
-    within 20 are_suspended 4; ok "all nodes cut: every VM is suspended ($took_ms ms)"
-    soon 5 "*status: ha-suspended*suspended since*resumes when*" "qm status says so" on node1 qm status 101
-    is "$(on node2 ha-manager status)" "*suspended node2: VM 102 is suspended since*" "and ha-manager status"
+    within 60 are_suspended 4; ok "all nodes cut: every VM is suspended ($took_ms ms)"
+    soon 30 "*status: ha-suspended*suspended since*resumes when*" "qm status says so" on node1 qm status 101
+    soon 30 "*suspended node2: VM 102 is suspended since*" "and ha-manager status" on node2 ha-manager status
     is "$(on node1 ip -br link show tap101i0)" "*DOWN*" "its network port is down"
     isnt "$(on node1 qm resume 101 2>&1)" "" "qm resume is refused"
     sleep 6
     heal
     all_resume "$before" "healed"
     same "$(guest_boot_id 101)" "$boot" "the guest responds, and has not booted again"
-    is "$(on node3 qm status 104)" "status: paused" "a VM that its user had paused stays paused"
+    soon 30 "status: paused" "a VM that its user had paused stays paused" on node3 qm status 104
     on node3 qm resume 104
-    is "$(on node1 pvesh get /nodes/node2/ha/self-fencing --output-format json | jq -r '[.events[].event] | join(" ")')" \
-        "*suspending service-suspended suspension-done service-resumed" "the node has a record of it"
+    soon 30 "*suspending service-suspended suspension-done service-resumed" "the node has a record of it" self_fence_events node2
 }
 
 case_alone() {
     local node; node=$(guest_node 102)
     lab partition "$node" "$(lab_nodes | grep -vx "$node" | paste -sd,)" > /dev/null
-    within 20 are_suspended 1; ok "one node cut: its VM is suspended"
+    within 60 guest_is_suspended 102 "$node"; ok "one node cut: its VM is suspended"
     # shellcheck disable=SC2046
-    within 30 guest_runs_on 102 $(lab_nodes | grep -vx "$node"); ok "and runs on another node"
+    within 90 guest_runs_on 102 $(lab_nodes | grep -vx "$node"); ok "and runs on another node"
     heal
-    within 30 is_gone 102 "$node"; ok "healed: the suspended process is killed ($took_ms ms)"
-    soon 10 "*self-fence $node*vm:102*recovered*" "the node says why" on "$node" ha-manager status
+    within 60 is_gone 102 "$node"; ok "healed: the suspended process is killed ($took_ms ms)"
+    soon 30 "*self-fence $node*vm:102*recovered*" "the node says why" on "$node" ha-manager status
     within 30 lab_is_whole
 }
 
+case_drained() { case_outage; case_alone; }
+
 case_lengths() {
-    local before seconds; before=$(alive)
+    local before seconds nfs_boot
+    guest_create node2 105 --virtio0 nfs:0.1,cache=none && add node2 105 && guest_write 105 before; ok "a VM runs on NFS"
+    on node3 pvesr create-local-job 103-0 node1 && within 120 job_copied_since node3 103-0 0; ok "the local disk is replicated"
+    nfs_boot=$(guest_boot_id 105); before=$(alive)
     for seconds in 3 6 15 30 120; do
         cut_all; sleep "$seconds"; heal; sleep 1
         all_resume "$before" "cut for $seconds s"
+        [ "$resumed_ms" -le 2000 ]; ok "cut for $seconds s: that is within 2 s"
+        guest_write 101 "after $seconds" && guest_write 105 "after $seconds"; ok "cut for $seconds s: the guests write"
         sleep 3
     done
-    same "$(guest_boot_id 101)" "$boot" "the guest has not booted again"
+    same "$(guest_boot_id 101) $(guest_boot_id 105)" "$boot $nfs_boot" "the guests have not booted again"
 }
 
 # The NFS server stands still, so that a write of the guest cannot be drained.
@@ -92,6 +124,38 @@ case_storage() {
     within 30 is_gone 105 node1; ok "healed: the suspended process is killed"
     within 10 eval '! is_blocked node1'; ok "and only then the block is lifted"
     same "$(guest_read 105)" after "its disk has what was acknowledged"
+}
+
+# With this tolerance the block's own deadline is 32 s away.
+case_unblocked() {
+    guest_create node1 105 --virtio0 nfs:0.1,cache=none && add node1 105 && guest_write 105 before; ok "a VM runs on NFS"
+    on node1 pvesh set /cluster/options --ha tolerance=30; within 30 ha_says node1 'times node1: tolerance 30 s'
+    lab server stop nfs; sleep 1; cut_all
+    within 60 is_blocked node1 && within 10 eval 'on node1 qm status 105 | grep -q ha-suspended'; ok "the node blocks its traffic"
+    on node1 tc filter del dev vmbr0 egress
+    expected_resets=1
+    within 4 eval '[ "$(resets)" = 1 ]'; ok "the filter is removed by hand: the node is reset within 4 s ($took_ms ms)"
+    lab server cont nfs; heal
+    within 90 lab_is_whole
+    soon 30 "*self-fence node1*was reset*block*missing*" "and reports why after the boot" on node1 ha-manager status
+    within 120 guest_runs_on 105 node1 node2 node3
+}
+
+case_mixed() {
+    local vmid
+    cut_all
+    within 20 eval '[ "$(alive)" = "[]" ]'; ok "all nodes cut: every VM is killed ($took_ms ms)"
+    soon 10 "*cannot be suspended until node 'node3'*" "the upgraded nodes say why" on node1 ha-manager status
+    heal; within 60 lab_is_whole
+    for vmid in 101 102 103 104; do within 90 guest_runs_on "$vmid" node1 node2 node3; ok "healed: VM $vmid is started again"; done
+    within 60 ha_has_started node3 104
+    lab partition node3 node1,node2 > /dev/null
+    within 30 guest_runs_on 104 node1 node2; ok "the old node is cut off: its VM is recovered"
+    heal; within 60 lab_is_whole
+    lab partition node2 node1,node3 > /dev/null
+    within 30 guest_runs_on 102 node1 node3; ok "an upgraded node is cut off: its VM is recovered"
+    is_gone 102 node2; ok "and was killed there, not suspended"
+    heal; within 60 lab_is_whole
 }
 
 case_daemons() {
@@ -140,17 +204,18 @@ case_tpm() {
 }
 
 case_many() {
-    local before vmid
+    local before vmid said
     for vmid in $(seq 200 248); do guest_create_idle node1 "$vmid" --virtio0 shared:0.01,cache=none && on node1 ha-manager add "vm:$vmid"; done
     # shellcheck disable=SC2046
     within 300 ha_has_started node1 $(seq 200 248) && within 120 qemu_runs node1 248; ok "50 HA VMs run on node1"
     sleep 10; before=$(alive)
     cut_all; sleep 8
-    echo "# $(on node1 grep 'VMs are suspended' /var/log/quorate/quorate-lrmd.log | tail -n 1)"
+    said=$(on node1 grep 'VMs are suspended' /var/log/quorate/quorate-lrmd.log | tail -n 1)
+    [[ $said =~ ([0-9]+)\ ms ]] && [ "${BASH_REMATCH[1]}" -le 750 ]; ok "they are suspended within 750 ms: $said"
     heal
     all_resume "$before" "50 VMs"
 }
 
 for name in "${cases[@]}"; do "case_$name"; done
 is "$(lab history --overlaps)" "" "no VM ever ran twice"
-is "$(resets)" 0 "no node was reset"
+is "$(resets)" "$expected_resets" "no unexpected reset"

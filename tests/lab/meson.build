@@ -31,7 +31,7 @@ soak_tests = [
   'fence-ipmi.sh', 'ha-probes.sh', 'ha-partial.sh', 'ha-link-flaps.sh', 'witness.sh', 'two-nodes.sh', 'storage-life.sh',
   'guest-parts.sh', 'storage-lost.sh', 'replica-identity.sh', 'migrate-postcopy.sh',
   'ha-protection.sh', 'partial-return.sh', 'firewall-host.sh', 'backup-faults.sh', 'backup-storages.sh', 'sdn-guests.sh',
-  'sdn-services.sh', 'notify-targets.sh', 'guest-compat.sh', 'import.sh', 'packages.sh',
+  'sdn-services.sh', 'notify-targets.sh', 'guest-compat.sh', 'import.sh', 'pvecm-rejoin.sh', 'packages.sh',
 ]
 foreach file : soak_tests
   test('soak-' + fs.stem(file), find_program(file), args: [meson.project_build_root()],
@@ -41,7 +41,7 @@ test('soak-notify-conditions', find_program('notify-conditions.sh'), args: [meso
   suite: 'soak', is_parallel: false, timeout: 1800)
 test('soak-ha-times', find_program('ha-times.sh'), args: [meson.project_build_root(), 'long'],
   suite: 'soak', is_parallel: false, timeout: 900)
-foreach part : ['lengths', 'storage', 'daemons', 'heals', 'many', 'tpm']
+foreach part : ['drained', 'lengths', 'storage', 'unblocked', 'daemons', 'heals', 'many', 'tpm', 'mixed']
   test('soak-ha-suspend-' + part, find_program('ha-suspend.sh'), args: [meson.project_build_root(), part],
     suite: 'soak', is_parallel: false, timeout: 1800)
 endforeach
