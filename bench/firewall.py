@@ -87,6 +87,11 @@ def report_times(what: str, times: Times, limit_ms: int) -> None:
     report(f"{what} (CPU time of node1's daemon {times.netd_cpu_ms:.0f} ms)", times.took_ms, limit_ms, " ms")
 
 
+def report_ratios(own: Times, peer: Times) -> None:
+    report(f"  as a multiple of nft -f ({peer.took_ms:.0f} ms)", own.took_ms / peer.took_ms, 1.5)
+    report(f"  the same in CPU time ({peer.command_cpu_ms:.0f} ms)", own.netd_cpu_ms / peer.command_cpu_ms, 1.5)
+
+
 def vm_config(vmid: int) -> str:
     nic = f"virtio=02:00:00:00:{vmid // 256:02X}:{vmid % 256:02X},bridge=vmbr0,firewall={int(vmid in VMS)}"
     return f"memory: 32\nnet0: {nic}\nargs: -boot reboot-timeout=-1 -global virtio-net-pci.romfile=\n"
@@ -111,7 +116,7 @@ def settle() -> None:
     before = None
     while before != (now := (cfsd.call("quorum")["sequence"], netd.call("firewall.status")["status"], rows())):
         before = now
-        time.sleep(1)
+        time.sleep(0.6)  # quorate-netd frees its memory 0.5 s after a change
     if any(row["status"] != "current" for row in rows()):
         sys.exit(f"the rules are not in force: {rows()}")
 
@@ -182,16 +187,14 @@ def main() -> None:
                  median(difference(time_start(1000), time_start(100)) for _ in range(ROUNDS)), 50)
     own, peer = time_full_load(ROUNDS)
     report_times("a full load", own, 2000)
-    report(f"its CPU time as a multiple of that of nft -f ({peer.command_cpu_ms:.0f} ms)",
-           own.netd_cpu_ms / peer.command_cpu_ms, 1.5)
+    report_ratios(own, peer)
     report("memory of quorate-netd (PSS)", netd_pss_mib(), 30, " MiB")
 
     write_vm_rules(200)
     large, large_peer = time_full_load(1)
-    report(f"CPU time of a full load of ten times the rules ({large.netd_cpu_ms:.0f} ms), as a multiple of the first",
+    report(f"a full load of ten times the rules ({large.took_ms:.0f} ms): its CPU time as a multiple of the first's",
            large.netd_cpu_ms / own.netd_cpu_ms, 12)
-    report(f"as a multiple of that of nft -f ({large_peer.command_cpu_ms:.0f} ms)",
-           large.netd_cpu_ms / large_peer.command_cpu_ms, 1.5)
+    report_ratios(large, large_peer)
     sys.exit(f"limits exceeded: {'; '.join(exceeded)}" if exceeded else 0)
 
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # The firewall with 500 VMs of 20 rules on one of three nodes, and a set of 50,000 addresses: how long a change, a full load
 # and a filtered start take, and the memory of quorate-netd. The full load is compared with `nft -f`, also at 200 rules a VM.
+# The targets that count packets are soak tests: see README.md.
 # Repeat: bench/firewall.sh BUILD [ROUNDS]     (default 5 rounds)
 set -eu
 build=$(cd "${1:-build}" && pwd)

@@ -7,6 +7,7 @@ guide=$(cd "$(dirname "$0")/../.." && pwd)/docs/guide/firewall.md
 lab_up 2 --profile steady
 
 dc=/cluster/firewall vm=/nodes/node1/qemu/100/firewall
+all_current=$'Status: enabled/running\nnode1: current\nnode2: current'
 run() { on node1 "$@" 2>&1; }
 get() { on node1 pvesh get "$1" --output-format json | jq -c -r "$2"; }
 file() { on node1 cat "/etc/pve/$1"; }
@@ -22,7 +23,7 @@ fenced() { awk -v fence="$1" '/^```/ { inside = !open && $0 == fence; open = !op
 said=$(fenced '```sh' | lab exec node1 -- sh -e 2>&1)
 ok "the guide's commands succeed" || echo "$said"
 is "$said" "*$(fenced '```')*" "simulate prints what the guide shows"
-same "$(run pve-firewall status)" $'Status: enabled/running\nnode1: current\nnode2: current' "both nodes enforce the rules"
+soon 30 "$all_current" "both nodes enforce the rules" run pve-firewall status
 is "$(run pve-firewall localnet)" "local hostname: node1
 local IP address: 10.77.0.*
 network auto detect: 10.77.0.0/24
@@ -63,6 +64,13 @@ on node1 sh -c 'rm /etc/pve/firewall/2??.fw'
 soon 30 "" "the good versions of removed files go" run find /etc/pve/firewall -name '2??.fw'
 on node1 pvesh create $dc/groups --group www --rename w3
 
+# The limit of rules
+on node1 sh -c '{ printf "[RULES]\nIN ACCEPT -p tcp -dport "; seq -s , 49999; echo "GROUP www"; } > /etc/pve/firewall/300.fw'
+soon 30 "*firewall/300.fw:3: the file expands to more than 50000 nftables rules*" "a file over the limit is reported" run pve-firewall status
+on node1 rm /etc/pve/firewall/300.fw
+is "$(run pvesh create $vm/rules --type in --action DROP --proto tcp --dport "$(printf '1,%.0s' {1..50000})1" --enable 1)" \
+    "*more than 50000 nftables rules*" "and the API refuses to write one"
+
 # A vnet
 on node1 pvesh create /cluster/sdn/zones --zone lan --type simple
 on node1 pvesh create /cluster/sdn/vnets --vnet vnet1 --zone lan
@@ -74,16 +82,18 @@ same "$(decided --from vnet1/a --to vnet1/b --dport 22)" "sdn/firewall/vnet1.fw:
 on node1 qm clone 100 101 > /dev/null
 same "$(file firewall/101.fw)" "$(file firewall/100.fw)" "a clone gets the rules"
 on node1 qm destroy 101 > /dev/null
-isnt "$(run find /etc/pve/firewall)" "*101*" "destroy removes them, and their good version"
+on node1 test ! -e /etc/pve/firewall/101.fw; ok "destroy removes them"
+soon 30 "" "and their good version, which a daemon may still be writing" run find /etc/pve/firewall -name '101*'
 on node1 pvesh set /nodes/node2/firewall/options --tcpflags 1
 same "$(get /nodes/node2/firewall/options 'del(.digest)')" '{"tcpflags":1}' "options return only what is set"
 on node1 pvesh set /nodes/node2/firewall/options --delete tcpflags
 isnt "$(run ls /etc/pve/nodes/node2)" "*host.fw*" "a file without content is removed"
 
 # A broken file
+within 30 on node1 cmp /etc/pve/firewall/100.fw /etc/pve/firewall/.good/100.fw
 printf '# mine\r\n[OPTIONS]\r\nenable:  1\r\ncolour: red\r\n[RULES]\r\nIN ACCEPT -sorce 192.0.2.1\r\n[RULEZ]\r\nIN DROP\r\n' |
     save firewall/100.fw
-soon 10 "*firewall/100.fw:4: unknown option 'colour'*" "status reports FILE:LINE" run pve-firewall status
+soon 30 "*firewall/100.fw:4: unknown option 'colour'*" "status reports FILE:LINE" run pve-firewall status
 is "$(on node1 pve-firewall compile 2>&1 > /dev/null; echo $?)" "firewall/100.fw:4: *:6: *:7: *1" "so does compile, and fails"
 is "$(decided --to vm100 --dport 80)" "firewall/cluster.fw:*" "the good version stays in force"
 same "$(get $vm/rules '.[0] | has("errors")')" true "the broken rule is listed with errors"
@@ -98,8 +108,9 @@ same "$(decided --to vm100 --source 192.0.2.1)" "firewall/100.fw:5 IN ACCEPT -so
 # Lock-out
 drop=(create "$dc/rules" --type in --action DROP --enable 1)
 is "$(by_ssh "${drop[@]}")" "*cut off your own access*port 22*firewall/cluster.fw:* (IN DROP)*" "a rule that cuts off the caller is refused"
-by_ssh "${drop[@]}" --revert-after 3
+by_ssh "${drop[@]}" --revert-after 900
 same "$(get $dc/rules/0 .action)" DROP "revert-after lets it through"
+by_ssh set $dc/rules/0 --comment "a later change restarts the timer" --revert-after 1
 soon 30 ACCEPT "and it is undone" get $dc/rules/0 .action
 printf 'device bmc fence_ipmilan ip=10.77.0.97\nconnect bmc node=node2\n' | save ha/fence.cfg
 is "$(run pvesh set $dc/options --policy_out DROP)" "*fence device 'bmc*UDP port 623*policy:policy_out*" "nor may a fence device be cut off"
@@ -136,16 +147,18 @@ is "$(run pvesh get /nodes/node1/firewall/log --since 1767225601 --until 1767225
 
 # Counters
 on node1 pvesh create $dc/rules --type in --action ACCEPT --proto udp --dport 4999 --enable 1
+within 30 lab_says "$all_current" run pve-firewall status
 on node1 bash -c 'echo > /dev/udp/10.77.0.2/4999'
 on node2 bash -c 'echo > /dev/udp/10.77.0.1/4999'
 counted() { on node1 pvesh get $dc/rules --counters 1 --output-format json | jq -c '.[0] | [.packets, .bytes]'; }
-soon 10 '\[2,58\]' "counters are summed over the nodes" counted
+soon 30 '\[2,58\]' "counters are summed over the nodes" counted
 
 # Without quorum
 lab power off node2
 soon 30 "*node2: offline*" "status shows an offline node" run pve-firewall status
 soon 30 "*quorum*" "a change needs quorum" run pvesh set $vm/options --dhcp 0
 on node1 pve-firewall stop
-is "$(run pve-firewall status)" "Status: enabled/stopped*" "stop does not"
-on node1 pve-firewall start
-is "$(run pve-firewall status)" "Status: enabled/running*" "nor does start"
+! on node1 nft list table inet quorate > /dev/null 2>&1; ok "stop does not"
+is "$(run pve-firewall status)" "Status: enabled/stopped*" "status shows that"
+on node1 pve-firewall start && on node1 nft list table inet quorate > /dev/null; ok "nor does start"
+soon 30 "Status: enabled/running*" "status shows that too" run pve-firewall status

@@ -1,5 +1,5 @@
 #!/bin/bash
-# The firewall on one node, on real packets: simulate against the kernel on many generated rules, counters, host options,
+# The firewall on one node, on real packets: simulate against the kernel on many generated rules, counters, limits, host options,
 # edits by hand, restarts of quorate-netd, and the 120 s of an edit that locks the clients out.
 # firewall-host.sh BUILD [RULESETS]: each is tried with 100 packets.
 # shellcheck source=tests/lab/lib.sh
@@ -12,7 +12,6 @@ firewall_lab_up 1 --profile steady
 on_rules=('[OPTIONS]' 'enable: 1' '[RULES]')
 host_fw=nodes/node1/host.fw
 status() { on node1 pve-firewall status 2>&1; }
-is_current() { [ "$(statuses node1)" = current ]; }
 counted() { on node1 pvesh get /nodes/node1/qemu/100/firewall/rules --counters 1 --output-format json | jq -c 'map(.packets)'; }
 
 firewall_vm node1 100 && firewall_vm node1 101 ""
@@ -23,16 +22,21 @@ write node1 firewall/101.fw "${on_rules[@]}" 'IN ACCEPT -p tcp -dport 80'
 on node1 sed -i 's/bridge=vmbr0/&,firewall=1/' /etc/pve/qemu-server/101.conf
 soon 30 80 "a running VM whose tap is on the bridge gets its filter" reaches node1 outside vm101 tcp 22 80
 
+on node1 sh -ec 'pvesh create /cluster/sdn/zones --zone lab --type simple; pvesh create /cluster/sdn/vnets --vnet inner --zone lab
+    pvesh create /cluster/sdn/vnets/inner/subnets --type subnet --subnet 10.20.0.0/24 --gateway 10.20.0.1 \
+        --dhcp-range start-address=10.20.0.10,end-address=10.20.0.99
+    pvesh create /cluster/sdn/vnets/inner/subnets --type subnet --subnet fd20::/64 --gateway fd20::1
+    pvesh set /cluster/sdn' > /dev/null
 for seed in $(seq 101 $((100 + rulesets))); do
     said=$(packets node1 compare "$seed" 100 2>&1)
     is "$said" "100 packets: *" "simulate agrees with the kernel, seed $seed (${said##*: })"
 done
-on node1 rm /etc/pve/$host_fw
+on node1 rm -f /etc/pve/$host_fw /etc/pve/sdn/firewall/inner.fw
 write node1 firewall/100.fw "${on_rules[@]}" 'IN ACCEPT -p tcp -dport 81' 'IN ACCEPT -p tcp -dport 82'
 write node1 firewall/101.fw "${on_rules[@]}"
 within 30 on node1 test ! -e /etc/pve/firewall/.good/host.node1.fw; ok "a removed file loses its good version"
 write node1 firewall/cluster.fw "${on_rules[@]}"
-within 30 is_current
+enforced node1
 
 # --- counters and restarts
 reaches node1 outside vm100 tcp 81 82 82 > /dev/null
@@ -44,7 +48,7 @@ same "$(counted) $(packets node1 poke vm100 20)" "[0,1,2] 20" "pve-firewall rest
 netd_service node1 stop
 same "$(reaches node1 outside vm100 tcp 80 83)" 83 "the rules stay when quorate-netd exits"
 netd_service node1 start
-within 30 is_current
+enforced node1
 same "$(counted) $(packets node1 poke vm100 20)" "[1,1,2] 20" "and its restart keeps counters and connections"
 on node1 nft insert rule inet quorate vm100i0.in accept
 soon 30 83 "a rule that another program inserts is removed" reaches node1 outside vm100 tcp 80 83
@@ -52,8 +56,25 @@ on node1 nft add table inet other && on node1 pve-firewall stop && on node1 pve-
 on node1 nft list table inet other > /dev/null; ok "other tables are left alone"
 
 write node1 firewall/101.fw '[OPTIONS]' 'enable: 1' 'policy_in: REJECT'
-within 30 is_current
+enforced node1
 same "$(packets node1 reset outside vm150 vm101)" vm101 "REJECT resets the VM's own connections, not those that are flooded to it"
+
+write node1 firewall/cluster.fw "${on_rules[@]}" '[group noisy]' 'IN DROP -p tcp -dport 84 -log notice'
+write node1 firewall/101.fw "${on_rules[@]}" 'GROUP noisy'
+enforced node1 && reaches node1 outside vm101 tcp 84 > /dev/null
+soon 30 "*101 5 tap101i0-IN * DROP: * DPT=84 SYN RULE=firewall/cluster.fw:5*" "a rule of a group logs for the VM" \
+    on node1 pvesh get /nodes/node1/qemu/101/firewall/log --limit 0 --output-format json
+write node1 firewall/101.fw "${on_rules[@]}"
+
+# --- the limit of a node
+on node1 sh -c '{ printf "[OPTIONS]\nenable: 1\n[RULES]\nIN ACCEPT -p tcp -dport "; seq -s , 50000; } > /etc/pve/firewall/102.fw'
+mapfile -t nics < <(for n in {0..10}; do echo "net$n: virtio=02:00:00:00:02:$((10 + n)),bridge=vmbr0,firewall=1"; done)
+write node1 qemu-server/102.conf "${nics[@]}"
+soon 30 "*node1: the previous rules stay in force: *limit is 500000*firewall/102.fw with 550000*" "too many rules on a node are refused" status
+on node1 nft delete table inet quorate
+soon 30 83 "the previous rules stay in force, and are repaired" reaches node1 outside vm100 tcp 80 83
+on node1 rm /etc/pve/qemu-server/102.conf /etc/pve/firewall/102.fw
+enforced node1;                                 ok "until the ruleset is small enough"
 
 # --- files that are removed or broken
 emptied_ms=$(now_ms)
@@ -66,7 +87,7 @@ on node1 qm stop 100 > /dev/null
 is "$(on node1 qm start 100 2>&1)" "*WARN: firewall/100.fw:5: *" "the error is in the log of a start"
 is "$(on node1 pvesh get /cluster/log --output-format json)" "*firewall/100.fw:5: *" "and in the cluster log"
 write node1 firewall/100.fw '[OPTIONS]' 'enable: 1' 'layer2_protocols: 802_1Q'
-within 30 is_current
+enforced node1
 same "$(packets node1 spoof vm100)" "foreign-ip foreign-arp-tagged forbidden-tagged tagged plain" \
     "layer2_protocols drops the Ethernet types that it does not list"
 
@@ -74,7 +95,7 @@ same "$(packets node1 spoof vm100)" "foreign-ip foreign-arp-tagged forbidden-tag
 write node1 $host_fw '[OPTIONS]' 'protection_synflood: 1' 'protection_synflood_rate: 1' 'protection_synflood_burst: 3' \
     'nf_conntrack_tcp_timeout_established: 8000' 'nf_conntrack_helpers: tftp' 'log_nf_conntrack: 1' \
     '[RULES]' 'IN ACCEPT -p tcp -dport 1:20' 'IN ACCEPT -p udp -dport 69'
-within 30 is_current
+enforced node1
 is "$(reaches node1 outside host tcp {1..20} | wc -w)" "[3-9]" "SYN flood protection lets the burst pass and drops the rest"
 same "$(on node1 cat /proc/sys/net/netfilter/nf_conntrack_tcp_timeout_established)" 8000 "conntrack timeouts are set"
 reaches node1 outside host udp 69 > /dev/null
@@ -85,9 +106,7 @@ within 30 on node1 test -s /var/log/pve-firewall.log.1; ok "a full log is rotate
 write node1 $host_fw '[RULES]' 'IN ACCEPT -source 203.0.113.0/24 -p tcp -dport 8006'
 
 # --- a vnet with rules
-on node1 sh -ec 'pvesh create /cluster/sdn/zones --zone lab --type simple; pvesh create /cluster/sdn/vnets --vnet inner --zone lab
-    pvesh create /cluster/sdn/vnets/inner/subnets --type subnet --subnet 10.20.0.0/24 --gateway 10.20.0.1
-    pvesh set /cluster/sdn; mkdir -p /etc/pve/sdn/firewall' > /dev/null
+on node1 mkdir -p /etc/pve/sdn/firewall
 write node1 firewall/100.fw "${on_rules[@]}" 'OUT DROP -p udp -dport 8'
 write node1 firewall/cluster.fw '[OPTIONS]' 'enable: 1' 'policy_forward: DROP'
 write node1 sdn/firewall/inner.fw '[OPTIONS]' 'enable: 1' '[RULES]' 'FORWARD DROP -p udp -dport 9'
@@ -132,7 +151,7 @@ within 60 can_connect;                          ok "and after 120 s the good ver
 is "$(on node1 cat /etc/pve/$host_fw)" "*third" "the file is left alone"
 is "$(status)" "*$host_fw:1: this edit refuses every client*" "and reported"
 let_in
-within 30 is_current;                           ok "until it is corrected"
+enforced node1;                                 ok "until it is corrected"
 
 # --- switching off
 write node1 firewall/cluster.fw '[OPTIONS]' 'enable: 0'

@@ -35,4 +35,15 @@ master_of() { on "$1" readlink "/sys/class/net/$2/master" | sed 's,.*/,,'; } # N
 has_rules() { on "$1" nft list table inet quorate > /dev/null 2>&1; }
 firewall_status() { on "$1" pvesh get /cluster/firewall/status --output-format json; }
 statuses() { firewall_status "$1" | jq -r 'sort_by(.node) | map(.status) | join(" ")'; }
+# enforced NODE…: their daemons have applied all that the nodes have seen, and report no error
+enforced() { local node; for node; do within 60 packets "$node" current || return; done; }
+
+# change NODE ARGUMENT…: pvesh. It returns when all nodes enforce the change, unless it warns that one is late.
+change() {
+    local said node
+    said=$(on "$1" pvesh "${@:2}" 2>&1) || { echo "$said"; return 1; }
+    [[ $said == *"not every node has applied"* ]] || return 0
+    for node in $(lab_nodes); do caught_up "$node" && enforced "$node" || return; done
+}
+
 netd_service() { on "$1" pvesh create "/nodes/$1/services/pve-firewall/$2" > /dev/null; } # NODE start|stop

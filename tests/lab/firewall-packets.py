@@ -3,7 +3,8 @@
 
 The VMs need no operating system: frames are injected through QEMU's filter-redirector (see
 firewall-lib.sh), and a frame has reached a VM when it leaves through the VM's tap. "outside" is a
-veth port of vmbr0. Each packet has a source port, or an ICMP identifier, of its own.
+veth port of vmbr0, and "left" and "right" are ports of the vnet "inner", if that exists. Each packet
+has a source port, or an ICMP identifier, of its own.
 """
 import collections
 import contextlib
@@ -30,6 +31,9 @@ HOST = {4: "198.51.100.1", 6: "fd00:77::1"}
 PEERS = {4: [f"198.51.100.{n}" for n in (9, 10, 70, 130)] + ["10.77.0.99"],
          6: [f"fd00:77::{n}" for n in ("9", "a", "1:9")]}
 VMS = ("vm100", "vm101")
+VNET = "inner"  # with the subnets 10.20.0.0/24 and fd20::/64, whose gateways end in 1
+VNET_PORTS = {"left": 20, "right": 200}  # the last part of their addresses
+RARP = b"\x80\x35"
 FIRST_ID, LAST_ID = 10000, 30000
 ALLOWED_PORT, FORBIDDEN_PORT = 7, 9
 
@@ -47,13 +51,23 @@ def vmid_of(place):
 def mac_of(place):
     if place == "outside":
         return OUTSIDE_MAC
-    if place == "host":
-        with open("/sys/class/net/vmbr0/address") as file:
+    if place in VNET_PORTS:
+        return bytes([2, 0, 0, 0, 9, VNET_PORTS[place]])
+    if place in ("host", VNET):
+        with open(f"/sys/class/net/{'vmbr0' if place == 'host' else VNET}/address") as file:
             return bytes.fromhex(file.read().replace(":", ""))
     return bytes.fromhex(f"020000000{vmid_of(place)}")
 
 
+def next_hop(sender, receiver):
+    if (sender in VNET_PORTS) == (receiver in VNET_PORTS):
+        return receiver
+    return VNET if sender in VNET_PORTS else "host"
+
+
 def address_of(place, family):
+    if place in VNET_PORTS:
+        return f"10.20.0.{VNET_PORTS[place]}" if family == 4 else f"fd20::{VNET_PORTS[place]}"
     if place.startswith("vm"):
         return f"198.51.100.{vmid_of(place) + 100}" if family == 4 else f"fd00:77::{vmid_of(place)}"
     return (OUTSIDE if place == "outside" else HOST)[family]
@@ -116,17 +130,31 @@ def sniffer():
     return listener
 
 
+def add_port(place, bridge):
+    return [f"link add {place} type veth peer name {place}-end", f"link set {place} address fe:{mac_of(place)[1:].hex(':')}",
+            f"link set {place}-end addrgenmode none arp off up", f"link set {place} addrgenmode none master {bridge} up"]
+
+
+def add_neighbour(address, place, bridge):
+    return f"neigh replace {address} lladdr {mac_of(place).hex(':')} dev {bridge}"
+
+
 def prepare_host():
-    if os.path.exists("/sys/class/net/outside"):
-        return
-    lines = ["link add outside type veth peer name outside-end", "link set outside address fe:00:00:00:00:ee",
-             "link set outside-end addrgenmode none arp off up", "link set outside addrgenmode none master vmbr0 up",
-             f"address add {HOST[4]}/24 dev vmbr0", f"address add {HOST[6]}/64 dev vmbr0 nodad"]
-    for family in (4, 6):
-        neighbours = [(peer, "outside") for peer in PEERS[family]] + [(address_of(vm, family), vm) for vm in VMS]
-        lines += [f"neigh replace {address} lladdr {mac_of(place).hex(':')} dev vmbr0" for address, place in neighbours]
-    run("ip -batch -", "\n".join(lines) + "\n")
-    run(f"bridge fdb replace {OUTSIDE_MAC.hex(':')} dev outside master static sticky")  # every host has an outside
+    if not os.path.exists("/sys/class/net/outside"):
+        lines = [*add_port("outside", "vmbr0"), f"address add {HOST[4]}/24 dev vmbr0", f"address add {HOST[6]}/64 dev vmbr0 nodad"]
+        for family in (4, 6):
+            lines += [add_neighbour(peer, "outside", "vmbr0") for peer in PEERS[family]]
+            lines += [add_neighbour(address_of(vm, family), vm, "vmbr0") for vm in VMS]
+        run("ip -batch -", "\n".join(lines) + "\n")
+        run(f"bridge fdb replace {OUTSIDE_MAC.hex(':')} dev outside master static sticky")  # every host has an outside
+    for place in VNET_PORTS if has_vnet() and not os.path.exists("/sys/class/net/left") else ():
+        lines = add_port(place, VNET) + [add_neighbour(address_of(place, family), place, VNET) for family in (4, 6)]
+        run("ip -batch -", "\n".join(lines) + "\n")
+        run(f"bridge fdb replace {mac_of(place).hex(':')} dev {place} master static")
+
+
+def has_vnet():
+    return os.path.exists(f"/sys/class/net/{VNET}")
 
 
 class Wire:
@@ -134,6 +162,7 @@ class Wire:
 
     def __init__(self):
         prepare_host()
+        os.sched_setaffinity(0, [min(os.sched_getaffinity(0))])  # frames from one CPU stay in order
         self.arrived = set()  # (place, protocol, source port, destination port)
         self.resets = set()  # destination ports
         self.other = set()  # (place, Ethernet frame) of what is not IP
@@ -147,19 +176,19 @@ class Wire:
             listener.setsockopt(socket.SOL_SOCKET, SO_RCVBUFFORCE, 8 << 20)
 
     def send_frame(self, place, data):
-        if place not in self.senders and place == "outside":
+        if place not in self.senders and place not in VMS:
             self.senders[place] = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0)
-            self.senders[place].bind(("outside-end", 0))
+            self.senders[place].bind((f"{place}-end", 0))
         elif place not in self.senders:
             self.senders[place] = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
             self.senders[place].bind(("127.0.0.1", 8000 + vmid_of(place)))
             self.senders[place].connect(("127.0.0.1", 7000 + vmid_of(place)))
-        self.senders[place].sendall(data if place == "outside" else struct.pack("!I", len(data)) + data)
+        self.senders[place].sendall(data if place not in VMS else struct.pack("!I", len(data)) + data)
 
     def send(self, sender, receiver, packet, **numbers):
         data = ip_packet(packet, **numbers)
         if sender != "host":
-            self.send_frame(sender, frame(mac_of(sender), mac_of(receiver), data))
+            self.send_frame(sender, frame(mac_of(sender), mac_of(next_hop(sender, receiver)), data))
             return
         family = socket.AF_INET6 if ":" in packet.dest else socket.AF_INET
         # PermissionError: the output hook has dropped it.
@@ -167,9 +196,11 @@ class Wire:
             raw.sendto(data, (packet.dest, 0))
 
     def note_frame(self, data, interface, direction):
-        place = "outside" if interface == "outside" else f"vm{interface[3:6]}" if interface.startswith("tap") else None
+        place = interface if interface in ("outside", *VNET_PORTS) else f"vm{interface[3:6]}" if interface.startswith("tap") else None
         found = transport_of(data)
-        if found is not None and found[3] & RST:
+        if data[12:14] == RARP and interface in ("vmbr0", VNET):
+            self.other.add(("host", data))
+        elif found is not None and found[3] & RST:
             self.resets.add(found[2])
         elif place is not None and direction == socket.PACKET_OUTGOING:
             if found is None:
@@ -197,6 +228,14 @@ class Wire:
                 else:
                     self.note_local(data, *self.local[listener])
 
+    def flush(self, sender, receiver):
+        """Waits until all that was sent has arrived or was dropped: no rule stops RARP, which follows the same path."""
+        hop = next_hop(sender, receiver)
+        marker = mac_of(hop) + mac_of(sender) + RARP + os.urandom(28)
+        self.send_frame(sender, marker)
+        if not self.wait(30, lambda: ("host" if hop == VNET else hop, marker) in self.other):
+            sys.exit(f"no frame gets from {sender} to {hop}")
+
     def has(self, receiver, packet):
         return (receiver, packet.protocol, packet.sport, packet.dport) in self.arrived
 
@@ -223,7 +262,7 @@ def probe(sender, receiver, protocol, *ports):
                for sport, port in zip(fresh_ids(len(ports)), ports, strict=True)]
     for packet in packets:
         wire.send(sender, receiver, packet)
-    wire.wait(0.2, lambda: all(wire.has(receiver, packet) for packet in packets))
+    wire.flush(sender, receiver)
     print(*[port for port, packet in zip(ports, packets, strict=True) if wire.has(receiver, packet)])
 
 
@@ -304,19 +343,20 @@ def connect(vm, count):
 def poke(vm, count):
     """The far ends of those connections send first. Prints how many reach the VM."""
     packets = [reply_to(packet, ACK) for packet in connections_of(vm, count)]
-    print(exchange(Wire(), "outside", vm, packets, 0.5, seq=2, ack=2))
+    print(exchange(Wire(), "outside", vm, packets, 10, seq=2, ack=2))
 
 
 def stream(vm):
-    """Floods the network with an allowed and a forbidden packet for the VM, until it is killed."""
+    """Floods the network with an allowed and a forbidden packet for the VM, until /run/stream.stop appears."""
     sender = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0)
     sender.bind(("vmbr0", 0))
     frames = [frame(mac_of("host"), BROADCAST, ip_packet(between("outside", vm, 4, UDP, 999, port)))
               for port in (ALLOWED_PORT, FORBIDDEN_PORT)]
-    while True:
+    while not os.path.exists("/run/stream.stop"):
         for count in range(20):
             sender.send(frames[count > 0])
             time.sleep(0.002)
+    os.unlink("/run/stream.stop")
 
 
 def watch(path):
@@ -338,59 +378,101 @@ def watch(path):
 
 # --- simulate against the kernel ----------------------------------------------------------------
 
-PORTS = [22, 25, 53, 80, 135, 443, 445, 1900, 3306, 5900, 6665, 8080]
+PORTS = [22, 25, 53, 67, 68, 80, 135, 443, 445, 1900, 3306, 5900, 6665, 8080]
+MACROS = ["SSH", "Web", "DNS", "Ping", "SMB", "MySQL", "Mail", "Trcrt", "VNC", "DHCPfwd", "IPsecnat", "ssh"]
+
+
+def some_addresses(family):
+    return PEERS[family] + [address_of(place, family) for place in ("host", *VMS, *VNET_PORTS)]
 
 
 def random_address(dice, family, names):
-    pool = PEERS[family] + [address_of(place, family) for place in ("host", "vm100", "vm101")]
+    pool = some_addresses(family)
     first, last = sorted(dice.sample(pool, 2), key=ipaddress.ip_address)
     network = ipaddress.ip_network(f"{first}/{dice.choice((25, 26, 30) if family == 4 else (64, 112, 124))}", False)
-    return dice.choice([first, str(network), f"{first}-{last}", f"{first},{last}", f"one{family}", *names])
+    aliases = [f"one{family}", f"dc/ONE{family}", "local_network" if family == 4 else "::/0"]
+    return dice.choice([first, str(network), f"{first}-{last}", f"{first},{last}", ",".join(dice.sample(pool, 6)),
+                        dice.choice(aliases), *dice.sample(names, 3)])
 
 
-def random_rule(dice, sets, interface=None):
-    direction, action = dice.choice(["IN", "OUT"]), dice.choice(["ACCEPT", "ACCEPT", "DROP", "REJECT"])
-    family = dice.choice((4, 4, 6))
-    options = [f"-i {interface}"] if interface and dice.random() < 0.15 else []
-    options += [f"-{side} {random_address(dice, family, sets)}" for side in ("source", "dest") if dice.random() < 0.45]
+def random_service(dice, family):
     kind = dice.random()
-    if kind < 0.2:
-        action = f"{dice.choice(['SSH', 'Web', 'DNS', 'Ping', 'SMB', 'MySQL'])}({action})"
-    elif kind < 0.3:
-        options.append("-p icmp -icmp-type echo-request" if family == 4 else "-p ipv6-icmp")
-    elif kind < 0.95:
-        ports = [str(port) if dice.random() < 0.7 else f"{port}:{port + 400}" for port in dice.sample(PORTS, 3)]
-        options.append(f"-p {dice.choice(['tcp', 'udp'])} -dport {','.join(ports[:dice.randint(1, 3)])}")
+    if kind < 0.08 and family == 4:
+        return f"-p icmp {dice.choice(['-icmp-type echo-request', '-icmp-type 8/0', '-dport 8', '-icmp-type echo-reply', ''])}"
+    if kind < 0.08:
+        return dice.choice(["-p ipv6-icmp", "-p icmpv6 -icmp-type echo-request", "-p 58 --icmp-type 128/1"])
+    if kind < 0.16:
+        return dice.choice(["", "-p 6", "-proto udp", "-p sctp -dport 80", "-p gre"])
+    ports = [dice.choice([str(port), str(port), f"{port}:{port + 400}", dice.choice(["ssh", "domain", "https"])])
+             for port in dice.sample(PORTS, dice.choice((1, 2, 3, 7)))]
+    first = dice.randrange(FIRST_ID, FIRST_ID + 1000)
+    sport = f" -sport {dice.choice([f'{first}:{first + 600}', f'53,{FIRST_ID}:{first}'])}" if dice.random() < 0.2 else ""
+    return f"-p {dice.choice(['tcp', 'udp'])} -dport {','.join(ports)}{sport}"
+
+
+def random_rule(dice, directions, sets, interfaces):
+    direction = dice.choice(directions)
+    action = dice.choice(["ACCEPT", "ACCEPT", "DROP", "DROP" if direction == "FORWARD" else "REJECT"])
+    family = dice.choice((4, 4, 6))
+    options = [f"-i {dice.choice(interfaces)}"] if interfaces and dice.random() < 0.15 else []
+    options += [f"-{side} {random_address(dice, family, sets)}" for side in ("source", "dest") if dice.random() < 0.45]
+    if dice.random() < 0.2:
+        action = f"{dice.choice(MACROS)}({action})"
+    else:
+        options.append(random_service(dice, family))
     if dice.random() < 0.1:
         options.append("-log info")
     return " ".join([("|" if dice.random() < 0.05 else "") + direction, action, *options])
 
 
 def random_set(dice, name, filler=0):
-    entries = {dice.choice(["198.51.100.0/24", "198.51.100.0/25", "198.51.100.128/25"]), "fd00:77::/112"}
-    entries |= {dice.choice(["", "!"]) + peer for peer in dice.sample(PEERS[4] + PEERS[6], 4)}
-    entries |= {f"10.{n // 250 + 100}.{n % 250}.0/{dice.choice((25, 28, 32))}" for n in range(filler)}
+    entries = {dice.choice(["198.51.100.0/24", "198.51.100.0/25", "198.51.100.128/25"]), "fd00:77::/112", dice.choice(["one4", "!dc/one6"])}
+    entries |= {dice.choice(["", "!"]) + peer for peer in dice.sample(some_addresses(4) + some_addresses(6), 6)}
+    entries |= {f"10.{n // 250 + 100}.{n % 250}.0/{dice.choice((25, 28, 32)) if n < 300 else 32}" for n in range(filler)}
     return [f"[IPSET {name}]", *sorted(entries)]
 
 
 def random_files(dice):
-    def rules(count, sets, interface=None, groups=()):
-        return [f"GROUP {dice.choice(groups)}" if groups and dice.random() < 0.15
-                else random_rule(dice, sets, interface) for _ in range(count)]
+    def rules(count, directions, sets, interfaces=(), groups=("first", "second")):
+        def group():
+            return f"GROUP {dice.choice(groups)}" + (f" -i {dice.choice(interfaces)}" if interfaces and dice.random() < 0.3 else "")
+        return [group() if groups and dice.random() < 0.15 else random_rule(dice, directions, sets, interfaces) for _ in range(count)]
 
-    def options():
-        return ["[OPTIONS]", "enable: 1", f"policy_in: {dice.choice(['ACCEPT', 'DROP', 'REJECT'])}",
+    def switches(*names):
+        return [f"{name}: {dice.randint(0, 1)}" for name in names]
+
+    def enable():
+        return f"enable: {int(dice.random() < 0.9)}"
+
+    def policies():
+        return [f"policy_in: {dice.choice(['ACCEPT', 'DROP', 'REJECT'])}",
                 f"policy_out: {dice.choice(['ACCEPT', 'ACCEPT', 'ACCEPT', 'DROP', 'REJECT'])}"]
 
-    sets, groups = ["+small", "+dc/large"], ["first", "second"]
+    def forward_policy():
+        return f"policy_forward: {dice.choice(['ACCEPT', 'ACCEPT', 'DROP'])}"
+
+    sets = ["+small", "+dc/large", "+management"]
+    sets += [f"+sdn/{VNET}-{part}" for part in ("all", "no-gateway", "dhcp")] if has_vnet() else []
+    every, devices = ["IN", "OUT", "FORWARD"], ["vmbr0", "vmbr0", VNET, "eth1"]
     files = {"firewall/cluster.fw": [
-        *options(), "[ALIASES]", f"one4 {dice.choice(PEERS[4])}", f"one6 {dice.choice(PEERS[6])}",
-        *random_set(dice, "small"), *random_set(dice, "large", 300), "[IPSET blacklist]", dice.choice(PEERS[4][1:]),
-        "[RULES]", *rules(8, sets, "vmbr0", groups), "[group first]", *rules(5, sets), "[group second]", *rules(5, sets)]}
-    files[f"nodes/{socket.gethostname()}/host.fw"] = ["[RULES]", *rules(6, sets, "eth1", groups)]
-    for vmid in (100, 101):
-        files[f"firewall/{vmid}.fw"] = [*options(), *random_set(dice, "own"), "[RULES]",
-                                        *rules(14, [*sets, "+own"], "net0", groups)]
+        "[OPTIONS]", "enable: 1", *policies(), forward_policy(),
+        "[ALIASES]", f"one4 {dice.choice(PEERS[4])}", f"one6 {dice.choice(PEERS[6])}",
+        *random_set(dice, "small"), *random_set(dice, "large", dice.choice((300, 300, 9000))),
+        "[IPSET blacklist]", dice.choice(PEERS[4][1:]), "[IPSET management]", dice.choice(PEERS[4]), dice.choice(PEERS[6]),
+        "[RULES]", *rules(12, every, sets, devices),
+        "[group first]", *rules(7, every, sets, groups=()), "[group second]", *rules(7, every, sets, groups=())]}
+    files[f"nodes/{socket.gethostname()}/host.fw"] = [
+        "[OPTIONS]", enable(), *switches("nosmurfs", "tcpflags", "ndp"), "[RULES]", *rules(8, every, sets, devices)]
+    for vm in VMS:
+        own = dice.choice(["one4", "own4"])  # may hide the cluster's alias
+        allowed = ["[IPSET ipfilter-net0]", address_of(vm, dice.choice((4, 4, 6)))] if dice.random() < 0.25 else []
+        files[f"firewall/{vmid_of(vm)}.fw"] = [
+            "[OPTIONS]", enable(), *policies(), *switches("dhcp", "ndp", "radv", "macfilter"),
+            "[ALIASES]", f"{own} {dice.choice(PEERS[4])}", *random_set(dice, "own"), f"guest/{own}", *allowed,
+            "[RULES]", *rules(14, ["IN", "OUT"], [*sets, "+own", "+guest/own"], ["net0", "net0", "net1"])]
+    if has_vnet():
+        os.makedirs("/etc/pve/sdn/firewall", exist_ok=True)
+        files[f"sdn/firewall/{VNET}.fw"] = ["[OPTIONS]", enable(), forward_policy(), "[RULES]", *rules(8, ["FORWARD"], sets)]
     return {path: "\n".join(lines) + "\n" for path, lines in files.items()}
 
 
@@ -401,6 +483,13 @@ def netd(op):
             link.send(json.dumps(request).encode())
             response = json.loads(link.recv(65536))
         return response["ok"]
+
+
+def current():
+    """Fails unless the daemon has applied all that this node has seen, without an error."""
+    status = netd("firewall.status")
+    if status["status"] != "current":
+        sys.exit(f"the rules are not in force: {status}")
 
 
 def line_counts(files):
@@ -415,6 +504,7 @@ def simulate(sender, receiver, packet):
     """Returns the verdict, and the lines of files that decide a step."""
     protocol = next(name for name, number in PROTOCOLS.items() if number == packet.protocol)
     ports = "" if packet.protocol == ICMP else f"--sport {packet.sport} --dport {packet.dport}"
+    sender, receiver = (f"{VNET}/{place}" if place in VNET_PORTS else place for place in (sender, receiver))
     lines = subprocess.run(f"pve-firewall simulate --from {sender} --to {receiver} --protocol {protocol} {ports} "
                            f"--source {packet.source} --dest {packet.dest}".split(),
                            text=True, check=True, stdout=subprocess.PIPE).stdout.splitlines()
@@ -423,9 +513,12 @@ def simulate(sender, receiver, packet):
 
 
 def random_trial(dice, sport):
-    sender, receiver = dice.choice([("outside", "vm100"), ("outside", "vm101"), ("vm100", "outside"),
-                                    ("vm100", "vm101"), ("vm101", "vm100"), ("outside", "host"), ("vm101", "host"),
-                                    ("host", "vm100"), ("host", "outside")])
+    pairs = [("outside", "vm100"), ("outside", "vm101"), ("vm100", "outside"), ("vm100", "vm101"), ("vm101", "vm100"),
+             ("outside", "host"), ("vm101", "host"), ("host", "vm100"), ("host", "outside")]
+    if has_vnet():
+        pairs += [("left", "right"), ("outside", "left"), ("right", "outside"), ("left", "host"), ("host", "right"),
+                  ("vm100", "right"), ("left", "vm101")]
+    sender, receiver = dice.choice(pairs)
     family = dice.choice((4, 4, 6))
     packet = between(sender, receiver, family, dice.choice((TCP, TCP, UDP, UDP, ICMP)), sport, dice.choice(PORTS))
     peer = dice.choice(PEERS[family])
@@ -434,17 +527,28 @@ def random_trial(dice, sport):
     return sender, receiver, packet
 
 
+@contextlib.contextmanager
+def without_multicast():
+    """The rules would count what the kernels of the lab send on their own."""
+    chains = "".join(f"chain {hook} {{ type filter hook {hook} priority -400; ip daddr 224.0.0.0/3 drop; ip6 daddr ff00::/8 drop; }}\n"
+                     for hook in ("prerouting", "output"))
+    run("nft -f -", f"table inet quiet {{\n{chains}}}\n")
+    try:
+        yield
+    finally:
+        run("nft delete table inet quiet")
+
+
+@without_multicast()
 def compare(seed, count):
-    """Writes random rules for the host and VMs 100 and 101, and prints where simulate and the kernel disagree."""
+    """Writes random rules for the host, VMs 100 and 101 and the vnet, and prints where simulate and the kernel disagree."""
     dice = random.Random(int(seed))
     wire = Wire()
     files = random_files(dice)
     for path, text in files.items():
         with open(f"/etc/pve/{path}", "w") as file:
             file.write(text)
-    status = netd("firewall.status")
-    if status["status"] != "current":
-        sys.exit(f"the rules are not in force: {status}")
+    current()
     for vm in VMS:  # or the bridge would flood the packets of one VM to the other, whose rules would count them
         run(f"bridge fdb replace {mac_of(vm).hex(':')} dev fwpr{vmid_of(vm)}p0 master static")
     trials = [random_trial(dice, sport) for sport in fresh_ids(int(count))]
@@ -464,8 +568,9 @@ def compare(seed, count):
     def mismatches():
         return [(trial, outcome) for trial, outcome in zip(trials, outcomes, strict=True) if wrong(trial, outcome[0])]
 
+    for sender, receiver in {trial[:2] for trial in trials if trial[0] != "host"}:
+        wire.flush(sender, receiver)
     wire.wait(10, lambda: not mismatches())
-    wire.wait(0.1)
     for trial, outcome in mismatches():
         print("the kernel disagrees with", outcome, "for", *trial)
     counted = line_counts(files)
@@ -476,5 +581,5 @@ def compare(seed, count):
 
 
 if __name__ == "__main__":
-    commands = (probe, reset, spoof, connect, poke, stream, watch, compare)
+    commands = (probe, reset, spoof, connect, poke, stream, watch, current, compare)
     {command.__name__: command for command in commands}[sys.argv[1]](*sys.argv[2:])

@@ -8,6 +8,8 @@
 . "$(dirname "$0")/firewall-lib.sh"
 rounds=${2:-1} connections=${3:-200}
 firewall_lab_up 3
+# Idle UDP flows would expire after 30 s, which a migration can take on a busy machine.
+for node in node1 node2; do on $node sh -c 'echo 900 > /proc/sys/net/netfilter/nf_conntrack_udp_timeout'; done
 
 rules=('[OPTIONS]' 'enable: 1' '[IPSET ipfilter-net0]' 198.51.100.200 fd00:77::100
     '[RULES]' 'OUT DROP -p udp -dport 9' 'IN DROP -p udp -dport 9' 'IN ACCEPT -p udp -dport 7')
@@ -23,7 +25,7 @@ write node1 firewall/100.fw "${rules[@]}"
 write node1 firewall/101.fw '[OPTIONS]' 'enable: 1' '[RULES]' 'IN ACCEPT -p tcp -dport 80 -log info'
 same "$(reaches node1 outside vm101 tcp 22 80)" "22 80" "nothing is filtered while the firewall is off"
 ! has_rules node1;                              ok "and the kernel has no rules"
-on node1 pvesh set /cluster/firewall/options --enable 1
+change node1 set /cluster/firewall/options --enable 1
 same "$(reaches node1 outside vm101 tcp 22 80)" 80 "a running VM is filtered when the firewall is switched on"
 soon 30 "*101 6 tap101i0-IN * ACCEPT: IN=fwbr101i0 * SRC=198.51.100.9 * DPT=80 SYN RULE=firewall/101.fw:4*" \
     "a rule logs its packets" on node1 cat /var/log/pve-firewall.log
@@ -54,10 +56,10 @@ same "$(reaches node1 outside vm101 tcp 22 80)" "22 80" "firewall=0 takes effect
 netd_service node1 stop
 is "$(on node1 qm set 101 --net0 "$(firewall_nic 101 firewall=1)" 2>&1)" "*quorate-netd did not respond in time*" \
     "without quorate-netd a NIC cannot get its filter"
+soon 30 "stopped current current" "the other nodes see that the daemon has exited" statuses node2
 is "$(on node2 qm migrate 100 node1 --online 2>&1)" "*node 'node1' cannot apply the firewall: quorate-netd is not running*" \
     "and no filtered VM migrates there"
-soon 30 "stopped current current" "the other nodes see that the daemon has exited" statuses node2
-netd_service node1 start
+netd_service node1 start && enforced node1
 on node1 qm set 101 --net0 "$(firewall_nic 101 firewall=1)" > /dev/null
 same "$(reaches node1 outside vm101 tcp 22 80)" 80 "firewall=1 takes effect on a running VM"
 
@@ -96,12 +98,14 @@ within 60 guest_is_nowhere 100 && on node1 ha-manager remove vm:100
 same "$(seen | grep 'tap100i. 9$' | sort | uniq -c)" "" "no forbidden packet has reached the VM at any time"
 
 # --- no lock-out by accident
-on node1 pvesh create /cluster/firewall/rules --type in --action DROP --enable 1 --revert-after 3
-same "$(reaches node1 outside vm101 tcp 80)|$(statuses node2)" "80|current current current" \
-    "a rule that drops everything leaves the nodes connected"
+change node1 create /cluster/firewall/rules --type in --action ACCEPT --proto tcp --dport 23 --enable 1
+change node1 create /cluster/firewall/rules --type in --action DROP --enable 1 --revert-after 900
+soon 30 "current current current" "a rule that drops everything leaves the nodes connected" statuses node2
+same "$(reaches node1 outside vm101 tcp 80)|$(reaches node1 outside host tcp 23)" "80|" "and applies to the hosts, not to VMs"
+on node1 pvesh set /cluster/firewall/rules/0 --comment "a later change restarts the timer" --revert-after 1 2> /dev/null
 can_ssh() { on node2 timeout 1 bash -c ': < /dev/tcp/10.77.0.1/22' 2>&1 | grep -q refused; }
 within 30 can_ssh;                              ok "it is undone unless it is confirmed"
-same "$(on node1 pvesh get /cluster/firewall/rules --output-format json)" "[]" "also in the file"
+same "$(on node1 pvesh get /cluster/firewall/rules --output-format json | jq -c 'map(.action)')" '["ACCEPT"]' "also in the file"
 
 on node1 nft flush ruleset
 soon 30 80 "the rules are restored after a flush" reaches node1 outside vm101 tcp 22 80
@@ -116,5 +120,5 @@ within 60 lab_is_whole && caught_up node1
 
 # --- simulate agrees with the kernel
 on node3 qm migrate 100 node1 > /dev/null && on node1 qm set 100 --delete net1 > /dev/null && on node1 qm start 100 > /dev/null
-lab power off node3 # and its stream
+on node3 touch /run/stream.stop && within 30 on node3 test ! -e /run/stream.stop
 is "$(packets node1 compare 1 50 2>&1)" "50 packets: *" "simulate agrees with the kernel on generated rules and packets"

@@ -51,11 +51,18 @@ within 180 guest_runs_on 101 node2;             ok "the VM fails over to the oth
 within 120 guest_beats 101
 is "$(lease)" "*lease of 10.20.0.2 obtained*" "and keeps its DHCP address"
 on node1 ha-manager set vm:101 --state stopped > /dev/null
-lab power on node3 && within 90 lab_is_whole && caught_up node3
+
+sdn create /vnets --vnet late --zone east --tag 300 && sdn_apply > /dev/null
+guest_create_idle node1 102 --net0 virtio,bridge=late --onboot 1 > /dev/null
+on node1 mv /etc/pve/nodes/node1/qemu-server/102.conf /etc/pve/nodes/node3/qemu-server/
+lab power on node3
+within 90 guest_runs_on 102 node3 && has_link node3 late/brif/tap102i0
+ok "a node that was off during an apply starts its first VM on the new vnet"
+within 90 lab_is_whole && caught_up node3
 
 for node in 1 2 3; do
-    on "node$node" sh -c "seq $((199 + node)) 3 299 | xargs -P 6 -I ID qm create ID --net0 virtio,bridge=inner" &
+    on "node$node" sh -c "seq $((199 + node)) 3 299 | xargs -P 34 -I ID qm create ID --net0 virtio,bridge=inner" &
 done
 wait
 same "$(sdn_get /cluster/sdn/ipams/pve/status '[.[] | select(.vmid >= 200)] | [(map(.ip) | unique | length), (map(.vmid) | unique | length)]')" \
-    "[100,100]" "100 NICs that are created on three nodes, 18 at a time, get 100 addresses"
+    "[100,100]" "100 NICs that are created at once on three nodes get 100 addresses"

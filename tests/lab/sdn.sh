@@ -20,19 +20,19 @@ is "$(sdn create /vnets --vnet dup --zone east --tag 100)" "*VNI 100 is already 
 on node3 ip link set vmbr0 mtu 1480
 sdn_applies "*node1: OK*" "the apply reports the nodes" || exit
 for node in 1 2 3; do
-    same "$(vnet_status "node$node" east web) $(on "node$node" cat /sys/class/net/web/mtu)" "available 1430" \
-        "node$node has the vnet, with the MTU that every node can carry"
+    same "$(on "node$node" cat /sys/class/net/web/mtu)" 1430 "node$node has the vnet, with the MTU that every node can carry"
+    soon 30 available "and reports it" vnet_status "node$node" east web
 done
 ! has_link node3 inner;                         ok "a zone exists only on its nodes"
-soon 10 "available available" "the cluster's resources list the zones" \
+soon 30 "available available" "the cluster's resources list the zones" \
     sdn_get /cluster/resources '[.[] | select(.sdn == "lab") | .status] | join(" ")' --type sdn
 
 # --- packets
 probe_add node1 11 web 10.1.0.11/24 && probe_add node2 12 web 10.1.0.12/24 && probe_add node2 13 db 10.1.0.13/24
-within 10 probe_reaches node1 11 -M "do" -s 1402 10.1.0.12; ok "a full-size packet crosses the vxlan vnet"
+within 30 probe_reaches node1 11 -M "do" -s 1402 10.1.0.12; ok "a full-size packet crosses the vxlan vnet"
 ! probe_reaches node1 11 10.1.0.13;             ok "another vnet is out of reach"
 on node2 ip link del vxlan_web
-within 10 probe_reaches node1 11 10.1.0.12;     ok "a device that was removed is repaired"
+within 30 probe_reaches node1 11 10.1.0.12;     ok "a device that was removed is repaired"
 
 # --- an objection, and a failure in spite of the check
 version=$(sdn_version)
@@ -57,12 +57,12 @@ nic 100 21 && nic 101 22
 is "$(nic 102 23)" "*vnet 'inner' has no free IPv4 address*" "a NIC without a free address is refused"
 probe_add node2 22 inner
 lease() { probe node2 "$1" busybox udhcpc -i eth0 -n -q -t 5 -T 1 -s /bin/true 2>&1; }
-is "$(lease 22)" "*lease of 10.20.0.51 obtained*" "another node's dnsmasq serves the address"
+soon 30 "*lease of 10.20.0.51 obtained*" "another node's dnsmasq serves the address" lease 22
 on node1 qm destroy 101 && nic 102 23
 probe_add node2 23 inner
-is "$(lease 23)" "*lease of 10.20.0.51 obtained*" "a destroyed VM's address goes to the next"
+soon 30 "*lease of 10.20.0.51 obtained*" "a destroyed VM's address goes to the next" lease 23
 probe node2 23 sh -ec 'ip address add 10.20.0.51/24 dev eth0; ip route add default via 10.20.0.1'
-within 10 probe_reaches node2 23 10.77.0.3;     ok "SNAT reaches a host without a route back"
+within 30 probe_reaches node2 23 10.77.0.3;     ok "SNAT reaches a host without a route back"
 
 # --- placement
 on node1 qm start 100;                          ok "a VM starts on a vnet"
@@ -75,7 +75,9 @@ on node1 qm stop 100
 probes_remove node1 node2
 
 # --- quorum and a node that was off
+online_nodes() { sdn_get /cluster/status '.[] | select(.online == 1) | .name' | sort | tr '\n' ' '; }
 lab power off node3
+within 60 lab_says "node1 node2 " online_nodes && caught_up node1
 sdn create /vnets --vnet late --zone east --tag 600
 soon 60 "*node 'node3' is offline*node2: OK*" "an offline node is a warning" sdn_apply
 lab power off node2

@@ -56,7 +56,7 @@ check_no_new_error(const FirewallFile *file, const FwSelection *selection, GHash
             if (uncovered || g_hash_table_contains(known, key)) {
                 continue;
             }
-            return found->whole_file
+            return found->whole_file && strcmp(path, file->path) == 0
                        ? q_set_error(error, Q_ERROR_INVALID, "%s", found->reason)
                        : q_set_error(error, Q_ERROR_INVALID, "this change would break %s:%d: %s",
                                      path, found->line, found->reason);

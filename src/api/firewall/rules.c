@@ -244,6 +244,15 @@ insert_rule(const FirewallFile *file, const FwSection *rules, int64_t position, 
     }
 }
 
+/* A group that grows can take a file that uses it over the limit of rules. */
+static JsonNode *
+commit_rules(FirewallFile *file, GError **error)
+{
+    return file->args->group == NULL || firewall_load_all(file, error)
+               ? firewall_commit(file, error)
+               : NULL;
+}
+
 static JsonNode *
 create_run(ApiCall *call, const void *data, GError **error)
 {
@@ -258,7 +267,7 @@ create_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     insert_rule(file, rules, args->pos, line);
-    return firewall_commit(file, error);
+    return commit_rules(file, error);
 }
 
 static char *
@@ -297,7 +306,7 @@ update_run(ApiCall *call, const void *data, GError **error)
     }
     fw_edit_remove(file->edit, item->line);
     insert_rule(file, rules, api_given(call, "moveto") ? args->moveto : args->pos, line);
-    return firewall_commit(file, error);
+    return commit_rules(file, error);
 }
 
 static JsonNode *

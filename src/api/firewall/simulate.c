@@ -211,6 +211,26 @@ load_inputs(ApiCall *call, const SimulateArgs *args, const Query *query, GError 
     return g_steal_pointer(&inputs);
 }
 
+/* The other NICs would only be compiled in vain. */
+static void
+keep_ends(FwInputs *inputs, const Query *query)
+{
+    const FwEnd *ends[] = { &query->from, &query->to };
+    FwNicConfig kept[G_N_ELEMENTS(ends)];
+    size_t count = 0;
+
+    for (size_t i = 0; i < G_N_ELEMENTS(ends); i++) {
+        const FwNicConfig *nic = fw_inputs_nic(inputs, ends[i]->vmid, ends[i]->index);
+        if (nic != NULL) {
+            kept[count++] = *nic;
+        }
+    }
+    fw_inputs_remove_nics(inputs, 0);
+    for (size_t i = 0; i < count; i++) {
+        fw_inputs_set_nic(inputs, &kept[i]);
+    }
+}
+
 static JsonNode *
 simulate_run(ApiCall *call, const void *data, GError **error)
 {
@@ -230,7 +250,12 @@ simulate_run(ApiCall *call, const void *data, GError **error)
         api_blame(error, "dest", "%s", cause->message);
         return NULL;
     }
+    keep_ends(inputs, &query);
     g_autoptr(FwRuleset) ruleset = fw_compile(inputs);
+    if (ruleset->too_large != NULL) {
+        q_set_error(error, Q_ERROR_FULL, "cannot simulate: %s", ruleset->too_large);
+        return NULL;
+    }
     g_autoptr(GArray) steps =
         fw_simulate(inputs, ruleset, &query.from, &query.to, &query.packet, error);
     return steps != NULL ? respond(call, args, &query, ruleset, steps) : NULL;

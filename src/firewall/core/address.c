@@ -11,6 +11,37 @@ fw_range_parse(const char *text, QIp *first, QIp *last)
            && first->family == last->family && q_ip_compare(first, last) <= 0;
 }
 
+void
+fw_append_number(GString *text, uint32_t number)
+{
+    if (number >= 10) {
+        fw_append_number(text, number / 10);
+    }
+    g_string_append_c(text, (char)('0' + number % 10));
+}
+
+void
+fw_append_ip(GString *text, const QIp *address)
+{
+    if (address->family != 4) {
+        g_string_append(text, Q_IP_TEXT(address));
+        return;
+    }
+    fw_append_number(text, address->bytes[0]);
+    for (int i = 1; i < 4; i++) {
+        fw_append_number(g_string_append_c(text, '.'), address->bytes[i]);
+    }
+}
+
+void
+fw_append_cidr(GString *text, const QCidr *prefix)
+{
+    fw_append_ip(text, &prefix->address);
+    if (prefix->length < q_ip_bits(&prefix->address)) {
+        fw_append_number(g_string_append_c(text, '/'), prefix->length);
+    }
+}
+
 GArray *
 fw_prefixes_new(void)
 {

@@ -1,7 +1,19 @@
 #include "firewall/core/check.h"
 #include <stdlib.h>
 #include "base/sorted.h"
-#include "firewall/core/resolve.h"
+#include "firewall/core/size.h"
+
+/* The result of checking one file. */
+typedef struct {
+    GArray *errors;          /* FwLineError */
+    uint64_t rules, reached; /* the second with the rules of a group for each GROUP rule */
+    int excess_line;
+} Findings;
+
+typedef struct {
+    const FwInputs *inputs;
+    FwSizer *sizer;
+} Checker;
 
 static void
 error_clear(gpointer data)
@@ -47,19 +59,40 @@ check_syntax(const GArray *items, GArray *errors)
 }
 
 static void
-check_rules(const FwScope *scope, const FwSection *section, GArray *errors)
+count_rule(FwSizer *sizer, const FwScope *scope, const FwResolvedRule *rule, int line,
+           Findings *findings)
 {
-    check_syntax(section->items, errors);
+    uint64_t size = fw_size_of_rule(sizer, scope, rule);
+
+    findings->rules += size;
+    findings->reached += size + (rule->group ? fw_size_of_group(sizer, scope, rule->group) : 0);
+    if (findings->reached > FW_FILE_RULES_MAX && findings->excess_line == 0) {
+        findings->excess_line = line;
+        add_file_error(findings->errors, line,
+                       g_strdup_printf("the file expands to more than %d nftables rules: remove "
+                                       "rules, or replace lists of addresses by IP sets",
+                                       FW_FILE_RULES_MAX));
+    }
+}
+
+static void
+check_rules(FwSizer *sizer, const FwScope *scope, const FwSection *section, Findings *findings)
+{
+    check_syntax(section->items, findings->errors);
     for (guint i = 0; i < section->items->len; i++) {
         const FwItem *item = fw_section_item(section, i);
         g_autoptr(GError) error = NULL;
         FwResolvedRule rule;
         FwField field;
 
-        if (item->error == NULL
-            && !fw_rule_resolve(scope, item->words, section->kind == FW_SECTION_GROUP, &rule,
-                                &field, &error)) {
-            add_error(errors, item->line, fw_field_name(field), error->message);
+        if (item->error != NULL) {
+            continue;
+        }
+        if (!fw_rule_resolve(scope, item->words, section->kind == FW_SECTION_GROUP, &rule, &field,
+                             &error)) {
+            add_error(findings->errors, item->line, fw_field_name(field), error->message);
+        } else if (!item->negated) {
+            count_rule(sizer, scope, &rule, item->line, findings);
         }
     }
 }
@@ -84,27 +117,35 @@ compare_lines(gconstpointer a, gconstpointer b)
     return ((const FwLineError *)a)->line - ((const FwLineError *)b)->line;
 }
 
+static Findings
+examine(FwSizer *sizer, const FwScope *scope)
+{
+    const FwFile *file = scope->file;
+    Findings findings = { errors_new() };
+
+    if (file == NULL) {
+        return findings;
+    }
+    check_syntax(file->strays, findings.errors);
+    check_syntax(file->options->items, findings.errors);
+    check_syntax(file->aliases->items, findings.errors);
+    for (guint i = 0; i < file->sets->len; i++) {
+        check_set(scope, file->sets->pdata[i], findings.errors);
+    }
+    for (guint i = 0; i < file->groups->len; i++) {
+        check_rules(sizer, scope, file->groups->pdata[i], &findings);
+    }
+    check_rules(sizer, scope, file->rules, &findings);
+    g_array_sort(findings.errors, compare_lines);
+    return findings;
+}
+
 GArray *
 fw_check(const FwScope *scope)
 {
-    const FwFile *file = scope->file;
-    GArray *errors = errors_new();
+    g_autoptr(FwSizer) sizer = fw_sizer_new();
 
-    if (file == NULL) {
-        return errors;
-    }
-    check_syntax(file->strays, errors);
-    check_syntax(file->options->items, errors);
-    check_syntax(file->aliases->items, errors);
-    check_rules(scope, file->rules, errors);
-    for (guint i = 0; i < file->sets->len; i++) {
-        check_set(scope, file->sets->pdata[i], errors);
-    }
-    for (guint i = 0; i < file->groups->len; i++) {
-        check_rules(scope, file->groups->pdata[i], errors);
-    }
-    g_array_sort(errors, compare_lines);
-    return errors;
+    return examine(sizer, scope).errors;
 }
 
 const FwLineError *
@@ -121,17 +162,17 @@ fw_errors_find(const GArray *errors, int line)
 /* ------------------------------------------------------------------ versions in force */
 
 static GArray *
-check_under(const FwInputs *inputs, const FwFile *file, const FwFile *cluster)
+check_under(const Checker *checker, const FwFile *file, const FwFile *cluster)
 {
-    FwScope scope = fw_scope(inputs, file, cluster);
+    FwScope scope = fw_scope(checker->inputs, file, cluster);
 
-    return fw_check(&scope);
+    return examine(checker->sizer, &scope).errors;
 }
 
 static bool
-is_valid_under(const FwInputs *inputs, const FwFile *file, const FwFile *cluster)
+is_valid_under(const Checker *checker, const FwFile *file, const FwFile *cluster)
 {
-    g_autoptr(GArray) errors = check_under(inputs, file, cluster);
+    g_autoptr(GArray) errors = check_under(checker, file, cluster);
 
     return errors->len == 0;
 }
@@ -160,8 +201,9 @@ definition_line(const FwInputs *inputs, const FwFile *user, const FwLineError *e
 
 /* Adds an error for each file that the new cluster.fw would leave without a valid version. */
 static void
-check_users(FwInputs *inputs, FwSource *cluster, GArray *errors)
+check_users(const Checker *checker, FwSource *cluster, GArray *errors)
 {
+    const FwInputs *inputs = checker->inputs;
     const FwFile *new = fw_source_text(cluster), *old = fw_source_good(cluster);
     if (old == NULL || old == new) {
         return;
@@ -170,10 +212,10 @@ check_users(FwInputs *inputs, FwSource *cluster, GArray *errors)
     for (FwSource **source = sources; *source != NULL; source++) {
         const FwFile *good = *source != cluster ? fw_source_good(*source) : NULL;
         const FwFile *text = (*source)->held == NULL ? fw_source_text(*source) : NULL;
-        g_autoptr(GArray) caused = check_under(inputs, good, new);
+        g_autoptr(GArray) caused = check_under(checker, good, new);
 
-        if (caused->len == 0 || !is_valid_under(inputs, good, old)
-            || (text != NULL && is_valid_under(inputs, text, new))) {
+        if (caused->len == 0 || !is_valid_under(checker, good, old)
+            || (text != NULL && is_valid_under(checker, text, new))) {
             continue;
         }
         const FwLineError *first = &g_array_index(caused, FwLineError, 0);
@@ -185,19 +227,37 @@ check_users(FwInputs *inputs, FwSource *cluster, GArray *errors)
     g_array_sort(errors, compare_lines);
 }
 
+/* @findings: of the file's present text */
+static void
+set_size(const Checker *checker, FwSelected *selected, const FwFile *cluster, Findings findings)
+{
+    FwScope scope = fw_scope(checker->inputs, selected->in_force, cluster);
+
+    if (selected->used == FW_USED_GOOD) {
+        findings = examine(checker->sizer, &scope);
+        g_array_unref(findings.errors);
+    }
+    selected->excess_line = selected->used == FW_USED_VALID_LINES ? findings.excess_line : 0;
+    selected->rules =
+        selected->excess_line != 0 ? MIN(findings.rules, FW_FILE_RULES_MAX) : findings.rules;
+    selected->sets = fw_size_of_sets(checker->sizer, &scope);
+}
+
 static FwSelected *
-select_version(FwInputs *inputs, FwSource *source, const FwFile *cluster)
+select_version(const Checker *checker, FwSource *source, const FwFile *cluster)
 {
     FwSelected *selected = g_new0(FwSelected, 1);
     const FwFile *text = fw_source_text(source);
+    FwScope scope = fw_scope(checker->inputs, text, cluster);
+    Findings findings = examine(checker->sizer, &scope);
 
     selected->source = source;
-    selected->errors = check_under(inputs, text, cluster);
+    selected->errors = findings.errors;
     if (text != NULL && selected->errors->len == 0 && source->held != NULL) {
         add_file_error(selected->errors, 1, g_strdup(source->held));
     }
     if (text != NULL && selected->errors->len == 0 && source->kind == FW_FILE_CLUSTER) {
-        check_users(inputs, source, selected->errors);
+        check_users(checker, source, selected->errors);
     }
     if (text != NULL && selected->errors->len == 0) {
         selected->used = FW_USED_TEXT;
@@ -208,6 +268,9 @@ select_version(FwInputs *inputs, FwSource *source, const FwFile *cluster)
     } else if (text != NULL && (source->kind == FW_FILE_GUEST || source->kind == FW_FILE_VNET)) {
         selected->used = FW_USED_VALID_LINES;
         selected->in_force = text;
+    }
+    if (selected->in_force != NULL) {
+        set_size(checker, selected, cluster, findings);
     }
     return selected;
 }
@@ -225,17 +288,19 @@ fw_select(FwInputs *inputs)
     FwSelection *selection = g_new0(FwSelection, 1);
     FwSource *cluster = fw_inputs_source(inputs, FW_CLUSTER_PATH);
     g_autofree FwSource **sources = q_sorted_values(inputs->sources);
+    g_autoptr(FwSizer) sizer = fw_sizer_new();
+    const Checker checker = { inputs, sizer };
 
     selection->files = g_hash_table_new_full(g_str_hash, g_str_equal, NULL, selected_free);
     if (cluster != NULL) {
-        FwSelected *selected = select_version(inputs, cluster, NULL);
+        FwSelected *selected = select_version(&checker, cluster, NULL);
         selection->cluster = selected->in_force;
         g_hash_table_insert(selection->files, cluster->path, selected);
     }
     for (FwSource **source = sources; *source != NULL; source++) {
         if (*source != cluster) {
             g_hash_table_insert(selection->files, (*source)->path,
-                                select_version(inputs, *source, selection->cluster));
+                                select_version(&checker, *source, selection->cluster));
         }
     }
     return selection;

@@ -21,6 +21,10 @@ typedef struct {
     FwUsed used;
     const FwFile *in_force; /* or NULL */
     GArray *errors;         /* FwLineError of the file's present text */
+
+    /* Of the version in force, in nftables rules (size.h). A GROUP rule counts as one. */
+    uint64_t rules, sets;
+    int excess_line; /* with FW_USED_VALID_LINES: the first rule over the limit of a file, or 0 */
 } FwSelected;
 
 typedef struct {

@@ -2,6 +2,7 @@
 #include <string.h>
 #include "base/sorted.h"
 #include "firewall/core/options.h"
+#include "firewall/core/size.h"
 
 enum { TRIAL_S = 60, ERRORS_PER_FILE_MAX = 100 };
 
@@ -81,6 +82,51 @@ add_nics(FwCompiler *compiler, const FwSelection *selection)
     }
 }
 
+/* How often this node's ruleset holds the rules of @file. */
+static uint64_t
+count_copies(const FwInputs *inputs, const FwSelected *file, const char *host_path)
+{
+    const FwSource *source = file->source;
+    g_autofree char *vmid = NULL;
+
+    if (source->kind == FW_FILE_CLUSTER || source->kind == FW_FILE_HOST) {
+        return source->kind == FW_FILE_CLUSTER || strcmp(source->path, host_path) == 0;
+    }
+    if (!fw_option_int(file->in_force, source->kind, "enable")) {
+        return 0;
+    }
+    fw_path_parse(source->path, NULL, &vmid);
+    return source->kind == FW_FILE_VNET
+               ? 1
+               : fw_inputs_count_filtered(inputs, (uint32_t)g_ascii_strtoull(vmid, NULL, 10));
+}
+
+/* Returns: (nullable): FwRuleset.too_large */
+static const char *
+check_size(FwCompiler *compiler, const FwSelected **files, const char *host_path)
+{
+    uint64_t total = 0, largest = 0;
+    const char *largest_path = "";
+
+    for (const FwSelected **file = files; *file != NULL; file++) {
+        uint64_t copies = count_copies(compiler->inputs, *file, host_path);
+        uint64_t size = copies > 0 ? copies * (*file)->rules + (*file)->sets : 0;
+
+        total += size;
+        if (size > largest) {
+            largest = size;
+            largest_path = (*file)->source->path;
+        }
+    }
+    return total <= FW_NODE_RULES_MAX
+               ? NULL
+               : fw_compiler_printf(compiler,
+                                    "the files expand to %" G_GUINT64_FORMAT " nftables rules on "
+                                    "this node, and the limit is %d: remove rules or NICs, or "
+                                    "migrate VMs. The largest is %s with %" G_GUINT64_FORMAT,
+                                    total, FW_NODE_RULES_MAX, largest_path, largest);
+}
+
 FwRuleset *
 fw_compile(FwInputs *inputs)
 {
@@ -89,29 +135,33 @@ fw_compile(FwInputs *inputs)
     g_autofree char *host_path = fw_host_path(inputs->node);
     g_autoptr(GHashTable) sets = g_hash_table_new(g_str_hash, g_str_equal);
     g_autoptr(GHashTable) named_chains = g_hash_table_new(g_str_hash, g_str_equal);
-    g_autoptr(GHashTable) logging = g_hash_table_new(NULL, NULL);
+    g_autoptr(GString) scratch = g_string_new(NULL);
     FwRuleset *ruleset = ruleset_new();
     FwCompiler compiler = {
         .inputs = inputs,
+        .selection = selection,
         .cluster = selection->cluster,
         .host = fw_selection_in_force(selection, host_path),
         .ruleset = ruleset,
         .sets = sets,
         .named_chains = named_chains,
-        .logging = logging,
+        .scratch = scratch,
     };
 
     fw_options_settings(compiler.cluster, compiler.host, &ruleset->settings);
     set_enabled(ruleset, fw_option_int(compiler.cluster, FW_FILE_CLUSTER, "enable"), inputs->now_s);
     if (ruleset->enabled) {
+        ruleset->too_large = check_size(&compiler, files, host_path);
         fw_compile_host(&compiler);
     }
     for (const FwSelected **file = files; *file != NULL; file++) {
         report_file(&compiler, *file);
-        if (ruleset->enabled && (*file)->source->kind == FW_FILE_VNET) {
+        if (ruleset->enabled && !ruleset->too_large && (*file)->source->kind == FW_FILE_VNET) {
             fw_compile_vnet(&compiler, (*file)->source->path, (*file)->in_force);
         }
     }
-    add_nics(&compiler, selection);
+    if (ruleset->too_large == NULL) {
+        add_nics(&compiler, selection);
+    }
     return ruleset;
 }

@@ -13,16 +13,15 @@ is_on(const FwFile *file, const char *option)
 }
 
 static void
-add_dhcp(const FwTarget *target)
+add_dhcp(FwChain *chain, bool incoming)
 {
     static const uint16_t client_and_server[][2] = { { 68, 67 }, { 546, 547 } };
-    bool incoming = target->direction == FW_IN;
 
     for (size_t i = 0; i < G_N_ELEMENTS(client_and_server); i++) {
-        fw_chain_add(target->chain, &(FwRule){ .protocol = FW_PROTO_UDP,
-                                               .sport = FW_PORT(client_and_server[i][incoming]),
-                                               .dport = FW_PORT(client_and_server[i][!incoming]),
-                                               .origin = "builtin:dhcp" });
+        fw_chain_add(chain, &(FwRule){ .protocol = FW_PROTO_UDP,
+                                       .sport = FW_PORT(client_and_server[i][incoming]),
+                                       .dport = FW_PORT(client_and_server[i][!incoming]),
+                                       .origin = "builtin:dhcp" });
     }
 }
 
@@ -76,15 +75,20 @@ add_unspecified_source(FwChain *chain)
     }
 }
 
+/* Returns: (nullable) */
+static const FwSection *
+filter_set(const FwNic *nic, const FwFile *file)
+{
+    char name[sizeof "ipfilter-net99"];
+
+    g_snprintf(name, sizeof name, "ipfilter-net%d", nic->index);
+    return g_hash_table_lookup(file->set_names, name);
+}
+
 static void
 add_ip_filter(FwCompiler *compiler, const FwTarget *target, FwNic *nic, const FwFile *file)
 {
-    g_autofree char *set_name = g_strdup_printf("ipfilter-net%d", nic->index);
-    const FwSection *section = g_hash_table_lookup(file->set_names, set_name);
-
-    if (section == NULL && !is_on(file, "ipfilter")) {
-        return;
-    }
+    const FwSection *section = filter_set(nic, file);
     g_autoptr(GArray) more = allowed_sources(compiler, nic, file, section);
     FwChain *filter =
         fw_chain_begin(fw_compiler_printf(compiler, "vm%ui%d.sources", nic->vmid, nic->index));
@@ -118,24 +122,61 @@ add_ip_filter(FwCompiler *compiler, const FwTarget *target, FwNic *nic, const Fw
     }
 }
 
+/* The built-in steps that a NIC's chain begins with. */
+typedef struct {
+    bool incoming, dhcp, drop_radv, ndp;
+} Steps;
+
+/* NICs with the same steps share one chain. With 20 rules a VM, copies would be more than a third
+ * of the ruleset. */
+static void
+add_steps(FwCompiler *compiler, FwChain *caller, Steps steps)
+{
+    g_autofree char *name =
+        g_strconcat("builtin.nic.", steps.incoming ? "in" : "out", steps.dhcp ? ".dhcp" : "",
+                    steps.drop_radv ? ".noradv" : "", steps.ndp ? ".ndp" : "", NULL);
+    const FwChain *shared = g_hash_table_lookup(compiler->named_chains, name);
+
+    if (shared == NULL) {
+        FwChain *chain = fw_chain_begin(g_string_chunk_insert(compiler->ruleset->strings, name));
+        FwRule radv = fw_icmp_rule(6, FW_ROUTER_ADVERTISEMENT, FW_DROP, "builtin:ndp");
+
+        fw_add_states(chain, fw_drops_invalid(compiler));
+        if (steps.incoming) {
+            fw_add_screening(compiler, chain);
+        }
+        if (steps.dhcp) {
+            add_dhcp(chain, steps.incoming);
+        }
+        if (steps.drop_radv) {
+            fw_chain_add(chain, &radv);
+        }
+        if (steps.ndp) {
+            fw_add_ndp(chain, !steps.drop_radv);
+        }
+        shared = fw_chain_end(compiler, chain);
+    }
+    fw_chain_add(caller,
+                 &(FwRule){ .verdict = FW_JUMP, .target = shared, .origin = "builtin:steps" });
+}
+
 static void
 add_enabled_steps(FwCompiler *compiler, const FwTarget *target, FwNic *nic, const char *path,
                   const FwFile *file)
 {
     bool incoming = target->direction == FW_IN;
+    bool filters = !incoming && (is_on(file, "ipfilter") || filter_set(nic, file) != NULL);
+    Steps steps = { .incoming = incoming,
+                    .dhcp = is_on(file, "dhcp"),
+                    .drop_radv = !incoming && !is_on(file, "radv"),
+                    .ndp = !filters && is_on(file, "ndp") };
 
-    if (is_on(file, "dhcp")) {
-        add_dhcp(target);
-    }
-    if (!incoming && !is_on(file, "radv")) {
-        FwRule rule = fw_icmp_rule(6, FW_ROUTER_ADVERTISEMENT, FW_DROP, "builtin:ndp");
-        fw_chain_add(target->chain, &rule);
-    }
-    if (!incoming) {
+    add_steps(compiler, target->chain, steps);
+    if (filters) { /* it applies to neighbor discovery too */
         add_ip_filter(compiler, target, nic, file);
     }
-    if (is_on(file, "ndp")) {
-        fw_add_ndp(target->chain, incoming || is_on(file, "radv"));
+    if (filters && is_on(file, "ndp")) {
+        fw_add_ndp(target->chain, !steps.drop_radv);
     }
     fw_compile_rules(compiler, target, path, file);
     fw_add_policy(
@@ -158,13 +199,10 @@ nic_chain(FwCompiler *compiler, FwDirection direction, FwNic *nic, const char *p
                                        direction == FW_IN ? "IN" : "OUT"),
     };
 
-    fw_add_states(target.chain, fw_drops_invalid(compiler));
-    if (direction == FW_IN) {
-        fw_add_screening(compiler, target.chain);
-    }
     if (is_on(file, "enable")) {
         add_enabled_steps(compiler, &target, nic, path, file);
     } else {
+        add_steps(compiler, target.chain, (Steps){ .incoming = direction == FW_IN });
         fw_chain_add(target.chain, &(FwRule){ .origin = "disabled" });
     }
     return fw_chain_end(compiler, target.chain);

@@ -188,6 +188,7 @@ host_chain(FwCompiler *compiler, FwDirection direction)
     /* clang-format on */
     FwTarget target = { .chain = fw_chain_begin(names[direction].chain),
                         .direction = direction,
+                        .of_host = true,
                         .log_name = names[direction].log_name };
 
     if (!fw_option_int(compiler->host, FW_FILE_HOST, "enable")) {

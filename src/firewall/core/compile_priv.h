@@ -5,11 +5,12 @@
 
 typedef struct {
     const FwInputs *inputs;
+    const FwSelection *selection;
     const FwFile *cluster, *host; /* in force, or NULL */
     FwRuleset *ruleset;
     GHashTable *sets;         /* name -> FwSet */
     GHashTable *named_chains; /* name -> FwChain: the finished chains */
-    GHashTable *logging;      /* FwSection of a group -> 1 if no rule logs, else 2 */
+    GString *scratch;
 } FwCompiler;
 
 /* The chain that a file's rules are added to, and whose packets it judges. */
@@ -18,6 +19,7 @@ typedef struct {
     FwDirection direction;
     uint32_t vmid; /* 0: the host or a vnet */
     int nic;       /* if vmid is not 0 */
+    bool of_host;
     const char *log_name;
 } FwTarget;
 

@@ -2,10 +2,7 @@
 #include "firewall/core/compile_priv.h"
 #include <string.h>
 #include "firewall/core/names.h"
-
-/* A rule with several lists is written out up to this many combinations. Beyond that each list
- * gets a chain, so that the size is the sum of the lists and not their product. */
-enum { COMBINATIONS_MAX = 32 };
+#include "firewall/core/size.h"
 
 typedef enum { LIST_SOURCE, LIST_DEST, LIST_DPORT, LIST_SPORT, LISTS } ListKind;
 
@@ -51,7 +48,7 @@ add_combinations(FwCompiler *compiler, FwChain *chain, FwRule rule, const Lists 
         later *= lists->values[each] != NULL ? lists->values[each]->len : 1;
     }
     ListKind next = kind + 1;
-    if (later > 1 && values->len > 1 && later * values->len > COMBINATIONS_MAX) {
+    if (later > 1 && values->len > 1 && later * values->len > FW_COMBINATIONS_MAX) {
         FwChain *rest =
             fw_chain_begin(fw_compiler_printf(compiler, "%s.%u", chain->name, chain->rules->len));
         add_combinations(compiler, rest, rule, lists, next);
@@ -68,10 +65,11 @@ add_combinations(FwCompiler *compiler, FwChain *chain, FwRule rule, const Lists 
     }
 }
 
+/* Returns: (nullable): the ports of a list. A single range goes into @single instead. */
 static GArray *
-port_list(const FwCompiler *compiler, const char *text)
+port_list(const FwCompiler *compiler, const char *text, FwPorts *single)
 {
-    if (text == NULL) {
+    if (text == NULL || fw_port_range_parse(compiler->inputs->names, text, strlen(text), single)) {
         return NULL;
     }
     GArray *ports = g_array_new(FALSE, FALSE, sizeof(FwPorts));
@@ -119,8 +117,8 @@ add_service(FwCompiler *compiler, const FwTarget *target, const FwScope *scope,
     g_auto(Lists) lists = { {
         [LIST_SOURCE] = address_list(&resolved->source),
         [LIST_DEST] = address_list(&resolved->dest),
-        [LIST_DPORT] = port_list(compiler, service->dport),
-        [LIST_SPORT] = port_list(compiler, service->sport),
+        [LIST_DPORT] = port_list(compiler, service->dport, &rule.dport),
+        [LIST_SPORT] = port_list(compiler, service->sport, &rule.sport),
     } };
     bool has_set = resolved->source.kind == FW_ADDRESS_SET || resolved->dest.kind == FW_ADDRESS_SET;
     bool each_family = has_set && service->family == 0;
@@ -138,37 +136,27 @@ add_service(FwCompiler *compiler, const FwTarget *target, const FwScope *scope,
 static void add_section(FwCompiler *compiler, const FwTarget *target, const FwScope *scope,
                         const char *path, const FwSection *section);
 
-static bool
-group_logs(FwCompiler *compiler, const FwSection *group)
-{
-    int known = GPOINTER_TO_INT(g_hash_table_lookup(compiler->logging, group));
-    bool logs = known == 2;
-
-    for (guint i = 0; known == 0 && !logs && i < group->items->len; i++) {
-        const FwItem *item = fw_section_item(group, i);
-        const char *level = item->words->fields[FW_FIELD_LOG];
-        logs = !item->negated && level != NULL && fw_log_level_parse(level) != FW_NOLOG;
-    }
-    g_hash_table_insert(compiler->logging, (gpointer)group, GINT_TO_POINTER(1 + logs));
-    return logs;
-}
-
-/* All users share a group's chain, unless it logs: a log line names the VM. Returns: (nullable) */
+/* The host has its own chain of a group, because its log lines differ. All VMs share one, and so do
+ * all vnets. Returns: (nullable) */
 static const FwChain *
 group_chain(FwCompiler *compiler, const FwTarget *user, const FwSection *group)
 {
-    g_autofree char *name =
-        group_logs(compiler, group)
-            ? g_strconcat(user->chain->name, ".group.", group->name, NULL)
-            : g_strconcat("group.", group->name, ".", fw_direction_name(user->direction), NULL);
+    static const char *const shared_log_names[] = { [FW_IN] = FW_LOG_ANY_NIC "IN",
+                                                    [FW_OUT] = FW_LOG_ANY_NIC "OUT",
+                                                    [FW_FORWARD] = "vnet-FORWARD" };
+    g_autofree char *name = g_strconcat(user->of_host ? "host.group." : "group.", group->name, ".",
+                                        fw_direction_name(user->direction), NULL);
     gpointer known;
 
     if (g_hash_table_lookup_extended(compiler->named_chains, name, NULL, &known)) {
         return known;
     }
     FwScope scope = fw_scope(compiler->inputs, compiler->cluster, NULL);
-    FwTarget target = *user;
-    target.chain = fw_chain_begin(g_string_chunk_insert(compiler->ruleset->strings, name));
+    FwTarget target = {
+        .chain = fw_chain_begin(g_string_chunk_insert(compiler->ruleset->strings, name)),
+        .direction = user->direction,
+        .log_name = user->of_host ? user->log_name : shared_log_names[user->direction],
+    };
     add_section(compiler, &target, &scope, FW_CLUSTER_PATH, group);
     if (target.chain->rules->len > 0) {
         return fw_chain_end(compiler, target.chain);
@@ -178,12 +166,21 @@ group_chain(FwCompiler *compiler, const FwTarget *user, const FwSection *group)
     return NULL;
 }
 
+static const char *
+origin_of(FwCompiler *compiler, const char *path, const FwItem *item)
+{
+    GString *text = g_string_assign(compiler->scratch, path);
+
+    fw_append_number(g_string_append_c(text, ':'), (uint32_t)item->line);
+    return g_string_chunk_insert_len(compiler->ruleset->strings, text->str, (gssize)text->len);
+}
+
 static void
 add_resolved(FwCompiler *compiler, const FwTarget *target, const FwScope *scope, const char *path,
              const FwItem *item, const FwResolvedRule *resolved)
 {
     GStringChunk *strings = compiler->ruleset->strings;
-    FwRule rule = { .origin = fw_compiler_printf(compiler, "%s:%d", path, item->line),
+    FwRule rule = { .origin = origin_of(compiler, path, item),
                     .text = g_string_chunk_insert(strings, item->name),
                     .counted = true };
 
@@ -229,6 +226,8 @@ static void
 add_section(FwCompiler *compiler, const FwTarget *target, const FwScope *scope, const char *path,
             const FwSection *section)
 {
+    int excess_line = fw_selection_get(compiler->selection, path)->excess_line;
+
     for (guint i = 0; i < section->items->len; i++) {
         const FwItem *item = fw_section_item(section, i);
         FwResolvedRule resolved;
@@ -237,7 +236,7 @@ add_section(FwCompiler *compiler, const FwTarget *target, const FwScope *scope, 
         if (!is_reached(target, item)) {
             continue;
         }
-        if (item->error == NULL
+        if (item->error == NULL && (excess_line == 0 || item->line < excess_line)
             && fw_rule_resolve(scope, item->words, section->kind == FW_SECTION_GROUP, &resolved,
                                &field, NULL)) {
             add_resolved(compiler, target, scope, path, item, &resolved);

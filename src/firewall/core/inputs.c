@@ -273,6 +273,17 @@ fw_inputs_nic(const FwInputs *inputs, uint32_t vmid, int index)
     return nic != NULL && nic->vmid == vmid && nic->index == index ? nic : NULL;
 }
 
+guint
+fw_inputs_count_filtered(const FwInputs *inputs, uint32_t vmid)
+{
+    guint end = nic_position(inputs->nics, vmid, G_MAXINT), count = 0;
+
+    for (guint at = nic_position(inputs->nics, vmid, 0); at < end; at++) {
+        count += g_array_index(inputs->nics, FwNicConfig, at).firewall;
+    }
+    return count;
+}
+
 void
 fw_inputs_set_nic(FwInputs *inputs, const FwNicConfig *nic)
 {

@@ -100,6 +100,7 @@ bool fw_text_is_blank(const char *text);
 void fw_inputs_set_nic(FwInputs *inputs, const FwNicConfig *nic); /* adds or replaces */
 void fw_inputs_remove_nics(FwInputs *inputs, uint32_t vmid);      /* 0: of all VMs */
 const FwNicConfig *fw_inputs_nic(const FwInputs *inputs, uint32_t vmid, int index); /* or NULL */
+guint fw_inputs_count_filtered(const FwInputs *inputs, uint32_t vmid); /* NICs with firewall=1 */
 
 /** fw_inputs_connected_network: the network of this host that holds the node's address. Its family
  *  is 0 if the address is unknown. */

@@ -264,8 +264,8 @@ fw_protocol_family(uint8_t protocol)
     return protocol == FW_PROTO_ICMP ? 4 : protocol == FW_PROTO_ICMPV6 ? 6 : 0;
 }
 
-static bool
-parse_port_range(const FwNames *names, const char *text, size_t length, FwPorts *ports)
+bool
+fw_port_range_parse(const FwNames *names, const char *text, size_t length, FwPorts *ports)
 {
     char word[64];
     int64_t first, last;
@@ -294,7 +294,7 @@ fw_ports_parse(const FwNames *names, const char *text, GArray *ports, GError **e
         size_t length = strcspn(at, ",");
         FwPorts range;
 
-        if (!parse_port_range(names, at, length, &range)) {
+        if (!fw_port_range_parse(names, at, length, &range)) {
             g_autofree char *word = g_strndup(at, length);
             g_autofree char *shown = q_text_excerpt(word);
             return q_set_error(error, Q_ERROR_INVALID,

@@ -17,6 +17,9 @@ bool fw_protocol_parse(const FwNames *names, const char *text, uint8_t *protocol
 bool fw_protocol_has_ports(uint8_t protocol);
 uint8_t fw_protocol_family(uint8_t protocol); /* 4 for ICMP, 6 for ICMPv6, else 0 */
 
+/** fw_port_range_parse: the first @length bytes of @text: a number, "A:B" or a service name */
+bool fw_port_range_parse(const FwNames *names, const char *text, size_t length, FwPorts *ports);
+
 /** fw_ports_parse: a comma list of numbers, ranges "A:B" and service names, appended to @ports
  *  (nullable) as FwPorts */
 bool fw_ports_parse(const FwNames *names, const char *text, GArray *ports, GError **error);

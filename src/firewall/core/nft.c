@@ -231,6 +231,27 @@ fw_nft_counters_match(const FwNftCounters *counters, const FwNft *nft)
     return true;
 }
 
+GPtrArray *
+fw_nft_counting_chains(const FwNft *nft, const char *prefix)
+{
+    const GPtrArray *chains = nft->tables[FW_NFT_INET].chains;
+    GPtrArray *names = g_ptr_array_new();
+
+    for (guint i = 0; i < chains->len; i++) {
+        const NftChain *chain = chains->pdata[i];
+
+        for (guint k = 0; k < chain->rules->len; k++) {
+            const NftRule *rule = &g_array_index(chain->rules, NftRule, k);
+
+            if (rule->counted && g_str_has_prefix(rule->origin, prefix)) {
+                g_ptr_array_add(names, (gpointer)chain->name);
+                break;
+            }
+        }
+    }
+    return names;
+}
+
 GHashTable *
 fw_nft_counters_sum(const FwNftCounters *counters, const FwNft *nft)
 {

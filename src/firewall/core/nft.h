@@ -52,6 +52,10 @@ void fw_nft_counters_add(FwNftCounters *counters, FwNftFamily family, const char
  *  chains, positions and comments show */
 bool fw_nft_counters_match(const FwNftCounters *counters, const FwNft *nft);
 
+/** fw_nft_counting_chains: Returns: (transfer container) (element-type utf8): the chains of the
+ *  inet table with a rule that counts for an origin that begins with @prefix */
+GPtrArray *fw_nft_counting_chains(const FwNft *nft, const char *prefix);
+
 /** fw_nft_counters_sum: Returns: (transfer full): origin -> FwCount, of the rules that count */
 GHashTable *fw_nft_counters_sum(const FwNftCounters *counters, const FwNft *nft);
 

@@ -46,7 +46,6 @@ static void
 append_prefixes(ElementCommand *command, const NftObject *set, const NftObject *except)
 {
     const GArray *others = except != NULL ? except->prefixes : NULL;
-    char text[Q_IP_TEXT_MAX];
     guint at = 0;
 
     for (guint i = 0; set->prefixes != others && i < set->prefixes->len; i++) {
@@ -60,10 +59,10 @@ append_prefixes(ElementCommand *command, const NftObject *set, const NftObject *
                && (order = q_cidr_compare(&g_array_index(others, QCidr, at), prefix)) < 0) {
             at++;
         }
-        if (order != 0) {
-            g_string_append(next_element(command), set->length == NFT_ALL_LENGTHS
-                                                       ? q_cidr_text(prefix, text)
-                                                       : q_ip_text(&prefix->address, text));
+        if (order != 0 && set->length == NFT_ALL_LENGTHS) {
+            fw_append_cidr(next_element(command), prefix);
+        } else if (order != 0) {
+            fw_append_ip(next_element(command), &prefix->address);
         }
     }
 }

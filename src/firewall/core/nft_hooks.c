@@ -133,8 +133,8 @@ add_nics(NftBuilder *builder, const FwNftOptions *options)
 
         map_to_chain(frames, devices.tap, checks);
         map_to_chain(frames, devices.link, checks);
-        map_to_chain(in, devices.bridge, nft_add_nic_chain(builder, nic->in));
-        map_to_chain(out, devices.bridge, nft_add_nic_chain(builder, nic->out));
+        map_to_chain(in, devices.bridge, nft_use_chain(builder, nic->in));
+        map_to_chain(out, devices.bridge, nft_use_chain(builder, nic->out));
     }
     return chain->name;
 }

@@ -85,10 +85,6 @@ GArray *nft_use_set(NftBuilder *builder, FwNftFamily family, const FwSet *set);
 /** nft_use_chain: adds @chain, and what it refers to, to the inet table. Returns: its name */
 const char *nft_use_chain(NftBuilder *builder, const FwChain *chain);
 
-/** nft_add_nic_chain: the same for the entry chain of a NIC. Its leading built-in rules go into a
- *  shared chain: with 20 rules a VM they would be more than a third of the table. */
-const char *nft_add_nic_chain(NftBuilder *builder, const FwChain *chain);
-
 /* ---- nft_hooks.c */
 
 void nft_add_hooks(NftBuilder *builder, const FwNftOptions *options);

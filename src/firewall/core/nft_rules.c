@@ -1,11 +1,14 @@
 #include <string.h>
 #include "firewall/core/nft_priv.h"
+#include "firewall/core/size.h"
 
 /* The chains and sets of a ruleset in nftables syntax. No rule has an anonymous set: thousands of
  * those make a load several times slower. */
 
 enum {
-    INTERVAL_SET_MAX = 256, /* libnftables reads all interval sets back for every command */
+    /* The kernel fills a hash set of a declared size twice as fast as one that it has to grow. */
+    LARGE_SET_MIN = 8192,
+    LARGE_SET_SIZE = 196608,
     LENGTHS = 129,
     ORIGIN_MAX = 127, /* of a comment, and of a log prefix */
     INTERFACE_MAX = 15,
@@ -29,13 +32,16 @@ mask_text(FwNft *nft, uint8_t family, int length)
 }
 
 static void
-add_part(FwNft *nft, FwNftFamily family, const FwSet *set, int length, GArray *parts)
+add_part(FwNft *nft, FwNftFamily family, const FwSet *set, int length, bool large, GArray *parts)
 {
     bool intervals = length == NFT_ALL_LENGTHS;
     g_autofree char *name =
-        intervals ? g_strdup(set->name) : g_strdup_printf("%s_%d", set->name, length);
+        intervals ? g_strdup(set->name)
+                  : g_strdup_printf("%s_%d%s", set->name, length, large ? ".large" : "");
     g_autofree char *declaration =
-        g_strdup_printf("type ipv%d_addr;%s", set->family, intervals ? " flags interval;" : "");
+        large ? g_strdup_printf("type ipv%d_addr; size %d;", set->family, LARGE_SET_SIZE)
+              : g_strdup_printf("type ipv%d_addr;%s", set->family,
+                                intervals ? " flags interval;" : "");
     NftObject *object = nft_add_object(nft, family, "set", name, declaration);
     NftSetPart part = { intervals ? "" : mask_text(nft, set->family, length), object->name };
 
@@ -50,7 +56,7 @@ nft_use_set(NftBuilder *builder, FwNftFamily family, const FwSet *set)
 {
     GArray *parts = g_hash_table_lookup(builder->parts[family], set);
     int bits = set->family == 4 ? 32 : 128;
-    bool has_length[LENGTHS] = { false };
+    guint counts[LENGTHS] = { 0 };
     /* At boot, addresses are added to these two by name. */
     bool intervals =
         strcmp(set->name, FW_SET_NODES_4) == 0 || strcmp(set->name, FW_SET_NODES_6) == 0;
@@ -60,19 +66,20 @@ nft_use_set(NftBuilder *builder, FwNftFamily family, const FwSet *set)
     }
     parts = g_array_new(FALSE, FALSE, sizeof(NftSetPart));
     g_hash_table_insert(builder->parts[family], (gpointer)set, parts);
-    has_length[bits] = set->prefixes->len == 0;
+    counts[bits] = set->prefixes->len == 0;
     for (guint i = 0; i < set->prefixes->len; i++) {
         int length = g_array_index(set->prefixes, QCidr, i).length;
 
-        has_length[length] = true;
-        intervals = intervals || (length < bits && set->prefixes->len <= INTERVAL_SET_MAX);
+        counts[length]++;
+        intervals = intervals || (length < bits && set->prefixes->len <= FW_INTERVAL_SET_MAX);
     }
     if (intervals) {
-        add_part(builder->nft, family, set, NFT_ALL_LENGTHS, parts);
+        add_part(builder->nft, family, set, NFT_ALL_LENGTHS, false, parts);
     }
     for (int length = bits; !intervals && length >= 0; length--) {
-        if (has_length[length]) {
-            add_part(builder->nft, family, set, length, parts);
+        if (counts[length] > 0) {
+            add_part(builder->nft, family, set, length,
+                     counts[length] >= LARGE_SET_MIN && counts[length] <= LARGE_SET_SIZE, parts);
         }
     }
     return parts;
@@ -85,32 +92,34 @@ static void
 append_address(GString *text, uint8_t family, const char *field, const FwAddressMatch *match,
                const NftSetPart *part)
 {
-    char first[Q_IP_TEXT_MAX], last[Q_IP_TEXT_MAX];
-
     if (match->kind == FW_ADDRESS_ANY) {
         return;
     }
     g_string_append(text, family == 4 ? "ip " : "ip6 ");
     g_string_append(text, field);
     if (part != NULL) {
-        g_string_append_printf(text, "%s @%s ", part->mask, part->name);
+        g_string_append(g_string_append(g_string_append(text, part->mask), " @"), part->name);
     } else if (match->kind == FW_ADDRESS_RANGE) {
-        g_string_append_printf(text, " %s-%s ", q_ip_text(&match->prefix.address, first),
-                               q_ip_text(&match->last, last));
+        fw_append_ip(g_string_append_c(text, ' '), &match->prefix.address);
+        fw_append_ip(g_string_append_c(text, '-'), &match->last);
     } else {
         QCidr network = q_cidr_network(&match->prefix);
-        g_string_append_printf(text, " %s ", q_cidr_text(&network, first));
+        fw_append_cidr(g_string_append_c(text, ' '), &network);
     }
+    g_string_append_c(text, ' ');
 }
 
 static void
 append_ports(GString *text, const char *header, const char *field, const FwPorts *ports)
 {
-    if (ports->given && ports->first == ports->last) {
-        g_string_append_printf(text, "%s %s %u ", header, field, ports->first);
-    } else if (ports->given) {
-        g_string_append_printf(text, "%s %s %u-%u ", header, field, ports->first, ports->last);
+    if (!ports->given) {
+        return;
     }
+    fw_append_number(g_string_append(g_string_append(text, header), field), ports->first);
+    if (ports->last != ports->first) {
+        fw_append_number(g_string_append_c(text, '-'), ports->last);
+    }
+    g_string_append_c(text, ' ');
 }
 
 static void
@@ -124,8 +133,8 @@ append_transport(GString *text, const FwRule *rule)
     if (rule->protocol != 0 && !implied) {
         g_string_append_printf(text, "meta l4proto %u ", rule->protocol);
     }
-    append_ports(text, header, "sport", &rule->sport);
-    append_ports(text, header, "dport", &rule->dport);
+    append_ports(text, header, " sport ", &rule->sport);
+    append_ports(text, header, " dport ", &rule->dport);
     if (rule->icmp.has_type) {
         g_string_append_printf(text, "%s type %u ", icmp, rule->icmp.type);
     }
@@ -243,77 +252,22 @@ add_rules(NftBuilder *builder, NftChain *chain, const FwRule *rule, GString *mat
     }
 }
 
-static void
-add_range(NftBuilder *builder, NftChain *made, const FwChain *chain, guint first, guint end)
+const char *
+nft_use_chain(NftBuilder *builder, const FwChain *chain)
 {
-    g_autoptr(GString) match = g_string_new(NULL);
+    NftChain *made = nft_find_chain(builder->nft, FW_NFT_INET, chain->name);
 
-    for (guint i = first; i < end; i++) {
+    if (made != NULL) {
+        return made->name;
+    }
+    g_autoptr(GString) match = g_string_new(NULL);
+    made = nft_add_chain(builder->nft, FW_NFT_INET, chain->name, NULL);
+    for (guint i = 0; i < chain->rules->len; i++) {
         const FwRule *rule = &g_array_index(chain->rules, FwRule, i);
 
         if (can_match(rule->in_interface) && can_match(rule->out_interface)) {
             add_rules(builder, made, rule, match);
         }
     }
-}
-
-const char *
-nft_use_chain(NftBuilder *builder, const FwChain *chain)
-{
-    NftChain *made = nft_find_chain(builder->nft, FW_NFT_INET, chain->name);
-
-    if (made == NULL) {
-        made = nft_add_chain(builder->nft, FW_NFT_INET, chain->name, NULL);
-        add_range(builder, made, chain, 0, chain->rules->len);
-    }
-    return made->name;
-}
-
-/* ------------------------------------------------------------------ NICs */
-
-static bool
-is_common_step(const FwRule *rule)
-{
-    return g_str_has_prefix(rule->origin, "builtin:") && rule->log.what == NULL
-           && rule->verdict != FW_RETURN
-           && (rule->verdict != FW_JUMP || g_str_has_prefix(rule->target->name, "builtin."));
-}
-
-/* Returns: the name of a chain with the first @count rules of @chain. The name follows from the
- * rules, so that NICs with the same options share the chain. */
-static const char *
-use_common_steps(NftBuilder *builder, const FwChain *chain, guint count)
-{
-    g_autoptr(GArray) rules = g_array_new(FALSE, FALSE, sizeof(NftRule));
-    g_autoptr(GChecksum) digest = g_checksum_new(G_CHECKSUM_SHA1);
-
-    add_range(builder, &(NftChain){ .rules = rules }, chain, 0, count);
-    for (guint i = 0; i < rules->len; i++) {
-        const NftRule *rule = &g_array_index(rules, NftRule, i);
-
-        g_checksum_update(digest, (const guchar *)rule->match, -1);
-        g_checksum_update(digest, (const guchar *)rule->action, (gssize)strlen(rule->action) + 1);
-    }
-    g_autofree char *name = g_strdup_printf("builtin.steps.%.12s", g_checksum_get_string(digest));
-    NftChain *shared = nft_find_chain(builder->nft, FW_NFT_INET, name);
-    if (shared == NULL) {
-        shared = nft_add_chain(builder->nft, FW_NFT_INET, name, NULL);
-        g_array_append_vals(shared->rules, rules->data, rules->len);
-    }
-    return shared->name;
-}
-
-const char *
-nft_add_nic_chain(NftBuilder *builder, const FwChain *chain)
-{
-    NftChain *made = nft_add_chain(builder->nft, FW_NFT_INET, chain->name, NULL);
-    guint common = 0;
-
-    while (common < chain->rules->len
-           && is_common_step(&g_array_index(chain->rules, FwRule, common))) {
-        common++;
-    }
-    nft_add_rule(builder->nft, made, "jump %s", use_common_steps(builder, chain, common));
-    add_range(builder, made, chain, common, chain->rules->len);
     return made->name;
 }

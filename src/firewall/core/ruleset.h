@@ -69,6 +69,9 @@ typedef enum {
     FW_NOTRACK, /* only in FwRuleset.notrack */
 } FwVerdict;
 
+/* Begins the chain name of a rule that all VMs share. The packet's device shows whose it is. */
+#define FW_LOG_ANY_NIC "tap-"
+
 typedef struct {
     const char *what;  /* "ACCEPT", "policy DROP"; NULL: the rule does not log */
     uint8_t level;     /* 0 (emerg) to 7 (debug) */
@@ -160,8 +163,9 @@ typedef struct {
 } FwFileState;
 
 typedef struct {
-    bool enabled;         /* false: there are no sets and no chains */
-    int64_t expires_at_s; /* if not 0, compile again at this Unix time: `enable` runs out */
+    bool enabled;          /* false: there are no sets and no chains */
+    int64_t expires_at_s;  /* if not 0, compile again at this Unix time: `enable` runs out */
+    const char *too_large; /* if set, why it must not be applied; it has no NICs and no vnets */
 
     GPtrArray *sets;   /* FwSet: those that a rule or a NIC uses */
     GPtrArray *chains; /* FwChain; a chain comes after those that it jumps to */

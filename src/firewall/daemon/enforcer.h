@@ -40,4 +40,5 @@ void fw_enforcer_save(FwEnforcer *enforcer, const FwRuleset *ruleset);
 /** fw_enforcer_missing_helpers: Returns: (transfer none) (nullable): those of the last ruleset */
 const char *const *fw_enforcer_missing_helpers(const FwEnforcer *enforcer);
 
-GHashTable *fw_enforcer_counters(FwEnforcer *enforcer, GError **error); /* origin -> FwCount */
+/** fw_enforcer_counters: as fw_kernel_counters() */
+GHashTable *fw_enforcer_counters(FwEnforcer *enforcer, const char *prefix, GError **error);

@@ -55,6 +55,8 @@ has_waited(const FwGood *good, Batch *batch, const FwSource *source, int64_t wai
     return since_ms + wait_ms <= batch->now_ms;
 }
 
+/* Even the first node waits until it has applied the file: its status would queue behind the copy.
+ */
 static int64_t
 turn_ms(CfsClient *cfs)
 {
@@ -63,7 +65,7 @@ turn_ms(CfsClient *cfs)
     guint rank = 0;
 
     g_ptr_array_find_with_equal_func(nodes, cfs_client_node(cfs), g_str_equal, &rank);
-    return (int64_t)rank * TURN_MS;
+    return (int64_t)rank * TURN_MS + 1;
 }
 
 static void

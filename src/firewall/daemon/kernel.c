@@ -10,6 +10,7 @@
 #include <linux/netfilter.h>
 #include <linux/netfilter/nf_tables.h>
 #include <linux/netfilter/nfnetlink.h>
+#include <malloc.h>
 #include <nftables/libnftables.h>
 #include <string.h>
 #include <sys/prctl.h>
@@ -21,8 +22,8 @@ enum {
     MESSAGE_BYTES = 32768,
     ERROR_BYTES = 600,
     DUMP_TRIES = 5,
-    SINGLE_CHAINS_MAX = 32,  /* for more chains, one dump of the table is quicker */
-    QUIET_BYTES = 32 * 1024, /* the notifications of a longer transaction would overflow */
+    LARGE_BYTES = 32 * 1024, /* of commands */
+    HEAP_STEP_BYTES = 16 << 20,
     MONITOR_BUFFER_BYTES = 4 << 20,
     PROCESS_NAME_BYTES = 16,
 };
@@ -41,52 +42,77 @@ struct FwKernel {
 
 /* ------------------------------------------------------------------ transactions */
 
-static void G_GNUC_NORETURN
-run_in_child(const char *commands, bool dry, int error_fd)
+/* @message: (out): of ERROR_BYTES */
+static bool
+run_commands(struct nft_ctx *nft, const char *commands, bool dry, char *message)
 {
-    prctl(PR_SET_PDEATHSIG, SIGKILL); /* it must not overwrite the rules of a restarted daemon */
-    struct nft_ctx *nft = nft_ctx_new(NFT_CTX_DEFAULT);
-
     nft_ctx_set_dry_run(nft, dry);
     nft_ctx_buffer_output(nft);
     nft_ctx_buffer_error(nft);
-    if (nft_run_cmd_from_buffer(nft, commands) == 0) {
-        _exit(0);
-    }
-    const char *message = nft_ctx_get_error_buffer(nft);
-    q_write_all(error_fd, message, strnlen(message, ERROR_BYTES - 1));
-    _exit(1);
+    bool done = nft_run_cmd_from_buffer(nft, commands) == 0;
+    g_strlcpy(message, done ? "" : nft_ctx_get_error_buffer(nft), ERROR_BYTES);
+    return done;
 }
 
-/* libnftables needs tens of MiB for a large ruleset and exits on some errors, so it runs in a
- * process of its own. */
+static bool
+run_here(const char *commands, bool dry, char *message)
+{
+    struct nft_ctx *nft = nft_ctx_new(NFT_CTX_DEFAULT);
+    bool done = run_commands(nft, commands, dry, message);
+
+    nft_ctx_free(nft);
+    return done;
+}
+
+static bool
+run_in_child(const char *commands, bool dry, char *message)
+{
+    int ends[2], status = -1;
+
+    if (pipe2(ends, O_CLOEXEC | O_NONBLOCK) != 0) {
+        g_strlcpy(message, g_strerror(errno), ERROR_BYTES);
+        return false;
+    }
+    pid_t pid = fork();
+    if (pid == 0) {
+        /* It must not overwrite the rules of a restarted daemon. */
+        prctl(PR_SET_PDEATHSIG, SIGKILL);
+        mallopt(M_TOP_PAD, HEAP_STEP_BYTES);
+        bool done = run_commands(nft_ctx_new(NFT_CTX_DEFAULT), commands, dry, message);
+        q_write_all(ends[1], message, strlen(message));
+        _exit(!done);
+    }
+    g_strlcpy(message, pid < 0 ? g_strerror(errno) : "the transaction was killed", ERROR_BYTES);
+    while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR) {
+    }
+    ssize_t length = read(ends[0], message, ERROR_BYTES - 1);
+    if (length > 0) {
+        message[length] = '\0';
+    }
+    close(ends[0]);
+    close(ends[1]);
+    return status == 0;
+}
+
+static bool
+is_large(const char *commands)
+{
+    return strnlen(commands, LARGE_BYTES) == LARGE_BYTES;
+}
+
+/* libnftables needs tens of MiB for a large transaction, which therefore gets a process of its own.
+ * For a small one, the fork would take longer than the work. */
 static bool
 transact(const char *commands, bool dry, GError **error)
 {
     char message[ERROR_BYTES] = "";
-    int ends[2], status = 0;
 
-    if (pipe2(ends, O_CLOEXEC | O_NONBLOCK) != 0) {
-        return q_set_error_errno(error, errno, "cannot run an nftables transaction");
-    }
-    pid_t pid = fork();
-    if (pid == 0) {
-        run_in_child(commands, dry, ends[1]);
-    }
-    int reason = pid < 0 ? errno : 0;
-    while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR) {
-    }
-    ssize_t length = read(ends[0], message, sizeof message - 1);
-    close(ends[0]);
-    close(ends[1]);
-    if (reason != 0) {
-        return q_set_error_errno(error, reason, "cannot run an nftables transaction");
+    if ((is_large(commands) ? run_in_child : run_here)(commands, dry, message)) {
+        return true;
     }
     message[strcspn(message, "^")] = '\0'; /* from there on it only points into the command */
-    return status == 0
-           || q_set_error(error, Q_ERROR_IO, "nftables refused the rules: %s",
-                          length > 0 ? g_strstrip(g_strdelimit(message, "\n\t", ' '))
-                                     : "the transaction was killed");
+    return q_set_error(error, Q_ERROR_IO, "cannot load the rules into nftables: %s",
+                       g_strstrip(g_strdelimit(message, "\n\t", ' ')));
 }
 
 bool
@@ -97,47 +123,67 @@ fw_kernel_accepts(const char *commands)
 
 /* ------------------------------------------------------------------ reading */
 
+typedef struct {
+    struct mnl_socket *socket; /* opened by the first query; unusable after an error */
+    char *buffer;
+} Reader;
+
+static void
+reader_clear(Reader *reader)
+{
+    g_clear_pointer(&reader->socket, mnl_socket_close);
+    g_clear_pointer(&reader->buffer, g_free);
+}
+G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Reader, reader_clear)
+
 /* @table, @chain: (nullable). They are attributes 1 and 2 in requests for tables and rules alike.
  * Returns: 0, or an errno value */
 static int
-query(uint16_t type, uint8_t protocol, const char *table, const char *chain, mnl_cb_t on_message,
-      gpointer data)
+query_with(Reader *reader, uint16_t type, uint8_t protocol, const char *table, const char *chain,
+           mnl_cb_t on_message, gpointer data)
 {
-    g_autofree char *buffer = g_malloc0(MESSAGE_BYTES);
-    struct nlmsghdr *request = nftnl_nlmsg_build_hdr(
-        buffer, type, protocol, type == NFT_MSG_GETRULE ? NLM_F_DUMP : NLM_F_ACK, 0);
-    struct mnl_socket *socket = mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC);
-
-    if (socket == NULL) {
-        return errno;
+    if (reader->socket == NULL) {
+        reader->socket = mnl_socket_open2(NETLINK_NETFILTER, SOCK_CLOEXEC);
+        if (reader->socket == NULL) {
+            return errno;
+        }
+        reader->buffer = g_malloc0(MESSAGE_BYTES);
     }
+    struct nlmsghdr *request = nftnl_nlmsg_build_hdr(
+        reader->buffer, type, protocol, type == NFT_MSG_GETRULE ? NLM_F_DUMP : NLM_F_ACK, 0);
     if (table != NULL) {
         mnl_attr_put_strz(request, NFTA_RULE_TABLE, table);
     }
     if (chain != NULL) {
         mnl_attr_put_strz(request, NFTA_RULE_CHAIN, chain);
     }
-    int state =
-        mnl_socket_sendto(socket, request, request->nlmsg_len) < 0 ? MNL_CB_ERROR : MNL_CB_OK;
+    int state = mnl_socket_sendto(reader->socket, request, request->nlmsg_len) < 0 ? MNL_CB_ERROR
+                                                                                   : MNL_CB_OK;
     while (state == MNL_CB_OK) {
-        ssize_t length = mnl_socket_recvfrom(socket, buffer, MESSAGE_BYTES);
+        ssize_t length = mnl_socket_recvfrom(reader->socket, reader->buffer, MESSAGE_BYTES);
 
         if (length >= 0) {
-            state = mnl_cb_run(buffer, (size_t)length, 0, 0, on_message, data);
+            state = mnl_cb_run(reader->buffer, (size_t)length, 0, 0, on_message, data);
         } else if (errno != EINTR) {
             state = MNL_CB_ERROR;
         }
     }
-    int reason = state == MNL_CB_ERROR ? errno : 0;
-    mnl_socket_close(socket);
-    return reason;
+    return state == MNL_CB_ERROR ? errno : 0;
+}
+
+static int
+query(uint16_t type, uint8_t protocol, const char *table, mnl_cb_t on_message, gpointer data)
+{
+    g_auto(Reader) reader = { 0 };
+
+    return query_with(&reader, type, protocol, table, NULL, on_message, data);
 }
 
 bool
 fw_kernel_has_tables(void)
 {
-    return query(NFT_MSG_GETTABLE, NFPROTO_INET, FW_NFT_TABLE, NULL, NULL, NULL) == 0
-           || query(NFT_MSG_GETTABLE, NFPROTO_BRIDGE, FW_NFT_TABLE, NULL, NULL, NULL) == 0;
+    return query(NFT_MSG_GETTABLE, NFPROTO_INET, FW_NFT_TABLE, NULL, NULL) == 0
+           || query(NFT_MSG_GETTABLE, NFPROTO_BRIDGE, FW_NFT_TABLE, NULL, NULL) == 0;
 }
 
 static int
@@ -158,7 +204,7 @@ read_generation(void)
 {
     uint32_t id = 0;
 
-    query(NFT_MSG_GETGEN, AF_UNSPEC, NULL, NULL, on_generation, &id);
+    query(NFT_MSG_GETGEN, AF_UNSPEC, NULL, on_generation, &id);
     return id;
 }
 
@@ -205,21 +251,23 @@ on_rule(const struct nlmsghdr *message, void *counters)
     return MNL_CB_OK;
 }
 
-/* With libnftnl, because `list` would also read all set elements.
- * @chains: (nullable): at least these chains of the inet table; NULL: both tables */
+/* With libnftnl, because `list` would also read all set elements. Reading a whole table takes
+ * quadratic time, since the kernel skips from its beginning for each 32 KiB.
+ * @chains: (nullable): these chains of the inet table; NULL: both tables */
 static FwNftCounters *
 read_counters(const GPtrArray *chains, GError **error)
 {
-    bool all = chains == NULL || chains->len > SINGLE_CHAINS_MAX;
+    bool all = chains == NULL;
     int reason = EINTR; /* a transaction came in between */
 
     for (int tries = 0; reason == EINTR && tries < DUMP_TRIES; tries++) {
         g_autoptr(FwNftCounters) counters = fw_nft_counters_new();
+        g_auto(Reader) reader = { 0 };
 
         reason = 0;
         for (guint i = 0; reason == 0 && i < (all ? FW_NFT_FAMILIES : chains->len); i++) {
-            reason = query(NFT_MSG_GETRULE, all ? protocols[i] : NFPROTO_INET, FW_NFT_TABLE,
-                           all ? NULL : chains->pdata[i], on_rule, counters);
+            reason = query_with(&reader, NFT_MSG_GETRULE, all ? protocols[i] : NFPROTO_INET,
+                                FW_NFT_TABLE, all ? NULL : chains->pdata[i], on_rule, counters);
         }
         if (reason == 0) {
             return g_steal_pointer(&counters);
@@ -230,12 +278,13 @@ read_counters(const GPtrArray *chains, GError **error)
 }
 
 GHashTable *
-fw_kernel_counters(FwKernel *kernel, GError **error)
+fw_kernel_counters(FwKernel *kernel, const char *prefix, GError **error)
 {
     if (kernel->content == NULL) {
         return g_hash_table_new(g_str_hash, g_str_equal);
     }
-    g_autoptr(FwNftCounters) counters = read_counters(NULL, error);
+    g_autoptr(GPtrArray) chains = fw_nft_counting_chains(kernel->content, prefix);
+    g_autoptr(FwNftCounters) counters = read_counters(chains, error);
     return counters != NULL ? fw_nft_counters_sum(counters, kernel->content) : NULL;
 }
 
@@ -381,7 +430,7 @@ start_monitor(FwKernel *kernel)
 static bool
 commit(FwKernel *kernel, const char *commands, FwNft *next, GError **error)
 {
-    bool quiet = strnlen(commands, QUIET_BYTES) == QUIET_BYTES;
+    bool quiet = is_large(commands); /* its notifications would overflow */
     uint32_t generation = quiet ? read_generation() : 0;
 
     if (quiet) {
@@ -393,7 +442,7 @@ commit(FwKernel *kernel, const char *commands, FwNft *next, GError **error)
     bool done = commands[0] == '\0' || transact(commands, false, error);
     start_monitor(kernel);
     kernel->trusted = kernel->trusted && done;
-    if (done && next != NULL) {
+    if (done && next != NULL && next != kernel->content) {
         fw_nft_free(kernel->content);
         kernel->content = next;
     }
@@ -424,7 +473,8 @@ replace_tables(FwKernel *kernel, FwNft *nft, GError **error)
 {
     /* After a restart of the daemon, the kernel most likely has the same rules. */
     const FwNft *old = kernel->content != NULL ? kernel->content : nft;
-    g_autoptr(FwNftCounters) counters = read_counters(NULL, NULL);
+    g_autoptr(GPtrArray) chains = fw_nft_counting_chains(old, "");
+    g_autoptr(FwNftCounters) counters = read_counters(chains, NULL);
     g_autofree char *commands = fw_nft_replace(nft, old, counters);
 
     kernel->trusted = true;
@@ -456,6 +506,13 @@ fw_kernel_apply(FwKernel *kernel, FwNft *nft, GError **error)
         return false;
     }
     return true;
+}
+
+bool
+fw_kernel_repair(FwKernel *kernel, GError **error)
+{
+    return kernel->content == NULL || fw_kernel_content(kernel) != NULL
+           || replace_tables(kernel, kernel->content, error);
 }
 
 void

@@ -15,6 +15,9 @@ bool fw_kernel_has_tables(void);
  *  known. @nft: (transfer full) */
 bool fw_kernel_apply(FwKernel *kernel, FwNft *nft, GError **error);
 
+/** fw_kernel_repair: restores what was applied last, if another program has changed it. */
+bool fw_kernel_repair(FwKernel *kernel, GError **error);
+
 /** fw_kernel_distrust: makes the next fw_kernel_apply() replace the tables. */
 void fw_kernel_distrust(FwKernel *kernel);
 
@@ -25,5 +28,6 @@ FwNft *fw_kernel_content(FwKernel *kernel);
 bool fw_kernel_run(FwKernel *kernel, const char *commands, GError **error);
 bool fw_kernel_accepts(const char *commands); /* a dry run */
 
-/** fw_kernel_counters: Returns: (transfer full): origin -> FwCount */
-GHashTable *fw_kernel_counters(FwKernel *kernel, GError **error);
+/** fw_kernel_counters: Returns: (transfer full): origin -> FwCount, of at least the origins that
+ *  begin with @prefix */
+GHashTable *fw_kernel_counters(FwKernel *kernel, const char *prefix, GError **error);

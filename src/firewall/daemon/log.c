@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include "firewall/core/devices.h"
 #include "firewall/core/nft.h"
 #include "sys/fd.h"
 #include "sys/log.h"
@@ -113,6 +114,22 @@ append_ip(GString *text, const uint8_t *ip, size_t length)
     }
 }
 
+/* @head: "VMID LEVEL CHAIN" */
+static void
+append_head(GString *text, const char *head, const char *in)
+{
+    const char *level = strchr(head, ' '), *shared = strstr(head, " " FW_LOG_ANY_NIC);
+    uint32_t vmid = 0;
+    int index = 0;
+
+    if (shared != NULL && fw_device_parse(in, &vmid, &index) == FW_DEVICE_BRIDGE) {
+        g_string_append_printf(text, "%u%.*s tap%ui%d%s", vmid, (int)(shared - level), level, vmid,
+                               index, strchr(shared, '-'));
+    } else {
+        g_string_append(text, head);
+    }
+}
+
 void
 fw_log_append_line(GString *text, const FwLoggedPacket *packet)
 {
@@ -121,7 +138,8 @@ fw_log_append_line(GString *text, const FwLoggedPacket *packet)
     if (g_strv_length(parts) != 3) {
         return; /* not from one of our rules */
     }
-    g_string_append_printf(text, "%s %s %s:", parts[0], packet->time, parts[1]);
+    append_head(text, parts[0], packet->in);
+    g_string_append_printf(text, " %s %s:", packet->time, parts[1]);
     if (packet->in[0] != '\0') {
         g_string_append_printf(text, " IN=%s", packet->in);
     }

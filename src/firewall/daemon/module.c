@@ -574,7 +574,7 @@ op_counters(gpointer data, CfsRequest *request)
 {
     const char *prefix = q_json_string(cfs_request_arguments(request), "prefix", "");
     GError *error = NULL;
-    g_autoptr(GHashTable) sums = fw_enforcer_counters(((Firewall *)data)->enforcer, &error);
+    g_autoptr(GHashTable) sums = fw_enforcer_counters(((Firewall *)data)->enforcer, prefix, &error);
     GHashTableIter iter;
     gpointer origin, value;
 

@@ -14,6 +14,7 @@
 #include "firewall/core/scope.h"
 #include "firewall/core/set.h"
 #include "firewall/core/simulate.h"
+#include "firewall/core/size.h"
 #include "firewall/core/verdict.h"
 #include "firewall/load.h"
 
@@ -443,6 +444,65 @@ test_long_lists(void)
                    "host DROP policy:policy_in");
 }
 
+/* @head, then a rule with @count ports, then @tail */
+static char *
+with_ports(const char *head, int count, const char *tail)
+{
+    GString *text = g_string_new(head);
+
+    g_string_append(text, "IN ACCEPT -p tcp -dport 1");
+    for (int port = 2; port <= count; port++) {
+        g_string_append_printf(text, ",%d", port);
+    }
+    g_string_append_printf(text, "\n%s", tail);
+    return g_string_free(text, FALSE);
+}
+
+static void
+test_file_limit(void)
+{
+    g_autofree char *full = with_ports(ON "[RULES]\n", FW_FILE_RULES_MAX, "|IN DROP\n");
+    g_autofree char *over = g_strconcat(full, "IN ACCEPT -p udp\nIN REJECT\n", NULL);
+    g_autoptr(FwInputs) inputs = inputs_new(ON, full);
+
+    assert_errors(inputs, "");
+    fw_inputs_set_text(inputs, GUEST, over);
+    assert_errors(inputs, GUEST ":6: the file expands to more than 50000 nftables rules: *\n");
+    assert_verdict(inputs, "outside vm100 udp 53", "vm100i0 DROP builtin:broken");
+    fw_inputs_set_good(inputs, GUEST, ON "policy_in: REJECT\n");
+    assert_verdict(inputs, "outside vm100 tcp 80", "vm100i0 REJECT policy:policy_in");
+}
+
+static void
+test_group_limit(void)
+{
+    const char *guest = ON "[RULES]\nGROUP big\nGROUP big\nGROUP big\n";
+    g_autofree char *small = with_ports(ON "[group big]\n", 100, "");
+    g_autofree char *large = with_ports(ON "[group big]\n", 20000, "");
+    g_autoptr(FwInputs) inputs = inputs_new(large, guest);
+
+    assert_errors(inputs, GUEST ":6: the file expands to *");
+    fw_inputs_set_good(inputs, FW_CLUSTER_PATH, small);
+    fw_inputs_set_good(inputs, GUEST, guest);
+    assert_errors(inputs, FW_CLUSTER_PATH ":1: this change would break " GUEST ":6 (the file *");
+    assert_verdict(inputs, "outside vm100 tcp 101", "vm100i0 DROP policy:policy_in");
+}
+
+static void
+test_node_limit(void)
+{
+    g_autofree char *guest = with_ports(ON "[RULES]\n", FW_FILE_RULES_MAX, "");
+    g_autoptr(FwInputs) inputs = inputs_new(ON, guest);
+
+    for (int index = 0; index <= FW_NODE_RULES_MAX / FW_FILE_RULES_MAX; index++) {
+        fw_inputs_set_nic(inputs, &(FwNicConfig){ .vmid = 100, .index = index, .firewall = true });
+    }
+    g_autoptr(FwRuleset) ruleset = fw_compile(inputs);
+    g_assert_true(g_pattern_match_simple("the files expand to 550000 *500000*" GUEST " with 550000",
+                                         ruleset->too_large));
+    g_assert_cmpuint(ruleset->nics->len, ==, 0);
+}
+
 static void
 test_edit(void)
 {
@@ -520,6 +580,9 @@ main(int argc, char **argv)
     g_test_add_func("/firewall/removed-name", test_removed_name);
     g_test_add_func("/firewall/set-reduction", test_set_reduction);
     g_test_add_func("/firewall/long-lists", test_long_lists);
+    g_test_add_func("/firewall/file-limit", test_file_limit);
+    g_test_add_func("/firewall/group-limit", test_group_limit);
+    g_test_add_func("/firewall/node-limit", test_node_limit);
     g_test_add_func("/firewall/edit", test_edit);
     g_test_add_func("/firewall/rename", test_rename);
     g_test_add_func("/firewall/paths", test_paths);

@@ -1,4 +1,5 @@
 #include <string.h>
+#include "firewall/core/check.h"
 #include "firewall/core/devices.h"
 #include "firewall/core/nft.h"
 #include "firewall/daemon/log.h"
@@ -105,6 +106,80 @@ test_large_set(void)
                     "add element inet quorate dc.big.v4_32 { 192.0.2.3 }\n");
     assert_before(length, "flush chain inet quorate host.in\n",
                   "delete set inet quorate dc.big.v4_24\n");
+}
+
+static void
+test_sized_set(void)
+{
+    g_autoptr(GString) more = g_string_new(NULL);
+
+    for (int i = 0; i < 8192; i++) {
+        g_string_append_printf(more, "172.17.%d.%d\n", i / 128, 2 * (i % 128));
+    }
+    g_autofree char *small = cluster_with_set(""), *large = cluster_with_set(more->str);
+    g_autofree char *text = difference(small, NULL, large, NULL);
+
+    assert_before(text, "set dc.big.v4_32.large { type ipv4_addr; size ",
+                  "delete set inet quorate dc.big.v4_32\n");
+}
+
+static guint
+count_of(const char *text, const char *part)
+{
+    guint count = 0;
+
+    for (const char *at = strstr(text, part); at != NULL; at = strstr(at + 1, part)) {
+        count++;
+    }
+    return count;
+}
+
+/* The limits are checked against an estimate, which must be what nftables gets. */
+static void
+test_size_estimate(void)
+{
+    static const char *const rules[] = {
+        "IN DROP",
+        "IN SMB(DROP) -log info",
+        "IN Ping(DROP) -source +big",
+        "IN DROP -source +big -dest +big -log info",
+        "IN DROP -source 10.0.0.1,10.0.0.2 -dest +big -p tcp -dport 1,2,3",
+        "IN DROP -source ::1,::2 -dest ::3,::4,::5 -p udp -dport 1,2,3,4,5,6 -sport 1,2,3,4,5,6",
+    };
+    g_autofree char *cluster = cluster_with_set("10.0.0.0/8\n!10.1.0.0/16\n11.0.0.0/8\n");
+
+    for (size_t i = 0; i < G_N_ELEMENTS(rules); i++) {
+        g_autofree char *guest = g_strconcat(ON "[RULES]\n", rules[i], NULL);
+        g_autoptr(FwNft) nft = render(cluster, guest, false);
+        g_autofree char *text = fw_nft_replace(nft, NULL, NULL);
+        g_autoptr(FwInputs) inputs = fw_inputs_new("node1", NULL, NULL);
+
+        fw_inputs_set_text(inputs, FW_CLUSTER_PATH, cluster);
+        fw_inputs_set_text(inputs, "firewall/100.fw", guest);
+        g_autoptr(FwSelection) selection = fw_select(inputs);
+        g_test_message("%s", rules[i]);
+        g_assert_cmpuint(fw_selection_get(selection, "firewall/100.fw")->rules, ==,
+                         count_of(text, "firewall/100.fw:4"));
+    }
+}
+
+static void
+test_shared_group(void)
+{
+    g_autoptr(FwNft) nft = render(ON "[RULES]\nGROUP web\n[group web]\nIN DROP -log info\n",
+                                  ON "[RULES]\nGROUP web\n", false);
+    g_autofree char *text = fw_nft_replace(nft, NULL, NULL);
+    g_autoptr(GString) lines = g_string_new(NULL);
+    FwLoggedPacket packet = { "0 6 tap-IN|DROP|firewall/cluster.fw:6", "TIME", "fwbr100i2", "" };
+
+    g_assert_cmpuint(count_of(text, "\"0 6 PVEFW-HOST-IN|DROP|firewall/cluster.fw:6\""), ==, 1);
+    g_assert_cmpuint(count_of(text, packet.prefix), ==, 1);
+    fw_log_append_line(lines, &packet);
+    packet.in = ""; /* the VM has stopped since */
+    fw_log_append_line(lines, &packet);
+    g_assert_cmpstr(lines->str, ==,
+                    "100 6 tap100i2-IN TIME DROP: IN=fwbr100i2 RULE=firewall/cluster.fw:6\n"
+                    "0 6 tap-IN TIME DROP: RULE=firewall/cluster.fw:6\n");
 }
 
 static void
@@ -284,6 +359,9 @@ main(int argc, char **argv)
     g_test_add_func("/firewall/nft/changed-vm", test_changed_vm);
     g_test_add_func("/firewall/nft/added-and-removed-vm", test_added_and_removed_vm);
     g_test_add_func("/firewall/nft/large-set", test_large_set);
+    g_test_add_func("/firewall/nft/sized-set", test_sized_set);
+    g_test_add_func("/firewall/nft/size-estimate", test_size_estimate);
+    g_test_add_func("/firewall/nft/shared-group", test_shared_group);
     g_test_add_func("/firewall/nft/no-anonymous-sets", test_no_anonymous_sets);
     g_test_add_func("/firewall/nft/off-and-boot", test_off_and_boot);
     g_test_add_func("/firewall/nft/zones", test_zones);
