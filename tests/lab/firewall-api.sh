@@ -68,7 +68,7 @@ on node1 pvesh create $dc/groups --group www --rename w3
 on node1 sh -c '{ printf "[RULES]\nIN ACCEPT -p tcp -dport "; seq -s , 49999; echo "GROUP www"; } > /etc/pve/firewall/300.fw'
 soon 30 "*firewall/300.fw:3: the file expands to more than 50000 nftables rules*" "a file over the limit is reported" run pve-firewall status
 on node1 rm /etc/pve/firewall/300.fw
-is "$(run pvesh create $vm/rules --type in --action DROP --proto tcp --dport "$(printf '1,%.0s' {1..50000})1" --enable 1)" \
+is "$(run pvesh create $vm/rules --type in --action DROP --macro GNUnet --source +management --log info --sport "$(printf '1,%.0s' {1..4000})1" --enable 1)" \
     "*more than 50000 nftables rules*" "and the API refuses to write one"
 
 # A vnet
@@ -77,6 +77,12 @@ on node1 pvesh create /cluster/sdn/vnets --vnet vnet1 --zone lan
 on node1 pvesh set /cluster/sdn/vnets/vnet1/firewall/options --enable 1
 on node1 pvesh create /cluster/sdn/vnets/vnet1/firewall/rules --type forward --action DROP --macro SSH --enable 1
 same "$(decided --from vnet1/a --to vnet1/b --dport 22)" "sdn/firewall/vnet1.fw:5 FORWARD SSH(DROP)" "a vnet has rules of its own"
+for undo in "delete /cluster/sdn/vnets/vnet2" "create /cluster/sdn/rollback"; do
+    on node1 sh -c "pvesh create /cluster/sdn/vnets --vnet vnet2 --zone lan && pvesh set /cluster/sdn/vnets/vnet2/firewall/options --enable 1 &&
+        pvesh $undo && test ! -e /etc/pve/sdn/firewall/vnet2.fw"
+    ok "they go with a vnet that was never applied: $undo"
+done
+on node1 sh -c 'pvesh create /cluster/sdn/zones --zone lan --type simple && pvesh create /cluster/sdn/vnets --vnet vnet1 --zone lan'
 
 # Clone and destroy
 on node1 qm clone 100 101 > /dev/null

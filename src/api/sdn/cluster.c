@@ -100,10 +100,14 @@ rollback_run(ApiCall *call, const void *data, GError **error)
             return NULL;
         }
     }
-    if (txn != NULL && args->release_lock) {
+    if (txn == NULL) {
+        return NULL;
+    }
+    sdn_remove_vnet_rules(store->cfs, txn, store->pending, store->running, store->running);
+    if (args->release_lock) {
         sdn_lock_release(store, txn);
     }
-    return txn != NULL ? commit(store, g_steal_pointer(&txn), error) : NULL;
+    return commit(store, g_steal_pointer(&txn), error);
 }
 
 static const ApiMethod rollback_row = {

@@ -1,6 +1,7 @@
 #include "api/sdn/objects.h"
 #include <string.h>
 #include "base/sorted.h"
+#include "ops/sdn/apply.h"
 #include "ops/sdn/check.h"
 #include "sdn/core/validate.h"
 
@@ -217,6 +218,9 @@ save(SdnStore *store, SdnKind kind, GError **error)
         return NULL;
     }
     g_autoptr(CfsTxn) txn = sdn_store_begin(store, error);
+    if (txn != NULL && kind == SDN_VNET) {
+        sdn_remove_vnet_rules(store->cfs, txn, store->pending, after, store->running);
+    }
     return txn != NULL && sdn_store_write(store, kind, txn, error)
                    && cfs_txn_commit(store->cfs, g_steal_pointer(&txn), NULL, error)
                ? q_json_node_null()

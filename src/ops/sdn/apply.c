@@ -244,20 +244,20 @@ undo(const Apply *apply, const GPtrArray *failures, GError **error)
         failures, error);
 }
 
-/* Rules that stayed would apply to a later vnet of the same name. */
-static void
-remove_firewall_files(const Apply *apply, CfsTxn *txn)
+void
+sdn_remove_vnet_rules(CfsClient *cfs, CfsTxn *txn, const SdnConfig *before, const SdnConfig *after,
+                      const SdnConfig *running)
 {
-    g_autoptr(GPtrArray) entries = cfs_list(apply->cfs, SDN_DIR "/firewall", NULL);
+    g_autoptr(GPtrArray) entries = cfs_list(cfs, SDN_DIR "/firewall", NULL);
 
     for (guint i = 0; entries != NULL && i < entries->len; i++) {
         const char *name = ((CfsEntry *)entries->pdata[i])->name;
         g_autofree char *vnet = g_strndup(name, strcspn(name, "."));
         g_autofree char *path = fw_vnet_path(vnet);
 
-        if (g_str_has_suffix(path, name)
-            && sdn_config_find(apply->checked->running, SDN_VNET, vnet) != NULL
-            && sdn_config_find(apply->checked->pending, SDN_VNET, vnet) == NULL) {
+        if (g_str_has_suffix(path, name) && sdn_config_find(before, SDN_VNET, vnet) != NULL
+            && sdn_config_find(after, SDN_VNET, vnet) == NULL
+            && sdn_config_find(running, SDN_VNET, vnet) == NULL) {
             cfs_txn_remove(txn, path);
         }
     }
@@ -271,7 +271,8 @@ finish(Apply *apply, bool succeeded)
 
     cfs_txn_remove(txn, APPLYING_PATH);
     if (succeeded) {
-        remove_firewall_files(apply, txn);
+        sdn_remove_vnet_rules(apply->cfs, txn, apply->checked->running, apply->checked->pending,
+                              apply->checked->pending);
     }
     if (!cfs_txn_commit(apply->cfs, txn, NULL, &error)) {
         ops_warn(apply->ops, "cannot clean up after the apply: %s", error->message);

@@ -1,5 +1,6 @@
 #pragma once
 #include "ops/ops.h"
+#include "sdn/core/config.h"
 
 typedef struct {
     const char *user;
@@ -15,3 +16,8 @@ typedef struct {
  * node fails in spite of its check, the previous configuration is committed again.
  */
 bool sdn_apply(Ops *ops, const SdnApplyOptions *options, GError **error);
+
+/** sdn_remove_vnet_rules: makes @txn remove the firewall files of the vnets of @before that are in
+ *  neither @after nor @running. They would apply to a later vnet of the same name. */
+void sdn_remove_vnet_rules(CfsClient *cfs, CfsTxn *txn, const SdnConfig *before,
+                           const SdnConfig *after, const SdnConfig *running);
