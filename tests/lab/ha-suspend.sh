@@ -51,7 +51,8 @@ guest_create node1 101 --virtio0 "$store:0.1,cache=none" \
     && guest_create_idle node2 102 --virtio0 "$store:0.01,cache=none" --bios ovmf --efidisk0 "$store:1,efitype=4m" --memory 128 \
     && guest_create_idle node3 103 --virtio0 local:0.01 && guest_create_idle node3 104 --virtio0 "$store:0.01,cache=none"
 for vmid in 101 102 103; do on node1 ha-manager add "vm:$vmid"; done
-add node3 104 && within 90 ha_has_started node1 101 && within 90 ha_has_started node2 102 && within 90 ha_has_started node3 103
+add node3 104 && within 90 ha_has_started node1 101 && within 90 ha_has_started node2 102 && within 90 ha_has_started node3 103 \
+    && within 300 guest_beats 101
 ok "HA VMs run: a booted one, one with UEFI, one on local storage"
 boot=$(guest_boot_id 101)
 
@@ -104,8 +105,9 @@ case_lengths() {
 # The NFS server stands still, so that a write of the guest cannot be drained.
 case_storage() {
     local before nfs_boot
-    guest_create node1 105 --virtio0 nfs:0.1,cache=none && add node1 105; ok "a VM runs on NFS"
-    guest_write 105 before; nfs_boot=$(guest_boot_id 105); before=$(alive)
+    guest_create node1 105 --virtio0 nfs:0.1,cache=none && add node1 105 && within 300 guest_beats 105 && guest_write 105 before
+    ok "a VM runs on NFS"
+    nfs_boot=$(guest_boot_id 105); before=$(alive)
     lab server stop nfs; sleep 1; cut_all
     within 20 is_blocked node1; ok "storage and network lost: the node blocks its traffic"
     lab server cont nfs
