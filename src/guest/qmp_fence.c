@@ -17,14 +17,29 @@ struct QmpFence {
     bool continuing;
 };
 
-/* The command's name is its ID. */
+/* A command's ID is its index here. QEMU reads its monitor one byte at a time, and all VMs of a
+ * node must respond within t/3, so the requests are as short as possible. */
+static const char *const commands[] = {
+    "query-status",        "stop", "query-block",   "query-block-jobs",
+    "query-block-exports", "cont", "announce-self",
+};
+
 static void
 send_command(QmpFence *fence, const char *command, const char *arguments)
 {
-    g_autofree char *line = g_strdup_printf(
-        "{\"execute\":\"%s\",\"id\":\"%s\",\"arguments\":{%s}}\n", command, command, arguments);
+    g_autoptr(GString) text = g_string_new(NULL);
 
-    if (send(fence->fd, line, strlen(line), MSG_NOSIGNAL) != (ssize_t)strlen(line)) {
+    g_string_printf(text, "{\"execute\":\"%s\"", command);
+    for (guint i = 0; i < G_N_ELEMENTS(commands); i++) {
+        if (strcmp(commands[i], command) == 0) {
+            g_string_append_printf(text, ",\"id\":%u", i);
+        }
+    }
+    if (arguments[0] != '\0') {
+        g_string_append_printf(text, ",\"arguments\":{%s}", arguments);
+    }
+    g_string_append(text, "}\n");
+    if (send(fence->fd, text->str, text->len, MSG_NOSIGNAL) != (ssize_t)text->len) {
         fence->state.closed = true;
     }
 }
@@ -139,7 +154,8 @@ static void
 take_message(QmpFence *fence, JsonObject *message)
 {
     const char *event = q_json_string(message, "event", "");
-    const char *id = q_json_string(message, "id", "");
+    int64_t index = q_json_int(message, "id", -1);
+    const char *id = index >= 0 && index < (int64_t)G_N_ELEMENTS(commands) ? commands[index] : "";
     bool succeeded = json_object_has_member(message, "return");
 
     fence->state.continued |= fence->drained && strcmp(event, "RESUME") == 0;
