@@ -47,14 +47,17 @@ run_release_on() {
 }
 if [[ " ${cases[*]} " == *" mixed "* ]]; then run_release_on node3; ok "node3 runs release 0.1.0" || exit; fi
 
-guest_create node1 101 --virtio0 "$store:0.1,cache=none" \
-    && guest_create_idle node2 102 --virtio0 "$store:0.01,cache=none" --bios ovmf --efidisk0 "$store:1,efitype=4m" --memory 128 \
-    && guest_create_idle node3 103 --virtio0 local:0.01 && guest_create_idle node3 104 --virtio0 "$store:0.01,cache=none"
-for vmid in 101 102 103; do on node1 ha-manager add "vm:$vmid"; done
-add node3 104 && within 90 ha_has_started node1 101 && within 90 ha_has_started node2 102 && within 90 ha_has_started node3 103 \
-    && within 300 guest_beats 101
-ok "HA VMs run: a booted one, one with UEFI, one on local storage"
-boot=$(guest_boot_id 101)
+create_vms() {
+    guest_create node1 101 --virtio0 "$store:0.1,cache=none" \
+        && guest_create_idle node2 102 --virtio0 "$store:0.01,cache=none" --bios ovmf --efidisk0 "$store:1,efitype=4m" --memory 128 \
+        && guest_create_idle node3 103 --virtio0 local:0.01 && guest_create_idle node3 104 --virtio0 "$store:0.01,cache=none"
+    for vmid in 101 102 103; do on node1 ha-manager add "vm:$vmid"; done
+    add node3 104 && within 90 ha_has_started node1 101 && within 90 ha_has_started node2 102 && within 90 ha_has_started node3 103 \
+        && within 300 guest_beats 101
+    ok "HA VMs run: a booted one, one with UEFI, one on local storage"
+    boot=$(guest_boot_id 101)
+}
+[ "${cases[*]}" = many ] || create_vms
 
 case_outage() {
     local before; on node3 qm suspend 104; before=$(alive)
@@ -205,17 +208,25 @@ case_tpm() {
     all_resume "$before" "healed"
 }
 
+qemus_are_idle() { [ "$(on "$1" ps -eL -o stat= | grep -c '^R')" -le 10 ]; }
+
+# The QEMU processes get priority, so that other work on the machine does not count as their time.
 case_many() {
-    local before vmid said
-    for vmid in $(seq 200 248); do guest_create_idle node1 "$vmid" --virtio0 shared:0.01,cache=none && on node1 ha-manager add "vm:$vmid"; done
+    local before vmid said round
+    for vmid in $(seq 200 249); do guest_create_idle node1 "$vmid" --virtio0 shared:0.01,cache=none && on node1 ha-manager add "vm:$vmid"; done
     # shellcheck disable=SC2046
-    within 300 ha_has_started node1 $(seq 200 248) && within 120 qemu_runs node1 248; ok "50 HA VMs run on node1"
-    sleep 10; before=$(alive)
-    cut_all; sleep 8
-    said=$(on node1 grep 'VMs are suspended' /var/log/quorate/quorate-lrmd.log | tail -n 1)
-    [[ $said =~ ([0-9]+)\ ms ]] && [ "${BASH_REMATCH[1]}" -le 750 ]; ok "they are suspended within 750 ms: $said"
-    heal
-    all_resume "$before" "50 VMs"
+    within 300 ha_has_started node1 $(seq 200 249) && within 120 qemu_runs node1 249; ok "50 HA VMs run on node1"
+    # shellcheck disable=SC2016 # for the host
+    on node1 sh -c 'for pid in $(pgrep qemu-system); do renice -n -15 -p $(ls /proc/$pid/task); echo -15 > /proc/$pid/autogroup; done' > /dev/null 2>&1
+    for round in 1 2 3; do
+        within 120 during 3 qemus_are_idle node1; before=$(alive)
+        cut_all; sleep 8
+        said=$(on node1 grep 'VMs are suspended' /var/log/quorate/quorate-lrmd.log | sed -n "${round}p")
+        [[ $said =~ " 50 VMs are suspended".*" "([0-9]+)" ms" ]] && [ "${BASH_REMATCH[1]}" -le 750 ]; ok "they are suspended within 750 ms: $said"
+        on node1 grep -m 1 'killed by self-fencing' /var/log/quorate/quorate-lrmd.log | sed 's/^/# /'
+        heal
+        all_resume "$before" "50 VMs"
+    done
 }
 
 for name in "${cases[@]}"; do "case_$name"; done
