@@ -148,9 +148,10 @@ is "$(lab daemon kill node1 nonsense 2>&1; echo " $?")" "*cfsd* 255" "daemon: an
 is "$(lab daemon kill node1 corosync 2>&1; echo " $?")" "*corosync does not run* 1" "daemon kill of what does not run"
 
 # --- guests and history -------------------------------------------------------------------------
+# The pid file is not in /run/qemu-server, where quorate-lrmd would find it and kill the VM for having no run record.
 guest() { # NODE VMID [options]: as the product starts them, but without it
     local node=$1 vmid=$2; shift 2
-    on "$node" qemu-system-x86_64 -name "guest=g$vmid,debug-threads=on" -pidfile "/var/run/qemu-server/$vmid.pid" \
+    on "$node" qemu-system-x86_64 -name "guest=g$vmid,debug-threads=on" -pidfile "/run/$vmid.pid" \
         -daemonize -m 64 -display none -nodefaults "$@"
 }
 history_has() { lab history --json | holds "$1"; }
@@ -160,8 +161,8 @@ same "$(lab status --json | jq -c '.guests | map([.vmid, .node]) | sort')" '[[90
 is "$(readlink "/proc/$(lab history --json 900 | jq '.[0].pid')/exe")" "*qemu-system*" "by the machine's pid"
 within 30 history_has 'any(.[]; .cont_ms != null)'
 same "$(lab history --json | jq -c 'map([.vmid, (.cont_ms != null)]) | sort')" '[[900,true],[901,false]]' "it sees whether vCPUs run"
-on node2 sh -c 'kill $(cat /var/run/qemu-server/901.pid)'; lab power off node1; guest node3 900
-within 30 history_has 'length == 3'; on node3 sh -c 'kill -9 $(cat /var/run/qemu-server/900.pid)'
+on node2 sh -c 'kill $(cat /run/901.pid)'; lab power off node1; guest node3 900
+within 30 history_has 'length == 3'; on node3 sh -c 'kill -9 $(cat /run/900.pid)'
 within 30 history_has 'all(.[]; .end != null)'
 same "$(lab history --json | jq -c 'map([.vmid, .node, .end]) | sort')" '[[900,"node1","power"],[900,"node3","killed"],[901,"node2","exit"]]' "it sees how they ended"
 is "$(lab history --overlaps; echo "$?")" "0" "no overlaps yet"
