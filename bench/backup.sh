@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # vzdump and qmrestore of a stopped VM whose 4 GiB raw disk is half full, against zstd and zstd -d on the same file with
-# the same threads; peak memory, also with a disk of 40 GiB. The limits are 1.2 times zstd's time and 128 MiB.
+# the same threads; peak memory and bytes read, also with a disk of 40 GiB. The limits are 1.2 times zstd's time and 128 MiB.
 # vzdump and qmrestore also compute a SHA-256 and wait for the disk, which zstd does not; so the time of zstd followed by
-# sync is printed too. Each figure is the best of ROUNDS.
-# Repeat: bench/backup.sh BUILD [ROUNDS [KIND...]]     (default 3; programs: the machine's own, and random)
+# sync is printed too, and so are the CPU times, which depend little on other load. Each figure is the best of ROUNDS.
+# Repeat: bench/backup.sh BUILD [ROUNDS [KIND...]]     (default 3; 0: no times; programs: the machine's own, and random)
 # shellcheck disable=SC2016 # the host's shell expands these
 QUORATE_BUILD=$(realpath "${1:-build}")
 . "$(dirname "$0")/../tests/lab/lib.sh"
@@ -15,34 +15,41 @@ n() { on node1 "$@"; }
 dir=/var/lib/vz/bench
 declare -A best_ms
 
-# timed NAME SCRIPT: inside the host, with the disk as $0. NAME+sync is the time until $dir/out is on disk.
+keep_best() { best_ms[$1]=$(($2 < ${best_ms[$1]:-$2} ? $2 : ${best_ms[$1]:-$2})); } # NAME MS
+
+# timed NAME SCRIPT: inside the host, with the disk as $0. NAME+sync is the time until $dir/out is on disk, and NAME+cpu
+# the CPU time of the whole host, because a task is not a child of its command.
 timed() {
-    local ms synced_ms
-    read -r ms synced_ms < <(n bash -c 'now() { echo $((${EPOCHREALTIME/[.,]/} / 1000)); }
-        cd "$2" && start=$(now) && eval "$1" > /dev/null && end=$(now) && sync out && echo $((end - start)) $(($(now) - start))' \
-        "$disk" "$2" $dir)
+    local ms synced_ms cpu_ms
+    read -r ms synced_ms cpu_ms < <(n bash -c 'now() { echo $((${EPOCHREALTIME/[.,]/} / 1000)); }
+        cpu() { awk "/^usage_usec/ { print int(\$2 / 1000) }" "$(findmnt -nft cgroup2 -o TARGET)/cpu.stat"; }
+        cd "$2" && used=$(cpu) && start=$(now) && eval "$1" > /dev/null && end=$(now) && used=$(($(cpu) - used)) && sync out &&
+            echo $((end - start)) $(($(now) - start)) $used' "$disk" "$2" $dir)
     [ -n "$ms" ] || { echo "Bail out! failed: $2"; exit 1; }
-    best_ms[$1]=$((ms < ${best_ms[$1]:-ms} ? ms : ${best_ms[$1]:-ms}))
-    best_ms[$1+sync]=$((synced_ms < ${best_ms[$1+sync]:-synced_ms} ? synced_ms : ${best_ms[$1+sync]:-synced_ms}))
+    keep_best "$1" "$ms"; keep_best "$1+sync" "$synced_ms"; keep_best "$1+cpu" "$cpu_ms"
 }
 
 compare() { # KIND OURS THEIRS
     local ours=${best_ms[$2]} theirs=${best_ms[$3]} synced=${best_ms[$3+sync]}
     [ $((ours * 10)) -le $((theirs * 12)) ]
     ok "$1: $2 $ours ms, $3 $theirs ms ($((ours * 100 / theirs))%), with sync $synced ms ($((ours * 100 / synced))%)"
+    echo "# CPU time: $2 ${best_ms[$2+cpu]} ms, $3 ${best_ms[$3+cpu]} ms ($((${best_ms[$2+cpu]} * 100 / ${best_ms[$3+cpu]}))%)"
 }
 
-# peak_kib COMMAND...: the sum of the peak resident sizes of its worker and its largest helper
-peak_kib() {
-    n bash -c '"$@" > /dev/null & declare -A peak
-        while kill -0 $! 2> /dev/null; do
+# sample COMMAND...: prints the sum of the peak resident sizes of its worker and its largest helper in KiB, and the MiB
+# that a helper was last seen to have read
+sample() {
+    n bash -c '"$@" > /dev/null & command=$!; declare -A peak
+        while kill -0 $command 2> /dev/null; do
             for kind in task backup-helper; do
-                kib=$(sed -n "s/^VmHWM:\s*\([0-9]*\).*/\1/p" "/proc/$(pgrep -n -f "^quorate $kind")/status" 2> /dev/null)
-                peak[$kind]=$((${kib:-0} > ${peak[$kind]:-0} ? ${kib:-0} : ${peak[$kind]:-0}))
+                pid=$(pgrep -n -f "^quorate $kind") || continue
+                while read -r name value _; do
+                    peak[$kind $name]=$((value > ${peak[$kind $name]:-0} ? value : ${peak[$kind $name]:-0}))
+                done < <(grep -hsE "^(VmHWM|rchar):" "/proc/$pid/status" "/proc/$pid/io")
             done
-            sleep 0.3
+            sleep 0.1
         done
-        wait $! && echo $((${peak[task]} + ${peak[backup-helper]}))' bash "$@"
+        wait $command && echo $((${peak[task VmHWM:]} + ${peak[backup-helper VmHWM:]:-0})) $((${peak[backup-helper rchar:]:-0} >> 20))' bash "$@"
 }
 
 n mkdir -p $dir && n qm create 100 --scsi0 local:4,format=raw > /dev/null && disk=$(n pvesm path local:100/vm-100-disk-0.raw)
@@ -60,16 +67,20 @@ for kind in "${kinds[@]}"; do
         n truncate -s 0 $dir/out
         timed qmrestore 'qmrestore vzdump-*.zst 101'
     done
+    [ "$rounds" -gt 0 ] || continue
     compare "$kind" vzdump zstd
     compare "$kind" qmrestore zstd-d
+    n cmp "$disk" "$(n pvesm path local:101/vm-101-disk-0.raw)"; ok "$kind: the restored disk is identical"
 done
-n cmp "$disk" "$(n pvesm path local:101/vm-101-disk-0.raw)"; ok "the restored disk is identical"
 
 declare -A memory
 for size in 4G 40G; do
-    n sh -c 'cd "$0" && rm -f out* vzdump-*; qm destroy 101 > /dev/null; qm disk resize 100 scsi0 "$1" > /dev/null' $dir $size
-    memory[vzdump $size]=$(peak_kib vzdump 100 --compress zstd --dumpdir $dir)
-    memory[qmrestore $size]=$(peak_kib qmrestore "$(n sh -c 'ls "$0"/vzdump-*.zst' $dir)" 101)
+    n sh -c 'cd "$0" && rm -f out* vzdump-*; qm destroy 101 > /dev/null 2>&1; qm disk resize 100 scsi0 "$1" > /dev/null' $dir $size
+    read -r kib read_mib < <(sample vzdump 100 --compress zstd --dumpdir $dir)
+    memory[vzdump $size]=$kib
+    [ "$read_mib" -gt 1024 ] && [ "$read_mib" -le 2050 ]; ok "holes are not read: $read_mib MiB of a disk of $size with 2048 MiB of data"
+    read -r kib _ < <(sample qmrestore "$(n sh -c 'ls "$0"/vzdump-*.zst' $dir)" 101)
+    memory[qmrestore $size]=$kib
 done
 for command in vzdump qmrestore; do
     small=${memory[$command 4G]} large=${memory[$command 40G]}
