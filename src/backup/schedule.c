@@ -40,18 +40,20 @@ next_time(int64_t after_s, gpointer schedule)
     return backup_job_next(schedule, after_s);
 }
 
+/* A failure that no task reports. @what: completed by the IDs of @vmids */
 static void
-report_overdue(const Schedule *schedule, const QSection *job, GArray *overdue)
+report_vms(const Schedule *schedule, const QSection *job, const char *what, GArray *vmids)
 {
     g_autoptr(GHashTable) options = backup_job_options(job);
     g_autoptr(GString) text = g_string_new(NULL);
     g_autoptr(GError) error = NULL;
 
-    g_string_printf(text, "backup job '%s' is due again, but its previous run has not backed up VM",
-                    q_section_id(job));
-    for (guint i = 0; i < overdue->len; i++) {
-        g_string_append_printf(text, "%s %u", i > 0 ? "," : "",
-                               g_array_index(overdue, uint32_t, i));
+    if (vmids->len == 0) {
+        return;
+    }
+    g_string_printf(text, "backup job '%s' %s", q_section_id(job), what);
+    for (guint i = 0; i < vmids->len; i++) {
+        g_string_append_printf(text, "%s %u", i > 0 ? "," : "", g_array_index(vmids, uint32_t, i));
     }
     BackupReport report = { .node = cfs_client_node(schedule->cfs),
                             .job_id = q_section_id(job),
@@ -62,6 +64,20 @@ report_overdue(const Schedule *schedule, const QSection *job, GArray *overdue)
     if (!backup_report_submit(&report, &error)) {
         q_warn("cannot queue the notification: %s", error->message);
     }
+}
+
+/* Returns: (transfer full): the IDs in the job's list that are not those of VMs */
+static GArray *
+missing_vms(GPtrArray *guests, GHashTable *options)
+{
+    GArray *vmids = backup_vmid_list(g_hash_table_lookup(options, "vmid"));
+
+    for (guint i = vmids->len; i > 0; i--) {
+        if (backup_guests_find(guests, g_array_index(vmids, uint32_t, i - 1)) != NULL) {
+            g_array_remove_index(vmids, i - 1);
+        }
+    }
+    return vmids;
 }
 
 /* The conditional write decides which node begins the run. */
@@ -77,12 +93,17 @@ begin_run(const Schedule *schedule, const QSection *job, BackupJobState *state, 
     g_autoptr(GArray) vmids = backup_guests_select(guests, options);
     g_autoptr(GHashTable) online = cfs_online_nodes(schedule->cfs);
     g_autoptr(GArray) overdue = backup_job_state_begin(state, vmids, online, state->since_s);
+    g_autoptr(GArray) missing = missing_vms(guests, options);
 
+    for (guint i = 0; i < missing->len; i++) {
+        backup_job_state_add_failure(state, g_array_index(missing, uint32_t, i),
+                                     "there is no such VM: remove it from the job");
+    }
     if (backup_job_state_write(schedule->cfs, q_section_id(job), state, version, NULL)) {
         q_info("backup job '%s' is due: %u VMs", q_section_id(job), vmids->len);
-        if (overdue->len > 0) {
-            report_overdue(schedule, job, overdue);
-        }
+        report_vms(schedule, job, "is due again, but its previous run has not backed up VM",
+                   overdue);
+        report_vms(schedule, job, "lists IDs for which there is no VM:", missing);
     }
 }
 

@@ -90,7 +90,7 @@ same "$(archives node1 shared 102)$(on node1 find $dump -name '*.dat')" "" "none
 # --- a job follows its VM ---------------------------------------------------------------------------
 on node2 ha-manager set vm:102 --state started && within 60 ha_has_started node2 102
 on node2 qm create 103 --memory 32 "${guest_idle[@]}" --onboot 1 > /dev/null && on node3 qm create 104 --memory 32 > /dev/null
-due=$(on node1 date -d '+6 seconds' '+%F %T')
+due=$(on node1 date -d '+10 seconds' '+%F %T')
 on node1 pvesh create /cluster/backup --id once --schedule "$due" --vmid 102,103,104 --storage shared --bwlimit 512
 job() { on node1 pvesh get /cluster/backup/once --output-format json | jq -r "$1"; }
 within 60 is_writing node2 $dump 102 && lab power off node2; ok "node2 loses power while a job backs up its HA VM"

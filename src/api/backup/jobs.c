@@ -7,6 +7,7 @@
 #include "base/section_repeat.h"
 #include "base/sorted.h"
 #include "cfs/queries.h"
+#include "ops/ha/files.h"
 #include "replication/core/calendar.h"
 #include "sys/clock.h"
 
@@ -258,7 +259,13 @@ set_schedule(ApiCall *call, QSection *job, const JobArgs *args, GError **error)
         return api_blame(error, args->schedule != NULL ? "schedule" : "starttime", "%s",
                          cause != NULL ? cause->message : "no day matches this schedule");
     }
-    q_section_set(job, "schedule", g_strstrip(schedule));
+    /* A job whose date has passed can still be edited. */
+    if (g_strcmp0(g_strstrip(schedule), q_section_get(job, "schedule", NULL)) != 0
+        && backup_job_next(schedule, q_clock_wall_s()) == 0) {
+        return api_blame(error, "schedule", "calendar event '%s' never occurs in the future",
+                         schedule);
+    }
+    q_section_set(job, "schedule", schedule);
     return true;
 }
 
@@ -396,6 +403,10 @@ change_jobs(ApiCall *call, JobsChange change, const void *args, GError **error)
 static bool
 fill_job(ApiCall *call, QSection *job, const JobArgs *args, GError **error)
 {
+    if (args->node != NULL && g_strcmp0(args->node, q_section_get(job, "node", NULL)) != 0
+        && !ha_check_node(api_cfs(call, NULL), "node", args->node, false, error)) {
+        return false;
+    }
     set_keys(call, job, args);
     if (!set_schedule(call, job, args, error) || !check_job(call, job, args, error)) {
         return false;

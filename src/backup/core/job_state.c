@@ -184,6 +184,15 @@ backup_job_state_finish(BackupJobState *state, uint32_t vmid, const char *failur
     backup_job_state_drop(state, vmid);
 }
 
+void
+backup_job_state_add_failure(BackupJobState *state, uint32_t vmid, const char *failure)
+{
+    count_failure(state, vmid, failure);
+    if (state->pending->len == 0) {
+        conclude(state);
+    }
+}
+
 bool
 backup_job_state_claim(BackupJobState *state, uint32_t vmid, const char *node, GError **error)
 {

@@ -82,5 +82,8 @@ void backup_job_state_interrupt(BackupJobState *state, uint32_t vmid, const char
 /** backup_job_state_finish: @failure: (nullable): NULL if the backup succeeded */
 void backup_job_state_finish(BackupJobState *state, uint32_t vmid, const char *failure);
 
+/** backup_job_state_add_failure: of a VM that belongs to the run, but was never pending. */
+void backup_job_state_add_failure(BackupJobState *state, uint32_t vmid, const char *failure);
+
 /** backup_job_state_drop: the VM was destroyed, and does not count. */
 void backup_job_state_drop(BackupJobState *state, uint32_t vmid);
