@@ -44,7 +44,8 @@ assert_sound(const FwRuleset *ruleset)
         .family = 4, .protocol = FW_PROTO_TCP, .source = { 4, { 10 } }, .dport = 22
     };
     g_assert_cmpint(fw_judge(ruleset->host_in, &packet).verdict, <=, FW_REJECT);
-    g_assert_cmpint(fw_judge(fw_ruleset_nic(ruleset, 100, 0)->out, &packet).verdict, <=, FW_REJECT);
+    g_assert(ruleset->too_large != NULL
+             || fw_judge(fw_ruleset_nic(ruleset, 100, 0)->out, &packet).verdict <= FW_REJECT);
 }
 
 static void

@@ -141,7 +141,8 @@ def add_neighbour(address, place, bridge):
 
 def prepare_host():
     if not os.path.exists("/sys/class/net/outside"):
-        lines = [*add_port("outside", "vmbr0"), f"address add {HOST[4]}/24 dev vmbr0", f"address add {HOST[6]}/64 dev vmbr0 nodad"]
+        lines = [*add_port("outside", "vmbr0"), f"address add {HOST[4]}/24 dev vmbr0",
+                 f"address add {HOST[6]}/64 dev vmbr0 nodad"]
         for family in (4, 6):
             lines += [add_neighbour(peer, "outside", "vmbr0") for peer in PEERS[family]]
             lines += [add_neighbour(address_of(vm, family), vm, "vmbr0") for vm in VMS]
@@ -196,7 +197,8 @@ class Wire:
             raw.sendto(data, (packet.dest, 0))
 
     def note_frame(self, data, interface, direction):
-        place = interface if interface in ("outside", *VNET_PORTS) else f"vm{interface[3:6]}" if interface.startswith("tap") else None
+        place = (interface if interface in ("outside", *VNET_PORTS)
+                 else f"vm{interface[3:6]}" if interface.startswith("tap") else None)
         found = transport_of(data)
         if data[12:14] == RARP and interface in ("vmbr0", VNET):
             self.other.add(("host", data))
@@ -398,7 +400,8 @@ def random_address(dice, family, names):
 def random_service(dice, family):
     kind = dice.random()
     if kind < 0.08 and family == 4:
-        return f"-p icmp {dice.choice(['-icmp-type echo-request', '-icmp-type 8/0', '-dport 8', '-icmp-type echo-reply', ''])}"
+        return "-p icmp " + dice.choice(["-icmp-type echo-request", "-icmp-type 8/0", "-dport 8",
+                                         "-icmp-type echo-reply", ""])
     if kind < 0.08:
         return dice.choice(["-p ipv6-icmp", "-p icmpv6 -icmp-type echo-request", "-p 58 --icmp-type 128/1"])
     if kind < 0.16:
@@ -426,7 +429,8 @@ def random_rule(dice, directions, sets, interfaces):
 
 
 def random_set(dice, name, filler=0):
-    entries = {dice.choice(["198.51.100.0/24", "198.51.100.0/25", "198.51.100.128/25"]), "fd00:77::/112", dice.choice(["one4", "!dc/one6"])}
+    entries = {dice.choice(["198.51.100.0/24", "198.51.100.0/25", "198.51.100.128/25"]), "fd00:77::/112",
+               dice.choice(["one4", "!dc/one6"])}
     entries |= {dice.choice(["", "!"]) + peer for peer in dice.sample(some_addresses(4) + some_addresses(6), 6)}
     entries |= {f"10.{n // 250 + 100}.{n % 250}.0/{dice.choice((25, 28, 32)) if n < 300 else 32}" for n in range(filler)}
     return [f"[IPSET {name}]", *sorted(entries)]
@@ -435,8 +439,10 @@ def random_set(dice, name, filler=0):
 def random_files(dice):
     def rules(count, directions, sets, interfaces=(), groups=("first", "second")):
         def group():
-            return f"GROUP {dice.choice(groups)}" + (f" -i {dice.choice(interfaces)}" if interfaces and dice.random() < 0.3 else "")
-        return [group() if groups and dice.random() < 0.15 else random_rule(dice, directions, sets, interfaces) for _ in range(count)]
+            return (f"GROUP {dice.choice(groups)}"
+                    + (f" -i {dice.choice(interfaces)}" if interfaces and dice.random() < 0.3 else ""))
+        return [group() if groups and dice.random() < 0.15 else random_rule(dice, directions, sets, interfaces)
+                for _ in range(count)]
 
     def switches(*names):
         return [f"{name}: {dice.randint(0, 1)}" for name in names]
@@ -530,7 +536,8 @@ def random_trial(dice, sport):
 @contextlib.contextmanager
 def without_multicast():
     """The rules would count what the kernels of the lab send on their own."""
-    chains = "".join(f"chain {hook} {{ type filter hook {hook} priority -400; ip daddr 224.0.0.0/3 drop; ip6 daddr ff00::/8 drop; }}\n"
+    chains = "".join(f"chain {hook} {{ type filter hook {hook} priority -400; "
+                     "ip daddr 224.0.0.0/3 drop; ip6 daddr ff00::/8 drop; }\n"
                      for hook in ("prerouting", "output"))
     run("nft -f -", f"table inet quiet {{\n{chains}}}\n")
     try:
