@@ -11,15 +11,11 @@
 #include <sys/statfs.h>
 #include <unistd.h>
 #include "guest/frozen.h"
-#include "guest/nfs_writes.h"
-#include "guest/sockets_priv.h"
-#include "sys/clock.h"
+#include "guest/gate_priv.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 
 #define GATE_SLICE "quorate.slice"
-#define GATE_POLL_MS 10
-#define FREEZE_MS 20
 #define CGROUP2_MAGIC 0x63677270
 #define UNGUARDED_NAME "u"
 
@@ -107,8 +103,8 @@ parse_generation_name(const char *name, CfsGeneration *generation)
     return *end == '\0' && !is_unguarded(*generation);
 }
 
-static bool
-parse_vmid(const char *name, uint32_t *vmid)
+bool
+gate_parse_vmid(const char *name, uint32_t *vmid)
 {
     guint64 number;
 
@@ -119,7 +115,7 @@ parse_vmid(const char *name, uint32_t *vmid)
     return true;
 }
 
-static char *
+char *
 gate_path(const char *root, CfsGeneration generation, uint32_t vmid)
 {
     g_autofree char *name = generation_name(generation);
@@ -282,7 +278,7 @@ list_guests(const char *root, const char *name, CfsGeneration generation, GPtrAr
         Gate gate = { .generation = generation, .populated = true };
         g_autofree char *path = g_build_filename(folder, entry->d_name, NULL);
 
-        if (entry->d_type == DT_DIR && parse_vmid(entry->d_name, &gate.vmid)) {
+        if (entry->d_type == DT_DIR && gate_parse_vmid(entry->d_name, &gate.vmid)) {
             read_populated(path, &gate.populated);
             g_ptr_array_add(gates, g_memdup2(&gate, sizeof(gate)));
         }
@@ -343,10 +339,8 @@ gate_generations(GError **error)
     return found;
 }
 
-/* The folders of @vmid (0: those of every guest, and of the generation itself) under @only, or
- * under any generation. */
-static GPtrArray *
-guest_folders(uint32_t vmid, const CfsGeneration *only, GError **error)
+GPtrArray *
+gate_folders(uint32_t vmid, const CfsGeneration *only, GError **error)
 {
     g_autofree char *root = gate_root(error);
     g_autoptr(GPtrArray) gates = root != NULL ? gate_list(error) : NULL;
@@ -385,8 +379,8 @@ append_ids(const char *folder, const char *file, GArray *pids)
     return text != NULL;
 }
 
-static bool
-append_pids(const char *folder, GArray *pids)
+bool
+gate_append_pids(const char *folder, GArray *pids)
 {
     return append_ids(folder, "cgroup.procs", pids);
 }
@@ -405,10 +399,10 @@ GArray *
 gate_pids(uint32_t vmid)
 {
     GArray *pids = g_array_new(FALSE, FALSE, sizeof(pid_t));
-    g_autoptr(GPtrArray) folders = guest_folders(vmid, NULL, NULL);
+    g_autoptr(GPtrArray) folders = gate_folders(vmid, NULL, NULL);
 
     for (guint i = 0; folders != NULL && i < folders->len; i++) {
-        append_pids(folders->pdata[i], pids);
+        gate_append_pids(folders->pdata[i], pids);
     }
     return pids;
 }
@@ -416,7 +410,7 @@ gate_pids(uint32_t vmid)
 char *
 gate_read(uint32_t vmid, const char *file)
 {
-    g_autoptr(GPtrArray) folders = guest_folders(vmid, NULL, NULL);
+    g_autoptr(GPtrArray) folders = gate_folders(vmid, NULL, NULL);
 
     for (guint i = 0; folders != NULL && i < folders->len; i++) {
         g_autofree char *path = g_build_filename(folders->pdata[i], file, NULL);
@@ -433,7 +427,7 @@ gate_read(uint32_t vmid, const char *file)
 bool
 gate_empty(uint32_t vmid)
 {
-    g_autoptr(GPtrArray) folders = guest_folders(vmid, NULL, NULL);
+    g_autoptr(GPtrArray) folders = gate_folders(vmid, NULL, NULL);
 
     if (folders == NULL) {
         return false;
@@ -457,8 +451,8 @@ gate_empty(uint32_t vmid)
 
 #define CPU_PERIOD_US 100000
 
-static bool
-write_setting(const char *folder, const char *file, const char *text)
+bool
+gate_write(const char *folder, const char *file, const char *text)
 {
     g_autofree char *path = g_build_filename(folder, file, NULL);
     int fd = open(path, O_WRONLY | O_CLOEXEC);
@@ -478,23 +472,23 @@ hand_cpu_down(const char *folder)
     g_autofree char *root = g_path_get_dirname(term);
     g_autofree char *mount = g_path_get_dirname(root);
 
-    write_setting(mount, "cgroup.subtree_control", "+cpu");
-    write_setting(root, "cgroup.subtree_control", "+cpu");
-    return write_setting(term, "cgroup.subtree_control", "+cpu");
+    gate_write(mount, "cgroup.subtree_control", "+cpu");
+    gate_write(root, "cgroup.subtree_control", "+cpu");
+    return gate_write(term, "cgroup.subtree_control", "+cpu");
 }
 
 bool
 gate_limit_cpu(uint32_t vmid, double cpus, int64_t weight, GError **error)
 {
-    g_autoptr(GPtrArray) folders = guest_folders(vmid, NULL, error);
+    g_autoptr(GPtrArray) folders = gate_folders(vmid, NULL, error);
     g_autofree char *max =
         cpus > 0 ? g_strdup_printf("%d %d", (int)(cpus * CPU_PERIOD_US), CPU_PERIOD_US)
                  : g_strdup("max");
     g_autofree char *share = g_strdup_printf("%d", (int)CLAMP(weight, 1, 10000));
 
     for (guint i = 0; folders != NULL && i < folders->len; i++) {
-        if (!hand_cpu_down(folders->pdata[i]) || !write_setting(folders->pdata[i], "cpu.max", max)
-            || !write_setting(folders->pdata[i], "cpu.weight", share)) {
+        if (!hand_cpu_down(folders->pdata[i]) || !gate_write(folders->pdata[i], "cpu.max", max)
+            || !gate_write(folders->pdata[i], "cpu.weight", share)) {
             return q_set_error(error, Q_ERROR_UNSUPPORTED,
                                "this machine's cgroup2 has no cpu controller");
         }
@@ -512,7 +506,7 @@ copy_limits(const char *from, const char *to)
         g_autofree char *text = NULL;
 
         if (g_file_get_contents(path, &text, NULL, NULL) && hand_cpu_down(to)) {
-            write_setting(to, files[i], text);
+            gate_write(to, files[i], text);
         }
     }
 }
@@ -526,7 +520,7 @@ gate_set_frozen(CfsGeneration generation, uint32_t vmid, bool frozen, GError **e
     g_autofree char *folder = root != NULL ? gate_path(root, generation, vmid) : NULL;
 
     return folder != NULL
-           && (write_setting(folder, "cgroup.freeze", frozen ? "1" : "0")
+           && (gate_write(folder, "cgroup.freeze", frozen ? "1" : "0")
                || q_set_error_errno(error, errno, "cannot write %s/cgroup.freeze", folder));
 }
 
@@ -534,7 +528,7 @@ static bool
 move_guest(uint32_t vmid, CfsGeneration generation, bool frozen, GError **error)
 {
     g_autofree char *root = gate_root(error);
-    g_autoptr(GPtrArray) folders = root != NULL ? guest_folders(vmid, NULL, error) : NULL;
+    g_autoptr(GPtrArray) folders = root != NULL ? gate_folders(vmid, NULL, error) : NULL;
     g_autofree char *target = NULL;
 
     if (folders == NULL) {
@@ -559,7 +553,7 @@ move_guest(uint32_t vmid, CfsGeneration generation, bool frozen, GError **error)
         for (int round = 0; round < 100 && rmdir(folders->pdata[i]) < 0 && errno != ENOENT;
              round++) {
             g_array_set_size(pids, 0);
-            append_pids(folders->pdata[i], pids);
+            gate_append_pids(folders->pdata[i], pids);
             for (guint p = 0; p < pids->len; p++) {
                 g_autofree char *text = g_strdup_printf("%d", g_array_index(pids, pid_t, p));
                 g_autoptr(GError) failure = NULL;
@@ -601,233 +595,4 @@ bool
 gate_move_frozen(uint32_t vmid, CfsGeneration generation, GError **error)
 {
     return move_guest(vmid, generation, true, error);
-}
-
-/* ------------------------------------------------------------------ ending */
-
-static void
-write_one(const char *folder, const char *file)
-{
-    g_autofree char *path = g_build_filename(folder, file, NULL);
-    int fd = open(path, O_WRONLY | O_CLOEXEC);
-
-    if (fd >= 0) {
-        (void)!write(fd, "1", 1); /* if it did not work the folder stays populated: no proof */
-        close(fd);
-    }
-}
-
-/* Freezing is asked for and happens a moment later; what cannot be frozen (D state) is not waited
- * for long: the proof of its death comes later anyway. */
-static void
-freeze_folders(GPtrArray *folders)
-{
-    int64_t deadline_ms = q_clock_mono_ms() + FREEZE_MS;
-
-    for (guint i = 0; i < folders->len; i++) {
-        write_one(folders->pdata[i], "cgroup.freeze");
-    }
-    for (guint i = 0; i < folders->len; i++) {
-        g_autofree char *path = g_build_filename(folders->pdata[i], "cgroup.events", NULL);
-
-        for (;;) {
-            g_autofree char *text = q_file_read(path, 4096, NULL, NULL);
-
-            if (text == NULL || strstr(text, "frozen 1") != NULL
-                || strstr(text, "populated 0") != NULL || q_clock_mono_ms() >= deadline_ms) {
-                break;
-            }
-            g_usleep(500);
-        }
-    }
-}
-
-/* Appends the processes in @folder, and records the NFS files that they write to. */
-static bool
-note_processes(const char *folder, GArray *pids)
-{
-    g_autoptr(GArray) own = g_array_new(FALSE, FALSE, sizeof(pid_t));
-    uint32_t vmid;
-
-    append_pids(folder, own);
-    g_array_append_vals(pids, own->data, own->len);
-    return !parse_vmid(strrchr(folder, '/') + 1, &vmid) || nfs_writes_add(vmid, own, NULL);
-}
-
-/* Kills everything in @folders until each of them can be removed: an empty cgroup is removed in one
- * step, so nobody can enter between the last look and the removal. Frozen first, so that no socket
- * is made between noting the sockets and the death of their owner. */
-static bool
-end_folders(GPtrArray *folders, int64_t deadline_ms, GateSockets *sockets, GError **error)
-{
-    bool noted = true;
-
-    for (;;) {
-        g_autoptr(GArray) pids = g_array_new(FALSE, FALSE, sizeof(pid_t));
-        g_autoptr(GPtrArray) left = g_ptr_array_new();
-
-        for (guint i = 0; i < folders->len; i++) {
-            if (rmdir(folders->pdata[i]) < 0 && errno != ENOENT) {
-                g_ptr_array_add(left, folders->pdata[i]);
-            }
-        }
-        if (left->len == 0) {
-            return noted
-                   || q_set_error(
-                       error, Q_ERROR_IO,
-                       "the TCP sockets or NFS files of the killed processes are not known");
-        }
-        freeze_folders(left);
-        for (guint i = 0; i < left->len; i++) {
-            noted = note_processes(left->pdata[i], pids) && noted;
-        }
-        noted = gate_sockets_note(sockets, pids, NULL) && noted;
-        for (guint i = 0; i < left->len; i++) {
-            write_one(left->pdata[i], "cgroup.kill");
-        }
-        if (q_clock_mono_ms() >= deadline_ms) {
-            return q_set_error(error, Q_ERROR_TIMEOUT, "processes in %s did not exit after SIGKILL",
-                               (char *)left->pdata[0]);
-        }
-        g_usleep(GATE_POLL_MS * 1000);
-    }
-}
-
-static bool
-end_sockets(GateSockets *sockets, int64_t deadline_ms, GError **error)
-{
-    for (;;) {
-        g_autoptr(GError) left = NULL;
-
-        if (gate_sockets_end(sockets, &left)) {
-            return true;
-        }
-        if (q_clock_mono_ms() >= deadline_ms) {
-            return q_set_error(error, Q_ERROR_TIMEOUT, "%s", left->message);
-        }
-        g_usleep(GATE_POLL_MS * 1000);
-    }
-}
-
-static char *
-unguarded_path(uint32_t vmid)
-{
-    g_autofree char *root = gate_root(NULL);
-
-    return root != NULL ? gate_path(root, GATE_UNGUARDED, vmid) : NULL;
-}
-
-static bool
-is_directory(const char *path)
-{
-    return path != NULL && g_file_test(path, G_FILE_TEST_IS_DIR);
-}
-
-/* S60 for every VM of a closed generation, also one that crashed or was killed earlier. No lease
- * covers a VM that has an unguarded gate. */
-static bool
-end_nfs_writes(int64_t deadline_ms, GError **error)
-{
-    g_autoptr(GArray) vmids = nfs_writes_vmids();
-
-    for (guint i = 0; i < vmids->len; i++) {
-        uint32_t vmid = g_array_index(vmids, uint32_t, i);
-        g_autofree char *unguarded = unguarded_path(vmid);
-
-        if (!is_directory(unguarded) && gate_empty(vmid) && !guest_is_frozen(vmid)
-            && !nfs_writes_wait(vmid, (int)(deadline_ms - q_clock_mono_ms()), error)) {
-            return q_prefix_error(error, "VM %u: ", vmid);
-        }
-    }
-    return true;
-}
-
-bool
-gate_kill_guest(uint32_t vmid, int wait_ms, GError **error)
-{
-    int64_t deadline_ms = q_clock_mono_ms() + wait_ms;
-    g_autoptr(GPtrArray) folders = guest_folders(vmid, NULL, error);
-    g_autoptr(GateSockets) sockets = gate_sockets_new();
-    g_autofree char *unguarded = unguarded_path(vmid);
-    bool was_unguarded = is_directory(unguarded);
-
-    if (folders == NULL || !end_folders(folders, deadline_ms, sockets, error)
-        || !end_sockets(sockets, deadline_ms, error)) {
-        return false;
-    }
-    /* Its pending writes must not make a lost lease reset this host: see end_nfs_writes(). */
-    if (was_unguarded) {
-        mkdir(unguarded, 0755);
-    }
-    if (!nfs_writes_wait(vmid, (int)(deadline_ms - q_clock_mono_ms()), error)) {
-        return false;
-    }
-    gate_tidy(GATE_UNGUARDED, vmid);
-    return true;
-}
-
-/* Returns: the cgroups that the end of @generation removes: its own last, unless it holds a
- * suspended VM */
-static GPtrArray *
-folders_to_end(const char *root, CfsGeneration generation, bool *spares, GError **error)
-{
-    g_autoptr(HaSuspensionNote) note = guest_frozen_note();
-    GPtrArray *folders = guest_folders(0, &generation, error);
-
-    *spares = false;
-    for (guint i = folders != NULL ? folders->len : 0; i-- > 0;) {
-        uint32_t vmid;
-
-        if (parse_vmid(strrchr(folders->pdata[i], '/') + 1, &vmid)
-            && guest_frozen_find(note, vmid) != NULL) {
-            g_ptr_array_remove_index(folders, i);
-            *spares = true;
-        }
-    }
-    if (folders != NULL && !*spares) {
-        g_ptr_array_add(folders, gate_path(root, generation, 0));
-    }
-    return folders;
-}
-
-void
-gate_sweep(CfsGeneration generation)
-{
-    g_autofree char *root = gate_root(NULL);
-    g_autoptr(GateSockets) sockets = gate_sockets_new();
-    bool spares;
-    g_autoptr(GPtrArray) folders =
-        root != NULL ? folders_to_end(root, generation, &spares, NULL) : NULL;
-
-    if (folders != NULL) {
-        end_folders(folders, q_clock_mono_ms(), sockets, NULL);
-    }
-}
-
-bool
-gate_close(CfsGeneration generation, int wait_ms, GError **error)
-{
-    int64_t deadline_ms = q_clock_mono_ms() + wait_ms;
-    g_autofree char *root = gate_root(error);
-    g_autoptr(GateSockets) sockets = gate_sockets_new();
-
-    if (root == NULL) {
-        return false;
-    }
-    for (;;) {
-        /* A task may make a new guest folder after we listed them: the generation's own folder can
-         * only be removed when none is left, and nobody makes that one again. */
-        bool spares;
-        g_autoptr(GPtrArray) folders = folders_to_end(root, generation, &spares, error);
-        if (folders == NULL || (spares && !gate_set_frozen(generation, 0, true, error))) {
-            return false;
-        }
-        g_autoptr(GError) late = NULL;
-        if (end_folders(folders, MIN(deadline_ms, q_clock_mono_ms() + 100), sockets, &late)) {
-            return end_sockets(sockets, deadline_ms, error) && end_nfs_writes(deadline_ms, error);
-        }
-        if (q_clock_mono_ms() >= deadline_ms || late->code != Q_ERROR_TIMEOUT) {
-            return q_propagate_error(error, &late);
-        }
-    }
 }

@@ -1,5 +1,5 @@
 guest_core = static_library('guest-core',
-  'balloon.c', 'block_address.c', 'clone.c', 'cloudinit.c', 'config.c', 'drive.c', 'machine.c', 'mapping.c', 'migration.c', 'migration_progress.c', 'pending.c', 'plug.c', 'properties.c', 'qemu_args.c', 'qemu_arm.c', 'qemu_cpu.c', 'qemu_devices.c', 'qemu_disks.c',
+  'balloon.c', 'block_address.c', 'clone.c', 'cloudinit.c', 'config.c', 'config_parse.c', 'config_write.c', 'drive.c', 'machine.c', 'mapping.c', 'migration.c', 'migration_progress.c', 'pending.c', 'plug.c', 'properties.c', 'qemu_args.c', 'qemu_arm.c', 'qemu_cpu.c', 'qemu_devices.c', 'qemu_disks.c',
   'qemu_display.c', 'qemu_firmware.c', 'qemu_net.c', 'references.c', 'round_trip.c', 'schema.c', 'shell_split.c', 'snapshot.c', 'tags.c', 'volumes.c',
   'cpu_model.c', 'efi_vars.c', 'no_effect.c', 'ovf.c',
   dependencies: base_dep)

@@ -1,0 +1,231 @@
+#include "guest/gate_priv.h"
+#include <errno.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include "guest/frozen.h"
+#include "guest/nfs_writes.h"
+#include "guest/sockets_priv.h"
+#include "sys/clock.h"
+#include "sys/file.h"
+
+/* Kills the processes in a gate, and proves that none of their writes can still arrive (S30). */
+
+#define GATE_POLL_MS 10
+#define FREEZE_MS 20
+
+/* Freezing is asked for and happens a moment later; what cannot be frozen (D state) is not waited
+ * for long: the proof of its death comes later anyway. */
+static void
+freeze_folders(GPtrArray *folders)
+{
+    int64_t deadline_ms = q_clock_mono_ms() + FREEZE_MS;
+
+    for (guint i = 0; i < folders->len; i++) {
+        gate_write(folders->pdata[i], "cgroup.freeze", "1");
+    }
+    for (guint i = 0; i < folders->len; i++) {
+        g_autofree char *path = g_build_filename(folders->pdata[i], "cgroup.events", NULL);
+
+        for (;;) {
+            g_autofree char *text = q_file_read(path, 4096, NULL, NULL);
+
+            if (text == NULL || strstr(text, "frozen 1") != NULL
+                || strstr(text, "populated 0") != NULL || q_clock_mono_ms() >= deadline_ms) {
+                break;
+            }
+            g_usleep(500);
+        }
+    }
+}
+
+/* Appends the processes in @folder, and records the NFS files that they write to. */
+static bool
+note_processes(const char *folder, GArray *pids)
+{
+    g_autoptr(GArray) own = g_array_new(FALSE, FALSE, sizeof(pid_t));
+    uint32_t vmid;
+
+    gate_append_pids(folder, own);
+    g_array_append_vals(pids, own->data, own->len);
+    return !gate_parse_vmid(strrchr(folder, '/') + 1, &vmid) || nfs_writes_add(vmid, own, NULL);
+}
+
+/* Kills everything in @folders until each of them can be removed: an empty cgroup is removed in one
+ * step, so nobody can enter between the last look and the removal. Frozen first, so that no socket
+ * is made between noting the sockets and the death of their owner. */
+static bool
+end_folders(GPtrArray *folders, int64_t deadline_ms, GateSockets *sockets, GError **error)
+{
+    bool noted = true;
+
+    for (;;) {
+        g_autoptr(GArray) pids = g_array_new(FALSE, FALSE, sizeof(pid_t));
+        g_autoptr(GPtrArray) left = g_ptr_array_new();
+
+        for (guint i = 0; i < folders->len; i++) {
+            if (rmdir(folders->pdata[i]) < 0 && errno != ENOENT) {
+                g_ptr_array_add(left, folders->pdata[i]);
+            }
+        }
+        if (left->len == 0) {
+            return noted
+                   || q_set_error(
+                       error, Q_ERROR_IO,
+                       "the TCP sockets or NFS files of the killed processes are not known");
+        }
+        freeze_folders(left);
+        for (guint i = 0; i < left->len; i++) {
+            noted = note_processes(left->pdata[i], pids) && noted;
+        }
+        noted = gate_sockets_note(sockets, pids, NULL) && noted;
+        /* If this fails, the cgroup stays populated, and there is no proof of death. */
+        for (guint i = 0; i < left->len; i++) {
+            gate_write(left->pdata[i], "cgroup.kill", "1");
+        }
+        if (q_clock_mono_ms() >= deadline_ms) {
+            return q_set_error(error, Q_ERROR_TIMEOUT, "processes in %s did not exit after SIGKILL",
+                               (char *)left->pdata[0]);
+        }
+        g_usleep(GATE_POLL_MS * 1000);
+    }
+}
+
+static bool
+end_sockets(GateSockets *sockets, int64_t deadline_ms, GError **error)
+{
+    for (;;) {
+        g_autoptr(GError) left = NULL;
+
+        if (gate_sockets_end(sockets, &left)) {
+            return true;
+        }
+        if (q_clock_mono_ms() >= deadline_ms) {
+            return q_set_error(error, Q_ERROR_TIMEOUT, "%s", left->message);
+        }
+        g_usleep(GATE_POLL_MS * 1000);
+    }
+}
+
+static char *
+unguarded_path(uint32_t vmid)
+{
+    g_autofree char *root = gate_root(NULL);
+
+    return root != NULL ? gate_path(root, GATE_UNGUARDED, vmid) : NULL;
+}
+
+static bool
+is_directory(const char *path)
+{
+    return path != NULL && g_file_test(path, G_FILE_TEST_IS_DIR);
+}
+
+/* S60 for every VM of a closed generation, also one that crashed or was killed earlier. No lease
+ * covers a VM that has an unguarded gate. */
+static bool
+end_nfs_writes(int64_t deadline_ms, GError **error)
+{
+    g_autoptr(GArray) vmids = nfs_writes_vmids();
+
+    for (guint i = 0; i < vmids->len; i++) {
+        uint32_t vmid = g_array_index(vmids, uint32_t, i);
+        g_autofree char *unguarded = unguarded_path(vmid);
+
+        if (!is_directory(unguarded) && gate_empty(vmid) && !guest_is_frozen(vmid)
+            && !nfs_writes_wait(vmid, (int)(deadline_ms - q_clock_mono_ms()), error)) {
+            return q_prefix_error(error, "VM %u: ", vmid);
+        }
+    }
+    return true;
+}
+
+bool
+gate_kill_guest(uint32_t vmid, int wait_ms, GError **error)
+{
+    int64_t deadline_ms = q_clock_mono_ms() + wait_ms;
+    g_autoptr(GPtrArray) folders = gate_folders(vmid, NULL, error);
+    g_autoptr(GateSockets) sockets = gate_sockets_new();
+    g_autofree char *unguarded = unguarded_path(vmid);
+    bool was_unguarded = is_directory(unguarded);
+
+    if (folders == NULL || !end_folders(folders, deadline_ms, sockets, error)
+        || !end_sockets(sockets, deadline_ms, error)) {
+        return false;
+    }
+    /* Its pending writes must not make a lost lease reset this host: see end_nfs_writes(). */
+    if (was_unguarded) {
+        mkdir(unguarded, 0755);
+    }
+    if (!nfs_writes_wait(vmid, (int)(deadline_ms - q_clock_mono_ms()), error)) {
+        return false;
+    }
+    gate_tidy(GATE_UNGUARDED, vmid);
+    return true;
+}
+
+/* Returns: the cgroups that the end of @generation removes: its own last, unless it holds a
+ * suspended VM */
+static GPtrArray *
+folders_to_end(const char *root, CfsGeneration generation, bool *spares, GError **error)
+{
+    g_autoptr(HaSuspensionNote) note = guest_frozen_note();
+    GPtrArray *folders = gate_folders(0, &generation, error);
+
+    *spares = false;
+    for (guint i = folders != NULL ? folders->len : 0; i-- > 0;) {
+        uint32_t vmid;
+
+        if (gate_parse_vmid(strrchr(folders->pdata[i], '/') + 1, &vmid)
+            && guest_frozen_find(note, vmid) != NULL) {
+            g_ptr_array_remove_index(folders, i);
+            *spares = true;
+        }
+    }
+    if (folders != NULL && !*spares) {
+        g_ptr_array_add(folders, gate_path(root, generation, 0));
+    }
+    return folders;
+}
+
+void
+gate_sweep(CfsGeneration generation)
+{
+    g_autofree char *root = gate_root(NULL);
+    g_autoptr(GateSockets) sockets = gate_sockets_new();
+    bool spares;
+    g_autoptr(GPtrArray) folders =
+        root != NULL ? folders_to_end(root, generation, &spares, NULL) : NULL;
+
+    if (folders != NULL) {
+        end_folders(folders, q_clock_mono_ms(), sockets, NULL);
+    }
+}
+
+bool
+gate_close(CfsGeneration generation, int wait_ms, GError **error)
+{
+    int64_t deadline_ms = q_clock_mono_ms() + wait_ms;
+    g_autofree char *root = gate_root(error);
+    g_autoptr(GateSockets) sockets = gate_sockets_new();
+
+    if (root == NULL) {
+        return false;
+    }
+    for (;;) {
+        /* A task may make a new guest folder after we listed them: the generation's own folder can
+         * only be removed when none is left, and nobody makes that one again. */
+        bool spares;
+        g_autoptr(GPtrArray) folders = folders_to_end(root, generation, &spares, error);
+        if (folders == NULL || (spares && !gate_set_frozen(generation, 0, true, error))) {
+            return false;
+        }
+        g_autoptr(GError) late = NULL;
+        if (end_folders(folders, MIN(deadline_ms, q_clock_mono_ms() + 100), sockets, &late)) {
+            return end_sockets(sockets, deadline_ms, error) && end_nfs_writes(deadline_ms, error);
+        }
+        if (q_clock_mono_ms() >= deadline_ms || late->code != Q_ERROR_TIMEOUT) {
+            return q_propagate_error(error, &late);
+        }
+    }
+}
