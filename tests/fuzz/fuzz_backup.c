@@ -2,6 +2,7 @@
 #include "backup/core/vma_priv.h"
 #include "backup/core/vma_reader.h"
 #include "backup/core/vma_writer.h"
+#include "../unit/backup/core/memory_source.h"
 #include "fuzz.h"
 
 /* Backup archives, which users upload, and the state of backup jobs. */
@@ -9,23 +10,10 @@
 enum { HEADER_MD5_AT = 32, HEADER_SIZE_AT = 56 };
 
 typedef struct {
-    const uint8_t *bytes;
-    size_t left, step;
+    MemorySource source;
     uint64_t delivered;
     unsigned sum;
 } Reading;
-
-static bool
-give(gpointer data, const uint8_t **bytes, size_t *length, GError **error)
-{
-    Reading *reading = data;
-
-    *bytes = reading->bytes;
-    *length = MIN(reading->left, reading->step);
-    reading->bytes += *length;
-    reading->left -= *length;
-    return true;
-}
 
 static bool
 count(gpointer data, const VmaDevice *device, uint64_t offset, const uint8_t *bytes, size_t length,
@@ -42,8 +30,8 @@ count(gpointer data, const VmaDevice *device, uint64_t offset, const uint8_t *by
 static bool
 read_archive(const uint8_t *bytes, size_t length, size_t step)
 {
-    Reading reading = { .bytes = bytes, .left = length, .step = step };
-    g_autoptr(VmaReader) reader = vma_reader_new(give, &reading, NULL);
+    Reading reading = { .source = { bytes, length, step } };
+    g_autoptr(VmaReader) reader = vma_reader_new(memory_source_read, &reading.source, NULL);
     bool ok = reader != NULL && vma_reader_run(reader, count, &reading, NULL);
 
     g_assert(!ok || reading.delivered == vma_header_total_bytes(vma_reader_header(reader)));

@@ -3,7 +3,7 @@ import { call } from '../api/call.ts';
 import { Button, confirm } from '../parts/dialog.tsx';
 import { entered, openForm, type Values } from '../parts/form.tsx';
 import { Card, Facts, Show, useLoad } from '../parts/page.tsx';
-import { Table } from '../parts/table.tsx';
+import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
 import { t } from '../words/words.ts';
 import { names, type Row } from './records.tsx';
 
@@ -98,10 +98,8 @@ export function PermissionsOn({ path }: { path?: string }) {
                                 cell: (row) => (row.propagate ? t('Yes') : t('No')),
                             },
                             {
-                                key: 'do',
-                                title: '',
+                                ...ACTIONS_COLUMN,
                                 width: '4rem',
-                                value: () => '',
                                 cell: (row) =>
                                     (path === undefined || row.path === path) && (
                                         <Button

@@ -5,7 +5,7 @@ import { Button, confirm } from '../parts/dialog.tsx';
 import { asValues, changes, openForm, type Field, type Values } from '../parts/form.tsx';
 import { Card, First, Show, useLoad } from '../parts/page.tsx';
 import { Ago, At, State } from '../parts/status.tsx';
-import { Table, type Column } from '../parts/table.tsx';
+import { ACTIONS_COLUMN, Table, type Column } from '../parts/table.tsx';
 import { watch } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
 import { uncoveredText, useUncovered } from './backup-coverage.tsx';
@@ -249,7 +249,7 @@ const columns = (reload: () => void): Column<Job>[] => [
         value: (job) => job['next-run'],
         cell: (job) => <At at={job['next-run']} />,
     },
-    { key: 'do', title: '', width: '8rem', value: () => '', cell: (job) => <Actions job={job} reload={reload} /> },
+    { ...ACTIONS_COLUMN, width: '8rem', cell: (job) => <Actions job={job} reload={reload} /> },
 ];
 
 function Uncovered({ jobs }: { jobs: readonly Job[] | undefined }) {

@@ -6,7 +6,7 @@ import { entered, openForm } from '../parts/form.tsx';
 import { Icon } from '../parts/icon.tsx';
 import { openMenu, type Action } from '../parts/menu.tsx';
 import { Show, useLoad } from '../parts/page.tsx';
-import { Table, type Column } from '../parts/table.tsx';
+import { ACTIONS_COLUMN, Table, type Column } from '../parts/table.tsx';
 import { finished, follow } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
 import { backupDefaults, backupFields } from './backup-options.ts';
@@ -151,10 +151,8 @@ const columns = (guest: Resource, reload: () => void): Column<Archive>[] => [
         cell: (row) => bytes(row.size),
     },
     {
-        key: 'do',
-        title: '',
+        ...ACTIONS_COLUMN,
         width: '12rem',
-        value: () => '',
         cell: (row) => (
             <span class="row-actions">
                 <Button writes onClick={() => void openRestore(guest.node!, row.volid, guest).catch(openProblem)}>

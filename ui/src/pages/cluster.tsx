@@ -6,7 +6,7 @@ import { entered, openForm } from '../parts/form.tsx';
 import { Icon } from '../parts/icon.tsx';
 import { Card, Facts, Show, useLoad } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
-import { Table } from '../parts/table.tsx';
+import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
 import { follow } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
 import { LinkState } from './links.tsx';
@@ -239,10 +239,8 @@ export function ClusterPage() {
                                     ),
                                 })),
                                 {
-                                    key: 'do',
-                                    title: '',
+                                    ...ACTIONS_COLUMN,
                                     width: '4rem',
-                                    value: () => '',
                                     cell: (row) => (
                                         <Button
                                             kind="quiet"

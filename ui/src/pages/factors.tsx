@@ -4,7 +4,7 @@ import { dateTime } from '../core/text.ts';
 import { Button, Dialog, openDialog } from '../parts/dialog.tsx';
 import { openForm } from '../parts/form.tsx';
 import { Show, useLoad } from '../parts/page.tsx';
-import { Table } from '../parts/table.tsx';
+import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
 import { t } from '../words/words.ts';
 
 interface Factor {
@@ -138,10 +138,8 @@ export function SecondFactors() {
                                 cell: (row) => dateTime(row.created),
                             },
                             {
-                                key: 'do',
-                                title: '',
+                                ...ACTIONS_COLUMN,
                                 width: '10rem',
-                                value: () => '',
                                 cell: (row) => (
                                     <span class="row-actions">
                                         {!!row.user['totp-locked'] && (

@@ -7,7 +7,7 @@ import { Icon } from '../parts/icon.tsx';
 import { openMenu, type Action } from '../parts/menu.tsx';
 import { Card, Filter, typedFilter } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
-import { Table } from '../parts/table.tsx';
+import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
 import { said, t } from '../words/words.ts';
 import { Doings } from './doings.tsx';
 import { editResource, protect, relocate } from './ha-forms.tsx';
@@ -238,10 +238,8 @@ export function HaStatus() {
                         },
                         { key: 'comment', title: t('Comment'), wide: true, value: (row) => row.comment ?? '' },
                         {
-                            key: 'do',
-                            title: '',
+                            ...ACTIONS_COLUMN,
                             width: '8rem',
-                            value: () => '',
                             cell: (row) => (
                                 <span class="row-actions">
                                     <Button

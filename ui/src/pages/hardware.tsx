@@ -7,7 +7,7 @@ import { openForm, unchanged, type Field, type Values } from '../parts/form.tsx'
 import { Icon, type IconName } from '../parts/icon.tsx';
 import { openMenu } from '../parts/menu.tsx';
 import { Show, useLoad } from '../parts/page.tsx';
-import { Table } from '../parts/table.tsx';
+import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
 import { finished, follow, watch } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
 import { bridges, DISK_OPTIONS, imageStorages, isoImages, type Choice } from './choices.ts';
@@ -351,10 +351,8 @@ export function Hardware({ guest }: { guest: Resource }) {
                                     cell: (row) => <PendingValue row={row} revert={revert} />,
                                 },
                                 {
-                                    key: 'do',
-                                    title: '',
+                                    ...ACTIONS_COLUMN,
                                     width: '7rem',
-                                    value: () => '',
                                     cell: (row) => {
                                         const value = String(row.pending ?? row.value ?? '');
                                         const isDisk = DISK.test(row.key) && !value.includes('media=cdrom');

@@ -7,7 +7,7 @@ import { Icon } from '../parts/icon.tsx';
 import { openMenu } from '../parts/menu.tsx';
 import { Card, Facts, First, Page, Show, useLoad } from '../parts/page.tsx';
 import { Meter, State } from '../parts/status.tsx';
-import { Table } from '../parts/table.tsx';
+import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
 import { follow } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
 import { Doings } from './doings.tsx';
@@ -273,10 +273,8 @@ function Services({ node }: { node: string }) {
                         { key: 'service', title: t('Service'), width: '14rem', value: (row) => row.service },
                         { key: 'desc', title: t('Description'), value: (row) => row.desc },
                         {
-                            key: 'do',
-                            title: '',
+                            ...ACTIONS_COLUMN,
                             width: '4rem',
-                            value: () => '',
                             cell: (row) => (
                                 <Button
                                     kind="quiet"

@@ -5,7 +5,7 @@ import { later, wordFilter } from '../core/text.ts';
 import { Button, confirm, openProblem } from '../parts/dialog.tsx';
 import { Filter, Show, Tabs, typedFilter, useLoad } from '../parts/page.tsx';
 import { Ago, At, State } from '../parts/status.tsx';
-import { Table, type Column } from '../parts/table.tsx';
+import { ACTIONS_COLUMN, Table, type Column } from '../parts/table.tsx';
 import { t } from '../words/words.ts';
 import { Deliveries, loadHistory } from './deliveries.tsx';
 import { createSection, editSection, MATCHER, pathOf, TYPES } from './notification-forms.ts';
@@ -109,10 +109,8 @@ function Targets() {
         },
         { key: 'comment', title: t('Comment'), wide: true, value: (row) => row.comment },
         {
-            key: 'do',
-            title: '',
+            ...ACTIONS_COLUMN,
             width: '10rem',
-            value: () => '',
             cell: (row) => (
                 <span class="row-actions">
                     <TestButton name={row.name} done={list.reload} />
@@ -171,10 +169,8 @@ function Matchers() {
         { key: 'target', title: t('Targets'), value: (row) => row.target?.join(', ') ?? '–' },
         { key: 'comment', title: t('Comment'), wide: true, value: (row) => row.comment },
         {
-            key: 'do',
-            title: '',
+            ...ACTIONS_COLUMN,
             width: '6rem',
-            value: () => '',
             cell: (row) => (
                 <span class="row-actions">
                     <RowActions type={MATCHER} row={row} done={list.reload} />

@@ -5,7 +5,7 @@ import type { Resource } from '../core/resource.ts';
 import { Button } from '../parts/dialog.tsx';
 import { openForm, unchanged, type Field, type Values } from '../parts/form.tsx';
 import { Show, useLoad } from '../parts/page.tsx';
-import { Table } from '../parts/table.tsx';
+import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
 import { t } from '../words/words.ts';
 import { configOf, PendingValue, type Pending } from './hardware.tsx';
 
@@ -70,10 +70,8 @@ export function Settings({
                     cell: (field) => show?.(field) ?? value(field),
                 },
                 {
-                    key: 'do',
-                    title: '',
+                    ...ACTIONS_COLUMN,
                     width: '4rem',
-                    value: () => '',
                     cell: (field) => (
                         <Button
                             kind="quiet"

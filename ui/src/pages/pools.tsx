@@ -3,7 +3,7 @@ import { guests, storages } from '../live/store.ts';
 import { Button, confirm } from '../parts/dialog.tsx';
 import { entered, openForm } from '../parts/form.tsx';
 import { Show, useLoad } from '../parts/page.tsx';
-import { Table } from '../parts/table.tsx';
+import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
 import { t } from '../words/words.ts';
 
 interface Pool {
@@ -100,10 +100,8 @@ export function Pools() {
                             },
                             { key: 'comment', title: t('Comment'), wide: true, value: (row) => row.comment },
                             {
-                                key: 'do',
-                                title: '',
+                                ...ACTIONS_COLUMN,
                                 width: '6rem',
-                                value: () => '',
                                 cell: (row) => (
                                     <span class="row-actions">
                                         <Button

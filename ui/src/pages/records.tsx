@@ -3,7 +3,7 @@ import { attempt, call } from '../api/call.ts';
 import { Button, confirm } from '../parts/dialog.tsx';
 import { asValues, changes, entered, openForm, unchanged, type Field } from '../parts/form.tsx';
 import { Show, useLoad } from '../parts/page.tsx';
-import { Table, type Column } from '../parts/table.tsx';
+import { ACTIONS_COLUMN, Table, type Column } from '../parts/table.tsx';
 import { t } from '../words/words.ts';
 
 export type Row = Record<string, any>;
@@ -97,10 +97,8 @@ export function Records({
                             { key: id, title: t('Name'), value: (row) => row[id] },
                             ...columns,
                             {
-                                key: 'do',
-                                title: '',
+                                ...ACTIONS_COLUMN,
                                 width: '12rem',
-                                value: () => '',
                                 cell: (row) => (
                                     <span class="row-actions">
                                         {more?.(row, list.reload)}

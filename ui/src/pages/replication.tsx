@@ -16,7 +16,7 @@ import { Button, confirm, Dialog, openDialog } from '../parts/dialog.tsx';
 import { asValues, changes, entered, openForm, unchanged, type Field, type Values } from '../parts/form.tsx';
 import { Show, useLoad } from '../parts/page.tsx';
 import { Ago, State } from '../parts/status.tsx';
-import { Table } from '../parts/table.tsx';
+import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
 import { t } from '../words/words.ts';
 
 interface Job {
@@ -309,10 +309,8 @@ export function Replication({ guest, node }: { guest?: number; node?: string }) 
                                 value: (job) => job.schedule ?? EVERY,
                             },
                             {
-                                key: 'do',
-                                title: '',
+                                ...ACTIONS_COLUMN,
                                 width: '12rem',
-                                value: () => '',
                                 cell: (job) => (
                                     <span class="row-actions">
                                         <Button writes onClick={() => void run(job)}>

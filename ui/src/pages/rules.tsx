@@ -7,7 +7,7 @@ import { Button, confirm } from '../parts/dialog.tsx';
 import { asValues, openForm, unchanged, type Field, type Values } from '../parts/form.tsx';
 import { Card, Show, useLoad } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
-import { Table } from '../parts/table.tsx';
+import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
 import { t } from '../words/words.ts';
 import { PlanSummary, type Plan } from './what-if.tsx';
 
@@ -208,10 +208,8 @@ export function RuleList({ resource }: { resource?: string }) {
                         },
                         { key: 'comment', title: t('Comment'), wide: true, value: (row) => row.comment ?? '' },
                         {
-                            key: 'do',
-                            title: '',
+                            ...ACTIONS_COLUMN,
                             width: '6rem',
-                            value: () => '',
                             cell: (row) => (
                                 <span class="row-actions">
                                     <Button

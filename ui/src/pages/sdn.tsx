@@ -6,7 +6,7 @@ import { Button, confirm } from '../parts/dialog.tsx';
 import { entered, openForm } from '../parts/form.tsx';
 import { Card, Filter, First, Show, Tabs, typedFilter, useLoad } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
-import { Table, type Column } from '../parts/table.tsx';
+import { ACTIONS_COLUMN, Table, type Column } from '../parts/table.tsx';
 import { finished, follow } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
 import { addObject, editObject, nameOf, removeObject, type Kind, type Sdn } from './sdn-forms.ts';
@@ -185,7 +185,7 @@ function Objects({ kind, label, sdn, reload }: Props & { kind: Kind; label: stri
                         value: (row) => row.state,
                         cell: (row) => <Change of={row.state} />,
                     },
-                    { key: 'do', title: '', width: '6rem', value: () => '', cell: buttons },
+                    { ...ACTIONS_COLUMN, width: '6rem', cell: buttons },
                 ]}
             />
         </>
@@ -309,10 +309,8 @@ function Addresses({ sdn }: Props) {
                             },
                             { key: 'mac', title: t('MAC address'), wide: true, value: (row) => row.mac },
                             {
-                                key: 'do',
-                                title: '',
+                                ...ACTIONS_COLUMN,
                                 width: '4rem',
-                                value: () => '',
                                 cell: (row) =>
                                     !row.gateway && (
                                         <Button

@@ -5,7 +5,7 @@ import { openForm } from '../parts/form.tsx';
 import { Icon } from '../parts/icon.tsx';
 import { Show, useLoad } from '../parts/page.tsx';
 import { Ago } from '../parts/status.tsx';
-import { Table } from '../parts/table.tsx';
+import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
 import { finished, follow } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
 
@@ -144,10 +144,8 @@ export function Snapshots({ guest }: { guest: Resource }) {
                                 value: (row) => (row.name === 'current' ? '' : (row.description ?? '')),
                             },
                             {
-                                key: 'do',
-                                title: '',
+                                ...ACTIONS_COLUMN,
                                 width: '14rem',
-                                value: () => '',
                                 cell: (row) =>
                                     row.name === 'current' ? null : (
                                         <span class="row-actions">

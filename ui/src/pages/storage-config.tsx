@@ -6,7 +6,7 @@ import { Icon } from '../parts/icon.tsx';
 import { openMenu } from '../parts/menu.tsx';
 import { Show, useLoad } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
-import { Table } from '../parts/table.tsx';
+import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
 import { t } from '../words/words.ts';
 import { Storages } from './storage.tsx';
 
@@ -161,10 +161,8 @@ export function StorageConfig() {
                                 cell: (row) => (row.disable ? <State of="disabled" /> : t('enabled')),
                             },
                             {
-                                key: 'do',
-                                title: '',
+                                ...ACTIONS_COLUMN,
                                 width: '6rem',
-                                value: () => '',
                                 cell: (row) => (
                                     <span class="row-actions">
                                         <Button

@@ -5,7 +5,7 @@ import { guestOf, onlineNodes, storages } from '../live/store.ts';
 import { Button, confirm, openDialog, openProblem } from '../parts/dialog.tsx';
 import { Card, Facts, Page, Show, useLoad } from '../parts/page.tsx';
 import { Meter, State } from '../parts/status.tsx';
-import { Table } from '../parts/table.tsx';
+import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
 import { follow } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
 import { PermissionsOn } from './acl.tsx';
@@ -132,10 +132,8 @@ function Content({ node, storage }: { node: string; storage: string }) {
                                     ),
                             },
                             {
-                                key: 'do',
-                                title: '',
+                                ...ACTIONS_COLUMN,
                                 width: '4rem',
-                                value: () => '',
                                 cell: (row) => (
                                     <Button
                                         kind="quiet"

@@ -4,7 +4,7 @@ import { Button, confirm, Dialog, openDialog } from '../parts/dialog.tsx';
 import { entered, openForm } from '../parts/form.tsx';
 import { Facts, Show, useLoad } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
-import { Table } from '../parts/table.tsx';
+import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
 import { t } from '../words/words.ts';
 import { names, Records, type Row } from './records.tsx';
 
@@ -89,10 +89,8 @@ function Tokens({ userid }: { userid: string }) {
                             },
                             { key: 'comment', title: t('Comment'), value: (row) => row.comment },
                             {
-                                key: 'do',
-                                title: '',
+                                ...ACTIONS_COLUMN,
                                 width: '7rem',
-                                value: () => '',
                                 cell: (row) => (
                                     <Button writes onClick={() => remove(row.tokenid)}>
                                         {t('Revoke')}

@@ -16,6 +16,9 @@ export interface Column<Row> {
     width?: string;
 }
 
+/** What every column of row buttons has; add `width` and `cell`. */
+export const ACTIONS_COLUMN = { key: 'do', title: '', value: () => '' };
+
 interface TableProps<Row> {
     label: string;
     columns: readonly Column<Row>[];

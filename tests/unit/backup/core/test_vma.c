@@ -3,6 +3,7 @@
 #include "backup/core/vma_priv.h"
 #include "backup/core/vma_reader.h"
 #include "backup/core/vma_writer.h"
+#include "memory_source.h"
 
 enum { DISKS = 3, HEADER_BYTES = 12800, HEADER_MD5_AT = 32 };
 
@@ -65,23 +66,10 @@ archive_new(size_t disks)
 }
 
 typedef struct {
-    const uint8_t *bytes;
-    size_t left, step;
+    MemorySource source;
     size_t delivered[DISKS];
     bool compares;
 } Reading;
-
-static bool
-give(gpointer data, const uint8_t **bytes, size_t *length, GError **error)
-{
-    Reading *reading = data;
-
-    *bytes = reading->bytes;
-    *length = MIN(reading->left, reading->step);
-    reading->bytes += *length;
-    reading->left -= *length;
-    return true;
-}
 
 static bool
 compare(gpointer data, const VmaDevice *device, uint64_t offset, const uint8_t *bytes,
@@ -100,9 +88,9 @@ compare(gpointer data, const VmaDevice *device, uint64_t offset, const uint8_t *
 static void
 assert_refused(const uint8_t *bytes, size_t length, const char *words)
 {
-    Reading reading = { .bytes = bytes, .left = length, .step = length };
+    Reading reading = { .source = { bytes, length, length } };
     g_autoptr(GError) error = NULL;
-    g_autoptr(VmaReader) reader = vma_reader_new(give, &reading, &error);
+    g_autoptr(VmaReader) reader = vma_reader_new(memory_source_read, &reading.source, &error);
 
     g_assert_true(reader == NULL || !vma_reader_run(reader, compare, &reading, &error));
     g_assert_error(error, Q_ERROR, Q_ERROR_INVALID);
@@ -117,8 +105,8 @@ test_round_trip(void)
     g_autoptr(GByteArray) archive = archive_new(DISKS);
 
     for (size_t i = 0; i < G_N_ELEMENTS(steps); i++) {
-        Reading reading = { archive->data, archive->len, steps[i], .compares = true };
-        g_autoptr(VmaReader) reader = vma_reader_new(give, &reading, NULL);
+        Reading reading = { .source = { archive->data, archive->len, steps[i] }, .compares = true };
+        g_autoptr(VmaReader) reader = vma_reader_new(memory_source_read, &reading.source, NULL);
         GBytes *config = vma_header_file(vma_reader_header(reader), "qemu-server.conf");
 
         g_assert_cmpmem(g_bytes_get_data(config, NULL), g_bytes_get_size(config), "cores: 2\n", 9);
@@ -131,8 +119,8 @@ static void
 test_no_disks(void)
 {
     g_autoptr(GByteArray) archive = archive_new(0);
-    Reading reading = { archive->data, archive->len, G_MAXSIZE };
-    g_autoptr(VmaReader) reader = vma_reader_new(give, &reading, NULL);
+    Reading reading = { .source = { archive->data, archive->len, G_MAXSIZE } };
+    g_autoptr(VmaReader) reader = vma_reader_new(memory_source_read, &reading.source, NULL);
 
     g_assert_cmpuint(archive->len, ==, HEADER_BYTES + VMA_EXTENT_BYTES);
     g_assert_true(vma_reader_run(reader, compare, &reading, NULL));

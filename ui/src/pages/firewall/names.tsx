@@ -4,7 +4,7 @@ import { query } from '../../live/route.ts';
 import { Button } from '../../parts/dialog.tsx';
 import { asValues, entered, openForm, type Field } from '../../parts/form.tsx';
 import { Card, Filter, Show, typedFilter } from '../../parts/page.tsx';
-import { Table, type Column } from '../../parts/table.tsx';
+import { ACTIONS_COLUMN, Table, type Column } from '../../parts/table.tsx';
 import { t } from '../../words/words.ts';
 import { change, confirmRemoval, Remark, RowActions, useFirewall, type Errors, type Place } from './place.tsx';
 import { Rules } from './rules.tsx';
@@ -65,10 +65,8 @@ function List({ path, label, add, columns, open, remove, filtered, children }: L
                                     cell: (row) => <Remark of={row} />,
                                 },
                                 {
-                                    key: 'do',
-                                    title: '',
+                                    ...ACTIONS_COLUMN,
                                     width: '6rem',
-                                    value: () => '',
                                     cell: (row) => (
                                         <RowActions
                                             name={nameOf(row)}

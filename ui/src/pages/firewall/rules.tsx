@@ -5,7 +5,7 @@ import { Button, openProblem } from '../../parts/dialog.tsx';
 import { asValues, changes, entered, openForm, type Field, type Values } from '../../parts/form.tsx';
 import { Icon } from '../../parts/icon.tsx';
 import { Show, useLoad } from '../../parts/page.tsx';
-import { Table, type Column } from '../../parts/table.tsx';
+import { ACTIONS_COLUMN, Table, type Column } from '../../parts/table.tsx';
 import { t } from '../../words/words.ts';
 import {
     change,
@@ -240,10 +240,8 @@ export function Rules({ place, group }: { place: Place; group?: string }) {
             cell: (rule) => <span title={bytes(counters(rule)?.bytes)}>{counters(rule)?.packets ?? '–'}</span>,
         },
         {
-            key: 'do',
-            title: '',
+            ...ACTIONS_COLUMN,
             width: '6rem',
-            value: () => '',
             cell: (rule) => (
                 <RowActions name={t('Rule {n}', { n: rule.pos })} edit={() => edit(rule)} remove={() => remove(rule)} />
             ),
