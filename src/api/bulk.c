@@ -311,12 +311,6 @@ bulk_run(ApiCall *call, const void *data, GError **error)
     return q_json_node_null();
 }
 
-static bool
-denied(GError **error, const char *path, const char *privilege)
-{
-    return q_set_error(error, Q_ERROR_DENIED, "Permission check failed (%s, %s)", path, privilege);
-}
-
 /* Named guests: the privilege on each; else on everything, and guests with rules of their own are
  * left out by find_items(). */
 static bool
@@ -326,16 +320,16 @@ prepare(ApiCall *call, const void *data, GError **error)
     const char *privilege = actions[kind_of(call)].privilege;
 
     if (args->statestorage != NULL) {
-        g_autofree char *storage = g_strdup_printf("/storage/%s", args->statestorage);
-        if (!api_may(call, storage, "Datastore.AllocateSpace")) {
-            return denied(error, storage, "Datastore.AllocateSpace");
+        if (!api_require(call, "Datastore.AllocateSpace", error, "/storage/%s",
+                         args->statestorage)) {
+            return false;
         }
     }
     for (char **vmid = args->vms; vmid != NULL && *vmid != NULL; vmid++) {
         const char *missing = missing_privilege(call, args, *vmid);
         if (missing != NULL) {
             g_autofree char *path = g_strdup_printf("/vms/%s", *vmid);
-            return denied(error, path, missing);
+            return api_denied(error, path, missing);
         }
     }
     return (args->vms != NULL && args->vms[0] != NULL) || api_may(call, "/", privilege)

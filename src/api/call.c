@@ -162,6 +162,23 @@ api_may(ApiCall *call, const char *path, const char *privileges)
 }
 
 bool
+api_denied(GError **error, const char *path, const char *privilege)
+{
+    return q_set_error(error, Q_ERROR_DENIED, "Permission check failed (%s, %s)", path, privilege);
+}
+
+bool
+api_require(ApiCall *call, const char *privilege, GError **error, const char *path_format, ...)
+{
+    va_list args;
+
+    va_start(args, path_format);
+    g_autofree char *path = g_strdup_vprintf(path_format, args);
+    va_end(args);
+    return api_may(call, path, privilege) || api_denied(error, path, privilege);
+}
+
+bool
 api_status(GError **error, QError code, int http_status, const char *format, ...)
 {
     if (error != NULL) {

@@ -232,6 +232,11 @@ void api_caution(ApiCall *call, const char *text);
 bool api_may(ApiCall *call, const char *path, const char *privileges);
 bool api_is_root(const ApiCall *call); /* root@pam itself, no token of it */
 
+/** api_require: as api_may(). Errors: Q_ERROR_DENIED "Permission check failed (PATH, PRIVILEGE)" */
+bool api_require(ApiCall *call, const char *privilege, GError **error, const char *path_format, ...)
+    G_GNUC_PRINTF(4, 5);
+bool api_denied(GError **error, const char *path, const char *privilege); /* that error; false */
+
 /** api_blame: sets @error to Q_ERROR_INVALID "Parameter verification failed." that blames parameter
  *  @name; further calls add to it. Returns: always false. */
 #define api_blame q_error_blame

@@ -2,6 +2,7 @@
 #include <string.h>
 #include "api/call.h"
 #include "api/methods.h"
+#include "api/param.h"
 #include "api/permission.h"
 #include "api/version.h"
 
@@ -121,13 +122,9 @@ add_params(Parts *parts)
 {
     for (const ApiParam *param = parts->method->params; param != NULL && param->field != NULL;
          param++) {
-        ApiParam row = { 0 };
-        for (size_t n = 0; param->kind == API_SPLICE && param->splice->describe(n, &row); n++) {
+        ApiParam row;
+        for (size_t n = 0; api_param_row(param, n, &row); n++) {
             add_param(parts, &row);
-            row = (ApiParam){ 0 };
-        }
-        if (param->kind != API_SPLICE) {
-            add_param(parts, param);
         }
     }
 }

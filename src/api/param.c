@@ -90,6 +90,17 @@ spliced_family(const ApiParam *row, char **bare)
 }
 
 bool
+api_param_row(const ApiParam *param, size_t n, ApiParam *row)
+{
+    if (param->kind != API_SPLICE) {
+        *row = *param;
+        return n == 0;
+    }
+    *row = (ApiParam){ 0 };
+    return param->splice->describe(n, row);
+}
+
+bool
 api_splice_takes(const ApiSplice *splice, const char *name, ApiParam *found)
 {
     for (size_t n = 0;; n++) {
@@ -183,15 +194,8 @@ api_param_nearest(const ApiParam *params, const char *name)
     char *which = NULL;
 
     for (const ApiParam *param = params; param != NULL && param->field != NULL; param++) {
-        if (param->kind != API_SPLICE) {
-            nearest(name, param, &best, &which);
-            continue;
-        }
-        for (size_t n = 0;; n++) {
-            ApiParam row = { 0 };
-            if (!param->splice->describe(n, &row)) {
-                break;
-            }
+        ApiParam row;
+        for (size_t n = 0; api_param_row(param, n, &row); n++) {
             nearest(name, &row, &best, &which);
         }
     }

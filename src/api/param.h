@@ -6,6 +6,10 @@
 const char *api_kind_name(ApiKind kind); /* "string", "boolean", "integer", "number", "array", … */
 const char *api_param_format(const ApiParam *param); /* (nullable): .format, else its kind's */
 
+/** api_param_row: row @n of @param: a key of a splice, or @param itself as its only row.
+ *  Returns: false if there are no more */
+bool api_param_row(const ApiParam *param, size_t n, ApiParam *row);
+
 /** api_param_for: the parameter that takes the raw name @name ("net0" finds the family net),
  * looking into splices too. @found (out): a copy of the row. */
 bool api_param_for(const ApiParam *params, const char *name, ApiParam *found);

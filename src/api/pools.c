@@ -349,10 +349,8 @@ take_guest(ApiCall *call, UserCfg *cfg, const PoolArgs *args, const char *vmid, 
         return api_blame(error, "vms", "VM %s belongs to pool '%s' already: set 'allow-move'", vmid,
                          present);
     }
-    g_autofree char *before = g_strdup_printf("/pool/%s", present);
-    if (present != NULL && !api_may(call, before, "Pool.Allocate")) {
-        return q_set_error(error, Q_ERROR_DENIED, "Permission check failed (%s, Pool.Allocate)",
-                           before);
+    if (present != NULL && !api_require(call, "Pool.Allocate", error, "/pool/%s", present)) {
+        return false;
     }
     if (present != NULL) {
         g_hash_table_remove(((AccessPool *)g_hash_table_lookup(cfg->pools, present))->vms, vmid);

@@ -472,7 +472,7 @@ datacenter_ha_timing(const HaDatacenter *options, const CorosyncConf *conf, HaTi
 
 /* ------------------------------------------------------------------ single options */
 
-static char *
+char *
 datacenter_text(CfsClient *cfs)
 {
     return cfs != NULL ? cfs_read(cfs, DATACENTER_FILE, NULL, NULL, NULL) : NULL;

@@ -34,6 +34,8 @@ bool datacenter_update(CfsClient *cfs, GHashTable *options, char **delete, GErro
 
 /* The functions below treat an unreadable file, or a NULL @cfs, as an empty file. */
 
+char *datacenter_text(CfsClient *cfs); /* (transfer full) (nullable): the file as it is written */
+
 /** datacenter_get: (transfer full) (nullable): the value of the option @key as it is written */
 char *datacenter_get(CfsClient *cfs, const char *key);
 

@@ -4,6 +4,7 @@
 #include "access/core/roles.h"
 #include "api/bind.h"
 #include "api/methods.h"
+#include "api/param.h"
 #include "base/sorted.h"
 #include "cli/command.h"
 #include "cli/commands.h"
@@ -205,15 +206,8 @@ offer_options(Complete *complete, const CliCommand *command)
         if (word || cli_is_fixed(command, name)) {
             continue;
         }
-        if (param->kind != API_SPLICE) {
-            offer_option(complete, param);
-            continue;
-        }
-        for (size_t n = 0;; n++) {
-            ApiParam row = { 0 };
-            if (!param->splice->describe(n, &row)) {
-                break;
-            }
+        ApiParam row;
+        for (size_t n = 0; api_param_row(param, n, &row); n++) {
             offer_option(complete, &row);
         }
     }

@@ -4,6 +4,7 @@
 #include "api/call.h"
 #include "api/methods.h"
 #include "api/openapi.h"
+#include "api/param.h"
 #include "cli/commands.h"
 #include "cli/help.h"
 
@@ -51,15 +52,9 @@ put_params(GString *out, const ApiMethod *method)
             g_string_append(out, "\n| parameter | type | default | |\n|---|---|---|---|\n");
             any = true;
         }
-        for (size_t n = 0; param->kind == API_SPLICE; n++) {
-            ApiParam row = { 0 };
-            if (!param->splice->describe(n, &row)) {
-                break;
-            }
+        ApiParam row;
+        for (size_t n = 0; api_param_row(param, n, &row); n++) {
             put_param(out, &row);
-        }
-        if (param->kind != API_SPLICE) {
-            put_param(out, param);
         }
     }
 }

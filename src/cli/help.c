@@ -1,6 +1,7 @@
 #include "cli/help.h"
 #include <string.h>
 #include "api/bind.h"
+#include "api/param.h"
 #include "cli/command.h"
 
 enum { TEXT_WIDTH = 78, INDENT = 13 };
@@ -124,16 +125,9 @@ each_param(const ApiMethod *method, const char *const *words, const CliCommand *
             || is_word(words, name) != want_words) {
             continue;
         }
-        if (param->kind != API_SPLICE) {
-            visit(param, want_words, data);
-            continue;
-        }
-        for (size_t n = 0;; n++) {
-            ApiParam row = { 0 };
-            if (!param->splice->describe(n, &row)) {
-                break;
-            }
-            visit(&row, false, data);
+        ApiParam row;
+        for (size_t n = 0; api_param_row(param, n, &row); n++) {
+            visit(&row, want_words && param->kind != API_SPLICE, data);
         }
     }
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 #include "api/call.h"
 #include "api/methods.h"
+#include "api/param.h"
 
 static const char *
 type_name(ApiKind kind)
@@ -56,13 +57,9 @@ put_params(const ApiMethod *method)
 {
     printf("        params: { ");
     for (const ApiParam *param = method->params; param != NULL && param->field != NULL; param++) {
-        ApiParam row = { 0 };
-        for (size_t n = 0; param->kind == API_SPLICE && param->splice->describe(n, &row); n++) {
+        ApiParam row;
+        for (size_t n = 0; !param->refused && api_param_row(param, n, &row); n++) {
             put_param(&row);
-            row = (ApiParam){ 0 };
-        }
-        if (param->kind != API_SPLICE && !param->refused) {
-            put_param(param);
         }
     }
     printf("};\n");

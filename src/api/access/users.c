@@ -374,10 +374,8 @@ static bool
 may_put_in_groups(ApiCall *call, char **groups, GError **error)
 {
     for (char **group = groups; group != NULL && *group != NULL; group++) {
-        g_autofree char *path = g_strdup_printf("/access/groups/%s", *group);
-        if (!api_may(call, path, "User.Modify")) {
-            return q_set_error(error, Q_ERROR_DENIED, "Permission check failed (%s, User.Modify)",
-                               path);
+        if (!api_require(call, "User.Modify", error, "/access/groups/%s", *group)) {
+            return false;
         }
     }
     if ((groups == NULL || *groups == NULL) && !api_may(call, "/access/groups", "User.Modify")) {

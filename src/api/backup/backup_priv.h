@@ -18,10 +18,6 @@ extern const ApiSplice api_backup_options;
         "notes-template", API_STRING, .optional = true, .doc = "Notes for each archive."           \
     }
 
-/** api_backup_require: Errors: Q_ERROR_DENIED unless the caller has @privilege on the path */
-bool api_backup_require(ApiCall *call, const char *privilege, GError **error,
-                        const char *path_format, ...) G_GNUC_PRINTF(4, 5);
-
 /** api_backup_check_options: the privileges that single options need. */
 bool api_backup_check_options(ApiCall *call, GHashTable *given, GError **error);
 
@@ -39,3 +35,5 @@ bool api_backup_check_pool(ApiCall *call, const char *pool, GError **error);
 
 /** api_backup_find_job: blames the parameter `id` if jobs.cfg has no such job. */
 QSection *api_backup_find_job(const QSectionConfig *config, const char *id, GError **error);
+
+#define api_backup_require api_require

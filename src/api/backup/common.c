@@ -79,20 +79,6 @@ api_backup_put_option(JsonObject *row, const char *name, const char *value)
 /* ------------------------------------------------------------------ permissions */
 
 bool
-api_backup_require(ApiCall *call, const char *privilege, GError **error, const char *path_format,
-                   ...)
-{
-    va_list args;
-
-    va_start(args, path_format);
-    g_autofree char *path = g_strdup_vprintf(path_format, args);
-    va_end(args);
-    return api_may(call, path, privilege)
-           || q_set_error(error, Q_ERROR_DENIED, "Permission check failed (%s, %s)", path,
-                          privilege);
-}
-
-bool
 api_backup_check_options(ApiCall *call, GHashTable *given, GError **error)
 {
     g_autofree char *fleecing = backup_options_fleecing(given);
@@ -107,7 +93,7 @@ api_backup_check_options(ApiCall *call, GHashTable *given, GError **error)
             return q_set_error(error, Q_ERROR_DENIED, "only root may use the option '%s'", name);
         }
         if (q_is_word_of("bwlimit ionice performance", name)
-            && !api_backup_require(call, "Sys.Modify", error, "/")) {
+            && !api_require(call, "Sys.Modify", error, "/")) {
             return false;
         }
     }
@@ -127,12 +113,12 @@ api_backup_check_archive(ApiCall *call, const char *archive, GError **error)
     }
     const char *storage = volume_id_storage(id);
     uint32_t owner = qemu_volume_owner(archive);
-    if (api_backup_require(call, "Datastore.Allocate", owner == 0 ? error : NULL, "/storage/%s",
-                           storage)) {
+    if (api_require(call, "Datastore.Allocate", owner == 0 ? error : NULL, "/storage/%s",
+                    storage)) {
         return true;
     }
     return owner != 0 && qemu_check_space(call, storage, error)
-           && api_backup_require(call, "VM.Backup", error, "/vms/%u", owner);
+           && api_require(call, "VM.Backup", error, "/vms/%u", owner);
 }
 
 bool

@@ -156,7 +156,7 @@ volumes_run(ApiCall *call, const void *data, GError **error)
         const BackupGuest *guest = backup_guests_find(guests, vmid);
 
         if ((guest == NULL || backup_selection_has(selection, vmid, guest->node, guest->pool))
-            && api_backup_require(call, "VM.Audit", NULL, "/vms/%u", vmid)) {
+            && api_require(call, "VM.Audit", NULL, "/vms/%u", vmid)) {
             json_array_add_object_element(children, vm_json(cfs, vmid, guest));
         }
     }

@@ -20,8 +20,8 @@ require_on_vm(ApiCall *call, const VmRestore *args, const GuestFile *present, co
 {
     const char *pool = granting_pool(args, present);
 
-    return (pool != NULL && api_backup_require(call, privilege, NULL, "/pool/%s", pool))
-           || api_backup_require(call, privilege, error, "/vms/%u", args->vmid);
+    return (pool != NULL && api_require(call, privilege, NULL, "/pool/%s", pool))
+           || api_require(call, privilege, error, "/vms/%u", args->vmid);
 }
 
 static bool
@@ -211,25 +211,11 @@ static const ApiParam command_params[] = {
     { 0 },
 };
 
-static ApiRestore
-restore_of(const CommandArgs *args)
-{
-    return (ApiRestore){ .vm = { .vmid = args->vmid,
-                                 .archive = args->archive,
-                                 .storage = args->storage,
-                                 .pool = args->pool,
-                                 .keys = args->keys,
-                                 .force = args->force,
-                                 .unique = args->unique },
-                         .start = args->start,
-                         .kib_s = args->bwlimit };
-}
-
 static bool
 command_prepare(ApiCall *call, const void *data, GError **error)
 {
     const CommandArgs *args = data;
-    ApiRestore restore = restore_of(args);
+    ApiRestore restore = API_RESTORE_OF(args);
 
     if (args->verify) {
         api_set_task(call, "qmverify", "");
@@ -245,7 +231,7 @@ static JsonNode *
 command_run(ApiCall *call, const void *data, GError **error)
 {
     const CommandArgs *args = data;
-    ApiRestore restore = restore_of(args);
+    ApiRestore restore = API_RESTORE_OF(args);
     bool done = args->verify ? vm_restore_verify(api_ops(call), args->archive, args->bwlimit, error)
                              : api_restore_run(call, &restore, error);
 

@@ -13,6 +13,18 @@ typedef struct {
 bool api_restore_prepare(ApiCall *call, const ApiRestore *restore, GError **error);
 bool api_restore_run(ApiCall *call, const ApiRestore *restore, GError **error);
 
+/* The ApiRestore of a method's arguments, which have RESTORE_PARAMS among them. */
+#define API_RESTORE_OF(args)                                                                       \
+    ((ApiRestore){ .vm = { .vmid = (args)->vmid,                                                   \
+                           .archive = (args)->archive,                                             \
+                           .storage = (args)->storage,                                             \
+                           .pool = (args)->pool,                                                   \
+                           .keys = (args)->keys,                                                   \
+                           .force = (args)->force,                                                 \
+                           .unique = (args)->unique },                                             \
+                   .start = (args)->start,                                                         \
+                   .kib_s = (args)->bwlimit })
+
 #define RESTORE_PARAMS(Type)                                                                       \
     API_PARAM(Type, force, API_BOOLEAN, .optional = true,                                          \
               .doc = "Replace the VM if it exists; it must be stopped."),                          \

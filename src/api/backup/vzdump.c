@@ -85,15 +85,14 @@ check_privileges(ApiCall *call, const VzdumpArgs *args, GError **error)
                            args->job_id != NULL ? "job-id" : "dumpdir");
     }
     if (backup_option_bool(given, "stop")
-        && !api_backup_require(call, "Sys.Modify", error, "/nodes/%s", call->node)) {
+        && !api_require(call, "Sys.Modify", error, "/nodes/%s", call->node)) {
         return false;
     }
     return api_backup_check_options(call, given, error)
            && (storage == NULL || !has_selection(given)
                || (qemu_check_space(call, storage, error)
                    && (!prunes
-                       || api_backup_require(call, "Datastore.Allocate", error, "/storage/%s",
-                                             storage))));
+                       || api_require(call, "Datastore.Allocate", error, "/storage/%s", storage))));
 }
 
 /* Returns: (transfer full): the VMs of this node. An ID that no node has stays in the list, so that
@@ -115,7 +114,7 @@ select_vms(ApiCall *call, GHashTable *given, GError **error)
     for (guint i = 0; i < vmids->len; i++) {
         uint32_t vmid = g_array_index(vmids, uint32_t, i);
         const BackupGuest *guest = backup_guests_find(guests, vmid);
-        bool allowed = api_backup_require(call, "VM.Backup", skips ? NULL : error, "/vms/%u", vmid);
+        bool allowed = api_require(call, "VM.Backup", skips ? NULL : error, "/vms/%u", vmid);
 
         if (!allowed && !skips) {
             return NULL;
@@ -180,8 +179,7 @@ vzdump_run(ApiCall *call, const void *data, GError **error)
     const char *storage = backup_options_storage(args->options, defaults);
     task.stream = stream_of(args);
     task.may_allocate =
-        storage == NULL
-        || api_backup_require(call, "Datastore.Allocate", NULL, "/storage/%s", storage);
+        storage == NULL || api_require(call, "Datastore.Allocate", NULL, "/storage/%s", storage);
     g_autoptr(GArray) vmids = select_vms(call, args->options, error);
     return vmids != NULL && qemu_guest_call(call, 0, &task.guest, error)
                    && backup_task_run(&task, vmids, error)
@@ -262,8 +260,8 @@ static const ApiColumn defaults_columns[] = {
 static bool
 may_see_storage(ApiCall *call, const char *storage, GError **error)
 {
-    return api_backup_require(call, "Datastore.AllocateSpace", NULL, "/storage/%s", storage)
-           || api_backup_require(call, "Datastore.Audit", error, "/storage/%s", storage);
+    return api_require(call, "Datastore.AllocateSpace", NULL, "/storage/%s", storage)
+           || api_require(call, "Datastore.Audit", error, "/storage/%s", storage);
 }
 
 static JsonNode *
@@ -272,7 +270,7 @@ defaults_run(ApiCall *call, const void *data, GError **error)
     const DefaultsArgs *args = data;
     g_autoptr(GHashTable) given = backup_options_new();
     g_autoptr(GHashTable) defaults = backup_options_read_defaults(NULL);
-    bool audits = api_backup_require(call, "Sys.Audit", NULL, "/nodes/%s", call->node);
+    bool audits = api_require(call, "Sys.Audit", NULL, "/nodes/%s", call->node);
 
     if (args->storage != NULL) {
         backup_options_set(given, "storage", args->storage);
@@ -334,7 +332,7 @@ extract_run(ApiCall *call, const void *data, GError **error)
     uint32_t owner = qemu_volume_owner(args->volume);
 
     if (!api_backup_check_archive(call, args->volume, error)
-        || (owner != 0 && !api_backup_require(call, "VM.Backup", error, "/vms/%u", owner))) {
+        || (owner != 0 && !api_require(call, "VM.Backup", error, "/vms/%u", owner))) {
         return NULL;
     }
     if (backup_is_stream_path(args->volume)) {

@@ -103,7 +103,7 @@ check_line(const char *key, const char *value, GError **error)
 static void
 warn_about_lines(ApiCall *call, CfsClient *cfs)
 {
-    g_autofree char *text = cfs_read(cfs, DATACENTER_FILE, NULL, NULL, NULL);
+    g_autofree char *text = datacenter_text(cfs);
     g_auto(GStrv) lines = q_text_lines(text);
     g_autoptr(GHashTable) seen = g_hash_table_new(g_str_hash, g_str_equal);
 

@@ -70,10 +70,9 @@ may_have_parts(ApiCall *call, const GuestSection *section, const char *storage, 
     for (guint i = 0; i < images->len; i++) {
         const char *volume = ((GuestImage *)images->pdata[i])->volume;
         g_autofree char *own = g_strndup(volume, strcspn(volume, ":"));
-        g_autofree char *path = g_strdup_printf("/storage/%s", storage != NULL ? storage : own);
-        if (!api_may(call, path, "Datastore.AllocateSpace")) {
-            return q_set_error(error, Q_ERROR_DENIED,
-                               "Permission check failed (%s, Datastore.AllocateSpace)", path);
+        if (!api_require(call, "Datastore.AllocateSpace", error, "/storage/%s",
+                         storage != NULL ? storage : own)) {
+            return false;
         }
     }
     for (guint i = 0; i < keys->len; i++) {

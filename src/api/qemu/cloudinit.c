@@ -173,8 +173,7 @@ hide_secrets(ApiCall *call, uint32_t vmid, GuestSection *section, GError **error
         return true;
     }
     if (custom != NULL && q_property_get(custom, "user", NULL) != NULL) {
-        return q_set_error(error, Q_ERROR_DENIED,
-                           "Permission check failed (%s, VM.Config.Cloudinit)", path);
+        return api_denied(error, path, "VM.Config.Cloudinit");
     }
     if (guest_get(section, "cipassword") != NULL) {
         guest_set(section, "cipassword", "**********");

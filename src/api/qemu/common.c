@@ -186,12 +186,6 @@ qemu_check_skiplock(ApiCall *call, bool skiplock, GError **error)
            || api_status(error, Q_ERROR_DENIED, 403, "Only root may use this option.");
 }
 
-static bool
-denied(GError **error, const char *path, const char *privilege)
-{
-    return q_set_error(error, Q_ERROR_DENIED, "Permission check failed (%s, %s)", path, privilege);
-}
-
 bool
 qemu_check_space(ApiCall *call, const char *id, GError **error)
 {
@@ -202,8 +196,7 @@ qemu_check_space(ApiCall *call, const char *id, GError **error)
                || q_set_error(error, Q_ERROR_DENIED,
                               "only root can allocate space at the path '%s'", id);
     }
-    return api_may(call, path, "Datastore.AllocateSpace")
-           || denied(error, path, "Datastore.AllocateSpace");
+    return api_require(call, "Datastore.AllocateSpace", error, "%s", path);
 }
 
 bool
@@ -248,7 +241,7 @@ check_volume(ApiCall *call, const char *file, GError **error)
     if (g_str_has_prefix(volume_id_name(id), "iso/") && api_may(call, storage, "Datastore.Audit")) {
         return true;
     }
-    return denied(error, storage, "Datastore.AllocateSpace");
+    return api_denied(error, storage, "Datastore.AllocateSpace");
 }
 
 uint32_t
@@ -276,8 +269,7 @@ check_owner(ApiCall *call, uint32_t vmid, const char *file, GError **error)
     if (owner == 0 || owner == vmid) {
         return true;
     }
-    g_autofree char *other = g_strdup_printf("/vms/%u", owner);
-    return api_may(call, other, "VM.Config.Disk") || denied(error, other, "VM.Config.Disk");
+    return api_require(call, "VM.Config.Disk", error, "/vms/%u", owner);
 }
 
 GPtrArray *
@@ -327,14 +319,12 @@ check_unowned(ApiCall *call, const char *file, GError **error)
     g_autoptr(VolumeId) id = file[0] != '/' ? volume_id_parse(file, NULL) : NULL;
 
     if (strcmp(file, "cdrom") == 0) {
-        return api_may(call, "/", "Sys.Console") || denied(error, "/", "Sys.Console");
+        return api_require(call, "Sys.Console", error, "/");
     }
     if (id == NULL || !is_lun(call, id)) {
         return true;
     }
-    g_autofree char *storage = g_strdup_printf("/storage/%s", volume_id_storage(id));
-    return api_may(call, storage, "Datastore.Allocate")
-           || denied(error, storage, "Datastore.Allocate");
+    return api_require(call, "Datastore.Allocate", error, "/storage/%s", volume_id_storage(id));
 }
 
 /* Returns: the content types, as a list of words, that @volume may have in @value of @key */
@@ -412,9 +402,8 @@ check_iso_disk(ApiCall *call, const char *name, const char *value, const char *p
     if (iso == NULL || g_strcmp0(value, present) == 0 || strstr(value, "media=") == NULL) {
         return true; /* without media=disk, the drive is refused later */
     }
-    g_autofree char *path = g_strdup_printf("/storage/%.*s", (int)strcspn(iso, ":"), iso);
-    return api_may(call, path, "Datastore.AllocateTemplate")
-           || denied(error, path, "Datastore.AllocateTemplate");
+    return api_require(call, "Datastore.AllocateTemplate", error, "/storage/%.*s",
+                       (int)strcspn(iso, ":"), iso);
 }
 
 /* What the guest has there already, somebody gave it who may. */
@@ -451,7 +440,7 @@ check_guest(ApiCall *call, uint32_t vmid, const char *pool, const char *privileg
             return true;
         }
     }
-    return denied(error, path, privileges);
+    return api_denied(error, path, privileges);
 }
 
 /* A cloud-init drive tells the guest who may log in: its own privilege, beside that of a CD. */
@@ -478,7 +467,7 @@ qemu_check_network(ApiCall *call, const char *value, GError **error)
     const char *bridge = net != NULL ? q_property_get(net, "bridge", NULL) : NULL;
     g_autofree char *path = bridge != NULL ? api_sdn_bridge_path(call, bridge) : NULL;
 
-    return path == NULL || api_may(call, path, "SDN.Use") || denied(error, path, "SDN.Use");
+    return path == NULL || api_may(call, path, "SDN.Use") || api_denied(error, path, "SDN.Use");
 }
 
 bool
@@ -489,7 +478,8 @@ qemu_check_mapping(ApiCall *call, const char *key, const char *value, GError **e
     g_autofree char *path =
         name != NULL ? g_strdup_printf("/mapping/%s/%s", kind->name, name) : NULL;
 
-    return path == NULL || api_may(call, path, "Mapping.Use") || denied(error, path, "Mapping.Use");
+    return path == NULL || api_may(call, path, "Mapping.Use")
+           || api_denied(error, path, "Mapping.Use");
 }
 
 /* (transfer full) (nullable): the model of one's own that @value (nullable) of `cpu` names */
@@ -512,7 +502,7 @@ check_own_model(ApiCall *call, const char *value, const char *present, GError **
     g_autofree char *path = model != NULL ? g_strdup_printf("/mapping/cpu/%s", model) : NULL;
 
     return path == NULL || g_strcmp0(model, before) == 0 || api_may(call, path, "Mapping.Use")
-           || denied(error, path, "Mapping.Use");
+           || api_denied(error, path, "Mapping.Use");
 }
 
 /* (transfer full): the tags of all guests, also of those that the caller does not see */
@@ -608,11 +598,11 @@ qemu_check_key(ApiCall *call, uint32_t vmid, const char *pool, const char *name,
     g_autofree char *storage = value != NULL && strcmp(key->name, "vmstatestorage") == 0
                                    ? g_strdup_printf("/storage/%s", value)
                                    : NULL;
-    if (storage != NULL && !api_may(call, storage, "Datastore.AllocateSpace")) {
-        return denied(error, storage, "Datastore.AllocateSpace");
+    if (storage != NULL && !api_require(call, "Datastore.AllocateSpace", error, "%s", storage)) {
+        return false;
     }
-    if (strcmp(key->name, "startup") == 0 && !api_may(call, "/", "Sys.Modify")) {
-        return denied(error, "/", "Sys.Modify");
+    if (strcmp(key->name, "startup") == 0 && !api_require(call, "Sys.Modify", error, "/")) {
+        return false;
     }
     return check_volumes(call, vmid, name, meant, present, error)
            && check_iso_disk(call, name, value, present, error)

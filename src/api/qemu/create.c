@@ -66,15 +66,7 @@ static ApiRestore
 restore_of(const CreateArgs *args)
 {
     expand_keys(args);
-    return (ApiRestore){ .vm = { .vmid = args->vmid,
-                                 .archive = args->archive,
-                                 .storage = args->storage,
-                                 .pool = args->pool,
-                                 .keys = args->keys,
-                                 .force = args->force,
-                                 .unique = args->unique },
-                         .start = args->start,
-                         .kib_s = args->bwlimit };
+    return API_RESTORE_OF(args);
 }
 
 /* Whatever can be refused is refused here, before there is a task or a file. */

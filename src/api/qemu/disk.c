@@ -154,22 +154,6 @@ static const ApiParam move_params[] = {
     { 0 },
 };
 
-static bool may(ApiCall *call, GError **error, const char *privilege, const char *format, ...)
-    G_GNUC_PRINTF(4, 5);
-
-static bool
-may(ApiCall *call, GError **error, const char *privilege, const char *format, ...)
-{
-    va_list args;
-
-    va_start(args, format);
-    g_autofree char *path = g_strdup_vprintf(format, args);
-    va_end(args);
-    return api_may(call, path, privilege)
-           || q_set_error(error, Q_ERROR_DENIED, "Permission check failed (%s, %s)", path,
-                          privilege);
-}
-
 /*
  * Another format is a new volume, where the disk is already. A move that has nothing to do is not a
  * task that fails: Terraform goes on when the call itself is refused.
@@ -206,7 +190,7 @@ move_prepare(ApiCall *call, const void *data, GError **error)
         return taker != NULL
                && guest_file_check_digest(taker, args->target_digest, GUEST_FILE_CHANGED_MOVE,
                                           error)
-               && may(call, error, "VM.Config.Disk", "/vms/%u", args->target_vmid)
+               && api_require(call, "VM.Config.Disk", error, "/vms/%u", args->target_vmid)
                && check_disk(call, args, GUEST_FILE_CHANGED_MOVE, error);
     }
     if (args->storage == NULL && args->format == NULL) {

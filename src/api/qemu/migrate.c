@@ -78,16 +78,13 @@ qemu_check_target(ApiCall *call, const char *target, bool is_online, GError **er
 static bool
 check_pair(ApiCall *call, StorageSet *set, const char *here, const char *there, GError **error)
 {
-    g_autofree char *path = g_strdup_printf("/storage/%s", there);
     g_autoptr(GError) unknown = NULL;
 
     if ((here != NULL && storage_set_section(set, here, &unknown) == NULL)
         || storage_set_section(set, there, &unknown) == NULL) {
         return api_blame(error, "targetstorage", "%s", unknown->message);
     }
-    return api_may(call, path, "Datastore.AllocateSpace")
-           || q_set_error(error, Q_ERROR_DENIED,
-                          "Permission check failed (%s, Datastore.AllocateSpace)", path);
+    return api_require(call, "Datastore.AllocateSpace", error, "/storage/%s", there);
 }
 
 /* A slip must not send disks elsewhere than was meant: each storage has one place to go. */

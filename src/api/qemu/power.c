@@ -385,13 +385,11 @@ static bool
 suspend_prepare(ApiCall *call, const void *data, GError **error)
 {
     const PowerArgs *args = data;
-    g_autofree char *path = g_strdup_printf("/vms/%u", args->vmid);
 
     if (args->todisk) {
         api_set_task(call, "qmsuspend", NULL);
-        if (!api_may(call, path, "VM.Config.Disk")) {
-            return q_set_error(error, Q_ERROR_DENIED,
-                               "Permission check failed (%s, VM.Config.Disk)", path);
+        if (!api_require(call, "VM.Config.Disk", error, "/vms/%u", args->vmid)) {
+            return false;
         }
         if (!qemu_check_state_space(call, args->vmid, args->statestorage, error)) {
             return false;

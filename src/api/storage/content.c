@@ -467,10 +467,7 @@ api_storage_may(ApiCall *call, const char *volid, const char *privilege, GError 
     g_autofree char *path =
         id != NULL ? g_strdup_printf("/storage/%s", volume_id_storage(id)) : NULL;
 
-    return id != NULL
-           && (api_may(call, path, privilege)
-               || q_set_error(error, Q_ERROR_DENIED, "Permission check failed (%s, %s)", path,
-                              privilege));
+    return id != NULL && (api_may(call, path, privilege) || api_denied(error, path, privilege));
 }
 
 static JsonNode *

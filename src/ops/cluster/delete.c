@@ -160,13 +160,11 @@ find_references(CfsClient *cfs, const char *node, bool *blocks)
 static void
 end_maintenance(Ops *ops, CfsClient *cfs, const char *node)
 {
-    g_autofree char *text = cluster_tree_text(cfs, "ha/manager_status", NULL, NULL);
     g_autofree char *line = g_strdup_printf("disable-node-maintenance %s", node);
-    g_autoptr(HaStatus) status = ha_status_parse(text, NULL);
+    g_autoptr(HaStatus) status = ha_status_read(cfs);
     g_autoptr(GError) why = NULL;
 
-    if (status != NULL && g_hash_table_contains(status->requests, node)
-        && !ha_queue_command(cfs, line, &why))
+    if (g_hash_table_contains(status->requests, node) && !ha_queue_command(cfs, line, &why))
         ops_warn(ops, "a new node '%s' would be in maintenance: %s", node, why->message);
 }
 
