@@ -57,10 +57,8 @@ within 600 ha_has_started node1 100 101;        ok "they are HA resources"
 written=$(counter_read node1 "$disk" 1)
 replicate node1 && replicate node1
 complete=$(snapshots_on node2) replicated=$(counter_read node2 "$disk" 1)
-on node1 pvesr disable 100-0 # or it would repeat the run
 counter_advances node1 "$disk" 1 && interrupted_run; ok "the last run before a power cut is interrupted"
 lab power off node1
-within 300 on node3 pvesr enable 100-0
 within 900 guest_runs_on 100 node2 && counter_advances node2 "$disk" 2; ok "after a power cut it runs from its replica" || exit
 [ "$replicated" -ge "$written" ] && [ "$(counter_read node2 "$disk" 1)" = "$replicated" ]
 ok "with the data of the last complete run"
