@@ -265,11 +265,11 @@ run_machine(HaRound *round, GPtrArray *held_up)
 /* ------------------------------------------------------------------ leases of fenced nodes */
 
 static bool
-has_run_record(HaRound *round, const HaService *service)
+is_recorded_on(HaRound *round, const HaService *service, const char *node)
 {
     const HaConfig *config = round_config(round, service->sid);
 
-    return config != NULL && config->run != NULL;
+    return config != NULL && config->run != NULL && g_strcmp0(config->run->node, node) == 0;
 }
 
 /* S22: nothing of the node waits for its lease any more; or it is back, and what waits cannot be
@@ -286,6 +286,11 @@ may_give_back(HaRound *round, const char *node)
         return true;
     for (guint i = 0; i < sids->len; i++) {
         const HaService *service = ha_status_service(round->status, sids->pdata[i]);
+        /* No LRM there would clear the record, so recovery would take the lease again at once.
+         * After a migration, the record may name another node than the status. */
+        if (service->state == HA_STATE_RECOVERY && is_recorded_on(round, service, node)
+            && (!ha_world_online(round->world, node) || round_refusal(round, node) != NULL))
+            return false;
         if (g_strcmp0(service->node, node) != 0)
             continue;
         if (service->state == HA_STATE_FENCE)
@@ -293,10 +298,6 @@ may_give_back(HaRound *round, const char *node)
         if (service->state == HA_STATE_RECOVERY
             && !(ha_world_online(round->world, node)
                  && g_hash_table_contains(round->crm->unplaced, service->sid)))
-            return false;
-        /* No LRM there would clear the record, so recovery would take the lease again at once. */
-        if (service->state == HA_STATE_RECOVERY && round_refusal(round, node) != NULL
-            && has_run_record(round, service))
             return false;
     }
     return true;

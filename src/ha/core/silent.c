@@ -128,7 +128,9 @@ listen_to(HaRound *round, const HaNode *node)
 {
     GHashTable *silent = round->crm->silent;
     const HaLrmStatus *lrm = g_hash_table_lookup(round->world->lrm, node->name);
-    int64_t written_s = lrm != NULL ? lrm->timestamp_s : 0;
+    int64_t status_s = lrm != NULL ? lrm->timestamp_s : 0;
+    /* An LRM that publishes or withdraws a refusal is alive too. */
+    int64_t written_s = node->refusal != NULL ? -1 - status_s : status_s;
     Silent *known = g_hash_table_lookup(silent, node->name);
 
     if (known != NULL && known->given_up && known->written_s == written_s
