@@ -525,10 +525,11 @@ gate_set_frozen(CfsGeneration generation, uint32_t vmid, bool frozen, GError **e
 }
 
 static bool
-move_guest(uint32_t vmid, CfsGeneration generation, bool frozen, GError **error)
+move_guest(uint32_t vmid, const CfsGeneration *from, CfsGeneration generation, bool frozen,
+           GError **error)
 {
     g_autofree char *root = gate_root(error);
-    g_autoptr(GPtrArray) folders = root != NULL ? gate_folders(vmid, NULL, error) : NULL;
+    g_autoptr(GPtrArray) folders = root != NULL ? gate_folders(vmid, from, error) : NULL;
     g_autofree char *target = NULL;
 
     if (folders == NULL) {
@@ -572,8 +573,8 @@ move_guest(uint32_t vmid, CfsGeneration generation, bool frozen, GError **error)
     return true;
 }
 
-bool
-gate_adopt(uint32_t vmid, CfsGeneration generation, GError **error)
+static bool
+check_not_suspended(uint32_t vmid, GError **error)
 {
     g_autoptr(GPtrArray) gates = gate_list(error);
 
@@ -588,11 +589,24 @@ gate_adopt(uint32_t vmid, CfsGeneration generation, GError **error)
             return q_set_error(error, Q_ERROR_BUSY, "VM %u is being suspended", vmid);
         }
     }
-    return move_guest(vmid, generation, false, error);
+    return true;
+}
+
+bool
+gate_adopt(uint32_t vmid, CfsGeneration generation, GError **error)
+{
+    return check_not_suspended(vmid, error) && move_guest(vmid, NULL, generation, false, error);
+}
+
+bool
+gate_release(uint32_t vmid, CfsGeneration from, GError **error)
+{
+    return check_not_suspended(vmid, error)
+           && move_guest(vmid, &from, GATE_UNGUARDED, false, error);
 }
 
 bool
 gate_move_frozen(uint32_t vmid, CfsGeneration generation, GError **error)
 {
-    return move_guest(vmid, generation, true, error);
+    return move_guest(vmid, NULL, generation, true, error);
 }

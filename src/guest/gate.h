@@ -46,6 +46,9 @@ void gate_tidy(CfsGeneration generation, uint32_t vmid);
  *  (S33: first this, then the guard), or with {0,0} back to u/. Fine if there is none. */
 bool gate_adopt(uint32_t vmid, CfsGeneration generation, GError **error);
 
+/** gate_release: moves the processes that @vmid has in @from's gate, and no others, to u/. */
+bool gate_release(uint32_t vmid, CfsGeneration from, GError **error);
+
 /* Suspension (S53, S56). A @vmid of 0 means the whole generation, whose gate is then closed. */
 bool gate_set_frozen(CfsGeneration generation, uint32_t vmid, bool frozen, GError **error);
 bool gate_is_frozen(CfsGeneration generation, uint32_t vmid); /* by its own setting */

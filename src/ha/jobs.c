@@ -19,7 +19,7 @@ typedef struct {
     char *sid;
     char *target;
     bool live;
-    HaGeneration generation;
+    HaGeneration generation, leaves;
     char *upid; /* NULL: not known yet, or no task */
 } Running;
 
@@ -112,8 +112,11 @@ adopt_in_thread(GTask *task, gpointer source, gpointer data, GCancellable *cance
     const Running *running = data;
     GError *error = NULL;
     CfsGeneration generation = { running->generation.epoch, running->generation.sequence };
+    CfsGeneration leaves = { running->leaves.epoch, running->leaves.sequence };
+    uint32_t vmid = ha_sid_vmid(running->sid);
 
-    if (gate_adopt(ha_sid_vmid(running->sid), generation, &error)) {
+    if (ha_generation_none(running->generation) ? gate_release(vmid, leaves, &error)
+                                                : gate_adopt(vmid, generation, &error)) {
         g_task_return_boolean(task, TRUE);
     } else {
         g_task_return_error(task, error);
@@ -199,6 +202,7 @@ ha_jobs_submit(HaJobs *jobs, const HaJob *job, const HaConfig *config, int *rc)
     running->target = g_strdup(job->target);
     running->live = job->live;
     running->generation = job->generation;
+    running->leaves = job->leaves;
     if (job->kind == HA_JOB_GUARD) {
         start_adoption(running);
     } else {

@@ -341,6 +341,9 @@ typedef struct {
     const char *options; /* (nullable) MOVE: as they came with the command */
     bool with_host;      /* STOP: the host goes down, and with it the task that locked the VM */
     HaGeneration generation;
+    /* GUARD without a generation: the gate that it leaves. A late job must not take the VM out of
+     * the gate that it was resumed in. */
+    HaGeneration leaves;
 } HaJob;
 
 /* A fence run as it is carried out: by each device in turn, until one has done it. */

@@ -196,7 +196,8 @@ move_into_gate(Lrm *lrm, HaEnv *env, const HaLocal *local, const char *sid, HaGe
                   .kind = HA_JOB_GUARD,
                   .sid = sid,
                   .timeout_s = -1,
-                  .generation = generation };
+                  .generation = generation,
+                  .leaves = lrm->lease.generation };
     if (env->submit(env, &job, &rc) == HA_PENDING)
         g_hash_table_insert(lrm->gate_jobs, g_strdup(sid), g_memdup2(&job.id, sizeof job.id));
     return false; /* the next step finds it there, or tries again */

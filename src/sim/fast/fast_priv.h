@@ -233,7 +233,7 @@ typedef struct {
     char *sid;
     char *target;
     char *start_id;
-    HaGeneration generation;
+    HaGeneration generation, leaves;
     char *gate; /* that it has entered; NULL: none */
     bool live;
     const Move *move;

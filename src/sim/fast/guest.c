@@ -381,8 +381,10 @@ guard_move(Task *task)
     Qemu *qemu = guest_find(host, task->sid);
     bool guarded = !ha_generation_none(task->generation);
     g_autofree char *gate = guarded ? ha_generation_text(task->generation) : g_strdup("u");
+    g_autofree char *leaves = ha_generation_text(task->leaves);
 
     if (qemu == NULL || is_off_limits(host, task->sid)
+        || (!guarded && !g_str_equal(qemu->gate, leaves))
         || (guarded && !g_hash_table_contains(host->gates, gate))) {
         task_end(task, HA_RC_ERROR);
         return;
@@ -484,6 +486,7 @@ guest_submit(HaEnv *env, const HaJob *job, int *rc)
     task->target = g_strdup(job->target);
     task->live = job->live;
     task->generation = job->generation;
+    task->leaves = job->leaves;
     switch (job->kind) {
     case HA_JOB_START:
         task_later(task, 5, 40, start_enter);

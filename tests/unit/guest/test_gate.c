@@ -121,6 +121,8 @@ test_adopt(void)
     g_clear_error(&error);
     g_assert_true(gate_open(new_term, NULL));
     g_assert_true(gate_adopt(VMID, new_term, &error));
+    /* A late release from an earlier generation leaves it there. */
+    g_assert_true(gate_release(VMID, old_term, &error));
     g_assert_no_error(error);
     g_autoptr(GPtrArray) gates = gate_list(NULL);
     const Gate *found = NULL;
