@@ -35,5 +35,3 @@ bool api_backup_check_pool(ApiCall *call, const char *pool, GError **error);
 
 /** api_backup_find_job: blames the parameter `id` if jobs.cfg has no such job. */
 QSection *api_backup_find_job(const QSectionConfig *config, const char *id, GError **error);
-
-#define api_backup_require api_require

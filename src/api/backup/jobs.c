@@ -346,8 +346,8 @@ check_privileges(ApiCall *call, const QSection *job, GError **error)
 
     return api_backup_check_options(call, options, error)
            && (storage == NULL
-               || api_backup_require(call, "Datastore.Allocate", error, "/storage/%s", storage))
-           && (pool == NULL || api_backup_require(call, "VM.Backup", error, "/pool/%s", pool));
+               || api_require(call, "Datastore.Allocate", error, "/storage/%s", storage))
+           && (pool == NULL || api_require(call, "VM.Backup", error, "/pool/%s", pool));
 }
 
 static bool
