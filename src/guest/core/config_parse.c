@@ -233,6 +233,7 @@ parse_value(GuestConfig *config, GuestSection *section, const char *line, char *
                      ? g_strdup(value)
                      : guest_key_check(row, value, Q_PROPERTY_LENIENT, &error);
     if (kept == NULL) {
+        g_assert(error != NULL);
         g_ptr_array_add(config->warnings,
                         g_strdup_printf("line %d: %s: %s", number, name, error->message));
         keep_verbatim(section, line);
