@@ -56,8 +56,8 @@ check_schedule(const char *name, const char *value, GError **error)
                            "calendar event '%s' never occurs: there is no such date", value);
     }
     return calendar_next(calendar, q_clock_wall_s(), zone) != 0
-           || q_set_error(error, Q_ERROR_INVALID,
-                          "calendar event '%s' never occurs in the next 60 years", value);
+           || q_set_error(error, Q_ERROR_INVALID, "calendar event '%s' never occurs in the future",
+                          value);
 }
 
 #define PARAM_ID                                                                                   \

@@ -1,7 +1,7 @@
 #include "replication/core/calendar.h"
 #include <string.h>
 
-enum { HORIZON_YEARS = 60, DAY_S = 86400, QUARTER_S = 900, YEAR_LAST = 2199 };
+enum { DAY_S = 86400, QUARTER_S = 900, YEAR_LAST = 2199 };
 
 /* One field: which of its values match, a bit each. */
 typedef struct {
@@ -271,19 +271,24 @@ offset_at(const Calendar *calendar, GTimeZone *zone, int64_t at_s)
                                   g_time_zone_find_interval(zone, G_TIME_TYPE_UNIVERSAL, at_s));
 }
 
-static bool
-date_matches(const Calendar *calendar, int64_t local_s)
+static GDate
+date_of(int64_t local_s)
 {
     /* Day 1 of GLib's calendar is 1 January of year 1; the epoch is day 719163. */
     GDate date;
-    int64_t day = local_s / DAY_S;
 
     g_date_clear(&date, 1);
-    g_date_set_julian(&date, (guint32)(day + 719163));
-    return has(&calendar->years, g_date_get_year(&date))
-           && has(&calendar->months, (int)g_date_get_month(&date))
-           && has(&calendar->days, g_date_get_day(&date))
-           && has(&calendar->weekdays, (int)g_date_get_weekday(&date) - 1);
+    g_date_set_julian(&date, (guint32)(local_s / DAY_S + 719163));
+    return date;
+}
+
+static bool
+date_matches(const Calendar *calendar, const GDate *date)
+{
+    return has(&calendar->years, g_date_get_year(date))
+           && has(&calendar->months, (int)g_date_get_month(date))
+           && has(&calendar->days, g_date_get_day(date))
+           && has(&calendar->weekdays, (int)g_date_get_weekday(date) - 1);
 }
 
 bool
@@ -337,15 +342,19 @@ step(const Calendar *calendar, GTimeZone *zone, int64_t at_s, int offset_s, int6
 int64_t
 calendar_next(const Calendar *calendar, int64_t after_s, GTimeZone *zone)
 {
-    int64_t end_s = after_s + (int64_t)HORIZON_YEARS * 366 * DAY_S;
+    const int64_t end_s = (int64_t)(YEAR_LAST + 1 - 1970) * 366 * DAY_S;
 
     for (int64_t at_s = MAX(after_s, 0) + 1; at_s < end_s;) {
         int offset_s = offset_at(calendar, zone, at_s);
         int64_t local_s = at_s + offset_s;
         int second = (int)(local_s % 60), minute = (int)(local_s / 60 % 60),
             hour = (int)(local_s / 3600 % 24);
+        GDate date = date_of(local_s);
 
-        if (!date_matches(calendar, local_s)) {
+        if (!has(&calendar->years, g_date_get_year(&date)) && g_date_get_day_of_year(&date) < 364) {
+            /* To the end of December, with a day to spare for a change of clocks. */
+            at_s += (int64_t)(364 - g_date_get_day_of_year(&date)) * DAY_S;
+        } else if (!date_matches(calendar, &date)) {
             at_s = step(calendar, zone, at_s, offset_s, DAY_S - local_s % DAY_S);
         } else if (!has(&calendar->hours, hour)) {
             at_s = step(calendar, zone, at_s, offset_s, 3600 - local_s % 3600);

@@ -25,6 +25,6 @@ bool calendar_has_date(const Calendar *calendar);
  * A local time that a change of clocks leaves out does not fire that day; in an hour that comes
  * twice, hours given as "*" fire by real time, listed ones only the first time.
  *
- * Returns: the first instant after @after_s that matches; 0 if there is none in 60 years
+ * Returns: the first instant after @after_s that matches; 0 if there is none before the year 2200
  */
 int64_t calendar_next(const Calendar *calendar, int64_t after_s, GTimeZone *zone);
