@@ -7,6 +7,8 @@ read -r -a storages <<< "${STORAGES:-nfs3 nfs4 lvm}"
 declare -A vmids=([nfs3]=103 [nfs4]=104 [lvm]=105) disks pids
 bed_up 3 --storage "$(IFS=,; echo "${storages[*]}")"
 
+# The block also drops what the test bed's agent sends, so it is observed from outside.
+answers() { timeout 20 "$(dirname "$0")/testbed" --lab "$LAB_NAME" exec "$1" -- true < /dev/null; }
 is_blocked() { on "$1" sh -c 'for d in /sys/class/net/*; do tc filter show dev "${d##*/}" egress; done' | grep -q bpf; }
 
 for storage in "${storages[@]}"; do
@@ -22,14 +24,14 @@ for storage in "${storages[@]}"; do
     pids[$storage]=$(guest_pid "$vmid")
 done
 
+on node3 systemd-run --quiet sh -c 'while sleep 3; do nft flush ruleset; done'
 lab partition node1 node2 node3 storage
 for storage in "${storages[@]}"; do
     within 300 guest_is_suspended "${vmids[$storage]}" node3; ok "$storage: the VM is suspended"
 done
-within 60 is_blocked node3;                     ok "node3 blocks its storage traffic"
-on node3 sh -c '! command -v nft || nft flush ruleset'
+within 60 eval '! answers node3' && answers node1; ok "node3 blocks its own traffic"
 sleep "${CUT:-60}"
-is_blocked node3;                               ok "the block stands for the whole outage"
+! answers node3;                                ok "the block stands for the whole outage, despite nft flush ruleset"
 
 lab heal
 within 300 lab_is_whole;                        ok "the cluster is whole again"
