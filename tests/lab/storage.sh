@@ -84,7 +84,7 @@ on node1 sh -c 'pvesm export local:120/vm-120-disk-0.qcow2 qcow2+size - --with-s
 on node1 qemu-img compare $image-0.qcow2 $image-1.qcow2 > /dev/null; ok "so does one with snapshots"
 same "$(on node1 qemu-img snapshot -l $image-1.qcow2)" "" "but for the one that was only for the way"
 on node1 pvesm alloc local 120 '' 0 --format subvol > /dev/null
-same "$(on node1 pvesm free local:120/vm-120-disk-1.vmdk --delay 30)" "Removed volume 'local:120/vm-120-disk-1.vmdk'" "a removal is told"
+same "$(on node1 pvesm free local:120/vm-120-disk-1.vmdk --delay 30)" "Removed volume 'local:120/vm-120-disk-1.vmdk'" "pvesm free reports the removed volume"
 folder=/var/lib/vz/images/120/subvol-120-disk
 on node1 cp -a /etc/default $(on node1 sh -c "ls -d $folder-?.subvol")
 on node1 sh -c 'v=$(pvesm list local --vmid 120 | grep -o "^[^ ]*subvol"); pvesm export $v tar+size - | pvesm import local:120/subvol-120-disk-9.subvol tar+size -' > /dev/null
