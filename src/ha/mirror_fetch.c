@@ -107,7 +107,7 @@ on_retry(gpointer data)
     return G_SOURCE_REMOVE;
 }
 
-/* What others measured; the load itself only where somebody places by it. */
+/* Requests each node's capacity, and its usage only if the dynamic scheduler needs it. */
 static void
 want_figures(HaMirror *mirror)
 {
