@@ -111,9 +111,11 @@ on_retry(gpointer data)
 static void
 want_figures(HaMirror *mirror)
 {
-    const HaFile *datacenter = g_hash_table_lookup(mirror->files, DATACENTER_FILE);
-    bool dynamic = datacenter != NULL && strstr(datacenter->text, "dynamic") != NULL;
+    const HaFile *file = g_hash_table_lookup(mirror->files, DATACENTER_FILE);
+    HaDatacenter *options = datacenter_parse_ha(file != NULL ? file->text : NULL, NULL);
+    bool dynamic = g_str_equal(options->mode, "dynamic");
 
+    ha_datacenter_free(options);
     for (guint i = 0; i < mirror->nodes->len; i++) {
         g_autofree char *capacity =
             g_strdup_printf("%s node-capacity", (char *)mirror->nodes->pdata[i]);

@@ -10,6 +10,6 @@ ops = static_library('ops',
   'network/apply.c',
   'sdn/apply.c', 'sdn/apply_nodes.c', 'sdn/check.c',
   'vm/config.c', 'vm/create.c', 'vm/destroy.c', 'vm/migrate.c', 'vm/obstacles.c', 'vm/pool.c',
-  'vm/restore.c', 'vm/restore_plan.c',
+  'vm/recover.c', 'vm/restore.c', 'vm/restore_plan.c',
   dependencies: ops_deps)
 ops_dep = declare_dependency(link_with: ops, dependencies: ops_deps)

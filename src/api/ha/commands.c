@@ -1,9 +1,8 @@
 #include <string.h>
-#include <syslog.h>
 #include "api/ha/methods.h"
 #include "api/ha/ha_priv.h"
-#include "api/ha/insight.h"
 #include "guest/import_hold.h"
+#include "ops/ha/detach.h"
 
 /* Requests to the master: a line each in its queue; the answer says only that it was queued. */
 
@@ -219,26 +218,6 @@ static const ApiParam accept_params[] = {
     { 0 },
 };
 
-enum { DECISION_POLLS = 100, DECISION_POLL_US = 100 * 1000 };
-
-/* Without its missing disks the VM is either recovered, or held for the age of its replica.
- * Returns: it is held */
-static bool
-wait_for_decision(CfsClient *cfs, const char *sid)
-{
-    for (int i = 0; i < DECISION_POLLS; i++) {
-        g_autoptr(HaStatus) status = ha_status_read(cfs);
-        const HaService *service = ha_status_service(status, sid);
-
-        if (service == NULL || service->state != HA_STATE_RECOVERY
-            || service->loss == HA_LOSS_HELD) {
-            return service != NULL && service->state == HA_STATE_RECOVERY;
-        }
-        g_usleep(DECISION_POLL_US);
-    }
-    return false;
-}
-
 static JsonNode *
 accept_run(ApiCall *call, const void *data, GError **error)
 {
@@ -249,32 +228,12 @@ accept_run(ApiCall *call, const void *data, GError **error)
     if (cfs == NULL || !is_managed(cfs, sid, error)) {
         return NULL;
     }
-    g_autoptr(HaStatus) status = ha_status_read(cfs);
-    const HaService *service = ha_status_service(status, sid);
-    g_autoptr(HaDetachPlan) plan = service != NULL && service->state == HA_STATE_RECOVERY
-                                       ? ha_detach_plan_now(call, cfs, sid)
-                                       : NULL;
-    if (plan != NULL) {
-        if (!ha_detach_apply(cfs, plan, error)) {
-            return NULL;
-        }
-        g_autofree char *text =
-            g_strdup_printf("VM %u starts without %s: detached; the data stays on node '%s'",
-                            plan->file->vmid, plan->text, plan->file->node);
-        api_caution(call, text);
-        cfs_log(cfs, LOG_WARNING, "ha-manager", call->user, text);
-        if (!wait_for_decision(cfs, sid)) {
-            return q_json_node_null();
-        }
-    } else if (service == NULL || service->loss != HA_LOSS_HELD) {
-        q_set_error(error, Q_ERROR_INVALID,
-                    "'%s' is not held for the age of its copy, nor for a disk that it can do "
-                    "without; what it does: ha-manager explain %s",
-                    sid, sid);
-        return NULL;
+    g_autofree char *detached = NULL;
+    bool accepted = ha_accept_loss(cfs, sid, call->user, &detached, error);
+    if (detached != NULL) {
+        api_caution(call, detached);
     }
-    g_autofree char *line = g_strdup_printf("accept-loss %s", sid);
-    return queue(call, line, error);
+    return accepted ? q_json_node_null() : NULL;
 }
 
 const ApiMethod api_ha_accept_loss = {

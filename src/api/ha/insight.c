@@ -11,6 +11,7 @@
 #include "ha/core/what_if.h"
 #include "ha/crm_socket.h"
 #include "ha/fitness.h"
+#include "ops/ha/detach.h"
 
 /* What the manager would say if it could be asked: explanations, what-if, admission. */
 
@@ -191,18 +192,6 @@ add_way_out(CfsClient *cfs, const char *sid, JsonObject *answer)
         json_array_add_string_element(q_json_array(answer, "why"), line);
         json_object_set_string_member(answer, "missing-disks", plan->text);
     }
-}
-
-HaDetachPlan *
-ha_detach_plan_now(ApiCall *call, CfsClient *cfs, const char *sid)
-{
-    HaTiming timing;
-    g_autoptr(HaWorld) world = crm_world_ask(&timing, NULL);
-    HaExplainFacts facts = { .node = call->node };
-    g_autoptr(JsonObject) explanation =
-        world != NULL ? ha_explain(world, &timing, sid, &facts, NULL) : NULL;
-
-    return explanation != NULL ? ha_detach_plan(cfs, explanation) : NULL;
 }
 
 static JsonNode *

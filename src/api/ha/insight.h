@@ -1,6 +1,5 @@
 #pragma once
 #include "api/method.h"
-#include "ops/ha/detach.h"
 
 /* Explanations, what-if and admission of HA: all of it looks, none of it changes. */
 extern const ApiMethod api_ha_explain;
@@ -22,6 +21,3 @@ void ha_warn_admission(ApiCall *call, const char *sid);
 
 /** ha_warn_admission_of_rules: the same for @rules_text as the whole of rules.cfg. */
 void ha_warn_admission_of_rules(ApiCall *call, const char *rules_text);
-
-/** ha_detach_plan_now: ha_detach_plan() for the service @sid as it is now. */
-HaDetachPlan *ha_detach_plan_now(ApiCall *call, CfsClient *cfs, const char *sid);

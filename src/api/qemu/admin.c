@@ -1,25 +1,11 @@
-#include <string.h>
 #include "api/index.h"
 #include "api/qemu/qemu_priv.h"
 #include "guest/qmp.h"
 #include "guest/record.h"
+#include "ops/vm/recover.h"
 
 #define MONITOR_MS 30000
 #define LOCK_MS 10000
-
-/* (transfer full): what is left to do, which depends on where its configuration lies by now. */
-static char *
-how_to_run(ApiCall *call, CfsClient *cfs, uint32_t vmid)
-{
-    g_autofree char *node = guest_find_node(cfs, vmid, NULL);
-    g_autofree char *take =
-        node == NULL || strcmp(node, call->node) == 0
-            ? g_strdup("")
-            : g_strdup_printf("mv /etc/pve/nodes/%s/qemu-server/%u.conf /etc/pve/qemu-server/ && ",
-                              node, vmid);
-
-    return g_strdup_printf("to run it here: %sqm start %u", take, vmid);
-}
 
 /* ------------------------------------------------------------------ unlock */
 
@@ -66,86 +52,14 @@ static const ApiParam recover_params[] = {
     { 0 },
 };
 
-/* A node that is heard is not off, whatever anybody says. */
-static bool
-check_is_away(CfsClient *cfs, const char *node, GError **error)
-{
-    g_autoptr(JsonObject) members = cfs_client_call(cfs, "members", NULL, CFS_TIMEOUT_MS, error);
-    JsonObject *list = members != NULL ? q_json_object(members, "nodelist") : NULL;
-    JsonObject *member = list != NULL ? q_json_object(list, node) : NULL;
-
-    if (members == NULL) {
-        return false;
-    }
-    if (strcmp(node, cfs_client_node(cfs)) == 0) {
-        return q_set_error(error, Q_ERROR_CONFLICT, "'%s' is this node: it is not off", node);
-    }
-    return member == NULL || !q_json_bool(member, "online", false)
-           || q_set_error(error, Q_ERROR_CONFLICT,
-                          "node '%s' is currently a member of the cluster: it is not off", node);
-}
-
-/* Nothing keeps a guest from being started that runs nowhere; but where its configuration lies on a
- * node that is off, somebody has to take it. */
-static JsonNode *
-recover_stopped(ApiCall *call, CfsClient *cfs, const AdminArgs *args, GError **error)
-{
-    g_autofree char *node = guest_find_node(cfs, args->vmid, NULL);
-
-    if (g_strcmp0(node, args->node_is_off) != 0) {
-        q_set_error(error, Q_ERROR_CONFLICT,
-                    "VM %u is not running anywhere: nothing prevents its start", args->vmid);
-        return NULL;
-    }
-    if (!check_is_away(cfs, node, error)) {
-        return NULL;
-    }
-    g_autofree char *how = how_to_run(call, cfs, args->vmid);
-    api_log(call, "VM %u did not run on node '%s'; %s", args->vmid, node, how);
-    return q_json_node_null();
-}
-
 static JsonNode *
 recover_run(ApiCall *call, const void *data, GError **error)
 {
     const AdminArgs *args = data;
-    CfsClient *cfs = api_cfs(call, error);
-    g_auto(GuestRecord) record = { 0 };
 
-    if (cfs == NULL || !guest_record_read(cfs, args->vmid, &record, error)) {
-        return NULL;
-    }
-    if (record.kind == GUEST_RECORD_NONE) {
-        return recover_stopped(call, cfs, args, error);
-    }
-    if (strcmp(record.node, args->node_is_off) != 0) {
-        q_set_error(error, Q_ERROR_CONFLICT, "VM %u was started on node '%s', not on '%s'",
-                    args->vmid, record.node, args->node_is_off);
-        return NULL;
-    }
-    if (record.kind == GUEST_RECORD_DEAD) {
-        if (!guest_record_void(cfs, args->vmid, error)) {
-            return NULL;
-        }
-        api_log(call, "VM %u is already known to have stopped on node '%s'", args->vmid,
-                record.node);
-        return q_json_node_null();
-    }
-    if (!check_is_away(cfs, args->node_is_off, error)) {
-        return NULL;
-    }
-    g_autofree char *statement =
-        g_strdup_printf("%s on %s: node %s is off", call->user, call->node, args->node_is_off);
-    g_autoptr(CfsTxn) txn = cfs_txn_new();
-    cfs_txn_if_run(txn, args->vmid, record.start_id);
-    cfs_txn_dead(txn, args->vmid, statement);
-    cfs_txn_mig_clear(txn, args->vmid); /* whatever was to become of it, it is not to be now */
-    if (!cfs_txn_commit(cfs, g_steal_pointer(&txn), NULL, error)) {
-        return NULL;
-    }
-    g_autofree char *how = how_to_run(call, cfs, args->vmid);
-    api_log(call, "recorded that VM %u has stopped on node '%s'; %s", args->vmid, record.node, how);
-    return q_json_node_null();
+    return vm_recover(api_ops(call), args->vmid, args->node_is_off, call->user, error)
+               ? q_json_node_null()
+               : NULL;
 }
 
 const ApiMethod api_qemu_recover = {

@@ -1,9 +1,15 @@
 #include "ops/ha/detach.h"
 #include <string.h>
+#include <syslog.h>
 #include "guest/core/pending.h"
 #include "guest/core/volumes.h"
 #include "guest/resources.h"
+#include "ha/core/explain.h"
 #include "ha/core/view.h"
+#include "ha/crm_socket.h"
+#include "ops/ha/files.h"
+
+enum { DECISION_POLLS = 100, DECISION_POLL_US = 100 * 1000 };
 
 void
 ha_detach_plan_free(HaDetachPlan *plan)
@@ -125,8 +131,8 @@ ha_detach_plan(CfsClient *cfs, JsonObject *explanation)
     return g_steal_pointer(&best);
 }
 
-bool
-ha_detach_apply(CfsClient *cfs, HaDetachPlan *plan, GError **error)
+static bool
+apply(CfsClient *cfs, HaDetachPlan *plan, GError **error)
 {
     GuestConfig *config = plan->file->config;
     g_autoptr(GPtrArray) freed = g_ptr_array_new_with_free_func(g_free);
@@ -143,4 +149,63 @@ ha_detach_apply(CfsClient *cfs, HaDetachPlan *plan, GError **error)
         }
     }
     return guest_file_write(cfs, plan->file, error);
+}
+
+static HaDetachPlan *
+plan_now(CfsClient *cfs, const char *sid)
+{
+    HaTiming timing;
+    g_autoptr(HaWorld) world = crm_world_ask(&timing, NULL);
+    HaExplainFacts facts = { .node = cfs_client_node(cfs) };
+    g_autoptr(JsonObject) explanation =
+        world != NULL ? ha_explain(world, &timing, sid, &facts, NULL) : NULL;
+
+    return explanation != NULL ? ha_detach_plan(cfs, explanation) : NULL;
+}
+
+/* Without its missing disks the VM is either recovered, or held for the age of its replica.
+ * Returns: it is held */
+static bool
+wait_for_decision(CfsClient *cfs, const char *sid)
+{
+    for (int i = 0; i < DECISION_POLLS; i++) {
+        g_autoptr(HaStatus) status = ha_status_read(cfs);
+        const HaService *service = ha_status_service(status, sid);
+
+        if (service == NULL || service->state != HA_STATE_RECOVERY
+            || service->loss == HA_LOSS_HELD) {
+            return service != NULL && service->state == HA_STATE_RECOVERY;
+        }
+        g_usleep(DECISION_POLL_US);
+    }
+    return false;
+}
+
+bool
+ha_accept_loss(CfsClient *cfs, const char *sid, const char *user, char **detached, GError **error)
+{
+    g_autoptr(HaStatus) status = ha_status_read(cfs);
+    const HaService *service = ha_status_service(status, sid);
+    g_autoptr(HaDetachPlan) plan =
+        service != NULL && service->state == HA_STATE_RECOVERY ? plan_now(cfs, sid) : NULL;
+
+    if (plan != NULL) {
+        if (!apply(cfs, plan, error)) {
+            return false;
+        }
+        *detached =
+            g_strdup_printf("VM %u starts without %s: detached; the data stays on node '%s'",
+                            plan->file->vmid, plan->text, plan->file->node);
+        cfs_log(cfs, LOG_WARNING, "ha-manager", user, *detached);
+        if (!wait_for_decision(cfs, sid)) {
+            return true;
+        }
+    } else if (service == NULL || service->loss != HA_LOSS_HELD) {
+        return q_set_error(error, Q_ERROR_INVALID,
+                           "'%s' is not held for the age of its copy, nor for a disk that it can "
+                           "do without; what it does: ha-manager explain %s",
+                           sid, sid);
+    }
+    g_autofree char *line = g_strdup_printf("accept-loss %s", sid);
+    return ha_queue_command(cfs, line, error);
 }

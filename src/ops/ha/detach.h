@@ -26,5 +26,15 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(HaDetachPlan, ha_detach_plan_free)
  */
 HaDetachPlan *ha_detach_plan(CfsClient *cfs, JsonObject *explanation);
 
-/** ha_detach_apply: changes the configuration. No volume is deleted. */
-bool ha_detach_apply(CfsClient *cfs, HaDetachPlan *plan, GError **error);
+/**
+ * ha_accept_loss:
+ * @detached: (out) (transfer full) (nullable): a warning that names the disks that were detached,
+ *   also if the call fails afterwards
+ *
+ * Lets the CRM recover @sid from its newest replica, however old, and without the disks of
+ * ha_detach_plan(). No volume is deleted.
+ *
+ * Errors: Q_ERROR_INVALID: neither holds the recovery back
+ */
+bool ha_accept_loss(CfsClient *cfs, const char *sid, const char *user, char **detached,
+                    GError **error);

@@ -6,11 +6,13 @@
 #include "ops/bandwidth.h"
 #include "ops/cluster/membership.h"
 #include "ops/cluster/tree.h"
+#include "ops/ha/detach.h"
 #include "ops/ha/migrate.h"
 #include "ops/ha/request.h"
 #include "ops/ha/tasks.h"
 #include "ops/vm/create.h"
 #include "ops/vm/destroy.h"
+#include "ops/vm/recover.h"
 #include "sys/paths.h"
 
 /* Workflows without the API, on a real cfsd of one node and real storage. */
@@ -76,6 +78,29 @@ test_create_and_destroy(void)
     assert_file("nodes/node1/qemu-server/101.conf", NULL);
     assert_file(HA_RULES_FILE, "*resources vm:102\n*");
     g_assert_cmpint(place_sh("ls /var/lib/files/images/101/*"), !=, 0);
+}
+
+static void
+test_recover_needs_a_dead_owner(void)
+{
+    g_autoptr(GError) local = NULL, other = NULL;
+
+    put("nodes/node1/qemu-server/110.conf", "memory: 16\n");
+    g_assert_false(vm_recover(&ops, 110, "node1", "root@pam", &local));
+    g_assert_cmpstr(local->message, ==, "'node1' is this node: it is not off");
+    g_assert_false(vm_recover(&ops, 110, "node2", "root@pam", &other));
+    g_assert_error(other, Q_ERROR, Q_ERROR_CONFLICT);
+}
+
+static void
+test_accept_loss_needs_a_held_recovery(void)
+{
+    g_autoptr(GError) error = NULL;
+    g_autofree char *detached = NULL;
+
+    g_assert_false(ha_accept_loss(ops.cfs, "vm:110", "root@pam", &detached, &error));
+    g_assert_error(error, Q_ERROR, Q_ERROR_INVALID);
+    g_assert_null(detached);
 }
 
 static void
@@ -220,6 +245,8 @@ main(int argc, char **argv)
     start_cfsd(argv[1]);
     g_test_add_func("/ops/vm/create-rolls-back", test_create_rolls_back);
     g_test_add_func("/ops/vm/create-and-destroy", test_create_and_destroy);
+    g_test_add_func("/ops/vm/recover", test_recover_needs_a_dead_owner);
+    g_test_add_func("/ops/ha/accept-loss", test_accept_loss_needs_a_held_recovery);
     g_test_add_func("/ops/ha/migrate-options", test_migrate_options);
     g_test_add_func("/ops/ha/request", test_request_keeps_the_old_command);
     g_test_add_func("/ops/ha/task-names", test_task_names);

@@ -1,0 +1,93 @@
+#include "ops/vm/recover.h"
+#include <string.h>
+#include "guest/file.h"
+#include "guest/record.h"
+
+/* (transfer full): the commands that start the VM here; they depend on which node owns its file. */
+static char *
+start_hint(Ops *ops, CfsClient *cfs, uint32_t vmid)
+{
+    g_autofree char *node = guest_find_node(cfs, vmid, NULL);
+
+    if (node == NULL || strcmp(node, ops->node) == 0) {
+        return g_strdup_printf("to run it here: qm start %u", vmid);
+    }
+    return g_strdup_printf("to run it here: mv /etc/pve/nodes/%s/qemu-server/%u.conf "
+                           "/etc/pve/qemu-server/ && qm start %u",
+                           node, vmid, vmid);
+}
+
+static bool
+check_offline(CfsClient *cfs, const char *node, GError **error)
+{
+    g_autoptr(JsonObject) members = cfs_client_call(cfs, "members", NULL, CFS_TIMEOUT_MS, error);
+    JsonObject *list = members != NULL ? q_json_object(members, "nodelist") : NULL;
+    JsonObject *member = list != NULL ? q_json_object(list, node) : NULL;
+
+    if (members == NULL) {
+        return false;
+    }
+    if (strcmp(node, cfs_client_node(cfs)) == 0) {
+        return q_set_error(error, Q_ERROR_CONFLICT, "'%s' is this node: it is not off", node);
+    }
+    return member == NULL || !q_json_bool(member, "online", false)
+           || q_set_error(error, Q_ERROR_CONFLICT,
+                          "node '%s' is currently a member of the cluster: it is not off", node);
+}
+
+/* A VM without a run record may start anywhere, but its file may belong to the node that is off. */
+static bool
+recover_stopped(Ops *ops, CfsClient *cfs, uint32_t vmid, const char *node, GError **error)
+{
+    g_autofree char *owner = guest_find_node(cfs, vmid, NULL);
+
+    if (g_strcmp0(owner, node) != 0) {
+        return q_set_error(error, Q_ERROR_CONFLICT,
+                           "VM %u is not running anywhere: nothing prevents its start", vmid);
+    }
+    if (!check_offline(cfs, node, error)) {
+        return false;
+    }
+    g_autofree char *hint = start_hint(ops, cfs, vmid);
+    ops_log(ops, "VM %u did not run on node '%s'; %s", vmid, node, hint);
+    return true;
+}
+
+bool
+vm_recover(Ops *ops, uint32_t vmid, const char *node, const char *user, GError **error)
+{
+    CfsClient *cfs = ops_cfs(ops, error);
+    g_auto(GuestRecord) record = { 0 };
+
+    if (cfs == NULL || !guest_record_read(cfs, vmid, &record, error)) {
+        return false;
+    }
+    if (record.kind == GUEST_RECORD_NONE) {
+        return recover_stopped(ops, cfs, vmid, node, error);
+    }
+    if (strcmp(record.node, node) != 0) {
+        return q_set_error(error, Q_ERROR_CONFLICT, "VM %u was started on node '%s', not on '%s'",
+                           vmid, record.node, node);
+    }
+    if (record.kind == GUEST_RECORD_DEAD) {
+        if (!guest_record_void(cfs, vmid, error)) {
+            return false;
+        }
+        ops_log(ops, "VM %u is already known to have stopped on node '%s'", vmid, node);
+        return true;
+    }
+    if (!check_offline(cfs, node, error)) {
+        return false;
+    }
+    g_autofree char *statement = g_strdup_printf("%s on %s: node %s is off", user, ops->node, node);
+    CfsTxn *txn = cfs_txn_new();
+    cfs_txn_if_run(txn, vmid, record.start_id);
+    cfs_txn_dead(txn, vmid, statement);
+    cfs_txn_mig_clear(txn, vmid); /* a migration that was under way must not complete */
+    if (!cfs_txn_commit(cfs, txn, NULL, error)) {
+        return false;
+    }
+    g_autofree char *hint = start_hint(ops, cfs, vmid);
+    ops_log(ops, "recorded that VM %u has stopped on node '%s'; %s", vmid, node, hint);
+    return true;
+}
