@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import select
+import shlex
 import signal
 import subprocess
 import time
@@ -64,6 +65,16 @@ def has_kvm():
     return bool(flags & {"vmx", "svm"}) and os.access("/dev/kvm", os.R_OK | os.W_OK)
 
 
+def time_of_day(bed):
+    """On the clocks of all hosts."""
+    here, there = bed.config["clock"]
+    return there + (time.time() - here) / bed.config["slowdown"]
+
+
+def state_uri(command, path):
+    return f"exec:{command} {shlex.quote(path)}"
+
+
 def qemu_command(bed, host, events_fd):
     config = bed.config
     argv = ["qemu-system-x86_64", "-name", f"{bed.name}-{host}", "-nodefaults", "-display", "none", "-qmp", "stdio"]
@@ -72,10 +83,10 @@ def qemu_command(bed, host, events_fd):
     argv += ["-m", "768" if host == SERVER else str(config["memory"])]
     argv += ["-machine", "q35"] if config["watchdog"] == "itco" else ["-device", "i6300esb"]
     argv += ["-global", "ICH9-LPC.noreboot=false"] if config["watchdog"] == "itco" else []
-    # All hosts agree on the time of day. It begins ahead, so that certificates made here are valid at once.
-    start_s = config["start_ms"] / 1000
-    now = time.gmtime(start_s + 3600 + (time.time() - start_s) / config["slowdown"])
-    argv += ["-rtc", time.strftime("base=%Y-%m-%dT%H:%M:%S,clock=vm", now)]
+    argv += ["-rtc", time.strftime("base=%Y-%m-%dT%H:%M:%S,clock=vm", time.gmtime(time_of_day(bed)))]
+    argv += ["-qmp", f"unix:{bed.path(host, 'qmp')},server=on,wait=off"]
+    if os.path.exists(bed.path(host, "state")):
+        argv += ["-incoming", state_uri("cat", os.path.realpath(bed.path(host, "state")))]
     argv += ["-kernel", f"{config['image']}/vmlinux", "-initrd", bed.path(host, "initrd")]
     argv += ["-append", f"{KERNEL_LINE} control={control_address(host)}"]
     argv += ["-chardev", f"file,id=console,append=on,path={bed.path(host, 'console.log')}", "-serial", "chardev:console"]

@@ -3,7 +3,6 @@
 import concurrent.futures
 import glob
 import io
-import json
 import os
 import shutil
 import subprocess
@@ -11,7 +10,7 @@ import tarfile
 import tempfile
 import time
 
-from . import machine
+from . import machine, snapshot
 from .state import SERVER, BedError, control_address, number, read, wait_for
 
 HERE = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
@@ -212,6 +211,12 @@ def wait_booted(bed, host):
     wait_for(booted, BOOT_SECONDS, f"{host} to boot")
 
 
+def prepare_host(bed, host):
+    wait_booted(bed, host)
+    if host == SERVER:
+        bed.shell(host, SERVER_SETUP)
+
+
 def wait_quorate(bed):
     check = "mkdir -p /etc/pve/testbed-$(hostname) && rmdir /etc/pve/testbed-$(hostname)"
     on_each(bed.nodes, lambda node: wait_for(lambda: bed.succeeds(node, check), 300, f"quorum on {node}"))
@@ -265,28 +270,31 @@ def up(bed, options, program):
     node_disk = output_of(f"{HERE}/mkimage", str(options.release), "disk", package) if package else bare_disk
     nodes = [f"node{n + 1}" for n in range(options.nodes)]
     hosts = nodes + ([SERVER] if storages - {"zfs"} else [])
-    config = {"hosts": hosts, "image": os.path.dirname(bare_disk), "package": package}
-    config.update(memory=options.memory, watchdog=options.watchdog, start_ms=round(time.time() * 1000))
-    config["slowdown"] = options.slowdown or (1 if machine.has_kvm() else SLOWDOWN)
-    with open(bed.path("testbed.json"), "w") as file:
-        json.dump(config, file)
+    settings = {"hosts": [*nodes, SERVER], "memory": options.memory, "watchdog": options.watchdog}
+    settings["slowdown"] = options.slowdown or (1 if machine.has_kvm() else SLOWDOWN)
+    bed.configure(**settings, image=os.path.dirname(bare_disk), package=package, start_ms=round(time.time() * 1000))
+    # The hosts' clocks begin ahead, so that certificates made here are valid at once.
+    bed.configure(clock=[time.time(), time.time() + 3600])
+    clustered = package is not None and not options.no_cluster
+    sources = [bare_disk, *sorted(glob.glob(f"{HERE}/bed/*.[cs]")), f"{HERE}/bed/init", __file__, machine.__file__]
+    sources += programs(build).values() if build else ()
+    saved = snapshot.find(bed, [settings, node_disk, clustered, options.profile], sources)
 
     compile_helpers(bed)
     machine.create_network(bed)
-    for host in hosts:
-        create_host(bed, host, *((bare_disk, None) if host == SERVER else (node_disk, build)))
-        machine.power_on(bed, host, program)
-
-    def prepare(host):
-        wait_booted(bed, host)
-        if host == SERVER:
-            bed.shell(host, SERVER_SETUP)
-
-    on_each(hosts, prepare)
-    print(f"{len(hosts)} hosts are up after {time.monotonic() - began:.0f} s", flush=True)
-    clustered = package is not None and not options.no_cluster
-    if clustered:
-        form_cluster(bed, options)
+    if os.path.exists(saved) and not options.fresh:
+        snapshot.restore(bed, saved, hosts, program)
+    else:
+        for host in settings["hosts"]:
+            create_host(bed, host, *((bare_disk, None) if host == SERVER else (node_disk, build)))
+            machine.power_on(bed, host, program)
+        on_each(settings["hosts"], lambda host: prepare_host(bed, host))
+        print(f"The hosts are up after {time.monotonic() - began:.0f} s", flush=True)
+        if clustered:
+            form_cluster(bed, options)
+        snapshot.save(bed, saved)
+        machine.power_off(bed, set(settings["hosts"]) - set(hosts))
+    bed.configure(hosts=hosts)
     add_storages(bed, storages, clustered)
     print(f"The test bed is ready after {time.monotonic() - began:.0f} s")
 

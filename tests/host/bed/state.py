@@ -60,6 +60,12 @@ class Bed:
             raise BedError(f"there is no lab '{self.name}'")
         return json.loads(text)
 
+    def configure(self, **settings):
+        old = json.loads(read(self.path("testbed.json")) or "{}")
+        with open(self.path("testbed.new"), "w") as file:
+            json.dump({**old, **settings}, file)
+        os.rename(file.name, self.path("testbed.json"))
+
     @property
     def nodes(self):
         return [host for host in self.config["hosts"] if host != SERVER]
