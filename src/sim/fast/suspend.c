@@ -134,7 +134,8 @@ freeze_vm(Qemu *qemu)
     found->stopped = !hangs;
     if (!qemu->continued || disk == DISK_UNFIT) {
         found->obstacle = g_strdup(qemu->continued ? "it has a host PCI device" : "it is starting");
-    } else if (hangs && disk != DISK_LOCAL && !is_pending(qemu)) {
+    } else if (hangs && disk != DISK_LOCAL && !is_pending(qemu) && !qemu->irrevocable) {
+        /* A migration's source has drained and flushed its disks before the switchover. */
         g_ptr_array_add(qemu->host->pending, qemu);
     }
     if (disk == DISK_UNBLOCKABLE) {
