@@ -8,9 +8,12 @@ replicate() { within 600 on "$1" pvesr run 100-0; }
 host_sees_guest_lvm() { on "$1" sh -c 'udevadm settle; ls /dev/mapper' | grep -q guest; }
 path_of() { on "$1" pvesm path "$(on "$1" qm config 100 | sed -n "s/^$2: \([^,]*\).*/\1/p")"; } # NODE KEY
 
-# A disk that is one physical volume, as a guest would leave it.
+# A disk that is one physical volume, as a guest would leave it. udev activates the group on the loop device, and notes
+# in /run/lvm that it has done so; it would not do it a second time.
 on node1 sh -ec 'truncate -s 32M /srv/lvm.raw; loop=$(losetup --find --show /srv/lvm.raw)
-    vgcreate -q guest "$loop"; lvcreate -q -L 8M -n root guest; vgchange -q -an guest; losetup -d "$loop"' > /dev/null
+    vgcreate -q guest "$loop"; lvcreate -q -L 8M -n root guest
+    udevadm settle; while systemctl -q is-active lvm-activate-guest; do sleep 0.1; done
+    vgchange -q -an guest; losetup -d "$loop"; udevadm settle; rm -f /run/lvm/vgs_online/guest' > /dev/null
 counter_create node1 100 zfs --virtio1 zfs:0,import-from=/srv/lvm.raw --ide2 zfs:cloudinit --unused0 "$(
     on node1 pvesm alloc zfs 100 vm-100-disk-9 64M > /dev/null && echo zfs:vm-100-disk-9)"
 ok "a VM is created on zvols" || exit
