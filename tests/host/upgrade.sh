@@ -1,5 +1,6 @@
 #!/bin/bash
 # A rolling upgrade by `apt install`, from the package OLD_PACKAGE to that of this build, with an HA VM running throughout.
+# HA stays armed, which is harder than the procedure of the upgrade guide.
 . "$(dirname "$0")/lib.sh"
 [ -f "${OLD_PACKAGE:-}" ] || lab_skip "set OLD_PACKAGE to the package of an earlier version"
 package=$(lab package) || exit 2
@@ -21,9 +22,9 @@ for node in $(lab_nodes); do
     same "$(on "$node" sh -c 'sha256sum < /proc/$(systemctl show --value -p MainPID quorate-lrmd)/exe')" "$expected" \
         "$node: the new LRM runs"
     within 300 lab_is_whole && caught_up node1 node2 node3; ok "$node: every node can write to /etc/pve"
-    within 300 ha_has_started node2 130 && counter_advances storage $disk 1; ok "$node: the VM still writes"
+    same "$(guest_processes 130)" "$process"    "$node: the VM is still the same process" || exit
+    within 300 ha_has_started node2 130 && counter_advances storage $disk 1; ok "$node: and writes"
 done
-same "$(guest_processes 130)" "$process"        "it is still the same process"
 
 on node2 ha-manager migrate vm:130 node1 && within 600 ha_has_started node1 130 && counter_advances storage $disk 1
 ok "it migrates live, without a reboot"
