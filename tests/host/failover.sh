@@ -22,6 +22,13 @@ all_count_on() { # NODE WHEN: every VM has booted once more, there, and writes
     done
 }
 
+# HA chooses no node whose storages have not yet responded after its boot.
+is_available() { # NODE
+    on node1 pvesh get /cluster/resources --type storage --output-format json |
+        holds "map(select(.node == \"$1\")) | length > 1 and all(.status == \"available\")"
+}
+comes_back() { rejoin "$1" && within 600 on "$1" pvesm status && within 600 during 20 is_available "$1"; }
+
 no_late_write() { # WHEN
     local storage
     for storage in "${storages[@]}"; do
@@ -47,7 +54,7 @@ all_count_on node3 "at first"
 # --- power cut ----------------------------------------------------------------------------------
 lab power off node3
 all_count_on node2 "after a power cut"
-rejoin node3;                                   ok "node3 is back"
+comes_back node3;                               ok "node3 is back"
 no_late_write "after a power cut"
 
 # --- partition ----------------------------------------------------------------------------------
@@ -56,7 +63,7 @@ lab partition node2 node1,node3,storage
 all_count_on node3 "after a partition"
 lab heal
 within 600 eval '[ "$(events node2 watchdog)" -gt 0 ]'
-rejoin node2;                                   ok "node2 is back"
+comes_back node2;                               ok "node2 is back"
 # A request that node2 still held would be sent before this one.
 for storage in "${storages[@]}"; do within 300 on node2 pvesm list "$storage"; ok "$storage: node2 reaches it again"; done
 no_late_write "after a partition"
@@ -67,6 +74,6 @@ same "$(events node2 watchdog)" 1               "node2 held blocked writes of VM
 lab partition node3 node1,node2
 all_count_on node2 "when only the cluster network fails"
 lab heal
-rejoin node3;                                   ok "node3 is back"
+comes_back node3;                               ok "node3 is back"
 no_late_write "when only the cluster network fails"
 same "$(events node3 watchdog)" 0               "node3 had drained its VMs, so it was not reset"
