@@ -7,6 +7,9 @@ migrate() { on "$1" qm migrate 100 "$2" --online "${@:3}" 2>&1; echo "exit $?"; 
 settled_on() { within 90 ha_has_started "$1" 100 && caught_up node1 && caught_up node2; }
 
 lab_up 2 --profile steady
+# Memory that is not zero: QEMU 10 sends about 1 MiB/s however low the limit is.
+on node1 sh -c 'yes | head -c 12M > /mnt/shared/fill'
+guest_idle[1]+=' -device loader,file=/mnt/shared/fill,addr=0x800000,force-raw=on'
 guest_create_idle node1 100
 on node1 ha-manager add 100
 settled_on node1; ok "the VM runs under HA"
