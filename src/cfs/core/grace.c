@@ -40,20 +40,6 @@ grace_note_renewal(Replica *r, const char *name, const LeaseClock *clock)
     }
 }
 
-/* A node that boots is alone in its first view. If it then finds all voters, it waits for none, and
- * must not delay the power fencing of a node that fails soon after. */
-static bool
-has_booted_into_whole_cluster(const Replica *r)
-{
-    const Config *config = replica_config(r);
-
-    for (size_t i = 0; config != NULL && i < config->n; i++) {
-        if (!is_present(&config->voters[i], r))
-            return false;
-    }
-    return config != NULL && !r->grace.has_opened;
-}
-
 void
 grace_open(Replica *r)
 {
@@ -64,11 +50,11 @@ grace_open(Replica *r)
     if (grace->is_due || was_silent) {
         lease_restart_clocks(r);
         grace->began = r->now;
-        grace->has_begun = !has_booted_into_whole_cluster(r);
+        grace->has_begun = true;
     }
     grace->is_due = false;
     grace->hold_ms = 0;
-    grace->has_opened = grace->view_opened = true;
+    grace->view_opened = true;
 }
 
 bool

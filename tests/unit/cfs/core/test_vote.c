@@ -176,45 +176,11 @@ test_grace(void)
     sim_world_free(world);
 }
 
-static bool
-has_grace_after_boot(SimWorld *world, const SimMask groups[3])
-{
-    static const SimMask first_alone[] = { 1, 6, 6 };
-    bool in_grace;
-
-    sim_power_off(&world->nodes[0]);
-    connect_groups(world, first_alone, true, 30);
-    sim_power_on(&world->nodes[0]);
-    connect_groups(world, first_alone, true, 10);
-    connect_groups(world, groups, false, 4);
-    left_ms(&world->nodes[0], &in_grace);
-    return in_grace;
-}
-
-/* S59: a node that has booted waits only if a voter is missing. */
-static void
-test_grace_after_boot(void)
-{
-    static const SimMask all[] = { 7, 7, 7 }, two_of_three[] = { 3, 3, 4 };
-    SimWorld *world = form();
-
-    sim_lease(&world->nodes[1], 0,
-              &(LeaseOp){ .kind = LEASE_TAKE,
-                          .name = "ha_manager_lock",
-                          .hold_ms = 4000,
-                          .lapse_ms = SIM_LAPSE_MS });
-    sim_run_until(world, world->now_us + SIM_S);
-    g_assert_false(has_grace_after_boot(world, all));
-    g_assert_true(has_grace_after_boot(world, two_of_three));
-    sim_world_free(world);
-}
-
 int
 main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/cfs/core/vote/renewed-meanwhile", test_renewed_while_voted_on);
     g_test_add_func("/cfs/core/vote/grace", test_grace);
-    g_test_add_func("/cfs/core/vote/grace-after-boot", test_grace_after_boot);
     return g_test_run();
 }
