@@ -55,6 +55,7 @@ crm_memory_text(const Crm *crm)
     put_time(out, "counted", crm->counted);
     ha_put_int(out, "has_counted", crm->has_counted, 0);
     ha_put_int(out, "wake_ms", crm->wake_ms, 0);
+    ha_put_int(out, "master_lost_ms", crm->master_lost_ms, 0);
     ha_put_int(out, "quiet_version", (int64_t)crm->quiet_version, 0);
     put_seen(out, crm->last_seen);
     ha_put_int(out, "compiled", crm->affinity != NULL, 0);
@@ -133,6 +134,7 @@ crm_memory_restore(JsonObject *memory, HaEnv *env, const HaWorld *world)
     crm->counted = get_time(memory, "counted");
     crm->has_counted = q_json_bool(memory, "has_counted", false);
     crm->wake_ms = q_json_int(memory, "wake_ms", 0);
+    crm->master_lost_ms = q_json_int(memory, "master_lost_ms", 0);
     crm->quiet_version = (uint64_t)q_json_int(memory, "quiet_version", 0);
     crm->imbalance_rounds = (int)q_json_int(memory, "imbalance_rounds", 0);
     crm->groups_rounds = (int)q_json_int(memory, "groups_rounds", 0);

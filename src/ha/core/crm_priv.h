@@ -26,6 +26,7 @@ struct Crm {
     int64_t wake_ms;
     GHashTable *power; /* node -> CrmPower: outlives the time as master, as runs do */
     uint64_t power_runs;
+    int64_t master_lost_ms; /* since when the master is seen offline; 0: it is not */
 
     /* while master */
     uint64_t quiet_version; /* of the snapshot on which a round found nothing to do; 0: none */

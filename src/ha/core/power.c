@@ -10,7 +10,7 @@
  * shortens that wait, what fails changes nothing.
  */
 
-enum { AGAIN_MS = 10000, FOREIGN_SLACK_MS = 2000, HELLO_MS = 10000 };
+enum { AGAIN_MS = 10000, FOREIGN_SLACK_MS = 2000, HELLO_MS = 10000, TURN_MS = 200 };
 
 struct CrmPower {
     char *boot;
@@ -242,10 +242,23 @@ round_power_want(HaRound *round, const char *node)
           round->commit, round->events);
 }
 
+static bool
+master_is_lost(const HaEnv *env, const HaWorld *world)
+{
+    const HaLeaseView *lease = g_hash_table_lookup(world->leases, HA_MANAGER_LEASE);
+
+    return lease != NULL && lease->state == HA_LEASE_HELD && !g_str_equal(lease->node, env->node)
+           && !ha_world_online(world, lease->node);
+}
+
 /* Whoever becomes master next has waited already for runs that it saw begin. */
 void
 crm_power_notice(Crm *crm, HaEnv *env, const HaWorld *world)
 {
+    if (world->error != NULL || world->leases == NULL || !master_is_lost(env, world))
+        crm->master_lost_ms = 0;
+    else if (crm->master_lost_ms == 0)
+        crm->master_lost_ms = env->now(env).boot_ms;
     if (world->error != NULL || world->offs == NULL || g_hash_table_size(world->offs) == 0)
         return;
     g_autoptr(GPtrArray) nodes = q_sorted_keys(world->offs);
@@ -379,15 +392,39 @@ round_power_only(const HaRound *round, const char *node)
 
 /* ------------------------------------------------------------------ when the master is lost */
 
-static bool
-is_lowest_online(const HaWorld *world, const char *node)
+/* Returns: how many online nodes come before @node by name; -1: it is not online */
+static int
+online_rank(const HaWorld *world, const char *node)
 {
     g_autoptr(GPtrArray) names = q_sorted_keys(world->nodes);
+    int rank = 0;
 
     for (guint i = 0; i < names->len; i++) {
-        if (ha_world_online(world, names->pdata[i]))
-            return g_str_equal(names->pdata[i], node);
+        if (!ha_world_online(world, names->pdata[i]))
+            continue;
+        if (g_str_equal(names->pdata[i], node))
+            return rank;
+        rank++;
     }
+    return -1;
+}
+
+/*
+ * The first node by name begins the run, and repeats it after a failure. It may be in its grace
+ * period (S59) or have no CRM, so each further node waits one turn longer and then begins the first
+ * run itself. The commit admits only one run at a time.
+ */
+static bool
+is_our_turn(Crm *crm, HaEnv *env, const HaWorld *world, bool is_retry)
+{
+    int rank = online_rank(world, env->node);
+    int64_t turn_ms = crm->master_lost_ms + (int64_t)rank * TURN_MS;
+
+    if (rank <= 0 || is_retry)
+        return rank == 0;
+    if (env->now(env).boot_ms >= turn_ms)
+        return true;
+    crm->wake_ms = MIN(crm->wake_ms, turn_ms);
     return false;
 }
 
@@ -434,30 +471,22 @@ end_runs(Crm *crm, HaEnv *env, const HaWorld *world, HaCommit *commit, GPtrArray
 }
 
 static bool
-master_is_lost(const HaEnv *env, const HaWorld *world)
-{
-    const HaLeaseView *lease = g_hash_table_lookup(world->leases, HA_MANAGER_LEASE);
-
-    return lease != NULL && lease->state == HA_LEASE_HELD && !g_str_equal(lease->node, env->node)
-           && !ha_world_online(world, lease->node);
-}
-
-static bool
 begin_for_master(Crm *crm, HaEnv *env, const HaWorld *world, HaCommit *commit, GPtrArray *events)
 {
     const HaLeaseView *lease = g_hash_table_lookup(world->leases, HA_MANAGER_LEASE);
 
     /* S37: nobody looks twice here, so most of the weight is left to its leases. */
     if (!devices_used(env, world) || !master_is_lost(env, world)
-        || !is_worth_it(world->status, world, lease->node) || ha_world_most_are_away(world)
-        || !is_lowest_online(world, env->node))
+        || !is_worth_it(world->status, world, lease->node) || ha_world_most_are_away(world))
         return false;
     const HaOff *off = ha_world_off(world, lease->node);
     if (off != NULL
         && (off->state == HA_OFF_RUNNING
             || (off->state == HA_OFF_DONE && g_str_equal(off->boot, lease->boot))))
         return false;
-    return begin(crm, env, world, HA_MANAGER_LEASE, lease, lease->generation, commit, events);
+    bool is_retry = off != NULL && ha_generation_compare(off->manager, lease->generation) == 0;
+    return is_our_turn(crm, env, world, is_retry)
+           && begin(crm, env, world, HA_MANAGER_LEASE, lease, lease->generation, commit, events);
 }
 
 void

@@ -349,6 +349,8 @@ host_power_on(Host *host)
     host->clock_ms = fast->now_ms;
     host->boot_ms = host->raw_ms = (double)fast_dice(fast, 1000, 100000);
     host->going_down = false;
+    /* cfsd may see Corosync's first view, in which the host is alone (S59). */
+    host->was_minority = fault_mix((guint)host->boot_ms, host->index, host->boots) % 2 == 0;
     memset(host->kept_down, 0, sizeof host->kept_down);
     g_clear_pointer(&host->deadlines, g_free);
     host->file_owner = (HaGeneration){ 0, 0 };

@@ -428,6 +428,44 @@ is_being_switched_off(Fast *fast, const char *node)
     return off != NULL && off->state == HA_OFF_RUNNING;
 }
 
+static bool
+has_started_service(Fast *fast, const char *node)
+{
+    for (guint i = 0; i < fast->qemus->len; i++) {
+        const Qemu *qemu = fast->qemus->pdata[i];
+        const HaConfig *config = check_config(fast, qemu->sid);
+        const HaService *service = ha_status_service(fast->committed->world.status, qemu->sid);
+        if (config != NULL && config->state == HA_REQUEST_STARTED && service != NULL
+            && service->state == HA_STATE_STARTED && g_strcmp0(service->node, node) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* The master is the only node without power, no fence run for it is recorded, and a node that is
+ * not in its grace period (S59) could begin one. */
+static bool
+master_awaits_fencing(Fast *fast)
+{
+    const HaWorld *world = &fast->committed->world;
+    const HaLeaseView *lease = g_hash_table_lookup(world->leases, HA_MANAGER_LEASE);
+    guint candidates = 0, absent = 0;
+
+    if (world->fence_text == NULL || world->datacenter->fencing == HA_FENCING_WATCHDOG
+        || world->status->disarm_mode != NULL || lease == NULL || lease->state != HA_LEASE_HELD
+        || ha_world_off(world, lease->node) != NULL || !has_started_service(fast, lease->node))
+        return false;
+    for (guint i = 0; i < fast->count; i++) {
+        const Host *host = fast->hosts[i];
+        absent += !host->quorate || !host->power;
+        if (g_str_equal(host->name, lease->node)
+            && (host->power || !g_str_equal(host->seen_boot, lease->boot)))
+            return false;
+        candidates += can_work(fast, i) && fast->now_ms >= host->grace_ms;
+    }
+    return absent == 1 && candidates > 0 && net_members(fast->committed) > 2;
+}
+
 /* 31: nothing happened for so long that a lost master and a lost node must both be overcome. */
 void
 check_recovery(Fast *fast)
@@ -464,7 +502,10 @@ check_recovery(Fast *fast)
         if (begun_ms > 0 && fast->now_ms - begun_ms > 2 * bound_ms)
             fast_violate(fast, 31, "%s is being switched off for ever", node);
     }
-    int64_t since_ms = late_since(fast, "disarm", is_disarming(fast));
+    int64_t since_ms = late_since(fast, "master", master_awaits_fencing(fast));
+    if (since_ms > 0 && fast->now_ms - since_ms > 2000)
+        fast_violate(fast, 31, "no node begins to fence the lost master");
+    since_ms = late_since(fast, "disarm", is_disarming(fast));
     if (since_ms > 0 && fast->now_ms - since_ms > bound_ms)
         fast_violate(fast, 31,
                      "HA should be disarmed and is not, though nothing has happened "
