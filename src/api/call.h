@@ -71,7 +71,7 @@ bool api_verb_parse(const char *name, ApiVerb *verb);
 JsonNode *api_call(const ApiSession *session, const ApiMethod *method, JsonObject *raw,
                    ApiExtra *extra, GError **error);
 
-/** api_task_init: what workers may use; before task_run_main(). */
+/** api_task_init: what workers may use; before task_main(). */
 void api_task_init(const ApiHost *host);
 
 /** api_task_run: a TaskRunFunc (task/worker.h): runs the method in this worker. */

@@ -202,12 +202,9 @@ list_programs(FILE *to)
 static int
 run_task(char **argv)
 {
-    if (argv[0] != NULL && strcmp(argv[0], "new") == 0 && argv[1] == NULL) {
-        return task_new_main();
-    }
-    if (argv[0] != NULL && strcmp(argv[0], "run") == 0 && argv[1] != NULL && argv[2] == NULL) {
+    if (g_strcmp0(argv[0], "new") == 0 && (argv[1] == NULL || argv[2] == NULL)) {
         api_task_init(cli_host());
-        return task_run_main(argv[1], api_task_run);
+        return task_main(argv[1], api_task_run);
     }
     fprintf(stderr, "tasks are started by the daemons and commands, not manually\n");
     return EXIT_USAGE;

@@ -268,17 +268,21 @@ compare_gates(gconstpointer a, gconstpointer b)
                               : (left->vmid > right->vmid) - (left->vmid < right->vmid);
 }
 
+/* @vmid: 0: all */
 static bool
-list_guests(const char *root, const char *name, CfsGeneration generation, GPtrArray *gates)
+list_guests(const char *root, const char *name, CfsGeneration generation, uint32_t vmid,
+            GPtrArray *gates)
 {
     g_autofree char *folder = g_build_filename(root, name, NULL);
     DIR *dir = opendir(folder);
 
     for (struct dirent *entry; dir != NULL && (entry = readdir(dir)) != NULL;) {
         Gate gate = { .generation = generation, .populated = true };
-        g_autofree char *path = g_build_filename(folder, entry->d_name, NULL);
 
-        if (entry->d_type == DT_DIR && gate_parse_vmid(entry->d_name, &gate.vmid)) {
+        if (entry->d_type == DT_DIR && gate_parse_vmid(entry->d_name, &gate.vmid)
+            && (vmid == 0 || gate.vmid == vmid)) {
+            g_autofree char *path = g_build_filename(folder, entry->d_name, NULL);
+
             read_populated(path, &gate.populated);
             g_ptr_array_add(gates, g_memdup2(&gate, sizeof(gate)));
         }
@@ -289,8 +293,8 @@ list_guests(const char *root, const char *name, CfsGeneration generation, GPtrAr
     return true;
 }
 
-GPtrArray *
-gate_list(GError **error)
+static GPtrArray *
+list_gates(uint32_t vmid, GError **error)
 {
     g_autofree char *root = gate_root(error);
     g_autoptr(GPtrArray) gates = g_ptr_array_new_with_free_func(g_free);
@@ -306,12 +310,18 @@ gate_list(GError **error)
         CfsGeneration generation;
 
         if (entry->d_type == DT_DIR && parse_generation_name(entry->d_name, &generation)) {
-            list_guests(root, entry->d_name, generation, gates);
+            list_guests(root, entry->d_name, generation, vmid, gates);
         }
     }
     closedir(dir);
     g_ptr_array_sort(gates, compare_gates);
     return g_steal_pointer(&gates);
+}
+
+GPtrArray *
+gate_list(GError **error)
+{
+    return list_gates(0, error);
 }
 
 GPtrArray *
@@ -343,7 +353,7 @@ GPtrArray *
 gate_folders(uint32_t vmid, const CfsGeneration *only, GError **error)
 {
     g_autofree char *root = gate_root(error);
-    g_autoptr(GPtrArray) gates = root != NULL ? gate_list(error) : NULL;
+    g_autoptr(GPtrArray) gates = root != NULL ? list_gates(vmid, error) : NULL;
 
     if (gates == NULL) {
         return NULL;
@@ -352,8 +362,7 @@ gate_folders(uint32_t vmid, const CfsGeneration *only, GError **error)
     for (guint i = 0; i < gates->len; i++) {
         const Gate *gate = gates->pdata[i];
 
-        if ((vmid == 0 || gate->vmid == vmid)
-            && (only == NULL || cfs_generation_compare(gate->generation, *only) == 0)) {
+        if (only == NULL || cfs_generation_compare(gate->generation, *only) == 0) {
             g_ptr_array_add(folders, gate_path(root, gate->generation, gate->vmid));
         }
     }

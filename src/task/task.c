@@ -3,17 +3,19 @@
 #include <fcntl.h>
 #include <glib-unix.h>
 #include <poll.h>
+#include <spawn.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/pidfd.h>
+#include <sys/wait.h>
 #include <unistd.h>
 #include "sys/clock.h"
 #include "sys/process.h"
 #include "task/list.h"
 #include "task/log_priv.h"
 
-enum { STOP_WAIT_MS = 5000, KILL_WAIT_MS = 5000, UPID_LINE_MAX = 4096 };
+enum { STOP_WAIT_MS = 5000, KILL_WAIT_MS = 5000, UPID_LINE_MAX = 4096, TITLE_ROOM = 256 };
 
 /* ------------------------------------------------------------------ starting */
 
@@ -71,25 +73,60 @@ quorate_program(void)
     return g_strdup("quorate");
 }
 
-/* Spawned through a child in between that ends at once: the worker belongs to init. */
+/*
+ * The worker belongs to init: setsid(1) forks it and exits at once. A fork of the caller would make
+ * a daemon copy every page that it writes afterwards.
+ */
+static int
+spawn_detached(int input, int output)
+{
+    g_autofree char *program = quorate_program();
+    g_autofree char *room = g_strnfill(TITLE_ROOM, ' ');
+    const char *argv[] = { "setsid", "--fork", program, "task", "new", room, NULL };
+    posix_spawn_file_actions_t files;
+    posix_spawnattr_t attributes;
+    sigset_t signals;
+    pid_t pid;
+
+    posix_spawn_file_actions_init(&files);
+    posix_spawn_file_actions_adddup2(&files, input, STDIN_FILENO);
+    posix_spawn_file_actions_adddup2(&files, output, STDOUT_FILENO);
+    posix_spawn_file_actions_addopen(&files, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
+    posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
+    posix_spawnattr_init(&attributes);
+    sigfillset(&signals);
+    posix_spawnattr_setsigdefault(&attributes, &signals);
+    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGDEF);
+    int reason = posix_spawn(&pid, "/usr/bin/setsid", &files, &attributes, (char **)argv, environ);
+    posix_spawn_file_actions_destroy(&files);
+    posix_spawnattr_destroy(&attributes);
+    while (reason == 0 && waitpid(pid, NULL, 0) < 0 && errno == EINTR) {
+    }
+    return reason;
+}
+
 static bool
 spawn(const TaskSpec *spec, int *teller, GError **error)
 {
-    g_autoptr(GError) cause = NULL;
-    g_autofree char *program = quorate_program();
-    const char *argv[] = { program, "task", "new", NULL };
     int input = spec_file(spec, error);
+    int ends[2];
 
     if (input < 0) {
         return false;
     }
-    bool ok = g_spawn_async_with_pipes_and_fds(
-        NULL, argv, NULL, G_SPAWN_SEARCH_PATH | G_SPAWN_CLOEXEC_PIPES | G_SPAWN_STDERR_TO_DEV_NULL,
-        NULL, NULL, input, -1, -1, NULL, NULL, 0, NULL, NULL, teller, NULL, &cause);
-    close(input);
-    if (!ok) {
-        return q_set_error(error, Q_ERROR_IO, "cannot start a task: %s", cause->message);
+    if (pipe2(ends, O_CLOEXEC) != 0) {
+        q_set_error_errno(error, errno, "cannot start a task");
+        close(input);
+        return false;
     }
+    int reason = spawn_detached(input, ends[1]);
+    close(input);
+    close(ends[1]);
+    if (reason != 0) {
+        close(ends[0]);
+        return q_set_error(error, Q_ERROR_IO, "cannot start a task: %s", g_strerror(reason));
+    }
+    *teller = ends[0];
     return true;
 }
 

@@ -6,8 +6,8 @@
 /*
  * Long work is a task: a process of its own, `quorate task run UPID`, with a log. It survives
  * whoever started it. Started as `quorate task new`: the process reads its own pid and ticks, makes
- * UPID and log, tells the UPID, takes its arguments from a pipe (never from argv) and executes
- * itself anew as `quorate task run UPID`.
+ * UPID and log, tells the UPID, reads its arguments from a memory file (never from argv) and sets
+ * its process title.
  */
 typedef struct {
     const char *type; /* "qmstart" */

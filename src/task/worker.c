@@ -32,7 +32,7 @@ read_spec(GError **error)
     return text != NULL ? q_json_parse_object(text, length, error) : NULL;
 }
 
-/* ------------------------------------------------------------------ quorate task new */
+/* ------------------------------------------------------------------ registering */
 
 static Upid *
 own_upid(JsonObject *spec, GError **error)
@@ -63,19 +63,17 @@ say(int fd, const char *format, const char *what)
     return dprintf(fd, format, what) > 0;
 }
 
-int
-task_new_main(void)
+/* Creates the log, makes it standard output, and tells the starter the UPID or the error. */
+static Upid *
+register_task(JsonObject *spec, GError *spec_error)
 {
     g_autoptr(GError) error = NULL;
-    int teller = fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 3);
+    g_autoptr(Upid) upid = spec != NULL ? own_upid(spec, &error) : NULL;
     int log = -1;
 
-    setsid(); /* a group of its own: what stops the task stops its helpers */
-    g_autoptr(JsonObject) spec = read_spec(&error);
-    g_autoptr(Upid) upid = spec != NULL ? own_upid(spec, &error) : NULL;
     if (upid == NULL || !task_log_create(upid, &log, &error)) {
-        say(teller, "error %s\n", error->message);
-        return 1;
+        say(STDOUT_FILENO, "error %s\n", (spec != NULL ? error : spec_error)->message);
+        return NULL;
     }
     g_autofree char *text = upid_text(upid);
     /* A list that cannot be written does not stop the task: the log tells all. */
@@ -83,23 +81,30 @@ task_new_main(void)
         g_autofree char *path = task_log_path(text);
 
         unlink(path);
-        say(teller, "limit %s\n", upid->user);
-        return 1;
+        say(STDOUT_FILENO, "limit %s\n", upid->user);
+        return NULL;
     }
-
+    say(STDOUT_FILENO, "%s\n", text);
     dup2(log, STDOUT_FILENO);
     dup2(log, STDERR_FILENO);
-    g_autofree char *self = g_file_read_link("/proc/self/exe", NULL);
-    say(teller, "%s\n", text);
-    if (self != NULL && access(self, X_OK) == 0) {
-        execl(self, "quorate", "task", "run", text, NULL);
-    }
-    execl("/proc/self/exe", "quorate", "task", "run", text, NULL); /* the file was replaced */
-    dprintf(log, "TASK ERROR: cannot run the worker: %s\n", g_strerror(errno));
-    return 1;
+    close(log);
+    return g_steal_pointer(&upid);
 }
 
-/* ------------------------------------------------------------------ quorate task run UPID */
+/*
+ * Overwrites the arguments, up to the end of @last, with what ps shall show. If their last byte is
+ * not NUL, the kernel takes the first string for the whole command line (proc_pid_cmdline(5)).
+ */
+static void
+set_title(char *last, const char *upid)
+{
+    char *end = last + strlen(last);
+
+    g_snprintf(program_invocation_name, end - program_invocation_name, "quorate task run %s", upid);
+    *end = ' ';
+}
+
+/* ------------------------------------------------------------------ running */
 
 static void
 on_interrupt(int number)
@@ -110,15 +115,6 @@ on_interrupt(int number)
         _exit(2);
     }
     _exit(1);
-}
-
-static bool
-is_own(const Upid *upid, GError **error)
-{
-    if (upid->pid != getpid() || upid->start_ticks != q_process_start_ticks(getpid())) {
-        return q_set_error(error, Q_ERROR_INVALID, "this process is not the worker of that task");
-    }
-    return true;
 }
 
 /* To the other nodes: the list of this one, and a line in the cluster's log.
@@ -143,38 +139,39 @@ publish(CfsClient **cfs, const Upid *upid, const char *status)
 }
 
 int
-task_run_main(const char *text, TaskRunFunc run)
+task_main(char *room, TaskRunFunc run)
 {
     g_autoptr(GError) error = NULL;
-    g_autoptr(Upid) upid = upid_parse(text, &error);
 
-    if (upid == NULL || !is_own(upid, &error)) {
-        fprintf(stderr, "%s\n", error->message);
-        return 255;
+    setsid(); /* a group of its own: what stops the task stops its helpers */
+    g_autoptr(JsonObject) spec = read_spec(&error);
+    g_autoptr(Upid) upid = register_task(spec, error);
+    if (upid == NULL) {
+        return 1;
+    }
+    g_autofree char *text = upid_text(upid);
+    if (room != NULL) {
+        set_title(room, text);
     }
     setvbuf(stdout, NULL, _IOLBF, 0);
     signal(SIGTERM, on_interrupt);
     signal(SIGINT, on_interrupt);
-    signal(SIGPIPE, SIG_IGN);
+    signal(SIGPIPE, SIG_IGN); /* only now: a task whose starter has given up must not run */
 
     CfsClient *cfs = NULL;
     int warnings = 0;
-    g_autoptr(JsonObject) spec = read_spec(&error);
     int null = open("/dev/null", O_RDONLY | O_CLOEXEC);
     dup2(null, STDIN_FILENO);
     publish(&cfs, upid, NULL);
-    if (spec != NULL) {
-        g_autoptr(JsonObject) none = json_object_new();
-        JsonObject *arguments = q_json_object(spec, "arguments");
-        TaskWork work = { .upid = upid,
-                          .text = text,
-                          .method = q_json_string(spec, "method", ""),
-                          .arguments = arguments != NULL ? arguments : none,
-                          .client = q_json_string(spec, "client", NULL) };
-        bool ok = run(&work, &warnings, &error);
-        if (!ok && error == NULL) {
-            q_set_error(&error, Q_ERROR_INTERNAL, "failed for an unknown reason");
-        }
+    g_autoptr(JsonObject) none = json_object_new();
+    JsonObject *arguments = q_json_object(spec, "arguments");
+    TaskWork work = { .upid = upid,
+                      .text = text,
+                      .method = q_json_string(spec, "method", ""),
+                      .arguments = arguments != NULL ? arguments : none,
+                      .client = q_json_string(spec, "client", NULL) };
+    if (!run(&work, &warnings, &error) && error == NULL) {
+        q_set_error(&error, Q_ERROR_INTERNAL, "failed for an unknown reason");
     }
     signal(SIGTERM, SIG_IGN); /* done: the final line is written once */
     signal(SIGINT, SIG_IGN);

@@ -15,11 +15,9 @@ typedef struct {
  *  @warnings: (out): lines printed with "WARN: " */
 typedef bool (*TaskRunFunc)(const TaskWork *work, int *warnings, GError **error);
 
-/** task_new_main: `quorate task new`: the specification as JSON on standard input (a seekable file,
- *  which it leaves to the next); tells the UPID, or "error WHY", as a line on standard output.
- *  Returns only if it failed: the exit status */
-int task_new_main(void);
-
-/** task_run_main: `quorate task run UPID`, by exec from task_new_main() only.
+/** task_main: `quorate task new [ROOM]`: reads the specification as JSON from standard input (a
+ *  seekable file), writes the UPID or "error WHY" as a line to standard output, and runs the task.
+ *  @room: (nullable): the last string of main()'s argv; the process title overwrites argv up to
+ *  its end
  *  Returns: the exit status: 0 if the task ended OK or with warnings */
-int task_run_main(const char *upid, TaskRunFunc run);
+int task_main(char *room, TaskRunFunc run);

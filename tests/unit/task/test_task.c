@@ -405,11 +405,8 @@ test_limit(void)
 int
 main(int argc, char **argv)
 {
-    if (argc == 3 && strcmp(argv[1], "task") == 0 && strcmp(argv[2], "new") == 0) {
-        return task_new_main();
-    }
-    if (argc == 4 && strcmp(argv[1], "task") == 0 && strcmp(argv[2], "run") == 0) {
-        return task_run_main(argv[3], run_work);
+    if (argc == 4 && strcmp(argv[1], "task") == 0 && strcmp(argv[2], "new") == 0) {
+        return task_main(argv[3], run_work);
     }
     g_test_init(&argc, &argv, NULL);
     g_autoptr(GError) error = NULL;
