@@ -15,8 +15,8 @@ all_run_elsewhere() { lab history --json | holds "map(select(.node != \"node3\" 
 none_runs() { lab history --json | holds 'all(.end_ms != null)'; }
 # Prints the milliseconds, and kills the VMs again.
 start_directly() {
-    on node1 bash -ec 'start=${EPOCHREALTIME/./}; ls /mnt/shared/*.sh | xargs -P 2 -n 1 sh >&2
-        echo $(((${EPOCHREALTIME/./} - start) / 1000)); kill $(cat /var/run/qemu-server/*.pid)'
+    on node1 bash -ec 'mkdir -p /run/direct; start=${EPOCHREALTIME/./}; ls /mnt/shared/*.sh | xargs -P 2 -n 1 sh >&2
+        echo $(((${EPOCHREALTIME/./} - start) / 1000)); kill $(cat /run/direct/*.pid)'
 }
 
 for vmid in "${vmids[@]}"; do guest_create_idle node3 "$vmid" > /dev/null; done
@@ -33,9 +33,11 @@ fenced_ms=$(($(date -d "$fenced" +%s%3N) - $(python3 -c 'import time; print(roun
 ours=$(($(lab history --json | jq 'map(.cont_ms) | max') - fenced_ms))
 
 on node1 sh -ec 'for vmid; do ha-manager set vm:$vmid --state ignored; done' sh "${vmids[@]}"
+# The LRM would kill a QEMU without a run record if it found its pid file.
 for node in node1 node2; do
     on "$node" sh -ec 'for vmid in $(qm list | awk "NR > 1 { print \$1 }"); do
-        echo "$(qm showcmd $vmid) -daemonize" > /mnt/shared/$vmid.sh; qm stop $vmid; done' > /dev/null
+        echo "$(qm showcmd $vmid) -daemonize" | sed "s|/var/run/qemu-server/|/run/direct/|g" > /mnt/shared/$vmid.sh
+        qm stop $vmid; done' > /dev/null
 done
 within 60 none_runs; ok "they are stopped" || exit
 paused=$(start_directly) && within 60 none_runs; ok "QEMU starts directly with -S" || exit
