@@ -7,6 +7,7 @@
 #include "base/property_string.h"
 #include "storage/command.h"
 #include "storage/core/block_name.h"
+#include "storage/folder.h"
 #include "storage/zfspool_priv.h"
 #include "storage/zvol.h"
 #include "sys/process.h"
@@ -83,6 +84,12 @@ zfs_is_file(const QSection *section, const char *name)
 
     if (access(device, F_OK) == 0) {
         return false;
+    }
+    /* Asked every second for each replica, so a mounted dataset is recognized without zfs(8). */
+    g_autofree char *file = disk_file(section, name);
+    g_autofree char *folder = g_path_get_dirname(file);
+    if (storage_folder_is_mounted(folder)) {
+        return true;
     }
     g_autofree char *type = zfs_get_one(what, "type", NULL);
     g_autofree char *mode =
