@@ -443,8 +443,7 @@ has_started_service(Fast *fast, const char *node)
 }
 
 /* The master is the only node without power, no fence run for it is recorded, and a node that is
- * not in its grace period (S59) could begin one. An outdated node has no grace period, and may
- * already see the lease as lapsed. */
+ * not in its grace period (S59) and still sees its lease as held could begin one. */
 static bool
 master_awaits_fencing(Fast *fast)
 {
@@ -462,7 +461,9 @@ master_awaits_fencing(Fast *fast)
         if (g_str_equal(host->name, lease->node)
             && (host->power || !g_str_equal(host->seen_boot, lease->boot)))
             return false;
-        candidates += can_work(fast, i) && !host->outdated && fast->now_ms >= host->grace_ms;
+        candidates +=
+            can_work(fast, i) && fast->now_ms >= host->grace_ms
+            && lease_left_for(host, lease_memory(fast, HA_MANAGER_LEASE), lease->generation) > 0;
     }
     return absent == 1 && candidates > 0 && net_members(fast->committed) > 2;
 }

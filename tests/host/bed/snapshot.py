@@ -13,7 +13,7 @@ from typing import Any
 from . import machine
 from .state import Bed, BedError, read, wait_for
 
-KEPT = 5
+KEPT = 12  # a run of all cases uses that many
 FILES = ("vda", "vdb", "vdc", "initrd")
 
 
