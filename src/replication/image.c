@@ -1,12 +1,12 @@
 #include "replication/image.h"
 #include <errno.h>
 #include <fcntl.h>
-#include <libnbd.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include "base/json.h"
 #include "guest/core/block_address.h"
+#include "replication/libnbd_loader.h"
 #include "replication/stream.h"
 #include "storage/deadline.h"
 
@@ -37,7 +37,7 @@ struct ReplicationImage {
 static bool
 fail(GError **error, const char *what)
 {
-    return q_set_error(error, Q_ERROR_IO, "%s: %s", what, nbd_get_error());
+    return q_set_error(error, Q_ERROR_IO, "%s: %s", what, libnbd.get_error());
 }
 
 static ReplicationImage *
@@ -45,10 +45,13 @@ image_new(const char *bitmap, GError **error)
 {
     g_autoptr(ReplicationImage) image = g_new0(ReplicationImage, 1);
 
-    image->nbd = nbd_create();
+    if (!libnbd_load(error)) {
+        return NULL;
+    }
+    image->nbd = libnbd.create();
     image->bitmap = bitmap != NULL ? g_strconcat(BITMAP, bitmap, NULL) : NULL;
-    if (image->nbd == NULL || nbd_add_meta_context(image->nbd, ALLOCATION) != 0
-        || (bitmap != NULL && nbd_add_meta_context(image->nbd, image->bitmap) != 0)) {
+    if (image->nbd == NULL || libnbd.add_meta_context(image->nbd, ALLOCATION) != 0
+        || (bitmap != NULL && libnbd.add_meta_context(image->nbd, image->bitmap) != 0)) {
         fail(error, "cannot read disk images");
         return NULL;
     }
@@ -58,16 +61,16 @@ image_new(const char *bitmap, GError **error)
 static bool
 look(ReplicationImage *image, GError **error)
 {
-    int64_t size = nbd_get_size(image->nbd);
+    int64_t size = libnbd.get_size(image->nbd);
 
     if (size < 0) {
         return fail(error, "the size of an image");
     }
-    if (image->bitmap != NULL && nbd_can_meta_context(image->nbd, image->bitmap) != 1) {
+    if (image->bitmap != NULL && libnbd.can_meta_context(image->nbd, image->bitmap) != 1) {
         return q_set_error(error, Q_ERROR_IO, "QEMU does not report the changed blocks");
     }
     image->size = (uint64_t)size;
-    image->maps = nbd_can_meta_context(image->nbd, ALLOCATION) == 1;
+    image->maps = libnbd.can_meta_context(image->nbd, ALLOCATION) == 1;
     return true;
 }
 
@@ -79,7 +82,8 @@ replication_image_connect(const char *socket, const char *name, const char *bitm
     if (image == NULL) {
         return NULL;
     }
-    if (nbd_set_export_name(image->nbd, name) != 0 || nbd_connect_unix(image->nbd, socket) != 0) {
+    if (libnbd.set_export_name(image->nbd, name) != 0
+        || libnbd.connect_unix(image->nbd, socket) != 0) {
         fail(error, "the VM's disk cannot be read");
         return NULL;
     }
@@ -95,8 +99,8 @@ replication_image_borrow(int fd, const char *name, const char *bitmap, GError **
         return NULL;
     }
     image->borrowed = true;
-    if (nbd_set_export_name(image->nbd, name) != 0
-        || nbd_connect_socket(image->nbd, fcntl(fd, F_DUPFD_CLOEXEC, 0)) != 0) {
+    if (libnbd.set_export_name(image->nbd, name) != 0
+        || libnbd.connect_socket(image->nbd, fcntl(fd, F_DUPFD_CLOEXEC, 0)) != 0) {
         fail(error, "the VM's disk cannot be read");
         return NULL;
     }
@@ -132,7 +136,8 @@ replication_image_open(const char *path, const char *format, bool writable, GErr
     if (image == NULL) {
         return NULL;
     }
-    if (nbd_connect_systemd_socket_activation(image->nbd, (char **)(writable ? to_write : to_read))
+    if (libnbd.connect_systemd_socket_activation(image->nbd,
+                                                 (char **)(writable ? to_write : to_read))
         != 0) {
         fail(error, path);
         return NULL;
@@ -151,7 +156,7 @@ replication_image_take_changes(ReplicationImage *image, const char *path, const 
     if (changes == NULL) {
         return false;
     }
-    if (nbd_connect_systemd_socket_activation(changes->nbd, (char **)argv) != 0) {
+    if (libnbd.connect_systemd_socket_activation(changes->nbd, (char **)argv) != 0) {
         return fail(error, path);
     }
     if (!look(changes, error)) {
@@ -183,9 +188,9 @@ replication_image_close(ReplicationImage *image)
     if (image != NULL) {
         if (image->nbd != NULL) {
             if (!image->borrowed) {
-                nbd_shutdown(image->nbd, 0);
+                libnbd.shutdown(image->nbd, 0);
             }
-            nbd_close(image->nbd); /* and waits for a server of our own */
+            libnbd.close(image->nbd); /* and waits for a server of our own */
         }
         replication_image_close(image->changes);
         replication_image_close(image->saved);
@@ -298,7 +303,7 @@ map_alone(ReplicationImage *image, uint64_t offset, size_t count, uint8_t *flags
         nbd_extent_callback callback = { .callback = on_extents, .user_data = &map };
 
         map.known[0] = map.known[1] = end;
-        if (nbd_block_status(image->nbd, end - at, at, callback, 0) != 0) {
+        if (libnbd.block_status(image->nbd, end - at, at, callback, 0) != 0) {
             return fail(error, "reading the allocation of a disk");
         }
         uint64_t next = MIN(map.known[0], map.known[1]);
@@ -349,7 +354,7 @@ read_blocks(ReplicationImage *image, char *buffer, size_t length, uint64_t offse
 
     for (size_t at = 0; ok && at < length; at += REPLICATION_BLOCK_BYTES) {
         /* In one part: QEMU hangs up when it fails to read one of several. */
-        cookies[count] = nbd_aio_pread_structured(
+        cookies[count] = libnbd.aio_pread_structured(
             image->nbd, buffer + at, MIN(length - at, REPLICATION_BLOCK_BYTES), offset + at,
             (nbd_chunk_callback){ .callback = on_chunk }, NBD_NULL_COMPLETION, LIBNBD_CMD_FLAG_DF);
         ok = cookies[count] >= 0 || fail(error, "reading a disk");
@@ -358,8 +363,8 @@ read_blocks(ReplicationImage *image, char *buffer, size_t length, uint64_t offse
     for (size_t i = 0; i < count; i++) {
         int state;
 
-        while ((state = nbd_aio_command_completed(image->nbd, cookies[i])) == 0
-               && nbd_poll(image->nbd, -1) >= 0) {
+        while ((state = libnbd.aio_command_completed(image->nbd, cookies[i])) == 0
+               && libnbd.poll(image->nbd, -1) >= 0) {
         }
         ok = ok && (state == 1 || fail(error, "reading a disk"));
     }
@@ -378,7 +383,7 @@ replication_image_read(ReplicationImage *image, void *buffer, size_t length, uin
             MIN(length - done, blocks > 0 ? blocks * REPLICATION_BLOCK_BYTES : PIECE_BYTES);
         char *to = (char *)buffer + done;
         bool read = blocks > 0 ? read_blocks(image, to, piece, offset + done, error)
-                               : nbd_pread(image->nbd, to, piece, offset + done, 0) == 0
+                               : libnbd.pread(image->nbd, to, piece, offset + done, 0) == 0
                                      || fail(error, "reading a disk");
 
         if (!read) {
@@ -396,7 +401,7 @@ replication_image_write(ReplicationImage *image, const void *buffer, size_t leng
     for (size_t done = 0; done < length;) {
         size_t piece = MIN(length - done, PIECE_BYTES);
 
-        if (nbd_pwrite(image->nbd, (const char *)buffer + done, piece, offset + done, 0) != 0) {
+        if (libnbd.pwrite(image->nbd, (const char *)buffer + done, piece, offset + done, 0) != 0) {
             return fail(error, "writing an image");
         }
         done += piece;
@@ -410,7 +415,7 @@ replication_image_zero(ReplicationImage *image, uint64_t length, uint64_t offset
     for (uint64_t done = 0; done < length;) {
         uint64_t piece = MIN(length - done, ZERO_BYTES);
 
-        if (nbd_zero(image->nbd, piece, offset + done, 0) != 0) {
+        if (libnbd.zero(image->nbd, piece, offset + done, 0) != 0) {
             return fail(error, "writing an image");
         }
         done += piece;
@@ -421,7 +426,7 @@ replication_image_zero(ReplicationImage *image, uint64_t length, uint64_t offset
 bool
 replication_image_flush(ReplicationImage *image, GError **error)
 {
-    return nbd_flush(image->nbd, 0) == 0 || fail(error, "writing an image to disk");
+    return libnbd.flush(image->nbd, 0) == 0 || fail(error, "writing an image to disk");
 }
 
 bool

@@ -1,7 +1,7 @@
 replication_deps = [base_dep, sys_dep, cfs_dep, notify_dep, storage_dep, guest_dep, replication_core_dep, gio_dep]
 replication = static_library('replication',
-  'capture.c', 'claim.c', 'device_mark.c', 'diverged.c', 'files.c', 'follow.c', 'image.c', 'left.c', 'live.c', 'move.c', 'orphan.c',
+  'capture.c', 'claim.c', 'device_mark.c', 'diverged.c', 'files.c', 'follow.c', 'image.c', 'left.c', 'libnbd_loader.c', 'live.c', 'move.c', 'orphan.c',
   'points.c', 'progress.c', 'receive.c', 'receive_images.c', 'receive_snapshots.c', 'report.c', 'run.c', 'run_snapshots.c', 'schedule.c', 'stale.c', 'status.c', 'store.c', 'stream.c', 'target_watch.c',
   'transfer.c', 'volumes.c',
-  dependencies: replication_deps + [dependency('libnbd'), dependency('gnutls')])
+  dependencies: replication_deps + [dependency('libnbd').partial_dependency(compile_args: true), dependency('gnutls')])
 replication_dep = declare_dependency(link_with: replication, dependencies: replication_deps)

@@ -1,5 +1,5 @@
 #include "stats/rrd.h"
-#include <dlfcn.h>
+#include "sys/library.h"
 
 #define LIBRARY "librrd.so.8"
 
@@ -9,29 +9,15 @@ static char *complaint;
 static gpointer
 load(gpointer data)
 {
-    static const struct {
-        const char *name;
-        void **into;
-    } functions[] = {
+    static const QLibrarySymbol functions[] = {
         { "rrd_create_r", (void **)&loaded.create }, { "rrd_update_r", (void **)&loaded.update },
         { "rrd_fetch_r", (void **)&loaded.fetch },   { "rrd_last_r", (void **)&loaded.last },
         { "rrd_get_error", (void **)&loaded.error }, { "rrd_clear_error", (void **)&loaded.clear },
         { "rrd_freemem", (void **)&loaded.free },
     };
-    void *library = dlopen(LIBRARY, RTLD_NOW | RTLD_LOCAL);
 
-    if (library == NULL) {
-        complaint = g_strdup(dlerror());
-        return NULL;
-    }
-    for (size_t i = 0; i < G_N_ELEMENTS(functions); i++) {
-        *functions[i].into = dlsym(library, functions[i].name);
-        if (*functions[i].into == NULL) {
-            complaint = g_strdup(dlerror());
-            return NULL;
-        }
-    }
-    return &loaded;
+    complaint = q_library_load(LIBRARY, functions, G_N_ELEMENTS(functions));
+    return complaint == NULL ? &loaded : NULL;
 }
 
 const Rrd *
