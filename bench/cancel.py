@@ -51,7 +51,7 @@ def on_target(vmid):
 def find_task():
     """Returns: (its pid out here, the path of its log), or None"""
     for pid in sorted(filter(str.isdigit, os.listdir("/proc")), key=int, reverse=True):
-        upid = re.search(rb"run\0(UPID:node1:.*:qmigrate:.*)\0", read(f"/proc/{pid}/cmdline"))
+        upid = re.search(rb"run (UPID:node1:.*:qmigrate:.*)\0", read(f"/proc/{pid}/cmdline"))
         if upid and os.path.samefile(f"/proc/{pid}/ns/net", f"/proc/{hosts['node1']}/ns/net"):
             return int(pid), glob.glob(f"{root_of('node1')}/var/log/pve/tasks/*/{upid[1].decode()}")[0]
     return None

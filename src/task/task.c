@@ -56,7 +56,7 @@ spec_file(const TaskSpec *spec, GError **error)
 }
 
 /* The command that runs tasks: beside this program (a build folder), in bin of the same prefix (a
- * daemon in libexec/quorate), else in PATH. */
+ * daemon in libexec/quorate), else in PATH. NULL: there is none. */
 static char *
 quorate_program(void)
 {
@@ -70,7 +70,7 @@ quorate_program(void)
             return g_steal_pointer(&path);
         }
     }
-    return g_strdup("quorate");
+    return g_find_program_in_path("quorate");
 }
 
 /*
@@ -88,6 +88,9 @@ spawn_detached(int input, int output)
     sigset_t signals;
     pid_t pid;
 
+    if (program == NULL) {
+        return ENOENT;
+    }
     posix_spawn_file_actions_init(&files);
     posix_spawn_file_actions_adddup2(&files, input, STDIN_FILENO);
     posix_spawn_file_actions_adddup2(&files, output, STDOUT_FILENO);

@@ -6,7 +6,7 @@
 /*
  * Long work is a task: a process of its own, `quorate task run UPID`, with a log. It survives
  * whoever started it. Started as `quorate task new`: the process reads its own pid and ticks, makes
- * UPID and log, tells the UPID, reads its arguments from a memory file (never from argv) and sets
+ * UPID and log, reports the UPID, reads its arguments from a memory file (never from argv) and sets
  * its process title.
  */
 typedef struct {

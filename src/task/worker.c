@@ -63,7 +63,7 @@ say(int fd, const char *format, const char *what)
     return dprintf(fd, format, what) > 0;
 }
 
-/* Creates the log, makes it standard output, and tells the starter the UPID or the error. */
+/* Creates the log, makes it standard output, and reports the UPID or the error to the starter. */
 static Upid *
 register_task(JsonObject *spec, GError *spec_error)
 {

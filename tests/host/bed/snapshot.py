@@ -1,5 +1,7 @@
 """Saves a test bed that has booted and formed its cluster, so that later ones start from there in seconds."""
 
+import contextlib
+import fcntl
 import glob
 import hashlib
 import json
@@ -7,7 +9,7 @@ import os
 import shutil
 import socket
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 from . import machine
@@ -21,6 +23,18 @@ def find(bed: Bed, settings: object, sources: Iterable[str]) -> str:
     """The directory for a test bed with these settings that was made from these files. It may not exist yet."""
     key = json.dumps([settings, [(path, os.path.getmtime(path)) for path in sources]])
     return os.path.join(os.path.dirname(bed.config["image"]), "snapshots", hashlib.sha256(key.encode()).hexdigest()[:16])
+
+
+@contextlib.contextmanager
+def locked(directory: str, mode: int) -> Iterator[None]:
+    """Keeps one test bed from replacing a snapshot that another one is loading."""
+    fd = os.open(os.path.dirname(directory), os.O_RDONLY)
+    try:
+        fcntl.flock(fd, mode)
+        yield
+    finally:
+        fcntl.flock(fd, fcntl.LOCK_UN)  # a forked child may still have the descriptor
+        os.close(fd)
 
 
 def qmp(bed: Bed, host: str, command: str, arguments: dict[str, Any] | None = None) -> Any:
@@ -57,23 +71,25 @@ def save(bed: Bed, directory: str) -> None:
             shutil.copy(bed.path(host, name), f"{new}/{host}")
     with open(f"{new}/clock", "w") as file:
         file.write(str(clock))
-    shutil.rmtree(directory, ignore_errors=True)
-    os.rename(new, directory)
+    with locked(directory, fcntl.LOCK_EX):
+        shutil.rmtree(directory, ignore_errors=True)
+        os.rename(new, directory)
     resume(bed, hosts, clock)
 
 
 def restore(bed: Bed, directory: str, hosts: list[str], program: str) -> None:
-    os.utime(directory)
-    for host in hosts:
-        os.mkdir(bed.path(host))
-        for name in FILES:
-            shutil.copy(f"{directory}/{host}/{name}", bed.path(host))
-        os.symlink(f"{directory}/{host}/state", bed.path(host, "state"))
-        machine.power_on(bed, host, program)
-    for host in hosts:
-        wait_status(bed, host, "paused")
-        os.remove(bed.path(host, "state"))
-    resume(bed, hosts, float(read(f"{directory}/clock")))
+    with locked(directory, fcntl.LOCK_SH):
+        os.utime(directory)
+        for host in hosts:
+            os.mkdir(bed.path(host))
+            for name in FILES:
+                shutil.copy(f"{directory}/{host}/{name}", bed.path(host))
+            os.symlink(f"{directory}/{host}/state", bed.path(host, "state"))
+            machine.power_on(bed, host, program)
+        for host in hosts:
+            wait_status(bed, host, "paused")
+            os.remove(bed.path(host, "state"))
+        resume(bed, hosts, float(read(f"{directory}/clock")))
 
 
 def resume(bed: Bed, hosts: list[str], clock: float) -> None:
