@@ -22,13 +22,6 @@ all_count_on() { # NODE WHEN: every VM has booted once more, there, and writes
     done
 }
 
-# HA chooses no node whose storages have not yet responded after its boot.
-is_available() { # NODE
-    on node1 pvesh get /cluster/resources --type storage --output-format json |
-        holds "map(select(.node == \"$1\")) | length > 1 and all(.status == \"available\")"
-}
-comes_back() { rejoin "$1" && within 600 on "$1" pvesm status && within 600 during 20 is_available "$1"; }
-
 no_late_write() { # WHEN
     local storage
     for storage in "${storages[@]}"; do

@@ -33,6 +33,15 @@ events() { grep -c " $1 $2\$" "${QUORATE_LAB_DIR:-/var/lib/quorate-lab}/$LAB_NAM
 # rejoin NODE…: switches them on if they are off, and waits until they are members
 rejoin() { lab power on "$@" && lab wait "$@" && within 300 lab_is_whole && caught_up "$@"; }
 
+# HA chooses no node whose storages have not yet responded after its boot.
+is_available() { # NODE
+    on node1 pvesh get /cluster/resources --type storage --output-format json |
+        holds "map(select(.node == \"$1\")) | length > 1 and all(.status == \"available\")"
+}
+
+# comes_back NODE: as rejoin, and waits for its storages too
+comes_back() { rejoin "$1" && within 600 on "$1" pvesm status && within 600 during 20 is_available "$1"; }
+
 counter_create() { # NODE VMID STORAGE [more options of qm create]
     on "$1" qm create "$2" --memory 16 --vga none --balloon 0 --tablet 0 --startup down=1 \
         --virtio0 "$3:0,import-from=/srv/counter.raw,format=raw" "${@:4}" > /dev/null

@@ -15,7 +15,7 @@ fi
 said=$(on node1 ha-manager watchdog-test node3 2>&1); ok "the watchdog test passes"
 echo "# ${said//$'\n'/$'\n'# }"
 same "$(events node3 watchdog)" 1               "it was the device that reset node3"
-rejoin node3 && node3_has '.watchdog | .source == "measured" and .shortest_ms + .late_ms > .test.fired_ms'
+comes_back node3 && node3_has '.watchdog | .source == "measured" and .shortest_ms + .late_ms > .test.fired_ms'
 ok "the times of node3 cover what was measured"
 resets=$(events node3 watchdog)
 
