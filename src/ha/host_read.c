@@ -11,7 +11,6 @@
 #include "ha/host_priv.h"
 #include "ha/world.h"
 #include "sys/clock.h"
-#include "sys/process.h"
 #include "witness/client.h"
 
 enum { REBUILD_PAUSE_MS = 250, PARSE_SLICE_MS = 250 };
@@ -59,7 +58,6 @@ ha_host_publish_refusal(HaHost *host)
 typedef struct {
     HaHost *host;
     uint32_t vmid;
-    pid_t pid;
     uint64_t start_ticks;
     int pidfd;
     guint source;
@@ -109,30 +107,11 @@ watch_guest(HaHost *host, uint32_t vmid, const GuestProcess *process)
         return;
     }
     Guest *guest = g_new0(Guest, 1);
-    *guest =
-        (Guest){ host, vmid, process->pid, process->start_ticks, pidfd_open(process->pid, 0), 0 };
+    *guest = (Guest){ host, vmid, process->start_ticks, pidfd_open(process->pid, 0), 0 };
     if (guest->pidfd >= 0) {
         guest->source = g_unix_fd_add(guest->pidfd, G_IO_IN, on_guest_ended, guest);
     }
     g_hash_table_replace(host->guests, GUINT_TO_POINTER(vmid), guest);
-}
-
-/* This runs for every VM at every step, so a QEMU that is known is not identified again. */
-static bool
-qemu_runs(HaHost *host, uint32_t vmid)
-{
-    const Guest *known =
-        host->guests != NULL ? g_hash_table_lookup(host->guests, GUINT_TO_POINTER(vmid)) : NULL;
-    GuestProcess process;
-
-    if (known != NULL && known->source != 0 && q_process_alive(known->pid, known->start_ticks)) {
-        return true;
-    }
-    if (!guest_process(vmid, &process)) {
-        return false;
-    }
-    watch_guest(host, vmid, &process);
-    return true;
 }
 
 static GHashTable *
@@ -149,12 +128,14 @@ note_gates(HaLocal *local, HaHost *host)
     for (guint i = 0; gates != NULL && i < gates->len; i++) {
         const Gate *gate = gates->pdata[i];
         g_autofree char *sid = g_strdup_printf("vm:%u", gate->vmid);
+        GuestProcess process;
 
         if (!gate->populated) {
             continue;
         }
-        if (qemu_runs(host, gate->vmid)) {
+        if (guest_process(gate->vmid, &process)) {
             g_hash_table_add(local->running, g_strdup(sid));
+            watch_guest(host, gate->vmid, &process);
         }
         bool guarded = gate->generation.epoch != 0 || gate->generation.sequence != 0;
         g_hash_table_replace(local->gates, g_steal_pointer(&sid),
