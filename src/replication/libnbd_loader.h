@@ -5,28 +5,28 @@
 /* libnbd is loaded on first use: with libxml2 and ICU behind it, linking it takes a third of the
  * start-up time of every command and task. */
 
-#define LIBNBD_FUNCTIONS(X) \
-    X(add_meta_context) \
-    X(aio_command_completed) \
-    X(aio_pread_structured) \
-    X(block_status) \
-    X(can_meta_context) \
-    X(close) \
-    X(connect_socket) \
-    X(connect_systemd_socket_activation) \
-    X(connect_unix) \
-    X(create) \
-    X(flush) \
-    X(get_error) \
-    X(get_size) \
-    X(poll) \
-    X(pread) \
-    X(pwrite) \
-    X(set_export_name) \
-    X(shutdown) \
+#define LIBNBD_FUNCTIONS(X)                                                                        \
+    X(add_meta_context)                                                                            \
+    X(aio_command_completed)                                                                       \
+    X(aio_pread_structured)                                                                        \
+    X(block_status)                                                                                \
+    X(can_meta_context)                                                                            \
+    X(close)                                                                                       \
+    X(connect_socket)                                                                              \
+    X(connect_systemd_socket_activation)                                                           \
+    X(connect_unix)                                                                                \
+    X(create)                                                                                      \
+    X(flush)                                                                                       \
+    X(get_error)                                                                                   \
+    X(get_size)                                                                                    \
+    X(poll)                                                                                        \
+    X(pread)                                                                                       \
+    X(pwrite)                                                                                      \
+    X(set_export_name)                                                                             \
+    X(shutdown)                                                                                    \
     X(zero)
 
-#define LIBNBD_POINTER(name) __typeof__(nbd_##name) *name;
+#define LIBNBD_POINTER(name) __typeof__(nbd_##name) *(name);
 typedef struct {
     LIBNBD_FUNCTIONS(LIBNBD_POINTER)
 } Libnbd;

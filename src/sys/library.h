@@ -1,7 +1,8 @@
 #pragma once
 #include <glib.h>
 
-/* Shared libraries that few commands need are loaded on first use, so that the others start faster. */
+/* Shared libraries that few commands need are loaded on first use, so that the others start faster.
+ */
 
 typedef struct {
     const char *name;
