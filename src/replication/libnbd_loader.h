@@ -2,7 +2,7 @@
 #include <libnbd.h>
 #include "base/error.h"
 
-/* libnbd is loaded on first use: with libxml2 and ICU behind it, linking it takes a third of the
+/* libnbd is loaded on first use: with libxml2 and ICU behind it, linking it takes a quarter of the
  * start-up time of every command and task. */
 
 #define LIBNBD_FUNCTIONS(X)                                                                        \

@@ -15,7 +15,7 @@
 #include "task/list.h"
 #include "task/log_priv.h"
 
-enum { STOP_WAIT_MS = 5000, KILL_WAIT_MS = 5000, UPID_LINE_MAX = 4096, TITLE_ROOM = 256 };
+enum { STOP_WAIT_MS = 5000, KILL_WAIT_MS = 5000, UPID_LINE_MAX = 4096, TITLE_PADDING = 256 };
 
 /* ------------------------------------------------------------------ starting */
 
@@ -75,14 +75,15 @@ quorate_program(void)
 
 /*
  * The worker belongs to init: setsid(1) forks it and exits at once. A fork of the caller would make
- * a daemon copy every page that it writes afterwards.
+ * a daemon copy every page that it writes afterwards. The last argument reserves space for the
+ * process title. Returns: 0 or an errno value
  */
 static int
 spawn_detached(int input, int output)
 {
     g_autofree char *program = quorate_program();
-    g_autofree char *room = g_strnfill(TITLE_ROOM, ' ');
-    const char *argv[] = { "setsid", "--fork", program, "task", "new", room, NULL };
+    g_autofree char *padding = g_strnfill(TITLE_PADDING, ' ');
+    const char *argv[] = { "setsid", "--fork", program, "task", "new", padding, NULL };
     posix_spawn_file_actions_t files;
     posix_spawnattr_t attributes;
     sigset_t signals;

@@ -139,7 +139,7 @@ publish(CfsClient **cfs, const Upid *upid, const char *status)
 }
 
 int
-task_main(char *room, TaskRunFunc run)
+task_main(char *padding, TaskRunFunc run)
 {
     g_autoptr(GError) error = NULL;
 
@@ -150,8 +150,8 @@ task_main(char *room, TaskRunFunc run)
         return 1;
     }
     g_autofree char *text = upid_text(upid);
-    if (room != NULL) {
-        set_title(room, text);
+    if (padding != NULL) {
+        set_title(padding, text);
     }
     setvbuf(stdout, NULL, _IOLBF, 0);
     signal(SIGTERM, on_interrupt);

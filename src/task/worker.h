@@ -15,9 +15,9 @@ typedef struct {
  *  @warnings: (out): lines printed with "WARN: " */
 typedef bool (*TaskRunFunc)(const TaskWork *work, int *warnings, GError **error);
 
-/** task_main: `quorate task new [ROOM]`: reads the specification as JSON from standard input (a
+/** task_main: `quorate task new [PADDING]`: reads the specification as JSON from standard input (a
  *  seekable file), writes the UPID or "error WHY" as a line to standard output, and runs the task.
- *  @room: (nullable): the last string of main()'s argv; the process title overwrites argv up to
+ *  @padding: (nullable): the last string of main()'s argv; the process title overwrites argv up to
  *  its end
  *  Returns: the exit status: 0 if the task ended OK or with warnings */
-int task_main(char *room, TaskRunFunc run);
+int task_main(char *padding, TaskRunFunc run);

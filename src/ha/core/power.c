@@ -251,7 +251,8 @@ master_is_lost(const HaEnv *env, const HaWorld *world)
            && !ha_world_online(world, lease->node);
 }
 
-/* Whoever becomes master next has waited already for runs that it saw begin. */
+/* Records when the master went offline and when each run was first seen: whoever becomes master
+ * next has waited already for runs that it saw begin. */
 void
 crm_power_notice(Crm *crm, HaEnv *env, const HaWorld *world)
 {

@@ -15,7 +15,7 @@ from typing import Any
 from . import machine
 from .state import Bed, BedError, read, wait_for
 
-KEPT = 12  # a run of all cases uses that many
+KEPT = 12  # enough for a run of all cases
 FILES = ("vda", "vdb", "vdc", "initrd")
 
 
