@@ -159,6 +159,7 @@ typedef struct {
     cpg_handle_t handle;
     uint32_t node;
     int fd;
+    pid_t corosync;
 } Joined;
 
 static void
@@ -169,6 +170,30 @@ joined_free(gpointer data)
     close_later(joined->handle); /* nobody wanted it any more */
     g_free(joined->group);
     g_free(joined);
+}
+
+/* Returns: 0 if it is unknown */
+static pid_t
+peer_pid(int fd)
+{
+    struct ucred peer;
+    socklen_t size = sizeof peer;
+
+    return getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 ? peer.pid : 0;
+}
+
+/*
+ * Corosync's main thread busy-waits while a new ring synchronizes and a client's request is
+ * pending. At real-time priority on the only CPU, it starves watchdogd and ksoftirqd, which
+ * receives the packets that it waits for: the ring fails again, and the watchdog resets the host.
+ */
+static void
+protect_single_cpu(pid_t corosync)
+{
+    if (corosync > 0 && sysconf(_SC_NPROCESSORS_ONLN) == 1 && q_realtime_demote(corosync)) {
+        q_notice("this host has one CPU: Corosync's main thread now runs at nice -20 instead of "
+                 "real-time priority");
+    }
 }
 
 /* In a thread: the library waits for a stopped Corosync. */
@@ -188,6 +213,12 @@ join_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancellab
         g_task_return_boolean(task, FALSE);
         return;
     }
+    if (cpg_fd_get(joined->handle, &joined->fd) != CS_OK) {
+        g_task_return_boolean(task, FALSE);
+        return;
+    }
+    joined->corosync = peer_pid(joined->fd);
+    protect_single_cpu(joined->corosync); /* before the first request */
     memcpy(name.value, joined->group, name.length);
     for (int i = 0; i < JOIN_TRIES; i++) {
         status = cpg_join(joined->handle, &name);
@@ -196,20 +227,8 @@ join_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancellab
         }
         g_usleep(JOIN_AGAIN_US);
     }
-    g_task_return_boolean(task, status == CS_OK
-                                    && cpg_local_get(joined->handle, &joined->node) == CS_OK
-                                    && cpg_fd_get(joined->handle, &joined->fd) == CS_OK);
-}
-
-static void
-stay_near_corosync(const ClusterCpg *cpg, int fd)
-{
-    struct ucred corosync;
-    socklen_t size = sizeof corosync;
-
-    if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &corosync, &size) == 0 && corosync.pid > 0) {
-        q_realtime_share_processor(corosync.pid, cpg->node);
-    }
+    g_task_return_boolean(task,
+                          status == CS_OK && cpg_local_get(joined->handle, &joined->node) == CS_OK);
 }
 
 static void
@@ -231,7 +250,9 @@ on_joined(GObject *source, GAsyncResult *result, gpointer data)
     joined->handle = 0;
     cpg->node = joined->node;
     cpg_context_set(cpg->handle, cpg);
-    stay_near_corosync(cpg, joined->fd);
+    if (joined->corosync > 0) {
+        q_realtime_share_processor(joined->corosync, cpg->node);
+    }
     cpg->fd_source = g_unix_fd_add_full(G_PRIORITY_DEFAULT, joined->fd,
                                         G_IO_IN | G_IO_HUP | G_IO_ERR, on_readable, cpg, NULL);
     /* Else GLib takes the descriptor out of its set around each call, and wakes itself up twice. */

@@ -6,6 +6,7 @@
 #include <stdbool.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <unistd.h>
 #include "sys/log.h"
 #include "sys/log_queue.h"
@@ -117,6 +118,16 @@ q_realtime_share_processor(pid_t partner, unsigned number)
     CPU_SET(processor, &chosen);
     put_own_threads_on(&chosen);
     sched_setaffinity(partner, sizeof chosen, &chosen);
+}
+
+bool
+q_realtime_demote(pid_t thread)
+{
+    int policy = sched_getscheduler(thread);
+
+    return policy >= 0 && (policy & ~SCHED_RESET_ON_FORK) == SCHED_RR
+           && setpriority(PRIO_PROCESS, (id_t)thread, PRIO_MIN) == 0
+           && sched_setscheduler(thread, SCHED_OTHER, &(struct sched_param){ 0 }) == 0;
 }
 
 void

@@ -1,5 +1,6 @@
 #pragma once
 #include <glib.h>
+#include <stdbool.h>
 #include <sys/types.h>
 
 /**
@@ -32,5 +33,15 @@ void q_realtime_thread(int priority);
  * receive for it, then wait 100 ms for each of their turns, and the ring takes seconds.
  */
 void q_realtime_share_processor(pid_t partner, unsigned number);
+
+/**
+ * q_realtime_demote:
+ *
+ * Moves a real-time thread of another process to the normal scheduling class, with the lowest nice
+ * value. Any other thread is left as it is.
+ *
+ * Returns: whether it was moved
+ */
+bool q_realtime_demote(pid_t thread);
 
 void q_realtime_leave_child(void); /* async-signal-safe */

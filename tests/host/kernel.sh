@@ -6,6 +6,8 @@ bed_up 1 --storage ''
 node() { on node1 bash -ec "$1" 2>&1; }
 does() { local said; said=$(node "$1") || { sed 's/^/# /' <<< "$said"; return 1; }; }
 
+is "$(node 'chrt -p "$(pidof corosync)"')" "*SCHED_OTHER*" "on a host with one CPU, Corosync's main thread is not real-time"
+
 # --- LVM ------------------------------------------------------------------------------------------
 does 'vgcreate vg /dev/vdc && lvcreate -L 128M -T vg/data
     pvesm add lvm thick --vgname vg --nodes node1; pvesm add lvmthin thin --vgname vg --thinpool data --nodes node1'

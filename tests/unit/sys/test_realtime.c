@@ -1,6 +1,7 @@
 #include <glib.h>
 #include <sched.h>
 #include <signal.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 #include "sys/realtime.h"
@@ -28,10 +29,35 @@ test_share_processor(void)
     waitpid(partner, NULL, 0);
 }
 
+static void
+test_demote(void)
+{
+    pid_t other = fork();
+
+    if (other == 0) {
+        pause();
+        _exit(0);
+    }
+    int nice_before = getpriority(PRIO_PROCESS, (id_t)other);
+    g_assert_false(q_realtime_demote(other));
+    g_assert_cmpint(getpriority(PRIO_PROCESS, (id_t)other), ==, nice_before);
+    if (sched_setscheduler(other, SCHED_RR, &(struct sched_param){ .sched_priority = 99 }) == 0) {
+        g_assert_true(q_realtime_demote(other));
+        g_assert_cmpint(sched_getscheduler(other), ==, SCHED_OTHER);
+        g_assert_cmpint(getpriority(PRIO_PROCESS, (id_t)other), ==, -20);
+    } else {
+        g_test_skip("real-time priority is not permitted");
+    }
+    kill(other, SIGKILL);
+    waitpid(other, NULL, 0);
+    g_assert_false(q_realtime_demote(other));
+}
+
 int
 main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/sys/realtime/share-processor", test_share_processor);
+    g_test_add_func("/sys/realtime/demote", test_demote);
     return g_test_run();
 }
