@@ -21,7 +21,9 @@
 QUORATE_BUILD=${QUORATE_BUILD:-$(cd "$(dirname "$0")/../.." && pwd)/build}
 # With QUORATE_TESTBED=1 the hosts are VMs with a kernel of their own: docs/guide/testbed.md.
 QUORATE_LAB=$QUORATE_BUILD/quorate-lab
+lab_poll_min_ms=100 lab_poll_max_ms=500
 if [ -n "${QUORATE_TESTBED:-}" ]; then
+    lab_poll_min_ms=1000 lab_poll_max_ms=4000 # a command costs an emulated host a third of a second
     QUORATE_LAB=$(cd "$(dirname "${BASH_SOURCE[0]}")/../host" && pwd)/testbed
     export QUORATE_BUILD
 fi
@@ -86,8 +88,8 @@ within() {
         took_ms=$(($(now_ms) - start))
         [ "$took_ms" -lt $((limit * 1000)) ] || { echo "# not within $limit s: $*"; return 1; }
         # The longer it waits, the rarer it asks: asking costs others their time.
-        pause_ms=$((took_ms / 8)); pause_ms=$((pause_ms < 100 ? 100 : pause_ms > 500 ? 500 : pause_ms))
-        sleep "0.$(printf %03d $pause_ms)"
+        pause_ms=$((took_ms / 8))
+        sleep "$((pause_ms < lab_poll_min_ms ? lab_poll_min_ms : pause_ms > lab_poll_max_ms ? lab_poll_max_ms : pause_ms))e-3"
     done
 }
 
@@ -109,7 +111,7 @@ during() {
     local end=$(($(now_ms) + $1 * 1000)); shift
     while [ "$(now_ms)" -lt "$end" ]; do
         "$@" > /dev/null 2>&1 || { echo "# not all the time: $*"; return 1; }
-        sleep 0.2
+        sleep "$((2 * lab_poll_min_ms))e-3"
     done
 }
 

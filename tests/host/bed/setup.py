@@ -282,18 +282,19 @@ def up(bed, options, program):
 
     compile_helpers(bed)
     machine.create_network(bed)
-    if os.path.exists(saved) and not options.fresh:
-        snapshot.restore(bed, saved, hosts, program)
-    else:
-        for host in settings["hosts"]:
-            create_host(bed, host, *((bare_disk, None) if host == SERVER else (node_disk, build)))
-            machine.power_on(bed, host, program)
-        on_each(settings["hosts"], lambda host: prepare_host(bed, host))
-        print(f"The hosts are up after {time.monotonic() - began:.0f} s", flush=True)
-        if clustered:
-            form_cluster(bed, options)
-        snapshot.save(bed, saved)
-        machine.power_off(bed, set(settings["hosts"]) - set(hosts))
+    with snapshot.locked(saved) as is_complete:
+        if is_complete and not options.fresh:
+            snapshot.restore(bed, saved, hosts, program)
+        else:
+            for host in settings["hosts"]:
+                create_host(bed, host, *((bare_disk, None) if host == SERVER else (node_disk, build)))
+                machine.power_on(bed, host, program)
+            on_each(settings["hosts"], lambda host: prepare_host(bed, host))
+            print(f"The hosts are up after {time.monotonic() - began:.0f} s", flush=True)
+            if clustered:
+                form_cluster(bed, options)
+            snapshot.save(bed, saved)
+            machine.power_off(bed, set(settings["hosts"]) - set(hosts))
     bed.configure(hosts=hosts)
     add_storages(bed, storages, clustered)
     print(f"The test bed is ready after {time.monotonic() - began:.0f} s")

@@ -15,7 +15,7 @@ from typing import Any
 from . import machine
 from .state import Bed, BedError, read, wait_for
 
-KEPT = 12  # enough for a run of all cases
+KEPT = 6  # enough for a run of all cases
 FILES = ("vda", "vdb", "vdc", "initrd")
 
 
@@ -26,12 +26,14 @@ def find(bed: Bed, settings: object, sources: Iterable[str]) -> str:
 
 
 @contextlib.contextmanager
-def locked(directory: str, mode: int) -> Iterator[None]:
-    """Keeps one test bed from replacing a snapshot that another one is loading."""
-    fd = os.open(os.path.dirname(directory), os.O_RDONLY)
+def locked(directory: str) -> Iterator[bool]:
+    """Makes other test beds wait while this one loads or makes the snapshot. Yields whether it is complete."""
+    os.makedirs(directory, exist_ok=True)
+    os.utime(directory)
+    fd = os.open(directory, os.O_RDONLY)
     try:
-        fcntl.flock(fd, mode)
-        yield
+        fcntl.flock(fd, fcntl.LOCK_EX)
+        yield os.path.exists(f"{directory}/clock")
     finally:
         fcntl.flock(fd, fcntl.LOCK_UN)  # a forked child may still have the descriptor
         os.close(fd)
@@ -55,41 +57,39 @@ def wait_status(bed: Bed, host: str, status: str) -> None:
 
 
 def save(bed: Bed, directory: str) -> None:
-    hosts, new = bed.config["hosts"], f"{directory}.{os.getpid()}"
-    for old in sorted(glob.glob(f"{os.path.dirname(directory)}/*"), key=os.path.getmtime, reverse=True)[KEPT - 1 :]:
-        shutil.rmtree(old)
+    hosts = bed.config["hosts"]
+    for old in sorted(glob.glob(f"{os.path.dirname(directory)}/*"), key=os.path.getmtime, reverse=True)[KEPT:]:
+        shutil.rmtree(old, ignore_errors=True)
+    with contextlib.suppress(FileNotFoundError):
+        os.remove(f"{directory}/clock")
     for host in hosts:
         qmp(bed, host, "stop")
     clock = machine.time_of_day(bed)
     for host in hosts:
-        os.makedirs(f"{new}/{host}")
+        os.makedirs(f"{directory}/{host}", exist_ok=True)
         qmp(bed, host, "migrate-set-parameters", {"max-bandwidth": 1 << 40})
-        qmp(bed, host, "migrate", {"uri": machine.state_uri("cat >", f"{new}/{host}/state")})
+        qmp(bed, host, "migrate", {"uri": machine.state_uri("cat >", f"{directory}/{host}/state")})
     for host in hosts:
         wait_status(bed, host, "postmigrate")
         for name in FILES:
-            shutil.copy(bed.path(host, name), f"{new}/{host}")
-    with open(f"{new}/clock", "w") as file:
+            shutil.copy(bed.path(host, name), f"{directory}/{host}")
+    with open(f"{directory}/clock.new", "w") as file:
         file.write(str(clock))
-    with locked(directory, fcntl.LOCK_EX):
-        shutil.rmtree(directory, ignore_errors=True)
-        os.rename(new, directory)
+    os.rename(file.name, f"{directory}/clock")
     resume(bed, hosts, clock)
 
 
 def restore(bed: Bed, directory: str, hosts: list[str], program: str) -> None:
-    with locked(directory, fcntl.LOCK_SH):
-        os.utime(directory)
-        for host in hosts:
-            os.mkdir(bed.path(host))
-            for name in FILES:
-                shutil.copy(f"{directory}/{host}/{name}", bed.path(host))
-            os.symlink(f"{directory}/{host}/state", bed.path(host, "state"))
-            machine.power_on(bed, host, program)
-        for host in hosts:
-            wait_status(bed, host, "paused")
-            os.remove(bed.path(host, "state"))
-        resume(bed, hosts, float(read(f"{directory}/clock")))
+    for host in hosts:
+        os.mkdir(bed.path(host))
+        for name in FILES:
+            shutil.copy(f"{directory}/{host}/{name}", bed.path(host))
+        os.symlink(f"{directory}/{host}/state", bed.path(host, "state"))
+        machine.power_on(bed, host, program)
+    for host in hosts:
+        wait_status(bed, host, "paused")
+        os.remove(bed.path(host, "state"))
+    resume(bed, hosts, float(read(f"{directory}/clock")))
 
 
 def resume(bed: Bed, hosts: list[str], clock: float) -> None:
