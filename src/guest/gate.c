@@ -505,6 +505,17 @@ gate_limit_cpu(uint32_t vmid, double cpus, int64_t weight, GError **error)
     return folders != NULL;
 }
 
+void
+gate_prioritize(CfsGeneration generation, uint32_t vmid, bool high)
+{
+    g_autofree char *root = gate_root(NULL);
+    g_autofree char *folder = root != NULL ? gate_path(root, generation, vmid) : NULL;
+
+    if (folder != NULL && hand_cpu_down(folder)) {
+        gate_write(folder, "cpu.weight", high ? "10000" : "100");
+    }
+}
+
 static void
 copy_limits(const char *from, const char *to)
 {

@@ -8,6 +8,7 @@
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"
+#include "sys/realtime.h"
 
 #define POLL_MS 10
 #define ANSWER_MS 1000
@@ -82,7 +83,7 @@ ended(pid_t pid, const char *log_path, GError **error)
 
 bool
 guest_launch(uint32_t vmid, const char *const *argv, const char *variable, int timeout_ms,
-             char **output, GError **error)
+             bool urgent, char **output, GError **error)
 {
     g_autofree char *log_path = g_strdup_printf(Q_GUEST_RUN_DIR "/%u.log", vmid);
     g_autofree char *socket_path = qmp_socket_path(vmid, "qmp-own");
@@ -92,11 +93,17 @@ guest_launch(uint32_t vmid, const char *const *argv, const char *variable, int t
     if (pid < 0) {
         return q_prefix_error(error, "start failed: ");
     }
+    if (urgent) {
+        q_session_prioritize(pid, true);
+    }
     while (!ended(pid, log_path, error)) {
         g_autoptr(Qmp) qmp =
             access(socket_path, F_OK) == 0 ? qmp_connect(vmid, ANSWER_MS, NULL) : NULL;
 
         if (qmp != NULL) {
+            if (urgent) {
+                q_session_prioritize(pid, false);
+            }
             *output = read_output(log_path);
             return true;
         }

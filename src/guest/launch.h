@@ -6,6 +6,7 @@
  * guest_launch:
  * @argv: NULL-terminated
  * @variable: "NAME=value" added to QEMU's environment
+ * @urgent: QEMU's session has the highest CPU weight until it responds
  * @output: (out) (transfer full): what QEMU printed while it came up, "" if nothing
  *
  * Runs QEMU as a session of its own, in the caller's cgroup, and waits until it answers on its
@@ -16,7 +17,7 @@
  *   answer: it has been killed then
  */
 bool guest_launch(uint32_t vmid, const char *const *argv, const char *variable, int timeout_ms,
-                  char **output, GError **error);
+                  bool urgent, char **output, GError **error);
 
 #define GUEST_HELPER_FD 3
 

@@ -364,7 +364,8 @@ guest_run_qemu(const GuestCall *call, const GuestSection *section, const GuestCo
     if (!guest_firmware_start(call, command, error)
         || !guest_folders_start(call->vmid, command, error)
         || !guest_launch(call->vmid, (const char *const *)argv->pdata, variable,
-                         start_timeout_s(call, section, command) * 1000, &said, error)) {
+                         start_timeout_s(call, section, command) * 1000, guest_is_guarded(call),
+                         &said, error)) {
         return false;
     }
     if (*said != '\0') {
@@ -545,6 +546,16 @@ take_disks(const Start *start)
     }
 }
 
+/* A start by HA gets CPU time before the running VMs, so that a busy node does not delay a
+ * recovery. The VM itself never runs with that priority. */
+static void
+prioritize(const GuestCall *call, bool high)
+{
+    if (guest_is_guarded(call)) {
+        gate_prioritize(call->generation, call->vmid, high);
+    }
+}
+
 static bool
 run(Start *start, GError **error)
 {
@@ -553,8 +564,9 @@ run(Start *start, GError **error)
     take_disks(start);
     bool done = write_cloudinit(start, error)
                 && guest_run_qemu(start->call, guest_config_main(start->config),
-                                  start->build.command, start->start_id, error)
-                && let_run(start, error);
+                                  start->build.command, start->start_id, error);
+    prioritize(start->call, false);
+    done = done && let_run(start, error);
     if (!done) {
         guest_undo_start(start->call, start->outside);
     }
@@ -622,6 +634,7 @@ start_inside(Start *start, GError **error)
         || !guest_settle_record(call, &record, error)) {
         return false;
     }
+    prioritize(call, true);
     start->freed = g_ptr_array_new_with_free_func(g_free);
     change.freed = start->freed;
     start->start_id = g_uuid_string_random();

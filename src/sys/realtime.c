@@ -12,9 +12,9 @@
 #include "sys/log_queue.h"
 
 static int
-set_oom_score(const char *text)
+write_proc(const char *path, const char *text)
 {
-    int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
+    int fd = open(path, O_WRONLY | O_CLOEXEC);
 
     if (fd < 0) {
         return -1;
@@ -22,6 +22,12 @@ set_oom_score(const char *text)
     ssize_t written = write(fd, text, strlen(text));
     close(fd);
     return written < 0 ? -1 : 0;
+}
+
+static int
+set_oom_score(const char *text)
+{
+    return write_proc("/proc/self/oom_score_adj", text);
 }
 
 /* Code that first runs in an emergency, such as the local end, must not have to be read from a disk
@@ -128,6 +134,16 @@ q_realtime_demote(pid_t thread)
     return policy >= 0 && (policy & ~SCHED_RESET_ON_FORK) == SCHED_RR
            && setpriority(PRIO_PROCESS, (id_t)thread, PRIO_MIN) == 0
            && sched_setscheduler(thread, SCHED_OTHER, &(struct sched_param){ 0 }) == 0;
+}
+
+void
+q_session_prioritize(pid_t leader, bool high)
+{
+    g_autofree char *path = g_strdup_printf("/proc/%d/autogroup", leader);
+
+    if (getsid(leader) == leader) {
+        write_proc(path, high ? "-20" : "0");
+    }
 }
 
 void

@@ -44,4 +44,13 @@ void q_realtime_share_processor(pid_t partner, unsigned number);
  */
 bool q_realtime_demote(pid_t thread);
 
+/**
+ * q_session_prioritize:
+ *
+ * Gives the session that @leader leads the highest CPU weight, or the default one again. It counts
+ * only where Linux shares CPU time by session (autogroups): outside the cgroup cpu controller. Does
+ * nothing if @leader leads no session.
+ */
+void q_session_prioritize(pid_t leader, bool high);
+
 void q_realtime_leave_child(void); /* async-signal-safe */

@@ -55,3 +55,13 @@ does 'qm create 220 --memory 16 --vga none --freeze 1 --numa 1 --hugepages 2; qm
 same "$(node "cat $pages; qm stop 220; cat $pages" | xargs)" "8 0" "huge pages come and go with a guest"
 does 'qm set 220 --keephugepages 1; qm start 220; qm stop 220'
 same "$(node "cat $pages")" 8 "or are kept"
+
+# --- CPU weight, which needs the cpu controller in cgroup2 -------------------------------------------
+lab exec node1 -- sh -c 'mkdir -p /var/lib/vz/snippets; cat > $0; chmod +x $0' /var/lib/vz/snippets/weight <<'HOOK'
+#!/bin/sh
+cat "/sys/fs/cgroup$(cut -d: -f3 /proc/self/cgroup)/cpu.weight" > "/run/weight-$2"
+HOOK
+does 'pvesm set local --content images,snippets
+    qm create 230 --memory 16 --vga none --freeze 1 --cpuunits 250 --hookscript local:snippets/weight; ha-manager add vm:230'
+soon 300 "10000 250" "a start by HA has the highest CPU weight, and then the VM has its own" \
+    node 'cat /run/weight-pre-start /run/weight-post-start | xargs'

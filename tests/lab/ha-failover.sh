@@ -9,6 +9,7 @@ within 60 guest_runs_on 100 node3;                       ok "a guest under HA is
 within 60 ha_says node1 'vm:100 (node3, started)'; ok "and its manager knows"
 within 90 guest_beats 100;           ok "and works"
 before=$(guest_seq 100)
+isnt "$(on node3 sh -c 'cat "/proc/$(cat /run/qemu-server/100.pid)/autogroup"' 2>&1)" "*nice -*" "without the priority of its start"
 
 on node3 sh -c 'echo "lock: backup" >> /etc/pve/qemu-server/100.conf'; ok "it is locked, by a backup that is under way"
 

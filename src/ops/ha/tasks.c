@@ -1,4 +1,5 @@
 #include "ops/ha/tasks.h"
+#include <unistd.h>
 #include "backup/cancel.h"
 #include "guest/migrate/migrate.h"
 #include "guest/resources.h"
@@ -139,6 +140,9 @@ ha_task_run(Ops *ops, const TaskWork *work, GError **error)
         return q_set_error(error, Q_ERROR_INTERNAL, "no such method: '%s'", work->method);
     }
     q_realtime_leave_child(); /* inherited from the LRM */
+    if (kind == HA_JOB_START) {
+        q_session_prioritize(getpid(), true); /* as guest_start() does for the VM's cgroup */
+    }
     if (!ops_guest_call(ops, (uint32_t)q_json_int(arguments, "vmid", 0), &guest, error)) {
         return false;
     }

@@ -53,11 +53,48 @@ test_demote(void)
     g_assert_false(q_realtime_demote(other));
 }
 
+static void
+assert_session_nice(pid_t pid, const char *expected)
+{
+    g_autofree char *path = g_strdup_printf("/proc/%d/autogroup", pid);
+    g_autofree char *text = NULL;
+
+    g_assert_true(g_file_get_contents(path, &text, NULL, NULL));
+    g_assert_cmpstr(strstr(text, "nice"), ==, expected);
+}
+
+static void
+test_session_prioritize(void)
+{
+    if (geteuid() != 0 || access("/proc/self/autogroup", W_OK) != 0) {
+        g_test_skip("needs root and autogroups");
+    } else if (!g_test_subprocess()) {
+        g_test_trap_subprocess(NULL, 0, G_TEST_SUBPROCESS_INHERIT_STDERR);
+        g_test_trap_assert_passed();
+    } else {
+        g_assert_cmpint(setsid(), ==, getpid());
+        pid_t member = fork();
+        if (member == 0) {
+            pause();
+            _exit(0);
+        }
+        q_session_prioritize(member, true);
+        kill(member, SIGKILL);
+        waitpid(member, NULL, 0);
+        assert_session_nice(getpid(), "nice 0\n");
+        q_session_prioritize(getpid(), true);
+        assert_session_nice(getpid(), "nice -20\n");
+        q_session_prioritize(getpid(), false);
+        assert_session_nice(getpid(), "nice 0\n");
+    }
+}
+
 int
 main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/sys/realtime/share-processor", test_share_processor);
     g_test_add_func("/sys/realtime/demote", test_demote);
+    g_test_add_func("/sys/realtime/session-prioritize", test_session_prioritize);
     return g_test_run();
 }
