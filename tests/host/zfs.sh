@@ -48,8 +48,7 @@ interrupted_run;                                ok "a run is interrupted after o
 replicate node1;                                ok "the next run succeeds"
 same "$(snapshots_on node2)" "$(snapshots_on node1)" "both nodes have the same snapshots"
 
-is "$(on node1 qm migrate 100 node2 --online --with-local-disks --bwlimit 20000 2>&1 | tee /dev/stderr)" "*finished successfully*" \
-    "it migrates live" || exit
+is "$(on node1 qm migrate 100 node2 --online --with-local-disks --bwlimit 20000 2>&1)" "*finished successfully*" "it migrates live" || exit
 counter_advances node2 "$disk" 1;               ok "and writes on, in the same boot"
 on node2 qm migrate 100 node1 --online --with-local-disks > /dev/null; ok "and migrates back" || exit
 
