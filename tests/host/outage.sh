@@ -13,9 +13,14 @@ is_blocked() { on "$1" sh -c 'for d in /sys/class/net/*; do tc filter show dev "
 
 for storage in "${storages[@]}"; do
     vmid=${vmids[$storage]}
-    counter_create node3 "$vmid" "$storage" && with_master node1 on node1 ha-manager add "vm:$vmid"
-    ok "$storage: an HA VM is created" || exit
+    counter_create node3 "$vmid" "$storage";    ok "$storage: a VM is created" || exit
+    resources+=${resources:+ }vm:$vmid
 done
+# On a busy machine HA can find a storage of node3 unresponsive for a moment. The rule brings such a VM back.
+# shellcheck disable=SC2016 # for the host
+with_master node1 on node1 sh -ec 'for resource in $0; do ha-manager add "$resource"; done' "$resources" &&
+    on node1 ha-manager rules add node-affinity home --resources "${resources// /,}" --nodes node3
+ok "they are HA resources" || exit
 for storage in "${storages[@]}"; do
     vmid=${vmids[$storage]}
     within 600 ha_has_started node3 "$vmid" && within 600 guest_runs_on "$vmid" node3
