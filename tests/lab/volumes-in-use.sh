@@ -106,11 +106,22 @@ run pvesm free other-cloudinit:120/vm-120-disk-0.raw > /dev/null # before the mo
 wait $!
 ok "the volume that it fills is not freed meanwhile"
 
-# The new volume grows before QEMU opens it, as on a storage that rounds sizes: a full pipe holds the task at its
-# first line of output.
+# The new volume grows before QEMU opens it, as on a storage that rounds sizes. The storage's lock holds the task before it
+# allocates the volume, and the stopped QEMU holds it afterwards.
 new=/var/lib/vz/images/120/vm-120-disk-0.raw
-quiet timeout 120 sh -c "{ head -c 65536 /dev/zero; qm disk move 120 virtio0 local --delete 1; } |
-    { until [ -s $new ]; do sleep 0.1; done; truncate -s 12M $new; cat; }"
+# shellcheck disable=SC2016 # for the host
+quiet timeout 120 bash -ec 'lock=$(realpath /var/lock/pve-manager/pve-storage-local) qemu=$(< /run/qemu-server/120.pid)
+    exec 9> $lock
+    flock 9
+    qm disk move 120 virtio0 local --delete 1 9>&- &
+    until readlink /proc/$(pgrep -f "^quorate task run .*:qmmove:")/fd/* 2>&1 | grep -qx $lock; do sleep 0.1; done
+    kill -STOP $qemu
+    flock -u 9
+    until [ -s $0 ]; do sleep 0.1; done
+    truncate -s 12M $0
+    kill -CONT $qemu
+    wait $!' $new
+ok "a disk of a running VM moves to a larger volume"
 quiet qm disk move 120 virtio0 shared --delete 1
 ok "a disk moves again after a move to a larger volume"
 is "$(run qm config 120)" "*virtio0: shared:*size=12M*" "and the configuration has its real size"
