@@ -191,6 +191,7 @@ static void
 protect_single_cpu(pid_t corosync)
 {
     if (corosync > 0 && sysconf(_SC_NPROCESSORS_ONLN) == 1 && q_realtime_demote(corosync)) {
+        q_session_prioritize(corosync, true); /* a nice value counts only within an autogroup */
         q_notice("this host has one CPU: Corosync's main thread now runs at nice -20 instead of "
                  "real-time priority");
     }

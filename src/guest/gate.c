@@ -509,10 +509,10 @@ void
 gate_prioritize(CfsGeneration generation, uint32_t vmid, bool high)
 {
     g_autofree char *root = gate_root(NULL);
-    g_autofree char *folder = root != NULL ? gate_path(root, generation, vmid) : NULL;
+    g_autofree char *directory = root != NULL ? gate_path(root, generation, vmid) : NULL;
 
-    if (folder != NULL && hand_cpu_down(folder)) {
-        gate_write(folder, "cpu.weight", high ? "10000" : "100");
+    if (directory != NULL && hand_cpu_down(directory)) {
+        gate_write(directory, "cpu.weight", high ? "500" : "100");
     }
 }
 

@@ -65,8 +65,9 @@ void gate_sweep(CfsGeneration generation);
  * machine's cgroup2 has no cpu controller */
 bool gate_limit_cpu(uint32_t vmid, double cpus, int64_t weight, GError **error);
 
-/** gate_prioritize: gives the cgroup the highest CPU weight, or the default one again. Does nothing
- *  without the cpu controller. */
+/** gate_prioritize: gives the cgroup five times the default CPU weight, or the default again. With
+ *  much more, running VMs could not drain in time for a suspension (S53). Does nothing without the
+ *  cpu controller. */
 void gate_prioritize(CfsGeneration generation, uint32_t vmid, bool high);
 
 typedef struct {

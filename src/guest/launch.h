@@ -6,7 +6,7 @@
  * guest_launch:
  * @argv: NULL-terminated
  * @variable: "NAME=value" added to QEMU's environment
- * @urgent: QEMU's session has the highest CPU weight until it responds
+ * @urgent: QEMU's session has a higher CPU weight until it responds
  * @output: (out) (transfer full): what QEMU printed while it came up, "" if nothing
  *
  * Runs QEMU as a session of its own, in the caller's cgroup, and waits until it answers on its

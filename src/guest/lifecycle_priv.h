@@ -86,9 +86,10 @@ void guest_share_cpu(const GuestCall *call, const GuestSection *section);
 /** guest_running_machine: (transfer full): "pc-i440fx-7.2", as the running QEMU says */
 char *guest_running_machine(uint32_t vmid, GError **error);
 
-/** guest_run_qemu: ports, then QEMU, stopped, with @start_id in its environment. */
+/** guest_run_qemu: ports, then QEMU, stopped, with @start_id in its environment. @urgent: see
+ * guest_launch(). */
 bool guest_run_qemu(const GuestCall *call, const GuestSection *section, const GuestCommand *command,
-                    const char *start_id, GError **error);
+                    const char *start_id, bool urgent, GError **error);
 /** guest_watch_memory: has the guest's balloon driver tell regularly how full its memory is; fine
  * if it has none. */
 void guest_watch_memory(Qmp *qmp);

@@ -1,5 +1,6 @@
 #include <signal.h>
 #include <sys/stat.h>
+#include <unistd.h>
 #include "guest/addresses.h"
 #include "guest/changes.h"
 #include "guest/cloudinit.h"
@@ -28,6 +29,7 @@
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"
+#include "sys/realtime.h"
 
 /*
  * Start (S40, S41): enter the gate, commit the run record, only then QEMU, stopped, then `cont`.
@@ -51,6 +53,7 @@ typedef struct {
     GuestBuild build;
     char *start_id;
     char *outside; /* the cgroup that we came from; NULL: no gates here */
+    bool prioritized;
 
     /* Of a saved state; NULL: a cold start */
     char *state;    /* volume */
@@ -345,7 +348,7 @@ start_timeout_s(const GuestCall *call, const GuestSection *section, const GuestC
 
 bool
 guest_run_qemu(const GuestCall *call, const GuestSection *section, const GuestCommand *command,
-               const char *start_id, GError **error)
+               const char *start_id, bool urgent, GError **error)
 {
     g_autofree char *variable = g_strdup_printf(GUEST_START_ENV "=%s", start_id);
     g_autoptr(GPtrArray) argv = g_ptr_array_new();
@@ -364,8 +367,7 @@ guest_run_qemu(const GuestCall *call, const GuestSection *section, const GuestCo
     if (!guest_firmware_start(call, command, error)
         || !guest_folders_start(call->vmid, command, error)
         || !guest_launch(call->vmid, (const char *const *)argv->pdata, variable,
-                         start_timeout_s(call, section, command) * 1000, guest_is_guarded(call),
-                         &said, error)) {
+                         start_timeout_s(call, section, command) * 1000, urgent, &said, error)) {
         return false;
     }
     if (*said != '\0') {
@@ -546,13 +548,15 @@ take_disks(const Start *start)
     }
 }
 
-/* A start by HA gets CPU time before the running VMs, so that a busy node does not delay a
- * recovery. The VM itself never runs with that priority. */
+/* A start by HA has a higher CPU weight than the running HA VMs, so that the VMs that were
+ * recovered first delay the others less. The VM itself never runs with that weight. */
 static void
-prioritize(const GuestCall *call, bool high)
+prioritize(Start *start, bool high)
 {
-    if (guest_is_guarded(call)) {
-        gate_prioritize(call->generation, call->vmid, high);
+    if (guest_is_guarded(start->call) && start->prioritized != high) {
+        start->prioritized = high;
+        gate_prioritize(start->call->generation, start->call->vmid, high);
+        q_session_prioritize(getpid(), high);
     }
 }
 
@@ -564,8 +568,8 @@ run(Start *start, GError **error)
     take_disks(start);
     bool done = write_cloudinit(start, error)
                 && guest_run_qemu(start->call, guest_config_main(start->config),
-                                  start->build.command, start->start_id, error);
-    prioritize(start->call, false);
+                                  start->build.command, start->start_id, start->prioritized, error);
+    prioritize(start, false);
     done = done && let_run(start, error);
     if (!done) {
         guest_undo_start(start->call, start->outside);
@@ -634,7 +638,7 @@ start_inside(Start *start, GError **error)
         || !guest_settle_record(call, &record, error)) {
         return false;
     }
-    prioritize(call, true);
+    prioritize(start, true);
     start->freed = g_ptr_array_new_with_free_func(g_free);
     change.freed = start->freed;
     start->start_id = g_uuid_string_random();
@@ -685,6 +689,7 @@ guest_start(const GuestCall *call, GError **error)
         return false;
     }
     bool done = start_inside(&start, error);
+    prioritize(&start, false);
     /* Nothing can be started from here any more: out, so that the gate holds the guest alone. */
     if (start.outside != NULL) {
         gate_leave(start.outside, NULL);

@@ -142,7 +142,7 @@ q_session_prioritize(pid_t leader, bool high)
     g_autofree char *path = g_strdup_printf("/proc/%d/autogroup", leader);
 
     if (getsid(leader) == leader) {
-        write_proc(path, high ? "-20" : "0");
+        write_proc(path, high ? "-7" : "0");
     }
 }
 

@@ -37,7 +37,7 @@ void q_realtime_share_processor(pid_t partner, unsigned number);
 /**
  * q_realtime_demote:
  *
- * Moves a real-time thread of another process to the normal scheduling class, with the lowest nice
+ * Moves a SCHED_RR thread of another process to the normal scheduling class, with the lowest nice
  * value. Any other thread is left as it is.
  *
  * Returns: whether it was moved
@@ -47,8 +47,8 @@ bool q_realtime_demote(pid_t thread);
 /**
  * q_session_prioritize:
  *
- * Gives the session that @leader leads the highest CPU weight, or the default one again. It counts
- * only where Linux shares CPU time by session (autogroups): outside the cgroup cpu controller. Does
+ * Gives the session that @leader leads about five times the default CPU weight, or the default
+ * again. Linux shares CPU time by session (autogroups) only outside the cgroup cpu controller. Does
  * nothing if @leader leads no session.
  */
 void q_session_prioritize(pid_t leader, bool high);

@@ -63,5 +63,5 @@ cat "/sys/fs/cgroup$(cut -d: -f3 /proc/self/cgroup)/cpu.weight" > "/run/weight-$
 HOOK
 does 'pvesm set local --content images,snippets
     qm create 230 --memory 16 --vga none --freeze 1 --cpuunits 250 --hookscript local:snippets/weight; ha-manager add vm:230'
-soon 300 "10000 250" "a start by HA has the highest CPU weight, and then the VM has its own" \
+soon 300 "500 250" "a start by HA has a higher CPU weight, and then the VM has its own" \
     node 'cat /run/weight-pre-start /run/weight-post-start | xargs'

@@ -1,7 +1,7 @@
 #!/bin/bash
 # ha-suspend.sh BUILD [CASE…]: a node that loses its HA lease suspends its VMs, and later resumes or kills them
-# (S53 to S59). Cases: outage and alone (the default); drained, lengths, storage, unblocked, daemons, heals, many, tpm,
-# and mixed, which needs the package of release 0.1.0 in $QUORATE_RELEASED_DEB.
+# (S53 to S59). Cases: outage and alone (the default); drained, lengths, storage, unblocked, daemons, heals, many, busy,
+# tpm, and mixed, which needs the package of release 0.1.0 in $QUORATE_RELEASED_DEB.
 #
 # The lab's storage `shared` cannot be blocked, so a VM on it is killed unless QEMU drains it in 250 ms. The default
 # cases run beside other tests, and therefore use NFS, where a late drain leads to a block. The others need a quiet machine.
@@ -227,6 +227,29 @@ case_many() {
         heal
         all_resume "$before" "50 VMs"
     done
+}
+
+# Starts by HA have a higher CPU weight. Four of them compute in their hooks while the running VMs must drain.
+case_busy() {
+    local before vmid
+    for vmid in 105 106 107 108; do guest_create_idle node1 "$vmid" --virtio0 shared:0.01,cache=none && add node1 "$vmid"; done
+    on node1 pvesm set shared --content images,snippets
+    lab exec node1 -- sh -c 'mkdir -p /mnt/shared/snippets; cat > $0; chmod +x $0' /mnt/shared/snippets/busy << 'HOOK'
+#!/bin/sh
+[ "$2" = pre-start ] && [ ! -e /mnt/shared/enough ] || exit 0
+for _ in $(seq "$(nproc)"); do sha256sum /dev/zero & done
+wait
+HOOK
+    before=$(alive)
+    for vmid in 111 112 113 114; do
+        guest_create_idle node1 "$vmid" --hookscript shared:snippets/busy && on node1 ha-manager add "vm:$vmid"
+    done
+    soon 60 $((4 * $(nproc))) "four starts keep every CPU busy" on node1 pgrep -cx sha256sum
+    cut_all; sleep 8
+    same "$(alive)" "$before" "all nodes cut: no running VM is killed"
+    on node1 touch /mnt/shared/enough
+    heal
+    within 60 are_suspended 0 && within 90 ha_has_started node1 111 112 113 114; ok "healed: they resume, and the others start"
 }
 
 for name in "${cases[@]}"; do "case_$name"; done

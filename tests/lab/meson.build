@@ -41,7 +41,7 @@ test('soak-notify-conditions', find_program('notify-conditions.sh'), args: [meso
   suite: 'soak', is_parallel: false, timeout: 1800)
 test('soak-ha-times', find_program('ha-times.sh'), args: [meson.project_build_root(), 'long'],
   suite: 'soak', is_parallel: false, timeout: 900)
-foreach part : ['drained', 'lengths', 'storage', 'unblocked', 'daemons', 'heals', 'many', 'tpm', 'mixed']
+foreach part : ['drained', 'lengths', 'storage', 'unblocked', 'daemons', 'heals', 'many', 'busy', 'tpm', 'mixed']
   test('soak-ha-suspend-' + part, find_program('ha-suspend.sh'), args: [meson.project_build_root(), part],
     suite: 'soak', is_parallel: false, timeout: 1800)
 endforeach

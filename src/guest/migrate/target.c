@@ -219,7 +219,7 @@ run_qemu(Target *target, GError **error)
     if (g_atomic_int_get(&target->given_up)) {
         return over(target, error); /* nothing needs to be made that only has to go again */
     }
-    return guest_run_qemu(&job->call, section, command, job->id, error);
+    return guest_run_qemu(&job->call, section, command, job->id, false, error);
 }
 
 /* Who may connect: the one whose certificate the source has. */

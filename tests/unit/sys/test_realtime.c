@@ -83,7 +83,7 @@ test_session_prioritize(void)
         waitpid(member, NULL, 0);
         assert_session_nice(getpid(), "nice 0\n");
         q_session_prioritize(getpid(), true);
-        assert_session_nice(getpid(), "nice -20\n");
+        assert_session_nice(getpid(), "nice -7\n");
         q_session_prioritize(getpid(), false);
         assert_session_nice(getpid(), "nice 0\n");
     }
