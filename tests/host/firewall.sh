@@ -7,12 +7,13 @@ bed_up 1 --storage ''
 write() { printf '%s\n' "${@:2}" | lab exec node1 -- tee "$1" > /dev/null; }
 port_of() { on node1 ip -br link show master "$1" up | grep -q "^$2[ @]"; } # BRIDGE INTERFACE
 
-# Bridge vmbr8 is plain and vmbr9 is VLAN-aware. Behind the uplink of each, VLANs 5 and 6 have a sender.
+# Bridge vmbr8 is plain and vmbr9 is VLAN-aware. Behind the uplink of each, VLANs 5 and 6 have a sender. Its MAC address
+# is explicit: udev would otherwise change it, which flushes the neighbour entries.
 make_bridges() {
     # shellcheck disable=SC2016 # for the host
     on node1 sh -ec 'for n in 8 9; do
         echo "link add vmbr$n type bridge vlan_filtering $((n - 8))"
-        echo "link add up$n type veth peer name far$n"
+        echo "link add up$n type veth peer name far$n address 02:00:00:00:00:0$n"
         echo "link set up$n master vmbr$n up"
         echo "link set vmbr$n up"
         echo "link set far$n up"
