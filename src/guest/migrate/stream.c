@@ -191,6 +191,7 @@ report(Source *source, int64_t now_ms)
 {
     if ((source->progress.qemu != MIGRATION_QEMU_ACTIVE
          && source->progress.qemu != MIGRATION_QEMU_POSTCOPY)
+        || source->progress.total_bytes == 0 /* QEMU has no figures during its setup */
         || now_ms - source->reported_ms < source->report_each_ms) {
         return;
     }
