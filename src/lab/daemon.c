@@ -1,6 +1,7 @@
 #include "lab/daemon.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <sched.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -25,13 +26,22 @@ typedef struct {
     const char *argument;
     const char *needs[3]; /* files; without them it is not started */
     int watchdog_ms;      /* signs of life at least this often; 0: none asked for */
+    int ready_priority;   /* real-time priority of its main thread once it is ready; 0: its own */
 } Unit;
+
+/*
+ * Corosync's main thread busy-waits while a new ring synchronizes and a client's request is
+ * pending. A real host has another CPU then, but lab hosts share theirs: at its own priority, 99,
+ * it would starve the network threads and daemons of the other hosts for seconds.
+ */
+enum { COROSYNC_PRIORITY = 60 };
 
 /* clang-format off */
 static const Unit units[] = {
     { "quorate-watchdogd" },
     { "quorate-cfsd", .argument = "-f", .watchdog_ms = 2000 },
-    { "corosync", .argument = "-f", .needs = { "/etc/corosync/corosync.conf", "/etc/corosync/authkey" } },
+    { "corosync", .argument = "-f", .needs = { "/etc/corosync/corosync.conf", "/etc/corosync/authkey" },
+      .ready_priority = COROSYNC_PRIORITY },
     { "quorate-netd" },
     { "quorate-lrmd" },
     { "quorate-crmd" },
@@ -209,6 +219,11 @@ lab_daemon_notified(LabDaemon *daemon, const char *text)
 
     for (int i = 0; lines[i] != NULL; i++) {
         if (strcmp(lines[i], "READY=1") == 0 && daemon->state == LAB_DAEMON_STARTING) {
+            struct sched_param param = { .sched_priority = daemon->unit->ready_priority };
+
+            if (param.sched_priority != 0) {
+                sched_setparam(daemon->pid, &param); /* fails if it is not real-time at all */
+            }
             set_state(daemon, LAB_DAEMON_RUNNING, NULL);
         } else if (strcmp(lines[i], "WATCHDOG=1") == 0) {
             daemon->sign_ms = q_clock_mono_ms();
