@@ -6,6 +6,16 @@
 
 lab_up 3 --profile steady
 
+# --- a power cut --------------------------------------------------------------------------------
+on node3 sh -c 'echo yes > /etc/pve/before; : > /var/log/quorate/quorate-cfsd.log'
+lab power off node3
+within 60 on node1 touch /etc/pve/meanwhile
+lab power on node3
+caught_up node3
+log=$(on node3 cat /var/log/quorate/quorate-cfsd.log)
+is "$log" "*caught up*" "a node catches up after a power cut"
+isnt "$log" "*discarding*" "and reports no discarded changes, because it had none"
+
 # --- corosync.conf ------------------------------------------------------------------------------
 conf=/etc/pve/corosync.conf
 version=$(on node1 sed -n 's/^ *config_version: //p' $conf)

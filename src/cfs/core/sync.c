@@ -397,11 +397,11 @@ static void
 complete(Replica *r)
 {
     Fetch *fetch = r->fetch;
-    bool aside = gives_something_up(r);
     QReader reader;
 
     q_reader_init(&reader, fetch->got->data, fetch->got->len);
     ReplyMode mode = q_get_u8(&reader);
+    bool aside = mode != REPLY_LOG && gives_something_up(r); /* a log only extends our history */
     State *state = mode == REPLY_LOG ? replay_log(r, &reader) : merge_state(r, &reader);
     if (state == NULL) {
         begin(r, true); /* it did not fit together: all of it, then */
@@ -411,7 +411,7 @@ complete(Replica *r)
     if (aside)
         replica_notice(r, NOTICE_TAIL_DISCARDED, 0, r->visible->sequence, "%s", "");
     g_clear_pointer(&r->fetch, fetch_free);
-    epoch_install(r, state, NULL, aside && mode != REPLY_LOG);
+    epoch_install(r, state, NULL, aside);
 }
 
 static void
