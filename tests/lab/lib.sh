@@ -44,6 +44,7 @@ lab_result() { # STATUS NAME
         echo "ok $lab_tests - $2"
     else
         lab_failed=$((lab_failed + 1))
+        [ "$lab_failed" != 1 ] || [ -z "$lab_is_up" ] || lab_state
         echo "not ok $lab_tests - $2"
     fi
     return "$1"
@@ -172,6 +173,17 @@ lab_end() {
     exit $? # without a number it would be the status from before the trap
 }
 
+# The nodes and the newest warnings at the first failure. It is short, so that the summary of `make check` has room for it.
+lab_state() {
+    local dir=${QUORATE_LAB_DIR:-/var/lib/quorate-lab}/$LAB_NAME
+    {
+        lab status --json | jq -r '[.nodes[] | "\(.node) \(.power) member=\(.member) quorate=\(.quorate)"] | join(", ")'
+        grep -E 'expired|power device: o|still there' "$dir/hardware.log" | tail -n 1
+        grep -HE ' (warning|error): ' "$dir"/nodes/*/disk/var-log/quorate/{quorate-*,supervisor}.log |
+            grep -v 'running without' | sed -E 's|.*/nodes/([^/]*)/[^:]*:([^ ]* [^ ]*)|\2 \1|' | sort | tail -n 4
+    } 2> /dev/null | sed 's/^/# /'
+}
+
 # The last lines of every log, for the one who must find out why.
 lab_logs() {
     local dir=${QUORATE_LAB_DIR:-/var/lib/quorate-lab}/$LAB_NAME log
@@ -198,7 +210,7 @@ caught_up() {
     local node
     for node; do
         # shellcheck disable=SC2016 # for the host
-        within 60 on "$node" sh -c 'mkdir -p "$0" && rmdir "$0"' "/etc/pve/caught-up-$node" || return
+        within 60 on "$node" sh -c 'test -e /etc/pve/.members && mkdir -p "$0" && rmdir "$0"' "/etc/pve/caught-up-$node" || return
     done
 }
 
