@@ -97,7 +97,12 @@ def make_keys(bed, host):
         os.makedirs(os.path.dirname(directory), exist_ok=True)
         fresh = tempfile.mkdtemp(dir=os.path.dirname(directory))
         subprocess.run(["sh", "-ec", MAKE_KEYS], cwd=fresh, check=True, stderr=subprocess.DEVNULL)
-        os.rename(fresh, directory)
+        try:
+            os.rename(fresh, directory)
+        except OSError:
+            shutil.rmtree(fresh)
+            if not os.path.isdir(directory):  # else another test bed has made them meanwhile
+                raise
     pem = {name: read(f"{directory}/{name}") for name in os.listdir(directory)}
     return {
         "srv/keys/pve-root-ca.pem": pem["ca.pem"],
