@@ -2,6 +2,7 @@
 #include <corosync/cpg.h>
 #include <gio/gio.h>
 #include <glib-unix.h>
+#include <poll.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/uio.h>
@@ -25,6 +26,7 @@ struct ClusterCpg {
     cpg_handle_t handle; /* 0: not joined */
     bool leave;          /* asked for from within a callback */
     uint32_t node;
+    int fd;
     guint fd_source;
     guint retry_source;
     guint send_source;
@@ -250,6 +252,7 @@ on_joined(GObject *source, GAsyncResult *result, gpointer data)
     cpg->handle = joined->handle;
     joined->handle = 0;
     cpg->node = joined->node;
+    cpg->fd = joined->fd;
     cpg_context_set(cpg->handle, cpg);
     if (joined->corosync > 0) {
         q_realtime_share_processor(joined->corosync, cpg->node);
@@ -286,11 +289,21 @@ cpg_try_later(ClusterCpg *cpg)
 
 /* ------------------------------------------------------------------ sending */
 
+/* The library writes one byte per message to this socket and busy-waits if it is full. Corosync may
+ * need our CPU to read them. */
+static bool
+has_room(const ClusterCpg *cpg)
+{
+    struct pollfd socket = { .fd = cpg->fd, .events = POLLOUT };
+
+    return poll(&socket, 1, 0) != 0;
+}
+
 /* Returns: false if the group is gone */
 static bool
 send_queued(ClusterCpg *cpg)
 {
-    while (!g_queue_is_empty(&cpg->queue)) {
+    while (!g_queue_is_empty(&cpg->queue) && has_room(cpg)) {
         GBytes *bytes = g_queue_peek_head(&cpg->queue);
         gsize length;
         struct iovec part = { .iov_base = (void *)g_bytes_get_data(bytes, &length) };
