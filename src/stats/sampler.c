@@ -21,6 +21,7 @@
 enum {
     SMALL_FILE_BYTES = 1024 * 1024,
     SAMPLES_PER_MINUTE = 6, /* guests that are off are told of once a minute */
+    IN_FLIGHT_MAX = 32,     /* below the client's own limit */
 };
 
 typedef struct {
@@ -34,6 +35,8 @@ typedef struct {
 
 struct StatsSampler {
     CfsClient *cfs;
+    GHashTable *unsent; /* status key -> its newest text */
+    guint in_flight;
     guint source;
     char *node;
     StatsCpu cpu;
@@ -49,6 +52,8 @@ struct StatsSampler {
     bool in_order;     /* said when it changes */
 };
 
+static void send_unsent(StatsSampler *sampler);
+
 static void
 on_answer(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
 {
@@ -58,16 +63,32 @@ on_answer(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
         q_warn("cannot publish node statistics: %s", error->message);
     }
     sampler->in_order = ok != NULL;
+    sampler->in_flight--;
+    send_unsent(sampler);
+}
+
+static void
+send_unsent(StatsSampler *sampler)
+{
+    GHashTableIter iter;
+    gpointer key, text;
+
+    g_hash_table_iter_init(&iter, sampler->unsent);
+    while (sampler->in_flight < IN_FLIGHT_MAX && g_hash_table_iter_next(&iter, &key, &text)) {
+        JsonObject *arguments = q_json_with_string("key", key);
+
+        json_object_set_string_member(arguments, "text", text);
+        g_hash_table_iter_remove(&iter);
+        sampler->in_flight++;
+        cfs_client_send(sampler->cfs, "status.set", arguments, on_answer, sampler);
+    }
 }
 
 static void
 publish(StatsSampler *sampler, const char *key, const char *text)
 {
-    JsonObject *arguments = json_object_new();
-
-    json_object_set_string_member(arguments, "key", key);
-    json_object_set_string_member(arguments, "text", text);
-    cfs_client_send(sampler->cfs, "status.set", arguments, on_answer, sampler);
+    g_hash_table_insert(sampler->unsent, g_strdup(key), g_strdup(text));
+    send_unsent(sampler);
 }
 
 /* ------------------------------------------------------------------ guests */
@@ -507,6 +528,7 @@ stats_sampler_new(const char *program)
     sampler->links = link_flaps_new();
     sampler->flapping_link = -1;
     sampler->guests = g_hash_table_new_full(NULL, NULL, NULL, g_free);
+    sampler->unsent = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     sampler->cfs = cfs_client_new_async(program, NULL, NULL, sampler);
     on_time(sampler);
     g_timeout_add(1000, on_early, sampler); /* others need not wait for the first figures */
@@ -522,6 +544,7 @@ stats_sampler_free(StatsSampler *sampler)
     }
     g_source_remove(sampler->source);
     cfs_client_free(sampler->cfs);
+    g_hash_table_unref(sampler->unsent);
     g_hash_table_unref(sampler->guests);
     link_flaps_free(sampler->links);
     g_free(sampler->node);

@@ -1,5 +1,5 @@
 #!/bin/bash
-# What /etc/pve acknowledges is stored, in one cluster: after an interrupted fsync, and when every node
+# What /etc/pve acknowledges is stored, in one cluster: after a power cut or an interrupted fsync, and when every node
 # starts with the database of another installation. And corosync.conf as administrators edit it.
 # shellcheck source=tests/lab/lib.sh
 . "$(dirname "$0")/lib.sh"
@@ -7,6 +7,12 @@
 lab_up 3 --profile steady
 
 # --- a power cut --------------------------------------------------------------------------------
+# A node sends the status of each of its VMs to one that joins: more messages than Corosync's socket holds.
+# shellcheck disable=SC2016 # for the host
+on node1 sh -c 'for vmid in $(seq 1000 1399); do : > /etc/pve/qemu-server/$vmid.conf; done'
+lab daemon restart node1 schedd # it reports stopped VMs at its start, then once a minute
+soon 90 400 "a node has the status of 400 VMs" on node1 grep -c ^pve-vm /etc/pve/.rrd
+cfsd=$(daemon_pid node1 quorate-cfsd)
 on node3 sh -c 'echo yes > /etc/pve/before; : > /var/log/quorate/quorate-cfsd.log'
 lab power off node3
 within 60 on node1 touch /etc/pve/meanwhile
@@ -15,6 +21,9 @@ caught_up node3
 log=$(on node3 cat /var/log/quorate/quorate-cfsd.log)
 is "$log" "*caught up*" "a node catches up after a power cut"
 isnt "$log" "*discarding*" "and reports no discarded changes, because it had none"
+soon 60 400 "it gets the status of all VMs" on node3 grep -c ^pve-vm /etc/pve/.rrd
+same "$(daemon_pid node1 quorate-cfsd)" "$cfsd" "and the daemon that sent them has not hung"
+on node1 sh -c 'rm /etc/pve/qemu-server/1???.conf'
 
 # --- corosync.conf ------------------------------------------------------------------------------
 conf=/etc/pve/corosync.conf
