@@ -60,8 +60,15 @@ guest_host_kvm(void)
 
         /* Some hosts offer the device but cannot give a machine its interrupt controller. */
         if (machine >= 0) {
-            works = ioctl(machine, KVM_CREATE_IRQCHIP, 0) == 0
-                    && ioctl(machine, KVM_CREATE_VCPU, 0) >= 0;
+            int vcpu = ioctl(machine, KVM_CREATE_IRQCHIP, 0) == 0
+                           ? ioctl(machine, KVM_CREATE_VCPU, 0)
+                           : -1;
+
+            /* An open vCPU keeps its machine alive, with a kernel thread in our cgroup. */
+            works = vcpu >= 0;
+            if (works) {
+                close(vcpu);
+            }
             close(machine);
         }
     }
