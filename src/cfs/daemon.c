@@ -3,6 +3,7 @@
 #include <grp.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "base/node_condition.h"
 #include "cfs/mount.h"
 #include "cfs/propagate.h"
 #include "sys/file.h"
@@ -161,6 +162,8 @@ cfs_daemon_new(const CfsDaemonSetup *setup, GError **error)
     };
     daemon->status = cfs_status_new(cfs_host_node(daemon->host), &status_events);
     daemon->virtual = cfs_virtual_new(daemon->host, daemon->status);
+    /* The other nodes still have the conditions from before a restart. */
+    cfs_status_set_own(daemon->status, NODE_CONDITIONS_KEY, "[]", NULL);
     CfsHostEvents events = { .visible = on_visible, .quorum = on_quorum, .data = daemon };
     cfs_host_listen(daemon->host, &events);
     cfs_status_follow(daemon->status, daemon->clustered && daemon->corosync);

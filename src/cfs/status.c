@@ -1,6 +1,7 @@
 #include "cfs/status.h"
 #include <string.h>
 #include <unistd.h>
+#include "base/node_condition.h"
 #include "base/sorted.h"
 #include "cfs/cluster_log.h"
 #include "cluster/cpg.h"
@@ -158,6 +159,37 @@ send_key(CfsStatus *status, const char *key, const char *value)
     send_object(status, object);
 }
 
+/* Readers get one list for each node, whichever daemons found its conditions. */
+static void
+merge_conditions(CfsStatus *status)
+{
+    g_autoptr(GPtrArray) keys = q_sorted_keys(keys_of(status, status->node));
+    g_autoptr(GPtrArray) conditions = node_conditions_new();
+
+    for (guint i = 0; i < keys->len; i++) {
+        if (g_str_has_prefix(keys->pdata[i], NODE_CONDITIONS_SOURCE_PREFIX)) {
+            node_conditions_parse(conditions,
+                                  cfs_status_value(status, status->node, keys->pdata[i]));
+        }
+    }
+    g_autofree char *text = node_conditions_text(conditions);
+    if (g_strcmp0(text, cfs_status_value(status, status->node, NODE_CONDITIONS_KEY)) != 0) {
+        apply(status, status->node, NODE_CONDITIONS_KEY, text);
+        send_key(status, NODE_CONDITIONS_KEY, text);
+    }
+}
+
+static void
+set_own(CfsStatus *status, const char *key, const char *value)
+{
+    apply(status, status->node, key, value);
+    if (g_str_has_prefix(key, NODE_CONDITIONS_SOURCE_PREFIX)) {
+        merge_conditions(status);
+    } else {
+        send_key(status, key, value);
+    }
+}
+
 bool
 cfs_status_set_own(CfsStatus *status, const char *key, const char *value, GError **error)
 {
@@ -172,8 +204,7 @@ cfs_status_set_own(CfsStatus *status, const char *key, const char *value, GError
                            CFS_STATUS_VALUE_MAX);
     }
     g_hash_table_remove(status->finals, key);
-    apply(status, status->node, key, value);
-    send_key(status, key, value);
+    set_own(status, key, value);
     return true;
 }
 
@@ -201,8 +232,7 @@ on_finals(gpointer data)
         const FinalValue *final = value;
 
         if (final->owner == NULL) {
-            apply(status, status->node, key, final->value);
-            send_key(status, key, final->value);
+            set_own(status, key, final->value);
             g_hash_table_iter_remove(&iter);
         }
     }
@@ -259,7 +289,9 @@ send_all(CfsStatus *status, bool with_log)
 
     for (guint i = 0; i < names->len; i++) {
         Value *value = g_hash_table_lookup(keys, names->pdata[i]);
-        send_key(status, names->pdata[i], value->value);
+        if (!g_str_has_prefix(names->pdata[i], NODE_CONDITIONS_SOURCE_PREFIX)) {
+            send_key(status, names->pdata[i], value->value);
+        }
     }
     if (with_log) {
         send_log(status);

@@ -234,6 +234,8 @@ guest_node_read(CfsClient *cfs, StorageSet *set, const char *name, bool facts)
         }
     }
     read_firewall(cfs, node);
+    g_autofree char *conditions = cfs_status_get(cfs, name, NODE_CONDITIONS_KEY, NULL);
+    node_conditions_parse(node->conditions, conditions);
     return node;
 }
 

@@ -150,6 +150,7 @@ on_look(gpointer data)
             /* A recovery takes seconds: it would choose by copies that have long been renewed. */
             mirror_want_of_all(mirror, HA_COPIES_KEY);
             mirror_want_of_all(mirror, HA_REFUSAL_KEY);
+            mirror_want_of_all(mirror, NODE_CONDITIONS_KEY);
         }
         if (mirror->looks % LOOKS_PER_SAMPLE == 8) {
             want_figures(mirror);
@@ -186,6 +187,7 @@ ha_mirror_catch_up(HaMirror *mirror)
         mirror_want_of_all(mirror, GUEST_FACTS_KEY); /* status keys are not watched */
         mirror_want_of_all(mirror, GUEST_FIREWALL_KEY);
         mirror_want_of_all(mirror, HA_COPIES_KEY);
+        mirror_want_of_all(mirror, NODE_CONDITIONS_KEY);
         mirror->told = true;
         pump(mirror);
     }

@@ -98,6 +98,7 @@ take_nodes(HaMirror *mirror, JsonObject *ok)
     }
     mirror_want_of_all(mirror, GUEST_FACTS_KEY); /* before the first decision */
     mirror_want_of_all(mirror, GUEST_FIREWALL_KEY);
+    mirror_want_of_all(mirror, NODE_CONDITIONS_KEY);
 }
 
 static bool

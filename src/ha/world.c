@@ -436,6 +436,7 @@ offers_of(const HaMirror *mirror, const StorageConfig *storages, const char *nam
     const char *lost = ha_mirror_figures(mirror, name, STORAGE_STATUS_KEY);
     g_auto(GStrv) ids = g_strsplit(lost != NULL ? lost : "", " ", -1);
 
+    node_conditions_parse(node->conditions, ha_mirror_figures(mirror, name, NODE_CONDITIONS_KEY));
     for (int i = 0; ids[i] != NULL; i++) {
         bool gone = g_str_has_suffix(ids[i], STORAGE_GONE_MARK);
 

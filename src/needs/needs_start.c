@@ -190,6 +190,18 @@ check_firewall(GPtrArray *obstacles, const NeedList *list, const GuestNode *node
     }
 }
 
+/* The conditions that keep a VM from coming to a node. They do not stop one that is there. */
+static void
+check_conditions(GPtrArray *obstacles, const GuestNode *node)
+{
+    const NodeCondition *disk = node_conditions_find(node->conditions, NODE_CANNOT_WRITE, NULL);
+
+    if (disk != NULL) {
+        obstacles_add(obstacles, GUEST_OBSTACLE_OTHER, NULL, "node '%s' takes no VMs: %s",
+                      node->name, disk->text);
+    }
+}
+
 GPtrArray *
 guest_needs_check_host(const GuestNeeds *needs, const GuestNode *node, bool live)
 {
@@ -198,6 +210,7 @@ guest_needs_check_host(const GuestNeeds *needs, const GuestNode *node, bool live
 
     check_host(obstacles, list, node, !live || has_local_cloudinit(list, node));
     check_firewall(obstacles, list, node);
+    check_conditions(obstacles, node);
     for (guint i = 0; i < list->all->len; i++) {
         const Need *need = list->all->pdata[i];
         const GuestNodeStorage *storage =
@@ -375,6 +388,7 @@ guest_needs_check_start(const GuestNeeds *needs, const GuestNode *node, bool is_
     check_host(check.obstacles, needs->next, node, true);
     if (!is_home) {
         check_firewall(check.obstacles, needs->next, node);
+        check_conditions(check.obstacles, node);
     }
     if (check.uses_replica && guest_node_replica(node, needs->vmid, &replica)
         && replica.outdated != NULL) {

@@ -96,6 +96,7 @@ guest_node_new(const char *name, const StorageConfig *storages, const char *fact
     node->name = g_strdup(name);
     node->replicas = replicas != NULL ? q_json_parse_object(replicas, -1, NULL) : NULL;
     node->storages = g_hash_table_new_full(g_str_hash, g_str_equal, NULL, storage_free);
+    node->conditions = node_conditions_new();
     parse_facts(facts, node);
     for (guint i = 0; i < ids->len; i++) {
         const QSection *section = storage_config_find(storages, ids->pdata[i], NULL);
@@ -121,6 +122,7 @@ guest_node_free(GuestNode *node)
             g_hash_table_unref(node->facts.missing);
         }
         g_hash_table_unref(node->storages);
+        g_ptr_array_unref(node->conditions);
         if (node->replicas != NULL) {
             json_object_unref(node->replicas);
         }
@@ -188,6 +190,10 @@ signature_of(const GuestNode *node)
     }
     for (guint i = 0; missing != NULL && i < missing->len; i++) {
         g_string_append_printf(text, "\n%s", (const char *)missing->pdata[i]);
+    }
+    for (guint i = 0; i < node->conditions->len; i++) {
+        const NodeCondition *condition = node->conditions->pdata[i];
+        g_string_append_printf(text, "\n%d %s", condition->kind, condition->subject);
     }
     return g_string_free(text, FALSE);
 }

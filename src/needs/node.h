@@ -1,5 +1,5 @@
 #pragma once
-#include "base/json.h"
+#include "base/node_condition.h"
 #include "storage/core/storage_cfg.h"
 
 /* What one node offers to VMs: the other input of the checks in needs.h. */
@@ -37,10 +37,11 @@ typedef struct {
 typedef struct {
     char *name;
     GuestFacts facts;
-    GHashTable *storages; /* ID -> GuestNodeStorage, all of storage.cfg */
-    JsonObject *replicas; /* (nullable): VMID -> row, see guest_node_replica() */
-    bool kvm_elsewhere;   /* another node has KVM, so emulation is a last resort */
-    bool offline;         /* its facts are the last that it published */
+    GHashTable *storages;  /* ID -> GuestNodeStorage, all of storage.cfg */
+    JsonObject *replicas;  /* (nullable): VMID -> row, see guest_node_replica() */
+    GPtrArray *conditions; /* NodeCondition; the caller adds them with node_conditions_parse() */
+    bool kvm_elsewhere;    /* another node has KVM, so emulation is a last resort */
+    bool offline;          /* its facts are the last that it published */
     guint peer; /* index of the first node that differs from this one only in name and replicas */
 } GuestNode;
 
