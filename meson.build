@@ -1,5 +1,5 @@
 project('quorate', 'c',
-  version: '0.1.0',
+  version: '0.3.0',
   meson_version: '>= 1.0.0',
   default_options: [
     # Units, and what the programs look for on a host, are where a package puts them.
@@ -13,7 +13,7 @@ cc = meson.get_compiler('c')
 add_project_arguments(
   '-iquote', meson.project_source_root() / 'src',
   '-D_GNU_SOURCE', '-DG_LOG_DOMAIN="quorate"',
-  '-DQUORATE_VERSION="' + meson.project_version() + '"',
+  '-DQUORATE_VERSION="0.1.0"', # unused: see sys/version.h
   # The API is GLib 2.74 (Debian 12): newer calls fail to compile, older ones do not warn.
   '-DGLIB_VERSION_MIN_REQUIRED=GLIB_VERSION_2_74', '-DGLIB_VERSION_MAX_ALLOWED=GLIB_VERSION_2_74',
   cc.get_supported_arguments(
@@ -53,6 +53,11 @@ if 'quorate' in programs
     custom_target('link-' + link, output: link, command: ['ln', '-sfn', 'quorate', '@OUTPUT@'],
       build_by_default: true)
     install_symlink(link, pointing_to: 'quorate', install_dir: get_option('bindir'))
+  endforeach
+  # Proxmox VE has these in /usr/sbin, and clients run them by that path.
+  foreach link : ['ha-manager', 'pve-firewall', 'pvesm', 'pveum', 'qm', 'qmrestore']
+    install_symlink(link, pointing_to: get_option('prefix') / get_option('bindir') / 'quorate',
+      install_dir: get_option('sbindir'))
   endforeach
   pages = []
   foreach link : command_links

@@ -1,19 +1,24 @@
 #include "api/version.h"
 #include "api/index.h"
+#include "sys/version.h"
 
 static const ApiColumn version_columns[] = {
     { "release", API_STRING, .doc = "Release of the implemented API." },
     { "repoid", API_STRING, .doc = "ID of this build." },
     { "version", API_STRING, .doc = "Version of the implemented API." },
     { "quorate", API_STRING, .optional = true, .doc = "Version of Quorate." },
+    { "commit", API_STRING, .optional = true, .doc = "Git commit that Quorate was built from." },
     { 0 },
 };
 
 char *
 api_version_repoid(void)
 {
-    g_autofree char *sum = g_compute_checksum_for_string(G_CHECKSUM_SHA256, QUORATE_VERSION, -1);
-
+    if (g_ascii_isxdigit(*q_commit())) {
+        return g_strdup(q_commit());
+    }
+    /* Clients expect hex digits, even if the commit is unknown. */
+    g_autofree char *sum = g_compute_checksum_for_string(G_CHECKSUM_SHA256, q_version(), -1);
     return g_strndup(sum, 16);
 }
 
@@ -26,7 +31,8 @@ version_run(ApiCall *call, const void *args, GError **error)
     json_object_set_string_member(version, "version", API_LEVEL);
     json_object_set_string_member(version, "release", API_RELEASE);
     json_object_set_string_member(version, "repoid", repoid);
-    json_object_set_string_member(version, "quorate", QUORATE_VERSION);
+    json_object_set_string_member(version, "quorate", q_version());
+    json_object_set_string_member(version, "commit", q_commit());
     return q_json_node_object(version);
 }
 

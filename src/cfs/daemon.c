@@ -8,6 +8,7 @@
 #include "cfs/propagate.h"
 #include "sys/file.h"
 #include "sys/clock.h"
+#include "sys/version.h"
 
 enum { WRITABLE_MS = 3000 };
 
@@ -164,6 +165,8 @@ cfs_daemon_new(const CfsDaemonSetup *setup, GError **error)
     daemon->virtual = cfs_virtual_new(daemon->host, daemon->status);
     /* The other nodes still have the conditions from before a restart. */
     cfs_status_set_own(daemon->status, NODE_CONDITIONS_KEY, "[]", NULL);
+    g_autofree char *version = g_strdup_printf("%s %s", q_version(), q_commit());
+    cfs_status_set_own(daemon->status, Q_VERSION_STATUS_KEY, version, NULL); /* within the limits */
     CfsHostEvents events = { .visible = on_visible, .quorum = on_quorum, .data = daemon };
     cfs_host_listen(daemon->host, &events);
     cfs_status_follow(daemon->status, daemon->clustered && daemon->corosync);

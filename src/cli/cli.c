@@ -17,6 +17,7 @@
 #include "guest/onboot.h"
 #include "replication/receive.h"
 #include "sys/service.h"
+#include "sys/version.h"
 #include "task/worker.h"
 
 enum { EXIT_USAGE = 255 };
@@ -284,7 +285,7 @@ run_quorate(char **argv)
         return cli_types_main();
     }
     if (strcmp(argv[0], "version") == 0 || strcmp(argv[0], "--version") == 0) {
-        printf("quorate %s\n", QUORATE_VERSION);
+        printf("quorate %s\n", q_version());
         return 0;
     }
     if (strcmp(argv[0], "help") == 0 || strcmp(argv[0], "--help") == 0) {

@@ -4,6 +4,7 @@
 #include "cli/commands.h"
 #include "cli/help.h"
 #include "cli/man_text.h"
+#include "sys/version.h"
 
 /* Pages for man(1), from the same tables as the commands themselves. */
 
@@ -117,7 +118,8 @@ man_page(const CliProgram *program)
     const CliManText *text = cli_man_text(program->name);
     g_autofree char *title = g_ascii_strup(program->name, -1);
 
-    put_line(out, ".TH ", title, " 1 \"\" \"Quorate " QUORATE_VERSION "\" \"Quorate\"");
+    g_autofree char *footer = g_strdup_printf(" 1 \"\" \"Quorate %s\" \"Quorate\"", q_version());
+    put_line(out, ".TH ", title, footer);
     put_line(out, ".SH NAME\n", program->name, " \\-");
     g_string_truncate(out, out->len - 1);
     put_line(out, " ", program->doc, "");

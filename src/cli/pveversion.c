@@ -4,6 +4,7 @@
 #include "api/version.h"
 #include "base/property_string.h"
 #include "sys/process.h"
+#include "sys/version.h"
 
 enum { EXIT_USAGE = 255, DPKG_MS = 10000 };
 
@@ -49,7 +50,7 @@ pveversion_run(int argc, char **argv)
     }
     printf("proxmox-ve: " API_LEVEL " (running kernel: %s)\n", kernel.release);
     printf("pve-manager: " API_LEVEL " (running version: " API_LEVEL "/%s)\n", repoid);
-    printf("quorate: %s\n", QUORATE_VERSION);
+    printf("quorate: %s (commit %s)\n", q_version(), q_commit());
     for (size_t i = 0; i < G_N_ELEMENTS(packages); i++) {
         print_package(packages[i]);
     }

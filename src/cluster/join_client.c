@@ -2,6 +2,7 @@
 #include <string.h>
 #include "cluster/pinned_tls.h"
 #include "sys/http_response.h"
+#include "sys/version.h"
 
 #define ANSWER_MAX (1024 * 1024) /* bytes */
 
@@ -77,7 +78,7 @@ request_text(const JoinClient *client, const char *verb, const char *path, JsonO
 
     g_string_append_printf(text, "%s /api2/json%s HTTP/1.1\r\nHost: %s%s%s:%d\r\n", verb, path,
                            v6 ? "[" : "", client->host, v6 ? "]" : "", JOIN_PORT);
-    g_string_append(text, "User-Agent: quorate/" QUORATE_VERSION "\r\nConnection: close\r\n");
+    g_string_append_printf(text, "User-Agent: quorate/%s\r\nConnection: close\r\n", q_version());
     if (client->ticket != NULL)
         g_string_append_printf(text, "Cookie: PVEAuthCookie=%s\r\nCSRFPreventionToken: %s\r\n",
                                client->ticket, client->csrf);

@@ -123,6 +123,7 @@ member_clear(gpointer data)
 
     g_free(member->name);
     g_free(member->addr);
+    g_free(member->version);
 }
 
 static int

@@ -13,6 +13,7 @@ typedef struct {
     uint32_t votes;
     uint32_t flags; /* as QuorumStatus.flags; only the QDEVICE ones are shown */
     bool local;
+    char *version; /* (nullable): of Quorate, set by the caller for a last column; freed with it */
 } QuorumMember;
 
 /* clang-format off */

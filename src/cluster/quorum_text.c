@@ -40,22 +40,49 @@ add_qdevice_column(GString *text, const QuorumMember *member)
     g_string_append_printf(text, "%10s ", word);
 }
 
+/* Versions follow the names, so that the other columns keep their numbers. */
+static void
+add_name(GString *text, const char *name, int width, const char *version)
+{
+    if (version != NULL)
+        g_string_append_printf(text, "%-*s %s\n", width, name, version);
+    else
+        g_string_append_printf(text, "%s\n", name);
+}
+
+/* Returns 0 if no member has a version. */
+static int
+name_width(const QuorumStatus *status)
+{
+    int width = 0;
+
+    for (guint i = 0; i < status->members->len; i++) {
+        const QuorumMember *member = &g_array_index(status->members, QuorumMember, i);
+        if (member->version != NULL)
+            width = MAX(width, (int)(strlen(member->name) + strlen(" (local)")));
+    }
+    return width;
+}
+
 static void
 add_members(GString *text, const QuorumStatus *status, bool hex)
 {
+    int width = name_width(status);
     bool qdevice = (status->flags & QUORUM_QDEVICE) != 0;
 
     add_head(text, "Membership information");
     g_string_append(text, "    Nodeid      Votes ");
-    g_string_append(text, qdevice ? "   Qdevice Name\n" : "Name\n");
+    g_string_append(text, qdevice ? "   Qdevice " : "");
+    add_name(text, "Name", width, width > 0 ? "Version" : NULL);
     for (guint i = 0; i < status->members->len; i++) {
         const QuorumMember *member = &g_array_index(status->members, QuorumMember, i);
         g_string_append_printf(text, hex ? "0x%08x" : "%10u", member->id);
         g_string_append_printf(text, " %10u ", member->votes);
         if (qdevice)
             add_qdevice_column(text, member);
-        g_string_append_printf(text, "%s%s\n", hex ? member->addr : member->name,
-                               member->local ? " (local)" : "");
+        g_autofree char *name =
+            g_strconcat(hex ? member->addr : member->name, member->local ? " (local)" : "", NULL);
+        add_name(text, name, width, member->version);
     }
     if (!qdevice)
         return;

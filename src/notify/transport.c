@@ -3,6 +3,7 @@
 #include <string.h>
 #include "notify/send.h"
 #include "sys/process.h"
+#include "sys/version.h"
 
 #define SENDMAIL_PATH "/usr/sbin/sendmail" /* cron jobs and sudo may lack sbin in PATH */
 
@@ -109,7 +110,8 @@ run_http(CURL *curl, JsonObject *request, const char *details, GError **error)
         return q_set_error(error, Q_ERROR_INVALID, "option 'method' must be post, put or get");
     }
     curl_easy_setopt(curl, CURLOPT_PROTOCOLS_STR, "http,https");
-    curl_easy_setopt(curl, CURLOPT_USERAGENT, "Quorate/" QUORATE_VERSION);
+    g_autofree char *agent = g_strconcat("Quorate/", q_version(), NULL);
+    curl_easy_setopt(curl, CURLOPT_USERAGENT, agent);
     curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
     curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, method);
     curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, stop_at_body);

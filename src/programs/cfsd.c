@@ -7,6 +7,7 @@
 #include "sys/log.h"
 #include "sys/paths.h"
 #include "sys/realtime.h"
+#include "sys/version.h"
 
 enum {
     PRIORITY = 99
@@ -60,7 +61,7 @@ main(int argc, char **argv)
         return 255;
     }
     if (show_version) {
-        puts(QUORATE_VERSION);
+        puts(q_version());
         return EXIT_SUCCESS;
     }
     if (export_path != NULL) {

@@ -4,6 +4,7 @@
 #include "sys/log.h"
 #include "sys/loop.h"
 #include "sys/service.h"
+#include "sys/version.h"
 #include "witness/port.h"
 #include "witness/server.h"
 #include "witness/store.h"
@@ -91,9 +92,9 @@ witness_main(int argc, char **argv)
     else if (options.port < 1 || options.port > 65535)
         fprintf(stderr, "port %d: expected 1 to 65535\n", options.port);
     else if (options.version)
-        status = printf("quorate-witnessd %s, with GnuTLS %s\n", QUORATE_VERSION,
-                        gnutls_check_version(NULL))
-                 < 0;
+        status =
+            printf("quorate-witnessd %s, with GnuTLS %s\n", q_version(), gnutls_check_version(NULL))
+            < 0;
     else if (argc == 1)
         status = serve(&options);
     else if (argc == 3 && strcmp(argv[1], "setup") == 0)

@@ -4,11 +4,26 @@
 #include "import/files.h"
 #include "ops/cluster/tree.h"
 #include "cluster/quorum_status.h"
+#include "sys/version.h"
+
+/* What @node runs, or ran before it went offline. Returns: false if it has published no version */
+static bool
+node_version(CfsClient *cfs, const char *node, char **version, char **commit)
+{
+    g_autofree char *text = cfs_status_get(cfs, node, Q_VERSION_STATUS_KEY, NULL);
+    g_auto(GStrv) words = g_strsplit(text != NULL ? text : "", " ", -1);
+
+    if (g_strv_length(words) < 2)
+        return false;
+    *version = g_strdup(words[0]);
+    *commit = g_strdup(words[1]);
+    return true;
+}
 
 /* ------------------------------------------------------------------ GET /cluster/status */
 
 static JsonObject *
-status_node(const char *name, JsonObject *member, const ApiCall *call)
+status_node(const char *name, JsonObject *member, const ApiCall *call, CfsClient *cfs)
 {
     JsonObject *row = json_object_new();
     g_autofree char *id = g_strdup_printf("node/%s", name);
@@ -24,6 +39,10 @@ status_node(const char *name, JsonObject *member, const ApiCall *call)
                                local || (member != NULL && q_json_bool(member, "online", false)));
     json_object_set_int_member(row, "local", local);
     json_object_set_string_member(row, "level", "");
+    g_autofree char *version = NULL, *commit = NULL;
+    node_version(cfs, name, &version, &commit);
+    q_json_set_optional(row, "quorate-version", version);
+    q_json_set_optional(row, "quorate-commit", commit);
     return row;
 }
 
@@ -40,7 +59,7 @@ status_run(ApiCall *call, const void *args, GError **error)
     JsonObject *list = q_json_object(members, "nodelist");
     JsonArray *rows = json_array_new();
     if (cluster == NULL || list == NULL) {
-        json_array_add_object_element(rows, status_node(call->node, NULL, call));
+        json_array_add_object_element(rows, status_node(call->node, NULL, call, cfs));
         return q_json_node_array(rows);
     }
     JsonObject *first = json_object_new();
@@ -54,7 +73,7 @@ status_run(ApiCall *call, const void *args, GError **error)
     g_autoptr(GList) names = g_list_sort(json_object_get_members(list), (GCompareFunc)strcmp);
     for (GList *name = names; name != NULL; name = name->next)
         json_array_add_object_element(
-            rows, status_node(name->data, q_json_object(list, name->data), call));
+            rows, status_node(name->data, q_json_object(list, name->data), call, cfs));
     return q_json_node_array(rows);
 }
 
@@ -67,6 +86,9 @@ static const ApiColumn status_columns[] = {
     { "online", API_BOOLEAN, .optional = true, .doc = "The node is online." },
     { "local", API_BOOLEAN, .optional = true, .doc = "This is the node that responded." },
     { "level", API_STRING, .optional = true, .doc = "Always empty." },
+    { "quorate-version", API_STRING, .optional = true,
+      .doc = "Version of Quorate on the node. Absent before 0.3.0." },
+    { "quorate-commit", API_STRING, .optional = true, .doc = "Git commit of that version." },
     { "nodes", API_INTEGER, .optional = true, .doc = "How many nodes the cluster has." },
     { "version", API_INTEGER, .optional = true, .doc = "Version of corosync.conf." },
     { "quorate", API_BOOLEAN, .optional = true, .doc = "The cluster has quorum." },
@@ -147,13 +169,23 @@ pvecm_nodes_run(ApiCall *call, const void *args, GError **error)
 
     if (status == NULL)
         return NULL;
+    for (guint i = 0; i < status->members->len; i++) {
+        QuorumMember *member = &g_array_index(status->members, QuorumMember, i);
+        g_autofree char *version = NULL, *commit = NULL;
+        if (*member->name != '\0' && node_version(cfs, member->name, &version, &commit))
+            member->version = g_strdup_printf("%s (%.8s)", version, commit);
+        else if (*member->name == '\0' || cfs_node_is_away(cfs, member->name, CFS_TIMEOUT_MS))
+            member->version = g_strdup("unknown");
+        else
+            member->version = g_strdup("before 0.3.0");
+    }
     g_autofree char *text = quorum_nodes_text(status);
     return q_json_node_string(text);
 }
 
 const ApiMethod api_pvecm_nodes = {
     .name = "pvecm_nodes",
-    .doc = "Current members of the cluster.",
+    .doc = "Current members of the cluster, with the version and commit that each runs.",
     .returns = API_STRING,
     .access = "root",
     .run = pvecm_nodes_run,

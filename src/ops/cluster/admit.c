@@ -7,6 +7,7 @@
 #include "cluster/probe.h"
 #include "sys/clock.h"
 #include "sys/file.h"
+#include "sys/version.h"
 
 #define CLOCK_SLACK_MS 5000 /* between joiner and member */
 /* Nodes that join at once are taken in one after the other: rings that form while others do can
@@ -37,12 +38,11 @@ check_joiner(const ClusterAdmit *args, GError **error)
     if (!corosync_node_name_ok(args->node))
         return q_error_blame(error, "node", "'%s': letters, digits and inner hyphens, at most 63",
                              args->node);
-    if (args->version != NULL
-        && strtol(args->version, NULL, 10) != strtol(QUORATE_VERSION, NULL, 10))
+    if (args->version != NULL && strtol(args->version, NULL, 10) != strtol(q_version(), NULL, 10))
         return q_set_error(error, Q_ERROR_UNSUPPORTED,
-                           "the new node runs version %s, this one " QUORATE_VERSION
+                           "the new node runs version %s, this one %s"
                            ": another major version; bring both to the same first",
-                           args->version);
+                           args->version, q_version());
     if (args->join_secret != NULL && args->has_now) {
         int64_t ahead_ms = args->now_ms - q_clock_wall_ms();
         if (ABS(ahead_ms) > CLOCK_SLACK_MS)

@@ -16,6 +16,7 @@
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/service.h"
+#include "sys/version.h"
 
 #define JOIN_QUORUM_MS 60000
 #define JOIN_LOOK_MS 4000 /* a join takes about 2.5 s from here */
@@ -214,7 +215,7 @@ request_parameters(Join *join)
     json_object_set_int_member(parameters, "votes", args->votes);
     json_object_set_int_member(parameters, "now-ms", q_clock_wall_ms());
     json_object_set_int_member(parameters, "probe-port", PROBE_PORT);
-    json_object_set_string_member(parameters, "version", QUORATE_VERSION);
+    json_object_set_string_member(parameters, "version", q_version());
     json_object_set_string_member(parameters, "join-secret", join->state.secret);
     if (args->nodeid > 0)
         json_object_set_int_member(parameters, "nodeid", args->nodeid);

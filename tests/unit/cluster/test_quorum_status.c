@@ -136,6 +136,16 @@ test_nodes(void)
                     "         1          1 n1 (local)\n"
                     "         2          1 n2\n"
                     "        30          0 n30\n");
+
+    for (guint i = 0; i < status->members->len; i++)
+        g_array_index(status->members, QuorumMember, i).version =
+            (char *)(i == 1 ? "before 0.3.0" : "0.3.0 (0123abcd)");
+    g_autofree char *with_versions = quorum_nodes_text(status);
+    g_assert_cmpstr(with_versions, ==,
+                    "\n" MEMBERS "    Nodeid      Votes Name        Version\n"
+                    "         1          1 n1 (local)  0.3.0 (0123abcd)\n"
+                    "         2          1 n2          before 0.3.0\n"
+                    "        30          0 n30         0.3.0 (0123abcd)\n");
 }
 
 int

@@ -1,5 +1,5 @@
 import { call, clusterTime, session } from '../api/call.ts';
-import { dateTime, joinCommand, linksOf, tokenCommand } from '../core/text.ts';
+import { dateTime, joinCommand, linksOf, tokenCommand, versionText } from '../core/text.ts';
 import { cluster, nodeNames, status } from '../live/store.ts';
 import { Button, confirm, Dialog, openDialog } from '../parts/dialog.tsx';
 import { entered, openForm } from '../parts/form.tsx';
@@ -159,6 +159,12 @@ export function ClusterPage() {
         async () => (alone ? [] : ((await call('GET /cluster/config/nodes')) as unknown as Member[])),
         [alone, nodeNames.value.length],
     );
+    const versions = useLoad(() => call('GET /cluster/status'), [], 10_000).data;
+    const versionOf = ({ name }: Member) => {
+        const row = versions?.find((one) => one.id === `node/${name}`);
+        if (row?.['quorate-version']) return versionText(row['quorate-version'], row['quorate-commit']);
+        return row?.online ? t('before 0.3.0') : '';
+    };
     if (alone) {
         return (
             <div class="empty">
@@ -226,6 +232,7 @@ export function ClusterPage() {
                                     numeric: true,
                                     value: (row) => Number(row.quorum_votes),
                                 },
+                                { key: 'version', title: t('Version'), wide: true, value: versionOf },
                                 ...linksOf(rows[0] ?? {}).map((n) => ({
                                     key: `link${n}`,
                                     title: t('Link {n}', { n }),

@@ -1,5 +1,5 @@
 import { attempt, call } from '../api/call.ts';
-import { bytes, dateTime, duration, percent } from '../core/text.ts';
+import { bytes, dateTime, duration, percent, versionText } from '../core/text.ts';
 import { guests, ha, nodes, status } from '../live/store.ts';
 import { Button, confirm } from '../parts/dialog.tsx';
 import { Charts } from '../parts/chart.tsx';
@@ -212,7 +212,10 @@ function Summary({ node }: { node: string }) {
                                     [t('Lease'), lrm && <Lease node={node} />],
                                     [t('CPUs'), `${now.cpuinfo.cpus} × ${now.cpuinfo.model}`],
                                     [t('Kernel'), now.kversion.replace(/ #.*/, '')],
-                                    [t('Version'), version && `Quorate ${version.quorate}`],
+                                    [
+                                        t('Version'),
+                                        version && `Quorate ${versionText(version.quorate, version.commit)}`,
+                                    ],
                                     ['API', now.pveversion],
                                 ]}
                             />
