@@ -76,7 +76,11 @@ on_drained(gpointer data)
 }
 
 static const ClusterCpgEvents main_events = {
-    .view = on_view, .message = on_message, .lost = on_main_lost, .drained = on_drained
+    .view = on_view,
+    .message = on_message,
+    .lost = on_main_lost,
+    .drained = on_drained,
+    .guards_corosync = true,
 };
 static const ClusterCpgEvents bulk_events = { .view = on_bulk_view,
                                               .message = on_bulk_message,

@@ -7,7 +7,9 @@
 #include <sys/socket.h>
 #include <sys/uio.h>
 #include <unistd.h>
+#include "cluster/spin_guard.h"
 #include "sys/log.h"
+#include "sys/paths.h"
 #include "sys/realtime.h"
 
 enum {
@@ -32,6 +34,7 @@ struct ClusterCpg {
     guint send_source;
     GQueue queue; /* GBytes */
     size_t queued_bytes;
+    SpinGuard *guard;
     GCancellable *joining; /* NULL: no thread is trying */
 };
 
@@ -117,6 +120,7 @@ close_handle(ClusterCpg *cpg)
 {
     g_clear_handle_id(&cpg->fd_source, g_source_remove);
     forget_queue(cpg);
+    g_clear_pointer(&cpg->guard, spin_guard_stop);
     close_later(cpg->handle);
     cpg->handle = 0;
     cpg->leave = false;
@@ -162,6 +166,8 @@ typedef struct {
     uint32_t node;
     int fd;
     pid_t corosync;
+    bool guards;
+    SpinGuard *guard;
 } Joined;
 
 static void
@@ -170,6 +176,7 @@ joined_free(gpointer data)
     Joined *joined = data;
 
     close_later(joined->handle); /* nobody wanted it any more */
+    spin_guard_stop(joined->guard);
     g_free(joined->group);
     g_free(joined);
 }
@@ -182,21 +189,6 @@ peer_pid(int fd)
     socklen_t size = sizeof peer;
 
     return getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 ? peer.pid : 0;
-}
-
-/*
- * Corosync's main thread busy-waits while a new ring synchronizes and a client's request is
- * pending. At real-time priority on the only CPU, it starves watchdogd and ksoftirqd, which
- * receives the packets that it waits for: the ring fails again, and the watchdog resets the host.
- */
-static void
-protect_single_cpu(pid_t corosync)
-{
-    if (corosync > 0 && sysconf(_SC_NPROCESSORS_ONLN) == 1 && q_realtime_demote(corosync)) {
-        q_session_prioritize(corosync, true); /* a nice value counts only within an autogroup */
-        q_notice("this host has one CPU: Corosync's main thread now runs at nice -20 instead of "
-                 "real-time priority");
-    }
 }
 
 /* In a thread: the library waits for a stopped Corosync. */
@@ -221,7 +213,9 @@ join_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancellab
         return;
     }
     joined->corosync = peer_pid(joined->fd);
-    protect_single_cpu(joined->corosync); /* before the first request */
+    if (joined->guards && joined->corosync > 0) { /* before the first request */
+        joined->guard = spin_guard_start(joined->corosync, Q_RUN_DIR "/corosync-priority");
+    }
     memcpy(name.value, joined->group, name.length);
     for (int i = 0; i < JOIN_TRIES; i++) {
         status = cpg_join(joined->handle, &name);
@@ -251,6 +245,7 @@ on_joined(GObject *source, GAsyncResult *result, gpointer data)
     }
     cpg->handle = joined->handle;
     joined->handle = 0;
+    cpg->guard = g_steal_pointer(&joined->guard);
     cpg->node = joined->node;
     cpg->fd = joined->fd;
     cpg_context_set(cpg->handle, cpg);
@@ -270,6 +265,7 @@ cpg_try(gpointer data)
     Joined *joined = g_new0(Joined, 1);
 
     joined->group = g_strdup(cpg->group);
+    joined->guards = cpg->events->guards_corosync;
     cpg->retry_source = 0;
     cpg->joining = g_cancellable_new();
     g_autoptr(GTask) task = g_task_new(NULL, cpg->joining, on_joined, cpg);

@@ -24,6 +24,7 @@ typedef struct {
     void (*message)(ClusterMember sender, const void *bytes, size_t length, gpointer data);
     void (*lost)(gpointer data);    /* no member of anything until the next view */
     void (*drained)(gpointer data); /* (nullable): all that had arrived is delivered */
+    bool guards_corosync;           /* runs a spin guard (spin_guard.h); for one group of a node */
 } ClusterCpgEvents;
 
 /** cluster_cpg_new: @events must live as long as the group; @data goes to each of them. */

@@ -30,9 +30,8 @@ typedef struct {
 } Unit;
 
 /*
- * Corosync's main thread busy-waits while a new ring synchronizes and a client's request is
- * pending. A real host has another CPU then, but lab hosts share theirs: at its own priority, 99,
- * it would starve the network threads and daemons of the other hosts for seconds.
+ * Corosync's main thread can busy-wait (cluster/spin_guard.h). Lab hosts share their CPUs, so at
+ * its own priority, 99, several of them would delay each other's guards by a time slice each.
  */
 enum { COROSYNC_PRIORITY = 60 };
 

@@ -8,6 +8,7 @@ cluster_tests = {
   'ping': cluster_corosync_dep,
   'pki': cluster_pki_dep,
   'quorum_status': cluster_dep,
+  'spin_guard': cluster_corosync_dep,
 }
 foreach name, dep : cluster_tests
   test('cluster-' + name, executable('test-cluster-' + name, 'test_' + name + '.c', dependencies: dep),
