@@ -180,6 +180,7 @@ lab_power_on(LabPower *power, int node)
     g_clear_handle_id(&host->timer, g_source_remove);
     g_clear_pointer(&host->why, g_free);
     g_string_truncate(host->report, 0);
+    lab_watchdog_reset(host->watchdog);
     host->helper = fork();
     if (host->helper == 0) {
         dup2(report[1], STDOUT_FILENO);
@@ -213,6 +214,10 @@ on_expired(gpointer data)
 {
     Host *host = data;
 
+    /* An open that was still queued at the power cut has started it. */
+    if (host->state != LAB_ON && host->state != LAB_BOOTING) {
+        return;
+    }
     q_warn("[%" PRId64 "] node%d: its watchdog expired", q_clock_mono_ms(), host->node);
     lab_power_off(host->power, host->node, host->power->lab->boot_delay_ms);
 }
