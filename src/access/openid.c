@@ -6,6 +6,7 @@
 #include "access/keys.h"
 #include "access/passwords.h"
 #include "access/realms.h"
+#include "cfs/datacenter.h"
 #include "sys/clock.h"
 #include "sys/process.h"
 
@@ -51,6 +52,17 @@ is_safe(const char *url)
                        || strcmp(host, "localhost") == 0)));
 }
 
+/* Returns: (transfer full) (nullable). Plain HTTP has secrets, and must not leave this machine. */
+static char *
+proxy_for(const char *url)
+{
+    g_autofree char *proxy = g_strcmp0(g_uri_peek_scheme(url), "https") == 0
+                                 ? datacenter_get_mounted("http_proxy")
+                                 : NULL;
+
+    return proxy != NULL && *proxy != '\0' ? g_uri_escape_string(proxy, ":/@%[]", FALSE) : NULL;
+}
+
 /* @config: more for curl, (transfer full) (nullable). Returns: (transfer full): the answer */
 static JsonObject *
 ask(const char *url, GString *more, GError **error)
@@ -69,9 +81,20 @@ ask(const char *url, GString *more, GError **error)
     }
     put(config, "url", url);
     put(config, "header", "Accept: application/json");
+    g_autofree char *proxy = proxy_for(url);
+    g_autoptr(GError) cause = NULL;
+    if (proxy != NULL) {
+        put(config, "proxy", proxy);
+    }
     if (!q_run_ok(argv, &(QRunOptions){ .input = config->str, .timeout_ms = ASK_MS }, &text,
-                  error)) {
-        q_prefix_error(error, "%s: ", url);
+                  &cause)) {
+        /* The caller is not logged in, and the proxy's URL may have a password. */
+        g_autoptr(GString) reason = g_string_new(cause->message);
+        if (proxy != NULL) {
+            g_string_replace(reason, proxy, "http_proxy", 0);
+        }
+        q_set_error(error, cause->code, "%s%s: %s", url,
+                    proxy != NULL ? " (through the cluster's http_proxy)" : "", reason->str);
         return NULL;
     }
     JsonObject *answer = q_json_parse_object(text, -1, NULL);
@@ -170,8 +193,7 @@ openid_begin(const QSection *realm, const char *redirect, GError **error)
         return NULL;
     }
     g_autofree char *challenge = challenge_of(verifier);
-    g_autofree char *scopes =
-        g_strdup_printf("openid %s", q_section_get(realm, "scopes", "email profile"));
+    g_autofree char *scopes = openid_scopes(q_section_get(realm, "scopes", "email profile"));
     GString *url = g_string_new(q_json_string(about, "authorization_endpoint", ""));
     put_query(url, "response_type", "code");
     put_query(url, "client_id", q_section_get(realm, "client-id", ""));
@@ -399,7 +421,8 @@ openid_finish(const QSection *realm, const char *redirect, const char *state, co
     OpenidExpected expected = { .issuer = q_json_string(about, "issuer", ""),
                                 .client_id = q_section_get(realm, "client-id", ""),
                                 .nonce = strchr(data, '/') + 1,
-                                .now_s = q_clock_wall_s() };
+                                .now_s = q_clock_wall_s(),
+                                .audiences = q_section_get(realm, "audiences", NULL) };
     if (!openid_claims_check(token->claims, &expected, error)) {
         return NULL;
     }

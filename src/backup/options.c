@@ -78,19 +78,23 @@ substitute(const char **at, const BackupNotesValues *values)
 {
     const struct {
         const char *written, *value;
-    } known[] = {
-        { "\\n", "\n" },
-        { "\\\\", "\\" },
-        { "{{cluster}}", values->cluster },
-        { "{{guestname}}", values->guestname },
-        { "{{node}}", values->node },
-        { "{{vmid}}", values->vmid },
+    } variables[] = {
+        { "cluster", values->cluster },
+        { "guestname", values->guestname },
+        { "node", values->node },
+        { "vmid", values->vmid },
     };
 
-    for (size_t i = 0; i < G_N_ELEMENTS(known); i++) {
-        if (g_str_has_prefix(*at, known[i].written)) {
-            *at += strlen(known[i].written);
-            return known[i].value;
+    if (g_str_has_prefix(*at, "\\n") || g_str_has_prefix(*at, "\\\\")) {
+        *at += 2;
+        return (*at)[-1] == 'n' ? "\n" : "\\";
+    }
+    const char *end = g_str_has_prefix(*at, "{{") ? strstr(*at, "}}") : NULL;
+    g_autofree char *name = end != NULL ? g_strndup(*at + 2, (size_t)(end - *at) - 2) : NULL;
+    for (size_t i = 0; name != NULL && i < G_N_ELEMENTS(variables); i++) {
+        if (strcmp(g_strstrip(name), variables[i].written) == 0) {
+            *at = end + 2;
+            return variables[i].value;
         }
     }
     return NULL;

@@ -37,8 +37,8 @@ static const char plain_keys[] =
 static const char literal_keys[] =
     "comment probe base_dn bind_dn group_dn group_classes group_filter group_name_attr "
     "user_classes "
-    "sync_attributes sync-defaults-options acr-values client-id client-key groups-autocreate "
-    "groups-claim groups-overwrite query-userinfo";
+    "sync_attributes sync-defaults-options acr-values audiences client-id client-key "
+    "groups-autocreate groups-claim groups-overwrite query-userinfo";
 
 static const char repeating_keys[] = "dhcp-range exclude-path";
 

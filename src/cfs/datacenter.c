@@ -210,7 +210,7 @@ option_value(const char *key, const char *text)
     if (strcmp(key, "max_workers") == 0) {
         return q_json_node_int(g_ascii_strtoll(text, NULL, 10));
     }
-    if (strcmp(key, "migration_unsecure") == 0 && q_parse_bool(text, &yes)) {
+    if (q_is_word_of("migration_unsecure pve-compat", key) && q_parse_bool(text, &yes)) {
         return q_json_node_int(yes);
     }
     return q_json_node_string(text);

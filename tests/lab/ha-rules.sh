@@ -25,6 +25,7 @@ is "$(on node1 qm migrate 100 node2 --dry-run 1 2>&1)" "*node2: no: a rule keeps
 on node1 sh -c "printf '\nresource-affinity: apart\n\tresources vm:100,vm:101\n\taffinity negative\n' >> /etc/pve/ha/rules.cfg"
 caught_up node2
 is "$(on node2 ha-manager rules list)" "*rule 'apart' is not in force: *" "a contradiction written by hand shows in the list"
+is "$(on node2 pvesh get /cluster/ha/rules --output-format json | jq 'map(.order) == [range(1; length + 1)]')" true "rules are numbered in their order"
 is "$(on node2 ha-manager rules config --resource 102)" "" "only the rules of one service are asked for"
 on node1 sh -c "echo rubbish >> /etc/pve/ha/rules.cfg"
 caught_up node2

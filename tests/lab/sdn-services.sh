@@ -110,6 +110,18 @@ is "$(sdn set /vnets/web --alias one)" "*locked by root@pam since*" "a change ne
 sdn set /vnets/web --alias "Web # 1" --lock-token "$token" && sdn set "" --lock-token "$token" > /dev/null && sdn set /vnets/web --alias two
 ok "an apply releases the lock"
 is "$(sdn create /lock)" "*pending changes*" "which cannot be taken while changes are pending"
+root_secret=$(on node1 pveum user token add root@pam lock --privsep 0 --output-format json | jq -r .value)
+apply_over_http() {
+    on node1 curl -sk --noproxy '*' -m 120 -X PUT -H "Authorization: PVEAPIToken=root@pam!lock=$root_secret" \
+        -d "lock-token=$token" -w ' %{http_code}' https://127.0.0.1:8006/api2/json/cluster/sdn
+}
+take_lock() { token=$(on node1 pvesh create /cluster/sdn/lock --allow-pending 1 --output-format json | jq -r .); [ -n "$token" ]; }
+take_lock
+is "$(apply_over_http)" "*UPID:* 200" "a client applies with its lock"
+take_lock; ok "which is free when the response arrives"
+sdn create /zones --zone absent --type vlan --bridge missing0 --lock-token "$token"
+is "$(apply_over_http)" "*missing0* 500" "a refused apply is an error"
+sdn create /rollback --lock-token "$token"; ok "after which the client can roll back"
 
 # --- permissions
 on node1 sh -ec 'pveum user add ann@pve; pveum acl modify /vms --users ann@pve --roles PVEVMAdmin

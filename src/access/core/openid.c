@@ -1,6 +1,7 @@
 #include "access/core/openid.h"
 #include <string.h>
 #include "access/core/user_cfg.h"
+#include "base/section_config.h"
 
 enum { LEEWAY_S = 60, TOKEN_MAX_BYTES = 64 * 1024 };
 
@@ -91,6 +92,39 @@ is_for(JsonObject *claims, const char *client_id)
     return found && strcmp(q_json_string(claims, "azp", client_id), client_id) == 0;
 }
 
+static bool
+trusts_all_audiences(JsonObject *claims, const OpenidExpected *expected)
+{
+    JsonArray *list = expected->audiences != NULL ? q_json_array(claims, "aud") : NULL;
+    g_auto(GStrv) trusted = list != NULL ? q_split_list(expected->audiences) : NULL;
+
+    for (guint i = 0; list != NULL && i < json_array_get_length(list); i++) {
+        JsonNode *one = json_array_get_element(list, i);
+        const char *name = JSON_NODE_HOLDS_VALUE(one) ? json_node_get_string(one) : NULL;
+
+        if (name == NULL
+            || (strcmp(name, expected->client_id) != 0
+                && !g_strv_contains((const char *const *)trusted, name))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+char *
+openid_scopes(const char *list)
+{
+    g_auto(GStrv) scopes = q_split_list(list);
+    GString *text = g_string_new("openid");
+
+    for (char **scope = scopes; *scope != NULL; scope++) {
+        if (strcmp(*scope, "openid") != 0) {
+            g_string_append_printf(text, " %s", *scope);
+        }
+    }
+    return g_string_free(text, FALSE);
+}
+
 bool
 openid_claims_check(JsonObject *claims, const OpenidExpected *expected, GError **error)
 {
@@ -100,6 +134,8 @@ openid_claims_check(JsonObject *claims, const OpenidExpected *expected, GError *
         wrong = "issued by another provider";
     } else if (!is_for(claims, expected->client_id)) {
         wrong = "issued for another client";
+    } else if (!trusts_all_audiences(claims, expected)) {
+        wrong = "also issued for an audience that the realm's 'audiences' does not list";
     } else if (strcmp(q_json_string(claims, "nonce", ""), expected->nonce) != 0) {
         wrong = "issued for another login";
     } else if (q_json_int(claims, "exp", 0) < expected->now_s - LEEWAY_S) {

@@ -21,10 +21,16 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(OpenidToken, openid_token_free)
 typedef struct {
     const char *issuer, *client_id, *nonce;
     int64_t now_s;
+    const char
+        *audiences; /* (nullable): a list; the only ones that may be named beside client_id */
 } OpenidExpected;
 
 /** openid_claims_check: made by @issuer, for us, for this login, and still good? */
 bool openid_claims_check(JsonObject *claims, const OpenidExpected *expected, GError **error);
+
+/** openid_scopes: (transfer full): the request's "scope" for @list, which commas, semicolons or
+ *  spaces separate */
+char *openid_scopes(const char *list);
 
 /** openid_user: (transfer full): "ada@corp"
  *  @claim: (nullable): "subject" (default), "username", "email", or any claim by its name */

@@ -21,6 +21,7 @@ static const struct {
     const char *doc;
 } keys[] = {
     { "acr-values",        FOR_OPENID,    API_STRING,  0,    NULL, "Authentication context class references (ACR) to request." },
+    { "audiences",         FOR_OPENID,    API_STRING,  0,    NULL, "Audiences that an ID token may name in addition to client-id. Without it, any are accepted." },
     { "autocreate",        FOR_OPENID,    API_BOOLEAN, 0,    "0",  "Create users at their first login." },
     { "base_dn",           FOR_LDAP,      API_STRING,  256,  NULL, "Base DN for user searches." },
     { "bind_dn",           FOR_DIRECTORY, API_STRING,  256,  NULL, "DN to bind as for searches; its password is 'password'." },
@@ -46,7 +47,7 @@ static const struct {
     { "port",              FOR_DIRECTORY, API_INTEGER, 0,    NULL, "Port of the servers." },
     { "prompt",            FOR_OPENID,    API_STRING,  0,    NULL, "Whether the provider prompts for login or consent again." },
     { "query-userinfo",    FOR_OPENID,    API_BOOLEAN, 0,    "1",  "Query the provider's userinfo endpoint." },
-    { "scopes",            FOR_OPENID,    API_STRING,  0,    "email profile", "Scopes to request." },
+    { "scopes",            FOR_OPENID,    API_STRING,  0,    "email profile", "Scopes to request, separated by spaces or commas." },
     { "secure",            FOR_DIRECTORY, API_BOOLEAN, 0,    NULL, "Deprecated form of mode=ldaps." },
     { "server1",           FOR_DIRECTORY, API_STRING,  256,  NULL, "Server." },
     { "server2",           FOR_DIRECTORY, API_STRING,  256,  NULL, "Fallback server." },

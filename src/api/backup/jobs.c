@@ -39,8 +39,8 @@ static const ApiColumn job_columns[] = {
     BACKUP_OPTION_COLUMNS,
     { "prune-backups", API_OBJECT, .optional = true, .doc = "Retention." },
     { "repeat-missed", API_BOOLEAN, .optional = true, .doc = "Whether a missed run is made up." },
-    { "next-run", API_INTEGER, .optional = true, .doc = "Next time it is due.",
-      .renderer = "timestamp" },
+    { "next-run", API_INTEGER, .optional = true,
+      .doc = "Next time of its schedule, even if it is disabled.", .renderer = "timestamp" },
     { "last-run", API_INTEGER, .optional = true, .doc = "Start of the newest run.",
       .renderer = "timestamp" },
     { "last-result", API_STRING, .optional = true,
@@ -114,7 +114,7 @@ job_json(CfsClient *cfs, const QSection *job)
     }
     json_object_set_string_member(row, "id", q_section_id(job));
     json_object_set_string_member(row, "type", BACKUP_JOB_TYPE);
-    if (next_s != 0 && q_section_get_bool(job, "enabled", true)) {
+    if (next_s != 0) {
         json_object_set_int_member(row, "next-run", next_s);
     }
     if (state != NULL && state->run_s != 0) {

@@ -28,6 +28,7 @@ static const ApiParam options[] = {
     { .field = "migration_unsecure", .kind = API_BOOLEAN, .optional = true, .doc = "Deprecated form of migration type=insecure." },
     TEXT("next-id", "lower=N,upper=N"),
     TEXT("notify", "Deprecated notification settings; only stored."),
+    { .field = "pve-compat", .kind = API_BOOLEAN, .optional = true, .def = "0", .doc = "Firewall rules as in Proxmox VE: a new rule comes first whatever its pos, and rules have no field line." },
     { .field = "registered-tags", .kind = API_STRING, .optional = true, .max_length = TEXT_MAX, .pattern = DATACENTER_TAGS, .doc = "Tags that only administrators can set." },
     TEXT("replication", "[type=]secure|insecure,network=CIDR"),
     { .field = "tag-style", .kind = API_TEXT, .optional = true, .max_length = TEXT_MAX, .doc = "Appearance of tags." },

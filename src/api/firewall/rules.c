@@ -1,6 +1,8 @@
 /* The rules of the cluster, a security group, a node, a VM or a vnet. */
 #include "api/firewall/firewall_priv.h"
 #include <string.h>
+#include "base/property_string.h"
+#include "cfs/datacenter.h"
 #include "firewall/core/names.h"
 #include "firewall/core/resolve.h"
 
@@ -36,6 +38,16 @@ find_rule(const FwSection *rules, int64_t position, GError **error)
         return NULL;
     }
     return rules != NULL ? fw_section_item(rules, position) : NULL;
+}
+
+/* The cluster option for clients that depend on Proxmox VE's handling of rules. */
+static bool
+is_pve_compatible(const FirewallFile *file)
+{
+    g_autofree char *value = datacenter_get(file->cfs, "pve-compat");
+    bool on = false;
+
+    return value != NULL && q_parse_bool(value, &on) && on;
 }
 
 /* ------------------------------------------------------------------ reading */
@@ -110,6 +122,10 @@ list_run(ApiCall *call, const void *data, GError **error)
     if (args->counters) {
         firewall_add_counters(file, rows);
     }
+    bool without_lines = is_pve_compatible(file); /* after the counters, which need them */
+    for (guint i = 0; without_lines && i < json_array_get_length(rows); i++) {
+        json_object_remove_member(json_array_get_object_element(rows, i), "line");
+    }
     return q_json_node_array(rows);
 }
 
@@ -124,7 +140,11 @@ read_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     g_autofree char *digest = firewall_digest(file->file, rules);
-    return q_json_node_object(rule_row(file, rules, args->pos, digest));
+    JsonObject *row = rule_row(file, rules, args->pos, digest);
+    if (is_pve_compatible(file)) {
+        json_object_remove_member(row, "line");
+    }
+    return q_json_node_object(row);
 }
 
 /* ------------------------------------------------------------------ changing */
@@ -266,7 +286,7 @@ create_run(ApiCall *call, const void *data, GError **error)
     if (line == NULL) {
         return NULL;
     }
-    insert_rule(file, rules, args->pos, line);
+    insert_rule(file, rules, is_pve_compatible(file) ? 0 : args->pos, line);
     return commit_rules(file, error);
 }
 
@@ -342,7 +362,7 @@ static const ApiColumn rule_columns[] = {
     COMMENT_COLUMN,
     { "packets", API_INTEGER, true, "With counters=1: packets that the rule has matched." },
     { "bytes", API_INTEGER, true, "With counters=1: their size." },
-    { "line", API_INTEGER, true, "Line in the file." },
+    { "line", API_INTEGER, true, "Line in the file. Absent with the cluster option pve-compat." },
     { "text", API_STRING, true, "Of a broken rule: its text." },
     ERRORS_COLUMN,
     DIGEST_COLUMN,
@@ -379,7 +399,7 @@ static const ApiColumn rule_columns[] = {
                 API_PARAM(FirewallArgs, counters, API_BOOLEAN, .optional = true,                   \
                           .doc = "Add the packets and bytes that each rule has matched."),),       \
     WRITE_METHOD(PLACE, API_POST, list, "Add a rule.", create_run, __VA_ARGS__ RULE_PARAMS         \
-                 POSITION(pos, "Position of the new rule. Without it the rule comes first.")),     \
+                 POSITION(pos, "Position of the new rule. Without it, or with the cluster option pve-compat, the rule comes first.")),     \
     READ_METHOD(PLACE, list "/{pos}", "Read a rule.", API_OBJECT, rule_columns, read_run,          \
                 __VA_ARGS__ RULE_POSITION),                                                        \
     WRITE_METHOD(PLACE, API_PUT, list "/{pos}", "Change or move a rule.", update_run,              \

@@ -55,6 +55,7 @@ static const ApiColumn rule_columns[] = {
       .doc = "Keep together (positive) or keep separate (negative)." },
     { "disable", API_BOOLEAN, .optional = true, .doc = "The rule is disabled." },
     { "comment", API_STRING, .optional = true, .doc = "Free-form description." },
+    { "order", API_INTEGER, .optional = true, .doc = "In the list: position in the file, from 1." },
     { "errors", API_ANY, .optional = true, .doc = "Why the rule cannot be applied." },
     { "digest", API_STRING, .optional = true, .doc = "SHA-1 of the file." },
     { 0 },
@@ -279,6 +280,7 @@ list_run(ApiCall *call, const void *data, GError **error)
     for (guint i = 0; i < sections->len; i++) {
         if (is_asked_for(args, sections->pdata[i])) {
             JsonObject *row = rule_json(sections->pdata[i], rules->digest);
+            json_object_set_int_member(row, "order", i + 1);
             add_errors(row, problems);
             json_array_add_object_element(rows, row);
         }

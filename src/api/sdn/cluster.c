@@ -1,11 +1,15 @@
 #include "api/index.h"
+#include "api/await.h"
 #include "api/sdn/sdn_priv.h"
 #include "ops/sdn/apply.h"
 #include "sdn/node.h"
+#include "sys/clock.h"
 
 /* The configuration as a whole: apply, rollback, the lock, and the dry run. */
 
 #define MAY_ALLOCATE "perm(/sdn, SDN.Allocate)"
+
+enum { RESULT_WAIT_S = 20, COMMIT_WAIT_MS = 80000 };
 
 typedef struct {
     char *lock_token, *node;
@@ -57,11 +61,48 @@ apply_run(ApiCall *call, const void *data, GError **error)
     return sdn_apply(api_ops(call), &options, error) ? q_json_node_null() : NULL;
 }
 
+static bool
+holds_lock(ApiCall *call, const char *token)
+{
+    g_autoptr(SdnStore) store = sdn_api_store(call, NULL);
+
+    return store == NULL || g_strcmp0(sdn_lock_token(store), token) == 0;
+}
+
+/* Clients that take the lock do not wait for the task. They take success for a released lock, and
+ * roll back after an error. */
+static JsonNode *
+apply_started(ApiCall *call, const void *data, const char *upid, GError **error)
+{
+    const Args *args = data;
+    int64_t end_ms = q_clock_mono_ms() + COMMIT_WAIT_MS;
+
+    if (args->lock_token == NULL || call->is_cli) {
+        return q_json_node_string(upid);
+    }
+    do {
+        g_autoptr(JsonNode) result = api_await_task(upid, RESULT_WAIT_S, error);
+
+        if (result == NULL) {
+            return NULL;
+        }
+        if (JSON_NODE_HOLDS_NULL(result) || !args->release_lock
+            || !holds_lock(call, args->lock_token)) {
+            return q_json_node_string(upid);
+        }
+    } while (q_clock_mono_ms() < end_ms);
+    q_set_error(error, Q_ERROR_UNKNOWN,
+                "the SDN apply still runs and holds the lock: wait for task %s, or roll back",
+                upid);
+    return NULL;
+}
+
 static const ApiMethod apply_row = {
     .verb = API_PUT,
     .path = "/cluster/sdn",
     .doc = "Apply the pending configuration. Every online node checks it first; if one fails "
-           "afterwards, the previous configuration is restored.",
+           "afterwards, the previous configuration is restored. With lock-token, the response "
+           "waits for the result.",
     .params = finish_params,
     .returns = API_UPID,
     .access = MAY_ALLOCATE,
@@ -69,6 +110,7 @@ static const ApiMethod apply_row = {
     .needs_quorum = true,
     .task = "reloadnetworkall",
     .prepare = apply_prepare,
+    .started = apply_started,
     .run = apply_run,
 };
 

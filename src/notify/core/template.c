@@ -1,21 +1,22 @@
 #include "notify/core/template.h"
-#include <inttypes.h>
 #include <string.h>
 #include "base/property_string.h"
 #include "base/text_lines.h"
+#include "notify/core/template_value.h"
 
-#define NAME_CHARACTERS G_CSET_a_2_z G_CSET_A_2_Z G_CSET_DIGITS "_-."
+#define SPACE " \t\r\n"
 
-enum { DEPTH_MAX = 16, OUTPUT_MAX_BYTES = 1024 * 1024 };
+enum { DEPTH_MAX = 16 };
 
 typedef struct {
-    bool condition;
+    bool is_unless;
+    bool visible; /* the present branch */
+    bool taken;   /* this branch or an earlier one */
     bool in_else;
 } Block;
 
 typedef struct {
-    const NotifyEvent *event;
-    GHashTable *secrets;
+    TemplateScope scope;
     NotifyInsert insert;
     GString *out;
     Block blocks[DEPTH_MAX];
@@ -26,163 +27,129 @@ static bool
 is_visible(const Render *render)
 {
     for (int i = 0; i < render->depth; i++) {
-        if (render->blocks[i].condition == render->blocks[i].in_else) {
+        if (!render->blocks[i].visible) {
             return false;
         }
     }
     return true;
 }
 
-/* Returns: (transfer full) (nullable): "fields.job-id", also for "fields.[job-id]" */
-static char *
-value_name(const char *word)
-{
-    const char *bracket = strstr(word, ".[");
-    g_autofree char *name = bracket != NULL && g_str_has_suffix(word, "]")
-                                ? g_strdup_printf("%.*s.%.*s", (int)(bracket - word), word,
-                                                  (int)strlen(bracket + 2) - 1, bracket + 2)
-                                : g_strdup(word);
-    bool valid = g_ascii_isalpha(name[0]) && name[strspn(name, NAME_CHARACTERS)] == '\0'
-                 && !q_is_word_of("else url-encode escape json", name);
-
-    return valid ? g_steal_pointer(&name) : NULL;
-}
-
-static char *
-value_text(const Render *render, const char *name)
-{
-    const NotifyEvent *event = render->event;
-    const char *value = NULL;
-
-    if (strcmp(name, "timestamp") == 0) {
-        return g_strdup_printf("%" PRId64, event->time_ms / 1000);
-    }
-    if (strcmp(name, "id") == 0) {
-        value = event->id;
-    } else if (strcmp(name, "title") == 0) {
-        value = event->title;
-    } else if (strcmp(name, "message") == 0) {
-        value = event->message;
-    } else if (strcmp(name, "severity") == 0) {
-        value = notify_severity_name(event->severity);
-    } else if (g_str_has_prefix(name, "fields.")) {
-        value = notify_event_field(event, name + strlen("fields."));
-    } else if (g_str_has_prefix(name, "secrets.") && render->secrets != NULL) {
-        value = g_hash_table_lookup(render->secrets, name + strlen("secrets."));
-    }
-    return g_strdup(value != NULL ? value : "");
-}
-
-/* With the short escapes, which receivers that are not strict JSON parsers also know. */
-static void
-append_escaped(GString *out, const char *value)
-{
-    static const char special[] = "\"\\\n\r\t", letters[] = "\"\\nrt";
-
-    for (; *value != '\0'; value++) {
-        const char *found = strchr(special, *value);
-
-        if (found != NULL) {
-            g_string_append_printf(out, "\\%c", letters[found - special]);
-        } else if (g_ascii_iscntrl(*value)) {
-            g_string_append_printf(out, "\\u%04x", (unsigned)*value);
-        } else {
-            g_string_append_c(out, *value);
-        }
-    }
-}
-
-static void
-append_json(Render *render, const char *name, const char *value)
-{
-    if (strcmp(name, "fields") == 0) {
-        g_autofree char *text = q_json_object_text(render->event->fields, Q_JSON_COMPACT);
-        g_string_append(render->out, text);
-    } else if (strcmp(name, "timestamp") == 0) {
-        g_string_append(render->out, value);
-    } else {
-        g_string_append_c(render->out, '"');
-        append_escaped(render->out, value);
-        g_string_append_c(render->out, '"');
-    }
-}
-
-static const char *
-default_function(const Render *render, const char *name)
-{
-    if (render->insert == NOTIFY_INSERT_JSON) {
-        return "escape";
-    }
-    return render->insert == NOTIFY_INSERT_URL && !g_str_has_prefix(name, "secrets.") ? "url-encode"
-                                                                                      : "";
-}
-
-static void
-insert_value(Render *render, const char *function, const char *name)
-{
-    g_autofree char *value = value_text(render, name);
-
-    if (!is_visible(render)) {
-        return;
-    }
-    if (strcmp(function, "json") == 0) {
-        append_json(render, name, value);
-    } else if (strcmp(function, "escape") == 0) {
-        append_escaped(render->out, value);
-    } else if (strcmp(function, "url-encode") == 0) {
-        g_string_append_uri_escaped(render->out, value, NULL, FALSE);
-    } else {
-        g_string_append(render->out, value);
-    }
-}
-
+/* Begins a branch of @block. @keyword: "if" or "unless", whose condition is at *@at */
 static bool
-open_block(Render *render, const char *name)
+begin_branch(Render *render, Block *block, const char *keyword, const char **at)
 {
-    g_autofree char *value = value_text(render, name);
-    bool has_fields =
-        strcmp(name, "fields") == 0 && json_object_get_size(render->event->fields) > 0;
+    g_autoptr(JsonNode) condition =
+        q_is_word_of("if unless", keyword) ? template_argument(&render->scope, at) : NULL;
 
+    if (condition == NULL) {
+        return false;
+    }
+    block->visible = !block->taken && template_is_true(condition) == (strcmp(keyword, "if") == 0);
+    block->taken = block->taken || block->visible;
+    return true;
+}
+
+/* At "#if", "#unless", "/if" or "/unless". */
+static bool
+open_or_close(Render *render, const char **at)
+{
+    bool opens = *(*at)++ == '#';
+    g_autofree char *keyword = template_word(at);
+
+    if (!opens) {
+        return render->depth > 0
+               && strcmp(keyword, render->blocks[--render->depth].is_unless ? "unless" : "if") == 0;
+    }
     if (render->depth == DEPTH_MAX) {
         return false;
     }
-    render->blocks[render->depth++] = (Block){ .condition = *value != '\0' || has_fields };
-    return true;
+    Block *block = &render->blocks[render->depth++];
+    *block = (Block){ .is_unless = strcmp(keyword, "unless") == 0 };
+    return begin_branch(render, block, keyword, at);
 }
 
-/* @tag: what is between the braces, without outer white space. Returns: false if not supported */
+/* After "else", which "if" or "unless" may follow. */
 static bool
-render_tag(Render *render, const char *tag)
+next_branch(Render *render, const char **at)
 {
-    size_t length = strcspn(tag, " \t\r\n");
-    g_autofree char *first = g_strndup(tag, length);
-    const char *argument = tag + length + strspn(tag + length, " \t\r\n");
-    g_autofree char *name = value_name(*argument != '\0' ? argument : first);
     Block *block = render->depth > 0 ? &render->blocks[render->depth - 1] : NULL;
+    g_autofree char *keyword = template_word(at);
 
-    if (strcmp(tag, "else") == 0 && block != NULL && !block->in_else) {
-        block->in_else = true;
-    } else if (strcmp(tag, "/if") == 0 && block != NULL) {
-        render->depth--;
-    } else if (name != NULL && *argument == '\0') {
-        insert_value(render, default_function(render, name), name);
-    } else if (name != NULL && q_is_word_of("url-encode escape json", first)) {
-        insert_value(render, first, name);
-    } else {
-        return name != NULL && strcmp(first, "#if") == 0 && open_block(render, name);
+    if (block == NULL || block->in_else) {
+        return false;
     }
+    if (*keyword != '\0') {
+        return begin_branch(render, block, keyword, at);
+    }
+    block->in_else = true;
+    block->visible = !block->taken;
     return true;
 }
 
-static bool
-refuse(GError **error, const char *start, size_t length)
+/* @name: (nullable): of a value without a helper, which is encoded for its place */
+static void
+insert_value(Render *render, JsonNode *value, const char *name)
 {
-    g_autofree char *tag = g_strndup(start, length);
+    g_autofree char *text = template_text(value);
+
+    if (name != NULL && render->insert == NOTIFY_INSERT_JSON) {
+        g_autofree char *escaped = template_escape(text);
+        g_string_append(render->out, escaped);
+    } else if (name != NULL && render->insert == NOTIFY_INSERT_URL
+               && !g_str_has_prefix(name, "secrets.")) {
+        g_string_append_uri_escaped(render->out, text, NULL, FALSE);
+    } else {
+        g_string_append(render->out, text);
+    }
+}
+
+/* Reads from the first word of a tag up to its closing braces. Returns: false if not supported */
+static bool
+render_tag(Render *render, const char **at)
+{
+    if (**at == '#' || **at == '/') {
+        return open_or_close(render, at);
+    }
+    const char *start = *at;
+    g_autofree char *first = template_word(at);
+    if (strcmp(first, "else") == 0) {
+        return next_branch(render, at);
+    }
+    bool is_call = **at != '}';
+    g_autoptr(JsonNode) value = is_call ? template_call(&render->scope, first, at)
+                                        : template_argument(&render->scope, &start);
+    if (value != NULL && is_visible(render)) {
+        insert_value(render, value, is_call ? NULL : first);
+    }
+    return value != NULL;
+}
+
+/* @open: at "{{". Returns: (nullable): the text after the tag */
+static const char *
+render_braces(Render *render, const char *open)
+{
+    if (open[2] == '!') {
+        const char *mark = g_str_has_prefix(open, "{{!--") ? "--}}" : "}}";
+        const char *end = strstr(open, mark);
+        return end != NULL ? end + strlen(mark) : NULL;
+    }
+    const char *close = open[2] == '{' ? "}}}" : "}}";
+    const char *at = open + strlen(close);
+    at += strspn(at, SPACE);
+    return render_tag(render, &at) && g_str_has_prefix(at, close) ? at + strlen(close) : NULL;
+}
+
+static bool
+refuse(GError **error, const char *start)
+{
+    const char *end = strstr(start, "}}");
+    g_autofree char *tag =
+        g_strndup(start, end != NULL ? (size_t)(end + 2 - start) : strlen(start));
     g_autofree char *excerpt = q_text_excerpt(tag);
 
     return q_set_error(error, Q_ERROR_INVALID,
-                       "unsupported template syntax '%s': use {{ VALUE }}, the functions "
-                       "url-encode, escape and json, or {{#if VALUE}}, {{else}}, {{/if}}",
+                       "unsupported template syntax '%s': use {{ VALUE }}, {{#if VALUE}}, "
+                       "{{#unless VALUE}}, {{else}}, or one of the helpers " TEMPLATE_HELPERS,
                        excerpt);
 }
 
@@ -198,24 +165,22 @@ render_text(Render *render, const char *text, GError **error)
         if (open == NULL) {
             break;
         }
-        size_t braces = open[2] == '{' ? 3 : 2;
-        const char *close = strstr(open + braces, braces == 3 ? "}}}" : "}}");
-        if (close == NULL) {
-            return refuse(error, open, strlen(open));
-        }
-        at = close + braces;
         if (open > text && open[-1] == '\\') {
-            return refuse(error, open - 1, (size_t)(at - open) + 1);
+            return refuse(error, open - 1);
         }
-        g_autofree char *tag = g_strndup(open + braces, (size_t)(close - open) - braces);
-        if (!render_tag(render, g_strstrip(tag))) {
-            return refuse(error, open, (size_t)(at - open));
+        at = render_braces(render, open);
+        if (at == NULL) {
+            return refuse(error, open);
         }
-        if (render->out->len > OUTPUT_MAX_BYTES) {
+        if (render->out->len > TEMPLATE_OUTPUT_MAX_BYTES) {
             return q_set_error(error, Q_ERROR_INVALID, "the rendered template exceeds 1 MiB");
         }
     }
-    return render->depth == 0 || q_set_error(error, Q_ERROR_INVALID, "{{#if}} has no {{/if}}");
+    if (render->depth > 0) {
+        const char *keyword = render->blocks[render->depth - 1].is_unless ? "unless" : "if";
+        return q_set_error(error, Q_ERROR_INVALID, "{{#%s}} has no {{/%s}}", keyword, keyword);
+    }
+    return true;
 }
 
 char *
@@ -223,7 +188,7 @@ notify_template_render(const char *text, const NotifyEvent *event, GHashTable *s
                        NotifyInsert insert, GError **error)
 {
     g_autoptr(GString) out = g_string_new(NULL);
-    Render render = { .event = event, .secrets = secrets, .insert = insert, .out = out };
+    Render render = { .scope = { event, secrets }, .insert = insert, .out = out };
 
     return render_text(&render, text, error) ? g_string_free(g_steal_pointer(&out), FALSE) : NULL;
 }

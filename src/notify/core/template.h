@@ -2,8 +2,8 @@
 #include "notify/core/event.h"
 
 /*
- * The subset of Handlebars that webhooks use: {{ VALUE }}, {{{ VALUE }}}, {{ FUNCTION VALUE }} with
- * url-encode, escape and json, and {{#if VALUE}}, {{else}}, {{/if}}. Values are id, title, message,
+ * The subset of Handlebars that webhooks use: {{ VALUE }}, {{{ VALUE }}}, {{ HELPER ARGUMENT… }}
+ * (template_value.h), #if, #unless, else, else if, and comments. Values are id, title, message,
  * severity, timestamp, fields, fields.NAME and secrets.NAME; any other is empty. A value is
  * inserted once and never rendered again.
  */

@@ -106,6 +106,16 @@ test_claims(void)
         g_autoptr(JsonObject) claims = q_json_parse_object(cases[i].claims, -1, NULL);
         g_assert_cmpint(openid_claims_check(claims, &expected, NULL), ==, cases[i].good);
     }
+    g_autoptr(JsonObject) two = q_json_parse_object(cases[1].claims, -1, NULL);
+    g_autoptr(JsonObject) only_other = q_json_parse_object(cases[3].claims, -1, NULL);
+    const OpenidExpected trusting = { "https://a", "q", "n", 1000, "y, x" };
+    const OpenidExpected distrusting = { "https://a", "q", "n", 1000, "y" };
+    g_assert_true(openid_claims_check(two, &trusting, NULL));
+    g_assert_false(openid_claims_check(two, &distrusting, NULL));
+    g_assert_false(openid_claims_check(only_other, &trusting, NULL));
+
+    g_autofree char *scopes = openid_scopes("email,profile openid, groups");
+    g_assert_cmpstr(scopes, ==, "openid email profile groups");
 }
 
 static void

@@ -202,6 +202,8 @@ static const struct {
     { "GET /nodes/{node}/ha/history", NULL, "its part on one node" },
     { "GET /nodes/{node}/ha/record", NULL, "the same for the simulator" },
     { "PUT /cluster/mapping/usb/{id}", "map", "optional, as for the other kinds" },
+    { "PUT /cluster/options", "pve-compat", "firewall rules as in Proxmox VE" },
+    { NULL, "audiences", "of OpenID realms, as in newer versions of Proxmox VE" },
     { "GET /cluster/links", NULL, "whom each node reaches by each link" },
     { "GET /cluster/notifications/history", NULL, "what was delivered, and what was not" },
     { "GET /nodes/{node}/metric-samples", NULL, "a node's part of the metrics export" },

@@ -60,6 +60,9 @@ test_notes(void)
         backup_notes_expand("{{guestname}}\\n{{{vmid}}} \\\\n {x}", &values, NULL);
 
     g_assert_cmpstr(notes, ==, "{{node}}\\n\n{100} \\n {x}");
+    g_autofree char *spaced = backup_notes_expand("{{ vmid }} on {{node }}", &values, NULL);
+    g_assert_cmpstr(spaced, ==, "100 on node1");
+    g_assert_null(backup_notes_expand("{{ vm id }}", &values, NULL));
 }
 
 static void

@@ -246,8 +246,8 @@ const columns = (reload: () => void): Column<Job>[] => [
         key: 'next',
         title: t('Next run'),
         wide: true,
-        value: (job) => job['next-run'],
-        cell: (job) => <At at={job['next-run']} />,
+        value: (job) => (job.enabled ? job['next-run'] : undefined),
+        cell: (job) => <At at={job.enabled ? job['next-run'] : undefined} />,
     },
     { ...ACTIONS_COLUMN, width: '8rem', cell: (job) => <Actions job={job} reload={reload} /> },
 ];
