@@ -15,6 +15,7 @@ install_data('logrotate', rename: 'quorate', install_dir: get_option('sysconfdir
 install_data('prometheus/quorate.rules.yml', install_dir: get_option('datadir') / 'quorate' / 'prometheus')
 install_data('softdog/modules-load.conf', 'softdog/sysctl.conf',
   install_dir: get_option('datadir') / 'quorate' / 'softdog')
+install_data('ipmi/modules-load.conf', 'ipmi/modprobe.conf', install_dir: get_option('datadir') / 'quorate' / 'ipmi')
 # People call it by hand: 'quorate-witnessd setup ADDRESS'.
 install_symlink('quorate-witnessd', pointing_to: get_option('prefix') / get_option('libexecdir') / 'quorate' / 'quorate-witnessd',
   install_dir: get_option('sbindir'))

@@ -1,7 +1,7 @@
 # Apart from the rest, so that quorate-watchdogd carries nothing that it does not need.
 if is_variable('ha_core_dep')
 ha_watchdog = static_library('ha-watchdog',
-  'watchdog_device.c', 'watchdog_measure.c', 'watchdog_server.c',
+  'watchdog_device.c', 'watchdog_holder.c', 'watchdog_measure.c', 'watchdog_server.c',
   dependencies: [base_dep, ha_core_dep, sys_dep])
 ha_watchdog_dep = declare_dependency(link_with: ha_watchdog, dependencies: [base_dep, ha_core_dep, sys_dep])
 endif

@@ -1,6 +1,7 @@
 #include "ha/watchdog_device.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/major.h>
 #include <linux/watchdog.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,10 +9,15 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <sys/un.h>
 #include <unistd.h>
 #include "ha/core/watchdog_lateness.h"
 #include "sys/file.h"
+#include "sys/log.h"
+
+#define IPMI_DRIVER "IPMI"
+#define IPMI_MODULE "/sys/module/ipmi_watchdog"
 
 enum { SOCKET_WAIT_MS = 200, LONGEST_MINIMUM_S = 60, SMALL_FILE_BYTES = 1024 * 1024 };
 
@@ -52,6 +58,9 @@ socket_ask(int fd, const char *request)
     char answer[64];
     int seconds;
 
+    while (recv(fd, answer, sizeof answer, MSG_DONTWAIT) > 0) {
+        /* late responses to requests that timed out */
+    }
     if (send(fd, request, strlen(request), MSG_NOSIGNAL) < 0) {
         return -1;
     }
@@ -77,8 +86,9 @@ socket_feed(WatchdogDevice *device)
     if (device->fd >= 0 && socket_ask(device->fd, "K") >= 0) {
         return true;
     }
+    /* After a timeout the connection stays: the holder shares it, and the lab serves only one. */
     int saved = errno;
-    if (device->fd >= 0) {
+    if (device->fd >= 0 && saved != EAGAIN) {
         close(device->fd);
         device->fd = -1;
     }
@@ -105,9 +115,7 @@ socket_start(WatchdogDevice *device, int timeout_s, GError **error)
         return q_set_error_errno(error, errno, "cannot open watchdog '%s'", device->path);
     }
     if (!socket_set_timeout(device, timeout_s)) {
-        q_set_error_errno(error, errno, "watchdog '%s' does not respond", device->path);
-        socket_ask(device->fd, "V");
-        return false;
+        return q_set_error_errno(error, errno, "watchdog '%s' does not respond", device->path);
     }
     return true;
 }
@@ -156,6 +164,12 @@ device_is_reliable(const char *driver, bool accept_virtual, GError **error)
     if (strcmp(driver, "Software Watchdog") == 0 && !softdog_is_safe(error)) {
         return false;
     }
+    g_autofree char *action = q_file_read_or_empty(IPMI_MODULE "/parameters/action");
+    if (strcmp(driver, IPMI_DRIVER) == 0 && g_str_has_prefix(action, "none")) {
+        return q_set_error(
+            error, Q_ERROR_UNSUPPORTED,
+            "the IPMI watchdog resets nothing: load ipmi_watchdog without action=none");
+    }
     if (!accept_virtual && host_is_virtual()) {
         return q_set_error(
             error, Q_ERROR_UNSUPPORTED,
@@ -193,6 +207,11 @@ hardware_start(WatchdogDevice *device, int timeout_s, bool accept_virtual, GErro
     if (!device_is_reliable(device->driver, accept_virtual, error)) {
         return false;
     }
+    if (strcmp(device->driver, IPMI_DRIVER) != 0 && access(IPMI_MODULE, F_OK) == 0) {
+        q_warn("ipmi_watchdog is loaded, but '%s' belongs to the driver %s: to use the BMC, see "
+               "/usr/share/quorate/ipmi/modprobe.conf",
+               device->path, device->driver);
+    }
     /* Some devices have a longer minimum: iTCO version 1, for example, 5 s. */
     for (int seconds = timeout_s; seconds <= MAX(timeout_s, LONGEST_MINIMUM_S); seconds++) {
         if (hardware_set_timeout(device, seconds)) {
@@ -206,7 +225,8 @@ hardware_start(WatchdogDevice *device, int timeout_s, bool accept_virtual, GErro
 /* ------------------------------------------------------------------ both */
 
 WatchdogDevice *
-watchdog_device_open(const char *path, int timeout_s, bool accept_virtual, GError **error)
+watchdog_device_open(const char *path, int timeout_s, bool accept_virtual, bool must_run,
+                     GError **error)
 {
     struct stat st;
 
@@ -222,7 +242,11 @@ watchdog_device_open(const char *path, int timeout_s, bool accept_virtual, GErro
                           : hardware_start(device, timeout_s, accept_virtual, error)) {
         return device;
     }
-    watchdog_device_close(device);
+    if (must_run) {
+        watchdog_device_abandon(device);
+    } else {
+        watchdog_device_close(device);
+    }
     return NULL;
 }
 
@@ -232,6 +256,12 @@ watchdog_device_feed(WatchdogDevice *device, GError **error)
     bool fed = device->is_socket ? socket_feed(device) : ioctl(device->fd, WDIOC_KEEPALIVE, 0) == 0;
 
     return fed || q_set_error_errno(error, errno, "cannot feed watchdog '%s'", device->path);
+}
+
+int
+watchdog_device_fd(const WatchdogDevice *device)
+{
+    return device->fd;
 }
 
 int
@@ -287,13 +317,45 @@ watchdog_device_abandon(WatchdogDevice *device)
     }
 }
 
+bool
+watchdog_device_reset_host(const char *path, GError **error)
+{
+    struct stat st;
+    bool is_device = stat(path, &st) == 0 && S_ISCHR(st.st_mode);
+    /* reboot(2) would first run the drivers' shutdown handlers, which may hang, and which extend
+     * the timeout of an IPMI watchdog. */
+    int fd = is_device ? open("/proc/sysrq-trigger", O_WRONLY | O_CLOEXEC) : socket_connect(path);
+    bool done = fd >= 0 && (is_device ? write(fd, "b", 1) == 1 : socket_ask(fd, "R") >= 0);
+    int saved = errno;
+
+    if (fd >= 0) {
+        close(fd);
+    }
+    return done || q_set_error_errno(error, saved, "cannot reset this host");
+}
+
+static bool
+is_misc_device(const char *path)
+{
+    struct stat st;
+
+    return stat(path, &st) == 0 && S_ISCHR(st.st_mode) && major(st.st_rdev) == MISC_MAJOR;
+}
+
+/* The misc device /dev/watchdog is an alias of watchdog0 if that exists. If a driver outside the
+ * kernel's watchdog core has taken it, such as ipmi_watchdog, the numbers begin with 1. */
 static char *
 sysfs_attribute(const char *path, const char *attribute)
 {
-    g_autofree char *name = g_path_get_basename(path);
-    g_autofree char *file = g_strdup_printf(
-        "/sys/class/watchdog/%s/%s", strcmp(name, "watchdog") == 0 ? "watchdog0" : name, attribute);
+    struct stat st;
 
+    if (stat(path, &st) != 0 || !S_ISCHR(st.st_mode)) {
+        return NULL;
+    }
+    g_autofree char *file = is_misc_device(path)
+                                ? g_strconcat("/sys/class/watchdog/watchdog0/", attribute, NULL)
+                                : g_strdup_printf("/sys/dev/char/%u:%u/%s", major(st.st_rdev),
+                                                  minor(st.st_rdev), attribute);
     return q_file_read(file, SMALL_FILE_BYTES, NULL, NULL);
 }
 
@@ -314,5 +376,8 @@ watchdog_device_find_driver(const char *path)
         return g_strdup(WATCHDOG_LAB_DRIVER);
     }
     char *identity = sysfs_attribute(path, "identity");
-    return identity != NULL ? g_strchomp(identity) : g_strdup("");
+    if (identity != NULL) {
+        return g_strchomp(identity);
+    }
+    return g_strdup(is_misc_device(path) && access(IPMI_MODULE, F_OK) == 0 ? IPMI_DRIVER : "");
 }

@@ -4,12 +4,13 @@
 /*
  * The device that resets this host when nobody feeds it: a Linux watchdog (character device), or
  * the lab's, a SOCK_SEQPACKET socket served from outside the host ("T SECONDS" sets the timeout,
- * "K" feeds, "V" closes in order, "?" asks; each is answered "T SECONDS LEFT_MS").
+ * "K" feeds, "V" closes in order, "R" resets now, "?" asks; each is answered "T SECONDS LEFT_MS").
  */
 typedef struct WatchdogDevice WatchdogDevice;
 
 /**
  * watchdog_device_open:
+ * @must_run: a deadline is open, so a failure must not stop the device
  *
  * Opens it, which starts it, sets the timeout and reads it back: the device may have chosen
  * another.
@@ -18,9 +19,10 @@ typedef struct WatchdogDevice WatchdogDevice;
  *   Q_ERROR_UNSUPPORTED (one that cannot be relied upon, S31 and S32, with the reason)
  */
 WatchdogDevice *watchdog_device_open(const char *path, int timeout_s, bool accept_virtual,
-                                     GError **error);
+                                     bool must_run, GError **error);
 
 bool watchdog_device_feed(WatchdogDevice *device, GError **error);
+int watchdog_device_fd(const WatchdogDevice *device); /* borrowed; -1: not connected */
 int watchdog_device_timeout_ms(const WatchdogDevice *device);
 /** watchdog_device_set_timeout: feeds the device too, and reads the timeout back. */
 bool watchdog_device_set_timeout(WatchdogDevice *device, int timeout_s, GError **error);
@@ -31,8 +33,12 @@ char *watchdog_device_find_driver(const char *path);
 
 /** watchdog_device_close: in order: it stops. */
 void watchdog_device_close(WatchdogDevice *device);
-/** watchdog_device_abandon: leaves it running, unfed. */
+/** watchdog_device_abandon: leaves it running. Without a holder (watchdog_holder.h) this feeds it
+ * once. */
 void watchdog_device_abandon(WatchdogDevice *device);
+
+/** watchdog_device_reset_host: resets the host immediately, as the device at @path would. */
+bool watchdog_device_reset_host(const char *path, GError **error);
 
 /** watchdog_device_runs: whether it runs though we have not opened it; false also if nobody can
  * tell. */

@@ -1,14 +1,17 @@
 #include "ha/watchdog_server.h"
 #include <errno.h>
 #include <poll.h>
+#include <signal.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/timerfd.h>
 #include <sys/un.h>
+#include <sys/wait.h>
 #include <unistd.h>
 #include "ha/core/watchdog.h"
 #include "ha/watchdog_device.h"
+#include "ha/watchdog_holder.h"
 #include "ha/watchdog_measure.h"
 #include "ha/watchdog_wire.h"
 #include "sys/clock.h"
@@ -30,10 +33,13 @@ typedef struct {
     const WatchdogSettings *settings;
     Watchdog *rule;         /* who has promised what, and whether the device may be fed */
     WatchdogDevice *device; /* NULL: closed, or could not be opened again yet */
-    int timeout_ms;         /* H, and */
-    int assumed_ms;         /* g, as the rule has them */
-    int shortest_ms;        /* the H that the device had when it was opened with the base timeout */
-    int refused_ms;         /* a timeout that the device did not take */
+    pid_t holder;           /* our child that keeps the device open; 0: none */
+    bool holder_failed;     /* that is in the log already */
+    bool reset_tried;
+    int timeout_ms;  /* H, and */
+    int assumed_ms;  /* g, as the rule has them */
+    int shortest_ms; /* the H that the device had when it was opened with the base timeout */
+    int refused_ms;  /* a timeout that the device did not take */
     char *driver;
     WatchdogTraits traits;
     JsonObject *measurement; /* NULL: none */
@@ -173,6 +179,68 @@ follow_wish(Server *server, uint64_t wish_ms)
 
 /* ------------------------------------------------------------------ the device */
 
+static void
+stop_holder(Server *server)
+{
+    watchdog_holder_stop(server->settings->holder_path);
+    if (server->holder > 0) {
+        kill(server->holder, SIGKILL); /* it may not have taken its lock yet */
+        waitpid(server->holder, NULL, 0);
+        server->holder = 0;
+    }
+}
+
+/* S27. Also replaces a holder that was killed. */
+static void
+keep_holder(Server *server)
+{
+    g_autoptr(GError) error = NULL;
+
+    if (server->holder > 0 && waitpid(server->holder, NULL, WNOHANG) != 0) {
+        server->holder = 0;
+    }
+    if (server->holder > 0 || server->device == NULL || !watchdog_needs_holder(server->rule)) {
+        return;
+    }
+    pid_t pid = watchdog_holder_start(server->settings->holder_path,
+                                      watchdog_device_fd(server->device), &error);
+    if (pid < 0 && !server->holder_failed) {
+        q_warn("%s; retrying", error->message);
+    }
+    server->holder = MAX(pid, 0);
+    server->holder_failed = pid < 0;
+}
+
+/* This feeds the device. The holder of an earlier watchdogd has to release it first. */
+static WatchdogDevice *
+take_device(Server *server, GError **error)
+{
+    const WatchdogSettings *s = server->settings;
+
+    stop_holder(server);
+    return watchdog_device_open(s->device_path, server->timeout_ms / 1000, s->accept_virtual,
+                                watchdog_needs_holder(server->rule), error);
+}
+
+/* S27. If an earlier watchdogd died together with its holder, that fed the device, which may now
+ * fire too late. */
+static void
+enforce_deadline(Server *server)
+{
+    const WatchdogSettings *s = server->settings;
+    g_autoptr(GError) error = NULL;
+
+    if (server->device != NULL || server->reset_tried
+        || !watchdog_is_due(server->rule, FEED_MS, now()) || watchdog_holder_runs(s->holder_path)) {
+        return;
+    }
+    server->reset_tried = true;
+    q_err("resetting this host: the deadline of the HA VMs has come, and the watchdog was closed");
+    if (!watchdog_device_reset_host(s->device_path, &error)) {
+        q_err("%s", error->message);
+    }
+}
+
 /* Opens the device if it is not open. It tells the timeout that it really has. */
 static bool
 open_device(Server *server, GError **error)
@@ -182,11 +250,11 @@ open_device(Server *server, GError **error)
     if (server->device != NULL) {
         return true;
     }
-    server->device =
-        watchdog_device_open(s->device_path, server->timeout_ms / 1000, s->accept_virtual, error);
+    server->device = take_device(server, error);
     if (server->device == NULL) {
         return false;
     }
+    keep_holder(server);
     if (server->timeout_ms == base_timeout_ms(server)) {
         server->shortest_ms = watchdog_device_timeout_ms(server->device);
     }
@@ -309,6 +377,7 @@ promise(Server *server, HaGeneration owner, const WatchdogRequest *request, GErr
     if (server->device == NULL) {
         feed(server);
     }
+    keep_holder(server);
     assume_real_lateness(server);
     return true;
 }
@@ -317,15 +386,13 @@ promise(Server *server, HaGeneration owner, const WatchdogRequest *request, GErr
 static bool
 close_device(Server *server, GError **error)
 {
-    const WatchdogSettings *s = server->settings;
-
     if (server->device == NULL) {
-        server->device = watchdog_device_open(s->device_path, server->timeout_ms / 1000,
-                                              s->accept_virtual, error);
+        server->device = take_device(server, error);
     }
     if (server->device == NULL) {
         return false;
     }
+    stop_holder(server); /* the last close is the one that stops the device */
     g_clear_pointer(&server->device, watchdog_device_close);
     server->holding = false;
     assume(server, base_timeout_ms(server), late_ms(server, base_timeout_ms(server)));
@@ -580,6 +647,8 @@ serve(Server *server)
         }
         if (server->poll[1].revents != 0 && read(server->poll[1].fd, &ticks, sizeof ticks) > 0) {
             feed(server);
+            keep_holder(server);
+            enforce_deadline(server);
             q_notify("WATCHDOG=1");
         }
     }
@@ -610,6 +679,10 @@ watchdog_server_run(const WatchdogSettings *settings, int stop_fd, GError **erro
         g_clear_pointer(&server.device, watchdog_device_close);
     } else {
         q_warn("exiting while HA VMs run: the watchdog keeps running and is not fed");
+        /* While a feed is allowed, the device is left free for a watchdogd of any version. */
+        if (watchdog_may_feed(server.rule, now())) {
+            stop_holder(&server);
+        }
         g_clear_pointer(&server.device, watchdog_device_abandon);
     }
     watchdog_free(server.rule);

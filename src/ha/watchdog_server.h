@@ -5,6 +5,7 @@ typedef struct {
     const char *socket_path;    /* made, mode 0600 */
     const char *deadlines_path; /* "/run/quorate/deadlines" */
     const char *device_path;
+    const char *holder_path;      /* watchdog_holder.h */
     const char *report_path;      /* watchdog_report.h */
     const char *measurement_path; /* watchdog_measure.h */
     int timeout_s;                /* a fixed H; 0: it follows the LRM's wish */
@@ -20,7 +21,8 @@ typedef struct {
  * 250 ms. Knows nothing of the cluster and waits for nothing but its sockets and the device.
  *
  * At its end the device is closed in order only if nobody's promise is open; else it goes on,
- * unfed, until a new watchdogd has read the deadlines.
+ * unfed, until a new watchdogd has read the deadlines. If closing the device would feed it beyond a
+ * deadline, its holder keeps it open.
  *
  * Errors: the socket cannot be made
  */

@@ -75,6 +75,10 @@ obey(LabWatchdog *watchdog, const char *text)
     case 'K':
         feed(watchdog);
         break;
+    case 'R':
+        stop(watchdog);
+        watchdog->timer = g_idle_add_full(G_PRIORITY_HIGH, on_deadline, watchdog, NULL);
+        break;
     case 'V':
         stop(watchdog);
         break;
@@ -92,6 +96,9 @@ on_client(int fd, GIOCondition condition, gpointer data)
 
     if (got <= 0) {
         drop_client(watchdog);
+        if (watchdog->deadline_ms != 0) {
+            feed(watchdog);
+        }
         return G_SOURCE_REMOVE;
     }
     text[got] = '\0';

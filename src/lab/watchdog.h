@@ -4,8 +4,9 @@
 /*
  * A host's watchdog device, outside the host: a SOCK_SEQPACKET socket, one client at a time.
  * Connecting opens it and starts it if it does not run; "T SECONDS" sets the timeout and feeds, "K"
- * feeds, "V" closes it in order, "?" asks. Each is answered "T SECONDS LEFT_MS"; LEFT_MS is -1 when
- * it does not run. A client that goes away without "V" leaves it running.
+ * feeds, "V" closes it in order, "R" resets the host now, "?" asks. Each is answered "T SECONDS
+ * LEFT_MS"; LEFT_MS is -1 when it does not run. A client that goes away without "V" leaves it
+ * running and feeds it, as in Linux.
  */
 typedef struct LabWatchdog LabWatchdog;
 

@@ -39,6 +39,7 @@ main(int argc, char **argv)
     WatchdogSettings settings = {
         .socket_path = Q_WATCHDOG_SOCKET,
         .deadlines_path = Q_RUN_DIR "/deadlines",
+        .holder_path = Q_RUN_DIR "/watchdog-holder",
         .report_path = WATCHDOG_REPORT_PATH,
         .measurement_path = Q_STATE_DIR "/watchdog-test",
         .device_path = device,

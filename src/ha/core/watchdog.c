@@ -149,6 +149,24 @@ watchdog_may_feed(const Watchdog *watchdog, HaTime now)
 }
 
 bool
+watchdog_needs_holder(const Watchdog *watchdog)
+{
+    return watchdog->armed && watchdog->promises->len > 0;
+}
+
+bool
+watchdog_is_due(const Watchdog *watchdog, int within_ms, HaTime now)
+{
+    for (guint i = 0; i < watchdog->promises->len; i++) {
+        if (ha_elapsed_ms(g_array_index(watchdog->promises, Promise, i).deadline, now)
+            >= -within_ms) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool
 watchdog_may_set_device(const Watchdog *watchdog, int device_ms, int granularity_ms, HaTime now)
 {
     HaTime fires = ha_time_after(now, device_ms + granularity_ms);

@@ -38,6 +38,13 @@ bool watchdog_expire(Watchdog *watchdog, HaTime now);
 
 bool watchdog_may_feed(const Watchdog *watchdog, HaTime now);
 
+/** watchdog_needs_holder: closing the device feeds it, so a second process must keep it open in
+ *  case watchdogd dies. */
+bool watchdog_needs_holder(const Watchdog *watchdog);
+
+/** watchdog_is_due: whether an open deadline is at most @within_ms away. */
+bool watchdog_is_due(const Watchdog *watchdog, int within_ms, HaTime now);
+
 /** watchdog_may_set_device: whether the device would still fire by every open deadline if it were
  *  fed now with this H and g. Setting a timeout feeds the device. */
 bool watchdog_may_set_device(const Watchdog *watchdog, int device_ms, int granularity_ms,

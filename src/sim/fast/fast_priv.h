@@ -200,8 +200,9 @@ struct Host {
     HaGeneration file_owner; /* the earliest in it, as lrmd reads it */
     HaTime file_deadline;
     bool device_armed;
-    int device_ms;      /* H */
-    int device_wish_ms; /* the H that lrmd asks for with each promise */
+    bool device_open, device_held; /* by watchdogd; by its holder */
+    int device_ms;                 /* H */
+    int device_wish_ms;            /* the H that lrmd asks for with each promise */
     int64_t device_fires_ms;
     uint64_t device_feeds;
     int device_taken, device_deaf; /* how many faults keep it from being opened, from being fed */

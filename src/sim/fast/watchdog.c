@@ -28,6 +28,8 @@ device_feed(Host *host)
 
     check_fed(host);
     host->device_armed = true;
+    host->device_open = host->watchdog != NULL;
+    host->device_held = host->device_open && watchdog_needs_holder(host->watchdog);
     host->device_feeds++;
     host->device_fires_ms =
         fast->now_ms + host->device_ms + fast_dice(fast, 0, fast->timing.granularity_ms);
@@ -37,7 +39,7 @@ device_feed(Host *host)
 void
 device_off(Host *host)
 {
-    host->device_armed = false;
+    host->device_armed = host->device_open = host->device_held = false;
     host->device_feeds++;
 }
 
@@ -141,6 +143,7 @@ static void
 save(Host *host)
 {
     host->deadlines_saved = true;
+    host->device_held |= host->device_open && watchdog_needs_holder(host->watchdog);
     host->file_owner = (HaGeneration){ 0, 0 };
     watchdog_deadline(host->watchdog, (HaGeneration){ 0, 0 }, &host->file_owner,
                       &host->file_deadline);
@@ -155,6 +158,11 @@ watchdogd_end(Host *host)
     }
     host->deadlines_saved = false;
     g_clear_pointer(&host->watchdog, watchdog_free);
+    /* Linux feeds the device when its last descriptor is closed. */
+    if (host->power && host->device_open && !host->device_held && host->device_deaf == 0) {
+        device_feed(host);
+    }
+    host->device_open = false;
 }
 
 static void

@@ -6,6 +6,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 #include "ha/watchdog_client.h"
+#include "ha/watchdog_holder.h"
 #include "ha/watchdog_server.h"
 #include "ha/watchdog_wire.h"
 #include "sys/clock.h"
@@ -15,12 +16,13 @@
 typedef struct {
     char *folder;
     char *device_path, *socket_path, *deadlines_path, *report_path, *measurement_path;
+    char *holder_path;
     bool follows; /* no fixed timeout */
     int granularity_ms;
     int listener;
     GThread *device_thread, *server_thread;
     int stop_device, stop_server;
-    int fed, closed, opened; /* atomic */
+    int fed, closed, opened, released, resets; /* atomic */
     int timeout_s;
 } Bench;
 
@@ -33,6 +35,8 @@ obey(Bench *bench, const char *text)
         g_atomic_int_inc(&bench->fed);
     } else if (text[0] == 'V') {
         g_atomic_int_inc(&bench->closed);
+    } else if (text[0] == 'R') {
+        g_atomic_int_inc(&bench->resets);
     }
 }
 
@@ -53,7 +57,7 @@ run_device(gpointer data)
             close(client);
             return NULL;
         }
-        if (set[1].revents != 0) {
+        if (set[1].revents != 0 && set[2].revents == 0) {
             client = accept(bench->listener, NULL, NULL);
             g_atomic_int_inc(&bench->opened);
             continue;
@@ -62,6 +66,7 @@ run_device(gpointer data)
         if (got <= 0) {
             close(client);
             client = -1;
+            g_atomic_int_inc(&bench->released);
             continue;
         }
         text[got] = '\0';
@@ -78,6 +83,7 @@ run_server(gpointer data)
     WatchdogSettings settings = {
         .socket_path = bench->socket_path,
         .deadlines_path = bench->deadlines_path,
+        .holder_path = bench->holder_path,
         .device_path = bench->device_path,
         .report_path = bench->report_path,
         .measurement_path = bench->measurement_path,
@@ -90,12 +96,24 @@ run_server(gpointer data)
     return NULL;
 }
 
+static bool
+is_listening(const char *path)
+{
+    struct sockaddr_un address = { .sun_family = AF_UNIX };
+    int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
+
+    g_strlcpy(address.sun_path, path, sizeof address.sun_path);
+    bool connected = connect(fd, (struct sockaddr *)&address, sizeof address) == 0;
+    close(fd);
+    return connected;
+}
+
 static void
 start_server(Bench *bench)
 {
     bench->stop_server = eventfd(0, EFD_CLOEXEC);
     bench->server_thread = g_thread_new("server", run_server, bench);
-    for (int i = 0; i < 200 && access(bench->socket_path, F_OK) != 0; i++) {
+    for (int i = 0; i < 2000 && !is_listening(bench->socket_path); i++) {
         g_usleep(10000);
     }
 }
@@ -119,6 +137,7 @@ bench_start(Bench *bench, gconstpointer data)
     bench->device_path = g_build_filename(bench->folder, "device", NULL);
     bench->socket_path = g_build_filename(bench->folder, "socket", NULL);
     bench->deadlines_path = g_build_filename(bench->folder, "deadlines", NULL);
+    bench->holder_path = g_build_filename(bench->folder, "holder", NULL);
     bench->report_path = g_build_filename(bench->folder, "report", NULL);
     bench->measurement_path = g_build_filename(bench->folder, "measurement", NULL);
     bench->granularity_ms = -1;
@@ -141,6 +160,9 @@ bench_stop(Bench *bench, gconstpointer data)
     uint64_t one = 1;
 
     stop_server(bench);
+    watchdog_holder_stop(bench->holder_path);
+    unlink(bench->holder_path);
+    g_free(bench->holder_path);
     g_assert_cmpint(write(bench->stop_device, &one, sizeof one), ==, sizeof one);
     g_thread_join(bench->device_thread);
     close(bench->listener);
@@ -417,6 +439,45 @@ test_client_too_late(Bench *bench, gconstpointer data)
     ASSERT_BECOMES(watchdog_client_promise(client, owner, deadline), HA_REFUSED);
 }
 
+/* S27: closing a Linux watchdog feeds it. */
+static void
+test_exit_does_not_feed(Bench *bench, gconstpointer data)
+{
+    ask(bench, WATCHDOG_ARM, 0, 0);
+    g_assert_false(watchdog_holder_runs(bench->holder_path));
+    ask(bench, WATCHDOG_PROMISE, 1, 60000);
+    ASSERT_BECOMES(watchdog_holder_runs(bench->holder_path), true);
+    watchdog_holder_stop(bench->holder_path);
+    ASSERT_BECOMES(watchdog_holder_runs(bench->holder_path), true);
+
+    ask(bench, WATCHDOG_PROMISE, 2, 100);
+    stop_server(bench);
+    start_server(bench);
+    g_assert_cmpint(fed_within(bench, 600), ==, 0);
+    g_assert_cmpint(g_atomic_int_get(&bench->released), ==, 0);
+    g_assert_cmpint(g_atomic_int_get(&bench->resets), ==, 0);
+
+    /* The successor takes the device over once it may feed it. */
+    g_assert_cmpuint(ask(bench, WATCHDOG_CLOSE, 2, 0).status, ==, 0);
+    ASSERT_BECOMES(fed_within(bench, 300) > 0, true);
+    g_assert_cmpuint(ask(bench, WATCHDOG_CLOSE, 1, 0).status, ==, 0);
+    ASSERT_BECOMES(g_atomic_int_get(&bench->released), 2);
+    g_assert_false(watchdog_holder_runs(bench->holder_path));
+}
+
+static void
+test_reset_without_holder(Bench *bench, gconstpointer data)
+{
+    ask(bench, WATCHDOG_ARM, 0, 0);
+    ask(bench, WATCHDOG_PROMISE, 1, 1000);
+    ASSERT_BECOMES(watchdog_holder_runs(bench->holder_path), true);
+    stop_server(bench);
+    watchdog_holder_stop(bench->holder_path);
+    start_server(bench);
+    ASSERT_BECOMES(g_atomic_int_get(&bench->resets), 1);
+    g_assert_cmpint(g_atomic_int_get(&bench->closed), ==, 0);
+}
+
 /* S55: also a restarted watchdogd must not feed the device again. */
 static void
 test_client_requests_reset(Bench *bench, gconstpointer data)
@@ -449,6 +510,8 @@ main(int argc, char **argv)
     ADD("late-promise", NULL, test_late_promise_is_refused);
     ADD("restart", NULL, test_restart_forgets_nothing);
     ADD("damaged-file", "armed\n7.1 12", test_damaged_file_feeds_nothing);
+    ADD("exit-does-not-feed", NULL, test_exit_does_not_feed);
+    ADD("reset-without-holder", NULL, test_reset_without_holder);
     ADD("client", NULL, test_client);
     ADD("client-too-late", NULL, test_client_too_late);
     ADD("client-requests-reset", NULL, test_client_requests_reset);

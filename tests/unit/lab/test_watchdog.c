@@ -87,9 +87,10 @@ test_left_running(void)
 
     expired = 0;
     say(fd, "T 1", 1);
-    close(fd);
+    serve(500);
+    close(fd); /* this feeds it, or it would fire during the next 700 ms */
     serve(300);
-    fd = open_device(); /* who comes next finds it running, not fed */
+    fd = open_device(); /* this does not */
     g_assert_cmpint(say(fd, "?", 1), <, 750);
     serve(400);
     g_assert_cmpint(expired, ==, 0);
@@ -100,6 +101,11 @@ test_left_running(void)
     lab_watchdog_reset(watchdog); /* the host lost its power */
     serve(1200);
     g_assert_cmpint(expired, ==, 1);
+    close(fd);
+
+    fd = open_device();
+    say(fd, "R", 60);
+    g_assert_cmpint(expired, ==, 2);
     close(fd);
 }
 
