@@ -5,9 +5,10 @@
 #include <unistd.h>
 #include "cfs/queries.h"
 #include "guest/core/mapping.h"
+#include "guest/pci.h"
+#include "guest/pci_device.h"
 #include "sys/file.h"
 
-#define PCI "/sys/bus/pci/devices/"
 #define USB "/sys/bus/usb/devices/"
 #define HUGE_PAGES "/sys/kernel/mm/hugepages/hugepages-"
 #define ID_BYTES 64
@@ -70,57 +71,6 @@ check_id(const char *key, const GuestMapped *mapped, const char *found, GError *
 
 /* ------------------------------------------------------------------ PCI */
 
-static bool
-write_sys(const char *path, const char *text, GError **error)
-{
-    int fd = open(path, O_WRONLY | O_CLOEXEC);
-    bool done = fd >= 0 && write(fd, text, strlen(text)) == (ssize_t)strlen(text);
-    int reason = errno;
-
-    if (fd >= 0) {
-        close(fd);
-    }
-    return done || q_set_error_errno(error, reason, "%s", path);
-}
-
-/* From its driver on the host to the one that hands it to a guest. */
-static bool
-hand_over(const char *key, const char *address, GError **error)
-{
-    g_autofree char *folder = g_strconcat(PCI, address, NULL);
-    g_autofree char *driver = g_strconcat(folder, "/driver", NULL);
-    g_autofree char *present = g_file_read_link(driver, NULL);
-    g_autofree char *override = g_strconcat(folder, "/driver_override", NULL);
-    g_autofree char *unbind = g_strconcat(driver, "/unbind", NULL);
-
-    if (present != NULL && g_str_has_suffix(present, "/vfio-pci")) {
-        return true;
-    }
-    return (write_sys(override, "vfio-pci", error)
-            && (present == NULL || write_sys(unbind, address, error))
-            && write_sys("/sys/bus/pci/drivers_probe", address, error))
-           || q_prefix_error(error, "%s: cannot pass '%s' through: ", key, address);
-}
-
-/* "01:00.0" -> "0000:01:00.0"; without a function all that there are, between semicolons. */
-static char *
-full_addresses(const char *device)
-{
-    g_autofree char *address = strchr(device, ':') != strrchr(device, ':')
-                                   ? g_strdup(device)
-                                   : g_strconcat("0000:", device, NULL);
-    g_autoptr(GString) all = g_string_new(NULL);
-
-    for (int function = 0; function < 8 && strchr(device, '.') == NULL; function++) {
-        g_autofree char *folder = g_strdup_printf(PCI "%s.%d", address, function);
-
-        if (access(folder, F_OK) == 0) {
-            g_string_append_printf(all, "%s%s.%d", all->len > 0 ? ";" : "", address, function);
-        }
-    }
-    return all->len > 0 ? g_strdup(all->str) : g_steal_pointer(&address);
-}
-
 GHashTable *
 guest_devices_pci(const GuestSection *section, GHashTable *mapped)
 {
@@ -132,7 +82,8 @@ guest_devices_pci(const GuestSection *section, GHashTable *mapped)
         g_auto(GStrv) devices = g_strsplit(host_of(pci, g_hash_table_lookup(mapped, key)), ";", -1);
 
         for (int i = 0; devices[i] != NULL; i++) {
-            g_autofree char *functions = full_addresses(devices[i]);
+            g_auto(GStrv) addresses = pci_device_addresses("", devices[i]);
+            g_autofree char *functions = g_strjoinv(";", addresses);
 
             if (strchr(devices[i], '.') == NULL && strchr(functions, '.') != NULL) {
                 g_hash_table_replace(found, g_strdup(devices[i]), g_steal_pointer(&functions));
@@ -140,56 +91,6 @@ guest_devices_pci(const GuestSection *section, GHashTable *mapped)
         }
     }
     return found;
-}
-
-static char **
-all_addresses(const char *list)
-{
-    g_auto(GStrv) devices = g_strsplit(list, ";", -1);
-
-    for (int i = 0; devices[i] != NULL; i++) {
-        g_autofree char *device = devices[i];
-        devices[i] = *device != '\0' ? full_addresses(device) : g_strdup("");
-    }
-    g_autofree char *joined = g_strjoinv(";", devices);
-    return g_strsplit(joined, ";", -1);
-}
-
-static bool
-check_pci(const char *key, const QPropertyString *pci, const GuestMapped *mapped, bool take,
-          GError **error)
-{
-    g_auto(GStrv) devices = all_addresses(host_of(pci, mapped));
-
-    for (int i = 0; devices[i] != NULL; i++) {
-        const char *address = devices[i];
-        g_autofree char *folder = g_strconcat(PCI, address, NULL);
-        g_autofree char *group = g_strconcat(folder, "/iommu_group", NULL);
-
-        if (*address == '\0') {
-            continue;
-        }
-        if (access(folder, F_OK) < 0) {
-            return q_set_error(error, Q_ERROR_NOT_FOUND,
-                               "%s: this node has no PCI device '%s': see lspci -D", key, address);
-        }
-        g_autofree char *id = read_id(folder, "vendor", "device");
-        if (i == 0 && !check_id(key, mapped, id, error)) {
-            return false;
-        }
-        if (access(group, F_OK) < 0) {
-            return q_set_error(
-                error, Q_ERROR_UNSUPPORTED,
-                "%s: cannot pass '%s' through: the IOMMU is off: enable VT-d or AMD-Vi in the "
-                "firmware, and intel_iommu=on on the kernel command line",
-                key, address);
-        }
-        if (take && strcmp(q_property_get(pci, "driver", "vfio"), "keep") != 0
-            && !hand_over(key, address, error)) {
-            return false;
-        }
-    }
-    return true;
 }
 
 /* ------------------------------------------------------------------ USB */
@@ -231,6 +132,19 @@ check_usb(const char *key, const QPropertyString *usb, const GuestMapped *mapped
 }
 
 /* ------------------------------------------------------------------ huge pages */
+
+static bool
+write_sys(const char *path, const char *text, GError **error)
+{
+    int fd = open(path, O_WRONLY | O_CLOEXEC);
+    bool done = fd >= 0 && write(fd, text, strlen(text)) == (ssize_t)strlen(text);
+    int reason = errno;
+
+    if (fd >= 0) {
+        close(fd);
+    }
+    return done || q_set_error_errno(error, reason, "%s", path);
+}
 
 static int64_t
 read_pages(const char *pool, const char *name)
@@ -294,9 +208,27 @@ guest_huge_pages_ready(const GuestSection *section, int64_t mib, GError **error)
 
 /* ------------------------------------------------------------------ all of them */
 
+typedef bool (*PciCheck)(const char *root, const char *key, const QPropertyString *pci,
+                         const GuestMapped *mapped, GError **error);
+
 static bool
-check_key(const GuestSection *section, const char *key, const GuestMapped *mapped, bool take,
-          GError **error)
+check_every_pci(const char *root, const char *key, const QPropertyString *pci,
+                const GuestMapped *mapped, GError **error)
+{
+    for (; mapped != NULL; mapped = mapped->next) {
+        GuestMapped one = *mapped;
+
+        one.next = NULL;
+        if (!guest_pci_check(root, key, pci, &one, error)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool
+check_key(const GuestSection *section, const char *key, const GuestMapped *mapped,
+          PciCheck check_pci, GError **error)
 {
     const GuestKey *row = guest_key_find(key, NULL);
     const QPropertyRow *rows = row != NULL ? row->properties : NULL;
@@ -306,7 +238,7 @@ check_key(const GuestSection *section, const char *key, const GuestMapped *mappe
 
     if (device != NULL) {
         return rows == guest_usb_rows ? check_usb(key, device, mapped, error)
-                                      : check_pci(key, device, mapped, take, error);
+                                      : check_pci("", key, device, mapped, error);
     }
     return mapped == NULL || g_file_test(mapped->place, G_FILE_TEST_IS_DIR)
            || q_set_error(error, Q_ERROR_NOT_FOUND,
@@ -315,9 +247,9 @@ check_key(const GuestSection *section, const char *key, const GuestMapped *mappe
                           key, mapped->place);
 }
 
-/* @take: PCI devices are unbound from their drivers */
 static bool
-check_keys(CfsClient *cfs, const GuestSection *section, const char *only, bool take, GError **error)
+check_keys(CfsClient *cfs, const GuestSection *section, const char *only, PciCheck check_pci,
+           GError **error)
 {
     g_autoptr(GPtrArray) keys = guest_section_keys(section);
     g_autoptr(GHashTable) mapped = guest_devices_mapped(cfs, section, cfs_client_node(cfs), error);
@@ -326,7 +258,7 @@ check_keys(CfsClient *cfs, const GuestSection *section, const char *only, bool t
         const char *key = keys->pdata[i];
 
         if ((only == NULL || strcmp(key, only) == 0)
-            && !check_key(section, key, g_hash_table_lookup(mapped, key), take, error)) {
+            && !check_key(section, key, g_hash_table_lookup(mapped, key), check_pci, error)) {
             return false;
         }
     }
@@ -336,11 +268,17 @@ check_keys(CfsClient *cfs, const GuestSection *section, const char *only, bool t
 bool
 guest_devices_ready(CfsClient *cfs, const GuestSection *section, const char *only, GError **error)
 {
-    return check_keys(cfs, section, only, true, error);
+    return check_keys(cfs, section, only, guest_pci_check, error);
 }
 
 bool
-guest_devices_exist(CfsClient *cfs, const GuestSection *section, GError **error)
+guest_devices_free(CfsClient *cfs, const GuestSection *section, GError **error)
 {
-    return check_keys(cfs, section, NULL, false, error);
+    return check_keys(cfs, section, NULL, guest_pci_check_free, error);
+}
+
+bool
+guest_devices_check_mappings(CfsClient *cfs, const GuestSection *section, GError **error)
+{
+    return check_keys(cfs, section, NULL, check_every_pci, error);
 }

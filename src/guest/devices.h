@@ -7,14 +7,17 @@
 GHashTable *guest_devices_mapped(CfsClient *cfs, const GuestSection *section, const char *node,
                                  GError **error);
 
-/** guest_devices_ready: the host's devices and folders that @section wants are there, and free for
- *  a guest; PCI devices are taken from their drivers. @only: (nullable): that key alone
- *  Errors: Q_ERROR_NOT_FOUND, Q_ERROR_UNSUPPORTED: why not */
+/** guest_devices_ready: this node has the devices and directories that @section names.
+ *  @only: (nullable): that key alone. Errors: Q_ERROR_NOT_FOUND, Q_ERROR_UNSUPPORTED */
 bool guest_devices_ready(CfsClient *cfs, const GuestSection *section, const char *only,
                          GError **error);
 
-/** guest_devices_exist: as guest_devices_ready(), but changes nothing on the host. */
-bool guest_devices_exist(CfsClient *cfs, const GuestSection *section, GError **error);
+/** guest_devices_free: as guest_devices_ready(), and Q_ERROR_BUSY if VMs use the PCI devices. */
+bool guest_devices_free(CfsClient *cfs, const GuestSection *section, GError **error);
+
+/** guest_devices_check_mappings: as guest_devices_ready(), for every device that a mapping has on
+ *  this node. */
+bool guest_devices_check_mappings(CfsClient *cfs, const GuestSection *section, GError **error);
 
 /**
  * guest_huge_pages_ready:

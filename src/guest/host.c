@@ -15,6 +15,7 @@
 #include "cfs/datacenter.h"
 #include "guest/core/cpu_model.h"
 #include "guest/core/schema.h"
+#include "guest/process_setup.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/process.h"
@@ -122,7 +123,7 @@ ask_qemu_version(int *major, int *minor, GError **error)
 static char *
 qemu_identity(void)
 {
-    g_autofree char *path = g_find_program_in_path("qemu-system-x86_64");
+    g_autofree char *path = guest_program_path("qemu-system-x86_64");
     struct stat file;
 
     if (path == NULL || stat(path, &file) != 0) {

@@ -1,9 +1,10 @@
 #include "guest/launch.h"
+#include <errno.h>
 #include <fcntl.h>
 #include <signal.h>
-#include <spawn.h>
 #include <sys/wait.h>
 #include <unistd.h>
+#include "guest/process_setup.h"
 #include "guest/qmp.h"
 #include "sys/clock.h"
 #include "sys/file.h"
@@ -20,41 +21,34 @@
 static pid_t
 spawn(const char *const *argv, const char *variable, int fd, const char *log_path, GError **error)
 {
-    g_auto(GStrv) env = g_get_environ();
-    g_auto(GStrv) pair = variable != NULL ? g_strsplit(variable, "=", 2) : NULL;
-    posix_spawn_file_actions_t files;
-    posix_spawnattr_t attributes;
-    sigset_t none, all;
-    pid_t pid = -1;
+    g_auto(GStrv) env = guest_process_environment(variable);
+    g_autofree char *program = guest_program_path(argv[0]);
+    const int helper_fd = GUEST_HELPER_FD;
+    GuestProcessSetup setup;
+    GPid pid = -1;
 
-    if (pair != NULL) {
-        env = g_environ_setenv(env, pair[0], pair[1], TRUE);
-    }
-    sigemptyset(&none);
-    sigfillset(&all);
-    posix_spawn_file_actions_init(&files);
-    if (fd >= 0) {
-        posix_spawn_file_actions_adddup2(&files, fd, GUEST_HELPER_FD);
-    }
-    posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-    posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, log_path, O_WRONLY | O_CREAT | O_TRUNC,
-                                     0600);
-    posix_spawn_file_actions_adddup2(&files, STDOUT_FILENO, STDERR_FILENO);
-    posix_spawn_file_actions_addchdir_np(&files, "/");
-    posix_spawnattr_init(&attributes);
-    posix_spawnattr_setsigmask(&attributes, &none);
-    posix_spawnattr_setsigdefault(&attributes, &all);
-    posix_spawnattr_setflags(&attributes,
-                             POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
-    int reason = posix_spawnp(&pid, argv[0], &files, &attributes, (char **)argv, env);
-    posix_spawn_file_actions_destroy(&files);
-    posix_spawnattr_destroy(&attributes);
-    if (reason != 0) {
-        q_set_error_errno(error, reason, "cannot run %s%s", argv[0],
+    if (program == NULL) {
+        q_set_error_errno(error, ENOENT, "cannot run %s%s", argv[0],
                           g_str_has_suffix(argv[0], "-aarch64") ? " (package qemu-system-arm)"
                                                                 : "");
         return -1;
     }
+    int log = open(log_path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (log < 0) {
+        q_set_error_errno(error, errno, "cannot create '%s'", log_path);
+        return -1;
+    }
+    g_autoptr(GError) cause = NULL;
+    guest_process_setup_init(&setup);
+    if (!g_spawn_async_with_pipes_and_fds("/", argv, (const char *const *)env,
+                                          G_SPAWN_DO_NOT_REAP_CHILD | G_SPAWN_SEARCH_PATH_FROM_ENVP,
+                                          guest_process_setup_apply, &setup, -1, log, log, &fd,
+                                          &helper_fd, fd >= 0 ? 1 : 0, &pid, NULL, NULL, NULL,
+                                          &cause)) {
+        q_set_error(error, Q_ERROR_IO, "cannot run %s: %s", argv[0], cause->message);
+        pid = -1;
+    }
+    close(log);
     return pid;
 }
 
@@ -122,4 +116,27 @@ bool
 guest_launch_helper(const char *const *argv, int fd, const char *log_path, GError **error)
 {
     return spawn(argv, NULL, fd, log_path, error) >= 0;
+}
+
+bool
+guest_launch_daemon(const char *const *argv, const char *log_path, int timeout_ms, GError **error)
+{
+    int64_t deadline_ms = q_clock_mono_ms() + timeout_ms;
+    pid_t pid = spawn(argv, NULL, -1, log_path, error);
+    int status = -1;
+
+    if (pid < 0) {
+        return false;
+    }
+    while (waitpid(pid, &status, WNOHANG) == 0) {
+        if (q_clock_mono_ms() >= deadline_ms) {
+            kill(-pid, SIGKILL);
+            waitpid(pid, NULL, 0);
+            return q_set_error(error, Q_ERROR_TIMEOUT, "%s did not start within %d s", argv[0],
+                               timeout_ms / 1000);
+        }
+        g_usleep(POLL_MS * 1000);
+    }
+    g_autofree char *output = read_output(log_path);
+    return status == 0 || q_set_error(error, Q_ERROR_IO, "%s failed: %s", argv[0], output);
 }

@@ -10,6 +10,7 @@
 #include "guest/frozen.h"
 #include "guest/hook.h"
 #include "guest/lifecycle_priv.h"
+#include "guest/pci.h"
 #include "guest/ports.h"
 #include "guest/qmp.h"
 #include "guest/unfinished.h"
@@ -102,8 +103,13 @@ remove_shared_memory(const GuestCall *call)
 void
 guest_remove_traces(const GuestCall *call)
 {
+    g_autoptr(GError) error = NULL;
+
     guest_ports_remove(call->vmid);
     guest_remove_run_files(call->vmid);
+    if (!guest_pci_release("", call->vmid, &error)) {
+        guest_say(call, "WARN: %s", error->message);
+    }
     if (call->cfs != NULL) {
         g_autoptr(StorageSet) set = storage_set_read(call->cfs, NULL);
 

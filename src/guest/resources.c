@@ -7,6 +7,7 @@
 #include "guest/folders.h"
 #include "guest/hook.h"
 #include "guest/host.h"
+#include "guest/process_setup.h"
 #include "netd/firewall_client.h"
 #include "storage/state.h"
 #include "sys/clock.h"
@@ -63,7 +64,7 @@ check_device(const Lookup *lookup, const char *subject, GError **error)
     g_autoptr(GError) cause = NULL;
 
     guest_set(guest_config_main(config), words[0], words[1]);
-    if (guest_devices_exist(lookup->cfs, guest_config_main(config), &cause)) {
+    if (guest_devices_free(lookup->cfs, guest_config_main(config), &cause)) {
         return true;
     }
     /* The caller puts the VM's own key in front. */
@@ -90,7 +91,7 @@ check_cpu(const Lookup *lookup, const char *model, GError **error)
 static bool
 check_program(const Lookup *lookup, const char *name, GError **error)
 {
-    g_autofree char *path = g_find_program_in_path(name);
+    g_autofree char *path = guest_program_path(name);
 
     return path != NULL || (strcmp(name, "virtiofsd") == 0 && guest_folders_have_server())
            || q_set_error(error, Q_ERROR_NOT_FOUND, "%s is not installed on this node", name);

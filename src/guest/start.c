@@ -19,6 +19,7 @@
 #include "guest/launch.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/nfs_writes.h"
+#include "guest/pci.h"
 #include "guest/ports.h"
 #include "guest/qmp.h"
 #include "guest/resources.h"
@@ -200,6 +201,7 @@ guest_build(const GuestCall *call, const GuestSection *section, GuestBuild *buil
     if (build->mapped == NULL) {
         return false;
     }
+    guest_pci_apply("", call->vmid, build->mapped);
     build->pci = guest_devices_pci(section, build->mapped);
     build->host.mapped = build->mapped;
     build->host.pci = build->pci;
@@ -301,6 +303,17 @@ needs_of(const Start *start)
 
     guest_section_copy(guest_config_main(start->config), guest_config_main(config));
     return guest_needs_new(config, start->call->vmid);
+}
+
+static bool
+reserve_pci(const Start *start, GError **error)
+{
+    const GuestCall *call = start->call;
+    const GuestSection *section = guest_config_main(start->config);
+    g_autoptr(GHashTable) mapped =
+        guest_devices_mapped(call->cfs, section, cfs_client_node(call->cfs), error);
+
+    return mapped != NULL && guest_pci_reserve("", call->vmid, section, mapped, error);
 }
 
 static bool
@@ -566,12 +579,14 @@ run(Start *start, GError **error)
     guest_start_begin(start->call, start->start_id);
     guest_addresses_prepare(start->call);
     take_disks(start);
-    bool done = write_cloudinit(start, error)
+    bool done = write_cloudinit(start, error) && guest_pci_bind("", start->call->vmid, error)
                 && guest_run_qemu(start->call, guest_config_main(start->config),
                                   start->build.command, start->start_id, start->prioritized, error);
     prioritize(start, false);
     done = done && let_run(start, error);
-    if (!done) {
+    if (done) {
+        guest_pci_confirm("", start->call->vmid);
+    } else {
         guest_undo_start(start->call, start->outside);
     }
     guest_start_end(start->call);
@@ -656,13 +671,14 @@ start_inside(Start *start, GError **error)
     }
     g_autoptr(GuestNeeds) needs = needs_of(start);
     if (!guest_hook(call, "pre-start", error) || !meet_needs(start, needs, error)
-        || !guest_devices_ready(call->cfs, guest_config_main(start->config), NULL, error)) {
+        || !reserve_pci(start, error)) {
         return false;
     }
     if (!(start->state != NULL
               ? build_for_state(start, error)
               : guest_build(call, guest_config_main(start->config), &start->build, error))
         || !commit_record(start, &record, error)) {
+        guest_pci_release("", call->vmid, NULL); /* nothing is bound yet */
         return false;
     }
     bool done = run(start, error);

@@ -5,6 +5,7 @@
 #include <sys/mount.h>
 #include <unistd.h>
 #include "guest/core/block_address.h"
+#include "guest/launch.h"
 #include "guest/lifecycle_priv.h"
 #include "sys/file.h"
 #include "sys/process.h"
@@ -36,6 +37,14 @@ run_tool(const char *const *argv, GError **error)
     g_autofree char *out = NULL;
 
     return q_run_ok(argv, &options, &out, error) || q_prefix_error(error, "TPM: ");
+}
+
+static bool
+run_daemon(uint32_t vmid, const char *const *argv, GError **error)
+{
+    g_autofree char *log_path = qmp_socket_path(vmid, "tpm.log");
+
+    return guest_launch_daemon(argv, log_path, TOOL_MS, error) || q_prefix_error(error, "TPM: ");
 }
 
 /* Without locks, like the file that swtpm opens itself: clones and replication read the volume. */
@@ -109,7 +118,7 @@ export_state(uint32_t vmid, const GuestCommand *command, GError **error)
     };
 
     if (blockdev == NULL || !q_file_write_atomic(path, "", 0, 0600, error)
-        || !run_tool(argv, error)) {
+        || !run_daemon(vmid, argv, error)) {
         return NULL;
     }
     g_autoptr(Qmp) qmp = guest_tpm_connect(vmid, error);
@@ -186,7 +195,7 @@ guest_tpm_start(const GuestCall *call, const GuestCommand *command, GError **err
     const char *const run[] = { "swtpm", "socket", "--tpmstate",  backend,    "--ctrl", control,
                                 "--pid", pid,      "--terminate", "--daemon", version,  NULL };
     unlink(socket);
-    return run_tool(run, error);
+    return run_daemon(call->vmid, run, error);
 }
 
 Qmp *

@@ -12,6 +12,7 @@
 #include "guest/devices.h"
 #include "guest/disks.h"
 #include "guest/host.h"
+#include "guest/pci.h"
 #include "guest/making.h"
 #include "guest/plug.h"
 #include "replication/files.h"
@@ -689,6 +690,7 @@ showcmd_run(ApiCall *call, const void *data, GError **error)
     if (mapped == NULL) {
         return NULL;
     }
+    guest_pci_apply("", args->vmid, mapped);
     g_autoptr(GHashTable) pci = guest_devices_pci(section, mapped);
     host.mapped = mapped;
     host.volumes = volumes;

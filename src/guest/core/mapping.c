@@ -42,10 +42,15 @@ guest_mapping_named(const char *key, const char *value, const GuestMappingKind *
 void
 guest_mapped_free(GuestMapped *mapped)
 {
-    if (mapped != NULL) {
+    while (mapped != NULL) {
+        GuestMapped *next = mapped->next;
+
         g_free(mapped->place);
         g_free(mapped->id);
+        g_free(mapped->subsystem_id);
+        g_free(mapped->iommu_group);
         g_free(mapped);
+        mapped = next;
     }
 }
 
@@ -104,12 +109,14 @@ is_header(char **lines, int at)
            || (*text != '\0' && map_value(text) == NULL && !g_str_has_prefix(text, "description"));
 }
 
-/* @known: (out): there is such a mapping, for whichever nodes
+/* Returns: (transfer full) (element-type GStrv): the parts of each line for @node
+ * @known: (out): there is such a mapping, for whichever nodes
  * @stray: (out): the number of a line for @node that a comment separates from the mapping, or 0 */
-static char **
-find_line(const char *text, const char *name, const char *node, bool *known, int *stray)
+static GPtrArray *
+find_lines(const char *text, const char *name, const char *node, bool *known, int *stray)
 {
     g_auto(GStrv) lines = q_text_lines(text);
+    GPtrArray *found = g_ptr_array_new_with_free_func((GDestroyNotify)g_strfreev);
     bool inside = false, cut_off = false;
 
     *known = false;
@@ -130,12 +137,13 @@ find_line(const char *text, const char *name, const char *node, bool *known, int
                 continue;
             }
             if (inside) {
-                return g_steal_pointer(&parts);
+                g_ptr_array_add(found, g_steal_pointer(&parts));
+            } else {
+                *stray = i + 1;
             }
-            *stray = i + 1;
         }
     }
-    return NULL;
+    return found;
 }
 
 static size_t
@@ -150,7 +158,30 @@ kind_row(const GuestMappingKind *kind)
     return row;
 }
 
-/* By the first line for @node of mapping @name in @text, which is @kind's file. */
+/* Returns: NULL if the line is invalid */
+static GuestMapped *
+mapped_new(size_t row, char **parts)
+{
+    const char *id = part(parts, "id");
+    const char *place = part(parts, "path") != NULL ? part(parts, "path") : id;
+
+    if (place == NULL || !q_matches(kinds[row].place, place)
+        || (id != NULL && !q_matches(ID, id))) {
+        return NULL;
+    }
+    GuestMapped *mapped = g_new0(GuestMapped, 1);
+    mapped->place = g_strdup(place);
+    mapped->id = g_strdup(id);
+    mapped->subsystem_id = g_strdup(part(parts, "subsystem-id"));
+    /* -1 is what the device list shows without an IOMMU. */
+    if (g_strcmp0(part(parts, "iommugroup"), "-1") != 0) {
+        mapped->iommu_group = g_strdup(part(parts, "iommugroup"));
+    }
+    return mapped;
+}
+
+/* By the lines for @node of mapping @name in @text, which is @kind's file. Only a PCI mapping uses
+ * more than the first. */
 static GuestMapped *
 find_mapped(const GuestMappingKind *kind, const char *text, const char *name, const char *node,
             GError **error)
@@ -158,7 +189,8 @@ find_mapped(const GuestMappingKind *kind, const char *text, const char *name, co
     size_t row = kind_row(kind);
     bool known;
     int stray;
-    g_auto(GStrv) parts = find_line(text, name, node, &known, &stray);
+    g_autoptr(GPtrArray) lines = find_lines(text, name, node, &known, &stray);
+    char **parts = lines->len > 0 ? lines->pdata[0] : NULL;
 
     if (parts == NULL && stray > 0) {
         q_set_error(error, Q_ERROR_NOT_FOUND,
@@ -176,18 +208,18 @@ find_mapped(const GuestMappingKind *kind, const char *text, const char *name, co
                     node, kinds[row].example);
         return NULL;
     }
-    const char *id = part(parts, "id");
-    const char *place = part(parts, "path") != NULL ? part(parts, "path") : id;
-    if (place == NULL || !q_matches(kinds[row].place, place)
-        || (id != NULL && !q_matches(ID, id))) {
+    GuestMapped *mapped = mapped_new(row, parts);
+    if (mapped == NULL) {
         q_set_error(error, Q_ERROR_INVALID,
                     "mapping '%s' in /etc/pve/%s: expected a line such as 'map node=%s,%s'", name,
                     kind->file, node, kinds[row].example);
         return NULL;
     }
-    GuestMapped *mapped = g_new0(GuestMapped, 1);
-    mapped->place = g_strdup(place);
-    mapped->id = g_strdup(id);
+    GuestMapped *last = mapped;
+    for (guint i = 1; strcmp(kind->name, "pci") == 0 && i < lines->len; i++) {
+        last->next = mapped_new(row, lines->pdata[i]);
+        last = last->next != NULL ? last->next : last;
+    }
     return mapped;
 }
 
@@ -447,7 +479,6 @@ guest_mapping_check(const GuestMappingKind *kind, const GuestMapping *mapping, G
 char *
 guest_mapping_without_effect(const GuestMapping *mapping)
 {
-    g_autofree char *node = repeated_node(mapping);
     GString *text = g_string_new(NULL);
 
     if (mapping->mdev) {
@@ -456,9 +487,6 @@ guest_mapping_without_effect(const GuestMapping *mapping)
     if (mapping->live) {
         g_string_append(text, "; live-migration-capable has no effect, because a VM with a PCI "
                               "device cannot be live-migrated");
-    }
-    if (node != NULL) {
-        g_string_append_printf(text, "; only the first entry for node '%s' is used", node);
     }
     g_autofree char *all = g_string_free(text, FALSE);
     return *all != '\0' ? g_strdup_printf("mapping '%s':%s", mapping->id, all + 1) : NULL;

@@ -22,9 +22,13 @@ typedef struct {
 char *guest_mapping_named(const char *key, const char *value, const GuestMappingKind **kind);
 
 /* What a mapping is on one node. */
-typedef struct {
+typedef struct GuestMapped {
     char *place; /* a folder; "0000:01:00.0;…"; "1-2.3", or the id of a USB device in any port */
     char *id;    /* (nullable): "8086:1234": what device is meant to be there */
+
+    /* Of a PCI device; all nullable. */
+    char *subsystem_id, *iommu_group;
+    struct GuestMapped *next; /* another device of the mapping on this node */
 } GuestMapped;
 void guest_mapped_free(GuestMapped *mapped);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(GuestMapped, guest_mapped_free)
