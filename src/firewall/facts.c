@@ -1,5 +1,6 @@
 /* The addresses of this host, of the other nodes and of the witness. */
 #include "firewall/load.h"
+#include <errno.h>
 #include <gio/gio.h>
 #include <ifaddrs.h>
 #include <netdb.h>
@@ -10,6 +11,8 @@
 #include "cluster/corosync_conf.h"
 #include "firewall/core/names.h"
 #include "firewall/facts.h"
+#include "firewall/nodes.h"
+#include "netdev/link.h"
 #include "witness/client.h"
 
 QIp
@@ -105,27 +108,50 @@ fw_resolve_host(const char *name, GArray *prefixes)
     freeaddrinfo(list);
 }
 
-static void
-load_interfaces(FwInputs *inputs)
+GArray *
+fw_own_addresses(GError **error)
 {
     struct ifaddrs *list = NULL;
 
     if (getifaddrs(&list) != 0) {
-        return; /* the last known ones stay */
+        q_set_error_errno(error, errno, "cannot list the addresses of this host");
+        return NULL;
     }
-    g_array_set_size(inputs->interfaces, 0);
+    GArray *addresses = g_array_new(FALSE, FALSE, sizeof(FwOwnAddress));
     for (const struct ifaddrs *each = list; each != NULL; each = each->ifa_next) {
-        QCidr prefix = { fw_address_from_socket(each->ifa_addr) };
+        FwOwnAddress own = { .cidr.address = fw_address_from_socket(each->ifa_addr) };
         QIp mask = fw_address_from_socket(each->ifa_netmask);
 
         for (size_t i = 0; i < sizeof mask.bytes; i++) {
-            prefix.length += __builtin_popcount(mask.bytes[i]);
+            own.cidr.length += __builtin_popcount(mask.bytes[i]);
         }
-        if (prefix.address.family != 0 && !fw_address_is_local(&prefix.address)) {
-            g_array_append_val(inputs->interfaces, prefix);
+        g_strlcpy(own.interface, each->ifa_name, sizeof own.interface);
+        own.interface[strcspn(own.interface, ":")] = '\0'; /* the label "eth0:1" */
+        if (own.cidr.address.family != 0 && !fw_address_is_local(&own.cidr.address)) {
+            g_array_append_val(addresses, own);
         }
     }
     freeifaddrs(list);
+    return addresses;
+}
+
+/* On an error the last known ones stay. */
+static void
+load_interfaces(FwInputs *inputs)
+{
+    g_autoptr(GArray) own = fw_own_addresses(NULL);
+    GHashTable *alt_names = netdev_alt_names_read(NULL);
+
+    if (own != NULL) {
+        g_array_set_size(inputs->interfaces, 0);
+    }
+    for (guint i = 0; own != NULL && i < own->len; i++) {
+        g_array_append_val(inputs->interfaces, g_array_index(own, FwOwnAddress, i).cidr);
+    }
+    if (alt_names != NULL) {
+        g_hash_table_unref(inputs->alt_names);
+        inputs->alt_names = alt_names;
+    }
 }
 
 /* @known: (nullable): the address that the other nodes know this one by */
@@ -200,12 +226,58 @@ load_witness(FwInputs *inputs, const char *text)
 }
 
 static void
-load_network(FwInputs *inputs, CfsClient *cfs, const char *key)
+load_qdevice(FwInputs *inputs, const char *text)
 {
-    g_autofree char *network = datacenter_network(cfs, key);
+    enum { QNETD_PORT = 5403 };
+    g_autoptr(CorosyncConf) conf = corosync_conf_parse(text, NULL);
+    const char *given = conf != NULL ? corosync_conf_get(conf, "quorum.device.net", "port") : NULL;
+    guint64 port = QNETD_PORT;
 
-    if (network != NULL) {
-        fw_prefixes_add(inputs->cluster_addresses, network);
+    if (conf != NULL
+        && (given == NULL || g_ascii_string_to_unsigned(given, 10, 1, UINT16_MAX, &port, NULL))) {
+        fw_resolve_host(corosync_conf_get(conf, "quorum.device.net", "host"),
+                        inputs->qdevice_addresses);
+        inputs->qdevice_port = (uint16_t)port;
+    }
+}
+
+static void
+add_node_addresses(FwInputs *inputs, const GArray *addresses, const QCidr *network)
+{
+    for (guint i = 0; i < addresses->len; i++) {
+        QCidr address = q_cidr_of(&g_array_index(addresses, QCidr, i).address);
+
+        if (q_cidr_contains(network, &address.address)) {
+            g_array_append_val(inputs->cluster_addresses, address);
+        }
+    }
+}
+
+/* The nodes' addresses in the network of @key in datacenter.cfg. @nodes: (nullable) */
+static void
+load_network(FwInputs *inputs, CfsClient *cfs, JsonObject *nodes, const char *key)
+{
+    g_autofree char *text = nodes != NULL ? datacenter_network(cfs, key) : NULL;
+    QCidr network;
+
+    if (text == NULL || !q_cidr_parse(text, &network)) {
+        return;
+    }
+    g_autoptr(GList) names = json_object_get_members(nodes);
+    bool has_unknown = false;
+
+    add_node_addresses(inputs, inputs->interfaces, &network);
+    for (const GList *name = names; name != NULL; name = name->next) {
+        g_autoptr(GArray) addresses = fw_node_addresses(cfs, name->data);
+
+        if (addresses != NULL) {
+            add_node_addresses(inputs, addresses, &network);
+        } else if (strcmp(name->data, inputs->node) != 0) {
+            has_unknown |= q_json_bool(q_json_object(nodes, name->data), "online", false);
+        }
+    }
+    if (has_unknown) {
+        g_array_append_val(inputs->old_node_networks, network);
     }
 }
 
@@ -229,9 +301,14 @@ fw_load_facts(FwInputs *inputs, CfsClient *cfs, GError **error)
     g_array_set_size(inputs->cluster_addresses, 0);
     g_array_set_size(inputs->corosync_ports, 0);
     g_array_set_size(inputs->witness_addresses, 0);
-    load_members(inputs, q_json_object(members, "nodelist"));
-    load_network(inputs, cfs, "migration");
-    load_network(inputs, cfs, "replication");
+    g_array_set_size(inputs->qdevice_addresses, 0);
+    g_array_set_size(inputs->old_node_networks, 0);
+
+    JsonObject *nodes = q_json_object(members, "nodelist");
+    load_members(inputs, nodes);
+    load_network(inputs, cfs, nodes, "migration");
+    load_network(inputs, cfs, nodes, "replication");
+    load_qdevice(inputs, corosync);
     load_corosync_ports(inputs, corosync);
     load_witness(inputs, witness);
     return true;

@@ -9,6 +9,15 @@ bool fw_address_is_loopback(const QIp *address);
 bool fw_address_is_local(const QIp *address); /* loopback or link-local */
 
 typedef struct {
+    QCidr cidr; /* with the length of its network */
+    char interface[16];
+} FwOwnAddress;
+
+/** fw_own_addresses: Returns: (transfer full) (element-type FwOwnAddress): those of this host,
+ *  without loopback and link-local ones */
+GArray *fw_own_addresses(GError **error);
+
+typedef struct {
     QIp source;         /* family 0: there is no route */
     char interface[16]; /* that has the address `source`, or "" */
 } FwRoute;

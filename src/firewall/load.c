@@ -411,6 +411,20 @@ fw_load_path(FwInputs *inputs, CfsClient *cfs, const char *path, bool *changed, 
 
 /* ------------------------------------------------------------------ a directory */
 
+/* A draft is judged as if its vnets were running. */
+static void
+add_draft(FwInputs *inputs, const char *path, const char *text)
+{
+    g_autofree char *owner = NULL;
+    FwFileKind kind = FW_FILE_CLUSTER;
+
+    fw_path_parse(path, &kind, &owner);
+    fw_inputs_set_text(inputs, path, text);
+    if (kind == FW_FILE_VNET && !g_hash_table_contains(inputs->vnets, owner)) {
+        fw_inputs_add_vnet(inputs, owner);
+    }
+}
+
 /* Reads the files of @top/@below, and those below it in directories that can hold any. */
 static bool
 load_tree(FwInputs *inputs, const char *top, const char *below, GError **error)
@@ -447,7 +461,7 @@ load_tree(FwInputs *inputs, const char *top, const char *below, GError **error)
         if (vmid != 0) {
             fw_load_guest_nics(inputs, vmid, text);
         } else {
-            fw_inputs_set_text(inputs, path, text);
+            add_draft(inputs, path, text);
         }
     }
     return true;

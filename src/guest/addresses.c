@@ -1,8 +1,10 @@
 #include "guest/addresses.h"
 #include <string.h>
+#include "firewall/budget.h"
 #include "guest/file.h"
 #include "guest/host.h"
 #include "guest/lifecycle_priv.h"
+#include "netdev/name.h"
 #include "sdn/store.h"
 #include "sys/clock.h"
 
@@ -55,6 +57,30 @@ guest_nics(const GuestConfig *config)
         }
     }
     return nics;
+}
+
+/* The most NICs with firewall=1 that the VM has, before or after its pending changes. */
+static guint
+count_filtered(const GuestConfig *config)
+{
+    guint count = 0;
+
+    for (int n = 0; config != NULL && n < NICS_MAX; n++) {
+        const GuestSection *sections[] = { guest_config_main(config),
+                                           guest_config_pending(config) };
+        g_autofree char *key = g_strdup_printf("net%d", n);
+        bool is_filtered = false;
+
+        for (size_t i = 0; i < G_N_ELEMENTS(sections); i++) {
+            g_autoptr(QPropertyString) net = guest_get(sections[i], key) != NULL
+                                                 ? guest_get_properties(sections[i], key, NULL)
+                                                 : NULL;
+
+            is_filtered |= net != NULL && q_property_bool(net, "firewall", false);
+        }
+        count += is_filtered;
+    }
+    return count;
 }
 
 static const char *
@@ -120,15 +146,16 @@ find_nic(const GArray *nics, const SdnNic *nic)
 }
 
 static bool
-check_tags(const Commit *commit, const SdnConfig *running, GError **error)
+check_networks(const Commit *commit, const SdnConfig *running, GError **error)
 {
     for (guint i = 0; i < commit->after->len; i++) {
         const SdnNic *nic = &g_array_index(commit->after, SdnNic, i);
         const SdnNic *old = find_nic(commit->before, nic);
         const SdnItem *vnet = sdn_config_find(running, SDN_VNET, nic->bridge);
 
-        if (nic->is_tagged && vnet != NULL && (old == NULL || !old->is_tagged)
-            && !sdn_vnet_check_tags(vnet, error)) {
+        if ((old == NULL && !netdev_name_check_attach(running, nic->bridge, error))
+            || (nic->is_tagged && vnet != NULL && (old == NULL || !old->is_tagged)
+                && !sdn_vnet_check_tags(vnet, error))) {
             return q_prefix_error(error, "%s: ", nic->key);
         }
     }
@@ -161,7 +188,7 @@ assign(CfsClient *cfs, Commit *commit, char **text, GError **error)
         return false;
     }
     g_autoptr(SdnConfig) running = sdn_config_parse_running(commit->running.text, NULL);
-    if (running == NULL || !check_tags(commit, running, error)) {
+    if (running == NULL || !check_networks(commit, running, error)) {
         return running == NULL;
     }
     bool is_needed = needs_address(commit->after, running);
@@ -238,7 +265,12 @@ guest_addresses_write(CfsClient *cfs, GuestUpdate update, const char *path, uint
                            && memcmp(commit.before->data, commit.after->data,
                                      commit.after->len * sizeof(SdnNic))
                                   == 0));
+    guint filtered = count_filtered(update.after);
 
+    if (filtered > count_filtered(update.before)
+        && !fw_budget_check_nics(cfs, update.vmid, filtered, error)) {
+        return false;
+    }
     if (is_same) {
         return cfs_write(cfs, path, text, version, error);
     }

@@ -22,7 +22,8 @@ typedef struct {
  * NICs and frees those of NICs that are gone, so none leaks or is given out twice.
  *
  * Errors: as cfs_txn_commit(); Q_ERROR_FULL if a vnet has no free address; Q_ERROR_INVALID for a
- *   VLAN tag on a vnet that is not VLAN-aware
+ *   VLAN tag on a vnet that is not VLAN-aware, or for an internal device as the bridge;
+ *   Q_ERROR_FULL if more filtered NICs exceed the VM's budget of firewall rules
  */
 bool guest_addresses_write(CfsClient *cfs, GuestUpdate update, const char *path, uint64_t version,
                            const char *text, GError **error);

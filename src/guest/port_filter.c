@@ -4,7 +4,7 @@
 #include "guest/ports_priv.h"
 #include "netd/client.h"
 #include "netd/firewall_client.h"
-#include "netd/link.h"
+#include "netdev/link.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 
@@ -39,7 +39,8 @@ guest_filter_remove(const char *tap)
     g_autoptr(GError) error = NULL;
 
     if (guest_filter_exists(tap)
-        && (!netd_link_delete(devices.link, &error) || !netd_link_delete(devices.bridge, &error))) {
+        && (!netdev_link_delete(devices.link, &error)
+            || !netdev_link_delete(devices.bridge, &error))) {
         q_warn("%s", error->message); /* the next start tries again */
     }
 }
@@ -51,21 +52,26 @@ create_devices(const GuestPort *port, GError **error)
     FwDevices devices = guest_port_devices(port->ifname);
     g_autofree char *rp_filter = g_strdup_printf("net/ipv4/conf/%s/rp_filter", devices.bridge);
 
-    if (!netd_link_add_bridge(devices.bridge, FW_GROUP_BRIDGE, error)
-        || !netd_link_add_veth(devices.link, devices.port, error)) {
+    if (!netdev_link_add_bridge(devices.bridge, FW_GROUP_BRIDGE, error)
+        || !netdev_link_add_veth(devices.link, devices.port, error)) {
         return false;
     }
     /* Also while no rules are loaded, the VM must not reach the host through this bridge. On a
      * device without an address, rp_filter drops every packet. */
-    netd_sysctl_set(rp_filter, 1, NULL);
+    netdev_sysctl_set(rp_filter, 1, NULL);
     guest_port_disable_ipv6(devices.bridge);
     guest_port_disable_ipv6(devices.link);
     guest_port_disable_ipv6(devices.port);
 
-    NetdLinkChange link = { .group = &link_group, .state = NETD_LINK_UP, .master = devices.bridge };
-    NetdLinkChange bridge = { .alias = port->mac, .state = NETD_LINK_UP, .add_flags = IFF_NOARP };
-    return netd_link_set(devices.link, &link, error) && netd_link_stop_learning(devices.link, error)
-           && netd_link_set(devices.bridge, &bridge, error);
+    NetdevLinkChange link = { .group = &link_group,
+                              .state = NETDEV_LINK_UP,
+                              .master = devices.bridge };
+    NetdevLinkChange bridge = { .alias = port->mac,
+                                .state = NETDEV_LINK_UP,
+                                .add_flags = IFF_NOARP };
+    return netdev_link_set(devices.link, &link, error)
+           && netdev_link_stop_learning(devices.link, error)
+           && netdev_link_set(devices.bridge, &bridge, error);
 }
 
 bool

@@ -2,6 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "guest/ports_priv.h"
+#include "netdev/name.h"
 #include "sdn/node.h"
 #include "sys/file.h"
 #include "sys/process.h"
@@ -65,7 +66,7 @@ guest_port_bridge(const GuestPort *port, GError **error)
         return NULL;
     }
     bool was_there = if_nametoindex(name) != 0;
-    if (!was_there && !TOOL(error, "ip", "link", "add", name, "type", "bridge")) {
+    if (!was_there && !netdev_link_add_plain_bridge(name, SDN_VLAN_BRIDGE_ALIAS, error)) {
         return NULL;
     }
     for (const char *card; ports != NULL && (card = g_dir_read_name(ports)) != NULL;) {

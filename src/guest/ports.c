@@ -12,7 +12,8 @@
 #include "guest/host.h"
 #include "guest/port_filter.h"
 #include "guest/ports_priv.h"
-#include "netd/link.h"
+#include "netdev/link.h"
+#include "sdn/lookup.h"
 #include "sys/log.h"
 
 #define NETS 32
@@ -42,7 +43,7 @@ guest_port_disable_ipv6(const char *ifname)
 {
     g_autofree char *name = g_strdup_printf("net/ipv6/conf/%s/disable_ipv6", ifname);
 
-    netd_sysctl_set(name, 1, NULL); /* fails if the kernel has no IPv6 */
+    netdev_sysctl_set(name, 1, NULL); /* fails if the kernel has no IPv6 */
 }
 
 /* A bridge takes the lowest address of its ports for its own. One that a guest brought would change
@@ -78,9 +79,9 @@ join_bridge(const GuestPort *port, const char *uplink, const char *bridge, int m
     uint8_t mac[6] = { 0 };
 
     make_high_address(port, UPLINK_FIRST_BYTE, mac);
-    NetdLinkChange join = { .mac = mac, .mtu = mtu, .group = &no_group, .master = bridge };
-    return netd_link_set(uplink, &(NetdLinkChange){ .master = "" }, error) /* drops its VLANs */
-           && netd_link_set(uplink, &join, error)
+    NetdevLinkChange join = { .mac = mac, .mtu = mtu, .group = &no_group, .master = bridge };
+    return netdev_link_set(uplink, &(NetdevLinkChange){ .master = "" }, error) /* drops its VLANs */
+           && netdev_link_set(uplink, &join, error)
            && (strcmp(bridge, port->bridge) != 0 || guest_port_set_vlan(port, error));
 }
 
@@ -94,13 +95,15 @@ join_through_filter(const GuestPort *port, const char *bridge, int mtu, GError *
 
     /* Not the uplink's address: the NIC's bridge may take that one, and be the VM's gateway. */
     make_high_address(port, FILTERED_TAP_FIRST_BYTE, mac);
-    NetdLinkChange tap = { .mac = mac, .mtu = mtu, .group = &tap_group, .master = devices.bridge };
-    return netd_link_set(devices.port, &(NetdLinkChange){ .state = NETD_LINK_DOWN }, error)
-           && netd_link_set(devices.link, &(NetdLinkChange){ .mtu = mtu }, error)
+    NetdevLinkChange tap = {
+        .mac = mac, .mtu = mtu, .group = &tap_group, .master = devices.bridge
+    };
+    return netdev_link_set(devices.port, &(NetdevLinkChange){ .state = NETDEV_LINK_DOWN }, error)
+           && netdev_link_set(devices.link, &(NetdevLinkChange){ .mtu = mtu }, error)
            && join_bridge(port, devices.port, bridge, mtu, error)
-           && netd_link_set(devices.port, &(NetdLinkChange){ .state = NETD_LINK_UP }, error)
-           && netd_link_set(devices.tap, &tap, error)
-           && netd_link_stop_learning(devices.tap, error);
+           && netdev_link_set(devices.port, &(NetdevLinkChange){ .state = NETDEV_LINK_UP }, error)
+           && netdev_link_set(devices.tap, &tap, error)
+           && netdev_link_stop_learning(devices.tap, error);
 }
 
 static bool
@@ -132,16 +135,25 @@ add_filter(const GuestCall *call, const GuestPort *port, bool warn, GError **err
 }
 
 static bool
+check_bridge_name(const GuestCall *call, const GuestPort *port, GError **error)
+{
+    g_autoptr(SdnLookup) sdn = sdn_lookup_new(call->cfs);
+
+    return sdn_lookup_check_name(sdn, port->bridge, error)
+           || q_prefix_error(error, "%s: ", port->id);
+}
+
+static bool
 make_port(const GuestCall *call, const GuestPort *port, bool warn, GError **error)
 {
-    NetdLinkChange up = { .state = NETD_LINK_UP, .add_flags = IFF_PROMISC };
+    NetdevLinkChange up = { .state = NETDEV_LINK_UP, .add_flags = IFF_PROMISC };
 
     if ((port->firewall && !add_filter(call, port, warn, error))
         || !set_persistent(port->ifname, port->vnet_hdr, port->queues > 1, true, error)) {
         return false;
     }
     guest_port_disable_ipv6(port->ifname);
-    return guest_port_connect(port, error) && netd_link_set(port->ifname, &up, error)
+    return guest_port_connect(port, error) && netdev_link_set(port->ifname, &up, error)
            && guest_port_set_rate(port, error);
 }
 
@@ -244,7 +256,7 @@ bool
 guest_port_make(const GuestCall *call, const GuestPort *port, GError **error)
 {
     remove_port(port->ifname);
-    if (!make_port(call, port, true, error)) {
+    if (!check_bridge_name(call, port, error) || !make_port(call, port, true, error)) {
         remove_port(port->ifname);
         return false;
     }
@@ -264,7 +276,8 @@ guest_port_master(const char *tap)
 bool
 guest_port_change(const GuestCall *call, const GuestPort *port, GError **error)
 {
-    g_autofree char *bridge = guest_port_bridge(port, error);
+    g_autofree char *bridge =
+        check_bridge_name(call, port, error) ? guest_port_bridge(port, error) : NULL;
 
     /* What is likely to fail comes first, and leaves the port as it is. */
     if (bridge == NULL

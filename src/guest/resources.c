@@ -33,7 +33,8 @@ check_bridge(const Lookup *lookup, const char *subject, GError **error)
     int64_t wanted = words[0] != NULL && words[1] != NULL ? g_ascii_strtoll(words[1], NULL, 10) : 0;
     const SdnItem *vnet = sdn_lookup_vnet(lookup->sdn, name);
 
-    if (vnet != NULL && !sdn_lookup_check(lookup->sdn, vnet, lookup->activate, error)) {
+    if ((vnet != NULL && !sdn_lookup_check(lookup->sdn, vnet, lookup->activate, error))
+        || !sdn_lookup_check_name(lookup->sdn, name, error)) {
         return false;
     }
     int mtu = guest_host_interface_mtu(name);

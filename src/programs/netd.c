@@ -2,12 +2,14 @@
 #include <stdlib.h>
 #include "firewall/daemon/module.h"
 #include "netd/daemon.h"
+#include "netd/inventory.h"
 #include "sdn/module.h"
 #include "sys/log.h"
 #include "sys/loop.h"
 #include "sys/service.h"
 
 static const NetdModule *const modules[] = {
+    &netd_inventory_module,
     &sdn_module,
     &fw_netd_module,
     NULL,

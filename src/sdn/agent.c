@@ -11,7 +11,7 @@
 #include "sdn/frr.h"
 #include "sdn/kernel.h"
 #include "sdn/nat.h"
-#include "sdn/netlink.h"
+#include "netdev/netlink.h"
 #include "sdn/node.h"
 #include "sys/clock.h"
 #include "sys/file.h"

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "sdn/kernel.h"
-#include "sdn/netlink.h"
+#include "netdev/netlink.h"
 #include "sys/file.h"
 #include "sys/log.h"
 

@@ -1,6 +1,7 @@
 #include "sdn/lookup.h"
 #include <net/if.h>
 #include "netd/client.h"
+#include "netdev/name.h"
 #include "sdn/node.h"
 #include "sdn/store.h"
 #include "sys/clock.h"
@@ -43,16 +44,26 @@ read_status(SdnLookup *lookup)
     lookup->status = sdn_status_read(lookup->cfs, cfs_client_node(lookup->cfs));
 }
 
-const SdnItem *
-sdn_lookup_vnet(SdnLookup *lookup, const char *bridge)
+static const SdnConfig *
+running_of(SdnLookup *lookup)
 {
     if (!lookup->is_read) {
         lookup->is_read = true;
         lookup->running = sdn_running_read(lookup->cfs, NULL);
     }
-    const SdnItem *vnet =
-        lookup->running != NULL ? sdn_config_find(lookup->running, SDN_VNET, bridge) : NULL;
-    return vnet != NULL && vnet->parent != NULL ? vnet : NULL;
+    return lookup->running;
+}
+
+const SdnItem *
+sdn_lookup_vnet(SdnLookup *lookup, const char *bridge)
+{
+    return netdev_name_resolve(running_of(lookup), bridge).vnet;
+}
+
+bool
+sdn_lookup_check_name(SdnLookup *lookup, const char *bridge, GError **error)
+{
+    return netdev_name_check_attach(running_of(lookup), bridge, error);
 }
 
 /* Devices outlive the daemon, so a bridge that exists will do when the daemon is down. */

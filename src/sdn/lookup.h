@@ -13,6 +13,9 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(SdnLookup, sdn_lookup_free)
 /** sdn_lookup_vnet: (nullable): the running vnet named @bridge, if it has a zone */
 const SdnItem *sdn_lookup_vnet(SdnLookup *lookup, const char *bridge);
 
+/** sdn_lookup_check_name: Errors: no NIC may be attached to @bridge on this node */
+bool sdn_lookup_check_name(SdnLookup *lookup, const char *bridge, GError **error);
+
 /**
  * sdn_lookup_check:
  * @wait: for a start: waits until the vnet is available, for 5 s over all calls. Otherwise a vnet

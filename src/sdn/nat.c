@@ -5,7 +5,7 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
-#include "sdn/netlink.h"
+#include "netdev/netlink.h"
 #include "sdn/node.h"
 #include "sys/file.h"
 #include "sys/process.h"

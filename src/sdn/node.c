@@ -2,6 +2,7 @@
 #include <string.h>
 #include "base/sorted.h"
 #include "netd/client.h"
+#include "netdev/name.h"
 #include "sdn/dnsmasq.h"
 #include "sdn/frr.h"
 #include "sdn/kernel.h"
@@ -69,6 +70,22 @@ add_object(JsonObject *parent, const char *name)
     return object;
 }
 
+/* Also outside its zone's nodes, a new vnet would change the meaning of an interface's name. */
+static void
+fail_taken_names(SdnPlan *plan, const SdnConfig *pending, const SdnConfig *running)
+{
+    for (guint i = 0; i < pending->items[SDN_VNET]->len; i++) {
+        const SdnItem *vnet = pending->items[SDN_VNET]->pdata[i];
+        NetdevLink link;
+
+        if (sdn_config_find(running, SDN_VNET, vnet->id) == NULL && netdev_link_get(vnet->id, &link)
+            && !netdev_is_vnet(&link)) {
+            sdn_plan_fail(plan, vnet->subject, "the device name '%s' is taken by an interface",
+                          vnet->id);
+        }
+    }
+}
+
 JsonObject *
 sdn_node_check(CfsClient *cfs, const SdnConfig *pending, const SdnConfig *running, GError **error)
 {
@@ -79,6 +96,7 @@ sdn_node_check(CfsClient *cfs, const SdnConfig *pending, const SdnConfig *runnin
         return NULL;
     }
     g_autoptr(SdnPlan) next = sdn_plan_new(pending, host), now = sdn_plan_new(running, host);
+    fail_taken_names(next, pending, running);
     g_autoptr(GPtrArray) subjects = q_sorted_keys(next->faults), zones = q_sorted_keys(next->mtus);
     JsonObject *result = json_object_new();
     JsonObject *objections = add_object(result, "objections"), *known = add_object(result, "known");

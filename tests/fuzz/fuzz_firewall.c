@@ -44,8 +44,7 @@ assert_sound(const FwRuleset *ruleset)
         .family = 4, .protocol = FW_PROTO_TCP, .source = { 4, { 10 } }, .dport = 22
     };
     g_assert_cmpint(fw_judge(ruleset->host_in, &packet).verdict, <=, FW_REJECT);
-    g_assert(ruleset->too_large != NULL
-             || fw_judge(fw_ruleset_nic(ruleset, 100, 0)->out, &packet).verdict <= FW_REJECT);
+    g_assert(fw_judge(fw_ruleset_nic(ruleset, 100, 0)->out, &packet).verdict <= FW_REJECT);
 }
 
 static void
@@ -70,6 +69,7 @@ run_files(const char *text, size_t length)
                                          "sdn/firewall/vnet1.fw" };
     g_autoptr(FwInputs) inputs = fw_inputs_new("node1", NULL, "ssh 22/tcp\n");
 
+    fw_inputs_add_vnet(inputs, "vnet1");
     fw_inputs_set_nic(inputs, &(FwNicConfig){ .vmid = 100, .firewall = true });
     for (size_t i = 0; i < G_N_ELEMENTS(paths); i++) {
         fw_inputs_set_text(inputs, paths[i], text);

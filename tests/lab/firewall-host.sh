@@ -66,13 +66,13 @@ soon 30 "*101 5 tap101i0-IN * DROP: * DPT=84 SYN RULE=firewall/cluster.fw:5*" "a
     on node1 pvesh get /nodes/node1/qemu/101/firewall/log --limit 0 --output-format json
 write node1 firewall/101.fw "${on_rules[@]}"
 
-# --- the limit of a node
+# --- the limit of a VM
 on node1 sh -c '{ printf "[OPTIONS]\nenable: 1\n[RULES]\nIN ACCEPT -p tcp -dport "; seq -s , 50000; } > /etc/pve/firewall/102.fw'
 mapfile -t nics < <(for n in {0..10}; do echo "net$n: virtio=02:00:00:00:02:$((10 + n)),bridge=vmbr0,firewall=1"; done)
 write node1 qemu-server/102.conf "${nics[@]}"
-soon 30 "*node1: the previous rules stay in force: *limit is 500000*firewall/102.fw with 550000*" "too many rules on a node are refused" status
+soon 30 "*firewall/102.fw:1: the firewall of VM 102 expands to 550000 *" "too many rules of a VM are reported" status
 on node1 nft delete table inet quorate
-soon 30 83 "the previous rules stay in force, and are repaired" reaches node1 outside vm100 tcp 80 83
+soon 30 83 "the other rules stay in force, and are repaired" reaches node1 outside vm100 tcp 80 83
 on node1 rm /etc/pve/qemu-server/102.conf /etc/pve/firewall/102.fw
 enforced node1;                                 ok "until the ruleset is small enough"
 

@@ -67,10 +67,6 @@ compile_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     g_autoptr(FwRuleset) ruleset = fw_compile(inputs);
-    if (ruleset->too_large != NULL) {
-        q_set_error(error, Q_ERROR_FULL, "cannot compile the firewall: %s", ruleset->too_large);
-        return NULL;
-    }
     g_autofree char *text = fw_nft_text(ruleset);
     JsonObject *response = json_object_new();
 

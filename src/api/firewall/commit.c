@@ -3,6 +3,7 @@
 #include <string.h>
 #include "base/sorted.h"
 #include "cfs/core/tree.h"
+#include "firewall/budget.h"
 #include "firewall/store.h"
 #include "netd/firewall_client.h"
 #include "netd/firewall_revert.h"
@@ -63,6 +64,17 @@ check_no_new_error(const FirewallFile *file, const FwSelection *selection, GHash
         }
     }
     return true;
+}
+
+/* It may load other files, after which the selection of the inputs is no longer valid. */
+static bool
+check_budgets(FirewallFile *file, const FwSelection *selection, GError **error)
+{
+    FwSource *source = fw_inputs_source(file->inputs, file->path);
+    FwScope after =
+        fw_scope(file->inputs, source != NULL ? fw_source_text(source) : NULL, selection->cluster);
+
+    return fw_budget_check_file(file->inputs, file->cfs, file->path, &file->scope, &after, error);
 }
 
 /* Adds the change of one file to @txn, and makes it in the inputs. @text NULL removes the file. */
@@ -176,6 +188,7 @@ firewall_commit_text(FirewallFile *file, const char *text, GError **error)
     write_good_version(file, txn, selected);
     if (!check_no_new_error(file, selection, known, error)
         || (guarded && !firewall_lockout_check(lockout, error))
+        || !check_budgets(file, selection, error)
         || !cfs_txn_commit(file->cfs, g_steal_pointer(&txn), &sequence, error)) {
         return NULL;
     }

@@ -4,6 +4,7 @@
 #include "firewall/core/names.h"
 #include "firewall/core/simulate.h"
 #include "netd/firewall_client.h"
+#include "netdev/link.h"
 
 typedef struct {
     char *node, *from, *to, *protocol, *source, *dest, *dir;
@@ -190,6 +191,24 @@ load_end(FwInputs *inputs, CfsClient *cfs, const FwEnd *end, GError **error)
     return end->kind != FW_END_VM || fw_load_guest(inputs, cfs, end->vmid, error);
 }
 
+/* The rules of a vnet can be tried before it is applied. */
+static void
+add_pending_vnet(ApiCall *call, FwInputs *inputs, const FwEnd *end)
+{
+    const FwNicConfig *nic = fw_inputs_nic(inputs, end->vmid, end->index);
+    const char *name = nic != NULL ? nic->bridge : end->bridge;
+    g_autofree char *path = fw_vnet_path(name);
+
+    if (fw_inputs_source(inputs, path) != NULL && !g_hash_table_contains(inputs->vnets, name)
+        && !netdev_link_get(name, &(NetdevLink){ 0 })) {
+        g_autofree char *caution =
+            g_strdup_printf("vnet '%s' is not applied yet, so its rules are not enforced", name);
+
+        fw_inputs_add_vnet(inputs, name);
+        api_caution(call, caution);
+    }
+}
+
 static FwInputs *
 load_inputs(ApiCall *call, const SimulateArgs *args, const Query *query, GError **error)
 {
@@ -204,6 +223,8 @@ load_inputs(ApiCall *call, const SimulateArgs *args, const Query *query, GError 
         || !load_end(inputs, cfs, &query->to, error)) {
         return NULL;
     }
+    add_pending_vnet(call, inputs, &query->from);
+    add_pending_vnet(call, inputs, &query->to);
     g_autoptr(JsonObject) row = netd_firewall_row(cfs, call->node);
     if (row != NULL && strcmp(q_json_string(row, "status", ""), "stopped") == 0) {
         api_caution(call, "the firewall is stopped on this node, so these rules are not enforced");
@@ -211,23 +232,16 @@ load_inputs(ApiCall *call, const SimulateArgs *args, const Query *query, GError 
     return g_steal_pointer(&inputs);
 }
 
-/* The other NICs would only be compiled in vain. */
+/* The NICs of other VMs would only be compiled in vain. */
 static void
 keep_ends(FwInputs *inputs, const Query *query)
 {
-    const FwEnd *ends[] = { &query->from, &query->to };
-    FwNicConfig kept[G_N_ELEMENTS(ends)];
-    size_t count = 0;
+    for (guint i = inputs->nics->len; i-- > 0;) {
+        uint32_t vmid = g_array_index(inputs->nics, FwNicConfig, i).vmid;
 
-    for (size_t i = 0; i < G_N_ELEMENTS(ends); i++) {
-        const FwNicConfig *nic = fw_inputs_nic(inputs, ends[i]->vmid, ends[i]->index);
-        if (nic != NULL) {
-            kept[count++] = *nic;
+        if (vmid != query->from.vmid && vmid != query->to.vmid) {
+            g_array_remove_index(inputs->nics, i);
         }
-    }
-    fw_inputs_remove_nics(inputs, 0);
-    for (size_t i = 0; i < count; i++) {
-        fw_inputs_set_nic(inputs, &kept[i]);
     }
 }
 
@@ -252,10 +266,6 @@ simulate_run(ApiCall *call, const void *data, GError **error)
     }
     keep_ends(inputs, &query);
     g_autoptr(FwRuleset) ruleset = fw_compile(inputs);
-    if (ruleset->too_large != NULL) {
-        q_set_error(error, Q_ERROR_FULL, "cannot simulate: %s", ruleset->too_large);
-        return NULL;
-    }
     g_autoptr(GArray) steps =
         fw_simulate(inputs, ruleset, &query.from, &query.to, &query.packet, error);
     return steps != NULL ? respond(call, args, &query, ruleset, steps) : NULL;

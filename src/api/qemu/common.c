@@ -464,10 +464,8 @@ qemu_check_network(ApiCall *call, const char *value, GError **error)
     g_autoptr(QPropertyString) net =
         value != NULL ? q_property_string_parse(guest_net_rows, value, Q_PROPERTY_LENIENT, NULL)
                       : NULL;
-    const char *bridge = net != NULL ? q_property_get(net, "bridge", NULL) : NULL;
-    g_autofree char *path = bridge != NULL ? api_sdn_bridge_path(call, bridge) : NULL;
 
-    return path == NULL || api_may(call, path, "SDN.Use") || api_denied(error, path, "SDN.Use");
+    return net == NULL || api_sdn_check_nic(call, net, error);
 }
 
 bool

@@ -1,5 +1,6 @@
 #include <string.h>
 #include "api/sdn/sdn_priv.h"
+#include "netdev/name.h"
 
 SdnStore *
 sdn_api_store(ApiCall *call, GError **error)
@@ -52,15 +53,68 @@ sdn_api_denied(GError **error, const char *path, const char *privileges)
     return q_set_error(error, Q_ERROR_DENIED, "Permission check failed (%s, %s)", path, privileges);
 }
 
-char *
-api_sdn_bridge_path(ApiCall *call, const char *bridge)
+static char *
+bridge_path(ApiCall *call, const char *bridge)
 {
-    CfsClient *cfs = api_is_root(call) ? NULL : api_cfs(call, NULL);
-    g_autofree char *zone = cfs != NULL ? sdn_zone_of(cfs, bridge) : NULL;
+    CfsClient *cfs = api_cfs(call, NULL);
+    g_autoptr(SdnConfig) running = cfs != NULL ? sdn_running_read(cfs, NULL) : NULL;
 
-    /* Without cfsd it is unknown which zone it is in, so the right must hold for all. */
-    return cfs == NULL ? vnet_path(NULL, NULL)
-                       : vnet_path(zone != NULL ? zone : SDN_LOCAL_ZONE, bridge);
+    /* It is unknown which zone it is in, so the right must hold for all. */
+    if (cfs == NULL
+        || (running == NULL && netdev_name_resolve(NULL, bridge).kind != SDN_NAME_INTERFACE)) {
+        return vnet_path(NULL, NULL);
+    }
+    const SdnItem *vnet = netdev_name_resolve(running, bridge).vnet;
+    return vnet_path(vnet != NULL ? vnet->parent->id : SDN_LOCAL_ZONE, bridge);
+}
+
+static bool
+check_use(ApiCall *call, const char *path, GError **error)
+{
+    return api_may(call, path, "SDN.Use") || api_denied(error, path, "SDN.Use");
+}
+
+/* Marks the VLANs of @list, such as "5;10-20". */
+static void
+add_vlans(bool vlans[SDN_VLAN_MAX + 1], const char *list)
+{
+    g_auto(GStrv) ranges = g_strsplit(list, ";", -1);
+
+    for (char **range = ranges; *range != NULL; range++) {
+        char *rest = NULL;
+        uint64_t first = g_ascii_strtoull(*range, &rest, 10);
+        uint64_t last = *rest == '-' ? g_ascii_strtoull(rest + 1, NULL, 10) : first;
+
+        for (uint64_t vlan = MAX(first, 1); vlan <= MIN(last, SDN_VLAN_MAX); vlan++) {
+            vlans[vlan] = true;
+        }
+    }
+}
+
+bool
+api_sdn_check_nic(ApiCall *call, const QPropertyString *net, GError **error)
+{
+    const char *bridge = q_property_get(net, "bridge", NULL);
+    int64_t tag = q_property_int(net, "tag", 0);
+    bool is_tagged = tag >= 1 && tag <= SDN_VLAN_MAX, vlans[SDN_VLAN_MAX + 1] = { false };
+
+    if (bridge == NULL || api_is_root(call)) {
+        return true;
+    }
+    g_autofree char *path = bridge_path(call, bridge);
+    if (!is_tagged && !check_use(call, path, error)) {
+        return false;
+    }
+    vlans[is_tagged ? tag : 0] = true;
+    add_vlans(vlans, q_property_get(net, "trunks", ""));
+    for (int vlan = 1; vlan <= SDN_VLAN_MAX; vlan++) {
+        g_autofree char *below = vlans[vlan] ? g_strdup_printf("%s/%d", path, vlan) : NULL;
+
+        if (below != NULL && !check_use(call, below, error)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 void

@@ -1,6 +1,7 @@
 #include "firewall/core/check.h"
 #include <stdlib.h>
 #include "base/sorted.h"
+#include "firewall/core/options.h"
 #include "firewall/core/size.h"
 
 /* The result of checking one file. */
@@ -240,6 +241,8 @@ set_size(const Checker *checker, FwSelected *selected, const FwFile *cluster, Fi
     selected->excess_line = selected->used == FW_USED_VALID_LINES ? findings.excess_line : 0;
     selected->rules =
         selected->excess_line != 0 ? MIN(findings.rules, FW_FILE_RULES_MAX) : findings.rules;
+    selected->groups = MIN(findings.reached - findings.rules,
+                           FW_FILE_RULES_MAX - MIN(selected->rules, FW_FILE_RULES_MAX));
     selected->sets = fw_size_of_sets(checker->sizer, &scope);
 }
 
@@ -327,4 +330,59 @@ fw_selection_in_force(const FwSelection *selection, const char *path)
     const FwSelected *selected = fw_selection_get(selection, path);
 
     return selected != NULL ? selected->in_force : NULL;
+}
+
+/* ------------------------------------------------------------------ the budget of a VM */
+
+uint64_t
+fw_selected_vm_size(const FwSelected *selected, guint nics)
+{
+    return nics > 0 && fw_option_int(selected->in_force, FW_FILE_GUEST, "enable")
+               ? nics * selected->rules + selected->groups + selected->sets
+               : 0;
+}
+
+uint64_t
+fw_vm_size(const FwScope *scope, guint nics)
+{
+    g_autoptr(FwSizer) sizer = fw_sizer_new();
+    Findings findings = examine(sizer, scope);
+    FwSelected selected = { .in_force = scope->file,
+                            .rules = findings.rules,
+                            .groups = findings.reached - findings.rules,
+                            .sets = scope->file != NULL ? fw_size_of_sets(sizer, scope) : 0 };
+
+    g_array_unref(findings.errors);
+    return fw_selected_vm_size(&selected, nics);
+}
+
+char *
+fw_vm_size_complaint(uint32_t vmid, uint64_t size, guint nics)
+{
+    return size <= FW_VM_RULES_MAX
+               ? NULL
+               : g_strdup_printf(
+                   "the firewall of VM %u expands to %" G_GUINT64_FORMAT
+                   " nftables rules on %u filtered NICs, and the limit of a VM is %d: "
+                   "remove rules or NICs, or move rules into a security group",
+                   vmid, size, nics, FW_VM_RULES_MAX);
+}
+
+void
+fw_shared_sizes(const FwScope *scope, GHashTable *sizes)
+{
+    g_autoptr(FwSizer) sizer = fw_sizer_new();
+
+    for (guint i = 0; scope->file != NULL && i < scope->file->groups->len; i++) {
+        const FwSection *group = scope->file->groups->pdata[i];
+
+        g_hash_table_insert(sizes, g_strconcat("group ", group->name, NULL),
+                            GSIZE_TO_POINTER(fw_size_of_group(sizer, scope, group)));
+    }
+    for (guint i = 0; scope->file != NULL && i < scope->file->sets->len; i++) {
+        const FwSection *set = scope->file->sets->pdata[i];
+
+        g_hash_table_insert(sizes, g_strconcat("set ", set->name, NULL),
+                            GSIZE_TO_POINTER(fw_size_parts_of_set(sizer, scope, set)));
+    }
 }

@@ -2,7 +2,6 @@
 #include <string.h>
 #include "base/sorted.h"
 #include "firewall/core/options.h"
-#include "firewall/core/size.h"
 
 enum { TRIAL_S = 60, ERRORS_PER_FILE_MAX = 100 };
 
@@ -15,6 +14,7 @@ ruleset_new(void)
     ruleset->chains = g_ptr_array_new_with_free_func(fw_chain_free);
     ruleset->nics = g_array_new(FALSE, FALSE, sizeof(FwNic));
     ruleset->vnets = g_array_new(FALSE, FALSE, sizeof(FwVnet));
+    ruleset->left_out = g_array_new(FALSE, FALSE, sizeof(FwLeftOut));
     ruleset->settings.helpers = g_array_new(FALSE, FALSE, sizeof(FwHelper));
     ruleset->files = g_array_new(FALSE, FALSE, sizeof(FwFileState));
     ruleset->errors = g_array_new(FALSE, FALSE, sizeof(FwProblem));
@@ -23,8 +23,9 @@ ruleset_new(void)
     return ruleset;
 }
 
+/* @excess: (nullable): why the file does not fit */
 static void
-report_file(FwCompiler *compiler, const FwSelected *selected)
+report_file(FwCompiler *compiler, const FwSelected *selected, const char *excess)
 {
     FwRuleset *ruleset = compiler->ruleset;
     const GArray *errors = selected->errors;
@@ -32,6 +33,10 @@ report_file(FwCompiler *compiler, const FwSelected *selected)
                           selected->used };
 
     g_array_append_val(ruleset->files, state);
+    if (excess != NULL) {
+        FwProblem problem = { state.path, 1, excess };
+        g_array_append_val(ruleset->errors, problem);
+    }
     for (guint i = 0; i < errors->len && i <= ERRORS_PER_FILE_MAX; i++) {
         const FwLineError *error = &g_array_index(errors, FwLineError, i);
         FwProblem problem = {
@@ -62,7 +67,7 @@ set_enabled(FwRuleset *ruleset, int64_t enable, int64_t now_s)
 }
 
 static void
-add_nics(FwCompiler *compiler, const FwSelection *selection)
+add_nics(FwCompiler *compiler, const FwSelection *selection, GHashTable *left_out)
 {
     const GArray *configs = compiler->inputs->nics;
 
@@ -76,55 +81,11 @@ add_nics(FwCompiler *compiler, const FwSelection *selection)
         memcpy(nic.mac, config->mac, sizeof nic.mac);
         if (compiler->ruleset->enabled) {
             g_autofree char *path = fw_guest_path(nic.vmid);
-            fw_compile_nic(compiler, &nic, path, fw_selection_in_force(selection, path));
+            fw_compile_nic(compiler, &nic, path, fw_selection_in_force(selection, path),
+                           !g_hash_table_contains(left_out, path));
         }
         g_array_append_val(compiler->ruleset->nics, nic);
     }
-}
-
-/* How often this node's ruleset holds the rules of @file. */
-static uint64_t
-count_copies(const FwInputs *inputs, const FwSelected *file, const char *host_path)
-{
-    const FwSource *source = file->source;
-    g_autofree char *vmid = NULL;
-
-    if (source->kind == FW_FILE_CLUSTER || source->kind == FW_FILE_HOST) {
-        return source->kind == FW_FILE_CLUSTER || strcmp(source->path, host_path) == 0;
-    }
-    if (!fw_option_int(file->in_force, source->kind, "enable")) {
-        return 0;
-    }
-    fw_path_parse(source->path, NULL, &vmid);
-    return source->kind == FW_FILE_VNET
-               ? 1
-               : fw_inputs_count_filtered(inputs, (uint32_t)g_ascii_strtoull(vmid, NULL, 10));
-}
-
-/* Returns: (nullable): FwRuleset.too_large */
-static const char *
-check_size(FwCompiler *compiler, const FwSelected **files, const char *host_path)
-{
-    uint64_t total = 0, largest = 0;
-    const char *largest_path = "";
-
-    for (const FwSelected **file = files; *file != NULL; file++) {
-        uint64_t copies = count_copies(compiler->inputs, *file, host_path);
-        uint64_t size = copies > 0 ? copies * (*file)->rules + (*file)->sets : 0;
-
-        total += size;
-        if (size > largest) {
-            largest = size;
-            largest_path = (*file)->source->path;
-        }
-    }
-    return total <= FW_NODE_RULES_MAX
-               ? NULL
-               : fw_compiler_printf(compiler,
-                                    "the files expand to %" G_GUINT64_FORMAT " nftables rules on "
-                                    "this node, and the limit is %d: remove rules or NICs, or "
-                                    "migrate VMs. The largest is %s with %" G_GUINT64_FORMAT,
-                                    total, FW_NODE_RULES_MAX, largest_path, largest);
 }
 
 FwRuleset *
@@ -150,18 +111,20 @@ fw_compile(FwInputs *inputs)
 
     fw_options_settings(compiler.cluster, compiler.host, &ruleset->settings);
     set_enabled(ruleset, fw_option_int(compiler.cluster, FW_FILE_CLUSTER, "enable"), inputs->now_s);
+    g_autoptr(GHashTable) left_out = ruleset->enabled ? fw_compile_budget(&compiler, files)
+                                                      : g_hash_table_new(g_str_hash, g_str_equal);
     if (ruleset->enabled) {
-        ruleset->too_large = check_size(&compiler, files, host_path);
         fw_compile_host(&compiler);
     }
     for (const FwSelected **file = files; *file != NULL; file++) {
-        report_file(&compiler, *file);
-        if (ruleset->enabled && !ruleset->too_large && (*file)->source->kind == FW_FILE_VNET) {
-            fw_compile_vnet(&compiler, (*file)->source->path, (*file)->in_force);
+        const char *path = (*file)->source->path;
+
+        report_file(&compiler, *file, g_hash_table_lookup(left_out, path));
+        if (ruleset->enabled && (*file)->source->kind == FW_FILE_VNET) {
+            fw_compile_vnet(&compiler, path, (*file)->in_force,
+                            !g_hash_table_contains(left_out, path));
         }
     }
-    if (ruleset->too_large == NULL) {
-        add_nics(&compiler, selection);
-    }
+    add_nics(&compiler, selection, left_out);
     return ruleset;
 }

@@ -187,7 +187,7 @@ add_enabled_steps(FwCompiler *compiler, const FwTarget *target, FwNic *nic, cons
 
 static const FwChain *
 nic_chain(FwCompiler *compiler, FwDirection direction, FwNic *nic, const char *path,
-          const FwFile *file)
+          const FwFile *file, bool fits)
 {
     FwTarget target = {
         .chain = fw_chain_begin(fw_compiler_printf(compiler, "vm%ui%d.%s", nic->vmid, nic->index,
@@ -199,7 +199,10 @@ nic_chain(FwCompiler *compiler, FwDirection direction, FwNic *nic, const char *p
                                        direction == FW_IN ? "IN" : "OUT"),
     };
 
-    if (is_on(file, "enable")) {
+    if (!fits) {
+        add_steps(compiler, target.chain, (Steps){ .incoming = direction == FW_IN });
+        fw_chain_add(target.chain, &(FwRule){ .verdict = FW_DROP, .origin = FW_ORIGIN_BUDGET });
+    } else if (is_on(file, "enable")) {
         add_enabled_steps(compiler, &target, nic, path, file);
     } else {
         add_steps(compiler, target.chain, (Steps){ .incoming = direction == FW_IN });
@@ -227,10 +230,10 @@ ether_types(const FwFile *file)
 }
 
 void
-fw_compile_nic(FwCompiler *compiler, FwNic *nic, const char *path, const FwFile *file)
+fw_compile_nic(FwCompiler *compiler, FwNic *nic, const char *path, const FwFile *file, bool fits)
 {
-    nic->in = nic_chain(compiler, FW_IN, nic, path, file);
-    nic->out = nic_chain(compiler, FW_OUT, nic, path, file);
+    nic->in = nic_chain(compiler, FW_IN, nic, path, file, fits);
+    nic->out = nic_chain(compiler, FW_OUT, nic, path, file, fits);
     if (!is_on(file, "enable")) {
         return;
     }

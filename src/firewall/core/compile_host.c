@@ -43,32 +43,106 @@ add_corosync(FwCompiler *compiler, FwChain *chain, uint8_t family, FwVerdict ver
     }
 }
 
-/* No rule of the administrator can cut the nodes from each other, so a change can be undone. */
+/* Both directions of connections to @rule's TCP port. The replies must not depend on conntrack,
+ * which does not know the connections that are older than the rules. */
 static void
-add_cluster_traffic(FwCompiler *compiler, const FwTarget *target)
+add_connection(FwChain *chain, FwRule rule, bool requests, bool replies)
+{
+    FwRule reply = { .family = rule.family,
+                     .protocol = FW_PROTO_TCP,
+                     .source = rule.dest,
+                     .dest = rule.source,
+                     .sport = rule.dport,
+                     .tcp_flags = { FW_TCP_ACK, FW_TCP_ACK },
+                     .origin = CLUSTER };
+
+    rule.protocol = FW_PROTO_TCP;
+    rule.origin = CLUSTER;
+    if (requests) {
+        fw_chain_add(chain, &rule);
+    }
+    if (replies) {
+        fw_chain_add(chain, &reply);
+    }
+}
+
+/* The witness or the QDevice. */
+static void
+add_arbiter(FwCompiler *compiler, FwChain *chain, FwDirection direction, const GArray *addresses,
+            uint16_t port)
+{
+    for (guint i = 0; i < addresses->len; i++) {
+        const QCidr *address = &g_array_index(addresses, QCidr, i);
+        FwRule rule = { .family = address->address.family,
+                        .dest = fw_match_prefix(address),
+                        .dport = FW_PORT(port) };
+
+        if (direction == FW_FORWARD) {
+            rule.source = fw_match_set(nodes_set(compiler, rule.family));
+        }
+        add_connection(chain, rule, direction != FW_IN, direction != FW_OUT);
+    }
+}
+
+/* No rule of the administrator can cut the nodes from each other, so a change can be undone. */
+static const FwChain *
+cluster_chain(FwCompiler *compiler, FwDirection direction)
 {
     const FwInputs *inputs = compiler->inputs;
-    FwChain *chain = target->chain;
-    FwRule loopback = { .origin = CLUSTER };
+    FwChain *chain = fw_chain_begin(
+        fw_compiler_printf(compiler, "builtin.cluster.%s", fw_direction_name(direction)));
 
-    *(target->direction == FW_IN ? &loopback.in_interface : &loopback.out_interface) = "lo";
-    fw_chain_add(chain, &loopback);
     for (uint8_t family = 4; family <= 6; family += 2) {
+        FwAddressMatch nodes = fw_match_set(nodes_set(compiler, family));
+        FwRule rule = { .family = family, .source = nodes, .dest = nodes, .dport = API_PORT };
+
         add_corosync(compiler, chain, family, FW_ACCEPT);
-        add_between_nodes(compiler, chain, family,
-                          (FwRule){ .protocol = FW_PROTO_TCP, .dport = API_PORT });
-        add_between_nodes(compiler, chain, family,
-                          (FwRule){ .protocol = FW_PROTO_TCP, .dport = MIGRATION_PORTS });
+        add_connection(chain, rule, true, true);
+        rule.dport = MIGRATION_PORTS;
+        add_connection(chain, rule, true, true);
         add_between_nodes(compiler, chain, family,
                           fw_icmp_rule(family, family == 4 ? 8 : 128, FW_ACCEPT, CLUSTER));
     }
-    for (guint i = 0; target->direction == FW_OUT && i < inputs->witness_addresses->len; i++) {
-        const QCidr *witness = &g_array_index(inputs->witness_addresses, QCidr, i);
-        fw_chain_add(chain, &(FwRule){ .family = witness->address.family,
-                                       .protocol = FW_PROTO_TCP,
-                                       .dest = fw_match_prefix(witness),
-                                       .dport = FW_PORT(inputs->witness_port),
-                                       .origin = CLUSTER });
+    add_arbiter(compiler, chain, direction, inputs->witness_addresses, inputs->witness_port);
+    add_arbiter(compiler, chain, direction, inputs->qdevice_addresses, inputs->qdevice_port);
+    return fw_chain_end(compiler, chain);
+}
+
+static void
+add_cluster_traffic(FwChain *chain, const FwChain *cluster)
+{
+    fw_chain_add(chain, &(FwRule){ .verdict = FW_JUMP, .target = cluster, .origin = CLUSTER });
+}
+
+/* A node may route or bridge the cluster traffic of other nodes. */
+static void
+add_forward_steps(FwCompiler *compiler, FwChain *chain)
+{
+    fw_add_states(chain, false);
+    add_cluster_traffic(chain, compiler->ruleset->cluster_forward);
+    if (fw_drops_invalid(compiler)) {
+        fw_chain_add(chain, &(FwRule){ .state = FW_STATE_INVALID,
+                                       .verdict = FW_DROP,
+                                       .origin = "builtin:invalid" });
+    }
+}
+
+/* Any host in these networks may be a node, so the administrator's rules come first. */
+static void
+add_old_nodes(FwCompiler *compiler, FwChain *chain)
+{
+    const GArray *networks = compiler->inputs->old_node_networks;
+
+    for (guint i = 0; i < networks->len; i++) {
+        const QCidr *network = &g_array_index(networks, QCidr, i);
+        FwRule rule = { .family = network->address.family,
+                        .source = fw_match_prefix(network),
+                        .dest = fw_match_prefix(network),
+                        .dport = API_PORT };
+
+        add_connection(chain, rule, true, false);
+        rule.dport = MIGRATION_PORTS;
+        add_connection(chain, rule, true, false);
     }
 }
 
@@ -154,8 +228,12 @@ add_local_steps(FwCompiler *compiler, const FwTarget *target)
 {
     FwChain *chain = target->chain;
     bool incoming = target->direction == FW_IN;
+    FwRule loopback = { .origin = CLUSTER };
 
-    add_cluster_traffic(compiler, target);
+    *(incoming ? &loopback.in_interface : &loopback.out_interface) = "lo";
+    fw_chain_add(chain, &loopback);
+    add_cluster_traffic(chain,
+                        incoming ? compiler->ruleset->cluster_in : compiler->ruleset->cluster_out);
     fw_add_states(chain, true);
     if (fw_option_int(compiler->host, FW_FILE_HOST, "ndp")) {
         fw_add_ndp(chain, incoming);
@@ -166,6 +244,7 @@ add_local_steps(FwCompiler *compiler, const FwTarget *target)
     fw_chain_add(chain, &(FwRule){ .protocol = FW_PROTO_IGMP, .origin = "builtin:igmp" });
     add_host_rules(compiler, target);
     add_management(compiler, target);
+    add_old_nodes(compiler, chain);
     add_sdn(compiler, target);
     if (!incoming) { /* a member probes the links of a joining node */
         fw_chain_add(chain, &(FwRule){ .protocol = FW_PROTO_UDP,
@@ -196,7 +275,7 @@ host_chain(FwCompiler *compiler, FwDirection direction)
         return fw_chain_end(compiler, target.chain);
     }
     if (direction == FW_FORWARD) {
-        fw_add_states(target.chain, fw_drops_invalid(compiler));
+        add_forward_steps(compiler, target.chain);
         add_host_rules(compiler, &target);
     } else {
         add_local_steps(compiler, &target);
@@ -216,17 +295,21 @@ fw_compile_host(FwCompiler *compiler)
     add_corosync(compiler, notrack, 4, FW_NOTRACK);
     add_corosync(compiler, notrack, 6, FW_NOTRACK);
     ruleset->notrack = fw_chain_end(compiler, notrack);
+    ruleset->cluster_in = cluster_chain(compiler, FW_IN);
+    ruleset->cluster_out = cluster_chain(compiler, FW_OUT);
+    ruleset->cluster_forward = cluster_chain(compiler, FW_FORWARD);
     ruleset->host_in = host_chain(compiler, FW_IN);
     ruleset->host_out = host_chain(compiler, FW_OUT);
     ruleset->host_forward = host_chain(compiler, FW_FORWARD);
 }
 
 void
-fw_compile_vnet(FwCompiler *compiler, const char *path, const FwFile *file)
+fw_compile_vnet(FwCompiler *compiler, const char *path, const FwFile *file, bool fits)
 {
     g_autofree char *name = NULL;
 
-    if (!fw_option_int(file, FW_FILE_VNET, "enable") || !fw_path_parse(path, NULL, &name)) {
+    if (!fw_option_int(file, FW_FILE_VNET, "enable") || !fw_path_parse(path, NULL, &name)
+        || !g_hash_table_contains(compiler->inputs->vnets, name)) {
         return;
     }
     FwTarget target = {
@@ -234,11 +317,15 @@ fw_compile_vnet(FwCompiler *compiler, const char *path, const FwFile *file)
         .direction = FW_FORWARD,
         .log_name = fw_compiler_printf(compiler, "%s-FORWARD", name),
     };
-    fw_add_states(target.chain, fw_drops_invalid(compiler));
+    add_forward_steps(compiler, target.chain);
     fw_add_ndp(target.chain, true);
-    fw_compile_rules(compiler, &target, path, file);
-    fw_add_policy(compiler, &target, fw_option_policy(file, FW_FILE_VNET, "policy_forward"),
-                  fw_option_log_level(file, FW_FILE_VNET, "log_level_forward"));
+    if (fits) {
+        fw_compile_rules(compiler, &target, path, file);
+        fw_add_policy(compiler, &target, fw_option_policy(file, FW_FILE_VNET, "policy_forward"),
+                      fw_option_log_level(file, FW_FILE_VNET, "log_level_forward"));
+    } else {
+        fw_chain_add(target.chain, &(FwRule){ .verdict = FW_DROP, .origin = FW_ORIGIN_BUDGET });
+    }
 
     FwVnet vnet = { fw_compiler_printf(compiler, "%s", name),
                     fw_chain_end(compiler, target.chain) };

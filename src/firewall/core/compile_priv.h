@@ -59,7 +59,15 @@ void fw_add_screening(FwCompiler *compiler, FwChain *chain);
 void fw_add_policy(FwCompiler *compiler, const FwTarget *target, FwVerdict policy, int log_level);
 bool fw_drops_invalid(const FwCompiler *compiler); /* of forwarded and VM traffic */
 
-/* compile_host.c, compile_guest.c */
+/* compile_budget.c */
+#define FW_ORIGIN_BUDGET "builtin:budget"
+
+/** fw_compile_budget: decides which files of VMs and vnets do not fit, and fills in `left_out`.
+ *  Returns: (transfer full): path -> the reason, or NULL for a stopped VM */
+GHashTable *fw_compile_budget(FwCompiler *compiler, const FwSelected **files);
+
+/* compile_host.c, compile_guest.c. Without @fits, the rules of @file are replaced by a drop. */
 void fw_compile_host(FwCompiler *compiler);
-void fw_compile_vnet(FwCompiler *compiler, const char *path, const FwFile *file);
-void fw_compile_nic(FwCompiler *compiler, FwNic *nic, const char *path, const FwFile *file);
+void fw_compile_vnet(FwCompiler *compiler, const char *path, const FwFile *file, bool fits);
+void fw_compile_nic(FwCompiler *compiler, FwNic *nic, const char *path, const FwFile *file,
+                    bool fits);

@@ -132,6 +132,13 @@ source_free(gpointer data)
     g_free(source);
 }
 
+static void
+vnet_free(gpointer vnet)
+{
+    g_array_unref(((FwVnetConfig *)vnet)->snat);
+    g_free(vnet);
+}
+
 FwInputs *
 fw_inputs_new(const char *node, const char *protocols, const char *services)
 {
@@ -142,6 +149,10 @@ fw_inputs_new(const char *node, const char *protocols, const char *services)
     inputs->cluster_addresses = fw_prefixes_new();
     inputs->corosync_ports = g_array_new(FALSE, FALSE, sizeof(FwPorts));
     inputs->witness_addresses = fw_prefixes_new();
+    inputs->qdevice_addresses = fw_prefixes_new();
+    inputs->old_node_networks = fw_prefixes_new();
+    inputs->alt_names = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+    inputs->vnets = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, vnet_free);
     inputs->sdn_sets =
         g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)g_array_unref);
     inputs->sdn_accepts = g_array_new(FALSE, FALSE, sizeof(FwSdnAccept));
@@ -163,6 +174,11 @@ fw_inputs_free(FwInputs *inputs)
     g_array_unref(inputs->cluster_addresses);
     g_array_unref(inputs->corosync_ports);
     g_array_unref(inputs->witness_addresses);
+    g_array_unref(inputs->qdevice_addresses);
+    g_array_unref(inputs->old_node_networks);
+    g_hash_table_unref(inputs->alt_names);
+    g_hash_table_unref(inputs->vnets);
+    g_clear_pointer(&inputs->running, g_hash_table_unref);
     g_hash_table_unref(inputs->sdn_sets);
     g_array_unref(inputs->sdn_accepts);
     g_array_unref(inputs->sdn_addresses);
@@ -305,6 +321,24 @@ fw_inputs_remove_nics(FwInputs *inputs, uint32_t vmid)
     if (end > first) {
         g_array_remove_range(inputs->nics, first, end - first);
     }
+}
+
+FwVnetConfig *
+fw_inputs_add_vnet(FwInputs *inputs, const char *name)
+{
+    FwVnetConfig *vnet = g_new0(FwVnetConfig, 1);
+
+    vnet->snat = fw_prefixes_new();
+    g_hash_table_insert(inputs->vnets, g_strdup(name), vnet);
+    return vnet;
+}
+
+const char *
+fw_inputs_interface(const FwInputs *inputs, const char *name)
+{
+    const char *real = g_hash_table_lookup(inputs->alt_names, name);
+
+    return real != NULL ? real : name;
 }
 
 QCidr

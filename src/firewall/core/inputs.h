@@ -63,22 +63,41 @@ typedef struct {
     QIp address;
 } FwSdnAddress;
 
+/* A running vnet. */
+typedef struct {
+    char zone[16];
+    bool is_evpn;
+    bool is_routed; /* its zone can have gateways */
+    GArray *snat;   /* QCidr: its subnets with SNAT */
+} FwVnetConfig;
+
 typedef struct {
     char *node;
     QIp address;        /* of this node, as its name resolves */
     GArray *interfaces; /* QCidr: each address of this host, with the length of its network */
 
-    GArray *cluster_addresses; /* QCidr: links, API addresses, the migration network */
+    GHashTable *alt_names; /* an alternative name of an interface -> its name */
+
+    GArray *cluster_addresses; /* QCidr: of the nodes: links, API, migration and replication */
+    /* QCidr: migration and replication networks in which the address of an online node is unknown,
+     * because it runs an older version */
+    GArray *old_node_networks;
     GArray *corosync_ports;    /* FwPorts; empty: 5404 to 5412 */
     GArray *witness_addresses; /* QCidr */
-    uint16_t witness_port;
+    GArray *qdevice_addresses; /* QCidr */
+    uint16_t witness_port, qdevice_port;
     int64_t now_s; /* Unix time */
 
-    GHashTable *sdn_sets;  /* lower-case name -> GArray of QCidr, in any order */
-    GArray *sdn_accepts;   /* FwSdnAccept */
-    GArray *sdn_addresses; /* FwSdnAddress: the IPAM */
+    GHashTable *vnets;      /* name -> FwVnetConfig; the file of any other vnet has no effect */
+    bool has_name_conflict; /* a vnet is left out because an interface has its name */
+    GHashTable *sdn_sets;   /* lower-case name -> GArray of QCidr, in any order */
+    GArray *sdn_accepts;    /* FwSdnAccept */
+    GArray *sdn_addresses;  /* FwSdnAddress: the IPAM */
 
-    GArray *nics;        /* FwNicConfig; those with `firewall` get chains */
+    GArray *nics; /* FwNicConfig; those with `firewall` get chains */
+    /* (nullable): VMID -> a number that grows with each start, both as pointers, of the VMs that
+     * have a firewall bridge. NULL: all VMs count as running. */
+    GHashTable *running;
     GHashTable *sources; /* path -> FwSource; change it only with the functions below */
     FwNames *names;
 } FwInputs;
@@ -101,6 +120,11 @@ void fw_inputs_set_nic(FwInputs *inputs, const FwNicConfig *nic); /* adds or rep
 void fw_inputs_remove_nics(FwInputs *inputs, uint32_t vmid);      /* 0: of all VMs */
 const FwNicConfig *fw_inputs_nic(const FwInputs *inputs, uint32_t vmid, int index); /* or NULL */
 guint fw_inputs_count_filtered(const FwInputs *inputs, uint32_t vmid); /* NICs with firewall=1 */
+
+FwVnetConfig *fw_inputs_add_vnet(FwInputs *inputs, const char *name); /* (transfer none): zeroed */
+
+/** fw_inputs_interface: Returns: @name, unless that is an alternative name of an interface */
+const char *fw_inputs_interface(const FwInputs *inputs, const char *name);
 
 /** fw_inputs_connected_network: the network of this host that holds the node's address. Its family
  *  is 0 if the address is unknown. */

@@ -177,6 +177,8 @@ add_vnets(NftBuilder *builder, const FwNftOptions *options)
     NftChain *to = add_hook(nft, FW_NFT_INET, "base.vnet.to", "forward", PRIORITY_AFTER);
     NftChain *output = add_hook(nft, FW_NFT_INET, "base.vnet.output", "output", PRIORITY_AFTER);
 
+    nft_add_rule(nft, input, "jump %s", nft_use_chain(builder, builder->ruleset->cluster_in));
+    nft_add_rule(nft, output, "jump %s", nft_use_chain(builder, builder->ruleset->cluster_out));
     nft_add_rule(nft, input, "iifname vmap @%s", map->name);
     nft_add_rule(nft, from, "iifname vmap @%s", map->name);
     nft_add_rule(nft, to, "iifgroup %d accept", FW_GROUP_BRIDGE);

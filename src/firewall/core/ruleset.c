@@ -14,6 +14,7 @@ fw_ruleset_free(FwRuleset *ruleset)
     g_ptr_array_unref(ruleset->chains);
     g_array_unref(ruleset->nics);
     g_array_unref(ruleset->vnets);
+    g_array_unref(ruleset->left_out);
     g_array_unref(ruleset->settings.helpers);
     g_array_unref(ruleset->files);
     g_array_unref(ruleset->errors);

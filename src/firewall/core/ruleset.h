@@ -162,10 +162,15 @@ typedef struct {
     FwUsed used;
 } FwFileState;
 
+/* A VM whose rules are not in the ruleset. Its NICs accept no new connection. */
 typedef struct {
-    bool enabled;          /* false: there are no sets and no chains */
-    int64_t expires_at_s;  /* if not 0, compile again at this Unix time: `enable` runs out */
-    const char *too_large; /* if set, why it must not be applied; it has no NICs and no vnets */
+    uint32_t vmid;
+    const char *reason; /* NULL: it is stopped, and its rules are loaded when it starts */
+} FwLeftOut;
+
+typedef struct {
+    bool enabled;         /* false: there are no sets and no chains */
+    int64_t expires_at_s; /* if not 0, compile again at this Unix time: `enable` runs out */
 
     GPtrArray *sets;   /* FwSet: those that a rule or a NIC uses */
     GPtrArray *chains; /* FwChain; a chain comes after those that it jumps to */
@@ -174,6 +179,10 @@ typedef struct {
     const FwChain *host_in, *host_out, *host_forward;
     GArray *nics;  /* FwNic, by vmid and index */
     GArray *vnets; /* FwVnet, by name: those whose firewall is enabled */
+
+    /* They accept cluster traffic and decide nothing else. */
+    const FwChain *cluster_in, *cluster_out, *cluster_forward;
+    GArray *left_out; /* FwLeftOut */
 
     const FwChain *notrack; /* Corosync's packets in both directions; runs before conntrack */
     FwSettings settings;

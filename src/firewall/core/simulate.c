@@ -116,13 +116,17 @@ add_end_step(GArray *steps, const FwRuleset *ruleset, const FwEnd *end, bool inc
     }
 }
 
+/* @exempt: (nullable): what the hook accepts before the vnet's rules */
 static void
-add_vnet_step(GArray *steps, const FwRuleset *ruleset, const char *bridge, const FwPacket *packet)
+add_vnet_step(GArray *steps, const FwRuleset *ruleset, const char *bridge, const FwChain *exempt,
+              const FwPacket *packet)
 {
+    bool is_exempt = exempt != NULL && strcmp(fw_judge(exempt, packet).origin, "disabled") != 0;
+
     for (guint i = 0; i < ruleset->vnets->len; i++) {
         const FwVnet *vnet = &g_array_index(ruleset->vnets, FwVnet, i);
         if (strcmp(vnet->name, bridge) == 0) {
-            add_step(steps, vnet->name, "FORWARD", vnet->forward, packet);
+            add_step(steps, vnet->name, "FORWARD", is_exempt ? exempt : vnet->forward, packet);
         }
     }
 }
@@ -156,14 +160,17 @@ fw_simulate(const FwInputs *inputs, const FwRuleset *ruleset, const FwEnd *from,
     }
     GArray *steps = g_array_new(FALSE, FALSE, sizeof(FwStep));
     g_array_set_clear_func(steps, step_clear);
+    const FwChain *exempt = from->kind == FW_END_HOST ? ruleset->cluster_out
+                            : to->kind == FW_END_HOST ? ruleset->cluster_in
+                                                      : NULL;
 
     add_end_step(steps, ruleset, from, false, &seen);
-    add_vnet_step(steps, ruleset, seen.in_interface, &seen);
+    add_vnet_step(steps, ruleset, seen.in_interface, exempt, &seen);
     if (strcmp(seen.in_interface, seen.out_interface) != 0) {
         if (from->kind != FW_END_HOST && to->kind != FW_END_HOST) { /* the host routes it */
             add_step(steps, "host", "FORWARD", ruleset->host_forward, &seen);
         }
-        add_vnet_step(steps, ruleset, seen.out_interface, &seen);
+        add_vnet_step(steps, ruleset, seen.out_interface, exempt, &seen);
     }
     add_end_step(steps, ruleset, to, true, &seen);
     return steps;

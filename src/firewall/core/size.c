@@ -81,6 +81,14 @@ measure_set(FwSizer *sizer, const FwScope *scope, const FwSection *set)
 }
 
 uint64_t
+fw_size_parts_of_set(FwSizer *sizer, const FwScope *scope, const FwSection *set)
+{
+    const Size *size = measure_set(sizer, scope, set);
+
+    return size->parts[0] + size->parts[1];
+}
+
+uint64_t
 fw_size_of_sets(FwSizer *sizer, const FwScope *scope)
 {
     uint64_t prefixes = 0;

@@ -8,6 +8,7 @@
  */
 
 #define FW_FILE_RULES_MAX 50000
+#define FW_VM_RULES_MAX 70000 /* a file at its limit on one NIC, with 1 MiB of addresses */
 #define FW_NODE_RULES_MAX 500000
 
 enum {
@@ -34,3 +35,6 @@ uint64_t fw_size_of_group(FwSizer *sizer, const FwScope *scope, const FwSection 
 
 /** fw_size_of_sets: the prefixes in all sets of `scope->file`, expressed in rules */
 uint64_t fw_size_of_sets(FwSizer *sizer, const FwScope *scope);
+
+/** fw_size_parts_of_set: how many rules one rule becomes by naming @set */
+uint64_t fw_size_parts_of_set(FwSizer *sizer, const FwScope *scope, const FwSection *set);

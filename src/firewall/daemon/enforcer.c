@@ -87,11 +87,6 @@ fw_enforcer_apply(FwEnforcer *enforcer, const FwRuleset *ruleset, bool replace, 
 {
     g_autoptr(GError) unprepared = NULL;
 
-    if (ruleset->too_large != NULL) {
-        return fw_kernel_repair(enforcer->kernel, error)
-               && q_set_error(error, Q_ERROR_FULL, "the previous rules stay in force: %s",
-                              ruleset->too_large);
-    }
     /* Without br_netfilter the host's rules still work, and the NICs' packets are dropped. */
     fw_host_prepare(&unprepared);
     start_logging(enforcer, ruleset->settings.log_conntrack);

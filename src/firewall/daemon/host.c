@@ -2,7 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "cluster/corosync_conf.h"
-#include "netd/link.h"
+#include "netdev/link.h"
 #include "sys/file.h"
 #include "sys/log.h"
 #include "sys/paths.h"
@@ -32,9 +32,9 @@ bool
 fw_host_isolate_bridges(GError **error)
 {
     return access(BRIDGE_SETTINGS, F_OK) != 0
-           || (netd_sysctl_set("net/bridge/bridge-nf-call-iptables", 0, error)
-               && netd_sysctl_set("net/bridge/bridge-nf-call-ip6tables", 0, error)
-               && netd_sysctl_set("net/bridge/bridge-nf-call-arptables", 0, error));
+           || (netdev_sysctl_set("net/bridge/bridge-nf-call-iptables", 0, error)
+               && netdev_sysctl_set("net/bridge/bridge-nf-call-ip6tables", 0, error)
+               && netdev_sysctl_set("net/bridge/bridge-nf-call-arptables", 0, error));
 }
 
 bool
@@ -47,7 +47,7 @@ fw_host_prepare(GError **error)
         return q_prefix_error(error, "cannot load the kernel module br_netfilter: ");
     }
     return fw_host_isolate_bridges(error)
-           && netd_sysctl_set("net/bridge/bridge-nf-filter-vlan-tagged", 1, error);
+           && netdev_sysctl_set("net/bridge/bridge-nf-filter-vlan-tagged", 1, error);
 }
 
 static void
@@ -56,7 +56,7 @@ tune(FwHost *host, const char *name, int64_t value)
     g_autofree char *path = g_strconcat("net/netfilter/", name, NULL);
     g_autoptr(GError) error = NULL;
 
-    if (!netd_sysctl_set(path, value, &error)
+    if (!netdev_sysctl_set(path, value, &error)
         && g_hash_table_add(host->reported, g_strdup(error->message))) {
         q_warn("firewall option %s has no effect: %s", name, error->message);
     }

@@ -508,13 +508,6 @@ fw_kernel_apply(FwKernel *kernel, FwNft *nft, GError **error)
     return true;
 }
 
-bool
-fw_kernel_repair(FwKernel *kernel, GError **error)
-{
-    return kernel->content == NULL || fw_kernel_content(kernel) != NULL
-           || replace_tables(kernel, kernel->content, error);
-}
-
 void
 fw_kernel_distrust(FwKernel *kernel)
 {

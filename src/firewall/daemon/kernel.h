@@ -15,9 +15,6 @@ bool fw_kernel_has_tables(void);
  *  known. @nft: (transfer full) */
 bool fw_kernel_apply(FwKernel *kernel, FwNft *nft, GError **error);
 
-/** fw_kernel_repair: restores what was applied last, if another program has changed it. */
-bool fw_kernel_repair(FwKernel *kernel, GError **error);
-
 /** fw_kernel_distrust: makes the next fw_kernel_apply() replace the tables. */
 void fw_kernel_distrust(FwKernel *kernel);
 

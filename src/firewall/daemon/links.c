@@ -7,7 +7,7 @@
 #include <string.h>
 #include "firewall/core/devices.h"
 #include "netd/conntrack.h"
-#include "netd/link.h"
+#include "netdev/link.h"
 #include "sys/file.h"
 #include "sys/log.h"
 #include "sys/paths.h"
@@ -36,7 +36,7 @@ struct FwLinks {
     gpointer data;
     bool devices_changed, addresses_changed;
 
-    GHashTable *devices; /* index -> NetdLink: bridges and taps */
+    GHashTable *devices; /* index -> NetdevLink: bridges and taps */
     GHashTable *vnets;   /* the names of those with rules */
     GArray *departed;    /* uint32_t */
 
@@ -48,7 +48,7 @@ struct FwLinks {
 
 /* @nic: (out) */
 static bool
-is_firewall_bridge(const NetdLink *link, FwNicConfig *nic)
+is_firewall_bridge(const NetdevLink *link, FwNicConfig *nic)
 {
     *nic = (FwNicConfig){ .firewall = true };
     if (link->group != FW_GROUP_BRIDGE || strlen(link->alias) != MAC_TEXT_LENGTH
@@ -62,20 +62,20 @@ is_firewall_bridge(const NetdLink *link, FwNicConfig *nic)
 }
 
 static bool
-is_vnet(const NetdLink *link)
+is_vnet(const NetdevLink *link)
 {
     return link->is_bridge && g_str_has_prefix(link->alias, VNET_ALIAS);
 }
 
 static bool
-is_filtered(const FwLinks *links, const NetdLink *link)
+is_filtered(const FwLinks *links, const NetdevLink *link)
 {
     return is_firewall_bridge(link, &(FwNicConfig){ 0 })
            || (is_vnet(link) && g_hash_table_contains(links->vnets, link->name));
 }
 
 static bool
-same_link(const NetdLink *a, const NetdLink *b)
+same_link(const NetdevLink *a, const NetdevLink *b)
 {
     return strcmp(a->name, b->name) == 0 && strcmp(a->alias, b->alias) == 0 && a->group == b->group
            && a->calls_netfilter == b->calls_netfilter
@@ -85,7 +85,7 @@ same_link(const NetdLink *a, const NetdLink *b)
 static void
 forget_device(FwLinks *links, int index)
 {
-    const NetdLink *link = g_hash_table_lookup(links->devices, GINT_TO_POINTER(index));
+    const NetdevLink *link = g_hash_table_lookup(links->devices, GINT_TO_POINTER(index));
     FwNicConfig nic;
 
     if (link != NULL && is_firewall_bridge(link, &nic)) {
@@ -95,9 +95,9 @@ forget_device(FwLinks *links, int index)
 }
 
 static void
-note_device(FwLinks *links, const NetdLink *link)
+note_device(FwLinks *links, const NetdevLink *link)
 {
-    const NetdLink *known = g_hash_table_lookup(links->devices, GINT_TO_POINTER(link->index));
+    const NetdevLink *known = g_hash_table_lookup(links->devices, GINT_TO_POINTER(link->index));
 
     if (!link->is_bridge && fw_device_parse(link->name, NULL, NULL) != FW_DEVICE_TAP) {
         forget_device(links, link->index);
@@ -111,15 +111,15 @@ note_device(FwLinks *links, const NetdLink *link)
 static bool
 read_devices(FwLinks *links, GError **error)
 {
-    g_autoptr(GArray) all = netd_links_read(error);
+    g_autoptr(GArray) all = netdev_links_read(error);
     g_autoptr(GHashTable) present = g_hash_table_new(NULL, NULL);
 
     if (all == NULL) {
         return false;
     }
     for (guint i = 0; i < all->len; i++) {
-        note_device(links, &g_array_index(all, NetdLink, i));
-        g_hash_table_add(present, GINT_TO_POINTER(g_array_index(all, NetdLink, i).index));
+        note_device(links, &g_array_index(all, NetdevLink, i));
+        g_hash_table_add(present, GINT_TO_POINTER(g_array_index(all, NetdevLink, i).index));
     }
     g_autoptr(GList) known = g_hash_table_get_keys(links->devices);
     for (const GList *index = known; index != NULL; index = index->next) {
@@ -134,12 +134,12 @@ static int
 on_notification(const struct nlmsghdr *message, void *data)
 {
     FwLinks *links = data;
-    NetdLink link;
+    NetdevLink link;
 
     if (message->nlmsg_type == RTM_NEWADDR || message->nlmsg_type == RTM_DELADDR) {
         const struct ifaddrmsg *address = mnl_nlmsg_get_payload(message);
         links->addresses_changed |= address->ifa_scope < RT_SCOPE_LINK;
-    } else if (netd_link_parse(message, &link)) {
+    } else if (netdev_link_parse(message, &link)) {
         if (message->nlmsg_type == RTM_DELLINK) {
             forget_device(links, link.index);
         } else {
@@ -186,6 +186,17 @@ on_monitor(int fd, GIOCondition condition, gpointer links)
 
 /* ------------------------------------------------------------------ NICs and vnets */
 
+/* The kernel numbers devices in the order of their creation. */
+static void
+note_start(FwInputs *inputs, uint32_t vmid, guint index)
+{
+    guint known = GPOINTER_TO_UINT(g_hash_table_lookup(inputs->running, GUINT_TO_POINTER(vmid)));
+
+    if (known == 0 || index < known) {
+        g_hash_table_insert(inputs->running, GUINT_TO_POINTER(vmid), GUINT_TO_POINTER(index));
+    }
+}
+
 bool
 fw_links_add_nics(const FwLinks *links, FwInputs *inputs)
 {
@@ -193,6 +204,8 @@ fw_links_add_nics(const FwLinks *links, FwInputs *inputs)
     gpointer link;
     bool changed = false;
 
+    g_clear_pointer(&inputs->running, g_hash_table_unref);
+    inputs->running = g_hash_table_new(NULL, NULL);
     g_hash_table_iter_init(&iter, links->devices);
     while (g_hash_table_iter_next(&iter, NULL, &link)) {
         FwNicConfig nic;
@@ -200,6 +213,7 @@ fw_links_add_nics(const FwLinks *links, FwInputs *inputs)
         if (!is_firewall_bridge(link, &nic)) {
             continue;
         }
+        note_start(inputs, nic.vmid, (guint)((const NetdevLink *)link)->index);
         const FwNicConfig *known = fw_inputs_nic(inputs, nic.vmid, nic.index);
         if (known == NULL || !known->firewall || memcmp(known->mac, nic.mac, sizeof nic.mac) != 0) {
             fw_inputs_set_nic(inputs, &nic);
@@ -227,7 +241,7 @@ fw_links_unfiltered(const FwLinks *links, const FwInputs *inputs)
 
     g_hash_table_iter_init(&iter, links->devices);
     while (g_hash_table_iter_next(&iter, NULL, &value)) {
-        const NetdLink *link = value;
+        const NetdevLink *link = value;
         uint32_t vmid = 0;
         int index = 0;
         const FwNicConfig *nic =
@@ -261,7 +275,7 @@ fw_links_vnet_macs(const FwLinks *links)
 
     g_hash_table_iter_init(&iter, links->devices);
     while (g_hash_table_iter_next(&iter, NULL, &value)) {
-        const NetdLink *link = value;
+        const NetdevLink *link = value;
         const uint8_t *mac = link->mac;
 
         if (is_vnet(link) && is_filtered(links, link)) {
@@ -281,7 +295,7 @@ fw_links_call_netfilter(FwLinks *links, FwLinksPhase phase, GError **error)
 
     g_hash_table_iter_init(&iter, links->devices);
     while (g_hash_table_iter_next(&iter, NULL, &value)) {
-        NetdLink *link = value;
+        NetdevLink *link = value;
         bool wanted = phase != FW_LINKS_OFF && is_filtered(links, link);
         g_autoptr(GError) cause = NULL;
 
@@ -289,7 +303,7 @@ fw_links_call_netfilter(FwLinks *links, FwLinksPhase phase, GError **error)
             || (phase == FW_LINKS_BEFORE && wanted && is_vnet(link))) {
             continue;
         }
-        if (netd_link_call_netfilter(link->name, wanted, &cause)) {
+        if (netdev_link_call_netfilter(link->name, wanted, &cause)) {
             link->calls_netfilter = wanted;
         } else if (if_nametoindex(link->name) != 0) {
             g_propagate_error(error, g_steal_pointer(&cause));
@@ -391,7 +405,7 @@ free_zones(FwLinks *links, FwNft *nft, GString *commands)
     g_hash_table_iter_init(&iter, links->zones);
     while (g_hash_table_iter_next(&iter, &name, &value)) {
         const Zone *zone = value;
-        const NetdLink *link = g_hash_table_lookup(links->devices, GINT_TO_POINTER(zone->index));
+        const NetdevLink *link = g_hash_table_lookup(links->devices, GINT_TO_POINTER(zone->index));
 
         if (nft != NULL && link != NULL && strcmp(link->name, name) == 0
             && is_filtered(links, link)) {
@@ -419,7 +433,7 @@ fw_links_assign_zones(FwLinks *links, FwNft *nft, GString *commands)
 
     g_hash_table_iter_init(&iter, links->devices);
     while (g_hash_table_iter_next(&iter, NULL, &value)) {
-        const NetdLink *link = value;
+        const NetdevLink *link = value;
 
         if (!is_filtered(links, link)) {
             continue;

@@ -15,7 +15,7 @@ void fw_links_free(FwLinks *links); /* the zones are kept for the next one */
 void fw_links_catch_up(FwLinks *links); /* with all changes of devices so far */
 
 /** fw_links_add_nics: makes each NIC that has a firewall bridge a filtered NIC of @inputs, whatever
- *  the configurations say. Returns: whether that changed @inputs */
+ *  the configurations say, and sets `running`. Returns: whether that changed the NICs */
 bool fw_links_add_nics(const FwLinks *links, FwInputs *inputs);
 
 /** fw_links_take_departed: Returns: (transfer full) (element-type uint32_t): the VMs that have lost

@@ -11,6 +11,8 @@
 #include "firewall/daemon/lockout.h"
 #include "firewall/daemon/status.h"
 #include "firewall/load.h"
+#include "firewall/load_sdn.h"
+#include "firewall/nodes.h"
 #include "netd/firewall_revert.h"
 #include "sys/clock.h"
 #include "sys/file.h"
@@ -44,6 +46,7 @@ typedef struct {
     bool quorate, enabled, stopped, watches_status;
     uint64_t sequence, applied, applied_files;
     int64_t applied_at_s, repaired_ms;
+    GHashTable *left_out;       /* VMID -> reason (nullable), as FwLeftOut of the kernel's rules */
     char *failure, *unfiltered; /* (nullable): as in FwNodeState */
 
     guint refresh_source, expiry_source, adopt_source, trim_source;
@@ -157,7 +160,8 @@ on_event(FwEvent event, gpointer data)
         delay_ms = MAX(firewall->repaired_ms + REPAIR_GAP_MS - q_clock_mono_ms(), 0);
         firewall->repaired_ms = q_clock_mono_ms() + MIN(delay_ms, REPAIR_GAP_MS);
     }
-    firewall->old_facts |= event == FW_EVENT_ADDRESSES;
+    firewall->old_facts |= event == FW_EVENT_ADDRESSES
+                           || (firewall->inputs != NULL && firewall->inputs->has_name_conflict);
     refresh_in(firewall, MIN(delay_ms, REPAIR_GAP_MS));
 }
 
@@ -168,8 +172,9 @@ on_status_keys(CfsClient *client, JsonObject *message, gpointer data)
 
     for (guint i = 0; keys != NULL && i < json_array_get_length(keys); i++) {
         JsonArray *node_and_key = json_array_get_array_element(keys, i);
+        const char *key = json_array_get_string_element(node_and_key, 1);
 
-        if (strcmp(json_array_get_string_element(node_and_key, 1), "nodeip") == 0) {
+        if (strcmp(key, "nodeip") == 0 || strcmp(key, FW_INVENTORY_KEY) == 0) {
             on_event(FW_EVENT_ADDRESSES, data);
         }
     }
@@ -298,6 +303,22 @@ load_paths(Firewall *firewall, GHashTable *paths, GError **error)
     return !timers || fw_lockout_read_timers(firewall->lockout, true, error);
 }
 
+/* Whether the rules of a VM that was left out may be loaded now. */
+static bool
+may_admit(const Firewall *firewall, bool any_stopped)
+{
+    GHashTableIter iter;
+    gpointer vmid, reason;
+
+    g_hash_table_iter_init(&iter, firewall->left_out);
+    while (g_hash_table_iter_next(&iter, &vmid, &reason)) {
+        if (reason != NULL ? any_stopped : g_hash_table_contains(firewall->inputs->running, vmid)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A NIC is in the inputs because of its configuration, or because of its firewall bridge. */
 static bool
 load_devices(Firewall *firewall, FwLinks *links, GError **error)
@@ -313,6 +334,7 @@ load_devices(Firewall *firewall, FwLinks *links, GError **error)
         }
     }
     firewall->dirty |= fw_links_add_nics(links, firewall->inputs);
+    firewall->dirty |= may_admit(firewall, departed->len > 0);
     return true;
 }
 
@@ -329,7 +351,8 @@ update_inputs(Firewall *firewall)
     if (firewall->stale) {
         load_all(firewall, &error);
     } else if (links != NULL && firewall->old_facts) {
-        firewall->dirty |= fw_load_facts(firewall->inputs, firewall->cfs, &error);
+        firewall->dirty |= fw_load_facts(firewall->inputs, firewall->cfs, &error)
+                           && fw_load_sdn(firewall->inputs, firewall->cfs, &error);
     }
     if (links != NULL && error == NULL) {
         load_devices(firewall, links, &error);
@@ -368,6 +391,17 @@ compile(Firewall *firewall)
     return fw_compile(firewall->inputs);
 }
 
+static void
+note_left_out(Firewall *firewall, const FwRuleset *ruleset)
+{
+    g_hash_table_remove_all(firewall->left_out);
+    for (guint i = 0; i < ruleset->left_out->len; i++) {
+        const FwLeftOut *vm = &g_array_index(ruleset->left_out, FwLeftOut, i);
+
+        g_hash_table_insert(firewall->left_out, GUINT_TO_POINTER(vm->vmid), g_strdup(vm->reason));
+    }
+}
+
 static bool
 apply(Firewall *firewall, GError **error)
 {
@@ -391,6 +425,7 @@ apply(Firewall *firewall, GError **error)
         q_info("the firewall is %s", ruleset->enabled ? "on" : "off");
     }
     firewall->enabled = ruleset->enabled;
+    note_left_out(firewall, ruleset);
     if (done) {
         fw_enforcer_save(firewall->enforcer, ruleset);
     }
@@ -527,6 +562,11 @@ attach(Firewall *firewall, CfsRequest *request, GError **error)
         return q_set_error(error, Q_ERROR_CONFLICT,
                            "the firewall is stopped on this node: run 'pve-firewall start'");
     }
+    uint32_t vmid = (uint32_t)q_json_int(cfs_request_arguments(request), "vmid", 0);
+    const char *excess = g_hash_table_lookup(firewall->left_out, GUINT_TO_POINTER(vmid));
+    if (excess != NULL) {
+        return q_set_error(error, Q_ERROR_FULL, "%s", excess);
+    }
     return zone_of(firewall, request) != 0
            || q_set_error(error, Q_ERROR_NOT_FOUND, "there is no firewall bridge '%s'",
                           devices.bridge);
@@ -660,6 +700,7 @@ on_start(CfsClient *cfs)
 
     firewall->cfs = cfs;
     firewall->enforcer = fw_enforcer_new(on_event, firewall);
+    firewall->left_out = g_hash_table_new_full(NULL, NULL, NULL, g_free);
     firewall->good = fw_good_new(cfs);
     firewall->lockout = fw_lockout_new(cfs);
     firewall->status = fw_status_new(cfs);
@@ -682,6 +723,7 @@ on_stop(gpointer data)
     fw_lockout_free(firewall->lockout);
     fw_status_free(firewall->status);
     fw_inputs_free(firewall->inputs);
+    g_hash_table_unref(firewall->left_out);
     g_free(firewall->failure);
     g_free(firewall->unfiltered);
     g_free(firewall);

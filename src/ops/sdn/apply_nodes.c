@@ -1,5 +1,6 @@
 #include <string.h>
 #include "base/sorted.h"
+#include "firewall/nodes.h"
 #include "ops/ha/files.h"
 #include "ops/sdn/apply_priv.h"
 #include "sys/clock.h"
@@ -69,6 +70,22 @@ take_result(Ops *ops, SdnStore *store, ApplyNode *node, JsonObject *result, GPtr
     node->is_awaited = true;
 }
 
+static void
+check_published_names(const SdnStore *store, const char *node, GPtrArray *objections)
+{
+    for (guint i = 0; i < store->pending->items[SDN_VNET]->len; i++) {
+        const char *name = ((SdnItem *)store->pending->items[SDN_VNET]->pdata[i])->id;
+
+        if (sdn_config_find(store->running, SDN_VNET, name) == NULL
+            && fw_node_has_interface(store->cfs, node, name)) {
+            g_ptr_array_add(objections,
+                            g_strdup_printf("node '%s': vnet '%s': the device name '%s' "
+                                            "is taken by an interface",
+                                            node, name, name));
+        }
+    }
+}
+
 /* A node that cannot be asked blocks only the changes that concern it. */
 static void
 check_node(Ops *ops, SdnStore *store, ApplyNode *node, GPtrArray *objections)
@@ -87,6 +104,7 @@ check_node(Ops *ops, SdnStore *store, ApplyNode *node, GPtrArray *objections)
                           ? "its version of Quorate has no SDN: upgrade it, or leave it out of the "
                             "zones' nodes"
                           : error->message;
+    check_published_names(store, node->name, objections);
     if (cfs_node_is_away(store->cfs, node->name, MEMBERS_MS)) {
         ops_warn(ops, "node '%s' is offline: it follows when it returns", node->name);
     } else if (sdn_config_equal_on(store->pending, store->running, node->name)) {

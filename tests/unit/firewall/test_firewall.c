@@ -273,7 +273,42 @@ test_switches(void)
     fw_inputs_set_text(inputs, GUEST, ON "ipfilter: 1\n");
     assert_verdict(inputs, "vm100 outside tcp 80", "vm100i0 DROP builtin:ipfilter");
     fw_inputs_set_text(inputs, "sdn/firewall/vnet1.fw", ON "policy_forward: DROP\n");
+    assert_verdict(inputs, "host vm102 tcp 80", "vm102i0 ACCEPT disabled"); /* it is not running */
+    fw_inputs_add_vnet(inputs, "vnet1");
     assert_verdict(inputs, "host vm102 tcp 80", "vnet1 DROP policy:policy_forward");
+}
+
+static void
+test_cluster_traffic(void)
+{
+    /* clang-format off */
+    static const char *const cases[][2] = {
+        { "vnet1/a host udp 5405 10.0.0.2",                 "host ACCEPT builtin:cluster" },
+        { "vnet1/a host tcp 22 10.0.0.2",                   "vnet1 DROP policy:policy_forward" },
+        { "host vnet1/a tcp 8006 - 10.0.0.2",               "vnet1 ACCEPT builtin:cluster" },
+        { "host vnet1/a tcp 5403 - 192.0.2.78",             "vnet1 ACCEPT builtin:cluster" },
+        { "host outside tcp 5403 - 192.0.2.78",             "host ACCEPT builtin:cluster" },
+        { "host outside tcp 5403 - 192.0.2.77",             "host DROP firewall/cluster.fw:5" },
+        { "outside host tcp 22 192.0.2.78 - 5403",          "host DROP policy:policy_in" },
+        { "outside vmbr1/a udp 5405 10.0.0.2 10.0.0.3",     "host ACCEPT builtin:cluster" },
+        { "outside vnet1/a tcp 5407 10.0.0.2 192.0.2.77",   "vnet1 ACCEPT builtin:cluster" },
+        { "outside vmbr1/a tcp 5407 10.0.0.9 192.0.2.77",   "host DROP firewall/cluster.fw:6" },
+        { "outside host tcp 8006 10.9.0.2 10.9.0.1",        "host ACCEPT builtin:cluster" },
+        { "outside host tcp 8006 10.9.0.99 10.9.0.1",       "host DROP firewall/cluster.fw:4" },
+    };
+    /* clang-format on */
+    g_autoptr(FwInputs) inputs =
+        inputs_new(ON "[RULES]\nIN DROP -source 10.9.0.99\nOUT DROP\nFORWARD DROP\n", NULL);
+
+    fw_prefixes_add(inputs->cluster_addresses, "10.0.0.3");
+    fw_prefixes_add(inputs->old_node_networks, "10.9.0.0/24");
+    fw_prefixes_add(inputs->qdevice_addresses, "192.0.2.78");
+    inputs->qdevice_port = 5403;
+    fw_inputs_add_vnet(inputs, "vnet1");
+    fw_inputs_set_text(inputs, "sdn/firewall/vnet1.fw", ON "policy_forward: DROP\n");
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        assert_verdict(inputs, cases[i][0], cases[i][1]);
+    }
 }
 
 static void
@@ -465,6 +500,7 @@ test_file_limit(void)
     g_autofree char *over = g_strconcat(full, "IN ACCEPT -p udp\nIN REJECT\n", NULL);
     g_autoptr(FwInputs) inputs = inputs_new(ON, full);
 
+    fw_load_guest_nics(inputs, 100, "net0: virtio=BC:24:11:00:00:01,bridge=vmbr0,firewall=1\n");
     assert_errors(inputs, "");
     fw_inputs_set_text(inputs, GUEST, over);
     assert_errors(inputs, GUEST ":6: the file expands to more than 50000 nftables rules: *\n");
@@ -489,18 +525,52 @@ test_group_limit(void)
 }
 
 static void
+set_running(FwInputs *inputs, uint32_t vmid, guint start)
+{
+    if (inputs->running == NULL) {
+        inputs->running = g_hash_table_new(NULL, NULL);
+    }
+    g_hash_table_insert(inputs->running, GUINT_TO_POINTER(vmid), GUINT_TO_POINTER(start));
+}
+
+static void
+test_vm_limit(void)
+{
+    g_autofree char *large = with_ports(ON "[RULES]\n", FW_VM_RULES_MAX / 2, "");
+    g_autofree char *over = with_ports(ON "[RULES]\n", FW_VM_RULES_MAX / 2 + 1, "");
+    g_autoptr(FwInputs) inputs = inputs_new(ON, over);
+
+    fw_inputs_set_text(inputs, "firewall/101.fw", ON "[RULES]\nIN ACCEPT\n");
+    assert_errors(inputs, GUEST ":1: the firewall of VM 100 expands to 70002 * on 2 filtered *\n");
+    assert_verdict(inputs, "outside vm100 tcp 80", "vm100i0 DROP builtin:budget");
+    assert_verdict(inputs, "outside vm101 tcp 80", "vm101i0 ACCEPT firewall/101.fw:4");
+
+    /* Large rules are loaded only while their VM runs. */
+    fw_inputs_set_text(inputs, GUEST, large);
+    set_running(inputs, 101, 1);
+    assert_errors(inputs, "");
+    assert_verdict(inputs, "outside vm100 tcp 80", "vm100i0 DROP builtin:budget");
+    set_running(inputs, 100, 2);
+    assert_verdict(inputs, "outside vm100 tcp 80", "vm100i0 ACCEPT firewall/100.fw:4");
+}
+
+static void
 test_node_limit(void)
 {
-    g_autofree char *guest = with_ports(ON "[RULES]\n", FW_FILE_RULES_MAX, "");
-    g_autoptr(FwInputs) inputs = inputs_new(ON, guest);
+    enum { VMS = FW_NODE_RULES_MAX / FW_FILE_RULES_MAX };
+    g_autofree char *full = with_ports(ON "[RULES]\n", FW_FILE_RULES_MAX, "");
+    g_autoptr(FwInputs) inputs = inputs_new(ON, ON "[RULES]\nIN ACCEPT\n");
 
-    for (int index = 0; index <= FW_NODE_RULES_MAX / FW_FILE_RULES_MAX; index++) {
-        fw_inputs_set_nic(inputs, &(FwNicConfig){ .vmid = 100, .index = index, .firewall = true });
+    set_running(inputs, 100, 99);
+    for (uint32_t vmid = 200; vmid < 200 + VMS; vmid++) {
+        g_autofree char *path = fw_guest_path(vmid);
+
+        fw_inputs_set_text(inputs, path, full);
+        fw_inputs_set_nic(inputs, &(FwNicConfig){ .vmid = vmid, .firewall = true });
+        set_running(inputs, vmid, vmid == 203 ? 50 : 1);
     }
-    g_autoptr(FwRuleset) ruleset = fw_compile(inputs);
-    g_assert_true(g_pattern_match_simple("the files expand to 550000 *500000*" GUEST " with 550000",
-                                         ruleset->too_large));
-    g_assert_cmpuint(ruleset->nics->len, ==, 0);
+    assert_errors(inputs, "firewall/203.fw:1: its 50000 nftables rules exceed the limit of 500000 "
+                          "on this node: remove rules or NICs, or migrate VMs\n");
 }
 
 static void
@@ -582,6 +652,8 @@ main(int argc, char **argv)
     g_test_add_func("/firewall/long-lists", test_long_lists);
     g_test_add_func("/firewall/file-limit", test_file_limit);
     g_test_add_func("/firewall/group-limit", test_group_limit);
+    g_test_add_func("/firewall/cluster-traffic", test_cluster_traffic);
+    g_test_add_func("/firewall/vm-limit", test_vm_limit);
     g_test_add_func("/firewall/node-limit", test_node_limit);
     g_test_add_func("/firewall/edit", test_edit);
     g_test_add_func("/firewall/rename", test_rename);

@@ -3,6 +3,7 @@
 #include "sdn/core/filter.h"
 #include "sdn/core/host.h"
 #include "sdn/core/ipam.h"
+#include "sdn/core/name.h"
 #include "sdn/core/plan.h"
 #include "sdn/core/schema.h"
 #include "sdn/core/status.h"
@@ -166,6 +167,40 @@ test_pending_and_rollback(void)
     g_autoptr(SdnConfig) smaller = config_of("simple: aa;mtu 1400;ipam pve");
     g_assert_true(sdn_config_equal_on(running, smaller, "n2"));
     g_assert_false(sdn_config_equal_on(running, smaller, "n1"));
+}
+
+static void
+test_names(void)
+{
+    /* clang-format off */
+    static const struct {
+        const char *name;
+        SdnDeviceOwner owner;
+        SdnNameKind kind;
+    } cases[] = {
+        { "web",             SDN_DEVICE_OURS,    SDN_NAME_VNET },
+        { "web",             SDN_DEVICE_ABSENT,  SDN_NAME_VNET },
+        { "web",             SDN_DEVICE_FOREIGN, SDN_NAME_CONFLICT },
+        { "orphan",          SDN_DEVICE_ABSENT,  SDN_NAME_INTERFACE },
+        { "vmbr0",           SDN_DEVICE_FOREIGN, SDN_NAME_INTERFACE },
+        { "vmbr0v5",         SDN_DEVICE_FOREIGN, SDN_NAME_INTERFACE },
+        { "vmbr0v5",         SDN_DEVICE_OURS,    SDN_NAME_INTERNAL },
+        { "fwbr0",           SDN_DEVICE_FOREIGN, SDN_NAME_INTERFACE },
+        { "fwbr100i0",       SDN_DEVICE_ABSENT,  SDN_NAME_INTERNAL },
+        { "fwb999999999i31", SDN_DEVICE_ABSENT,  SDN_NAME_INTERNAL },
+        { "fwpr100p0",       SDN_DEVICE_ABSENT,  SDN_NAME_INTERNAL },
+    };
+    /* clang-format on */
+    g_autoptr(SdnConfig) running = config_of(VXLAN "vnet: orphan;zone none");
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        SdnName meaning = sdn_name_resolve(running, cases[i].name, cases[i].owner);
+
+        g_test_message("%s", cases[i].name);
+        g_assert_cmpint(meaning.kind, ==, cases[i].kind);
+        g_assert_cmpint(sdn_name_check_attach(cases[i].name, meaning, NULL), ==,
+                        meaning.kind == SDN_NAME_VNET || meaning.kind == SDN_NAME_INTERFACE);
+    }
 }
 
 /* ------------------------------------------------------------------ addresses */
@@ -478,6 +513,7 @@ main(int argc, char **argv)
     g_test_add_func("/sdn/validate", test_validate);
     g_test_add_func("/sdn/running", test_running);
     g_test_add_func("/sdn/pending-and-rollback", test_pending_and_rollback);
+    g_test_add_func("/sdn/names", test_names);
     g_test_add_func("/sdn/ipam", test_ipam);
     g_test_add_func("/sdn/plans", test_plans);
     g_test_add_func("/sdn/plan-faults", test_plan_faults);

@@ -2,7 +2,7 @@
 #include <libmnl/libmnl.h>
 #include "base/ip.h"
 
-/* Requests to the kernel over rtnetlink. Private to this directory. */
+/* Requests to the kernel over rtnetlink. */
 
 enum {
     SDN_PROTOCOL = 113,              /* marks our addresses and routes */
@@ -12,6 +12,7 @@ enum {
 
 typedef struct Netlink Netlink;
 
+Netlink *netlink_new(void); /* the first request opens the socket */
 Netlink *netlink_open(GError **error);
 void netlink_close(Netlink *netlink);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(Netlink, netlink_close)
@@ -26,8 +27,17 @@ struct nlmsghdr *netlink_begin(Netlink *netlink, uint16_t type, uint16_t flags, 
 int netlink_run(Netlink *netlink, void (*each)(const struct nlmsghdr *message, gpointer data),
                 gpointer data, GError **error);
 
+/** netlink_monitor_open: a non-blocking socket for the notifications of @groups (RTMGRP_*) */
+struct mnl_socket *netlink_monitor_open(unsigned groups, GError **error);
+
+/** netlink_monitor_read: passes all waiting notifications to @each. Returns: false if some were
+ * lost */
+bool netlink_monitor_read(struct mnl_socket *monitor,
+                          void (*each)(const struct nlmsghdr *message, gpointer data),
+                          gpointer data);
+
 /* Attributes by type; those beyond NETLINK_ATTRIBUTES are skipped. */
-enum { NETLINK_ATTRIBUTES = 48 };
+enum { NETLINK_ATTRIBUTES = 64 };
 typedef struct {
     const struct nlattr *at[NETLINK_ATTRIBUTES];
 } NetlinkAttributes;

@@ -1,9 +1,9 @@
-#include "sdn/netlink.h"
+#include "netdev/netlink.h"
 #include <errno.h>
 #include <string.h>
 #include <sys/socket.h>
 
-enum { REQUEST_BYTES = 2048, RESPONSE_BYTES = 65536 };
+enum { REQUEST_BYTES = 2048, RESPONSE_BYTES = 65536, MONITOR_BUFFER_BYTES = 4 << 20 };
 
 struct Netlink {
     struct mnl_socket *socket;
@@ -13,19 +13,40 @@ struct Netlink {
 };
 
 Netlink *
-netlink_open(GError **error)
+netlink_new(void)
 {
-    g_autoptr(Netlink) netlink = g_new0(Netlink, 1);
+    Netlink *netlink = g_new(Netlink, 1);
+
+    netlink->socket = NULL;
+    netlink->sequence = 0;
+    return netlink;
+}
+
+/* Returns: 0, or an errno value */
+static int
+open_socket(Netlink *netlink, GError **error)
+{
     int on = 1;
 
     netlink->socket = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC);
     if (netlink->socket == NULL || mnl_socket_bind(netlink->socket, 0, MNL_SOCKET_AUTOPID) < 0) {
-        q_set_error_errno(error, errno, "cannot open a netlink socket");
-        return NULL;
+        int code = errno;
+
+        q_set_error_errno(error, code, "cannot open a netlink socket");
+        g_clear_pointer(&netlink->socket, mnl_socket_close);
+        return code;
     }
     mnl_socket_setsockopt(netlink->socket, NETLINK_CAP_ACK, &on, sizeof on);
     mnl_socket_setsockopt(netlink->socket, NETLINK_EXT_ACK, &on, sizeof on);
-    return g_steal_pointer(&netlink);
+    return 0;
+}
+
+Netlink *
+netlink_open(GError **error)
+{
+    g_autoptr(Netlink) netlink = netlink_new();
+
+    return open_socket(netlink, error) == 0 ? g_steal_pointer(&netlink) : NULL;
 }
 
 void
@@ -77,6 +98,11 @@ netlink_run(Netlink *netlink, void (*each)(const struct nlmsghdr *message, gpoin
 {
     const struct nlmsghdr *request = (const struct nlmsghdr *)netlink->request;
     bool interrupted = false;
+    int refusal = netlink->socket == NULL ? open_socket(netlink, error) : 0;
+
+    if (refusal != 0) {
+        return refusal;
+    }
     ssize_t size = mnl_socket_sendto(netlink->socket, request, request->nlmsg_len);
 
     while (size >= 0 || errno == EINTR) {
@@ -104,6 +130,46 @@ netlink_run(Netlink *netlink, void (*each)(const struct nlmsghdr *message, gpoin
     int code = errno;
     q_set_error_errno(error, code, "netlink");
     return code;
+}
+
+/* ------------------------------------------------------------------ notifications */
+
+struct mnl_socket *
+netlink_monitor_open(unsigned groups, GError **error)
+{
+    struct mnl_socket *monitor = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC | SOCK_NONBLOCK);
+    int size = MONITOR_BUFFER_BYTES;
+
+    if (monitor == NULL || mnl_socket_bind(monitor, groups, MNL_SOCKET_AUTOPID) < 0) {
+        q_set_error_errno(error, errno, "cannot watch the network devices");
+        g_clear_pointer(&monitor, mnl_socket_close);
+        return NULL;
+    }
+    /* If this fails, the socket only overflows sooner. */
+    setsockopt(mnl_socket_get_fd(monitor), SOL_SOCKET, SO_RCVBUFFORCE, &size, sizeof size);
+    return monitor;
+}
+
+bool
+netlink_monitor_read(struct mnl_socket *monitor,
+                     void (*each)(const struct nlmsghdr *message, gpointer data), gpointer data)
+{
+    g_autofree void *buffer = g_malloc(RESPONSE_BYTES);
+    bool complete = true;
+
+    for (;;) {
+        int left = (int)mnl_socket_recvfrom(monitor, buffer, RESPONSE_BYTES);
+
+        if (left < 0 && (errno == ENOBUFS || errno == ENOSPC)) {
+            complete = false;
+        } else if (left < 0 && errno != EINTR) {
+            return complete;
+        }
+        for (const struct nlmsghdr *message = buffer; mnl_nlmsg_ok(message, left);
+             message = mnl_nlmsg_next(message, &left)) {
+            each(message, data);
+        }
+    }
 }
 
 /* ------------------------------------------------------------------ attributes */

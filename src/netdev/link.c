@@ -1,0 +1,355 @@
+#include "netdev/link.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/if_link.h>
+#include <linux/rtnetlink.h>
+#include <linux/veth.h>
+#include <net/if.h>
+#include <string.h>
+#include "netdev/netlink.h"
+#include "sys/file.h"
+
+enum { DUMP_TRIES = 10, VALUE_BYTES = 64 };
+
+/* ------------------------------------------------------------------ requests */
+
+typedef struct {
+    Netlink *netlink;
+    struct nlmsghdr *header;
+    struct ifinfomsg *link;
+} Request;
+
+static void
+request_clear(Request *request)
+{
+    netlink_close(request->netlink);
+}
+G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Request, request_clear)
+
+/* @name: (nullable) */
+static Request
+begin_request(uint16_t type, uint16_t flags, const char *name)
+{
+    Request request = { netlink_new() };
+
+    request.header =
+        netlink_begin(request.netlink, type, flags, sizeof *request.link, &request.link);
+    if (name != NULL) {
+        g_autofree char *bounded = g_strndup(name, NETDEV_LINK_ALIAS_MAX);
+        mnl_attr_put_strz(request.header, IFLA_IFNAME, bounded);
+    }
+    return request;
+}
+
+/* Returns: 0, or an errno value */
+static int
+send_request(const Request *request)
+{
+    return netlink_run(request->netlink, NULL, NULL, NULL);
+}
+
+static bool
+run_request(const Request *request, const char *verb, const char *name, GError **error)
+{
+    int reason = send_request(request);
+
+    return reason == 0
+           || q_set_error_errno(error, reason, "cannot %s network device '%s'", verb, name);
+}
+
+/* IFLA_LINKINFO with the options of one kind of device or port. */
+typedef struct {
+    struct nlattr *info, *data;
+} Options;
+
+static Options
+begin_options(Request *request, const char *kind, uint16_t data_type)
+{
+    Options options = { .info = mnl_attr_nest_start(request->header, IFLA_LINKINFO) };
+
+    if (kind != NULL) {
+        mnl_attr_put_strz(request->header, IFLA_INFO_KIND, kind);
+    }
+    options.data = mnl_attr_nest_start(request->header, data_type);
+    return options;
+}
+
+static void
+end_options(Request *request, Options options)
+{
+    mnl_attr_nest_end(request->header, options.data);
+    mnl_attr_nest_end(request->header, options.info);
+}
+
+/* ------------------------------------------------------------------ changes */
+
+bool
+netdev_link_add_plain_bridge(const char *name, const char *alias, GError **error)
+{
+    g_auto(Request) request = begin_request(RTM_NEWLINK, NLM_F_CREATE | NLM_F_EXCL, name);
+
+    end_options(&request, begin_options(&request, "bridge", IFLA_INFO_DATA));
+    return run_request(&request, "create", name, error)
+           && netdev_link_set(name, &(NetdevLinkChange){ .alias = alias }, error);
+}
+
+bool
+netdev_link_add_bridge(const char *name, uint32_t group, GError **error)
+{
+    g_auto(Request) request = begin_request(RTM_NEWLINK, NLM_F_CREATE | NLM_F_EXCL, name);
+
+    mnl_attr_put_u32(request.header, IFLA_GROUP, group);
+    Options options = begin_options(&request, "bridge", IFLA_INFO_DATA);
+    mnl_attr_put_u8(request.header, IFLA_BR_MCAST_SNOOPING, 0);
+    end_options(&request, options);
+    return run_request(&request, "create", name, error);
+}
+
+bool
+netdev_link_add_veth(const char *name, const char *peer, GError **error)
+{
+    g_auto(Request) request = begin_request(RTM_NEWLINK, NLM_F_CREATE | NLM_F_EXCL, name);
+
+    Options options = begin_options(&request, "veth", IFLA_INFO_DATA);
+    struct nlattr *other = mnl_attr_nest_start(request.header, VETH_INFO_PEER);
+    mnl_nlmsg_put_extra_header(request.header, sizeof(struct ifinfomsg));
+    mnl_attr_put_strz(request.header, IFLA_IFNAME, peer);
+    mnl_attr_nest_end(request.header, other);
+    end_options(&request, options);
+    return run_request(&request, "create", name, error);
+}
+
+bool
+netdev_link_delete(const char *name, GError **error)
+{
+    g_auto(Request) request = begin_request(RTM_DELLINK, 0, name);
+
+    int reason = send_request(&request);
+    return reason == 0 || reason == ENODEV
+           || q_set_error_errno(error, reason, "cannot delete network device '%s'", name);
+}
+
+bool
+netdev_link_set(const char *name, const NetdevLinkChange *change, GError **error)
+{
+    g_auto(Request) request = begin_request(RTM_SETLINK, 0, name);
+    struct ifinfomsg *link = request.link;
+    bool joins = change->master != NULL && change->master[0] != '\0';
+    unsigned master = joins ? if_nametoindex(change->master) : 0;
+
+    link->ifi_flags = change->add_flags | (change->state == NETDEV_LINK_UP ? IFF_UP : 0);
+    link->ifi_change = change->add_flags | (change->state != NETDEV_LINK_KEEP ? IFF_UP : 0);
+    if (change->mac != NULL) {
+        mnl_attr_put(request.header, IFLA_ADDRESS, 6, change->mac);
+    }
+    if (change->mtu != 0) {
+        mnl_attr_put_u32(request.header, IFLA_MTU, (uint32_t)change->mtu);
+    }
+    if (change->group != NULL) {
+        mnl_attr_put_u32(request.header, IFLA_GROUP, *change->group);
+    }
+    if (change->alias != NULL) {
+        mnl_attr_put(request.header, IFLA_IFALIAS,
+                     strnlen(change->alias, NETDEV_LINK_ALIAS_MAX - 1), change->alias);
+    }
+    if (change->master != NULL) {
+        mnl_attr_put_u32(request.header, IFLA_MASTER, master);
+    }
+    if (!joins) {
+        return run_request(&request, "configure", name, error);
+    }
+    int reason = master != 0 ? send_request(&request) : ENODEV;
+    return reason == 0
+           || q_set_error_errno(error, reason, "network port '%s' cannot join bridge '%s'", name,
+                                change->master);
+}
+
+bool
+netdev_link_stop_learning(const char *port, GError **error)
+{
+    g_auto(Request) request = begin_request(RTM_NEWLINK, 0, port);
+
+    Options options = begin_options(&request, NULL, IFLA_INFO_SLAVE_DATA);
+    mnl_attr_put_u8(request.header, IFLA_BRPORT_LEARNING, 0);
+    end_options(&request, options);
+    return run_request(&request, "configure", port, error);
+}
+
+bool
+netdev_link_call_netfilter(const char *bridge, bool on, GError **error)
+{
+    g_auto(Request) request = begin_request(RTM_NEWLINK, 0, bridge);
+
+    Options options = begin_options(&request, "bridge", IFLA_INFO_DATA);
+    mnl_attr_put_u8(request.header, IFLA_BR_NF_CALL_IPTABLES, on);
+    mnl_attr_put_u8(request.header, IFLA_BR_NF_CALL_IP6TABLES, on);
+    end_options(&request, options);
+    return run_request(&request, "configure", bridge, error);
+}
+
+/* ------------------------------------------------------------------ reading */
+
+static void
+read_kind(const struct nlattr *attribute, NetdevLink *link)
+{
+    NetlinkAttributes info = netlink_nested(attribute);
+
+    link->is_bridge = strcmp(netlink_string(info.at[IFLA_INFO_KIND]), "bridge") == 0;
+    if (link->is_bridge) {
+        NetlinkAttributes options = netlink_nested(info.at[IFLA_INFO_DATA]);
+
+        link->calls_netfilter = netlink_number(options.at[IFLA_BR_NF_CALL_IPTABLES]) != 0
+                                && netlink_number(options.at[IFLA_BR_NF_CALL_IP6TABLES]) != 0;
+    }
+}
+
+/* Returns: (transfer container): they point into the message of @all */
+static GPtrArray *
+alt_names(const NetlinkAttributes *all)
+{
+    GPtrArray *names = g_ptr_array_new();
+    const struct nlattr *each;
+
+    if (all->at[IFLA_PROP_LIST] != NULL) {
+        mnl_attr_for_each_nested(each, all->at[IFLA_PROP_LIST])
+        {
+            if (mnl_attr_get_type(each) == IFLA_ALT_IFNAME) {
+                g_ptr_array_add(names, (char *)netlink_string(each));
+            }
+        }
+    }
+    return names;
+}
+
+bool
+netdev_link_parse(const struct nlmsghdr *message, NetdevLink *link)
+{
+    const struct ifinfomsg *header = mnl_nlmsg_get_payload(message);
+
+    if ((message->nlmsg_type != RTM_NEWLINK && message->nlmsg_type != RTM_DELLINK)
+        || header->ifi_family != AF_UNSPEC) {
+        return false;
+    }
+    NetlinkAttributes all = netlink_attributes(message, sizeof *header);
+    const struct nlattr *mac = all.at[IFLA_ADDRESS];
+    g_autoptr(GPtrArray) names = alt_names(&all);
+
+    *link = (NetdevLink){ .index = header->ifi_index,
+                          .mtu = (int)netlink_number(all.at[IFLA_MTU]),
+                          .group = netlink_number(all.at[IFLA_GROUP]) };
+    g_strlcpy(link->name, netlink_string(all.at[IFLA_IFNAME]), sizeof link->name);
+    g_strlcpy(link->alias, netlink_string(all.at[IFLA_IFALIAS]), sizeof link->alias);
+    if (mac != NULL) {
+        memcpy(link->mac, mnl_attr_get_payload(mac),
+               MIN(sizeof link->mac, mnl_attr_get_payload_len(mac)));
+    }
+    for (guint i = 0; i < names->len; i++) {
+        link->alt_names_hash += g_str_hash(names->pdata[i]);
+    }
+    read_kind(all.at[IFLA_LINKINFO], link);
+    return true;
+}
+
+static void
+on_one_link(const struct nlmsghdr *message, gpointer link)
+{
+    netdev_link_parse(message, link);
+}
+
+bool
+netdev_link_get(const char *name, NetdevLink *link)
+{
+    g_auto(Request) request = begin_request(RTM_GETLINK, 0, name);
+
+    *link = (NetdevLink){ 0 };
+    mnl_attr_put_u32(request.header, IFLA_EXT_MASK, RTEXT_FILTER_SKIP_STATS);
+    return netlink_run(request.netlink, on_one_link, link, NULL) == 0;
+}
+
+/* Returns: 0, or an errno value; EINTR: devices came or went meanwhile */
+static int
+dump_links(void (*each)(const struct nlmsghdr *message, gpointer data), gpointer data)
+{
+    g_auto(Request) request = begin_request(RTM_GETLINK, NLM_F_DUMP, NULL);
+
+    mnl_attr_put_u32(request.header, IFLA_EXT_MASK, RTEXT_FILTER_SKIP_STATS);
+    return netlink_run(request.netlink, each, data, NULL);
+}
+
+static void
+on_link(const struct nlmsghdr *message, gpointer links)
+{
+    NetdevLink link;
+
+    if (netdev_link_parse(message, &link)) {
+        g_array_append_val(links, link);
+    }
+}
+
+GArray *
+netdev_links_read(GError **error)
+{
+    g_autoptr(GArray) links = g_array_new(FALSE, FALSE, sizeof(NetdevLink));
+    int reason = EINTR;
+
+    for (int tries = 0; reason == EINTR && tries < DUMP_TRIES; tries++) {
+        g_array_set_size(links, 0);
+        reason = dump_links(on_link, links);
+    }
+    if (reason != 0) {
+        q_set_error_errno(error, reason, "cannot list the network devices");
+        return NULL;
+    }
+    return g_steal_pointer(&links);
+}
+
+static void
+on_alt_names(const struct nlmsghdr *message, gpointer table)
+{
+    NetlinkAttributes all = netlink_attributes(message, sizeof(struct ifinfomsg));
+    g_autoptr(GPtrArray) names = alt_names(&all);
+
+    for (guint i = 0; i < names->len; i++) {
+        g_hash_table_insert(table, g_strdup(names->pdata[i]),
+                            g_strdup(netlink_string(all.at[IFLA_IFNAME])));
+    }
+}
+
+/* The results of interrupted dumps add up, so VMs that keep starting cannot make it fail. */
+GHashTable *
+netdev_alt_names_read(GError **error)
+{
+    g_autoptr(GHashTable) table = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+    int reason = EINTR;
+
+    for (int tries = 0; reason == EINTR && tries < DUMP_TRIES; tries++) {
+        reason = dump_links(on_alt_names, table);
+    }
+    if (reason != 0 && reason != EINTR) {
+        q_set_error_errno(error, reason, "cannot list the network devices");
+        return NULL;
+    }
+    return g_steal_pointer(&table);
+}
+
+/* ------------------------------------------------------------------ sysctl */
+
+bool
+netdev_sysctl_set(const char *name, int64_t value, GError **error)
+{
+    g_autofree char *path = g_strconcat("/proc/sys/", name, NULL);
+    g_autofree char *present = q_file_read(path, VALUE_BYTES, NULL, error);
+    g_autofree char *text = g_strdup_printf("%" G_GINT64_FORMAT "\n", value);
+
+    if (present == NULL || strcmp(present, text) == 0) {
+        return present != NULL;
+    }
+    int fd = open(path, O_WRONLY | O_CLOEXEC);
+    bool written = fd >= 0 && write(fd, text, strlen(text)) >= 0;
+    int reason = errno;
+    if (fd >= 0) {
+        close(fd);
+    }
+    return written
+           || q_set_error_errno(error, reason, "cannot set %s to %" G_GINT64_FORMAT, path, value);
+}
