@@ -9,7 +9,6 @@
 #include "storage/activation.h"
 #include "storage/image.h"
 #include "storage/volume.h"
-#include "sys/process.h"
 #include "sys/stop.h"
 
 typedef struct {
@@ -97,24 +96,16 @@ static bool
 copy(const GuestCall *call, const Image *image, const char *to, const char *format, bool zeroed,
      GError **error)
 {
-    const char *const argv[] = { "qemu-img",
-                                 "convert",
-                                 "-p",
-                                 "-n",
-                                 "-t",
-                                 "writeback",
-                                 "-f",
-                                 image->is.format,
-                                 "-O",
-                                 format,
-                                 image->path,
-                                 to,
-                                 zeroed ? "--target-is-zero" : NULL,
-                                 NULL };
     Progress progress = { call, image->is.size_bytes, 0 };
-    QRunOptions options = { .tick = on_tick, .data = &progress };
+    StorageImageCopy options = { .source = image->path,
+                                 .source_format = image->is.format,
+                                 .target = to,
+                                 .target_format = format,
+                                 .target_is_zero = zeroed,
+                                 .tick = on_tick,
+                                 .data = &progress };
 
-    return q_run_ok(argv, &options, NULL, error);
+    return storage_image_copy(&options, error);
 }
 
 char *

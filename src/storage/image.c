@@ -1,12 +1,15 @@
 #include "storage/image.h"
-#include <fcntl.h>
+#include <gio/gio.h>
+#include <signal.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 #include "base/json.h"
-#include "sys/process.h"
+#include "sys/clock.h"
+#include "sys/sandbox.h"
 
-enum { LOOK_MS = 60000, CHECK_MS = 600000 };
+enum { LOOK_MS = 60000, CHECK_MS = 600000, CONNECT_POLL_US = 20 * 1000 };
 
 /* Exit statuses of qemu-img check */
 enum { CHECK_FINE = 0, CHECK_LEAKS = 3, CHECK_UNSUPPORTED = 63 };
@@ -17,48 +20,6 @@ storage_image_clear(StorageImage *image)
     g_free(image->format);
 }
 
-/* A text of a few lines can be a VMDK, also inside one that is empty otherwise: it names the files
- * that have the data. To tell of it QEMU opens them, and for some that is enough: a /dev/watchdog
- * that was opened resets its host. */
-static bool
-is_description(const char *path, const char *format)
-{
-    static const char none[8];
-    char head[512] = "";
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    ssize_t length = fd >= 0 ? read(fd, head, sizeof head - 1) : 0;
-
-    if (fd >= 0) {
-        close(fd);
-    }
-    if (format != NULL && strcmp(format, "vmdk") != 0) {
-        return false;
-    }
-    if (length >= 20 && g_str_has_prefix(head, "KDMV")) {
-        return memcmp(head + 12, none, sizeof none) == 0; /* its size */
-    }
-    return format != NULL
-               ? !g_str_has_prefix(head, "COWD")
-               : g_regex_match_simple("\\A(#.*\\R| *\\R)*version=", head, G_REGEX_RAW, 0);
-}
-
-/* QEMU may open a qcow2 image's external data file just to describe the image, so the header is
- * read here first: bit 2 of the incompatible features, a big-endian field at offset 72 in
- * version 3. */
-static bool
-has_data_file(const char *path, const char *format)
-{
-    unsigned char head[80] = { 0 };
-    int fd = format == NULL || strcmp(format, "qcow2") == 0 ? open(path, O_RDONLY | O_CLOEXEC) : -1;
-    ssize_t length = fd >= 0 ? read(fd, head, sizeof head) : 0;
-
-    if (fd >= 0) {
-        close(fd);
-    }
-    return length == sizeof head && memcmp(head, "QFI\xfb", 4) == 0 && head[7] >= 3
-           && (head[79] & 4) != 0;
-}
-
 static bool
 refuse(const char *why, GError **error)
 {
@@ -66,8 +27,35 @@ refuse(const char *why, GError **error)
                        "the image %s: flatten it with qemu-img convert first", why);
 }
 
+/* @said: the standard error of qemu-img */
 static bool
-check_alone(JsonObject *info, GError **error)
+fail(char *said, GError **error)
+{
+    const char *last = strrchr(g_strchomp(said), '\n');
+
+    return q_set_error(error, Q_ERROR_IO, "'qemu-img' failed: %s", last != NULL ? last + 1 : said);
+}
+
+/* QEMU reports a format for the extents that a VMDK descriptor lists. Such a descriptor can still
+ * name itself or a shared library in the sandbox. */
+static bool
+has_other_extents(JsonObject *data, const char *path)
+{
+    JsonArray *extents = q_json_array(data, "extents");
+
+    for (guint i = 0; extents != NULL && i < json_array_get_length(extents); i++) {
+        JsonObject *extent = json_array_get_object_element(extents, i);
+
+        if (*q_json_string(extent, "format", "") != '\0'
+            || strcmp(q_json_string(extent, "filename", ""), path) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool
+check_alone(JsonObject *info, const char *path, GError **error)
 {
     JsonObject *specific = q_json_object(info, "format-specific");
     JsonObject *data = specific != NULL ? q_json_object(specific, "data") : NULL;
@@ -75,8 +63,32 @@ check_alone(JsonObject *info, GError **error)
     if (json_object_has_member(info, "backing-filename")) {
         return refuse("has a backing file", error);
     }
-    return data == NULL || !json_object_has_member(data, "data-file")
+    return data == NULL
+           || !(json_object_has_member(data, "data-file") || has_other_extents(data, path))
            || refuse("has an external data file", error);
+}
+
+static JsonObject *
+read_info(const char *path, const char *format, GError **error)
+{
+    const char *const argv[] = {
+        "qemu-img", "info", "--output=json", path, format != NULL ? "-f" : NULL, format, NULL
+    };
+    g_autofree char *out = NULL, *said = NULL;
+    int status = q_sandbox_run(&(QSandbox){ .input = path }, argv,
+                               &(QRunOptions){ .timeout_ms = LOOK_MS }, &out, &said, error);
+
+    if (status <= 0) {
+        return status == 0 ? q_json_parse_object(out, -1, error) : NULL;
+    }
+    /* One message for all of these, which would reveal what exists on the host. */
+    if (g_regex_match_simple("Permission denied|No such file|Not a directory", said, G_REGEX_RAW,
+                             0)) {
+        refuse("has an external data file", error);
+    } else {
+        fail(said, error);
+    }
+    return NULL;
 }
 
 /* The tables of an image say where its data ends; only the last cluster may be written in part. */
@@ -94,7 +106,8 @@ check_whole(const char *path, const char *format, int64_t cluster_bytes, GError 
 {
     const char *const argv[] = { "qemu-img", "check", "--output=json", "-f", format, path, NULL };
     g_autofree char *out = NULL, *said = NULL;
-    int status = q_run(argv, &(QRunOptions){ .timeout_ms = CHECK_MS }, &out, &said, error);
+    int status = q_sandbox_run(&(QSandbox){ .input = path }, argv,
+                               &(QRunOptions){ .timeout_ms = CHECK_MS }, &out, &said, error);
 
     if (status < 0 || status == CHECK_UNSUPPORTED) {
         return status > 0;
@@ -110,20 +123,9 @@ check_whole(const char *path, const char *format, int64_t cluster_bytes, GError 
 bool
 storage_image_look(const char *path, const char *format, StorageImage *image, GError **error)
 {
-    const char *const argv[] = {
-        "qemu-img", "info", "--output=json", path, format != NULL ? "-f" : NULL, format, NULL
-    };
-    g_autofree char *text = NULL;
+    g_autoptr(JsonObject) info = read_info(path, format, error);
 
-    if (is_description(path, format) || has_data_file(path, format)) {
-        return refuse("has an external data file", error);
-    }
-    g_autoptr(JsonObject) info =
-        q_run_ok(argv, &(QRunOptions){ .timeout_ms = LOOK_MS }, &text, error)
-            ? q_json_parse_object(text, -1, error)
-            : NULL;
-
-    if (info == NULL || !check_alone(info, error)) {
+    if (info == NULL || !check_alone(info, path, error)) {
         return false;
     }
     const char *found = q_json_string(info, "format", "raw");
@@ -135,4 +137,94 @@ storage_image_look(const char *path, const char *format, StorageImage *image, GE
     image->format = g_strdup(found);
     image->size_bytes = q_json_int(info, "virtual-size", 0);
     return true;
+}
+
+/* ------------------------------------------------------------------ copying */
+
+/* @nbd_fd: connected to a server for the target; 0: qemu-img opens the target itself */
+static bool
+convert(const StorageImageCopy *copy, int nbd_fd, GError **error)
+{
+    bool direct = nbd_fd == 0;
+    g_autofree char *format = g_strconcat("-O", copy->target_format, NULL);
+    const char *target = direct ? copy->target : "driver=nbd,server.type=fd,server.str=0";
+    /* clang-format off */
+    const char *const argv[] = { "qemu-img", "convert", "-p", "-n", "-t", "writeback",
+                                 "-f", copy->source_format, copy->source,
+                                 direct ? format : "--target-image-opts", target,
+                                 copy->target_is_zero ? "--target-is-zero" : NULL, NULL };
+    /* clang-format on */
+    QSandbox sandbox = { .input = copy->source, .output = direct ? copy->target : NULL };
+    QRunOptions options = { .input_fd = nbd_fd, .tick = copy->tick, .data = copy->data };
+    g_autofree char *out = NULL, *said = NULL;
+    int status = q_sandbox_run(&sandbox, argv, &options, &out, &said, error);
+
+    return status == 0 || (status > 0 && fail(said, error));
+}
+
+static void
+exit_with_parent(gpointer data)
+{
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+}
+
+static GSocket *
+connect_server(GSubprocess *server, const char *path, GError **error)
+{
+    g_autoptr(GSocketAddress) address = g_unix_socket_address_new(path);
+    int64_t deadline_ms = q_clock_mono_ms() + LOOK_MS;
+
+    while (g_subprocess_get_identifier(server) != NULL && q_clock_mono_ms() < deadline_ms) {
+        g_autoptr(GSocket) socket =
+            g_socket_new(G_SOCKET_FAMILY_UNIX, G_SOCKET_TYPE_STREAM, 0, NULL);
+
+        if (socket != NULL && g_socket_connect(socket, address, NULL, NULL)) {
+            return g_steal_pointer(&socket);
+        }
+        g_usleep(CONNECT_POLL_US);
+    }
+    q_set_error(error, Q_ERROR_IO, "qemu-nbd cannot open the new volume");
+    return NULL;
+}
+
+/* The confined qemu-img has no network and no keys, so qemu-nbd opens a target on a server. */
+static bool
+convert_through_nbd(const StorageImageCopy *copy, const char *path, GError **error)
+{
+    g_autoptr(GSubprocessLauncher) launcher = g_subprocess_launcher_new(G_SUBPROCESS_FLAGS_NONE);
+    g_autoptr(GError) cause = NULL;
+
+    g_subprocess_launcher_set_child_setup(launcher, exit_with_parent, NULL, NULL);
+    g_autoptr(GSubprocess) server =
+        g_subprocess_launcher_spawn(launcher, &cause, "qemu-nbd", "--cache=writeback", "-k", path,
+                                    "-f", copy->target_format, copy->target, NULL);
+    if (server == NULL) {
+        return q_set_error(error, Q_ERROR_IO, "cannot run 'qemu-nbd': %s", cause->message);
+    }
+    g_autoptr(GSocket) socket = connect_server(server, path, error);
+    if (socket == NULL || !convert(copy, g_socket_get_fd(socket), error)) {
+        g_subprocess_force_exit(server);
+        return false;
+    }
+    g_socket_close(socket, NULL); /* the server flushes and exits after its only client */
+    return g_subprocess_wait_check(server, NULL, &cause)
+           || q_set_error(error, Q_ERROR_IO, "'qemu-nbd' failed: %s", cause->message);
+}
+
+bool
+storage_image_copy(const StorageImageCopy *copy, GError **error)
+{
+    if (copy->target[0] == '/') {
+        return convert(copy, 0, error);
+    }
+    g_autoptr(GError) cause = NULL;
+    g_autofree char *directory = g_dir_make_tmp("quorate-import-XXXXXX", &cause);
+    if (directory == NULL) {
+        return q_set_error(error, Q_ERROR_IO, "%s", cause->message);
+    }
+    g_autofree char *path = g_build_filename(directory, "nbd", NULL);
+    bool copied = convert_through_nbd(copy, path, error);
+    unlink(path);
+    rmdir(directory);
+    return copied;
 }

@@ -19,6 +19,19 @@ G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(StorageImage, storage_image_clear)
  * It must stand alone, since QEMU would read every file that it names (/etc/shadow, say), and be
  * whole: what is missing at the end of a broken transfer would be read as zeroes.
  *
- * Errors: Q_ERROR_INVALID, Q_ERROR_IO
+ * qemu-img runs in a sandbox (sys/sandbox.h) in which it can open only the image.
+ *
+ * Errors: Q_ERROR_INVALID, Q_ERROR_IO, Q_ERROR_UNSUPPORTED
  */
 bool storage_image_look(const char *path, const char *format, StorageImage *image, GError **error);
+
+typedef struct {
+    const char *source, *source_format; /* a path */
+    const char *target, *target_format; /* an existing volume: a path, or an address of QEMU */
+    bool target_is_zero;
+    bool (*tick)(const char *out, gpointer data); /* (nullable): as in QRunOptions */
+    gpointer data;
+} StorageImageCopy;
+
+/** storage_image_copy: converts an image from outside, in the same sandbox. */
+bool storage_image_copy(const StorageImageCopy *copy, GError **error);

@@ -1,7 +1,8 @@
 #include "storage/image.h"
+#include <gio/gio.h>
 #include <sys/inotify.h>
 #include <unistd.h>
-#include "base/error.h"
+#include "sys/process.h"
 
 /* Looks at an image that a shell line makes at $0. */
 static bool
@@ -24,6 +25,9 @@ look(const char *line, const char *format, StorageImage *image, GError **error)
 }
 
 #define FILLED "head -c 3M /dev/urandom > \"$0.raw\"; qemu-img convert -O "
+#define DESCRIPTOR(file)                                                                           \
+    "printf 'version=1\\nCID=1\\nparentCID=ffffffff\\ncreateType=\"monolithicFlat\"\\n"            \
+    "RW 1 FLAT \"" file "\" 0\\n' > \"$0\""
 #define INTO " \"$0.raw\" \"$0\"; rm \"$0.raw\"; "
 
 static void
@@ -70,6 +74,8 @@ test_refused(void)
         { "printf '# Disk DescriptorFile\\nversion=1\\nCID=fffffffe\\nparentCID=ffffffff\\n"
           "createType=\"monolithicFlat\"\\nRW 1 FLAT \"/etc/passwd\" 0\\n' > \"$0\"",
           "*has an external data file*" },
+        { DESCRIPTOR("/etc/ld.so.cache"), "*has an external data file*" }, /* readable there */
+        { DESCRIPTOR("x"), "*has an external data file*" },                /* itself */
         { "qemu-img create -q -f qcow2 -o data_file=\"$0.d\" \"$0\" 1M; mv \"$0.d\" \"$0.e\"",
           "*" },
     };
@@ -91,6 +97,7 @@ test_untouched(void)
 {
     static const char *const wraps[] = {
         "printf '%s' > \"$0\"",
+        "printf '# a\\rb\\n%s' > \"$0\"",
         "{ printf 'KDMV\\1\\0\\0\\0\\3\\0\\0\\0'; head -c 16 /dev/zero; printf "
         "'\\1\\0\\0\\0\\0\\0\\0\\0"
         "\\24\\0\\0\\0\\0\\0\\0\\0'; head -c 468 /dev/zero; printf '%s'; head -c 20000 /dev/zero; "
@@ -122,6 +129,36 @@ test_untouched(void)
     unlink(named);
 }
 
+/* An image may change between its check and its copy, so the copy is confined too. */
+static void
+test_copy_confined(void)
+{
+    g_autofree char *directory = g_dir_make_tmp("image-XXXXXX", NULL);
+    g_autofree char *source = g_strconcat(directory, "/source", NULL);
+    g_autofree char *target = g_strconcat(directory, "/target", NULL);
+    g_autofree char *server = g_strconcat(directory, "/socket", NULL);
+    g_autofree char *address = g_strconcat("nbd:unix:", server, NULL);
+    g_autoptr(GSocketAddress) place = g_unix_socket_address_new(server);
+    g_autoptr(GSocket) listener = g_socket_new(G_SOCKET_FAMILY_UNIX, G_SOCKET_TYPE_STREAM, 0, NULL);
+    const char *const named[] = { "/etc/passwd", address };
+    static const char zeros[512];
+
+    g_assert_true(g_socket_bind(listener, place, FALSE, NULL) && g_socket_listen(listener, NULL));
+    g_assert_true(g_file_set_contents(target, zeros, sizeof zeros, NULL));
+    for (size_t i = 0; i < G_N_ELEMENTS(named); i++) {
+        const char *const create[] = { "qemu-img", "create", "-uq",  "-fqcow2", "-Fraw",
+                                       "-b",       named[i], source, "512",     NULL };
+        g_autoptr(GError) error = NULL;
+
+        g_assert_true(q_run_ok(create, NULL, NULL, NULL));
+        g_assert_false(
+            storage_image_copy(&(StorageImageCopy){ source, "qcow2", target, "raw" }, &error));
+        g_assert_true(g_pattern_match_simple("*Permission denied*", error->message));
+    }
+    g_assert_cmpint(g_socket_condition_check(listener, G_IO_IN), ==, 0);
+    g_assert_cmpint(unlink(source) + unlink(target) + unlink(server) + rmdir(directory), ==, 0);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -129,5 +166,6 @@ main(int argc, char **argv)
     g_test_add_func("/storage/image/whole", test_whole);
     g_test_add_func("/storage/image/refused", test_refused);
     g_test_add_func("/storage/image/untouched", test_untouched);
+    g_test_add_func("/storage/image/copy-confined", test_copy_confined);
     return g_test_run();
 }

@@ -1,0 +1,159 @@
+#include "sys/sandbox.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/audit.h>
+#include <linux/capability.h>
+#include <linux/filter.h>
+#include <linux/landlock.h>
+#include <linux/seccomp.h>
+#include <stddef.h>
+#include <sys/prctl.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+/* All restrictions here apply to the calling thread and its children, so a thread is started to
+ * carry them. Source: the kernel's userspace-api/landlock and seccomp_filter. */
+
+#if defined(__x86_64__)
+#define NATIVE_ARCH AUDIT_ARCH_X86_64
+#elif defined(__aarch64__)
+#define NATIVE_ARCH AUDIT_ARCH_AARCH64
+#else
+#error "add this architecture's AUDIT_ARCH constant"
+#endif
+
+#define ACCESS_READ LANDLOCK_ACCESS_FS_READ_FILE
+#define ACCESS_RUN (ACCESS_READ | LANDLOCK_ACCESS_FS_EXECUTE)
+#define ACCESS_WRITE (ACCESS_READ | LANDLOCK_ACCESS_FS_WRITE_FILE)
+#define ACCESS_ALL_ABI_1 ((LANDLOCK_ACCESS_FS_MAKE_SYM << 1) - 1)
+#define ACCESS_TRUNCATE (1ULL << 14) /* since ABI 3 (Linux 6.2); not in Debian 12's headers */
+
+enum { X32_SYSCALL_BIT = 0x40000000 };
+
+typedef struct {
+    const QSandbox *sandbox;
+    const char *const *argv;
+    const QRunOptions *options;
+    char **out, **err;
+    GError **error;
+    int status;
+} Run;
+
+static bool
+allow(int ruleset, const char *path, uint64_t access, GError **error)
+{
+    struct landlock_path_beneath_attr rule = { .allowed_access = access,
+                                               .parent_fd = open(path, O_PATH | O_CLOEXEC) };
+    bool added =
+        rule.parent_fd >= 0
+        && syscall(SYS_landlock_add_rule, ruleset, LANDLOCK_RULE_PATH_BENEATH, &rule, 0) == 0;
+
+    if (!added) {
+        q_set_error_errno(error, errno, "'%s'", path);
+    }
+    if (rule.parent_fd >= 0) {
+        close(rule.parent_fd);
+    }
+    return added;
+}
+
+static bool
+add_rules(int ruleset, const Run *run, uint64_t write_access, GError **error)
+{
+    static const char *const libraries[] = { "/usr/lib", "/usr/lib64", "/lib", "/lib64" };
+    g_autofree char *program = g_find_program_in_path(run->argv[0]);
+
+    if (program == NULL) {
+        return q_set_error(error, Q_ERROR_NOT_FOUND, "cannot run '%s': it is not installed",
+                           run->argv[0]);
+    }
+    for (size_t i = 0; i < G_N_ELEMENTS(libraries); i++) {
+        allow(ruleset, libraries[i], ACCESS_RUN, NULL); /* not all of them exist */
+    }
+    allow(ruleset, "/etc/ld.so.cache", ACCESS_READ, NULL);
+    return allow(ruleset, "/dev/null", ACCESS_WRITE, error)
+           && allow(ruleset, program, ACCESS_RUN, error)
+           && allow(ruleset, run->sandbox->input, ACCESS_READ, error)
+           && (run->sandbox->output == NULL
+               || allow(ruleset, run->sandbox->output, write_access, error));
+}
+
+static bool
+refuse(const Run *run, const char *feature, GError **error)
+{
+    return q_set_error(error, Q_ERROR_UNSUPPORTED,
+                       "cannot confine '%s' (%s): boot a kernel with %s enabled", run->argv[0],
+                       g_strerror(errno), feature);
+}
+
+static bool
+restrict_files(const Run *run, GError **error)
+{
+    long abi = syscall(SYS_landlock_create_ruleset, NULL, 0, LANDLOCK_CREATE_RULESET_VERSION);
+    uint64_t truncation = abi >= 3 ? ACCESS_TRUNCATE : 0;
+    struct landlock_ruleset_attr handled = { .handled_access_fs = ACCESS_ALL_ABI_1 | truncation };
+    int ruleset = (int)syscall(SYS_landlock_create_ruleset, &handled, sizeof handled, 0);
+
+    if (ruleset < 0) {
+        return refuse(run, "Landlock", error);
+    }
+    bool restricted =
+        add_rules(ruleset, run, ACCESS_WRITE | truncation, error)
+        && (syscall(SYS_landlock_restrict_self, ruleset, 0) == 0 || refuse(run, "Landlock", error));
+    close(ruleset);
+    return restricted;
+}
+
+/* Landlock does not cover sockets before Linux 6.7, and io_uring could create one too. */
+static bool
+restrict_sockets(const Run *run, GError **error)
+{
+    struct sock_filter filter[] = {
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, arch)),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, NATIVE_ARCH, 0, 5),
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
+        BPF_JUMP(BPF_JMP | BPF_JGE | BPF_K, X32_SYSCALL_BIT, 3, 0),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_socket, 2, 0),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, SYS_io_uring_setup, 1, 0),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW),
+        BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | EACCES),
+    };
+    struct sock_fprog program = { G_N_ELEMENTS(filter), filter };
+
+    return prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program) == 0
+           || refuse(run, "seccomp", error);
+}
+
+/* An uploaded file belongs to the proxy's user. The calls fail for a user without capabilities. */
+static void
+drop_capabilities(void)
+{
+    for (int capability = 0; prctl(PR_CAPBSET_READ, capability) >= 0; capability++) {
+        if (capability != CAP_DAC_OVERRIDE) {
+            prctl(PR_CAPBSET_DROP, capability);
+        }
+    }
+}
+
+static gpointer
+run_confined(gpointer data)
+{
+    Run *run = data;
+
+    drop_capabilities();
+    if ((prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 || refuse(run, "seccomp", run->error))
+        && restrict_files(run, run->error) && restrict_sockets(run, run->error)) {
+        run->status = q_run(run->argv, run->options, run->out, run->err, run->error);
+    }
+    return NULL;
+}
+
+int
+q_sandbox_run(const QSandbox *sandbox, const char *const *argv, const QRunOptions *options,
+              char **out, char **err, GError **error)
+{
+    Run run = { sandbox, argv, options, out, err, error, .status = -1 };
+
+    g_thread_join(g_thread_new("sandbox", run_confined, &run));
+    return run.status;
+}
