@@ -7,6 +7,7 @@
 #include "guest/record.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/identity.h"
+#include "storage/lock.h"
 #include "storage/volume.h"
 
 /* A volume that is to be freed or renamed. */
@@ -326,35 +327,43 @@ void_owner(const VolumeRelease *release, const char *volid, GError **error)
            && (record.kind != GUEST_RECORD_DEAD || guest_record_void(release->cfs, owner, error));
 }
 
-static bool
+/* Returns: the lock that keeps the volume from being attached until it is gone */
+static StorageLock *
 release_volume(const VolumeRelease *release, const char *volid, GError **error)
 {
-    return volume_release_check_one(release, volid, error) && void_owner(release, volid, error)
-           && invalidate_replicas(release, volid, error);
+    g_autoptr(StorageLock) lock =
+        storage_lock_volume(release->set, release->cfs, volid, STORAGE_LOCK_WAIT_MS, error);
+
+    return lock != NULL && volume_release_check_one(release, volid, error)
+                   && void_owner(release, volid, error)
+                   && invalidate_replicas(release, volid, error)
+               ? g_steal_pointer(&lock)
+               : NULL;
 }
 
 bool
 volume_release_free(const VolumeRelease *release, const char *volid, GError **error)
 {
-    return release_volume(release, volid, error)
-           && storage_free(release->set, release->cfs, volid, error);
+    g_autoptr(StorageLock) lock = release_volume(release, volid, error);
+
+    return lock != NULL && storage_free(release->set, release->cfs, volid, error);
 }
 
 char *
 volume_release_rename(const VolumeRelease *release, const char *volid, uint32_t to,
                       const char *name, GError **error)
 {
-    return release_volume(release, volid, error)
-               ? storage_rename(release->set, release->cfs, volid, to, name, error)
-               : NULL;
+    g_autoptr(StorageLock) lock = release_volume(release, volid, error);
+
+    return lock != NULL ? storage_rename(release->set, release->cfs, volid, to, name, error) : NULL;
 }
 
 char *
 volume_release_to_base(const VolumeRelease *release, const char *volid, GError **error)
 {
-    return release_volume(release, volid, error)
-               ? storage_make_template(release->set, release->cfs, volid, error)
-               : NULL;
+    g_autoptr(StorageLock) lock = release_volume(release, volid, error);
+
+    return lock != NULL ? storage_make_template(release->set, release->cfs, volid, error) : NULL;
 }
 
 bool

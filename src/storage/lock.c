@@ -1,4 +1,5 @@
 #include "storage/lock.h"
+#include <string.h>
 #include "cfs/client_priv.h"
 #include "storage/command.h"
 #include "sys/clock.h"
@@ -22,12 +23,13 @@ struct StorageLock {
     CfsGeneration generation;
 };
 
-static _Thread_local StorageLock *group_lock; /* of a shared volume group; locks are not nested */
+static _Thread_local StorageLock *group_lock;  /* of a shared volume group; locks are not nested */
+static _Thread_local StorageLock *volume_lock; /* of the shared volume that is being released */
 
 static StorageLock *
-lock_file(const char *id, int wait_ms, GError **error)
+lock_file(const char *name, int wait_ms, GError **error)
 {
-    g_autofree char *path = g_strdup_printf(LOCK_DIR "/pve-storage-%s", id);
+    g_autofree char *path = g_strdup_printf(LOCK_DIR "/pve-%s", name);
 
     if (!q_file_make_dir(LOCK_DIR, 0755, error)) {
         return NULL;
@@ -41,12 +43,11 @@ lock_file(const char *id, int wait_ms, GError **error)
     return lock;
 }
 
-/* Only LVM needs the long lease: a file server or Ceph orders concurrent changes itself. */
 static bool
-request_lease(CfsClient *cfs, const char *name, bool is_group, CfsGeneration *generation,
+request_lease(CfsClient *cfs, const char *name, bool is_long, CfsGeneration *generation,
               GError **error)
 {
-    if (!is_group) {
+    if (!is_long) {
         return cfs_lease_take(cfs, name, generation, NULL, error);
     }
     JsonObject *arguments = json_object_new();
@@ -62,19 +63,15 @@ request_lease(CfsClient *cfs, const char *name, bool is_group, CfsGeneration *ge
 
 /* A lease is a node's: it keeps out the others, not our neighbours here. */
 static bool
-take_lease(StorageLock *lock, CfsClient *cfs, const QSection *section, int64_t until_ms,
+take_lease(StorageLock *lock, CfsClient *cfs, const char *name, bool is_long, int64_t until_ms,
            GError **error)
 {
-    g_autofree char *name = g_strdup_printf("storage-%s", q_section_id(section));
-    bool is_group = g_str_has_prefix(q_section_type(section), "lvm");
-
     for (;;) {
         g_autoptr(GError) busy = NULL;
 
-        if (request_lease(cfs, name, is_group, &lock->generation, &busy)) {
-            group_lock = is_group ? lock : group_lock;
+        if (request_lease(cfs, name, is_long, &lock->generation, &busy)) {
             lock->cfs = cfs;
-            lock->lease = g_steal_pointer(&name);
+            lock->lease = g_strdup(name);
             return true;
         }
         if (!g_error_matches(busy, Q_ERROR, Q_ERROR_BUSY)) {
@@ -90,24 +87,64 @@ take_lease(StorageLock *lock, CfsClient *cfs, const QSection *section, int64_t u
     }
 }
 
-StorageLock *
-storage_lock(CfsClient *cfs, const QSection *section, int wait_ms, GError **error)
+/* @cfs: (nullable): NULL locks this node only */
+static StorageLock *
+lock_named(CfsClient *cfs, const char *name, bool is_long, int wait_ms, GError **error)
 {
-    const char *id = q_section_id(section);
     int64_t until_ms = q_clock_mono_ms() + wait_ms;
-    g_autoptr(StorageLock) lock = lock_file(id, wait_ms, error);
-    bool is_shared = cfs != NULL && storage_section_is_shared(section);
+    g_autoptr(StorageLock) lock = lock_file(name, wait_ms, error);
 
-    return lock != NULL && (!is_shared || take_lease(lock, cfs, section, until_ms, error))
+    return lock != NULL && (cfs == NULL || take_lease(lock, cfs, name, is_long, until_ms, error))
                ? g_steal_pointer(&lock)
                : NULL;
 }
 
-bool
-storage_lock_renew(GError **error)
+StorageLock *
+storage_lock(CfsClient *cfs, const QSection *section, int wait_ms, GError **error)
 {
-    const StorageLock *lock = group_lock;
+    g_autofree char *name = g_strdup_printf("storage-%s", q_section_id(section));
+    bool is_shared = cfs != NULL && storage_section_is_shared(section);
+    /* Only LVM needs the long lease: a file server or Ceph orders concurrent changes itself. */
+    bool is_group = is_shared && g_str_has_prefix(q_section_type(section), "lvm");
+    StorageLock *lock = lock_named(is_shared ? cfs : NULL, name, is_group, wait_ms, error);
 
+    group_lock = is_group ? lock : group_lock;
+    return lock;
+}
+
+char *
+storage_volume_lock_name(const char *volid)
+{
+    enum { HASH_DIGITS = 2 }; /* 256 locks, so that the table of leases stays small */
+    const char *slash = strrchr(volid, '/');
+    const char *name = slash != NULL ? slash + 1 : volid + strcspn(volid, ":") + 1;
+    g_autofree char *hash = g_compute_checksum_for_string(G_CHECKSUM_SHA256, name, -1);
+
+    return g_strdup_printf("volume-%.*s", HASH_DIGITS, hash);
+}
+
+StorageLock *
+storage_lock_volume(StorageSet *set, CfsClient *cfs, const char *volid, int wait_ms, GError **error)
+{
+    g_autofree char *id = g_strndup(volid, strcspn(volid, ":"));
+    const QSection *section = storage_set_section(set, id, error);
+
+    if (section == NULL) {
+        return NULL;
+    }
+    g_autofree char *name = storage_volume_lock_name(volid);
+    bool is_shared = cfs != NULL && storage_section_is_shared(section);
+    StorageLock *lock = lock_named(is_shared ? cfs : NULL, name, true, wait_ms, error);
+    if (lock == NULL) {
+        q_prefix_error(error, "cannot lock volume '%s': ", volid);
+    }
+    volume_lock = is_shared ? lock : volume_lock;
+    return lock;
+}
+
+static bool
+renew(const StorageLock *lock, GError **error)
+{
     if (lock == NULL) {
         return true;
     }
@@ -120,6 +157,12 @@ storage_lock_renew(GError **error)
     return ok != NULL || q_prefix_error(error, "cannot renew the cluster lock '%s': ", lock->lease);
 }
 
+bool
+storage_lock_renew(GError **error)
+{
+    return renew(group_lock, error) && renew(volume_lock, error);
+}
+
 void
 storage_unlock(StorageLock *lock)
 {
@@ -128,6 +171,9 @@ storage_unlock(StorageLock *lock)
     }
     if (lock == group_lock) {
         group_lock = NULL;
+    }
+    if (lock == volume_lock) {
+        volume_lock = NULL;
     }
     if (lock->lease != NULL) {
         g_autoptr(GError) error = NULL;

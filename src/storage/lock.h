@@ -14,8 +14,18 @@ typedef struct StorageLock StorageLock;
  *  Errors: Q_ERROR_BUSY "… got lock request timeout", Q_ERROR_NO_QUORUM */
 StorageLock *storage_lock(CfsClient *cfs, const QSection *section, int wait_ms, GError **error);
 
-/** storage_lock_renew: if this thread holds the lock of a shared LVM storage, makes sure that no
- *  other node gets it within STORAGE_COMMAND_MS. storage_command() calls it before each command. */
+/** storage_lock_volume: held while a volume is freed, renamed or attached (guest/attach.h), and
+ *  taken before the lock of its storage. Errors: as storage_lock() */
+StorageLock *storage_lock_volume(StorageSet *set, CfsClient *cfs, const char *volid, int wait_ms,
+                                 GError **error);
+
+/** storage_volume_lock_name: (transfer full): depends only on the volume's own name, so that two
+ *  storages on one directory or pool use the same lock */
+char *storage_volume_lock_name(const char *volid);
+
+/** storage_lock_renew: if this thread holds the lock of a shared LVM storage or volume, makes sure
+ *  that no other node gets it within STORAGE_COMMAND_MS. storage_command() calls it before each
+ *  command. */
 bool storage_lock_renew(GError **error);
 
 void storage_unlock(StorageLock *lock);

@@ -4,6 +4,7 @@
 #include "base/json.h"
 #include "storage/command.h"
 #include "storage/core/block_name.h"
+#include "storage/lock.h"
 #include "storage/lvm_mapping.h"
 #include "storage/plugin.h"
 #include "sys/process.h"
@@ -266,6 +267,12 @@ lvm_reserve(const QSection *section, uint32_t vmid, const char *wanted, const ch
     return ok ? g_steal_pointer(&name) : NULL;
 }
 
+static bool
+keep_volume_lock(const char *out, gpointer data)
+{
+    return storage_lock_renew(NULL);
+}
+
 /* Before the lock is taken: it may last hours. */
 static bool
 lvm_wipe(const QSection *section, const char *name, GError **error)
@@ -274,10 +281,11 @@ lvm_wipe(const QSection *section, const char *name, GError **error)
     g_autofree char *step = g_strdup_printf("%" G_GINT64_FORMAT "M",
                                             q_section_get_int(section, "saferemove-stepsize", 32));
     const char *const argv[] = { "blkdiscard", "--zeroout", "--step", step, path, NULL };
+    QRunOptions options = { .tick = keep_volume_lock, .tick_ms = STORAGE_COMMAND_MS / 4 };
 
     return path != NULL
            && (!q_section_get_bool(section, "saferemove", false)
-               || (lvm_open(section, name, error) && q_run_ok(argv, NULL, NULL, error)));
+               || (lvm_open(section, name, error) && q_run_ok(argv, &options, NULL, error)));
 }
 
 static bool

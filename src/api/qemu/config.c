@@ -3,6 +3,7 @@
 #include "api/files.h"
 #include "api/qemu/qemu_priv.h"
 #include "base/sorted.h"
+#include "guest/attach.h"
 #include "guest/core/cloudinit.h"
 #include "guest/core/machine.h"
 #include "guest/core/no_effect.h"
@@ -421,6 +422,16 @@ check_replicated(const Setting *setting, const GuestSection *wanted, GError **er
 }
 
 static bool
+write_config(const Setting *setting, GError **error)
+{
+    g_autofree char *text = guest_config_text(setting->file->config);
+    g_autoptr(GuestAttach) attach = guest_attach_begin(
+        setting->set, setting->cfs, setting->file->text, text, setting->made, error);
+
+    return attach != NULL && guest_file_write(setting->cfs, setting->file, error);
+}
+
+static bool
 change_config(Setting *setting, GError **error)
 {
     const SetArgs *args = setting->args;
@@ -459,7 +470,7 @@ change_config(Setting *setting, GError **error)
            && (args->delete == NULL
                || guest_disks_check_drop(setting->set, setting->cfs, args->vmid,
                                          setting->file->config, setting->change.freed, error))
-           && guest_file_write(setting->cfs, setting->file, error);
+           && write_config(setting, error);
 }
 
 /* What has waited since an earlier call is no mistake of this one. */

@@ -2,6 +2,7 @@
 #include <string.h>
 #include "base/sorted.h"
 #include "guest/addresses.h"
+#include "guest/attach.h"
 #include "guest/core/drive.h"
 #include "guest/core/machine.h"
 #include "guest/core/round_trip.h"
@@ -174,7 +175,11 @@ fill(Creating *creating, GError **error)
         return false;
     }
     g_autofree char *text = guest_config_checked_text(config, error);
-    return text != NULL
+    g_autoptr(GuestAttach) attach =
+        text != NULL
+            ? guest_attach_begin(creating->set, creating->cfs, NULL, text, creating->made, error)
+            : NULL;
+    return attach != NULL
            && guest_addresses_write(creating->cfs,
                                     (GuestUpdate){ creating->args->vmid, NULL, config },
                                     creating->path, creating->version, text, error);
