@@ -4,6 +4,8 @@
 #include "api/bandwidth.h"
 #include "api/qemu/qemu_priv.h"
 #include "backup/jobs.h"
+#include "base/sorted.h"
+#include "guest/core/pending.h"
 
 /* ------------------------------------------------------------------ permissions */
 
@@ -83,6 +85,45 @@ check_firewall(ApiCall *call, const VmRestorePlan *plan, GError **error)
            || require_on_vm(call, &plan->args, plan->present, "VM.Config.Network", error);
 }
 
+/* As if the caller had deleted each of @keys, or reverted its pending change. */
+static bool
+check_dropped(ApiCall *call, const VmRestorePlan *plan, GPtrArray *keys, bool pending,
+              GError **error)
+{
+    const GuestSection *present = guest_config_main(plan->present->config);
+
+    for (guint i = 0; i < keys->len; i++) {
+        const char *name = keys->pdata[i];
+        const GuestKey *key = guest_key_find(name, NULL);
+        /* Unused disks are kept, and the restore manages the others itself. */
+        bool is_exempt = q_is_word_of("meta vmgenid parent", name)
+                         || (key != NULL && key->properties == guest_unused_rows);
+
+        if (!is_exempt && (pending || guest_get(plan->section, name) == NULL)
+            && !qemu_check_key(call, plan->args.vmid, NULL, name, NULL,
+                               pending ? NULL : guest_get(present, name), error)) {
+            return q_prefix_error(error, "the restore would remove the %s '%s': ",
+                                  pending ? "pending change of" : "option", name);
+        }
+    }
+    return true;
+}
+
+static bool
+check_removals(ApiCall *call, const VmRestorePlan *plan, GError **error)
+{
+    if (plan->present == NULL) {
+        return true;
+    }
+    GuestConfig *config = plan->present->config;
+    g_autoptr(GPtrArray) current = guest_section_keys(guest_config_main(config));
+    g_autoptr(GPtrArray) pending = guest_section_keys(guest_config_pending(config));
+    g_autoptr(GPtrArray) deletions = q_sorted_keys(guest_deletions(config));
+    return check_dropped(call, plan, current, false, error)
+           && check_dropped(call, plan, pending, true, error)
+           && check_dropped(call, plan, deletions, true, error);
+}
+
 static bool
 check_plan(ApiCall *call, const VmRestorePlan *plan, GError **error)
 {
@@ -107,7 +148,7 @@ check_plan(ApiCall *call, const VmRestorePlan *plan, GError **error)
     return (!plan->args.unique || plan->present == NULL
             || (require_on_vm(call, &plan->args, plan->present, "VM.Config.Network", error)
                 && require_on_vm(call, &plan->args, plan->present, "VM.Config.HWType", error)))
-           && check_firewall(call, plan, error)
+           && check_removals(call, plan, error) && check_firewall(call, plan, error)
            && qemu_check_section(api_ops(call), plan->section, changed, error);
 }
 

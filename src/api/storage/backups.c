@@ -129,15 +129,16 @@ mark_backups(StorageSet *set, const PruneArgs *args, GPtrArray **volumes, GError
     return backups;
 }
 
-static int64_t
-made_at(GPtrArray *volumes, const char *volid)
+/* @volid: borrowed from one of @volumes */
+static const StorageVolume *
+volume_of(GPtrArray *volumes, const char *volid)
 {
-    for (guint i = 0; i < volumes->len; i++) {
-        if (((StorageVolume *)volumes->pdata[i])->volid == volid) {
-            return ((StorageVolume *)volumes->pdata[i])->ctime_s;
-        }
+    guint i = 0;
+
+    while (((StorageVolume *)volumes->pdata[i])->volid != volid) {
+        i++;
     }
-    return 0;
+    return volumes->pdata[i];
 }
 
 static JsonNode *
@@ -151,15 +152,21 @@ prune_list_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     JsonArray *rows = json_array_new();
+    bool all = api_storage_may_see_all(call, ((const PruneArgs *)data)->storage);
     for (guint i = 0; i < backups->len; i++) {
         const StorageBackup *backup = backups->pdata[i];
+        const StorageVolume *volume = volume_of(volumes, backup->volid);
+
+        if (!all && !api_storage_may_see(call, volume)) {
+            continue;
+        }
         const char *slash = strchr(backup->guest, '/');
         g_autofree char *type =
             slash != NULL ? g_strndup(backup->guest, slash - backup->guest) : g_strdup("unknown");
         JsonObject *row = json_object_new();
 
         json_object_set_string_member(row, "volid", backup->volid);
-        json_object_set_int_member(row, "ctime", made_at(volumes, backup->volid));
+        json_object_set_int_member(row, "ctime", volume->ctime_s);
         json_object_set_string_member(row, "mark", backup->mark);
         json_object_set_string_member(row, "type", type);
         if (slash != NULL) {

@@ -279,8 +279,8 @@ volume_json(const StorageVolume *volume)
 
 /* Guests' disks and backups, and what is written beside them, are for who has to do with the guest,
  * or with the whole storage. */
-static bool
-may_see(ApiCall *call, const StorageVolume *volume)
+bool
+api_storage_may_see(ApiCall *call, const StorageVolume *volume)
 {
     static const char *const any[] = { "VM.Audit", "VM.Config.Disk", "VM.Backup" };
     g_autofree char *guest = g_strdup_printf("/vms/%u", volume->vmid);
@@ -293,8 +293,8 @@ may_see(ApiCall *call, const StorageVolume *volume)
 }
 
 /* @id: of a storage, or of one of its volumes */
-static bool
-may_see_all(ApiCall *call, const char *id)
+bool
+api_storage_may_see_all(ApiCall *call, const char *id)
 {
     g_autofree char *storage = g_strdup_printf("/storage/%.*s", (int)strcspn(id, ":"), id);
 
@@ -313,9 +313,10 @@ content_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     JsonArray *rows = json_array_new();
-    bool all = may_see_all(call, args->storage); /* once: the storage may be in many pools */
+    bool all =
+        api_storage_may_see_all(call, args->storage); /* once: the storage may be in many pools */
     for (guint i = 0; i < volumes->len; i++) {
-        if (all || may_see(call, volumes->pdata[i])) {
+        if (all || api_storage_may_see(call, volumes->pdata[i])) {
             json_array_add_object_element(rows, volume_json(volumes->pdata[i]));
         }
     }
@@ -481,7 +482,8 @@ volume_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     g_autoptr(StorageVolume) volume = storage_volume_stat(set, volid, error);
-    if (volume != NULL && !may_see_all(call, volid) && !may_see(call, volume)) {
+    if (volume != NULL && !api_storage_may_see_all(call, volid)
+        && !api_storage_may_see(call, volume)) {
         q_set_error(error, Q_ERROR_DENIED, "Permission check failed (/vms/%u, VM.Audit)",
                     volume->vmid);
         return NULL;

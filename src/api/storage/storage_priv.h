@@ -1,6 +1,7 @@
 #pragma once
 #include "api/storage/methods.h"
 #include "base/section_config.h"
+#include "storage/storage.h"
 
 /** api_storage_volid: "STORAGE:NAME", or NAME with @storage apart; both must agree.
  *  Returns: (transfer full) */
@@ -21,3 +22,7 @@ void storage_drop_secrets(CfsClient *cfs, CfsTxn *txn, const char *id);
 /** storage_drop_rights: in ACLs and pools: who had some must not have them on a later storage of
  *  that name. */
 void storage_drop_rights(CfsClient *cfs, CfsTxn *txn, const char *id);
+
+/* Whether the caller may see @volume in a list, or all volumes of the storage of @id. */
+bool api_storage_may_see(ApiCall *call, const StorageVolume *volume);
+bool api_storage_may_see_all(ApiCall *call, const char *id);

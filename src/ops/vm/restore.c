@@ -5,6 +5,7 @@
 #include "guest/addresses.h"
 #include "guest/clone.h"
 #include "guest/core/pending.h"
+#include "guest/core/references.h"
 #include "guest/core/round_trip.h"
 #include "guest/core/volumes.h"
 #include "guest/disks.h"
@@ -253,19 +254,31 @@ fill_new_vm(const VmReservation *reservation, gpointer data, GError **error)
 
 /* ------------------------------------------------------------------ replacing a VM */
 
+/* A volume is obsolete by its use in the old configuration, never by its name alone: a disk that
+ * the archive replaces, saved memory, or the image of a cloud-init drive. */
 static bool
-is_obsolete(const VmRestorePlan *plan, const char *volume)
+is_obsolete(const VmRestorePlan *plan, GPtrArray *references, const char *volume)
 {
-    const GuestSection *present = guest_config_main(plan->present->config);
-    bool obsolete = guest_volume_is_internal(volume); /* saved memory, a cloud-init image */
+    bool generated = false, has_data = false;
 
-    for (guint i = 0; !obsolete && i < plan->contents->disks->len; i++) {
-        g_autofree char *replaced =
-            guest_volume_of(present, ((RestoreDisk *)plan->contents->disks->pdata[i])->key);
+    for (guint i = 0; i < references->len; i++) {
+        const VolumeReference *reference = references->pdata[i];
 
-        obsolete = g_strcmp0(replaced, volume) == 0;
+        if (strcmp(reference->volume, volume) != 0) {
+            continue;
+        }
+        if (reference->snapshot == NULL && !reference->pending
+            && restore_config_disk(plan->contents, reference->key) != NULL) {
+            return true;
+        }
+        if (strcmp(reference->key, "vmstate") == 0
+            || (reference->use != VOLUME_USE_UNUSED && guest_volume_is_cloudinit(volume))) {
+            generated = true;
+        } else {
+            has_data = true;
+        }
     }
-    return obsolete;
+    return generated && !has_data;
 }
 
 /* Each old volume is either still in use, obsolete, or becomes an unused disk. */
@@ -275,6 +288,7 @@ sort_old_volumes(Restore *restore, GError **error)
     VmRestorePlan *plan = restore->plan;
     uint32_t vmid = plan->args.vmid;
     g_autoptr(GPtrArray) old = guest_disks_owned(plan->present->config, vmid);
+    g_autoptr(GPtrArray) references = guest_references(plan->present->text, NULL);
     VolumeRelease release = {
         .set = plan->set, .cfs = restore->guest.cfs, .vmid = vmid, .others_only = true
     };
@@ -282,7 +296,7 @@ sort_old_volumes(Restore *restore, GError **error)
     for (guint i = 0; i < old->len; i++) {
         g_autofree char *use = guest_volume_use(plan->contents->config, old->pdata[i]);
 
-        if (use == NULL && is_obsolete(plan, old->pdata[i])) {
+        if (use == NULL && is_obsolete(plan, references, old->pdata[i])) {
             g_ptr_array_add(restore->obsolete, g_strdup(old->pdata[i]));
         } else if (use == NULL) {
             guest_keep_volume(plan->contents->config, old->pdata[i], vmid);
