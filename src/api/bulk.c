@@ -15,7 +15,7 @@ typedef struct {
     bool force, force_stop, online, with_local_disks, to_disk;
 } BulkArgs;
 
-typedef enum { BULK_START, BULK_SHUTDOWN, BULK_SUSPEND, BULK_MIGRATE } BulkKind;
+typedef enum { BULK_START, BULK_SHUTDOWN, BULK_SUSPEND, BULK_MIGRATE, BULK_PROTECT } BulkKind;
 
 static const struct {
     const char *path, *privilege, *done;
@@ -25,6 +25,7 @@ static const struct {
     [BULK_SHUTDOWN] = { "status/shutdown", "VM.PowerMgmt", "shut down", .of_running = true },
     [BULK_SUSPEND] = { "status/suspend", "VM.PowerMgmt", "suspended", .of_running = true },
     [BULK_MIGRATE] = { "migrate", "VM.Migrate", "moved", .of_running = true, .of_stopped = true },
+    [BULK_PROTECT] = { NULL, "VM.Audit", "added to HA", .of_running = true, .of_stopped = true },
 };
 
 /* One guest that something is done to. */
@@ -54,6 +55,7 @@ kind_of(const ApiCall *call)
     return strstr(path, "start") != NULL     ? BULK_START
            : strstr(path, "suspend") != NULL ? BULK_SUSPEND
            : strstr(path, "migrate") != NULL ? BULK_MIGRATE
+           : strstr(path, "protect") != NULL ? BULK_PROTECT
                                              : BULK_SHUTDOWN;
 }
 
@@ -162,6 +164,8 @@ find_items(ApiCall *call, const BulkArgs *args, GError **error)
 
 /* ------------------------------------------------------------------ doing it */
 
+/* The console reads the log lines that begin with "VM ID": ui/src/core/bulk.ts. */
+
 static JsonObject *
 parameters_for(ApiCall *call, const BulkArgs *args, const Item *item)
 {
@@ -195,6 +199,12 @@ parameters_for(ApiCall *call, const BulkArgs *args, const Item *item)
             json_object_set_int_member(parameters, "with-local-disks", 1);
         }
         break;
+    case BULK_PROTECT: {
+        g_autofree char *sid = g_strdup_printf("vm:%u", item->vmid);
+        json_object_set_string_member(parameters, "sid", sid);
+        json_object_set_string_member(parameters, "state", item->running ? "started" : "stopped");
+        break;
+    }
     }
     return parameters;
 }
@@ -204,9 +214,12 @@ begin(ApiCall *call, const BulkArgs *args, Item *item)
 {
     g_autoptr(GError) error = NULL;
     g_autoptr(JsonObject) parameters = parameters_for(call, args, item);
-    g_autofree char *path = g_strdup_printf("/nodes/%s/qemu/%u/%s", item->node, item->vmid,
-                                            actions[kind_of(call)].path);
-    g_autoptr(JsonNode) answer = api_on_node(call, item->node, API_POST, path, parameters, &error);
+    bool protects = kind_of(call) == BULK_PROTECT;
+    g_autofree char *path = protects ? g_strdup("/cluster/ha/resources")
+                                     : g_strdup_printf("/nodes/%s/qemu/%u/%s", item->node,
+                                                       item->vmid, actions[kind_of(call)].path);
+    g_autoptr(JsonNode) answer =
+        api_on_node(call, protects ? call->node : item->node, API_POST, path, parameters, &error);
 
     if (answer == NULL) {
         g_autofree char *why = g_strdelimit(g_strchomp(api_error_text(error, false)), "\n", ' ');
@@ -295,7 +308,7 @@ bulk_run(ApiCall *call, const void *data, GError **error)
         Item *item = items->pdata[down ? items->len - 1 - i : i];
         if (before != NULL && before->order != item->order) {
             reap(call, active, 0);
-            if (!down && before->delay_s > 0) {
+            if (!down && kind_of(call) != BULK_PROTECT && before->delay_s > 0) {
                 api_log(call, "waiting %d s for the startup delay of VM %u", (int)before->delay_s,
                         before->vmid);
                 g_usleep((gulong)before->delay_s * G_USEC_PER_SEC);
@@ -319,6 +332,9 @@ prepare(ApiCall *call, const void *data, GError **error)
     const BulkArgs *args = data;
     const char *privilege = actions[kind_of(call)].privilege;
 
+    if (kind_of(call) == BULK_PROTECT && !api_require(call, "Sys.Console", error, "/")) {
+        return false;
+    }
     if (args->statestorage != NULL) {
         if (!api_require(call, "Datastore.AllocateSpace", error, "/storage/%s",
                          args->statestorage)) {
@@ -383,6 +399,10 @@ static const ApiParam migrate_params[] = {
     API_PARAM(BulkArgs, online, API_BOOLEAN, .optional = true, .doc = "Migrate running VMs live."),
     { 0 },
 };
+static const ApiParam protect_params[] = {
+    API_PARAM(BulkArgs, vms, API_ARRAY, .format = "pve-vmid", .doc = "The VMs."),
+    { 0 },
+};
 
 #define BULK(PATH, TASK, DOC, PARAMS, ...)                                                         \
     {                                                                                              \
@@ -399,6 +419,7 @@ static const ApiMethod bulk_start = BULK("/cluster/bulk-action/guest/start", "bu
 static const ApiMethod bulk_shutdown = BULK("/cluster/bulk-action/guest/shutdown", "bulk-shutdown", "Shut many VMs down.", shutdown_params);
 static const ApiMethod bulk_suspend = BULK("/cluster/bulk-action/guest/suspend", "bulk-suspend", "Suspend many VMs.", suspend_params);
 static const ApiMethod bulk_migrate = BULK("/cluster/bulk-action/guest/migrate", "bulk-migrate", "Migrate many VMs to one node.", migrate_params);
+static const ApiMethod bulk_protect = BULK("/cluster/bulk-action/guest/protect", "bulk-protect", "Add many VMs to HA, each in its present state.", protect_params);
 
 #define INDEX(PATH, DOC) { API_INDEX(PATH, api_index_names), .doc = (DOC), .access = "all" }
 static const ApiMethod bulk_index = INDEX("/cluster/bulk-action", "Directory index of bulk actions.");
@@ -406,6 +427,6 @@ static const ApiMethod bulk_guest_index = INDEX("/cluster/bulk-action/guest", "D
 /* clang-format on */
 
 const ApiMethod *const api_bulk_methods[] = {
-    &bulk_index, &bulk_guest_index, &bulk_start, &bulk_shutdown, &bulk_suspend, &bulk_migrate,
-    &startall,   &stopall,          &suspendall, &migrateall,    NULL,
+    &bulk_index,   &bulk_guest_index, &bulk_start, &bulk_shutdown, &bulk_suspend, &bulk_migrate,
+    &bulk_protect, &startall,         &stopall,    &suspendall,    &migrateall,   NULL,
 };

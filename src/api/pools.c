@@ -8,7 +8,7 @@
 
 typedef struct {
     char *poolid, *comment, *type;
-    char **vms, **storage;
+    char **vms, **remove_vms, **storage;
     bool allow_move, delete;
 } PoolArgs;
 
@@ -289,6 +289,8 @@ static const ApiParam update_params[] = {
               .doc = "Storages."),
     API_PARAM(PoolArgs, vms, API_LIST, .optional = true, .format = "pve-vmid-list",
               .doc = "VM ids."),
+    API_PARAM(PoolArgs, remove_vms, API_LIST, API_NAME("remove-vms"), .optional = true,
+              .format = "pve-vmid-list", .doc = "VMs to remove in the same update."),
     { 0 },
 };
 
@@ -395,6 +397,12 @@ update(ApiCall *call, UserCfg *cfg, const void *data, GError **error)
     }
     for (char **vmid = args->vms; vmid != NULL && *vmid != NULL; vmid++) {
         if (!take_guest(call, cfg, args, *vmid, error)) {
+            return false;
+        }
+    }
+    PoolArgs removal = { .poolid = args->poolid, .delete = true };
+    for (char **vmid = args->remove_vms; vmid != NULL && *vmid != NULL; vmid++) {
+        if (!take_guest(call, cfg, &removal, *vmid, error)) {
             return false;
         }
     }

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { bulkResults } from '../../ui/src/core/bulk.ts';
 import { doings, endOf } from '../../ui/src/core/doings.ts';
 import { applyRows, EventParser } from '../../ui/src/core/events.ts';
 import {
@@ -472,4 +473,23 @@ test('codes have six to eight digits', () => {
 test('the text before a login is base64, or itself', () => {
     assert.equal(consentText(storedConsent('Nur für\nBefugte')), 'Nur für\nBefugte');
     for (const text of ['', 'Keep out', 'Test']) assert.equal(consentText(text), text);
+});
+
+test('the log of a bulk task gives the result for each VM', () => {
+    const results = bulkResults([
+        'VM 100 on node1: UPID:node1:1:2:3:qmstart:100:root@pam:',
+        'VM 101 on node1: UPID:node1:1:2:4:qmstart:101:root@pam:',
+        'WARN: VM 102 on node2: VM is locked (backup)',
+        'waiting 5 s for the startup delay of VM 105',
+        'VM 100 started',
+        'WARN: VM 103: WARNINGS: 1',
+        'WARN: VM 104: timeout',
+    ]);
+    assert.deepEqual(Object.fromEntries(results), {
+        100: { state: 'ok' },
+        101: { state: 'busy' },
+        102: { state: 'error', why: 'VM is locked (backup)' },
+        103: { state: 'ok' },
+        104: { state: 'error', why: 'timeout' },
+    });
 });

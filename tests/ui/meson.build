@@ -19,6 +19,7 @@ if node.found() and npm.found()
     'soak-ui-trouble': ['trouble.browser.ts', '3', '--storage', 'shared,nfs'],
     'soak-ui-placement': ['placement.browser.ts'],
     'soak-ui-careless': ['careless.browser.ts'],
+    'soak-ui-stale': ['stale.browser.ts', '2', '--profile', 'steady'],
     'soak-ui-chores': ['chores.browser.ts'],
     'soak-ui-cluster': ['cluster.browser.ts', '2', '--no-cluster'],
     'soak-ui-firewall': ['firewall.browser.ts', '2', '--profile', 'steady'],

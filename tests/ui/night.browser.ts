@@ -202,7 +202,7 @@ journey('a node loses power: what is done about it and until when, and it comes 
     await look(it, 'failover');
     await go(it, '/guest/102');
     await card(it, 'Why here?')
-        .getByText(/vm:102 goes from node3 to node[12]/)
+        .getByText(/vm:102 is recovered from node3 on node[12]/)
         .waitFor();
 });
 

@@ -86,6 +86,8 @@ journey('an SMTP target is created and removed', async (it) => {
 });
 
 journey('a matcher sends fences to the webhook, and the warning is gone', async (it) => {
+    await go(it, '/dc/overview');
+    await it.getByText(/No matcher sends fences/).waitFor();
     await go(it, '/dc/notifications/matchers');
     await it.getByRole('button', { name: 'Add' }).click();
     await dialog(it).getByLabel(/^Name/).fill('fences');
@@ -101,7 +103,7 @@ journey('a matcher sends fences to the webhook, and the warning is gone', async 
     await go(it, '/dc/overview');
     await (await answered).finished();
     await it.getByRole('region', { name: 'Verdict' }).waitFor();
-    assert.equal(await it.getByText(WARNING).count(), 0);
+    assert.equal(await it.getByText(/would go unnoticed/).count(), 0);
 });
 
 journey('the timeline and the history show what was delivered, and what was not', async (it) => {

@@ -7,6 +7,7 @@
 #include "notify/send.h"
 #include "notify/store.h"
 #include "replication/files.h"
+#include "sys/clock.h"
 
 static const ApiColumn name_columns[] = { { "name", API_STRING, .doc = "Name." }, { 0 } };
 
@@ -39,6 +40,7 @@ static const ApiColumn targets_columns[] = {
     { "origin",          API_STRING,  .doc = "user-created, builtin or modified-builtin." },
     { "comment",         API_STRING,  .optional = true, .doc = "Free-form description." },
     { "disable",         API_BOOLEAN, .optional = true, .doc = "Whether it is disabled." },
+    { "gets-fencing",    API_BOOLEAN, .optional = true, .doc = "Whether a matcher would send it a fence of this node now." },
     { "last-success",    API_INTEGER, .optional = true, .renderer = "timestamp", .doc = "When it last accepted a notification or a test." },
     { "last-error",      API_STRING,  .optional = true, .doc = "Why the last attempt failed; absent if it succeeded." },
     { "last-error-time", API_INTEGER, .optional = true, .renderer = "timestamp", .doc = "When that was." },
@@ -83,9 +85,18 @@ targets_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     g_autoptr(GPtrArray) targets = notify_config_sections(file->config, NOTIFY_TARGET_TYPES);
+    g_autoptr(NotifyEvent) fence = notify_event_new("fencing", call->node, NOTIFY_ERROR, "", "");
+    g_autoptr(GTimeZone) zone = g_time_zone_new_local();
+    fence->time_ms = q_clock_wall_ms();
+    g_auto(GStrv) routed = notify_config_route(file->config, fence, zone, NULL);
     JsonArray *rows = json_array_new();
     for (guint i = 0; i < targets->len; i++) {
-        json_array_add_object_element(rows, target_row(file->config, ledger, targets->pdata[i]));
+        JsonObject *row = target_row(file->config, ledger, targets->pdata[i]);
+
+        json_object_set_int_member(
+            row, "gets-fencing",
+            g_strv_contains((const char *const *)routed, q_section_id(targets->pdata[i])));
+        json_array_add_object_element(rows, row);
     }
     return q_json_node_array(rows);
 }

@@ -1,9 +1,12 @@
 #include "api/backup/restore.h"
+#include "api/call.h"
 #include "api/files.h"
 #include "api/qemu/qemu_priv.h"
 #include "base/sorted.h"
+#include "ops/ha/files.h"
 #include "ops/vm/create.h"
 #include "ops/vm/destroy.h"
+#include "replication/core/calendar.h"
 
 /* ------------------------------------------------------------------ create */
 
@@ -16,6 +19,7 @@ typedef struct {
     char *pool;
     char *cdrom;
     bool ha_managed;
+    char *replicate_to, *replicate_schedule;
     int64_t smp;
     char *archive;
     bool force, unique;
@@ -35,6 +39,11 @@ static const ApiParam create_params[] = {
     QEMU_PARAM_CDROM(CreateArgs),
     API_PARAM(CreateArgs, ha_managed, API_BOOLEAN, API_NAME("ha-managed"), .optional = true,
               .def = "0", .doc = "Add it as an HA resource."),
+    API_PARAM(CreateArgs, replicate_to, API_NODE, API_NAME("replicate-to"), .optional = true,
+              .doc = "Create a job that replicates its local disks to this node."),
+    API_PARAM(CreateArgs, replicate_schedule, API_STRING, API_NAME("replicate-schedule"),
+              .optional = true, .max_length = 128, .requires = "replicate-to",
+              .doc = "Schedule of that job."),
     QEMU_PARAM_SMP(CreateArgs),
     QEMU_PARAM_WORKING_STORAGE,
     API_PARAM(CreateArgs, archive, API_STRING, .optional = true, .max_length = 255,
@@ -69,12 +78,33 @@ restore_of(const CreateArgs *args)
     return API_RESTORE_OF(args);
 }
 
+static bool
+check_replication(ApiCall *call, const CreateArgs *args, GError **error)
+{
+    CfsClient *cfs = api_cfs(call, error);
+    g_autoptr(GError) cause = NULL;
+    g_autoptr(Calendar) schedule =
+        args->replicate_schedule != NULL ? calendar_parse(args->replicate_schedule, &cause) : NULL;
+
+    if (cfs == NULL || !ha_check_node(cfs, "replicate-to", args->replicate_to, false, error)) {
+        return false;
+    }
+    if (strcmp(args->replicate_to, call->node) == 0) {
+        return api_blame(error, "replicate-to", "the VM is created on node '%s' itself",
+                         call->node);
+    }
+    return cause == NULL || api_blame(error, "replicate-schedule", "%s", cause->message);
+}
+
 /* Whatever can be refused is refused here, before there is a task or a file. */
 static bool
 create_prepare(ApiCall *call, const void *data, GError **error)
 {
     const CreateArgs *args = data;
 
+    if (args->replicate_to != NULL && !check_replication(call, args, error)) {
+        return false;
+    }
     if (args->archive != NULL) {
         ApiRestore restore = restore_of(args);
 
@@ -109,6 +139,25 @@ create_prepare(ApiCall *call, const void *data, GError **error)
     return qemu_check_section(api_ops(call), guest_config_main(config), args->keys, error);
 }
 
+static void
+add_replication_job(ApiCall *call, const CreateArgs *args)
+{
+    g_autofree char *id = g_strdup_printf("%u-0", args->vmid);
+    g_autoptr(JsonObject) parameters = json_object_new();
+    g_autoptr(GError) failed = NULL;
+
+    json_object_set_string_member(parameters, "id", id);
+    json_object_set_string_member(parameters, "type", "local");
+    json_object_set_string_member(parameters, "target", args->replicate_to);
+    q_json_set_optional(parameters, "schedule", args->replicate_schedule);
+    g_autoptr(JsonNode) done =
+        api_on_node(call, call->node, API_POST, "/cluster/replication", parameters, &failed);
+    if (done == NULL) {
+        g_autofree char *why = g_strdelimit(g_strchomp(api_error_text(failed, false)), "\n", ' ');
+        api_warn(call, "VM %u was created, but its replication job was not: %s", args->vmid, why);
+    }
+}
+
 /* The manager starts it, or keeps it stopped. */
 static void
 put_under_ha(ApiCall *call, const CreateArgs *args)
@@ -131,7 +180,9 @@ static JsonNode *
 create_run(ApiCall *call, const void *data, GError **error)
 {
     const CreateArgs *args = data;
-    VmCreate create = { args->vmid, args->keys, args->pool, args->start && !args->ha_managed };
+    /* A job's first run begins at once, and would fail during a later start by the LRM. */
+    bool start_here = args->start && (!args->ha_managed || args->replicate_to != NULL);
+    VmCreate create = { args->vmid, args->keys, args->pool, start_here };
     ApiRestore restore = restore_of(args);
 
     restore.start = create.start;
@@ -142,6 +193,9 @@ create_run(ApiCall *call, const void *data, GError **error)
     g_autoptr(GuestFile) file = guest_file_read(api_cfs(call, NULL), NULL, args->vmid, NULL);
     if (file != NULL) {
         qemu_report_no_effect(call, NULL, guest_config_main(file->config), args->keys);
+    }
+    if (args->replicate_to != NULL) {
+        add_replication_job(call, args);
     }
     if (args->ha_managed) {
         put_under_ha(call, args);

@@ -21,6 +21,7 @@ export interface Target {
     origin: string;
     comment?: string;
     disable?: number;
+    'gets-fencing'?: number;
     'last-success'?: number;
     'last-error'?: string;
 }

@@ -49,3 +49,8 @@ export function fromStored(name: string, value: string): string {
         return value; /* written as it stands, with a percent sign */
     }
 }
+
+/** Values of efidisk0 and tpmstate0 that allocate a volume on @storage. */
+export const newEfiDisk = (storage: string, secureBoot: boolean): string =>
+    `${storage}:1,efitype=4m${secureBoot ? ',pre-enrolled-keys=1' : ''}`;
+export const newTpmState = (storage: string): string => `${storage}:1,version=v2.0`;

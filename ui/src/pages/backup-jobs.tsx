@@ -2,7 +2,7 @@ import { ApiError, attempt, call } from '../api/call.ts';
 import { few, shortTime } from '../core/text.ts';
 import { guests, loadTasks, nodeNames, now, onlineNodes, resources, storages } from '../live/store.ts';
 import { Button, confirm } from '../parts/dialog.tsx';
-import { asValues, changes, openForm, type Field, type Values } from '../parts/form.tsx';
+import { asValues, changes, openForm, unchanged, type Field, type Values } from '../parts/form.tsx';
 import { Card, First, Show, useLoad } from '../parts/page.tsx';
 import { Ago, At, State } from '../parts/status.tsx';
 import { ACTIONS_COLUMN, Table, type Column } from '../parts/table.tsx';
@@ -142,17 +142,31 @@ async function openEdit(job: Job, reload: () => void): Promise<void> {
     const defaults = await attempt('GET /nodes/{node}/vzdump/defaults', { node: 'localhost' });
     const { storage = 'local', mode = 'snapshot', compress = '0' } = asValues(defaults);
     const fields = jobFields(job);
-    const selection = job.pool ? 'pool' : job.vmid ? 'vmid' : 'all';
+    const shown = (one: Job): Values => ({
+        storage,
+        mode,
+        compress,
+        ...asValues(one),
+        ...asValues(one['prune-backups']),
+        selection: one.pool ? 'pool' : one.vmid ? 'vmid' : 'all',
+    });
+    const check = unchanged(
+        async () => shown((await call('GET /cluster/backup/{id}', { id: job.id })) as unknown as Job),
+        shown(job),
+    );
     openForm({
         title: t('Backup job {id}', { id: job.id }),
         fields,
-        values: { storage, mode, compress, ...asValues(job), ...asValues(job['prune-backups']), selection },
+        values: shown(job),
         preview: (values) => <Preview values={values} />,
-        submit: (values, initial) =>
-            call('PUT /cluster/backup/{id}', {
+        submit: async (values, initial) => {
+            await check(values, initial); /* the method takes no digest */
+            await call('PUT /cluster/backup/{id}', {
                 id: job.id,
                 ...changes(optionsOf(values, fields), optionsOf(initial, fields)),
-            }).then(reload),
+            });
+            reload();
+        },
     });
 }
 

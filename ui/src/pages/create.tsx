@@ -1,13 +1,13 @@
 import { useEffect, useState } from 'preact/hooks';
 import { ApiError, attempt, call } from '../api/call.ts';
-import { formatNet, formatProperties } from '../core/properties.ts';
+import { formatNet, formatProperties, newEfiDisk, newTpmState } from '../core/properties.ts';
 import { bytes, few } from '../core/text.ts';
 import { nodeNames, nodes, onlineNodes } from '../live/store.ts';
 import { Button, closeDialog, closerOfThis, Dialog, openDialog, Problem } from '../parts/dialog.tsx';
 import { Fields, type Field, type Values } from '../parts/form.tsx';
 import { Facts } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
-import { finished, follow } from '../parts/task.tsx';
+import { follow } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
 import { bridges, diskImages, imageStorages, isoImages, type Choice } from './choices.ts';
 
@@ -26,6 +26,10 @@ const START: Values = {
     start: '1',
     ha: '1',
 };
+
+/** What Windows 11 requires. Choosing it fills in these fields, which can still be changed. */
+const WINDOWS_11: Values = { bios: 'ovmf', machine: 'q35', tpm: '1', memory: '4096', size: '64' };
+const isWindows = (values: Values) => /^win/.test(values.ostype ?? '');
 
 interface Choices {
     storages: Choice[];
@@ -76,6 +80,15 @@ const steps = (choices: Choices, node?: string): { id: string; title: string; fi
                     { value: 'other', text: t('Other') },
                 ],
             },
+            {
+                name: 'drivers',
+                label: t('Second CD/DVD for drivers'),
+                kind: 'select',
+                options: choices.images,
+                placeholder: t('none'),
+                help: t('Windows needs the VirtIO drivers to find a SCSI or VirtIO disk.'),
+                when: isWindows,
+            },
         ],
     },
     {
@@ -98,6 +111,15 @@ const steps = (choices: Choices, node?: string): { id: string; title: string; fi
                 kind: 'select',
                 options: ['q35'],
                 placeholder: t('Default (i440fx)'),
+            },
+            { name: 'tpm', label: 'TPM 2.0', kind: 'check' },
+            {
+                name: 'firmware-storage',
+                label: t('Location of EFI disk and TPM'),
+                kind: 'select',
+                options: choices.storages,
+                placeholder: t('with the disk'),
+                when: (values) => values.bios === 'ovmf' || values.tpm === '1',
             },
             {
                 name: 'scsihw',
@@ -251,7 +273,17 @@ const steps = (choices: Choices, node?: string): { id: string; title: string; fi
     },
 ];
 
-function config(values: Values): any {
+/** The EFI disk and the TPM state are stored with the disk, unless another storage is chosen. */
+function firmwareDisks(values: Values, choices: Choices): Record<string, string | undefined> {
+    const storage = values['firmware-storage'] || values.storage || choices.storages.find((one) => !one.off)?.value;
+    if (!storage) return {};
+    return {
+        efidisk0: values.bios === 'ovmf' ? newEfiDisk(storage, values.ostype === 'win11') : undefined,
+        tpmstate0: values.tpm === '1' ? newTpmState(storage) : undefined,
+    };
+}
+
+function config(values: Values, choices: Choices): any {
     const { bus = 'scsi', storage, size, discard, iso, bridge, model, tag, balloon, agent, onboot } = values;
     const disk = values.import
         ? { file: `${storage}:0`, 'import-from': values.import }
@@ -279,6 +311,10 @@ function config(values: Values): any {
         agent: agent === '1' ? '1' : undefined,
         ...(storage ? { [`${bus}0`]: formatProperties({ ...disk, discard: discard || undefined }, 'file') } : {}),
         ...(iso ? { ide2: `${iso},media=cdrom` } : {}),
+        ...(values.drivers && isWindows(values)
+            ? { [bus === 'ide' ? 'ide3' : 'ide0']: `${values.drivers},media=cdrom` }
+            : {}),
+        ...firmwareDisks(values, choices),
         ...(bridge ? { net0: formatNet({ model, bridge, tag: tag || undefined }) } : {}),
         boot: storage || iso ? `order=${[storage && `${bus}0`, iso && 'ide2'].filter(Boolean).join(';')}` : undefined,
     };
@@ -332,22 +368,13 @@ function Fit({ values, choices }: { values: Values; choices: Choices }) {
     );
 }
 
-/** What follows when the guest is there. */
-async function commission({ node, vmid, schedule, ha, start }: Values, replica?: string): Promise<void> {
-    const protects = ha === '1' && nodes.value.length > 1;
-    /* The first copy begins at once, and would fail in the middle of a start. */
-    if (start === '1' && (replica || !protects))
-        await finished(await call('POST /nodes/{node}/qemu/{vmid}/status/start', { node, vmid: Number(vmid) }));
-    if (replica)
-        await call('POST /cluster/replication', {
-            id: `${vmid}-0`,
-            type: 'local',
-            target: replica,
-            schedule: schedule || undefined,
-        });
-    if (protects)
-        await call('POST /cluster/ha/resources', { sid: `vm:${vmid}`, state: start === '1' ? 'started' : 'stopped' });
-}
+/** The parameters that make the same task start, replicate and protect the new VM. */
+const followUp = ({ schedule, ha, start }: Values, replica?: string) => ({
+    start: start === '1',
+    'ha-managed': ha === '1' && nodes.value.length > 1,
+    'replicate-to': replica || undefined,
+    'replicate-schedule': (replica && schedule) || undefined,
+});
 
 function Create() {
     const [values, setValues] = useState<Values>({ ...START, node: onlineNodes.value[0] ?? '' });
@@ -355,7 +382,11 @@ function Create() {
     const [choices, setChoices] = useState<Choices>({ storages: [], images: [], imports: [], bridges: [] });
     const [error, setError] = useState<unknown>();
     const [busy, setBusy] = useState(false);
-    const set = (name: string, value: string) => setValues((old) => ({ ...old, [name]: value }));
+    const set = (name: string, value: string) =>
+        setValues((old) => {
+            const presets = Object.entries(name === 'ostype' && value === 'win11' ? WINDOWS_11 : {});
+            return { ...old, ...Object.fromEntries(presets.filter(([key]) => old[key] === START[key])), [name]: value };
+        });
     const all = steps(choices, values.node);
     const step = all[at]!;
     const replica = replicaOf(choices, values);
@@ -389,21 +420,14 @@ function Create() {
         setError(undefined);
         const close = closerOfThis();
         try {
-            const { vmid = '', schedule } = values;
+            const { schedule } = values;
             /* Refused now, it can be mended in the form. */
             if (replica && schedule) await call('GET /cluster/jobs/schedule-analyze', { schedule });
-            const upid = String(await call('POST /nodes/{node}/qemu', config(values)));
+            const upid = String(
+                await call('POST /nodes/{node}/qemu', { ...config(values, choices), ...followUp(values, replica) }),
+            );
             close();
             follow(upid);
-            void finished(upid)
-                .then(() => commission(values, replica))
-                .catch((cause: unknown) =>
-                    openDialog(() => (
-                        <Dialog title={t('VM {vmid} is not ready', { vmid })}>
-                            <Problem error={cause} />
-                        </Dialog>
-                    )),
-                );
         } catch (cause) {
             setError(cause);
             const wrong =
@@ -445,7 +469,10 @@ function Create() {
                     {(step.id === 'memory' || step.id === 'confirm') && <Fit values={values} choices={choices} />}
                     {step.id === 'confirm' && (
                         <Facts
-                            of={Object.entries({ ...config(values), [t('Replicate to')]: replica || undefined })
+                            of={Object.entries({
+                                ...config(values, choices),
+                                [t('Replicate to')]: replica || undefined,
+                            })
                                 .filter(([, value]) => value !== undefined)
                                 .map(([name, value]) => [name, <span class="mono wrap">{String(value)}</span>])}
                         />

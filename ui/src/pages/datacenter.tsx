@@ -4,7 +4,7 @@ import { nodeState } from '../core/resource.ts';
 import { bytes, duration, percent } from '../core/text.ts';
 import { cluster, guests, ha, nodes, status } from '../live/store.ts';
 import { Button } from '../parts/dialog.tsx';
-import { changes, openForm } from '../parts/form.tsx';
+import { changes, openForm, unchanged, type Values } from '../parts/form.tsx';
 import { lazy } from '../parts/lazy.tsx';
 import { Card, Page, Show, Tabs, useLoad } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
@@ -103,9 +103,10 @@ const Nodes = () => (
 );
 
 function Options() {
-    const data = useLoad(() => call('GET /cluster/options') as Promise<Record<string, unknown>>);
-    const text = (name: string) => {
-        const value = data.data?.[name];
+    const read = () => call('GET /cluster/options') as Promise<Record<string, unknown>>;
+    const data = useLoad(read);
+    const text = (name: string, options = data.data) => {
+        const value = options?.[name];
         if (name === 'consent-text') return consentText(String(value ?? ''));
         return value === undefined || value === null
             ? ''
@@ -122,13 +123,22 @@ function Options() {
             ...values,
             'consent-text': values['consent-text'] && storedConsent(values['consent-text']),
         }).then(data.reload);
-    const notes = () =>
+    /* The method takes no digest, so the option is read again and compared. */
+    const guard = (seen: Values) =>
+        unchanged(async () => {
+            const now = await read();
+            return Object.fromEntries(Object.keys(seen).map((name) => [name, text(name, now)]));
+        }, seen);
+    const notes = () => {
+        const shown = { description: text('description') };
+        const check = guard(shown);
         openForm({
             title: t('Notes'),
             fields: [{ name: 'description', label: t('Text'), kind: 'area' }],
-            values: { description: text('description') },
-            submit: (values, initial) => save(changes(values, initial)),
+            values: shown,
+            submit: (values, initial) => check(values, initial).then(() => save(changes(values, initial))),
         });
+    };
     return (
         <Show of={data}>
             {() => (
@@ -137,6 +147,7 @@ function Options() {
                         label={t('Options')}
                         text={text}
                         save={save}
+                        guard={guard}
                         fields={[
                             { name: 'ha', label: t('HA settings'), help: 'shutdown_policy=migrate,tolerance=15' },
                             {

@@ -69,12 +69,17 @@ export function NotificationWarning() {
         [inUse],
         15_000,
     );
-    if (data === undefined || data.some((target) => target['last-success'])) return null;
+    const working = data?.filter((target) => target['last-success']);
+    if (working === undefined || working.some((target) => target['gets-fencing'])) return null;
     return (
         <p class="banner warn">
             <Icon name="warn" />
             <a class="wrap underlined" href="#/dc/notifications">
-                {t('No notification target has ever worked, so a failover would go unnoticed. Set one up and test it.')}
+                {working.length === 0
+                    ? t(
+                          'No notification target has ever worked, so a failover would go unnoticed. Set one up and test it.',
+                      )
+                    : t('No matcher sends fences to a target that has worked, so a failover would go unnoticed.')}
             </a>
         </p>
     );

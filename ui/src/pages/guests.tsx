@@ -1,20 +1,20 @@
-import { computed, signal } from '@preact/signals';
+import { computed } from '@preact/signals';
 import { useMemo, useState } from 'preact/hooks';
 import { call } from '../api/call.ts';
 import { guestState, isMissing, isStuck, parseFilter, searchKey, tagsOf, type Resource } from '../core/resource.ts';
 import { bytes, duration, percent } from '../core/text.ts';
 import { go, query, setQuery } from '../live/route.ts';
 import { guestOf, guests, onlineNodes } from '../live/store.ts';
-import { Button, Dialog, openDialog } from '../parts/dialog.tsx';
+import { Button, openDialog } from '../parts/dialog.tsx';
 import { download } from '../parts/download.ts';
 import { openForm } from '../parts/form.tsx';
 import { openMenu } from '../parts/menu.tsx';
 import { State, Tag } from '../parts/status.tsx';
 import { Table, type Column } from '../parts/table.tsx';
-import { finished } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
+import { BulkRun } from './bulk-run.tsx';
 import { openCreate } from './create.tsx';
-import { guestActions, power } from './guest-actions.ts';
+import { guestActions } from './guest-actions.ts';
 import { Views } from './views.tsx';
 
 const columns = computed((): Column<Resource>[] => [
@@ -97,67 +97,13 @@ const columns = computed((): Column<Resource>[] => [
 
 /* ------------------------------------------------------------------ many at once */
 
-type Outcome = { guest: Resource; state: 'queued' | 'busy' | 'ok' | 'error'; why?: string };
-const AT_ONCE = 4;
-
-/** Runs a task for each guest, some at a time, and says of each how it went. */
-function BulkRun({
-    title,
-    chosen,
-    run,
-}: {
-    title: string;
-    chosen: Resource[];
-    /** a task, or nothing if it is done at once */
-    run: (guest: Resource) => Promise<string | null>;
-}) {
-    const outcomes = useMemo(() => signal<readonly Outcome[]>(chosen.map((guest) => ({ guest, state: 'queued' }))), []);
-    useMemo(() => {
-        const queue = [...chosen];
-        const set = (guest: Resource, next: Partial<Outcome>) => {
-            outcomes.value = outcomes.value.map((one) => (one.guest === guest ? { ...one, ...next } : one));
-        };
-        const work = async () => {
-            for (let guest = queue.shift(); guest; guest = queue.shift()) {
-                set(guest, { state: 'busy' });
-                await run(guest)
-                    .then((upid) => (upid ? finished(upid) : undefined))
-                    .then(
-                        () => set(guest, { state: 'ok' }),
-                        (error: Error) => set(guest, { state: 'error', why: error.message }),
-                    );
-            }
-        };
-        for (let n = 0; n < AT_ONCE; n++) void work();
-    }, []);
-    const done = outcomes.value.filter((one) => one.state === 'ok' || one.state === 'error').length;
-    const failed = outcomes.value.filter((one) => one.state === 'error').length;
-    return (
-        <Dialog title={title} wide>
-            <p role="status">{t('{done} of {all} done, {failed} failed', { done, all: chosen.length, failed })}</p>
-            <progress class="whole" max={chosen.length} value={done} aria-label={title} />
-            <Table
-                label={title}
-                rows={[...outcomes.value].sort((a, b) => Number(b.state === 'error') - Number(a.state === 'error'))}
-                id={(one) => one.guest.id}
-                columns={[
-                    { key: 'guest', title: t('VM'), value: ({ guest }) => `${guest.vmid} ${guest.name ?? ''}` },
-                    {
-                        key: 'result',
-                        title: t('Result'),
-                        value: (one) => one.state,
-                        cell: (one) => <State of={one.state} text={one.why} />,
-                    },
-                ]}
-            />
-        </Dialog>
-    );
-}
-
 function bulk(what: 'start' | 'shutdown' | 'migrate' | 'protect', chosen: Resource[], clear: () => void): void {
-    const start = (title: string, fitting: Resource[], run: (guest: Resource) => Promise<string | null>) => {
+    const start = async (title: string, fitting: Resource[], params: Record<string, unknown> = {}) => {
+        if (fitting.length === 0) return; /* an empty list would mean all VMs */
+        const vms = fitting.map((guest) => String(guest.vmid));
+        const upid = String(await call(`POST /cluster/bulk-action/guest/${what}`, { vms, ...params }));
         clear();
-        openDialog(() => <BulkRun title={title} chosen={fitting} run={run} />);
+        openDialog(() => <BulkRun title={title} chosen={fitting} upid={upid} />);
     };
     const running = chosen.filter((guest) => guest.status === 'running');
     const others = (fitting: Resource[]) =>
@@ -174,14 +120,7 @@ function bulk(what: 'start' | 'shutdown' | 'migrate' | 'protect', chosen: Resour
                 start(
                     t('Migrate'),
                     chosen.filter((guest) => guest.node !== values.target),
-                    (guest) =>
-                        call('POST /nodes/{node}/qemu/{vmid}/migrate', {
-                            node: guest.node!,
-                            vmid: guest.vmid!,
-                            target: values.target!,
-                            online: guest.status === 'running',
-                            'with-local-disks': true,
-                        }),
+                    { target: values.target, 'with-local-disks': true, 'max-workers': 4 },
                 ),
         });
         return;
@@ -202,15 +141,7 @@ function bulk(what: 'start' | 'shutdown' | 'migrate' | 'protect', chosen: Resour
         intro: texts[1] + others(fitting),
         action: texts[0],
         fields: [],
-        submit: async () =>
-            start(texts[0]!, fitting, (guest) =>
-                what !== 'protect'
-                    ? power(guest, what)
-                    : call('POST /cluster/ha/resources', {
-                          sid: `vm:${guest.vmid}`,
-                          state: guest.status === 'running' ? 'started' : 'stopped',
-                      }),
-            ),
+        submit: () => start(texts[0]!, fitting, what === 'shutdown' ? { 'force-stop': false } : {}),
     });
 }
 

@@ -1,8 +1,17 @@
 import { call } from '../api/call.ts';
-import { formatNet, formatProperties, fromStored, MODELS, parseNet, parseProperties } from '../core/properties.ts';
+import {
+    formatNet,
+    formatProperties,
+    fromStored,
+    MODELS,
+    newEfiDisk,
+    newTpmState,
+    parseNet,
+    parseProperties,
+} from '../core/properties.ts';
 import type { Resource } from '../core/resource.ts';
 import { compare } from '../core/text.ts';
-import { Button, confirm } from '../parts/dialog.tsx';
+import { Button, confirm, openProblem } from '../parts/dialog.tsx';
 import { openForm, unchanged, type Field, type Values } from '../parts/form.tsx';
 import { Icon, type IconName } from '../parts/icon.tsx';
 import { openMenu } from '../parts/menu.tsx';
@@ -11,16 +20,9 @@ import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
 import { finished, follow, watch } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
 import { bridges, DISK_OPTIONS, imageStorages, isoImages, type Choice } from './choices.ts';
-
-export interface Pending {
-    key: string;
-    value?: string | number;
-    pending?: string | number;
-    delete?: number;
-}
+import { addition, digestIfCurrent, type Pending } from './guest-config.ts';
 
 const DISK = /^(scsi|virtio|sata|ide)(\d+)$/;
-const LIMITS: Record<string, number> = { scsi: 31, virtio: 16, sata: 6, ide: 4, net: 32, serial: 4 };
 const ORDER = [
     'memory',
     'balloon',
@@ -62,9 +64,6 @@ function about(key: string, value: string): [string, IconName] | undefined {
     if (/^unused\d+$/.test(key)) return [t('Unused disk ({key})', { key }), 'disk'];
     return /^(usb|hostpci|rng|audio|virtiofs)\d+$/.test(key) ? [key, 'wrench'] : undefined;
 }
-
-const free = (bus: string, taken: ReadonlySet<string>) =>
-    Array.from({ length: LIMITS[bus] ?? 1 }, (_, n) => `${bus}${n}`).find((key) => !taken.has(key)) ?? `${bus}0`;
 
 /* ------------------------------------------------------------------ forms */
 
@@ -147,12 +146,15 @@ export function Hardware({ guest }: { guest: Resource }) {
                 digest: await digest({ [key]: value }, { [key]: seen }),
             });
     };
+    const add = async (bus: string, value: string) => save(await addition(where, bus, value));
+    const digestFor = (row: Pending) => digestIfCurrent(where, row, list.reload);
     const taken = new Set((list.data ?? []).map((row) => row.key));
 
-    const editNet = async (key: string, value = '') => {
-        const replace = replacing(key, value);
+    /** Without @key it adds a device. */
+    const editNet = async (key?: string, value = '') => {
+        const replace = key ? replacing(key, value) : (text: string) => add('net', text);
         openForm({
-            title: t('Network device ({key})', { key }),
+            title: key ? t('Network device ({key})', { key }) : t('Network device'),
             fields: NET(await bridges(guest.node!)),
             values: { model: 'virtio', ...parseNet(value) },
             submit: (values) =>
@@ -210,7 +212,7 @@ export function Hardware({ guest }: { guest: Resource }) {
                 ...DISK_OPTIONS(),
             ],
             submit: ({ bus = 'scsi', storage, size, ...options }) =>
-                save({ [free(bus, taken)]: formatProperties({ ...options, file: `${storage}:${size}` }, 'file') }),
+                add(bus, formatProperties({ ...options, file: `${storage}:${size}` }, 'file')),
         });
     const addCd = async () =>
         openForm({
@@ -225,9 +227,28 @@ export function Hardware({ guest }: { guest: Resource }) {
                     placeholder: t('No medium'),
                 },
             ],
-            submit: ({ file }) => save({ [free('ide', taken)]: `${file || 'none'},media=cdrom` }),
+            submit: ({ file }) => add('ide', `${file || 'none'},media=cdrom`),
         });
-    const resize = (key: string) =>
+    const addFirmwareDisk = async (bus: 'efidisk' | 'tpmstate', title: string) =>
+        openForm({
+            title,
+            action: t('Add'),
+            fields: [
+                {
+                    name: 'storage',
+                    label: t('Storage'),
+                    kind: 'select',
+                    needed: true,
+                    options: await imageStorages(guest.node!),
+                },
+                ...(bus === 'efidisk'
+                    ? [{ name: 'keys', label: t('Enroll the keys for Secure Boot'), kind: 'check' as const }]
+                    : []),
+            ],
+            submit: ({ storage = '', keys }) =>
+                add(bus, bus === 'efidisk' ? newEfiDisk(storage, keys === '1') : newTpmState(storage)),
+        });
+    const resize = (row: Pending, key = row.key) =>
         openForm({
             title: t('Grow {key}', { key }),
             action: t('Grow'),
@@ -242,11 +263,18 @@ export function Hardware({ guest }: { guest: Resource }) {
                 },
             ],
             submit: async ({ size }) => {
-                follow(await call('PUT /nodes/{node}/qemu/{vmid}/resize', { ...where, disk: key, size: `+${size}G` }));
+                follow(
+                    await call('PUT /nodes/{node}/qemu/{vmid}/resize', {
+                        ...where,
+                        disk: key,
+                        size: `+${size}G`,
+                        digest: await digestFor(row),
+                    }),
+                );
                 list.reload();
             },
         });
-    const moveDisk = async (key: string) =>
+    const moveDisk = async (row: Pending, key = row.key) =>
         openForm({
             title: t('Move {key} to another storage', { key }),
             action: t('Move'),
@@ -262,7 +290,14 @@ export function Hardware({ guest }: { guest: Resource }) {
                 { name: 'delete', label: t('Delete the old volume'), kind: 'check' },
             ],
             submit: async (values) => {
-                follow(await call('POST /nodes/{node}/qemu/{vmid}/move_disk', { ...where, disk: key, ...values }));
+                follow(
+                    await call('POST /nodes/{node}/qemu/{vmid}/move_disk', {
+                        ...where,
+                        disk: key,
+                        ...values,
+                        digest: await digestFor(row),
+                    }),
+                );
                 list.reload();
             },
         });
@@ -278,20 +313,18 @@ export function Hardware({ guest }: { guest: Resource }) {
             submit: (values) => replace(values[key]),
         });
     };
-    const remove = (key: string, value: string) =>
+    const remove = (row: Pending, value: string, key = row.key) =>
         confirm({
             title: t('Remove {key}', { key }),
             action: t('Remove'),
             danger: true,
-            run: () => save({ delete: key }),
+            run: async () => save({ delete: key, digest: await digestFor(row) }),
             text: /^unused/.test(key)
                 ? t('The volume {value} is permanently deleted.', { value })
                 : DISK.test(key) && !value.includes('media=cdrom')
                   ? t('The disk is detached and kept as an unused disk.')
                   : t('The device is removed from the VM.'),
         });
-    const revert = (key: string) =>
-        call('PUT /nodes/{node}/qemu/{vmid}/config', { ...where, revert: key }).then(list.reload);
 
     return (
         <>
@@ -303,12 +336,18 @@ export function Hardware({ guest }: { guest: Resource }) {
                         openMenu(event, [
                             { text: t('Hard disk'), icon: 'disk', run: () => void addDisk() },
                             { text: t('CD/DVD drive'), icon: 'disk', run: () => void addCd() },
-                            { text: t('Network device'), icon: 'network', run: () => void editNet(free('net', taken)) },
+                            { text: t('Network device'), icon: 'network', run: () => void editNet() },
                             {
                                 text: t('Serial port'),
                                 icon: 'console',
-                                run: () => void save({ [free('serial', taken)]: 'socket' }),
+                                run: () => void add('serial', 'socket').catch(openProblem),
                             },
+                            ...(['efidisk', 'tpmstate'] as const)
+                                .filter((bus) => !taken.has(`${bus}0`))
+                                .map((bus) => {
+                                    const [text, icon] = about(`${bus}0`, '')!;
+                                    return { text, icon, run: () => void addFirmwareDisk(bus, text) };
+                                }),
                             ...Object.keys(VALUES)
                                 .filter((key) => !taken.has(key))
                                 .map((key) => ({ text: VALUES[key]!().label, run: () => edit(key, '') })),
@@ -348,7 +387,7 @@ export function Hardware({ guest }: { guest: Resource }) {
                                     key: 'value',
                                     title: t('Value'),
                                     value: (row) => String(row.value ?? ''),
-                                    cell: (row) => <PendingValue row={row} revert={revert} />,
+                                    cell: (row) => <PendingValue row={row} where={where} reload={list.reload} />,
                                 },
                                 {
                                     ...ACTIONS_COLUMN,
@@ -373,10 +412,10 @@ export function Hardware({ guest }: { guest: Resource }) {
                                                         openMenu(event, [
                                                             ...(isDisk
                                                                 ? [
-                                                                      { text: t('Grow'), run: () => resize(row.key) },
+                                                                      { text: t('Grow'), run: () => resize(row) },
                                                                       {
                                                                           text: t('Move to another storage'),
-                                                                          run: () => void moveDisk(row.key),
+                                                                          run: () => void moveDisk(row),
                                                                       },
                                                                   ]
                                                                 : []),
@@ -384,7 +423,7 @@ export function Hardware({ guest }: { guest: Resource }) {
                                                                 text: t('Remove'),
                                                                 icon: 'trash' as const,
                                                                 danger: true,
-                                                                run: () => remove(row.key, value),
+                                                                run: () => remove(row, value),
                                                             },
                                                         ])
                                                     }
@@ -405,7 +444,20 @@ export function Hardware({ guest }: { guest: Resource }) {
 const withUnit = (key: string, value: unknown) => (/^(memory|balloon)$/.test(key) ? `${value} MiB` : String(value));
 
 /** What holds now and what will after a restart, side by side. */
-export function PendingValue({ row, revert }: { row: Pending; revert: (key: string) => unknown }) {
+export function PendingValue({
+    row,
+    where,
+    reload,
+}: {
+    row: Pending;
+    where: { node: string; vmid: number };
+    reload: () => void;
+}) {
+    const revert = async () => {
+        const digest = await digestIfCurrent(where, row, reload);
+        await call('PUT /nodes/{node}/qemu/{vmid}/config', { ...where, revert: row.key, digest });
+        reload();
+    };
     if (row.pending === undefined && !row.delete) return <span class="mono wrap">{withUnit(row.key, row.value)}</span>;
     return (
         <span class="pending">
@@ -415,7 +467,7 @@ export function PendingValue({ row, revert }: { row: Pending; revert: (key: stri
                 <Icon name="clock" />
                 {t('after a restart')}
             </span>
-            <Button kind="quiet" writes onClick={() => void revert(row.key)}>
+            <Button kind="quiet" writes onClick={() => void revert().catch(openProblem)}>
                 {t('Revert')}
             </Button>
         </span>

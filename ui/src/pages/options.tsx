@@ -7,7 +7,8 @@ import { openForm, unchanged, type Field, type Values } from '../parts/form.tsx'
 import { Show, useLoad } from '../parts/page.tsx';
 import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
 import { t } from '../words/words.ts';
-import { configOf, PendingValue, type Pending } from './hardware.tsx';
+import type { Pending } from './guest-config.ts';
+import { configOf, PendingValue } from './hardware.tsx';
 
 /** Settings one below the other: what holds, and a form for one of them. */
 export function Settings({
@@ -106,7 +107,7 @@ function GuestSettings({ guest, label, fields }: { guest: Resource; label: strin
                 const text = (name: string) => fromStored(name, String(row(name)?.pending ?? row(name)?.value ?? ''));
                 const waits = ({ name }: Field) =>
                     row(name)?.pending !== undefined || row(name)?.delete ? (
-                        <PendingValue row={row(name)!} revert={(key) => save({ revert: key })} />
+                        <PendingValue row={row(name)!} where={where} reload={list.reload} />
                     ) : undefined;
                 return (
                     <Settings
@@ -177,8 +178,8 @@ export const CloudInit = ({ guest }: { guest: Resource }) => (
                 ...[0, 1].map((n) => ({
                     name: `ipconfig${n}`,
                     label: t('Address of net{n}', { n }),
-                    placeholder: 'DHCP',
-                    help: 'ip=10.0.0.9/24,gw=10.0.0.1',
+                    placeholder: t('not configured'),
+                    help: t('ip=dhcp, or ip=10.0.0.9/24,gw=10.0.0.1'),
                 })),
                 {
                     name: 'ciupgrade',

@@ -52,14 +52,13 @@ export function Pools() {
                 const chosen = vms.split(',').filter((one) => one !== '');
                 const fresh = chosen.filter((one) => !now.includes(one));
                 const gone = now.filter((one) => !chosen.includes(one));
-                if (fresh.length > 0 || storage)
-                    await call('PUT /pools', {
-                        poolid,
-                        vms: fresh.join(',') || undefined,
-                        storage: storage || undefined,
-                        'allow-move': 1,
-                    });
-                if (gone.length > 0) await call('PUT /pools', { poolid, vms: gone.join(','), delete: 1 });
+                await call('PUT /pools', {
+                    poolid,
+                    vms: fresh.join(',') || undefined,
+                    'remove-vms': gone.join(',') || undefined,
+                    storage: storage || undefined,
+                    'allow-move': 1,
+                });
             },
         });
     };

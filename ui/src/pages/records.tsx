@@ -33,10 +33,8 @@ export function Records({
     /** the list tells a part of each: all of it is read before it is changed, and can be deleted from */
     whole?: boolean;
 }) {
-    const list = useLoad(
-        () => call(`GET ${path}`, path === '/access/users' ? { full: 1 } : {}) as Promise<Row[]>,
-        [path],
-    );
+    const readAll = () => call(`GET ${path}`, path === '/access/users' ? { full: 1 } : {}) as Promise<Row[]>;
+    const list = useLoad(readAll, [path]);
     const add = async () => {
         const all: Field[] = [{ name: id, label: t('Name'), needed: true }, ...(await fields())];
         openForm({
@@ -50,7 +48,8 @@ export function Records({
     const edit = async (listed: Row) => {
         const read = () => call(`GET ${item}`, { [id]: listed[id] }) as Promise<Row>;
         const row = whole ? { ...listed, ...(await read()) } : listed;
-        const digest = unchanged(read, row);
+        const readListed = async () => (await readAll()).find((one) => one[id] === listed[id]) ?? {};
+        const digest = unchanged(whole ? read : readListed, row);
         openForm({
             title: `${what}: ${row[id]}`,
             fields: (await fields()).filter((field) => !fixed.includes(field.name)),
@@ -63,6 +62,7 @@ export function Records({
                         digest: await digest(values, initial),
                         ...changed,
                     }).then(list.reload);
+                await digest(values, initial); /* these methods take no digest, so this is the only check */
                 const { delete: gone, ...rest } = changed;
                 /* These methods know no "delete": an empty text is how something ends. */
                 for (const name of (gone ?? '').split(',').filter((one) => one !== '')) rest[name] = '';

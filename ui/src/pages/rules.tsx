@@ -75,14 +75,14 @@ function editRule(type: 'node-affinity' | 'resource-affinity', rule?: Rule): voi
                       label: t('Priority of {node}', { node }),
                       kind: 'select',
                       options: ['0', '1', '2', '3', '10', '50', '100', '1000'],
-                      placeholder: t('not allowed'),
+                      placeholder: t('not listed'),
                       small: true,
                   })),
                   {
                       name: 'strict',
                       label: t('Strict'),
                       kind: 'check' as const,
-                      help: t('Never on another node, even if all of these are down.'),
+                      help: t('Never on a node that is not listed. Otherwise such nodes are the last resort.'),
                   },
               ]
             : [

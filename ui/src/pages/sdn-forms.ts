@@ -1,8 +1,8 @@
 import { ask } from '../api/call.ts';
-import { dhcpRanges, type SdnObject } from '../core/sdn.ts';
+import { dhcpRanges, sdnObject, type Listed, type SdnObject } from '../core/sdn.ts';
 import { nodeNames, status } from '../live/store.ts';
 import { confirm } from '../parts/dialog.tsx';
-import { changes, entered, openForm, type Field, type Values } from '../parts/form.tsx';
+import { changes, entered, openForm, unchanged, type Field, type Values } from '../parts/form.tsx';
 import { t } from '../words/words.ts';
 
 export type Kind = 'zone' | 'vnet' | 'subnet' | 'controller';
@@ -174,17 +174,22 @@ export function addObject(kind: Kind, sdn: Sdn, done: () => void): void {
     });
 }
 
-export const editObject = (kind: Kind, sdn: Sdn, object: SdnObject, done: () => void) =>
+export function editObject(kind: Kind, sdn: Sdn, object: SdnObject, done: () => void): void {
+    const path = `${PATHS[kind]}/{${kind}}`;
+    const read = async () => sdnObject((await ask(`GET ${path}`, identity(kind, object))).data as Listed).values;
+    const digest = unchanged(read, object.values);
     openForm({
         title: t('Edit {key}', { key: nameOf(kind, object) }),
         fields: FIELDS[kind](sdn, true),
         values: object.values,
-        submit: (values, initial) =>
-            ask(`PUT ${PATHS[kind]}/{${kind}}`, {
+        submit: async (values, initial) =>
+            ask(`PUT ${path}`, {
                 ...withRanges(changes(values, initial)),
                 ...identity(kind, object),
+                digest: await digest(values, initial),
             }).then(done),
     });
+}
 
 export const removeObject = (kind: Kind, object: SdnObject, done: () => void) =>
     confirm({

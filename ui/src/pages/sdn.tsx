@@ -43,12 +43,18 @@ function Change({ of: state }: { of: string | undefined }) {
 function Pending({ sdn, reload }: Props) {
     const changed = KINDS.flatMap((kind) => sdn[kind].filter((one) => one.state).map((object) => ({ kind, object })));
     const nouns = { zone: t('Zone'), vnet: t('Vnet'), subnet: t('Subnet'), controller: t('SDN controller') };
+    const checkShown = async () => {
+        if (JSON.stringify(await load()) === JSON.stringify(sdn)) return;
+        reload();
+        throw new Error(t('The pending changes are no longer the ones shown. Close this dialog and review them.'));
+    };
     const apply = () =>
         confirm({
             title: t('Apply the SDN configuration'),
             action: t('Apply'),
             text: t('Every node checks the changes first. If one fails, the running networks stay as they are.'),
             run: async () => {
+                await checkShown();
                 const upid = await call('PUT /cluster/sdn');
                 follow(upid);
                 finished(upid).then(reload, reload); /* the task's dialog shows an error */
@@ -60,7 +66,10 @@ function Pending({ sdn, reload }: Props) {
             action: t('Roll back'),
             danger: true,
             text: t('All changes that were not applied are discarded, also those of other users.'),
-            run: () => call('POST /cluster/sdn/rollback').then(reload),
+            run: () =>
+                checkShown()
+                    .then(() => call('POST /cluster/sdn/rollback'))
+                    .then(reload),
         });
     const actions = (
         <>

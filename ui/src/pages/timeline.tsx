@@ -30,9 +30,8 @@ const SENTENCES: Record<string, string> = {
     'service-added': later('{sid} came under HA on {node}'),
     'service-removed': later('{sid} left HA'),
     'lock-acquired': later('A lease was taken: {lock}'),
-    'crm-status': later('The master changed from {from} to {to}'),
     'fence-acknowledged': later('{node} is fenced'),
-    'service-recovered': later('{sid} goes from {from} to {to}'),
+    'service-recovered': later('{sid} is recovered from {from} on {to}'),
     'service-runs': later('{sid} runs on {node}'),
     'service-answers': later('{sid} responds on {node}'),
     'replica-used': later('{sid} is recovered from its replica on {node}: at most {seconds} s of writes are lost'),
@@ -50,12 +49,18 @@ const SENTENCES: Record<string, string> = {
     'disarm-complete': later('High availability is disarmed'),
     rearming: later('High availability is armed again'),
 };
-export const sentence = ({ name, fields }: HaEvent) =>
-    SENTENCES[name]
-        ? t(SENTENCES[name]!, fields)
-        : `${name} ${Object.entries(fields)
-              .map(([key, value]) => `${key}=${value}`)
-              .join(' ')}`;
+/** The event crm-status, by the state that the CRM has entered. */
+const CRM_STATES: Record<string, string> = {
+    master: later('{by} became the HA master'),
+    slave: later('{by} is ready to become the HA master'),
+    lost_manager_lock: later('{by} is no longer the HA master: its lease has expired'),
+    wait_for_quorum: later('The CRM of {by} waits for quorum'),
+};
+export function sentence({ name, fields, by }: HaEvent): string {
+    const text = name === 'crm-status' ? CRM_STATES[fields.to ?? ''] : SENTENCES[name];
+    if (text) return t(text, { by, ...fields });
+    return [name, ...Object.entries(fields).map(([key, value]) => `${key}=${value}`)].join(' ');
+}
 
 const SPANS: Record<string, [tone: string, word: string]> = {
     online: ['ok', later('online')],

@@ -50,6 +50,10 @@ const TYPES: Record<string, string> = {
     reloadnetworkall: later('Apply the SDN configuration'),
     stopall: later('Stop all'),
     migrateall: later('Migrate all'),
+    'bulk-start': later('Start VMs'),
+    'bulk-shutdown': later('Shut down VMs'),
+    'bulk-migrate': later('Migrate VMs'),
+    'bulk-protect': later('Add VMs to HA'),
 };
 export const taskText = ({ type, id }: { type: string; id: string }) =>
     `${t(TYPES[type] ?? type)}${id ? ` ${id}` : ''}`;

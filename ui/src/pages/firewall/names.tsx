@@ -175,7 +175,7 @@ function Sections({ path, parameter, label, add, removal, content }: SectionsPro
             action: row ? undefined : t('Add'),
             fields: [{ ...nameField(), name: parameter }, commentField()],
             values: asValues(row),
-            submit: (values) => change(`POST ${path}`, { ...values, rename: row && nameOf(row) }),
+            submit: (values) => change(`POST ${path}`, { ...values, rename: row && nameOf(row), digest: row?.digest }),
         });
     const remove = (row: Row) =>
         confirmRemoval(nameOf(row), removal, `${path}/${nameOf(row)}`, parameter === 'name' ? { force: 1 } : {});
