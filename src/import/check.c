@@ -1,18 +1,20 @@
 #include "import/check.h"
 #include <string.h>
-#include "access/core/user_cfg.h"
+#include "backup/core/selection.h"
+#include "backup/options.h"
 #include "base/sorted.h"
-#include "cfs/datacenter.h"
 #include "ha/core/rules.h"
-#include "notify/core/config.h"
+#include "ha/world.h"
 #include "ops/ha/files.h"
 #include "replication/core/calendar.h"
 #include "replication/core/job.h"
-#include "storage/types.h"
 
 #define STORAGE_FILE "storage.cfg"
 #define USER_FILE "user.cfg"
 #define JOBS_FILE "jobs.cfg"
+#define JOB_KEYS "schedule enabled node comment repeat-missed"
+
+enum { NODES_ASSUMED = 32 };
 
 QSectionConfig *
 import_sections(const ImportCheck *check, const char *path)
@@ -22,8 +24,8 @@ import_sections(const ImportCheck *check, const char *path)
     return q_section_config_parse(text);
 }
 
-static bool
-has_file(const ImportCheck *check, const char *path)
+bool
+import_has_file(const ImportCheck *check, const char *path)
 {
     return g_hash_table_contains(check->source->files, path);
 }
@@ -34,62 +36,13 @@ is_container(const ImportCheck *check, guint64 vmid)
     return g_hash_table_contains(check->containers, GUINT_TO_POINTER(vmid));
 }
 
-/* ------------------------------------------------------------------ storages */
-
-char *
-import_storage_fault(const ImportCheck *check, const char *id)
-{
-    const QSection *section = storage_config_find(check->storages, id, NULL);
-
-    if (section == NULL) {
-        return g_strdup_printf("storage '%s' is not defined, or its definition is invalid", id);
-    }
-    const char *type = q_section_type(section);
-    if (strcmp(type, "pbs") == 0) {
-        return g_strdup_printf("storage '%s' is a Proxmox Backup Server, which Quorate can neither "
-                               "back up to nor restore from",
-                               id);
-    }
-    return storage_type_is_supported(type)
-               ? NULL
-               : g_strdup_printf("storage '%s' has the unsupported type '%s'", id, type);
-}
-
-static void
-check_storages(const ImportCheck *check)
-{
-    g_autoptr(GPtrArray) ids = storage_config_ids(check->storages);
-
-    import_report_add_all(check->report, IMPORT_STOPS, STORAGE_FILE,
-                          storage_config_warnings(check->storages));
-    for (guint i = 0; i < ids->len; i++) {
-        const char *id = ids->pdata[i];
-        const QSection *section = storage_config_find(check->storages, id, NULL);
-        g_autofree char *fault = import_storage_fault(check, id);
-
-        if (fault != NULL) {
-            import_report_add(check->report, IMPORT_STOPS, STORAGE_FILE, "%s", fault);
-        } else {
-            import_report_add(check->report, IMPORT_WORKS, STORAGE_FILE, "storage '%s' (%s)", id,
-                              q_section_type(section));
-        }
-    }
-    if (has_file(check, "ceph.conf")) {
-        import_report_add(check->report, IMPORT_CHANGES, "ceph.conf",
-                          "used only to reach 'rbd' storages; Quorate does not manage Ceph, and "
-                          "the import does not move monitors or OSDs");
-    }
-}
-
 /* ------------------------------------------------------------------ users */
 
 static void
 check_users(const ImportCheck *check)
 {
-    g_autofree char *text = import_source_text(check->source, USER_FILE);
-    g_autoptr(UserCfg) cfg = user_cfg_parse(text != NULL ? text : "");
+    const UserCfg *cfg = check->users;
     g_autoptr(GPtrArray) roles = q_sorted_keys(cfg->unknown);
-    g_autoptr(GPtrArray) users = q_sorted_keys(cfg->users);
 
     import_report_add_all(check->report, IMPORT_STOPS, USER_FILE, cfg->warnings);
     for (guint i = 0; i < roles->len; i++) {
@@ -102,27 +55,17 @@ check_users(const ImportCheck *check)
                               (char *)roles->pdata[i], names);
         }
     }
-    for (guint i = 0; i < users->len; i++) {
-        const char *user = users->pdata[i];
-
-        if (g_str_has_suffix(user, "@pam") && strcmp(user, ACCESS_ROOT) != 0) {
-            import_report_add(check->report, IMPORT_CHANGES, USER_FILE,
-                              "user '%s' needs a system account on each node", user);
-        } else if (g_str_has_suffix(user, "@pve") && !has_file(check, "priv/shadow.cfg")) {
-            import_report_add(check->report, IMPORT_CHANGES, USER_FILE,
-                              "user '%s' has no password: the source has no priv/shadow.cfg", user);
-        }
-    }
-    if (g_hash_table_size(cfg->tokens) > 0 && !has_file(check, "priv/token.cfg")) {
+    if (g_hash_table_size(cfg->tokens) > 0 && !import_has_file(check, "priv/token.cfg")) {
         import_report_add(check->report, IMPORT_STOPS, USER_FILE,
                           "API tokens have no secrets: the source has no priv/token.cfg; copy "
                           "/etc/pve as root");
     }
-    if (text != NULL) {
-        import_report_add(check->report, IMPORT_WORKS, USER_FILE,
-                          "users: %u, API tokens: %u, groups: %u, pools: %u", users->len,
-                          g_hash_table_size(cfg->tokens), g_hash_table_size(cfg->groups),
-                          g_hash_table_size(cfg->pools));
+    if (import_has_file(check, USER_FILE)) {
+        import_report_add(
+            check->report, IMPORT_WORKS, USER_FILE,
+            "users: %u, API tokens: %u, groups: %u, pools: %u, except as listed above",
+            g_hash_table_size(cfg->users), g_hash_table_size(cfg->tokens),
+            g_hash_table_size(cfg->groups), g_hash_table_size(cfg->pools));
     }
 }
 
@@ -131,18 +74,25 @@ check_users(const ImportCheck *check)
 static void
 check_ha(const ImportCheck *check)
 {
-    g_autofree char *options = import_source_text(check->source, DATACENTER_FILE);
     g_autofree char *rules_text = import_source_text(check->source, HA_RULES_FILE);
     g_autoptr(QSectionConfig) resources = import_sections(check, HA_RESOURCES_FILE);
     g_autoptr(QSectionConfig) groups = import_sections(check, HA_GROUPS_FILE);
     g_autoptr(GPtrArray) warnings = g_ptr_array_new_with_free_func(g_free);
     guint count = q_section_config_sections(resources)->len;
 
-    ha_datacenter_free(datacenter_parse_ha(options, warnings));
-    import_report_add_all(check->report, IMPORT_CHANGES, DATACENTER_FILE, warnings);
-    g_ptr_array_set_size(warnings, 0);
-    g_ptr_array_unref(ha_rules_parse(rules_text != NULL ? rules_text : "", warnings));
+    g_autoptr(GPtrArray) rules = ha_rules_parse(rules_text != NULL ? rules_text : "", warnings);
     import_report_add_all(check->report, IMPORT_STOPS, HA_RULES_FILE, warnings);
+    /* It is not known yet how many nodes will join, so their number does not limit a rule. */
+    g_autoptr(GPtrArray) problems = ha_rules_check(rules, NODES_ASSUMED);
+    for (guint i = 0; i < problems->len; i++) {
+        const HaRuleProblem *problem = problems->pdata[i];
+
+        import_report_add(check->report, IMPORT_STOPS, HA_RULES_FILE, "rule '%s': %s", problem->id,
+                          problem->text);
+    }
+    g_ptr_array_set_size(warnings, 0);
+    ha_resources_check(resources, warnings);
+    import_report_add_all(check->report, IMPORT_STOPS, HA_RESOURCES_FILE, warnings);
     import_report_add_all(check->report, IMPORT_STOPS, HA_RESOURCES_FILE,
                           q_section_config_warnings(resources));
     if (count > 0) {
@@ -171,6 +121,9 @@ check_replication(const ImportCheck *check)
         if (is_container(check, job->vmid)) {
             import_report_add(check->report, IMPORT_STOPS, REPLICATION_CFG,
                               "job '%s' is for a container", job->id);
+        } else if (!g_hash_table_contains(check->vms, GUINT_TO_POINTER(job->vmid))) {
+            import_report_add(check->report, IMPORT_STOPS, REPLICATION_CFG,
+                              "job '%s' is for a VM that does not exist", job->id);
         } else {
             import_report_add(check->report, IMPORT_WORKS, REPLICATION_CFG,
                               "job '%s'; HA can recover VM %u on node '%s' after its first run",
@@ -179,27 +132,103 @@ check_replication(const ImportCheck *check)
     }
 }
 
+static const char *
+pool_of(const ImportCheck *check, uint32_t vmid)
+{
+    g_autofree char *text = g_strdup_printf("%u", vmid);
+    GHashTableIter iter;
+    gpointer name, pool;
+
+    g_hash_table_iter_init(&iter, check->users->pools);
+    while (g_hash_table_iter_next(&iter, &name, &pool)) {
+        if (g_hash_table_contains(((AccessPool *)pool)->vms, text)) {
+            return name;
+        }
+    }
+    return NULL;
+}
+
+static gint
+compare_ids(gconstpointer a, gconstpointer b)
+{
+    return (a > b) - (a < b);
+}
+
+/* Adds to @changes (element-type utf8) what the job did on Proxmox VE and no longer does. */
+static void
+find_job_changes(const ImportCheck *check, GHashTable *options, GPtrArray *changes)
+{
+    g_autoptr(BackupSelection) selection = backup_selection_new(options);
+    g_autoptr(GList) ids = g_list_sort(g_hash_table_get_keys(check->containers), compare_ids);
+    g_autoptr(GPtrArray) keys = q_sorted_keys(options);
+
+    for (const GList *id = ids; id != NULL; id = id->next) {
+        uint32_t vmid = GPOINTER_TO_UINT(id->data);
+
+        if (backup_selection_has(selection, vmid, g_hash_table_lookup(check->containers, id->data),
+                                 pool_of(check, vmid))) {
+            g_ptr_array_add(changes, g_strdup_printf("cannot back up container %u", vmid));
+        }
+    }
+    for (guint i = 0; i < keys->len; i++) {
+        const char *key = keys->pdata[i];
+
+        if (strcmp(key, "script") == 0
+            || (backup_option_find(key) == NULL && !q_is_word_of(JOB_KEYS, key))) {
+            g_ptr_array_add(changes, g_strdup_printf("ignores its option '%s'", key));
+        }
+    }
+}
+
+/* Returns: (transfer full) (nullable): why the job cannot run */
+static char *
+job_fault(const ImportCheck *check, const QSection *job, GHashTable *options, const char *storage)
+{
+    char *fault = storage != NULL ? import_storage_fault(check, storage) : NULL;
+    g_autoptr(GError) error = NULL;
+
+    if (fault != NULL) {
+        return fault;
+    }
+    g_autoptr(Calendar) schedule = calendar_parse(q_section_get(job, "schedule", ""), &error);
+    if (schedule == NULL || !backup_options_check(options, &error)) {
+        return g_strdup(error->message);
+    }
+    g_auto(GStrv) content =
+        storage != NULL
+            ? storage_section_content(storage_config_find(check->storages, storage, NULL))
+            : NULL;
+    return content != NULL && !g_strv_contains((const char *const *)content, "backup")
+               ? g_strdup_printf("storage '%s' does not allow the content 'backup'", storage)
+               : NULL;
+}
+
 static void
 check_backup_job(const ImportCheck *check, const QSection *job)
 {
     const char *id = q_section_id(job);
-    g_autofree char *fault = import_storage_fault(check, q_section_get(job, "storage", "local"));
-    g_auto(GStrv) vmids = q_split_list(q_section_get(job, "vmid", ""));
-    g_autoptr(GError) error = NULL;
-    g_autoptr(Calendar) schedule = calendar_parse(q_section_get(job, "schedule", ""), &error);
+    g_autoptr(GHashTable) options = backup_job_options(job);
+    g_autoptr(GHashTable) defaults = backup_options_read_defaults(NULL);
+    const char *storage = backup_options_storage(options, defaults);
+    g_autofree char *fault = job_fault(check, job, options, storage);
+    g_autoptr(GPtrArray) changes = g_ptr_array_new_with_free_func(g_free);
 
-    if (fault != NULL || schedule == NULL) {
-        import_report_add(check->report, IMPORT_STOPS, JOBS_FILE, "backup job '%s': %s", id,
-                          fault != NULL ? fault : error->message);
+    if (fault != NULL) {
+        import_report_add(check->report, IMPORT_STOPS, JOBS_FILE, "backup job '%s': %s", id, fault);
         return;
     }
-    for (char **vmid = vmids; *vmid != NULL; vmid++) {
-        if (is_container(check, g_ascii_strtoull(*vmid, NULL, 10))) {
-            import_report_add(check->report, IMPORT_CHANGES, JOBS_FILE,
-                              "backup job '%s' cannot back up container %s", id, *vmid);
-        }
+    find_job_changes(check, options, changes);
+    for (guint i = 0; i < changes->len; i++) {
+        import_report_add(check->report, IMPORT_CHANGES, JOBS_FILE, "backup job '%s' %s", id,
+                          (char *)changes->pdata[i]);
     }
-    import_report_add(check->report, IMPORT_WORKS, JOBS_FILE, "backup job '%s'", id);
+    if (storage == NULL || !import_storage_is_present(check, storage)) {
+        import_report_add(check->report, IMPORT_UNCHECKED, JOBS_FILE,
+                          "backup job '%s' depends on '%s'", id,
+                          storage != NULL ? storage : q_section_get(job, "dumpdir", "dumpdir"));
+    } else if (changes->len == 0) {
+        import_report_add(check->report, IMPORT_WORKS, JOBS_FILE, "backup job '%s'", id);
+    }
 }
 
 static void
@@ -222,30 +251,7 @@ check_jobs(const ImportCheck *check)
     }
 }
 
-/* ------------------------------------------------------------------ notifications, nodes */
-
-static void
-check_notifications(const ImportCheck *check)
-{
-    g_autoptr(QSectionConfig) config = import_sections(check, NOTIFY_CONFIG_FILE);
-    g_autoptr(QSectionConfig) secrets = import_sections(check, NOTIFY_PRIVATE_FILE);
-    GPtrArray *sections = q_section_config_sections(config);
-
-    for (guint i = 0; i < sections->len; i++) {
-        const char *type = q_section_type(sections->pdata[i]);
-        const char *id = q_section_id(sections->pdata[i]);
-
-        if (!q_is_word_of(NOTIFY_TARGET_TYPES " matcher", type)) {
-            import_report_add(check->report, IMPORT_STOPS, NOTIFY_CONFIG_FILE,
-                              "'%s' has the unsupported type '%s'", id, type);
-        } else if (strcmp(type, "gotify") == 0 && q_section_config_find(secrets, id) == NULL) {
-            import_report_add(check->report, IMPORT_STOPS, NOTIFY_CONFIG_FILE,
-                              "target '%s' has no token in " NOTIFY_PRIVATE_FILE, id);
-        } else {
-            import_report_add(check->report, IMPORT_WORKS, NOTIFY_CONFIG_FILE, "%s '%s'", type, id);
-        }
-    }
-}
+/* ------------------------------------------------------------------ nodes */
 
 static void
 check_nodes(const ImportCheck *check)
@@ -267,16 +273,20 @@ import_check(const ImportSource *source, const char *node, ImportReport *report)
 {
     g_autofree char *text = import_source_text(source, STORAGE_FILE);
     g_autoptr(StorageConfig) storages = storage_config_parse(text);
-    g_autoptr(GHashTable) containers = g_hash_table_new(NULL, NULL);
-    ImportCheck check = { source, node, report, storages, containers };
+    g_autofree char *users_text = import_source_text(source, USER_FILE);
+    g_autoptr(UserCfg) users = user_cfg_parse(users_text != NULL ? users_text : "");
+    g_autoptr(GHashTable) containers = g_hash_table_new_full(NULL, NULL, NULL, g_free);
+    g_autoptr(GHashTable) vms = g_hash_table_new_full(NULL, NULL, NULL, g_free);
+    ImportCheck check = { source, node, report, storages, users, containers, vms };
 
     import_check_guests(&check);
-    check_storages(&check);
+    import_check_storages(&check);
     check_users(&check);
+    import_check_logins(&check);
     check_ha(&check);
     check_replication(&check);
     check_jobs(&check);
-    check_notifications(&check);
+    import_check_notifications(&check);
     check_nodes(&check);
     import_check_network(&check);
 }

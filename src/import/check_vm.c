@@ -3,7 +3,9 @@
 #include "guest/core/cpu_model.h"
 #include "guest/core/drive.h"
 #include "guest/core/machine.h"
+#include "guest/core/mapping.h"
 #include "guest/core/no_effect.h"
+#include "guest/core/pending.h"
 #include "guest/host.h"
 #include "import/check.h"
 #include "needs/needs.h"
@@ -15,7 +17,74 @@ typedef struct {
     const char *subject;
     GuestConfig *config;
     const GuestSection *main;
+    GHashTable *bridges; /* a set of names: those of all VMs so far */
 } Vm;
+
+static char *
+read_mapping_file(const char *file, gpointer data, GError **error)
+{
+    char *text = import_source_text(data, file);
+
+    return text != NULL ? text : g_strdup("");
+}
+
+static void
+add_placeholder(GHashTable *volumes, const char *key, const char *volume)
+{
+    GuestVolume *placeholder = g_new0(GuestVolume, 1);
+
+    placeholder->path = g_strdup_printf("/dev/%s", volume);
+    placeholder->format = g_strdup("raw");
+    g_hash_table_insert(volumes, g_strdup(key), placeholder);
+}
+
+/* Returns: (transfer full): GuestHost.volumes, without activating a storage */
+static GHashTable *
+placeholder_volumes(const GuestSection *section)
+{
+    GHashTable *volumes =
+        g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)guest_volume_free);
+    g_autoptr(GPtrArray) drives = guest_drives(section, NULL);
+    g_autoptr(GPtrArray) images = guest_images(section);
+
+    for (guint i = 0; drives != NULL && i < drives->len; i++) {
+        const GuestDrive *drive = drives->pdata[i];
+
+        if (!guest_drive_is_empty(drive)) {
+            add_placeholder(volumes, drive->id, guest_drive_file(drive));
+        }
+    }
+    for (guint i = 0; i < images->len; i++) {
+        const GuestImage *image = images->pdata[i];
+
+        add_placeholder(volumes, image->key, image->volume);
+    }
+    return volumes;
+}
+
+/* Builds QEMU's command line as a start does, with the source's CPU models and mappings. */
+static bool
+check_command(const Vm *vm, GError **error)
+{
+    g_autoptr(GuestConfig) next = guest_config_effective(vm->config);
+    const GuestSection *section = guest_config_main(next);
+    g_autoptr(QSectionConfig) models = import_sections(vm->check, "virtual-guest/cpu-models.conf");
+    g_autoptr(GHashTable) volumes = placeholder_volumes(section);
+    g_autoptr(GHashTable) mapped = guest_mappings_find(section, vm->guest->node, read_mapping_file,
+                                                       (gpointer)vm->check->source, error);
+    GuestHost host = *vm->host;
+
+    host.cpu_models = models;
+    host.volumes = volumes;
+    host.mapped = mapped;
+    if (strcmp(vm->guest->node, vm->check->node) != 0) {
+        host.cpus = G_MAXINT16; /* its node's CPUs are not known */
+        host.address_bits = 0;
+    }
+    g_autoptr(GuestCommand) command =
+        mapped != NULL ? guest_qemu_command(vm->guest->vmid, section, &host, error) : NULL;
+    return command != NULL;
+}
 
 static void
 check_machine(const Vm *vm)
@@ -26,7 +95,8 @@ check_machine(const Vm *vm)
     GuestMachine machine = { 0 };
 
     if (!guest_machine_choose(vm->main, NULL, vm->host->newest_major, vm->host->newest_minor,
-                              vm->check->node, &machine, &machine_error)) {
+                              vm->check->node, &machine, &machine_error)
+        || !check_command(vm, &machine_error)) {
         import_report_add(vm->check->report, IMPORT_STOPS, vm->subject, "%s",
                           machine_error->message);
     }
@@ -43,11 +113,38 @@ check_storages(const Vm *vm, const GuestNeeds *needs, bool media)
 
     for (guint i = 0; i < ids->len; i++) {
         g_autofree char *fault = import_storage_fault(vm->check, ids->pdata[i]);
+        g_autofree char *loss = import_storage_loss(vm->check, ids->pdata[i]);
 
-        if (fault != NULL) {
+        if (fault == NULL && loss != NULL) {
+            import_report_add(vm->check->report, media ? IMPORT_CHANGES : IMPORT_STOPS, vm->subject,
+                              "%s; %s", loss,
+                              media ? "save or eject the CD-ROM image"
+                                    : "move its disks or back it up before you reinstall a node");
+        } else if (fault == NULL && !import_storage_is_present(vm->check, ids->pdata[i])) {
+            import_report_add(vm->check->report, IMPORT_UNCHECKED, vm->subject,
+                              "depends on storage '%s'", (char *)ids->pdata[i]);
+        } else if (fault != NULL) {
             import_report_add(
                 vm->check->report, media ? IMPORT_CHANGES : IMPORT_STOPS, vm->subject, "%s; %s",
                 fault, media ? "eject the CD-ROM image" : "move the disks before the import");
+        }
+    }
+}
+
+static void
+check_unused_disks(const Vm *vm)
+{
+    g_autoptr(GPtrArray) keys = guest_section_keys(vm->main);
+
+    for (guint i = 0; i < keys->len; i++) {
+        const char *key = keys->pdata[i], *volume = guest_get(vm->main, key);
+        g_autofree char *storage = g_strndup(volume, strcspn(volume, ":"));
+        g_autofree char *loss =
+            g_str_has_prefix(key, "unused") ? import_storage_loss(vm->check, storage) : NULL;
+
+        if (loss != NULL) {
+            import_report_add(vm->check->report, IMPORT_CHANGES, vm->subject,
+                              "%s is lost, and is in no backup: %s", key, loss);
         }
     }
 }
@@ -65,6 +162,8 @@ check_host_resources(const Vm *vm, const GuestNeeds *needs)
             import_report_add(vm->check->report, IMPORT_CHANGES, vm->subject,
                               "needs %s '%s' on node '%s', which the import does not copy or check",
                               words[0], words[1], vm->guest->node);
+        } else if (strcmp(words[0], "bridge") == 0) {
+            g_hash_table_add(vm->bridges, g_strndup(words[1], strcspn(words[1], " ")));
         }
     }
 }
@@ -117,13 +216,13 @@ check_saved_states(const Vm *vm)
 
 static void
 check_vm(const ImportCheck *check, const GuestHost *host, const ImportGuest *guest,
-         const char *path)
+         const char *path, GHashTable *bridges)
 {
     g_autofree char *subject = g_strdup_printf("VM %u", guest->vmid);
     g_autofree char *text = import_source_text(check->source, path);
     g_autoptr(GuestConfig) config = guest_config_parse(text);
     g_autoptr(GuestNeeds) needs = guest_needs_new(config, guest->vmid);
-    const Vm vm = { check, host, guest, subject, config, guest_config_main(config) };
+    const Vm vm = { check, host, guest, subject, config, guest_config_main(config), bridges };
     g_autoptr(GPtrArray) ineffective = guest_no_effect(vm.main);
 
     import_report_add_all(check->report, IMPORT_CHANGES, subject, guest_config_warnings(config));
@@ -140,6 +239,7 @@ check_vm(const ImportCheck *check, const GuestHost *host, const ImportGuest *gue
     }
     check_storages(&vm, needs, false);
     check_storages(&vm, needs, true);
+    check_unused_disks(&vm);
     check_host_resources(&vm, needs);
     check_cloudinit(&vm);
     check_saved_states(&vm);
@@ -168,6 +268,7 @@ import_check_guests(ImportCheck *check)
 {
     g_autoptr(GPtrArray) paths = import_source_match(check->source, "nodes/*.conf");
     g_autoptr(GHashTable) owners = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    g_autoptr(GHashTable) bridges = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     g_autoptr(GError) error = NULL;
     GuestHost host = { 0 };
 
@@ -182,15 +283,22 @@ import_check_guests(ImportCheck *check)
         }
         if (guest.is_vm) {
             g_hash_table_add(owners, g_strdup(guest.node));
-            check_vm(check, error == NULL ? &host : NULL, &guest, paths->pdata[i]);
+            check_vm(check, error == NULL ? &host : NULL, &guest, paths->pdata[i], bridges);
+            g_hash_table_insert(check->vms, GUINT_TO_POINTER(guest.vmid), g_strdup(guest.node));
             continue;
         }
         g_autofree char *subject = g_strdup_printf("container %u", guest.vmid);
-        g_hash_table_add(check->containers, GUINT_TO_POINTER(guest.vmid));
+        g_hash_table_insert(check->containers, GUINT_TO_POINTER(guest.vmid), g_strdup(guest.node));
         import_report_add(check->report, IMPORT_STOPS, subject,
                           "Quorate does not run containers. %s is copied, so that no VM gets "
                           "this ID and its volumes",
                           (char *)paths->pdata[i]);
     }
     report_owners(check, owners);
+    g_autoptr(GPtrArray) names = q_sorted_keys(bridges);
+    for (guint i = 0; i < names->len; i++) {
+        import_report_add(check->report, IMPORT_UNCHECKED, "network",
+                          "VMs need the bridge or vnet '%s' on their nodes",
+                          (char *)names->pdata[i]);
+    }
 }

@@ -3,6 +3,7 @@
 #include "base/section_config.h"
 #include "base/sorted.h"
 #include "guest/import_hold.h"
+#include "import/factors.h"
 #include "ops/ha/files.h"
 #include "sys/paths.h"
 
@@ -41,11 +42,18 @@ static const FileNote unsupported[] = {
     { "sdn/prefix-lists.cfg", "prefix lists are not supported" },
 };
 
-static const char known[] =
+/* A check reads these, and reports each fault. */
+static const char checked[] =
     "datacenter.cfg storage.cfg user.cfg domains.cfg replication.cfg jobs.cfg notifications.cfg "
-    "ha/*.cfg mapping/*.cfg virtual-guest/cpu-models.conf firewall/*.fw sdn/* nodes/*/host.fw "
-    "nodes/*/config nodes/*/pveproxy-ssl.* priv/shadow.cfg priv/token.cfg priv/tfa.cfg "
-    "priv/notifications.cfg priv/realm/* priv/storage/* priv/ceph/* priv/ceph.* ceph.conf";
+    "ha/resources.cfg ha/rules.cfg ha/groups.cfg firewall/*.fw nodes/*/host.fw sdn/firewall/*.fw "
+    "sdn/zones.cfg sdn/vnets.cfg sdn/subnets.cfg sdn/controllers.cfg priv/tfa.cfg "
+    "priv/notifications.cfg";
+
+/* Quorate uses these, but no check reads them whole. */
+static const char unchecked[] =
+    "ha/*.cfg mapping/*.cfg virtual-guest/cpu-models.conf sdn/* nodes/*/config "
+    "nodes/*/pveproxy-ssl.* priv/shadow.cfg priv/token.cfg priv/realm/* priv/storage/* priv/ceph/* "
+    "priv/ceph.*";
 
 static bool
 matches(const char *patterns, const char *path)
@@ -148,6 +156,7 @@ void
 import_files_select(ImportSource *source, ImportReport *report)
 {
     drop_files(source, report);
+    import_convert_factors(source, report);
     edit_sections(source, HA_RESOURCES_FILE, drop_container_resource, report);
     edit_sections(source, HA_RULES_FILE, drop_containers_of_rule, report);
 }
@@ -174,8 +183,10 @@ import_files_report_rest(const ImportSource *source, ImportReport *report)
         if (import_report_has(report, path) || import_guest_path(path, &guest)) {
             continue;
         }
-        if (matches(known, path)) {
+        if (matches(checked, path)) {
             import_report_add(report, IMPORT_WORKS, path, "imported");
+        } else if (matches(unchecked, path)) {
+            import_report_add(report, IMPORT_UNCHECKED, path, "copied as it is");
         } else {
             import_report_add(report, IMPORT_CHANGES, path, "copied, but Quorate does not use it");
         }

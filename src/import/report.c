@@ -64,7 +64,8 @@ import_report_has(const ImportReport *report, const char *subject)
 char *
 import_report_text(const ImportReport *report)
 {
-    static const char *const titles[] = { "Stops working", "Changes", "Works unchanged" };
+    static const char *const titles[] = { "Stops working", "Changes", "Not checked",
+                                          "Works unchanged" };
     GString *text = g_string_new(NULL);
 
     for (int i = 0; i < IMPORT_EFFECTS; i++) {

@@ -3,7 +3,13 @@
 
 /* What an import means for each file and VM. */
 
-typedef enum { IMPORT_STOPS, IMPORT_CHANGES, IMPORT_WORKS, IMPORT_EFFECTS } ImportEffect;
+typedef enum {
+    IMPORT_STOPS,
+    IMPORT_CHANGES,
+    IMPORT_UNCHECKED,
+    IMPORT_WORKS,
+    IMPORT_EFFECTS
+} ImportEffect;
 
 typedef struct ImportReport ImportReport;
 

@@ -22,6 +22,9 @@ nothing_runs() { ! runs node1 100 && ! runs node2 101 && ! runs node2 107; }
 section() { sed -n "/^$1:/,/^\$/p" <<< "$report"; }
 
 lab exec node1 -- python3 - $old "${guest_idle[@]}" < "$source/tests/lab/old-cluster.py" || exit 1
+# The backup of a VM on the system disk, from before the installation.
+on node1 sh -ec 'qm create 108 --memory 32 --virtio0 local:0.001; echo precious | dd of=/var/lib/vz/images/108/vm-108-disk-0.raw conv=notrunc' > /dev/null 2>&1 &&
+    quietly guide "vzdump 108" && quietly on node1 qm destroy 108; ok "a VM on the system disk is backed up"
 before=$(tree)
 
 # --- the report
@@ -31,12 +34,16 @@ same "$(on node1 pvecm import $old/pve --dry-run)" "$report" "a directory gives 
 is_as_before; ok "and neither changes anything"
 for finding in "container 200: Quorate does not run" "storage.cfg: storage 'vault' is a Proxmox Backup Server" "status.cfg: metric servers" \
     "VM 103: *99.0" "VM 104: storage 'windows' has the unsupported type 'cifs'" "backup job 'offsite': storage 'vault'" \
-    "job 'directory' has the unsupported type" "job '200-0' is for a container" "firewall/104.fw: line 2" "sdn/vnets.cfg: *gone"; do
+    "job 'directory' has the unsupported type" "job '200-0' is for a container" "firewall/104.fw: line 2" "sdn/vnets.cfg: *gone" \
+    "VM 108: storage 'local' is on the system disk" "VM 109: *cpu-model: gone" "webhook 'chat': url: unsupported template"; do
     is "$(section "Stops working")" "*$finding*" "stops working: $finding"
 done
-for finding in "VM 105: its cloud-init instance ID changes" "corosync.conf: not imported" "rule 'apart' is removed" "nodes/node3: its VMs wait"; do
+for finding in "VM 105: its cloud-init instance ID changes" "corosync.conf: not imported" "rule 'apart' is removed" "nodes/node3: its VMs wait" \
+    "job 'everything' cannot back up container 200" "'future: 1': unknown option"; do
     is "$(section Changes)" "*$finding*" "changes: $finding"
 done
+is "$(section "Not checked")" "*VM 110: depends on storage 'nas'*storage 'nas' (nfs) was not activated*" "not checked: a storage and its VM"
+is "$(section "Works unchanged" | grep -E "VM 1(08|09|10)|nas|everything|chat")" "" "none of these is said to work"
 for finding in "VM 100: on node 'node1'" "VM 106: " "user.cfg: users: 2, API tokens: 1" "backup job 'often'" "firewall/cluster.fw" "job '101-0'"; do
     is "$(section "Works unchanged")" "*$finding*" "works unchanged: $finding"
 done
@@ -55,6 +62,20 @@ on node1 rmdir /etc/pve/zzz; same "$(tree)" "$before" "and leaves the node as it
 on node1 sh -c "rm $old/large/zzz; pvecm import $old/large > /dev/null & until [ -e /etc/pve/jobs.cfg ] || ! kill -0 \$!; do :; done; kill -9 \$!"
 is "$(on node1 pvecm import $old/pve 2>&1)" "*an earlier import*--abort*" "one that was killed is noticed"
 quietly guide --abort; same "$(tree)" "$before" "and undone"
+
+# --- second factors
+login() { on node1 curl -sk --noproxy '*' https://127.0.0.1:8006/api2/json/access/ticket -d "username=$1" -d password=lab-only-word "${@:2}"; }
+report=$(on node1 pvecm import $old/keys 2>&1)
+is "$(section "Stops working")" "*user 'root@pam' cannot log in*yubico*" "a user who is locked out is named"
+soon 20 '*allowCredentials*AQID*' "a security key is offered" login ann@pve
+is "$(login bob@pve)" '*"ticket":"PVE:bob@pve:*' "a user whose factors were removed logs in"
+quietly guide --abort && quietly on node1 pvecm import $old/lines
+soon 20 '*NeedTFA*totp*' "a TOTP key of the line format is asked for" login ann@pve
+code() { python3 -c 'import base64, hmac, time
+d = hmac.digest(base64.b32decode("JBSWY3DPEHPK3PXP"), int(time.time() // 30).to_bytes(8, "big"), "sha1")
+print("%06d" % ((int.from_bytes(d[d[-1] & 15:][:4], "big") & 0x7FFFFFFF) % 10**6))'; }
+is "$(login ann@pve -d "otp=$(code)")" '*"ticket":"PVE:ann@pve:*' "and its code is accepted"
+quietly guide --abort
 
 # --- the way back
 quietly on node1 pvecm import $old/pve; ok "an import of the directory"
@@ -78,6 +99,8 @@ for file in user.cfg priv/shadow.cfg priv/tfa.cfg storage.cfg jobs.cfg replicati
     on node2 cmp $old/pve/$file /etc/pve/$file; ok "it has $file"
 done
 within 30 on node2 test -e /sys/class/net/desks; ok "and the vnet"
+is "$(on node2 cat /etc/pve/datacenter.cfg)" "keyboard: de*pve-compat: 1" "pve-compat is set"
+quietly guide "108 --force" && on node1 sh -c 'grep -q precious /var/lib/vz/images/108/*'; ok "the VM from the system disk is restored"
 api() { on node1 curl -sk "https://10.77.0.2:8006/api2/json$1" "${@:2}"; }
 is "$(api /access/ticket -d username=ann@pve -d password=lab-only-word)" '*"ticket":*' "a user logs in with the old password"
 is "$(api /nodes/node1/qemu/100/config -H 'Authorization: PVEAPIToken=ann@pve!ci=11111111-2222-4333-8444-555555555555')" '*"onboot":1*' \

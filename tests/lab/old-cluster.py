@@ -2,7 +2,10 @@
 
 Runs on a lab node. The options are added to every VM.
 """
+import base64
+import json
 import pathlib
+import shutil
 import sqlite3
 import subprocess
 import sys
@@ -20,6 +23,9 @@ vms = {
     "node3/105": "ide2: shared:105/vm-105-cloudinit.qcow2,media=cdrom\n",
     "node3/106": "name: plain\n",
     "node2/107": "onboot: 1\n",
+    "node1/108": "virtio0: local:108/vm-108-disk-0.raw,size=1M\n",
+    "node3/109": "cpu: custom-gone\n",
+    "node3/110": "virtio0: nas:110/vm-110-disk-0.raw,size=1M\n",
 }
 files = {f"nodes/{name.replace('/', '/qemu-server/')}.conf": common + text for name, text in vms.items()} | {
     "nodes/node3/lxc/200.conf": "arch: amd64\nonboot: 1\nrootfs: shared:200/vm-200-disk-0.raw,size=8G\n",
@@ -28,9 +34,10 @@ files = {f"nodes/{name.replace('/', '/qemu-server/')}.conf": common + text for n
     "corosync.conf": "totem {\n  cluster_name: old\n}\n",
     "pve-root-ca.pem": "old\n",
     "priv/authkey.key": "old\n",
-    "datacenter.cfg": "keyboard: de\nha: shutdown_policy=migrate\n",
+    "datacenter.cfg": "keyboard: de\nfuture: 1\nwebauthn: id=lab.test\nha: shutdown_policy=migrate\n",
     "storage.cfg": "dir: local\n\tpath /var/lib/vz\n\tcontent iso,images\n\n"
                    "dir: shared\n\tpath /mnt/shared\n\tcontent images,backup\n\tshared 1\n\n"
+                   "nfs: nas\n\tserver 127.0.0.1\n\texport /vms\n\tcontent images\n\tdisable\n\n"
                    "pbs: vault\n\tdatastore main\n\tserver 127.0.0.1\n\tcontent backup\n\tusername root@pam\n\n"
                    "cifs: windows\n\tpath /mnt/pve/windows\n\tserver 127.0.0.1\n\tshare vms\n\tcontent images\n",
     "user.cfg": "user:root@pam:1:0::::::\nuser:ann@pve:1:0:Ann:::::\ntoken:ann@pve!ci:0:0::\n\ngroup:ops:ann@pve::\n\n"
@@ -46,12 +53,14 @@ files = {f"nodes/{name.replace('/', '/qemu-server/')}.conf": common + text for n
     "replication.cfg": "local: 101-0\n\ttarget node1\n\tschedule */1\n\nlocal: 200-0\n\ttarget node1\n",
     "jobs.cfg": "vzdump: often\n\tschedule *:*:0/10\n\tvmid 106\n\tstorage shared\n\n"
                 "vzdump: offsite\n\tschedule yearly\n\tall 1\n\tstorage vault\n\n"
+                "vzdump: everything\n\tschedule yearly\n\tall 1\n\tstorage shared\n\n"
                 "realm-sync: directory\n\trealm ldap\n\tschedule daily\n",
     "vzdump.cron": '# cluster wide vzdump cron schedule\n\nPATH="/usr/sbin:/usr/bin:/sbin:/bin"\n',
     "firewall/cluster.fw": "[OPTIONS]\nenable: 1\n",
     "firewall/104.fw": "[RULES]\nIN ACCEPT -source +missing\n",
     "status.cfg": "influxdb: graphs\n\tport 8089\n\tserver 127.0.0.1\n",
-    "notifications.cfg": "matcher: errors\n\tmatch-severity error\n\ttarget mail-to-root\n",
+    "notifications.cfg": "matcher: errors\n\tmatch-severity error\n\ttarget mail-to-root\n\n"
+                         "webhook: chat\n\tmethod post\n\turl http://127.0.0.1/{{#each fields}}\n",
     "sdn/zones.cfg": "simple: office\n\tipam pve\n",
     "sdn/vnets.cfg": "vnet: desks\n\tzone office\n\nvnet: stray\n\tzone gone\n",
     "sdn/.running-config": '{"version":3,"zones":{"ids":{"office":{"type":"simple","ipam":"pve"}}},'
@@ -74,6 +83,20 @@ for name, text in files.items():
             row = (inodes[entry], inodes[entry.parent], kind, entry.name, data)
             database.execute("INSERT INTO tree VALUES (?, ?, 1, 0, 0, ?, ?, ?)", row)
 database.commit()
+
+# Two variants with second factors: in the present format, and in the line format.
+point = {"curve": "SECP256R1", "x": list(range(32)), "y": list(range(32))}
+key = {"cred_id": [1, 2, 3], "cred": {"type_": "ES256", "key": {"EC_EC2": point}}, "counter": 1}
+oath = base64.b64encode(b'{"keys":"JBSWY3DPEHPK3PXP"}').decode()
+factors = {
+    "keys": json.dumps({"users": {"ann@pve": {"webauthn": [{"id": "a", "entry": key}]}, "root@pam": {"yubico": [{"id": "b", "entry": "c"}]}}}),
+    "lines": f"ann@pve:oath:{oath}\n",
+}
+for name, text in factors.items():
+    shutil.copytree(top / "pve", top / name)
+    (top / name / "priv/tfa.cfg").write_text(text)
+    (top / name / "priv/shadow.cfg").write_text(f"ann:{password}:\nbob:{password}:\n")
+    (top / name / "user.cfg").write_text("user:root@pam:1:0::::::\nuser:ann@pve:1:0:::::x:\nuser:bob@pve:1:0:::::x:\n")
 
 (top / "pve/local").symlink_to("nodes/node1")
 (top / "pve/.members").write_text("{}")

@@ -249,12 +249,29 @@ totp_match(const Totp *totp, const char *code, int64_t now_s)
 }
 
 /* "entry" is the URI, or {"totp":URI,"last-count":N} once a code was used. */
+static const char *
+totp_entry_uri(JsonObject *entry)
+{
+    JsonObject *used = q_json_object(entry, "entry");
+
+    return used != NULL ? q_json_string(used, "totp", "") : q_json_string(entry, "entry", "");
+}
+
+bool
+tfa_totp_is_valid(JsonObject *entry)
+{
+    Totp totp;
+    bool valid = totp_parse(totp_entry_uri(entry), &totp);
+
+    totp_clear(&totp);
+    return valid;
+}
+
 static bool
 totp_entry_takes(JsonObject *entry, const char *code, int64_t now_s)
 {
     JsonObject *used = q_json_object(entry, "entry");
-    const char *uri =
-        used != NULL ? q_json_string(used, "totp", "") : q_json_string(entry, "entry", "");
+    const char *uri = totp_entry_uri(entry);
     Totp totp;
     int64_t count = totp_parse(uri, &totp) ? totp_match(&totp, code, now_s) : -1;
 

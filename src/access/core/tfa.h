@@ -55,6 +55,9 @@ bool tfa_add_entry(JsonObject *user, const char *kind, const char *id, const cha
 bool tfa_add_totp(JsonObject *user, const char *id, const char *description, const char *uri,
                   const char *code, int64_t now_s, GError **error);
 
+/** tfa_totp_is_valid: whether @entry, an element of a user's "totp", has a usable secret */
+bool tfa_totp_is_valid(JsonObject *entry);
+
 /** tfa_add_recovery: @secret: 16 random hex digits; @codes: TFA_CODES of "xxxx-xxxx-xxxx-xxxx" */
 void tfa_add_recovery(JsonObject *user, const char *secret, const char *const *codes,
                       int64_t now_s);

@@ -2,6 +2,7 @@
 #include "access/directory.h"
 #include "access/realms.h"
 #include "api/access/access_priv.h"
+#include "api/access/realms.h"
 #include "base/round_trip.h"
 #include "cfs/queries.h"
 
@@ -275,6 +276,19 @@ type_index(const char *type)
         }
     }
     return G_N_ELEMENTS(types) - 1; /* of an unknown one in the file: what all have */
+}
+
+bool
+api_realm_has_key(const char *type, const char *name)
+{
+    for (size_t t = 0; t < G_N_ELEMENTS(types); t++) {
+        for (size_t i = 0; strcmp(types[t].type, type) == 0 && i < G_N_ELEMENTS(keys); i++) {
+            if (strcmp(keys[i].name, name) == 0 && (keys[i].types & types[t].mark) != 0) {
+                return true;
+            }
+        }
+    }
+    return false;
 }
 
 static bool

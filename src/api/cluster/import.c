@@ -1,4 +1,8 @@
 #include "api/cluster/config.h"
+#include "access/realms.h"
+#include "api/access/realms.h"
+#include "api/cluster/options.h"
+#include "base/text_lines.h"
 #include "import/apply.h"
 #include "import/check.h"
 #include "import/files.h"
@@ -14,7 +18,8 @@ static const ApiParam import_params[] = {
     API_PARAM(ImportArgs, source, API_STRING, .optional = true,
               .doc = "A config.db of Proxmox VE, or a directory with a copy of its /etc/pve."),
     API_PARAM(ImportArgs, dry_run, API_BOOLEAN, API_NAME("dry-run"), .optional = true, .def = "0",
-              .doc = "Only report what works unchanged, what changes and what stops working."),
+              .doc =
+                  "Only report what stops working, changes, is not checked and works unchanged."),
     API_PARAM(ImportArgs, confirm, API_BOOLEAN, .optional = true, .def = "0",
               .doc = "Confirm that no imported VM runs on the old cluster any more. Arms HA, and "
                      "starts the VMs that have onboot set and the scheduled jobs."),
@@ -22,6 +27,52 @@ static const ApiParam import_params[] = {
               .doc = "Undo an import that is not confirmed yet. No volume is deleted."),
     { 0 },
 };
+
+/* Of these files, only the API's tables know all options. */
+static void
+report_unknown_options(const ImportSource *source, ImportReport *report)
+{
+    g_autofree char *options = import_source_text(source, DATACENTER_FILE);
+    g_autoptr(GPtrArray) problems = api_cluster_options_problems(options);
+    g_autofree char *text = import_source_text(source, REALMS_FILE);
+    g_autoptr(QSectionConfig) config = q_section_config_parse(text);
+    GPtrArray *realms = q_section_config_sections(config);
+
+    import_report_add_all(report, IMPORT_CHANGES, DATACENTER_FILE, problems);
+    for (guint i = 0; i < realms->len; i++) {
+        g_autoptr(GPtrArray) keys = q_section_keys(realms->pdata[i]);
+
+        for (guint k = 0; k < keys->len; k++) {
+            if (!api_realm_has_key(q_section_type(realms->pdata[i]), keys->pdata[k])) {
+                import_report_add(report, IMPORT_CHANGES, REALMS_FILE,
+                                  "realm '%s' ignores its option '%s'",
+                                  q_section_id(realms->pdata[i]), (char *)keys->pdata[k]);
+            }
+        }
+    }
+}
+
+/* The imported cluster's clients expect Proxmox VE's behaviour. If the source has no options,
+ * those of this cluster stay. */
+static void
+set_pve_compat(CfsClient *cfs, ImportSource *source, ImportReport *report)
+{
+    g_autofree char *theirs = import_source_text(source, DATACENTER_FILE);
+    g_autofree char *ours = theirs == NULL ? datacenter_text(cfs) : NULL;
+    g_autoptr(GString) text = g_string_new(theirs != NULL ? theirs : ours);
+    g_autofree char *value = q_text_option(text->str, "pve-compat");
+
+    if (value != NULL) {
+        return;
+    }
+    if (text->len > 0 && !g_str_has_suffix(text->str, "\n")) {
+        g_string_append_c(text, '\n');
+    }
+    g_string_append(text, "pve-compat: 1\n");
+    import_source_set(source, DATACENTER_FILE, text->str);
+    import_report_add(report, IMPORT_CHANGES, DATACENTER_FILE,
+                      "gets 'pve-compat: 1', so that the firewall API behaves as on Proxmox VE");
+}
 
 static char *
 import_from(ApiCall *call, const ImportArgs *args, GError **error)
@@ -36,11 +87,13 @@ import_from(ApiCall *call, const ImportArgs *args, GError **error)
     }
     import_files_select(source, report);
     import_check(source, call->node, report);
+    report_unknown_options(source, report);
     import_files_report_rest(source, report);
     if (import_check_target(cfs, &obstacle)
         && !import_report_replaced(cfs, source, report, error)) {
         return NULL;
     }
+    set_pve_compat(cfs, source, report);
     g_autofree char *text = import_report_text(report);
     if (args->dry_run) {
         return obstacle != NULL

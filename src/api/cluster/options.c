@@ -101,10 +101,10 @@ check_line(const char *key, const char *value, GError **error)
     return datacenter_check(key, value, error);
 }
 
-static void
-warn_about_lines(ApiCall *call, CfsClient *cfs)
+GPtrArray *
+api_cluster_options_problems(const char *text)
 {
-    g_autofree char *text = datacenter_text(cfs);
+    GPtrArray *problems = g_ptr_array_new_with_free_func(g_free);
     g_auto(GStrv) lines = q_text_lines(text);
     g_autoptr(GHashTable) seen = g_hash_table_new(g_str_hash, g_str_equal);
 
@@ -122,8 +122,21 @@ warn_about_lines(ApiCall *call, CfsClient *cfs)
             problem = error->message;
         }
         if (problem != NULL) {
-            api_warn(call, DATACENTER_FILE ": line %d: '%s': %s", i + 1, excerpt, problem);
+            g_ptr_array_add(problems,
+                            g_strdup_printf("line %d: '%s': %s", i + 1, excerpt, problem));
         }
+    }
+    return problems;
+}
+
+static void
+warn_about_lines(ApiCall *call, CfsClient *cfs)
+{
+    g_autofree char *text = datacenter_text(cfs);
+    g_autoptr(GPtrArray) problems = api_cluster_options_problems(text);
+
+    for (guint i = 0; i < problems->len; i++) {
+        api_warn(call, DATACENTER_FILE ": %s", (char *)problems->pdata[i]);
     }
 }
 
