@@ -9,6 +9,7 @@
 #include "cli/complete.h"
 #include "cli/docs.h"
 #include "cli/help.h"
+#include "cli/hint.h"
 #include "cli/options.h"
 #include "cli/output.h"
 #include "cli/session.h"
@@ -36,6 +37,7 @@ complain(const CliProgram *program, const CliCommand *command, const GError *err
     fputs(text, stderr);
     if (q_error_blames(error) != NULL) {
         fprintf(stderr, "%s\n", usage);
+        cli_print_hint(cli_hint_parameters(command->method, error));
     }
     return q_error_exit_code(error);
 }
@@ -111,6 +113,7 @@ run_command(const CliProgram *program, const CliCommand *command, char **argv)
         status = 0;
     } else if (!parsed) {
         status = wrong_usage(program, command, error);
+        cli_print_hint(cli_hint_option(command->method, options.unknown));
     } else if (geteuid() != 0 && (command->flags & CLI_ANY_USER) == 0) {
         fprintf(stderr, "please run as root\n");
         status = 1;
@@ -178,8 +181,12 @@ run_program(const CliProgram *program, char **argv)
         return run_help(program, argv + 1);
     }
     const CliCommand *command = cli_command_find(program, argv, &used, &error);
-    return command != NULL ? run_command(program, command, argv + used)
-                           : complain(program, NULL, error);
+    if (command != NULL) {
+        return run_command(program, command, argv + used);
+    }
+    int status = complain(program, NULL, error);
+    cli_print_hint(cli_hint_command(program, argv));
+    return status;
 }
 
 /* ------------------------------------------------------------------ quorate itself */

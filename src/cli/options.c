@@ -17,6 +17,7 @@ cli_options_clear(CliOptions *options)
 {
     g_clear_pointer(&options->raw, json_object_unref);
     g_clear_pointer(&options->format_text, g_free);
+    g_clear_pointer(&options->unknown, g_free);
     g_clear_pointer(&options->asked, g_ptr_array_unref);
 }
 
@@ -174,6 +175,7 @@ parse_option(Parse *parse, const char *argument, GError **error)
             }
             return true;
         }
+        parse->options->unknown = g_strdup(typed);
         return q_set_error(error, Q_ERROR_INVALID, "unable to parse option: unknown option '%s'",
                            argument);
     }

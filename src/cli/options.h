@@ -18,6 +18,7 @@ typedef struct {
     bool header, border, human, quiet;
     bool noproxy, nooutput;
     bool help;
+    char *unknown; /* (nullable): the name of the unknown option that ended the parsing */
 } CliOptions;
 
 /**

@@ -6,6 +6,7 @@
 #include "api/index.h"
 #include "api/methods.h"
 #include "cli/help.h"
+#include "cli/hint.h"
 #include "cli/options.h"
 #include "cli/output.h"
 #include "cli/session.h"
@@ -127,11 +128,13 @@ run_verb(size_t which, char **argv)
     const ApiMethod *method = api_find(verbs[which].verb, argv[0], false, variables, NULL);
     if (method == NULL) {
         fprintf(stderr, "No '%s' handler defined for '%s'\n", verbs[which].word, argv[0]);
+        cli_print_hint(cli_hint_path(verbs[which].verb, argv[0]));
         return EXIT_FAILED;
     }
     CliGrammar grammar = { .method = method, .extra = true };
     if (!cli_options_parse(&grammar, argv + 1, &options, &error)) {
         fprintf(stderr, "400 %s\n", error->message);
+        cli_print_hint(cli_hint_option(method, options.unknown));
         cli_options_clear(&options);
         return EXIT_USAGE;
     }
@@ -148,6 +151,9 @@ run_verb(size_t which, char **argv)
     } else {
         g_autoptr(JsonNode) answer = cli_call(&session, method, options.raw, &error);
         status = answer != NULL ? show(&options, method, answer) : failed(error);
+        if (answer == NULL) {
+            cli_print_hint(cli_hint_parameters(method, error));
+        }
     }
     cli_options_clear(&options);
     return status;

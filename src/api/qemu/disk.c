@@ -61,7 +61,8 @@ static const ApiParam resize_params[] = {
     QEMU_PARAM_VMID(DiskArgs),
     API_PARAM(DiskArgs, disk, API_TEXT, .check = check_used_disk, .doc = "Disk of the VM."),
     API_PARAM(DiskArgs, size, API_STRING, .pattern = "\\+?\\d+(\\.\\d+)?[KMGT]?",
-              .doc = "New size, or with '+' the amount to add. Disks cannot shrink."),
+              .doc = "New size such as 32G (K, M, G or T), or with '+' the amount to add. Disks "
+                     "cannot shrink."),
     API_PARAM(DiskArgs, digest, API_DIGEST, .optional = true, .max_length = 40,
               .doc = "Refuse the change if the file has a different digest."),
     QEMU_PARAM_SKIPLOCK(DiskArgs),

@@ -1,2 +1,4 @@
 test('cli-cli', executable('test-cli', 'test_cli.c', dependencies: cli_dep), suite: 'unit',
   env: test_env, protocol: 'tap')
+test('cli-hint', executable('test-cli-hint', 'test_hint.c', dependencies: cli_dep), suite: 'unit',
+  env: test_env, protocol: 'tap')
