@@ -13,17 +13,75 @@ QUORATE_TESTBED=1
 . "$(dirname "${BASH_SOURCE[0]}")/../lab/lib.sh"
 
 bed_up() { # NODES [options of up]
-    [ -n "${BED:-}" ] || { lab_up "$@"; return; }
+    local node
+    [ -n "${BED:-}" ] || lab_up "$@"
     lab_size=$1 lab_is_up=1
-    trap lab_end EXIT
+    trap bed_end EXIT
+    for node in $(lab_nodes); do usage_at_start[$node]=$(daemon_usage "$node"); done
 }
+
+# --- what every case checks at its end ------------------------------------------------------------
+
+declare -A usage_at_start
+
+# daemon_usage NODE: lines of "DAEMON KIND COUNT". A kind is "thread", or a descriptor's target without its numbers.
+daemon_usage() {
+    # shellcheck disable=SC2016 # for the host
+    on "$1" sh -c 'systemctl show -p Id,MainPID "quorate-*d.service" | while IFS== read -r key value; do
+        case $key in Id) name=${value%.service} ;; MainPID) pid=$value ;; esac
+        [ -n "$name" ] && [ -n "$pid" ] || continue
+        [ "$pid" = 0 ] || find "/proc/$pid/fd" "/proc/$pid/task" -mindepth 1 -maxdepth 1 -printf "$name %l\n"
+        name= pid=
+    done' 2> /dev/null | sed -E 's/ $/ thread/; s/:?\[?[0-9]+\]?//g' | sort | uniq -c | awk '{ print $2, $3, $1 }'
+}
+
+# grown_usage NODE: prints what a daemon has more of than at the start. It may keep one more file of a name open, and
+# four more of what comes with its pools of connections and threads and with running VMs. It may keep nothing of KVM.
+grown_usage() {
+    local now
+    now=$(daemon_usage "$1")
+    [ -n "$now" ] || { echo "$1: cannot read the descriptors of the daemons"; return; }
+    awk -v node="$1" 'NR == FNR { start[$1, $2] = $3; next }
+        { limit = start[$1, $2] + ($2 ~ /^(socket|thread)$|eventfd|pidfd/ ? 4 : $2 ~ /^\//) }
+        $2 ~ /kvm/ { limit = 0 }
+        $3 > limit { print node ": " $1 " has " $3 " of " $2 ", more than " limit }' \
+        <(echo "${usage_at_start[$1]}") <(echo "$now")
+}
+
+# left_cgroups NODE: prints the cgroups of VMs that have no QEMU process
+left_cgroups() {
+    # shellcheck disable=SC2016 # for the host
+    on "$1" sh -c 'for cgroup in /sys/fs/cgroup/quorate.slice/*/[0-9]*/; do
+        [ ! -d "$cgroup" ] || pgrep --cgroup "$(c=${cgroup%/}; echo "${c#/sys/fs/cgroup}")" qemu-system > /dev/null ||
+            echo "$0: $cgroup"
+    done' "$1"
+}
+
+on_running_nodes() { # FUNCTION
+    local node
+    for node in $(lab status --json | jq -r '.nodes[] | select(.power == "on") | .node'); do "$1" "$node"; done
+}
+
+bed_end() {
+    local status=$? limit=$((lab_failed == 0 ? 180 : 0))
+    if [ "$status" -le 1 ]; then
+        same "$(grep ' emulated ' "${QUORATE_LAB_DIR:-/var/lib/quorate-lab}/$LAB_NAME/hardware.log")" "" "every VM ran with KVM"
+        soon $limit "" "no daemon's descriptors or threads have grown" on_running_nodes grown_usage
+        soon $limit "" "no cgroup of an ended VM is left" on_running_nodes left_cgroups
+    fi
+    (exit "$status")
+    lab_end
+}
+
+# --- hosts ----------------------------------------------------------------------------------------
 
 lab_logs() {
     local node
     tail -n 30 "${QUORATE_LAB_DIR:-/var/lib/quorate-lab}/$LAB_NAME/hardware.log" | sed 's/^/# /'
     for node in $(lab_nodes); do
         echo "# --- $node"
-        on "$node" journalctl -q --no-pager -n "${LAB_LOG_LINES:-30}" -u 'quorate-*' 2>&1 | sed 's/^/# /'
+        grep -a '] quorate-' "${QUORATE_LAB_DIR:-/var/lib/quorate-lab}/$LAB_NAME/$node/console.log" |
+            tail -n "${LAB_LOG_LINES:-60}" | sed 's/^/# /'
     done
 }
 
@@ -41,6 +99,49 @@ is_available() { # NODE
 
 # comes_back NODE: as rejoin, and waits for its storages too
 comes_back() { rejoin "$1" && within 600 on "$1" pvesm status && within 600 during 20 is_available "$1"; }
+
+# --- VMs ------------------------------------------------------------------------------------------
+
+# linux_create NODE VMID STORAGE KERNEL_WORDS [more options of qm create]: the lab's guest, for guest_write and the like
+linux_create() {
+    local image words
+    image=$(lab guest-image) || return
+    words="console=ttyS0 quiet cryptomgr.notests mitigations=off nokaslr sh=1 period=500 ip=$(guest_address "$2")/24 $4"
+    on "$1" qm create "$2" --memory 128 --vga none --balloon 0 --tablet 0 --serial0 socket --virtio0 "$3:0.125,cache=none" \
+        --args "-kernel $image/vmlinuz -initrd $image/initrd.img -append '$words'" "${@:5}" > /dev/null
+}
+
+linux_is_up() { within 900 guest_beats "$1"; } # VMID
+linux_uptime_ms() { guest_beat "$1" | sed -n 's/.*mono_ms=\([0-9]*\).*/\1/p'; }
+linux_has_written_past() { [ "$(guest_seq "$1")" -gt "$2" ]; } # VMID SEQUENCE
+
+# in_guest VMID SCRIPT: the first line of its output
+in_guest() { guest_ask "$1" 7002 "$2" 30; }
+
+# linux_continues VMID BOOT_ID: it writes to its disk, in that boot, and has had no I/O error
+linux_continues() {
+    linux_is_up "$1" && within 300 linux_has_written_past "$1" "$(guest_seq "$1")" &&
+        [[ $(guest_beat "$1") == *"boot=$2 io_err=0" ]]
+}
+
+# linux_stream_start VMID: the host `storage` sends numbers through one connection to the guest, which returns them
+linux_stream_start() {
+    in_guest "$1" 'nc -l -p 7003 -e busybox cat > /dev/null 2>&1 & sleep 1; echo' > /dev/null
+    # shellcheck disable=SC2016 # for the host
+    on storage sh -c 'cd /run; rm -f stream.*; touch stream.on stream.back
+        { i=0; while [ -e stream.on ]; do seq $i $((i + 4999)); i=$((i + 5000)); sleep 0.2; done | tee stream.sent |
+            socat -t 60 - "TCP:$0:7003" > stream.back; touch stream.ended; } > /dev/null 2>&1 &' "$(guest_address "$1")"
+    linux_stream_advances
+}
+
+linux_stream_exceeds() { [ "$(on storage stat -c %s /run/stream.back)" -gt "$1" ]; }
+linux_stream_advances() { within 300 linux_stream_exceeds "$(on storage stat -c %s /run/stream.back)"; }
+
+# linux_stream_end: the stream still runs, and all of it has come back
+linux_stream_end() {
+    linux_stream_advances && on storage rm /run/stream.on && within 300 on storage test -e /run/stream.ended &&
+        on storage cmp /run/stream.sent /run/stream.back
+}
 
 counter_create() { # NODE VMID STORAGE [more options of qm create]
     on "$1" qm create "$2" --memory 16 --vga none --balloon 0 --tablet 0 --startup down=1 \

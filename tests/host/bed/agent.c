@@ -136,12 +136,14 @@ is_qemu(int pid)
     return readlink(path, program, sizeof program - 1) > 0 && strstr(program, "/qemu-system-");
 }
 
-/* Reports "start PID VMID started|incoming". Returns false if @pid is not the process of a VM. */
+/* Reports "start PID VMID started|incoming", and "emulated VMID" for a VM without KVM. Returns
+ * false if @pid is not the process of a VM. */
 static bool
 report_start(int port, int pid)
 {
     static char line[BUFFER_BYTES];
     const char *vmid = NULL, *how = "started";
+    bool has_kvm = false;
     char path[64];
 
     snprintf(path, sizeof path, "/proc/%d/cmdline", pid);
@@ -151,7 +153,12 @@ report_start(int port, int pid)
             how = "incoming";
         } else if (strcmp(word, "-pidfile") == 0) {
             vmid = strrchr(word + sizeof "-pidfile", '/');
+        } else if (strcmp(word, "-accel") == 0) {
+            has_kvm = strncmp(word + sizeof "-accel", "kvm", strlen("kvm")) == 0;
         }
+    }
+    if (vmid != NULL && !has_kvm) {
+        dprintf(port, "emulated %ld\n", strtol(vmid + 1, NULL, 10));
     }
     return vmid != NULL && dprintf(port, "start %d %ld %s\n", pid, strtol(vmid + 1, NULL, 10), how);
 }

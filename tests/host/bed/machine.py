@@ -9,18 +9,23 @@ import signal
 import subprocess
 import time
 
-from .state import SERVER, control_address, number, read, wait_for
+from .state import SERVER, Bed, control_address, number, read, wait_for
 
 LINKS = (0, 1, 9)  # 9 carries only `exec` and is never cut
 KERNEL_LINE = (
     "console=ttyS0 loglevel=4 net.ifnames=0 no_timer_check tsc=reliable mitigations=off nokaslr cryptomgr.notests "
     "init_on_alloc=0 audit=0 apparmor=0 rodata=off nosoftlockup rcupdate.rcu_cpu_stall_suppress=1 "
     "selinux=0 random.trust_cpu=on systemd.unit=multi-user.target systemd.show_status=error "
+    # A reset loses the end of the journal, which has the reason.
+    "systemd.journald.forward_to_console=1 "
     # With equal addresses in every process, the emulator translates a library once.
-    "norandmaps "
+    "norandmaps intel_iommu=on iommu=pt "
     # On a busy machine an emulated host can pause for longer than the 2 s that systemd gives quorate-cfsd.
     "systemd.service_watchdogs=0 systemd.default_timeout_start_sec=900"
 )
+# With these flags an emulated AMD CPU runs KVM. QEMU does not emulate vme, but the VMs' CPU models require it.
+EMULATED_CPU = "Opteron_G3,+npt,+vme,x-force-features=on,+ssse3,+sse4.1,+sse4.2,+aes,+pclmulqdq,+rdrand,-misalignsse"
+SPARE_NIC = "virtio-net-pci,disable-legacy=on,iommu_platform=on,romfile="
 RULES = """table bridge testbed {
     set cuts { type ifname . ifname; }
     chain forward { type filter hook forward priority 0; iifname . oifname @cuts drop; }
@@ -39,6 +44,8 @@ def create_network(bed):
         lines += [f"link add br{link} address 02:00:00:00:0{link}:00 type bridge", f"link set br{link} up"]
         for host in bed.config["hosts"]:
             lines += [f"tuntap add {host}-{link} mode tap", f"link set {host}-{link} master br{link} up"]
+    for node in bed.nodes if bed.config["iommu"] else ():
+        lines += [f"tuntap add {node}-spare mode tap", f"link set {node}-spare master br0 up"]
     batch(["ip", "-batch"], [*lines, "address add 10.77.9.100/24 dev br9"])
     batch(["nft", "-f"], [RULES])
 
@@ -65,6 +72,14 @@ def has_kvm():
     return bool(flags & {"vmx", "svm"}) and os.access("/dev/kvm", os.R_OK | os.W_OK)
 
 
+def is_emulated(bed: Bed) -> bool:
+    return bed.config["slowdown"] != 1 or not has_kvm()
+
+
+def kvm_module(bed: Bed) -> str:
+    return "kvm_amd" if is_emulated(bed) or "svm" in read("/proc/cpuinfo").split() else "kvm_intel"
+
+
 def time_of_day(bed):
     """On the clocks of all hosts."""
     here, there = bed.config["clock"]
@@ -75,19 +90,42 @@ def state_uri(command, path):
     return f"exec:{command} {shlex.quote(path)}"
 
 
+def platform_options(bed: Bed, host: str) -> list[str]:
+    """The CPUs, the chipset and the watchdog devices."""
+    config = bed.config
+    accel, cpu = ("tcg", EMULATED_CPU) if is_emulated(bed) else ("kvm,kernel-irqchip=split", "host")
+    argv = ["-accel", accel, "-cpu", ",".join([cpu, *config["cpu_flags"].get(host, [])])]
+    if host == SERVER:
+        return [*argv, "-m", "768"]
+    argv += ["-m", str(config["memory"]), "-smp", str(config["cpus"])]
+    # A server with a BMC has the chipset's watchdog too.
+    has_itco = config["watchdog"] in ("itco", "ipmi")
+    if has_itco or config["iommu"]:
+        argv += ["-machine", "q35", "-global", f"ICH9-LPC.noreboot={'false' if has_itco else 'true'}"]
+    if config["iommu"]:
+        argv += ["-device", "intel-iommu,intremap=on,caching-mode=on"]
+    if config["watchdog"] == "ipmi":
+        argv += ["-device", "ipmi-bmc-sim,id=bmc", "-device", "isa-ipmi-kcs,bmc=bmc"]
+    return argv if has_itco else [*argv, "-device", "i6300esb"]
+
+
+def spare_nic_options(host: str) -> list[str]:
+    """For passthrough: 00:10.0 is on link 0; 00:11.0 and 00:11.1 share an IOMMU group and have no cable."""
+    argv = ["-netdev", f"tap,id=spare,ifname={host}-spare,script=no,downscript=no"]
+    for index, place in enumerate(("addr=10.0,netdev=spare", "addr=11.0,multifunction=on", "addr=11.1")):
+        argv += ["-device", f"{SPARE_NIC},{place},mac=52:54:00:01:0{index}:{number(host):02x}"]
+    return argv
+
+
 def qemu_command(bed, host, events_fd):
     config = bed.config
     argv = ["qemu-system-x86_64", "-name", f"{bed.name}-{host}", "-nodefaults", "-display", "none", "-qmp", "stdio"]
-    use_kvm = config["slowdown"] == 1 and has_kvm()
-    argv += ["-accel", "kvm", "-cpu", "host"] if use_kvm else ["-accel", "tcg", "-cpu", "Westmere,+rdrand"]
-    argv += ["-m", "768" if host == SERVER else str(config["memory"])]
-    argv += ["-machine", "q35"] if config["watchdog"] == "itco" else ["-device", "i6300esb"]
-    argv += ["-global", "ICH9-LPC.noreboot=false"] if config["watchdog"] == "itco" else []
+    argv += platform_options(bed, host)
     argv += ["-rtc", time.strftime("base=%Y-%m-%dT%H:%M:%S,clock=vm", time.gmtime(time_of_day(bed)))]
     argv += ["-qmp", f"unix:{bed.path(host, 'qmp')},server=on,wait=off"]
     if os.path.exists(bed.path(host, "state")):
         argv += ["-incoming", state_uri("cat", os.path.realpath(bed.path(host, "state")))]
-    argv += ["-kernel", f"{config['image']}/vmlinux", "-initrd", bed.path(host, "initrd")]
+    argv += ["-kernel", f"{os.path.dirname(config['disks'][host])}/vmlinux", "-initrd", bed.path(host, "initrd")]
     argv += ["-append", f"{KERNEL_LINE} control={control_address(host)}"]
     argv += ["-chardev", f"file,id=console,append=on,path={bed.path(host, 'console.log')}", "-serial", "chardev:console"]
     argv += ["-serial", f"file:/proc/self/fd/{events_fd}"]
@@ -98,7 +136,7 @@ def qemu_command(bed, host, events_fd):
     for link in LINKS:
         argv += ["-netdev", f"tap,id=link{link},ifname={host}-{link},script=no,downscript=no"]
         argv += ["-device", f"virtio-net-pci,netdev=link{link},romfile=,mac=52:54:00:00:0{link}:{number(host):02x}"]
-    return argv
+    return argv + (spare_nic_options(host) if config["iommu"] and host != SERVER else [])
 
 
 def supervise(bed, host):

@@ -1,6 +1,7 @@
 """Creates a test bed: the disks and files of each host, the cluster, and its storages."""
 
 import concurrent.futures
+import functools
 import glob
 import io
 import os
@@ -11,13 +12,14 @@ import tempfile
 import time
 
 from . import machine, snapshot
-from .state import SERVER, BedError, control_address, number, read, wait_for
+from .state import SERVER, Bed, BedError, control_address, number, read, wait_for
 
 HERE = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 BOOT_SECONDS = 900
-SLOWDOWN = 8
+SLOWDOWN = 8  # for each CPU of a node
 CC = ("cc", "-O2", "-D_GNU_SOURCE")
 PASSWORD = "a-secret"
+GUEST_IMAGE = "/srv/guest"
 SERVER_ADDRESS = "10.77.0.254"
 TARGET = "iqn.2026-01.test.quorate:shared"
 STORAGES = ("zfs", "nfs3", "nfs4", "lvm", "shared")
@@ -125,6 +127,10 @@ def host_files(bed, host):
         "etc/iscsi/initiatorname.iscsi": f"InitiatorName=iqn.2026-01.test.quorate:{host}\n",
         "etc/systemd/system/testbed-agent.service": AGENT_UNIT.format(address=control_address(host)),
     }
+    if host != SERVER:
+        files["etc/modules-load.d/kvm.conf"] = machine.kvm_module(bed) + "\n"
+    if bed.config["watchdog"] == "i6300esb":
+        files["etc/modprobe.d/no-itco.conf"] = "blacklist iTCO_wdt\n"  # q35 has one, which resets nothing
     if host != SERVER and bed.config["package"]:
         files["etc/quorate/quorate.conf"] = "[watchdog]\naccept_virtual=true\n"
         files["etc/systemd/system/quorate-apid.service.d/testbed.conf"] = COPY_KEYS
@@ -132,7 +138,8 @@ def host_files(bed, host):
     return files
 
 
-def create_host(bed, host, root_disk, build):
+def create_host(bed, host, build):
+    root_disk = bed.config["disks"][host]
     os.mkdir(bed.path(host))
     create = ["qemu-img", "create", "-q", "-f", "qcow2"]
     subprocess.run([*create, "-F", "raw", "-b", root_disk, bed.path(host, "vda")], check=True)
@@ -155,7 +162,7 @@ def create_host(bed, host, root_disk, build):
         if build is not None:
             write_programs(archive, build)
     # The kernel unpacks concatenated archives.
-    shutil.copy(f"{bed.config['image']}/initrd", bed.path(host, "initrd"))
+    shutil.copy(f"{os.path.dirname(root_disk)}/initrd", bed.path(host, "initrd"))
     shutil.copy(f"{HERE}/bed/init", bed.path(host, "init"))
     with open(bed.path(host, "initrd"), "ab") as initrd:
         pack = ["cpio", "-o", "-H", "newc", "--quiet"]
@@ -263,6 +270,20 @@ def add_storages(bed, storages, with_product):
         commands.append("pvesm add lvm lvm --vgname shared --shared 1")
     for command in commands if with_product else ():
         type_command(bed, "node1", command)
+    # The first mount loads kernel modules, which can take so long that the storage counts as lost for a moment.
+    check = f"test $(pvesm status | grep -cw active) -gt {len(commands)}"
+    for node in bed.nodes if with_product and commands else ():
+        wait_for(functools.partial(bed.succeeds, node, check), 600, f"the storages of {node}")
+
+
+def parse_cpu_flags(words: list[str], nodes: list[str]) -> dict[str, list[str]]:
+    flags = {}
+    for word in words:
+        node, _, changes = word.partition("=")
+        if node not in nodes or not changes:
+            raise BedError(f"bad --cpu-flags '{word}': use NODE=FLAGS, such as node1=-aes,-sse4.2")
+        flags[node] = changes.split(",")
+    return flags
 
 
 def up(bed, options, program):
@@ -275,15 +296,19 @@ def up(bed, options, program):
     node_disk = output_of(f"{HERE}/mkimage", str(options.release), "disk", package) if package else bare_disk
     nodes = [f"node{n + 1}" for n in range(options.nodes)]
     hosts = nodes + ([SERVER] if storages - {"zfs"} else [])
-    settings = {"hosts": [*nodes, SERVER], "memory": options.memory, "watchdog": options.watchdog}
-    settings["slowdown"] = options.slowdown or (1 if machine.has_kvm() else SLOWDOWN)
+    disks = {**dict.fromkeys(nodes, node_disk), SERVER: bare_disk}
+    if options.last_on_13:
+        disks[nodes[-1]] = output_of(f"{HERE}/mkimage", "13", "disk", output_of(f"{HERE}/mkimage", "13", "package"))
+    settings = {"hosts": [*nodes, SERVER], "disks": disks, "memory": options.memory, "watchdog": options.watchdog}
+    settings.update(cpus=options.cpus, iommu=options.iommu, cpu_flags=parse_cpu_flags(options.cpu_flags, nodes))
+    settings["slowdown"] = options.slowdown or (1 if machine.has_kvm() else SLOWDOWN * options.cpus)
     bed.configure(**settings, image=os.path.dirname(bare_disk), package=package, start_ms=round(time.time() * 1000))
     # The hosts' clocks begin ahead, so that certificates made here are valid at once.
     bed.configure(clock=[time.time(), time.time() + 3600])
     clustered = package is not None and not options.no_cluster
     sources = [bare_disk, *sorted(glob.glob(f"{HERE}/bed/*.[cs]")), f"{HERE}/bed/init", __file__, machine.__file__]
     sources += programs(build).values() if build else ()
-    saved = snapshot.find(bed, [settings, node_disk, clustered, options.profile], sources)
+    saved = snapshot.find(bed, [settings, clustered, options.profile], sources)
 
     compile_helpers(bed)
     machine.create_network(bed)
@@ -292,7 +317,7 @@ def up(bed, options, program):
             snapshot.restore(bed, saved, hosts, program)
         else:
             for host in settings["hosts"]:
-                create_host(bed, host, *((bare_disk, None) if host == SERVER else (node_disk, build)))
+                create_host(bed, host, build if disks[host] == node_disk != bare_disk else None)
                 machine.power_on(bed, host, program)
             on_each(settings["hosts"], lambda host: prepare_host(bed, host))
             print(f"The hosts are up after {time.monotonic() - began:.0f} s", flush=True)
@@ -303,6 +328,22 @@ def up(bed, options, program):
     bed.configure(hosts=hosts)
     add_storages(bed, storages, clustered)
     print(f"The test bed is ready after {time.monotonic() - began:.0f} s")
+
+
+def install_guest_image(bed: Bed) -> str:
+    """Copies the lab's Linux guest to the running nodes that lack it, and returns its directory there."""
+    directory = os.path.join(os.path.dirname(bed.config["image"]), "guest")
+    output_of("flock", f"{directory}.lock", f"{HERE}/../../tools/guest/mkguest", directory)
+
+    def install(node: str) -> None:
+        for name in ("vmlinuz", "initrd.img"):
+            path = f"{GUEST_IMAGE}/{name}"
+            if not bed.succeeds(node, f"test -e {path}"):
+                with open(f"{directory}/{name}", "rb") as file:
+                    bed.shell(node, f"mkdir -p {GUEST_IMAGE}; cat > {path}; sync -f {path}", file.fileno())
+
+    on_each([node for node in bed.nodes if bed.boot(node)], install)
+    return GUEST_IMAGE
 
 
 def update_programs(bed, build, nodes):
