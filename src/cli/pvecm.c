@@ -1,6 +1,8 @@
 #include "cli/pvecm.h"
 #include <stdio.h>
 #include "api/cluster/config.h"
+#include "api/cluster/rolling_update.h"
+#include "cli/rolling_update.h"
 
 enum { EXIT_NOT_QUORATE = 2 };
 
@@ -39,6 +41,10 @@ static const CliCommand commands[] = {
     { "qdevice remove", &api_pvecm_qdevice_remove },
     { "recover", &api_pvecm_recover },
     { "import", &api_pvecm_import, CLI_WORDS("source"), .show = show_text },
+    { "rolling-update", &api_rolling_update_start, .show = cli_show_update_plan },
+    { "rolling-update-status", &api_rolling_update_status, .show = cli_show_update_status },
+    { "rolling-update-cancel", &api_rolling_update_cancel, .show = cli_follow_update },
+    { "rolling-update-resume", &api_rolling_update_resume, .show = cli_follow_update },
     { "mtunnel", &api_pvecm_mtunnel, CLI_WORDS("extra-args..."), CLI_HIDDEN },
     { "config check", &api_pvecm_config_check, CLI_WORDS("file") },
     { 0 },

@@ -5,6 +5,7 @@
 #include "backup/schedule.h"
 #include "guest/facts.h"
 #include "monitor/observer.h"
+#include "ops/update/service.h"
 #include "replication/schedule.h"
 #include "stats/recorder.h"
 #include "stats/sampler.h"
@@ -36,6 +37,7 @@ main(int argc, char **argv)
     g_autoptr(StatsSampler) sampler = stats_sampler_new("quorate-schedd");
     replication_schedule_new(); /* as long as the process */
     backup_schedule_start("quorate-schedd");
+    update_service_start("quorate-schedd");
     monitor_observer_start("quorate-schedd", notify_service_start("quorate-schedd"));
     guest_facts_publish("quorate-schedd");
     static const char *const probe[] = { "/proc/self/exe", "probe", NULL };

@@ -21,7 +21,7 @@ more_lab_tests = [
   'data-rights',
   'migrate-disks', 'lab-contract', 'replication-targets', 'guest-day', 'ha-shutdown', 'ha-predictions', 'ha-insight',
   'watchdog-close', 'guest-process',
-  'recover', 'replication-btrfs', 'corosync-spin',
+  'recover', 'replication-btrfs', 'corosync-spin', 'rolling-update',
 ]
 foreach name : more_lab_tests
   test(name, find_program(name + '.sh'), args: [meson.project_build_root()], suite: 'lab-more', timeout: 900)

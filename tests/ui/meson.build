@@ -12,6 +12,7 @@ if node.found() and npm.found()
     'soak-ui-night': ['night.browser.ts'],
     'soak-ui-timeline': ['timeline.browser.ts'],
     'soak-ui-times': ['times.browser.ts', '2'],
+    'soak-ui-updates': ['updates.browser.ts'],
     'soak-ui-notifications': ['notifications.browser.ts'],
     'soak-ui-backup': ['backup.browser.ts', '1'],
     'soak-ui-sdn': ['sdn.browser.ts', '1'],

@@ -1,8 +1,11 @@
 #include <string.h>
+#include "api/cluster/rolling_update.h"
 #include "api/ha/methods.h"
 #include "api/ha/ha_priv.h"
 #include "guest/import_hold.h"
 #include "ops/ha/detach.h"
+#include "ops/update/evacuate.h"
+#include "ops/update/state.h"
 
 /* Requests to the master: a line each in its queue; the answer says only that it was queued. */
 
@@ -12,6 +15,7 @@ typedef struct {
     int64_t timeout;
     char *resource_mode;
     char *action;
+    bool all_vms, allow_shutdown;
 } CommandArgs;
 
 static bool
@@ -145,8 +149,25 @@ static const ApiParam maintenance_params[] = {
     API_PARAM(CommandArgs, action, API_ENUM, API_VALUES("enable", "disable"),
               .doc = "Enable or disable maintenance mode."),
     API_PARAM(CommandArgs, node, API_NODE, .doc = "The node."),
+    API_PARAM(CommandArgs, all_vms, API_BOOLEAN, API_NAME("all-vms"), .optional = true,
+              .doc = "Also migrate the running VMs outside HA. They return when the maintenance "
+                     "ends."),
+    API_PARAM(CommandArgs, allow_shutdown, API_BOOLEAN, API_NAME("allow-shutdown"),
+              .optional = true, .requires = "all-vms",
+              .doc = "Shut down VMs that cannot migrate, and start them again afterwards."),
     { 0 },
 };
+
+static bool
+check_not_updating(CfsClient *cfs, const char *node, GError **error)
+{
+    g_autoptr(JsonObject) update = update_state_read(cfs, NULL);
+
+    return update == NULL || !update_state_is(update, "running")
+           || strcmp(update_state_node(update), node) != 0
+           || q_set_error(error, Q_ERROR_BUSY,
+                          "%s is being updated: wait, or run pvecm rolling-update-cancel", node);
+}
 
 static JsonNode *
 maintenance_run(ApiCall *call, const void *data, GError **error)
@@ -156,8 +177,14 @@ maintenance_run(ApiCall *call, const void *data, GError **error)
     g_autofree char *line = g_strdup_printf("%s-node-maintenance %s", args->action, args->node);
     bool enable = strcmp(args->action, "enable") == 0;
 
-    if (cfs == NULL || !ha_check_node(cfs, "node", args->node, enable, error)) {
+    if (cfs == NULL || !ha_check_node(cfs, "node", args->node, enable, error)
+        || (!enable && !check_not_updating(cfs, args->node, error))) {
         return NULL;
+    }
+    if (enable ? args->all_vms : evacuation_is_recorded(cfs, args->node)) {
+        return api_move_all_vms(call, args->node, enable, args->allow_shutdown, error)
+                   ? q_json_node_null()
+                   : NULL;
     }
     g_autoptr(HaStatus) status = ha_status_read(cfs);
     return !enable || ha_check_armed(status, error) ? queue(call, line, error) : NULL;
@@ -171,6 +198,7 @@ const ApiMethod api_ha_maintenance = {
            "again.",
     .params = maintenance_params,
     .access = "perm(/, Sys.Console)",
+    .as_root = true,
     .needs_quorum = true,
     .run = maintenance_run,
 };

@@ -28,6 +28,7 @@ import { WhatIf } from './what-if.tsx';
 
 const BackupJobs = lazy(async () => (await import('./backup-jobs.tsx')).BackupJobs);
 const Notifications = lazy(async () => (await import('./notifications.tsx')).Notifications);
+const Updates = lazy(async () => (await import('./updates.tsx')).Updates);
 const SdnPage = lazy(async () => (await import('./sdn.tsx')).SdnPage);
 
 const Nodes = () => (
@@ -248,6 +249,7 @@ export const Datacenter = ({ tab, part }: { tab: string | undefined; part: strin
             { id: 'pools', title: t('Pools'), render: () => <Pools /> },
             { id: 'sdn', title: 'SDN', render: () => <SdnPage part={part} /> },
             { id: 'cluster', title: t('Cluster'), render: () => <ClusterPage /> },
+            { id: 'updates', title: t('Updates'), render: () => <Updates /> },
             { id: 'notifications', title: t('Notifications'), render: () => <Notifications part={part} /> },
             { id: 'options', title: t('Options'), render: () => <Options /> },
             { id: 'tasks', title: t('Tasks'), render: () => <ClusterTasks /> },

@@ -4,6 +4,7 @@ import { deNotify } from './de-notify.ts';
 import { deSuspend } from './de-suspend.ts';
 import { deSdn } from './de-sdn.ts';
 import { deTimes } from './de-times.ts';
+import { deUpdates } from './de-updates.ts';
 
 /** German, by the English sentence. tests/ui/words.test.ts finds what is missing and what is no longer used. */
 export const de: Record<string, string> = {
@@ -13,6 +14,7 @@ export const de: Record<string, string> = {
     ...deSuspend,
     ...deSdn,
     ...deTimes,
+    ...deUpdates,
     'VM {vmid} does not exist, or you have no permission to see it.':
         'VM {vmid} existiert nicht, oder Sie haben keine Berechtigung dafür.',
     'Connect now': 'Jetzt verbinden',

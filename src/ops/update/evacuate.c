@@ -1,0 +1,326 @@
+#include "ops/update/evacuate.h"
+#include <string.h>
+#include "guest/file.h"
+#include "ops/cluster/tree.h"
+#include "ops/ha/files.h"
+#include "ops/update/plan.h"
+#include "ops/update/request.h"
+#include "sys/clock.h"
+#include "sys/file.h"
+#include "sys/paths.h"
+
+enum {
+    HA_IDLE_MAX_MS = 120000, /* HA has work left, but migrates nothing */
+    SHUTDOWN_S = 180,        /* as when the host shuts down */
+    ROUNDS_MAX = 5,          /* VMs may be started here while others leave */
+};
+
+static void G_GNUC_PRINTF(2, 3) report(const Evacuation *evacuation, const char *format, ...)
+{
+    va_list arguments;
+
+    va_start(arguments, format);
+    g_autofree char *line = g_strdup_vprintf(format, arguments);
+    va_end(arguments);
+    evacuation->progress(line, evacuation->data);
+}
+
+static bool
+is_cancelled(const Evacuation *evacuation)
+{
+    return evacuation->is_cancelled != NULL && evacuation->is_cancelled(evacuation->data);
+}
+
+static QFileLock *
+lock_evacuation(const Ops *ops, GError **error)
+{
+    QFileLock *lock = q_file_lock(Q_RUN_DIR "/evacuation.lock", 0, NULL);
+
+    if (lock == NULL) {
+        q_set_error(error, Q_ERROR_BUSY, "another task is moving the VMs of %s: wait for it",
+                    ops->node);
+    }
+    return lock;
+}
+
+/* ------------------------------------------------------------------ the record */
+
+/* A JSON object: VM ID -> the node that the VM was migrated to, or "" if it was shut down. */
+static char *
+record_path(const char *node)
+{
+    return g_strdup_printf("nodes/%s/evacuated.json", node);
+}
+
+bool
+evacuation_is_recorded(CfsClient *cfs, const char *node)
+{
+    g_autofree char *path = record_path(node);
+    bool there = false;
+
+    return cluster_tree_has(cfs, path, &there, NULL) && there;
+}
+
+static JsonObject *
+record_read(Ops *ops, GError **error)
+{
+    g_autofree char *path = record_path(ops->node);
+    g_autofree char *text = cfs_read_or_empty(ops->cfs, path, NULL, error);
+    JsonObject *record =
+        text != NULL ? q_json_parse_object(*text != '\0' ? text : "{}", -1, error) : NULL;
+
+    if (record == NULL) {
+        q_prefix_error(error, "cannot read " Q_PVE_DIR "/%s: ", path);
+    }
+    return record;
+}
+
+/* @target: NULL removes the VM */
+static bool
+record_set(Ops *ops, const char *vmid, const char *target, GError **error)
+{
+    g_autofree char *path = record_path(ops->node);
+    g_autoptr(JsonObject) record = record_read(ops, error);
+
+    if (record == NULL) {
+        return false;
+    }
+    json_object_remove_member(record, vmid);
+    q_json_set_optional(record, vmid, target);
+    g_autofree char *text = q_json_object_text(record, Q_JSON_COMPACT);
+    CfsTxn *txn = cfs_txn_new();
+    if (json_object_get_size(record) > 0) {
+        cfs_txn_write(txn, path, text);
+    } else {
+        cfs_txn_remove(txn, path);
+    }
+    return cfs_txn_commit(ops->cfs, txn, NULL, error);
+}
+
+/* ------------------------------------------------------------------ single steps */
+
+static bool
+migrate(Ops *ops, const Evacuation *evacuation, const char *vmid, const char *source,
+        const char *target, GError **error)
+{
+    JsonObject *parameters = q_json_with_string("target", target);
+
+    report(evacuation, "migrating VM %s from %s to %s", vmid, source, target);
+    json_object_set_int_member(parameters, "online", 1);
+    json_object_set_int_member(parameters, "with-local-disks", 1);
+    return update_post(ops, source, parameters, error, "/nodes/%s/qemu/%s/migrate", source, vmid)
+           || q_prefix_error(error, "cannot migrate VM %s to %s: ", vmid, target);
+}
+
+static int64_t
+shutdown_timeout_s(Ops *ops, const char *vmid)
+{
+    g_autoptr(GuestFile) file =
+        guest_file_read(ops->cfs, NULL, (uint32_t)g_ascii_strtoull(vmid, NULL, 10), NULL);
+    g_autoptr(QPropertyString) startup =
+        file != NULL ? guest_get_properties(guest_config_main(file->config), "startup", NULL)
+                     : NULL;
+
+    return startup != NULL ? q_property_int(startup, "down", SHUTDOWN_S) : SHUTDOWN_S;
+}
+
+static bool
+shut_down(Ops *ops, const Evacuation *evacuation, const char *vmid, const char *reason,
+          GError **error)
+{
+    JsonObject *parameters = q_json_with_int("timeout", shutdown_timeout_s(ops, vmid));
+
+    json_object_set_int_member(parameters, "forceStop", 1);
+    report(evacuation, "shutting down VM %s, which cannot migrate (%s)", vmid, reason);
+    return update_post(ops, ops->node, parameters, error, "/nodes/%s/qemu/%s/status/shutdown",
+                       ops->node, vmid)
+           || q_prefix_error(error, "cannot shut down VM %s: ", vmid);
+}
+
+static bool
+set_maintenance(Ops *ops, bool enable, GError **error)
+{
+    g_autofree char *line =
+        g_strdup_printf("%s-node-maintenance %s", enable ? "enable" : "disable", ops->node);
+
+    return ha_queue_command(ops->cfs, line, error);
+}
+
+/* ------------------------------------------------------------------ waiting for HA */
+
+typedef struct {
+    guint remaining;       /* resources that HA has yet to move */
+    bool is_moving;        /* one of them migrates now */
+    const HaService *last; /* (nullable): one of them; one whose move failed if there is any */
+} HaProgress;
+
+static bool
+has_failed(const HaService *service)
+{
+    return service != NULL && service->own_move != NULL && service->own_move->why != NULL;
+}
+
+static HaProgress
+ha_progress(const HaStatus *status, const char *node, bool leaving)
+{
+    HaProgress progress = { 0 };
+    GHashTableIter iter;
+    gpointer value;
+
+    g_hash_table_iter_init(&iter, status->services);
+    while (g_hash_table_iter_next(&iter, NULL, &value)) {
+        const HaService *service = value;
+        bool moves = service->state == HA_STATE_MIGRATE || service->state == HA_STATE_RELOCATE;
+        bool is_down = service->state == HA_STATE_STOPPED || service->state == HA_STATE_ERROR;
+        bool remains =
+            leaving ? g_strcmp0(service->node, node) == 0
+                    : g_strcmp0(moves ? service->target : service->maintenance_node, node) == 0;
+
+        if (remains && !is_down) {
+            progress.remaining++;
+            progress.is_moving = progress.is_moving || moves;
+            progress.last = has_failed(progress.last) ? progress.last : service;
+        }
+    }
+    return progress;
+}
+
+/* Until the master has taken the request, and has moved its resources away or back. */
+static bool
+await_ha(Ops *ops, const Evacuation *evacuation, bool leaving, GError **error)
+{
+    int64_t active_ms = q_clock_mono_ms();
+
+    for (;; g_usleep(UPDATE_POLL_MS * G_TIME_SPAN_MILLISECOND)) {
+        g_autoptr(HaStatus) status = ha_status_read(ops->cfs);
+        HaProgress progress = ha_progress(status, ops->node, leaving);
+        bool is_taken = g_hash_table_contains(status->requests, ops->node) == leaving;
+
+        if ((is_taken && progress.remaining == 0) || (leaving && is_cancelled(evacuation))) {
+            return true;
+        }
+        if (progress.is_moving) {
+            active_ms = q_clock_mono_ms();
+        } else if (is_taken && has_failed(progress.last)) {
+            return q_set_error(error, Q_ERROR_IO, "HA cannot migrate %s: %s", progress.last->sid,
+                               progress.last->own_move->why);
+        } else if (q_clock_mono_ms() - active_ms < HA_IDLE_MAX_MS) {
+            continue;
+        } else if (!is_taken) {
+            return q_set_error(
+                error, Q_ERROR_TIMEOUT,
+                "HA has not changed the maintenance mode of %s: see ha-manager status", ops->node);
+        } else if (leaving) {
+            return q_set_error(error, Q_ERROR_TIMEOUT,
+                               "HA does not migrate %s: see ha-manager explain %s",
+                               progress.last->sid, progress.last->sid);
+        } else {
+            report(evacuation, "HA has not returned %s: see ha-manager explain %s",
+                   progress.last->sid, progress.last->sid);
+            return true;
+        }
+    }
+}
+
+/* ------------------------------------------------------------------ leaving */
+
+static bool
+carry_out(Ops *ops, const Evacuation *evacuation, JsonObject *vm, GError **error)
+{
+    g_autofree char *vmid = g_strdup_printf("%u", (uint32_t)q_json_int(vm, "vmid", 0));
+    const char *target = q_json_string(vm, "target", NULL);
+
+    if (target == NULL) {
+        return record_set(ops, vmid, "", error)
+               && shut_down(ops, evacuation, vmid, q_json_string(vm, "reason", ""), error);
+    }
+    if (q_json_bool(vm, "ha", false)) {
+        report(evacuation, "HA migrates VM %s from %s to %s", vmid, ops->node, target);
+        return true;
+    }
+    return record_set(ops, vmid, target, error)
+           && migrate(ops, evacuation, vmid, ops->node, target, error);
+}
+
+bool
+evacuate(Ops *ops, const Evacuation *evacuation, GError **error)
+{
+    g_autoptr(QFileLock) lock = lock_evacuation(ops, error);
+
+    for (int round = 0; lock != NULL && round < ROUNDS_MAX; round++) {
+        g_autoptr(JsonArray) plan = evacuation_plan(ops, ops->node, error);
+
+        if (plan == NULL
+            || (!evacuation->allow_shutdown && !evacuation_check_plan(plan, ops->node, error))) {
+            return false;
+        }
+        if (round > 0 && json_array_get_length(plan) == 0) {
+            return true;
+        }
+        if (!set_maintenance(ops, true, error)) {
+            return false;
+        }
+        for (guint i = 0; i < json_array_get_length(plan) && !is_cancelled(evacuation); i++) {
+            if (!carry_out(ops, evacuation, json_array_get_object_element(plan, i), error)) {
+                return false;
+            }
+        }
+        if (!await_ha(ops, evacuation, true, error)) {
+            return false;
+        }
+        if (is_cancelled(evacuation)) {
+            return true;
+        }
+    }
+    return lock != NULL
+           && q_set_error(error, Q_ERROR_BUSY, "VMs keep being started on %s", ops->node);
+}
+
+/* ------------------------------------------------------------------ returning */
+
+static bool
+bring_back(Ops *ops, const Evacuation *evacuation, const char *vmid, const char *target,
+           GError **error)
+{
+    g_autoptr(JsonArray) resources = update_get_rows(ops, ops->node, error, "/cluster/resources");
+    g_autofree char *id = g_strconcat("qemu/", vmid, NULL);
+    JsonObject *vm = update_find_row(resources, "id", id);
+
+    if (vm == NULL) {
+        return resources != NULL; /* destroyed meanwhile */
+    }
+    const char *node = q_json_string(vm, "node", "");
+    if (*target != '\0') {
+        return strcmp(node, target) != 0 || migrate(ops, evacuation, vmid, node, ops->node, error);
+    }
+    g_autoptr(JsonNode) status =
+        update_get(ops, node, NULL, error, "/nodes/%s/qemu/%s/status/current", node, vmid);
+    if (status == NULL
+        || strcmp(q_json_string(json_node_get_object(status), "status", ""), "stopped") != 0) {
+        return status != NULL;
+    }
+    report(evacuation, "starting VM %s on %s", vmid, node);
+    return update_post(ops, node, NULL, error, "/nodes/%s/qemu/%s/status/start", node, vmid)
+           || q_prefix_error(error, "cannot start VM %s: ", vmid);
+}
+
+bool
+evacuation_return(Ops *ops, const Evacuation *evacuation, GError **error)
+{
+    g_autoptr(QFileLock) lock = lock_evacuation(ops, error);
+    g_autoptr(JsonObject) record =
+        lock != NULL && ops_cfs(ops, error) != NULL ? record_read(ops, error) : NULL;
+
+    if (record == NULL || !set_maintenance(ops, false, error)
+        || !await_ha(ops, evacuation, false, error)) {
+        return false;
+    }
+    g_autoptr(GList) vmids = json_object_get_members(record);
+    for (const GList *vmid = vmids; vmid != NULL; vmid = vmid->next) {
+        if (!bring_back(ops, evacuation, vmid->data, q_json_string(record, vmid->data, ""), error)
+            || !record_set(ops, vmid->data, NULL, error)) {
+            return false;
+        }
+    }
+    return true;
+}

@@ -1,0 +1,23 @@
+#pragma once
+#include "ops/ops.h"
+
+/*
+ * Empties this node of all running VMs, and brings them back. HA moves its own VMs, by maintenance
+ * mode. The others are recorded in the node's directory before they are touched, so both
+ * operations can be repeated after an interruption.
+ */
+typedef struct {
+    bool allow_shutdown; /* of VMs that cannot migrate; else they are an error before any change */
+    void (*progress)(const char *line, gpointer data);
+    bool (*is_cancelled)(gpointer data); /* (nullable): checked between two VMs */
+    gpointer data;
+} Evacuation;
+
+/** evacuate: Returns: true if no VM runs on this node, or if it was cancelled */
+bool evacuate(Ops *ops, const Evacuation *evacuation, GError **error);
+
+/** evacuation_return: ends maintenance mode. A VM that was migrated by hand meanwhile stays. */
+bool evacuation_return(Ops *ops, const Evacuation *evacuation, GError **error);
+
+/** evacuation_is_recorded: whether evacuation_return() on @node has VMs to migrate or start */
+bool evacuation_is_recorded(CfsClient *cfs, const char *node);

@@ -1,0 +1,18 @@
+#pragma once
+#include "ops/ops.h"
+
+/* What it takes to empty a node. Nothing here changes anything. */
+
+/**
+ * evacuation_plan:
+ *
+ * Returns: (transfer full): an object for each VM that runs on @node, largest first, with "vmid",
+ *   "name", "ha" (HA moves it), and either "target" or, if it cannot migrate live, "reason"
+ */
+JsonArray *evacuation_plan(Ops *ops, const char *node, GError **error);
+
+/** evacuation_check_plan: Errors: Q_ERROR_CONFLICT names each VM of @plan that cannot migrate */
+bool evacuation_check_plan(JsonArray *plan, const char *node, GError **error);
+
+/** evacuation_check_quorum: Errors: Q_ERROR_CONFLICT if the other nodes need @node for quorum */
+bool evacuation_check_quorum(Ops *ops, const char *node, GError **error);

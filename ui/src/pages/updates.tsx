@@ -1,0 +1,209 @@
+import { attempt, call, session } from '../api/call.ts';
+import { dateTime, later, versionText } from '../core/text.ts';
+import { nodeNames, onlineNodes, status } from '../live/store.ts';
+import { Button, confirm } from '../parts/dialog.tsx';
+import { openForm, type Values } from '../parts/form.tsx';
+import { Card, First, Show, useLoad } from '../parts/page.tsx';
+import { State } from '../parts/status.tsx';
+import { Table } from '../parts/table.tsx';
+import { t } from '../words/words.ts';
+
+/** GET /cluster/rolling-update */
+interface Update {
+    state: 'none' | 'running' | 'done' | 'failed' | 'cancelled';
+    cancel?: number;
+    step?: string;
+    nodes?: { node: string; done?: number }[];
+    log?: { time: number; node: string; text: string }[];
+}
+/** A row of POST /cluster/rolling-update */
+interface NodePlan {
+    node: string;
+    vms: { vmid: number; name: string; target?: string; reason?: string }[];
+    problem?: string;
+}
+
+const PROGRESS_MS = 2000;
+const VMS_SHOWN = 10;
+const STEPS: Record<string, string> = {
+    wait: later('waiting for the node'),
+    empty: later('migrating its VMs away'),
+    command: later('running the command'),
+    reboot: later('rebooting'),
+    health: later('checking its health'),
+    return: later('bringing its VMs back'),
+};
+
+function Pending({ node, update }: { node: string; update: Update }) {
+    const online = onlineNodes.value.includes(node);
+    const updated = update.nodes?.find((one) => one.node === node)?.done;
+    const { data } = useLoad(
+        async () => (online ? attempt('GET /nodes/{node}/apt/update', { node }) : undefined),
+        [node, online, updated],
+    );
+    if (!data) return <>–</>;
+    if (data.length === 0) return <>{t('up to date')}</>;
+    const packages = data.map((row) => `${row.Package} ${row.Version}`).join('\n');
+    return <span title={packages}>{t('{n} {n:package|packages}', { n: data.length })}</span>;
+}
+
+function Progress({ node, update }: { node: string; update: Update }) {
+    const entry = update.nodes?.find((one) => one.node === node);
+    if (!entry) return null;
+    if (entry.done) return <State of="ok" text={t('updated')} />;
+    if (entry !== update.nodes?.find((one) => !one.done) || update.state === 'cancelled')
+        return <State of="idle" text={t('not updated yet')} />;
+    if (update.state === 'failed') return <State of="error" text={t('stopped by a failure')} />;
+    return <State of="busy" text={t(STEPS[update.step ?? ''] ?? STEPS.wait!)} />;
+}
+
+const Plan = ({ of: plan }: { of: NodePlan[] }) => (
+    <ol>
+        {plan.map(({ node, vms }) => (
+            <li key={node}>
+                <b>{node}</b>
+                <First of={vms} n={VMS_SHOWN}>
+                    {({ vmid, name, target, reason }) => (
+                        <div key={vmid}>
+                            {target
+                                ? t('VM {vmid} {name} migrates to {target}', { vmid, name, target })
+                                : t('VM {vmid} {name} is shut down: {reason}', { vmid, name, reason })}
+                        </div>
+                    )}
+                </First>
+            </li>
+        ))}
+    </ol>
+);
+
+/** The dry run comes first: the user confirms its plan. */
+async function review(values: Values, started: () => void) {
+    const options = Object.fromEntries(Object.entries(values).filter(([, value]) => value !== ''));
+    const plan = (await call('POST /cluster/rolling-update', { ...options, 'dry-run': true })) as unknown as NodePlan[];
+    const problem = plan.find((row) => row.problem)?.problem;
+    if (problem) throw new Error(problem);
+    confirm({
+        title: t('Rolling update'),
+        text: <Plan of={plan} />,
+        action: t('Start the update'),
+        run: () =>
+            call('POST /cluster/rolling-update', { ...options, nodes: plan.map((row) => row.node).join(',') }).then(
+                started,
+            ),
+    });
+}
+
+const openStart = (started: () => void) =>
+    openForm({
+        title: t('Rolling update'),
+        intro: t('One node at a time is emptied, updated and rebooted. Then its VMs return.'),
+        action: t('Show the plan'),
+        fields: [
+            {
+                name: 'nodes',
+                label: t('Nodes'),
+                kind: 'many',
+                options: nodeNames.value,
+                help: t('Select none to update all.'),
+            },
+            {
+                name: 'reboot',
+                label: t('Reboot'),
+                kind: 'select',
+                options: [
+                    { value: '', text: t('if the update needs it') },
+                    { value: '1', text: t('after every update') },
+                    { value: '0', text: t('do not reboot') },
+                ],
+            },
+            { name: 'allow-shutdown', label: t('Shut down VMs that cannot migrate'), kind: 'check' },
+            {
+                name: 'command',
+                label: t('Update command'),
+                placeholder: 'apt-get update && apt-get dist-upgrade',
+                when: () => session.value?.username === 'root@pam',
+            },
+        ],
+        submit: (values) => review(values, started),
+    });
+
+function Actions({ update, reload }: { update: Update; reload: () => void }) {
+    const cancel = () =>
+        confirm({
+            title: t('Cancel the update'),
+            text: t('The current node ends its migration or command, and takes its VMs back.'),
+            action: t('Cancel the update'),
+            run: () => call('POST /cluster/rolling-update/cancel').then(reload),
+        });
+    const resume = () =>
+        confirm({
+            title: t('Resume the update'),
+            text: t('The update continues with the first node that is not updated yet.'),
+            action: t('Resume the update'),
+            run: () => call('POST /cluster/rolling-update/resume').then(reload),
+        });
+    if (update.state === 'running')
+        return (
+            <Button writes off={update.cancel ? t('The update is being cancelled') : undefined} onClick={cancel}>
+                {t('Cancel the update')}
+            </Button>
+        );
+    return (
+        <>
+            {update.nodes?.some((one) => !one.done) && (
+                <Button writes onClick={resume}>
+                    {t('Resume the update')}
+                </Button>
+            )}
+            <Button writes kind="primary" onClick={() => openStart(reload)}>
+                {t('Rolling update')}
+            </Button>
+        </>
+    );
+}
+
+function version(node: string): string {
+    const row = status.value.find((one) => one.type === 'node' && one.name === node);
+    return row?.online ? versionText(row['quorate-version'], row['quorate-commit']) : '–';
+}
+
+/** Versions and pending packages of all nodes, and the rolling update. */
+export function Updates() {
+    const loaded = useLoad(() => call('GET /cluster/rolling-update') as unknown as Promise<Update>, [], PROGRESS_MS);
+    return (
+        <Show of={loaded}>
+            {(update) => (
+                <>
+                    <Card title={t('Updates')} actions={<Actions update={update} reload={loaded.reload} />}>
+                        <Table<string>
+                            label={t('Updates')}
+                            rows={nodeNames.value}
+                            id={(node) => node}
+                            columns={[
+                                { key: 'node', title: t('Node'), value: (node) => node },
+                                { key: 'version', title: t('Version'), wide: true, value: version },
+                                {
+                                    key: 'pending',
+                                    title: t('Pending updates'),
+                                    cell: (node) => <Pending node={node} update={update} />,
+                                },
+                                {
+                                    key: 'progress',
+                                    title: t('Rolling update'),
+                                    cell: (node) => <Progress node={node} update={update} />,
+                                },
+                            ]}
+                        />
+                    </Card>
+                    {update.log && (
+                        <Card title={t('Log of the rolling update')}>
+                            <pre class="log" tabIndex={0}>
+                                {update.log.map(({ time, node, text }) => `${dateTime(time)} ${node} ${text}\n`)}
+                            </pre>
+                        </Card>
+                    )}
+                </>
+            )}
+        </Show>
+    );
+}
