@@ -3,6 +3,7 @@
 #include "api/cluster/config.h"
 #include "api/cluster/rolling_update.h"
 #include "cli/rolling_update.h"
+#include "api/cluster/cpu.h"
 
 enum { EXIT_NOT_QUORATE = 2 };
 
@@ -22,6 +23,40 @@ show_text(const CliCall *call, JsonNode *answer)
     return 0;
 }
 
+static void
+show_node_cpu(JsonObject *row)
+{
+    const char *name = q_json_string(row, "node", "");
+    const char *lacking = q_json_string(row, "lacking", "");
+
+    if (!json_object_has_member(row, "vendor")) {
+        printf("%s: not counted: it is offline, or runs a version that does not publish its CPU\n",
+               name);
+    } else if (!q_json_bool(row, "counted", false)) {
+        printf("%s: not counted: it has no KVM\n", name);
+    } else {
+        printf("%s: %s%s, up to %s%s%s\n", name, q_json_string(row, "vendor", ""),
+               q_json_bool(row, "kvm", false) ? "" : " (emulation)",
+               q_json_string(row, "model", ""), *lacking != '\0' ? "; lacks " : "", lacking);
+    }
+}
+
+static int
+show_cpu(const CliCall *call, JsonNode *answer)
+{
+    JsonObject *baseline = json_node_get_object(answer);
+    JsonArray *rows = q_json_array(baseline, "nodes");
+
+    printf("best common model: %s\n", q_json_string(baseline, "model", "unknown"));
+    if (json_object_has_member(baseline, "level")) {
+        printf("best vendor-neutral model: %s\n", q_json_string(baseline, "level", ""));
+    }
+    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
+        show_node_cpu(json_array_get_object_element(rows, i));
+    }
+    return 0;
+}
+
 /* clang-format off */
 static const CliCommand commands[] = {
     { "create", &api_cluster_config_create, CLI_WORDS("clustername") },
@@ -31,6 +66,7 @@ static const CliCommand commands[] = {
     { "delnode", &api_cluster_config_delete_node, CLI_WORDS("node") },
     { "status", &api_pvecm_status, .show = show_status },
     { "nodes", &api_pvecm_nodes, .show = show_text },
+    { "cpu", &api_cluster_cpu_baseline, .show = show_cpu },
     { "expected", &api_pvecm_expected, CLI_WORDS("expected") },
     { "token", &api_pvecm_token },
     { "leave", &api_pvecm_leave },

@@ -2,6 +2,8 @@
 #include <gio/gio.h>
 #include <string.h>
 #include "cfs/status.h"
+#include "guest/core/cpu_features.h"
+#include "guest/cpu.h"
 #include "guest/host.h"
 #include "guest/resources.h"
 #include "sys/clock.h"
@@ -85,6 +87,7 @@ pass_free(gpointer data)
 
     if (pass != NULL) {
         g_hash_table_unref(pass->missing);
+        g_clear_pointer(&pass->hardware.host_cpu_vms, json_object_unref);
         if (pass->paths != NULL) {
             g_hash_table_unref(pass->paths);
         }
@@ -213,6 +216,14 @@ read_hardware(Publisher *publisher, CfsClient *cfs)
                                         .qemu_minor = host.newest_minor,
                                         .has_kvm = host.kvm,
                                         .lacks_kvm = !host.kvm };
+    g_autoptr(JsonObject) offer = guest_host_cpu_offer(host.kvm, NULL);
+    if (offer != NULL) {
+        g_autofree char *models = guest_cpu_offer_models(offer);
+
+        publisher->hardware.cpu_vendor = host.cpu_vendor;
+        publisher->hardware.cpu_features = g_intern_string(q_json_string(offer, "features", ""));
+        publisher->hardware.cpu_models = g_intern_string(models);
+    }
     publisher->hardware_due_ms = q_clock_mono_ms() + HARDWARE_MS;
 }
 
@@ -227,6 +238,7 @@ scan(Publisher *publisher, CfsClient *cfs, StorageSet *set)
 
     read_hardware(publisher, cfs);
     *pass = (Pass){ string_set_new(), publisher->seen, publisher->hardware, string_set_new() };
+    pass->hardware.host_cpu_vms = guest_cpu_passthrough_vms();
     g_hash_table_iter_init(&iter, publisher->files);
     while (g_hash_table_iter_next(&iter, NULL, &file)) {
         for (char **resource = ((ConfigFile *)file)->resources; *resource != NULL; resource++) {

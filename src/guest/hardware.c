@@ -1,10 +1,12 @@
 #include "guest/hardware.h"
+#include "guest/cpu.h"
 #include "guest/lifecycle_priv.h"
 
 void
 guest_hardware_clear(GuestHardware *hardware)
 {
     g_clear_pointer(&hardware->machine, g_free);
+    g_clear_pointer(&hardware->cpu, g_free);
     g_clear_pointer(&hardware->nets_mtu, g_free);
 }
 
@@ -45,5 +47,6 @@ guest_hardware_read(uint32_t vmid, const GuestSection *section, GuestHardware *h
     hardware->kvm =
         JSON_NODE_HOLDS_OBJECT(kvm) && q_json_bool(json_node_get_object(kvm), "enabled", false);
     hardware->nets_mtu = read_nets_mtu(qmp, section);
-    return true;
+    hardware->cpu = guest_cpu_running(vmid, qmp, section, hardware->kvm, error);
+    return hardware->cpu != NULL;
 }

@@ -5,6 +5,7 @@
  * was started. Whoever goes on with its memory, here or elsewhere, must offer the same. */
 typedef struct {
     char *machine; /* "pc-i440fx-7.2" */
+    char *cpu;     /* guest_cpu_running() */
     bool kvm;
     char *nets_mtu; /* what its virtio cards were told, 0: nothing: "net0=9000,net1=0"; or NULL */
 } GuestHardware;

@@ -13,6 +13,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 #include "cfs/datacenter.h"
+#include "guest/core/cpu_features.h"
 #include "guest/core/cpu_model.h"
 #include "guest/core/schema.h"
 #include "guest/process_setup.h"
@@ -25,6 +26,8 @@
 #define QEMU_VERSION_BYTES 8192
 #define QEMU_CPUS_FILE Q_RUN_DIR "/qemu-cpus"
 #define QEMU_CPUS_BYTES 65536
+#define QEMU_OFFER_MS 60000
+#define QEMU_OFFER_BYTES (1 << 20)
 #define CPUID_VMX (1u << 5) /* leaf 1, ECX */
 #define CPUID_SVM (1u << 2) /* leaf 0x80000001, ECX */
 #define CPUID_ADDRESS 0x80000008
@@ -45,6 +48,16 @@ address_bits(void)
     unsigned int a, b, c, d;
 
     return __get_cpuid(CPUID_ADDRESS, &a, &b, &c, &d) ? a & 0xff : 0;
+}
+
+/* "AuthenticAMD" */
+static const char *
+cpu_vendor(void)
+{
+    unsigned int leaves, words[4] = { 0 };
+
+    __get_cpuid(0, &leaves, &words[0], &words[2], &words[1]);
+    return g_intern_string((const char *)words);
 }
 
 bool
@@ -136,8 +149,8 @@ qemu_identity(void)
 
 /* QEMU loads a hundred libraries to say it, and a failover waits: asked once for each installation.
  */
-static bool
-read_qemu_version(int *major, int *minor, GError **error)
+bool
+guest_host_qemu_version(int *major, int *minor, GError **error)
 {
     g_autofree char *identity = qemu_identity();
     g_autofree char *known = q_file_read(QEMU_VERSION_FILE, QEMU_VERSION_BYTES, NULL, NULL);
@@ -180,6 +193,114 @@ guest_host_cpu_models(GError **error)
     return models;
 }
 
+/* A module that is loaded again, perhaps with nested=1, creates /dev/kvm again. */
+static char *
+offer_identity(bool kvm)
+{
+    g_autofree char *qemu = qemu_identity();
+    struct stat device = { 0 };
+
+    if (qemu == NULL || (kvm && stat("/dev/kvm", &device) != 0)) {
+        return NULL;
+    }
+    return g_strdup_printf("%s %" G_GUINT64_FORMAT, qemu, (uint64_t)device.st_ino);
+}
+
+static const char *
+offer_path(bool kvm)
+{
+    return kvm ? Q_RUN_DIR "/cpu-offer-kvm" : Q_RUN_DIR "/cpu-offer-tcg";
+}
+
+JsonObject *
+guest_host_cpu_offer_known(bool kvm)
+{
+    g_autofree char *known = q_file_read(offer_path(kvm), QEMU_OFFER_BYTES, NULL, NULL);
+    g_autofree char *identity = known != NULL ? offer_identity(kvm) : NULL;
+    g_auto(GStrv) lines = g_strsplit(identity != NULL ? known : "", "\n", 2);
+
+    return g_strv_length(lines) == 2 && strcmp(lines[0], identity) == 0
+               ? q_json_parse_object(lines[1], -1, NULL)
+               : NULL;
+}
+
+/* (transfer full) (nullable): the response with @id among the lines that QEMU has printed */
+static JsonObject *
+find_response(char **lines, const char *id)
+{
+    for (char **line = lines; *line != NULL; line++) {
+        g_autoptr(JsonObject) response =
+            strstr(*line, id) != NULL ? q_json_parse_object(*line, -1, NULL) : NULL;
+
+        if (response != NULL && strcmp(q_json_string(response, "id", ""), id) == 0) {
+            return g_steal_pointer(&response);
+        }
+    }
+    return NULL;
+}
+
+static JsonObject *
+query_offer(bool kvm, GError **error)
+{
+    static const char commands[] = "{'execute':'qmp_capabilities'}"
+                                   "{'execute':'query-cpu-model-expansion','id':'expansion',"
+                                   "'arguments':{'type':'static','model':{'name':'max'}}}"
+                                   "{'execute':'query-cpu-definitions','id':'definitions'}"
+                                   "{'execute':'quit'}\n";
+    const char *const argv[] = { "qemu-system-x86_64",
+                                 "-machine",
+                                 "none",
+                                 "-accel",
+                                 kvm ? "kvm" : "tcg",
+                                 "-nodefaults",
+                                 "-no-user-config",
+                                 "-display",
+                                 "none",
+                                 "-qmp",
+                                 "stdio",
+                                 NULL };
+    g_autofree char *out = NULL;
+
+    if (!q_run_ok(argv, &(QRunOptions){ .input = commands, .timeout_ms = QEMU_OFFER_MS }, &out,
+                  error)) {
+        q_prefix_error(error, "cannot query QEMU for CPU features: ");
+        return NULL;
+    }
+    g_auto(GStrv) lines = g_strsplit(out, "\n", -1);
+    g_autoptr(JsonObject) expansion = find_response(lines, "expansion");
+    g_autoptr(JsonObject) definitions = find_response(lines, "definitions");
+    JsonObject *result = expansion != NULL ? q_json_object(expansion, "return") : NULL;
+    JsonObject *model = result != NULL ? q_json_object(result, "model") : NULL;
+    JsonArray *models = definitions != NULL ? q_json_array(definitions, "return") : NULL;
+    if (model == NULL || models == NULL) {
+        q_set_error(error, Q_ERROR_IO, "QEMU does not report its CPU features");
+        return NULL;
+    }
+    JsonObject *offer = guest_cpu_offer_new(q_json_object(model, "props"), models);
+    json_object_set_string_member(offer, "vendor", cpu_vendor());
+    json_object_set_int_member(offer, "address_bits", address_bits());
+    json_object_set_boolean_member(offer, "kvm", kvm);
+    return offer;
+}
+
+JsonObject *
+guest_host_cpu_offer(bool kvm, GError **error)
+{
+    JsonObject *offer = guest_host_cpu_offer_known(kvm);
+
+    if (offer != NULL) {
+        return offer;
+    }
+    g_autofree char *identity = offer_identity(kvm);
+    offer = query_offer(kvm, error);
+    if (offer != NULL && identity != NULL) {
+        g_autofree char *json = q_json_object_text(offer, Q_JSON_COMPACT);
+        g_autofree char *text = g_strconcat(identity, "\n", json, NULL);
+        q_file_write_atomic(offer_path(kvm), text, strlen(text), 0644, NULL);
+    }
+    return offer;
+}
+
 static bool
 has_cpu(const char *model)
 {
@@ -215,11 +336,12 @@ guest_host_look(const char *node, GuestHost *host, GError **error)
         .run_dir = Q_GUEST_RUN_DIR,
         .cpus = sysconf(_SC_NPROCESSORS_ONLN),
         .address_bits = address_bits(),
+        .cpu_vendor = cpu_vendor(),
         .kvm = guest_host_kvm(),
         .vhost = access("/dev/vhost-net", R_OK | W_OK) == 0,
         .has_cpu = has_cpu,
     };
-    if (!read_qemu_version(&host->newest_major, &host->newest_minor, error)) {
+    if (!guest_host_qemu_version(&host->newest_major, &host->newest_minor, error)) {
         return false;
     }
     host->io_uring = keeps_requests(host->newest_major, host->newest_minor) && has_io_uring();

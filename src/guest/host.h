@@ -7,6 +7,15 @@
  * is not installed), Q_ERROR_IO */
 bool guest_host_look(const char *node, GuestHost *host, GError **error);
 
+bool guest_host_qemu_version(int *major, int *minor, GError **error);
+
+/** guest_host_cpu_offer: (transfer full): as guest/core/cpu_features.h defines it, with or without
+ *  @kvm. QEMU is queried once for each installation of it and each load of the KVM module. */
+JsonObject *guest_host_cpu_offer(bool kvm, GError **error);
+
+/** guest_host_cpu_offer_known: (transfer full) (nullable): likewise, if QEMU has been queried. */
+JsonObject *guest_host_cpu_offer_known(bool kvm);
+
 /** guest_host_cpu_models: (transfer full): the x86 models of the installed QEMU, between blanks */
 char *guest_host_cpu_models(GError **error);
 

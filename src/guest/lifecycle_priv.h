@@ -56,6 +56,9 @@ bool guest_claim(const GuestCall *call, const GuestFile *file, const char *text,
 typedef struct {
     const char *machine;  /* (nullable): set before: type to run with, whatever is configured */
     const char *nets_mtu; /* (nullable): likewise, as in GuestHardware */
+    const char *cpu;      /* (nullable): likewise */
+    bool old_nested_virt; /* set before: `nested-virt` follows the model, as in older versions */
+    char *cpu_here;       /* guest_cpu_continue() of it */
     GuestHost host;
     GHashTable *volumes;
     GHashTable *mtus;

@@ -7,6 +7,7 @@
 #include "guest/core/plug.h"
 #include "guest/devices.h"
 #include "guest/disks.h"
+#include "guest/hardware.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/nfs_writes.h"
 #include "guest/ports.h"
@@ -336,12 +337,14 @@ put_medium_in(Plug *plug, const GuestCommand *after, const char *key, GError **e
 /* ------------------------------------------------------------------ one key */
 
 static bool
-build_for(Plug *plug, const GuestSection *section, GuestBuild *build, GError **error)
+build_for(Plug *plug, const GuestSection *section, const char *cpu, GuestBuild *build,
+          GError **error)
 {
     GuestCall quiet = *plug->call;
 
     quiet.say = guest_say_nothing;
     build->machine = plug->machine;
+    build->cpu = cpu;
     return guest_build(&quiet, section, build, error);
 }
 
@@ -393,13 +396,20 @@ plug_key(Plug *plug, const char *key, GError **error)
         return false; /* it says how QEMU is started, or it would not wait */
     }
     guest_pending_apply_key(wanted, key, &change);
-    if (!build_for(plug, guest_config_main(wanted), &after, error)) {
+    /* A new vCPU is of the running model, even if a custom model has changed. For other keys the
+     * configured CPU must show in the comparison. */
+    g_auto(GuestHardware) hardware = { 0 };
+    if (strcmp(key, "vcpus") == 0
+        && !guest_hardware_read(plug->call->vmid, main, &hardware, error)) {
+        return false;
+    }
+    if (!build_for(plug, guest_config_main(wanted), hardware.cpu, &after, error)) {
         return false;
     }
     if (is_medium_change(main, guest_config_main(wanted), key)) {
         return take_medium_out(plug, key, error) && put_medium_in(plug, after.command, key, error);
     }
-    if (!build_for(plug, guest_config_main(plug->file->config), &before, NULL)) {
+    if (!build_for(plug, guest_config_main(plug->file->config), hardware.cpu, &before, NULL)) {
         return false; /* what it was started with is gone, an ISO image perhaps */
     }
     g_autoptr(GPtrArray) steps =
@@ -485,7 +495,7 @@ guest_change_medium(const GuestCall *call, const char *key,
         return false;
     }
     bool done = between(data, error);
-    return build_for(&plug, guest_config_main(plug.file->config), &build, done ? error : NULL)
+    return build_for(&plug, guest_config_main(plug.file->config), NULL, &build, done ? error : NULL)
            && put_medium_in(&plug, build.command, key, done ? error : NULL) && done;
 }
 

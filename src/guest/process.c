@@ -170,7 +170,8 @@ guest_remove_run_files(uint32_t vmid)
     static const char *const kinds[] = { "pid",        "qmp",       "qmp-own",   "qmp-events",
                                          "qmp-urgent", "qmp-fence", "memory",    "qga",
                                          "vnc",        "serial0",   "serial1",   "serial2",
-                                         "serial3",    "swtpm",     "swtpm.pid", "efivars" };
+                                         "serial3",    "swtpm",     "swtpm.pid", "efivars",
+                                         "host-cpu" };
 
     for (size_t i = 0; i < G_N_ELEMENTS(kinds); i++) {
         g_autofree char *path = g_strdup_printf(Q_GUEST_RUN_DIR "/%u.%s", vmid, kinds[i]);

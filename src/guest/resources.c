@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "base/sorted.h"
+#include "guest/cpu.h"
 #include "guest/devices.h"
 #include "guest/folders.h"
 #include "guest/hook.h"
@@ -90,6 +91,12 @@ check_cpu(const Lookup *lookup, const char *model, GError **error)
 }
 
 static bool
+check_cpu_features(const Lookup *lookup, const char *option, GError **error)
+{
+    return guest_cpu_check_option(lookup->cfs, option, error);
+}
+
+static bool
 check_program(const Lookup *lookup, const char *name, GError **error)
 {
     g_autofree char *path = guest_program_path(name);
@@ -174,10 +181,17 @@ guest_resource_check(CfsClient *cfs, StorageSet *set, SdnLookup *sdn, const char
         const char *prefix;
         bool (*check)(const Lookup *lookup, const char *subject, GError **error);
     } kinds[] = {
-        { "bridge ", check_bridge },  { "tags ", check_tags },       { "device ", check_device },
-        { "file ", check_file },      { "program ", check_program }, { "hook ", check_hook },
-        { "snippet ", check_volume }, { "iso ", check_volume },      { "volume ", check_disk },
+        { "bridge ", check_bridge },
+        { "tags ", check_tags },
+        { "device ", check_device },
+        { "file ", check_file },
+        { "program ", check_program },
+        { "hook ", check_hook },
+        { "snippet ", check_volume },
+        { "iso ", check_volume },
+        { "volume ", check_disk },
         { "cpu ", check_cpu },
+        { GUEST_CPU_RESOURCE " ", check_cpu_features },
     };
     Lookup lookup = { cfs, set, sdn, activate };
 
@@ -194,7 +208,8 @@ guest_resource_may_hang(const char *resource)
 {
     static const char *const safe[] = { "bridge ",        "tags ",      "program ",
                                         "device hostpci", "device usb", "file /usr/",
-                                        "file /dev/",     "file /sys/", "cpu " };
+                                        "file /dev/",     "file /sys/", "cpu ",
+                                        "cpu-features " };
 
     for (size_t i = 0; i < G_N_ELEMENTS(safe); i++) {
         if (g_str_has_prefix(resource, safe[i])) {

@@ -7,6 +7,7 @@
 #include "guest/core/pending.h"
 #include "guest/core/snapshot.h"
 #include "guest/core/volumes.h"
+#include "guest/cpu.h"
 #include "guest/devices.h"
 #include "guest/disks.h"
 #include "guest/firmware.h"
@@ -177,6 +178,7 @@ find_state(Start *start, GError **error)
 void
 guest_build_clear(GuestBuild *build)
 {
+    g_clear_pointer(&build->cpu_here, g_free);
     g_clear_pointer(&build->volumes, g_hash_table_unref);
     g_clear_pointer(&build->mtus, g_hash_table_unref);
     g_clear_pointer(&build->pci, g_hash_table_unref);
@@ -192,6 +194,18 @@ guest_build(const GuestCall *call, const GuestSection *section, GuestBuild *buil
 
     if (set == NULL || !guest_host_look(cfs_client_node(call->cfs), &build->host, error)) {
         return false;
+    }
+    if (build->old_nested_virt) {
+        build->host.cpu_vendor = NULL;
+    }
+    if (build->cpu != NULL) {
+        bool kvm = build->host.kvm && guest_get_bool(section, "kvm", true);
+
+        build->host.cpu = build->cpu_here =
+            guest_cpu_continue(build->host.node, section, build->cpu, kvm, error);
+        if (build->cpu_here == NULL) {
+            return false;
+        }
     }
     build->volumes = guest_disks_open(set, section, error);
     build->mtus = build->volumes != NULL ? guest_host_bridge_mtu(section, error) : NULL;
@@ -279,6 +293,9 @@ meet_needs(Start *start, const GuestNeeds *needs, GError **error)
         return false;
     }
     g_autoptr(GuestNode) node = guest_node_probe(call->cfs, set, needs);
+    if (start->state != NULL) {
+        guest_node_ignore_configured_cpu(node);
+    }
     g_autoptr(GPtrArray) obstacles = guest_needs_check_start(needs, node, true);
     g_autofree char *why = guest_obstacles_text(obstacles, true);
     if (why != NULL) {
@@ -377,6 +394,7 @@ guest_run_qemu(const GuestCall *call, const GuestSection *section, const GuestCo
     }
     g_ptr_array_add(argv, NULL);
     guest_remove_run_files(call->vmid);
+    guest_cpu_note(call->vmid, section, command);
     if (!guest_firmware_start(call, command, error)
         || !guest_folders_start(call->vmid, command, error)
         || !guest_launch(call->vmid, (const char *const *)argv->pdata, variable,
@@ -438,15 +456,12 @@ build_for_state(Start *start, GError **error)
     const GuestSection *main = guest_config_main(start->file->config);
     const GuestSection *from =
         name != NULL ? guest_config_snapshot(start->file->config, name) : main;
-    const char *cpu = guest_get(from, "runningcpu");
 
+    start->build.cpu = guest_get(from, "runningcpu");
     start->build.machine = guest_get(from, "runningmachine");
     start->build.nets_mtu = guest_get(from, "running-nets-host-mtu");
     if (!guest_build(start->call, main, &start->build, error)) {
         return false;
-    }
-    if (cpu != NULL) {
-        guest_command_replace(start->build.command, "-cpu", cpu);
     }
     g_ptr_array_add(start->build.command->argv, g_strdup("-incoming"));
     g_ptr_array_add(start->build.command->argv, g_strdup("defer"));

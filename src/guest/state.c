@@ -189,17 +189,13 @@ bool
 guest_state_describe(const GuestCall *call, const GuestSection *main, GuestSection *to,
                      GError **error)
 {
-    g_auto(GuestBuild) build = { 0 };
     g_auto(GuestHardware) hardware = { 0 };
-    GuestCall quiet = *call;
 
-    quiet.say = guest_say_nothing;
-    if (!check_savable(main, error) || !guest_build(&quiet, main, &build, error)
-        || !guest_hardware_read(call->vmid, main, &hardware, error)) {
+    if (!check_savable(main, error) || !guest_hardware_read(call->vmid, main, &hardware, error)) {
         return false;
     }
     guest_set(to, "runningmachine", hardware.machine);
-    guest_set(to, "runningcpu", guest_command_option(build.command, "-cpu"));
+    guest_set(to, "runningcpu", hardware.cpu);
     guest_set(to, "running-nets-host-mtu", hardware.nets_mtu);
     return true;
 }

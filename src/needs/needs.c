@@ -242,6 +242,9 @@ add_machine(NeedList *list, const GuestSection *section)
     if (cpu != NULL) {
         add_need(list->all, NEED_HOST, "cpu", "cpu", cpu);
     }
+    if (list->wants_kvm && guest_get(section, "cpu") != NULL) {
+        add_need(list->all, NEED_HOST, "cpu", GUEST_CPU_RESOURCE, guest_get(section, "cpu"));
+    }
     if (arm) {
         add_need(list->all, NEED_HOST, "arch", "program", "qemu-system-aarch64");
     }

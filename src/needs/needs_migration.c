@@ -1,5 +1,6 @@
 #include <string.h>
 #include "needs/needs_priv.h"
+#include "guest/core/cpu_features.h"
 #include "guest/core/volumes.h"
 #include "storage/core/ability.h"
 
@@ -205,6 +206,36 @@ check_host(const Check *check)
     g_ptr_array_extend_and_steal(check->obstacles, found);
 }
 
+/* A VM with the model `host` starts on any node, but runs with the features of its present one. */
+static void
+check_host_cpu(const Check *check)
+{
+    const GuestFacts *here = &check->options->source->facts;
+    const GuestFacts *there = &check->target->facts;
+
+    /* The strings are interned. */
+    if (!check->options->running || here->host_cpu_vms == NULL || there->cpu_vendor == NULL
+        || (here->cpu_vendor == there->cpu_vendor && here->cpu_features == there->cpu_features)) {
+        return;
+    }
+    g_autoptr(GList) groups = json_object_get_members(here->host_cpu_vms);
+    g_autofree char *vmid = g_strdup_printf("%u", check->needs->vmid);
+    for (GList *disabled = groups; disabled != NULL; disabled = disabled->next) {
+        if (!q_is_word_of(q_json_string(here->host_cpu_vms, disabled->data, ""), vmid)) {
+            continue;
+        }
+        g_autofree char *why =
+            here->has_kvm && here->cpu_vendor != there->cpu_vendor
+                ? g_strdup_printf("the VM has a host CPU of vendor %s, but node '%s' has %s",
+                                  here->cpu_vendor, check->target->name, there->cpu_vendor)
+                : guest_cpu_lacking(check->target->name, here->cpu_features, there->cpu_features,
+                                    disabled->data);
+        if (why != NULL) {
+            obstacles_add(check->obstacles, GUEST_OBSTACLE_OTHER, "cpu", "cpu: %s", why);
+        }
+    }
+}
+
 GPtrArray *
 guest_needs_check_migration(const GuestNeeds *needs, const GuestNode *target,
                             const GuestMigrationOptions *options)
@@ -226,5 +257,6 @@ guest_needs_check_migration(const GuestNeeds *needs, const GuestNode *target,
         check_volume(&check, needs->others->pdata[i], false);
     }
     check_host(&check);
+    check_host_cpu(&check);
     return check.obstacles;
 }

@@ -21,6 +21,30 @@ escaped_length(const char *text)
     return length;
 }
 
+static void
+set_cpu_facts(JsonObject *object, const GuestFacts *facts)
+{
+    q_json_set_optional(object, "cpu_vendor", facts->cpu_vendor);
+    q_json_set_optional(object, "cpu_features", facts->cpu_features);
+    q_json_set_optional(object, "cpu_models", facts->cpu_models);
+    if (facts->host_cpu_vms != NULL && json_object_get_size(facts->host_cpu_vms) > 0) {
+        json_object_set_object_member(object, "host_cpu_vms", json_object_ref(facts->host_cpu_vms));
+    }
+}
+
+static void
+parse_cpu_facts(JsonObject *object, GuestFacts *facts)
+{
+    JsonObject *vms = q_json_object(object, "host_cpu_vms");
+
+    facts->cpu_vendor = g_intern_string(q_json_string(object, "cpu_vendor", NULL));
+    if (facts->cpu_vendor != NULL) {
+        facts->cpu_features = g_intern_string(q_json_string(object, "cpu_features", ""));
+        facts->cpu_models = g_intern_string(q_json_string(object, "cpu_models", ""));
+        facts->host_cpu_vms = vms != NULL ? json_object_ref(vms) : NULL;
+    }
+}
+
 char *
 guest_facts_text(const GuestFacts *facts, size_t max_bytes, guint *omitted)
 {
@@ -28,8 +52,10 @@ guest_facts_text(const GuestFacts *facts, size_t max_bytes, guint *omitted)
     g_autoptr(GPtrArray) resources =
         facts->missing != NULL ? q_sorted_keys(facts->missing) : g_ptr_array_new();
     JsonObject *missing = json_object_new();
-    size_t bytes = FIXED_BYTES;
 
+    set_cpu_facts(object, facts);
+    g_autofree char *cpu = q_json_object_text(object, Q_JSON_COMPACT);
+    size_t bytes = FIXED_BYTES + strlen(cpu);
     json_object_set_int_member(object, "cpus", facts->cpus);
     json_object_set_int_member(object, "qemu_major", facts->qemu_major);
     json_object_set_int_member(object, "qemu_minor", facts->qemu_minor);
@@ -67,6 +93,7 @@ parse_facts(const char *text, GuestNode *node)
     facts->qemu_minor = (int)q_json_int(object, "qemu_minor", 0);
     facts->has_kvm = q_json_bool(object, "kvm", false);
     facts->lacks_kvm = !q_json_bool(object, "kvm", true);
+    parse_cpu_facts(object, facts);
 
     JsonObject *missing = q_json_object(object, "missing");
     g_autoptr(GList) resources = missing != NULL ? json_object_get_members(missing) : NULL;
@@ -121,6 +148,7 @@ guest_node_free(GuestNode *node)
         if (node->facts.missing != NULL) {
             g_hash_table_unref(node->facts.missing);
         }
+        g_clear_pointer(&node->facts.host_cpu_vms, json_object_unref);
         g_hash_table_unref(node->storages);
         g_ptr_array_unref(node->conditions);
         if (node->replicas != NULL) {
@@ -153,6 +181,20 @@ guest_node_lose_resource(GuestNode *node, const char *resource, const char *why)
     g_hash_table_replace(node->facts.missing, g_strdup(resource), g_strdup(why));
 }
 
+static gboolean
+is_cpu_resource(gpointer resource, gpointer why, gpointer data)
+{
+    return g_str_has_prefix(resource, GUEST_CPU_RESOURCE " ");
+}
+
+void
+guest_node_ignore_configured_cpu(GuestNode *node)
+{
+    if (node->facts.missing != NULL) {
+        g_hash_table_foreach_remove(node->facts.missing, is_cpu_resource, NULL);
+    }
+}
+
 bool
 guest_firewall_is_on(const char *ability)
 {
@@ -183,6 +225,9 @@ signature_of(const GuestNode *node)
 
     g_string_printf(text, "%d %d.%d %d ", facts->cpus, facts->qemu_major, facts->qemu_minor,
                     facts->lacks_kvm);
+    if (facts->cpu_vendor != NULL) {
+        g_string_append_printf(text, "%s %s ", facts->cpu_vendor, facts->cpu_features);
+    }
     for (guint i = 0; i < ids->len; i++) {
         const GuestNodeStorage *storage = g_hash_table_lookup(node->storages, ids->pdata[i]);
         g_string_append_c(text, storage->on_node && storage->lost == NULL ? '+' : '-');

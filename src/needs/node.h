@@ -12,6 +12,8 @@
  * the reason if this node cannot filter. A node of an older version has no such key. */
 #define GUEST_FIREWALL_KEY "firewall-ability"
 #define GUEST_FIREWALL_RESOURCE "firewall rules" /* what a NIC with firewall=1 needs */
+#define GUEST_CPU_RESOURCE                                                                         \
+    "cpu-features" /* the kind of resource that a VM's `cpu` needs with KVM */
 
 /* What only the node itself can find out. Whatever is unknown does not rule the node out. */
 typedef struct {
@@ -19,6 +21,14 @@ typedef struct {
     int qemu_major, qemu_minor; /* 0: unknown */
     bool has_kvm, lacks_kvm;    /* neither: unknown */
     GHashTable *missing;        /* (nullable): host resource (needs.h) -> why it is not usable */
+
+    /* Interned strings, all NULL if unknown. The lists are names between blanks: what VMs can have.
+     */
+    const char *cpu_vendor, *cpu_features, *cpu_models;
+
+    /* (nullable): the VMs that run here with the model `host` or `max`, by the features that they
+     * have turned off: { "": "100 101", "aes avx": "102" } */
+    JsonObject *host_cpu_vms;
 } GuestFacts;
 
 /** guest_facts_text: (transfer full): JSON of at most @max_bytes.
@@ -56,6 +66,9 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(GuestNode, guest_node_free)
 void guest_node_lose_storage(GuestNode *node, const char *id, const char *why, bool for_long);
 
 void guest_node_lose_resource(GuestNode *node, const char *resource, const char *why);
+
+/** guest_node_ignore_configured_cpu: for a VM that continues with the CPU that it had. */
+void guest_node_ignore_configured_cpu(GuestNode *node);
 
 bool guest_firewall_is_on(const char *ability); /* @ability: (nullable): of GUEST_FIREWALL_KEY */
 

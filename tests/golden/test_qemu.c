@@ -132,6 +132,7 @@ build(const char *conf, const char *host_text)
         .run_dir = "/var/run/qemu-server",
         .cpus = host_value(host_text, "cpus", 8),
         .address_bits = host_value(host_text, "bits", 46),
+        .cpu_vendor = host_value(host_text, "amd", 0) ? "AuthenticAMD" : "GenuineIntel",
         .kvm = host_value(host_text, "kvm", 1),
         .vhost = host_value(host_text, "vhost", 1),
         .io_uring = host_value(host_text, "io_uring", 1),

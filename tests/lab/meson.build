@@ -20,7 +20,7 @@ test('migrate-faults', find_program('migrate-faults'), args: [meson.project_buil
 more_lab_tests = [
   'data-rights',
   'migrate-disks', 'lab-contract', 'replication-targets', 'guest-day', 'ha-shutdown', 'ha-predictions', 'ha-insight',
-  'watchdog-close', 'guest-process',
+  'watchdog-close', 'guest-process', 'guest-cpu',
   'recover', 'replication-btrfs', 'corosync-spin', 'rolling-update',
 ]
 foreach name : more_lab_tests

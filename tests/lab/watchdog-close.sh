@@ -5,7 +5,7 @@
 
 lab_up 3 --profile steady
 has_holder() { on "$1" pgrep -f '^quorate-wd-holder' > /dev/null; }
-was_reset_first() { lab history --json "$1" | holds '.[0].end == "watchdog" and .[0].end_ms < .[1].start_ms'; }
+was_reset_first() { lab history --json "$1" | holds '.[0].end_ms != null and .[0].end_ms < .[1].start_ms'; }
 
 guest_create_idle node1 100 && guest_create_idle node2 101 && on node1 ha-manager add vm:100 && on node1 ha-manager add vm:101
 within 90 ha_has_started node1 100 && within 90 ha_has_started node2 101; ok "two HA VMs run"

@@ -360,6 +360,11 @@ CHANGE(update_row, API_PUT, MODELS "/{cputype}", update_params, update_run,
 CHANGE(delete_row, API_DELETE, MODELS "/{cputype}", name_params, delete_run,
        "Remove a custom CPU model. VMs that use it can no longer start.");
 
-const ApiMethod *const api_cluster_cpu_methods[] = { &index_row,  &list_row,   &read_row,
-                                                     &create_row, &update_row, &delete_row,
+const ApiMethod *const api_cluster_cpu_methods[] = { &index_row,
+                                                     &list_row,
+                                                     &read_row,
+                                                     &create_row,
+                                                     &update_row,
+                                                     &delete_row,
+                                                     &api_cluster_cpu_baseline,
                                                      NULL };

@@ -3,6 +3,7 @@
 #include "cfs/queries.h"
 #include "ops/stream_network.h"
 #include "cluster/pki.h"
+#include "guest/host.h"
 #include "guest/migrate/migrate.h"
 
 /* What the source of a live migration asks of its target: whether it can come, a task that waits
@@ -15,6 +16,7 @@ typedef struct {
     char *source;
     char *machine;
     char *nets_mtu;
+    char *cpu;
     bool kvm;
     bool paused;
     bool postcopy;
@@ -77,6 +79,23 @@ reasons_json(CfsClient *cfs, const IncomingArgs *args)
     return rows;
 }
 
+/* The source compares it with the CPU of its VM. */
+static void
+add_cpu_offer(JsonObject *answer, const IncomingArgs *args)
+{
+    g_autoptr(GError) error = NULL;
+
+    if (args->machine == NULL || (args->kvm && !guest_host_kvm())) {
+        return;
+    }
+    JsonObject *offer = guest_host_cpu_offer(args->kvm, &error);
+    if (offer != NULL) {
+        json_object_set_object_member(answer, "cpu-offer", offer);
+    } else {
+        json_array_add_string_element(q_json_array(answer, "reasons"), error->message);
+    }
+}
+
 static JsonNode *
 state_run(ApiCall *call, const void *data, GError **error)
 {
@@ -96,6 +115,7 @@ state_run(ApiCall *call, const void *data, GError **error)
         json_object_set_object_member(answer, "outgoing", guest_outgoing_state(args->vmid));
     } else {
         json_object_set_array_member(answer, "reasons", reasons_json(cfs, args));
+        add_cpu_offer(answer, args);
     }
     if (task != NULL) {
         json_object_set_object_member(answer, "task", task);
@@ -125,6 +145,8 @@ static const ApiParam incoming_params[] = {
     API_PARAM(IncomingArgs, machine, API_STRING, .doc = "Machine type that it runs with."),
     PARAM_KVM,
     PARAM_NETS_MTU,
+    API_PARAM(IncomingArgs, cpu, API_STRING, .optional = true, .max_length = 65536,
+              .doc = "CPU that it runs with, as a value of QEMU's -cpu."),
     API_PARAM(IncomingArgs, generation, API_STRING,
               .doc = "Generation of this node's lease; 0.0 if the VM is not under HA."),
     API_PARAM(IncomingArgs, migration_network, API_STRING, .optional = true, .format = "CIDR",
@@ -201,6 +223,7 @@ incoming_run(ApiCall *call, const void *data, GError **error)
         .source = args->source,
         .machine = args->machine,
         .nets_mtu = args->nets_mtu,
+        .cpu = args->cpu,
         .kvm = args->kvm,
         .paused = args->paused,
         .postcopy = args->postcopy,

@@ -593,17 +593,6 @@ guest_command_blockdev(const GuestCommand *command, const char *node)
     return NULL;
 }
 
-void
-guest_command_replace(GuestCommand *command, const char *option, const char *value)
-{
-    guint at = find_value(command, option);
-
-    if (at > 0) {
-        g_free(command->argv->pdata[at]);
-        command->argv->pdata[at] = g_strdup(value);
-    }
-}
-
 char *
 guest_command_text(const GuestCommand *command, bool pretty)
 {

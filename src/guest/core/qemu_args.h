@@ -35,7 +35,9 @@ typedef struct {
     bool guarded;                   /* under HA: will be recovered by other nodes */
     int newest_major, newest_minor; /* machine version of the installed QEMU */
     const char *machine;            /* (nullable): type to run with, whatever is configured */
-    const char *keyboard;           /* (nullable): of datacenter.cfg, for a guest that names none */
+    const char *cpu;                /* (nullable): likewise, the value of -cpu */
+    const char *cpu_vendor; /* of its processors: "AuthenticAMD"; NULL: that of the VM's model */
+    const char *keyboard;   /* (nullable): of datacenter.cfg, for a guest that names none */
     const char *nets_mtu;   /* (nullable): likewise, what cards are told: "net0=9000,net1=0" */
     GHashTable *volumes;    /* drive id -> GuestVolume, for every drive that is not empty */
     GHashTable *bridge_mtu; /* bridge -> MTU as GINT_TO_POINTER */
@@ -109,12 +111,15 @@ GuestCommand *guest_qemu_command(uint32_t vmid, const GuestSection *section, con
 void guest_command_free(GuestCommand *command);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(GuestCommand, guest_command_free)
 
+/** guest_qemu_cpu: (transfer full): only the value of -cpu, for an x86 VM that has KVM if @host has
+ */
+char *guest_qemu_cpu(const GuestSection *section, const GuestHost *host, GError **error);
+
 /** guest_command_text: as a shell reads it; @pretty: an option a line. (transfer full) */
 char *guest_command_text(const GuestCommand *command, bool pretty);
 
 /** guest_command_option: the value behind the first @option ("-cpu"): borrowed, or NULL */
 const char *guest_command_option(const GuestCommand *command, const char *option);
-void guest_command_replace(GuestCommand *command, const char *option, const char *value);
 
 /** guest_command_blockdev: the JSON of the -blockdev whose top node is @node: borrowed, or NULL */
 const char *guest_command_blockdev(const GuestCommand *command, const char *node);

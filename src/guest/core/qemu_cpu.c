@@ -1,6 +1,7 @@
 #include "guest/core/qemu_priv.h"
 #include <string.h>
 #include "base/sorted.h"
+#include "guest/core/cpu_features.h"
 #include "guest/core/cpu_model.h"
 
 #define MODELS_32_BIT "486 pentium pentium2 pentium3 coreduo n270 athlon kvm32 qemu32"
@@ -86,7 +87,7 @@ append_flags(GHashTable *flags, GString *out)
 }
 
 static bool
-add_guest_flags(const QPropertyString *cpu, const char *vendor, GHashTable *flags, GError **error)
+add_guest_flags(const QPropertyString *cpu, GHashTable *flags, GError **error)
 {
     g_auto(GStrv) parts = g_strsplit(q_property_get(cpu, "flags", ""), ";", -1);
 
@@ -98,15 +99,22 @@ add_guest_flags(const QPropertyString *cpu, const char *vendor, GHashTable *flag
             return q_set_error(error, Q_ERROR_INVALID, "cpu: flag '%s' is not one of: %s",
                                parts[i] + 1, GUEST_FLAGS);
         }
-        if (strcmp(parts[i] + 1, "nested-virt") == 0) {
-            g_autofree char *real = g_strdup_printf(
-                "%c%s", parts[i][0], g_strcmp0(vendor, "AuthenticAMD") == 0 ? "svm" : "vmx");
-            add_flags(flags, real);
-        } else {
-            add_flags(flags, parts[i]);
-        }
+        add_flags(flags, parts[i]);
     }
     return true;
+}
+
+/* `nested-virt` stands for the extension of the host's CPU, whatever model the guest sees. */
+static void
+resolve_nested_virt(GHashTable *flags, const char *vendor)
+{
+    const char *sign = g_hash_table_lookup(flags, "nested-virt");
+    bool is_amd = vendor != NULL && q_is_word_of("AuthenticAMD HygonGenuine", vendor);
+
+    if (sign != NULL) {
+        g_hash_table_insert(flags, g_strdup(is_amd ? "svm" : "vmx"), g_strdup(sign));
+        g_hash_table_remove(flags, "nested-virt");
+    }
 }
 
 /* What the guest's `cpu` says of @name, else what its custom model says. */
@@ -176,9 +184,9 @@ find_custom(QemuBuild *build, const char *name, GError **error)
     return custom;
 }
 
-/* "kvm64,enforce,+lahf_lm,…"; @model (out) (transfer full): the name alone. */
+/* "kvm64,enforce,+lahf_lm,…" */
 static char *
-cpu_text(QemuBuild *build, char **model, GError **error)
+cpu_text(QemuBuild *build, GError **error)
 {
     bool kvm = build->command->kvm;
     g_autoptr(GError) bad = NULL;
@@ -221,25 +229,39 @@ cpu_text(QemuBuild *build, char **model, GError **error)
             name);
         return NULL;
     }
-    *model = g_strdup(guest_cpu_qemu_name(name) != NULL ? guest_cpu_qemu_name(name) : name);
+    const char *model = guest_cpu_qemu_name(name) != NULL ? guest_cpu_qemu_name(name) : name;
     if (level != NULL) {
         add_flags(flags, level);
     }
     if (kvm) {
-        add_kvm_flags(build, *model, is_hidden(build, cpu, custom), flags, out);
+        add_kvm_flags(build, model, is_hidden(build, cpu, custom), flags, out);
     }
     if (custom != NULL) {
         add_flags(flags, q_section_get(custom, "flags", ""));
     }
-    if (cpu != NULL && !add_guest_flags(cpu, vendor, flags, error)) {
+    if (cpu != NULL && !add_guest_flags(cpu, flags, error)) {
         return NULL;
     }
+    resolve_nested_virt(flags, build->host->cpu_vendor != NULL ? build->host->cpu_vendor : vendor);
     append_flags(flags, out);
     if (kvm && vendor != NULL) {
         g_string_append_printf(out, ",vendor=%s", vendor);
     }
     append_options(build, cpu, custom, out);
-    return g_strconcat(*model, out->str, NULL);
+    return g_strconcat(model, out->str, NULL);
+}
+
+char *
+guest_qemu_cpu(const GuestSection *section, const GuestHost *host, GError **error)
+{
+    g_autoptr(GPtrArray) notes = g_ptr_array_new_with_free_func(g_free);
+    GuestCommand command = { .notes = notes, .kvm = host->kvm };
+    QemuBuild build = { .section = section,
+                        .host = host,
+                        .command = &command,
+                        .windows = guest_windows_version(guest_get(section, "ostype")) };
+
+    return cpu_text(&build, error);
 }
 
 static bool
@@ -258,7 +280,6 @@ qemu_add_cpu(QemuBuild *build, GError **error)
     int64_t cores = guest_get_int(build->section, "cores", 1);
     int64_t all = sockets * cores;
     int64_t plugged = guest_get_int(build->section, "vcpus", all);
-    g_autofree char *model = NULL;
 
     if (sockets < 1 || cores < 1 || sockets > 64 || cores > 8192) {
         return q_set_error(error, Q_ERROR_INVALID, "sockets and cores must be at least 1");
@@ -272,11 +293,13 @@ qemu_add_cpu(QemuBuild *build, GError **error)
     if (plugged < 1 || plugged > all) {
         return q_set_error(error, Q_ERROR_INVALID, "vcpus must be between 1 and sockets x cores");
     }
-    g_autofree char *text =
-        build->machine.arm ? qemu_arm_cpu(build, error) : cpu_text(build, &model, error);
+    g_autofree char *text = build->host->cpu != NULL ? g_strdup(build->host->cpu)
+                            : build->machine.arm     ? qemu_arm_cpu(build, error)
+                                                     : cpu_text(build, error);
     if (text == NULL) {
         return false;
     }
+    g_autofree char *model = guest_cpu_model_of(text);
     bool later = hotplugs(build->section, "cpu");
     qemu_add(build, "-smp",
              "%" G_GINT64_FORMAT ",sockets=%" G_GINT64_FORMAT ",cores=%" G_GINT64_FORMAT

@@ -1,6 +1,7 @@
 #include <stdio.h>
 #include <string.h>
 #include "guest/core/volumes.h"
+#include "guest/cpu.h"
 #include "guest/devices.h"
 #include "guest/host.h"
 #include "guest/migrate/migrate.h"
@@ -89,6 +90,24 @@ check_running(const GuestHost *host, const char *machine, bool kvm, GPtrArray *r
     }
 }
 
+static void
+check_hibernated(const GuestHost *host, const GuestSection *section, GuestNode *node,
+                 GPtrArray *reasons)
+{
+    const char *saved = guest_get(section, "runningcpu");
+    g_autoptr(GError) why = NULL;
+
+    if (saved == NULL || g_strcmp0(guest_get(section, "lock"), "suspended") != 0) {
+        return;
+    }
+    g_autofree char *cpu = guest_cpu_continue(
+        host->node, section, saved, host->kvm && guest_get_bool(section, "kvm", true), &why);
+    if (cpu == NULL) {
+        g_ptr_array_add(reasons, g_strdup(why->message));
+    }
+    guest_node_ignore_configured_cpu(node);
+}
+
 GPtrArray *
 guest_migrate_obstacles_here(CfsClient *cfs, const GuestFile *file, const char *machine,
                              const char *nets_mtu, bool kvm)
@@ -108,7 +127,9 @@ guest_migrate_obstacles_here(CfsClient *cfs, const GuestFile *file, const char *
     if (machine != NULL) {
         guest_host_net_obstacles(guest_config_main(file->config), nets_mtu, reasons);
         check_running(&host, machine, kvm, reasons);
+        guest_node_ignore_configured_cpu(node); /* the source checks the one that the VM has */
     } else {
+        check_hibernated(&host, guest_config_main(file->config), node, reasons);
         node->facts.qemu_major = host.newest_major;
         node->facts.qemu_minor = host.newest_minor;
     }

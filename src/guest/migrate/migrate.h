@@ -82,6 +82,7 @@ typedef struct {
     const char *address;   /* of this node, where the stream is taken */
     const char *machine;   /* type that the guest runs with */
     const char *nets_mtu;  /* (nullable): as in GuestHardware */
+    const char *cpu;       /* (nullable): likewise; an older source does not send it */
     bool kvm;              /* it runs with KVM */
     bool paused;           /* by its user, and is to stay so */
     bool postcopy;         /* it may come ahead of its memory */

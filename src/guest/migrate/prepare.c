@@ -1,4 +1,5 @@
 #include <string.h>
+#include "guest/cpu.h"
 #include "guest/migrate/source_priv.h"
 #include "guest/unfinished.h"
 #include "sys/clock.h"
@@ -79,6 +80,8 @@ ask(Source *source, bool begin, GError **error)
     if (begin) {
         json_object_set_string_member(parameters, "id", source->id);
         json_object_set_string_member(parameters, "generation", generation);
+        q_json_set_optional(parameters, "cpu",
+                            source->target_takes_cpu ? source->hardware.cpu : NULL);
         q_json_set_optional(parameters, "volumes", job->volumes);
         if (source->paused) {
             json_object_set_boolean_member(parameters, "paused", TRUE);
@@ -127,6 +130,14 @@ look_once(Source *source, bool *ready, GError **error)
         return q_set_error(error, Q_ERROR_CONFLICT, "can't migrate VM %u to node '%s': %s",
                            call->vmid, source->job->target, reasons);
     }
+    JsonObject *offer = q_json_object(answer, "cpu-offer");
+    if (!guest_cpu_check_target(call->cfs, guest_config_main(source->file->config),
+                                source->hardware.cpu, source->hardware.kvm, source->job->target,
+                                offer, error)) {
+        return q_prefix_error(error, "can't migrate VM %u to node '%s': ", call->vmid,
+                              source->job->target);
+    }
+    source->target_takes_cpu = offer != NULL;
     take_boot(source, answer);
     *ready = !migrate_is_guarded(source->own_generation)
              || (cfs_generation_parse(q_json_string(answer, "generation", ""),

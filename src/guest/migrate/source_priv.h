@@ -20,6 +20,7 @@ typedef struct {
     char *id, *start_id, *target_boot, *why;
     CfsGeneration own_generation;
     GuestHardware hardware;
+    bool target_takes_cpu; /* an older version refuses that parameter */
     bool was_running;
     bool paused;     /* by its user */
     bool reserved;   /* that disks go there is on record */

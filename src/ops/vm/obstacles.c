@@ -2,6 +2,7 @@
 #include <string.h>
 #include "cfs/datacenter.h"
 #include "guest/addresses.h"
+#include "guest/cpu.h"
 #include "guest/hardware.h"
 #include "guest/migrate/migrate.h"
 #include "ops/ha/request.h"
@@ -101,6 +102,20 @@ check_network(const Look *look, const char *target, GPtrArray *reasons)
     }
 }
 
+static void
+check_cpu(const Look *look, const char *target, JsonObject *answer, GPtrArray *reasons)
+{
+    const GuestHardware *hardware = look->hardware;
+    g_autoptr(GError) why = NULL;
+
+    if (hardware->cpu != NULL
+        && !guest_cpu_check_target(look->cfs, guest_config_main(look->file->config), hardware->cpu,
+                                   hardware->kvm, target, q_json_object(answer, "cpu-offer"),
+                                   &why)) {
+        g_ptr_array_add(reasons, g_strdup(why->message));
+    }
+}
+
 /* Everything that speaks against @target, from here and from there. */
 static GPtrArray *
 find_reasons(const Look *look, const char *target, GHashTable *online)
@@ -127,6 +142,7 @@ find_reasons(const Look *look, const char *target, GHashTable *online)
         return reasons;
     }
     check_network(look, target, reasons);
+    check_cpu(look, target, answer, reasons);
     for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
         const char *reason = json_array_get_string_element(rows, i);
 

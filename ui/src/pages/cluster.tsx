@@ -9,6 +9,7 @@ import { State } from '../parts/status.tsx';
 import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
 import { follow } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
+import { CpuBaseline } from './cpu-baseline.tsx';
 import { LinkState } from './links.tsx';
 
 interface Member {
@@ -272,6 +273,7 @@ export function ClusterPage() {
                 <JoinInformation />
                 <Witness />
             </div>
+            <CpuBaseline />
         </>
     );
 }

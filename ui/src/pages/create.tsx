@@ -5,11 +5,12 @@ import { bytes, few } from '../core/text.ts';
 import { nodeNames, nodes, onlineNodes } from '../live/store.ts';
 import { Button, closeDialog, closerOfThis, Dialog, openDialog, Problem } from '../parts/dialog.tsx';
 import { Fields, type Field, type Values } from '../parts/form.tsx';
-import { Facts } from '../parts/page.tsx';
+import { Facts, useLoad } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
 import { follow } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
 import { bridges, diskImages, imageStorages, isoImages, type Choice } from './choices.ts';
+import { commonCpuModel, commonCpuText } from './cpu-baseline.tsx';
 
 const START: Values = {
     ostype: 'l26',
@@ -45,7 +46,7 @@ const canReplicate = (choices: Choices, values: Values) =>
 const replicaOf = (choices: Choices, values: Values) =>
     canReplicate(choices, values) && values.replica !== values.node ? values.replica : undefined;
 
-const steps = (choices: Choices, node?: string): { id: string; title: string; fields: Field[] }[] => [
+const steps = (choices: Choices, node?: string, commonCpu?: string): { id: string; title: string; fields: Field[] }[] => [
     {
         id: 'general',
         title: t('General'),
@@ -208,7 +209,10 @@ const steps = (choices: Choices, node?: string): { id: string; title: string; fi
                 name: 'cpu',
                 label: t('CPU type'),
                 kind: 'select',
-                options: ['x86-64-v2-AES', 'x86-64-v3', 'x86-64-v4', 'host', 'kvm64'],
+                options: [
+                    ...new Set(['x86-64-v2-AES', 'x86-64-v3', 'x86-64-v4', commonCpu ?? 'host', 'host', 'kvm64']),
+                ],
+                help: commonCpuText(commonCpu),
                 placeholder: 'kvm64',
             },
         ],
@@ -387,7 +391,8 @@ function Create() {
             const presets = Object.entries(name === 'ostype' && value === 'win11' ? WINDOWS_11 : {});
             return { ...old, ...Object.fromEntries(presets.filter(([key]) => old[key] === START[key])), [name]: value };
         });
-    const all = steps(choices, values.node);
+    const commonCpu = useLoad(commonCpuModel).data;
+    const all = steps(choices, values.node, commonCpu);
     const step = all[at]!;
     const replica = replicaOf(choices, values);
     const errors = error instanceof ApiError ? error.errors : {};

@@ -21,6 +21,7 @@ import { finished, follow, watch } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
 import { bridges, DISK_OPTIONS, imageStorages, isoImages, type Choice } from './choices.ts';
 import { addition, digestIfCurrent, type Pending } from './guest-config.ts';
+import { commonCpuModel, commonCpuText } from './cpu-baseline.tsx';
 
 const DISK = /^(scsi|virtio|sata|ide)(\d+)$/;
 const ORDER = [
@@ -98,7 +99,7 @@ const VALUES: Record<string, () => Field> = {
         name: 'cpu',
         label: t('CPU type'),
         help: t(
-            'x86-64-v2-AES can migrate between most hosts; host is fastest, but migrates only between identical CPUs.',
+            'x86-64-v2-AES can migrate between most hosts; host is fastest, but migrates only to nodes with all its features.',
         ),
     }),
     numa: () => ({ name: 'numa', label: 'NUMA', kind: 'check' }),
@@ -148,6 +149,7 @@ export function Hardware({ guest }: { guest: Resource }) {
     };
     const add = async (bus: string, value: string) => save(await addition(where, bus, value));
     const digestFor = (row: Pending) => digestIfCurrent(where, row, list.reload);
+    const commonCpu = useLoad(commonCpuModel).data;
     const taken = new Set((list.data ?? []).map((row) => row.key));
 
     /** Without @key it adds a device. */
@@ -305,6 +307,7 @@ export function Hardware({ guest }: { guest: Resource }) {
         if (/^net\d/.test(key)) return void editNet(key, value);
         if (DISK.test(key)) return void editDrive(key, value);
         const field = VALUES[key]?.() ?? { name: key, label: key };
+        if (key === 'cpu' && commonCpu) field.help = `${commonCpuText(commonCpu)} ${field.help}`;
         const replace = replacing(key, value);
         return openForm({
             title: field.label,

@@ -393,8 +393,16 @@ export const de: Record<string, string> = {
     Disconnected: 'Getrennt',
     'Limit (MB/s)': 'Grenze (MB/s)',
     '0 turns ballooning off.': '0 schaltet Ballooning aus.',
-    'x86-64-v2-AES can migrate between most hosts; host is fastest, but migrates only between identical CPUs.':
-        'x86-64-v2-AES kann zwischen den meisten Hosts migrieren; host ist am schnellsten, migriert aber nur zwischen gleichen CPUs.',
+    'The best CPU model that all nodes can run is {model}.':
+        'Das beste CPU-Modell, das alle Knoten ausführen können, ist {model}.',
+    'Not counted: no KVM': 'Nicht berücksichtigt: kein KVM',
+    'Not counted: offline, or an older version': 'Nicht berücksichtigt: offline oder ältere Version',
+    'CPU models': 'CPU-Modelle',
+    Vendor: 'Hersteller',
+    'Best model': 'Bestes Modell',
+    'Missing features': 'Fehlende Merkmale',
+    'x86-64-v2-AES can migrate between most hosts; host is fastest, but migrates only to nodes with all its features.':
+        'x86-64-v2-AES kann zwischen den meisten Hosts migrieren; host ist am schnellsten, migriert aber nur auf Knoten mit allen seinen Merkmalen.',
     'std, virtio, qxl, serial0, none': 'std, virtio, qxl, serial0, none',
     'q35 or pc, or a version of one': 'q35 oder pc, oder eine Version davon',
     '{sid} is recovered from {from} on {to}': '{sid} wird von {from} auf {to} wiederhergestellt',
