@@ -280,7 +280,7 @@ run_jobs(gpointer program)
             schedule.quorate_since_s = 0;
             continue;
         }
-        if (schedule.quorate_since_s == 0) {
+        if (schedule.quorate_since_s == 0 || schedule.quorate_since_s > q_clock_wall_s()) {
             schedule.quorate_since_s = q_clock_wall_s();
         }
         visit_jobs(&schedule);

@@ -137,7 +137,7 @@ unused_stem(Files *files, const char *directory, uint32_t vmid, GError **error)
     g_autoptr(GPtrArray) paths = files_of_vm(files, directory, vmid, ".*");
 
     for (int i = 0; i < NAME_TRIES; i++) {
-        g_autoptr(GDateTime) now = g_date_time_new_now_local();
+        g_autoptr(GDateTime) now = g_date_time_new_from_unix_local(q_clock_wall_s());
         g_autofree char *time = g_date_time_format(now, "%Y_%m_%d-%H_%M_%S");
         g_autofree char *name = g_strdup_printf("vzdump-qemu-%u-%s", vmid, time);
         g_autofree char *stem = g_build_filename(directory, name, NULL);
@@ -229,11 +229,12 @@ prune(Helper *helper, Files *files, const char *directory, const char *retention
         g_ptr_array_add(backups, backup);
     }
     storage_prune_parse(retention, &keep, NULL); /* the worker has checked it */
-    storage_prune(&keep, backups);
+    g_autoptr(GDateTime) now = g_date_time_new_from_unix_local(q_clock_wall_s());
+    storage_prune(&keep, backups, now);
     for (guint i = 0; i < backups->len; i++) {
         const StorageBackup *backup = backups->pdata[i];
 
-        /* After the clock was set back, the new archive has the oldest name. */
+        /* Never the new archive, even if one of the next minute has taken its place. */
         if (strcmp(backup->mark, "remove") == 0
             && strcmp(backup->volid, q_json_string(helper->request, "path", "")) != 0) {
             removed += remove_archive(files, backup->volid);

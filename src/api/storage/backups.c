@@ -4,6 +4,7 @@
 #include "guest/release.h"
 #include "storage/backup.h"
 #include "storage/core/prune.h"
+#include "sys/clock.h"
 
 /* Backups on a storage: notes, protection, and which of them go. */
 
@@ -125,7 +126,8 @@ mark_backups(StorageSet *set, const PruneArgs *args, GPtrArray **volumes, GError
             g_ptr_array_add(backups, backup);
         }
     }
-    storage_prune(&prune, backups);
+    g_autoptr(GDateTime) now = g_date_time_new_from_unix_local(q_clock_wall_s());
+    storage_prune(&prune, backups, now);
     return backups;
 }
 

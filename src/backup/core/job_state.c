@@ -4,7 +4,7 @@
 
 enum {
     ERROR_MAX_CHARACTERS = 300,
-    CLOCK_SKEW_MAX_S = 3600, /* a time further ahead was stored by a wrong clock */
+    CLOCK_SKEW_MAX_S = 60, /* a time further ahead was stored by a wrong clock */
 };
 
 static void
@@ -245,11 +245,19 @@ occurs_after(const BackupJobClock *clock, int64_t after_s)
     return next_s != 0 && next_s <= clock->now_s;
 }
 
+/* Whether the newest run was for the latest scheduled time, whatever the clock has done since. */
+static bool
+has_run(const BackupJobState *state, const BackupJobClock *clock)
+{
+    int64_t next_s = clock->next(MIN(state->run_s, clock->now_s), clock->data);
+
+    return state->run_s != 0 && (next_s == 0 || next_s > MAX(state->run_s, clock->now_s));
+}
+
 BackupJobStep
 backup_job_state_advance(BackupJobState *state, const BackupJobClock *clock)
 {
-    if (g_strcmp0(state->schedule, clock->schedule) != 0
-        || state->since_s > clock->now_s + CLOCK_SKEW_MAX_S) {
+    if (g_strcmp0(state->schedule, clock->schedule) != 0) {
         g_free(state->schedule);
         state->schedule = g_strdup(clock->schedule);
         state->since_s = clock->now_s;
@@ -258,12 +266,16 @@ backup_job_state_advance(BackupJobState *state, const BackupJobClock *clock)
         }
         return BACKUP_JOB_CHANGED;
     }
-    if (clock->schedule == NULL || !occurs_after(clock, state->since_s)) {
+    /* A time in the future is ignored, not corrected: a node of an earlier release whose clock is
+     * ahead would begin its run again. */
+    int64_t since_s = state->since_s > clock->now_s + CLOCK_SKEW_MAX_S
+                          ? clock->now_s - BACKUP_NOTICE_S
+                          : state->since_s;
+    if (clock->schedule == NULL || !occurs_after(clock, since_s) || has_run(state, clock)) {
         return BACKUP_JOB_WAITS;
     }
     /* Any quorate node would have begun a run that was due before this node began to watch. */
-    bool missed =
-        !occurs_after(clock, MAX(state->since_s, clock->quorate_since_s - BACKUP_NOTICE_S));
+    bool missed = !occurs_after(clock, MAX(since_s, clock->quorate_since_s - BACKUP_NOTICE_S));
     state->since_s = clock->now_s;
     return missed && !clock->repeat_missed ? BACKUP_JOB_CHANGED : BACKUP_JOB_DUE;
 }

@@ -327,6 +327,25 @@ came_before(const Calendar *calendar, GTimeZone *zone, int64_t at_s, int offset_
     return false;
 }
 
+/* Whether the clock was put forward at @at_s, over a time that matches. */
+static bool
+skips_a_match(const Calendar *calendar, GTimeZone *zone, int64_t at_s, int offset_s)
+{
+    if (calendar->hours.any || at_s % QUARTER_S != 0) {
+        return false;
+    }
+    for (int64_t local_s = at_s + offset_at(calendar, zone, at_s - 1); local_s < at_s + offset_s;
+         local_s += 60) {
+        GDate date = date_of(local_s);
+
+        if (date_matches(calendar, &date) && has(&calendar->hours, (int)(local_s / 3600 % 24))
+            && has(&calendar->minutes, (int)(local_s / 60 % 60))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Goes on by @step_s, but not past a change of clocks: those happen at quarters of an hour. */
 static int64_t
 step(const Calendar *calendar, GTimeZone *zone, int64_t at_s, int offset_s, int64_t step_s)
@@ -351,6 +370,9 @@ calendar_next(const Calendar *calendar, int64_t after_s, GTimeZone *zone)
             hour = (int)(local_s / 3600 % 24);
         GDate date = date_of(local_s);
 
+        if (skips_a_match(calendar, zone, at_s, offset_s)) {
+            return at_s;
+        }
         if (!has(&calendar->years, g_date_get_year(&date)) && g_date_get_day_of_year(&date) < 364) {
             /* To the end of December, with a day to spare for a change of clocks. */
             at_s += (int64_t)(364 - g_date_get_day_of_year(&date)) * DAY_S;

@@ -22,8 +22,8 @@ bool calendar_has_date(const Calendar *calendar);
  * @after_s: epoch
  * @zone: of the local time that the event means, unless it says UTC
  *
- * A local time that a change of clocks leaves out does not fire that day; in an hour that comes
- * twice, hours given as "*" fire by real time, listed ones only the first time.
+ * When the clocks change, hours given as "*" fire by real time. Listed hours fire once: at the
+ * change if it skips them, and the first time if they come twice.
  *
  * Returns: the first instant after @after_s that matches; 0 if there is none before the year 2200
  */

@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { KEEP_MAX = 100000 };
+enum { KEEP_MAX = 100000, CLOCK_SLACK_S = 60 };
 
 bool
 storage_prune_parse(const char *text, StoragePrune *prune, GError **error)
@@ -115,8 +115,9 @@ newest_first(gconstpointer a, gconstpointer b)
 }
 
 void
-storage_prune(const StoragePrune *prune, GPtrArray *backups)
+storage_prune(const StoragePrune *prune, GPtrArray *backups, GDateTime *now)
 {
+    static const char future[] = "future"; /* as "keep", but covers no period */
     const struct {
         int count;
         size_t letters;
@@ -124,15 +125,18 @@ storage_prune(const StoragePrune *prune, GPtrArray *backups)
                     { prune->weekly, 0 }, { prune->monthly, 7 }, { prune->yearly, 4 } };
     int sum =
         prune->last + prune->hourly + prune->daily + prune->weekly + prune->monthly + prune->yearly;
+    g_autoptr(GDateTime) soon = g_date_time_add_seconds(now, CLOCK_SLACK_S);
+    g_autofree char *latest = g_date_time_format(soon, "%Y_%m_%d-%H_%M_%S");
 
     for (guint i = 0; i < backups->len; i++) {
         StorageBackup *backup = backups->pdata[i];
 
         read_name(backup);
-        backup->mark = backup->guest[0] == '\0' ? "renamed"
-                       : backup->is_protected   ? "protected"
-                       : sum == 0               ? "keep"
-                                                : NULL;
+        backup->mark = backup->guest[0] == '\0'           ? "renamed"
+                       : backup->is_protected             ? "protected"
+                       : sum == 0                         ? "keep"
+                       : strcmp(backup->made, latest) > 0 ? future
+                                                          : NULL;
     }
     g_ptr_array_sort(backups, newest_first);
     for (guint i = 0; i < backups->len; i++) {
@@ -142,12 +146,17 @@ storage_prune(const StoragePrune *prune, GPtrArray *backups)
         for (size_t j = 0; is_new && j < G_N_ELEMENTS(options); j++) {
             keep(backups, backup->guest, options[j].count, options[j].letters);
         }
-        for (guint k = i; k < backups->len; k++) { /* what is left of this guest */
+        for (guint k = i; is_new && k < backups->len; k++) { /* what is left of this guest */
             StorageBackup *other = backups->pdata[k];
 
             if (other->mark == NULL && strcmp(other->guest, backup->guest) == 0) {
                 other->mark = "remove";
             }
         }
+    }
+    for (guint i = 0; i < backups->len; i++) {
+        StorageBackup *backup = backups->pdata[i];
+
+        backup->mark = backup->mark == future ? "keep" : backup->mark;
     }
 }

@@ -21,5 +21,7 @@ typedef struct {
 /**
  * storage_prune: marks each of @backups (StorageBackup). For each guest, newest first, each option
  * in the order above keeps the newest backup of the next N periods that no earlier one covers.
+ * A backup that is dated after @now (local time) is kept and not counted: its date or the clock is
+ * wrong, and it must not displace newer ones.
  */
-void storage_prune(const StoragePrune *prune, GPtrArray *backups);
+void storage_prune(const StoragePrune *prune, GPtrArray *backups, GDateTime *now);

@@ -11,14 +11,26 @@ static const struct {
     { "keep-last=0",   "2026_02_01-00_00_00 2026_02_02-00_00_00", "kk" }, /* all zero: everything */
     { "keep-last=1",   "2026_02_01-00_00_00 2026_02_02-00_00_00", "kr" },
     { "keep-last=1",   "2026_02_01-00_00_00 2026_02_02-00_00_00! 2026_02_03-00_00_00", "kpr" },
+    { "keep-last=1",   "2026_02_01-00_00_00 2026_02_02-00_00_00 2026_02_03-00_00_00!", "pkr" },
     { "keep-daily=2",  "2026_02_01-01_00_00 2026_02_01-02_00_00 2026_02_02-01_00_00 2026_02_03-01_00_00", "kkrr" },
     /* The newest covers its day; days are counted behind it. */
     { "keep-last=1,keep-daily=1", "2026_02_01-01_00_00 2026_02_02-01_00_00 2026_02_02-09_00_00", "krk" },
     /* 2026-01-04 is a Sunday, the last day of its ISO week. */
     { "keep-weekly=2", "2026_01_03-00_00_00 2026_01_04-00_00_00 2026_01_05-00_00_00", "kkr" },
     { "keep-monthly=1,keep-yearly=1", "2024_12_31-00_00_00 2025_12_31-00_00_00 2026_01_01-00_00_00", "kkr" },
+    /* It is noon on 2026-06-01. Backups from the future stay, and displace none. */
+    { "keep-last=1",   "2026_05_30-00_00_00 2026_06_01-11_59_00 2027_01_01-00_00_00 2027_01_02-00_00_00", "kkkr" },
+    { "keep-daily=1",  "2026_05_30-00_00_00 2026_06_01-11_59_00 2026_06_01-14_00_00", "kkr" },
 };
 /* clang-format on */
+
+static void
+prune_at_noon(const StoragePrune *prune, GPtrArray *backups)
+{
+    g_autoptr(GDateTime) now = g_date_time_new_utc(2026, 6, 1, 12, 0, 0);
+
+    storage_prune(prune, backups, now);
+}
 
 static void
 test_marks(void)
@@ -42,7 +54,7 @@ test_marks(void)
             backup->is_protected = strchr(times[n], '!') != NULL;
             g_ptr_array_add(backups, backup);
         }
-        storage_prune(&prune, backups);
+        prune_at_noon(&prune, backups);
         for (guint n = 0; n < backups->len; n++) {
             g_string_append_c(got, ((StorageBackup *)backups->pdata[n])->mark[0]);
         }
@@ -62,7 +74,7 @@ test_other_names(void)
     g_ptr_array_add(backups, &renamed);
     g_ptr_array_add(backups, &other);
     g_ptr_array_add(backups, &one);
-    storage_prune(&prune, backups);
+    prune_at_noon(&prune, backups);
     g_assert_cmpstr(renamed.mark, ==, "renamed");
     g_assert_cmpstr(other.mark, ==, "keep"); /* each guest has its own */
     g_assert_cmpstr(one.mark, ==, "keep");

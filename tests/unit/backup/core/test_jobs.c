@@ -76,8 +76,48 @@ test_due(void)
     g_assert_cmpint(advance(state, 14501, 14499, true), ==, BACKUP_JOB_WAITS);
     g_assert_cmpint(advance(state, 90100, 90099, true), ==, BACKUP_JOB_DUE);
     g_assert_cmpint(advance(state, 90101, 90099, true), ==, BACKUP_JOB_WAITS); /* only once */
-    g_assert_cmpint(advance(state, 100, 0, true), ==, BACKUP_JOB_CHANGED);     /* a wrong clock */
+    g_assert_cmpint(advance(state, 100, 0, true), ==, BACKUP_JOB_WAITS);       /* a wrong clock */
     g_assert_cmpint(advance(state, 3600, 0, true), ==, BACKUP_JOB_DUE);
+}
+
+/* Returns: whether a run began */
+static bool
+tick(BackupJobState *state, int64_t now_s)
+{
+    bool due = advance(state, now_s, 0, false) == BACKUP_JOB_DUE;
+
+    state->run_s = due ? now_s : state->run_s;
+    return due;
+}
+
+static void
+test_clock_jumps(void)
+{
+    const int64_t hour_s = 3600, noon_s = 1000 * hour_s;
+    g_autoptr(BackupJobState) state = backup_job_state_parse(NULL);
+
+    g_assert_false(tick(state, noon_s - 100));
+    g_assert_true(tick(state, noon_s));
+    for (int i = 20; i < 60; i++) { /* a clock that flaps */
+        g_assert_false(tick(state, noon_s - 2 * hour_s + i));
+        g_assert_false(tick(state, noon_s + i));
+    }
+    state->since_s = noon_s - 2 * hour_s; /* as an earlier release with a slow clock stores it */
+    g_assert_false(tick(state, noon_s + 100));
+    g_assert_true(tick(state, noon_s + hour_s));
+
+    /* Set back by ten minutes: the scheduled time passes again. */
+    for (int64_t now_s = noon_s + hour_s - 600; now_s < noon_s + 2 * hour_s; now_s++) {
+        g_assert_false(tick(state, now_s));
+    }
+    g_assert_true(tick(state, noon_s + 2 * hour_s));
+
+    /* A year ahead and back: one run for the jump, then the usual times. */
+    g_assert_true(tick(state, noon_s + 8760 * hour_s + 100));
+    g_assert_false(tick(state, noon_s + 8760 * hour_s + 101));
+    g_assert_false(tick(state, noon_s + 2 * hour_s + 200));
+    g_assert_true(tick(state, noon_s + 3 * hour_s));
+    g_assert_false(tick(state, noon_s + 3 * hour_s + 1));
 }
 
 /* Returns: the number of overdue VMs */
@@ -146,6 +186,7 @@ main(int argc, char **argv)
     g_test_add_func("/backup/coverage", test_coverage);
     g_test_add_func("/backup/selection-conflicts", test_selection_conflicts);
     g_test_add_func("/backup/due", test_due);
+    g_test_add_func("/backup/jobs/clock-jumps", test_clock_jumps);
     g_test_add_func("/backup/tries", test_tries);
     g_test_add_func("/backup/overdue", test_overdue);
     return g_test_run();
