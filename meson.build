@@ -41,10 +41,12 @@ subdir('src')
 lab_data = custom_target('lab-data', output: 'lab-data',
   input: ['src/lab/leftovers.sh', 'packaging/pam/proxmox-ve-auth', 'tools/demo', 'tools/guest/mkguest', 'tools/guest/beat.c', 'tools/guest/init'],
   command: ['sh', '-ec', 'rm -rf "$0"; mkdir "$0"; cp "$@" "$0"', '@OUTPUT@', '@INPUT@'])
+lab_clock = shared_module('lab-clock', 'src/lab/clock_preload.c', name_prefix: '',
+  include_directories: 'src', override_options: ['b_sanitize=none'])
 built = {}
 foreach name, parts : programs
   built += { name: executable(name, parts['sources'], dependencies: parts['dependencies'],
-    link_depends: name == 'quorate-lab' ? lab_data : [],
+    link_depends: name == 'quorate-lab' ? [lab_data, lab_clock] : [],
     install: not name.endswith('lab'),
     install_dir: name in ['quorate', 'quorate-sim'] ? get_option('bindir') : get_option('libexecdir') / 'quorate') }
 endforeach

@@ -8,6 +8,7 @@
 #include "lab/cgroup.h"
 #include "lab/commands_priv.h"
 #include "lab/enter.h"
+#include "lab/faults.h"
 #include "lab/forward.h"
 #include "lab/guest_image.h"
 #include "lab/hardware.h"
@@ -68,6 +69,8 @@ run_up(Lab *lab, char **args, GError **error)
             takes = false;
             if (strcmp(word, "--no-cluster") == 0) {
                 options.cluster = false;
+            } else if (strcmp(word, "--clocks") == 0) {
+                options.clocks = true;
             } else if (strcmp(word, "--keep") == 0) {
                 options.keep = true;
             } else if (strcmp(word, "--power-fencing") == 0
@@ -439,7 +442,7 @@ typedef struct {
 
 static const Word words[] = {
     { "up", 0, -1, true, run_up, "[--nodes N] [--no-cluster] [--profile fast|steady|classic]\n"
-      "             [--watchdog-only|--power-fencing] [--storage LIST] [--boot-delay S] [--keep]",
+      "             [--watchdog-only|--power-fencing] [--storage LIST] [--boot-delay S] [--clocks] [--keep]",
       "bring a lab up; ends when the cluster is quorate and its API answers on every node" },
     { "demo",        0,  0, true,  run_demo,        "",                       "form a cluster, cut a node's power, and show the failover" },
     { "down",        0,  0, true,  run_down,        "",                       "remove everything of it" },
@@ -451,6 +454,10 @@ static const Word words[] = {
     { "freeze",      1,  1, false, run_freeze,      "NODE",                   "stop every process of the host" },
     { "thaw",        1,  1, false, run_thaw,        "NODE",                   "and let them go on" },
     { "link",        2,  3, false, run_link,        "down|up NODE [0|1]",     "pull a cable, plug it in" },
+    { "mtu",         2,  3, false, lab_run_mtu,     "NODE BYTES [0|1]",       "its switch port drops larger IPv4 packets" },
+    { "loss",        2,  4, false, lab_run_loss,    "[--in|--out] NODE PERCENT [0|1]", "its switch port drops packets at random" },
+    { "uplink",      2,  2, false, lab_run_uplink,  "down|up NODE",           "pull the cable of vmbr0's port, plug it in" },
+    { "clock",       2,  2, false, lab_run_clock,   "NODE SECONDS",           "set its clock ahead of the true time, or behind; needs up --clocks" },
     { "partition",   1, -1, false, run_partition,   "[--one-way] GROUP GROUP…", "cut groups (node1,node2) off from each other" },
     { "heal",        0,  0, false, run_heal,        "",                       "end all cuts and link faults" },
     { "daemon",      3,  3, false, run_daemon,      "kill|stop|start|restart NODE NAME", "SIGKILL, SIGSTOP, SIGCONT or start, SIGTERM and start" },

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "lab/disk.h"
+#include "lab/faults.h"
 #include "lab/host.h"
 #include "lab/server.h"
 #include "sys/file.h"
@@ -106,14 +107,14 @@ mount_own(GError **error)
 /* The host's own files are mounted into a read-only copy of the machine's /etc. In the machine's
  * own, replacing a file such as /etc/shadow would remove the mount on it, and uncover that file. */
 static bool
-protect_etc(GError **error)
+protect_etc(bool own_clock, GError **error)
 {
     const char *const copy[] = { "cp", "-a", "--one-file-system", "/etc/.", ETC_COPY, NULL };
 
     if (mkdir(ETC_COPY, 0755) != 0 || mount("tmpfs", ETC_COPY, "tmpfs", MS_NOSUID, NULL) != 0) {
         return q_set_error_errno(error, errno, "cannot mount %s", ETC_COPY);
     }
-    return q_run_ok(copy, NULL, NULL, error)
+    return q_run_ok(copy, NULL, NULL, error) && (!own_clock || lab_clock_install(ETC_COPY, error))
            && ((mount(NULL, ETC_COPY, NULL, MS_REMOUNT | MS_NOSUID | MS_RDONLY, NULL) == 0
                 && mount(ETC_COPY, "/etc", NULL, MS_MOVE, NULL) == 0 && rmdir(ETC_COPY) == 0)
                || q_set_error_errno(error, errno, "cannot mount a copy of the machine's /etc"));
@@ -143,6 +144,7 @@ lab_host_mount(const Lab *lab, int node, GError **error)
     g_autofree char *disk = lab_node_path(lab, node, "disk");
     Bind binds[DISK_MAX + 2];
     int count = 0;
+    bool own_clock = lab_clock_is_prepared(lab, node);
 
     if (mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) != 0) {
         return q_set_error_errno(error, errno, "cannot make the host's mounts its own");
@@ -159,7 +161,7 @@ lab_host_mount(const Lab *lab, int node, GError **error)
     }
     if (!open_bind(&binds[count++], shared, "/mnt/shared", error)
         || !open_bind(&binds[count++], devices, "/run/lab", error) || !mount_own(error)
-        || !protect_etc(error)) {
+        || !protect_etc(own_clock, error)) {
         return false;
     }
     fill_run();

@@ -139,6 +139,8 @@ lab_net_create(const Lab *lab, GError **error)
         " set cuts { type ifname . ifname; }\n"
         " chain forward { type filter hook forward priority 0; policy accept;\n"
         "  iifname . oifname @cuts drop; }\n"
+        " chain from_host { type filter hook prerouting priority 0; }\n"
+        " chain to_host { type filter hook postrouting priority 0; }\n"
         "}\n";
 
     /* An address of their own: else it is that of a port, and changes when a host is switched off.
@@ -336,6 +338,25 @@ lab_net_cut(const Lab *lab, GPtrArray *groups, bool one_way, GError **error)
 }
 
 bool
+lab_net_drop(const Lab *lab, int node, int link, LabDirection direction, const char *match,
+             GError **error)
+{
+    g_autoptr(GString) rules = g_string_new(NULL);
+
+    if (direction != LAB_TO_HOST) {
+        g_string_append_printf(rules,
+                               "add rule bridge quorate from_host iifname \"node%d.%d\" %s drop\n",
+                               node, link, match);
+    }
+    if (direction != LAB_FROM_HOST) {
+        g_string_append_printf(rules,
+                               "add rule bridge quorate to_host oifname \"node%d.%d\" %s drop\n",
+                               node, link, match);
+    }
+    return run_in_switch(lab, nft_batch, rules->str, error);
+}
+
+bool
 lab_net_heal(const Lab *lab, GError **error)
 {
     for (int node = 1; node <= lab->nodes; node++) {
@@ -346,5 +367,9 @@ lab_net_heal(const Lab *lab, GError **error)
             }
         }
     }
-    return run_in_switch(lab, nft_batch, "flush set bridge quorate cuts\n", error);
+    return run_in_switch(lab, nft_batch,
+                         "flush set bridge quorate cuts\n"
+                         "flush chain bridge quorate from_host\n"
+                         "flush chain bridge quorate to_host\n",
+                         error);
 }

@@ -30,7 +30,14 @@ bool lab_net_set_link(const Lab *lab, int node, int link, bool up, GError **erro
  * arrays of node numbers. With @one_way only the direction from the first group to the others.
  */
 bool lab_net_cut(const Lab *lab, GPtrArray *groups, bool one_way, GError **error);
-bool lab_net_heal(const Lab *lab, GError **error); /* all cuts and pulled cables */
+
+typedef enum { LAB_BOTH_WAYS, LAB_TO_HOST, LAB_FROM_HOST } LabDirection;
+
+/** lab_net_drop: the host's switch port drops the packets that fit the nftables expression @match.
+ */
+bool lab_net_drop(const Lab *lab, int node, int link, LabDirection direction, const char *match,
+                  GError **error);
+bool lab_net_heal(const Lab *lab, GError **error); /* all cuts, drops and pulled cables */
 
 /**
  * lab_net_control: Returns: a descriptor for lab_net_ports_down(), bound to the bridges' namespace;

@@ -12,6 +12,7 @@
 #include "lab/cgroup.h"
 #include "lab/cluster.h"
 #include "lab/disk.h"
+#include "lab/faults.h"
 #include "lab/hardware.h"
 #include "lab/leftovers.h"
 #include "lab/machine.h"
@@ -138,9 +139,9 @@ build(Lab *lab, const LabUpOptions *options, GError **error)
             return false;
         }
     }
-    return lab_net_create(lab, error) && lab_storages_make(lab, options->storages, error)
-           && lab_hardware_start(lab, error) && check_interrupt(error) && power_on_all(lab, error)
-           && wait_boot(lab, error);
+    return (!options->clocks || lab_clock_prepare(lab, error)) && lab_net_create(lab, error)
+           && lab_storages_make(lab, options->storages, error) && lab_hardware_start(lab, error)
+           && check_interrupt(error) && power_on_all(lab, error) && wait_boot(lab, error);
 }
 
 static void

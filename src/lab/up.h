@@ -4,6 +4,7 @@
 typedef struct {
     bool cluster;         /* form one; else hosts only */
     bool keep;            /* leave the lab standing if it cannot be brought up */
+    bool clocks;          /* each host gets a clock that can be set */
     const char *storages; /* --storage LIST, or NULL */
 } LabUpOptions;
 

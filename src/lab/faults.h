@@ -1,0 +1,16 @@
+#pragma once
+#include "lab/lab.h"
+
+/* Faults of a host that stays up: a wrong clock, a bad switch port, a bridge without uplink. */
+
+/** lab_clock_prepare: before the hosts boot; gives each a clock that lab_run_clock() can set. */
+bool lab_clock_prepare(const Lab *lab, GError **error);
+/** lab_clock_install: run by a booting host, while its copy of /etc at @etc is writable. */
+bool lab_clock_install(const char *etc, GError **error);
+bool lab_clock_is_prepared(const Lab *lab, int node);
+
+/* Commands. Returns: the exit status, or -1 with an error */
+int lab_run_clock(Lab *lab, char **args, GError **error);  /* NODE SECONDS */
+int lab_run_mtu(Lab *lab, char **args, GError **error);    /* NODE BYTES [LINK] */
+int lab_run_loss(Lab *lab, char **args, GError **error);   /* [--in|--out] NODE PERCENT [LINK] */
+int lab_run_uplink(Lab *lab, char **args, GError **error); /* down|up NODE */
