@@ -82,7 +82,13 @@ make_ticket(char *plain, const char *aad, GError **error)
 char *
 keys_ticket(const char *kind, const char *data, const char *aad, GError **error)
 {
-    return make_ticket(ticket_plain(kind, data, 0, q_clock_wall_s()), aad, error);
+    return keys_ticket_at(kind, data, aad, q_clock_wall_s(), error);
+}
+
+char *
+keys_ticket_at(const char *kind, const char *data, const char *aad, int64_t time_s, GError **error)
+{
+    return make_ticket(ticket_plain(kind, data, 0, time_s), aad, error);
 }
 
 char *
@@ -129,6 +135,15 @@ bool
 keys_have_signed(const Ticket *ticket)
 {
     return signature_is_good(ticket, ticket->plain, true);
+}
+
+bool
+keys_have_signed_for(const Ticket *ticket, const char *aad, int64_t age_s)
+{
+    g_autofree char *text = ticket_signed_text(ticket->plain, aad);
+    Ticket dated = { .signature = ticket->signature, .made_at_s = q_clock_wall_s() - age_s };
+
+    return signature_is_good(&dated, text, true);
 }
 
 /* ------------------------------------------------------------------ rotation */

@@ -15,6 +15,11 @@ bool keys_verify(const char *public_pem, const char *text, const char *signature
  */
 char *keys_ticket(const char *kind, const char *data, const char *aad, GError **error);
 
+/** keys_ticket_at: (transfer full): as keys_ticket(), dated @time_s on a clock of the caller's
+ * choice */
+char *keys_ticket_at(const char *kind, const char *data, const char *aad, int64_t time_s,
+                     GError **error);
+
 /** keys_login_ticket: (transfer full): one that lets @user in. @since_s: 0, or since when he is in
  */
 char *keys_login_ticket(const char *user, int64_t since_s, GError **error);
@@ -32,6 +37,10 @@ bool keys_ticket_check(const char *text, const char *kind, const char *aad, char
 
 /** keys_have_signed: by the present key or the one before, whatever its age: lets nobody in. */
 bool keys_have_signed(const Ticket *ticket);
+
+/** keys_have_signed_for: checks only the signature of a ticket that is bound to @aad and @age_s old
+ */
+bool keys_have_signed_for(const Ticket *ticket, const char *aad, int64_t age_s);
 
 /** keys_rotate: makes a new key if the present one is 24 h old (or of the future), in one update;
  *  does nothing without quorum. Returns: whether there is a new one */

@@ -5,6 +5,8 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "sys/clock.h"
+#include "sys/cluster_time.h"
 
 #define SERVICE "proxmox-ve-auth"
 #define SERVICE_ELSE "login"
@@ -86,10 +88,13 @@ static bool
 has_changed(const struct spwd *entry, int64_t since_s)
 {
     struct stat info;
-    int64_t day = since_s / DAY_S;
+    int64_t system_ahead_s =
+        (q_clock_system_base_ms() + q_clock_boot_ms() - q_clock_wall_ms()) / 1000;
+    int64_t day = (since_s + system_ahead_s) / DAY_S;
 
     return entry->sp_lstchg > day
-           || (entry->sp_lstchg == day && stat(SHADOW, &info) == 0 && info.st_mtime > since_s);
+           || (entry->sp_lstchg == day && stat(SHADOW, &info) == 0
+               && info.st_mtime - system_ahead_s > since_s);
 }
 
 bool

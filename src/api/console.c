@@ -9,6 +9,7 @@
 #include "console/picture.h"
 #include "console/serve.h"
 #include "guest/qmp.h"
+#include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "task/task.h"
@@ -94,7 +95,7 @@ may_stay(gpointer data, GError **error)
     if (!g_file_test(Q_PVE_DIR "/user.cfg", G_FILE_TEST_EXISTS)) {
         return true; /* the cluster filesystem is away for a moment: nobody's rights have changed */
     }
-    return access_check_user(users, visit->user, g_get_real_time() / G_USEC_PER_SEC, error)
+    return access_check_user(users, visit->user, q_clock_wall_s(), error)
            && (strcmp(visit->user, ACCESS_ROOT) == 0
                || access_holds(users, visit->user, visit->path, needed, false)
                || q_set_error(error, Q_ERROR_DENIED, "%s lost %s on %s", visit->user, needed[0],

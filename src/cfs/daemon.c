@@ -75,6 +75,19 @@ node_name(uint32_t id, gpointer data)
     return cfs_virtual_node_name(daemon->virtual, id);
 }
 
+static unsigned
+count_nodes(gpointer data)
+{
+    const CfsDaemon *daemon = data;
+    const CorosyncConf *conf = cfs_virtual_conf(daemon->virtual);
+
+    if (conf == NULL || !daemon->clustered || !daemon->corosync) {
+        return 1;
+    }
+    g_autoptr(GArray) nodes = corosync_conf_nodes(conf);
+    return nodes->len;
+}
+
 /* ------------------------------------------------------------------ control socket */
 
 static JsonObject *
@@ -158,9 +171,11 @@ cfs_daemon_new(const CfsDaemonSetup *setup, GError **error)
     }
     daemon->corosync = setup->host.corosync && !setup->host.local;
     daemon->clustered = !replica_alone(cfs_host_replica(daemon->host));
-    CfsStatusEvents status_events = {
-        .changed = on_status, .members = on_members, .name = node_name, .data = daemon
-    };
+    CfsStatusEvents status_events = { .changed = on_status,
+                                      .members = on_members,
+                                      .name = node_name,
+                                      .count_nodes = count_nodes,
+                                      .data = daemon };
     daemon->status = cfs_status_new(cfs_host_node(daemon->host), &status_events);
     daemon->virtual = cfs_virtual_new(daemon->host, daemon->status);
     /* The other nodes still have the conditions from before a restart. */
@@ -176,6 +191,9 @@ cfs_daemon_new(const CfsDaemonSetup *setup, GError **error)
     wait_until_writable(daemon);
     if (!open_socket(daemon, setup->socket, error)) {
         return NULL;
+    }
+    if (setup->host.corosync) { /* a unit test's daemon must not set the time of its machine */
+        cfs_status_keep_time(daemon->status, cfs_host_boot(daemon->host));
     }
     if (setup->mountpoint != NULL) {
         daemon->mount = cfs_mount_new(daemon, setup->mountpoint, error);

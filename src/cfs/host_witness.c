@@ -2,6 +2,7 @@
 #include <gio/gio.h>
 #include <string.h>
 #include "sys/log.h"
+#include "sys/realtime.h"
 #include "witness/client.h"
 
 /*
@@ -121,8 +122,10 @@ ask(GTask *task, gpointer source, gpointer data, GCancellable *cancellable)
     Asked *asked = data;
     WitnessPeer peer = { asked->address, asked->fingerprint, asked->identity };
     g_autoptr(GError) error = NULL;
-    g_autoptr(JsonObject) answer = witness_call(&peer, asked->question, STEP_S, &error);
 
+    q_realtime_thread(1); /* quorum waits for this call, also on a busy host */
+    g_autoptr(JsonObject) answer = witness_call(&peer, asked->question, STEP_S, &error);
+    q_realtime_thread_leave();
     if (answer != NULL) {
         read_answer(asked, answer);
     } else {

@@ -249,8 +249,23 @@ static void
 op_members(CfsRequest *request, gpointer data)
 {
     CfsDaemon *daemon = data;
+    JsonObject *members = cfs_virtual_members_json(daemon->virtual);
+    JsonObject *list = q_json_object(members, "nodelist");
+    /* Only on request, as clients compare one response with the next. */
+    bool with_clocks = q_json_bool(cfs_request_arguments(request), "clocks", false);
+    g_autoptr(GList) names = list != NULL && with_clocks ? json_object_get_members(list) : NULL;
 
-    cfs_request_ok(request, cfs_virtual_members_json(daemon->virtual));
+    for (const GList *name = names; name != NULL; name = name->next) {
+        JsonObject *member = q_json_object(list, name->data);
+        bool is_own = strcmp(name->data, cfs_host_node(daemon->host)) == 0;
+        JsonObject *clock =
+            cfs_status_clock(daemon->status, is_own ? 0 : (uint32_t)q_json_int(member, "id", -1));
+
+        if (clock != NULL) {
+            json_object_set_object_member(member, "clock", clock);
+        }
+    }
+    cfs_request_ok(request, members);
 }
 
 /* ------------------------------------------------------------------ leases */

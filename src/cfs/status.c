@@ -4,6 +4,7 @@
 #include "base/node_condition.h"
 #include "base/sorted.h"
 #include "cfs/cluster_log.h"
+#include "cfs/timekeeper.h"
 #include "cluster/cpg.h"
 #include "sys/clock.h"
 #include "sys/log.h"
@@ -11,6 +12,7 @@
 #define GROUP "quorate-status-1"
 
 #define RRD_PREFIX "rrd/"
+#define USAGE_KEY "node-usage"
 
 enum { MESSAGE_MAX = 64 * 1024, RRD_AGE_MS = 300 * 1000 };
 
@@ -25,9 +27,11 @@ struct CfsStatus {
     CfsStatusEvents events;
     GHashTable *nodes; /* name → GHashTable(key → Value) */
     ClusterLog *log;
-    ClusterCpg *group; /* NULL: alone */
-    GArray *members;   /* uint32_t */
-    GHashTable *left;  /* node id → when it was seen to leave, unix time */
+    ClusterCpg *group;         /* NULL: alone */
+    GArray *members;           /* uint32_t */
+    GHashTable *left;          /* node id → when it was seen to leave, unix time */
+    CfsTimekeeper *timekeeper; /* NULL: none */
+    GHashTable *usage_seen;    /* ids of the nodes that have sent USAGE_KEY in this view */
 
     GHashTable *finals; /* key → FinalValue */
     guint finals_source;
@@ -299,6 +303,50 @@ send_all(CfsStatus *status, bool with_log)
 }
 
 static void
+send_clock(JsonObject *report, gpointer data)
+{
+    JsonObject *object = json_object_new();
+
+    json_object_set_object_member(object, "clock", report);
+    send_object(data, object);
+}
+
+static void
+set_clock_conditions(const char *text, gpointer data)
+{
+    set_own(data, NODE_CONDITIONS_SOURCE_PREFIX "clock", text);
+}
+
+static unsigned
+count_nodes(gpointer data)
+{
+    const CfsStatus *status = data;
+
+    return status->events.count_nodes(status->events.data);
+}
+
+/* Earlier releases send no clock reports, but date their usage every 10 s. The first value in a
+ * view may be an old one that is sent again for a new member. */
+static void
+note_clock(CfsStatus *status, uint32_t id, JsonObject *message)
+{
+    JsonObject *report = q_json_object(message, "clock");
+
+    if (report != NULL) {
+        cfs_timekeeper_report(status->timekeeper, id, report);
+    } else if (strcmp(q_json_string(message, "key", ""), USAGE_KEY) == 0
+               && !g_hash_table_add(status->usage_seen, GUINT_TO_POINTER(id))
+               && !cfs_timekeeper_has_reports(status->timekeeper, id)) {
+        g_autoptr(JsonObject) usage =
+            q_json_parse_object(q_json_string(message, "value", ""), -1, NULL);
+
+        if (usage != NULL) {
+            cfs_timekeeper_timestamp(status->timekeeper, id, q_json_int(usage, "time", 0));
+        }
+    }
+}
+
+static void
 on_message(ClusterMember sender, const void *bytes, size_t length, gpointer data)
 {
     CfsStatus *status = data;
@@ -307,6 +355,9 @@ on_message(ClusterMember sender, const void *bytes, size_t length, gpointer data
 
     if (node == NULL || object == NULL) {
         return; /* a node that is not, or no longer, of this cluster */
+    }
+    if (status->timekeeper != NULL && strcmp(node, status->node) != 0) {
+        note_clock(status, sender.node, object);
     }
     JsonArray *log = q_json_array(object, "log");
     const char *key = q_json_string(object, "key", NULL);
@@ -341,6 +392,13 @@ on_view(const ClusterMember *members, size_t count, const ClusterMember *left, s
         g_hash_table_insert(status->left, GUINT_TO_POINTER(left[i].node),
                             g_memdup2(&now_s, sizeof now_s));
     }
+    for (size_t i = 0; i < left_count && status->timekeeper != NULL; i++) {
+        cfs_timekeeper_left(status->timekeeper, left[i].node);
+    }
+    if (joined_count > 0 && status->timekeeper != NULL) {
+        cfs_timekeeper_joined(status->timekeeper);
+    }
+    g_hash_table_remove_all(status->usage_seen);
     g_array_set_size(status->members, 0);
     for (size_t i = 0; i < count; i++) {
         g_array_append_val(status->members, members[i].node);
@@ -357,11 +415,20 @@ on_view(const ClusterMember *members, size_t count, const ClusterMember *left, s
 }
 
 static void
+forget_members(CfsStatus *status)
+{
+    for (guint i = 0; i < status->members->len && status->timekeeper != NULL; i++) {
+        cfs_timekeeper_left(status->timekeeper, g_array_index(status->members, uint32_t, i));
+    }
+    g_array_set_size(status->members, 0);
+}
+
+static void
 on_lost(gpointer data)
 {
     CfsStatus *status = data;
 
-    g_array_set_size(status->members, 0);
+    forget_members(status);
     status->events.members(status->events.data);
 }
 
@@ -422,8 +489,25 @@ cfs_status_follow(CfsStatus *status, bool clustered)
         status->group = cluster_cpg_new(GROUP, &group_events, status);
     } else if (!clustered && status->group != NULL) {
         g_clear_pointer(&status->group, cluster_cpg_free);
-        g_array_set_size(status->members, 0);
+        forget_members(status);
     }
+}
+
+void
+cfs_status_keep_time(CfsStatus *status, const char *boot)
+{
+    CfsTimekeeperHost host = { .send = send_clock,
+                               .count_nodes = count_nodes,
+                               .set_conditions = set_clock_conditions,
+                               .data = status };
+
+    status->timekeeper = cfs_timekeeper_new(boot, &host);
+}
+
+JsonObject *
+cfs_status_clock(const CfsStatus *status, uint32_t node_id)
+{
+    return status->timekeeper != NULL ? cfs_timekeeper_describe(status->timekeeper, node_id) : NULL;
 }
 
 CfsStatus *
@@ -438,6 +522,7 @@ cfs_status_new(const char *node, const CfsStatusEvents *events)
     status->log = cluster_log_new();
     status->members = g_array_new(FALSE, FALSE, sizeof(uint32_t));
     status->left = g_hash_table_new_full(NULL, NULL, NULL, g_free);
+    status->usage_seen = g_hash_table_new(NULL, NULL);
     status->finals = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     return status;
 }
@@ -448,6 +533,8 @@ cfs_status_free(CfsStatus *status)
     if (status == NULL) {
         return;
     }
+    cfs_timekeeper_free(status->timekeeper);
+    g_hash_table_unref(status->usage_seen);
     cluster_cpg_free(status->group);
     g_hash_table_unref(status->nodes);
     cluster_log_free(status->log);

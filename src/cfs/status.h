@@ -18,6 +18,7 @@ typedef struct {
     void (*changed)(const char *node, const char *key, const char *value, gpointer data);
     void (*members)(gpointer data);                       /* who is there changed */
     const char *(*name)(uint32_t node_id, gpointer data); /* borrowed; NULL: not in the cluster */
+    unsigned (*count_nodes)(gpointer data); /* configured; for cfs_status_keep_time() */
     gpointer data;
 } CfsStatusEvents;
 
@@ -25,6 +26,11 @@ typedef struct {
 CfsStatus *cfs_status_new(const char *node, const CfsStatusEvents *events);
 void cfs_status_free(CfsStatus *status); /* NULL is fine */
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(CfsStatus, cfs_status_free)
+
+/** cfs_status_keep_time: starts measuring the nodes' clocks and publishing cluster time. */
+void cfs_status_keep_time(CfsStatus *status, const char *boot);
+/** cfs_status_clock: @node_id: 0 for this node. Returns: as cfs_timekeeper_describe() */
+JsonObject *cfs_status_clock(const CfsStatus *status, uint32_t node_id);
 
 /** cfs_status_follow: @clustered: join the group, or be alone. */
 void cfs_status_follow(CfsStatus *status, bool clustered);

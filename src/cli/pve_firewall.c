@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 #include "api/firewall/methods.h"
+#include "sys/clock.h"
 
 static guint
 count(JsonObject *object, const char *list)
@@ -47,7 +48,7 @@ print_node(JsonObject *row)
     if (revert_at_s != 0) {
         printf(" (a change will be undone in %" G_GINT64_FORMAT
                " s unless you run 'pve-firewall confirm')",
-               MAX(revert_at_s - g_get_real_time() / G_USEC_PER_SEC, 0));
+               MAX(revert_at_s - q_clock_wall_s(), 0));
     }
     putchar('\n');
 }

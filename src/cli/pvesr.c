@@ -4,6 +4,7 @@
 #include "api/replication/methods.h"
 #include "replication/diverged.h"
 #include "replication/files.h"
+#include "sys/clock.h"
 #include "sys/process.h"
 
 static bool
@@ -75,7 +76,7 @@ show_status(const CliCall *call, JsonNode *answer)
 {
     static const char form[] = "%-10s %-10s %-20s %20s %20s %10s %10s %s\n";
     JsonArray *rows = json_node_get_array(answer);
-    int64_t now_s = g_get_real_time() / G_USEC_PER_SEC;
+    int64_t now_s = q_clock_wall_s();
 
     if (call->header) {
         printf(form, "JobID", "Enabled", "Target", "LastSync", "NextSync", "Duration", "FailCount",

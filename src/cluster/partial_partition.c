@@ -166,7 +166,9 @@ look_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancellab
 {
     /* On a busy machine an ordinary thread would wait for each of the answers. */
     q_realtime_thread(PRIORITY);
-    g_task_return_pointer(task, sight_take(), (GDestroyNotify)sight_free);
+    Sight *sight = sight_take();
+    q_realtime_thread_leave();
+    g_task_return_pointer(task, sight, (GDestroyNotify)sight_free);
 }
 
 static void

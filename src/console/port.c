@@ -4,7 +4,7 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include "sys/clock.h"
+#include "sys/cluster_time.h"
 #include "sys/fd.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -37,7 +37,7 @@ clear_if_left_behind(const char *folder)
 {
     struct stat info;
 
-    if (stat(folder, &info) != 0 || q_clock_wall_s() - info.st_mtime <= LEFT_BEHIND_S) {
+    if (stat(folder, &info) != 0 || q_clock_system_s() - info.st_mtime <= LEFT_BEHIND_S) {
         return false;
     }
     return q_dir_remove(folder);

@@ -13,6 +13,7 @@
 #include "firewall/facts.h"
 #include "firewall/nodes.h"
 #include "netdev/link.h"
+#include "sys/clock.h"
 #include "witness/client.h"
 
 QIp
@@ -284,7 +285,7 @@ load_network(FwInputs *inputs, CfsClient *cfs, JsonObject *nodes, const char *ke
 bool
 fw_load_facts(FwInputs *inputs, CfsClient *cfs, GError **error)
 {
-    inputs->now_s = g_get_real_time() / G_USEC_PER_SEC;
+    inputs->now_s = q_clock_wall_s();
     load_interfaces(inputs);
     if (cfs == NULL) {
         load_own_address(inputs, NULL);

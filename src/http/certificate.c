@@ -1,6 +1,7 @@
 #include "http/certificate.h"
 #include <string.h>
 #include "cluster/pki.h"
+#include "cluster/pki_verify.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -81,14 +82,10 @@ bool
 http_certificate_is_member(GTlsCertificate *certificate, const char *node)
 {
     g_autofree char *pem = q_file_read(CA_FILE, PEM_MAX_BYTES, NULL, NULL);
-    GList *authorities = pem != NULL ? g_tls_certificate_list_new_from_file(CA_FILE, NULL) : NULL;
-    g_autoptr(GSocketConnectable) identity = node != NULL ? g_network_address_new(node, 0) : NULL;
-    bool member = false;
+    g_autofree char *shown = NULL;
 
-    /* While a CA is being renewed there are two. */
-    for (GList *item = authorities; item != NULL; item = item->next) {
-        member = member || g_tls_certificate_verify(certificate, identity, item->data) == 0;
-    }
-    g_list_free_full(authorities, g_object_unref);
-    return member;
+    g_object_get(certificate, "certificate-pem", &shown, NULL);
+    /* While a CA is being renewed, the file has two. */
+    return pem != NULL && shown != NULL && node != NULL
+           && pki_verify_node(shown, pem, node, q_clock_wall_s());
 }

@@ -4,9 +4,11 @@
 #include <netinet/tcp.h>
 #include <string.h>
 #include "access/core/user_cfg.h"
-#include "access/keys.h"
+#include "access/node_ticket.h"
+#include "cfs/clocks.h"
 #include "http/answer.h"
 #include "http/apid.h"
+#include "http/certificate.h"
 #include "http/form.h"
 #include "http/seen.h"
 #include "http/upgrade.h"
@@ -50,14 +52,13 @@ tell_offline(const char *node, int64_t left_at_s, GError **error)
                since != NULL ? since : "");
 }
 
-/* (element-type char *): by which a member is reached, in the order to be tried. NULL with an error
- * if it is none, or known to be off. */
-static GPtrArray *
-member_addresses(const char *node, GError **error)
+/* Returns: (transfer full): the node's entry in cfsd's list of members; NULL with an error if it
+ * has none, or is offline */
+static JsonObject *
+find_member(const char *node, GError **error)
 {
     g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-forward", error);
-    g_autoptr(JsonObject) members =
-        cfs != NULL ? cfs_client_call(cfs, "members", NULL, CFS_TIMEOUT_MS, error) : NULL;
+    g_autoptr(JsonObject) members = cfs != NULL ? cfs_members_with_clocks(cfs, error) : NULL;
 
     if (members == NULL) {
         return NULL;
@@ -70,6 +71,17 @@ member_addresses(const char *node, GError **error)
     }
     if (!q_json_bool(member, "online", false)) {
         tell_offline(node, q_json_int(member, "left_at", 0), error);
+        return NULL;
+    }
+    return json_object_ref(member);
+}
+
+/* (element-type char *): by which a member is reached, in the order to be tried. @member:
+ * (nullable) */
+static GPtrArray *
+member_addresses(JsonObject *member, const char *node, GError **error)
+{
+    if (member == NULL) {
         return NULL;
     }
     JsonArray *known = q_json_array(member, "addresses");
@@ -155,7 +167,8 @@ own_certificate(const char *node, GError **error)
 }
 
 /* A node with a custom certificate presents that one. The cluster's CA has not signed it, so it is
- * compared with the copy in the node's directory. */
+ * compared with the copy in the node's directory. A cluster certificate gets here if the system
+ * clock is outside its period of validity. */
 static gboolean
 accept_custom(GTlsConnection *tls, GTlsCertificate *shown, GTlsCertificateFlags flags,
               gpointer node)
@@ -166,7 +179,7 @@ accept_custom(GTlsConnection *tls, GTlsCertificate *shown, GTlsCertificateFlags 
     bool same = chain != NULL && g_tls_certificate_is_same(chain->data, shown);
 
     g_list_free_full(chain, g_object_unref);
-    return same;
+    return same || http_certificate_is_member(shown, node);
 }
 
 static void
@@ -220,8 +233,8 @@ put_header(GString *out, const char *name, const char *value)
 }
 
 static bool
-put_who(GString *out, const ApiSession *session, const char *node, ApiVerb verb, const char *path,
-        GError **error)
+put_who(GString *out, const ApiSession *session, const char *node, JsonObject *member, ApiVerb verb,
+        const char *path, GError **error)
 {
     put_header(out, "PVEDisableProxy", "true");
     put_header(out, "PVEClientIP", session->client);
@@ -232,7 +245,8 @@ put_who(GString *out, const ApiSession *session, const char *node, ApiVerb verb,
         return true;
     }
     g_autofree char *aad = g_strdup_printf("%s %s %s", api_verb_name(verb), path, node);
-    g_autofree char *ticket = keys_ticket("PVENODE", session->node, aad, error);
+    JsonObject *clock = member != NULL ? q_json_object(member, "clock") : NULL;
+    g_autofree char *ticket = node_ticket_new(session->node, aad, clock, error);
     if (ticket == NULL) {
         return false;
     }
@@ -244,8 +258,8 @@ put_who(GString *out, const ApiSession *session, const char *node, ApiVerb verb,
 }
 
 static GString *
-request_text(const ApiSession *session, const char *node, ApiVerb verb, const char *path,
-             JsonObject *parameters, const char *lines, GError **error)
+request_text(const ApiSession *session, const char *node, JsonObject *member, ApiVerb verb,
+             const char *path, JsonObject *parameters, const char *lines, GError **error)
 {
     g_autofree char *form = parameters != NULL ? http_form_encode(parameters) : g_strdup("");
     bool body = verb == API_POST || verb == API_PUT;
@@ -254,7 +268,7 @@ request_text(const ApiSession *session, const char *node, ApiVerb verb, const ch
     g_string_append_printf(out, "%s /api2/json%s%s%s HTTP/1.1\r\nHost: %s\r\n%s",
                            api_verb_name(verb), path, !body && *form != '\0' ? "?" : "",
                            body ? "" : form, node, lines);
-    if (!put_who(out, session, node, verb, path, error)) {
+    if (!put_who(out, session, node, member, verb, path, error)) {
         g_string_free(out, TRUE);
         return NULL;
     }
@@ -327,14 +341,16 @@ static GIOStream *
 open_call(const ApiSession *session, const char *node, const char *given, ApiVerb verb,
           const char *path, JsonObject *parameters, const char *lines, GError **error)
 {
-    g_autoptr(GPtrArray) addresses =
-        given != NULL ? g_ptr_array_new_with_free_func(g_free) : member_addresses(node, error);
+    g_autoptr(JsonObject) member = find_member(node, given != NULL ? NULL : error);
+    g_autoptr(GPtrArray) addresses = given != NULL ? g_ptr_array_new_with_free_func(g_free)
+                                                   : member_addresses(member, node, error);
     if (given != NULL) {
         g_ptr_array_add(addresses, g_strdup(given));
     }
     g_autofree char *all = g_strconcat(LAST_CALL, lines, NULL);
     g_autoptr(GString) request =
-        addresses != NULL ? request_text(session, node, verb, path, parameters, all, error) : NULL;
+        addresses != NULL ? request_text(session, node, member, verb, path, parameters, all, error)
+                          : NULL;
 
     return request != NULL ? open_with(request, session->node, node, addresses, error) : NULL;
 }
@@ -367,10 +383,11 @@ static HttpResponse *
 ask_kept(HttpKept *kept, const ApiSession *session, const char *node, const char *path,
          JsonObject *parameters, const char *lines, GError **error)
 {
-    g_autoptr(GPtrArray) addresses = member_addresses(node, error);
-    g_autoptr(GString) request =
-        addresses != NULL ? request_text(session, node, API_GET, path, parameters, lines, error)
-                          : NULL;
+    g_autoptr(JsonObject) member = find_member(node, error);
+    g_autoptr(GPtrArray) addresses = member_addresses(member, node, error);
+    g_autoptr(GString) request = addresses != NULL ? request_text(session, node, member, API_GET,
+                                                                  path, parameters, lines, error)
+                                                   : NULL;
     g_autoptr(GIOStream) tls = request != NULL ? http_kept_take(kept, node) : NULL;
     g_autoptr(GError) failed = NULL;
     HttpResponse *answer = tls != NULL ? ask_again_by(tls, request, node, &failed) : NULL;
@@ -383,7 +400,8 @@ ask_kept(HttpKept *kept, const ApiSession *session, const char *node, const char
         /* By now the cluster may know that the node is gone. */
         g_clear_object(&tls);
         g_ptr_array_unref(addresses);
-        addresses = member_addresses(node, error);
+        g_autoptr(JsonObject) again = find_member(node, error);
+        addresses = member_addresses(again, node, error);
     }
     if (request != NULL && addresses != NULL && answer == NULL) {
         tls = open_with(request, session->node, node, addresses, error);

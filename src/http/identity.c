@@ -2,6 +2,7 @@
 #include <string.h>
 #include "access/core/user_cfg.h"
 #include "access/keys.h"
+#include "access/node_ticket.h"
 #include "http/credentials.h"
 #include "sys/clock.h"
 
@@ -134,7 +135,8 @@ http_verify(HttpVerifier *verifier, const HttpProof *proof, char **user, char **
 
     *user = *node = NULL;
     if (shown.kind == HTTP_MEMBER) {
-        if (keys_ticket_check(shown.text, "PVENODE", proof->request, node, error)) {
+        *node = node_ticket_check(shown.text, proof->request, error);
+        if (*node != NULL) {
             *user = g_strdup(proof->on_behalf != NULL ? proof->on_behalf : ACCESS_ROOT);
         }
     } else if (!anonymous) {

@@ -1,5 +1,6 @@
 #include "monitor/facts.h"
 #include <string.h>
+#include "cfs/clocks.h"
 #include "cluster/corosync_conf.h"
 #include "cluster/link_report.h"
 #include "cluster/pki.h"
@@ -14,7 +15,7 @@
 MonitorCluster *
 monitor_cluster_read(CfsClient *cfs, GError **error)
 {
-    JsonObject *members = cfs_client_call(cfs, "members", NULL, CFS_TIMEOUT_MS, error);
+    JsonObject *members = cfs_members_with_clocks(cfs, error);
 
     if (members == NULL) {
         return NULL;

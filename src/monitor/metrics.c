@@ -20,7 +20,7 @@ enum {
     M_REPLICATION_INFO, M_HA_STATE, M_LOCK_STATE, M_ONBOOT, M_JOB_DURATION, M_JOB_FAILURES, M_JOB_LAST_SYNC,
     M_JOB_LAST_TRY, M_JOB_NEXT_SYNC, M_UNCOVERED_TOTAL, M_UNCOVERED_INFO, M_VOTES, M_EXPECTED_VOTES,
     M_NEEDED_VOTES, M_HA_ARMED, M_HA_TOLERATED, M_PENDING, M_FAILED, M_DROPPED, M_HA_MASTER, M_LAST_FENCE,
-    M_LINK_UP, M_LINK_FLAPPING, M_CERTIFICATE, M_RECOVERY_HELD, M_REPLICA_AGE, M_MAX_LOSS, M_LAST_BACKUP, METRICS
+    M_CLOCK_OFFSET, M_LINK_UP, M_LINK_FLAPPING, M_CERTIFICATE, M_RECOVERY_HELD, M_REPLICA_AGE, M_MAX_LOSS, M_LAST_BACKUP, METRICS
 };
 
 static const ExpositionMetric metrics[METRICS] = {
@@ -68,6 +68,7 @@ static const ExpositionMetric metrics[METRICS] = {
     [M_DROPPED] = { "quorate_notifications_dropped_total", "Events that a full notification queue has dropped.", .is_counter = TRUE },
     [M_HA_MASTER] = { "quorate_ha_master", "1 on the node of the active CRM." },
     [M_LAST_FENCE] = { "quorate_ha_last_fence_timestamp_seconds", "Time at which the node was last fenced." },
+    [M_CLOCK_OFFSET] = { "quorate_clock_offset_seconds", "How far the node's clock is from cluster time, in either direction." },
     [M_LINK_UP] = { "quorate_link_up", "1 if the node reaches the peer over the Corosync link." },
     [M_LINK_FLAPPING] = { "quorate_link_flapping", "1 if the node's Corosync link is flapping." },
     [M_CERTIFICATE] = { "quorate_certificate_expiry_timestamp_seconds", "Time at which the certificate expires." },
@@ -318,6 +319,12 @@ put_node(const Scrape *scrape, const MonitorNode *node, JsonObject *row, const C
     exposition_put_states(out, M_HA_STATE, node_states,
                           row != NULL ? q_json_string(row, "hastate", NULL) : NULL);
     exposition_put(out, M_LAST_FENCE, number_of(scrape->ledger->fenced, node->name));
+    JsonObject *list = q_json_object(scrape->cluster->members, "nodelist");
+    JsonObject *member = list != NULL ? q_json_object(list, node->name) : NULL;
+    JsonObject *clock = member != NULL ? q_json_object(member, "clock") : NULL;
+    if (clock != NULL) {
+        exposition_put(out, M_CLOCK_OFFSET, (double)ABS(q_json_int(clock, "offset_ms", 0)) / 1000);
+    }
     if (master != NULL) {
         exposition_put(out, M_HA_MASTER,
                        strcmp(master->state, "held") == 0 && strcmp(master->node, node->name) == 0);

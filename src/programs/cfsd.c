@@ -71,6 +71,7 @@ main(int argc, char **argv)
     umask(027);
     q_log_init("quorate-cfsd");
     q_log_debug_enable(debug);
+    q_realtime_exempt_pools();
     q_realtime_enter(PRIORITY);
     if (local) {
         q_warn("local mode: changes made now are lost when this node rejoins its cluster");

@@ -12,6 +12,7 @@
 #include "storage/group_snapshot.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
+#include "sys/cluster_time.h"
 #include "sys/file.h"
 #include "sys/log.h"
 #include "sys/paths.h"
@@ -149,7 +150,7 @@ thaw_late(uint32_t vmid)
     GStatBuf noted;
 
     if (g_stat(note, &noted) == 0 && !thaw(vmid, THAW_AGAIN_MS, NULL)
-        && q_clock_wall_s() - noted.st_mtime > THAW_FOR_S) {
+        && q_clock_system_s() - noted.st_mtime > THAW_FOR_S) {
         q_warn("VM %u may still be frozen, but its agent does not respond: qm guest cmd %u "
                "fsfreeze-thaw",
                vmid, vmid);

@@ -9,7 +9,7 @@
 #include "replication/store.h"
 #include "replication/stream.h"
 #include "replication/volumes.h"
-#include "sys/clock.h"
+#include "sys/cluster_time.h"
 #include "sys/paths.h"
 
 #define LEFT_DIR Q_STATE_DIR "/left"
@@ -237,7 +237,7 @@ is_orphan(uint32_t vmid)
     g_autofree char *path = note_path(vmid);
     struct stat found;
 
-    if (stat(path, &found) != 0 || llabs(q_clock_wall_s() - found.st_mtim.tv_sec) < AGAIN_S) {
+    if (stat(path, &found) != 0 || llabs(q_clock_system_s() - found.st_mtim.tv_sec) < AGAIN_S) {
         return false;
     }
     g_autoptr(QFileLock) lock = left_lock(vmid, 0, NULL);

@@ -6,6 +6,8 @@
 #include <unistd.h>
 #include "base/sorted.h"
 #include "stats/rrd.h"
+#include "stats/timeline.h"
+#include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/log.h"
 #include "sys/paths.h"
@@ -14,8 +16,11 @@
 #define WAITING_DIR Q_RUN_DIR "/stats"
 #define WAITING WAITING_DIR "/waiting"       /* a line each: KEY TIME:VALUE:… */
 #define TAKEN WAITING_DIR "/waiting.writing" /* the same, while it goes into the files */
+#define TIMELINE WAITING_DIR "/timeline"
+#define STORED_TIMELINE FILES_DIR "/timeline" /* as of the last write, for the next boot */
 
 enum {
+    TIMELINE_MAX_BYTES = 1024,
     WAITING_MAX_BYTES = 256 * 1024 * 1024,
     HEARTBEAT_S = 150,
     FRESH_S = 90, /* of lines that come once a minute none is missed; one that is kept twice counts
@@ -57,12 +62,42 @@ kind_of(const char *key)
     return -1;
 }
 
+/* ------------------------------------------------------------------ the time axis */
+
+static StatsTimeline
+read_timeline(void)
+{
+    g_autofree char *text = q_file_read(TIMELINE, TIMELINE_MAX_BYTES, NULL, NULL);
+
+    if (text == NULL) {
+        text = q_file_read(STORED_TIMELINE, TIMELINE_MAX_BYTES, NULL, NULL);
+    }
+    return stats_timeline_parse(text);
+}
+
+static StatsTimeline
+timeline_at(int64_t now_s)
+{
+    StatsTimeline timeline = read_timeline();
+
+    stats_timeline_advance(&timeline, now_s, q_clock_boot_ms() / 1000);
+    return timeline;
+}
+
+static bool
+write_timeline(const char *path, const StatsTimeline *timeline, GError **error)
+{
+    g_autofree char *text = stats_timeline_text(timeline);
+
+    return q_file_write_atomic(path, text, strlen(text), 0644, error);
+}
+
 /* ------------------------------------------------------------------ what waits */
 
 /* "KEY:live:…:TIME:VALUE:…" → "KEY TIME:VALUE:…" with as many values as there are columns; NULL if
- * it is old or none of ours. */
+ * it is not current or none of ours. */
 static char *
-waiting_line(const char *line, int64_t newer_than_s)
+waiting_line(const char *line, int64_t now_s, int64_t shift_s)
 {
     g_auto(GStrv) fields = g_strsplit(line, ":", -1);
     int kind = fields[0] != NULL ? kind_of(fields[0]) : -1;
@@ -72,11 +107,11 @@ waiting_line(const char *line, int64_t newer_than_s)
     }
     char **field = fields + 1 + kinds[kind].live_fields;
     int64_t time_s = g_ascii_strtoll(*field, NULL, 10);
-    if (time_s <= newer_than_s) {
+    if (time_s <= now_s - FRESH_S || time_s >= now_s + FRESH_S) {
         return NULL;
     }
     GString *out = g_string_new(fields[0]);
-    g_string_append_printf(out, " %" G_GINT64_FORMAT, time_s);
+    g_string_append_printf(out, " %" G_GINT64_FORMAT, time_s - shift_s);
     field++;
     for (const char *column = kinds[kind].columns; column != NULL;) {
         const char *value = *field != NULL && **field != '\0' ? *field++ : "U";
@@ -92,8 +127,9 @@ bool
 stats_archive_note(const char *text, int64_t now_s, GError **error)
 {
     g_auto(GStrv) lines = g_strsplit(text, "\n", -1);
+    StatsTimeline timeline = timeline_at(now_s);
 
-    if (!q_file_make_dir(WAITING_DIR, 0700, error)) {
+    if (!q_file_make_dir(WAITING_DIR, 0700, error) || !write_timeline(TIMELINE, &timeline, error)) {
         return false;
     }
     FILE *file = fopen(WAITING, "ae");
@@ -101,7 +137,7 @@ stats_archive_note(const char *text, int64_t now_s, GError **error)
         return q_set_error_errno(error, errno, "cannot store statistics in " WAITING);
     }
     for (char **line = lines; *line != NULL; line++) {
-        g_autofree char *kept = waiting_line(*line, now_s - FRESH_S);
+        g_autofree char *kept = waiting_line(*line, now_s, timeline.shift_s);
         if (kept != NULL) {
             fputs(kept, file);
         }
@@ -226,6 +262,13 @@ stats_archive_write(GError **error)
     if (rrd == NULL) {
         return false;
     }
+    StatsTimeline timeline = read_timeline();
+    g_autoptr(GError) unstored = NULL;
+    timeline.boot_s = 0;
+    if (!q_file_make_dir(FILES_DIR, 0755, &unstored)
+        || !write_timeline(STORED_TIMELINE, &timeline, &unstored)) {
+        q_warn("statistics: %s", unstored->message);
+    }
     /* What a killed daemon had taken comes first; its samples may be in some files already. */
     for (int i = 0; i < 2; i++) {
         if (access(TAKEN, F_OK) != 0 && rename(WAITING, TAKEN) != 0) {
@@ -253,6 +296,7 @@ static JsonArray *
 fetch(const Rrd *rrd, const char *file, const char *timeframe, const char *function, int64_t now_s,
       GError **error)
 {
+    StatsTimeline timeline = timeline_at(now_s);
     int frame = 0;
     unsigned long columns, step;
     char **names;
@@ -263,7 +307,7 @@ fetch(const Rrd *rrd, const char *file, const char *timeframe, const char *funct
         frame++;
     }
     step = (unsigned long)timeframes[frame].step_s;
-    time_t end = (time_t)(now_s / (int64_t)step * (int64_t)step);
+    time_t end = (time_t)(timeline.last_s / (int64_t)step * (int64_t)step);
     time_t start = end - (time_t)step * timeframes[frame].rows;
     if (rrd->fetch(file, function, &start, &end, &step, &columns, &names, &values) != 0) {
         failed(rrd, file, error);
@@ -272,9 +316,10 @@ fetch(const Rrd *rrd, const char *file, const char *timeframe, const char *funct
     JsonArray *rows = json_array_new();
     const double *value = values;
     /* The row behind the end is of a time that is not over. */
-    for (time_t time = start + (time_t)step; time <= end && time <= now_s; time += (time_t)step) {
+    for (time_t time = start + (time_t)step; time <= end && time <= timeline.last_s;
+         time += (time_t)step) {
         JsonObject *row = json_object_new();
-        json_object_set_int_member(row, "time", time);
+        json_object_set_int_member(row, "time", time + timeline.shift_s);
         for (unsigned long i = 0; i < columns; i++, value++) {
             if (!isnan(*value)) {
                 json_object_set_double_member(row, names[i], *value);

@@ -11,7 +11,7 @@
 #include "storage/files.h"
 #include "storage/image.h"
 #include "storage/plugin.h"
-#include "sys/clock.h"
+#include "sys/cluster_time.h"
 #include "sys/process.h"
 
 #define SPOOL "/var/tmp" /* where the storage's file system is not this node's */
@@ -32,7 +32,7 @@ remove_old(const char *folder)
         struct stat info;
 
         if (g_str_has_prefix(name, STORAGE_UPLOAD_MARK) && stat(path, &info) == 0
-            && info.st_mtime < q_clock_wall_s() - OLD_S) {
+            && info.st_mtime < q_clock_system_s() - OLD_S) {
             unlink(path);
         }
     }

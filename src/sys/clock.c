@@ -1,6 +1,7 @@
 #include "sys/clock.h"
 #include <sys/timex.h>
 #include <time.h>
+#include "sys/cluster_time.h"
 
 static int64_t
 read_ms(clockid_t id)
@@ -32,13 +33,15 @@ q_clock_raw_ms(void)
 int64_t
 q_clock_wall_s(void)
 {
-    return time(NULL);
+    return q_clock_wall_ms() / 1000;
 }
 
 int64_t
 q_clock_wall_ms(void)
 {
-    return read_ms(CLOCK_REALTIME);
+    int64_t base_ms;
+
+    return q_cluster_time_base_ms(&base_ms) ? base_ms + q_clock_boot_ms() : read_ms(CLOCK_REALTIME);
 }
 
 bool

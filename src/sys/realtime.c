@@ -85,6 +85,23 @@ q_realtime_thread(int priority)
     sched_setscheduler(0, SCHED_RR | SCHED_RESET_ON_FORK, &param);
 }
 
+void
+q_realtime_thread_leave(void)
+{
+    sched_setscheduler(0, SCHED_OTHER, &(struct sched_param){ 0 });
+}
+
+static void
+do_nothing(gpointer data, gpointer pool_data)
+{
+}
+
+void
+q_realtime_exempt_pools(void)
+{
+    g_thread_pool_free(g_thread_pool_new(do_nothing, NULL, 1, FALSE, NULL), TRUE, FALSE);
+}
+
 static bool
 is_virtual_machine(void)
 {

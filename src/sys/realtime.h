@@ -17,6 +17,11 @@
 void q_realtime_enter(int priority);
 /** q_realtime_thread: the same priority class for the calling thread: threads do not inherit it. */
 void q_realtime_thread(int priority);
+void q_realtime_thread_leave(void); /* before a thread returns to a pool */
+
+/** q_realtime_exempt_pools: call before q_realtime_enter(). GLib gives the threads of all its pools
+ *  the priority of the thread that created the first pool. */
+void q_realtime_exempt_pools(void);
 
 /**
  * q_realtime_share_processor:

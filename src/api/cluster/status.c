@@ -1,5 +1,7 @@
 #include "api/cluster/config_priv.h"
 #include <string.h>
+#include "cfs/clocks.h"
+#include "cfs/conditions.h"
 #include "guest/import_hold.h"
 #include "import/files.h"
 #include "ops/cluster/tree.h"
@@ -43,6 +45,9 @@ status_node(const char *name, JsonObject *member, const ApiCall *call, CfsClient
     node_version(cfs, name, &version, &commit);
     q_json_set_optional(row, "quorate-version", version);
     q_json_set_optional(row, "quorate-commit", commit);
+    JsonObject *clock = member != NULL ? q_json_object(member, "clock") : NULL;
+    if (clock != NULL)
+        json_object_set_int_member(row, "clock-offset-ms", q_json_int(clock, "offset_ms", 0));
     return row;
 }
 
@@ -50,8 +55,7 @@ static JsonNode *
 status_run(ApiCall *call, const void *args, GError **error)
 {
     CfsClient *cfs = api_cfs(call, error);
-    g_autoptr(JsonObject) members =
-        cfs != NULL ? cfs_client_call(cfs, "members", NULL, CFS_TIMEOUT_MS, error) : NULL;
+    g_autoptr(JsonObject) members = cfs != NULL ? cfs_members_with_clocks(cfs, error) : NULL;
 
     if (members == NULL)
         return NULL;
@@ -89,6 +93,8 @@ static const ApiColumn status_columns[] = {
     { "quorate-version", API_STRING, .optional = true,
       .doc = "Version of Quorate on the node. Absent before 0.3.0." },
     { "quorate-commit", API_STRING, .optional = true, .doc = "Git commit of that version." },
+    { "clock-offset-ms", API_INTEGER, .optional = true,
+      .doc = "How far the node's clock is ahead of cluster time; negative if it is behind." },
     { "nodes", API_INTEGER, .optional = true, .doc = "How many nodes the cluster has." },
     { "version", API_INTEGER, .optional = true, .doc = "Version of corosync.conf." },
     { "quorate", API_BOOLEAN, .optional = true, .doc = "The cluster has quorum." },
@@ -108,6 +114,24 @@ const ApiMethod api_cluster_status = {
 
 /* ------------------------------------------------------------------ pvecm status, nodes, expected
  */
+
+static void
+remark_conditions(CfsClient *cfs, const CorosyncConf *conf, GPtrArray *remarks)
+{
+    g_autoptr(GArray) nodes = corosync_conf_nodes(conf);
+
+    for (guint i = 0; i < nodes->len; i++) {
+        const char *node = g_array_index(nodes, CorosyncNode, i).name;
+        g_autoptr(GPtrArray) conditions = cfs_conditions_read(cfs, node);
+
+        for (guint k = 0; k < conditions->len; k++) {
+            const NodeCondition *condition = conditions->pdata[k];
+
+            if (condition->kind == NODE_CLOCK || condition->kind == NODE_LINK)
+                g_ptr_array_add(remarks, g_strdup_printf("%s: %s", node, condition->text));
+        }
+    }
+}
 
 static JsonNode *
 pvecm_status_run(ApiCall *call, const void *args, GError **error)
@@ -136,6 +160,7 @@ pvecm_status_run(ApiCall *call, const void *args, GError **error)
     g_autofree char *import = guest_import_state(cfs, NULL);
     if (import != NULL && guest_import_state_holds(import))
         g_ptr_array_add(status->remarks, g_strdup("HA, onboot and jobs wait: " IMPORT_HOLD_TEXT));
+    remark_conditions(cfs, conf, status->remarks);
     import_files_without_effect(cfs, status->remarks);
     g_autofree char *text = quorum_status_text(status, conf);
     JsonObject *answer = json_object_new();

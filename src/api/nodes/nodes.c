@@ -8,7 +8,7 @@
 #include "api/version.h"
 #include "base/json_write.h"
 #include "cluster/pki.h"
-#include "sys/clock.h"
+#include "sys/cluster_time.h"
 #include "sys/file.h"
 #include "sys/memory.h"
 #include "sys/paths.h"
@@ -297,7 +297,7 @@ static JsonNode *
 time_run(ApiCall *call, const void *args, GError **error)
 {
     JsonObject *object = json_object_new();
-    int64_t now_s = q_clock_wall_s();
+    int64_t now_s = q_clock_system_s();
     g_autoptr(GTimeZone) zone = g_time_zone_new_local();
     int interval = g_time_zone_find_interval(zone, G_TIME_TYPE_UNIVERSAL, now_s);
 

@@ -1,4 +1,5 @@
 cluster_tests = {
+  'clocks': cluster_core_dep,
   'corosync_conf': cluster_conf_dep,
   'join_client': cluster_dep,
   'join_token': cluster_dep,
@@ -7,6 +8,7 @@ cluster_tests = {
   'partial_partition': cluster_core_dep,
   'ping': cluster_corosync_dep,
   'pki': cluster_pki_dep,
+  'pki_verify': cluster_pki_dep,
   'quorum_status': cluster_dep,
   'spin_guard': cluster_corosync_dep,
 }

@@ -1,0 +1,208 @@
+#include "cluster/core/clocks.h"
+
+enum {
+    STEP_MS = 100,      /* a smaller change of a base is noise */
+    OWN_CLOCK_MS = 500, /* a system clock this close to the median is used as it is */
+    DRIFT_DIVISOR = 100 /* two boot clocks drift apart by at most 1 % */
+};
+
+/* A system clock, in this node's boot time. */
+typedef struct {
+    int64_t base_ms;
+    int64_t steady_since_ms;
+    bool synchronized;
+    bool legacy;           /* of an earlier release */
+    int64_t boot_ahead_ms; /* its boot time minus ours */
+    int64_t noted_ms;
+} Clock;
+
+struct Clocks {
+    ClocksState state;
+    bool synchronized;
+    bool has_own;
+    GHashTable *peers; /* node id -> Clock */
+};
+
+Clocks *
+clocks_new(const ClocksState *state)
+{
+    Clocks *clocks = g_new0(Clocks, 1);
+
+    clocks->state = *state;
+    clocks->peers = g_hash_table_new_full(NULL, NULL, NULL, g_free);
+    return clocks;
+}
+
+void
+clocks_free(Clocks *clocks)
+{
+    if (clocks != NULL) {
+        g_hash_table_unref(clocks->peers);
+        g_free(clocks);
+    }
+}
+
+/* ------------------------------------------------------------------ measuring */
+
+bool
+clocks_note_own(Clocks *clocks, int64_t system_base_ms, bool synchronized, int64_t now_ms)
+{
+    ClocksState *state = &clocks->state;
+    bool stepped = ABS(system_base_ms - state->system_base_ms) > STEP_MS;
+
+    if (stepped) {
+        state->system_base_ms = system_base_ms;
+        /* A daemon that has just started knows no other clock yet. */
+        state->agreed = state->agreed && !clocks->has_own;
+    }
+    if (stepped || ABS(state->system_base_ms - state->base_ms) > CLOCK_OFFSET_MAX_MS) {
+        state->steady_since_ms = now_ms;
+    }
+    clocks->synchronized = synchronized;
+    clocks->has_own = true;
+    return stepped;
+}
+
+ClockReport
+clocks_own_report(const Clocks *clocks, int64_t now_ms)
+{
+    return (ClockReport){ .boot_ms = now_ms,
+                          .base_ms = clocks->state.system_base_ms,
+                          .steady_since_ms = clocks->state.steady_since_ms,
+                          .synchronized = clocks->synchronized };
+}
+
+static const Clock *
+find_peer(const Clocks *clocks, uint32_t node)
+{
+    return g_hash_table_lookup(clocks->peers, GUINT_TO_POINTER(node));
+}
+
+static void
+store_peer(Clocks *clocks, uint32_t node, const Clock *clock)
+{
+    g_hash_table_insert(clocks->peers, GUINT_TO_POINTER(node), g_memdup2(clock, sizeof *clock));
+}
+
+void
+clocks_note_report(Clocks *clocks, uint32_t node, const ClockReport *report, int64_t now_ms)
+{
+    const Clock *before = find_peer(clocks, node);
+    int64_t ahead_ms = report->boot_ms - now_ms;
+
+    /* A delay can only make the sender appear to be behind, so the fastest report is the best. */
+    if (before != NULL && !before->legacy) {
+        ahead_ms =
+            MAX(ahead_ms, before->boot_ahead_ms - ((now_ms - before->noted_ms) / DRIFT_DIVISOR));
+    }
+    store_peer(clocks, node,
+               &(Clock){ .base_ms = report->base_ms + ahead_ms,
+                         .steady_since_ms = report->steady_since_ms - ahead_ms,
+                         .synchronized = report->synchronized,
+                         .boot_ahead_ms = ahead_ms,
+                         .noted_ms = now_ms });
+}
+
+void
+clocks_note_timestamp(Clocks *clocks, uint32_t node, int64_t time_s, int64_t now_ms)
+{
+    const Clock *before = find_peer(clocks, node);
+
+    if (before == NULL || before->legacy) {
+        store_peer(clocks, node,
+                   &(Clock){ .base_ms = (time_s * 1000) + 500 - now_ms, .legacy = true });
+    }
+}
+
+void
+clocks_forget(Clocks *clocks, uint32_t node)
+{
+    g_hash_table_remove(clocks->peers, GUINT_TO_POINTER(node));
+}
+
+/* ------------------------------------------------------------------ choosing */
+
+static gint
+by_base(gconstpointer a, gconstpointer b)
+{
+    int64_t first = ((const Clock *)a)->base_ms;
+    int64_t second = ((const Clock *)b)->base_ms;
+
+    return (first > second) - (first < second);
+}
+
+/* Between the two middle clocks of an even number. A legacy node wins, as it cannot follow. */
+static const Clock *
+more_credible(const Clock *a, const Clock *b)
+{
+    if (a->legacy != b->legacy) {
+        return a->legacy ? a : b;
+    }
+    if (a->synchronized != b->synchronized) {
+        return a->synchronized ? a : b;
+    }
+    return a->steady_since_ms <= b->steady_since_ms ? a : b;
+}
+
+static int64_t
+median_base_ms(const Clocks *clocks)
+{
+    g_autoptr(GArray) all = g_array_new(FALSE, FALSE, sizeof(Clock));
+    Clock own = { .base_ms = clocks->state.system_base_ms,
+                  .steady_since_ms = clocks->state.steady_since_ms,
+                  .synchronized = clocks->synchronized };
+    GHashTableIter iter;
+    gpointer peer;
+
+    g_array_append_val(all, own);
+    g_hash_table_iter_init(&iter, clocks->peers);
+    while (g_hash_table_iter_next(&iter, NULL, &peer)) {
+        g_array_append_vals(all, peer, 1);
+    }
+    g_array_sort(all, by_base);
+    const Clock *median = more_credible(&g_array_index(all, Clock, (all->len - 1) / 2),
+                                        &g_array_index(all, Clock, all->len / 2));
+    int64_t close_ms = median->legacy ? CLOCK_OFFSET_MAX_MS : OWN_CLOCK_MS; /* whole seconds */
+
+    return ABS(median->base_ms - own.base_ms) <= close_ms ? own.base_ms : median->base_ms;
+}
+
+const ClocksState *
+clocks_choose(Clocks *clocks, unsigned configured)
+{
+    ClocksState *state = &clocks->state;
+    bool majority = 2 * (g_hash_table_size(clocks->peers) + 1) > configured;
+
+    if (majority || !state->agreed) {
+        int64_t base_ms = median_base_ms(clocks);
+
+        if (base_ms == state->system_base_ms || ABS(base_ms - state->base_ms) > STEP_MS) {
+            state->base_ms = base_ms;
+        }
+        state->agreed = majority;
+    }
+    return state;
+}
+
+bool
+clocks_offset(const Clocks *clocks, uint32_t node, int64_t *offset_ms)
+{
+    const Clock *peer = find_peer(clocks, node);
+
+    if (peer != NULL) {
+        *offset_ms = peer->base_ms - clocks->state.base_ms;
+    }
+    return peer != NULL;
+}
+
+bool
+clocks_boot_time(const Clocks *clocks, uint32_t node, int64_t now_ms, int64_t *boot_ms)
+{
+    const Clock *peer = find_peer(clocks, node);
+
+    if (peer == NULL || peer->legacy) {
+        return false;
+    }
+    *boot_ms = now_ms + peer->boot_ahead_ms;
+    return true;
+}

@@ -1,0 +1,14 @@
+#pragma once
+#include <stdbool.h>
+#include <stdint.h>
+
+/**
+ * pki_verify_node:
+ * @authorities_pem: one or more CA certificates
+ * @now_s: replaces the system clock, which TLS libraries use and which may be wrong by years
+ *
+ * Returns: whether one of the authorities has issued @cert_pem for @node, and both are valid at
+ *   @now_s
+ */
+bool pki_verify_node(const char *cert_pem, const char *authorities_pem, const char *node,
+                     int64_t now_s);
