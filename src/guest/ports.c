@@ -13,6 +13,7 @@
 #include "guest/port_filter.h"
 #include "guest/ports_priv.h"
 #include "netdev/link.h"
+#include "netdev/mark_filter.h"
 #include "sdn/lookup.h"
 #include "sys/log.h"
 
@@ -289,7 +290,12 @@ guest_port_change(const GuestCall *call, const GuestPort *port, GError **error)
         guest_filter_remove(port->ifname);
     }
     guest_port_forget_rate(port->ifname);
-    return connect_to(port, bridge, error) && guest_port_set_rate(port, error);
+    /* The firewall's guard would drop all frames, and quorate-netd may not be there to remove it.
+     */
+    return connect_to(port, bridge, error)
+           && (port->firewall
+               || netdev_mark_filter_detach((int)if_nametoindex(port->ifname), error))
+           && guest_port_set_rate(port, error);
 }
 
 void

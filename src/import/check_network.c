@@ -1,4 +1,5 @@
 #include "firewall/core/check.h"
+#include "firewall/load_sdn.h"
 #include "import/check.h"
 #include "sdn/core/validate.h"
 #include "sys/file.h"
@@ -14,9 +15,9 @@ report_firewall_file(const ImportCheck *check, const char *path, const FwSelecte
         import_report_add(check->report, IMPORT_STOPS, path, "line %d: %s", error->line,
                           error->reason);
     }
-    if (file->errors->len > 0 && file->in_force == NULL) {
-        import_report_add(check->report, IMPORT_STOPS, path,
-                          "the whole file has no effect until these lines are corrected");
+    if (file->errors->len > 0 && g_str_equal(path, FW_CLUSTER_PATH)) {
+        import_report_add(check->report, IMPORT_CHANGES, path,
+                          "its other lines are in force from the import on, also for this node");
     } else if (file->errors->len == 0 && g_str_equal(path, FW_CLUSTER_PATH)) {
         import_report_add(check->report, IMPORT_WORKS, path,
                           "in force from the import on, also for this node");
@@ -30,7 +31,10 @@ check_firewall(const ImportCheck *check)
     g_autofree char *services = q_file_read("/etc/services", NAMES_MAX_BYTES, NULL, NULL);
     g_autoptr(FwInputs) inputs = fw_inputs_new(check->node, protocols, services);
     g_autoptr(GPtrArray) paths = import_source_match(check->source, "*.fw");
+    g_autofree char *running = import_source_text(check->source, SDN_RUNNING_PATH);
+    g_autofree char *ipam = import_source_text(check->source, SDN_IPAM_PATH);
 
+    fw_load_sdn_texts(inputs, running, ipam);
     for (guint i = 0; i < paths->len; i++) {
         g_autofree char *text = import_source_text(check->source, paths->pdata[i]);
 

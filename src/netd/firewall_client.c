@@ -45,14 +45,19 @@ netd_firewall_wait(CfsClient *cfs, uint64_t sequence, int timeout_ms)
     return true;
 }
 
+bool
+netd_firewall_text_may_enable(const char *text)
+{
+    return g_regex_match_simple("^[^\\w#]*enable\\W*(?!0\\b)\\w", text,
+                                G_REGEX_CASELESS | G_REGEX_MULTILINE | G_REGEX_RAW, 0);
+}
+
 static bool
 may_enable(CfsClient *cfs, const char *path)
 {
     g_autofree char *text = cfs_read_or_empty(cfs, path, NULL, NULL);
 
-    return text == NULL
-           || g_regex_match_simple("^[^\\w#]*enable\\W*(?!0\\b)\\w", text,
-                                   G_REGEX_CASELESS | G_REGEX_MULTILINE | G_REGEX_RAW, 0);
+    return text == NULL || netd_firewall_text_may_enable(text);
 }
 
 bool

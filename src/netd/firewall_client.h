@@ -31,3 +31,4 @@ bool netd_firewall_wait(CfsClient *cfs, uint64_t sequence, int timeout_ms);
 /** netd_firewall_may_be_on: by the files alone, for when quorate-netd cannot be asked. It errs on
  *  the side of true. */
 bool netd_firewall_may_be_on(CfsClient *cfs);
+bool netd_firewall_text_may_enable(const char *text); /* likewise, by one text of cluster.fw */

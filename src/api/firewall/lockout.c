@@ -4,21 +4,23 @@
 #include "cfs/queries.h"
 #include "firewall/core/simulate.h"
 #include "firewall/facts.h"
+#include "firewall/nodes.h"
 #include "ha/fence_address.h"
 #include "ops/ha/fence.h"
-#include "storage/core/storage_cfg.h"
+#include "storage/core/endpoints.h"
 
 enum { SSH_PORT = 22, API_PORT = 8006, CLIENT_PORT = 40000 };
 
 typedef struct {
     char *name;
     QIp address;
-    FwRuleset *before;
+    GArray *addresses; /* QCidr: all that are known, with the lengths of their networks */
+    FwRuleset *before; /* NULL: the file does not apply to the node */
 } Node;
 
 struct FirewallLockout {
     FirewallFile *file;
-    GArray *nodes; /* Node: those that the file applies to */
+    GArray *nodes; /* Node */
 };
 
 /* The other end of a connection. */
@@ -37,6 +39,7 @@ node_clear(gpointer data)
     Node *node = data;
 
     g_free(node->name);
+    g_array_unref(node->addresses);
     fw_ruleset_free(node->before);
 }
 
@@ -72,6 +75,44 @@ node_address(const FwInputs *inputs, const char *name, JsonObject *member)
     return addresses->len > 0 ? g_array_index(addresses, QCidr, 0).address : (QIp){ 0 };
 }
 
+static GArray *
+all_addresses(CfsClient *cfs, const char *name, JsonObject *member)
+{
+    GArray *addresses = fw_node_addresses(cfs, name);
+    JsonArray *links = q_json_array(member, "addresses");
+
+    addresses = addresses != NULL ? addresses : fw_prefixes_new();
+    for (guint i = 0; links != NULL && i < json_array_get_length(links); i++) {
+        fw_resolve_host(json_array_get_string_element(links, i), addresses);
+    }
+    return addresses;
+}
+
+static bool
+has_address(const Node *node, const QIp *address)
+{
+    for (guint i = 0; i < node->addresses->len; i++) {
+        if (q_ip_compare(&g_array_index(node->addresses, QCidr, i).address, address) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The address of @node in the network of @remote, or else its main one; family 0: unknown. */
+static QIp
+address_towards(const FwInputs *inputs, const Node *node, const QIp *remote)
+{
+    QIp source = strcmp(node->name, inputs->node) == 0 ? fw_route_to(remote).source : (QIp){ 0 };
+
+    for (guint i = 0; source.family == 0 && i < node->addresses->len; i++) {
+        const QCidr *own = &g_array_index(node->addresses, QCidr, i);
+
+        source = q_cidr_contains(own, remote) ? own->address : source;
+    }
+    return source.family == 0 && node->address.family == remote->family ? node->address : source;
+}
+
 FirewallLockout *
 firewall_lockout_new(FirewallFile *file, GError **error)
 {
@@ -85,17 +126,16 @@ firewall_lockout_new(FirewallFile *file, GError **error)
     g_autoptr(GList) names = members != NULL ? json_object_get_members(members) : NULL;
     for (const GList *name = names; name != NULL; name = name->next) {
         g_autofree char *path = fw_host_path(name->data);
+        JsonObject *member = q_json_object(members, name->data);
         bool is_the_file = strcmp(path, file->path) == 0;
+        bool applies = file->file->kind != FW_FILE_HOST || is_the_file;
 
-        if (file->file->kind == FW_FILE_HOST && !is_the_file) {
-            continue;
-        }
-        if (!is_the_file && !fw_load_file(file->inputs, file->cfs, path, error)) {
+        if (applies && !is_the_file && !fw_load_file(file->inputs, file->cfs, path, error)) {
             return NULL;
         }
-        Node node = { g_strdup(name->data),
-                      node_address(file->inputs, name->data, q_json_object(members, name->data)) };
-        node.before = compile_for(file->inputs, &node);
+        Node node = { g_strdup(name->data), node_address(file->inputs, name->data, member),
+                      all_addresses(file->cfs, name->data, member) };
+        node.before = applies ? compile_for(file->inputs, &node) : NULL;
         g_array_append_val(lockout->nodes, node);
     }
     return members != NULL ? g_steal_pointer(&lockout) : NULL;
@@ -139,20 +179,16 @@ refuse(const Node *node, const Peer *peer, const FwPacket *packet, const FwDecis
     return false;
 }
 
+/* One end of a connection: @node, whose address is @local. @after: NULL if nothing changes there */
 static bool
-check_address(const FwInputs *inputs, const Node *node, const FwRuleset *after, const Peer *peer,
-              const QIp *remote, GError **error)
+check_end(const FwInputs *inputs, const Node *node, const FwRuleset *after, const Peer *peer,
+          QIp local, const QIp *remote, GError **error)
 {
-    FwRoute route = fw_route_to(remote);
-    bool is_this_node = strcmp(node->name, inputs->node) == 0;
-    QIp local = is_this_node && route.source.family != 0 ? route.source : node->address;
-
-    if (q_ip_compare(&local, remote) == 0 || fw_address_is_loopback(remote)) {
+    if (after == NULL || remote->family == 0 || has_address(node, remote)
+        || q_ip_compare(&local, remote) == 0 || fw_address_is_loopback(remote)) {
         return true;
     }
-    if (local.family != remote->family) {
-        local = (QIp){ 0 };
-    }
+    FwRoute route = fw_route_to(remote);
     FwPacket packet = { .family = remote->family,
                         .protocol = peer->protocol,
                         .source = peer->connects ? *remote : local,
@@ -166,7 +202,29 @@ check_address(const FwInputs *inputs, const Node *node, const FwRuleset *after, 
            || refuse(node, peer, &packet, &decision, error);
 }
 
-/* @afters: the new ruleset of each node */
+/* The connection between node number @n and @remote, at both ends if a node is the server. */
+static bool
+check_address(const FirewallLockout *lockout, const GPtrArray *afters, guint n, const Peer *peer,
+              const QIp *remote, GError **error)
+{
+    const FwInputs *inputs = lockout->file->inputs;
+    const Node *node = &g_array_index(lockout->nodes, Node, n);
+    QIp local = address_towards(inputs, node, remote);
+    Peer client = *peer;
+
+    client.connects = true;
+    for (guint k = 0; !peer->connects && k < lockout->nodes->len; k++) {
+        const Node *server = &g_array_index(lockout->nodes, Node, k);
+
+        if (k != n && has_address(server, remote)
+            && !check_end(inputs, server, afters->pdata[k], &client, *remote, &local, error)) {
+            return false;
+        }
+    }
+    return check_end(inputs, node, afters->pdata[n], peer, local, remote, error);
+}
+
+/* @afters: the new ruleset of each node, or NULL */
 static bool
 check_peer(const FirewallLockout *lockout, const GPtrArray *afters, Peer peer, GError **error)
 {
@@ -184,7 +242,7 @@ check_peer(const FirewallLockout *lockout, const GPtrArray *afters, Peer peer, G
         bool concerned = peer.storage == NULL || storage_section_is_on(peer.storage, node->name);
 
         for (guint i = 0; concerned && i < addresses->len; i++) {
-            if (!check_address(lockout->file->inputs, node, afters->pdata[n], &peer,
+            if (!check_address(lockout, afters, n, &peer,
                                &g_array_index(addresses, QCidr, i).address, error)) {
                 return false;
             }
@@ -216,13 +274,7 @@ check_caller(const FirewallLockout *lockout, const GPtrArray *afters, GError **e
 static bool
 check_storages(const FirewallLockout *lockout, const GPtrArray *afters, GError **error)
 {
-    static const struct {
-        const char *type, *key;
-        uint16_t port;
-    } servers[] = {
-        { "nfs", "server", 2049 },   { "cifs", "server", 445 },         { "pbs", "server", 8007 },
-        { "iscsi", "portal", 3260 }, { "iscsidirect", "portal", 3260 }, { "zfs", "portal", 3260 },
-    };
+    g_autofree char *ceph_conf = cfs_read(lockout->file->cfs, "ceph.conf", NULL, NULL, NULL);
     g_autofree char *text = cfs_read_or_empty(lockout->file->cfs, "storage.cfg", NULL, error);
     if (text == NULL) {
         return false;
@@ -232,14 +284,13 @@ check_storages(const FirewallLockout *lockout, const GPtrArray *afters, GError *
     for (guint i = 0; i < ids->len; i++) {
         const QSection *storage = storage_config_find(config, ids->pdata[i], NULL);
         g_autofree char *what = g_strdup_printf("storage '%s'", (const char *)ids->pdata[i]);
+        g_autoptr(GArray) endpoints = storage_endpoints(storage, ceph_conf);
 
-        for (size_t n = 0; n < G_N_ELEMENTS(servers); n++) {
-            Peer peer = { what, q_section_get(storage, servers[n].key, NULL), FW_PROTO_TCP,
-                          servers[n].port, .storage = storage };
+        for (guint n = 0; !storage_section_is_disabled(storage) && n < endpoints->len; n++) {
+            const StorageEndpoint *server = &g_array_index(endpoints, StorageEndpoint, n);
+            Peer peer = { what, server->host, FW_PROTO_TCP, server->port, .storage = storage };
 
-            if (strcmp(q_section_type(storage), servers[n].type) == 0
-                && !storage_section_is_disabled(storage)
-                && !check_peer(lockout, afters, peer, error)) {
+            if (!check_peer(lockout, afters, peer, error)) {
                 return false;
             }
         }
@@ -291,11 +342,11 @@ firewall_lockout_check(FirewallLockout *lockout, GError **error)
     g_autoptr(GPtrArray) afters = g_ptr_array_new_with_free_func((GDestroyNotify)fw_ruleset_free);
 
     for (guint n = 0; n < lockout->nodes->len; n++) {
-        FwRuleset *after =
-            compile_for(lockout->file->inputs, &g_array_index(lockout->nodes, Node, n));
+        const Node *node = &g_array_index(lockout->nodes, Node, n);
+        FwRuleset *after = node->before != NULL ? compile_for(lockout->file->inputs, node) : NULL;
 
         g_ptr_array_add(afters, after);
-        if (!after->enabled) {
+        if (after != NULL && !after->enabled) {
             return true;
         }
     }

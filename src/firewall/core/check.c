@@ -268,7 +268,9 @@ select_version(const Checker *checker, FwSource *source, const FwFile *cluster)
     } else if (fw_source_good(source) != NULL) {
         selected->used = FW_USED_GOOD;
         selected->in_force = fw_source_good(source);
-    } else if (text != NULL && (source->kind == FW_FILE_GUEST || source->kind == FW_FILE_VNET)) {
+    } else if (text != NULL
+               && (source->held == NULL || source->kind == FW_FILE_GUEST
+                   || source->kind == FW_FILE_VNET)) {
         selected->used = FW_USED_VALID_LINES;
         selected->in_force = text;
     }

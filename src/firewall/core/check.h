@@ -47,8 +47,8 @@ typedef struct {
 /**
  * fw_select:
  *
- * A file with any error is not applied: its good version stays in force. Without one, cluster.fw
- * and host.fw count as absent, and the valid lines of other files apply. It is also an error of
+ * A file with any error is not applied: its good version stays in force. Without one, its valid
+ * lines apply, unless it is a cluster.fw or host.fw that is held back. It is also an error of
  * cluster.fw if it would leave another file with neither a valid text nor a valid good version.
  *
  * Returns: (transfer full): valid until @inputs is changed

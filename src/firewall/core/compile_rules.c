@@ -155,6 +155,7 @@ group_chain(FwCompiler *compiler, const FwTarget *user, const FwSection *group)
     FwTarget target = {
         .chain = fw_chain_begin(g_string_chunk_insert(compiler->ruleset->strings, name)),
         .direction = user->direction,
+        .of_host = user->of_host,
         .log_name = user->of_host ? user->log_name : shared_log_names[user->direction],
     };
     add_section(compiler, &target, &scope, FW_CLUSTER_PATH, group);
@@ -186,7 +187,8 @@ add_resolved(FwCompiler *compiler, const FwTarget *target, const FwScope *scope,
 
     if (target->vmid == 0 && resolved->interface != NULL) {
         *(target->direction == FW_OUT ? &rule.out_interface : &rule.in_interface) =
-            g_string_chunk_insert(strings, resolved->interface);
+            g_string_chunk_insert(strings,
+                                  fw_inputs_interface(compiler->inputs, resolved->interface));
     }
     if (resolved->group != NULL) {
         rule.verdict = FW_JUMP;
@@ -240,8 +242,10 @@ add_section(FwCompiler *compiler, const FwTarget *target, const FwScope *scope, 
             && fw_rule_resolve(scope, item->words, section->kind == FW_SECTION_GROUP, &resolved,
                                &field, NULL)) {
             add_resolved(compiler, target, scope, path, item, &resolved);
-        } else if (g_strcmp0(item->words->fields[FW_FIELD_ACTION], "ACCEPT") != 0) {
-            /* The line may have been meant to refuse anything, so nothing gets past it. */
+        } else if (!target->of_host
+                   && g_strcmp0(item->words->fields[FW_FIELD_ACTION], "ACCEPT") != 0) {
+            /* The line may have been meant to refuse anything, so nothing gets past it. On a node
+             * that would cut off its administrators and storages. */
             fw_chain_add(target->chain,
                          &(FwRule){ .verdict = FW_DROP, .origin = "builtin:broken" });
             return;

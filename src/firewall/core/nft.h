@@ -11,10 +11,14 @@ typedef struct FwNft FwNft;
 
 enum { FW_NFT_LOG_GROUP = 7166 }; /* of NFLOG; the prefix is "VMID LEVEL CHAIN|WHAT|ORIGIN" */
 
+/* The packet mark of a frame that leaves a NIC's firewall bridge, having passed all rules. */
+#define FW_NFT_MARK_PASSED 0x70000000u
+
 typedef enum { FW_NFT_INET, FW_NFT_BRIDGE, FW_NFT_FAMILIES } FwNftFamily;
 
 typedef struct {
-    bool host_only; /* leave out the NICs and vnets */
+    bool marks_passed; /* set FW_NFT_MARK_PASSED, for a tc filter that requires and removes it */
+    bool host_only;    /* leave out the NICs and vnets */
     /* (nullable): vnet -> the MAC address of its bridge, as text. A vnet that is missing here is
      * filtered only where it is routed. */
     GHashTable *vnet_macs;

@@ -11,6 +11,9 @@
 #define MARK_NOT_FOR_VM 0x10000000u /* flooded by the NIC's bridge */
 #define MARK_OTHERS (~(MARK_FROM_VM | MARK_JUDGED | MARK_NOT_FOR_VM))
 
+/* No frame has all three bits before it leaves: it is either from the VM or from outside. */
+G_STATIC_ASSERT(FW_NFT_MARK_PASSED == ~MARK_OTHERS);
+
 #define VERDICT_MAP "type ifname : verdict;"
 #define IS_SYN "tcp flags & 0x17 == 0x2"
 
@@ -82,7 +85,7 @@ add_frame_checks(NftBuilder *builder, const FwNic *nic)
 }
 
 static void
-add_bridge_hooks(FwNft *nft)
+add_bridge_hooks(FwNft *nft, const FwNftOptions *options)
 {
     static const int groups[] = { FW_GROUP_TAP, FW_GROUP_LINK };
     NftChain *enter = add_hook(nft, FW_NFT_BRIDGE, "base.prerouting", "prerouting", PRIORITY_RAW);
@@ -108,7 +111,11 @@ add_bridge_hooks(FwNft *nft)
 
     nft_add_rule(nft, leaving, "meta mark & 0x%x == 0 meta protocol { ip, ip6 } counter drop",
                  MARK_JUDGED);
-    nft_add_rule(nft, leaving, "meta mark set meta mark & 0x%x", MARK_OTHERS);
+    if (options->marks_passed) {
+        nft_add_rule(nft, leaving, "meta mark set meta mark | 0x%x", FW_NFT_MARK_PASSED);
+    } else {
+        nft_add_rule(nft, leaving, "meta mark set meta mark & 0x%x", MARK_OTHERS);
+    }
 }
 
 /* ------------------------------------------------------------------ NICs and vnets */
@@ -331,5 +338,5 @@ nft_add_hooks(NftBuilder *builder, const FwNftOptions *options)
     accept_vnet_frames(builder, options, forward, true);
     nft_add_rule(nft, forward, "goto %s", nft_use_chain(builder, ruleset->host_forward));
     add_vnets(builder, options);
-    add_bridge_hooks(nft);
+    add_bridge_hooks(nft, options);
 }

@@ -151,10 +151,10 @@ typedef struct {
 } FwProblem;
 
 typedef enum {
-    FW_USED_NOTHING,     /* no file, or a broken cluster.fw or host.fw without a good version */
+    FW_USED_NOTHING,     /* no file, or a held cluster.fw or host.fw without a good version */
     FW_USED_TEXT,        /* the file has no error, so it may become the good version */
     FW_USED_GOOD,        /* the file is broken, held back, removed or empty */
-    FW_USED_VALID_LINES, /* the file of a VM or vnet is broken and has no usable good version */
+    FW_USED_VALID_LINES, /* the file is broken and has no good version */
 } FwUsed;
 
 typedef struct {

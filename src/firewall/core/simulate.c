@@ -136,7 +136,7 @@ static const char *
 interface_of(const FwInputs *inputs, const FwEnd *end, GError **error)
 {
     if (end->kind != FW_END_VM) {
-        return end->kind == FW_END_HOST ? "lo" : end->bridge;
+        return end->kind == FW_END_HOST ? "lo" : fw_inputs_interface(inputs, end->bridge);
     }
     const FwNicConfig *nic = fw_inputs_nic(inputs, end->vmid, end->index);
     if (nic == NULL) {

@@ -6,9 +6,11 @@
 struct FwEnforcer {
     FwKernel *kernel;
     FwHost *host;
-    FwLinks *links;        /* (nullable) */
-    FwLogger *logger;      /* (nullable) */
-    GHashTable *vnet_macs; /* (nullable): those in the kernel's rules */
+    FwLinks *links;          /* (nullable) */
+    FwLogger *logger;        /* (nullable) */
+    GHashTable *vnet_macs;   /* (nullable): those in the kernel's rules */
+    NetdevMarkFilter *guard; /* NULL: the kernel cannot have one, or it was not needed yet */
+    bool guard_failed;
     char **missing_helpers;
     bool clear;         /* the kernel is known to have no rules */
     bool logger_failed; /* and that was logged */
@@ -72,13 +74,51 @@ fw_enforcer_restore(FwEnforcer *enforcer, GError **error)
     return fw_kernel_has_tables() || fw_host_load_saved(enforcer->kernel, error);
 }
 
+/* The rules work without the guard, so its failure must not keep VMs from starting. */
+static void
+give_up_guard(FwEnforcer *enforcer, const GError *error)
+{
+    q_warn("VMs will be unfiltered whenever another program flushes nftables, until the rules are "
+           "restored: %s",
+           error->message);
+    enforcer->guard_failed = true;
+    g_clear_pointer(&enforcer->guard, netdev_mark_filter_free);
+    fw_links_guard(enforcer->links, NULL, NULL);
+}
+
+static void
+load_guard(FwEnforcer *enforcer)
+{
+    g_autoptr(GError) error = NULL;
+
+    if (enforcer->guard == NULL && !enforcer->guard_failed) {
+        enforcer->guard = netdev_mark_filter_new(FW_NFT_MARK_PASSED, &error);
+    }
+    if (error != NULL) {
+        give_up_guard(enforcer, error);
+    }
+}
+
+/* Returns: false if the rules must be applied again, without the guard's mark */
+static bool
+attach_guard(FwEnforcer *enforcer)
+{
+    g_autoptr(GError) error = NULL;
+
+    if (enforcer->guard != NULL && !fw_links_guard(enforcer->links, enforcer->guard, &error)) {
+        give_up_guard(enforcer, error);
+    }
+    return error == NULL;
+}
+
 static FwNftOptions
 options_for(FwEnforcer *enforcer, const FwRuleset *ruleset)
 {
     g_strfreev(enforcer->missing_helpers);
     enforcer->missing_helpers =
         ruleset->enabled ? fw_host_missing_helpers(enforcer->host, &ruleset->settings) : NULL;
-    return (FwNftOptions){ .vnet_macs = enforcer->vnet_macs,
+    return (FwNftOptions){ .marks_passed = enforcer->guard != NULL,
+                           .vnet_macs = enforcer->vnet_macs,
                            .missing_helpers = fw_enforcer_missing_helpers(enforcer) };
 }
 
@@ -90,6 +130,7 @@ fw_enforcer_apply(FwEnforcer *enforcer, const FwRuleset *ruleset, bool replace, 
     /* Without br_netfilter the host's rules still work, and the NICs' packets are dropped. */
     fw_host_prepare(&unprepared);
     start_logging(enforcer, ruleset->settings.log_conntrack);
+    load_guard(enforcer);
     fw_links_set_vnets(enforcer->links, ruleset);
     g_clear_pointer(&enforcer->vnet_macs, g_hash_table_unref);
     enforcer->vnet_macs = fw_links_vnet_macs(enforcer->links);
@@ -104,6 +145,9 @@ fw_enforcer_apply(FwEnforcer *enforcer, const FwRuleset *ruleset, bool replace, 
     if (!fw_kernel_apply(enforcer->kernel, nft, error)
         || !fw_links_call_netfilter(enforcer->links, FW_LINKS_AFTER, error)) {
         return false;
+    }
+    if (!attach_guard(enforcer)) {
+        return fw_enforcer_apply(enforcer, ruleset, false, error);
     }
     fw_host_tune(enforcer->host, &ruleset->settings);
     if (unprepared != NULL) {
@@ -140,7 +184,8 @@ fw_enforcer_follow_links(FwEnforcer *enforcer)
     }
     fw_links_assign_zones(enforcer->links, nft, commands);
     return fw_kernel_run(enforcer->kernel, commands->str, NULL)
-           && fw_links_call_netfilter(enforcer->links, FW_LINKS_AFTER, NULL);
+           && fw_links_call_netfilter(enforcer->links, FW_LINKS_AFTER, NULL)
+           && attach_guard(enforcer);
 }
 
 bool
@@ -149,10 +194,10 @@ fw_enforcer_clear(FwEnforcer *enforcer, GError **error)
     if (enforcer->clear) {
         return true;
     }
-    if (enforcer->links == NULL && fw_kernel_has_tables()) {
-        fw_enforcer_open_links(enforcer, NULL); /* an earlier process has set up the bridges */
-    }
-    if (!fw_kernel_apply(enforcer->kernel, fw_nft_new(&(FwRuleset){ 0 }, NULL), error)
+    /* An earlier process may have set up the bridges, even if its tables were flushed. */
+    fw_enforcer_open_links(enforcer, NULL);
+    if ((enforcer->links != NULL && !fw_links_guard(enforcer->links, NULL, error))
+        || !fw_kernel_apply(enforcer->kernel, fw_nft_new(&(FwRuleset){ 0 }, NULL), error)
         || (enforcer->links != NULL
             && !fw_links_call_netfilter(enforcer->links, FW_LINKS_OFF, error))) {
         return false;
@@ -206,6 +251,7 @@ fw_enforcer_free(FwEnforcer *enforcer)
     fw_links_free(enforcer->links);
     fw_logger_free(enforcer->logger);
     g_clear_pointer(&enforcer->vnet_macs, g_hash_table_unref);
+    netdev_mark_filter_free(enforcer->guard);
     g_strfreev(enforcer->missing_helpers);
     g_free(enforcer);
 }

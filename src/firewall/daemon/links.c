@@ -1,23 +1,19 @@
 #include "firewall/daemon/links.h"
-#include <errno.h>
 #include <glib-unix.h>
-#include <libmnl/libmnl.h>
 #include <linux/rtnetlink.h>
 #include <net/if.h>
 #include <string.h>
 #include "firewall/core/devices.h"
 #include "netd/conntrack.h"
-#include "netdev/link.h"
+#include "netdev/name.h"
+#include "netdev/netlink.h"
 #include "sys/file.h"
 #include "sys/log.h"
 #include "sys/paths.h"
 
 #define ZONES_FILE Q_RUN_DIR "/firewall-zones"
-#define VNET_ALIAS "quorate-sdn"
 
 enum {
-    MESSAGE_BYTES = 32768,
-    MONITOR_BUFFER_BYTES = 4 << 20,
     FILE_BYTES_MAX = 16 << 20,
     FIRST_ZONE = 4096, /* lower ones are left to other programs */
     ZONES = 65536 - FIRST_ZONE,
@@ -36,7 +32,9 @@ struct FwLinks {
     gpointer data;
     bool devices_changed, addresses_changed;
 
-    GHashTable *devices; /* index -> NetdevLink: bridges and taps */
+    GHashTable *devices; /* index -> NetdevLink: bridges, taps and ports of firewall bridges */
+    GHashTable *guarded; /* index -> whether it has the guard, as a pointer; absent: unknown */
+    GHashTable *names;   /* index -> a hash of its names, of devices with alternative names */
     GHashTable *vnets;   /* the names of those with rules */
     GArray *departed;    /* uint32_t */
 
@@ -62,16 +60,10 @@ is_firewall_bridge(const NetdevLink *link, FwNicConfig *nic)
 }
 
 static bool
-is_vnet(const NetdevLink *link)
-{
-    return link->is_bridge && g_str_has_prefix(link->alias, VNET_ALIAS);
-}
-
-static bool
 is_filtered(const FwLinks *links, const NetdevLink *link)
 {
     return is_firewall_bridge(link, &(FwNicConfig){ 0 })
-           || (is_vnet(link) && g_hash_table_contains(links->vnets, link->name));
+           || (netdev_is_vnet(link) && g_hash_table_contains(links->vnets, link->name));
 }
 
 static bool
@@ -79,7 +71,7 @@ same_link(const NetdevLink *a, const NetdevLink *b)
 {
     return strcmp(a->name, b->name) == 0 && strcmp(a->alias, b->alias) == 0 && a->group == b->group
            && a->calls_netfilter == b->calls_netfilter
-           && (!is_vnet(a) || memcmp(a->mac, b->mac, sizeof a->mac) == 0);
+           && (!netdev_is_vnet(a) || memcmp(a->mac, b->mac, sizeof a->mac) == 0);
 }
 
 static void
@@ -91,7 +83,23 @@ forget_device(FwLinks *links, int index)
     if (link != NULL && is_firewall_bridge(link, &nic)) {
         g_array_append_val(links->departed, nic.vmid);
     }
+    g_hash_table_remove(links->guarded, GINT_TO_POINTER(index));
     links->devices_changed |= g_hash_table_remove(links->devices, GINT_TO_POINTER(index));
+}
+
+static void
+note_names(FwLinks *links, const NetdevLink *link, bool exists)
+{
+    gpointer index = GINT_TO_POINTER(link->index);
+    guint hash =
+        exists && link->alt_names_hash != 0 ? link->alt_names_hash ^ g_str_hash(link->name) : 0;
+
+    links->addresses_changed |= hash != GPOINTER_TO_UINT(g_hash_table_lookup(links->names, index));
+    if (hash != 0) {
+        g_hash_table_insert(links->names, index, GUINT_TO_POINTER(hash));
+    } else {
+        g_hash_table_remove(links->names, index);
+    }
 }
 
 static void
@@ -99,7 +107,9 @@ note_device(FwLinks *links, const NetdevLink *link)
 {
     const NetdevLink *known = g_hash_table_lookup(links->devices, GINT_TO_POINTER(link->index));
 
-    if (!link->is_bridge && fw_device_parse(link->name, NULL, NULL) != FW_DEVICE_TAP) {
+    note_names(links, link, true);
+    if (!link->is_bridge && link->group != FW_GROUP_LINK
+        && fw_device_parse(link->name, NULL, NULL) != FW_DEVICE_TAP) {
         forget_device(links, link->index);
     } else if (known == NULL || !same_link(known, link)) {
         g_hash_table_insert(links->devices, GINT_TO_POINTER(link->index),
@@ -130,8 +140,8 @@ read_devices(FwLinks *links, GError **error)
     return true;
 }
 
-static int
-on_notification(const struct nlmsghdr *message, void *data)
+static void
+on_notification(const struct nlmsghdr *message, gpointer data)
 {
     FwLinks *links = data;
     NetdevLink link;
@@ -141,32 +151,20 @@ on_notification(const struct nlmsghdr *message, void *data)
         links->addresses_changed |= address->ifa_scope < RT_SCOPE_LINK;
     } else if (netdev_link_parse(message, &link)) {
         if (message->nlmsg_type == RTM_DELLINK) {
+            note_names(links, &link, false);
             forget_device(links, link.index);
         } else {
             note_device(links, &link);
         }
     }
-    return MNL_CB_OK;
 }
 
 void
 fw_links_catch_up(FwLinks *links)
 {
-    g_autofree char *buffer = g_malloc(MESSAGE_BYTES);
     g_autoptr(GError) error = NULL;
-    bool lost = false;
+    bool lost = !netlink_monitor_read(links->monitor, on_notification, links);
 
-    for (;;) {
-        ssize_t length = mnl_socket_recvfrom(links->monitor, buffer, MESSAGE_BYTES);
-
-        if (length >= 0) {
-            mnl_cb_run(buffer, (size_t)length, 0, 0, on_notification, links);
-        } else if (errno == ENOBUFS || errno == ENOSPC) {
-            lost = true;
-        } else if (errno != EINTR) {
-            break;
-        }
-    }
     if (lost && !read_devices(links, &error)) {
         q_warn("the firewall may miss new network devices: %s", error->message);
     }
@@ -278,7 +276,7 @@ fw_links_vnet_macs(const FwLinks *links)
         const NetdevLink *link = value;
         const uint8_t *mac = link->mac;
 
-        if (is_vnet(link) && is_filtered(links, link)) {
+        if (netdev_is_vnet(link) && is_filtered(links, link)) {
             g_hash_table_insert(macs, g_strdup(link->name),
                                 g_strdup_printf("%02x:%02x:%02x:%02x:%02x:%02x", mac[0], mac[1],
                                                 mac[2], mac[3], mac[4], mac[5]));
@@ -299,8 +297,9 @@ fw_links_call_netfilter(FwLinks *links, FwLinksPhase phase, GError **error)
         bool wanted = phase != FW_LINKS_OFF && is_filtered(links, link);
         g_autoptr(GError) cause = NULL;
 
-        if (wanted == link->calls_netfilter || (link->group != FW_GROUP_BRIDGE && !is_vnet(link))
-            || (phase == FW_LINKS_BEFORE && wanted && is_vnet(link))) {
+        if (wanted == link->calls_netfilter
+            || (link->group != FW_GROUP_BRIDGE && !netdev_is_vnet(link))
+            || (phase == FW_LINKS_BEFORE && wanted && netdev_is_vnet(link))) {
             continue;
         }
         if (netdev_link_call_netfilter(link->name, wanted, &cause)) {
@@ -311,6 +310,35 @@ fw_links_call_netfilter(FwLinks *links, FwLinksPhase phase, GError **error)
         }
     }
     return true;
+}
+
+bool
+fw_links_guard(FwLinks *links, const NetdevMarkFilter *guard, GError **error)
+{
+    GHashTableIter iter;
+    gpointer index, value, has;
+    bool done = true;
+
+    g_hash_table_iter_init(&iter, links->devices);
+    while (g_hash_table_iter_next(&iter, &index, &value)) {
+        const NetdevLink *link = value;
+        bool wanted =
+            guard != NULL && (link->group == FW_GROUP_TAP || link->group == FW_GROUP_LINK);
+        GError **first = done ? error : NULL;
+
+        if (link->is_bridge
+            || (g_hash_table_lookup_extended(links->guarded, index, NULL, &has)
+                && (has != NULL) == wanted)) {
+            continue;
+        }
+        if (wanted ? netdev_mark_filter_attach(guard, link->index, first)
+                   : netdev_mark_filter_detach(link->index, first)) {
+            g_hash_table_insert(links->guarded, index, GINT_TO_POINTER(wanted));
+        } else {
+            done = false;
+        }
+    }
+    return done;
 }
 
 /* ------------------------------------------------------------------ zones */
@@ -472,16 +500,12 @@ fw_links_zone(const FwLinks *links, const char *bridge)
 static bool
 start_monitor(FwLinks *links, GError **error)
 {
-    const unsigned groups = RTMGRP_LINK | RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR;
-    int size = MONITOR_BUFFER_BYTES;
-
-    links->monitor = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC | SOCK_NONBLOCK);
-    if (links->monitor == NULL
-        || mnl_socket_bind(links->monitor, groups, MNL_SOCKET_AUTOPID) != 0) {
-        return q_set_error_errno(error, errno, "cannot watch the network devices");
+    links->monitor =
+        netlink_monitor_open(RTMGRP_LINK | RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR, error);
+    if (links->monitor == NULL) {
+        return false;
     }
     int fd = mnl_socket_get_fd(links->monitor);
-    setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &size, sizeof size); /* else it overflows sooner */
     links->monitor_source = g_unix_fd_add(fd, G_IO_IN | G_IO_ERR, on_monitor, links);
     return true;
 }
@@ -495,6 +519,8 @@ fw_links_new(void (*changed)(bool addresses, gpointer data), gpointer data, GErr
     links->data = data;
     links->devices = g_hash_table_new_full(NULL, NULL, NULL, g_free);
     links->vnets = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    links->guarded = g_hash_table_new(NULL, NULL);
+    links->names = g_hash_table_new(NULL, NULL);
     links->departed = g_array_new(FALSE, FALSE, sizeof(uint32_t));
     links->zones = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     read_zones(links);
@@ -502,7 +528,7 @@ fw_links_new(void (*changed)(bool addresses, gpointer data), gpointer data, GErr
         fw_links_free(links);
         return NULL;
     }
-    links->devices_changed = false;
+    links->devices_changed = links->addresses_changed = false;
     return links;
 }
 
@@ -515,6 +541,8 @@ fw_links_free(FwLinks *links)
     g_clear_handle_id(&links->monitor_source, g_source_remove);
     g_clear_pointer(&links->monitor, mnl_socket_close);
     g_hash_table_unref(links->devices);
+    g_hash_table_unref(links->guarded);
+    g_hash_table_unref(links->names);
     g_hash_table_unref(links->vnets);
     g_array_unref(links->departed);
     g_hash_table_unref(links->zones);

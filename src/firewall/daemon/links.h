@@ -1,13 +1,14 @@
 #pragma once
 #include "firewall/core/inputs.h"
 #include "firewall/core/nft.h"
+#include "netdev/mark_filter.h"
 
 /* This node's bridges and taps, followed by rtnetlink, and the conntrack zones of those bridges
  * that are filtered: the firewall bridges of NICs, and the vnets that have rules. */
 typedef struct FwLinks FwLinks;
 
 /** fw_links_new: @changed is called when a device that matters has changed or (@addresses) an IP
- *  address has; from the main loop or from fw_links_catch_up() */
+ *  address or an interface's names have; from the main loop or from fw_links_catch_up() */
 FwLinks *fw_links_new(void (*changed)(bool addresses, gpointer data), gpointer data,
                       GError **error);
 void fw_links_free(FwLinks *links); /* the zones are kept for the next one */
@@ -46,6 +47,10 @@ typedef enum {
 
 /** fw_links_call_netfilter: sets nf_call_iptables and nf_call_ip6tables of the bridges. */
 bool fw_links_call_netfilter(FwLinks *links, FwLinksPhase phase, GError **error);
+
+/** fw_links_guard: attaches @guard to both ports of each firewall bridge, so that they pass nothing
+ *  while the tables are missing. @guard: %NULL detaches it from all. */
+bool fw_links_guard(FwLinks *links, const NetdevMarkFilter *guard, GError **error);
 
 /** fw_links_unfiltered: Returns: (transfer full) (element-type FwNicConfig): the filtered NICs of
  *  @inputs whose tap is not on a firewall bridge */

@@ -291,9 +291,9 @@ check_file(File *file, FwInputs *inputs, const FwRuleset *ruleset, const char *p
 {
     const FwSource *source = fw_inputs_source(inputs, path);
     FwUsed used = source != NULL ? fw_ruleset_used(ruleset, path) : FW_USED_NOTHING;
-    const char *in_force = used == FW_USED_TEXT   ? source->text
-                           : used == FW_USED_GOOD ? source->good
-                                                  : NULL;
+    const char *in_force = used == FW_USED_TEXT || used == FW_USED_VALID_LINES ? source->text
+                           : used == FW_USED_GOOD                              ? source->good
+                                                                               : NULL;
 
     if (!file->known) {
         file->in_force = g_strdup(source != NULL ? source->good : NULL);

@@ -13,6 +13,7 @@
 #include "firewall/load.h"
 #include "firewall/load_sdn.h"
 #include "firewall/nodes.h"
+#include "netd/firewall_client.h"
 #include "netd/firewall_revert.h"
 #include "sys/clock.h"
 #include "sys/file.h"
@@ -47,6 +48,7 @@ typedef struct {
     uint64_t sequence, applied, applied_files;
     int64_t applied_at_s, repaired_ms;
     GHashTable *left_out;       /* VMID -> reason (nullable), as FwLeftOut of the kernel's rules */
+    char *off_by_error;         /* (nullable): as in FwNodeState */
     char *failure, *unfiltered; /* (nullable): as in FwNodeState */
 
     guint refresh_source, expiry_source, adopt_source, trim_source;
@@ -68,6 +70,7 @@ state_of(const Firewall *firewall)
         .behind = firewall->stale || firewall->inputs == NULL,
         .failure = firewall->failure,
         .unfiltered = firewall->unfiltered,
+        .off_by_error = firewall->off_by_error,
         .applied = firewall->applied,
         .files = firewall->applied_files,
         .applied_at_s = firewall->applied_at_s,
@@ -402,6 +405,27 @@ note_left_out(Firewall *firewall, const FwRuleset *ruleset)
     }
 }
 
+/* Returns: (transfer full) (nullable): FwNodeState.off_by_error */
+static char *
+find_off_by_error(const FwInputs *inputs, const FwRuleset *ruleset)
+{
+    const FwSource *source = fw_inputs_source(inputs, FW_CLUSTER_PATH);
+
+    if (ruleset->enabled || source == NULL || source->text == NULL || source->held != NULL
+        || !netd_firewall_text_may_enable(source->text)) {
+        return NULL;
+    }
+    for (guint i = 0; i < ruleset->errors->len; i++) {
+        const FwProblem *problem = &g_array_index(ruleset->errors, FwProblem, i);
+
+        if (strcmp(problem->path, FW_CLUSTER_PATH) == 0) {
+            return g_strdup_printf("the firewall is off because of an error: %s:%d: %s",
+                                   problem->path, problem->line, problem->reason);
+        }
+    }
+    return NULL;
+}
+
 static bool
 apply(Firewall *firewall, GError **error)
 {
@@ -426,6 +450,8 @@ apply(Firewall *firewall, GError **error)
     }
     firewall->enabled = ruleset->enabled;
     note_left_out(firewall, ruleset);
+    g_free(firewall->off_by_error);
+    firewall->off_by_error = find_off_by_error(firewall->inputs, ruleset);
     if (done) {
         fw_enforcer_save(firewall->enforcer, ruleset);
     }
@@ -553,6 +579,9 @@ attach(Firewall *firewall, CfsRequest *request, GError **error)
 
     if (!catch_up(firewall, error)) {
         return false;
+    }
+    if (firewall->off_by_error != NULL) {
+        return q_set_error(error, Q_ERROR_INVALID, "%s", firewall->off_by_error);
     }
     if (!firewall->enabled) {
         fw_host_isolate_bridges(NULL); /* only NAT would suffer */
@@ -724,6 +753,7 @@ on_stop(gpointer data)
     fw_status_free(firewall->status);
     fw_inputs_free(firewall->inputs);
     g_hash_table_unref(firewall->left_out);
+    g_free(firewall->off_by_error);
     g_free(firewall->failure);
     g_free(firewall->unfiltered);
     g_free(firewall);

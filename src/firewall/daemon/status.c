@@ -303,11 +303,13 @@ void
 fw_status_publish(FwStatus *status, const FwNodeState *state, bool all)
 {
     g_autoptr(JsonObject) row = fw_status_row(status, state);
-    const char *obstacle =
-        state->stopped ? "it is stopped there: run 'pve-firewall start'" : state->failure;
+    const char *obstacle = state->stopped ? "it is stopped there: run 'pve-firewall start'"
+                           : state->failure != NULL ? state->failure
+                                                    : state->off_by_error;
+    bool is_wanted = state->enabled || state->off_by_error != NULL;
 
-    update_key(&status->ability, ability_text(state->enabled, obstacle),
-               ability_text(state->enabled, "quorate-netd is not running there"), all);
+    update_key(&status->ability, ability_text(is_wanted, obstacle),
+               ability_text(is_wanted, "quorate-netd is not running there"), all);
     update_key(&status->row, q_json_object_text(row, Q_JSON_COMPACT),
                exited_row_text(status, *state), all);
 }

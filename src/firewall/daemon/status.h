@@ -8,9 +8,10 @@ typedef struct FwStatus FwStatus;
 
 typedef struct {
     bool enabled, stopped;
-    bool behind;            /* the files could not be read */
-    const char *failure;    /* (nullable): why the kernel does not have the rules */
-    const char *unfiltered; /* (nullable): why a running VM is not filtered yet */
+    bool behind;              /* the files could not be read */
+    const char *failure;      /* (nullable): why the kernel does not have the rules */
+    const char *unfiltered;   /* (nullable): why a running VM is not filtered yet */
+    const char *off_by_error; /* (nullable): cluster.fw seems to enable it, but is broken */
     uint64_t applied;
     uint64_t files; /* the sum of the versions of the files that were applied */
     int64_t applied_at_s, revert_at_s;
