@@ -133,6 +133,7 @@ op_guests(CfsRequest *request, gpointer data)
 {
     CfsDaemon *daemon = data;
     int64_t after = q_json_int(cfs_request_arguments(request), "after", 0);
+    const char *containing = q_json_string(cfs_request_arguments(request), "containing", NULL);
     g_autoptr(GArray) guests = tree_guests(cfs_host_tree(daemon->host));
     JsonArray *rows = json_array_new();
     size_t bytes = 0;
@@ -147,6 +148,9 @@ op_guests(CfsRequest *request, gpointer data)
         }
         const void *content = g_bytes_get_data(guest->entry->data, &length);
         g_autofree char *text = q_text_from(content, length);
+        if (containing != NULL && strcasestr(text, containing) == NULL) {
+            continue;
+        }
         g_autofree char *valid = q_text_utf8(text);
         JsonObject *row = json_object_new();
         json_object_set_int_member(row, "vmid", guest->vmid);

@@ -145,6 +145,58 @@ find_nic(const GArray *nics, const SdnNic *nic)
     return NULL;
 }
 
+/* Another VM with the MAC address of @nic on the same bridge, such as a restored copy.
+ * @name: (out) (optional) (nullable). Returns: its ID, or 0 */
+static uint32_t
+find_twin(CfsClient *cfs, uint32_t vmid, const SdnNic *nic, char **name)
+{
+    int64_t after = 0;
+
+    for (bool more = nic->mac[0] != '\0'; more;) {
+        JsonObject *arguments = json_object_new();
+
+        json_object_set_int_member(arguments, "after", after);
+        json_object_set_string_member(arguments, "containing", nic->mac);
+        g_autoptr(JsonObject) page =
+            cfs_client_call(cfs, "guests", arguments, CFS_TIMEOUT_MS, NULL);
+        JsonArray *rows = page != NULL ? q_json_array(page, "guests") : NULL;
+
+        for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
+            JsonObject *row = json_array_get_object_element(rows, i);
+            g_autoptr(GuestConfig) config = guest_config_parse(q_json_string(row, "config", ""));
+            g_autoptr(GArray) nics = guest_nics(config);
+
+            after = q_json_int(row, "vmid", 0);
+            if (after != vmid && find_nic(nics, nic) != NULL) {
+                if (name != NULL) {
+                    *name = g_strdup(name_of(config));
+                }
+                return (uint32_t)after;
+            }
+        }
+        more = page != NULL && q_json_bool(page, "more", false);
+    }
+    return 0;
+}
+
+/* DHCP gives the address to both VMs, so it must outlive the NIC that it was allocated for. */
+static void
+hand_over_to_twins(CfsClient *cfs, const Commit *commit, const SdnConfig *running, SdnIpam *ipam)
+{
+    for (guint i = 0; i < commit->before->len; i++) {
+        const SdnNic *nic = &g_array_index(commit->before, SdnNic, i);
+        const SdnItem *vnet = sdn_config_find(running, SDN_VNET, nic->bridge);
+        g_autofree char *name = NULL;
+        uint32_t twin = vnet != NULL && find_nic(commit->after, nic) == NULL
+                            ? find_twin(cfs, commit->update->vmid, nic, &name)
+                            : 0;
+
+        if (twin != 0) {
+            sdn_ipam_hand_over(ipam, vnet, nic->mac, commit->update->vmid, twin, name);
+        }
+    }
+}
+
 static bool
 check_networks(const Commit *commit, const SdnConfig *running, GError **error)
 {
@@ -199,6 +251,7 @@ assign(CfsClient *cfs, Commit *commit, char **text, GError **error)
     if (commit->shortage != NULL) {
         g_clear_error(commit->shortage);
     }
+    hand_over_to_twins(cfs, commit, running, ipam);
     if (!sdn_ipam_assign(ipam, running, update->vmid, name_of(update->after), commit->after,
                          commit->shortage != NULL ? commit->shortage : error)
         && commit->shortage == NULL) {
@@ -302,17 +355,37 @@ mtu_warning(const GuestSection *section, const SdnNic *nic, const SdnConfig *run
         nic->key, nic->bridge, mtu);
 }
 
+static void
+warn_of_twins(const GuestCall *call, const GuestConfig *config)
+{
+    g_autoptr(GArray) nics = guest_nics(config);
+
+    for (guint i = 0; i < nics->len; i++) {
+        const SdnNic *nic = &g_array_index(nics, SdnNic, i);
+        uint32_t twin =
+            find_nic(nics, nic) == nic ? find_twin(call->cfs, call->vmid, nic, NULL) : 0;
+
+        if (twin != 0) {
+            guest_say(call,
+                      "WARN: %s: VM %u has the same MAC address %s on '%s': change it before both "
+                      "VMs run",
+                      nic->key, twin, nic->mac, nic->bridge);
+        }
+    }
+}
+
 void
 guest_addresses_prepare(const GuestCall *call)
 {
     CfsClient *cfs = call->cfs;
     g_autoptr(SdnConfig) running = sdn_running_read(cfs, NULL);
-    g_autoptr(GuestFile) file = running != NULL && running->items[SDN_VNET]->len > 0
-                                    ? guest_file_read(cfs, NULL, call->vmid, NULL)
-                                    : NULL;
+    g_autoptr(GuestFile) file = guest_file_read(cfs, NULL, call->vmid, NULL);
     g_autoptr(GError) shortage = NULL, error = NULL;
 
-    if (file == NULL) {
+    if (file != NULL) {
+        warn_of_twins(call, file->config);
+    }
+    if (file == NULL || running == NULL || running->items[SDN_VNET]->len == 0) {
         return;
     }
     GuestUpdate update = { call->vmid, file->config, file->config };

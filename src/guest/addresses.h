@@ -33,5 +33,6 @@ bool guest_addresses_write(CfsClient *cfs, GuestUpdate update, const char *path,
 char *guest_nics_left_behind(CfsClient *cfs, const GuestConfig *config);
 
 /** guest_addresses_prepare: for a start or a restore: allocates what its NICs lack,
- *  and warns of NICs that cannot be told their vnet's MTU. Every problem is only a warning. */
+ *  and warns of NICs that cannot be told their vnet's MTU, or whose MAC address another VM has.
+ *  Every problem is only a warning. */
 void guest_addresses_prepare(const GuestCall *call);

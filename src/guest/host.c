@@ -17,6 +17,7 @@
 #include "guest/core/cpu_model.h"
 #include "guest/core/schema.h"
 #include "guest/process_setup.h"
+#include "netdev/name.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/process.h"
@@ -353,15 +354,9 @@ enum { NETS_MAX = 32 };
 int
 guest_host_interface_mtu(const char *name)
 {
-    struct ifreq request = { 0 };
-    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    NetdevLink link;
 
-    g_strlcpy(request.ifr_name, name, sizeof(request.ifr_name));
-    int mtu = fd >= 0 && ioctl(fd, SIOCGIFMTU, &request) == 0 ? request.ifr_mtu : 0;
-    if (fd >= 0) {
-        close(fd);
-    }
-    return mtu;
+    return netdev_link_get(name, &link) ? link.mtu : 0;
 }
 
 /* @mtu: (out): 0 for a card without a bridge, or no card */
@@ -397,6 +392,15 @@ guest_host_bridge_mtu(const GuestSection *section, GError **error)
     return g_steal_pointer(&mtus);
 }
 
+/* A vnet has the same MTU on every node, so no migration makes it smaller. */
+static bool
+is_on_vnet(const QPropertyString *net)
+{
+    NetdevLink link;
+
+    return netdev_link_get(q_property_get(net, "bridge", ""), &link) && netdev_is_vnet(&link);
+}
+
 void
 guest_host_net_obstacles(const GuestSection *section, const char *nets_mtu, GPtrArray *reasons)
 {
@@ -408,7 +412,7 @@ guest_host_net_obstacles(const GuestSection *section, const char *nets_mtu, GPtr
 
         if (net != NULL
             && (!find_bridge(id, net, &mtu, &why)
-                || !guest_net_check_mtu(id, net, nets_mtu, mtu, &why))) {
+                || (!is_on_vnet(net) && !guest_net_check_mtu(id, net, nets_mtu, mtu, &why)))) {
             g_ptr_array_add(reasons, g_strdup(why->message));
         }
     }

@@ -37,16 +37,14 @@ static bool
 add_vlan_card(const char *card, int tag, const char *bridge, GError **error)
 {
     g_autofree char *name = g_strdup_printf("%s.%d", card, tag);
-    g_autofree char *id = g_strdup_printf("%d", tag);
 
-    if (if_nametoindex(name) == 0
-        && !TOOL(error, "ip", "link", "add", "link", card, "name", name, "type", "vlan", "id",
-                 id)) {
+    if (if_nametoindex(name) == 0 && !netdev_link_add_vlan(name, card, tag, error)) {
         /* Asking for one has loaded the module, if there is any. */
         return access("/proc/net/vlan", F_OK) < 0
                && q_prefix_error(error, "this node's kernel has no VLANs (module 8021q): ");
     }
-    return TOOL(error, "ip", "link", "set", name, "master", bridge, "up");
+    return netdev_link_set(name, &(NetdevLinkChange){ .state = NETDEV_LINK_UP, .master = bridge },
+                           error);
 }
 
 char *
@@ -74,12 +72,14 @@ guest_port_bridge(const GuestPort *port, GError **error)
             && !add_vlan_card(card, port->tag, name, error)) {
             q_prefix_error(error, "%s: tag %d: ", port->id, port->tag);
             if (!was_there) {
-                TOOL(NULL, "ip", "link", "del", name);
+                netdev_link_delete(name, NULL);
             }
             return NULL;
         }
     }
-    return TOOL(error, "ip", "link", "set", name, "up") ? g_steal_pointer(&name) : NULL;
+    return netdev_link_set(name, &(NetdevLinkChange){ .state = NETDEV_LINK_UP }, error)
+               ? g_steal_pointer(&name)
+               : NULL;
 }
 
 void
@@ -101,9 +101,9 @@ guest_port_retire_bridge(const GuestPort *port, const char *bridge)
         g_ptr_array_add(uplinks, g_strdup(name));
     }
     for (guint i = 0; i < uplinks->len; i++) {
-        TOOL(NULL, "ip", "link", "del", uplinks->pdata[i]);
+        netdev_link_delete(uplinks->pdata[i], NULL);
     }
-    TOOL(NULL, "ip", "link", "del", bridge);
+    netdev_link_delete(bridge, NULL);
 }
 
 /* Untagged frames are in the port's VLAN; tagged ones pass if they are in a trunk, or, without a
@@ -111,7 +111,7 @@ guest_port_retire_bridge(const GuestPort *port, const char *bridge)
 bool
 guest_port_set_vlan(const GuestPort *port, GError **error)
 {
-    g_autofree char *own = g_strdup_printf("%d", port->tag > 0 ? port->tag : 1);
+    uint16_t own = (uint16_t)MAX(port->tag, 1);
     const char *list = port->trunks != NULL ? port->trunks : port->tag == 0 ? "2-4094" : "";
     g_auto(GStrv) trunks = g_strsplit(list, ";", -1);
     g_autofree char *uplink = guest_port_uplink(port->ifname);
@@ -127,18 +127,19 @@ guest_port_set_vlan(const GuestPort *port, GError **error)
                               port->id, port->bridge);
     }
     if (port->tag > 1) {
-        TOOL(NULL, "bridge", "vlan", "del", "dev", uplink, "vid", "1");
-    }
-    if (!TOOL(error, "bridge", "vlan", "add", "dev", uplink, "vid", own, "pvid", "untagged")) {
-        return false;
+        netdev_link_set_vlans(uplink, (NetdevVlans){ 1, 1, .remove = true }, NULL);
     }
     for (int i = 0; trunks[i] != NULL; i++) {
-        if (trunks[i][0] != '\0' && strcmp(trunks[i], own) != 0
-            && !TOOL(error, "bridge", "vlan", "add", "dev", uplink, "vid", trunks[i])) {
+        char *rest = NULL;
+        NetdevVlans vlans = { (uint16_t)g_ascii_strtoull(trunks[i], &rest, 10) };
+
+        vlans.last = *rest == '-' ? (uint16_t)g_ascii_strtoull(rest + 1, NULL, 10) : vlans.first;
+        if (trunks[i][0] != '\0' && !netdev_link_set_vlans(uplink, vlans, error)) {
             return false;
         }
     }
-    return true;
+    /* Last, because a trunk that holds this VLAN makes it a tagged one. */
+    return netdev_link_set_vlans(uplink, (NetdevVlans){ own, own, .untagged = true }, error);
 }
 
 /* ------------------------------------------------------------------ rate */
@@ -165,7 +166,7 @@ guest_port_set_rate(const GuestPort *port, GError **error)
         "table netdev %s { chain in { type filter hook ingress device \"%s\" priority 0; "
         "limit rate over %" G_GINT64_FORMAT " bytes/second burst %d bytes drop; }; }",
         table, port->ifname, bytes, BURST_BYTES);
-    return (TOOL(error, "ip", "link", "set", "dev", port->ifname, "alias", LIMITED)
+    return (netdev_link_set(port->ifname, &(NetdevLinkChange){ .alias = LIMITED }, error)
             && TOOL(error, "tc", "qdisc", "replace", "dev", port->ifname, "root", "tbf", "rate",
                     rate, "burst", "1mb", "latency", "100ms")
             && TOOL(error, "nft", rules))
@@ -192,5 +193,5 @@ guest_port_forget_rate(const char *ifname)
 
     q_run(drop, &options, NULL, &ignored, NULL); /* most have none */
     q_run(queue, &options, NULL, &too, NULL);
-    TOOL(NULL, "ip", "link", "set", "dev", ifname, "alias", "");
+    netdev_link_set(ifname, &(NetdevLinkChange){ .alias = "" }, NULL);
 }

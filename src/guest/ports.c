@@ -2,7 +2,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/if_tun.h>
-#include <linux/rtnetlink.h>
 #include <net/if.h>
 #include <string.h>
 #include <stdio.h>
@@ -207,23 +206,16 @@ guest_ports_remove(uint32_t vmid)
 bool
 guest_ports_set_up(uint32_t vmid, bool up)
 {
-    int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    bool done = fd >= 0;
+    NetdevLinkChange change = { .state = up ? NETDEV_LINK_UP : NETDEV_LINK_DOWN };
+    bool done = true;
 
-    for (int n = 0; fd >= 0 && n < NETS; n++) {
-        struct ifreq request = { 0 };
+    for (int n = 0; n < NETS; n++) {
+        g_autofree char *ifname = g_strdup_printf("tap%ui%d", vmid, n);
+        g_autofree char *path = g_build_filename("/sys/class/net", ifname, NULL);
 
-        g_snprintf(request.ifr_name, sizeof(request.ifr_name), "tap%ui%d", vmid, n);
-        /* By /sys first: for an unknown name the ioctl would try to load a module. */
-        g_autofree char *path = g_build_filename("/sys/class/net", request.ifr_name, NULL);
-        if (access(path, F_OK) == 0 && ioctl(fd, SIOCGIFFLAGS, &request) == 0) {
-            request.ifr_flags =
-                (short)(up ? request.ifr_flags | IFF_UP : request.ifr_flags & ~IFF_UP);
-            done = ioctl(fd, SIOCSIFFLAGS, &request) == 0 && done;
+        if (access(path, F_OK) == 0 && !netdev_link_set(ifname, &change, NULL)) {
+            done = done && access(path, F_OK) != 0;
         }
-    }
-    if (fd >= 0) {
-        close(fd);
     }
     return done;
 }
@@ -231,25 +223,13 @@ guest_ports_set_up(uint32_t vmid, bool up)
 void
 guest_ports_pull(uint32_t vmid)
 {
-    int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
-
-    for (int n = 0; fd >= 0 && n < NETS; n++) {
+    for (int n = 0; n < NETS; n++) {
         g_autofree char *ifname = g_strdup_printf("tap%ui%d", vmid, n);
-        struct {
-            struct nlmsghdr header;
-            struct ifinfomsg link;
-        } ask = {
-            { .nlmsg_len = sizeof ask, .nlmsg_type = RTM_DELLINK, .nlmsg_flags = NLM_F_REQUEST },
-            { .ifi_index = (int)if_nametoindex(ifname) }
-        };
 
         /* The rules of a rate outlive their port, and only the port tells that there are some. */
-        if (ask.link.ifi_index != 0 && !guest_port_has_rate(ifname)) {
-            send(fd, &ask, sizeof ask, 0);
+        if (!guest_port_has_rate(ifname)) {
+            netdev_link_delete(ifname, NULL);
         }
-    }
-    if (fd >= 0) {
-        close(fd);
     }
 }
 

@@ -44,7 +44,8 @@ check_bridge(const Lookup *lookup, const char *subject, GError **error)
                || q_set_error(error, Q_ERROR_NOT_FOUND, "bridge '%s' does not exist on this node",
                               name);
     }
-    return wanted <= mtu
+    /* A vnet's MTU is the same on every node. A start checks it, and a running VM may migrate. */
+    return wanted <= mtu || vnet != NULL
            || q_set_error(error, Q_ERROR_INVALID,
                           "an MTU of %" G_GINT64_FORMAT " is more than the %d of bridge '%s'",
                           wanted, mtu, name);

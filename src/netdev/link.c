@@ -1,10 +1,11 @@
 #include "netdev/link.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <net/if.h>
+#include <linux/if_bridge.h>
 #include <linux/if_link.h>
 #include <linux/rtnetlink.h>
 #include <linux/veth.h>
-#include <net/if.h>
 #include <string.h>
 #include "netdev/netlink.h"
 #include "sys/file.h"
@@ -120,6 +121,18 @@ netdev_link_add_veth(const char *name, const char *peer, GError **error)
 }
 
 bool
+netdev_link_add_vlan(const char *name, const char *parent, int id, GError **error)
+{
+    g_auto(Request) request = begin_request(RTM_NEWLINK, NLM_F_CREATE | NLM_F_EXCL, name);
+
+    mnl_attr_put_u32(request.header, IFLA_LINK, if_nametoindex(parent));
+    Options options = begin_options(&request, "vlan", IFLA_INFO_DATA);
+    mnl_attr_put_u16(request.header, IFLA_VLAN_ID, (uint16_t)id);
+    end_options(&request, options);
+    return run_request(&request, "create", name, error);
+}
+
+bool
 netdev_link_delete(const char *name, GError **error)
 {
     g_auto(Request) request = begin_request(RTM_DELLINK, 0, name);
@@ -173,6 +186,35 @@ netdev_link_stop_learning(const char *port, GError **error)
     mnl_attr_put_u8(request.header, IFLA_BRPORT_LEARNING, 0);
     end_options(&request, options);
     return run_request(&request, "configure", port, error);
+}
+
+static void
+put_vlan(struct nlmsghdr *message, uint16_t vid, uint16_t flags)
+{
+    struct bridge_vlan_info info = { flags, vid };
+
+    mnl_attr_put(message, IFLA_BRIDGE_VLAN_INFO, sizeof info, &info);
+}
+
+bool
+netdev_link_set_vlans(const char *name, NetdevVlans vlans, GError **error)
+{
+    g_auto(Request) request = begin_request(vlans.remove ? RTM_DELLINK : RTM_SETLINK, 0, NULL);
+    struct nlattr *nest = mnl_attr_nest_start(request.header, IFLA_AF_SPEC);
+
+    *request.link =
+        (struct ifinfomsg){ .ifi_family = AF_BRIDGE, .ifi_index = (int)if_nametoindex(name) };
+    mnl_attr_put_u16(request.header, IFLA_BRIDGE_FLAGS,
+                     vlans.self ? BRIDGE_FLAGS_SELF : BRIDGE_FLAGS_MASTER);
+    if (vlans.first == vlans.last) {
+        put_vlan(request.header, vlans.first,
+                 vlans.untagged ? BRIDGE_VLAN_INFO_PVID | BRIDGE_VLAN_INFO_UNTAGGED : 0);
+    } else {
+        put_vlan(request.header, vlans.first, BRIDGE_VLAN_INFO_RANGE_BEGIN);
+        put_vlan(request.header, vlans.last, BRIDGE_VLAN_INFO_RANGE_END);
+    }
+    mnl_attr_nest_end(request.header, nest);
+    return run_request(&request, "set the VLANs of", name, error);
 }
 
 bool

@@ -9,6 +9,7 @@ bool netdev_link_add_plain_bridge(const char *name, const char *alias, GError **
 bool netdev_link_add_bridge(const char *name, uint32_t group,
                             GError **error); /* no IGMP snooping */
 bool netdev_link_add_veth(const char *name, const char *peer, GError **error);
+bool netdev_link_add_vlan(const char *name, const char *parent, int id, GError **error);
 bool netdev_link_delete(const char *name, GError **error); /* fine if there is none */
 
 typedef enum { NETDEV_LINK_KEEP, NETDEV_LINK_UP, NETDEV_LINK_DOWN } NetdevLinkState;
@@ -26,6 +27,16 @@ typedef struct {
 
 bool netdev_link_set(const char *name, const NetdevLinkChange *change, GError **error);
 bool netdev_link_stop_learning(const char *port, GError **error);
+
+typedef struct {
+    uint16_t first, last;
+    bool self;     /* of a bridge itself, not of a port */
+    bool untagged; /* the one VLAN becomes that of untagged frames */
+    bool remove;
+} NetdevVlans;
+
+/** netdev_link_set_vlans: adds or removes VLANs of a VLAN-aware bridge or of one of its ports */
+bool netdev_link_set_vlans(const char *name, NetdevVlans vlans, GError **error);
 
 /** netdev_link_call_netfilter: whether the IP packets that @bridge forwards pass the inet hooks */
 bool netdev_link_call_netfilter(const char *bridge, bool on, GError **error);

@@ -24,12 +24,12 @@ enum {
     SETTLE_MAX_MS = 2000,
     RETRY_MS = 3000,
     FRR_RETRY_MS = 15000,
-    EVENT_BYTES = 32768,
 };
 
 /* What the main thread has handed over. Texts are "" for an absent file and NULL if unchanged. */
 typedef struct {
     char *node, *cluster, *running, *ipam;
+    GArray *others;
     bool wake, quit;
 } Inbox;
 
@@ -43,6 +43,7 @@ struct SdnAgent {
 
     /* Of the thread. */
     char *node, *cluster;
+    GArray *others;    /* (nullable) */
     SdnConfig *config; /* the last readable one */
     SdnIpam *ipam;     /* likewise */
     SdnPlan *plan;     /* of the last pass over the devices; NULL if that failed */
@@ -63,12 +64,11 @@ open_monitor(SdnAgent *agent)
 {
     unsigned groups = RTMGRP_LINK | RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR | RTMGRP_IPV4_ROUTE
                       | RTMGRP_IPV6_ROUTE | RTMGRP_NEIGH;
+    g_autoptr(GError) error = NULL;
 
-    agent->monitor = mnl_socket_open2(NETLINK_ROUTE, SOCK_CLOEXEC | SOCK_NONBLOCK);
-    if (agent->monitor == NULL || mnl_socket_bind(agent->monitor, groups, MNL_SOCKET_AUTOPID) < 0) {
-        q_warn("cannot watch the network devices, continuing without repairs: %s",
-               g_strerror(errno));
-        g_clear_pointer(&agent->monitor, mnl_socket_close);
+    agent->monitor = netlink_monitor_open(groups, &error);
+    if (agent->monitor == NULL) {
+        q_warn("%s; continuing without repairs", error->message);
     }
 }
 
@@ -91,26 +91,20 @@ is_relevant(const struct nlmsghdr *message)
     return message->nlmsg_type != RTM_NEWNEIGH && message->nlmsg_type != RTM_GETNEIGH;
 }
 
+static void
+on_notification(const struct nlmsghdr *message, gpointer changed)
+{
+    *(bool *)changed |= is_relevant(message);
+}
+
 /* Returns: whether anything that a plan depends on has changed */
 static bool
 drain_monitor(const SdnAgent *agent)
 {
-    _Alignas(struct nlmsghdr) char buffer[EVENT_BYTES];
     bool changed = false;
 
-    while (agent->monitor != NULL) {
-        int left = (int)mnl_socket_recvfrom(agent->monitor, buffer, sizeof buffer);
-
-        if (left < 0 && errno != ENOBUFS && errno != ENOSPC) {
-            break;
-        }
-        changed = changed || left < 0;
-        for (const struct nlmsghdr *message = (const struct nlmsghdr *)buffer;
-             !changed && mnl_nlmsg_ok(message, left); message = mnl_nlmsg_next(message, &left)) {
-            changed = is_relevant(message);
-        }
-    }
-    return changed;
+    return agent->monitor != NULL
+           && (!netlink_monitor_read(agent->monitor, on_notification, &changed) || changed);
 }
 
 /* For sdn_node_join(), which sets the flags before a VM's first packet. */
@@ -175,7 +169,8 @@ update_devices(SdnAgent *agent, GError **error)
     }
     for (int round = 1; round <= ROUNDS_MAX; round++) {
         drain_monitor(agent);
-        g_autoptr(SdnHost) host = sdn_node_read(agent->config, agent->node, agent->cluster, error);
+        g_autoptr(SdnHost) host =
+            sdn_node_read(agent->config, agent->node, agent->cluster, agent->others, error);
         g_autoptr(SdnPlan) before = g_steal_pointer(&agent->plan);
 
         if (host == NULL) {
@@ -321,6 +316,7 @@ inbox_clear(Inbox *inbox)
     g_free(inbox->cluster);
     g_free(inbox->running);
     g_free(inbox->ipam);
+    g_clear_pointer(&inbox->others, g_array_unref);
 }
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Inbox, inbox_clear)
 
@@ -347,7 +343,11 @@ adopt(SdnAgent *agent, Inbox *inbox)
         sdn_ipam_free(agent->ipam);
         agent->ipam = ipam;
     }
-    if (config != NULL || inbox->wake) {
+    if (inbox->others != NULL) {
+        g_clear_pointer(&agent->others, g_array_unref);
+        agent->others = g_array_ref(inbox->others);
+    }
+    if (config != NULL || inbox->others != NULL || inbox->wake) {
         schedule(agent, 0);
     }
     if (bad_config != NULL) {
@@ -457,6 +457,15 @@ sdn_agent_set_ipam(SdnAgent *agent, const char *text)
 }
 
 void
+sdn_agent_set_others(SdnAgent *agent, GArray *others)
+{
+    g_mutex_lock(&agent->lock);
+    g_clear_pointer(&agent->inbox.others, g_array_unref);
+    agent->inbox.others = g_array_ref(others);
+    unlock_and_wake(agent);
+}
+
+void
 sdn_agent_wake(SdnAgent *agent)
 {
     g_mutex_lock(&agent->lock);
@@ -479,6 +488,7 @@ sdn_agent_free(SdnAgent *agent)
     sdn_plan_free(agent->plan);
     sdn_config_free(agent->config);
     sdn_ipam_free(agent->ipam);
+    g_clear_pointer(&agent->others, g_array_unref);
     g_hash_table_unref(agent->logged);
     g_free(agent->node);
     g_free(agent->cluster);

@@ -18,6 +18,7 @@ void sdn_agent_free(SdnAgent *agent); /* waits for the thread; the devices stay 
 void sdn_agent_set_running(SdnAgent *agent, const char *node, const char *cluster,
                            const char *text);
 void sdn_agent_set_ipam(SdnAgent *agent, const char *text);
+void sdn_agent_set_others(SdnAgent *agent, GArray *others); /* SdnHost.others; keeps a reference */
 
 /** sdn_agent_wake: compares the plan with the kernel now */
 void sdn_agent_wake(SdnAgent *agent);

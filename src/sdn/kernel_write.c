@@ -2,14 +2,14 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <net/if.h>
-#include <linux/if_bridge.h>
 #include <linux/if_ether.h>
 #include <linux/rtnetlink.h>
 #include <linux/veth.h>
 #include <string.h>
 #include <unistd.h>
-#include "sdn/kernel.h"
+#include "netdev/link.h"
 #include "netdev/netlink.h"
+#include "sdn/kernel.h"
 #include "sys/file.h"
 #include "sys/log.h"
 
@@ -255,34 +255,6 @@ set_port(Netlink *netlink, const char *port, SdnPortFlags flags, GError **error)
     return run(netlink, error);
 }
 
-static void
-put_vlan(struct nlmsghdr *message, uint16_t vid, uint16_t flags)
-{
-    struct bridge_vlan_info info = { flags, vid };
-
-    mnl_attr_put(message, IFLA_BRIDGE_VLAN_INFO, sizeof info, &info);
-}
-
-static bool
-add_vlans(Netlink *netlink, uint32_t index, const SdnVlanNeed *need, GError **error)
-{
-    struct ifinfomsg *header;
-    struct nlmsghdr *message = netlink_begin(netlink, RTM_SETLINK, 0, sizeof *header, &header);
-    struct nlattr *nest = mnl_attr_nest_start(message, IFLA_AF_SPEC);
-
-    *header = (struct ifinfomsg){ .ifi_family = AF_BRIDGE, .ifi_index = (int)index };
-    mnl_attr_put_u16(message, IFLA_BRIDGE_FLAGS,
-                     need->self ? BRIDGE_FLAGS_SELF : BRIDGE_FLAGS_MASTER);
-    if (need->vlans.first == need->vlans.last) {
-        put_vlan(message, need->vlans.first, 0);
-    } else {
-        put_vlan(message, need->vlans.first, BRIDGE_VLAN_INFO_RANGE_BEGIN);
-        put_vlan(message, need->vlans.last, BRIDGE_VLAN_INFO_RANGE_END);
-    }
-    mnl_attr_nest_end(message, nest);
-    return run(netlink, error);
-}
-
 /* ------------------------------------------------------------------ entries of a device */
 
 static uint8_t
@@ -364,8 +336,12 @@ take_entry_step(Netlink *netlink, const SdnStep *step, GError **error)
     }
     return step->kind == SDN_STEP_FLOOD     ? set_flood(netlink, index, step, error)
            : step->kind == SDN_STEP_ADDRESS ? set_address(netlink, index, step, error)
-           : step->kind == SDN_STEP_VLANS   ? add_vlans(netlink, index, step->vlans, error)
-                                            : set_route(netlink, index, step, error);
+           : step->kind == SDN_STEP_VLANS   ? netdev_link_set_vlans(
+                   step->device,
+                   (NetdevVlans){ step->vlans->vlans.first, step->vlans->vlans.last,
+                                  .self = step->vlans->self },
+                   error)
+                                          : set_route(netlink, index, step, error);
 }
 
 static bool

@@ -1,7 +1,9 @@
 #include "sdn/module.h"
 #include <string.h>
 #include "cfs/status.h"
+#include "firewall/nodes.h"
 #include "sdn/agent.h"
+#include "sdn/node.h"
 #include "sdn/store.h"
 
 enum { RETRY_MS = 500 };
@@ -10,7 +12,8 @@ typedef struct {
     CfsClient *cfs;
     SdnAgent *agent;
     char *published; /* NULL: cfsd may have another text */
-    guint retry_source;
+    guint retry_source, others_source;
+    bool follows_others; /* since the first configuration with peers */
 
     GMutex lock; /* for the rest, which the agent's thread writes */
     char *status;
@@ -18,6 +21,45 @@ typedef struct {
 } Module;
 
 /* ------------------------------------------------------------------ files */
+
+static gboolean
+read_others(gpointer data)
+{
+    Module *module = data;
+    g_autoptr(GArray) others = sdn_node_others(module->cfs);
+
+    module->others_source = 0;
+    sdn_agent_set_others(module->agent, others);
+    return G_SOURCE_REMOVE;
+}
+
+static void
+on_status_keys(CfsClient *client, JsonObject *message, gpointer data)
+{
+    Module *module = data;
+    JsonArray *keys = message != NULL ? q_json_array(message, "status") : NULL;
+
+    for (guint i = 0; keys != NULL && i < json_array_get_length(keys); i++) {
+        const char *key = json_array_get_string_element(json_array_get_array_element(keys, i), 1);
+
+        if (strcmp(key, FW_INVENTORY_KEY) == 0 && module->others_source == 0) {
+            module->others_source = g_timeout_add(0, read_others, module);
+        }
+    }
+}
+
+static void
+follow_others(Module *module)
+{
+    static const char *const what[] = { "status", NULL };
+
+    if (!module->follows_others) {
+        cfs_client_watch(module->cfs, NULL, what, on_status_keys, module);
+        module->follows_others = true;
+    }
+    g_clear_handle_id(&module->others_source, g_source_remove);
+    read_others(module);
+}
 
 /* The IPAM first, so that a new dnsmasq starts with its addresses. */
 static bool
@@ -34,6 +76,9 @@ read_files(Module *module, GHashTable *paths)
     if (paths == NULL || g_hash_table_contains(paths, SDN_RUNNING_PATH)) {
         if (!sdn_file_read(module->cfs, SDN_RUNNING_PATH, &running, NULL)) {
             return false;
+        }
+        if (running.text != NULL && strstr(running.text, "\"peers\"") != NULL) {
+            follow_others(module);
         }
         sdn_agent_set_running(module->agent, cfs_client_node(module->cfs),
                               cfs_client_cluster(module->cfs), running.text);
@@ -152,6 +197,7 @@ stop(gpointer state)
     sdn_agent_free(module->agent);
     g_clear_handle_id(&module->publish_source, g_source_remove);
     g_clear_handle_id(&module->retry_source, g_source_remove);
+    g_clear_handle_id(&module->others_source, g_source_remove);
     g_mutex_clear(&module->lock);
     g_free(module->status);
     g_free(module->published);

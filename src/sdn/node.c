@@ -1,6 +1,8 @@
 #include "sdn/node.h"
 #include <string.h>
 #include "base/sorted.h"
+#include "firewall/core/address.h"
+#include "firewall/nodes.h"
 #include "netd/client.h"
 #include "netdev/name.h"
 #include "sdn/dnsmasq.h"
@@ -31,13 +33,51 @@ add_abilities(SdnHost *host, const SdnConfig *config)
     }
 }
 
+static void
+add_other(GArray *others, CfsClient *cfs, const char *node, JsonArray *links)
+{
+    g_autoptr(GArray) addresses = fw_node_addresses(cfs, node);
+    SdnNodeAddress other = { 0 };
+
+    addresses = addresses != NULL ? addresses : fw_prefixes_new();
+    for (guint i = 0; links != NULL && i < json_array_get_length(links); i++) {
+        fw_prefixes_add(addresses, json_array_get_string_element(links, i));
+    }
+    g_strlcpy(other.node, node, sizeof other.node);
+    for (guint i = 0; i < addresses->len; i++) {
+        other.address = g_array_index(addresses, QCidr, i).address;
+        g_array_append_val(others, other);
+    }
+}
+
+GArray *
+sdn_node_others(CfsClient *cfs)
+{
+    g_autoptr(JsonObject) members = cfs_client_call(cfs, "members", NULL, CFS_TIMEOUT_MS, NULL);
+    JsonObject *nodes = members != NULL ? q_json_object(members, "nodelist") : NULL;
+    g_autoptr(GList) names = nodes != NULL ? json_object_get_members(nodes) : NULL;
+    GArray *others = g_array_new(FALSE, FALSE, sizeof(SdnNodeAddress));
+
+    for (const GList *name = names; name != NULL; name = name->next) {
+        if (strcmp(name->data, cfs_client_node(cfs)) != 0) {
+            add_other(others, cfs, name->data,
+                      q_json_array(q_json_object(nodes, name->data), "addresses"));
+        }
+    }
+    return others;
+}
+
 SdnHost *
-sdn_node_read(const SdnConfig *config, const char *node, const char *cluster, GError **error)
+sdn_node_read(const SdnConfig *config, const char *node, const char *cluster, const GArray *others,
+              GError **error)
 {
     SdnHost *host = sdn_kernel_read(node, cluster, error);
 
     if (host != NULL) {
         add_abilities(host, config);
+    }
+    if (host != NULL && others != NULL) {
+        g_array_append_vals(host->others, others->data, others->len);
     }
     return host;
 }
@@ -45,7 +85,9 @@ sdn_node_read(const SdnConfig *config, const char *node, const char *cluster, GE
 static SdnHost *
 read_for_both(CfsClient *cfs, const SdnConfig *pending, const SdnConfig *running, GError **error)
 {
-    SdnHost *host = sdn_node_read(pending, cfs_client_node(cfs), cfs_client_cluster(cfs), error);
+    g_autoptr(GArray) others = sdn_node_others(cfs);
+    SdnHost *host =
+        sdn_node_read(pending, cfs_client_node(cfs), cfs_client_cluster(cfs), others, error);
 
     if (host != NULL) {
         add_abilities(host, running);

@@ -8,9 +8,13 @@
 #define SDN_RUN_DIR "/run/quorate-sdn"
 #define SDN_PORTS_DIR SDN_RUN_DIR "/ports" /* VNET: the flags that the ports of VMs get there */
 
-/** sdn_node_read: the kernel's state, and whether the node has what @config needs */
+/** sdn_node_others: Returns: (transfer full): SdnHost.others */
+GArray *sdn_node_others(CfsClient *cfs);
+
+/** sdn_node_read: the kernel's state, and whether the node has what @config needs.
+ *  @others: (nullable): from sdn_node_others() */
 SdnHost *sdn_node_read(const SdnConfig *config, const char *node, const char *cluster,
-                       GError **error);
+                       const GArray *others, GError **error);
 
 /** sdn_node_wake: asks quorate-netd to retry what has failed. Errors: it does not respond. */
 bool sdn_node_wake(int timeout_ms, GError **error);

@@ -382,10 +382,11 @@ def watch(path):
 
 PORTS = [22, 25, 53, 67, 68, 80, 135, 443, 445, 1900, 3306, 5900, 6665, 8080]
 MACROS = ["SSH", "Web", "DNS", "Ping", "SMB", "MySQL", "Mail", "Trcrt", "VNC", "DHCPfwd", "IPsecnat", "ssh"]
+MORE_ADDRESSES = {4: [], 6: []}  # for sdn-packets.py
 
 
 def some_addresses(family):
-    return PEERS[family] + [address_of(place, family) for place in ("host", *VMS, *VNET_PORTS)]
+    return PEERS[family] + [address_of(place, family) for place in ("host", *VMS, *VNET_PORTS)] + MORE_ADDRESSES[family]
 
 
 def random_address(dice, family, names):
@@ -436,7 +437,7 @@ def random_set(dice, name, filler=0):
     return [f"[IPSET {name}]", *sorted(entries)]
 
 
-def random_files(dice):
+def random_files(dice, vnets):
     def rules(count, directions, sets, interfaces=(), groups=("first", "second")):
         def group():
             return (f"GROUP {dice.choice(groups)}"
@@ -458,8 +459,8 @@ def random_files(dice):
         return f"policy_forward: {dice.choice(['ACCEPT', 'ACCEPT', 'DROP'])}"
 
     sets = ["+small", "+dc/large", "+management"]
-    sets += [f"+sdn/{VNET}-{part}" for part in ("all", "no-gateway", "dhcp")] if has_vnet() else []
-    every, devices = ["IN", "OUT", "FORWARD"], ["vmbr0", "vmbr0", VNET, "eth1"]
+    sets += [f"+sdn/{vnet}-{part}" for vnet in vnets for part in ("all", "no-gateway", "dhcp")]
+    every, devices = ["IN", "OUT", "FORWARD"], ["vmbr0", "vmbr0", *(vnets or [VNET]), "eth1"]
     files = {"firewall/cluster.fw": [
         "[OPTIONS]", "enable: 1", *policies(), forward_policy(),
         "[ALIASES]", f"one4 {dice.choice(PEERS[4])}", f"one6 {dice.choice(PEERS[6])}",
@@ -476,9 +477,9 @@ def random_files(dice):
             "[OPTIONS]", enable(), *policies(), *switches("dhcp", "ndp", "radv", "macfilter"),
             "[ALIASES]", f"{own} {dice.choice(PEERS[4])}", *random_set(dice, "own"), f"guest/{own}", *allowed,
             "[RULES]", *rules(14, ["IN", "OUT"], [*sets, "+own", "+guest/own"], ["net0", "net0", "net1"])]
-    if has_vnet():
+    for vnet in vnets:
         os.makedirs("/etc/pve/sdn/firewall", exist_ok=True)
-        files[f"sdn/firewall/{VNET}.fw"] = ["[OPTIONS]", enable(), forward_policy(), "[RULES]", *rules(8, ["FORWARD"], sets)]
+        files[f"sdn/firewall/{vnet}.fw"] = ["[OPTIONS]", enable(), forward_policy(), "[RULES]", *rules(8, ["FORWARD"], sets)]
     return {path: "\n".join(lines) + "\n" for path, lines in files.items()}
 
 
@@ -551,7 +552,7 @@ def compare(seed, count):
     """Writes random rules for the host, VMs 100 and 101 and the vnet, and prints where simulate and the kernel disagree."""
     dice = random.Random(int(seed))
     wire = Wire()
-    files = random_files(dice)
+    files = random_files(dice, [VNET] if has_vnet() else [])
     for path, text in files.items():
         with open(f"/etc/pve/{path}", "w") as file:
             file.write(text)

@@ -48,6 +48,7 @@ is "$said" "*on tcp:*:600[0-5][0-9] *" "the migration uses a port from 60000 to 
 soon 30 "" "the source's conntrack entries are removed" on "$there" sh -c 'conntrack -L 2> /dev/null | grep dport=443'
 [ "$here" = node2 ] || on node1 qm migrate 100 node2 --online > /dev/null
 same "$(packets node2 spoof vm100)" "arp-probe arp tagged plain" "forged addresses and VLAN tags do not get past the rules"
+on node2 nft flush ruleset && enforced node2 && stream_arrives node2; ok "packets pass again after a flush"
 
 on node2 qm set 100 --net1 "$(firewall_nic 100 firewall=1)" > /dev/null
 same "$(master_of node2 tap100i1) $(master_of node2 fwpr100p1)" "fwbr100i1 vmbr0" "a hot-plugged NIC is filtered"

@@ -3,7 +3,7 @@
 #include "base/text_lines.h"
 #include "firewall/core/names.h"
 
-enum { NICS_MAX = 32, INTERFACE_NAME_MAX = 15 };
+enum { NICS_MAX = 32, INTERFACE_NAME_MAX = 127 /* of an alternative name */ };
 
 typedef struct {
     const FwScope *scope;
@@ -301,7 +301,7 @@ resolve_interface(const Resolver *resolver, bool in_group)
     }
     return is_interface_name(name)
            || refuse(resolver, FW_FIELD_IFACE,
-                     "invalid interface name '%s': expected at most 15 letters, digits, '_', '-' "
+                     "invalid interface name '%s': expected at most 127 letters, digits, '_', '-' "
                      "or '.'");
 }
 

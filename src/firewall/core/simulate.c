@@ -147,6 +147,50 @@ interface_of(const FwInputs *inputs, const FwEnd *end, GError **error)
     return nic->bridge;
 }
 
+/* The address that the host has in the network of @dest, which masquerading chooses. */
+static QIp
+snat_address(const FwInputs *inputs, const FwPacket *packet)
+{
+    for (guint i = 0; i < inputs->interfaces->len; i++) {
+        const QCidr *own = &g_array_index(inputs->interfaces, QCidr, i);
+
+        if (q_cidr_contains(own, &packet->dest)) {
+            return own->address;
+        }
+    }
+    return host_address(inputs, packet->family);
+}
+
+/* What SDN does to a routed packet after the FORWARD rules. */
+static void
+add_sdn_step(GArray *steps, const FwInputs *inputs, FwPacket *packet)
+{
+    const FwVnetConfig *from = g_hash_table_lookup(inputs->vnets, packet->in_interface);
+    const FwVnetConfig *to = g_hash_table_lookup(inputs->vnets, packet->out_interface);
+
+    if (from == NULL || !from->is_routed) {
+        return;
+    }
+    if (to != NULL && to->is_routed) {
+        guint before = steps->len;
+
+        if ((from->is_evpn || to->is_evpn) && strcmp(from->zone, to->zone) != 0) {
+            add_step(steps, "host", "FORWARD", NULL, packet);
+        }
+        if (steps->len > before) {
+            g_array_index(steps, FwStep, before).decision =
+                (FwDecision){ .verdict = FW_DROP, .origin = "builtin:zones" };
+        }
+        return;
+    }
+    for (guint i = 0; i < from->snat->len; i++) {
+        if (q_cidr_contains(&g_array_index(from->snat, QCidr, i), &packet->source)) {
+            packet->source = snat_address(inputs, packet);
+            return;
+        }
+    }
+}
+
 GArray *
 fw_simulate(const FwInputs *inputs, const FwRuleset *ruleset, const FwEnd *from, const FwEnd *to,
             const FwPacket *packet, GError **error)
@@ -167,10 +211,15 @@ fw_simulate(const FwInputs *inputs, const FwRuleset *ruleset, const FwEnd *from,
     add_end_step(steps, ruleset, from, false, &seen);
     add_vnet_step(steps, ruleset, seen.in_interface, exempt, &seen);
     if (strcmp(seen.in_interface, seen.out_interface) != 0) {
-        if (from->kind != FW_END_HOST && to->kind != FW_END_HOST) { /* the host routes it */
+        bool is_routed = from->kind != FW_END_HOST && to->kind != FW_END_HOST;
+
+        if (is_routed) {
             add_step(steps, "host", "FORWARD", ruleset->host_forward, &seen);
         }
         add_vnet_step(steps, ruleset, seen.out_interface, exempt, &seen);
+        if (is_routed) {
+            add_sdn_step(steps, inputs, &seen);
+        }
     }
     add_end_step(steps, ruleset, to, true, &seen);
     return steps;

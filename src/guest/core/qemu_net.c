@@ -137,7 +137,9 @@ add_network(QemuBuild *build, const char *id, int index, GError **error)
     if (is_virtio) {
         append_virtio_options(build, id, net, bridge_mtu, device);
     }
-    if (!guest_net_check_mtu(id, net, build->host->nets_mtu, bridge_mtu, error)) {
+    /* The MTU of a running NIC cannot change. The migration's preflight has compared it. */
+    bool is_running = running_mtu(build->host->nets_mtu, id) >= 0;
+    if (!guest_net_check_mtu(id, net, build->host->nets_mtu, is_running ? 0 : bridge_mtu, error)) {
         return false;
     }
     g_string_append(device, boot);

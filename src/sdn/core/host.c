@@ -70,6 +70,7 @@ sdn_host_new(const char *node, const char *cluster)
     host->cluster = g_strdup(cluster);
     host->links = g_ptr_array_new_with_free_func((GDestroyNotify)sdn_link_free);
     host->by_name = g_hash_table_new(g_str_hash, g_str_equal);
+    host->others = g_array_new(FALSE, FALSE, sizeof(SdnNodeAddress));
     host->routes = g_array_new(FALSE, FALSE, sizeof(SdnRoute));
     return host;
 }
@@ -82,6 +83,7 @@ sdn_host_free(SdnHost *host)
         g_free(host->cluster);
         g_hash_table_unref(host->by_name);
         g_ptr_array_unref(host->links);
+        g_array_unref(host->others);
         g_array_unref(host->routes);
         g_free(host->frr_obstacle);
         g_free(host);
@@ -128,6 +130,19 @@ sdn_host_link_with(const SdnHost *host, const QIp *address)
                 == 0) {
                 return link;
             }
+        }
+    }
+    return NULL;
+}
+
+const char *
+sdn_host_other_node(const SdnHost *host, const QIp *address)
+{
+    for (guint i = 0; i < host->others->len; i++) {
+        const SdnNodeAddress *other = &g_array_index(host->others, SdnNodeAddress, i);
+
+        if (q_ip_compare(&other->address, address) == 0) {
+            return other->node;
         }
     }
     return NULL;

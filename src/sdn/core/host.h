@@ -84,8 +84,15 @@ typedef struct {
     const char *owner; /* of a plan */
 } SdnRoute;
 
+/* An address of another node of the cluster. */
+typedef struct {
+    char node[64];
+    QIp address;
+} SdnNodeAddress;
+
 typedef struct {
     char *node, *cluster;
+    GArray *others;   /* SdnNodeAddress, as far as they are known */
     GPtrArray *links; /* SdnLink */
     GHashTable *by_name;
     GArray *routes; /* SdnRoute: the main table's, and ours */
@@ -105,6 +112,9 @@ SdnLink *sdn_host_link(const SdnHost *host, const char *name); /* or NULL */
 
 /** sdn_host_link_with: (nullable): the device, not one of ours, that has @address */
 const SdnLink *sdn_host_link_with(const SdnHost *host, const QIp *address);
+
+/** sdn_host_other_node: (nullable): the name of the other node that has @address */
+const char *sdn_host_other_node(const SdnHost *host, const QIp *address);
 
 /** sdn_host_route_to: (nullable): the best route of the main table over a device that is not ours
  */

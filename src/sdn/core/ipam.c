@@ -562,6 +562,22 @@ allocate(const Assignment *work, const SdnItem *vnet, int family, const SdnNic *
                           nic->key, vnet->id, family);
 }
 
+void
+sdn_ipam_hand_over(SdnIpam *ipam, const SdnItem *vnet, const char *mac, uint32_t from, uint32_t to,
+                   const char *hostname)
+{
+    Assignment work = { .ipam = ipam, .vmid = to, .hostname = hostname };
+
+    for (int family = 4; family <= 6; family += 2) {
+        SdnAddress *address = find_mac(ipam, vnet, family, mac, from, NULL);
+
+        if (address != NULL && address->vmid == from
+            && find_mac(ipam, vnet, family, mac, to, NULL) == NULL) {
+            set_owner(&work, address);
+        }
+    }
+}
+
 bool
 sdn_ipam_assign(SdnIpam *ipam, const SdnConfig *running, uint32_t vmid, const char *hostname,
                 const GArray *nics, GError **error)
@@ -583,7 +599,8 @@ sdn_ipam_assign(SdnIpam *ipam, const SdnConfig *running, uint32_t vmid, const ch
 
             if (own != NULL) {
                 set_owner(&work, own);
-            } else if (nic->allocate && sdn_zone_has_dhcp(vnet->parent)) {
+            } else if (nic->allocate && sdn_zone_has_dhcp(vnet->parent)
+                       && find_mac(ipam, vnet, family, nic->mac, 0, NULL) == NULL) {
                 done = allocate(&work, vnet, family, nic, done ? error : NULL) && done;
             }
         }

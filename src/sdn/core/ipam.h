@@ -68,9 +68,14 @@ typedef struct {
  * @nics: (element-type SdnNic): all NICs of the VM; none if it is removed
  *
  * Frees the addresses of the VM that belong to none of @nics, and allocates the missing ones in
- * zones with IPAM and DHCP. An address that this call frees is the first choice.
+ * zones with IPAM and DHCP. An address that this call frees is the first choice. DHCP knows a
+ * NIC only by its MAC address, so a NIC gets none while another VM has one for that MAC address.
  *
  * Errors: Q_ERROR_FULL names the first NIC without an address. The others have theirs even then.
  */
 bool sdn_ipam_assign(SdnIpam *ipam, const SdnConfig *running, uint32_t vmid, const char *hostname,
                      const GArray *nics, GError **error);
+
+/** sdn_ipam_hand_over: gives VM @to the addresses that VM @from has for @mac on @vnet */
+void sdn_ipam_hand_over(SdnIpam *ipam, const SdnItem *vnet, const char *mac, uint32_t from,
+                        uint32_t to, const char *hostname);

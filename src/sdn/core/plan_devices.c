@@ -323,6 +323,19 @@ choose_tunnel_mtu(Planner *planner, Zone *zone, int overhead)
     return true;
 }
 
+/* For a node that is not in the peers. Other nodes flood only to their peers, and accept BGP
+ * sessions only from them. A route reflector or a foreign VTEP has its own list. */
+static bool
+is_left_out(const Planner *planner, const Zone *zone)
+{
+    guint nodes = 0;
+
+    for (guint i = 0; i < zone->remotes->len; i++) {
+        nodes += sdn_host_other_node(planner->host, &g_array_index(zone->remotes, QIp, i)) != NULL;
+    }
+    return nodes > 0 && (sdn_is(zone->item, "vxlan") || nodes == zone->remotes->len);
+}
+
 static bool
 find_tunnel(Planner *planner, Zone *zone, const SdnItem *with_peers)
 {
@@ -342,6 +355,12 @@ find_tunnel(Planner *planner, Zone *zone, const SdnItem *with_peers)
         if (sdn_host_link_with(planner->host, &g_array_index(peers, QIp, i)) == NULL) {
             g_array_append_val(zone->remotes, g_array_index(peers, QIp, i));
         }
+    }
+    if (zone->remotes->len == peers->len && is_left_out(planner, zone)) {
+        return FAIL(planner, zone->item,
+                    "the node's address %s is not in the peers of %s '%s': add it, or limit the "
+                    "zone's nodes",
+                    Q_IP_TEXT(&zone->local), sdn_schema(with_peers->kind)->noun, with_peers->id);
     }
     if (zone->remotes->len == peers->len && sdn_is(zone->item, "vxlan")) {
         g_ptr_array_add(planner->plan->warnings,

@@ -5,15 +5,17 @@
 /* The text of frr.conf, spelled as FRR prints it, so that a reload changes only what differs. */
 
 enum { BACKUP_EXIT_METRIC = 200, LAST_RULE = 65535, LOOPBACK_HOPS = 10 };
+enum { INTERNAL, EXTERNAL, PEER_KINDS };
 
 typedef struct {
     const Planner *planner;
     GString *text;
-    GPtrArray *zones;    /* SdnItem: this node's evpn zones */
-    GPtrArray *exits;    /* those of which it is an exit node */
-    const SdnItem *bgp;  /* (nullable): its bgp controller */
-    GHashTable *vteps;   /* set of the addresses of the EVPN peers */
-    GHashTable *routers; /* likewise of the bgp controller's peers */
+    GPtrArray *zones;               /* SdnItem: this node's evpn zones */
+    GPtrArray *exits;               /* those of which it is an exit node */
+    const SdnItem *bgp;             /* (nullable): its bgp controller */
+    GHashTable *vteps;              /* set of the addresses of the EVPN peers */
+    GHashTable *routers;            /* likewise of the bgp controller's peers */
+    const char *groups[PEER_KINDS]; /* of the EVPN peers; NULL: there is none of that kind */
     int64_t asn, evpn_asn;
     QIp id;
 } Frr;
@@ -34,28 +36,69 @@ add_peers(const Frr *frr, const SdnItem *controller, GHashTable *set)
     }
 }
 
+/* `ebgp` concerns only the controller's own peers. Another node is in the AS of its bgp controller,
+ * and every other peer in that of the evpn controller. */
+static bool
+is_external(const Frr *frr, const char *vtep)
+{
+    QIp address = { 0 };
+
+    if (g_hash_table_contains(frr->routers, vtep) && sdn_get_bool(frr->bgp, "ebgp")) {
+        return true;
+    }
+    q_ip_parse(vtep, &address);
+    const char *node = sdn_host_other_node(frr->planner->host, &address);
+    const SdnItem *its = node != NULL ? sdn_node_controller(frr->planner->config, node) : NULL;
+    return frr->asn != (its != NULL ? sdn_get_int(its, "asn", 0) : frr->evpn_asn);
+}
+
+/* A peer group cannot mix internal and external peers. If all are of one kind, it is "VTEP". */
+static void
+name_vtep_groups(Frr *frr)
+{
+    g_autoptr(GPtrArray) vteps = q_sorted_keys(frr->vteps);
+    guint external = 0;
+
+    for (guint i = 0; i < vteps->len; i++) {
+        external += is_external(frr, vteps->pdata[i]);
+    }
+    if (frr->zones->len > 0 && (external == 0 || external < vteps->len)) {
+        frr->groups[INTERNAL] = "VTEP";
+    }
+    if (external > 0) {
+        frr->groups[EXTERNAL] = external < vteps->len ? "VTEP_EXTERNAL" : "VTEP";
+    }
+}
+
+static void
+write_vtep_group(const Frr *frr, const char *group, bool external)
+{
+    LINE(frr, " neighbor %s peer-group", group);
+    LINE(frr, " neighbor %s remote-as %s", group, external ? "external" : "internal");
+    if (external) {
+        LINE(frr, " neighbor %s ebgp-multihop %d", group, LOOPBACK_HOPS);
+    }
+    LINE(frr, " neighbor %s update-source %s", group, Q_IP_TEXT(&frr->id));
+}
+
 static void
 write_neighbours(const Frr *frr)
 {
     g_autoptr(GPtrArray) vteps = q_sorted_keys(frr->vteps), routers = q_sorted_keys(frr->routers);
-    bool external = frr->bgp != NULL && sdn_get_bool(frr->bgp, "ebgp");
 
     if (frr->bgp != NULL) {
         LINE(frr, " neighbor BGP peer-group");
-        LINE(frr, " neighbor BGP remote-as %s", external ? "external" : "internal");
+        LINE(frr, " neighbor BGP remote-as %s",
+             sdn_get_bool(frr->bgp, "ebgp") ? "external" : "internal");
         if (sdn_get(frr->bgp, "ebgp-multihop") != NULL) {
             LINE(frr, " neighbor BGP ebgp-multihop %d",
                  (int)sdn_get_int(frr->bgp, "ebgp-multihop", 0));
         }
     }
-    if (frr->zones->len > 0) {
-        external = external || frr->asn != frr->evpn_asn;
-        LINE(frr, " neighbor VTEP peer-group");
-        LINE(frr, " neighbor VTEP remote-as %s", external ? "external" : "internal");
-        if (external) {
-            LINE(frr, " neighbor VTEP ebgp-multihop %d", LOOPBACK_HOPS);
+    for (int kind = 0; kind < PEER_KINDS; kind++) {
+        if (frr->groups[kind] != NULL) {
+            write_vtep_group(frr, frr->groups[kind], kind == EXTERNAL);
         }
-        LINE(frr, " neighbor VTEP update-source %s", Q_IP_TEXT(&frr->id));
     }
     for (guint i = 0; i < routers->len; i++) {
         if (!g_hash_table_contains(frr->vteps, routers->pdata[i])) {
@@ -63,7 +106,8 @@ write_neighbours(const Frr *frr)
         }
     }
     for (guint i = 0; i < vteps->len; i++) {
-        LINE(frr, " neighbor %s peer-group VTEP", (char *)vteps->pdata[i]);
+        LINE(frr, " neighbor %s peer-group %s", (char *)vteps->pdata[i],
+             frr->groups[is_external(frr, vteps->pdata[i]) ? EXTERNAL : INTERNAL]);
     }
 }
 
@@ -94,6 +138,19 @@ write_unicast(const Frr *frr, int family)
     LINE(frr, " exit-address-family");
 }
 
+/* @group: (nullable) */
+static void
+activate_vtep_group(const Frr *frr, const char *group)
+{
+    if (group != NULL) {
+        LINE(frr, "  neighbor %s activate", group);
+    }
+    if (group != NULL && frr->exits->len > 0) {
+        LINE(frr, "  neighbor %s route-map VTEP_IN in", group);
+        LINE(frr, "  neighbor %s route-map VTEP_OUT out", group);
+    }
+}
+
 static void
 write_router(const Frr *frr)
 {
@@ -108,10 +165,8 @@ write_router(const Frr *frr)
     write_unicast(frr, 6);
     if (frr->zones->len > 0) {
         LINE(frr, " address-family l2vpn evpn");
-        LINE(frr, "  neighbor VTEP activate");
-        if (frr->exits->len > 0) {
-            LINE(frr, "  neighbor VTEP route-map VTEP_IN in");
-            LINE(frr, "  neighbor VTEP route-map VTEP_OUT out");
+        for (int kind = 0; kind < PEER_KINDS; kind++) {
+            activate_vtep_group(frr, frr->groups[kind]);
         }
         LINE(frr, "  advertise-all-vni");
         LINE(frr, " exit-address-family");
@@ -167,9 +222,11 @@ write_vrf_router(const Frr *frr, const SdnItem *zone)
     LINE(frr, "exit\n!");
 }
 
-/* FRR 8 also takes host and multicast routes for default routes, unless the type is matched. */
+/* FRR 8 also takes host and multicast routes for default routes, unless the type is matched. The
+ * zone is matched by its route target: a default route that bgpd originates before zebra has
+ * reported the VRF's VNI keeps the VNI 0. */
 #define MATCH_DEFAULT_ROUTE                                                                        \
-    " match evpn default-route\n match evpn route-type prefix\n match evpn vni %d"
+    " match evpn default-route\n match evpn route-type prefix\n match extcommunity zone_%s"
 
 /* An exit node ignores the default routes of the others, or traffic would circle between them. */
 static void
@@ -178,13 +235,14 @@ write_route_maps(const Frr *frr)
     for (guint i = 0; i < frr->exits->len; i++) {
         const SdnItem *zone = frr->exits->pdata[i];
         const char *primary = sdn_get(zone, "exitnodes-primary");
-        int vni = (int)sdn_get_int(zone, "vrf-vxlan", 0);
 
+        LINE(frr, "bgp extcommunity-list expanded zone_%s seq 1 permit RT:[0-9]+:%d_\n!", zone->id,
+             (int)sdn_get_int(zone, "vrf-vxlan", 0));
         LINE(frr, "route-map VTEP_IN deny %u", i + 1);
-        LINE(frr, MATCH_DEFAULT_ROUTE "\nexit\n!", vni);
+        LINE(frr, MATCH_DEFAULT_ROUTE "\nexit\n!", zone->id);
         if (primary != NULL && strcmp(primary, frr->planner->host->node) != 0) {
             LINE(frr, "route-map VTEP_OUT permit %u", i + 1);
-            LINE(frr, MATCH_DEFAULT_ROUTE, vni);
+            LINE(frr, MATCH_DEFAULT_ROUTE, zone->id);
             LINE(frr, " set metric %d\nexit\n!", BACKUP_EXIT_METRIC);
         }
     }
@@ -296,6 +354,7 @@ plan_frr(Planner *planner)
         }
         return;
     }
+    name_vtep_groups(&frr);
     write_text(&frr);
     planner->plan->frr = g_strdup(text->str);
 }

@@ -22,81 +22,123 @@ is_served(const Planner *planner, const SdnItem *vnet)
                    && g_hash_table_contains(planner->plan->by_name, vnet->id)));
 }
 
-/* ------------------------------------------------------------------ SNAT */
+/* ------------------------------------------------------------------ SNAT and exit nodes */
 
+/* In a VRF, the hooks see the VRF's device instead of the vnet that a packet came from. */
 static void
-add_snat_rules(Planner *planner, const SdnItem *vnet, GString *rules)
+add_snat_rules(const SdnItem *vnet, GString *rules)
 {
-    size_t before = rules->len;
+    g_autofree char *from = sdn_is(vnet->parent, "evpn")
+                                ? g_strconcat("@zone_", vnet->parent->id, NULL)
+                                : g_strdup_printf("\"%s\"", vnet->id);
 
     for (guint i = 0; i < vnet->children->len; i++) {
         const SdnItem *subnet = vnet->children->pdata[i];
 
         if (sdn_get_bool(subnet, "snat")) {
-            g_string_append_printf(rules, "        %s saddr %s oifname != @zone_%s masquerade\n",
+            g_string_append_printf(rules, "        iifname %s %s saddr %s masquerade\n", from,
                                    subnet->network.address.family == 6 ? "ip6" : "ip",
-                                   Q_CIDR_TEXT(&subnet->network), vnet->parent->id);
+                                   Q_CIDR_TEXT(&subnet->network));
         }
-    }
-    if (rules->len > before) {
-        g_ptr_array_add(planner->plan->nat_owners, vnet->subject);
     }
 }
 
+/* Appends their quoted names, each followed by ", ". */
 static void
-add_device_set(const Planner *planner, const SdnItem *zone, GString *text)
+add_devices(const Planner *planner, const SdnItem *zone, GString *names)
 {
-    g_string_append_printf(text, "    set zone_%s {\n        type ifname\n        elements = { ",
-                           zone->id);
     if (sdn_is(zone, "evpn")) {
-        g_string_append_printf(text, "\"vrf_%s\", \"vrfbr_%s\", ", zone->id, zone->id);
+        g_string_append_printf(names, "\"vrf_%s\", \"vrfbr_%s\", ", zone->id, zone->id);
     }
     for (guint i = 0; i < zone->children->len; i++) {
         const SdnItem *vnet = zone->children->pdata[i];
 
         if (is_served(planner, vnet)) {
-            g_string_append_printf(text, "\"%s\", ", vnet->id);
+            g_string_append_printf(names, "\"%s\", ", vnet->id);
         }
     }
-    g_string_truncate(text, text->len - strlen(", "));
-    g_string_append(text, " }\n    }\n");
+}
+
+static void
+add_device_set(const char *prefix, const char *name, const GString *devices, GString *text)
+{
+    g_string_append_printf(
+        text, "    set %s%s {\n        type ifname\n        elements = { %.*s }\n    }\n", prefix,
+        name, (int)(devices->len - strlen(", ")), devices->str);
+}
+
+/* An exit node has the routes of its zones in its main table, where all other zones find them. */
+static void
+add_exit_zone(Planner *planner, const SdnItem *zone, GString *sets, GString *forward)
+{
+    g_autoptr(GString) devices = g_string_new(NULL);
+
+    add_devices(planner, zone, devices);
+    add_device_set("zone_", zone->id, devices, sets);
+    g_string_append_printf(forward,
+                           "        iifname @zone_%s oifname @routed oifname != @zone_%s drop\n"
+                           "        oifname @zone_%s iifname @routed iifname != @zone_%s drop\n",
+                           zone->id, zone->id, zone->id, zone->id);
+    g_ptr_array_add(planner->plan->nat_owners, zone->subject);
+}
+
+static void
+add_snat_zone(Planner *planner, const SdnItem *zone, GString *rules)
+{
+    for (guint i = 0; i < zone->children->len; i++) {
+        const SdnItem *vnet = zone->children->pdata[i];
+        size_t before = rules->len;
+
+        if (is_served(planner, vnet)) {
+            add_snat_rules(vnet, rules);
+        }
+        if (rules->len > before) {
+            g_ptr_array_add(planner->plan->nat_owners, vnet->subject);
+        }
+    }
 }
 
 void
 plan_nat(Planner *planner)
 {
-    g_autoptr(GString) sets = g_string_new(NULL), rules = g_string_new(NULL);
+    g_autoptr(GString) text = g_string_new(NULL), routed = g_string_new(NULL);
+    g_autoptr(GString) forward = g_string_new(NULL), snat = g_string_new(NULL);
 
     for (guint i = 0; i < planner->config->items[SDN_ZONE]->len; i++) {
         const SdnItem *zone = planner->config->items[SDN_ZONE]->pdata[i];
-        size_t before = rules->len;
+        bool is_exit = sdn_is(zone, "evpn") && sdn_lists(zone, "exitnodes", planner->host->node);
 
-        if (!is_valid_here(planner, zone)
-            || !(sdn_is(zone, "simple")
-                 || (sdn_is(zone, "evpn") && sdn_lists(zone, "exitnodes", planner->host->node)))) {
+        if (!is_valid_here(planner, zone) || !sdn_is(zone, "simple evpn")) {
             continue;
         }
-        for (guint k = 0; k < zone->children->len; k++) {
-            if (is_served(planner, zone->children->pdata[k])) {
-                add_snat_rules(planner, zone->children->pdata[k], rules);
-            }
+        add_devices(planner, zone, routed);
+        if (is_exit) {
+            add_exit_zone(planner, zone, text, forward);
         }
-        if (rules->len > before) {
-            add_device_set(planner, zone, sets);
+        if (is_exit || sdn_is(zone, "simple")) {
+            add_snat_zone(planner, zone, snat);
         }
     }
-    if (rules->len == 0) {
+    if (snat->len == 0 && forward->len == 0) {
         return;
     }
+    add_device_set("routed", "", routed, text);
+    if (forward->len > 0) {
+        g_string_append_printf(text,
+                               "    chain forward {\n"
+                               "        type filter hook forward priority filter + 10\n%s    }\n",
+                               forward->str);
+    }
     /* Bridged traffic of a NIC with a firewall passes this hook too, on the NIC's own bridge. */
-    planner->plan->nat = g_strdup_printf("%s"
-                                         "    chain postrouting {\n"
-                                         "        type nat hook postrouting priority srcnat\n"
-                                         "        oifgroup %#x return\n"
-                                         "        oifname \"lo\" return\n"
-                                         "%s"
-                                         "    }\n",
-                                         sets->str, SDN_FIREWALL_LINK_GROUP, rules->str);
+    if (snat->len > 0) {
+        g_string_append_printf(text,
+                               "    chain postrouting {\n"
+                               "        type nat hook postrouting priority srcnat\n"
+                               "        oifgroup %#x return\n"
+                               "        oifname @routed return\n%s    }\n",
+                               SDN_FIREWALL_LINK_GROUP, snat->str);
+    }
+    planner->plan->nat = g_strdup(text->str);
 }
 
 /* ------------------------------------------------------------------ DHCP */
@@ -172,6 +214,10 @@ add_dhcp_zone(Planner *planner, const SdnItem *zone)
     guint tags = 0;
     bool ipv6 = false;
 
+    /* Clients take their proxy from the host "wpad", and an IPv6 router from "isatap". */
+    g_string_append(text,
+                    "dhcp-name-match=set:reserved,wpad*\ndhcp-name-match=set:reserved,isatap*\n"
+                    "dhcp-ignore-names=tag:reserved\n");
     g_string_append_printf(text, "dhcp-option-force=option:mtu,%d\n",
                            (int)sdn_get_int(zone, "mtu", DEFAULT_MTU));
     for (guint i = 0; i < zone->children->len; i++) {
@@ -188,8 +234,16 @@ add_dhcp_zone(Planner *planner, const SdnItem *zone)
                                         "'pve'",
                                         zone->id));
     }
+    /* A server ignores a Renew with another server's ID, so all nodes have the same one. */
+    if (ipv6) {
+        uint8_t id[6];
+
+        plan_derive_mac(planner, "", zone->subject, id);
+        g_string_append_printf(text, "enable-ra\ndhcp-duid=0,%02x:%02x:%02x:%02x:%02x:%02x\n",
+                               id[0], id[1], id[2], id[3], id[4], id[5]);
+    }
     SdnDhcp *dhcp = g_new0(SdnDhcp, 1);
-    *dhcp = (SdnDhcp){ zone, g_strconcat(text->str, ipv6 ? "enable-ra\n" : "", NULL) };
+    *dhcp = (SdnDhcp){ zone, g_strdup(text->str) };
     g_ptr_array_add(planner->plan->dhcp, dhcp);
 }
 
@@ -227,6 +281,11 @@ add_hosts(const SdnItem *subnet, const SdnIpam *ipam, GHashTable *lines, GHashTa
         }
         g_autofree char *mac = g_ascii_strdown(address->mac, -1);
         GString *line = g_hash_table_lookup(lines, mac);
+        /* An earlier release gave a restored copy its own address. The original's is the lower one.
+         */
+        if (line != NULL && strchr(line->str, address->ip.family == 6 ? '[' : '.') != NULL) {
+            continue;
+        }
         if (line == NULL) {
             line = g_string_new(mac);
             g_hash_table_insert(lines, g_strdup(mac), line);

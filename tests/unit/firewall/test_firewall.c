@@ -398,8 +398,53 @@ test_broken_files(void)
     assert_verdict(inputs, "outside vm100 tcp 22", "vm100i0 REJECT firewall/100.fw:4");
     assert_errors(inputs, GUEST ":1: not confirmed\n");
 
-    fw_inputs_set_text(inputs, FW_CLUSTER_PATH, ON "typo: 1\n");
+    /* Without a good version, a node skips the broken lines, and a VM fails closed on them. */
+    fw_inputs_set_text(
+        inputs, FW_CLUSTER_PATH,
+        ON "typo: 1\n[RULES]\nGROUP web\nIN DROP -source gone\nIN ACCEPT -p tcp -dport 24\n"
+           "[group web]\nIN DROP -source +gone\n");
+    fw_inputs_set_text(inputs, "firewall/101.fw", ON "[RULES]\nGROUP web\nIN ACCEPT\n");
+    assert_verdict(inputs, "outside host tcp 23", "host DROP policy:policy_in");
+    assert_verdict(inputs, "outside host tcp 24", "host ACCEPT firewall/cluster.fw:7");
+    assert_verdict(inputs, "outside host tcp 22 10.0.0.9", "host ACCEPT builtin:management");
+    assert_verdict(inputs, "outside vm101 tcp 22",
+                   "vm101i0 DROP builtin:broken via firewall/101.fw:4");
+    fw_inputs_set_held(inputs, FW_CLUSTER_PATH, "not confirmed");
     assert_verdict(inputs, "outside host tcp 23", "host ACCEPT disabled");
+}
+
+static void
+test_alternative_name(void)
+{
+    g_autoptr(FwInputs) inputs = inputs_new(ON "[RULES]\nIN ACCEPT -i enx0123456789abcd\n", NULL);
+
+    assert_verdict(inputs, "eth1/a host tcp 23", "host DROP policy:policy_in");
+    g_hash_table_insert(inputs->alt_names, g_strdup("enx0123456789abcd"), g_strdup("eth1"));
+    assert_verdict(inputs, "eth1/a host tcp 23", "host ACCEPT firewall/cluster.fw:4");
+}
+
+static void
+test_snat_and_zones(void)
+{
+    static const char *const names[] = { "vnet1", "dmz", "app" };
+    g_autoptr(FwInputs) inputs = inputs_new(ON, ON "[RULES]\nIN ACCEPT -source 10.0.0.1\n");
+
+    for (size_t i = 0; i < G_N_ELEMENTS(names); i++) {
+        FwVnetConfig *vnet = fw_inputs_add_vnet(inputs, names[i]);
+
+        g_strlcpy(vnet->zone, names[i], sizeof vnet->zone);
+        vnet->is_routed = true;
+        vnet->is_evpn = i == 2;
+        fw_prefixes_add(vnet->snat, "10.2.0.0/24");
+    }
+    assert_verdict(inputs, "dmz/a vm100 tcp 23 10.2.0.9 10.0.0.50",
+                   "vm100i0 ACCEPT firewall/100.fw:4");
+    assert_verdict(inputs, "dmz/a vm100 tcp 23 10.3.0.9 10.0.0.50",
+                   "vm100i0 DROP policy:policy_in");
+    assert_verdict(inputs, "dmz/a app/b tcp 23", "host DROP builtin:zones");
+    fw_load_guest_nics(inputs, 100, "net0: virtio=BC:24:11:00:00:01,bridge=vnet1,firewall=1\n");
+    assert_verdict(inputs, "dmz/a vm100 tcp 23 10.2.0.9 10.0.0.50",
+                   "vm100i0 DROP policy:policy_in");
 }
 
 static void
@@ -647,6 +692,8 @@ main(int argc, char **argv)
     g_test_add_func("/firewall/bad-lines", test_bad_lines);
     g_test_add_func("/firewall/macros", test_macros);
     g_test_add_func("/firewall/broken-files", test_broken_files);
+    g_test_add_func("/firewall/alternative-name", test_alternative_name);
+    g_test_add_func("/firewall/snat-and-zones", test_snat_and_zones);
     g_test_add_func("/firewall/removed-name", test_removed_name);
     g_test_add_func("/firewall/set-reduction", test_set_reduction);
     g_test_add_func("/firewall/long-lists", test_long_lists);

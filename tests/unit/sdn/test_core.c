@@ -269,6 +269,25 @@ test_ipam(void)
     g_assert_cmpuint(((GPtrArray *)g_hash_table_lookup(sets, "inner-no-gateway"))->len, ==, 8 + 1);
 }
 
+static void
+test_same_mac(void)
+{
+    static const char hosts[] = "02:00:00:00:00:01,10.20.0.2\n";
+    g_autoptr(SdnConfig) config = config_of(SIMPLE SUBNET);
+    g_autoptr(SdnIpam) ipam = sdn_ipam_parse(NULL, NULL);
+    g_autofree char *original = assign(ipam, config, 100, 1, NULL);
+    g_autofree char *copied = assign(ipam, config, 200, 1, NULL);
+    g_autofree char *copy_destroyed = assign(ipam, config, 200, 0, NULL);
+
+    sdn_ipam_hand_over(ipam, sdn_config_find(config, SDN_VNET, "inner"), "02:00:00:00:00:01", 100,
+                       200, NULL);
+    g_autofree char *original_destroyed = assign(ipam, config, 100, 0, NULL);
+    g_assert_cmpstr(original, ==, hosts);
+    g_assert_cmpstr(copied, ==, hosts);
+    g_assert_cmpstr(copy_destroyed, ==, hosts);
+    g_assert_cmpstr(original_destroyed, ==, hosts);
+}
+
 /* ------------------------------------------------------------------ plans */
 
 /* Node n1, with 192.0.2.1/24 on vmbr0, whose ports are eth0 and a VM's. */
@@ -378,16 +397,83 @@ test_services(void)
     g_autoptr(SdnPlan) plan = sdn_plan_new(config, host);
     g_autoptr(GArray) accepts = sdn_filter_accepts(config, "n1");
 
-    assert_has(plan->nat, "ip saddr 10.20.0.0/24 oifname != @zone_lab masquerade");
+    assert_has(plan->nat, "oifname @routed return\n");
+    assert_has(plan->nat, "iifname \"inner\" ip saddr 10.20.0.0/24 masquerade");
+    assert_has(plan->nat, "iifname @zone_ev oifname @routed oifname != @zone_ev drop");
     assert_has(plan->nat, "elements = { \"vrf_ev\", \"vrfbr_ev\", \"app\" }");
     assert_has(((SdnDhcp *)plan->dhcp->pdata[0])->config, "10.20.0.0,static,255.255.255.0,1h\n");
     assert_has(plan->frr,
                " neighbor VTEP update-source 192.0.2.1\n neighbor 192.0.2.2 peer-group VTEP\n");
     assert_has(plan->frr, "  import vrf vrf_ev\n");
-    assert_has(plan->frr, " match evpn vni 10\n set metric 200\n");
+    assert_has(plan->frr, " match extcommunity zone_ev\n set metric 200\n");
     assert_has(plan->frr, "  default-originate ipv4\n");
     g_assert_cmpuint(plan->routes->len, ==, 0);
     g_assert_cmpuint(accepts->len, ==, 4 + 2 * 2 * 3); /* dnsmasq; each peer and direction */
+}
+
+static SdnPlan *
+plan_among_nodes(const SdnConfig *config)
+{
+    g_autoptr(SdnHost) host = host_new(false);
+
+    for (int n = 2; n <= 3; n++) {
+        SdnNodeAddress other = { .address = { 4, { 192, 0, 2, n } } };
+
+        g_snprintf(other.node, sizeof other.node, "n%d", n);
+        g_array_append_val(host->others, other);
+    }
+    return sdn_plan_new(config, host);
+}
+
+#define EVPN_WITH(peers)                                                                           \
+    "evpn: ctl;asn 65000;peers " peers "\nevpn: zz;controller ctl;vrf-vxlan 1\n"
+
+static void
+test_missing_peer(void)
+{
+    /* clang-format off */
+    static const struct {
+        const char *config;
+        bool fails;
+    } cases[] = {
+        { "vxlan: zz;peers 192.0.2.2,192.0.2.99", true },
+        { "vxlan: zz;peers 192.0.2.99",           false }, /* a foreign VTEP */
+        { "vxlan: zz;peers 192.0.2.1,192.0.2.2",  false },
+        { EVPN_WITH("192.0.2.2,192.0.2.3"),       true },
+        { EVPN_WITH("192.0.2.2,192.0.2.99"),      false }, /* a route reflector */
+    };
+    /* clang-format on */
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_autoptr(SdnConfig) config = config_of(cases[i].config);
+        g_autoptr(SdnPlan) plan = plan_among_nodes(config);
+
+        g_test_message("%s", cases[i].config);
+        g_assert_cmpint(g_hash_table_contains(plan->faults, "zone zz"), ==, cases[i].fails);
+    }
+}
+
+static void
+test_ebgp(void)
+{
+    /* clang-format off */
+    static const char *const cases[][3] = {
+        { EVPN_WITH("192.0.2.1,192.0.2.2") "bgp: ctl1;node n1;asn 65000;ebgp 1;peers 192.0.2.99",
+          "BGP remote-as external", "VTEP remote-as internal" },
+        { EVPN_WITH("192.0.2.99") "bgp: ctl1;node n1;asn 65000;ebgp 1;peers 192.0.2.99",
+          "VTEP remote-as external", "192.0.2.99 peer-group VTEP\n" },
+        { EVPN_WITH("192.0.2.1,192.0.2.2,192.0.2.3") "bgp: ctl3;node n3;asn 65003;peers 192.0.2.99",
+          "192.0.2.2 peer-group VTEP\n", "192.0.2.3 peer-group VTEP_EXTERNAL\n" },
+    };
+    /* clang-format on */
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_autoptr(SdnConfig) config = config_of(cases[i][0]);
+        g_autoptr(SdnPlan) plan = plan_among_nodes(config);
+
+        assert_has(plan->frr, cases[i][1]);
+        assert_has(plan->frr, cases[i][2]);
+    }
 }
 
 /* ------------------------------------------------------------------ steps */
@@ -518,6 +604,9 @@ main(int argc, char **argv)
     g_test_add_func("/sdn/plans", test_plans);
     g_test_add_func("/sdn/plan-faults", test_plan_faults);
     g_test_add_func("/sdn/services", test_services);
+    g_test_add_func("/sdn/same-mac", test_same_mac);
+    g_test_add_func("/sdn/missing-peer", test_missing_peer);
+    g_test_add_func("/sdn/ebgp", test_ebgp);
     g_test_add_func("/sdn/steps", test_steps);
     g_test_add_func("/sdn/gateway-learns-neighbours", test_gateway_learns_neighbours);
     g_test_add_func("/sdn/gateway-mac", test_gateway_mac);
