@@ -416,12 +416,7 @@ backup_capture_connect(uint32_t vmid, const char *config, const char *key, GErro
     g_autofree char *socket = live_socket_path(vmid);
 
     g_clear_pointer(&qmp, qmp_free);
-    ReplicationImage *image =
-        disk != NULL ? live_open(vmid, disk, true, socket, NULL, error) : NULL;
-    if (image != NULL) {
-        replication_image_limit_reads(image);
-    }
-    return image;
+    return disk != NULL ? live_open(vmid, disk, true, socket, NULL, error) : NULL;
 }
 
 bool

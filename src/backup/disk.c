@@ -4,17 +4,20 @@
 #include <string.h>
 #include <unistd.h>
 #include "backup/core/vma_header.h"
+#include "backup/read_ahead.h"
 #include "replication/stream.h"
 
 G_STATIC_ASSERT((int)VMA_CLUSTER_BYTES == (int)REPLICATION_BLOCK_BYTES);
 
-enum { WRITEBACK_BYTES = 16 * 1024 * 1024 };
+enum { WRITEBACK_BYTES = 16 * 1024 * 1024, FORGET_BYTES = 16 * 1024 * 1024 };
 
 struct BackupDisk {
     ReplicationImage *image; /* NULL: @fd */
     int fd;
     uint64_t size;
     uint64_t dirty_bytes; /* written since writeback was last started */
+    ReadAhead *ahead;     /* during a pass over @image */
+    uint64_t forgotten;   /* the offset up to which it is */
 };
 
 BackupDisk *
@@ -54,6 +57,7 @@ backup_disk_close(BackupDisk *disk)
     if (disk == NULL) {
         return;
     }
+    read_ahead_free(disk->ahead);
     replication_image_close(disk->image);
     if (disk->fd >= 0) {
         close(disk->fd);
@@ -93,11 +97,41 @@ map_file(const BackupDisk *disk, uint64_t first, size_t count, uint8_t *flags)
 bool
 backup_disk_map(BackupDisk *disk, uint64_t first, size_t count, uint8_t *flags, GError **error)
 {
-    if (disk->image != NULL) {
-        return replication_image_map(disk->image, first * VMA_CLUSTER_BYTES, count, flags, error);
+    if (disk->image == NULL) {
+        map_file(disk, first, count, flags);
+    } else if (!replication_image_map(disk->image, first * VMA_CLUSTER_BYTES, count, flags,
+                                      error)) {
+        return false;
     }
-    map_file(disk, first, count, flags);
+    if (disk->ahead != NULL) {
+        read_ahead_plan(disk->ahead, first, count, flags);
+    }
     return true;
+}
+
+void
+backup_disk_begin_pass(BackupDisk *disk, bool deep)
+{
+    disk->ahead = disk->image != NULL ? read_ahead_new(disk->image, deep) : NULL;
+    disk->forgotten = VMA_CLUSTER_BYTES;
+}
+
+void
+backup_disk_passed(BackupDisk *disk, uint64_t offset)
+{
+    uint64_t end = MIN(offset, disk->size) / VMA_CLUSTER_BYTES * VMA_CLUSTER_BYTES;
+
+    if (disk->image != NULL && end > disk->forgotten
+        && (end - disk->forgotten >= FORGET_BYTES || offset >= disk->size)) {
+        replication_image_forget(disk->image, end - disk->forgotten, disk->forgotten);
+        disk->forgotten = end;
+    }
+}
+
+void
+backup_disk_end_pass(BackupDisk *disk)
+{
+    g_clear_pointer(&disk->ahead, read_ahead_free);
 }
 
 bool
@@ -106,6 +140,9 @@ backup_disk_read(BackupDisk *disk, void *buffer, size_t length, uint64_t offset,
     size_t inside = offset < disk->size ? (size_t)MIN(length, disk->size - offset) : 0;
 
     memset((char *)buffer + inside, 0, length - inside);
+    if (disk->ahead != NULL) {
+        return read_ahead_take(disk->ahead, buffer, inside, offset, error);
+    }
     if (disk->image != NULL) {
         return replication_image_read(disk->image, buffer, inside, offset, error);
     }

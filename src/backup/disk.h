@@ -18,6 +18,15 @@ uint64_t backup_disk_size(const BackupDisk *disk);
 bool backup_disk_map(BackupDisk *disk, uint64_t first, size_t count, uint8_t *flags,
                      GError **error);
 
+/** backup_disk_begin_pass: the disk is read once from start to end, by backup_disk_map() and then
+ *  backup_disk_read() for exactly the clusters with data. @deep: as for read_ahead_new() */
+void backup_disk_begin_pass(BackupDisk *disk, bool deep);
+
+/** backup_disk_passed: all before @offset is archived. A captured disk saves it no longer, and
+ *  cannot read it again, except for its first cluster. */
+void backup_disk_passed(BackupDisk *disk, uint64_t offset);
+void backup_disk_end_pass(BackupDisk *disk);
+
 /** backup_disk_read: bytes past the end of the disk read as zeros. */
 bool backup_disk_read(BackupDisk *disk, void *buffer, size_t length, uint64_t offset,
                       GError **error);

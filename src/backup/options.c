@@ -35,7 +35,7 @@ const BackupOption backup_options[] = {
     { "prune-backups",  BACKUP_TEXT, "keep-all=1", .format = "prune-backups", .doc = "Retention, instead of the storage's: keep-last=N,keep-daily=N and so on." },
     { "quiet",          BACKUP_BOOL, "0", .doc = "The command prints errors only." },
     { "remove",         BACKUP_BOOL, "1", .doc = "Prune older archives of the VM after a successful backup." },
-    { "script",         BACKUP_TEXT, .doc = "Hook scripts are not supported." },
+    { "script",         BACKUP_TEXT, .doc = "Hook script, by its absolute path (root@pam only)." },
     { "stdexcludes",    BACKUP_BOOL, "1", .doc = NO_EFFECT },
     { "stop",           BACKUP_BOOL, "0", .doc = "First cancel the backup task that is running on the node." },
     { "stopwait",       BACKUP_INT,  "10", FROM(0), .doc = "Minutes to wait for a VM to shut down in stop mode." },
@@ -172,7 +172,7 @@ check_text(const char *name, const char *value, GError **error)
         return check_list(value, "[\\w+~][\\w+~.=%-]*(@[\\w.-]+)?", "a mail address or user",
                           error);
     }
-    if (strcmp(name, "dumpdir") == 0 && value[0] != '/') {
+    if (q_is_word_of("dumpdir script", name) && value[0] != '/') {
         return q_set_error(error, Q_ERROR_INVALID, "must be an absolute path");
     }
     return strcmp(name, "storage") != 0 || storage_id_is_valid(value)

@@ -5,6 +5,8 @@
 #include "backup/options.h"
 #include "base/section_config.h"
 #include "notify/notify.h"
+#include "sys/log.h"
+#include "sys/process.h"
 
 static char *
 qualified_name(const char *node)
@@ -98,4 +100,18 @@ backup_report_submit(const BackupReport *report, GError **error)
     notify_event_set_field(event, "job-id", report->job_id);
     event->mailto = legacy ? g_steal_pointer(&mailto) : NULL;
     return notify_submit(event, error);
+}
+
+void
+backup_report_failure(const char *job_id, GHashTable *options, const char *failure)
+{
+    g_autofree char *node = q_node_name();
+    BackupReport report = {
+        .node = node, .job_id = job_id, .options = options, .failure = failure
+    };
+    g_autoptr(GError) error = NULL;
+
+    if (!backup_report_submit(&report, &error)) {
+        q_warn("cannot queue the notification: %s", error->message);
+    }
 }

@@ -12,3 +12,6 @@ typedef struct {
 } BackupReport;
 
 bool backup_report_submit(const BackupReport *report, GError **error);
+
+/** backup_report_failure: of a backup that has no task to report it. Logs its own errors. */
+void backup_report_failure(const char *job_id, GHashTable *options, const char *failure);

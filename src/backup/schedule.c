@@ -1,17 +1,23 @@
 #include "backup/schedule.h"
 #include <string.h>
 #include <syslog.h>
+#include "access/core/user_cfg.h"
 #include "backup/cancel.h"
 #include "backup/jobs.h"
+#include "backup/options.h"
 #include "backup/report.h"
 #include "backup/task.h"
+#include "backup/task_note.h"
 #include "cfs/queries.h"
+#include "guest/file.h"
 #include "guest/import_hold.h"
 #include "guest/backup_lock.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 #include "sys/service.h"
 #include "task/task.h"
+
+#define MISSED "has no repeat-missed, and a node was offline, so it has not backed up VM"
 
 enum {
     TICK_US = 1000 * 1000,
@@ -40,30 +46,108 @@ next_time(int64_t after_s, gpointer schedule)
     return backup_job_next(schedule, after_s);
 }
 
-/* A failure that no task reports. @what: completed by the IDs of @vmids */
+/* A failure that no task reports. */
+static void
+report(const Schedule *schedule, const QSection *job, const char *what)
+{
+    g_autoptr(GHashTable) given = backup_job_options(job);
+    g_autoptr(GHashTable) defaults = backup_options_read_defaults(NULL);
+    g_autoptr(GHashTable) options = backup_options_merge(given, defaults, NULL);
+    g_autofree char *text = g_strdup_printf("backup job '%s' %s", q_section_id(job), what);
+
+    q_warn("%s", text);
+    cfs_log(schedule->cfs, LOG_ERR, "vzdump", "root@pam", text);
+    backup_report_failure(q_section_id(job), options, text);
+}
+
+/* @what: completed by the IDs of @vmids */
 static void
 report_vms(const Schedule *schedule, const QSection *job, const char *what, GArray *vmids)
 {
-    g_autoptr(GHashTable) options = backup_job_options(job);
-    g_autoptr(GString) text = g_string_new(NULL);
-    g_autoptr(GError) error = NULL;
+    g_autoptr(GString) text = g_string_new(what);
 
-    if (vmids->len == 0) {
-        return;
-    }
-    g_string_printf(text, "backup job '%s' %s", q_section_id(job), what);
     for (guint i = 0; i < vmids->len; i++) {
         g_string_append_printf(text, "%s %u", i > 0 ? "," : "", g_array_index(vmids, uint32_t, i));
     }
-    BackupReport report = { .node = cfs_client_node(schedule->cfs),
-                            .job_id = q_section_id(job),
-                            .options = options,
-                            .failure = text->str };
-    q_warn("%s", text->str);
-    cfs_log(schedule->cfs, LOG_ERR, "vzdump", "root@pam", text->str);
-    if (!backup_report_submit(&report, &error)) {
-        q_warn("cannot queue the notification: %s", error->message);
+    if (vmids->len > 0) {
+        report(schedule, job, text->str);
     }
+}
+
+static void
+report_failure(const Schedule *schedule, const QSection *job, const char *failure)
+{
+    g_autofree char *what = g_strconcat("has failed: ", failure, NULL);
+
+    report(schedule, job, what);
+}
+
+/* Returns: (transfer full) (nullable): why the job, which selects no VM, cannot select any */
+static char *
+missing_selection(CfsClient *cfs, GHashTable *options)
+{
+    const char *pool = g_hash_table_lookup(options, "pool");
+    const char *node = g_hash_table_lookup(options, "node");
+    g_autofree char *text = cfs_read_or_empty(cfs, "user.cfg", NULL, NULL);
+    g_autoptr(UserCfg) users = user_cfg_parse(text);
+    g_autofree char *members = cfs_read(cfs, ".members", NULL, NULL, NULL);
+    g_autoptr(JsonObject) cluster = members != NULL ? q_json_parse_object(members, -1, NULL) : NULL;
+    JsonObject *nodes = cluster != NULL ? q_json_object(cluster, "nodelist") : NULL;
+
+    if (pool != NULL && !g_hash_table_contains(users->pools, pool)) {
+        return g_strdup_printf("pool '%s' does not exist", pool);
+    }
+    if (node != NULL && strcmp(node, cfs_client_node(cfs)) != 0
+        && (nodes == NULL || !json_object_has_member(nodes, node))) {
+        return g_strdup_printf("node '%s' is not in the cluster", node);
+    }
+    return backup_selection_check(options, NULL)
+               ? NULL
+               : g_strdup("it needs exactly one of the options vmid, pool and all");
+}
+
+static bool
+fails_over(CfsClient *cfs, uint32_t vmid)
+{
+    g_auto(GuestHa) ha = { 0 };
+
+    return !guest_ha_read(cfs, vmid, &ha, NULL)
+           || (ha.managed && strcmp(ha.state, "disabled") != 0);
+}
+
+/* Fails the pending VMs that have lost their turn. @here: only those of this node
+ * Returns: (transfer full) (element-type uint32_t): their IDs */
+static GArray *
+fail_missed(const Schedule *schedule, const QSection *job, BackupJobState *state, GPtrArray *guests,
+            int64_t now_s, bool here)
+{
+    GArray *missed = g_array_new(FALSE, FALSE, sizeof(uint32_t));
+    g_autoptr(GHashTable) online = cfs_online_nodes(schedule->cfs);
+    const char *self = cfs_client_node(schedule->cfs);
+
+    /* Without this node in it, the list of online nodes could not be read. */
+    if (q_section_get_bool(job, "repeat-missed", false) || !g_hash_table_contains(online, self)) {
+        return missed;
+    }
+    for (guint i = 0; i < state->pending->len; i++) {
+        uint32_t vmid = g_array_index(state->pending, BackupPending, i).vmid;
+        const BackupGuest *guest = backup_guests_find(guests, vmid);
+
+        if (guest == NULL || (strcmp(guest->node, self) == 0) != here) {
+            continue;
+        }
+        BackupVmNode node = { .online = g_hash_table_contains(online, guest->node),
+                              .online_since_s = here ? schedule->quorate_since_s : 0 };
+        node.fails_over = !node.online && fails_over(schedule->cfs, vmid);
+        if (backup_job_state_is_missed(state, &node, now_s)) {
+            g_array_append_val(missed, vmid);
+        }
+    }
+    for (guint i = 0; i < missed->len; i++) {
+        backup_job_state_finish(state, g_array_index(missed, uint32_t, i),
+                                "its node was offline, and the job has no repeat-missed");
+    }
+    return missed;
 }
 
 /* Returns: (transfer full): the IDs in the job's list that are not those of VMs */
@@ -99,11 +183,20 @@ begin_run(const Schedule *schedule, const QSection *job, BackupJobState *state, 
         backup_job_state_add_failure(state, g_array_index(missing, uint32_t, i),
                                      "there is no such VM: remove it from the job");
     }
+    g_autoptr(GArray) missed = fail_missed(schedule, job, state, guests, state->run_s, false);
+    g_autofree char *failure = vmids->len == 0 ? missing_selection(schedule->cfs, options) : NULL;
+    if (failure != NULL) {
+        backup_job_state_fail_run(state, failure);
+    }
     if (backup_job_state_write(schedule->cfs, q_section_id(job), state, version, NULL)) {
         q_info("backup job '%s' is due: %u VMs", q_section_id(job), vmids->len);
         report_vms(schedule, job, "is due again, but its previous run has not backed up VM",
                    overdue);
         report_vms(schedule, job, "lists IDs for which there is no VM:", missing);
+        report_vms(schedule, job, MISSED, missed);
+        if (failure != NULL) {
+            report_failure(schedule, job, failure);
+        }
     }
 }
 
@@ -137,8 +230,10 @@ advance(Schedule *schedule, const QSection *job, BackupJobState *state, uint64_t
 
     if (step == BACKUP_JOB_DUE) {
         begin_run(schedule, job, state, version);
-    } else if (step == BACKUP_JOB_CHANGED) {
-        backup_job_state_write(schedule->cfs, q_section_id(job), state, version, NULL);
+    } else if (step != BACKUP_JOB_WAITS
+               && backup_job_state_write(schedule->cfs, q_section_id(job), state, version, NULL)
+               && step == BACKUP_JOB_MISSED) {
+        report_failure(schedule, job, state->result);
     }
     return step == BACKUP_JOB_WAITS;
 }
@@ -178,6 +273,22 @@ start_task(Schedule *schedule, const char *id, const BackupJobState *state)
     if (upid == NULL) {
         q_warn("cannot start backup job '%s', will retry: %s", id, error->message);
     }
+}
+
+/* Returns: whether @state was left as it is */
+static bool
+record_missed(const Schedule *schedule, const QSection *job, BackupJobState *state,
+              uint64_t version, bool here)
+{
+    g_autoptr(GPtrArray) guests = backup_guests(schedule->cfs, NULL);
+    g_autoptr(GArray) missed =
+        guests != NULL ? fail_missed(schedule, job, state, guests, q_clock_wall_s(), here) : NULL;
+
+    if (missed != NULL && missed->len > 0
+        && backup_job_state_write(schedule->cfs, q_section_id(job), state, version, NULL)) {
+        report_vms(schedule, job, MISSED, missed);
+    }
+    return missed != NULL && missed->len == 0;
 }
 
 /* ------------------------------------------------------------------ what no longer exists */
@@ -237,10 +348,17 @@ visit_job(Schedule *schedule, const QSection *job, bool sweeps)
         return;
     }
     bool unchanged = advance(schedule, job, state, version);
-    if (state->pending->len > 0) {
-        start_task(schedule, id, state);
+    if (state->pending->len == 0) {
+        return;
     }
-    if (unchanged && sweeps && state->pending->len > 0) {
+    BackupVmNode self = { .online = true, .online_since_s = schedule->quorate_since_s };
+    bool is_late = backup_job_state_is_missed(state, &self, q_clock_wall_s());
+    if (is_late
+        && (!unchanged || has_task(id) || !record_missed(schedule, job, state, version, true))) {
+        return;
+    }
+    start_task(schedule, id, state);
+    if (unchanged && sweeps && record_missed(schedule, job, state, version, false)) {
         drop_destroyed_vms(schedule, id, state, version);
     }
 }
@@ -314,6 +432,7 @@ run_cleanup(gpointer program)
     for (;; g_usleep(TICK_US)) {
         g_autoptr(GArray) vmids = guest_backup_noted();
 
+        backup_task_notes_report();
         for (guint i = 0; i < vmids->len; i++) {
             if (guest_backup_is_abandoned(g_array_index(vmids, uint32_t, i))) {
                 clean_up(program, g_array_index(vmids, uint32_t, i));

@@ -212,6 +212,40 @@ remove_archive(Files *files, const char *path)
     return true;
 }
 
+static bool
+is_log_of_failure(Files *files, const char *path, uint32_t vmid)
+{
+    enum { TAIL_BYTES = 64 * 1024 };
+    g_autofree char *tail = g_malloc0(TAIL_BYTES + 1);
+    g_autofree char *mark = g_strdup_printf("ERROR: Backup of VM %u failed", vmid);
+    FileInfo info;
+
+    return files_stat(files, path, &info) == 0
+           && files_read(files, path, tail, TAIL_BYTES,
+                         info.size_bytes - MIN(info.size_bytes, TAIL_BYTES))
+                  > 0
+           && strstr(tail, mark) != NULL;
+}
+
+/* The log of an archive that was moved elsewhere has its SHA-256, and stays. */
+static void
+prune_failure_logs(Helper *helper, Files *files, const char *directory)
+{
+    g_autoptr(GPtrArray) logs = files_of_vm(files, directory, helper->vmid, "\\.log");
+    g_autoptr(GPtrArray) archives = archives_of_vm(files, directory, helper->vmid);
+
+    for (guint i = 0; i < logs->len; i++) {
+        const char *path = logs->pdata[i];
+        g_autofree char *stem = g_strndup(path, strlen(path) - strlen(".log"));
+
+        if (!is_taken(archives, stem) && is_log_of_failure(files, path, helper->vmid)
+            && files_remove(files, path) == 0) {
+            helper_log("info", "removing the log of a failed backup, '%s'", path);
+        }
+        helper->ticks++;
+    }
+}
+
 static void
 prune(Helper *helper, Files *files, const char *directory, const char *retention)
 {
@@ -270,6 +304,7 @@ target_commit(Helper *helper, GError **error)
     }
     if (retention != NULL) {
         prune(helper, files, directory, retention);
+        prune_failure_logs(helper, files, directory);
     }
     return true;
 }

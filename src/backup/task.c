@@ -7,6 +7,7 @@
 #include "backup/jobs.h"
 #include "backup/options.h"
 #include "backup/report.h"
+#include "backup/task_note.h"
 #include "guest/file.h"
 #include "storage/plugin.h"
 #include "sys/clock.h"
@@ -32,6 +33,7 @@ typedef struct {
     BackupLog log;
     BackupRequest request;
     GHashTable *options;
+    char *directory; /* (nullable): of the archives */
     QFileLock *slot;
     GPtrArray *results;
 } Run;
@@ -41,6 +43,7 @@ run_clear(Run *run)
 {
     backup_log_clear(&run->log);
     g_clear_pointer(&run->options, g_hash_table_unref);
+    g_free(run->directory);
     q_file_unlock(run->slot);
     g_ptr_array_unref(run->results);
 }
@@ -96,6 +99,31 @@ protected_max(const Run *run)
 }
 
 static bool
+may_continue(gpointer data, GError **error)
+{
+    backup_forget_vm_cancellation();
+    return backup_check_cancelled(error);
+}
+
+static BackupHook
+hook_of(Run *run)
+{
+    const char *id = run->task->stream == NULL ? backup_option(run->options, "storage") : NULL;
+    g_autoptr(StorageSet) set = id != NULL ? storage_set_read(run->cfs, NULL) : NULL;
+    const QSection *section = set != NULL ? storage_set_section(set, id, NULL) : NULL;
+
+    if (run->task->stream == NULL) {
+        run->directory = section != NULL ? storage_section_folder(section, "backup")
+                                         : g_strdup(backup_option(run->options, "dumpdir"));
+    }
+    return (BackupHook){ .script = backup_option(run->options, "script"),
+                         .log = &run->log,
+                         .storage = id,
+                         .directory = run->directory,
+                         .poll = may_continue };
+}
+
+static bool
 load_options(Run *run, GHashTable *given, GError **error)
 {
     g_autoptr(GPtrArray) warnings = g_ptr_array_new_with_free_func(g_free);
@@ -109,10 +137,6 @@ load_options(Run *run, GHashTable *given, GError **error)
     if (run->options == NULL) {
         return false;
     }
-    if (backup_option(run->options, "script") != NULL) {
-        backup_warn(&run->log, "hook scripts are not supported: '%s' is not run",
-                    backup_option(run->options, "script"));
-    }
     if (!q_is_word_of("0 zstd", backup_option(run->options, "compress"))) {
         backup_warn(&run->log, "gzip and lzo are only read: compressing with zstd");
     }
@@ -120,7 +144,8 @@ load_options(Run *run, GHashTable *given, GError **error)
                                     .options = run->options,
                                     .stream = run->task->stream,
                                     .protected_max = protected_max(run),
-                                    .log = &run->log };
+                                    .log = &run->log,
+                                    .hook = hook_of(run) };
     return true;
 }
 
@@ -181,10 +206,23 @@ take_slot(Run *run, GError **error)
 /* ------------------------------------------------------------------ all tasks */
 
 static bool
-may_begin_vm(GError **error)
+begin(Run *run, GHashTable *given, GError **error)
 {
-    backup_forget_vm_cancellation();
-    return backup_check_cancelled(error);
+    return load_options(run, given, error) && take_slot(run, error)
+           && backup_hook_run(&run->request.hook, "job-init", error)
+           && backup_hook_run(&run->request.hook, "job-start", error);
+}
+
+/* @failure: (inout): of the task as a whole. Returns: false if the hook has failed it */
+static bool
+run_last_hook(Run *run, GError **failure)
+{
+    bool ended = *failure != NULL || backup_hook_run(&run->request.hook, "job-end", failure);
+
+    if (*failure != NULL && run->slot != NULL) {
+        backup_hook_notify(&run->request.hook, "job-abort");
+    }
+    return ended;
 }
 
 static const BackupResult *
@@ -235,12 +273,16 @@ backup_task_run(const BackupTask *task, GArray *vmids, GError **error)
     g_auto(Run) run = run_of(task);
     g_autoptr(GError) failure = NULL;
 
-    if (load_options(&run, task->given, &failure) && take_slot(&run, &failure)) {
-        for (guint i = 0; i < vmids->len && may_begin_vm(&failure); i++) {
+    backup_task_note(task->job_id, task->given, vmids);
+    if (begin(&run, task->given, &failure)) {
+        for (guint i = 0; i < vmids->len && may_continue(NULL, &failure); i++) {
             back_up(&run, g_array_index(vmids, uint32_t, i));
         }
     }
-    return conclude(&run, task->given, failure, error);
+    run_last_hook(&run, &failure);
+    bool clean = conclude(&run, task->given, failure, error);
+    backup_task_note_remove();
+    return clean;
 }
 
 /* ------------------------------------------------------------------ the task of a job */
@@ -289,7 +331,7 @@ backup_job_ready_vm(CfsClient *cfs, const char *job_id, uint32_t after)
     return next_pending(cfs, job_id, after, true);
 }
 
-typedef enum { CLAIM, FINISH, INTERRUPT } Change;
+typedef enum { CLAIM, FINISH, INTERRUPT, FAIL_RUN } Change;
 
 /* @text: the node of a claim, or the failure. @refusal: (out): of a claim that is committed */
 static bool
@@ -303,12 +345,14 @@ change_once(const Run *run, Change change, uint32_t vmid, const char *text, GErr
     if (state == NULL) {
         return false;
     }
-    bool pending = backup_job_state_find(state, vmid) != NULL;
+    bool pending = change == FAIL_RUN || backup_job_state_find(state, vmid) != NULL;
     g_clear_error(refusal);
     if (change == CLAIM) {
         backup_job_state_claim(state, vmid, text, refusal);
     } else if (change == INTERRUPT) {
         backup_job_state_interrupt(state, vmid, text);
+    } else if (change == FAIL_RUN) {
+        backup_job_state_fail_run(state, text);
     } else {
         backup_job_state_finish(state, vmid, text);
     }
@@ -393,14 +437,17 @@ backup_task_run_job(const BackupTask *task, GError **error)
     }
     g_autoptr(GHashTable) given = backup_job_options(job);
     backup_info(&run.log, "starting backup job '%s'", task->job_id);
-    bool began = load_options(&run, given, &failure) && take_slot(&run, &failure);
+    bool began = begin(&run, given, &failure);
     uint32_t vmid = 0;
     while (began && (vmid = backup_job_ready_vm(run.cfs, task->job_id, vmid)) != 0
-           && may_begin_vm(&failure) && back_up_for_job(&run, vmid, &failure)) {
+           && may_continue(NULL, &failure) && back_up_for_job(&run, vmid, &failure)) {
     }
     if (failure != NULL
         && (is_stopped_by_user() || (!began && backup_cancellation() == BACKUP_NOT_CANCELLED))) {
         fail_remaining(&run, failure->message);
+    }
+    if (!run_last_hook(&run, &failure)) {
+        change_state(&run, FAIL_RUN, 0, failure->message, NULL, NULL);
     }
     return conclude(&run, given, failure, error);
 }

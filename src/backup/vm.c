@@ -30,6 +30,7 @@ typedef struct {
     BackupLog *log;
     GuestCall call;
     BackupResult *result;
+    BackupHook hook;
 
     StorageSet *set;
     JsonObject *target; /* the request to the helper, which grows with each step */
@@ -129,6 +130,8 @@ check_vm(Backup *backup, GError **error)
                    : q_set_error(error, Q_ERROR_BUSY, "VM %u is on node '%s' now", vmid, node);
     }
     backup->result->name = guest_config_name(guest_config_main(file->config), vmid);
+    backup->hook.name = backup->result->name;
+    backup->hook.mode = guest_running(vmid) ? backup->hook.mode : "stop";
     backup_info(backup->log, "VM Name: %s", backup->result->name);
     backup_info(backup->log, "status = %s", guest_running(vmid) ? "running" : "stopped");
     backup_info(backup->log, "backup mode: %s", backup_option(backup->options, "mode"));
@@ -191,6 +194,7 @@ prepare_target(Backup *backup, GError **error)
     json_object_set_string_member(backup->target, "stem", stem);
     json_object_set_string_member(backup->target, "path", path);
     json_object_set_string_member(backup->target, "partial", partial);
+    backup->hook.archive = q_json_string(backup->target, "path", NULL);
     return true;
 }
 
@@ -327,6 +331,17 @@ write_data(Backup *backup, GError **error)
     return true;
 }
 
+/* No hook runs while the VM is paused or frozen. */
+static bool
+capture_running(Backup *backup, const char *scratch_dir, GError **error)
+{
+    return backup_hook_run(&backup->hook, "pre-stop", error)
+           && (!has_mode(backup, "stop") || restart_paused(backup, error))
+           && take_capture(backup, scratch_dir, error)
+           && backup_hook_run(&backup->hook, "pre-restart", error)
+           && backup_hook_run(&backup->hook, "post-restart", error);
+}
+
 static bool
 copy_locked(Backup *backup, GError **error)
 {
@@ -335,8 +350,9 @@ copy_locked(Backup *backup, GError **error)
 
     return (!running || find_scratch_dir(backup, &scratch_dir, error))
            && backup_check_cancelled(error)
-           && (!running || !has_mode(backup, "stop") || restart_paused(backup, error))
-           && take_capture(backup, scratch_dir, error) && write_data(backup, error);
+           && (running ? capture_running(backup, scratch_dir, error)
+                       : take_capture(backup, NULL, error))
+           && write_data(backup, error);
 }
 
 /* Only the lock has kept others from starting a stopped VM, on another node too. So its archive
@@ -438,7 +454,12 @@ finish(Backup *backup)
     g_autoptr(JsonObject) result = backup_helper_call("finish", backup->target, &watch, &error);
     if (result == NULL) {
         backup_warn(backup->log, "cannot write the log file: %s", error->message);
+        return;
     }
+    g_autofree char *file = g_strconcat(q_json_string(backup->target, "stem", ""), ".log", NULL);
+    BackupHook hook = backup->hook;
+    hook.log_file = file;
+    backup_hook_notify(&hook, "log-end");
 }
 
 static bool
@@ -447,8 +468,10 @@ run(Backup *backup, GError **error)
     bool to_file = backup->request->stream == NULL;
 
     return check_vm(backup, error) && describe_target(backup, error)
-           && (!to_file || prepare_target(backup, error)) && copy(backup, error)
-           && (!to_file || commit(backup, error));
+           && (!to_file || prepare_target(backup, error))
+           && backup_hook_run(&backup->hook, "backup-start", error) && copy(backup, error)
+           && (!to_file || commit(backup, error))
+           && backup_hook_run(&backup->hook, "backup-end", error);
 }
 
 BackupResult *
@@ -460,11 +483,16 @@ backup_vm(const BackupRequest *request, uint32_t vmid)
                               .log = request->log,
                               .call = request->guest,
                               .result = result,
+                              .hook = request->hook,
                               .target = json_object_new() };
     int64_t started_ms = q_clock_mono_ms();
     g_autoptr(GError) error = NULL;
 
     backup.call.vmid = result->vmid = vmid;
+    backup.hook.vmid = vmid;
+    backup.hook.mode = backup_option(request->options, "mode");
+    backup.hook.poll = may_continue;
+    backup.hook.data = &backup;
     backup.call.say = backup_log_say;
     backup.call.data = request->log;
     result->started_s = q_clock_wall_s();
@@ -483,6 +511,7 @@ backup_vm(const BackupRequest *request, uint32_t vmid)
                               || error->code == Q_ERROR_UNREACHABLE;
         result->size_bytes = 0;
         backup_error(request->log, "Backup of VM %u failed - %s", vmid, error->message);
+        backup_hook_notify(&backup.hook, "backup-abort");
     }
     if (json_object_has_member(backup.target, "stem")) {
         finish(&backup);

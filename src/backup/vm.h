@@ -1,5 +1,5 @@
 #pragma once
-#include "backup/log.h"
+#include "backup/hook.h"
 #include "guest/lifecycle.h"
 
 /* The backup of one VM, in a task's worker. */
@@ -10,6 +10,7 @@ typedef struct {
     const char *stream;  /* (nullable): backup_stream_path() to write to instead of a file */
     int protected_max;   /* protected archives of one VM on the storage; -1: no limit */
     BackupLog *log;
+    BackupHook hook; /* without the members of one VM */
 } BackupRequest;
 
 typedef struct {

@@ -9,6 +9,7 @@
 #include "backup/core/vma_writer.h"
 #include "backup/disk.h"
 #include "backup/helper_priv.h"
+#include "backup/read_ahead.h"
 #include "backup/vm_config.h"
 #include "sys/clock.h"
 
@@ -130,6 +131,7 @@ add_run(Writing *writing, BackupDisk *disk, const VmaDevice *device, uint64_t fi
                                                                  run, error)) {
         return 0;
     }
+    backup_disk_passed(disk, offset + length);
     writing->read_bytes += has_data ? length : 0;
     /* The last byte is counted when the archive is on disk. */
     writing->helper->done_bytes =
@@ -139,7 +141,7 @@ add_run(Writing *writing, BackupDisk *disk, const VmaDevice *device, uint64_t fi
 }
 
 static bool
-add_disk(Writing *writing, BackupDisk *disk, const VmaDevice *device, GError **error)
+add_clusters(Writing *writing, BackupDisk *disk, const VmaDevice *device, GError **error)
 {
     uint64_t clusters = vma_device_clusters(device);
     uint8_t flags[MAP_CLUSTERS];
@@ -158,6 +160,15 @@ add_disk(Writing *writing, BackupDisk *disk, const VmaDevice *device, GError **e
         }
     }
     return true;
+}
+
+static bool
+add_disk(Writing *writing, BackupDisk *disk, const VmaDevice *device, bool deep, GError **error)
+{
+    backup_disk_begin_pass(disk, deep);
+    bool added = add_clusters(writing, disk, device, error);
+    backup_disk_end_pass(disk);
+    return added;
 }
 
 static const char *
@@ -206,7 +217,11 @@ add_captured_disk(Writing *writing, guint index, const VmaDevice *device, GError
         return false;
     }
     g_autoptr(BackupDisk) disk = g_steal_pointer(&writing->disks->pdata[index]);
-    bool added = add_disk(writing, disk, device, error);
+    g_autoptr(GError) shallow = NULL;
+    if (!read_ahead_enlarge_sockets(writing->helper->vmid, &shallow)) {
+        helper_log("info", "%s; reading only 128 KiB at a time", shallow->message);
+    }
+    bool added = add_disk(writing, disk, device, shallow == NULL, error);
     if (!backup_disk_read(disk, sector, sizeof sector, 0, NULL)) {
         g_clear_error(error);
         return q_set_error(error, Q_ERROR_IO,
@@ -226,7 +241,7 @@ add_disks(Writing *writing, GError **error)
         const VmaDevice *device = writing->header->devices->pdata[i];
 
         ok = row_text(writing, i, "path") != NULL
-                 ? add_disk(writing, writing->disks->pdata[i], device, error)
+                 ? add_disk(writing, writing->disks->pdata[i], device, true, error)
                  : add_captured_disk(writing, i, device, error);
     }
     return ok;

@@ -29,7 +29,6 @@ struct ReplicationImage {
     uint64_t size;
     bool maps; /* tells holes */
     bool borrowed;
-    bool few_reads;
     ReplicationImage *saved;   /* (nullable) */
     ReplicationImage *changes; /* (nullable): has the bitmap instead */
 };
@@ -174,12 +173,6 @@ void
 replication_image_take_saved(ReplicationImage *image, ReplicationImage *saved)
 {
     image->saved = saved;
-}
-
-void
-replication_image_limit_reads(ReplicationImage *image)
-{
-    image->few_reads = true;
 }
 
 void
@@ -344,6 +337,42 @@ on_chunk(void *data, const void *bytes, size_t count, uint64_t offset, unsigned 
     return 0;
 }
 
+int64_t
+replication_image_read_start(ReplicationImage *image, void *buffer, size_t length, uint64_t offset,
+                             GError **error)
+{
+    /* In one part: QEMU hangs up when it fails to read one of several. */
+    int64_t cookie = libnbd.aio_pread_structured(image->nbd, buffer, length, offset,
+                                                 (nbd_chunk_callback){ .callback = on_chunk },
+                                                 NBD_NULL_COMPLETION, LIBNBD_CMD_FLAG_DF);
+
+    if (cookie < 0) {
+        fail(error, "reading a disk");
+    }
+    return cookie;
+}
+
+bool
+replication_image_read_finish(ReplicationImage *image, int64_t cookie, GError **error)
+{
+    int state;
+
+    while ((state = libnbd.aio_command_completed(image->nbd, cookie)) == 0
+           && libnbd.poll(image->nbd, -1) >= 0) {
+    }
+    return state == 1 || fail(error, "reading a disk");
+}
+
+void
+replication_image_forget(ReplicationImage *image, uint64_t length, uint64_t offset)
+{
+    /* QEMU 7.2 aborts on a request that is not aligned to the clusters of the scratch image. */
+    g_assert(length % REPLICATION_BLOCK_BYTES == 0 && offset % REPLICATION_BLOCK_BYTES == 0);
+    if (image->saved != NULL && length > 0 && libnbd.can_trim(image->nbd) == 1) {
+        libnbd.trim(image->nbd, length, offset, 0); /* a failure only costs scratch space */
+    }
+}
+
 /* Every answer is waited for, also after an error: they go into the caller's buffer. */
 static bool
 read_blocks(ReplicationImage *image, char *buffer, size_t length, uint64_t offset, GError **error)
@@ -353,20 +382,13 @@ read_blocks(ReplicationImage *image, char *buffer, size_t length, uint64_t offse
     bool ok = true;
 
     for (size_t at = 0; ok && at < length; at += REPLICATION_BLOCK_BYTES) {
-        /* In one part: QEMU hangs up when it fails to read one of several. */
-        cookies[count] = libnbd.aio_pread_structured(
-            image->nbd, buffer + at, MIN(length - at, REPLICATION_BLOCK_BYTES), offset + at,
-            (nbd_chunk_callback){ .callback = on_chunk }, NBD_NULL_COMPLETION, LIBNBD_CMD_FLAG_DF);
-        ok = cookies[count] >= 0 || fail(error, "reading a disk");
+        cookies[count] = replication_image_read_start(
+            image, buffer + at, MIN(length - at, REPLICATION_BLOCK_BYTES), offset + at, error);
+        ok = cookies[count] >= 0;
         count += ok;
     }
     for (size_t i = 0; i < count; i++) {
-        int state;
-
-        while ((state = libnbd.aio_command_completed(image->nbd, cookies[i])) == 0
-               && libnbd.poll(image->nbd, -1) >= 0) {
-        }
-        ok = ok && (state == 1 || fail(error, "reading a disk"));
+        ok = replication_image_read_finish(image, cookies[i], ok ? error : NULL) && ok;
     }
     return ok;
 }
@@ -375,8 +397,7 @@ bool
 replication_image_read(ReplicationImage *image, void *buffer, size_t length, uint64_t offset,
                        GError **error)
 {
-    bool few = image->borrowed || image->few_reads;
-    size_t blocks = few ? BORROWED_READS_MAX : image->saved != NULL ? READS_MAX : 0;
+    size_t blocks = image->borrowed ? BORROWED_READS_MAX : image->saved != NULL ? READS_MAX : 0;
 
     for (size_t done = 0; done < length;) {
         size_t piece =

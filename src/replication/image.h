@@ -37,9 +37,15 @@ bool replication_image_take_changes(ReplicationImage *image, const char *path, c
  */
 void replication_image_take_saved(ReplicationImage *image, ReplicationImage *saved);
 
-/** replication_image_limit_reads: requests only as much data at once as fits into the socket. QEMU
- *  cannot drain a disk, and blocks its main loop, while a reply waits for a client that hangs. */
-void replication_image_limit_reads(ReplicationImage *image);
+/** replication_image_read_start: requests a read of at most 32 MiB. @buffer must stay valid until
+ *  replication_image_read_finish() has been called. Returns: a cookie for that; -1 on failure */
+int64_t replication_image_read_start(ReplicationImage *image, void *buffer, size_t length,
+                                     uint64_t offset, GError **error);
+bool replication_image_read_finish(ReplicationImage *image, int64_t cookie, GError **error);
+
+/** replication_image_forget: whole blocks of a held disk will not be read again, so QEMU stops
+ *  saving them and frees what it has saved. Does nothing if the export does not allow it. */
+void replication_image_forget(ReplicationImage *image, uint64_t length, uint64_t offset);
 
 /** replication_image_close: what was written is safe only after replication_image_flush(). */
 void replication_image_close(ReplicationImage *image);

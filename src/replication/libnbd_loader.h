@@ -10,6 +10,7 @@
     X(aio_command_completed)                                                                       \
     X(aio_pread_structured)                                                                        \
     X(block_status)                                                                                \
+    X(can_trim)                                                                                    \
     X(can_meta_context)                                                                            \
     X(close)                                                                                       \
     X(connect_socket)                                                                              \
@@ -24,6 +25,7 @@
     X(pwrite)                                                                                      \
     X(set_export_name)                                                                             \
     X(shutdown)                                                                                    \
+    X(trim)                                                                                        \
     X(zero)
 
 #define LIBNBD_POINTER(name) __typeof__(nbd_##name) *(name);

@@ -375,7 +375,7 @@ add_scratch(Qmp *qmp, const LiveDisk *disk, const char *path, GError **error)
     if (!q_run_ok(argv, &options, NULL, error)) {
         return q_prefix_error(error, "scratch space for %s: ", disk->drive->id);
     }
-    JsonObject *node = arguments("driver", "qcow2", "node-name", name, NULL);
+    JsonObject *node = arguments("driver", "qcow2", "node-name", name, "discard", "unmap", NULL);
     json_object_set_object_member(node, "file",
                                   arguments("driver", "file", "filename", path, NULL));
     return command(qmp, "blockdev-add", node, error);
@@ -473,7 +473,8 @@ add_held(Qmp *qmp, const LiveDisk *disk, GError **error)
     g_autofree char *held = own_name(disk, "-held");
 
     return command(qmp, "blockdev-add",
-                   arguments("driver", "snapshot-access", "node-name", held, "file", filter, NULL),
+                   arguments("driver", "snapshot-access", "node-name", held, "file", filter,
+                             "discard", "unmap", NULL),
                    error);
 }
 
@@ -533,14 +534,23 @@ live_hold(Qmp *qmp, const LiveDisk *disk, GError **error)
            && put_under_limits(qmp, disk, filter, NULL, error) && add_held(qmp, disk, error);
 }
 
+/* A held disk refuses writes; a writable export of it accepts only replication_image_forget(). QEMU
+ * would split that request at an iSCSI target's unmap granularity, which can be any number. */
+static bool
+may_forget(const LiveDisk *disk)
+{
+    return disk->owner == LIVE_BACKUP
+           && (disk->path[0] == '/' || strstr(disk->path, "iscsi") == NULL);
+}
+
 static bool
 serve_node(Qmp *qmp, const LiveDisk *disk, const char *kind, const char *node, const char *bitmap,
-           GError **error)
+           bool writable, GError **error)
 {
     g_autofree char *id = own_name(disk, kind);
     JsonObject *object = arguments("type", "nbd", "id", id, "node-name", node, "name", id, NULL);
 
-    json_object_set_boolean_member(object, "writable", FALSE);
+    json_object_set_boolean_member(object, "writable", writable);
     if (bitmap != NULL) {
         JsonArray *bitmaps = json_array_new();
         json_array_add_object_element(bitmaps,
@@ -556,8 +566,9 @@ serve_disk(Qmp *qmp, const LiveDisk *disk, bool is_held, const char *bitmap, GEr
     g_autofree char *held = own_name(disk, "-held");
     g_autofree char *scratch = own_name(disk, "-scratch");
 
-    return serve_node(qmp, disk, DISK_EXPORT, is_held ? held : disk->format, bitmap, error)
-           && (!is_held || serve_node(qmp, disk, SAVED_EXPORT, scratch, NULL, error));
+    return serve_node(qmp, disk, DISK_EXPORT, is_held ? held : disk->format, bitmap,
+                      is_held && may_forget(disk), error)
+           && (!is_held || serve_node(qmp, disk, SAVED_EXPORT, scratch, NULL, false, error));
 }
 
 /* The other owner may have started it already. */

@@ -36,12 +36,7 @@ describe(size_t n, ApiParam *param)
 static bool
 check(const char *name, const char *value, GError **error)
 {
-    if (*value == '\0') {
-        return true;
-    }
-    return strcmp(name, "script") != 0
-               ? backup_option_check(backup_option_find(name), value, error)
-               : q_set_error(error, Q_ERROR_INVALID, "hook scripts are not supported");
+    return *value == '\0' || backup_option_check(backup_option_find(name), value, error);
 }
 
 const ApiSplice api_backup_options = { .describe = describe, .check = check };
@@ -89,7 +84,7 @@ api_backup_check_options(ApiCall *call, GHashTable *given, GError **error)
         if (!g_hash_table_contains(given, name)) {
             continue;
         }
-        if (q_is_word_of("dumpdir tmpdir", name) && !api_is_root(call)) {
+        if (q_is_word_of("dumpdir tmpdir script", name) && !api_is_root(call)) {
             return q_set_error(error, Q_ERROR_DENIED, "only root may use the option '%s'", name);
         }
         if (q_is_word_of("bwlimit ionice performance", name)

@@ -4,6 +4,7 @@
 #include "backup/archive.h"
 #include "backup/jobs.h"
 #include "backup/options.h"
+#include "backup/report.h"
 #include "backup/task.h"
 
 /* ------------------------------------------------------------------ making backups */
@@ -126,16 +127,35 @@ select_vms(ApiCall *call, GHashTable *given, GError **error)
     return g_steal_pointer(&here);
 }
 
+/* The request is valid and permitted, so its failure is a missing backup: nobody may be watching a
+ * command that cron has started. */
+static bool
+report_refusal(const VzdumpArgs *args, GError **cause, GError **error)
+{
+    g_autoptr(GHashTable) defaults = backup_options_read_defaults(NULL);
+    g_autoptr(GHashTable) options = backup_options_merge(args->options, defaults, NULL);
+    g_autofree char *failure = g_strconcat("cannot start the backup: ", (*cause)->message, NULL);
+
+    if (has_selection(args->options)) {
+        backup_report_failure(args->job_id, options, failure);
+    }
+    return q_propagate_error(error, cause);
+}
+
 static bool
 vzdump_prepare(ApiCall *call, const void *data, GError **error)
 {
     const VzdumpArgs *args = data;
     GHashTable *given = args->options;
+    g_autoptr(GError) cause = NULL;
 
     api_backup_drop_empty(given);
-    if (!check_privileges(call, args, error) || !check_combination(args, error)
-        || !api_backup_check_pool(call, backup_option(given, "pool"), error)) {
+    if (!check_privileges(call, args, error) || !check_combination(args, error)) {
         return false;
+    }
+    if (!ops_check_quorum(api_ops(call), &cause)
+        || !api_backup_check_pool(call, backup_option(given, "pool"), &cause)) {
+        return report_refusal(args, &cause, error);
     }
     g_autoptr(GArray) vmids = select_vms(call, given, error);
     if (vmids == NULL) {
@@ -151,9 +171,9 @@ vzdump_prepare(ApiCall *call, const void *data, GError **error)
     }
     g_autofree char *id =
         vmids->len == 1 ? g_strdup_printf("%u", g_array_index(vmids, uint32_t, 0)) : NULL;
-    g_autoptr(GHashTable) options = backup_task_options(api_cfs(call, NULL), given, NULL, error);
+    g_autoptr(GHashTable) options = backup_task_options(api_cfs(call, NULL), given, NULL, &cause);
     api_set_task(call, NULL, id);
-    return options != NULL;
+    return options != NULL || report_refusal(args, &cause, error);
 }
 
 static void
@@ -197,7 +217,6 @@ const ApiMethod api_vzdump = {
     .access = "all+",
     .on_node = "node",
     .as_root = true,
-    .needs_quorum = true,
     .prepare = vzdump_prepare,
     .run = vzdump_run,
 };

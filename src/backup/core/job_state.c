@@ -120,14 +120,21 @@ backup_job_state_free(BackupJobState *state)
 
 /* ------------------------------------------------------------------ results */
 
+/* Returns: (transfer full) */
+static char *
+shortened(const char *failure)
+{
+    g_autofree char *valid = g_utf8_make_valid(failure, -1);
+
+    return g_utf8_substring(valid, 0, MIN(g_utf8_strlen(valid, -1), ERROR_MAX_CHARACTERS));
+}
+
 static void
 count_failure(BackupJobState *state, uint32_t vmid, const char *failure)
 {
     state->failed++;
     if (state->first_error == NULL) {
-        g_autofree char *valid = g_utf8_make_valid(failure, -1);
-        g_autofree char *start =
-            g_utf8_substring(valid, 0, MIN(g_utf8_strlen(valid, -1), ERROR_MAX_CHARACTERS));
+        g_autofree char *start = shortened(failure);
 
         state->first_error = g_strdup_printf("VM %u: %s", vmid, start);
     }
@@ -138,10 +145,30 @@ conclude(BackupJobState *state)
 {
     g_free(state->result);
     state->result = state->failed == 0
-                        ? g_strdup("OK")
+                        ? g_strdup(state->first_error != NULL ? state->first_error : "OK")
                         : g_strdup_printf("%d of %d backups failed; %s", state->failed,
                                           state->failed + state->succeeded,
                                           state->first_error != NULL ? state->first_error : "");
+}
+
+void
+backup_job_state_fail_run(BackupJobState *state, const char *failure)
+{
+    if (state->first_error == NULL) {
+        state->first_error = shortened(failure);
+    }
+    if (state->pending->len == 0) {
+        conclude(state);
+    }
+}
+
+bool
+backup_job_state_is_missed(const BackupJobState *state, const BackupVmNode *node, int64_t now_s)
+{
+    if (node->online) {
+        return node->online_since_s > state->run_s + BACKUP_GRACE_S;
+    }
+    return !node->fails_over && (now_s == state->run_s || now_s > state->run_s + BACKUP_GRACE_S);
 }
 
 BackupPending *
@@ -261,8 +288,9 @@ backup_job_state_advance(BackupJobState *state, const BackupJobClock *clock)
         g_free(state->schedule);
         state->schedule = g_strdup(clock->schedule);
         state->since_s = clock->now_s;
-        if (clock->schedule == NULL) {
+        if (clock->schedule == NULL && state->pending->len > 0) {
             fail_all_pending(state, "the job was disabled");
+            return BACKUP_JOB_MISSED;
         }
         return BACKUP_JOB_CHANGED;
     }
@@ -277,7 +305,13 @@ backup_job_state_advance(BackupJobState *state, const BackupJobClock *clock)
     /* Any quorate node would have begun a run that was due before this node began to watch. */
     bool missed = !occurs_after(clock, MAX(since_s, clock->quorate_since_s - BACKUP_NOTICE_S));
     state->since_s = clock->now_s;
-    return missed && !clock->repeat_missed ? BACKUP_JOB_CHANGED : BACKUP_JOB_DUE;
+    if (!missed || clock->repeat_missed) {
+        return BACKUP_JOB_DUE;
+    }
+    g_free(state->result);
+    state->result =
+        g_strdup("a run was missed: no node with quorum ran quorate-schedd when it was due");
+    return BACKUP_JOB_MISSED;
 }
 
 static bool
@@ -310,7 +344,7 @@ backup_job_state_begin(BackupJobState *state, GArray *vmids, GHashTable *online,
             count_failure(state, pending->vmid, "not backed up before the job was due again");
         }
     }
-    if (state->failed > 0 || vmids->len == 0) {
+    if (state->failed > 0) {
         conclude(state);
     }
     g_array_unref(state->pending);
@@ -318,5 +352,8 @@ backup_job_state_begin(BackupJobState *state, GArray *vmids, GHashTable *online,
     state->run_s = now_s;
     state->succeeded = state->failed = 0;
     g_clear_pointer(&state->first_error, g_free);
+    if (vmids->len == 0 && overdue->len == 0) {
+        conclude(state);
+    }
     return overdue;
 }

@@ -10,6 +10,7 @@
 enum {
     BACKUP_TRIES_MAX = 3,
     BACKUP_NOTICE_S = 10, /* a quorate node notices a due job within this time */
+    BACKUP_GRACE_S = 600, /* a node that fails during a run may continue it within this time */
 };
 
 typedef struct {
@@ -51,6 +52,7 @@ typedef struct {
 typedef enum {
     BACKUP_JOB_WAITS,   /* @state is unchanged */
     BACKUP_JOB_CHANGED, /* commit @state */
+    BACKUP_JOB_MISSED,  /* a run has failed as a whole: commit @state and report its result */
     BACKUP_JOB_DUE,     /* call backup_job_state_begin(), then commit @state */
 } BackupJobStep;
 
@@ -84,6 +86,21 @@ void backup_job_state_finish(BackupJobState *state, uint32_t vmid, const char *f
 
 /** backup_job_state_add_failure: of a VM that belongs to the run, but was never pending. */
 void backup_job_state_add_failure(BackupJobState *state, uint32_t vmid, const char *failure);
+
+/** backup_job_state_fail_run: a failure that is not one VM's, such as a pool that is gone. */
+void backup_job_state_fail_run(BackupJobState *state, const char *failure);
+
+/* The node of a pending VM. */
+typedef struct {
+    bool online;
+    bool fails_over;        /* HA would start the VM on another node */
+    int64_t online_since_s; /* 0: unknown */
+} BackupVmNode;
+
+/** backup_job_state_is_missed: whether a pending VM of a job without `repeat-missed` has lost its
+ *  turn, because its node was offline when the run began or for longer than BACKUP_GRACE_S */
+bool backup_job_state_is_missed(const BackupJobState *state, const BackupVmNode *node,
+                                int64_t now_s);
 
 /** backup_job_state_drop: the VM was destroyed, and does not count. */
 void backup_job_state_drop(BackupJobState *state, uint32_t vmid);

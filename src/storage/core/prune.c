@@ -84,11 +84,14 @@ period(const StorageBackup *backup, size_t letters)
                        : g_strdup(backup->made);
 }
 
-/* @letters of "2026_02_27-21_07_30" name a period; 0: its ISO week. */
+/* @letters of "2026_02_27-21_07_30" name a period; 0: its ISO week. The older backups of a
+ * period that this option keeps are covered by it: no later option may choose one. That matters for
+ * a week that spans two months. */
 static void
 keep(GPtrArray *backups, const char *guest, int count, size_t letters)
 {
     g_autoptr(GHashTable) covered = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    g_autoptr(GHashTable) chosen = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
 
     for (guint i = 0; i < backups->len; i++) {
         const StorageBackup *backup = backups->pdata[i];
@@ -100,10 +103,16 @@ keep(GPtrArray *backups, const char *guest, int count, size_t letters)
     for (guint i = 0; i < backups->len && count > 0; i++) {
         StorageBackup *backup = backups->pdata[i];
 
-        if (strcmp(backup->guest, guest) == 0 && backup->mark == NULL
-            && g_hash_table_add(covered, period(backup, letters))) {
+        if (strcmp(backup->guest, guest) != 0 || backup->mark != NULL) {
+            continue;
+        }
+        g_autofree char *its = period(backup, letters);
+        if (g_hash_table_contains(chosen, its)) {
+            backup->mark = "remove";
+        } else if (!g_hash_table_contains(covered, its)
+                   && g_hash_table_size(chosen) < (guint)count) {
             backup->mark = "keep";
-            count--;
+            g_hash_table_add(chosen, g_steal_pointer(&its));
         }
     }
 }

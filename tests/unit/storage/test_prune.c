@@ -17,6 +17,8 @@ static const struct {
     { "keep-last=1,keep-daily=1", "2026_02_01-01_00_00 2026_02_02-01_00_00 2026_02_02-09_00_00", "krk" },
     /* 2026-01-04 is a Sunday, the last day of its ISO week. */
     { "keep-weekly=2", "2026_01_03-00_00_00 2026_01_04-00_00_00 2026_01_05-00_00_00", "kkr" },
+    /* The week of 2026-01-26 ends on February 1. It covers January 31, so January keeps an older one. */
+    { "keep-weekly=1,keep-monthly=1", "2026_01_20-00_00_00 2026_01_31-00_00_00 2026_02_01-00_00_00", "krk" },
     { "keep-monthly=1,keep-yearly=1", "2024_12_31-00_00_00 2025_12_31-00_00_00 2026_01_01-00_00_00", "kkr" },
     /* It is noon on 2026-06-01. Backups from the future stay, and displace none. */
     { "keep-last=1",   "2026_05_30-00_00_00 2026_06_01-11_59_00 2027_01_01-00_00_00 2027_01_02-00_00_00", "kkkr" },

@@ -34,7 +34,7 @@ const SHOWN = 20;
 const KEEP = ['keep-last', 'keep-hourly', 'keep-daily', 'keep-weekly', 'keep-monthly', 'keep-yearly'];
 /** Members of a job that are not options of a backup. */
 const OF_THE_JOB = [
-    ...['id', 'type', 'schedule', 'enabled', 'comment', 'node', 'repeat-missed', 'script'],
+    ...['id', 'type', 'schedule', 'enabled', 'comment', 'node', 'repeat-missed'],
     ...['next-run', 'last-run', 'last-result', 'pending', 'exclude-path'],
 ];
 

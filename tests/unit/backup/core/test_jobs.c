@@ -72,7 +72,8 @@ test_due(void)
     g_assert_cmpint(advance(state, 7201, 0, false), ==, BACKUP_JOB_WAITS);
     /* A node that has just booted does not skip a run that the others are about to begin. */
     g_assert_cmpint(advance(state, 10801, 10801, false), ==, BACKUP_JOB_DUE);
-    g_assert_cmpint(advance(state, 14500, 14499, false), ==, BACKUP_JOB_CHANGED);
+    g_assert_cmpint(advance(state, 14500, 14499, false), ==, BACKUP_JOB_MISSED);
+    g_assert_nonnull(strstr(state->result, "missed"));
     g_assert_cmpint(advance(state, 14501, 14499, true), ==, BACKUP_JOB_WAITS);
     g_assert_cmpint(advance(state, 90100, 90099, true), ==, BACKUP_JOB_DUE);
     g_assert_cmpint(advance(state, 90101, 90099, true), ==, BACKUP_JOB_WAITS); /* only once */
@@ -179,6 +180,46 @@ test_overdue(void)
     g_assert_cmpstr(state->result, ==, "OK");
 }
 
+static void
+test_missed_vms(void)
+{
+    enum { RUN = 1000, LATE = RUN + BACKUP_GRACE_S + 1 };
+    static const struct {
+        BackupVmNode node;
+        int64_t now_s;
+        bool missed;
+    } cases[] = {
+        { { .online = false }, RUN, true },
+        { { .online = false }, RUN + 60, false }, /* it may be rebooting */
+        { { .online = false }, LATE, true },
+        { { .fails_over = true }, RUN, false },
+        { { .fails_over = true }, LATE, false },
+        { { .online = true, .online_since_s = 1 }, LATE, false }, /* a long run */
+        { { .online = true, .online_since_s = RUN + 60 }, LATE, false },
+        { { .online = true, .online_since_s = LATE }, LATE, true },
+    };
+    BackupJobState state = { .run_s = RUN };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        g_test_message("case %zu", i);
+        g_assert_cmpint(backup_job_state_is_missed(&state, &cases[i].node, cases[i].now_s), ==,
+                        cases[i].missed);
+    }
+}
+
+static void
+test_failed_run(void)
+{
+    g_autoptr(BackupJobState) state = backup_job_state_parse(NULL);
+
+    begin(state, "");
+    backup_job_state_fail_run(state, "no pool");
+    g_assert_cmpstr(state->result, ==, "no pool");
+    begin(state, "100");
+    backup_job_state_finish(state, 100, NULL);
+    g_assert_cmpstr(state->result, ==, "OK");
+}
+
 int
 main(int argc, char **argv)
 {
@@ -189,5 +230,7 @@ main(int argc, char **argv)
     g_test_add_func("/backup/jobs/clock-jumps", test_clock_jumps);
     g_test_add_func("/backup/tries", test_tries);
     g_test_add_func("/backup/overdue", test_overdue);
+    g_test_add_func("/backup/missed-vms", test_missed_vms);
+    g_test_add_func("/backup/failed-run", test_failed_run);
     return g_test_run();
 }
