@@ -11,6 +11,7 @@
 #include "guest/release.h"
 #include "guest/snapshot.h"
 #include "guest/unfinished.h"
+#include "storage/core/type.h"
 #include "storage/core/volume_id.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
@@ -129,7 +130,7 @@ target_format(const Cloning *cloning, const char *storage, const char *volume)
     Storage *there = storage_get(cloning->set, storage, NULL);
     const char *name = strchr(volume, ':') + 1;
 
-    if (there == NULL || !q_is_word_of("dir nfs cifs", storage_type(there))) {
+    if (there == NULL || !storage_type_has_image_files(storage_type_find(storage_type(there)))) {
         return g_strdup("raw");
     }
     return g_strdup(cloning->clone->format != NULL           ? cloning->clone->format

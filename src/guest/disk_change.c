@@ -10,6 +10,7 @@
 #include "guest/making.h"
 #include "guest/plug.h"
 #include "guest/release.h"
+#include "storage/core/type.h"
 #include "storage/core/volume_id.h"
 #include "storage/volume.h"
 #include "sys/stop.h"
@@ -388,7 +389,7 @@ move_disk(const GuestCall *call, const GuestMove *move, GError **error)
     if (there == NULL) {
         return false;
     }
-    bool is_file = q_is_word_of("dir nfs cifs", storage_type(there));
+    bool is_file = storage_type_has_image_files(storage_type_find(storage_type(there)));
     const char *format = move->format != NULL ? move->format : is_file ? present : "raw";
     GuestCopy copy = copy_of(&disk, move->kib_s);
     uint64_t bytes = check_move(&disk, move, storage, format, error)

@@ -15,6 +15,7 @@
 #include "guest/making.h"
 #include "guest/release.h"
 #include "storage/activation.h"
+#include "storage/core/type.h"
 #include "storage/core/volume_id.h"
 #include "storage/identity.h"
 
@@ -95,12 +96,14 @@ is_missing(StorageSet *set, const char *volid)
 static GuestRing
 ring_of(const Storage *storage, const char *path)
 {
-    if (storage != NULL && q_is_word_of("lvm cifs", storage_type(storage))) {
+    StorageUring uring =
+        storage != NULL ? storage_type_find(storage_type(storage))->uring : STORAGE_URING_WORKS;
+
+    if (uring == STORAGE_URING_HANGS) {
         return GUEST_RING_HANGS;
     }
-    return storage != NULL && strcmp(storage_type(storage), "rbd") == 0 && path[0] == '/'
-               ? GUEST_RING_DIRECT
-               : GUEST_RING_FITS;
+    return uring == STORAGE_URING_NEEDS_DIRECT && path[0] == '/' ? GUEST_RING_DIRECT
+                                                                 : GUEST_RING_FITS;
 }
 
 static GuestVolume *
@@ -301,7 +304,7 @@ allocate(StorageSet *set, const GuestCall *call, const char *storage, double gib
 char *
 guest_cloudinit_volume(const Storage *storage, uint32_t vmid, const char *format)
 {
-    return q_is_word_of("dir nfs cifs btrfs", storage_type(storage))
+    return storage_type_find(storage_type(storage))->layout == STORAGE_LAYOUT_FILES
                ? g_strdup_printf("%s:%u/vm-%u-cloudinit.%s", storage_id(storage), vmid, vmid,
                                  format)
                : g_strdup_printf("%s:vm-%u-cloudinit", storage_id(storage), vmid);

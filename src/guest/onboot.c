@@ -8,6 +8,7 @@
 #include "guest/import_hold.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/resources.h"
+#include "storage/core/type.h"
 #include "storage/state.h"
 #include "sys/file.h"
 #include "sys/log.h"
@@ -199,8 +200,10 @@ check_images(const Boot *boot, const GuestSection *section, GError **error)
         const char *volume = ((const GuestImage *)images->pdata[i])->volume;
         g_autofree char *id = g_strndup(volume, strcspn(volume, ":"));
         Storage *storage = storage_get(boot->set, id, NULL);
-        bool is_file = volume[0] == '/'
-                       || (storage != NULL && q_is_word_of("dir btrfs", storage_type(storage)));
+        bool is_file =
+            volume[0] == '/'
+            || (storage != NULL
+                && storage_type_is_host_directory(storage_type_find(storage_type(storage))));
         g_autofree char *path =
             is_file ? storage_path(boot->set, volume, NULL, NULL, NULL, NULL) : NULL;
 

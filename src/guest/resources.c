@@ -10,6 +10,7 @@
 #include "guest/host.h"
 #include "guest/process_setup.h"
 #include "netd/firewall_client.h"
+#include "storage/core/type.h"
 #include "storage/state.h"
 #include "sys/clock.h"
 
@@ -158,7 +159,7 @@ check_disk(const Lookup *lookup, const char *volume, GError **error)
     const QSection *section = storage_set_section(lookup->set, id, NULL);
 
     return section == NULL || !storage_section_is_shared(section)
-           || !q_is_word_of("dir btrfs", q_section_type(section))
+           || !storage_type_is_host_directory(storage_type_of(section))
            || check_volume(lookup, volume, error);
 }
 

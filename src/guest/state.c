@@ -7,6 +7,7 @@
 #include "guest/migrate/migrate_priv.h"
 #include "guest/release.h"
 #include "guest/volume_file.h"
+#include "storage/core/type.h"
 #include "storage/core/volume_id.h"
 #include "sys/clock.h"
 
@@ -262,7 +263,7 @@ guest_state_alloc(const GuestCall *call, StorageSet *set, const GuestSection *se
     if (there == NULL || !storage_activate(there, error)) {
         return NULL;
     }
-    bool is_file = q_is_word_of("dir nfs cifs btrfs", storage_type(there));
+    bool is_file = storage_type_find(storage_type(there))->layout == STORAGE_LAYOUT_FILES;
     g_autofree char *file = g_strdup_printf("vm-%u-%s%s", call->vmid, name, is_file ? ".raw" : "");
     g_autofree char *volume = is_file ? g_strdup_printf("%s:%u/%s", storage, call->vmid, file)
                                       : g_strdup_printf("%s:%s", storage, file);

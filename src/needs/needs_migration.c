@@ -3,6 +3,7 @@
 #include "guest/core/cpu_features.h"
 #include "guest/core/volumes.h"
 #include "storage/core/ability.h"
+#include "storage/core/type.h"
 
 /* Whether a VM can migrate to a node. Clients match the messages that begin with "can't migrate".
  */
@@ -60,7 +61,7 @@ why_snapshots_stay(const Check *check, const char *volume, const QSection *here,
         return "the replica there lacks its snapshots: remove the replication job first";
     }
     bool takes_file = strcmp(q_section_id(here), q_section_id(there)) == 0
-                      || q_is_word_of("dir nfs cifs", q_section_type(there));
+                      || storage_type_has_image_files(storage_type_of(there));
     return takes_file && storage_section_snapshots_by_qemu(here, format_of(volume))
                ? NULL
                : "its snapshots would stay here";
@@ -99,9 +100,9 @@ check_copied(const Check *check, const Need *need, const GuestNodeStorage *here)
     if (obstacles_check_storage(check->obstacles, check->target, need->key, id) != NULL) {
         return;
     }
-    if (is_other && strcmp(q_section_type(there->section), "iscsi") == 0) {
-        REFUSE(check, need, "%s: storage '%s': volumes of type 'iscsi' are made on its server",
-               need->key, id);
+    if (is_other && storage_type_of(there->section)->layout == STORAGE_LAYOUT_LUNS) {
+        REFUSE(check, need, "%s: storage '%s': volumes of type '%s' are made on its server",
+               need->key, id, q_section_type(there->section));
     } else if (!there->takes_images) {
         REFUSE(check, need, "%s: storage '%s' does not support content type 'images'", need->key,
                id);

@@ -15,6 +15,7 @@
 #include "replication/stale.h"
 #include "replication/store.h"
 #include "replication/volumes.h"
+#include "storage/core/type.h"
 #include "storage/core/volume_id.h"
 #include "storage/volume.h"
 
@@ -193,7 +194,6 @@ name_on(const ReplicationMove *move, GPtrArray *owned, const char *volid, const 
         uint32_t vmid, GError **error)
 {
     const QSection *section = storage_set_section(move->set, storage, error);
-    const char *type = section != NULL ? q_section_type(section) : NULL;
     int number = 0;
 
     if (section == NULL) {
@@ -202,11 +202,11 @@ name_on(const ReplicationMove *move, GPtrArray *owned, const char *volid, const 
     while (is_taken(move, owned, storage, vmid, number)) {
         number++;
     }
-    if (!q_is_word_of("dir nfs cifs btrfs", type)) {
+    if (storage_type_of(section)->layout != STORAGE_LAYOUT_FILES) {
         return g_strdup_printf("%s:vm-%u-disk-%d", storage, vmid, number);
     }
     const char *dot = strrchr(volid, '.');
-    bool keeps = dot != NULL && strcmp(type, "btrfs") != 0;
+    bool keeps = dot != NULL && storage_type_has_image_files(storage_type_of(section));
     return g_strdup_printf("%s:%u/vm-%u-disk-%d%s", storage, vmid, vmid, number,
                            keeps ? dot : ".raw");
 }

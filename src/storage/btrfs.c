@@ -563,6 +563,17 @@ btrfs_make_template(const QSection *section, const char *name, GError **error)
                : NULL;
 }
 
+static void
+btrfs_names(const QSection *section, const char *name, GPtrArray *names)
+{
+    g_autofree char *path = dir_path(section, name, NULL, NULL, NULL, NULL);
+
+    if (path != NULL && g_str_has_suffix(path, ".raw")) {
+        g_ptr_array_add(
+            names, g_strdup_printf("%.*s/disk.raw", (int)(strlen(path) - strlen(".raw")), path));
+    }
+}
+
 /* clang-format off */
 const StoragePlugin storage_btrfs = {
     .type = "btrfs",
@@ -571,6 +582,7 @@ const StoragePlugin storage_btrfs = {
     .list = btrfs_list,
     .path = btrfs_path,
     .stat = btrfs_stat,
+    .names = btrfs_names,
     .reserve = btrfs_reserve,
     .make = btrfs_make,
     .free = btrfs_free,

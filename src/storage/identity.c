@@ -3,10 +3,9 @@
 #include <string.h>
 #include <sys/stat.h>
 #include "storage/core/storage_cfg.h"
+#include "storage/core/type.h"
 #include "storage/deadline.h"
 #include "storage/dir_priv.h"
-
-#define DISK_FILE "disk.raw" /* the image inside a btrfs subvolume or a ZFS file system */
 
 enum { BATCH_MS = 5000, BATCH_VOLUMES = 64 };
 
@@ -63,7 +62,7 @@ add_path(GPtrArray *names, const char *path)
 }
 
 static void
-add_file_names(GPtrArray *names, const QSection *section, const char *root, const char *name)
+add_file_names(GPtrArray *names, const QSection *section, const char *name)
 {
     g_auto(FileVolume) parsed = { 0 };
 
@@ -72,86 +71,30 @@ add_file_names(GPtrArray *names, const QSection *section, const char *root, cons
     }
     g_autofree char *path = dir_volume_path(section, &parsed);
     add_path(names, path);
-    if (strcmp(q_section_type(section), "btrfs") == 0 && g_str_has_suffix(path, ".raw")) {
-        g_autofree char *inside =
-            g_strdup_printf("%.*s/" DISK_FILE, (int)(strlen(path) - strlen(".raw")), path);
-        add_path(names, inside);
-    }
-    if (strcmp(q_section_type(section), "nfs") == 0 && g_str_has_prefix(path, root)) {
-        g_autofree char *joined =
-            g_build_filename("/", q_section_get(section, "export", ""), path + strlen(root), NULL);
-        g_autofree char *remote = g_canonicalize_filename(joined, "/");
-        g_autofree char *server = g_ascii_strdown(q_section_get(section, "server", ""), -1);
-        g_ptr_array_add(names, g_strdup_printf("nfs:%s:%s", server, remote));
-    }
-}
-
-static void
-add_zfs_names(GPtrArray *names, const QSection *section, const char *name)
-{
-    const char *pool = q_section_get(section, "pool", "");
-    g_autofree char *device = g_build_filename("/dev/zvol", pool, name, NULL);
-    g_autofree char *file =
-        g_build_filename(q_section_get(section, "mountpoint", pool), name, DISK_FILE, NULL);
-
-    add_path(names, device);
-    add_path(names, file);
-}
-
-/* Device mapper doubles the dashes inside each part of a name. */
-static char *
-mapper_part(const char *name)
-{
-    g_auto(GStrv) parts = g_strsplit(name, "-", -1);
-
-    return g_strjoinv("--", parts);
-}
-
-static void
-add_lvm_names(GPtrArray *names, const QSection *section, const char *name)
-{
-    const char *group = q_section_get(section, "vgname", "");
-    g_autofree char *device = g_build_filename("/dev", group, name, NULL);
-    g_autofree char *first = mapper_part(group), *second = mapper_part(name);
-
-    add_path(names, device);
-    g_ptr_array_add(names, g_strdup_printf("/dev/mapper/%s-%s", first, second));
-}
-
-/* Storages with a monitor in common are on the same Ceph cluster. */
-static void
-add_rbd_names(GPtrArray *names, const QSection *section, const char *name)
-{
-    g_auto(GStrv) monitors = q_split_list(q_section_get(section, "monhost", "local"));
-    g_autofree char *image = g_build_filename(q_section_get(section, "pool", "rbd"),
-                                              q_section_get(section, "namespace", ""), name, NULL);
-
-    for (int i = 0; monitors[i] != NULL; i++) {
-        if (g_str_has_suffix(monitors[i], ":6789") || g_str_has_suffix(monitors[i], ":3300")) {
-            *strrchr(monitors[i], ':') = '\0';
-        }
-        g_ptr_array_add(names, g_strdup_printf("rbd:%s:%s", monitors[i], image));
-    }
-    if (q_section_get_bool(section, "krbd", false)) {
-        g_ptr_array_add(names, g_strconcat("/dev/rbd/", image, NULL));
-    }
 }
 
 static void
 add_storage_names(GPtrArray *names, const QSection *section, const char *name)
 {
-    const char *type = q_section_type(section), *slash = strrchr(name, '/');
-    const char *without_base = slash != NULL ? slash + 1 : name;
-    g_autofree char *root = storage_section_path(section);
+    const StoragePlugin *plugin = storage_plugin_find(q_section_type(section));
+    g_autoptr(GPtrArray) others = g_ptr_array_new_with_free_func(g_free);
+    const char *slash = strrchr(name, '/');
+    bool is_file = storage_type_of(section)->layout == STORAGE_LAYOUT_FILES;
 
-    if (root != NULL) {
-        add_file_names(names, section, root, name);
-    } else if (strcmp(type, "zfspool") == 0) {
-        add_zfs_names(names, section, without_base);
-    } else if (q_is_word_of("lvm lvmthin", type)) {
-        add_lvm_names(names, section, without_base);
-    } else if (strcmp(type, "rbd") == 0) {
-        add_rbd_names(names, section, without_base);
+    if (is_file) {
+        add_file_names(names, section, name);
+    }
+    if (plugin != NULL && plugin->names != NULL) {
+        plugin->names(section, is_file || slash == NULL ? name : slash + 1, others);
+    }
+    for (guint i = 0; i < others->len; i++) {
+        const char *other = others->pdata[i];
+
+        if (other[0] == '/') {
+            add_path(names, other);
+        } else {
+            g_ptr_array_add(names, g_strdup(other));
+        }
     }
 }
 

@@ -2,6 +2,7 @@
 #include <string.h>
 #include "cfs/client_priv.h"
 #include "storage/command.h"
+#include "storage/core/type.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/log.h"
@@ -104,8 +105,7 @@ storage_lock(CfsClient *cfs, const QSection *section, int wait_ms, GError **erro
 {
     g_autofree char *name = g_strdup_printf("storage-%s", q_section_id(section));
     bool is_shared = cfs != NULL && storage_section_is_shared(section);
-    /* Only LVM needs the long lease: a file server or Ceph orders concurrent changes itself. */
-    bool is_group = is_shared && g_str_has_prefix(q_section_type(section), "lvm");
+    bool is_group = is_shared && storage_type_of(section)->needs_long_lock;
     StorageLock *lock = lock_named(is_shared ? cfs : NULL, name, is_group, wait_ms, error);
 
     group_lock = is_group ? lock : group_lock;

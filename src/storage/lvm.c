@@ -456,6 +456,16 @@ lvm_close_snapshot(const QSection *section, const char *name, const char *snapsh
     storage_command(NULL, NULL, "lvchange", "-an", "-K", volume, NULL);
 }
 
+static void
+lvm_names(const QSection *section, const char *name, GPtrArray *names)
+{
+    const char *group = q_section_get(section, "vgname", "");
+    g_autofree char *mapping = lvm_mapping_name(group, name);
+
+    g_ptr_array_add(names, g_build_filename("/dev", group, name, NULL));
+    g_ptr_array_add(names, g_strconcat("/dev/mapper/", mapping, NULL));
+}
+
 /* clang-format off */
 const StoragePlugin storage_lvm = {
     .type = "lvm",
@@ -464,6 +474,7 @@ const StoragePlugin storage_lvm = {
     .list = lvm_list,
     .path = lvm_path,
     .stat = lvm_stat,
+    .names = lvm_names,
     .open = lvm_open,
     .close = lvm_close,
     .reserve = lvm_reserve,
@@ -480,6 +491,7 @@ const StoragePlugin storage_lvmthin = {
     .list = lvm_list,
     .path = lvm_path,
     .stat = lvm_stat,
+    .names = lvm_names,
     .open = lvm_open,
     .reserve = lvm_reserve,
     .free = lvm_free,

@@ -7,8 +7,8 @@
 enum { ATTRIBUTE_BYTES = 256 };
 
 /* LVM doubles the hyphens of both names: "my--vg-vm--100--disk--0". */
-static char *
-mapping_name(const char *group, const char *volume)
+char *
+lvm_mapping_name(const char *group, const char *volume)
 {
     g_autoptr(GString) first = g_string_new(group), second = g_string_new(volume);
 
@@ -48,7 +48,7 @@ bool
 lvm_mapping_exists(const char *group, const char *volume)
 {
     g_autoptr(GHashTable) mappings = read_mappings();
-    g_autofree char *name = mapping_name(group, volume);
+    g_autofree char *name = lvm_mapping_name(group, volume);
 
     return g_hash_table_contains(mappings, name);
 }
@@ -57,7 +57,7 @@ bool
 lvm_mapping_remove_stale(const char *group, const char *volume, const char *uuid, GError **error)
 {
     g_autoptr(GHashTable) mappings = read_mappings();
-    g_autofree char *name = mapping_name(group, volume);
+    g_autofree char *name = lvm_mapping_name(group, volume);
     const char *mapped = g_hash_table_lookup(mappings, name);
     g_autoptr(GString) wanted = g_string_new(uuid);
     g_autoptr(GError) cause = NULL;
@@ -78,7 +78,7 @@ lvm_mapping_remove_idle(const char *group, uint32_t vmid, const char *volume)
 {
     g_autoptr(GHashTable) mappings = read_mappings();
     g_autofree char *owner = g_strdup_printf("vm-%u-", vmid);
-    g_autofree char *wanted = mapping_name(group, volume != NULL ? volume : owner);
+    g_autofree char *wanted = lvm_mapping_name(group, volume != NULL ? volume : owner);
     GHashTableIter iter;
     gpointer name;
 

@@ -18,3 +18,5 @@ bool lvm_mapping_exists(const char *group, const char *volume);
 /** lvm_mapping_remove_idle: removes the mapping of @volume, or if that is NULL those of VM @vmid's
  *  volumes, unless a process has them open. */
 void lvm_mapping_remove_idle(const char *group, uint32_t vmid, const char *volume);
+
+char *lvm_mapping_name(const char *group, const char *volume); /* (transfer full): in /dev/mapper */

@@ -8,6 +8,7 @@
 #include "cfs/frame.h"
 #include "storage/core/health.h"
 #include "storage/core/storage_cfg.h"
+#include "storage/core/type.h"
 #include "storage/probe.h"
 #include "sys/clock.h"
 #include "sys/file.h"
@@ -365,8 +366,8 @@ watch(StorageMonitor *monitor, const QSection *section)
     /* Changed: what was known of it may be of another server. */
     watched->health = (StorageHealth){ STORAGE_UNKNOWN };
     watched->delayed_since_ms = 0;
-    watched->has_server =
-        storage_section_is_shared(section) && !q_is_word_of("dir btrfs", q_section_type(section));
+    watched->has_server = storage_section_is_shared(section)
+                          && !storage_type_is_host_directory(storage_type_of(section));
     g_free(watched->path);
     watched->path = storage_section_path(section);
     watched->gone = false;

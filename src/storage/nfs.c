@@ -102,6 +102,24 @@ nfs_status(const QSection *section, StorageStatus *status)
     storage_folder_fill_status(&fs, status);
 }
 
+static void
+nfs_names(const QSection *section, const char *name, GPtrArray *names)
+{
+    g_auto(FileVolume) parsed = { 0 };
+    g_autofree char *root = storage_section_path(section);
+    g_autofree char *path =
+        file_volume_parse(name, &parsed, NULL) ? dir_volume_path(section, &parsed) : NULL;
+
+    if (path != NULL && g_str_has_prefix(path, root)) {
+        g_autofree char *joined =
+            g_build_filename("/", q_section_get(section, "export", ""), path + strlen(root), NULL);
+        g_autofree char *remote = g_canonicalize_filename(joined, "/");
+        g_autofree char *server = g_ascii_strdown(q_section_get(section, "server", ""), -1);
+
+        g_ptr_array_add(names, g_strdup_printf("nfs:%s:%s", server, remote));
+    }
+}
+
 /* clang-format off */
 const StoragePlugin storage_nfs = {
     .type = "nfs",
@@ -110,6 +128,7 @@ const StoragePlugin storage_nfs = {
     .list = dir_list,
     .path = dir_path,
     .stat = dir_stat,
+    .names = nfs_names,
     .reserve = dir_reserve,
     .make = dir_make,
     .free = dir_free,

@@ -16,7 +16,7 @@ typedef struct {
 
 /*
  * One storage type. Functions get the section of storage.cfg and work on this node; they may wait.
- * A new type is one file with such a table and its row in storage.c.
+ * A new type is one file with such a table, its row in storage.c and its entry in core/type.c.
  */
 typedef struct {
     const char *type;
@@ -33,6 +33,10 @@ typedef struct {
     char *(*path)(const QSection *section, const char *name, char **format, uint32_t *vmid,
                   char **content, GError **error);
     StorageVolume *(*stat)(const QSection *section, const char *name, GError **error);
+
+    /** names: (nullable): appends what else names the object behind volume @name (identity.h):
+     *  absolute paths, or "KIND:…". Without I/O. */
+    void (*names)(const QSection *section, const char *name, GPtrArray *names);
 
     /** open: makes a volume usable on this node (mapped, mounted); NULL: it always is. */
     bool (*open)(const QSection *section, const char *name, GError **error);
@@ -94,6 +98,8 @@ typedef struct {
                     const char *snapshot, int fd, GError **error);
     const StorageStage *stage;
 } StoragePlugin;
+
+const StoragePlugin *storage_plugin_find(const char *type); /* or NULL */
 
 /* What the functions of volume.h need beside the plugin; borrowed from the set. */
 const StoragePlugin *storage_plugin(const Storage *storage);

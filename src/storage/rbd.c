@@ -428,6 +428,25 @@ rbd_clone(const QSection *section, const char *name, const char *snapshot, uint3
     return snapshot == NULL ? g_strdup_printf("%s/%s", own, made) : g_steal_pointer(&made);
 }
 
+/* Storages with a monitor in common are on the same Ceph cluster. */
+static void
+rbd_names(const QSection *section, const char *name, GPtrArray *names)
+{
+    g_auto(GStrv) monitors = q_split_list(q_section_get(section, "monhost", "local"));
+    g_autofree char *what = g_build_filename(q_section_get(section, "pool", "rbd"),
+                                             q_section_get(section, "namespace", ""), name, NULL);
+
+    for (int i = 0; monitors[i] != NULL; i++) {
+        if (g_str_has_suffix(monitors[i], ":6789") || g_str_has_suffix(monitors[i], ":3300")) {
+            *strrchr(monitors[i], ':') = '\0';
+        }
+        g_ptr_array_add(names, g_strdup_printf("rbd:%s:%s", monitors[i], what));
+    }
+    if (q_section_get_bool(section, "krbd", false)) {
+        g_ptr_array_add(names, g_strconcat("/dev/rbd/", what, NULL));
+    }
+}
+
 /* clang-format off */
 const StoragePlugin storage_rbd = {
     .type = "rbd",
@@ -436,6 +455,7 @@ const StoragePlugin storage_rbd = {
     .list = rbd_list,
     .path = rbd_path,
     .stat = rbd_stat,
+    .names = rbd_names,
     .open = rbd_open_volume,
     .take = rbd_take,
     .reserve = rbd_reserve,

@@ -98,8 +98,8 @@ storage_set_section(StorageSet *set, const char *id, GError **error)
     return storage_config_find(set->config, id, error);
 }
 
-static const StoragePlugin *
-find_plugin(const char *type)
+const StoragePlugin *
+storage_plugin_find(const char *type)
 {
     for (size_t i = 0; i < G_N_ELEMENTS(plugins); i++) {
         if (strcmp(plugins[i]->type, type) == 0) {
@@ -112,7 +112,7 @@ find_plugin(const char *type)
 bool
 storage_type_is_supported(const char *type)
 {
-    return find_plugin(type) != NULL;
+    return storage_plugin_find(type) != NULL;
 }
 
 Storage *
@@ -132,7 +132,7 @@ storage_get(StorageSet *set, const char *id, GError **error)
         q_set_error(error, Q_ERROR_IO, "storage '%s' is not available on node '%s'", id, set->node);
         return NULL;
     }
-    const StoragePlugin *plugin = find_plugin(q_section_type(section));
+    const StoragePlugin *plugin = storage_plugin_find(q_section_type(section));
     if (plugin == NULL) {
         q_set_error(error, Q_ERROR_UNSUPPORTED, "storage '%s': type '%s' is not supported yet", id,
                     q_section_type(section));
@@ -151,7 +151,8 @@ bool
 storage_check_makes_images(StorageSet *set, const char *id, GError **error)
 {
     const QSection *section = storage_config_find(set->config, id, error);
-    const StoragePlugin *plugin = section != NULL ? find_plugin(q_section_type(section)) : NULL;
+    const StoragePlugin *plugin =
+        section != NULL ? storage_plugin_find(q_section_type(section)) : NULL;
 
     if (section == NULL) {
         return false;

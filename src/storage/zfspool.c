@@ -626,6 +626,16 @@ zfs_receive(const QSection *section, const char *name, const char *base, const c
            || q_set_error(error, Q_ERROR_INVALID, "the stream held no snapshot '%s'", snapshot);
 }
 
+static void
+zfspool_names(const QSection *section, const char *name, GPtrArray *names)
+{
+    const char *pool = q_section_get(section, "pool", "");
+
+    g_ptr_array_add(names, g_build_filename("/dev/zvol", pool, name, NULL));
+    g_ptr_array_add(names, g_build_filename("/", q_section_get(section, "mountpoint", pool), name,
+                                            "disk.raw", NULL));
+}
+
 /* clang-format off */
 const StoragePlugin storage_zfspool = {
     .type = "zfspool",
@@ -634,6 +644,7 @@ const StoragePlugin storage_zfspool = {
     .list = zfs_list,
     .path = zfs_path,
     .stat = zfs_stat,
+    .names = zfspool_names,
     .open = zfs_open,
     .reserve = zfs_reserve,
     .free = zfs_free,

@@ -16,6 +16,7 @@
 #include "guest/disks.h"
 #include "guest/state.h"
 #include "storage/core/block_name.h"
+#include "storage/core/type.h"
 #include "storage/core/volume_id.h"
 
 /* ------------------------------------------------------------------ keys as parameters */
@@ -308,7 +309,7 @@ is_lun(ApiCall *call, const VolumeId *id)
     const QSection *section =
         set != NULL ? storage_set_section(set, volume_id_storage(id), NULL) : NULL;
 
-    return section != NULL && q_is_word_of("iscsi iscsidirect", q_section_type(section));
+    return section != NULL && storage_type_of(section)->layout == STORAGE_LAYOUT_LUNS;
 }
 
 /* The host's own drive, and LUNs, whose names do not say whose data is on them: only who looks

@@ -118,8 +118,7 @@ add_formats(JsonObject *row, const QSection *section)
     json_object_set_string_member(answer, "default", standard);
     json_object_set_array_member(answer, "supported", q_json_strv(formats));
     json_object_set_object_member(row, "formats", answer);
-    json_object_set_int_member(row, "select_existing",
-                               q_is_word_of("iscsi iscsidirect", type->type));
+    json_object_set_int_member(row, "select_existing", type->layout == STORAGE_LAYOUT_LUNS);
 }
 
 static bool
@@ -647,15 +646,21 @@ const ApiMethod api_storage_path = {
 };
 
 const ApiMethod *const api_storage_methods[] = {
-    &api_storage_index,         &api_storage_create,         &api_storage_read,
-    &api_storage_update,        &api_storage_delete,         &api_storage_status,
-    &api_storage_one,           &api_storage_content,        &api_storage_alloc,
-    &api_storage_volume,        &api_storage_free,           &api_storage_path,
-    &api_storage_upload,        &api_storage_upload_target,  &api_storage_parts,
-    &api_storage_mark,          &api_storage_copy,           &api_storage_download,
-    &api_storage_url_metadata,  &api_storage_prune_list,     &api_storage_prune,
-    &api_storage_prune_command, &api_storage_scan_index,     &api_storage_scan_nfs,
-    &api_storage_scan_iscsi,    &api_storage_scan_lvm,       &api_storage_scan_lvmthin,
-    &api_storage_scan_zfs,      &api_storage_export,         &api_storage_import,
-    &api_storage_api_version,   &api_storage_extract_config, NULL,
+    &api_storage_index,        &api_storage_create,
+    &api_storage_read,         &api_storage_update,
+    &api_storage_delete,       &api_storage_status,
+    &api_storage_one,          &api_storage_content,
+    &api_storage_alloc,        &api_storage_volume,
+    &api_storage_free,         &api_storage_path,
+    &api_storage_upload,       &api_storage_upload_target,
+    &api_storage_parts,        &api_storage_mark,
+    &api_storage_copy,         &api_storage_download,
+    &api_storage_url_metadata, &api_storage_prune_list,
+    &api_storage_prune,        &api_storage_prune_command,
+    &api_storage_scan_index,   &api_storage_scan_nfs,
+    &api_storage_scan_iscsi,   &api_storage_scan_lvm,
+    &api_storage_scan_lvmthin, &api_storage_scan_zfs,
+    &api_storage_export,       &api_storage_import,
+    &api_storage_api_version,  &api_storage_extract_config,
+    &api_storage_types,        NULL,
 };

@@ -26,3 +26,5 @@ void storage_drop_rights(CfsClient *cfs, CfsTxn *txn, const char *id);
 /* Whether the caller may see @volume in a list, or all volumes of the storage of @id. */
 bool api_storage_may_see(ApiCall *call, const StorageVolume *volume);
 bool api_storage_may_see_all(ApiCall *call, const char *id);
+
+extern const ApiMethod api_storage_types;

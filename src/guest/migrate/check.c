@@ -6,6 +6,7 @@
 #include "guest/host.h"
 #include "guest/migrate/migrate.h"
 #include "guest/resources.h"
+#include "storage/core/type.h"
 #include "storage/volume.h"
 
 /* The checks of needs/needs.h for a real migration: the source runs those that follow from
@@ -31,7 +32,7 @@ guest_snapshots_go(StorageSet *set, const char *volume, const char *targetstorag
 
     return storage_snapshot_by_qemu(set, volume)
            && (strcmp(here, there) == 0
-               || (section != NULL && q_is_word_of("dir nfs cifs", q_section_type(section))
+               || (section != NULL && storage_type_has_image_files(storage_type_of(section))
                    && (path == NULL || path[0] == '/'))); /* else only QEMU can write there */
 }
 

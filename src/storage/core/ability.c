@@ -1,70 +1,49 @@
 #include "storage/core/ability.h"
 #include <string.h>
 #include "base/property_string.h"
+#include "storage/core/type.h"
 
-#define FILES "dir nfs cifs"
-#define C (1 << STORAGE_OF_CURRENT)
-#define S (1 << STORAGE_OF_SNAPSHOT)
-#define T (1 << STORAGE_OF_TEMPLATE)
-
-/* clang-format off */
-static const struct {
-    StorageAbility ability;
-    const char *types, *formats;
-    int of; /* which of C, S, T */
-} rows[] = {
-    /* ability                types                              formats */
-    { STORAGE_CAN_SNAPSHOT,   FILES " btrfs",                    "qcow2",              C },
-    { STORAGE_CAN_SNAPSHOT,   "btrfs zfspool lvmthin rbd",       "raw",                C },
-    { STORAGE_CAN_CLONE,      FILES,                             "raw qcow2 vmdk",     T },
-    { STORAGE_CAN_CLONE,      "btrfs",                           "raw",                C | S | T },
-    { STORAGE_CAN_CLONE,      "zfspool",                         "raw",                T },
-    { STORAGE_CAN_CLONE,      "lvmthin rbd",                     "raw",                S | T },
-    { STORAGE_CAN_TEMPLATE,   FILES,                             "raw qcow2 vmdk",     C },
-    { STORAGE_CAN_TEMPLATE,   "btrfs zfspool lvmthin rbd",       "raw",                C },
-    { STORAGE_CAN_COPY,       FILES " btrfs",                    "raw qcow2 vmdk",     C | T },
-    { STORAGE_CAN_COPY,       FILES " btrfs",                    "qcow2",              S },
-    { STORAGE_CAN_COPY,       "btrfs zfspool lvmthin rbd",       "raw",                C | S | T },
-    { STORAGE_CAN_COPY,       "lvm iscsi iscsidirect",           "raw",                C },
-    { STORAGE_CAN_RENAME,     FILES " btrfs",                    "raw qcow2 vmdk",     C },
-    { STORAGE_CAN_RENAME,     "zfspool lvm lvmthin rbd",         "raw",                C },
-    { STORAGE_CAN_RESIZE,     FILES " btrfs",                    "raw qcow2",          C },
-    { STORAGE_CAN_RESIZE,     "zfspool lvm lvmthin rbd",         "raw",                C },
-    { STORAGE_CAN_SPARSE,     FILES " btrfs",                    "raw qcow2 vmdk",     C },
-    { STORAGE_CAN_SPARSE,     "zfspool lvmthin rbd",             "raw",                C },
-    { STORAGE_CAN_REPLICATE,  "btrfs zfspool",                   "raw",                C },
-};
-/* clang-format on */
+/* With this option, Proxmox VE keeps the snapshots of a qcow2 file as its backing files. QEMU reads
+ * such a chain correctly, but our snapshots and renames would ignore it. */
+static bool
+breaks_chain(const QSection *section, const char *format, StorageAbility ability)
+{
+    return (ability == STORAGE_CAN_SNAPSHOT || ability == STORAGE_CAN_RENAME
+            || ability == STORAGE_CAN_TEMPLATE)
+           && strcmp(format, "qcow2") == 0
+           && q_section_get_bool(section, "snapshot-as-volume-chain", false);
+}
 
 bool
 storage_section_can(const QSection *section, const char *format, StorageAbility ability,
                     StorageOf of)
 {
-    for (size_t i = 0; i < G_N_ELEMENTS(rows); i++) {
-        if (rows[i].ability == ability && (rows[i].of & (1 << of)) != 0
-            && q_is_word_of(rows[i].types, q_section_type(section))
-            && q_is_word_of(rows[i].formats, format)) {
-            return true;
+    for (const StorageTypeAbility *row = storage_type_of(section)->abilities;
+         row != NULL && row->formats != NULL; row++) {
+        if (row->ability == ability && (row->of & (1U << of)) != 0
+            && q_is_word_of(row->formats, format)) {
+            return !breaks_chain(section, format, ability);
         }
     }
     return false;
 }
 
+static bool
+is_managed_by_qemu(const QSection *section)
+{
+    return storage_type_of(section)->qemu_manages && !q_section_get_bool(section, "krbd", false);
+}
+
 bool
 storage_section_snapshots_by_qemu(const QSection *section, const char *format)
 {
-    return strcmp(format, "qcow2") == 0
-           || (strcmp(q_section_type(section), "rbd") == 0
-               && !q_section_get_bool(section, "krbd", false));
+    return strcmp(format, "qcow2") == 0 || is_managed_by_qemu(section);
 }
 
 bool
 storage_section_resizes_by_qemu(const QSection *section)
 {
-    const char *type = q_section_type(section);
-
-    return q_is_word_of(FILES " btrfs", type)
-           || (strcmp(type, "rbd") == 0 && !q_section_get_bool(section, "krbd", false));
+    return storage_type_of(section)->layout == STORAGE_LAYOUT_FILES || is_managed_by_qemu(section);
 }
 
 bool

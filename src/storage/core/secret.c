@@ -3,62 +3,52 @@
 #include "base/section_config.h"
 
 #define CONF_MARK "# Made from storage.cfg"
-#define CEPH_CONF "priv/ceph/%s.conf"
-
-/* clang-format off */
-static const struct {
-    const char *key, *types, *path;
-} rows[] = {
-    { "password", "cifs pbs esxi", "priv/storage/%s.pw" },
-    { "keyring",  "rbd",           "priv/ceph/%s.keyring" },
-    { "keyring",  "cephfs",        "priv/ceph/%s.secret" },
-    { NULL,       "rbd",           CEPH_CONF },
-};
-/* clang-format on */
 
 static char *
-path_of(const char *pattern, const char *id)
+path_of(const StorageTypeSecret *secret, const char *id)
 {
-    g_auto(GStrv) parts = g_strsplit(pattern, "%s", 2);
-
-    return g_strconcat(parts[0], id, parts[1], NULL);
+    return g_strconcat(secret->directory, "/", id, secret->extension, NULL);
 }
 
 char *
 storage_secret_path(const char *type, const char *key, const char *id)
 {
-    for (size_t i = 0; i < G_N_ELEMENTS(rows); i++) {
-        if (g_strcmp0(rows[i].key, key) == 0 && q_is_word_of(rows[i].types, type)) {
-            return path_of(rows[i].path, id);
-        }
-    }
-    return NULL;
+    const StorageType *found = storage_type_find(type);
+
+    return found != NULL && g_strcmp0(found->secret.key, key) == 0 ? path_of(&found->secret, id)
+                                                                   : NULL;
 }
 
 char *
 storage_secret_text(const char *type, const char *value)
 {
+    const StorageTypeSecret *secret = &storage_type_find(type)->secret;
     g_autofree char *text = g_strchomp(g_strdup(value));
 
-    /* As `mount -o credentials=` reads it. */
-    return g_strconcat(strcmp(type, "cifs") == 0 ? "password=" : "", text, "\n", NULL);
+    return g_strconcat(secret->prefix, text, secret->suffix, NULL);
 }
 
 char **
 storage_secret_paths(const char *id)
 {
-    char **paths = g_new0(char *, G_N_ELEMENTS(rows) + 1);
+    GPtrArray *paths = g_ptr_array_new();
 
-    for (size_t i = 0; i < G_N_ELEMENTS(rows); i++) {
-        paths[i] = path_of(rows[i].path, id);
+    for (const StorageType *type = storage_types; type->type != NULL; type++) {
+        g_autofree char *path = type->secret.key != NULL ? path_of(&type->secret, id) : NULL;
+
+        if (path != NULL && !g_ptr_array_find_with_equal_func(paths, path, g_str_equal, NULL)) {
+            g_ptr_array_add(paths, g_steal_pointer(&path));
+        }
     }
-    return paths;
+    g_ptr_array_add(paths, storage_ceph_conf_path(id));
+    g_ptr_array_add(paths, NULL);
+    return (char **)g_ptr_array_free(paths, FALSE);
 }
 
 char *
 storage_ceph_conf_path(const char *id)
 {
-    return path_of(CEPH_CONF, id);
+    return g_strdup_printf("priv/ceph/%s.conf", id);
 }
 
 char *

@@ -5,8 +5,6 @@
 #include "storage/core/storage_key.h"
 #include "storage/core/volume_id.h"
 
-#define MOUNTED "nfs cifs cephfs" /* their path may be left out */
-
 enum { WARNINGS_MAX = 200 };
 
 struct StorageConfig {
@@ -93,7 +91,8 @@ add_storage(StorageConfig *config, const QSection *section)
                                 valid_value(config, section, keys->pdata[i]));
         }
     }
-    if (q_is_word_of(MOUNTED, type) && g_hash_table_lookup(values, "path") == NULL) {
+    if (storage_type_find(type)->client == STORAGE_CLIENT_MOUNT
+        && g_hash_table_lookup(values, "path") == NULL) {
         g_hash_table_insert(values, (char *)"path", g_strdup_printf("/mnt/pve/%s", id));
         g_ptr_array_add(keys, (char *)"path");
     }
@@ -334,7 +333,8 @@ storage_config_add(StorageConfig *config, const char *type, const char *id, GHas
         return q_set_error(error, Q_ERROR_EXISTS, "storage ID '%s' already defined", id);
     }
     for (const StorageKey *key = storage_keys; key->name != NULL; key++) {
-        bool can_default = q_is_word_of(MOUNTED, type) && strcmp(key->name, "path") == 0;
+        bool can_default = storage_type_find(type)->client == STORAGE_CLIENT_MOUNT
+                           && strcmp(key->name, "path") == 0;
 
         if (storage_key_is_fixed(key, type) && !can_default
             && !g_hash_table_contains(values, key->name)) {
@@ -346,7 +346,8 @@ storage_config_add(StorageConfig *config, const char *type, const char *id, GHas
     if (section == NULL) {
         return false;
     }
-    if (q_is_word_of(MOUNTED, type) && !g_hash_table_contains(values, "path")) {
+    if (storage_type_find(type)->client == STORAGE_CLIENT_MOUNT
+        && !g_hash_table_contains(values, "path")) {
         g_autofree char *path = g_strdup_printf("/mnt/pve/%s", id);
         q_section_set(section, "path", path);
     }
@@ -494,7 +495,7 @@ storage_section_format(const QSection *section)
 char *
 storage_section_path(const QSection *section)
 {
-    return q_is_word_of("dir btrfs nfs cifs cephfs", q_section_type(section))
+    return storage_type_of(section)->layout == STORAGE_LAYOUT_FILES
                ? g_strdup(q_section_get(section, "path", NULL))
                : NULL;
 }

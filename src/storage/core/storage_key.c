@@ -4,7 +4,6 @@
 #include "storage/core/prune.h"
 #include "storage/core/volume_id.h"
 
-#define FILE_TYPES "dir nfs cifs btrfs"
 #define PATHS "/[-/a-zA-Z0-9_.@]*"
 #define SERVER "[A-Za-z0-9]([A-Za-z0-9.\\-:]*[A-Za-z0-9])?"
 #define NAME "[A-Za-z][A-Za-z0-9\\-_.]*[A-Za-z0-9]"
@@ -14,110 +13,69 @@
 
 /* clang-format off */
 const StorageKey storage_keys[] = {
-    /* name            type            fixed in                  optional in */
-    { "authsupported", STORAGE_STRING, NULL,                     "rbd", .doc = "Deprecated; Ceph ignores it." },
-    { "base",          STORAGE_STRING, NULL,                     "lvm", .doc = "Volume on which the group is made." },
-    { "blocksize",     STORAGE_STRING, "zfs",                    "zfspool", .pattern = "\\d{1,9}[kKmM]?", .doc = "Block size: a power of two from 512 to 16m." },
-    { "bwlimit",       STORAGE_STRING, NULL,                     "dir nfs cifs cephfs zfspool zfs lvm lvmthin iscsi iscsidirect rbd", .pattern = "((default|restore|migration|clone|move)=\\d+(\\.\\d+)?)(,(default|restore|migration|clone|move)=\\d+(\\.\\d+)?)*", .doc = "Limits in KiB/s: migration=10240,clone=5120." },
-    { "comment",       STORAGE_STRING, NULL,                     "*", .doc = "Free-form description." },
-    { "comstar_hg",    STORAGE_STRING, NULL,                     "zfs", .doc = "Host group of COMSTAR." },
-    { "comstar_tg",    STORAGE_STRING, NULL,                     "zfs", .doc = "Target group of COMSTAR." },
-    { "content",       STORAGE_STRING, NULL,                     "*", .pattern = "(images|rootdir|vztmpl|iso|backup|snippets|import|none)([,; ]+(images|rootdir|vztmpl|iso|backup|snippets|import))*", .doc = "Allowed content types: images, iso, vztmpl, rootdir, snippets, import, backup." },
-    { "content-dirs",  STORAGE_STRING, NULL,                     "dir nfs cifs cephfs", .doc = "Directory of each content type." },
-    { "create-base-path", STORAGE_BOOL, NULL,                    FILE_TYPES, .standard = "1", .doc = "Create the directory if it is missing." },
-    { "create-subdirs", STORAGE_BOOL,  NULL,                     FILE_TYPES, .standard = "1", .doc = "Create the directories of the content types." },
-    { "data-pool",     STORAGE_STRING, NULL,                     "rbd", .doc = "Pool for data." },
-    { "datastore",     STORAGE_STRING, "pbs",                    NULL, .doc = "Datastore." },
-    { "disable",       STORAGE_BOOL,   NULL,                     "*", .doc = "Disable the storage." },
-    { "domain",        STORAGE_STRING, NULL,                     "cifs", .doc = "Domain." },
-    { "encryption-key", STORAGE_STRING, NULL,                    "pbs", .doc = "Key that backups are encrypted with." },
-    { "export",        STORAGE_STRING, "nfs",                    NULL, .pattern = "/[^ ;()]*", .doc = "Exported directory: /srv/vms." },
-    { "fingerprint",   STORAGE_STRING, NULL,                     "pbs esxi", .doc = "Fingerprint of the server's certificate." },
-    { "format",        STORAGE_STRING, NULL,                     FILE_TYPES " lvm", .words = "raw qcow2 vmdk subvol", .doc = "Default format of images." },
-    { "fs-name",       STORAGE_STRING, NULL,                     "cephfs", .doc = "File system." },
-    { "fuse",          STORAGE_BOOL,   NULL,                     "cephfs", .doc = "Mount by FUSE." },
-    { "is_mountpoint", STORAGE_STRING, NULL,                     "dir btrfs", .pattern = "yes|no|1|0|on|off|true|false|/.*", .standard = "no", .doc = "A file system must be mounted at the path, or at another one: yes, /srv." },
-    { "iscsiprovider", STORAGE_STRING, "zfs",                    NULL, .words = "comstar istgt iet LIO", .doc = "iSCSI provider." },
-    { "keyring",       STORAGE_STRING, NULL,                     "rbd cephfs", .secret = true, .doc = "Keyring of the user, for a cluster given by its monitors." },
-    { "krbd",          STORAGE_BOOL,   NULL,                     "rbd", .standard = "0", .doc = "Access images through the kernel's RBD driver." },
-    { "lio_tpg",       STORAGE_STRING, NULL,                     "zfs", .doc = "Portal group of LIO." },
-    { "master-pubkey", STORAGE_STRING, NULL,                     "pbs", .doc = "Public key that the encryption key is kept with." },
-    { "max-protected-backups", STORAGE_INT, NULL,                FILE_TYPES " pbs cephfs", .min = -1, .max = 1e9, .doc = "Maximum number of protected backups per VM; -1: no limit." },
-    { "mkdir",         STORAGE_BOOL,   NULL,                     FILE_TYPES, .standard = "1", .doc = "Deprecated: sets both create options." },
-    { "monhost",       STORAGE_STRING, NULL,                     "rbd cephfs", .doc = "Monitors." },
-    { "mountpoint",    STORAGE_STRING, NULL,                     "zfspool", .pattern = PATHS, .doc = "Mount point: /tank." },
-    { "namespace",     STORAGE_STRING, NULL,                     "rbd pbs", .doc = "Namespace." },
-    { "nocow",         STORAGE_BOOL,   NULL,                     "btrfs", .standard = "0", .doc = "No copy on write." },
-    { "nodes",         STORAGE_STRING, NULL,                     "*", .pattern = NODE_LIST, .doc = "Nodes that have this storage: node1,node2. All by default." },
-    { "nowritecache",  STORAGE_BOOL,   NULL,                     "zfs", .doc = "No write cache on the target." },
-    { "options",       STORAGE_STRING, NULL,                     "nfs cifs cephfs", .pattern = "\\S+", .doc = "Mount options, no blanks: soft,vers=4.2." },
-    { "password",      STORAGE_STRING, NULL,                     "cifs pbs esxi", .secret = true, .doc = "Password of the user." },
-    { "path",          STORAGE_STRING, "dir btrfs nfs cifs cephfs", NULL, .pattern = "/[^;()]*", .doc = "Absolute path of the directory: /srv/vms." },
-    { "pool",          STORAGE_STRING, "zfspool zfs",            "rbd", .doc = "Pool." },
-    { "port",          STORAGE_INT,    NULL,                     "pbs esxi", .min = 1, .max = 65535, .doc = "Port." },
-    { "portal",        STORAGE_STRING, "iscsi iscsidirect zfs",  NULL, .doc = "iSCSI portal." },
-    { "preallocation", STORAGE_STRING, NULL,                     "dir nfs cifs btrfs", .words = "off metadata falloc full", .standard = "metadata", .doc = "Preallocation of images." },
-    { "prune-backups", STORAGE_STRING, NULL,                     "dir nfs cifs cephfs btrfs pbs", .doc = "Backup retention." },
-    { "saferemove",    STORAGE_BOOL,   NULL,                     "lvm", .doc = "Zero removed volumes." },
-    { "saferemove-stepsize", STORAGE_STRING, NULL,               "lvm", .words = "1 2 4 8 16 32", .standard = "32", .doc = "MiB to zero in one step." },
-    { "saferemove_throughput", STORAGE_STRING, NULL,             "lvm", .doc = "Throughput of zeroing." },
-    { "server",        STORAGE_STRING, "nfs cifs pbs esxi",      NULL, .pattern = SERVER, .doc = "Server: its address or name." },
-    { "share",         STORAGE_STRING, "cifs",                   NULL, .doc = "Share." },
-    { "shared",        STORAGE_BOOL,   NULL,                     "dir btrfs lvm esxi", .doc = "The storage has the same content on all nodes." },
-    { "skip-cert-verification", STORAGE_BOOL, NULL,              "esxi", .standard = "0", .doc = "Do not check the certificate." },
-    { "smbversion",    STORAGE_STRING, NULL,                     "cifs", .words = "default 2.0 2.1 3 3.0 3.11", .standard = "default", .doc = "SMB version." },
-    { "snapshot-as-volume-chain", STORAGE_BOOL, NULL,            "dir nfs cifs lvm", .standard = "0", .doc = "Snapshots as chains of volumes." },
-    { "sparse",        STORAGE_BOOL,   NULL,                     "zfspool zfs", .doc = "Sparse volumes." },
-    { "subdir",        STORAGE_STRING, NULL,                     "cifs cephfs", .doc = "Directory in the share." },
-    { "tagged_only",   STORAGE_BOOL,   NULL,                     "lvm", .doc = "Use only volumes that are tagged for a VM." },
-    { "target",        STORAGE_STRING, "iscsi iscsidirect zfs",  NULL, .doc = "iSCSI target." },
-    { "thinpool",      STORAGE_STRING, "lvmthin",                NULL, .pattern = NAME, .doc = "Thin pool: its name." },
-    { "username",      STORAGE_STRING, NULL,                     "cifs rbd cephfs pbs esxi", .doc = "User." },
-    { "vgname",        STORAGE_STRING, "lvm lvmthin",            NULL, .pattern = NAME, .doc = "Volume group: its name." },
-    { "zfs-base-path", STORAGE_STRING, NULL,                     "zfs", .pattern = PATHS, .doc = "Where the target finds its volumes: /dev/zvol." },
+    { "authsupported",             STORAGE_STRING, .doc = "Deprecated; Ceph ignores it." },
+    { "base",                      STORAGE_STRING, .doc = "Volume on which the group is made." },
+    { "blocksize",                 STORAGE_STRING, .pattern = "\\d{1,9}[kKmM]?", .doc = "Block size: a power of two from 512 to 16m." },
+    { "bwlimit",                   STORAGE_STRING, .pattern = "((default|restore|migration|clone|move)=\\d+(\\.\\d+)?)(,(default|restore|migration|clone|move)=\\d+(\\.\\d+)?)*", .doc = "Limits in KiB/s: migration=10240,clone=5120." },
+    { "comment",                   STORAGE_STRING, .common = true, .doc = "Free-form description." },
+    { "comstar_hg",                STORAGE_STRING, .doc = "Host group of COMSTAR." },
+    { "comstar_tg",                STORAGE_STRING, .doc = "Target group of COMSTAR." },
+    { "content",                   STORAGE_STRING, .common = true, .pattern = "(images|rootdir|vztmpl|iso|backup|snippets|import|none)([,; ]+(images|rootdir|vztmpl|iso|backup|snippets|import))*", .doc = "Allowed content types: images, iso, vztmpl, rootdir, snippets, import, backup." },
+    { "content-dirs",              STORAGE_STRING, .doc = "Directory of each content type." },
+    { "create-base-path",          STORAGE_BOOL,   .standard = "1", .doc = "Create the directory if it is missing." },
+    { "create-subdirs",            STORAGE_BOOL,   .standard = "1", .doc = "Create the directories of the content types." },
+    { "data-pool",                 STORAGE_STRING, .doc = "Pool for data." },
+    { "datastore",                 STORAGE_STRING, .doc = "Datastore." },
+    { "disable",                   STORAGE_BOOL,   .common = true, .doc = "Disable the storage." },
+    { "domain",                    STORAGE_STRING, .doc = "Domain." },
+    { "encryption-key",            STORAGE_STRING, .doc = "Key that backups are encrypted with." },
+    { "export",                    STORAGE_STRING, .pattern = "/[^ ;()]*", .doc = "Exported directory: /srv/vms." },
+    { "fingerprint",               STORAGE_STRING, .doc = "Fingerprint of the server's certificate." },
+    { "format",                    STORAGE_STRING, .words = "raw qcow2 vmdk subvol", .doc = "Default format of images." },
+    { "fs-name",                   STORAGE_STRING, .doc = "File system." },
+    { "fuse",                      STORAGE_BOOL,   .doc = "Mount by FUSE." },
+    { "is_mountpoint",             STORAGE_STRING, .pattern = "yes|no|1|0|on|off|true|false|/.*", .standard = "no", .doc = "A file system must be mounted at the path, or at another one: yes, /srv." },
+    { "iscsiprovider",             STORAGE_STRING, .words = "comstar istgt iet LIO", .doc = "iSCSI provider." },
+    { "keyring",                   STORAGE_STRING, .secret = true, .doc = "Keyring of the user, for a cluster given by its monitors." },
+    { "krbd",                      STORAGE_BOOL,   .standard = "0", .doc = "Access images through the kernel's RBD driver." },
+    { "lio_tpg",                   STORAGE_STRING, .doc = "Portal group of LIO." },
+    { "master-pubkey",             STORAGE_STRING, .doc = "Public key that the encryption key is kept with." },
+    { "max-protected-backups",     STORAGE_INT,    .min = -1, .max = 1e9, .doc = "Maximum number of protected backups per VM; -1: no limit." },
+    { "mkdir",                     STORAGE_BOOL,   .standard = "1", .doc = "Deprecated: sets both create options." },
+    { "monhost",                   STORAGE_STRING, .doc = "Monitors." },
+    { "mountpoint",                STORAGE_STRING, .pattern = PATHS, .doc = "Mount point: /tank." },
+    { "namespace",                 STORAGE_STRING, .doc = "Namespace." },
+    { "nocow",                     STORAGE_BOOL,   .standard = "0", .doc = "No copy on write." },
+    { "nodes",                     STORAGE_STRING, .common = true, .pattern = NODE_LIST, .doc = "Nodes that have this storage: node1,node2. All by default." },
+    { "nowritecache",              STORAGE_BOOL,   .doc = "No write cache on the target." },
+    { "options",                   STORAGE_STRING, .pattern = "\\S+", .doc = "Mount options, no blanks: soft,vers=4.2." },
+    { "password",                  STORAGE_STRING, .secret = true, .doc = "Password of the user; for iSCSI, the CHAP secret." },
+    { "path",                      STORAGE_STRING, .pattern = "/[^;()]*", .doc = "Absolute path of the directory: /srv/vms." },
+    { "pool",                      STORAGE_STRING, .doc = "Pool." },
+    { "port",                      STORAGE_INT,    .min = 1, .max = 65535, .doc = "Port." },
+    { "portal",                    STORAGE_STRING, .doc = "iSCSI portal." },
+    { "preallocation",             STORAGE_STRING, .words = "off metadata falloc full", .standard = "metadata", .doc = "Preallocation of images." },
+    { "prune-backups",             STORAGE_STRING, .doc = "Backup retention." },
+    { "saferemove",                STORAGE_BOOL,   .doc = "Zero removed volumes." },
+    { "saferemove-stepsize",       STORAGE_STRING, .words = "1 2 4 8 16 32", .standard = "32", .doc = "MiB to zero in one step." },
+    { "saferemove_throughput",     STORAGE_STRING, .doc = "Throughput of zeroing." },
+    { "server",                    STORAGE_STRING, .pattern = SERVER, .doc = "Server: its address or name." },
+    { "share",                     STORAGE_STRING, .doc = "Share." },
+    { "shared",                    STORAGE_BOOL,   .doc = "The storage has the same content on all nodes." },
+    { "skip-cert-verification",    STORAGE_BOOL,   .standard = "0", .doc = "Do not check the certificate." },
+    { "smbversion",                STORAGE_STRING, .words = "default 2.0 2.1 3 3.0 3.11", .standard = "default", .doc = "SMB version." },
+    { "snapshot-as-volume-chain",  STORAGE_BOOL,   .standard = "0", .doc = "Snapshots as chains of volumes." },
+    { "sparse",                    STORAGE_BOOL,   .doc = "Sparse volumes." },
+    { "subdir",                    STORAGE_STRING, .doc = "Directory in the share." },
+    { "tagged_only",               STORAGE_BOOL,   .doc = "Use only volumes that are tagged for a VM." },
+    { "target",                    STORAGE_STRING, .doc = "iSCSI target." },
+    { "thinpool",                  STORAGE_STRING, .pattern = NAME, .doc = "Thin pool: its name." },
+    { "username",                  STORAGE_STRING, .doc = "User; for iSCSI, the CHAP name." },
+    { "vgname",                    STORAGE_STRING, .pattern = NAME, .doc = "Volume group: its name." },
+    { "zfs-base-path",             STORAGE_STRING, .pattern = PATHS, .doc = "Where the target finds its volumes: /dev/zvol." },
     { NULL },
 };
-
-/* What each type holds: all it can, and what it does unless told. */
-static const StorageType types[] = {
-    { "dir",         "images rootdir vztmpl iso backup snippets import none", "images,rootdir", "raw qcow2 vmdk subvol", false },
-    { "btrfs",       "images rootdir vztmpl iso backup snippets import none", "images,rootdir", "raw subvol", false },
-    { "nfs",         "images rootdir vztmpl iso backup snippets import", "images", "raw qcow2 vmdk", true },
-    { "cifs",        "images rootdir vztmpl iso backup snippets import", "images", "raw qcow2 vmdk", true },
-    { "cephfs",      "vztmpl iso backup snippets import", "backup", "", true },
-    { "zfspool",     "images rootdir", "images,rootdir", "raw subvol", false },
-    { "zfs",         "images", "images", "raw", true },
-    { "lvm",         "images rootdir", "images", "raw", false },
-    { "lvmthin",     "images rootdir", "images,rootdir", "raw", false },
-    { "iscsi",       "images none", "images", "raw", true },
-    { "iscsidirect", "images none", "images", "raw", true },
-    { "rbd",         "images rootdir", "images", "raw", true },
-    { "pbs",         "backup", "backup", "", true },
-    { "esxi",        "import", "import", "", false },
-};
 /* clang-format on */
-
-const StorageType *
-storage_type_find(const char *type)
-{
-    for (size_t i = 0; i < G_N_ELEMENTS(types); i++) {
-        if (strcmp(types[i].type, type) == 0) {
-            return &types[i];
-        }
-    }
-    return NULL;
-}
-
-char *
-storage_type_names(void)
-{
-    GString *names = g_string_new(NULL);
-
-    for (size_t i = 0; i < G_N_ELEMENTS(types); i++) {
-        g_string_append_printf(names, "%s%s", i > 0 ? ", " : "", types[i].type);
-    }
-    return g_string_free(names, FALSE);
-}
 
 const StorageKey *
 storage_key_find(const char *name)
@@ -133,15 +91,18 @@ storage_key_find(const char *name)
 bool
 storage_key_is_fixed(const StorageKey *key, const char *type)
 {
-    return key->fixed != NULL && q_is_word_of(key->fixed, type);
+    const StorageType *found = storage_type_find(type);
+
+    return found != NULL && q_is_word_of(found->required, key->name);
 }
 
 bool
 storage_key_is_of(const StorageKey *key, const char *type)
 {
-    return storage_key_is_fixed(key, type)
-           || (key->optional != NULL
-               && (strcmp(key->optional, "*") == 0 || q_is_word_of(key->optional, type)));
+    const StorageType *found = storage_type_find(type);
+
+    return key->common || storage_key_is_fixed(key, type)
+           || (found != NULL && q_is_word_of(found->optional, key->name));
 }
 
 /* ------------------------------------------------------------------ values */

@@ -10,41 +10,42 @@ import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
 import { t } from '../words/words.ts';
 import { Storages } from './storage.tsx';
 
-const CONTENT = ['images', 'iso', 'vztmpl', 'snippets', 'import', 'rootdir'];
-const OWN: Record<string, Field[]> = {
-    dir: [
-        { name: 'path', label: t('Directory'), needed: true },
-        { name: 'shared', label: t('Shared'), kind: 'check', help: t('The same files are there on all nodes.') },
-    ],
-    nfs: [
-        { name: 'server', label: t('Server'), needed: true },
-        { name: 'export', label: t('Export'), needed: true },
-        { name: 'options', label: t('Mount options'), placeholder: t('none') },
-    ],
-    btrfs: [{ name: 'path', label: t('Directory'), needed: true }],
-    zfspool: [
-        { name: 'pool', label: t('ZFS pool'), needed: true },
-        { name: 'sparse', label: t('Thin provisioning'), kind: 'check' },
-    ],
-    lvm: [
-        { name: 'vgname', label: t('Volume group'), needed: true },
-        { name: 'shared', label: t('Shared'), kind: 'check' },
-    ],
-    lvmthin: [
-        { name: 'vgname', label: t('Volume group'), needed: true },
-        { name: 'thinpool', label: t('Thin pool'), needed: true },
-    ],
-    iscsi: [
-        { name: 'portal', label: t('Portal'), needed: true },
-        { name: 'target', label: t('Target'), needed: true },
-    ],
-    rbd: [
-        { name: 'pool', label: t('Pool'), needed: true },
-        { name: 'monhost', label: t('Monitors'), needed: true },
-        { name: 'username', label: t('User'), placeholder: 'admin' },
-    ],
-};
-const FIXED = ['path', 'server', 'export', 'pool', 'vgname', 'thinpool', 'portal', 'target'];
+/** The keys that the form offers, in this order, for each type that has them. */
+const FIELDS: Field[] = [
+    { name: 'path', label: t('Directory') },
+    { name: 'server', label: t('Server') },
+    { name: 'export', label: t('Export') },
+    { name: 'portal', label: t('Portal') },
+    { name: 'target', label: t('Target') },
+    { name: 'pool', label: t('Pool') },
+    { name: 'vgname', label: t('Volume group') },
+    { name: 'thinpool', label: t('Thin pool') },
+    { name: 'monhost', label: t('Monitors') },
+    { name: 'username', label: t('User') },
+    { name: 'password', label: t('Password'), kind: 'password' },
+    { name: 'options', label: t('Mount options'), placeholder: t('none') },
+    { name: 'sparse', label: t('Thin provisioning'), kind: 'check' },
+    { name: 'shared', label: t('Shared'), kind: 'check', help: t('The same files are there on all nodes.') },
+];
+
+interface StorageType {
+    type: string;
+    supported: number;
+    required: string;
+    optional: string;
+    content: string;
+}
+
+function fieldsOf(type: StorageType | undefined, exists: boolean): Field[] {
+    // A type with a server is mounted at a default path.
+    const required = (type?.required.split(',') ?? []).filter(
+        (key, _, all) => key !== 'path' || !all.includes('server'),
+    );
+    const optional = type?.optional.split(',') ?? [];
+    return FIELDS.filter(({ name }) => required.includes(name) || optional.includes(name)).map((field) =>
+        required.includes(field.name) ? { ...field, needed: true, fixed: exists } : field,
+    );
+}
 
 interface Definition {
     storage: string;
@@ -58,15 +59,18 @@ interface Definition {
 
 export function StorageConfig() {
     const list = useLoad(() => call('GET /storage') as unknown as Promise<Definition[]>);
+    const known = useLoad(() => call('GET /cluster/storage-types') as unknown as Promise<StorageType[]>);
     const edit = (type: string, row?: Definition) => {
+        const facts = known.data?.find((each) => each.type === type);
+        const content = facts?.content.split(',').filter((each) => each !== 'none') ?? [];
         const digest = unchanged(() => call('GET /storage/{storage}', { storage: row!.storage }), row ?? {});
         openForm({
             title: row ? t('Storage {name}', { name: row.storage }) : t('Add storage: {type}', { type }),
             action: row ? undefined : t('Add'),
             fields: [
                 { name: 'storage', label: 'ID', needed: true, fixed: !!row },
-                ...(OWN[type] ?? []).map((field) => ({ ...field, fixed: !!row && FIXED.includes(field.name) })),
-                { name: 'content', label: t('Content'), kind: 'many', options: CONTENT },
+                ...fieldsOf(facts, !!row),
+                { name: 'content', label: t('Content'), kind: 'many', options: content },
                 {
                     name: 'nodes',
                     label: t('Nodes'),
@@ -105,7 +109,9 @@ export function StorageConfig() {
                     onClick={(event) =>
                         openMenu(
                             event,
-                            Object.keys(OWN).map((type) => ({ text: type, run: () => edit(type) })),
+                            (known.data ?? [])
+                                .filter(({ supported }) => supported)
+                                .map(({ type }) => ({ text: type, run: () => edit(type) })),
                         )
                     }
                 >

@@ -763,7 +763,6 @@ export const de: Record<string, string> = {
     'The same files are there on all nodes.': 'Auf allen Knoten sind dieselben Dateien.',
     Export: 'Export',
     'Mount options': 'Mount-Optionen',
-    'ZFS pool': 'ZFS-Pool',
     'Thin provisioning': 'Thin Provisioning',
     'Volume group': 'Volume-Gruppe',
     'Thin pool': 'Thin-Pool',
