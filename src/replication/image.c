@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "base/image_address.h"
 #include "base/json.h"
 #include "guest/core/block_address.h"
 #include "replication/libnbd_loader.h"
@@ -127,10 +128,18 @@ replication_image_open(const char *path, const char *format, bool writable, GErr
 {
     g_autoptr(ReplicationImage) image = image_new(NULL, error);
     g_autofree char *reading = writable ? NULL : reading_name(path, format);
-    const char *to_write[] = {
-        "qemu-nbd", "--discard=unmap", "--cache=writeback", "--format", format, path, NULL
-    };
-    const char *to_read[] = { "qemu-nbd", "--read-only", reading, NULL };
+    g_autofree char *secret = q_image_address_secret(path, NULL);
+    const char *object = secret != NULL ? "--object" : NULL;
+    const char *to_write[] = { "qemu-nbd",
+                               "--discard=unmap",
+                               "--cache=writeback",
+                               "--format",
+                               format,
+                               path,
+                               object,
+                               secret,
+                               NULL };
+    const char *to_read[] = { "qemu-nbd", "--read-only", reading, object, secret, NULL };
 
     if (image == NULL) {
         return NULL;

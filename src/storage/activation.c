@@ -64,7 +64,7 @@ storage_use(StorageSet *set, const char *volid, GError **error)
         if (use->path == NULL) {
             return NULL;
         }
-        if (!needs_closing(use->storage)) {
+        if (!needs_closing(use->storage) || use->path[0] != '/') {
             return g_steal_pointer(&use);
         }
         use->fd = open(use->path, O_RDONLY | O_CLOEXEC);

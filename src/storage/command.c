@@ -1,5 +1,6 @@
 #include "storage/command.h"
 #include <stdarg.h>
+#include "base/image_address.h"
 #include "storage/lock.h"
 #include "sys/process.h"
 
@@ -20,4 +21,18 @@ storage_command(char **out, GError **error, ...)
     return storage_lock_renew(error)
            && q_run_ok((const char *const *)argv->pdata,
                        &(QRunOptions){ .timeout_ms = STORAGE_COMMAND_MS }, out, error);
+}
+
+void
+storage_add_secrets(GPtrArray *argv, const char *source, const char *target)
+{
+    g_autofree char *first = q_image_address_secret(source, NULL);
+    g_autofree char *second = q_image_address_secret(target, NULL);
+
+    if (first != NULL) {
+        g_ptr_array_add(argv, g_strconcat("--object=", first, NULL));
+    }
+    if (second != NULL && g_strcmp0(first, second) != 0) {
+        g_ptr_array_add(argv, g_strconcat("--object=", second, NULL));
+    }
 }

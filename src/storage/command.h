@@ -11,3 +11,7 @@ enum { STORAGE_COMMAND_MS = 60000 };
  * Words follow, NULL at the end; empty ones ("") are left out, so that options can be conditional.
  */
 bool storage_command(char **out, GError **error, ...) G_GNUC_NULL_TERMINATED;
+
+/** storage_add_secrets: appends the --object options that qemu-img needs for @source and @target
+ *  to @argv, which owns its words. */
+void storage_add_secrets(GPtrArray *argv, const char *source, const char *target);

@@ -1,8 +1,12 @@
 #include <stdio.h>
 #include <string.h>
+#include "base/image_address.h"
 #include "base/json.h"
+#include "storage/core/secret.h"
+#include "storage/iscsi_client.h"
 #include "storage/plugin.h"
 #include "storage/reach.h"
+#include "sys/file.h"
 #include "sys/process.h"
 
 /*
@@ -10,12 +14,13 @@
  * opens them by its own initiator, so that the node needs no session and no device.
  *
  * iscsidirect names a volume "lun1"; iscsi "CHANNEL.ID.LUN.NAME", as "0.0.1.scsi-36000…", where the
- * third number says which it is.
+ * third number says which it is, and a WWID in the name is checked before each use.
  */
 
 #define ISCSI_PORT 3260
 #define REACH_MS 2000
 #define COMMAND_MS 5000
+#define PASSWORD_MAX_BYTES 4096
 
 static bool
 is_direct(const QSection *section)
@@ -36,6 +41,47 @@ parse_lun(const QSection *section, const char *name, guint64 *lun, GError **erro
            || q_set_error(error, Q_ERROR_INVALID, "unable to parse iscsi volume name '%s'", name);
 }
 
+static bool
+read_login(const QSection *section, IscsiLogin *login, GError **error)
+{
+    g_autofree char *file =
+        storage_secret_path(q_section_type(section), "password", q_section_id(section));
+    g_autofree char *path = g_strconcat("/etc/pve/", file, NULL);
+
+    login->initiator = iscsi_node_initiator();
+    login->user = g_strdup(q_section_get(section, "username", NULL));
+    login->password =
+        login->user != NULL ? q_file_read(path, PASSWORD_MAX_BYTES, NULL, error) : NULL;
+    return login->user == NULL || login->password != NULL
+           || q_prefix_error(error, "CHAP needs the option password: ");
+}
+
+/* A URL cannot carry an initiator name, and would expose the password. */
+static char *
+address_of(const QSection *section, guint64 lun)
+{
+    const char *portal = q_section_get(section, "portal", ""),
+               *target = q_section_get(section, "target", "");
+    const char *user = q_section_get(section, "username", NULL);
+    g_autofree char *initiator = iscsi_node_initiator();
+    g_autofree char *secret =
+        user != NULL ? q_image_address_secret_id(q_section_id(section)) : NULL;
+
+    if (initiator == NULL && user == NULL) {
+        return g_strdup_printf("iscsi://%s/%s/%" G_GUINT64_FORMAT, portal, target, lun);
+    }
+    JsonObject *node = json_object_new();
+    json_object_set_string_member(node, "driver", "iscsi");
+    json_object_set_string_member(node, "transport", "tcp");
+    json_object_set_string_member(node, "portal", portal);
+    json_object_set_string_member(node, "target", target);
+    json_object_set_int_member(node, "lun", (gint64)lun);
+    q_json_set_optional(node, "initiator-name", initiator);
+    q_json_set_optional(node, "user", user);
+    q_json_set_optional(node, "password-secret", secret);
+    return q_image_address_new(node);
+}
+
 static char *
 iscsi_path(const QSection *section, const char *name, char **format, uint32_t *vmid, char **content,
            GError **error)
@@ -54,8 +100,7 @@ iscsi_path(const QSection *section, const char *name, char **format, uint32_t *v
     if (content != NULL) {
         *content = g_strdup("images");
     }
-    return g_strdup_printf("iscsi://%s/%s/%" G_GUINT64_FORMAT, q_section_get(section, "portal", ""),
-                           q_section_get(section, "target", ""), lun);
+    return address_of(section, lun);
 }
 
 /* What the portal offers: "Target:NAME Portal:…", and behind each its "Lun:N Type:…". */
@@ -63,13 +108,10 @@ static char *
 ask_portal(const QSection *section, GError **error)
 {
     const char *portal = q_section_get(section, "portal", "");
-    g_autofree char *url = g_strdup_printf("iscsi://%s", portal);
-    const char *const argv[] = { "iscsi-ls", "-s", url, NULL };
-    char *out = NULL;
+    g_auto(IscsiLogin) login = { 0 };
 
-    return storage_reach(portal, ISCSI_PORT, REACH_MS, error)
-                   && q_run_ok(argv, &(QRunOptions){ .timeout_ms = COMMAND_MS }, &out, error)
-               ? out
+    return storage_reach(portal, ISCSI_PORT, REACH_MS, error) && read_login(section, &login, error)
+               ? iscsi_list_portal(&login, portal, true, error)
                : NULL;
 }
 
@@ -83,7 +125,7 @@ parse_luns(const QSection *section, const char *text, GArray *luns)
 
     for (int i = 0; lines[i] != NULL; i++) {
         if (g_str_has_prefix(lines[i], "Target:")) {
-            inside = g_str_has_prefix(lines[i], ours);
+            inside = !found && g_str_has_prefix(lines[i], ours); /* it is listed for each portal */
             found = found || inside;
         } else if (inside && g_str_has_prefix(lines[i], "Lun:")
                    && strstr(lines[i], "Type:DIRECT_ACCESS") != NULL) {
@@ -122,13 +164,60 @@ iscsi_status(const QSection *section, StorageStatus *status)
     status->why = error != NULL ? g_strdup(error->message) : NULL;
 }
 
+static GPtrArray *
+read_wwids(const QSection *section, int lun, GError **error)
+{
+    g_auto(IscsiLogin) login = { 0 };
+
+    return iscsi_activate(section, error) && read_login(section, &login, error)
+               ? iscsi_read_wwids(&login, q_section_get(section, "portal", ""),
+                                  q_section_get(section, "target", ""), lun, error)
+               : NULL;
+}
+
+/* The number of a LUN can be given to another disk. */
+static bool
+check_wwid(const QSection *section, const char *name, GError **error)
+{
+    guint64 lun;
+
+    if (!q_matches("\\d+\\.\\d+\\.\\d+\\.scsi-[23][0-9a-f]{16,}", name)) {
+        return true;
+    }
+    const char *wanted = strchr(name, '-') + 1;
+    g_autoptr(GPtrArray) wwids =
+        parse_lun(section, name, &lun, error) ? read_wwids(section, (int)lun, error) : NULL;
+    return wwids != NULL
+           && (g_ptr_array_find_with_equal_func(wwids, wanted, g_str_equal, NULL)
+               || q_set_error(error, Q_ERROR_IO,
+                              "LUN %d is another disk now (WWID %s, not %s): find the disk's new "
+                              "name with pvesm list %s",
+                              (int)lun, wwids->len > 0 ? (char *)wwids->pdata[0] : "none", wanted,
+                              q_section_id(section)));
+}
+
+static char *
+name_of(const QSection *section, int lun, GError **error)
+{
+    if (is_direct(section)) {
+        return g_strdup_printf("lun%d", lun);
+    }
+    g_autoptr(GPtrArray) wwids = read_wwids(section, lun, error);
+    if (wwids == NULL) {
+        return NULL;
+    }
+    return wwids->len > 0 ? g_strdup_printf("0.0.%d.scsi-%s", lun, (char *)wwids->pdata[0])
+                          : g_strdup_printf("0.0.%d.lun%d", lun, lun);
+}
+
 static StorageVolume *
-iscsi_stat(const QSection *section, const char *name, GError **error)
+describe(const QSection *section, const char *name, GError **error)
 {
     g_autofree char *path = iscsi_path(section, name, NULL, NULL, NULL, error);
-    const char *const argv[] = {
-        "qemu-img", "info", "-U", "--output=json", "-f", "raw", path, NULL
-    };
+    g_autofree char *secret = path != NULL ? q_image_address_secret(path, NULL) : NULL;
+    const char *const argv[] = { "qemu-img", "info", "-U", "--output=json",
+                                 "-f",       "raw",  path, secret != NULL ? "--object" : NULL,
+                                 secret,     NULL };
     g_autofree char *text = NULL;
 
     if (path == NULL || !iscsi_activate(section, error)
@@ -147,6 +236,23 @@ iscsi_stat(const QSection *section, const char *name, GError **error)
     return volume;
 }
 
+static StorageVolume *
+iscsi_stat(const QSection *section, const char *name, GError **error)
+{
+    return check_wwid(section, name, error) ? describe(section, name, error) : NULL;
+}
+
+static void
+iscsi_names(const QSection *section, const char *name, GPtrArray *names)
+{
+    guint64 lun;
+
+    if (parse_lun(section, name, &lun, NULL)) {
+        g_ptr_array_add(
+            names, g_strdup_printf("iscsi:%s:%d", q_section_get(section, "target", ""), (int)lun));
+    }
+}
+
 static bool
 iscsi_list(const QSection *section, const char *content, uint32_t vmid, GPtrArray *volumes,
            GError **error)
@@ -161,9 +267,8 @@ iscsi_list(const QSection *section, const char *content, uint32_t vmid, GPtrArra
     }
     for (guint i = 0; i < luns->len; i++) {
         int lun = g_array_index(luns, int, i);
-        g_autofree char *name = is_direct(section) ? g_strdup_printf("lun%d", lun)
-                                                   : g_strdup_printf("0.0.%d.lun%d", lun, lun);
-        StorageVolume *volume = iscsi_stat(section, name, error);
+        g_autofree char *name = name_of(section, lun, error);
+        StorageVolume *volume = name != NULL ? describe(section, name, error) : NULL;
 
         if (volume == NULL) {
             return false;
@@ -181,6 +286,8 @@ const StoragePlugin storage_iscsi = {
     .list = iscsi_list,
     .path = iscsi_path,
     .stat = iscsi_stat,
+    .names = iscsi_names,
+    .open = check_wwid,
 };
 
 const StoragePlugin storage_iscsidirect = {
@@ -190,5 +297,7 @@ const StoragePlugin storage_iscsidirect = {
     .list = iscsi_list,
     .path = iscsi_path,
     .stat = iscsi_stat,
+    .names = iscsi_names,
+    .open = check_wwid,
 };
 /* clang-format on */

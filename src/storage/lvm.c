@@ -130,7 +130,8 @@ lvm_path(const QSection *section, const char *name, char **format, uint32_t *vmi
         q_set_error(error, Q_ERROR_INVALID, "unable to parse volume name '%s'", name);
         return NULL;
     }
-    if (!block_name_describe(name, &parsed, format, vmid, content, error)) {
+    if (!block_name_check_raw(q_section_type(section), name, error)
+        || !block_name_describe(name, &parsed, format, vmid, content, error)) {
         return NULL;
     }
     g_autofree char *volume = lv(section, name);
@@ -161,7 +162,8 @@ lvm_list(const QSection *section, const char *content, uint32_t vmid, GPtrArray 
         StorageVolume *volume = g_new0(StorageVolume, 1);
         volume->volid = g_strdup_printf("%s:%s", q_section_id(section), name);
         volume->content = g_strdup("images");
-        volume->format = g_strdup("raw");
+        volume->format =
+            g_strdup(block_name_check_raw(q_section_type(section), name, NULL) ? "raw" : "qcow2");
         volume->vmid = parsed.vmid;
         volume->size_bytes = volume->used_bytes = q_json_int(row, "lv_size", 0);
         g_ptr_array_add(volumes, volume);
@@ -232,7 +234,8 @@ choose(const QSection *section, uint32_t vmid, const char *wanted, GError **erro
     g_autofree char *name = used != NULL ? block_name_choose(used, vmid, wanted, error) : NULL;
     const char *group = q_section_get(section, "vgname", "");
 
-    return name != NULL && lvm_mapping_remove_stale(group, name, NULL, error)
+    return name != NULL && block_name_check_raw(q_section_type(section), name, error)
+                   && lvm_mapping_remove_stale(group, name, NULL, error)
                ? g_steal_pointer(&name)
                : NULL;
 }

@@ -1,26 +1,65 @@
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 #include "base/json.h"
 #include "storage/command.h"
 #include "storage/core/block_name.h"
+#include "storage/core/secret.h"
 #include "storage/plugin.h"
+#include "sys/file.h"
+#include "sys/log.h"
+#include "sys/paths.h"
 #include "sys/process.h"
 
 /*
  * Storage type rbd: images of a Ceph pool. QEMU opens them by librbd; with `krbd` the kernel maps
- * them. With `monhost` the cluster is somebody else's: its file is priv/ceph/ID.conf, made when the
- * storage is added; else this cluster's own, /etc/pve/ceph.conf.
+ * them. With `monhost` the cluster is an external one, with its files in priv/ceph; else it is this
+ * cluster's own, described by /etc/pve/ceph.conf.
  */
 
 #define TEMPLATE_SNAPSHOT "__base__"
+#define CONF_DIR Q_RUN_DIR "/ceph"
+
+enum { CONF_MAX_BYTES = 1024 * 1024, ATTRIBUTE_BYTES = 256, IDLE_UNMAP_MS = 5000 };
+
+/* Proxmox VE passes the monitors on the command line, so its file lacks them or does not exist.
+ * Returns: (transfer full): a file of this node with the monitors, followed by @given */
+static char *
+completed_conf(const QSection *section, const char *given)
+{
+    const char *id = q_section_id(section);
+    g_autofree char *secret = storage_secret_path("rbd", "keyring", id);
+    g_autofree char *keyring = g_strconcat("/etc/pve/", secret, NULL);
+    bool has_key = access(keyring, F_OK) == 0 || strstr(given, "keyring") != NULL;
+    g_autofree char *ours =
+        storage_ceph_conf_text(id, q_section_get(section, "monhost", ""), has_key);
+    g_autofree char *text = g_strconcat(ours, given, "\n", NULL);
+    char *path = g_strdup_printf(CONF_DIR "/%s.conf", id);
+    g_autofree char *present = q_file_read(path, CONF_MAX_BYTES, NULL, NULL);
+
+    /* After a failure, rbd() reports that the file is missing. */
+    if (g_strcmp0(present, text) != 0 && q_file_make_dir(CONF_DIR, 0700, NULL)) {
+        q_file_write_atomic(path, text, strlen(text), 0600, NULL);
+    }
+    return path;
+}
 
 static char *
 conf(const QSection *section)
 {
-    return q_section_get(section, "monhost", NULL) != NULL
-               ? g_strdup_printf("/etc/pve/priv/ceph/%s.conf", q_section_id(section))
-               : g_strdup("/etc/pve/ceph.conf");
+    if (q_section_get(section, "monhost", NULL) == NULL) {
+        return g_strdup("/etc/pve/ceph.conf");
+    }
+    g_autofree char *path = g_strdup_printf("/etc/pve/priv/ceph/%s.conf", q_section_id(section));
+    g_autoptr(GError) error = NULL;
+    g_autofree char *text = q_file_read(path, CONF_MAX_BYTES, NULL, &error);
+    bool is_incomplete = text != NULL ? !g_regex_match_simple("^\\s*mon[ _-]+(host|addr)", text,
+                                                              G_REGEX_MULTILINE | G_REGEX_RAW, 0)
+                                      : error->code == Q_ERROR_NOT_FOUND;
+
+    return is_incomplete ? completed_conf(section, text != NULL ? text : "")
+                         : g_steal_pointer(&path);
 }
 
 static const char *
@@ -194,15 +233,93 @@ rbd_stat(const QSection *section, const char *name, GError **error)
     return storage_find_in_list(section, rbd_list, name, error);
 }
 
+/* ------------------------------------------------------------------ the kernel's mappings */
+
+/* The link keeps the name that an image had when it was mapped, and does not name its cluster. */
+static char *
+link_of(const QSection *section, const char *name)
+{
+    g_autofree char *what = image(section, name, NULL);
+
+    return g_strconcat("/dev/rbd/", what, NULL);
+}
+
+/* Source: the kernel's Documentation/ABI/testing/sysfs-bus-rbd. Returns: (nullable) */
+static char *
+mapping_attribute(const char *link, const char *attribute)
+{
+    g_autofree char *device = realpath(link, NULL);
+    g_autofree char *path =
+        device != NULL && q_matches("/dev/rbd\\d+", device)
+            ? g_strdup_printf("/sys/bus/rbd/devices/%s/%s", device + strlen("/dev/rbd"), attribute)
+            : NULL;
+    char *text = path != NULL ? q_file_read(path, ATTRIBUTE_BYTES, NULL, NULL) : NULL;
+
+    return text != NULL ? g_strchomp(text) : NULL;
+}
+
+static bool
+is_mapping_of(const QSection *section, const char *name, const char *link)
+{
+    g_autofree char *id = mapping_attribute(link, "image_id");
+    g_autofree char *cluster = mapping_attribute(link, "cluster_fsid");
+    g_autofree char *what = image(section, name, NULL), *file = conf(section);
+    g_autofree char *text = NULL, *fsid = NULL;
+
+    if (id == NULL || cluster == NULL
+        || !rbd(section, &text, NULL, "info", what, "--format", "json", NULL)
+        || !storage_command(&fsid, NULL, "ceph", "-c", file, "--id", user(section), "fsid", NULL)) {
+        return false;
+    }
+    g_autoptr(JsonObject) info = q_json_parse_object(text, -1, NULL);
+    return info != NULL && strcmp(q_json_string(info, "id", ""), id) == 0
+           && strcmp(g_strchomp(fsid), cluster) == 0;
+}
+
+/* The kernel refuses while the device is open. Also without `krbd`, which may have been set before.
+ */
+static bool
+unmap(const QSection *section, const char *name, GError **error)
+{
+    g_autofree char *link = link_of(section, name);
+
+    return access(link, F_OK) != 0 || rbd(section, NULL, error, "unmap", link, "", NULL, NULL)
+           || q_prefix_error(error, "cannot remove the mapping %s: ", link);
+}
+
 static bool
 rbd_open_volume(const QSection *section, const char *name, GError **error)
 {
     g_autofree char *path = rbd_path(section, name, NULL, NULL, NULL, error);
     g_autofree char *what = image(section, name, NULL);
 
-    return path != NULL
-           && (!by_kernel(section) || access(path, F_OK) == 0
-               || rbd(section, NULL, error, "map", what, "", NULL, NULL));
+    if (path == NULL || !by_kernel(section)) {
+        return path != NULL;
+    }
+    return (access(path, F_OK) == 0 && is_mapping_of(section, name, path))
+           || (unmap(section, name, error)
+               && rbd(section, NULL, error, "map", what, "", NULL, NULL));
+}
+
+/* With a short limit, as the cluster may be unreachable: rbd_open_volume() checks what stays. */
+static void
+rbd_close(const QSection *section, uint32_t vmid, const char *name)
+{
+    g_autofree char *in = where(section), *directory = g_strconcat("/dev/rbd/", in, NULL);
+    g_autofree char *pattern =
+        name == NULL ? g_strdup_printf("vm-%u-*", vmid) : g_path_get_basename(name);
+    g_autoptr(GPtrArray) names = q_dir_names(directory, pattern);
+
+    for (guint i = 0; i < names->len; i++) {
+        g_autofree char *link = link_of(section, names->pdata[i]);
+        const char *const argv[] = { "rbd", "-c", "/dev/null", "unmap", link, NULL };
+        g_autoptr(GError) error = NULL;
+
+        if (strstr(names->pdata[i], "-part") == NULL
+            && !q_run_ok(argv, &(QRunOptions){ .timeout_ms = IDLE_UNMAP_MS }, NULL, &error)) {
+            q_debug("%s stays mapped: %s", link, error->message);
+        }
+    }
 }
 
 /* A client that died with its node has its image for half a minute more. To take its lock away
@@ -292,9 +409,7 @@ rbd_free(const QSection *section, const char *name, GError **error)
     if (parsed.is_base) {
         rbd(section, NULL, NULL, "snap", "unprotect", base, NULL, NULL);
     }
-    if (by_kernel(section)) {
-        rbd(section, NULL, NULL, "unmap", what, "", NULL, NULL);
-    }
+    unmap(section, name, NULL);
     return rbd(section, NULL, error, "snap", "purge", what, "--no-progress", NULL)
            && rbd(section, NULL, error, "rm", what, "--no-progress", NULL, NULL);
 }
@@ -385,8 +500,9 @@ rbd_rename(const QSection *section, const char *name, uint32_t vmid, const char 
         return NULL;
     }
     g_autofree char *from = image(section, name, NULL), *to = image(section, given, NULL);
-    return rbd(section, NULL, error, "mv", from, to, NULL, NULL) ? block_name_renamed(name, given)
-                                                                 : NULL;
+    return unmap(section, name, error) && rbd(section, NULL, error, "mv", from, to, NULL, NULL)
+               ? block_name_renamed(name, given)
+               : NULL;
 }
 
 static char *
@@ -399,7 +515,7 @@ rbd_make_template(const QSection *section, const char *name, GError **error)
     }
     g_autofree char *from = image(section, name, NULL), *to = image(section, base, NULL);
     g_autofree char *snapshot = image(section, base, TEMPLATE_SNAPSHOT);
-    return rbd(section, NULL, error, "mv", from, to, NULL, NULL)
+    return unmap(section, name, error) && rbd(section, NULL, error, "mv", from, to, NULL, NULL)
                    && rbd_snapshot(section, base, TEMPLATE_SNAPSHOT, error)
                    && rbd(section, NULL, error, "snap", "protect", snapshot, NULL, NULL)
                ? g_steal_pointer(&base)
@@ -457,6 +573,7 @@ const StoragePlugin storage_rbd = {
     .stat = rbd_stat,
     .names = rbd_names,
     .open = rbd_open_volume,
+    .close = rbd_close,
     .take = rbd_take,
     .reserve = rbd_reserve,
     .free = rbd_free,

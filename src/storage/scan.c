@@ -1,6 +1,7 @@
 #include "storage/scan.h"
 #include <string.h>
 #include "storage/command.h"
+#include "storage/iscsi_client.h"
 #include "storage/reach.h"
 
 #define ISCSI_PORT 3260
@@ -25,10 +26,12 @@ lines_of(char *text)
 GPtrArray *
 storage_iscsi_targets(const char *portal, GError **error)
 {
-    g_autofree char *url = g_strdup_printf("iscsi://%s", portal), *text = NULL;
+    g_auto(IscsiLogin) login = { .initiator = iscsi_node_initiator() };
+    g_autofree char *text = storage_reach(portal, ISCSI_PORT, REACH_MS, error)
+                                ? iscsi_list_portal(&login, portal, false, error)
+                                : NULL;
 
-    if (!storage_reach(portal, ISCSI_PORT, REACH_MS, error)
-        || !storage_command(&text, error, "iscsi-ls", url, NULL)) {
+    if (text == NULL) {
         return NULL;
     }
     g_autoptr(GPtrArray) lines = lines_of(text);

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "base/property_string.h"
+#include "storage/command.h"
 #include "storage/core/volume_id.h"
 #include "storage/image.h"
 #include "storage/plugin.h"
@@ -98,11 +99,17 @@ static bool
 convert(const char *from_format, const char *from, const char *to_format, const char *to,
         bool exists, GError **error)
 {
-    const char *const argv[] = { "qemu-img",           "convert", "-t",      "writeback", "-f",
-                                 from_format,          "-O",      to_format, from,        to,
-                                 exists ? "-n" : NULL, NULL };
+    const char *const words[] = { "qemu-img",           "convert", "-t",      "writeback", "-f",
+                                  from_format,          "-O",      to_format, from,        to,
+                                  exists ? "-n" : NULL, NULL };
+    g_autoptr(GPtrArray) argv = g_ptr_array_new_with_free_func(g_free);
 
-    return q_run_ok(argv, NULL, NULL, error);
+    for (const char *const *word = words; *word != NULL; word++) {
+        g_ptr_array_add(argv, g_strdup(*word));
+    }
+    storage_add_secrets(argv, from, to);
+    g_ptr_array_add(argv, NULL);
+    return q_run_ok((const char *const *)argv->pdata, NULL, NULL, error);
 }
 
 /* ------------------------------------------------------------------ out */

@@ -2,6 +2,7 @@
 #include <string.h>
 #include "base/property_string.h"
 #include "storage/activation.h"
+#include "storage/command.h"
 #include "storage/core/volume_id.h"
 #include "storage/lock.h"
 #include "storage/plugin.h"
@@ -432,6 +433,7 @@ convert(const Volume *from, const char *source, const char *inside, const Volume
         g_ptr_array_add(argv, g_strdup("-l"));
         g_ptr_array_add(argv, g_strdup_printf("snapshot.name=%s", inside));
     }
+    storage_add_secrets(argv, source, target);
     g_ptr_array_add(argv, g_strdup(source));
     g_ptr_array_add(argv, g_strdup(target));
     g_ptr_array_add(argv, NULL);

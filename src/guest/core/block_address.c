@@ -1,5 +1,6 @@
 #include "guest/core/block_address.h"
 #include <string.h>
+#include "base/image_address.h"
 
 #define ISCSI_PORT "3260"
 
@@ -73,6 +74,12 @@ rbd_address(JsonObject *node, const char *rest)
     return true;
 }
 
+static void
+copy_member(JsonObject *from, const char *name, JsonNode *value, gpointer to)
+{
+    json_object_set_member(to, name, json_node_copy(value));
+}
+
 bool
 guest_block_address(JsonObject *node, const char *path, GError **error)
 {
@@ -87,6 +94,11 @@ guest_block_address(JsonObject *node, const char *path, GError **error)
         json_object_set_string_member(node, "driver",
                                       g_str_has_prefix(path, "/dev/") ? "host_device" : "file");
         json_object_set_string_member(node, "filename", path);
+        return true;
+    }
+    g_autoptr(JsonObject) given = q_image_address_node(path);
+    if (given != NULL) {
+        json_object_foreach_member(given, copy_member, node);
         return true;
     }
     for (size_t i = 0; i < G_N_ELEMENTS(kinds); i++) {

@@ -13,6 +13,7 @@
  *     nfs://SERVER/PATH                    nfs
  *     iscsi://HOST[:PORT]/TARGET/LUN       iscsi
  *     rbd:POOL[/NAMESPACE]/IMAGE[:KEY=VALUE…]  rbd; keys conf, id
+ *     json:{"file":{…}}                    as given; see base/image_address.h
  *
  * The same notations are understood by qemu-img. Source: QEMU's documentation, "Disk Images".
  *

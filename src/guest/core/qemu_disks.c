@@ -1,3 +1,4 @@
+#include "base/image_address.h"
 #include "guest/core/qemu_priv.h"
 #include <string.h>
 #include "guest/core/block_address.h"
@@ -102,7 +103,26 @@ passes_through(const QemuBuild *build, const GuestDrive *drive)
            && q_property_bool(drive->options, "scsiblock", false) && volume != NULL
            && !volume->no_scsi
            && (g_str_has_prefix(guest_drive_file(drive), "/dev/")
-               || g_str_has_prefix(volume->path, "iscsi://"));
+               || g_str_has_prefix(volume->path, "iscsi://")
+               || strstr(volume->path, "\"driver\":\"iscsi\"") != NULL);
+}
+
+/* Each drive has its own secret object, so that it is plugged and unplugged with the drive. */
+static bool
+set_address(QemuBuild *build, const GuestDrive *drive, JsonObject *node, const char *path,
+            GError **error)
+{
+    g_autofree char *id = g_strdup_printf("secret-drive-%s", drive->id);
+    g_autofree char *secret = q_image_address_secret(path, id);
+
+    if (!guest_block_address(node, path, error)) {
+        return false;
+    }
+    if (secret != NULL) {
+        qemu_add(build, "-object", "%s", secret);
+        json_object_set_string_member(node, "password-secret", id);
+    }
+    return true;
 }
 
 static bool
@@ -111,7 +131,7 @@ add_passthrough(QemuBuild *build, const GuestDrive *drive, const GuestVolume *vo
 {
     g_autoptr(JsonObject) node = block_node("", "drive", drive, mode);
 
-    if (!guest_block_address(node, volume->path, error)) {
+    if (!set_address(build, drive, node, volume->path, error)) {
         return q_prefix_error(error, "%s: ", drive->id);
     }
     if (volume->shared) {
@@ -136,7 +156,7 @@ add_blockdev(QemuBuild *build, const GuestDrive *drive, const GuestVolume *volum
 
     json_object_set_string_member(top, "throttle-group", group);
     json_object_set_object_member(top, "file", format);
-    if (!guest_block_address(file, volume->path, error)) {
+    if (!set_address(build, drive, file, volume->path, error)) {
         return q_prefix_error(error, "%s: ", drive->id);
     }
     if (volume->shared) {

@@ -115,3 +115,14 @@ block_name_renamed(const char *name, const char *given)
     return slash != NULL ? g_strdup_printf("%.*s%s", (int)(slash - name + 1), name, given)
                          : g_strdup(given);
 }
+
+bool
+block_name_check_raw(const char *type, const char *name, GError **error)
+{
+    return strcmp(type, "lvm") != 0 || !g_str_has_suffix(name, ".qcow2")
+           || q_set_error(
+               error, Q_ERROR_UNSUPPORTED,
+               "'%s' names a qcow2 image in a logical volume (snapshot-as-volume-chain), "
+               "which is not supported: convert it to a raw volume with qemu-img",
+               name);
+}

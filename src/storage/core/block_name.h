@@ -36,3 +36,7 @@ char *block_name_of_template(const char *name, GError **error);
 /** block_name_renamed: (transfer full): what a volume is called whose last part has become @given:
  *  a linked clone, "base-9-disk-0/vm-100-disk-0", keeps the name of its base. */
 char *block_name_renamed(const char *name, const char *given);
+
+/** block_name_check_raw: Proxmox VE stores a qcow2 image in a logical volume whose name ends in
+ *  ".qcow2". Errors: Q_ERROR_UNSUPPORTED for such a @name, if @type is that of plain LVM */
+bool block_name_check_raw(const char *type, const char *name, GError **error);

@@ -1,0 +1,83 @@
+#!/bin/bash
+# Storages as administrators set them up: an iSCSI target that checks the initiator name and CHAP, renumbered LUNs,
+# qcow2 in logical volumes, and an external Ceph with the files of Proxmox VE (if Ceph is installed: tools/deps ceph).
+# shellcheck disable=SC2016 # the host's shell expands these
+. "$(dirname "$0")/lib.sh"
+. "$(dirname "$0")/backup-lib.sh"
+ceph=(); command -v ceph-osd > /dev/null && ceph=(--storage "shared,rbd")
+lab_up 1 --profile steady "${ceph[@]}"
+n() { on node1 "$@"; }
+work=/var/lib/vz/work
+n mkdir -p $work
+
+is "$(n pvesh get /cluster/storage-types --output-format json | jq -c '.[] | select(.type == "nfs") | [.supported, .required]')" \
+    '\[1,"export,path,server"]' "the API describes the storage types"
+
+# --- iSCSI ------------------------------------------------------------------------------------------
+initiator=iqn.2026-01.test.quorate:node1 target=iqn.2026-01.test.quorate:san password='pass%word@12'
+tgt() { n tgtadm --lld iscsi "$@"; }
+add_lun() { tgt -m logicalunit -o new -t 1 -l "$1" -b "$work/$2" && tgt -m logicalunit -o update -t 1 -l "$1" -P "scsi_id=$2"; } # LUN FILE
+n sh -c 'mount -o remount,rw /etc && mkdir -p /etc/iscsi && printf "# a comment\nInitiatorName=$0\n" > /etc/iscsi/initiatorname.iscsi &&
+    cd "$1" && head -c 4M /dev/urandom > aaaa && head -c 4M /dev/urandom > bbbb' $initiator $work
+n sh -c 'setsid tgtd -f --iscsi portal=10.77.0.1:3260 > /dev/null 2>&1 &'
+within 30 tgt -m target -o new -t 1 -T $target && add_lun 1 aaaa && add_lun 2 bbbb && tgt -m target -o bind -t 1 -Q $initiator &&
+    tgt -m account -o new -u ada -p "$password" && tgt -m account -o bind -t 1 -u ada
+ok "a target admits one initiator, with CHAP"
+n pvesm add iscsi san --portal 10.77.0.1 --target $target --username ada --password wrong-password --disable 1 &&
+    n pvesm set san --disable 0
+is "$(run node1 pvesm list san)" "*exit [!0]*" "a wrong password is refused"
+n pvesm set san --password "$password"
+soon 60 "*san:0.0.1.scsi-36*san:0.0.2.scsi-36*" "LUNs are listed with their WWIDs" n pvesm list san
+lun() { n pvesm list san | grep -o "^san:0.0.$1.[^ ]*"; }
+first=$(lun 1) second=$(lun 2)
+n qm create 100 --memory 32 "${guest_idle[@]}" --scsihw virtio-scsi-pci --scsi0 "$first" > /dev/null
+has_data() { unpack node1 "$(newest node1 local 100)" $work/x && n cmp "$work/x/drive-$1.raw" "$work/$2"; } # KEY FILE
+n vzdump 100 --quiet && has_data scsi0 aaaa; ok "a stopped VM on a LUN is backed up"
+n qm clone 100 101 --full --storage local > /dev/null && n cmp "$(path_of node1 101 scsi0)" $work/aaaa; ok "and cloned"
+is "$(run node1 qm start 100)" "*exit 0" "it starts"
+is "$(run node1 qm set 100 --scsi1 "$second")" "*exit 0" "a second LUN is hot-plugged"
+n vzdump 100 --quiet && has_data scsi1 bbbb; ok "and read"
+is "$(run node1 sh -c 'qm set 100 --delete scsi1 && qm set 100 --scsi1 "$0"' "$second")" "*exit 0" "and unplugged and plugged again"
+isnt "$(n sh -c 'cat /etc/pve/storage.cfg; qm showcmd 100; ps -eo args')" "*$password*" "the password is in no configuration or command line"
+n qm stop 100 > /dev/null && tgt -m logicalunit -o delete -t 1 -l 1 && tgt -m logicalunit -o delete -t 1 -l 2 && add_lun 1 bbbb && add_lun 2 aaaa
+is "$(run node1 qm start 100)" "*LUN 1 is another disk now*exit [!0]*" "a renumbered LUN is refused"
+same "$(lun 2 | cut -d. -f4)" "$(cut -d. -f4 <<< "$first")" "and listed under its new number"
+n pvesm add iscsidirect direct --portal 10.77.0.1 --target $target --username ada --password "$password" &&
+    n qm create 102 --memory 32 "${guest_idle[@]}" --virtio0 direct:lun1 --virtio1 san:0.0.2.lun2 > /dev/null
+is "$(run node1 qm start 102)" "*exit 0" "iscsidirect and names without a WWID work too"
+n qm stop 102 > /dev/null
+
+# --- qcow2 in a logical volume ----------------------------------------------------------------------
+n sh -c 'printf "\nlvm: chain\n\tvgname chain\n\tsnapshot-as-volume-chain 1\n" >> /etc/pve/storage.cfg &&
+    printf "scsi0: chain:vm-110-disk-0.qcow2\n" > /etc/pve/qemu-server/110.conf'
+is "$(run node1 qm showcmd 110)" "*qcow2 image in a logical volume*exit [!0]*" "a qcow2 image in a logical volume is refused"
+is "$(n pvesm path chain:vm-110-disk-1)" /dev/chain/vm-110-disk-1 "raw volumes of that storage are not"
+
+# --- an external Ceph -------------------------------------------------------------------------------
+[ ${#ceph[@]} -gt 0 ] || exit 0
+n sh -c 'cd /etc/pve/priv/ceph && cp rbd.keyring eight.keyring && cp rbd.keyring nine.keyring &&
+    printf "[global]\n\tkeyring = $PWD/nine.keyring\n" > nine.conf &&
+    printf "\nrbd: %s\n\tcontent images\n\tmonhost 10.77.0.254\n\tpool rbd\n" eight nine >> /etc/pve/storage.cfg'
+n qm create 120 --memory 32 "${guest_idle[@]}" --virtio0 "eight:0,import-from=$work/aaaa" --virtio1 nine:0.004 > /dev/null
+ok "monhost works without a configuration file, and with one that names only the keyring"
+n qm start 120 > /dev/null && n vzdump 120 --quiet && n qm stop 120 > /dev/null && unpack node1 "$(newest node1 local 120)" $work/x &&
+    n cmp $work/x/drive-virtio0.raw $work/aaaa; ok "QEMU reads the imported disk"
+
+# The lab's kernel has no RBD driver, so a script takes the place of `rbd map` and `rbd unmap`, in a private /dev.
+lab exec node1 -- sh -c 'mkdir -p "$0/bin" && cat > "$0/bin/rbd" && chmod +x "$0/bin/rbd"' $work << 'END'
+#!/bin/bash
+name=${!#}
+case " $* " in
+*" map "*) echo map >> /dev/calls; touch "/dev/rbd/$name" ;;
+*" unmap "*) echo unmap >> /dev/calls; [ ! -e /dev/busy ] && rm "$name" ;;
+*) exec /usr/bin/rbd "$@" ;;
+esac
+END
+with_mappings() { # SCRIPT: prints its output and the calls
+    n unshare -m sh -c 'mount -t tmpfs dev /dev && mknod /dev/null c 1 3 && mknod /dev/urandom c 1 9 && mkdir -p /dev/rbd/rbd &&
+        export PATH=$0/bin:$PATH && eval "$1"; paste -sd, /dev/calls' $work "$1" 2>&1
+}
+n pvesm set nine --krbd 1
+is "$(with_mappings 'touch /dev/rbd/rbd/vm-130-disk-0; pvesm alloc nine 130 "" 4M')" "*created*unmap,map" "krbd: a stale mapping is replaced"
+is "$(with_mappings 'touch /dev/busy /dev/rbd/rbd/vm-131-disk-0; pvesm alloc nine 131 "" 4M')" "*cannot remove the mapping*" \
+    "and refused if it is in use"
