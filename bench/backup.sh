@@ -3,6 +3,7 @@
 # the same threads; peak memory and bytes read, also with a disk of 40 GiB. The limits are 1.2 times zstd's time and 128 MiB.
 # vzdump and qmrestore also compute a SHA-256 and wait for the disk, which zstd does not; so the time of zstd followed by
 # sync is printed too, and so are the CPU times, which depend little on other load. Each figure is the best of ROUNDS.
+# Last, a running VM on a LUN with 5 ms of latency: the backup must reach 0.8 of the rate of qemu-img convert.
 # Repeat: bench/backup.sh BUILD [ROUNDS [KIND...]]     (default 3; 0: no times; programs: the machine's own, and random)
 # shellcheck disable=SC2016 # the host's shell expands these
 QUORATE_BUILD=$(realpath "${1:-build}")
@@ -10,7 +11,7 @@ QUORATE_BUILD=$(realpath "${1:-build}")
 rounds=${2:-3}
 kinds=("${@:3}")
 [ ${#kinds[@]} -gt 0 ] || kinds=(programs random)
-lab_up 1 --profile steady
+lab_up 1 --profile steady --storage shared,iscsi
 n() { on node1 "$@"; }
 dir=/var/lib/vz/bench
 declare -A best_ms
@@ -88,3 +89,27 @@ for command in vzdump qmrestore; do
     [ "$small" -lt $((128 * 1024)) ] && [ "$large" -le $((small + 2048)) ]
     ok "$command: $small KiB of memory with 4 GiB, $large KiB with 40 GiB"
 done
+
+[ "$rounds" -gt 0 ] || exit
+n sh -c 'setsid "$0" 3261 10.77.0.254:3260 5 > /dev/null 2>&1 &' "$(realpath "$(dirname "$0")/delay.py")"
+within 30 n pvesm add iscsidirect far --portal 127.0.0.1:3261 --target iqn.2024-01.lab.quorate:disks && disk=$(n pvesm path far:lun1)
+n sh -c 'cd "$0" && head -c 1G /dev/urandom | dd of=out bs=1M seek=1024 status=none && qemu-img convert -n -f raw -O raw out "$1"' $dir "$disk"
+guest_create node1 102 --virtio0 far:lun1,cache=none --args "$(guest_boot 102)" > /dev/null && n qm start 102 > /dev/null && guest_write 102 first
+write_ms() { # the mean of 20 writes of the guest, with the time of the request to it
+    local start i; start=$(now_ms)
+    for i in $(seq 20); do guest_ask 102 7001 "put line $i" > /dev/null; done
+    echo $((($(now_ms) - start) / 20))
+}
+for ((round = 0; round < rounds; round++)); do
+    n sh -c 'cd "$0" && rm -f out* vzdump-*' $dir
+    timed convert 'qemu-img convert -U -t writeback -f raw -O raw "$0" out'
+    timed live 'vzdump 102 --dumpdir .'
+done
+[ $((best_ms[live] * 8)) -le $((best_ms[convert] * 10)) ]
+ok "5 ms of latency: vzdump ${best_ms[live]} ms, qemu-img convert ${best_ms[convert]} ms"
+idle_ms=$(write_ms)
+result=$(mktemp)
+sample vzdump 102 --dumpdir $dir > "$result" &
+within 60 n sh -c 'ls "$0"/*.dat' $dir > /dev/null && echo "# a write of the guest: $idle_ms ms alone, $(write_ms) ms during a backup"
+wait $!; read -r kib _ < "$result"; rm -f "$result"
+[ "$kib" -lt $((128 * 1024)) ]; ok "with $kib KiB of memory"
