@@ -9,6 +9,7 @@
 #include "guest/host.h"
 #include "import/check.h"
 #include "needs/needs.h"
+#include "storage/core/block_name.h"
 
 typedef struct {
     const ImportCheck *check;
@@ -190,6 +191,32 @@ check_cloudinit(const Vm *vm)
 }
 
 static void
+check_volume_chains(const Vm *vm)
+{
+    g_autoptr(GPtrArray) images = guest_images(vm->main);
+
+    for (guint i = 0; i < images->len; i++) {
+        const GuestImage *image = images->pdata[i];
+        g_autofree char *id = g_strndup(image->volume, strcspn(image->volume, ":"));
+        const QSection *section = storage_config_find(vm->check->storages, id, NULL);
+        g_autoptr(GError) error = NULL;
+
+        if (section == NULL) {
+            continue;
+        }
+        if (!block_name_check_raw(q_section_type(section), image->volume, &error)) {
+            import_report_add(vm->check->report, IMPORT_STOPS, vm->subject, "%s", error->message);
+        } else if (q_section_get_bool(section, "snapshot-as-volume-chain", false)
+                   && g_str_has_suffix(image->volume, ".qcow2")) {
+            import_report_add(vm->check->report, IMPORT_CHANGES, vm->subject,
+                              "%s cannot be snapshotted or rolled back (snapshot-as-volume-chain); "
+                              "delete its snapshots before the import",
+                              image->key);
+        }
+    }
+}
+
+static void
 check_saved_states(const Vm *vm)
 {
     g_autoptr(GPtrArray) names = guest_config_snapshots(vm->config);
@@ -243,6 +270,7 @@ check_vm(const ImportCheck *check, const GuestHost *host, const ImportGuest *gue
     check_host_resources(&vm, needs);
     check_cloudinit(&vm);
     check_saved_states(&vm);
+    check_volume_chains(&vm);
     if (!import_report_has(check->report, subject)) {
         import_report_add(check->report, IMPORT_WORKS, subject, "on node '%s'", guest->node);
     }
