@@ -3,6 +3,7 @@
 #include "guest/file.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/qmp.h"
+#include "guest/unfinished.h"
 
 #define THAW_TRIES 3
 #define MONITOR_MS 500 /* whoever copies a disk keeps the monitor to himself until it is done */
@@ -124,6 +125,7 @@ guest_agent_freeze(const GuestCall *call, const GuestSection *section)
     if (!is_ready_to(call, section, "freeze-fs", true, "frozen")) {
         return false;
     }
+    guest_freeze_begin(call);
     g_autoptr(JsonNode) frozen =
         qmp_agent(call->vmid, "guest-fsfreeze-freeze", NULL, true, GUEST_FREEZE_MS, &error);
     if (frozen == NULL) {
@@ -144,6 +146,7 @@ guest_agent_thaw(const GuestCall *call)
         g_autoptr(JsonNode) thawed =
             qmp_agent(call->vmid, "guest-fsfreeze-thaw", NULL, true, GUEST_AGENT_MS, &error);
         if (thawed != NULL) {
+            guest_freeze_end(call);
             return;
         }
     }

@@ -1,7 +1,9 @@
 #include <string.h>
 #include <unistd.h>
 #include "guest/gate.h"
+#include "guest/gate_notes.h"
 #include "guest/lifecycle_priv.h"
+#include "guest/writes.h"
 #include "sys/clock.h"
 
 /*
@@ -243,7 +245,12 @@ guest_hold_free(GuestHold *hold)
     }
     if (hold->outside != NULL) {
         gate_leave(hold->outside, NULL);
+        gate_notes_end_task(hold->call.vmid);
         gate_tidy(hold->call.generation, hold->call.vmid);
+    }
+    /* A helper that was killed must not write to a volume that is freed or used next. */
+    if (hold->start_id == NULL && !guest_writes_end_orphans(hold->call.vmid, &error)) {
+        guest_say(&hold->call, "WARN: %s", error->message);
     }
     /* What stays is cleared by the node's own look at what is on record (S43). */
     if (hold->start_id != NULL

@@ -11,6 +11,8 @@
 #include <sys/statfs.h>
 #include <unistd.h>
 #include "guest/frozen.h"
+#include "guest/gate_boost.h"
+#include "guest/gate_notes.h"
 #include "guest/gate_priv.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -185,7 +187,7 @@ make_guest_folder(const char *root, CfsGeneration generation, uint32_t vmid, cha
                    : q_set_error_errno(error, errno, "cannot create the cgroup %s", folder);
     }
     *path = g_steal_pointer(&folder);
-    return true;
+    return gate_notes_add_cgroup(vmid, *path, error);
 }
 
 bool
@@ -197,7 +199,7 @@ gate_enter(CfsGeneration generation, uint32_t vmid, GError **error)
     if (root == NULL || !make_guest_folder(root, generation, vmid, &folder, error)) {
         return false;
     }
-    /* An empty one, left by an earlier run outside HA, would exempt it in end_nfs_writes(). */
+    /* An empty one, left by an earlier run outside HA, would exempt it in end_writes(). */
     if (!is_unguarded(generation)) {
         gate_tidy(GATE_UNGUARDED, vmid);
     }
@@ -495,6 +497,7 @@ gate_limit_cpu(uint32_t vmid, double cpus, int64_t weight, GError **error)
                  : g_strdup("max");
     g_autofree char *share = g_strdup_printf("%d", (int)CLAMP(weight, 1, 10000));
 
+    gate_boost_forget(vmid);
     for (guint i = 0; folders != NULL && i < folders->len; i++) {
         if (!hand_cpu_down(folders->pdata[i]) || !gate_write(folders->pdata[i], "cpu.max", max)
             || !gate_write(folders->pdata[i], "cpu.weight", share)) {
@@ -568,6 +571,9 @@ move_guest(uint32_t vmid, const CfsGeneration *from, CfsGeneration generation, b
         if (strcmp(folders->pdata[i], target) == 0) {
             continue;
         }
+        if (!gate_notes_add_cgroup(vmid, folders->pdata[i], error)) {
+            return false;
+        }
         copy_limits(folders->pdata[i], target);
         /* A process may fork while we move it: until the old folder can be removed it is not done.
          */
@@ -605,7 +611,8 @@ check_not_suspended(uint32_t vmid, GError **error)
         const Gate *gate = gates->pdata[i];
 
         /* The move would thaw it. */
-        if (gate->vmid == vmid && gate->populated && gate_is_frozen(gate->generation, 0)) {
+        if (gate->vmid == vmid && gate->populated
+            && (gate_is_frozen(gate->generation, 0) || gate_is_frozen(gate->generation, vmid))) {
             return q_set_error(error, Q_ERROR_BUSY, "VM %u is being suspended", vmid);
         }
     }

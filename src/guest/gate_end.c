@@ -4,8 +4,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "guest/frozen.h"
+#include "guest/gate_notes.h"
 #include "guest/nfs_writes.h"
-#include "guest/sockets_priv.h"
+#include "guest/writes.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 
@@ -39,16 +40,42 @@ freeze_folders(GPtrArray *folders)
     }
 }
 
-/* Appends the processes in @folder, and records the NFS files that they write to. */
 static bool
-note_processes(const char *folder, GArray *pids)
+vmid_of(const char *folder, uint32_t *vmid)
 {
-    g_autoptr(GArray) own = g_array_new(FALSE, FALSE, sizeof(pid_t));
+    return gate_parse_vmid(strrchr(folder, '/') + 1, vmid);
+}
+
+/* Records what the processes in @folder write to. @sockets gets those that they hold, because a
+ * socket that a task has passed to QEMU belongs to another cgroup. */
+static bool
+note_processes(const char *folder, const GateSockets *all, GateSockets *sockets)
+{
+    g_autoptr(GArray) pids = g_array_new(FALSE, FALSE, sizeof(pid_t));
+    g_autoptr(GateSockets) held = gate_sockets_new();
     uint32_t vmid;
 
-    gate_append_pids(folder, own);
-    g_array_append_vals(pids, own->data, own->len);
-    return !gate_parse_vmid(strrchr(folder, '/') + 1, &vmid) || nfs_writes_add(vmid, own, NULL);
+    gate_append_pids(folder, pids);
+    gate_sockets_add_held(sockets, all, pids);
+    gate_sockets_add_held(held, all, pids);
+    return !vmid_of(folder, &vmid)
+           || (nfs_writes_add(vmid, pids, NULL) && gate_notes_learn_cgroups(vmid, held, NULL));
+}
+
+/* An earlier release has not noted them. */
+static bool
+note_cgroups(const GPtrArray *folders)
+{
+    bool noted = true;
+
+    for (guint i = 0; i < folders->len; i++) {
+        uint32_t vmid;
+
+        if (vmid_of(folders->pdata[i], &vmid)) {
+            noted = gate_notes_add_cgroup(vmid, folders->pdata[i], NULL) && noted;
+        }
+    }
+    return noted;
 }
 
 /* Kills everything in @folders until each of them can be removed: an empty cgroup is removed in one
@@ -57,10 +84,9 @@ note_processes(const char *folder, GArray *pids)
 static bool
 end_folders(GPtrArray *folders, int64_t deadline_ms, GateSockets *sockets, GError **error)
 {
-    bool noted = true;
+    bool noted = note_cgroups(folders);
 
     for (;;) {
-        g_autoptr(GArray) pids = g_array_new(FALSE, FALSE, sizeof(pid_t));
         g_autoptr(GPtrArray) left = g_ptr_array_new();
 
         for (guint i = 0; i < folders->len; i++) {
@@ -75,10 +101,10 @@ end_folders(GPtrArray *folders, int64_t deadline_ms, GateSockets *sockets, GErro
                        "the TCP sockets or NFS files of the killed processes are not known");
         }
         freeze_folders(left);
+        g_autoptr(GateSockets) all = gate_sockets_all(NULL);
         for (guint i = 0; i < left->len; i++) {
-            noted = note_processes(left->pdata[i], pids) && noted;
+            noted = all != NULL && note_processes(left->pdata[i], all, sockets) && noted;
         }
-        noted = gate_sockets_note(sockets, pids, NULL) && noted;
         /* If this fails, the cgroup stays populated, and there is no proof of death. */
         for (guint i = 0; i < left->len; i++) {
             gate_write(left->pdata[i], "cgroup.kill", "1");
@@ -121,23 +147,39 @@ is_directory(const char *path)
     return path != NULL && g_file_test(path, G_FILE_TEST_IS_DIR);
 }
 
-/* S60 for every VM of a closed generation, also one that crashed or was killed earlier. No lease
- * covers a VM that has an unguarded gate. */
+/* For every VM of a closed generation, also one that crashed or was killed earlier. No lease covers
+ * a VM that has an unguarded gate, so only its orphans can be from this generation. */
 static bool
-end_nfs_writes(int64_t deadline_ms, GError **error)
+end_writes(int64_t deadline_ms, GError **error)
 {
-    g_autoptr(GArray) vmids = nfs_writes_vmids();
+    g_autoptr(HaSuspensionNote) note = guest_frozen_note();
+    g_autoptr(GArray) noted = gate_notes_vmids();
+    g_autoptr(GArray) on_nfs = nfs_writes_vmids();
+    g_autoptr(GArray) dead = g_array_new(FALSE, FALSE, sizeof(uint32_t));
+    g_autoptr(GArray) others = g_array_new(FALSE, FALSE, sizeof(uint64_t));
 
-    for (guint i = 0; i < vmids->len; i++) {
-        uint32_t vmid = g_array_index(vmids, uint32_t, i);
+    g_array_append_vals(noted, on_nfs->data, on_nfs->len);
+    for (guint i = 0; i < noted->len; i++) {
+        uint32_t vmid = g_array_index(noted, uint32_t, i);
         g_autofree char *unguarded = unguarded_path(vmid);
 
-        if (!is_directory(unguarded) && gate_empty(vmid) && !guest_is_frozen(vmid)
-            && !nfs_writes_wait(vmid, (int)(deadline_ms - q_clock_mono_ms()), error)) {
-            return q_prefix_error(error, "VM %u: ", vmid);
+        if (guest_frozen_find(note, vmid) != NULL) {
+            continue;
+        }
+        if (!is_directory(unguarded) && gate_empty(vmid)) {
+            g_array_append_val(dead, vmid);
+        } else if (!gate_notes_cgroups(vmid, others, error)) {
+            return false;
         }
     }
-    return true;
+    g_autoptr(GateSockets) all = others->len > 0 ? gate_sockets_all(error) : gate_sockets_new();
+    g_autoptr(GateSockets) orphans = gate_sockets_new();
+    if (all == NULL) {
+        return false;
+    }
+    gate_sockets_add_orphans(orphans, all, others);
+    return end_sockets(orphans, deadline_ms, error)
+           && guest_writes_end_all(dead, (int)(deadline_ms - q_clock_mono_ms()), error);
 }
 
 bool
@@ -153,11 +195,11 @@ gate_kill_guest(uint32_t vmid, int wait_ms, GError **error)
         || !end_sockets(sockets, deadline_ms, error)) {
         return false;
     }
-    /* Its pending writes must not make a lost lease reset this host: see end_nfs_writes(). */
+    /* Its pending writes must not make a lost lease reset this host: see end_writes(). */
     if (was_unguarded) {
         mkdir(unguarded, 0755);
     }
-    if (!nfs_writes_wait(vmid, (int)(deadline_ms - q_clock_mono_ms()), error)) {
+    if (!guest_writes_end(vmid, (int)(deadline_ms - q_clock_mono_ms()), error)) {
         return false;
     }
     gate_tidy(GATE_UNGUARDED, vmid);
@@ -176,8 +218,7 @@ folders_to_end(const char *root, CfsGeneration generation, bool *spares, GError 
     for (guint i = folders != NULL ? folders->len : 0; i-- > 0;) {
         uint32_t vmid;
 
-        if (gate_parse_vmid(strrchr(folders->pdata[i], '/') + 1, &vmid)
-            && guest_frozen_find(note, vmid) != NULL) {
+        if (vmid_of(folders->pdata[i], &vmid) && guest_frozen_find(note, vmid) != NULL) {
             g_ptr_array_remove_index(folders, i);
             *spares = true;
         }
@@ -222,7 +263,7 @@ gate_close(CfsGeneration generation, int wait_ms, GError **error)
         }
         g_autoptr(GError) late = NULL;
         if (end_folders(folders, MIN(deadline_ms, q_clock_mono_ms() + 100), sockets, &late)) {
-            return end_sockets(sockets, deadline_ms, error) && end_nfs_writes(deadline_ms, error);
+            return end_sockets(sockets, deadline_ms, error) && end_writes(deadline_ms, error);
         }
         if (q_clock_mono_ms() >= deadline_ms || late->code != Q_ERROR_TIMEOUT) {
             return q_propagate_error(error, &late);

@@ -477,7 +477,11 @@ may_halt(const GuestCall *call, GError **error)
 bool
 guest_pause(const GuestCall *call, GError **error)
 {
-    return may_halt(call, error) && tell_qemu(call, "stop", error);
+    if (!may_halt(call, error) || !tell_qemu(call, "stop", error)) {
+        return false;
+    }
+    guest_still_end(call); /* or the node would resume it after an interrupted operation */
+    return true;
 }
 
 /* A guest that sleeps does not heed `cont`; one that has powered off has nothing to go on with. */

@@ -15,6 +15,7 @@ struct QmpFence {
     bool drained; /* `stop` has returned */
     int queries;  /* without a successful response */
     bool continuing;
+    bool owes_continue;
 };
 
 /* A command's ID is its index here. QEMU reads its monitor one byte at a time, and all VMs of a
@@ -91,8 +92,10 @@ qmp_fence_free(QmpFence *fence)
 }
 
 void
-qmp_fence_stop(QmpFence *fence)
+qmp_fence_stop(QmpFence *fence, bool owes_continue)
 {
+    fence->owes_continue = owes_continue;
+    fence->state.awaits_status = true;
     send_command(fence, "query-status", "");
     send_command(fence, "stop", "");
     send_query(fence, "query-block-jobs");
@@ -144,8 +147,12 @@ take_status(QmpFence *fence, JsonObject *status)
 {
     g_free(fence->state.status);
     fence->state.status = g_strdup(q_json_string(status, "status", ""));
+    fence->state.awaits_status = false;
     /* In a running VM no error is pending, and this query may wait for an NFS server. */
     if (strcmp(fence->state.status, "running") != 0) {
+        /* A VM that stopped for an I/O error repeats the request when it continues. */
+        fence->state.was_paused =
+            !fence->owes_continue && strcmp(fence->state.status, "io-error") != 0;
         send_query(fence, "query-block");
     }
 }
@@ -159,6 +166,7 @@ take_message(QmpFence *fence, JsonObject *message)
     bool succeeded = json_object_has_member(message, "return");
 
     fence->state.continued |= fence->drained && strcmp(event, "RESUME") == 0;
+    fence->state.was_paused &= strcmp(event, "RESUME") != 0; /* a task has continued it since */
     fence->state.io_error |= strcmp(event, "BLOCK_IO_ERROR") == 0;
     if (strcmp(id, "cont") == 0 && succeeded) {
         send_command(fence, "announce-self",
@@ -207,5 +215,6 @@ qmp_fence_poll(QmpFence *fence)
         g_string_append_len(fence->input, buffer, MAX(length, 0));
         take_lines(fence);
     }
+    fence->state.awaits_status &= !fence->state.closed;
     return &fence->state;
 }

@@ -8,9 +8,11 @@
 typedef struct QmpFence QmpFence;
 
 typedef struct {
-    char *status;   /* before the `stop`; NULL: no response yet */
-    bool stopped;   /* `stop` has returned, and so have the queries after it */
-    bool continued; /* QEMU ran again after that */
+    char *status;       /* before the `stop`; NULL: no response yet */
+    bool awaits_status; /* that response is still to come */
+    bool was_paused;    /* it is known that our `stop` has not paused it */
+    bool stopped;       /* `stop` has returned, and so have the queries after it */
+    bool continued;     /* QEMU ran again after that */
     bool io_error;
     bool writers; /* a block job or an export can write to a disk */
     bool resumed; /* our `cont` has returned */
@@ -21,7 +23,8 @@ typedef struct {
 QmpFence *qmp_fence_open(uint32_t vmid);
 void qmp_fence_free(QmpFence *fence);
 
-void qmp_fence_stop(QmpFence *fence);
+/** qmp_fence_stop: @owes_continue: an earlier `stop` of the caller has paused it */
+void qmp_fence_stop(QmpFence *fence, bool owes_continue);
 
 /** qmp_fence_continue: sends `cont` unless one is under way; call it again if that fails.
  *  @cancel_migration: an outgoing migration is cancelled first */

@@ -1,9 +1,9 @@
 #include "guest/record.h"
 #include <string.h>
 #include "guest/frozen.h"
-#include "guest/nfs_writes.h"
+#include "guest/writes.h"
 
-#define NFS_WRITES_WAIT_MS 3000
+#define WRITES_WAIT_MS 3000
 
 void
 guest_record_clear(GuestRecord *record)
@@ -70,7 +70,7 @@ guest_record_remove(CfsClient *cfs, uint32_t vmid, const char *start_id, GError 
         return false;
     }
     /* Without the record another node may start the VM, so no write of this start may be left. */
-    if (!nfs_writes_wait(vmid, NFS_WRITES_WAIT_MS, error)) {
+    if (!guest_writes_end(vmid, WRITES_WAIT_MS, error)) {
         return q_prefix_error(error, "VM %u: ", vmid);
     }
     cfs_txn_if_run(txn, vmid, start_id);

@@ -1,20 +1,27 @@
 #include "guest/sockets_priv.h"
+#include <arpa/inet.h>
 #include <dirent.h>
 #include <errno.h>
 #include <linux/inet_diag.h>
 #include <linux/netlink.h>
+#include <linux/rtnetlink.h>
 #include <linux/sock_diag.h>
-#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
+#include "guest/neighbors.h"
 
 #define REPLY_WAIT_MS 200 /* the kernel answers at once; a lost answer must not hold up a fence */
 
 typedef struct {
     uint8_t family;
     struct inet_diag_sockid id; /* addresses, ports and the kernel's cookie: one socket, for ever */
+    uint64_t inode;             /* 0: an orphan */
+    uint64_t cgroup;
+    bool has_data;
+    bool is_accepted;
 } Noted;
 
 struct GateSockets {
@@ -59,11 +66,48 @@ diag_open(GError **error)
     return fd;
 }
 
-typedef void (*SocketFunc)(const struct inet_diag_msg *message, gpointer data);
+static void
+add(GateSockets *sockets, const Noted *noted)
+{
+    uint64_t cookie = cookie_of(&noted->id);
+
+    g_hash_table_replace(sockets->noted, g_memdup2(&cookie, sizeof(cookie)),
+                         g_memdup2(noted, sizeof(*noted)));
+}
+
+/* The kernel reports listening sockets first. They cannot send, so only their ports are kept. */
+static void
+take_socket(GateSockets *all, GHashTable *listening, const struct nlmsghdr *header)
+{
+    const struct inet_diag_msg *message = NLMSG_DATA(header);
+    gpointer port = GUINT_TO_POINTER(message->id.idiag_sport);
+    int length = (int)(header->nlmsg_len - NLMSG_LENGTH(sizeof(*message)));
+    Noted noted = { .family = message->idiag_family,
+                    .id = message->id,
+                    .inode = message->idiag_inode,
+                    .has_data = message->idiag_wqueue > 0,
+                    .is_accepted = g_hash_table_contains(listening, port) };
+
+    if (message->idiag_state == TCP_LISTEN) {
+        g_hash_table_add(listening, port);
+        return;
+    }
+    for (const struct rtattr *attribute = (const struct rtattr *)(message + 1);
+         RTA_OK(attribute, length); attribute = RTA_NEXT(attribute, length)) {
+        if (attribute->rta_type == INET_DIAG_CGROUP_ID) {
+            memcpy(&noted.cgroup, RTA_DATA(attribute), sizeof(noted.cgroup));
+        } else if (attribute->rta_type == INET_DIAG_SKMEMINFO) {
+            /* Before Linux 6.11, a destroyed orphan can stay listed with an empty queue. */
+            noted.has_data &= ((const uint32_t *)RTA_DATA(attribute))[SK_MEMINFO_WMEM_QUEUED] > 0;
+        }
+    }
+    add(all, &noted);
+}
 
 static bool
-read_dump(int fd, SocketFunc found, gpointer data, GError **error)
+read_dump(int fd, GateSockets *all, GError **error)
 {
+    g_autoptr(GHashTable) listening = g_hash_table_new(NULL, NULL);
     g_autofree char *buffer = g_malloc(65536);
 
     for (;;) {
@@ -83,17 +127,17 @@ read_dump(int fd, SocketFunc found, gpointer data, GError **error)
                 const struct nlmsgerr *failure = NLMSG_DATA(header);
                 return q_set_error_errno(error, -failure->error, "cannot list TCP sockets");
             }
-            found(NLMSG_DATA(header), data);
+            take_socket(all, listening, header);
         }
     }
 }
 
-/* Every TCP socket of this network namespace, of both families. Those in TIME_WAIT carry no data
- * and listening ones cannot send: neither can reach a disk. */
-static bool
-dump_tcp(SocketFunc found, gpointer data, GError **error)
+/* Sockets in TIME_WAIT carry no data. */
+GateSockets *
+gate_sockets_all(GError **error)
 {
     static const uint8_t families[] = { AF_INET, AF_INET6 };
+    g_autoptr(GateSockets) all = gate_sockets_new();
 
     for (size_t i = 0; i < G_N_ELEMENTS(families); i++) {
         struct {
@@ -105,21 +149,22 @@ dump_tcp(SocketFunc found, gpointer data, GError **error)
                         .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP },
             .request = { .sdiag_family = families[i],
                          .sdiag_protocol = IPPROTO_TCP,
-                         .idiag_states = ~(1u << 6 /* TIME_WAIT */ | 1u << 10 /* LISTEN */) },
+                         .idiag_ext = 1U << (INET_DIAG_SKMEMINFO - 1),
+                         .idiag_states = ~(1U << TCP_TIME_WAIT) },
         };
         int fd = diag_open(error);
         if (fd < 0) {
-            return false;
+            return NULL;
         }
         bool done = send(fd, &ask, sizeof(ask), 0) == sizeof(ask)
-                        ? read_dump(fd, found, data, error)
+                        ? read_dump(fd, all, error)
                         : q_set_error_errno(error, errno, "cannot request the list of TCP sockets");
         close(fd);
         if (!done) {
-            return false;
+            return NULL;
         }
     }
-    return true;
+    return g_steal_pointer(&all);
 }
 
 /* The inodes of all sockets that @pid has open; a process that just ended has none. */
@@ -146,67 +191,156 @@ add_socket_inodes(GHashTable *inodes, pid_t pid)
     }
 }
 
-typedef struct {
-    GHashTable *inodes;
-    GHashTable *noted;
-} NoteWalk;
-
-static void
-note_one(const struct inet_diag_msg *message, gpointer data)
+static GHashTable *
+inodes_of(const pid_t *pids, guint count)
 {
-    NoteWalk *walk = data;
-    uint64_t inode = message->idiag_inode;
+    GHashTable *inodes = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
 
-    if (inode != 0 && g_hash_table_contains(walk->inodes, &inode)) {
-        uint64_t cookie = cookie_of(&message->id);
-        Noted noted = { message->idiag_family, message->id };
-        g_hash_table_replace(walk->noted, g_memdup2(&cookie, sizeof(cookie)),
-                             g_memdup2(&noted, sizeof(noted)));
+    for (guint i = 0; i < count; i++) {
+        add_socket_inodes(inodes, pids[i]);
     }
+    return inodes;
+}
+
+static GList *
+list_of(const GateSockets *sockets)
+{
+    return g_hash_table_get_values(sockets->noted);
+}
+
+void
+gate_sockets_add_held(GateSockets *sockets, const GateSockets *all, const GArray *pids)
+{
+    g_autoptr(GHashTable) inodes = inodes_of((const pid_t *)pids->data, pids->len);
+    g_autoptr(GList) list = list_of(all);
+
+    for (const GList *item = list; item != NULL; item = item->next) {
+        const Noted *noted = item->data;
+
+        if (g_hash_table_contains(inodes, &noted->inode)) {
+            add(sockets, noted);
+        }
+    }
+}
+
+static bool
+is_created_in(const Noted *noted, const GArray *cgroups)
+{
+    for (guint i = 0; i < cgroups->len; i++) {
+        if (g_array_index(cgroups, uint64_t, i) == noted->cgroup) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A mount that a VM's start has made keeps that cgroup, and serves other VMs too. */
+static bool
+is_smb_mount(const Noted *noted)
+{
+    uint16_t port = ntohs(noted->id.idiag_dport);
+
+    return noted->inode != 0 && (port == 139 || port == 445);
+}
+
+/* Not only orphans: io_uring keeps a socket open for a moment after its process has exited. */
+void
+gate_sockets_add_created(GateSockets *sockets, const GateSockets *all, const GArray *cgroups)
+{
+    g_autoptr(GHashTable) own = inodes_of(&(pid_t){ getpid() }, 1);
+    g_autoptr(GList) list = list_of(all);
+
+    for (const GList *item = list; item != NULL; item = item->next) {
+        const Noted *noted = item->data;
+
+        if (is_created_in(noted, cgroups) && !g_hash_table_contains(own, &noted->inode)
+            && !is_smb_mount(noted)) {
+            add(sockets, noted);
+        }
+    }
+}
+
+void
+gate_sockets_add_orphans(GateSockets *sockets, const GateSockets *all, const GArray *cgroups)
+{
+    g_autoptr(GList) list = list_of(all);
+
+    for (const GList *item = list; item != NULL; item = item->next) {
+        const Noted *noted = item->data;
+
+        if (noted->inode == 0 && noted->has_data
+            && (cgroups == NULL || is_created_in(noted, cgroups))) {
+            add(sockets, noted);
+        }
+    }
+}
+
+static gboolean
+has_data(gpointer cookie, gpointer noted, gpointer data)
+{
+    return ((const Noted *)noted)->has_data;
 }
 
 bool
-gate_sockets_note(GateSockets *sockets, const GArray *pids, GError **error)
+gate_sockets_any_data(const GateSockets *sockets)
 {
-    g_autoptr(GHashTable) inodes = g_hash_table_new_full(g_int64_hash, g_int64_equal, g_free, NULL);
-    NoteWalk walk = { inodes, sockets->noted };
-
-    for (guint i = 0; i < pids->len; i++) {
-        add_socket_inodes(inodes, g_array_index(pids, pid_t, i));
-    }
-    return g_hash_table_size(inodes) == 0 || dump_tcp(note_one, &walk, error);
+    return g_hash_table_find(sockets->noted, has_data, NULL) != NULL;
 }
 
-static void
-note_orphan(const struct inet_diag_msg *message, gpointer noted)
-{
-    uint64_t cookie = cookie_of(&message->id);
-    Noted orphan = { message->idiag_family, message->id };
-
-    if (message->idiag_inode == 0 && message->idiag_wqueue > 0) {
-        g_hash_table_replace(noted, g_memdup2(&cookie, sizeof(cookie)),
-                             g_memdup2(&orphan, sizeof(orphan)));
-    }
-}
-
-bool
-gate_sockets_note_orphans(GateSockets *sockets, GError **error)
-{
-    return dump_tcp(note_orphan, sockets->noted, error);
-}
-
+/* A local server may be a proxy that holds a write. A Ceph daemon is not: an OSD that is cut off
+ * cannot commit, and a recovery blocklists the old client. */
 static gboolean
 is_local(gpointer cookie, gpointer value, gpointer data)
 {
     const Noted *noted = value;
+    uint16_t port = ntohs(noted->id.idiag_dport);
+    bool is_ceph = port == 3300 || port == 6789 || (port >= 6800 && port <= 7568);
+    bool is_loopback =
+        noted->family == AF_INET && ntohl(noted->id.idiag_dst[0]) >> 24 == IN_LOOPBACKNET;
 
-    return memcmp(noted->id.idiag_src, noted->id.idiag_dst, sizeof(noted->id.idiag_src)) == 0;
+    return !is_ceph && !noted->is_accepted
+           && (is_loopback
+               || memcmp(noted->id.idiag_src, noted->id.idiag_dst, sizeof(noted->id.idiag_src))
+                      == 0);
 }
 
 bool
 gate_sockets_any_local(const GateSockets *sockets)
 {
     return g_hash_table_find(sockets->noted, is_local, NULL) != NULL;
+}
+
+GArray *
+gate_sockets_cgroups(const GateSockets *sockets)
+{
+    GArray *cgroups = g_array_new(FALSE, FALSE, sizeof(uint64_t));
+    g_autoptr(GList) list = list_of(sockets);
+
+    for (const GList *item = list; item != NULL; item = item->next) {
+        const Noted *noted = item->data;
+
+        if (noted->cgroup != 0 && !is_created_in(noted, cgroups)) {
+            g_array_append_val(cgroups, noted->cgroup);
+        }
+    }
+    return cgroups;
+}
+
+GStrv
+gate_sockets_sources(const GateSockets *sockets)
+{
+    g_autoptr(GStrvBuilder) sources = g_strv_builder_new();
+    g_autoptr(GList) list = list_of(sockets);
+
+    for (const GList *item = list; item != NULL; item = item->next) {
+        const Noted *noted = item->data;
+        char text[INET6_ADDRSTRLEN];
+
+        if (inet_ntop(noted->family, noted->id.idiag_src, text, sizeof(text)) != NULL) {
+            g_strv_builder_add(sources, text);
+        }
+    }
+    return g_strv_builder_end(sources);
 }
 
 static void
@@ -232,38 +366,31 @@ destroy_one(const Noted *noted)
     }
 }
 
-typedef struct {
-    GHashTable *noted;
-    guint left;
-} LeftWalk;
-
-static void
-count_left(const struct inet_diag_msg *message, gpointer data)
-{
-    LeftWalk *walk = data;
-    uint64_t cookie = cookie_of(&message->id);
-
-    walk->left += g_hash_table_contains(walk->noted, &cookie);
-}
-
 bool
 gate_sockets_end(GateSockets *sockets, GError **error)
 {
-    GHashTableIter iter;
-    gpointer noted;
-    LeftWalk walk = { sockets->noted, 0 };
+    g_autoptr(GList) list = list_of(sockets);
+    guint left = 0;
 
-    if (g_hash_table_size(sockets->noted) == 0) {
+    if (list == NULL) {
         return true;
     }
-    g_hash_table_iter_init(&iter, sockets->noted);
-    while (g_hash_table_iter_next(&iter, NULL, &noted)) {
-        destroy_one(noted);
+    for (const GList *item = list; item != NULL; item = item->next) {
+        destroy_one(item->data);
     }
-    if (!dump_tcp(count_left, &walk, error)) {
+    if (gate_sockets_any_data(sockets) && !neighbors_drop_waiting(error)) {
         return false;
     }
-    return walk.left == 0
-           || q_set_error(error, Q_ERROR_BUSY, "%u TCP sockets of exited processes remain",
-                          walk.left);
+    g_autoptr(GateSockets) all = gate_sockets_all(error);
+    if (all == NULL) {
+        return false;
+    }
+    for (const GList *item = list; item != NULL; item = item->next) {
+        uint64_t cookie = cookie_of(&((const Noted *)item->data)->id);
+        const Noted *now = g_hash_table_lookup(all->noted, &cookie);
+
+        left += now != NULL && (now->inode != 0 || now->has_data);
+    }
+    return left == 0
+           || q_set_error(error, Q_ERROR_BUSY, "%u TCP sockets of exited processes remain", left);
 }

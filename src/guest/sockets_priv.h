@@ -4,21 +4,30 @@
 #include "base/error.h"
 
 /*
- * TCP sockets of processes that are about to be killed (S30): the kernel goes on delivering what a
- * dead process had sent. They are noted while the processes still live, destroyed after their
- * death, and only their absence is proof.
+ * Sets of TCP sockets (S30). The kernel goes on delivering what a process has sent after the
+ * process has closed the socket or died. Such an *orphan* still has the ID of the cgroup in which
+ * it was created.
  */
 typedef struct GateSockets GateSockets;
 
-/** gate_sockets_note: adds the TCP sockets that processes @pids hold now. */
 GateSockets *gate_sockets_new(void);
-bool gate_sockets_note(GateSockets *sockets, const GArray *pids, GError **error);
-
-/** gate_sockets_note_orphans: adds those that no process holds and that have unsent data. */
-bool gate_sockets_note_orphans(GateSockets *sockets, GError **error);
-bool gate_sockets_any_local(const GateSockets *sockets); /* one is connected to this host */
-
-/** gate_sockets_end: destroys the noted ones. Returns: true if none of them is there any more. */
-bool gate_sockets_end(GateSockets *sockets, GError **error);
+GateSockets *gate_sockets_all(GError **error); /* of this network namespace, now */
 void gate_sockets_free(GateSockets *sockets);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(GateSockets, gate_sockets_free)
+
+/* These add a selection of @all to @sockets. */
+void gate_sockets_add_held(GateSockets *sockets, const GateSockets *all, const GArray *pids);
+/** gate_sockets_add_created: those created in @cgroups (element-type uint64_t), except for those
+ *  that the calling process or the kernel's SMB client holds. */
+void gate_sockets_add_created(GateSockets *sockets, const GateSockets *all, const GArray *cgroups);
+/** gate_sockets_add_orphans: those that hold data. @cgroups: (nullable): NULL: of any cgroup */
+void gate_sockets_add_orphans(GateSockets *sockets, const GateSockets *all, const GArray *cgroups);
+
+bool gate_sockets_any_data(const GateSockets *sockets); /* one holds unacknowledged data */
+/** gate_sockets_any_local: whether one is a client of a server on this host, other than Ceph. */
+bool gate_sockets_any_local(const GateSockets *sockets);
+GArray *gate_sockets_cgroups(const GateSockets *sockets); /* (element-type uint64_t) */
+GStrv gate_sockets_sources(const GateSockets *sockets);   /* their local addresses */
+
+/** gate_sockets_end: destroys them. Returns: true if none of their data can be sent any more */
+bool gate_sockets_end(GateSockets *sockets, GError **error);

@@ -14,6 +14,7 @@
 #include "guest/folders.h"
 #include "guest/frozen.h"
 #include "guest/gate.h"
+#include "guest/gate_notes.h"
 #include "guest/hook.h"
 #include "guest/host.h"
 #include "guest/import_hold.h"
@@ -86,7 +87,8 @@ guest_enter_gate(const GuestCall *call, char **outside, GError **error)
     }
     *outside = gate_here(&no_gate);
     if (*outside != NULL) {
-        return gate_enter(call->generation, call->vmid, error);
+        return gate_notes_begin_task(call->vmid, error)
+               && gate_enter(call->generation, call->vmid, error);
     }
     if (guest_is_guarded(call)) {
         return q_propagate_error(error, &no_gate);
@@ -724,6 +726,7 @@ guest_start(const GuestCall *call, GError **error)
     /* Nothing can be started from here any more: out, so that the gate holds the guest alone. */
     if (start.outside != NULL) {
         gate_leave(start.outside, NULL);
+        gate_notes_end_task(call->vmid);
         gate_tidy(call->generation, call->vmid);
     }
     return done;

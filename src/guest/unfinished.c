@@ -3,6 +3,7 @@
 #include <unistd.h>
 #include "guest/agent.h"
 #include "guest/copy.h"
+#include "guest/frozen.h"
 #include "guest/import_hold.h"
 #include "guest/making.h"
 #include "guest/migrate/migrate_priv.h"
@@ -25,6 +26,8 @@
 #define STORAGE ".storage" /* by an error there */
 #define START ".start"     /* not yet let run */
 #define COPY ".copy"       /* a disk is copied */
+#define FROZEN ".frozen"   /* its file systems */
+#define PAUSED ".paused"   /* by its user, and a migration may take its disks */
 #define REBOOT ".reboot"   /* shut down, to be started again */
 
 static char *
@@ -77,6 +80,35 @@ guest_still_begin(const GuestCall *call)
     g_autofree char *run = present_run(call->vmid);
 
     note_for(call, STILL, run);
+}
+
+void
+guest_freeze_begin(const GuestCall *call)
+{
+    g_autofree char *run = present_run(call->vmid);
+
+    note_for(call, FROZEN, run);
+}
+
+void
+guest_freeze_end(const GuestCall *call)
+{
+    forget_note(call->vmid, FROZEN);
+}
+
+void
+guest_migration_begin(const GuestCall *call, bool is_paused)
+{
+    g_autofree char *run = present_run(call->vmid);
+
+    note_for(call, is_paused ? PAUSED : STILL, run);
+}
+
+void
+guest_migration_end(const GuestCall *call)
+{
+    forget_note(call->vmid, STILL);
+    forget_note(call->vmid, PAUSED);
 }
 
 void
@@ -184,7 +216,7 @@ noted_guests(const char *kind)
 bool
 guest_still_any(void)
 {
-    static const char *const kinds[] = { STILL, START, REBOOT };
+    static const char *const kinds[] = { STILL, PAUSED, FROZEN, START, REBOOT };
     bool any = guest_making_any_dead();
 
     for (size_t i = 0; i < G_N_ELEMENTS(kinds); i++) {
@@ -249,6 +281,9 @@ typedef bool (*GoOnFunc)(const GuestCall *call, const GuestFile *file);
 static void
 settle(CfsClient *cfs, uint32_t vmid, const char *kind, GoOnFunc go_on)
 {
+    if (guest_is_frozen(vmid)) {
+        return; /* the note waits until the LRM has resumed or killed the VM (S56) */
+    }
     GuestCall call = { .cfs = cfs, .vmid = vmid, .say = say_log };
     g_autoptr(QFileLock) lock = guest_lock_file(vmid, 0, NULL, NULL, NULL);
     g_autofree char *path = note_path(vmid, kind);
@@ -276,6 +311,41 @@ after_command(const GuestCall *call, const GuestFile *file)
         return false; /* the next round tries again */
     }
     return true;
+}
+
+/* It stays paused, but needs its disks back so that it can be resumed or migrated. */
+static bool
+after_migration(const GuestCall *call, const GuestFile *file)
+{
+    g_autoptr(GError) error = NULL;
+    g_autoptr(Qmp) qmp =
+        guest_check_recorded(call->cfs, call->vmid, &error) && stop_saving(call, &error)
+            ? qmp_connect(call->vmid, QMP_CONNECT_MS, &error)
+            : NULL;
+    g_autofree char *status = qmp != NULL ? qmp_status(qmp, QMP_COMMAND_MS, &error) : NULL;
+
+    if (status == NULL
+        || (q_is_word_of("finish-migrate postmigrate", status)
+            && !migrate_let_run(qmp, true, &error))) {
+        q_warn("VM %u: %s", call->vmid, error->message);
+        return false;
+    }
+    return true;
+}
+
+/* The agent responds only while the VM runs. The guest may have booted without one since, so a
+ * running VM gets one more attempt, which removes the note if it succeeds. */
+static bool
+after_freeze(const GuestCall *call, const GuestFile *file)
+{
+    g_autofree char *status = guest_qmp_status(call->vmid, NULL);
+
+    if (g_strcmp0(status, "running") != 0) {
+        return false;
+    }
+    guest_agent_thaw(call);
+    g_autofree char *after = guest_qmp_status(call->vmid, NULL);
+    return g_strcmp0(after, "running") == 0;
 }
 
 /* QEMU asks its storage anew: if that is still full or away, the guest is paused again at once. */
@@ -452,10 +522,8 @@ guest_unfinished_settle(CfsClient *cfs)
     static const struct {
         const char *kind;
         GoOnFunc go_on;
-    } kinds[] = { { START, after_start },
-                  { STILL, after_command },
-                  { STORAGE, after_error },
-                  { COPY, after_copy } };
+    } kinds[] = { { START, after_start },   { STILL, after_command }, { PAUSED, after_migration },
+                  { FROZEN, after_freeze }, { STORAGE, after_error }, { COPY, after_copy } };
     g_autoptr(GArray) all = NULL;
 
     if (!cfs_quorate(cfs, NULL)) {

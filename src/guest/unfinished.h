@@ -16,6 +16,16 @@ void guest_still_begin(const GuestCall *call);
 void guest_still_end(const GuestCall *call);
 bool guest_still_is_noted(uint32_t vmid); /* it goes on, or was never stopped */
 
+/** guest_freeze_begin: notes that the VM's file systems are about to be frozen. End it only when
+ *  the agent has confirmed the thaw. */
+void guest_freeze_begin(const GuestCall *call);
+void guest_freeze_end(const GuestCall *call);
+
+/** guest_migration_begin: notes the state to which the VM returns if it stays on this node. End it
+ *  only when the VM is in that state. @is_paused: by its user */
+void guest_migration_begin(const GuestCall *call, bool is_paused);
+void guest_migration_end(const GuestCall *call);
+
 /** guest_start_begin: notes that a QEMU of run @start_id is about to exist that nobody has let run
  *  yet: if nobody lives to do so, it ends, or goes on with the memory that it has been given. */
 void guest_start_begin(const GuestCall *call, const char *start_id);

@@ -1,12 +1,14 @@
 #include "ha/freezer.h"
 #include <string.h>
 #include <unistd.h>
-#include "guest/gate.h"
+#include "guest/gate_boost.h"
+#include "guest/gate_notes.h"
 #include "guest/ports.h"
 #include "guest/process.h"
 #include "guest/qmp.h"
 #include "guest/qmp_fence.h"
 #include "guest/unfinished.h"
+#include "ha/blocks.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -30,17 +32,36 @@ struct Freezer {
     GPtrArray *thaws;     /* Thaw */
 };
 
+typedef enum { STAGE_STOP, STAGE_THREADS, STAGE_SYNC, STAGE_DONE } Stage;
+
+/* What happens to a VM that does not drain, which decides how long it may take. */
+typedef enum { DRAIN_OPTIONAL, DRAIN_OR_BLOCK_HOST, DRAIN_OR_DIE } Drain;
+
 /* A VM that is being frozen. */
 typedef struct {
     uint32_t vmid;
     QmpFence *monitor;
-    bool owes_continue; /* its thaw was interrupted */
-    GArray *threads;    /* pid_t: not yet seen stopped */
+    Stage stage; /* what it waits for */
+    Drain drain;
+    GArray *threads; /* pid_t: not yet seen stopped */
+    GArray *pids;
     WritePaths *paths;
     FileSync *sync;
-    char *obstacle;  /* why S53 kills it; or NULL */
-    bool tpm_writes; /* the export of its TPM state may have a write under way */
+    char *obstacle;     /* why S53 kills it; or NULL */
+    bool helper_writes; /* a process beside QEMU may have a write under way */
 } Subject;
+
+/* One HA_STEP_FREEZE. */
+typedef struct {
+    CfsGeneration generation;
+    const FreezerPlan *plan;
+    GPtrArray *subjects;
+    int64_t cut_ms;                   /* when all VMs lose their network, and most are frozen */
+    int64_t deadlines_ms[STAGE_DONE]; /* for those that need to drain */
+    int64_t block_ms;                 /* earlier: a filter on every device takes time too */
+    bool is_cut;
+    const char *host_obstacle;
+} Freeze;
 
 typedef struct {
     HaStep *step;
@@ -151,6 +172,12 @@ read_stat(pid_t thread, Stat *stat)
 }
 
 static bool
+is_qemu(const Stat *stat)
+{
+    return g_str_has_prefix(stat->name, "qemu-system-") || g_str_has_prefix(stat->name, "kvm");
+}
+
+static bool
 threads_have_stopped(GArray *threads)
 {
     for (guint i = threads->len; i-- > 0;) {
@@ -171,9 +198,8 @@ threads_have_stopped(GArray *threads)
  * Returns: (transfer full): why these processes are not a VM that can be suspended; or NULL
  */
 static char *
-check_processes(const GArray *pids)
+check_processes(uint32_t vmid, const GArray *pids)
 {
-    static const char *const helpers[] = { "swtpm", "virtiofsd", TPM_EXPORTER, NULL };
     bool has_qemu = false;
 
     for (guint i = 0; i < pids->len; i++) {
@@ -186,12 +212,10 @@ check_processes(const GArray *pids)
         if (!exists || stat.is_exiting) {
             return g_strdup("one of its processes is exiting");
         }
-        if (g_str_has_prefix(stat.name, "qemu-system-") || g_str_has_prefix(stat.name, "kvm")) {
-            has_qemu = true;
-        } else if (!g_strv_contains(helpers, stat.name)) {
-            return g_strdup_printf("a task is starting it or changing its disks (process '%s')",
-                                   stat.name);
+        if (gate_notes_is_task(vmid, g_array_index(pids, pid_t, i))) {
+            return g_strdup("a task is starting it or changing its disks");
         }
+        has_qemu = has_qemu || is_qemu(&stat);
     }
     return has_qemu ? NULL : g_strdup("its QEMU process has died");
 }
@@ -224,17 +248,21 @@ has_cached_file(const WritePaths *paths, pid_t pid)
     return false;
 }
 
-/* `stop` does not drain the daemon that exports a TPM state. The fsync after the freeze does, if
- * the daemon is idle and does not use a storage client of its own. */
+/* `stop` does not drain the other processes of a VM. The fsync after the freeze does, if they are
+ * idle and the daemon that exports a TPM state does not use a storage client of its own. */
 static bool
-tpm_export_may_write(const GArray *pids, const WritePaths *paths)
+helper_may_write(const GArray *pids, const WritePaths *paths)
 {
     for (guint i = 0; i < pids->len; i++) {
         pid_t pid = g_array_index(pids, pid_t, i);
         Stat stat;
 
-        if (read_stat(pid, &stat) && strcmp(stat.name, TPM_EXPORTER) == 0
-            && (!is_idle(pid) || (paths->qemu_client && !has_cached_file(paths, pid)))) {
+        if (!read_stat(pid, &stat) || stat.is_kernel || is_qemu(&stat)) {
+            continue;
+        }
+        bool has_client = strcmp(stat.name, TPM_EXPORTER) == 0 && paths->qemu_client
+                          && !has_cached_file(paths, pid);
+        if (has_client || !is_idle(pid)) {
             return true;
         }
     }
@@ -249,17 +277,11 @@ subject_free(gpointer data)
     Subject *subject = data;
 
     g_clear_pointer(&subject->threads, g_array_unref);
+    g_clear_pointer(&subject->pids, g_array_unref);
     write_paths_free(subject->paths);
     file_sync_free(subject->sync);
     g_free(subject->obstacle);
     g_free(subject);
-}
-
-/* A VM that stopped for an I/O error repeats the request when it continues. */
-static bool
-was_running(const char *status)
-{
-    return status == NULL || strcmp(status, "running") == 0 || strcmp(status, "io-error") == 0;
 }
 
 /* Returns: whether that thaw had yet to continue the VM */
@@ -271,7 +293,8 @@ interrupt_thaw(Freezer *freezer, uint32_t vmid)
 
         if (thaw->vmid == vmid) {
             const HaSuspended *vm = thaw->step->vms->pdata[0];
-            bool owes = vm->was_running && !qmp_fence_poll(monitor_of(freezer, vmid))->resumed;
+            const QmpFenceState *state = qmp_fence_poll(monitor_of(freezer, vmid));
+            bool owes = vm->was_running && !state->was_paused && !state->resumed;
 
             g_ptr_array_remove_index(freezer->thaws, i);
             return owes;
@@ -296,65 +319,142 @@ ask_to_stop(Freezer *freezer, const HaStep *step, const GPtrArray *gates)
         }
         Subject *subject = g_new0(Subject, 1);
         subject->vmid = gate->vmid;
-        subject->owes_continue = interrupt_thaw(freezer, gate->vmid);
+        bool owes_continue = interrupt_thaw(freezer, gate->vmid);
+        gate_boost_threads(gate->generation, gate->vmid);
         subject->monitor = open_monitor(freezer, gate->vmid);
-        qmp_fence_stop(subject->monitor);
+        qmp_fence_stop(subject->monitor, owes_continue);
         g_ptr_array_add(subjects, subject);
     }
     return subjects;
 }
 
-static void
-wait_for_all(GPtrArray *subjects, bool (*is_ready)(Subject *subject), int64_t deadline_ms)
+static const FreezerVm *
+known_of(const FreezerPlan *plan, uint32_t vmid)
 {
-    for (;;) {
-        bool all = true;
-
-        for (guint i = 0; i < subjects->len; i++) {
-            all = is_ready(subjects->pdata[i]) && all;
-        }
-        if (all || q_clock_mono_ms() >= deadline_ms) {
-            return;
-        }
-        g_usleep(POLL_US);
-    }
+    return g_hash_table_lookup(plan->vms, GUINT_TO_POINTER(vmid));
 }
 
-static bool
-has_stopped(Subject *subject)
+static WritePaths *
+find_paths(const FreezerPlan *plan, uint32_t vmid, const GArray *pids)
 {
-    const QmpFenceState *state = qmp_fence_poll(subject->monitor);
+    const FreezerVm *known = known_of(plan, vmid);
 
-    return state->stopped || state->closed;
-}
-
-static bool
-is_frozen(Subject *subject)
-{
-    return subject->threads == NULL || threads_have_stopped(subject->threads);
-}
-
-static bool
-is_synced(Subject *subject)
-{
-    return subject->sync == NULL || file_sync_state(subject->sync) != FILE_SYNC_PENDING;
+    return write_paths_find(plan->storages, pids, known != NULL && known->qemu_client);
 }
 
 static void
-examine(Subject *subject, CfsGeneration generation, const FreezerPlan *plan)
+examine(const Freeze *freeze, Subject *subject)
 {
-    const FreezerVm *known = g_hash_table_lookup(plan->vms, GUINT_TO_POINTER(subject->vmid));
-    g_autoptr(GArray) pids = gate_members(generation, subject->vmid, "cgroup.procs");
-
-    if (pids == NULL) {
+    subject->pids = gate_members(freeze->generation, subject->vmid, "cgroup.procs");
+    if (subject->pids == NULL) {
         return;
     }
-    subject->paths = write_paths_find(plan->storages, pids, known != NULL && known->qemu_client);
-    subject->obstacle = check_processes(pids); /* afterwards: none had exited during that scan */
-    subject->tpm_writes = tpm_export_may_write(pids, subject->paths);
+    subject->paths = find_paths(freeze->plan, subject->vmid, subject->pids);
+    if (subject->obstacle == NULL) { /* afterwards: none had exited during that scan */
+        subject->obstacle = check_processes(subject->vmid, subject->pids);
+    }
+    subject->helper_writes = helper_may_write(subject->pids, subject->paths);
     if (qmp_fence_poll(subject->monitor)->stopped) {
         subject->sync = file_sync_new(subject->paths->cached);
         file_sync_begin(subject->sync);
+    }
+}
+
+static bool
+is_late(const Freeze *freeze, const Subject *subject)
+{
+    if (!freeze->is_cut || subject->drain == DRAIN_OPTIONAL) {
+        return freeze->is_cut;
+    }
+    if (subject->drain == DRAIN_OR_BLOCK_HOST && !qmp_fence_poll(subject->monitor)->stopped) {
+        return q_clock_mono_ms() >= freeze->block_ms;
+    }
+    return q_clock_mono_ms() >= freeze->deadlines_ms[subject->stage];
+}
+
+/* A thread that has had no CPU time since the freeze is still shown as running. It cannot return
+ * to user space or to the guest, so only a drain has to wait for it. */
+static void
+advance(const Freeze *freeze, Subject *subject)
+{
+    const QmpFenceState *state = qmp_fence_poll(subject->monitor);
+
+    if (subject->stage == STAGE_STOP
+        && (state->stopped || state->closed || is_late(freeze, subject))) {
+        if (gate_set_frozen(freeze->generation, subject->vmid, true, NULL)) {
+            subject->threads = gate_members(freeze->generation, subject->vmid, "cgroup.threads");
+        }
+        subject->stage = subject->threads != NULL ? STAGE_THREADS : STAGE_DONE;
+    }
+    if (subject->stage == STAGE_THREADS
+        && (threads_have_stopped(subject->threads) || is_late(freeze, subject))) {
+        examine(freeze, subject);
+        subject->stage = STAGE_SYNC;
+    }
+    if (subject->stage == STAGE_SYNC
+        && (subject->sync == NULL || file_sync_state(subject->sync) != FILE_SYNC_PENDING
+            || is_late(freeze, subject))) {
+        subject->stage = STAGE_DONE;
+    }
+}
+
+/* Only a hint, because the VM may not be frozen yet. */
+static Drain
+drain_of(const Freeze *freeze, uint32_t vmid, const GateSockets *sockets)
+{
+    g_autoptr(GArray) pids = gate_members(freeze->generation, vmid, "cgroup.procs");
+
+    if (pids == NULL) {
+        return DRAIN_OPTIONAL;
+    }
+    g_autoptr(WritePaths) paths = find_paths(freeze->plan, vmid, pids);
+    write_paths_add_sockets(paths, vmid, pids, sockets);
+    if (paths->obstacle != NULL || paths->directory
+        || (!paths->kernel_client && paths->unblockable == NULL)) {
+        return DRAIN_OPTIONAL;
+    }
+    return paths->unblockable != NULL || freeze->host_obstacle != NULL ? DRAIN_OR_DIE
+                                                                       : DRAIN_OR_BLOCK_HOST;
+}
+
+static void
+cut_off(Freeze *freeze)
+{
+    g_autoptr(GateSockets) sockets = NULL;
+
+    for (guint i = 0; i < freeze->subjects->len; i++) {
+        Subject *subject = freeze->subjects->pdata[i];
+
+        if (subject->stage != STAGE_DONE) {
+            sockets = sockets != NULL ? sockets : gate_sockets_all(NULL);
+            subject->drain = drain_of(freeze, subject->vmid, sockets);
+        }
+        if (!guest_ports_set_up(subject->vmid, false) && subject->obstacle == NULL) {
+            subject->obstacle = g_strdup("its network ports cannot be taken down");
+        }
+    }
+    freeze->is_cut = true;
+}
+
+static void
+freeze_subjects(Freeze *freeze)
+{
+    for (;;) {
+        bool is_done = true;
+
+        for (guint i = 0; i < freeze->subjects->len; i++) {
+            Subject *subject = freeze->subjects->pdata[i];
+
+            advance(freeze, subject);
+            is_done = is_done && subject->stage == STAGE_DONE;
+        }
+        if (!freeze->is_cut && (is_done || q_clock_mono_ms() >= freeze->cut_ms)) {
+            cut_off(freeze);
+        } else if (is_done) {
+            return;
+        } else {
+            g_usleep(POLL_US);
+        }
     }
 }
 
@@ -373,23 +473,10 @@ obstacle_of(const Subject *subject, const char *status)
     return subject->obstacle != NULL ? subject->obstacle : subject->paths->obstacle;
 }
 
-static void
-describe_storage(HaFrozen *frozen, const WritePaths *paths, const FreezerPlan *plan)
-{
-    frozen->shared = write_paths_are_shared(paths);
-    frozen->directory = paths->directory;
-    frozen->vm->block = paths->kernel_client ? HA_BLOCK_KERNEL : HA_BLOCK_QEMU;
-    frozen->unblockable = g_strdup(paths->unblockable);
-    if (frozen->shared && frozen->unblockable == NULL && !ha_frozen_is_drained(frozen)) {
-        frozen->unblockable =
-            g_strdup(write_paths_host_obstacle(plan->storages, paths->qemu_client));
-    }
-}
-
 static HaFrozen *
-describe(const Subject *subject, const FreezerPlan *plan)
+describe(const Subject *subject, const FreezerPlan *plan, const char *host_obstacle)
 {
-    const FreezerVm *known = g_hash_table_lookup(plan->vms, GUINT_TO_POINTER(subject->vmid));
+    const FreezerVm *known = known_of(plan, subject->vmid);
     const QmpFenceState *state = qmp_fence_poll(subject->monitor);
     HaFrozen *frozen = g_new0(HaFrozen, 1);
 
@@ -398,7 +485,7 @@ describe(const Subject *subject, const FreezerPlan *plan)
         .sid = g_strdup_printf("vm:%u", subject->vmid),
         .start_id = known != NULL ? g_strdup(known->start_id) : NULL,
         .since_s = q_clock_wall_s(),
-        .was_running = subject->owes_continue || was_running(state->status),
+        .was_running = !state->was_paused,
         .was_migrating = known != NULL && known->migrating,
     };
     frozen->obstacle = g_strdup(obstacle_of(subject, state->status));
@@ -406,10 +493,10 @@ describe(const Subject *subject, const FreezerPlan *plan)
     frozen->stopped = state->stopped && !state->closed;
     frozen->continued = state->continued;
     frozen->io_error = state->io_error;
-    frozen->writers = state->writers || subject->tpm_writes;
+    frozen->writers = state->writers || subject->helper_writes;
     frozen->unsynced = subject->sync == NULL || file_sync_state(subject->sync) != FILE_SYNC_DONE;
     if (subject->paths != NULL) {
-        describe_storage(frozen, subject->paths, plan);
+        write_paths_describe(subject->paths, host_obstacle, frozen);
     }
     return frozen;
 }
@@ -418,37 +505,37 @@ bool
 freezer_freeze(Freezer *freezer, const HaStep *step, const FreezerPlan *plan, int kill_ms,
                GPtrArray *found, GError **error)
 {
-    CfsGeneration generation = to_cfs(step->generation);
     int64_t began_ms = q_clock_mono_ms();
+    int64_t end_ms = began_ms + MAX(step->budget_ms, kill_ms);
     g_autoptr(GPtrArray) gates = gate_list(error);
 
     if (gates == NULL) {
         return false;
     }
     g_autoptr(GPtrArray) subjects = ask_to_stop(freezer, step, gates);
-    wait_for_all(subjects, has_stopped, began_ms + (kill_ms / 3));
-    if (!gate_set_frozen(generation, 0, true, error)) {
+    /* The last t/4 is left for the block, and for killing the VMs that have not drained. */
+    Freeze freeze = {
+        .generation = to_cfs(step->generation),
+        .plan = plan,
+        .subjects = subjects,
+        .host_obstacle = blocks_host_obstacle(plan->exemptions),
+        .block_ms = end_ms - (kill_ms * 2 / 3),
+        .cut_ms = began_ms + (kill_ms / 3),
+        .deadlines_ms = { end_ms - (kill_ms / 3), end_ms - (kill_ms * 7 / 24),
+                          end_ms - (kill_ms / 4) },
+    };
+    freeze_subjects(&freeze);
+    if (!gate_set_frozen(freeze.generation, 0, true, error)) {
         return false;
     }
+    g_autoptr(GateSockets) sockets = gate_sockets_all(NULL);
     for (guint i = 0; i < subjects->len; i++) {
         Subject *subject = subjects->pdata[i];
 
-        subject->threads = gate_members(generation, subject->vmid, "cgroup.threads");
-    }
-    wait_for_all(subjects, is_frozen, began_ms + (kill_ms * 2 / 3));
-    for (guint i = 0; i < subjects->len; i++) {
-        examine(subjects->pdata[i], generation, plan);
-    }
-    for (guint i = 0; i < subjects->len; i++) {
-        Subject *subject = subjects->pdata[i];
-
-        if (!guest_ports_set_up(subject->vmid, false) && subject->obstacle == NULL) {
-            subject->obstacle = g_strdup("its network ports cannot be taken down");
+        if (subject->paths != NULL) {
+            write_paths_add_sockets(subject->paths, subject->vmid, subject->pids, sockets);
         }
-    }
-    wait_for_all(subjects, is_synced, began_ms + (kill_ms * 3 / 4));
-    for (guint i = 0; i < subjects->len; i++) {
-        g_ptr_array_add(found, describe(subjects->pdata[i], plan));
+        g_ptr_array_add(found, describe(subject, plan, freeze.host_obstacle));
     }
     return true;
 }
@@ -558,15 +645,17 @@ advance_thaw(Freezer *freezer, const Thaw *thaw)
                       freezer->data);
         return true;
     }
-    if (vm->was_running && age_ms < TASK_WAIT_MS && !state->resumed
-        && is_paused_by_task(thaw->vmid)) {
+    /* A QEMU that had no CPU time before the freeze reports its earlier state only now. */
+    bool continues = vm->was_running && !state->was_paused;
+    if (continues && age_ms < TASK_WAIT_MS && !state->resumed
+        && (state->awaits_status || (!vm->was_migrating && is_paused_by_task(thaw->vmid)))) {
         return false;
     }
-    if (vm->was_running) {
+    if (continues) {
         qmp_fence_continue(monitor, vm->was_migrating);
     }
     /* A `cont` that waits behind a stuck `stop` takes effect later: its session stays open. */
-    bool runs = !vm->was_running || state->resumed || state->closed;
+    bool runs = !continues || state->resumed || state->closed;
     if ((!runs || sync == FILE_SYNC_PENDING) && age_ms < TASK_WAIT_MS + THAW_WAIT_MS
         && !(runs && age_ms >= THAW_WAIT_MS)) {
         return false;

@@ -1,3 +1,4 @@
+#include "guest/writes.h"
 #include "ha/commit.h"
 #include "ha/host_priv.h"
 #include "ha/notice.h"
@@ -77,11 +78,29 @@ on_committed(CfsClient *client, JsonObject *ok, const GError *error, gpointer da
     ha_host_settle_commits(pending->host);
 }
 
+/* S30 for VMs that have crashed. This does not wait: the LRM clears no record of a VM that has NFS
+ * writes pending, and repeats a refused commit. */
+static bool
+end_writes(const HaCommit *commit, GError **error)
+{
+    g_autoptr(GArray) vmids = g_array_new(FALSE, FALSE, sizeof(uint32_t));
+
+    for (guint i = 0; i < commit->changes->len; i++) {
+        const HaChange *change = commit->changes->pdata[i];
+
+        if (change->kind == HA_CHANGE_RUN_CLEAR) {
+            g_array_append_vals(vmids, &(uint32_t){ ha_sid_vmid(change->sid) }, 1);
+        }
+    }
+    return vmids->len == 0 || guest_writes_end_all(vmids, 0, error);
+}
+
 HaOutcome
 ha_host_commit(HaEnv *env, const HaCommit *commit, GError **error)
 {
     HaHost *host = (HaHost *)env;
-    CfsTxn *txn = ha_commit_txn(commit, host->mirror, host->node, error);
+    CfsTxn *txn =
+        end_writes(commit, error) ? ha_commit_txn(commit, host->mirror, host->node, error) : NULL;
 
     if (txn == NULL) {
         return HA_REFUSED;

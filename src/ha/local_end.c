@@ -2,8 +2,8 @@
 #include <unistd.h>
 #include "guest/frozen.h"
 #include "guest/gate.h"
-#include "guest/sockets_priv.h"
-#include "ha/storage_block.h"
+#include "guest/gate_boost.h"
+#include "ha/blocks.h"
 #include "sys/paths.h"
 #include "sys/realtime.h"
 
@@ -39,7 +39,7 @@ struct HaLocalEnd {
     GAsyncQueue *orders; /* Order */
     GThreadPool *killers;
     Freezer *freezer;
-    StorageBlock *block;
+    Blocks *blocks;
     int block_failed; /* atomic */
     GMutex lock;
     FreezerPlan *plan; /* under lock */
@@ -240,15 +240,6 @@ run_kill(gpointer data, gpointer end)
     finish(end, step, error->message, NULL);
 }
 
-static bool
-lift(HaLocalEnd *end, GError **error)
-{
-    g_autoptr(GateSockets) orphans = gate_sockets_new();
-
-    return gate_sockets_note_orphans(orphans, error) && gate_sockets_end(orphans, error)
-           && storage_block_lift(end->block, error);
-}
-
 static void
 run_step(HaLocalEnd *end, HaStep *step, int kill_ms)
 {
@@ -262,15 +253,21 @@ run_step(HaLocalEnd *end, HaStep *step, int kill_ms)
         freezer_freeze(end->freezer, step, plan, kill_ms, found, &error);
         break;
     case HA_STEP_BLOCK:
-        storage_block_install(end->block, plan->exemptions, &error);
+        blocks_install(end->blocks, step->vms, plan->exemptions, &error);
         break;
     case HA_STEP_CHECK:
-        if (!storage_block_verify(end->block, plan->exemptions, &error)) {
+        if (!blocks_verify(end->blocks, plan->exemptions, &error)) {
             g_atomic_int_set(&end->block_failed, TRUE);
         }
         break;
     case HA_STEP_LIFT:
-        lift(end, &error);
+        blocks_lift(end->blocks, &error);
+        break;
+    case HA_STEP_BOOST:
+        gate_boost(to_cfs(step->generation));
+        break;
+    case HA_STEP_RELAX:
+        gate_boost_end();
         break;
     case HA_STEP_MOVE:
         freezer_move(step, &error);
@@ -435,7 +432,7 @@ ha_local_end_new(HaLocalEndNews news, gpointer data)
     end->ends = g_ptr_array_new_with_free_func(ended_free);
     end->killers = g_thread_pool_new(run_kill, end, KILLERS_MAX, FALSE, NULL);
     end->freezer = freezer_new(on_thawed, end);
-    end->block = storage_block_new();
+    end->blocks = blocks_new();
     end->plan = freezer_plan_new(NULL, &(BlockSources){ 0 });
     g_mutex_init(&end->lock);
     end->thread = g_thread_new("local-end", run_thread, end);
@@ -452,7 +449,7 @@ ha_local_end_free(HaLocalEnd *end)
     g_thread_join(end->thread);
     g_thread_pool_free(end->killers, FALSE, TRUE);
     freezer_free(end->freezer);
-    storage_block_free(end->block);
+    blocks_free(end->blocks);
     g_async_queue_unref(end->orders);
     g_ptr_array_unref(end->ends);
     freezer_plan_unref(end->plan);

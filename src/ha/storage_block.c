@@ -10,6 +10,7 @@
 #include <linux/rtnetlink.h>
 #include <net/if.h>
 #include <net/if_arp.h>
+#include <sched.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -326,17 +327,40 @@ is_on_tunnel(const struct ifaddrs *all, const char *address)
     return false;
 }
 
-static bool
-are_all_tunnels(char **links)
+guint
+storage_block_count_tunnels(char **addresses)
 {
-    struct ifaddrs *addresses = NULL;
-    bool all = links[0] != NULL && getifaddrs(&addresses) == 0;
+    struct ifaddrs *all = NULL;
+    guint count = 0;
 
-    for (char **link = links; all && *link != NULL; link++) {
-        all = is_on_tunnel(addresses, *link);
+    if (addresses[0] == NULL || getifaddrs(&all) < 0) {
+        return 0;
     }
-    g_clear_pointer(&addresses, freeifaddrs);
-    return all;
+    for (char **address = addresses; *address != NULL; address++) {
+        count += is_on_tunnel(all, *address);
+    }
+    freeifaddrs(all);
+    return count;
+}
+
+bool
+storage_block_cuts_corosync(const BlockExemptions *exemptions)
+{
+    guint tunnels = storage_block_count_tunnels(exemptions->links);
+
+    return tunnels > 0 && tunnels == g_strv_length(exemptions->links);
+}
+
+static bool
+lacks_filter(StorageBlock *block, const struct if_nameindex *device, GError **error)
+{
+    return call_filter(RTM_GETTFILTER, device->if_index) != 0;
+}
+
+bool
+storage_block_is_installed(void)
+{
+    return !for_each_device(NULL, lacks_filter, NULL);
 }
 
 static bool
@@ -351,10 +375,6 @@ apply(StorageBlock *block, const BlockExemptions *exemptions, DeviceFunc func, G
 bool
 storage_block_install(StorageBlock *block, const BlockExemptions *exemptions, GError **error)
 {
-    if (are_all_tunnels(exemptions->links)) {
-        return q_set_error(error, Q_ERROR_UNSUPPORTED,
-                           "every Corosync link of this node is a tunnel, which a block would cut");
-    }
     return apply(block, exemptions, install_on, error);
 }
 
@@ -369,6 +389,26 @@ storage_block_lift(StorageBlock *block, GError **error)
 {
     g_hash_table_remove_all(block->devices);
     return for_each_device(block, lift_on, error);
+}
+
+/* The first filter makes the kernel load two modules, for which a suspension has no time. This one
+ * is in a network namespace that ends with the thread. */
+static gpointer
+load_modules(gpointer unused)
+{
+    g_autoptr(GArray) program = g_array_new(FALSE, FALSE, sizeof(struct sock_filter));
+
+    g_array_append_vals(program, &prologue[PASS], 1);
+    if (unshare(CLONE_NEWNET) == 0) {
+        add_filter(program, if_nametoindex("lo"));
+    }
+    return NULL;
+}
+
+void
+storage_block_prepare(void)
+{
+    g_thread_unref(g_thread_new("load-modules", load_modules, NULL));
 }
 
 StorageBlock *

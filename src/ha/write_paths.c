@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
-#include "guest/sockets_priv.h"
+#include "guest/gate_notes.h"
 #include "storage/core/storage_cfg.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -17,18 +17,6 @@ enum { TEXT_MAX_BYTES = 16 * 1024 * 1024 };
 typedef enum { REACH_LOCAL, REACH_KERNEL_CLIENT, REACH_UNBLOCKABLE } Reach;
 
 /* ------------------------------------------------------------------ storage.cfg */
-
-static void
-add_servers(GStrvBuilder *servers, const QSection *section)
-{
-    static const char *const keys[] = { "server", "server2", "portal", "monhost" };
-
-    for (size_t i = 0; i < G_N_ELEMENTS(keys); i++) {
-        g_auto(GStrv) names = g_strsplit_set(q_section_get(section, keys[i], ""), " ,;", -1);
-
-        g_strv_builder_addv(servers, (const char **)names);
-    }
-}
 
 static char *
 shared_path(const QSection *section)
@@ -68,7 +56,6 @@ storage_map_new(const char *storage_cfg)
     g_autoptr(GStrvBuilder) paths = g_strv_builder_new();
     g_autoptr(GStrvBuilder) groups = g_strv_builder_new();
     g_autoptr(GStrvBuilder) ids = g_strv_builder_new();
-    g_autoptr(GStrvBuilder) servers = g_strv_builder_new();
     StorageMap *map = g_atomic_rc_box_new0(StorageMap);
 
     for (guint i = 0; i < sections->len; i++) {
@@ -84,11 +71,10 @@ storage_map_new(const char *storage_cfg)
         }
         if (g_strv_contains(clients, q_section_type(section))) {
             g_strv_builder_add(ids, q_section_id(section));
-            add_servers(servers, section);
         }
     }
     *map = (StorageMap){ g_strv_builder_end(paths), g_strv_builder_end(groups),
-                         g_strv_builder_end(ids), g_strv_builder_end(servers) };
+                         g_strv_builder_end(ids) };
     return map;
 }
 
@@ -106,7 +92,6 @@ map_clear(gpointer data)
     g_strfreev(map->shared_paths);
     g_strfreev(map->local_groups);
     g_strfreev(map->qemu_storages);
-    g_strfreev(map->servers);
 }
 
 void
@@ -158,14 +143,6 @@ is_own_address(const char *address)
     return is_own;
 }
 
-static bool
-serves_ceph(void)
-{
-    g_autoptr(GDir) osds = g_dir_open("/var/lib/ceph/osd", 0, NULL);
-
-    return osds != NULL && g_dir_read_name(osds) != NULL;
-}
-
 /* @device: "/sys/devices/platform/host3/session1/target3:0:0/…" */
 static Reach
 reach_of_disk(const char *device)
@@ -174,7 +151,7 @@ reach_of_disk(const char *device)
     const char *session = strstr(device, "/session");
 
     if (g_str_has_prefix(strrchr(device, '/'), "/rbd")) {
-        return serves_ceph() ? REACH_UNBLOCKABLE : REACH_KERNEL_CLIENT;
+        return REACH_KERNEL_CLIENT;
     }
     if (host == NULL || session == NULL) {
         return REACH_UNBLOCKABLE;
@@ -273,7 +250,7 @@ reach_of_mount(const char *line)
         return REACH_LOCAL;
     }
     if (strcmp(fields[0], "ceph") == 0) {
-        return serves_ceph() ? REACH_UNBLOCKABLE : REACH_KERNEL_CLIENT;
+        return REACH_KERNEL_CLIENT;
     }
     if (!g_strv_contains(clients, fields[0]) || address == NULL || strstr(line, "rdma") != NULL
         || strstr(line, ",proto=udp") != NULL) {
@@ -440,24 +417,50 @@ WritePaths *
 write_paths_find(const StorageMap *map, const GArray *pids, bool qemu_client)
 {
     WritePaths *paths = g_new0(WritePaths, 1);
-    g_autoptr(GateSockets) sockets = gate_sockets_new();
 
     paths->cached = g_array_new(FALSE, FALSE, sizeof(OpenFile));
     paths->qemu_client = qemu_client;
     for (guint i = 0; i < pids->len; i++) {
         scan_process(map, paths, g_array_index(pids, pid_t, i));
     }
-    if (qemu_client
-        && (!gate_sockets_note(sockets, pids, NULL) || gate_sockets_any_local(sockets))) {
-        note_reach(paths, REACH_UNBLOCKABLE, "a server on this node");
-    }
     return paths;
 }
 
-bool
-write_paths_are_shared(const WritePaths *paths)
+void
+write_paths_add_sockets(WritePaths *paths, uint32_t vmid, const GArray *pids,
+                        const GateSockets *all)
 {
-    return paths->kernel_client || paths->qemu_client || paths->unblockable != NULL;
+    g_autoptr(GArray) cgroups = g_array_new(FALSE, FALSE, sizeof(uint64_t));
+    g_autoptr(GateSockets) held = gate_sockets_new();
+    g_autoptr(GateSockets) created = gate_sockets_new();
+    g_autoptr(GateSockets) orphans = gate_sockets_new();
+
+    if (all != NULL) {
+        gate_sockets_add_held(held, all, pids);
+    }
+    if (all == NULL || !gate_notes_learn_cgroups(vmid, held, NULL)
+        || !gate_notes_cgroups(vmid, cgroups, NULL)) {
+        note_obstacle(paths, "its network connections cannot be listed");
+        return;
+    }
+    gate_sockets_add_created(created, all, cgroups);
+    gate_sockets_add_orphans(orphans, all, cgroups);
+    paths->qemu_client |= gate_sockets_any_data(orphans); /* the disk may be detached by now */
+    paths->unsent = paths->qemu_client && gate_sockets_any_data(created);
+    if (paths->qemu_client && gate_sockets_any_local(created)) {
+        note_reach(paths, REACH_UNBLOCKABLE, "a server on this node");
+    }
+}
+
+void
+write_paths_describe(const WritePaths *paths, const char *host_obstacle, HaFrozen *frozen)
+{
+    frozen->shared = paths->kernel_client || paths->qemu_client || paths->unblockable != NULL;
+    frozen->directory = paths->directory;
+    frozen->unsent = paths->unsent;
+    frozen->vm->block = paths->kernel_client ? HA_BLOCK_KERNEL : HA_BLOCK_QEMU;
+    frozen->unblockable = g_strdup(
+        paths->unblockable == NULL && paths->kernel_client ? host_obstacle : paths->unblockable);
 }
 
 void
@@ -472,8 +475,8 @@ write_paths_free(WritePaths *paths)
     }
 }
 
-static bool
-has_network_root(void)
+bool
+write_paths_has_network_root(void)
 {
     g_autofree char *mountinfo = read_text("/proc/self", "mountinfo");
     g_auto(GStrv) lines = g_strsplit(mountinfo != NULL ? mountinfo : "", "\n", -1);
@@ -495,18 +498,4 @@ has_network_root(void)
         }
     }
     return false;
-}
-
-const char *
-write_paths_host_obstacle(const StorageMap *map, bool for_qemu_client)
-{
-    for (char **server = map->servers; for_qemu_client && *server != NULL; server++) {
-        if (is_own_address(*server)) {
-            return "this node serves a storage itself";
-        }
-    }
-    if (for_qemu_client && serves_ceph()) {
-        return "this node runs Ceph OSDs";
-    }
-    return has_network_root() ? "this node's root file system is on the network" : NULL;
 }

@@ -1,5 +1,7 @@
 #pragma once
 #include "base/section_config.h"
+#include "guest/sockets_priv.h"
+#include "ha/core/suspended.h"
 #include "ha/file_sync.h"
 
 /*
@@ -13,7 +15,6 @@ typedef struct {
     char **shared_paths;
     char **local_groups;  /* LVM volume groups that are not shared */
     char **qemu_storages; /* the IDs of those that QEMU may reach with a client of its own */
-    char **servers;       /* of those */
 } StorageMap;
 
 StorageMap *storage_map_new(const char *storage_cfg); /* (nullable) */
@@ -28,6 +29,7 @@ bool storage_map_names_client(const StorageMap *map, const char *text);
 typedef struct {
     bool kernel_client, qemu_client;
     bool directory;    /* it exports a directory that is not local */
+    bool unsent;       /* a connection of a client of its own holds unacknowledged data */
     char *unblockable; /* why; or NULL */
     char *obstacle;    /* why it cannot be suspended; or NULL */
     GArray *cached;    /* OpenFile: shared, and written through the page cache */
@@ -37,9 +39,13 @@ typedef struct {
 /** write_paths_find: @pids (element-type pid_t) should be frozen.
  *  @qemu_client: its configuration says so */
 WritePaths *write_paths_find(const StorageMap *map, const GArray *pids, bool qemu_client);
-bool write_paths_are_shared(const WritePaths *paths);
+/** write_paths_add_sockets: judges the connections of @vmid. @all: (nullable): NULL: unknown */
+void write_paths_add_sockets(WritePaths *paths, uint32_t vmid, const GArray *pids,
+                             const GateSockets *all);
+/** write_paths_describe: fills in what @frozen says about storage.
+ *  @host_obstacle: (nullable): why this host cannot block all of its traffic */
+void write_paths_describe(const WritePaths *paths, const char *host_obstacle, HaFrozen *frozen);
 void write_paths_free(WritePaths *paths);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(WritePaths, write_paths_free)
 
-/** write_paths_host_obstacle: (nullable): why this host cannot block any storage. */
-const char *write_paths_host_obstacle(const StorageMap *map, bool for_qemu_client);
+bool write_paths_has_network_root(void); /* this host's root file system is on the network */

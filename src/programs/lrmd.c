@@ -4,6 +4,8 @@
 #include "ha/core/lrm.h"
 #include "ha/host.h"
 #include "ha/lrm_socket.h"
+#include "ha/outage_risks.h"
+#include "ha/storage_block.h"
 #include "ops/ha/tasks.h"
 #include "sys/log.h"
 #include "sys/logind.h"
@@ -144,9 +146,12 @@ main(int argc, char **argv)
     }
     /* Guests that nobody put under HA are looked after as well. */
     GuestSteward *steward = guest_steward_new("quorate-lrmd", on_guest, host);
+    storage_block_prepare();
+    OutageRisks *risks = outage_risks_new();
     daemon.logind = q_logind_new("quorate-lrmd", "HA VMs are handled first", on_logind, &daemon);
     ha_host_run(host, &calls, &daemon);
     q_logind_free(daemon.logind);
+    outage_risks_free(risks);
     guest_steward_free(steward);
     lrm_socket_free(daemon.socket);
     ha_host_free(host);

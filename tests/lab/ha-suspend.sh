@@ -3,7 +3,7 @@
 # (S53 to S59). Cases: outage and alone (the default); drained, lengths, storage, unblocked, daemons, heals, many, busy,
 # tpm, and mixed, which needs the package of release 0.1.0 in $QUORATE_RELEASED_DEB.
 #
-# The lab's storage `shared` cannot be blocked, so a VM on it is killed unless QEMU drains it in 250 ms. The default
+# The lab's storage `shared` cannot be blocked, so a VM on it is killed unless QEMU drains it in 500 ms. The default
 # cases run beside other tests, and therefore use NFS, where a late drain leads to a block. The others need a quiet machine.
 # shellcheck source=tests/lab/lib.sh
 . "$(dirname "$0")/lib.sh"
@@ -19,7 +19,17 @@ suspended_count() { lab history | grep -c ' suspended$'; }
 are_suspended() { [ "$(suspended_count)" = "$1" ]; }
 is_gone() { lab history --json "$1" | holds "all(.[]; .node != \"$2\" or .end_ms != null)"; } # VMID NODE
 qemu_runs() { [ "$(on "$1" qm status "$2")" = "status: running" ]; }
-is_blocked() { on "$1" tc filter show dev vmbr0 egress | grep -q bpf; }
+# vm_block NODE query|detach: the BPF program on the parent of the gates. Source: bpf(2)
+vm_block() {
+    on "$1" python3 -S -c '
+import ctypes, os, platform, struct, sys
+gates = os.open("/sys/fs/cgroup/quorate.slice", os.O_RDONLY)
+command, fields = (16, (gates, 1, 0)) if sys.argv[1] == "query" else (9, (gates, 0, 1))
+attributes = ctypes.create_string_buffer(struct.pack("3I", *fields), 128)
+failed = ctypes.CDLL(None).syscall({"x86_64": 321, "aarch64": 280}[platform.machine()], command, attributes, 128)
+sys.exit(failed != 0 or (command == 16 and struct.unpack_from("I", attributes, 24)[0] == 0))' "$2"
+}
+is_blocked() { vm_block "$1" query; }
 resets() { grep -c 'watchdog expired' "${QUORATE_LAB_DIR:-/var/lib/quorate-lab}/$LAB_NAME/hardware.log"; }
 cut_all() { lab partition node1 node2 node3 > /dev/null; }
 heal() { lab heal > /dev/null; }
@@ -112,7 +122,7 @@ case_storage() {
     ok "a VM runs on NFS"
     nfs_boot=$(guest_boot_id 105); before=$(alive)
     lab server stop nfs; sleep 1; cut_all
-    within 20 is_blocked node1; ok "storage and network lost: the node blocks its traffic"
+    within 20 is_blocked node1; ok "storage and network lost: the node blocks the VM's traffic"
     lab server cont nfs
     lab daemon kill node1 lrmd; sleep 12
     is_blocked node1; ok "the block outlives quorate-lrmd"
@@ -131,13 +141,13 @@ case_storage() {
     same "$(guest_read 105)" after "its disk has what was acknowledged"
 }
 
-# With this tolerance the block's own deadline is 32 s away.
+# With this tolerance the block's own deadline is 34 s away.
 case_unblocked() {
     guest_create node1 105 --virtio0 nfs:0.1,cache=none && add node1 105 && guest_write 105 before; ok "a VM runs on NFS"
     on node1 pvesh set /cluster/options --ha tolerance=30; within 30 ha_says node1 'times node1: tolerance 30 s'
     lab server stop nfs; sleep 1; cut_all
-    within 60 is_blocked node1 && within 10 eval 'on node1 qm status 105 | grep -q ha-suspended'; ok "the node blocks its traffic"
-    on node1 tc filter del dev vmbr0 egress
+    within 60 is_blocked node1 && within 10 eval 'on node1 qm status 105 | grep -q ha-suspended'; ok "the node blocks the VM's traffic"
+    vm_block node1 detach
     expected_resets=1
     within 4 eval '[ "$(resets)" = 1 ]'; ok "the filter is removed by hand: the node is reset within 4 s ($took_ms ms)"
     lab server cont nfs; heal
@@ -218,7 +228,7 @@ case_many() {
     within 300 ha_has_started node1 $(seq 200 249) && within 120 qemu_runs node1 249; ok "50 HA VMs run on node1"
     # shellcheck disable=SC2016 # for the host
     on node1 sh -c 'for pid in $(pgrep qemu-system); do renice -n -15 -p $(ls /proc/$pid/task); echo -15 > /proc/$pid/autogroup; done' > /dev/null 2>&1
-    for round in 1 2 3; do
+    for round in $(seq 10); do
         within 120 during 3 qemus_are_idle node1; before=$(alive)
         cut_all; sleep 8
         said=$(on node1 grep 'VMs are suspended' /var/log/quorate/quorate-lrmd.log | sed -n "${round}p")

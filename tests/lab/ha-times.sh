@@ -38,7 +38,7 @@ is "$(on node3 pvecm addlink 10.77.1.0/24 2>&1)" "*node2 has 10.77.1.2*link 1 is
 within 60 eval '! ha_says node1 "only one link"';                       ok "the warning is gone"
 
 on node1 pvesh set /cluster/options --ha tolerance=30
-within 60 times_are '.tolerance == 30 and .failover == 34.9';           ok "a tolerance reaches every lease"
+within 60 times_are '.tolerance == 30 and .failover == 37.4';           ok "a tolerance reaches every lease"
 within 60 times_are '.node == "node3" or .watchdog.timeout_ms == 30000'; ok "and the timeout of each open watchdog"
 is "$(on node1 ha-manager status)" "*'ha: tolerance=4'*failover to 8.9 s*" "the status says what would shorten the failover"
 losses="$(lease_losses node1) $(lease_losses node2)" # a busy machine may have caused some under the short tolerance
@@ -80,6 +80,6 @@ ok "whose times use the result"
 
 on node2 sh -c 'echo granularity_ms=4000 >> /etc/quorate/quorate.conf'; lab daemon restart node2 watchdogd
 on node1 ha-manager relocate vm:101 node2 > /dev/null; within 60 ha_has_started node2 101
-soon 10 "*node2: tolerance 12 s, watchdog reset by 17 s, lease 19 s*node3: tolerance 12 s, watchdog reset by 14 s*may fire 4 s late*" \
+soon 10 "*node2: tolerance 12 s, watchdog reset by 17.5 s, lease 19.5 s*node3: tolerance 12 s, watchdog reset by 14.5 s*may fire 4 s late*" \
     "a late watchdog lengthens the lease of its node alone" on node1 ha-manager status
 same "$(lab history --overlaps 101)$(lab history --overlaps 102)" ""    "no VM ran twice"

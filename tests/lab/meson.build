@@ -49,6 +49,11 @@ foreach part : ['drained', 'lengths', 'storage', 'unblocked', 'daemons', 'heals'
   test('soak-ha-suspend-' + part, find_program('ha-suspend.sh'), args: [meson.project_build_root(), part],
     suite: 'soak', is_parallel: false, timeout: 1800)
 endforeach
+foreach part : [['beside'], ['switchover'], ['load', 'shared'], ['load', 'nfs'], ['load', 'iscsi'], ['load', 'rbd'],
+                ['late', 'nfs'], ['late', 'iscsi'], ['late', 'rbd']]
+  test('soak-ha-outage-' + '-'.join(part), find_program('ha-outage.sh'), args: [meson.project_build_root(), part],
+    suite: 'soak', is_parallel: false, timeout: 3600)
+endforeach
 test('soak-ha-stall-bound', find_program('ha-stall.sh'), args: [meson.project_build_root(), 'bound'],
   suite: 'soak', is_parallel: false, timeout: 900)
 # 50 starts and 50 migrations, each with 1,000 idle connections.

@@ -36,6 +36,9 @@ bool ha_delete_keys(ApiCall *call, QSection *section, char **keys, const char *c
 
 /** ha_suspension_rows: adds the suspended VMs and recent self-fences of this node, @node. */
 void ha_suspension_rows(const char *node, JsonArray *rows);
+/** ha_outage_rows: adds the VMs of @node that a network outage would kill. */
+void ha_outage_rows(CfsClient *cfs, const char *node, JsonArray *rows);
+void ha_outage_explain(CfsClient *cfs, const char *sid, JsonObject *answer); /* the same for one */
 
 /** ha_times_rows: adds the times of each node, advice and warnings to the rows of the status. */
 void ha_times_rows(CfsClient *cfs, JsonArray *rows);

@@ -218,6 +218,7 @@ explain_run(ApiCall *call, const void *data, GError **error)
         add_missing(answer, sid, missing_from);
     }
     add_way_out(cfs, sid, answer);
+    ha_outage_explain(cfs, sid, answer);
     add_last_failure(call, world, sid, answer);
     add_last_decision(call, world, sid, answer);
     return q_json_node_object(answer);

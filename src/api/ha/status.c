@@ -493,6 +493,9 @@ all_rows(ApiCall *call, bool for_people, GError **error)
     if (for_people) {
         ha_times_rows(view.cfs, rows);
         ha_suspension_rows(cfs_client_node(view.cfs), rows);
+        for (guint i = 0; i < view.nodes->len; i++) {
+            ha_outage_rows(view.cfs, view.nodes->pdata[i], rows);
+        }
     }
     for (guint i = 0; i < sids->len; i++) {
         add_service(&view, rows, sids->pdata[i]);

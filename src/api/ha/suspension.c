@@ -1,6 +1,7 @@
 #include "api/ha/ha_priv.h"
 #include "api/ha/methods.h"
 #include "guest/frozen.h"
+#include "ha/outage_risks.h"
 #include "ha/self_fences.h"
 #include "sys/clock.h"
 
@@ -88,6 +89,36 @@ ha_suspension_rows(const char *node, JsonArray *rows)
     add_recent_losses(rows, node);
 }
 
+void
+ha_outage_rows(CfsClient *cfs, const char *node, JsonArray *rows)
+{
+    g_autoptr(JsonArray) risks = outage_risks_read(cfs, node);
+
+    for (guint i = 0; i < json_array_get_length(risks); i++) {
+        JsonObject *risk = json_array_get_object_element(risks, i);
+        g_autofree char *subject = g_strdup_printf("VM %d", (int)q_json_int(risk, "vmid", 0));
+        g_autofree char *text = outage_risk_text(risk, subject);
+
+        add_row(rows, "outage", node, text);
+    }
+}
+
+void
+ha_outage_explain(CfsClient *cfs, const char *sid, JsonObject *answer)
+{
+    const char *node = q_json_string(answer, "node", NULL);
+    g_autoptr(JsonArray) risks = node != NULL ? outage_risks_read(cfs, node) : json_array_new();
+
+    for (guint i = 0; i < json_array_get_length(risks); i++) {
+        JsonObject *risk = json_array_get_object_element(risks, i);
+        g_autofree char *text = outage_risk_text(risk, "this VM");
+
+        if (q_json_int(risk, "vmid", 0) == ha_sid_vmid(sid)) {
+            json_array_add_string_element(q_json_array(answer, "why"), text);
+        }
+    }
+}
+
 /* ------------------------------------------------------------------ the method */
 
 typedef struct {
@@ -103,6 +134,10 @@ static const ApiColumn columns[] = {
     { "suspended", API_ARRAY,
       .doc = "The VMs that are suspended now: vmid, since, blocked (its storage is), resets (the "
              "node does if the VM cannot be resumed), text." },
+    { "risks", API_ARRAY,
+      .doc =
+          "The HA VMs that a network outage would kill: vmid, node, certain (false: only if QEMU "
+          "does not finish its writes in time), reason." },
     { "events", API_ARRAY,
       .doc = "Suspensions, resumes, kills and resets, oldest first: time, boot, event, text." },
     { 0 },
@@ -112,7 +147,11 @@ static JsonNode *
 run(ApiCall *call, const void *data, GError **error)
 {
     JsonObject *answer = json_object_new();
+    CfsClient *cfs = api_cfs(call, NULL);
 
+    json_object_set_array_member(answer, "risks",
+                                 cfs != NULL ? outage_risks_read(cfs, cfs_client_node(cfs))
+                                             : json_array_new());
     json_object_set_array_member(answer, "suspended", suspended_vms());
     json_object_set_array_member(answer, "events", ha_self_fences_read(HA_SELF_FENCES_FILE));
     return q_json_node_object(answer);

@@ -115,7 +115,8 @@ lease_left(const Replica *r, const char *name, const LeaseRecord *lease)
 
     if (clock == NULL)
         return lease->lapse_ms;
-    return MAX(lease->lapse_ms - clocks_elapsed_voter(&clock->since, &r->now), 0);
+    return MAX(lease->lapse_ms - clocks_elapsed_voter(&clock->since, &r->now),
+               grace_left_ms(r, name, &r->now));
 }
 
 static uint64_t

@@ -263,6 +263,7 @@ typedef struct {
     int64_t hold_ms;  /* K of that lease; 0: there was none */
     Clocks began;     /* the OPEN of the last grace */
     bool has_begun;
+    int64_t wait_ms; /* from then, for the nodes that are missing; 0: all were back */
 } Grace;
 
 struct Replica {
@@ -526,3 +527,4 @@ char *adopt_split_refusal(Replica *r);       /* (transfer full) (nullable): why 
 void grace_leave_view(Replica *r);
 void grace_note_renewal(Replica *r, const char *name, const LeaseClock *clock);
 void grace_open(Replica *r);
+int64_t grace_left_ms(const Replica *r, const char *name, const Clocks *now); /* of that lease */

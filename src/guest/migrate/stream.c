@@ -3,6 +3,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 #include "guest/migrate/source_priv.h"
+#include "guest/unfinished.h"
+#include "guest/writes.h"
 #include "sys/clock.h"
 
 /*
@@ -167,6 +169,7 @@ migrate_begin_stream(Source *source, const char *address, int port, GError **err
 
     unlink(stopped); /* of an earlier one */
     unlink(paused);
+    guest_migration_begin(call, source->paused);
     choose_downtime(source);
     if (qmp == NULL || !migrate_tls_add(qmp, call->cfs, call->vmid, false, error)
         || !set_parameters(source, qmp, error)
@@ -359,11 +362,29 @@ send_continue(Source *source, Qmp *qmp)
     }
 }
 
+/* S30: QEMU has drained its open connections, but not one that it has replaced earlier. */
+static bool
+end_old_writes(Source *source)
+{
+    g_autoptr(GError) error = NULL;
+
+    if (!guest_writes_end_orphans(source->job->call.vmid, &error)) {
+        migrate_give_reason(source, "%s", error->message);
+        source->view.cancel = true;
+    }
+    return error == NULL;
+}
+
 static void
 act(Source *source, Qmp *qmp, MigrationAction action)
 {
     g_autoptr(JsonObject) event = NULL;
+    bool hands_over = source->view.early ? action == MIGRATION_COMMIT && !source->view.asked
+                                         : action == MIGRATION_CONTINUE;
 
+    if (hands_over && !end_old_writes(source)) {
+        return;
+    }
     switch (action) {
     case MIGRATION_CANCEL:
         source->view.cancelled = qmp_do(qmp, "migrate_cancel", NULL, QMP_COMMAND_MS, NULL);

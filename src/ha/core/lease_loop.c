@@ -284,11 +284,23 @@ keep(LeaseLoop *loop)
     }
 }
 
+/* S53: from the first missed renewal until each VM is suspended or dead. */
+static void
+set_urgency(LeaseLoop *loop)
+{
+    int64_t age_ms = ha_elapsed_ms(loop->state.heard, loop->env->now(loop->env));
+    bool has_missed = loop->state.phase == LEASE_HELD && age_ms >= 2L * loop->env->timing->renew_ms;
+
+    suspension_set_urgent(loop->suspension, loop->state.generation,
+                          has_missed || loop->state.phase == LEASE_ENDING);
+}
+
 static void
 step(LeaseLoop *loop)
 {
     if (is_renewed(loop))
         keep(loop);
+    set_urgency(loop);
     if (loop->state.phase == LEASE_HELD) {
         HaLease lease = { .generation = loop->state.generation, .heard = loop->state.heard };
         suspension_step(loop->suspension, take_block_over(loop) ? &lease : NULL);

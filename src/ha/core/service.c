@@ -250,10 +250,37 @@ step_stopped(HaRound *round, HaService *service)
         service_set(round, service, HA_STATE_REQUEST_START, service->node, NULL, -1);
 }
 
+/* Its node is one that the rules allow, though perhaps not the preferred one. */
+static bool
+may_start_on_its_node(HaRound *round, const HaService *service)
+{
+    g_autoptr(GPtrArray) allowed = NULL;
+    g_autoptr(GPtrArray) preferred = NULL;
+    g_autoptr(GHashTable) apart = round_apart(round, service->sid);
+    g_autoptr(GHashTable) together = round_together(round, service->sid);
+
+    round_candidates(round, service->sid, &allowed, &preferred);
+    return g_ptr_array_find_with_equal_func(allowed, service->node, g_str_equal, NULL)
+           && round_can_host(round, service, service->node) && !round_is_stuck(round, service)
+           && !g_hash_table_contains(apart, service->node)
+           && g_hash_table_size(together) == (guint)g_hash_table_contains(together, service->node);
+}
+
+/* A VM that is down starts where its disks are, and is migrated afterwards. On shared storage, a
+ * move before the start transfers nothing. */
+static bool
+starts_first(HaRound *round, const HaService *service)
+{
+    const HaConfig *config = round_config(round, service->sid);
+
+    return !service->running && config != NULL && config->copies != NULL
+           && round_online(round, service->node) && may_start_on_its_node(round, service);
+}
+
 static void
 step_request_start(HaRound *round, HaService *service)
 {
-    if (round->world->datacenter->rebalance_on_start) {
+    if (round->world->datacenter->rebalance_on_start && !starts_first(round, service)) {
         const char *node = round_choose(round, service, HA_PREFER_BEST);
         bool moved = node != NULL && !g_str_equal(node, service->node);
         round_emit(round, ha_event_new(HA_EVENT_START_BALANCE, HA_F_SID, service->sid, HA_F_NODE,
@@ -594,7 +621,8 @@ step_started(HaRound *round, HaService *service)
         return;
     }
 
-    bool waits = preference == HA_PREFER_STAY && round_own_move_waits(round, service);
+    bool waits = preference == HA_PREFER_STAY
+                 && (round_own_move_waits(round, service) || starts_first(round, service));
     const char *chosen = waits ? service->node : round_choose(round, service, preference);
     if (chosen != NULL && !g_str_equal(chosen, service->node)) {
         started_move(round, service, chosen);

@@ -80,6 +80,12 @@ why_not_drained(const HaFrozen *frozen)
     if (!frozen->stopped) {
         return "QEMU did not finish its writes in time";
     }
+    if (!frozen->frozen) {
+        return "its threads did not stop in time";
+    }
+    if (frozen->unsent) {
+        return "a connection to its storage holds unsent data";
+    }
     if (frozen->continued) {
         return "a task resumed it before the freeze";
     }
@@ -87,7 +93,7 @@ why_not_drained(const HaFrozen *frozen)
         return "a disk has an I/O error";
     }
     if (frozen->writers) {
-        return "a block job or export can write to its disks";
+        return "a block job, an export or a helper can write to its disks";
     }
     return frozen->unsynced ? "its cached writes could not be flushed in time" : NULL;
 }
@@ -95,7 +101,7 @@ why_not_drained(const HaFrozen *frozen)
 bool
 ha_frozen_is_drained(const HaFrozen *frozen)
 {
-    return frozen->frozen && why_not_drained(frozen) == NULL;
+    return why_not_drained(frozen) == NULL;
 }
 
 char *
@@ -108,9 +114,6 @@ ha_frozen_judge(HaFrozen *frozen)
     }
     if (vm->start_id == NULL) {
         return g_strdup("it has no run record on this node");
-    }
-    if (!frozen->frozen) {
-        return g_strdup("its threads did not stop in time");
     }
     if (!frozen->shared || ha_frozen_is_drained(frozen)) {
         vm->block = HA_BLOCK_NONE;

@@ -8,8 +8,8 @@
 
 typedef enum {
     HA_BLOCK_NONE,   /* its disks are local or drained */
-    HA_BLOCK_QEMU,   /* it relies on the block for QEMU's own storage clients */
-    HA_BLOCK_KERNEL, /* for a client in the kernel, whose requests outlive the VM */
+    HA_BLOCK_QEMU,   /* for QEMU's own storage clients: its own traffic is blocked */
+    HA_BLOCK_KERNEL, /* for a kernel client, whose requests outlive the VM: the host's is too */
 } HaBlockKind;
 
 typedef enum {
@@ -46,9 +46,10 @@ typedef struct {
     HaSuspended *vm;   /* with the block that it would need; start_id NULL: it has no run record */
     char *obstacle;    /* why S53 kills it: "it has a host PCI device"; or NULL */
     char *unblockable; /* why its storage cannot be blocked; or NULL */
-    bool frozen;       /* each thread was seen not running */
     bool shared;       /* it can write to something that is not known to be local */
     /* The parts of S54 (b). */
+    bool frozen;    /* each thread was seen not running, so none is inside a write */
+    bool unsent;    /* a connection, open or orphaned, holds data */
     bool stopped;   /* `stop` has returned */
     bool continued; /* a `cont` followed */
     bool io_error;

@@ -24,6 +24,9 @@ struct Suspension {
     HaStep *check; /* of the block */
     HaTime checked, verified;
     bool is_verified;
+
+    bool knows_boost; /* else an earlier LRM may have left one */
+    bool is_boosted;
 };
 
 /* ------------------------------------------------------------------ steps and the note */
@@ -50,6 +53,14 @@ ha_step_unref(HaStep *step)
     g_atomic_rc_box_release_full(step, step_clear);
 }
 
+/* From s + K to the earliest moment at which the device may fire. */
+static int
+budget_ms(const HaTiming *timing)
+{
+    return MAX(timing->kill_ms, timing->fires_ms - timing->local_end_ms - timing->feed_check_ms
+                                    - timing->granularity_ms);
+}
+
 /* @vms: (transfer full) */
 static HaStep *
 start(Suspension *suspension, HaStepKind kind, HaGeneration generation, GPtrArray *vms)
@@ -60,6 +71,7 @@ start(Suspension *suspension, HaStepKind kind, HaGeneration generation, GPtrArra
                       .generation = generation,
                       .vms = vms,
                       .outcome = HA_PENDING,
+                      .budget_ms = budget_ms(suspension->env->timing),
                       .found = g_ptr_array_new_with_free_func((GDestroyNotify)ha_frozen_free) };
     suspension->env->start_step(suspension->env, step);
     return step;
@@ -296,6 +308,18 @@ suspension_verified(const Suspension *suspension, HaTime *at)
 
 /* ------------------------------------------------------------------ S53 */
 
+void
+suspension_set_urgent(Suspension *suspension, HaGeneration generation, bool urgent)
+{
+    if (suspension->env->start_step != NULL
+        && (!suspension->knows_boost || urgent != suspension->is_boosted)) {
+        suspension->knows_boost = true;
+        suspension->is_boosted = urgent;
+        ha_step_unref(start(suspension, urgent ? HA_STEP_BOOST : HA_STEP_RELAX, generation,
+                            ha_suspended_list()));
+    }
+}
+
 /* A RESUME counts only while its generation lasts. A thawing VM is treated like any running one. */
 static void
 take_back_resumes(Suspension *suspension, HaGeneration generation)
@@ -442,7 +466,9 @@ note_fresh(Suspension *suspension)
 static int64_t
 warning_ms(const Suspension *suspension)
 {
-    return suspension->began.boot_ms + (suspension->env->timing->kill_ms * 2 / 3);
+    const HaTiming *timing = suspension->env->timing;
+
+    return suspension->began.boot_ms + budget_ms(timing) - (timing->kill_ms / 3);
 }
 
 /* The reason has to be on disk before the reset, so it is reported while a proof may still come. */

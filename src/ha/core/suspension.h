@@ -16,6 +16,8 @@ typedef enum {
     HA_STEP_MOVE,   /* move the VM into a frozen cgroup in the gate of `generation` */
     HA_STEP_THAW,   /* thaw the VM and continue it */
     HA_STEP_KILL,   /* kill the VM while it is frozen, and prove it dead (S30) */
+    HA_STEP_BOOST,  /* give the VMs of `generation` the highest CPU weight, and no CPU limit */
+    HA_STEP_RELAX,  /* give all VMs their own CPU settings again */
 } HaStepKind;
 
 /*
@@ -28,6 +30,7 @@ struct HaStep {
     HaGeneration generation;
     GPtrArray *vms; /* HaSuspended: copies; exactly one for MOVE, THAW and KILL */
     HaOutcome outcome;
+    int budget_ms;    /* of a FREEZE: until the watchdog may fire; t of it is needed at least */
     char *why;        /* with HA_REFUSED */
     GPtrArray *found; /* HaFrozen: added by a FREEZE */
 };
@@ -52,6 +55,9 @@ const HaSuspensionNote *suspension_note(const Suspension *suspension); /* the pr
  */
 bool suspension_end(Suspension *suspension, HaGeneration generation, bool suspend,
                     uint64_t lineage);
+
+/** suspension_set_urgent: whether the VMs of @generation may soon have to drain or exit. */
+void suspension_set_urgent(Suspension *suspension, HaGeneration generation, bool urgent);
 
 /** suspension_step: for the time between two ends: verifies the block, kills, and resumes.
  *  @lease: (nullable): held, and watchdogd keeps its deadline and no other */

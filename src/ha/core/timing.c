@@ -7,6 +7,8 @@ enum {
     STEADY_SLACK_MS = 2000,
     CLASSIC_FIRES_MS = 60000,
     CLASSIC_LAPSE_MS = 120000,
+    BONUS_FROM_MS = 5000,
+    BONUS_MAX_MS = 5000,
     DEVICE_MAX_MS = 60000, /* most watchdog devices can count this far */
 };
 
@@ -42,6 +44,15 @@ static int
 fires_after_end_ms(const HaTiming *t, int local_end_ms)
 {
     return local_end_ms + t->kill_ms + t->feed_check_ms + t->granularity_ms;
+}
+
+/* A long tolerance also buys time for the drain (S53), which lengthens W and L. */
+static int
+drain_bonus_ms(const HaTiming *t, int local_end_ms)
+{
+    int bonus_ms = (local_end_ms - BONUS_FROM_MS) / 10 / 500 * 500;
+
+    return t->tolerance_ms > 0 ? CLAMP(bonus_ms, 0, BONUS_MAX_MS) : 0;
 }
 
 /* (4) */
@@ -198,7 +209,8 @@ ha_timing_fit_device(HaTiming *timing, int timeout_ms, int late_ms)
 
     t->device_ms = timeout_ms > 0 ? timeout_ms : t->device_ms;
     t->granularity_ms = MAX(t->granularity_ms, late_ms);
-    t->fires_ms = MAX(fires_after_end_ms(t, t->local_end_ms), round_up(fires_while_fed_ms(t), 50));
+    t->fires_ms = MAX(fires_after_end_ms(t, t->local_end_ms) + drain_bonus_ms(t, t->local_end_ms),
+                      round_up(fires_while_fed_ms(t), 50));
     t->lapse_ms = MAX(t->lapse_ms, lapse_for_ms(t, t->fires_ms));
 }
 
@@ -207,7 +219,7 @@ ha_timing_fit_device(HaTiming *timing, int timeout_ms, int late_ms)
 static int
 fires_of_grant_ms(const HaTiming *t, const HaLeaseTimes *times)
 {
-    int usual_ms = fires_after_end_ms(t, times->hold_ms);
+    int usual_ms = fires_after_end_ms(t, times->hold_ms) + drain_bonus_ms(t, times->hold_ms);
     bool is_usual =
         times->lapse_ms == lapse_for_ms(t, usual_ms) || times->lapse_ms == CLASSIC_LAPSE_MS;
     int latest_ms = latest_fires_ms(t, times->lapse_ms);

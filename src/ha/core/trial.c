@@ -24,6 +24,7 @@ move_free(gpointer data)
     g_free(move->sid);
     g_free(move->from);
     g_free(move->to);
+    g_free(move->started_on);
     g_free(move);
 }
 
@@ -160,6 +161,15 @@ trial_commit(HaEnv *env, const HaCommit *commit, GError **error)
     return HA_DONE;
 }
 
+static bool
+has_started(const HaTrial *trial, const HaService *service)
+{
+    const HaConfig *config = ha_world_config(trial->world, service->sid);
+
+    return config != NULL && config->run != NULL
+           && g_strcmp0(config->run->node, service->node) == 0;
+}
+
 static void
 note_move(HaTrial *trial, const char *sid, const char *from, const char *to, const char *action)
 {
@@ -173,6 +183,10 @@ note_move(HaTrial *trial, const char *sid, const char *from, const char *to, con
         move->from = g_strdup(from);
         g_hash_table_insert(trial->moves, move->sid, move);
     }
+    const HaService *service = ha_status_service(trial->world->status, sid);
+    if (g_strcmp0(move->action, "recover") == 0 && move->started_on == NULL && service != NULL
+        && has_started(trial, service))
+        move->started_on = g_strdup(from);
     replace(&move->to, to);
     /* Who is recovered and moved on was down all the same. */
     if (g_strcmp0(move->action, "recover") != 0)
@@ -413,6 +427,24 @@ compare_moves(gconstpointer a, gconstpointer b)
     return g_strcmp0((*(HaTrialMove *const *)a)->sid, (*(HaTrialMove *const *)b)->sid);
 }
 
+/* A VM that is recovered, starts, and is then migrated has a move for each step. */
+static void
+split_moves(GPtrArray *moves)
+{
+    for (guint i = moves->len; i-- > 0;) {
+        HaTrialMove *move = moves->pdata[i];
+
+        if (move->started_on != NULL && !g_str_equal(move->started_on, move->to)) {
+            HaTrialMove then = { .sid = g_strdup(move->sid),
+                                 .from = g_strdup(move->started_on),
+                                 .to = move->to,
+                                 .action = "migrate" };
+            move->to = g_steal_pointer(&move->started_on);
+            g_ptr_array_insert(moves, (gint)i + 1, g_memdup2(&then, sizeof then));
+        }
+    }
+}
+
 GPtrArray *
 ha_trial_moves(HaTrial *trial)
 {
@@ -429,5 +461,6 @@ ha_trial_moves(HaTrial *trial)
             g_ptr_array_add(moves, move);
     }
     g_ptr_array_sort(moves, compare_moves);
+    split_moves(moves);
     return moves;
 }

@@ -13,6 +13,7 @@ typedef struct {
     char *from;
     char *to;
     const char *action; /* "recover", "migrate", "relocate", "start" */
+    char *started_on;   /* where it ran after its recovery, if it was moved again; or NULL */
 } HaTrialMove;
 
 /** ha_trial_new: @world is copied, @timing borrowed. Automatic rebalancing is off in it: it has no

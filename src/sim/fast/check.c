@@ -68,6 +68,7 @@ check_continued(Qemu *qemu)
 
     fast->result->checks++;
     suspend_overtake(fast, qemu->sid, qemu);
+    suspend_continued(qemu);
     g_hash_table_remove(fast->owed, qemu->sid);
     if (!has_left(qemu->sid, qemu->host, fast))
         g_hash_table_insert(fast->ran_on, qemu->sid, qemu->host);
@@ -160,6 +161,34 @@ check_recorded(Qemu *qemu, const HaRun *run)
                      qemu->host->name);
 }
 
+static Pace *
+pace_of(Fast *fast, const char *sid)
+{
+    if (!g_hash_table_contains(fast->paces, sid))
+        g_hash_table_insert(fast->paces, g_strdup(sid), g_new0(Pace, 1));
+    return g_hash_table_lookup(fast->paces, sid);
+}
+
+/* 38: unless a fault or an administrator has interfered since the recovery. */
+static void
+check_started_first(Host *host, const HaJob *job)
+{
+    Fast *fast = host->fast;
+    Pace *pace = pace_of(fast, job->sid);
+    const HaConfig *config = check_config(fast, job->sid);
+    const HaService *service = ha_status_service(fast->committed->world.status, job->sid);
+
+    if (job->kind == HA_JOB_MOVE && g_strcmp0(pace->recovered_to, host->name) == 0
+        && pace->fault_events == fast->fault_events && config != NULL && config->copies != NULL
+        && config->state == HA_REQUEST_STARTED && service != NULL && service->own_move != NULL
+        && ha_status_node(fast->committed->world.status, host->name) == HA_NODE_ONLINE
+        && !storage_lacks(host, job->sid)
+        && rules_surely_allow(&fast->committed->world, job->sid, host->name))
+        fast_violate(fast, 38, "%s stays down while its disks are migrated from %s to %s", job->sid,
+                     host->name, job->target);
+    pace->recovered_to = NULL;
+}
+
 /* 24: S34, written down a second time and on purpose not shared with the core. */
 void
 check_recovered(Fast *fast, const HaConfig *config, const HaChange *change)
@@ -170,6 +199,8 @@ check_recovered(Fast *fast, const HaConfig *config, const HaChange *change)
     const HaLeaseView *lease = lease_accepted(fast, name);
     bool other_boot = false;
 
+    pace_of(fast, config->sid)->recovered_to = g_intern_string(change->to);
+    pace_of(fast, config->sid)->fault_events = fast->fault_events;
     if (run == NULL)
         return;
     for (guint i = 0; i < fast->count; i++) {
@@ -335,12 +366,11 @@ static void
 check_pace(Fast *fast, const HaJob *job)
 {
     enum { WINDOW_MS = 2000, JOBS_MAX = 16 };
-    Pace *pace = g_hash_table_lookup(fast->paces, job->sid);
+    Pace *pace = pace_of(fast, job->sid);
 
-    if (pace == NULL || fast->now_ms - pace->since_ms > WINDOW_MS) {
-        pace = g_new(Pace, 1);
-        *pace = (Pace){ fast->now_ms, 0 };
-        g_hash_table_insert(fast->paces, g_strdup(job->sid), pace);
+    if (pace->jobs == 0 || fast->now_ms - pace->since_ms > WINDOW_MS) {
+        pace->since_ms = fast->now_ms;
+        pace->jobs = 0;
     }
     if (++pace->jobs > JOBS_MAX)
         fast_violate(fast, 31, "%s is started, stopped or moved %u times within %d ms", job->sid,
@@ -352,6 +382,7 @@ void
 check_submitted(Host *host, const HaJob *job)
 {
     check_pace(host->fast, job);
+    check_started_first(host, job);
     host->fast->result->checks++;
     if (job->kind == HA_JOB_START && !ha_generation_none(job->generation)
         && find_promise(host, job->generation) == NULL)

@@ -115,7 +115,7 @@ env_read(HaEnv *env)
     seen->quorate = host->quorate && host->procs[PROC_CFSD].alive && host->visible != NULL;
     seen->boot = host->boot;
     seen->cfsd_level = host->outdated ? 0 : 1;
-    seen->grace = host->fast->now_ms < host->grace_ms;
+    seen->grace = host->fast->now_ms < MAX(host->grace_ms, host->wait_ms);
     seen->wall_s = host->fast->now_ms / 1000 + host->wall_offset_s;
     seen->local = &host->local;
     if (seat->proc == PROC_LRMD) {
@@ -437,6 +437,11 @@ env_commit(HaEnv *env, const HaCommit *commit, GError **error)
     }
     if (commit->lease != NULL)
         check_acts(seat->host, commit->generation, commit->lease);
+    for (guint i = 0; i < commit->changes->len; i++) {
+        const HaChange *change = commit->changes->pdata[i];
+        if (change->kind == HA_CHANGE_RUN_CLEAR)
+            suspend_end_orphans(seat->host, change->sid);
+    }
     Op *op = op_new(seat->host, seat->proc, OP_COMMIT);
     op->commit = copy_commit(commit);
     op_send(op);
@@ -509,6 +514,7 @@ clear_record(Host *host, const HaConfig *config)
     Op *op = op_new(host, PROC_LRMD, OP_RUN_CLEAR);
     Task *task = g_new0(Task, 1);
 
+    suspend_end_orphans(host, config->sid);
     task->refs = 1;
     task->host = host;
     task->boot = g_strdup(host->boot);

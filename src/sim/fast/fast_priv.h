@@ -218,10 +218,13 @@ struct Host {
     HaSuspensionNote *note; /* in /run */
     GPtrArray *pending;     /* Qemu, alive or dead, with a write that has not left this host */
     bool blocked, has_blocked;
+    bool blocks_all; /* also its kernel clients */
+    bool boosted;
     guint steps;      /* of the suspension, under way and in order */
     int64_t steps_ms; /* when the last of them ends */
     bool outdated;    /* it runs the release before suspension */
     int64_t grace_ms; /* S59: until then */
+    int64_t wait_ms;  /* and until then for the missing hosts */
     bool was_minority;
 };
 
@@ -257,9 +260,12 @@ struct Qemu {
     Task *task;       /* of the target of a migration */
     bool frozen;
     HaGeneration frozen_in;
-    bool overtaken; /* since it was frozen, its VM ran elsewhere or its disks were changed */
-    bool may_write; /* it was moved after its RESUME */
-    bool is_due;    /* invariant 35 owes it a resume */
+    bool overtaken;  /* since it was frozen, its VM ran elsewhere or its disks were changed */
+    bool may_write;  /* it was moved after its RESUME */
+    bool is_due;     /* invariant 35 owes it a resume */
+    bool must_live;  /* and owes it a suspension, whatever CPU time it got */
+    bool has_orphan; /* it has closed a connection to its storage with a write in it */
+    bool is_blocked; /* its cgroups are in the host's block for single VMs */
     int64_t continued_ms;
     int64_t dead_ms;     /* true time from which nothing of it reaches a disk */
     int64_t norecord_ms; /* since when it lives without a record; 0: it has one */
@@ -316,9 +322,13 @@ typedef struct {
 } Promise;
 
 /* How many jobs there were for a service, since when. */
+enum { FAST_GRACE_MS = 20000 }; /* `ha: grace`, shortened to fit into a history */
+
 typedef struct {
     int64_t since_ms;
     guint jobs;
+    const char *recovered_to; /* and not started since; interned */
+    uint64_t fault_events;    /* at that recovery */
 } Pace;
 
 /* An update in order: accepted, and committed once a majority has it on disk. */
@@ -530,6 +540,8 @@ void suspend_seat(Seat *seat);
 void suspend_power_off(Host *host);
 bool suspend_holds(const Host *host, const char *sid); /* the note lists it */
 bool suspend_is_harmless(const Qemu *qemu);            /* it is suspended */
+void suspend_continued(Qemu *qemu); /* it may leave an orphaned socket from now on */
+void suspend_end_orphans(Host *host, const char *sid); /* guest/writes.h */
 bool suspend_prove_dead(Host *host, const char *sid);  /* NULL: all that the note does not list */
 void suspend_overtake(Fast *fast, const char *sid, const Qemu *except);
 void suspend_granted(Host *host);

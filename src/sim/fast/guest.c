@@ -297,6 +297,8 @@ start_record(Task *task)
     Host *host = task->host;
     Op *op = op_new(host, PROC_CFSD, OP_RUN);
 
+    if (guest_find(host, task->sid) == NULL)
+        suspend_end_orphans(host, task->sid);
     task->refs++;
     op->task = task;
     op_send(op);
@@ -341,6 +343,7 @@ stop_record(Task *task)
 {
     Op *op = op_new(task->host, PROC_CFSD, OP_RUN_CLEAR);
 
+    suspend_end_orphans(task->host, task->sid);
     task->refs++;
     op->task = task;
     op_send(op);

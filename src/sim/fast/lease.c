@@ -48,7 +48,9 @@ lease_left_for(const Host *voter, const LeaseMemory *memory, HaGeneration genera
     }
     const HaLeaseView *lease = lease_accepted(voter->fast, memory->name);
     int64_t lapse_ms = lease != NULL ? lease->times.lapse_ms : voter->fast->timing.lapse_ms;
-    return lapse_ms - since;
+    bool waits =
+        g_str_has_prefix(memory->name, "ha_agent_") && voter->wait_ms > voter->fast->now_ms;
+    return waits ? MAX(lapse_ms - since, voter->wait_ms - voter->fast->now_ms) : lapse_ms - since;
 }
 
 static void

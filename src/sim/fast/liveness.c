@@ -400,6 +400,17 @@ is_disarming(Fast *fast)
     return !g_str_equal(status->disarm_state, "disarmed");
 }
 
+/* S59: until then a voter waits for missing hosts. */
+static int64_t
+wait_end_ms(const Fast *fast)
+{
+    int64_t end_ms = 0;
+
+    for (guint i = 0; i < fast->count; i++)
+        end_ms = MAX(end_ms, fast->hosts[i]->wait_ms);
+    return end_ms;
+}
+
 /* Returns: since when it is @late, which begins now if it was not; 0: it is not */
 static int64_t
 late_since(Fast *fast, const char *what, bool late)
@@ -416,7 +427,7 @@ late_since(Fast *fast, const char *what, bool late)
         *since = fast->now_ms;
         g_hash_table_insert(fast->lost_since, g_strdup(what), since);
     }
-    return MAX(MAX(*since, fast->late_ms), fast->disturbed_ms);
+    return MAX(MAX(*since, fast->late_ms), MAX(fast->disturbed_ms, wait_end_ms(fast)));
 }
 
 /* Whoever began to switch its node off was lost: nobody may run there before that time is over. */
@@ -462,7 +473,7 @@ master_awaits_fencing(Fast *fast)
             && (host->power || !g_str_equal(host->seen_boot, lease->boot)))
             return false;
         candidates +=
-            can_work(fast, i) && fast->now_ms >= host->grace_ms
+            can_work(fast, i) && fast->now_ms >= MAX(host->grace_ms, host->wait_ms)
             && lease_left_for(host, lease_memory(fast, HA_MANAGER_LEASE), lease->generation) > 0;
     }
     return absent == 1 && candidates > 0 && net_members(fast->committed) > 2;

@@ -185,6 +185,7 @@ no_return(Task *task)
     Qemu *source, *target;
 
     if (goes_well(task, &source, &target)) {
+        suspend_end_orphans(source->host, source->sid);
         source->irrevocable = true;
         task_later(task, 10, 100, complete);
         return;

@@ -191,7 +191,13 @@ open_ring(Fast *fast, Host *host, uint64_t id, gpointer data)
         member->was_minority = false;
         if (has_grace) /* S59 */
             member->grace_ms = fast->now_ms + member->lrm_seat.timing.lapse_ms;
-        if (has_grace || member->last_epoch + 1 != ring->epoch) { /* it missed one (S21) */
+        bool was_waiting = fast->now_ms < member->wait_ms;
+        if (has_grace)
+            member->wait_ms = fast->now_ms + FAST_GRACE_MS;
+        if (ring->size >= net_members(fast->state))
+            member->wait_ms = 0;
+        if (has_grace || was_waiting
+            || member->last_epoch + 1 != ring->epoch) { /* it missed one (S21) */
             member->voter_mono_ms = host_mono(member);
             member->voter_raw_ms = host_now(member).raw_ms;
         }

@@ -4,6 +4,7 @@
  * Suspension (S53 to S59): the steps that ha/freezer.c carries out on a real host, and invariants
  * 2 and 33 to 35 for them. A write that was not drained stays pending until its VM is resumed, its
  * socket is destroyed or its host stands still, and it arrives at the worst moment without a block.
+ * So does a write in a connection that QEMU has closed, and some QEMUs get no CPU time at all.
  */
 
 typedef enum { DISK_LOCAL, DISK_QEMU, DISK_KERNEL, DISK_UNBLOCKABLE, DISK_UNFIT } DiskKind;
@@ -39,10 +40,42 @@ is_pending(const Qemu *qemu)
     return g_ptr_array_find(qemu->host->pending, qemu, NULL);
 }
 
+static bool
+is_blocked(const Qemu *qemu)
+{
+    return qemu->host->blocks_all || (qemu->is_blocked && disk_of(qemu) == DISK_QEMU);
+}
+
+/* One start in @one_in, without using the dice of the history. */
+static bool
+is_unlucky(const Qemu *qemu, guint kind, guint one_in)
+{
+    return fault_mix(qemu->host->fast->disk_dice, g_str_hash(qemu->start_id), kind) % one_in == 0;
+}
+
+void
+suspend_continued(Qemu *qemu)
+{
+    qemu->has_orphan = disk_of(qemu) == DISK_QEMU && is_unlucky(qemu, 1, 2);
+}
+
+void
+suspend_end_orphans(Host *host, const char *sid)
+{
+    for (guint i = 0; i < host->fast->qemus->len; i++) {
+        Qemu *qemu = host->fast->qemus->pdata[i];
+
+        if (qemu->has_orphan && qemu->host == host
+            && (sid != NULL ? g_str_equal(qemu->sid, sid) : !qemu->alive)) {
+            qemu->has_orphan = false;
+        }
+    }
+}
+
 bool
 suspend_is_harmless(const Qemu *qemu)
 {
-    return qemu->frozen && (!is_pending(qemu) || qemu->host->blocked);
+    return qemu->frozen && (!is_pending(qemu) || is_blocked(qemu));
 }
 
 /* ------------------------------------------------------------------ checkers */
@@ -54,7 +87,7 @@ check_pending(Host *host)
         const Qemu *qemu = host->pending->pdata[i];
 
         host->fast->result->checks++;
-        if (qemu->overtaken && !host->blocked) {
+        if (qemu->overtaken && !is_blocked(qemu)) {
             fast_violate(host->fast, 2,
                          "a late write of %s from %s reaches a disk in use elsewhere", qemu->sid,
                          host->name);
@@ -74,6 +107,11 @@ suspend_overtake(Fast *fast, const char *sid, const Qemu *except)
 
         if (qemu != except && qemu->frozen && g_str_equal(qemu->sid, sid)) {
             qemu->overtaken = true;
+        }
+        if (qemu != except && qemu->has_orphan && g_str_equal(qemu->sid, sid)) {
+            fast_violate(fast, 2,
+                         "an orphaned socket of %s on %s writes to a disk in use elsewhere", sid,
+                         qemu->host->name);
         }
     }
     suspend_tick(fast);
@@ -123,18 +161,22 @@ freeze_vm(Qemu *qemu)
     Fast *fast = qemu->host->fast;
     HaFrozen *found = g_new0(HaFrozen, 1);
     DiskKind disk = disk_of(qemu);
-    bool hangs = is_pending(qemu) || (qemu->continued && fast_chance(fast, fast->drain_hangs));
+    bool starves = fast->disk_dice != 0 && is_unlucky(qemu, 2, qemu->host->boosted ? 8 : 1);
+    bool hangs =
+        is_pending(qemu) || (qemu->continued && (fast_chance(fast, fast->drain_hangs) || starves));
 
     found->vm = g_new0(HaSuspended, 1);
     found->vm->sid = g_strdup(qemu->sid);
     found->vm->start_id = g_strdup(qemu->start_id);
     found->vm->block = disk == DISK_KERNEL ? HA_BLOCK_KERNEL : HA_BLOCK_QEMU;
-    found->frozen = true;
+    found->frozen = !starves;
+    found->unsent = qemu->has_orphan;
     found->shared = disk != DISK_LOCAL;
     found->stopped = !hangs;
     if (!qemu->continued || disk == DISK_UNFIT) {
         found->obstacle = g_strdup(qemu->continued ? "it has a host PCI device" : "it is starting");
-    } else if (hangs && disk != DISK_LOCAL && !is_pending(qemu) && !qemu->irrevocable) {
+    } else if ((hangs || qemu->has_orphan) && disk != DISK_LOCAL && !is_pending(qemu)
+               && !qemu->irrevocable) {
         /* A migration's source has drained and flushed its disks before the switchover. */
         g_ptr_array_add(qemu->host->pending, qemu);
     }
@@ -143,6 +185,10 @@ freeze_vm(Qemu *qemu)
     }
     ha_generation_parse(qemu->gate, &qemu->frozen_in);
     qemu->frozen = true;
+    qemu->has_orphan = qemu->has_orphan && !is_pending(qemu);
+    qemu->must_live = fast->calm_outage + 1 == fast->fault_events && found->obstacle == NULL
+                      && check_record(fast, qemu) != NULL
+                      && (disk != DISK_UNBLOCKABLE || (!hangs && qemu->host->boosted));
     return found;
 }
 
@@ -152,6 +198,9 @@ freeze_gate(Host *host, HaStep *step)
     g_autofree char *gate = ha_generation_text(step->generation);
     Fast *fast = host->fast;
 
+    if (!host->boosted) {
+        fast_violate(fast, 35, "%s drains its VMs without a higher CPU weight", host->name);
+    }
     g_hash_table_remove(host->gates, gate);
     for (guint i = 0; i < fast->alive->len; i++) {
         Qemu *qemu = fast->alive->pdata[i];
@@ -164,6 +213,23 @@ freeze_gate(Host *host, HaStep *step)
     guest_kill_tasks(host, gate);
     if (step->found->len > 0) {
         check_killed(host);
+    }
+}
+
+/* @vms: (nullable): replace those that were blocked before */
+static void
+set_blocked(Host *host, const GPtrArray *vms)
+{
+    host->blocked = vms != NULL;
+    host->blocks_all = host->blocks_all && vms != NULL;
+    for (guint i = 0; i < host->fast->qemus->len; i++) {
+        Qemu *qemu = host->fast->qemus->pdata[i];
+        const HaSuspended *vm = ha_suspended_find(vms, qemu->sid);
+
+        if (qemu->host == host) {
+            qemu->is_blocked = vm != NULL && vm->block != HA_BLOCK_NONE;
+            host->blocks_all |= vm != NULL && vm->block == HA_BLOCK_KERNEL;
+        }
     }
 }
 
@@ -181,7 +247,7 @@ lift_block(Host *host)
                          qemu->sid);
         }
     }
-    host->blocked = false;
+    set_blocked(host, NULL);
 }
 
 static HaOutcome
@@ -221,7 +287,8 @@ thaw_vm(Host *host, HaStep *step)
                      host->name);
     }
     g_ptr_array_remove(host->pending, qemu);
-    qemu->frozen = qemu->paused = qemu->irrevocable = qemu->is_due = qemu->may_write = false;
+    qemu->frozen = qemu->paused = qemu->irrevocable = qemu->is_due = qemu->may_write =
+        qemu->must_live = false;
     fast->result->resumes++;
     fast_say(fast, host, "%s is thawed", qemu->sid);
     check_continued(qemu);
@@ -234,6 +301,7 @@ suspend_prove_dead(Host *host, const char *sid)
 {
     bool proven = true;
 
+    suspend_end_orphans(host, sid);
     for (guint i = host->pending->len; i-- > 0;) {
         const Qemu *qemu = host->pending->pdata[i];
 
@@ -276,7 +344,7 @@ carry_out(Fast *fast, Host *host, uint64_t number, gpointer data)
         break;
     case HA_STEP_BLOCK:
         outcome = host->blocked || !fast_chance(fast, fast->swapped_out) ? HA_DONE : HA_REFUSED;
-        host->blocked = outcome == HA_DONE;
+        set_blocked(host, outcome == HA_DONE ? step->vms : NULL);
         host->has_blocked = true;
         break;
     case HA_STEP_CHECK:
@@ -294,6 +362,9 @@ carry_out(Fast *fast, Host *host, uint64_t number, gpointer data)
     case HA_STEP_KILL:
         outcome = kill_vm(host, step);
         break;
+    case HA_STEP_BOOST:
+    case HA_STEP_RELAX:
+        g_assert_not_reached();
     }
     host->steps -= step->kind != HA_STEP_KILL;
     step->why = outcome == HA_REFUSED ? g_strdup("it failed") : NULL;
@@ -310,6 +381,11 @@ env_start_step(HaEnv *env, HaStep *step)
     Fast *fast = host->fast;
     int64_t at_ms = fast->now_ms;
 
+    if (step->kind == HA_STEP_BOOST || step->kind == HA_STEP_RELAX) {
+        host->boosted = step->kind == HA_STEP_BOOST;
+        step->outcome = HA_DONE;
+        return;
+    }
     if (step->kind == HA_STEP_KILL) {
         at_ms += fast_dice(fast, 20, fast->timing.kill_ms);
     } else {
@@ -354,7 +430,13 @@ suspend_power_off(Host *host)
     ha_suspension_note_free(host->note);
     host->note = ha_suspension_note_parse(NULL);
     g_ptr_array_set_size(host->pending, 0);
-    host->blocked = host->has_blocked = false;
+    set_blocked(host, NULL);
+    host->has_blocked = host->boosted = false;
+    for (guint i = 0; i < host->fast->qemus->len; i++) {
+        Qemu *qemu = host->fast->qemus->pdata[i];
+
+        qemu->has_orphan = qemu->has_orphan && qemu->host != host;
+    }
 }
 
 /* ------------------------------------------------------------------ a change of disks (S57) */
@@ -472,18 +554,38 @@ check_resumed(Fast *fast, Host *host, uint64_t fault_events, gpointer data)
         }
         qemu->is_due = false;
     }
+    for (guint i = 0; fast->fault_events == fault_events && fast->calm_outage + 2 == fault_events
+                      && i < fast->count;
+         i++) {
+        const Host *it = fast->hosts[i];
+
+        if (it->boosted && it->quorate && proc_runs(it, PROC_LRMD)) {
+            fast_violate(fast, 35, "%s keeps the higher CPU weight after an outage", it->name);
+        }
+    }
 }
 
 void
 end_outage(Fast *fast, Host *host, const FaultPlan *plan)
 {
-    int64_t spread_ms = fault_bit(plan->what, 8) ? fast->first_timing.lapse_ms / 2 : 100;
+    int64_t spread_ms = !fault_bit(plan->what, 8)  ? 100
+                        : fault_bit(plan->what, 9) ? FAST_GRACE_MS * 3 / 4
+                                                   : fast->first_timing.lapse_ms / 2;
     bool is_owed = fast->calm_outage + 1 == fast->fault_events && plan->what % 4 != 0;
 
     fast_say(fast, NULL, "the network comes back");
     for (guint i = 0; i < fast->count; i++) {
         fast_at(fast, fast->now_ms + (fault_mix(plan->what, i, 7) % spread_ms), fast->hosts[i], -1,
                 reconnect, 0, NULL, NULL);
+    }
+    for (guint i = 0; i < fast->qemus->len; i++) {
+        Qemu *qemu = fast->qemus->pdata[i];
+
+        if (is_owed && qemu->must_live && !qemu->alive) {
+            fast_violate(fast, 35, "%s is killed on %s, though it could be suspended", qemu->sid,
+                         qemu->host->name);
+        }
+        qemu->must_live = false;
     }
     for (guint i = 0; is_owed && i < fast->alive->len; i++) {
         Qemu *qemu = fast->alive->pdata[i];

@@ -11,6 +11,8 @@ test('ha-fence-run', executable('test-ha-fence-run', 'test_fence_run.c', depende
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 120)
 test('ha-storage-block', executable('test-ha-storage-block', 'test_storage_block.c', dependencies: ha_dep),
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 120)
+test('ha-vm-block', executable('test-ha-vm-block', 'test_vm_block.c', dependencies: ha_dep),
+  suite: 'unit', env: test_env, protocol: 'tap', timeout: 120, is_parallel: false)
 test('ha-local-end', executable('test-ha-local-end', 'test_local_end.c', dependencies: ha_dep),
   suite: 'unit', env: test_env, protocol: 'tap', timeout: 60, is_parallel: false)
 endif

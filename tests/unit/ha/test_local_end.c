@@ -10,6 +10,7 @@
 #include <netinet/in.h>
 #include <unistd.h>
 #include "guest/gate.h"
+#include "guest/gate_notes.h"
 #include "ha/local_end.h"
 
 /* Real cgroups, real processes; skipped where there is no cgroup2. The generation is one that no
@@ -218,7 +219,8 @@ start_named(CfsGeneration generation, const char *name, bool exits)
 
     if (pid == 0) {
         prctl(PR_SET_NAME, name);
-        if (!gate_enter(generation, VMID, NULL)
+        if ((strcmp(name, "task") == 0 && !gate_notes_begin_task(VMID, NULL))
+            || !gate_enter(generation, VMID, NULL)
             || pthread_create(&thread, NULL, wait_for_ever, NULL) != 0) {
             _exit(1);
         }
@@ -248,10 +250,13 @@ test_dying_vm_is_not_suspended(void)
         const char *name;
         bool exits;
         const char *obstacle;
+        const char *beside; /* a second process */
     } cases[] = {
         { "kvm", false, NULL },
         { "kvm", true, "one of its processes is exiting" },
         { "swtpm", false, "its QEMU process has died" },
+        { "kvm", false, NULL, "sleep" }, /* left by a hook script */
+        { "kvm", false, "a task is starting it or changing its disks", "task" },
     };
     CfsGeneration gate = { EPOCH, 5 };
 
@@ -267,10 +272,14 @@ test_dying_vm_is_not_suspended(void)
 
         g_assert_true(gate_open(gate, NULL));
         pid_t pid = start_named(gate, cases[i].name, cases[i].exits);
+        pid_t second = cases[i].beside != NULL ? start_named(gate, cases[i].beside, false) : 0;
         bool froze = freezer_freeze(freezer, &step, plan, 750, found, NULL);
         kill(pid, SIGKILL);
         waitpid(pid, NULL, 0);
         g_assert_true(gate_close(gate, 5000, NULL));
+        if (second != 0) {
+            waitpid(second, NULL, 0);
+        }
         freezer_free(freezer);
         g_assert_true(froze);
         g_assert_cmpuint(found->len, ==, 1);

@@ -6,6 +6,7 @@ import { State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
 import { t } from '../words/words.ts';
 import { Arming, conditionOf, leaseText, MemberStatus } from './ha.tsx';
+import { OutageRisks } from './suspension.tsx';
 import { Times } from './times.tsx';
 
 const PROOFS: Record<string, string> = {
@@ -36,6 +37,7 @@ export function Fencing() {
                 />
             </Card>
             <Times />
+            <OutageRisks />
             <Card title={t('Nodes')} icon="node">
                 <Table<HaRow>
                     label={t('Fencing')}

@@ -91,9 +91,9 @@ interface WhatIf {
 function restartsText({ moves, unplaced, time }: WhatIf, protectedHere: number): string | undefined {
     const placed = protectedHere - unplaced.length;
     if (moves === undefined) return placed > 0 ? t('{n} {n:restarts|restart} elsewhere', { n: placed }) : undefined;
-    /* What is off is only noted down elsewhere. */
+    /* What is off is only noted down elsewhere. A second move of a VM is a migration after its start. */
     const off = new Set(ha.value.filter((row) => row.request_state !== 'started').map((row) => row.sid));
-    const starts = moves.filter((move) => !off.has(move.sid));
+    const starts = moves.filter((move, n) => !off.has(move.sid) && moves[n - 1]?.sid !== move.sid);
     if (starts.length === 0) return undefined;
     return t('{n} {n:restarts|restart} in about {s} s on {nodes}', {
         n: starts.length,

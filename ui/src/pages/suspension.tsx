@@ -10,6 +10,8 @@ const EVENTS = 50;
 
 interface SelfFencing {
     suspended: { vmid: number; since: number; resets: boolean }[];
+    /** absent on a node of an earlier release */
+    risks?: { vmid: number; node: string; certain: boolean; reason: string }[];
     events: { time: number; event: string; text: string }[];
 }
 
@@ -50,6 +52,29 @@ export function Suspended() {
                 );
             })}
         </>
+    );
+}
+
+/** The HA VMs that their node could not suspend. */
+export function OutageRisks() {
+    const risks = useSelfFencing().flatMap(({ told }) => told?.risks ?? []);
+    if (risks.length === 0) return null;
+    return (
+        <Card title={t('VMs that a network outage would kill')} icon="paused">
+            <ul>
+                {risks.map(({ vmid, node, certain, reason }) => (
+                    <li key={vmid}>
+                        {certain
+                            ? t('VM {vmid} on {node}: {reason}', { vmid, node, reason })
+                            : t('VM {vmid} on {node}, if QEMU does not finish its writes in time: {reason}', {
+                                  vmid,
+                                  node,
+                                  reason,
+                              })}
+                    </li>
+                ))}
+            </ul>
+        </Card>
     );
 }
 

@@ -96,7 +96,7 @@ export function PlanSummary({ plan: whole }: { plan: Plan }) {
             <AllStaying plan={plan} />
             <First of={plan.moves} n={LISTED}>
                 {(move) => (
-                    <p key={move.sid}>
+                    <p key={`${move.sid} ${move.from}`}>
                         <State
                             of="migrate"
                             text={t('{guest}: {from} → {to}', {
@@ -172,7 +172,7 @@ function Result({ plan: whole, command }: { plan: Plan; command: string }) {
                 <Table
                     label={t('What would move')}
                     rows={rows}
-                    id={(row) => row.sid}
+                    id={(row) => `${row.sid} ${row.from}`}
                     columns={[
                         { key: 'sid', title: t('VM'), value: (row) => row.sid, cell: (row) => sidText(row.sid) },
                         { key: 'from', title: t('From'), width: '8rem', value: (row) => row.from },

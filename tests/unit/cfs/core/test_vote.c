@@ -176,11 +176,55 @@ test_grace(void)
     sim_world_free(world);
 }
 
+static int64_t
+agent_left_ms(SimNode *node)
+{
+    Clocks now = sim_clocks(node);
+    LeaseView view;
+
+    g_assert_true(replica_lease(node->replica, "ha_agent_c_lock", &now, &view));
+    return view.left_ms;
+}
+
+/* S59: the lease of a missing node lasts for the grace, which ends when all nodes are back. */
+static void
+test_long_grace(void)
+{
+    static const SimMask alone[] = { 1, 2, 4 }, two_of_three[] = { 3, 3, 4 }, all[] = { 7, 7, 7 };
+    SimWorld *world = form();
+    SimNode *voter = &world->nodes[0];
+
+    sim_lease(&world->nodes[2], 0,
+              &(LeaseOp){ .kind = LEASE_TAKE,
+                          .name = "ha_agent_c_lock",
+                          .hold_ms = 4000,
+                          .lapse_ms = SIM_LAPSE_MS });
+    sim_run_until(world, world->now_us + 20 * SIM_S);
+    connect_groups(world, two_of_three, true, 5);
+    g_assert_cmpint(agent_left_ms(voter), ==, 0);
+
+    connect_groups(world, alone, true, 30);
+    connect_groups(world, two_of_three, false, 40);
+    Clocks now = sim_clocks(voter);
+    g_assert_true(replica_in_grace(voter->replica, &now));
+    g_assert_cmpint(agent_left_ms(voter), >, 15000);
+    connect_groups(world, two_of_three, false, 30);
+    g_assert_cmpint(agent_left_ms(voter), ==, 0);
+
+    connect_groups(world, alone, true, 30);
+    connect_groups(world, two_of_three, false, 20);
+    connect_groups(world, all, false, 3);
+    g_assert_cmpint(agent_left_ms(voter), >, 0);
+    g_assert_cmpint(agent_left_ms(voter), <=, SIM_LAPSE_MS);
+    sim_world_free(world);
+}
+
 int
 main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/cfs/core/vote/renewed-meanwhile", test_renewed_while_voted_on);
     g_test_add_func("/cfs/core/vote/grace", test_grace);
+    g_test_add_func("/cfs/core/vote/long-grace", test_long_grace);
     return g_test_run();
 }

@@ -115,9 +115,9 @@ freeze(Fixture *f, bool drains)
 static void
 test_each_condition_of_draining(void)
 {
-    static const size_t flaws[] = { offsetof(HaFrozen, continued), offsetof(HaFrozen, io_error),
-                                    offsetof(HaFrozen, writers), offsetof(HaFrozen, unsynced),
-                                    offsetof(HaFrozen, directory) };
+    static const size_t flaws[] = { offsetof(HaFrozen, continued), offsetof(HaFrozen, unsent),
+                                    offsetof(HaFrozen, io_error),  offsetof(HaFrozen, writers),
+                                    offsetof(HaFrozen, unsynced),  offsetof(HaFrozen, directory) };
 
     for (size_t i = 0; i < G_N_ELEMENTS(flaws); i++) {
         HaFrozen *frozen = drained_vm();

@@ -325,6 +325,24 @@ test_copies(void)
     }
 }
 
+/* It starts from the newest replica, and only then migrates to the node that a rule prefers. */
+static void
+test_start_then_migrate(void)
+{
+    static const char *const fail[] = { "node1", NULL };
+    g_autoptr(HaWorld) world = cluster_new(3, 1);
+    HaConfig *config = cluster_config(world, "vm:100");
+
+    world->wall_s = 1000;
+    world->rules_text =
+        g_strdup("node-affinity: home\n\tresources vm:100\n\tnodes node1:100,node2:10\n");
+    config->copies = ha_copies_new();
+    ha_copies_add(config->copies, "node2", 970, 60);
+    ha_copies_add(config->copies, "node3", 980, 60);
+    g_autoptr(JsonObject) answer = ask(world, fail, NULL, NULL);
+    check_moves(answer, "vm:100 node1>node3 recover; vm:100 node3>node2 migrate");
+}
+
 /* The newest copy is of no use there: the next one that it may go on from. */
 static void
 test_next_copy(void)
@@ -555,5 +573,6 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/what-if/largest-first", test_largest_first);
     g_test_add_func("/ha/core/what-if/room-for-partners", test_room_for_partners);
     g_test_add_func("/ha/core/what-if/together-without-failback", test_together_without_failback);
+    g_test_add_func("/ha/core/what-if/start-then-migrate", test_start_then_migrate);
     return g_test_run();
 }

@@ -1,0 +1,10 @@
+#pragma once
+#include "base/error.h"
+
+/**
+ * neighbors_drop_waiting:
+ *
+ * Discards the packets that wait for ARP or NDP in this network namespace. They have left their
+ * socket and passed its cgroup's filter, and would be sent if the link returned within 3 s.
+ */
+bool neighbors_drop_waiting(GError **error);
