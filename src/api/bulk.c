@@ -414,7 +414,7 @@ static const ApiParam protect_params[] = {
 static const ApiMethod startall = BULK("/nodes/{node}/startall", "startall", "Start a node's VMs that have onboot set, in startup order.", startall_params, OF_NODE);
 static const ApiMethod stopall = BULK("/nodes/{node}/stopall", "stopall", "Shut down a node's VMs, in reverse startup order.", stopall_params, OF_NODE);
 static const ApiMethod suspendall = BULK("/nodes/{node}/suspendall", "suspendall", "Suspend the VMs of a node.", suspendall_params, OF_NODE);
-static const ApiMethod migrateall = BULK("/nodes/{node}/migrateall", "migrateall", "Migrate all VMs of a node to another node.", migrateall_params, OF_NODE);
+static const ApiMethod migrateall = BULK("/nodes/{node}/migrateall", "migrateall", "Migrate all VMs of a node to another node.", migrateall_params, OF_NODE, .evacuates = true);
 static const ApiMethod bulk_start = BULK("/cluster/bulk-action/guest/start", "bulk-start", "Start many VMs.", start_params);
 static const ApiMethod bulk_shutdown = BULK("/cluster/bulk-action/guest/shutdown", "bulk-shutdown", "Shut many VMs down.", shutdown_params);
 static const ApiMethod bulk_suspend = BULK("/cluster/bulk-action/guest/suspend", "bulk-suspend", "Suspend many VMs.", suspend_params);

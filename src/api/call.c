@@ -6,6 +6,7 @@
 #include "api/await.h"
 #include "api/permission.h"
 #include "api/protection.h"
+#include "cfs/conditions.h"
 #include "ops/ha/tasks.h"
 #include "sys/log.h"
 #include "sys/process.h"
@@ -573,7 +574,7 @@ run_method(ApiCall *call, GError **error)
 }
 
 static JsonNode *
-run_here(ApiCall *call, JsonObject *raw, ApiExtra *extra, GError **error)
+run_checked(ApiCall *call, JsonObject *raw, ApiExtra *extra, GError **error)
 {
     JsonNode *answer;
 
@@ -601,6 +602,19 @@ run_here(ApiCall *call, JsonObject *raw, ApiExtra *extra, GError **error)
     if (complaint != NULL) {
         g_autofree char *id = api_method_id(call->method);
         q_warn("%s: %s", id, complaint);
+    }
+    return answer;
+}
+
+static JsonNode *
+run_here(ApiCall *call, JsonObject *raw, ApiExtra *extra, GError **error)
+{
+    CfsClient *cfs = call->method->evacuates ? ops_cfs(api_ops(call), NULL) : NULL;
+    bool relayed = cfs != NULL && cfs_client_set_relay(cfs, true);
+    JsonNode *answer = run_checked(call, raw, extra, error);
+
+    if (cfs != NULL) {
+        cfs_client_set_relay(cfs, relayed);
     }
     return answer;
 }

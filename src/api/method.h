@@ -158,6 +158,7 @@ typedef struct {
     bool no_token;       /* API tokens are refused */
     const char *on_node; /* the parameter that names the node where it runs: forwarded there */
     bool as_root;        /* needs root on that node */
+    bool evacuates;      /* takes VMs off its node, so it works while that node cannot write */
     bool needs_quorum;   /* refused at once without (Q_ERROR_NO_QUORUM); tasks included */
     /* Writes only if what it has read is still so (cfs_txn_if_version()), and is run anew when
      * somebody was faster: tools make ten things at once. */

@@ -41,11 +41,12 @@ find_task(ApiCall *call, const TaskArgs *args, const char *privilege, GError **e
                     privilege);
         return NULL;
     }
-    g_autofree char *path = task_log_path(args->upid);
-    if (strcmp(upid->node, call->node) != 0 || access(path, F_OK) != 0) {
+    int log = strcmp(upid->node, call->node) == 0 ? task_log_open(args->upid) : -1;
+    if (log < 0) {
         api_blame(error, "upid", "no such task");
         return NULL;
     }
+    close(log);
     return g_steal_pointer(&upid);
 }
 

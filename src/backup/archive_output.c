@@ -32,6 +32,11 @@ write_buffers(gpointer data)
             failed = files_stream_sync(output->stream);
             break;
         }
+        if (!files_stream_has_room(output->stream, length, &error)) {
+            q_prefix_error(&error, "cannot write the archive: ");
+            backup_queue_fail(output->queue, error);
+            break;
+        }
         backup_sha256_add(output->sha256, bytes, length);
         failed = files_stream_write(output->stream, bytes, length);
         *output->written_bytes += length;

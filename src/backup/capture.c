@@ -17,11 +17,9 @@
 #include "storage/activation.h"
 #include "sys/clock.h"
 #include "sys/fd.h"
-
-#define RESERVE_MAX_BYTES (UINT64_C(2) << 30)
+#include "sys/space.h"
 
 enum {
-    RESERVE_PERCENT = 5,
     TPM_MAX_BYTES = 64 * 1024 * 1024,
     MONITOR_WAIT_MS = 30000, /* a replication run holds the monitor while it freezes the VM */
 };
@@ -162,16 +160,16 @@ check_room(const Source *source, GError **error)
     if (source->live == NULL || fstatvfs(source->fd, &fs) != 0) {
         return true;
     }
-    uint64_t total = (uint64_t)fs.f_blocks * fs.f_frsize;
-    uint64_t reserve = MIN(RESERVE_MAX_BYTES, total / 100 * RESERVE_PERCENT);
+    uint64_t reserve = q_space_reserve_bytes((uint64_t)fs.f_blocks * fs.f_frsize);
     if ((uint64_t)fs.f_bavail * fs.f_frsize >= reserve) {
         return true;
     }
     g_autofree char *size = backup_size_text(reserve);
+    g_autofree char *missing = backup_size_text(reserve - ((uint64_t)fs.f_bavail * fs.f_frsize));
     return q_set_error(error, Q_ERROR_FULL,
                        "less than %s is free on the file system of the scratch image of %s: free "
-                       "some space, or choose another with fleecing=storage=ID",
-                       size, source->volume->key);
+                       "at least %s, or choose another with fleecing=storage=ID",
+                       size, source->volume->key, missing);
 }
 
 /* The slow part, before the VM is frozen or paused. */

@@ -6,6 +6,7 @@
 #include "backup/core/vma_header.h"
 #include "backup/read_ahead.h"
 #include "replication/stream.h"
+#include "sys/space.h"
 
 G_STATIC_ASSERT((int)VMA_CLUSTER_BYTES == (int)REPLICATION_BLOCK_BYTES);
 
@@ -15,9 +16,11 @@ struct BackupDisk {
     ReplicationImage *image; /* NULL: @fd */
     int fd;
     uint64_t size;
-    uint64_t dirty_bytes; /* written since writeback was last started */
-    ReadAhead *ahead;     /* during a pass over @image */
-    uint64_t forgotten;   /* the offset up to which it is */
+    char *path;               /* NULL: a running VM's */
+    uint64_t unchecked_bytes; /* see q_space_is_due() */
+    uint64_t dirty_bytes;     /* written since writeback was last started */
+    ReadAhead *ahead;         /* during a pass over @image */
+    uint64_t forgotten;       /* the offset up to which it is */
 };
 
 BackupDisk *
@@ -36,8 +39,12 @@ backup_disk_open(const char *path, const char *format, bool writable, GError **e
 {
     if (path[0] != '/' || strcmp(format, "raw") != 0) {
         ReplicationImage *image = replication_image_open(path, format, writable, error);
+        BackupDisk *disk = image != NULL ? backup_disk_of(image) : NULL;
 
-        return image != NULL ? backup_disk_of(image) : NULL;
+        if (disk != NULL) {
+            disk->path = g_strdup(path);
+        }
+        return disk;
     }
     g_autoptr(BackupDisk) disk = g_new0(BackupDisk, 1);
     disk->fd = open(path, (writable ? O_WRONLY : O_RDONLY) | O_CLOEXEC | O_NOCTTY);
@@ -47,6 +54,7 @@ backup_disk_open(const char *path, const char *format, bool writable, GError **e
         return NULL;
     }
     disk->size = (uint64_t)end;
+    disk->path = g_strdup(path);
     posix_fadvise(disk->fd, 0, 0, POSIX_FADV_SEQUENTIAL);
     return g_steal_pointer(&disk);
 }
@@ -62,6 +70,7 @@ backup_disk_close(BackupDisk *disk)
     if (disk->fd >= 0) {
         close(disk->fd);
     }
+    g_free(disk->path);
     g_free(disk);
 }
 
@@ -196,6 +205,11 @@ bool
 backup_disk_write(BackupDisk *disk, const void *bytes, size_t length, uint64_t offset,
                   GError **error)
 {
+    if (bytes != NULL && q_space_is_due(&disk->unchecked_bytes, length)
+        && !q_space_check(disk->path, length, disk->size - MIN(offset + length, disk->size),
+                          error)) {
+        return false;
+    }
     if (disk->image != NULL) {
         return bytes != NULL ? replication_image_write(disk->image, bytes, length, offset, error)
                              : replication_image_zero(disk->image, length, offset, error);

@@ -94,6 +94,9 @@ cfs_link_request(CfsClient *client, const char *op, JsonObject *arguments, CfsRe
 
     json_object_set_int_member(message, "id", id);
     json_object_set_string_member(message, "op", op);
+    if (client->relay) {
+        json_object_set_boolean_member(message, "relay", true);
+    }
     if (!send_message(client, message, error)) {
         return 0;
     }

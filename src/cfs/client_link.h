@@ -33,6 +33,7 @@ typedef enum { LINK_DOWN, LINK_HELLO, LINK_UP } LinkState;
 struct CfsClient {
     gatomicrefcount refs; /* a callback may free the client */
     bool ended;
+    bool relay; /* see cfs_client_set_relay() */
     char *path;
     char *program;
     GMainContext *context;

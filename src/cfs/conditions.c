@@ -1,4 +1,14 @@
 #include "cfs/conditions.h"
+#include "cfs/client_link.h"
+
+bool
+cfs_client_set_relay(CfsClient *client, bool relay)
+{
+    bool before = client->relay;
+
+    client->relay = relay;
+    return before;
+}
 
 JsonObject *
 cfs_conditions_arguments(const char *source, const GPtrArray *conditions)

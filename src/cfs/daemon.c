@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "base/node_condition.h"
+#include "cfs/disk_watch.h"
 #include "cfs/mount.h"
 #include "cfs/propagate.h"
 #include "sys/file.h"
@@ -13,6 +14,32 @@
 enum { WRITABLE_MS = 3000 };
 
 /* ------------------------------------------------------------------ what happens to whom */
+
+bool
+cfs_daemon_relays(CfsDaemon *daemon)
+{
+    g_autofree char *write_error = cfs_host_disk_error(daemon->host);
+
+    return (write_error != NULL || replica_disk_hangs(cfs_host_replica(daemon->host))
+            || (daemon->disk_watch != NULL && cfs_disk_watch_has_failed(daemon->disk_watch)))
+           && cfs_relay_is_possible(daemon->relay);
+}
+
+/* For a client that relays, this is a change of quorum. */
+static void
+follow_relay(CfsDaemon *daemon)
+{
+    if (daemon->relay != NULL && daemon->relays != cfs_daemon_relays(daemon)) {
+        daemon->relays = !daemon->relays;
+        cfs_watches_quorum(daemon->watches, daemon->quorate);
+    }
+}
+
+static void
+on_status_message(const char *node, JsonObject *message, gpointer data)
+{
+    cfs_relay_message(((CfsDaemon *)data)->relay, node, message);
+}
 
 static void
 on_visible(const ReplicaEffect *effect, gpointer data)
@@ -25,6 +52,10 @@ on_visible(const ReplicaEffect *effect, gpointer data)
     if (daemon->propagate != NULL) {
         cfs_propagate_visible(daemon->propagate, effect);
     }
+    if (daemon->relay != NULL) {
+        cfs_relay_visible(daemon->relay);
+    }
+    follow_relay(daemon);
 }
 
 static void
@@ -46,6 +77,7 @@ on_quorum(gpointer data)
         daemon->quorate = quorate;
         cfs_watches_quorum(daemon->watches, quorate);
     }
+    follow_relay(daemon);
 }
 
 static void
@@ -57,6 +89,7 @@ on_status(const char *node, const char *key, const char *value, gpointer data)
         cfs_virtual_members(daemon->virtual);
     }
     cfs_watches_status(daemon->watches, node, key);
+    follow_relay(daemon);
 }
 
 static void
@@ -175,6 +208,7 @@ cfs_daemon_new(const CfsDaemonSetup *setup, GError **error)
                                       .members = on_members,
                                       .name = node_name,
                                       .count_nodes = count_nodes,
+                                      .message = on_status_message,
                                       .data = daemon };
     daemon->status = cfs_status_new(cfs_host_node(daemon->host), &status_events);
     daemon->virtual = cfs_virtual_new(daemon->host, daemon->status);
@@ -182,11 +216,15 @@ cfs_daemon_new(const CfsDaemonSetup *setup, GError **error)
     cfs_status_set_own(daemon->status, NODE_CONDITIONS_KEY, "[]", NULL);
     g_autofree char *version = g_strdup_printf("%s %s", q_version(), q_commit());
     cfs_status_set_own(daemon->status, Q_VERSION_STATUS_KEY, version, NULL); /* within the limits */
+    daemon->relay = cfs_relay_new(daemon->host, daemon->status);
     CfsHostEvents events = { .visible = on_visible, .quorum = on_quorum, .data = daemon };
     cfs_host_listen(daemon->host, &events);
     cfs_status_follow(daemon->status, daemon->clustered && daemon->corosync);
     if (setup->conf_path != NULL && !setup->host.local) {
         daemon->propagate = cfs_propagate_new(daemon->host, setup->conf_path);
+    }
+    if (setup->watches_disk) {
+        daemon->disk_watch = cfs_disk_watch_new(daemon->host, daemon->status);
     }
     wait_until_writable(daemon);
     if (!open_socket(daemon, setup->socket, error)) {
@@ -210,6 +248,8 @@ cfs_daemon_free(CfsDaemon *daemon)
     if (daemon == NULL) {
         return;
     }
+    g_clear_pointer(&daemon->disk_watch, cfs_disk_watch_free);
+    g_clear_pointer(&daemon->relay, cfs_relay_free);
     cfs_status_forget_finals(daemon->status);
     /* Whoever still waits is answered while there is somebody to carry the answer. */
     cfs_host_free(daemon->host);

@@ -1,11 +1,13 @@
 #pragma once
 #include "cfs/host.h"
+#include "cfs/relay.h"
 #include "cfs/server.h"
 #include "cfs/status.h"
 #include "cfs/virtual.h"
 #include "cfs/watch.h"
 
 /* quorate-cfsd as a whole: everything around one host, in one main loop. */
+typedef struct CfsDiskWatch CfsDiskWatch;
 typedef struct CfsMount CfsMount;
 typedef struct CfsPropagate CfsPropagate;
 
@@ -15,11 +17,14 @@ typedef struct {
     CfsVirtual *virtual;
     CfsWatches *watches;
     CfsServer *server;
-    CfsMount *mount;         /* NULL without one (tests) */
-    CfsPropagate *propagate; /* NULL without one (tests, -l) */
-    bool corosync;           /* it may be looked for */
+    CfsRelay *relay;
+    CfsMount *mount;          /* NULL without one (tests) */
+    CfsPropagate *propagate;  /* NULL without one (tests, -l) */
+    CfsDiskWatch *disk_watch; /* NULL without one (tests) */
+    bool corosync;            /* it may be looked for */
     bool clustered;
     bool quorate;
+    bool relays; /* cfs_daemon_relays(), as the watches last heard it */
 } CfsDaemon;
 
 typedef struct {
@@ -27,11 +32,15 @@ typedef struct {
     const char *socket;     /* of control */
     const char *mountpoint; /* NULL: no mount */
     const char *conf_path;  /* where corosync.conf is carried to; NULL: nowhere */
+    bool watches_disk;      /* see disk_watch.h */
 } CfsDaemonSetup;
 
 /** cfs_daemon_new: serves when it returns. Errors: whatever is wrong with the host, in words. */
 CfsDaemon *cfs_daemon_new(const CfsDaemonSetup *setup, GError **error);
 void cfs_daemon_free(CfsDaemon *daemon); /* unmounts; NULL is fine */
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(CfsDaemon, cfs_daemon_free)
+
+/** cfs_daemon_relays: the disk has failed, and another node commits for the clients that ask */
+bool cfs_daemon_relays(CfsDaemon *daemon);
 
 extern const CfsOp cfs_ops[]; /* of the control socket; their host is a CfsDaemon */

@@ -192,6 +192,12 @@ on_update(const CfsOutcome *outcome, gpointer data)
     cfs_request_ok(request, q_json_with_int("sequence", outcome->result.sequence));
 }
 
+static bool
+is_relayed(CfsRequest *request, CfsDaemon *daemon)
+{
+    return q_json_bool(cfs_request_arguments(request), "relay", false) && cfs_daemon_relays(daemon);
+}
+
 static void
 op_update(CfsRequest *request, gpointer data)
 {
@@ -203,7 +209,11 @@ op_update(CfsRequest *request, gpointer data)
         cfs_request_refuse(request, error);
         return;
     }
-    cfs_host_update(daemon->host, update, on_update, request, NULL);
+    if (is_relayed(request, daemon)) {
+        cfs_relay_update(daemon->relay, update, on_update, request);
+    } else {
+        cfs_host_update(daemon->host, update, on_update, request, NULL);
+    }
 }
 
 /* ------------------------------------------------------------------ quorum */
@@ -237,7 +247,8 @@ op_quorum(CfsRequest *request, gpointer data)
     Clocks now = cfs_host_clocks();
     JsonObject *ok = json_object_new();
 
-    json_object_set_boolean_member(ok, "quorate", quorum.state == QUORUM_YES);
+    json_object_set_boolean_member(ok, "quorate",
+                                   quorum.state == QUORUM_YES || is_relayed(request, daemon));
     json_object_set_boolean_member(ok, "grace", replica_in_grace(replica, &now));
     json_object_set_boolean_member(ok, "forming", quorum.state == QUORUM_FORMING);
     json_object_set_int_member(ok, "epoch", quorum.epoch.number);

@@ -153,6 +153,12 @@ send_object(CfsStatus *status, JsonObject *object)
     }
 }
 
+void
+cfs_status_send(CfsStatus *status, JsonObject *message)
+{
+    send_object(status, message);
+}
+
 static void
 send_key(CfsStatus *status, const char *key, const char *value)
 {
@@ -365,6 +371,8 @@ on_message(ClusterMember sender, const void *bytes, size_t length, gpointer data
         cluster_log_merge(status->log, log);
     } else if (key != NULL && strcmp(node, status->node) != 0) {
         apply(status, node, key, q_json_string(object, "value", ""));
+    } else if (json_object_has_member(object, "to") && status->events.message != NULL) {
+        status->events.message(node, object, status->events.data);
     }
 }
 

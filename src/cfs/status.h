@@ -19,6 +19,8 @@ typedef struct {
     void (*members)(gpointer data);                       /* who is there changed */
     const char *(*name)(uint32_t node_id, gpointer data); /* borrowed; NULL: not in the cluster */
     unsigned (*count_nodes)(gpointer data); /* configured; for cfs_status_keep_time() */
+    /* (nullable): a message of another node from cfs_status_send() */
+    void (*message)(const char *node, JsonObject *message, gpointer data);
     gpointer data;
 } CfsStatusEvents;
 
@@ -47,6 +49,9 @@ void cfs_status_set_final(CfsStatus *status, const char *key, const char *value,
                           gconstpointer owner);
 void cfs_status_owner_gone(CfsStatus *status, gconstpointer owner);
 void cfs_status_forget_finals(CfsStatus *status); /* before a shutdown; NULL is fine */
+/** cfs_status_send: to the nodes that are online now; it may be lost. @message: (transfer full):
+ *  has the member "to", and neither "key" nor "log" */
+void cfs_status_send(CfsStatus *status, JsonObject *message);
 const char *cfs_status_value(const CfsStatus *status, const char *node,
                              const char *key);            /* or NULL; borrowed */
 JsonObject *cfs_status_counters(const CfsStatus *status); /* (transfer full): node → key → number */

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
+#include "cfs/store_reserve.h"
 #include "cfs/store_vfs.h"
 #include "sys/fd.h"
 #include "sys/file.h"
@@ -71,7 +72,8 @@ struct StoreFile {
     char *path;
     FileIdentity main, log;
     sqlite3 *db;
-    bool doubted; /* a write or fsync failed */
+    StoreReserve *reserve; /* NULL for a draft */
+    bool doubted;          /* a write or fsync failed */
     sqlite3_stmt *statements[SQL_COUNT];
 };
 
@@ -125,6 +127,7 @@ store_file_close(StoreFile *file)
         sqlite3_db_config(file->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
     }
     sqlite3_close(file->db);
+    store_reserve_free(file->reserve);
     g_free(file->path);
     g_free(file);
 }
@@ -161,15 +164,18 @@ check_layout(StoreFile *file, GError **error)
 /* In use: a log, so that a change costs one write and one fsync. Debian's SQLite would also write
  * zeros over every page that becomes free: the whole size of a file that is replaced, once more. */
 static char *
-pragmas_in_use(void)
+pragmas_in_use(const char *path)
 {
+    /* Half of the reserved log is left for the transaction that passes the limit. */
+    int pages = (int)MIN(CHECKPOINT_PAGES, store_reserve_log_bytes(path) / 2 / PAGE_BYTES);
+
     return g_strdup_printf("PRAGMA journal_mode = WAL;"
                            "PRAGMA synchronous = FULL;"
                            "PRAGMA secure_delete = FAST;"
                            "PRAGMA wal_autocheckpoint = %d;"
                            "PRAGMA journal_size_limit = %d;"
                            "PRAGMA cache_size = -%d;",
-                           CHECKPOINT_PAGES, 2 * CHECKPOINT_PAGES * PAGE_BYTES, CACHE_KIB);
+                           pages, 2 * CHECKPOINT_PAGES * PAGE_BYTES, CACHE_KIB);
 }
 
 /* A draft is thrown away if anything fails, and a disk that was full has no room for a log too. */
@@ -230,9 +236,13 @@ open_with(const char *path, const char *pragmas, GError **error)
 StoreFile *
 store_file_open(const char *path, GError **error)
 {
-    g_autofree char *pragmas = pragmas_in_use();
+    g_autofree char *pragmas = pragmas_in_use(path);
+    StoreFile *file = open_with(path, pragmas, error);
 
-    return open_with(path, pragmas, error);
+    if (file != NULL) {
+        file->reserve = store_reserve_new(path);
+    }
+    return file;
 }
 
 /* ------------------------------------------------------------------ loading */
@@ -477,7 +487,11 @@ is_still_there(StoreFile *file, GError **error)
 bool
 store_file_commit(StoreFile *file, GError **error)
 {
-    return run(file, SQL_COMMIT, error) && is_still_there(file, error);
+    if (!run(file, SQL_COMMIT, error) || !is_still_there(file, error)) {
+        return false;
+    }
+    store_reserve_refill(file->reserve);
+    return true;
 }
 
 void

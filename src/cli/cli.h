@@ -35,6 +35,7 @@ typedef struct {
     /** prepare: (nullable): changes the parameters as given, where a command means by an option
      *  something else than its method: a file's name for its content */
     bool (*prepare)(JsonObject *raw, GError **error);
+    int (*exit_status)(JsonNode *answer); /* (nullable): in every output format */
 } CliCommand;
 
 #define CLI_WORDS(...)                                                                             \

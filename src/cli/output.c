@@ -156,8 +156,8 @@ drop_digest(JsonNode *answer)
     }
 }
 
-int
-cli_output(const CliCall *call, JsonNode *answer)
+static int
+print_answer(const CliCall *call, JsonNode *answer)
 {
     bool is_task = call->command != NULL && call->command->method->returns == API_UPID;
 
@@ -188,4 +188,15 @@ cli_output(const CliCall *call, JsonNode *answer)
     }
     return call->command != NULL && call->command->show != NULL ? call->command->show(call, answer)
                                                                 : show_by_kind(call, answer);
+}
+
+int
+cli_output(const CliCall *call, JsonNode *answer)
+{
+    int status = print_answer(call, answer);
+
+    if (status == 0 && call->command != NULL && call->command->exit_status != NULL) {
+        return call->command->exit_status(answer);
+    }
+    return status;
 }

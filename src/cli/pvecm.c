@@ -1,9 +1,10 @@
 #include "cli/pvecm.h"
 #include <stdio.h>
 #include "api/cluster/config.h"
+#include "api/cluster/cpu.h"
+#include "api/cluster/metrics.h"
 #include "api/cluster/rolling_update.h"
 #include "cli/rolling_update.h"
-#include "api/cluster/cpu.h"
 
 enum { EXIT_NOT_QUORATE = 2 };
 
@@ -57,6 +58,29 @@ show_cpu(const CliCall *call, JsonNode *answer)
     return 0;
 }
 
+static int
+show_findings(const CliCall *call, JsonNode *answer)
+{
+    JsonObject *result = json_node_get_object(answer);
+    JsonArray *findings = q_json_array(result, "findings");
+
+    for (guint i = 0; i < json_array_get_length(findings); i++) {
+        JsonObject *finding = json_array_get_object_element(findings, i);
+
+        printf("%-8s%s\n        %s\n", q_json_string(finding, "severity", ""),
+               q_json_string(finding, "text", ""), q_json_string(finding, "remedy", ""));
+    }
+    printf("faults: %d, warnings: %d\n", (int)q_json_int(result, "faults", 0),
+           (int)q_json_int(result, "warnings", 0));
+    return 0;
+}
+
+static int
+has_faults(JsonNode *answer)
+{
+    return q_json_int(json_node_get_object(answer), "faults", 0) > 0;
+}
+
 /* clang-format off */
 static const CliCommand commands[] = {
     { "create", &api_cluster_config_create, CLI_WORDS("clustername") },
@@ -65,6 +89,7 @@ static const CliCommand commands[] = {
     { "addlink", &api_pvecm_add_link, CLI_WORDS("addresses...") },
     { "delnode", &api_cluster_config_delete_node, CLI_WORDS("node") },
     { "status", &api_pvecm_status, .show = show_status },
+    { "doctor", &api_cluster_doctor, .show = show_findings, .exit_status = has_faults },
     { "nodes", &api_pvecm_nodes, .show = show_text },
     { "cpu", &api_cluster_cpu_baseline, .show = show_cpu },
     { "expected", &api_pvecm_expected, CLI_WORDS("expected") },

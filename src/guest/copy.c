@@ -8,6 +8,7 @@
 #include "guest/unfinished.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
+#include "sys/space.h"
 #include "sys/stop.h"
 
 #define LOOK_MS 200
@@ -330,7 +331,7 @@ wait_end(const GuestCopy *copy, const char *key, int wait_ms, GError **error)
 }
 
 static bool
-wait_ready(const GuestCopy *copy, const char *key, GError **error)
+wait_ready(const GuestCopy *copy, const char *key, const char *path, GError **error)
 {
     Teller teller = { copy->call, q_clock_mono_ms() };
     g_autofree char *what = g_strdup_printf("drive-%s", key);
@@ -358,6 +359,9 @@ wait_ready(const GuestCopy *copy, const char *key, GError **error)
         if (strcmp(q_json_string(job, "io-status", "ok"), "ok") != 0) {
             return q_set_error(error, Q_ERROR_IO, "%s: the new volume cannot be written: %s", key,
                                q_json_string(job, "io-status", ""));
+        }
+        if (!q_space_check(path, 1, (uint64_t)MAX(all - done, 0), error)) {
+            return q_prefix_error(error, "%s: ", key);
         }
         if (q_stop_take()) { /* who stops the task wants the guest to stay as it is */
             return q_set_error(error, Q_ERROR_BUSY, "interrupted by signal");
@@ -462,13 +466,15 @@ guest_mirror_begin(const GuestCopy *copy, const char *key, const char *value, GE
     }
     limit_size(copy, key, node);
     g_autofree char *target = g_strdup(q_json_string(node, "node-name", ""));
+    JsonObject *file = q_json_object(node, "file");
+    g_autofree char *path = g_strdup(file != NULL ? q_json_string(file, "filename", NULL) : NULL);
     if (!qmp_do(copy->qmp, "blockdev-add", node, QMP_COMMAND_MS, error)) {
         return false;
     }
     q_stop_hold();
     guest_copy_begin(copy->call); /* a mirror outlives the command that is killed */
     bool ready = nfs_writes_record(copy->call->vmid, error) && start_job(copy, key, target, error)
-                 && wait_ready(copy, key, error);
+                 && wait_ready(copy, key, path, error);
     q_stop_release();
     g_autoptr(GError) goes_on = NULL;
     if (!ready && !guest_mirror_end(copy, key, &goes_on)) {

@@ -5,6 +5,7 @@
 #include <unistd.h>
 #include "guest/frozen.h"
 #include "guest/gate_notes.h"
+#include "guest/kill_mark.h"
 #include "guest/nfs_writes.h"
 #include "guest/writes.h"
 #include "sys/clock.h"
@@ -56,6 +57,9 @@ note_processes(const char *folder, const GateSockets *all, GateSockets *sockets)
     uint32_t vmid;
 
     gate_append_pids(folder, pids);
+    for (guint i = 0; i < pids->len; i++) {
+        guest_kill_mark(g_array_index(pids, pid_t, i));
+    }
     gate_sockets_add_held(sockets, all, pids);
     gate_sockets_add_held(held, all, pids);
     return !vmid_of(folder, &vmid)

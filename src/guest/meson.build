@@ -3,6 +3,7 @@ guest_deps = [base_dep, sys_dep, cfs_dep, ha_core_dep, guest_core_dep, needs_dep
 guest_deps += netd_client_dep
 guest_deps += firewall_dep
 guest_deps += sdn_dep
+guest_deps += notify_dep
 guest = static_library('guest',
   'agent.c', 'backup_lock.c', 'ballooning.c', 'changes.c', 'claim.c', 'clone.c', 'cloudinit.c', 'copy.c', 'devices.c', 'disk_change.c',
   'disks.c', 'file.c', 'firmware.c', 'folders.c', 'gate.c', 'gate_end.c', 'hardware.c', 'history.c', 'hook.c', 'host.c', 'import.c', 'launch.c',
@@ -11,6 +12,7 @@ guest = static_library('guest',
   'unfinished.c', 'volume_file.c', 'watch.c',
   'addresses.c', 'attach.c',
   'cpu.c', 'pci.c', 'pci_device.c', 'process_setup.c',
+  'crash.c', 'kill_mark.c', 'paused.c',
   'efi_keys.c', 'tpm.c',
   'port_filter.c', 'migrate/connections.c',
   'frozen.c', 'gate_boost.c', 'gate_notes.c', 'neighbors.c', 'nfs_writes.c', 'qmp_fence.c', 'writes.c',

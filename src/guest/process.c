@@ -6,6 +6,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 #include "guest/core/schema.h"
+#include "guest/kill_mark.h"
 #include "guest/tpm.h"
 #include "sys/clock.h"
 #include "sys/file.h"
@@ -157,6 +158,7 @@ guest_process_signal(const GuestProcess *process, int number)
 
     /* Through the descriptor, after the ticks were right: never to another process of that pid. */
     if (fd >= 0 && q_process_alive(process->pid, process->start_ticks)) {
+        guest_kill_mark(process->pid);
         syscall(SYS_pidfd_send_signal, fd, number, NULL, 0);
     }
     if (fd >= 0) {

@@ -10,6 +10,7 @@
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"
 #include "sys/clock.h"
+#include "sys/space.h"
 
 #define FD_NAME "state"
 #define POLL_MS 100
@@ -20,7 +21,7 @@
 
 /* The end of a migration into or out of a file; @pause: also stops at pre-switchover. */
 static bool
-wait_for(const GuestCall *call, Qmp *qmp, bool pause, GError **error)
+wait_for(const GuestCall *call, Qmp *qmp, bool pause, int written_fd, GError **error)
 {
     int64_t said_ms = q_clock_mono_ms(), moved_ms = said_ms, seen = -1;
     bool stopped = false;
@@ -44,6 +45,10 @@ wait_for(const GuestCall *call, Qmp *qmp, bool pause, GError **error)
             return q_set_error(error, Q_ERROR_IO, "the state was not %s: %s",
                                pause ? "saved" : "carried over",
                                q_json_string(info, "error-desc", "no reason given"));
+        }
+        uint64_t rest_bytes = ram != NULL ? (uint64_t)q_json_int(ram, "remaining", 0) : 0;
+        if (!q_space_check_fd(written_fd, 1, rest_bytes, error)) {
+            return false;
         }
         /* A guest that changes its memory faster than the storage takes it must stand still. */
         if (pause && ram != NULL && !stopped && done / 4 * 3 > q_json_int(ram, "total", 0)) {
@@ -106,8 +111,8 @@ save(const GuestCall *call, Qmp *qmp, int fd, GuestRestFunc rest, gpointer data,
     if (!qmp_do(qmp, "migrate", arguments, QMP_COMMAND_MS, error)) {
         return false;
     }
-    bool done = wait_for(call, qmp, true, error) && (rest == NULL || rest(qmp, data, error))
-                && go_on(qmp, error) && wait_for(call, qmp, false, error);
+    bool done = wait_for(call, qmp, true, fd, error) && (rest == NULL || rest(qmp, data, error))
+                && go_on(qmp, error) && wait_for(call, qmp, false, -1, error);
     if (!done) {
         qmp_do(qmp, "migrate_cancel", NULL, QMP_COMMAND_MS, NULL);
     }
@@ -144,7 +149,7 @@ guest_state_load(const GuestCall *call, Qmp *qmp, const char *path, GError **err
     arguments = json_object_new();
     json_object_set_string_member(arguments, "uri", "fd:" FD_NAME);
     return qmp_do(qmp, "migrate-incoming", arguments, QMP_COMMAND_MS, error)
-           && wait_for(call, qmp, false, error);
+           && wait_for(call, qmp, false, -1, error);
 }
 
 char *

@@ -1,5 +1,6 @@
 #include "guest/steward.h"
 #include <gio/gio.h>
+#include "cfs/conditions.h"
 #include "guest/ballooning.h"
 #include "guest/import_hold.h"
 #include "guest/lifecycle.h"
@@ -44,6 +45,10 @@ reconcile(GTask *task, gpointer source, gpointer program, GCancellable *cancella
     bool unsettled = false;
     g_autoptr(CfsClient) cfs = cfs_client_connect(program, &error);
 
+    /* A VM cannot leave with the record of a dead run or of an unfinished migration. */
+    if (cfs != NULL) {
+        cfs_client_set_relay(cfs, true);
+    }
     if (cfs != NULL && guest_migrate_settle(cfs, &unsettled, &error)
         && guest_reconcile(cfs, &unsettled, &error)) {
         guest_unfinished_settle(cfs);
@@ -206,6 +211,7 @@ tell_halted(GuestSteward *steward)
     steward->halted = json_object_get_size(guests) > 0;
     json_object_set_string_member(value, "node", node);
     json_object_set_object_member(value, "guests", guests);
+    json_object_set_object_member(value, "errors", guest_watch_io_errors(steward->watch));
     g_autofree char *text = q_json_object_text(value, Q_JSON_COMPACT);
     JsonObject *arguments = json_object_new();
     json_object_set_string_member(arguments, "key", GUEST_HALTED_KEY);

@@ -8,7 +8,8 @@
  */
 typedef struct GuestSteward GuestSteward;
 
-/* Its status key: {"node": NODE, "guests": as guest_watch_halted()}. */
+/* Its status key: {"node": NODE, "guests": as guest_watch_halted(), "errors": as
+ * guest_watch_io_errors()}. */
 #define GUEST_HALTED_KEY "halted"
 
 /** guest_steward_new: @notify (nullable): told of each event, as by guest_watch_new(). */

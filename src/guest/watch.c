@@ -7,16 +7,22 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 #include "base/json.h"
+#include "base/property_string.h"
 #include "guest/changes.h"
+#include "guest/crash.h"
+#include "guest/kill_mark.h"
 #include "guest/process.h"
 #include "guest/qmp.h"
+#include "sys/clock.h"
 #include "sys/fd.h"
 #include "sys/file.h"
+#include "sys/log.h"
 #include "sys/paths.h"
 #include "sys/process.h"
 
 #define SCAN_S 1
-#define QUIT_S 60 /* from the guest's power-off until its QEMU is killed */
+#define CRASH_REPORT_S 60 /* between two notifications about one VM */
+#define QUIT_S 60         /* from the guest's power-off until its QEMU is killed */
 #define LINE_MAX_BYTES (1 << 20)
 
 typedef struct {
@@ -28,13 +34,18 @@ typedef struct {
     GString *input;
     bool keeps;       /* a thread keeps its records of changes, and then ends it */
     const char *halt; /* static: why it stands still; NULL: it does not */
+    char *io_error;   /* (nullable): of the last I/O error that paused it */
+    bool has_run;     /* a QEMU that fails before is reported by its start or migration */
+    bool is_expected; /* the guest has powered off, or QEMU was asked to quit */
 } Watched;
 
 struct GuestWatch {
     GuestWatchFunc notify;
     gpointer data;
-    GHashTable *guests; /* vmid -> Watched */
-    GHashTable *known;  /* vmid -> what the pid file says of the last process that was told of */
+    GHashTable *guests;   /* vmid -> Watched */
+    GHashTable *known;    /* vmid -> what the pid file says of the last process that was told of */
+    GHashTable *reported; /* vmid -> when its last crash was notified, in s of CLOCK_BOOTTIME */
+    int64_t oom_kills[2]; /* at the last scan, and at the one before */
     guint scan_source;
 };
 
@@ -60,6 +71,7 @@ watched_free(gpointer data)
         close(guest->pid_fd);
     }
     g_string_free(guest->input, TRUE);
+    g_free(guest->io_error);
     g_free(guest);
 }
 
@@ -141,6 +153,7 @@ take_status(Watched *guest, const char *status)
     for (size_t i = 0; i < G_N_ELEMENTS(halts); i++) {
         halt = strcmp(status, halts[i]) == 0 ? halts[i] : halt;
     }
+    guest->has_run = guest->has_run || halt != NULL || strcmp(status, "running") == 0;
     if (halt != guest->halt) {
         guest->halt = halt;
         tell(guest, GUEST_WATCH_HALT);
@@ -162,6 +175,9 @@ handle_event(Watched *guest, JsonObject *message)
     const char *status = answer != NULL ? q_json_string(answer, "status", NULL) : NULL;
     if (g_strcmp0(name, "SHUTDOWN") == 0 || g_strcmp0(status, "shutdown") == 0) {
         JsonObject *data = q_json_object(message, "data");
+        guest->is_expected =
+            guest->is_expected || data == NULL
+            || !q_is_word_of("host-signal host-error", q_json_string(data, "reason", "-"));
         end_guest(guest, data == NULL || q_json_bool(data, "guest", true));
     } else if (status != NULL) {
         take_status(guest, status);
@@ -172,6 +188,8 @@ handle_event(Watched *guest, JsonObject *message)
     } else if (g_strcmp0(name, "BLOCK_IO_ERROR") == 0) {
         JsonObject *data = q_json_object(message, "data");
         if (data != NULL && strcmp(q_json_string(data, "action", ""), "stop") == 0) {
+            g_free(guest->io_error);
+            guest->io_error = g_strdup(q_json_string(data, "reason", NULL));
             tell(guest, GUEST_WATCH_IO_ERROR);
         }
     }
@@ -221,6 +239,41 @@ open_events(Watched *guest)
 
 /* ------------------------------------------------------------------ processes */
 
+/* The SHUTDOWN event may still wait in the socket. */
+static void
+read_rest(Watched *guest)
+{
+    char byte;
+
+    while (guest->socket >= 0 && recv(guest->socket, &byte, 1, MSG_DONTWAIT | MSG_PEEK) > 0
+           && guest->input->len <= LINE_MAX_BYTES) {
+        readable(guest->socket, G_IO_IN, guest);
+    }
+}
+
+static void
+report_if_crashed(Watched *guest)
+{
+    GuestWatch *watch = guest->watch;
+    int status = guest_crash_status(&guest->process, guest->pid_fd); /* before init reaps it */
+    gpointer key = GUINT_TO_POINTER(guest->vmid), last_s;
+
+    read_rest(guest);
+    if (guest_kill_is_marked(&guest->process) || guest->is_expected || !guest->has_run) {
+        return;
+    }
+    g_autofree char *output = guest_crash_output(guest->vmid);
+    g_autofree char *cause =
+        guest_crash_cause(status, guest_oom_kills() > watch->oom_kills[1], output);
+    guint now_s = (guint)(q_clock_boot_ms() / 1000);
+    q_warn("QEMU of VM %u ended unexpectedly: %s", guest->vmid, cause);
+    if (!g_hash_table_lookup_extended(watch->reported, key, NULL, &last_s)
+        || now_s - GPOINTER_TO_UINT(last_s) >= CRASH_REPORT_S) {
+        g_hash_table_insert(watch->reported, key, GUINT_TO_POINTER(now_s));
+        guest_crash_report(guest->vmid, cause);
+    }
+}
+
 static gboolean
 process_ended(int fd, GIOCondition condition, gpointer data)
 {
@@ -229,6 +282,7 @@ process_ended(int fd, GIOCondition condition, gpointer data)
     uint32_t vmid = guest->vmid;
 
     guest->pid_source = 0;
+    report_if_crashed(guest);
     g_hash_table_remove(watch->guests, GUINT_TO_POINTER(vmid));
     watch->notify(vmid, GUEST_WATCH_ENDED, watch->data);
     return G_SOURCE_REMOVE;
@@ -275,6 +329,8 @@ scan(gpointer data)
     GuestWatch *watch = data;
     g_autoptr(GArray) vmids = q_dir_numbers(Q_GUEST_RUN_DIR, ".pid");
 
+    watch->oom_kills[1] = watch->oom_kills[0];
+    watch->oom_kills[0] = guest_oom_kills();
     for (guint i = 0; i < vmids->len; i++) {
         uint32_t vmid = g_array_index(vmids, uint32_t, i);
         GuestProcess process;
@@ -302,6 +358,8 @@ guest_watch_new(GuestWatchFunc notify, gpointer data)
     watch->data = data;
     watch->guests = g_hash_table_new_full(NULL, NULL, NULL, watched_free);
     watch->known = g_hash_table_new_full(NULL, NULL, NULL, g_free);
+    watch->reported = g_hash_table_new(NULL, NULL);
+    watch->oom_kills[0] = guest_oom_kills();
     watch->scan_source = g_timeout_add_seconds(SCAN_S, scan, watch);
     scan(watch);
     return watch;
@@ -325,6 +383,24 @@ guest_watch_halted(const GuestWatch *watch)
     return halted;
 }
 
+JsonObject *
+guest_watch_io_errors(const GuestWatch *watch)
+{
+    JsonObject *errors = json_object_new();
+    GHashTableIter iter;
+    gpointer value;
+
+    g_hash_table_iter_init(&iter, watch->guests);
+    while (g_hash_table_iter_next(&iter, NULL, &value)) {
+        const Watched *guest = value;
+        if (g_strcmp0(guest->halt, "io-error") == 0) {
+            g_autofree char *vmid = g_strdup_printf("%u", guest->vmid);
+            q_json_set_optional(errors, vmid, guest->io_error);
+        }
+    }
+    return errors;
+}
+
 void
 guest_watch_free(GuestWatch *watch)
 {
@@ -332,6 +408,7 @@ guest_watch_free(GuestWatch *watch)
         g_source_remove(watch->scan_source);
         g_hash_table_unref(watch->guests);
         g_hash_table_unref(watch->known);
+        g_hash_table_unref(watch->reported);
         g_free(watch);
     }
 }

@@ -26,3 +26,6 @@ void guest_watch_free(GuestWatch *watch);
 /** guest_watch_halted: guests that stand still until something is done about it, not those that do
  * for a moment of a start or a move. Returns: (transfer full): {VMID: QEMU's word for its state} */
 JsonObject *guest_watch_halted(const GuestWatch *watch);
+
+/** guest_watch_io_errors: (transfer full): {VMID: the error that has paused it}, where known */
+JsonObject *guest_watch_io_errors(const GuestWatch *watch);

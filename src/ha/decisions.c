@@ -4,6 +4,8 @@
 #include <string.h>
 #include <glib/gstdio.h>
 #include <unistd.h>
+#include "sys/background.h"
+#include "sys/fd.h"
 #include "sys/file.h"
 #include "sys/log.h"
 #include "sys/paths.h"
@@ -16,17 +18,30 @@ enum {
     FILE_DECISIONS = 100, /* in one file: it goes as a whole, so one more file than needed stays */
     FILE_BYTES = 4 << 20,
     TOTAL_BYTES = 64 << 20,
+    QUEUE_BYTES = 16 << 20,
 };
 
 struct HaDecisions {
     char *folder;
-    int fd; /* of the newest file; -1: begin one */
-    guint in_file;
+    guint in_file; /* 0: the next decision begins a file */
     gsize bytes;
-    uint64_t number;      /* of the newest decision */
+    uint64_t newest;      /* number of the newest decision */
     HaRecorder *recorder; /* borrowed */
+    QBackground *writer;  /* the master must not wait for its disk */
+    int failed;           /* atomic: the writer needs a new file */
+
+    /* Of the writer. */
+    int fd;          /* -1: it drops decisions until one begins a file */
+    uint64_t number; /* of the decision that it writes */
     bool complained;
 };
+
+typedef struct {
+    uint64_t number;
+    bool begins_file;
+    size_t length;
+    char text[];
+} Line;
 
 static void
 complain(HaDecisions *decisions, const char *what)
@@ -89,49 +104,60 @@ begin_file(HaDecisions *decisions)
         complain(decisions, name);
         return false;
     }
-    decisions->in_file = 0;
-    decisions->bytes = 0;
     return true;
 }
 
 static void
-end_file(HaDecisions *decisions)
+close_file(HaDecisions *decisions)
 {
     if (decisions->fd >= 0) {
         close(decisions->fd);
     }
     decisions->fd = -1;
-    ha_recorder_begin_anew(decisions->recorder);
+}
+
+static void
+write_line(gpointer job, gpointer data)
+{
+    g_autofree Line *line = job;
+    HaDecisions *decisions = data;
+
+    decisions->number = line->number;
+    if (line->begins_file) {
+        close_file(decisions);
+        begin_file(decisions);
+    }
+    if (decisions->fd >= 0) {
+        remove_old(decisions, line->length);
+        if (q_write_all(decisions->fd, line->text, line->length)) {
+            decisions->complained = false;
+            return;
+        }
+        complain(decisions, "cannot be written");
+        close_file(decisions);
+    }
+    g_atomic_int_set(&decisions->failed, 1);
 }
 
 /* The recorder begins each file with a base: a line that tells only changes never comes first. */
 static void
-keep(const char *line, size_t length, gpointer data)
+keep(const char *text, size_t length, gpointer data)
 {
     HaDecisions *decisions = data;
+    Line *line = g_malloc(sizeof *line + length);
 
-    decisions->number++;
-    if (decisions->fd < 0 && !begin_file(decisions)) {
-        ha_recorder_begin_anew(decisions->recorder);
-        return;
+    *line = (Line){ ++decisions->newest, decisions->in_file == 0, length };
+    memcpy(line->text, text, length);
+    bool lost = g_atomic_int_exchange(&decisions->failed, 0) != 0 && !line->begins_file;
+    if (!q_background_push(decisions->writer, line, length)) {
+        g_free(line);
+        lost = true;
     }
-    remove_old(decisions, length);
-    for (size_t done = 0; done < length;) {
-        ssize_t written = write(decisions->fd, line + done, length - done);
-        if (written < 0 && errno == EINTR) {
-            continue;
-        }
-        if (written < 0) {
-            complain(decisions, "cannot be written");
-            end_file(decisions);
-            return;
-        }
-        done += (size_t)written;
-    }
-    decisions->complained = false;
     decisions->bytes += length;
-    if (++decisions->in_file >= FILE_DECISIONS || decisions->bytes >= FILE_BYTES) {
-        end_file(decisions);
+    if (++decisions->in_file >= FILE_DECISIONS || decisions->bytes >= FILE_BYTES || lost) {
+        decisions->in_file = 0;
+        decisions->bytes = 0;
+        ha_recorder_begin_anew(decisions->recorder);
     }
 }
 
@@ -295,7 +321,8 @@ ha_decisions_new(const char *folder)
 
     decisions->folder = g_strdup(folder != NULL ? folder : FOLDER);
     decisions->fd = -1;
-    decisions->number = last_number(decisions->folder);
+    decisions->newest = last_number(decisions->folder);
+    decisions->writer = q_background_new(write_line, decisions, QUEUE_BYTES);
     return decisions;
 }
 
@@ -305,9 +332,8 @@ ha_decisions_free(HaDecisions *decisions)
     if (decisions == NULL) {
         return;
     }
-    if (decisions->fd >= 0) {
-        close(decisions->fd);
-    }
+    q_background_free(decisions->writer);
+    close_file(decisions);
     g_free(decisions->folder);
     g_free(decisions);
 }
@@ -316,6 +342,6 @@ HaRecorder *
 ha_decisions_recorder(HaDecisions *decisions, HaEnv *inner)
 {
     decisions->recorder = ha_recorder_new(inner, keep, decisions);
-    ha_recorder_set_number(decisions->recorder, decisions->number + 1);
+    ha_recorder_set_number(decisions->recorder, decisions->newest + 1);
     return decisions->recorder;
 }

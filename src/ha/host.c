@@ -5,6 +5,7 @@
 #include <sys/eventfd.h>
 #include <sys/timerfd.h>
 #include <unistd.h>
+#include "cfs/conditions.h"
 #include "guest/gate.h"
 #include "ha/host_priv.h"
 #include "sys/clock.h"
@@ -354,6 +355,7 @@ ha_host_new(HaHostRole role, const HaActions *actions, GError **error)
     g_queue_init(&host->commits);
     host->timer_fd = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
     host->cfs = cfs_client_new_async(program, on_connected, on_lost, host);
+    cfs_client_set_relay(host->cfs, local);
     host->mirror = ha_mirror_new(host->cfs, on_mirror_news, host);
     new_lease_parts(host, program);
     host->fenced =

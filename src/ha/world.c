@@ -399,6 +399,16 @@ note_usage(HaWorld *world, HaNode *node, JsonObject *usage)
 }
 
 static void
+note_conditions(HaNode *node, const HaMirror *mirror)
+{
+    g_autoptr(GPtrArray) conditions = node_conditions_new();
+
+    node_conditions_parse(conditions, ha_mirror_figures(mirror, node->name, NODE_CONDITIONS_KEY));
+    const NodeCondition *disk = node_conditions_find(conditions, NODE_CANNOT_WRITE, NULL);
+    node->cannot_write = disk != NULL ? g_strdup(disk->text) : NULL;
+}
+
+static void
 add_figures(HaWorld *world, const HaMirror *mirror)
 {
     GHashTableIter iter;
@@ -421,6 +431,7 @@ add_figures(HaWorld *world, const HaMirror *mirror)
         const char *refusal = ha_mirror_figures(mirror, node->name, HA_REFUSAL_KEY);
         node->refusal = refusal != NULL && refusal[0] != '\0' ? g_strdup(refusal) : NULL;
         note_usage(world, node, used);
+        note_conditions(node, mirror);
     }
 }
 

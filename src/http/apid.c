@@ -26,6 +26,7 @@
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/log.h"
+#include "sys/log_queue.h"
 #include "sys/loop.h"
 #include "sys/paths.h"
 #include "sys/process.h"
@@ -471,6 +472,7 @@ http_apid_main(void)
     struct passwd *proxy = getpwnam(HTTP_PROXY_USER);
 
     q_log_init("quorate-apid");
+    q_log_never_block();
     apid.has_proxy = proxy != NULL;
     apid.proxy_uid = proxy != NULL ? proxy->pw_uid : 0;
     if (proxy == NULL) {

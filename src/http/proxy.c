@@ -21,9 +21,12 @@
 #include "http/settings.h"
 #include "http/splice.h"
 #include "http/upstream.h"
+#include "sys/background.h"
 #include "sys/clock.h"
+#include "sys/fd.h"
 #include "sys/file.h"
 #include "sys/log.h"
+#include "sys/log_queue.h"
 #include "sys/loop.h"
 #include "sys/paths.h"
 #include "sys/process.h"
@@ -43,6 +46,7 @@ enum {
 
 #define SETTINGS_FILE "/etc/default/pveproxy"
 #define ACCESS_LOG_DIR "/var/log/pveproxy"
+#define LOG_QUEUE_BYTES (1 << 20)
 #define ACCESS_LOG_NAME "access.log"
 #define ACCESS_LOG ACCESS_LOG_DIR "/" ACCESS_LOG_NAME
 
@@ -56,9 +60,10 @@ typedef struct {
     Throttle *throttle; /* of tokens; logins are apid's */
     GHashTable *known; /* secret text of a token or ticket → until when it needs no new look, ms */
     char *node;
-    FILE *access_log;
-    int64_t logged_s;  /* of the access log's last line, */
-    char *logged_time; /* and as it stands there */
+    QBackground *log_writer; /* a disk that hangs must not stop the API */
+    int log_fd;              /* of that thread; -1: none */
+    int64_t logged_s;        /* of the access log's last line, */
+    char *logged_time;       /* and as it stands there */
 } Proxy;
 
 /* One request on its way to apid and back. */
@@ -105,6 +110,15 @@ log_time(Proxy *proxy)
     return proxy->logged_time;
 }
 
+/* @line: (transfer full): "" reopens the file */
+static void
+put_log_line(Proxy *proxy, char *line)
+{
+    if (!q_background_push(proxy->log_writer, line, strlen(line))) {
+        g_free(line);
+    }
+}
+
 static void
 log_access(const Relay *relay, int status, size_t length)
 {
@@ -116,12 +130,11 @@ log_access(const Relay *relay, int status, size_t length)
     bool believed;
     g_autofree char *client = client_of(request, relay->proxy->settings, &believed);
 
-    if (relay->proxy->access_log != NULL) {
-        fprintf(relay->proxy->access_log, "%s - %s [%s] \"%s %s%s%s HTTP/1.1\" %d %zu\n", client,
-                relay->user != NULL ? relay->user : "-", time, http_request_verb(request),
-                http_request_path(request), *query != '\0' ? "?" : "", query, status, length);
-        fflush(relay->proxy->access_log);
-    }
+    put_log_line(relay->proxy,
+                 g_strdup_printf("%s - %s [%s] \"%s %s%s%s HTTP/1.1\" %d %zu\n", client,
+                                 relay->user != NULL ? relay->user : "-", time,
+                                 http_request_verb(request), http_request_path(request),
+                                 *query != '\0' ? "?" : "", query, status, length));
 }
 
 static void
@@ -592,22 +605,34 @@ open_access_log(Proxy *proxy)
 {
     int fd =
         open(ACCESS_LOG, O_CREAT | O_APPEND | O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0640);
-    FILE *log = fd >= 0 ? fdopen(fd, "a") : NULL;
 
-    if (log == NULL) {
+    if (fd < 0) {
         q_warn("no access log: %s: %s", ACCESS_LOG, g_strerror(errno));
         return;
     }
-    if (proxy->access_log != NULL) {
-        fclose(proxy->access_log);
+    if (proxy->log_fd >= 0) {
+        close(proxy->log_fd);
     }
-    proxy->access_log = log;
+    proxy->log_fd = fd;
+}
+
+static void
+write_log_line(gpointer job, gpointer data)
+{
+    g_autofree char *line = job;
+    Proxy *proxy = data;
+
+    if (*line == '\0') {
+        open_access_log(proxy);
+    } else if (proxy->log_fd >= 0) {
+        q_write_all(proxy->log_fd, line, strlen(line));
+    }
 }
 
 static gboolean
 on_hangup(gpointer data)
 {
-    open_access_log(data); /* the old one was rotated away */
+    put_log_line(data, g_strdup("")); /* the old one was rotated away */
     return G_SOURCE_CONTINUE;
 }
 
@@ -704,7 +729,7 @@ int
 http_proxy_main(void)
 {
     g_autoptr(GError) error = NULL;
-    Proxy proxy = { .node = q_node_name(), .throttle = throttle_new() };
+    Proxy proxy = { .node = q_node_name(), .throttle = throttle_new(), .log_fd = -1 };
 
     q_log_init("quorate-proxyd");
     read_settings(&proxy);
@@ -722,7 +747,9 @@ http_proxy_main(void)
         q_err("%s", error->message);
         return 1;
     }
+    q_log_never_block();
     open_access_log(&proxy);
+    proxy.log_writer = q_background_new(write_log_line, &proxy, LOG_QUEUE_BYTES);
     proxy.known = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     proxy.apid = http_upstream_new(Q_APID_SOCKET);
     proxy.files = http_files_new();

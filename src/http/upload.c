@@ -6,6 +6,7 @@
 #include <unistd.h>
 #include "http/multipart.h"
 #include "sys/clock.h"
+#include "sys/space.h"
 
 enum {
     PIECE_BYTES = 256 * 1024,
@@ -21,7 +22,8 @@ typedef struct {
     JsonObject *fields;
     char *path;
     int fd;
-    gnutls_hash_hd_t hash; /* NULL: nobody told a checksum */
+    uint64_t unchecked_bytes; /* see q_space_is_due() */
+    gnutls_hash_hd_t hash;    /* NULL: nobody told a checksum */
     unsigned hash_length;
 } Upload;
 
@@ -91,6 +93,10 @@ on_bytes(const char *bytes, size_t length, gpointer data, GError **error)
 {
     Upload *upload = data;
 
+    if (q_space_is_due(&upload->unchecked_bytes, length)
+        && !q_space_check_fd(upload->fd, length, 0, error)) {
+        return false;
+    }
     if (upload->hash != NULL) {
         gnutls_hash(upload->hash, bytes, length);
     }

@@ -17,6 +17,7 @@
 #include "lab/net.h"
 #include "lab/server.h"
 #include "lab/status.h"
+#include "lab/system_disk.h"
 #include "lab/up.h"
 
 enum { DEFAULT_NODES = 3 };
@@ -63,6 +64,8 @@ run_up(Lab *lab, char **args, GError **error)
             g_free(lab->profile);
             lab->profile = g_strdup(next);
         } else if (strcmp(word, "--boot-delay") == 0 && parse_delay(next, &lab->boot_delay_ms)) {
+        } else if (strcmp(word, "--system-disk") == 0 && parse_number(next, 32, 65536, &value)) {
+            lab->system_disk_mib = (int)value;
         } else if (strcmp(word, "--storage") == 0 && next != NULL) {
             options.storages = next;
         } else {
@@ -92,6 +95,7 @@ run_up(Lab *lab, char **args, GError **error)
 static int
 run_down(Lab *lab, char **args, GError **error)
 {
+    lab_system_disk_release(lab);
     return lab_down(lab, true, error) ? 0 : -1;
 }
 
@@ -258,6 +262,12 @@ static int
 run_heal(Lab *lab, char **args, GError **error)
 {
     return lab_net_heal(lab, error) ? 0 : -1;
+}
+
+static int
+run_disk(Lab *lab, char **args, GError **error)
+{
+    return lab_system_disk_do(lab, args[0], args[1], error) ? 0 : -1;
 }
 
 static int
@@ -442,7 +452,7 @@ typedef struct {
 
 static const Word words[] = {
     { "up", 0, -1, true, run_up, "[--nodes N] [--no-cluster] [--profile fast|steady|classic]\n"
-      "             [--watchdog-only|--power-fencing] [--storage LIST] [--boot-delay S] [--clocks] [--keep]",
+      "             [--watchdog-only|--power-fencing] [--storage LIST] [--system-disk MIB] [--boot-delay S] [--clocks] [--keep]",
       "bring a lab up; ends when the cluster is quorate and its API answers on every node" },
     { "demo",        0,  0, true,  run_demo,        "",                       "form a cluster, cut a node's power, and show the failover" },
     { "down",        0,  0, true,  run_down,        "",                       "remove everything of it" },
@@ -460,6 +470,7 @@ static const Word words[] = {
     { "clock",       2,  2, false, lab_run_clock,   "NODE SECONDS",           "set its clock ahead of the true time, or behind; needs up --clocks" },
     { "partition",   1, -1, false, run_partition,   "[--one-way] GROUP GROUP…", "cut groups (node1,node2) off from each other" },
     { "heal",        0,  0, false, run_heal,        "",                       "end all cuts and link faults" },
+    { "disk",        2,  2, false, run_disk,        "full|read-only|hang|heal NODE", "a fault of the host's system disk; needs up --system-disk" },
     { "daemon",      3,  3, false, run_daemon,      "kill|stop|start|restart NODE NAME", "SIGKILL, SIGSTOP, SIGCONT or start, SIGTERM and start" },
     { "server",      2,  2, false, run_server,      "kill|stop|cont|start NAME", "the server of a storage: it dies, hangs, goes on, starts" },
     { "status",      0,  1, false, run_status,      "[--json]",               "hosts and guests" },

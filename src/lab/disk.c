@@ -7,6 +7,7 @@
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "lab/system_disk.h"
 #include "sys/file.h"
 #include "sys/process.h"
 
@@ -209,5 +210,5 @@ lab_disk_make(const Lab *lab, int node, GError **error)
             return false;
         }
     }
-    return put_files(lab, node, disk, error);
+    return put_files(lab, node, disk, error) && lab_system_disk_make(lab, node, error);
 }

@@ -10,6 +10,7 @@
 #include "lab/faults.h"
 #include "lab/host.h"
 #include "lab/server.h"
+#include "lab/system_disk.h"
 #include "sys/file.h"
 #include "sys/process.h"
 
@@ -170,7 +171,7 @@ lab_host_mount(const Lab *lab, int node, GError **error)
             return false;
         }
     }
-    if (!lab_storage_mount(disk, error)) {
+    if (!lab_system_disk_mount(lab, node, error) || !lab_storage_mount(disk, error)) {
         return false;
     }
     /* A root whose working directory is under a mount point would still see the machine's files. */

@@ -12,8 +12,9 @@ typedef struct {
     int nodes;
     char *profile; /* fast, steady, classic */
     int64_t boot_delay_ms;
-    char *password;   /* root's, in every host */
-    char *bmc_secret; /* what the power device asks for */
+    int system_disk_mib; /* only during `up`; 0: none. See system_disk.h */
+    char *password;      /* root's, in every host */
+    char *bmc_secret;    /* what the power device asks for */
     bool power_fencing;
 } Lab;
 

@@ -15,5 +15,9 @@ bool monitor_check_storages(const MonitorCluster *cluster,
 bool monitor_check_links(const MonitorCluster *cluster, NotifyFindings *findings); /* "link/" */
 bool monitor_check_replicas(const MonitorCluster *cluster,
                             NotifyFindings *findings); /* "replica/" */
+/* "node/": nodes that are down, and node conditions */
+bool monitor_check_nodes(const MonitorCluster *cluster, NotifyFindings *findings);
+/* "paused/": VMs that a fault has paused */
+bool monitor_check_paused(const MonitorCluster *cluster, NotifyFindings *findings);
 /* "certificate/" */
 bool monitor_check_certificates(const MonitorCluster *cluster, NotifyFindings *findings);

@@ -83,7 +83,8 @@ add_service(NotifyFindings *findings, Explainer *explainer, const HaService *ser
                                service->node);
     }
     /* A resource can stay in error for days; the CRM is asked only until that is reported. */
-    if (!json_object_has_member(explainer->cluster->reported, key)) {
+    if (explainer->cluster->reported != NULL
+        && !json_object_has_member(explainer->cluster->reported, key)) {
         append_explanation(body, explainer, service);
     }
     NotifyEvent *event = notify_event_new(is_error ? "ha-error" : "ha-held", service->node,

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 #include "backup/core/selection.h"
+#include "cfs/conditions.h"
 #include "ha/core/status.h"
 #include "monitor/exposition.h"
 #include "monitor/facts.h"
@@ -19,6 +20,7 @@ enum {
     M_RECEIVE, M_READ, M_WRITTEN, M_GUEST_INFO, M_NODE_INFO, M_STORAGE_INFO, M_CLUSTER_INFO, M_VERSION_INFO,
     M_REPLICATION_INFO, M_HA_STATE, M_LOCK_STATE, M_ONBOOT, M_JOB_DURATION, M_JOB_FAILURES, M_JOB_LAST_SYNC,
     M_JOB_LAST_TRY, M_JOB_NEXT_SYNC, M_UNCOVERED_TOTAL, M_UNCOVERED_INFO, M_VOTES, M_EXPECTED_VOTES,
+    M_NODE_CONDITION, M_VM_EXECUTING, M_VM_PAUSED,
     M_NEEDED_VOTES, M_HA_ARMED, M_HA_TOLERATED, M_PENDING, M_FAILED, M_DROPPED, M_HA_MASTER, M_LAST_FENCE,
     M_CLOCK_OFFSET, M_LINK_UP, M_LINK_FLAPPING, M_CERTIFICATE, M_RECOVERY_HELD, M_REPLICA_AGE, M_MAX_LOSS, M_LAST_BACKUP, METRICS
 };
@@ -61,6 +63,9 @@ static const ExpositionMetric metrics[METRICS] = {
     [M_VOTES] = { "quorate_quorum_votes", "Votes of the nodes that the scraped node reaches." },
     [M_EXPECTED_VOTES] = { "quorate_quorum_expected_votes", "Votes of all nodes." },
     [M_NEEDED_VOTES] = { "quorate_quorum_needed_votes", "Votes that quorum needs." },
+    [M_NODE_CONDITION] = { "quorate_node_condition", "Present while the node has the condition." },
+    [M_VM_EXECUTING] = { "quorate_vm_executing", "1 if the VM executes, 0 if it is stopped or paused." },
+    [M_VM_PAUSED] = { "quorate_vm_paused", "Present while the VM is paused, with QEMU's state as the cause." },
     [M_HA_ARMED] = { "quorate_ha_armed", "0 while HA is disarmed." },
     [M_HA_TOLERATED] = { "quorate_ha_tolerated_node_failures", "Node failures that HA can absorb, counted up to 2." },
     [M_PENDING] = { "quorate_notifications_pending", "Events that wait for delivery to the target." },
@@ -350,6 +355,26 @@ put_nodes(const Scrape *scrape)
 }
 
 static void
+put_conditions(const Scrape *scrape)
+{
+    for (guint i = 0; i < scrape->cluster->nodes->len; i++) {
+        const MonitorNode *node = &g_array_index(scrape->cluster->nodes, MonitorNode, i);
+        g_autoptr(GPtrArray) conditions =
+            node->online ? cfs_conditions_read(scrape->cluster->cfs, node->name) : NULL;
+
+        exposition_object(scrape->out, "node", node->name);
+        for (guint k = 0; conditions != NULL && k < conditions->len; k++) {
+            const NodeCondition *condition = conditions->pdata[k];
+            const NodeConditionType *type = node_condition_type(condition->kind);
+
+            exposition_put_with(scrape->out, M_NODE_CONDITION, 1, "condition", type->name,
+                                "severity", type->is_fault ? "fault" : "warning", "subject",
+                                condition->subject, NULL);
+        }
+    }
+}
+
+static void
 put_links(const Scrape *scrape)
 {
     g_autoptr(GArray) links = monitor_links(scrape->cluster);
@@ -462,6 +487,13 @@ put_vm(Exposition *out, const ViewSample *vm)
     exposition_put_with(out, M_GUEST_INFO, 1, "name", vm->name, "node", vm->node, "tags",
                         vm->tags != NULL ? vm->tags : "", "template", vm->template ? "1" : "0",
                         "type", vm->type, NULL);
+    exposition_put(out, M_VM_EXECUTING,
+                   strcmp(vm->status, "unknown") == 0
+                       ? -1
+                       : strcmp(vm->status, "running") == 0 && vm->halt == NULL);
+    if (vm->halt != NULL) {
+        exposition_put_with(out, M_VM_PAUSED, 1, "cause", vm->halt, NULL);
+    }
     exposition_put_with(out, M_ONBOOT, vm->onboot, "node", vm->node, "type", vm->type, NULL);
     exposition_put_states(out, M_HA_STATE, vm_states, held ? "recovery" : vm->ha_state);
     exposition_put_states(out, M_LOCK_STATE, locks, vm->lock);
@@ -554,6 +586,7 @@ monitor_metrics(CfsClient *cfs, ClusterView *view, const MonitorVersion *version
     exposition_put_with(scrape.out, M_VERSION_INFO, 1, "release", version->release, "repoid",
                         version->repoid, "version", version->version, NULL);
     put_nodes(&scrape);
+    put_conditions(&scrape);
     put_links(&scrape);
     put_certificates(&scrape);
     put_storages(&scrape);

@@ -23,6 +23,8 @@ static const struct {
     { "ha/", 1000, monitor_check_ha },
     { "storage/", 2000, monitor_check_storages },
     { "link/", 2000, monitor_check_links },
+    { "node/", 5000, monitor_check_nodes },
+    { "paused/", 5000, monitor_check_paused },
     { "replica/", 2000, monitor_check_replicas },
     { "certificate/", 10000, monitor_check_certificates },
     { "redundancy", 10000, monitor_check_redundancy },

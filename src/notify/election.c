@@ -1,5 +1,6 @@
 #include "notify/election.h"
 #include <inttypes.h>
+#include "cfs/conditions.h"
 #include "sys/clock.h"
 
 #define HEARTBEAT_KEY "notify-sender"
@@ -90,6 +91,29 @@ is_beating(NotifyElection *election, CfsClient *cfs, const char *node, bool onli
     return peer->age_ticks < STALE_TICKS;
 }
 
+static bool
+can_write(CfsClient *cfs, const char *node)
+{
+    g_autoptr(GPtrArray) conditions = cfs_conditions_read(cfs, node);
+
+    return node_conditions_find(conditions, NODE_CANNOT_WRITE, NULL) == NULL;
+}
+
+/* A sender needs its disk for the queue and for the mail spool. */
+static bool
+leaves_it_to_others(CfsClient *cfs, JsonObject *list)
+{
+    g_autoptr(GList) names = can_write(cfs, NULL) ? NULL : json_object_get_members(list);
+
+    for (GList *name = names; name != NULL; name = name->next) {
+        if (q_json_bool(q_json_object(list, name->data), "online", false)
+            && can_write(cfs, name->data)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool
 notify_election_tick(NotifyElection *election, CfsClient *cfs, JsonObject *members)
 {
@@ -109,12 +133,14 @@ notify_election_tick(NotifyElection *election, CfsClient *cfs, JsonObject *membe
             lower_beats = lower_beats || is_lower(members, member);
         }
     }
-    if (election->claims && lower_beats) {
+    bool yields = (election->claims ? election->claimed_ticks % BEAT_TICKS == 0 : !any_beats)
+                  && leaves_it_to_others(cfs, list);
+    if (election->claims && (lower_beats || yields)) {
         election->claims = false;
         cfs_status_set(cfs, HEARTBEAT_KEY, "", NULL); /* else it becomes stale */
     }
     if (!election->claims) {
-        election->vacant_ticks = any_beats ? 0 : election->vacant_ticks + 1;
+        election->vacant_ticks = any_beats || yields ? 0 : election->vacant_ticks + 1;
         election->claims = election->vacant_ticks > RANK_TICKS * notify_member_rank(members);
         election->claimed_ticks = 0;
     }

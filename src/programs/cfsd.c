@@ -52,7 +52,8 @@ main(int argc, char **argv)
         .host = { .folder = Q_DB_DIR, .corosync = true, .suspect_path = Q_RUN_DIR "/disk-suspect" },
         .socket = Q_CFS_SOCKET,
         .mountpoint = Q_PVE_DIR,
-        .conf_path = "/etc/corosync/corosync.conf"
+        .conf_path = "/etc/corosync/corosync.conf",
+        .watches_disk = true,
     };
 
     g_option_context_add_main_entries(context, options, NULL);

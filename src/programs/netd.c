@@ -5,6 +5,7 @@
 #include "netd/inventory.h"
 #include "sdn/module.h"
 #include "sys/log.h"
+#include "sys/log_queue.h"
 #include "sys/loop.h"
 #include "sys/service.h"
 
@@ -25,6 +26,7 @@ main(int argc, char **argv)
     g_autoptr(GError) error = NULL;
 
     q_log_init("quorate-netd");
+    q_log_never_block();
     g_autoptr(QFileLock) lock = q_service_lock("netd", &error);
     g_autoptr(Netd) netd = lock != NULL ? netd_new(modules, &error) : NULL;
     if (netd == NULL) {

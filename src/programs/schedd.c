@@ -4,6 +4,7 @@
 #include <string.h>
 #include "backup/schedule.h"
 #include "guest/facts.h"
+#include "monitor/host_conditions.h"
 #include "monitor/observer.h"
 #include "ops/update/service.h"
 #include "replication/schedule.h"
@@ -12,6 +13,7 @@
 #include "storage/monitor.h"
 #include "storage/probe.h"
 #include "sys/log.h"
+#include "sys/log_queue.h"
 #include "sys/loop.h"
 #include "sys/service.h"
 
@@ -28,6 +30,7 @@ main(int argc, char **argv)
     g_autoptr(GError) error = NULL;
 
     q_log_init("quorate-schedd");
+    q_log_never_block();
     g_autoptr(QFileLock) lock = q_service_lock("schedd", &error);
     if (lock == NULL) {
         q_err("cannot start: %s", error->message);
@@ -39,6 +42,7 @@ main(int argc, char **argv)
     backup_schedule_start("quorate-schedd");
     update_service_start("quorate-schedd");
     monitor_observer_start("quorate-schedd", notify_service_start("quorate-schedd"));
+    monitor_host_conditions_start("quorate-schedd");
     guest_facts_publish("quorate-schedd");
     static const char *const probe[] = { "/proc/self/exe", "probe", NULL };
     g_autoptr(StorageMonitor) monitor = storage_monitor_new("quorate-schedd", probe);

@@ -585,6 +585,10 @@ replication_capture_open(ReplicationCapture *capture, guint n, bool has_base,
         *method = bitmap != NULL ? REPLICATION_INCREMENT : REPLICATION_COMPARE;
         capture->image =
             live_open(capture->ask.vmid, disk, !capture->ask.live, capture->socket, bitmap, error);
+        if (capture->image != NULL && !capture->ask.live) {
+            g_autofree char *directory = live_scratch_directory(disk);
+            replication_image_watch_scratch(capture->image, directory);
+        }
         return capture->image;
     }
     capture->image = open_resting(capture, n, has_base, method, error);

@@ -10,6 +10,7 @@
 #include "replication/libnbd_loader.h"
 #include "replication/stream.h"
 #include "storage/deadline.h"
+#include "sys/space.h"
 
 #define ALLOCATION "base:allocation"
 #define BITMAP "qemu:dirty-bitmap:"
@@ -30,6 +31,7 @@ struct ReplicationImage {
     uint64_t size;
     bool maps; /* tells holes */
     bool borrowed;
+    char *scratch_directory;   /* (nullable) */
     ReplicationImage *saved;   /* (nullable) */
     ReplicationImage *changes; /* (nullable): has the bitmap instead */
 };
@@ -185,6 +187,13 @@ replication_image_take_saved(ReplicationImage *image, ReplicationImage *saved)
 }
 
 void
+replication_image_watch_scratch(ReplicationImage *image, const char *directory)
+{
+    g_free(image->scratch_directory);
+    image->scratch_directory = g_strdup(directory);
+}
+
+void
 replication_image_close(ReplicationImage *image)
 {
     if (image != NULL) {
@@ -197,6 +206,7 @@ replication_image_close(ReplicationImage *image)
         replication_image_close(image->changes);
         replication_image_close(image->saved);
         g_free(image->bitmap);
+        g_free(image->scratch_directory);
         g_free(image);
     }
 }
@@ -350,6 +360,10 @@ int64_t
 replication_image_read_start(ReplicationImage *image, void *buffer, size_t length, uint64_t offset,
                              GError **error)
 {
+    if (!q_space_check(image->scratch_directory, 1, 0, error)) {
+        q_prefix_error(error, "scratch space: ");
+        return -1;
+    }
     /* In one part: QEMU hangs up when it fails to read one of several. */
     int64_t cookie = libnbd.aio_pread_structured(image->nbd, buffer, length, offset,
                                                  (nbd_chunk_callback){ .callback = on_chunk },

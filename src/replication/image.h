@@ -47,6 +47,10 @@ bool replication_image_read_finish(ReplicationImage *image, int64_t cookie, GErr
  *  saving them and frees what it has saved. Does nothing if the export does not allow it. */
 void replication_image_forget(ReplicationImage *image, uint64_t length, uint64_t offset);
 
+/** replication_image_watch_scratch: reads fail once the file system of @directory, in which QEMU
+ *  saves what the VM overwrites meanwhile, is down to its reserve (sys/space.h). */
+void replication_image_watch_scratch(ReplicationImage *image, const char *directory);
+
 /** replication_image_close: what was written is safe only after replication_image_flush(). */
 void replication_image_close(ReplicationImage *image);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(ReplicationImage, replication_image_close)

@@ -355,8 +355,8 @@ live_bitmap_remove(Qmp *qmp, const LiveDisk *disk, const char *name)
 /* ------------------------------------------------------------------ holding a disk */
 
 /* Beside the image, where there is room for images. Only a file of this node has such a place. */
-static char *
-scratch_directory(const LiveDisk *disk)
+char *
+live_scratch_directory(const LiveDisk *disk)
 {
     return disk->path[0] == '/' && !g_str_has_prefix(disk->path, "/dev/")
                ? g_path_get_dirname(disk->path)
@@ -385,7 +385,7 @@ add_scratch(Qmp *qmp, const LiveDisk *disk, const char *path, GError **error)
 int
 live_prepare_in(Qmp *qmp, const LiveDisk *disk, const char *directory, GError **error)
 {
-    g_autofree char *place = directory != NULL ? g_strdup(directory) : scratch_directory(disk);
+    g_autofree char *place = directory != NULL ? g_strdup(directory) : live_scratch_directory(disk);
     g_autofree char *path = g_strdup_printf("%s/.%s-XXXXXX.scratch", place, disk->drive->id);
 
     if (strcmp(place, SCRATCH_DIR) == 0 && !q_file_make_dir(place, 0700, error)) {

@@ -43,6 +43,8 @@ bool live_bitmap_merge(Qmp *qmp, const LiveDisk *disk, const char *from, const c
 bool live_bitmap_count(Qmp *qmp, const LiveDisk *disk, const char *name, uint64_t *bytes);
 void live_bitmap_remove(Qmp *qmp, const LiveDisk *disk, const char *name);
 
+char *live_scratch_directory(const LiveDisk *disk); /* (transfer full): of live_prepare() */
+
 /** live_prepare: an empty scratch image, known to QEMU. Before the guest is paused: it takes time.
  */
 bool live_prepare(Qmp *qmp, const LiveDisk *disk, GError **error);

@@ -23,6 +23,7 @@
 #include "storage/zfs_cache.h"
 #include "sys/clock.h"
 #include "sys/log.h"
+#include "sys/space.h"
 
 enum {
     LOCK_MS = 5000,
@@ -452,6 +453,14 @@ take_blocks(Receiver *receiver, const ReplicationMessage *message, GError **erro
     if (image == NULL) {
         return false;
     }
+    volume->is_written = !volume->known;
+    uint64_t end = MIN(message->offset + message->length, volume->size);
+    if (message->kind == REPLICATION_DATA
+        && q_space_is_due(&volume->unchecked_bytes, message->length)
+        && !q_space_check(volume->known && !receiver->in_place ? volume->changes : volume->path,
+                          message->length, volume->size - end, error)) {
+        return false;
+    }
     return message->kind == REPLICATION_ZERO
                ? replication_image_zero(image, message->length, message->offset, error)
                : replication_image_write(image, g_bytes_get_data(message->payload, NULL),
@@ -656,6 +665,41 @@ remove_given_up(Receiver *receiver)
     }
 }
 
+/* Part of a first replica is kept, so that the next run can continue it, unless it takes the last
+ * free space. @written: volume IDs */
+static void
+remove_unfinished(Receiver *receiver, GPtrArray *written)
+{
+    g_autoptr(GPtrArray) kept = g_ptr_array_new_with_free_func(g_free);
+    g_autoptr(GError) error = NULL;
+
+    for (guint i = 0; i < receiver->replica->partial->len; i++) {
+        const char *volid = receiver->replica->partial->pdata[i];
+
+        if (!g_ptr_array_find_with_equal_func(written, volid, g_str_equal, NULL)) {
+            g_ptr_array_add(kept, g_strdup(volid));
+        }
+    }
+    if (!replica_shed(receiver->replica, receiver->set, receiver->cfs, kept, &error)) {
+        q_warn("VM %u: cannot remove the unfinished replica: %s", receiver->vmid, error->message);
+    }
+}
+
+static GPtrArray *
+written_volumes(const Receiver *receiver)
+{
+    GPtrArray *volids = g_ptr_array_new_with_free_func(g_free);
+
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        const Volume *volume = receiver->volumes->pdata[i];
+
+        if (volume->is_written) {
+            g_ptr_array_add(volids, g_strdup(volume->volid));
+        }
+    }
+    return volids;
+}
+
 int
 replication_receive_main(const char *job, const char *source)
 {
@@ -677,9 +721,11 @@ replication_receive_main(const char *job, const char *source)
                  error->message);
     }
     zfs_cache_enable(false);
+    g_autoptr(GPtrArray) written = written_volumes(&receiver);
     g_ptr_array_unref(receiver.volumes); /* images are closed before their parts are dropped */
-    if (!done && receiver.replica != NULL) {
-        replica_settle(receiver.replica, receiver.set, NULL);
+    if (!done && receiver.replica != NULL && replica_settle(receiver.replica, receiver.set, NULL)
+        && g_error_matches(error, Q_ERROR, Q_ERROR_FULL) && receiver.number != REPLICATION_MOVING) {
+        remove_unfinished(&receiver, written);
     }
     q_file_unlock(receiver.lock);
     if (!done) {

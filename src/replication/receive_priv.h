@@ -11,13 +11,15 @@
 typedef struct {
     char *volid, *path, *changes, *format;
     uint64_t size;
-    uint64_t file_bytes;     /* not 0: the image file itself comes, so long, with its snapshots */
-    bool known;              /* there is a complete copy: changes go beside it */
-    bool is_new;             /* made just now: reads as zero */
-    ReplicationImage *image; /* open when something was written */
-    GPtrArray *offered;      /* the source's snapshots; NULL: it comes as blocks */
-    GPtrArray *had;          /* those that were here when the run began */
-    const char *declined;    /* why it comes as blocks though snapshots were offered */
+    uint64_t file_bytes;      /* not 0: the image file itself comes, so long, with its snapshots */
+    bool known;               /* there is a complete copy: changes go beside it */
+    bool is_new;              /* made just now: reads as zero */
+    ReplicationImage *image;  /* open when something was written */
+    GPtrArray *offered;       /* the source's snapshots; NULL: it comes as blocks */
+    GPtrArray *had;           /* those that were here when the run began */
+    const char *declined;     /* why it comes as blocks though snapshots were offered */
+    uint64_t unchecked_bytes; /* see q_space_is_due() */
+    bool is_written;          /* in this run, and in place: there was no complete replica */
 } Volume;
 
 typedef struct {

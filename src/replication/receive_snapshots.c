@@ -5,6 +5,7 @@
 #include "replication/receive_priv.h"
 #include "storage/core/chain.h"
 #include "storage/pump.h"
+#include "sys/space.h"
 
 /* The target's side of volumes on ZFS and btrfs. Streams go into the volume's stage and never into
  * the volume: a tool that outlives us cannot touch the disk of a guest that starts here (S51). */
@@ -152,6 +153,11 @@ feed_tool(Receiver *receiver, GError **error)
         }
         if (message.kind != REPLICATION_DATA) {
             return q_set_error(error, Q_ERROR_INVALID, "the source interrupted a snapshot stream");
+        }
+        Volume *volume = receiver->arrival->volume;
+        if (q_space_is_due(&volume->unchecked_bytes, message.length)
+            && !q_space_check(volume->path, message.length, 0, error)) {
+            return false;
         }
         if (message.length == 0
             || !g_output_stream_write_all(tool, g_bytes_get_data(message.payload, NULL),

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 #include "guest/disks.h"
 #include "guest/file.h"
@@ -17,6 +16,7 @@
 #include "sys/clock.h"
 #include "sys/paths.h"
 #include "sys/process.h"
+#include "sys/space.h"
 
 #define REPLICA_DIR Q_STATE_DIR "/replica"
 
@@ -180,17 +180,17 @@ replica_check_room(const Replica *replica, StorageSet *set, GError **error)
         const char *volid = replica->next.volumes->pdata[i];
         g_autofree char *changes = NULL, *format = NULL;
         g_autofree char *path = replica_image(set, volid, &changes, &format, error);
-        struct statvfs room;
 
         if (path == NULL) {
             return false;
         }
         uint64_t needed = bytes_to_grow(path, changes, format);
-        if (needed > 0 && statvfs(path, &room) == 0 && needed > room.f_bavail * room.f_frsize) {
-            return q_set_error(error, Q_ERROR_IO,
-                               "the storage of '%s' is too full to apply the new replica: keeping "
-                               "the previous one",
-                               volid);
+        if (needed > 0 && !q_space_check(path, needed, 0, error)) {
+            return q_prefix_error(
+                error,
+                "the storage of '%s' is too full to apply the new replica, keeping "
+                "the previous one: ",
+                volid);
         }
     }
     return true;

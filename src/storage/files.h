@@ -52,6 +52,8 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(FileStream, files_stream_close)
 
 /** files_stream_read: @got: (out): 0 at the end. EAGAIN: a pipe has no data yet, call again */
 int files_stream_read(FileStream *stream, void *into, size_t length, size_t *got);
+/** files_stream_has_room: as q_space_check() */
+bool files_stream_has_room(FileStream *stream, size_t length, GError **error);
 /** files_stream_write: waits for the disk as it goes, so that files_stream_sync() is short. */
 int files_stream_write(FileStream *stream, const void *bytes, size_t length);
 int files_stream_sync(FileStream *stream);

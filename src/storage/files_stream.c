@@ -3,8 +3,10 @@
 #include <poll.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 #include "storage/files_priv.h"
+#include "sys/space.h"
 
 enum {
     FILE_MODE = 0640,
@@ -140,6 +142,20 @@ write_some(FileStream *stream, const char *bytes, size_t length)
         return 0;
     }
     return count >= 0 ? count : -errno;
+}
+
+bool
+files_stream_has_room(FileStream *stream, size_t length, GError **error)
+{
+    struct statvfs fs;
+
+    if (stream->nfs == NULL) {
+        return q_space_check_fd(stream->fd, length, 0, error);
+    }
+    return nfs_files_room(stream->nfs, &fs) != 0
+           || q_space_check_counted("the file on the NFS server",
+                                    (uint64_t)fs.f_blocks * fs.f_frsize,
+                                    (uint64_t)fs.f_bavail * fs.f_frsize, length, 0, error);
 }
 
 int

@@ -8,6 +8,7 @@
 #include "base/json.h"
 #include "sys/clock.h"
 #include "sys/sandbox.h"
+#include "sys/space.h"
 
 enum { LOOK_MS = 60000, CHECK_MS = 600000, CONNECT_POLL_US = 20 * 1000 };
 
@@ -157,9 +158,17 @@ convert(const StorageImageCopy *copy, int nbd_fd, GError **error)
     QSandbox sandbox = { .input = copy->source, .output = direct ? copy->target : NULL };
     QRunOptions options = { .input_fd = nbd_fd, .tick = copy->tick, .data = copy->data };
     g_autofree char *out = NULL, *said = NULL;
-    int status = q_sandbox_run(&sandbox, argv, &options, &out, &said, error);
+    g_autoptr(GError) failure = NULL;
+    QSpaceWatch watch;
 
-    return status == 0 || (status > 0 && fail(said, error));
+    if (!q_space_watch_begin(&watch, &options, copy->target, 0, error)) {
+        return false;
+    }
+    int status = q_sandbox_run(&sandbox, argv, &options, &out, &said, &failure);
+    if (!q_space_watch_end(&watch, error)) {
+        return false;
+    }
+    return status == 0 || (status > 0 ? fail(said, error) : q_propagate_error(error, &failure));
 }
 
 static void

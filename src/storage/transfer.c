@@ -13,6 +13,7 @@
 #include "storage/upload.h"
 #include "sys/fd.h"
 #include "sys/process.h"
+#include "sys/space.h"
 
 #define SPOOL "/var/tmp/quorate-transfer-XXXXXX"
 #define BLOCK_BYTES ((size_t)1 << 20)
@@ -24,7 +25,9 @@
 static bool
 write_all(int fd, const void *data, size_t length, GError **error)
 {
-    return q_write_all(fd, data, length) || q_set_error_errno(error, errno, "writing the stream");
+    return q_space_check_fd(fd, length, 0, error)
+           && (q_write_all(fd, data, length)
+               || q_set_error_errno(error, errno, "writing the stream"));
 }
 
 static bool
@@ -109,7 +112,7 @@ convert(const char *from_format, const char *from, const char *to_format, const 
     }
     storage_add_secrets(argv, from, to);
     g_ptr_array_add(argv, NULL);
-    return q_run_ok((const char *const *)argv->pdata, NULL, NULL, error);
+    return q_space_run((const char *const *)argv->pdata, NULL, to, 0, error);
 }
 
 /* ------------------------------------------------------------------ out */

@@ -7,6 +7,7 @@
 #include "storage/lock.h"
 #include "storage/plugin.h"
 #include "sys/process.h"
+#include "sys/space.h"
 
 /* A volume, found in its storage. */
 typedef struct {
@@ -437,7 +438,8 @@ convert(const Volume *from, const char *source, const char *inside, const Volume
     g_ptr_array_add(argv, g_strdup(source));
     g_ptr_array_add(argv, g_strdup(target));
     g_ptr_array_add(argv, NULL);
-    return q_run_ok((const char *const *)argv->pdata, &options, NULL, error);
+    return q_space_run((const char *const *)argv->pdata, &options, target, progress->size_bytes,
+                       error);
 }
 
 bool

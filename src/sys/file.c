@@ -11,8 +11,10 @@
 #include "base/text_lines.h"
 #include "sys/clock.h"
 #include "sys/fd.h"
+#include "sys/system_disk.h"
 
-enum { LOCK_POLL_MS = 20 };
+/* The program that filled the disk may take the released space first. */
+enum { LOCK_POLL_MS = 20, RESERVE_TRIES = 4 };
 
 static bool
 fsync_dir(const char *path)
@@ -28,8 +30,8 @@ fsync_dir(const char *path)
     return ok;
 }
 
-bool
-q_file_write_atomic(const char *path, const void *data, size_t length, mode_t mode, GError **error)
+static bool
+write_atomic(const char *path, const void *data, size_t length, mode_t mode, GError **error)
 {
     g_autofree char *folder = g_path_get_dirname(path);
     g_autofree char *name = g_path_get_basename(path);
@@ -54,6 +56,26 @@ q_file_write_atomic(const char *path, const void *data, size_t length, mode_t mo
         return false;
     }
     return true;
+}
+
+bool
+q_file_write_atomic(const char *path, const void *data, size_t length, mode_t mode, GError **error)
+{
+    if (!q_system_disk_check(path, error)) {
+        return false;
+    }
+    for (int tries = 1;; tries++) {
+        g_autoptr(GError) failure = NULL;
+
+        if (write_atomic(path, data, length, mode, &failure)) {
+            return true;
+        }
+        if (!g_error_matches(failure, Q_ERROR, Q_ERROR_FULL) || tries == RESERVE_TRIES
+            || !q_system_disk_release(path, length)) {
+            g_propagate_error(error, g_steal_pointer(&failure));
+            return false;
+        }
+    }
 }
 
 void
@@ -166,7 +188,12 @@ q_dir_remove(const char *path)
 bool
 q_file_make_dir(const char *path, mode_t mode, GError **error)
 {
-    if (g_mkdir_with_parents(path, mode) != 0) {
+    if (!q_system_disk_check(path, error)) {
+        return false;
+    }
+    if (g_mkdir_with_parents(path, mode) != 0
+        && (errno != ENOSPC || !q_system_disk_release(path, 0)
+            || g_mkdir_with_parents(path, mode) != 0)) {
         return q_set_error_errno(error, errno, "cannot create directory '%s'", path);
     }
     return true;

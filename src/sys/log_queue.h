@@ -1,8 +1,9 @@
 #pragma once
 #include <stdbool.h>
 
-/** q_log_never_block: after q_log_init(), for daemons that a lease depends on. A thread writes the
- *  lines from now on; while the log blocks, 256 KiB are kept and the rest is counted and dropped.
+/** q_log_never_block: after q_log_init(), for daemons that must outlast a hung disk. A thread
+ * writes the lines from now on; while the log blocks, 256 KiB are kept and the rest is counted and
+ * dropped.
  */
 void q_log_never_block(void);
 

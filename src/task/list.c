@@ -8,10 +8,12 @@
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"
+#include "task/log_priv.h"
 #include "task/task.h"
 
 enum {
     ACTIVE_MAX = 25,
+    UNSTORED_MAX = 200, /* ended tasks in memory, while the disk takes no writes */
     INDEX_MAX_BYTES = 50000,
     FILE_MAX_BYTES = 4 * 1024 * 1024,
     LOCK_WAIT_MS = 10000,
@@ -25,6 +27,15 @@ task_folder(void)
     const char *folder = g_getenv("QUORATE_TASK_DIR");
 
     return folder != NULL ? folder : Q_TASK_DIR;
+}
+
+const char *
+task_live_folder(void)
+{
+    const char *folder = g_getenv("QUORATE_TASK_DIR");
+    g_autofree char *live = folder != NULL ? g_build_filename(folder, "live", NULL) : NULL;
+
+    return live != NULL ? g_intern_string(live) : Q_RUN_DIR "/tasks";
 }
 
 void
@@ -178,6 +189,14 @@ list_lock(GError **error)
     return q_file_lock(path, LOCK_WAIT_MS, error);
 }
 
+static bool
+is_live(const char *upid)
+{
+    g_autofree char *path = task_log_live_path(upid);
+
+    return access(path, F_OK) == 0;
+}
+
 /* A worker that is gone without having said so. Returns whether anything changed. */
 static bool
 settle(GPtrArray *entries)
@@ -186,7 +205,7 @@ settle(GPtrArray *entries)
 
     for (guint i = 0; i < entries->len; i++) {
         TaskEntry *entry = entries->pdata[i];
-        if (entry->running && !task_running(entry->upid)) {
+        if (entry->running && !task_running(entry->upid) && !is_live(entry->text)) {
             entry->running = false;
             entry->ended_at_s = q_clock_wall_s();
             entry->status = task_status(entry->upid);
@@ -275,71 +294,163 @@ has_room(const GPtrArray *entries, const char *user, GError **error)
     return running < TASKS_OF_USER_MAX;
 }
 
+static gboolean
+has_upid(gconstpointer entry, gconstpointer upid)
+{
+    return strcmp(((const TaskEntry *)entry)->text, upid) == 0;
+}
+
+/* Adds a running task unless @entries has it. NULL: @upid is malformed. */
+static TaskEntry *
+entry_of(GPtrArray *entries, const char *upid, GError **error)
+{
+    guint index;
+
+    if (g_ptr_array_find_with_equal_func(entries, upid, has_upid, &index)) {
+        return entries->pdata[index];
+    }
+    Upid *parsed = upid_parse(upid, error);
+    if (parsed == NULL) {
+        return NULL;
+    }
+    TaskEntry *entry = g_new0(TaskEntry, 1);
+    *entry = (TaskEntry){ .upid = parsed, .text = g_strdup(upid), .running = true };
+    g_ptr_array_add(entries, entry);
+    return entry;
+}
+
+static void
+entry_end(TaskEntry *entry, const char *status, int64_t ended_at_s)
+{
+    g_free(entry->status);
+    entry->status = g_strdup(status);
+    entry->running = false;
+    entry->ended_at_s = ended_at_s;
+}
+
+static void
+add_live(GPtrArray *entries, const char *upid)
+{
+    g_autofree char *path = task_log_live_path(upid);
+    TaskEntry *entry = entry_of(entries, upid, NULL);
+    struct stat info;
+
+    if (entry == NULL || !entry->running) {
+        return;
+    }
+    bool lives = task_running(entry->upid);
+    g_autofree char *status = task_log_status(upid, NULL);
+    /* The worker publishes the list after its final line. A tool's output may look like one. */
+    if (!lives || (status != NULL && entry->upid->pid == getpid())) {
+        entry_end(entry, status != NULL ? status : "worker ended without result",
+                  stat(path, &info) == 0 ? info.st_mtime : q_clock_wall_s());
+    }
+}
+
+/* It takes no lock and writes nothing, so it works on a disk that has failed. */
+static GPtrArray *
+active_read(void)
+{
+    /* In this order: a log leaves the memory after the disk's list has its task. */
+    g_autoptr(GPtrArray) live = q_dir_names(task_live_folder(), "UPID:*");
+    GPtrArray *entries = entries_read("active", true);
+
+    for (guint i = 0; i < live->len; i++) {
+        add_live(entries, live->pdata[i]);
+    }
+    g_ptr_array_sort(entries, newest_first);
+    return entries;
+}
+
 bool
 task_list_has_room(const char *user, GError **error)
 {
-    g_autoptr(GPtrArray) entries = entries_read("active", true); /* replaced atomically */
+    g_autoptr(GPtrArray) entries = active_read();
 
     return has_room(entries, user, error);
+}
+
+int
+task_list_register(const Upid *upid, GError **error)
+{
+    g_autofree char *lock_path = g_build_filename(task_live_folder(), ".lock", NULL);
+    g_autoptr(QFileLock) lock = q_file_make_dir(task_live_folder(), 0755, NULL)
+                                    ? q_file_lock(lock_path, LOCK_WAIT_MS, NULL)
+                                    : NULL; /* it only makes the limit exact */
+    g_autoptr(GPtrArray) entries = active_read();
+    guint ended = 0;
+
+    if (!has_room(entries, upid->user, error)) {
+        return -1;
+    }
+    for (guint i = 0; i < entries->len; i++) {
+        const TaskEntry *entry = entries->pdata[i];
+
+        if (!entry->running && ++ended > UNSTORED_MAX) {
+            g_autofree char *old = task_log_live_path(entry->text);
+            unlink(old);
+        }
+    }
+    g_autofree char *text = upid_text(upid);
+    g_autofree char *path = task_log_live_path(text);
+    if (path == NULL) {
+        q_set_error(error, Q_ERROR_INVALID, "'%s' is not a task id", text);
+        return -1;
+    }
+    return task_log_create(path, O_EXCL | O_APPEND, error);
+}
+
+/* @status: (nullable): NULL: it is running */
+static bool
+list_store(const char *upid, const char *status, int64_t ended_at_s, GError **error)
+{
+    g_autoptr(QFileLock) lock = list_lock(error);
+    g_autoptr(GPtrArray) entries = lock != NULL ? entries_read("active", true) : NULL;
+
+    if (entries == NULL) {
+        return false;
+    }
+    settle(entries);
+    TaskEntry *entry = entry_of(entries, upid, error);
+    if (entry != NULL && status != NULL) {
+        entry_end(entry, status, ended_at_s);
+    }
+    return entry != NULL && list_write(entries, error);
 }
 
 bool
 task_list_add(const char *upid, GError **error)
 {
-    g_autoptr(QFileLock) lock = list_lock(error);
-
-    if (lock == NULL) {
-        return false;
-    }
-    g_autoptr(GPtrArray) entries = entries_read("active", true);
-    TaskEntry *entry = g_new0(TaskEntry, 1);
-    entry->upid = upid_parse(upid, error);
-    entry->text = g_strdup(upid);
-    entry->running = true;
-    if (entry->upid == NULL || !has_room(entries, entry->upid->user, error)) {
-        task_entry_free(entry);
-        return false;
-    }
-    settle(entries);
-    g_ptr_array_add(entries, entry);
-    return list_write(entries, error);
+    return list_store(upid, NULL, 0, error);
 }
 
 bool
-task_list_end(const char *upid, const char *status, GError **error)
+task_list_end(const char *upid, const char *status, int64_t ended_at_s, GError **error)
 {
-    g_autoptr(QFileLock) lock = list_lock(error);
+    return list_store(upid, status, ended_at_s, error);
+}
 
-    if (lock == NULL) {
-        return false;
+/* After a power loss. If the list cannot be written, the next call finds the same. */
+static void
+store_settled(void)
+{
+    g_autoptr(QFileLock) lock = list_lock(NULL);
+    g_autoptr(GPtrArray) entries = lock != NULL ? entries_read("active", true) : NULL;
+
+    if (entries != NULL && settle(entries)) {
+        list_write(entries, NULL);
     }
-    g_autoptr(GPtrArray) entries = entries_read("active", true);
-    for (guint i = 0; i < entries->len; i++) {
-        TaskEntry *entry = entries->pdata[i];
-        if (entry->running && strcmp(entry->text, upid) == 0) {
-            entry->running = false;
-            entry->ended_at_s = q_clock_wall_s();
-            entry->status = g_strdup(status);
-        }
-    }
-    settle(entries);
-    return list_write(entries, error);
 }
 
 GPtrArray *
 task_list_active(GError **error)
 {
-    g_autoptr(QFileLock) lock = list_lock(error);
+    GPtrArray *entries = active_read();
 
-    if (lock == NULL) {
-        return NULL;
+    if (settle(entries)) {
+        store_settled();
     }
-    g_autoptr(GPtrArray) entries = entries_read("active", true);
-    if (settle(entries) && !list_write(entries, error)) {
-        return NULL;
-    }
-    g_ptr_array_sort(entries, newest_first);
-    return g_steal_pointer(&entries);
+    return entries;
 }
 
 /* ------------------------------------------------------------------ queries */

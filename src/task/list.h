@@ -4,7 +4,8 @@
 
 /*
  * What ran and runs on this node: `active` (running tasks and the newest that ended, 25 in all) and
- * behind it `index`, `index.1`. All under flock on `.active.lock`.
+ * behind it `index`, `index.1`. They are changed under flock on `.active.lock`. A task whose
+ * log is in memory (archive.h) is listed whatever these files say.
  */
 typedef struct {
     Upid *upid;
@@ -17,6 +18,7 @@ void task_entry_free(TaskEntry *entry);
 
 /** task_folder: Q_TASK_DIR, or $QUORATE_TASK_DIR (tests). */
 const char *task_folder(void);
+const char *task_live_folder(void); /* in memory */
 
 /* Running tasks of one user, with all of its API tokens, on one node. root@pam has no limit: the
  * daemons' own tasks run under that name. Its tokens have one. */
@@ -27,9 +29,13 @@ bool task_list_has_room(const char *user, GError **error);
 void task_set_limit_error(GError **error, const char *user);
 bool task_is_limit_error(const GError *error);
 
-/** task_list_add: a running task. Fails, among other reasons, as task_list_has_room(). */
+/** task_list_register: creates the log of a new task in memory. Fails, among other reasons, as
+ *  task_list_has_room(). Returns: its descriptor, or -1 */
+int task_list_register(const Upid *upid, GError **error);
+
+/* These write the lists on the disk. */
 bool task_list_add(const char *upid, GError **error);
-bool task_list_end(const char *upid, const char *status, GError **error);
+bool task_list_end(const char *upid, const char *status, int64_t ended_at_s, GError **error);
 
 /** task_list_active: settles tasks whose worker has died, then
  *  Returns: (transfer full) (element-type TaskEntry): newest first */

@@ -11,6 +11,7 @@
 #include <unistd.h>
 #include "sys/fd.h"
 #include "sys/file.h"
+#include "sys/system_disk.h"
 #include "task/list.h"
 #include "task/log_priv.h"
 #include "task/task.h"
@@ -45,26 +46,58 @@ give_to_group(int fd)
     }
 }
 
-bool
-task_log_create(const Upid *upid, int *fd, GError **error)
+char *
+task_log_live_path(const char *upid)
 {
-    g_autofree char *text = upid_text(upid);
-    g_autofree char *path = task_log_path(text);
-    g_autofree char *folder = path != NULL ? g_path_get_dirname(path) : NULL;
+    g_autoptr(Upid) parsed = upid_parse(upid, NULL);
 
-    if (path == NULL) {
-        return q_set_error(error, Q_ERROR_INVALID, "'%s' is not a task id", text);
-    }
+    return parsed != NULL ? g_build_filename(task_live_folder(), upid, NULL) : NULL;
+}
+
+int
+task_log_create(const char *path, int flags, GError **error)
+{
+    g_autofree char *folder = g_path_get_dirname(path);
+
     if (!q_file_make_dir(folder, 0755, error)) {
-        return false;
+        return -1;
     }
-    int log = open(path, O_WRONLY | O_CREAT | O_EXCL | O_APPEND | O_CLOEXEC, LOG_MODE);
+    int log = open(path, O_WRONLY | O_CREAT | O_CLOEXEC | flags, LOG_MODE);
     if (log < 0) {
-        return q_set_error_errno(error, errno, "cannot create the task log '%s'", path);
+        q_set_error_errno(error, errno, "cannot create the task log '%s'", path);
+    } else {
+        give_to_group(log);
     }
-    give_to_group(log);
-    *fd = log;
-    return true;
+    return log;
+}
+
+/* In this order: the log in memory is removed when the disk has all of it. */
+static int
+open_log(const char *upid, int flags, bool whole)
+{
+    g_autofree char *live = task_log_live_path(upid);
+    g_autofree char *stored = task_log_path(upid);
+
+    if (live == NULL) {
+        errno = ENOENT;
+        return -1;
+    }
+    int fd = open(live, flags | O_CLOEXEC);
+    struct stat info;
+    if (fd >= 0 && whole && fstat(fd, &info) == 0 && info.st_size > TASK_LOG_LIVE_MAX_BYTES) {
+        close(fd);
+        fd = -1;
+    }
+    if (fd >= 0 || (flags != O_RDONLY && !q_system_disk_check(stored, NULL))) {
+        return fd;
+    }
+    return open(stored, flags | O_CLOEXEC);
+}
+
+int
+task_log_open(const char *upid)
+{
+    return open_log(upid, O_RDONLY, true);
 }
 
 /* ------------------------------------------------------------------ final line */
@@ -96,13 +129,16 @@ task_log_final(const GError *error, int warnings)
 }
 
 char *
-task_log_last_line(const char *path, GError **error)
+task_log_status(const char *upid, GError **error)
 {
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    int fd = open_log(upid, O_RDONLY, false);
     struct stat info;
 
     if (fd < 0 || fstat(fd, &info) != 0) {
-        q_set_error_errno(error, errno, "%s", path);
+        int code = errno;
+        g_autofree char *path = task_log_path(upid);
+
+        q_set_error_errno(error, code, "%s", path);
         if (fd >= 0) {
             close(fd);
         }
@@ -118,7 +154,25 @@ task_log_last_line(const char *path, GError **error)
     tail[got] = '\0';
     g_strchomp(tail);
     char *newline = strrchr(tail, '\n');
-    return g_utf8_make_valid(newline != NULL ? newline + 1 : tail, -1);
+    g_autofree char *line = g_utf8_make_valid(newline != NULL ? newline + 1 : tail, -1);
+    return task_status_of_line(line);
+}
+
+char *
+task_log_conclude(const char *upid)
+{
+    char *status = task_log_status(upid, NULL);
+    int fd = status == NULL ? open_log(upid, O_RDWR | O_APPEND, false) : -1;
+    char last = '\n';
+
+    if (fd >= 0) {
+        if (lseek(fd, -1, SEEK_END) >= 0 && read(fd, &last, 1) != 1) {
+            last = '\n';
+        }
+        dprintf(fd, "%sTASK ERROR: worker ended without result\n", last == '\n' ? "" : "\n");
+        close(fd);
+    }
+    return status != NULL ? status : g_strdup("worker ended without result");
 }
 
 /* ------------------------------------------------------------------ lines for the API */
@@ -138,8 +192,8 @@ JsonArray *
 task_log_lines(const char *upid, int64_t start, int64_t limit, int64_t *total)
 {
     JsonArray *lines = json_array_new();
-    g_autofree char *path = task_log_path(upid);
-    FILE *file = path != NULL ? fopen(path, "re") : NULL;
+    int fd = task_log_open(upid);
+    FILE *file = fd >= 0 ? fdopen(fd, "r") : NULL;
     g_autofree char *why = g_strdup_printf("unable to open file - %s", g_strerror(errno));
     char *text = NULL;
     size_t size = 0;
@@ -196,8 +250,7 @@ char *
 task_log_follow(const char *upid, int fd, const volatile sig_atomic_t *stop, GError **error)
 {
     g_autoptr(Upid) parsed = upid_parse(upid, error);
-    g_autofree char *path = parsed != NULL ? task_log_path(upid) : NULL;
-    int log = path != NULL ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+    int log = task_log_open(upid);
 
     if (log < 0) {
         if (parsed != NULL) {
@@ -211,6 +264,8 @@ task_log_follow(const char *upid, int fd, const volatile sig_atomic_t *stop, GEr
     bool stopping = false;
 
     if (notify >= 0) {
+        g_autofree char *path = g_strdup_printf("/proc/self/fd/%d", log);
+
         inotify_add_watch(notify, path, IN_MODIFY);
     }
     while (worker >= 0 && task_running(parsed)) {

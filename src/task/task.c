@@ -12,6 +12,7 @@
 #include <unistd.h>
 #include "sys/clock.h"
 #include "sys/process.h"
+#include "task/archive.h"
 #include "task/list.h"
 #include "task/log_priv.h"
 
@@ -376,41 +377,12 @@ task_running(const Upid *upid)
 
 /* ------------------------------------------------------------------ the end */
 
-/* Says in the log what the worker could not say. */
-static void
-append_death(const char *path, bool after_newline)
-{
-    int fd = open(path, O_WRONLY | O_APPEND | O_CLOEXEC);
-
-    if (fd >= 0) {
-        dprintf(fd, "%sTASK ERROR: worker ended without result\n", after_newline ? "" : "\n");
-        close(fd);
-    }
-}
-
-static bool
-ends_with_newline(const char *path)
-{
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    char last = '\n';
-
-    if (fd >= 0) {
-        if (lseek(fd, -1, SEEK_END) >= 0 && read(fd, &last, 1) != 1) {
-            last = '\n';
-        }
-        close(fd);
-    }
-    return last == '\n';
-}
-
 char *
 task_status(const Upid *upid)
 {
     g_autofree char *text = upid_text(upid);
-    g_autofree char *path = task_log_path(text);
     g_autoptr(GError) error = NULL;
-    g_autofree char *line = task_log_last_line(path, &error);
-    char *status = line != NULL ? task_status_of_line(line) : NULL;
+    char *status = task_log_status(text, &error);
 
     if (status != NULL) {
         return status;
@@ -421,14 +393,8 @@ task_status(const Upid *upid)
     if (task_running(upid)) {
         return g_strdup("unexpected status");
     }
-    /* It may have written its last line between our look at the log and at the process. */
-    g_autofree char *again = task_log_last_line(path, NULL);
-    status = again != NULL ? task_status_of_line(again) : NULL;
-    if (status == NULL) {
-        append_death(path, ends_with_newline(path));
-        status = g_strdup("worker ended without result");
-    }
-    return status;
+    task_archive_wait(text);
+    return task_log_conclude(text);
 }
 
 bool

@@ -55,8 +55,12 @@ char *task_status(const Upid *upid);
 /** task_stop: SIGTERM to its process group, 5 s, SIGKILL; waits for the end. */
 bool task_stop(const Upid *upid, GError **error);
 
-/** task_log_path: (transfer full) */
+/** task_log_path: (transfer full): on the disk, where the log may lag behind or be missing */
 char *task_log_path(const char *upid);
+
+/** task_log_open: the log for reading, wherever it is now. Returns: a descriptor, or -1 and errno
+ */
+int task_log_open(const char *upid);
 
 /**
  * task_log_follow:

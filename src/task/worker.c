@@ -11,6 +11,7 @@
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/process.h"
+#include "task/archive.h"
 #include "task/list.h"
 #include "task/log_priv.h"
 #include "task/task.h"
@@ -63,27 +64,25 @@ say(int fd, const char *format, const char *what)
     return dprintf(fd, format, what) > 0;
 }
 
-/* Creates the log, makes it standard output, and reports the UPID or the error to the starter. */
+/* Creates the log, makes it standard output, and reports the UPID or the error to the starter.
+ * @archiver: (out): for task_archive_finish() */
 static Upid *
-register_task(JsonObject *spec, GError *spec_error)
+register_task(JsonObject *spec, GError *spec_error, char *padding, int *archiver)
 {
     g_autoptr(GError) error = NULL;
     g_autoptr(Upid) upid = spec != NULL ? own_upid(spec, &error) : NULL;
-    int log = -1;
+    int log = upid != NULL ? task_list_register(upid, &error) : -1;
 
-    if (upid == NULL || !task_log_create(upid, &log, &error)) {
+    if (log < 0 && task_is_limit_error(error)) {
+        say(STDOUT_FILENO, "limit %s\n", upid->user);
+        return NULL;
+    }
+    if (log < 0) {
         say(STDOUT_FILENO, "error %s\n", (spec != NULL ? error : spec_error)->message);
         return NULL;
     }
     g_autofree char *text = upid_text(upid);
-    /* A list that cannot be written does not stop the task: the log tells all. */
-    if (!task_list_add(text, &error) && task_is_limit_error(error)) {
-        g_autofree char *path = task_log_path(text);
-
-        unlink(path);
-        say(STDOUT_FILENO, "limit %s\n", upid->user);
-        return NULL;
-    }
+    *archiver = task_archive_start(upid, padding);
     say(STDOUT_FILENO, "%s\n", text);
     dup2(log, STDOUT_FILENO);
     dup2(log, STDERR_FILENO);
@@ -92,16 +91,18 @@ register_task(JsonObject *spec, GError *spec_error)
 }
 
 /*
- * Overwrites the arguments, up to the end of @last, with what ps shall show. If their last byte is
- * not NUL, the kernel takes the first string for the whole command line (proc_pid_cmdline(5)).
+ * Overwrites the arguments, up to the end of @padding, with what ps shall show. If their last byte
+ * is not NUL, the kernel takes the first string for the whole command line (proc_pid_cmdline(5)).
  */
-static void
-set_title(char *last, const char *upid)
+void
+task_set_title(char *padding, const char *title)
 {
-    char *end = last + strlen(last);
+    if (padding != NULL) {
+        char *end = padding + strlen(padding);
 
-    g_snprintf(program_invocation_name, end - program_invocation_name, "quorate task run %s", upid);
-    *end = ' ';
+        g_strlcpy(program_invocation_name, title, end - program_invocation_name);
+        *end = ' ';
+    }
 }
 
 /* ------------------------------------------------------------------ running */
@@ -145,14 +146,14 @@ task_main(char *padding, TaskRunFunc run)
 
     setsid(); /* a group of its own: what stops the task stops its helpers */
     g_autoptr(JsonObject) spec = read_spec(&error);
-    g_autoptr(Upid) upid = register_task(spec, error);
+    int archiver = -1;
+    g_autoptr(Upid) upid = register_task(spec, error, padding, &archiver);
     if (upid == NULL) {
         return 1;
     }
     g_autofree char *text = upid_text(upid);
-    if (padding != NULL) {
-        set_title(padding, text);
-    }
+    g_autofree char *title = g_strconcat("quorate task run ", text, NULL);
+    task_set_title(padding, title);
     setvbuf(stdout, NULL, _IOLBF, 0);
     signal(SIGTERM, on_interrupt);
     signal(SIGINT, on_interrupt);
@@ -180,7 +181,7 @@ task_main(char *padding, TaskRunFunc run)
     fflush(stdout);
     g_strchomp(final);
     g_autofree char *status = task_status_of_line(final);
-    task_list_end(text, status, NULL);
+    task_archive_finish(archiver);
     publish(&cfs, upid, status);
     cfs_client_free(cfs);
     return error != NULL;

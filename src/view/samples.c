@@ -48,6 +48,7 @@ view_sample_new(const ViewGuest *guest, const ViewGuestFacts *facts)
         .status = facts->status,
         .ha_state = facts->state,
         .pool = facts->pool,
+        .halt = facts->halt,
         .template = guest->template,
         .onboot = guest->onboot,
         .values = { [VIEW_UPTIME] = measured(facts, GUEST_UPTIME),

@@ -26,6 +26,7 @@ typedef struct {
     const char *node, *type;
     const char *status;          /* running, stopped, unknown */
     const char *ha_state, *pool; /* (nullable) */
+    const char *halt;            /* (nullable): QEMU's state while it is paused */
     bool template, onboot;
     double values[VIEW_VALUES]; /* -1: unknown */
 } ViewSample;

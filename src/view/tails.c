@@ -1,5 +1,6 @@
 #include "view/view_priv.h"
 #include <sys/stat.h>
+#include <unistd.h>
 #include "base/sorted.h"
 #include "task/task.h"
 #include "task/upid.h"
@@ -30,10 +31,14 @@ take_grown(ViewTails *tails)
 
     for (guint i = 0; i < upids->len && json_array_get_length(rows) < TOLD_MAX; i++) {
         int64_t *told = g_hash_table_lookup(tails->sizes, upids->pdata[i]);
-        g_autofree char *path = task_log_path(upids->pdata[i]);
+        int log = task_log_open(upids->pdata[i]);
         struct stat info;
+        bool grown = log >= 0 && fstat(log, &info) == 0 && info.st_size != *told;
 
-        if (stat(path, &info) == 0 && info.st_size != *told) {
+        if (log >= 0) {
+            close(log);
+        }
+        if (grown) {
             JsonObject *row = json_object_new();
             *told = info.st_size;
             json_object_set_string_member(row, "upid", upids->pdata[i]);

@@ -264,6 +264,9 @@ without_cfsd on node3 sh -c 'cp -a /var/lib/pve-cluster /run/db && mount -t tmpf
     rm -rf /run/db/backup && cp -a /run/db/. /var/lib/pve-cluster/ && rm -rf /run/db'
 within 60 counts; ok "a node with a small disk"
 on node3 sh -c 'dd if=/dev/zero of=/var/lib/pve-cluster/filler bs=4k' 2> /dev/null
+on node3 sh -c 'echo x > /etc/pve/full && rm /etc/pve/full'; ok "its disk is full: it still takes changes"
+on node1 sh -c 'for i in $(seq 12); do head -c 600000 /dev/urandom | base64 > /etc/pve/big$i || exit 1; done'
+ok "more is written than its reserve holds"
 start=$(now_ms)
 on node1 sh -c 'mkdir /etc/pve/more; for i in $(seq 40); do seq $i 2000 > /etc/pve/more/$i || exit 1; done'
 ok "its disk is full: the others write on ($((($(now_ms) - start) / 40)) ms a file)"
@@ -271,6 +274,7 @@ within 60 logged node3 'cannot write the database.*free twice'; ok "it says so"
 is "$(on node3 sh -c 'echo x > /etc/pve/full' 2>&1)" "*Permission denied*" "and takes no changes"
 is "$(on node3 pvecm status 2>&1)" "*cannot write its database*" "pvecm status says why"
 lab daemon kill node3 cfsd; sleep 2
+on node1 sh -c 'rm /etc/pve/big*'
 on node3 rm -f /var/lib/pve-cluster/filler
 within 60 counts; ok "with room again it counts again, although killed meanwhile ($took_ms ms)"
 more() { on "$1" sh -c 'cd /etc/pve/more && sha256sum $(ls) | sha256sum'; }

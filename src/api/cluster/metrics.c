@@ -3,6 +3,7 @@
 #include "api/ha/ha_priv.h"
 #include "api/index.h"
 #include "api/version.h"
+#include "monitor/doctor.h"
 #include "monitor/metrics.h"
 #include "monitor/samples.h"
 
@@ -181,5 +182,35 @@ static const ApiMethod metrics_export = {
     .run = export_run,
 };
 
-const ApiMethod *const api_cluster_metrics_methods[] = { &metrics_index, &metrics_export,
-                                                         &node_samples, NULL };
+static JsonNode *
+doctor_run(ApiCall *call, const void *data, GError **error)
+{
+    CfsClient *cfs = api_cfs(call, error);
+    ClusterView *view = cfs != NULL ? api_view(call, error) : NULL;
+    JsonObject *result = view != NULL ? monitor_doctor(cfs, view, error) : NULL;
+
+    return result != NULL ? q_json_node_object(result) : NULL;
+}
+
+static const ApiColumn doctor_columns[] = {
+    { "faults", API_INTEGER, .doc = "Number of findings that are faults." },
+    { "warnings", API_INTEGER, .doc = "Number of the other findings." },
+    { "findings", API_ANY,
+      .doc =
+          "Faults first. Each has check, severity, text and remedy, and may have node and vmid." },
+    { 0 },
+};
+
+const ApiMethod api_cluster_doctor = {
+    .verb = API_GET,
+    .path = "/cluster/doctor",
+    .doc = "Check the whole cluster for faults and risks, and name a remedy for each.",
+    .returns = API_OBJECT,
+    .columns = doctor_columns,
+    .access = MAY_AUDIT,
+    .as_root = true,
+    .run = doctor_run,
+};
+
+const ApiMethod *const api_cluster_metrics_methods[] = { &api_cluster_doctor, &metrics_index,
+                                                         &metrics_export, &node_samples, NULL };

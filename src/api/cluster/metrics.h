@@ -5,4 +5,5 @@
  * sends its text as it is. */
 extern const ApiMethod api_metrics_prometheus;
 
+extern const ApiMethod api_cluster_doctor;
 extern const ApiMethod *const api_cluster_metrics_methods[];

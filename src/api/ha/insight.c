@@ -1,9 +1,11 @@
 #include <stdio.h>
 #include <string.h>
+#include "api/ha/faults.h"
 #include "api/ha/insight.h"
 #include "api/ha/ha_priv.h"
 #include "base/sorted.h"
 #include "guest/file.h"
+#include "guest/paused.h"
 #include "guest/resources.h"
 #include "ha/core/admission.h"
 #include "ha/core/explain.h"
@@ -62,6 +64,9 @@ static const ApiColumn explain_columns[] = {
       .doc = "Node where it stays or goes; absent if there is none." },
     { "why", API_STRINGS, .doc = "Constraints that apply to it, with their sources." },
     { "waits", API_ANY, .doc = "What it waits for; left_ms where its end is known." },
+    { "qmpstatus", API_STRING, .optional = true,
+      .doc = "QEMU's state while the VM is paused; absent while it executes or is stopped." },
+    { "pause-cause", API_STRING, .optional = true, .doc = "Why the VM is paused." },
     { "missing-disks", API_STRING, .optional = true,
       .doc = "Disks without which accept-loss would start it." },
     { "nodes", API_ANY, .optional = true, .doc = "Verdict, reason and score of each node." },
@@ -194,6 +199,29 @@ add_way_out(CfsClient *cfs, const char *sid, JsonObject *answer)
     }
 }
 
+/* The most important line comes first. */
+static void
+add_pause(CfsClient *cfs, const HaWorld *world, const char *sid, JsonObject *answer)
+{
+    const HaConfig *config = ha_world_config(world, sid);
+    g_autoptr(GPtrArray) pauses =
+        config != NULL && config->node != NULL && ha_world_online(world, config->node)
+            ? guest_pauses_read(cfs, config->node)
+            : NULL;
+    g_autofree char *line = ha_add_pause(pauses, ha_sid_vmid(sid), answer);
+    JsonArray *rest = q_json_array(answer, "why");
+
+    if (line == NULL) {
+        return;
+    }
+    JsonArray *why = json_array_new();
+    json_array_add_string_element(why, line);
+    for (guint i = 0; i < json_array_get_length(rest); i++) {
+        json_array_add_element(why, json_array_dup_element(rest, i));
+    }
+    json_object_set_array_member(answer, "why", why);
+}
+
 static JsonNode *
 explain_run(ApiCall *call, const void *data, GError **error)
 {
@@ -217,6 +245,7 @@ explain_run(ApiCall *call, const void *data, GError **error)
     if (missing_from != NULL) {
         add_missing(answer, sid, missing_from);
     }
+    add_pause(cfs, world, sid, answer);
     add_way_out(cfs, sid, answer);
     ha_outage_explain(cfs, sid, answer);
     add_last_failure(call, world, sid, answer);

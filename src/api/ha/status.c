@@ -2,10 +2,12 @@
 #include <time.h>
 #include "api/ha/methods.h"
 #include "api/ha/insight.h"
+#include "api/ha/faults.h"
 #include "api/ha/ha_priv.h"
 #include "base/sorted.h"
 #include "cfs/datacenter.h"
 #include "guest/file.h"
+#include "guest/paused.h"
 #include "ha/core/ends.h"
 #include "ha/core/env.h"
 #include "ha/core/status.h"
@@ -27,6 +29,7 @@ typedef struct {
     GHashTable *alive;  /* vmid -> Start; NULL: not to be had */
     JsonObject *places; /* vmid -> { node }, as in .vmlist; NULL: there is no guest */
     GHashTable *ended;  /* sid -> char *: how often it ended lately; NULL: not for this reader */
+    GHashTable *pauses; /* online node -> its GuestPause list */
 } View;
 
 static void
@@ -39,6 +42,7 @@ view_clear(View *view)
     g_clear_pointer(&view->alive, g_hash_table_unref);
     g_clear_pointer(&view->places, json_object_unref);
     g_clear_pointer(&view->ended, g_hash_table_unref);
+    g_clear_pointer(&view->pauses, g_hash_table_unref);
 }
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(View, view_clear)
 
@@ -103,6 +107,8 @@ view_read(View *view, ApiCall *call, GError **error)
     view->nodes = ha_cluster_nodes(view->cfs, &view->online, error);
     view->alive = read_alive(view->cfs);
     view->places = read_places(view->cfs);
+    view->pauses =
+        g_hash_table_new_full(g_str_hash, g_str_equal, NULL, (GDestroyNotify)g_ptr_array_unref);
     if (view->resources != NULL) {
         ha_sections_warn(call, view->resources);
     }
@@ -286,6 +292,10 @@ add_lrm(View *view, JsonArray *rows, const char *node)
     g_autoptr(CfsLease) lease = cfs_lease_get(view->cfs, name, NULL);
     JsonObject *row = new_row(rows, id, "lrm", node);
 
+    if (g_hash_table_contains(view->online, node)) {
+        ha_add_conditions(view->cfs, node, row, view->ended != NULL ? rows : NULL);
+        g_hash_table_insert(view->pauses, (gpointer)node, guest_pauses_read(view->cfs, node));
+    }
     if (lease != NULL) {
         json_object_set_string_member(row, "lease", lease->state);
         json_object_set_int_member(row, "lease_left", MAX(lease->left_ms, 0) / 1000);
@@ -415,6 +425,12 @@ add_service(View *view, JsonArray *rows, const char *sid)
             json_object_set_string_member(row, "group", q_section_get(section, "group", ""));
         }
     }
+    g_autofree char *paused = ha_add_pause(
+        place != NULL ? g_hash_table_lookup(view->pauses, place) : NULL, ha_sid_vmid(sid), row);
+    if (view->ended != NULL && paused != NULL) {
+        g_autofree char *note_id = g_strdup_printf("paused:%s", sid);
+        json_object_set_string_member(new_row(rows, note_id, "note", ""), "status", paused);
+    }
     if (view->ended != NULL && strcmp(shown, "starting") == 0
         && start_of(view, sid) == START_UNGUARDED) {
         add_unguarded(rows, sid);
@@ -519,6 +535,11 @@ static const ApiColumn current_columns[] = {
     { "state", API_STRING, .optional = true, .doc = "Displayed state." },
     { "crm_state", API_STRING, .optional = true, .doc = "State in the CRM." },
     { "request_state", API_STRING, .optional = true, .doc = "Requested state." },
+    { "qmpstatus", API_STRING, .optional = true,
+      .doc = "QEMU's state while the VM is paused; absent while it executes or is stopped." },
+    { "pause-cause", API_STRING, .optional = true, .doc = "Why the VM is paused." },
+    { "conditions", API_ANY, .optional = true,
+      .doc = "The node's conditions: kind, severity, subject and text." },
     { "timestamp", API_INTEGER, .optional = true, .doc = "Time of the last lease renewal." },
     { "lease", API_STRING, .optional = true,
       .doc = "Lease state of a node: held, lapsed, fenced, free." },

@@ -4,7 +4,6 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 #include "api/files.h"
 #include "api/qemu/qemu_priv.h"
@@ -15,9 +14,10 @@
 #include "storage/image.h"
 #include "sys/file.h"
 #include "sys/process.h"
+#include "sys/space.h"
 #include "sys/stop.h"
 
-enum { MANIFEST_MAX_BYTES = 4 * 1024 * 1024, RESERVE_MAX_BYTES = 1 << 30, SPACE_CHECK_MS = 100 };
+enum { MANIFEST_MAX_BYTES = 4 * 1024 * 1024 };
 
 typedef struct {
     uint32_t vmid;
@@ -87,26 +87,6 @@ read_manifest(Appliance *appliance, GError **error)
     return appliance->machine != NULL;
 }
 
-typedef struct {
-    int fd;
-    bool is_full;
-} Unpacking;
-
-/* A compressed or sparse member can be of any size, and VMs may have their disks on this file
- * system. 5 % of it stay free, but at most RESERVE_MAX_BYTES. */
-static bool
-has_room(const char *out, gpointer data)
-{
-    Unpacking *unpacking = data;
-    struct statvfs space;
-
-    unpacking->is_full =
-        fstatvfs(unpacking->fd, &space) == 0
-        && (uint64_t)space.f_bavail * space.f_frsize
-               < MIN((uint64_t)space.f_blocks * space.f_frsize / 20, (uint64_t)RESERVE_MAX_BYTES);
-    return !unpacking->is_full;
-}
-
 /* Through standard output, so that the archive cannot create links or choose paths. */
 static bool
 unpack_disk(Appliance *appliance, const OvfDisk *disk, GError **error)
@@ -129,16 +109,11 @@ unpack_disk(Appliance *appliance, const OvfDisk *disk, GError **error)
     if (fd < 0) {
         return q_set_error_errno(error, errno, "'%s'", path);
     }
-    Unpacking unpacking = { .fd = fd };
-    const QRunOptions options = {
-        .output_fd = fd, .tick = has_room, .tick_ms = SPACE_CHECK_MS, .data = &unpacking
-    };
-    bool done = q_run_ok(argv, &options, NULL, error);
+    /* A compressed or sparse member can be of any size. */
+    bool done = q_space_run(argv, &(QRunOptions){ .output_fd = fd }, path, 0, error);
     close(fd);
-    if (unpacking.is_full) {
-        g_clear_error(error);
-        return q_set_error(error, Q_ERROR_FULL, "no room to unpack '%s' beside the archive",
-                           disk->file);
+    if (!done && error != NULL && g_error_matches(*error, Q_ERROR, Q_ERROR_FULL)) {
+        return q_prefix_error(error, "no room to unpack '%s' beside the archive: ", disk->file);
     }
     return done;
 }

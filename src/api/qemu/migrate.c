@@ -230,6 +230,7 @@ const ApiMethod api_qemu_migrate = {
     .on_node = "node",
     .as_root = true,
     .needs_quorum = true,
+    .evacuates = true,
     .prepare = migrate_prepare,
     .run = migrate_run,
 };

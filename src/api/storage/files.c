@@ -14,6 +14,7 @@
 #include "storage/upload.h"
 #include "storage/volume.h"
 #include "sys/process.h"
+#include "sys/space.h"
 
 /* Copies and downloads. */
 
@@ -261,10 +262,11 @@ proxy_line(ApiCall *call, GError **error)
 }
 
 /* The address goes by standard input: it may hold a password, and everybody reads command lines.
- * @extra: more lines of curl's configuration. @out: (out) (optional) */
+ * @extra: more lines of curl's configuration. @path: (nullable): the file that it writes.
+ * @out: (out) (optional): without @path */
 static bool
 run_curl(ApiCall *call, const DownloadArgs *args, const char *extra, QRunOptions options,
-         char **out, GError **error)
+         const char *path, char **out, GError **error)
 {
     g_autofree char *proxy = proxy_line(call, error);
     if (proxy == NULL) {
@@ -278,7 +280,8 @@ run_curl(ApiCall *call, const DownloadArgs *args, const char *extra, QRunOptions
     g_autoptr(GError) why = NULL;
 
     options.input = config;
-    if (q_run_ok(argv, &options, out, &why)) {
+    if (path != NULL ? q_space_run(argv, &options, path, 0, &why)
+                     : q_run_ok(argv, &options, out, &why)) {
         return true;
     }
     /* curl repeats an address that it cannot read, and others read the log of a task. */
@@ -292,8 +295,8 @@ fetch(ApiCall *call, const DownloadArgs *args, const char *path, GError **error)
     g_autofree char *extra = g_strdup_printf("output = \"%s\"\nfail\n", path);
     Download download = { call, path, 0 };
 
-    return run_curl(call, args, extra, (QRunOptions){ .tick = on_tick, .data = &download }, NULL,
-                    error);
+    return run_curl(call, args, extra, (QRunOptions){ .tick = on_tick, .data = &download }, path,
+                    NULL, error);
 }
 
 /* The tools take these endings off the name and leave the rest. */
@@ -427,8 +430,8 @@ metadata_run(ApiCall *call, const void *data, GError **error)
     const DownloadArgs *args = data;
     g_autofree char *out = NULL;
 
-    if (!run_curl(call, args, "head\nmax-time = 10\n", (QRunOptions){ .timeout_ms = KILL_MS }, &out,
-                  error)) {
+    if (!run_curl(call, args, "head\nmax-time = 10\n", (QRunOptions){ .timeout_ms = KILL_MS }, NULL,
+                  &out, error)) {
         return NULL;
     }
     /* Each redirect, and a proxy's response, comes first with a head of its own. */

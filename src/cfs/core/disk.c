@@ -420,6 +420,7 @@ disk_persisted(Replica *r, uint64_t token, bool failed)
     if (token == 0 || token != r->token)
         return;
     r->token = 0;
+    r->disk_hangs = false;
     if (failed) {
         /* S16: what is there now is not believed; write all of it to a new file. */
         if (!r->disk_bad)
@@ -441,8 +442,22 @@ disk_persisted(Replica *r, uint64_t token, bool failed)
     epoch_quorum(r);
 }
 
+void
+disk_tick(Replica *r)
+{
+    r->disk_hangs = r->token != 0 && r->now.mono_ms - r->writing_ms >= REPLICA_DISK_HUNG_MS;
+}
+
+bool
+replica_disk_hangs(const Replica *r)
+{
+    return r->disk_hangs;
+}
+
 int64_t
 disk_wake(const Replica *r)
 {
+    if (r->token != 0 && !r->disk_hangs)
+        return r->writing_ms + REPLICA_DISK_HUNG_MS;
     return r->token == 0 && (r->tip_dirty || r->whole) ? due_ms(r) : INT64_MAX;
 }

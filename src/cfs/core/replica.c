@@ -259,6 +259,13 @@ replica_is_ready(const Replica *r)
            && epoch_equal(r->durable.installed, r->plan->epoch);
 }
 
+bool
+replica_follows(const Replica *r)
+{
+    return r->plan != NULL && r->plan->open && r->plan->installed && r->visible_known && !r->alone
+           && (r->flag || r->plan->half != NULL);
+}
+
 Member *
 replica_member(const Replica *r, uint32_t node_id)
 {
@@ -529,6 +536,7 @@ take_input(Replica *r, const ReplicaInput *input)
         recover_begin(r, input->recover.lost);
         break;
     case REPLICA_TICK:
+        disk_tick(r);
         epoch_tick(r);
         sync_tick(r);
         break;

@@ -224,6 +224,12 @@ typedef struct {
 ReplicaQuorum replica_quorum(const Replica *replica);
 /** replica_in_grace: less than L has passed since a time without a majority ended (S59). */
 bool replica_in_grace(const Replica *replica, const Clocks *now);
+/** replica_follows: this node has the state of an open epoch and sees its commits, if only in
+ *  memory. Without its disk it still has no quorum, and acknowledges nothing (S12). */
+bool replica_follows(const Replica *replica);
+/** replica_disk_hangs: a write to the database has taken more than REPLICA_DISK_HUNG_MS. */
+bool replica_disk_hangs(const Replica *replica);
+#define REPLICA_DISK_HUNG_MS 5000
 uint64_t replica_lineage(const Replica *replica); /* of the committed state (S5); 0: none */
 
 /** What the witness is for this cluster (S3). */

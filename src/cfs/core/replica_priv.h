@@ -297,6 +297,7 @@ struct Replica {
     bool tip_dirty, whole, keep_aside;
     int64_t dirty_ms; /* since when something waits to be written; 0: nothing does */
     bool disk_bad;
+    bool disk_hangs; /* the write under way has taken REPLICA_DISK_HUNG_MS */
     int64_t disk_again_ms;
     GArray *dirty_entries;     /* uint64_t */
     GHashTable *dirty_records; /* char * */
@@ -438,6 +439,7 @@ int64_t order_wake(const Replica *r);
 /* disk.c */
 bool disk_load(Replica *r, const ReplicaSetup *setup, GError **error);
 void disk_idle(Replica *r);
+void disk_tick(Replica *r);
 void disk_persisted(Replica *r, uint64_t token, bool failed);
 void disk_dirty_delta(Replica *r, const Delta *delta);
 void disk_dirty_states(Replica *r, const State *before, const State *after);

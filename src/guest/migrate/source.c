@@ -1,4 +1,5 @@
 #include <signal.h>
+#include "cfs/conditions.h"
 #include "guest/addresses.h"
 #include "guest/cloudinit.h"
 #include "guest/core/volumes.h"
@@ -219,6 +220,7 @@ abort_ahead(const Source *source)
 
     migration.cfs = cfs;
     if (cfs != NULL) {
+        cfs_client_set_relay(cfs, true);
         migrate_abort(&migration, NULL); /* if it fails, it is done in its turn */
     }
 }

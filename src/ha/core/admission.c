@@ -64,7 +64,8 @@ add_nodes(Table *table, const HaWorld *world)
             world->datacenter->fencing != HA_FENCING_HARDWARE
             || ha_fence_any_trusted(world->fence_text, world->fence_status_text, node->name);
         table->online[i] = round_online(ha_view_round(table->view), node->name)
-                           && round_refusal(ha_view_round(table->view), node->name) == NULL;
+                           && round_refusal(ha_view_round(table->view), node->name) == NULL
+                           && node->cannot_write == NULL;
         table->left[i] = ha_view_free_memory(table->view, node->name);
     }
 }

@@ -228,6 +228,7 @@ become_master(Crm *crm, HaEnv *env, const HaWorld *world)
 {
     set_state(crm, env, CRM_MASTER);
     forget_state(crm);
+    crm->resign = (CrmResign){ .last_resort = crm->resign.last_resort };
     crm->status = ha_status_copy(world->status);
     /* What belongs to the round alone. */
     crm->has_counted = false;
@@ -264,7 +265,7 @@ transition(Crm *crm, HaEnv *env, const HaWorld *world)
     case CRM_WAIT_FOR_QUORUM:
         if (!may_be_active(world, env, true))
             break;
-        if (hold(crm, env))
+        if (!crm_stands_by(crm, env, world) && hold(crm, env))
             become_master(crm, env, world);
         else
             set_state(crm, env, CRM_SLAVE);
@@ -272,13 +273,13 @@ transition(Crm *crm, HaEnv *env, const HaWorld *world)
     case CRM_SLAVE:
         if (!may_be_active(world, env, true))
             set_state(crm, env, CRM_WAIT_FOR_QUORUM);
-        else if (hold(crm, env))
+        else if (!crm_stands_by(crm, env, world) && hold(crm, env))
             become_master(crm, env, world);
         else
             crm_power_depose(crm, env, world);
         break;
     case CRM_LOST_MANAGER_LOCK:
-        if (may_be_active(world, env, false) && hold(crm, env))
+        if (may_be_active(world, env, false) && !crm_stands_by(crm, env, world) && hold(crm, env))
             become_master(crm, env, world);
         break;
     case CRM_MASTER:
@@ -403,6 +404,8 @@ commit_round(HaRound *round, bool news)
         round->commit->status = round->status;
         outcome = env->commit(env, round->commit, &error);
     }
+    crm_note_progress(crm, env,
+                      outcome == HA_DONE || g_error_matches(error, Q_ERROR, Q_ERROR_CONFLICT));
     if (outcome != HA_PENDING)
         crm_power_decided(crm, outcome);
     if (outcome == HA_REFUSED) {
@@ -482,7 +485,10 @@ work_as_master(Crm *crm, HaEnv *env, const HaWorld *world)
     } else if (world->error != NULL) {
         emit(env, ha_event_new(HA_EVENT_CFS_ERROR, HA_F_OP, "manage", HA_F_TEXT, world->error,
                                HA_F_END));
-    } else if (world->quorate && !nothing_new(crm, env, world)) {
+    } else if (!world->quorate) {
+        crm_note_progress(crm, env, false);
+        crm->quiet_version = 0;
+    } else if (!nothing_new(crm, env, world)) {
         manage(crm, env, world);
     }
 }
@@ -500,6 +506,19 @@ work(Crm *crm, HaEnv *env, const HaWorld *world)
         set_state(crm, env, CRM_WAIT_FOR_QUORUM);
 }
 
+static void
+resign_if_unable(Crm *crm, HaEnv *env, const HaWorld *world)
+{
+    const char *why = crm_must_resign(crm, env, world);
+
+    if (why == NULL)
+        return;
+    g_autofree char *text = g_strdup_printf("%s gives up the role of master: %s", env->node, why);
+    emit(env, ha_event_new(HA_EVENT_REPORT, HA_F_TEXT, text, HA_F_END));
+    drop_lease(crm, env);
+    set_state(crm, env, CRM_WAIT_FOR_QUORUM);
+}
+
 void
 crm_step(Crm *crm, HaEnv *env)
 {
@@ -509,6 +528,8 @@ crm_step(Crm *crm, HaEnv *env)
     if (crm->left)
         return;
     crm->wake_ms = now_ms + MIN(env->timing->round_ms, env->timing->renew_ms);
+    if (crm->state == CRM_MASTER)
+        resign_if_unable(crm, env, world);
     if (crm->state != CRM_MASTER)
         crm_power_notice(crm, env, world);
     if (crm->commit_pending) {
@@ -526,6 +547,7 @@ crm_committed(Crm *crm, HaEnv *env, uint64_t id, const GError *error)
 {
     if (!crm->commit_pending || id != crm->commit_id)
         return; /* of a lease that is over */
+    crm_note_progress(crm, env, error == NULL || g_error_matches(error, Q_ERROR, Q_ERROR_CONFLICT));
     crm_power_decided(crm, error == NULL                                      ? HA_DONE
                            : g_error_matches(error, Q_ERROR, Q_ERROR_UNKNOWN) ? HA_PENDING
                                                                               : HA_REFUSED);

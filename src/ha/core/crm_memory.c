@@ -68,6 +68,7 @@ crm_memory_text(const Crm *crm)
     ha_put_int(out, "uids", (int64_t)crm->uids, 0);
     put_set(out, "unplaced", crm->unplaced);
     ha_put_string(out, "brake", crm->brake);
+    crm_resign_put(crm, out);
     crm_silent_put(crm, out);
     crm_returned_put(crm, out);
     crm_power_put(crm, out);
@@ -144,6 +145,7 @@ crm_memory_restore(JsonObject *memory, HaEnv *env, const HaWorld *world)
     crm->brake = g_strdup(q_json_string(memory, "brake", NULL));
     crm->commit_id = (uint64_t)q_json_int(memory, "commit_id", 0);
     restore_tables(crm, memory);
+    crm_resign_restore(crm, memory);
     crm_silent_restore(crm, q_json_object(memory, "silent"));
     crm_returned_restore(crm, q_json_object(memory, "returned"));
     crm_power_restore(crm, q_json_object(memory, "power"));

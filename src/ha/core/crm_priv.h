@@ -12,6 +12,14 @@ typedef enum { CRM_WAIT_FOR_QUORUM, CRM_SLAVE, CRM_MASTER, CRM_LOST_MANAGER_LOCK
 
 typedef struct CrmPower CrmPower; /* a fence run that is, or was, on record */
 
+/* resign.c. Times are boot_ms, or 0. */
+typedef struct {
+    int64_t stuck_ms;  /* since when the master cannot commit */
+    int64_t vacant_ms; /* since when it leaves a vacant lease to other nodes */
+    bool resigned;     /* because it was stuck, and no other node has taken over yet */
+    bool last_resort;  /* no other node took the lease, so it is master although it cannot write */
+} CrmResign;
+
 struct Crm {
     CrmState state;
     bool shutdown_requested;
@@ -27,6 +35,7 @@ struct Crm {
     GHashTable *power; /* node -> CrmPower: outlives the time as master, as runs do */
     uint64_t power_runs;
     int64_t master_lost_ms; /* since when the master is seen offline; 0: it is not */
+    CrmResign resign;
 
     /* while master */
     uint64_t quiet_version; /* of the snapshot on which a round found nothing to do; 0: none */
@@ -111,6 +120,13 @@ void round_brake(
 bool round_node_lost(HaRound *round, const char *node);       /* away long enough to be fenced */
 bool round_fence(HaRound *round, const char *node);           /* true: it is fenced now */
 HaOutcome round_take_lease(HaRound *round, const char *node); /* its agent lease: fences it */
+
+/* resign.c */
+void crm_note_progress(Crm *crm, HaEnv *env, bool works);
+const char *crm_must_resign(Crm *crm, HaEnv *env, const HaWorld *world); /* why, or NULL */
+bool crm_stands_by(Crm *crm, HaEnv *env, const HaWorld *world); /* it must not take the lease */
+void crm_resign_put(const Crm *crm, GString *out);
+void crm_resign_restore(Crm *crm, JsonObject *memory);
 
 /* flap.c */
 void round_node_back(HaRound *round, const char *node);        /* it was away */

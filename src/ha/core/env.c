@@ -161,6 +161,7 @@ ha_node_free(HaNode *node)
     g_free(node->boot);
     g_free(node->version);
     g_free(node->refusal);
+    g_free(node->cannot_write);
     g_free(node);
 }
 
@@ -264,6 +265,29 @@ ha_world_outdated_node(const HaWorld *world)
             first = name;
     }
     return first;
+}
+
+bool
+ha_world_cannot_write(const HaWorld *world, const char *name)
+{
+    const HaNode *node = ha_world_node(world, name);
+
+    return node != NULL && node->cannot_write != NULL;
+}
+
+bool
+ha_world_has_other_writable(const HaWorld *world, const char *name)
+{
+    GHashTableIter iter;
+    gpointer value;
+
+    g_hash_table_iter_init(&iter, world->nodes); /* any: the order does not matter */
+    while (g_hash_table_iter_next(&iter, NULL, &value)) {
+        const HaNode *node = value;
+        if (node->online && node->cannot_write == NULL && !g_str_equal(node->name, name))
+            return true;
+    }
+    return false;
 }
 
 const char *

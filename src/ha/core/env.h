@@ -112,6 +112,7 @@ typedef struct {
     bool has_capacity, has_usage;
     bool link_flaps; /* one of its links comes and goes, while another keeps it a member */
     char *refusal; /* why it takes no lease, so that nothing can be started there; NULL: it does */
+    char *cannot_write; /* why its system disk takes no writes; NULL: it does */
 } HaNode;
 void ha_node_free(HaNode *node);
 
@@ -234,6 +235,9 @@ bool ha_world_has_lease(const HaWorld *world, const HaNode *node);
 /** ha_world_refusal: why @name takes no part in HA: no watchdog, say; NULL: it does, or goes on
  * with a lease that it still has */
 const char *ha_world_refusal(const HaWorld *world, const char *name);
+bool ha_world_cannot_write(const HaWorld *world, const char *name);
+/** ha_world_has_other_writable: an online node other than @name can write */
+bool ha_world_has_other_writable(const HaWorld *world, const char *name);
 /** ha_world_outdated_node: a node whose cfsd may not know S56, S57 and S61, as its lrm_status
  *  shows; NULL: all know them */
 const char *ha_world_outdated_node(const HaWorld *world);

@@ -240,6 +240,16 @@ submit(Lrm *lrm, HaEnv *env, Worker *worker, HaJobKind kind)
     }
 }
 
+/* The CRM starts the VM on another node if it can. Otherwise a start here is better than none. */
+static bool
+waits_for_other_node(HaEnv *env, const HaWorld *world, const Worker *worker)
+{
+    enum { WAIT_MS = 15000 };
+
+    return ha_world_cannot_write(world, env->node) && ha_world_has_other_writable(world, env->node)
+           && (int64_t)worker->waited * env->timing->round_ms < WAIT_MS;
+}
+
 static int
 execute_start(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, const HaConfig *config)
 {
@@ -254,9 +264,10 @@ execute_start(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, const 
         return NOT_YET;
     /* It would fail, and count as failed: the master moves it, or the storage comes back; a backup
      * comes to its end. */
-    const char *lacks = !ha_config_fits(config, env->node) ? "a storage that is lost here"
-                        : config->lock != NULL             ? "the end of its lock"
-                                                           : NULL;
+    const char *lacks = !ha_config_fits(config, env->node)         ? "a storage that is lost here"
+                        : config->lock != NULL                     ? "the end of its lock"
+                        : waits_for_other_node(env, world, worker) ? "a node that can write"
+                                                                   : NULL;
     if (lacks != NULL) {
         if (worker->waited == 0 && lrm->counts)
             lrm_emit(env, ha_event_new(HA_EVENT_START_WAITS, HA_F_SID, worker->sid, HA_F_WITH,

@@ -34,7 +34,8 @@ bool
 round_is_shaky(const HaRound *round, const char *node)
 {
     return round_flaps(round, node) || round_link_flaps(round, node)
-           || round_power_pending(round, node) || is_leaving(round, node);
+           || round_power_pending(round, node) || is_leaving(round, node)
+           || ha_world_cannot_write(round->world, node);
 }
 
 /* It would only fail to start there. Where it runs it stays, unless its policy is to leave. It
@@ -77,6 +78,19 @@ is_new_there(const HaService *service, const char *node)
            || service->state == HA_STATE_RECOVERY;
 }
 
+/* A node that cannot write keeps the VMs that run on it, and gets no others. Its own stopped VMs
+ * start there only if no other node can take them. */
+static bool
+disk_excludes(const HaRound *round, const HaService *service, const HaConfig *config,
+              const char *node)
+{
+    if (!ha_world_cannot_write(round->world, node))
+        return false;
+    if (service == NULL || g_strcmp0(service->node, node) != 0)
+        return true;
+    return service->state == HA_STATE_STARTED && config != NULL && config->run == NULL;
+}
+
 /* A node that is on record as switched off is refused by all (S35); one that takes no lease starts
  * nothing. @service: NULL if it is not managed yet */
 static bool
@@ -85,7 +99,7 @@ can_host(HaRound *round, const HaService *service, const HaConfig *config, const
     bool new_there = is_new_there(service, node);
 
     if ((new_there && (round_power_lied(round, node) || round_refusal(round, node) != NULL))
-        || lacks_storage(config, service, node))
+        || lacks_storage(config, service, node) || disk_excludes(round, service, config, node))
         return false;
     if (config == NULL || service == NULL)
         return true;

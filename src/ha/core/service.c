@@ -591,6 +591,22 @@ forget_lost_home(HaRound *round, HaService *service)
     g_clear_pointer(&service->maintenance_node, g_free);
 }
 
+/* A stopped VM on shared storage is recovered, not migrated: a migration is a task on its node, and
+ * a node with a failed system disk may be unable to run one. */
+static bool
+leaves_failed_disk(HaRound *round, HaService *service)
+{
+    const HaConfig *config = round_config(round, service->sid);
+
+    if (!ha_world_cannot_write(round->world, service->node) || config == NULL || config->run != NULL
+        || config->copies != NULL || config->lock != NULL)
+        return false;
+    round_report(round, service->sid, "%s cannot write, selecting another node: %s", service->node,
+                 ha_world_node(round->world, service->node)->cannot_write);
+    service_set(round, service, HA_STATE_RECOVERY, NULL, NULL, -1);
+    return true;
+}
+
 static void
 step_started(HaRound *round, HaService *service)
 {
@@ -625,7 +641,8 @@ step_started(HaRound *round, HaService *service)
                  && (round_own_move_waits(round, service) || starts_first(round, service));
     const char *chosen = waits ? service->node : round_choose(round, service, preference);
     if (chosen != NULL && !g_str_equal(chosen, service->node)) {
-        started_move(round, service, chosen);
+        if (!leaves_failed_disk(round, service))
+            started_move(round, service, chosen);
         return;
     }
     say_if_stuck(round, service, chosen == NULL && node == HA_NODE_MAINTENANCE);

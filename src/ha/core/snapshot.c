@@ -49,6 +49,7 @@ write_node(const HaNode *node)
     ha_put_int(out, "usage", node->has_usage, 0);
     ha_put_int(out, "link_flaps", node->link_flaps, 0);
     ha_put_string(out, "refusal", node->refusal);
+    ha_put_string(out, "cannot_write", node->cannot_write);
     return g_string_append_c(out, '}');
 }
 
@@ -386,6 +387,7 @@ read_node(HaWorld *world, const char *name, JsonObject *row)
     node->has_usage = q_json_bool(row, "usage", false);
     node->link_flaps = q_json_bool(row, "link_flaps", false);
     node->refusal = get_string(row, "refusal");
+    node->cannot_write = get_string(row, "cannot_write");
     g_hash_table_insert(world->nodes, g_strdup(name), node);
 }
 
@@ -661,6 +663,7 @@ copy_tables(HaWorld *copy, const HaWorld *world)
         node->boot = g_strdup(node->boot);
         node->version = g_strdup(node->version);
         node->refusal = g_strdup(node->refusal);
+        node->cannot_write = g_strdup(node->cannot_write);
         g_hash_table_insert(copy->nodes, g_strdup(key), node);
     }
     g_hash_table_iter_init(&iter, world->lrm);

@@ -313,7 +313,11 @@ static bool
 by_refusal(const Judged *judged, HaVerdict *verdict)
 {
     const char *why = round_refusal(judged->view->round, verdict->node);
+    const HaNode *node = ha_world_node(judged->view->round->world, verdict->node);
 
+    if (node != NULL && node->cannot_write != NULL)
+        return rejects(verdict, HA_VERDICT_OUT,
+                       g_strdup_printf("cannot write: %s", node->cannot_write));
     return why != NULL
            && rejects(verdict, HA_VERDICT_OUT, g_strdup_printf("takes no part in HA: %s", why));
 }

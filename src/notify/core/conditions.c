@@ -56,6 +56,12 @@ notify_findings_add(NotifyFindings *findings, const char *key, int delay_ms, int
     g_ptr_array_add(findings->present, condition);
 }
 
+const NotifyEvent *
+notify_findings_event(const NotifyFindings *findings, guint index)
+{
+    return ((const Condition *)findings->present->pdata[index])->event;
+}
+
 void
 notify_findings_unknown(NotifyFindings *findings, const char *prefix)
 {

@@ -27,6 +27,9 @@ G_DEFINE_AUTOPTR_CLEANUP_FUNC(NotifyFindings, notify_findings_free)
 void notify_findings_add(NotifyFindings *findings, const char *key, int delay_ms, int stage,
                          NotifyEvent *event, const char *end_title);
 
+/** notify_findings_event: borrowed. @index: below the length of `present` */
+const NotifyEvent *notify_findings_event(const NotifyFindings *findings, guint index);
+
 /** notify_findings_unknown: conditions whose key starts with @prefix neither begin nor end. */
 void notify_findings_unknown(NotifyFindings *findings, const char *prefix);
 

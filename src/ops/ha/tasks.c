@@ -1,6 +1,7 @@
 #include "ops/ha/tasks.h"
 #include <unistd.h>
 #include "backup/cancel.h"
+#include "cfs/conditions.h"
 #include "guest/migrate/migrate.h"
 #include "guest/resources.h"
 #include "ha/commit.h"
@@ -149,6 +150,7 @@ ha_task_run(Ops *ops, const TaskWork *work, GError **error)
     if (!cfs_generation_parse(q_json_string(arguments, "generation", ""), &guest.generation)) {
         return ops_blame(ops, error, "generation", "expected EPOCH.SEQUENCE");
     }
+    cfs_client_set_relay(guest.cfs, kind != HA_JOB_START);
     cancel_backup(ops, &guest);
     if (kind == HA_JOB_STOP) {
         guest.skiplock = q_json_bool(arguments, "skiplock", false);

@@ -508,8 +508,10 @@ check_tick(Fast *fast)
         check_guarded(qemu, run);
         check_recorded(qemu, run);
     }
-    for (guint i = 0; i < fast->count; i++)
+    for (guint i = 0; i < fast->count; i++) {
         check_stalled(fast->hosts[i]);
+        check_cannot_write(fast->hosts[i]);
+    }
     suspend_tick(fast);
     if (fast->ticks++ % 5 == 0)
         check_recovery(fast);

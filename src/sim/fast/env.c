@@ -39,6 +39,8 @@ host_reset_nodes(Host *host)
         }
         g_free(node->refusal);
         node->refusal = g_strdup(other->told_refusal);
+        g_free(node->cannot_write);
+        node->cannot_write = other->cannot_write > 0 ? g_strdup("its disk is full") : NULL;
         g_free(node->version);
         node->version = g_strdup(other->node->version);
         if (node->online) {

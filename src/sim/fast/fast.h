@@ -20,7 +20,7 @@ typedef enum {
     FAULT_RESTART,     /* a manager's daemon is restarted in order, as an update does */
     FAULT_REBOOT,      /* the host is shut down in order, and comes back */
     FAULT_SLOW_DISK,   /* each write of the cluster filesystem takes long on one host */
-    FAULT_FULL_DISK,   /* none succeeds there for a while */
+    FAULT_FULL_DISK,   /* none succeeds there for a while, or it reports that it cannot write */
     FAULT_CLOCK_RATE,  /* the clocks of a host run at another rate, within what S24 allows */
     FAULT_CLOCK_JUMP,  /* its wall clock jumps, by up to a day */
     FAULT_BAD_STARTS,  /* starts of guests fail, most of them */

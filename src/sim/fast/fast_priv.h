@@ -156,7 +156,9 @@ struct Host {
     double boot_ms, raw_ms;
     int64_t wall_offset_s;
     /* the disk of its cfsd */
-    int64_t disk_ms;          /* what each write takes longer than elsewhere */
+    int64_t disk_ms;  /* what each write takes longer than elsewhere */
+    int cannot_write; /* it has that condition; its reserve or other nodes take its commits */
+    int64_t cannot_write_ms;
     int disk_stuck;           /* none ends */
     int lacks[FAST_STORAGES]; /* how many faults keep it from each */
     int slow_tasks;           /* its tasks are swapped out, some of them */
@@ -658,6 +660,7 @@ const HaConfig *check_config(Fast *fast, const char *sid); /* as committed */
 const HaRun *check_record(Fast *fast, const Qemu *qemu);
 void check_killed(Host *host);
 void check_stalled(Host *host);
+void check_cannot_write(Host *host);
 void check_recovery(Fast *fast);
 void check_disturbed(Fast *fast, guint host); /* FAST_HOSTS: no single one */
 void check_unquiet(Fast *fast, int more);     /* a lasting fault begins or ends */

@@ -291,7 +291,6 @@ static int *
 counter(Fast *fast, Host *host, FastFault kind)
 {
     return kind == FAULT_LOSS         ? &fast->losing
-           : kind == FAULT_FULL_DISK  ? &host->disk_stuck
            : kind == FAULT_SLOW_TASKS ? &host->slow_tasks
                                       : &fast->fence_slow;
 }
@@ -306,6 +305,33 @@ static void
 end_counted(Fast *fast, Host *host, const FaultPlan *plan)
 {
     --*counter(fast, host, plan->kind);
+}
+
+static void
+count_full_disk(Fast *fast, Host *host, const FaultPlan *plan, int more)
+{
+    if (!fault_bit(plan->what, 0)) {
+        host->disk_stuck += more;
+        return;
+    }
+    host->cannot_write += more;
+    host->cannot_write_ms = fast->now_ms;
+    for (guint i = 0; i < fast->count; i++) {
+        if (fast->hosts[i]->visible != NULL)
+            host_reset_nodes(fast->hosts[i]);
+    }
+}
+
+static void
+begin_full_disk(Fast *fast, Host *host, const FaultPlan *plan)
+{
+    count_full_disk(fast, host, plan, 1);
+}
+
+static void
+end_full_disk(Fast *fast, Host *host, const FaultPlan *plan)
+{
+    count_full_disk(fast, host, plan, -1);
 }
 
 static double *
@@ -565,7 +591,7 @@ static const FaultKind kinds[FAULT_END] = {
     [FAULT_RESTART]     = { begin_restart, NULL, false },
     [FAULT_REBOOT]      = { begin_reboot, end_crash, false },
     [FAULT_SLOW_DISK]   = { begin_slow_disk, end_slow_disk, true },
-    [FAULT_FULL_DISK]   = { begin_counted, end_counted, true },
+    [FAULT_FULL_DISK]   = { begin_full_disk, end_full_disk, true },
     [FAULT_CLOCK_RATE]  = { begin_clock_rate, end_clock_rate, false },
     [FAULT_CLOCK_JUMP]  = { begin_clock_jump, end_clock_jump, false },
     [FAULT_BAD_STARTS]  = { begin_failing, end_failing, true },

@@ -184,6 +184,26 @@ can_work(Fast *fast, guint host)
                || (lrm->mode == HA_MODE_DISARM && status->disarm_mode != NULL));
 }
 
+/* 31: in a cluster that is otherwise well, a node that cannot write is not the master for long. */
+void
+check_cannot_write(Host *host)
+{
+    Fast *fast = host->fast;
+    int64_t for_ms = fast->now_ms - host->cannot_write_ms;
+
+    if (host->cannot_write == 0 || for_ms < 10000 || fast->unquiet > 1
+        || fast->disturbed_ms != host->cannot_write_ms
+        || fast->disturbed_ms - fast->before_ms < 20000)
+        return;
+    for (guint i = 0; i < fast->count; i++) {
+        if (!can_work(fast, i))
+            return;
+    }
+    fast->result->checks++;
+    if (crm_is_master(host->crm))
+        fast_violate(fast, 31, "%s cannot write, and is still the master", host->name);
+}
+
 static bool
 any_works(Fast *fast)
 {

@@ -9,6 +9,7 @@
 #include "sys/process.h"
 #include "task/list.h"
 #include "task/log.h"
+#include "task/log_priv.h"
 #include "task/worker.h"
 
 /*
@@ -49,7 +50,7 @@ run_work(const TaskWork *work, int *warnings, GError **error)
 }
 
 static char *
-start(const char *method, const char *id)
+start_unlogged(const char *method, const char *id)
 {
     g_autoptr(JsonObject) arguments = json_object_new();
     g_autoptr(GError) error = NULL;
@@ -60,7 +61,15 @@ start(const char *method, const char *id)
     };
     char *upid = task_start(&spec, &error);
     g_assert_no_error(error);
+    return upid;
+}
+
+static char *
+start(const char *method, const char *id)
+{
+    char *upid = start_unlogged(method, id);
     g_autofree char *log = task_log_path(upid);
+
     g_assert_true(g_file_test(log, G_FILE_TEST_EXISTS)); /* before anybody knows its name */
     return upid;
 }
@@ -353,6 +362,58 @@ test_forgotten(void)
     g_assert_true(g_file_test(second, G_FILE_TEST_EXISTS));
 }
 
+/* A file in place of the log directories makes every write of a log fail. */
+static void
+test_disk_fails(void)
+{
+    g_autofree char *broken = g_build_filename(folder, "broken", NULL);
+    int64_t total;
+
+    g_assert_true(q_file_make_dir(broken, 0755, NULL));
+    g_setenv("QUORATE_TASK_DIR", broken, TRUE);
+    for (int i = 0; i < 16; i++) {
+        g_autofree char *name = g_strdup_printf("broken/%X", i);
+        put(name, "");
+    }
+    g_autofree char *good = start_unlogged("work", "500"), *bad = start_unlogged("fail", "501");
+    assert_ends(good, "OK");
+    assert_ends(bad, "it is broken: really");
+    wait_for_line(good, "method work, word geheim");
+    g_autoptr(GPtrArray) listed = query(&(TaskQuery){ .archive = true, .errors = true }, &total);
+    g_assert_cmpint(total, ==, 1);
+
+    for (int i = 0; i < 16; i++) {
+        g_autofree char *path = g_strdup_printf("%s/%X", broken, i);
+        g_assert_cmpint(unlink(path), ==, 0);
+    }
+    g_autofree char *later = start("work", "502");
+    g_autofree char *path = task_log_path(bad), *live = task_log_live_path(bad);
+    assert_ends(later, "OK");
+    while (g_file_test(live, G_FILE_TEST_EXISTS)) {
+        g_usleep(10000);
+    }
+    g_autofree char *log = q_file_read(path, 4096, NULL, NULL);
+    g_assert_cmpstr(log, ==, "method fail, word geheim\nTASK ERROR: it is broken: really\n");
+    g_autoptr(GPtrArray) all = query(&(TaskQuery){ .archive = true }, &total);
+    g_assert_cmpint(total, ==, 3);
+    g_setenv("QUORATE_TASK_DIR", folder, TRUE);
+}
+
+/* The lock of the lists blocks the archiver as a hung disk would. */
+static void
+test_disk_hangs(void)
+{
+    g_autofree char *path = g_build_filename(folder, ".active.lock", NULL);
+    g_autoptr(QFileLock) lock = q_file_lock(path, 10000, NULL);
+    int64_t total;
+
+    g_assert_nonnull(lock);
+    g_autofree char *upid = start_unlogged("warn", "503");
+    assert_ends(upid, "WARNINGS: 1");
+    g_autoptr(GPtrArray) one = query(&(TaskQuery){ .archive = true, .id = "503" }, &total);
+    g_assert_cmpint(total, ==, 1);
+}
+
 /* The list names this very process as the worker of each of @count tasks of @user. */
 static void
 pretend_running(const char *user, int count)
@@ -425,6 +486,8 @@ main(int argc, char **argv)
     g_test_add_func("/task/log-lines", test_log_lines);
     g_test_add_func("/task/forgotten", test_forgotten);
     g_test_add_func("/task/limit", test_limit);
+    g_test_add_func("/task/disk-fails", test_disk_fails);
+    g_test_add_func("/task/disk-hangs", test_disk_hangs);
     int status = g_test_run();
     const char *const remove[] = { "rm", "-rf", folder, NULL };
     q_run(remove, NULL, NULL, NULL, NULL);

@@ -13,7 +13,18 @@ export interface Cause {
     to: string;
 }
 
+/** One of GET /cluster/doctor. */
+export interface Finding {
+    check: string;
+    severity: 'fault' | 'warning';
+    text: string;
+    remedy: string;
+    node?: string;
+}
+
 export interface Facts {
+    /** absent: not known */
+    findings?: readonly Finding[];
     quorate: boolean | undefined;
     /** silent: it does not answer, and is still counted on */
     nodes: { name: string; online: boolean; silent?: boolean }[];
@@ -125,6 +136,16 @@ function judgeJobs(ids: string[], one: string, many: string, add: Add): void {
     else for (const id of ids) add('warn', one, `/guest/${parseInt(id)}/replication`, { id });
 }
 
+/** Checks whose facts this window has too. It judges those itself, at once and in the user's language. */
+const JUDGED_HERE = ['quorum', 'node-down', 'link-down', 'vm-paused', 'ha-error', 'ha-held', 'storage', 'replication'];
+
+function judgeFindings({ findings = [] }: Facts, add: Add): void {
+    for (const { check, severity, text, node } of findings) {
+        if (JUDGED_HERE.includes(check) || (severity !== 'fault' && !check.endsWith('-space'))) continue;
+        add(severity === 'fault' ? 'bad' : 'warn', '{text}', node ? `/node/${node}` : '/dc/cluster', { text });
+    }
+}
+
 export function judge(facts: Facts): Verdict {
     const causes: Cause[] = [];
     const add: Add = (level, text, to, values = {}) => void causes.push({ level, text, to, values });
@@ -135,6 +156,7 @@ export function judge(facts: Facts): Verdict {
     if (facts.quorate === false) add('bad', later('No quorum: nothing can be changed or started'), '/dc/cluster');
     judgeNodes(facts, add);
     judgeGuests(facts, add);
+    judgeFindings(facts, add);
     if (facts.disarmed) add('warn', later('High availability is disarmed: no VM is restarted elsewhere'), '/dc/ha');
     else if (facts.quorate && facts.lastVote)
         add('warn', later('If one more node fails, no majority is left: HA VMs stop'), '/dc/ha/what-if');

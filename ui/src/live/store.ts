@@ -4,7 +4,7 @@ import { applyRows, type StreamEvent } from '../core/events.ts';
 import type { LinkEnd } from '../core/links.ts';
 import { isLate } from '../core/replication.ts';
 import { isGuest, isMissing, isStuck, type Resource } from '../core/resource.ts';
-import { judge, type Verdict } from '../core/safety.ts';
+import { judge, type Finding, type Verdict } from '../core/safety.ts';
 import { compare } from '../core/text.ts';
 import { newestFirst } from '../core/upid.ts';
 import { asked, liveness, startStream } from './stream.ts';
@@ -108,10 +108,13 @@ const lateJobs = computed(() =>
         .join(),
 );
 
+export const findings = signal<Finding[]>([]);
+
 const FULL = 0.99;
 
 export const verdict = computed((): Verdict =>
     judge({
+        findings: findings.value,
         quorate: quorate.value,
         nodes: nodes.value.map((row) => ({
             name: row.node!,
@@ -168,6 +171,11 @@ async function loadLinks(): Promise<void> {
     links.value = ((await attempt('GET /cluster/links')) ?? []) as LinkEnd[];
 }
 
+async function loadFindings(): Promise<void> {
+    const result = may('Sys.Audit') ? await attempt('GET /cluster/doctor') : undefined;
+    findings.value = (result?.findings ?? []) as Finding[];
+}
+
 export async function loadTasks(): Promise<void> {
     const rows = await attempt('GET /cluster/tasks');
     if (rows) tasks.value = (rows as Task[]).sort(newestFirst);
@@ -180,6 +188,7 @@ export async function reload(): Promise<void> {
     const jobs = Promise.race([loadReplications(), new Promise((resolve) => setTimeout(resolve, JOBS_MS))]);
     await Promise.all([loadHa(), loadLinks(), loadTasks(), jobs]);
     loaded.value = true;
+    findingsSoon();
     asked();
 }
 
@@ -229,6 +238,7 @@ function soon(ms: number, job: () => Promise<void>): () => void {
 }
 const haSoon = soon(150, loadHa);
 const linksSoon = soon(150, loadLinks);
+const findingsSoon = soon(150, loadFindings);
 const allSoon = soon(50, reload);
 const replicationsSoon = soon(2000, loadReplications);
 
@@ -295,6 +305,7 @@ export function startStore(): void {
         if (!isWatched()) return;
         haSoon();
         linksSoon();
+        findingsSoon();
         if (deaf.value?.length) replicationsSoon();
     }, 3 * POLL_MS);
 }

@@ -27,6 +27,7 @@ import { consequences } from './what-if.tsx';
 import { BackupWarning } from './backup-coverage.tsx';
 import { NotificationWarning } from './deliveries.tsx';
 import { Doings } from './doings.tsx';
+import { Findings } from './findings.tsx';
 import { protect } from './ha-forms.tsx';
 import { downSince, lossOf, useFailovers, type Failover } from './timeline.tsx';
 
@@ -426,6 +427,7 @@ export function Overview() {
                 <Space />
             </div>
             <Losses />
+            <Findings />
             <FirstSteps />
         </div>
     );

@@ -1,6 +1,10 @@
 /** Notification targets, matchers and history. */
 export const deNotify: Record<string, string> = {
     Notifications: 'Benachrichtigungen',
+    'Cluster check': 'Cluster-Prüfung',
+    'Show findings': 'Befunde zeigen',
+    'Hide findings': 'Befunde ausblenden',
+    '{faults} {faults:fault|faults}, {n} {n:warning|warnings}': '{faults} Fehler, {n} {n:Warnung|Warnungen}',
     'sent to {name} at {time}': 'um {time} an {name} gesendet',
     'not sent to {name}: {error}': 'nicht an {name} gesendet: {error}',
     'queued for {name}': 'für {name} eingereiht',

@@ -1,0 +1,88 @@
+#include "guest/paused.h"
+#include <string.h>
+#include "guest/steward.h"
+
+static const struct {
+    const char *state, *cause;
+    bool is_fault;
+} states[] = {
+    { "paused", "it was paused on request", false },
+    { "suspended", "the guest has suspended itself to RAM", false },
+    { "io-error", "a disk reported an I/O error", true },
+    { "guest-panicked", "the guest's kernel has panicked", true },
+    { "internal-error", "QEMU or KVM had an internal error", true },
+    { "watchdog", "the guest's watchdog has fired", true },
+};
+
+static void
+pause_free(gpointer data)
+{
+    GuestPause *pause = data;
+
+    g_free(pause->state);
+    g_free(pause->cause);
+    g_free(pause);
+}
+
+static GuestPause *
+pause_new(const char *vmid, const char *state, const char *detail)
+{
+    GuestPause *pause = g_new0(GuestPause, 1);
+    const char *cause = state;
+
+    *pause =
+        (GuestPause){ (uint32_t)g_ascii_strtoull(vmid, NULL, 10), g_strdup(state), NULL, true };
+    for (size_t i = 0; i < G_N_ELEMENTS(states); i++) {
+        if (strcmp(states[i].state, state) == 0) {
+            cause = states[i].cause;
+            pause->is_fault = states[i].is_fault;
+        }
+    }
+    pause->cause = g_strjoin(": ", cause, detail, NULL);
+    return pause;
+}
+
+static int
+compare_pauses(gconstpointer a, gconstpointer b)
+{
+    uint32_t x = (*(GuestPause *const *)a)->vmid, y = (*(GuestPause *const *)b)->vmid;
+
+    return (x > y) - (x < y);
+}
+
+GPtrArray *
+guest_pauses_parse(const char *text)
+{
+    g_autoptr(JsonObject) value = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
+    JsonObject *guests = value != NULL ? q_json_object(value, "guests") : NULL;
+    JsonObject *errors = value != NULL ? q_json_object(value, "errors") : NULL;
+    g_autoptr(GList) vmids = guests != NULL ? json_object_get_members(guests) : NULL;
+    GPtrArray *pauses = g_ptr_array_new_with_free_func(pause_free);
+
+    for (GList *vmid = vmids; vmid != NULL; vmid = vmid->next) {
+        g_ptr_array_add(pauses,
+                        pause_new(vmid->data, q_json_string(guests, vmid->data, ""),
+                                  errors != NULL ? q_json_string(errors, vmid->data, NULL) : NULL));
+    }
+    g_ptr_array_sort(pauses, compare_pauses);
+    return pauses;
+}
+
+GPtrArray *
+guest_pauses_read(CfsClient *cfs, const char *node)
+{
+    g_autofree char *text = cfs_status_get(cfs, node, GUEST_HALTED_KEY, NULL);
+
+    return guest_pauses_parse(text);
+}
+
+const GuestPause *
+guest_pauses_find(const GPtrArray *pauses, uint32_t vmid)
+{
+    for (guint i = 0; pauses != NULL && i < pauses->len; i++) {
+        if (((const GuestPause *)pauses->pdata[i])->vmid == vmid) {
+            return pauses->pdata[i];
+        }
+    }
+    return NULL;
+}

@@ -1,0 +1,20 @@
+#pragma once
+#include "cfs/client.h"
+
+/* VMs that have a QEMU process and do not execute, as their node has published them. */
+
+typedef struct {
+    uint32_t vmid;
+    char *state;   /* QEMU's: "paused", "suspended", "io-error", "guest-panicked", … */
+    char *cause;   /* "a disk reported an I/O error: No space left on device" */
+    bool is_fault; /* false: a user or the guest asked for it */
+} GuestPause;
+
+/** guest_pauses_read: (transfer full) (element-type GuestPause): sorted by VMID. @node must be
+ *  online: the list of an offline node is out of date. */
+GPtrArray *guest_pauses_read(CfsClient *cfs, const char *node);
+
+/** guest_pauses_parse: likewise. @text: (nullable): of GUEST_HALTED_KEY */
+GPtrArray *guest_pauses_parse(const char *text);
+
+const GuestPause *guest_pauses_find(const GPtrArray *pauses, uint32_t vmid); /* (nullable) */

@@ -1,0 +1,138 @@
+#include "monitor/checks.h"
+#include <string.h>
+#include "cfs/conditions.h"
+#include "guest/paused.h"
+#include "storage/core/storage_cfg.h"
+
+enum { NODE_DOWN_MS = 20 * 1000 };
+
+static void
+add_node_down(NotifyFindings *findings, const char *node)
+{
+    g_autofree char *key = g_strdup_printf("node/%s/down", node);
+    g_autofree char *title = g_strdup_printf("Node '%s' is down", node);
+    g_autofree char *end = g_strdup_printf("Node '%s' is not down any more", node);
+    g_autofree char *body = g_strdup_printf(
+        "Node '%s' is not a member of the cluster. Its VMs without HA stay where they are.\n"
+        "Check its power and network, and run: pvecm status\n",
+        node);
+
+    notify_findings_add(findings, key, NODE_DOWN_MS, 0,
+                        notify_event_new("node-down", node, NOTIFY_ERROR, title, body), end);
+}
+
+static bool
+is_shared_storage(const MonitorCluster *cluster, const NodeCondition *condition)
+{
+    if (condition->kind != NODE_STORAGE_SPACE) {
+        return false;
+    }
+    g_autofree char *text = cfs_read(cluster->cfs, "storage.cfg", NULL, NULL, NULL);
+    g_autoptr(StorageConfig) storages = storage_config_parse(text);
+    const QSection *section = storage_config_find(storages, condition->subject, NULL);
+
+    return section != NULL && storage_section_is_shared(section);
+}
+
+/* @seen: the keys so far. All nodes see a shared storage; it is reported once. */
+static void
+add_condition(const MonitorCluster *cluster, NotifyFindings *findings, GHashTable *seen,
+              const char *node, const NodeCondition *condition)
+{
+    const NodeConditionType *type = node_condition_type(condition->kind);
+    bool shared = is_shared_storage(cluster, condition);
+    char *key = g_strdup_printf("node/%s/condition/%s/%s", shared ? "" : node, type->name,
+                                condition->subject);
+
+    if (!g_hash_table_add(seen, key) || type->notify_ms < 0) {
+        return;
+    }
+    g_autofree char *title = g_strdup_printf(
+        "%s '%s'%s: %s", shared ? "Seen from node" : "Node", node,
+        condition->kind == NODE_CANNOT_WRITE ? " cannot write" : "", condition->text);
+    g_autofree char *end =
+        g_strdup_printf("The condition %s%s%s of node '%s' has ended", type->name,
+                        condition->subject[0] != '\0' ? " " : "", condition->subject, node);
+    g_autofree char *body =
+        g_strdup_printf("%s.\n%s\n\nFor all findings, run: pvecm doctor\n", title, type->remedy);
+    NotifyEvent *event = notify_event_new(
+        "node-condition", node, type->is_fault ? NOTIFY_ERROR : NOTIFY_WARNING, title, body);
+
+    notify_event_set_field(event, "condition", type->name);
+    notify_event_set_field(event, "subject",
+                           condition->subject[0] != '\0' ? condition->subject : NULL);
+    notify_findings_add(findings, key, type->notify_ms, 0, event, end);
+}
+
+bool
+monitor_check_nodes(const MonitorCluster *cluster, NotifyFindings *findings)
+{
+    g_autoptr(GPtrArray) all = g_ptr_array_new_with_free_func((GDestroyNotify)g_ptr_array_unref);
+    g_autoptr(GHashTable) seen = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    bool any_kvm = false;
+
+    for (guint i = 0; i < cluster->nodes->len; i++) {
+        const MonitorNode *node = &g_array_index(cluster->nodes, MonitorNode, i);
+
+        g_ptr_array_add(all, node->online ? cfs_conditions_read(cluster->cfs, node->name)
+                                          : node_conditions_new());
+        any_kvm =
+            any_kvm || (node->online && !node_conditions_find(all->pdata[i], NODE_NO_KVM, NULL));
+    }
+    for (guint i = 0; i < cluster->nodes->len; i++) {
+        const MonitorNode *node = &g_array_index(cluster->nodes, MonitorNode, i);
+        const GPtrArray *conditions = all->pdata[i];
+
+        if (!node->online) {
+            g_autofree char *prefix = g_strdup_printf("node/%s/condition/", node->name);
+
+            add_node_down(findings, node->name);
+            notify_findings_unknown(findings, prefix);
+        }
+        for (guint k = 0; k < conditions->len; k++) {
+            const NodeCondition *condition = conditions->pdata[k];
+
+            /* A cluster without any KVM is a test cluster, which needs no notification. */
+            if (condition->kind != NODE_NO_KVM || any_kvm || cluster->reported == NULL) {
+                add_condition(cluster, findings, seen, node->name, condition);
+            }
+        }
+    }
+    return true;
+}
+
+static void
+add_pause(NotifyFindings *findings, const char *node, const GuestPause *pause)
+{
+    g_autofree char *vmid = g_strdup_printf("%u", pause->vmid);
+    g_autofree char *key = g_strdup_printf("paused/%s/%s", node, vmid);
+    g_autofree char *title =
+        g_strdup_printf("VM %s is paused on node '%s': %s", vmid, node, pause->cause);
+    g_autofree char *end = g_strdup_printf("VM %s is not paused on node '%s' any more", vmid, node);
+    g_autofree char *body = g_strdup_printf("%s.\n%s\n", title,
+                                            strcmp(pause->state, "io-error") == 0
+                                                ? "Free space on its storage, or repair the "
+                                                  "storage. The VM then resumes within a minute."
+                                                : "Check its console, then reset or restart it.");
+    NotifyEvent *event = notify_event_new("vm-paused", node, NOTIFY_ERROR, title, body);
+
+    notify_event_set_field(event, "vmid", vmid);
+    notify_findings_add(findings, key, 0, 0, event, end);
+}
+
+bool
+monitor_check_paused(const MonitorCluster *cluster, NotifyFindings *findings)
+{
+    for (guint i = 0; i < cluster->nodes->len; i++) {
+        const MonitorNode *node = &g_array_index(cluster->nodes, MonitorNode, i);
+        g_autoptr(GPtrArray) pauses =
+            node->online ? guest_pauses_read(cluster->cfs, node->name) : NULL;
+
+        for (guint k = 0; pauses != NULL && k < pauses->len; k++) {
+            if (((const GuestPause *)pauses->pdata[k])->is_fault) {
+                add_pause(findings, node->name, pauses->pdata[k]);
+            }
+        }
+    }
+    return true;
+}

@@ -1,0 +1,424 @@
+#include "monitor/doctor.h"
+#include <string.h>
+#include "backup/core/selection.h"
+#include "base/node_condition.h"
+#include "cluster/corosync_conf.h"
+#include "ha/core/admission.h"
+#include "ha/core/fence.h"
+#include "ha/crm_socket.h"
+#include "ha/mirror.h"
+#include "ha/watchdog_report.h"
+#include "monitor/checks.h"
+#include "notify/core/config.h"
+#include "notify/core/ledger.h"
+#include "notify/store.h"
+#include "storage/deadline.h"
+#include "view/samples.h"
+
+enum { CRM_WAIT_MS = 3000, NAMED_MAX = 10 };
+
+typedef enum { WARNING, FAULT } Severity;
+
+typedef struct {
+    const MonitorCluster *cluster;
+    GPtrArray *vms; /* ViewSample */
+    bool uses_ha;
+    JsonArray *rows[2]; /* by Severity */
+} Doctor;
+
+static JsonObject *add_finding(Doctor *doctor, Severity severity, const char *check,
+                               const char *remedy, const char *format, ...) G_GNUC_PRINTF(5, 6);
+
+/* Returns: the row, borrowed */
+static JsonObject *
+add_finding(Doctor *doctor, Severity severity, const char *check, const char *remedy,
+            const char *format, ...)
+{
+    JsonObject *row = q_json_with_string("check", check);
+    va_list args;
+
+    va_start(args, format);
+    g_autofree char *text = g_strdup_vprintf(format, args);
+    va_end(args);
+    json_object_set_string_member(row, "severity", severity == FAULT ? "fault" : "warning");
+    json_object_set_string_member(row, "text", text);
+    json_object_set_string_member(row, "remedy", remedy);
+    json_array_add_object_element(doctor->rows[severity], row);
+    return row;
+}
+
+static void
+set_node(JsonObject *row, const char *node)
+{
+    q_json_set_optional(row, "node", node);
+}
+
+/* ------------------------------------------------------------------ notified conditions */
+
+static const char *
+remedy_of(const char *check)
+{
+    /* clang-format off */
+    static const struct {
+        const char *check, *remedy;
+    } remedies[] = {
+        { "node-down",   "Check the node's power and network. Remove a node that is gone for good with: pvecm delnode NODE" },
+        { "vm-paused",   "After an I/O error, free space on the VM's storage or repair it: the VM then resumes by itself. Otherwise reset the VM." },
+        { "ha-error",    "Fix the cause that 'ha-manager explain' names, then set the resource to disabled, and back to started." },
+        { "ha-held",     "'ha-manager explain' shows what the recovery waits for." },
+        { "storage",     "Check the storage's server and the network to it: pvesm status" },
+        { "replica-age", "Run 'pvesr status' on the VM's node, and fix the job or shorten its schedule." },
+        { "certificate", "Renew it with 'pvecm updatecerts --force', or install a new custom certificate." },
+    };
+    /* clang-format on */
+
+    for (size_t i = 0; i < G_N_ELEMENTS(remedies); i++) {
+        if (strcmp(remedies[i].check, check) == 0) {
+            return remedies[i].remedy;
+        }
+    }
+    for (int kind = 0; kind < NODE_CONDITION_KINDS; kind++) {
+        if (strcmp(node_condition_type(kind)->name, check) == 0) {
+            return node_condition_type(kind)->remedy;
+        }
+    }
+    return "See the troubleshooting guide.";
+}
+
+static void
+check_conditions(Doctor *doctor)
+{
+    static bool (*const checks[])(const MonitorCluster *, NotifyFindings *) = {
+        monitor_check_nodes,        monitor_check_paused, monitor_check_ha,
+        monitor_check_storages,     monitor_check_links,  monitor_check_replicas,
+        monitor_check_certificates,
+    };
+    g_autoptr(NotifyFindings) findings = notify_findings_new();
+
+    for (size_t i = 0; i < G_N_ELEMENTS(checks); i++) {
+        checks[i](doctor->cluster, findings);
+    }
+    for (guint i = 0; i < findings->present->len; i++) {
+        const NotifyEvent *event = notify_findings_event(findings, i);
+        const char *condition = notify_event_field(event, "condition");
+        const char *check = condition != NULL ? condition : notify_event_field(event, "type");
+        const char *vmid = notify_event_field(event, "vmid");
+        bool link_down = condition == NULL && strcmp(check, "link") == 0;
+        JsonObject *row =
+            add_finding(doctor, event->severity == NOTIFY_ERROR || link_down ? FAULT : WARNING,
+                        link_down ? "link-down" : check, remedy_of(check), "%s", event->title);
+
+        set_node(row, notify_event_field(event, "hostname"));
+        if (vmid != NULL) {
+            json_object_set_int_member(row, "vmid", g_ascii_strtoll(vmid, NULL, 10));
+        }
+    }
+}
+
+/* ------------------------------------------------------------------ the cluster */
+
+static void
+check_membership(Doctor *doctor)
+{
+    CfsClient *cfs = doctor->cluster->cfs;
+    g_autofree char *why = NULL;
+    g_autofree char *text = cfs_read(cfs, "corosync.conf", NULL, NULL, NULL);
+    g_autoptr(CorosyncConf) conf = text != NULL ? corosync_conf_parse(text, NULL) : NULL;
+
+    if (!cfs_quorate(cfs, &why)) {
+        set_node(add_finding(doctor, FAULT, "quorum",
+                             "Bring the missing nodes back, or fix this node: pvecm status",
+                             "Node '%s' has no quorum: %s", cfs_client_node(cfs), why),
+                 cfs_client_node(cfs));
+    }
+    if (conf != NULL && doctor->cluster->nodes->len > 1 && corosync_conf_link_count(conf) == 1) {
+        add_finding(doctor, WARNING, "single-link", "Add a second one with: pvecm addlink NETWORK",
+                    "Corosync has only one link");
+    }
+}
+
+static void
+check_watchdog(Doctor *doctor, const char *node)
+{
+    g_autofree char *refusal = cfs_status_get(doctor->cluster->cfs, node, HA_REFUSAL_KEY, NULL);
+    g_autofree char *text = cfs_status_get(doctor->cluster->cfs, node, WATCHDOG_REPORT_KEY, NULL);
+    g_autoptr(JsonObject) report = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
+
+    if (refusal != NULL && refusal[0] != '\0') {
+        set_node(add_finding(doctor, doctor->uses_ha ? FAULT : WARNING, "watchdog",
+                             "Give the node a working watchdog: see the fencing guide.",
+                             "Node '%s' takes no part in HA: %s", node, refusal),
+                 node);
+    } else if (report != NULL && q_json_object(report, "test") == NULL) {
+        g_autofree char *remedy = g_strdup_printf(
+            "Migrate its VMs away, then run (it resets the node): ha-manager watchdog-test %s",
+            node);
+
+        set_node(add_finding(doctor, WARNING, "watchdog", remedy,
+                             "The watchdog of node '%s' has not been tested", node),
+                 node);
+    }
+}
+
+static void
+check_fencing(Doctor *doctor)
+{
+    const MonitorCluster *cluster = doctor->cluster;
+    g_autofree char *file = cfs_read(cluster->cfs, "ha/fence.cfg", NULL, NULL, NULL);
+    g_autofree char *status = cfs_read(cluster->cfs, "ha/fence_status", NULL, NULL, NULL);
+    g_autoptr(HaFenceConfig) config = ha_fence_parse(file);
+    g_autoptr(HaFenceTrust) trust = ha_fence_trust_parse(status);
+    GPtrArray *problems = ha_fence_problems(config);
+
+    for (guint i = 0; i < problems->len; i++) {
+        g_autofree char *text = ha_fence_problem_text(problems->pdata[i]);
+
+        add_finding(doctor, FAULT, "fence-device", "Correct /etc/pve/ha/fence.cfg.", "%s", text);
+    }
+    for (guint i = 0; cluster->cluster != NULL && i < cluster->nodes->len; i++) {
+        const MonitorNode *node = &g_array_index(cluster->nodes, MonitorNode, i);
+        const char *device;
+
+        if (node->online) {
+            check_watchdog(doctor, node->name);
+        }
+        for (guint try = 0; (device = ha_fence_device(config, node->name, try)) != NULL; try++) {
+            g_autofree char *remedy = g_strdup_printf("Migrate its VMs away, then run (it cuts the "
+                                                      "node's power): ha-manager fence-test %s",
+                                                      node->name);
+
+            if (!ha_fence_trusted(config, trust, node->name, try)) {
+                set_node(add_finding(doctor, WARNING, "fence-device", remedy,
+                                     "Fence device '%s' of node '%s' has not passed a test, and is "
+                                     "not used",
+                                     device, node->name),
+                         node->name);
+            }
+        }
+    }
+}
+
+typedef struct {
+    JsonObject *admission; /* NULL: the CRM did not respond */
+    bool disarmed;
+} Recovery;
+
+static void
+recovery_free(gpointer data)
+{
+    g_clear_pointer(&((Recovery *)data)->admission, json_object_unref);
+    g_free(data);
+}
+
+static void
+ask_crm(gpointer data)
+{
+    Recovery *recovery = data;
+    HaTiming timing;
+    g_autoptr(HaWorld) world = crm_world_ask(&timing, NULL);
+
+    recovery->admission = world != NULL ? ha_admission(world, &timing) : NULL;
+    recovery->disarmed = world != NULL && world->status->disarm_mode != NULL;
+}
+
+static void
+add_losses(Doctor *doctor, JsonArray *losses)
+{
+    for (guint i = 0; losses != NULL && i < json_array_get_length(losses); i++) {
+        JsonObject *loss = json_array_get_object_element(losses, i);
+        JsonArray *unplaced = q_json_array(loss, "unplaced");
+        const char *node = json_array_get_string_element(q_json_array(loss, "nodes"), 0);
+
+        if (!q_json_bool(loss, "quorate", true)) {
+            add_finding(doctor, WARNING, "recovery",
+                        "Bring the missing nodes back, add a node, or add a witness: pvecm qdevice "
+                        "setup",
+                        "If node '%s' fails, no majority is left, and HA VMs stop", node);
+        }
+        for (guint k = 0; k < json_array_get_length(unplaced); k++) {
+            JsonObject *vm = json_array_get_object_element(unplaced, k);
+            uint32_t vmid = ha_sid_vmid(q_json_string(vm, "sid", ""));
+            g_autofree char *remedy = g_strdup_printf(
+                "Make another node fit for it; 'ha-manager explain vm:%u' lists the obstacles.",
+                vmid);
+            JsonObject *row = add_finding(doctor, WARNING, "recovery", remedy,
+                                          "VM %u cannot be recovered if node '%s' fails: %s", vmid,
+                                          node, q_json_string(vm, "why", ""));
+
+            json_object_set_int_member(row, "vmid", vmid);
+        }
+    }
+}
+
+static void
+check_recovery(Doctor *doctor)
+{
+    Recovery *recovery = g_new0(Recovery, 1);
+    bool responded = storage_within(CRM_WAIT_MS, ask_crm, recovery, recovery_free);
+
+    if (!responded || recovery->admission == NULL) {
+        add_finding(doctor, FAULT, "recovery", "Check it with: systemctl status quorate-crmd",
+                    "quorate-crmd of node '%s' does not respond, so recoveries were not checked",
+                    cfs_client_node(doctor->cluster->cfs));
+    } else if (recovery->disarmed) {
+        add_finding(doctor, WARNING, "recovery", "Arm it with: ha-manager crm-command arm-ha",
+                    "HA is disarmed: no VM is recovered");
+    } else if (doctor->cluster->cluster != NULL) {
+        add_losses(doctor, q_json_array(q_json_object(recovery->admission, "one"), "losses"));
+    }
+    if (responded) {
+        recovery_free(recovery);
+    }
+}
+
+/* ------------------------------------------------------------------ VMs */
+
+typedef struct {
+    GString *names;
+    int count;
+} VmList;
+
+static void
+list_add(VmList *list, uint32_t vmid)
+{
+    if (list->count++ == 0) {
+        list->names = g_string_new(NULL);
+    }
+    if (list->count <= NAMED_MAX) {
+        g_string_append_printf(list->names, "%s%u", list->count > 1 ? ", " : "", vmid);
+    }
+}
+
+static void
+list_report(Doctor *doctor, VmList *list, const char *check, const char *what, const char *remedy)
+{
+    if (list->count > NAMED_MAX) {
+        g_string_append_printf(list->names, " and %d more", list->count - NAMED_MAX);
+    }
+    if (list->count > 0) {
+        add_finding(doctor, WARNING, check, remedy, "%s: %s", what, list->names->str);
+        g_string_free(list->names, TRUE);
+    }
+}
+
+static void
+check_vms(Doctor *doctor)
+{
+    CfsClient *cfs = doctor->cluster->cfs;
+    g_autofree char *jobs = notify_store_read(cfs, BACKUP_JOBS_FILE, NULL, NULL);
+    g_autofree char *text = notify_store_read(cfs, BACKUP_SUCCESS_FILE, NULL, NULL);
+    g_autoptr(JsonObject) successes = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
+    g_autoptr(BackupCoverage) coverage = backup_coverage_new(jobs);
+    VmList unprotected = { 0 }, uncovered = { 0 }, unsaved = { 0 };
+
+    for (guint i = 0; i < doctor->vms->len; i++) {
+        const ViewSample *vm = doctor->vms->pdata[i];
+        g_autofree char *id = g_strdup_printf("%u", vm->vmid);
+
+        if (doctor->cluster->nodes->len > 1 && vm->ha_state == NULL
+            && strcmp(vm->status, "running") == 0) {
+            list_add(&unprotected, vm->vmid);
+        }
+        if (!backup_coverage_has(coverage, vm->vmid, vm->node, vm->pool)) {
+            list_add(&uncovered, vm->vmid);
+        } else if (successes == NULL || !json_object_has_member(successes, id)) {
+            list_add(&unsaved, vm->vmid);
+        }
+    }
+    list_report(doctor, &unprotected, "recovery", "Running VMs that HA does not recover",
+                "Protect a VM with: ha-manager add vm:ID");
+    list_report(doctor, &uncovered, "backup", "VMs that no backup job selects",
+                "Add them to a job, or create one: pvesh create /cluster/backup");
+    list_report(doctor, &unsaved, "backup", "VMs without a successful backup",
+                "Wait for their job, or run it now and read its log.");
+}
+
+static void
+check_replication(Doctor *doctor)
+{
+    g_autoptr(GPtrArray) jobs = monitor_jobs(doctor->cluster, NULL);
+
+    for (guint i = 0; jobs != NULL && i < jobs->len; i++) {
+        const MonitorJob *job = jobs->pdata[i];
+
+        if (job->fail_count > 0) {
+            JsonObject *row = add_finding(
+                doctor, FAULT, "replication", "'pvesr status' on the VM's node shows the error.",
+                "Replication job %s to node '%s' fails", job->id, job->target);
+
+            set_node(row, job->source);
+            json_object_set_int_member(row, "vmid", job->vmid);
+        }
+    }
+}
+
+static void
+check_targets(Doctor *doctor)
+{
+    CfsClient *cfs = doctor->cluster->cfs;
+    g_autofree char *config_text = notify_store_read(cfs, NOTIFY_CONFIG_FILE, NULL, NULL);
+    g_autofree char *ledger_text = notify_store_read(cfs, NOTIFY_LEDGER_FILE, NULL, NULL);
+    g_autoptr(NotifyConfig) config = notify_config_parse(config_text, NULL);
+    g_autoptr(NotifyLedger) ledger = notify_ledger_parse(ledger_text);
+    g_autoptr(GPtrArray) targets = notify_config_sections(config, NOTIFY_TARGET_TYPES);
+    bool any_worked = false;
+
+    for (guint i = 0; i < targets->len; i++) {
+        const char *name = q_section_id(targets->pdata[i]);
+        JsonObject *state = q_json_object(ledger->targets, name);
+        int64_t success_s = state != NULL ? q_json_int(state, "last-success", 0) : 0;
+
+        if (success_s == 0 || q_section_get_bool(targets->pdata[i], "disable", false)) {
+            continue;
+        }
+        any_worked = true;
+        if (q_json_int(state, "last-error-time", 0) > success_s) {
+            g_autofree char *remedy = g_strdup_printf(
+                "Fix it, then test it: pvesh create /cluster/notifications/targets/%s/test", name);
+
+            add_finding(doctor, WARNING, "notification", remedy,
+                        "The last delivery to notification target '%s' failed", name);
+        }
+    }
+    if (!any_worked) {
+        add_finding(doctor, WARNING, "notification",
+                    "Set up a target, then test it: pvesh create "
+                    "/cluster/notifications/targets/NAME/test",
+                    "No notification target has ever worked, so a fault would go unnoticed");
+    }
+}
+
+JsonObject *
+monitor_doctor(CfsClient *cfs, ClusterView *view, GError **error)
+{
+    g_autoptr(MonitorCluster) cluster = monitor_cluster_read(cfs, error);
+
+    if (cluster == NULL) {
+        return NULL;
+    }
+    g_autoptr(GPtrArray) vms = view_samples(view);
+    g_autoptr(JsonArray) warnings = json_array_new();
+    JsonArray *findings = json_array_new();
+    Doctor doctor = { cluster, vms, false, { [WARNING] = warnings, [FAULT] = findings } };
+
+    for (guint i = 0; i < vms->len; i++) {
+        doctor.uses_ha = doctor.uses_ha || ((const ViewSample *)vms->pdata[i])->ha_state != NULL;
+    }
+    check_membership(&doctor);
+    check_conditions(&doctor);
+    check_fencing(&doctor);
+    if (doctor.uses_ha) {
+        check_recovery(&doctor);
+    }
+    check_vms(&doctor);
+    check_replication(&doctor);
+    check_targets(&doctor);
+
+    JsonObject *result = q_json_with_int("faults", json_array_get_length(findings));
+    json_object_set_int_member(result, "warnings", json_array_get_length(warnings));
+    for (guint i = 0; i < json_array_get_length(warnings); i++) {
+        json_array_add_element(findings, json_array_dup_element(warnings, i));
+    }
+    json_object_set_array_member(result, "findings", findings);
+    return result;
+}
