@@ -13,7 +13,6 @@ cc = meson.get_compiler('c')
 add_project_arguments(
   '-iquote', meson.project_source_root() / 'src',
   '-D_GNU_SOURCE', '-DG_LOG_DOMAIN="quorate"',
-  '-DQUORATE_VERSION="0.1.0"', # unused: see sys/version.h
   # The API is GLib 2.74 (Debian 12): newer calls fail to compile, older ones do not warn.
   '-DGLIB_VERSION_MIN_REQUIRED=GLIB_VERSION_2_74', '-DGLIB_VERSION_MAX_ALLOWED=GLIB_VERSION_2_74',
   cc.get_supported_arguments(

@@ -154,7 +154,7 @@ feed_tool(Receiver *receiver, GError **error)
         if (message.kind != REPLICATION_DATA) {
             return q_set_error(error, Q_ERROR_INVALID, "the source interrupted a snapshot stream");
         }
-        Volume *volume = receiver->arrival->volume;
+        const Volume *volume = receiver->arrival->volume;
         if (q_space_is_due(&volume->unchecked_bytes, message.length)
             && !q_space_check(volume->path, message.length, 0, error)) {
             return false;
