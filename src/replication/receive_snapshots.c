@@ -141,6 +141,7 @@ feed_tool(Receiver *receiver, GError **error)
 {
     g_autoptr(GOutputStream) tool =
         g_unix_output_stream_new(storage_pump_fd(receiver->arrival->pump), FALSE);
+    uint64_t unchecked_bytes = 0;
 
     for (;;) {
         g_auto(ReplicationMessage) message = { 0 };
@@ -154,9 +155,9 @@ feed_tool(Receiver *receiver, GError **error)
         if (message.kind != REPLICATION_DATA) {
             return q_set_error(error, Q_ERROR_INVALID, "the source interrupted a snapshot stream");
         }
-        const Volume *volume = receiver->arrival->volume;
-        if (q_space_is_due(&volume->unchecked_bytes, message.length)
-            && !q_space_check(volume->path, message.length, 0, error)) {
+
+        if (q_space_is_due(&unchecked_bytes, message.length)
+            && !q_space_check(receiver->arrival->volume->path, message.length, 0, error)) {
             return false;
         }
         if (message.length == 0
