@@ -36,6 +36,16 @@ test('every sentence is there in German, and nothing else', () => {
     );
 });
 
+test('no sentence is translated in two files', () => {
+    const keys = files
+        .filter((name) => /^words\/de(?!-manager)/.test(name))
+        .flatMap((name) => readFileSync(join(source, name), 'utf8').match(/^ {4}('.*?'|".*?"|\w+):/gm) ?? []);
+    assert.deepEqual(
+        keys.filter((key, n) => keys.indexOf(key) !== n),
+        [],
+    );
+});
+
 test('translations have the same gaps', () => {
     assert.deepEqual(
         Object.entries(de).filter(([text, german]) => gaps(text).join() !== gaps(german).join()),

@@ -59,6 +59,8 @@ interface StatusRow {
     nodeid?: number;
     nodes?: number;
     version?: number;
+    'quorate-version'?: string;
+    'quorate-commit'?: string;
 }
 
 export const resources = signal<ReadonlyMap<string, Resource>>(new Map());

@@ -110,8 +110,8 @@ const openStart = (started: () => void) =>
                 name: 'reboot',
                 label: t('Reboot'),
                 kind: 'select',
+                placeholder: t('if the update needs it'),
                 options: [
-                    { value: '', text: t('if the update needs it') },
                     { value: '1', text: t('after every update') },
                     { value: '0', text: t('do not reboot') },
                 ],
@@ -185,11 +185,13 @@ export function Updates() {
                                 {
                                     key: 'pending',
                                     title: t('Pending updates'),
+                                    value: (node) => node,
                                     cell: (node) => <Pending node={node} update={update} />,
                                 },
                                 {
                                     key: 'progress',
                                     title: t('Rolling update'),
+                                    value: (node) => update.nodes?.findIndex((one) => one.node === node),
                                     cell: (node) => <Progress node={node} update={update} />,
                                 },
                             ]}

@@ -2,7 +2,6 @@
 export const deUpdates: Record<string, string> = {
     Updates: 'Updates',
     'Pending updates': 'Ausstehende Updates',
-    'up to date': 'aktuell',
     '{n} {n:package|packages}': '{n} {n:Paket|Pakete}',
     'Rolling update': 'Rollierendes Update',
     'Log of the rolling update': 'Protokoll des rollierenden Updates',
