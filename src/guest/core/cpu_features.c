@@ -239,6 +239,23 @@ guest_cpu_check(JsonObject *offer, const char *node, const char *cpu, bool runni
     return why == NULL || q_set_error(error, Q_ERROR_UNSUPPORTED, "%s", why);
 }
 
+/* A node with a newer QEMU has turned off features that this one does not know and would refuse. */
+static void
+append_known_pins(JsonObject *offer, const char *pins, GString *text)
+{
+    g_auto(GStrv) options = g_strsplit(pins + 1, ",", -1);
+
+    for (char **option = options; *option != NULL; option++) {
+        const char *name = *option + 1;
+
+        if (**option != '-' || q_is_word_of(q_json_string(offer, "features", ""), name)
+            || q_is_word_of(q_json_string(offer, "absent", ""), name)
+            || q_is_word_of(DERIVED, name)) {
+            g_string_append_printf(text, ",%s", *option);
+        }
+    }
+}
+
 char *
 guest_cpu_mask(JsonObject *offer, const char *cpu)
 {
@@ -250,8 +267,9 @@ guest_cpu_mask(JsonObject *offer, const char *cpu)
     g_autofree char *enabled = flags_of(pins, '+');
     g_autofree char *disabled = guest_cpu_disabled(cpu);
     g_auto(GStrv) features = g_strsplit(q_json_string(offer, "features", ""), " ", -1);
-    GString *text = g_string_new(cpu);
+    GString *text = g_string_new_len(cpu, pins - cpu);
 
+    append_known_pins(offer, pins, text);
     for (char **name = features; *name != NULL; name++) {
         if (!q_is_word_of(enabled, *name) && !q_is_word_of(disabled, *name)) {
             g_string_append_printf(text, ",-%s", *name);

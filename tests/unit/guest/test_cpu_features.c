@@ -78,6 +78,8 @@ test_mask(void)
         { "host" PINNED ",+pni", "host" PINNED ",+pni,-lahf-lm,-svm" },
         { "host" PINNED ",+pni,-lahf-lm,-svm", "host" PINNED ",+pni,-lahf-lm,-svm" },
         { "host,+svm" PINNED ",+pni,+lahf-lm", "host,+svm" PINNED ",+pni,+lahf-lm,-svm" },
+        { "host" PINNED ",-brand-new,+pni,-aes,-monitor,+lahf-lm,+svm",
+          "host" PINNED ",+pni,-aes,-monitor,+lahf-lm,+svm" },
         { "host,+kvm_pv_eoi", "host,+kvm_pv_eoi" }, /* as an older version saved it */
         { "qemu64" PINNED ",-aes", "qemu64" PINNED ",-aes" },
     };
