@@ -437,7 +437,7 @@ def random_set(dice, name, filler=0):
     return [f"[IPSET {name}]", *sorted(entries)]
 
 
-def random_files(dice, vnets):
+def random_files(dice, vnets, fillers=(300, 300, 9000)):
     def rules(count, directions, sets, interfaces=(), groups=("first", "second")):
         def group():
             return (f"GROUP {dice.choice(groups)}"
@@ -464,7 +464,7 @@ def random_files(dice, vnets):
     files = {"firewall/cluster.fw": [
         "[OPTIONS]", "enable: 1", *policies(), forward_policy(),
         "[ALIASES]", f"one4 {dice.choice(PEERS[4])}", f"one6 {dice.choice(PEERS[6])}",
-        *random_set(dice, "small"), *random_set(dice, "large", dice.choice((300, 300, 9000))),
+        *random_set(dice, "small"), *random_set(dice, "large", dice.choice(fillers)),
         "[IPSET blacklist]", dice.choice(PEERS[4][1:]), "[IPSET management]", dice.choice(PEERS[4]), dice.choice(PEERS[6]),
         "[RULES]", *rules(12, every, sets, devices),
         "[group first]", *rules(7, every, sets, groups=()), "[group second]", *rules(7, every, sets, groups=())]}

@@ -1,7 +1,6 @@
 #!/usr/bin/env python3
 """Packets on vnets, inside a lab host. It needs firewall-packets.py in the same directory."""
 import collections
-import concurrent.futures
 import importlib
 import ipaddress
 import os
@@ -127,16 +126,17 @@ def compare(seed, count):
     dice = random.Random(int(seed))
     snat = apply_networks(dice)
     places = add_places(dice)
-    wire = Wire(places)
+    base.prepare_host()
     for family in (4, 6):
         base.MORE_ADDRESSES[family] += [place.addresses[family][0] for place in places if place.bridge in VNETS]
-    for path, text in base.random_files(dice, VNETS).items():
+    # Each simulation reads all files, so the sets stay small. firewall-host.sh has large ones.
+    for path, text in base.random_files(dice, VNETS, (0, 0, 300)).items():
         with open(f"/etc/pve/{path}", "w") as file:
             file.write(text)
     base.current()
     trials = [random_trial(dice, places, sport) for sport in base.fresh_ids(int(count))]
-    with concurrent.futures.ThreadPoolExecutor(2) as pool:
-        outcomes = list(pool.map(lambda trial: base.simulate(trial[0].end, trial[1].end, trial[2]), trials))
+    outcomes = [base.simulate(sender.end, receiver.end, packet) for sender, receiver, packet in trials]
+    wire = Wire(places)
     for trial in trials:
         wire.send_between(*trial)
         wire.wait(0)
@@ -157,8 +157,8 @@ def compare(seed, count):
 
     wire.wait(10, lambda: not mismatches())
     for (sender, receiver, packet), outcome in mismatches():
-        print("the kernel disagrees with", outcome, "for", sender.name, sender.bridge, receiver.name, receiver.bridge, packet,
-              wire.sources.get((receiver.name, packet.protocol, packet.sport)))
+        print("the kernel disagrees with", outcome, "for", sender.name, sender.bridge, receiver.name, receiver.bridge,
+              packet, wire.sources.get((receiver.name, packet.protocol, packet.sport)))
     passed = [trial for trial, outcome in zip(trials, outcomes, strict=True) if outcome[0] == "ACCEPT"]
     print(f"{len(trials)} packets: {len(passed)} pass, {sum(is_translated(*trial) for trial in passed)} of them with SNAT")
 

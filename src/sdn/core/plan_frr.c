@@ -4,7 +4,8 @@
 
 /* The text of frr.conf, spelled as FRR prints it, so that a reload changes only what differs. */
 
-enum { BACKUP_EXIT_METRIC = 200, LAST_RULE = 65535, LOOPBACK_HOPS = 10 };
+enum { BACKUP_EXIT_METRIC = 200, PRIMARY_EXIT_PREFERENCE = 200 };
+enum { LAST_RULE = 65535, LOOPBACK_HOPS = 10 };
 enum { INTERNAL, EXTERNAL, PEER_KINDS };
 
 typedef struct {
@@ -16,6 +17,7 @@ typedef struct {
     GHashTable *vteps;              /* set of the addresses of the EVPN peers */
     GHashTable *routers;            /* likewise of the bgp controller's peers */
     const char *groups[PEER_KINDS]; /* of the EVPN peers; NULL: there is none of that kind */
+    bool has_route_maps;
     int64_t asn, evpn_asn;
     QIp id;
 } Frr;
@@ -132,6 +134,9 @@ write_unicast(const Frr *frr, int family)
             LINE(frr, "  neighbor %s activate", (char *)routers->pdata[i]);
         }
     }
+    if (frr->exits->len > 0) {
+        LINE(frr, "  import vrf route-map ZONE_IMPORT");
+    }
     for (guint i = 0; i < frr->exits->len; i++) {
         LINE(frr, "  import vrf vrf_%s", ((SdnItem *)frr->exits->pdata[i])->id);
     }
@@ -145,7 +150,7 @@ activate_vtep_group(const Frr *frr, const char *group)
     if (group != NULL) {
         LINE(frr, "  neighbor %s activate", group);
     }
-    if (group != NULL && frr->exits->len > 0) {
+    if (group != NULL && frr->has_route_maps) {
         LINE(frr, "  neighbor %s route-map VTEP_IN in", group);
         LINE(frr, "  neighbor %s route-map VTEP_OUT out", group);
     }
@@ -228,27 +233,67 @@ write_vrf_router(const Frr *frr, const SdnItem *zone)
 #define MATCH_DEFAULT_ROUTE                                                                        \
     " match evpn default-route\n match evpn route-type prefix\n match extcommunity zone_%s"
 
-/* An exit node ignores the default routes of the others, or traffic would circle between them. */
+/* The primary exit node marks its default route with a community, which every other node prefers.
+ * A metric alone is not compared between autonomous systems; it is for foreign VTEPs. */
+static void
+write_primary_rules(const Frr *frr, const SdnItem *zone, guint number)
+{
+    const char *primary = sdn_get(zone, "exitnodes-primary");
+    g_autofree char *mark = g_strdup_printf("%" G_GINT64_FORMAT ":1:%d", frr->evpn_asn,
+                                            (int)sdn_get_int(zone, "vrf-vxlan", 0));
+
+    if (primary == NULL) {
+        return;
+    }
+    if (strcmp(primary, frr->planner->host->node) == 0) {
+        LINE(frr, "route-map VTEP_OUT permit %u\n" MATCH_DEFAULT_ROUTE, number, zone->id);
+        LINE(frr, " set large-community %s\nexit\n!", mark);
+        return;
+    }
+    LINE(frr, "bgp large-community-list standard primary_%s seq 1 permit %s\n!", zone->id, mark);
+    LINE(frr, "route-map VTEP_IN permit %u\n match large-community primary_%s", number, zone->id);
+    LINE(frr, " set local-preference %d\nexit\n!", PRIMARY_EXIT_PREFERENCE);
+    if (g_ptr_array_find(frr->exits, zone, NULL)) {
+        LINE(frr, "route-map VTEP_OUT permit %u\n" MATCH_DEFAULT_ROUTE, number, zone->id);
+        LINE(frr, " set metric %d\nexit\n!", BACKUP_EXIT_METRIC);
+    }
+}
+
+/* A zone's default route must not become that of the node itself. */
+static void
+write_import_map(const Frr *frr)
+{
+    LINE(frr, "ip prefix-list default_route seq 1 permit 0.0.0.0/0");
+    LINE(frr, "ipv6 prefix-list default_route6 seq 1 permit ::/0\n!");
+    LINE(frr, "route-map ZONE_IMPORT deny 1\n match ip address prefix-list default_route\nexit\n!");
+    LINE(frr, "route-map ZONE_IMPORT deny 2\n match ipv6 address prefix-list default_route6");
+    LINE(frr, "exit\n!\nroute-map ZONE_IMPORT permit %d\nexit\n!", LAST_RULE);
+}
+
+/* An exit node takes no default route but the primary's, or traffic would circle between them. */
 static void
 write_route_maps(const Frr *frr)
 {
-    for (guint i = 0; i < frr->exits->len; i++) {
-        const SdnItem *zone = frr->exits->pdata[i];
-        const char *primary = sdn_get(zone, "exitnodes-primary");
+    for (guint i = 0; i < frr->zones->len; i++) {
+        const SdnItem *zone = frr->zones->pdata[i];
+        bool is_exit = g_ptr_array_find(frr->exits, zone, NULL);
 
-        LINE(frr, "bgp extcommunity-list expanded zone_%s seq 1 permit RT:[0-9]+:%d_\n!", zone->id,
-             (int)sdn_get_int(zone, "vrf-vxlan", 0));
-        LINE(frr, "route-map VTEP_IN deny %u", i + 1);
-        LINE(frr, MATCH_DEFAULT_ROUTE "\nexit\n!", zone->id);
-        if (primary != NULL && strcmp(primary, frr->planner->host->node) != 0) {
-            LINE(frr, "route-map VTEP_OUT permit %u", i + 1);
-            LINE(frr, MATCH_DEFAULT_ROUTE, zone->id);
-            LINE(frr, " set metric %d\nexit\n!", BACKUP_EXIT_METRIC);
+        if (is_exit) {
+            LINE(frr, "bgp extcommunity-list expanded zone_%s seq 1 permit RT:[0-9]+:%d_\n!",
+                 zone->id, (int)sdn_get_int(zone, "vrf-vxlan", 0));
+        }
+        write_primary_rules(frr, zone, 2 * i + 1);
+        if (is_exit) {
+            LINE(frr, "route-map VTEP_IN deny %u", 2 * i + 2);
+            LINE(frr, MATCH_DEFAULT_ROUTE "\nexit\n!", zone->id);
         }
     }
-    if (frr->exits->len > 0) {
+    if (frr->has_route_maps) {
         LINE(frr, "route-map VTEP_IN permit %d\nexit\n!", LAST_RULE);
         LINE(frr, "route-map VTEP_OUT permit %d\nexit\n!", LAST_RULE);
+    }
+    if (frr->exits->len > 0) {
+        write_import_map(frr);
     }
 }
 
@@ -302,6 +347,7 @@ collect_zones(Frr *frr)
         if (sdn_lists(zone, "exitnodes", planner->host->node)) {
             g_ptr_array_add(frr->exits, zone);
         }
+        frr->has_route_maps |= frr->exits->len > 0 || sdn_get(zone, "exitnodes-primary") != NULL;
     }
     return any;
 }

@@ -98,6 +98,17 @@ add_snat_zone(Planner *planner, const SdnItem *zone, GString *rules)
     }
 }
 
+static bool
+has_snat(const SdnItem *zone)
+{
+    g_autoptr(GString) rules = g_string_new(NULL);
+
+    for (guint i = 0; i < zone->children->len; i++) {
+        add_snat_rules(zone->children->pdata[i], rules);
+    }
+    return rules->len > 0;
+}
+
 void
 plan_nat(Planner *planner)
 {
@@ -117,6 +128,11 @@ plan_nat(Planner *planner)
         }
         if (is_exit || sdn_is(zone, "simple")) {
             add_snat_zone(planner, zone, snat);
+        } else if (sdn_get(zone, "exitnodes") == NULL && has_snat(zone)) {
+            g_ptr_array_add(planner->plan->warnings,
+                            g_strdup_printf("zone '%s': snat has no effect until the zone has "
+                                            "exitnodes",
+                                            zone->id));
         }
     }
     if (snat->len == 0 && forward->len == 0) {

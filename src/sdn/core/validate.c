@@ -39,6 +39,8 @@ add_fault(const Check *check, SdnFaultLevel level, const SdnItem *item, const ch
     g_ptr_array_add(check->faults, fault);
 }
 #define INVALID(check, ...) add_fault(check, SDN_FAULT_INVALID, __VA_ARGS__)
+/* The API refuses it. A file that has it already still applies, with a warning. */
+#define USELESS(check, ...) add_fault(check, SDN_FAULT_IGNORED, __VA_ARGS__)
 
 /* ------------------------------------------------------------------ single objects */
 
@@ -207,6 +209,32 @@ check_one_asn(const Check *check, const SdnItem *zone, const SdnItem *controller
     }
 }
 
+/* A node sends an imported route's packets with the VNI of the zone that imports it. */
+static void
+check_route_targets(const Check *check, const SdnItem *zone)
+{
+    const GPtrArray *zones = check->config->items[SDN_ZONE];
+
+    for (guint i = 0; sdn_get(zone, "rt-import") != NULL && i < zones->len; i++) {
+        const SdnItem *other = zones->pdata[i];
+        const SdnItem *its =
+            sdn_config_find(check->config, SDN_CONTROLLER, sdn_get(other, "controller"));
+
+        if (other == zone || its == NULL) {
+            continue;
+        }
+        g_autofree char *target =
+            g_strdup_printf("%d:%d", (int)(sdn_get_int(its, "asn", 0) & G_MAXUINT16),
+                            (int)sdn_get_int(other, "vrf-vxlan", 0));
+        if (sdn_lists(zone, "rt-import", target)) {
+            USELESS(check, zone, "rt-import",
+                    "rt-import: %s belongs to zone '%s', and no packet can pass between zones: put "
+                    "the vnets into one zone",
+                    target, other->id);
+        }
+    }
+}
+
 static void
 check_evpn(const Check *check, const SdnItem *zone)
 {
@@ -232,6 +260,7 @@ check_evpn(const Check *check, const SdnItem *zone)
                     *node);
         }
     }
+    check_route_targets(check, zone);
     claim_vni(check, zone, "vrf-vxlan");
 }
 
@@ -258,8 +287,15 @@ check_controller(const Check *check, const SdnItem *controller)
     if (sdn_is(controller, "bgp")) {
         claim(check, controller, "node", false,
               g_strdup_printf("node '%s'", sdn_get(controller, "node")));
-    } else {
-        check_peer_family(check, controller);
+        return;
+    }
+    g_autoptr(GArray) peers = sdn_get_ips(controller, "peers");
+    guint before = check->faults->len;
+
+    check_peer_family(check, controller);
+    if (check->faults->len == before && peers->len > 0
+        && g_array_index(peers, QIp, 0).family == 6) {
+        USELESS(check, controller, "peers", "peers: FRR supports EVPN tunnels only over IPv4");
     }
 }
 
@@ -329,6 +365,21 @@ check_ranges(const Check *check, const SdnItem *subnet)
 }
 
 static void
+check_services(const Check *check, const SdnItem *subnet, const SdnItem *zone)
+{
+    if (sdn_get_bool(subnet, "snat") && !sdn_is(zone, "simple evpn")) {
+        USELESS(check, subnet, "snat",
+                "snat: the nodes route no packets of %s zone '%s': use a simple or evpn zone",
+                zone->type, zone->id);
+    }
+    if (sdn_get(subnet, "dhcp-dns-server") != NULL && !sdn_is(zone, "simple")) {
+        USELESS(check, subnet, "dhcp-dns-server",
+                "dhcp-dns-server: %s zone '%s' has no DHCP server: only simple zones do",
+                zone->type, zone->id);
+    }
+}
+
+static void
 check_subnet(const Check *check, const SdnItem *subnet)
 {
     const QCidr *cidr = &subnet->network;
@@ -359,6 +410,9 @@ check_subnet(const Check *check, const SdnItem *subnet)
                 Q_IP_TEXT(&address), cidr->address.family);
     }
     check_ranges(check, subnet);
+    if (zone != NULL) {
+        check_services(check, subnet, zone);
+    }
 }
 
 static int
@@ -381,6 +435,49 @@ must_not_overlap(const SdnItem *a, const SdnItem *b)
                && sdn_get(b, "gateway") != NULL && share_node(one, other));
 }
 
+static bool
+is_in_main_table(const SdnItem *subnet, const char *node)
+{
+    const SdnItem *zone = zone_of(subnet);
+
+    return sdn_get(subnet, "gateway") != NULL
+           && (sdn_is(zone, "simple") ? sdn_zone_is_on(zone, node)
+                                      : sdn_is(zone, "evpn") && sdn_lists(zone, "exitnodes", node));
+}
+
+/* Returns: (transfer full) (nullable): an exit node of @subnet that also routes to @other */
+static char *
+common_exit_node(const SdnItem *subnet, const SdnItem *other)
+{
+    const char *list = sdn_get(zone_of(subnet), "exitnodes");
+    g_auto(GStrv) nodes = q_split_list(list != NULL ? list : "");
+
+    for (char **node = nodes; *node != NULL; node++) {
+        if (is_in_main_table(subnet, *node) && is_in_main_table(other, *node)) {
+            return g_strdup(*node);
+        }
+    }
+    return NULL;
+}
+
+/* Returns: whether @subnet is invalid because of @other */
+static bool
+check_overlap(const Check *check, const SdnItem *subnet, const SdnItem *other)
+{
+    if (must_not_overlap(subnet, other)) {
+        INVALID(check, subnet, "subnet", "it overlaps subnet '%s'", other->id);
+        return true;
+    }
+    g_autofree char *node = common_exit_node(subnet, other);
+    node = node != NULL ? node : common_exit_node(other, subnet);
+    if (node != NULL) {
+        USELESS(check, subnet, "subnet",
+                "it overlaps subnet '%s', and exit node '%s' can route replies to only one of them",
+                other->id, node);
+    }
+    return false;
+}
+
 /* In sorted order, the networks that contain one are on a stack. */
 static void
 check_overlaps(const Check *check, GPtrArray *subnets)
@@ -397,10 +494,7 @@ check_overlaps(const Check *check, GPtrArray *subnets)
             g_ptr_array_set_size(around, (int)around->len - 1);
         }
         for (guint k = 0; k < around->len; k++) {
-            const SdnItem *other = around->pdata[k];
-
-            if (must_not_overlap(subnet, other)) {
-                INVALID(check, subnet, "subnet", "it overlaps subnet '%s'", other->id);
+            if (check_overlap(check, subnet, around->pdata[k])) {
                 break;
             }
         }

@@ -54,6 +54,9 @@ config_of(const char *text)
     "evpn: ctl;asn 65000;peers 192.0.2.1,192.0.2.2\nvnet: app;zone ev;tag 11\n"                    \
     "evpn: ev;controller ctl;vrf-vxlan 10;mac 02:00:00:00:00:01"
 #define ROUTED "\nsubnet: ev-10.1.0.0-24;vnet app;gateway 10.1.0.1;snat 1\n"
+#define SECOND_EVPN(exits)                                                                         \
+    "evpn: two;controller ctl;vrf-vxlan 20;exitnodes " exits                                       \
+    "\nvnet: db;zone two;tag 21\nsubnet: two-10.1.0.0-24;vnet db;gateway 10.1.0.1"
 
 /* ------------------------------------------------------------------ the configuration */
 
@@ -99,6 +102,15 @@ test_validate(void)
         { SIMPLE SUBNET "\nsubnet: lab-10.0.0.0-8;vnet inner", "overlaps subnet 'lab-10.0.0.0-8'" },
         { SIMPLE SUBNET "\nsimple: two\nvnet: v2;zone two\nsubnet: two-10.20.0.0-24;vnet v2", NULL },
         { SIMPLE SUBNET "\nsimple: two\nvnet: v2;zone two\nsubnet: two-10.20.0.0-25;vnet v2;gateway 10.20.0.2", "overlaps" },
+        { VXLAN "subnet: east-10.1.0.0-24;vnet web;gateway 10.1.0.1;snat 1", "route no packets of vxlan zone" },
+        { VXLAN "subnet: east-10.1.0.0-24;vnet web;gateway 10.1.0.1;snat 0", NULL },
+        { VXLAN "subnet: east-10.1.0.0-24;vnet web;dhcp-dns-server 10.1.0.1", "has no DHCP server" },
+        { "evpn: ctl;asn 1;peers fd00::1,fd00::2", "only over IPv4" },
+        { EVPN "\nevpn: two;controller ctl;vrf-vxlan 20;rt-import 1:2,65000:10", "65000:10 belongs to zone 'ev'" },
+        { EVPN ";rt-import 65000:10,65100:20", NULL },
+        { EVPN ";exitnodes n1" ROUTED SIMPLE "subnet: lab-10.0.0.0-8;vnet inner;gateway 10.0.0.1", "exit node 'n1' can route replies" },
+        { EVPN ";exitnodes n1" ROUTED SECOND_EVPN("n1,n2"), "exit node 'n1' can route replies" },
+        { EVPN ";exitnodes n1" ROUTED SECOND_EVPN("n2"), NULL },
     };
     /* clang-format on */
 
@@ -404,7 +416,8 @@ test_services(void)
     assert_has(((SdnDhcp *)plan->dhcp->pdata[0])->config, "10.20.0.0,static,255.255.255.0,1h\n");
     assert_has(plan->frr,
                " neighbor VTEP update-source 192.0.2.1\n neighbor 192.0.2.2 peer-group VTEP\n");
-    assert_has(plan->frr, "  import vrf vrf_ev\n");
+    assert_has(plan->frr, "  import vrf route-map ZONE_IMPORT\n  import vrf vrf_ev\n");
+    assert_has(plan->frr, " match large-community primary_ev\n set local-preference 200\n");
     assert_has(plan->frr, " match extcommunity zone_ev\n set metric 200\n");
     assert_has(plan->frr, "  default-originate ipv4\n");
     g_assert_cmpuint(plan->routes->len, ==, 0);
