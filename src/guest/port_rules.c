@@ -3,33 +3,23 @@
 #include <unistd.h>
 #include "guest/ports_priv.h"
 #include "netdev/name.h"
+#include "netdev/tc.h"
 #include "sdn/node.h"
-#include "sys/file.h"
 #include "sys/process.h"
 
 #define TOOL_MS 5000
 #define BURST_BYTES (1 << 20)
 #define LIMITED "limited" /* alias of a port with a rate; it goes with the port */
-#define ALIAS_BYTES 256
+#define QUEUE_MS 100
 
 /* ------------------------------------------------------------------ VLANs */
 
 static bool
-run_tool(GError **error, const char *const *argv)
-{
-    QRunOptions options = { .timeout_ms = TOOL_MS };
-
-    return q_run_ok(argv, &options, NULL, error);
-}
-#define TOOL(error, ...) run_tool(error, (const char *const[]){ __VA_ARGS__, NULL })
-
-static bool
 filters_vlans(const char *bridge)
 {
-    g_autofree char *path = g_strdup_printf("/sys/class/net/%s/bridge/vlan_filtering", bridge);
-    g_autofree char *text = q_file_read(path, 16, NULL, NULL);
+    NetdevLink link;
 
-    return text != NULL && text[0] == '1';
+    return netdev_link_get(bridge, &link) && link.filters_vlans;
 }
 
 /* A card of the bridge, seen through the VLAN: "eth0.5". */
@@ -54,9 +44,11 @@ guest_port_bridge(const GuestPort *port, GError **error)
         return g_strdup(port->bridge);
     }
     g_autofree char *name = g_strdup_printf("%sv%d", port->bridge, port->tag);
-    g_autofree char *folder = g_strdup_printf("/sys/class/net/%s/brif", port->bridge);
-    g_autoptr(GDir) ports = g_dir_open(folder, 0, NULL);
+    g_autoptr(GArray) ports = netdev_link_ports(port->bridge, error);
 
+    if (ports == NULL) {
+        return NULL;
+    }
     if (strlen(name) >= IF_NAMESIZE) {
         q_set_error(error, Q_ERROR_UNSUPPORTED,
                     "%s: tag %d: '%s' is too long for an interface: set vlan_filtering on '%s'",
@@ -67,7 +59,9 @@ guest_port_bridge(const GuestPort *port, GError **error)
     if (!was_there && !netdev_link_add_plain_bridge(name, SDN_VLAN_BRIDGE_ALIAS, error)) {
         return NULL;
     }
-    for (const char *card; ports != NULL && (card = g_dir_read_name(ports)) != NULL;) {
+    for (guint i = 0; i < ports->len; i++) {
+        const char *card = g_array_index(ports, NetdevLink, i).name;
+
         if (!g_str_has_prefix(card, "tap") && fw_device_parse(card, NULL, NULL) != FW_DEVICE_PORT
             && !add_vlan_card(card, port->tag, name, error)) {
             q_prefix_error(error, "%s: tag %d: ", port->id, port->tag);
@@ -86,22 +80,19 @@ void
 guest_port_retire_bridge(const GuestPort *port, const char *bridge)
 {
     g_autofree char *made = g_strdup_printf("%sv%d", port->bridge, port->tag);
-    g_autofree char *folder = g_strdup_printf("/sys/class/net/%s/brif", bridge);
     g_autofree char *suffix = g_strdup_printf(".%d", port->tag);
-    g_autoptr(GDir) ports = strcmp(bridge, made) == 0 ? g_dir_open(folder, 0, NULL) : NULL;
-    g_autoptr(GPtrArray) uplinks = g_ptr_array_new_with_free_func(g_free);
+    g_autoptr(GArray) ports = strcmp(bridge, made) == 0 ? netdev_link_ports(bridge, NULL) : NULL;
 
     if (ports == NULL) {
         return;
     }
-    for (const char *name; (name = g_dir_read_name(ports)) != NULL;) {
-        if (!g_str_has_suffix(name, suffix)) {
+    for (guint i = 0; i < ports->len; i++) {
+        if (!g_str_has_suffix(g_array_index(ports, NetdevLink, i).name, suffix)) {
             return;
         }
-        g_ptr_array_add(uplinks, g_strdup(name));
     }
-    for (guint i = 0; i < uplinks->len; i++) {
-        netdev_link_delete(uplinks->pdata[i], NULL);
+    for (guint i = 0; i < ports->len; i++) {
+        netdev_link_delete(g_array_index(ports, NetdevLink, i).name, NULL);
     }
     netdev_link_delete(bridge, NULL);
 }
@@ -161,25 +152,24 @@ guest_port_set_rate(const GuestPort *port, GError **error)
     if (bytes <= 0) {
         return true;
     }
-    g_autofree char *rate = g_strdup_printf("%" G_GINT64_FORMAT "bps", bytes);
     g_autofree char *rules = g_strdup_printf(
         "table netdev %s { chain in { type filter hook ingress device \"%s\" priority 0; "
         "limit rate over %" G_GINT64_FORMAT " bytes/second burst %d bytes drop; }; }",
         table, port->ifname, bytes, BURST_BYTES);
+    const char *const load[] = { "nft", rules, NULL };
     return (netdev_link_set(port->ifname, &(NetdevLinkChange){ .alias = LIMITED }, error)
-            && TOOL(error, "tc", "qdisc", "replace", "dev", port->ifname, "root", "tbf", "rate",
-                    rate, "burst", "1mb", "latency", "100ms")
-            && TOOL(error, "nft", rules))
+            && netdev_rate_set((int)if_nametoindex(port->ifname), (uint64_t)bytes, BURST_BYTES,
+                               QUEUE_MS, error)
+            && q_run_ok(load, &(QRunOptions){ .timeout_ms = TOOL_MS }, NULL, error))
            || q_prefix_error(error, "%s: rate: ", port->id);
 }
 
 bool
 guest_port_has_rate(const char *ifname)
 {
-    g_autofree char *path = g_strdup_printf("/sys/class/net/%s/ifalias", ifname);
-    g_autofree char *alias = q_file_read(path, ALIAS_BYTES, NULL, NULL);
+    NetdevLink link;
 
-    return alias == NULL || g_str_has_prefix(alias, LIMITED);
+    return !netdev_link_get(ifname, &link) || g_str_has_prefix(link.alias, LIMITED);
 }
 
 void
@@ -187,11 +177,10 @@ guest_port_forget_rate(const char *ifname)
 {
     g_autofree char *table = rate_table(ifname);
     const char *const drop[] = { "nft", "delete", "table", "netdev", table, NULL };
-    const char *const queue[] = { "tc", "qdisc", "del", "dev", ifname, "root", NULL };
     QRunOptions options = { .timeout_ms = TOOL_MS };
-    g_autofree char *ignored = NULL, *too = NULL;
+    g_autofree char *ignored = NULL;
 
     q_run(drop, &options, NULL, &ignored, NULL); /* most have none */
-    q_run(queue, &options, NULL, &too, NULL);
+    netdev_rate_remove((int)if_nametoindex(ifname));
     netdev_link_set(ifname, &(NetdevLinkChange){ .alias = "" }, NULL);
 }

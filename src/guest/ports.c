@@ -1,42 +1,20 @@
 #include "guest/ports.h"
-#include <errno.h>
-#include <fcntl.h>
-#include <linux/if_tun.h>
 #include <net/if.h>
 #include <string.h>
 #include <stdio.h>
-#include <sys/ioctl.h>
-#include <sys/socket.h>
 #include <unistd.h>
 #include "guest/host.h"
 #include "guest/port_filter.h"
 #include "guest/ports_priv.h"
 #include "netdev/link.h"
 #include "netdev/mark_filter.h"
+#include "netdev/tap.h"
 #include "sdn/lookup.h"
 #include "sys/log.h"
 
 #define NETS 32
 
 enum { UPLINK_FIRST_BYTE = 0xfe, FILTERED_TAP_FIRST_BYTE = 0xfa };
-
-static bool
-set_persistent(const char *ifname, bool vnet_hdr, bool many, bool keep, GError **error)
-{
-    struct ifreq request = { 0 };
-    int fd = open("/dev/net/tun", O_RDWR | O_CLOEXEC);
-
-    if (fd < 0) {
-        return q_set_error_errno(error, errno, "cannot open /dev/net/tun");
-    }
-    g_strlcpy(request.ifr_name, ifname, sizeof(request.ifr_name));
-    request.ifr_flags =
-        IFF_TAP | IFF_NO_PI | (vnet_hdr ? IFF_VNET_HDR : 0) | (many ? IFF_MULTI_QUEUE : 0);
-    bool done = ioctl(fd, TUNSETIFF, &request) == 0 && ioctl(fd, TUNSETPERSIST, keep ? 1 : 0) == 0;
-    int reason = errno;
-    close(fd);
-    return done || q_set_error_errno(error, reason, "network port '%s'", ifname);
-}
 
 void
 guest_port_disable_ipv6(const char *ifname)
@@ -149,7 +127,7 @@ make_port(const GuestCall *call, const GuestPort *port, bool warn, GError **erro
     NetdevLinkChange up = { .state = NETDEV_LINK_UP, .add_flags = IFF_PROMISC };
 
     if ((port->firewall && !add_filter(call, port, warn, error))
-        || !set_persistent(port->ifname, port->vnet_hdr, port->queues > 1, true, error)) {
+        || !netdev_tap_add(port->ifname, port->vnet_hdr, port->queues > 1, error)) {
         return false;
     }
     guest_port_disable_ipv6(port->ifname);
@@ -167,9 +145,7 @@ remove_port(const char *ifname)
     if (if_nametoindex(ifname) != 0 && guest_port_has_rate(ifname)) {
         guest_port_forget_rate(ifname);
     }
-    /* How many queues it was made with is not known: the wrong guess is refused by the kernel. */
-    if (if_nametoindex(ifname) != 0 && !set_persistent(ifname, false, false, false, NULL)
-        && !set_persistent(ifname, false, true, false, &error)) {
+    if (if_nametoindex(ifname) != 0 && !netdev_tap_release(ifname, &error)) {
         q_warn("%s", error->message); /* the next start takes it over */
     }
 }
@@ -248,10 +224,8 @@ char *
 guest_port_master(const char *tap)
 {
     g_autofree char *uplink = guest_port_uplink(tap);
-    g_autofree char *link = g_strdup_printf("/sys/class/net/%s/master", uplink);
-    g_autofree char *target = g_file_read_link(link, NULL);
 
-    return target != NULL ? g_path_get_basename(target) : NULL;
+    return netdev_link_master(uplink);
 }
 
 bool

@@ -11,7 +11,7 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
-#include "guest/neighbors.h"
+#include "netdev/neighbors.h"
 
 #define REPLY_WAIT_MS 200 /* the kernel answers at once; a lost answer must not hold up a fence */
 
@@ -378,7 +378,7 @@ gate_sockets_end(GateSockets *sockets, GError **error)
     for (const GList *item = list; item != NULL; item = item->next) {
         destroy_one(item->data);
     }
-    if (gate_sockets_any_data(sockets) && !neighbors_drop_waiting(error)) {
+    if (gate_sockets_any_data(sockets) && !netdev_neighbors_drop_waiting(error)) {
         return false;
     }
     g_autoptr(GateSockets) all = gate_sockets_all(error);

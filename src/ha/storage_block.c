@@ -6,24 +6,17 @@
 #include <linux/if_ether.h>
 #include <linux/if_packet.h>
 #include <linux/pkt_cls.h>
-#include <linux/pkt_sched.h>
-#include <linux/rtnetlink.h>
 #include <net/if.h>
 #include <net/if_arp.h>
 #include <sched.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <unistd.h>
+#include "netdev/tc.h"
 #include "sys/file.h"
 
-enum {
-    FILTER_PRIORITY = 1,
-    FILTER_HANDLE = 0x5155,
-    REPLY_WAIT_MS = 500,
-    ATTRIBUTES_MAX_BYTES = 16 * 1024, /* five instructions for each exempt port */
-    SYSFS_MAX_BYTES = 4096,
-    PROTOCOL_OSPF = 89,
-};
+enum { SYSFS_MAX_BYTES = 4096, PROTOCOL_OSPF = 89 };
+
+static const NetdevFilterId filter_id = { .priority = 1, .handle = 0x5155 };
 
 struct StorageBlock {
     GHashTable *devices; /* the indexes of those that got the filter (a set) */
@@ -117,110 +110,11 @@ set_program(StorageBlock *block, const GArray *ports)
     block->program = program;
 }
 
-/* ------------------------------------------------------------------ netlink */
-
-typedef struct {
-    struct nlmsghdr header;
-    struct tcmsg tc;
-    char attributes[ATTRIBUTES_MAX_BYTES];
-} Request;
-
-static struct rtattr *
-add_attribute(Request *request, int type, const void *data, size_t length)
-{
-    struct rtattr *attribute = (struct rtattr *)((char *)request + request->header.nlmsg_len);
-
-    g_assert(request->header.nlmsg_len + RTA_SPACE(length) <= sizeof *request);
-    *attribute = (struct rtattr){ .rta_len = RTA_LENGTH(length), .rta_type = type };
-    if (length > 0) {
-        memcpy(RTA_DATA(attribute), data, length);
-    }
-    request->header.nlmsg_len += RTA_SPACE(length);
-    return attribute;
-}
-
-static void
-begin_request(Request *request, int type, int flags, guint device, const char *kind)
-{
-    bool is_qdisc = type == RTM_NEWQDISC;
-
-    *request = (Request){
-        .header = { .nlmsg_len = NLMSG_LENGTH(sizeof(struct tcmsg)),
-                    .nlmsg_type = type,
-                    .nlmsg_flags = NLM_F_REQUEST | NLM_F_ACK | flags },
-        .tc = { .tcm_ifindex = (int)device,
-                .tcm_handle = is_qdisc ? TC_H_MAKE(TC_H_CLSACT, 0) : FILTER_HANDLE,
-                .tcm_parent = is_qdisc ? TC_H_CLSACT : TC_H_MAKE(TC_H_CLSACT, TC_H_MIN_EGRESS),
-                .tcm_info = is_qdisc ? 0 : TC_H_MAKE(FILTER_PRIORITY << 16, htons(ETH_P_ALL)) },
-    };
-    add_attribute(request, TCA_KIND, kind, strlen(kind) + 1);
-}
-
-static int
-read_result(int fd)
-{
-    struct nlmsghdr reply[2 * sizeof(Request) / sizeof(struct nlmsghdr)];
-
-    for (;;) {
-        ssize_t length = recv(fd, reply, sizeof reply, 0);
-
-        if (length < 0 && errno != EINTR) {
-            return errno;
-        }
-        for (struct nlmsghdr *header = reply; length > 0 && NLMSG_OK(header, length);
-             header = NLMSG_NEXT(header, length)) {
-            if (header->nlmsg_type == NLMSG_ERROR) {
-                return -((const struct nlmsgerr *)NLMSG_DATA(header))->error;
-            }
-        }
-    }
-}
-
-/* Returns: 0, or an errno value */
-static int
-call(const Request *request)
-{
-    struct timeval wait = { .tv_usec = REPLY_WAIT_MS * 1000L };
-    int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
-
-    if (fd < 0) {
-        return errno;
-    }
-    setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &wait, sizeof wait);
-    int result = send(fd, request, request->header.nlmsg_len, 0) < 0 ? errno : read_result(fd);
-    close(fd);
-    return result;
-}
-
-static int
-call_filter(int type, guint device)
-{
-    Request request;
-
-    begin_request(&request, type, 0, device, "bpf");
-    return call(&request);
-}
-
-/* The first request fails on a device with an `ingress` qdisc, which has no egress hook. */
 static int
 add_filter(const GArray *program, guint device)
 {
-    uint16_t count = program->len;
-    uint32_t flags = TCA_BPF_FLAG_ACT_DIRECT;
-    Request request;
-
-    begin_request(&request, RTM_NEWQDISC, NLM_F_CREATE, device, "clsact");
-    int result = call(&request);
-    if (result != 0) {
-        return result;
-    }
-    begin_request(&request, RTM_NEWTFILTER, NLM_F_CREATE, device, "bpf");
-    struct rtattr *options = add_attribute(&request, TCA_OPTIONS, NULL, 0);
-    add_attribute(&request, TCA_BPF_OPS_LEN, &count, sizeof count);
-    add_attribute(&request, TCA_BPF_OPS, program->data, count * sizeof(struct sock_filter));
-    add_attribute(&request, TCA_BPF_FLAGS, &flags, sizeof flags);
-    options->rta_len = (char *)&request + request.header.nlmsg_len - (char *)options;
-    return call(&request);
+    return netdev_filter_add_classic(
+        (int)device, filter_id, (const struct sock_filter *)program->data, (uint16_t)program->len);
 }
 
 /* ------------------------------------------------------------------ all devices */
@@ -271,7 +165,7 @@ verify_on(StorageBlock *block, const struct if_nameindex *device, GError **error
     if (!g_hash_table_contains(block->devices, GUINT_TO_POINTER(device->if_index))) {
         return install_on(block, device, error);
     }
-    int result = call_filter(RTM_GETTFILTER, device->if_index);
+    int result = netdev_filter_find((int)device->if_index, filter_id);
     if (result == 0 || result == ENODEV) {
         return !block->is_changed || install_on(block, device, error);
     }
@@ -282,9 +176,9 @@ verify_on(StorageBlock *block, const struct if_nameindex *device, GError **error
 static bool
 lift_on(StorageBlock *block, const struct if_nameindex *device, GError **error)
 {
-    int result = call_filter(RTM_DELTFILTER, device->if_index);
+    int result = netdev_filter_delete((int)device->if_index, filter_id);
 
-    return result == 0 || call_filter(RTM_GETTFILTER, device->if_index) != 0
+    return result == 0 || netdev_filter_find((int)device->if_index, filter_id) != 0
            || q_set_error_errno(error, result, "cannot remove the tc filter of '%s'",
                                 device->if_name);
 }
@@ -354,7 +248,7 @@ storage_block_cuts_corosync(const BlockExemptions *exemptions)
 static bool
 lacks_filter(StorageBlock *block, const struct if_nameindex *device, GError **error)
 {
-    return call_filter(RTM_GETTFILTER, device->if_index) != 0;
+    return netdev_filter_find((int)device->if_index, filter_id) != 0;
 }
 
 bool

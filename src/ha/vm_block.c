@@ -6,7 +6,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 #include "guest/gate.h"
-#include "guest/neighbors.h"
+#include "netdev/neighbors.h"
 
 enum {
     PASS = 1,
@@ -129,7 +129,7 @@ vm_block_install(const GArray *cgroups, uint32_t *id, GError **error)
     }
     *id = attached;
     g_usleep(SETTLE_US);
-    return neighbors_drop_waiting(error);
+    return netdev_neighbors_drop_waiting(error);
 }
 
 bool

@@ -240,6 +240,7 @@ read_kind(const struct nlattr *attribute, NetdevLink *link)
     if (link->is_bridge) {
         NetlinkAttributes options = netlink_nested(info.at[IFLA_INFO_DATA]);
 
+        link->filters_vlans = netlink_number(options.at[IFLA_BR_VLAN_FILTERING]) != 0;
         link->calls_netfilter = netlink_number(options.at[IFLA_BR_NF_CALL_IPTABLES]) != 0
                                 && netlink_number(options.at[IFLA_BR_NF_CALL_IP6TABLES]) != 0;
     }
@@ -278,6 +279,7 @@ netdev_link_parse(const struct nlmsghdr *message, NetdevLink *link)
 
     *link = (NetdevLink){ .index = header->ifi_index,
                           .mtu = (int)netlink_number(all.at[IFLA_MTU]),
+                          .master = (int)netlink_number(all.at[IFLA_MASTER]),
                           .group = netlink_number(all.at[IFLA_GROUP]) };
     g_strlcpy(link->name, netlink_string(all.at[IFLA_IFNAME]), sizeof link->name);
     g_strlcpy(link->alias, netlink_string(all.at[IFLA_IFALIAS]), sizeof link->alias);
@@ -308,13 +310,28 @@ netdev_link_get(const char *name, NetdevLink *link)
     return netlink_run(request.netlink, on_one_link, link, NULL) == 0;
 }
 
-/* Returns: 0, or an errno value; EINTR: devices came or went meanwhile */
+char *
+netdev_link_master(const char *port)
+{
+    NetdevLink link;
+    char name[IF_NAMESIZE];
+
+    return netdev_link_get(port, &link) && link.master != 0
+               ? g_strdup(if_indextoname((unsigned)link.master, name))
+               : NULL;
+}
+
+/* @master: only its ports, or 0 for all devices.
+ * Returns: 0, or an errno value; EINTR: devices came or went meanwhile */
 static int
-dump_links(void (*each)(const struct nlmsghdr *message, gpointer data), gpointer data)
+dump_links(int master, void (*each)(const struct nlmsghdr *message, gpointer data), gpointer data)
 {
     g_auto(Request) request = begin_request(RTM_GETLINK, NLM_F_DUMP, NULL);
 
     mnl_attr_put_u32(request.header, IFLA_EXT_MASK, RTEXT_FILTER_SKIP_STATS);
+    if (master != 0) {
+        mnl_attr_put_u32(request.header, IFLA_MASTER, (uint32_t)master);
+    }
     return netlink_run(request.netlink, each, data, NULL);
 }
 
@@ -328,21 +345,40 @@ on_link(const struct nlmsghdr *message, gpointer links)
     }
 }
 
-GArray *
-netdev_links_read(GError **error)
+static GArray *
+read_links(int master, GError **error)
 {
     g_autoptr(GArray) links = g_array_new(FALSE, FALSE, sizeof(NetdevLink));
     int reason = EINTR;
 
     for (int tries = 0; reason == EINTR && tries < DUMP_TRIES; tries++) {
         g_array_set_size(links, 0);
-        reason = dump_links(on_link, links);
+        reason = dump_links(master, on_link, links);
     }
-    if (reason != 0) {
+    /* Few changes of a busy host concern one bridge, and they must not keep a VM from starting. */
+    if (reason != 0 && (reason != EINTR || master == 0)) {
         q_set_error_errno(error, reason, "cannot list the network devices");
         return NULL;
     }
     return g_steal_pointer(&links);
+}
+
+GArray *
+netdev_links_read(GError **error)
+{
+    return read_links(0, error);
+}
+
+GArray *
+netdev_link_ports(const char *bridge, GError **error)
+{
+    NetdevLink link;
+
+    if (!netdev_link_get(bridge, &link)) {
+        q_set_error(error, Q_ERROR_NOT_FOUND, "bridge '%s' does not exist", bridge);
+        return NULL;
+    }
+    return read_links(link.index, error);
 }
 
 static void
@@ -365,7 +401,7 @@ netdev_alt_names_read(GError **error)
     int reason = EINTR;
 
     for (int tries = 0; reason == EINTR && tries < DUMP_TRIES; tries++) {
-        reason = dump_links(on_alt_names, table);
+        reason = dump_links(0, on_alt_names, table);
     }
     if (reason != 0 && reason != EINTR) {
         q_set_error_errno(error, reason, "cannot list the network devices");

@@ -46,9 +46,10 @@ typedef struct {
     char alias[NETDEV_LINK_ALIAS_MAX];
     uint8_t mac[6];
     int index, mtu;
+    int master;           /* the index of its bridge, or 0 */
     guint alt_names_hash; /* changes with its alternative names */
     uint32_t group;
-    bool is_bridge, calls_netfilter;
+    bool is_bridge, calls_netfilter, filters_vlans;
 } NetdevLink;
 
 struct nlmsghdr;
@@ -66,6 +67,12 @@ GHashTable *netdev_alt_names_read(GError **error);
 /** netdev_links_read: Returns: (transfer full) (element-type NetdevLink): all devices of this host
  */
 GArray *netdev_links_read(GError **error);
+
+/** netdev_link_master: Returns: (transfer full) (nullable): the name of the bridge of @port */
+char *netdev_link_master(const char *port);
+
+/** netdev_link_ports: Returns: (transfer full) (element-type NetdevLink): the ports of @bridge */
+GArray *netdev_link_ports(const char *bridge, GError **error);
 
 /** netdev_sysctl_set: @name: a path below /proc/sys. Writes only if the value differs.
  *  Errors: Q_ERROR_NOT_FOUND if the kernel has no such setting */

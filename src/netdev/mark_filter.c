@@ -1,18 +1,14 @@
 #include "netdev/mark_filter.h"
-#include <arpa/inet.h>
 #include <errno.h>
 #include <linux/bpf.h>
-#include <linux/if_ether.h>
 #include <linux/pkt_cls.h>
-#include <linux/pkt_sched.h>
-#include <linux/rtnetlink.h>
 #include <stddef.h>
 #include <string.h>
 #include <sys/syscall.h>
 #include <unistd.h>
-#include "netdev/netlink.h"
+#include "netdev/tc.h"
 
-enum { PRIORITY = 7166, HANDLE = 1 }; /* they tell this filter from those of other programs */
+static const NetdevFilterId filter_id = { .priority = 7166, .handle = 1 };
 
 struct NetdevMarkFilter {
     int program;
@@ -74,53 +70,11 @@ netdev_mark_filter_free(NetdevMarkFilter *filter)
     }
 }
 
-/* Returns: 0, or an errno value */
-static int
-add_qdisc(Netlink *netlink, int index)
-{
-    struct tcmsg *header;
-    struct nlmsghdr *message =
-        netlink_begin(netlink, RTM_NEWQDISC, NLM_F_CREATE | NLM_F_EXCL, sizeof *header, &header);
-
-    *header = (struct tcmsg){ .tcm_ifindex = index,
-                              .tcm_handle = TC_H_MAKE(TC_H_CLSACT, 0),
-                              .tcm_parent = TC_H_CLSACT };
-    mnl_attr_put_strz(message, TCA_KIND, "clsact");
-    int reason = netlink_run(netlink, NULL, NULL, NULL);
-    return reason == EEXIST ? 0 : reason;
-}
-
-static struct nlmsghdr *
-begin_filter(Netlink *netlink, uint16_t type, int index)
-{
-    struct tcmsg *header;
-    struct nlmsghdr *message = netlink_begin(
-        netlink, type, type == RTM_NEWTFILTER ? NLM_F_CREATE : 0, sizeof *header, &header);
-
-    *header = (struct tcmsg){ .tcm_ifindex = index,
-                              .tcm_handle = HANDLE,
-                              .tcm_parent = TC_H_MAKE(TC_H_CLSACT, TC_H_MIN_EGRESS),
-                              .tcm_info = TC_H_MAKE((uint32_t)PRIORITY << 16, htons(ETH_P_ALL)) };
-    mnl_attr_put_strz(message, TCA_KIND, "bpf");
-    return message;
-}
-
 bool
 netdev_mark_filter_attach(const NetdevMarkFilter *filter, int index, GError **error)
 {
-    g_autoptr(Netlink) netlink = netlink_new();
-    int reason = add_qdisc(netlink, index);
+    int reason = netdev_filter_add_ebpf(index, filter_id, filter->program);
 
-    if (reason == 0) {
-        struct nlmsghdr *message = begin_filter(netlink, RTM_NEWTFILTER, index);
-        struct nlattr *options = mnl_attr_nest_start(message, TCA_OPTIONS);
-
-        mnl_attr_put_u32(message, TCA_BPF_FD, (uint32_t)filter->program);
-        mnl_attr_put_strz(message, TCA_BPF_NAME, "quorate");
-        mnl_attr_put_u32(message, TCA_BPF_FLAGS, TCA_BPF_FLAG_ACT_DIRECT);
-        mnl_attr_nest_end(message, options);
-        reason = netlink_run(netlink, NULL, NULL, NULL);
-    }
     return reason == 0 || reason == ENODEV
            || q_set_error_errno(error, reason, "cannot add a tc filter (sch_ingress, cls_bpf)");
 }
@@ -128,10 +82,8 @@ netdev_mark_filter_attach(const NetdevMarkFilter *filter, int index, GError **er
 bool
 netdev_mark_filter_detach(int index, GError **error)
 {
-    g_autoptr(Netlink) netlink = netlink_new();
+    int reason = netdev_filter_delete(index, filter_id);
 
-    begin_filter(netlink, RTM_DELTFILTER, index);
-    int reason = netlink_run(netlink, NULL, NULL, NULL);
     /* EINVAL: the device has no clsact qdisc. EOPNOTSUPP: the kernel has no tc filters. */
     return reason == 0 || reason == ENODEV || reason == ENOENT || reason == EINVAL
            || reason == EOPNOTSUPP || q_set_error_errno(error, reason, "cannot remove a tc filter");

@@ -1,3 +1,4 @@
 netdev_deps = [sys_dep, sdn_core_dep, dependency('libmnl')]
-netdev = static_library('netdev', 'link.c', 'mark_filter.c', 'name.c', 'netlink.c', dependencies: netdev_deps)
+netdev = static_library('netdev', 'link.c', 'mark_filter.c', 'name.c', 'neighbors.c', 'netlink.c', 'tap.c', 'tc.c',
+  dependencies: netdev_deps)
 netdev_dep = declare_dependency(link_with: netdev, dependencies: netdev_deps)

@@ -2,24 +2,33 @@
 #include <errno.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/time.h>
 
-enum { REQUEST_BYTES = 2048, RESPONSE_BYTES = 65536, MONITOR_BUFFER_BYTES = 4 << 20 };
+enum { RESPONSE_BYTES = 65536, MONITOR_BUFFER_BYTES = 4 << 20 };
 
 struct Netlink {
     struct mnl_socket *socket;
     uint32_t sequence;
-    _Alignas(struct nlmsghdr) char request[REQUEST_BYTES];
+    int wait_ms; /* 0: no limit */
+    _Alignas(struct nlmsghdr) char request[NETLINK_REQUEST_BYTES];
     _Alignas(struct nlmsghdr) char response[RESPONSE_BYTES];
 };
 
 Netlink *
-netlink_new(void)
+netlink_new_timed(int wait_ms)
 {
     Netlink *netlink = g_new(Netlink, 1);
 
     netlink->socket = NULL;
     netlink->sequence = 0;
+    netlink->wait_ms = wait_ms;
     return netlink;
+}
+
+Netlink *
+netlink_new(void)
+{
+    return netlink_new_timed(0);
 }
 
 /* Returns: 0, or an errno value */
@@ -38,6 +47,11 @@ open_socket(Netlink *netlink, GError **error)
     }
     mnl_socket_setsockopt(netlink->socket, NETLINK_CAP_ACK, &on, sizeof on);
     mnl_socket_setsockopt(netlink->socket, NETLINK_EXT_ACK, &on, sizeof on);
+    if (netlink->wait_ms > 0) {
+        struct timeval wait = { netlink->wait_ms / 1000, netlink->wait_ms % 1000 * 1000L };
+
+        setsockopt(mnl_socket_get_fd(netlink->socket), SOL_SOCKET, SO_RCVTIMEO, &wait, sizeof wait);
+    }
     return 0;
 }
 

@@ -10,9 +10,13 @@ enum {
     SDN_GROUP_REMOVING = 0x71730002,
 };
 
+enum { NETLINK_REQUEST_BYTES = 20 * 1024 }; /* a classic BPF filter is the largest request */
+
 typedef struct Netlink Netlink;
 
 Netlink *netlink_new(void); /* the first request opens the socket */
+Netlink *
+netlink_new_timed(int wait_ms); /* a request fails with EAGAIN without a response by then */
 Netlink *netlink_open(GError **error);
 void netlink_close(Netlink *netlink);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(Netlink, netlink_close)

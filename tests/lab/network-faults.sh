@@ -77,7 +77,10 @@ probe_add node2 41 own
 soon 30 "$server fd20::2" "and another node renews it" dhcp6 node2 renew6 "$server" "$address"
 probes_remove node1 node2
 
-# --- a smaller MTU
-on node1 qm create 202 --memory 32 --startup down=1 --net0 virtio,bridge=web --net1 virtio,bridge=web,mtu=1450 && on node1 qm start 202 > /dev/null
+# --- a rate limit, and a smaller MTU
+on node1 qm create 202 --memory 32 --startup down=1 --net0 virtio,bridge=web,rate=1.25 --net1 virtio,bridge=web,mtu=1450 && on node1 qm start 202 > /dev/null
+is "$(on node1 tc qdisc show dev tap202i0)" "qdisc tbf *rate 10485Kbit burst 1*b lat *ms*" "a NIC's rate is limited"
+on node1 qm set 202 --net0 "$(on node1 qm config 202 | sed -n 's/^net0: \(.*\),rate=.*/\1/p')" > /dev/null
+isnt "$(on node1 tc qdisc show dev tap202i0)" "*tbf*" "until the limit is removed"
 sdn set /zones/east --mtu 1400 && sdn_apply > /dev/null
 said=$(on node1 qm migrate 202 node2 --online 2>&1); ok "a VM migrates after its zone's MTU was lowered" || echo "$said"

@@ -2,9 +2,9 @@
 #include "base/error.h"
 
 /**
- * neighbors_drop_waiting:
+ * netdev_neighbors_drop_waiting:
  *
  * Discards the packets that wait for ARP or NDP in this network namespace. They have left their
  * socket and passed its cgroup's filter, and would be sent if the link returned within 3 s.
  */
-bool neighbors_drop_waiting(GError **error);
+bool netdev_neighbors_drop_waiting(GError **error);
