@@ -9,6 +9,10 @@
 #include "sys/log.h"
 
 enum { FIRST_TRY_MS = 250 }; /* while the firewall is off, a VM waits no longer for quorate-netd */
+enum {
+    LOAD_WAIT_MS = 120000,
+    LOAD_POLL_MS = 100
+}; /* for large rules, which load in the background */
 
 FwDevices
 guest_port_devices(const char *tap)
@@ -115,6 +119,12 @@ guest_filter_confirm(const GuestCall *call, const GuestPort *port, bool warn, GE
         g_clear_error(&cause);
         response = request("firewall.attach", call->vmid, index,
                            (int)(deadline_ms - q_clock_mono_ms()), &cause);
+    }
+    for (deadline_ms += LOAD_WAIT_MS;
+         response == NULL && cause->code == Q_ERROR_BUSY && q_clock_mono_ms() < deadline_ms;) {
+        g_clear_error(&cause);
+        g_usleep(LOAD_POLL_MS * G_TIME_SPAN_MILLISECOND);
+        response = request("firewall.attach", call->vmid, index, NETD_TIMEOUT_MS, &cause);
     }
     if (response == NULL) {
         return q_set_error(error, Q_ERROR_IO, "%s: cannot apply the firewall rules of VM %u: %s",

@@ -62,6 +62,23 @@ grow_group() { on node1 pvesh create /cluster/firewall/groups/web --type in --ac
 is "$(grow_group; grow_group)" "*VM 300 expands to 72011 *" "and a group that grows too much"
 enforced node1
 same "$(on node1 nft list chain inet quorate vm300i0.in | grep -c 'dport 1000')" 0 "the large rules of a stopped VM are not loaded"
+
+# The child process that loads the rules of VM 300 is stopped, so a start that waited for it would fail.
+has_loader() { [ "$(statuses node1)" = "behind current" ] && loader=$(on node1 pgrep -P "$(daemon_pid node1 quorate-netd)" -x quorate-netd); }
+on node1 qm set 300 "${guest_idle[@]}" > /dev/null
+on node1 qm start 300 > /dev/null 2>&1 &
+large_start=$!
+within 60 has_loader && on node1 kill -STOP "$loader"; ok "the large rules of a starting VM load in the background"
+write node1 firewall/100.fw '[OPTIONS]' 'enable: 1' '[RULES]' 'IN ACCEPT -p tcp -dport 80,81'
+on node1 qm start 100 > /dev/null
+same "$(reaches node1 outside vm100 tcp 22 81) $(statuses node1)" "81 behind current" "meanwhile another VM starts with its new rules"
+on node1 kill -CONT "$loader"
+wait "$large_start" && on node1 nft list chain inet quorate vm300i10.in | grep -q 'dport 3998'; ok "then the large VM starts with its rules"
+on node1 sh -c 'qm stop 100 && qm stop 300' > /dev/null
+write node1 firewall/100.fw '[OPTIONS]' 'enable: 1' '[RULES]' 'IN ACCEPT -p tcp -dport 80' && enforced node1
+same "$(on node1 nft list chain inet quorate vm300i0.in | grep -c 'dport 1000')" 0 "the next change after its stop removes them"
+isnt "$(on node1 cat /var/log/quorate/quorate-netd.log)" "*firewall's *tables*" "all without replacing the tables"
+
 on node1 sh -c "echo 'net11: virtio=02:00:00:00:03:11,bridge=vmbr0,firewall=1' >> /etc/pve/qemu-server/300.conf"
 is "$(on node1 qm start 300 2>&1)" "*cannot apply the firewall rules of VM 300: *limit of a VM is 70000*" "a VM over its budget does not start"
 on node1 qm start 100 > /dev/null

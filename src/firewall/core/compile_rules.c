@@ -190,6 +190,11 @@ add_resolved(FwCompiler *compiler, const FwTarget *target, const FwScope *scope,
             g_string_chunk_insert(strings,
                                   fw_inputs_interface(compiler->inputs, resolved->interface));
     }
+    if (rule.in_interface != NULL) {
+        const FwVnetConfig *vnet = g_hash_table_lookup(compiler->inputs->vnets, rule.in_interface);
+
+        rule.in_vrf = vnet != NULL && vnet->is_evpn;
+    }
     if (resolved->group != NULL) {
         rule.verdict = FW_JUMP;
         rule.target = group_chain(compiler, target, resolved->group);

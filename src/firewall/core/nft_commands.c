@@ -99,8 +99,8 @@ append_elements(GString *text, const char *verb, FwNftFamily family, const NftOb
     end_elements(&command);
 }
 
-static bool
-same_prefixes(const GArray *a, const GArray *b)
+bool
+nft_same_prefixes(const GArray *a, const GArray *b)
 {
     return a->len == b->len
            && (a->len == 0 || memcmp(a->data, b->data, a->len * sizeof(QCidr)) == 0);
@@ -113,7 +113,7 @@ append_element_changes(GString *text, FwNftFamily family, const NftObject *objec
 {
     /* An interval set is small. Refilling it avoids overlaps of new and deleted elements. */
     if (old != NULL && object->prefixes != NULL && object->length == NFT_ALL_LENGTHS) {
-        if (!same_prefixes(object->prefixes, old->prefixes)) {
+        if (!nft_same_prefixes(object->prefixes, old->prefixes)) {
             g_string_append_printf(text, "flush set %s %s\n", table_names[family], object->name);
             append_elements(text, "add", family, object, NULL);
         }
@@ -152,8 +152,8 @@ fw_nft_set_zone(FwNft *nft, const char *bridge, uint16_t zone, GString *commands
 
 /* ------------------------------------------------------------------ chains */
 
-static bool
-same_chain(const NftChain *a, const NftChain *b)
+bool
+nft_same_chain(const NftChain *a, const NftChain *b)
 {
     if (a->rules->len != b->rules->len) {
         return false;
@@ -280,7 +280,7 @@ append_additions(GString *text, const Change *change, FwNftFamily family)
         const NftChain *chain = table->chains->pdata[i], *old = old_chain(change, family, chain);
         bool exists = old != NULL && !change->replaces;
 
-        if (exists && same_chain(chain, old)) {
+        if (exists && nft_same_chain(chain, old)) {
             continue;
         }
         if (exists) {
@@ -371,7 +371,7 @@ fw_nft_changed_chains(const FwNft *nft, const FwNft *old)
         const NftChain *chain = chains->pdata[i];
         const NftChain *before = nft_find_chain(old, FW_NFT_INET, chain->name);
 
-        if (before != NULL && !same_chain(chain, before)) {
+        if (before != NULL && !nft_same_chain(chain, before)) {
             g_ptr_array_add(names, (gpointer)chain->name);
         }
     }

@@ -188,6 +188,9 @@ add_vnets(NftBuilder *builder, const FwNftOptions *options)
     nft_add_rule(nft, output, "jump %s", nft_use_chain(builder, builder->ruleset->cluster_out));
     nft_add_rule(nft, input, "iifname vmap @%s", map->name);
     nft_add_rule(nft, from, "iifname vmap @%s", map->name);
+    /* What the host routes or receives from an evpn vnet comes in by the device of its VRF. */
+    nft_add_rule(nft, input, "meta sdifname vmap @%s", map->name);
+    nft_add_rule(nft, from, "meta sdifname vmap @%s", map->name);
     nft_add_rule(nft, to, "iifgroup %d accept", FW_GROUP_BRIDGE);
     accept_vnet_frames(builder, options, to, true);
     nft_add_rule(nft, to, "oifname vmap @%s", map->name);

@@ -85,6 +85,11 @@ GArray *nft_use_set(NftBuilder *builder, FwNftFamily family, const FwSet *set);
 /** nft_use_chain: adds @chain, and what it refers to, to the inet table. Returns: its name */
 const char *nft_use_chain(NftBuilder *builder, const FwChain *chain);
 
+/* ---- nft_commands.c */
+
+bool nft_same_chain(const NftChain *a, const NftChain *b);
+bool nft_same_prefixes(const GArray *a, const GArray *b);
+
 /* ---- nft_hooks.c */
 
 void nft_add_hooks(NftBuilder *builder, const FwNftOptions *options);

@@ -151,7 +151,8 @@ static void
 append_match(GString *text, const FwRule *rule, const NftSetPart *source, const NftSetPart *dest)
 {
     if (rule->in_interface != NULL) {
-        g_string_append_printf(text, "iifname \"%s\" ", rule->in_interface);
+        g_string_append_printf(text, "%s \"%s\" ", rule->in_vrf ? "meta sdifname" : "iifname",
+                               rule->in_interface);
     }
     if (rule->out_interface != NULL) {
         g_string_append_printf(text, "oifname \"%s\" ", rule->out_interface);

@@ -87,6 +87,7 @@ typedef struct {
     bool link_broadcast; /* the frame is addressed to a broadcast or multicast MAC */
     FwState state;
     const char *in_interface, *out_interface;
+    bool in_vrf; /* in_interface is a member of a VRF, whose device the hooks see instead */
     FwAddressMatch source, dest;
     FwPorts sport, dport;
     FwIcmp icmp;

@@ -27,6 +27,14 @@ on_tampered(gpointer data)
 }
 
 static void
+on_loaded(gpointer data)
+{
+    FwEnforcer *enforcer = data;
+
+    enforcer->notify(FW_EVENT_LOADED, enforcer->data);
+}
+
+static void
 on_links(bool addresses, gpointer data)
 {
     FwEnforcer *enforcer = data;
@@ -122,6 +130,37 @@ options_for(FwEnforcer *enforcer, const FwRuleset *ruleset)
                            .missing_helpers = fw_enforcer_missing_helpers(enforcer) };
 }
 
+static bool
+load_ruleset(FwEnforcer *enforcer, const FwRuleset *ruleset, GError **error)
+{
+    FwNftOptions options = options_for(enforcer, ruleset);
+    FwNft *nft = fw_nft_new(ruleset, &options);
+
+    fw_links_assign_zones(enforcer->links, nft, NULL);
+    fw_links_call_netfilter(enforcer->links, FW_LINKS_BEFORE, NULL); /* tried again afterwards */
+    return fw_kernel_apply(enforcer->kernel, nft, error);
+}
+
+static bool
+load_or_replace(FwEnforcer *enforcer, const FwRuleset *ruleset, GError **error)
+{
+    g_autoptr(GError) cause = NULL;
+
+    if (fw_kernel_content(enforcer->kernel) != NULL && load_ruleset(enforcer, ruleset, &cause)) {
+        return true;
+    }
+    if (cause != NULL) {
+        q_warn("cannot apply a change, so replacing the firewall's tables: %s", cause->message);
+    }
+    return load_ruleset(enforcer, ruleset, error);
+}
+
+bool
+fw_enforcer_is_loading(const FwEnforcer *enforcer, uint32_t vmid)
+{
+    return fw_kernel_is_loading(enforcer->kernel, vmid);
+}
+
 bool
 fw_enforcer_apply(FwEnforcer *enforcer, const FwRuleset *ruleset, bool replace, GError **error)
 {
@@ -135,14 +174,10 @@ fw_enforcer_apply(FwEnforcer *enforcer, const FwRuleset *ruleset, bool replace, 
     g_clear_pointer(&enforcer->vnet_macs, g_hash_table_unref);
     enforcer->vnet_macs = fw_links_vnet_macs(enforcer->links);
 
-    FwNftOptions options = options_for(enforcer, ruleset);
-    FwNft *nft = fw_nft_new(ruleset, &options);
-    fw_links_assign_zones(enforcer->links, nft, NULL);
-    fw_links_call_netfilter(enforcer->links, FW_LINKS_BEFORE, NULL); /* tried again below */
     if (replace) {
         fw_kernel_distrust(enforcer->kernel);
     }
-    if (!fw_kernel_apply(enforcer->kernel, nft, error)
+    if (!load_or_replace(enforcer, ruleset, error)
         || !fw_links_call_netfilter(enforcer->links, FW_LINKS_AFTER, error)) {
         return false;
     }
@@ -236,7 +271,7 @@ fw_enforcer_new(void (*notify)(FwEvent event, gpointer data), gpointer data)
 {
     FwEnforcer *enforcer = g_new0(FwEnforcer, 1);
 
-    enforcer->kernel = fw_kernel_new(on_tampered, enforcer);
+    enforcer->kernel = fw_kernel_new(on_tampered, on_loaded, enforcer);
     enforcer->host = fw_host_new();
     enforcer->notify = notify;
     enforcer->data = data;

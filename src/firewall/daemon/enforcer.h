@@ -6,6 +6,7 @@ typedef struct FwEnforcer FwEnforcer;
 
 typedef enum {
     FW_EVENT_TAMPERED,  /* another program has changed the tables */
+    FW_EVENT_LOADED,    /* a load in the background has ended: apply the ruleset again */
     FW_EVENT_DEVICES,   /* bridges or taps have changed */
     FW_EVENT_ADDRESSES, /* the host's IP addresses have changed, and perhaps its devices */
 } FwEvent;
@@ -26,6 +27,9 @@ FwLinks *fw_enforcer_links(const FwEnforcer *enforcer); /* NULL if they are not 
  */
 bool fw_enforcer_apply(FwEnforcer *enforcer, const FwRuleset *ruleset, bool replace,
                        GError **error);
+
+/** fw_enforcer_is_loading: as fw_kernel_is_loading() */
+bool fw_enforcer_is_loading(const FwEnforcer *enforcer, uint32_t vmid);
 
 /** fw_enforcer_follow_links: filters new firewall bridges of NICs that the last ruleset has.
  *  Returns: false if a ruleset must be applied instead */

@@ -1,6 +1,5 @@
 #include "firewall/daemon/kernel.h"
 #include <errno.h>
-#include <fcntl.h>
 #include <glib-unix.h>
 #include <libmnl/libmnl.h>
 #include <libnftnl/expr.h>
@@ -10,25 +9,30 @@
 #include <linux/netfilter.h>
 #include <linux/netfilter/nf_tables.h>
 #include <linux/netfilter/nfnetlink.h>
-#include <malloc.h>
-#include <nftables/libnftables.h>
 #include <string.h>
 #include <sys/prctl.h>
-#include <sys/wait.h>
-#include "sys/fd.h"
+#include "base/sorted.h"
+#include "firewall/core/nft_parts.h"
+#include "firewall/daemon/transaction.h"
 #include "sys/log.h"
 
 enum {
     MESSAGE_BYTES = 32768,
-    ERROR_BYTES = 600,
     DUMP_TRIES = 5,
-    LARGE_BYTES = 32 * 1024, /* of commands */
-    HEAP_STEP_BYTES = 16 << 20,
     MONITOR_BUFFER_BYTES = 4 << 20,
     PROCESS_NAME_BYTES = 16,
 };
 
 static const uint8_t protocols[FW_NFT_FAMILIES] = { NFPROTO_INET, NFPROTO_BRIDGE };
+
+/* The large change of one VM or vnet that a child process is loading. */
+typedef struct {
+    FwTransaction *transaction; /* NULL: there is none */
+    char *owner;                /* stays for the choice of the next one */
+    FwNft *before, *after;      /* its part */
+    uint32_t generation;        /* that the kernel has afterwards, if no other program interferes */
+    bool is_unwatched;          /* notifications were lost meanwhile */
+} Load;
 
 struct FwKernel {
     FwNft *content; /* (nullable): what was applied last */
@@ -36,89 +40,16 @@ struct FwKernel {
     struct mnl_socket *monitor;
     guint monitor_source, notice_source;
     bool touched; /* by the transaction whose notifications are being read */
-    void (*tampered)(gpointer data);
+    Load load;
+    GHashTable *waiting; /* set of the owners whose rules are older than those applied last */
+    void (*tampered)(gpointer data), (*loaded)(gpointer data);
     gpointer data;
 };
-
-/* ------------------------------------------------------------------ transactions */
-
-/* @message: (out): of ERROR_BYTES */
-static bool
-run_commands(struct nft_ctx *nft, const char *commands, bool dry, char *message)
-{
-    nft_ctx_set_dry_run(nft, dry);
-    nft_ctx_buffer_output(nft);
-    nft_ctx_buffer_error(nft);
-    bool done = nft_run_cmd_from_buffer(nft, commands) == 0;
-    g_strlcpy(message, done ? "" : nft_ctx_get_error_buffer(nft), ERROR_BYTES);
-    return done;
-}
-
-static bool
-run_here(const char *commands, bool dry, char *message)
-{
-    struct nft_ctx *nft = nft_ctx_new(NFT_CTX_DEFAULT);
-    bool done = run_commands(nft, commands, dry, message);
-
-    nft_ctx_free(nft);
-    return done;
-}
-
-static bool
-run_in_child(const char *commands, bool dry, char *message)
-{
-    int ends[2], status = -1;
-
-    if (pipe2(ends, O_CLOEXEC | O_NONBLOCK) != 0) {
-        g_strlcpy(message, g_strerror(errno), ERROR_BYTES);
-        return false;
-    }
-    pid_t pid = fork();
-    if (pid == 0) {
-        /* It must not overwrite the rules of a restarted daemon. */
-        prctl(PR_SET_PDEATHSIG, SIGKILL);
-        mallopt(M_TOP_PAD, HEAP_STEP_BYTES);
-        bool done = run_commands(nft_ctx_new(NFT_CTX_DEFAULT), commands, dry, message);
-        q_write_all(ends[1], message, strlen(message));
-        _exit(!done);
-    }
-    g_strlcpy(message, pid < 0 ? g_strerror(errno) : "the transaction was killed", ERROR_BYTES);
-    while (pid > 0 && waitpid(pid, &status, 0) < 0 && errno == EINTR) {
-    }
-    ssize_t length = read(ends[0], message, ERROR_BYTES - 1);
-    if (length > 0) {
-        message[length] = '\0';
-    }
-    close(ends[0]);
-    close(ends[1]);
-    return status == 0;
-}
-
-static bool
-is_large(const char *commands)
-{
-    return strnlen(commands, LARGE_BYTES) == LARGE_BYTES;
-}
-
-/* libnftables needs tens of MiB for a large transaction, which therefore gets a process of its own.
- * For a small one, the fork would take longer than the work. */
-static bool
-transact(const char *commands, bool dry, GError **error)
-{
-    char message[ERROR_BYTES] = "";
-
-    if ((is_large(commands) ? run_in_child : run_here)(commands, dry, message)) {
-        return true;
-    }
-    message[strcspn(message, "^")] = '\0'; /* from there on it only points into the command */
-    return q_set_error(error, Q_ERROR_IO, "cannot load the rules into nftables: %s",
-                       g_strstrip(g_strdelimit(message, "\n\t", ' ')));
-}
 
 bool
 fw_kernel_accepts(const char *commands)
 {
-    return transact(commands, true, NULL);
+    return fw_transaction_run(commands, true, NULL);
 }
 
 /* ------------------------------------------------------------------ reading */
@@ -355,6 +286,10 @@ on_notification(const struct nlmsghdr *message, void *data)
 static void
 verify(FwKernel *kernel)
 {
+    if (kernel->load.transaction != NULL) { /* its commit overflows the monitor */
+        kernel->load.is_unwatched = true;
+        return;
+    }
     g_autoptr(FwNftCounters) counters = kernel->content != NULL ? read_counters(NULL, NULL) : NULL;
 
     if (counters == NULL || !fw_nft_counters_match(counters, kernel->content)) {
@@ -424,13 +359,110 @@ start_monitor(FwKernel *kernel)
         g_unix_fd_add_full(G_PRIORITY_HIGH, fd, G_IO_IN | G_IO_ERR, on_monitor, kernel, NULL);
 }
 
+/* ------------------------------------------------------------------ loading in the background */
+
+static void
+end_load(FwKernel *kernel)
+{
+    g_clear_pointer(&kernel->load.transaction, fw_transaction_free);
+    g_clear_pointer(&kernel->load.before, fw_nft_free);
+    g_clear_pointer(&kernel->load.after, fw_nft_free);
+}
+
+static char *
+make_load_commands(gpointer data)
+{
+    const Load *load = &((FwKernel *)data)->load;
+    g_autoptr(GPtrArray) chains = fw_nft_changed_chains(load->after, load->before);
+    g_autoptr(FwNftCounters) counters = read_counters(chains, NULL);
+
+    return fw_nft_difference(load->after, load->before, counters);
+}
+
+static void
+on_loaded(const GError *error, gpointer data)
+{
+    FwKernel *kernel = data;
+    Load *load = &kernel->load;
+
+    read_notifications(kernel);
+    if (error != NULL) {
+        q_warn("cannot apply the change of %s, so replacing the firewall's tables: %s", load->owner,
+               error->message);
+        kernel->trusted = false;
+    } else {
+        fw_nft_exchange(kernel->content, load->before, load->after);
+    }
+    end_load(kernel);
+    if (kernel->trusted && load->is_unwatched && read_generation() != load->generation) {
+        verify(kernel);
+    }
+    kernel->loaded(kernel->data);
+}
+
+/* The owners take turns. Returns: (transfer full) */
+static char *
+next_owner(const FwKernel *kernel)
+{
+    g_autoptr(GPtrArray) owners = q_sorted_keys(kernel->waiting);
+
+    for (guint i = 0; i < owners->len; i++) {
+        if (g_strcmp0(owners->pdata[i], kernel->load.owner) > 0) {
+            return g_strdup(owners->pdata[i]);
+        }
+    }
+    return g_strdup(owners->pdata[0]);
+}
+
+/* Takes the large changes out of @nft, and prepares the next load unless one runs. */
+static void
+hold_back(FwKernel *kernel, FwNft *nft)
+{
+    Load *load = &kernel->load;
+
+    g_hash_table_unref(kernel->waiting);
+    kernel->waiting = fw_nft_large_changes(nft, kernel->content);
+    if (load->transaction != NULL) {
+        g_hash_table_add(kernel->waiting, g_strdup(load->owner));
+    } else if (g_hash_table_size(kernel->waiting) > 0) {
+        char *owner = next_owner(kernel);
+
+        g_free(load->owner);
+        *load = (Load){ .owner = owner, .after = fw_nft_part(nft, owner) };
+    }
+    fw_nft_hold_back(nft, kernel->content, kernel->waiting);
+}
+
+static bool
+start_load(FwKernel *kernel, GError **error)
+{
+    Load *load = &kernel->load;
+
+    if (load->transaction != NULL || load->after == NULL) {
+        return true;
+    }
+    load->before = fw_nft_part(kernel->content, load->owner);
+    load->generation = read_generation() + 1;
+    load->transaction = fw_transaction_start(make_load_commands, on_loaded, kernel, error);
+    return load->transaction != NULL;
+}
+
+bool
+fw_kernel_is_loading(const FwKernel *kernel, uint32_t vmid)
+{
+    g_autofree char *owner = g_strdup_printf(FW_NFT_VM_OWNER, vmid);
+
+    return vmid != 0 ? g_hash_table_contains(kernel->waiting, owner)
+                     : g_hash_table_size(kernel->waiting) > 0;
+}
+
 /* ------------------------------------------------------------------ applying */
 
 /* @next: (transfer full on success) (nullable): the content afterwards */
 static bool
 commit(FwKernel *kernel, const char *commands, FwNft *next, GError **error)
 {
-    bool quiet = is_large(commands); /* its notifications would overflow */
+    bool quiet = fw_transaction_is_large(commands); /* its notifications would overflow */
     uint32_t generation = quiet ? read_generation() : 0;
 
     if (quiet) {
@@ -439,9 +471,10 @@ commit(FwKernel *kernel, const char *commands, FwNft *next, GError **error)
     } else {
         start_monitor(kernel);
     }
-    bool done = commands[0] == '\0' || transact(commands, false, error);
+    bool done = commands[0] == '\0' || fw_transaction_run(commands, false, error);
     start_monitor(kernel);
     kernel->trusted = kernel->trusted && done;
+    kernel->load.generation += done && commands[0] != '\0';
     if (done && next != NULL && next != kernel->content) {
         fw_nft_free(kernel->content);
         kernel->content = next;
@@ -459,7 +492,7 @@ fw_kernel_run(FwKernel *kernel, const char *commands, GError **error)
 }
 
 static bool
-apply_difference(FwKernel *kernel, FwNft *nft, GError **error)
+commit_difference(FwKernel *kernel, FwNft *nft, GError **error)
 {
     g_autoptr(GPtrArray) chains = fw_nft_changed_chains(nft, kernel->content);
     g_autoptr(FwNftCounters) counters = read_counters(chains, NULL);
@@ -468,6 +501,26 @@ apply_difference(FwKernel *kernel, FwNft *nft, GError **error)
     return commit(kernel, commands, nft, error);
 }
 
+static void
+cancel_loads(FwKernel *kernel)
+{
+    end_load(kernel);
+    g_hash_table_remove_all(kernel->waiting);
+}
+
+/* @nft: (transfer full) */
+static bool
+apply_difference(FwKernel *kernel, FwNft *nft, GError **error)
+{
+    hold_back(kernel, nft);
+    if (!commit_difference(kernel, nft, error)) {
+        fw_nft_free(nft);
+        return false;
+    }
+    return start_load(kernel, error);
+}
+
+/* @nft: (transfer full) */
 static bool
 replace_tables(FwKernel *kernel, FwNft *nft, GError **error)
 {
@@ -478,34 +531,33 @@ replace_tables(FwKernel *kernel, FwNft *nft, GError **error)
     g_autofree char *commands = fw_nft_replace(nft, old, counters);
 
     kernel->trusted = true;
-    return commit(kernel, commands, nft, error);
+    if (!commit(kernel, commands, nft, error)) {
+        fw_nft_free(nft);
+        return false;
+    }
+    return true;
 }
 
 bool
 fw_kernel_apply(FwKernel *kernel, FwNft *nft, GError **error)
 {
-    g_autoptr(GError) cause = NULL;
+    if (fw_nft_has_tables(nft) && fw_kernel_content(kernel) != NULL) {
+        bool done = apply_difference(kernel, nft, error);
 
-    if (!fw_nft_has_tables(nft)) {
-        g_autofree char *commands = fw_nft_replace(nft, NULL, NULL);
+        kernel->trusted = kernel->trusted && done;
+        return done;
+    }
+    cancel_loads(kernel);
+    if (fw_nft_has_tables(nft)) {
+        return replace_tables(kernel, nft, error);
+    }
+    g_autofree char *commands = fw_nft_replace(nft, NULL, NULL);
 
-        stop_monitor(kernel);
-        g_clear_handle_id(&kernel->notice_source, g_source_remove);
-        g_clear_pointer(&kernel->content, fw_nft_free);
-        fw_nft_free(nft);
-        return !fw_kernel_has_tables() || transact(commands, false, error);
-    }
-    if (fw_kernel_content(kernel) != NULL && apply_difference(kernel, nft, &cause)) {
-        return true;
-    }
-    if (cause != NULL) {
-        q_warn("cannot apply a change, so replacing the firewall's tables: %s", cause->message);
-    }
-    if (!replace_tables(kernel, nft, error)) {
-        fw_nft_free(nft);
-        return false;
-    }
-    return true;
+    stop_monitor(kernel);
+    g_clear_handle_id(&kernel->notice_source, g_source_remove);
+    g_clear_pointer(&kernel->content, fw_nft_free);
+    fw_nft_free(nft);
+    return !fw_kernel_has_tables() || fw_transaction_run(commands, false, error);
 }
 
 void
@@ -522,11 +574,13 @@ fw_kernel_content(FwKernel *kernel)
 }
 
 FwKernel *
-fw_kernel_new(void (*tampered)(gpointer data), gpointer data)
+fw_kernel_new(void (*tampered)(gpointer data), void (*loaded)(gpointer data), gpointer data)
 {
     FwKernel *kernel = g_new0(FwKernel, 1);
 
+    kernel->waiting = g_hash_table_new(g_str_hash, g_str_equal);
     kernel->tampered = tampered;
+    kernel->loaded = loaded;
     kernel->data = data;
     return kernel;
 }
@@ -536,6 +590,9 @@ fw_kernel_free(FwKernel *kernel)
 {
     stop_monitor(kernel);
     g_clear_handle_id(&kernel->notice_source, g_source_remove);
+    end_load(kernel);
+    g_free(kernel->load.owner);
+    g_hash_table_unref(kernel->waiting);
     fw_nft_free(kernel->content);
     g_free(kernel);
 }

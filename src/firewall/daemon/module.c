@@ -67,7 +67,8 @@ state_of(const Firewall *firewall)
     return (FwNodeState){
         .enabled = firewall->enabled,
         .stopped = firewall->stopped,
-        .behind = firewall->stale || firewall->inputs == NULL,
+        .behind = firewall->stale || firewall->inputs == NULL
+                  || fw_enforcer_is_loading(firewall->enforcer, 0),
         .failure = firewall->failure,
         .unfiltered = firewall->unfiltered,
         .off_by_error = firewall->off_by_error,
@@ -163,6 +164,7 @@ on_event(FwEvent event, gpointer data)
         delay_ms = MAX(firewall->repaired_ms + REPAIR_GAP_MS - q_clock_mono_ms(), 0);
         firewall->repaired_ms = q_clock_mono_ms() + MIN(delay_ms, REPAIR_GAP_MS);
     }
+    firewall->dirty |= event == FW_EVENT_LOADED;
     firewall->old_facts |= event == FW_EVENT_ADDRESSES
                            || (firewall->inputs != NULL && firewall->inputs->has_name_conflict);
     refresh_in(firewall, MIN(delay_ms, REPAIR_GAP_MS));
@@ -512,7 +514,8 @@ refresh(Firewall *firewall)
         refresh_in(firewall, firewall->retry_ms);
     } else {
         firewall->retry_ms = 0;
-        if (firewall->applied != firewall->sequence && !firewall->stopped) {
+        if (firewall->applied != firewall->sequence && !firewall->stopped
+            && !fw_enforcer_is_loading(firewall->enforcer, 0)) {
             firewall->applied = firewall->sequence;
             firewall->applied_at_s = q_clock_wall_s();
         }
@@ -595,6 +598,9 @@ attach(Firewall *firewall, CfsRequest *request, GError **error)
     const char *excess = g_hash_table_lookup(firewall->left_out, GUINT_TO_POINTER(vmid));
     if (excess != NULL) {
         return q_set_error(error, Q_ERROR_FULL, "%s", excess);
+    }
+    if (fw_enforcer_is_loading(firewall->enforcer, vmid)) {
+        return q_set_error(error, Q_ERROR_BUSY, "they are still being loaded");
     }
     return zone_of(firewall, request) != 0
            || q_set_error(error, Q_ERROR_NOT_FOUND, "there is no firewall bridge '%s'",

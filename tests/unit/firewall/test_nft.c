@@ -2,6 +2,7 @@
 #include "firewall/core/check.h"
 #include "firewall/core/devices.h"
 #include "firewall/core/nft.h"
+#include "firewall/core/nft_parts.h"
 #include "firewall/daemon/log.h"
 #include "firewall/load.h"
 
@@ -121,6 +122,61 @@ test_sized_set(void)
 
     assert_before(text, "set dc.big.v4_32.large { type ipv4_addr; size ",
                   "delete set inet quorate dc.big.v4_32\n");
+}
+
+static char *
+guest_with_ports(int first)
+{
+    GString *text = g_string_new(ON "[RULES]\nIN ACCEPT -log info -p tcp -dport 1");
+
+    for (int i = 0; i < 1100; i++) {
+        g_string_append_printf(text, ",%d", first + 2 * i);
+    }
+    return g_string_free(g_string_append_c(text, '\n'), FALSE);
+}
+
+/* Takes the daemon's steps from @guest to @new_guest.
+ * Returns: the commands of the three transactions, each after "== " */
+static char *
+load_in_background(const char *cluster, const char *guest, const char *new_guest)
+{
+    g_autoptr(FwNft) old = render(cluster, guest, false), held = render(cluster, new_guest, false);
+    g_autoptr(FwNft) nft = render(cluster, new_guest, false), after = fw_nft_part(nft, "vm100");
+    g_autoptr(GHashTable) owners = fw_nft_large_changes(nft, old);
+
+    g_assert_cmpuint(g_hash_table_size(owners), ==, 1);
+    fw_nft_hold_back(held, old, owners);
+    g_autoptr(FwNft) before = fw_nft_part(held, "vm100");
+    g_autofree char *first = fw_nft_difference(held, old, NULL);
+    g_autofree char *load = fw_nft_difference(after, before, NULL);
+    fw_nft_exchange(held, before, after);
+    g_autofree char *last = fw_nft_difference(nft, held, NULL);
+
+    g_assert_cmpuint(strlen(first), <, 4000);
+    g_assert_null(strstr(last, "vm100"));
+    return g_strconcat("== ", first, "== ", load, "== ", last, NULL);
+}
+
+static void
+test_large_change(void)
+{
+    const char *cluster = ON "[group web]\nIN ACCEPT -p tcp -dport 80\n";
+    g_autofree char *large = guest_with_ports(1000), *other = guest_with_ports(1001);
+    g_autofree char *grouped = g_strconcat(large, "GROUP web\n", NULL);
+    g_autofree char *added = load_in_background(cluster, NULL, grouped);
+    g_autofree char *changed = load_in_background(cluster, grouped, other);
+    g_autofree char *removed = load_in_background(cluster, large, NULL);
+    g_autoptr(FwNft) old = render(ON, ON, false), small = render(ON, NULL, false);
+    g_autoptr(GHashTable) none = fw_nft_large_changes(small, old);
+
+    g_assert_cmpuint(g_hash_table_size(none), ==, 0);
+    assert_before(added, "comment \"builtin:steps\"\n\t\tdrop\n", "goto vm100i0.in }");
+    assert_before(added, "chain group.web.in {", "== flush chain inet quorate vm100i0.in\n");
+    g_assert_true(g_str_has_prefix(changed, "== == flush chain inet quorate vm100i0.in\n"));
+    assert_before(changed, "dport 1001 ", "== flush chain inet quorate group.web.in\n");
+    assert_before(removed, "base.nics.in { \"fwbr100i0\" }",
+                  "== flush chain inet quorate vm100i0.");
+    g_assert_true(g_str_has_suffix(removed, "== "));
 }
 
 static guint
@@ -359,6 +415,7 @@ main(int argc, char **argv)
     g_test_add_func("/firewall/nft/changed-vm", test_changed_vm);
     g_test_add_func("/firewall/nft/added-and-removed-vm", test_added_and_removed_vm);
     g_test_add_func("/firewall/nft/large-set", test_large_set);
+    g_test_add_func("/firewall/nft/large-change", test_large_change);
     g_test_add_func("/firewall/nft/sized-set", test_sized_set);
     g_test_add_func("/firewall/nft/size-estimate", test_size_estimate);
     g_test_add_func("/firewall/nft/shared-group", test_shared_group);
