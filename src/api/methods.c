@@ -16,6 +16,7 @@
 #include "api/ha/history.h"
 #include "api/ha/insight.h"
 #include "api/history.h"
+#include "api/nodes/disk_setup.h"
 #include "api/nodes/methods.h"
 #include "api/notify/methods.h"
 #include "api/openapi.h"
@@ -48,6 +49,7 @@ static const ApiMethod *const *const tables[] = {
     api_nodes_apt_methods,
     api_nodes_certificates_methods,
     api_nodes_disks_methods,
+    api_nodes_disk_setup_methods,
     api_cluster_mapping_methods,
     api_tasks_methods,
     api_bulk_methods,

@@ -36,3 +36,25 @@ storage_add_secrets(GPtrArray *argv, const char *source, const char *target)
         g_ptr_array_add(argv, g_strconcat("--object=", second, NULL));
     }
 }
+
+/* {"report":[{"lv":[{…}]}]} */
+JsonArray *
+storage_lvm_report(const char *program, const char *kind, const char *columns, const char *what,
+                   GError **error)
+{
+    g_autofree char *text = NULL;
+    g_autoptr(JsonObject) answer =
+        storage_command(&text, error, program, "--reportformat", "json", "--units", "b",
+                        "--nosuffix", "-o", columns, what, NULL)
+            ? q_json_parse_object(text, -1, error)
+            : NULL;
+    JsonArray *reports = answer != NULL ? q_json_array(answer, "report") : NULL;
+    JsonArray *rows = reports != NULL && json_array_get_length(reports) > 0
+                          ? q_json_array(json_array_get_object_element(reports, 0), kind)
+                          : NULL;
+
+    if (answer != NULL && rows == NULL) {
+        q_set_error(error, Q_ERROR_IO, "'%s' returned no report", program);
+    }
+    return rows != NULL ? json_array_ref(rows) : NULL;
+}

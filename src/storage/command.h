@@ -1,5 +1,5 @@
 #pragma once
-#include "base/error.h"
+#include "base/json.h"
 
 enum { STORAGE_COMMAND_MS = 60000 };
 
@@ -15,3 +15,8 @@ bool storage_command(char **out, GError **error, ...) G_GNUC_NULL_TERMINATED;
 /** storage_add_secrets: appends the --object options that qemu-img needs for @source and @target
  *  to @argv, which owns its words. */
 void storage_add_secrets(GPtrArray *argv, const char *source, const char *target);
+
+/** storage_lvm_report: (transfer full): the rows of `pvs`, `vgs` or `lvs`, with sizes in bytes.
+ *  @kind: "pv", "vg" or "lv". @what: a name or an option that selects rows, or "" */
+JsonArray *storage_lvm_report(const char *program, const char *kind, const char *columns,
+                              const char *what, GError **error);

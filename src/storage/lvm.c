@@ -35,32 +35,11 @@ snapshot_name(const char *name, const char *snapshot)
     return g_strdup_printf(TEMPLATE_SNAPSHOT_PREFIX "%s_%s", name, snapshot);
 }
 
-/* Rows of `vgs` or `lvs`: {"report":[{"lv":[{…}]}]}. (transfer full) */
-static JsonArray *
-report(const char *program, const char *kind, const char *columns, const char *what, GError **error)
-{
-    g_autofree char *text = NULL;
-    g_autoptr(JsonObject) answer =
-        storage_command(&text, error, program, "--reportformat", "json", "--units", "b",
-                        "--nosuffix", "-o", columns, what, NULL)
-            ? q_json_parse_object(text, -1, error)
-            : NULL;
-    JsonArray *reports = answer != NULL ? q_json_array(answer, "report") : NULL;
-    JsonArray *rows = reports != NULL && json_array_get_length(reports) > 0
-                          ? q_json_array(json_array_get_object_element(reports, 0), kind)
-                          : NULL;
-
-    if (answer != NULL && rows == NULL) {
-        q_set_error(error, Q_ERROR_IO, "'%s' returned no report", program);
-    }
-    return rows != NULL ? json_array_ref(rows) : NULL;
-}
-
 static JsonArray *
 read_volumes(const QSection *section, GError **error)
 {
-    return report("lvs", "lv", "lv_name,lv_size,lv_tags,pool_lv,lv_time,data_percent",
-                  q_section_get(section, "vgname", ""), error);
+    return storage_lvm_report("lvs", "lv", "lv_name,lv_size,lv_tags,pool_lv,lv_time,data_percent",
+                              q_section_get(section, "vgname", ""), error);
 }
 
 /* ------------------------------------------------------------------ state and names */
@@ -101,9 +80,9 @@ lvm_status(const QSection *section, StorageStatus *status)
 {
     g_autoptr(GError) error = NULL;
     g_autoptr(JsonArray) rows =
-        is_thin(section)
-            ? read_volumes(section, &error)
-            : report("vgs", "vg", "vg_size,vg_free", q_section_get(section, "vgname", ""), &error);
+        is_thin(section) ? read_volumes(section, &error)
+                         : storage_lvm_report("vgs", "vg", "vg_size,vg_free",
+                                              q_section_get(section, "vgname", ""), &error);
 
     if (rows == NULL || json_array_get_length(rows) == 0) {
         status->why = g_strdup(error != NULL ? error->message : "there is no such volume group");
@@ -181,7 +160,7 @@ static bool
 remove_stale_mapping(const QSection *section, const char *name, GError **error)
 {
     g_autofree char *volume = lv(section, name);
-    g_autoptr(JsonArray) rows = report("lvs", "lv", "lv_uuid", volume, error);
+    g_autoptr(JsonArray) rows = storage_lvm_report("lvs", "lv", "lv_uuid", volume, error);
 
     if (rows == NULL || json_array_get_length(rows) == 0) {
         return rows != NULL && q_set_error(error, Q_ERROR_NOT_FOUND, "%s does not exist", volume);

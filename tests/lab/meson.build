@@ -19,7 +19,7 @@ test('migrate-faults', find_program('migrate-faults'), args: [meson.project_buil
 # Tests of the same kind that do not fit into the 25 minutes of `make check`: `make check-more`.
 more_lab_tests = [
   'clocks', 'disk-faults',
-  'backup-jobs', 'data-rights', 'storage-servers',
+  'backup-jobs', 'data-rights', 'storage-servers', 'node-disks',
   'migrate-disks', 'lab-contract', 'replication-targets', 'guest-day', 'ha-shutdown', 'ha-predictions', 'ha-insight',
   'watchdog-close', 'guest-process', 'guest-cpu',
   'recover', 'replication-btrfs', 'corosync-spin', 'rolling-update',

@@ -4,10 +4,10 @@
 #include "api/index.h"
 #include "base/property_string.h"
 #include "storage/core/disk_health.h"
+#include "storage/disk.h"
 #include "sys/file.h"
 #include "sys/process.h"
 
-#define BY_ID "/dev/disk/by-id"
 #define PHYSICAL_DISK "/dev/((h|s|x?v)d[a-z]+|nvme\\d+n\\d+|cciss[/!]c\\d+d\\d+)"
 #define POOL_COLUMNS "name,size,allocated,free,dedupratio,health"
 
@@ -157,27 +157,6 @@ type_of(JsonObject *disk, int64_t rpm)
                                                      : "unknown";
 }
 
-/* (transfer full) (nullable): the first link by name; one that names the model before a WWN */
-static char *
-by_id_link(const char *device)
-{
-    g_autoptr(GDir) links = g_dir_open(BY_ID, 0, NULL);
-    g_autofree char *target = g_strconcat("../..", device + strlen("/dev"), NULL);
-    char *best = NULL;
-
-    for (const char *name; links != NULL && (name = g_dir_read_name(links)) != NULL;) {
-        g_autofree char *path = g_build_filename(BY_ID, name, NULL);
-        g_autofree char *link = g_file_read_link(path, NULL);
-
-        if (g_strcmp0(link, target) == 0 && !q_matches("(lvm-|nvme-eui|nvme-nvme).*", name)
-            && (best == NULL || strcmp(path, best) < 0)) {
-            g_free(best);
-            best = g_steal_pointer(&path);
-        }
-    }
-    return best;
-}
-
 /* @parent: (nullable): the disk that @device is a partition of */
 static JsonObject *
 device_row(JsonObject *device, JsonObject *parent)
@@ -186,7 +165,7 @@ device_row(JsonObject *device, JsonObject *parent)
     JsonObject *disk = parent != NULL ? parent : device;
     JsonObject *row = json_object_new();
     const char *path = q_json_string(device, "path", "/dev/");
-    g_autofree char *link = by_id_link(path);
+    g_autofree char *link = disk_stable_path(path);
     bool mounted = false;
     const char *use = use_of(device, &mounted);
     int64_t rpm = rpm_of(disk);

@@ -1,0 +1,17 @@
+#pragma once
+#include "api/method.h"
+#include "storage/disk_pool.h"
+
+/* The VMs and storages that use a disk or a pool of this node, according to the configuration. */
+
+/* Errors: Q_ERROR_BUSY, which names the VM or storage. */
+bool disk_users_check_disk(ApiCall *call, const Disk *disk, GError **error);
+bool disk_users_check_pool(ApiCall *call, const DiskPool *pool, GError **error);
+
+/** disk_users_check_storage: whether the caller can add a storage for @pool, or this node to it. */
+bool disk_users_check_storage(ApiCall *call, const DiskPool *pool, GError **error);
+bool disk_users_add_storage(ApiCall *call, const DiskPool *pool, GError **error);
+
+/** disk_users_remove_storages: takes this node out of the storages on @pool. A storage without the
+ *  option `nodes` stays, since other nodes may have a pool of that name. */
+bool disk_users_remove_storages(ApiCall *call, const DiskPool *pool, GError **error);
