@@ -53,7 +53,7 @@ pki_verify_node(const char *cert_pem, const char *authorities_pem, const char *n
     bool valid = false;
 
     if (shown.count > 0 && is_current(shown.list[0], now_s)
-        && gnutls_x509_crt_check_hostname(shown.list[0], node) != 0) {
+        && (node == NULL || gnutls_x509_crt_check_hostname(shown.list[0], node) != 0)) {
         for (unsigned i = 0; i < authorities.count && !valid; i++) {
             valid = is_current(authorities.list[i], now_s)
                     && is_issued_by(shown.list[0], authorities.list[i]);

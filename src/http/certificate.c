@@ -86,6 +86,5 @@ http_certificate_is_member(GTlsCertificate *certificate, const char *node)
 
     g_object_get(certificate, "certificate-pem", &shown, NULL);
     /* While a CA is being renewed, the file has two. */
-    return pem != NULL && shown != NULL && node != NULL
-           && pki_verify_node(shown, pem, node, q_clock_wall_s());
+    return pem != NULL && shown != NULL && pki_verify_node(shown, pem, node, q_clock_wall_s());
 }

@@ -18,6 +18,8 @@ test_verify(void)
 
     g_assert_true(pki_verify_node(cert, ca, "node1", then_s));
     g_assert_true(pki_verify_node(cert, both, "node1", then_s));
+    g_assert_true(pki_verify_node(cert, ca, NULL, then_s));
+    g_assert_false(pki_verify_node(cert, other_ca, NULL, then_s));
     g_assert_false(pki_verify_node(cert, ca, "node2", then_s));
     g_assert_false(pki_verify_node(cert, other_ca, "node1", then_s));
     g_assert_false(pki_verify_node(cert, ca, "node1", then_s - (2 * day_s)));
