@@ -81,6 +81,13 @@ on_quorum(gpointer data)
 }
 
 static void
+on_link_conditions(const char *text, gpointer data)
+{
+    cfs_status_set_own(((CfsDaemon *)data)->status, NODE_CONDITIONS_SOURCE_PREFIX "links", text,
+                       NULL); /* within the limits */
+}
+
+static void
 on_status(const char *node, const char *key, const char *value, gpointer data)
 {
     CfsDaemon *daemon = data;
@@ -217,7 +224,10 @@ cfs_daemon_new(const CfsDaemonSetup *setup, GError **error)
     g_autofree char *version = g_strdup_printf("%s %s", q_version(), q_commit());
     cfs_status_set_own(daemon->status, Q_VERSION_STATUS_KEY, version, NULL); /* within the limits */
     daemon->relay = cfs_relay_new(daemon->host, daemon->status);
-    CfsHostEvents events = { .visible = on_visible, .quorum = on_quorum, .data = daemon };
+    CfsHostEvents events = { .visible = on_visible,
+                             .quorum = on_quorum,
+                             .link_conditions = on_link_conditions,
+                             .data = daemon };
     cfs_host_listen(daemon->host, &events);
     cfs_status_follow(daemon->status, daemon->clustered && daemon->corosync);
     if (setup->conf_path != NULL && !setup->host.local) {

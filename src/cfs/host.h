@@ -14,6 +14,8 @@ typedef struct {
     void (*visible)(const ReplicaEffect *effect, gpointer data);
     /* Quorum, view or the list of voters changed. */
     void (*quorum)(gpointer data);
+    /* The faults of this node's Corosync links changed. @text: of node_conditions_text() */
+    void (*link_conditions)(const char *text, gpointer data);
     gpointer data;
 } CfsHostEvents;
 
@@ -80,3 +82,7 @@ const char *cfs_host_boot(const CfsHost *host);
 uint32_t cfs_host_node_id(const CfsHost *host);
 Clocks cfs_host_clocks(void);
 char *cfs_host_disk_error(CfsHost *host); /* (transfer full) (nullable): if the disk is bad now */
+
+/** cfs_host_unusable_links: a bit for each link to @node_id that is faulty or down while another
+ *  one is sound */
+unsigned cfs_host_unusable_links(const CfsHost *host, uint32_t node_id);

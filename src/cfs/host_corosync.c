@@ -1,6 +1,7 @@
 #include "cfs/host_priv.h"
 #include <string.h>
 #include "cluster/corosync_conf.h"
+#include "cluster/link_guard.h"
 #include "sys/log.h"
 
 /* Corosync's side of the host: two groups and the quorum flag. */
@@ -176,6 +177,24 @@ must_begin_anew(const CfsHost *host)
     return replica_alone(host->replica) || (id != 0 && id != host->node_id);
 }
 
+static void
+on_link_conditions(const char *text, gpointer data)
+{
+    const CfsHost *host = data;
+
+    if (host->events.link_conditions != NULL) {
+        host->events.link_conditions(text, host->events.data);
+    }
+}
+
+unsigned
+cfs_host_unusable_links(const CfsHost *host, uint32_t node_id)
+{
+    return host->link_guard != NULL
+               ? link_health_unusable(link_guard_health(host->link_guard), node_id)
+               : 0;
+}
+
 static gboolean
 follow_config(gpointer data)
 {
@@ -186,7 +205,8 @@ follow_config(gpointer data)
         q_notice("this node has created a cluster");
         cfs_host_begin_anew(host);
     } else if (!replica_alone(host->replica) && host->main_group == NULL) {
-        host->partial_partition = partial_partition_new();
+        host->link_guard = link_guard_new(on_link_conditions, host);
+        host->partial_partition = partial_partition_new(host->link_guard);
         host->votequorum = cluster_votequorum_new(on_flag, host);
         host->bulk_group = cluster_cpg_new(BULK_GROUP, &bulk_events, host);
         host->main_group = cluster_cpg_new(MAIN_GROUP, &main_events, host);
@@ -214,4 +234,5 @@ cfs_host_leave_corosync(CfsHost *host)
     g_clear_pointer(&host->bulk_group, cluster_cpg_free);
     g_clear_pointer(&host->votequorum, cluster_votequorum_free);
     g_clear_pointer(&host->partial_partition, partial_partition_free);
+    g_clear_pointer(&host->link_guard, link_guard_free);
 }

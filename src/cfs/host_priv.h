@@ -39,6 +39,7 @@ struct CfsHost {
     ClusterCpg *main_group;
     ClusterCpg *bulk_group;
     ClusterVotequorum *votequorum;
+    LinkGuard *link_guard;
     PartialPartition *partial_partition;
     guint follow_source;
     GCancellable *witness_task; /* of all questions to the witness; NULL: none was asked */

@@ -241,18 +241,33 @@ node_address(CfsVirtual *virtual, const CorosyncNode *node)
     return told != NULL ? told : node->addr[0];
 }
 
-/* (transfer full): by which to reach it, the one that it is known by first */
+static bool
+is_on_links(const CorosyncNode *node, const char *address, unsigned links)
+{
+    for (int link = 0; link < COROSYNC_LINKS; link++) {
+        if ((links >> link & 1) != 0 && g_strcmp0(node->addr[link], address) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* (transfer full): by which to reach it: the one that it is known by first, and those on the links
+ * in @unusable last */
 static JsonArray *
-node_addresses(const CorosyncNode *node, const char *known)
+node_addresses(const CorosyncNode *node, const char *known, unsigned unusable)
 {
     JsonArray *all = json_array_new();
 
-    if (known != NULL) {
-        json_array_add_string_element(all, known);
-    }
-    for (int link = 0; link < COROSYNC_LINKS; link++) {
-        if (node->addr[link] != NULL && g_strcmp0(node->addr[link], known) != 0) {
-            json_array_add_string_element(all, node->addr[link]);
+    for (int last = 0; last < 2; last++) {
+        if (known != NULL && is_on_links(node, known, unusable) == last) {
+            json_array_add_string_element(all, known);
+        }
+        for (int link = 0; link < COROSYNC_LINKS; link++) {
+            if (node->addr[link] != NULL && g_strcmp0(node->addr[link], known) != 0
+                && is_on_links(node, node->addr[link], unusable) == last) {
+                json_array_add_string_element(all, node->addr[link]);
+            }
         }
     }
     return all;
@@ -288,7 +303,9 @@ cfs_virtual_members_json(CfsVirtual *virtual)
         }
         const char *address = node_address(virtual, node);
         q_json_set_optional(row, "ip", address);
-        json_object_set_array_member(row, "addresses", node_addresses(node, address));
+        json_object_set_array_member(
+            row, "addresses",
+            node_addresses(node, address, cfs_host_unusable_links(virtual->host, node->id)));
         json_object_set_object_member(list, node->name, row);
     }
     json_object_set_object_member(all, "cluster", cluster);

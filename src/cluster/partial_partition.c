@@ -1,18 +1,18 @@
 #include "cluster/partial_partition.h"
 #include <unistd.h>
 #include "cluster/core/step_back.h"
-#include "cluster/ping.h"
-#include "cluster/sight.h"
+#include "cluster/link_guard.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 #include "sys/paths.h"
 #include "sys/process.h"
 #include "sys/realtime.h"
 
-enum { LOOK_MS = STEP_BACK_POLL_MS, STALL_MS = 300, NFT_MS = 2000, PRIORITY = 1 };
+enum { LOOK_MS = STEP_BACK_POLL_MS, RETRY_MS = 1000, STALL_MS = 300, NFT_MS = 2000, PRIORITY = 1 };
 
 struct PartialPartition {
     StepBack *step_back;
+    LinkGuard *links;
     bool quorate;
     Sight *sight;       /* the last; NULL: none yet */
     PingSocket *socket; /* NULL: none */
@@ -118,6 +118,12 @@ on_ping(const Ping *ping, gpointer data)
     }
 }
 
+static void
+on_probe(const LinkProbe *probe, gpointer data)
+{
+    link_guard_receive(((PartialPartition *)data)->links, probe);
+}
+
 /* A node that joins another cluster gets that one's key. */
 static void
 follow_corosync(PartialPartition *partition, const Sight *sight)
@@ -133,10 +139,12 @@ follow_corosync(PartialPartition *partition, const Sight *sight)
     g_clear_pointer(&partition->key, g_bytes_unref);
     partition->port = port;
     partition->key = g_bytes_ref(sight->key);
-    partition->socket = ping_socket_new(port, partition->key, on_ping, partition, &error);
+    partition->socket = ping_socket_new(port, partition->key, (PingReceived){ on_ping, on_probe },
+                                        partition, &error);
     if (partition->socket == NULL) {
-        q_warn("cannot use UDP port %u: %s; partial partitions cannot be resolved without it", port,
-               error->message);
+        q_warn("cannot use UDP port %u: %s; partial partitions and faulty links cannot be handled "
+               "without it",
+               port, error->message);
     }
 }
 
@@ -171,6 +179,17 @@ look_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancellab
     g_task_return_pointer(task, sight, (GDestroyNotify)sight_free);
 }
 
+/* A member with a lossy port leaves by itself. A healthy node must not step back for it. */
+static void
+excuse_faulty_members(const LinkHealth *health, RingView *view)
+{
+    for (size_t i = 0; i < view->count; i++) {
+        RingPeer *peer = &view->peers[i];
+
+        peer->heard = peer->heard || (peer->member && link_health_blames(health, peer->id));
+    }
+}
+
 static void
 on_looked(GObject *source, GAsyncResult *result, gpointer data)
 {
@@ -186,11 +205,14 @@ on_looked(GObject *source, GAsyncResult *result, gpointer data)
     partition->sight = sight;
     sight->view.quorate = partition->quorate;
     follow_corosync(partition, sight);
+    link_guard_see(partition->links, sight, partition->socket);
+    excuse_faulty_members(link_guard_health(partition->links), &sight->view);
     bool stalled = partition->sent_ms != 0 && now_ms - partition->sent_ms >= STALL_MS;
     StepBackDecision decision = step_back_poll(partition->step_back, &sight->view, stalled, now_ms);
     carry_out(partition, decision);
     if (partition->look_source == 0) {
-        look_in(partition, (guint)decision.next_poll_ms);
+        look_in(partition, (guint)(sight->is_complete ? decision.next_poll_ms
+                                                      : MIN(decision.next_poll_ms, RETRY_MS)));
     }
 }
 
@@ -259,10 +281,11 @@ partial_partition_changed(PartialPartition *partition)
 }
 
 PartialPartition *
-partial_partition_new(void)
+partial_partition_new(LinkGuard *links)
 {
     PartialPartition *partition = g_new0(PartialPartition, 1);
 
+    partition->links = links;
     partition->step_back =
         step_back_new((uint64_t)g_random_int() << 32 | g_random_int(), send_ping, partition);
     partition->nft = g_thread_pool_new(run_nft, NULL, 1, FALSE, NULL);

@@ -1,6 +1,8 @@
 #pragma once
 #include <stdbool.h>
 
+typedef struct LinkGuard LinkGuard;
+
 /*
  * Runs cluster/core/step_back.h in quorate-cfsd: polls Corosync, exchanges pings on the UDP port
  * below that of link 0, and drops Corosync's packets with nftables. The kernel lifts that block
@@ -8,7 +10,9 @@
  */
 typedef struct PartialPartition PartialPartition;
 
-PartialPartition *partial_partition_new(void);
+/** partial_partition_new: @links: must outlive it; it shares the socket and the polls of Corosync
+ */
+PartialPartition *partial_partition_new(LinkGuard *links);
 void partial_partition_free(PartialPartition *partition); /* NULL is fine */
 
 /** partial_partition_quorum: only who has no quorum is left out. */

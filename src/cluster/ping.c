@@ -1,12 +1,22 @@
 #include "cluster/ping.h"
 #include <netinet/in.h>
+#include <string.h>
+#include <sys/socket.h>
 #include "base/wire.h"
 #include "sys/loop.h"
 
 /* Corosync signs its own packets with the same key: neither can be taken for the other. */
 #define PURPOSE "quorate ping 1"
 
-enum { SIGNATURE_BYTES = 32, DATAGRAM_MAX = 512, FAMILIES = 2 };
+enum {
+    SIGNATURE_BYTES = 32,
+    PING_MAX_BYTES = 512,
+    FAMILIES = 2,
+    PROBE_MARK = 0x80, /* the first byte, in place of a PingKind; one more for an echo */
+    PROBE_HEADER_BYTES = 30,
+    BATCH_MAX = 256,
+    BUFFER_BYTES = 8 * 1024 * 1024,
+};
 
 struct PingSocket {
     uint16_t port;
@@ -15,6 +25,7 @@ struct PingSocket {
     GSource *sources[FAMILIES];
     PingReceived received;
     gpointer data;
+    char datagram[LINK_PROBE_MAX_BYTES];
 };
 
 /* ------------------------------------------------------------------ datagrams */
@@ -94,21 +105,89 @@ ping_decode(Ping *ping, const void *data, size_t length, GBytes *key)
     return q_reader_done(&reader) && ping->kind <= PING_REPORT;
 }
 
+GBytes *
+ping_encode_probe(const LinkProbe *probe, GBytes *key)
+{
+    g_autoptr(GByteArray) header = g_byte_array_new();
+    size_t length = MAX(probe->bytes, LINK_PROBE_SMALL_BYTES);
+    uint8_t *datagram = g_malloc0(length);
+
+    q_put_u8(header, PROBE_MARK + probe->is_echo);
+    q_put_u32(header, probe->from);
+    q_put_u32(header, probe->to);
+    q_put_u8(header, probe->link);
+    q_put_u8(header, (uint8_t)probe->kind);
+    q_put_u64(header, probe->nonce);
+    q_put_u32(header, probe->round);
+    q_put_u32(header, (uint32_t)length);
+    q_put_u8(header, probe->hears);
+    q_put_u8(header, probe->own_faults);
+    q_put_u8(header, probe->troubled);
+    g_assert(header->len == PROBE_HEADER_BYTES);
+    memcpy(datagram, header->data, PROBE_HEADER_BYTES);
+    sign(datagram, PROBE_HEADER_BYTES, key, datagram + PROBE_HEADER_BYTES);
+    return g_bytes_new_take(datagram, length);
+}
+
+bool
+ping_decode_probe(LinkProbe *probe, const void *data, size_t length, GBytes *key)
+{
+    QReader reader;
+
+    if (length < LINK_PROBE_SMALL_BYTES || (*(const uint8_t *)data & ~1) != PROBE_MARK
+        || !is_signed(data, PROBE_HEADER_BYTES, key)) {
+        return false;
+    }
+    q_reader_init(&reader, data, PROBE_HEADER_BYTES);
+    probe->is_echo = q_get_u8(&reader) != PROBE_MARK;
+    probe->from = q_get_u32(&reader);
+    probe->to = q_get_u32(&reader);
+    probe->link = q_get_u8(&reader);
+    probe->kind = q_get_u8(&reader);
+    probe->nonce = q_get_u64(&reader);
+    probe->round = q_get_u32(&reader);
+    probe->bytes = q_get_u32(&reader);
+    probe->hears = q_get_u8(&reader);
+    probe->own_faults = q_get_u8(&reader);
+    probe->troubled = q_get_u8(&reader);
+    return probe->bytes == length;
+}
+
 /* ------------------------------------------------------------------ the socket */
 
-/* One at a time: a flood gets no more of the loop than anybody else. */
+/* In limited batches: a busy main loop must not lose probes, and a flood must not starve it. */
 static gboolean
 on_readable(GSocket *socket, GIOCondition condition, gpointer data)
 {
     PingSocket *pings = data;
-    char datagram[DATAGRAM_MAX];
-    gssize length = g_socket_receive(socket, datagram, sizeof datagram, NULL, NULL);
-    Ping ping;
 
-    if (length > 0 && ping_decode(&ping, datagram, (size_t)length, pings->key)) {
-        pings->received(&ping, pings->data);
+    for (int i = 0; i < BATCH_MAX; i++) {
+        ssize_t length =
+            recv(g_socket_get_fd(socket), pings->datagram, sizeof pings->datagram, MSG_DONTWAIT);
+        LinkProbe probe;
+        Ping ping;
+
+        if (length < 0) {
+            break;
+        }
+        if (ping_decode_probe(&probe, pings->datagram, (size_t)length, pings->key)) {
+            pings->received.probe(&probe, pings->data);
+        } else if (length <= PING_MAX_BYTES
+                   && ping_decode(&ping, pings->datagram, (size_t)length, pings->key)) {
+            pings->received.ping(&ping, pings->data);
+        }
     }
     return G_SOURCE_CONTINUE;
+}
+
+/* An overflow would look like packet loss. Datagrams for an unreachable neighbour wait in the send
+ * buffer for seconds. */
+static void
+enlarge_buffer(GSocket *socket, int privileged_option, int option)
+{
+    if (!g_socket_set_option(socket, SOL_SOCKET, privileged_option, BUFFER_BYTES, NULL)) {
+        g_socket_set_option(socket, SOL_SOCKET, option, BUFFER_BYTES, NULL);
+    }
 }
 
 static bool
@@ -124,6 +203,8 @@ listen_on(PingSocket *pings, GSocketFamily family, GError **error)
         return true; /* then Corosync has no link of this family either */
     }
     g_socket_set_blocking(socket, FALSE);
+    enlarge_buffer(socket, SO_RCVBUFFORCE, SO_RCVBUF);
+    enlarge_buffer(socket, SO_SNDBUFFORCE, SO_SNDBUF);
     if ((is_six && !g_socket_set_option(socket, IPPROTO_IPV6, IPV6_V6ONLY, 1, error))
         || !g_socket_bind(socket, address, FALSE, error)) {
         return false;
@@ -164,15 +245,30 @@ ping_socket_free(PingSocket *pings)
     g_free(pings);
 }
 
-void
-ping_socket_send(PingSocket *pings, const Ping *ping, GInetAddress *address)
+static void
+send_datagram(PingSocket *pings, GBytes *datagram, GInetAddress *address)
 {
     GSocket *socket = pings->sockets[g_inet_address_get_family(address) == G_SOCKET_FAMILY_IPV6];
     g_autoptr(GSocketAddress) to = g_inet_socket_address_new(address, pings->port);
-    g_autoptr(GBytes) datagram = ping_encode(ping, pings->key);
 
     if (socket != NULL) {
         g_socket_send_to(socket, to, g_bytes_get_data(datagram, NULL), g_bytes_get_size(datagram),
                          NULL, NULL);
     }
+}
+
+void
+ping_socket_send(PingSocket *pings, const Ping *ping, GInetAddress *address)
+{
+    g_autoptr(GBytes) datagram = ping_encode(ping, pings->key);
+
+    send_datagram(pings, datagram, address);
+}
+
+void
+ping_socket_send_probe(PingSocket *pings, const LinkProbe *probe, GInetAddress *address)
+{
+    g_autoptr(GBytes) datagram = ping_encode_probe(probe, pings->key);
+
+    send_datagram(pings, datagram, address);
 }

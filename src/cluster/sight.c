@@ -3,83 +3,149 @@
 #include "cluster/cluster_paths.h"
 #include "cluster/heartbeat.h"
 
-enum { PORT = 5405 }; /* of link 0; the others follow (corosync.conf(5), mcastport) */
+enum {
+    PORT = 5405, /* of link 0; the others follow (corosync.conf(5), mcastport) */
+    KNET_HEADER_BYTES = 26,
+    KNET_CIPHER_BYTES = 17,
+    UNMEASURED_BYTES = 576, /* knet starts from the smallest MTU of IPv4 */
+};
+
+typedef struct {
+    cmap_handle_t map, stats;
+    bool failed; /* Corosync refuses requests while a new ring synchronizes */
+} Reader;
 
 static bool
-is_member(cmap_handle_t map, uint32_t id)
+has_read(Reader *reader, cs_error_t result)
+{
+    reader->failed = reader->failed || result == CS_ERR_TRY_AGAIN || result == CS_ERR_LIBRARY;
+    return result == CS_OK;
+}
+
+/* (transfer full) (nullable). A failed cmap_get_string() can leave a freed pointer behind. */
+static char *
+read_string(Reader *reader, const char *key)
+{
+    char *text = NULL;
+
+    return has_read(reader, cmap_get_string(reader->map, key, &text)) ? text : NULL;
+}
+
+static bool
+is_member(Reader *reader, uint32_t id)
 {
     g_autofree char *key = g_strdup_printf("runtime.members.%u.status", id);
-    char *status = NULL;
-    bool joined = cmap_get_string(map, key, &status) == CS_OK && strcmp(status, "joined") == 0;
+    g_autofree char *status = read_string(reader, key);
 
-    free(status);
-    return joined;
+    return g_strcmp0(status, "joined") == 0;
 }
 
 /* The node list may have names; here they are resolved: "r(0) ip(10.0.0.1) r(1) ip(10.0.1.1) ". */
 static GInetAddress *
-address_on(cmap_handle_t map, uint32_t id, int link)
+address_on(Reader *reader, uint32_t id, int link)
 {
     g_autofree char *key = g_strdup_printf("runtime.members.%u.ip", id);
     g_autofree char *before = g_strdup_printf("r(%d) ip(", link);
-    GInetAddress *address = NULL;
-    char *all = NULL;
+    g_autofree char *all = read_string(reader, key);
 
-    if (cmap_get_string(map, key, &all) == CS_OK && strstr(all, before) != NULL) {
-        char *text = strstr(all, before) + strlen(before);
-        text[strcspn(text, ")")] = '\0';
-        address = g_inet_address_new_from_string(text);
+    if (all == NULL || strstr(all, before) == NULL) {
+        return NULL;
     }
-    free(all);
-    return address;
+    char *text = strstr(all, before) + strlen(before);
+    text[strcspn(text, ")")] = '\0';
+    return g_inet_address_new_from_string(text);
 }
 
 /* For a node that has not been a member since Corosync started. */
 static GInetAddress *
-listed_address(cmap_handle_t map, unsigned index, int link)
+listed_address(Reader *reader, unsigned index, int link)
 {
     g_autofree char *key = g_strdup_printf("nodelist.node.%u.ring%d_addr", index, link);
-    char *text = NULL;
-    GInetAddress *address =
-        cmap_get_string(map, key, &text) == CS_OK ? g_inet_address_new_from_string(text) : NULL;
+    g_autofree char *text = read_string(reader, key);
 
-    free(text);
-    return address;
+    return text != NULL ? g_inet_address_new_from_string(text) : NULL;
+}
+
+static char *
+listed_name(Reader *reader, unsigned index, uint32_t id)
+{
+    g_autofree char *key = g_strdup_printf("nodelist.node.%u.name", index);
+    char *name = read_string(reader, key);
+
+    return name != NULL ? name : g_strdup_printf("node %u", id);
+}
+
+/* What knet adds to its data MTU: a header, a signature, and a salt with a byte of padding. */
+static uint32_t
+overhead_bytes(Reader *reader)
+{
+    static const struct {
+        const char *name;
+        uint32_t bytes;
+    } hashes[] = {
+        { "md5", 16 }, { "sha1", 20 }, { "sha256", 32 }, { "sha384", 48 }, { "sha512", 64 }
+    };
+    g_autofree char *secauth = read_string(reader, "totem.secauth");
+    g_autofree char *hash = read_string(reader, "totem.crypto_hash");
+    g_autofree char *cipher = read_string(reader, "totem.crypto_cipher");
+    bool by_default = g_strcmp0(secauth, "on") == 0; /* aes256 and sha256 */
+    bool encrypts = cipher != NULL ? strcmp(cipher, "none") != 0 : by_default;
+    uint32_t bytes = KNET_HEADER_BYTES + (encrypts ? KNET_CIPHER_BYTES : 0);
+
+    for (size_t i = 0; i < G_N_ELEMENTS(hashes); i++) {
+        if (g_strcmp0(hash == NULL && by_default ? "sha256" : hash, hashes[i].name) == 0) {
+            bytes += hashes[i].bytes;
+        }
+    }
+    return bytes;
+}
+
+static uint32_t
+measured_bytes(const Sight *sight, Reader *reader, uint32_t id, int link)
+{
+    g_autofree char *key = g_strdup_printf("stats.knet.node%u.link%d.mtu", id, link);
+    uint32_t data_bytes = 0;
+
+    has_read(reader, cmap_get_uint32(reader->stats, key, &data_bytes));
+    return data_bytes > UNMEASURED_BYTES ? data_bytes + sight->overhead_bytes : 0;
 }
 
 static void
-see_peer(Sight *sight, cmap_handle_t map, cmap_handle_t stats, unsigned index, RingPeer seen)
+see_peer(Sight *sight, Reader *reader, unsigned index, RingPeer seen)
 {
-    SightPeer peer = { .id = seen.id, .link = cluster_heartbeat_link(stats, seen.id) };
+    SightPeer peer = { .id = seen.id,
+                       .name = listed_name(reader, index, seen.id),
+                       .link = cluster_heartbeat_link(reader->stats, seen.id) };
 
     for (int link = 0; link < SIGHT_LINKS; link++) {
-        if (peer.link < 0 || peer.link == link) {
-            GInetAddress *address = address_on(map, seen.id, link);
-            peer.addresses[link] = address != NULL ? address : listed_address(map, index, link);
+        if ((sight->links >> link & 1) != 0) {
+            GInetAddress *address = address_on(reader, seen.id, link);
+            peer.addresses[link] = address != NULL ? address : listed_address(reader, index, link);
+            peer.full_bytes[link] = measured_bytes(sight, reader, seen.id, link);
         }
     }
     g_array_append_val(sight->peers, peer);
-    seen.member = is_member(map, seen.id);
+    seen.member = is_member(reader, seen.id);
     seen.heard = peer.link >= 0;
     sight->view.peers[sight->view.count++] = seen;
 }
 
 static void
-see_nodes(Sight *sight, cmap_handle_t map, cmap_handle_t stats)
+see_nodes(Sight *sight, Reader *reader)
 {
     for (unsigned i = 0;; i++) {
         g_autofree char *key = g_strdup_printf("nodelist.node.%u.nodeid", i);
         g_autofree char *votes_key = g_strdup_printf("nodelist.node.%u.quorum_votes", i);
         uint32_t id, votes = 1;
 
-        if (cmap_get_uint32(map, key, &id) != CS_OK) {
+        if (!has_read(reader, cmap_get_uint32(reader->map, key, &id))) {
             return;
         }
-        cmap_get_uint32(map, votes_key, &votes);
+        has_read(reader, cmap_get_uint32(reader->map, votes_key, &votes));
         if (id == sight->view.own) {
             sight->view.own_votes = votes;
         } else if (sight->view.count < RING_PEERS_MAX) {
-            see_peer(sight, map, stats, i, (RingPeer){ .id = id, .votes = votes });
+            see_peer(sight, reader, i, (RingPeer){ .id = id, .votes = votes });
         }
     }
 }
@@ -95,16 +161,21 @@ read_key(void)
 }
 
 static void
-see_settings(Sight *sight, cmap_handle_t map)
+see_settings(Sight *sight, Reader *reader)
 {
     sight->key = read_key();
-    cmap_get_uint32(map, "runtime.votequorum.this_node_id", &sight->view.own);
-    cmap_get_uint32(map, "runtime.config.totem.token", &sight->view.token_ms);
+    sight->overhead_bytes = overhead_bytes(reader);
+    cmap_get_uint32(reader->map, "runtime.votequorum.this_node_id", &sight->view.own);
+    cmap_get_uint32(reader->map, "runtime.config.totem.token", &sight->view.token_ms);
     for (int link = 0; link < SIGHT_LINKS; link++) {
         g_autofree char *key = g_strdup_printf("totem.interface.%d.mcastport", link);
+        g_autofree char *listed = g_strdup_printf("nodelist.node.0.ring%d_addr", link);
         uint16_t port = 0;
 
-        cmap_get_uint16(map, key, &port);
+        if (has_read(reader, cmap_get(reader->map, listed, NULL, NULL, NULL))) {
+            sight->links |= 1U << link;
+        }
+        has_read(reader, cmap_get_uint16(reader->map, key, &port));
         sight->ports[link] = port != 0 ? port : (uint16_t)(PORT + link);
     }
 }
@@ -112,6 +183,7 @@ see_settings(Sight *sight, cmap_handle_t map)
 static void
 peer_clear(gpointer data)
 {
+    g_free(((SightPeer *)data)->name);
     for (int link = 0; link < SIGHT_LINKS; link++) {
         g_clear_object(&((SightPeer *)data)->addresses[link]);
     }
@@ -121,17 +193,18 @@ Sight *
 sight_take(void)
 {
     Sight *sight = g_new0(Sight, 1);
-    cmap_handle_t map, stats;
+    Reader reader = { 0 };
 
     sight->peers = g_array_new(FALSE, FALSE, sizeof(SightPeer));
     g_array_set_clear_func(sight->peers, peer_clear);
-    if (cmap_initialize(&map) == CS_OK) {
-        if (cmap_initialize_map(&stats, CMAP_MAP_STATS) == CS_OK) {
-            see_settings(sight, map);
-            see_nodes(sight, map, stats);
-            cmap_finalize(stats);
+    if (cmap_initialize(&reader.map) == CS_OK) {
+        if (cmap_initialize_map(&reader.stats, CMAP_MAP_STATS) == CS_OK) {
+            see_settings(sight, &reader);
+            see_nodes(sight, &reader);
+            sight->is_complete = sight->view.own != 0 && !reader.failed;
+            cmap_finalize(reader.stats);
         }
-        cmap_finalize(map);
+        cmap_finalize(reader.map);
     }
     return sight;
 }

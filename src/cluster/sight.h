@@ -10,6 +10,9 @@ enum { SIGHT_LINKS = 8 };
 
 typedef struct {
     uint32_t id;
+    char *name;
+    /* The largest UDP payload that Corosync sends on each link; 0: it has not measured it. */
+    uint32_t full_bytes[SIGHT_LINKS];
     int link;                             /* the lowest that is up; -1: none */
     GInetAddress *addresses[SIGHT_LINKS]; /* NULL: no such link, or only a name is known */
 } SightPeer;
@@ -17,8 +20,11 @@ typedef struct {
 typedef struct {
     RingView view;               /* but for `quorate` */
     uint16_t ports[SIGHT_LINKS]; /* UDP, by link */
-    GBytes *key;   /* that it signs its packets with; NULL: it has none in the usual file */
-    GArray *peers; /* SightPeer */
+    unsigned links;              /* a bit for each that is configured */
+    uint32_t overhead_bytes;     /* that knet adds to a packet */
+    GBytes *key;      /* that it signs its packets with; NULL: it has none in the usual file */
+    GArray *peers;    /* SightPeer */
+    bool is_complete; /* Corosync has responded to every request */
 } Sight;
 
 /** sight_take: some forty questions, and each waits for a stopped Corosync: for a thread.

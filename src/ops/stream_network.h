@@ -17,3 +17,8 @@ char *stream_address_there(Ops *ops, const char *node, const char *network, GErr
 /** stream_open: a tunnel through @network (nullable): a ReplicationOpen with the Ops as data. */
 GIOStream *stream_open(const char *node, const char *network, const char *path, gpointer data,
                        GError **error);
+
+/** stream_detour_network: (transfer full) (nullable): a network of one address of @node, on another
+ *  Corosync link, if its usual address is behind a faulty link or a lost uplink. May take seconds.
+ */
+char *stream_detour_network(CfsClient *cfs, const char *node);

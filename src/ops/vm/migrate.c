@@ -89,6 +89,14 @@ say_stamped(const char *line, gpointer ops)
     }
 }
 
+static char *
+default_network(CfsClient *cfs, const char *target)
+{
+    char *configured = datacenter_network(cfs, "migration");
+
+    return configured != NULL ? configured : stream_detour_network(cfs, target);
+}
+
 bool
 vm_migrate(Ops *ops, const GuestCall *guest, const VmMigrate *options, GError **error)
 {
@@ -99,8 +107,7 @@ vm_migrate(Ops *ops, const GuestCall *guest, const VmMigrate *options, GError **
     VmMigratePeer asker = { ops, target, guest->vmid };
     int64_t kib_s = bwlimit >= 0 ? bwlimit : bandwidth_limit(guest->cfs, "migration", storages);
     g_autofree char *address = cfs_node_address(guest->cfs, target);
-    g_autofree char *fallback =
-        network == NULL ? datacenter_network(guest->cfs, "migration") : NULL;
+    g_autofree char *fallback = network == NULL ? default_network(guest->cfs, target) : NULL;
     GuestPace pace = { .cfs = guest->cfs, .shared = bwlimit < 0 };
     GuestMigrate job = {
         .call = *guest,

@@ -4,6 +4,7 @@ cluster_tests = {
   'join_client': cluster_dep,
   'join_token': cluster_dep,
   'link_flaps': cluster_heartbeat_dep,
+  'link_health': cluster_core_dep,
   'link_report': cluster_heartbeat_dep,
   'partial_partition': cluster_core_dep,
   'ping': cluster_corosync_dep,

@@ -50,11 +50,43 @@ test_forgeries(void)
     }
 }
 
+static void
+test_probe(void)
+{
+    const LinkProbe echo = { .from = 1,
+                             .to = 70000,
+                             .is_echo = true,
+                             .link = 7,
+                             .kind = LINK_PROBE_FULL,
+                             .nonce = G_MAXUINT64,
+                             .round = 9,
+                             .bytes = 1472,
+                             .troubled = 2 };
+    g_autoptr(GBytes) key = key_of("ours");
+    g_autoptr(GBytes) other = key_of("theirs");
+    gsize length;
+    g_autofree uint8_t *data = g_bytes_unref_to_data(ping_encode_probe(&echo, key), &length);
+    LinkProbe probe;
+    Ping ping;
+
+    g_assert_cmpuint(length, ==, echo.bytes);
+    g_assert_true(ping_decode_probe(&probe, data, length, key));
+    g_assert_true(probe.is_echo && probe.to == 70000 && probe.link == 7
+                  && probe.kind == LINK_PROBE_FULL);
+    g_assert_true(probe.nonce == G_MAXUINT64 && probe.round == 9 && probe.troubled == 2);
+    g_assert_false(ping_decode(&ping, data, length, key));
+    g_assert_false(ping_decode_probe(&probe, data, length, other));
+    g_assert_false(ping_decode_probe(&probe, data, length - 1, key));
+    data[5] ^= 1;
+    g_assert_false(ping_decode_probe(&probe, data, length, key));
+}
+
 int
 main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/ping/round-trip", test_round_trip);
     g_test_add_func("/ping/forgeries", test_forgeries);
+    g_test_add_func("/ping/probe", test_probe);
     return g_test_run();
 }
