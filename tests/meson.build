@@ -8,7 +8,7 @@ unit_folders = [
   'witness', 'witness/core',
   'backup/core', 'backup',
   'base', 'sys', 'cfs/core', 'cfs', 'ha/core', 'ha', 'sim', 'guest', 'replication/core', 'replication', 'network/core', 'firewall', 'view', 'stats', 'storage', 'cluster',
-  'needs', 'sdn', 'notify', 'access', 'task', 'console', 'ops', 'api', 'http', 'cli', 'lab',
+  'needs', 'netdev', 'sdn', 'notify', 'access', 'task', 'console', 'ops', 'api', 'http', 'cli', 'lab',
 ]
 foreach folder : unit_folders
   if fs.exists('unit' / folder / 'meson.build')

@@ -4,7 +4,7 @@ typedef struct {
     HaConfig *config;
     const GuestNeeds *needs;
     const GPtrArray *nodes;
-    GStrvBuilder *unfit, *leaves; /* NULL while they are empty */
+    GStrvBuilder *unfit, *leaves, *no_uplink; /* NULL while they are empty */
     bool leaves_lost_storage;
     GuestMigrationOptions migration;
 } Fitness;
@@ -146,6 +146,7 @@ ha_fitness_apply(HaConfig *config, const GuestNeeds *needs, const GPtrArray *nod
 
     g_clear_pointer(&config->unfit, g_strfreev);
     g_clear_pointer(&config->leaves, g_strfreev);
+    g_clear_pointer(&config->no_uplink, g_strfreev);
     if (config->obstacles != NULL) {
         g_hash_table_unref(g_steal_pointer(&config->obstacles));
     }
@@ -158,6 +159,9 @@ ha_fitness_apply(HaConfig *config, const GuestNeeds *needs, const GPtrArray *nod
     for (guint i = 0; i < nodes->len; i++) {
         const GuestNode *node = nodes->pdata[i];
 
+        if (guest_needs_lack_uplink(needs, node)) {
+            add_name(&fitness.no_uplink, node->name);
+        }
         if (g_strcmp0(node->name, config->node) == 0) {
             fitness.migration.source = node;
             judge_home(&fitness, node);
@@ -174,4 +178,5 @@ ha_fitness_apply(HaConfig *config, const GuestNeeds *needs, const GPtrArray *nod
     }
     config->unfit = end_names(fitness.unfit);
     config->leaves = end_names(fitness.leaves);
+    config->no_uplink = end_names(fitness.no_uplink);
 }

@@ -8,8 +8,8 @@
  * @nodes: (element-type GuestNode): the cluster, sorted by name, after guest_nodes_compare()
  * @leaves_lost_storage: its setting storage-loss is "relocate"
  *
- * Fills the fields of @config that say where it can go: unfit, leaves, obstacles, copies and
- * local_disks.
+ * Fills the fields of @config that say where it can go: unfit, leaves, obstacles, copies,
+ * local_disks and no_uplink.
  */
 void ha_fitness_apply(HaConfig *config, const GuestNeeds *needs, const GPtrArray *nodes,
                       bool leaves_lost_storage);

@@ -142,7 +142,7 @@ static void
 check_keys(const QSection *section, GPtrArray *warnings)
 {
     static const char known[] = "state group comment failback max_restart max_relocate probe "
-                                "depends max-loss storage-loss";
+                                "depends max-loss storage-loss network-loss";
     g_autoptr(GPtrArray) keys = q_section_keys(section);
 
     for (guint i = 0; i < keys->len; i++) {
@@ -156,7 +156,9 @@ check_keys(const QSection *section, GPtrArray *warnings)
             complain(warnings, section, "%s '%s' is not a number; using 1", key, value);
         } else if (strcmp(key, "failback") == 0 && !q_parse_bool(value, &yes)) {
             complain(warnings, section, "%s '%s' is neither 0 nor 1; using 1", key, value);
-        } else if (strcmp(key, "storage-loss") == 0 && !q_is_word_of("report relocate", value)) {
+        } else if ((strcmp(key, "storage-loss") == 0 && !q_is_word_of("report relocate", value))
+                   || (strcmp(key, "network-loss") == 0
+                       && !q_is_word_of("report migrate relocate", value))) {
             complain(warnings, section, "%s '%s' is unknown; using report", key, value);
         }
     }
@@ -178,6 +180,8 @@ config_of_section(const QSection *section, GPtrArray *warnings)
     config->max_restart = (int)CLAMP(q_section_get_int(section, "max_restart", 1), 0, G_MAXINT16);
     config->max_relocate = (int)CLAMP(q_section_get_int(section, "max_relocate", 1), 0, G_MAXINT16);
     config->group = g_strdup(q_section_get(section, "group", NULL));
+    config->follows_uplink =
+        q_is_word_of("migrate relocate", q_section_get(section, "network-loss", "report"));
     config->max_loss_s = HA_LOSS_AUTO;
     if (!ha_loss_parse(q_section_get(section, "max-loss", "auto"), &config->max_loss_s)) {
         complain(warnings, section,

@@ -21,6 +21,7 @@ need_free(gpointer data)
     g_free(need->tag);
     g_free(need->snapshot);
     g_free(need->unsafe_cache);
+    g_free(need->bridge);
     g_free(need);
 }
 
@@ -187,7 +188,8 @@ add_network(GPtrArray *all, const GuestSection *section, const char *key)
         strcmp(q_property_get(net, "model", ""), "virtio") == 0 ? q_property_int(net, "mtu", 0) : 0;
     g_autofree char *subject =
         mtu > 1 ? g_strdup_printf("%s %" G_GINT64_FORMAT, bridge, mtu) : g_strdup(bridge);
-    add_need(all, NEED_HOST, key, "bridge", subject);
+    Need *need = add_need(all, NEED_HOST, key, "bridge", subject);
+    need->bridge = q_property_bool(net, "link_down", false) ? NULL : g_strdup(bridge);
     if (q_property_get(net, "tag", NULL) != NULL || q_property_get(net, "trunks", NULL) != NULL) {
         add_need(all, NEED_HOST, key, "tags", bridge);
     }

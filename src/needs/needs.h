@@ -118,6 +118,9 @@ GPtrArray *guest_needs_check_migration(const GuestNeeds *needs, const GuestNode 
  *  Returns: (transfer full) (element-type GuestObstacle) */
 GPtrArray *guest_needs_check_host(const GuestNeeds *needs, const GuestNode *node, bool live);
 
+/** guest_needs_lack_uplink: a bridge of a connected NIC has lost its uplink on @node */
+bool guest_needs_lack_uplink(const GuestNeeds *needs, const GuestNode *node);
+
 /** guest_local_devices: (transfer full) (element-type utf8): keys that name a device or directory
  *  of the host, with or without a mapping */
 GPtrArray *guest_local_devices(const GuestSection *section);

@@ -21,6 +21,7 @@ typedef struct {
     char *tag;          /* NEED_DISK on a storage: guest_replica_tag() */
     char *snapshot;     /* (nullable): the snapshot that names it */
     char *unsafe_cache; /* (nullable): a cache mode that HA refuses on shared storage */
+    char *bridge;       /* (nullable): of a NIC that is connected */
     bool owned;         /* its name says that it belongs to this VM */
     bool shared;        /* shared=1 */
     bool replicate;

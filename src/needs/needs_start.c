@@ -190,15 +190,42 @@ check_firewall(GPtrArray *obstacles, const NeedList *list, const GuestNode *node
     }
 }
 
+static const NodeCondition *
+lost_uplink(const Need *need, const GuestNode *node)
+{
+    return need->bridge != NULL ? node_conditions_find(node->conditions, NODE_UPLINK, need->bridge)
+                                : NULL;
+}
+
+bool
+guest_needs_lack_uplink(const GuestNeeds *needs, const GuestNode *node)
+{
+    for (guint i = 0; node->conditions->len > 0 && i < needs->current->all->len; i++) {
+        if (lost_uplink(needs->current->all->pdata[i], node) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The conditions that keep a VM from coming to a node. They do not stop one that is there. */
 static void
-check_conditions(GPtrArray *obstacles, const GuestNode *node)
+check_conditions(GPtrArray *obstacles, const NeedList *list, const GuestNode *node)
 {
     const NodeCondition *disk = node_conditions_find(node->conditions, NODE_CANNOT_WRITE, NULL);
 
     if (disk != NULL) {
         obstacles_add(obstacles, GUEST_OBSTACLE_OTHER, NULL, "node '%s' takes no VMs: %s",
                       node->name, disk->text);
+    }
+    for (guint i = 0; node->conditions->len > 0 && i < list->all->len; i++) {
+        const Need *need = list->all->pdata[i];
+        const NodeCondition *uplink = lost_uplink(need, node);
+
+        if (uplink != NULL) {
+            obstacles_add(obstacles, GUEST_OBSTACLE_NOTICE, need->key, "%s: on node '%s', %s",
+                          need->key, node->name, uplink->text);
+        }
     }
 }
 
@@ -210,7 +237,7 @@ guest_needs_check_host(const GuestNeeds *needs, const GuestNode *node, bool live
 
     check_host(obstacles, list, node, !live || has_local_cloudinit(list, node));
     check_firewall(obstacles, list, node);
-    check_conditions(obstacles, node);
+    check_conditions(obstacles, list, node);
     for (guint i = 0; i < list->all->len; i++) {
         const Need *need = list->all->pdata[i];
         const GuestNodeStorage *storage =
@@ -388,7 +415,7 @@ guest_needs_check_start(const GuestNeeds *needs, const GuestNode *node, bool is_
     check_host(check.obstacles, needs->next, node, true);
     if (!is_home) {
         check_firewall(check.obstacles, needs->next, node);
-        check_conditions(check.obstacles, node);
+        check_conditions(check.obstacles, needs->next, node);
     }
     if (check.uses_replica && guest_node_replica(node, needs->vmid, &replica)
         && replica.outdated != NULL) {

@@ -236,6 +236,7 @@ read_kind(const struct nlattr *attribute, NetdevLink *link)
 {
     NetlinkAttributes info = netlink_nested(attribute);
 
+    link->is_veth = strcmp(netlink_string(info.at[IFLA_INFO_KIND]), "veth") == 0;
     link->is_bridge = strcmp(netlink_string(info.at[IFLA_INFO_KIND]), "bridge") == 0;
     if (link->is_bridge) {
         NetlinkAttributes options = netlink_nested(info.at[IFLA_INFO_DATA]);
@@ -290,6 +291,9 @@ netdev_link_parse(const struct nlmsghdr *message, NetdevLink *link)
     for (guint i = 0; i < names->len; i++) {
         link->alt_names_hash += g_str_hash(names->pdata[i]);
     }
+    link->lower_index =
+        all.at[IFLA_LINK_NETNSID] == NULL ? (int)netlink_number(all.at[IFLA_LINK]) : 0;
+    link->has_carrier = (header->ifi_flags & IFF_RUNNING) != 0;
     read_kind(all.at[IFLA_LINKINFO], link);
     return true;
 }

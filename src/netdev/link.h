@@ -44,6 +44,8 @@ bool netdev_link_call_netfilter(const char *bridge, bool on, GError **error);
 typedef struct {
     char name[NETDEV_LINK_NAME_MAX];
     char alias[NETDEV_LINK_ALIAS_MAX];
+    int lower_index; /* the parent of a VLAN, or the peer of a veth; 0: none in this namespace */
+    bool is_veth, has_carrier;
     uint8_t mac[6];
     int index, mtu;
     int master;           /* the index of its bridge, or 0 */

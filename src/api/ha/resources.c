@@ -10,9 +10,10 @@
 
 static const char *const number_keys[] = { "max_relocate", "max_restart", NULL };
 static const char *const boolean_keys[] = { "failback", NULL };
-static const char *const optional_keys[] = { "state",       "group",        "comment", "failback",
-                                             "max_restart", "max_relocate", "probe",   "depends",
-                                             "max-loss",    "storage-loss", NULL };
+static const char *const optional_keys[] = { "state",        "group",        "comment",
+                                             "failback",     "max_restart",  "max_relocate",
+                                             "probe",        "depends",      "max-loss",
+                                             "storage-loss", "network-loss", NULL };
 
 static bool
 check_probe(const char *name, const char *value, GError **error)
@@ -45,6 +46,7 @@ typedef struct {
     char **depends;
     char *max_loss;
     char *storage_loss;
+    char *network_loss;
     char **delete;
     char *digest;
     bool purge;
@@ -80,6 +82,12 @@ typedef struct {
                   .optional = true, .def = "report", API_VALUES("report", "relocate"),             \
                   .doc = "Action when a storage of its disks is lost for 30 s: the VM "            \
                          "stays, or is stopped and started on a node that has the storage."),      \
+        API_PARAM(                                                                                 \
+            ResourceArgs, network_loss, API_ENUM, API_NAME("network-loss"), .optional = true,      \
+            .def = "report", API_VALUES("report", "migrate", "relocate"),                          \
+            .doc =                                                                                 \
+                "Action when a bridge of its NICs has lost its uplink for 10 s: the VM stays, "    \
+                "or is live-migrated to a node that has one. relocate is the same as migrate."),   \
         API_PARAM(ResourceArgs, depends, API_LIST, .optional = true,                               \
                   .format = "pve-ha-resource-id-list",                                             \
                   .doc = "Resources that must be up before it is started, on any node.")
@@ -108,7 +116,8 @@ apply_settings(ApiCall *call, const ResourceArgs *args, QSection *section)
         q_section_set(section, "state", old_word ? "started" : args->state);
     }
     ha_set_given(call, section,
-                 "group comment failback max_restart max_relocate probe max-loss storage-loss");
+                 "group comment failback max_restart max_relocate probe max-loss storage-loss "
+                 "network-loss");
     if (api_given(call, "depends")) {
         g_autofree char *text = g_strjoinv(",", args->depends);
         q_section_set(section, "depends", text);
@@ -206,6 +215,7 @@ static const ApiColumn resource_columns[] = {
     { "max-loss", API_STRING, .optional = true,
       .doc = "Maximum age of a replica that it may be recovered from." },
     { "storage-loss", API_STRING, .optional = true, .doc = "Action when its storage is lost." },
+    { "network-loss", API_STRING, .optional = true, .doc = "Action when its uplink is lost." },
     { "depends", API_STRING, .optional = true, .doc = "Resources that must be up first." },
     { "digest", API_STRING, .optional = true, .doc = "SHA-1 of the file." },
     { 0 },

@@ -11,15 +11,15 @@ put_time(GString *out, const char *name, HaTime time)
 }
 
 static void
-put_seen(GString *out, GHashTable *last_seen)
+put_times(GString *out, const char *name, GHashTable *times)
 {
-    g_autoptr(GPtrArray) nodes = q_sorted_keys(last_seen);
+    g_autoptr(GPtrArray) nodes = q_sorted_keys(times);
 
-    ha_put_name(out, "last_seen");
+    ha_put_name(out, name);
     g_string_append_c(out, '{');
     for (guint i = 0; i < nodes->len; i++)
-        ha_put_int(out, nodes->pdata[i],
-                   *(int64_t *)g_hash_table_lookup(last_seen, nodes->pdata[i]), G_MININT64);
+        ha_put_int(out, nodes->pdata[i], *(int64_t *)g_hash_table_lookup(times, nodes->pdata[i]),
+                   G_MININT64);
     g_string_append_c(out, '}');
 }
 
@@ -57,7 +57,9 @@ crm_memory_text(const Crm *crm)
     ha_put_int(out, "wake_ms", crm->wake_ms, 0);
     ha_put_int(out, "master_lost_ms", crm->master_lost_ms, 0);
     ha_put_int(out, "quiet_version", (int64_t)crm->quiet_version, 0);
-    put_seen(out, crm->last_seen);
+    put_times(out, "last_seen", crm->last_seen);
+    if (crm->uplinks != NULL)
+        put_times(out, "uplinks", crm->uplinks);
     ha_put_int(out, "compiled", crm->affinity != NULL, 0);
     ha_put_string(out, "rules", crm->rules_text);
     ha_put_string(out, "groups", crm->groups_text);
@@ -86,16 +88,27 @@ get_time(JsonObject *memory, const char *name)
     return (HaTime){ json_array_get_int_element(pair, 0), json_array_get_int_element(pair, 1) };
 }
 
+/* @object: (nullable) */
+static void
+restore_times(GHashTable *times, JsonObject *object)
+{
+    g_autoptr(GList) names = object != NULL ? json_object_get_members(object) : NULL;
+
+    for (GList *item = names; item != NULL; item = item->next) {
+        int64_t ms = q_json_int(object, item->data, 0);
+        g_hash_table_insert(times, g_strdup(item->data), g_memdup2(&ms, sizeof ms));
+    }
+}
+
 static void
 restore_tables(Crm *crm, JsonObject *memory)
 {
-    JsonObject *seen = q_json_object(memory, "last_seen");
     JsonArray *unplaced = q_json_array(memory, "unplaced");
-    g_autoptr(GList) nodes = seen != NULL ? json_object_get_members(seen) : NULL;
 
-    for (GList *item = nodes; item != NULL; item = item->next) {
-        int64_t ms = q_json_int(seen, item->data, 0);
-        g_hash_table_insert(crm->last_seen, g_strdup(item->data), g_memdup2(&ms, sizeof ms));
+    restore_times(crm->last_seen, q_json_object(memory, "last_seen"));
+    if (json_object_has_member(memory, "uplinks")) {
+        crm->uplinks = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+        restore_times(crm->uplinks, q_json_object(memory, "uplinks"));
     }
     for (guint i = 0; unplaced != NULL && i < json_array_get_length(unplaced); i++)
         g_hash_table_add(crm->unplaced, g_strdup(json_array_get_string_element(unplaced, i)));

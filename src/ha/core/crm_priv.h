@@ -53,6 +53,7 @@ struct Crm {
     GHashTable *unplaced; /* sids already reported to have no node: a set */
     GHashTable *silent;   /* node -> whose local manager does not answer (silent.c), or NULL */
     GHashTable *returned; /* node -> its grace for resuming VMs (returned.c), or NULL */
+    GHashTable *uplinks;  /* sid -> int64_t *: ms since when it could follow an uplink; or NULL */
     char *brake; /* nodes that a round before wanted to fence at once (S37), joined; or NULL */
 
     /* a commit under way */
@@ -127,6 +128,13 @@ const char *crm_must_resign(Crm *crm, HaEnv *env, const HaWorld *world); /* why,
 bool crm_stands_by(Crm *crm, HaEnv *env, const HaWorld *world); /* it must not take the lease */
 void crm_resign_put(const Crm *crm, GString *out);
 void crm_resign_restore(Crm *crm, JsonObject *memory);
+
+/* uplink.c */
+void round_note_uplinks(HaRound *round);
+/** round_lacks_uplink: for @sid or a running member of @group; either may be NULL */
+bool round_lacks_uplink(HaRound *round, const HaGroup *group, const char *sid, const char *node);
+/** round_seeks_uplink: @service (nullable) must leave its node for one with an uplink */
+bool round_seeks_uplink(const HaRound *round, const HaService *service);
 
 /* flap.c */
 void round_node_back(HaRound *round, const char *node);        /* it was away */

@@ -98,6 +98,7 @@ ha_config_free(HaConfig *config)
     g_strfreev(config->depends);
     g_strfreev(config->unfit);
     g_strfreev(config->leaves);
+    g_strfreev(config->no_uplink);
     g_clear_pointer(&config->obstacles, g_hash_table_unref);
     g_free(config->local_disks);
     ha_probe_free(config->probe);
@@ -124,6 +125,13 @@ ha_config_leaves(const HaConfig *config, const char *node)
     return config->leaves != NULL && g_strv_contains((const char *const *)config->leaves, node);
 }
 
+bool
+ha_config_lacks_uplink(const HaConfig *config, const char *node)
+{
+    return config->no_uplink != NULL
+           && g_strv_contains((const char *const *)config->no_uplink, node);
+}
+
 HaConfig *
 ha_config_copy(const HaConfig *config)
 {
@@ -137,6 +145,7 @@ ha_config_copy(const HaConfig *config)
     copy->depends = g_strdupv(config->depends);
     copy->unfit = g_strdupv(config->unfit);
     copy->leaves = g_strdupv(config->leaves);
+    copy->no_uplink = g_strdupv(config->no_uplink);
     copy->obstacles = ha_obstacles_copy(config->obstacles);
     copy->local_disks = g_strdup(config->local_disks);
     copy->probe = ha_probe_copy(config->probe);

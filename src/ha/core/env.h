@@ -85,10 +85,14 @@ typedef struct {
     bool has_static, has_dynamic;
     bool unmanaged; /* a guest that is not in resources.cfg: only its load counts */
     bool runs;      /* unmanaged: it runs */
+
+    char **no_uplink;    /* nodes on which a bridge of its NICs has lost its uplink, or NULL */
+    bool follows_uplink; /* network-loss: it migrates from such a node */
 } HaConfig;
 bool ha_config_fits(const HaConfig *config, const char *node);     /* it can start there */
 bool ha_config_migrates(const HaConfig *config, const char *node); /* it can be moved there */
 bool ha_config_leaves(const HaConfig *config, const char *node);
+bool ha_config_lacks_uplink(const HaConfig *config, const char *node);
 void ha_config_free(HaConfig *config);
 HaConfig *ha_config_copy(const HaConfig *config);
 uint32_t ha_sid_vmid(const char *sid); /* 0 if it has no number */

@@ -169,7 +169,7 @@ add_move_costs(HaRound *round, const HaSearchUnit *unit, int64_t *costs)
             continue;
         if (!misplaced && !(fails_back && ha_group_priority(group, name) > priority))
             add_cost(costs, node, running * HA_COST_MOVE);
-        if (round_is_shaky(round, name))
+        if (round_is_shaky(round, name) || round_lacks_uplink(round, group, NULL, name))
             add_cost(costs, node, 4 * HA_COST_DELAY);
     }
 }

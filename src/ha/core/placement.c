@@ -103,6 +103,8 @@ can_host(HaRound *round, const HaService *service, const HaConfig *config, const
         return false;
     if (config == NULL || service == NULL)
         return true;
+    if (round_seeks_uplink(round, service) && ha_config_lacks_uplink(config, node))
+        return false;
     return ha_copies_allow(config->copies, service->node, node)
            && (!new_there || round_is_lost(round, service) || ha_config_migrates(config, node));
 }
@@ -123,6 +125,9 @@ collect_candidates(HaRound *round, const char *sid, bool shaky, GPtrArray *allow
     g_autofree bool *usable = group != NULL ? round_group_nodes(round, group, sid) : NULL;
     const HaService *service = ha_status_service(round->status, sid);
     const HaConfig *config = round_config(round, sid);
+    /* The newest replica counts for more than an uplink. */
+    bool needs_replica = service != NULL && service->state == HA_STATE_RECOVERY && config != NULL
+                         && config->copies != NULL;
     int highest = G_MININT;
 
     for (guint i = 0; i < ha_usage_nodes(round->usage); i++) {
@@ -130,7 +135,8 @@ collect_candidates(HaRound *round, const char *sid, bool shaky, GPtrArray *allow
         if ((usable != NULL && !usable[i]) || !can_host(round, service, config, node))
             continue;
         if (!shaky && is_new_there(service, node)
-            && (round_is_shaky(round, node) || round_own_move_avoids(round, service, node)))
+            && (round_is_shaky(round, node) || round_own_move_avoids(round, service, node)
+                || (!needs_replica && round_lacks_uplink(round, group, sid, node))))
             continue;
         int priority = ha_group_priority(group, node);
         if (priority > highest) {

@@ -414,6 +414,7 @@ round_run(HaRound *round)
     update_services(round);
     round_build_usage(round);
     round_compile_rules(round);
+    round_note_uplinks(round);
     round_take_commands(round);
     round_power_step(round);
 

@@ -556,6 +556,9 @@ started_move(HaRound *round, HaService *service, const char *chosen)
     const char *other = group != NULL ? group_plan_makes_room_for(round, group) : NULL;
     if (other != NULL)
         round_report(round, service->sid, "leaves %s to make room for %s", service->node, other);
+    if (round_seeks_uplink(round, service))
+        round_report(round, service->sid, "leaves %s, where its bridge has no uplink",
+                     service->node);
     emit_move(round, service->sid, target, live ? "migrate" : "relocate", "policy");
     round_own_move(round, service, target);
     service_set(round, service, live ? HA_STATE_MIGRATE : HA_STATE_RELOCATE, service->node, target,

@@ -166,6 +166,8 @@ write_config(const HaConfig *config)
     put_names(out, "depends", config->depends);
     put_names(out, "unfit", config->unfit);
     put_names(out, "leaves", config->leaves);
+    put_names(out, "no_uplink", config->no_uplink);
+    ha_put_int(out, "follows_uplink", config->follows_uplink, 0);
     put_obstacles(out, config->obstacles);
     ha_put_string(out, "local_disks", config->local_disks);
     ha_put_int(out, "order", config->order, 0);
@@ -491,6 +493,8 @@ read_config(HaWorld *world, const char *sid, JsonObject *row)
     config->depends = read_names(q_json_array(row, "depends"));
     config->unfit = read_names(q_json_array(row, "unfit"));
     config->leaves = read_names(q_json_array(row, "leaves"));
+    config->no_uplink = read_names(q_json_array(row, "no_uplink"));
+    config->follows_uplink = q_json_bool(row, "follows_uplink", false);
     config->obstacles = read_obstacles(q_json_object(row, "obstacles"));
     config->local_disks = get_string(row, "local_disks");
     config->order = (int)q_json_int(row, "order", 0);

@@ -335,6 +335,14 @@ by_flaps(const Judged *judged, HaVerdict *verdict)
 }
 
 static bool
+by_uplink(const Judged *judged, HaVerdict *verdict)
+{
+    return judged->config != NULL && ha_config_lacks_uplink(judged->config, verdict->node)
+           && rejects(verdict, HA_VERDICT_FAILED,
+                      g_strdup("a bridge of the VM has no uplink there"));
+}
+
+static bool
 by_node_rule(const Judged *judged, HaVerdict *verdict)
 {
     if (judged->priorities == NULL || g_hash_table_contains(judged->priorities, verdict->node))
@@ -464,8 +472,8 @@ static void
 judge(const Judged *judged, HaVerdict *verdict)
 {
     static bool (*const judges[])(const Judged *, HaVerdict *) = {
-        by_state,    by_refusal,       by_power,    by_node_rule, by_disks, by_memory,
-        by_partners, by_partner_needs, by_priority, by_failures,  by_flaps,
+        by_state,    by_refusal,       by_power,  by_node_rule, by_disks,    by_memory,
+        by_partners, by_partner_needs, by_uplink, by_priority,  by_failures, by_flaps,
     };
     HaRound *round = judged->view->round;
 

@@ -513,6 +513,7 @@ check_tick(Fast *fast)
         check_cannot_write(fast->hosts[i]);
     }
     suspend_tick(fast);
+    check_uplinks(fast);
     if (fast->ticks++ % 5 == 0)
         check_recovery(fast);
 }

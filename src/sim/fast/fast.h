@@ -55,6 +55,7 @@ typedef enum {
     FAULT_STALL, /* the main loop of lrmd blocks, its lease thread does not */
     FAULT_TIMES, /* the tolerance is changed, and changed again later (S61) */
     FAULT_OUTAGE, /* all links are cut, and come back one host after the other (S59) */
+    FAULT_UPLINK, /* the VM bridge of a host, or of all, loses its uplink */
     FAULT_END
 } FastFault;
 /* clang-format on */

@@ -161,6 +161,7 @@ struct Host {
     int64_t cannot_write_ms;
     int disk_stuck;           /* none ends */
     int lacks[FAST_STORAGES]; /* how many faults keep it from each */
+    int no_uplink;            /* how many faults keep its VM bridge without an uplink */
     int slow_tasks;           /* its tasks are swapped out, some of them */
     bool going_down;          /* in order: no daemon is started again */
     bool leaving[PROCS];
@@ -387,13 +388,15 @@ struct Fast {
     double drain_hangs;
     int rollbacks; /* how many faults change the disks of VMs that are proven dead */
     /* checkers */
-    uint64_t fault_events; /* begins and ends */
-    uint64_t calm_outage;  /* fault_events when an outage hit a calm cluster; or 0 */
-    GHashTable *truths;    /* HaGeneration -> Truth */
-    GHashTable *decided;   /* Move -> GINT_TO_POINTER(1 + OpKind): what became of it */
-    GHashTable *granted;   /* lease -> HaGeneration, the newest */
-    int64_t disturbed_ms;  /* last fault, or end of one, or boot */
-    guint gives;           /* of fenced leases, since @gives_ms */
+    uint64_t fault_events;  /* begins and ends */
+    uint64_t uplink_events; /* those of FAULT_UPLINK */
+    int64_t uplink_ms;      /* the last of them */
+    uint64_t calm_outage;   /* fault_events when an outage hit a calm cluster; or 0 */
+    GHashTable *truths;     /* HaGeneration -> Truth */
+    GHashTable *decided;    /* Move -> GINT_TO_POINTER(1 + OpKind): what became of it */
+    GHashTable *granted;    /* lease -> HaGeneration, the newest */
+    int64_t disturbed_ms;   /* last fault, or end of one, or boot */
+    guint gives;            /* of fenced leases, since @gives_ms */
     int64_t gives_ms;
     int64_t edited_ms; /* last change by an administrator */
     int64_t late_ms;   /* until then a task is swapped out */
@@ -619,6 +622,11 @@ void guest_measure(Host *host); /* into its nodes */
 /* storage.c: each guest has its disks on one of FAST_STORAGES */
 void storage_lose(Fast *fast, Host *host, guint storage);
 void storage_return(Fast *fast, Host *host, guint storage);
+
+/* uplink.c */
+void begin_uplink(Fast *fast, Host *host, const FaultPlan *plan);
+void end_uplink(Fast *fast, Host *host, const FaultPlan *plan);
+void check_uplinks(Fast *fast);
 bool storage_lacks(const Host *host, const char *sid);
 bool storage_holds_up(const Qemu *qemu); /* it lives, and does nothing */
 

@@ -626,6 +626,7 @@ static const FaultKind kinds[FAULT_END] = {
     [FAULT_STALL]       = { begin_stall, NULL, false },
     [FAULT_TIMES]       = { begin_times, end_times, false },
     [FAULT_OUTAGE]      = { begin_outage, end_outage, false },
+    [FAULT_UPLINK]      = { begin_uplink, end_uplink, true },
 };
 /* clang-format on */
 

@@ -11,6 +11,7 @@ static const char *const names[FAULT_END] = {
     "options",    "nodes",      "maintenance", "disarm",     "storage",   "watchdog",  "masked",
     "dying",      "figures",    "lock",        "gone",       "settings",  "sick",      "copies",
     "status",     "groups",     "commands",    "stated",     "stall",     "times",     "outage",
+    "uplink",
 };
 
 const char *
@@ -78,6 +79,7 @@ draw(QRandom *random, const FastOptions *options, int64_t from_ms, int64_t to_ms
         if (fault_bit(plan.what, 0))
             plan.lasts_ms = q_random_between(random, LEASE_STALL_MS - 5000, 2 * LEASE_STALL_MS);
         break;
+    case FAULT_UPLINK:
     case FAULT_MASKED: /* for good, as far as anybody waits for it */
         plan.lasts_ms = q_random_between(random, 5000, 120000);
         break;

@@ -187,6 +187,7 @@ static const struct {
     { NULL, "depends", "what has to be up before a service" },
     { NULL, "max-loss", "how much a service may lose by going on from a copy of its disks" },
     { NULL, "storage-loss", "whether a service leaves a node that has lost its storage" },
+    { NULL, "network-loss", "whether a service leaves a node whose bridge has lost its uplink" },
     { "POST /cluster/ha/resources/{sid}/accept-loss", NULL, "lets it, whatever is lost" },
     { "GET /nodes/{node}/qemu/{vmid}/placement", NULL, "where a guest can go, for the console" },
     { "POST /cluster/ha/rules", "rule", "always needed" },

@@ -277,6 +277,48 @@ test_lost_storage(void)
 }
 
 static void
+lose_uplinks(Table *table, const char *nodes, int64_t for_ms)
+{
+    HaConfig *config = g_hash_table_lookup(table->world->configs, "vm:111");
+
+    g_strfreev(config->no_uplink);
+    config->no_uplink = g_strsplit(nodes, " ", -1);
+    round_note_uplinks(&table->round);
+    table->round.now_ms += for_ms;
+    round_note_uplinks(&table->round);
+}
+
+static void
+test_lost_uplink(void)
+{
+    Table *table = table_new();
+    HaConfig *config = g_hash_table_lookup(table->world->configs, "vm:111");
+
+    g_hash_table_insert(table->round.status->services, g_strdup("vm:111"),
+                        ha_service_new("vm:111", HA_STATE_STARTED, "node1"));
+    g_hash_table_insert(table->round.status->nodes, g_strdup("node1"),
+                        GINT_TO_POINTER(HA_NODE_ONLINE));
+    lose_uplinks(table, "node1", 60000);
+    choose(table, HA_PREFER_STAY, "node1"); /* by default it stays */
+    config->follows_uplink = true;
+    lose_uplinks(table, "node1 node2 node3", 60000);
+    choose(table, HA_PREFER_STAY, "node1");
+    lose_uplinks(table, "node1 node2", 5000); /* the others may be about to return */
+    choose(table, HA_PREFER_STAY, "node1");
+    lose_uplinks(table, "node1 node2", 5000);
+    choose(table, HA_PREFER_STAY, "node3");
+
+    config->follows_uplink = false;
+    ha_status_service(table->round.status, "vm:111")->state = HA_STATE_RECOVERY;
+    table->service->state = HA_STATE_RECOVERY;
+    lose_uplinks(table, "node1 node3", 0);
+    choose(table, HA_PREFER_BEST, "node2");
+    lose_uplinks(table, "node1 node2 node3", 0); /* better than not at all */
+    choose(table, HA_PREFER_BEST, "node1");
+    table_free(table);
+}
+
+static void
 test_about_to_leave(void)
 {
     Table *table = table_new();
@@ -324,6 +366,7 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/placement/sequence", test_sequence);
     g_test_add_func("/ha/core/placement/counts", test_counts);
     g_test_add_func("/ha/core/placement/lost-storage", test_lost_storage);
+    g_test_add_func("/ha/core/placement/lost-uplink", test_lost_uplink);
     g_test_add_func("/ha/core/placement/taken", test_taken);
     g_test_add_func("/ha/core/placement/taken-and-failed", test_taken_and_failed);
     g_test_add_func("/ha/core/placement/full", test_full);
