@@ -182,7 +182,7 @@ agent_left_ms(SimNode *node)
     Clocks now = sim_clocks(node);
     LeaseView view;
 
-    g_assert_true(replica_lease(node->replica, "ha_agent_c_lock", &now, &view));
+    g_assert_true(replica_lease(node->replica, "ha_agent_node3_lock", &now, &view));
     return view.left_ms;
 }
 
@@ -196,7 +196,7 @@ test_long_grace(void)
 
     sim_lease(&world->nodes[2], 0,
               &(LeaseOp){ .kind = LEASE_TAKE,
-                          .name = "ha_agent_c_lock",
+                          .name = "ha_agent_node3_lock",
                           .hold_ms = 4000,
                           .lapse_ms = SIM_LAPSE_MS });
     sim_run_until(world, world->now_us + 20 * SIM_S);
