@@ -170,7 +170,7 @@ unplaced=$(ha_json node2 safety | jq -r '.one.losses[] | select(.nodes == ["node
 lab power off node1 > /dev/null
 within 300 during 3 is_settled node1; ok "HA has dealt with the loss of node1"
 for vm in $(vms_of cut); do
-    expected=$(jq -r ".moves[] | select(.sid == \"vm:$vm\") | .to" <<< "$prediction")
+    expected=$(jq -r "[.moves[] | select(.sid == \"vm:$vm\")][-1].to // empty" <<< "$prediction")
     if [ -n "$expected" ]; then
         action[$vm]=recovered
         [[ ${reach[$vm]} == *"${expected#node}"* && $unplaced != *"vm:$vm"* ]] && guest_runs_on "$vm" "$expected"
@@ -184,7 +184,7 @@ done
 prediction=$(ha_json node3 what-if --maintenance node2)
 on node3 ha-manager crm-command node-maintenance enable node2
 for vm in "${!action[@]}"; do
-    expected=$(jq -r ".moves[] | select(.sid == \"vm:$vm\") | .to" <<< "$prediction")
+    expected=$(jq -r "[.moves[] | select(.sid == \"vm:$vm\")][-1].to // empty" <<< "$prediction")
     [ -n "$expected" ] || continue
     within 120 lab_says "$expected" in_service "$vm" && guest_runs_on "$vm" "$expected"
     ok "VM $vm (${story[$vm]}): as what-if says, maintenance moves it to $expected" ||

@@ -161,15 +161,6 @@ trial_commit(HaEnv *env, const HaCommit *commit, GError **error)
     return HA_DONE;
 }
 
-static bool
-has_started(const HaTrial *trial, const HaService *service)
-{
-    const HaConfig *config = ha_world_config(trial->world, service->sid);
-
-    return config != NULL && config->run != NULL
-           && g_strcmp0(config->run->node, service->node) == 0;
-}
-
 static void
 note_move(HaTrial *trial, const char *sid, const char *from, const char *to, const char *action)
 {
@@ -183,10 +174,6 @@ note_move(HaTrial *trial, const char *sid, const char *from, const char *to, con
         move->from = g_strdup(from);
         g_hash_table_insert(trial->moves, move->sid, move);
     }
-    const HaService *service = ha_status_service(trial->world->status, sid);
-    if (g_strcmp0(move->action, "recover") == 0 && move->started_on == NULL && service != NULL
-        && has_started(trial, service))
-        move->started_on = g_strdup(from);
     replace(&move->to, to);
     /* Who is recovered and moved on was down all the same. */
     if (g_strcmp0(move->action, "recover") != 0)
@@ -266,6 +253,15 @@ is_work(const HaService *service)
     }
 }
 
+static void
+note_start(HaTrial *trial, const HaService *service)
+{
+    HaTrialMove *move = g_hash_table_lookup(trial->moves, service->sid);
+
+    if (move != NULL && g_strcmp0(move->action, "recover") == 0 && move->started_on == NULL)
+        move->started_on = g_strdup(service->node);
+}
+
 /* Returns: whether there was anything to carry out. */
 static bool
 carry_out(HaTrial *trial)
@@ -287,6 +283,8 @@ carry_out(HaTrial *trial)
             replace(&config->node, service->target);
             g_clear_pointer(&config->run, ha_run_free); /* it named the old node */
         }
+        if (service->state == HA_STATE_STARTED && config != NULL && config->copies != NULL)
+            note_start(trial, service);
         ha_lrm_status_set(lrm, service->uid, service->sid, service->state, HA_RC_OK, NULL);
         any = true;
     }
@@ -427,7 +425,7 @@ compare_moves(gconstpointer a, gconstpointer b)
     return g_strcmp0((*(HaTrialMove *const *)a)->sid, (*(HaTrialMove *const *)b)->sid);
 }
 
-/* A VM that is recovered, starts, and is then migrated has a move for each step. */
+/* A VM that starts from a replica and is then migrated has a move for each step. */
 static void
 split_moves(GPtrArray *moves)
 {
