@@ -50,7 +50,8 @@ lease_left_for(const Host *voter, const LeaseMemory *memory, HaGeneration genera
     int64_t lapse_ms = lease != NULL ? lease->times.lapse_ms : voter->fast->timing.lapse_ms;
     bool waits =
         g_str_has_prefix(memory->name, "ha_agent_") && voter->wait_ms > voter->fast->now_ms;
-    return waits ? MAX(lapse_ms - since, voter->wait_ms - voter->fast->now_ms) : lapse_ms - since;
+    int64_t left_ms = lapse_ms - since;
+    return waits ? MAX(left_ms, voter->wait_ms - voter->fast->now_ms) : left_ms;
 }
 
 static void
