@@ -12,6 +12,7 @@
 #include "sys/file.h"
 #include "sys/log.h"
 #include "sys/paths.h"
+#include "sys/system_disk.h"
 
 #define FILE_NOW Q_LOG_DIR "/audit.log"
 #define FILE_BEFORE Q_LOG_DIR "/audit.log.1"
@@ -199,7 +200,8 @@ api_audit(const ApiAudit *what)
     g_autofree char *line = g_strconcat(text, "\n", NULL);
     g_autoptr(GError) error = NULL;
 
-    if (!q_file_make_dir(Q_LOG_DIR, 0755, &error) || !append(line, &error)) {
+    if (!q_system_disk_check(FILE_NOW, &error) || !q_file_make_dir(Q_LOG_DIR, 0755, &error)
+        || !append(line, &error)) {
         q_warn("cannot record a change in this node's audit log: %s", error->message);
     }
 }

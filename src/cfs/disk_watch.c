@@ -26,6 +26,7 @@ struct CfsDiskWatch {
     char *published; /* NULL: no condition */
     int healthy_ticks;
     bool hung, failed;
+    QDiskState state;
 
     GMutex mutex; /* guards the rest */
     GCond wanted;
@@ -164,9 +165,13 @@ on_tick(gpointer data)
     g_mutex_unlock(&watch->mutex);
 
     hung = hung || replica_disk_hangs(cfs_host_replica(watch->host));
-    if (hung != watch->hung) {
-        watch->hung = hung;
-        q_system_disk_set_hung(hung);
+    watch->hung = hung;
+    QDiskState state = records_errno == EROFS || records_errno == EIO ? Q_DISK_FAILS
+                       : hung                                         ? Q_DISK_HANGS
+                                                                      : Q_DISK_WORKS;
+    if (state != watch->state) {
+        watch->state = state;
+        q_system_disk_set_state(state);
     }
     watch->failed = hung || (database_errno != 0 && database_errno != ENOSPC);
     g_autofree char *cause = cause_of(watch, database_errno, records_errno);
@@ -188,7 +193,7 @@ cfs_disk_watch_new(CfsHost *host, CfsStatus *status)
     watch->probing_ticks = 1;
     g_mutex_init(&watch->mutex);
     g_cond_init(&watch->wanted);
-    q_system_disk_set_hung(false);
+    q_system_disk_set_state(Q_DISK_WORKS);
     watch->timer = g_timeout_add(TICK_MS, on_tick, watch);
     g_thread_unref(g_thread_new("disk-watch", run_probes, g_atomic_rc_box_acquire(watch)));
     return watch;
@@ -207,6 +212,7 @@ cfs_disk_watch_free(CfsDiskWatch *watch)
         return;
     }
     g_source_remove(watch->timer);
+    q_system_disk_set_state(Q_DISK_WORKS);
     g_mutex_lock(&watch->mutex);
     watch->stopped = true;
     g_cond_signal(&watch->wanted);

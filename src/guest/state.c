@@ -21,7 +21,7 @@
 
 /* The end of a migration into or out of a file; @pause: also stops at pre-switchover. */
 static bool
-wait_for(const GuestCall *call, Qmp *qmp, bool pause, int written_fd, GError **error)
+wait_for(const GuestCall *call, Qmp *qmp, bool pause, const char *written, GError **error)
 {
     int64_t said_ms = q_clock_mono_ms(), moved_ms = said_ms, seen = -1;
     bool stopped = false;
@@ -47,7 +47,7 @@ wait_for(const GuestCall *call, Qmp *qmp, bool pause, int written_fd, GError **e
                                q_json_string(info, "error-desc", "no reason given"));
         }
         uint64_t rest_bytes = ram != NULL ? (uint64_t)q_json_int(ram, "remaining", 0) : 0;
-        if (!q_space_check_fd(written_fd, 1, rest_bytes, error)) {
+        if (!q_space_check(written, 1, rest_bytes, error)) {
             return false;
         }
         /* A guest that changes its memory faster than the storage takes it must stand still. */
@@ -99,7 +99,8 @@ go_on(Qmp *qmp, GError **error)
 }
 
 static bool
-save(const GuestCall *call, Qmp *qmp, int fd, GuestRestFunc rest, gpointer data, GError **error)
+save(const GuestCall *call, Qmp *qmp, int fd, const char *path, GuestRestFunc rest, gpointer data,
+     GError **error)
 {
     JsonObject *arguments = json_object_new();
 
@@ -111,8 +112,8 @@ save(const GuestCall *call, Qmp *qmp, int fd, GuestRestFunc rest, gpointer data,
     if (!qmp_do(qmp, "migrate", arguments, QMP_COMMAND_MS, error)) {
         return false;
     }
-    bool done = wait_for(call, qmp, true, fd, error) && (rest == NULL || rest(qmp, data, error))
-                && go_on(qmp, error) && wait_for(call, qmp, false, -1, error);
+    bool done = wait_for(call, qmp, true, path, error) && (rest == NULL || rest(qmp, data, error))
+                && go_on(qmp, error) && wait_for(call, qmp, false, NULL, error);
     if (!done) {
         qmp_do(qmp, "migrate_cancel", NULL, QMP_COMMAND_MS, NULL);
     }
@@ -130,7 +131,7 @@ guest_state_save(const GuestCall *call, const char *path, GuestRestFunc rest, gp
     if (file == NULL) {
         return false;
     }
-    bool done = save(call, qmp, volume_file_fd(file), rest, data, error);
+    bool done = save(call, qmp, volume_file_fd(file), path, rest, data, error);
     qmp_do(qmp, "stop", NULL, QMP_COMMAND_MS, NULL);
     migrate_set_capabilities(qmp, pausing, false, NULL);
     /* A state that is lost with the power is none. */
@@ -149,7 +150,7 @@ guest_state_load(const GuestCall *call, Qmp *qmp, const char *path, GError **err
     arguments = json_object_new();
     json_object_set_string_member(arguments, "uri", "fd:" FD_NAME);
     return qmp_do(qmp, "migrate-incoming", arguments, QMP_COMMAND_MS, error)
-           && wait_for(call, qmp, false, -1, error);
+           && wait_for(call, qmp, false, NULL, error);
 }
 
 char *

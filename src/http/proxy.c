@@ -31,6 +31,7 @@
 #include "sys/paths.h"
 #include "sys/process.h"
 #include "sys/service.h"
+#include "sys/space.h"
 
 enum {
     PORT = 8006,
@@ -624,7 +625,7 @@ write_log_line(gpointer job, gpointer data)
 
     if (*line == '\0') {
         open_access_log(proxy);
-    } else if (proxy->log_fd >= 0) {
+    } else if (proxy->log_fd >= 0 && q_space_check_fd(proxy->log_fd, strlen(line), 0, NULL)) {
         q_write_all(proxy->log_fd, line, strlen(line));
     }
 }

@@ -242,7 +242,12 @@ guest_needs_check_migration(const GuestNeeds *needs, const GuestNode *target,
                             const GuestMigrationOptions *options)
 {
     Check check = { needs, target, options, obstacles_new() };
+    const NodeCondition *disk = node_conditions_find(target->conditions, NODE_CANNOT_WRITE, NULL);
 
+    if (disk != NULL) {
+        obstacles_add(check.obstacles, GUEST_OBSTACLE_OTHER, NULL, "node '%s' cannot write: %s",
+                      target->name, disk->text);
+    }
     check_devices(&check);
     if (needs->current->invalid != NULL) {
         obstacles_add(check.obstacles, GUEST_OBSTACLE_OTHER, NULL, "%s", needs->current->invalid);

@@ -3,6 +3,7 @@
 #include <string.h>
 #include "sys/clock.h"
 #include "sys/file.h"
+#include "sys/system_disk.h"
 
 void
 notify_stamp(NotifyEvent *event)
@@ -15,19 +16,23 @@ notify_stamp(NotifyEvent *event)
     }
 }
 
-bool
-notify_submit(NotifyEvent *event, GError **error)
+static bool
+spool(const char *directory, const NotifyEvent *event, GError **error)
 {
-    notify_stamp(event);
     g_autoptr(JsonObject) object = notify_event_to_json(event);
     g_autofree char *text = q_json_object_text(object, Q_JSON_COMPACT);
     /* The names sort by time. */
     g_autofree char *path =
-        g_strdup_printf(NOTIFY_SPOOL_DIR "/%015" PRId64 "-%s", event->time_ms, event->id);
+        g_strdup_printf("%s/%015" PRId64 "-%s", directory, event->time_ms, event->id);
 
-    if (!q_file_make_dir(NOTIFY_SPOOL_DIR, 0700, error)
-        || !q_file_write_atomic(path, text, strlen(text), 0600, error)) {
-        return q_prefix_error(error, "cannot queue notification '%s': ", event->title);
-    }
-    return true;
+    return q_system_disk_check(path, error) && q_file_make_dir(directory, 0700, error)
+           && q_file_write_atomic(path, text, strlen(text), 0600, error);
+}
+
+bool
+notify_submit(NotifyEvent *event, GError **error)
+{
+    notify_stamp(event);
+    return spool(NOTIFY_SPOOL_DIR, event, NULL) || spool(NOTIFY_MEMORY_SPOOL_DIR, event, error)
+           || q_prefix_error(error, "cannot queue notification '%s': ", event->title);
 }

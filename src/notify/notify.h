@@ -5,6 +5,7 @@
 /* How the rest of the system sends a notification. */
 
 #define NOTIFY_SPOOL_DIR Q_STATE_DIR "/notify/spool"
+#define NOTIFY_MEMORY_SPOOL_DIR Q_RUN_DIR "/notify-spool" /* while the disk takes no writes */
 
 /**
  * notify_submit:

@@ -8,6 +8,7 @@
 #include "notify/queue.h"
 #include "sys/clock.h"
 #include "sys/file.h"
+#include "sys/system_disk.h"
 
 /* Exists from the report of the begin to that of the end, also across a watchdog reset. */
 #define REPORTED_FILE Q_STATE_DIR "/notify/no-quorum"
@@ -18,6 +19,7 @@ struct NotifyOutage {
     NotifyDispatch *dispatch;
     NotifyLedger *ledger; /* in memory; its files are paths in the spool. NULL: not sending */
     int64_t since_ms;     /* without quorum; 0: quorate */
+    bool began, ended;    /* was reported last, in case REPORTED_FILE cannot be changed */
 };
 
 NotifyOutage *
@@ -46,7 +48,8 @@ submit(const char *node, NotifySeverity severity, const char *title, const char 
 }
 
 static bool
-report_begin(const char *node, JsonObject *quorum, JsonObject *members, GError **error)
+report_begin(NotifyOutage *outage, const char *node, JsonObject *quorum, JsonObject *members,
+             GError **error)
 {
     JsonObject *list = q_json_object(members, "nodelist");
     g_autoptr(GList) names =
@@ -67,18 +70,22 @@ report_begin(const char *node, JsonObject *quorum, JsonObject *members, GError *
                                online ? "online" : "unreachable");
     }
     g_string_append(body, "\nCheck the nodes and their network, starting with: pvecm status\n");
-    return submit(node, NOTIFY_ERROR, title, body->str, error)
+    outage->began = submit(node, NOTIFY_ERROR, title, body->str, error);
+    outage->ended = !outage->began;
+    return outage->began && q_system_disk_check(REPORTED_FILE, error)
            && q_file_write_atomic(REPORTED_FILE, "", 0, 0600, error);
 }
 
 static bool
-report_end(const char *node, GError **error)
+report_end(NotifyOutage *outage, const char *node, GError **error)
 {
     g_autofree char *title = g_strdup_printf("Node '%s' has quorum again", node);
     g_autofree char *message = g_strconcat(title, ".\n", NULL);
 
-    return submit(node, NOTIFY_NOTICE, title, message, error)
-           && (unlink(REPORTED_FILE) == 0
+    outage->ended = submit(node, NOTIFY_NOTICE, title, message, error);
+    outage->began = !outage->ended;
+    return outage->ended && q_system_disk_check(REPORTED_FILE, error)
+           && (unlink(REPORTED_FILE) == 0 || errno == ENOENT
                || q_set_error_errno(error, errno, "cannot remove '" REPORTED_FILE "'"));
 }
 
@@ -175,7 +182,8 @@ bool
 notify_outage_tick(NotifyOutage *outage, CfsClient *cfs, JsonObject *quorum, JsonObject *members,
                    GError **error)
 {
-    bool reported = g_file_test(REPORTED_FILE, G_FILE_TEST_EXISTS);
+    bool reported =
+        outage->began || (!outage->ended && g_file_test(REPORTED_FILE, G_FILE_TEST_EXISTS));
 
     if (notify_dispatch_collect(outage->dispatch) && !store_results(outage, error)) {
         return false;
@@ -186,13 +194,13 @@ notify_outage_tick(NotifyOutage *outage, CfsClient *cfs, JsonObject *quorum, Jso
             return true;
         }
         g_clear_pointer(&outage->ledger, notify_ledger_free);
-        return !reported || report_end(cfs_client_node(cfs), error);
+        return !reported || report_end(outage, cfs_client_node(cfs), error);
     }
     outage->since_ms = outage->since_ms != 0 ? outage->since_ms : q_clock_mono_ms();
     if (q_clock_mono_ms() - outage->since_ms < NO_QUORUM_MS
         || (!reported && notify_member_rank(members) > 0)) {
         return true;
     }
-    return (reported || report_begin(cfs_client_node(cfs), quorum, members, error))
+    return (reported || report_begin(outage, cfs_client_node(cfs), quorum, members, error))
            && send_due(outage, cfs, error);
 }

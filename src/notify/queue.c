@@ -8,6 +8,7 @@
 #include "notify/store.h"
 #include "sys/file.h"
 #include "sys/log.h"
+#include "sys/system_disk.h"
 
 enum {
     SPOOL_FILES_AT_ONCE = 20, /* so that the sender's heartbeat is not late */
@@ -75,19 +76,26 @@ notify_queue_add(CfsTxn *txn, const GPtrArray *events)
 
 /* ------------------------------------------------------------------ the spool */
 
+static void
+add_spool_paths(GPtrArray *paths, const char *directory)
+{
+    g_autoptr(GPtrArray) names = q_dir_names(directory, "[!.]*"); /* others are being written */
+
+    for (guint i = 0; i < names->len; i++) {
+        g_ptr_array_add(paths, g_build_filename(directory, names->pdata[i], NULL));
+    }
+}
+
 GPtrArray *
 notify_spool_paths(void)
 {
-    g_autoptr(GDir) dir = g_dir_open(NOTIFY_SPOOL_DIR, 0, NULL);
     GPtrArray *paths = g_ptr_array_new_with_free_func(g_free);
-    const char *name;
 
-    while (dir != NULL && (name = g_dir_read_name(dir)) != NULL) {
-        if (name[0] != '.') { /* else it is being written */
-            g_ptr_array_add(paths, g_build_filename(NOTIFY_SPOOL_DIR, name, NULL));
-        }
+    /* A file that cannot be removed would be queued in every round. */
+    if (q_system_disk_check(NOTIFY_SPOOL_DIR, NULL)) {
+        add_spool_paths(paths, NOTIFY_SPOOL_DIR);
     }
-    g_ptr_array_sort(paths, q_strcmp_ptr);
+    add_spool_paths(paths, NOTIFY_MEMORY_SPOOL_DIR);
     return paths;
 }
 

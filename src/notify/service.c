@@ -1,4 +1,5 @@
 #include "notify/service.h"
+#include "cfs/conditions.h"
 #include "notify/delivery.h"
 #include "notify/election.h"
 #include "notify/outage.h"
@@ -60,6 +61,10 @@ tick(NotifyService *service)
         service->cfs = cfs_client_connect(service->program, NULL);
     }
     CfsClient *cfs = service->cfs;
+    if (cfs != NULL) {
+        cfs_client_set_relay(cfs,
+                             true); /* this node's events are sent although its disk has failed */
+    }
     g_autoptr(JsonObject) quorum =
         cfs != NULL ? cfs_client_call(cfs, "quorum", NULL, CFS_TIMEOUT_MS, NULL) : NULL;
     g_autoptr(JsonObject) members =

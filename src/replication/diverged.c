@@ -17,6 +17,7 @@
 #include "sys/log.h"
 #include "sys/paths.h"
 #include "sys/process.h"
+#include "sys/space.h"
 
 #define DIVERGED_DIR Q_STATE_DIR "/diverged"
 
@@ -217,7 +218,7 @@ copy_file(const char *from, const char *to, GError **error)
 {
     const char *const argv[] = { "cp", "--reflink=auto", "--sparse=always", "--", from, to, NULL };
 
-    return q_run_ok(argv, NULL, NULL, error);
+    return q_space_run(argv, NULL, to, 0, error);
 }
 
 static const char *

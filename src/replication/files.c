@@ -7,6 +7,7 @@
 #include "sys/clock.h"
 #include "sys/paths.h"
 #include "sys/process.h"
+#include "sys/system_disk.h"
 
 #define STATE_DIR Q_STATE_DIR "/replication"
 
@@ -84,7 +85,9 @@ replication_log_path(const char *job)
 static char *
 state_path(const char *job, const char *suffix)
 {
-    return g_strconcat(STATE_DIR "/", job, suffix, NULL);
+    g_autofree char *path = g_strconcat(STATE_DIR "/", job, suffix, NULL);
+
+    return q_system_disk_record_path(path); /* an outdated state only costs a comparison */
 }
 
 void
@@ -100,13 +103,11 @@ replication_read_state(const char *job, ReplicationState *state)
 bool
 replication_change_state(const char *job, ReplicationChange change, gpointer data, GError **error)
 {
+    q_file_make_dir(STATE_DIR, 0700, NULL); /* waits for a slow disk; the lock reports a failure */
     g_autofree char *path = state_path(job, ".json");
     g_autofree char *lock_path = state_path(job, ".lock");
     g_auto(ReplicationState) state = { 0 };
 
-    if (!q_file_make_dir(STATE_DIR, 0700, error)) {
-        return false;
-    }
     g_autoptr(QFileLock) lock = q_file_lock(lock_path, LOCK_MS, error);
     if (lock == NULL) {
         return false;
@@ -124,9 +125,13 @@ replication_forget_state(const char *job)
     g_autofree char *lock = state_path(job, ".lock");
     g_autofree char *log = replication_log_path(job);
 
-    unlink(path);
-    unlink(lock);
-    unlink(log);
+    if (q_system_disk_check(path, NULL)) {
+        unlink(path);
+        unlink(lock);
+    }
+    if (q_system_disk_check(log, NULL)) {
+        unlink(log);
+    }
 }
 
 void

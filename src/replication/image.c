@@ -190,7 +190,8 @@ void
 replication_image_watch_scratch(ReplicationImage *image, const char *directory)
 {
     g_free(image->scratch_directory);
-    image->scratch_directory = g_strdup(directory);
+    /* If it has no room even now, live_prepare() has put the scratch image into memory. */
+    image->scratch_directory = q_space_check(directory, 1, 0, NULL) ? g_strdup(directory) : NULL;
 }
 
 void

@@ -11,15 +11,19 @@
 #include "replication/volumes.h"
 #include "sys/cluster_time.h"
 #include "sys/paths.h"
+#include "sys/system_disk.h"
 
 #define LEFT_DIR Q_STATE_DIR "/left"
 
 enum { NOTE_MAX_BYTES = 1024 * 1024, AGAIN_S = 30 };
 
+/* Without the note, the disks that the VM leaves here are only not removed. */
 static char *
 note_path(uint32_t vmid)
 {
-    return g_strdup_printf(LEFT_DIR "/%u.json", vmid);
+    g_autofree char *path = g_strdup_printf(LEFT_DIR "/%u.json", vmid);
+
+    return q_system_disk_record_path(path);
 }
 
 QFileLock *
@@ -36,11 +40,11 @@ left_lock(uint32_t vmid, int wait_ms, GError **error)
 static bool
 write_note(uint32_t vmid, JsonObject *note, GError **error)
 {
+    q_file_make_dir(LEFT_DIR, 0700, NULL); /* waits for a slow disk; the write reports a failure */
     g_autofree char *path = note_path(vmid);
     g_autofree char *text = q_json_object_text(note, Q_JSON_COMPACT);
 
-    return q_file_make_dir(LEFT_DIR, 0700, error)
-           && q_file_write_atomic(path, text, strlen(text), 0600, error);
+    return q_file_write_atomic(path, text, strlen(text), 0600, error);
 }
 
 static JsonObject *

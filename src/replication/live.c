@@ -3,17 +3,21 @@
 #include <fcntl.h>
 #include <gio/gunixsocketaddress.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <unistd.h>
 #include "replication/stream.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 #include "sys/process.h"
+#include "sys/space.h"
+#include "sys/system_disk.h"
 
 #define DISK_EXPORT ""
 #define SAVED_EXPORT "-saved" /* the scratch image */
 #define SCRATCH_DIR Q_STATE_DIR "/replication"
 
 enum {
+    SCRATCH_MEMORY_BYTES = 256 << 20,
     CREATE_MS = 20000,
     THREADS_MENDED = 9, /* the version of QEMU */
     /* How long a write may wait for the scratch image. Before version 9, QEMU keeps this as 32 bits
@@ -365,16 +369,20 @@ live_scratch_directory(const LiveDisk *disk)
 
 /* @path: of a file that we have open, and that has no name any more */
 static bool
-add_scratch(Qmp *qmp, const LiveDisk *disk, const char *path, GError **error)
+create_scratch(const LiveDisk *disk, const char *path, GError **error)
 {
     g_autofree char *size = g_strdup_printf("%" G_GUINT64_FORMAT, disk->size);
-    g_autofree char *name = own_name(disk, "-scratch");
     const char *const argv[] = { "qemu-img", "create", "-q", "-f", "qcow2", path, size, NULL };
     QRunOptions options = { .timeout_ms = CREATE_MS };
 
-    if (!q_run_ok(argv, &options, NULL, error)) {
-        return q_prefix_error(error, "scratch space for %s: ", disk->drive->id);
-    }
+    return q_run_ok(argv, &options, NULL, error)
+           || q_prefix_error(error, "scratch space for %s: ", disk->drive->id);
+}
+
+static bool
+add_scratch(Qmp *qmp, const LiveDisk *disk, const char *path, GError **error)
+{
+    g_autofree char *name = own_name(disk, "-scratch");
     JsonObject *node = arguments("driver", "qcow2", "node-name", name, "discard", "unmap", NULL);
     json_object_set_object_member(node, "file",
                                   arguments("driver", "file", "filename", path, NULL));
@@ -406,7 +414,29 @@ live_prepare_in(Qmp *qmp, const LiveDisk *disk, const char *directory, GError **
         close(fd);
         return live_prepare_in(qmp, disk, SCRATCH_DIR, error);
     }
-    if (!add_scratch(qmp, disk, nameless, error)) {
+    if (!create_scratch(disk, nameless, error) || !add_scratch(qmp, disk, nameless, error)) {
+        close(fd);
+        return -1;
+    }
+    return fd;
+}
+
+/* So that a VM can be replicated or migrated off a file system that is full or has failed. If the
+ * VM overwrites more than fits, the copy fails and the VM continues. */
+static int
+prepare_in_memory(Qmp *qmp, const LiveDisk *disk, GError **error)
+{
+    int fd = memfd_create("scratch", MFD_CLOEXEC | MFD_ALLOW_SEALING);
+    g_autofree char *path = g_strdup_printf("/proc/%d/fd/%d", getpid(), fd);
+
+    if (fd < 0) {
+        q_set_error_errno(error, errno, "scratch space for %s", disk->drive->id);
+        return -1;
+    }
+    if (!create_scratch(disk, path, error)
+        || ((ftruncate(fd, SCRATCH_MEMORY_BYTES) != 0 || fcntl(fd, F_ADD_SEALS, F_SEAL_GROW) != 0)
+            && !q_set_error_errno(error, errno, "scratch space for %s", disk->drive->id))
+        || !add_scratch(qmp, disk, path, error)) {
         close(fd);
         return -1;
     }
@@ -416,8 +446,13 @@ live_prepare_in(Qmp *qmp, const LiveDisk *disk, const char *directory, GError **
 bool
 live_prepare(Qmp *qmp, const LiveDisk *disk, GError **error)
 {
-    int fd = live_prepare_in(qmp, disk, NULL, error);
+    g_autofree char *directory = live_scratch_directory(disk);
+    bool on_disk = q_system_disk_check(directory, NULL) && q_space_check(directory, 1, 0, NULL);
+    int fd = on_disk ? live_prepare_in(qmp, disk, NULL, NULL) : -1;
 
+    if (fd < 0) {
+        fd = prepare_in_memory(qmp, disk, error);
+    }
     if (fd >= 0) {
         close(fd);
     }

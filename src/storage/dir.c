@@ -9,6 +9,7 @@
 #include "storage/folder.h"
 #include "storage/plugin.h"
 #include "sys/process.h"
+#include "sys/space.h"
 
 /* Images and other files in folders: storage type dir, and all that is like it (files.h). */
 
@@ -408,6 +409,10 @@ dir_make(const QSection *section, const char *name, const char *format, uint64_t
     g_autofree char *address = files_address(section, path);
     if (strcmp(format, "subvol") == 0) {
         return true; /* by dir_reserve() */
+    }
+    if (q_is_word_of("falloc full", preallocation)
+        && !q_space_check(address, size_bytes, 0, error)) {
+        return false;
     }
     if (strcmp(format, "raw") == 0) {
         return make_raw(section, path, size_bytes, error);

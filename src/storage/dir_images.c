@@ -1,8 +1,11 @@
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include "base/json.h"
+#include "base/property_string.h"
 #include "storage/dir_priv.h"
 #include "sys/process.h"
+#include "sys/space.h"
 
 /* Images in files: snapshots inside qcow2, growth, templates and their clones, new owners. */
 
@@ -130,6 +133,12 @@ dir_resize(const QSection *section, const char *name, uint64_t size_bytes, GErro
     g_auto(Image) image = { 0 };
 
     if (!find(section, name, &image, error)) {
+        return false;
+    }
+    struct stat info;
+    if (q_is_word_of("falloc full", preallocation) && stat(image.address, &info) == 0
+        && !q_space_check(image.address, size_bytes - MIN((uint64_t)info.st_size, size_bytes), 0,
+                          error)) {
         return false;
     }
     /* "metadata" is for qcow2 alone, and there growth needs none of it. */

@@ -4,6 +4,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 #include "sys/process.h"
+#include "sys/space.h"
 
 #define PIECE_BYTES ((size_t)1 << 18)
 #define END_BYTES 1024 /* two blocks of zeroes end an archive */
@@ -89,7 +90,7 @@ transfer_receive_folder(const char *path, int fd, GError **error)
     }
     Pump pump = { .from = fd, .to = ends[1] };
     GThread *thread = g_thread_new("tar", pump_in_thread, &pump);
-    bool ok = q_run_ok(argv, &(QRunOptions){ .input_fd = ends[0] }, NULL, error);
+    bool ok = q_space_run(argv, &(QRunOptions){ .input_fd = ends[0] }, path, 0, error);
     close(ends[0]); /* who still writes to it hears so */
     g_thread_join(thread);
     if (ok && pump.failed != 0) {

@@ -61,7 +61,7 @@ write_atomic(const char *path, const void *data, size_t length, mode_t mode, GEr
 bool
 q_file_write_atomic(const char *path, const void *data, size_t length, mode_t mode, GError **error)
 {
-    if (!q_system_disk_check(path, error)) {
+    if (!q_system_disk_wait(path, error)) {
         return false;
     }
     for (int tries = 1;; tries++) {
@@ -188,7 +188,7 @@ q_dir_remove(const char *path)
 bool
 q_file_make_dir(const char *path, mode_t mode, GError **error)
 {
-    if (!q_system_disk_check(path, error)) {
+    if (!q_system_disk_wait(path, error)) {
         return false;
     }
     if (g_mkdir_with_parents(path, mode) != 0

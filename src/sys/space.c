@@ -1,9 +1,11 @@
 #include "sys/space.h"
 #include <errno.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include "sys/clock.h"
 
+#define ZVOL_DIR "/dev/zvol/"
 #define RESERVE_MAX_BYTES (UINT64_C(2) << 30)
 
 enum {
@@ -11,6 +13,8 @@ enum {
     CHECK_BYTES = 1024 * 1024,
     RUN_CHECK_MS = 20,
     DEFAULT_TICK_MS = 1000,
+    POOL_CHECK_MS = 1000,
+    ZFS_MS = 5000,
 };
 
 uint64_t
@@ -59,12 +63,53 @@ check_fs(const char *name, const struct statvfs *fs, uint64_t bytes, uint64_t re
                                  (uint64_t)fs->f_bavail * fs->f_frsize, bytes, rest_bytes, error);
 }
 
+/* Returns: -1 if it is unknown */
+static int64_t
+zfs_bytes(const char *dataset, const char *property)
+{
+    const char *const argv[] = { "zfs", "get", "-Hp", "-o", "value", property, dataset, NULL };
+    g_autofree char *out = NULL;
+
+    return q_run_ok(argv, &(QRunOptions){ .timeout_ms = ZFS_MS }, &out, NULL)
+                   && g_ascii_isdigit(out[0])
+               ? g_ascii_strtoll(out, NULL, 10)
+               : -1;
+}
+
+/* A sparse ZFS volume fills its pool, which often holds the root file system too. A volume's own
+ * `available` includes what is reserved for it. */
+static bool
+check_zvol(const char *path, uint64_t bytes, uint64_t rest_bytes, GError **error)
+{
+    static _Thread_local int64_t due_ms; /* the commands are too slow for every write */
+    const char *dataset = path + strlen(ZVOL_DIR);
+
+    if (q_clock_mono_ms() < due_ms) {
+        return true;
+    }
+    g_autofree char *pool = g_strndup(dataset, strcspn(dataset, "/"));
+    int64_t used = zfs_bytes(pool, "used"), available = zfs_bytes(pool, "available");
+    bool ok = used < 0 || available < 0
+              || q_space_check_counted(path, used + available, available, bytes, rest_bytes, NULL);
+    if (!ok) {
+        int64_t own = zfs_bytes(dataset, "available");
+
+        ok = q_space_check_counted(path, used + available, MAX(available, own), bytes, rest_bytes,
+                                   error);
+    }
+    due_ms = ok ? q_clock_mono_ms() + POOL_CHECK_MS : 0;
+    return ok;
+}
+
 bool
 q_space_check(const char *path, uint64_t bytes, uint64_t rest_bytes, GError **error)
 {
     g_autofree char *existing = g_strdup(path);
     struct statvfs fs;
 
+    if (path != NULL && g_str_has_prefix(path, ZVOL_DIR)) {
+        return check_zvol(path, bytes, rest_bytes, error);
+    }
     if (path == NULL || path[0] != '/' || g_str_has_prefix(path, "/dev/")) {
         return true;
     }

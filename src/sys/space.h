@@ -4,7 +4,7 @@
 /*
  * Everything that writes in bulk (replicas, backups, disk copies, uploads) stops before the file
  * system is full: VMs, and perhaps the node itself, need the rest. The caller removes what it has
- * written. A path that is a device or no local path at all is never limited.
+ * written. A ZFS volume is limited by its pool. Other devices and QEMU's network addresses are not.
  */
 
 /** q_space_reserve_bytes: 5 % of a file system, at most 2 GiB */

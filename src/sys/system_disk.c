@@ -1,13 +1,18 @@
 #include "sys/system_disk.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
+#include "sys/clock.h"
 #include "sys/paths.h"
 
-#define HUNG_FILE Q_RUN_DIR "/disk-hung"
+/* A symbolic link whose target is the CLOCK_BOOTTIME in ms at which writers stop waiting. */
+#define FAILED_LINK Q_RUN_DIR "/disk-failed"
+#define MEMORY_DIR Q_RUN_DIR "/records"
 #define RESERVE_FILE Q_STATE_DIR "/reserved-space"
 
 enum {
@@ -15,28 +20,64 @@ enum {
     RESERVE_SHARE = 32,     /* of a small file system */
     STEP_BYTES = 64 * 1024, /* also covers a new directory and the file system's metadata */
     AMPLE_FACTOR = 4,
+    HANG_WAIT_MS = 15000,
+    POLL_MS = 100,
 };
+
+void
+q_system_disk_set_state(QDiskState state)
+{
+    g_autofree char *until = g_strdup_printf(
+        "%" G_GINT64_FORMAT, state == Q_DISK_HANGS ? q_clock_boot_ms() + HANG_WAIT_MS : 0);
+
+    unlink(FAILED_LINK ".new");
+    if (state == Q_DISK_WORKS) {
+        unlink(FAILED_LINK);
+    } else if (symlink(until, FAILED_LINK ".new") == 0) {
+        (void)rename(FAILED_LINK ".new", FAILED_LINK);
+    }
+}
+
+/* Returns: -1: @path can be written; else how much longer to wait for the disk */
+static int64_t
+wait_left_ms(const char *path)
+{
+    bool is_ours = g_str_has_prefix(path, Q_STATE_DIR "/") || g_str_has_prefix(path, "/var/log/");
+    g_autofree char *until = is_ours ? g_file_read_link(FAILED_LINK, NULL) : NULL;
+
+    return until != NULL ? MAX(g_ascii_strtoll(until, NULL, 10) - q_clock_boot_ms(), 0) : -1;
+}
 
 bool
 q_system_disk_check(const char *path, GError **error)
 {
-    bool is_ours = g_str_has_prefix(path, Q_STATE_DIR) || g_str_has_prefix(path, Q_DB_DIR)
-                   || g_str_has_prefix(path, "/var/log/");
-
-    return !is_ours || access(HUNG_FILE, F_OK) != 0
-           || q_set_error(error, Q_ERROR_IO, "cannot write '%s': the disk does not respond", path);
+    return wait_left_ms(path) < 0
+           || q_set_error(error, Q_ERROR_IO,
+                          "cannot write '%s': the system disk is read-only or does not respond",
+                          path);
 }
 
-void
-q_system_disk_set_hung(bool hung)
+bool
+q_system_disk_wait(const char *path, GError **error)
 {
-    int fd = hung ? open(HUNG_FILE, O_WRONLY | O_CREAT | O_CLOEXEC, 0644) : -1;
+    int64_t left_ms;
 
-    if (fd >= 0) {
-        close(fd);
-    } else if (!hung) {
-        unlink(HUNG_FILE);
+    while ((left_ms = wait_left_ms(path)) > 0) {
+        g_usleep(POLL_MS * G_TIME_SPAN_MILLISECOND);
     }
+    return left_ms < 0 || q_system_disk_check(path, error);
+}
+
+char *
+q_system_disk_record_path(const char *path)
+{
+    g_autofree char *in_memory = g_strconcat(MEMORY_DIR, path + strlen(Q_STATE_DIR), NULL);
+    g_autofree char *directory = g_path_get_dirname(in_memory);
+
+    return access(in_memory, F_OK) == 0
+                   || (wait_left_ms(path) == 0 && g_mkdir_with_parents(directory, 0700) == 0)
+               ? g_steal_pointer(&in_memory)
+               : g_strdup(path);
 }
 
 /* ZFS allocates nothing in advance, and compresses zeros. */

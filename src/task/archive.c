@@ -10,18 +10,26 @@
 #include <sys/wait.h>
 #include <unistd.h>
 #include "sys/file.h"
+#include "sys/space.h"
 #include "sys/system_disk.h"
 #include "task/list.h"
 #include "task/log_priv.h"
 #include "task/task.h"
 
-enum { WAIT_MS = 1000, WAIT_STEP_MS = 5, POLL_MS = 1000, COPY_BYTES = 64 * 1024 };
+enum {
+    WAIT_MS = 1000,
+    WAIT_STEP_MS = 5,
+    POLL_MS = 1000,
+    COPY_BYTES = 64 * 1024,
+    BULK_BYTES = 1024 * 1024, /* the rest of a longer log is not written into the reserve */
+};
 
 typedef struct {
     const char *upid;
     char *live_path;
     int live, disk; /* -1: not open */
-    off_t copied;
+    off_t copied;   /* of the log in memory */
+    off_t skipped;  /* of these, what the disk did not take in time */
 } Archive;
 
 static void
@@ -43,26 +51,53 @@ archive_open(Archive *archive, const char *upid)
 {
     struct stat info;
 
-    *archive = (Archive){ upid, task_log_live_path(upid), -1, -1, 0 };
+    *archive = (Archive){ upid, task_log_live_path(upid), -1, -1, 0, 0 };
     archive->live = archive->live_path != NULL ? open(archive->live_path, O_RDWR | O_CLOEXEC) : -1;
     return archive->live >= 0 && flock(archive->live, LOCK_EX | LOCK_NB) == 0
            && fstat(archive->live, &info) == 0 && info.st_nlink > 0;
 }
 
-/* Returns: the disk has everything that was written so far */
 static bool
-copy_log(Archive *archive)
+is_at_reserve(const Archive *archive)
+{
+    return archive->copied - archive->skipped >= BULK_BYTES
+           && !q_space_check_fd(archive->disk, COPY_BYTES, 0, NULL);
+}
+
+static void
+skip_to(Archive *archive, off_t offset)
+{
+    if (offset > archive->copied) {
+        archive->skipped += offset - archive->copied;
+        archive->copied = offset;
+    }
+}
+
+/* @is_last: the task has ended. Returns: the disk has the end of the log */
+static bool
+copy_log(Archive *archive, bool is_last)
 {
     g_autofree char *buffer = g_malloc(COPY_BYTES);
-    ssize_t got;
+    ssize_t got = -1;
 
     if (archive->disk < 0) {
         g_autofree char *path = task_log_path(archive->upid);
 
         archive->disk = task_log_create(path, O_TRUNC, NULL);
     }
-    while ((got = pread(archive->live, buffer, COPY_BYTES, archive->copied)) > 0
-           && archive->disk >= 0 && pwrite(archive->disk, buffer, got, archive->copied) == got) {
+    skip_to(archive, lseek(archive->live, archive->copied, SEEK_DATA));
+    while (archive->disk >= 0) {
+        if (is_at_reserve(archive)) {
+            if (!is_last) {
+                break;
+            }
+            skip_to(archive, lseek(archive->live, 0, SEEK_END) - COPY_BYTES);
+        }
+        got = pread(archive->live, buffer, COPY_BYTES, archive->copied);
+        if (got <= 0
+            || pwrite(archive->disk, buffer, got, archive->copied - archive->skipped) != got) {
+            break;
+        }
         archive->copied += got;
     }
     /* Of a huge log only the end stays in memory. */
@@ -70,7 +105,7 @@ copy_log(Archive *archive)
     if (excess > 0) {
         (void)fallocate(archive->live, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, excess);
     }
-    return got == 0 && archive->disk >= 0;
+    return got == 0;
 }
 
 static bool
@@ -79,7 +114,7 @@ store_ended(Archive *archive)
     g_autofree char *status = task_log_conclude(archive->upid);
     struct stat info;
 
-    return copy_log(archive) && fstat(archive->live, &info) == 0
+    return copy_log(archive, true) && fstat(archive->live, &info) == 0
            && task_list_end(archive->upid, status, info.st_mtime, NULL)
            && unlink(archive->live_path) == 0;
 }
@@ -115,14 +150,14 @@ follow_task(const char *upid, int link, int worker)
     char events[4096];
 
     inotify_add_watch(notify, archive.live_path, IN_MODIFY);
-    if (copy_log(&archive)) {
+    if (copy_log(&archive, false)) {
         task_list_add(upid, NULL);
     }
     (void)send(link, "", 1, MSG_NOSIGNAL);
     while (set[0].revents == 0 && set[1].revents == 0) {
         while (notify >= 0 && read(notify, events, sizeof events) > 0) {
         }
-        copy_log(&archive);
+        copy_log(&archive, false);
         poll(set, G_N_ELEMENTS(set), POLL_MS);
     }
     return store_ended(&archive);

@@ -8,6 +8,7 @@
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"
+#include "sys/system_disk.h"
 #include "task/log_priv.h"
 #include "task/task.h"
 
@@ -447,7 +448,7 @@ task_list_active(GError **error)
 {
     GPtrArray *entries = active_read();
 
-    if (settle(entries)) {
+    if (settle(entries) && q_system_disk_check(task_folder(), NULL)) {
         store_settled();
     }
     return entries;

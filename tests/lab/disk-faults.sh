@@ -5,6 +5,9 @@
 
 lab_up 5 --profile steady --system-disk 256
 
+for node in $(lab_nodes); do on "$node" mkdir /run/other-disk; done
+on node1 pvesm add dir other --path /run/other-disk --content images && caught_up node2 node3 node4
+
 has_condition() { ha_says node1 "^condition $1 (cannot-write).*$2"; } # NODE REGEX
 is_healthy() { ! ha_says node1 "^condition $1 (cannot-write)"; }
 master_is_not() { on node1 ha-manager status | grep '^master .*active' | grep -vq "^master $1 "; }
@@ -26,11 +29,12 @@ for fault in ${FAULTS:-full read-only hang}; do
         read-only) node=node3 id=11 cause=read-only ;;
         hang) node=node4 id=12 cause= ;;
     esac
-    plain=${id}0 moved=${id}1 ended=${id}2 other=${id}3 replicated=${id}4
+    plain=${id}0 moved=${id}1 ended=${id}2 other=${id}3 replicated=${id}4 with_disk=${id}5
     for vm in $plain $moved $ended; do guest_create_idle $node "$vm" > /dev/null; done
     guest_create_idle node5 $other > /dev/null
     on node1 qm create $replicated --memory 32 --virtio0 local:0.01,format=raw > /dev/null
     on $node qm start $plain > /dev/null
+    on $node qm create $with_disk --memory 32 --virtio0 other:0.01,format=raw "${guest_idle[@]}" --start 1 > /dev/null
     for vm in $moved $ended $other; do on node1 ha-manager add "vm:$vm"; done
     within 90 ha_has_started $node $moved $ended && within 60 ha_has_started node5 $other && make_master $node
     ok "$fault: $node is the master, and has VMs"
@@ -55,20 +59,23 @@ for fault in ${FAULTS:-full read-only hang}; do
     lab power on node5
     on $node timeout 90 qm migrate $plain node1 --online >&2 && guest_runs_on $plain node1
     ok "$fault: a VM migrates away"
-    on node1 timeout 90 ha-manager migrate "vm:$moved" node1 >&2
+    is "$(on node1 qm migrate $plain $node --online 2>&1)" "*node '$node' cannot write*" "$fault: but not back"
+    on $node timeout 90 qm migrate $with_disk node1 --online --with-local-disks >&2 && guest_runs_on $with_disk node1
+    ok "$fault: a VM with a local disk migrates away"
+    on $node timeout 90 ha-manager migrate "vm:$moved" node1 >&2
     within 60 guest_runs_on $moved node1;             ok "$fault: so does an HA VM"
     same "$(guest_pid $ended)" "$pid"                    "$fault: the remaining VM has kept running"
     on $node kill -KILL "$pid"
     mapfile -t others < <(lab_nodes | grep -vx $node)
     within 90 guest_runs_on $ended "${others[@]}";    ok "$fault: when it ends, it is started elsewhere ($took_ms ms)"
+    within 30 notified vm-crashed "VM $ended";        ok "$fault: the end of the QEMU process is notified"
     within 60 job_has node1 "$replicated-0" '.fail_count > 0'; ok "$fault: a replication to the node fails"
 
     if [ "$fault" = read-only ]; then restart_node $node; else lab disk heal $node; fi
     within 60 is_healthy $node && within 90 lab_is_whole; ok "$fault: the condition ends with the fault"
     within 30 on $node sh -c 'echo x > /etc/pve/note'; ok "$fault: the node takes changes"
-    within 30 notified vm-crashed "VM $ended";        ok "$fault: the end of the QEMU process is notified"
     for vm in $moved $ended $other; do on node1 ha-manager remove "vm:$vm"; done
-    for vm in $plain $moved $ended $other; do on "$(guest_node "$vm")" qm stop "$vm" > /dev/null; done
+    for vm in $plain $with_disk $moved $ended $other; do on "$(guest_node "$vm")" qm stop "$vm" > /dev/null; done
 done
 
 lab power off node5

@@ -254,6 +254,7 @@ static const ApiMethod evacuate_node = {
            "outside HA.",
     .params = evacuate_params,
     .task = "evacuate",
+    .evacuates = true,
     .prepare = evacuate_prepare,
     .run = evacuate_run,
 };

@@ -78,6 +78,7 @@ const ApiMethod api_ha_migrate = {
     .returns = API_OBJECT,
     .access = MAY_ACT,
     .as_root = true,
+    .evacuates = true,
     .needs_quorum = true,
     .run = migrate_run,
 };
@@ -97,6 +98,7 @@ const ApiMethod api_ha_relocate = {
     .returns = API_OBJECT,
     .access = MAY_ACT,
     .as_root = true,
+    .evacuates = true,
     .needs_quorum = true,
     .run = relocate_run,
 };
@@ -199,6 +201,7 @@ const ApiMethod api_ha_maintenance = {
     .params = maintenance_params,
     .access = "perm(/, Sys.Console)",
     .as_root = true,
+    .evacuates = true,
     .needs_quorum = true,
     .run = maintenance_run,
 };

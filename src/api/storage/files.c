@@ -312,7 +312,7 @@ decompress(const char *kind, const char *path, GError **error)
         const char *const argv[] = { programs[i].program, "-d", "-f", "-q", packed, NULL };
 
         if (strcmp(programs[i].kind, kind) == 0) {
-            bool ok = rename(path, packed) == 0 && q_run_ok(argv, NULL, NULL, error);
+            bool ok = rename(path, packed) == 0 && q_space_run(argv, NULL, path, 0, error);
 
             unlink(packed); /* zstd keeps it */
             return ok;

@@ -11,13 +11,16 @@
 #include <sys/stat.h>
 #include "firewall/core/devices.h"
 #include "firewall/core/nft.h"
+#include "sys/background.h"
 #include "sys/fd.h"
 #include "sys/log.h"
+#include "sys/space.h"
 
 #define LOG_FILE "/var/log/pve-firewall.log"
 
 enum {
     FILE_BYTES_MAX = 16 << 20,
+    QUEUE_BYTES = 4 << 20,
     COPY_BYTES = 256,
     FLUSH_CENTISECONDS = 5,
     MESSAGE_BYTES = 65536,
@@ -36,7 +39,8 @@ struct FwLogger {
     guint packet_source, connection_source;
     GString *lines;
     char time[TIME_BYTES];
-    bool failing;
+    QBackground *writer; /* a disk that hangs must not stop the firewall */
+    bool failing;        /* of that thread */
 };
 
 /* ------------------------------------------------------------------ lines */
@@ -162,25 +166,39 @@ begin_lines(FwLogger *logger)
 }
 
 static void
-write_lines(FwLogger *logger)
+store_lines(gpointer job, gpointer data)
 {
+    g_autofree char *lines = job;
+    g_autoptr(GError) error = NULL;
+    FwLogger *logger = data;
     struct stat file;
 
-    if (logger->lines->len == 0) {
-        return;
-    }
     if (stat(LOG_FILE, &file) == 0 && file.st_size >= FILE_BYTES_MAX) {
         rename(LOG_FILE, LOG_FILE ".1"); /* if this fails, so does the write */
     }
     int fd = open(LOG_FILE, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0640);
-    bool written = fd >= 0 && q_write_all(fd, logger->lines->str, logger->lines->len);
+    bool written = fd >= 0 && q_space_check_fd(fd, strlen(lines), 0, &error)
+                   && q_write_all(fd, lines, strlen(lines));
     if (!written && !logger->failing) {
-        q_warn("cannot write " LOG_FILE ", so logged packets are lost: %s", g_strerror(errno));
+        q_warn("cannot write " LOG_FILE ", so logged packets are lost: %s",
+               error != NULL ? error->message : g_strerror(errno));
     }
     if (fd >= 0) {
         close(fd);
     }
     logger->failing = !written;
+}
+
+static void
+write_lines(FwLogger *logger)
+{
+    if (logger->lines->len == 0) {
+        return;
+    }
+    char *lines = g_strdup(logger->lines->str);
+    if (!q_background_push(logger->writer, lines, logger->lines->len)) {
+        g_free(lines);
+    }
     g_string_truncate(logger->lines, 0);
 }
 
@@ -249,6 +267,7 @@ fw_logger_new(GError **error)
     FwLogger *logger = g_new0(FwLogger, 1);
 
     logger->lines = g_string_new(NULL);
+    logger->writer = q_background_new(store_lines, logger, QUEUE_BYTES);
     logger->packets = nflog_open();
     logger->group =
         logger->packets != NULL ? nflog_bind_group(logger->packets, FW_NFT_LOG_GROUP) : NULL;
@@ -274,6 +293,7 @@ fw_logger_free(FwLogger *logger)
         g_clear_handle_id(&logger->packet_source, g_source_remove);
         g_clear_pointer(&logger->group, nflog_unbind_group);
         g_clear_pointer(&logger->packets, nflog_close);
+        q_background_free(logger->writer);
         g_string_free(logger->lines, TRUE);
         g_free(logger);
     }

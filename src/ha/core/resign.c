@@ -8,6 +8,7 @@
  */
 enum {
     STUCK_MS = 8000,    /* of renewals that were heard while nothing could be committed */
+    HEARD_MS = 2000,    /* a renewal that takes longer shows an outage */
     STAND_BY_MS = 5000, /* the lease is left to the other nodes for this long */
 };
 
@@ -41,7 +42,12 @@ crm_must_resign(Crm *crm, HaEnv *env, const HaWorld *world)
     if (disk != NULL && !crm->resign.last_resort) {
         return disk;
     }
-    /* In an outage no renewal is heard, and the lease expires by itself. */
+    /* A network outage does not count: no renewal is heard, and the lease expires by itself. */
+    int64_t now_ms = env->now(env).boot_ms;
+    if (crm->resign.stuck_ms != 0
+        && now_ms - crm->lease.heard.boot_ms > (int64_t)env->timing->renew_ms + HEARD_MS) {
+        crm->resign.stuck_ms = now_ms;
+    }
     if (crm->resign.stuck_ms != 0 && crm->lease.heard.boot_ms - crm->resign.stuck_ms >= STUCK_MS
         && g_hash_table_size(world->nodes) > 1) {
         crm->resign.resigned = true;
