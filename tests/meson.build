@@ -7,7 +7,7 @@ test_env.set('QUORATE_SOURCE', meson.project_source_root())
 unit_folders = [
   'witness', 'witness/core',
   'backup/core', 'backup',
-  'base', 'sys', 'cfs/core', 'cfs', 'ha/core', 'ha', 'sim', 'guest', 'replication/core', 'replication', 'network/core', 'firewall', 'view', 'stats', 'storage', 'cluster',
+  'base', 'sys', 'cfs/core', 'cfs', 'ha/core', 'ha', 'sim', 'guest', 'replication/core', 'replication', 'network/core', 'firewall', 'view', 'monitor', 'stats', 'storage', 'cluster',
   'needs', 'netdev', 'sdn', 'notify', 'access', 'task', 'console', 'ops', 'api', 'http', 'cli', 'lab',
 ]
 foreach folder : unit_folders

@@ -9,10 +9,13 @@
 #include "ha/mirror.h"
 #include "ha/watchdog_report.h"
 #include "monitor/checks.h"
+#include "needs/node.h"
 #include "notify/core/config.h"
 #include "notify/core/ledger.h"
 #include "notify/store.h"
 #include "storage/deadline.h"
+#include "sys/paths.h"
+#include "sys/version.h"
 #include "view/samples.h"
 
 enum { CRM_WAIT_MS = 3000, NAMED_MAX = 10 };
@@ -388,6 +391,75 @@ check_targets(Doctor *doctor)
     }
 }
 
+/* ------------------------------------------------------------------ versions */
+
+static void
+add_upgrade(const char *id, const char *text, const char *remedy, gpointer doctor)
+{
+    g_autofree char *check = g_strconcat("upgrade-", id, NULL);
+
+    add_finding(doctor, WARNING, check, remedy, "[%s] %s", id, text);
+}
+
+static void
+check_versions(Doctor *doctor)
+{
+    const MonitorCluster *cluster = doctor->cluster;
+    g_autofree char *own = cfs_status_get(cluster->cfs, NULL, Q_VERSION_STATUS_KEY, NULL);
+    bool any_old = false, any_first = false;
+
+    for (guint i = 0; i < cluster->nodes->len; i++) {
+        const MonitorNode *node = &g_array_index(cluster->nodes, MonitorNode, i);
+        g_autofree char *version =
+            cfs_status_get(cluster->cfs, node->name, Q_VERSION_STATUS_KEY, NULL);
+        bool is_old = version == NULL || version[0] == '\0';
+
+        if (!node->online || g_strcmp0(version, own) == 0) {
+            continue;
+        }
+        set_node(add_finding(doctor, WARNING, "version",
+                             "Upgrade all nodes to the same version. To list them: pvecm nodes",
+                             "Node '%s' runs another version than node '%s': %s", node->name,
+                             cfs_client_node(cluster->cfs), is_old ? "before 0.3.0" : version),
+                 node->name);
+        g_autofree char *facts = cfs_status_get(cluster->cfs, node->name, GUEST_FACTS_KEY, NULL);
+        any_old = any_old || is_old;
+        any_first = any_first || (is_old && (facts == NULL || facts[0] == '\0'));
+    }
+    if (any_old) {
+        upgrade_checks_run("", any_first ? UPGRADE_FROM_0_1 : UPGRADE_FROM_0_2, add_upgrade,
+                           doctor);
+    }
+}
+
+/* Takes the rows of @doctor. */
+static JsonObject *
+result_of(const Doctor *doctor)
+{
+    g_autoptr(JsonArray) warnings = doctor->rows[WARNING];
+    JsonArray *findings = doctor->rows[FAULT];
+    JsonObject *result = q_json_with_int("faults", json_array_get_length(findings));
+
+    json_object_set_int_member(result, "warnings", json_array_get_length(warnings));
+    for (guint i = 0; i < json_array_get_length(warnings); i++) {
+        json_array_add_element(findings, json_array_dup_element(warnings, i));
+    }
+    json_object_set_array_member(result, "findings", findings);
+    return result;
+}
+
+JsonObject *
+monitor_doctor_upgrade(UpgradeFrom from, GError **error)
+{
+    if (!g_file_test(Q_PVE_DIR "/.members", G_FILE_TEST_EXISTS)) {
+        q_set_error(error, Q_ERROR_IO, Q_PVE_DIR " is not mounted: start quorate-cfsd");
+        return NULL;
+    }
+    Doctor doctor = { .rows = { json_array_new(), json_array_new() } };
+    upgrade_checks_run("", from, add_upgrade, &doctor);
+    return result_of(&doctor);
+}
+
 JsonObject *
 monitor_doctor(CfsClient *cfs, ClusterView *view, GError **error)
 {
@@ -397,9 +469,7 @@ monitor_doctor(CfsClient *cfs, ClusterView *view, GError **error)
         return NULL;
     }
     g_autoptr(GPtrArray) vms = view_samples(view);
-    g_autoptr(JsonArray) warnings = json_array_new();
-    JsonArray *findings = json_array_new();
-    Doctor doctor = { cluster, vms, false, { [WARNING] = warnings, [FAULT] = findings } };
+    Doctor doctor = { cluster, vms, false, { json_array_new(), json_array_new() } };
 
     for (guint i = 0; i < vms->len; i++) {
         doctor.uses_ha = doctor.uses_ha || ((const ViewSample *)vms->pdata[i])->ha_state != NULL;
@@ -413,12 +483,6 @@ monitor_doctor(CfsClient *cfs, ClusterView *view, GError **error)
     check_vms(&doctor);
     check_replication(&doctor);
     check_targets(&doctor);
-
-    JsonObject *result = q_json_with_int("faults", json_array_get_length(findings));
-    json_object_set_int_member(result, "warnings", json_array_get_length(warnings));
-    for (guint i = 0; i < json_array_get_length(warnings); i++) {
-        json_array_add_element(findings, json_array_dup_element(warnings, i));
-    }
-    json_object_set_array_member(result, "findings", findings);
-    return result;
+    check_versions(&doctor);
+    return result_of(&doctor);
 }

@@ -1,5 +1,6 @@
 #pragma once
 #include "cfs/client.h"
+#include "monitor/upgrade_checks.h"
 #include "view/view.h"
 
 /**
@@ -13,3 +14,7 @@
  *   "remedy", optionally "node" and "vmid"}]}, faults first
  */
 JsonObject *monitor_doctor(CfsClient *cfs, ClusterView *view, GError **error);
+
+/** monitor_doctor_upgrade: (transfer full): likewise, with only what an upgrade changes for this
+ *  cluster. It needs no daemon of this release. @error: /etc/pve is not mounted */
+JsonObject *monitor_doctor_upgrade(UpgradeFrom from, GError **error);

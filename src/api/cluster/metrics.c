@@ -182,12 +182,34 @@ static const ApiMethod metrics_export = {
     .run = export_run,
 };
 
-static JsonNode *
-doctor_run(ApiCall *call, const void *data, GError **error)
+typedef struct {
+    char *upgrade_from;
+} DoctorArgs;
+
+static const ApiParam doctor_params[] = {
+    API_PARAM(DoctorArgs, upgrade_from, API_ENUM, API_NAME("upgrade-from"), .optional = true,
+              API_VALUES("0.1.0", "0.2.0"),
+              .doc = "List instead what an upgrade from this release changes for the cluster."),
+    { 0 },
+};
+
+static JsonObject *
+check_cluster(ApiCall *call, GError **error)
 {
     CfsClient *cfs = api_cfs(call, error);
     ClusterView *view = cfs != NULL ? api_view(call, error) : NULL;
-    JsonObject *result = view != NULL ? monitor_doctor(cfs, view, error) : NULL;
+
+    return view != NULL ? monitor_doctor(cfs, view, error) : NULL;
+}
+
+static JsonNode *
+doctor_run(ApiCall *call, const void *data, GError **error)
+{
+    const char *from = ((const DoctorArgs *)data)->upgrade_from;
+    JsonObject *result =
+        from == NULL ? check_cluster(call, error)
+                     : monitor_doctor_upgrade(
+                         g_str_equal(from, "0.1.0") ? UPGRADE_FROM_0_1 : UPGRADE_FROM_0_2, error);
 
     return result != NULL ? q_json_node_object(result) : NULL;
 }
@@ -206,6 +228,7 @@ const ApiMethod api_cluster_doctor = {
     .path = "/cluster/doctor",
     .doc = "Check the whole cluster for faults and risks, and name a remedy for each.",
     .returns = API_OBJECT,
+    .params = doctor_params,
     .columns = doctor_columns,
     .access = MAY_AUDIT,
     .as_root = true,

@@ -172,6 +172,6 @@ adopt_split_refusal(Replica *r)
         "most nodes in corosync.conf do not share this node's database. If each node "
         "adopted its own config.db, choose one node's /etc/pve, and on every other "
         "node stop quorate-cfsd, move /var/lib/pve-cluster/config.db* away and start it "
-        "(see 'Separate clusters after an adoption' in the upgrade guide). For nodes "
+        "(see 'Merge nodes' in the upgrade notes). For nodes "
         "that are gone for good, use 'pvecm recover --lost'");
 }

@@ -76,8 +76,8 @@ judge_quorum(Replica *r, char **why)
     else if (r->plan != NULL && r->plan->open)
         *why = g_strdup("this node is still synchronizing");
     else if (sees_other_cluster(r, config))
-        *why = g_strdup("other nodes have the database of another cluster (see 'Separate clusters "
-                        "after an adoption' in the upgrade guide)");
+        *why = g_strdup("other nodes have the database of another cluster (see 'Merge nodes' in "
+                        "the upgrade notes)");
     else
         *why = g_strdup("the membership is changing");
     return patient ? QUORUM_FORMING : QUORUM_NO;

@@ -1,0 +1,152 @@
+#include "monitor/upgrade_checks.h"
+#include <glob.h>
+#include <stdbool.h>
+#include <string.h>
+#include "sys/file.h"
+
+enum { NAMED_MAX = 5 };
+
+#define VMS "pve/nodes/*/qemu-server/*.conf"
+
+/* @files: a pattern for glob(), below /etc. @regex: ^ and $ match at each line */
+typedef struct {
+    const char *files, *regex;
+} Match;
+
+typedef struct {
+    UpgradeFrom last; /* the newest release that it applies to */
+    const char *id;
+    Match match;
+    const char *text, *remedy;
+    Match only_if; /* optional */
+} Check;
+
+/* clang-format off */
+static const Check checks[] = {
+    { UPGRADE_FROM_0_2, "cpu", { VMS, "^cpu:.*(custom-|nested-virt)" },
+      "A running VM with a custom CPU model or nested-virt may not migrate to an older node",
+      "Migrate these VMs only to upgraded nodes." },
+    { UPGRADE_FROM_0_2, "pci-mapping", { "pve/mapping/pci.cfg", "iommugroup=|subsystem-id=" },
+      "iommugroup and subsystem-id of a PCI mapping are checked",
+      "Find outdated values with: pvesh get /cluster/mapping/pci --check-node NODE" },
+    { UPGRADE_FROM_0_2, "drop-in", { "systemd/system/quorate-*.service.d/*.conf", "^(Environment|Limit)" },
+      "QEMU does not inherit environment variables or limits from the services",
+      "Check whether a VM relies on them." },
+    { UPGRADE_FROM_0_2, "openid-proxy", { "pve/domains.cfg", "^openid:" },
+      "OpenID logins go through the cluster's http_proxy",
+      "Check that the proxy can reach the provider.",
+      { "pve/datacenter.cfg", "^http_proxy:" } },
+    { UPGRADE_FROM_0_2, "backup-script", { "{pve/jobs.cfg,vzdump.conf}", "^([ \\t]+script[ \\t]|script:)" },
+      "Backup hook scripts run; they were skipped",
+      "Check that they exist on each node." },
+    { UPGRADE_FROM_0_2, "backup-missed", { "pve/jobs.cfg", "^vzdump:.*\\n(?!([ \\t].*\\n)*[ \\t]+repeat-missed[ \\t]+1)" },
+      "A backup job without repeat-missed skips the VMs of a node that is offline",
+      "Set repeat-missed if they should be backed up when the node returns." },
+    { UPGRADE_FROM_0_2, "iscsi", { "pve/storage.cfg", "^iscsi(direct)?:" },
+      "iSCSI storages log in with the name in /etc/iscsi/initiatorname.iscsi",
+      "Admit each node's name on the target. Add CHAP only after all nodes are upgraded." },
+    { UPGRADE_FROM_0_2, "efi", { VMS, "^efidisk0:(?!.*efitype=4m)" },
+      "Debian 13 does not ship the 2 MB UEFI firmware",
+      "Before you upgrade Debian, replace the EFI disk or save /usr/share/OVMF/OVMF_CODE.fd." },
+
+    { UPGRADE_FROM_0_1, "affinity", { "pve/ha/rules.cfg", "^node-affinity:(?s:.*)^[a-z]+-affinity:|^resource-affinity:(?s:.*)^node-affinity:" },
+      "Combinations of HA rules that 0.1.0 ignores take effect, and VMs may migrate",
+      "Remove or disable the rules that 'ha-manager rules config' lists with errors, unless you want them." },
+    { UPGRADE_FROM_0_1, "acl", { "pve/user.cfg", "^acl:[01]:([^/:]|[^:\\n]*//|[^:\\n]+/:)|^pool:([^:\\n]*:){3}[^:\\n]" },
+      "ACL paths with missing or extra slashes take effect, and a storage gets the permissions of all its pools",
+      "Review them with: pveum acl list" },
+    { UPGRADE_FROM_0_1, "comments", { "{" VMS ",pve/user.cfg}", "^[a-z][^#\\n]*[ \\t]#" },
+      "Lines with a comment after the value are read differently",
+      "Review these lines." },
+    { UPGRADE_FROM_0_1, "storage-rights", { "pve/user.cfg", "^acl:" },
+      "Growing disks, saving a VM's memory and creating replication jobs need Datastore.AllocateSpace",
+      "Give it to the users who do that." },
+    { UPGRADE_FROM_0_1, "tls-key", { "default/pveproxy", "^TLS_KEY_FILE=[\"']?/etc/pve/(?!local/)" },
+      "The proxy cannot read the key of TLS_KEY_FILE",
+      "Move it to /etc/pve/local." },
+    { UPGRADE_FROM_0_1, "notifications", { "pve/{replication,notifications}.cfg", "^[a-z]+:" },
+      "One node sends all notifications, and notifications.cfg takes effect",
+      "If you rely on mail, install sendmail on every node." },
+    { UPGRADE_FROM_0_1, "gpu", { VMS, "^hostpci[0-9]+:.*x-vga=(1|on)" },
+      "From its next start, a VM with x-vga has its GPU as its only display",
+      "Set 'vga: std' if it needs the console." },
+    { UPGRADE_FROM_0_1, "firewall", { "pve/firewall/cluster.fw", "^enable:[ \\t]*[1-9]" },
+      "The firewall takes effect on each node as it is upgraded",
+      "To review the rules first, set 'enable: 0'." },
+    { UPGRADE_FROM_0_1, "backup-jobs", { "pve/jobs.cfg", "^vzdump:.*\\n(?!([ \\t].*\\n)*[ \\t]+enabled[ \\t]+0)" },
+      "Backup jobs begin to run, and to prune old backups",
+      "Add 'enabled 0' to those that you do not want." },
+    { UPGRADE_FROM_0_1, "nfs", { "pve/storage.cfg", "^nfs:" },
+      "With VM disks on NFS, a failover between the two versions is not safe",
+      "Keep HA disarmed until every node is upgraded." },
+    { UPGRADE_FROM_0_1, "replication", { "pve/replication.cfg", "^local:" },
+      "An older node does not tie a replica to its VM",
+      "Do not reuse the ID of a replicated VM until all nodes are upgraded." },
+    { UPGRADE_FROM_0_1, "sdn", { "pve/sdn/.running-config", "\"type\"" },
+      "An upgraded node builds the software-defined networks at once",
+      "Review them, and apply no change until all nodes are upgraded." },
+    { UPGRADE_FROM_0_1, "root-options", { VMS, "^(args|hookscript):|^[a-z].*(romfile=|: /)" },
+      "In 0.1.0, a user with VM.Config.CDROM can set options that only root may set",
+      "Check who has set args, hookscript, romfile and host paths. A disk given as /dev/sdX needs shared=1 to fail over." },
+    { UPGRADE_FROM_0_1, "tokens", { "pve/user.cfg", "^token:" },
+      "The secrets of API tokens that 0.1.0 created may be predictable",
+      "After the upgrade, run for each: pveum user token modify USER TOKEN --regenerate 1" },
+    { UPGRADE_FROM_0_1, "fence-passwords", { "pve/ha/fence.cfg", "passw" },
+      "Decision records of 0.1.0 may contain the passwords of fence devices",
+      "Change them if you have shared a record." },
+};
+/* clang-format on */
+
+/* Returns: (transfer full) (element-type utf8): the files that match, without @root */
+static GPtrArray *
+find_matches(const char *root, const Match *match)
+{
+    g_autofree char *pattern = g_strconcat(root, "/etc/", match->files, NULL);
+    g_autoptr(GRegex) regex = g_regex_new(match->regex, G_REGEX_MULTILINE | G_REGEX_RAW, 0, NULL);
+    GPtrArray *paths = g_ptr_array_new_with_free_func(g_free);
+    glob_t files = { 0 };
+
+    glob(pattern, GLOB_BRACE, NULL, &files); /* after a failure, the list is empty */
+    for (size_t i = 0; i < files.gl_pathc; i++) {
+        g_autofree char *text = q_file_read_or_empty(files.gl_pathv[i]);
+
+        if (g_regex_match(regex, text, 0, NULL)) {
+            g_ptr_array_add(paths, g_utf8_make_valid(files.gl_pathv[i] + strlen(root), -1));
+        }
+    }
+    globfree(&files);
+    return paths;
+}
+
+static bool
+has_match(const char *root, const Match *match)
+{
+    g_autoptr(GPtrArray) paths = find_matches(root, match);
+
+    return paths->len > 0;
+}
+
+void
+upgrade_checks_run(const char *root, UpgradeFrom from, UpgradeFindingFunc found, gpointer data)
+{
+    for (size_t i = 0; i < G_N_ELEMENTS(checks); i++) {
+        const Check *check = &checks[i];
+
+        if (from > check->last
+            || (check->only_if.files != NULL && !has_match(root, &check->only_if))) {
+            continue;
+        }
+        g_autoptr(GPtrArray) paths = find_matches(root, &check->match);
+        g_autoptr(GString) text = g_string_new(check->text);
+
+        for (guint k = 0; k < MIN(paths->len, NAMED_MAX); k++) {
+            g_string_append_printf(text, "%s %s", k == 0 ? ":" : ",", (char *)paths->pdata[k]);
+        }
+        if (paths->len > NAMED_MAX) {
+            g_string_append_printf(text, " and %u more", paths->len - NAMED_MAX);
+        }
+        if (paths->len > 0) {
+            found(check->id, text->str, check->remedy, data);
+        }
+    }
+}

@@ -1,0 +1,78 @@
+#include <string.h>
+#include "monitor/upgrade_checks.h"
+#include "sys/file.h"
+#include "sys/process.h"
+
+#define VM "pve/nodes/a/qemu-server/100.conf"
+
+static void
+add_id(const char *id, const char *text, const char *remedy, gpointer ids)
+{
+    g_assert_nonnull(strstr(text, ": /etc/"));
+    g_string_append_printf(ids, "%s%s", ((GString *)ids)->len > 0 ? " " : "", id);
+}
+
+static void
+assert_finds(const char *file, const char *text, UpgradeFrom from, const char *expected)
+{
+    g_autofree char *root = g_dir_make_tmp("upgrade-XXXXXX", NULL);
+    g_autofree char *path = g_build_filename(root, "etc", file, NULL);
+    g_autofree char *directory = g_path_get_dirname(path);
+    g_autoptr(GString) ids = g_string_new(NULL);
+    const char *const remove[] = { "rm", "-r", root, NULL };
+
+    g_test_message("%s, expecting '%s'", file, expected);
+    g_assert_true(q_file_make_dir(directory, 0700, NULL));
+    g_assert_true(g_file_set_contents(path, text, -1, NULL));
+    upgrade_checks_run(root, from, add_id, ids);
+    g_assert_true(q_run_ok(remove, NULL, NULL, NULL));
+    g_assert_cmpstr(ids->str, ==, expected);
+}
+
+static void
+test_files(void)
+{
+    /* clang-format off */
+    static const struct {
+        const char *file, *text, *from_0_1, *from_0_2;
+    } cases[] = {
+        { VM, "#a #note\ncpu: host\nefidisk0: a:b,efitype=4m\nname: \xff\n", "", "" },
+        { VM, "cpu: custom-a\nefidisk0: a:b\n", "cpu efi", "cpu efi" },
+        { VM, "cores: 2 # note\nhostpci0: 01:00,x-vga=1\nscsi0: /dev/sdb\n", "comments gpu root-options", "" },
+        { "pve/mapping/pci.cfg", "a\n\tmap id=1:2,iommugroup=3\n", "pci-mapping", "pci-mapping" },
+        { "systemd/system/quorate-lrmd.service.d/a.conf", "[Service]\nLimitNOFILE=9\n", "drop-in", "drop-in" },
+        { "pve/domains.cfg", "openid: a\n", "", "" },
+        { "vzdump.conf", "#script: a\n", "", "" },
+        { "vzdump.conf", "script: /a\n", "backup-script", "backup-script" },
+        { "pve/jobs.cfg", "vzdump: a\n\tenabled 0\n\trepeat-missed 1\n", "", "" },
+        { "pve/jobs.cfg", "vzdump: a\n\tall 1\n\nvzdump: b\n\tenabled 0\n\trepeat-missed 1\n", "backup-missed backup-jobs", "backup-missed" },
+        { "pve/storage.cfg", "nfs: a\n\niscsidirect: b\n", "iscsi nfs", "iscsi" },
+        { "pve/ha/rules.cfg", "node-affinity: a\n\tnodes b\n", "", "" },
+        { "pve/ha/rules.cfg", "node-affinity: a\n\nresource-affinity: b\n", "affinity", "" },
+        { "pve/user.cfg", "user:a@pve:1:0:::\npool:p::100::\n", "", "" },
+        { "pve/user.cfg", "acl:1:/:a@pve:R:\nacl:1:/vms/1:a@pve:R:\n", "storage-rights", "" },
+        { "pve/user.cfg", "acl:1:/vms/:a@pve:R:\ntoken:a@pve!t:0:1::\n", "acl storage-rights tokens", "" },
+        { "pve/user.cfg", "pool:p::100:nas:\n", "acl", "" },
+        { "default/pveproxy", "TLS_KEY_FILE=\"/etc/pve/local/a.key\"\n", "", "" },
+        { "default/pveproxy", "TLS_KEY_FILE=\"/etc/pve/a.key\"\n", "tls-key", "" },
+        { "pve/replication.cfg", "local: 100-0\n", "notifications replication", "" },
+        { "pve/firewall/cluster.fw", "[OPTIONS]\nenable: 0\n", "", "" },
+        { "pve/firewall/cluster.fw", "[OPTIONS]\nenable: 1\n", "firewall", "" },
+        { "pve/sdn/.running-config", "{\"zones\":{\"ids\":{\"a\":{\"type\":\"simple\"}}}}", "sdn", "" },
+        { "pve/ha/fence.cfg", "device a fence_ipmilan password=b\n", "fence-passwords", "" },
+    };
+    /* clang-format on */
+
+    for (size_t i = 0; i < G_N_ELEMENTS(cases); i++) {
+        assert_finds(cases[i].file, cases[i].text, UPGRADE_FROM_0_1, cases[i].from_0_1);
+        assert_finds(cases[i].file, cases[i].text, UPGRADE_FROM_0_2, cases[i].from_0_2);
+    }
+}
+
+int
+main(int argc, char **argv)
+{
+    g_test_init(&argc, &argv, NULL);
+    g_test_add_func("/monitor/upgrade-checks/files", test_files);
+    return g_test_run();
+}
