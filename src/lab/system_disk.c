@@ -34,9 +34,10 @@ static const char mount_script[] =
 /* As a program that logs without end, it takes whatever space becomes free. */
 static const char fill_script[] =
     "touch /run/system-disk-fills\n"
-    "setsid sh -c 'while [ -e /run/system-disk-fills ]; do\n"
-    "    cat /dev/zero >> " MOUNT_POINT "/filler; sleep 0.5; done' > /dev/null 2>&1 &\n"
-    "until [ \"$(stat -f -c %a " MOUNT_POINT ")\" = 0 ]; do sleep 0.1; done";
+    "fill='cat /dev/zero >> " MOUNT_POINT "/filler || true'\n"
+    "sh -c \"$fill; sync -f " MOUNT_POINT "; $fill\" 2> /dev/null\n"
+    "setsid sh -c \"while [ -e /run/system-disk-fills ]; do $fill; sleep 0.5; done\" \\\n"
+    "    > /dev/null 2>&1 &";
 
 /* As after an I/O error: unlike a remount, this also fails the files that are open. */
 static const char read_only_script[] =

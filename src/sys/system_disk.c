@@ -10,7 +10,8 @@
 #include "sys/clock.h"
 #include "sys/paths.h"
 
-/* A symbolic link whose target is the CLOCK_BOOTTIME in ms at which writers stop waiting. */
+/* A symbolic link whose target is the CLOCK_BOOTTIME in ms at which writers stop waiting,
+ * or 0 if the disk fails without hanging. */
 #define FAILED_LINK Q_RUN_DIR "/disk-failed"
 #define MEMORY_DIR Q_RUN_DIR "/records"
 #define RESERVE_FILE Q_STATE_DIR "/reserved-space"
@@ -42,10 +43,16 @@ q_system_disk_set_state(QDiskState state)
 static int64_t
 wait_left_ms(const char *path)
 {
-    bool is_ours = g_str_has_prefix(path, Q_STATE_DIR "/") || g_str_has_prefix(path, "/var/log/");
-    g_autofree char *until = is_ours ? g_file_read_link(FAILED_LINK, NULL) : NULL;
+    bool is_log = g_str_has_prefix(path, "/var/log/");
+    g_autofree char *until = is_log || g_str_has_prefix(path, Q_STATE_DIR "/")
+                                 ? g_file_read_link(FAILED_LINK, NULL)
+                                 : NULL;
 
-    return until != NULL ? MAX(g_ascii_strtoll(until, NULL, 10) - q_clock_boot_ms(), 0) : -1;
+    /* The logs may be on another file system, and trying a read-only one does not block. */
+    if (until == NULL || (is_log && strcmp(until, "0") == 0)) {
+        return -1;
+    }
+    return MAX(g_ascii_strtoll(until, NULL, 10) - q_clock_boot_ms(), 0);
 }
 
 bool

@@ -65,7 +65,7 @@ for fault in ${FAULTS:-full read-only hang}; do
     on $node timeout 90 ha-manager migrate "vm:$moved" node1 >&2
     within 60 guest_runs_on $moved node1;             ok "$fault: so does an HA VM"
     same "$(guest_pid $ended)" "$pid"                    "$fault: the remaining VM has kept running"
-    on $node kill -KILL "$pid"
+    kill -KILL "$pid"
     mapfile -t others < <(lab_nodes | grep -vx $node)
     within 90 guest_runs_on $ended "${others[@]}";    ok "$fault: when it ends, it is started elsewhere ($took_ms ms)"
     within 30 notified vm-crashed "VM $ended";        ok "$fault: the end of the QEMU process is notified"
