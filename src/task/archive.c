@@ -9,7 +9,7 @@
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
-#include "sys/file.h"
+#include "sys/file.h" /* NOLINT(readability-duplicate-include): not <sys/file.h> */
 #include "sys/space.h"
 #include "sys/system_disk.h"
 #include "task/list.h"

@@ -30,52 +30,52 @@ for fault in ${FAULTS:-full read-only hang}; do
         hang) node=node4 id=12 cause= ;;
     esac
     plain=${id}0 moved=${id}1 ended=${id}2 other=${id}3 replicated=${id}4 with_disk=${id}5
-    for vm in $plain $moved $ended; do guest_create_idle $node "$vm" > /dev/null; done
-    guest_create_idle node5 $other > /dev/null
-    on node1 qm create $replicated --memory 32 --virtio0 local:0.01,format=raw > /dev/null
-    on $node qm start $plain > /dev/null
-    on $node qm create $with_disk --memory 32 --virtio0 other:0.01,format=raw "${guest_idle[@]}" --start 1 > /dev/null
-    for vm in $moved $ended $other; do on node1 ha-manager add "vm:$vm"; done
-    within 90 ha_has_started $node $moved $ended && within 60 ha_has_started node5 $other && make_master $node
+    for vm in "$plain" "$moved" "$ended"; do guest_create_idle "$node" "$vm" > /dev/null; done
+    guest_create_idle node5 "$other" > /dev/null
+    on node1 qm create "$replicated" --memory 32 --virtio0 local:0.01,format=raw > /dev/null
+    on "$node" qm start "$plain" > /dev/null
+    on "$node" qm create "$with_disk" --memory 32 --virtio0 other:0.01,format=raw "${guest_idle[@]}" --start 1 > /dev/null
+    for vm in "$moved" "$ended" "$other"; do on node1 ha-manager add "vm:$vm"; done
+    within 90 ha_has_started "$node" "$moved" "$ended" && within 60 ha_has_started node5 "$other" && make_master "$node"
     ok "$fault: $node is the master, and has VMs"
-    pid=$(guest_pid $ended)
+    pid=$(guest_pid "$ended")
 
-    lab disk "$fault" $node;                          ok "$fault: the disk fails"
-    within 30 master_is_not $node;                    ok "$fault: another node becomes the master ($took_ms ms)"
-    within 20 has_condition $node "$cause";           ok "$fault: the status shows the cause"
+    lab disk "$fault" "$node";                          ok "$fault: the disk fails"
+    within 30 master_is_not "$node";                    ok "$fault: another node becomes the master ($took_ms ms)"
+    within 20 has_condition "$node" "$cause";           ok "$fault: the status shows the cause"
     within 30 notified node-condition "$node.*$cause"; ok "$fault: it is notified"
     found=$(on node1 pvecm doctor --output-format json)
     [ $? = 1 ] && holds "any(.findings[]; .check == \"cannot-write\" and .node == \"$node\" and .remedy != \"\")" <<< "$found"
     ok "$fault: pvecm doctor fails, with a remedy"
     if [ "$fault" = full ]; then
-        on $node sh -c 'head -c 600000 /dev/urandom | base64 > /etc/pve/note && rm /etc/pve/note'
+        on "$node" sh -c 'head -c 600000 /dev/urandom | base64 > /etc/pve/note && rm /etc/pve/note'
         ok "$fault: the node still writes to /etc/pve"
     fi
-    on node1 pvesr create-local-job "$replicated-0" $node
+    on node1 pvesr create-local-job "$replicated-0" "$node"
     lab power off node5
 
-    within 90 guest_runs_on $other node1 node2 node3 node4; ok "$fault: the VM of a node that fails meanwhile is recovered"
-    isnt "$(guest_node $other)" $node                    "$fault: but not onto $node"
+    within 90 guest_runs_on "$other" node1 node2 node3 node4; ok "$fault: the VM of a node that fails meanwhile is recovered"
+    isnt "$(guest_node "$other")" "$node"                    "$fault: but not onto $node"
     lab power on node5
-    on $node timeout 90 qm migrate $plain node1 --online >&2 && guest_runs_on $plain node1
+    on "$node" timeout 90 qm migrate "$plain" node1 --online >&2 && guest_runs_on "$plain" node1
     ok "$fault: a VM migrates away"
-    is "$(on node1 qm migrate $plain $node --online 2>&1)" "*node '$node' cannot write*" "$fault: but not back"
-    on $node timeout 90 qm migrate $with_disk node1 --online --with-local-disks >&2 && guest_runs_on $with_disk node1
+    is "$(on node1 qm migrate "$plain" "$node" --online 2>&1)" "*node '$node' cannot write*" "$fault: but not back"
+    on "$node" timeout 90 qm migrate "$with_disk" node1 --online --with-local-disks >&2 && guest_runs_on "$with_disk" node1
     ok "$fault: a VM with a local disk migrates away"
-    on $node timeout 90 ha-manager migrate "vm:$moved" node1 >&2
-    within 60 guest_runs_on $moved node1;             ok "$fault: so does an HA VM"
-    same "$(guest_pid $ended)" "$pid"                    "$fault: the remaining VM has kept running"
+    on "$node" timeout 90 ha-manager migrate "vm:$moved" node1 >&2
+    within 60 guest_runs_on "$moved" node1;             ok "$fault: so does an HA VM"
+    same "$(guest_pid "$ended")" "$pid"                    "$fault: the remaining VM has kept running"
     kill -KILL "$pid"
-    mapfile -t others < <(lab_nodes | grep -vx $node)
-    within 90 guest_runs_on $ended "${others[@]}";    ok "$fault: when it ends, it is started elsewhere ($took_ms ms)"
+    mapfile -t others < <(lab_nodes | grep -vx "$node")
+    within 90 guest_runs_on "$ended" "${others[@]}";    ok "$fault: when it ends, it is started elsewhere ($took_ms ms)"
     within 30 notified vm-crashed "VM $ended";        ok "$fault: the end of the QEMU process is notified"
     within 60 job_has node1 "$replicated-0" '.fail_count > 0'; ok "$fault: a replication to the node fails"
 
-    if [ "$fault" = read-only ]; then restart_node $node; else lab disk heal $node; fi
-    within 60 is_healthy $node && within 90 lab_is_whole; ok "$fault: the condition ends with the fault"
-    within 30 on $node sh -c 'echo x > /etc/pve/note'; ok "$fault: the node takes changes"
-    for vm in $moved $ended $other; do on node1 ha-manager remove "vm:$vm"; done
-    for vm in $plain $with_disk $moved $ended $other; do on "$(guest_node "$vm")" qm stop "$vm" > /dev/null; done
+    if [ "$fault" = read-only ]; then restart_node "$node"; else lab disk heal "$node"; fi
+    within 60 is_healthy "$node" && within 90 lab_is_whole; ok "$fault: the condition ends with the fault"
+    within 30 on "$node" sh -c 'echo x > /etc/pve/note'; ok "$fault: the node takes changes"
+    for vm in "$moved" "$ended" "$other"; do on node1 ha-manager remove "vm:$vm"; done
+    for vm in "$plain" "$with_disk" "$moved" "$ended" "$other"; do on "$(guest_node "$vm")" qm stop "$vm" > /dev/null; done
 done
 
 lab power off node5
