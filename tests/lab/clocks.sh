@@ -45,7 +45,9 @@ same "$(ticket_status node4 node2 0) $(ticket_status node4 node2 100) $(ticket_s
     "a ticket without a boot is accepted only at its time"
 [ "$(on "$master" pvesh get /nodes/node2/time --output-format json | jq .time)" -gt $((EPOCHSECONDS + 19 * year)) ]
 ok "calls between nodes work, and a node's time is that of its own clock"
-lab clock node2 "$year" # QEMU checks certificates by its own clock
+is "$(on node1 qm migrate 100 node2 --online 2>&1)" "*on node 'node2', the clock is * ahead of cluster time*" \
+    "QEMU checks certificates by its own clock, which the error names"
+lab clock node2 "$year"
 on node1 qm migrate 100 node2 --online > /dev/null
 ok "a VM migrates between them"
 

@@ -1,4 +1,5 @@
 #include "ops/vm/migrate.h"
+#include "cfs/conditions.h"
 #include <string.h>
 #include "cfs/datacenter.h"
 #include "guest/migrate/migrate.h"
@@ -97,6 +98,20 @@ default_network(CfsClient *cfs, const char *target)
     return configured != NULL ? configured : stream_detour_network(cfs, target);
 }
 
+/* QEMU checks certificates by the system clock of its node. */
+static void
+blame_clock(CfsClient *cfs, const char *node, GError **error)
+{
+    g_autoptr(GPtrArray) conditions = cfs_conditions_read(cfs, node);
+    const NodeCondition *clock = node_conditions_find(conditions, NODE_CLOCK, NULL);
+
+    if (clock != NULL && *error != NULL) {
+        g_autofree char *cause = (*error)->message;
+
+        (*error)->message = g_strdup_printf("%s (on node '%s', %s)", cause, node, clock->text);
+    }
+}
+
 bool
 vm_migrate(Ops *ops, const GuestCall *guest, const VmMigrate *options, GError **error)
 {
@@ -150,6 +165,8 @@ vm_migrate(Ops *ops, const GuestCall *guest, const VmMigrate *options, GError **
         replication_move_end(move, moved, unknown);
     }
     if (!moved) {
+        blame_clock(guest->cfs, cfs_client_node(guest->cfs), &failed);
+        blame_clock(guest->cfs, target, &failed);
         g_propagate_error(error, g_steal_pointer(&failed));
     }
     return moved;
