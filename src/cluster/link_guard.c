@@ -171,6 +171,22 @@ fault_text(const LinkFault *fault, const GuardPeer *peer)
     }
 }
 
+/* Once for each link: the figures in the text keep changing. */
+static void
+log_new_faults(const LinkGuard *guard, const GPtrArray *conditions)
+{
+    g_autoptr(GPtrArray) before = node_conditions_new();
+
+    node_conditions_parse(before, guard->conditions);
+    for (guint i = 0; i < conditions->len; i++) {
+        const NodeCondition *condition = conditions->pdata[i];
+
+        if (node_conditions_find(before, NODE_LINK, condition->subject) == NULL) {
+            q_warn("%s", condition->text);
+        }
+    }
+}
+
 static void
 report_faults(LinkGuard *guard, int64_t now_ms)
 {
@@ -197,9 +213,7 @@ report_faults(LinkGuard *guard, int64_t now_ms)
     if (g_strcmp0(text, guard->conditions) == 0) {
         return;
     }
-    for (guint i = 0; i < conditions->len; i++) {
-        q_warn("%s", ((const NodeCondition *)conditions->pdata[i])->text);
-    }
+    log_new_faults(guard, conditions);
     if (conditions->len == 0) {
         q_notice("this node no longer reports a link fault");
     }
