@@ -45,6 +45,7 @@ cfs_client_unref(CfsClient *client)
     g_hash_table_unref(client->pending);
     g_ptr_array_unref(client->watches);
     g_main_context_unref(client->context);
+    cfs_changes_free(client->changes);
     g_free(client->path);
     g_free(client->program);
     g_free(client);
@@ -103,6 +104,15 @@ cfs_client_left_ms(const CfsClient *client)
     return client->last_left_ms;
 }
 
+uint64_t
+cfs_client_stamp(CfsClient *client, CfsCounter counter)
+{
+    if (client->changes == NULL) {
+        client->changes = cfs_changes_open(client->path, NULL);
+    }
+    return cfs_changes_stamp(client->changes, counter);
+}
+
 /* ------------------------------------------------------------------ nothing waits */
 
 static gboolean
@@ -143,6 +153,7 @@ cfs_client_send(CfsClient *client, const char *op, JsonObject *arguments, CfsRep
 {
     GError *error = NULL;
 
+    cfs_link_connect_deferred(client);
     if (client->link != LINK_UP) {
         if (arguments != NULL) {
             json_object_unref(arguments);
@@ -175,6 +186,7 @@ cfs_client_watch(CfsClient *client, const char *const *prefixes, const char *con
     static const char *const none[] = { NULL };
     Watch *watch = g_new0(Watch, 1);
 
+    cfs_link_connect_deferred(client);
     watch->prefixes = g_strdupv((char **)(prefixes != NULL ? prefixes : none));
     watch->what = g_strdupv((char **)(what != NULL ? what : none));
     watch->notify = notify;

@@ -153,6 +153,14 @@ take_word(const char **field, JsonObject *ok, const char *name)
     *field = g_intern_string(q_json_string(ok, name, ""));
 }
 
+void
+cfs_link_take_greeting(CfsClient *client, JsonObject *ok)
+{
+    take_word(&client->node, ok, "node");
+    take_word(&client->boot, ok, "boot");
+    take_word(&client->cluster, ok, "cluster");
+}
+
 static void
 handle_hello(CfsClient *client, JsonObject *message)
 {
@@ -163,9 +171,7 @@ handle_hello(CfsClient *client, JsonObject *message)
         cfs_link_lost(client);
         return;
     }
-    take_word(&client->node, ok, "node");
-    take_word(&client->boot, ok, "boot");
-    take_word(&client->cluster, ok, "cluster");
+    cfs_link_take_greeting(client, ok);
     client->link = LINK_UP;
     client->was_connected = true;
     for (guint i = 0; i < client->watches->len; i++) {

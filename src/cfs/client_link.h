@@ -1,4 +1,5 @@
 #pragma once
+#include "cfs/changes.h"
 #include "cfs/client_priv.h"
 
 /* A client from within, for the files of it: its connection, and what waits for answers. */
@@ -43,6 +44,7 @@ struct CfsClient {
     GSource *timer;  /* reconnects, or looks for old requests */
     bool async;
     bool was_connected;
+    bool connects_later; /* its greeting came from the read cache */
     CfsClientFunc connected;
     CfsClientFunc lost;
     gpointer data;
@@ -58,6 +60,7 @@ struct CfsClient {
     GQueue refusals; /* Refusal: not sent at all, to be told from the main loop */
     GSource *refusal_source;
     GPtrArray *watches;
+    CfsChanges *changes;  /* NULL until cfs_client_stamp() has opened them */
     int64_t last_left_ms; /* what the last refusal of a waiting call said */
     JsonObject *refusal;  /* borrowed: behind "error", while its reply function runs */
 };
@@ -66,7 +69,11 @@ struct CfsClient {
 CfsClient *cfs_client_new(const char *path, const char *program);
 void cfs_client_unref(CfsClient *client);
 
+/* client_wait.c */
+void cfs_link_connect_deferred(CfsClient *client); /* see connects_later */
+
 /* client_link.c */
+void cfs_link_take_greeting(CfsClient *client, JsonObject *ok);
 bool cfs_link_open(CfsClient *client, GError **error); /* and greets */
 void cfs_link_close(CfsClient *client);
 void cfs_link_lost(CfsClient *client); /* closes, and tells all who wait for something */

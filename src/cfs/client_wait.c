@@ -1,5 +1,6 @@
 #include <poll.h>
 #include "cfs/client_link.h"
+#include "cfs/read_cache.h"
 #include "sys/clock.h"
 #include "sys/paths.h"
 
@@ -149,9 +150,9 @@ call_once(CfsClient *client, const char *op, JsonObject *arguments, int timeout_
     return wait.ok;
 }
 
-JsonObject *
-cfs_client_call(CfsClient *client, const char *op, JsonObject *arguments, int timeout_ms,
-                GError **error)
+static JsonObject *
+call_server(CfsClient *client, const char *op, JsonObject *arguments, int timeout_ms,
+            GError **error)
 {
     g_autoptr(JsonObject) again = NULL;
     g_autoptr(GError) why = NULL;
@@ -175,15 +176,54 @@ cfs_client_call(CfsClient *client, const char *op, JsonObject *arguments, int ti
     return ok;
 }
 
+JsonObject *
+cfs_client_call(CfsClient *client, const char *op, JsonObject *arguments, int timeout_ms,
+                GError **error)
+{
+    g_auto(CfsCacheQuery) query = cfs_cache_query(client, op, arguments);
+    g_autoptr(GError) why = NULL;
+    JsonObject *ok = NULL;
+
+    if (cfs_cache_find(&query, &ok, error)) {
+        g_clear_pointer(&arguments, json_object_unref);
+        return ok;
+    }
+    ok = call_server(client, op, arguments, timeout_ms, &why);
+    cfs_cache_store(&query, ok, why);
+    if (ok == NULL) {
+        g_propagate_error(error, g_steal_pointer(&why));
+    }
+    return ok;
+}
+
+void
+cfs_link_connect_deferred(CfsClient *client)
+{
+    if (client->connects_later && !client->was_connected) {
+        need_link(client, HANDSHAKE_MS, NULL); /* if it fails, so does the request */
+    }
+}
+
 static CfsClient *
 connect_to(const char *path, const char *program, int handshake_ms, GError **error)
 {
     CfsClient *client = cfs_client_new(path, program);
+    g_auto(CfsCacheQuery) query = cfs_cache_query(client, "hello", NULL);
+    g_autoptr(JsonObject) greeting = NULL;
 
+    if (cfs_cache_find(&query, &greeting, NULL)) {
+        cfs_link_take_greeting(client, greeting);
+        client->connects_later = true;
+        return client;
+    }
     if (!need_link(client, handshake_ms, error)) {
         cfs_client_free(client);
         return NULL;
     }
+    greeting = q_json_with_string("node", client->node);
+    json_object_set_string_member(greeting, "boot", client->boot);
+    json_object_set_string_member(greeting, "cluster", client->cluster);
+    cfs_cache_store(&query, greeting, NULL);
     return client;
 }
 

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include "base/node_condition.h"
+#include "cfs/change_counter.h"
 #include "cfs/disk_watch.h"
 #include "cfs/mount.h"
 #include "cfs/propagate.h"
@@ -31,6 +32,7 @@ follow_relay(CfsDaemon *daemon)
 {
     if (daemon->relay != NULL && daemon->relays != cfs_daemon_relays(daemon)) {
         daemon->relays = !daemon->relays;
+        cfs_change_counter_state(daemon->counter);
         cfs_watches_quorum(daemon->watches, daemon->quorate);
     }
 }
@@ -46,6 +48,7 @@ on_visible(const ReplicaEffect *effect, gpointer data)
 {
     CfsDaemon *daemon = data;
 
+    cfs_change_counter_tree(daemon->counter);
     cfs_virtual_visible(daemon->virtual, effect);
     cfs_mount_visible(daemon->mount, effect);
     cfs_watches_visible(daemon->watches, effect);
@@ -64,6 +67,7 @@ on_quorum(gpointer data)
     CfsDaemon *daemon = data;
     bool quorate = replica_quorum(cfs_host_replica(daemon->host)).state == QUORUM_YES;
 
+    cfs_change_counter_state(daemon->counter);
     if (daemon->clustered != !replica_alone(cfs_host_replica(daemon->host))) {
         daemon->clustered = !daemon->clustered;
         cfs_status_follow(daemon->status, daemon->clustered && daemon->corosync);
@@ -92,6 +96,7 @@ on_status(const char *node, const char *key, const char *value, gpointer data)
 {
     CfsDaemon *daemon = data;
 
+    cfs_change_counter_status(daemon->counter, node, key, value);
     if (g_strcmp0(key, "nodeip") == 0) {
         cfs_virtual_members(daemon->virtual);
     }
@@ -104,6 +109,7 @@ on_members(gpointer data)
 {
     CfsDaemon *daemon = data;
 
+    cfs_change_counter_state(daemon->counter);
     cfs_virtual_members(daemon->virtual);
 }
 
@@ -240,6 +246,7 @@ cfs_daemon_new(const CfsDaemonSetup *setup, GError **error)
     if (!open_socket(daemon, setup->socket, error)) {
         return NULL;
     }
+    daemon->counter = cfs_change_counter_new(daemon, setup->socket);
     if (setup->host.corosync) { /* a unit test's daemon must not set the time of its machine */
         cfs_status_keep_time(daemon->status, cfs_host_boot(daemon->host));
     }
@@ -258,6 +265,7 @@ cfs_daemon_free(CfsDaemon *daemon)
     if (daemon == NULL) {
         return;
     }
+    g_clear_pointer(&daemon->counter, cfs_change_counter_free);
     g_clear_pointer(&daemon->disk_watch, cfs_disk_watch_free);
     g_clear_pointer(&daemon->relay, cfs_relay_free);
     cfs_status_forget_finals(daemon->status);

@@ -7,6 +7,7 @@
 #include "cfs/watch.h"
 
 /* quorate-cfsd as a whole: everything around one host, in one main loop. */
+typedef struct CfsChangeCounter CfsChangeCounter;
 typedef struct CfsDiskWatch CfsDiskWatch;
 typedef struct CfsMount CfsMount;
 typedef struct CfsPropagate CfsPropagate;
@@ -18,10 +19,11 @@ typedef struct {
     CfsWatches *watches;
     CfsServer *server;
     CfsRelay *relay;
-    CfsMount *mount;          /* NULL without one (tests) */
-    CfsPropagate *propagate;  /* NULL without one (tests, -l) */
-    CfsDiskWatch *disk_watch; /* NULL without one (tests) */
-    bool corosync;            /* it may be looked for */
+    CfsChangeCounter *counter; /* (nullable) */
+    CfsMount *mount;           /* NULL without one (tests) */
+    CfsPropagate *propagate;   /* NULL without one (tests, -l) */
+    CfsDiskWatch *disk_watch;  /* NULL without one (tests) */
+    bool corosync;             /* it may be looked for */
     bool clustered;
     bool quorate;
     bool relays; /* cfs_daemon_relays(), as the watches last heard it */

@@ -1,7 +1,7 @@
 # Two libraries: cfs, the client that everybody above links, and cfs-host, what quorate-cfsd is made
 # of, so that only that program loads FUSE and SQLite.
 cfs = static_library('cfs',
-  'client.c', 'client_calls.c', 'client_link.c', 'client_wait.c', 'conditions.c', 'datacenter.c', 'frame.c', 'queries.c', 'txn.c',
+  'changes.c', 'client.c', 'client_calls.c', 'client_link.c', 'client_wait.c', 'conditions.c', 'datacenter.c', 'frame.c', 'queries.c', 'read_cache.c', 'txn.c',
   dependencies: [sys_dep])
 cfs_dep = declare_dependency(link_with: cfs, dependencies: [sys_dep, ha_core_dep, cluster_conf_dep])
 
@@ -13,7 +13,7 @@ if is_variable('cfs_core_dep')
   cfs_host_deps = [sys_dep, cfs_dep, witness_dep, cfs_server_dep, cfs_core_dep, cluster_conf_dep, cluster_corosync_dep, ha_core_dep,
     dependency('sqlite3'), dependency('fuse3')]
   cfs_host = static_library('cfs-host',
-    'cluster_log.c', 'daemon.c', 'disk_watch.c', 'export.c', 'guard.c', 'host.c', 'host_corosync.c', 'host_effects.c', 'host_open.c', 'host_witness.c',
+    'change_counter.c', 'cluster_log.c', 'daemon.c', 'disk_watch.c', 'export.c', 'guard.c', 'host.c', 'host_corosync.c', 'host_effects.c', 'host_open.c', 'host_witness.c',
     'mount.c', 'mount_attr.c', 'mount_change.c', 'mount_create.c', 'mount_file.c', 'ops.c', 'ops_witness.c', 'propagate.c',
     'relay.c', 'secret.c', 'serve.c', 'status.c', 'store.c', 'store_file.c', 'store_reserve.c', 'store_vfs.c', 'timekeeper.c', 'update_json.c', 'virtual.c', 'watch.c',
     'writing.c',

@@ -237,18 +237,16 @@ voters_json(const Replica *replica)
     return rows;
 }
 
-static void
-op_quorum(CfsRequest *request, gpointer data)
+JsonObject *
+cfs_quorum_json(CfsDaemon *daemon, bool relayed)
 {
-    CfsDaemon *daemon = data;
     const Replica *replica = cfs_host_replica(daemon->host);
     ReplicaQuorum quorum = replica_quorum(replica);
     g_autofree char *disk = cfs_host_disk_error(daemon->host);
     Clocks now = cfs_host_clocks();
     JsonObject *ok = json_object_new();
 
-    json_object_set_boolean_member(ok, "quorate",
-                                   quorum.state == QUORUM_YES || is_relayed(request, daemon));
+    json_object_set_boolean_member(ok, "quorate", quorum.state == QUORUM_YES || relayed);
     json_object_set_boolean_member(ok, "grace", replica_in_grace(replica, &now));
     json_object_set_boolean_member(ok, "forming", quorum.state == QUORUM_FORMING);
     json_object_set_int_member(ok, "epoch", quorum.epoch.number);
@@ -257,7 +255,13 @@ op_quorum(CfsRequest *request, gpointer data)
     json_object_set_array_member(ok, "voters", voters_json(replica));
     json_object_set_object_member(ok, "witness", cfs_witness_json(replica));
     q_json_set_optional(ok, "disk", disk);
-    cfs_request_ok(request, ok);
+    return ok;
+}
+
+static void
+op_quorum(CfsRequest *request, gpointer daemon)
+{
+    cfs_request_ok(request, cfs_quorum_json(daemon, is_relayed(request, daemon)));
 }
 
 static void

@@ -1,4 +1,5 @@
 #include <string.h>
+#include "cfs/changes.h"
 #include "cfs/datacenter.h"
 #include "ha/core/status.h"
 #include "ha/mirror_priv.h"
@@ -85,6 +86,7 @@ want_all(HaMirror *mirror)
     for (int i = 0; single_files[i] != NULL; i++) {
         mirror_want(mirror, ASK_FILE, single_files[i]);
     }
+    g_hash_table_remove_all(mirror->stamps);
     g_hash_table_remove_all(mirror->leases);
     mirror_want(mirror, ASK_LEASE, HA_MANAGER_LEASE);
     mirror_want(mirror, ASK_QUORUM, NULL);
@@ -107,6 +109,52 @@ on_retry(gpointer data)
     return G_SOURCE_REMOVE;
 }
 
+/* Whether a poll of @name is needed. A poll that is skipped would return what is stored. */
+static bool
+has_changed(HaMirror *mirror, const char *name, CfsCounter counter)
+{
+    uint64_t stamp = cfs_client_stamp(mirror->client, counter);
+    const uint64_t *polled = g_hash_table_lookup(mirror->stamps, name);
+
+    if (stamp != 0 && polled != NULL && *polled == stamp) {
+        return false;
+    }
+    g_hash_table_insert(mirror->stamps, g_strdup(name), g_memdup2(&stamp, sizeof stamp));
+    return true;
+}
+
+/* It may have been renewed so soon that cfsd counted no change. */
+static bool
+has_lapsed_lease(const HaMirror *mirror)
+{
+    GHashTableIter iter;
+    gpointer lease;
+
+    g_hash_table_iter_init(&iter, mirror->leases);
+    while (g_hash_table_iter_next(&iter, NULL, &lease)) {
+        if (strcmp(q_json_string(lease, "state", ""), "lapsed") == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void
+poll_status(HaMirror *mirror, const char *key)
+{
+    for (guint i = 0; i < mirror->nodes->len; i++) {
+        const char *node = mirror->nodes->pdata[i];
+        g_autofree char *name = g_strdup_printf("%s %s", node, key);
+        const char *stored = g_hash_table_lookup(mirror->figures, name);
+        /* The report of a lost storage expires without a change. */
+        bool expires = strcmp(key, STORAGE_STATUS_KEY) == 0 && stored != NULL && stored[0] != '\0';
+
+        if (has_changed(mirror, name, cfs_counter_of_status(node, key)) || expires) {
+            mirror_want(mirror, ASK_STATUS, name);
+        }
+    }
+}
+
 /* Requests each node's capacity, and its usage only if the dynamic scheduler needs it. */
 static void
 want_figures(HaMirror *mirror)
@@ -116,14 +164,9 @@ want_figures(HaMirror *mirror)
     bool dynamic = g_str_equal(options->mode, "dynamic");
 
     ha_datacenter_free(options);
-    for (guint i = 0; i < mirror->nodes->len; i++) {
-        g_autofree char *capacity =
-            g_strdup_printf("%s node-capacity", (char *)mirror->nodes->pdata[i]);
-        g_autofree char *usage = g_strdup_printf("%s node-usage", (char *)mirror->nodes->pdata[i]);
-        mirror_want(mirror, ASK_STATUS, capacity);
-        if (dynamic) {
-            mirror_want(mirror, ASK_STATUS, usage);
-        }
+    poll_status(mirror, "node-capacity");
+    if (dynamic) {
+        poll_status(mirror, "node-usage");
     }
 }
 
@@ -143,23 +186,27 @@ on_look(gpointer data)
 
     /* A backlog is not made longer; what is under way brings news enough. */
     if (mirror->connected && g_queue_is_empty(&mirror->waiting)) {
-        mirror_want(mirror, ASK_QUORUM, NULL);
-        mirror_want(mirror, ASK_MEMBERS, NULL);
+        if (has_changed(mirror, "members", CFS_COUNTER_STATE)) {
+            mirror_want(mirror, ASK_QUORUM, NULL);
+            mirror_want(mirror, ASK_MEMBERS, NULL);
+        }
         if (++mirror->looks % LOOKS_PER_SECOND == 0) {
-            want_leases(mirror);
+            if (has_changed(mirror, "leases", CFS_COUNTER_STATE) || has_lapsed_lease(mirror)) {
+                want_leases(mirror);
+            }
             /* A recovery takes seconds: it would choose by copies that have long been renewed. */
-            mirror_want_of_all(mirror, HA_COPIES_KEY);
-            mirror_want_of_all(mirror, HA_REFUSAL_KEY);
-            mirror_want_of_all(mirror, NODE_CONDITIONS_KEY);
+            poll_status(mirror, HA_COPIES_KEY);
+            poll_status(mirror, HA_REFUSAL_KEY);
+            poll_status(mirror, NODE_CONDITIONS_KEY);
         }
         if (mirror->looks % LOOKS_PER_SAMPLE == 8) {
             want_figures(mirror);
         }
         if (mirror->looks % LOOKS_PER_STORAGES == 1) {
             /* A guest shall not be sent where its storages are lost. */
-            mirror_want_of_all(mirror, STORAGE_STATUS_KEY);
-            mirror_want_of_all(mirror, GUEST_FACTS_KEY);
-            mirror_want_of_all(mirror, GUEST_FIREWALL_KEY);
+            poll_status(mirror, STORAGE_STATUS_KEY);
+            poll_status(mirror, GUEST_FACTS_KEY);
+            poll_status(mirror, GUEST_FIREWALL_KEY);
         }
         pump(mirror);
     }
@@ -184,10 +231,10 @@ ha_mirror_catch_up(HaMirror *mirror)
         /* Any question does: the watch has told of earlier changes before its answer comes. */
         mirror_want(mirror, ASK_MEMBERS, NULL);
         mirror_want(mirror, ASK_QUORUM, NULL);
-        mirror_want_of_all(mirror, GUEST_FACTS_KEY); /* status keys are not watched */
-        mirror_want_of_all(mirror, GUEST_FIREWALL_KEY);
-        mirror_want_of_all(mirror, HA_COPIES_KEY);
-        mirror_want_of_all(mirror, NODE_CONDITIONS_KEY);
+        poll_status(mirror, GUEST_FACTS_KEY); /* status keys are not watched */
+        poll_status(mirror, GUEST_FIREWALL_KEY);
+        poll_status(mirror, HA_COPIES_KEY);
+        poll_status(mirror, NODE_CONDITIONS_KEY);
         mirror->told = true;
         pump(mirror);
     }
@@ -340,6 +387,7 @@ ha_mirror_new(CfsClient *client, HaMirrorNews news, gpointer data)
     mirror->leases =
         g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)json_object_unref);
     mirror->figures = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+    mirror->stamps = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     mirror->nodes = g_ptr_array_new_with_free_func(g_free);
     mirror->look_source = g_timeout_add(LOOK_MS, on_look, mirror);
     cfs_client_watch(client, prefixes, what, on_watch, mirror);
@@ -360,6 +408,7 @@ ha_mirror_free(HaMirror *mirror)
     g_hash_table_unref(mirror->files);
     g_hash_table_unref(mirror->leases);
     g_hash_table_unref(mirror->figures);
+    g_hash_table_unref(mirror->stamps);
     g_ptr_array_unref(mirror->nodes);
     g_clear_pointer(&mirror->offs, json_array_unref);
     g_clear_pointer(&mirror->boots, json_object_unref);

@@ -53,6 +53,8 @@ struct HaMirror {
     uint64_t epoch;
     guint look_source, retry_source;
     guint looks;
+    GHashTable
+        *stamps; /* what is polled -> uint64_t *: its stamp (cfs/changes.h) at the last poll */
 };
 
 /* mirror_fetch.c: both only queue the requests */

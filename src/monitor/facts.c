@@ -1,6 +1,5 @@
 #include "monitor/facts.h"
 #include <string.h>
-#include "cfs/clocks.h"
 #include "cluster/corosync_conf.h"
 #include "cluster/link_report.h"
 #include "cluster/pki.h"
@@ -15,7 +14,7 @@
 MonitorCluster *
 monitor_cluster_read(CfsClient *cfs, GError **error)
 {
-    JsonObject *members = cfs_members_with_clocks(cfs, error);
+    JsonObject *members = cfs_client_call(cfs, "members", NULL, CFS_TIMEOUT_MS, error);
 
     if (members == NULL) {
         return NULL;

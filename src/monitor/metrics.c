@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 #include "backup/core/selection.h"
+#include "cfs/clocks.h"
 #include "cfs/conditions.h"
 #include "ha/core/status.h"
 #include "monitor/exposition.h"
@@ -95,6 +96,7 @@ typedef struct {
     const MonitorCluster *cluster;
     ClusterView *view;
     const NotifyLedger *ledger;
+    JsonObject *clocks; /* (nullable): of cfs_members_with_clocks() */
 } Scrape;
 
 /* Parsing a full history costs as much as the series of thousands of VMs, and it rarely changes.
@@ -324,7 +326,7 @@ put_node(const Scrape *scrape, const MonitorNode *node, JsonObject *row, const C
     exposition_put_states(out, M_HA_STATE, node_states,
                           row != NULL ? q_json_string(row, "hastate", NULL) : NULL);
     exposition_put(out, M_LAST_FENCE, number_of(scrape->ledger->fenced, node->name));
-    JsonObject *list = q_json_object(scrape->cluster->members, "nodelist");
+    JsonObject *list = scrape->clocks != NULL ? q_json_object(scrape->clocks, "nodelist") : NULL;
     JsonObject *member = list != NULL ? q_json_object(list, node->name) : NULL;
     JsonObject *clock = member != NULL ? q_json_object(member, "clock") : NULL;
     if (clock != NULL) {
@@ -582,7 +584,9 @@ monitor_metrics(CfsClient *cfs, ClusterView *view, const MonitorVersion *version
     if (parsed == NULL) {
         return NULL;
     }
-    const Scrape scrape = { exposition_new(metrics, METRICS), cluster, view, parsed->ledger };
+    g_autoptr(JsonObject) clocks = cfs_members_with_clocks(cfs, NULL);
+    const Scrape scrape = { exposition_new(metrics, METRICS), cluster, view, parsed->ledger,
+                            clocks };
     exposition_put_with(scrape.out, M_VERSION_INFO, 1, "release", version->release, "repoid",
                         version->repoid, "version", version->version, NULL);
     put_nodes(&scrape);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include "backup/schedule.h"
+#include "cfs/read_cache.h"
 #include "guest/facts.h"
 #include "monitor/host_conditions.h"
 #include "monitor/observer.h"
@@ -15,13 +16,14 @@
 #include "sys/log.h"
 #include "sys/log_queue.h"
 #include "sys/loop.h"
+#include "sys/paths.h"
 #include "sys/service.h"
 
 int
 main(int argc, char **argv)
 {
     if (argc > 1 && strcmp(argv[1], "probe") == 0) { /* see storage/probe.h */
-        return storage_probe_main(argc > 2);
+        return storage_probe_main(argv[2]);
     }
     if (!q_service_takes_no_words(argc, argv)) {
         return Q_USAGE_STATUS;
@@ -36,6 +38,7 @@ main(int argc, char **argv)
         q_err("cannot start: %s", error->message);
         return EXIT_FAILURE;
     }
+    cfs_read_cache_enable(Q_CFS_SOCKET);
     g_autoptr(StatsRecorder) recorder = stats_recorder_new("quorate-schedd");
     g_autoptr(StatsSampler) sampler = stats_sampler_new("quorate-schedd");
     replication_schedule_new(); /* as long as the process */

@@ -16,8 +16,9 @@
 
 enum {
     TICK_MS = 250,
-    TELL_EVERY_MS = 30000,  /* free space; a change of state is told at once */
-    WRITE_EVERY_MS = 30000, /* a probe that writes */
+    TELL_EVERY_MS = 30000,        /* free space; a change of state is told at once */
+    WRITE_EVERY_MS = 30000,       /* a probe that writes */
+    DISK_WRITE_EVERY_MS = 300000, /* the same on a local disk that works */
     FULL_PERCENT = 85,
     ANSWER_MAX_BYTES = 4096,
     MOUNTINFO_MAX_BYTES = 4 << 20,
@@ -37,7 +38,7 @@ typedef struct {
     pid_t pid;                /* of the helper; 0: none */
     int in, out;
     guint exit_source;
-    int64_t started_ms, next_ms, next_write_ms;
+    int64_t started_ms, next_ms, next_write_ms, next_disk_write_ms;
     int missed; /* deadlines that the present helper let pass */
     int64_t total_bytes, used_bytes, avail_bytes;
     char *why;
@@ -147,6 +148,8 @@ note(Watched *watched, StorageProbe probe, const char *why)
 
     if (probe == STORAGE_PROBE_OK || probe == STORAGE_PROBE_SLOW) {
         watched->delayed_since_ms = 0;
+    } else {
+        watched->next_disk_write_ms = 0;
     }
     if (why != NULL || probe == STORAGE_PROBE_OK) {
         g_free(watched->why);
@@ -282,7 +285,12 @@ start(Watched *watched, int64_t now_ms)
         argv[count] = watched->monitor->helper[count];
     }
     if (now_ms >= watched->next_write_ms) {
-        argv[count] = "write";
+        bool writes = now_ms >= watched->next_disk_write_ms;
+
+        argv[count] = writes ? STORAGE_PROBE_WRITE : STORAGE_PROBE_CHECK;
+        if (writes) {
+            watched->next_disk_write_ms = now_ms + DISK_WRITE_EVERY_MS;
+        }
         watched->next_write_ms = now_ms + WRITE_EVERY_MS;
     }
     watched->started_ms = now_ms;

@@ -16,7 +16,7 @@ typedef struct StorageMonitor StorageMonitor;
 #define STORAGE_STATUS_KEY "storage"
 
 /** storage_monitor_new: needs a main loop. @helper: program and word whose process calls
- *  storage_probe_main(); "write" is added where it shall write. NULL-terminated, borrowed. */
+ *  storage_probe_main(); its mode is added as an argument. NULL-terminated, borrowed. */
 StorageMonitor *storage_monitor_new(const char *program, const char *const *helper);
 void storage_monitor_free(StorageMonitor *monitor);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(StorageMonitor, storage_monitor_free)

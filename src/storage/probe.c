@@ -1,14 +1,16 @@
 #include "storage/probe.h"
 #include <errno.h>
+#include <linux/magic.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 #include "base/json.h"
 #include "storage/files.h"
 #include "storage/plugin.h"
 #include "sys/process.h"
 
-enum { SECTION_MAX_BYTES = 65536, PROBE_FILE_BYTES = 4096 };
+enum { SECTION_MAX_BYTES = 65536, PROBE_FILE_BYTES = 4096, ZFS_MAGIC = 0x2fc12fc1 };
 
 char *
 storage_section_text(const QSection *section)
@@ -37,10 +39,23 @@ read_input(void)
     return text;
 }
 
+/* Without a write, so that an idle node does not wear its disks. Removing a file that does not
+ * exist fails on a read-only file system, and blocks on a frozen one. */
+static bool
+is_writable_local_disk(const char *folder, const char *absent_file)
+{
+    struct statfs fs;
+
+    return statfs(folder, &fs) == 0
+           && (fs.f_type == EXT4_SUPER_MAGIC || fs.f_type == XFS_SUPER_MAGIC
+               || fs.f_type == BTRFS_SUPER_MAGIC || fs.f_type == ZFS_MAGIC)
+           && access(folder, W_OK) == 0 && unlink(absent_file) != 0 && errno == ENOENT;
+}
+
 /* A file system may still be read when it takes no more writes: images would notice, nobody else.
  */
 static bool
-try_writing(const QSection *section, GError **error)
+try_writing(const QSection *section, bool spares_disk, GError **error)
 {
     g_autofree char *folder = storage_section_folder(section, "images");
     g_autofree char *node = q_node_name();
@@ -50,6 +65,9 @@ try_writing(const QSection *section, GError **error)
 
     if (files == NULL) {
         return path == NULL;
+    }
+    if (spares_disk && is_writable_local_disk(folder, path)) {
+        return true;
     }
     files_remove(files, path); /* of one that was killed */
     int failed = files_create(files, path);
@@ -63,7 +81,7 @@ try_writing(const QSection *section, GError **error)
 }
 
 int
-storage_probe_main(bool write)
+storage_probe_main(const char *mode)
 {
     g_autofree char *text = read_input(), *node = q_node_name();
     g_autoptr(StorageSet) set = storage_set_parse(text, node);
@@ -81,8 +99,9 @@ storage_probe_main(bool write)
     }
     if (storage != NULL && storage_activate(storage, &error)) {
         storage_status(storage, &status);
-        if (status.active && write && storage_has_content(storage, "images")) {
-            status.active = try_writing(storage_section(storage), &error);
+        if (status.active && mode != NULL && storage_has_content(storage, "images")) {
+            status.active = try_writing(storage_section(storage),
+                                        strcmp(mode, STORAGE_PROBE_CHECK) == 0, &error);
         }
     }
     json_object_set_boolean_member(answer, "active", status.active);

@@ -7,9 +7,13 @@
  * {"active","total","used","avail","error","broken"}.
  */
 
-/** storage_probe_main: the helper. @write: also makes, syncs and removes a small file where images
- *  live (file types). Returns: its exit status */
-int storage_probe_main(bool write);
+#define STORAGE_PROBE_WRITE                                                                        \
+    "write" /* also create, sync and remove a small file beside the images */
+#define STORAGE_PROBE_CHECK "check" /* the same, but on a local disk only test for write access */
+
+/** storage_probe_main: the helper. @mode: (nullable): one of the above, for file types.
+ *  Returns: its exit status */
+int storage_probe_main(const char *mode);
 
 /** storage_section_text: one section alone, as storage.cfg has it. (transfer full) */
 char *storage_section_text(const QSection *section);

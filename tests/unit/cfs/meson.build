@@ -6,7 +6,7 @@ if is_variable('cfs_host_dep')
       suite: 'unit', env: test_env, protocol: 'tap', timeout: sync_bound_s)
   endforeach
   socket_world = static_library('socket-world', 'socket_world.c', dependencies: cfs_host_dep)
-  foreach name : ['peers', 'socket', 'watch']
+  foreach name : ['peers', 'read_cache', 'socket', 'watch']
     test('cfs-' + name,
       executable('test-cfs-' + name, 'test_' + name + '.c', dependencies: cfs_host_dep, link_with: socket_world),
       suite: 'unit', env: test_env, protocol: 'tap', timeout: sync_bound_s)
