@@ -106,7 +106,7 @@ import_check_storages(const ImportCheck *check)
     }
     if (import_has_file(check, "ceph.conf")) {
         import_report_add(check->report, IMPORT_CHANGES, "ceph.conf",
-                          "used only to reach 'rbd' storages; Quorate does not manage Ceph, and "
+                          "used only to reach Ceph storages; Quorate does not manage Ceph, and "
                           "the import does not move monitors or OSDs");
     }
 }

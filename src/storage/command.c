@@ -58,3 +58,29 @@ storage_lvm_report(const char *program, const char *kind, const char *columns, c
     }
     return rows != NULL ? json_array_ref(rows) : NULL;
 }
+
+bool
+storage_run_for_node(const char *const *argv, int timeout_ms, GError **error)
+{
+    static const char script[] =
+        "for root in /sys/fs/cgroup /sys/fs/cgroup/unified; do "
+        "if [ -e $root/cgroup.controllers ]; then "
+        "mkdir -p $root/quorate-storage && echo $$ > $root/quorate-storage/cgroup.procs; fi; "
+        "done 2> /dev/null; exec \"$@\"";
+    g_autoptr(GStrvBuilder) words = g_strv_builder_new();
+    g_autofree char *out = NULL, *err = NULL;
+
+    g_strv_builder_add_many(words, "sh", "-c", script, "sh", NULL);
+    g_strv_builder_addv(words, (const char **)argv);
+    g_auto(GStrv) all = g_strv_builder_end(words);
+    int status = q_run((const char *const *)all, &(QRunOptions){ .timeout_ms = timeout_ms }, &out,
+                       &err, error);
+    if (status > 0) {
+        /* mount.cifs prints the cause before a hint, and mount.ceph to standard output. */
+        g_autofree char *said = g_strconcat(out, err, NULL);
+
+        return q_set_error(error, Q_ERROR_IO, "'%s' failed with status %d: %.500s", argv[0], status,
+                           g_strdelimit(g_strstrip(said), "\n", ' '));
+    }
+    return status == 0 || q_prefix_error(error, "%s: ", argv[0]);
+}

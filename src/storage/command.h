@@ -20,3 +20,8 @@ void storage_add_secrets(GPtrArray *argv, const char *source, const char *target
  *  @kind: "pv", "vg" or "lv". @what: a name or an option that selects rows, or "" */
 JsonArray *storage_lvm_report(const char *program, const char *kind, const char *columns,
                               const char *what, GError **error);
+
+/** storage_run_for_node: runs a command whose mount, connection or daemon serves the whole node. It
+ *  leaves the caller's cgroup first: in that of a VM, these would be blocked and killed with the
+ * VM. */
+bool storage_run_for_node(const char *const *argv, int timeout_ms, GError **error);

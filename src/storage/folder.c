@@ -10,22 +10,34 @@
 
 #define LOOK_MS 2000 /* a path that does not answer within this is not usable */
 
-static bool
-is_in_mounts(const char *path)
+char **
+storage_folder_mount(const char *path)
 {
+    g_autofree char *plain = g_canonicalize_filename(path, "/");
     g_autofree char *mounts = q_file_read("/proc/self/mounts", 16 << 20, NULL, NULL);
     g_auto(GStrv) lines = g_strsplit(mounts != NULL ? mounts : "", "\n", -1);
 
-    for (int i = 0; lines[i] != NULL; i++) {
-        g_auto(GStrv) fields = g_strsplit(lines[i], " ", 3);
-        g_autofree char *mounted =
-            fields[0] != NULL && fields[1] != NULL ? g_strcompress(fields[1]) : NULL;
+    for (guint i = g_strv_length(lines); i > 0; i--) {
+        g_auto(GStrv) fields = g_strsplit(lines[i - 1], " ", 4);
+        g_autofree char *mounted = g_strv_length(fields) == 4 ? g_strcompress(fields[1]) : NULL;
 
-        if (g_strcmp0(mounted, path) == 0) {
-            return true;
+        if (g_strcmp0(mounted, plain) == 0) {
+            char **mount = g_new0(char *, 3);
+
+            mount[0] = g_strcompress(fields[0]);
+            mount[1] = g_strdup(fields[2]);
+            return mount;
         }
     }
-    return false;
+    return NULL;
+}
+
+static bool
+is_in_mounts(const char *path)
+{
+    g_auto(GStrv) mount = storage_folder_mount(path);
+
+    return mount != NULL;
 }
 
 static void

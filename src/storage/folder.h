@@ -7,6 +7,8 @@
  * asks a dead server would be held for ever, so a thread does and is left behind. */
 
 bool storage_folder_is_mounted(const char *path);
+/** storage_folder_mount: (transfer full) (nullable): source and type of the top mount at @path */
+char **storage_folder_mount(const char *path);
 
 /** storage_folder_activate: makes what `create-base-path` and `create-subdirs` say; refuses a path
  *  that `is_mountpoint` wants mounted and is not. */

@@ -2,22 +2,26 @@
 #include <string.h>
 #include "base/image_address.h"
 #include "base/json.h"
+#include "storage/core/iscsi_text.h"
 #include "storage/core/secret.h"
 #include "storage/iscsi_client.h"
+#include "storage/iscsi_device.h"
+#include "storage/iscsi_session.h"
 #include "storage/plugin.h"
 #include "storage/reach.h"
 #include "sys/file.h"
 #include "sys/process.h"
 
 /*
- * Storage types iscsi and iscsidirect: LUNs of a target, each a disk that somebody made there. QEMU
- * opens them by its own initiator, so that the node needs no session and no device.
+ * Storage types iscsi and iscsidirect: the LUNs of a target. iscsi uses the kernel's sessions if
+ * the node has open-iscsi. Otherwise, and for a LUN whose name has no WWID, QEMU is the initiator.
  *
  * iscsidirect names a volume "lun1"; iscsi "CHANNEL.ID.LUN.NAME", as "0.0.1.scsi-36000…", where the
  * third number says which it is, and a WWID in the name is checked before each use.
  */
 
 #define ISCSI_PORT 3260
+#define LUN_MAX 16383
 #define REACH_MS 2000
 #define COMMAND_MS 5000
 #define PASSWORD_MAX_BYTES 4096
@@ -29,6 +33,19 @@ is_direct(const QSection *section)
 }
 
 static bool
+by_kernel(const QSection *section)
+{
+    return !is_direct(section) && iscsi_session_is_possible();
+}
+
+/* (transfer full) (nullable): the WWID of volume @name, if the kernel provides its device */
+static char *
+device_wwid(const QSection *section, const char *name)
+{
+    return by_kernel(section) ? iscsi_text_volume_wwid(name) : NULL;
+}
+
+static bool
 parse_lun(const QSection *section, const char *name, guint64 *lun, GError **error)
 {
     g_auto(GStrv) parts = g_strsplit(name, ".", 4);
@@ -37,7 +54,7 @@ parse_lun(const QSection *section, const char *name, guint64 *lun, GError **erro
                                                      : "";
 
     return (g_str_has_prefix(is_direct(section) ? name : "lun", "lun")
-            && g_ascii_string_to_unsigned(digits, 10, 0, 255, lun, NULL))
+            && g_ascii_string_to_unsigned(digits, 10, 0, LUN_MAX, lun, NULL))
            || q_set_error(error, Q_ERROR_INVALID, "unable to parse iscsi volume name '%s'", name);
 }
 
@@ -100,7 +117,8 @@ iscsi_path(const QSection *section, const char *name, char **format, uint32_t *v
     if (content != NULL) {
         *content = g_strdup("images");
     }
-    return address_of(section, lun);
+    g_autofree char *wwid = device_wwid(section, name);
+    return wwid != NULL ? iscsi_device_path(wwid) : address_of(section, lun);
 }
 
 /* What the portal offers: "Target:NAME Portal:…", and behind each its "Lun:N Type:…". */
@@ -149,9 +167,22 @@ read_luns(const QSection *section, GArray *luns, GError **error)
 }
 
 static bool
-iscsi_activate(const QSection *section, GError **error)
+reach_portal(const QSection *section, GError **error)
 {
     return storage_reach(q_section_get(section, "portal", ""), ISCSI_PORT, REACH_MS, error);
+}
+
+static bool
+iscsi_activate(const QSection *section, GError **error)
+{
+    g_auto(IscsiLogin) login = { 0 };
+
+    if (!by_kernel(section)) {
+        return reach_portal(section, error);
+    }
+    return read_login(section, &login, error)
+           && iscsi_session_open(&login, q_section_get(section, "portal", ""),
+                                 q_section_get(section, "target", ""), error);
 }
 
 static void
@@ -160,7 +191,8 @@ iscsi_status(const QSection *section, StorageStatus *status)
     g_autoptr(GArray) luns = g_array_new(FALSE, FALSE, sizeof(int));
     g_autoptr(GError) error = NULL;
 
-    status->active = read_luns(section, luns, &error);
+    status->active =
+        by_kernel(section) ? iscsi_activate(section, &error) : read_luns(section, luns, &error);
     status->why = error != NULL ? g_strdup(error->message) : NULL;
 }
 
@@ -169,7 +201,7 @@ read_wwids(const QSection *section, int lun, GError **error)
 {
     g_auto(IscsiLogin) login = { 0 };
 
-    return iscsi_activate(section, error) && read_login(section, &login, error)
+    return reach_portal(section, error) && read_login(section, &login, error)
                ? iscsi_read_wwids(&login, q_section_get(section, "portal", ""),
                                   q_section_get(section, "target", ""), lun, error)
                : NULL;
@@ -180,11 +212,11 @@ static bool
 check_wwid(const QSection *section, const char *name, GError **error)
 {
     guint64 lun;
+    g_autofree char *wanted = iscsi_text_volume_wwid(name);
 
-    if (!q_matches("\\d+\\.\\d+\\.\\d+\\.scsi-[23][0-9a-f]{16,}", name)) {
+    if (wanted == NULL) {
         return true;
     }
-    const char *wanted = strchr(name, '-') + 1;
     g_autoptr(GPtrArray) wwids =
         parse_lun(section, name, &lun, error) ? read_wwids(section, (int)lun, error) : NULL;
     return wwids != NULL
@@ -211,6 +243,18 @@ name_of(const QSection *section, int lun, GError **error)
 }
 
 static StorageVolume *
+new_volume(const QSection *section, const char *name, uint64_t size_bytes)
+{
+    StorageVolume *volume = g_new0(StorageVolume, 1);
+
+    volume->volid = g_strdup_printf("%s:%s", q_section_id(section), name);
+    volume->content = g_strdup("images");
+    volume->format = g_strdup("raw");
+    volume->size_bytes = volume->used_bytes = size_bytes;
+    return volume;
+}
+
+static StorageVolume *
 describe(const QSection *section, const char *name, GError **error)
 {
     g_autofree char *path = iscsi_path(section, name, NULL, NULL, NULL, error);
@@ -220,33 +264,53 @@ describe(const QSection *section, const char *name, GError **error)
                                  secret,     NULL };
     g_autofree char *text = NULL;
 
-    if (path == NULL || !iscsi_activate(section, error)
+    if (path == NULL || !reach_portal(section, error)
         || !q_run_ok(argv, &(QRunOptions){ .timeout_ms = COMMAND_MS }, &text, error)) {
         return NULL;
     }
     g_autoptr(JsonObject) info = q_json_parse_object(text, -1, error);
-    if (info == NULL) {
-        return NULL;
+    return info != NULL ? new_volume(section, name, q_json_int(info, "virtual-size", 0)) : NULL;
+}
+
+/* @size_bytes: (out) (optional): set only for a device of the kernel */
+static bool
+open_lun(const QSection *section, const char *name, uint64_t *size_bytes, GError **error)
+{
+    g_autofree char *wwid = device_wwid(section, name);
+
+    if (wwid == NULL) {
+        return check_wwid(section, name, error);
     }
-    StorageVolume *volume = g_new0(StorageVolume, 1);
-    volume->volid = g_strdup_printf("%s:%s", q_section_id(section), name);
-    volume->content = g_strdup("images");
-    volume->format = g_strdup("raw");
-    volume->size_bytes = volume->used_bytes = q_json_int(info, "virtual-size", 0);
-    return volume;
+    return iscsi_activate(section, error)
+           && iscsi_device_open(q_section_get(section, "target", ""), wwid, size_bytes, error);
+}
+
+static bool
+iscsi_open(const QSection *section, const char *name, GError **error)
+{
+    return open_lun(section, name, NULL, error);
 }
 
 static StorageVolume *
 iscsi_stat(const QSection *section, const char *name, GError **error)
 {
-    return check_wwid(section, name, error) ? describe(section, name, error) : NULL;
+    uint64_t size_bytes = 0;
+
+    if (!open_lun(section, name, &size_bytes, error)) {
+        return NULL;
+    }
+    return size_bytes > 0 ? new_volume(section, name, size_bytes) : describe(section, name, error);
 }
 
 static void
 iscsi_names(const QSection *section, const char *name, GPtrArray *names)
 {
+    g_autofree char *wwid = iscsi_text_volume_wwid(name);
     guint64 lun;
 
+    if (wwid != NULL) {
+        g_ptr_array_add(names, g_strconcat("wwid:", wwid, NULL));
+    }
     if (parse_lun(section, name, &lun, NULL)) {
         g_ptr_array_add(
             names, g_strdup_printf("iscsi:%s:%d", q_section_get(section, "target", ""), (int)lun));
@@ -261,6 +325,16 @@ iscsi_list(const QSection *section, const char *content, uint32_t vmid, GPtrArra
 
     if (vmid != 0 || (content != NULL && strcmp(content, "images") != 0)) {
         return true; /* a LUN has no owner */
+    }
+    if (by_kernel(section)) {
+        g_autoptr(GPtrArray) found = iscsi_device_list(q_section_get(section, "target", ""));
+
+        for (guint i = 0; i < found->len; i++) {
+            const IscsiLun *lun = found->pdata[i];
+
+            g_ptr_array_add(volumes, new_volume(section, lun->name, lun->size_bytes));
+        }
+        return true;
     }
     if (!read_luns(section, luns, error)) {
         return false;
@@ -287,7 +361,7 @@ const StoragePlugin storage_iscsi = {
     .path = iscsi_path,
     .stat = iscsi_stat,
     .names = iscsi_names,
-    .open = check_wwid,
+    .open = iscsi_open,
 };
 
 const StoragePlugin storage_iscsidirect = {
@@ -298,6 +372,6 @@ const StoragePlugin storage_iscsidirect = {
     .path = iscsi_path,
     .stat = iscsi_stat,
     .names = iscsi_names,
-    .open = check_wwid,
+    .open = iscsi_open,
 };
 /* clang-format on */

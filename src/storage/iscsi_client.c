@@ -1,5 +1,6 @@
 #include "storage/iscsi_client.h"
 #include <string.h>
+#include "storage/core/iscsi_text.h"
 #include "sys/file.h"
 #include "sys/library.h"
 #include "sys/process.h"
@@ -135,40 +136,6 @@ read_page(const IscsiLogin *login, const char *portal, const char *target, int l
     return read;
 }
 
-/* NAA before EUI-64, and the longer one first. */
-static gint
-by_preference(gconstpointer a, gconstpointer b)
-{
-    const char *left = *(char *const *)a, *right = *(char *const *)b;
-
-    return left[0] != right[0] ? right[0] - left[0] : (int)strlen(right) - (int)strlen(left);
-}
-
-/* SPC-4, "Device Identification VPD page": each descriptor has four bytes before its designator. */
-static GPtrArray *
-parse_wwids(const unsigned char *page)
-{
-    enum { HEADER = 4, EUI_64 = 2, NAA = 3 };
-    size_t end = MIN((size_t)HEADER + (page[2] << 8 | page[3]), PAGE_BYTES);
-    GPtrArray *wwids = g_ptr_array_new_with_free_func(g_free);
-
-    for (size_t at = HEADER; at + HEADER <= end && at + HEADER + page[at + 3] <= end;
-         at += HEADER + page[at + 3]) {
-        int kind = page[at + 1] & 0x3f; /* with the association, which is 0 for the LUN itself */
-
-        if (kind == EUI_64 || kind == NAA) {
-            GString *wwid = g_string_new(kind == NAA ? "3" : "2");
-
-            for (size_t i = 0; i < page[at + 3]; i++) {
-                g_string_append_printf(wwid, "%02x", page[at + HEADER + i]);
-            }
-            g_ptr_array_add(wwids, g_string_free(wwid, FALSE));
-        }
-    }
-    g_ptr_array_sort(wwids, by_preference);
-    return wwids;
-}
-
 GPtrArray *
 iscsi_read_wwids(const IscsiLogin *login, const char *portal, const char *target, int lun,
                  GError **error)
@@ -182,5 +149,6 @@ iscsi_read_wwids(const IscsiLogin *login, const char *portal, const char *target
                     "cannot identify a LUN: %s: install package libiscsi7", problem);
         return NULL;
     }
-    return read_page(login, portal, target, lun, page, error) ? parse_wwids(page) : NULL;
+    return read_page(login, portal, target, lun, page, error) ? iscsi_text_wwids(page, sizeof page)
+                                                              : NULL;
 }

@@ -1,11 +1,9 @@
 #include <string.h>
 #include <sys/statvfs.h>
-#include <unistd.h>
 #include "storage/dir_priv.h"
 #include "storage/folder.h"
+#include "storage/mount.h"
 #include "storage/reach.h"
-#include "sys/file.h"
-#include "sys/process.h"
 
 /*
  * Storage type nfs: the export is mounted, and then a folder as any other. Where the kernel has no
@@ -14,7 +12,6 @@
 
 #define NFS_PORT 2049
 #define REACH_MS 2000
-#define MOUNT_MS 30000
 
 static bool
 mount_export(const QSection *section, const char *path, GError **error)
@@ -27,17 +24,8 @@ mount_export(const QSection *section, const char *path, GError **error)
     g_autofree char *options = g_strjoin(",", "nolock", given, NULL);
     const char *argv[] = { "mount", "-t", "nfs", source, path, "-o", options, NULL };
 
-    if (!storage_reach(q_section_get(section, "server", ""), NFS_PORT, REACH_MS, error)) {
-        return false;
-    }
-    if (access(path, F_OK) < 0) {
-        if (!q_file_make_dir(path, 0755, error)) {
-            return false;
-        }
-        /* While nothing is mounted there, nothing may be written: it would fill the root disk. */
-        files_set_immutable(path, true);
-    }
-    return q_run_ok(argv, &(QRunOptions){ .timeout_ms = MOUNT_MS }, NULL, error);
+    return storage_reach(q_section_get(section, "server", ""), NFS_PORT, REACH_MS, error)
+           && storage_mount(section, argv, error);
 }
 
 static bool

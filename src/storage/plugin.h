@@ -105,8 +105,8 @@ const StoragePlugin *storage_plugin_find(const char *type); /* or NULL */
 const StoragePlugin *storage_plugin(const Storage *storage);
 const QSection *storage_section(const Storage *storage);
 
-extern const StoragePlugin storage_dir, storage_btrfs, storage_nfs, storage_iscsi,
-    storage_iscsidirect, storage_lvm, storage_lvmthin, storage_zfspool, storage_rbd;
+extern const StoragePlugin storage_dir, storage_btrfs, storage_nfs, storage_cifs, storage_cephfs,
+    storage_iscsi, storage_iscsidirect, storage_lvm, storage_lvmthin, storage_zfspool, storage_rbd;
 
 /** storage_find_in_list: stat() where a listing says all: the volume @name out of @list. */
 typedef bool (*StorageList)(const QSection *section, const char *content, uint32_t vmid,

@@ -21,7 +21,12 @@
 #define TEMPLATE_SNAPSHOT "__base__"
 #define CONF_DIR Q_RUN_DIR "/ceph"
 
-enum { CONF_MAX_BYTES = 1024 * 1024, ATTRIBUTE_BYTES = 256, IDLE_UNMAP_MS = 5000 };
+enum {
+    CONF_MAX_BYTES = 1024 * 1024,
+    ATTRIBUTE_BYTES = 256,
+    IDLE_UNMAP_MS = 5000,
+    WATCHER_MS = 3000
+};
 
 /* Proxmox VE passes the monitors on the command line, so its file lacks them or does not exist.
  * Returns: (transfer full): a file of this node with the monitors, followed by @given */
@@ -258,20 +263,54 @@ mapping_attribute(const char *link, const char *attribute)
     return text != NULL ? g_strchomp(text) : NULL;
 }
 
+/* (transfer full) (nullable): the result of `rbd @verb IMAGE` */
+static JsonObject *
+describe_image(const QSection *section, const char *verb, const char *name)
+{
+    g_autofree char *what = image(section, name, NULL), *text = NULL;
+
+    return rbd(section, &text, NULL, verb, what, "--format", "json", NULL)
+               ? q_json_parse_object(text, -1, NULL)
+               : NULL;
+}
+
+/* The number of the mapping's client in the cluster; 0 without a mapping. */
+static int64_t
+client_of(const char *link)
+{
+    g_autofree char *client = mapping_attribute(link, "client_id"); /* "client4711" */
+
+    return client != NULL ? g_ascii_strtoll(client + strcspn(client, G_CSET_DIGITS), NULL, 10) : 0;
+}
+
+/* A client that was blocklisted has lost its watch, and fails all I/O until it is unmapped. */
+static bool
+is_watching(const QSection *section, const char *name, const char *link)
+{
+    g_autoptr(JsonObject) status = describe_image(section, "status", name);
+    JsonArray *watchers = status != NULL ? q_json_array(status, "watchers") : NULL;
+    int64_t client = client_of(link);
+
+    for (guint i = 0; watchers != NULL && i < json_array_get_length(watchers); i++) {
+        if (q_json_int(json_array_get_object_element(watchers, i), "client", -1) == client) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool
 is_mapping_of(const QSection *section, const char *name, const char *link)
 {
     g_autofree char *id = mapping_attribute(link, "image_id");
     g_autofree char *cluster = mapping_attribute(link, "cluster_fsid");
-    g_autofree char *what = image(section, name, NULL), *file = conf(section);
-    g_autofree char *text = NULL, *fsid = NULL;
+    g_autofree char *file = conf(section), *fsid = NULL;
 
     if (id == NULL || cluster == NULL
-        || !rbd(section, &text, NULL, "info", what, "--format", "json", NULL)
         || !storage_command(&fsid, NULL, "ceph", "-c", file, "--id", user(section), "fsid", NULL)) {
         return false;
     }
-    g_autoptr(JsonObject) info = q_json_parse_object(text, -1, NULL);
+    g_autoptr(JsonObject) info = describe_image(section, "info", name);
     return info != NULL && strcmp(q_json_string(info, "id", ""), id) == 0
            && strcmp(g_strchomp(fsid), cluster) == 0;
 }
@@ -296,9 +335,14 @@ rbd_open_volume(const QSection *section, const char *name, GError **error)
     if (path == NULL || !by_kernel(section)) {
         return path != NULL;
     }
-    return (access(path, F_OK) == 0 && is_mapping_of(section, name, path))
+    /* With a client of its own, blocklisting one mapping leaves the node's other images alone. */
+    g_autofree char *file = conf(section);
+    const char *const argv[] = { "rbd", "-c", file,      "--id", user(section),
+                                 "map", "-o", "noshare", what,   NULL };
+    return (access(path, F_OK) == 0 && is_mapping_of(section, name, path)
+            && is_watching(section, name, path))
            || (unmap(section, name, error)
-               && rbd(section, NULL, error, "map", what, "", NULL, NULL));
+               && storage_run_for_node(argv, STORAGE_COMMAND_MS, error));
 }
 
 /* With a short limit, as the cluster may be unreachable: rbd_open_volume() checks what stays. */
@@ -322,8 +366,53 @@ rbd_close(const QSection *section, uint32_t vmid, const char *name)
     }
 }
 
-/* A client that died with its node has its image for half a minute more. To take its lock away
- * also shuts it out of the whole cluster, should anything of it live. */
+/* A notification is answered when each watcher has acknowledged it. */
+static bool
+has_dead_watcher(const QSection *section, const char *name)
+{
+    g_autoptr(JsonObject) info = describe_image(section, "info", name);
+    g_autofree char *header =
+        g_strconcat("rbd_header.", info != NULL ? q_json_string(info, "id", "") : "", NULL);
+    g_autofree char *file = conf(section), *out = NULL;
+    g_autofree char *space =
+        g_strconcat("--namespace=", q_section_get(section, "namespace", ""), NULL);
+    const char *const argv[] = { "rados",
+                                 "-c",
+                                 file,
+                                 "--id",
+                                 user(section),
+                                 "-p",
+                                 q_section_get(section, "pool", "rbd"),
+                                 "notify",
+                                 header,
+                                 "",
+                                 q_section_get(section, "namespace", NULL) != NULL ? space : NULL,
+                                 NULL };
+    g_autoptr(GError) error = NULL;
+
+    return info != NULL && !q_run_ok(argv, &(QRunOptions){ .timeout_ms = WATCHER_MS }, &out, &error)
+           && error->code == Q_ERROR_TIMEOUT;
+}
+
+/* Only the automatic lock is broken, never one that an administrator has taken. A kernel client
+ * that responds hands the lock over itself; if an earlier release has mapped the image, that client
+ * also serves the other VMs of its node. The kernel's lock cookies start at 0xffff << 48. */
+static bool
+must_break(const QSection *section, const char *name, JsonObject *lock)
+{
+    const char *id = q_json_string(lock, "id", "");
+    g_autofree char *link = link_of(section, name);
+    g_autofree char *own = g_strdup_printf("client.%" G_GINT64_FORMAT, client_of(link));
+
+    if (!g_str_has_prefix(id, "auto ") || strcmp(q_json_string(lock, "locker", ""), own) == 0) {
+        return false;
+    }
+    return g_ascii_strtoull(id + strlen("auto "), NULL, 10) >> 48 != 0xffff
+           || has_dead_watcher(section, name);
+}
+
+/* A client that died with its node keeps its lock for 30 s. Breaking the lock blocklists the
+ * client, so none of its writes can arrive later. */
 static bool
 rbd_take(const QSection *section, const char *name, GError **error)
 {
@@ -331,9 +420,6 @@ rbd_take(const QSection *section, const char *name, GError **error)
     g_autoptr(JsonNode) answer = NULL;
     JsonArray *locks = NULL;
 
-    if (by_kernel(section)) {
-        return true; /* this node's own mapping has it, and stays */
-    }
     answer = rbd(section, &text, error, "lock", "ls", what, "--format", "json")
                  ? q_json_parse(text, -1, error)
                  : NULL;
@@ -342,8 +428,7 @@ rbd_take(const QSection *section, const char *name, GError **error)
         JsonObject *lock = json_array_get_object_element(locks, i);
         const char *id = q_json_string(lock, "id", "");
 
-        /* Others are people's. */
-        if (g_str_has_prefix(id, "auto ")
+        if (must_break(section, name, lock)
             && !rbd(section, NULL, error, "lock", "rm", what, id,
                     q_json_string(lock, "locker", ""))) {
             return false;

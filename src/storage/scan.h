@@ -6,6 +6,9 @@
 
 /** storage_nfs_exports: folder, clients ("*": everybody), folder, clients, … */
 GPtrArray *storage_nfs_exports(const char *server, GError **error);
+/** storage_cifs_shares: share, description, … @user, @password, @domain: (nullable) */
+GPtrArray *storage_cifs_shares(const char *server, const char *user, const char *password,
+                               const char *domain, GError **error);
 /** storage_iscsi_targets: target, portal, target, portal, … */
 GPtrArray *storage_iscsi_targets(const char *portal, GError **error);
 GPtrArray *storage_volume_groups(GError **error);

@@ -1,7 +1,9 @@
 #include "storage/storage.h"
 #include <string.h>
 #include "base/property_string.h"
+#include "storage/base.h"
 #include "storage/core/ability.h"
+#include "storage/core/type.h"
 #include "storage/core/volume_id.h"
 #include "storage/deadline.h"
 #include "storage/lock.h"
@@ -29,8 +31,9 @@ struct StorageSet {
 };
 
 static const StoragePlugin *const plugins[] = {
-    &storage_dir, &storage_btrfs,   &storage_nfs,     &storage_iscsi, &storage_iscsidirect,
-    &storage_lvm, &storage_lvmthin, &storage_zfspool, &storage_rbd
+    &storage_dir,         &storage_btrfs, &storage_nfs,     &storage_iscsi,
+    &storage_iscsidirect, &storage_lvm,   &storage_lvmthin, &storage_zfspool,
+    &storage_rbd,         &storage_cifs,  &storage_cephfs
 };
 
 static void
@@ -221,15 +224,55 @@ storage_section(const Storage *storage)
     return storage->section;
 }
 
+char *
+storage_open_base(Storage *storage, GError **error)
+{
+    const char *volid = q_section_get(storage->section, "base", "");
+    g_autoptr(VolumeId) id = volume_id_parse(volid, error);
+    Storage *base = id != NULL ? storage_get(storage->set, volume_id_storage(id), error) : NULL;
+
+    if (base != NULL && storage_type_of(base->section)->layout != STORAGE_LAYOUT_LUNS) {
+        q_set_error(error, Q_ERROR_INVALID, "it is not a LUN");
+        base = NULL;
+    }
+    g_autofree char *path =
+        base != NULL && storage_state_check(base->set->states, base->set->node, base->id, error)
+                && base->plugin->activate(base->section, error)
+                && storage_open(storage->set, volid, error)
+            ? storage_path(storage->set, volid, NULL, NULL, NULL, error)
+            : NULL;
+    if (path != NULL && path[0] == '/') {
+        return g_steal_pointer(&path);
+    }
+    if (path != NULL) {
+        q_set_error(error, Q_ERROR_UNSUPPORTED,
+                    "it has no device: that needs the type iscsi, a name with a WWID, and the "
+                    "package open-iscsi");
+    }
+    q_prefix_error(error, "base '%s': ", volid);
+    return NULL;
+}
+
 bool
 storage_activate(Storage *storage, GError **error)
 {
+    g_autoptr(GError) no_base = NULL;
+
     /* Known to be dead: whoever asks would only wait. */
     if (!storage_state_check(storage->set->states, storage->set->node, storage->id, error)) {
         return false;
     }
-    return storage->plugin->activate(storage->section, error)
-           || q_prefix_error(error, "storage '%s': ", storage->id);
+    /* The administrator may have attached the base in another way. A probe's set has no base. */
+    if (q_section_get(storage->section, "base", NULL) != NULL) {
+        g_free(storage_open_base(storage, &no_base));
+    }
+    if (storage->plugin->activate(storage->section, error)) {
+        return true;
+    }
+    if (no_base != NULL && no_base->code != Q_ERROR_NOT_FOUND) {
+        q_prefix_error(error, "%s; ", no_base->message);
+    }
+    return q_prefix_error(error, "storage '%s': ", storage->id);
 }
 
 void

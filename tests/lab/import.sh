@@ -33,7 +33,7 @@ guide sqlite3 > /dev/null; report=$(guide --dry-run); ok "a dry run"
 same "$(on node1 pvecm import $old/pve --dry-run)" "$report" "a directory gives the same report as the database"
 is_as_before; ok "and neither changes anything"
 for finding in "container 200: Quorate does not run" "storage.cfg: storage 'vault' is a Proxmox Backup Server" "status.cfg: metric servers" \
-    "VM 103: *99.0" "VM 104: storage 'windows' has the unsupported type 'cifs'" "backup job 'offsite': storage 'vault'" \
+    "VM 103: *99.0" "VM 104: storage 'remote' has the unsupported type 'zfs'" "backup job 'offsite': storage 'vault'" \
     "job 'directory' has the unsupported type" "job '200-0' is for a container" "firewall/104.fw: line 2" "sdn/vnets.cfg: *gone" \
     "VM 108: storage 'local' is on the system disk" "VM 109: *cpu-model: gone" "webhook 'chat': url: unsupported template"; do
     is "$(section "Stops working")" "*$finding*" "stops working: $finding"

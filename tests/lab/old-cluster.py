@@ -19,7 +19,7 @@ vms = {
     "node1/100": "onboot: 1\nvirtio0: shared:100/vm-100-disk-0.raw,size=1M\n",
     "node2/101": "virtio0: local:101/vm-101-disk-0.raw,size=1M\n",
     "node3/103": "machine: pc-q35-99.0\n",
-    "node3/104": "virtio0: windows:104/vm-104-disk-0.raw,size=1M\n",
+    "node3/104": "virtio0: remote:vm-104-disk-0,size=1M\n",
     "node3/105": "ide2: shared:105/vm-105-cloudinit.qcow2,media=cdrom\n",
     "node3/106": "name: plain\n",
     "node2/107": "onboot: 1\n",
@@ -39,7 +39,7 @@ files = {f"nodes/{name.replace('/', '/qemu-server/')}.conf": common + text for n
                    "dir: shared\n\tpath /mnt/shared\n\tcontent images,backup\n\tshared 1\n\n"
                    "nfs: nas\n\tserver 127.0.0.1\n\texport /vms\n\tcontent images\n\tdisable\n\n"
                    "pbs: vault\n\tdatastore main\n\tserver 127.0.0.1\n\tcontent backup\n\tusername root@pam\n\n"
-                   "cifs: windows\n\tpath /mnt/pve/windows\n\tserver 127.0.0.1\n\tshare vms\n\tcontent images\n",
+                   "zfs: remote\n\tportal 127.0.0.1\n\ttarget iqn.a\n\tpool tank\n\tblocksize 4k\n\tiscsiprovider LIO\n",
     "user.cfg": "user:root@pam:1:0::::::\nuser:ann@pve:1:0:Ann:::::\ntoken:ann@pve!ci:0:0::\n\ngroup:ops:ann@pve::\n\n"
                 "role:Watch:VM.Audit,VM.Monitor:\n\nacl:1:/:@ops:Watch:\n",
     "priv/shadow.cfg": f"ann:{password}:\n",

@@ -1,6 +1,7 @@
 #!/bin/bash
 # Storages as administrators set them up: an iSCSI target that checks the initiator name and CHAP, renumbered LUNs,
-# qcow2 in logical volumes, and an external Ceph with the files of Proxmox VE (if Ceph is installed: tools/deps ceph).
+# qcow2 in logical volumes, Samba, and an external Ceph with the files of Proxmox VE, dead clients and CephFS (if Ceph is
+# installed: tools/deps ceph). The kernel's clients are in tests/host/san.sh.
 # shellcheck disable=SC2016 # the host's shell expands these
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/backup-lib.sh"
@@ -36,7 +37,8 @@ n vzdump 100 --quiet && has_data scsi0 aaaa; ok "a stopped VM on a LUN is backed
 n qm clone 100 101 --full --storage local > /dev/null && n cmp "$(path_of node1 101 scsi0)" $work/aaaa; ok "and cloned"
 is "$(run node1 qm start 100)" "*exit 0" "it starts"
 is "$(run node1 qm set 100 --scsi1 "$second")" "*exit 0" "a second LUN is hot-plugged"
-n vzdump 100 --quiet && has_data scsi1 bbbb; ok "and read"
+is "$(run node1 vzdump 100)" "*exit 0" "and backed up"
+has_data scsi1 bbbb; ok "with its data" || n qm pending 100
 is "$(run node1 sh -c 'qm set 100 --delete scsi1 && qm set 100 --scsi1 "$0"' "$second")" "*exit 0" "and unplugged and plugged again"
 isnt "$(n sh -c 'cat /etc/pve/storage.cfg; qm showcmd 100; ps -eo args')" "*$password*" "the password is in no configuration or command line"
 n qm stop 100 > /dev/null && tgt -m logicalunit -o delete -t 1 -l 1 && tgt -m logicalunit -o delete -t 1 -l 2 && add_lun 1 bbbb && add_lun 2 aaaa
@@ -46,6 +48,22 @@ n pvesm add iscsidirect direct --portal 10.77.0.1 --target $target --username ad
     n qm create 102 --memory 32 "${guest_idle[@]}" --virtio0 direct:lun1 --virtio1 san:0.0.2.lun2 > /dev/null
 is "$(run node1 qm start 102)" "*exit 0" "iscsidirect and names without a WWID work too"
 n qm stop 102 > /dev/null
+if ! n test -e /sys/class/iscsi_transport/tcp; then
+    is "$(run node1 pvesm add lvm group --vgname group --base "$(lun 1)")" "*open-iscsi*exit [!0]*" "a base needs the kernel's initiator"
+fi
+is "$(run node1 pvesm add lvm group --vgname group --base local:iso/a.iso)" "*not a LUN*exit [!0]*" "and is a LUN"
+
+# --- CIFS -------------------------------------------------------------------------------------------
+n sh -ec 'mkdir -p /run/smb/share; printf "%s\n" "[global]" "private dir = /run/smb" "lock directory = /run/smb" \
+        "state directory = /run/smb" "cache directory = /run/smb" "log file = /run/smb/log" "passdb backend = tdbsam:/run/smb/users" \
+        "[vms]" "path = /run/smb/share" "comment = Disks of VMs" > /etc/samba/smb.conf
+    mount -t tmpfs logs /var/log/samba; mount -t tmpfs state /var/lib/samba; mkdir -p /run/samba /mnt/pve; mount -t tmpfs mounts /mnt/pve
+    printf "%s\n" "$0" "$0" | smbpasswd -s -a root; smbd -D' "$password" > /dev/null
+soon 60 "vms*Disks of VMs" "the shares of a server are listed" n pvesm scan cifs 10.77.0.1 --username root --password "$password"
+is "$(run node1 pvesm scan cifs 10.77.0.1 --username root --password wrong)" "*LOGON_FAILURE*exit [!0]*" "but not with a wrong password"
+is "$(run node1 pvesm add cifs win --server 10.77.0.1 --share vms --username root --password wrong)" "*'mount' failed*exit [!0]*" \
+    "a share that cannot be mounted is refused"
+isnt "$(n sh -c 'cat /etc/pve/storage.cfg; ls /etc/pve/priv/storage')" "*win*" "and leaves nothing"
 
 # --- qcow2 in a logical volume ----------------------------------------------------------------------
 n sh -c 'printf "\nlvm: chain\n\tvgname chain\n\tsnapshot-as-volume-chain 1\n" >> /etc/pve/storage.cfg &&
@@ -58,10 +76,38 @@ is "$(n pvesm path chain:vm-110-disk-1)" /dev/chain/vm-110-disk-1 "raw volumes o
 n sh -c 'cd /etc/pve/priv/ceph && cp rbd.keyring eight.keyring && cp rbd.keyring nine.keyring &&
     printf "[global]\n\tkeyring = $PWD/nine.keyring\n" > nine.conf &&
     printf "\nrbd: %s\n\tcontent images\n\tmonhost 10.77.0.254\n\tpool rbd\n" eight nine >> /etc/pve/storage.cfg'
-n qm create 120 --memory 32 "${guest_idle[@]}" --virtio0 "eight:0,import-from=$work/aaaa" --virtio1 nine:0.004 > /dev/null
+within 120 n qm create 120 --memory 32 "${guest_idle[@]}" --virtio0 "eight:0,import-from=$work/aaaa" --virtio1 nine:0.004 > /dev/null
 ok "monhost works without a configuration file, and with one that names only the keyring"
-n qm start 120 > /dev/null && n vzdump 120 --quiet && n qm stop 120 > /dev/null && unpack node1 "$(newest node1 local 120)" $work/x &&
+within 120 n qm start 120 && within 120 n vzdump 120 --quiet && n qm stop 120 > /dev/null && unpack node1 "$(newest node1 local 120)" $work/x &&
     n cmp $work/x/drive-virtio0.raw $work/aaaa; ok "QEMU reads the imported disk"
+n pvesm remove eight 2> /dev/null && n pvesm set rbd --disable 1
+
+# A stopped process is a client whose node has died: it keeps its watch and its lock.
+ceph_tool() { n "$1" -c /etc/pve/priv/ceph/rbd.conf "${@:2}"; }
+within 120 n qm create 121 --memory 32 "${guest_idle[@]}" --virtio0 nine:0.004
+n sh -c 'setsid qemu-io -f raw -c "write 0 4k" -c "sleep 600000" "$(pvesm path nine:vm-121-disk-0)" > /dev/null 2>&1 &'
+soon 60 "*auto *" "a client holds the lock of an image" ceph_tool rbd lock ls vm-121-disk-0
+holder=$(n pgrep -x qemu-io) && n kill -STOP "$holder"
+within 120 n qm start 121
+is "$(ceph_tool ceph osd blocklist ls 2> /dev/null)" "10.77.*" "a start blocklists the dead holder"
+n kill -KILL "$holder"; n qm stop 121 > /dev/null
+
+if command -v ceph-mds > /dev/null && command -v ceph-fuse > /dev/null; then
+    n sh -ec 'export CEPH_CONF=/etc/pve/priv/ceph/rbd.conf; mkdir -p /run/mds; ceph auth get-or-create mds.a mon "allow *" osd "allow *" mds allow > /run/mds/keyring
+        ceph osd pool create meta 1 1; ceph osd pool create data 1 1; ceph fs new files meta data
+        ceph auth get-or-create client.files mon "allow r" mds "allow rw" osd "allow rw" > /run/files.keyring
+        ceph-mds -i a --keyring /run/mds/keyring --mds_data /run/mds --public_addr 10.77.0.1 --log_file /run/mds/log --run_dir /run/mds --admin_socket ""' > /dev/null 2>&1
+    within 120 lab_says "*up:active*" ceph_tool ceph mds stat
+    is "$(run node1 pvesm add cephfs files --monhost 10.77.0.254 --username files --keyring /run/files.keyring --fs-name files --fuse 1 --content iso,backup)" \
+        "*exit 0" "CephFS is mounted"
+    is "$(n sh -c 'cat /proc/$(pgrep -x ceph-fuse)/cgroup')" "*/quorate-storage" "by a daemon outside of the caller's cgroup"
+    within 120 n vzdump 101 --storage files --quiet && within 120 n qmrestore "$(newest node1 files 101)" 140 --storage local &&
+        n cmp "$(path_of node1 140 scsi0)" $work/aaaa; ok "it holds a backup"
+    n sh -c 'head -c 1M /dev/zero > /mnt/pve/files/template/iso/a.iso' && n qm set 140 --ide2 files:iso/a.iso,media=cdrom > /dev/null &&
+        within 120 n qm start 140 && n qm stop 140 > /dev/null; ok "and the CD of a VM"
+    n sh -c 'kill -KILL $(pgrep -x ceph-fuse)'
+    soon 120 "*files:iso/a.iso*" "it is mounted again after ceph-fuse has died" n pvesm list files
+fi
 
 # The lab's kernel has no RBD driver, so a script takes the place of `rbd map` and `rbd unmap`, in a private /dev.
 lab exec node1 -- sh -c 'mkdir -p "$0/bin" && cat > "$0/bin/rbd" && chmod +x "$0/bin/rbd"' $work << 'END'
@@ -78,6 +124,6 @@ with_mappings() { # SCRIPT: prints its output and the calls
         export PATH=$0/bin:$PATH && eval "$1"; paste -sd, /dev/calls' $work "$1" 2>&1
 }
 n pvesm set nine --krbd 1
-is "$(with_mappings 'touch /dev/rbd/rbd/vm-130-disk-0; pvesm alloc nine 130 "" 4M')" "*created*unmap,map" "krbd: a stale mapping is replaced"
-is "$(with_mappings 'touch /dev/busy /dev/rbd/rbd/vm-131-disk-0; pvesm alloc nine 131 "" 4M')" "*cannot remove the mapping*" \
-    "and refused if it is in use"
+soon 60 "*created*unmap,map" "krbd: a stale mapping is replaced" with_mappings 'touch /dev/rbd/rbd/vm-130-disk-0; pvesm alloc nine 130 "" 4M'
+soon 60 "*cannot remove the mapping*" "and refused if it is in use" \
+    with_mappings 'touch /dev/busy /dev/rbd/rbd/vm-131-disk-0; pvesm alloc nine 131 "" 4M'

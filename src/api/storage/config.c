@@ -1,8 +1,10 @@
 #include <string.h>
+#include "api/nodes/disk_users.h"
 #include "api/storage/storage_priv.h"
 #include "cfs/queries.h"
 #include "guest/core/references.h"
 #include "guest/file.h"
+#include "storage/base.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/core/storage_key.h"
 #include "storage/storage.h"
@@ -304,11 +306,30 @@ static const Change to_undo = { remove_storage, drop_secrets }; /* rights were t
 
 static const ApiParam create_params[] = {
     PARAM_STORAGE,
-    API_PARAM(ConfigArgs, type, API_STRING,
-              .doc = "Type: dir, btrfs, nfs, zfspool, lvm, lvmthin, iscsi, iscsidirect, rbd."),
+    API_PARAM(
+        ConfigArgs, type, API_STRING,
+        .doc =
+            "Type: dir, btrfs, nfs, cifs, cephfs, zfspool, lvm, lvmthin, iscsi, iscsidirect, rbd."),
     API_PARAM(ConfigArgs, keys, API_SPLICE, .splice = &storage_splice),
     { 0 },
 };
+
+/* Creates the volume group of a new storage on its `base`, unless the group exists. */
+static bool
+create_group(ApiCall *call, Storage *storage, const char *group, GError **error)
+{
+    DiskPool pool = { .kind = &disk_pool_lvm, .name = group };
+    g_autofree char *path = storage_open_base(storage, error);
+
+    if (path == NULL || pool.kind->exists(&pool)) {
+        return path != NULL;
+    }
+    g_autoptr(Disk) disk = disk_find(path, error);
+    g_autoptr(GPtrArray) disks = g_ptr_array_new();
+    g_ptr_array_add(disks, disk);
+    return disk != NULL && disk_users_check_disk(call, disk, error) && disk_check_idle(disk, error)
+           && disk_check_empty(disk, error) && pool.kind->create(&pool, disks, error);
+}
 
 /* A new storage is tried on this node before it is kept, if it shall be used here. */
 static bool
@@ -324,7 +345,9 @@ try_storage(ApiCall *call, CfsClient *cfs, const ConfigArgs *args, GError **erro
         }
         return set != NULL; /* disabled, or for other nodes, or not ours to try */
     }
-    return storage_activate(storage, error);
+    return (!g_hash_table_contains(args->keys, "base")
+            || create_group(call, storage, g_hash_table_lookup(args->keys, "vgname"), error))
+           && storage_activate(storage, error);
 }
 
 static JsonNode *

@@ -26,6 +26,7 @@ extern const ApiMethod api_storage_prune;
 extern const ApiMethod api_storage_prune_command;
 extern const ApiMethod api_storage_scan_index;
 extern const ApiMethod api_storage_scan_nfs;
+extern const ApiMethod api_storage_scan_cifs;
 extern const ApiMethod api_storage_scan_iscsi;
 extern const ApiMethod api_storage_scan_lvm;
 extern const ApiMethod api_storage_scan_lvmthin;

@@ -9,6 +9,7 @@ typedef struct {
     char *server;
     char *portal;
     char *vg;
+    char *username, *password, *domain;
 } ScanArgs;
 
 #define PARAM_NODE API_PARAM(ScanArgs, node, API_NODE, .doc = "Node that scans.")
@@ -82,6 +83,45 @@ const ApiMethod api_storage_scan_nfs = {
     .on_node = "node",
     .as_root = true,
     .run = nfs_run,
+};
+
+static const ApiParam cifs_params[] = {
+    PARAM_NODE,
+    API_PARAM(ScanArgs, server, API_STRING, .doc = "Name or address of the SMB server."),
+    API_PARAM(ScanArgs, username, API_STRING, .optional = true,
+              .doc = "User; anonymous without one."),
+    API_PARAM(ScanArgs, password, API_STRING, .optional = true, .secret = true, .doc = "Password."),
+    API_PARAM(ScanArgs, domain, API_STRING, .optional = true, .doc = "Domain or workgroup."),
+    { 0 },
+};
+
+static const ApiColumn cifs_columns[] = {
+    { "share", API_STRING, .doc = "Share." },
+    { "description", API_STRING, .doc = "Its description." },
+    { 0 },
+};
+
+static JsonNode *
+cifs_run(ApiCall *call, const void *data, GError **error)
+{
+    const ScanArgs *args = data;
+
+    return rows_of(
+        storage_cifs_shares(args->server, args->username, args->password, args->domain, error),
+        "share", "description", error);
+}
+
+const ApiMethod api_storage_scan_cifs = {
+    .verb = API_GET,
+    .path = "/nodes/{node}/scan/cifs",
+    .doc = "Shares of an SMB server. Needs the package smbclient.",
+    .params = cifs_params,
+    .returns = API_ROWS,
+    .columns = cifs_columns,
+    .access = ACCESS,
+    .on_node = "node",
+    .as_root = true,
+    .run = cifs_run,
 };
 
 static const ApiParam iscsi_params[] = {

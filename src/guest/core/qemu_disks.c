@@ -103,6 +103,7 @@ passes_through(const QemuBuild *build, const GuestDrive *drive)
            && q_property_bool(drive->options, "scsiblock", false) && volume != NULL
            && !volume->no_scsi
            && (g_str_has_prefix(guest_drive_file(drive), "/dev/")
+               || g_str_has_prefix(volume->path, "/dev/disk/by-id/") /* a LUN of type iscsi */
                || g_str_has_prefix(volume->path, "iscsi://")
                || strstr(volume->path, "\"driver\":\"iscsi\"") != NULL);
 }

@@ -12,7 +12,7 @@ typedef struct {
  * storage_endpoints:
  * @ceph_conf: (nullable): the text of the cluster's ceph.conf, for Ceph storages without `monhost`
  *
- * The addresses of Ceph's OSDs and of Gluster's bricks are in no file. The first port of their
+ * The addresses of Ceph's OSDs are in no file. The first port of their
  * range, on the known servers, stands for them.
  *
  * Returns: (transfer full) (element-type StorageEndpoint): empty for a local storage

@@ -24,8 +24,15 @@ storage_secret_text(const char *type, const char *value)
 {
     const StorageTypeSecret *secret = &storage_type_find(type)->secret;
     g_autofree char *text = g_strchomp(g_strdup(value));
+    /* CephFS reads the bare key, and `ceph auth get` prints a keyring. */
+    g_autoptr(GRegex) line =
+        g_regex_new("^\\s*key\\s*=\\s*(\\S+)", G_REGEX_MULTILINE | G_REGEX_RAW, 0, NULL);
+    g_autoptr(GMatchInfo) match = NULL;
+    g_autofree char *key = secret->is_bare_key && g_regex_match(line, value, 0, &match)
+                               ? g_match_info_fetch(match, 1)
+                               : NULL;
 
-    return g_strconcat(secret->prefix, text, secret->suffix, NULL);
+    return g_strconcat(secret->prefix, key != NULL ? key : text, secret->suffix, NULL);
 }
 
 char **

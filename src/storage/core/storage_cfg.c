@@ -229,7 +229,6 @@ static const struct {
     const char *key, *value, *instead; /* @value NULL: any */
 } missing[] = {
     { "snapshot-as-volume-chain", "1", "snapshots are made inside qcow2 images" },
-    { "base", NULL, "create the volume group on the node and omit `base`" },
     { "saferemove_throughput", NULL, "use saferemove-stepsize" },
     { "authsupported", NULL, "omit it, Ceph ignores it" },
     { "encryption-key", NULL, "backup servers are not supported" },

@@ -14,7 +14,7 @@
 /* clang-format off */
 const StorageKey storage_keys[] = {
     { "authsupported",             STORAGE_STRING, .doc = "Deprecated; Ceph ignores it." },
-    { "base",                      STORAGE_STRING, .doc = "Volume on which the group is made." },
+    { "base",                      STORAGE_STRING, .doc = "iSCSI volume of the volume group. A group that does not exist is created on it." },
     { "blocksize",                 STORAGE_STRING, .pattern = "\\d{1,9}[kKmM]?", .doc = "Block size: a power of two from 512 to 16m." },
     { "bwlimit",                   STORAGE_STRING, .pattern = "((default|restore|migration|clone|move)=\\d+(\\.\\d+)?)(,(default|restore|migration|clone|move)=\\d+(\\.\\d+)?)*", .doc = "Limits in KiB/s: migration=10240,clone=5120." },
     { "comment",                   STORAGE_STRING, .common = true, .doc = "Free-form description." },

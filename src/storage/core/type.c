@@ -7,6 +7,8 @@
 #define T (1 << STORAGE_OF_TEMPLATE)
 
 /* clang-format off */
+#define CEPH_SERVERS .server_key = "monhost", .port = 6789, .more_ports = { 3300, 6800 }
+
 static const StorageTypeAbility file_abilities[] = {
     { STORAGE_CAN_SNAPSHOT,  "qcow2",          C },
     { STORAGE_CAN_CLONE,     "raw qcow2 vmdk", T },
@@ -97,6 +99,7 @@ const StorageType storage_types[] = {
         .standard = "images", .formats = "raw qcow2 vmdk",
         .layout = STORAGE_LAYOUT_FILES, .abilities = file_abilities,
         .client = STORAGE_CLIENT_MOUNT, .qemu_fallback = true, .server_key = "server", .port = 2049,
+        .more_ports = { 111 }, .port_option = "vers=3",
     },
     {
         .type = "cifs", .always_shared = true,
@@ -117,8 +120,8 @@ const StorageType storage_types[] = {
                     "options prune-backups subdir username",
         .contents = "vztmpl iso backup snippets import",
         .standard = "backup", .formats = "",
-        .layout = STORAGE_LAYOUT_FILES, .client = STORAGE_CLIENT_MOUNT,
-        .secret = { "keyring", "priv/ceph", ".secret", "", "\n" },
+        .layout = STORAGE_LAYOUT_FILES, .client = STORAGE_CLIENT_MOUNT, CEPH_SERVERS,
+        .secret = { "keyring", "priv/ceph", ".secret", "", "\n", .is_bare_key = true },
     },
     {
         .type = "zfspool",
@@ -134,7 +137,7 @@ const StorageType storage_types[] = {
         .optional = "bwlimit comstar_hg comstar_tg lio_tpg nowritecache sparse zfs-base-path",
         .contents = "images",
         .standard = "images", .formats = "raw",
-        .client = STORAGE_CLIENT_QEMU, .server_key = "portal", .port = 3260,
+        .client = STORAGE_CLIENT_QEMU, .server_key = "portal", .port = 3260, .more_ports = { 22 },
     },
     {
         .type = "lvm",
@@ -159,7 +162,7 @@ const StorageType storage_types[] = {
         .optional = "bwlimit password username",
         .contents = "images none",
         .standard = "images", .formats = "raw",
-        .layout = STORAGE_LAYOUT_LUNS, .abilities = lun_abilities,
+        .layout = STORAGE_LAYOUT_LUNS, .abilities = lun_abilities, .uring = STORAGE_URING_HANGS,
         .client = STORAGE_CLIENT_QEMU, .server_key = "portal", .port = 3260,
         .secret = { "password", "priv/storage", ".pw", "", "" }, /* QEMU reads the whole file */
     },
@@ -180,7 +183,7 @@ const StorageType storage_types[] = {
         .contents = "images rootdir",
         .standard = "images", .formats = "raw",
         .abilities = thin_abilities, .uring = STORAGE_URING_NEEDS_DIRECT, .qemu_manages = true,
-        .client = STORAGE_CLIENT_QEMU,
+        .client = STORAGE_CLIENT_QEMU, CEPH_SERVERS,
         .secret = { "keyring", "priv/ceph", ".keyring", "", "\n" },
     },
     {
@@ -199,6 +202,7 @@ const StorageType storage_types[] = {
         .optional = "fingerprint password port shared skip-cert-verification username",
         .contents = "import",
         .standard = "import", .formats = "",
+        .server_key = "server", .port = 443,
         .secret = { "password", "priv/storage", ".pw", "", "\n" },
     },
     { NULL },

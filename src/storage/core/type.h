@@ -34,6 +34,7 @@ typedef struct {
     const char *directory; /* the file is /etc/pve/DIRECTORY/ID + extension */
     const char *extension;
     const char *prefix, *suffix; /* around the value in that file */
+    bool is_bare_key;            /* of a Ceph keyring, only the key is stored */
 } StorageTypeSecret;
 
 typedef struct {
@@ -53,8 +54,10 @@ typedef struct {
 
     StorageClient client;
     bool qemu_fallback;     /* QEMU is the client if the kernel has none */
-    const char *server_key; /* (nullable): names the one server, which listens on @port */
+    const char *server_key; /* (nullable): names the servers, which listen on @port */
     uint16_t port;
+    uint16_t more_ports[2];  /* 0: none */
+    const char *port_option; /* (nullable): @more_ports are used only with this mount option */
 
     StorageUring uring;
     bool qemu_manages; /* unless `krbd` is set, QEMU's driver snapshots and resizes open volumes */

@@ -1,4 +1,4 @@
-foreach name : ['ability', 'block_name', 'chain', 'disk_health', 'disk_layout', 'endpoints', 'file_name', 'health', 'prune', 'secret', 'snapshot', 'storage_cfg', 'storage_key', 'type', 'volume_id']
+foreach name : ['ability', 'block_name', 'chain', 'disk_health', 'disk_layout', 'endpoints', 'file_name', 'health', 'iscsi_text', 'mount_command', 'prune', 'secret', 'snapshot', 'storage_cfg', 'storage_key', 'type', 'volume_id']
   test('storage-' + name, executable('test-storage-' + name, 'test_' + name + '.c', dependencies: storage_core_dep),
     suite: 'unit', env: test_env, protocol: 'tap')
 endforeach

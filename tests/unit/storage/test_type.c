@@ -22,7 +22,8 @@ test_keys_exist(void)
 
         g_test_message("%s", type->type);
         g_assert_cmpuint(count_keys(type), ==, g_strv_length(required) + g_strv_length(optional));
-        g_assert_true(type->server_key == NULL || q_is_word_of(type->required, type->server_key));
+        g_assert_true(type->server_key == NULL
+                      || storage_key_is_of(storage_key_find(type->server_key), type->type));
         g_assert_true((type->layout == STORAGE_LAYOUT_FILES)
                       == q_is_word_of(type->required, "path"));
     }

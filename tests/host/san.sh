@@ -1,0 +1,110 @@
+#!/bin/bash
+# The kernel's storage clients with real servers, and storage that a node creates on its own disk.
+# PARTS selects: iscsi (two paths, CHAP, renumbered LUNs, LVM on a LUN), cifs, disks, and with three nodes, failover.
+# shellcheck disable=SC2016 # the hosts' shells expand these
+. "$(dirname "$0")/lib.sh"
+parts=" ${PARTS:-iscsi cifs disks failover} "
+has() { [[ $parts == *" $1 "* ]]; }
+if has failover; then bed_up 3 --storage nfs4; else bed_up 1 --storage nfs4; fi
+n() { on node1 "$@"; }
+is_active() { on "$1" pvesm status --storage "$2" | grep -qw active; } # NODE STORAGE
+
+# --- iSCSI ------------------------------------------------------------------------------------------
+target=iqn.2026-01.test.quorate:san password=pass-word-1234
+tgt() { on storage tgtadm --lld iscsi "$@"; }
+add_lun() { tgt -m logicalunit -o new -t 2 -l "$1" -b "/srv/$2" && tgt -m logicalunit -o update -t 2 -l "$1" -P "scsi_id=$2"; } # LUN FILE
+lun() { n pvesm list san | grep -o "^san:0.0.$1.[^ ]*"; }
+sessions() { on "$1" sh -c 'cat /sys/class/iscsi_session/*/state' | grep -c LOGGED_IN; }
+cut_paths() { on storage nft "flush chain inet san in; ${1:+add rule inet san in ip daddr { $1 \} tcp dport 3260 drop}"; } # ADDRESSES
+if has iscsi || has failover; then
+    on storage sh -ec 'cd /srv; cp counter.raw aaaa; truncate -s 16M aaaa bbbb; truncate -s 128M cccc
+        nft "add table inet san; add chain inet san in { type filter hook input priority 0; }"
+        for portal in 0.0.0.0 "[::]"; do tgtadm --lld iscsi -m portal -o delete --param "portal=$portal:3260" || :; done
+        for portal in 10.77.0.254 10.77.1.254; do tgtadm --lld iscsi -m portal -o new --param "portal=$portal:3260"; done' &&
+        tgt -m target -o new -t 2 -T $target && add_lun 1 aaaa && add_lun 2 bbbb && add_lun 3 cccc &&
+        tgt -m account -o new -u ada -p $password && tgt -m account -o bind -t 2 -u ada
+    ok "a target has two portals and CHAP" || exit
+    for node in $(lab_nodes); do
+        tgt -m target -o bind -t 2 -Q "iqn.2026-01.test.quorate:$node"
+        on "$node" sh -c 'modprobe dm-multipath; systemctl start multipathd'
+    done
+    n pvesm add iscsi san --portal 10.77.0.254 --target $target --username ada --password $password; ok "the storage is added" || exit
+    soon 300 2 "the node logs in to both portals" sessions node1
+    within 300 is_active node1 san
+    soon 300 "san:0.0.3.scsi-3*" "LUNs are listed with their WWIDs" lun 3
+    first=$(lun 1)
+    n pvesm add lvm group --vgname group --base "$(lun 3)" --shared 1; ok "a volume group is created on its base"
+    is "$(n pvs --noheadings -o pv_name -S vg_name=group)" "*/dev/mapper/*" "on the multipath device"
+fi
+if has iscsi; then
+    n qm create 100 --memory 16 --vga none --balloon 0 --tablet 0 --startup down=1 --virtio0 "$first" > /dev/null && n qm start 100
+    is "$(n pvesm path "$first")" "/dev/disk/by-id/dm-uuid-mpath-3*" "a VM uses the multipath device of a LUN"
+    counter_advances storage /srv/aaaa 1;       ok "and writes"
+    cut_paths 10.77.0.254
+    soon 600 1 "one path fails" sessions node1
+    counter_advances storage /srv/aaaa 1 && within 300 is_active node1 san; ok "the VM writes through the other, and the storage is active"
+    cut_paths "10.77.0.254, 10.77.1.254"
+    soon 600 0 "both fail" sessions node1
+    within 300 eval '! is_active node1 san';    ok "the storage is lost"
+    cut_paths ""
+    soon 600 2 "both return" sessions node1
+    counter_advances storage /srv/aaaa 1;       ok "the VM writes again, in the same boot"
+
+    n qm stop 100 && tgt -m logicalunit -o delete -t 2 -l 1 && tgt -m logicalunit -o delete -t 2 -l 2 && add_lun 1 bbbb && add_lun 2 aaaa
+    within 300 is_active node1 san && n qm start 100 && counter_advances storage /srv/aaaa 2; ok "the VM finds its renumbered LUN"
+    on storage cmp -n $((16 << 20)) /srv/bbbb /dev/zero; ok "the disk with its old number is untouched"
+    n qm stop 100
+    within 300 is_active node1 group && counter_create node1 101 group && n qm start 101 &&
+        counter_advances node1 /dev/group/vm-101-disk-0 1; ok "a VM runs on the volume group"
+    n qm stop 101 && n qm destroy 101 > /dev/null
+fi
+
+# --- CIFS -------------------------------------------------------------------------------------------
+if has cifs; then
+    on storage sh -ec 'mkdir -p /srv/smb/sub; printf "[vms]\npath = /srv/smb\nread only = no\n" > /etc/samba/smb.conf
+        printf "%s\n" "$0" "$0" | smbpasswd -s -a root > /dev/null; systemctl start smbd' $password
+    add_cifs() { n pvesm add cifs win --server 10.77.0.254 --share vms --subdir /sub --username root --password "$1" --content images 2>&1; }
+    is "$(add_cifs wrong)" "*Permission denied*" "cifs: a wrong password is refused"
+    add_cifs $password && within 300 is_active node1 win; ok "the share is mounted"
+    counter_create node1 102 win && n qm start 102 && counter_advances storage /srv/smb/sub/images/102/vm-102-disk-0.raw 1
+    ok "a VM writes to it"
+    n qm stop 102 && n qm destroy 102 > /dev/null && on storage test ! -e /srv/smb/sub/images/102/vm-102-disk-0.raw; ok "and is destroyed"
+fi
+
+# --- a node's own disk ------------------------------------------------------------------------------
+if has disks; then
+    disks() { n pvesh "$1" "/nodes/node1/disks/$2" "${@:3}" >&2; } # VERB PATH [options]
+    remove() { disks delete "$@" --cleanup-config 1 --cleanup-disks 1; }
+    is "$(disks create lvm --name no --device /dev/vda 2>&1)" "*is in use*" "the system disk is refused"
+    disks create lvmthin --name thin --device /dev/vdc --add_storage 1 && counter_create node1 103 thin; ok "a thin pool holds a disk"
+    n pvesh get /nodes/node1/disks/lvmthin --output-format json | holds '.[0] | .lv == "thin" and .used > 0'; ok "and is listed"
+    n qm destroy 103 > /dev/null && remove lvmthin/thin --volume-group thin; ok "it is removed"
+    disks create zfs --name pool --raidlevel mirror --devices /dev/vdb,/dev/vdc --add_storage 1 && counter_create node1 103 pool
+    ok "a ZFS mirror holds a disk"
+    n qm destroy 103 > /dev/null && remove zfs/pool; ok "it is destroyed"
+    disks create directory --name my-dir --device /dev/vdc --add_storage 1 && n systemctl is-active -q /mnt/pve/my-dir
+    ok "systemd mounts a directory"
+    remove directory/my-dir && ! n mountpoint -q /mnt/pve/my-dir; ok "it is removed"
+fi
+
+# --- HA on multipath LVM ----------------------------------------------------------------------------
+if has failover; then
+    for node in $(lab_nodes); do within 600 is_active "$node" group; done
+    counter_create node3 104 group && with_master node1 n ha-manager add vm:104 && within 600 ha_has_started node3 104
+    ok "an HA VM runs on the volume group" || exit
+    table=$(on node3 dmsetup table group-vm--104--disk--0)
+    disk=$(on storage losetup --find --show --read-only --direct-io=on --offset $((${table##* } * 512)) /srv/cccc)
+    counter_advances storage "$disk" 1 && pid=$(guest_pid 104)
+    lab partition node1 node2 node3 storage
+    within 300 guest_is_suspended 104 node3;    ok "it is suspended in a total outage"
+    lab heal
+    within 300 guest_runs_on 104 node3 && counter_advances storage "$disk" 1
+    same "$? $(guest_pid 104)" "0 $pid"         "and resumed"
+    lab partition node3 node1,node2,storage
+    within 900 guest_runs_on 104 node1 node2 && counter_advances storage "$disk" 2; ok "it fails over when its node is cut off"
+    last=$(counter_read storage "$disk" 1)
+    lab heal
+    rejoin node3 && within 600 is_active node3 san
+    same "$(counter_read storage "$disk" 1)" "$last" "no write of the old run arrives"
+    same "$(lab history --overlaps)" ""         "it never ran twice"
+fi
