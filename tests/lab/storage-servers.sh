@@ -36,7 +36,7 @@ has_data() { unpack node1 "$(newest node1 local 100)" $work/x && n cmp "$work/x/
 n vzdump 100 --quiet && has_data scsi0 aaaa; ok "a stopped VM on a LUN is backed up"
 n qm clone 100 101 --full --storage local > /dev/null && n cmp "$(path_of node1 101 scsi0)" $work/aaaa; ok "and cloned"
 is "$(run node1 qm start 100)" "*exit 0" "it starts"
-is "$(run node1 qm set 100 --scsi1 "$second")" "*exit 0" "a second LUN is hot-plugged"
+is "$(run node1 qm set 100 --scsi1 "$second"; monitor node1 100 'info block')" "*exit 0*drive-scsi1*" "a second LUN is hot-plugged"
 is "$(run node1 vzdump 100)" "*exit 0" "and backed up"
 has_data scsi1 bbbb; ok "with its data" || n qm pending 100
 is "$(run node1 sh -c 'qm set 100 --delete scsi1 && qm set 100 --scsi1 "$0"' "$second")" "*exit 0" "and unplugged and plugged again"

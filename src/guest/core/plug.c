@@ -88,7 +88,7 @@ kind_of(const char *id)
 {
     /* clang-format off */
     static const struct { const char *pattern, *word; } kinds[] = {
-        { "(iothread-|drive-|throttle-drive-|file-|format-)?(virtio|scsi|virtioscsi|scsihw)\\d+", "disk" },
+        { "(iothread-|drive-|throttle-drive-|secret-drive-|file-|format-)?(virtio|scsi|virtioscsi|scsihw)\\d+", "disk" },
         { "pci\\.[34]",      "disk" }, /* bridges that only disks need */
         { "net\\d+",         "network" },
         { "cpu\\d+",         "cpu" },

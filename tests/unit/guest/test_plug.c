@@ -1,7 +1,18 @@
 #include <string.h>
+#include "base/image_address.h"
 #include "guest/core/plug.h"
 
 /* One change of a running guest in each case, and what QEMU is told, or why it must wait. */
+
+static char *
+address_with_secret(void)
+{
+    g_autofree char *secret = q_image_address_secret_id("chap");
+    JsonObject *node = q_json_with_string("driver", "iscsi");
+
+    json_object_set_string_member(node, "password-secret", secret);
+    return q_image_address_new(node);
+}
 
 static GuestCommand *
 build(const char *text)
@@ -16,7 +27,9 @@ build(const char *text)
 
     for (guint i = 0; i < drives->len; i++) {
         GuestVolume *volume = g_new0(GuestVolume, 1);
-        volume->path = g_strdup_printf("/disks/%s", ((GuestDrive *)drives->pdata[i])->id);
+        volume->path = g_str_has_prefix(guest_drive_file(drives->pdata[i]), "chap:")
+                           ? address_with_secret()
+                           : g_strdup_printf("/disks/%s", ((GuestDrive *)drives->pdata[i])->id);
         volume->format = g_strdup("raw");
         g_hash_table_insert(volumes, g_strdup(((GuestDrive *)drives->pdata[i])->id), volume);
     }
@@ -66,6 +79,8 @@ test_plans(void)
         { DISK, DISK "onboot: 1\n", NULL, "" },
         { DISK, DISK "scsi1: a:100/vm-100-disk-1.raw\n", NULL,
           "+ throttle-drive-scsi1, + drive-scsi1, + scsi1" },
+        { DISK, DISK "scsi1: chap:lun1\n", NULL,
+          "+ throttle-drive-scsi1, + secret-drive-scsi1, + drive-scsi1, + scsi1" },
         { DISK "scsi1: a:100/vm-100-disk-1.raw\n", DISK, NULL,
           "- scsi1, - drive-scsi1, - throttle-drive-scsi1" },
         { "", DISK, NULL, "+ scsihw0, + throttle-drive-scsi0, + drive-scsi0, + scsi0" },
