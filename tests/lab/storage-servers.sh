@@ -57,7 +57,7 @@ is "$(run node1 pvesm add lvm group --vgname group --base local:iso/a.iso)" "*no
 n sh -ec 'mkdir -p /run/smb/share; printf "%s\n" "[global]" "private dir = /run/smb" "lock directory = /run/smb" \
         "state directory = /run/smb" "cache directory = /run/smb" "log file = /run/smb/log" "passdb backend = tdbsam:/run/smb/users" \
         "[vms]" "path = /run/smb/share" "comment = Disks of VMs" > /etc/samba/smb.conf
-    mount -t tmpfs logs /var/log/samba; mount -t tmpfs state /var/lib/samba; mkdir -p /run/samba /mnt/pve; mount -t tmpfs mounts /mnt/pve
+    mkdir -p /var/log/samba /run/samba /mnt/pve; mount -t tmpfs state /var/lib/samba; mount -t tmpfs mounts /mnt/pve
     printf "%s\n" "$0" "$0" | smbpasswd -s -a root; smbd -D' "$password" > /dev/null
 soon 60 "vms*Disks of VMs" "the shares of a server are listed" n pvesm scan cifs 10.77.0.1 --username root --password "$password"
 is "$(run node1 pvesm scan cifs 10.77.0.1 --username root --password wrong)" "*LOGON_FAILURE*exit [!0]*" "but not with a wrong password"
@@ -92,6 +92,16 @@ within 120 n qm start 121
 is "$(ceph_tool ceph osd blocklist ls 2> /dev/null)" "10.77.*" "a start blocklists the dead holder"
 n kill -KILL "$holder"; n qm stop 121 > /dev/null
 
+# The lock of a kernel client, which its cookie identifies.
+within 120 n qm create 122 --memory 32 "${guest_idle[@]}" --virtio0 nine:0.004
+ceph_tool rbd lock add vm-122-disk-0 "auto 18446462598732840961" && within 120 n qm start 122 && n qm stop 122 > /dev/null
+is "$(ceph_tool rbd lock ls vm-122-disk-0)" "*auto 1844*" "a kernel client's lock stays while all watchers respond"
+n sh -c 'setsid qemu-io -f raw -c "sleep 600000" "$(pvesm path nine:vm-122-disk-0)" > /dev/null 2>&1 &'
+within 60 lab_says "*watcher=*" ceph_tool rbd status vm-122-disk-0 && holder=$(n pgrep -nx qemu-io) && n kill -STOP "$holder"
+within 120 n qm start 122
+isnt "$(ceph_tool rbd lock ls vm-122-disk-0)" "*auto 1844*" "and is broken if one is dead"
+n kill -KILL "$holder"; n qm stop 122 > /dev/null
+
 if command -v ceph-mds > /dev/null && command -v ceph-fuse > /dev/null; then
     n sh -ec 'export CEPH_CONF=/etc/pve/priv/ceph/rbd.conf; mkdir -p /run/mds; ceph auth get-or-create mds.a mon "allow *" osd "allow *" mds allow > /run/mds/keyring
         ceph osd pool create meta 1 1; ceph osd pool create data 1 1; ceph fs new files meta data
@@ -105,6 +115,9 @@ if command -v ceph-mds > /dev/null && command -v ceph-fuse > /dev/null; then
         n cmp "$(path_of node1 140 scsi0)" $work/aaaa; ok "it holds a backup"
     n sh -c 'head -c 1M /dev/zero > /mnt/pve/files/template/iso/a.iso' && n qm set 140 --ide2 files:iso/a.iso,media=cdrom > /dev/null &&
         within 120 n qm start 140 && n qm stop 140 > /dev/null; ok "and the CD of a VM"
+    client=$(ceph_tool ceph tell mds.a client ls 2> /dev/null | jq '.[0].id') && ceph_tool ceph tell mds.a client evict "id=$client" 2> /dev/null &&
+        within 120 n timeout 20 dd if=/dev/zero of=/mnt/pve/files/template/iso/b.iso bs=4k count=1 conv=fsync
+    ok "a blocklisted node writes again"
     n sh -c 'kill -KILL $(pgrep -x ceph-fuse)'
     soon 120 "*files:iso/a.iso*" "it is mounted again after ceph-fuse has died" n pvesm list files
 fi
