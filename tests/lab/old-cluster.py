@@ -89,7 +89,8 @@ point = {"curve": "SECP256R1", "x": list(range(32)), "y": list(range(32))}
 key = {"cred_id": [1, 2, 3], "cred": {"type_": "ES256", "key": {"EC_EC2": point}}, "counter": 1}
 oath = base64.b64encode(b'{"keys":"JBSWY3DPEHPK3PXP"}').decode()
 factors = {
-    "keys": json.dumps({"users": {"ann@pve": {"webauthn": [{"id": "a", "entry": key}]}, "root@pam": {"yubico": [{"id": "b", "entry": "c"}]}}}),
+    "keys": json.dumps({"users": {"ann@pve": {"webauthn": [{"id": "a", "entry": key}]},
+                                  "root@pam": {"yubico": [{"id": "b", "entry": "c"}]}}}),
     "lines": f"ann@pve:oath:{oath}\n",
 }
 for name, text in factors.items():
