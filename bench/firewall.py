@@ -11,8 +11,8 @@ import time
 from collections.abc import Callable, Iterable
 from typing import Any, NamedTuple
 
-VMS = range(1000, 1500)
-ADDRESSES = 50_000
+VMS = range(1000, 1000 + int(sys.argv[2]))
+ADDRESSES = 100 * len(VMS)
 ROUNDS = int(sys.argv[1])
 exceeded: list[str] = []
 
@@ -150,6 +150,25 @@ def time_start(vmid: int) -> Times:
     return times
 
 
+def time_start_beside_large_load() -> tuple[float, float]:
+    """A filtered start right after a running VM has got 48,000 rules, and the time until those are loaded."""
+    ports = ",".join(str(port) for port in range(1000, 4000, 2))
+    rules = "".join(f"IN ACCEPT -source 10.0.{n}.0/24 -p tcp -dport {ports} -log info\n" for n in range(16))
+    run("qm start 1001")
+    settle()
+    write("firewall/1001.fw", "[OPTIONS]\nenable: 1\n[RULES]\n" + rules)
+    began = clocks()
+    start = measure(functools.partial(run, "qm start 1000"))
+    while netd.call("firewall.status")["status"] == "behind":
+        time.sleep(0.02)
+    load = difference(clocks(), began)
+    run("qm stop 1000 && qm stop 1001")
+    write("firewall/1001.fw", vm_rules(1001, 20))
+    while netd.call("firewall.status")["status"] == "behind":
+        time.sleep(0.02)
+    return start.took_ms, load.took_ms
+
+
 def netd_pss_mib() -> float:
     settle()
     with open(f"/proc/{NETD}/smaps_rollup") as file:
@@ -189,6 +208,9 @@ def main() -> None:
     report_times("a full load", own, 2000)
     report_ratios(own, peer)
     report("memory of quorate-netd (PSS)", netd_pss_mib(), 30, " MiB")
+    start_ms, load_ms = time_start_beside_large_load()
+    report(f"a start ({start_ms:.0f} ms) as a share of another VM's large load beside it ({load_ms:.0f} ms)",
+           start_ms / load_ms, 0.5)
 
     write_vm_rules(200)
     large, large_peer = time_full_load(1)

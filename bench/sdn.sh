@@ -1,6 +1,8 @@
 #!/bin/bash
 # Applying vxlan vnets on three nodes, from the request until every node reports them available; and what a vnet adds to a start.
-# Repeat: bench/sdn.sh BUILD
+# Repeat: bench/sdn.sh BUILD [VNETS]     (default 500, at least 100)
+large=${2:-500}
+small=$((large / 10))
 set -- "$(realpath "${1:-build}")"
 # shellcheck source=tests/lab/lib.sh
 . "$(dirname "$0")/../tests/lab/lib.sh"
@@ -21,15 +23,16 @@ timed_apply() {
 }
 
 declare -A took
-for count in 1 50 100 500; do
+for count in $(printf '%s\n' 1 "$small" 100 "$large" | sort -nu); do
     timed_apply 0 > /dev/null
     took[$count]=$(timed_apply "$count")
     has_link node3 "v$count" && [ -n "${took[$count]}" ]; ok "$count new vnets: ${took[$count]} ms" || exit
 done
-echo "# one more beside 500: $(timed_apply 501) ms"
+echo "# one more beside $large: $(timed_apply $((large + 1))) ms"
 [ "${took[1]}" -lt 1000 ];                      ok "one vnet takes under 1 s"
 [ "${took[100]}" -lt 5000 ];                    ok "100 vnets take under 5 s"
-[ "${took[500]}" -lt $((15 * took[50])) ];      ok "500 take $((took[500] / took[50])) times as long as 50 (linear: 10, limit: 15)"
+[ "${took[$large]}" -lt $((15 * took[$small])) ]
+ok "$large take $((took[$large] / took[$small])) times as long as $small (linear: 10, limit: 15)"
 timed_apply 1 > /dev/null
 
 # A failover differs only by this start.
