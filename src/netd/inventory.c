@@ -59,7 +59,7 @@ publish(gpointer data)
     return G_SOURCE_REMOVE;
 }
 
-/* The start of a VM changes nothing here. */
+/* The devices of VMs and vnets change nothing here. */
 static void
 on_notification(const struct nlmsghdr *message, gpointer inventory)
 {
@@ -67,7 +67,7 @@ on_notification(const struct nlmsghdr *message, gpointer inventory)
 
     if (message->nlmsg_type == RTM_NEWADDR || message->nlmsg_type == RTM_DELADDR
             ? ((const struct ifaddrmsg *)mnl_nlmsg_get_payload(message))->ifa_scope < RT_SCOPE_LINK
-            : netdev_link_parse(message, &link) && !sdn_name_is_port(link.name)) {
+            : netdev_link_parse(message, &link) && netdev_owner(&link) == SDN_DEVICE_FOREIGN) {
         publish_in(inventory, SETTLE_MS);
     }
 }

@@ -38,6 +38,7 @@ for finding in "container 200: Quorate does not run" "storage.cfg: storage 'vaul
     "VM 108: storage 'local' is on the system disk" "VM 109: *cpu-model: gone" "webhook 'chat': url: unsupported template"; do
     is "$(section "Stops working")" "*$finding*" "stops working: $finding"
 done
+isnt "$report" "*firewall/106.fw: line*" "rules may use the sets of SDN and the built-in names"
 for finding in "VM 105: its cloud-init instance ID changes" "corosync.conf: not imported" "rule 'apart' is removed" "nodes/node3: its VMs wait" \
     "job 'everything' cannot back up container 200" "'future: 1': unknown option"; do
     is "$(section Changes)" "*$finding*" "changes: $finding"

@@ -84,3 +84,10 @@ on node1 qm set 202 --net0 "$(on node1 qm config 202 | sed -n 's/^net0: \(.*\),r
 isnt "$(on node1 tc qdisc show dev tap202i0)" "*tbf*" "until the limit is removed"
 sdn set /zones/east --mtu 1400 && sdn_apply > /dev/null
 said=$(on node1 qm migrate 202 node2 --online 2>&1); ok "a VM migrates after its zone's MTU was lowered" || echo "$said"
+
+# --- a node that is missing from the peers of a running zone, as after it has joined
+# shellcheck disable=SC2016 # for the host
+on node1 sh -c 'text=$(sed s/10.77.0.1,10.77.0.2/10.77.0.2,10.77.0.99/ /etc/pve/sdn/.running-config); echo "$text" > /etc/pve/sdn/.running-config'
+soon 30 "error: *10.77.0.1 is not in the peers*" "a vnet is not available on a node that gets no broadcasts" vnet_status node1 east web
+caught_up node2
+is "$(on node2 qm migrate 202 node1 --online 2>&1)" "*vnet 'web'*not in the peers*" "so no VM migrates there"

@@ -58,6 +58,9 @@ files = {f"nodes/{name.replace('/', '/qemu-server/')}.conf": common + text for n
     "vzdump.cron": '# cluster wide vzdump cron schedule\n\nPATH="/usr/sbin:/usr/bin:/sbin:/bin"\n',
     "firewall/cluster.fw": "[OPTIONS]\nenable: 1\n",
     "firewall/104.fw": "[RULES]\nIN ACCEPT -source +missing\n",
+    "firewall/106.fw": "[RULES]\nIN ACCEPT -source +sdn/desks-all -p tcp -dport ssh\n"
+                       "IN ACCEPT -source local_network -p gre\n"
+                       "IN ACCEPT -source +management\nIN ACCEPT -source +sdn/guest-ipam-106\n",
     "status.cfg": "influxdb: graphs\n\tport 8089\n\tserver 127.0.0.1\n",
     "notifications.cfg": "matcher: errors\n\tmatch-severity error\n\ttarget mail-to-root\n\n"
                          "webhook: chat\n\tmethod post\n\turl http://127.0.0.1/{{#each fields}}\n",

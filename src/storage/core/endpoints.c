@@ -29,6 +29,20 @@ port_or(const char *port, uint16_t fallback)
     return (uint16_t)number;
 }
 
+/* The option `port`, or that of the mount options. */
+static uint16_t
+port_of(const QSection *storage, uint16_t fallback)
+{
+    g_auto(GStrv) options = g_strsplit(q_section_get(storage, "options", ""), ",", -1);
+
+    for (char **option = options; *option != NULL; option++) {
+        if (g_str_has_prefix(*option, "port=")) {
+            return port_or(*option + strlen("port="), fallback);
+        }
+    }
+    return port_or(q_section_get(storage, "port", NULL), fallback);
+}
+
 /* @word: "HOST", "HOST:PORT" or "[IPV6]:PORT", or one of Ceph's "[v2:HOST:PORT/0" and "v1:HOST]" */
 static void
 add_word(GArray *endpoints, const QSection *storage, const char *word)
@@ -36,7 +50,7 @@ add_word(GArray *endpoints, const QSection *storage, const char *word)
     const StorageType *type = storage_type_of(storage);
     bool has_more = type->port_option == NULL
                     || strstr(q_section_get(storage, "options", ""), type->port_option) != NULL;
-    uint16_t port = port_or(q_section_get(storage, "port", NULL), type->port);
+    uint16_t port = port_of(storage, type->port);
     static const char pattern[] =
         "^\\[?(?:v[12]:)?(?|\\[([^]]+)\\](?::(\\d+))?|([^]:/]+)(?::(\\d+))?"
         "|([0-9a-fA-F:.]+))(?:/\\d+)?\\]?$";

@@ -1,4 +1,5 @@
 #include "storage/core/endpoints.h"
+#include "storage/core/type.h"
 
 static void
 test_endpoints(void)
@@ -10,6 +11,7 @@ test_endpoints(void)
         { "dir: st\n\tpath /srv",                            "" },
         { "nfs: st\n\tserver nas\n\texport /a",              "nas 2049;" },
         { "nfs: st\n\tserver fd00::5\n\toptions vers=3",     "fd00::5 2049;fd00::5 111;" },
+        { "cifs: st\n\tserver nas\n\toptions ro,port=4455",  "nas 4455;" },
         { "pbs: st\n\tserver 10.0.0.9\n\tport 443",          "10.0.0.9 443;" },
         { "iscsi: st\n\tportal [fd00::5]:3261",              "fd00::5 3261;" },
         { "zfs: st\n\tportal san",                           "san 3260;san 22;" },
@@ -36,10 +38,27 @@ test_endpoints(void)
     }
 }
 
+static void
+test_every_type(void)
+{
+    for (const StorageType *type = storage_types; type->type != NULL; type++) {
+        g_autofree char *keys = g_strconcat(type->required, " ", type->optional, NULL);
+        g_autofree char *text =
+            g_strdup_printf("%s: st\n\tserver a\n\tportal a\n\tmonhost a\n", type->type);
+        g_autoptr(QSectionConfig) config = q_section_config_parse(text);
+        g_autoptr(GArray) endpoints = storage_endpoints(q_section_config_find(config, "st"), NULL);
+
+        g_test_message("%s", type->type);
+        g_assert_cmpint(endpoints->len > 0, ==,
+                        g_regex_match_simple("server|portal|monhost", keys, 0, 0));
+    }
+}
+
 int
 main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
-    g_test_add_func("/storage/endpoints", test_endpoints);
+    g_test_add_func("/storage/endpoints/cases", test_endpoints);
+    g_test_add_func("/storage/endpoints/every-type", test_every_type);
     return g_test_run();
 }
