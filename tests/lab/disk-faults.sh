@@ -21,6 +21,16 @@ make_master() {
     within 60 ha_says node1 "^master $1 .*active"
     daemons start crmd "${others[@]}"
 }
+is_sender() { on "$1" grep "the cluster's notifications" /var/log/quorate/quorate-schedd.log | tail -n 1 | grep -q 'now sends'; }
+another_sends() { local other; for other in $(lab_nodes | grep -vx "$1"); do ! is_sender "$other" || return 0; done; return 1; }
+make_sender() {
+    local others; mapfile -t others < <(lab_nodes | grep -vx "$1")
+    daemons stop schedd "${others[@]}"
+    within 60 is_sender "$1"
+    for peer in "${others[@]}"; do on "$peer" truncate -s 0 /var/log/quorate/quorate-schedd.log; done
+    daemons kill schedd "${others[@]}"
+    is_sender "$1"
+}
 restart_node() { lab power off "$1"; lab power on "$1"; within 90 node_has_booted "$1" && within 60 lab_is_whole; }
 
 for fault in ${FAULTS:-full read-only hang}; do
@@ -36,12 +46,13 @@ for fault in ${FAULTS:-full read-only hang}; do
     on "$node" qm start "$plain" > /dev/null
     on "$node" qm create "$with_disk" --memory 32 --virtio0 other:0.01,format=raw "${guest_idle[@]}" --start 1 > /dev/null
     for vm in "$moved" "$ended" "$other"; do on node1 ha-manager add "vm:$vm"; done
-    within 90 ha_has_started "$node" "$moved" "$ended" && within 60 ha_has_started node5 "$other" && make_master "$node"
-    ok "$fault: $node is the master, and has VMs"
+    within 90 ha_has_started "$node" "$moved" "$ended" && within 60 ha_has_started node5 "$other" && make_master "$node" && make_sender "$node"
+    ok "$fault: $node is the master and the notifier, and has VMs"
     pid=$(guest_pid "$ended")
 
     lab disk "$fault" "$node";                          ok "$fault: the disk fails"
     within 30 master_is_not "$node";                    ok "$fault: another node becomes the master ($took_ms ms)"
+    within 30 another_sends "$node";                    ok "$fault: another node becomes the notifier ($took_ms ms later)"
     within 20 has_condition "$node" "$cause";           ok "$fault: the status shows the cause"
     within 30 notified node-condition "$node.*$cause"; ok "$fault: it is notified"
     found=$(on node1 pvecm doctor --output-format json)
@@ -77,6 +88,10 @@ for fault in ${FAULTS:-full read-only hang}; do
     for vm in "$moved" "$ended" "$other"; do on node1 ha-manager remove "vm:$vm"; done
     for vm in "$plain" "$with_disk" "$moved" "$ended" "$other"; do on "$(guest_node "$vm")" qm stop "$vm" > /dev/null; done
 done
+
+found=$(on node1 pvecm doctor --output-format json)
+holds '[.findings[].check] | contains(["backup", "notification", "watchdog"])' <<< "$found"
+ok "pvecm doctor finds what is missing from the setup"
 
 lab power off node5
 within 60 notified node-down node5;                   ok "a node without HA VMs that is down is notified"

@@ -29,6 +29,9 @@ export interface HaRow {
     state?: string;
     crm_state?: string;
     request_state?: string;
+    /** only while the VM is paused */
+    qmpstatus?: string;
+    'pause-cause'?: string;
     timestamp?: number;
     quorate?: number;
     'armed-state'?: string;

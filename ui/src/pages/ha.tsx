@@ -216,7 +216,11 @@ export function HaStatus() {
                             title: t('State'),
                             width: '9rem',
                             value: (row) => URGENCY.indexOf(row.state ?? ''),
-                            cell: (row) => <State of={row.state} />,
+                            cell: (row) => (
+                                <span title={row['pause-cause']}>
+                                    <State of={(row.state === 'started' ? row.qmpstatus : undefined) ?? row.state} />
+                                </span>
+                            ),
                         },
                         {
                             key: 'sid',
