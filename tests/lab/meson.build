@@ -18,7 +18,7 @@ test('migrate-faults', find_program('migrate-faults'), args: [meson.project_buil
   suite: 'lab', timeout: 600)
 # Tests of the same kind that do not fit into the 25 minutes of `make check`: `make check-more`.
 more_lab_tests = [
-  'clocks', 'idle', 'link-faults', 'uplink', 'disk-faults',
+  'clocks', 'idle', 'link-faults', 'uplink', 'disk-faults', 'disk-lease',
   'backup-jobs', 'data-rights', 'storage-servers', 'node-disks',
   'migrate-disks', 'lab-contract', 'replication-targets', 'guest-day', 'ha-shutdown', 'ha-predictions', 'ha-insight',
   'watchdog-close', 'guest-process', 'guest-cpu',

@@ -544,6 +544,28 @@ lease_take_delivered(Replica *r, uint32_t taker, uint64_t query_id)
 
 /* ------------------------------------------------------------------ calls, view, time */
 
+/* A node whose database has failed acknowledges nothing (S12). It still sends a release, so that
+ * the others need not wait until the lease expires. */
+static void
+ask_release(Replica *r, uint64_t client, uint64_t id, const LeaseOp *op)
+{
+    Update *update = update_new();
+    UpdateChange *change = update_add_change(update, CHANGE_LEASE_RELEASE);
+    LeaseRecord lease;
+
+    change->text[0] = g_strdup(op->name);
+    change->generation = op->generation;
+    if (r->disk_bad && r->quorum != QUORUM_YES && replica_follows(r)
+        && record_lease(r->accepted->records, op->name, &lease) && lease.state == LEASE_HELD
+        && generation_compare(lease.generation, op->generation) == 0) {
+        bool sent = sender_send_unanswered(r, update);
+
+        replica_answer_code(r, client, id, sent ? UPDATE_UNKNOWN : UPDATE_NO_QUORUM);
+    } else {
+        sender_request(r, client, id, update);
+    }
+}
+
 void
 lease_request(Replica *r, uint64_t client, uint64_t id, const LeaseOp *op)
 {
@@ -556,11 +578,7 @@ lease_request(Replica *r, uint64_t client, uint64_t id, const LeaseOp *op)
     } else if (op->kind == LEASE_TIMES) {
         sender_request(r, client, id, lease_times_update(op));
     } else {
-        Update *update = update_new();
-        UpdateChange *change = update_add_change(update, CHANGE_LEASE_RELEASE);
-        change->text[0] = g_strdup(op->name);
-        change->generation = op->generation;
-        sender_request(r, client, id, update);
+        ask_release(r, client, id, op);
     }
 }
 

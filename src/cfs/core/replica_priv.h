@@ -448,6 +448,8 @@ int64_t disk_wake(const Replica *r);
 
 /* sender.c */
 void sender_request(Replica *r, uint64_t client, uint64_t id, Update *update);
+/* Sent once, also without a disk. Nobody gets its result. Returns: false: too many are under way */
+bool sender_send_unanswered(Replica *r, Update *update);
 void sender_internal(Replica *r, Update *update);
 Request *sender_add(Replica *r, uint64_t client, uint64_t id, Update *update);
 void sender_cancel(Replica *r, uint64_t client, uint64_t id);

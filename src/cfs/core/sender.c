@@ -318,6 +318,29 @@ sender_wake(const Replica *r)
     return wake;
 }
 
+bool
+sender_send_unanswered(Replica *r, Update *update)
+{
+    enum { UNSETTLED_MAX = 64 };
+
+    if (r->flight.length >= UNSETTLED_MAX) {
+        update_free(update);
+        return false;
+    }
+    g_autoptr(GPtrArray) requests = g_ptr_array_new();
+    Request *request = sender_add(r, 0, 0, update);
+    g_queue_pop_tail(&r->waiting);
+    request->stage = REQUEST_FLIGHT;
+    request->sent_ms = r->now.mono_ms;
+    make_body(r, request);
+    request->number = ++r->last_number;
+    request->abandoned = true;
+    g_queue_push_tail(&r->flight, request);
+    g_ptr_array_add(requests, request);
+    send_requests(r, requests);
+    return true;
+}
+
 /* ------------------------------------------------------------------ back */
 
 static bool
