@@ -3,6 +3,7 @@
 #include "guest/gate.h"
 #include "guest/gate_notes.h"
 #include "guest/lifecycle_priv.h"
+#include "guest/nfs_writes.h"
 #include "guest/writes.h"
 #include "sys/clock.h"
 
@@ -143,6 +144,24 @@ struct GuestHold {
     char *outside; /* NULL: no gates on this machine */
 };
 
+/* S60: a helper such as qemu-img opens them, and may be killed before anything has seen that. */
+static bool
+record_volumes(const GuestCall *call, const GuestFile *file, GError **error)
+{
+    g_autoptr(GPtrArray) images = guest_images(guest_config_main(file->config));
+    g_autoptr(StorageSet) set = storage_set_read(call->cfs, NULL);
+
+    for (guint i = 0; set != NULL && i < images->len; i++) {
+        const GuestImage *image = images->pdata[i];
+        g_autofree char *path = storage_path(set, image->volume, NULL, NULL, NULL, NULL);
+
+        if (path != NULL && !nfs_writes_add_path(call->vmid, path, error)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 GuestHold *
 guest_hold_take(const GuestCall *call, GError **error)
 {
@@ -158,7 +177,7 @@ guest_hold_take(const GuestCall *call, GError **error)
         q_set_error(error, Q_ERROR_BUSY, "VM %u is running", call->vmid);
         return NULL;
     }
-    if (!guest_enter_gate(&hold->call, &hold->outside, error)) {
+    if (!guest_enter_gate(&hold->call, false, &hold->outside, error)) {
         return NULL;
     }
     g_autoptr(GuestFile) file = guest_file_read(call->cfs, NULL, call->vmid, error);
@@ -167,7 +186,7 @@ guest_hold_take(const GuestCall *call, GError **error)
         return NULL;
     }
     hold->start_id = g_steal_pointer(&start_id);
-    return g_steal_pointer(&hold);
+    return !nfs_writes_apply() || record_volumes(call, file, error) ? g_steal_pointer(&hold) : NULL;
 }
 
 /* The lease generation of the gate that the VM's QEMU is in; {0,0}: unguarded, or no gate. */
@@ -200,7 +219,7 @@ static bool
 join_qemu(GuestHold *hold, GError **error)
 {
     hold->call.generation = gate_of_qemu(hold->call.vmid);
-    if (!guest_enter_gate(&hold->call, &hold->outside, error)) {
+    if (!guest_enter_gate(&hold->call, true, &hold->outside, error)) {
         return false;
     }
     for (int i = 0; hold->outside != NULL && i < JOIN_TRIES; i++) {
@@ -235,6 +254,27 @@ guest_hold_beside(const GuestCall *call, GError **error)
                : NULL;
 }
 
+/* A helper that was killed after a timeout can still be inside a write. Call it outside the gate.
+ */
+static bool
+wait_for_helpers(uint32_t vmid, GError **error)
+{
+    int64_t deadline_ms = q_clock_mono_ms() + LEFT_WAIT_MS;
+
+    for (;;) {
+        g_autoptr(GArray) pids = gate_notes_task_pids(vmid);
+
+        if (pids->len == 0) {
+            return true;
+        }
+        if (q_clock_mono_ms() >= deadline_ms) {
+            return q_set_error(error, Q_ERROR_BUSY, "process %d has not exited",
+                               g_array_index(pids, pid_t, 0));
+        }
+        g_usleep(LEFT_POLL_MS * 1000);
+    }
+}
+
 void
 guest_hold_free(GuestHold *hold)
 {
@@ -245,8 +285,6 @@ guest_hold_free(GuestHold *hold)
     }
     if (hold->outside != NULL) {
         gate_leave(hold->outside, NULL);
-        gate_notes_end_task(hold->call.vmid);
-        gate_tidy(hold->call.generation, hold->call.vmid);
     }
     /* A helper that was killed must not write to a volume that is freed or used next. */
     if (hold->start_id == NULL && !guest_writes_end_orphans(hold->call.vmid, &error)) {
@@ -254,10 +292,18 @@ guest_hold_free(GuestHold *hold)
     }
     /* What stays is cleared by the node's own look at what is on record (S43). */
     if (hold->start_id != NULL
-        && !guest_record_remove(hold->call.cfs, hold->call.vmid, hold->start_id, &error)) {
+        && !(wait_for_helpers(hold->call.vmid, &error)
+             && guest_record_remove(hold->call.cfs, hold->call.vmid, hold->start_id, &error))) {
         guest_say(&hold->call,
                   "WARN: cannot record that VM %u has stopped, retrying within a minute: %s",
                   hold->call.vmid, error->message);
+    }
+    if (hold->outside != NULL) {
+        gate_notes_end_task(hold->call.vmid);
+    }
+    /* While its unguarded gate exists, pending writes do not make a lost lease reset this host. */
+    if (hold->outside != NULL && error == NULL) {
+        gate_tidy(hold->call.generation, hold->call.vmid);
     }
     g_free(hold->start_id);
     g_free(hold->outside);

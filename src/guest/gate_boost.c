@@ -53,7 +53,17 @@ gate_boost_forget(uint32_t vmid)
     }
 }
 
-/* A weight counts only among siblings, so the two levels above a VM need it too. */
+void
+gate_boost_slice(void)
+{
+    g_autofree char *root = gate_root(NULL);
+
+    if (root != NULL) {
+        boost_cgroup(root, SLICE);
+    }
+}
+
+/* A weight counts only among siblings, so the level above a VM needs it too. */
 void
 gate_boost(CfsGeneration generation)
 {
@@ -66,7 +76,6 @@ gate_boost(CfsGeneration generation)
         g_autofree char *parent = gate_path(root, generation, 0);
 
         if (gate->populated && cfs_generation_compare(gate->generation, generation) == 0) {
-            boost_cgroup(root, SLICE);
             gate_write(parent, "cpu.weight", WEIGHT_MAX);
             boost_cgroup(directory, gate->vmid);
         }

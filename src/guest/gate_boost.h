@@ -10,6 +10,10 @@
 /** gate_boost: the highest CPU weight, and no CPU limit, for each VM of @generation. */
 void gate_boost(CfsGeneration generation);
 
+/** gate_boost_slice: also puts the VMs before the host's services. Only once the lease has expired:
+ *  until then Corosync, which is not always real-time (S17), may still save it. */
+void gate_boost_slice(void);
+
 /** gate_boost_threads: where cgroup2 has no cpu controller: the lowest nice value for @vmid. */
 void gate_boost_threads(CfsGeneration generation, uint32_t vmid);
 

@@ -15,9 +15,12 @@
 #define NOTES Q_RUN_DIR "/gates"
 #define CGROUP_PREFIX "cgroup-"
 #define TASK_PREFIX "task-"
+#define BESIDE "beside"
 
 enum {
-    CREATE_TRIES = 5,     /* the directory is removed whenever it is empty */
+    CREATE_TRIES = 5, /* the directory is removed whenever it is empty */
+    TEXT_MAX_BYTES = 4096,
+    ANCESTORS_MAX = 32,
     FILEID_KERNFS = 0xfe, /* Linux, include/linux/exportfs.h */
 };
 
@@ -185,11 +188,12 @@ task_name(pid_t pid)
 }
 
 bool
-gate_notes_begin_task(uint32_t vmid, GError **error)
+gate_notes_begin_task(uint32_t vmid, GateTask kind, GError **error)
 {
     g_autofree char *name = task_name(getpid());
 
-    return gate_notes_create(vmid, name, "", error);
+    remove_note(vmid, name);
+    return gate_notes_create(vmid, name, kind == GATE_TASK_BESIDE ? BESIDE : "", error);
 }
 
 void
@@ -200,13 +204,53 @@ gate_notes_end_task(uint32_t vmid)
     remove_note(vmid, name);
 }
 
-bool
-gate_notes_is_task(uint32_t vmid, pid_t pid)
+GateTask
+gate_notes_task(uint32_t vmid, pid_t pid)
 {
     g_autofree char *name = task_name(pid);
     g_autofree char *path = gate_notes_path(vmid, name);
+    g_autofree char *text = q_file_read(path, TEXT_MAX_BYTES, NULL, NULL);
 
-    return access(path, F_OK) == 0;
+    if (text == NULL) {
+        return GATE_TASK_NONE;
+    }
+    return strcmp(text, BESIDE) == 0 ? GATE_TASK_BESIDE : GATE_TASK_OWNS;
+}
+
+/* Source: proc(5), "stat". Returns: 0 if @pid has exited */
+static pid_t
+parent_of(pid_t pid)
+{
+    g_autofree char *path = g_strdup_printf("/proc/%d/stat", (int)pid);
+    g_autofree char *text = q_file_read(path, TEXT_MAX_BYTES, NULL, NULL);
+    const char *end = text != NULL ? strrchr(text, ')') : NULL;
+
+    return end != NULL ? (pid_t)g_ascii_strtoll(end + strlen(") S "), NULL, 10) : 0;
+}
+
+static bool
+belongs_to_task(uint32_t vmid, pid_t pid)
+{
+    for (int i = 0; pid > 1 && i < ANCESTORS_MAX; i++) {
+        if (gate_notes_task(vmid, pid) != GATE_TASK_NONE) {
+            return true;
+        }
+        pid = parent_of(pid);
+    }
+    return false;
+}
+
+GArray *
+gate_notes_task_pids(uint32_t vmid)
+{
+    GArray *pids = gate_pids(vmid);
+
+    for (guint i = pids->len; i-- > 0;) {
+        if (!belongs_to_task(vmid, g_array_index(pids, pid_t, i))) {
+            g_array_remove_index_fast(pids, i);
+        }
+    }
+    return pids;
 }
 
 /* ------------------------------------------------------------------ cleaning up */

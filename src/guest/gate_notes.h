@@ -29,6 +29,16 @@ bool gate_notes_cgroups(uint32_t vmid, GArray *ids, GError **error);
 /** gate_notes_forget_cgroups: for those of @ids that are removed and have no socket left. */
 void gate_notes_forget_cgroups(uint32_t vmid, const GArray *ids);
 
-bool gate_notes_begin_task(uint32_t vmid, GError **error); /* of the calling process */
+typedef enum {
+    GATE_TASK_NONE,
+    GATE_TASK_OWNS,   /* it starts or receives the VM, or has its disks while it is stopped */
+    GATE_TASK_BESIDE, /* it works on the running VM, which outlives it (S62) */
+} GateTask;
+
+bool gate_notes_begin_task(uint32_t vmid, GateTask kind, GError **error); /* the calling process */
 void gate_notes_end_task(uint32_t vmid);
-bool gate_notes_is_task(uint32_t vmid, pid_t pid);
+GateTask gate_notes_task(uint32_t vmid, pid_t pid);
+
+/** gate_notes_task_pids: (transfer full) (element-type pid_t): the tasks in the gates of @vmid, and
+ *  their descendants there. */
+GArray *gate_notes_task_pids(uint32_t vmid);

@@ -71,8 +71,9 @@ void guest_build_clear(GuestBuild *build);
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(GuestBuild, guest_build_clear)
 
 /** guest_enter_gate: S41. @outside: (out) (transfer full) (nullable): where we came from; NULL:
- *  no gates on this machine, which is said, and refused to a guarded guest */
-bool guest_enter_gate(const GuestCall *call, char **outside, GError **error);
+ *  no gates on this machine, which is said, and refused to a guarded guest.
+ *  @beside: the VM runs, and outlives this task */
+bool guest_enter_gate(const GuestCall *call, bool beside, char **outside, GError **error);
 
 /** guest_build: volumes opened, bridges seen, command line made. */
 bool guest_build(const GuestCall *call, const GuestSection *section, GuestBuild *build,

@@ -19,6 +19,7 @@
 #define RECORDS Q_RUN_DIR "/nfs-writes"
 /* A line for each NFS file system that the kernel has, including lazily unmounted ones. */
 #define NFS_VOLUMES "/proc/fs/nfsfs/volumes"
+#define SMB_CLIENT "/proc/fs/cifs"
 
 enum {
     TEXT_MAX_BYTES = 16 * 1024 * 1024,
@@ -56,7 +57,8 @@ read_nfs_mounts(const char *mountinfo, GError **error)
     GPtrArray *mounts = g_ptr_array_new_with_free_func(nfs_mount_free);
     g_auto(GStrv) lines = g_strsplit(text, "\n", -1);
     for (char **line = lines; *line != NULL; line++) {
-        if (strstr(*line, " - nfs ") != NULL || strstr(*line, " - nfs4 ") != NULL) {
+        if (strstr(*line, " - nfs ") != NULL || strstr(*line, " - nfs4 ") != NULL
+            || strstr(*line, " - cifs ") != NULL || strstr(*line, " - smb3 ") != NULL) {
             g_auto(GStrv) fields = g_strsplit(*line, " ", -1);
             NfsMount mount = { .id = strtol(fields[0], NULL, 10),
                                .device = g_strdup(fields[2]),
@@ -86,6 +88,14 @@ fdinfo_number(const char *fdinfo, const char *key, int base)
 }
 
 static void
+add_line(GHashTable *lines, const NfsMount *mount, const char *path)
+{
+    g_autofree char *escaped = g_strescape(path, NULL);
+
+    g_hash_table_add(lines, g_strdup_printf("%s %s", mount->device, escaped));
+}
+
+static void
 add_file(GHashTable *lines, const GPtrArray *mounts, pid_t pid, const char *fd)
 {
     g_autofree char *link = g_strdup_printf("/proc/%d/fd/%s", (int)pid, fd);
@@ -103,8 +113,7 @@ add_file(GHashTable *lines, const GPtrArray *mounts, pid_t pid, const char *fd)
         const NfsMount *mount = mounts->pdata[i];
 
         if (mount->id == fdinfo_number(info, "\nmnt_id:", 10)) {
-            g_autofree char *escaped = g_strescape(path, NULL);
-            g_hash_table_add(lines, g_strdup_printf("%s %s", mount->device, escaped));
+            add_line(lines, mount, path);
         }
     }
 }
@@ -148,18 +157,24 @@ read_record(uint32_t vmid, GError **error)
     return g_strsplit(text != NULL ? text : "", "\n", -1);
 }
 
-/* Replaces the record if @qemu (0: none) was alive throughout the scan, else adds to it. */
-static bool
-write_record(uint32_t vmid, const GArray *pids, pid_t qemu, GError **error)
+static GHashTable *
+lines_of(const GArray *pids)
 {
-    g_autoptr(GHashTable) lines = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+    GHashTable *lines = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
+
+    for (guint i = 0; pids != NULL && i < pids->len; i++) {
+        add_files_of(lines, g_array_index(pids, pid_t, i));
+    }
+    return lines;
+}
+
+static bool
+write_record(uint32_t vmid, GHashTable *lines, bool replaces, GError **error)
+{
     g_autofree char *path = record_path(vmid);
     g_autoptr(GError) failed = NULL;
 
-    for (guint i = 0; i < pids->len; i++) {
-        add_files_of(lines, g_array_index(pids, pid_t, i));
-    }
-    if (qemu == 0 || !has_all_files_open(qemu)) {
+    if (!replaces) {
         g_auto(GStrv) earlier = read_record(vmid, error);
 
         if (earlier == NULL) {
@@ -181,10 +196,10 @@ write_record(uint32_t vmid, const GArray *pids, pid_t qemu, GError **error)
                               failed->message));
 }
 
-static bool
-client_is_loaded(void)
+bool
+nfs_writes_apply(void)
 {
-    return access(NFS_VOLUMES, F_OK) == 0;
+    return access(NFS_VOLUMES, F_OK) == 0 || access(SMB_CLIENT, F_OK) == 0;
 }
 
 bool
@@ -192,18 +207,38 @@ nfs_writes_record(uint32_t vmid, GError **error)
 {
     GuestProcess qemu;
 
-    if (!client_is_loaded() || !guest_process(vmid, &qemu)) {
+    if (!nfs_writes_apply() || !guest_process(vmid, &qemu)) {
         return true;
     }
     g_autoptr(GArray) pids = gate_pids(vmid);
     g_array_append_val(pids, qemu.pid); /* on a host without cgroup2 it has no gate */
-    return write_record(vmid, pids, qemu.pid, error);
+    g_autoptr(GHashTable) lines = lines_of(pids);
+    /* The scan is complete only if QEMU was alive throughout. */
+    return write_record(vmid, lines, has_all_files_open(qemu.pid), error);
 }
 
 bool
 nfs_writes_add(uint32_t vmid, const GArray *pids, GError **error)
 {
-    return !client_is_loaded() || write_record(vmid, pids, 0, error);
+    g_autoptr(GHashTable) lines = nfs_writes_apply() ? lines_of(pids) : NULL;
+
+    return lines == NULL || write_record(vmid, lines, false, error);
+}
+
+bool
+nfs_writes_add_path(uint32_t vmid, const char *path, GError **error)
+{
+    g_autoptr(GPtrArray) mounts = read_nfs_mounts("/proc/self/mountinfo", error);
+    g_autoptr(GHashTable) lines = lines_of(NULL);
+
+    for (guint i = 0; mounts != NULL && i < mounts->len; i++) {
+        const NfsMount *mount = mounts->pdata[i];
+
+        if (g_str_has_prefix(path, mount->path) && path[strlen(mount->path)] == '/') {
+            add_line(lines, mount, path);
+        }
+    }
+    return mounts != NULL && write_record(vmid, lines, false, error);
 }
 
 GArray *
@@ -295,7 +330,7 @@ is_drained(const char *device, const char *path, int wait_ms)
     /* Unmounted. A pending request keeps its file system in the kernel's list. */
     g_autofree char *volumes = q_file_read(NFS_VOLUMES, TEXT_MAX_BYTES, NULL, NULL);
     g_autofree char *column = g_strdup_printf(" %s ", device);
-    return volumes != NULL ? strstr(volumes, column) == NULL : !client_is_loaded();
+    return volumes != NULL ? strstr(volumes, column) == NULL : access(NFS_VOLUMES, F_OK) < 0;
 }
 
 bool
@@ -316,7 +351,7 @@ nfs_writes_wait(uint32_t vmid, int wait_ms, GError **error)
             && !is_drained(fields[0], path, (int)MAX(deadline_ms - q_clock_mono_ms(), RETRY_MS))) {
             if (q_clock_mono_ms() >= deadline_ms) {
                 return q_set_error(error, Q_ERROR_TIMEOUT,
-                                   "writes to '%s' may still be pending because the NFS server "
+                                   "writes to '%s' may still be pending because its server "
                                    "does not respond; the VM cannot start again until the server "
                                    "responds or this node is rebooted",
                                    path);

@@ -284,12 +284,16 @@ snapshot_running(Work *work, const GuestSection *section, const char *state, GEr
 
     if (was_running) {
         guest_still_begin(call);
+    } else if (state != NULL) {
+        guest_migration_begin(call, true);
     }
     bool frozen = state == NULL && guest_agent_freeze(call, section);
     bool done = state != NULL ? snapshot_with_ram(work, state, error)
                               : snapshot_standing(work, was_running, error);
     if (was_running) {
         go_on(call);
+    } else if (state != NULL) {
+        guest_migration_end(call);
     }
     if (frozen) {
         guest_agent_thaw(call);

@@ -287,6 +287,13 @@ gate_sockets_any_data(const GateSockets *sockets)
     return g_hash_table_find(sockets->noted, has_data, NULL) != NULL;
 }
 
+static bool
+has_local_peer(const Noted *noted)
+{
+    return (noted->family == AF_INET && ntohl(noted->id.idiag_dst[0]) >> 24 == IN_LOOPBACKNET)
+           || memcmp(noted->id.idiag_src, noted->id.idiag_dst, sizeof(noted->id.idiag_src)) == 0;
+}
+
 /* A local server may be a proxy that holds a write. A Ceph daemon is not: an OSD that is cut off
  * cannot commit, and a recovery blocklists the old client. */
 static gboolean
@@ -295,13 +302,22 @@ is_local(gpointer cookie, gpointer value, gpointer data)
     const Noted *noted = value;
     uint16_t port = ntohs(noted->id.idiag_dport);
     bool is_ceph = port == 3300 || port == 6789 || (port >= 6800 && port <= 7568);
-    bool is_loopback =
-        noted->family == AF_INET && ntohl(noted->id.idiag_dst[0]) >> 24 == IN_LOOPBACKNET;
 
-    return !is_ceph && !noted->is_accepted
-           && (is_loopback
-               || memcmp(noted->id.idiag_src, noted->id.idiag_dst, sizeof(noted->id.idiag_src))
-                      == 0);
+    return !is_ceph && !noted->is_accepted && has_local_peer(noted);
+}
+
+static gboolean
+is_remote(gpointer cookie, gpointer value, gpointer data)
+{
+    const Noted *noted = value;
+
+    return !noted->is_accepted && !has_local_peer(noted) && (noted->inode != 0 || noted->has_data);
+}
+
+bool
+gate_sockets_any_remote(const GateSockets *sockets)
+{
+    return g_hash_table_find(sockets->noted, is_remote, NULL) != NULL;
 }
 
 bool

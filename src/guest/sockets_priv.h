@@ -26,6 +26,7 @@ void gate_sockets_add_orphans(GateSockets *sockets, const GateSockets *all, cons
 bool gate_sockets_any_data(const GateSockets *sockets); /* one holds unacknowledged data */
 /** gate_sockets_any_local: whether one is a client of a server on this host, other than Ceph. */
 bool gate_sockets_any_local(const GateSockets *sockets);
+bool gate_sockets_any_remote(const GateSockets *sockets); /* a client of another host */
 GArray *gate_sockets_cgroups(const GateSockets *sockets); /* (element-type uint64_t) */
 GStrv gate_sockets_sources(const GateSockets *sockets);   /* their local addresses */
 

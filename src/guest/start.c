@@ -78,7 +78,7 @@ G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(Start, start_clear)
 /* ------------------------------------------------------------------ before the commit */
 
 bool
-guest_enter_gate(const GuestCall *call, char **outside, GError **error)
+guest_enter_gate(const GuestCall *call, bool beside, char **outside, GError **error)
 {
     g_autoptr(GError) no_gate = NULL;
 
@@ -87,7 +87,7 @@ guest_enter_gate(const GuestCall *call, char **outside, GError **error)
     }
     *outside = gate_here(&no_gate);
     if (*outside != NULL) {
-        return gate_notes_begin_task(call->vmid, error)
+        return gate_notes_begin_task(call->vmid, beside ? GATE_TASK_BESIDE : GATE_TASK_OWNS, error)
                && gate_enter(call->generation, call->vmid, error);
     }
     if (guest_is_guarded(call)) {
@@ -718,7 +718,7 @@ guest_start(const GuestCall *call, GError **error)
     }
     g_autoptr(QFileLock) lock =
         guest_lock_file(call->vmid, GUEST_LOCK_MS, call->say, call->data, error);
-    if (lock == NULL || !guest_enter_gate(call, &start.outside, error)) {
+    if (lock == NULL || !guest_enter_gate(call, false, &start.outside, error)) {
         return false;
     }
     bool done = start_inside(&start, error);

@@ -504,7 +504,7 @@ remove_half_snapshot(CfsClient *cfs, uint32_t vmid)
                       .arguments = arguments };
 
     /* The old cluster may still be taking this snapshot of an imported VM, on the same disks. */
-    if (name == NULL || !guest_import_check(cfs, NULL) || is_tried(file)) {
+    if (name == NULL || guest_is_frozen(vmid) || !guest_import_check(cfs, NULL) || is_tried(file)) {
         return;
     }
     json_object_set_string_member(arguments, "node", cfs_client_node(cfs));

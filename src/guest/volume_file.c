@@ -15,7 +15,6 @@
 #include "sys/file.h"
 #include "sys/paths.h"
 
-#define MOUNT_POINT Q_RUN_DIR "/volume"
 #define READY_MS 15000 /* for the storage's server to answer */
 #define END_MS 10000   /* for what a storage's client must still do in order */
 #define LOOK_MS 10
@@ -67,9 +66,9 @@ make_mount_point(GError **error)
     if (!q_file_make_dir(Q_RUN_DIR, 0755, error)) {
         return false;
     }
-    int fd = open(MOUNT_POINT, O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
+    int fd = open(VOLUME_FILE_EXPORT, O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
     if (fd < 0) {
-        return q_set_error_errno(error, errno, "cannot create '%s'", MOUNT_POINT);
+        return q_set_error_errno(error, errno, "cannot create '%s'", VOLUME_FILE_EXPORT);
     }
     close(fd);
     return true;
@@ -83,7 +82,7 @@ wait_until_lent(GSubprocess *daemon, const char *volume, GError **error)
     const char *pid;
 
     while ((pid = g_subprocess_get_identifier(daemon)) != NULL && q_clock_mono_ms() < end_ms) {
-        g_autofree char *path = g_strdup_printf("/proc/%s/root" MOUNT_POINT, pid);
+        g_autofree char *path = g_strdup_printf("/proc/%s/root" VOLUME_FILE_EXPORT, pid);
 
         if (is_lent(path)) {
             return g_steal_pointer(&path);
@@ -101,7 +100,7 @@ lend(VolumeFile *file, const char *volume, bool writable, GError **error)
         g_subprocess_launcher_new(G_SUBPROCESS_FLAGS_STDOUT_SILENCE);
     g_autofree char *node = block_node(volume, error);
     g_autofree char *export = g_strdup_printf(
-        "type=fuse,id=volume,node-name=volume,mountpoint=" MOUNT_POINT ",writable=%s",
+        "type=fuse,id=volume,node-name=volume,mountpoint=" VOLUME_FILE_EXPORT ",writable=%s",
         writable ? "on" : "off");
     g_autoptr(GError) failed = NULL;
 

@@ -1,5 +1,6 @@
 #pragma once
 #include "base/error.h"
+#include "sys/paths.h"
 
 /*
  * A raw volume as a file, for what others than QEMU's own drivers read or write. On NFS and Ceph
@@ -7,6 +8,8 @@
  * long as this is open.
  */
 typedef struct VolumeFile VolumeFile;
+
+#define VOLUME_FILE_EXPORT Q_RUN_DIR "/volume" /* in the daemon's mount namespace */
 
 /** volume_file_open: @path: where the volume is, as storage_path() says it */
 VolumeFile *volume_file_open(const char *path, bool writable, GError **error);

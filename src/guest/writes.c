@@ -2,6 +2,7 @@
 #include "guest/gate.h"
 #include "guest/gate_notes.h"
 #include "guest/nfs_writes.h"
+#include "netdev/neighbors.h"
 #include "sys/clock.h"
 
 enum { RETRY_MS = 10 };
@@ -26,7 +27,8 @@ end_connections(const GArray *cgroups, int64_t deadline_ms, GError **error)
 
         if (all != NULL) {
             gate_sockets_add_created(sockets, all, cgroups);
-            if (gate_sockets_end(sockets, &failed)) {
+            /* A socket that was closed with unread data is gone, but its packets may not be. */
+            if (gate_sockets_end(sockets, &failed) && netdev_neighbors_drop_waiting(&failed)) {
                 break;
             }
         }

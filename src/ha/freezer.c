@@ -1,4 +1,5 @@
 #include "ha/freezer.h"
+#include <signal.h>
 #include <string.h>
 #include <unistd.h>
 #include "guest/gate_boost.h"
@@ -16,6 +17,7 @@
 enum {
     POLL_US = 2000,
     TASK_WAIT_MS = 15000, /* for a task that had paused the VM for an instant of its own */
+    TASK_EXIT_MS = 200,
     THAW_WAIT_MS = 5000,
     AGENT_WAIT_MS = 10000,
     TEXT_MAX_BYTES = 1 << 20,
@@ -192,7 +194,8 @@ threads_have_stopped(GArray *threads)
 }
 
 /*
- * A task starts a VM, receives it or changes its disks only in its gate (S41, S52). A process
+ * A task starts a VM, receives it or changes its disks only in its gate (S41, S52). One that works
+ * beside the running VM is frozen and judged with it, like any helper. A process
  * that exits shows no open files, although its writes may still wait in the kernel (S30, S60).
  *
  * Returns: (transfer full): why these processes are not a VM that can be suspended; or NULL
@@ -212,7 +215,7 @@ check_processes(uint32_t vmid, const GArray *pids)
         if (!exists || stat.is_exiting) {
             return g_strdup("one of its processes is exiting");
         }
-        if (gate_notes_is_task(vmid, g_array_index(pids, pid_t, i))) {
+        if (gate_notes_task(vmid, g_array_index(pids, pid_t, i)) == GATE_TASK_OWNS) {
             return g_strdup("a task is starting it or changing its disks");
         }
         has_qemu = has_qemu || is_qemu(&stat);
@@ -512,6 +515,7 @@ freezer_freeze(Freezer *freezer, const HaStep *step, const FreezerPlan *plan, in
     if (gates == NULL) {
         return false;
     }
+    gate_boost_slice();
     g_autoptr(GPtrArray) subjects = ask_to_stop(freezer, step, gates);
     /* The last t/4 is left for the block, and for killing the VMs that have not drained. */
     Freeze freeze = {
@@ -542,6 +546,27 @@ freezer_freeze(Freezer *freezer, const HaStep *step, const FreezerPlan *plan, in
 
 /* ------------------------------------------------------------------ S56 */
 
+/* A task's locks may have expired during the outage, so it must not continue; its node cleans up
+ * after it (S62). It exits before the block is lifted, which destroys its connections. */
+static void
+kill_tasks(uint32_t vmid)
+{
+    int64_t deadline_ms = q_clock_mono_ms() + TASK_EXIT_MS;
+    g_autoptr(GArray) pids = gate_notes_task_pids(vmid);
+
+    for (guint i = 0; i < pids->len; i++) {
+        kill(g_array_index(pids, pid_t, i), SIGKILL);
+    }
+    for (guint i = 0; i < pids->len; i++) {
+        Stat stat;
+
+        while (read_stat(g_array_index(pids, pid_t, i), &stat) && stat.state != 'Z'
+               && q_clock_mono_ms() < deadline_ms) {
+            g_usleep(POLL_US);
+        }
+    }
+}
+
 bool
 freezer_move(const HaStep *step, GError **error)
 {
@@ -551,7 +576,11 @@ freezer_move(const HaStep *step, GError **error)
     if (!guest_running(vmid)) {
         return q_set_error(error, Q_ERROR_NOT_FOUND, "its QEMU process has died");
     }
-    return gate_move_frozen(vmid, to_cfs(step->generation), error);
+    if (!gate_move_frozen(vmid, to_cfs(step->generation), error)) {
+        return false;
+    }
+    kill_tasks(vmid); /* afterwards, because an exiting process cannot be moved */
+    return true;
 }
 
 static gpointer

@@ -7,7 +7,9 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 #include "guest/gate_notes.h"
+#include "guest/volume_file.h"
 #include "storage/core/storage_cfg.h"
+#include "storage/core/type.h"
 #include "sys/file.h"
 #include "sys/paths.h"
 
@@ -21,10 +23,9 @@ typedef enum { REACH_LOCAL, REACH_KERNEL_CLIENT, REACH_UNBLOCKABLE } Reach;
 static char *
 shared_path(const QSection *section)
 {
-    static const char *const network[] = { "nfs", "cifs", "cephfs", "glusterfs", NULL };
     const char *path = q_section_get(section, "path", NULL);
 
-    if (g_strv_contains(network, q_section_type(section))) {
+    if (storage_type_of(section)->client == STORAGE_CLIENT_MOUNT) {
         return path != NULL ? g_strdup(path)
                             : g_strdup_printf("/mnt/pve/%s", q_section_id(section));
     }
@@ -49,8 +50,6 @@ is_shared_group(const GPtrArray *sections, const char *group)
 StorageMap *
 storage_map_new(const char *storage_cfg)
 {
-    static const char *const clients[] = { "nfs", "iscsi",     "iscsidirect", "rbd",
-                                           "zfs", "glusterfs", NULL };
     g_autoptr(QSectionConfig) config = q_section_config_parse(storage_cfg);
     GPtrArray *sections = q_section_config_sections(config);
     g_autoptr(GStrvBuilder) paths = g_strv_builder_new();
@@ -60,6 +59,7 @@ storage_map_new(const char *storage_cfg)
 
     for (guint i = 0; i < sections->len; i++) {
         const QSection *section = sections->pdata[i];
+        const StorageType *type = storage_type_of(section);
         const char *group = q_section_get(section, "vgname", NULL);
         g_autofree char *path = shared_path(section);
 
@@ -69,7 +69,7 @@ storage_map_new(const char *storage_cfg)
         if (group != NULL && !is_shared_group(sections, group)) {
             g_strv_builder_add(groups, group);
         }
-        if (g_strv_contains(clients, q_section_type(section))) {
+        if (type->client == STORAGE_CLIENT_QEMU || type->qemu_fallback) {
             g_strv_builder_add(ids, q_section_id(section));
         }
     }
@@ -337,13 +337,15 @@ fdinfo_number(const char *fdinfo, const char *key, int base)
     return line != NULL ? strtol(line + strlen(key), NULL, base) : 0;
 }
 
-/* The FUSE export of guest/tpm.c. Its writes reach a disk only through a daemon in the same gate,
- * whose files count instead. It cannot be flushed while that daemon is frozen or dead. */
+/* A FUSE export of guest/tpm.c or guest/volume_file.c. Its writes reach a disk only through a
+ * daemon in the same gate, whose files count instead. It cannot be flushed while that daemon is
+ * frozen or dead. */
 static bool
-is_tpm_export(const char *file)
+is_export(const char *file)
 {
     /* /proc shows Q_GUEST_RUN_DIR without the link /var/run. */
-    return strstr(file, "/run/qemu-server/") != NULL && g_str_has_suffix(file, ".tpmstate");
+    return (strstr(file, "/run/qemu-server/") != NULL && g_str_has_suffix(file, ".tpmstate"))
+           || strcmp(file, VOLUME_FILE_EXPORT) == 0;
 }
 
 static void
@@ -353,7 +355,7 @@ scan_file(const Scan *scan, const char *fd)
     g_autofree char *file = g_file_read_link(link, NULL);
 
     if (file == NULL || file[0] != '/' || g_str_has_prefix(file, Q_PVE_DIR "/")
-        || is_tpm_export(file)) {
+        || is_export(file)) {
         return;
     }
     g_autofree char *name = g_build_filename("fdinfo", fd, NULL);
@@ -446,10 +448,11 @@ write_paths_add_sockets(WritePaths *paths, uint32_t vmid, const GArray *pids,
     gate_sockets_add_created(created, all, cgroups);
     gate_sockets_add_orphans(orphans, all, cgroups);
     paths->qemu_client |= gate_sockets_any_data(orphans); /* the disk may be detached by now */
-    paths->unsent = paths->qemu_client && gate_sockets_any_data(created);
     if (paths->qemu_client && gate_sockets_any_local(created)) {
         note_reach(paths, REACH_UNBLOCKABLE, "a server on this node");
     }
+    paths->qemu_client |= gate_sockets_any_remote(created); /* or not be configured yet */
+    paths->unsent = paths->qemu_client && gate_sockets_any_data(created);
 }
 
 void

@@ -2,7 +2,8 @@
 # ha-outage.sh BUILD CASE [STORAGE]: VMs that write survive outages, and no write of a stopped VM arrives late (S30, S53 to S56).
 #   beside      a QEMU without CPU time is suspended, and the node's other traffic passes; so is a VM with a hook's helper
 #   switchover  an outage interrupts a migration while the VM is paused for it
-#   load        VMS (12; the lab has 3 LUNs for iscsi) VMs, OUTAGES (20) outages, LOOPS (32) busy loops; every second outage cuts the storage too
+#   operations  an outage interrupts a snapshot with memory, a disk move, a clone and a backup
+#   load        VMS (12; the lab has 3 LUNs for iscsi) VMs, OUTAGES (20) outages, LOOPS (32) busy loops during each; every second outage cuts the storage too
 #   late        each way to stop a VM, with the storage link down for each of DOWN ("10 90") seconds
 # STORAGE is nfs (the default), iscsi, rbd, or for `load` also shared.
 # shellcheck source=tests/lab/lib.sh
@@ -26,7 +27,7 @@ has_written() { [ "$(writes_of "$1" "$2")" -gt "$3" ]; }
 is_writing() { within 120 has_written "$1" "$2" "$(writes_of "$1" "$2")"; } # NODE VMID
 
 create() { # NODE VMID [more options]
-    local disk=$store:0,import-from=/mnt/shared/counter.raw,format=raw
+    local disk=$store:0,import-from=/mnt/shared/counter.raw,format=${format:-raw}
     if [ "$store" = iscsi ]; then
         disk=iscsi:0.0.$(($2 - 100)).lun$(($2 - 100))
         within 30 dd if="$image" of="$directory/servers/iscsi/lun$(($2 - 100)).raw" conv=notrunc,nocreat status=none
@@ -68,8 +69,16 @@ case_beside() {
     isnt "$(on node3 ha-manager status)" "*kills VM 101*" "but no other VM"
 }
 
-monitor() { on node1 pvesh create /nodes/node1/qemu/101/monitor --command "$1"; }
-migration_is() { monitor 'info migrate' | grep -q "tatus:.*$1"; }
+qmp() { # VMID COMMAND [ARGUMENTS]
+    on node1 python3 -S -c '
+import json, socket, sys
+s = socket.socket(socket.AF_UNIX); s.settimeout(5); s.connect(f"/run/qemu-server/{sys.argv[1]}.qmp"); f = s.makefile("rw")
+for command, arguments in ("qmp_capabilities", "{}"), sys.argv[2:]:
+    print(json.dumps({"execute": command, "arguments": json.loads(arguments), "id": 1}), file=f, flush=True)
+    response = next(r for r in map(json.loads, f) if "id" in r)
+print(json.dumps(response["return"]))' "$1" "$2" "${3:-{\}}"
+}
+migration_is() { qmp 101 query-migrate | holds ".status == \"$1\""; }
 
 case_switchover() {
     local before task
@@ -77,7 +86,7 @@ case_switchover() {
     before=$(alive)
     on node1 pvesh set /cluster/options --bwlimit migration=32 && on node1 ha-manager migrate vm:101 node2
     within 120 migration_is active && task=$(on node1 pgrep -f '[t]ask run UPID.*migrate') && on node1 kill -STOP "$task" &&
-        monitor 'migrate_set_parameter max-bandwidth 100M' > /dev/null && within 60 migration_is pre-switchover
+        qmp 101 migrate-set-parameters '{"max-bandwidth": 100000000}' > /dev/null && within 60 migration_is pre-switchover
     ok "its migration is at the switchover" || exit
     cut_cluster; within 60 guest_is_suspended 101 node1; ok "it is suspended"
     on node1 kill -KILL "$task"
@@ -85,23 +94,68 @@ case_switchover() {
     soon 60 "$before" "as the same process" alive
 }
 
-case_load() {
-    local before vmid round loops=()
-    [ "$store" != iscsi ] || VMS=3
-    for vmid in $(seq 101 $((100 + ${VMS:-12}))); do create "node$((vmid % 3 + 1))" "$vmid" && protect "node$((vmid % 3 + 1))" "$vmid" || break; done
-    ok "the VMs write" || exit
+status_is() { on node1 qm status "$1" --verbose | grep -qx "qmpstatus: $2"; } # VMID STATUS
+begin() { on node1 sh -c 'setsid "$@" > /dev/null 2>&1 &' sh "$@"; }
+is_clean() { qmp "$1" query-block-jobs | holds '. == []' && ! on node1 grep -Eq '^(lock|snapstate|vmstate):' "/etc/pve/qemu-server/$1.conf"; } # VMID
+
+# The snapshots' tasks are held while the memory is saved, so QEMU pauses at the end of it. VM 105 is paused by its user.
+case_operations() {
+    local before vmid task format=qcow2
+    [ "$store" = nfs ] || format=raw
+    for vmid in 101 102 103 104 105; do
+        create node1 $vmid && protect node1 $vmid
+        ok "VM $vmid writes" || exit
+    done
     before=$(alive)
-    # Each loop has a session of its own, and exits with this script.
-    # shellcheck disable=SC2016 # for the loop
-    for _ in $(seq "${LOOPS:-32}"); do setsid sh -c 'while kill -0 "$0" 2> /dev/null; do :; done' $$ & loops+=($!); done
+    on node1 qm suspend 105 && on node1 pvesm set local --content images,backup
+    for vmid in 101 105; do
+        begin qm snapshot $vmid held --vmstate 1
+        # shellcheck disable=SC2016 # for the host
+        on node1 timeout 60 bash -c 'until ls -l /proc/$(< /run/qemu-server/$0.pid)/fd | grep -q "state-held\|quorate/volume"; do :; done
+            sleep 0.02; task=$(echo /run/quorate/gates/$0/task-*); task=${task#*task-}; kill -STOP ${task%-*}' $vmid
+        ok "the snapshot of VM $vmid is held"
+    done
+    begin qm disk move 102 virtio0 local --bwlimit 1
+    begin qm clone 103 113 --full 1 --storage local --bwlimit 1
+    begin vzdump 104 --storage local --bwlimit 1
+    within 60 on node1 test -e /run/quorate/still/102.copy -a -e /run/quorate/still/103.copy &&
+        within 60 on node1 grep -q '^lock: backup' /etc/pve/qemu-server/104.conf
+    ok "a disk move, a clone and a backup are in progress"
+    cut_links; within 60 are_suspended 5; ok "all VMs are suspended"
+    heal; within 60 are_suspended 0
+    same "$(alive)" "$before" "healed: they are the same processes"
+    # The clone and the backup run outside the gates, and may have continued.
+    for task in $(on node1 pvesh get /nodes/node1/tasks --source active --output-format json | jq -r '.[] | select(.type | test("clone|vzdump")).upid'); do
+        on node1 pvesh delete "/nodes/node1/tasks/$task"
+    done
+    for vmid in 101 102 103 104; do is_writing node1 $vmid; ok "VM $vmid writes"; done
+    for vmid in 101 102 103 104 105; do within 90 is_clean $vmid; ok "VM $vmid has no lock, job or partial snapshot"; done
+    within 60 status_is 105 paused; ok "the VM that its user had paused stays paused"
+    on node1 qm resume 105 && is_writing node1 105; ok "and can be resumed"
+    is "$(on node1 qm config 102)" "*virtio0: $store:*" "the disk is where it was"
+}
+
+# Each loop has a session of its own, so that the scheduler does not treat them as one.
+load_cpus() { # SECONDS
+    # shellcheck disable=SC2016 # for the host
+    on node1 sh -c 'for _ in $(seq "$0"); do setsid timeout "$1" sh -c "while :; do :; done" > /dev/null 2>&1 & done' "${LOOPS:-32}" "$1"
+}
+
+case_load() {
+    local before vmid round
+    [ "$store" != iscsi ] || VMS=3
+    for vmid in $(seq 101 $((100 + ${VMS:-12}))); do create "node$((vmid % 3 + 1))" "$vmid" && protect "node$((vmid % 3 + 1))" "$vmid"; ok "VM $vmid writes" || exit; done
+    before=$(alive)
     for round in $(seq "${OUTAGES:-20}"); do
+        load_cpus "${LOAD_S:-20}"
         if ((round % 2)); then cut_cluster; else cut_links; fi
         sleep 8; heal; within 120 are_suspended 0
-        same "$(alive)" "$before" "outage $round: no VM is restarted"
+        same "$(alive)" "$before" "outage $round: no VM is restarted" ||
+            grep -h 'killed' "$directory"/nodes/*/disk/var-log/quorate/quorate-lrmd.log | sed 's/^/# /'
         before=$(alive); sleep 5
     done
-    [ ${#loops[@]} = 0 ] || kill "${loops[@]}"
-    is_writing node3 101; ok "they write again"
+    grep -h 'VMs are suspended' "$directory"/nodes/*/disk/var-log/quorate/quorate-lrmd.log | sed 's/^/# /'
+    for vmid in $(seq 101 $((100 + ${VMS:-12}))); do is_writing "node$((vmid % 3 + 1))" "$vmid"; ok "VM $vmid writes again"; done
 }
 
 # What the first boot of VMID has written last.
@@ -112,30 +166,51 @@ first_counter() {
     rbd) on node2 rbd -c /etc/pve/priv/ceph/rbd.conf export --no-progress "rbd/vm-$1-disk-0" - ;;
     esac | od -An -tu4 -j8192 -N4
 }
-counter_is() { [ "$(first_counter "$1")" = "$2" ]; }
+counters() { local vmid; for vmid; do first_counter "$vmid"; done; }
+counters_are() { [ "$(counters "${@:2}")" = "$1" ]; }
 
 # The storage is behind link 0, and Corosync continues on link 1.
+late_round() { # SECONDS WAY…
+    local seconds=$1 ways=("${@:2}") vmids=() i vmid before node
+    for i in "${!ways[@]}"; do
+        vmid=$((101 + i)); vmids+=("$vmid")
+        create node1 $vmid && case ${ways[i]} in
+            storage-loss) protect node1 $vmid --storage-loss relocate ;;
+            self-fence) protect node1 $vmid ;;
+            *) on node1 qm start $vmid && is_writing node1 $vmid ;;
+        esac
+        ok "${ways[i]}: VM $vmid writes" || exit
+    done
+    lab link down node1 0 > /dev/null; sleep "$seconds"
+    for i in "${!ways[@]}"; do
+        vmid=${vmids[i]}
+        case ${ways[i]} in
+        stop) on node1 qm stop "$vmid" --timeout 1 ;;
+        crash) on node1 kill -KILL "$(on node1 cat "/run/qemu-server/$vmid.pid")" ;;
+        self-fence) lab link down node1 1 > /dev/null ;;
+        esac
+        case ${ways[i]} in stop | crash)
+            on node2 mv /etc/pve/nodes/node{1,2}/qemu-server/"$vmid".conf && within 120 on node2 qm start "$vmid" ;;
+        esac
+        within 180 guest_runs_on "$vmid" node2 node3 && is_writing "$(guest_node "$vmid")" "$vmid"
+        ok "${ways[i]} after $seconds s: it writes on another node"
+    done
+    before=$(counters "${vmids[@]}")
+    # TCP has backed off for up to as long as the link was down.
+    heal; during "${WATCH_S:-$((seconds + 30))}" counters_are "$before" "${vmids[@]}"
+    ok "${ways[*]} after $seconds s: no write of a first start arrives"
+    same "$(on node1 ss -Htn state fin-wait-1 state last-ack state closing | awk '$3 > 1')" "" "and no closed socket holds one"
+    for vmid in "${vmids[@]}"; do
+        on node2 ha-manager remove "vm:$vmid" 2> /dev/null
+        node=$(guest_node "$vmid"); within 60 on "$node" qm stop "$vmid" && within 60 on "$node" qm destroy "$vmid"
+    done
+}
+
 case_late() {
-    local seconds way vmid=101 counter node
+    local seconds
     for seconds in ${DOWN:-10 90}; do
-        for way in stop crash storage-loss self-fence; do
-            create node1 $vmid && on node1 qm start $vmid && is_writing node1 $vmid; ok "$way: VM $vmid writes" || exit
-            case $way in storage-loss | self-fence) protect node1 $vmid --storage-loss relocate ;; esac
-            lab link down node1 0 > /dev/null; sleep "$seconds"
-            case $way in
-            stop) on node1 qm stop $vmid --timeout 1 ;;
-            crash) on node1 kill -KILL "$(on node1 cat /run/qemu-server/$vmid.pid)" ;;
-            self-fence) lab link down node1 1 > /dev/null ;;
-            esac
-            case $way in stop | crash)
-                on node2 mv /etc/pve/nodes/node{1,2}/qemu-server/$vmid.conf && within 120 on node2 qm start $vmid ;;
-            esac
-            within 180 guest_runs_on $vmid node2 node3; ok "$way after $seconds s: it starts on another node"
-            counter=$(first_counter $vmid)
-            heal; during 60 counter_is $vmid "$counter"; ok "$way after $seconds s: no write of its first start arrives"
-            on node2 ha-manager remove "vm:$vmid" 2> /dev/null
-            node=$(guest_node $vmid); within 60 on "$node" qm stop $vmid && within 60 on "$node" qm destroy $vmid
-        done
+        late_round "$seconds" stop crash storage-loss
+        late_round "$seconds" self-fence
     done
 }
 

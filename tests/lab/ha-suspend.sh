@@ -220,22 +220,20 @@ case_tpm() {
 
 qemus_are_idle() { [ "$(on "$1" ps -eL -o stat= | grep -c '^R')" -le 10 ]; }
 
-# The QEMU processes get priority, so that other work on the machine does not count as their time.
+# VMS (50) idle VMs, OUTAGES (10) outages.
 case_many() {
-    local before vmid said round
-    for vmid in $(seq 200 249); do guest_create_idle node1 "$vmid" --virtio0 shared:0.01,cache=none && on node1 ha-manager add "vm:$vmid"; done
+    local before vmid said round count=${VMS:-50}; local last=$((199 + count))
+    for vmid in $(seq 200 "$last"); do guest_create_idle node1 "$vmid" --virtio0 shared:0.01,cache=none && on node1 ha-manager add "vm:$vmid"; done
     # shellcheck disable=SC2046
-    within 300 ha_has_started node1 $(seq 200 249) && within 120 qemu_runs node1 249; ok "50 HA VMs run on node1"
-    # shellcheck disable=SC2016 # for the host
-    on node1 sh -c 'for pid in $(pgrep qemu-system); do renice -n -15 -p $(ls /proc/$pid/task); echo -15 > /proc/$pid/autogroup; done' > /dev/null 2>&1
-    for round in $(seq 10); do
+    within 300 ha_has_started node1 $(seq 200 "$last") && within 120 qemu_runs node1 "$last"; ok "$count HA VMs run on node1"
+    for round in $(seq "${OUTAGES:-10}"); do
         within 120 during 3 qemus_are_idle node1; before=$(alive)
         cut_all; sleep 8
         said=$(on node1 grep 'VMs are suspended' /var/log/quorate/quorate-lrmd.log | sed -n "${round}p")
-        [[ $said =~ " 50 VMs are suspended".*" "([0-9]+)" ms" ]] && [ "${BASH_REMATCH[1]}" -le 750 ]; ok "they are suspended within 750 ms: $said"
+        [[ $said =~ " $count VMs are suspended".*" "([0-9]+)" ms" ]] && [ "${BASH_REMATCH[1]}" -le 750 ]; ok "they are suspended within 750 ms: $said"
         on node1 grep -m 1 'killed by self-fencing' /var/log/quorate/quorate-lrmd.log | sed 's/^/# /'
         heal
-        all_resume "$before" "50 VMs"
+        all_resume "$before" "$count VMs"
     done
 }
 

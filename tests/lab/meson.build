@@ -49,7 +49,7 @@ foreach part : ['drained', 'lengths', 'storage', 'unblocked', 'daemons', 'heals'
   test('soak-ha-suspend-' + part, find_program('ha-suspend.sh'), args: [meson.project_build_root(), part],
     suite: 'soak', is_parallel: false, timeout: 1800)
 endforeach
-foreach part : [['beside'], ['switchover'], ['load', 'shared'], ['load', 'nfs'], ['load', 'iscsi'], ['load', 'rbd'],
+foreach part : [['beside'], ['switchover'], ['operations'], ['load', 'shared'], ['load', 'nfs'], ['load', 'iscsi'], ['load', 'rbd'],
                 ['late', 'nfs'], ['late', 'iscsi'], ['late', 'rbd']]
   test('soak-ha-outage-' + '-'.join(part), find_program('ha-outage.sh'), args: [meson.project_build_root(), part],
     suite: 'soak', is_parallel: false, timeout: 3600)

@@ -43,11 +43,13 @@ cache_mode(QemuBuild *build, const GuestDrive *drive, const GuestVolume *volume,
 
 /* An io_uring request may still be on its way to the device when its process is gone; native and
  * threaded requests are waited for. So a guest that another node may take over uses no io_uring on
- * shared disks unless its user says so. */
+ * shared disks unless its user says so. Nor does any VM on a shared block device: it may be put
+ * under HA while it runs, and the proof of its end (S30) cannot see such a request. */
 static const char *
 aio_mode(QemuBuild *build, const GuestDrive *drive, const GuestVolume *volume, bool direct)
 {
     const char *given = q_property_get(drive->options, "aio", NULL);
+    bool is_device = g_str_has_prefix(volume->path, "/dev/");
 
     if (given != NULL) {
         if (strcmp(given, "io_uring") == 0 && !build->host->io_uring) {
@@ -56,10 +58,10 @@ aio_mode(QemuBuild *build, const GuestDrive *drive, const GuestVolume *volume, b
         }
         return strcmp(given, "native") == 0 && !direct ? "threads" : given;
     }
-    if (!build->host->io_uring || (build->host->guarded && volume->shared)
+    if (!build->host->io_uring || (volume->shared && (build->host->guarded || is_device))
         || volume->ring == GUEST_RING_HANGS || (volume->ring == GUEST_RING_DIRECT && !direct)) {
         /* In a file that grows, a native request waits for room, and with it the whole guest. */
-        return direct && g_str_has_prefix(volume->path, "/dev/") ? "native" : "threads";
+        return direct && is_device ? "native" : "threads";
     }
     return "io_uring";
 }

@@ -577,7 +577,7 @@ incoming(Target *target, GError **error)
         return q_set_error(error, Q_ERROR_EXISTS, "VM %u already has a QEMU on this node",
                            call->vmid);
     }
-    if (!guest_enter_gate(call, &target->outside, error)) {
+    if (!guest_enter_gate(call, false, &target->outside, error)) {
         return false;
     }
     bool arrived = false;

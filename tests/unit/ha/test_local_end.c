@@ -219,7 +219,9 @@ start_named(CfsGeneration generation, const char *name, bool exits)
 
     if (pid == 0) {
         prctl(PR_SET_NAME, name);
-        if ((strcmp(name, "task") == 0 && !gate_notes_begin_task(VMID, NULL))
+        if ((strcmp(name, "task") == 0 && !gate_notes_begin_task(VMID, GATE_TASK_OWNS, NULL))
+            || (strcmp(name, "snapshot") == 0
+                && !gate_notes_begin_task(VMID, GATE_TASK_BESIDE, NULL))
             || !gate_enter(generation, VMID, NULL)
             || pthread_create(&thread, NULL, wait_for_ever, NULL) != 0) {
             _exit(1);
@@ -256,6 +258,7 @@ test_dying_vm_is_not_suspended(void)
         { "kvm", true, "one of its processes is exiting" },
         { "swtpm", false, "its QEMU process has died" },
         { "kvm", false, NULL, "sleep" }, /* left by a hook script */
+        { "kvm", false, NULL, "snapshot" },
         { "kvm", false, "a task is starting it or changing its disks", "task" },
     };
     CfsGeneration gate = { EPOCH, 5 };
