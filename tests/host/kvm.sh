@@ -96,6 +96,8 @@ step_outage() {
 
 step_failover() {
     under_ha
+    soon 300 "*node 'node3' lacks the CPU feature aes*" "HA names the feature that node3 lacks" on node3 ha-manager explain vm:100
+    is "$(on node3 ha-manager what-if --fail "$home")" "*vm:100 *$home -> node[12] (*" "what-if predicts a recovery on the other node"
     guest_write 100 "before the power cut";     ok "the guest acknowledges a write"
     lab power off "$home"
     within 600 eval '! guest_runs_on 100 "$home" && guest_runs_on 100 node1 node2' && linux_is_up 100
@@ -159,7 +161,9 @@ step_cpu() {
     main_vm
     is "$(on node1 qm migrate 100 node3 --online 2>&1)" "*node 'node3' lacks the CPU feature aes*" \
         "a VM with AES does not migrate to a node without it"
-    counter_create node3 105 nfs4 --cpu host && on node3 qm start 105; ok "a VM with the host's CPU starts there" || return
+    counter_create node3 105 nfs4 --cpu x86-64-v2-AES
+    is "$(on node3 qm start 105 2>&1)" "*node 'node3' lacks the CPU feature aes*" "nor does one start there"
+    on node3 qm set 105 --cpu host > /dev/null && on node3 qm start 105; ok "a VM with the host's CPU starts there" || return
     is "$(on node3 qm migrate 105 node1 --online 2>&1)" "*finished successfully*" "it migrates to a node with AES" || return
     is "$(cpu_option node1)" "*,-aes*"          "and does not gain it"
     counter_advances storage /srv/nfs4/images/105/vm-105-disk-0.raw 1; ok "it writes on"

@@ -21,9 +21,10 @@
 QUORATE_BUILD=${QUORATE_BUILD:-$(cd "$(dirname "$0")/../.." && pwd)/build}
 # With QUORATE_TESTBED=1 the hosts are VMs with a kernel of their own: docs/guide/testbed.md.
 QUORATE_LAB=$QUORATE_BUILD/quorate-lab
-lab_poll_min_ms=100 lab_poll_max_ms=500
+lab_poll_min_ms=100 lab_poll_max_ms=500 lab_limit_min_s=0
 if [ -n "${QUORATE_TESTBED:-}" ]; then
     lab_poll_min_ms=1000 lab_poll_max_ms=4000 # a command costs an emulated host a third of a second
+    lab_limit_min_s=300 # 20 to 40 s on the hosts' slow clocks
     QUORATE_LAB=$(cd "$(dirname "${BASH_SOURCE[0]}")/../host" && pwd)/testbed
     export QUORATE_BUILD
 fi
@@ -79,7 +80,7 @@ now_ms() { local t=${EPOCHREALTIME/[.,]/}; echo $((t / 1000)); }
 
 # within SECONDS COMMAND…: until it succeeds. took_ms says how long that was.
 within() {
-    local limit=$1 start pause_ms; shift
+    local limit=$(($1 > 0 && $1 < lab_limit_min_s ? lab_limit_min_s : $1)) start pause_ms; shift
     start=$(now_ms)
     while :; do
         if "$@" > /dev/null 2>&1; then
