@@ -4,7 +4,7 @@ ASAN ?= build-asan
 NINJA_FLAGS ?=
 MESON_FLAGS ?= -Dwerror=true
 
-.PHONY: all demo check check-more check-asan check-hosts soak bench lint fmt fuzz mutants deps install clean
+.PHONY: all demo check check-more check-asan check-hosts torture soak bench lint fmt fuzz mutants deps install clean
 
 all: $(BUILD)/build.ninja
 	@ninja -C $(BUILD) $(NINJA_FLAGS)
@@ -38,6 +38,10 @@ check-asan: deps
 check-hosts: deps all
 	@tools/deps hosts
 	@tests/host/run $(BUILD) $(CASES)
+
+# Drawn operations and faults in the lab: docs/internals/torture.md.
+torture: deps all
+	@tests/torture/run $(BUILD) $(if $(SEED),--seed $(SEED)) $(if $(ROUNDS),--rounds $(ROUNDS))
 
 # The long ones: hours, not minutes.
 soak: deps all

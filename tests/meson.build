@@ -30,6 +30,7 @@ test('lint', find_program('../tools/lint'), args: [meson.project_build_root()], 
 test('linters', find_program('house/test-lint'), suite: 'house', protocol: 'tap', timeout: 600)
 test('reference', find_program('house/test-reference'), suite: 'house', protocol: 'tap',
   args: [meson.project_build_root() / 'quorate', meson.project_source_root()])
+test('torture-methods', find_program('torture/test-methods'), suite: 'house', protocol: 'tap')
 test('alerts', find_program('house/test-alerts'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()], timeout: 120)
 test('release', find_program('house/test-release'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()])
 test('guide', find_program('house/test-guide'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()])

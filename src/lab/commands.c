@@ -14,6 +14,7 @@
 #include "lab/hardware.h"
 #include "lab/host.h"
 #include "lab/init.h"
+#include "lab/leftovers.h"
 #include "lab/net.h"
 #include "lab/server.h"
 #include "lab/status.h"
@@ -348,6 +349,17 @@ run_history(Lab *lab, char **args, GError **error)
 }
 
 static int
+run_leftovers(Lab *lab, char **args, GError **error)
+{
+    g_autoptr(GPtrArray) left = lab_leftovers(lab);
+
+    for (guint i = 0; i < left->len; i++) {
+        printf("%s\n", (const char *)left->pdata[i]);
+    }
+    return left->len > 0;
+}
+
+static int
 run_url(Lab *lab, char **args, GError **error)
 {
     int node = lab_node_index(lab, args[0] != NULL ? args[0] : "node1", error);
@@ -475,6 +487,7 @@ static const Word words[] = {
     { "server",      2,  2, false, run_server,      "kill|stop|cont|start NAME", "the server of a storage: it dies, hangs, goes on, starts" },
     { "status",      0,  1, false, run_status,      "[--json]",               "hosts and guests" },
     { "history",     0,  3, false, run_history,     "[--json] [--overlaps] [VMID]", "when a guest's process existed where" },
+    { "leftovers",   0,  0, false, run_leftovers,   "",                       "list what nothing refers to, as down does" },
     { "url",         0,  1, false, run_url,         "[NODE]",                 "its API and web page" },
     { "password",    0,  0, false, run_password,    "",                       "root's, in every host" },
     { "guest-image", 0,  0, true,  run_guest_image, "",                       "a folder with vmlinuz and initrd.img" },

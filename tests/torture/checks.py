@@ -1,0 +1,220 @@
+"""The checks after a round. Each yields (number of the check, text); docs/internals/torture.md has the list."""
+import contextlib
+import itertools
+import pathlib
+import re
+import time
+
+import settle
+from cluster import Refused, Unknown
+from model import SCRATCH_VMID
+from setup import until_done
+
+CLOCK_SLACK_S = 2
+NOTIFIED_WITHIN_S = 45
+DAEMON = re.compile(r"quorate-(cfsd|crmd|lrmd|apid|proxyd|schedd|netd|watchdo)")
+
+
+class Checks:
+    def __init__(self, world):
+        self.world = world
+        self.cluster = world.cluster
+        self.observers = world.observers
+        self.archives = set()
+        self.notifications = set()  # IDs, from earlier rounds
+        self.failovers = set()
+        self.usage = {}  # of each daemon process when it was first seen
+        self.job_runs = 0
+        self.watched_since = time.monotonic()
+
+    def after_round(self):
+        world = self.world
+        seen, problems, stuck = settle.settle(world)
+        expected = [(kind, vmid) for vmid, kind in stuck.items()]
+        if stuck and not problems:
+            settle.repair(world, stuck)
+            seen, problems, stuck = settle.settle(world)
+            problems += [(2, f"VM {vmid} cannot be repaired after {kind}") for vmid, kind in stuck.items()]
+        world.log("settled" if not problems else "not settled")
+        found = [*world.violations, *self.overlaps(), *self.guests(), *self.packets(), *problems]
+        if not problems:
+            for check in (self.files, self.restores, self.leftovers, self.growth):
+                found += check()
+            found += self.notified(expected)
+        for vmid, facts in seen.items():
+            world.vms[vmid].settle(facts)
+        world.updating = False
+        return found
+
+    def overlaps(self):
+        if text := self.cluster.lab("history", "--overlaps", check=False).strip():
+            yield 1, f"a VM ran twice: {text}"
+
+    def stated_losses(self):
+        """The seconds of writes that HA has stated to be lost in this round, by VM ID."""
+        losses = {}
+        with contextlib.suppress(Refused, Unknown):
+            for failover in self.cluster.get("/cluster/ha/timeline"):
+                for row in failover.get("services") or []:
+                    key = (failover["node"], failover["begin_s"], row["sid"])
+                    if "lost_s" in row and key not in self.failovers:
+                        self.failovers.add(key)
+                        vmid = int(row["sid"].removeprefix("vm:"))
+                        losses[vmid] = max(losses.get(vmid, 0), row["lost_s"])
+        return losses
+
+    def guests(self):
+        losses = self.stated_losses()
+        for vmid, vm in self.world.vms.items():
+            mine = [event for event in self.world.events if event.vmid == vmid and event.outcome != "fault"]
+            vm.may_rewind |= any(event.rewinds for event in mine)
+            vm.may_boot |= any(event.restarts for event in mine) or bool(settle.harm_to(self.world, vm))
+            reports = list(self.observers.reports.get(vmid, []))
+            for before, after in itertools.pairwise(reports[max(vm.checked_reports - 1, 0):]):
+                if after.wrong > (before.wrong if after.boot == before.boot else 0):
+                    yield 1, f"VM {vmid} on {after.node} found a block that it had not written there, at {after.newest}"
+                if after.boot != before.boot and not vm.may_boot:
+                    yield 3, f"VM {vmid} was restarted ({before.node} to {after.node}) without a fault of its own"
+                kept = after.newest if after.boot == before.boot or after.found is None else after.found
+                if kept < before.newest and not vm.may_rewind:
+                    yield from self.judge_loss(vmid, reports, before, kept, losses.get(vmid))
+            if len(reports) > vm.checked_reports and self.observers.executes_on(vmid, time.monotonic() - settle.SILENT_S):
+                vm.may_boot = vm.may_rewind = False
+            vm.checked_reports = len(reports)
+
+    def judge_loss(self, vmid, reports, last, kept, stated_s):
+        lost = itertools.takewhile(lambda report: report.newest > kept, reversed(reports[:reports.index(last) + 1]))
+        lost_s = last.time - min(report.time for report in lost)
+        if not stated_s or lost_s > stated_s + CLOCK_SLACK_S:
+            yield 1, (f"VM {vmid} has lost the completed records {kept + 1} to {last.newest} ({lost_s:.0f} s); "
+                      f"the stated loss is {stated_s} s")
+
+    def packets(self):
+        for vmid, vm in self.world.vms.items():
+            if vm.setup.get("firewall") and self.observers.packets.pop((vmid, 9), None):
+                yield 6, f"a packet has passed the DROP rule of VM {vmid}"
+
+    def probes_work(self):
+        """Without this, the other checks could pass because they see nothing."""
+        for vmid, vm in self.world.vms.items():
+            if vm.setup and (vmid, 7) not in self.observers.packets:
+                yield 6, f"no allowed packet has reached VM {vmid}"
+        for node in self.cluster.nodes:
+            if not any(name.startswith(node) for name in self.observers.files):
+                yield 1, f"{node} has not written to /etc/pve"
+
+    def files(self):
+        acknowledged = dict(self.observers.files)
+        for node in self.cluster.nodes:
+            # The node's own write comes after all that was acknowledged anywhere.
+            script = 'mkdir -p "../$0" && rmdir "../$0" && grep -r . .'
+            text = until_done(self.cluster.on, node, "sh", "-c", f"cd /etc/pve/torture && {script}", f"caught-up-{node}")
+            stored = {name.removeprefix("./"): int(number) for name, number in re.findall(r"(.*):(\d+)", text)}
+            for name, number in acknowledged.items():
+                if stored.get(name, 0) < number:
+                    yield 1, f"{node} has {stored.get(name)} in /etc/pve/torture/{name}, but {number} was acknowledged"
+
+    def restores(self):
+        listed = {row["volid"]: row["vmid"] for row in self.cluster.get("/nodes/node1/storage/backups/content")}
+        new = {volume: vmid for volume, vmid in listed.items() if volume not in self.archives}
+        for event in self.world.events:
+            if event.name == "back_up" and event.outcome == "ok" and event.vmid not in new.values():
+                yield 4, f"the backup of VM {event.vmid} said OK, and there is no new archive"
+        code = (self.cluster.directory / "shared/records.raw").read_bytes()[:512]
+        for volume, vmid in new.items():
+            try:
+                self.cluster.change("node1", "POST", "/nodes/node1/qemu", vmid=SCRATCH_VMID, archive=volume,
+                                    storage="shared", unique=1)
+                disk = self.cluster.get(f"/nodes/node1/qemu/{SCRATCH_VMID}/config", "node1")["virtio0"].split(",")[0]
+                dump = self.cluster.on("node1", "qemu-io", "-r", "-f", disk.rpartition(".")[2], "-c", "read -v 0 16",
+                                       f"/mnt/shared/images/{disk.partition(':')[2]}")
+                if code[:16].hex(" ") not in dump and b"BEAT".hex(" ") not in dump:
+                    yield 4, f"the disk that {volume} restores is not that of VM {vmid}"
+                self.cluster.change("node1", "DELETE", f"/nodes/node1/qemu/{SCRATCH_VMID}")
+            except (Refused, Unknown) as error:
+                yield 4, f"{volume} is listed, and does not restore: {error}"
+        self.archives = set(listed)
+
+    def roots(self):
+        return {node["node"]: pathlib.Path(f"/proc/{node['pid']}/root") for node in self.cluster.status()["nodes"]}
+
+    def leftovers(self):
+        for line in self.cluster.lab("leftovers", check=False).splitlines():
+            yield 5, f"left over: {line}"
+        for node, root in self.roots().items():
+            for path in (root / "sys/fs/cgroup/quorate.slice").glob("**/1[0-9][0-9]"):
+                time.sleep(0 if self.is_running_on(int(path.name), node) else 10)
+                if path.exists() and not self.is_running_on(int(path.name), node):
+                    yield 5, f"left over: the cgroup of VM {path.name} on {node}"
+        for vmid in self.world.vms:
+            node = self.observers.executes_on(vmid, time.monotonic() - settle.SILENT_S)
+            if node and self.observers.reports[vmid][-1].found is None:
+                path = f"/nodes/{node}/qemu/{vmid}/agent/fsfreeze-status"
+                with contextlib.suppress(Refused, Unknown):  # it may be on its way to another node
+                    if self.cluster.call(node, "POST", path)["result"] != "thawed":
+                        yield 5, f"the file systems of VM {vmid} are still frozen"
+
+    def is_running_on(self, vmid, node):
+        return any(process["node"] == node for process in self.observers.alive(vmid))
+
+    def growth(self):
+        """A daemon may need some descriptors and threads for each VM, and caches."""
+        for node, root in self.roots().items():
+            for process in (root / "proc").glob("[0-9]*"):
+                with contextlib.suppress(OSError):
+                    status = dict(re.findall(r"(\w+):\s+(\S+)", (process / "status").read_text()))
+                    if not DAEMON.match(status["Name"]) or status["PPid"] != "1" or "RssAnon" not in status:
+                        continue
+                    now = {"descriptors": len(list((process / "fd").iterdir())), "threads": int(status["Threads"]),
+                           "KiB of memory": int(status["RssAnon"])}
+                    first = self.usage.setdefault((root, process.name), now)
+                    slack = {"descriptors": 8 + 4 * len(self.world.vms), "threads": 12, "KiB of memory": 24 << 10}
+                    for what, amount in now.items():
+                        if amount > first[what] + slack[what]:
+                            yield 5, f"{status['Name']} on {node} has grown from {first[what]} to {amount} {what}"
+
+    def expected_notifications(self):
+        faults = [event for event in self.world.events if event.outcome == "fault"]
+        for event in self.world.events:
+            is_undisturbed = not any(other is not event and other.overlaps(event) for other in faults)
+            if event.name == "back_up" and event.outcome == "failed" and is_undisturbed:
+                yield "vzdump", None
+        since_ms = self.world.round_began * 1000
+        for vmid, vm in self.world.vms.items():
+            mine = [event for event in self.world.events if event.vmid == vmid]
+            processes = [process for process in self.observers.processes
+                         if process["vmid"] == vmid and (process["end_ms"] or since_ms) >= since_ms]
+            if [event.name for event in mine] == ["kill_qemu"] and len(faults) == 1 and vm.seen.get("power") == "running":
+                was_killed_lately = time.monotonic() - vm.killed_at < 120  # it is notified once a minute
+                vm.killed_at = time.monotonic()
+                if len(processes) <= 2 and not was_killed_lately:
+                    yield "vm-crashed", vmid
+            elif any(event.name == "kill_qemu" for event in mine):
+                vm.killed_at = time.monotonic()
+        if self.stated_failovers():
+            yield "fencing", None
+
+    def stated_failovers(self):
+        fenced = {(row["node"], row["begin_s"]) for row in self.cluster.get("/cluster/ha/timeline")
+                  if "fenced_s" in row and row.get("services")}
+        new, self.failovers = fenced - self.failovers, self.failovers | fenced
+        return new
+
+    def notified(self, expected):
+        expected = [*expected, *self.expected_notifications()]
+        deadline = time.monotonic() + NOTIFIED_WITHIN_S
+        while True:
+            history = until_done(self.cluster.get, "/cluster/notifications/history")
+            new = [row for row in history if row["id"] not in self.notifications]
+            missing = [(kind, vmid) for kind, vmid in expected if not any(
+                row["type"] == kind and row["severity"] in ("warning", "error")
+                and str((row.get("fields") or {}).get("vmid", vmid)) in (str(vmid), "None") for row in new)]
+            if not missing or time.monotonic() > deadline:
+                break
+            time.sleep(2)
+        self.notifications |= {row["id"] for row in new}
+        for kind, vmid in missing:
+            yield 7, f"there is no notification of type {kind}" + (f" for VM {vmid}" if vmid else "")
+        self.job_runs += sum((row.get("fields") or {}).get("job-id") == "hourly" for row in new)
+        if self.job_runs > 2 + (time.monotonic() - self.watched_since) // 3600:
+            yield 4, f"the hourly backup job has run {self.job_runs} times"

@@ -1,0 +1,75 @@
+"""What the cluster may look like, given what was asked of it and what it answered."""
+import dataclasses
+import re
+import time
+
+FIRST_VMID, CLONE_VMIDS, SCRATCH_VMID = 101, (151, 152), 199
+
+
+@dataclasses.dataclass
+class Event:
+    """An operation or a fault, while it lasts and afterwards."""
+    name: str
+    vmid: int | None = None
+    near_vmid: int | None = None  # the VM of the operation that a fault was placed in
+    nodes: tuple = ()
+    storages: tuple = ()  # that fail on those nodes
+    effects: dict = dataclasses.field(default_factory=dict)
+    restarts: bool = False  # the guest, or those on its nodes, may boot again
+    rewinds: bool = False  # the disk may go back to an earlier state
+    outcome: str = ""  # of an operation: "ok", "refused", "failed" (its task) or "unknown"
+    began: float = dataclasses.field(default_factory=time.monotonic)
+    ended: float | None = None
+
+    def overlaps(self, other):
+        now = time.monotonic()
+        return self.began <= (other.ended or now) and other.began <= (self.ended or now)
+
+
+class Vm:
+    """A fact, such as "power" or "snapshot:a", maps to the set of values that it may have. Without an entry it may have any."""
+
+    def __init__(self, vmid, setup):
+        self.vmid = vmid
+        self.setup = setup
+        self.facts = {}
+        self.seen = {}  # the facts at the end of the last round
+        self.checked_reports = 0
+        self.may_boot = self.may_rewind = False  # until its guest is seen to execute at the end of a round
+        self.killed_at = float("-inf")
+
+    def allow(self, fact, *values):
+        if fact in self.facts:
+            self.facts[fact] |= set(values)
+
+    def may_be(self, fact, value):
+        return fact not in self.facts or value in self.facts[fact]
+
+    def apply(self, effects, certain):
+        """An effect is a value, or ... for any value."""
+        for fact, value in effects.items():
+            if value is ...:
+                self.facts.pop(fact, None)
+            elif certain:
+                self.facts[fact] = {value}
+            else:
+                self.allow(fact, value)
+
+    def settle(self, facts):
+        self.seen = facts
+        self.facts = {fact: {value} for fact, value in facts.items()}
+
+
+CONFIG_FACTS = ("storage", "size", "virtio1", "net1", "description")
+SNAPSHOTS = ("a", "b")
+
+
+def facts_of(node, config, snapshots, is_ha):
+    """The facts of a VM, except "power". CONFIG is None if it does not exist."""
+    facts = {"exists": config is not None, "ha": is_ha, "node": node}
+    facts |= {f"snapshot:{name}": name in snapshots for name in SNAPSHOTS}
+    disk = (config or {}).get("virtio0", "")
+    size = re.search(r"size=(\w+)", disk)
+    return facts | {"storage": disk.partition(":")[0], "size": size and size[1],
+                    "description": (config or {}).get("description", "").strip(),
+                    "virtio1": "virtio1" in (config or {}), "net1": "net1" in (config or {})}

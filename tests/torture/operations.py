@@ -1,0 +1,384 @@
+"""What administrators and a limited user do. Each operation says what it expects before it asks for it."""
+from cluster import Refused
+from model import CLONE_VMIDS, CONFIG_FACTS, SNAPSHOTS
+
+OPERATIONS = {}
+VM = "/nodes/{node}/qemu/{vmid}"
+ANY_CONFIG = dict.fromkeys(CONFIG_FACTS, ...)
+ANY_SNAPSHOTS = {f"snapshot:{name}": ... for name in SNAPSHOTS}
+
+
+class NotPossible(Exception):
+    """The operation has nothing to work on, such as an archive."""
+
+
+def operation(weight, *routes, allowed="owner"):
+    """ALLOWED: whether the limited user may do it as a VM's "owner", "always" or "never"."""
+
+    def register(function):
+        function.weight, function.routes, function.allowed = weight, routes, allowed
+        OPERATIONS[function.__name__] = function
+        return function
+
+    return register
+
+
+class Act:
+    """One run of an operation."""
+
+    def __init__(self, world, step, dice, event):
+        self.world, self.dice, self.event = world, dice, event
+        self.function = OPERATIONS[step["operation"]]
+        self.user = step["user"]
+        self.vm = world.vms[step["vm"]]
+        self.via = dice.choice(world.cluster.nodes)
+        self.node = world.node_of(self.vm.vmid)
+        if self.node is None:
+            raise NotPossible
+        self.target = world.next_node(self.node, step["pick"])
+        self.partial = False  # an error may leave a part of the effect, and says so
+
+    def expect(self, **effects):
+        self.event.effects |= effects
+
+    def get(self, path, **parameters):
+        return self.world.cluster.get(path.format(node=self.node, vmid=self.vm.vmid), **parameters)
+
+    def change(self, route, names=None, /, **parameters):
+        assert route in self.function.routes, route
+        method, path = route.split()
+        path = path.format(**{"node": self.node, "vmid": self.vm.vmid, **(names or {})})
+        self.world.log(f"{self.user} via {self.via}: {method} {path} {parameters or ''}")
+        return self.world.cluster.change(self.via, method, path, self.user, **parameters)
+
+    def ask(self, names=None, /, **parameters):
+        return self.change(self.function.routes[0], names, **parameters)
+
+    def storage(self):
+        return self.dice.choice([name for name in self.world.setup["storages"] if name != "iscsi"])
+
+    def other_vm(self):
+        others = [vm for vm in self.world.vms.values() if vm.setup and not vm.setup["owned"] and vm is not self.vm]
+        if not others:
+            raise NotPossible
+        return self.dice.choice(others)
+
+    def archive(self, vmid):
+        archives = self.get("/nodes/{node}/storage/backups/content", vmid=vmid)
+        if not archives:
+            raise NotPossible
+        return self.dice.choice(sorted(row["volid"] for row in archives))
+
+    def new_vm(self):
+        """Turns the event to a VM that does not exist."""
+        free = [vmid for vmid in CLONE_VMIDS if self.world.node_of(vmid) is None]
+        if not free:
+            raise NotPossible
+        self.event.vmid, self.event.restarts, self.event.rewinds = self.dice.choice(free), True, True
+        self.expect(exists=True, node=..., **ANY_CONFIG)
+        return self.event.vmid
+
+
+@operation(12, f"POST {VM}/status/start")
+def start(act):
+    act.expect(power="running")
+    act.ask()
+
+
+@operation(3, f"POST {VM}/status/stop", f"POST {VM}/status/shutdown")
+def stop(act):
+    act.event.restarts = True
+    act.expect(power="stopped")
+    if act.dice.random() < 0.5:
+        act.ask()
+    else:
+        act.change(f"POST {VM}/status/shutdown", timeout=1, forceStop=1)
+
+
+@operation(2, f"POST {VM}/status/suspend")
+def pause(act):
+    act.expect(power="paused")
+    act.ask()
+
+
+@operation(4, f"POST {VM}/status/resume")
+def resume(act):
+    act.expect(power="running")
+    act.ask()
+
+
+@operation(2, f"POST {VM}/status/suspend")
+def hibernate(act):
+    act.expect(power="stopped")
+    act.ask(todisk=1)
+
+
+@operation(1, f"POST {VM}/status/reset")
+def reset(act):
+    act.event.restarts = True
+    act.ask()
+
+
+@operation(14, f"POST {VM}/migrate")
+def migrate(act):
+    act.expect(node=act.target)
+    act.ask(target=act.target, online=1, with__local__disks=1, **act.dice.choice([{}, {"bwlimit": 2048}]))
+
+
+@operation(6, f"POST {VM}/snapshot")
+def snapshot(act):
+    name = act.dice.choice(SNAPSHOTS)
+    act.expect(**{f"snapshot:{name}": True})
+    act.ask(snapname=f"snap{name}", vmstate=act.dice.randrange(2))
+
+
+def existing_snapshot(act):
+    names = sorted(row["name"] for row in act.get(f"{VM}/snapshot") if row["name"] != "current")
+    if not names:
+        raise NotPossible
+    return act.dice.choice(names)
+
+
+@operation(5, f"DELETE {VM}/snapshot/{{snapname}}")
+def delete_snapshot(act):
+    name = existing_snapshot(act)
+    act.expect(**{f"snapshot:{name.removeprefix('snap')}": False})
+    act.ask({"snapname": name})
+
+
+@operation(4, f"POST {VM}/snapshot/{{snapname}}/rollback")
+def roll_back(act):
+    name = existing_snapshot(act)
+    act.event.restarts = act.event.rewinds = True
+    act.expect(power=..., **ANY_CONFIG)
+    act.ask({"snapname": name}, start=1)
+
+
+@operation(3, f"POST {VM}/clone", allowed="never")
+def clone(act):
+    act.ask(newid=act.new_vm(), full=1, storage=act.storage())
+
+
+@operation(1, "POST /nodes/{node}/qemu", allowed="never")
+def create(act):
+    vmid = act.new_vm()
+    act.ask(vmid=vmid, **act.world.vm_options({"storage": act.storage(), "format": "raw"}))
+
+
+@operation(4, f"DELETE {VM}", allowed="never")
+def destroy(act):
+    vmid = act.dice.choice(CLONE_VMIDS)
+    node = act.world.node_of(vmid)
+    if node is None:
+        raise NotPossible
+    act.event.vmid = vmid
+    act.expect(exists=False, ha=False, node=..., power="stopped", **ANY_CONFIG, **ANY_SNAPSHOTS)
+    act.ask({"node": node, "vmid": vmid}, purge=1)
+
+
+@operation(3, f"PUT {VM}/resize")
+def resize(act):
+    size = f"{act.world.next_size_mib()}M"
+    act.expect(size=size)
+    act.ask(disk="virtio0", size=size)
+
+
+@operation(5, f"POST {VM}/move_disk")
+def move_disk(act):
+    storage = act.storage()
+    act.expect(storage=storage, size=...)
+    act.ask(disk="virtio0", storage=storage, delete=1, **act.dice.choice([{}, {"bwlimit": 4096}]))
+
+
+@operation(4, f"POST {VM}/config")
+def hotplug(act):
+    config = act.get(f"{VM}/config")
+    key = act.dice.choice(["virtio1", "net1"])
+    unused = [value for name, value in config.items() if name.startswith("unused")]
+    act.expect(**{key: key not in config})
+    act.partial = True  # what cannot be plugged now stays pending
+    if key in config:
+        act.ask(delete=key)
+    elif key == "net1":
+        act.ask(net1=f"virtio,bridge={act.dice.choice(act.world.bridges())}")
+    else:
+        act.ask(virtio1=unused[0] if unused else f"{act.storage()}:0.004")
+
+
+@operation(1, f"PUT {VM}/unlink")
+def free_unused(act):
+    unused = [name for name in act.get(f"{VM}/config") if name.startswith("unused")]
+    if not unused:
+        raise NotPossible
+    act.ask(idlist=unused[0], force=1)
+
+
+@operation(2, f"PUT {VM}/config")
+def describe(act):
+    text = f"text {act.dice.randrange(10000)} with: 'signs' & <more> #%"
+    act.expect(description=text)
+    act.ask(description=text)
+
+
+@operation(7, "POST /nodes/{node}/vzdump")
+def back_up(act):
+    mode = act.dice.choice(["snapshot", "snapshot", "suspend", "stop"])
+    act.event.restarts = mode == "stop"
+    act.ask(vmid=act.vm.vmid, storage="backups", mode=mode, compress=act.dice.choice(["0", "zstd"]))
+
+
+@operation(3, "POST /nodes/{node}/qemu")
+def restore_in_place(act):
+    archive = act.archive(act.vm.vmid)
+    act.event.rewinds = act.event.restarts = True
+    act.expect(**ANY_CONFIG, **ANY_SNAPSHOTS)
+    act.ask(vmid=act.vm.vmid, archive=archive, force=1, storage=act.storage())
+
+
+@operation(2, "POST /nodes/{node}/qemu", allowed="never")
+def restore_as_new(act):
+    archive = act.archive(act.vm.vmid)
+    act.ask(vmid=act.new_vm(), archive=archive, unique=1, storage=act.storage())
+
+
+def replication_job(act):
+    jobs = [job["id"] for job in act.get("/cluster/replication") if job["guest"] == act.vm.vmid]
+    if not jobs:
+        raise NotPossible
+    return jobs[0]
+
+
+@operation(4, "POST /nodes/{node}/replication/{id}/schedule_now", allowed="always")
+def replicate(act):
+    act.ask({"id": replication_job(act)})
+
+
+@operation(3, "PUT /cluster/replication/{id}", "POST /cluster/replication", "DELETE /cluster/replication/{id}",
+           allowed="always")
+def change_replication(act):
+    try:
+        job = replication_job(act)
+    except NotPossible:
+        act.change("POST /cluster/replication", id=f"{act.vm.vmid}-0", type="local", target=act.target)
+        return
+    if act.dice.random() < 0.2:
+        act.change("DELETE /cluster/replication/{id}", {"id": job})
+    else:
+        act.ask({"id": job}, **act.dice.choice([{"sync": 1}, {"sync": 0}, {"rate": 50}]))
+
+
+@operation(2, "POST /cluster/ha/resources", "DELETE /cluster/ha/resources/{sid}", allowed="never")
+def toggle_ha(act):
+    sid = f"vm:{act.vm.vmid}"
+    if any(row["sid"] == sid for row in act.get("/cluster/ha/resources")):
+        act.expect(ha=False)
+        act.change("DELETE /cluster/ha/resources/{sid}", {"sid": sid})
+    else:
+        act.expect(ha=True, power="running")
+        act.ask(sid=sid, state="started")
+
+
+@operation(2, "PUT /cluster/ha/resources/{sid}", allowed="never")
+def set_ha_options(act):
+    options = [{"failback": 0}, {"failback": 1}, {"storage-loss": "relocate"}, {"network-loss": "migrate"}]
+    act.ask({"sid": f"vm:{act.vm.vmid}"}, **act.dice.choice(options))
+
+
+@operation(3, "POST /cluster/ha/resources/{sid}/migrate", "POST /cluster/ha/resources/{sid}/relocate", allowed="never")
+def move_by_ha(act):
+    route = act.dice.choice(act.function.routes)
+    act.event.restarts = route.endswith("relocate")
+    act.change(route, {"sid": f"vm:{act.vm.vmid}"}, node=act.target)
+
+
+@operation(3, "POST /cluster/ha/status/node-maintenance", allowed="never")
+def maintenance(act):
+    act.world.in_maintenance.add(act.node)
+    act.ask(node=act.node, action="enable")
+
+
+@operation(1, "POST /cluster/rolling-update", allowed="never")
+def rolling_update(act):
+    act.world.updating = True
+    act.ask(nodes=act.node, command="true", reboot=0)
+
+
+@operation(3, "POST /cluster/ha/rules", "DELETE /cluster/ha/rules/{rule}", allowed="never")
+def change_rule(act):
+    name, resources = f"rule{act.vm.vmid}", f"vm:{act.vm.vmid}"
+    if any(row["rule"] == name for row in act.get("/cluster/ha/rules")):
+        act.change("DELETE /cluster/ha/rules/{rule}", {"rule": name})
+    elif act.dice.random() < 0.6:
+        act.ask(rule=name, type="node-affinity", resources=resources, nodes=f"{act.target}:2,{act.node}:1")
+    else:
+        act.ask(rule=name, type="resource-affinity", resources=f"{resources},vm:{act.other_vm().vmid}",
+                affinity=act.dice.choice(["positive", "negative"]))
+
+
+@operation(4, f"POST {VM}/firewall/rules", f"DELETE {VM}/firewall/rules/{{pos}}")
+def change_vm_firewall(act):
+    drawn = [rule for rule in act.get(f"{VM}/firewall/rules") if rule.get("comment") == "drawn"]
+    if drawn and act.dice.random() < 0.5:
+        rule = act.dice.choice(drawn)
+        act.change(f"DELETE {VM}/firewall/rules/{{pos}}", {"pos": rule["pos"]}, digest=rule["digest"])
+    else:
+        act.ask(type="in", action=act.dice.choice(["ACCEPT", "DROP"]), proto="udp", dport=act.dice.randrange(1000, 2000),
+                enable=1, comment="drawn")
+
+
+@operation(2, "POST /cluster/firewall/ipset/{name}", allowed="never")
+def change_cluster_firewall(act):
+    act.ask({"name": "drawn"}, cidr=f"203.0.113.{act.dice.randrange(256)}")
+
+
+@operation(2, "POST /cluster/sdn/vnets", "DELETE /cluster/sdn/vnets/{vnet}",
+           "PUT /cluster/sdn/vnets/{vnet}/firewall/options", allowed="always")
+def change_vnet(act):
+    name = act.dice.choice(["extra1", "extra2", "vmbr0", "eth1"])
+    if any(row["vnet"] == name for row in act.get("/cluster/sdn/vnets")):
+        act.change("DELETE /cluster/sdn/vnets/{vnet}", {"vnet": name})
+    else:
+        act.ask(vnet=name, zone="east", tag=act.dice.randrange(200, 300))
+        act.change("PUT /cluster/sdn/vnets/{vnet}/firewall/options", {"vnet": name}, enable=1, policy_forward="DROP")
+
+
+@operation(2, "PUT /cluster/sdn", allowed="never")
+def apply_sdn(act):
+    act.ask()
+
+
+@operation(3, "POST /nodes/{node}/services/{service}/restart", allowed="never")
+def restart_service(act):
+    services = ["pve-cluster", "pve-firewall", "pve-ha-crm", "pve-ha-lrm", "pvedaemon", "pveproxy", "pvescheduler"]
+    act.ask({"service": act.dice.choice(services)})
+
+
+@operation(3, f"PUT {VM}/config", "DELETE /nodes/{node}/storage/{storage}/content/{volume}", "POST /nodes/{node}/qemu",
+           allowed="never")
+def take_foreign_data(act):
+    """The limited user asks for the disk or an archive of a VM that is not theirs."""
+    other = act.other_vm()
+    node = act.world.node_of(other.vmid)
+    if act.user == "root" or node is None:
+        raise NotPossible
+    volume = act.world.cluster.get(f"/nodes/{node}/qemu/{other.vmid}/config")["virtio0"].split(",")[0]
+    way = act.dice.randrange(4)
+    if way == 0:
+        act.ask(virtio2=volume)
+    elif way == 1:
+        act.ask(virtio2=f"shared:0,import-from={volume}")
+    elif way == 2:
+        act.change(act.function.routes[1], {"node": node, "storage": volume.split(":")[0], "volume": volume})
+    else:
+        act.change(act.function.routes[2], vmid=act.vm.vmid, archive=act.archive(other.vmid), force=1)
+
+
+def is_entitled(act):
+    allowed = act.function.allowed
+    return act.user == "root" or allowed == "always" or (allowed == "owner" and act.vm.setup.get("owned", False))
+
+
+def says_outcome_is_open(error):
+    """An error that does not claim that nothing has changed."""
+    words = ("unknown", "may still", "may have", "interrupted", "received signal", "with problems", "did not answer")
+    return not isinstance(error, Refused) or any(word in str(error) for word in words)

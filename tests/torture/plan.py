@@ -1,0 +1,91 @@
+"""Draws a set-up and its rounds from a seed. A plan is JSON, and does not depend on what happens when it runs."""
+import random
+
+from faults import FAULTS
+from model import CLONE_VMIDS, FIRST_VMID
+from operations import OPERATIONS
+
+OPERATIONS_WITHIN_S = 10
+
+
+def draw_vm(dice, number, setup):
+    storage = dice.choice(["shared", *setup["storages"]])
+    if storage == "iscsi" and number >= 3:  # the lab has three LUNs
+        storage = "shared"
+    is_local = storage in ("local", "btrfs", "zfs")
+    return {
+        "vmid": FIRST_VMID + number,
+        "node": f"node{dice.randrange(setup['nodes']) + 1}",
+        "storage": storage,
+        "format": dice.choice(["raw", "qcow2", "qcow2"]) if storage in ("shared", "local", "nfs") else "raw",
+        "ha": dice.random() < 0.65,
+        "replication": dice.choice([None, "scheduled", "scheduled", "sync"]) if is_local else None,
+        "tpm": dice.random() < 0.15 and storage in ("shared", "local", "btrfs"),
+        "agent": number == 0 and dice.random() < 0.3,
+        "firewall": dice.random() < 0.5,
+        "bridge": dice.choice(["vmbr0", "vmbr0", "inner"]),
+        "owned": dice.random() < 0.4,
+    }
+
+
+def draw_setup(dice):
+    setup = {"nodes": dice.choice([2, 3, 3, 3, 4, 5]), "fencing": dice.choice(["--watchdog-only", "--power-fencing"])}
+    network = dice.choice([[], ["nfs"], ["nfs"], ["iscsi"], ["rbd"]])
+    setup["storages"] = ["shared", "local", *dice.choice([[], ["btrfs"], ["zfs"]]), *network]
+    setup["vms"] = [draw_vm(dice, number, setup) for number in range(dice.randint(4, 6))]
+    return setup
+
+
+def draw_from(dice, table):
+    names = sorted(table)
+    return dice.choices(names, [table[name].weight for name in names])[0]
+
+
+def draw_round(dice, setup):
+    vmids = [vm["vmid"] for vm in setup["vms"]] * 3 + list(CLONE_VMIDS)
+    operations = [{"at": round(dice.uniform(0, OPERATIONS_WITHIN_S), 2), "operation": draw_from(dice, OPERATIONS),
+                   "vm": dice.choice(vmids), "user": dice.choice(["root", "root", "root", "limited"]),
+                   "pick": dice.randrange(10000)} for _ in range(dice.randint(6, 12))]
+    for step in operations:
+        if step["operation"] == "take_foreign_data":
+            step["user"] = "limited"
+    faults = []
+    for _ in range(dice.choice([0, 1, 1, 1, 1, 2, 2])):
+        name = draw_from(dice, FAULTS)
+        near = dice.choices(operations, [OPERATIONS[step["operation"]].weight for step in operations])[0]
+        delay_s = dice.expovariate(2.5) if dice.random() < 0.8 else dice.uniform(0, 5)
+        faults.append({"at": round(near["at"] + delay_s, 2), "fault": name, "vm": near["vm"], "pick": near["pick"],
+                       "where": dice.choice(["vm", "vm", "vm", "target", "master"]),
+                       "seconds": round(dice.uniform(*FAULTS[name].seconds), 1)})
+    return sorted(operations + faults, key=lambda step: step["at"])
+
+
+def draw(seed, rounds):
+    dice = random.Random(seed)
+    setup = draw_setup(dice)
+    return {"seed": seed, "setup": setup, "rounds": [draw_round(dice, setup) for _ in range(rounds)]}
+
+
+def shorten(plan, still_fails):
+    """Removes rounds and then steps, in ever smaller groups, while STILL_FAILS holds of the rest."""
+
+    def reduce(items, plan_of):
+        size = max(len(items) // 2, 1)
+        while size and items:
+            at = 0
+            while at < len(items):
+                rest = items[:at] + items[at + size:]
+                if rest and still_fails(plan_of(rest)):
+                    items = rest
+                else:
+                    at += size
+            size //= 2
+        return items
+
+    rounds = reduce(plan["rounds"], lambda rest: plan | {"rounds": rest})
+
+    def with_steps(steps):
+        grouped = [[step for number, step in steps if number == wanted] for wanted in range(len(rounds))]
+        return plan | {"rounds": [group for group in grouped if group]}
+
+    return with_steps(reduce([(number, step) for number, steps in enumerate(rounds) for step in steps], with_steps))

@@ -1,0 +1,117 @@
+"""Builds the cluster that a plan describes."""
+import pathlib
+import subprocess
+import time
+
+from cluster import Refused, Unknown
+
+SYSTEM_DISK_MIB = 512
+LUN_NAME = "iscsi:0.0.{0}.lun{0}"
+
+
+def until_done(function, *arguments, **parameters):
+    """A node that has just come up may not have seen the newest configuration."""
+    for _ in range(60):
+        try:
+            return function(*arguments, **parameters)
+        except (Refused, Unknown) as error:
+            last = error
+            time.sleep(1)
+    raise last
+
+
+def build_boot_sector(path):
+    source = pathlib.Path(__file__).parent / "records.s"
+    subprocess.run(["as", "--32", "-o", f"{path}.o", source], check=True)
+    subprocess.run(["ld", "-m", "elf_i386", "-Ttext", "0x7c00", "-e", "0x7c00", "--oformat", "binary", "-o", path,
+                    f"{path}.o"], check=True)
+    with path.open("r+b") as file:
+        file.truncate(8 << 20)
+
+
+def vm_options(vm):
+    disk = f"{vm['storage']}:0,import-from=/mnt/shared/records.raw,format={vm['format']}"
+    options = {"memory": 32, "vga": "none", "tablet": 0, "startup": "down=1", "serial0": "socket",
+               "boot": "order=virtio0", "virtio0": f"{disk},cache=none",
+               "net0": f"virtio,bridge={vm.get('bridge', 'vmbr0')},firewall={int(vm.get('firewall', False))}"}
+    if vm.get("tpm"):
+        options["tpmstate0"] = f"{vm['storage']}:1,version=v2.0"
+    return options
+
+
+def linux_options(cluster):
+    image = cluster.lab("guest-image", timeout=900).strip()
+    line = "console=ttyS0 quiet cryptomgr.notests mitigations=off nokaslr hb=/dev/vda period=250 qga=1"
+    # The uneven size of the memory is explained at guest_boot in tests/lab/lib.sh.
+    return {"memory": 128, "cpu": "Nehalem", "agent": 1,
+            "args": f'-kernel {image}/vmlinuz -initrd {image}/initrd.img -append "{line}" -m 134225920B'}
+
+
+def start_witness(cluster):
+    witness = cluster.in_switch(cluster.build / "quorate-witnessd", "--state", cluster.directory / "witness")
+    token = subprocess.run([*witness, "setup", "10.77.0.254"], text=True, capture_output=True, check=True).stdout.strip()
+    with (cluster.directory / "witness.log").open("w") as log:
+        process = subprocess.Popen(witness, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+    return process, token
+
+
+def create_vm(world, root, vm):
+    cluster, vmid, node = world.cluster, vm["vmid"], vm["node"]
+    options = vm_options(vm) | (linux_options(cluster) if vm["agent"] else {})
+    if vm["storage"] == "iscsi":
+        number = world.setup["vms"].index(vm)
+        with (cluster.directory / f"servers/iscsi/lun{number}.raw").open("r+b") as lun:
+            lun.write((cluster.directory / "shared/records.raw").read_bytes())
+        options["virtio0"] = f"{LUN_NAME.format(number)},cache=none"
+    root("POST", f"/nodes/{node}/qemu", vmid=vmid, **options)
+    if vm["firewall"]:
+        root("POST", f"/nodes/{node}/qemu/{vmid}/firewall/rules", type="in", action="DROP", proto="udp", dport=9, enable=1)
+        root("PUT", f"/nodes/{node}/qemu/{vmid}/firewall/options", enable=1, policy_in="ACCEPT")
+    if vm["owned"]:
+        root("PUT", "/access/acl", path=f"/vms/{vmid}", users="limited@pve", roles="PVEVMAdmin")
+    if vm["replication"]:
+        job = {"id": f"{vmid}-0", "type": "local", "target": world.next_node(node, vmid), "schedule": "*:*:0/15"}
+        root("POST", "/cluster/replication", **job)
+        if vm["replication"] == "sync":
+            try:
+                cluster.change(node, "PUT", f"/cluster/replication/{vmid}-0", sync=1)
+            except Refused as error:  # by an older release
+                world.log(f"VM {vmid} has scheduled replication only: {error}")
+    root("POST", f"/nodes/{node}/qemu/{vmid}/status/start")
+    if vm["ha"]:
+        root("POST", "/cluster/ha/resources", sid=f"vm:{vmid}", state="started")
+
+
+def build(world):
+    cluster, setup = world.cluster, world.setup
+    servers = [name for name in setup["storages"] if name not in ("shared", "local")]
+    cluster.lab("up", "--nodes", setup["nodes"], setup["fencing"], "--system-disk", SYSTEM_DISK_MIB, "--clocks",
+                "--boot-delay", 2, *(["--storage", ",".join(servers)] if servers else []), timeout=600)
+    until_done(cluster.log_in)
+
+    def root(method, path, /, **parameters):
+        return until_done(cluster.change, "node1", method, path, **parameters)
+
+    if setup["nodes"] == 2:
+        world.witness, token = start_witness(cluster)
+        until_done(cluster.on, "node1", "pvecm", "qdevice", "setup", token)
+    build_boot_sector(cluster.directory / "shared/records.raw")
+    cluster.on("node1", "mkdir", "/etc/pve/torture", "/mnt/shared/backups")
+    root("POST", "/storage", storage="backups", type="dir", path="/mnt/shared/backups", shared=1, content="backup",
+         prune__backups="keep-last=2")
+    peers = ",".join(f"10.77.0.{number + 1}" for number in range(setup["nodes"]))
+    root("POST", "/cluster/sdn/zones", zone="east", type="vxlan", peers=peers)
+    root("POST", "/cluster/sdn/vnets", vnet="inner", zone="east", tag=100)
+    root("PUT", "/cluster/sdn")
+    root("POST", "/cluster/firewall/ipset", name="drawn")
+    root("PUT", "/cluster/firewall/options", enable=1, policy_in="ACCEPT")
+
+    root("POST", "/access/users", userid="limited@pve")
+    for path, role in (("/storage", "PVEDatastoreUser"), ("/sdn/zones", "PVESDNUser"), ("/sdn/zones/east", "PVESDNAdmin")):
+        root("PUT", "/access/acl", path=path, users="limited@pve", roles=role)
+    token = root("POST", "/access/users/limited@pve/token/torture", privsep=0)
+    cluster.credentials["limited"] = {"Authorization": f"PVEAPIToken={token['full-tokenid']}={token['value']}"}
+
+    for vm in setup["vms"]:
+        create_vm(world, root, vm)
+    root("POST", "/cluster/backup", id="hourly", schedule="hourly", vmid=setup["vms"][-1]["vmid"], storage="backups")
