@@ -2,6 +2,7 @@
 #include <gio/gio.h>
 #include <stddef.h>
 #include "base/json.h"
+#include "base/property_string.h"
 #include "api/stream.h"
 #include "cfs/client.h"
 #include "ops/ops.h"
@@ -73,6 +74,7 @@ struct ApiParam {
     const char *doc_type; /* "[file=]VOLUME[,size=SIZE]": shown in help instead of the type */
     bool secret;          /* never logged, never in argv of anything */
     bool refused;         /* by API_REFUSED */
+    const QPropertyRow *properties; /* of a property string, for the schema; .check checks it */
     ApiCheck check;
     const ApiSplice *splice;
     size_t offset, args_size; /* by API_PARAM */

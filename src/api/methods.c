@@ -3,6 +3,7 @@
 #include "api/bulk.h"
 #include "api/cluster/config.h"
 #include "api/cluster/cpu.h"
+#include "api/cluster/disks.h"
 #include "api/cluster/events.h"
 #include "api/cluster/mapping.h"
 #include "api/cluster/metrics.h"
@@ -12,12 +13,15 @@
 #include "api/access/methods.h"
 #include "api/console.h"
 #include "api/firewall/methods.h"
+#include "api/ha/fence_devices.h"
 #include "api/ha/methods.h"
 #include "api/ha/history.h"
 #include "api/ha/insight.h"
 #include "api/history.h"
 #include "api/nodes/disk_setup.h"
+#include "api/nodes/hardware.h"
 #include "api/nodes/methods.h"
+#include "api/nodes/softdog.h"
 #include "api/notify/methods.h"
 #include "api/openapi.h"
 #include "api/pools.h"
@@ -36,6 +40,7 @@
 static const ApiMethod *const *const tables[] = {
     api_cluster_config_methods,
     api_cluster_cpu_methods,
+    api_cluster_disks_methods,
     api_cluster_events_methods,
     api_cluster_metrics_methods,
     api_cluster_options_methods,
@@ -44,6 +49,8 @@ static const ApiMethod *const *const tables[] = {
     api_access_methods,
     api_pools_methods,
     api_nodes_methods,
+    api_nodes_hardware_methods,
+    api_nodes_softdog_methods,
     api_notify_config_methods,
     api_notify_targets_methods,
     api_nodes_apt_methods,
@@ -66,6 +73,7 @@ static const ApiMethod *const *const tables[] = {
     api_backup_job_methods,
     api_backup_info_methods,
     api_ha_methods,
+    api_ha_fence_device_methods,
     api_ha_insight_methods,
     api_ha_history_methods,
     api_history_methods,

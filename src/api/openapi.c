@@ -52,12 +52,55 @@ schema_of_kind(ApiKind kind)
     return schema;
 }
 
+static JsonObject *schema_of_param(const ApiParam *param);
+
+/* The keys of a property string, each as the schema of a parameter with its name. */
+static JsonArray *
+schema_of_properties(const QPropertyRow *rows)
+{
+    static const ApiKind kinds[] = {
+        [Q_PROPERTY_STRING] = API_STRING, [Q_PROPERTY_BOOL] = API_BOOLEAN,
+        [Q_PROPERTY_INT] = API_INTEGER,   [Q_PROPERTY_NUMBER] = API_NUMBER,
+        [Q_PROPERTY_SIZE] = API_STRING,
+    };
+    JsonArray *list = json_array_new();
+
+    for (const QPropertyRow *row = rows; row->name != NULL; row++) {
+        if (row->alias != NULL || row->type == Q_PROPERTY_OLD) {
+            continue;
+        }
+        bool bounded = row->min != 0 || row->max != 0;
+        JsonObject *schema = schema_of_param(&(ApiParam){ .kind = kinds[row->type],
+                                                          .doc = row->doc,
+                                                          .def = row->standard,
+                                                          .words = row->words,
+                                                          .pattern = row->pattern,
+                                                          .max_length = (uint32_t)row->max_length,
+                                                          .has_min = bounded,
+                                                          .has_max = bounded,
+                                                          .min = row->min,
+                                                          .max = row->max });
+        json_object_set_string_member(schema, "name", row->name);
+        json_object_set_boolean_member(schema, "required", row->required);
+        json_object_set_boolean_member(schema, "default-key", row->is_default);
+        json_array_add_object_element(list, schema);
+    }
+    return list;
+}
+
 static JsonObject *
 schema_of_param(const ApiParam *param)
 {
     JsonObject *schema = schema_of_kind(param->kind);
     g_auto(GStrv) words = api_param_values(param);
 
+    if (param->kind == API_BOOLEAN) {
+        json_object_set_boolean_member(schema, "x-boolean", true);
+    }
+    if (param->properties != NULL) {
+        json_object_set_array_member(schema, "x-properties",
+                                     schema_of_properties(param->properties));
+    }
     if (param->refused) {
         json_object_set_boolean_member(schema, "x-refused", true);
     }
@@ -253,8 +296,9 @@ put_access(JsonObject *document)
     json_object_set_array_member(document, "security", any_of);
 }
 
-JsonObject *
-api_openapi(void)
+/* @only: (nullable): the path whose methods are wanted */
+static JsonObject *
+document_of(const char *only)
 {
     JsonObject *document = json_object_new(), *info = json_object_new(), *paths = json_object_new();
     const ApiMethod *method;
@@ -266,7 +310,7 @@ api_openapi(void)
     json_object_set_string_member(info, "version", API_LEVEL);
     json_object_set_object_member(document, "info", info);
     for (size_t n = 0; (method = api_method_at(n)) != NULL; n++) {
-        if (method->path == NULL) {
+        if (method->path == NULL || (only != NULL && strcmp(method->path, only) != 0)) {
             continue;
         }
         if (!json_object_has_member(paths, method->path)) {
@@ -280,18 +324,38 @@ api_openapi(void)
     return document;
 }
 
+JsonObject *
+api_openapi(void)
+{
+    return document_of(NULL);
+}
+
 /* ------------------------------------------------------------------ GET /openapi */
 
+typedef struct {
+    char *path;
+} OpenapiArgs;
+
+static const ApiParam openapi_params[] = {
+    API_PARAM(OpenapiArgs, path, API_STRING, .optional = true, .max_length = 256,
+              .doc = "Only the methods of this path, such as /nodes/{node}/dns."),
+    { 0 },
+};
+
 static JsonNode *
-openapi_run(ApiCall *call, const void *args, GError **error)
+openapi_run(ApiCall *call, const void *data, GError **error)
 {
-    return q_json_node_object(api_openapi());
+    const OpenapiArgs *args = data;
+
+    return q_json_node_object(document_of(args->path));
 }
 
 static const ApiMethod get_openapi = {
     .verb = API_GET,
     .path = "/openapi",
-    .doc = "This API as an OpenAPI 3.0 document, in `data`.",
+    .doc = "This API as an OpenAPI 3.0 document, in `data`. `x-properties` lists the keys of a "
+           "property string.",
+    .params = openapi_params,
     .returns = API_OBJECT,
     .access = "all",
     .run = openapi_run,

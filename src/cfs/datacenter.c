@@ -125,11 +125,18 @@ format_of(const char *key)
     return NULL;
 }
 
+const QPropertyRow *
+datacenter_properties(const char *name)
+{
+    const Format *format = format_of(name);
+
+    return format != NULL ? format->rows : NULL;
+}
+
 bool
 datacenter_check(const char *name, const char *value, GError **error)
 {
-    const Format *format = format_of(name);
-    const QPropertyRow *rows = format != NULL ? format->rows : NULL;
+    const QPropertyRow *rows = datacenter_properties(name);
     g_autoptr(QPropertyString) parsed =
         rows != NULL ? q_property_string_parse(rows, value, Q_PROPERTY_STRICT, error) : NULL;
 

@@ -1,4 +1,5 @@
 #pragma once
+#include "base/property_string.h"
 #include "cfs/client.h"
 #include "cluster/corosync_conf.h"
 #include "ha/core/env.h"
@@ -25,6 +26,9 @@ HaDatacenter *datacenter_parse_ha(const char *text, GPtrArray *warnings);
  *  node), for a watchdog that is at most 1 s late. Errors: those of ha_timing() */
 bool datacenter_ha_timing(const HaDatacenter *options, const CorosyncConf *conf, HaTiming *timing,
                           GError **error);
+
+/** datacenter_properties: (nullable): the keys of the option @name, if it is a property string */
+const QPropertyRow *datacenter_properties(const char *name);
 
 /** datacenter_check: whether @value has the format of the option @name. */
 bool datacenter_check(const char *name, const char *value, GError **error);

@@ -25,7 +25,8 @@ print_decisions(JsonArray *rows)
 {
     for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
         JsonObject *row = json_array_get_object_element(rows, i);
-        JsonArray *events = q_json_array(row, "events");
+        JsonArray *events =
+            q_json_array(row, json_object_has_member(row, "sentences") ? "sentences" : "events");
         time_t at = (time_t)q_json_int(row, "at_s", 0);
         struct tm parts;
         char when[32];

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <glib/gstdio.h>
 #include <unistd.h>
+#include "ha/core/event_sentence.h"
 #include "sys/background.h"
 #include "sys/fd.h"
 #include "sys/file.h"
@@ -195,6 +196,18 @@ event_words(JsonObject *event)
     return g_string_free(out, FALSE);
 }
 
+static JsonArray *
+sentences_of(JsonArray *events, const char *master)
+{
+    JsonArray *sentences = json_array_new();
+
+    for (guint i = 0; i < json_array_get_length(events); i++) {
+        g_autofree char *text = ha_event_sentence(json_array_get_object_element(events, i), master);
+        json_array_add_string_element(sentences, text);
+    }
+    return sentences;
+}
+
 static void
 add_line(JsonArray *rows, const char *text, const char *sid)
 {
@@ -221,6 +234,8 @@ add_line(JsonArray *rows, const char *text, const char *sid)
     json_object_set_string_member(row, "node", q_json_string(line, "node", ""));
     json_object_set_array_member(row, "events", words);
     json_object_set_array_member(row, "data", data);
+    json_object_set_array_member(row, "sentences",
+                                 sentences_of(data, q_json_string(line, "node", "")));
     json_array_add_object_element(rows, row);
 }
 

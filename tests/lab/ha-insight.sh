@@ -123,7 +123,7 @@ soon 60 "*node3*out-of-ha*no watchdog device*" "and explain says why not on the 
 is "$(no_move=$(on node2 ha-manager migrate 100 node3 2>&1) || echo "$no_move")" "*takes no part in HA*" "nor can it be sent there"
 on node3 sed -i 's,^device=.*,device=/run/lab/watchdog,' /etc/quorate/quorate.conf
 lab daemon restart node3 watchdogd
-soon 60 "*service-recovered*from=node1*" "history tells that it was recovered, and from where" on node2 ha-manager history vm:100
+soon 60 "*vm:100 is recovered from node1 on node*" "history tells that it was recovered, and from where" on node2 ha-manager history vm:100
 soon 60 "*service-recovered*" "so does explain" on node2 ha-manager explain vm:100
 timeline() { on node2 pvesh get /cluster/ha/timeline --output-format json | holds '.[0] | .node == "node1" and .phase == "done" and .seen_s <= .begin_s and .seen_s > .begin_s - 60
     and any(.services[]; .sid == "vm:100" and .to == "node2" and .cause == "only-node" and .started_s >= .placed_s)'; }

@@ -8,6 +8,7 @@ import type { Browser, BrowserContextOptions, Locator, Page } from 'playwright-c
 /** A browser in front of a lab that a shell script brought up; what it sees is kept in the build folder. */
 const { UI = 'ui', BUILD = 'build', CONSOLE_URL = '', LAB_NAME = 'lab', CHROMIUM = '/usr/bin/chromium' } = process.env;
 const packages = createRequire(`${UI}/package.json`);
+const PATIENCE_MS = Number(process.env.PATIENCE_S ?? 90) * 1000;
 const FLAGS = [
     '--headless',
     '--no-sandbox',
@@ -55,7 +56,7 @@ export async function newPage(options: BrowserContextOptions = {}): Promise<Page
         locale: 'en',
         ...options,
     });
-    context.setDefaultTimeout(90_000); /* also for windows that the page opens */
+    context.setDefaultTimeout(PATIENCE_MS); /* also for windows that the page opens */
     context.on('request', (request) => {
         const { protocol, hostname } = new URL(request.url());
         if (/^http/.test(protocol) && !['127.0.0.1', 'localhost'].includes(hostname))
@@ -137,6 +138,33 @@ export async function isAccessible(page: Page): Promise<void> {
     );
 }
 
+/** Pictures of the page at 1440 and 390 pixels; axe finds nothing serious, and the narrow one does not overhang. */
+export async function inspect(page: Page, name: string): Promise<void> {
+    await page.getByText('Loading…').first().waitFor({ state: 'hidden' });
+    await shoot(page, name);
+    await isAccessible(page);
+    await page.setViewportSize({ width: 390, height: 844 });
+    await shoot(page, `${name}-phone`);
+    const sideways = await overhang(page);
+    await page.setViewportSize({ width: 1440, height: 900 });
+    assert.equal(sideways, 0, `${name} overhangs`);
+}
+
+/** Waits until @holds returns true without throwing. */
+export async function eventually(what: string, holds: () => boolean): Promise<void> {
+    const until = Date.now() + PATIENCE_MS;
+    let failure = '';
+    while (Date.now() < until) {
+        try {
+            if (holds()) return;
+        } catch (error) {
+            failure = String(error);
+        }
+        await new Promise((resolve) => setTimeout(resolve, 250));
+    }
+    assert.fail(`${what} ${failure}`);
+}
+
 let page: Page | undefined;
 let broken = '';
 
@@ -153,7 +181,7 @@ async function startOver(it: Page): Promise<void> {
 
 /** A journey in the window that all share, each from where the last one ended, in an administrator's words. The picture of one that fails is kept as well. */
 export function journey(name: string, run: (page: Page) => Promise<void>): void {
-    test(name, async () => {
+    test(name, { skip: !new RegExp(process.env.JOURNEYS ?? '').test(name) }, async () => {
         assert.equal(broken, '', `not tried, after "${broken}" failed`);
         page ??= await newPage();
         try {

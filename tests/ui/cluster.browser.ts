@@ -12,7 +12,7 @@ journey('a node that stands alone forms a cluster', async (it) => {
     await it.getByRole('button', { name: 'Create a cluster' }).click();
     const dialog = it.getByRole('dialog');
     await dialog.getByLabel('Name').fill('works');
-    await dialog.getByRole('button', { name: 'Form', exact: true }).click();
+    await dialog.getByRole('button', { name: 'Create', exact: true }).click();
     await it.getByText('TASK OK').waitFor();
     await it.getByRole('button', { name: 'Close', exact: true }).click();
     await it.getByRole('heading', { name: 'Join information' }).waitFor();

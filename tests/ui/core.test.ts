@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { bootDevices, joinProperties, splitProperties } from '../../ui/src/core/schema.ts';
 import { bulkResults } from '../../ui/src/core/bulk.ts';
 import { doings, endOf } from '../../ui/src/core/doings.ts';
 import { applyRows, EventParser } from '../../ui/src/core/events.ts';
@@ -31,6 +32,16 @@ const guest = (vmid: number, more: Partial<Resource> = {}): Resource => ({
     node: 'node1',
     status: 'running',
     ...more,
+});
+
+test('a property string keeps the keys that its form does not change', () => {
+    const key = (name: string, more = {}) => ({ name, required: false, 'default-key': false, ...more });
+    const agent = [key('enabled', { 'default-key': true, 'x-boolean': true }), key('type')];
+    assert.deepEqual(splitProperties(agent, 'yes,type=isa'), { enabled: '1', type: 'isa' });
+    assert.equal(joinProperties(agent, 'enabled=on,type=isa,newer=7', { type: '' }), '1,newer=7');
+    assert.equal(joinProperties(agent, '', { enabled: '0' }, true), 'enabled=0');
+    assert.deepEqual(bootDevices('order=scsi0;net0'), ['scsi0', 'net0']);
+    assert.deepEqual(bootDevices('cdn'), []);
 });
 
 test('figures read as people write them', () => {

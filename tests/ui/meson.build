@@ -8,6 +8,8 @@ if node.found() and npm.found()
   # All of them in `make soak`, the gate's too: each file on a lab of its own.
   ui_soak = {
     'soak-ui': ['journeys.browser.ts'],
+    'soak-ui-tutorial': ['tutorial.browser.ts', '3', '--no-cluster', '--storage', 'zfs'],
+    'soak-ui-admin': ['admin.browser.ts', '3', '--no-cluster', '--storage', 'zfs'],
     'soak-ui-pages': ['more.browser.ts'],
     'soak-ui-night': ['night.browser.ts'],
     'soak-ui-timeline': ['timeline.browser.ts'],

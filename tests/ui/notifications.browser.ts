@@ -109,7 +109,7 @@ journey('a matcher sends fences to the webhook, and the warning is gone', async 
 journey('the timeline and the history show what was delivered, and what was not', async (it) => {
     await go(it, '/dc/ha/timeline');
     await it
-        .getByText(/vm:100: .* → started/)
+        .getByText(/vm:100 is to run/)
         .first()
         .waitFor();
     lab('power', 'off', 'node3');

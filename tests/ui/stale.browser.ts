@@ -40,7 +40,7 @@ journey('an unused disk is not deleted once its key names another volume', async
 journey('a cluster option that was changed meanwhile is reported before it is replaced', async (it) => {
     await go(it, '/dc/options');
     await it.getByRole('button', { name: 'Edit Cluster resource scheduling' }).click();
-    await it.getByRole('dialog').getByRole('textbox').fill('ha=static');
+    await it.getByRole('dialog').getByLabel('Scheduler').selectOption('static');
     sh('pvesh set /cluster/options --crs ha=dynamic');
     await press(it, 'Save');
     await it.getByText(/changed meanwhile, to: ha=dynamic/).waitFor();

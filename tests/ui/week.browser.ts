@@ -316,6 +316,7 @@ journey('a disk image is sent, and becomes a guest', async (it) => {
     await dialog.getByLabel('VM ID').fill('104');
     await dialog.getByRole('button', { name: 'Disks' }).click();
     await dialog.getByLabel('Import from').selectOption('local:import/old.raw');
+    await dialog.getByLabel('Format').selectOption('raw');
     await dialog.getByRole('button', { name: 'Skip to the end' }).click();
     await dialog.getByLabel('Start after creation').uncheck();
     await dialog.getByRole('button', { name: 'Create', exact: true }).click();

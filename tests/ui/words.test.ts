@@ -38,7 +38,7 @@ test('every sentence is there in German, and nothing else', () => {
 
 test('no sentence is translated in two files', () => {
     const keys = files
-        .filter((name) => /^words\/de(?!-manager)/.test(name))
+        .filter((name) => /^words\/de(?!-manager|-events)/.test(name))
         .flatMap((name) => readFileSync(join(source, name), 'utf8').match(/^ {4}('.*?'|".*?"|\w+):/gm) ?? []);
     assert.deepEqual(
         keys.filter((key, n) => keys.indexOf(key) !== n),
@@ -71,7 +71,7 @@ test('every state that the API gives a service has a shape and a word', () => {
 });
 
 test('what is retold of the manager is what its source says', () => {
-    const files = ['explain', 'what_if', 'view', 'admission', 'ends', 'group_plan'].map((name) => `ha/core/${name}.c`);
+    const files = ['event_sentence', 'explain', 'what_if', 'view', 'admission', 'ends', 'group_plan'].map((name) => `ha/core/${name}.c`);
     const code = [...files, 'ha/core/obstacles.h', 'needs/needs_start.c', 'api/ha/status.c', 'api/ha/insight.c']
         .map((name) => readFileSync(join(source, '../../src', name), 'utf8'))
         .join()

@@ -12,6 +12,8 @@ extern const ApiMethod api_cluster_config_qdevice, api_pvecm_qdevice_setup,
     api_pvecm_qdevice_remove, api_pvecm_recover, api_pvecm_import;
 extern const ApiMethod api_cluster_links, api_nodes_addresses, api_nodes_corosync_conf,
     api_pvecm_add_link;
+extern const ApiMethod api_cluster_config_add_link, api_cluster_config_qdevice_setup,
+    api_cluster_config_qdevice_remove;
 extern const ApiMethod api_cluster_status, api_pvecm_status, api_pvecm_nodes, api_pvecm_expected;
 extern const ApiMethod api_pvecm_token, api_pvecm_keygen, api_pvecm_updatecerts,
     api_pvecm_config_check, api_pvecm_mtunnel;

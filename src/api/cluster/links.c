@@ -186,3 +186,16 @@ const ApiMethod api_pvecm_add_link = {
     .talks = true,
     .run = add_link_run,
 };
+
+const ApiMethod api_cluster_config_add_link = {
+    .verb = API_POST,
+    .path = "/cluster/config/links",
+    .doc = "Add a Corosync link, as 'pvecm addlink' does.",
+    .params = add_link_params,
+    .returns = API_UPID,
+    .task = "clusteraddlink",
+    .access = "root",
+    .as_root = true,
+    .needs_quorum = true,
+    .run = add_link_run,
+};

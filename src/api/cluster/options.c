@@ -56,6 +56,7 @@ describe(size_t n, ApiParam *param)
         return false;
     }
     *param = options[n];
+    param->properties = datacenter_properties(param->field);
     return true;
 }
 

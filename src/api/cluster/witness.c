@@ -80,3 +80,28 @@ const ApiMethod api_cluster_config_qdevice = {
     .as_root = true,
     .run = qdevice_run,
 };
+
+const ApiMethod api_cluster_config_qdevice_setup = {
+    .verb = API_POST,
+    .path = "/cluster/config/qdevice",
+    .doc = "Set up a witness, as 'pvecm qdevice setup' does.",
+    .params = setup_params,
+    .returns = API_UPID,
+    .task = "witnesssetup",
+    .access = "root",
+    .as_root = true,
+    .needs_quorum = true,
+    .run = setup_run,
+};
+
+const ApiMethod api_cluster_config_qdevice_remove = {
+    .verb = API_DELETE,
+    .path = "/cluster/config/qdevice",
+    .doc = "Remove the witness, as 'pvecm qdevice remove' does.",
+    .returns = API_UPID,
+    .task = "witnessremove",
+    .access = "root",
+    .as_root = true,
+    .needs_quorum = true,
+    .run = remove_run,
+};

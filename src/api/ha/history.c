@@ -41,6 +41,8 @@ static const ApiColumn history_columns[] = {
     { "at_s", API_INTEGER, .doc = "Time, in seconds since the epoch." },
     { "node", API_STRING, .doc = "Node that was master." },
     { "events", API_STRINGS, .doc = "What was decided." },
+    { "sentences", API_STRINGS, .optional = true,
+      .doc = "The same in plain words; absent from nodes before 0.3.0." },
     { 0 },
 };
 

@@ -71,6 +71,7 @@ typedef struct {
         API_PARAM(ResourceArgs, max_relocate, API_INTEGER, .optional = true, API_MIN(0),           \
                   .def = "1", .doc = "Maximum number of relocations after failed starts."),        \
         API_PARAM(ResourceArgs, probe, API_TEXT, .optional = true, .check = check_probe,           \
+                  .properties = ha_probe_rows,                                                     \
                   .doc_type = "[type=]agent|tcp|http|panic[,address=HOST,port=N,…]",               \
                   .doc = "Health probe. After three resets in an hour the VM is relocated."),      \
         API_PARAM(ResourceArgs, max_loss, API_TEXT, API_NAME("max-loss"), .optional = true,        \

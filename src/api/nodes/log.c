@@ -15,7 +15,7 @@ enum {
 
 typedef struct {
     char *node, *since, *until, *service, *startcursor, *endcursor;
-    char *priority, *unit, *identifier;
+    char *priority, *unit, *identifier, *search;
     bool kernel;
     int64_t start, limit, since_s, until_s, lastentries;
 } LogArgs;
@@ -29,11 +29,17 @@ has_journal(void)
 static char **
 run_journal(GPtrArray *argv, GError **error)
 {
-    g_autofree char *text = NULL;
+    g_autofree char *text = NULL, *complaint = NULL;
 
     g_ptr_array_add(argv, NULL);
-    if (!q_run_ok((const char *const *)argv->pdata, &(QRunOptions){ .timeout_ms = JOURNAL_WAIT_MS },
-                  &text, error)) {
+    int status = q_run((const char *const *)argv->pdata,
+                       &(QRunOptions){ .timeout_ms = JOURNAL_WAIT_MS }, &text, &complaint, error);
+    if (status < 0) {
+        return NULL;
+    }
+    /* A --grep without a match exits with 1, and prints nothing. */
+    if (status > 1 || (status == 1 && *g_strstrip(complaint) != '\0')) {
+        q_set_error(error, Q_ERROR_IO, "journalctl failed with status %d: %s", status, complaint);
         return NULL;
     }
     return g_strsplit(g_strchomp(text), "\n", -1);
@@ -184,6 +190,8 @@ static const ApiParam journal_params[] = {
               .doc = "Only the last N entries."),
     API_PARAM(LogArgs, priority, API_STRING, .optional = true, .pattern = "[0-7](\\.\\.[0-7])?",
               .doc = "Only entries of at least this priority, 0 to 7, or of a range such as 0..3."),
+    API_PARAM(LogArgs, search, API_STRING, .optional = true, .max_length = 256,
+              .doc = "Only entries that contain this text, in any case. Not with startcursor."),
     API_PARAM(LogArgs, since_s, API_INTEGER, API_NAME("since"), .optional = true, API_MIN(0),
               .doc = "From this unix time on."),
     API_PARAM(LogArgs, startcursor, API_STRING, .optional = true, .max_length = 512,
@@ -223,7 +231,9 @@ static JsonArray *
 read_journal(ApiCall *call, const LogArgs *args, GError **error)
 {
     g_autoptr(GPtrArray) argv = g_ptr_array_new_with_free_func(g_free);
-    bool backwards = args->endcursor != NULL;
+    /* Whether --grep implies --reverse depends on the version of systemd. */
+    bool backwards = args->endcursor != NULL || args->search != NULL;
+    g_autofree char *grep = args->search != NULL ? g_regex_escape_string(args->search, -1) : NULL;
     int64_t count = api_given(call, "lastentries") ? args->lastentries : LINES_MAX;
     g_autofree char *since = g_strdup_printf("@%" G_GINT64_FORMAT, args->since_s);
     g_autofree char *until = g_strdup_printf("@%" G_GINT64_FORMAT, args->until_s);
@@ -239,6 +249,7 @@ read_journal(ApiCall *call, const LogArgs *args, GError **error)
     add_option(argv, "--cursor=%s", args->endcursor);
     add_option(argv, "%s", backwards ? "--reverse" : NULL);
     add_option(argv, "--lines=%s", limit);
+    add_option(argv, "--grep=(?i)%s", grep);
     add_option(argv, "--priority=%s", args->priority);
     add_option(argv, "--unit=%s", args->unit);
     add_option(argv, "--identifier=%s", args->identifier);
@@ -273,6 +284,22 @@ read_journal(ApiCall *call, const LogArgs *args, GError **error)
     return answer;
 }
 
+static void
+keep_matching(char **lines, const char *search)
+{
+    g_autofree char *wanted = g_ascii_strdown(search, -1);
+    char **kept = lines;
+
+    for (char **line = lines; *line != NULL; line++) {
+        g_autofree char *text = g_steal_pointer(line);
+        g_autofree char *lower = g_ascii_strdown(text, -1);
+
+        if (strstr(lower, wanted) != NULL) {
+            *kept++ = g_steal_pointer(&text);
+        }
+    }
+}
+
 /* The same of files: a cursor is the number of a line. They know neither how urgent a line is nor
  * what the kernel says. */
 static JsonArray *
@@ -280,6 +307,10 @@ read_lines(ApiCall *call, const LogArgs *args)
 {
     const char *of = args->identifier != NULL ? args->identifier : args->unit;
     g_auto(GStrv) lines = args->kernel ? g_new0(char *, 1) : read_files(of);
+
+    if (args->search != NULL) {
+        keep_matching(lines, args->search);
+    }
     int64_t end = g_strv_length(lines), begin = 0;
 
     if (args->startcursor != NULL) {
@@ -306,6 +337,10 @@ read_lines(ApiCall *call, const LogArgs *args)
 static JsonNode *
 journal_run(ApiCall *call, const void *data, GError **error)
 {
+    if (api_given(call, "search") && api_given(call, "startcursor")) {
+        api_blame(error, "search", "cannot be combined with startcursor");
+        return NULL;
+    }
     JsonArray *lines = has_journal() ? read_journal(call, data, error) : read_lines(call, data);
 
     return lines != NULL ? q_json_node_array(lines) : NULL;

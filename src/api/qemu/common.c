@@ -49,6 +49,7 @@ describe(size_t n, ApiParam *param)
         .max_length = key->max_length,
         .pattern = key->pattern,
         .words = key->words,
+        .properties = key->properties,
         .secret = strcmp(key->name, "cipassword") == 0,
     };
     if (key->count > 0) {

@@ -402,3 +402,43 @@ ha_event_json(const HaEvent *event, double t, const char *by)
     g_string_append_c(text, '}');
     return g_string_free(text, FALSE);
 }
+
+static bool
+value_parse(Value *value, JsonObject *object)
+{
+    const char *name = fields[value->field].name;
+    JsonNode *node = json_object_get_member(object, name);
+    JsonArray *list = q_json_array(object, name);
+
+    if (fields[value->field].type == VALUE_LIST && list != NULL) {
+        value->list = g_new0(char *, json_array_get_length(list) + 1);
+        for (guint i = 0; i < json_array_get_length(list); i++) {
+            const char *word = json_node_get_string(json_array_get_element(list, i));
+            value->list[i] = g_strdup(word != NULL ? word : "");
+        }
+        return true;
+    }
+    if (node == NULL || !JSON_NODE_HOLDS_VALUE(node) || fields[value->field].type == VALUE_LIST)
+        return false;
+    value->string = json_node_dup_string(node);
+    value->number = (int)json_node_get_int(node);
+    value->real = json_node_get_double(node);
+    return value->string != NULL || fields[value->field].type != VALUE_STRING;
+}
+
+HaEvent *
+ha_event_parse(JsonObject *object)
+{
+    for (HaEventKind kind = 0; kind < HA_EVENT_KINDS; kind++) {
+        if (g_strcmp0(kinds[kind].name, q_json_string(object, "event", "")) != 0)
+            continue;
+        HaEvent *event = ha_event_new(kind, HA_F_END);
+        for (HaField field = HA_F_END + 1; field < HA_FIELDS; field++) {
+            Value value = { .field = field };
+            if (value_parse(&value, object))
+                g_array_append_val(event->values, value);
+        }
+        return event;
+    }
+    return NULL;
+}

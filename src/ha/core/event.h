@@ -191,6 +191,10 @@ HaLevel ha_event_level(const HaEvent *event);
 const char *ha_event_level_name(const HaEvent *event);            /* "info" */
 const char *ha_event_string(const HaEvent *event, HaField field); /* NULL: absent */
 
+/** ha_event_parse: (transfer full) (nullable): the event that ha_event_json() wrote as @object;
+ *  NULL if this release does not know its kind. Fields of the wrong type are left out. */
+HaEvent *ha_event_parse(JsonObject *object);
+
 /** ha_event_text: Returns: (transfer full): the line for the log, without time and source */
 char *ha_event_text(const HaEvent *event);
 

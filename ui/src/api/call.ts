@@ -107,7 +107,7 @@ export async function ask(
     method: string,
     params: Record<string, unknown> = {},
     signal?: AbortSignal,
-): Promise<{ data: any; total?: number }> {
+): Promise<{ data: any; total?: number; changes?: string }> {
     const [verb = 'GET', path = ''] = method.split(' ');
     if (method.startsWith('GET /nodes/')) signal ??= shown;
     const rest = { ...params };

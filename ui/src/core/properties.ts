@@ -51,6 +51,10 @@ export function fromStored(name: string, value: string): string {
 }
 
 /** Values of efidisk0 and tpmstate0 that allocate a volume on @storage. */
-export const newEfiDisk = (storage: string, secureBoot: boolean): string =>
-    `${storage}:1,efitype=4m${secureBoot ? ',pre-enrolled-keys=1' : ''}`;
-export const newTpmState = (storage: string): string => `${storage}:1,version=v2.0`;
+export const newEfiDisk = (storage: string, secureBoot: boolean, format?: string): string =>
+    formatProperties(
+        { file: `${storage}:1`, efitype: '4m', 'pre-enrolled-keys': secureBoot ? '1' : undefined, format },
+        'file',
+    );
+export const newTpmState = (storage: string, format?: string): string =>
+    formatProperties({ file: `${storage}:1`, version: 'v2.0', format }, 'file');

@@ -6,6 +6,8 @@ export interface Copy {
     /** `max-loss` of its guest in HA: seconds, "auto", "unlimited" */
     allowed?: string;
     disable?: number;
+    /** of a synchronous job */
+    'in-sync'?: number;
 }
 
 /** How old a copy may get, in seconds: by its schedule, or by what its guest may lose if that is less. */
@@ -14,4 +16,4 @@ export function budgetOf({ max_loss, allowed }: Copy): number {
 }
 
 export const isLate = (copy: Copy, now: number): boolean =>
-    !copy.disable && !!copy.last_sync && now - copy.last_sync > budgetOf(copy);
+    !copy.disable && !copy['in-sync'] && !!copy.last_sync && now - copy.last_sync > budgetOf(copy);

@@ -6,8 +6,8 @@ export type Sayings = Record<string, string>;
 
 const GAPS = /(%[st])/;
 
-/** Of two that fit: first one that spans the whole text, before one that may fit a part of it; then the longer. */
-const rank = (english: string) => english.length + (english.startsWith('%t') ? 0 : 1000);
+/** Of two that fit: first one that spans the whole text, before one that may fit a part of it; then the one with more fixed text. */
+const rank = (english: string) => english.replace(/%[st]/g, '').length + (english.startsWith('%t') ? 0 : 1000);
 
 export function reteller(sayings: Sayings): (text: string) => string {
     const known = Object.entries(sayings)

@@ -4,6 +4,8 @@ export interface Decision {
     at_s: number;
     node: string;
     events: string[];
+    /** the events in plain words; absent from a node before 0.3.0 */
+    sentences?: string[];
 }
 export interface HaEvent {
     at: number;
@@ -12,6 +14,7 @@ export interface HaEvent {
     n?: number;
     name: string;
     fields: Record<string, string>;
+    sentence?: string;
 }
 export interface Span {
     /**
@@ -48,6 +51,9 @@ export function parseEvent(text: string, at: number, by: string): HaEvent {
         fields[key] = quoted ?? plain ?? '';
     return { at, by, name, fields };
 }
+
+export const eventsOf = ({ events, sentences, at_s, node, n }: Decision): HaEvent[] =>
+    events.map((text, place) => ({ ...parseEvent(text, at_s, node), n, sentence: sentences?.[place] ?? text }));
 
 const QUIET_S = 60;
 /** How long an episode goes on after its last event: what came of it needs room in the picture. */
@@ -151,8 +157,9 @@ function failedIn(events: readonly HaEvent[]): string[] {
 /** Decisions with quiet between them are different stories, and a node's loss begins one; the newest comes first. */
 export function episodes(decisions: readonly Decision[]): Episode[] {
     const groups: HaEvent[][] = [];
-    for (const { events: texts, at_s, node, n } of [...decisions].sort((a, b) => a.at_s - b.at_s)) {
-        const events = texts.map((text) => ({ ...parseEvent(text, at_s, node), n }));
+    for (const decision of [...decisions].sort((a, b) => a.at_s - b.at_s)) {
+        const { at_s } = decision;
+        const events = eventsOf(decision);
         const group = groups.at(-1);
         const soon = group && (at_s - group.at(-1)!.at <= QUIET_S || events.every(isArrival));
         if (soon && (!events.some(tellsOfLoss) || group.some(tellsOfLoss))) group.push(...events);

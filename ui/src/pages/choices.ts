@@ -1,6 +1,6 @@
 import { attempt } from '../api/call.ts';
 import { bytes } from '../core/text.ts';
-import type { Field } from '../parts/form.tsx';
+import type { Field, Values } from '../parts/form.tsx';
 import { t } from '../words/words.ts';
 
 /** What forms offer to choose from, asked of the node that will do it. */
@@ -10,14 +10,25 @@ export interface Choice {
     off?: string;
     /** of a storage: other nodes reach it, too */
     shared?: boolean;
+    /** of a storage with image files: their formats */
+    formats?: string[];
 }
 
 export async function storagesFor(node: string, content: string): Promise<Choice[]> {
-    const rows = (await attempt('GET /nodes/{node}/storage', { node, content, enabled: 1 })) as
-        { storage: string; avail?: number; active?: number; shared?: number }[] | undefined;
-    return (rows ?? []).map(({ storage, avail, active, shared }) => ({
+    const rows = (await attempt('GET /nodes/{node}/storage', { node, content, enabled: 1, format: 1 })) as
+        | {
+              storage: string;
+              avail?: number;
+              active?: number;
+              shared?: number;
+              type: string;
+              formats?: { supported: string[] };
+          }[]
+        | undefined;
+    return (rows ?? []).map(({ storage, avail, active, shared, type, formats }) => ({
         value: storage,
         shared: !!shared,
+        formats: ['btrfs', 'lvm'].includes(type) ? undefined : formats?.supported,
         text: `${storage}: ${t('{space} free', { space: bytes(avail) })}${shared ? `, ${t('shared')}` : ''}`,
         off: active ? undefined : t('does not respond'),
     }));
@@ -51,20 +62,24 @@ export async function bridges(node: string): Promise<Choice[]> {
     }));
 }
 
-export const DISK_OPTIONS = (): Field[] => [
-    {
-        name: 'cache',
-        label: t('Cache'),
-        kind: 'select',
-        options: ['none', 'writethrough', 'writeback', 'directsync', 'unsafe'],
-        placeholder: t('Default (none)'),
-    },
-    {
-        name: 'discard',
-        label: t('Discard'),
-        kind: 'select',
-        options: [{ value: 'on', text: t('Pass discards to the storage') }],
-        placeholder: t('Ignore discards'),
-    },
-    { name: 'ssd', label: t('SSD emulation'), kind: 'check', when: (values) => !/^virtio/.test(values.bus ?? '') },
-];
+/** Directories take snapshots only of qcow2 images; other storages take them of their own default format. */
+export const snapshotFormat = (storages: Choice[], storage?: string): string | undefined =>
+    storages.find((one) => one.value === storage)?.formats?.includes('qcow2') ? 'qcow2' : undefined;
+
+export const formatField = (storages: Choice[]): Field => ({
+    name: 'format',
+    label: t('Format'),
+    kind: 'select',
+    options: [
+        { value: 'raw', text: t('raw (no snapshots)') },
+        { value: 'vmdk', text: t('vmdk (no snapshots)') },
+    ],
+    placeholder: t('qcow2 (allows snapshots)'),
+    when: (values) => !!snapshotFormat(storages, values.storage),
+});
+
+/** The format that formatField() stands for. */
+export function formatOf(storages: Choice[], { storage, format }: Values): string | undefined {
+    const standard = snapshotFormat(storages, storage);
+    return standard && (format || standard);
+}

@@ -1,15 +1,16 @@
-import { call, clusterTime, session } from '../api/call.ts';
+import { attempt, call, clusterTime } from '../api/call.ts';
 import { dateTime, joinCommand, linksOf, tokenCommand, versionText } from '../core/text.ts';
 import { cluster, nodeNames, status } from '../live/store.ts';
 import { Button, confirm, Dialog, openDialog } from '../parts/dialog.tsx';
-import { entered, openForm } from '../parts/form.tsx';
+import { entered, openForm, type Field } from '../parts/form.tsx';
 import { Icon } from '../parts/icon.tsx';
 import { Card, Facts, Show, useLoad } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
 import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
-import { follow } from '../parts/task.tsx';
+import { follow, followThen } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
 import { CpuBaseline } from './cpu-baseline.tsx';
+import { rootOnly } from './fence-devices.tsx';
 import { LinkState } from './links.tsx';
 
 interface Member {
@@ -27,7 +28,7 @@ interface Join {
 const create = () =>
     openForm({
         title: t('Create a cluster'),
-        action: t('Form'),
+        action: t('Create'),
         intro: t('This node becomes its first member; others join it.'),
         fields: [
             { name: 'clustername', label: t('Name'), needed: true },
@@ -107,12 +108,7 @@ function JoinInformation() {
                             <Button icon="copy" onClick={() => void navigator.clipboard.writeText(command)}>
                                 {t('Copy')}
                             </Button>{' '}
-                            <Button
-                                icon="key"
-                                writes
-                                off={session.value?.username !== 'root@pam' && t('Only root@pam can do this')}
-                                onClick={() => void showToken(links)}
-                            >
+                            <Button icon="key" writes off={rootOnly()} onClick={() => void showToken(links)}>
                                 {t('Join without a password')}
                             </Button>
                             <Facts
@@ -129,11 +125,83 @@ function JoinInformation() {
     );
 }
 
+async function addLink(done: () => void): Promise<void> {
+    const fields = await Promise.all(
+        nodeNames.value.map(async (node): Promise<Field> => ({
+            name: `node:${node}`,
+            label: t('Address of {node}', { node }),
+            needed: true,
+            suggestions: await attempt('GET /nodes/{node}/addresses', { node }),
+        })),
+    );
+    openForm({
+        title: t('Add a link'),
+        action: t('Add'),
+        intro: t('Every node must be online, and have an address in the new network: add it under Network first.'),
+        fields: [
+            ...fields,
+            {
+                name: 'priority',
+                label: t('Priority'),
+                kind: 'number',
+                min: 0,
+                max: 255,
+                placeholder: '0',
+                help: t('The working link with the highest priority is used.'),
+            },
+        ],
+        submit: async (values) => {
+            const addresses = fields.map(({ name }) => `${name.replace('node:', '')}=${values[name]}`);
+            followThen(
+                await call('POST /cluster/config/links', { addresses, priority: Number(values.priority ?? 0) }),
+                done,
+            );
+        },
+    });
+}
+
+const setUpWitness = (done: () => void) =>
+    openForm({
+        title: t('Set up a witness'),
+        action: t('Set up'),
+        intro: t(
+            'On a third host, install quorate-witness and run “quorate-witnessd setup ADDRESS”. It prints the token.',
+        ),
+        fields: [{ name: 'token', label: t('Token'), needed: true }],
+        submit: async ({ token = '' }) =>
+            followThen(await call('POST /cluster/config/qdevice', { token: token.trim() }), done),
+    });
+
+const removeWitness = (done: () => void) =>
+    confirm({
+        title: t('Remove the witness'),
+        text: t('Half of the nodes can then no longer have quorum.'),
+        action: t('Remove'),
+        danger: true,
+        run: async () => followThen(await call('DELETE /cluster/config/qdevice'), done),
+    });
+
 function Witness() {
-    const data = useLoad(() => call('GET /cluster/config/qdevice') as Promise<Record<string, string>>);
+    const data = useLoad(() => call('GET /cluster/config/qdevice') as Promise<Record<string, string>>, [], 10_000);
+    const exists = Object.keys(data.data ?? {}).length > 0;
     const even = nodeNames.value.length % 2 === 0;
     return (
-        <Card title={t('Quorum device')} icon="key">
+        <Card
+            title={t('Quorum device')}
+            icon="key"
+            actions={
+                data.data &&
+                (exists || even) && (
+                    <Button
+                        writes
+                        off={rootOnly()}
+                        onClick={() => (exists ? removeWitness : setUpWitness)(data.reload)}
+                    >
+                        {exists ? t('Remove the witness') : t('Set up a witness')}
+                    </Button>
+                )
+            }
+        >
             <Show of={data}>
                 {(facts) =>
                     Object.keys(facts).length > 0 ? (
@@ -142,9 +210,7 @@ function Witness() {
                         <p class={even ? 'banner warn' : 'muted'}>
                             {even && <Icon name="warn" />}
                             {even
-                                ? t(
-                                      'With an even number of nodes, a witness on a third host should break ties. On that host run quorate-witnessd setup ADDRESS, then on a node pvecm qdevice setup TOKEN, with the token that it prints.',
-                                  )
+                                ? t('With an even number of nodes, a witness on a third host should break ties.')
                                 : t('None; an odd number of nodes needs none.')}
                         </p>
                     )
@@ -189,7 +255,15 @@ export function ClusterPage() {
         });
     return (
         <>
-            <Card title={t('Members')} icon="cluster">
+            <Card
+                title={t('Members')}
+                icon="cluster"
+                actions={
+                    <Button icon="plus" writes off={rootOnly()} onClick={() => void addLink(list.reload)}>
+                        {t('Add a link')}
+                    </Button>
+                }
+            >
                 <Show of={list}>
                     {(rows) => (
                         <Table

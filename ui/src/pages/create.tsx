@@ -1,6 +1,6 @@
 import { useEffect, useState } from 'preact/hooks';
 import { ApiError, attempt, call } from '../api/call.ts';
-import { formatNet, formatProperties, newEfiDisk, newTpmState } from '../core/properties.ts';
+import { formatNet, formatProperties, newEfiDisk, newTpmState, toStored } from '../core/properties.ts';
 import { bytes, few } from '../core/text.ts';
 import { nodeNames, nodes, onlineNodes } from '../live/store.ts';
 import { Button, closeDialog, closerOfThis, Dialog, openDialog, Problem } from '../parts/dialog.tsx';
@@ -9,7 +9,16 @@ import { Facts, useLoad } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
 import { follow } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
-import { bridges, diskImages, imageStorages, isoImages, type Choice } from './choices.ts';
+import {
+    bridges,
+    diskImages,
+    formatField,
+    formatOf,
+    imageStorages,
+    isoImages,
+    snapshotFormat,
+    type Choice,
+} from './choices.ts';
 import { commonCpuModel, commonCpuText } from './cpu-baseline.tsx';
 
 const START: Values = {
@@ -24,6 +33,8 @@ const START: Values = {
     cpu: 'x86-64-v2-AES',
     memory: '2048',
     model: 'virtio',
+    cloudinit: '1',
+    ip: 'dhcp',
     start: '1',
     ha: '1',
 };
@@ -31,6 +42,10 @@ const START: Values = {
 /** What Windows 11 requires. Choosing it fills in these fields, which can still be changed. */
 const WINDOWS_11: Values = { bios: 'ovmf', machine: 'q35', tpm: '1', memory: '4096', size: '64' };
 const isWindows = (values: Values) => /^win/.test(values.ostype ?? '');
+
+const imports = (values: Values) => !!values.storage && !!values.import;
+const usesCloudInit = (values: Values) => imports(values) && values.cloudinit === '1';
+const hasStaticAddress = ({ ip }: Values) => !!ip && ip !== 'dhcp';
 
 interface Choices {
     storages: Choice[];
@@ -46,7 +61,11 @@ const canReplicate = (choices: Choices, values: Values) =>
 const replicaOf = (choices: Choices, values: Values) =>
     canReplicate(choices, values) && values.replica !== values.node ? values.replica : undefined;
 
-const steps = (choices: Choices, node?: string, commonCpu?: string): { id: string; title: string; fields: Field[] }[] => [
+const steps = (
+    choices: Choices,
+    node?: string,
+    commonCpu?: string,
+): { id: string; title: string; fields: Field[] }[] => [
     {
         id: 'general',
         title: t('General'),
@@ -155,7 +174,7 @@ const steps = (choices: Choices, node?: string, commonCpu?: string): { id: strin
                 kind: 'select',
                 options: choices.imports,
                 placeholder: t('Nothing: an empty disk'),
-                help: t('Disk images that were uploaded for import.'),
+                help: t('A cloud image or another disk image that was uploaded for import.'),
                 when: (values) => !!values.storage,
             },
             {
@@ -166,6 +185,7 @@ const steps = (choices: Choices, node?: string, commonCpu?: string): { id: strin
                 needed: true,
                 when: (values) => !!values.storage && !values.import,
             },
+            formatField(choices.storages),
             {
                 name: 'bus',
                 label: t('Bus'),
@@ -181,6 +201,20 @@ const steps = (choices: Choices, node?: string, commonCpu?: string): { id: strin
                 options: [{ value: 'on', text: t('Pass discards to the storage') }],
                 placeholder: t('Ignore discards'),
                 when: (values) => !!values.storage,
+            },
+            {
+                name: 'cache',
+                label: t('Cache'),
+                kind: 'select',
+                options: ['writethrough', 'writeback', 'directsync', 'unsafe'],
+                placeholder: t('Default ({value})', { value: 'none' }),
+                when: (values) => !!values.storage,
+            },
+            {
+                name: 'ssd',
+                label: t('SSD emulation'),
+                kind: 'check',
+                when: (values) => !!values.storage && values.bus !== 'virtio',
             },
             {
                 name: 'replica',
@@ -262,6 +296,27 @@ const steps = (choices: Choices, node?: string, commonCpu?: string): { id: strin
         ],
     },
     {
+        id: 'cloud-init',
+        title: t('Cloud-Init'),
+        fields: [
+            {
+                name: 'cloudinit',
+                label: t('Cloud-Init drive'),
+                kind: 'check',
+                help: t('A cloud image takes its user and address from this drive.'),
+            },
+            { name: 'ciuser', label: t('User'), placeholder: t('image default'), when: usesCloudInit },
+            { name: 'cipassword', label: t('Password'), kind: 'password', placeholder: t('none'), when: usesCloudInit },
+            { name: 'sshkeys', label: t('SSH public keys'), kind: 'area', rows: 3, when: usesCloudInit },
+            { name: 'ip', label: 'IPv4/CIDR', suggestions: ['dhcp'], when: usesCloudInit },
+            {
+                name: 'gw',
+                label: t('Gateway (IPv4)'),
+                when: (values) => usesCloudInit(values) && hasStaticAddress(values),
+            },
+        ],
+    },
+    {
         id: 'confirm',
         title: t('Confirm'),
         fields: [
@@ -281,9 +336,24 @@ const steps = (choices: Choices, node?: string, commonCpu?: string): { id: strin
 function firmwareDisks(values: Values, choices: Choices): Record<string, string | undefined> {
     const storage = values['firmware-storage'] || values.storage || choices.storages.find((one) => !one.off)?.value;
     if (!storage) return {};
+    const format = snapshotFormat(choices.storages, storage);
     return {
-        efidisk0: values.bios === 'ovmf' ? newEfiDisk(storage, values.ostype === 'win11') : undefined,
-        tpmstate0: values.tpm === '1' ? newTpmState(storage) : undefined,
+        efidisk0: values.bios === 'ovmf' ? newEfiDisk(storage, values.ostype === 'win11', format) : undefined,
+        tpmstate0: values.tpm === '1' ? newTpmState(storage, format) : undefined,
+    };
+}
+
+/** Cloud images expect a serial port. Their kernels may lack an IDE driver, so the drive is on the SCSI bus. */
+function cloudInit(values: Values): Record<string, string | undefined> {
+    const { storage, ciuser, cipassword, sshkeys, ip, gw, bridge } = values;
+    if (!usesCloudInit(values)) return {};
+    return {
+        scsi1: `${storage}:cloudinit`,
+        serial0: 'socket',
+        ciuser: ciuser || undefined,
+        cipassword: cipassword || undefined,
+        sshkeys: sshkeys ? toStored('sshkeys', sshkeys) : undefined,
+        ipconfig0: bridge && ip ? formatProperties({ ip, gw: hasStaticAddress(values) ? gw : undefined }) : undefined,
     };
 }
 
@@ -313,12 +383,26 @@ function config(values: Values, choices: Choices): any {
         balloon: balloon || undefined,
         onboot: onboot === '1' || undefined,
         agent: agent === '1' ? '1' : undefined,
-        ...(storage ? { [`${bus}0`]: formatProperties({ ...disk, discard: discard || undefined }, 'file') } : {}),
+        ...(storage
+            ? {
+                  [`${bus}0`]: formatProperties(
+                      {
+                          ...disk,
+                          format: formatOf(choices.storages, values),
+                          discard,
+                          cache: values.cache,
+                          ssd: values.ssd === '1' && bus !== 'virtio' ? '1' : undefined,
+                      },
+                      'file',
+                  ),
+              }
+            : {}),
         ...(iso ? { ide2: `${iso},media=cdrom` } : {}),
         ...(values.drivers && isWindows(values)
             ? { [bus === 'ide' ? 'ide3' : 'ide0']: `${values.drivers},media=cdrom` }
             : {}),
         ...firmwareDisks(values, choices),
+        ...cloudInit(values),
         ...(bridge ? { net0: formatNet({ model, bridge, tag: tag || undefined }) } : {}),
         boot: storage || iso ? `order=${[storage && `${bus}0`, iso && 'ide2'].filter(Boolean).join(';')}` : undefined,
     };
@@ -392,7 +476,7 @@ function Create() {
             return { ...old, ...Object.fromEntries(presets.filter(([key]) => old[key] === START[key])), [name]: value };
         });
     const commonCpu = useLoad(commonCpuModel).data;
-    const all = steps(choices, values.node, commonCpu);
+    const all = steps(choices, values.node, commonCpu).filter(({ id }) => id !== 'cloud-init' || imports(values));
     const step = all[at]!;
     const replica = replicaOf(choices, values);
     const errors = error instanceof ApiError ? error.errors : {};
@@ -479,7 +563,10 @@ function Create() {
                                 [t('Replicate to')]: replica || undefined,
                             })
                                 .filter(([, value]) => value !== undefined)
-                                .map(([name, value]) => [name, <span class="mono wrap">{String(value)}</span>])}
+                                .map(([name, value]) => [
+                                    name,
+                                    <span class="mono wrap">{name === 'cipassword' ? '••••••' : String(value)}</span>,
+                                ])}
                         />
                     )}
                     <Problem error={error} />

@@ -7,6 +7,7 @@ import { Button } from '../parts/dialog.tsx';
 import { changes, openForm, unchanged, type Values } from '../parts/form.tsx';
 import { lazy } from '../parts/lazy.tsx';
 import { Card, Page, Show, Tabs, useLoad } from '../parts/page.tsx';
+import { schemasOf, type Hints, type Parts } from '../parts/schema-form.ts';
 import { State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
 import { LANGUAGES, t } from '../words/words.ts';
@@ -28,6 +29,7 @@ import { WhatIf } from './what-if.tsx';
 
 const BackupJobs = lazy(async () => (await import('./backup-jobs.tsx')).BackupJobs);
 const Notifications = lazy(async () => (await import('./notifications.tsx')).Notifications);
+const ResourceMappings = lazy(async () => (await import('./mappings.tsx')).ResourceMappings);
 const Updates = lazy(async () => (await import('./updates.tsx')).Updates);
 const SdnPage = lazy(async () => (await import('./sdn.tsx')).SdnPage);
 
@@ -105,8 +107,9 @@ const Nodes = () => (
 
 function Options() {
     const read = () => call('GET /cluster/options') as Promise<Record<string, unknown>>;
-    const data = useLoad(read);
-    const text = (name: string, options = data.data) => {
+    const data = useLoad(() => Promise.all([read(), schemasOf('PUT /cluster/options')]));
+    const all = (hints: Hints): Parts => ({ hints, all: true, named: true });
+    const text = (name: string, options = data.data?.[0]) => {
         const value = options?.[name];
         if (name === 'consent-text') return consentText(String(value ?? ''));
         return value === undefined || value === null
@@ -142,19 +145,35 @@ function Options() {
     };
     return (
         <Show of={data}>
-            {() => (
+            {([, schemas]) => (
                 <>
                     <Settings
                         label={t('Options')}
                         text={text}
                         save={save}
                         guard={guard}
+                        schemas={schemas}
                         fields={[
-                            { name: 'ha', label: t('HA settings'), help: 'shutdown_policy=migrate,tolerance=15' },
+                            {
+                                name: 'ha',
+                                label: t('HA settings'),
+                                parts: all({
+                                    shutdown_policy: t('Shutdown policy'),
+                                    profile: t('Timing profile'),
+                                    tolerance: t('Tolerance without quorum'),
+                                    grace: t('Grace period (s)'),
+                                }),
+                            },
                             {
                                 name: 'crs',
                                 label: t('Cluster resource scheduling'),
-                                help: 'ha=static,ha-rebalance-on-start=1',
+                                parts: {
+                                    hints: {
+                                        ha: t('Scheduler'),
+                                        'ha-rebalance-on-start': t('Rebalance on start'),
+                                        'ha-auto-rebalance': t('Rebalance automatically'),
+                                    },
+                                },
                             },
                             {
                                 name: 'fencing',
@@ -166,10 +185,29 @@ function Options() {
                             {
                                 name: 'migration',
                                 label: t('Migration settings'),
-                                help: 'type=secure,network=10.0.0.0/24',
+                                parts: all({ type: t('Type'), network: t('Network'), postcopy: t('Post-copy') }),
                             },
-                            { name: 'bwlimit', label: t('Bandwidth limits'), help: 'migration=102400,move=51200' },
-                            { name: 'next-id', label: t('Range of new VM IDs'), help: 'lower=100,upper=1000000' },
+                            {
+                                name: 'replication',
+                                label: t('Replication settings'),
+                                parts: all({ type: t('Type'), network: t('Network') }),
+                            },
+                            {
+                                name: 'bwlimit',
+                                label: t('Bandwidth limits'),
+                                parts: all({
+                                    default: t('Default'),
+                                    migration: t('Migrate'),
+                                    move: t('Move disk'),
+                                    clone: t('Clone'),
+                                    restore: t('Restore'),
+                                }),
+                            },
+                            {
+                                name: 'next-id',
+                                label: t('Range of new VM IDs'),
+                                parts: all({ lower: t('Lowest ID'), upper: t('Upper bound') }),
+                            },
                             { name: 'max_workers', label: t('Parallel tasks in bulk actions'), kind: 'number', min: 1 },
                             { name: 'mac_prefix', label: t('MAC address prefix') },
                             { name: 'keyboard', label: t('Keyboard layout'), placeholder: t('browser default') },
@@ -247,6 +285,7 @@ export const Datacenter = ({ tab, part }: { tab: string | undefined; part: strin
             firewallTab(),
             { id: 'permissions', title: t('Permissions'), render: () => <Permissions part={part} /> },
             { id: 'pools', title: t('Pools'), render: () => <Pools /> },
+            { id: 'mappings', title: t('Resource Mappings'), render: () => <ResourceMappings /> },
             { id: 'sdn', title: 'SDN', render: () => <SdnPage part={part} /> },
             { id: 'cluster', title: t('Cluster'), render: () => <ClusterPage /> },
             { id: 'updates', title: t('Updates'), render: () => <Updates /> },

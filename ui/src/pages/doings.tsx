@@ -2,9 +2,11 @@ import { attempt, clusterTime } from '../api/call.ts';
 import { doings, endOf, type Doing, type Wait, type Work } from '../core/doings.ts';
 import { byText, clock, duration, later } from '../core/text.ts';
 import { guestOf, ha, now, quorate, resources } from '../live/store.ts';
+import { Button } from '../parts/dialog.tsx';
 import { Card, First, useLoad } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
 import { said, t } from '../words/words.ts';
+import { acceptLoss } from './ha-forms.tsx';
 
 const SENTENCES: Record<Work, [state: string, text: string]> = {
     silent: ['warn', later('{node} does not respond: if it stays offline, {n} {n:VM restarts|VMs restart} elsewhere')],
@@ -66,6 +68,15 @@ function Line({ doing: { work, node, sids } }: { doing: Doing }) {
                 {data?.end_s !== undefined && <Until end_s={data.end_s} />}
             </p>
             <Names sids={sids} />
+            {work === 'held' && (
+                <div class="toolbar">
+                    {sids.slice(0, NAMES).map((sid) => (
+                        <Button key={sid} writes onClick={() => acceptLoss(sid)}>
+                            {t('Accept the loss of {sid}', { sid })}
+                        </Button>
+                    ))}
+                </div>
+            )}
             {data?.end_s === undefined &&
                 data?.waits.map(({ what }) => (
                     <p key={what} class="muted wrap">

@@ -5,6 +5,7 @@ import { Card, Facts, useLoad } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
 import { t } from '../words/words.ts';
+import { FenceDevices } from './fence-devices.tsx';
 import { Arming, conditionOf, leaseText, MemberStatus } from './ha.tsx';
 import { OutageRisks } from './suspension.tsx';
 import { Times } from './times.tsx';
@@ -36,6 +37,7 @@ export function Fencing() {
                     ]}
                 />
             </Card>
+            <FenceDevices />
             <Times />
             <OutageRisks />
             <Card title={t('Nodes')} icon="node">

@@ -102,6 +102,20 @@ export function guestActions(guest: Resource): Action[] {
                 ask(guest, 'suspend', t('Pause'), t('The VM is paused and does not respond until it is resumed.')),
         },
         {
+            text: t('Hibernate'),
+            icon: 'download',
+            off: off ?? locked,
+            run: () =>
+                confirm({
+                    title: `${t('Hibernate')} ${titleOf(guest)}`,
+                    text: t(
+                        'The memory of the VM is saved to a storage, and the VM stops. The next start continues from there.',
+                    ),
+                    action: t('Hibernate'),
+                    run: () => power(guest, 'suspend', { todisk: true }).then(watch),
+                }),
+        },
+        {
             text: t('Resume'),
             icon: 'running',
             off: asleep ? undefined : (off ?? locked),
@@ -131,6 +145,22 @@ export function guestActions(guest: Resource): Action[] {
         { text: t('Console'), icon: 'console', off, run: () => openConsole(guest, 'kvm') },
         { text: t('Migrate'), icon: 'migrate', off: locked, run: () => openMigrate(guest) },
         { text: t('Clone'), icon: 'copy', off: locked, run: () => openClone(guest) },
+        {
+            text: t('Convert to template'),
+            icon: 'template',
+            off: guest.template ? t('It is already a template') : running ? t('Stop it first') : locked,
+            run: () =>
+                confirm({
+                    title: `${t('Convert to template')} ${titleOf(guest)}`,
+                    text: t('A template can be cloned, but never started again. This cannot be undone.'),
+                    action: t('Convert to template'),
+                    danger: true,
+                    run: () =>
+                        call('POST /nodes/{node}/qemu/{vmid}/template', { node: guest.node!, vmid: guest.vmid! }).then(
+                            watch,
+                        ),
+                }),
+        },
         {
             text: t('Destroy'),
             icon: 'trash',

@@ -14,7 +14,16 @@ interface Where {
     vmid: number;
 }
 
-const SLOTS: Record<string, number> = { scsi: 31, virtio: 16, sata: 6, ide: 4, net: 32, serial: 4 };
+const SLOTS: Record<string, number> = {
+    scsi: 31,
+    virtio: 16,
+    sata: 6,
+    ide: 4,
+    net: 32,
+    serial: 4,
+    hostpci: 16,
+    usb: 14,
+};
 
 /** The digest is read first, so a change between the two requests makes the server refuse it. */
 async function readNow(where: Where): Promise<{ digest: string; rows: Pending[] }> {

@@ -1,14 +1,14 @@
 import { call } from '../api/call.ts';
 import type { Resource } from '../core/resource.ts';
 import { duration } from '../core/text.ts';
-import { parseEvent, type Decision } from '../core/timeline.ts';
+import { eventsOf, type Decision } from '../core/timeline.ts';
 import { ha, quorate } from '../live/store.ts';
 import { Button, confirm } from '../parts/dialog.tsx';
 import { Card, Facts, Show, useLoad } from '../parts/page.tsx';
 import { At, State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
 import { said, t } from '../words/words.ts';
-import { editResource, protect } from './ha-forms.tsx';
+import { acceptLoss, editResource, protect } from './ha-forms.tsx';
 import { RuleList } from './rules.tsx';
 import { sentence } from './timeline.tsx';
 
@@ -55,7 +55,7 @@ export function WhyHere({ guest }: { guest: Resource }) {
 /** The last decision that gave it a node, if that is among the newest. */
 function Arrival({ guest, decisions }: { guest: Resource; decisions: Decision[] }) {
     const event = decisions
-        .flatMap(({ events, at_s, node }) => events.map((text) => parseEvent(text, at_s, node)))
+        .flatMap(eventsOf)
         .filter(({ name }) => ['service-added', 'service-recovered', 'move-decided'].includes(name))
         .filter(({ fields }) => fields.sid === `vm:${guest.vmid}` && (fields.to ?? fields.node) === guest.node)
         .sort((a, b) => a.at - b.at)
@@ -97,6 +97,11 @@ function Reasons({ guest, short }: { guest: Resource; short?: boolean }) {
                         ))}
                         <Arrival guest={guest} decisions={decisions} />
                     </ul>
+                    {ha.value.some(({ sid, state }) => sid === `vm:${guest.vmid}` && state === 'recovery-held') && (
+                        <Button kind="primary" writes onClick={() => acceptLoss(`vm:${guest.vmid}`)}>
+                            {t('Start from the replica')}
+                        </Button>
+                    )}
                     {missing && (
                         <Button writes onClick={() => startWithout(`vm:${guest.vmid}`, missing)}>
                             {t('Start without the missing disks')}
@@ -154,16 +159,6 @@ export function GuestHa({ guest }: { guest: Resource }) {
             danger: true,
             run: () => call('DELETE /cluster/ha/resources/{sid}', { sid }),
         });
-    const accept = () =>
-        confirm({
-            title: t('Start {sid} from its newest replica', { sid }),
-            text: t(
-                'Everything that the VM wrote after that replica is lost. If you wait for its old node to return, nothing is lost.',
-            ),
-            action: t('Start from the replica'),
-            danger: true,
-            run: () => call('POST /cluster/ha/resources/{sid}/accept-loss', { sid }),
-        });
     return (
         <>
             <Card
@@ -171,11 +166,6 @@ export function GuestHa({ guest }: { guest: Resource }) {
                 icon="shield"
                 actions={
                     <>
-                        {row.state === 'recovery-held' && (
-                            <Button kind="primary" writes onClick={accept}>
-                                {t('Start from the replica')}
-                            </Button>
-                        )}
                         <Button icon="edit" writes onClick={() => void editResource(sid)}>
                             {t('Edit')}
                         </Button>

@@ -1,8 +1,10 @@
 import { call } from '../api/call.ts';
 import type { Resource } from '../core/resource.ts';
-import { guests, ha, onlineNodes } from '../live/store.ts';
-import { asValues, changes, entered, openForm, unchanged, type Field } from '../parts/form.tsx';
-import { openProblem } from '../parts/dialog.tsx';
+import { schemaFor } from '../core/schema.ts';
+import { guests, sidText, ha, onlineNodes } from '../live/store.ts';
+import { asValues, changes, entered, openForm, unchanged, type Field, type Values } from '../parts/form.tsx';
+import { confirm, openProblem } from '../parts/dialog.tsx';
+import { compoundOf, fieldsOf, schemasOf, type Parts } from '../parts/schema-form.ts';
 import { t } from '../words/words.ts';
 import { FailbackForecast } from './migrate.tsx';
 
@@ -80,21 +82,84 @@ export function protect(guest?: Resource): void {
     });
 }
 
+function probeParts(): Parts {
+    const of =
+        (...types: string[]) =>
+        (values: Values) =>
+            types.includes(values['probe.type'] ?? '');
+    const polled = of('agent', 'tcp', 'http');
+    return {
+        hints: {
+            type: {
+                label: t('Health probe'),
+                placeholder: t('none'),
+                help: t('A VM that fails its probe is restarted.'),
+            },
+            address: { label: t('Address'), needed: true, when: of('tcp', 'http') },
+            port: { label: t('Port'), when: of('tcp', 'http') },
+            path: { label: t('Path'), when: of('http') },
+            interval: { label: t('Interval (s)'), when: polled },
+            timeout: { label: t('Timeout (s)'), when: polled },
+            failures: { label: t('Failed checks'), when: polled },
+            grace: { label: t('Grace period (s)'), when: polled },
+            quiet: { label: t('Only while idle'), when: polled },
+        },
+    };
+}
+
+/** For a VM that is held because its newest replica is too old. */
+export const acceptLoss = (sid: string): void =>
+    confirm({
+        title: t('Start {sid} from its newest replica', { sid }),
+        text: t(
+            'Everything that the VM wrote after that replica is lost. If you wait for its old node to return, nothing is lost.',
+        ),
+        action: t('Start from the replica'),
+        danger: true,
+        run: () => call('POST /cluster/ha/resources/{sid}/accept-loss', { sid }),
+    });
+
 export async function editResource(sid: string): Promise<void> {
     try {
         const read = () => call('GET /cluster/ha/resources/{sid}', { sid });
         const row = await read();
         const digest = unchanged(read, row);
+        const initial: Values = { failback: '1', ...asValues(row) };
+        const schemas = await schemasOf('PUT /cluster/ha/resources/{sid}');
+        const probe = compoundOf('probe', schemaFor(schemas, 'probe'), initial.probe ?? '', probeParts());
+        const others = ha.value.filter((one) => one.type === 'service' && one.sid !== sid);
+        const plain = [
+            ...fields(),
+            ...fieldsOf(schemas, {
+                depends: {
+                    label: t('Starts after'),
+                    kind: 'many',
+                    options: others.map((one) => ({ value: one.sid!, text: sidText(one.sid!) })),
+                },
+                'max-loss': {
+                    label: t('Maximum data loss (s)'),
+                    placeholder: 'auto',
+                    suggestions: ['auto', 'unlimited'],
+                },
+                'storage-loss': t('When a storage is lost'),
+                'network-loss': t('When a network is lost'),
+            }),
+        ];
         openForm({
             title: t('HA settings of {sid}', { sid }),
-            fields: fields(),
-            values: { failback: '1', ...asValues(row) },
-            submit: async (values, initial) =>
-                call('PUT /cluster/ha/resources/{sid}', {
+            fields: [...plain, ...probe.fields],
+            values: { ...initial, ...probe.values },
+            submit: async (typed) => {
+                const values = {
+                    ...Object.fromEntries(plain.map(({ name }) => [name, typed[name] ?? ''])),
+                    probe: typed['probe.type'] ? probe.join(typed) : '',
+                };
+                await call('PUT /cluster/ha/resources/{sid}', {
                     sid,
                     ...changes(values, initial),
-                    digest: await digest(values, initial),
-                }),
+                    digest: await digest({ ...initial, ...values }, initial),
+                });
+            },
         });
     } catch (error) {
         openProblem(error);

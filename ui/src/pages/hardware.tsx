@@ -10,16 +10,28 @@ import {
     parseProperties,
 } from '../core/properties.ts';
 import type { Resource } from '../core/resource.ts';
+import { schemaFor } from '../core/schema.ts';
 import { compare } from '../core/text.ts';
 import { Button, confirm, openProblem } from '../parts/dialog.tsx';
-import { openForm, unchanged, type Field, type Values } from '../parts/form.tsx';
+import { openForm, unchanged, type Field } from '../parts/form.tsx';
 import { Icon, type IconName } from '../parts/icon.tsx';
 import { openMenu } from '../parts/menu.tsx';
 import { Show, useLoad } from '../parts/page.tsx';
+import { compoundOf, schemasOf, type Parts } from '../parts/schema-form.ts';
 import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
 import { finished, follow, watch } from '../parts/task.tsx';
 import { t } from '../words/words.ts';
-import { bridges, DISK_OPTIONS, imageStorages, isoImages, type Choice } from './choices.ts';
+import {
+    bridges,
+    diskImages,
+    formatField,
+    formatOf,
+    imageStorages,
+    isoImages,
+    snapshotFormat,
+    type Choice,
+} from './choices.ts';
+import { deviceParts, diskParts } from './devices.ts';
 import { addition, digestIfCurrent, type Pending } from './guest-config.ts';
 import { commonCpuModel, commonCpuText } from './cpu-baseline.tsx';
 
@@ -56,6 +68,9 @@ function about(key: string, value: string): [string, IconName] | undefined {
         tpmstate0: [t('TPM state'), 'key'],
     };
     if (simple[key]) return simple[key];
+    if (DISK.test(key) && value.includes('cloudinit')) return [t('Cloud-Init drive ({key})', { key }), 'disk'];
+    if (/^hostpci\d+$/.test(key)) return [t('PCI device ({key})', { key }), 'wrench'];
+    if (/^usb\d+$/.test(key)) return [t('USB device ({key})', { key }), 'wrench'];
     if (DISK.test(key))
         return value.includes('media=cdrom')
             ? [t('CD/DVD drive ({key})', { key }), 'disk']
@@ -63,7 +78,7 @@ function about(key: string, value: string): [string, IconName] | undefined {
     if (/^net\d+$/.test(key)) return [t('Network device ({key})', { key }), 'network'];
     if (/^serial\d+$/.test(key)) return [t('Serial port ({key})', { key }), 'console'];
     if (/^unused\d+$/.test(key)) return [t('Unused disk ({key})', { key }), 'disk'];
-    return /^(usb|hostpci|rng|audio|virtiofs)\d+$/.test(key) ? [key, 'wrench'] : undefined;
+    return /^(rng|audio|virtiofs)\d+$/.test(key) ? [key, 'wrench'] : undefined;
 }
 
 /* ------------------------------------------------------------------ forms */
@@ -81,7 +96,7 @@ const NET = (found: Choice[]): Field[] => [
     { name: 'macaddr', label: t('MAC address'), placeholder: t('generated') },
     { name: 'firewall', label: t('Firewall'), kind: 'check' },
     { name: 'link_down', label: t('Disconnected'), kind: 'check' },
-    { name: 'rate', label: t('Limit (MB/s)'), kind: 'number', placeholder: t('none') },
+    { name: 'rate', label: t('Limit (MB/s)'), kind: 'number', fraction: true, placeholder: t('none') },
 ];
 
 const VALUES: Record<string, () => Field> = {
@@ -104,8 +119,8 @@ const VALUES: Record<string, () => Field> = {
     }),
     numa: () => ({ name: 'numa', label: 'NUMA', kind: 'check' }),
     bios: () => ({ name: 'bios', label: 'BIOS', kind: 'select', options: ['seabios', 'ovmf'] }),
-    vga: () => ({ name: 'vga', label: t('Display'), help: t('std, virtio, qxl, serial0, none') }),
-    machine: () => ({ name: 'machine', label: t('Machine'), help: t('q35 or pc, or a version of one') }),
+    vga: () => ({ name: 'vga', label: t('Display') }),
+    machine: () => ({ name: 'machine', label: t('Machine') }),
     scsihw: () => ({
         name: 'scsihw',
         label: t('SCSI controller'),
@@ -113,6 +128,22 @@ const VALUES: Record<string, () => Field> = {
         options: ['virtio-scsi-single', 'virtio-scsi-pci', 'lsi', 'megasas', 'pvscsi'],
     }),
 };
+
+const schemaOf = async (key: string) => schemaFor(await schemasOf('PUT /nodes/{node}/qemu/{vmid}/config'), key);
+const busField = (): Field => ({
+    name: 'bus',
+    label: t('Bus'),
+    kind: 'select',
+    needed: true,
+    options: ['scsi', 'virtio', 'sata', 'ide'],
+});
+const storageField = (options: Choice[]): Field => ({
+    name: 'storage',
+    label: t('Storage'),
+    kind: 'select',
+    needed: true,
+    options,
+});
 
 /** What reads a guest's configuration as forms show it. */
 export const configOf = (where: { node: string; vmid: number }) => async () =>
@@ -169,52 +200,104 @@ export function Hardware({ guest }: { guest: Resource }) {
                 ),
         });
     };
-    const editDrive = async (key: string, value: string) => {
-        const cd = value.includes('media=cdrom');
-        const now = parseProperties(value, 'file');
-        const replace = replacing(key, value);
+    /** A form for a property string, from its schema. Without a number in @key, it adds a device. */
+    const editParts = async (key: string, value: string, title: string, help?: string) => {
+        const isNew = key === 'hostpci' || key === 'usb';
+        const replace = isNew ? (text: string) => add(key, text) : replacing(key, value);
+        const parts: Parts = await deviceParts(guest.node!, key);
+        const form = compoundOf(key, await schemaOf(isNew ? `${key}0` : key), value, parts);
         openForm({
-            title: key,
-            values: now as Values,
-            fields: cd
-                ? [
-                      {
-                          name: 'file',
-                          label: t('ISO image'),
-                          kind: 'select',
-                          needed: true,
-                          options: [{ value: 'none', text: t('No medium') }, ...(await isoImages(guest.node!))],
-                      },
-                  ]
-                : DISK_OPTIONS().filter(({ name }) => name !== 'ssd' || !key.startsWith('virtio')),
-            submit: (values) => replace(formatProperties(values, 'file')),
+            title,
+            intro: help,
+            action: isNew ? t('Add') : undefined,
+            fields: form.fields,
+            values: form.values,
+            submit: (values) => replace(form.join(values)),
         });
     };
-    const addDisk = async () =>
+    const editCd = async (key: string, value: string) => {
+        const replace = replacing(key, value);
+        const options = [{ value: 'none', text: t('No medium') }, ...(await isoImages(guest.node!))];
+        openForm({
+            title: key,
+            values: parseProperties(value, 'file'),
+            fields: [{ name: 'file', label: t('ISO image'), kind: 'select', needed: true, options }],
+            submit: (values) => replace(formatProperties({ ...values, size: undefined }, 'file')),
+        });
+    };
+    const diskOptions = async () =>
+        compoundOf(
+            'disk',
+            await schemaOf('scsi0'),
+            '',
+            diskParts(({ bus }) => bus ?? ''),
+        );
+    const addDisk = async () => {
+        const [storages, images, options] = await Promise.all([
+            imageStorages(guest.node!),
+            diskImages(guest.node!),
+            diskOptions(),
+        ]);
         openForm({
             title: t('Add a hard disk'),
             action: t('Add'),
-            values: { bus: 'scsi', size: '32' },
+            values: { bus: 'scsi', size: '32', ...options.values },
             fields: [
+                busField(),
+                storageField(storages),
                 {
-                    name: 'bus',
-                    label: t('Bus'),
+                    name: 'import',
+                    label: t('Import from'),
                     kind: 'select',
-                    needed: true,
-                    options: ['scsi', 'virtio', 'sata', 'ide'],
+                    options: images,
+                    placeholder: t('Nothing: an empty disk'),
+                    when: () => images.length > 0,
                 },
                 {
-                    name: 'storage',
-                    label: t('Storage'),
-                    kind: 'select',
+                    name: 'size',
+                    label: t('Size (GiB)'),
+                    kind: 'number',
+                    min: 1,
                     needed: true,
-                    options: await imageStorages(guest.node!),
+                    when: (values) => !values.import,
                 },
-                { name: 'size', label: t('Size (GiB)'), kind: 'number', min: 1, needed: true },
-                ...DISK_OPTIONS(),
+                formatField(storages),
+                ...options.fields,
             ],
-            submit: ({ bus = 'scsi', storage, size, ...options }) =>
-                add(bus, formatProperties({ ...options, file: `${storage}:${size}` }, 'file')),
+            submit: (values) => {
+                const file = `${values.storage}:${values.import ? 0 : values.size}`;
+                const disk = formatProperties(
+                    { file, 'import-from': values.import, format: formatOf(storages, values) },
+                    'file',
+                );
+                return add(values.bus!, [disk, options.join(values)].filter(Boolean).join());
+            },
+        });
+    };
+    const attach = async (row: Pending) => {
+        const options = await diskOptions();
+        openForm({
+            title: t('Attach {volume}', { volume: row.value }),
+            action: t('Attach'),
+            values: { bus: 'scsi', ...options.values },
+            fields: [busField(), ...options.fields],
+            submit: async (values) => {
+                const digest = await digestFor(row);
+                const disk = [row.value, options.join(values)].filter(Boolean).join();
+                await save({ ...(await addition(where, values.bus!, disk)), digest });
+            },
+        });
+    };
+    const addCloudInit = async () =>
+        openForm({
+            title: t('Cloud-Init drive'),
+            action: t('Add'),
+            values: { bus: 'ide' },
+            fields: [
+                { ...busField(), options: ['ide', 'scsi', 'sata'] },
+                storageField(await imageStorages(guest.node!)),
+            ],
+            submit: ({ bus, storage }) => add(bus!, `${storage}:cloudinit`),
         });
     const addCd = async () =>
         openForm({
@@ -231,25 +314,29 @@ export function Hardware({ guest }: { guest: Resource }) {
             ],
             submit: ({ file }) => add('ide', `${file || 'none'},media=cdrom`),
         });
-    const addFirmwareDisk = async (bus: 'efidisk' | 'tpmstate', title: string) =>
+    const addFirmwareDisk = async (bus: 'efidisk' | 'tpmstate', title: string) => {
+        const storages = await imageStorages(guest.node!);
         openForm({
             title,
             action: t('Add'),
             fields: [
+                storageField(storages),
                 {
-                    name: 'storage',
-                    label: t('Storage'),
-                    kind: 'select',
-                    needed: true,
-                    options: await imageStorages(guest.node!),
+                    name: 'keys',
+                    label: t('Enroll the keys for Secure Boot'),
+                    kind: 'check',
+                    when: () => bus === 'efidisk',
                 },
-                ...(bus === 'efidisk'
-                    ? [{ name: 'keys', label: t('Enroll the keys for Secure Boot'), kind: 'check' as const }]
-                    : []),
             ],
-            submit: ({ storage = '', keys }) =>
-                add(bus, bus === 'efidisk' ? newEfiDisk(storage, keys === '1') : newTpmState(storage)),
+            submit: ({ storage = '', keys }) => {
+                const format = snapshotFormat(storages, storage);
+                return add(
+                    bus,
+                    bus === 'efidisk' ? newEfiDisk(storage, keys === '1', format) : newTpmState(storage, format),
+                );
+            },
         });
+    };
     const resize = (row: Pending, key = row.key) =>
         openForm({
             title: t('Grow {key}', { key }),
@@ -305,9 +392,12 @@ export function Hardware({ guest }: { guest: Resource }) {
         });
     const edit = (key: string, value: string) => {
         if (/^net\d/.test(key)) return void editNet(key, value);
-        if (DISK.test(key)) return void editDrive(key, value);
+        if (/^unused/.test(key)) return void attach(list.data!.find((row) => row.key === key)!).catch(openProblem);
+        if (DISK.test(key) && value.includes('media=cdrom')) return void editCd(key, value);
         const field = VALUES[key]?.() ?? { name: key, label: key };
         if (key === 'cpu' && commonCpu) field.help = `${commonCpuText(commonCpu)} ${field.help}`;
+        if (DISK.test(key) || /^(cpu|vga|machine|(hostpci|usb|rng|audio|virtiofs)\d+)$/.test(key))
+            return void editParts(key, value, field.label, field.help).catch(openProblem);
         const replace = replacing(key, value);
         return openForm({
             title: field.label,
@@ -337,7 +427,7 @@ export function Hardware({ guest }: { guest: Resource }) {
                     writes
                     onClick={(event) =>
                         openMenu(event, [
-                            { text: t('Hard disk'), icon: 'disk', run: () => void addDisk() },
+                            { text: t('Hard disk'), icon: 'disk', run: () => void addDisk().catch(openProblem) },
                             { text: t('CD/DVD drive'), icon: 'disk', run: () => void addCd() },
                             { text: t('Network device'), icon: 'network', run: () => void editNet() },
                             {
@@ -345,6 +435,14 @@ export function Hardware({ guest }: { guest: Resource }) {
                                 icon: 'console',
                                 run: () => void add('serial', 'socket').catch(openProblem),
                             },
+                            { text: t('Cloud-Init drive'), icon: 'disk', run: () => void addCloudInit() },
+                            ...Object.entries({ hostpci: t('PCI device'), usb: t('USB device') }).map(
+                                ([bus, text]) => ({
+                                    text,
+                                    icon: 'wrench' as const,
+                                    run: () => void editParts(bus, '', text).catch(openProblem),
+                                }),
+                            ),
                             ...(['efidisk', 'tpmstate'] as const)
                                 .filter((bus) => !taken.has(`${bus}0`))
                                 .map((bus) => {
@@ -369,7 +467,7 @@ export function Hardware({ guest }: { guest: Resource }) {
                             label={t('Hardware')}
                             rows={[...shown].sort((a, b) => place(a.key) - place(b.key) || compare(a.key, b.key))}
                             id={(row) => row.key}
-                            onOpen={(row) => edit(row.key, String(row.pending ?? row.value ?? ''))}
+                            onOpen={(row) => isFixed(row) || edit(row.key, String(row.pending ?? row.value ?? ''))}
                             columns={[
                                 {
                                     key: 'device',
@@ -397,16 +495,23 @@ export function Hardware({ guest }: { guest: Resource }) {
                                     width: '7rem',
                                     cell: (row) => {
                                         const value = String(row.pending ?? row.value ?? '');
+                                        const isUnused = row.key.startsWith('unused');
                                         const isDisk = DISK.test(row.key) && !value.includes('media=cdrom');
                                         return (
                                             <span class="row-actions">
-                                                <Button
-                                                    kind="quiet"
-                                                    icon="edit"
-                                                    writes
-                                                    label={t('Edit {key}', { key: row.key })}
-                                                    onClick={() => edit(row.key, value)}
-                                                />
+                                                {!isFixed(row) && (
+                                                    <Button
+                                                        kind="quiet"
+                                                        icon={isUnused ? 'plus' : 'edit'}
+                                                        writes
+                                                        label={
+                                                            isUnused
+                                                                ? t('Attach {volume}', { volume: row.key })
+                                                                : t('Edit {key}', { key: row.key })
+                                                        }
+                                                        onClick={() => edit(row.key, value)}
+                                                    />
+                                                )}
                                                 <Button
                                                     kind="quiet"
                                                     icon="more"
@@ -443,6 +548,10 @@ export function Hardware({ guest }: { guest: Resource }) {
         </>
     );
 }
+
+/** These volumes are made by the cluster, and have nothing to edit. */
+const isFixed = ({ key, value, pending }: Pending) =>
+    /^(efidisk|tpmstate)/.test(key) || (DISK.test(key) && String(pending ?? value).includes('cloudinit'));
 
 const withUnit = (key: string, value: unknown) => (/^(memory|balloon)$/.test(key) ? `${value} MiB` : String(value));
 

@@ -4,6 +4,7 @@ import { guests, ha, nodes, status } from '../live/store.ts';
 import { Button, confirm } from '../parts/dialog.tsx';
 import { Charts } from '../parts/chart.tsx';
 import { Icon } from '../parts/icon.tsx';
+import { lazy } from '../parts/lazy.tsx';
 import { openMenu } from '../parts/menu.tsx';
 import { Card, Facts, First, Page, Show, useLoad } from '../parts/page.tsx';
 import { Meter, State } from '../parts/status.tsx';
@@ -22,6 +23,11 @@ import { Storages } from './storage.tsx';
 import { TaskHistory } from './tasks.tsx';
 import { downSince, lossOf, Outcome, useFailovers } from './timeline.tsx';
 import { PlanSummary, type Plan } from './what-if.tsx';
+
+const NodeNetwork = lazy(async () => (await import('./node-network.tsx')).NodeNetwork);
+const NodeDisks = lazy(async () => (await import('./node-disks.tsx')).NodeDisks);
+const NodeSystem = lazy(async () => (await import('./node-system.tsx')).NodeSystem);
+const NodeJournal = lazy(async () => (await import('./node-journal.tsx')).NodeJournal);
 
 interface NodeStatus {
     uptime: number;
@@ -300,85 +306,6 @@ function Services({ node }: { node: string }) {
     );
 }
 
-function Network({ node }: { node: string }) {
-    const list = useLoad(() => call('GET /nodes/{node}/network', { node }) as Promise<Record<string, any>[]>, [node]);
-    return (
-        <Show of={list}>
-            {(rows) => (
-                <Table
-                    label={t('Network')}
-                    rows={rows}
-                    id={(row) => row.iface}
-                    sort="iface"
-                    columns={[
-                        { key: 'iface', title: t('Name'), value: (row) => row.iface },
-                        { key: 'type', title: t('Type'), value: (row) => row.type },
-                        {
-                            key: 'active',
-                            title: t('State'),
-                            value: (row) => row.active,
-                            cell: (row) => <State of={row.active ? 'active' : 'stopped'} />,
-                        },
-                        { key: 'cidr', title: t('Address'), value: (row) => row.cidr ?? row.cidr6 },
-                        { key: 'gateway', title: t('Gateway'), wide: true, value: (row) => row.gateway },
-                        { key: 'ports', title: t('Ports'), wide: true, value: (row) => row.bridge_ports ?? row.slaves },
-                        { key: 'comments', title: t('Comment'), wide: true, value: (row) => row.comments },
-                    ]}
-                />
-            )}
-        </Show>
-    );
-}
-
-function Disks({ node }: { node: string }) {
-    const list = useLoad(() => call('GET /nodes/{node}/disks/list', { node, 'include-partitions': true }), [node]);
-    return (
-        <Show of={list}>
-            {(rows) => (
-                <Table
-                    label={t('Disks')}
-                    rows={rows}
-                    id={(row) => row.devpath}
-                    sort="device"
-                    empty={<p>{t('This node shows no disks.')}</p>}
-                    columns={[
-                        { key: 'device', title: t('Device'), value: (row) => row.devpath },
-                        {
-                            key: 'size',
-                            title: t('Size'),
-                            width: '7rem',
-                            numeric: true,
-                            value: (row) => row.size,
-                            cell: (row) => bytes(row.size),
-                        },
-                        { key: 'used', title: t('Used for'), value: (row) => row.used },
-                        { key: 'model', title: t('Model'), wide: true, value: (row) => row.model },
-                        { key: 'serial', title: t('Serial number'), wide: true, value: (row) => row.serial },
-                    ]}
-                />
-            )}
-        </Show>
-    );
-}
-
-function Journal({ node }: { node: string }) {
-    const lines = useLoad(
-        () => call('GET /nodes/{node}/journal', { node, lastentries: 500 }) as Promise<string[]>,
-        [node],
-        5000,
-    );
-    return (
-        <Show of={lines}>
-            {(rows) => (
-                <pre class="log tall" tabIndex={0} aria-label={t('Journal')}>
-                    {/* Between two cursors; the newest is what one has come for. */}
-                    {rows.slice(1, -1).reverse().join('\n')}
-                </pre>
-            )}
-        </Show>
-    );
-}
-
 export function NodePage({ node, tab }: { node: string; tab: string | undefined }) {
     const row = nodes.value.find((one) => one.node === node);
     const kept =
@@ -444,12 +371,13 @@ export function NodePage({ node, tab }: { node: string; tab: string | undefined 
                 },
                 { id: 'guests', title: t('VMs'), render: () => <Guests node={node} /> },
                 { id: 'storage', title: t('Storage'), render: () => <Storages node={node} /> },
-                { id: 'disks', title: t('Disks'), render: () => <Disks node={node} /> },
+                { id: 'disks', title: t('Disks'), render: () => <NodeDisks node={node} /> },
                 { id: 'replication', title: t('Replication'), render: () => <Replication node={node} /> },
-                { id: 'network', title: t('Network'), render: () => <Network node={node} /> },
+                { id: 'network', title: t('Network'), render: () => <NodeNetwork node={node} /> },
                 firewallTab(node),
+                { id: 'system', title: t('System'), render: () => <NodeSystem node={node} /> },
                 { id: 'services', title: t('Services'), render: () => <Services node={node} /> },
-                { id: 'journal', title: t('Journal'), render: () => <Journal node={node} /> },
+                { id: 'journal', title: t('Journal'), render: () => <NodeJournal node={node} /> },
                 { id: 'tasks', title: t('Task History'), render: () => <TaskHistory node={node} /> },
                 { id: 'permissions', title: t('Permissions'), render: () => <PermissionsOn path={`/nodes/${node}`} /> },
             ]}

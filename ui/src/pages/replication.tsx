@@ -1,6 +1,7 @@
 import { useEffect } from 'preact/hooks';
 import { ApiError, attempt, call } from '../api/call.ts';
 import { budgetOf, isLate, type Copy } from '../core/replication.ts';
+import type { Schemas } from '../core/schema.ts';
 import { bytes, duration, shortTime } from '../core/text.ts';
 import {
     guestOf,
@@ -15,6 +16,7 @@ import {
 import { Button, confirm, Dialog, openDialog } from '../parts/dialog.tsx';
 import { asValues, changes, entered, openForm, unchanged, type Field, type Values } from '../parts/form.tsx';
 import { Show, useLoad } from '../parts/page.tsx';
+import { fieldsOf, schemasOf } from '../parts/schema-form.ts';
 import { Ago, State } from '../parts/status.tsx';
 import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
 import { t } from '../words/words.ts';
@@ -28,6 +30,7 @@ interface Job {
     rate?: number;
     comment?: string;
     disable?: number;
+    sync?: number;
     digest?: string;
 }
 interface JobState extends Copy {
@@ -37,10 +40,15 @@ interface JobState extends Copy {
     fail_count?: number;
     error?: string;
     pid?: number;
+    'sync-reason'?: string;
 }
 
 const EVERY = '*/15';
-const fields = (): Field[] => [
+const fields = (schemas: Schemas): Field[] => [
+    ...fieldsOf(schemas, {
+        sync: { label: t('Synchronous'), kind: 'check', help: t('Each write reaches the target before the VM sees it completed, so a failover loses nothing.') },
+        'sync-timeout': { label: t('Timeout (s)'), when: (values) => values.sync === '1' },
+    }),
     {
         name: 'schedule',
         label: t('Schedule'),
@@ -81,6 +89,8 @@ function Condition({ job, state = {} }: { job: Job; state?: JobState }) {
     if (job.disable) return <State of="disabled" />;
     if (state.error || state.fail_count) return <State of="error" text={state.error} />;
     if (isAway(job)) return <State of="warn" text={t('{node} is down', { node: job.target })} />;
+    if (state['in-sync'] === 1) return <State of="ok" text={t('in sync')} />;
+    if (state['in-sync'] === 0) return <State of="warn" text={t('not in sync: {reason}', { reason: state['sync-reason'] ?? t('unknown') })} />;
     if (isLate(state, now.value))
         return <State of="warn" text={t('late: over {time}', { time: duration(budgetOf(state)) })} />;
     return <State of={state.pid ? 'busy' : state.last_sync ? 'ok' : 'queued'} />;
@@ -100,7 +110,7 @@ function NextRuns({ schedule }: { schedule: string }) {
         </p>
     );
 }
-const preview = (values: Values) => <NextRuns schedule={values.schedule || EVERY} />;
+const preview = (values: Values) => values.sync !== '1' && <NextRuns schedule={values.schedule || EVERY} />;
 
 /** Ids of guests that have an image on a storage of their node alone. */
 async function withLocalDisks(only?: string): Promise<Set<number>> {
@@ -152,6 +162,7 @@ export function Replication({ guest, node }: { guest?: number; node?: string }) 
     /* What a guest may lose changes without an event. */
     useEffect(() => void loadReplications(), []);
     const list = useLoad(() => call('GET /cluster/replication') as Promise<Job[]>, [replications.value], 10_000);
+    const schemas = useLoad(() => schemasOf('POST /cluster/replication')).data ?? {};
     const stateOf = (id: string) => replications.value.find((row) => row.id === id) as JobState | undefined;
     const isShown = (job: Job) =>
         (guest === undefined || Number(job.guest) === guest) &&
@@ -182,7 +193,7 @@ export function Replication({ guest, node }: { guest?: number; node?: string }) 
                     needed: true,
                     options: nodeNames.value.filter((name) => name !== guestOf(chosen ?? 0)?.node),
                 },
-                ...fields(),
+                ...fields(schemas),
             ],
             submit: async ({ guest: vmid, ...values }) => {
                 const taken = new Set((list.data ?? []).map((job) => job.id));
@@ -196,7 +207,7 @@ export function Replication({ guest, node }: { guest?: number; node?: string }) 
         const digest = unchanged(() => call('GET /cluster/replication/{id}', { id: job.id }), job);
         openForm({
             title: t('Replication {id}', { id: job.id }),
-            fields: fields(),
+            fields: fields(schemas),
             preview,
             values: asValues(job),
             submit: async (values, initial) =>
@@ -266,7 +277,7 @@ export function Replication({ guest, node }: { guest?: number; node?: string }) 
                                 title: t('Last sync'),
                                 width: '9rem',
                                 value: (job) => stateOf(job.id)?.last_sync ?? 0,
-                                cell: (job) => <Ago at={stateOf(job.id)?.last_sync} />,
+                                cell: (job) => stateOf(job.id)?.['in-sync'] ? t('just now') : <Ago at={stateOf(job.id)?.last_sync} />,
                             },
                             {
                                 key: 'next',
@@ -306,7 +317,7 @@ export function Replication({ guest, node }: { guest?: number; node?: string }) 
                                 title: t('Schedule'),
                                 width: '8rem',
                                 wide: true,
-                                value: (job) => job.schedule ?? EVERY,
+                                value: (job) => (job.sync ? t('Synchronous') : (job.schedule ?? EVERY)),
                             },
                             {
                                 ...ACTIONS_COLUMN,

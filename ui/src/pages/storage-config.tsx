@@ -11,18 +11,29 @@ import { t } from '../words/words.ts';
 import { Storages } from './storage.tsx';
 
 /** The keys that the form offers, in this order, for each type that has them. */
-const FIELDS: Field[] = [
+const offered = (type?: string): Field[] => [
     { name: 'path', label: t('Directory') },
     { name: 'server', label: t('Server') },
     { name: 'export', label: t('Export') },
     { name: 'portal', label: t('Portal') },
     { name: 'target', label: t('Target') },
-    { name: 'pool', label: t('Pool') },
+    { name: 'pool', label: type === 'zfspool' ? t('ZFS pool') : t('Pool') },
     { name: 'vgname', label: t('Volume group') },
     { name: 'thinpool', label: t('Thin pool') },
     { name: 'monhost', label: t('Monitors') },
-    { name: 'username', label: t('User') },
-    { name: 'password', label: t('Password'), kind: 'password' },
+    { name: 'share', label: t('Share') },
+    { name: 'fs-name', label: t('File system') },
+    { name: 'username', label: type === 'iscsi' ? t('CHAP user') : t('User') },
+    { name: 'password', label: type === 'iscsi' ? t('CHAP secret') : t('Password'), kind: 'password' },
+    { name: 'domain', label: t('Domain') },
+    {
+        name: 'keyring',
+        label: t('Keyring'),
+        kind: 'area',
+        rows: 3,
+        help: t('The keyring or secret of that Ceph user.'),
+    },
+    { name: 'krbd', label: 'KRBD', kind: 'check' },
     { name: 'options', label: t('Mount options'), placeholder: t('none') },
     { name: 'sparse', label: t('Thin provisioning'), kind: 'check' },
     { name: 'shared', label: t('Shared'), kind: 'check', help: t('The same files are there on all nodes.') },
@@ -42,9 +53,11 @@ function fieldsOf(type: StorageType | undefined, exists: boolean): Field[] {
         (key, _, all) => key !== 'path' || !all.includes('server'),
     );
     const optional = type?.optional.split(',') ?? [];
-    return FIELDS.filter(({ name }) => required.includes(name) || optional.includes(name)).map((field) =>
-        required.includes(field.name) ? { ...field, needed: true, fixed: exists } : field,
-    );
+    const isSecret = ({ name }: Field) => name === 'password' || name === 'keyring';
+    return offered(type?.type)
+        .filter(({ name }) => required.includes(name) || optional.includes(name))
+        .map((field) => (exists && isSecret(field) ? { ...field, placeholder: t('unchanged') } : field))
+        .map((field) => (required.includes(field.name) ? { ...field, needed: true, fixed: exists } : field));
 }
 
 interface Definition {

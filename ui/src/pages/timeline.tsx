@@ -18,49 +18,12 @@ import { download } from '../parts/download.ts';
 import { Card, Facts, Show, useLoad } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
 import { Table, type Column } from '../parts/table.tsx';
-import { t } from '../words/words.ts';
+import { said, t } from '../words/words.ts';
 import { FenceDeliveries } from './deliveries.tsx';
 import { Doings } from './doings.tsx';
 import { Outages } from './suspension.tsx';
 
-/** Sentences for what matters most; the rest is shown in the manager's own words. */
-const SENTENCES: Record<string, string> = {
-    'node-state': later('{node}: {from} → {to}'),
-    'service-state': later('{sid}: {from} → {to}'),
-    'service-added': later('{sid} came under HA on {node}'),
-    'service-removed': later('{sid} left HA'),
-    'lock-acquired': later('A lease was taken: {lock}'),
-    'fence-acknowledged': later('{node} is fenced'),
-    'service-recovered': later('{sid} is recovered from {from} on {to}'),
-    'service-runs': later('{sid} runs on {node}'),
-    'service-answers': later('{sid} responds on {node}'),
-    'replica-used': later('{sid} is recovered from its replica on {node}: at most {seconds} s of writes are lost'),
-    'recovery-held': later('{sid} needs your confirmation: its newest replica is older than allowed'),
-    'power-begun': later('The power of {node} is being switched off'),
-    'power-off': later('The power of {node} is off'),
-    'power-failed': later('The power of {node} was not switched off: {reason}'),
-    'no-recovery-node': later('No node can take {sid}'),
-    'move-decided': later('{sid} moves to {to} ({action}: {cause})'),
-    'move-failed': later('The migration of {sid} failed'),
-    'start-failed-relocating': later('{sid} did not start on {node}: it is tried elsewhere'),
-    'start-policy-exhausted': later('{sid} did not start on any node: it is in state error'),
-    notification: later('Notification event for {node}: {kind}'),
-    'crm-command': later('Command: {argv}'),
-    'disarm-complete': later('High availability is disarmed'),
-    rearming: later('High availability is armed again'),
-};
-/** The event crm-status, by the state that the CRM has entered. */
-const CRM_STATES: Record<string, string> = {
-    master: later('{by} became the HA master'),
-    slave: later('{by} is ready to become the HA master'),
-    lost_manager_lock: later('{by} is no longer the HA master: its lease has expired'),
-    wait_for_quorum: later('The CRM of {by} waits for quorum'),
-};
-export function sentence({ name, fields, by }: HaEvent): string {
-    const text = name === 'crm-status' ? CRM_STATES[fields.to ?? ''] : SENTENCES[name];
-    if (text) return t(text, { by, ...fields });
-    return [name, ...Object.entries(fields).map(([key, value]) => `${key}=${value}`)].join(' ');
-}
+export const sentence = (event: HaEvent): string => said(event.sentence ?? event.name);
 
 const SPANS: Record<string, [tone: string, word: string]> = {
     online: ['ok', later('online')],
@@ -374,18 +337,48 @@ function Story({ episode, failovers, first }: { episode: Episode; failovers: rea
     );
 }
 
-function Stories({ decisions, failovers }: { decisions: readonly Decision[]; failovers: readonly Failover[] }) {
-    const [stories, more] = useFirst(episodes(decisions), EPISODES);
-    return stories.length === 0 ? (
-        <div class="empty">
-            <p>{t('The CRM has not made any decision yet.')}</p>
-        </div>
-    ) : (
+function Episodes({
+    title,
+    of,
+    failovers,
+    open,
+}: {
+    title: string;
+    of: readonly Episode[];
+    failovers: readonly Failover[];
+    open: boolean;
+}) {
+    const [shown, more] = useFirst(of, EPISODES);
+    return of.length === 0 ? null : (
         <>
-            {stories.map((episode, n) => (
-                <Story key={episode.from} episode={episode} failovers={failovers} first={n === 0} />
+            <h2 class="section">{title}</h2>
+            {shown.map((episode, n) => (
+                <Story key={episode.from} episode={episode} failovers={failovers} first={open && n === 0} />
             ))}
             {more}
+        </>
+    );
+}
+
+/** Failovers come first, so that routine changes do not push them out of view. */
+function Stories({ decisions, failovers }: { decisions: readonly Decision[]; failovers: readonly Failover[] }) {
+    const all = episodes(decisions);
+    const losses = all.filter(({ failed }) => failed.length > 0);
+    return (
+        <>
+            <Episodes title={t('Failovers')} of={losses} failovers={failovers} open />
+            <Outages />
+            <Episodes
+                title={t('Other changes')}
+                of={all.filter(({ failed }) => failed.length === 0)}
+                failovers={failovers}
+                open={all[0] !== losses[0]}
+            />
+            {all.length === 0 && (
+                <div class="empty">
+                    <p>{t('The CRM has not made any decision yet.')}</p>
+                </div>
+            )}
         </>
     );
 }
@@ -403,7 +396,7 @@ export function Timeline() {
     return (
         <>
             <Doings />
-            <Outages />
+            {list.data === undefined && <Outages />}
             <Show of={list}>{(decisions) => <Stories decisions={decisions} failovers={failovers.data ?? []} />}</Show>
             {away.length > 0 && (
                 <p class="muted">

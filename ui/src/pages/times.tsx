@@ -1,9 +1,12 @@
-import { attempt } from '../api/call.ts';
+import { attempt, call } from '../api/call.ts';
+import { Button, confirm } from '../parts/dialog.tsx';
 import { Icon } from '../parts/icon.tsx';
+import { openMenu, type Action } from '../parts/menu.tsx';
 import { Card, First, useLoad } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
-import { Table } from '../parts/table.tsx';
+import { ACTIONS_COLUMN, Table } from '../parts/table.tsx';
 import { language, t } from '../words/words.ts';
+import { rootOnly } from './fence-devices.tsx';
 
 /** GET /cluster/ha/times; all times are seconds. */
 interface NodeTimes {
@@ -47,10 +50,7 @@ function adviceText({ kind, text, setting, node, ...times }: Advice): string {
                 values,
             );
         case 'watchdog-test':
-            return t(
-                'The watchdog of {node} may fire {late} late. Measure it: ha-manager watchdog-test {node}',
-                values,
-            );
+            return t('The watchdog of {node} may fire {late} late. Test it to measure that.', values);
         case 'watchdog':
             return t('The watchdog of {node} fires up to {late} late, which lengthens its failover.', values);
         case 'raised':
@@ -78,6 +78,29 @@ function Watchdog({ of: watchdog }: { of: NodeTimes['watchdog'] }) {
     return <>{t('{driver}, fired after {fired} with a timeout of {timeout}', values)}</>;
 }
 
+const testWatchdog = (node: string) =>
+    confirm({
+        title: t('Test the watchdog of {node}', { node }),
+        text: t('The watchdog resets {node}. No VM may run there. The result is shown here after the boot.', { node }),
+        action: t('Reset the node'),
+        danger: true,
+        typed: node,
+        run: () => call('POST /nodes/{node}/watchdog-test', { node }),
+    });
+
+const enableSoftdog = (node: string) =>
+    confirm({
+        title: t('Enable the software watchdog of {node}', { node }),
+        text: t('For a node without a hardware watchdog. It then also reboots after any kernel error or lockup.'),
+        action: t('Enable'),
+        run: () => call('POST /nodes/{node}/softdog', { node }),
+    });
+
+const watchdogActions = (node: string): Action[] => [
+    { text: t('Test the watchdog'), off: rootOnly(), run: () => testWatchdog(node) },
+    { text: t('Enable the software watchdog'), off: rootOnly(), run: () => enableSoftdog(node) },
+];
+
 /** The HA times in force on each node, and what would shorten the failover. */
 export function Times() {
     const times = useLoad(() => attempt('GET /cluster/ha/times') as Promise<Answer | undefined>, [], RELOAD_MS).data;
@@ -88,7 +111,9 @@ export function Times() {
             {times['single-link'] === 1 && (
                 <p class="banner warn">
                     <Icon name="warn" />
-                    {t('Corosync has only one link. Add a second one with “pvecm addlink NETWORK”')}
+                    <a class="wrap underlined" href="#/dc/cluster">
+                        {t('Corosync has only one link. Add a second one.')}
+                    </a>
                 </p>
             )}
             <Table<NodeTimes>
@@ -123,6 +148,9 @@ export function Times() {
                         value: (row) => row.watchdog?.driver ?? '',
                         cell: (row) => <Watchdog of={row.watchdog} />,
                     },
+                    {
+                        ...ACTIONS_COLUMN,
+width: '4rem', cell: ({ node }) => <Button kind="quiet" icon="more" label={t('Watchdog of {node}', { node })} onClick={(event) => openMenu(event, watchdogActions(node))} /> },
                 ]}
             />
             {outdated && <p>{t('The times change when {node} has been upgraded.', { node: outdated })}</p>}

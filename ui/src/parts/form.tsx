@@ -19,6 +19,10 @@ export interface Field {
     needed?: boolean;
     min?: number;
     max?: number;
+    /** a number need not be whole */
+    fraction?: boolean;
+    /** offered while typing; any other text is allowed too */
+    suggestions?: readonly string[];
     /** height of an area */
     rows?: number;
     fixed?: boolean;
@@ -169,17 +173,28 @@ function Input({
             );
         default:
             return (
-                <input
-                    {...common}
-                    type={(field.kind ?? 'text') as 'text'}
-                    value={value}
-                    placeholder={field.placeholder}
-                    min={field.min}
-                    max={field.max}
-                    autocomplete={field.kind === 'password' ? 'new-password' : 'off'}
-                    spellcheck={false}
-                    onInput={(event) => set(event.currentTarget.value)}
-                />
+                <>
+                    <input
+                        {...common}
+                        list={field.suggestions && `${id}-list`}
+                        step={field.fraction ? 'any' : undefined}
+                        type={(field.kind ?? 'text') as 'text'}
+                        value={value}
+                        placeholder={field.placeholder}
+                        min={field.min}
+                        max={field.max}
+                        autocomplete={field.kind === 'password' ? 'new-password' : 'off'}
+                        spellcheck={false}
+                        onInput={(event) => set(event.currentTarget.value)}
+                    />
+                    {field.suggestions && (
+                        <datalist id={`${id}-list`}>
+                            {field.suggestions.map((one) => (
+                                <option key={one} value={one} />
+                            ))}
+                        </datalist>
+                    )}
+                </>
             );
     }
 }

@@ -19,6 +19,37 @@ export interface Column<Row> {
 /** What every column of row buttons has; add `width` and `cell`. */
 export const ACTIONS_COLUMN = { key: 'do', title: '', value: () => '' };
 
+/** The column with a row's buttons to edit and to remove it. @off: why they cannot be pressed */
+export const rowActions = <Row,>(
+    name: (row: Row) => string,
+    edit: (row: Row) => void,
+    remove: (row: Row) => void,
+    off?: string | false,
+): Column<Row> => ({
+    ...ACTIONS_COLUMN,
+    width: '6rem',
+    cell: (row) => (
+        <span class="row-actions">
+            <Button
+                kind="quiet"
+                icon="edit"
+                writes
+                off={off}
+                label={t('Edit {key}', { key: name(row) })}
+                onClick={() => edit(row)}
+            />
+            <Button
+                kind="quiet"
+                icon="trash"
+                writes
+                off={off}
+                label={t('Remove {key}', { key: name(row) })}
+                onClick={() => remove(row)}
+            />
+        </span>
+    ),
+});
+
 interface TableProps<Row> {
     label: string;
     columns: readonly Column<Row>[];

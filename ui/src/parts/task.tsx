@@ -46,6 +46,11 @@ const TYPES: Record<string, string> = {
     download: later('Download'),
     clustercreate: later('Create cluster'),
     clusterjoin: later('Join cluster'),
+    clusteraddlink: later('Add a link'),
+    witnesssetup: later('Set up a witness'),
+    witnessremove: later('Remove the witness'),
+    fencetest: later('Test the fence device of'),
+    poolcreate: later('Create on several nodes:'),
     rollingupdate: later('Rolling update'),
     evacuate: later('Empty the node'),
     returnvms: later('Bring the VMs back'),
@@ -214,6 +219,12 @@ export const openTask = (upid: string) => openDialog(() => <TaskDialog upid={upi
 export function follow(answer: unknown): void {
     void loadTasks();
     if (typeof answer === 'string' && answer.startsWith('UPID:')) openTask(answer);
+}
+
+/** Shows a task, and calls @done when it has ended, well or not. */
+export function followThen(upid: string, done: () => void): void {
+    follow(upid);
+    void finished(upid).then(done, done);
 }
 
 /* ------------------------------------------------------------------ notices */

@@ -6,7 +6,6 @@ export const deBackup: Record<string, string> = {
     'Snapshot: the VM keeps running': 'Snapshot: Die VM läuft weiter',
     'Suspend: the VM is paused for a moment': 'Pause: Die VM wird kurz angehalten',
     'Stop: the VM is shut down and started again': 'Stopp: Die VM wird heruntergefahren und neu gestartet',
-    Compression: 'Komprimierung',
     Selection: 'Auswahl',
     'Selected VMs': 'Ausgewählte VMs',
     'The VMs of a pool': 'Die VMs eines Pools',

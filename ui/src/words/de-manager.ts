@@ -1,7 +1,9 @@
 import type { Sayings } from '../core/retell.ts';
+import { deEvents } from './de-events.ts';
 
 /** German for what the HA manager says. tests/ui/words.test.ts finds what it no longer says. */
 export const deManager: Sayings = {
+    ...deEvents,
     /* Why a guest is where it is, and what it waits for. */
     "a fence device to confirm that %s is off: datacenter.cfg says 'fencing: hardware'%t. If it is certainly off: qm recover %s --node-is-off %s":
         "ein Fencing-Gerät, das bestätigt, dass %1 aus ist: datacenter.cfg sagt 'fencing: hardware'%2. Wenn er sicher aus ist: qm recover %3 --node-is-off %4",

@@ -66,5 +66,4 @@ export const deNotify: Record<string, string> = {
     'Invert the result': 'Ergebnis umkehren',
     'New matcher': 'Neue Regel',
     'New target: {type}': 'Neues Ziel: {type}',
-    'Notification event for {node}: {kind}': 'Ereignis zur Benachrichtigung für {node}: {kind}',
 };

@@ -15,8 +15,6 @@ export const deTimes: Record<string, string> = {
         'Die Option „{setting}“ würde das Failover auf {failover} verkürzen.',
     'Corosync’s token is long: {setting} in corosync.conf would allow a failover in {failover}.':
         'Das Token von Corosync ist lang: {setting} in corosync.conf würde ein Failover in {failover} erlauben.',
-    'The watchdog of {node} may fire {late} late. Measure it: ha-manager watchdog-test {node}':
-        'Der Watchdog von {node} kann {late} zu spät auslösen. Zum Messen: ha-manager watchdog-test {node}',
     'The watchdog of {node} fires up to {late} late, which lengthens its failover.':
         'Der Watchdog von {node} löst bis zu {late} zu spät aus; das verlängert sein Failover.',
     'The tolerance is raised to {time}, which Corosync needs to exclude a lost node.':

@@ -1,3 +1,4 @@
+import { deAdmin } from './de-admin.ts';
 import { deFirewall } from './de-firewall.ts';
 import { deBackup } from './de-backup.ts';
 import { deNotify } from './de-notify.ts';
@@ -8,6 +9,7 @@ import { deUpdates } from './de-updates.ts';
 
 /** German, by the English sentence. tests/ui/words.test.ts finds what is missing and what is no longer used. */
 export const de: Record<string, string> = {
+    ...deAdmin,
     ...deFirewall,
     ...deBackup,
     ...deNotify,
@@ -70,7 +72,6 @@ export const de: Record<string, string> = {
     'no response since {time}': 'keine Antwort seit {time}',
     'does not respond': 'antwortet nicht',
     Cache: 'Cache',
-    'Default (none)': 'Vorgabe (keiner)',
     Discard: 'Discard',
     'Pass discards to the storage': 'Discards an den Speicher weitergeben',
     'Ignore discards': 'Discards ignorieren',
@@ -85,7 +86,6 @@ export const de: Record<string, string> = {
     Storage: 'Speicher',
     'as the source': 'wie die Quelle',
     'Create a cluster': 'Cluster erstellen',
-    Form: 'Bilden',
     'This node becomes its first member; others join it.': 'Dieser Knoten wird das erste Mitglied; andere treten bei.',
     'Address of link 0': 'Adresse von Link 0',
     'address of this node': 'Adresse dieses Knotens',
@@ -107,8 +107,6 @@ export const de: Record<string, string> = {
     Copy: 'Kopieren',
     Address: 'Adresse',
     'Quorum device': 'Quorum-Gerät',
-    'With an even number of nodes, a witness on a third host should break ties. On that host run quorate-witnessd setup ADDRESS, then on a node pvecm qdevice setup TOKEN, with the token that it prints.':
-        'Bei einer geraden Zahl von Knoten sollte ein Witness auf einem dritten Host den Gleichstand entscheiden. Führen Sie dort quorate-witnessd setup ADDRESS aus, dann auf einem Knoten pvecm qdevice setup TOKEN mit dem ausgegebenen Token.',
     'ADDRESS is that of the new node on each link.': 'ADDRESS ist die des neuen Knotens in jedem der Netze.',
     '{sid} needs your confirmation: its newest replica is older than allowed':
         '{sid} braucht Ihre Bestätigung: Das neueste Replikat ist älter als erlaubt',
@@ -403,19 +401,10 @@ export const de: Record<string, string> = {
     'Missing features': 'Fehlende Merkmale',
     'x86-64-v2-AES can migrate between most hosts; host is fastest, but migrates only to nodes with all its features.':
         'x86-64-v2-AES kann zwischen den meisten Hosts migrieren; host ist am schnellsten, migriert aber nur auf Knoten mit allen seinen Merkmalen.',
-    'std, virtio, qxl, serial0, none': 'std, virtio, qxl, serial0, none',
-    'q35 or pc, or a version of one': 'q35 oder pc, oder eine Version davon',
-    '{sid} is recovered from {from} on {to}': '{sid} wird von {from} auf {to} wiederhergestellt',
-    '{by} became the HA master': '{by} wurde HA-Master',
-    '{by} is ready to become the HA master': '{by} steht als HA-Master bereit',
-    '{by} is no longer the HA master: its lease has expired':
-        '{by} ist nicht mehr HA-Master: Seine Lease ist abgelaufen',
-    'The CRM of {by} waits for quorum': 'Der CRM von {by} wartet auf Quorum',
     'not listed': 'nicht aufgeführt',
     'not configured': 'nicht konfiguriert',
     'Never on a node that is not listed. Otherwise such nodes are the last resort.':
         'Nie auf einem nicht aufgeführten Knoten. Sonst sind solche Knoten der letzte Ausweg.',
-    'ip=dhcp, or ip=10.0.0.9/24,gw=10.0.0.1': 'ip=dhcp oder ip=10.0.0.9/24,gw=10.0.0.1',
     'No matcher sends fences to a target that has worked, so a failover would go unnoticed.':
         'Kein Matcher sendet Fencing-Meldungen an ein erprobtes Ziel, ein Failover bliebe also unbemerkt.',
     'Start VMs': 'VMs starten',
@@ -526,8 +515,6 @@ export const de: Record<string, string> = {
     'Boot Order': 'Bootreihenfolge',
     'first disk': 'erste Platte',
     off: 'aus',
-    '1 if the agent runs in the guest: clean shutdown, addresses, consistent snapshots':
-        '1, wenn der Agent im Gast läuft: sauberes Herunterfahren, Adressen, konsistente Snapshots',
     Hotplug: 'Hotplug',
     Protection: 'Schutz',
     'Use tablet for pointer': 'Tablet als Zeiger',
@@ -791,26 +778,10 @@ export const de: Record<string, string> = {
     Program: 'Programm',
     Message: 'Meldung',
     'Tasks and log': 'Aufgaben und Log',
-    '{node}: {from} → {to}': '{node}: {from} → {to}',
-    '{sid}: {from} → {to}': '{sid}: {from} → {to}',
-    '{sid} came under HA on {node}': '{sid} kam auf {node} unter HA',
-    '{sid} left HA': '{sid} verließ HA',
-    '{node} is fenced': '{node} ist gefenct',
-    'No node can take {sid}': 'Kein Knoten kann {sid} aufnehmen',
-    '{sid} moves to {to} ({action}: {cause})': '{sid} zieht nach {to} ({action}: {cause})',
-    'The migration of {sid} failed': 'Die Migration von {sid} ist fehlgeschlagen',
-    '{sid} did not start on {node}: it is tried elsewhere':
-        '{sid} startete nicht auf {node}: Es wird anderswo versucht',
-    '{sid} did not start on any node: it is in state error': '{sid} startete nirgends: Fehlerzustand',
-    'Command: {argv}': 'Befehl: {argv}',
-    'High availability is disarmed': 'Hochverfügbarkeit ist entschärft',
-    'High availability is armed again': 'Hochverfügbarkeit ist wieder scharf',
     '{state} from {from} to {to}': '{state} von {from} bis {to}',
     '{node} failed': '{node} fiel aus',
     Changes: 'Änderungen',
     'Download the decision record': 'Entscheidungsprotokoll herunterladen',
-    '{sid} runs on {node}': '{sid} läuft auf {node}',
-    '{sid} responds on {node}': '{sid} antwortet auf {node}',
     'has left the cluster': 'hat den Cluster verlassen',
     'no response yet': 'noch keine Antwort',
     'Last heard': 'Zuletzt gehört',
@@ -1073,11 +1044,6 @@ export const de: Record<string, string> = {
     '{n} {n:is|are} halted': '{n} {n:steht|stehen} still',
     '{n} {n:is|are} paused': '{n} {n:ist|sind} angehalten',
     '{n} {n:has|have} an unknown state': '{n} {n:ist|sind} außer Sicht',
-    '{sid} is recovered from its replica on {node}: at most {seconds} s of writes are lost':
-        '{sid} startet vom Replikat auf {node}: Höchstens {seconds} s an Schreibvorgängen sind verloren',
-    'The power of {node} is being switched off': 'Der Strom von {node} wird abgeschaltet',
-    'The power of {node} is off': 'Der Strom von {node} ist aus',
-    'The power of {node} was not switched off: {reason}': 'Der Strom von {node} wurde nicht abgeschaltet: {reason}',
     fenced: 'gefenct',
     'In maintenance, but {n} {n:VM still runs|VMs still run} here; without HA: {bare}.':
         'In Wartung, aber {n} {n:VM läuft|VMs laufen} noch hier; ohne HA: {bare}.',
@@ -1108,7 +1074,6 @@ export const de: Record<string, string> = {
     '{task} has failed: {why}': '{task} ist fehlgeschlagen: {why}',
     'Import from': 'Importieren aus',
     'Nothing: an empty disk': 'Nichts: eine leere Platte',
-    'Disk images that were uploaded for import.': 'Plattenabbilder, die zum Import hochgeladen wurden.',
     'To import one, upload its disk image to a storage first: the step Disks offers it.':
         'Um einen zu importieren, laden Sie zuerst sein Plattenabbild in einen Speicher: Der Schritt Platten bietet es an.',
     '{storage} has only {size} free.': '{storage} hat nur {size} frei.',
@@ -1121,6 +1086,5 @@ export const de: Record<string, string> = {
         'Die VMs laufen weiter, während sie umziehen; lokale Platten werden kopiert.',
     Safe: 'Sicher',
     '{n} {n:core|cores}': '{n} {n:Kern|Kerne}',
-    'A lease was taken: {lock}': 'Eine Lease wurde genommen: {lock}',
     'Storage {storage} is full on {node}': 'Speicher {storage} ist auf {node} voll',
 };
