@@ -79,6 +79,11 @@ print_moves(JsonObject *answer, const char *which, const char *title)
         printf("  %-12s %s -> %s (%s)\n", q_json_string(move, "sid", ""),
                q_json_string(move, "from", ""), q_json_string(move, "to", ""),
                q_json_string(move, "action", ""));
+        if (json_object_has_member(move, "in-sync")) {
+            printf("    %s\n", q_json_bool(move, "in-sync", false)
+                                   ? "its replica is in sync: no write is lost"
+                                   : "WARN: its replica is not in sync: recent writes are lost");
+        }
         if (json_object_has_member(move, "warning")) {
             printf("    WARN: %s\n", q_json_string(move, "warning", ""));
         }

@@ -71,6 +71,26 @@ tell_diverged(const CliCall *call)
     }
 }
 
+static char *
+state_text(JsonObject *row)
+{
+    bool running = json_object_has_member(row, "pid");
+    const char *reason = q_json_string(row, "sync-reason", NULL);
+
+    if (reason == NULL) {
+        return g_strdup(q_json_bool(row, "in-sync", false) ? "OK, in sync"
+                        : running                          ? "SYNCING"
+                                                           : q_json_string(row, "error", "OK"));
+    }
+    g_autofree char *since = time_text(q_json_int(row, "sync-since", 0));
+    const char *detail = q_json_string(row, running ? "progress" : "error", NULL);
+    bool has_since = json_object_has_member(row, "sync-since");
+    bool has_detail = detail != NULL && strstr(detail, reason) == NULL;
+    return g_strdup_printf("%sout of sync%s%s: %s%s%s", running ? "SYNCING, " : "",
+                           has_since ? " since " : "", has_since ? since : "", reason,
+                           has_detail ? "; " : "", has_detail ? detail : "");
+}
+
 static int
 show_status(const CliCall *call, JsonNode *answer)
 {
@@ -95,11 +115,11 @@ show_status(const CliCall *call, JsonNode *answer)
                 : g_strdup("-");
         g_autofree char *fails =
             g_strdup_printf("%" G_GINT64_FORMAT, q_json_int(row, "fail_count", 0));
+        g_autofree char *state = state_text(row);
 
         printf(form, q_json_string(row, "id", ""),
                q_json_bool(row, "disable", false) ? "No" : "Yes", target, last, next, duration,
-               fails,
-               json_object_has_member(row, "pid") ? "SYNCING" : q_json_string(row, "error", "OK"));
+               fails, state);
     }
     tell_diverged(call);
     return 0;

@@ -4,6 +4,7 @@
 #include "guest/gate_notes.h"
 #include "guest/lifecycle_priv.h"
 #include "guest/nfs_writes.h"
+#include "guest/sync.h"
 #include "guest/writes.h"
 #include "sys/clock.h"
 
@@ -115,6 +116,10 @@ guest_claim(const GuestCall *call, const GuestFile *file, const char *text,
     g_autoptr(CfsTxn) txn = cfs_txn_new();
     g_autoptr(GError) failed = NULL;
 
+    if (!guest_sync_end_in(txn, call->cfs, call->vmid,
+                           "the VM was started, or a task has used its disks", error)) {
+        return false;
+    }
     cfs_txn_if_version(txn, file->path, file->version);
     cfs_txn_if_mig(txn, call->vmid, NULL);
     cfs_txn_if_run(txn, call->vmid, record->kind == GUEST_RECORD_NONE ? NULL : record->start_id);

@@ -10,6 +10,7 @@
 #include "guest/making.h"
 #include "guest/release.h"
 #include "guest/snapshot.h"
+#include "guest/sync.h"
 #include "guest/unfinished.h"
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"
@@ -446,8 +447,10 @@ guest_clone(const GuestCall *call, const GuestClone *clone, GError **error)
     g_autoptr(QFileLock) new_lock =
         lock != NULL ? guest_lock_file(clone->vmid, NEW_LOCK_MS, call->say, call->data, error)
                      : NULL;
+    g_autoptr(QFileLock) unmirrored =
+        new_lock != NULL ? guest_sync_suspend(call->vmid, "a clone", error) : NULL;
 
-    if (new_lock == NULL) {
+    if (unmirrored == NULL) {
         return false;
     }
     cloning.own.vmid = clone->vmid;

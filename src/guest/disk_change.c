@@ -10,6 +10,7 @@
 #include "guest/making.h"
 #include "guest/plug.h"
 #include "guest/release.h"
+#include "guest/sync.h"
 #include "storage/core/type.h"
 #include "storage/core/volume_id.h"
 #include "storage/volume.h"
@@ -21,7 +22,7 @@
 typedef struct {
     const GuestCall *call;
     const char *key;
-    QFileLock *lock;
+    QFileLock *lock, *unmirrored;
     GuestFile *file;
     StorageSet *set;
     GuestHold *hold;
@@ -36,6 +37,7 @@ disk_clear(Disk *disk)
     guest_hold_free(disk->hold);
     g_clear_pointer(&disk->set, storage_set_free);
     guest_file_free(disk->file);
+    q_file_unlock(disk->unmirrored);
     q_file_unlock(disk->lock);
     g_free(disk->volume);
 }
@@ -81,7 +83,8 @@ disk_open(Disk *disk, const char *digest, const char *changed, GError **error)
         disk->hold = guest_hold_take(call, error);
         return disk->hold != NULL;
     }
-    disk->hold = guest_hold_beside(call, error);
+    disk->unmirrored = guest_sync_suspend(call->vmid, "a change of a disk", error);
+    disk->hold = disk->unmirrored != NULL ? guest_hold_beside(call, error) : NULL;
     disk->qmp =
         disk->hold != NULL
                 && guest_disks_answer(disk->set, guest_config_main(disk->file->config), error)

@@ -4,6 +4,7 @@ guest_deps += netd_client_dep
 guest_deps += firewall_dep
 guest_deps += sdn_dep
 guest_deps += notify_dep
+guest_deps += replication_core_dep
 guest = static_library('guest',
   'agent.c', 'backup_lock.c', 'ballooning.c', 'changes.c', 'claim.c', 'clone.c', 'cloudinit.c', 'copy.c', 'devices.c', 'disk_change.c',
   'disks.c', 'file.c', 'firmware.c', 'folders.c', 'gate.c', 'gate_end.c', 'hardware.c', 'history.c', 'hook.c', 'host.c', 'import.c', 'launch.c',
@@ -13,7 +14,7 @@ guest = static_library('guest',
   'addresses.c', 'attach.c',
   'cpu.c', 'pci.c', 'pci_device.c', 'process_setup.c',
   'crash.c', 'kill_mark.c', 'paused.c',
-  'efi_keys.c', 'tpm.c',
+  'efi_keys.c', 'sync.c', 'tpm.c',
   'port_filter.c', 'migrate/connections.c',
   'frozen.c', 'gate_boost.c', 'gate_notes.c', 'nfs_writes.c', 'qmp_fence.c', 'writes.c',
   'migrate/check.c', 'migrate/end.c', 'migrate/memory.c', 'migrate/pace.c', 'migrate/postcopy.c', 'migrate/prepare.c',

@@ -11,6 +11,7 @@
 #include "guest/lifecycle_priv.h"
 #include "guest/nfs_writes.h"
 #include "guest/ports.h"
+#include "guest/sync.h"
 #include "sys/clock.h"
 
 #define LET_GO_MS 15000 /* a guest's answer to the wish to take a device out */
@@ -499,13 +500,44 @@ guest_change_medium(const GuestCall *call, const char *key,
            && put_medium_in(&plug, build.command, key, done ? error : NULL) && done;
 }
 
+static bool
+is_disk(const char *value)
+{
+    return value != NULL && strstr(value, "media=cdrom") == NULL;
+}
+
+/* If the configuration cannot be read, one may be. */
+static bool
+has_pending_disk(const GuestCall *call)
+{
+    g_autoptr(GuestFile) file = guest_file_read(call->cfs, NULL, call->vmid, NULL);
+    g_autoptr(GPtrArray) rows = file != NULL ? guest_pending_rows(file->config) : NULL;
+
+    for (guint i = 0; rows != NULL && i < rows->len; i++) {
+        const GuestPendingRow *row = rows->pdata[i];
+
+        if ((row->pending != NULL || row->removal != 0)
+            && q_matches("(ide|sata|scsi|virtio)\\d+", row->key)
+            && (is_disk(row->pending)
+                || is_disk(guest_get(guest_config_main(file->config), row->key)))) {
+            return true;
+        }
+    }
+    return rows == NULL;
+}
+
 bool
 guest_plug(const GuestCall *call, GError **error)
 {
     GuestCall as_it_runs = *call;
     g_auto(Plug) plug = { 0 };
     g_autoptr(GError) problems = NULL;
+    g_autoptr(QFileLock) unmirrored = NULL;
 
+    if (has_pending_disk(call)
+        && (unmirrored = guest_sync_suspend(call->vmid, "a change of a disk", error)) == NULL) {
+        return false;
+    }
     if (!plug_open(&plug, &as_it_runs, error)) {
         return false;
     }

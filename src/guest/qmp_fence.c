@@ -122,7 +122,8 @@ can_write(const char *query, JsonObject *row)
     const char *id = q_json_string(row, "id", "");
 
     if (strcmp(query, "query-block-jobs") == 0) {
-        return strcmp(q_json_string(row, "type", ""), "backup") != 0;
+        return strcmp(q_json_string(row, "type", ""), "backup") != 0
+               && !g_str_has_prefix(q_json_string(row, "device", ""), "replica-sync-");
     }
     return !g_str_has_prefix(id, "backup-") && !g_str_has_prefix(id, "replica");
 }

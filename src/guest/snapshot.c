@@ -6,6 +6,7 @@
 #include "guest/history.h"
 #include "guest/release.h"
 #include "guest/state.h"
+#include "guest/sync.h"
 #include "guest/tpm.h"
 #include "guest/unfinished.h"
 #include "storage/volume.h"
@@ -434,8 +435,10 @@ guest_snapshot(const GuestCall *call, const char *name, const char *description,
     g_autofree char *state = NULL;
     g_autoptr(QFileLock) lock =
         guest_lock_file(call->vmid, GUEST_LOCK_MS, call->say, call->data, error);
+    g_autoptr(QFileLock) unmirrored =
+        lock != NULL ? guest_sync_suspend(call->vmid, "a snapshot", error) : NULL;
 
-    if (lock == NULL || !begin(&work, description, with_ram, &state, &file, error)) {
+    if (unmirrored == NULL || !begin(&work, description, with_ram, &state, &file, error)) {
         return false;
     }
     bool done = work.running
@@ -468,9 +471,11 @@ guest_snapshot_delete(const GuestCall *call, const char *name, bool force, GErro
     g_auto(Work) work = { .call = call, .name = name };
     g_autoptr(QFileLock) lock = NULL;
     g_autoptr(GuestFile) file = guest_read_locked(call, &lock, error);
+    g_autoptr(QFileLock) unmirrored =
+        file != NULL ? guest_sync_suspend(call->vmid, "the removal of a snapshot", error) : NULL;
     g_autoptr(GuestHold) hold = NULL;
 
-    if (file == NULL) {
+    if (unmirrored == NULL) {
         return false;
     }
     const GuestSection *section = guest_config_snapshot(file->config, name);

@@ -2,6 +2,7 @@
 #include "guest/hold.h"
 #include "guest/release.h"
 #include "guest/state.h"
+#include "guest/sync.h"
 #include "guest/unfinished.h"
 
 /*
@@ -155,10 +156,12 @@ guest_suspend(const GuestCall *call, const char *storage, GError **error)
 {
     g_autoptr(QFileLock) lock = NULL;
     g_autoptr(GuestFile) file = guest_read_locked(call, &lock, error);
-    g_autoptr(StorageSet) set =
-        file != NULL && check(call, file, error) && guest_copies_settle(call, file, error)
-            ? storage_set_read(call->cfs, error)
-            : NULL;
+    g_autoptr(QFileLock) unmirrored = file != NULL && check(call, file, error)
+                                          ? guest_sync_suspend(call->vmid, "hibernation", error)
+                                          : NULL;
+    g_autoptr(StorageSet) set = unmirrored != NULL && guest_copies_settle(call, file, error)
+                                    ? storage_set_read(call->cfs, error)
+                                    : NULL;
     g_autofree char *volume = set != NULL ? begin(call, set, file, storage, error) : NULL;
     g_autoptr(GError) failed = NULL;
     g_autofree char *path =

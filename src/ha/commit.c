@@ -2,6 +2,7 @@
 #include <string.h>
 #include "base/section_config.h"
 #include "guest/core/config.h"
+#include "replication/core/sync.h"
 
 #define RESOURCES "ha/resources.cfg"
 
@@ -130,6 +131,10 @@ recover(Build *build, const HaChange *change, GError **error)
         cfs_txn_if_version(build->txn, from, change->version);
     } else if (!write_unlocked(build, from, change->version, error)) {
         return false;
+    }
+    if (change->sync_version != 0) { /* Y3: the source has not continued alone meanwhile */
+        g_autofree char *record = sync_record_path(vmid);
+        cfs_txn_if_version(build->txn, record, change->sync_version);
     }
     if (change->fenced) {
         cfs_txn_if_fenced(build->txn, change->node, to_cfs(change->generation));

@@ -180,3 +180,29 @@ ha_fitness_apply(HaConfig *config, const GuestNeeds *needs, const GPtrArray *nod
     config->leaves = end_names(fitness.leaves);
     config->no_uplink = end_names(fitness.no_uplink);
 }
+
+void
+ha_fitness_apply_sync(HaConfig *config, const SyncRecord *record, uint64_t version,
+                      const GPtrArray *nodes)
+{
+    for (guint i = 0; i < nodes->len; i++) {
+        const GuestNode *node = nodes->pdata[i];
+        GuestReplica replica;
+
+        if (g_strcmp0(node->name, record->target) != 0
+            || !guest_node_replica(node, ha_sid_vmid(config->sid), &replica)) {
+            continue;
+        }
+        SyncFacts facts = { .owner = config->node,
+                            .start_id = config->run != NULL ? config->run->start_id : NULL,
+                            .node = node->name,
+                            .session = replica.session };
+        if (sync_record_holds(record, &facts)) {
+            ha_copies_sync(config->copies, node->name, version, NULL);
+        } else {
+            ha_copies_sync(config->copies, node->name, 0,
+                           record->reason != NULL ? record->reason
+                                                  : "its node has not confirmed that yet");
+        }
+    }
+}

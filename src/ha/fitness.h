@@ -1,6 +1,7 @@
 #pragma once
 #include "needs/needs.h"
 #include "ha/core/env.h"
+#include "replication/core/sync.h"
 
 /**
  * ha_fitness_apply:
@@ -13,3 +14,8 @@
  */
 void ha_fitness_apply(HaConfig *config, const GuestNeeds *needs, const GPtrArray *nodes,
                       bool leaves_lost_storage);
+
+/** ha_fitness_apply_sync: after that, for a VM with copies: whether one of them is in sync.
+ *  @version: of the file that holds @record */
+void ha_fitness_apply_sync(HaConfig *config, const SyncRecord *record, uint64_t version,
+                           const GPtrArray *nodes);

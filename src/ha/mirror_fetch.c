@@ -62,7 +62,8 @@ is_status_path(const char *path)
 static void
 want_path(HaMirror *mirror, const char *path)
 {
-    if (g_strv_contains(single_files, path) || ha_is_guest_path(path) || is_status_path(path)) {
+    if (g_strv_contains(single_files, path) || mirror_is_listed_path(path)
+        || is_status_path(path)) {
         mirror_want(mirror, ASK_FILE, path);
     }
     if (strcmp(path, "corosync.conf") == 0 || strcmp(path, "nodes") == 0) {
@@ -92,6 +93,7 @@ want_all(HaMirror *mirror)
     mirror_want(mirror, ASK_QUORUM, NULL);
     mirror_want(mirror, ASK_MEMBERS, NULL);
     mirror_want(mirror, ASK_NODES, NULL);
+    mirror_want(mirror, ASK_GUESTS, SYNC_RECORD_DIR);
     mirror_want(mirror, ASK_RECORDS, NULL);
     pump(mirror);
 }

@@ -1,5 +1,6 @@
 #pragma once
 #include "ha/mirror.h"
+#include "replication/core/sync.h"
 
 /*
  * mirror_fetch.c decides what to request from cfsd and when, mirror_store.c stores the responses,
@@ -62,5 +63,6 @@ void mirror_want(HaMirror *mirror, AskKind kind, const char *path);
 void mirror_want_of_all(HaMirror *mirror, const char *key); /* a status key of every node */
 
 /* mirror_store.c */
+bool mirror_is_listed_path(const char *path); /* a file that ASK_GUESTS finds */
 void mirror_take(HaMirror *mirror, const Ask *ask, JsonObject *ok); /* @ok: NULL if not found */
 void mirror_file_free(gpointer data);

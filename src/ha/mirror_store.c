@@ -56,6 +56,12 @@ forget_missing(HaMirror *mirror, const char *folder, GHashTable *present)
     }
 }
 
+bool
+mirror_is_listed_path(const char *path)
+{
+    return ha_is_guest_path(path) || g_str_has_prefix(path, SYNC_RECORD_DIR "/");
+}
+
 static void
 take_guests(HaMirror *mirror, const char *folder, JsonObject *ok)
 {
@@ -67,7 +73,7 @@ take_guests(HaMirror *mirror, const char *folder, JsonObject *ok)
         char *path = g_strdup_printf("%s/%s", folder, q_json_string(row, "name", ""));
         const HaFile *old = g_hash_table_lookup(mirror->files, path);
 
-        if (ha_is_guest_path(path)
+        if (mirror_is_listed_path(path)
             && (old == NULL || old->version != (uint64_t)q_json_int(row, "version", 0))) {
             mirror_want(mirror, ASK_FILE, path);
         }

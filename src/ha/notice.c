@@ -63,6 +63,9 @@ recovery_row(const HaEvent *event, const HaEvent *replica)
 
         json_object_set_int_member(row, "lost",
                                    fields != NULL ? q_json_int(fields, "seconds", -1) : -1);
+        if (ha_event_kind(replica) == HA_EVENT_COPY_IN_SYNC) {
+            json_object_set_int_member(row, "in-sync", 1);
+        }
     }
     return row;
 }
@@ -94,7 +97,8 @@ ha_notice_add(CfsTxn *txn, const HaCommit *commit, const char *node)
 
         if (ha_event_kind(event) == HA_EVENT_NOTIFICATION) {
             json_array_add_object_element(fences, fence_row(commit, event));
-        } else if (ha_event_kind(event) == HA_EVENT_COPY_USED) {
+        } else if (ha_event_kind(event) == HA_EVENT_COPY_USED
+                   || ha_event_kind(event) == HA_EVENT_COPY_IN_SYNC) {
             replica = event;
         } else if (is_recovery(event)) {
             json_array_add_object_element(recovered, recovery_row(event, replica));

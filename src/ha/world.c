@@ -496,6 +496,19 @@ is_to_leave(const QSectionConfig *resources, const HaConfig *config)
 }
 
 static void
+add_sync(HaConfig *config, const HaMirror *mirror, const GPtrArray *nodes)
+{
+    g_autofree char *path =
+        config->copies != NULL ? sync_record_path(ha_sid_vmid(config->sid)) : NULL;
+    const HaFile *file = path != NULL ? ha_mirror_file(mirror, path) : NULL;
+
+    if (file != NULL) {
+        g_autoptr(SyncRecord) record = sync_record_parse(file->text);
+        ha_fitness_apply_sync(config, record, file->version, nodes);
+    }
+}
+
+static void
 add_fitness(HaWorld *world, const HaMirror *mirror)
 {
     const HaFile *storage_cfg = ha_mirror_file(mirror, "storage.cfg");
@@ -531,6 +544,7 @@ add_fitness(HaWorld *world, const HaMirror *mirror)
         if (file != NULL) {
             ha_fitness_apply(config, guest_facts(file, path)->needs, nodes,
                              any_gone && is_to_leave(resources, config));
+            add_sync(config, mirror, nodes);
         }
     }
 }

@@ -202,6 +202,30 @@ add_old_replica(NotifyFindings *findings, const MonitorJob *job, int64_t age_s, 
     notify_findings_add(findings, key, 0, 0, event, end);
 }
 
+/* Operations on a VM leave sync for some seconds. */
+static void
+add_out_of_sync(NotifyFindings *findings, const MonitorJob *job)
+{
+    enum { DELAY_MS = 60000 };
+    g_autofree char *vmid = g_strdup_printf("%u", job->vmid);
+    g_autofree char *key = g_strdup_printf("replica/%s/sync", vmid);
+    g_autofree char *title = g_strdup_printf("The replica of VM %s is not in sync", vmid);
+    g_autofree char *end =
+        g_strdup_printf("The replica of VM %s is in sync, or not synchronous any more", vmid);
+    g_autofree char *body =
+        g_strdup_printf("The synchronous replica of VM %s, on node '%s', is not in sync: %s\n"
+                        "A failover would lose writes.\n\n"
+                        "For the state of job %s, run on the VM's node: pvesr status\n",
+                        vmid, job->target, job->sync_reason, job->id);
+    NotifyEvent *event =
+        notify_event_new("replica-sync", job->source != NULL ? job->source : job->target,
+                         NOTIFY_WARNING, title, body);
+
+    notify_event_set_field(event, "vmid", vmid);
+    notify_event_set_field(event, "job-id", job->id);
+    notify_findings_add(findings, key, DELAY_MS, 0, event, end);
+}
+
 bool
 monitor_check_replicas(const MonitorCluster *cluster, NotifyFindings *findings)
 {
@@ -213,7 +237,11 @@ monitor_check_replicas(const MonitorCluster *cluster, NotifyFindings *findings)
 
         for (; i < jobs->len && ((MonitorJob *)jobs->pdata[i])->vmid == newest->vmid; i++) {
             const MonitorJob *job = jobs->pdata[i];
+
             newest = job->replica_s > newest->replica_s ? job : newest;
+            if (job->sync && !job->in_sync) {
+                add_out_of_sync(findings, job);
+            }
         }
         int64_t age_s = cluster->now_s - newest->replica_s;
         if (newest->replica_s == 0) {

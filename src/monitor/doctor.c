@@ -70,6 +70,7 @@ remedy_of(const char *check)
         { "ha-error",    "Fix the cause that 'ha-manager explain' names, then set the resource to disabled, and back to started." },
         { "ha-held",     "'ha-manager explain' shows what the recovery waits for." },
         { "storage",     "Check the storage's server and the network to it: pvesm status" },
+        { "replica-sync", "Run 'pvesr status' on the VM's node, and check the job's target." },
         { "replica-age", "Run 'pvesr status' on the VM's node, and fix the job or shorten its schedule." },
         { "certificate", "Renew it with 'pvecm updatecerts --force', or install a new custom certificate." },
     };

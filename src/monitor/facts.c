@@ -9,6 +9,7 @@
 #include "replication/files.h"
 #include "replication/schedule.h"
 #include "replication/status.h"
+#include "replication/sync_record.h"
 #include "sys/clock.h"
 
 MonitorCluster *
@@ -145,6 +146,7 @@ job_free(gpointer data)
 
     g_free(job->id);
     g_free(job->target);
+    g_free(job->sync_reason);
     g_free(job->source);
     g_free(job);
 }
@@ -260,6 +262,23 @@ set_max_loss(const MonitorCluster *cluster, GPtrArray *jobs, const GPtrArray *co
     return text != NULL;
 }
 
+static void
+take_sync(const MonitorCluster *cluster, GPtrArray *jobs, const GPtrArray *configured)
+{
+    for (guint i = 0; i < jobs->len; i++) {
+        MonitorJob *job = jobs->pdata[i];
+
+        job->sync = sync_job_is_active(configured->pdata[i]);
+        if (job->sync) {
+            g_autoptr(SyncRecord) record = sync_job_status(cluster->cfs, configured->pdata[i]);
+
+            job->in_sync = record->in_sync;
+            job->sync_reason = g_strdup(record->reason);
+            job->replica_s = job->in_sync ? cluster->now_s : job->replica_s;
+        }
+    }
+}
+
 GPtrArray *
 monitor_jobs(const MonitorCluster *cluster, GError **error)
 {
@@ -285,5 +304,6 @@ monitor_jobs(const MonitorCluster *cluster, GError **error)
         take_sources(cluster, &g_array_index(cluster->nodes, MonitorNode, i), by_id);
         take_replicas(cluster, &g_array_index(cluster->nodes, MonitorNode, i), jobs);
     }
+    take_sync(cluster, jobs, configured);
     return set_max_loss(cluster, jobs, configured, error) ? g_steal_pointer(&jobs) : NULL;
 }

@@ -278,6 +278,7 @@ guest_node_replica(const GuestNode *node, uint32_t vmid, GuestReplica *replica)
         .time_s = q_json_int(row, "time", q_json_int(row, "partial_time", 0)),
         .max_loss_s = q_json_int(row, "max_loss", DEFAULT_MAX_LOSS_S),
         .doubt = q_json_string(row, "doubt", NULL),
+        .session = q_json_string(row, "session", NULL),
         .outdated = q_json_string(row, "outdated", NULL),
         .tags = q_json_string(row, "has", json_object_has_member(row, "time") ? NULL : ""),
     };

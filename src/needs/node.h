@@ -86,6 +86,7 @@ typedef struct {
     const char *doubt;    /* (nullable): why its disks may be of different times */
     const char *outdated; /* (nullable): the rollback, resize or replacement that it predates */
     const char *tags;     /* (nullable): guest_replica_tag() of each volume; NULL: it has all */
+    const char *session;  /* (nullable): of a synchronous job */
 } GuestReplica;
 
 /**

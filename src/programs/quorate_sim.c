@@ -5,6 +5,7 @@
 #include "sim/ha.h"
 #include "sim/partial.h"
 #include "sim/replay.h"
+#include "sim/sync.h"
 #include "sim/usage.h"
 
 enum { EXIT_USAGE = 255 };
@@ -30,6 +31,7 @@ static const Word words[] = {
     { "exhaustive", fast_exhaustive_main, "links|pairs [--slice N/M] [--out FILE]",
       "all histories of one form" },
     { "partial", sim_partial_main, "[--seeds N] [--first S] [--trace]", "random histories of partial partitions" },
+    { "sync", sim_sync_main, "[--seeds N] [--first S] [--trace]", "random histories of synchronous replication" },
     { "cfs", sim_cfs_main, "--seeds N [--first S] [--nodes N] [--hours H] [--faults LIST] [--trace FILE] "
       "[OPTION...]", "random histories of the cluster filesystem; cfs --help has all options" },
 };

@@ -167,6 +167,27 @@ runs(Qmp *qmp)
            && q_json_bool(json_node_get_object(answer), "running", false);
 }
 
+bool
+replication_capture_pause(Qmp *qmp, uint32_t vmid, GError **error)
+{
+    g_autofree char *note = note_path(vmid, PAUSED);
+
+    return !runs(qmp)
+           || (q_file_write_atomic(note, "", 0, 0600, error)
+               && qmp_do(qmp, "stop", NULL, QMP_COMMAND_MS, error));
+}
+
+void
+replication_capture_resume(uint32_t vmid)
+{
+    g_autofree char *note = note_path(vmid, PAUSED);
+    g_autoptr(Qmp) qmp = is_noted(vmid, PAUSED) ? qmp_connect(vmid, QMP_CONNECT_MS, NULL) : NULL;
+
+    if (qmp != NULL && qmp_do(qmp, "cont", NULL, QMP_COMMAND_MS, NULL)) {
+        unlink(note);
+    }
+}
+
 /* ------------------------------------------------------------------ snapshots of the storage */
 
 static bool

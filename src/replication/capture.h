@@ -1,5 +1,6 @@
 #pragma once
 #include "guest/core/config.h"
+#include "guest/qmp.h"
 #include "replication/image.h"
 #include "replication/transfer.h"
 #include "storage/storage.h"
@@ -80,6 +81,11 @@ void replication_capture_end(ReplicationCapture *capture, bool complete);
  * guest's QEMU does not do it: ask again. */
 bool replication_capture_tidy(uint32_t vmid, StorageSet *set, const GuestSection *config,
                               GError **error);
+
+/** replication_capture_pause: pauses a running guest until replication_capture_resume(), or until
+ *  replication_capture_tidy() if the caller dies. The caller holds guest_lock_moving(). */
+bool replication_capture_pause(Qmp *qmp, uint32_t vmid, GError **error);
+void replication_capture_resume(uint32_t vmid);
 
 /** replication_capture_is_paused: a guest was stopped for a capture, whose end is not on record. */
 bool replication_capture_is_paused(uint32_t vmid);

@@ -6,6 +6,7 @@
 #include "guest/core/volumes.h"
 #include "guest/disks.h"
 #include "guest/file.h"
+#include "guest/sync.h"
 #include "replication/image.h"
 #include "replication/points.h"
 #include "replication/stale.h"
@@ -48,12 +49,29 @@ end_receiver(uint32_t vmid)
         return;
     }
     int64_t end_ms = q_clock_mono_ms() + RECEIVER_END_MS;
-    while (q_process_alive(pid, ticks) && q_clock_mono_ms() < end_ms) {
+    bool was_alive = q_process_alive(pid, ticks);
+    /* Y4: a qemu-nbd of its group may still be writing. */
+    while (was_alive && (q_process_alive(pid, ticks) || kill(-pid, 0) == 0)
+           && q_clock_mono_ms() < end_ms) {
         kill(-pid, SIGKILL);
         kill(pid, SIGKILL); /* one from before an upgrade leads no group */
         g_usleep(10 * 1000);
     }
     unlink(path);
+}
+
+void
+replica_end_session_receiver(uint32_t vmid)
+{
+    g_autoptr(GPtrArray) replicas = replica_list(vmid);
+
+    for (guint i = 0; i < replicas->len; i++) {
+        const Replica *replica = replicas->pdata[i];
+
+        if (replica->in_session && replica->state == REPLICA_IDLE) {
+            end_receiver(vmid);
+        }
+    }
 }
 
 /* ------------------------------------------------------------------ disks of two instants */
@@ -313,11 +331,29 @@ claim(Replica *replica, StorageSet *set, const GuestConfig *config, GPtrArray *v
     }
     g_autofree char *time = time_text(replica->now.time_s);
     g_autofree char *line =
-        g_strdup_printf("starting from the replica of %s (job %s, %" G_GINT64_FORMAT " s ago)",
-                        time, replica->job, MAX(q_clock_wall_s() - replica->now.time_s, 0));
+        replica->lossless
+            ? g_strdup_printf(
+                "starting from the replica of job %s, which was in sync: no write is lost",
+                replica->job)
+            : g_strdup_printf("starting from the replica of %s (job %s, %" G_GINT64_FORMAT
+                              " s ago)",
+                              time, replica->job, MAX(q_clock_wall_s() - replica->now.time_s, 0));
     say(line, data);
     points_warn_missing(set, config, replica, say, data);
     return replica_adopt(replica, volumes, error);
+}
+
+/* The start has not ended the record yet. */
+static bool
+was_in_sync(CfsClient *cfs, const Replica *replica)
+{
+    g_autoptr(SyncRecord) record =
+        replica->state == REPLICA_IDLE ? guest_sync_read(cfs, replica->vmid, NULL, NULL) : NULL;
+
+    return record != NULL
+           && sync_record_holds(record, &(SyncFacts){ .owner = replica->source,
+                                                      .node = cfs_client_node(cfs),
+                                                      .session = replica_session(replica) });
 }
 
 bool
@@ -350,6 +386,7 @@ replica_claim(CfsClient *cfs, uint32_t vmid, void (*say)(const char *line, gpoin
         }
         g_autoptr(GPtrArray) volumes = guest_disks_owned(file->config, vmid);
         warn_if_outdated(replica, &context, volumes, say, data);
+        replica->lossless = replica->lossless || was_in_sync(cfs, replica);
         if (!claim(replica, set, file->config, volumes, say, data, error)) {
             return false;
         }
@@ -367,7 +404,8 @@ replica_settle_own(CfsClient *cfs, uint32_t vmid, GError **error)
         const Replica *replica = seen->pdata[i];
 
         unclaimed = unclaimed || replica->state != REPLICA_PROMOTED;
-        receiving = receiving || replica_duty(replica) != REPLICA_NOTHING_TO_DO;
+        receiving =
+            receiving || replica->in_session || replica_duty(replica) != REPLICA_NOTHING_TO_DO;
     }
     if (!unclaimed) {
         return true;

@@ -1,4 +1,5 @@
 #include "replication/files.h"
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 #include "cfs/queries.h"
@@ -80,6 +81,20 @@ char *
 replication_log_path(const char *job)
 {
     return g_build_filename(REPLICATION_LOG_DIR, job, NULL);
+}
+
+void
+replication_log_append(const char *job, const char *line)
+{
+    g_autoptr(GDateTime) now = g_date_time_new_now_local();
+    g_autofree char *time = g_date_time_format(now, "%Y-%m-%d %H:%M:%S");
+    g_autofree char *path = replication_log_path(job);
+    FILE *log = fopen(path, "ae");
+
+    if (log != NULL) {
+        fprintf(log, "%s %s: %s\n", time, job, line);
+        fclose(log);
+    }
 }
 
 static char *

@@ -23,6 +23,9 @@ bool replication_check_here(CfsClient *cfs, const ReplicationJob *job, GError **
 
 char *replication_log_path(const char *job); /* (transfer full) */
 
+/** replication_log_append: a line after those of the last run; a failure is ignored. */
+void replication_log_append(const char *job, const char *line);
+
 /** replication_sign_path: (transfer full): a file beside @image, in which the source leaves a word
  *  while the target looks at what it has: who finds it there has no copy, but the same folder. */
 char *replication_sign_path(const char *image);

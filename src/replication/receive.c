@@ -241,6 +241,9 @@ begin_answer(const Receiver *receiver, const char *generation, int64_t seq)
     }
     json_object_set_array_member(answer, "volumes", rows);
     json_object_set_object_member(answer, "snapshots", receive_answer_offers(receiver));
+    if (receiver->session != NULL) {
+        json_object_set_string_member(answer, "boot", cfs_client_boot(receiver->cfs));
+    }
     if (receiver->aside != NULL) {
         json_object_set_string_member(answer, "diverged", receiver->aside);
     }
@@ -395,6 +398,7 @@ begin(Receiver *receiver, GError **error)
     replica_identify(receiver->replica, receiver->serial, receiver->context.created_s);
     receiver->in_place =
         receiver->number == REPLICATION_MOVING && q_json_bool(request, "in-place", false);
+    receiver->session = g_strdup(q_json_string(request, "session", NULL));
     receiver->sign = q_json_string(request, "sign", NULL);
     if (!receive_work_long(receiver, succeed, error) || !read_begin(receiver, request, error)
         || !receive_work_long(receiver, receive_set_aside, error)) {
@@ -553,13 +557,16 @@ finish(Receiver *receiver, const ReplicationMessage *message, GError **error)
             && !receive_work_long(receiver, count_changes, error))) {
         return false;
     }
-    if (receiver->aside != NULL && !receiver->aside_is_more
-        && !q_json_bool(request, "differed", true)) {
-        /* It held nothing that is not here too. */
+    bool is_same = !receiver->aside_is_more && !q_json_bool(request, "differed", true);
+    bool lossless = !receiver->aside_has_snapshots && q_json_bool(request, "lossless", false);
+    if (receiver->aside != NULL && (is_same || lossless)) {
+        /* It held nothing that is not here too, or only writes that never completed (Y7). */
         diverged_discard(receiver->set, receiver->cfs, receiver->aside, NULL);
     }
     g_autoptr(JsonObject) answer = json_object_new();
-    return replication_send_json(receiver->stream, REPLICATION_OK, answer, error);
+    return (receiver->session == NULL || receive_sync_begin(receiver, error))
+           && replication_send_json(receiver->stream, REPLICATION_OK, answer, error)
+           && (receiver->session == NULL || receive_sync_serve(receiver, error));
 }
 
 static bool
@@ -607,6 +614,9 @@ open_store(Receiver *receiver, GError **error)
     if (receiver->cfs == NULL || !check_source(receiver, true, error)
         || (!receiver->arrived && !check_job(receiver, error))) {
         return false;
+    }
+    if (!receiver->arrived) {
+        replica_end_session_receiver(receiver->vmid);
     }
     receiver->set = storage_set_read(receiver->cfs, error);
     receiver->lock = receiver->set != NULL ? replica_lock(receiver->vmid, LOCK_MS, error) : NULL;
@@ -736,5 +746,6 @@ replication_receive_main(const char *job, const char *source)
     }
     replication_stream_free(receiver.stream);
     replica_context_clear(&receiver.context);
+    g_free(receiver.session);
     return done ? 0 : 1;
 }

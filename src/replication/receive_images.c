@@ -79,6 +79,9 @@ set_volume_aside(Receiver *receiver, const Volume *volume, GError **error)
     if (is_larger || volume->offered != NULL || snapshots == NULL || snapshots->len > 0) {
         receiver->aside_is_more = true;
     }
+    if (is_larger || (volume->offered == NULL && (snapshots == NULL || snapshots->len > 0))) {
+        receiver->aside_has_snapshots = true;
+    }
     if (!diverged_keep(receiver->set, receiver->cfs, receiver->aside, volume->volid, error)) {
         return false;
     }

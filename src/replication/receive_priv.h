@@ -32,9 +32,11 @@ typedef struct {
     int64_t serial; /* position in the VM's disk history that this run replicates */
     GPtrArray *volumes;
     const char *job, *source;
-    char *aside;        /* name of what was set aside for this run, or NULL */
-    bool aside_is_more; /* it holds what no comparison of blocks sees */
-    const char *sign;   /* that the source has left beside its disks, while we begin */
+    char *aside;              /* name of what was set aside for this run, or NULL */
+    bool aside_is_more;       /* it holds what no comparison of blocks sees */
+    const char *sign;         /* that the source has left beside its disks, while we begin */
+    char *session;            /* (nullable): of a synchronous job, whose writes follow the run */
+    bool aside_has_snapshots; /* that do not come back with the replica */
     uint32_t vmid, number;
     bool arrived;  /* the guest is on this node already */
     bool over;     /* nothing comes after the first word */
@@ -71,3 +73,7 @@ bool receive_check_point(const Receiver *receiver, const char *point,
                          GError **error); /* all have it */
 /** receive_prune: when the new generation is in place: snapshots that the source has no more. */
 bool receive_prune(Receiver *receiver, GError **error);
+
+/* receive_sync.c */
+bool receive_sync_begin(Receiver *receiver, GError **error); /* when the run is applied */
+bool receive_sync_serve(Receiver *receiver, GError **error); /* until the session ends */

@@ -28,6 +28,13 @@ failure_event(const ReplicationJob *job, const ReplicationState *state)
         "Failure count: %d\n\n"
         "Error:\n%s\n",
         job->id, job->target, job->schedule, last, next, state->fail_count, state->error);
+    if (job->sync) {
+        g_free(message);
+        message = g_strdup_printf("Synchronous replication job '%s' with target '%s' failed!\n\n"
+                                  "The replica is not in sync: a failover would lose the writes "
+                                  "since %s.\nFailure count: %d\n\nError:\n%s\n",
+                                  job->id, job->target, last, state->fail_count, state->error);
+    }
     NotifyEvent *event = notify_event_new("replication", node, NOTIFY_ERROR, title, message);
 
     notify_event_set_field(event, "job-id", job->id);

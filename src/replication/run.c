@@ -11,6 +11,7 @@
 #include "replication/claim.h"
 #include "replication/core/plan.h"
 #include "replication/points.h"
+#include "replication/store.h"
 #include "replication/volumes.h"
 #include "storage/activation.h"
 #include "storage/zfs_cache.h"
@@ -282,6 +283,7 @@ run_ask_target(Run *run, GError **error)
     replication_stream_cancel_by(run->stream, run->run->cancel);
     json_object_set_boolean_member(request, "in-place", run->in_place);
     json_object_set_int_member(request, "serial", run->serial);
+    q_json_set_optional(request, "session", run->run->session);
     run->begun = ask_with_sign(run, request, error);
     if (run->begun == NULL) {
         return false;
@@ -292,6 +294,11 @@ run_ask_target(Run *run, GError **error)
     }
     if (!look_at_answers(run, error)) {
         return false;
+    }
+    if (run->run->session != NULL && q_json_string(run->begun, "boot", NULL) == NULL) {
+        return q_set_error(error, Q_ERROR_UNSUPPORTED,
+                           "node '%s' cannot replicate synchronously: upgrade it",
+                           run->job->target);
     }
     run->base = g_strdup(q_json_string(run->begun, "generation", NULL));
     run->seq = MAX(q_json_int(run->begun, "seq", 0), run->state.seq) + 1;
@@ -385,6 +392,16 @@ send_volume(Run *run, ReplicationCapture *capture, guint n, GError **error)
     return true;
 }
 
+/* Y7: the VM came here from the target, by a replica that was in sync. */
+static bool
+was_lossless(const Run *run)
+{
+    g_autoptr(Replica) replica = replica_read(run->job->vmid, run->job->id);
+
+    return replica->state == REPLICA_PROMOTED && replica->lossless
+           && g_strcmp0(replica->source, run->job->target) == 0;
+}
+
 bool
 run_say_finished(Run *run, GError **error)
 {
@@ -395,6 +412,9 @@ run_say_finished(Run *run, GError **error)
     json_object_set_string_member(request, "point", run->point);
     json_object_set_int_member(request, "time", run->time_s);
     json_object_set_boolean_member(request, "differed", run->figures.changed_bytes > 0);
+    if (was_lossless(run)) {
+        json_object_set_boolean_member(request, "lossless", TRUE);
+    }
     return replication_send_json(run->stream, REPLICATION_FINISH, request, error);
 }
 
@@ -441,7 +461,7 @@ copy(Run *run, GError **error)
     ReplicationAsk ask = run_capture_ask(run);
 
     ask.unchanged = same ? run->state.unchanged : NULL;
-    ask.freeze = !run->run->moving && guest_agent_may_freeze(ask.config)
+    ask.freeze = !run->run->moving && !run->job->sync && guest_agent_may_freeze(ask.config)
                  && replication_should_freeze(&run->state, run->started_s);
     run->froze = ask.freeze;
     ReplicationCapture *capture = replication_capture(&ask, error);
@@ -584,9 +604,12 @@ work(Run *run, GError **error)
         return false;
     }
     say_start(run);
-    run->chains =
-        g_hash_table_new_full(g_str_hash, g_str_equal, NULL, (GDestroyNotify)g_ptr_array_unref);
-    if (!run_ask_target(run, error) || !run_agree_on_snapshots(run, error) || !copy(run, error)) {
+    if (!run->run->as_blocks) {
+        run->chains =
+            g_hash_table_new_full(g_str_hash, g_str_equal, NULL, (GDestroyNotify)g_ptr_array_unref);
+    }
+    if (!run_ask_target(run, error) || (run->chains != NULL && !run_agree_on_snapshots(run, error))
+        || !copy(run, error)) {
         return false;
     }
     g_autofree char *sent =
@@ -635,7 +658,7 @@ open_log(Run *run)
     g_autofree char *path = replication_log_path(run->job->id);
 
     if (q_file_make_dir(REPLICATION_LOG_DIR, 0755, NULL)) {
-        run->log = fopen(path, "we");
+        run->log = fopen(path, run->run->continues ? "ae" : "we");
     }
 }
 

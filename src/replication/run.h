@@ -23,6 +23,10 @@ typedef struct {
     GuestPace *pace;         /* (nullable): of a migration, whose memory has the same limit */
     GCancellable *cancel;    /* (nullable) */
     uint64_t *changed_bytes; /* (out) (optional) */
+    /* Of a synchronous job. */
+    bool as_blocks; /* no storage snapshots: the target has them, and QEMU has a dirty bitmap */
+    bool continues; /* the job's log is appended to */
+    const char *session; /* (nullable): the stream stays open for the guest's writes */
 } ReplicationRun;
 
 /**

@@ -265,6 +265,9 @@ remove_unused(Run *run)
 void
 run_end_snapshots(Run *run, bool complete)
 {
+    if (run->chains == NULL) {
+        return;
+    }
     if (complete && !run->run->moving) {
         remove_unused(run);
     }

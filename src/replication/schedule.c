@@ -17,6 +17,8 @@
 #include "replication/report.h"
 #include "replication/orphan.h"
 #include "replication/store.h"
+#include "replication/sync_record.h"
+#include "replication/sync_schedule.h"
 #include "sys/clock.h"
 #include "sys/log.h"
 
@@ -145,7 +147,7 @@ add_due(GHashTable *busy, GArray *due, const ReplicationJob *job, GHashTable *on
 {
     g_auto(ReplicationState) state = { 0 };
 
-    if ((job->disabled && job->remove_job == NULL)
+    if (((job->disabled || job->sync) && job->remove_job == NULL)
         || (busy != NULL && g_hash_table_contains(busy, GUINT_TO_POINTER(job->vmid)))) {
         return;
     }
@@ -325,9 +327,10 @@ job_times(const ReplicationJob *job, GHashTable *online, GTimeZone *zone)
     replication_read_state(job->id, &state);
     json_array_add_int_element(pair, (int64_t)(state.duration_s * 1000));
     json_array_add_int_element(
-        pair, job->disabled ? 0
-                            : replication_next(job, &state,
-                                               g_hash_table_contains(online, job->target), zone));
+        pair,
+        job->disabled || job->sync
+            ? 0
+            : replication_next(job, &state, g_hash_table_contains(online, job->target), zone));
     return pair;
 }
 
@@ -356,7 +359,10 @@ tell_jobs(ReplicationSchedule *schedule, CfsClient *cfs, GPtrArray *jobs, const 
     for (guint i = 0; i < jobs->len; i++) {
         const ReplicationJob *job = jobs->pdata[i];
         if (is_here(turn->here, job->vmid)) {
-            json_array_add_object_element(rows, job_status(job, turn->node));
+            JsonObject *row = job_status(job, turn->node);
+
+            sync_job_put_status(cfs, job, row);
+            json_array_add_object_element(rows, row);
         }
     }
     bool none = json_array_get_length(rows) == 0;
@@ -523,11 +529,13 @@ look_in_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancel
             g_autoptr(GHashTable) online = cfs_online_nodes(cfs);
             welcome_back(look->schedule, jobs, &turn, online);
             catch_up(look->schedule, cfs, jobs, &turn);
+            sync_schedule(cfs, jobs, here, online);
             g_autoptr(GPtrArray) due = choose(jobs, &turn, look->busy, online);
             for (guint i = 0; i < due->len; i++) {
                 add_due_job(look, due->pdata[i]);
             }
         }
+        sync_schedule_orphans(cfs, jobs);
         add_left(look);
         find_whole(look, jobs);
         look->workers = look->start->len > 0 ? datacenter_max_workers(cfs, WORKERS) : WORKERS;

@@ -156,6 +156,10 @@ row_of(CfsClient *cfs, StorageSet *set, GPtrArray *jobs, Replica *replica, bool 
     } else {
         describe(row, replica, &context, set, file->config);
         json_object_set_int_member(row, "max_loss", max_loss_s(jobs, replica));
+        const ReplicationJob *job = replication_jobs_find(jobs, replica->job);
+        if (job != NULL && job->sync && !json_object_has_member(row, "wants_run")) {
+            put_string(row, "session", replica_session(replica));
+        }
     }
     return row;
 }

@@ -155,8 +155,9 @@ replica_image_now(const Replica *replica, const char *volid, const char *path)
 {
     const char *mark = replica->marks != NULL ? q_json_string(replica->marks, volid, NULL) : NULL;
     g_autofree char *found = mark != NULL ? replication_image_mark(path) : NULL;
+    ReplicaImage image = replica_image_since(mark, found);
 
-    return replica_image_since(mark, found);
+    return replica->in_session && image == REPLICA_IMAGE_CHANGED ? REPLICA_IMAGE_AS_LEFT : image;
 }
 
 /* What @changes hold may all have to go where the image has none yet. */
@@ -323,6 +324,9 @@ replica_mark(Replica *replica, StorageSet *set)
 bool
 replica_is_as_left(const Replica *replica, const char *volid, const char *path)
 {
+    if (replica->in_session) {
+        return replica_image_now(replica, volid, path) == REPLICA_IMAGE_AS_LEFT;
+    }
     const char *left = replica->marks != NULL ? q_json_string(replica->marks, volid, NULL) : NULL;
     g_autofree char *mark = left != NULL ? replication_image_mark(path) : NULL;
 

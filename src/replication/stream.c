@@ -2,7 +2,7 @@
 #include <string.h>
 #include "sys/clock.h"
 
-enum { HEAD_BYTES = 24, SLICE_MS = 100, DRAIN_MS = 30000 };
+enum { HEAD_BYTES = 24, SLICE_MS = 100, DRAIN_MS = 30000, RECORD_BYTES = 16 * 1024 };
 
 struct ReplicationStream {
     GIOStream *whole; /* or NULL */
@@ -183,15 +183,20 @@ bool
 replication_send(ReplicationStream *stream, ReplicationKind kind, uint32_t volume, uint64_t offset,
                  uint64_t length, const void *payload, GError **error)
 {
-    guint8 head[HEAD_BYTES];
+    guint8 head[RECORD_BYTES]; /* a small payload shares its TLS record */
+    size_t joined = payload != NULL && length <= sizeof head - HEAD_BYTES ? length : 0;
     g_autoptr(GError) cause = NULL;
 
     put(head, kind, 4);
     put(head + 4, volume, 4);
     put(head + 8, offset, 8);
     put(head + 16, length, 8);
-    if (!g_output_stream_write_all(stream->output, head, HEAD_BYTES, NULL, stream->cancel, &cause)
-        || (payload != NULL
+    if (joined > 0) {
+        memcpy(head + HEAD_BYTES, payload, joined);
+    }
+    if (!g_output_stream_write_all(stream->output, head, HEAD_BYTES + joined, NULL, stream->cancel,
+                                   &cause)
+        || (payload != NULL && length > joined
             && !g_output_stream_write_all(stream->output, payload, length, NULL, stream->cancel,
                                           &cause))) {
         q_set_error(error, code_of(cause), "the other node has closed the connection: %s",
@@ -234,7 +239,8 @@ read_all(ReplicationStream *stream, void *buffer, gsize length, GError **error)
 static bool
 has_payload(ReplicationKind kind)
 {
-    return kind != REPLICATION_ZERO && kind != REPLICATION_HASH && kind != REPLICATION_WAIT;
+    return kind != REPLICATION_ZERO && kind != REPLICATION_HASH && kind != REPLICATION_WAIT
+           && kind != REPLICATION_ACKNOWLEDGE;
 }
 
 bool
@@ -249,7 +255,7 @@ replication_receive(ReplicationStream *stream, ReplicationMessage *message, GErr
                                      .volume = (uint32_t)take(head + 4, 4),
                                      .offset = take(head + 8, 8),
                                      .length = take(head + 16, 8) };
-    if (message->kind < REPLICATION_BEGIN || message->kind > REPLICATION_SNAPSHOT
+    if (message->kind < REPLICATION_BEGIN || message->kind > REPLICATION_ACKNOWLEDGE
         || (has_payload(message->kind) && message->length > REPLICATION_PAYLOAD_MAX)) {
         return q_set_error(error, Q_ERROR_INVALID, "unexpected message from the other node");
     }
@@ -316,6 +322,22 @@ replication_answer_json(ReplicationStream *stream, GError **error)
     const char *text = payload != NULL ? g_bytes_get_data(payload, &length) : NULL;
 
     return text != NULL ? q_json_parse_object(text, (gssize)length, error) : NULL;
+}
+
+bool
+replication_acknowledgement(ReplicationStream *stream, uint64_t *number, GError **error)
+{
+    g_auto(ReplicationMessage) message = { 0 };
+
+    if (!replication_receive(stream, &message, error)) {
+        return false;
+    }
+    if (message.kind == REPLICATION_FAILED) {
+        return take_complaint(&message, error);
+    }
+    *number = message.offset;
+    return message.kind == REPLICATION_ACKNOWLEDGE
+           || q_set_error(error, Q_ERROR_INVALID, "unexpected message from the other node");
 }
 
 void

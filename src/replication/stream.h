@@ -25,6 +25,9 @@ typedef enum {
     /* from the source, of a volume that the target takes as snapshots */
     REPLICATION_SNAPSHOT, /* JSON: volume, name, base; answered. Then what the storage sends, as
                            * DATA, and WAIT while it is silent; an empty DATA ends it; answered */
+    /* A synchronous session follows FINISH: DATA, ZERO and MARK, numbered from 1 in order. */
+    REPLICATION_MARK, /* from the source. Offset: its time; payload: a new generation, or empty */
+    REPLICATION_ACKNOWLEDGE, /* from the target. Offset: the last message on disk; no payload */
 } ReplicationKind;
 
 enum {
@@ -74,6 +77,9 @@ bool replication_receive(ReplicationStream *stream, ReplicationMessage *message,
  *  complains of becomes the error. Returns: the payload */
 GBytes *replication_answer(ReplicationStream *stream, ReplicationKind kind, GError **error);
 JsonObject *replication_answer_json(ReplicationStream *stream, GError **error); /* of an OK */
+
+/** replication_acknowledgement: waits for the next ACKNOWLEDGE. Another thread may send. */
+bool replication_acknowledgement(ReplicationStream *stream, uint64_t *number, GError **error);
 
 /** replication_drain: throws away what still comes, for a while: the other side reads a complaint
  *  only when it has said what it was about to say. */

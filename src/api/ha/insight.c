@@ -91,6 +91,13 @@ add_loss(JsonArray *decisions, JsonArray *why)
                     "it was recovered from its replica on %s; at most %d s of writes are lost",
                     node, lost_s);
                 json_array_add_string_element(why, line);
+            } else if (sscanf(json_array_get_string_element(events, k),
+                              "replica-in-sync sid=%*s node=%63s", node)
+                       == 1) {
+                g_autofree char *line = g_strdup_printf(
+                    "it was recovered from its replica on %s, which was in sync: no write is lost",
+                    node);
+                json_array_add_string_element(why, line);
             }
         }
     }
@@ -283,7 +290,7 @@ static const ApiColumn what_if_columns[] = {
     { "quorate", API_BOOLEAN, .doc = "Whether a majority of votes remains." },
     { "settled", API_BOOLEAN, .doc = "Whether the placement became stable." },
     { "pending", API_ANY, .doc = "Migrations that would happen anyway." },
-    { "moves", API_ANY, .doc = "Moves that follow: sid, from, to, action, warning." },
+    { "moves", API_ANY, .doc = "Moves that follow: sid, from, to, action, warning, in-sync." },
     { "unplaced", API_ANY, .doc = "Resources that would not run, with the reason for each node." },
     { "staying", API_ANY, .optional = true,
       .doc = "Resources that cannot leave the nodes entering maintenance, with the reason for each "

@@ -78,7 +78,7 @@ typedef struct {
                   .check = check_loss, .doc_type = "auto|unlimited|SECONDS",                       \
                   .doc =                                                                           \
                       "Maximum age of a replica that the VM may be recovered from; auto: three "   \
-                      "replication intervals, and at least a minute."),                            \
+                      "replication intervals, and at least a minute; 0: only a replica in sync."), \
         API_PARAM(ResourceArgs, storage_loss, API_ENUM, API_NAME("storage-loss"),                  \
                   .optional = true, .def = "report", API_VALUES("report", "relocate"),             \
                   .doc = "Action when a storage of its disks is lost for 30 s: the VM "            \

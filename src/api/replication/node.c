@@ -6,6 +6,7 @@
 #include "replication/core/plan.h"
 #include "replication/capture.h"
 #include "replication/files.h"
+#include "replication/sync_record.h"
 #include "replication/volumes.h"
 #include "sys/clock.h"
 
@@ -117,7 +118,14 @@ status_json(CfsClient *cfs, const ReplicationJob *job, bool target_online)
         json_object_set_int_member(row, "pid", state.pid);
         q_json_set_optional(row, "progress", state.progress);
     }
-    put_lag(cfs, job, &state, row);
+    sync_job_put_status(cfs, job, row);
+    if (q_json_bool(row, "in-sync", false)) {
+        json_object_set_int_member(row, "next_sync", 0);
+        json_object_set_int_member(row, "age", 0);
+        json_object_set_int_member(row, "lag", 0);
+    } else {
+        put_lag(cfs, job, &state, row);
+    }
     return row;
 }
 
@@ -192,6 +200,12 @@ static const ApiParam status_params[] = {
         { "fail_count", API_INTEGER, .doc = "Runs that failed since the last successful one." },   \
         { "error", API_STRING, .optional = true, .doc = "Why the last run failed." },              \
         { "progress", API_STRING, .optional = true, .doc = "Progress of a long run." },            \
+        { "sync", API_BOOLEAN, .optional = true, .doc = "The job is synchronous." },               \
+        { "in-sync", API_BOOLEAN, .optional = true,                                                \
+          .doc = "The replica has every completed write." },                                       \
+        { "sync-since", API_INTEGER, .optional = true, .renderer = "timestamp",                    \
+          .doc = "When in-sync last changed." },                                                   \
+        { "sync-reason", API_STRING, .optional = true, .doc = "Why the replica is not in sync." }, \
         { "pid", API_INTEGER, .optional = true, .doc = "Process ID of the current run." },         \
     {                                                                                              \
         0                                                                                          \

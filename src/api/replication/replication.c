@@ -6,16 +6,18 @@
 #include "replication/core/calendar.h"
 #include "replication/files.h"
 #include "replication/points.h"
+#include "replication/sync_record.h"
 #include "replication/volumes.h"
 #include "sys/clock.h"
 
 /* The jobs of the cluster: /cluster/replication. Who may see a guest sees its jobs; who may
  * replicate it changes them. */
 
-static const char *const number_keys[] = { "rate", NULL };
-static const char *const boolean_keys[] = { "disable", NULL };
-static const char *const optional_keys[] = { "comment", "disable",    "rate", "schedule",
-                                             "source",  "remove_job", NULL };
+static const char *const number_keys[] = { "rate", "sync-timeout", NULL };
+static const char *const boolean_keys[] = { "disable", "sync", NULL };
+static const char *const optional_keys[] = { "comment",  "disable",      "rate",
+                                             "schedule", "source",       "remove_job",
+                                             "sync",     "sync-timeout", NULL };
 
 typedef struct {
     char *id;
@@ -26,7 +28,8 @@ typedef struct {
     char *source;
     char *remove_job;
     double rate;
-    bool disable;
+    bool disable, sync;
+    int64_t sync_timeout;
     char **delete;
     char *digest;
     bool keep, force;
@@ -72,6 +75,12 @@ check_schedule(const char *name, const char *value, GError **error)
         API_PARAM(JobArgs, comment, API_STRING, .optional = true, .max_length = 4096,              \
                   .doc = "Free-form description."),                                                \
         API_PARAM(JobArgs, disable, API_BOOLEAN, .optional = true, .doc = "The job is disabled."), \
+        API_PARAM(JobArgs, sync, API_BOOLEAN, .optional = true,                                    \
+                  .doc = "Replicate synchronously: a write completes when the target has it."),    \
+        API_PARAM(JobArgs, sync_timeout, API_INTEGER, API_NAME("sync-timeout"), .optional = true,  \
+                  .def = G_STRINGIFY(REPLICATION_SYNC_TIMEOUT_S), API_MIN(1),                      \
+                  API_MAX(REPLICATION_SYNC_TIMEOUT_MAX_S),                                         \
+                  .doc = "Seconds that a write waits for the target before the VM leaves sync."),  \
         API_PARAM(JobArgs, source, API_NODE, .optional = true,                                     \
                   .doc = "Source node; set automatically."),                                       \
         API_PARAM(JobArgs, remove_job, API_ENUM, .optional = true, API_VALUES("local", "full"),    \
@@ -181,6 +190,8 @@ static const ApiColumn job_columns[] = {
     { "rate", API_NUMBER, .optional = true, .doc = "Limit in MB/s." },
     { "source", API_STRING, .optional = true, .doc = "Node that had the VM last." },
     { "disable", API_BOOLEAN, .optional = true, .doc = "The job is disabled." },
+    { "sync", API_BOOLEAN, .optional = true, .doc = "The job is synchronous." },
+    { "sync-timeout", API_INTEGER, .optional = true, .doc = "In seconds; 5 if not given." },
     { "remove_job", API_STRING, .optional = true, .doc = "It is being removed." },
     { "comment", API_STRING, .optional = true, .doc = "Free-form description." },
     { 0 },
@@ -243,12 +254,41 @@ apply_settings(ApiCall *call, const JobArgs *args, QSection *section)
     if (api_given(call, "disable")) {
         q_section_set(section, "disable", args->disable ? "1" : NULL);
     }
+    if (api_given(call, "sync")) {
+        q_section_set(section, "sync", args->sync ? "1" : NULL);
+    }
+    if (api_given(call, "sync-timeout")) {
+        g_autofree char *seconds = g_strdup_printf("%" G_GINT64_FORMAT, args->sync_timeout);
+        q_section_set(section, "sync-timeout", seconds);
+    }
     if (api_given(call, "source")) {
         q_section_set(section, "source", args->source);
     }
     if (api_given(call, "remove_job")) {
         q_section_set(section, "remove_job", args->remove_job);
     }
+}
+
+/* Before the settings are applied. A job that is synchronous already can always be sent back. */
+static bool
+check_sync(CfsClient *cfs, const HaSections *jobs, const JobArgs *args, GError **error)
+{
+    g_autoptr(GPtrArray) present = replication_jobs(jobs->config, NULL);
+    uint32_t vmid = 0;
+    g_autofree char *id = replication_id_parse(args->id, &vmid, NULL);
+    g_autoptr(GError) cause = NULL;
+
+    for (guint i = 0; args->sync && i < present->len; i++) {
+        const ReplicationJob *job = present->pdata[i];
+
+        if (job->vmid == vmid && job->sync) {
+            return strcmp(job->id, id) == 0
+                   || api_blame(error, "sync", "VM %u already has the synchronous job '%s'", vmid,
+                                job->id);
+        }
+    }
+    return !args->sync || sync_check_nodes(cfs, &cause)
+           || api_blame(error, "sync", "%s", cause->message);
 }
 
 /* A copy must be possible: a disk that is here alone, on storages that the target has as well. */
@@ -333,7 +373,8 @@ add_job(ApiCall *call, CfsClient *cfs, const JobArgs *args, GError **error)
         return api_blame(error, "id", "job '%s' already exists", id);
     }
     if (!check_target(call, cfs, jobs, node, args->target, vmid, error)
-        || !check_volumes(call, cfs, node, args->target, vmid, error)) {
+        || !check_volumes(call, cfs, node, args->target, vmid, error)
+        || !check_sync(cfs, jobs, args, error)) {
         return false;
     }
     QSection *section = q_section_config_add(jobs->config, "local", id, error);
@@ -405,6 +446,7 @@ update_run(ApiCall *call, const void *data, GError **error)
     g_autoptr(HaSections) jobs = ha_sections_read(cfs, REPLICATION_CFG, error);
     QSection *section = jobs != NULL ? find_job(jobs, args->id, error) : NULL;
     if (section == NULL || !ha_sections_check_digest(jobs, args->digest, error)
+        || !check_sync(cfs, jobs, args, error)
         || !ha_delete_keys(call, section, args->delete, optional_keys, error)) {
         return NULL;
     }

@@ -7,6 +7,9 @@
 #include "replication/report.h"
 #include "replication/run.h"
 #include "replication/schedule.h"
+#include "replication/sync_record.h"
+#include "replication/sync_session.h"
+#include "sys/log.h"
 
 /* Runs of jobs, in the process that asks for them: the scheduler's, or an administrator's. */
 
@@ -14,6 +17,7 @@ typedef struct {
     char *id;
     bool verbose;
     bool mail;
+    bool session;
 } RunArgs;
 
 static const ApiParam run_params[] = {
@@ -22,6 +26,8 @@ static const ApiParam run_params[] = {
     API_PARAM(RunArgs, verbose, API_BOOLEAN, .optional = true, .def = "0", .doc = "Print its log."),
     API_PARAM(RunArgs, mail, API_BOOLEAN, .optional = true, .def = "0",
               .doc = "Send a notification for each job that fails; not with a single job."),
+    API_PARAM(RunArgs, session, API_BOOLEAN, .optional = true, .def = "0",
+              .doc = "For the scheduler: keep a synchronous job in sync, until it leaves sync."),
     { 0 },
 };
 
@@ -37,6 +43,18 @@ run_job(ApiCall *call, CfsClient *cfs, const ReplicationJob *job, bool verbose, 
                            .say = verbose ? ops_say : NULL };
 
     return replication_run(&run, error);
+}
+
+static bool
+run_session(ApiCall *call, CfsClient *cfs, const ReplicationJob *job, uint32_t vmid, GError **error)
+{
+    g_autofree char *network = datacenter_network(cfs, "replication");
+    ReplicationRun run = {
+        .cfs = cfs, .job = job, .open = stream_open, .network = network, .data = api_ops(call)
+    };
+
+    q_log_init("quorate-sync");
+    return sync_session_run(&run, vmid, error);
 }
 
 /* No job, but what is left of a guest's move from here. */
@@ -64,6 +82,9 @@ run_one(ApiCall *call, CfsClient *cfs, const RunArgs *args, GError **error)
     if (jobs == NULL) {
         return false;
     }
+    if (args->session && id != NULL) {
+        return run_session(call, cfs, job, vmid, error);
+    }
     if (args->mail) {
         return api_blame(error, "mail", "not with a single job: its failure is told here");
     }
@@ -73,7 +94,9 @@ run_one(ApiCall *call, CfsClient *cfs, const RunArgs *args, GError **error)
     if (job->disabled && job->remove_job == NULL) {
         return q_set_error(error, Q_ERROR_CONFLICT, "job '%s' is disabled", job->id);
     }
-    return replication_check_here(cfs, job, error) && run_job(call, cfs, job, args->verbose, error);
+    return replication_check_here(cfs, job, error)
+           && (sync_job_is_active(job) ? sync_job_wait(cfs, job, error)
+                                       : run_job(call, cfs, job, args->verbose, error));
 }
 
 /* One after the other; a failure is that of its job alone. */

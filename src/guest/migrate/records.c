@@ -1,6 +1,7 @@
 #include <syslog.h>
 #include "guest/core/volumes.h"
 #include "guest/migrate/migrate_priv.h"
+#include "guest/sync.h"
 
 /* The records of a migration: what is committed, and the two updates that end it (S47). */
 
@@ -91,6 +92,9 @@ migrate_commit(const Migration *migration, bool if_dead, GError **error)
     }
     if (if_dead) {
         cfs_txn_if_dead(txn, migration->vmid);
+    }
+    if (!guest_sync_end_in(txn, migration->cfs, migration->vmid, "the VM was migrated", error)) {
+        return false;
     }
     cfs_txn_rename(txn, from, to);
     cfs_txn_write(txn, to, text);

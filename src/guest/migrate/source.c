@@ -5,6 +5,7 @@
 #include "guest/core/volumes.h"
 #include "guest/making.h"
 #include "guest/migrate/source_priv.h"
+#include "guest/sync.h"
 #include "guest/unfinished.h"
 #include "sys/clock.h"
 
@@ -301,8 +302,10 @@ guest_migrate(const GuestMigrate *job, GError **error)
     g_autoptr(QFileLock) lock =
         guest_lock_file(call->vmid, GUEST_LOCK_MS, call->say, call->data, error);
 
+    g_autoptr(QFileLock) unmirrored =
+        lock != NULL ? guest_sync_suspend(call->vmid, "a migration", error) : NULL;
     g_autoptr(QFileLock) moving =
-        lock != NULL ? guest_lock_moving(call->vmid, GUEST_MOVING_MS, error) : NULL;
+        unmirrored != NULL ? guest_lock_moving(call->vmid, GUEST_MOVING_MS, error) : NULL;
     if (moving == NULL) {
         return false;
     }

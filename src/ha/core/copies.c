@@ -8,6 +8,7 @@ copy_free(gpointer data)
     HaCopy *copy = data;
 
     g_free(copy->doubt);
+    g_free(copy->out_of_sync);
     g_free(copy);
 }
 
@@ -36,6 +37,26 @@ ha_copies_doubt(GHashTable *copies, const char *node, const char *why)
         g_free(copy->doubt);
         copy->doubt = g_strdup(why);
     }
+}
+
+void
+ha_copies_sync(GHashTable *copies, const char *node, uint64_t version, const char *out_of_sync)
+{
+    HaCopy *copy = g_hash_table_lookup(copies, node);
+
+    if (copy != NULL) {
+        copy->sync_version = version;
+        g_free(copy->out_of_sync);
+        copy->out_of_sync = g_strdup(out_of_sync);
+    }
+}
+
+uint64_t
+ha_copies_sync_version(GHashTable *copies, const char *node)
+{
+    const HaCopy *copy = copies != NULL ? g_hash_table_lookup(copies, node) : NULL;
+
+    return copy != NULL && copy->doubt == NULL ? copy->sync_version : 0;
 }
 
 const char *
@@ -67,6 +88,7 @@ ha_copies_copy(GHashTable *copies)
         const HaCopy *copy = value;
         ha_copies_add(copied, node, copy->time_s, copy->max_loss_s);
         ha_copies_doubt(copied, node, copy->doubt);
+        ha_copies_sync(copied, node, copy->sync_version, copy->out_of_sync);
     }
     return copied;
 }
@@ -83,10 +105,11 @@ newness(GHashTable *copies, const char *at, const char *node)
     const HaCopy *copy = g_hash_table_lookup(copies, node);
 
     /* One that is certain but too old can be gone on from after a word; it comes first. */
-    return g_strcmp0(at, node) == 0 ? G_MAXINT64
-           : copy == NULL           ? 0
-           : copy->doubt != NULL    ? 1
-                                    : copy->time_s;
+    return g_strcmp0(at, node) == 0  ? G_MAXINT64
+           : copy == NULL            ? 0
+           : copy->doubt != NULL     ? 1
+           : copy->sync_version != 0 ? G_MAXINT64 - 1
+                                     : copy->time_s;
 }
 
 /* Each copy may be of another schedule. What the rarest of them may lose, any may: else a guest
@@ -112,13 +135,14 @@ ha_copies_loss(GHashTable *copies, const char *at, const char *node, int64_t now
         copies != NULL && g_strcmp0(at, node) != 0 ? g_hash_table_lookup(copies, node) : NULL;
 
     *held = false;
-    if (copy == NULL)
+    if (copy == NULL || ha_copies_sync_version(copies, node) != 0)
         return 0;
     int64_t loss_s = MAX(now_s - copy->time_s, 0);
     int64_t most_s = copy->max_loss_s == HA_LOSS_UNLIMITED ? HA_LOSS_UNLIMITED
                      : max_loss_s == HA_LOSS_AUTO          ? auto_loss(copies)
                                                            : max_loss_s;
-    *held = copy->doubt != NULL || (most_s != HA_LOSS_UNLIMITED && loss_s > most_s);
+    *held = copy->doubt != NULL || most_s == HA_LOSS_ZERO
+            || (most_s != HA_LOSS_UNLIMITED && loss_s > most_s);
     return loss_s;
 }
 
@@ -166,8 +190,8 @@ ha_loss_parse(const char *text, int64_t *max_loss_s)
         *max_loss_s = HA_LOSS_AUTO;
     else if (strcmp(text, "unlimited") == 0)
         *max_loss_s = HA_LOSS_UNLIMITED;
-    else if (g_ascii_string_to_unsigned(text, 10, 1, G_MAXINT32, &seconds, NULL))
-        *max_loss_s = (int64_t)seconds;
+    else if (g_ascii_string_to_unsigned(text, 10, 0, G_MAXINT32, &seconds, NULL))
+        *max_loss_s = seconds > 0 ? (int64_t)seconds : HA_LOSS_ZERO;
     else
         return false;
     return true;

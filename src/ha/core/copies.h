@@ -13,16 +13,24 @@ typedef struct {
     int64_t max_loss_s; /* three scheduled runs; the most of all copies is what `auto` means.
                          * Unlimited: somebody has looked at it and said that it may be used */
     char *doubt; /* why its disks may be of two instants, and what to do; NULL: they are not */
+    uint64_t sync_version; /* of the record that says that it is in sync; 0: it is not */
+    char *out_of_sync;     /* (nullable): why a synchronous replica is not */
 } HaCopy;
 
 /* What a service may lose, beside a number of seconds. */
 #define HA_LOSS_AUTO 0
 #define HA_LOSS_UNLIMITED (-1)
+#define HA_LOSS_ZERO (-2) /* only a replica that is in sync may be used */
 
 GHashTable *ha_copies_new(void);
 void ha_copies_add(GHashTable *copies, const char *node, int64_t time_s, int64_t max_loss_s);
 /** ha_copies_doubt: nothing goes on from the copy on @node until somebody has looked at it */
 void ha_copies_doubt(GHashTable *copies, const char *node, const char *why);
+/** ha_copies_sync: sets both fields of the copy on @node, if there is one */
+void ha_copies_sync(GHashTable *copies, const char *node, uint64_t version,
+                    const char *out_of_sync);
+/** ha_copies_sync_version: @copies (nullable). Returns: 0 unless the copy on @node is in sync */
+uint64_t ha_copies_sync_version(GHashTable *copies, const char *node);
 GHashTable *ha_copies_copy(GHashTable *copies); /* NULL for NULL */
 
 /** ha_copies_doubtful: borrowed: why, if there are copies, and each is in doubt; else NULL */
@@ -41,5 +49,5 @@ int64_t ha_copies_loss(GHashTable *copies, const char *at, const char *node, int
 void ha_copies_keep_newest(GHashTable *copies, const char *at, int64_t now_s, int64_t max_loss_s,
                            GPtrArray *nodes);
 
-/** ha_loss_parse: "auto", "unlimited" or seconds, from 1 on. */
+/** ha_loss_parse: "auto", "unlimited" or seconds. */
 bool ha_loss_parse(const char *text, int64_t *max_loss_s);

@@ -315,6 +315,7 @@ typedef struct {
     HaGeneration generation;
     HaGeneration fenced_at; /* OFF: of the lease */
     uint64_t lineage;
+    uint64_t sync_version; /* RECOVER to a replica that is in sync: of that record; else 0 */
 } HaChange;
 
 typedef struct {

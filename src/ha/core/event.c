@@ -119,6 +119,7 @@ static const struct { const char *name; HaLevel level; const char *text; } kinds
     [HA_EVENT_LEASE_GIVEN] = { "lease-given", HA_INFO, "node {node} may take its lease again" },
     [HA_EVENT_RECOVERY_UNPROVEN] = { "recovery-unproven", HA_ERR, "service {sid} stays on {node}: it may still run there. If that node is off: qm recover VMID --node-is-off {node}" },
     [HA_EVENT_COPY_USED] = { "replica-used", HA_WARN, "service {sid}: recovered from its replica on {node}; at most {seconds} s of writes are lost" },
+    [HA_EVENT_COPY_IN_SYNC] = { "replica-in-sync", HA_INFO, "service {sid}: recovered from its replica on {node}, which was in sync: no write is lost" },
     [HA_EVENT_RECOVERY_HELD] = { "recovery-held", HA_ERR, "service {sid}: its newest usable replica, on {node}, is {seconds} s old, which exceeds max-loss: bring its node back, or accept the loss: ha-manager accept-loss {sid}" },
     [HA_EVENT_COPY_IN_DOUBT] = { "copy-in-doubt", HA_ERR, "service {sid}: cannot be recovered from its replica on {node}: {reason}" },
     [HA_EVENT_FENCE_BRAKE] = { "fence-brake", HA_WARN, "fencing {nodes} would affect most of the cluster: checking again" },

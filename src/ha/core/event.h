@@ -94,6 +94,7 @@ typedef enum {
     HA_EVENT_LEASE_GIVEN,       /* a fenced node may take its lease again */
     HA_EVENT_RECOVERY_UNPROVEN, /* a guest is not recovered: nothing proves it dead */
     HA_EVENT_COPY_USED,         /* a lost node's guest goes on from a copy of its disks */
+    HA_EVENT_COPY_IN_SYNC,      /* or from a synchronous replica, and loses nothing */
     HA_EVENT_RECOVERY_HELD,     /* that copy is older than the guest may lose */
     HA_EVENT_COPY_IN_DOUBT,     /* its disks may be of two instants: somebody has to look */
     HA_EVENT_FENCE_BRAKE,       /* most of the cluster would be fenced at once: asks twice */

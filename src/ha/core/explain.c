@@ -311,6 +311,14 @@ explain_copies(Explain *explain)
             explain->service->node);
     for (guint i = 0; i < nodes->len; i++) {
         const HaCopy *copy = g_hash_table_lookup(copies, nodes->pdata[i]);
+        if (ha_copies_sync_version(copies, nodes->pdata[i]) != 0) {
+            say(explain, "its disks are replicated to %s; that replica is in sync",
+                (char *)nodes->pdata[i]);
+            continue;
+        }
+        if (copy->out_of_sync != NULL)
+            say(explain, "its synchronous replica on %s is not in sync: %s",
+                (char *)nodes->pdata[i], copy->out_of_sync);
         say(explain,
             "its disks are replicated to %s; that replica is %" G_GINT64_FORMAT " s old%s%s",
             (char *)nodes->pdata[i], MAX(explain->world->wall_s - copy->time_s, 0),

@@ -150,10 +150,12 @@ may_lose(HaRound *round, HaService *service, const HaConfig *config, const char 
     int64_t loss_s = ha_copies_loss(config->copies, service->node, node, round->world->wall_s,
                                     config->max_loss_s, &held);
     held = held && service->loss != HA_LOSS_ACCEPTED;
+    bool in_sync = ha_copies_sync_version(config->copies, node) != 0;
+    HaEventKind used = in_sync ? HA_EVENT_COPY_IN_SYNC : HA_EVENT_COPY_USED;
     if (!held || service->loss != HA_LOSS_HELD)
-        round_emit(round, ha_event_new(held ? HA_EVENT_RECOVERY_HELD : HA_EVENT_COPY_USED, HA_F_SID,
-                                       service->sid, HA_F_NODE, node, HA_F_SECONDS,
-                                       (int)MIN(loss_s, G_MAXINT), HA_F_END));
+        round_emit(round, ha_event_new(held ? HA_EVENT_RECOVERY_HELD : used, HA_F_SID, service->sid,
+                                       HA_F_NODE, node, HA_F_SECONDS, (int)MIN(loss_s, G_MAXINT),
+                                       HA_F_END));
     service->loss = held ? HA_LOSS_HELD : HA_LOSS_NONE;
     return !held;
 }
@@ -193,6 +195,7 @@ service_recover(HaRound *round, HaService *service)
             change->from = g_strdup(changed->node);
             change->to = g_strdup(to);
             change->version = changed->version;
+            change->sync_version = ha_copies_sync_version(changed->copies, to);
             change->fenced = conditions.fenced;
             change->generation = conditions.generation;
             change->node = g_steal_pointer(&conditions.node);

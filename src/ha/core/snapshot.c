@@ -124,6 +124,8 @@ put_copies(GString *out, GHashTable *copies)
         if (copy->doubt != NULL) {
             g_string_append_c(out, ',');
             ha_put_text(out, copy->doubt);
+        } else if (copy->sync_version != 0) {
+            g_string_append_printf(out, ",null,%" G_GUINT64_FORMAT, copy->sync_version);
         }
         g_string_append_c(out, ']');
     }
@@ -453,7 +455,10 @@ read_copies(JsonObject *rows)
         if (count >= 2)
             ha_copies_add(copies, node->data, json_array_get_int_element(values, 0),
                           json_array_get_int_element(values, 1));
-        if (count > 2)
+        if (count > 3)
+            ha_copies_sync(copies, node->data, (uint64_t)json_array_get_int_element(values, 3),
+                           NULL);
+        else if (count > 2)
             ha_copies_doubt(copies, node->data, json_array_get_string_element(values, 2));
     }
     return copies;

@@ -246,6 +246,9 @@ take_service_event(Timeline *timeline, const Event *event)
     add_step(casualty->incident, event);
     if (is(event, "event", "replica-used")) {
         take_copy(casualty, event);
+    } else if (is(event, "event", "replica-in-sync")) {
+        json_object_set_int_member(casualty->row, "lost_s", 0);
+        json_object_set_int_member(casualty->row, "in_sync", 1);
     } else if (is(event, "event", "service-recovered")) {
         take_placed(casualty, event);
     } else if (is(event, "event", "service-runs")) {

@@ -113,6 +113,15 @@ tell_nodes(WhatIf *what)
 
 /* ------------------------------------------------------------------ moves */
 
+static void
+put_sync(JsonObject *row, GHashTable *copies, const char *node)
+{
+    const HaCopy *copy = copies != NULL ? g_hash_table_lookup(copies, node) : NULL;
+
+    if (copy != NULL && (copy->sync_version != 0 || copy->out_of_sync != NULL))
+        json_object_set_int_member(row, "in-sync", ha_copies_sync_version(copies, node) != 0);
+}
+
 static JsonArray *
 moves_json(const WhatIf *what, GPtrArray *moves)
 {
@@ -131,6 +140,8 @@ moves_json(const WhatIf *what, GPtrArray *moves)
                                   : NULL;
         if (warning != NULL)
             json_object_set_string_member(row, "warning", warning);
+        if (config != NULL && g_str_equal(move->action, "recover"))
+            put_sync(row, config->copies, move->to);
         json_array_add_object_element(rows, row);
     }
     return rows;

@@ -66,7 +66,9 @@ recovery_event(JsonObject *notice, JsonObject *recovery)
 
     g_string_append_printf(body, "HA has recovered VM %s from node '%s' to node '%s'.\n", vmid,
                            q_json_string(recovery, "from", ""), to);
-    if (q_json_int(recovery, "lost", -1) >= 0) {
+    if (q_json_bool(recovery, "in-sync", false)) {
+        g_string_append(body, "Its replica was in sync: no write is lost.\n");
+    } else if (q_json_int(recovery, "lost", -1) >= 0) {
         g_string_append_printf(
             body, "It uses a replica of its disks: up to %" PRId64 " seconds of writes are lost.\n",
             q_json_int(recovery, "lost", 0));

@@ -92,6 +92,22 @@ read_times(ReplicationJob *job, const QSection *section, GPtrArray *warnings)
     }
 }
 
+static void
+read_sync(ReplicationJob *job, const QSection *section, GPtrArray *warnings)
+{
+    const char *text = q_section_get(section, "sync-timeout", NULL);
+    guint64 seconds = REPLICATION_SYNC_TIMEOUT_S;
+
+    if (text != NULL
+        && !g_ascii_string_to_unsigned(text, 10, 1, REPLICATION_SYNC_TIMEOUT_MAX_S, &seconds,
+                                       NULL)) {
+        seconds = REPLICATION_SYNC_TIMEOUT_S;
+        complain(warnings, section, "its sync-timeout is not 1 to 60 seconds; using 5");
+    }
+    job->sync = q_section_get_bool(section, "sync", false);
+    job->sync_timeout_s = (int)seconds;
+}
+
 static ReplicationJob *
 job_of(const QSection *section, GPtrArray *warnings)
 {
@@ -105,9 +121,10 @@ job_of(const QSection *section, GPtrArray *warnings)
                  "is ignored: a job is 'local: VMID-NUMBER', with a line 'target NODE'");
         return NULL;
     }
-    q_section_check_keys(section, "target schedule rate comment source remove_job", "disable",
-                         warnings);
+    q_section_check_keys(section, "target schedule rate comment source remove_job sync-timeout",
+                         "disable sync", warnings);
     read_times(job, section, warnings);
+    read_sync(job, section, warnings);
     job->comment = comment != NULL ? g_uri_unescape_string(comment, NULL) : NULL;
     if (comment != NULL && job->comment == NULL) {
         job->comment = g_strdup(comment);
@@ -127,6 +144,27 @@ by_guest(gconstpointer a, gconstpointer b)
     return first->vmid != second->vmid
                ? (first->vmid > second->vmid) - (first->vmid < second->vmid)
                : (first->number > second->number) - (first->number < second->number);
+}
+
+/* @jobs: sorted */
+static void
+keep_first_sync(GPtrArray *jobs, GPtrArray *warnings)
+{
+    uint32_t vmid = 0;
+
+    for (guint i = 0; i < jobs->len; i++) {
+        ReplicationJob *job = jobs->pdata[i];
+
+        if (job->sync && job->vmid == vmid) {
+            job->sync = false;
+            if (warnings != NULL) {
+                g_ptr_array_add(warnings, g_strdup_printf("'local: %s': runs by its schedule: a VM "
+                                                          "can have only one synchronous job",
+                                                          job->id));
+            }
+        }
+        vmid = job->sync ? job->vmid : vmid;
+    }
 }
 
 GPtrArray *
@@ -156,6 +194,7 @@ replication_jobs(const QSectionConfig *config, GPtrArray *warnings)
         }
     }
     g_ptr_array_sort(jobs, by_guest);
+    keep_first_sync(jobs, warnings);
     return jobs;
 }
 
@@ -180,6 +219,7 @@ replication_state_clear(ReplicationState *state)
     g_free(state->generation);
     g_free(state->method);
     g_free(state->unchanged);
+    g_free(state->sync_key);
     g_free(state->progress);
     *state = (ReplicationState){ 0 };
 }
@@ -219,6 +259,7 @@ replication_state_read(const char *text, ReplicationState *state)
     state->progress = text_or_null(object, "progress");
     state->reads_all = q_json_bool(object, "reads_all", false);
     state->unchanged = text_or_null(object, "unchanged");
+    state->sync_key = text_or_null(object, "sync_key");
 }
 
 void
@@ -274,5 +315,6 @@ replication_state_text(const ReplicationState *state)
     put_text(object, "progress", state->progress);
     json_object_set_boolean_member(object, "reads_all", state->reads_all);
     put_text(object, "unchanged", state->unchanged);
+    put_text(object, "sync_key", state->sync_key);
     return q_json_object_text(object, Q_JSON_PRETTY);
 }

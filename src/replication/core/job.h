@@ -7,6 +7,8 @@
  */
 #define REPLICATION_CFG "replication.cfg"
 #define REPLICATION_SCHEDULE "*/15"
+#define REPLICATION_SYNC_TIMEOUT_S 5
+#define REPLICATION_SYNC_TIMEOUT_MAX_S 60
 
 typedef struct {
     char *id; /* "100-0" */
@@ -19,6 +21,8 @@ typedef struct {
     char *remove_job; /* "local", "full": it is to go; or NULL */
     double rate_mb_s; /* 10^6 bytes; 0: no limit */
     bool disabled;
+    bool sync; /* writes wait for the target, for at most sync_timeout_s */
+    int sync_timeout_s;
 } ReplicationJob;
 void replication_job_free(ReplicationJob *job);
 G_DEFINE_AUTOPTR_CLEANUP_FUNC(ReplicationJob, replication_job_free)
@@ -59,6 +63,7 @@ typedef struct {
     char *progress;  /* of that run, for people, once it has taken a while; or NULL */
     bool reads_all;  /* it copies or compares a whole disk */
     char *unchanged; /* of a stopped guest: what its images looked like when they were sent */
+    char *sync_key;  /* of a synchronous job: the VM when its snapshots were last sent; or NULL */
 } ReplicationState;
 void replication_state_clear(ReplicationState *state);
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(ReplicationState, replication_state_clear)

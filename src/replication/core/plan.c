@@ -1,4 +1,5 @@
 #include "replication/core/plan.h"
+#include "replication/core/sync.h"
 
 enum { SHORT_S = 300, LOSS_LEAST_S = 60, LOSS_RUNS = 3, FREEZE_EACH_S = 60, TARGET_RUNS = 2 };
 
@@ -30,6 +31,9 @@ replication_next(const ReplicationJob *job, const ReplicationState *state, bool 
 {
     if (job->remove_job != NULL) {
         return 1;
+    }
+    if (job->sync) {
+        return target_online ? sync_retry_s(state->last_try_s, state->fail_count) : 0;
     }
     if (state->last_try_s == 0) {
         return target_online ? 1 : 0; /* new, or asked for: as soon as it can be */

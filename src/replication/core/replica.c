@@ -113,6 +113,7 @@ replica_record_free(Replica *replica)
     if (replica != NULL) {
         g_free(replica->job);
         g_free(replica->source);
+        g_free(replica->session);
         generation_clear(&replica->now);
         generation_clear(&replica->next);
         g_ptr_array_unref(replica->partial);
@@ -143,6 +144,9 @@ replica_parse(const char *text, GError **error)
     if (q_json_object(object, "partial") != NULL) {
         volumes_read(q_json_object(object, "partial"), replica->partial);
     }
+    replica->session = g_strdup(q_json_string(object, "session", NULL));
+    replica->in_session = q_json_bool(object, "in-session", false);
+    replica->lossless = q_json_bool(object, "lossless", false);
     replica->accepted = q_json_bool(object, "accepted", false);
     if (q_json_object(object, "marks") != NULL) {
         replica->marks = json_object_ref(q_json_object(object, "marks"));
@@ -187,6 +191,13 @@ replica_text(const Replica *replica)
     if (replica->partial->len > 0) {
         ReplicaGeneration partial = { .volumes = replica->partial };
         json_object_set_object_member(object, "partial", generation_json(&partial));
+    }
+    q_json_set_optional(object, "session", replica->session);
+    if (replica->in_session) {
+        json_object_set_boolean_member(object, "in-session", TRUE);
+    }
+    if (replica->lossless) {
+        json_object_set_boolean_member(object, "lossless", TRUE);
     }
     if (replica->accepted) {
         json_object_set_boolean_member(object, "accepted", TRUE);
@@ -322,6 +333,7 @@ replica_inherit(Replica *replica, const Replica *old)
         replica->source = g_strdup(old->source);
         g_clear_pointer(&replica->marks, json_object_unref);
         replica->marks = old->marks != NULL ? json_object_ref(old->marks) : NULL;
+        replica->in_session = old->in_session;
         replica->state = REPLICA_IDLE;
     }
     for (guint i = 0; i < old->partial->len; i++) {
@@ -397,7 +409,8 @@ replica_applied(Replica *replica)
     ReplicaGeneration old = replica->now;
 
     g_clear_pointer(&replica->marks, json_object_unref);
-    replica->accepted = false;
+    replica->accepted = replica->in_session = false;
+    g_clear_pointer(&replica->session, g_free);
     g_clear_pointer(&replica->next.staged, json_object_unref);
     replica->now = replica->next;
     replica->next = (ReplicaGeneration){ 0 };
@@ -409,6 +422,42 @@ replica_applied(Replica *replica)
         replica_add_partial(replica, old.volumes->pdata[i]);
     }
     generation_clear(&old);
+}
+
+void
+replica_begin_session(Replica *replica, const char *session)
+{
+    g_assert(replica->state == REPLICA_IDLE);
+    g_free(replica->session);
+    replica->session = g_strdup(session);
+    replica->in_session = true;
+}
+
+void
+replica_advance(Replica *replica, const char *id, int64_t time_s)
+{
+    g_assert(replica->in_session);
+    if (id != NULL) {
+        g_free(replica->now.id);
+        replica->now.id = g_strdup(id);
+    }
+    replica->now.time_s = time_s;
+}
+
+void
+replica_end_session(Replica *replica)
+{
+    replica->in_session = false;
+}
+
+const char *
+replica_session(const Replica *replica)
+{
+    if (replica->state == REPLICA_PROMOTED || replica->state == REPLICA_EMPTY
+        || replica->accepted) {
+        return NULL;
+    }
+    return replica->session != NULL ? replica->session : replica->now.id;
 }
 
 void
@@ -445,6 +494,8 @@ replica_yield(Replica *replica)
     g_assert(replica->state == REPLICA_PROMOTED);
     generation_clear(&replica->now);
     g_ptr_array_set_size(replica->partial, 0);
+    g_clear_pointer(&replica->session, g_free);
+    replica->in_session = replica->lossless = false;
     replica->state = REPLICA_EMPTY;
 }
 

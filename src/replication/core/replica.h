@@ -45,6 +45,10 @@ typedef struct {
     int64_t serial;           /* they were valid at this position in the VM's disk history */
     int64_t vm_created_s;     /* creation time of the VM */
     int64_t snapshots_serial; /* deleted snapshots up to this position have been handled */
+    /* Of a synchronous job. */
+    char *session;   /* (nullable): has written to the complete generation in place */
+    bool in_session; /* and has not closed the images: they may be newer than their marks */
+    bool lossless;   /* promoted: the source had no completed write that the images lacked */
 } Replica;
 
 Replica *replica_record_new(const char *job, uint32_t vmid);
@@ -116,6 +120,17 @@ const char *replica_staged(const Replica *replica,
 void replica_complete(Replica *replica, int64_t seq, const char *id, int64_t time_s);
 /** replica_applied: apply → idle. Volumes that are in the new generation no more are partial. */
 void replica_applied(Replica *replica);
+
+/** replica_begin_session: idle: writes of the guest go to the images from now on. */
+void replica_begin_session(Replica *replica, const char *session);
+/** replica_advance: the images have all writes completed until @time_s.
+ *  @id: (nullable): the generation's new name */
+void replica_advance(Replica *replica, const char *id, int64_t time_s);
+void replica_end_session(Replica *replica); /* then mark the images */
+
+/** replica_session: (nullable): what a record in sync (sync.h) names this replica by. For a stopped
+ *  VM that is the generation. */
+const char *replica_session(const Replica *replica);
 
 /** replica_promote: the guest runs here now. Only without a duty, and from a complete generation.
  */

@@ -1,0 +1,94 @@
+#include "guest/sync.h"
+#include <unistd.h>
+#include "cfs/queries.h"
+#include "sys/clock.h"
+#include "sys/file_shared.h"
+
+enum { LOCK_MS = 5000, LEAVE_MS = 30000, POLL_MS = 10, REASON_MAX_BYTES = 256 };
+
+char *
+guest_sync_path(uint32_t vmid, const char *suffix)
+{
+    return g_strdup_printf(GUEST_SYNC_DIR "/%u%s", vmid, suffix);
+}
+
+bool
+guest_sync_is_mirrored(uint32_t vmid)
+{
+    g_autofree char *path = guest_sync_path(vmid, GUEST_SYNC_MIRRORED);
+
+    return access(path, F_OK) == 0;
+}
+
+/* A session creates its marker under the exclusive lock, so none appears after the check here. */
+QFileLock *
+guest_sync_suspend(uint32_t vmid, const char *operation, GError **error)
+{
+    g_autofree char *path = guest_sync_path(vmid, ".suspend");
+    int64_t end_ms = q_clock_mono_ms() + LEAVE_MS;
+
+    if (!q_file_make_dir(GUEST_SYNC_DIR, 0700, error)) {
+        return NULL;
+    }
+    if (guest_sync_is_mirrored(vmid)) {
+        g_autofree char *note = guest_sync_path(vmid, ".operation");
+        g_file_set_contents_full(note, operation, -1, G_FILE_SET_CONTENTS_NONE, 0600, NULL);
+    }
+    g_autoptr(QFileLock) lock = q_file_lock_shared(path, LOCK_MS, error);
+    while (lock != NULL && guest_sync_is_mirrored(vmid) && guest_running(vmid)) {
+        if (q_clock_mono_ms() > end_ms) {
+            q_set_error(error, Q_ERROR_TIMEOUT,
+                        "VM %u cannot leave synchronous replication for %s: check the quorum, and "
+                        "that quorate-schedd is running",
+                        vmid, operation);
+            return NULL;
+        }
+        g_usleep((gulong)POLL_MS * 1000);
+    }
+    return g_steal_pointer(&lock);
+}
+
+QFileLock *
+guest_sync_lock(uint32_t vmid, char **reason)
+{
+    g_autofree char *path = guest_sync_path(vmid, ".suspend");
+    QFileLock *lock = q_file_lock(path, 0, NULL);
+
+    if (lock == NULL && reason != NULL) {
+        g_autofree char *note = guest_sync_path(vmid, ".operation");
+        g_autofree char *operation = q_file_read(note, REASON_MAX_BYTES, NULL, NULL);
+
+        unlink(note);
+        *reason =
+            g_strconcat("suspended for ", operation != NULL ? operation : "an operation", NULL);
+    }
+    return lock;
+}
+
+SyncRecord *
+guest_sync_read(CfsClient *cfs, uint32_t vmid, uint64_t *version, GError **error)
+{
+    g_autofree char *path = sync_record_path(vmid);
+    g_autofree char *text = cfs_read_or_empty(cfs, path, version, error);
+
+    return text != NULL ? sync_record_parse(text) : NULL;
+}
+
+/* A record that is not in sync is written too: its new version fails an update that was about to
+ * declare it in sync. */
+bool
+guest_sync_end_in(CfsTxn *txn, CfsClient *cfs, uint32_t vmid, const char *reason, GError **error)
+{
+    uint64_t version = CFS_ABSENT;
+    g_autoptr(SyncRecord) record = guest_sync_read(cfs, vmid, &version, error);
+    g_autofree char *path = sync_record_path(vmid);
+
+    if (record != NULL && version == CFS_ABSENT) {
+        cfs_txn_if_version(txn, path, CFS_ABSENT);
+    } else if (record != NULL) {
+        sync_record_end(record, reason, q_clock_wall_s());
+        g_autofree char *text = sync_record_text(record);
+        cfs_txn_write(txn, path, text);
+    }
+    return record != NULL;
+}

@@ -1,0 +1,35 @@
+#pragma once
+#include "guest/lifecycle.h"
+#include "replication/core/sync.h"
+#include "sys/file.h"
+#include "sys/paths.h"
+
+/*
+ * What operations on a VM must know of synchronous replication (replication/sync_session.h). Its
+ * mirrors in QEMU block resizes, snapshots and other block jobs, and its record is true only while
+ * all writes pass through them.
+ */
+
+#define GUEST_SYNC_DIR Q_RUN_DIR "/sync"
+#define GUEST_SYNC_MIRRORED                                                                        \
+    ".mirrored" /* VMID.mirrored: QEMU may have mirrors; has the start ID                          \
+                 */
+
+/** guest_sync_suspend: waits until the VM has left sync, and keeps it so until the result is
+ *  unlocked. Call it without a connection to the monitor. @operation: "a snapshot" */
+QFileLock *guest_sync_suspend(uint32_t vmid, const char *operation, GError **error);
+
+/** guest_sync_lock: the session's side of that. Returns: NULL while an operation needs the disks;
+ *  @reason: (out) (optional) (transfer full) names it */
+QFileLock *guest_sync_lock(uint32_t vmid, char **reason);
+
+char *guest_sync_path(uint32_t vmid, const char *suffix); /* (transfer full) */
+bool guest_sync_is_mirrored(uint32_t vmid);
+
+/** guest_sync_read: (transfer full): the committed record. @version: (out) (optional) */
+SyncRecord *guest_sync_read(CfsClient *cfs, uint32_t vmid, uint64_t *version, GError **error);
+
+/** guest_sync_end_in: Y1: makes @txn end the VM's record, if it has one. For every update after
+ *  which the disks may change without the mirrors. */
+bool guest_sync_end_in(CfsTxn *txn, CfsClient *cfs, uint32_t vmid, const char *reason,
+                       GError **error);

@@ -1,0 +1,172 @@
+#include "replication/core/sync.h"
+
+enum { RETRY_DOUBLINGS = 5 };
+
+/* ------------------------------------------------------------------ the committed record */
+
+void
+sync_record_free(SyncRecord *record)
+{
+    if (record != NULL) {
+        g_free(record->job);
+        g_free(record->source);
+        g_free(record->target);
+        g_free(record->target_boot);
+        g_free(record->start_id);
+        g_free(record->session);
+        g_free(record->reason);
+        g_free(record);
+    }
+}
+
+char *
+sync_record_path(uint32_t vmid)
+{
+    return g_strdup_printf(SYNC_RECORD_DIR "/%u", vmid);
+}
+
+SyncRecord *
+sync_record_parse(const char *text)
+{
+    g_autoptr(JsonObject) object =
+        text != NULL && *text != '\0' ? q_json_parse_object(text, -1, NULL) : NULL;
+    SyncRecord *record = g_new0(SyncRecord, 1);
+
+    if (object == NULL) {
+        return record;
+    }
+    record->job = g_strdup(q_json_string(object, "job", NULL));
+    record->source = g_strdup(q_json_string(object, "source", NULL));
+    record->target = g_strdup(q_json_string(object, "target", NULL));
+    record->target_boot = g_strdup(q_json_string(object, "target-boot", NULL));
+    record->start_id = g_strdup(q_json_string(object, "start-id", NULL));
+    record->session = g_strdup(q_json_string(object, "session", NULL));
+    record->reason = g_strdup(q_json_string(object, "reason", NULL));
+    record->since_s = q_json_int(object, "since", 0);
+    record->in_sync = q_json_bool(object, "in-sync", false) && record->source != NULL
+                      && record->target != NULL && record->session != NULL;
+    return record;
+}
+
+char *
+sync_record_text(const SyncRecord *record)
+{
+    g_autoptr(JsonObject) object = json_object_new();
+
+    json_object_set_int_member(object, "in-sync", record->in_sync);
+    json_object_set_int_member(object, "since", record->since_s);
+    q_json_set_optional(object, "job", record->job);
+    q_json_set_optional(object, "source", record->source);
+    q_json_set_optional(object, "target", record->target);
+    q_json_set_optional(object, "target-boot", record->target_boot);
+    q_json_set_optional(object, "start-id", record->start_id);
+    q_json_set_optional(object, "session", record->session);
+    q_json_set_optional(object, "reason", record->reason);
+    return q_json_object_text(object, Q_JSON_COMPACT);
+}
+
+void
+sync_record_end(SyncRecord *record, const char *reason, int64_t now_s)
+{
+    char *copy = g_strdup(reason);
+
+    if (record->in_sync || record->since_s == 0) {
+        record->since_s = now_s;
+    }
+    record->in_sync = false;
+    g_clear_pointer(&record->session, g_free);
+    g_free(record->reason);
+    record->reason = copy;
+}
+
+/* The target's boot does not count: the target makes a write durable before it acknowledges it. */
+bool
+sync_record_holds(const SyncRecord *record, const SyncFacts *facts)
+{
+    return record->in_sync && g_strcmp0(record->source, facts->owner) == 0
+           && (facts->start_id == NULL || g_strcmp0(record->start_id, facts->start_id) == 0)
+           && g_strcmp0(record->target, facts->node) == 0
+           && g_strcmp0(record->session, facts->session) == 0;
+}
+
+/* ------------------------------------------------------------------ the source of a session */
+
+SyncSource
+sync_source_new(bool inherited)
+{
+    return (SyncSource){ .phase = inherited ? SYNC_LEAVING : SYNC_COPYING };
+}
+
+SyncAction
+sync_source_next(SyncSource *source, const SyncView *view)
+{
+    bool leaves = view->must_leave || view->waited_ms >= view->timeout_ms;
+
+    if (view->vm_exited) {
+        source->phase = SYNC_ALONE; /* no write can complete any more, so the record stays true */
+    }
+    if (leaves && source->phase < SYNC_IN_SYNC) {
+        source->phase = SYNC_ALONE;
+    }
+    if (leaves && source->phase == SYNC_IN_SYNC) {
+        source->phase = SYNC_LEAVING;
+    }
+    switch (source->phase) {
+    case SYNC_CAUGHT_UP:
+        source->phase = SYNC_IN_SYNC; /* whatever the outcome of the update */
+        return SYNC_COMMIT_IN_SYNC;
+    case SYNC_LEAVING:
+        return SYNC_COMMIT_ALONE;
+    case SYNC_ALONE:
+        return SYNC_RELEASE;
+    case SYNC_COPYING:
+    case SYNC_IN_SYNC:
+        break;
+    }
+    return SYNC_WAIT;
+}
+
+void
+sync_source_caught_up(SyncSource *source)
+{
+    if (source->phase == SYNC_COPYING) {
+        source->phase = SYNC_CAUGHT_UP;
+    }
+}
+
+void
+sync_source_left(SyncSource *source)
+{
+    source->phase = SYNC_ALONE;
+}
+
+/* After one write has completed without the target, a later one would tear the replica (Y6). */
+uint64_t
+sync_source_send(SyncSource *source)
+{
+    return source->phase == SYNC_COPYING || source->phase == SYNC_ALONE ? 0 : ++source->sent;
+}
+
+bool
+sync_source_acknowledge(SyncSource *source, uint64_t number)
+{
+    if (number > source->sent) {
+        return false;
+    }
+    source->acknowledged = MAX(source->acknowledged, number);
+    return true;
+}
+
+bool
+sync_source_may_complete(const SyncSource *source, uint64_t number)
+{
+    return source->phase == SYNC_ALONE || (number != 0 && number <= source->acknowledged);
+}
+
+int64_t
+sync_retry_s(int64_t last_try_s, int fail_count)
+{
+    return fail_count > 0 && last_try_s > 0
+               ? last_try_s + ((int64_t)1 << MIN(fail_count, RETRY_DOUBLINGS))
+               : 1;
+}

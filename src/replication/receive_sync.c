@@ -1,0 +1,189 @@
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <string.h>
+#include <unistd.h>
+#include "replication/receive_priv.h"
+#include "sys/space.h"
+
+/*
+ * The target of a synchronous session. It writes to the replica in place, and acknowledges a write
+ * only when that is durable (Y5). Unacknowledged writes are in flight for the guest, so any subset
+ * of them leaves a state that a power cut could have left.
+ */
+
+enum { BATCH_BYTES = 8 * 1024 * 1024, BATCH_MESSAGES = 256 };
+
+typedef struct {
+    int fd; /* of a raw image, which needs no qemu-nbd; -1: not open */
+    bool dirty;
+} Target;
+
+bool
+receive_sync_begin(Receiver *receiver, GError **error)
+{
+    if (receiver->replica->state != REPLICA_IDLE) {
+        return q_set_error(error, Q_ERROR_CONFLICT, "the replica is incomplete");
+    }
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        const Volume *volume = receiver->volumes->pdata[i];
+
+        if (!replica_has(receiver->replica, volume->volid)
+            || !replica_is_as_left(receiver->replica, volume->volid, volume->path)) {
+            return q_set_error(error, Q_ERROR_CONFLICT, "the replica of '%s' was replaced",
+                               volume->volid);
+        }
+    }
+    replica_begin_session(receiver->replica, receiver->session);
+    return replica_write(receiver->replica, error);
+}
+
+static bool
+write_raw(const Volume *volume, Target *target, const ReplicationMessage *message, GError **error)
+{
+    const char *data = g_bytes_get_data(message->payload, NULL);
+
+    if (target->fd < 0 && (target->fd = open(volume->path, O_WRONLY | O_CLOEXEC)) < 0) {
+        return q_set_error_errno(error, errno, "cannot open '%s'", volume->path);
+    }
+    for (uint64_t done = 0; done < message->length;) {
+        ssize_t written = pwrite(target->fd, data + done, message->length - done,
+                                 (off_t)(message->offset + done));
+
+        if (written <= 0) {
+            return q_set_error_errno(error, written < 0 ? errno : ENOSPC, "cannot write to '%s'",
+                                     volume->path);
+        }
+        done += (uint64_t)written;
+    }
+    return true;
+}
+
+static bool
+write_blocks(Receiver *receiver, Target *targets, const ReplicationMessage *message, GError **error)
+{
+    Volume *volume =
+        message->volume < receiver->volumes->len ? receiver->volumes->pdata[message->volume] : NULL;
+    bool has_data = message->kind == REPLICATION_DATA;
+
+    if (volume == NULL || message->offset > volume->size
+        || message->length > volume->size - message->offset) {
+        return q_set_error(error, Q_ERROR_INVALID, "a write is outside of the VM's volumes");
+    }
+    if (has_data && q_space_is_due(&volume->unchecked_bytes, message->length)
+        && !q_space_check(volume->path, message->length, 0, error)) {
+        return false;
+    }
+    targets[message->volume].dirty = true;
+    if (has_data && volume->path[0] == '/' && strcmp(volume->format, "raw") == 0) {
+        return write_raw(volume, &targets[message->volume], message, error);
+    }
+    if (volume->image == NULL) {
+        volume->image = replication_image_open(volume->path, volume->format, true, error);
+    }
+    if (volume->image == NULL) {
+        return false;
+    }
+    return has_data
+               ? replication_image_write(volume->image, g_bytes_get_data(message->payload, NULL),
+                                         message->length, message->offset, error)
+               : replication_image_zero(volume->image, message->length, message->offset, error);
+}
+
+static bool
+flush(Receiver *receiver, Target *targets, GError **error)
+{
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        const Volume *volume = receiver->volumes->pdata[i];
+
+        if (!targets[i].dirty) {
+            continue;
+        }
+        /* A raw image that qemu-nbd has zeroed is the same file, in the same page cache. */
+        if (targets[i].fd >= 0 ? fdatasync(targets[i].fd) != 0
+                               : !replication_image_flush(volume->image, error)) {
+            return targets[i].fd >= 0
+                   && q_set_error_errno(error, errno, "cannot write '%s' to disk", volume->path);
+        }
+        targets[i].dirty = false;
+    }
+    return true;
+}
+
+static bool
+take_mark(Receiver *receiver, Target *targets, const ReplicationMessage *message, GError **error)
+{
+    const char *generation = message->length > 0 ? g_bytes_get_data(message->payload, NULL) : NULL;
+
+    if (generation != NULL && !flush(receiver, targets, error)) {
+        return false;
+    }
+    replica_advance(receiver->replica, generation, (int64_t)message->offset);
+    return generation == NULL || replica_write(receiver->replica, error);
+}
+
+static bool
+has_input(int timeout_ms)
+{
+    return poll(&(struct pollfd){ .fd = STDIN_FILENO, .events = POLLIN }, 1, timeout_ms) > 0;
+}
+
+/* All writes that have arrived share one flush. @number: (inout): of the last message */
+static bool
+take_batch(Receiver *receiver, Target *targets, uint64_t *number, GError **error)
+{
+    uint64_t bytes = 0, last = *number + BATCH_MESSAGES;
+
+    if (!has_input(REPLICATION_SILENCE_S * 1000)) {
+        return q_set_error(error, Q_ERROR_TIMEOUT, "the source does not respond");
+    }
+    do {
+        g_auto(ReplicationMessage) message = { 0 };
+
+        if (!replication_receive(receiver->stream, &message, error)) {
+            return false;
+        }
+        bool is_write = message.kind == REPLICATION_DATA || message.kind == REPLICATION_ZERO;
+        if (!is_write && message.kind != REPLICATION_MARK) {
+            return q_set_error(error, Q_ERROR_INVALID, "unexpected message from the source");
+        }
+        if (!(is_write ? write_blocks : take_mark)(receiver, targets, &message, error)) {
+            return false;
+        }
+        bytes += message.length;
+    } while (++*number < last && bytes < BATCH_BYTES && has_input(0));
+    return flush(receiver, targets, error)
+           && replication_send(receiver->stream, REPLICATION_ACKNOWLEDGE, 0, *number, 0, NULL,
+                               error);
+}
+
+bool
+receive_sync_serve(Receiver *receiver, GError **error)
+{
+    g_autofree Target *targets = g_new0(Target, receiver->volumes->len);
+    g_autoptr(GError) cause = NULL;
+    uint64_t number = 0;
+    bool synced = true;
+
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        targets[i].fd = -1;
+    }
+    while (take_batch(receiver, targets, &number, &cause)) {
+    }
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        Volume *volume = receiver->volumes->pdata[i];
+
+        if (targets[i].fd >= 0) {
+            close(targets[i].fd);
+        }
+        g_clear_pointer(&volume->image, replication_image_close);
+        synced = replication_image_sync(volume->path, NULL) && synced;
+    }
+    if (synced) { /* else the record stays as after a crash */
+        replica_end_session(receiver->replica);
+        replica_mark(receiver->replica, receiver->set);
+        replica_write(receiver->replica, NULL);
+    }
+    /* The source ends a session by closing the stream. */
+    return cause->code == Q_ERROR_UNREACHABLE || q_propagate_error(error, &cause);
+}

@@ -1,0 +1,193 @@
+#include "replication/sync_mirror.h"
+#include <string.h>
+#include "guest/core/volumes.h"
+#include "replication/sync_nbd.h"
+#include "replication/sync_relay.h"
+#include "sys/clock.h"
+
+#define JOB_PREFIX "replica-sync-"
+#define NODE_PREFIX "sync-"
+
+enum {
+    POLL_MS = 2,
+    /* QEMU serializes writes within one granule. With copy-mode write-blocking the job's own bitmap
+     * stays empty, but takes a bit for each granule, twice: 16 MiB for each TiB. */
+    GRANULE_BYTES = 16 * 1024,
+    BUFFER_BYTES = 64 * 1024, /* for background copies, of which there are none */
+};
+
+static bool
+find_volume(GPtrArray *volumes, const char *volid, guint *index)
+{
+    return g_ptr_array_find_with_equal_func(volumes, volid, g_str_equal, index);
+}
+
+static bool
+has_disk(GPtrArray *disks, const char *key)
+{
+    for (guint i = 0; i < disks->len; i++) {
+        if (strcmp(((const LiveDisk *)disks->pdata[i])->drive->id, key) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+GPtrArray *
+sync_mirror_disks(Qmp *qmp, const GuestSection *config, GPtrArray *volumes, GError **error)
+{
+    g_autoptr(GPtrArray) disks = live_backup_disks(qmp, config, error);
+    g_autofree char *efi = guest_volume_of(config, "efidisk0");
+
+    if (disks == NULL) {
+        return NULL;
+    }
+    /* The last copy checks the other disks. Without OVMF, QEMU does not open the EFI disk. */
+    if (efi != NULL && find_volume(volumes, efi, NULL) && !has_disk(disks, "efidisk0")
+        && g_strcmp0(guest_get(config, "bios"), "ovmf") == 0) {
+        q_set_error(error, Q_ERROR_UNSUPPORTED,
+                    "efidisk0 cannot be mirrored until the VM is restarted or migrated");
+        return NULL;
+    }
+    for (guint i = disks->len; i-- > 0;) {
+        const LiveDisk *disk = disks->pdata[i];
+
+        if (!find_volume(volumes, disk->volid, NULL)
+            || q_property_bool(disk->drive->options, "ro", false)) {
+            g_ptr_array_remove_index(disks, i);
+        }
+    }
+    return g_steal_pointer(&disks);
+}
+
+static bool
+attach(Qmp *qmp, uint32_t vmid, const LiveDisk *disk, guint volume, GError **error)
+{
+    g_autofree char *name = g_strconcat(NODE_PREFIX, disk->drive->id, NULL);
+    g_autofree char *id = g_strconcat(JOB_PREFIX, disk->drive->id, NULL);
+    g_autofree char *device = g_strconcat("drive-", disk->drive->id, NULL);
+    g_autofree char *socket = sync_relay_socket(vmid);
+    g_autofree char *export = sync_nbd_export(volume, disk->size);
+    JsonObject *node = q_json_with_string("driver", "nbd");
+    JsonObject *server = q_json_with_string("type", "unix");
+
+    json_object_set_string_member(server, "path", socket);
+    json_object_set_object_member(node, "server", server);
+    json_object_set_string_member(node, "node-name", name);
+    json_object_set_string_member(node, "export", export);
+    /* Y2: when this expires, QEMU completes the guest's write without the target. */
+    json_object_set_int_member(node, "reconnect-delay", G_MAXINT32);
+    if (!qmp_do(qmp, "blockdev-add", node, QMP_COMMAND_MS, error)) {
+        return false;
+    }
+    JsonObject *job = q_json_with_string("job-id", id);
+    json_object_set_string_member(job, "device", device);
+    json_object_set_string_member(job, "target", name);
+    json_object_set_string_member(job, "sync", "none");
+    json_object_set_string_member(job, "copy-mode", "write-blocking");
+    json_object_set_int_member(job, "granularity", GRANULE_BYTES);
+    json_object_set_int_member(job, "buf-size", BUFFER_BYTES);
+    return qmp_do(qmp, "blockdev-mirror", job, QMP_COMMAND_MS, error);
+}
+
+/* Returns: (transfer full) (element-type utf8): the IDs of our jobs */
+static GPtrArray *
+list_jobs(Qmp *qmp, bool only_ready, GError **error)
+{
+    g_autoptr(JsonNode) jobs = qmp_command(qmp, "query-block-jobs", NULL, QMP_COMMAND_MS, error);
+    JsonArray *rows = q_json_rows(jobs);
+    GPtrArray *ids = jobs != NULL ? g_ptr_array_new_with_free_func(g_free) : NULL;
+
+    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
+        JsonObject *row = json_array_get_object_element(rows, i);
+        const char *id = q_json_string(row, "device", "");
+
+        if (g_str_has_prefix(id, JOB_PREFIX) && (!only_ready || q_json_bool(row, "ready", false))) {
+            g_ptr_array_add(ids, g_strdup(id));
+        }
+    }
+    return ids;
+}
+
+static bool
+wait_for_jobs(Qmp *qmp, guint count, GError **error)
+{
+    int64_t end_ms = q_clock_mono_ms() + QMP_COMMAND_MS;
+
+    do {
+        g_autoptr(GPtrArray) ids = list_jobs(qmp, count > 0, error);
+
+        if (ids == NULL || ids->len == count) {
+            return ids != NULL;
+        }
+        g_usleep((gulong)POLL_MS * 1000);
+    } while (q_clock_mono_ms() < end_ms);
+    return q_set_error(error, Q_ERROR_TIMEOUT, "QEMU's mirror jobs did not %s in time",
+                       count > 0 ? "start" : "exit");
+}
+
+bool
+sync_mirror_attach(Qmp *qmp, uint32_t vmid, GPtrArray *disks, GPtrArray *volumes, GError **error)
+{
+    for (guint i = 0; i < disks->len; i++) {
+        const LiveDisk *disk = disks->pdata[i];
+        guint volume = 0;
+
+        find_volume(volumes, disk->volid, &volume);
+        if (!attach(qmp, vmid, disk, volume, error)) {
+            return q_prefix_error(error, "cannot mirror %s: ", disk->drive->id);
+        }
+    }
+    return wait_for_jobs(qmp, disks->len, error);
+}
+
+int
+sync_mirror_count(Qmp *qmp, GError **error)
+{
+    g_autoptr(GPtrArray) ids = list_jobs(qmp, true, error);
+
+    return ids != NULL ? (int)ids->len : -1;
+}
+
+/* QEMU drains all disks before any transaction. */
+bool
+sync_mirror_drain(Qmp *qmp, GError **error)
+{
+    JsonObject *arguments = json_object_new();
+
+    json_object_set_array_member(arguments, "actions", json_array_new());
+    return qmp_do(qmp, "transaction", arguments, QMP_COMMAND_MS, error);
+}
+
+/* query-yank lists the NBD nodes without asking any storage. */
+static bool
+remove_nodes(Qmp *qmp, GError **error)
+{
+    g_autoptr(JsonNode) instances = qmp_command(qmp, "query-yank", NULL, QMP_COMMAND_MS, error);
+    JsonArray *rows = q_json_rows(instances);
+
+    for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
+        const char *name = q_json_string(json_array_get_object_element(rows, i), "node-name", "");
+
+        if (g_str_has_prefix(name, NODE_PREFIX)
+            && !qmp_do(qmp, "blockdev-del", q_json_with_string("node-name", name), QMP_COMMAND_MS,
+                       error)) {
+            return false;
+        }
+    }
+    return instances != NULL;
+}
+
+bool
+sync_mirror_detach(Qmp *qmp, GError **error)
+{
+    g_autoptr(GPtrArray) ids = list_jobs(qmp, false, error);
+
+    for (guint i = 0; ids != NULL && i < ids->len; i++) {
+        JsonObject *arguments = q_json_with_string("device", ids->pdata[i]);
+
+        json_object_set_boolean_member(arguments, "force", TRUE);
+        qmp_do(qmp, "block-job-cancel", arguments, QMP_COMMAND_MS, NULL); /* it may have exited */
+    }
+    return ids != NULL && wait_for_jobs(qmp, 0, error) && remove_nodes(qmp, error);
+}

@@ -1,0 +1,36 @@
+#pragma once
+#include "guest/sync.h"
+#include "replication/core/job.h"
+
+/* The committed record of a synchronous job (core/sync.h): its updates, and the job's status. */
+
+/* The status key by which a node reports that it can take part in synchronous replication. */
+#define SYNC_SUPPORT_KEY "replication-sync"
+
+/** sync_check_nodes: Errors: Q_ERROR_UNSUPPORTED: an online node runs an older version */
+bool sync_check_nodes(CfsClient *cfs, GError **error);
+
+/* Both updates fail unless the VM's run record has the start ID of @record, or both have none. */
+
+/** sync_record_begin: Y1: commits @record as in sync, if the stored one still has @version. */
+bool sync_record_begin(CfsClient *cfs, uint32_t vmid, const SyncRecord *record, uint64_t version,
+                       GError **error);
+
+/** sync_record_withdraw: Y3: commits @record as not in sync. @reason: (nullable): the stored one
+ *  stays. @version: (out) (optional): for sync_record_begin() */
+bool sync_record_withdraw(CfsClient *cfs, uint32_t vmid, const SyncRecord *record,
+                          const char *reason, uint64_t *version, GError **error);
+
+/** sync_job_is_active: whether @job (nullable) is to be kept in sync. */
+bool sync_job_is_active(const ReplicationJob *job);
+
+/** sync_job_status: (transfer full): the record as it applies to @job now. It has a reason unless
+ *  it is in sync. */
+SyncRecord *sync_job_status(CfsClient *cfs, const ReplicationJob *job);
+
+/** sync_job_put_status: adds in-sync, sync-since and sync-reason to @row, for a synchronous @job.
+ */
+void sync_job_put_status(CfsClient *cfs, const ReplicationJob *job, JsonObject *row);
+
+/** sync_job_wait: requests a session, and waits until @job is in sync or has failed again. */
+bool sync_job_wait(CfsClient *cfs, const ReplicationJob *job, GError **error);

@@ -1,0 +1,53 @@
+#pragma once
+#include "guest/sync.h"
+#include "replication/stream.h"
+
+/*
+ * The write path of a synchronous session on the source. QEMU's mirrors write to the relay's NBD
+ * socket; the relay sends each write to the target, and completes it as core/sync.h allows.
+ *
+ * It has its own threads and never uses QEMU's monitor, which blocks while QEMU drains a disk with
+ * a waiting write. If the process dies, QEMU reconnects without a limit, and writes wait (Y2).
+ */
+typedef struct SyncRelay SyncRelay;
+
+typedef struct {
+    uint32_t vmid;
+    GuestProcess qemu;
+    const SyncRecord *record; /* what is committed when the target has caught up */
+    uint64_t version;         /* of the record that it replaces */
+    int64_t timeout_ms;
+    GCancellable *cancel; /* (nullable): is cancelled when the writes are released */
+    bool inherited;       /* as for sync_source_new() */
+} SyncRelayOptions;
+
+char *sync_relay_socket(uint32_t vmid); /* (transfer full) */
+
+/** sync_relay_new: writes wait from now on. What @options point to must outlive the relay. */
+SyncRelay *sync_relay_new(const SyncRelayOptions *options, GError **error);
+
+/** sync_relay_caught_up: the target has all earlier writes; new ones go to @stream (borrowed). */
+void sync_relay_caught_up(SyncRelay *relay, ReplicationStream *stream);
+
+/** sync_relay_leave: the first @reason counts. @is_fault: the job has failed */
+void sync_relay_leave(SyncRelay *relay, const char *reason, bool is_fault);
+
+/** sync_relay_wait: Returns: whether the writes are released, after at most @timeout_ms */
+bool sync_relay_wait(SyncRelay *relay, int timeout_ms);
+
+/** sync_relay_mark: tells the target that it has all writes completed until now.
+ *  @generation: (nullable): the name of that state. Returns: whether the target has stored it */
+bool sync_relay_mark(SyncRelay *relay, const char *generation);
+
+void sync_relay_set_timeout(SyncRelay *relay, int64_t timeout_ms);
+
+typedef struct {
+    bool in_sync;       /* the record was committed, and the relay is not leaving */
+    uint64_t blocks;    /* written so far; at least as many as a dirty bitmap counts */
+    const char *reason; /* (nullable): why it leaves; valid as long as the relay */
+    bool is_fault;
+} SyncRelayStatus;
+SyncRelayStatus sync_relay_status(SyncRelay *relay);
+
+/** sync_relay_free: after sync_relay_wait() has returned true. */
+void sync_relay_free(SyncRelay *relay);

@@ -1,0 +1,146 @@
+#include "replication/sync_schedule.h"
+#include <string.h>
+#include "guest/file.h"
+#include "replication/files.h"
+#include "replication/sync_record.h"
+#include "replication/sync_session.h"
+#include "sys/clock.h"
+#include "sys/log.h"
+
+static void
+start_session(const char *job)
+{
+    g_autoptr(GError) error = NULL;
+    g_autoptr(GSubprocess) process =
+        g_subprocess_new(G_SUBPROCESS_FLAGS_STDOUT_SILENCE | G_SUBPROCESS_FLAGS_STDERR_SILENCE,
+                         &error, "quorate", "pvesr", "run", job, "--session", "1", NULL);
+
+    if (process == NULL) {
+        q_warn("job %s: cannot start synchronous replication: %s", job, error->message);
+    }
+}
+
+static const ReplicationJob *
+find_active(GPtrArray *jobs, uint32_t vmid)
+{
+    for (guint i = 0; i < jobs->len; i++) {
+        const ReplicationJob *job = jobs->pdata[i];
+
+        if (job->vmid == vmid && sync_job_is_active(job)) {
+            return job;
+        }
+    }
+    return NULL;
+}
+
+static bool
+is_here(GArray *here, uint32_t vmid)
+{
+    for (guint i = 0; i < here->len; i++) {
+        if (g_array_index(here, uint32_t, i) == vmid) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A stopped VM needs a run only when its disks have changed, or when one was requested. */
+static bool
+stopped_needs_run(CfsClient *cfs, const ReplicationJob *job, const ReplicationState *state)
+{
+    g_autoptr(SyncRecord) record = sync_job_status(cfs, job);
+
+    if (record->in_sync && state->last_try_s != 0) {
+        return false;
+    }
+    g_autoptr(GPtrArray) runs = cfs_runs(cfs, job->vmid, NULL);
+    return runs != NULL && runs->len == 0;
+}
+
+static bool
+is_due(CfsClient *cfs, const ReplicationJob *job)
+{
+    g_auto(ReplicationState) state = { 0 };
+
+    if (sync_session_exists(job->vmid) || guest_sync_is_mirrored(job->vmid)) {
+        return false;
+    }
+    g_autoptr(QFileLock) lock = guest_sync_lock(job->vmid, NULL);
+    if (lock == NULL) {
+        return false;
+    }
+    g_clear_pointer(&lock, q_file_unlock);
+    replication_read_state(job->id, &state);
+    return sync_retry_s(state.last_try_s, state.fail_count) <= q_clock_wall_s()
+           && (guest_running(job->vmid) || stopped_needs_run(cfs, job, &state));
+}
+
+static bool
+is_obsolete(CfsClient *cfs, GPtrArray *jobs, GArray *here, uint32_t vmid)
+{
+    g_autoptr(GError) error = NULL;
+
+    if (vmid == 0 || find_active(jobs, vmid) != NULL) {
+        return false;
+    }
+    if (is_here(here, vmid)) {
+        return !sync_session_exists(vmid) && !guest_sync_is_mirrored(vmid);
+    }
+    g_autofree char *node = guest_find_node(cfs, vmid, &error);
+    return node == NULL && error == NULL;
+}
+
+static void
+remove_records(CfsClient *cfs, GPtrArray *jobs, GArray *here)
+{
+    g_autoptr(GPtrArray) entries = cfs_list(cfs, SYNC_RECORD_DIR, NULL);
+
+    for (guint i = 0; entries != NULL && i < entries->len; i++) {
+        const CfsEntry *entry = entries->pdata[i];
+        uint32_t vmid = (uint32_t)g_ascii_strtoull(entry->name, NULL, 10);
+
+        if (is_obsolete(cfs, jobs, here, vmid)) {
+            g_autofree char *path = sync_record_path(vmid);
+            CfsTxn *txn = cfs_txn_new();
+
+            cfs_txn_if_version(txn, path, entry->version);
+            cfs_txn_remove(txn, path);
+            cfs_txn_commit(cfs, txn, NULL, NULL); /* the next tick retries */
+        }
+    }
+}
+
+void
+sync_schedule(CfsClient *cfs, GPtrArray *jobs, GArray *here, GHashTable *online)
+{
+    for (guint i = 0; i < jobs->len; i++) {
+        const ReplicationJob *job = jobs->pdata[i];
+
+        if (sync_job_is_active(job) && is_here(here, job->vmid)
+            && strcmp(job->target, cfs_client_node(cfs)) != 0
+            && g_hash_table_contains(online, job->target) && is_due(cfs, job)) {
+            start_session(job->id);
+        }
+    }
+    remove_records(cfs, jobs, here);
+}
+
+void
+sync_schedule_orphans(CfsClient *cfs, GPtrArray *jobs)
+{
+    g_autoptr(GArray) vmids = q_dir_numbers(GUEST_SYNC_DIR, GUEST_SYNC_MIRRORED);
+    g_autofree char *level = cfs_status_get(cfs, cfs_client_node(cfs), SYNC_SUPPORT_KEY, NULL);
+
+    for (guint i = 0; i < vmids->len; i++) {
+        uint32_t vmid = g_array_index(vmids, uint32_t, i);
+        const ReplicationJob *job = find_active(jobs, vmid);
+        g_autofree char *id = job != NULL ? g_strdup(job->id) : g_strdup_printf("%u-0", vmid);
+
+        if (!sync_session_exists(vmid)) {
+            start_session(id);
+        }
+    }
+    if (level == NULL || *level == '\0') {
+        cfs_status_set(cfs, SYNC_SUPPORT_KEY, "1", NULL);
+    }
+}
