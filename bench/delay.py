@@ -1,44 +1,46 @@
 #!/usr/bin/env python3
-"""delay.py PORT HOST:PORT MS: relays TCP from 127.0.0.1:PORT, and delays the responses by MS."""
+"""delay.py PORT HOST:PORT MS: relays TCP from PORT of a lab host, and delays the responses by MS (a decimal number)."""
 
-import asyncio
+import contextlib
+import queue
+import socket
 import sys
+import threading
 import time
 
 CHUNK_BYTES = 1 << 20
 
 
-async def relay(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, delay_s: float) -> None:
+def relay(source: socket.socket, sink: socket.socket, delay_s: float) -> None:
     """Delays each chunk by itself, so that the delay does not limit the bandwidth."""
-    chunks: asyncio.Queue[tuple[float, bytes]] = asyncio.Queue(maxsize=256)
+    chunks: queue.Queue[tuple[float, bytes]] = queue.Queue(maxsize=256)
 
-    async def send() -> None:
-        while (item := await chunks.get())[1]:
-            await asyncio.sleep(item[0] - time.monotonic())
-            writer.write(item[1])
-            await writer.drain()
-        writer.close()
+    def send() -> None:
+        with contextlib.suppress(OSError):
+            while (item := chunks.get())[1]:
+                time.sleep(max(item[0] - time.monotonic(), 0))
+                sink.sendall(item[1])
+            sink.shutdown(socket.SHUT_WR)
 
-    sender = asyncio.create_task(send())
-    while chunk := await reader.read(CHUNK_BYTES):
-        await chunks.put((time.monotonic() + delay_s, chunk))
-    await chunks.put((0, b""))
-    await sender
+    threading.Thread(target=send, daemon=True).start()
+    with contextlib.suppress(OSError):
+        while chunk := source.recv(CHUNK_BYTES):
+            if delay_s > 0:
+                chunks.put((time.monotonic() + delay_s, chunk))
+            else:
+                sink.sendall(chunk)
+    chunks.put((0, b""))
 
 
-async def main() -> None:
+def main() -> None:
     host, port = sys.argv[2].split(":")
-
-    async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        responses, requests = await asyncio.open_connection(host, int(port), limit=CHUNK_BYTES)
-        await asyncio.gather(
-            relay(reader, requests, 0),
-            relay(responses, writer, int(sys.argv[3]) / 1000),
-            return_exceptions=True,
-        )
-
-    server = await asyncio.start_server(serve, "127.0.0.1", int(sys.argv[1]))
-    await server.serve_forever()
+    listener = socket.create_server(("", int(sys.argv[1])))
+    while True:
+        client = listener.accept()[0]
+        server = socket.create_connection((host, int(port)))
+        for source, sink, delay_s in ((client, server, 0.0), (server, client, float(sys.argv[3]) / 1000)):
+            source.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            threading.Thread(target=relay, args=(source, sink, delay_s), daemon=True).start()
 
 
-asyncio.run(main())
+main()

@@ -24,7 +24,7 @@ resyncs node1 "the VM starts, and gets in sync" on node1 ha-manager add vm:100 -
 is "$(on node1 pvesr status)" "*100-0*OK, in sync*" "pvesr shows that"
 within 30 ha_sees_sync node3
 ok "and so does HA"
-is "$(on node3 ha-manager what-if node1 2>&1)" "*in sync: no write is lost*" "what-if predicts no loss"
+is "$(on node3 ha-manager what-if --fail node1 2>&1)" "*in sync: no write is lost*" "what-if predicts no loss"
 
 # --- faults of the target and of our processes ---------------------------------------------------
 first=$(records_newest)
