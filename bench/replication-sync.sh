@@ -13,8 +13,9 @@ in_guest() { guest_ask 100 7002 "$1" 300; }
 
 # guest_us KIB COUNT OPERANDS: microseconds for each request of dd
 guest_us() {
-    in_guest "a=\$(cut -d' ' -f1 /proc/uptime); for i in \$(seq $(($1 * $2 / 8000))); do dd bs=$1k count=$((8000 / $1)) $3 2> /dev/null; done
-        echo \$a \$(cut -d' ' -f1 /proc/uptime)" | awk -v n=$(($1 * $2 / 8000 * (8000 / $1))) '{ printf "%d", ($2 - $1) * 1e6 / n }'
+    local calls=$(($1 * $2 / 8000)) count=$((8000 / $1)) now="\$(cut -d' ' -f1 /proc/uptime)"
+    in_guest "a=$now; for i in \$(seq $calls); do dd bs=$1k count=$count $3 2> /dev/null; done; echo \$a $now" |
+        awk -v n=$((calls * count)) '{ printf "%d", ($2 - $1) * 1e6 / n }'
 }
 guest_write_us() { guest_us "$1" "$2" 'if=/random of=/dev/vdb oflag=direct seek=$((i * 8))'; }
 guest_read_us() { guest_us "$1" "$2" 'if=/dev/vdb of=/dev/null iflag=direct skip=$((i * 8))'; }
@@ -95,5 +96,5 @@ on node1 ha-manager add vm:100 --max-loss 0 && on node1 ha-manager add vm:101
 within 60 ha_has_started node1 100 101 && within 60 ha_sees_sync node3
 lab power off node1
 within 60 guest_runs_on 100 node2 && within 60 guest_runs_on 101 node2 node3 && later_ms=$(($(started_ms 100) - $(started_ms 101))) &&
-    [ $later_ms -le 1000 ]
+    [ "$later_ms" -le 1000 ]
 ok "the failover is ${later_ms:-?} ms slower than from shared storage"

@@ -6,7 +6,7 @@
 /** cli_show_update_plan: prints the plan; unless it was a dry run, follows the update. */
 int cli_show_update_plan(const CliCall *call, JsonNode *plan);
 
-int cli_show_update_status(const CliCall *call, JsonNode *state);
+int cli_show_update_status(const CliCall *call, JsonNode *answer);
 
 /** cli_follow_update: prints new log lines until the update stops.
  *  Returns: 0 if it is done, or cancelled by this command */

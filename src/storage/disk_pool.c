@@ -120,7 +120,7 @@ add_zfs_members(const char *name, GPtrArray *members, GError **error)
         g_autofree char *part = label != NULL ? disk_read_tag(path, "PART_ENTRY_NAME") : NULL;
         g_autofree char *whole = NULL;
 
-        if (g_strcmp0(label, name) != 0) {
+        if (disk == NULL || g_strcmp0(label, name) != 0) {
             continue;
         }
         /* zpool has given this name to a partition if it was given the whole disk. */

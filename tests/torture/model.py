@@ -27,7 +27,7 @@ class Event:
 
 
 class Vm:
-    """A fact, such as "power" or "snapshot:a", maps to the set of values that it may have. Without an entry it may have any."""
+    """A fact, such as "power" or "snapshot:a", maps to the set of its possible values. Without an entry it may have any."""
 
     def __init__(self, vmid, setup):
         self.vmid = vmid

@@ -83,7 +83,7 @@ class Observers:
         serial = socket.socket(socket.AF_UNIX)
         serial.setblocking(False)
         try:
-            serial.connect(f"/proc/{process['pid']}/root/run/qemu-server/{process['vmid']}.serial0")
+            serial.connect(f"/proc/{process['pid']}/root" + f"/run/qemu-server/{process['vmid']}.serial0")
         except OSError:
             serial.close()
             return

@@ -148,14 +148,14 @@ check_create(ApiCall *call, const SetupArgs *args, GError **error)
     char *one[] = { args->disk, NULL };
     char **paths = args->devices != NULL ? args->devices : one;
     g_autoptr(GPtrArray) disks = g_ptr_array_new_with_free_func((GDestroyNotify)disk_free);
-    g_auto(GStrv) vdevs = NULL;
 
     if (g_strv_length(paths) > DEVICES_MAX) {
         api_blame(error, "devices", "at most %d devices are allowed", DEVICES_MAX);
         return NULL;
     }
-    if ((pool.level != NULL
-         && (vdevs = disk_layout_vdevs(pool.level, pool.draid, paths, error)) == NULL)
+    g_auto(GStrv) vdevs =
+        pool.level != NULL ? disk_layout_vdevs(pool.level, pool.draid, paths, error) : NULL;
+    if ((pool.level != NULL && vdevs == NULL)
         || (args->add_storage && !disk_users_check_storage(call, &pool, error))) {
         return NULL;
     }

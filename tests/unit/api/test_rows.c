@@ -186,6 +186,8 @@ static const struct {
     { NULL, "probe", "how the health of a service is looked at" },
     { NULL, "depends", "what has to be up before a service" },
     { NULL, "max-loss", "how much a service may lose by going on from a copy of its disks" },
+    { NULL, "sync", "synchronous replication" },
+    { NULL, "sync-timeout", "synchronous replication" },
     { NULL, "storage-loss", "whether a service leaves a node that has lost its storage" },
     { NULL, "network-loss", "whether a service leaves a node whose bridge has lost its uplink" },
     { "POST /cluster/ha/resources/{sid}/accept-loss", NULL, "lets it, whatever is lost" },
