@@ -50,7 +50,7 @@ import_storage_loss(const ImportCheck *check, const char *id)
         return g_strdup_printf(
             "storage '%s' is on the system disk, which a new installation erases", id);
     }
-    if (section != NULL && strcmp(q_section_type(section), "rbd") == 0
+    if (section != NULL && q_is_word_of("rbd cephfs", q_section_type(section))
         && q_section_get(section, "monhost", NULL) == NULL) {
         return g_strdup_printf("storage '%s' is on the Ceph cluster of the old nodes, whose "
                                "monitors a new installation erases",

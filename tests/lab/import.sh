@@ -32,6 +32,9 @@ guide sqlite3 > /dev/null; report=$(guide --dry-run); ok "a dry run"
 [ -z "${VERBOSE:-}" ] || echo "$report"
 same "$(on node1 pvecm import $old/pve --dry-run)" "$report" "a directory gives the same report as the database"
 is_as_before; ok "and neither changes anything"
+on node1 sh -c 'mkdir -p /tmp/ceph/nodes/node1 && echo > /tmp/ceph/nodes/node1/config &&
+    printf "cephfs: files\n\tpath /mnt/pve/files\n" > /tmp/ceph/storage.cfg'
+is "$(on node1 pvecm import /tmp/ceph --dry-run 2>&1)" "*storage 'files' is on the Ceph cluster of the old nodes*" "a hyperconverged CephFS is reported"
 for finding in "container 200: Quorate does not run" "storage.cfg: storage 'vault' is a Proxmox Backup Server" "status.cfg: metric servers" \
     "VM 103: *99.0" "VM 104: storage 'remote' has the unsupported type 'zfs'" "backup job 'offsite': storage 'vault'" \
     "job 'directory' has the unsupported type" "job '200-0' is for a container" "firewall/104.fw: line 2" "sdn/vnets.cfg: *gone" \
