@@ -47,6 +47,7 @@ test_files(void)
         { "pve/jobs.cfg", "vzdump: a\n\tenabled 0\n\trepeat-missed 1\n", "", "" },
         { "pve/jobs.cfg", "vzdump: a\n\tall 1\n\nvzdump: b\n\tenabled 0\n\trepeat-missed 1\n", "backup-missed backup-jobs", "backup-missed" },
         { "pve/storage.cfg", "nfs: a\n\niscsidirect: b\n", "iscsi nfs", "iscsi" },
+        { "pve/storage.cfg", "dir: a\n\ncifs: b\n", "mounts", "mounts" },
         { "pve/ha/rules.cfg", "node-affinity: a\n\tnodes b\n", "", "" },
         { "pve/ha/rules.cfg", "node-affinity: a\n\nresource-affinity: b\n", "affinity", "" },
         { "pve/user.cfg", "user:a@pve:1:0:::\npool:p::100::\n", "", "" },
