@@ -34,5 +34,6 @@ test('torture-methods', find_program('torture/test-methods'), suite: 'house', pr
 test('alerts', find_program('house/test-alerts'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()], timeout: 120)
 test('release', find_program('house/test-release'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()])
 test('guide', find_program('house/test-guide'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()])
+test('manual', find_program('house/test-manual'), suite: 'house', protocol: 'tap', args: [meson.project_source_root()], timeout: 120)
 test('published', find_program('house/test-published'), suite: 'house', protocol: 'tap',
   args: [meson.project_build_root() / 'quorate', meson.project_source_root()])

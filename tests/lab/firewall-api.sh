@@ -22,7 +22,7 @@ on node1 qm create 100 --memory 64 > /dev/null
 fenced() { awk -v fence="$1" '/^```/ { inside = !open && $0 == fence; open = !open; next } inside' "$guide"; }
 said=$(fenced '```sh' | lab exec node1 -- sh -e 2>&1)
 ok "the guide's commands succeed" || echo "$said"
-is "$said" "*$(fenced '```')*" "simulate prints what the guide shows"
+is "$said" "*$(fenced '```text')*" "simulate prints what the guide shows"
 soon 30 "$all_current" "both nodes enforce the rules" run pve-firewall status
 is "$(run pve-firewall localnet)" "local hostname: node1
 local IP address: 10.77.0.*
