@@ -87,9 +87,11 @@ static gboolean
 on_guest_ended(gint fd, GIOCondition condition, gpointer data)
 {
     Guest *guest = data;
+    HaHost *host = guest->host;
 
-    guest->source = 0; /* the table drops it when it looks next */
-    ha_host_step_soon(guest->host);
+    guest->source = 0;
+    g_hash_table_remove(host->guests, GUINT_TO_POINTER(guest->vmid));
+    ha_host_step_soon(host);
     return G_SOURCE_REMOVE;
 }
 
