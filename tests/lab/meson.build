@@ -22,7 +22,7 @@ more_lab_tests = [
   'backup-jobs', 'data-rights', 'storage-servers', 'node-disks',
   'migrate-disks', 'lab-contract', 'replication-targets', 'guest-day', 'ha-shutdown', 'ha-predictions', 'ha-insight',
   'watchdog-close', 'guest-process', 'guest-cpu',
-  'replication-sync', 'replication-sync-cuts',
+  'replication-sync', 'replication-sync-cuts', 'replication-sync-pair',
   'recover', 'replication-btrfs', 'corosync-spin', 'rolling-update',
   'manual-samples',
 ]

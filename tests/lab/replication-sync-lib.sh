@@ -43,3 +43,11 @@ in_new_session() { local now; now=$(sync_session "$1") && [ -n "$now" ] && [ "$n
 ha_sees_sync() { on "$1" ha-manager explain vm:100 | grep -q 'that replica is in sync'; }
 signal_receiver() { on "$1" pkill "-$2" -f 'stream /replication/100-0'; } # NODE SIGNAL
 random_sleep() { sleep "$((RANDOM % ($1 + 1)))e-3"; }                     # at most so many milliseconds
+
+# resyncs NODE NAME COMMAND…: the command works, and the job returns to sync in a new session.
+resyncs() {
+    local node=$1 name=$2 session output; shift 2
+    session=$(sync_session "$node")
+    output=$("$@" 2>&1) && within 60 in_new_session "$node" "$session" && within 60 records_flow
+    ok "$name" || { echo "# ${output//$'\n'/$'\n# '}"; on "$node" pvesr status | sed 's/^/# /'; }
+}

@@ -4,14 +4,6 @@
 . "$(dirname "$0")/replication-sync-lib.sh"
 lab_up 3
 
-# resyncs NODE NAME COMMAND…: the command works, and the job returns to sync in a new session.
-resyncs() {
-    local node=$1 name=$2 session output; shift 2
-    session=$(sync_session "$node")
-    output=$("$@" 2>&1) && within 60 in_new_session "$node" "$session" && within 60 records_flow
-    ok "$name" || { echo "# ${output//$'\n'/$'\n# '}"; on "$node" pvesr status | sed 's/^/# /'; }
-}
-
 records_create node1 --virtio0 local:1,format=raw,cache=none,iothread=1 --virtio1 local:1,format=qcow2
 on node1 pvesr create-local-job 100-0 node2 > /dev/null 2>&1
 within 60 job_copied_since node1 100-0 0
