@@ -189,6 +189,8 @@ bool service_affinity_nodes(HaRound *round, const HaService *service, const char
 
 /* recovery.c */
 void service_recover(HaRound *round, HaService *service);
+/* @target: the node that the caller has chosen; NULL: choose one now */
+void service_recover_to(HaRound *round, HaService *service, const char *target);
 bool service_is_proven_dead(HaRound *round,
                             const HaService *service); /* so that it may be recovered */
 

@@ -147,6 +147,7 @@ static const struct { const char *name; HaLevel level; const char *text; } kinds
     [HA_EVENT_SERVICE_KILLED] = { "service-killed", HA_ERR, "[service {sid}: ]killed by self-fencing: {reason}" },
     [HA_EVENT_RESET_DUE] = { "reset-due", HA_ERR, "the HA VMs of an expired lease are not yet suspended or proven dead[ ({reason})]: the watchdog will reset this node" },
     [HA_EVENT_SELF_RESET] = { "self-reset", HA_ERR, "the watchdog will reset this node: {reason}" },
+    [HA_EVENT_ROUND_ENDLESS] = { "round-endless", HA_ERR, "internal error: the HA decisions still change after {tries} passes; the next round continues from the last one" },
 };
 /* clang-format on */
 

@@ -122,6 +122,7 @@ typedef enum {
     HA_EVENT_SERVICE_KILLED, /* it cannot be suspended, or cannot be resumed */
     HA_EVENT_RESET_DUE,      /* the watchdog resets this host unless a proof comes in time */
     HA_EVENT_SELF_RESET,     /* the watchdog is left to reset this host */
+    HA_EVENT_ROUND_ENDLESS,  /* the master's decisions undo each other: a defect */
     HA_EVENT_KINDS
 } HaEventKind;
 

@@ -163,13 +163,19 @@ may_lose(HaRound *round, HaService *service, const HaConfig *config, const char 
 void
 service_recover(HaRound *round, HaService *service)
 {
+    service_recover_to(round, service, NULL);
+}
+
+void
+service_recover_to(HaRound *round, HaService *service, const char *target)
+{
     const HaConfig *config = round_config(round, service->sid);
     HaChange conditions = { 0 };
     const char *cause = NULL;
 
     if (config != NULL && !may_recover(round, service, config, &conditions))
         return;
-    const char *chosen = round_choose_anew(round, service, &cause);
+    const char *chosen = target != NULL ? target : round_choose_anew(round, service, &cause);
     if (chosen == NULL) {
         g_free(conditions.node);
         if (!group_plan_waits(round, service))

@@ -253,13 +253,16 @@ run_machine(HaRound *round, GPtrArray *held_up)
             services[i] = ha_status_service(round->status, held_up->pdata[i]);
         services[held_up->len] = NULL;
     }
+    /* Two rules that undo each other for one service must not stop HA for all others. */
+    int passes = 0, limit = 32 + 2 * (int)g_hash_table_size(round->status->services);
     do {
-
         order_recoveries(round, services);
         round->replanned = false;
         moved = step_services(round, services) || round->replanned;
         moved = fence_nodes(round, services) || moved;
-    } while (moved);
+    } while (moved && ++passes < limit);
+    if (moved)
+        round_emit(round, ha_event_new(HA_EVENT_ROUND_ENDLESS, HA_F_TRIES, passes, HA_F_END));
 }
 
 /* ------------------------------------------------------------------ leases of fenced nodes */

@@ -597,7 +597,7 @@ forget_lost_home(HaRound *round, HaService *service)
 /* A stopped VM on shared storage is recovered, not migrated: a migration is a task on its node, and
  * a node with a failed system disk may be unable to run one. */
 static bool
-leaves_failed_disk(HaRound *round, HaService *service)
+leaves_failed_disk(HaRound *round, HaService *service, const char *target)
 {
     const HaConfig *config = round_config(round, service->sid);
 
@@ -606,7 +606,10 @@ leaves_failed_disk(HaRound *round, HaService *service)
         return false;
     round_report(round, service->sid, "%s cannot write, selecting another node: %s", service->node,
                  ha_world_node(round->world, service->node)->cannot_write);
+    g_autofree char *chosen = g_strdup(target);
     service_set(round, service, HA_STATE_RECOVERY, NULL, NULL, -1);
+    /* A new choice could be this node again, which is a recovery's last resort. */
+    service_recover_to(round, service, chosen);
     return true;
 }
 
@@ -644,7 +647,7 @@ step_started(HaRound *round, HaService *service)
                  && (round_own_move_waits(round, service) || starts_first(round, service));
     const char *chosen = waits ? service->node : round_choose(round, service, preference);
     if (chosen != NULL && !g_str_equal(chosen, service->node)) {
-        if (!leaves_failed_disk(round, service))
+        if (!leaves_failed_disk(round, service, chosen))
             started_move(round, service, chosen);
         return;
     }

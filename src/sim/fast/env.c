@@ -456,6 +456,9 @@ env_emit(HaEnv *env, const HaEvent *event)
     Seat *seat = (Seat *)env;
 
     fast_trace_manager(seat->host, seat->proc, event);
+    if (ha_event_kind(event) == HA_EVENT_ROUND_ENDLESS)
+        fast_violate(seat->host->fast, 31, "a round of the master on %s does not end",
+                     seat->host->name);
 }
 
 static void
