@@ -1,5 +1,7 @@
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
+#include <mntent.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -58,12 +60,38 @@ number(GHashTable *values, const char *property)
     return text != NULL ? g_ascii_strtoull(text, NULL, 10) : 0;
 }
 
+/* (transfer full) (nullable): from the kernel's table, which is much cheaper than zfs(8) */
+static char *
+find_mount(const char *dataset)
+{
+    FILE *table = setmntent("/proc/self/mounts", "re");
+    struct mntent entry;
+    char line[2 * PATH_MAX];
+    char *found = NULL;
+
+    if (table == NULL) {
+        return NULL;
+    }
+    while (found == NULL && getmntent_r(table, &entry, line, sizeof line) != NULL) {
+        if (g_str_has_suffix(entry.mnt_type, "zfs") && strcmp(entry.mnt_fsname, dataset) == 0) {
+            found = g_strdup(entry.mnt_dir);
+        }
+    }
+    endmntent(table);
+    return found;
+}
+
 static char *
 mount_point(const QSection *section)
 {
     const char *known = q_section_get(section, "mountpoint", NULL);
 
-    return known != NULL ? g_strdup(known) : g_strconcat("/", zfs_pool(section), NULL);
+    if (known != NULL) {
+        return g_strdup(known);
+    }
+    g_autofree char *usual = g_strconcat("/", zfs_pool(section), NULL);
+    char *found = access(usual, F_OK) != 0 ? find_mount(zfs_pool(section)) : NULL;
+    return found != NULL ? found : g_steal_pointer(&usual);
 }
 
 static char *
@@ -630,10 +658,10 @@ static void
 zfspool_names(const QSection *section, const char *name, GPtrArray *names)
 {
     const char *pool = q_section_get(section, "pool", "");
+    g_autofree char *root = mount_point(section);
 
     g_ptr_array_add(names, g_build_filename("/dev/zvol", pool, name, NULL));
-    g_ptr_array_add(names, g_build_filename("/", q_section_get(section, "mountpoint", pool), name,
-                                            "disk.raw", NULL));
+    g_ptr_array_add(names, g_build_filename("/", root, name, DISK_FILE, NULL));
 }
 
 /* clang-format off */
