@@ -1,5 +1,6 @@
 #include "api/nodes/softdog.h"
 #include <string.h>
+#include "sys/conf.h"
 #include "sys/file.h"
 #include "sys/service.h"
 
@@ -24,8 +25,18 @@ install(const char *sample, const char *path, const char *service, GError **erro
 static JsonNode *
 enable_run(ApiCall *call, const void *data, GError **error)
 {
-    if (g_file_test(DEVICE, G_FILE_TEST_EXISTS)) {
-        q_set_error(error, Q_ERROR_EXISTS, "node '%s' already has a watchdog, " DEVICE, call->node);
+    g_autofree char *device = q_conf_string("watchdog", "device", DEVICE);
+
+    if (g_file_test(device, G_FILE_TEST_EXISTS)) {
+        q_set_error(error, Q_ERROR_EXISTS, "node '%s' already has a watchdog, %s", call->node,
+                    device);
+        return NULL;
+    }
+    if (strcmp(device, DEVICE) != 0) {
+        q_set_error(error, Q_ERROR_UNSUPPORTED,
+                    "node '%s' is set to use the watchdog %s: remove 'device' from "
+                    "/etc/quorate/quorate.conf first",
+                    call->node, device);
         return NULL;
     }
     if (!q_service_has_systemd()) {
