@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import type { Locator, Page } from 'playwright-core';
-import { eachForItself, eventually, go, inspect, journey, lab, logIn, on } from './browser.ts';
+import { eachForItself, eventually, go, inspect, journey, lab, logIn, newPage, on } from './browser.ts';
 
 /*
  * An administrator's week without a shell: VMs, nodes and the cluster. node1 and node2 form a cluster with one link,
@@ -179,15 +179,7 @@ journey('VM: boot order, agent, start order and address have forms; it becomes a
 
 /* ------------------------------------------------------------------ node */
 
-journey('node: a network change is reviewed, reverted and applied', async (it) => {
-    sh('for dir in /etc/iproute2/rt_tables.d /var/tmp; do [ ! -d $dir ] || mount -t tmpfs none $dir; done', 'node2');
-    if (process.env.IFUPDOWN2)
-        sh(
-            `cd '${process.env.IFUPDOWN2}'; mount -t tmpfs none /usr/local/sbin; mkdir -p /run/network
-            cp -r etc/network/ifupdown2 /etc/network/
-            for name in ifup ifdown ifquery ifreload; do ln -s $PWD/usr/share/ifupdown2/ifupdown2 /usr/local/sbin/$name; done`,
-            'node2',
-        );
+journey('node: a network change is reviewed and reverted', async (it) => {
     await go(it, '/node/node2/network');
     await main(it).getByRole('cell', { name: 'vmbr0', exact: true }).waitFor();
     await choose(main(it), 'Add', 'Bridge');
@@ -205,16 +197,37 @@ journey('node: a network change is reviewed, reverted and applied', async (it) =
     await press(main(it), 'Revert');
     await submit(it, 'Revert');
     await main(it).getByText('vmbr7').first().waitFor({ state: 'hidden' });
-
-    await choose(main(it), 'Add', 'Bridge');
-    await submit(it, 'Add', { Name: 'vmbr7' });
-    await press(main(it), 'Edit vmbr7');
-    await submit(it, 'Save', { 'IPv4/CIDR': '10.9.9.2/24' });
-    await card(it, 'Pending changes').getByText('10.9.9.2/24').waitFor();
-    await press(main(it), 'Apply');
-    await runTask(it, 'Apply');
-    assert.match(sh('ip -br addr show vmbr7', 'node2'), /10\.9\.9\.2\/24/);
 });
+
+const noIfupdown2 = !process.env.IFUPDOWN2 && sh('command -v ifreload || :') === '' && 'there is no ifupdown2';
+
+journey(
+    'node: a network change is applied',
+    async (it) => {
+        sh(
+            'for dir in /etc/iproute2/rt_tables.d /var/tmp; do [ ! -d $dir ] || mount -t tmpfs none $dir; done',
+            'node2',
+        );
+        if (process.env.IFUPDOWN2)
+            sh(
+                `cd '${process.env.IFUPDOWN2}'; mount -t tmpfs none /usr/local/sbin; mkdir -p /run/network
+            cp -r etc/network/ifupdown2 /etc/network/
+            for name in ifup ifdown ifquery ifreload; do ln -s $PWD/usr/share/ifupdown2/ifupdown2 /usr/local/sbin/$name; done`,
+                'node2',
+            );
+        await go(it, '/node/node2/network');
+        await main(it).getByRole('cell', { name: 'vmbr0', exact: true }).waitFor();
+        await choose(main(it), 'Add', 'Bridge');
+        await submit(it, 'Add', { Name: 'vmbr7' });
+        await press(main(it), 'Edit vmbr7');
+        await submit(it, 'Save', { 'IPv4/CIDR': '10.9.9.2/24' });
+        await card(it, 'Pending changes').getByText('10.9.9.2/24').waitFor();
+        await press(main(it), 'Apply');
+        await runTask(it, 'Apply');
+        assert.match(sh('ip -br addr show vmbr7', 'node2'), /10\.9\.9\.2\/24/);
+    },
+    noIfupdown2,
+);
 
 journey('node: a ZFS pool on both nodes, a volume group and a directory', async (it) => {
     const loops: string[] = [];
@@ -236,7 +249,7 @@ journey('node: a ZFS pool on both nodes, a volume group and a directory', async 
     };
     try {
         const [group, directory] = [newDisk('node1'), newDisk('node1')];
-        sh(`mount -o remount,rw /etc; mkdir -p /etc/systemd/system /etc/lvm
+        sh(`mount -o remount,rw /etc; mkdir -p /etc/systemd/system /etc/lvm /mnt/pve; mount -t tmpfs mounts /mnt/pve
             mount -t tmpfs units /etc/systemd/system; mount -t tmpfs lvm /etc/lvm
             echo 'devices { global_filter = [ "a|^${group}$|", "r|.*|" ] }' > /etc/lvm/lvm.conf`);
         await go(it, '/node/node1/disks');
@@ -357,9 +370,10 @@ journey('cluster: a second link and a witness', async (it) => {
     await runTask(it, 'Add');
     await main(it).getByRole('columnheader', { name: 'Link 1' }).waitFor();
     const witness = 'quorate-witnessd --state /var/lib/quorate/witness';
-    sh(`setsid ${witness} > /var/log/quorate/witness.log 2>&1 < /dev/null &`, 'node3');
     await press(main(it), 'Set up a witness');
     const token = sh(`${witness} setup 10.77.0.3`, 'node3');
+    sh(`setsid ${witness} > /var/log/quorate/witness.log 2>&1 < /dev/null &`, 'node3');
+    await says('ss -ltn', /:5407 /, 'node3');
     await enter(it, { Token: token });
     await runTask(it, 'Set up');
     await card(it, 'Quorum device').getByText('Connected', { exact: true }).waitFor();
@@ -368,7 +382,12 @@ journey('cluster: a second link and a witness', async (it) => {
 });
 
 journey('cluster: a fence device and a watchdog are tested', async (it) => {
-    const secret = /^bmc_secret=(.*)/m.exec(readFileSync(`${process.env.QUORATE_LAB_DIR ?? '/var/lib/quorate-lab'}/${process.env.LAB_NAME}/lab.conf`, 'utf8'))![1]!;
+    const secret = /^bmc_secret=(.*)/m.exec(
+        readFileSync(
+            `${process.env.QUORATE_LAB_DIR ?? '/var/lib/quorate-lab'}/${process.env.LAB_NAME}/lab.conf`,
+            'utf8',
+        ),
+    )![1]!;
     await go(it, '/dc/ha/fencing');
     await press(card(it, 'Fence devices'), 'Add');
     await enter(it, {
@@ -403,10 +422,12 @@ journey('cluster: a fence device and a watchdog are tested', async (it) => {
 
 journey('cluster: only root changes fence devices, links, the witness and watchdogs', async () => {
     sh('pveum user add ada@pve; pveum acl modify / --users ada@pve --roles Administrator');
-    const secret = sh('pveum user token add ada@pve t --privsep 0 --output-format json | jq -r .value');
+    const { value: secret } = JSON.parse(sh('pveum user token add ada@pve ci --privsep 0 --output-format json')) as {
+        value: string;
+    };
     const request = (verb: string, path: string, body = '') =>
         sh(
-            `curl -sk -w ' %{http_code}' -X ${verb} -H 'Authorization: PVEAPIToken=ada@pve!t=${secret}' ${body && `-d '${body}'`} https://127.0.0.1:8006/api2/json${path}`,
+            `curl -sk --noproxy '*' -w ' %{http_code}' -X ${verb} -H 'Authorization: PVEAPIToken=ada@pve!ci=${secret}' ${body && `-d '${body}'`} https://127.0.0.1:8006/api2/json${path}`,
         );
     await eventually('the token works', () => request('GET', '/version').endsWith(' 200'));
     assert.doesNotMatch(request('GET', '/cluster/ha/fence-devices'), /options|secrets|digest| 403$/);
@@ -441,11 +462,11 @@ journey('cluster: only root changes fence devices, links, the witness and watchd
     );
 });
 
-journey('cluster: probe, dependency, synchronous replication, and the loss of a held VM', async (it) => {
+journey('cluster: a health probe and a dependency', async (it) => {
     const idle = "--memory 32 --startup down=1 --args '-boot reboot-timeout=-1'";
     sh(
-        `qm create 110 ${idle} --virtio0 local:0.01; qm create 111 ${idle}
-        ha-manager add vm:110; ha-manager add vm:111 --state stopped`,
+        `qm create 110 ${idle} --virtio0 local:0.01; qm create 111 ${idle}; qm create 112 ${idle} --virtio0 local:0.01
+        ha-manager add vm:110; ha-manager add vm:111 --state stopped; ha-manager add vm:112`,
         'node2',
     );
     await go(it, '/guest/111/ha');
@@ -454,24 +475,78 @@ journey('cluster: probe, dependency, synchronous replication, and the loss of a 
     await inspect(it, 'ha-resource');
     await submit(it, 'Save');
     assert.match(sh('ha-manager config'), /^(?=[^]*depends vm:110)[^]*probe http,address=10.77.0.254,path=\/health/);
+});
 
-    await go(it, '/guest/110/ha');
-    await press(card(it, 'High availability'), 'Edit');
-    await submit(it, 'Save', { 'Maximum data loss (s)': '1' });
+journey('cluster: synchronous replication, its state and its predictions', async (it) => {
+    await says('ha-manager status', /vm:110 \(node2, started\)[^]*vm:112 \(node2, started\)/);
+    for (const vmid of [110, 112]) {
+        await go(it, `/guest/${vmid}/ha`);
+        await it.locator('.page-head').getByText(String(vmid)).first().waitFor();
+        await press(card(it, 'High availability'), 'Edit');
+        await submit(it, 'Save', { 'Maximum data loss (s)': '0' });
+        await go(it, `/guest/${vmid}/replication`);
+        await press(main(it), 'Add');
+        await enter(it, { Target: 'node1', Synchronous: true, 'Timeout (s)': '3' });
+        await inspect(it, 'replication-add');
+        await submit(it, 'Add');
+        await main(it)
+            .getByRole('row', { name: new RegExp(`^in sync since .*${vmid}-0`) })
+            .waitFor();
+    }
+    assert.match(sh('ha-manager config'), /max-loss 0[^]*max-loss 0/);
+    assert.match(sh('cat /etc/pve/replication.cfg'), /sync 1\s+sync-timeout 3/);
+    await go(it, '/guest/112/ha');
+    await main(it).getByText('its disks are replicated to node1; that replica is in sync').waitFor();
+    await go(it, '/dc/ha/what-if?fail=node2');
+    await main(it)
+        .getByRole('row', { name: /vm:112.*Its replica is in sync: no write is lost/ })
+        .waitFor();
+    await inspect(it, 'what-if-sync');
+
+    const other = await newPage();
+    await other.goto(lab('url', 'node2').split('\n')[0]!);
+    await logIn(other);
+    await other.locator('.page').waitFor();
+    lab('power', 'off', 'node1');
+    await main(other)
+        .getByText('Replication 112-0 is not in sync: a failover would lose writes')
+        .first()
+        .waitFor({ state: 'attached' });
+    await go(other, '/dc/replication');
+    await main(other)
+        .getByRole('row', { name: /^not in sync since .*: .+ node1 is down 112-0/ })
+        .waitFor();
+    await inspect(other, 'replication-out-of-sync');
+    console.log(sh('ha-manager explain vm:112', 'node2')); //DEBUG
+    await go(other, '/guest/112/ha');
+    await main(other)
+        .getByText(/its synchronous replica on node1 is not in sync: ./)
+        .waitFor();
+    lab('power', 'on', 'node1');
+    await go(other, '/dc/replication');
+    await main(other).getByText('in sync', { exact: true }).nth(1).waitFor();
+    await inspect(other, 'replication');
+    await other.context().close();
+});
+
+journey('cluster: a replica in sync loses nothing, and the loss of a held VM is accepted', async (it) => {
+    await it.reload();
     await go(it, '/guest/110/replication');
-    await press(main(it), 'Add');
-    await enter(it, { Target: 'node1', Synchronous: true });
-    await inspect(it, 'replication-sync');
-    await submit(it, 'Add');
-    await main(it).getByText('in sync', { exact: true }).waitFor();
-    await inspect(it, 'replication');
     await press(main(it), 'Edit 110-0');
     await submit(it, 'Save', { Synchronous: false });
     await main(it)
-        .getByRole('row', { name: /OK 110-0|late.*110-0/ })
+        .getByRole('row', { name: /^OK 110-0/ })
         .waitFor();
+    await says('ha-manager explain vm:110', /that replica is \d+ s old/);
+    await says('ha-manager explain vm:112', /that replica is in sync/);
 
     lab('power', 'off', 'node2');
+    await says('ha-manager status', /vm:112 \(node1, started\)/);
+    await go(it, '/dc/ha/timeline');
+    await main(it)
+        .getByRole('row', { name: /112.*none: its replica was in sync/ })
+        .waitFor();
+    await inspect(it, 'timeline-sync');
     await go(it, '/dc/overview');
     await card(it, 'What HA is doing').getByRole('button', { name: 'Accept the loss of vm:110' }).waitFor();
     await inspect(it, 'held');

@@ -180,8 +180,8 @@ async function startOver(it: Page): Promise<void> {
 }
 
 /** A journey in the window that all share, each from where the last one ended, in an administrator's words. The picture of one that fails is kept as well. */
-export function journey(name: string, run: (page: Page) => Promise<void>): void {
-    test(name, { skip: !new RegExp(process.env.JOURNEYS ?? '').test(name) }, async () => {
+export function journey(name: string, run: (page: Page) => Promise<void>, skip: string | false = false): void {
+    test(name, { skip: skip || !new RegExp(process.env.JOURNEYS ?? '').test(name) }, async () => {
         assert.equal(broken, '', `not tried, after "${broken}" failed`);
         page ??= await newPage();
         try {

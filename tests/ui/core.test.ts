@@ -14,7 +14,7 @@ import {
 } from '../../ui/src/core/properties.ts';
 import { guestState, isMissing, isStuck, parseFilter, searchKey, type Resource } from '../../ui/src/core/resource.ts';
 import { consentText, secondFactor, storedConsent } from '../../ui/src/core/login.ts';
-import { isLate } from '../../ui/src/core/replication.ts';
+import { isLate, isOutOfSync } from '../../ui/src/core/replication.ts';
 import { progressOf } from '../../ui/src/core/progress.ts';
 import { parseFields, ruleText } from '../../ui/src/core/rule.ts';
 import { breaks, reach, type LinkEnd } from '../../ui/src/core/links.ts';
@@ -143,6 +143,7 @@ const calm: Facts = {
     storagesFull: [],
     replicationsFailing: [],
     replicationsLate: [],
+    replicationsOutOfSync: [],
 };
 
 /** Nodes a, b and c on two links. @down: "a1b": a does not hear b on link 1. */
@@ -469,6 +470,18 @@ test('a copy is late by its schedule, or by what its guest may lose', () => {
     assert.equal(isLate({ ...copy, last_sync: 0 }, 1061), false);
     assert.equal(isLate({ ...copy, disable: 1 }, 1061), false);
     const { level, causes } = judge({ ...calm, replicationsLate: ['100-0'] });
+    assert.deepEqual([level, causes[0]?.to], ['warn', '/guest/100/replication']);
+});
+
+test('a synchronous job is in sync or not, and max-loss 0 makes no scheduled job late', () => {
+    const copy = { last_sync: 1000, max_loss: 60, allowed: '0' };
+    assert.deepEqual([isLate(copy, 1060), isLate(copy, 1061), isOutOfSync(copy)], [false, true, false]);
+    for (const inSync of [0, 1]) {
+        assert.equal(isLate({ ...copy, 'in-sync': inSync }, 2000), false);
+        assert.equal(isOutOfSync({ ...copy, 'in-sync': inSync }), inSync === 0);
+    }
+    assert.equal(isOutOfSync({ ...copy, 'in-sync': 0, disable: 1 }), false);
+    const { level, causes } = judge({ ...calm, replicationsOutOfSync: ['100-0'] });
     assert.deepEqual([level, causes[0]?.to], ['warn', '/guest/100/replication']);
 });
 

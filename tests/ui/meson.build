@@ -5,16 +5,23 @@ if node.found() and npm.found()
   test('ui-types', find_program('types'), suite: 'ui', env: ui_env, protocol: 'tap', timeout: 300)
   test('ui-journeys', find_program('journeys'), args: ['journeys.browser.ts'], suite: 'lab', env: ui_env,
     is_parallel: false, priority: -1, timeout: 900)
-  # All of them in `make soak`, the gate's too: each file on a lab of its own.
+  # `make check-more`
+  ui_more = {
+    'ui-tutorial': ['tutorial.browser.ts', '3', '--no-cluster', '--storage', 'zfs'],
+    'ui-admin': ['admin.browser.ts', '3', '--no-cluster', '--storage', 'zfs'],
+    'ui-updates': ['updates.browser.ts'],
+    'ui-stale': ['stale.browser.ts', '2', '--profile', 'steady'],
+  }
+  foreach name, words : ui_more
+    test(name, find_program('journeys'), args: words, suite: 'lab-more', env: ui_env, is_parallel: false, timeout: 900)
+  endforeach
+  # The others in `make soak`, the gate's too: each file on a lab of its own.
   ui_soak = {
     'soak-ui': ['journeys.browser.ts'],
-    'soak-ui-tutorial': ['tutorial.browser.ts', '3', '--no-cluster', '--storage', 'zfs'],
-    'soak-ui-admin': ['admin.browser.ts', '3', '--no-cluster', '--storage', 'zfs'],
     'soak-ui-pages': ['more.browser.ts'],
     'soak-ui-night': ['night.browser.ts'],
     'soak-ui-timeline': ['timeline.browser.ts'],
     'soak-ui-times': ['times.browser.ts', '2'],
-    'soak-ui-updates': ['updates.browser.ts'],
     'soak-ui-notifications': ['notifications.browser.ts'],
     'soak-ui-backup': ['backup.browser.ts', '1'],
     'soak-ui-sdn': ['sdn.browser.ts', '1'],
@@ -22,7 +29,6 @@ if node.found() and npm.found()
     'soak-ui-trouble': ['trouble.browser.ts', '3', '--storage', 'shared,nfs'],
     'soak-ui-placement': ['placement.browser.ts'],
     'soak-ui-careless': ['careless.browser.ts'],
-    'soak-ui-stale': ['stale.browser.ts', '2', '--profile', 'steady'],
     'soak-ui-chores': ['chores.browser.ts'],
     'soak-ui-cluster': ['cluster.browser.ts', '2', '--no-cluster'],
     'soak-ui-firewall': ['firewall.browser.ts', '2', '--profile', 'steady'],

@@ -60,8 +60,19 @@ async function consoleOf(node: string): Promise<Page> {
 
 const haSays = (node: string, text: string) => eventually(text, () => on(node, 'ha-manager', 'status').includes(text));
 
-journey('3. form the cluster', async (it) => {
+journey('2. a node that has a watchdog needs no software watchdog', async (it) => {
     await logIn(it);
+    await open(it, 'Datacenter > HA > Fencing');
+    await press(it.getByRole('region', { name: word('Times') }), 'Watchdog of node1');
+    await it.getByRole('menuitem', { name: word('Enable the software watchdog') }).click();
+    await press(dialog(it), 'Enable');
+    await dialog(it)
+        .getByText(/already has a watchdog/)
+        .waitFor();
+    await press(dialog(it), 'Cancel');
+});
+
+journey('3. form the cluster', async (it) => {
     await open(it, 'Datacenter > Cluster > Create a cluster');
     await field(it, 'Name').fill('home');
     await press(dialog(it), 'Create');
@@ -84,17 +95,6 @@ journey('3. form the cluster', async (it) => {
         await eventually(`${node} has joined`, () => on('node1', 'pvesh', 'get', `/nodes/${node}/time`) !== '');
     }
     await inspect(it, 'tutorial-cluster');
-});
-
-journey('2. a node that has a watchdog needs no software watchdog', async (it) => {
-    await open(it, 'Datacenter > HA > Fencing');
-    await press(it.getByRole('region', { name: word('Times') }), 'Watchdog of node1');
-    await it.getByRole('menuitem', { name: word('Enable the software watchdog') }).click();
-    await press(dialog(it), 'Enable');
-    await dialog(it)
-        .getByText(/already has a watchdog/)
-        .waitFor();
-    await press(dialog(it), 'Cancel');
 });
 
 journey('4. add the ZFS storage', async (it) => {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { eachForItself, go, isAccessible, journey, logIn, on, overhang, shoot } from './browser.ts';
+import { eachForItself, eventually, go, inspect, journey, logIn, on } from './browser.ts';
 
 eachForItself();
 
@@ -11,22 +11,36 @@ journey('a rolling update stops at a failure and is resumed', async (it) => {
     await it.getByRole('button', { name: 'Rolling update' }).click();
     await it.getByRole('dialog').getByLabel('node2').check();
     await it.getByLabel('Update command').fill('test -e /mnt/shared/fixed');
+    await inspect(it, 'updates-start');
     await it.getByRole('button', { name: 'Show the plan' }).click();
     await it.getByText(/VM 100 web migrates to node[13]/).waitFor();
-    await isAccessible(it);
-    await shoot(it, 'updates-plan');
+    await inspect(it, 'updates-plan');
     await it.getByRole('button', { name: 'Start the update' }).click();
     await it.getByRole('row', { name: /node2.*stopped by a failure/ }).waitFor();
-    await it.getByText('the update command failed with status 1').waitFor();
-    await isAccessible(it);
-    await shoot(it, 'updates');
+    await it.getByText(/^The update has stopped.*the update command failed with status 1/).waitFor();
+    await inspect(it, 'updates-failed');
 
     on('node1', 'touch', '/mnt/shared/fixed');
     await it.getByRole('button', { name: 'Resume the update' }).click();
     await it.getByRole('dialog').getByRole('button', { name: 'Resume the update' }).click();
     await it.getByText('the update is done').waitFor();
     assert.match(on('node2', 'qm', 'status', '100'), /running/);
-    await it.setViewportSize({ width: 390, height: 800 });
-    await shoot(it, 'updates-phone');
-    assert.equal(await overhang(it), 0);
+    await inspect(it, 'updates');
+});
+
+journey('maintenance moves a VM outside HA on request, and brings it back', async (it) => {
+    const dialog = it.getByRole('dialog');
+    await go(it, '/node/node2');
+    await it.getByRole('button', { name: 'Maintenance' }).click();
+    await dialog.getByText('vm:100 web stays: it is not under HA').waitFor();
+    await dialog.getByLabel('Also migrate VMs outside HA').check();
+    await dialog.getByText('vm:100 web leaves, and returns afterwards').waitFor();
+    await inspect(it, 'maintenance-all');
+    await dialog.getByRole('button', { name: 'Begin' }).click();
+    await dialog.getByText('TASK OK').waitFor();
+    await it.keyboard.press('Escape');
+    await it.getByText('In maintenance: no VM runs here any more.').waitFor();
+    await it.getByRole('button', { name: 'End maintenance' }).click();
+    await dialog.getByRole('button', { name: 'End', exact: true }).click();
+    await eventually('VM 100 is back', () => on('node2', 'qm', 'status', '100').includes('running'));
 });

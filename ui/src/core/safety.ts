@@ -47,6 +47,7 @@ export interface Facts {
     /** ids of jobs: "100-0" */
     replicationsFailing: string[];
     replicationsLate: string[];
+    replicationsOutOfSync: string[];
 }
 
 export interface Verdict {
@@ -84,7 +85,7 @@ function judgeLinks({ links, nodes }: Facts, add: Add): void {
     for (const { link, node } of links.filter((end) => end.flapping))
         add('warn', later('Link {link} of {node} is flapping'), `/node/${node}`, { link, node });
     if (nodes.length > 1 && new Set(links.map((end) => end.link)).size === 1)
-        add('warn', later('Corosync has only one link. Add a second one with “pvecm addlink NETWORK”'), '/dc/cluster');
+        add('warn', later('Corosync has only one link. Add a second one.'), '/dc/cluster');
     const mute = untold(links, online);
     if (mute.length > 0)
         add('unknown', later('The links of {nodes} are not known'), '/dc/cluster', { nodes: few(mute) });
@@ -172,6 +173,12 @@ export function judge(facts: Facts): Verdict {
         facts.replicationsLate,
         later('Replication {id} is late: its replica is older than allowed'),
         later('{n} replication jobs are late: their replicas are older than allowed'),
+        add,
+    );
+    judgeJobs(
+        facts.replicationsOutOfSync,
+        later('Replication {id} is not in sync: a failover would lose writes'),
+        later('{n} replication jobs are not in sync: a failover would lose writes'),
         add,
     );
     causes.sort((a, b) => RANK[a.level] - RANK[b.level]);

@@ -165,7 +165,7 @@ const setUpWitness = (done: () => void) =>
         title: t('Set up a witness'),
         action: t('Set up'),
         intro: t(
-            'On a third host, install quorate-witness and run “quorate-witnessd setup ADDRESS”. It prints the token.',
+            'On a third host, install quorate-witness. Run “quorate-witnessd setup ADDRESS”, which prints the token, and then “systemctl enable --now quorate-witnessd”.',
         ),
         fields: [{ name: 'token', label: t('Token'), needed: true }],
         submit: async ({ token = '' }) =>

@@ -1,8 +1,9 @@
 import { call } from '../api/call.ts';
+import { SYNC_POLL_MS } from '../core/replication.ts';
 import type { Resource } from '../core/resource.ts';
 import { duration } from '../core/text.ts';
 import { eventsOf, type Decision } from '../core/timeline.ts';
-import { ha, quorate } from '../live/store.ts';
+import { ha, quorate, replications } from '../live/store.ts';
 import { Button, confirm } from '../parts/dialog.tsx';
 import { Card, Facts, Show, useLoad } from '../parts/page.tsx';
 import { At, State } from '../parts/status.tsx';
@@ -27,6 +28,7 @@ const explain = (guest: Resource) =>
     useLoad(
         () => call('GET /cluster/ha/explain/{sid}', { sid: `vm:${guest.vmid}` }) as unknown as Promise<Explanation>,
         [guest.node, guest.status, guest.hastate, quorate.value],
+        replications.value.some((job) => job.sync && job.guest === guest.vmid) ? SYNC_POLL_MS : undefined,
     );
 
 /** What the manager would say if it could be asked: why the guest is where it is. */

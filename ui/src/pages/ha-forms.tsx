@@ -139,7 +139,10 @@ export async function editResource(sid: string): Promise<void> {
                 'max-loss': {
                     label: t('Maximum data loss (s)'),
                     placeholder: 'auto',
-                    suggestions: ['auto', 'unlimited'],
+                    help: t(
+                        'The greatest age of a replica that HA starts from without asking you. 0: only a synchronous replica that is in sync.',
+                    ),
+                    suggestions: ['auto', '0', 'unlimited'],
                 },
                 'storage-loss': t('When a storage is lost'),
                 'network-loss': t('When a network is lost'),

@@ -32,8 +32,10 @@ async function readNetwork(node: string): Promise<Network> {
     return { rows: data as Interface[], pending };
 }
 
-function hintsFor(type: string, others: string[]): Hints {
-    const ports = { kind: 'many', options: others, help: undefined } as const;
+function hintsFor(type: string, rows: Interface[]): Hints {
+    const others = rows.map((row) => row.iface);
+    const options = rows.filter((row) => row.type !== 'bridge').map((row) => row.iface);
+    const ports = { kind: 'many', options, help: undefined } as const;
     const own: Record<string, Hints> = {
         bridge: {
             bridge_ports: { label: t('Ports'), ...ports },
@@ -81,9 +83,11 @@ const withPorts = (values: Values, separator: string): Values =>
 async function edit(node: string, rows: Interface[], type: string, done: () => void, iface?: string): Promise<void> {
     const read = async () =>
         withPorts(asValues(await call('GET /nodes/{node}/network/{iface}', { node, iface: iface! })), ',');
-    const others = rows.filter((row) => row.iface !== iface).map((row) => row.iface);
+    const others = rows.filter((row) => row.iface !== iface);
     const stem = type === 'bridge' ? 'vmbr' : type;
-    const free = Array.from({ length: rows.length + 1 }, (_, n) => `${stem}${n}`).find((one) => !others.includes(one));
+    const free = Array.from({ length: rows.length + 1 }, (_, n) => `${stem}${n}`).find(
+        (one) => !others.some((row) => row.iface === one),
+    );
     const values = iface ? await read() : { iface: type === 'vlan' ? '' : free!, autostart: '1' };
     const check = unchanged(read, values);
     const fields = [

@@ -3,6 +3,7 @@ import { bytes, dateTime, duration, percent, versionText } from '../core/text.ts
 import { guests, ha, nodes, status } from '../live/store.ts';
 import { Button, confirm } from '../parts/dialog.tsx';
 import { Charts } from '../parts/chart.tsx';
+import { openForm, type Values } from '../parts/form.tsx';
 import { Icon } from '../parts/icon.tsx';
 import { lazy } from '../parts/lazy.tsx';
 import { openMenu } from '../parts/menu.tsx';
@@ -44,38 +45,57 @@ interface NodeStatus {
 
 const LISTED = 12;
 
-/** First the plan, then the deed. */
-async function maintenance(node: string, on: boolean): Promise<void> {
-    const plan = on
-        ? ((await attempt('POST /cluster/ha/what-if', { maintenance: node })) as unknown as Plan | undefined)
-        : undefined;
+/** The dialog shows the plan first. */
+async function beginMaintenance(node: string): Promise<void> {
+    const plan = (await attempt('POST /cluster/ha/what-if', { maintenance: node })) as unknown as Plan | undefined;
     const bare = guests.value.filter((guest) => guest.node === node && guest.status === 'running' && !guest.hastate);
-    confirm({
-        title: on ? t('Put {node} into maintenance', { node }) : t('End the maintenance of {node}', { node }),
-        action: on ? t('Begin') : t('End'),
-        text: on ? (
-            <>
-                <p>{t('HA VMs migrate to other nodes, live where possible; other VMs stay.')}</p>
-                {plan && <PlanSummary plan={plan} />}
+    const movesAll = (values: Values) => values['all-vms'] === '1';
+    openForm({
+        title: t('Put {node} into maintenance', { node }),
+        action: t('Begin'),
+        intro: t('HA VMs migrate to other nodes, live where possible.'),
+        fields: [
+            { name: 'all-vms', label: t('Also migrate VMs outside HA'), kind: 'check' },
+            { name: 'allow-shutdown', label: t('Shut down VMs that cannot migrate'), kind: 'check', when: movesAll },
+        ],
+        preview: (values) => (
+            <div class="text">
+                {plan && <PlanSummary plan={plan} othersMove={movesAll(values) && bare.length > 0} />}
                 <First of={bare} n={LISTED}>
-                    {(guest) => (
-                        <p key={guest.id}>
-                            <State
-                                of="warn"
-                                text={t('{guest} stays: it is not under HA', {
-                                    guest: `vm:${guest.vmid} ${guest.name}`,
-                                })}
-                            />
-                        </p>
-                    )}
+                    {({ id, vmid, name }) => {
+                        const guest = `vm:${vmid} ${name}`;
+                        return (
+                            <p key={id}>
+                                {movesAll(values) ? (
+                                    <State of="migrate" text={t('{guest} leaves, and returns afterwards', { guest })} />
+                                ) : (
+                                    <State of="warn" text={t('{guest} stays: it is not under HA', { guest })} />
+                                )}
+                            </p>
+                        );
+                    }}
                 </First>
-            </>
-        ) : (
-            t('VMs that were migrated for the maintenance return.')
+            </div>
         ),
-        run: () => call('POST /cluster/ha/status/node-maintenance', { node, action: on ? 'enable' : 'disable' }),
+        submit: async (values) =>
+            movesAll(values)
+                ? follow(
+                      await call('POST /nodes/{node}/evacuate', {
+                          node,
+                          'allow-shutdown': values['allow-shutdown'] === '1',
+                      }),
+                  )
+                : call('POST /cluster/ha/status/node-maintenance', { node, action: 'enable' }),
     });
 }
+
+const endMaintenance = (node: string) =>
+    confirm({
+        title: t('End the maintenance of {node}', { node }),
+        action: t('End'),
+        text: t('VMs that were migrated for the maintenance return.'),
+        run: () => call('POST /cluster/ha/status/node-maintenance', { node, action: 'disable' }),
+    });
 
 /** How far a maintenance is. */
 function Emptying({ node }: { node: string }) {
@@ -327,7 +347,12 @@ export function NodePage({ node, tab }: { node: string; tab: string | undefined 
             state={<State of={kept && !away ? 'maintenance' : row.status} />}
             actions={
                 <>
-                    <Button icon="wrench" writes off={away} onClick={() => void maintenance(node, !kept)}>
+                    <Button
+                        icon="wrench"
+                        writes
+                        off={away}
+                        onClick={() => (kept ? endMaintenance(node) : void beginMaintenance(node))}
+                    >
                         {kept ? t('End maintenance') : t('Maintenance')}
                     </Button>
                     <Button icon="console" off={away} onClick={() => openConsole(undefined, 'shell', node)}>

@@ -1,6 +1,6 @@
 import { useEffect } from 'preact/hooks';
 import { ApiError, attempt, call } from '../api/call.ts';
-import { budgetOf, isLate, type Copy } from '../core/replication.ts';
+import { budgetOf, isLate, isOutOfSync, type Copy } from '../core/replication.ts';
 import type { Schemas } from '../core/schema.ts';
 import { bytes, duration, shortTime } from '../core/text.ts';
 import {
@@ -40,20 +40,32 @@ interface JobState extends Copy {
     fail_count?: number;
     error?: string;
     pid?: number;
+    progress?: string;
+    'sync-since'?: number;
     'sync-reason'?: string;
 }
 
 const EVERY = '*/15';
+const PROGRESS_MS = 3000;
 const fields = (schemas: Schemas): Field[] => [
     ...fieldsOf(schemas, {
-        sync: { label: t('Synchronous'), kind: 'check', help: t('Each write reaches the target before the VM sees it completed, so a failover loses nothing.') },
-        'sync-timeout': { label: t('Timeout (s)'), when: (values) => values.sync === '1' },
+        sync: {
+            label: t('Synchronous'),
+            kind: 'check',
+            help: t('Each write reaches the target before the VM sees it completed, so a failover loses nothing.'),
+        },
+        'sync-timeout': {
+            label: t('Timeout (s)'),
+            help: t('How long a write waits for the target before the VM continues alone.'),
+            when: (values) => values.sync === '1',
+        },
     }),
     {
         name: 'schedule',
         label: t('Schedule'),
         placeholder: t('every 15 minutes'),
         help: '*/15, 2:30, mon..fri 22:00, *:*:0/10',
+        when: (values) => values.sync !== '1',
     },
     { name: 'rate', label: t('Limit (MB/s)'), kind: 'number', min: 1, placeholder: t('none') },
     { name: 'comment', label: t('Comment') },
@@ -85,15 +97,43 @@ function Log({ job }: { job: Job }) {
 
 const isAway = (job: Job) => !onlineNodes.value.includes(job.target);
 
+function SyncCondition({ job, state }: { job: Job; state: JobState }) {
+    const { 'sync-since': since, 'sync-reason': reason = '' } = state;
+    const time = since ? shortTime(since, now.value) : undefined;
+    if (!isOutOfSync(state))
+        return (
+            <>
+                <State of="ok" text={t('in sync')} />
+                {time && <small>{t('since {time}', { time })}</small>}
+            </>
+        );
+    const current = isAway(job)
+        ? t('{node} is down', { node: job.target })
+        : state.pid
+          ? (state.progress ?? t('resynchronizing'))
+          : state.error;
+    return (
+        <>
+            <State of="warn" text={t('not in sync')} />
+            <small class="condition">{time ? `${t('since {time}', { time })}: ${reason}` : reason}</small>
+            {current && current !== reason && <small class="condition">{current}</small>}
+        </>
+    );
+}
+
 function Condition({ job, state = {} }: { job: Job; state?: JobState }) {
     if (job.disable) return <State of="disabled" />;
+    if (state['in-sync'] !== undefined) return <SyncCondition job={job} state={state} />;
     if (state.error || state.fail_count) return <State of="error" text={state.error} />;
     if (isAway(job)) return <State of="warn" text={t('{node} is down', { node: job.target })} />;
-    if (state['in-sync'] === 1) return <State of="ok" text={t('in sync')} />;
-    if (state['in-sync'] === 0) return <State of="warn" text={t('not in sync: {reason}', { reason: state['sync-reason'] ?? t('unknown') })} />;
     if (isLate(state, now.value))
         return <State of="warn" text={t('late: over {time}', { time: duration(budgetOf(state)) })} />;
-    return <State of={state.pid ? 'busy' : state.last_sync ? 'ok' : 'queued'} />;
+    return (
+        <>
+            <State of={state.pid ? 'busy' : state.last_sync ? 'ok' : 'queued'} />
+            {state.progress && <small class="condition">{state.progress}</small>}
+        </>
+    );
 }
 
 function NextRuns({ schedule }: { schedule: string }) {
@@ -163,17 +203,24 @@ export function Replication({ guest, node }: { guest?: number; node?: string }) 
     useEffect(() => void loadReplications(), []);
     const list = useLoad(() => call('GET /cluster/replication') as Promise<Job[]>, [replications.value], 10_000);
     const schemas = useLoad(() => schemasOf('POST /cluster/replication')).data ?? {};
+    /* The progress of a run sends no event. */
+    const isRunning = replications.value.some((row) => row.pid && !row['in-sync']);
+    useEffect(() => {
+        const timer = isRunning ? setInterval(() => void loadReplications(), PROGRESS_MS) : undefined;
+        return () => clearInterval(timer);
+    }, [isRunning]);
     const stateOf = (id: string) => replications.value.find((row) => row.id === id) as JobState | undefined;
     const isShown = (job: Job) =>
         (guest === undefined || Number(job.guest) === guest) &&
         (node === undefined || job.target === node || guestOf(Number(job.guest))?.node === node);
+    const form = fields(schemas);
     const add = (chosen = guest) =>
         openForm({
             title: t('Add a replication job'),
             action: t('Add'),
             preview,
             values: { guest: chosen ? String(chosen) : '', schedule: EVERY },
-            intro: t('Replicates the disks of a VM to another node on a schedule, so that it can be restarted there.'),
+            intro: t('Replicates the disks of a VM to another node, so that it can be restarted there.'),
             fields: [
                 {
                     name: 'guest',
@@ -193,13 +240,18 @@ export function Replication({ guest, node }: { guest?: number; node?: string }) 
                     needed: true,
                     options: nodeNames.value.filter((name) => name !== guestOf(chosen ?? 0)?.node),
                 },
-                ...fields(schemas),
+                ...form,
             ],
-            submit: async ({ guest: vmid, ...values }) => {
+            submit: async ({ guest: vmid, target, ...values }) => {
                 const taken = new Set((list.data ?? []).map((job) => job.id));
                 let n = 0;
                 while (taken.has(`${vmid}-${n}`)) n++;
-                await call('POST /cluster/replication', { id: `${vmid}-${n}`, type: 'local', ...entered(values) });
+                await call('POST /cluster/replication', {
+                    id: `${vmid}-${n}`,
+                    type: 'local',
+                    target,
+                    ...entered(values, form),
+                });
                 list.reload();
             },
         });
@@ -207,7 +259,7 @@ export function Replication({ guest, node }: { guest?: number; node?: string }) 
         const digest = unchanged(() => call('GET /cluster/replication/{id}', { id: job.id }), job);
         openForm({
             title: t('Replication {id}', { id: job.id }),
-            fields: fields(schemas),
+            fields: form,
             preview,
             values: asValues(job),
             submit: async (values, initial) =>
@@ -255,7 +307,7 @@ export function Replication({ guest, node }: { guest?: number; node?: string }) 
                             {
                                 key: 'state',
                                 title: t('State'),
-                                width: '12rem',
+                                width: '16rem',
                                 value: (job) => stateOf(job.id)?.error ?? '',
                                 cell: (job) => <Condition job={job} state={stateOf(job.id)} />,
                             },
@@ -277,7 +329,12 @@ export function Replication({ guest, node }: { guest?: number; node?: string }) 
                                 title: t('Last sync'),
                                 width: '9rem',
                                 value: (job) => stateOf(job.id)?.last_sync ?? 0,
-                                cell: (job) => stateOf(job.id)?.['in-sync'] ? t('just now') : <Ago at={stateOf(job.id)?.last_sync} />,
+                                cell: (job) =>
+                                    stateOf(job.id)?.['in-sync'] ? (
+                                        t('just now')
+                                    ) : (
+                                        <Ago at={stateOf(job.id)?.last_sync} />
+                                    ),
                             },
                             {
                                 key: 'next',
@@ -287,6 +344,7 @@ export function Replication({ guest, node }: { guest?: number; node?: string }) 
                                 value: (job) => stateOf(job.id)?.next_sync,
                                 cell: (job) => {
                                     const next = stateOf(job.id)?.next_sync;
+                                    if (job.sync) return '–';
                                     if (isAway(job) && (next ?? 0) <= now.value)
                                         return t('when {node} is back', { node: job.target });
                                     return next

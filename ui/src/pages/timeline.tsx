@@ -132,6 +132,7 @@ interface Casualty {
     answers_s?: number;
     lost_s?: number;
     lost_bytes?: number;
+    in_sync?: number;
 }
 
 /** An outage counts from the last sign of life: a lost master is missed only when another has taken over. */
@@ -224,7 +225,8 @@ function answersText(failover: Failover, one: Casualty): ComponentChildren {
     return one.probe === undefined ? t('no health probe') : (after(failover, one.answers_s) ?? notYet(one));
 }
 
-function lostText({ to, lost_s, lost_bytes }: Casualty): string {
+function lostText({ to, lost_s, lost_bytes, in_sync }: Casualty): string {
+    if (in_sync) return t('none: its replica was in sync');
     if (lost_s === undefined) return to === undefined ? '–' : t('none');
     const time = duration(lost_s);
     return lost_bytes === undefined

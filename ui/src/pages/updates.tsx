@@ -1,8 +1,9 @@
 import { attempt, call, session } from '../api/call.ts';
 import { dateTime, later, versionText } from '../core/text.ts';
 import { nodeNames, onlineNodes, status } from '../live/store.ts';
-import { Button, confirm } from '../parts/dialog.tsx';
+import { Button, confirm, Dialog, openDialog } from '../parts/dialog.tsx';
 import { openForm, type Values } from '../parts/form.tsx';
+import { Icon } from '../parts/icon.tsx';
 import { Card, First, Show, useLoad } from '../parts/page.tsx';
 import { State } from '../parts/status.tsx';
 import { Table } from '../parts/table.tsx';
@@ -12,6 +13,7 @@ import { t } from '../words/words.ts';
 interface Update {
     state: 'none' | 'running' | 'done' | 'failed' | 'cancelled';
     cancel?: number;
+    error?: string;
     step?: string;
     nodes?: { node: string; done?: number }[];
     log?: { time: number; node: string; text: string }[];
@@ -34,6 +36,33 @@ const STEPS: Record<string, string> = {
     return: later('bringing its VMs back'),
 };
 
+interface Package {
+    Package: string;
+    OldVersion?: string;
+    Version: string;
+}
+
+const Packages = ({ node, rows }: { node: string; rows: Package[] }) => (
+    <Dialog title={`${t('Pending updates')}: ${node}`} wide>
+        <Table
+            label={t('Pending updates')}
+            rows={rows}
+            id={(row) => `${row.Package} ${row.Version}`}
+            sort="package"
+            columns={[
+                { key: 'package', title: t('Package'), value: (row) => row.Package },
+                { key: 'installed', title: t('Installed version'), wide: true, value: (row) => row.OldVersion ?? '–' },
+                {
+                    key: 'version',
+                    title: t('New version'),
+                    value: (row) => row.Version,
+                    cell: (row) => <span class="wrap">{row.Version}</span>,
+                },
+            ]}
+        />
+    </Dialog>
+);
+
 function Pending({ node, update }: { node: string; update: Update }) {
     const online = onlineNodes.value.includes(node);
     const updated = update.nodes?.find((one) => one.node === node)?.done;
@@ -43,8 +72,11 @@ function Pending({ node, update }: { node: string; update: Update }) {
     );
     if (!data) return <>–</>;
     if (data.length === 0) return <>{t('up to date')}</>;
-    const packages = data.map((row) => `${row.Package} ${row.Version}`).join('\n');
-    return <span title={packages}>{t('{n} {n:package|packages}', { n: data.length })}</span>;
+    return (
+        <Button onClick={() => openDialog(() => <Packages node={node} rows={data} />)}>
+            {t('{n} {n:package|packages}', { n: data.length })}
+        </Button>
+    );
 }
 
 function Progress({ node, update }: { node: string; update: Update }) {
@@ -175,6 +207,16 @@ export function Updates() {
             {(update) => (
                 <>
                     <Card title={t('Updates')} actions={<Actions update={update} reload={loaded.reload} />}>
+                        {update.state === 'failed' && (
+                            <p class="banner bad" role="status">
+                                <Icon name="error" />
+                                <span class="wrap">
+                                    {t('The update has stopped. Fix the cause and resume it: {reason}', {
+                                        reason: update.error,
+                                    })}
+                                </span>
+                            </p>
+                        )}
                         <Table<string>
                             label={t('Updates')}
                             rows={nodeNames.value}
@@ -196,6 +238,9 @@ export function Updates() {
                                 },
                             ]}
                         />
+                        <p class="muted">
+                            {t('Pending updates are read from the package lists that each node downloaded last.')}
+                        </p>
                     </Card>
                     {update.log && (
                         <Card title={t('Log of the rolling update')}>

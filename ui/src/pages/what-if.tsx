@@ -1,7 +1,8 @@
 import { attempt, call } from '../api/call.ts';
+import { SYNC_POLL_MS } from '../core/replication.ts';
 import { bytes, byText, later } from '../core/text.ts';
 import { query, setQuery } from '../live/route.ts';
-import { guestOfSid, ha, nodes, sidText } from '../live/store.ts';
+import { guestOfSid, ha, nodes, replications, sidText } from '../live/store.ts';
 import { Button } from '../parts/dialog.tsx';
 import { Icon } from '../parts/icon.tsx';
 import { Card, First, Show, useLoad } from '../parts/page.tsx';
@@ -16,6 +17,8 @@ interface Move {
     action: string;
     /** what the recovery loses */
     warning?: string;
+    /** of a recovery from a synchronous replica */
+    'in-sync'?: number;
 }
 export interface Plan {
     quorate: number | boolean;
@@ -44,6 +47,19 @@ const CAUSES: Record<string, string> = {
     relocate: later('stopped, moved and started'),
     start: later('started'),
 };
+
+function SyncNote({ inSync }: { inSync: number | undefined }) {
+    if (inSync === undefined) return null;
+    return (
+        <small>
+            {inSync ? (
+                <State of="ok" text={t('Its replica is in sync: no write is lost.')} />
+            ) : (
+                <State of="warn" text={t('Its replica is not in sync: recent writes are lost.')} />
+            )}
+        </small>
+    );
+}
 
 const LISTED = 12;
 const EXPLAINED = 4; /* each is a question to the manager */
@@ -76,9 +92,10 @@ export function consequences<P extends { unplaced: { sid: string }[] }>(plan: P)
     return [{ ...plan, unplaced }, plan.unplaced.length - unplaced.length];
 }
 
-export function PlanSummary({ plan: whole }: { plan: Plan }) {
+/** @othersMove: VMs outside HA migrate too, which the plan does not list. */
+export function PlanSummary({ plan: whole, othersMove }: { plan: Plan; othersMove?: boolean }) {
     const [plan] = consequences(whole);
-    if (plan.moves.length === 0 && plan.unplaced.length === 0 && !plan.staying?.length)
+    if (plan.moves.length === 0 && plan.unplaced.length === 0 && !plan.staying?.length && !othersMove)
         return (
             <p>
                 <State of="ok" text={t('No VM would move.')} />
@@ -156,6 +173,7 @@ function Result({ plan: whole, command }: { plan: Plan; command: string }) {
             to: '',
             action: 'error',
             text: said(one.why),
+            'in-sync': undefined,
             more: plan.quorate ? one.nodes : [],
         })),
         ...plan.moves.map((move) => ({
@@ -195,6 +213,7 @@ function Result({ plan: whole, command }: { plan: Plan; command: string }) {
                             cell: (row) => (
                                 <>
                                     {row.text}
+                                    <SyncNote inSync={row['in-sync']} />
                                     <First of={byText(row.more)} n={EXPLAINED}>
                                         {({ nodes, text }) => (
                                             <small key={nodes}>
@@ -271,6 +290,7 @@ export function WhatIf() {
                   })) as unknown as Plan)
                 : undefined,
         [fail.join(), maintenance.join(), ha.value.length],
+        replications.value.some((job) => job.sync) ? SYNC_POLL_MS : undefined,
     );
     const command = `ha-manager what-if${fail.length > 0 ? ` --fail ${fail.join(',')}` : ''}${maintenance.length > 0 ? ` --maintenance ${maintenance.join(',')}` : ''}`;
     return (

@@ -63,8 +63,14 @@ export const deManager: Sayings = {
         'seine Platten liegen allein auf %1: Anderswo kann er erst starten, wenn sie repliziert sind (pvesr create-local-job)',
     'its disks are replicated to %s; that replica is %s s old%t':
         'seine Platten werden nach %1 repliziert; dieses Replikat ist %2 s alt%3',
+    'its disks are replicated to %s; that replica is in sync':
+        'seine Platten werden nach %1 repliziert; dieses Replikat ist synchron',
+    'its synchronous replica on %s is not in sync: %t': 'sein synchrones Replikat auf %1 ist nicht synchron: %2',
+    'it was recovered from its replica on %s, which was in sync: no write is lost':
+        'er wurde vom synchronen Replikat auf %1 gestartet: Nichts ist verloren',
     ', and may be inconsistent: %t': ' und möglicherweise inkonsistent: %1',
-    'it is not running on %s, and starts on a node that can run it': 'er läuft nicht auf %1 und soll starten, wo er kann',
+    'it is not running on %s, and starts on a node that can run it':
+        'er läuft nicht auf %1 und soll starten, wo er kann',
     'its node %s is fenced': 'sein Knoten %1 ist sicher aus',
     'proof that it no longer runs on %s, where HA did not protect it. Start %s again, or power it off and confirm that: qm recover %s --node-is-off %s':
         'den Beweis, dass sein letzter Lauf auf %1 beendet ist: Er stand dort unter keiner Lease. Starten Sie %2 wieder, oder schalten Sie ihn ab und bestätigen Sie das: qm recover %3 --node-is-off %4',
@@ -76,7 +82,8 @@ export const deManager: Sayings = {
         'einen Knoten, der ihn nehmen darf; warum es jetzt keiner darf, steht unten',
     'it is moving from %s to %s (%s)': 'er ist auf dem Weg von %1 nach %2 (%3)',
     'the LRM of %s to report the result of the migration': 'den LRM von %1: das Ergebnis der Migration',
-    '%s is offline: the migration will fail, and it stays': '%1 ist offline: Die Migration wird scheitern, und er bleibt',
+    '%s is offline: the migration will fail, and it stays':
+        '%1 ist offline: Die Migration wird scheitern, und er bleibt',
     'it is being stopped on %s': 'er wird auf %1 gestoppt',
     'its shutdown; after %s s it is killed': 'sein Ende; nach %1 s wird er hart beendet',
     "its shutdown, within the VM's own timeout": 'sein Ende, in der Zeit, die die VM zum Herunterfahren hat',
@@ -97,7 +104,8 @@ export const deManager: Sayings = {
     "rule '%s' (%t) is disabled": "Regel '%1' (%2) ist deaktiviert",
     "rule '%s' (%t) is not in force: %t": "Regel '%1' (%2) gilt nicht: %3",
     "rule '%s' (%t) is followed as far as possible: %t": "Regel '%1' (%2) wird so weit wie möglich befolgt: %3",
-    '%s is planned for it, as soon as %s has left that node': '%1 ist für ihn vorgesehen, sobald %2 diesen Knoten verlassen hat',
+    '%s is planned for it, as soon as %s has left that node':
+        '%1 ist für ihn vorgesehen, sobald %2 diesen Knoten verlassen hat',
     'the search for a placement that satisfies the affinity rules was stopped at its bound, so one may exist: migrate a VM that is in the way, or relax a rule':
         'die Suche nach einer Verteilung gemäß den Affinitätsregeln wurde an ihrer Grenze abgebrochen, es kann also eine geben: Migrieren Sie eine VM, die im Weg ist, oder lockern Sie eine Regel',
     "rule '%s' (%t) is in force": "Regel '%1' (%2) gilt",
@@ -110,7 +118,8 @@ export const deManager: Sayings = {
         'diese VM gibt es nicht: Ihre Konfiguration liegt auf keinem Knoten',
     'HA to be armed again: ha-manager crm-command arm-ha': 'das Ende der Entschärfung: ha-manager crm-command arm-ha',
     "the CRM's next round, which starts to manage it": 'die nächste Runde des CRM, die ihn aufnimmt',
-    'it is no longer configured: the CRM stops managing it': 'er ist nicht mehr konfiguriert: Der CRM verwaltet ihn nicht mehr',
+    'it is no longer configured: the CRM stops managing it':
+        'er ist nicht mehr konfiguriert: Der CRM verwaltet ihn nicht mehr',
     /* What a node is worth to a guest. */
     offline: 'ausgefallen',
     'in maintenance': 'in Wartung',
@@ -173,8 +182,7 @@ export const deManager: Sayings = {
     'HA did not protect it when its node failed: it may still run there':
         'er stand unter keiner Lease, als sein Knoten ausfiel: Nichts beweist, dass er beendet ist',
     'no node may take it': 'kein Knoten darf ihn nehmen',
-    'until the leases of the lost nodes have expired':
-        'bis die Leases der verlorenen Knoten sicher abgelaufen sind',
+    'until the leases of the lost nodes have expired': 'bis die Leases der verlorenen Knoten sicher abgelaufen sind',
     'the decision and its commit': 'die Entscheidung und ihr Festschreiben',
     '%s starts on %s, %s at a time, %s s each': 'Starts auf %2: %1, je %3 zugleich, jeder %4 s',
     '%s migrations off %s, %s at a time, %s s each': 'Migrationen von %2: %1, je %3 zugleich, jeder %4 s',
@@ -190,8 +198,7 @@ export const deManager: Sayings = {
     '%s is offline': '%1 ist offline',
     'no node has %s GiB of memory left': 'kein Knoten hat %1 GiB Arbeitsspeicher frei',
     '%s and %s': '%1 und %2',
-    '%t: no majority remains, so no HA VM keeps running':
-        '%1: Es bleibt keine Mehrheit, also läuft keine HA-VM weiter',
+    '%t: no majority remains, so no HA VM keeps running': '%1: Es bleibt keine Mehrheit, also läuft keine HA-VM weiter',
     '%t: %s would not run, such as %s: %t': '%1: Ohne Platz: %2, etwa %3: %4',
     'NOT every single node may fail (%t)': 'NICHT jeder Knoten darf ausfallen (%1)',
     'any two nodes may fail': 'beliebige zwei Knoten dürfen ausfallen',

@@ -21,6 +21,4 @@ export const deTimes: Record<string, string> = {
         'Die Toleranz wird auf {time} angehoben; so lange braucht Corosync, um einen ausgefallenen Knoten auszuschließen.',
     'No setting would shorten the failover; only a tested fence device is faster.':
         'Keine Einstellung würde das Failover verkürzen; schneller ist nur ein geprüfter Stromschalter.',
-    'Corosync has only one link. Add a second one with “pvecm addlink NETWORK”':
-        'Corosync hat nur einen Link. Ein zweiter lässt sich mit „pvecm addlink NETZ“ hinzufügen',
 };

@@ -3,6 +3,13 @@ export const deUpdates: Record<string, string> = {
     Updates: 'Updates',
     'Pending updates': 'Ausstehende Updates',
     '{n} {n:package|packages}': '{n} {n:Paket|Pakete}',
+    Package: 'Paket',
+    'Installed version': 'Installierte Version',
+    'New version': 'Neue Version',
+    'The update has stopped. Fix the cause and resume it: {reason}':
+        'Das Update wurde angehalten. Beheben Sie die Ursache und setzen Sie es fort: {reason}',
+    'Pending updates are read from the package lists that each node downloaded last.':
+        'Ausstehende Updates stammen aus den Paketlisten, die der Knoten zuletzt geladen hat.',
     'Rolling update': 'Rollierendes Update',
     'Log of the rolling update': 'Protokoll des rollierenden Updates',
     'waiting for the node': 'wartet auf den Knoten',

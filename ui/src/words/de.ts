@@ -476,8 +476,6 @@ export const de: Record<string, string> = {
     'End the maintenance of {node}': 'Wartung von {node} beenden',
     Begin: 'Beginn',
     End: 'Beenden',
-    'HA VMs migrate to other nodes, live where possible; other VMs stay.':
-        'HA-VMs migrieren auf andere Knoten, wenn möglich live; andere VMs bleiben.',
     'VMs that were migrated for the maintenance return.': 'VMs, die für die Wartung migriert wurden, kehren zurück.',
     'Reboot {node}': '{node} neu starten',
     'Shut {node} down': '{node} herunterfahren',
@@ -649,8 +647,6 @@ export const de: Record<string, string> = {
     Disabled: 'Abgeschaltet',
     'Replication {id}': 'Replikation {id}',
     'Add a replication job': 'Replikation hinzufügen',
-    'Replicates the disks of a VM to another node on a schedule, so that it can be restarted there.':
-        'Repliziert die Platten einer VM nach Zeitplan auf einen anderen Knoten, damit sie dort neu starten kann.',
     'Remove replication {id}': 'Replikation {id} entfernen',
     'The replica on {node} is deleted: the VM can no longer be restarted there.':
         'Das Replikat auf {node} wird gelöscht: Die VM kann dort nicht mehr neu starten.',
