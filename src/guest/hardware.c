@@ -32,21 +32,31 @@ read_nets_mtu(Qmp *qmp, const GuestSection *section)
 }
 
 bool
-guest_hardware_read(uint32_t vmid, const GuestSection *section, GuestHardware *hardware,
-                    GError **error)
+guest_hardware_ask(uint32_t vmid, Qmp *qmp, const GuestSection *section, GuestHardware *hardware,
+                   GError **error)
 {
-    g_autofree char *machine = guest_running_machine(vmid, error);
-    g_autoptr(Qmp) qmp = machine != NULL ? qmp_connect(vmid, QMP_CONNECT_MS, error) : NULL;
-    g_autoptr(JsonNode) kvm =
-        qmp != NULL ? qmp_command(qmp, "query-kvm", NULL, QMP_COMMAND_MS, error) : NULL;
+    g_autoptr(JsonNode) kvm = qmp_command(qmp, "query-kvm", NULL, QMP_COMMAND_MS, error);
 
     if (kvm == NULL) {
         return false;
     }
-    hardware->machine = g_steal_pointer(&machine);
     hardware->kvm =
         JSON_NODE_HOLDS_OBJECT(kvm) && q_json_bool(json_node_get_object(kvm), "enabled", false);
     hardware->nets_mtu = read_nets_mtu(qmp, section);
     hardware->cpu = guest_cpu_running(vmid, qmp, section, hardware->kvm, error);
     return hardware->cpu != NULL;
+}
+
+bool
+guest_hardware_read(uint32_t vmid, const GuestSection *section, GuestHardware *hardware,
+                    GError **error)
+{
+    g_autofree char *machine = guest_running_machine(vmid, error);
+    g_autoptr(Qmp) qmp = machine != NULL ? qmp_connect(vmid, QMP_CONNECT_MS, error) : NULL;
+
+    if (qmp == NULL || !guest_hardware_ask(vmid, qmp, section, hardware, error)) {
+        return false;
+    }
+    hardware->machine = g_steal_pointer(&machine);
+    return true;
 }

@@ -1,5 +1,6 @@
 #pragma once
 #include "guest/core/config.h"
+#include "guest/qmp.h"
 
 /* What a running guest has that its configuration does not say: it came from the node on which it
  * was started. Whoever goes on with its memory, here or elsewhere, must offer the same. */
@@ -16,3 +17,7 @@ G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(GuestHardware, guest_hardware_clear)
 /** guest_hardware_read: asks the QEMU that runs with @section. */
 bool guest_hardware_read(uint32_t vmid, const GuestSection *section, GuestHardware *hardware,
                          GError **error);
+
+/** guest_hardware_ask: the same but for the machine, for a caller that holds the monitor. */
+bool guest_hardware_ask(uint32_t vmid, Qmp *qmp, const GuestSection *section,
+                        GuestHardware *hardware, GError **error);

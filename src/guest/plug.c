@@ -401,7 +401,7 @@ plug_key(Plug *plug, const char *key, GError **error)
      * configured CPU must show in the comparison. */
     g_auto(GuestHardware) hardware = { 0 };
     if (strcmp(key, "vcpus") == 0
-        && !guest_hardware_read(plug->call->vmid, main, &hardware, error)) {
+        && !guest_hardware_ask(plug->call->vmid, plug->qmp, main, &hardware, error)) {
         return false;
     }
     if (!build_for(plug, guest_config_main(wanted), hardware.cpu, &after, error)) {
@@ -506,24 +506,41 @@ is_disk(const char *value)
     return value != NULL && strstr(value, "media=cdrom") == NULL;
 }
 
-/* If the configuration cannot be read, one may be. */
+typedef enum { DISKS_STAY, DISKS_CHANGE, DISK_LEAVES } PendingDisks;
+
 static bool
-has_pending_disk(const GuestCall *call)
+is_same_volume(const char *key, const char *one, const char *other)
+{
+    g_autoptr(GuestDrive) a = guest_drive_parse(key, one, NULL);
+    g_autoptr(GuestDrive) b = other != NULL ? guest_drive_parse(key, other, NULL) : NULL;
+
+    return a != NULL && b != NULL && g_strcmp0(guest_drive_file(a), guest_drive_file(b)) == 0;
+}
+
+/* If the configuration cannot be read, anything may be pending. */
+static PendingDisks
+pending_disks(const GuestCall *call)
 {
     g_autoptr(GuestFile) file = guest_file_read(call->cfs, NULL, call->vmid, NULL);
     g_autoptr(GPtrArray) rows = file != NULL ? guest_pending_rows(file->config) : NULL;
+    PendingDisks found = rows != NULL ? DISKS_STAY : DISK_LEAVES;
 
     for (guint i = 0; rows != NULL && i < rows->len; i++) {
         const GuestPendingRow *row = rows->pdata[i];
+        const char *now = guest_get(guest_config_main(file->config), row->key);
 
-        if ((row->pending != NULL || row->removal != 0)
-            && q_matches("(ide|sata|scsi|virtio)\\d+", row->key)
-            && (is_disk(row->pending)
-                || is_disk(guest_get(guest_config_main(file->config), row->key)))) {
-            return true;
+        if ((row->pending == NULL && row->removal == 0)
+            || !q_matches("(ide|sata|scsi|virtio)\\d+", row->key)) {
+            continue;
+        }
+        if (is_disk(now) && !is_same_volume(row->key, now, row->pending)) {
+            return DISK_LEAVES;
+        }
+        if (is_disk(now) || is_disk(row->pending)) {
+            found = DISKS_CHANGE;
         }
     }
-    return rows == NULL;
+    return found;
 }
 
 bool
@@ -532,10 +549,16 @@ guest_plug(const GuestCall *call, GError **error)
     GuestCall as_it_runs = *call;
     g_auto(Plug) plug = { 0 };
     g_autoptr(GError) problems = NULL;
-    g_autoptr(QFileLock) unmirrored = NULL;
+    g_autoptr(QFileLock) unmirrored = NULL, moving = NULL;
+    PendingDisks disks = pending_disks(call);
 
-    if (has_pending_disk(call)
+    if (disks != DISKS_STAY
         && (unmirrored = guest_sync_suspend(call->vmid, "a change of a disk", error)) == NULL) {
+        return false;
+    }
+    /* QEMU can abort if a disk is unplugged while a replication run reads it. */
+    if (disks == DISK_LEAVES
+        && (moving = guest_lock_moving(call->vmid, GUEST_MOVING_MS, error)) == NULL) {
         return false;
     }
     if (!plug_open(&plug, &as_it_runs, error)) {

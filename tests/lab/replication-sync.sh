@@ -43,7 +43,11 @@ same "$(sync_session node1)" "$session" "neither they nor restarts of other daem
 # --- operations ----------------------------------------------------------------------------------
 resyncs node1 "a resize" on node1 qm resize 100 virtio0 +64M
 resyncs node1 "a disk is plugged in" on node1 qm set 100 --virtio2 local:1
-resyncs node1 "and out" on node1 qm set 100 --delete virtio2
+on node1 pvesr update 100-1 --rate 0.05 && on node1 pvesr schedule-now 100-1
+within 60 on node1 pgrep -f 'pvesr run 100-1'
+ok "the scheduled job runs"
+resyncs node1 "the disk is unplugged meanwhile" on node1 qm set 100 --delete virtio2
+on node1 pvesr delete 100-1 > /dev/null
 resyncs node2 "a live migration to the target reverses the job" on node1 qm migrate 100 node2 --online
 echo "# in sync $took_ms ms after the migration"
 
