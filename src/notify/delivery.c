@@ -15,6 +15,7 @@ struct NotifyDeliverer {
     NotifyDispatch *dispatch;
     NotifyLedger *ledger; /* as committed; NULL: to be read */
     uint64_t version;
+    bool is_current; /* no notice, queue file or ledger has changed since the last round */
 };
 
 /* One tick. */
@@ -217,6 +218,12 @@ run_round(Round *round, bool has_results, bool is_sender, GError **error)
                || commit(round, error));
 }
 
+void
+notify_deliverer_invalidate(NotifyDeliverer *deliverer)
+{
+    deliverer->is_current = false;
+}
+
 bool
 notify_deliverer_tick(NotifyDeliverer *deliverer, CfsClient *cfs, bool is_sender, GError **error)
 {
@@ -226,6 +233,11 @@ notify_deliverer_tick(NotifyDeliverer *deliverer, CfsClient *cfs, bool is_sender
         g_clear_pointer(&deliverer->ledger, notify_ledger_free);
         return true;
     }
+    if (deliverer->is_current && deliverer->ledger != NULL && !has_results
+        && !notify_dispatch_has_due(deliverer->dispatch, deliverer->ledger)) {
+        return true;
+    }
+    deliverer->is_current = false;
     if ((is_sender && !notify_queue_take_notices(cfs, error))
         || !refresh_ledger(deliverer, cfs, error)) {
         return false;
@@ -240,5 +252,6 @@ notify_deliverer_tick(NotifyDeliverer *deliverer, CfsClient *cfs, bool is_sender
     if (!done) {
         g_clear_pointer(&deliverer->ledger, notify_ledger_free); /* it has uncommitted changes */
     }
+    deliverer->is_current = done && is_sender;
     return done;
 }

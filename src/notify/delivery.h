@@ -10,3 +10,6 @@ NotifyDeliverer *notify_deliverer_new(void); /* lives as long as the process */
  *  that this node began while it was the sender. */
 bool notify_deliverer_tick(NotifyDeliverer *deliverer, CfsClient *cfs, bool is_sender,
                            GError **error);
+
+/** notify_deliverer_invalidate: the next tick reads the notices, the queue and the ledger again */
+void notify_deliverer_invalidate(NotifyDeliverer *deliverer);

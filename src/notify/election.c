@@ -6,7 +6,9 @@
 #define HEARTBEAT_KEY "notify-sender"
 
 enum {
-    BEAT_TICKS = 2,
+    BEAT_TICKS = 3,
+    LISTEN_TICKS = 2, /* between two reads of the sender's heartbeat */
+    RIVAL_TICKS = 8,  /* between a sender's checks of its disk, and for a rival */
     STALE_TICKS = 8,
     RANK_TICKS = 2, /* head start of each lower node */
 };
@@ -21,6 +23,7 @@ struct NotifyElection {
     bool claims;
     int64_t claimed_ticks;
     int vacant_ticks;
+    int64_t ticks;
 };
 
 static void
@@ -70,25 +73,52 @@ notify_member_rank(JsonObject *members)
     return rank;
 }
 
+static gboolean
+is_fresh(gpointer node, gpointer peer, gpointer unused)
+{
+    return ((const Peer *)peer)->age_ticks < STALE_TICKS;
+}
+
+/* An idle cluster reads one heartbeat, whatever its size. All are read while there is no sender. */
 static bool
-is_beating(NotifyElection *election, CfsClient *cfs, const char *node, bool online)
+is_to_read(const NotifyElection *election, const Peer *peer, bool lower)
+{
+    if (election->claims) {
+        return lower
+               && (election->claimed_ticks < BEAT_TICKS || election->ticks % RIVAL_TICKS == 0);
+    }
+    return g_hash_table_find(election->peers, is_fresh, NULL) == NULL
+           || (peer->age_ticks < STALE_TICKS && election->ticks % LISTEN_TICKS == 0);
+}
+
+static bool
+is_beating(NotifyElection *election, CfsClient *cfs, const char *node, bool online, bool lower)
 {
     Peer *peer = g_hash_table_lookup(election->peers, node);
-    g_autofree char *beat = online ? cfs_status_get(cfs, node, HEARTBEAT_KEY, NULL) : NULL;
 
     if (peer == NULL) {
         peer = g_new0(Peer, 1);
+        peer->age_ticks = STALE_TICKS;
         g_hash_table_insert(election->peers, g_strdup(node), peer);
     }
-    if (beat == NULL) {
+    bool reads = online && is_to_read(election, peer, lower);
+    g_autofree char *beat = reads ? cfs_status_get(cfs, node, HEARTBEAT_KEY, NULL) : NULL;
+
+    if (!online || (reads && beat == NULL)) {
         peer->age_ticks = STALE_TICKS;
-    } else if (g_strcmp0(beat, peer->beat) != 0) {
+    } else if (reads && g_strcmp0(beat, peer->beat) != 0) {
         g_free(peer->beat);
         *peer = (Peer){ .beat = g_steal_pointer(&beat) };
     } else if (peer->age_ticks < STALE_TICKS) {
         peer->age_ticks++;
     }
     return peer->age_ticks < STALE_TICKS;
+}
+
+static gboolean
+has_left(gpointer node, gpointer peer, gpointer list)
+{
+    return !json_object_has_member(list, node);
 }
 
 static bool
@@ -126,14 +156,16 @@ notify_election_tick(NotifyElection *election, CfsClient *cfs, JsonObject *membe
     }
     for (GList *name = names; name != NULL; name = name->next) {
         JsonObject *member = q_json_object(list, name->data);
+        bool online = q_json_bool(member, "online", false), lower = is_lower(members, member);
 
         if (!g_str_equal(name->data, cfs_client_node(cfs))
-            && is_beating(election, cfs, name->data, q_json_bool(member, "online", false))) {
+            && is_beating(election, cfs, name->data, online, lower)) {
             any_beats = true;
-            lower_beats = lower_beats || is_lower(members, member);
+            lower_beats = lower_beats || lower;
         }
     }
-    bool yields = (election->claims ? election->claimed_ticks % BEAT_TICKS == 0 : !any_beats)
+    g_hash_table_foreach_remove(election->peers, has_left, list);
+    bool yields = (election->claims ? election->ticks % RIVAL_TICKS == 0 : !any_beats)
                   && leaves_it_to_others(cfs, list);
     if (election->claims && (lower_beats || yields)) {
         election->claims = false;
@@ -148,6 +180,7 @@ notify_election_tick(NotifyElection *election, CfsClient *cfs, JsonObject *membe
         g_autofree char *beat = g_strdup_printf("%" PRId64, q_clock_mono_ms());
         cfs_status_set(cfs, HEARTBEAT_KEY, beat, NULL);
     }
+    election->ticks++;
     /* In the first tick, a rival's claim may still be on its way. */
     return election->claims && election->claimed_ticks > 1;
 }

@@ -1,14 +1,23 @@
 #include "notify/service.h"
 #include "cfs/conditions.h"
+#include "notify/core/ha_notice.h"
+#include "notify/core/ledger.h"
 #include "notify/delivery.h"
 #include "notify/election.h"
 #include "notify/outage.h"
 #include "notify/queue.h"
 #include "sys/log.h"
 
+enum {
+    STANDBY_TICKS = 2, /* between two reads of the members by a node that may have to take over */
+    REREAD_TICKS = 20, /* in case the watch is not connected */
+};
+
 struct NotifyService {
     char *program;
-    CfsClient *cfs; /* NULL: not connected */
+    CfsClient *cfs;               /* NULL: not connected */
+    JsonObject *quorum, *members; /* as last read; NULL: to be read */
+    int64_t ticks;
     NotifyElection *election;
     NotifyOutage *outage;
     NotifyDeliverer *deliverer;
@@ -53,6 +62,44 @@ work_with_quorum(NotifyService *service, JsonObject *members)
 }
 
 static void
+forget_cluster(NotifyService *service)
+{
+    g_clear_pointer(&service->quorum, json_object_unref);
+    g_clear_pointer(&service->members, json_object_unref);
+    notify_deliverer_invalidate(service->deliverer);
+}
+
+static void
+on_change(CfsClient *client, JsonObject *message, gpointer service)
+{
+    forget_cluster(service);
+}
+
+static void
+on_lost(CfsClient *client, gpointer service)
+{
+    forget_cluster(service);
+}
+
+static bool
+read_cluster(NotifyService *service)
+{
+    CfsClient *cfs = service->cfs;
+
+    if (service->ticks % REREAD_TICKS == 0 || service->quorum == NULL
+        || !q_json_bool(service->quorum, "quorate", false)) {
+        forget_cluster(service);
+        service->quorum = cfs_client_call(cfs, "quorum", NULL, CFS_TIMEOUT_MS, NULL);
+    } else if (!service->was_sender && service->ticks % STANDBY_TICKS == 0) {
+        g_clear_pointer(&service->members, json_object_unref);
+    }
+    if (service->quorum != NULL && service->members == NULL) {
+        service->members = cfs_client_call(cfs, "members", NULL, CFS_TIMEOUT_MS, NULL);
+    }
+    return service->members != NULL;
+}
+
+static void
 tick(NotifyService *service)
 {
     g_autoptr(GError) error = NULL;
@@ -62,22 +109,20 @@ tick(NotifyService *service)
     }
     CfsClient *cfs = service->cfs;
     if (cfs != NULL) {
-        cfs_client_set_relay(cfs,
-                             true); /* this node's events are sent although its disk has failed */
+        /* This node's events are sent although its disk has failed. */
+        cfs_client_set_relay(cfs, true);
     }
-    g_autoptr(JsonObject) quorum =
-        cfs != NULL ? cfs_client_call(cfs, "quorum", NULL, CFS_TIMEOUT_MS, NULL) : NULL;
-    g_autoptr(JsonObject) members =
-        quorum != NULL ? cfs_client_call(cfs, "members", NULL, CFS_TIMEOUT_MS, NULL) : NULL;
+    bool known = cfs != NULL && read_cluster(service);
 
-    if (members == NULL) {
+    if (!known) {
+        forget_cluster(service);
         g_clear_pointer(&service->cfs, cfs_client_free);
     } else {
-        notify_outage_tick(service->outage, cfs, quorum, members, &error);
+        notify_outage_tick(service->outage, cfs, service->quorum, service->members, &error);
         notify_log_failure(&service->outage_failure, "report the state of quorum", error);
     }
-    if (members != NULL && q_json_bool(quorum, "quorate", false)) {
-        work_with_quorum(service, members);
+    if (known && q_json_bool(service->quorum, "quorate", false)) {
+        work_with_quorum(service, service->members);
     } else {
         g_atomic_int_set(&service->is_sender, false);
         notify_election_pause(service->election);
@@ -85,9 +130,20 @@ tick(NotifyService *service)
 }
 
 static gpointer
-run(gpointer service)
+run(gpointer data)
 {
-    for (;;) {
+    static const char *const watched[] = { NOTIFY_QUEUE_DIR, NOTIFY_LEDGER_FILE,
+                                           NOTIFY_NOTICE_DIR "/" NOTIFY_NOTICE_PREFIX, NULL };
+    NotifyService *service = data;
+    GMainContext *context = g_main_context_new();
+
+    g_main_context_push_thread_default(context);
+    cfs_client_watch(cfs_client_new_async(service->program, NULL, on_lost, service), watched, NULL,
+                     on_change, service);
+    g_main_context_pop_thread_default(context);
+    for (;; service->ticks++) {
+        while (g_main_context_iteration(context, FALSE)) {
+        }
         tick(service);
         g_usleep((gulong)NOTIFY_TICK_MS * 1000);
     }
