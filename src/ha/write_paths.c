@@ -267,8 +267,9 @@ typedef struct {
     const StorageMap *map;
     WritePaths *paths;
     pid_t pid;
-    char *proc;    /* "/proc/PID" */
-    char **mounts; /* its mountinfo */
+    char *proc;         /* "/proc/PID" */
+    char **mounts;      /* its mountinfo */
+    char **host_mounts; /* for files that it opened before it got a mount namespace of its own */
 } Scan;
 
 static void
@@ -299,20 +300,38 @@ is_below(const char *file, char **directories)
     return false;
 }
 
+static char **
+read_mounts(const char *proc)
+{
+    g_autofree char *mountinfo = read_text(proc, "mountinfo");
+
+    return g_strsplit(mountinfo != NULL ? mountinfo : "", "\n", -1);
+}
+
+/* A mount's ID is unique across namespaces. */
+static const char *
+find_mount(char **mounts, long mount_id)
+{
+    for (char **line = mounts; *line != NULL; line++) {
+        if (strtol(*line, NULL, 10) == mount_id) {
+            return *line;
+        }
+    }
+    return NULL;
+}
+
 static Reach
 reach_of_file(const Scan *scan, const char *file, long mount_id)
 {
-    for (char **line = scan->mounts; *line != NULL; line++) {
-        if (strtol(*line, NULL, 10) == mount_id) {
-            Reach reach = reach_of_mount(*line);
+    const char *line = find_mount(scan->mounts, mount_id);
 
-            return reach == REACH_LOCAL && is_below(file, scan->map->shared_paths)
-                       ? REACH_UNBLOCKABLE
-                       : reach;
-        }
+    if (line == NULL && (line = find_mount(scan->host_mounts, mount_id)) == NULL) {
+        return g_str_has_prefix(file, "/memfd:") ? REACH_LOCAL
+                                                 : REACH_UNBLOCKABLE; /* lazily unmounted */
     }
-    return g_str_has_prefix(file, "/memfd:") ? REACH_LOCAL
-                                             : REACH_UNBLOCKABLE; /* lazily unmounted */
+    Reach reach = reach_of_mount(line);
+    return reach == REACH_LOCAL && is_below(file, scan->map->shared_paths) ? REACH_UNBLOCKABLE
+                                                                           : reach;
 }
 
 static Reach
@@ -391,15 +410,14 @@ scan_directory(const Scan *scan)
 }
 
 static void
-scan_process(const StorageMap *map, WritePaths *paths, pid_t pid)
+scan_process(const StorageMap *map, char **host_mounts, WritePaths *paths, pid_t pid)
 {
     g_autofree char *proc = g_strdup_printf("/proc/%d", (int)pid);
     g_autofree char *fds = g_build_filename(proc, "fd", NULL);
     g_autofree char *name = read_text(proc, "comm");
-    g_autofree char *mountinfo = read_text(proc, "mountinfo");
-    g_auto(GStrv) mounts = g_strsplit(mountinfo != NULL ? mountinfo : "", "\n", -1);
+    g_auto(GStrv) mounts = read_mounts(proc);
     g_autoptr(GDir) dir = g_dir_open(fds, 0, NULL);
-    Scan scan = { map, paths, pid, proc, mounts };
+    Scan scan = { map, paths, pid, proc, mounts, host_mounts };
 
     if (dir == NULL && access(proc, F_OK) == 0) {
         note_obstacle(paths, "its open files cannot be read");
@@ -419,11 +437,12 @@ WritePaths *
 write_paths_find(const StorageMap *map, const GArray *pids, bool qemu_client)
 {
     WritePaths *paths = g_new0(WritePaths, 1);
+    g_auto(GStrv) host_mounts = read_mounts("/proc/self");
 
     paths->cached = g_array_new(FALSE, FALSE, sizeof(OpenFile));
     paths->qemu_client = qemu_client;
     for (guint i = 0; i < pids->len; i++) {
-        scan_process(map, paths, g_array_index(pids, pid_t, i));
+        scan_process(map, host_mounts, paths, g_array_index(pids, pid_t, i));
     }
     return paths;
 }
@@ -481,8 +500,7 @@ write_paths_free(WritePaths *paths)
 bool
 write_paths_has_network_root(void)
 {
-    g_autofree char *mountinfo = read_text("/proc/self", "mountinfo");
-    g_auto(GStrv) lines = g_strsplit(mountinfo != NULL ? mountinfo : "", "\n", -1);
+    g_auto(GStrv) lines = read_mounts("/proc/self");
     g_autoptr(GPtrArray) disks = g_ptr_array_new_with_free_func(g_free);
     struct stat root;
 
