@@ -18,6 +18,8 @@
 #define STILL_DIR Q_RUN_DIR "/still"
 #define NOTE_MAX 4096
 #define START_POLL_MS 10
+#define RETRY_FIRST_MS 10000
+#define RETRY_MAX_MS (24 * 3600 * 1000L)
 #define REMOVE_METHOD "DELETE /nodes/{node}/qemu/{vmid}/snapshot/{snapname}"
 
 /* ------------------------------------------------------------------ guests that stand still */
@@ -477,15 +479,26 @@ half_snapshot(const GuestConfig *config)
     return NULL;
 }
 
-/* A removal that has changed nothing is not tried again and again. */
+/* A removal that has changed nothing is repeated after a wait that doubles: its storage may only
+ * have been away. The note is "DIGEST WAIT_MS END_MS". */
 static bool
 is_tried(const GuestFile *file)
 {
     g_autofree char *path = g_strdup_printf(STILL_DIR "/%u.removed", file->vmid);
-    g_autofree char *digest = q_file_read(path, NOTE_MAX, NULL, NULL);
+    g_autofree char *text = q_file_read_or_empty(path);
+    g_auto(GStrv) last = g_strsplit(text, " ", 3);
+    bool failed = g_strv_length(last) == 3 && strcmp(last[0], file->digest) == 0;
+    int64_t now_ms = q_clock_mono_ms();
 
-    return g_strcmp0(digest, file->digest) == 0 || !q_file_make_dir(STILL_DIR, 0700, NULL)
-           || !q_file_write_atomic(path, file->digest, strlen(file->digest), 0600, NULL);
+    if (failed && now_ms < g_ascii_strtoll(last[2], NULL, 10)) {
+        return true;
+    }
+    int64_t wait_ms =
+        failed ? MIN(2 * g_ascii_strtoll(last[1], NULL, 10), RETRY_MAX_MS) : RETRY_FIRST_MS;
+    g_autofree char *next = g_strdup_printf("%s %" G_GINT64_FORMAT " %" G_GINT64_FORMAT,
+                                            file->digest, wait_ms, now_ms + wait_ms);
+    return !q_file_make_dir(STILL_DIR, 0700, NULL)
+           || !q_file_write_atomic(path, next, strlen(next), 0600, NULL);
 }
 
 static void

@@ -129,7 +129,7 @@ case_operations() {
         on node1 pvesh delete "/nodes/node1/tasks/$task"
     done
     for vmid in 101 102 103 104; do is_writing node1 $vmid; ok "VM $vmid writes"; done
-    for vmid in 101 102 103 104 105; do within 90 is_clean $vmid; ok "VM $vmid has no lock, job or partial snapshot"; done
+    for vmid in 101 102 103 104 105; do within 150 is_clean $vmid; ok "VM $vmid has no lock, job or partial snapshot"; done
     within 60 status_is 105 paused; ok "the VM that its user had paused stays paused"
     on node1 qm resume 105 && is_writing node1 105; ok "and can be resumed"
     is "$(on node1 qm config 102)" "*virtio0: $store:*" "the disk is where it was"
