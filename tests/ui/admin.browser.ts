@@ -517,7 +517,6 @@ journey('cluster: synchronous replication, its state and its predictions', async
         .getByRole('row', { name: /^not in sync since .*: .+ node1 is down 112-0/ })
         .waitFor();
     await inspect(other, 'replication-out-of-sync');
-    console.log(sh('ha-manager explain vm:112', 'node2')); //DEBUG
     await go(other, '/guest/112/ha');
     await main(other)
         .getByText(/its synchronous replica on node1 is not in sync: ./)
