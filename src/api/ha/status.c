@@ -510,7 +510,9 @@ all_rows(ApiCall *call, bool for_people, GError **error)
         ha_times_rows(view.cfs, rows);
         ha_suspension_rows(cfs_client_node(view.cfs), rows);
         for (guint i = 0; i < view.nodes->len; i++) {
-            ha_outage_rows(view.cfs, view.nodes->pdata[i], rows);
+            if (g_hash_table_contains(view.online, view.nodes->pdata[i])) {
+                ha_outage_rows(view.cfs, view.nodes->pdata[i], rows);
+            }
         }
     }
     for (guint i = 0; i < sids->len; i++) {
