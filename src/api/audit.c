@@ -30,7 +30,7 @@ api_name_is_secret(const char *name)
 
     for (size_t i = 0; i < G_N_ELEMENTS(marks); i++) {
         if (strstr(name, marks[i]) != NULL) {
-            return true;
+            return strcmp(name, "hotplug") != 0;
         }
     }
     return false;
