@@ -89,7 +89,7 @@ replication_log_append(const char *job, const char *line)
     g_autoptr(GDateTime) now = g_date_time_new_now_local();
     g_autofree char *time = g_date_time_format(now, "%Y-%m-%d %H:%M:%S");
     g_autofree char *path = replication_log_path(job);
-    FILE *log = fopen(path, "ae");
+    FILE *log = q_system_disk_check(path, NULL) ? fopen(path, "ae") : NULL;
 
     if (log != NULL) {
         fprintf(log, "%s %s: %s\n", time, job, line);
