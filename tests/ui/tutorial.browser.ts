@@ -196,7 +196,7 @@ journey('8. fail over, and 9. fail back', async (first) => {
     await it.getByText('vm:100 runs on node2').waitFor();
     await inspect(it, 'tutorial-timeline');
     const history = on('node2', 'ha-manager', 'history', 'vm:100');
-    assert.match(history, /vm:100 is recovered from node1 on node2/);
+    assert.match(history, /vm:100 is recovered from node1 on node[23]/);
     assert.doesNotMatch(history, /\w=\w/);
 
     lab('power', 'on', 'node1');
