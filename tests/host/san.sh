@@ -11,25 +11,30 @@ is_active() { on "$1" pvesm status --storage "$2" | grep -qw active; } # NODE ST
 
 # --- iSCSI ------------------------------------------------------------------------------------------
 target=iqn.2026-01.test.quorate:san password=pass-word-1234
-tgt() { on storage tgtadm --lld iscsi "$@"; }
-add_lun() { tgt -m logicalunit -o new -t 2 -l "$1" -b "/srv/$2" && tgt -m logicalunit -o update -t 2 -l "$1" -P "scsi_id=$2"; } # LUN FILE
+# The kernel's target, which announces all its portals as a SAN does; tgt announces one.
+lio() { on storage sh -ec "core=/sys/kernel/config/target/core/fileio_0 tpg=/sys/kernel/config/target/iscsi/$target/tpgt_1; $1" "${@:2}"; }
+add_disk() { # NUMBER FILE
+    lio 'mkdir -p $core/$1 $tpg/lun/lun_$0; echo "fd_dev_name=/srv/$1,fd_dev_size=$(stat -c %s /srv/$1)" > $core/$1/control
+        echo 1 > $core/$1/enable; echo $1 > $core/$1/wwn/vpd_unit_serial; ln -s $core/$1 $tpg/lun/lun_$0/disk' "$@"
+}
+map_lun() { lio 'for acl in $tpg/acls/*; do mkdir $acl/lun_$0; ln -s $tpg/lun/lun_$1 $acl/lun_$0/lun; done' "$@"; } # LUN NUMBER
+unmap_lun() { lio 'for acl in $tpg/acls/*; do rm $acl/lun_$0/lun; rmdir $acl/lun_$0; done' "$1"; }
+admit() { lio 'acl=$tpg/acls/iqn.2026-01.test.quorate:$0; mkdir $acl; printf ada > $acl/auth/userid; printf $1 > $acl/auth/password' "$1" $password; }
 lun() { n pvesm list san | grep -o "^san:0.0.$1.[^ ]*"; }
 sessions() { on "$1" sh -c 'cat /sys/class/iscsi_session/*/state' | grep -c LOGGED_IN; }
 cut_paths() { on storage nft "flush chain inet san in; ${1:+add rule inet san in ip daddr { $1 \} tcp dport 3260 drop}"; } # ADDRESSES
 if has iscsi || has failover; then
     on storage sh -ec 'cd /srv; cp counter.raw aaaa; truncate -s 16M aaaa bbbb; truncate -s 128M cccc
         nft "add table inet san; add chain inet san in { type filter hook input priority 0; }"
-        for portal in 0.0.0.0 "[::]"; do tgtadm --lld iscsi -m portal -o delete --param "portal=$portal:3260" || :; done
-        for portal in 10.77.0.254 10.77.1.254; do tgtadm --lld iscsi -m portal -o new --param "portal=$portal:3260"; done' &&
-        tgt -m target -o new -t 2 -T $target && add_lun 1 aaaa && add_lun 2 bbbb && add_lun 3 cccc &&
-        tgt -m account -o new -u ada -p $password && tgt -m account -o bind -t 2 -u ada
+        systemctl stop tgt; mkdir -p /var/target/pr /var/target/alua; modprobe -a target_core_file iscsi_target_mod
+        mountpoint -q /sys/kernel/config || mount -t configfs none /sys/kernel/config' &&
+        lio 'mkdir -p $tpg/np/10.77.0.254:3260 $tpg/np/10.77.1.254:3260; echo 1 > $tpg/enable' &&
+        add_disk 1 aaaa && add_disk 2 bbbb && add_disk 3 cccc && admit node1 && admit node2 && admit node3 &&
+        map_lun 1 1 && map_lun 2 2 && map_lun 3 3
     ok "a target has two portals and CHAP" || exit
-    for node in $(lab_nodes); do
-        tgt -m target -o bind -t 2 -Q "iqn.2026-01.test.quorate:$node"
-        on "$node" sh -c 'modprobe dm-multipath; systemctl start multipathd'
-    done
+    for node in $(lab_nodes); do on "$node" sh -c 'modprobe dm-multipath; systemctl start multipathd'; done
     n pvesm add iscsi san --portal 10.77.0.254 --target $target --username ada --password $password; ok "the storage is added" || exit
-    soon 300 2 "the node logs in to both portals" sessions node1
+    soon 300 2 "the node logs in to both portals" sessions node1 || exit
     within 300 is_active node1 san
     soon 300 "san:0.0.3.scsi-3*" "LUNs are listed with their WWIDs" lun 3
     first=$(lun 1)
@@ -50,7 +55,7 @@ if has iscsi; then
     soon 600 2 "both return" sessions node1
     counter_advances storage /srv/aaaa 1;       ok "the VM writes again, in the same boot"
 
-    n qm stop 100 && tgt -m logicalunit -o delete -t 2 -l 1 && tgt -m logicalunit -o delete -t 2 -l 2 && add_lun 1 bbbb && add_lun 2 aaaa
+    n qm stop 100 && unmap_lun 1 && unmap_lun 2 && map_lun 1 2 && map_lun 2 1
     within 300 is_active node1 san && n qm start 100 && counter_advances storage /srv/aaaa 2; ok "the VM finds its renumbered LUN"
     on storage cmp -n $((16 << 20)) /srv/bbbb /dev/zero; ok "the disk with its old number is untouched"
     n qm stop 100

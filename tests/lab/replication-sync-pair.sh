@@ -28,13 +28,11 @@ resyncs node1 "a snapshot with memory" on node1 qm snapshot 100 two --vmstate 1
 same "$(snapshots node2)" "one two" "both are on the target"
 resyncs node1 "one is deleted" on node1 qm delsnapshot 100 two
 same "$(snapshots node2)" one "on the target too"
-resyncs node1 "a rollback" on node1 qm rollback 100 one --start 1
+on node1 qm stop 100 > /dev/null && within 60 guest_is_nowhere 100 && within 60 in_sync node1; ok "the stopped VM is in sync"
+resyncs node1 "a rollback, and a start" on node1 sh -c 'qm rollback 100 one && qm start 100'
 
 resyncs node1 "the TPM's state changes" on node1 sh -c 'echo changed | dd of="$0" bs=1k seek=400 conv=notrunc' "$(tpm_path node1)"
 on node2 grep -q changed "$(tpm_path node2)"; ok "and is copied"
-
-on node1 qm stop 100 > /dev/null && within 60 guest_is_nowhere 100 && within 60 in_sync node1; ok "the stopped VM is in sync"
-resyncs node1 "it starts again" on node1 qm start 100
 
 lab power off node2
 within 60 out_of_sync node1 && within 60 records_flow; ok "the target loses power: the VM continues alone"
