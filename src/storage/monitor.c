@@ -356,11 +356,24 @@ on_tick(gpointer data)
 
 /* ------------------------------------------------------------------ which ones */
 
+/* What a probe reads: the storage, and the one that has its base. */
+static char *
+probe_text(const StorageConfig *config, const QSection *section)
+{
+    const char *volid = q_section_get(section, "base", "");
+    g_autofree char *id = g_strndup(volid, strcspn(volid, ":"));
+    const QSection *base = storage_config_find(config, id, NULL);
+    g_autofree char *own = storage_section_text(section);
+    g_autofree char *other = base != NULL && base != section ? storage_section_text(base) : NULL;
+
+    return other != NULL ? g_strconcat(own, "\n", other, NULL) : g_steal_pointer(&own);
+}
+
 static void
-watch(StorageMonitor *monitor, const QSection *section)
+watch(StorageMonitor *monitor, const StorageConfig *config, const QSection *section)
 {
     Watched *watched = g_hash_table_lookup(monitor->watched, q_section_id(section));
-    g_autofree char *text = storage_section_text(section);
+    g_autofree char *text = probe_text(config, section);
 
     if (watched != NULL && !watched->gone && strcmp(watched->text, text) == 0) {
         return;
@@ -418,7 +431,7 @@ adopt(StorageMonitor *monitor, const char *text)
 
         if (!storage_section_is_disabled(section)
             && storage_section_is_on(section, cfs_client_node(monitor->cfs))) {
-            watch(monitor, section);
+            watch(monitor, config, section);
             g_hash_table_add(present, ids->pdata[i]);
         }
     }

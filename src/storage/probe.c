@@ -80,24 +80,46 @@ try_writing(const QSection *section, bool spares_disk, GError **error)
            || q_set_error_errno(error, failed, "cannot write to '%s'", folder);
 }
 
+/* `local` is always in a set. The text names one storage, and perhaps that of its base. */
+static Storage *
+find_probed(StorageSet *set, GError **error)
+{
+    g_autoptr(GPtrArray) ids = storage_set_ids(set);
+    const char *found = "local";
+
+    for (guint i = 0; i < ids->len; i++) {
+        const char *id = ids->pdata[i];
+
+        if (q_section_get(storage_set_section(set, id, NULL), "base", NULL) != NULL) {
+            return storage_get(set, id, error);
+        }
+        found = strcmp(id, "local") != 0 ? id : found;
+    }
+    return storage_get(set, found, error);
+}
+
+/* Opening a base scans for devices, so a probe does that only when the group is missing. */
+static bool
+activate(Storage *storage, GError **error)
+{
+    const QSection *section = storage_section(storage);
+
+    return (q_section_get(section, "base", NULL) != NULL
+            && storage_plugin(storage)->activate(section, NULL))
+           || storage_activate(storage, error);
+}
+
 int
 storage_probe_main(const char *mode)
 {
     g_autofree char *text = read_input(), *node = q_node_name();
     g_autoptr(StorageSet) set = storage_set_parse(text, node);
-    g_autoptr(GPtrArray) ids = storage_set_ids(set);
     g_autoptr(JsonObject) answer = json_object_new();
     g_autoptr(GError) error = NULL;
     StorageStatus status = { 0 };
-    Storage *storage = NULL;
+    Storage *storage = find_probed(set, &error);
 
-    for (guint i = 0; i < ids->len && storage == NULL; i++) {
-        /* `local` is always in a set; the text names one storage. */
-        if (ids->len == 1 || strcmp(ids->pdata[i], "local") != 0) {
-            storage = storage_get(set, ids->pdata[i], &error);
-        }
-    }
-    if (storage != NULL && storage_activate(storage, &error)) {
+    if (storage != NULL && activate(storage, &error)) {
         storage_status(storage, &status);
         if (status.active && mode != NULL && storage_has_content(storage, "images")) {
             status.active = try_writing(storage_section(storage),

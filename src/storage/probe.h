@@ -3,7 +3,8 @@
 
 /*
  * One look at a storage, in a process of its own, so that a server that hangs holds nobody else.
- * The helper reads the storage's section from standard input and prints one line of JSON:
+ * The helper reads the storage's section, and its base's, from standard input and prints one line
+ * of JSON:
  * {"active","total","used","avail","error","broken"}.
  */
 

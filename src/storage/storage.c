@@ -262,7 +262,7 @@ storage_activate(Storage *storage, GError **error)
     if (!storage_state_check(storage->set->states, storage->set->node, storage->id, error)) {
         return false;
     }
-    /* The administrator may have attached the base in another way. A probe's set has no base. */
+    /* The administrator may have attached the base in another way. */
     if (q_section_get(storage->section, "base", NULL) != NULL) {
         g_free(storage_open_base(storage, &no_base));
     }
