@@ -47,9 +47,11 @@ mount_command_cifs(const QSection *section, const MountFiles *files, GError **er
 {
     const char *version = q_section_get(section, "smbversion", "default");
     g_autofree char *source = cifs_source(section);
-    /* A soft mount fails a write that the server may still receive. `guest` stops the prompt for a
-     * password. */
-    g_autoptr(GString) options = g_string_new(files->secret != NULL ? "hard" : "hard,guest");
+    /* A soft mount fails a write that the server may still receive. SMB's byte-range locks are
+     * mandatory, so QEMU's locks on an image would refuse its own writes. `guest` stops the prompt
+     * for a password. */
+    g_autoptr(GString) options =
+        g_string_new(files->secret != NULL ? "hard,nobrl" : "hard,nobrl,guest");
 
     return add_option(options, "username", q_section_get(section, "username", "guest"), error)
                    && add_option(options, "credentials", files->secret, error)

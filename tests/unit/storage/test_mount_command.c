@@ -12,9 +12,9 @@ test_commands(void)
         MountFiles files;
         const char *expected;
     } cases[] = {
-        { CIFS, { 0 }, "mount -t cifs -o hard,guest,username=guest -- //nas/vms /m" },
+        { CIFS, { 0 }, "mount -t cifs -o hard,nobrl,guest,username=guest -- //nas/vms /m" },
         { CIFS "\tusername ada\n\tdomain d\n\tsmbversion 3.11\n\tsubdir ../a/\n\toptions seal\n", { "/pw" },
-          "mount -t cifs -o hard,username=ada,credentials=/pw,domain=d,vers=3.11,seal -- //nas/vms/a /m" },
+          "mount -t cifs -o hard,nobrl,username=ada,credentials=/pw,domain=d,vers=3.11,seal -- //nas/vms/a /m" },
         { CIFS "\tusername a,soft\n", { 0 }, "username 'a,soft' must not contain a comma" },
         { CEPHFS, { NULL, "/c" }, "mount -t ceph -o recover_session=clean,name=admin,conf=/c -- :/ /m" },
         { CEPHFS "\tmonhost a:6789; fd00::1\n\tfs-name f\n\tsubdir /a\n", { "/key" },
