@@ -189,15 +189,15 @@ ha_fitness_apply_sync(HaConfig *config, const SyncRecord *record, uint64_t versi
         const GuestNode *node = nodes->pdata[i];
         GuestReplica replica;
 
-        if (g_strcmp0(node->name, record->target) != 0) {
+        if (g_strcmp0(node->name, record->target) != 0
+            || !guest_node_replica(node, ha_sid_vmid(config->sid), &replica)) {
             continue;
         }
-        bool is_reported = guest_node_replica(node, ha_sid_vmid(config->sid), &replica);
         SyncFacts facts = { .owner = config->node,
                             .start_id = config->run != NULL ? config->run->start_id : NULL,
                             .node = node->name,
-                            .session = is_reported ? replica.session : NULL };
-        if (is_reported && sync_record_holds(record, &facts)) {
+                            .session = replica.session };
+        if (sync_record_holds(record, &facts)) {
             ha_copies_sync(config->copies, node->name, version, NULL);
         } else {
             ha_copies_sync(config->copies, node->name, 0,

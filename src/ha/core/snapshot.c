@@ -126,6 +126,9 @@ put_copies(GString *out, GHashTable *copies)
             ha_put_text(out, copy->doubt);
         } else if (copy->sync_version != 0) {
             g_string_append_printf(out, ",null,%" G_GUINT64_FORMAT, copy->sync_version);
+        } else if (copy->out_of_sync != NULL) {
+            g_string_append(out, ",null,0,");
+            ha_put_text(out, copy->out_of_sync);
         }
         g_string_append_c(out, ']');
     }
@@ -457,7 +460,7 @@ read_copies(JsonObject *rows)
                           json_array_get_int_element(values, 1));
         if (count > 3)
             ha_copies_sync(copies, node->data, (uint64_t)json_array_get_int_element(values, 3),
-                           NULL);
+                           count > 4 ? json_array_get_string_element(values, 4) : NULL);
         else if (count > 2)
             ha_copies_doubt(copies, node->data, json_array_get_string_element(values, 2));
     }
