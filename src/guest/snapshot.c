@@ -151,8 +151,19 @@ key_in_qemu(const Work *work, const GuestImage *image)
 static Qmp *
 connect_for(const Work *work, const char *key, GError **error)
 {
-    return strcmp(key, "tpmstate0") == 0 ? guest_tpm_connect(work->call->vmid, error)
-                                         : qmp_connect(work->call->vmid, QMP_CONNECT_MS, error);
+    if (strcmp(key, "tpmstate0") == 0) {
+        return guest_tpm_connect(work->call->vmid, error);
+    }
+    g_autoptr(Qmp) qmp = qmp_connect(work->call->vmid, QMP_CONNECT_MS, error);
+    g_autofree char *status = qmp != NULL ? qmp_status(qmp, QMP_COMMAND_MS, error) : NULL;
+
+    /* QEMU has released its images then, and aborts at a write to one. */
+    if (g_strcmp0(status, "postmigrate") == 0) {
+        q_set_error(error, Q_ERROR_BUSY, "VM %u is still paused by an interrupted command",
+                    work->call->vmid);
+        return NULL;
+    }
+    return status != NULL ? g_steal_pointer(&qmp) : NULL;
 }
 
 /* Of an image that is not in QEMU's transaction. */
@@ -293,7 +304,7 @@ snapshot_running(Work *work, const GuestSection *section, const char *state, GEr
                               : snapshot_standing(work, was_running, error);
     if (was_running) {
         go_on(call);
-    } else if (state != NULL) {
+    } else if (state != NULL && guest_paused_settle(call)) {
         guest_migration_end(call);
     }
     if (frozen) {

@@ -315,9 +315,8 @@ after_command(const GuestCall *call, const GuestFile *file)
     return true;
 }
 
-/* It stays paused, but needs its disks back so that it can be resumed or migrated. */
-static bool
-after_migration(const GuestCall *call, const GuestFile *file)
+bool
+guest_paused_settle(const GuestCall *call)
 {
     g_autoptr(GError) error = NULL;
     g_autoptr(Qmp) qmp =
@@ -333,6 +332,12 @@ after_migration(const GuestCall *call, const GuestFile *file)
         return false;
     }
     return true;
+}
+
+static bool
+after_migration(const GuestCall *call, const GuestFile *file)
+{
+    return guest_paused_settle(call);
 }
 
 /* The agent responds only while the VM runs. The guest may have booted without one since, so a
@@ -469,9 +474,10 @@ half_snapshot(const GuestConfig *config)
 {
     g_autoptr(GPtrArray) names = guest_config_snapshots(config);
     const char *lock = guest_get(guest_config_main(config), "lock");
+    bool is_ours =
+        lock == NULL /* HA has removed it */ || q_is_word_of("snapshot snapshot-delete", lock);
 
-    for (guint i = 0;
-         lock != NULL && q_is_word_of("snapshot snapshot-delete", lock) && i < names->len; i++) {
+    for (guint i = 0; is_ours && i < names->len; i++) {
         if (guest_get(guest_config_snapshot(config, names->pdata[i]), "snapstate") != NULL) {
             return names->pdata[i];
         }

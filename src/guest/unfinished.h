@@ -26,6 +26,10 @@ void guest_freeze_end(const GuestCall *call);
 void guest_migration_begin(const GuestCall *call, bool is_paused);
 void guest_migration_end(const GuestCall *call);
 
+/** guest_paused_settle: a VM that its user has paused takes its disks back after its memory was
+ *  sent or saved, and stays paused. Returns: false with a warning in the log */
+bool guest_paused_settle(const GuestCall *call);
+
 /** guest_start_begin: notes that a QEMU of run @start_id is about to exist that nobody has let run
  *  yet: if nobody lives to do so, it ends, or goes on with the memory that it has been given. */
 void guest_start_begin(const GuestCall *call, const char *start_id);
