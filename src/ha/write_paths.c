@@ -362,9 +362,10 @@ fdinfo_number(const char *fdinfo, const char *key, int base)
 static bool
 is_export(const char *file)
 {
-    /* /proc shows Q_GUEST_RUN_DIR without the link /var/run. */
+    /* /proc shows Q_GUEST_RUN_DIR without the link /var/run, and an export as "/" once its daemon
+     * and the mount are gone. */
     return (strstr(file, "/run/qemu-server/") != NULL && g_str_has_suffix(file, ".tpmstate"))
-           || strcmp(file, VOLUME_FILE_EXPORT) == 0;
+           || strcmp(file, VOLUME_FILE_EXPORT) == 0 || strcmp(file, "/") == 0;
 }
 
 static void
