@@ -112,6 +112,8 @@ clear_leftover(CfsClient *cfs, const CfsRun *run, bool *later, GError **error)
     q_info("VM %u is no longer running on this node: recording that", run->vmid);
     guest_remove_traces(&call);
     if (guest_record_remove(cfs, run->vmid, run->start_id, error)) {
+        gate_tidy(GATE_UNGUARDED, run->vmid);
+        gate_tidy(run->guard, run->vmid);
         guest_hook(&call, "post-stop", NULL);
     }
 }

@@ -112,6 +112,9 @@ within 30 was_rebooted;                             ok "a guest whose reboot was
 cut_reboot 'qm stop 102' 2> /dev/null; sleep 6
 is "$(state 102)" "status: stopped"                 "but not if somebody has stopped it since"
 
+node qm start 102 && sh 'kill -KILL $(cat /run/qemu-server/102.pid)'
+soon 30 "" "a QEMU that was killed leaves no cgroup" node find /sys/fs/cgroup/quorate.slice -name 102
+
 # --- gone -----------------------------------------------------------------------------------------
 node pveum user add ada@pve
 node pveum acl modify /vms/102 --users ada@pve --roles PVEVMAdmin
