@@ -127,8 +127,8 @@ show_version(const CliCall *call, JsonNode *answer)
 static int
 show_found(const CliCall *call, JsonNode *answer)
 {
-    static const char *const firsts[] = { "path", "target", "vg", "lv", "pool" };
-    static const char *const seconds[] = { "options", "portal" };
+    static const char *const firsts[] = { "path", "target", "vg", "lv", "pool", "share" };
+    static const char *const seconds[] = { "options", "portal", "description" };
     JsonArray *rows = json_node_get_array(answer);
 
     for (guint i = 0; i < json_array_get_length(rows); i++) {
