@@ -117,6 +117,7 @@ apply_over_http() {
 }
 take_lock() { token=$(on node1 pvesh create /cluster/sdn/lock --allow-pending 1 --output-format json | jq -r .); [ -n "$token" ]; }
 take_lock
+sdn set /vnets/web --alias "Web # 1" --lock-token "$token"
 is "$(apply_over_http)" "*UPID:* 200" "a client applies with its lock"
 take_lock; ok "which is free when the response arrives"
 sdn create /zones --zone absent --type vlan --bridge missing0 --lock-token "$token"

@@ -115,8 +115,14 @@ if command -v ceph-mds > /dev/null && command -v ceph-fuse > /dev/null; then
         n cmp "$(path_of node1 140 scsi0)" $work/aaaa; ok "it holds a backup"
     n sh -c 'head -c 1M /dev/zero > /mnt/pve/files/template/iso/a.iso' && n qm set 140 --ide2 files:iso/a.iso,media=cdrom > /dev/null &&
         within 120 n qm start 140 && n qm stop 140 > /dev/null; ok "and the CD of a VM"
-    client=$(ceph_tool ceph tell mds.a client ls 2> /dev/null | jq '.[0].id') && ceph_tool ceph tell mds.a client evict "id=$client" 2> /dev/null &&
-        within 120 n timeout 20 dd if=/dev/zero of=/mnt/pve/files/template/iso/b.iso bs=4k count=1 conv=fsync
+    client_address() {
+        ceph_tool ceph tell mon.a sessions 2> /dev/null | jq -r '.[] | select(.entity_name == "client.files").socket_addr | "\(.addr)/\(.nonce)"'
+    }
+    writes_as_new_client() {
+        n timeout 20 dd if=/dev/zero of=/mnt/pve/files/template/iso/b.iso bs=4k count=1 conv=fsync && [[ $(client_address) == 10.* ]] &&
+            [ "$(client_address)" != "$client" ]
+    }
+    client=$(client_address) && ceph_tool ceph osd blocklist add "$client" 2> /dev/null && within 120 writes_as_new_client
     ok "a blocklisted node writes again"
     n sh -c 'kill -KILL $(pgrep -x ceph-fuse)'
     soon 120 "*files:iso/a.iso*" "it is mounted again after ceph-fuse has died" n pvesm list files

@@ -224,7 +224,9 @@ def describe(act):
 def back_up(act):
     mode = act.dice.choice(["snapshot", "snapshot", "suspend", "stop"])
     act.event.restarts = mode == "stop"
-    act.ask(vmid=act.vm.vmid, storage="backups", mode=mode, compress=act.dice.choice(["0", "zstd"]))
+    shuts_down = act.vm.setup.get("agent", False)  # the other guests ignore the power button
+    act.ask(vmid=act.vm.vmid, storage="backups", mode=mode, compress=act.dice.choice(["0", "zstd"]),
+            stopwait=int(shuts_down))
 
 
 @operation(3, "POST /nodes/{node}/qemu")
