@@ -142,6 +142,14 @@ report_refusal(const VzdumpArgs *args, GError **cause, GError **error)
     return q_propagate_error(error, cause);
 }
 
+/* The same command may run on all nodes, so one that has none of the VMs starts no task. */
+static bool
+has_no_work(GHashTable *given, const GArray *vmids)
+{
+    return vmids->len == 0 && !backup_option_bool(given, "all")
+           && !g_hash_table_contains(given, "exclude");
+}
+
 static bool
 vzdump_prepare(ApiCall *call, const void *data, GError **error)
 {
@@ -164,8 +172,7 @@ vzdump_prepare(ApiCall *call, const void *data, GError **error)
     if (vmids->len == 0 && args->to_stdout) {
         return api_blame(error, "vmid", "the VM is on another node");
     }
-    if (vmids->len == 0 && !backup_option_bool(given, "all")
-        && !g_hash_table_contains(given, "exclude")) {
+    if (has_no_work(given, vmids)) {
         api_skip_task(call, "OK");
         return !backup_option_bool(given, "stop") || backup_task_stop_running(error);
     }
@@ -201,6 +208,13 @@ vzdump_run(ApiCall *call, const void *data, GError **error)
     task.may_allocate =
         storage == NULL || api_require(call, "Datastore.Allocate", NULL, "/storage/%s", storage);
     g_autoptr(GArray) vmids = select_vms(call, args->options, error);
+    if (vmids != NULL && has_no_work(args->options, vmids)) {
+        g_autoptr(GError) cause = NULL;
+
+        q_set_error(&cause, Q_ERROR_CONFLICT, "the VM has just moved to another node");
+        report_refusal(args, &cause, error);
+        return NULL;
+    }
     return vmids != NULL && qemu_guest_call(call, 0, &task.guest, error)
                    && backup_task_run(&task, vmids, error)
                ? q_json_node_null()
