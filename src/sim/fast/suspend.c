@@ -554,9 +554,11 @@ check_resumed(Fast *fast, Host *host, uint64_t fault_events, gpointer data)
         }
         qemu->is_due = false;
     }
-    for (guint i = 0; fast->fault_events == fault_events && fast->calm_outage + 2 == fault_events
-                      && i < fast->count;
-         i++) {
+    bool is_calm = fast->fault_events == fault_events && fast->calm_outage + 2 == fault_events;
+    for (guint i = 0; i < fast->count; i++) {
+        is_calm = is_calm && fast->hosts[i]->power; /* a reset delays the others' renewals */
+    }
+    for (guint i = 0; is_calm && i < fast->count; i++) {
         const Host *it = fast->hosts[i];
 
         if (it->boosted && it->quorate && proc_runs(it, PROC_LRMD)) {
