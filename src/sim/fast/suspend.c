@@ -524,6 +524,11 @@ begin_outage(Fast *fast, Host *host, const FaultPlan *plan)
 {
     fast->calm_outage = is_calm(fast) ? fast->fault_events : 0;
     fast->rollbacks += plan->what % 4 == 0;
+    for (guint i = 0; i < fast->qemus->len; i++) {
+        Qemu *qemu = fast->qemus->pdata[i];
+
+        qemu->must_live = qemu->is_due = false; /* of an earlier outage */
+    }
     fast_say(fast, NULL, "the whole network is down");
     for (guint i = 0; i < fast->count; i++) {
         set_links(fast->hosts[i], 1);
@@ -554,11 +559,11 @@ check_resumed(Fast *fast, Host *host, uint64_t fault_events, gpointer data)
         }
         qemu->is_due = false;
     }
-    bool is_calm = fast->fault_events == fault_events && fast->calm_outage + 2 == fault_events;
+    bool settled = fast->fault_events == fault_events && fast->calm_outage + 2 == fault_events;
     for (guint i = 0; i < fast->count; i++) {
-        is_calm = is_calm && fast->hosts[i]->power; /* a reset delays the others' renewals */
+        settled = settled && fast->hosts[i]->power; /* a reset delays the others' renewals */
     }
-    for (guint i = 0; is_calm && i < fast->count; i++) {
+    for (guint i = 0; settled && i < fast->count; i++) {
         const Host *it = fast->hosts[i];
 
         if (it->boosted && it->quorate && proc_runs(it, PROC_LRMD)) {
