@@ -36,13 +36,15 @@ daemon_usage() {
 }
 
 # grown_usage NODE: prints what a daemon has more of than at the start. It may keep one more file of a name open, and
-# four more of what comes with its pools of connections and threads and with running VMs. It may keep nothing of KVM.
+# four more of what comes with its pools of connections and threads. The LRM has two pidfds for each running VM, and
+# netd loads one BPF program. No daemon may keep anything of KVM.
 grown_usage() {
     local now
     now=$(daemon_usage "$1")
     [ -n "$now" ] || { echo "$1: cannot read the descriptors of the daemons"; return; }
-    awk -v node="$1" 'NR == FNR { start[$1, $2] = $3; next }
-        { limit = start[$1, $2] + ($2 ~ /^(socket|thread)$|eventfd|pidfd/ ? 4 : $2 ~ /^\//) }
+    awk -v node="$1" -v vms="$(on "$1" pgrep -c qemu-system)" 'NR == FNR { start[$1, $2] = $3; next }
+        { limit = start[$1, $2] + ($2 ~ /^(socket|thread)$|eventfd|pidfd/ ? 4 : $2 ~ /^\/|bpf-prog/) }
+        $2 ~ /pidfd/ && 2 * vms > limit { limit = 2 * vms }
         $2 ~ /kvm/ { limit = 0 }
         $3 > limit { print node ": " $1 " has " $3 " of " $2 ", more than " limit }' \
         <(echo "${usage_at_start[$1]}") <(echo "$now")

@@ -76,7 +76,11 @@ def compare_with_outside(world, vmid, facts):
 def look(world):
     """Returns the facts of all VMs, the problems, and the VMs that need an administrator with the event that says so."""
     cluster = world.cluster
-    unwell = [node["node"] for node in cluster.status()["nodes"] if not (node["member"] and node["quorate"])]
+    nodes = cluster.status()["nodes"]
+    for node in nodes:
+        if node["power"] == "off":  # a fence device has switched it off after its fault had ended
+            cluster.lab("power", "on", node["node"], check=False)
+    unwell = [node["node"] for node in nodes if not (node["member"] and node["quorate"])]
     if unwell:
         return {}, [(2, f"{unwell} are not in the cluster")], {}
     problems, seen, stuck = [], {}, {}
