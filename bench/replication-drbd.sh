@@ -41,7 +41,7 @@ compare() { # NAME KIB COUNT
     local ours drbd
     ours=$(write_us vda "$2" "$3") drbd=$(write_us vdb "$2" "$3")
     [ "${ours:-0}" -gt 0 ] && [ "${drbd:-0}" -gt 0 ] && job_has node1 100-0 '."in-sync" == 1'
-    ok "$1 takes $ours us, and $drbd us with DRBD: $(awk -v a="$ours" -v b="$drbd" 'BEGIN { printf "%.2f", a / b }') times"
+    lab_result $? "$1 takes $ours us, and $drbd us with DRBD: $(awk -v a="$ours" -v b="$drbd" 'BEGIN { printf "%.2f", a / b }') times"
 }
 compare "a write of 4 KiB" 4 300
 compare "a sequential write of 1 MiB" 1024 8

@@ -38,11 +38,11 @@ compare() { # NAME
     within 600 in_sync node1;                        ok "$1: the job is in sync" || exit
     nbd_small=$(best nbd_us 4 $small) sync_small=$(best guest_write_us 4 $small)
     [ $((sync_small * 10)) -le $(((local_small + nbd_small) * 13)) ]
-    ok "$1: a write of 4 KiB takes $sync_small us, $(ratio "$sync_small" $((local_small + nbd_small))) times local ($local_small) plus qemu-nbd ($nbd_small)"
+    lab_result $? "$1: a write of 4 KiB takes $sync_small us, $(ratio "$sync_small" $((local_small + nbd_small))) times local ($local_small) plus qemu-nbd ($nbd_small)"
     nbd_large=$(best nbd_us 1024 $large) sync_large=$(best guest_write_us 1024 $large)
     slower=$((local_large > nbd_large ? local_large : nbd_large))
     [ $((sync_large * 8)) -le $((slower * 10)) ]
-    ok "$1: sequential writes reach $(ratio $slower "$sync_large") of the slower: $sync_large us a MiB; local $local_large, qemu-nbd $nbd_large"
+    lab_result $? "$1: sequential writes reach $(ratio $slower "$sync_large") of the slower: $sync_large us a MiB; local $local_large, qemu-nbd $nbd_large"
 }
 
 on node1 pvesh set /cluster/options --replication secure,network=10.77.1.0/24
@@ -63,13 +63,13 @@ on node1 pvesr create-local-job 100-0 node2 --sync 1 > /dev/null
 compare "no delay"
 sync_read=$(best guest_read_us 1024 $((4 * large)))
 [ $((sync_read * 95)) -le $((local_read * 100)) ]
-ok "reads reach $(ratio "$local_read" "$sync_read") of those without a job: $sync_read us a MiB, and $local_read"
+lab_result $? "reads reach $(ratio "$local_read" "$sync_read") of those without a job: $sync_read us a MiB, and $local_read"
 
 for port in 8006 10809; do
     on node2 sh -c 'setsid "$0" "$1" "10.77.1.2:$2" 0.5 > /dev/null 2>&1 &' "$(realpath "$(dirname "$0")/delay.py")" $((port + 1000)) $port
 done
 on node2 nft 'add table ip delay; add chain ip delay in { type nat hook prerouting priority -100; }
-    add rule ip delay in ip daddr 10.77.1.2 redirect to tcp dport map { 8006 : 9006, 10809 : 11809 }'
+    add rule ip delay in ip daddr 10.77.1.2 meta l4proto tcp redirect to tcp dport map { 8006 : 9006, 10809 : 11809 }'
 session=$(sync_session node1)
 signal_receiver node2 KILL
 within 120 in_new_session node1 "$session"
@@ -85,9 +85,9 @@ sent_before=$(sent) read_before=$(qemu_read) changed=$((8 * 8192000))
 lab power on node2
 within 180 in_sync node1;                            ok "the job is in sync after the target's reboot" || exit
 wire=$(($(sent) - sent_before)) was_read=$(($(qemu_read) - read_before))
-[ $((wire * 10)) -le $((changed * 12)) ];            ok "it has sent $(ratio $wire $changed) times the changes"
+[ $((wire * 10)) -le $((changed * 12)) ];            lab_result $? "it has sent $(ratio $wire $changed) times the changes"
 [ "$was_read" -le $((2 * changed)) ] && ! on node1 pvesr log 100-0 | grep -q 'compar'
-ok "without a comparison; the source has read $(ratio "$was_read" $changed) times the changes"
+lab_result $? "without a comparison; the source has read $(ratio "$was_read" $changed) times the changes"
 
 # --- failover
 started_ms() { lab history --json "$1" | jq 'map(select(.node != "node1")) | .[0].start_ms'; }

@@ -37,7 +37,7 @@ for node in node1 node2; do zfs_trace "$node"; done
 on node1 pvesr run --id 190-0
 for node in node1 node2; do
     calls=$(zfs_calls "$node")
-    [ "$(wc -l <<< "$calls")" -le 10 ]; ok "$node: $(wc -l <<< "$calls") calls of zfs"
+    [ "$(wc -l <<< "$calls")" -le 10 ]; lab_result $? "$node: $(wc -l <<< "$calls") calls of zfs"
     ! grep -E '(-d1|-r|^list).* tank$' <<< "$calls"; ok "$node: none lists the pool"
 done
 on node2 systemctl stop plain-receiver

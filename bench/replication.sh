@@ -32,5 +32,5 @@ for mib; do
     cpu=$(on node1 bash -c 'TIMEFORMAT="%U %S"; time pvesr run --id 100-0' 2>&1 | awk '{ print 1000 * ($1 + $2) }')
     wire=$(($(sent) - before)) changed=$(state changed)
     [ "$wire" -le $((changed * 6 / 5 + 300000)) ]
-    ok "$wire bytes on the wire for $changed changed, the guest stood still for $(state frozen) ms, $cpu ms of processor"
+    lab_result $? "$wire bytes on the wire for $changed changed, the guest stood still for $(state frozen) ms, $cpu ms of processor"
 done

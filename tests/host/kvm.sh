@@ -97,7 +97,7 @@ step_outage() {
 step_failover() {
     under_ha
     soon 300 "*node 'node3' lacks the CPU feature aes*" "HA names the feature that node3 lacks" on node3 ha-manager explain vm:100
-    is "$(on node3 ha-manager what-if --fail "$home")" "*vm:100 *$home -> node[12] (*" "what-if predicts a recovery on the other node"
+    soon 300 "*vm:100 *$home -> node[12] (*" "what-if predicts a recovery on the other node" on node3 ha-manager what-if --fail "$home"
     guest_write 100 "before the power cut";     ok "the guest acknowledges a write"
     lab power off "$home"
     within 600 eval '! guest_runs_on 100 "$home" && guest_runs_on 100 node1 node2' && linux_is_up 100

@@ -269,7 +269,7 @@ on node1 sh -c 'for i in $(seq 12); do head -c 600000 /dev/urandom | base64 > /e
 ok "more is written than its reserve holds"
 start=$(now_ms)
 on node1 sh -c 'mkdir /etc/pve/more; for i in $(seq 40); do seq $i 2000 > /etc/pve/more/$i || exit 1; done'
-ok "its disk is full: the others write on ($((($(now_ms) - start) / 40)) ms a file)"
+lab_result $? "its disk is full: the others write on ($((($(now_ms) - start) / 40)) ms a file)"
 within 60 logged node3 'cannot write the database.*free twice'; ok "it says so"
 is "$(on node3 sh -c 'echo x > /etc/pve/full' 2>&1)" "*Permission denied*" "and takes no changes"
 is "$(on node3 pvecm status 2>&1)" "*cannot write its database*" "pvecm status says why"

@@ -28,7 +28,7 @@ within 60 ha_says node1 'vm:100 (node3, started)'; ok "a guest under HA runs on 
 # --- all at once --------------------------------------------------------------------------------
 at=$(lab_ms)
 all_down; ok "all nodes are shut down at once"
-[ "$(lived 100 "$at")" -ge 9500 ]; ok "the guest under HA had its time to shut down ($(lived 100 "$at") ms)"
+[ "$(lived 100 "$at")" -ge 9500 ]; lab_result $? "the guest under HA had its time to shut down ($(lived 100 "$at") ms)"
 [ "$(lived 101 "$at")" -ge 9500 ]; ok "and so had the other one"
 all_up; ok "all are back"
 within 90 runs; ok "and the guest under HA runs again"
@@ -45,7 +45,7 @@ within 90 ha_has_started node3 100; ok "the guest is on node3 again"
 on node3 sh -c 'echo "lock: backup" >> /etc/pve/qemu-server/100.conf'
 at=$(lab_ms)
 lab shutdown node3 > /dev/null; ok "node3 is shut down, with a locked guest and a service whose guest is gone"
-[ "$(lived 101 "$at")" -ge 19000 ]; ok "its watchdog did not end the others ($(lived 101 "$at") ms)"
+[ "$(lived 101 "$at")" -ge 19000 ]; lab_result $? "its watchdog did not end the others ($(lived 101 "$at") ms)"
 within 60 guest_runs_on 100 node1 node2; ok "the locked guest runs elsewhere ($took_ms ms)"
 caught_up node1
 is "$(on node1 sh -c 'grep -h lock: /etc/pve/nodes/*/qemu-server/100.conf')" "" "and its lock is gone with the one who held it"
@@ -56,5 +56,5 @@ on node1 pvesh set /cluster/options --ha shutdown_policy=migrate
 within 60 runs && caught_up node2 node3
 at=$(lab_ms)
 all_down; ok "all are shut down at once, with policy migrate"
-[ "$(lived 100 "$at")" -ge 9500 ]; ok "nobody could take the guest: it was shut down in order ($(lived 100 "$at") ms)"
+[ "$(lived 100 "$at")" -ge 9500 ]; lab_result $? "nobody could take the guest: it was shut down in order ($(lived 100 "$at") ms)"
 is "$(lab history --overlaps)" "" "nothing ever ran twice"

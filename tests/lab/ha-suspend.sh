@@ -198,7 +198,7 @@ case_heals() {
         sleep "$((ms / 1000)).$(printf %03d $((ms % 1000)))"; heal
         within 60 lab_is_whole && within 30 are_suspended 0 && within 60 guest_runs_on 102 node1 node2 node3 \
             && within 60 ha_has_started "$(guest_node 102)" 102
-        ok "healed after $ms ms: the VM from $node runs on $(guest_node 102)"
+        lab_result $? "healed after $ms ms: the VM from $node runs on $(guest_node 102)"
         sleep 3
     done
 }

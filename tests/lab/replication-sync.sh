@@ -26,7 +26,7 @@ ok "a target that hangs: the cluster records that the replica is not in sync"
 within 60 in_sync node1 && within 30 records_flow
 ok "the VM continues, and a new receiver takes over"
 [ "$(records_longest_ms "$first")" -ge 2000 ]
-ok "a write has waited for the target ($(records_longest_ms "$first") ms)"
+lab_result $? "a write has waited for the target ($(records_longest_ms "$first") ms)"
 is "$(on node1 pvesr log 100-0)" "*incremental sync*" "only the changes were sent"
 resyncs node1 "the receiver is killed" signal_receiver node2 KILL
 resyncs node1 "the session on the source is killed" on node1 pkill -KILL -f 'pvesr run 100-0'
@@ -76,7 +76,7 @@ same "$(records_boots)" $((boots + 1)) "without a restart"
 first=$(records_newest)
 lab shutdown node2
 within 30 out_of_sync node1 && within 30 records_flow
-ok "the target shuts down: the VM continues (longest write: $(records_longest_ms "$first") ms)"
+lab_result $? "the target shuts down: the VM continues (longest write: $(records_longest_ms "$first") ms)"
 lab power off node1
 lab power on node2
 within 120 ha_says node3 'vm:100.*recovery-held'

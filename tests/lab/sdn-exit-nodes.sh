@@ -39,7 +39,7 @@ for n in 1 2 3; do
         ip -n vrf_ev address add "10.1.$0.1/24" dev br2
         [ ! -x /usr/lib/frr/mgmtd ] || /usr/lib/frr/mgmtd -d -n
         /usr/lib/frr/zebra -d -n; /usr/lib/frr/bgpd -d -F datacenter; vtysh -f "/run/frr$0.conf"' "$n" > "/run/frr$n.log" 2>&1
-    ok "FRR $(at "$n" /usr/lib/frr/bgpd --version | sed -n '1s/.* //p') runs on n$n" || sed 's/^/# /' "/run/frr$n.log"
+    lab_result $? "FRR $(at "$n" /usr/lib/frr/bgpd --version | sed -n '1s/.* //p') runs on n$n" || sed 's/^/# /' "/run/frr$n.log"
 done
 has_both() { [ "$(at 3 vtysh -c 'show bgp vrf vrf_ev ipv4 0.0.0.0/0' | grep -o '^ *192.0.2.[12]' | sort -u | wc -l)" = 2 ]; }
 within 60 has_both;                             ok "both exit nodes announce a default route"

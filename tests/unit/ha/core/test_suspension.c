@@ -131,6 +131,11 @@ test_each_condition_of_draining(void)
         g_assert_true(g_str_has_suffix(why, "Fibre Channel"));
         ha_frozen_free(frozen);
     }
+    HaFrozen *starved = drained_vm();
+    starved->frozen = false;
+    g_assert_null(ha_frozen_judge(starved));
+    g_assert_cmpint(starved->vm->block, ==, HA_BLOCK_KERNEL);
+    ha_frozen_free(starved);
 }
 
 static void
