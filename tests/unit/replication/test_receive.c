@@ -103,6 +103,17 @@ disk_read(const Guest *guest)
 /* ------------------------------------------------------------------ the source */
 
 /* Returns when the receiver has the lock, or has given up. */
+/* As a receiver's parent and init do. A start waits for its process group, zombies included. */
+static gpointer
+reap(gpointer pid)
+{
+    waitpid(GPOINTER_TO_INT(pid), NULL, 0);
+    while (waitpid(-GPOINTER_TO_INT(pid), NULL, 0) > 0) {
+        continue;
+    }
+    return NULL;
+}
+
 static void
 source_connect(Guest *guest)
 {
@@ -114,6 +125,7 @@ source_connect(Guest *guest)
     unlink(registered);
     g_assert_true(g_spawn_async_with_pipes(NULL, (char **)argv, NULL, G_SPAWN_DO_NOT_REAP_CHILD,
                                            NULL, NULL, &guest->receiver, &to, &from, NULL, NULL));
+    g_thread_unref(g_thread_new("reap", reap, GINT_TO_POINTER(guest->receiver)));
     g_autoptr(GInputStream) input = g_unix_input_stream_new(from, TRUE);
     g_autoptr(GOutputStream) output = g_unix_output_stream_new(to, TRUE);
     guest->stream = replication_stream_of(g_simple_io_stream_new(input, output));
