@@ -11,6 +11,7 @@
 #include <unistd.h>
 #include "guest/gate.h"
 #include "guest/lifecycle.h"
+#include "guest/sockets_priv.h"
 #include "sys/clock.h"
 #include "sys/file.h"
 #include "sys/paths.h"
@@ -20,11 +21,14 @@
 /* A line for each NFS file system that the kernel has, including lazily unmounted ones. */
 #define NFS_VOLUMES "/proc/fs/nfsfs/volumes"
 #define SMB_CLIENT "/proc/fs/cifs"
+#define CEPHFS_CLIENT "/sys/module/ceph"
 
 enum {
     TEXT_MAX_BYTES = 16 * 1024 * 1024,
     RETRY_MS = 200,
     NCONNECT_MAX = 16, /* nfs(5) */
+    CEPH_CHECKS = 10,
+    CEPH_CHECK_MS = 10,
 };
 
 /* ------------------------------------------------------------------ mounts */
@@ -33,6 +37,7 @@ typedef struct {
     long id;
     char *device, *path;
     int connections;
+    bool is_ceph;
 } NfsMount;
 
 static void
@@ -57,13 +62,16 @@ read_nfs_mounts(const char *mountinfo, GError **error)
     GPtrArray *mounts = g_ptr_array_new_with_free_func(nfs_mount_free);
     g_auto(GStrv) lines = g_strsplit(text, "\n", -1);
     for (char **line = lines; *line != NULL; line++) {
-        if (strstr(*line, " - nfs ") != NULL || strstr(*line, " - nfs4 ") != NULL
+        bool is_ceph = strstr(*line, " - ceph ") != NULL;
+
+        if (is_ceph || strstr(*line, " - nfs ") != NULL || strstr(*line, " - nfs4 ") != NULL
             || strstr(*line, " - cifs ") != NULL || strstr(*line, " - smb3 ") != NULL) {
             g_auto(GStrv) fields = g_strsplit(*line, " ", -1);
             NfsMount mount = { .id = strtol(fields[0], NULL, 10),
                                .device = g_strdup(fields[2]),
                                .path = g_strcompress(fields[4]),
-                               .connections = strstr(*line, ",nconnect=") ? NCONNECT_MAX : 1 };
+                               .connections = strstr(*line, ",nconnect=") ? NCONNECT_MAX : 1,
+                               .is_ceph = is_ceph };
 
             g_ptr_array_add(mounts, g_memdup2(&mount, sizeof mount));
         }
@@ -199,7 +207,8 @@ write_record(uint32_t vmid, GHashTable *lines, bool replaces, GError **error)
 bool
 nfs_writes_apply(void)
 {
-    return access(NFS_VOLUMES, F_OK) == 0 || access(SMB_CLIENT, F_OK) == 0;
+    return access(NFS_VOLUMES, F_OK) == 0 || access(SMB_CLIENT, F_OK) == 0
+           || access(CEPHFS_CLIENT, F_OK) == 0;
 }
 
 bool
@@ -317,14 +326,43 @@ drain_in_child(const NfsMount *mount, const char *path, int wait_ms)
     return done;
 }
 
+/* CephFS has a connection to each OSD, which a round trip does not cover, and forgets the request
+ * of a killed caller. So a connection that does not drain is destroyed. The client reconnects, and
+ * repeats only the requests that it still tracks. */
+static bool
+drain_ceph_connections(void)
+{
+    g_autoptr(GateSockets) sockets = gate_sockets_new();
+
+    for (int i = 0; i < CEPH_CHECKS; i++) {
+        g_autoptr(GateSockets) all = gate_sockets_all(NULL);
+
+        if (all == NULL) {
+            return false;
+        }
+        if (i == 0) {
+            gate_sockets_add_kernel_ceph(sockets, all);
+        }
+        gate_sockets_remove_drained(sockets, all);
+        if (!gate_sockets_any_data(sockets)) {
+            return true;
+        }
+        g_usleep(CEPH_CHECK_MS * 1000UL);
+    }
+    return gate_sockets_end(sockets, NULL);
+}
+
 static bool
 is_drained(const char *device, const char *path, int wait_ms)
 {
     g_autoptr(GPtrArray) mounts = read_nfs_mounts("/proc/self/mountinfo", NULL);
 
     for (guint i = 0; mounts != NULL && i < mounts->len; i++) {
-        if (strcmp(((const NfsMount *)mounts->pdata[i])->device, device) == 0) {
-            return drain_in_child(mounts->pdata[i], path, wait_ms);
+        const NfsMount *mount = mounts->pdata[i];
+
+        if (strcmp(mount->device, device) == 0) {
+            return (!mount->is_ceph || drain_ceph_connections())
+                   && drain_in_child(mount, path, wait_ms);
         }
     }
     /* Unmounted. A pending request keeps its file system in the kernel's list. */

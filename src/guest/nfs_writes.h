@@ -7,7 +7,7 @@
  * wait for a write, not the request: a hard mount sends it when the server is reachable again, and
  * by then the VM may run on another node. So the NFS files that a VM has open for writing are
  * recorded in /run while it lives, and it counts as dead only once their requests have completed.
- * The same holds for the kernel's SMB client.
+ * The same holds for the kernel's SMB and CephFS clients.
  *
  * Recording sends nothing to a server, and nothing here waits without a limit.
  */

@@ -13,6 +13,7 @@
 #include <unistd.h>
 #include "netdev/neighbors.h"
 
+#define ROOT_CGROUP 1     /* its ID; the kernel's threads create their sockets in it */
 #define REPLY_WAIT_MS 200 /* the kernel answers at once; a lost answer must not hold up a fence */
 
 typedef struct {
@@ -275,6 +276,42 @@ gate_sockets_add_orphans(GateSockets *sockets, const GateSockets *all, const GAr
     }
 }
 
+/* The ports of OSDs and metadata servers. Source: Ceph's documentation, ms_bind_port_min. */
+static bool
+is_ceph_daemon_port(uint16_t port)
+{
+    return port >= 6800 && port <= 7568;
+}
+
+void
+gate_sockets_add_kernel_ceph(GateSockets *sockets, const GateSockets *all)
+{
+    g_autoptr(GList) list = list_of(all);
+
+    for (const GList *item = list; item != NULL; item = item->next) {
+        const Noted *noted = item->data;
+
+        if (noted->cgroup == ROOT_CGROUP && !noted->is_accepted
+            && is_ceph_daemon_port(ntohs(noted->id.idiag_dport))) {
+            add(sockets, noted);
+        }
+    }
+}
+
+static gboolean
+has_drained(gpointer cookie, gpointer noted, gpointer all)
+{
+    const Noted *now = g_hash_table_lookup(((const GateSockets *)all)->noted, cookie);
+
+    return now == NULL || !now->has_data;
+}
+
+void
+gate_sockets_remove_drained(GateSockets *sockets, GateSockets *all)
+{
+    g_hash_table_foreach_remove(sockets->noted, has_drained, all);
+}
+
 static gboolean
 has_data(gpointer cookie, gpointer noted, gpointer data)
 {
@@ -301,7 +338,7 @@ is_local(gpointer cookie, gpointer value, gpointer data)
 {
     const Noted *noted = value;
     uint16_t port = ntohs(noted->id.idiag_dport);
-    bool is_ceph = port == 3300 || port == 6789 || (port >= 6800 && port <= 7568);
+    bool is_ceph = port == 3300 || port == 6789 || is_ceph_daemon_port(port);
 
     return !is_ceph && !noted->is_accepted && has_local_peer(noted);
 }

@@ -22,6 +22,11 @@ void gate_sockets_add_held(GateSockets *sockets, const GateSockets *all, const G
 void gate_sockets_add_created(GateSockets *sockets, const GateSockets *all, const GArray *cgroups);
 /** gate_sockets_add_orphans: those that hold data. @cgroups: (nullable): NULL: of any cgroup */
 void gate_sockets_add_orphans(GateSockets *sockets, const GateSockets *all, const GArray *cgroups);
+/** gate_sockets_add_kernel_ceph: those of the kernel's Ceph client to OSDs and metadata servers */
+void gate_sockets_add_kernel_ceph(GateSockets *sockets, const GateSockets *all);
+
+/** gate_sockets_remove_drained: removes those that are not in @all, or hold no data there. */
+void gate_sockets_remove_drained(GateSockets *sockets, GateSockets *all);
 
 bool gate_sockets_any_data(const GateSockets *sockets); /* one holds unacknowledged data */
 /** gate_sockets_any_local: whether one is a client of a server on this host, other than Ceph. */

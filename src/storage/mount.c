@@ -156,23 +156,45 @@ mount_status(const QSection *section, StorageStatus *status)
     }
 }
 
-static void
-cifs_names(const QSection *section, const char *name, GPtrArray *names)
+/* Returns: (nullable): the path of a volume on the server, starting with @top */
+static char *
+remote_path(const QSection *section, const char *top, const char *name)
 {
     g_auto(FileVolume) parsed = { 0 };
     g_autofree char *root = storage_section_path(section);
     g_autofree char *path =
         file_volume_parse(name, &parsed, NULL) ? dir_volume_path(section, &parsed) : NULL;
 
-    if (path != NULL && g_str_has_prefix(path, root)) {
-        g_autofree char *joined =
-            g_build_filename("/", q_section_get(section, "share", ""),
-                             q_section_get(section, "subdir", ""), path + strlen(root), NULL);
-        g_autofree char *remote = g_canonicalize_filename(joined, "/");
+    if (path == NULL || !g_str_has_prefix(path, root)) {
+        return NULL;
+    }
+    g_autofree char *joined =
+        g_build_filename("/", top, q_section_get(section, "subdir", ""), path + strlen(root), NULL);
+    return g_canonicalize_filename(joined, "/");
+}
+
+static void
+cifs_names(const QSection *section, const char *name, GPtrArray *names)
+{
+    g_autofree char *remote = remote_path(section, q_section_get(section, "share", ""), name);
+
+    if (remote != NULL) {
         g_autofree char *all =
             g_strdup_printf("cifs:%s:%s", q_section_get(section, "server", ""), remote);
 
         g_ptr_array_add(names, g_ascii_strdown(all, -1));
+    }
+}
+
+/* Storages with a monitor in common are on the same Ceph cluster. */
+static void
+cephfs_names(const QSection *section, const char *name, GPtrArray *names)
+{
+    g_auto(GStrv) monitors = q_split_list(q_section_get(section, "monhost", "local"));
+    g_autofree char *remote = remote_path(section, q_section_get(section, "fs-name", ""), name);
+
+    for (int i = 0; remote != NULL && monitors[i] != NULL; i++) {
+        g_ptr_array_add(names, g_strdup_printf("cephfs:%s:%s", monitors[i], remote));
     }
 }
 
@@ -239,7 +261,6 @@ const StoragePlugin storage_cifs = {
     .open_snapshot = dir_open_snapshot,
 };
 
-/* It holds no disk images. */
 const StoragePlugin storage_cephfs = {
     .type = "cephfs",
     .activate = cephfs_activate,
@@ -247,7 +268,18 @@ const StoragePlugin storage_cephfs = {
     .list = dir_list,
     .path = dir_path,
     .stat = dir_stat,
+    .names = cephfs_names,
     .reserve = dir_reserve,
+    .make = dir_make,
     .free = dir_free,
+    .snapshots = dir_snapshots,
+    .snapshot = dir_snapshot,
+    .snapshot_remove = dir_snapshot_remove,
+    .rollback = dir_rollback,
+    .resize = dir_resize,
+    .make_template = dir_make_template,
+    .clone = dir_clone,
+    .rename = dir_rename,
+    .open_snapshot = dir_open_snapshot,
 };
 /* clang-format on */

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Storages as administrators set them up: an iSCSI target that checks the initiator name and CHAP, renumbered LUNs,
 # qcow2 in logical volumes, Samba, and an external Ceph with the files of Proxmox VE, dead clients and CephFS (if Ceph is
-# installed: tools/deps ceph). The kernel's clients are in tests/host/san.sh.
+# installed: tools/deps ceph). The kernel's clients are in tests/host/san.sh and ceph.sh.
 # shellcheck disable=SC2016 # the host's shell expands these
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/backup-lib.sh"
@@ -108,13 +108,15 @@ if command -v ceph-mds > /dev/null && command -v ceph-fuse > /dev/null; then
         ceph auth get-or-create client.files mon "allow r" mds "allow rw" osd "allow rw" > /run/files.keyring
         ceph-mds -i a --keyring /run/mds/keyring --mds_data /run/mds --public_addr 10.77.0.1 --log_file /run/mds/log --run_dir /run/mds --admin_socket ""' > /dev/null 2>&1
     within 120 lab_says "*up:active*" ceph_tool ceph mds stat
-    is "$(run node1 pvesm add cephfs files --monhost 10.77.0.254 --username files --keyring /run/files.keyring --fs-name files --fuse 1 --content iso,backup)" \
+    is "$(run node1 pvesm add cephfs files --monhost 10.77.0.254 --username files --keyring /run/files.keyring --fs-name files --fuse 1 --content iso,backup,images)" \
         "*exit 0" "CephFS is mounted"
     is "$(n sh -c 'cat /proc/$(pgrep -x ceph-fuse)/cgroup')" "*/quorate-storage" "by a daemon outside of the caller's cgroup"
     within 120 n vzdump 101 --storage files --quiet && within 120 n qmrestore "$(newest node1 files 101)" 140 --storage local &&
         n cmp "$(path_of node1 140 scsi0)" $work/aaaa; ok "it holds a backup"
     n sh -c 'head -c 1M /dev/zero > /mnt/pve/files/template/iso/a.iso' && n qm set 140 --ide2 files:iso/a.iso,media=cdrom > /dev/null &&
         within 120 n qm start 140 && n qm stop 140 > /dev/null; ok "and the CD of a VM"
+    n qm disk move 140 scsi0 files --format qcow2 --delete 1 > /dev/null && n qm snapshot 140 first > /dev/null && n qm start 140 &&
+        n qm stop 140 > /dev/null && n qemu-img compare -q "$(path_of node1 140 scsi0)" $work/aaaa; ok "and its disk, with a snapshot"
     client_address() {
         ceph_tool ceph tell mon.a sessions 2> /dev/null | jq -r '.[] | select(.entity_name == "client.files").socket_addr | "\(.addr)/\(.nonce)"'
     }

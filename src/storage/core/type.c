@@ -116,11 +116,12 @@ const StorageType storage_types[] = {
     {
         .type = "cephfs", .always_shared = true,
         .required = "path",
-        .optional = "bwlimit content-dirs fs-name fuse keyring max-protected-backups monhost "
-                    "options prune-backups subdir username",
-        .contents = "vztmpl iso backup snippets import",
-        .standard = "backup", .formats = "",
-        .layout = STORAGE_LAYOUT_FILES, .client = STORAGE_CLIENT_MOUNT, CEPH_SERVERS,
+        .optional = "bwlimit content-dirs format fs-name fuse keyring max-protected-backups monhost "
+                    "options preallocation prune-backups subdir username",
+        .contents = "images vztmpl iso backup snippets import",
+        .standard = "backup", .formats = "raw qcow2 vmdk",
+        .layout = STORAGE_LAYOUT_FILES, .abilities = file_abilities, .uring = STORAGE_URING_HANGS,
+        .client = STORAGE_CLIENT_MOUNT, CEPH_SERVERS,
         .secret = { "keyring", "priv/ceph", ".secret", "", "\n", .is_bare_key = true },
     },
     {
