@@ -14,7 +14,7 @@ add_lost_storage(NotifyFindings *findings, const char *node, const char *id, con
     g_autofree char *key = g_strdup_printf("storage/%s/%s", node, id);
     g_autofree char *title = g_strdup_printf("Storage '%s' is offline on node '%s'", id, node);
     g_autofree char *end =
-        g_strdup_printf("Storage '%s' is not offline on node '%s' any more", id, node);
+        g_strdup_printf("Storage '%s' is no longer offline on node '%s'", id, node);
     g_autofree char *body =
         g_strdup_printf("%s\n\nFor the current state, run on that node: pvesm status\n", why);
     NotifyEvent *event = notify_event_new("storage", node, NOTIFY_ERROR, title, body);
@@ -187,7 +187,7 @@ add_old_replica(NotifyFindings *findings, const MonitorJob *job, int64_t age_s, 
 {
     g_autofree char *vmid = g_strdup_printf("%u", job->vmid);
     g_autofree char *title = g_strdup_printf("The newest replica of VM %s is too old", vmid);
-    g_autofree char *end = g_strdup_printf("The replica of VM %s is not too old any more", vmid);
+    g_autofree char *end = g_strdup_printf("The replica of VM %s is no longer too old", vmid);
     g_autofree char *body = g_strdup_printf(
         "The newest replica of VM %s, on node '%s', is %" PRId64 " s old; its max-loss is %" PRId64
         " s.\nHA does not recover a VM from such a replica without confirmation.\n\n"
@@ -211,7 +211,7 @@ add_out_of_sync(NotifyFindings *findings, const MonitorJob *job)
     g_autofree char *key = g_strdup_printf("replica/%s/sync", vmid);
     g_autofree char *title = g_strdup_printf("The replica of VM %s is not in sync", vmid);
     g_autofree char *end =
-        g_strdup_printf("The replica of VM %s is in sync, or not synchronous any more", vmid);
+        g_strdup_printf("The replica of VM %s is in sync, or no longer synchronous", vmid);
     g_autofree char *body =
         g_strdup_printf("The synchronous replica of VM %s, on node '%s', is not in sync: %s\n"
                         "A failover would lose writes.\n\n"

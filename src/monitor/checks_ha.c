@@ -66,10 +66,9 @@ add_service(NotifyFindings *findings, Explainer *explainer, const HaService *ser
     g_autofree char *key = g_strdup_printf("ha/%s/%s", is_error ? "error" : "held", vmid);
     g_autofree char *title = g_strdup_printf(
         is_error ? "VM %s is in HA state error" : "The recovery of VM %s is blocked", vmid);
-    g_autofree char *end =
-        g_strdup_printf(is_error ? "VM %s has left HA state error"
-                                 : "The recovery of VM %s is not blocked any more",
-                        vmid);
+    g_autofree char *end = g_strdup_printf(is_error ? "VM %s has left HA state error"
+                                                    : "The recovery of VM %s is no longer blocked",
+                                           vmid);
     g_autoptr(GString) body = g_string_new(NULL);
 
     if (is_error) {

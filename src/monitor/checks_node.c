@@ -11,7 +11,7 @@ add_node_down(NotifyFindings *findings, const char *node)
 {
     g_autofree char *key = g_strdup_printf("node/%s/down", node);
     g_autofree char *title = g_strdup_printf("Node '%s' is down", node);
-    g_autofree char *end = g_strdup_printf("Node '%s' is not down any more", node);
+    g_autofree char *end = g_strdup_printf("Node '%s' is no longer down", node);
     g_autofree char *body = g_strdup_printf(
         "Node '%s' is not a member of the cluster. Its VMs without HA stay where they are.\n"
         "Check its power and network, and run: pvecm status\n",
@@ -108,7 +108,7 @@ add_pause(NotifyFindings *findings, const char *node, const GuestPause *pause)
     g_autofree char *key = g_strdup_printf("paused/%s/%s", node, vmid);
     g_autofree char *title =
         g_strdup_printf("VM %s is paused on node '%s': %s", vmid, node, pause->cause);
-    g_autofree char *end = g_strdup_printf("VM %s is not paused on node '%s' any more", vmid, node);
+    g_autofree char *end = g_strdup_printf("VM %s is no longer paused on node '%s'", vmid, node);
     g_autofree char *body = g_strdup_printf("%s.\n%s\n", title,
                                             strcmp(pause->state, "io-error") == 0
                                                 ? "Free space on its storage, or repair the "
