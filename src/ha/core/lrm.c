@@ -611,7 +611,9 @@ lrm_committed(Lrm *lrm, HaEnv *env, uint64_t id, const GError *error)
         if (error != NULL) {
             lrm->dirty = true;
             /* Without quorum this would be said each second; it is no news then. */
-            if (!g_error_matches(error, Q_ERROR, Q_ERROR_NO_QUORUM))
+            /* On a new node, the first write can come before apid has made the node's directory. */
+            if (!g_error_matches(error, Q_ERROR, Q_ERROR_NO_QUORUM)
+                && !(id == 1 && g_error_matches(error, Q_ERROR, Q_ERROR_NOT_FOUND)))
                 lrm_emit(env, ha_event_new(HA_EVENT_CFS_ERROR, HA_F_OP, "write-lrm-status",
                                            HA_F_TEXT, error->message, HA_F_END));
         }
