@@ -4,7 +4,7 @@
 #   switchover  an outage interrupts a migration while the VM is paused for it
 #   operations  an outage interrupts a snapshot with memory, a disk move, a clone and a backup
 #   load        VMS (12; the lab has 3 LUNs for iscsi) VMs, OUTAGES (20) outages, LOOPS (32) busy loops during each; every second outage cuts the storage too
-#   late        each way to stop a VM, with the storage link down for each of DOWN ("10 90") seconds
+#   late        each way to end a VM's writes, with the storage link down for each of DOWN ("10 90") seconds; WAYS selects
 # STORAGE is nfs (the default), iscsi, rbd, or for `load` also shared.
 # shellcheck source=tests/lab/lib.sh
 . "$(dirname "$0")/lib.sh"
@@ -14,7 +14,7 @@ if [ "$store" = shared ]; then lab_up 3; else lab_up 3 --storage "$store"; fi
 
 image=$directory/shared/counter.raw
 as --32 -o "$image.o" "$(dirname "$0")/../host/bed/counter.s" && ld -m elf_i386 -Ttext 0x7c00 -e 0x7c00 --oformat binary -o "$image" "$image.o" &&
-    truncate -s 1M "$image"
+    truncate -s 512K "$image" && head -c 512K /dev/urandom >> "$image"
 ok "the boot sector is built" || exit
 
 alive() { lab history --json | jq -c '[.[] | select(.end_ms == null) | [.vmid, .node, .pid]] | sort'; }
@@ -169,14 +169,53 @@ first_counter() {
 counters() { local vmid; for vmid; do first_counter "$vmid"; done; }
 counters_are() { [ "$(counters "${@:2}")" = "$1" ]; }
 
+orphan_ports() { on node1 ss -Htn state fin-wait-1 state last-ack state closing | awk '$3 > 1 { sub(/.*:/, "", $4); print $4 }'; }
+
+remove() { # VMID…
+    local vmid node
+    for vmid; do
+        on node2 ha-manager remove "vm:$vmid" 2> /dev/null
+        node=$(guest_node "$vmid"); within 60 on "$node" qm stop "$vmid" && within 60 on "$node" qm destroy "$vmid"
+    done
+}
+
+counter_moves() { local before; before=$(first_counter "$1"); within 60 eval '! counters_are "$before" '"$1"; } # VMID
+task_of() { on node1 sh -c 'cd "/run/quorate/gates/$0" && ls -d task-*' "$1" | sed -E 's/task-([0-9]+).*/\1/'; } # VMID
+
+last_status() { on node1 pvesh get /nodes/node1/tasks --typefilter "$1" --vmid "$2" --output-format json | jq -r '.[0].status // ""'; } # TYPE VMID
+
+# The start's task is stopped while it waits for QEMU, and the guest is continued through a second monitor.
+hold_start() { # VMID
+    on node1 qm set "$1" --args "-qmp unix:/run/qemu-server/test-$1.qmp,server=on,wait=off" > /dev/null
+    begin qm start "$1"
+    # shellcheck disable=SC2016 # for the host
+    on node1 timeout 60 bash -c 'until [ -e /run/qemu-server/$0.pid ]; do :; done
+        task=$(echo /run/quorate/gates/$0/task-*); task=${task#*task-}; kill -STOP ${task%-*}' "$1" &&
+        within 60 qmp "test-$1" cont > /dev/null && counter_moves "$1"
+}
+
+# A disk move of the stopped VM gets a second helper, which writes where the first boot did.
+begin_helper() { # VMID
+    on node1 qm start "$1" && is_writing node1 "$1" && on node1 qm stop "$1" && on node1 pvesm set local --content images || return
+    begin qm disk move "$1" virtio0 local --bwlimit 1
+    within 60 on node1 pgrep -f "^[^ ]*qemu-img convert.*vm-$1-disk" > /dev/null || return
+    # shellcheck disable=SC2016 # for the host
+    begin bash -c 'echo $$ | tee /run/helper.pid > /sys/fs/cgroup/quorate.slice/u/$0/cgroup.procs || exit
+        exec qemu-io -f raw -t none "$(pvesm path "$(qm config $0 | sed -n "s/^virtio0: \([^,]*\).*/\1/p")")" \
+            < <(while echo "write -P $((++i % 256)) 8192 4096"; do sleep 0.2; done)' "$1"
+    counter_moves "$1"
+}
+
 # The storage is behind link 0, and Corosync continues on link 1.
 late_round() { # SECONDS WAY…
-    local seconds=$1 ways=("${@:2}") vmids=() i vmid before node
+    local seconds=$1 ways=("${@:2}") vmids=() i vmid before
     for i in "${!ways[@]}"; do
         vmid=$((101 + i)); vmids+=("$vmid")
         create node1 $vmid && case ${ways[i]} in
             storage-loss) protect node1 $vmid --storage-loss relocate ;;
             self-fence) protect node1 $vmid ;;
+            failed-start) hold_start $vmid ;;
+            helper) begin_helper $vmid ;;
             *) on node1 qm start $vmid && is_writing node1 $vmid ;;
         esac
         ok "${ways[i]}: VM $vmid writes" || exit
@@ -188,8 +227,16 @@ late_round() { # SECONDS WAY…
         stop) on node1 qm stop "$vmid" --timeout 1 ;;
         crash) on node1 kill -KILL "$(on node1 cat "/run/qemu-server/$vmid.pid")" ;;
         self-fence) lab link down node1 1 > /dev/null ;;
+        failed-start) # QEMU does not respond to the task
+            on node1 kill -STOP "$(on node1 cat "/run/qemu-server/$vmid.pid")" && on node1 kill -CONT "$(task_of "$vmid")"
+            soon 120 "*[^K]" "the start fails" last_status qmstart "$vmid" ;;
+        helper)
+            on node1 kill -KILL "$(task_of "$vmid")"; on node1 qm unlock "$vmid"
+            on node2 mv /etc/pve/nodes/node{1,2}/qemu-server/"$vmid".conf
+            is "$(on node2 qm start "$vmid" 2>&1)" "*may still run on node 'node1'*" "no start while a helper outlives its task"
+            on node2 mv /etc/pve/nodes/node{2,1}/qemu-server/"$vmid".conf; on node1 kill -KILL "$(on node1 cat /run/helper.pid)" ;;
         esac
-        case ${ways[i]} in stop | crash)
+        case ${ways[i]} in stop | crash | failed-start | helper)
             on node2 mv /etc/pve/nodes/node{1,2}/qemu-server/"$vmid".conf && within 120 on node2 qm start "$vmid" ;;
         esac
         within 180 guest_runs_on "$vmid" node2 node3 && is_writing "$(guest_node "$vmid")" "$vmid"
@@ -199,18 +246,35 @@ late_round() { # SECONDS WAY…
     # TCP has backed off for up to as long as the link was down.
     heal; during "${WATCH_S:-$((seconds + 30))}" counters_are "$before" "${vmids[@]}"
     ok "${ways[*]} after $seconds s: no write of a first start arrives"
-    same "$(on node1 ss -Htn state fin-wait-1 state last-ack state closing | awk '$3 > 1')" "" "and no closed socket holds one"
-    for vmid in "${vmids[@]}"; do
-        on node2 ha-manager remove "vm:$vmid" 2> /dev/null
-        node=$(guest_node "$vmid"); within 60 on "$node" qm stop "$vmid" && within 60 on "$node" qm destroy "$vmid"
-    done
+    same "$(orphan_ports)" "" "and no closed socket holds one"
+    remove "${vmids[@]}"
+}
+
+# The connections that the source has closed stay cut until the VM is paused on the target.
+late_migration() { # SECONDS
+    local before port ports
+    create node1 101 && on node1 qm start 101 && is_writing node1 101; ok "migration: VM 101 writes" || exit
+    lab link down node1 0 > /dev/null; sleep "$1"
+    ports=$(orphan_ports)
+    on node1 nft 'add table inet test; add chain inet test out { type filter hook output priority 0; }'
+    for port in $ports; do on node1 nft "add rule inet test out tcp sport $port drop"; done
+    heal; is_writing node1 101 && within 120 on node1 qm migrate 101 node2 --online && is_writing node2 101 && on node2 qm suspend 101
+    ok "migration after $1 s, with $(wc -w <<< "$ports") closed sockets that hold data: it writes on another node"
+    same "$(orphan_ports)" "" "no closed socket of the source holds a write"
+    sleep 1; before=$(counters 101)
+    on node1 nft delete table inet test
+    during "${WATCH_S:-$(($1 + 30))}" counters_are "$before" 101; ok "migration after $1 s: no write of the source arrives"
+    remove 101
 }
 
 case_late() {
-    local seconds
+    local seconds ways
     for seconds in ${DOWN:-10 90}; do
-        late_round "$seconds" stop crash storage-loss
-        late_round "$seconds" self-fence
+        # The ways of a group share a round; the lab has three LUNs.
+        for ways in ${WAYS:-stop,crash,storage-loss failed-start,helper migration self-fence}; do
+            # shellcheck disable=SC2086 # words
+            if [ "$ways" = migration ]; then late_migration "$seconds"; else late_round "$seconds" ${ways//,/ }; fi
+        done
     done
 }
 
