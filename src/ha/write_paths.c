@@ -360,12 +360,14 @@ fdinfo_number(const char *fdinfo, const char *key, int base)
  * daemon in the same gate, whose files count instead. It cannot be flushed while that daemon is
  * frozen or dead. */
 static bool
-is_export(const char *file)
+is_export(const char *file, const char *fdinfo)
 {
     /* /proc shows Q_GUEST_RUN_DIR without the link /var/run, and an export as "/" once its daemon
-     * and the mount are gone. */
+     * and the mount are gone. So it does any detached mount of one file, but only FUSE gives such a
+     * file the inode number 1. */
     return (strstr(file, "/run/qemu-server/") != NULL && g_str_has_suffix(file, ".tpmstate"))
-           || strcmp(file, VOLUME_FILE_EXPORT) == 0 || strcmp(file, "/") == 0;
+           || strcmp(file, VOLUME_FILE_EXPORT) == 0
+           || (strcmp(file, "/") == 0 && fdinfo_number(fdinfo, "\nino:", 10) == 1);
 }
 
 static void
@@ -374,14 +376,13 @@ scan_file(const Scan *scan, const char *fd)
     g_autofree char *link = g_build_filename(scan->proc, "fd", fd, NULL);
     g_autofree char *file = g_file_read_link(link, NULL);
 
-    if (file == NULL || file[0] != '/' || g_str_has_prefix(file, Q_PVE_DIR "/")
-        || is_export(file)) {
+    if (file == NULL || file[0] != '/' || g_str_has_prefix(file, Q_PVE_DIR "/")) {
         return;
     }
     g_autofree char *name = g_build_filename("fdinfo", fd, NULL);
     g_autofree char *info = read_text(scan->proc, name);
     long flags = info != NULL ? fdinfo_number(info, "\nflags:", 8) : O_RDONLY;
-    if ((flags & O_ACCMODE) == O_RDONLY) {
+    if ((flags & O_ACCMODE) == O_RDONLY || is_export(file, info)) {
         return;
     }
     Reach reach = g_str_has_prefix(file, "/dev/")

@@ -96,7 +96,7 @@ def platform_options(bed: Bed, host: str) -> list[str]:
     accel, cpu = ("tcg", EMULATED_CPU) if is_emulated(bed) else ("kvm,kernel-irqchip=split", "host")
     argv = ["-accel", accel, "-cpu", ",".join([cpu, *config["cpu_flags"].get(host, [])])]
     if host == SERVER:
-        return [*argv, "-m", "768"]
+        return [*argv, "-m", str(max(768, config["memory"] // 2))]
     argv += ["-m", str(config["memory"]), "-smp", str(config["cpus"])]
     # A server with a BMC has the chipset's watchdog too.
     has_itco = config["watchdog"] in ("itco", "ipmi")

@@ -2,6 +2,7 @@
 #include <pthread.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <sys/mount.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -201,6 +202,30 @@ test_direct_writes_are_fine(void)
     rmdir(shared);
 }
 
+/* /proc shows its path as "/", like that of a dead FUSE export. */
+static void
+test_detached_file_counts(void)
+{
+    g_autofree char *file = NULL;
+    g_autoptr(StorageMap) map = storage_map_new("");
+    g_autoptr(GArray) pids = g_array_new(FALSE, FALSE, sizeof(pid_t));
+    pid_t pid = getpid();
+
+    close(g_file_open_tmp("detached-XXXXXX", &file, NULL));
+    if (mount(file, file, NULL, MS_BIND, NULL) < 0) {
+        g_test_skip("cannot mount");
+        unlink(file);
+        return;
+    }
+    int fd = open(file, O_RDWR | O_CLOEXEC);
+    g_assert_no_errno(umount2(file, MNT_DETACH));
+    g_array_append_val(pids, pid);
+    g_autoptr(WritePaths) paths = write_paths_find(map, pids, false);
+    g_assert_cmpstr(paths->unblockable, ==, "writes to '/' cannot be blocked");
+    close(fd);
+    unlink(file);
+}
+
 static void *
 wait_for_ever(void *data)
 {
@@ -308,6 +333,7 @@ main(int argc, char **argv)
     g_test_add_func("/ha/local-end/page-cache", test_cached_writes_are_flushed);
     g_test_add_func("/ha/local-end/failed-flush", test_failed_flush_is_no_proof);
     g_test_add_func("/ha/local-end/direct", test_direct_writes_are_fine);
+    g_test_add_func("/ha/local-end/detached-file-counts", test_detached_file_counts);
     g_test_add_func("/ha/local-end/dying", test_dying_vm_is_not_suspended);
     g_test_add_func("/ha/local-end/shared-group", test_group_of_two_storages);
     return g_test_run();
