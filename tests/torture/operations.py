@@ -1,9 +1,12 @@
 """What administrators and a limited user do. Each operation says what it expects before it asks for it."""
+import time
+
 from cluster import Refused
 from model import CLONE_VMIDS, CONFIG_FACTS, SNAPSHOTS
 
 OPERATIONS = {}
 VM = "/nodes/{node}/qemu/{vmid}"
+VOLUME = "/nodes/{node}/storage/{storage}/content/{volume}"
 ANY_CONFIG = dict.fromkeys(CONFIG_FACTS, ...)
 ANY_SNAPSHOTS = {f"snapshot:{name}": ... for name in SNAPSHOTS}
 
@@ -176,6 +179,16 @@ def destroy(act):
     act.ask({"node": node, "vmid": vmid}, purge=1)
 
 
+@operation(1, f"POST {VM}/template", allowed="never")
+def make_template(act):
+    vmid = act.dice.choice(CLONE_VMIDS)
+    node = act.world.node_of(vmid)
+    if node is None:
+        raise NotPossible
+    act.event.vmid = vmid
+    act.ask({"node": node, "vmid": vmid})
+
+
 @operation(3, f"PUT {VM}/resize")
 def resize(act):
     size = f"{act.world.next_size_mib()}M"
@@ -243,6 +256,17 @@ def restore_as_new(act):
     act.ask(vmid=act.new_vm(), archive=archive, unique=1, storage=act.storage())
 
 
+@operation(1, f"PUT {VOLUME}")
+def protect_archive(act):
+    act.ask({"storage": "backups", "volume": act.archive(act.vm.vmid)}, protected=act.dice.randrange(2), notes="drawn")
+
+
+@operation(1, "DELETE /nodes/{node}/storage/{storage}/prunebackups")
+def prune(act):
+    act.archive(act.vm.vmid)
+    act.ask({"storage": "backups"}, vmid=act.vm.vmid, prune__backups="keep-last=1")
+
+
 def replication_job(act):
     jobs = [job["id"] for job in act.get("/cluster/replication") if job["guest"] == act.vm.vmid]
     if not jobs:
@@ -299,10 +323,22 @@ def maintenance(act):
     act.ask(node=act.node, action="enable")
 
 
-@operation(1, "POST /cluster/rolling-update", allowed="never")
+@operation(1, "POST /cluster/ha/status/disarm-ha", "POST /cluster/ha/status/arm-ha", allowed="never")
+def disarm_ha(act):
+    act.world.disarmed = True
+    act.ask(resource__mode="freeze")
+    time.sleep(act.dice.uniform(0, 6))
+    act.change(act.function.routes[1])
+
+
+@operation(2, "POST /cluster/rolling-update", "POST /cluster/rolling-update/cancel",
+           "POST /cluster/rolling-update/resume", allowed="never")
 def rolling_update(act):
     act.world.updating = True
     act.ask(nodes=act.node, command="true", reboot=0)
+    for route in act.function.routes[1:1 + act.dice.randrange(3)]:
+        time.sleep(act.dice.uniform(0, 3))
+        act.change(route)
 
 
 @operation(3, "POST /cluster/ha/rules", "DELETE /cluster/ha/rules/{rule}", allowed="never")
@@ -355,8 +391,7 @@ def restart_service(act):
     act.ask({"service": act.dice.choice(services)})
 
 
-@operation(3, f"PUT {VM}/config", "DELETE /nodes/{node}/storage/{storage}/content/{volume}", "POST /nodes/{node}/qemu",
-           allowed="never")
+@operation(3, f"PUT {VM}/config", f"DELETE {VOLUME}", "POST /nodes/{node}/qemu", f"POST {VOLUME}", allowed="never")
 def take_foreign_data(act):
     """The limited user asks for the disk or an archive of a VM that is not theirs."""
     other = act.other_vm()
@@ -364,13 +399,16 @@ def take_foreign_data(act):
     if act.user == "root" or node is None:
         raise NotPossible
     volume = act.world.cluster.get(f"/nodes/{node}/qemu/{other.vmid}/config")["virtio0"].split(",")[0]
-    way = act.dice.randrange(4)
+    way = act.dice.randrange(5)
+    names = {"node": node, "storage": volume.split(":")[0], "volume": volume}
     if way == 0:
         act.ask(virtio2=volume)
     elif way == 1:
         act.ask(virtio2=f"shared:0,import-from={volume}")
     elif way == 2:
-        act.change(act.function.routes[1], {"node": node, "storage": volume.split(":")[0], "volume": volume})
+        act.change(act.function.routes[1], names)
+    elif way == 3:
+        act.change(act.function.routes[3], names, target=f"shared:{act.vm.vmid}/vm-{act.vm.vmid}-disk-9.raw")
     else:
         act.change(act.function.routes[2], vmid=act.vm.vmid, archive=act.archive(other.vmid), force=1)
 

@@ -108,8 +108,11 @@ def look(world):
 
 
 def end_planned_work(world):
-    """Ends maintenance and a rolling update that has stopped, as an administrator would. Returns whether one still runs."""
+    """Arms HA, and ends maintenance and a rolling update that has stopped. Returns whether an update still runs."""
     cluster = world.cluster
+    if world.disarmed:
+        cluster.change("node1", "POST", "/cluster/ha/status/arm-ha")
+        world.disarmed = False
     if world.updating:
         with contextlib.suppress(Refused):
             state = cluster.get("/cluster/rolling-update").get("state")

@@ -28,7 +28,7 @@ class World:
         self.events = []  # of this round
         self.violations = []  # (check, text)
         self.in_maintenance = set()
-        self.updating = False
+        self.updating = self.disarmed = False
         self.lock = threading.Lock()
         self.sizes = itertools.count(GIVEN_MIB + 1)
         self.places = {vm["vmid"]: vm["node"] for vm in self.setup["vms"]}
