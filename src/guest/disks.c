@@ -106,9 +106,12 @@ ring_of(const Storage *storage, const char *path)
                                                                  : GUEST_RING_FITS;
 }
 
+typedef enum { OPEN_NONE, OPEN_UNLOCKED, OPEN_ALL } Opening;
+
 static GuestVolume *
-open_volume(StorageSet *set, const GuestDrive *drive, bool must_exist, GError **error)
+open_volume(StorageSet *set, const GuestDrive *drive, Opening opening, GError **error)
 {
+    bool must_exist = opening != OPEN_NONE;
     const char *file = guest_drive_file(drive);
     Storage *storage = file[0] != '/' ? storage_of(set, file, error) : NULL;
     g_autoptr(GuestVolume) volume = g_new0(GuestVolume, 1);
@@ -120,8 +123,10 @@ open_volume(StorageSet *set, const GuestDrive *drive, bool must_exist, GError **
     if (must_exist && storage != NULL && !storage_activate(storage, error)) {
         return NULL;
     }
+    volume->deferred = opening == OPEN_UNLOCKED && storage != NULL && storage_open_locks(storage);
     /* A cloud-init drive that this node lacks is created by the start. */
-    bool opens = must_exist && !(guest_drive_is_cloudinit(drive) && is_missing(set, file));
+    bool opens = must_exist && !volume->deferred
+                 && !(guest_drive_is_cloudinit(drive) && is_missing(set, file));
     volume->path = opens ? storage_open_path(set, file, &volume->format, &content, error)
                          : storage_path(set, file, &volume->format, NULL, &content, error);
     if (volume->path == NULL || !check_content(drive, content, error)) {
@@ -156,7 +161,7 @@ open_volume(StorageSet *set, const GuestDrive *drive, bool must_exist, GError **
 
 /* The firmware's variables and the TPM's state are volumes like those of drives. */
 static bool
-open_others(StorageSet *set, const GuestSection *section, bool must_exist, GHashTable *volumes,
+open_others(StorageSet *set, const GuestSection *section, Opening opening, GHashTable *volumes,
             GError **error)
 {
     static const char *const keys[] = { "efidisk0", "tpmstate0" };
@@ -164,7 +169,7 @@ open_others(StorageSet *set, const GuestSection *section, bool must_exist, GHash
     for (size_t i = 0; i < G_N_ELEMENTS(keys); i++) {
         g_autoptr(QPropertyString) options = guest_get_properties(section, keys[i], NULL);
         GuestDrive drive = { .id = (char *)keys[i], .bus = "", .options = options };
-        GuestVolume *volume = options != NULL ? open_volume(set, &drive, must_exist, error) : NULL;
+        GuestVolume *volume = options != NULL ? open_volume(set, &drive, opening, error) : NULL;
 
         if (options != NULL && volume == NULL) {
             return q_prefix_error(error, "%s: ", keys[i]);
@@ -177,7 +182,7 @@ open_others(StorageSet *set, const GuestSection *section, bool must_exist, GHash
 }
 
 static GHashTable *
-open_all(StorageSet *set, const GuestSection *section, bool must_exist, GError **error)
+open_all(StorageSet *set, const GuestSection *section, Opening opening, GError **error)
 {
     g_autoptr(GPtrArray) drives = guest_drives(section, error);
     g_autoptr(GHashTable) volumes =
@@ -189,14 +194,14 @@ open_all(StorageSet *set, const GuestSection *section, bool must_exist, GError *
         if (guest_drive_is_empty(drive)) {
             continue;
         }
-        GuestVolume *volume = open_volume(set, drive, must_exist, error);
+        GuestVolume *volume = open_volume(set, drive, opening, error);
         if (volume == NULL) {
             q_prefix_error(error, "%s: ", drive->id);
             return NULL;
         }
         g_hash_table_insert(volumes, g_strdup(drive->id), volume);
     }
-    return drives != NULL && open_others(set, section, must_exist, volumes, error)
+    return drives != NULL && open_others(set, section, opening, volumes, error)
                ? g_steal_pointer(&volumes)
                : NULL;
 }
@@ -204,13 +209,19 @@ open_all(StorageSet *set, const GuestSection *section, bool must_exist, GError *
 GHashTable *
 guest_disks_open(StorageSet *set, const GuestSection *section, GError **error)
 {
-    return open_all(set, section, true, error);
+    return open_all(set, section, OPEN_ALL, error);
+}
+
+GHashTable *
+guest_disks_open_unlocked(StorageSet *set, const GuestSection *section, GError **error)
+{
+    return open_all(set, section, OPEN_UNLOCKED, error);
 }
 
 GHashTable *
 guest_disks_describe(StorageSet *set, const GuestSection *section, GError **error)
 {
-    return open_all(set, section, false, error);
+    return open_all(set, section, OPEN_NONE, error);
 }
 
 bool
@@ -222,7 +233,7 @@ guest_disks_fit_ha(StorageSet *set, const GuestSection *section, GError **error)
         const GuestDrive *drive = drives->pdata[i];
         const char *cache = q_property_get(drive->options, "cache", "none");
         g_autoptr(GuestVolume) volume = !drive->cdrom && !guest_drive_is_empty(drive)
-                                            ? open_volume(set, drive, false, NULL)
+                                            ? open_volume(set, drive, OPEN_NONE, NULL)
                                             : NULL;
 
         if (volume != NULL && volume->shared && !q_is_word_of("none directsync", cache)) {

@@ -10,6 +10,10 @@
  *  Returns: (transfer full): drive id -> GuestVolume; NULL with an error that names the drive */
 GHashTable *guest_disks_open(StorageSet *set, const GuestSection *section, GError **error);
 
+/** guest_disks_open_unlocked: the same, but a volume whose opening takes a lock is only named, and
+ *  marked as `deferred`. */
+GHashTable *guest_disks_open_unlocked(StorageSet *set, const GuestSection *section, GError **error);
+
 /** guest_disks_describe: the same for showcmd: volumes need not exist, nothing is activated. */
 GHashTable *guest_disks_describe(StorageSet *set, const GuestSection *section, GError **error);
 

@@ -209,7 +209,8 @@ guest_build(const GuestCall *call, const GuestSection *section, GuestBuild *buil
             return false;
         }
     }
-    build->volumes = guest_disks_open(set, section, error);
+    build->volumes = build->defers_locks ? guest_disks_open_unlocked(set, section, error)
+                                         : guest_disks_open(set, section, error);
     build->mtus = build->volumes != NULL ? guest_host_bridge_mtu(section, error) : NULL;
     build->mapped = build->mtus != NULL
                         ? guest_devices_mapped(call->cfs, section, build->host.node, error)
@@ -578,6 +579,25 @@ take_disks(const Start *start)
     }
 }
 
+static gboolean
+is_deferred(gpointer key, gpointer volume, gpointer data)
+{
+    return ((const GuestVolume *)volume)->deferred;
+}
+
+/* Before take_disks(), these would have waited for the lock of a dead node. */
+static bool
+open_deferred(const Start *start, GError **error)
+{
+    if (g_hash_table_find(start->build.volumes, is_deferred, NULL) == NULL) {
+        return true;
+    }
+    g_autoptr(StorageSet) set = storage_set_read(start->call->cfs, error);
+    g_autoptr(GHashTable) volumes =
+        set != NULL ? guest_disks_open(set, guest_config_main(start->config), error) : NULL;
+    return volumes != NULL;
+}
+
 /* A start by HA has a higher CPU weight than the running HA VMs, so that the VMs that were
  * recovered first delay the others less. The VM itself never runs with that weight. */
 static void
@@ -596,7 +616,8 @@ run(Start *start, GError **error)
     guest_start_begin(start->call, start->start_id);
     guest_addresses_prepare(start->call);
     take_disks(start);
-    bool done = write_cloudinit(start, error) && guest_pci_bind("", start->call->vmid, error)
+    bool done = open_deferred(start, error) && write_cloudinit(start, error)
+                && guest_pci_bind("", start->call->vmid, error)
                 && guest_run_qemu(start->call, guest_config_main(start->config),
                                   start->build.command, start->start_id, start->prioritized, error);
     prioritize(start, false);
@@ -711,7 +732,7 @@ start_inside(Start *start, GError **error)
 bool
 guest_start(const GuestCall *call, GError **error)
 {
-    g_auto(Start) start = { .call = call };
+    g_auto(Start) start = { .call = call, .build.defers_locks = true };
 
     if (guest_runs_for_backup(call)) {
         return guest_resume(call, error);

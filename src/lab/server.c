@@ -61,7 +61,7 @@ static const LabStorage storages[] = {
       .script =
         "t=iqn.2024-01.lab.quorate:disks\n"
         "(until tgtadm --lld iscsi --op new --mode target --tid 1 -T $t; do sleep 0.1; done\n"
-        " for n in 1 2 3; do [ -e lun$n.raw ] || truncate -s 2G lun$n.raw\n"
+        " for n in 1 2 3 $(ls | sed -nE 's/^lun([4-9]|..)[.]raw$/\\1/p'); do [ -e lun$n.raw ] || truncate -s 2G lun$n.raw\n"
         "  tgtadm --lld iscsi --op new --mode logicalunit --tid 1 --lun $n -b $PWD/lun$n.raw; done\n"
         " tgtadm --lld iscsi --op bind --mode target --tid 1 -I ALL) 2> /dev/null &\n"
         "exec tgtd -f --iscsi portal=$IP:3260\n",

@@ -44,6 +44,8 @@ typedef struct {
      * unless a process has them open. Called for shared storages only, also unreachable ones. NULL:
      * open() leaves nothing that can become stale. */
     void (*close)(const QSection *section, uint32_t vmid, const char *name);
+    /** open_locks: as storage_open_locks(); NULL: it does not. */
+    bool (*open_locks)(const QSection *section);
     /** take: as storage_take(); NULL: nobody can hold a volume. */
     bool (*take)(const QSection *section, const char *name, GError **error);
 

@@ -658,6 +658,7 @@ const StoragePlugin storage_rbd = {
     .stat = rbd_stat,
     .names = rbd_names,
     .open = rbd_open_volume,
+    .open_locks = by_kernel,
     .close = rbd_close,
     .take = rbd_take,
     .reserve = rbd_reserve,

@@ -468,6 +468,12 @@ storage_open(StorageSet *set, const char *volid, GError **error)
 }
 
 bool
+storage_open_locks(const Storage *storage)
+{
+    return storage->plugin->open_locks != NULL && storage->plugin->open_locks(storage->section);
+}
+
+bool
 storage_take(StorageSet *set, const char *volid, GError **error)
 {
     g_autoptr(VolumeId) id = NULL;

@@ -80,6 +80,9 @@ StorageVolume *storage_volume_stat(StorageSet *set, const char *volid, GError **
  * it (idempotent; nothing for files). */
 bool storage_open(StorageSet *set, const char *volid, GError **error);
 
+/** storage_open_locks: whether storage_open() waits for a lock that storage_take() would break. */
+bool storage_open_locks(const Storage *storage);
+
 /** storage_take: whoever else may still write to a volume may not any more, and keeps nobody
  *  waiting for it. Only for its guest's start, which is on record: there is no other. */
 bool storage_take(StorageSet *set, const char *volid, GError **error);

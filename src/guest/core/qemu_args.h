@@ -14,11 +14,12 @@ typedef enum {
 } GuestRing; /* io_uring, on some storages */
 
 typedef struct {
-    char *path;   /* NULL: an empty CD drive */
-    char *format; /* "raw", "qcow2" */
-    bool shared;  /* other nodes open it too */
-    bool cached;  /* the file system has no O_DIRECT (tmpfs): go through the page cache */
-    bool no_scsi; /* a device that is known not to take SCSI commands */
+    char *path;    /* NULL: an empty CD drive */
+    char *format;  /* "raw", "qcow2" */
+    bool shared;   /* other nodes open it too */
+    bool cached;   /* the file system has no O_DIRECT (tmpfs): go through the page cache */
+    bool no_scsi;  /* a device that is known not to take SCSI commands */
+    bool deferred; /* it has not been opened yet */
     GuestRing ring;
 } GuestVolume;
 void guest_volume_free(GuestVolume *volume);
