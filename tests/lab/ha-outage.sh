@@ -3,7 +3,7 @@
 #   beside      a QEMU without CPU time is suspended, and the node's other traffic passes; so is a VM with a hook's helper
 #   switchover  an outage interrupts a migration while the VM is paused for it
 #   operations  an outage interrupts a snapshot with memory, a disk move, a clone and a backup
-#   load        VMS (12; the lab has 3 LUNs for iscsi) VMs, OUTAGES (20) outages, LOOPS (32) busy loops during each; every second outage cuts the storage too
+#   load        VMS (12) VMs, OUTAGES (20) outages, LOOPS (32) busy loops during each; every second outage cuts the storage too
 #   late        each way to end a VM's writes, with the storage link down for each of DOWN ("10 90") seconds; WAYS selects
 # STORAGE is nfs (the default), iscsi, rbd, or for `load` also shared.
 # shellcheck source=tests/lab/lib.sh
@@ -14,7 +14,7 @@ if [ "$store" = shared ]; then lab_up 3; else lab_up 3 --storage "$store"; fi
 
 image=$directory/shared/counter.raw
 as --32 -o "$image.o" "$(dirname "$0")/../host/bed/counter.s" && ld -m elf_i386 -Ttext 0x7c00 -e 0x7c00 --oformat binary -o "$image" "$image.o" &&
-    truncate -s 512K "$image" && head -c 512K /dev/urandom >> "$image"
+    truncate -s 1M "$image"
 ok "the boot sector is built" || exit
 
 alive() { lab history --json | jq -c '[.[] | select(.end_ms == null) | [.vmid, .node, .pid]] | sort'; }
@@ -143,7 +143,10 @@ load_cpus() { # SECONDS
 
 case_load() {
     local before vmid round
-    [ "$store" != iscsi ] || VMS=3
+    if [ "$store" = iscsi ]; then # the server exports each file that it finds at its start
+        for vmid in $(seq "${VMS:-12}"); do truncate -s 2G "$directory/servers/iscsi/lun$vmid.raw"; done
+        lab server kill iscsi > /dev/null && lab server start iscsi > /dev/null
+    fi
     for vmid in $(seq 101 $((100 + ${VMS:-12}))); do create "node$((vmid % 3 + 1))" "$vmid" && protect "node$((vmid % 3 + 1))" "$vmid"; ok "VM $vmid writes" || exit; done
     before=$(alive)
     for round in $(seq "${OUTAGES:-20}"); do
@@ -269,6 +272,7 @@ late_migration() { # SECONDS
 
 case_late() {
     local seconds ways
+    head -c 15M /dev/urandom >> "$image" # so that a disk move lasts
     for seconds in ${DOWN:-10 90}; do
         # The ways of a group share a round; the lab has three LUNs.
         for ways in ${WAYS:-stop,crash,storage-loss failed-start,helper migration self-fence}; do
