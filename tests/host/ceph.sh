@@ -41,9 +41,9 @@ add_storage() { # TYPE ID USER [options]
 }
 mapped() { on "$1" sh -c 'cat /sys/bus/rbd/devices/*/name 2> /dev/null; :'; } # NODE
 
-# The server reads the first object of a disk, past all clients.
+# The server reads the first object of a disk, past all clients. It is only as long as what has been written.
 counter_read() { # POOL OBJECT BOOT
-    on storage rados -p "$1" get "$2" - | od -An -tu4 -j$((4096 * (1 + $3))) -N4 | tr -d ' '
+    { on storage rados -p "$1" get "$2" -; head -c 64K /dev/zero; } | od -An -tu4 -j$((4096 * (1 + $3))) -N4 | tr -d ' '
 }
 first_object() { # NODE VMID STORAGE: prints POOL and OBJECT
     case $3 in
@@ -93,6 +93,7 @@ try_storage() { # VMID STORAGE
     lab partition node3 node1,node2,storage
     within 1200 guest_runs_on "$vmid" node1 node2 && counter_advances "${disk[@]}" 2; ok "it fails over when its node is cut off" || exit
     is "$(on storage ceph osd blocklist ls 2> /dev/null)" "*10.77.0.3:*" "the old client is blocklisted"
+    isnt "$(on "$(guest_node "$vmid")" dmesg)" "*no lock owners detected*" "the kernel has not waited for its lock"
     last=$(counter_read "${disk[@]}" 1)
     lab heal
     comes_back node3 && n ha-manager remove "vm:$vmid" && node=$(guest_node "$vmid") &&
