@@ -210,7 +210,7 @@ guest_reconcile(CfsClient *cfs, bool *later, GError **error)
             clear_leftover(cfs, run, later, &failed);
         }
         if (failed != NULL) {
-            q_warn("VM %u: %s", run->vmid, failed->message);
+            q_warn("cannot clear a run record: %s", failed->message);
         }
     }
     clear_traces(cfs, pid_files, local, runs, later);

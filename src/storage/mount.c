@@ -128,7 +128,8 @@ cifs_activate(const QSection *section, GError **error)
     return activate(section, mount_cifs, error);
 }
 
-/* The mount of a ceph-fuse that has died stays, and fails each access with ENOTCONN. */
+/* The mount of a ceph-fuse that has died stays, and fails each access with ENOTCONN. One that Ceph
+ * has blocklisted fails with ESHUTDOWN; its own way to reconnect can hang. */
 static bool
 cephfs_activate(const QSection *section, GError **error)
 {
@@ -138,7 +139,10 @@ cephfs_activate(const QSection *section, GError **error)
     if (activate(section, mount_cephfs, &cause)) {
         return true;
     }
-    if (g_str_has_suffix(cause->message, g_strerror(ENOTCONN)) && umount2(path, MNT_DETACH) == 0) {
+    bool is_broken = g_str_has_suffix(cause->message, g_strerror(ENOTCONN))
+                     || (q_section_get_bool(section, "fuse", false)
+                         && g_str_has_suffix(cause->message, g_strerror(ESHUTDOWN)));
+    if (is_broken && umount2(path, MNT_DETACH) == 0) {
         return activate(section, mount_cephfs, error);
     }
     return q_propagate_error(error, &cause);

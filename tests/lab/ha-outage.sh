@@ -91,7 +91,7 @@ case_switchover() {
     cut_cluster; within 60 guest_is_suspended 101 node1; ok "it is suspended"
     on node1 kill -KILL "$task"
     heal; is_writing node1 101; ok "healed: it writes again"
-    soon 60 "$before" "as the same process" alive
+    soon 60 "${before//[/\\[}" "as the same process" alive
 }
 
 status_is() { on node1 qm status "$1" --verbose | grep -qx "qmpstatus: $2"; } # VMID STATUS

@@ -86,7 +86,7 @@ add_pair(GStrvBuilder *words, const char *option, const char *value)
     }
 }
 
-/* With client_reconnect_stale and recover_session=clean, a client that Ceph has evicted and
+/* With recover_session=clean, a kernel client that Ceph has evicted and
  * blocklisted reconnects and drops its unwritten data. Source: Ceph's documentation, "Ceph file
  * system client eviction" and mount.ceph(8). */
 char **
@@ -99,8 +99,7 @@ mount_command_cephfs(const QSection *section, const MountFiles *files, GError **
     if (q_section_get_bool(section, "fuse", false)) {
         g_autoptr(GStrvBuilder) words = g_strv_builder_new();
 
-        g_strv_builder_add_many(words, "ceph-fuse", "--id", user, "-r", below,
-                                "--client_reconnect_stale=true", "-c",
+        g_strv_builder_add_many(words, "ceph-fuse", "--id", user, "-r", below, "-c",
                                 files->ceph_conf != NULL ? files->ceph_conf : "/dev/null", NULL);
         add_pair(words, "-m", monitors);
         add_pair(words, "--keyfile", files->secret);

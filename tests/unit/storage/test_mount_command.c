@@ -20,7 +20,7 @@ test_commands(void)
         { CEPHFS "\tmonhost a:6789; fd00::1\n\tfs-name f\n\tsubdir /a\n", { "/key" },
           "mount -t ceph -o recover_session=clean,name=admin,secretfile=/key,mds_namespace=f -- a:6789,[fd00::1]:/a /m" },
         { CEPHFS "\tmonhost a\n\tfuse 1\n\tusername u\n", { "/key" },
-          "ceph-fuse --id u -r / --client_reconnect_stale=true -c /dev/null -m a --keyfile /key /m" },
+          "ceph-fuse --id u -r / -c /dev/null -m a --keyfile /key /m" },
     };
     /* clang-format on */
 
