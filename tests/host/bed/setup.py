@@ -331,9 +331,13 @@ def up(bed, options, program):
 
 
 def install_guest_image(bed: Bed) -> str:
-    """Copies the lab's Linux guest to the running nodes that lack it, and returns its directory there."""
+    """Copies the lab's Linux guest to the running nodes that lack it, and returns its directory there.
+
+    Enters the test bed's namespace only after the guest is built, which may download a kernel.
+    """
     directory = os.path.join(os.path.dirname(bed.config["image"]), "guest")
     output_of("flock", f"{directory}.lock", f"{HERE}/../../tools/guest/mkguest", directory)
+    bed.enter_namespace()
 
     def install(node: str) -> None:
         for name in ("vmlinuz", "initrd.img"):
