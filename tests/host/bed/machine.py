@@ -167,6 +167,8 @@ def supervise(bed, host):
                 for line in lines:
                     if fd == events:
                         bed.log(host, line.decode(errors="replace").strip())
+                    elif not line.startswith(b"{"):  # a failed assertion of the emulator
+                        bed.log(host, f"crashed: {line.decode(errors='replace')}")
                     elif (event := json.loads(line).get("event")) in ("RESET", "WATCHDOG"):
                         bed.log(host, event.lower())
                         resets += 1
