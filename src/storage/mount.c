@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <string.h>
 #include <sys/mount.h>
+#include <sys/stat.h>
 #include <unistd.h>
 #include "storage/command.h"
 #include "storage/core/mount_command.h"
@@ -129,7 +130,7 @@ cifs_activate(const QSection *section, GError **error)
 }
 
 /* The mount of a ceph-fuse that has died stays, and fails each access with ENOTCONN. One that Ceph
- * has blocklisted fails with ESHUTDOWN; its own way to reconnect can hang. */
+ * has blocklisted says that its root does not exist; its own way to reconnect can hang. */
 static bool
 cephfs_activate(const QSection *section, GError **error)
 {
@@ -139,9 +140,11 @@ cephfs_activate(const QSection *section, GError **error)
     if (activate(section, mount_cephfs, &cause)) {
         return true;
     }
+    /* After a timeout, stat() could block. */
     bool is_broken = g_str_has_suffix(cause->message, g_strerror(ENOTCONN))
                      || (q_section_get_bool(section, "fuse", false)
-                         && g_str_has_suffix(cause->message, g_strerror(ESHUTDOWN)));
+                         && cause->code != Q_ERROR_TIMEOUT && storage_folder_is_mounted(path)
+                         && stat(path, &(struct stat){ 0 }) < 0 && errno == ENOENT);
     if (is_broken && umount2(path, MNT_DETACH) == 0) {
         return activate(section, mount_cephfs, error);
     }
