@@ -50,7 +50,9 @@ within 30 is_in_use
 refused node qm delsnapshot 100 morning;            ok "a snapshot in use elsewhere is not removed"
 has_no 100 lock;                                    ok "which does not lock the guest"
 node pkill qemu-io; wait $user
-node qm delsnapshot 100 morning;                    ok "another try removes it"
+# The LRM tries again too, and may come first.
+is_removed() { node qm delsnapshot 100 morning; ! sh "qm listsnapshot 100; qemu-img snapshot -U -l $image" | grep -q morning; }
+within 30 is_removed && has_no 100 lock;            ok "another try removes it"
 node pvesm alloc local 100 vm-100-state-noon.raw 1M
 node qm start 100
 node qm snapshot 100 noon --vmstate 1;              ok "memory is saved where a killed command has left something"
