@@ -712,6 +712,28 @@ step_error(HaRound *round, HaService *service)
     service_set(round, service, HA_STATE_STOPPED, NULL, NULL, -1);
 }
 
+/* A migration that began before the VM was added to HA ends without the CRM. */
+static void
+follow_configuration(HaRound *round, HaService *service)
+{
+    if (service->state != HA_STATE_STARTED && service->state != HA_STATE_REQUEST_STOP)
+        return;
+    const HaResult *result = round_result(round, service);
+    if (result == NULL || result->rc != HA_RC_WRONG_NODE)
+        return;
+    const HaConfig *config = round_config(round, service->sid);
+    if (config == NULL || config->node == NULL || g_str_equal(config->node, service->node))
+        return;
+    round_emit(round, ha_event_new(HA_EVENT_SERVICE_NODE_UPDATED, HA_F_SID, service->sid, HA_F_FROM,
+                                   service->node, HA_F_TO, config->node, HA_F_END));
+    replace(&service->node, config->node);
+    service->running = false;
+    g_free(service->uid);
+    service->uid = round_uid(round);
+    service_load(round, service);
+    group_plan_update(round, service);
+}
+
 void
 service_step(HaRound *round, HaService *service)
 {
@@ -730,6 +752,7 @@ service_step(HaRound *round, HaService *service)
     };
 
     forget_lost_home(round, service);
+    follow_configuration(round, service);
     if (steps[service->state] != NULL)
         steps[service->state](round, service);
 }
