@@ -159,6 +159,9 @@ is_locked(HaJobs *jobs, const HaJob *job, const HaConfig *config)
     if (config == NULL || config->lock == NULL || job->kind == HA_JOB_GUARD || job->with_host) {
         return false;
     }
+    if (job->kind == HA_JOB_START && !ha_config_is_locked(config)) {
+        return false;
+    }
     if (job->kind == HA_JOB_MOVE && strcmp(config->lock, "backup") == 0
         && guest_backup_is_noted(ha_sid_vmid(job->sid))) {
         return false; /* the task cancels the backup */

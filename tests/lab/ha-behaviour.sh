@@ -94,6 +94,14 @@ within 60 ha_says node1 'master .*disarmed: freeze, static load'; ok "disarmed, 
 on node1 ha-manager crm-command arm-ha
 within 60 ha_has_started node1 100; ok "armed again, the guest runs on"
 
+# --- a hibernated VM is started like a stopped one
+guest_create_idle node3 102 --virtio0 shared:0.01 --startup down=1
+on node3 qm start 102 && on node3 qm suspend 102 --todisk 1 > /dev/null && on node3 ha-manager add vm:102
+within 60 ha_has_started node3 102; ok "HA resumes a hibernated VM"
+isnt "$(on node3 qm config 102)" "*lock:*" "and its lock is gone"
+on node3 ha-manager remove vm:102
+within 30 on node3 qm stop 102 && within 30 guest_is_nowhere 102
+
 # --- load: all that follows is placed by it
 on node1 pvesh set /cluster/options --crs ha=dynamic
 within 60 any_log_has crmd "placement by 'dynamic' load"; ok "placement by measured load"

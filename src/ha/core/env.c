@@ -108,6 +108,12 @@ ha_config_free(HaConfig *config)
 }
 
 bool
+ha_config_is_locked(const HaConfig *config)
+{
+    return config->lock != NULL && !g_str_equal(config->lock, "suspended");
+}
+
+bool
 ha_config_fits(const HaConfig *config, const char *node)
 {
     return config->unfit == NULL || !g_strv_contains((const char *const *)config->unfit, node);

@@ -89,6 +89,7 @@ typedef struct {
     char **no_uplink;    /* nodes on which a bridge of its NICs has lost its uplink, or NULL */
     bool follows_uplink; /* network-loss: it migrates from such a node */
 } HaConfig;
+bool ha_config_is_locked(const HaConfig *config); /* by another lock than that of hibernation */
 bool ha_config_fits(const HaConfig *config, const char *node);     /* it can start there */
 bool ha_config_migrates(const HaConfig *config, const char *node); /* it can be moved there */
 bool ha_config_leaves(const HaConfig *config, const char *node);

@@ -225,7 +225,7 @@ explain_not_running(Explain *explain)
     if (!ha_config_fits(explain->config, node))
         wait_for(explain, -1, "its storage on %s", node);
     explain_order(explain);
-    if (explain->config->lock != NULL)
+    if (ha_config_is_locked(explain->config))
         wait_for(explain, -1, "the VM's lock '%s': it is not started while that is set",
                  explain->config->lock);
 }

@@ -265,7 +265,7 @@ execute_start(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, const 
     /* It would fail, and count as failed: the master moves it, or the storage comes back; a backup
      * comes to its end. */
     const char *lacks = !ha_config_fits(config, env->node)         ? "a storage that is lost here"
-                        : config->lock != NULL                     ? "the end of its lock"
+                        : ha_config_is_locked(config)              ? "the end of its lock"
                         : waits_for_other_node(env, world, worker) ? "a node that can write"
                                                                    : NULL;
     if (lacks != NULL) {
