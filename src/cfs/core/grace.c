@@ -99,8 +99,10 @@ grace_open(Replica *r)
     Grace *grace = &r->grace;
     bool was_silent =
         grace->hold_ms > 0 && clocks_elapsed_voter(&grace->renewed, &r->now) >= grace->hold_ms;
+    /* A new process cannot know whether there was a majority before it. */
+    bool may_have_missed = !grace->has_opened && !are_all_present(r);
 
-    if (grace->is_due || was_silent) {
+    if (grace->is_due || was_silent || may_have_missed) {
         lease_restart_clocks(r);
         grace->began = r->now;
         grace->has_begun = true;
@@ -112,7 +114,8 @@ grace_open(Replica *r)
         grace->wait_ms = 0;
     grace->is_due = false;
     grace->hold_ms = 0;
-    grace->view_opened = true;
+    grace->has_opened = grace->view_opened = true;
+    g_assert(grace->wait_ms == 0 || grace->has_begun);
 }
 
 bool

@@ -257,6 +257,7 @@ typedef struct {
 
 /* S59: the grace after a time without a majority. */
 typedef struct {
+    bool has_opened;  /* an epoch has opened since this process started */
     bool view_opened; /* an epoch has opened in this view */
     bool is_due;      /* a view without a majority was left since the last OPEN */
     Clocks renewed;   /* the last renewal of an HA lease in the open epoch */

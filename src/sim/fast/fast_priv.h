@@ -229,6 +229,7 @@ struct Host {
     int64_t grace_ms; /* S59: until then */
     int64_t wait_ms;  /* and until then for the missing hosts */
     bool was_minority;
+    bool is_new_voter; /* its cfsd has opened no epoch yet */
 };
 
 typedef struct {

@@ -175,6 +175,7 @@ proc_start(Host *host, ProcKind proc)
     case PROC_CFSD:
         host->voter_mono_ms = host_mono(host);
         host->voter_raw_ms = host_now(host).raw_ms;
+        host->is_new_voter = true;
         lease_forget(host);
         fast_at(fast, fast->now_ms + fast_dice(fast, 50, START_CFSD_MS), host, PROC_CFSD,
                 cfsd_ready, 0, NULL, NULL);

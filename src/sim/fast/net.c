@@ -187,8 +187,10 @@ open_ring(Fast *fast, Host *host, uint64_t id, gpointer data)
         Host *member = fast->hosts[i];
         if (!ring->member[i] || !proc_runs(member, PROC_CFSD))
             continue;
-        bool has_grace = member->was_minority && member->last_epoch > 0 && !member->outdated;
-        member->was_minority = false;
+        bool may_have_missed = member->is_new_voter && ring->size < net_members(fast->state);
+        bool is_due = member->was_minority || may_have_missed;
+        bool has_grace = is_due && member->last_epoch > 0 && !member->outdated;
+        member->was_minority = member->is_new_voter = false;
         if (has_grace) /* S59 */
             member->grace_ms = fast->now_ms + member->lrm_seat.timing.lapse_ms;
         bool was_waiting = fast->now_ms < member->wait_ms;

@@ -219,6 +219,31 @@ test_long_grace(void)
     sim_world_free(world);
 }
 
+/* S59: a cfsd that was not running during the outage waits too. */
+static void
+test_grace_after_restart(void)
+{
+    static const SimMask alone[] = { 1, 2, 4 }, two_of_three[] = { 3, 3, 4 };
+    SimWorld *world = form();
+    SimNode *voter = &world->nodes[0];
+
+    sim_lease(&world->nodes[2], 0,
+              &(LeaseOp){ .kind = LEASE_TAKE,
+                          .name = "ha_agent_node3_lock",
+                          .hold_ms = 4000,
+                          .lapse_ms = SIM_LAPSE_MS });
+    sim_run_until(world, world->now_us + 20 * SIM_S);
+    connect_groups(world, alone, true, 10);
+    sim_cfsd_kill(voter);
+    connect_groups(world, two_of_three, false, 10);
+    sim_cfsd_start(voter);
+    sim_run_until(world, world->now_us + 20 * SIM_S);
+    Clocks now = sim_clocks(voter);
+    g_assert_true(replica_in_grace(voter->replica, &now));
+    g_assert_cmpint(agent_left_ms(voter), >, 30000);
+    sim_world_free(world);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -226,5 +251,6 @@ main(int argc, char **argv)
     g_test_add_func("/cfs/core/vote/renewed-meanwhile", test_renewed_while_voted_on);
     g_test_add_func("/cfs/core/vote/grace", test_grace);
     g_test_add_func("/cfs/core/vote/long-grace", test_long_grace);
+    g_test_add_func("/cfs/core/vote/grace-after-restart", test_grace_after_restart);
     return g_test_run();
 }
