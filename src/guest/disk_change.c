@@ -354,7 +354,7 @@ remove_old(const Disk *disk, GError **error)
             guest_change_delete(file->config, key, true, &change);
         }
     }
-    if (file == NULL || !guest_file_write(call->cfs, file, error)) {
+    if (file == NULL || !guest_making_write(call, file, freed, error)) {
         return false;
     }
     guest_disks_drop(call, disk->set, freed);
@@ -421,7 +421,11 @@ move_disk(const GuestCall *call, const GuestMove *move, GError **error)
         return q_propagate_error(error, &failed);
     }
     guest_making_end(call->vmid, NULL);
-    return !move->delete || remove_old(&disk, error);
+    if (move->delete &&!remove_old(&disk, &failed)) {
+        guest_say(call, "WARN: the disk was moved, but '%s' was not deleted: %s", disk.volume,
+                  failed->message);
+    }
+    return true;
 }
 
 bool

@@ -500,7 +500,9 @@ guest_disks_drop(const GuestCall *call, StorageSet *set, GPtrArray *volumes)
         } else if (!free_one(set, call->cfs, call->vmid, volid, call->say, call->data)
                    && guest_volume_is_owned(volid, call->vmid)) {
             g_ptr_array_add(stay, volumes->pdata[i]);
+            continue;
         }
+        guest_making_end(call->vmid, volid);
     }
     if (stay->len == 0) {
         return;
@@ -510,8 +512,9 @@ guest_disks_drop(const GuestCall *call, StorageSet *set, GPtrArray *volumes)
     for (guint i = 0; file != NULL && i < stay->len; i++) {
         guest_keep_volume(file->config, stay->pdata[i], call->vmid);
     }
-    if (file != NULL) {
-        guest_file_write(call->cfs, file, NULL);
+    bool is_kept = file != NULL && guest_file_write(call->cfs, file, NULL);
+    for (guint i = 0; is_kept && i < stay->len; i++) {
+        guest_making_end(call->vmid, stay->pdata[i]);
     }
 }
 

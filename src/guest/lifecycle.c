@@ -10,6 +10,7 @@
 #include "guest/frozen.h"
 #include "guest/hook.h"
 #include "guest/lifecycle_priv.h"
+#include "guest/making.h"
 #include "guest/pci.h"
 #include "guest/ports.h"
 #include "guest/qmp.h"
@@ -168,7 +169,7 @@ apply_pending(const GuestCall *call)
         return; /* moved away meanwhile, or in another's hands */
     }
     guest_pending_apply(file->config, &change);
-    if (!guest_file_write(call->cfs, file, &error)) {
+    if (!guest_making_write(call, file, freed, &error)) {
         guest_say(call, "WARN: pending changes wait for the next start: %s", error->message);
         return;
     }

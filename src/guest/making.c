@@ -2,6 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "firewall/store.h"
+#include "guest/core/volumes.h"
 #include "guest/disk_change.h"
 #include "guest/disks.h"
 #include "guest/history.h"
@@ -136,6 +137,37 @@ guest_making_alloc(const GuestCall *call, StorageSet *set, const char *storage, 
     }
     g_free(allocation.noted);
     return volume;
+}
+
+void
+guest_making_obsolete(const GuestCall *call, GPtrArray *volumes)
+{
+    for (guint i = 0; i < volumes->len; i++) {
+        if (guest_volume_is_owned(volumes->pdata[i], call->vmid)) {
+            add_note(call, volumes->pdata[i]);
+        }
+    }
+}
+
+void
+guest_making_keep(const GuestCall *call, GPtrArray *volumes, const GError *failure)
+{
+    for (guint i = 0; failure->code != Q_ERROR_UNKNOWN && i < volumes->len; i++) {
+        guest_making_end(call->vmid, volumes->pdata[i]);
+    }
+}
+
+bool
+guest_making_write(const GuestCall *call, GuestFile *file, GPtrArray *obsolete, GError **error)
+{
+    g_autoptr(GError) failure = NULL;
+
+    guest_making_obsolete(call, obsolete);
+    if (guest_file_write(call->cfs, file, &failure)) {
+        return true;
+    }
+    guest_making_keep(call, obsolete, failure);
+    return q_propagate_error(error, &failure);
 }
 
 void

@@ -18,6 +18,17 @@ void guest_making(const GuestCall *call, const char *volume);
 char *guest_making_alloc(const GuestCall *call, StorageSet *set, const char *storage,
                          const char *format, uint64_t size_bytes, GError **error);
 
+/** guest_making_obsolete: the next write of the configuration drops @volumes. If the process dies
+ *  between that write and guest_disks_drop(), the node deletes them. */
+void guest_making_obsolete(const GuestCall *call, GPtrArray *volumes);
+
+/** guest_making_keep: takes that back after the write has failed with @failure. */
+void guest_making_keep(const GuestCall *call, GPtrArray *volumes, const GError *failure);
+
+/** guest_making_write: guest_file_write() of a configuration that drops the volumes @obsolete. */
+bool guest_making_write(const GuestCall *call, GuestFile *file, GPtrArray *obsolete,
+                        GError **error);
+
 /** guest_making_larger: a disk of the guest is about to grow, of which the configuration does not
  * know yet. */
 void guest_making_larger(const GuestCall *call);

@@ -9,6 +9,7 @@
 #include "guest/disks.h"
 #include "guest/hardware.h"
 #include "guest/lifecycle_priv.h"
+#include "guest/making.h"
 #include "guest/nfs_writes.h"
 #include "guest/ports.h"
 #include "guest/sync.h"
@@ -566,7 +567,7 @@ guest_plug(const GuestCall *call, GError **error)
     }
     plug_some(&plug, false, &problems);
     plug_some(&plug, true, &problems);
-    if (!guest_file_write(call->cfs, plug.file, error)) {
+    if (!guest_making_write(call, plug.file, plug.freed, error)) {
         return false;
     }
     g_autoptr(StorageSet) set = plug.freed->len > 0 ? storage_set_read(call->cfs, NULL) : NULL;

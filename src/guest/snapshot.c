@@ -4,6 +4,7 @@
 #include "guest/core/snapshot.h"
 #include "guest/disks.h"
 #include "guest/history.h"
+#include "guest/making.h"
 #include "guest/release.h"
 #include "guest/state.h"
 #include "guest/sync.h"
@@ -336,7 +337,7 @@ write_end(const Work *work, ChangeFunc change, GError **error)
         return false;
     }
     change(file->config, work->name, &how);
-    if (!guest_file_write(call->cfs, file, error)) {
+    if (!guest_making_write(call, file, freed, error)) {
         return false;
     }
     guest_disks_drop(call, work->set, freed);

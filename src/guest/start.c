@@ -20,6 +20,7 @@
 #include "guest/import_hold.h"
 #include "guest/launch.h"
 #include "guest/lifecycle_priv.h"
+#include "guest/making.h"
 #include "guest/nfs_writes.h"
 #include "guest/pci.h"
 #include "guest/ports.h"
@@ -340,9 +341,15 @@ static bool
 commit_record(Start *start, const GuestRecord *record, GError **error)
 {
     g_autofree char *text = guest_config_text(start->config);
+    g_autoptr(GError) failure = NULL;
 
-    return guest_claim(start->call, start->file, text, record, start->start_id, error)
-           || q_prefix_error(error, "VM %u was not started: ", start->call->vmid);
+    guest_making_obsolete(start->call, start->freed);
+    if (guest_claim(start->call, start->file, text, record, start->start_id, &failure)) {
+        return true;
+    }
+    guest_making_keep(start->call, start->freed, failure);
+    q_propagate_error(error, &failure);
+    return q_prefix_error(error, "VM %u was not started: ", start->call->vmid);
 }
 
 /* ------------------------------------------------------------------ after the commit */
@@ -484,7 +491,7 @@ forget_state(const Start *start, GError **error)
     }
     guest_set(guest_config_main(file->config), "lock", NULL);
     guest_forget_state(guest_config_main(file->config), start->freed);
-    return guest_file_write(call->cfs, file, error);
+    return guest_making_write(call, file, start->freed, error);
 }
 
 static bool

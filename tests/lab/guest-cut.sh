@@ -72,6 +72,14 @@ node qm start 102;                                  ok "a guest starts at once w
 node qm stop 102
 has_one_disk() { [ -z "$(volumes shared 102)" ] && [ "$(volumes local 102 | wc -l)" = 1 ]; }
 within 60 has_one_disk;                             ok "nor of a move that was killed"
+node qm create 109 --scsi0 local:0.01,format=raw
+# The command is killed as it begins to delete the image, which the configuration no longer names.
+sh "strace -f -o /dev/null -P $(image_of 109 scsi0) -e trace=unlink,unlinkat -e inject=unlink,unlinkat:signal=KILL \
+    qm disk unlink 109 --idlist scsi0 --force 1" 2> /dev/null
+has_no 109 scsi0;                                   ok "a command is killed between the configuration and the volume"
+has_no_volume() { [ -z "$(volumes local 109)" ]; }
+within 60 has_no_volume;                            ok "the node deletes that volume"
+node qm destroy 109
 node qm create 106 --scsi0 local:0.01,format=raw
 sh 'cd /var/lib/vz/images/106 && mv vm-106-disk-0.raw base-106-disk-0.raw' # as one leaves it that dies just then
 node qm template 106;                               ok "a template that was half made is made to the end"

@@ -374,6 +374,14 @@ gives_state_up(const Setting *setting)
            && args->revert == NULL && g_hash_table_size(args->keys) == 0;
 }
 
+static GuestCall
+guest_of(const Setting *setting)
+{
+    return (GuestCall){
+        .cfs = setting->cfs, .vmid = setting->args->vmid, .say = api_say, .data = setting->call
+    };
+}
+
 static bool
 give_state_up(Setting *setting, GError **error)
 {
@@ -385,7 +393,8 @@ give_state_up(Setting *setting, GError **error)
     }
     guest_set(main, "lock", NULL);
     guest_forget_state(main, setting->change.freed);
-    return guest_file_write(setting->cfs, setting->file, error);
+    GuestCall guest = guest_of(setting);
+    return guest_making_write(&guest, setting->file, setting->change.freed, error);
 }
 
 static void
@@ -427,8 +436,10 @@ write_config(const Setting *setting, GError **error)
     g_autofree char *text = guest_config_text(setting->file->config);
     g_autoptr(GuestAttach) attach = guest_attach_begin(
         setting->set, setting->cfs, setting->file->text, text, setting->made, error);
+    GuestCall guest = guest_of(setting);
 
-    return attach != NULL && guest_file_write(setting->cfs, setting->file, error);
+    return attach != NULL
+           && guest_making_write(&guest, setting->file, setting->change.freed, error);
 }
 
 static bool
@@ -574,9 +585,9 @@ set_config(ApiCall *call, const SetArgs *args, GError **error)
     }
     g_autoptr(GuestConfig) after = guest_config_effective(file->config);
     qemu_report_no_effect(call, without_effect, guest_config_main(after), args->keys);
+    GuestCall guest = guest_of(&setting);
+    guest_disks_drop(&guest, set, freed);
     guest_making_end(args->vmid, NULL);
-    guest_disks_drop(&(GuestCall){ .cfs = cfs, .vmid = args->vmid, .say = api_say, .data = call },
-                     set, freed);
     return !setting.change.running || plug_in(&setting, error);
 }
 
