@@ -121,9 +121,16 @@ char *
 task_log_final(const GError *error, int warnings)
 {
     if (error != NULL) {
-        g_autofree char *text = g_strdup(error->message);
-        g_strdelimit(g_strchomp(text), "\n\r", ' ');
-        return g_strdup_printf("TASK ERROR: %s\n", text);
+        const GPtrArray *blames = q_error_blames(error);
+        g_autoptr(GString) text = g_string_new(error->message);
+
+        for (guint i = 0; blames != NULL && i + 1 < blames->len; i += 2) {
+            g_string_append_printf(text, "%s %s: %s", i > 0 ? ";" : "",
+                                   (const char *)blames->pdata[i],
+                                   (const char *)blames->pdata[i + 1]);
+        }
+        return g_strdup_printf("TASK ERROR: %s\n",
+                               g_strdelimit(g_strchomp(text->str), "\n\r", ' '));
     }
     return warnings > 0 ? g_strdup_printf("TASK WARNINGS: %d\n", warnings) : g_strdup("TASK OK\n");
 }

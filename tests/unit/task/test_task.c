@@ -27,6 +27,10 @@ run_work(const TaskWork *work, int *warnings, GError **error)
     if (strcmp(work->method, "fail") == 0) {
         return q_set_error(error, Q_ERROR_IO, "it is broken:\nreally");
     }
+    if (strcmp(work->method, "blame") == 0) {
+        q_error_blame(error, "net1", "no such bridge");
+        return q_error_blame(error, "cores", "too many");
+    }
     if (strcmp(work->method, "warn") == 0) {
         printf("WARN: careful\n");
         *warnings = 1;
@@ -109,6 +113,7 @@ test_ends(void)
     } cases[] = {
         { "work", "OK" },
         { "fail", "it is broken: really" },
+        { "blame", "Parameter verification failed. net1: no such bridge; cores: too many" },
         { "warn", "WARNINGS: 1" },
     };
 
