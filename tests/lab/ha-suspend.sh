@@ -174,7 +174,7 @@ case_mixed() {
 }
 
 case_daemons() {
-    local before daemon; before=$(alive)
+    local before daemon said; before=$(alive)
     for daemon in lrmd watchdogd cfsd; do
         cut_all
         within 20 are_suspended "$(jq length <<< "$before")"; sleep 1
@@ -184,7 +184,8 @@ case_daemons() {
         sleep 3
     done
     cut_all; within 20 are_suspended "$(jq length <<< "$before")"; sleep 1
-    on node3 qm stop 103; ok "qm stop works without quorum"
+    said=$(on node3 qm stop 103 2>&1); ok "qm stop works without quorum"
+    is "$said" "*it starts VM 103 again*" "and warns that HA has not taken the request"
     within 5 is_gone 103 node3; ok "and kills the suspended VM"
     heal; within 60 lab_is_whole; within 60 guest_runs_on 103 node3
 }

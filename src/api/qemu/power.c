@@ -235,7 +235,12 @@ stop_run(ApiCall *call, const void *data, GError **error)
     GuestCall guest;
     bool done;
 
-    if (!stops_frozen(call, args->vmid) && request_ha(call, args->vmid, 0, &done, error)) {
+    if (stops_frozen(call, args->vmid)) {
+        api_warn(call,
+                 "without quorum, HA takes no request: it starts VM %u again when quorum "
+                 "returns",
+                 args->vmid);
+    } else if (request_ha(call, args->vmid, 0, &done, error)) {
         return result(done);
     }
     return result(prepare_guest(call, args, &guest, error) && guest_stop(&guest, error));
