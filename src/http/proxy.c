@@ -383,9 +383,13 @@ judge_ticket(Relay *relay)
     if (strcmp(http_request_verb(relay->request), "GET") != 0
         && http_request_upload_bytes(relay->request) == 0) {
         const char *token = http_request_header(relay->request, "CSRFPreventionToken");
-        g_autofree char *secret = keys_csrf_secret(NULL);
-        if (token == NULL || secret == NULL
-            || !csrf_token_is_good(token, secret, user, q_clock_wall_s())) {
+        g_autofree char *secret = keys_csrf_secret(&error);
+        if (secret == NULL) {
+            relay->reject = g_strdup_printf("cannot check the CSRF token: %s",
+                                            error != NULL ? error->message : "the key is invalid");
+            return;
+        }
+        if (token == NULL || !csrf_token_is_good(token, secret, user, q_clock_wall_s())) {
             relay->reject = g_strdup("Permission denied - invalid csrf token");
             return;
         }
