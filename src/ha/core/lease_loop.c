@@ -312,6 +312,9 @@ step(LeaseLoop *loop)
         keep_block(loop);
     else if (loop->state.phase == LEASE_NONE && note_of(loop)->storage == HA_STORAGE_OPEN)
         suspension_step(loop->suspension, NULL);
+    g_assert(!loop->suspends || loop->state.phase == LEASE_ENDING);
+    g_assert(!loop->is_ended || loop->state.phase == LEASE_ENDING
+             || loop->state.phase == LEASE_CLOSING);
     loop->state.suspended = note_of(loop)->vms->len;
     loop->state.doomed = note_of(loop)->doomed;
     loop->state.ended = note_of(loop)->ended;

@@ -111,6 +111,9 @@ save(Suspension *suspension)
 static void
 set_phase(Suspension *suspension, HaSuspended *vm, HaVmPhase phase)
 {
+    /* S56: no VM executes again without a committed RESUME, or outside the new lease's gate. */
+    g_assert(phase != HA_VM_MOVED || vm->phase == HA_VM_COMMITTED);
+    g_assert(phase != HA_VM_THAWING || vm->phase == HA_VM_MOVED);
     vm->phase = phase;
     suspension->unsaved = true;
 }

@@ -160,6 +160,7 @@ sync_source_acknowledge(SyncSource *source, uint64_t number)
 bool
 sync_source_may_complete(const SyncSource *source, uint64_t number)
 {
+    g_assert(source->acknowledged <= source->sent);
     return source->phase == SYNC_ALONE || (number != 0 && number <= source->acknowledged);
 }
 
