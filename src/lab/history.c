@@ -201,10 +201,14 @@ lab_history_json(const LabHistory *history, int vmid)
     return array;
 }
 
+/* A restart on one node follows the end within milliseconds, so a late look must not count. */
 static bool
 have_common_time(const LabInterval *a, const LabInterval *b)
 {
-    return (b->end_ms < 0 || a->start_ms < b->end_ms) && (a->end_ms < 0 || b->start_ms < a->end_ms);
+    int64_t late_ms = a->node == b->node ? a->late_ms : 0;
+
+    return (b->end_ms < 0 || a->start_ms < b->end_ms)
+           && (a->end_ms < 0 || b->start_ms < a->end_ms - late_ms);
 }
 
 /* The older process was frozen before the younger one began, and was never thawed. Its CPU time

@@ -7,9 +7,10 @@
  */
 typedef struct {
     int vmid, node, pid;
-    int64_t start_ms;        /* not later than the process became a QEMU */
-    int64_t end_ms;          /* -1: still there */
-    bool incoming;           /* started as the target of a migration */
+    int64_t start_ms; /* not later than the process became a QEMU */
+    int64_t end_ms;   /* -1: still there */
+    int64_t late_ms;  /* the end may have been this much earlier: the watcher was not running */
+    bool incoming;    /* started as the target of a migration */
     int64_t cont_ms, ran_ms; /* first and last look at which its vCPUs had run; -1: never */
     int64_t steady_ms;       /* when they had first run in two looks in a row; 0: never */
     const char *end;         /* "exit", "power", "killed", or NULL; static text */

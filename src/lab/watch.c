@@ -68,6 +68,7 @@ struct LabWatch {
     guint scan;
     ino_t host_ns[LAB_NODES_MAX + 1]; /* PID namespaces; 0: off */
     int64_t looked_ms;
+    int64_t scanned_ms;  /* when the last scan began */
     const char *cgroups; /* where cgroup2 is mounted; interned */
 };
 
@@ -220,7 +221,10 @@ on_end(int fd, GIOCondition condition, gpointer data)
     process->source = 0;
     process->interval.end_ms = q_clock_mono_ms();
     if (process->counted) {
-        lab_history_at(process->watch->history, process->number)->end_ms = process->interval.end_ms;
+        LabInterval *interval = lab_history_at(process->watch->history, process->number);
+
+        interval->end_ms = process->interval.end_ms;
+        interval->late_ms = interval->end_ms - process->watch->scanned_ms;
     }
     if (process->word >= 0 || process->watch->host_ns[process->node] == 0) {
         set_end(process, process->word);
@@ -397,6 +401,7 @@ scan(LabWatch *watch, bool all)
     struct dirent *entry;
 
     watch->scan++;
+    watch->scanned_ms = now;
     rewinddir(watch->proc);
     while ((entry = readdir(watch->proc)) != NULL) {
         pid_t pid = isdigit((unsigned char)entry->d_name[0]) ? strtol(entry->d_name, NULL, 10) : 0;

@@ -165,6 +165,22 @@ test_frozen(void)
     g_assert_cmpuint(count_overlaps(history), ==, 1);
 }
 
+static void
+test_stalled_watcher(void)
+{
+    g_autoptr(LabHistory) history = lab_history_new();
+
+    lab_history_at(history, add(history, 100, 1, 100, 900, false))->late_ms = 500;
+    lab_history_at(history, add(history, 101, 1, 100, 900, false))->late_ms = 500;
+    lab_history_at(history, add(history, 102, 1, 100, 900, false))->late_ms = 500;
+    add(history, 100, 1, 600, -1, false);
+    add(history, 101, 1, 300, -1, false);
+    add(history, 102, 2, 600, -1, false);
+    g_assert_cmpuint(overlaps(history, 100), ==, 0);
+    g_assert_cmpuint(overlaps(history, 101), ==, 1);
+    g_assert_cmpuint(overlaps(history, 102), ==, 1);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -176,5 +192,6 @@ main(int argc, char **argv)
     g_test_add_func("/lab/history/target-ended", test_target_ended);
     g_test_add_func("/lab/history/json", test_json);
     g_test_add_func("/lab/history/frozen", test_frozen);
+    g_test_add_func("/lab/history/stalled-watcher", test_stalled_watcher);
     return g_test_run();
 }
