@@ -105,6 +105,8 @@ judge_volume() {
     if [ -n "$named" ] && { is_here "$1" || [ -n "$shared" ] || [[ $2 == *-cloudinit* ]]; }; then
         return
     fi
+    # A failover does not take unused local disks along, and the configuration still names them.
+    ! grep -q "^unused[0-9]*: .*[:/]$2\$" <<< "${config[$1]}" || return
     # What a lost node alone had is kept on purpose.
     [[ $2 == *-diverged-* ]] || is_copied "$1" || echo "volume $1 volume $3"
 }

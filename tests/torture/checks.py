@@ -99,6 +99,8 @@ class Checks:
         for vmid, vm in self.world.vms.items():
             if vm.setup and (vmid, 7) not in self.observers.packets:
                 yield 6, f"no allowed packet has reached VM {vmid}"
+            if vm.setup.get("agent"):
+                until_done(self.cluster.call, "node1", "POST", f"/nodes/{self.world.places[vmid]}/qemu/{vmid}/agent/ping")
         for node in self.cluster.nodes:
             if not any(name.startswith(node) for name in self.observers.files):
                 yield 1, f"{node} has not written to /etc/pve"

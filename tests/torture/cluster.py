@@ -9,6 +9,7 @@ import time
 import urllib.parse
 
 TASK_WAIT_S = 150
+SILENT_NODE_S = 40  # longer than any fault: a fence device has switched the node off
 
 
 class Refused(Exception):
@@ -106,7 +107,7 @@ class Cluster:
         """Waits for a task, and raises its error."""
         node = upid.split(":")[1]
         path = f"/nodes/{node}/tasks/{urllib.parse.quote(upid, safe='')}"
-        began = time.monotonic()
+        began = answered = time.monotonic()
         while time.monotonic() - began < TASK_WAIT_S:
             time.sleep(min(1, 0.1 + (time.monotonic() - began) / 8))
             try:
@@ -116,7 +117,10 @@ class Cluster:
                     raise Unknown(str(error)) from error
                 continue
             except Unknown:
+                if time.monotonic() - answered > SILENT_NODE_S:
+                    raise
                 continue
+            answered = time.monotonic()
             if task["status"] != "running":
                 result = task.get("exitstatus", "")
                 if result == "OK" or result.startswith("WARNINGS"):

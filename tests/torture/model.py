@@ -4,6 +4,7 @@ import re
 import time
 
 FIRST_VMID, CLONE_VMIDS, SCRATCH_VMID = 101, (151, 152), 199
+FILE_STORAGES = ("shared", "local", "nfs")
 
 
 @dataclasses.dataclass

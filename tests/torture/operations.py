@@ -1,8 +1,9 @@
 """What administrators and a limited user do. Each operation says what it expects before it asks for it."""
+import contextlib
 import time
 
 from cluster import Refused
-from model import CLONE_VMIDS, CONFIG_FACTS, SNAPSHOTS
+from model import CLONE_VMIDS, CONFIG_FACTS, FILE_STORAGES, SNAPSHOTS
 
 OPERATIONS = {}
 VM = "/nodes/{node}/qemu/{vmid}"
@@ -15,11 +16,14 @@ class NotPossible(Exception):
     """The operation has nothing to work on, such as an archive."""
 
 
-def operation(weight, *routes, allowed="owner"):
-    """ALLOWED: whether the limited user may do it as a VM's "owner", "always" or "never"."""
+def operation(weight, *routes, allowed="owner", after=()):
+    """ALLOWED: whether the limited user may do it as a VM's "owner", "always" or "never".
+
+    AFTER: it mostly goes to a VM that has had one of these operations, or has such an option in its set-up.
+    """
 
     def register(function):
-        function.weight, function.routes, function.allowed = weight, routes, allowed
+        function.weight, function.routes, function.allowed, function.after = weight, routes, allowed, after
         OPERATIONS[function.__name__] = function
         return function
 
@@ -82,7 +86,7 @@ class Act:
         return self.event.vmid
 
 
-@operation(12, f"POST {VM}/status/start")
+@operation(12, f"POST {VM}/status/start", after=("stop", "hibernate", "clone", "create", "restore_as_new"))
 def start(act):
     act.expect(power="running")
     act.ask()
@@ -104,7 +108,7 @@ def pause(act):
     act.ask()
 
 
-@operation(4, f"POST {VM}/status/resume")
+@operation(4, f"POST {VM}/status/resume", after=("pause",))
 def resume(act):
     act.expect(power="running")
     act.ask()
@@ -142,14 +146,14 @@ def existing_snapshot(act):
     return act.dice.choice(names)
 
 
-@operation(5, f"DELETE {VM}/snapshot/{{snapname}}")
+@operation(5, f"DELETE {VM}/snapshot/{{snapname}}", after=("snapshot",))
 def delete_snapshot(act):
     name = existing_snapshot(act)
     act.expect(**{f"snapshot:{name.removeprefix('snap')}": False})
     act.ask({"snapname": name})
 
 
-@operation(4, f"POST {VM}/snapshot/{{snapname}}/rollback")
+@operation(4, f"POST {VM}/snapshot/{{snapname}}/rollback", after=("snapshot",))
 def roll_back(act):
     name = existing_snapshot(act)
     act.event.restarts = act.event.rewinds = True
@@ -159,7 +163,13 @@ def roll_back(act):
 
 @operation(3, f"POST {VM}/clone", allowed="never")
 def clone(act):
-    act.ask(newid=act.new_vm(), full=1, storage=act.storage())
+    options = {"full": 1, "storage": act.storage()}
+    if act.get(f"{VM}/config").get("template") and act.dice.random() < 0.7:
+        options = {}  # a linked clone
+    elif act.dice.random() < 0.3:
+        with contextlib.suppress(NotPossible):
+            options["snapname"] = existing_snapshot(act)
+    act.ask(newid=act.new_vm(), **options)
 
 
 @operation(1, "POST /nodes/{node}/qemu", allowed="never")
@@ -200,7 +210,10 @@ def resize(act):
 def move_disk(act):
     storage = act.storage()
     act.expect(storage=storage, size=...)
-    act.ask(disk="virtio0", storage=storage, delete=1, **act.dice.choice([{}, {"bwlimit": 4096}]))
+    options = act.dice.choice([{}, {"bwlimit": 4096}])
+    if storage in FILE_STORAGES and act.dice.random() < 0.5:
+        options["format"] = act.dice.choice(["raw", "qcow2"])
+    act.ask(disk="virtio0", storage=storage, delete=1, **options)
 
 
 @operation(4, f"POST {VM}/config")
@@ -218,7 +231,7 @@ def hotplug(act):
         act.ask(virtio1=unused[0] if unused else f"{act.storage()}:0.004")
 
 
-@operation(1, f"PUT {VM}/unlink")
+@operation(1, f"PUT {VM}/unlink", after=("hotplug",))
 def free_unused(act):
     unused = [name for name in act.get(f"{VM}/config") if name.startswith("unused")]
     if not unused:
@@ -242,7 +255,7 @@ def back_up(act):
             stopwait=int(shuts_down))
 
 
-@operation(3, "POST /nodes/{node}/qemu")
+@operation(3, "POST /nodes/{node}/qemu", after=("back_up",))
 def restore_in_place(act):
     archive = act.archive(act.vm.vmid)
     act.event.rewinds = act.event.restarts = True
@@ -250,18 +263,18 @@ def restore_in_place(act):
     act.ask(vmid=act.vm.vmid, archive=archive, force=1, storage=act.storage())
 
 
-@operation(2, "POST /nodes/{node}/qemu", allowed="never")
+@operation(2, "POST /nodes/{node}/qemu", allowed="never", after=("back_up",))
 def restore_as_new(act):
     archive = act.archive(act.vm.vmid)
     act.ask(vmid=act.new_vm(), archive=archive, unique=1, storage=act.storage())
 
 
-@operation(1, f"PUT {VOLUME}")
+@operation(1, f"PUT {VOLUME}", after=("back_up",))
 def protect_archive(act):
     act.ask({"storage": "backups", "volume": act.archive(act.vm.vmid)}, protected=act.dice.randrange(2), notes="drawn")
 
 
-@operation(1, "DELETE /nodes/{node}/storage/{storage}/prunebackups")
+@operation(1, "DELETE /nodes/{node}/storage/{storage}/prunebackups", after=("back_up",))
 def prune(act):
     act.archive(act.vm.vmid)
     act.ask({"storage": "backups"}, vmid=act.vm.vmid, prune__backups="keep-last=1")
@@ -274,7 +287,7 @@ def replication_job(act):
     return jobs[0]
 
 
-@operation(4, "POST /nodes/{node}/replication/{id}/schedule_now", allowed="always")
+@operation(4, "POST /nodes/{node}/replication/{id}/schedule_now", allowed="always", after=("replication", "change_replication"))
 def replicate(act):
     act.ask({"id": replication_job(act)})
 
@@ -304,13 +317,14 @@ def toggle_ha(act):
         act.ask(sid=sid, state="started")
 
 
-@operation(2, "PUT /cluster/ha/resources/{sid}", allowed="never")
+@operation(2, "PUT /cluster/ha/resources/{sid}", allowed="never", after=("ha",))
 def set_ha_options(act):
     options = [{"failback": 0}, {"failback": 1}, {"storage-loss": "relocate"}, {"network-loss": "migrate"}]
     act.ask({"sid": f"vm:{act.vm.vmid}"}, **act.dice.choice(options))
 
 
-@operation(3, "POST /cluster/ha/resources/{sid}/migrate", "POST /cluster/ha/resources/{sid}/relocate", allowed="never")
+@operation(3, "POST /cluster/ha/resources/{sid}/migrate", "POST /cluster/ha/resources/{sid}/relocate", allowed="never",
+           after=("ha",))
 def move_by_ha(act):
     route = act.dice.choice(act.function.routes)
     act.event.restarts = route.endswith("relocate")
@@ -391,7 +405,8 @@ def restart_service(act):
     act.ask({"service": act.dice.choice(services)})
 
 
-@operation(3, f"PUT {VM}/config", f"DELETE {VOLUME}", "POST /nodes/{node}/qemu", f"POST {VOLUME}", allowed="never")
+@operation(3, f"PUT {VM}/config", f"DELETE {VOLUME}", "POST /nodes/{node}/qemu", f"POST {VOLUME}",
+           f"POST {VM}/config", allowed="never", after=("owned",))
 def take_foreign_data(act):
     """The limited user asks for the disk or an archive of a VM that is not theirs."""
     other = act.other_vm()
@@ -404,7 +419,7 @@ def take_foreign_data(act):
     if way == 0:
         act.ask(virtio2=volume)
     elif way == 1:
-        act.ask(virtio2=f"shared:0,import-from={volume}")
+        act.change(act.function.routes[4], virtio2=f"shared:0,import-from={volume}")
     elif way == 2:
         act.change(act.function.routes[1], names)
     elif way == 3:

@@ -1,11 +1,13 @@
 """Draws a set-up and its rounds from a seed. A plan is JSON, and does not depend on what happens when it runs."""
+import collections
 import random
 
 from faults import FAULTS
-from model import CLONE_VMIDS, FIRST_VMID
+from model import CLONE_VMIDS, FILE_STORAGES, FIRST_VMID
 from operations import OPERATIONS
 
 OPERATIONS_WITHIN_S = 10
+MAKES_VM = ("clone", "create", "restore_as_new")
 
 
 def draw_vm(dice, number, setup):
@@ -17,7 +19,7 @@ def draw_vm(dice, number, setup):
         "vmid": FIRST_VMID + number,
         "node": f"node{dice.randrange(setup['nodes']) + 1}",
         "storage": storage,
-        "format": dice.choice(["raw", "qcow2", "qcow2"]) if storage in ("shared", "local", "nfs") else "raw",
+        "format": dice.choice(["raw", "qcow2", "qcow2"]) if storage in FILE_STORAGES else "raw",
         "ha": dice.random() < 0.65,
         "replication": dice.choice([None, "scheduled", "scheduled", "sync"]) if is_local else None,
         "tpm": dice.random() < 0.15 and storage in ("shared", "local", "btrfs"),
@@ -41,14 +43,21 @@ def draw_from(dice, table):
     return dice.choices(names, [table[name].weight for name in names])[0]
 
 
-def draw_round(dice, setup):
+def draw_operation(dice, setup, past, at):
+    """PAST: the latest VMs of each operation, and the VMs that have each option of the set-up."""
+    name = draw_from(dice, OPERATIONS)
     vmids = [vm["vmid"] for vm in setup["vms"]] * 3 + list(CLONE_VMIDS)
-    operations = [{"at": round(dice.uniform(0, OPERATIONS_WITHIN_S), 2), "operation": draw_from(dice, OPERATIONS),
-                   "vm": dice.choice(vmids), "user": dice.choice(["root", "root", "root", "limited"]),
-                   "pick": dice.randrange(10000)} for _ in range(dice.randint(6, 12))]
-    for step in operations:
-        if step["operation"] == "take_foreign_data":
-            step["user"] = "limited"
+    suitable = [vmid for key in OPERATIONS[name].after for vmid in past[key]]
+    vmid = dice.choice(suitable if suitable and dice.random() < 0.85 else vmids)
+    is_limited = name == "take_foreign_data" or dice.random() < (0.4 if vmid in past["owned"] else 0.1)
+    past[name] = [*past[name][-2:], dice.choice(CLONE_VMIDS) if name in MAKES_VM else vmid]
+    return {"at": at, "operation": name, "vm": vmid, "user": "limited" if is_limited else "root",
+            "pick": dice.randrange(10000)}
+
+
+def draw_round(dice, setup, past):
+    times = sorted(round(dice.uniform(0, OPERATIONS_WITHIN_S), 2) for _ in range(dice.randint(8, 14)))
+    operations = [draw_operation(dice, setup, past, at) for at in times]
     faults = []
     for _ in range(dice.choice([0, 1, 1, 1, 1, 2, 2])):
         name = draw_from(dice, FAULTS)
@@ -63,7 +72,9 @@ def draw_round(dice, setup):
 def draw(seed, rounds):
     dice = random.Random(seed)
     setup = draw_setup(dice)
-    return {"seed": seed, "setup": setup, "rounds": [draw_round(dice, setup) for _ in range(rounds)]}
+    past = collections.defaultdict(list, {option: [vm["vmid"] for vm in setup["vms"] if vm[option]]
+                                          for option in ("ha", "replication", "owned")})
+    return {"seed": seed, "setup": setup, "rounds": [draw_round(dice, setup, past) for _ in range(rounds)]}
 
 
 def shorten(plan, still_fails):

@@ -76,11 +76,7 @@ def compare_with_outside(world, vmid, facts):
 def look(world):
     """Returns the facts of all VMs, the problems, and the VMs that need an administrator with the event that says so."""
     cluster = world.cluster
-    nodes = cluster.status()["nodes"]
-    for node in nodes:
-        if node["power"] == "off":  # a fence device has switched it off after its fault had ended
-            cluster.lab("power", "on", node["node"], check=False)
-    unwell = [node["node"] for node in nodes if not (node["member"] and node["quorate"])]
+    unwell = [node["node"] for node in cluster.status()["nodes"] if not (node["member"] and node["quorate"])]
     if unwell:
         return {}, [(2, f"{unwell} are not in the cluster")], {}
     problems, seen, stuck = [], {}, {}
@@ -133,6 +129,9 @@ def settle(world):
     deadline, before = time.monotonic() + SETTLE_S, None
     while True:
         try:
+            for node in world.cluster.status()["nodes"]:
+                if node["power"] == "off":  # a fence device has switched it off after its fault had ended
+                    world.cluster.lab("power", "on", node["node"], check=False)
             result = ({}, [(2, "the rolling update still runs")], {}) if end_planned_work(world) else look(world)
         except (Refused, Unknown) as error:
             result = {}, [(2, f"the API fails: {error}")], {}

@@ -44,7 +44,7 @@ def linux_options(cluster):
     line = "console=ttyS0 quiet cryptomgr.notests mitigations=off nokaslr hb=/dev/vda period=250 qga=1"
     # The uneven size of the memory is explained at guest_boot in tests/lab/lib.sh.
     return {"memory": 128, "cpu": "Nehalem", "agent": 1,
-            "args": f'-kernel {image}/vmlinuz -initrd {image}/initrd.img -append "{line}" -m 134225920B'}
+            "args": f'-kernel {image}/vmlinuz -initrd {image}/initrd-qga.img -append "{line}" -m 134225920B'}
 
 
 def start_witness(cluster):

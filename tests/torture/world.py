@@ -114,6 +114,10 @@ class World:
             was_paused = vm.seen.get("power") == "paused" or any(other.name == "pause" for other in same_vm)
             if fact == "power" and value == "running" and was_paused and event.name != "resume":
                 vm.allow(fact, "paused")
+            # HA stops a VM after the request has returned, so a pause or resume may come first.
+            is_ha = vm.seen.get("ha") or vm.may_be("ha", True)
+            if event.name in ("pause", "resume") and is_ha and any(other.name == "stop" for other in same_vm):
+                vm.allow(fact, "stopped")
 
     def disturb(self, step):
         dice = random.Random(f"{step['pick']} {step['fault']} {step['seconds']}")
