@@ -41,7 +41,9 @@ within 20 offset_is node1 "$master" $((-2 * year))
 ok "a node with a wrong clock measures the others against cluster time"
 soon 20 "*node1: the clock is 7[12]??.? s behind cluster time*" "pvecm status names the clock" on node5 pvecm status
 
-same "$(ticket_status node4 node2 0) $(ticket_status node4 node2 100) $(ticket_status node4 node2 -100)" "200 401 401" \
+sender=node4 # with a right clock
+[ "$master" != node4 ] || sender=node5
+same "$(for age in 0 100 -100; do ticket_status "$sender" node2 "$age"; echo; done | xargs)" "200 401 401" \
     "a ticket without a boot is accepted only at its time"
 [ "$(on "$master" pvesh get /nodes/node2/time --output-format json | jq .time)" -gt $((EPOCHSECONDS + 19 * year)) ]
 ok "calls between nodes work, and a node's time is that of its own clock"

@@ -43,7 +43,7 @@ same "$(sync_session node1)" "$session" "neither they nor restarts of other daem
 # --- operations ----------------------------------------------------------------------------------
 resyncs node1 "a resize" on node1 qm resize 100 virtio0 +64M
 resyncs node1 "a disk is plugged in" on node1 qm set 100 --virtio2 local:1
-on node1 pvesr update 100-1 --rate 0.05 && on node1 pvesr schedule-now 100-1
+on node1 pvesr update 100-1 --rate 1 && on node1 pvesr schedule-now 100-1
 within 60 on node1 pgrep -f 'pvesr run 100-1'
 ok "the scheduled job runs"
 resyncs node1 "the disk is unplugged meanwhile" on node1 qm set 100 --delete virtio2
