@@ -287,7 +287,8 @@ def replication_job(act):
     return jobs[0]
 
 
-@operation(4, "POST /nodes/{node}/replication/{id}/schedule_now", allowed="always", after=("replication", "change_replication"))
+@operation(4, "POST /nodes/{node}/replication/{id}/schedule_now", allowed="always",
+           after=("replication", "change_replication"))
 def replicate(act):
     act.ask({"id": replication_job(act)})
 
