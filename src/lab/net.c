@@ -274,7 +274,7 @@ lab_net_ports_down(int control, int node)
 {
     for (int link = 0; link < LAB_LINKS; link++) {
         char port[IFNAMSIZ], ignored[4096];
-        snprintf(port, sizeof port, "node%d.%d", node, link);
+        g_snprintf(port, sizeof port, "node%d.%d", node, link);
         send_port_state(control, port, false);
         while (recv(control, ignored, sizeof ignored, MSG_DONTWAIT) > 0) {
             /* errors for ports that are not there */
