@@ -452,11 +452,25 @@ tell_qemu(const GuestCall *call, const char *command, GError **error)
     return qmp != NULL && qmp_do(qmp, command, NULL, QMP_COMMAND_MS, error);
 }
 
+/* A reset leaves a halted QEMU in the state "prelaunch", in which it looks like an unfinished
+ * start. Only `cont` leaves that state. */
 bool
 guest_reset(const GuestCall *call, GError **error)
 {
-    return check_lock(call, error) && guest_check_recorded(call->cfs, call->vmid, error)
-           && tell_qemu(call, "system_reset", error);
+    if (!check_lock(call, error) || !guest_check_recorded(call->cfs, call->vmid, error)) {
+        return false;
+    }
+    g_autoptr(Qmp) qmp = qmp_connect(call->vmid, QMP_CONNECT_MS, error);
+    g_autofree char *before = qmp != NULL ? qmp_status(qmp, QMP_COMMAND_MS, error) : NULL;
+
+    if (before == NULL || !qmp_do(qmp, "system_reset", NULL, QMP_COMMAND_MS, error)) {
+        return false;
+    }
+    if (strcmp(before, "running") == 0 || guest_still_is_noted(call->vmid)) {
+        return true; /* an operation that has paused it will resume it */
+    }
+    return qmp_do(qmp, "cont", NULL, QMP_COMMAND_MS, error)
+           && (strcmp(before, "paused") != 0 || qmp_do(qmp, "stop", NULL, QMP_COMMAND_MS, error));
 }
 
 static bool

@@ -58,6 +58,7 @@ bool guest_shutdown(const GuestCall *call, bool force_stop, GError **error);
  * guest, which its manager starts again. */
 bool guest_reboot(const GuestCall *call, GError **error);
 
+/** guest_reset: a paused VM stays paused; one that has halted for another reason boots. */
 bool guest_reset(const GuestCall *call, GError **error);
 
 /** guest_pause, guest_resume: stop the CPUs, let them run; resume also wakes a guest that sleeps,

@@ -52,7 +52,11 @@ isnt "$(on node1 qm config 100)" "*onboot*"         "and only that"
 on node1 qm suspend 100 && on node1 qm snapshot 100 paused --vmstate 1 && on node1 qm delsnapshot 100 paused
 ok "a paused VM gets a snapshot with memory, which is deleted"
 is "$(on node1 qm status 100 --verbose)" "*qmpstatus: paused*" "it is still paused"
-on node1 qm resume 100 && within 60 guest_beats 100; ok "and can be resumed"
+on node1 qm reset 100
+is "$(on node1 qm status 100 --verbose)" "*qmpstatus: paused*" "also after a reset"
+on node1 qm resume 100 && within 120 guest_beats 100; ok "and can be resumed"
+isnt "$(guest_boot_id 100)" "$boot"                 "it has booted again"
+boot=$(guest_boot_id 100)
 
 # --- a command that dies in the middle ------------------------------------------------------------
 has_no_lock() { ! on node1 qm config 100 | grep -q ^lock; }

@@ -124,7 +124,7 @@ is "$(no_move=$(on node2 ha-manager migrate 100 node3 2>&1) || echo "$no_move")"
 on node3 sed -i 's,^device=.*,device=/run/lab/watchdog,' /etc/quorate/quorate.conf
 lab daemon restart node3 watchdogd
 soon 60 "*vm:100 is recovered from node1 on node*" "history tells that it was recovered, and from where" on node2 ha-manager history vm:100
-soon 60 "*service-recovered*" "so does explain" on node2 ha-manager explain vm:100
+soon 60 "*vm:100 is recovered from node1 on node*" "so does explain" on node2 ha-manager explain vm:100
 timeline() { on node2 pvesh get /cluster/ha/timeline --output-format json | holds '.[0] | .node == "node1" and .phase == "done" and .seen_s <= .begin_s and .seen_s > .begin_s - 60
     and any(.services[]; .sid == "vm:100" and .to == "node2" and .cause == "only-node" and .started_s >= .placed_s)'; }
 within 60 timeline; ok "the timeline shows who was lost and when, where its guest went and why, and that it runs"

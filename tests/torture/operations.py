@@ -436,5 +436,6 @@ def is_entitled(act):
 
 def says_outcome_is_open(error):
     """An error that does not claim that nothing has changed."""
-    words = ("unknown", "may still", "may have", "interrupted", "received signal", "with problems", "did not answer")
+    words = ("unknown", "may still", "may have", "interrupted", "received signal", "with problems", "did not answer",
+             "ended without result")
     return not isinstance(error, Refused) or any(word in str(error) for word in words)
