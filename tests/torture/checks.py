@@ -43,7 +43,7 @@ class Checks:
             found += self.notified(expected)
         for vmid, facts in seen.items():
             world.vms[vmid].settle(facts)
-        world.updating = False
+        world.updating, world.violations = False, []
         return found
 
     def overlaps(self):
