@@ -12,6 +12,8 @@ from setup import until_done
 
 CLOCK_SLACK_S = 2
 NOTIFIED_WITHIN_S = 45
+STALL_S = 8
+HARMLESS_FAULTS = ("clock", "one_link")
 DAEMON = re.compile(r"quorate-(cfsd|crmd|lrmd|apid|proxyd|schedd|netd|watchdo)")
 
 
@@ -36,7 +38,7 @@ class Checks:
             seen, problems, stuck = settle.settle(world)
             problems += [(2, f"VM {vmid} cannot be repaired after {kind}") for vmid, kind in stuck.items()]
         world.log("settled" if not problems else "not settled")
-        found = [*world.violations, *self.overlaps(), *self.guests(), *self.packets(), *problems]
+        found = [*world.violations, *self.overlaps(), *self.guests(), *self.packets(), *self.failures(), *problems]
         if not problems:
             for check in (self.files, self.restores, self.leftovers, self.growth):
                 found += check()
@@ -75,12 +77,31 @@ class Checks:
                     yield 1, f"VM {vmid} on {after.node} found a block that it had not written there, at {after.newest}"
                 if after.boot != before.boot and not vm.may_boot:
                     yield 3, f"VM {vmid} was restarted ({before.node} to {after.node}) without a fault of its own"
+                if after.time - before.time > STALL_S and before.time > self.world.round_began and not self.may_stall(vm):
+                    yield 3, f"VM {vmid} made no progress for {after.time - before.time:.0f} s without a fault of its own"
                 kept = after.newest if after.boot == before.boot or after.found is None else after.found
                 if kept < before.newest and not vm.may_rewind:
                     yield from self.judge_loss(vmid, reports, before, kept, losses.get(vmid))
             if len(reports) > vm.checked_reports and self.observers.executes_on(vmid, time.monotonic() - settle.SILENT_S):
                 vm.may_boot = vm.may_rewind = False
             vm.checked_reports = len(reports)
+
+    def may_stall(self, vm):
+        """After an operation on it, a fault of one of its nodes, or faults that leave no healthy majority."""
+        events = [event for event in self.world.events if event.outcome != "refused"]
+        faulty = {node for event in events if event.outcome == "fault" for node in event.nodes}
+        return (vm.may_boot or any(event.vmid == vm.vmid or event.name == "cpu_load" for event in events)
+                or faulty & settle.nodes_of(self.world, vm) or 2 * len(faulty) >= len(self.cluster.nodes))
+
+    def failures(self):
+        """An operation that has begun its work needs a cause to fail."""
+        for event in self.world.events:
+            causes = [other for other in self.world.events if other is not event and other.began < event.ended and (
+                other.name not in HARMLESS_FAULTS if other.outcome == "fault" else
+                other.vmid == event.vmid or other.name in ("restart_service", "rolling_update"))]
+            if not causes and re.search("migration problems|ended without result", event.problem) and (
+                    "clock" not in event.problem):
+                yield 4, f"{event.name} of VM {event.vmid} failed without a cause: {event.problem}"
 
     def judge_loss(self, vmid, reports, last, kept, stated_s):
         lost = itertools.takewhile(lambda report: report.newest > kept, reversed(reports[:reports.index(last) + 1]))
@@ -109,7 +130,7 @@ class Checks:
         acknowledged = dict(self.observers.files)
         for node in self.cluster.nodes:
             # The node's own write comes after all that was acknowledged anywhere.
-            script = 'mkdir -p "../$0" && rmdir "../$0" && grep -r . .'
+            script = 'mkdir -p "../$0" && rmdir "../$0" && grep -ro "^[0-9]*" .'
             text = until_done(self.cluster.on, node, "sh", "-c", f"cd /etc/pve/torture && {script}", f"caught-up-{node}")
             stored = {name.removeprefix("./"): int(number) for name, number in re.findall(r"(.*):(\d+)", text)}
             for name, number in acknowledged.items():

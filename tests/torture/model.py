@@ -4,6 +4,7 @@ import re
 import time
 
 FIRST_VMID, CLONE_VMIDS, SCRATCH_VMID = 101, (151, 152), 199
+HOOK = "shared:snippets/hook"
 FILE_STORAGES = ("shared", "local", "nfs")
 
 
@@ -19,6 +20,7 @@ class Event:
     restarts: bool = False  # the guest, or those on its nodes, may boot again
     rewinds: bool = False  # the disk may go back to an earlier state
     outcome: str = ""  # of an operation: "ok", "refused", "failed" (its task) or "unknown"
+    problem: str = ""
     began: float = dataclasses.field(default_factory=time.monotonic)
     ended: float | None = None
 
@@ -61,7 +63,7 @@ class Vm:
         self.facts = {fact: {value} for fact, value in facts.items()}
 
 
-CONFIG_FACTS = ("storage", "size", "virtio1", "net1", "description")
+CONFIG_FACTS = ("storage", "size", "virtio1", "net1", "description", "hookscript")
 SNAPSHOTS = ("a", "b")
 
 
@@ -73,4 +75,4 @@ def facts_of(node, config, snapshots, is_ha):
     size = re.search(r"size=(\w+)", disk)
     return facts | {"storage": disk.partition(":")[0], "size": size and size[1],
                     "description": (config or {}).get("description", "").strip(),
-                    "virtio1": "virtio1" in (config or {}), "net1": "net1" in (config or {})}
+                    **{key: key in (config or {}) for key in ("virtio1", "net1", "hookscript")}}

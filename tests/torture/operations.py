@@ -1,11 +1,15 @@
 """What administrators and a limited user do. Each operation says what it expects before it asks for it."""
 import contextlib
+import json
+import pathlib
+import re
 import time
 
-from cluster import Refused
-from model import CLONE_VMIDS, CONFIG_FACTS, FILE_STORAGES, SNAPSHOTS
+from cluster import Refused, Unknown
+from model import CLONE_VMIDS, CONFIG_FACTS, FILE_STORAGES, HOOK, SNAPSHOTS
 
 OPERATIONS = {}
+API = json.loads((pathlib.Path(__file__).parent / "../../docs/reference/openapi.json").read_text())["paths"]
 VM = "/nodes/{node}/qemu/{vmid}"
 VOLUME = "/nodes/{node}/storage/{storage}/content/{volume}"
 ANY_CONFIG = dict.fromkeys(CONFIG_FACTS, ...)
@@ -34,7 +38,7 @@ class Act:
     """One run of an operation."""
 
     def __init__(self, world, step, dice, event):
-        self.world, self.dice, self.event = world, dice, event
+        self.world, self.step, self.dice, self.event = world, step, dice, event
         self.function = OPERATIONS[step["operation"]]
         self.user = step["user"]
         self.vm = world.vms[step["vm"]]
@@ -60,6 +64,22 @@ class Act:
 
     def ask(self, names=None, /, **parameters):
         return self.change(self.function.routes[0], names, **parameters)
+
+    def first(self, name):
+        """Mostly does the operation NAME on the same VM first, as an administrator would."""
+        if self.dice.random() < 0.8:
+            self.world.operate(self.step | {"operation": name, "vm": self.event.vmid})
+
+    def stop_first(self):
+        def is_stopped():
+            path = f"/nodes/{self.world.node_of(self.event.vmid)}/qemu/{self.event.vmid}/status/current"
+            return self.world.cluster.get(path)["status"] == "stopped"
+
+        if is_entitled(self) and not is_stopped():
+            self.first("stop")
+            deadline = time.monotonic() + 4  # HA stops it after the request has returned
+            while not is_stopped() and time.monotonic() < deadline:
+                time.sleep(0.5)
 
     def storage(self):
         return self.dice.choice([name for name in self.world.setup["storages"] if name != "iscsi"])
@@ -129,7 +149,10 @@ def reset(act):
 @operation(14, f"POST {VM}/migrate")
 def migrate(act):
     act.expect(node=act.target)
-    act.ask(target=act.target, online=1, with__local__disks=1, **act.dice.choice([{}, {"bwlimit": 2048}]))
+    options = act.dice.choice([{}, {"bwlimit": 2048}])
+    if act.user == "root" and act.dice.random() < 0.3:
+        options["force"] = 1  # also to a node without a replica
+    act.ask(target=act.target, online=1, with__local__disks=1, **options)
 
 
 @operation(6, f"POST {VM}/snapshot")
@@ -156,6 +179,8 @@ def delete_snapshot(act):
 @operation(4, f"POST {VM}/snapshot/{{snapname}}/rollback", after=("snapshot",))
 def roll_back(act):
     name = existing_snapshot(act)
+    if act.vm.seen.get("ha"):
+        act.stop_first()
     act.event.restarts = act.event.rewinds = True
     act.expect(power=..., **ANY_CONFIG)
     act.ask({"snapname": name}, start=1)
@@ -185,6 +210,7 @@ def destroy(act):
     if node is None:
         raise NotPossible
     act.event.vmid = vmid
+    act.stop_first()
     act.expect(exists=False, ha=False, node=..., power="stopped", **ANY_CONFIG, **ANY_SNAPSHOTS)
     act.ask({"node": node, "vmid": vmid}, purge=1)
 
@@ -196,6 +222,7 @@ def make_template(act):
     if node is None:
         raise NotPossible
     act.event.vmid = vmid
+    act.stop_first()
     act.ask({"node": node, "vmid": vmid})
 
 
@@ -246,6 +273,13 @@ def describe(act):
     act.ask(description=text)
 
 
+@operation(2, f"PUT {VM}/config", allowed="never", after=("back_up",))
+def toggle_hook(act):
+    has_hook = "hookscript" in act.get(f"{VM}/config")
+    act.expect(hookscript=not has_hook)
+    act.ask(**({"delete": "hookscript"} if has_hook else {"hookscript": HOOK}))
+
+
 @operation(7, "POST /nodes/{node}/vzdump")
 def back_up(act):
     mode = act.dice.choice(["snapshot", "snapshot", "suspend", "stop"])
@@ -258,9 +292,13 @@ def back_up(act):
 @operation(3, "POST /nodes/{node}/qemu", after=("back_up",))
 def restore_in_place(act):
     archive = act.archive(act.vm.vmid)
+    act.stop_first()
     act.event.rewinds = act.event.restarts = True
     act.expect(**ANY_CONFIG, **ANY_SNAPSHOTS)
+    if act.user != "root":
+        del act.event.effects["hookscript"]  # only root may change it
     act.ask(vmid=act.vm.vmid, archive=archive, force=1, storage=act.storage())
+    act.first("start")
 
 
 @operation(2, "POST /nodes/{node}/qemu", allowed="never", after=("back_up",))
@@ -294,7 +332,7 @@ def replicate(act):
 
 
 @operation(3, "PUT /cluster/replication/{id}", "POST /cluster/replication", "DELETE /cluster/replication/{id}",
-           allowed="always")
+           allowed="always", after=("replication", "move_disk"))
 def change_replication(act):
     try:
         job = replication_job(act)
@@ -427,6 +465,31 @@ def take_foreign_data(act):
         act.change(act.function.routes[3], names, target=f"shared:{act.vm.vmid}/vm-{act.vm.vmid}-disk-9.raw")
     else:
         act.change(act.function.routes[2], vmid=act.vm.vmid, archive=act.archive(other.vmid), force=1)
+
+
+def readable_paths(act):
+    for route, methods in API.items():
+        if "get" not in methods or route in ("/cluster/events", "/openapi"):  # endless, and large
+            continue
+        if not any(parameter.get("required") and parameter["name"] not in ("node", "vmid", "storage")
+                   for parameter in methods["get"].get("parameters", [])):
+            for storage in ["backups", *act.world.setup["storages"]] if "{storage}" in route else [None]:
+                yield route.format(node=act.node, vmid=act.vm.vmid, storage=storage)
+
+
+@operation(3, allowed="always")
+def browse(act):
+    """Reads a sample of the API. The limited user must not learn of the disks and archives of others."""
+    deadline = time.monotonic() + 8
+    for path in act.dice.sample(list(readable_paths(act)), 70):
+        with contextlib.suppress(Refused, Unknown):
+            answer = json.dumps(act.world.cluster.call(act.via, "GET", path, act.user))
+            foreign = [name for name, vmid in re.findall(r"((?:vm|vzdump-qemu)-(1\d\d)-[\w.-]+)", answer)
+                       if int(vmid) in act.world.vms and not act.world.vms[int(vmid)].setup.get("owned")]
+            if foreign and act.user != "root" and not path.endswith(("/tasks", "/log")):  # they repeat the user's requests
+                act.world.violations.append((6, f"GET {path} shows {foreign[0]} to the limited user"))
+        if time.monotonic() > deadline:
+            break
 
 
 def is_entitled(act):

@@ -7,6 +7,7 @@ from model import CLONE_VMIDS, FILE_STORAGES, FIRST_VMID
 from operations import OPERATIONS
 
 OPERATIONS_WITHIN_S = 10
+LIMITED_SHARE = {"take_foreign_data": 1, "browse": 0.7}
 MAKES_VM = ("clone", "create", "restore_as_new")
 
 
@@ -27,6 +28,7 @@ def draw_vm(dice, number, setup):
         "firewall": dice.random() < 0.5,
         "bridge": dice.choice(["vmbr0", "vmbr0", "inner"]),
         "owned": dice.random() < 0.4,
+        "hook": dice.random() < 0.25,
     }
 
 
@@ -35,21 +37,23 @@ def draw_setup(dice):
     network = dice.choice([[], ["nfs"], ["nfs"], ["iscsi"], ["rbd"]])
     setup["storages"] = ["shared", "local", *dice.choice([[], ["btrfs"], ["zfs"]]), *network]
     setup["vms"] = [draw_vm(dice, number, setup) for number in range(dice.randint(4, 6))]
+    # Swarm testing: a seed that repeats a few operations and faults reaches combinations that an even mix misses.
+    setup["emphasis"] = {name: dice.choice([0.5, 1, 1, 1, 4]) for name in sorted(OPERATIONS | FAULTS)}
     return setup
 
 
-def draw_from(dice, table):
+def draw_from(dice, setup, table):
     names = sorted(table)
-    return dice.choices(names, [table[name].weight for name in names])[0]
+    return dice.choices(names, [table[name].weight * setup["emphasis"][name] for name in names])[0]
 
 
 def draw_operation(dice, setup, past, at):
     """PAST: the latest VMs of each operation, and the VMs that have each option of the set-up."""
-    name = draw_from(dice, OPERATIONS)
+    name = draw_from(dice, setup, OPERATIONS)
     vmids = [vm["vmid"] for vm in setup["vms"]] * 3 + list(CLONE_VMIDS)
     suitable = [vmid for key in OPERATIONS[name].after for vmid in past[key]]
     vmid = dice.choice(suitable if suitable and dice.random() < 0.85 else vmids)
-    is_limited = name == "take_foreign_data" or dice.random() < (0.4 if vmid in past["owned"] else 0.1)
+    is_limited = dice.random() < LIMITED_SHARE.get(name, 0.4 if vmid in past["owned"] else 0.1)
     past[name] = [*past[name][-2:], dice.choice(CLONE_VMIDS) if name in MAKES_VM else vmid]
     return {"at": at, "operation": name, "vm": vmid, "user": "limited" if is_limited else "root",
             "pick": dice.randrange(10000)}
@@ -60,12 +64,13 @@ def draw_round(dice, setup, past):
     operations = [draw_operation(dice, setup, past, at) for at in times]
     faults = []
     for _ in range(dice.choice([0, 1, 1, 1, 1, 2, 2])):
-        name = draw_from(dice, FAULTS)
+        name = draw_from(dice, setup, FAULTS)
         near = dice.choices(operations, [OPERATIONS[step["operation"]].weight for step in operations])[0]
         delay_s = dice.expovariate(2.5) if dice.random() < 0.8 else dice.uniform(0, 5)
+        seconds = dice.uniform(*FAULTS[name].seconds) * (3 if dice.random() < 0.08 else 1)
         faults.append({"at": round(near["at"] + delay_s, 2), "fault": name, "vm": near["vm"], "pick": near["pick"],
                        "where": dice.choice(["vm", "vm", "vm", "target", "master"]),
-                       "seconds": round(dice.uniform(*FAULTS[name].seconds), 1)})
+                       "seconds": round(seconds, 1)})
     return sorted(operations + faults, key=lambda step: step["at"])
 
 

@@ -27,7 +27,7 @@ def write_files(first):
         name = f"{socket.gethostname()}-{number % 8 if number % 20 else f'once-{number}'}"
         try:
             with open(f"/etc/pve/torture/{name}", "w") as file:
-                file.write(f"{number}\n")
+                file.write(f"{number}{' ' * (number * 7919 % 4000)}\n")  # some need several packets
             say("wrote", name, number)
         except OSError:
             pass  # refused or unknown, so it does not count

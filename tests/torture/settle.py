@@ -10,12 +10,17 @@ SILENT_S = 2.5  # a guest that executes reports more often
 HA_AT_REST = ("started", "stopped", "disabled", "ignored", "error")
 
 
+def nodes_of(world, vm):
+    """Where the VM has been in this round."""
+    since_ms = world.round_began * 1000
+    return {vm.seen.get("node"), world.places.get(vm.vmid),
+            *(process["node"] for process in world.observers.processes
+              if process["vmid"] == vm.vmid and (process["end_ms"] or since_ms) >= since_ms)}
+
+
 def harm_to(world, vm):
     """The faults of this round that have hit the VM's own node, storage or QEMU."""
-    since_ms = world.round_began * 1000
-    nodes = {vm.seen.get("node"), world.places.get(vm.vmid)}
-    nodes |= {process["node"] for process in world.observers.processes
-              if process["vmid"] == vm.vmid and (process["end_ms"] or since_ms) >= since_ms}
+    nodes = nodes_of(world, vm)
     storages = {vm.seen.get("storage"), *vm.facts.get("storage", world.setup["storages"])}
     if vm.may_be("virtio1", True) or vm.setup.get("tpm") or any(vm.may_be(f"snapshot:{name}", True) for name in "ab"):
         storages |= set(world.setup["storages"])  # its other volumes may be anywhere

@@ -4,9 +4,13 @@ import subprocess
 import time
 
 from cluster import Refused, Unknown
+from model import HOOK
 
 SYSTEM_DISK_MIB = 512
 LUN_NAME = "iscsi:0.0.{0}.lun{0}"
+HOOK_SCRIPT = """#!/bin/sh
+[ "$2" != post-start ] || setsid -f sleep 600 < /dev/null > /dev/null 2>&1
+"""
 
 
 def until_done(function, *arguments, **parameters):
@@ -36,6 +40,8 @@ def vm_options(vm):
                "net0": f"virtio,bridge={vm.get('bridge', 'vmbr0')},firewall={int(vm.get('firewall', False))}"}
     if vm.get("tpm"):
         options["tpmstate0"] = f"{vm['storage']}:1,version=v2.0"
+    if vm.get("hook"):
+        options["hookscript"] = HOOK
     return options
 
 
@@ -96,7 +102,9 @@ def build(world):
         world.witness, token = start_witness(cluster)
         until_done(cluster.on, "node1", "pvecm", "qdevice", "setup", token)
     build_boot_sector(cluster.directory / "shared/records.raw")
-    cluster.on("node1", "mkdir", "/etc/pve/torture", "/mnt/shared/backups")
+    cluster.on("node1", "mkdir", "-p", "/etc/pve/torture", "/mnt/shared/backups", "/mnt/shared/snippets")
+    (cluster.directory / "shared/snippets/hook").write_text(HOOK_SCRIPT)
+    (cluster.directory / "shared/snippets/hook").chmod(0o755)
     root("POST", "/storage", storage="backups", type="dir", path="/mnt/shared/backups", shared=1, content="backup",
          prune__backups="keep-last=2")
     peers = ",".join(f"10.77.0.{number + 1}" for number in range(setup["nodes"]))

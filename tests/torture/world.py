@@ -53,7 +53,7 @@ class World:
         line = f"{time.strftime('%T')} {time.monotonic() - self.began:7.2f} {text}"
         self.timeline.append(line)
         if self.verbose:
-            print(line, flush=True)
+            print(f"{line}\n", end="", flush=True)  # in one piece, since threads share the output
 
     def next_size_mib(self):
         return next(self.sizes)
@@ -82,7 +82,6 @@ class World:
             return
         event.nodes = (act.node,)
         self.events.append(event)
-        problem = None
         try:
             act.function(act)
             event.outcome = "ok"
@@ -90,10 +89,10 @@ class World:
             self.events.remove(event)
             return
         except (Refused, Unknown) as error:
-            problem = error
+            event.problem = str(error)
             event.outcome = "unknown" if says_outcome_is_open(error) else "refused" if error.status else "failed"
         event.ended = time.monotonic()
-        self.log(f"{event.name} {event.vmid}: {event.outcome} {problem or ''}")
+        self.log(f"{event.name} {event.vmid}: {event.outcome} {event.problem}")
         if event.outcome == "ok" and not is_entitled(act):
             self.violations.append((6, f"the limited user was allowed to {event.name} with VM {act.vm.vmid}"))
         with self.lock:
