@@ -19,5 +19,7 @@ bool monitor_check_replicas(const MonitorCluster *cluster,
 bool monitor_check_nodes(const MonitorCluster *cluster, NotifyFindings *findings);
 /* "paused/": VMs that a fault has paused */
 bool monitor_check_paused(const MonitorCluster *cluster, NotifyFindings *findings);
+/* "locked/": VMs that a failed task has left locked */
+bool monitor_check_locks(const MonitorCluster *cluster, NotifyFindings *findings);
 /* "certificate/" */
 bool monitor_check_certificates(const MonitorCluster *cluster, NotifyFindings *findings);

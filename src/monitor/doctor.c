@@ -67,6 +67,7 @@ remedy_of(const char *check)
     } remedies[] = {
         { "node-down",   "Check the node's power and network. Remove a node that is gone for good with: pvecm delnode NODE" },
         { "vm-paused",   "After an I/O error, free space on the VM's storage or repair it: the VM then resumes by itself. Otherwise reset the VM." },
+        { "vm-locked",   "Check the VM's last task. Repeat an interrupted rollback; otherwise run: qm unlock VMID" },
         { "ha-error",    "Fix the cause that 'ha-manager explain' names, then set the resource to disabled, and back to started." },
         { "ha-held",     "'ha-manager explain' shows what the recovery waits for." },
         { "storage",     "Check the storage's server and the network to it: pvesm status" },
@@ -95,7 +96,7 @@ check_conditions(Doctor *doctor)
     static bool (*const checks[])(const MonitorCluster *, NotifyFindings *) = {
         monitor_check_nodes,        monitor_check_paused, monitor_check_ha,
         monitor_check_storages,     monitor_check_links,  monitor_check_replicas,
-        monitor_check_certificates,
+        monitor_check_certificates, monitor_check_locks,
     };
     g_autoptr(NotifyFindings) findings = notify_findings_new();
 

@@ -25,6 +25,7 @@ static const struct {
     { "link/", 2000, monitor_check_links },
     { "node/", 5000, monitor_check_nodes },
     { "paused/", 5000, monitor_check_paused },
+    { "locked/", 10000, monitor_check_locks },
     { "replica/", 2000, monitor_check_replicas },
     { "certificate/", 10000, monitor_check_certificates },
     { "redundancy", 10000, monitor_check_redundancy },

@@ -140,6 +140,20 @@ volume=$(node pvesm alloc local 999 vm-999-disk-0.raw 1M | sed "s/.*'\\(.*\\)'.*
 isnt "$(node pvesh delete "/nodes/node1/storage/local/content/$volume" --delay 20 --output-format json 2>&1)" "*UPID*" \
     "who waits for a removal hears of its end"
 
+# --- a lock that stays ----------------------------------------------------------------------------
+# The rollback must last until it is killed.
+sh 'cp /usr/bin/qemu-img /run/qemu-img && printf "%s\n" "#!/bin/sh" "[ \"\$1\" != snapshot ] || sleep 5" \
+    "exec /run/qemu-img \"\$@\"" > /run/slow && chmod +x /run/slow'
+node qm create 110 --memory 32 --virtio0 local:0.01,format=qcow2 && node qm snapshot 110 first
+node mount --bind /run/slow /usr/bin/qemu-img
+cut KILL qmrollback 'grep "^lock: rollback" /etc/pve/qemu-server/110.conf' 'qm rollback 110 first'
+node umount --lazy /usr/bin/qemu-img
+soon 30 "*VM 110*is locked (rollback)*" "pvecm doctor reports a rollback that was killed" sh 'pvecm doctor || true'
+notices() { node pvesh get /cluster/notifications/history --output-format json | jq -r '.[] | "\(.type) \(.title)"'; }
+soon 90 "*vm-locked VM 110*is locked*" "it is notified" notices
+node qm rollback 110 first;                         ok "the rollback is repeated"
+soon 60 "*VM 110 is no longer locked*" "which ends the condition" notices
+
 # --- with the node --------------------------------------------------------------------------------
 node qm set 100 --onboot 1 --startup order=1,up=10
 node qm set 104 --onboot 1 --startup order=2

@@ -32,17 +32,20 @@ class Checks:
     def after_round(self):
         world = self.world
         seen, problems, stuck = settle.settle(world)
-        expected = [(kind, vmid) for vmid, kind in stuck.items()]
+        unnotified = []
         if stuck and not problems:
+            unnotified = list(self.notified([(kind, vmid) for vmid, kind in stuck.items()]))
             settle.repair(world, stuck)
             seen, problems, stuck = settle.settle(world)
             problems += [(2, f"VM {vmid} cannot be repaired after {kind}") for vmid, kind in stuck.items()]
         world.log("settled" if not problems else "not settled")
-        found = [*world.violations, *self.overlaps(), *self.guests(), *self.packets(), *self.failures(), *problems]
+        found = [*world.violations, *self.overlaps(), *self.guests(), *self.packets(), *self.failures(), *problems,
+                 *unnotified]
         if not problems:
             for check in (self.files, self.restores, self.leftovers, self.growth):
                 found += check()
-            found += self.notified(expected)
+            found += self.notified(list(self.expected_notifications()))
+            found += self.job_runs_once()
         for vmid, facts in seen.items():
             world.vms[vmid].settle(facts)
         world.updating, world.violations = False, []
@@ -71,6 +74,7 @@ class Checks:
             mine = [event for event in self.world.events if event.vmid == vmid and event.outcome != "fault"]
             vm.may_rewind |= any(event.rewinds for event in mine)
             vm.may_boot |= any(event.restarts for event in mine) or bool(settle.harm_to(self.world, vm))
+            vm.stated_loss_s = max(vm.stated_loss_s, losses.get(vmid, 0))
             reports = list(self.observers.reports.get(vmid, []))
             for before, after in itertools.pairwise(reports[max(vm.checked_reports - 1, 0):]):
                 if after.wrong > (before.wrong if after.boot == before.boot else 0):
@@ -81,9 +85,9 @@ class Checks:
                     yield 3, f"VM {vmid} made no progress for {after.time - before.time:.0f} s without a fault of its own"
                 kept = after.newest if after.boot == before.boot or after.found is None else after.found
                 if kept < before.newest and not vm.may_rewind:
-                    yield from self.judge_loss(vmid, reports, before, kept, losses.get(vmid))
+                    yield from self.judge_loss(vmid, reports, before, kept, vm.stated_loss_s)
             if len(reports) > vm.checked_reports and self.observers.executes_on(vmid, time.monotonic() - settle.SILENT_S):
-                vm.may_boot = vm.may_rewind = False
+                vm.may_boot, vm.may_rewind, vm.stated_loss_s = False, False, 0
             vm.checked_reports = len(reports)
 
     def may_stall(self, vm):
@@ -99,7 +103,7 @@ class Checks:
             causes = [other for other in self.world.events if other is not event and other.began < event.ended and (
                 other.name not in HARMLESS_FAULTS if other.outcome == "fault" else
                 other.vmid == event.vmid or other.name in ("restart_service", "rolling_update"))]
-            if not causes and re.search("migration problems|ended without result", event.problem) and (
+            if not causes and re.search("migration (problems|aborted)|ended without result", event.problem) and (
                     "clock" not in event.problem):
                 yield 4, f"{event.name} of VM {event.vmid} failed without a cause: {event.problem}"
 
@@ -162,7 +166,10 @@ class Checks:
         return {node["node"]: pathlib.Path(f"/proc/{node['pid']}/root") for node in self.cluster.status()["nodes"]}
 
     def leftovers(self):
-        for line in self.cluster.lab("leftovers", check=False).splitlines():
+        for _ in range(4):  # a busy machine is slow to look
+            if "does not answer" not in (text := self.cluster.lab("leftovers", check=False)):
+                break
+        for line in text.splitlines():
             yield 5, f"left over: {line}"
         for node, root in self.roots().items():
             for path in (root / "sys/fs/cgroup/quorate.slice").glob("**/1[0-9][0-9]"):
@@ -223,21 +230,27 @@ class Checks:
         new, self.failovers = fenced - self.failovers, self.failovers | fenced
         return new
 
+    def new_notifications(self):
+        history = until_done(self.cluster.get, "/cluster/notifications/history")
+        return [row for row in history if row["id"] not in self.notifications]
+
     def notified(self, expected):
-        expected = [*expected, *self.expected_notifications()]
         deadline = time.monotonic() + NOTIFIED_WITHIN_S
-        while True:
-            history = until_done(self.cluster.get, "/cluster/notifications/history")
-            new = [row for row in history if row["id"] not in self.notifications]
-            missing = [(kind, vmid) for kind, vmid in expected if not any(
+        while expected:
+            new = self.new_notifications()
+            expected = [(kind, vmid) for kind, vmid in expected if not any(
                 row["type"] == kind and row["severity"] in ("warning", "error")
                 and str((row.get("fields") or {}).get("vmid", vmid)) in (str(vmid), "None") for row in new)]
-            if not missing or time.monotonic() > deadline:
+            if not expected or time.monotonic() > deadline:
                 break
             time.sleep(2)
-        self.notifications |= {row["id"] for row in new}
-        for kind, vmid in missing:
+        for kind, vmid in expected:
             yield 7, f"there is no notification of type {kind}" + (f" for VM {vmid}" if vmid else "")
+
+    def job_runs_once(self):
+        """Also marks this round's notifications as seen."""
+        new = self.new_notifications()
+        self.notifications |= {row["id"] for row in new}
         self.job_runs += sum((row.get("fields") or {}).get("job-id") == "hourly" for row in new)
         if self.job_runs > 2 + (time.monotonic() - self.watched_since) // 3600:
             yield 4, f"the hourly backup job has run {self.job_runs} times"

@@ -21,6 +21,7 @@ class Event:
     rewinds: bool = False  # the disk may go back to an earlier state
     outcome: str = ""  # of an operation: "ok", "refused", "failed" (its task) or "unknown"
     problem: str = ""
+    snapshot: str | None = None  # of a rollback
     began: float = dataclasses.field(default_factory=time.monotonic)
     ended: float | None = None
 
@@ -39,6 +40,7 @@ class Vm:
         self.seen = {}  # the facts at the end of the last round
         self.checked_reports = 0
         self.may_boot = self.may_rewind = False  # until its guest is seen to execute at the end of a round
+        self.stated_loss_s = 0  # likewise
         self.killed_at = float("-inf")
 
     def allow(self, fact, *values):

@@ -181,7 +181,7 @@ def roll_back(act):
     name = existing_snapshot(act)
     if act.vm.seen.get("ha"):
         act.stop_first()
-    act.event.restarts = act.event.rewinds = True
+    act.event.restarts, act.event.rewinds, act.event.snapshot = True, True, name
     act.expect(power=..., **ANY_CONFIG)
     act.ask({"snapname": name}, start=1)
 
@@ -500,5 +500,5 @@ def is_entitled(act):
 def says_outcome_is_open(error):
     """An error that does not claim that nothing has changed."""
     words = ("unknown", "may still", "may have", "interrupted", "received signal", "with problems", "did not answer",
-             "ended without result")
+             "ended without result", "may be inconsistent")
     return not isinstance(error, Refused) or any(word in str(error) for word in words)

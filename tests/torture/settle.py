@@ -49,6 +49,12 @@ def allowed(world, vm, fact):
     return values
 
 
+def interrupted_rollback(world, vmid):
+    """The name of its snapshot, or None. The VM stays locked until an administrator repeats it."""
+    return next((event.snapshot for event in reversed(world.events)
+                 if event.vmid == vmid and event.snapshot and event.outcome == "unknown"), None)
+
+
 def read_vm(world, vmid, row, ha_row):
     """Its facts as the API states them, and how the API's statements differ from each other."""
     if row is None:
@@ -64,7 +70,9 @@ def read_vm(world, vmid, row, ha_row):
             ha_row["state"] not in HA_AT_REST or ha_row["node"] != node
             or (ha_row["state"] == "started") == (power == "stopped")):
         problems.append(f"HA says {ha_row['status']}, and it is {power} on {node}")
-    if config.get("lock", "suspended") != "suspended":
+    if config.get("lock") == "rollback" and interrupted_rollback(world, vmid):
+        power = "locked"
+    elif config.get("lock", "suspended") != "suspended":
         problems.append(f"it has the lock '{config['lock']}'")
     return facts_of(node, config, snapshots, ha_row is not None) | {"power": power}, problems
 
@@ -95,6 +103,9 @@ def look(world):
         ha_row = ha_rows.get(f"vm:{vmid}")
         seen[vmid], differences = read_vm(world, vmid, rows.get(vmid), ha_row)
         facts = seen[vmid]
+        if facts["power"] == "locked":
+            stuck[vmid] = "vm-locked"
+            continue
         problems += [(2, f"VM {vmid}: {text}") for text in (*differences, *compare_with_outside(world, vmid, facts))]
         if harm_to(world, vm) and (facts["power"] == "io-error" or (ha_row or {}).get("state") == "error"):
             stuck[vmid] = "vm-paused" if facts["power"] == "io-error" else "ha-error"
@@ -153,7 +164,10 @@ def repair(world, stuck):
         node = world.places[vmid]
         world.log(f"repairing VM {vmid} after {kind}")
         with contextlib.suppress(Refused, Unknown):  # the next look reports it
-            if kind == "vm-paused":
+            if kind == "vm-locked":
+                snapshot = interrupted_rollback(world, vmid)
+                world.cluster.change(node, "POST", f"/nodes/{node}/qemu/{vmid}/snapshot/{snapshot}/rollback", start=1)
+            elif kind == "vm-paused":
                 world.cluster.change(node, "POST", f"/nodes/{node}/qemu/{vmid}/status/resume")
             else:
                 world.cluster.change(node, "PUT", f"/cluster/ha/resources/vm:{vmid}", state="disabled")

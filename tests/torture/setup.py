@@ -65,7 +65,7 @@ def create_vm(world, root, vm):
     cluster, vmid, node = world.cluster, vm["vmid"], vm["node"]
     options = vm_options(vm) | (linux_options(cluster) if vm["agent"] else {})
     if vm["storage"] == "iscsi":
-        number = world.setup["vms"].index(vm)
+        number = world.setup["vms"].index(vm) + 1
         with (cluster.directory / f"servers/iscsi/lun{number}.raw").open("r+b") as lun:
             lun.write((cluster.directory / "shared/records.raw").read_bytes())
         options["virtio0"] = f"{LUN_NAME.format(number)},cache=none"
