@@ -84,6 +84,9 @@ take_stop(HaRound *round, char **words)
     }
     round_emit(round, ha_event_new(HA_EVENT_CRM_COMMAND, HA_F_ARGV, words, HA_F_END));
     set_command(service, "stop", NULL, (int)g_ascii_strtoll(words[2], NULL, 10));
+    /* It may stay in this state for long, and a start that is requested meanwhile must win. */
+    if (service->state != HA_STATE_STARTED && service->state != HA_STATE_ERROR)
+        service_request_stopped(round, service);
 }
 
 static void

@@ -179,6 +179,8 @@ ha_service_moves(size_t *count); /* the table: what is not in it does not happen
 const HaServiceMove *ha_service_find_move(HaState from, HaState to);
 void service_set(HaRound *round, HaService *service, HaState state, const char *node,
                  const char *target, int timeout_s);
+/** service_request_stopped: changes the requested state from started to stopped */
+void service_request_stopped(HaRound *round, const HaService *service);
 void service_step(HaRound *round, HaService *service);
 void service_load(HaRound *round, const HaService *service);
 bool service_nodes(const HaRound *round, const HaService *service, const char **current,

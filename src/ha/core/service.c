@@ -154,6 +154,18 @@ drop_command(HaService *service)
     service->command_timeout_s = -1;
 }
 
+void
+service_request_stopped(HaRound *round, const HaService *service)
+{
+    if (round_request(round, service->sid) != HA_REQUEST_STARTED)
+        return;
+    HaChange *change = ha_commit_add(round->commit, HA_CHANGE_SET_REQUEST, service->sid);
+
+    change->text = g_strdup("stopped");
+    change->version = round->world->resources_version;
+    round_change_config(round, service->sid)->state = HA_REQUEST_STOPPED;
+}
+
 /*
  * The one way into a state: keeps node, failed_nodes and maintenance_node, sets what is given, and
  * gives a new uid, so that the local manager acts on it anew.
@@ -167,8 +179,15 @@ service_set(HaRound *round, HaService *service, HaState state, const char *node,
                      || service->state == HA_STATE_RECOVERY;
     /* Whose loss it is lost by: several nodes may be away. */
     bool lost = state == HA_STATE_FENCE || state == HA_STATE_RECOVERY;
+    bool is_to_stop = g_strcmp0(service->command, "stop") == 0;
 
     g_assert(move != NULL);
+    /* The command ends with this state, and the requested state must outlast it. In the other
+     * states it has been set when the command was taken. */
+    if (is_to_stop && service->state == HA_STATE_STARTED)
+        service_request_stopped(round, service);
+    if (is_to_stop && state == HA_STATE_REQUEST_STOP)
+        timeout_s = service->command_timeout_s;
     round_emit(round, ha_event_new(HA_EVENT_SERVICE_STATE, HA_F_SID, service->sid, HA_F_FROM,
                                    ha_state_name(service->state), HA_F_TO, ha_state_name(state),
                                    HA_F_NODE, lost ? service->node : node, HA_F_TARGET, target,
@@ -184,7 +203,7 @@ service_set(HaRound *round, HaService *service, HaState state, const char *node,
     service->awaited = was_taken && state == HA_STATE_STARTED;
     /* Who asked while it was on its way is heard when it has arrived. The existing system forgets.
      */
-    if (!service->awaited)
+    if (!service->awaited || is_to_stop)
         drop_command(service);
     g_free(service->uid);
     service->uid = round_uid(round);
@@ -502,14 +521,8 @@ started_command(HaRound *round, HaService *service)
     if (service->command == NULL)
         return false;
     if (g_str_equal(service->command, "stop")) {
-        int timeout_s = service->command_timeout_s;
-        emit_stop(round, service->sid, timeout_s);
-        service_set(round, service, HA_STATE_REQUEST_STOP, NULL, NULL, timeout_s);
-        HaConfig *config = round_change_config(round, service->sid);
-        HaChange *change = ha_commit_add(round->commit, HA_CHANGE_SET_REQUEST, service->sid);
-        change->text = g_strdup("stopped");
-        change->version = round->world->resources_version;
-        config->state = HA_REQUEST_STOPPED;
+        emit_stop(round, service->sid, service->command_timeout_s);
+        service_set(round, service, HA_STATE_REQUEST_STOP, NULL, NULL, -1);
         return true;
     }
     if (command_moves(round, service)) {
