@@ -18,6 +18,7 @@
 #include "sys/loop.h"
 #include "sys/paths.h"
 #include "sys/service.h"
+#include "task/list.h"
 
 int
 main(int argc, char **argv)
@@ -46,6 +47,7 @@ main(int argc, char **argv)
     update_service_start("quorate-schedd");
     monitor_observer_start("quorate-schedd", notify_service_start("quorate-schedd"));
     monitor_host_conditions_start("quorate-schedd");
+    task_list_keep_published("quorate-schedd");
     guest_facts_publish("quorate-schedd");
     static const char *const probe[] = { "/proc/self/exe", "probe", NULL };
     g_autoptr(StorageMonitor) monitor = storage_monitor_new("quorate-schedd", probe);

@@ -19,6 +19,7 @@ enum {
     FILE_MAX_BYTES = 4 * 1024 * 1024,
     LOCK_WAIT_MS = 10000,
     PUBLISH_MAX_BYTES = 32 * 1024,
+    REPUBLISH_S = 10,
     HTTP_TOO_MANY_REQUESTS = 429,
 };
 
@@ -574,11 +575,11 @@ entry_object(const TaskEntry *entry)
     return object;
 }
 
-void
-task_list_publish(CfsClient *cfs)
+static char *
+published_text(void)
 {
     g_autoptr(GPtrArray) entries = task_list_active(NULL);
-    g_autoptr(GString) text = g_string_new("[");
+    GString *text = g_string_new("[");
 
     for (guint i = 0; entries != NULL && i < entries->len; i++) {
         g_autoptr(JsonObject) object = entry_object(entries->pdata[i]);
@@ -588,6 +589,36 @@ task_list_publish(CfsClient *cfs)
         }
         g_string_append_printf(text, "%s%s", i > 0 ? "," : "", row);
     }
-    g_string_append_c(text, ']');
-    cfs_status_set(cfs, "tasklist", text->str, NULL);
+    return g_string_free(g_string_append_c(text, ']'), FALSE);
+}
+
+void
+task_list_publish(CfsClient *cfs)
+{
+    g_autofree char *text = published_text();
+
+    cfs_status_set(cfs, "tasklist", text, NULL);
+}
+
+static gpointer
+republish(gpointer program)
+{
+    for (CfsClient *cfs = NULL;; g_usleep(REPUBLISH_S * G_USEC_PER_SEC)) {
+        if (cfs == NULL && (cfs = cfs_client_connect(program, NULL)) == NULL) {
+            continue;
+        }
+        g_autofree char *before = cfs_status_get(cfs, NULL, "tasklist", NULL);
+        g_autofree char *text = published_text();
+
+        if (g_strcmp0(before, text) != 0 && !cfs_status_set(cfs, "tasklist", text, NULL)) {
+            g_clear_pointer(&cfs, cfs_client_free);
+        }
+    }
+    return NULL;
+}
+
+void
+task_list_keep_published(const char *program)
+{
+    g_thread_unref(g_thread_new("tasks", republish, g_strdup(program)));
 }

@@ -61,3 +61,7 @@ GPtrArray *task_list_query(const TaskQuery *query, int64_t *total, GError **erro
 
 /** task_list_publish: tells the other nodes (status key `tasklist`); what cannot be told is not. */
 void task_list_publish(CfsClient *cfs);
+
+/** task_list_keep_published: starts a thread that publishes the list again when it is outdated:
+ *  after a worker was killed, or quorate-cfsd or the node has restarted. */
+void task_list_keep_published(const char *program);

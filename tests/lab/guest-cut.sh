@@ -148,6 +148,8 @@ node qm create 110 --memory 32 --virtio0 local:0.01,format=qcow2 && node qm snap
 node mount --bind /run/slow /usr/bin/qemu-img
 cut KILL qmrollback 'grep "^lock: rollback" /etc/pve/qemu-server/110.conf' 'qm rollback 110 first'
 node umount --lazy /usr/bin/qemu-img
+soon 30 "worker ended without result" "the cluster's task list shows that a killed task has ended" sh \
+    'pvesh get /cluster/tasks --output-format json | jq -r ".[] | select(.type == \"qmrollback\").status"'
 soon 30 "*VM 110*is locked (rollback)*" "pvecm doctor reports a rollback that was killed" sh 'pvecm doctor || true'
 notices() { node pvesh get /cluster/notifications/history --output-format json | jq -r '.[] | "\(.type) \(.title)"'; }
 soon 90 "*vm-locked VM 110*is locked*" "it is notified" notices
