@@ -44,6 +44,7 @@ class Checks:
         if not problems:
             for check in (self.files, self.restores, self.leftovers, self.growth):
                 found += check()
+            found += self.reachable(seen)
             found += self.notified(list(self.expected_notifications()))
             found += self.job_runs_once()
         for vmid, facts in seen.items():
@@ -119,11 +120,20 @@ class Checks:
             if vm.setup.get("firewall") and self.observers.packets.pop((vmid, 9), None):
                 yield 6, f"a packet has passed the DROP rule of VM {vmid}"
 
+    def reachable(self, seen):
+        def cut_off():
+            return [vmid for vmid, facts in seen.items()
+                    if facts["power"] == "running" and self.observers.packets.get((vmid, 7), 0) < since]
+
+        since = time.monotonic() - 2
+        while cut_off() and time.monotonic() < since + 15:
+            time.sleep(1)
+        for vmid in cut_off():
+            yield 6, f"no allowed packet reaches VM {vmid}"
+
     def probes_work(self):
         """Without this, the other checks could pass because they see nothing."""
         for vmid, vm in self.world.vms.items():
-            if vm.setup and (vmid, 7) not in self.observers.packets:
-                yield 6, f"no allowed packet has reached VM {vmid}"
             if vm.setup.get("agent"):
                 until_done(self.cluster.call, "node1", "POST", f"/nodes/{self.world.places[vmid]}/qemu/{vmid}/agent/ping")
         for node in self.cluster.nodes:

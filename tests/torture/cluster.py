@@ -9,7 +9,7 @@ import time
 import urllib.parse
 
 TASK_WAIT_S = 150
-SILENT_NODE_S = 65  # longer than any fault: a fence device has switched the node off
+SILENT_NODE_S = 65  # longer than any fault
 
 
 class Refused(Exception):

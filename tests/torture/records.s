@@ -8,6 +8,7 @@
 # BOOT identifies this boot. FOUND is the newest record that it found on the disk, and WRONG counts the unexpected blocks.
     .code16
     .set SLOTS, 16
+    .set BLOCKS, 2048
     .set BUFFER, 0x8000
     xor %ax, %ax
     mov %ax, %ds
@@ -55,7 +56,15 @@ write:
     call transfer
     mov %edi, newest
     call report
-    mov $4, %cx                 # ticks of the 18 Hz timer
+    mov %di, %ax                # a copy in a new block, so that a thin disk needs space
+    and $BLOCKS - 1, %ax
+    cmp $SLOTS, %ax
+    jbe 2f
+    shl $3, %ax
+    mov %ax, sector
+    mov $0x43, %ah
+    call transfer
+2:  mov $4, %cx                 # ticks of the 18 Hz timer
 1:  hlt
     loop 1b
     jmp next

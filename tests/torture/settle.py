@@ -96,6 +96,8 @@ def look(world):
     for node in cluster.nodes:
         problems += [(2, f"task {task['upid']} still runs")
                      for task in cluster.get(f"/nodes/{node}/tasks", node, source="active") if "endtime" not in task]
+    problems += [(2, f"/cluster/tasks says that {task['upid']} still runs")
+                 for task in cluster.get("/cluster/tasks") if "endtime" not in task]
     rows = {row["vmid"]: row for row in cluster.get("/cluster/resources", type="vm")}
     world.places = {vmid: row["node"] for vmid, row in rows.items()}
     ha_rows = {row["sid"]: row for row in cluster.get("/cluster/ha/status/current") if row["type"] == "service"}
@@ -145,9 +147,7 @@ def settle(world):
     deadline, before = time.monotonic() + SETTLE_S, None
     while True:
         try:
-            for node in world.cluster.status()["nodes"]:
-                if node["power"] == "off":  # a fence device has switched it off after its fault had ended
-                    world.cluster.lab("power", "on", node["node"], check=False)
+            world.power_on_fenced_nodes()
             result = ({}, [(2, "the rolling update still runs")], {}) if end_planned_work(world) else look(world)
         except (Refused, Unknown) as error:
             result = {}, [(2, f"the API fails: {error}")], {}

@@ -132,6 +132,13 @@ class World:
             time.sleep(step["seconds"])
         event.ended = time.monotonic()
 
+    def power_on_fenced_nodes(self):
+        """A fence device may switch a node off after its fault has ended."""
+        with contextlib.suppress(Refused, Unknown):
+            for node in self.cluster.status()["nodes"]:
+                if node["power"] == "off":
+                    self.cluster.lab("power", "on", node["node"], check=False)
+
     def play(self, steps):
         self.events = []
         self.master = next((node["node"] for node in self.cluster.status()["nodes"] if node["master"]), None)
@@ -148,8 +155,12 @@ class World:
         for thread in threads:
             thread.daemon = True
             thread.start()
+        for thread, step in zip(threads, steps, strict=True):
+            if "fault" in step:
+                thread.join()
         for thread in threads:
-            thread.join()
+            while thread.join(3) or thread.is_alive():
+                self.power_on_fenced_nodes()
         if errors:
             raise errors[0]
         self.log("all steps have ended")
