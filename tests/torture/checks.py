@@ -13,6 +13,7 @@ from setup import until_done
 CLOCK_SLACK_S = 2
 NOTIFIED_WITHIN_S = 45
 STALL_S = 8
+UNEXPECTED = re.compile("migration (problems|aborted)|ended without result|invalid .*ticket|certificate")
 HARMLESS_FAULTS = ("clock", "one_link")
 DAEMON = re.compile(r"quorate-(cfsd|crmd|lrmd|apid|proxyd|schedd|netd|watchdo)")
 
@@ -82,8 +83,10 @@ class Checks:
                     yield 1, f"VM {vmid} on {after.node} found a block that it had not written there, at {after.newest}"
                 if after.boot != before.boot and not vm.may_boot:
                     yield 3, f"VM {vmid} was restarted ({before.node} to {after.node}) without a fault of its own"
-                if after.time - before.time > STALL_S and before.time > self.world.round_began and not self.may_stall(vm):
-                    yield 3, f"VM {vmid} made no progress for {after.time - before.time:.0f} s without a fault of its own"
+                if after.time - before.time > STALL_S and before.time > self.world.round_began:
+                    self.world.log(text := f"VM {vmid} made no progress for {after.time - before.time:.0f} s")
+                    if not self.may_stall(vm):
+                        yield 3, f"{text} without a fault of its own"
                 kept = after.newest if after.boot == before.boot or after.found is None else after.found
                 if kept < before.newest and not vm.may_rewind:
                     yield from self.judge_loss(vmid, reports, before, kept, vm.stated_loss_s)
@@ -99,13 +102,12 @@ class Checks:
                 or faulty & settle.nodes_of(self.world, vm) or 2 * len(faulty) >= len(self.cluster.nodes))
 
     def failures(self):
-        """An operation that has begun its work needs a cause to fail."""
+        """Errors other than a refusal need a cause."""
         for event in self.world.events:
             causes = [other for other in self.world.events if other is not event and other.began < event.ended and (
                 other.name not in HARMLESS_FAULTS if other.outcome == "fault" else
                 other.vmid == event.vmid or other.name in ("restart_service", "rolling_update"))]
-            if not causes and re.search("migration (problems|aborted)|ended without result", event.problem) and (
-                    "clock" not in event.problem):
+            if not causes and UNEXPECTED.search(event.problem) and "clock" not in event.problem:
                 yield 4, f"{event.name} of VM {event.vmid} failed without a cause: {event.problem}"
 
     def judge_loss(self, vmid, reports, last, kept, stated_s):
@@ -130,6 +132,10 @@ class Checks:
             time.sleep(1)
         for vmid in cut_off():
             yield 6, f"no allowed packet reaches VM {vmid}"
+        addresses = [f"10.77.{link}.{number + 1}" for link in (0, 1) for number in range(1, len(self.cluster.nodes))]
+        script = 'for address; do timeout 8 bash -c ": < /dev/tcp/$address/8006" || echo "$address"; done'
+        for address in self.cluster.on("node1", "sh", "-c", script, "sh", *addresses, check=False).split():
+            yield 6, f"node1 cannot reach the node with the address {address}"
 
     def probes_work(self):
         """Without this, the other checks could pass because they see nothing."""
