@@ -35,6 +35,7 @@ struct QSection {
 struct QSectionConfig {
     GStringChunk *strings; /* all text of the sections: a file may have thousands of them */
     GPtrArray *sections;
+    GPtrArray *removed;  /* a caller that removes sections in a loop still has pointers to them */
     GHashTable *by_id;   /* the first section of each id; both borrowed */
     GPtrArray *trailing; /* such lines after the last section */
     GPtrArray *warnings;
@@ -362,6 +363,7 @@ q_section_config_parse(const char *text)
 
     config->strings = g_string_chunk_new(STRINGS_BLOCK_BYTES);
     config->sections = g_ptr_array_new_with_free_func(section_free);
+    config->removed = g_ptr_array_new_with_free_func(section_free);
     config->by_id = g_hash_table_new(g_str_hash, g_str_equal);
     config->trailing = g_ptr_array_new_with_free_func(g_free);
     config->warnings = g_ptr_array_new_with_free_func(g_free);
@@ -378,6 +380,7 @@ q_section_config_free(QSectionConfig *config)
     if (config != NULL) {
         g_hash_table_unref(config->by_id);
         g_ptr_array_unref(config->sections);
+        g_ptr_array_unref(config->removed);
         g_ptr_array_unref(config->trailing);
         g_ptr_array_unref(config->warnings);
         g_string_chunk_free(config->strings);
@@ -515,7 +518,7 @@ q_section_config_remove(QSectionConfig *config, const char *id)
          */
         if (strcmp(all[i]->id, id) == 0) {
             keep_before(all[i], kept);
-            section_free(all[i]);
+            g_ptr_array_add(config->removed, all[i]);
         } else {
             prepend(all[i]->before, kept);
             g_ptr_array_add(config->sections, all[i]);

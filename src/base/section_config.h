@@ -41,7 +41,10 @@ QSection *q_section_config_find(const QSectionConfig *config, const char *id); /
  *  Q_ERROR_EXISTS if @id is there */
 QSection *q_section_config_add(QSectionConfig *config, const char *type, const char *id,
                                GError **error);
-bool q_section_config_remove(QSectionConfig *config, const char *id); /* false: it was not there */
+
+/** q_section_config_remove: removes every section with that id. Pointers to them stay valid.
+ *  Returns: false: there was none */
+bool q_section_config_remove(QSectionConfig *config, const char *id);
 
 const char *q_section_type(const QSection *section);
 const char *q_section_id(const QSection *section);

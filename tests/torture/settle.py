@@ -6,6 +6,7 @@ from cluster import Refused, Unknown
 from model import facts_of
 
 SETTLE_S = 100
+UPDATE_S, UPDATE_RUNS = 120, (2, "the rolling update still runs")  # it may wait that long for HA before it fails
 SILENT_S = 2.5  # a guest that executes reports more often
 HA_AT_REST = ("started", "stopped", "disabled", "ignored", "error")
 
@@ -144,13 +145,16 @@ def end_planned_work(world):
 
 def settle(world):
     """Returns what look() returns, once it has found the same, and no problem, twice in a row."""
-    deadline, before = time.monotonic() + SETTLE_S, None
+    began = time.monotonic()
+    deadline, before = began + SETTLE_S, None
     while True:
         try:
             world.power_on_fenced_nodes()
-            result = ({}, [(2, "the rolling update still runs")], {}) if end_planned_work(world) else look(world)
+            result = ({}, [UPDATE_RUNS], {}) if end_planned_work(world) else look(world)
         except (Refused, Unknown) as error:
             result = {}, [(2, f"the API fails: {error}")], {}
+        if result[1] == [UPDATE_RUNS] and time.monotonic() - began < UPDATE_S:
+            deadline = time.monotonic() + SETTLE_S
         if (result == before and not result[1]) or time.monotonic() > deadline:
             return result
         if result[1] and (not before or result[1][:1] != before[1][:1]):

@@ -248,6 +248,19 @@ test_largest_files(void)
 }
 
 static void
+test_remove_in_a_loop(void)
+{
+    g_autoptr(QSectionConfig) config = q_section_config_parse("ct: 1\n\nct: 1\n\nvm: 2\n");
+    g_autoptr(GPtrArray) sections = g_ptr_array_new();
+
+    g_ptr_array_extend(sections, q_section_config_sections(config), NULL, NULL);
+    g_assert_true(q_section_config_remove(config, "1"));
+    g_assert_cmpuint(sections->len, ==, 3);
+    g_assert_cmpstr(q_section_type(sections->pdata[1]), ==, "ct");
+    g_assert_cmpuint(q_section_config_sections(config)->len, ==, 1);
+}
+
+static void
 test_change(void)
 {
     g_autoptr(QSectionConfig) config = q_section_config_parse(sample);
@@ -312,6 +325,7 @@ main(int argc, char **argv)
     g_test_add_func("/section-config/commented-section", test_commented_section_survives);
     g_test_add_func("/section-config/largest-files", test_largest_files);
     g_test_add_func("/section-config/change", test_change);
+    g_test_add_func("/section-config/remove-in-a-loop", test_remove_in_a_loop);
     g_test_add_func("/section-config/warnings", test_warnings);
     g_test_add_func("/section-config/lists", test_lists);
     return g_test_run();
