@@ -27,6 +27,7 @@ class Checks:
         self.notifications = set()  # IDs, from earlier rounds
         self.failovers = set()
         self.usage = {}  # of each daemon process when it was first seen
+        self.long_stalls = set()  # VM IDs, in this round
         self.job_runs = 0
         self.watched_since = time.monotonic()
 
@@ -71,7 +72,7 @@ class Checks:
         return losses
 
     def guests(self):
-        losses = self.stated_losses()
+        losses, self.long_stalls = self.stated_losses(), set()
         for vmid, vm in self.world.vms.items():
             mine = [event for event in self.world.events if event.vmid == vmid and event.outcome != "fault"]
             vm.may_rewind |= any(event.rewinds for event in mine)
@@ -85,6 +86,8 @@ class Checks:
                     yield 3, f"VM {vmid} was restarted ({before.node} to {after.node}) without a fault of its own"
                 if after.time - before.time > STALL_S and before.time > self.world.round_began:
                     self.world.log(text := f"VM {vmid} made no progress for {after.time - before.time:.0f} s")
+                    if after.time - before.time > 3 * STALL_S and after.boot == before.boot:
+                        self.long_stalls.add(vmid)
                     if not self.may_stall(vm):
                         yield 3, f"{text} without a fault of its own"
                 kept = after.newest if after.boot == before.boot or after.found is None else after.found
@@ -230,6 +233,9 @@ class Checks:
             mine = [event for event in self.world.events if event.vmid == vmid]
             processes = [process for process in self.observers.processes
                          if process["vmid"] == vmid and (process["end_ms"] or since_ms) >= since_ms]
+            is_untouched = not any(event.effects or event.name == "back_up" for event in mine)
+            if vmid in self.long_stalls and is_untouched and [fault.name for fault in faults] == ["full_disk"]:
+                yield "vm-paused", vmid
             if [event.name for event in mine] == ["kill_qemu"] and len(faults) == 1 and vm.seen.get("power") == "running":
                 was_killed_lately = time.monotonic() - vm.killed_at < 120  # it is notified once a minute
                 vm.killed_at = time.monotonic()
