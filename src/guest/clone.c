@@ -383,7 +383,11 @@ undo(Cloning *cloning, const GError *failed)
                   cloning->clone->vmid, cloning->clone->vmid);
         return;
     }
-    guest_disks_free(cloning->set, cfs, cloning->volumes, cloning->call->say, cloning->call->data);
+    if (guest_disks_free(cloning->set, cfs, cloning->volumes, cloning->call->say,
+                         cloning->call->data)
+        > 0) {
+        return; /* the node retries, as after a command that was killed */
+    }
     cfs_txn_if_version(txn, file->path, file->version);
     cfs_txn_remove(txn, file->path);
     if (fw_store_remove_guest(cfs, txn, cloning->clone->vmid, NULL)

@@ -140,6 +140,13 @@ volume=$(node pvesm alloc local 999 vm-999-disk-0.raw 1M | sed "s/.*'\\(.*\\)'.*
 isnt "$(node pvesh delete "/nodes/node1/storage/local/content/$volume" --delay 20 --output-format json 2>&1)" "*UPID*" \
     "who waits for a removal hears of its end"
 
+node qm create 111 --memory 32 --virtio0 local:0.01,format=raw
+folder=$(dirname "$(image_of 111 virtio0)")
+node mount --bind -o ro "$folder" "$folder"
+is "$(node qm destroy 111 2>&1)" "*remain*pvesm free*" "a destroy reports the disk that it cannot delete"
+is "$(node pvesh get /nodes/node1/tasks --vmid 111 --typefilter qmdestroy --output-format json)" "*WARNINGS*" "and so does its result"
+node umount "$folder" && node pvesm free local:111/vm-111-disk-0.raw; ok "it is deleted by hand"
+
 # --- a lock that stays ----------------------------------------------------------------------------
 # The rollback must last until it is killed.
 sh 'cp /usr/bin/qemu-img /run/qemu-img && printf "%s\n" "#!/bin/sh" "[ \"\$1\" != snapshot ] || sleep 5" \

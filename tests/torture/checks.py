@@ -184,7 +184,17 @@ class Checks:
     def roots(self):
         return {node["node"]: pathlib.Path(f"/proc/{node['pid']}/root") for node in self.cluster.status()["nodes"]}
 
+    def delete_reported_disks(self):
+        while self.world.undeleted:
+            node, vmid = self.world.undeleted.pop()
+            for storage in self.world.setup["storages"]:
+                path = f"/nodes/{node}/storage/{storage}/content"
+                for row in until_done(self.cluster.get, path, vmid=vmid):
+                    with contextlib.suppress(Refused):  # a new VM with that ID uses it
+                        self.cluster.change(node, "DELETE", f"{path}/{row['volid']}")
+
     def leftovers(self):
+        self.delete_reported_disks()
         for _ in range(4):  # a busy machine is slow to look
             if "does not answer" not in (text := self.cluster.lab("leftovers", check=False)):
                 break
@@ -216,6 +226,8 @@ class Checks:
                         continue
                     now = {"descriptors": len(list((process / "fd").iterdir())), "threads": int(status["Threads"]),
                            "KiB of memory": int(status["RssAnon"])}
+                    if "libasan" in (process / "maps").read_text():
+                        del now["KiB of memory"]  # the sanitizer holds on to freed memory
                     first = self.usage.setdefault((root, process.name), now)
                     slack = {"descriptors": 8 + 4 * len(self.world.vms), "threads": 12, "KiB of memory": 24 << 10}
                     for what, amount in now.items():

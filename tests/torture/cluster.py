@@ -31,6 +31,7 @@ class Cluster:
         self.directory = pathlib.Path(os.environ.get("QUORATE_LAB_DIR", "/var/lib/quorate-lab")) / name
         self.nodes = [f"node{number + 1}" for number in range(size)]
         self.ports = {}
+        self.warned = set()  # the UPIDs of tasks that have ended with warnings
         self.credentials = {}  # user: HTTP headers
         self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         self.tls.check_hostname = False
@@ -123,7 +124,9 @@ class Cluster:
             answered = time.monotonic()
             if task["status"] != "running":
                 result = task.get("exitstatus", "")
-                if result == "OK" or result.startswith("WARNINGS"):
+                if result.startswith("WARNINGS"):
+                    self.warned.add(upid)
+                if result == "OK" or upid in self.warned:
                     return
                 raise Unknown(result) if result == "unexpected status" else Refused(result)
         raise Unknown(f"task {upid} still runs after {TASK_WAIT_S} s")

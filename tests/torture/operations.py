@@ -212,7 +212,9 @@ def destroy(act):
     act.event.vmid = vmid
     act.stop_first()
     act.expect(exists=False, ha=False, node=..., power="stopped", **ANY_CONFIG, **ANY_SNAPSHOTS)
-    act.ask({"node": node, "vmid": vmid}, purge=1)
+    upid = act.ask({"node": node, "vmid": vmid}, purge=1)
+    if upid in act.world.cluster.warned:
+        act.world.undeleted.add((node, vmid))
 
 
 @operation(1, f"POST {VM}/template", allowed="never")

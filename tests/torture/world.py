@@ -28,6 +28,7 @@ class World:
         self.events = []  # of this round
         self.violations = []  # (check, text)
         self.in_maintenance = set()
+        self.undeleted = set()  # (node, VM ID): its destruction has reported disks that remain
         self.updating = self.disarmed = False
         self.lock = threading.Lock()
         self.sizes = itertools.count(GIVEN_MIB + 1)

@@ -197,7 +197,10 @@ undo(Creating *creating, const GError *failed)
                  creating->args->vmid, creating->args->vmid);
         return;
     }
-    guest_disks_free(creating->set, creating->cfs, creating->made, ops_say, creating->ops);
+    if (guest_disks_free(creating->set, creating->cfs, creating->made, ops_say, creating->ops)
+        > 0) {
+        return; /* the node retries, as after a command that was killed */
+    }
     cfs_txn_if_version(txn, creating->path, creating->version);
     cfs_txn_remove(txn, creating->path);
     if (!cfs_txn_commit(creating->cfs, g_steal_pointer(&txn), NULL, &error)) {

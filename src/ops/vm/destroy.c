@@ -142,7 +142,10 @@ vm_destroy(Ops *ops, const VmDestroy *args, GError **error)
         return false;
     }
     g_autoptr(GPtrArray) owned = guest_disks_owned(file->config, vmid);
-    guest_disks_free(set, cfs, owned, ops_say, ops);
+    if (guest_disks_free(set, cfs, owned, ops_say, ops) > 0) {
+        ops_warn(ops, "some disks of VM %u remain. Delete them later with: pvesm free VOLUME",
+                 vmid);
+    }
     if (ops_guest_call(ops, vmid, &guest, NULL)) {
         guest_making_free(&guest, set, file);
     }
