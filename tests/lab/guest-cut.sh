@@ -67,7 +67,7 @@ sh "dd if=/dev/urandom of=$(image_of 102 scsi0) bs=1M count=64 conv=notrunc 2> /
 cut TERM qmclone '[ -e /etc/pve/qemu-server/103.conf ]' 'qm clone 102 103 --bwlimit 1024'
 refused node qm config 103;                         ok "of a copy that was stopped nothing stays"
 same "$(volumes local 103)" ""                      "no volume either"
-cut KILL qmmove 'ls /mnt/shared/images/102/*' 'qm disk move 102 scsi0 shared --bwlimit 1024'
+cut KILL qmmove 'find /mnt/shared/images/102 -type f -printf "%k\n" | grep "^[1-9]..\+"' 'qm disk move 102 scsi0 shared --bwlimit 1024'
 node qm start 102;                                  ok "a guest starts at once whose disk was on its way"
 node qm stop 102
 has_one_disk() { [ -z "$(volumes shared 102)" ] && [ "$(volumes local 102 | wc -l)" = 1 ]; }
