@@ -25,6 +25,13 @@ stats_timeline_advance(StatsTimeline *timeline, int64_t now_s, int64_t boot_s)
     timeline->boot_s = boot_s;
 }
 
+/* Linux's clocks end in the year 2262. */
+static bool
+is_time(int64_t seconds)
+{
+    return seconds > -((int64_t)1 << 36) && seconds < (int64_t)1 << 36;
+}
+
 StatsTimeline
 stats_timeline_parse(const char *text)
 {
@@ -33,9 +40,13 @@ stats_timeline_parse(const char *text)
     if (object == NULL) {
         return (StatsTimeline){ 0 };
     }
-    return (StatsTimeline){ .shift_s = q_json_int(object, "shift", 0),
-                            .last_s = q_json_int(object, "last", 0),
-                            .boot_s = q_json_int(object, "boot", 0) };
+    StatsTimeline timeline = { .shift_s = q_json_int(object, "shift", 0),
+                               .last_s = q_json_int(object, "last", 0),
+                               .boot_s = q_json_int(object, "boot", 0) };
+
+    return is_time(timeline.shift_s) && is_time(timeline.last_s) && is_time(timeline.boot_s)
+               ? timeline
+               : (StatsTimeline){ 0 };
 }
 
 char *

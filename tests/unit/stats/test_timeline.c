@@ -51,11 +51,28 @@ test_reboot(void)
     g_assert_cmpint(earlier.shift_s, ==, 0);
 }
 
+static void
+test_damaged(void)
+{
+    const char *texts[] = { "{\"shift\":0,\"last\":-9223372036854775807,\"boot\":5}",
+                            "{\"shift\":9223372036854775807,\"last\":1,\"boot\":5}",
+                            "{\"shift\":0,\"last\":1,\"boot\":-9223372036854775807}" };
+
+    for (size_t i = 0; i < G_N_ELEMENTS(texts); i++) {
+        StatsTimeline timeline = stats_timeline_parse(texts[i]);
+
+        stats_timeline_advance(&timeline, START_S, 30);
+        g_assert_cmpint(timeline.shift_s, ==, 0);
+        g_assert_cmpint(timeline.last_s, ==, START_S);
+    }
+}
+
 int
 main(int argc, char **argv)
 {
     g_test_init(&argc, &argv, NULL);
     g_test_add_func("/timeline/jumps", test_jumps);
     g_test_add_func("/timeline/reboot", test_reboot);
+    g_test_add_func("/timeline/damaged", test_damaged);
     return g_test_run();
 }
