@@ -83,9 +83,14 @@ take_stop(HaRound *round, char **words)
         return;
     }
     round_emit(round, ha_event_new(HA_EVENT_CRM_COMMAND, HA_F_ARGV, words, HA_F_END));
-    set_command(service, "stop", NULL, (int)g_ascii_strtoll(words[2], NULL, 10));
+    HaNodeState node = round_node(round, service->node);
+    bool is_out_of_reach =
+        service->state == HA_STATE_STARTED && node != HA_NODE_ONLINE && node != HA_NODE_MAINTENANCE;
+
+    set_command(service, is_out_of_reach ? NULL : "stop", NULL,
+                is_out_of_reach ? -1 : (int)g_ascii_strtoll(words[2], NULL, 10));
     /* It may stay in this state for long, and a start that is requested meanwhile must win. */
-    if (service->state != HA_STATE_STARTED && service->state != HA_STATE_ERROR)
+    if (is_out_of_reach || (service->state != HA_STATE_STARTED && service->state != HA_STATE_ERROR))
         service_request_stopped(round, service);
 }
 

@@ -171,6 +171,77 @@ test_migrate_options(void)
     }
 }
 
+static HaOutcome
+lease_has_expired(HaEnv *env, const char *name, HaLease *lease)
+{
+    return HA_DONE;
+}
+
+/* Runs one round, and carries its status and the requested states over to the next. */
+static void
+commit_round(Crm *crm, HaEnv *env, HaWorld *world)
+{
+    HaRound round;
+
+    round_begin(&round, crm, env, world, world->status);
+    round_run(&round);
+    for (guint i = 0; i < round.commit->changes->len; i++) {
+        const HaChange *change = round.commit->changes->pdata[i];
+
+        if (change->kind == HA_CHANGE_RECOVER) {
+            g_free(cluster_config(world, change->sid)->node);
+            cluster_config(world, change->sid)->node = g_strdup(change->to);
+        } else if (change->kind == HA_CHANGE_SET_REQUEST) {
+            g_assert_cmpstr(change->text, ==, "stopped");
+            cluster_config(world, change->sid)->state = HA_REQUEST_STOPPED;
+        }
+    }
+    g_autofree char *text = ha_status_text(round.status);
+    round_end(&round);
+    g_ptr_array_set_size(world->commands, 0);
+    ha_status_free(world->status);
+    world->status = ha_status_parse(text, NULL);
+}
+
+/* A stop cannot be carried out at once, and then the VM's node is fenced. */
+static void
+test_last_request_wins(void)
+{
+    HaTiming timing;
+
+    ha_timing("fast", NULL, &timing, NULL);
+    for (int i = 0; i < 4; i++) {
+        bool is_migrating = i & 1, start_follows = i & 2;
+        g_autoptr(HaWorld) world = cluster_new(3, 3);
+        HaEnv env = {
+            .node = "node1", .timing = &timing, .now = now, .emit = emit, .lease_hold = lease_lives
+        };
+        g_autoptr(Crm) crm = crm_new(&env);
+
+        if (is_migrating) {
+            cluster_service(world, "vm:101")->state = HA_STATE_MIGRATE;
+            cluster_service(world, "vm:101")->target = g_strdup("node3");
+        }
+        cluster_node(world, "node2")->online = is_migrating;
+        g_ptr_array_add(world->commands, g_strdup("stop vm:101 30"));
+        commit_round(crm, &env, world);
+        g_assert_cmpint(cluster_config(world, "vm:101")->state, ==, HA_REQUEST_STOPPED);
+        if (start_follows)
+            cluster_config(world, "vm:101")->state = HA_REQUEST_STARTED;
+
+        HaLeaseView *lease = g_hash_table_lookup(world->leases, "ha_agent_node2_lock");
+        cluster_node(world, "node2")->online = false;
+        lease->state = HA_LEASE_FENCED;
+        lease->generation.sequence++;
+        env.lease_hold = lease_has_expired;
+        for (int round = 0; round < 3; round++)
+            commit_round(crm, &env, world);
+        g_assert_cmpstr(cluster_service(world, "vm:101")->node, !=, "node2");
+        g_assert_cmpint(cluster_config(world, "vm:101")->state, ==,
+                        start_follows ? HA_REQUEST_STARTED : HA_REQUEST_STOPPED);
+    }
+}
+
 int
 main(int argc, char **argv)
 {
@@ -180,5 +251,6 @@ main(int argc, char **argv)
     g_test_add_func("/ha/core/round/looks-twice", test_looks_twice);
     g_test_add_func("/ha/core/round/balances-only-into-room", test_balances_only_into_room);
     g_test_add_func("/round/migrate-options", test_migrate_options);
+    g_test_add_func("/round/last-request-wins", test_last_request_wins);
     return g_test_run();
 }
