@@ -598,6 +598,8 @@ lrm_step(Lrm *lrm, HaEnv *env)
         lrm_follow_lease(lrm, lease_loop_abandon(lrm->loop));
 }
 
+enum { FIRST_WRITES = 10 };
+
 void
 lrm_committed(Lrm *lrm, HaEnv *env, uint64_t id, const GError *error)
 {
@@ -611,9 +613,9 @@ lrm_committed(Lrm *lrm, HaEnv *env, uint64_t id, const GError *error)
         if (error != NULL) {
             lrm->dirty = true;
             /* Without quorum this would be said each second; it is no news then. */
-            /* On a new node, the first write can come before apid has made the node's directory. */
+            /* On a new node, the first writes can come before apid has made its directory. */
             if (!g_error_matches(error, Q_ERROR, Q_ERROR_NO_QUORUM)
-                && !(id == 1 && g_error_matches(error, Q_ERROR, Q_ERROR_NOT_FOUND)))
+                && !(id <= FIRST_WRITES && g_error_matches(error, Q_ERROR, Q_ERROR_NOT_FOUND)))
                 lrm_emit(env, ha_event_new(HA_EVENT_CFS_ERROR, HA_F_OP, "write-lrm-status",
                                            HA_F_TEXT, error->message, HA_F_END));
         }
