@@ -62,6 +62,7 @@ def outage(world, _node, dice, event):
     if dice.random() < 0.5:
         lab(world, "partition", *world.cluster.nodes)
     else:
+        event.stalls = SERVERS
         for node in world.cluster.nodes:
             lab(world, "link", "down", node)
     yield

@@ -16,6 +16,7 @@ class Event:
     near_vmid: int | None = None  # the VM of the operation that a fault was placed in
     nodes: tuple = ()
     storages: tuple = ()  # that fail on those nodes
+    stalls: tuple = ()  # storages whose writes cannot finish while the VMs are being suspended
     effects: dict = dataclasses.field(default_factory=dict)
     restarts: bool = False  # the guest, or those on its nodes, may boot again
     rewinds: bool = False  # the disk may go back to an earlier state

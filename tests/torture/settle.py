@@ -25,8 +25,13 @@ def harm_to(world, vm):
     storages = {vm.seen.get("storage"), *vm.facts.get("storage", world.setup["storages"])}
     if vm.may_be("virtio1", True) or vm.setup.get("tpm") or any(vm.may_be(f"snapshot:{name}", True) for name in "ab"):
         storages |= set(world.setup["storages"])  # its other volumes may be anywhere
+
+    def fails_storage(event):
+        # Writes to a shared directory cannot be blocked, so a VM that uses one is killed if its writes do not finish.
+        return storages & set(event.storages) or ("shared" in storages and storages & set(event.stalls))
+
     return [event for event in world.events if event.outcome == "fault" and (
-        event.vmid == vm.vmid or (nodes & set(event.nodes) and (event.restarts or storages & set(event.storages))))]
+        event.vmid == vm.vmid or (nodes & set(event.nodes) and (event.restarts or fails_storage(event))))]
 
 
 def allowed(world, vm, fact):
