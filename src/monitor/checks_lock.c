@@ -10,6 +10,7 @@ enum { LOCKED_MS = 20 * 1000 };
 typedef struct {
     GHashTable *failed; /* "NODE/VMID" */
     GHashTable *busy;   /* VM IDs, and the nodes of tasks that may work on any VM */
+    bool is_cloning;    /* a clone's task has the ID of its source, and locks its target */
 } Tasks;
 
 static void
@@ -32,6 +33,7 @@ read_tasks(const MonitorCluster *cluster, const char *node, Tasks *tasks)
         if (status == NULL) {
             bool is_for_many = id[0] == '\0' && strcmp(type, "vzdump") == 0;
 
+            tasks->is_cloning = tasks->is_cloning || strcmp(type, "qmclone") == 0;
             g_hash_table_add(tasks->busy, g_strdup(is_for_many ? node : id));
         } else if (strcmp(status, "OK") != 0) {
             g_hash_table_add(tasks->failed, g_strconcat(node, "/", id, NULL));
@@ -69,12 +71,22 @@ check_vm(const MonitorCluster *cluster, const Tasks *tasks, const char *place,
     if (id == NULL || !g_ascii_string_to_unsigned(id, 10, 1, G_MAXUINT32, &vmid, NULL)) {
         return;
     }
-    g_autoptr(GuestFile) file = guest_file_read(cluster->cfs, node, (uint32_t)vmid, NULL);
+    g_autoptr(GError) error = NULL;
+    g_autoptr(GuestFile) file = guest_file_read(cluster->cfs, node, (uint32_t)vmid, &error);
+    g_autofree char *key = g_strconcat(PREFIX, place, NULL);
     const char *lock = file != NULL ? guest_get(guest_config_main(file->config), "lock") : NULL;
 
-    if (lock != NULL && strcmp(lock, "suspended") != 0 && !g_hash_table_contains(tasks->busy, id)
-        && !g_hash_table_contains(tasks->busy, node)) {
+    if (file == NULL && !g_error_matches(error, Q_ERROR, Q_ERROR_NOT_FOUND)) {
+        notify_findings_unknown(findings, key);
+    }
+    if (lock == NULL || strcmp(lock, "suspended") == 0) {
+        return;
+    }
+    if (!g_hash_table_contains(tasks->busy, id) && !g_hash_table_contains(tasks->busy, node)
+        && !(tasks->is_cloning && strcmp(lock, "clone") == 0)) {
         add_lock(findings, node, id, lock);
+    } else if (cluster->reported != NULL && json_object_has_member(cluster->reported, key)) {
+        notify_findings_unknown(findings, key); /* it is still locked */
     }
 }
 
@@ -85,7 +97,7 @@ monitor_check_locks(const MonitorCluster *cluster, NotifyFindings *findings)
     g_autoptr(GHashTable) busy = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     g_autoptr(GList) reported =
         cluster->reported != NULL ? json_object_get_members(cluster->reported) : NULL;
-    Tasks tasks = { failed, busy };
+    Tasks tasks = { .failed = failed, .busy = busy };
 
     for (guint i = 0; i < cluster->nodes->len; i++) {
         const MonitorNode *node = &g_array_index(cluster->nodes, MonitorNode, i);

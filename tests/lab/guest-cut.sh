@@ -160,6 +160,14 @@ soon 30 "worker ended without result" "the cluster's task list shows that a kill
 soon 30 "*VM 110*is locked (rollback)*" "pvecm doctor reports a rollback that was killed" sh 'pvecm doctor || true'
 notices() { node pvesh get /cluster/notifications/history --output-format json | jq -r '.[] | "\(.type) \(.title)"'; }
 soon 90 "*vm-locked VM 110*is locked*" "it is notified" notices
+node qm create 112 --memory 32 --net0 virtio,bridge=missing && ! node qm start 112 2> /dev/null && node qm destroy 112
+node qm create 113 --memory 32 --virtio0 local:0.0625,format=raw
+node qemu-io -f raw -c 'write -P 1 0 64M' "$(image_of 113 virtio0)" > /dev/null
+sh 'qm clone 113 112 --bwlimit 1024 > /dev/null 2>&1 &'
+soon 30 "*lock: clone*" "a clone locks its target, whose ID has had a failed task" node qm config 112
+isnt "$(sh 'pvecm doctor || true')" "*VM 112*is locked*" "which is not reported while the clone runs"
+node pkill -TERM -o -f 'task [r]un.*qmclone'
+within 60 has_left_nothing 112;                     ok "the clone is cancelled"
 node qm rollback 110 first;                         ok "the rollback is repeated"
 soon 60 "*VM 110 is no longer locked*" "which ends the condition" notices
 
