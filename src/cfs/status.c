@@ -14,7 +14,7 @@
 #define RRD_PREFIX "rrd/"
 #define USAGE_KEY "node-usage"
 
-enum { MESSAGE_MAX = 64 * 1024, RRD_AGE_MS = 300 * 1000 };
+enum { MESSAGE_MAX = 64 * 1024, RRD_AGE_MS = 300 * 1000, RESTART_MS = 10 * 1000 };
 
 typedef struct {
     char *value;
@@ -29,7 +29,7 @@ struct CfsStatus {
     ClusterLog *log;
     ClusterCpg *group;         /* NULL: alone */
     GArray *members;           /* uint32_t */
-    GHashTable *left;          /* node id → when it was seen to leave, unix time */
+    GHashTable *left;          /* node id → Departure */
     CfsTimekeeper *timekeeper; /* NULL: none */
     GHashTable *usage_seen;    /* ids of the nodes that have sent USAGE_KEY in this view */
 
@@ -41,6 +41,12 @@ typedef struct {
     gconstpointer owner; /* NULL: it has disconnected */
     char value[];
 } FinalValue;
+
+typedef struct {
+    CfsStatus *status;
+    int64_t at_s;         /* unix time */
+    guint restart_source; /* runs while the node counts as restarting */
+} Departure;
 
 /* ------------------------------------------------------------------ keys */
 
@@ -388,6 +394,37 @@ among(const ClusterMember *members, size_t count, uint32_t node)
 }
 
 static void
+departure_free(gpointer data)
+{
+    Departure *departure = data;
+
+    g_clear_handle_id(&departure->restart_source, g_source_remove);
+    g_free(departure);
+}
+
+static gboolean
+on_restart_overdue(gpointer data)
+{
+    Departure *departure = data;
+
+    departure->restart_source = 0;
+    departure->status->events.members(departure->status->events.data);
+    return G_SOURCE_REMOVE;
+}
+
+static void
+note_departure(CfsStatus *status, const ClusterMember *member)
+{
+    Departure *departure = g_new0(Departure, 1);
+
+    *departure = (Departure){ .status = status, .at_s = q_clock_wall_s() };
+    if (member->announced) {
+        departure->restart_source = g_timeout_add(RESTART_MS, on_restart_overdue, departure);
+    }
+    g_hash_table_insert(status->left, GUINT_TO_POINTER(member->node), departure);
+}
+
+static void
 on_view(const ClusterMember *members, size_t count, const ClusterMember *left, size_t left_count,
         const ClusterMember *joined, size_t joined_count, gpointer data)
 {
@@ -396,9 +433,7 @@ on_view(const ClusterMember *members, size_t count, const ClusterMember *left, s
     uint32_t lowest = G_MAXUINT32; /* of those who were here before */
 
     for (size_t i = 0; i < left_count; i++) {
-        int64_t now_s = q_clock_wall_s();
-        g_hash_table_insert(status->left, GUINT_TO_POINTER(left[i].node),
-                            g_memdup2(&now_s, sizeof now_s));
+        note_departure(status, &left[i]);
     }
     for (size_t i = 0; i < left_count && status->timekeeper != NULL; i++) {
         cfs_timekeeper_left(status->timekeeper, left[i].node);
@@ -485,9 +520,17 @@ cfs_status_online(const CfsStatus *status, uint32_t node_id)
 int64_t
 cfs_status_left_s(const CfsStatus *status, uint32_t node_id)
 {
-    const int64_t *left_s = g_hash_table_lookup(status->left, GUINT_TO_POINTER(node_id));
+    const Departure *departure = g_hash_table_lookup(status->left, GUINT_TO_POINTER(node_id));
 
-    return left_s != NULL ? *left_s : 0;
+    return departure != NULL ? departure->at_s : 0;
+}
+
+bool
+cfs_status_is_restarting(const CfsStatus *status, uint32_t node_id)
+{
+    const Departure *departure = g_hash_table_lookup(status->left, GUINT_TO_POINTER(node_id));
+
+    return departure != NULL && departure->restart_source != 0;
 }
 
 void
@@ -529,7 +572,7 @@ cfs_status_new(const char *node, const CfsStatusEvents *events)
         g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)g_hash_table_unref);
     status->log = cluster_log_new();
     status->members = g_array_new(FALSE, FALSE, sizeof(uint32_t));
-    status->left = g_hash_table_new_full(NULL, NULL, NULL, g_free);
+    status->left = g_hash_table_new_full(NULL, NULL, NULL, departure_free);
     status->usage_seen = g_hash_table_new(NULL, NULL);
     status->finals = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     return status;

@@ -39,6 +39,9 @@ void cfs_status_follow(CfsStatus *status, bool clustered);
 bool cfs_status_online(const CfsStatus *status, uint32_t node_id); /* its daemon is in the group */
 /** cfs_status_left_s: when it left the group, unix time; 0: it is there, or was not seen to go */
 int64_t cfs_status_left_s(const CfsStatus *status, uint32_t node_id);
+/** cfs_status_is_restarting: its daemon has left the group in the last ten seconds, while the node
+ *  itself was alive */
+bool cfs_status_is_restarting(const CfsStatus *status, uint32_t node_id);
 
 /** cfs_status_set: a key of this node; @value "" removes it. Errors: Q_ERROR_INVALID, Q_ERROR_FULL
  */

@@ -301,6 +301,9 @@ cfs_virtual_members_json(CfsVirtual *virtual)
         if (left_s != 0) {
             json_object_set_int_member(row, "left_at", left_s);
         }
+        if (cfs_status_is_restarting(virtual->status, node->id)) {
+            json_object_set_int_member(row, "restarting", 1);
+        }
         const char *address = node_address(virtual, node);
         q_json_set_optional(row, "ip", address);
         json_object_set_array_member(

@@ -48,7 +48,10 @@ members_of(const struct cpg_address *list, size_t count)
     ClusterMember *members = g_new0(ClusterMember, count + 1);
 
     for (size_t i = 0; i < count; i++) {
-        members[i] = (ClusterMember){ list[i].nodeid, list[i].pid };
+        uint32_t reason = list[i].reason;
+
+        members[i] = (ClusterMember){ list[i].nodeid, list[i].pid,
+                                      reason == CPG_REASON_LEAVE || reason == CPG_REASON_PROCDOWN };
     }
     return members;
 }
@@ -85,7 +88,7 @@ on_deliver(cpg_handle_t handle, const struct cpg_name *group, uint32_t node, uin
     ClusterCpg *cpg = context_of(handle);
 
     if (!cpg->leave) {
-        cpg->events->message((ClusterMember){ node, pid }, bytes, length, cpg->data);
+        cpg->events->message((ClusterMember){ .node = node, .pid = pid }, bytes, length, cpg->data);
     }
 }
 
@@ -402,5 +405,5 @@ cluster_cpg_rejoin(ClusterCpg *cpg)
 ClusterMember
 cluster_cpg_self(const ClusterCpg *cpg)
 {
-    return (ClusterMember){ cpg->node, getpid() };
+    return (ClusterMember){ .node = cpg->node, .pid = getpid() };
 }

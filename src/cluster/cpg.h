@@ -15,6 +15,7 @@ typedef struct ClusterCpg ClusterCpg;
 typedef struct {
     uint32_t node; /* Corosync's node id */
     uint32_t pid;
+    bool announced; /* of one that has left: its node said so, and was therefore alive */
 } ClusterMember;
 
 typedef struct {

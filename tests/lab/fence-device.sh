@@ -14,6 +14,18 @@ guest_create_idle node3 100
 with_master node1 on node3 ha-manager add vm:100
 within 60 guest_runs_on 100 node3; ok "a guest under HA runs"
 within 60 ha_says node1 'vm:100 (node3, started)'; ok "and its manager knows"
+
+# A restart of a daemon takes longer than a fence device does.
+qemu=$(on node3 cat /run/qemu-server/100.pid)
+restart_slowly() {
+    unit node3 stop "$1" && sleep 1 && unit node3 start "$1" || return
+    within 60 lab_is_whole && node_is_on node3 && [ "$(on node3 cat /run/qemu-server/100.pid)" = "$qemu" ]
+}
+restart_slowly quorate-cfsd; ok "a node is not powered off while its cfsd restarts"
+restart_slowly corosync;     ok "or its Corosync"
+! master_says 'powering it off'; ok "no fence run has begun"
+within 60 ha_says node1 'vm:100 (node3, started)'
+
 lab power off node3
 within 10 guest_runs_on 100 node1 node2; ok "power loss: it runs elsewhere within 10 s ($took_ms ms)"
 master_says 'node3: its fence device confirms that the power is off'; ok "for its device had said that the node is off"

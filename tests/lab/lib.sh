@@ -218,6 +218,16 @@ caught_up() {
 # daemons stop|start|kill NAME NODE…
 daemons() { local node; for node in "${@:3}"; do lab daemon "$1" "$node" "$2"; done; }
 
+# unit NODE start|stop UNIT: as systemctl does it; `lab daemon stop` only pauses the process.
+unit() {
+    [ -z "${QUORATE_TESTBED:-}" ] || { on "$1" systemctl "$2" "$3"; return; }
+    on "$1" python3 -c 'import socket, sys
+init = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+init.connect("/run/lab/init")
+init.send(sys.argv[1].encode())
+sys.exit(not init.recv(256).startswith(b"ok"))' "$2 $3"
+}
+
 # daemon_pid NODE NAME: as the host sees it; NAME as ps shows it, cut to 15 characters.
 daemon_pid() { on "$1" pgrep -o -x "${2:0:15}"; }
 

@@ -135,6 +135,8 @@ begin(Crm *crm, HaEnv *env, const HaWorld *world, const char *lease_name, const 
 
     if (world->grace) /* S59: the node may be about to return from the same outage */
         return false;
+    if (node != NULL && node->restarting) /* a device is faster than a restart of cfsd */
+        return false;
     /* S36: for the boot that holds the lease, and only if it is the last one that was seen. */
     if (node == NULL || node->online || *lease->boot == '\0'
         || (node->boot != NULL && !g_str_equal(node->boot, lease->boot)))
