@@ -7,7 +7,7 @@
 #include "sys/clock.h"
 #include "sys/log.h"
 
-enum { QUEUE_MAX = 4096, FILE_MAX_BYTES = 32 * 1024 * 1024 };
+enum { QUEUE_MAX = 4096, FILE_MAX_BYTES = 32 * 1024 * 1024, REPEAT_MS = 5000 };
 
 typedef struct {
     HaLevel level;
@@ -22,6 +22,9 @@ struct HaJournal {
     GAsyncQueue *lines;
     GThread *thread;
     int dropped; /* atomic: while the disk hung */
+
+    char *cfs_error; /* the last one that was logged; of the main thread */
+    int64_t cfs_error_ms;
 };
 
 static void
@@ -113,9 +116,31 @@ put(HaJournal *journal, HaLevel level, char *text, char *json, bool last)
     g_async_queue_push(journal->lines, line);
 }
 
+/* While cfsd is away, each attempt to reconnect would log the same error. */
+static bool
+is_repeated(HaJournal *journal, const HaEvent *event)
+{
+    if (ha_event_kind(event) != HA_EVENT_CFS_ERROR) {
+        return false;
+    }
+    g_autofree char *text = ha_event_text(event);
+    int64_t now_ms = q_clock_mono_ms();
+
+    if (g_strcmp0(text, journal->cfs_error) == 0 && now_ms - journal->cfs_error_ms < REPEAT_MS) {
+        return true;
+    }
+    g_free(journal->cfs_error);
+    journal->cfs_error = g_steal_pointer(&text);
+    journal->cfs_error_ms = now_ms;
+    return false;
+}
+
 void
 ha_journal_event(HaJournal *journal, const HaEvent *event)
 {
+    if (is_repeated(journal, event)) {
+        return;
+    }
     put(journal, ha_event_level(event), ha_event_text(event),
         ha_event_json(event, q_clock_wall_ms(), journal->by), false);
 }
@@ -155,6 +180,7 @@ ha_journal_free(HaJournal *journal)
     put(journal, HA_INFO, NULL, NULL, true);
     g_thread_join(journal->thread);
     g_async_queue_unref(journal->lines);
+    g_free(journal->cfs_error);
     g_free(journal->by);
     g_free(journal->path);
     g_free(journal);
