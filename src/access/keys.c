@@ -97,11 +97,35 @@ keys_login_ticket(const char *user, int64_t since_s, GError **error)
     return make_ticket(ticket_plain("PVE", user, since_s, q_clock_wall_s()), NULL, error);
 }
 
-/* By the present key; by the one before only what was made before the present one was. */
-static bool
-signature_is_good(const Ticket *ticket, const char *text, bool old_key_too)
+/* (transfer full) */
+static char *
+read_public_key(GError **error)
 {
-    g_autofree char *now = q_file_read(Q_PVE_DIR "/" PUBLIC_FILE, KEY_MAX_BYTES, NULL, NULL);
+    g_autoptr(GError) cause = NULL;
+    char *key = q_file_read(Q_PVE_DIR "/" PUBLIC_FILE, KEY_MAX_BYTES, NULL, &cause);
+
+    if (key == NULL) {
+        q_set_error(error, Q_ERROR_INTERNAL,
+                    "the credentials cannot be checked (is quorate-cfsd running?): %s",
+                    cause->message);
+    }
+    return key;
+}
+
+bool
+keys_are_readable(GError **error)
+{
+    g_autofree char *key = read_public_key(error);
+
+    return key != NULL;
+}
+
+/* By the present key; by the one before only what was made before the present one was.
+ * @unreadable: set only if the present key cannot be read */
+static bool
+signature_is_good(const Ticket *ticket, const char *text, bool old_key_too, GError **unreadable)
+{
+    g_autofree char *now = read_public_key(unreadable);
     struct stat info;
 
     if (now != NULL && keys_verify(now, text, ticket->signature)) {
@@ -120,10 +144,14 @@ keys_ticket_check(const char *text, const char *kind, const char *aad, char **da
 {
     g_autoptr(Ticket) ticket = ticket_parse(text, NULL);
     g_autofree char *signed_text = ticket != NULL ? ticket_signed_text(ticket->plain, aad) : NULL;
+    g_autoptr(GError) unreadable = NULL;
 
     if (ticket == NULL || strcmp(ticket->kind, kind) != 0
         || !ticket_age_is_good(kind, ticket->made_at_s, q_clock_wall_s())
-        || !signature_is_good(ticket, signed_text, strcmp(kind, "PVEVNC") != 0)) {
+        || !signature_is_good(ticket, signed_text, strcmp(kind, "PVEVNC") != 0, &unreadable)) {
+        if (unreadable != NULL) {
+            return q_propagate_error(error, &unreadable);
+        }
         return q_set_error(error, Q_ERROR_UNAUTHENTICATED, "permission denied - invalid %s ticket",
                            kind);
     }
@@ -134,7 +162,7 @@ keys_ticket_check(const char *text, const char *kind, const char *aad, char **da
 bool
 keys_have_signed(const Ticket *ticket)
 {
-    return signature_is_good(ticket, ticket->plain, true);
+    return signature_is_good(ticket, ticket->plain, true, NULL);
 }
 
 bool
@@ -143,7 +171,7 @@ keys_have_signed_for(const Ticket *ticket, const char *aad, int64_t age_s)
     g_autofree char *text = ticket_signed_text(ticket->plain, aad);
     Ticket dated = { .signature = ticket->signature, .made_at_s = q_clock_wall_s() - age_s };
 
-    return signature_is_good(&dated, text, true);
+    return signature_is_good(&dated, text, true, NULL);
 }
 
 /* ------------------------------------------------------------------ rotation */

@@ -24,13 +24,18 @@ char *keys_ticket_at(const char *kind, const char *data, const char *aad, int64_
  */
 char *keys_login_ticket(const char *user, int64_t since_s, GError **error);
 
+/** keys_are_readable: false with Q_ERROR_INTERNAL while /etc/pve is away. A refusal must then not
+ *  be a 401, which makes a client discard its credentials. */
+bool keys_are_readable(GError **error);
+
 /**
  * keys_ticket_check:
  * @data: (out) (transfer full): what it was made for: the user, the node
  *
  * Kind, age, signature.
  *
- * Returns: false with Q_ERROR_UNAUTHENTICATED "permission denied - invalid KIND ticket"
+ * Returns: false with Q_ERROR_UNAUTHENTICATED "permission denied - invalid KIND ticket", or with
+ *   Q_ERROR_INTERNAL if the key cannot be read
  */
 bool keys_ticket_check(const char *text, const char *kind, const char *aad, char **data,
                        GError **error);

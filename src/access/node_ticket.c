@@ -78,7 +78,9 @@ node_ticket_check(const char *text, const char *request, GError **error)
         return g_strdup(ticket->data);
     }
     if (!keys_have_signed_for(ticket, request, 0)) {
-        q_set_error(error, Q_ERROR_UNAUTHENTICATED, INVALID);
+        if (keys_are_readable(error)) {
+            q_set_error(error, Q_ERROR_UNAUTHENTICATED, INVALID);
+        }
         return NULL;
     }
     if (is_valid(ticket, request, now_s + legacy_offset_s(ticket->data))) {

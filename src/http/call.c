@@ -1,6 +1,7 @@
 #include <string.h>
 #include <unistd.h>
 #include "access/core/trail.h"
+#include "access/keys.h"
 #include "access/login.h"
 #include "access/users.h"
 #include "api/access/methods.h"
@@ -130,8 +131,11 @@ judge_user(const Call *call, const ApiMethod *method, UserCfg **users, GError **
     if (strcmp(call->user, ACCESS_ROOT) == 0 && (call->member != NULL || call->is_local_root)) {
         return true;
     }
+    g_autoptr(GError) refusal = NULL;
+
     *users = users_read();
-    return access_check_user(*users, call->user, q_clock_wall_s(), error);
+    return access_check_user(*users, call->user, q_clock_wall_s(), &refusal)
+           || (keys_are_readable(error) && q_propagate_error(error, &refusal));
 }
 
 /* ------------------------------------------------------------------ the console's cookie */

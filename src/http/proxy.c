@@ -41,8 +41,8 @@ enum {
     STREAM_SILENCE_S =
         600, /* events and websockets say something more often; disks may take long */
     UPLOAD_SILENCE_S = 600, /* the file may have to be checked and moved */
-    TOKEN_TRIES = 30,       /* while cfsd has too much to do, or is being started again */
-    TOKEN_AGAIN_MS = 100,
+    JUDGE_TRIES = 30,       /* while cfsd has too much to do, or is being started again */
+    JUDGE_AGAIN_MS = 100,
 };
 
 #define SETTINGS_FILE "/etc/default/pveproxy"
@@ -360,8 +360,9 @@ remember(const Relay *relay)
     g_hash_table_insert(relay->proxy->known, known_key(relay), until_ms);
 }
 
-static void
-judge_ticket(Relay *relay)
+/* Returns: false if the keys cannot be read */
+static bool
+judge_ticket(Relay *relay, GError **unreadable)
 {
     g_autoptr(GError) error = NULL;
     g_autofree char *user = NULL;
@@ -371,13 +372,15 @@ judge_ticket(Relay *relay)
         user = g_strdup(ticket->data);
     } else if (keys_ticket_check(relay->credentials.text, "PVE", NULL, &user, &error)) {
         remember(relay);
+    } else if (error->code != Q_ERROR_UNAUTHENTICATED) {
+        return q_propagate_error(unreadable, &error);
     } else {
         relay->reject = g_strdup(error->message);
-        return;
+        return true;
     }
     if (g_str_has_prefix(user, "!tfa!")) {
         relay->reject = g_strdup("permission denied - invalid PVE ticket");
-        return;
+        return true;
     }
     /* An upload asks for a privilege instead: forms in frames cannot send the header. */
     if (strcmp(http_request_verb(relay->request), "GET") != 0
@@ -385,16 +388,20 @@ judge_ticket(Relay *relay)
         const char *token = http_request_header(relay->request, "CSRFPreventionToken");
         g_autofree char *secret = keys_csrf_secret(&error);
         if (secret == NULL) {
-            relay->reject = g_strdup_printf("cannot check the CSRF token: %s",
-                                            error != NULL ? error->message : "the key is invalid");
-            return;
+            relay->reject =
+                keys_are_readable(unreadable)
+                    ? g_strdup_printf("cannot check the CSRF token: %s",
+                                      error != NULL ? error->message : "the key is invalid")
+                    : NULL;
+            return relay->reject != NULL;
         }
         if (token == NULL || !csrf_token_is_good(token, secret, user, q_clock_wall_s())) {
             relay->reject = g_strdup("Permission denied - invalid csrf token");
-            return;
+            return true;
         }
     }
     relay->user = g_steal_pointer(&user);
+    return true;
 }
 
 /* Root of another member: what its certificate says counts here, its ticket in apid. */
@@ -412,13 +419,24 @@ judge_member(Relay *relay)
     }
 }
 
-static void judge_token(Relay *relay);
+static void judge(uint64_t seen, gpointer data);
 
 static gboolean
-on_token_again(gpointer relay)
+on_judge_again(gpointer relay)
 {
-    judge_token(relay);
+    judge(0, relay);
     return G_SOURCE_REMOVE;
+}
+
+/* Nothing is known against the credentials: 401 would make their owner throw them away. */
+static void
+retry_or_fail(Relay *relay, const char *message)
+{
+    if (relay->tries++ < JUDGE_TRIES) {
+        g_timeout_add(JUDGE_AGAIN_MS, on_judge_again, relay);
+    } else {
+        finish_error(relay, Q_ERROR_INTERNAL, 500, message);
+    }
 }
 
 static void
@@ -426,14 +444,9 @@ on_token_checked(CfsClient *cfs, JsonObject *ok, const GError *error, gpointer d
 {
     Relay *relay = data;
 
-    if (ok == NULL && error->code != Q_ERROR_NOT_FOUND && relay->tries++ < TOKEN_TRIES) {
-        g_timeout_add(TOKEN_AGAIN_MS, on_token_again, relay);
-        return;
-    }
     if (ok == NULL && error->code != Q_ERROR_NOT_FOUND) {
-        /* Nothing against the token: 401 would make its owner throw it away. */
         g_autofree char *text = g_strdup_printf("the token cannot be checked: %s", error->message);
-        finish_error(relay, Q_ERROR_INTERNAL, 500, text);
+        retry_or_fail(relay, text);
         return;
     }
     if (ok != NULL) {
@@ -484,13 +497,17 @@ static void
 judge(uint64_t seen, gpointer data)
 {
     Relay *relay = data;
+    g_autoptr(GError) unreadable = NULL;
 
     switch (relay->credentials.kind) {
     case HTTP_TOKEN:
         judge_token(relay);
         return;
     case HTTP_TICKET:
-        judge_ticket(relay);
+        if (!judge_ticket(relay, &unreadable)) {
+            retry_or_fail(relay, unreadable->message);
+            return;
+        }
         break;
     case HTTP_MEMBER:
         judge_member(relay);

@@ -209,3 +209,13 @@ is "$(api /nodes/node1/storage/local/upload "${me[@]}" -d content=iso -d filenam
 be ada@pve second-secret
 is "$(upload "$sum")" "*Permission check failed (/storage/local, Datastore.AllocateTemplate)*" "who may not, may not"
 rm -f "$image"
+
+# --- a node without /etc/pve: a 401 would make the client discard its ticket
+code() { api /version "${me[@]}" -o /dev/null -w '%{http_code}'; }
+same "$(code)" 200 "a ticket is accepted"
+unit node1 stop quorate-cfsd
+isnt "$(code)" 401 "and not refused while cfsd is down"
+sleep 3 # the daemons remember a valid ticket for 2 s
+is "$(api /version "${me[@]}" -i)" "HTTP/1.1 500*cannot be checked*" "which the answer says"
+unit node1 start quorate-cfsd
+soon 30 200 "it is accepted again" code
