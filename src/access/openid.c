@@ -353,7 +353,7 @@ put_client(GString *config, const QSection *realm, JsonObject *about)
     bool basic = ways == NULL, post = false;
 
     for (guint i = 0; ways != NULL && i < json_array_get_length(ways); i++) {
-        const char *way = json_array_get_string_element(ways, i);
+        const char *way = q_json_string_at(ways, i);
         basic = basic || g_strcmp0(way, "client_secret_basic") == 0;
         post = post || g_strcmp0(way, "client_secret_post") == 0;
     }

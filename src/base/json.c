@@ -178,6 +178,19 @@ q_json_string(JsonObject *object, const char *name, const char *fallback)
                : fallback;
 }
 
+const char *
+q_json_string_at(JsonArray *array, guint index)
+{
+    JsonNode *node = array != NULL && index < json_array_get_length(array)
+                         ? json_array_get_element(array, index)
+                         : NULL;
+
+    return node != NULL && JSON_NODE_HOLDS_VALUE(node)
+                   && json_node_get_value_type(node) == G_TYPE_STRING
+               ? json_node_get_string(node)
+               : "";
+}
+
 int64_t
 q_json_int(JsonObject *object, const char *name, int64_t fallback)
 {

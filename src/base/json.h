@@ -34,6 +34,9 @@ bool q_json_bool(JsonObject *object, const char *name, bool fallback); /* 0/1 an
 JsonObject *q_json_object(JsonObject *object, const char *name);       /* borrowed, or NULL */
 JsonArray *q_json_array(JsonObject *object, const char *name);         /* borrowed, or NULL */
 
+/** q_json_string_at: borrowed; "" if the element is absent or no string. For data from outside. */
+const char *q_json_string_at(JsonArray *array, guint index);
+
 /** q_json_node_object: (transfer full) a node that owns the reference given. */
 JsonNode *q_json_node_object(JsonObject *object);
 JsonNode *q_json_node_array(JsonArray *array);

@@ -329,7 +329,7 @@ on_watch(CfsClient *client, JsonObject *message, gpointer data)
         JsonArray *pair = json_array_get_array_element(paths, i);
 
         if (pair != NULL && json_array_get_length(pair) > 0) {
-            want_path(mirror, json_array_get_string_element(pair, 0));
+            want_path(mirror, q_json_string_at(pair, 0));
         }
     }
     /* A lease that is fenced proves guests dead: their records say so from then on. */

@@ -106,12 +106,12 @@ stream_detour_network(CfsClient *cfs, const char *node)
         return NULL;
     }
     const char *usual = q_json_string(member, "ip", "");
-    if (strcmp(json_array_get_string_element(addresses, 0), usual) == 0
-        && !has_lost_uplink(cfs, NULL) && !has_lost_uplink(cfs, node)) {
+    if (strcmp(q_json_string_at(addresses, 0), usual) == 0 && !has_lost_uplink(cfs, NULL)
+        && !has_lost_uplink(cfs, node)) {
         return NULL;
     }
     for (guint i = 0; i < json_array_get_length(addresses); i++) {
-        const char *address = json_array_get_string_element(addresses, i);
+        const char *address = q_json_string_at(addresses, i);
 
         if (accepts_connection(address)) {
             return strcmp(address, usual) != 0

@@ -163,7 +163,7 @@ remove_here(const ReplicationRun *run, uint32_t vmid, GError **error)
     g_autoptr(GPtrArray) volids = g_ptr_array_new();
 
     for (guint i = 0; rows != NULL && i < json_array_get_length(rows); i++) {
-        g_ptr_array_add(volids, (char *)json_array_get_string_element(rows, i));
+        g_ptr_array_add(volids, (char *)q_json_string_at(rows, i));
     }
     return set != NULL && replica_leave(run->cfs, set, vmid, volids, run->say, run->data, error);
 }

@@ -339,7 +339,7 @@ confirm(Receiver *receiver, JsonObject *request, GError **error)
     /* The source did not have these either: unused disks that a recovery left on another node. */
     JsonArray *absent = q_json_array(request, "absent");
     for (guint i = 0; volids != NULL && absent != NULL && i < json_array_get_length(absent); i++) {
-        const char *volid = json_array_get_string_element(absent, i);
+        const char *volid = q_json_string_at(absent, i);
         guint index = 0;
 
         if (volid != NULL && g_ptr_array_find_with_equal_func(volids, volid, g_str_equal, &index)) {

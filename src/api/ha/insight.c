@@ -84,15 +84,15 @@ add_loss(JsonArray *decisions, JsonArray *why)
             char node[64];
             int lost_s;
 
-            if (sscanf(json_array_get_string_element(events, k),
-                       "replica-used sid=%*s node=%63s seconds=%d", node, &lost_s)
+            if (sscanf(q_json_string_at(events, k), "replica-used sid=%*s node=%63s seconds=%d",
+                       node, &lost_s)
                 == 2) {
                 g_autofree char *line = g_strdup_printf(
                     "it was recovered from its replica on %s; at most %d s of writes are lost",
                     node, lost_s);
                 json_array_add_string_element(why, line);
-            } else if (sscanf(json_array_get_string_element(events, k),
-                              "replica-in-sync sid=%*s node=%63s", node)
+            } else if (sscanf(q_json_string_at(events, k), "replica-in-sync sid=%*s node=%63s",
+                              node)
                        == 1) {
                 g_autofree char *line = g_strdup_printf(
                     "it was recovered from its replica on %s, which was in sync: no write is lost",

@@ -101,8 +101,7 @@ join_reasons(JsonObject *answer)
     g_autoptr(GString) text = g_string_new(NULL);
 
     for (guint i = 0; reasons != NULL && i < json_array_get_length(reasons); i++) {
-        g_string_append_printf(text, "%s%s", i > 0 ? "; " : "",
-                               json_array_get_string_element(reasons, i));
+        g_string_append_printf(text, "%s%s", i > 0 ? "; " : "", q_json_string_at(reasons, i));
     }
     return text->len > 0 ? g_string_free(g_steal_pointer(&text), FALSE) : NULL;
 }

@@ -111,7 +111,7 @@ restore_tables(Crm *crm, JsonObject *memory)
         restore_times(crm->uplinks, q_json_object(memory, "uplinks"));
     }
     for (guint i = 0; unplaced != NULL && i < json_array_get_length(unplaced); i++)
-        g_hash_table_add(crm->unplaced, g_strdup(json_array_get_string_element(unplaced, i)));
+        g_hash_table_add(crm->unplaced, g_strdup(q_json_string_at(unplaced, i)));
 }
 
 /* What the last round had compiled, from the texts that it had: by the same code, told nobody. */

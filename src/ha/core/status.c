@@ -235,7 +235,7 @@ parse_command(HaService *service, JsonArray *command)
     if (command == NULL || json_array_get_length(command) < 2)
         return;
     JsonNode *argument = json_array_get_element(command, 1);
-    service->command = g_strdup(json_array_get_string_element(command, 0));
+    service->command = g_strdup(q_json_string_at(command, 0));
     if (g_strcmp0(service->command, "stop") == 0)
         service->command_timeout_s = (int)json_node_get_int(argument);
     else
@@ -284,8 +284,7 @@ ha_service_from_json(const char *sid, JsonObject *object, GError **error)
     if (failed != NULL && json_array_get_length(failed) > 0) {
         service->failed_nodes = g_ptr_array_new_with_free_func(g_free);
         for (guint i = 0; i < json_array_get_length(failed); i++)
-            g_ptr_array_add(service->failed_nodes,
-                            g_strdup(json_array_get_string_element(failed, i)));
+            g_ptr_array_add(service->failed_nodes, g_strdup(q_json_string_at(failed, i)));
     }
     return service;
 }
@@ -536,7 +535,7 @@ ha_lrm_status_parse(const char *text, GError **error)
     }
     JsonArray *ready = q_json_array(object, "ready");
     for (guint i = 0; ready != NULL && i < json_array_get_length(ready); i++)
-        ha_lrm_status_set_ready(status, json_array_get_string_element(ready, i));
+        ha_lrm_status_set_ready(status, q_json_string_at(ready, i));
     return status;
 }
 

@@ -275,8 +275,7 @@ take_decision(Timeline *timeline, JsonObject *decision)
     for (guint i = 0; events != NULL && i < json_array_get_length(events); i++) {
         bool worded = texts != NULL && i < json_array_get_length(texts);
         Event event = { json_array_get_object_element(events, i),
-                        worded ? json_array_get_string_element(texts, i) : "",
-                        q_json_int(decision, "at_s", 0) };
+                        worded ? q_json_string_at(texts, i) : "", q_json_int(decision, "at_s", 0) };
 
         if (json_object_has_member(event.fields, "sid"))
             take_service_event(timeline, &event);

@@ -51,7 +51,7 @@ addresses_of(Ops *ops, const char *node, GError **error)
     }
     JsonArray *list = JSON_NODE_HOLDS_ARRAY(answer) ? json_node_get_array(answer) : NULL;
     for (guint i = 0; list != NULL && i < json_array_get_length(list); i++) {
-        g_strv_builder_add(builder, json_array_get_string_element(list, i));
+        g_strv_builder_add(builder, q_json_string_at(list, i));
     }
     return g_strv_builder_end(builder);
 }

@@ -307,7 +307,7 @@ install(Join *join, JsonObject *answer, GError **error)
     g_autofree unsigned char *key = answer_key(answer, &length);
 
     for (guint i = 0; warnings != NULL && i < json_array_get_length(warnings); i++)
-        ops_warn(join->ops, "%s", json_array_get_string_element(warnings, i));
+        ops_warn(join->ops, "%s", q_json_string_at(warnings, i));
     if (!corosync_conf_check_change(NULL, text, join->ops->node, NULL, error))
         return false;
     if (length < 128)

@@ -65,7 +65,7 @@ take_result(Ops *ops, SdnStore *store, ApplyNode *node, JsonObject *result, GPtr
         lower_mtu(store->pending, zone->data, (int)q_json_int(mtus, zone->data, 0));
     }
     for (guint i = 0; warnings != NULL && i < json_array_get_length(warnings); i++) {
-        ops_warn(ops, "node '%s': %s", node->name, json_array_get_string_element(warnings, i));
+        ops_warn(ops, "node '%s': %s", node->name, q_json_string_at(warnings, i));
     }
     node->is_awaited = true;
 }
@@ -329,8 +329,7 @@ apply_nodes_probe(Ops *ops, const GPtrArray *nodes)
         }
         JsonArray *locals = q_json_array(json_node_get_object(result), "addresses");
         for (guint k = 0; locals != NULL && k < json_array_get_length(locals); k++) {
-            json_object_set_string_member(owners, json_array_get_string_element(locals, k),
-                                          node->name);
+            json_object_set_string_member(owners, q_json_string_at(locals, k), node->name);
         }
         json_object_set_member(results, node->name, g_steal_pointer(&result));
     }

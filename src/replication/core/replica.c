@@ -49,7 +49,7 @@ volumes_read(JsonObject *object, GPtrArray *volumes)
     JsonArray *names = q_json_array(object, "volumes");
 
     for (guint i = 0; names != NULL && i < json_array_get_length(names); i++) {
-        g_ptr_array_add(volumes, g_strdup(json_array_get_string_element(names, i)));
+        g_ptr_array_add(volumes, g_strdup(q_json_string_at(names, i)));
     }
 }
 
