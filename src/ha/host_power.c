@@ -1,4 +1,5 @@
 #include <string.h>
+#include "base/property_string.h"
 #include "ha/fence_run.h"
 #include "ha/host_priv.h"
 #include "ha/world.h"
@@ -29,7 +30,7 @@ is_held(const HaHost *host, const char *name, const Power *power)
 {
     JsonObject *lease = ha_mirror_lease(host->mirror, name);
 
-    return lease != NULL && strcmp(q_json_string(lease, "state", ""), "held") == 0
+    return lease != NULL && q_is_word_of("held lapsed", q_json_string(lease, "state", ""))
            && strcmp(q_json_string(lease, "node", ""), power->node) == 0
            && strcmp(q_json_string(lease, "boot", ""), power->boot) == 0;
 }

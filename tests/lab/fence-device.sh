@@ -60,3 +60,21 @@ change_device connect 'plug=node3/plug=node2'
 said=$(on node1 ha-manager fence-test node3 2>&1); [ $? -ne 0 ]; ok "swapped cables: the test fails"
 is "$said" "*the device controls something else*" "and says so"
 within 90 lab_is_whole; ok "what it had switched off is on again"
+
+# --- fencing: hardware; node3's device is no longer trusted
+for node in node1 node2 node3; do within 60 ha_says node1 "$node (\(idle\|active\)"; done
+on node1 pvesh set /cluster/options --fencing hardware
+with_master node1 on node1 ha-manager add vm:100
+move_to() { guest_runs_on 100 "$1" || on node1 ha-manager migrate vm:100 "$1"; within 60 ha_says node1 "vm:100 ($1, started)"; }
+within 60 guest_runs_on 100 node1 node2 node3 && move_to node3; ok "with 'fencing: hardware', a VM runs on a node without a device"
+lab power off node3
+during 14 guest_is_nowhere 100; ok "the expiry of that node's lease does not recover it"
+is "$(on node1 ha-manager explain vm:100)" "*a fence device to confirm that node3 is off*" "which HA explains"
+on node1 qm recover 100 --node-is-off node3 > /dev/null
+within 30 guest_runs_on 100 node1 node2; ok "an administrator's confirmation does"
+lab power on node3
+within 90 lab_is_whole && move_to node2; ok "it runs on a node with a device"
+unit node2 stop quorate-cfsd
+within 60 guest_runs_on 100 node1 node3; ok "whose cfsd stays down: it is recovered"
+node_is_off node2; ok "after a power-off, though the lease had expired before"
+is "$(lab history --overlaps 100)" "" "it never ran twice"

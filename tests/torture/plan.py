@@ -39,6 +39,7 @@ def draw_setup(dice):
     setup["vms"] = [draw_vm(dice, number, setup) for number in range(dice.randint(4, 6))]
     # Swarm testing: a seed that repeats a few operations and faults reaches combinations that an even mix misses.
     setup["emphasis"] = {name: dice.choice([0.5, 1, 1, 1, 4]) for name in sorted(OPERATIONS | FAULTS)}
+    setup["hardware_only"] = setup["fencing"] == "--power-fencing" and random.Random(str(setup)).random() < 0.3
     return setup
 
 

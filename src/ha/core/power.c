@@ -231,7 +231,8 @@ round_power_want(HaRound *round, const char *node)
     const HaLeaseView *lease = ha_world_agent_lease(round->world, node);
     const HaOff *off = ha_world_off(round->world, node);
 
-    if (!devices_used(round->env, round->world) || lease == NULL || lease->state != HA_LEASE_HELD
+    if (!devices_used(round->env, round->world) || lease == NULL
+        || (lease->state != HA_LEASE_HELD && !round_power_only(round, node))
         || !g_str_equal(lease->node, node) || !is_worth_it(round->status, round->world, node)
         || !g_hash_table_add(round->wanted, g_strdup(node)))
         return;
@@ -382,6 +383,25 @@ round_power_step(HaRound *round)
     }
 }
 
+/* With "qm recover --node-is-off", for a VM that this grant of @lease protects. */
+static bool
+is_stated_off(const HaRound *round, const HaLeaseView *lease)
+{
+    GHashTableIter iter;
+    gpointer sid;
+
+    g_hash_table_iter_init(&iter, round->status->services); /* any: the order does not matter */
+    while (g_hash_table_iter_next(&iter, &sid, NULL)) {
+        const HaConfig *config = ha_world_config(round->world, sid);
+        const HaRun *run = config != NULL ? config->run : NULL;
+
+        if (run != NULL && run->stated_dead && g_str_equal(run->node, lease->node)
+            && ha_generation_compare(run->guard, lease->generation) == 0)
+            return true;
+    }
+    return false;
+}
+
 bool
 round_power_only(const HaRound *round, const char *node)
 {
@@ -389,8 +409,9 @@ round_power_only(const HaRound *round, const char *node)
     const HaOff *off = ha_world_off(round->world, node);
 
     return round->world->datacenter->fencing == HA_FENCING_HARDWARE && lease != NULL
-           && lease->state == HA_LEASE_HELD
-           && !(off != NULL && off->state == HA_OFF_DONE && g_str_equal(off->boot, lease->boot));
+           && (lease->state == HA_LEASE_HELD || lease->state == HA_LEASE_LAPSED)
+           && !(off != NULL && off->state == HA_OFF_DONE && g_str_equal(off->boot, lease->boot))
+           && !is_stated_off(round, lease);
 }
 
 /* ------------------------------------------------------------------ when the master is lost */

@@ -66,7 +66,8 @@ is_proven_off(const HaTrial *trial, const char *lease_name)
 {
     const HaLeaseView *lease = g_hash_table_lookup(trial->world->leases, lease_name);
 
-    return !trial->hardware || lease == NULL || lease->state != HA_LEASE_HELD
+    return !trial->hardware || lease == NULL || lease->state == HA_LEASE_FREE
+           || lease->state == HA_LEASE_FENCED
            || ha_fence_any_trusted(trial->world->fence_text, trial->world->fence_status_text,
                                    lease->node);
 }
