@@ -32,6 +32,13 @@ def draw_vm(dice, number, setup):
     }
 
 
+def draw_options(dice, setup):
+    """Of datacenter.cfg."""
+    choices = {"fencing": ["hardware"] if setup["fencing"] == "--power-fencing" else [], "migration": ["insecure"],
+               "crs": ["ha=static", "ha=dynamic,ha-rebalance-on-start=1"], "max_workers": [1], "ha": ["profile=steady"]}
+    return {name: dice.choice(values) for name, values in choices.items() if values and dice.random() < 0.3}
+
+
 def draw_setup(dice):
     setup = {"nodes": dice.choice([2, 3, 3, 3, 4, 5]), "fencing": dice.choice(["--watchdog-only", "--power-fencing"])}
     network = dice.choice([[], ["nfs"], ["nfs"], ["iscsi"], ["rbd"]])
@@ -39,7 +46,7 @@ def draw_setup(dice):
     setup["vms"] = [draw_vm(dice, number, setup) for number in range(dice.randint(4, 6))]
     # Swarm testing: a seed that repeats a few operations and faults reaches combinations that an even mix misses.
     setup["emphasis"] = {name: dice.choice([0.5, 1, 1, 1, 4]) for name in sorted(OPERATIONS | FAULTS)}
-    setup["hardware_only"] = setup["fencing"] == "--power-fencing" and random.Random(str(setup)).random() < 0.3
+    setup["options"] = draw_options(random.Random(str(setup)), setup)
     return setup
 
 

@@ -111,8 +111,8 @@ def build(world):
     root("POST", "/cluster/sdn/zones", zone="east", type="vxlan", peers=peers)
     root("POST", "/cluster/sdn/vnets", vnet="inner", zone="east", tag=100)
     root("PUT", "/cluster/sdn")
-    if setup.get("hardware_only"):
-        root("PUT", "/cluster/options", fencing="hardware")
+    if setup.get("options"):
+        root("PUT", "/cluster/options", **setup["options"])
     root("POST", "/cluster/firewall/ipset", name="drawn")
     root("PUT", "/cluster/firewall/options", enable=1, policy_in="ACCEPT")
 
