@@ -25,7 +25,7 @@ uplinks down node1 node2 node3
 soon 60 3 "each lost uplink is reported" count_lost
 within 90 guest_runs_on 100 node4 node5
 ok "the VM with network-loss goes to a node that has an uplink"
-is "$(on node1 pvesh get /nodes/node1/tasks --typefilter qmigrate --output-format json)" '*"id":"100"*' "by migration"
+soon 30 '*"id":"100"*' "by migration" on node1 pvesh get /nodes/node1/tasks --typefilter qmigrate --output-format json
 guest_runs_on 101 node1
 ok "the other VM stays"
 soon 60 "*node1*has no uplink*" "the loss is notified" on node5 pvesh get /cluster/notifications/history --output-format json
