@@ -24,7 +24,7 @@ more_lab_tests = [
   'watchdog-close', 'guest-process', 'guest-cpu',
   'replication-sync', 'replication-sync-cuts', 'replication-sync-pair',
   'recover', 'replication-btrfs', 'corosync-spin', 'rolling-update',
-  'manual-samples',
+  'manual-samples', 'options',
 ]
 foreach name : more_lab_tests
   test(name, find_program(name + '.sh'), args: [meson.project_build_root()], suite: 'lab-more', timeout: 900)
