@@ -2,13 +2,15 @@
 #include <inttypes.h>
 #include <string.h>
 #include "base/sorted.h"
+#include "cfs/datacenter.h"
 #include "ha/core/admission.h"
 #include "ha/core/explain.h"
 #include "ha/crm_socket.h"
 #include "notify/store.h"
 
 enum {
-    HELD_MS = 1000, /* seen twice: the CRM passes through `recovery` when it places a group */
+    HELD_MS = 1000,       /* seen twice: the CRM passes through `recovery` when it places a group */
+    POWER_MS = 30 * 1000, /* a fence device has had its time */
     REDUNDANCY_MS = 5 * 60 * 1000,
     EXPLAINED_MAX = 20, /* each explanation costs a trial placement */
 };
@@ -59,7 +61,7 @@ append_explanation(GString *body, Explainer *explainer, const HaService *service
 }
 
 static void
-add_service(NotifyFindings *findings, Explainer *explainer, const HaService *service)
+add_service(NotifyFindings *findings, Explainer *explainer, const HaService *service, int delay_ms)
 {
     bool is_error = service->state == HA_STATE_ERROR;
     g_autofree char *vmid = g_strdup_printf("%u", ha_sid_vmid(service->sid));
@@ -89,17 +91,36 @@ add_service(NotifyFindings *findings, Explainer *explainer, const HaService *ser
     NotifyEvent *event = notify_event_new(is_error ? "ha-error" : "ha-held", service->node,
                                           NOTIFY_ERROR, title, body->str);
     notify_event_set_field(event, "vmid", vmid);
-    notify_findings_add(findings, key, is_error ? 0 : HELD_MS, 0, event, end);
+    notify_findings_add(findings, key, delay_ms, 0, event, end);
+}
+
+static bool
+needs_power_off(CfsClient *cfs)
+{
+    g_autofree char *fencing = datacenter_get(cfs, "fencing");
+
+    return g_strcmp0(fencing, "hardware") == 0;
+}
+
+static bool
+runs_on_lost_node(const HaStatus *status, const HaService *service)
+{
+    return ha_status_node(status, service->node) == HA_NODE_UNKNOWN
+           && (service->state == HA_STATE_STARTED || service->state == HA_STATE_MIGRATE
+               || service->state == HA_STATE_RELOCATE);
 }
 
 bool
 monitor_check_ha(const MonitorCluster *cluster, NotifyFindings *findings)
 {
     g_autofree char *text = notify_store_read(cluster->cfs, "ha/manager_status", NULL, NULL);
+    bool awaits_power =
+        text != NULL && strstr(text, "\"unknown\"") != NULL && needs_power_off(cluster->cfs);
 
     /* With thousands of resources, parsing is what costs; it is rarely needed. */
     if (text == NULL
-        || (strstr(text, "\"error\"") == NULL && strstr(text, "\"recovery\"") == NULL)) {
+        || (!awaits_power && strstr(text, "\"error\"") == NULL
+            && strstr(text, "\"recovery\"") == NULL)) {
         return text != NULL;
     }
     g_autoptr(HaStatus) status = ha_status_parse(text, NULL);
@@ -110,7 +131,10 @@ monitor_check_ha(const MonitorCluster *cluster, NotifyFindings *findings)
     Explainer explainer = { .cluster = cluster };
     for (guint i = 0; services[i] != NULL; i++) {
         if (services[i]->state == HA_STATE_ERROR || services[i]->state == HA_STATE_RECOVERY) {
-            add_service(findings, &explainer, services[i]);
+            add_service(findings, &explainer, services[i],
+                        services[i]->state == HA_STATE_ERROR ? 0 : HELD_MS);
+        } else if (awaits_power && runs_on_lost_node(status, services[i])) {
+            add_service(findings, &explainer, services[i], POWER_MS);
         }
     }
     g_clear_pointer(&explainer.world, ha_world_free);

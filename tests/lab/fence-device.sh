@@ -70,6 +70,9 @@ within 60 guest_runs_on 100 node1 node2 node3 && move_to node3; ok "with 'fencin
 lab power off node3
 during 14 guest_is_nowhere 100; ok "the expiry of that node's lease does not recover it"
 is "$(on node1 ha-manager explain vm:100)" "*a fence device to confirm that node3 is off*" "which HA explains"
+ha_says node1 'vm:100 (node3, fence)'; ok "and shows in its status"
+notices() { on node1 pvesh get /cluster/notifications/history --output-format json | jq -r '.[] | "\(.type) \(.title)"'; }
+soon 90 "*ha-held The recovery of VM 100 is blocked*" "and notifies" notices
 on node1 qm recover 100 --node-is-off node3 > /dev/null
 within 30 guest_runs_on 100 node1 node2; ok "an administrator's confirmation does"
 lab power on node3

@@ -22,6 +22,7 @@ typedef struct {
     ApiCall *call;
     CfsClient *cfs;
     bool quorate;
+    bool needs_power_off; /* a lost node may then wait for its fence for any time */
     HaStatus *status;
     HaSections *resources;
     GPtrArray *nodes;   /* char * */
@@ -99,6 +100,8 @@ view_read(View *view, ApiCall *call, GError **error)
         return false;
     }
     view->quorate = cfs_quorate(view->cfs, NULL);
+    g_autofree char *fencing = datacenter_get(view->cfs, "fencing");
+    view->needs_power_off = g_strcmp0(fencing, "hardware") == 0;
     view->status = read_status(view->cfs, error);
     if (view->status == NULL) {
         return false;
@@ -362,6 +365,10 @@ shown_state(const View *view, const HaService *service, const char *place, bool 
         return request == HA_REQUEST_STARTED    ? "starting"
                : request == HA_REQUEST_DISABLED ? "disabled"
                                                 : "stopped";
+    }
+    if (service->state == HA_STATE_STARTED && view->needs_power_off
+        && ha_status_node(view->status, service->node) == HA_NODE_UNKNOWN) {
+        return ha_state_name(HA_STATE_FENCE);
     }
     if (service->state == HA_STATE_STARTED) {
         return request != HA_REQUEST_STARTED ? "stopping"

@@ -125,7 +125,7 @@ static const struct { const char *name; HaLevel level; const char *text; } kinds
     [HA_EVENT_FENCE_BRAKE] = { "fence-brake", HA_WARN, "fencing {nodes} would affect most of the cluster: checking again" },
     [HA_EVENT_POWER_BEGUN] = { "power-begun", HA_NOTICE, "node {node}: powering it off through {with}" },
     [HA_EVENT_POWER_OFF] = { "power-off", HA_NOTICE, "node {node}: its fence device confirms that the power is off" },
-    [HA_EVENT_POWER_FAILED] = { "power-failed", HA_WARN, "node {node}: power-off failed: {reason}; waiting for its lease to expire" },
+    [HA_EVENT_POWER_FAILED] = { "power-failed", HA_WARN, "node {node}: power-off failed: {reason}" },
     [HA_EVENT_POWER_LIED] = { "power-lied", HA_ERR, "ALARM: node {node} is still running although its fence device reported it as off: its devices are no longer trusted, and the node is refused until it reboots: reboot it, check its cables, then run ha-manager fence-test {node}" },
     [HA_EVENT_GUEST_GUARDED] = { "guest-guarded", HA_INFO, "service {sid}: guarded by lease {generation}" },
     [HA_EVENT_GUEST_UNGUARDED] = { "guest-unguarded", HA_INFO, "service {sid}: runs on, no longer guarded" },
