@@ -21,7 +21,10 @@ on node3 qm start 103 > /dev/null && on node3 qm set 103 --lock backup > /dev/nu
 within 60 ha_has_started node2 101 && within 60 guest_runs_on 101 node2; ok "four VMs run"
 
 # --- refusals ------------------------------------------------------------------------------------
+unit node3 stop quorate-schedd && lab daemon restart node3 cfsd && lab daemon restart node1 cfsd # its figures are gone
+within 60 lab_is_whole && soon 60 "*VM 101 (guest101, HA): migrate*" "HA answers again" update --dry-run 1
 plan=$(update --dry-run 1)
+unit node3 start quorate-schedd
 is "$plan" "1. node2*VM 100 (guest100): migrate to node*VM 101 (guest101, HA): migrate to node*2. node3*3. node1*VM 102 *migrate to node3*" \
     "the dry run lists the order and each migration"
 is "$plan" "*VM 103 (guest103): cannot migrate: *locked*" "and the VM that cannot move"
@@ -36,6 +39,7 @@ is "$(as_ann /cluster/rolling-update -d command=id)" "*403*only root@pam*" "only
 is "$(as_ann /cluster/rolling-update -d dry-run=1)" '*200 OK*"target":*' "an administrator gets the plan"
 
 # --- a failure, and the rest of the update -------------------------------------------------------
+soon 60 4 "the cluster lists one start of each VM" starts
 before=$(starts) boots=$(boot_of node1)$(boot_of node3)
 is "$(update --reboot 1 --command "test -e /mnt/shared/fixed && $note")" \
     "*node2: the update has stopped: the update command failed with status 1*rolling-update-resume*" "a failure stops the update"
@@ -45,7 +49,7 @@ is "$(as_ann /cluster/rolling-update/resume -X POST)" "*403*" "and cannot run it
 on node1 touch /mnt/shared/fixed
 on node1 pvecm rolling-update-resume > /dev/null 2>&1 & # ends with the reboot of node1
 within 30 state_is '.state == "running"'
-is "$(update --nodes node3)" "*a rolling update is running*" "only one runs at a time"
+is "$(update --nodes node3 --command true)" "*a rolling update is running*" "only one runs at a time"
 within 400 state_is '.state != "running"'
 is "$(on node2 pvecm rolling-update-status)" "*State: done*" "it survives the reboot of the node where it was started"
 same "$(notes)" "node2 0 node3 0 node1 0" "the command ran once on each node, when that had no VM"

@@ -202,6 +202,29 @@ running_vms(const Planner *planner, GError **error)
     return plan;
 }
 
+/* The cluster's list lags by seconds, and has no figures of a node that has just come up. */
+static void
+refresh_memory(Ops *ops, JsonArray *resources)
+{
+    for (guint i = 0; i < json_array_get_length(resources); i++) {
+        JsonObject *row = json_array_get_object_element(resources, i);
+        const char *node = q_json_string(row, "node", "");
+
+        if (strcmp(q_json_string(row, "type", ""), "node") != 0
+            || strcmp(q_json_string(row, "status", ""), "offline") == 0) {
+            continue;
+        }
+        g_autoptr(JsonNode) status = update_get(ops, node, NULL, NULL, "/nodes/%s/status", node);
+        JsonObject *memory =
+            status != NULL ? q_json_object(json_node_get_object(status), "memory") : NULL;
+
+        if (memory != NULL) {
+            json_object_set_int_member(row, "maxmem", q_json_int(memory, "total", 0));
+            json_object_set_int_member(row, "mem", q_json_int(memory, "used", 0));
+        }
+    }
+}
+
 JsonArray *
 evacuation_plan(Ops *ops, const char *node, GError **error)
 {
@@ -214,6 +237,7 @@ evacuation_plan(Ops *ops, const char *node, GError **error)
     if (prediction == NULL) {
         return NULL;
     }
+    refresh_memory(ops, resources);
     g_autoptr(HaStatus) ha = ha_status_read(cfs);
     Planner planner = { ops, node, resources, prediction, ha };
     g_autoptr(JsonArray) plan = running_vms(&planner, error);
