@@ -10,7 +10,8 @@
 #include "sys/clock.h"
 #include "sys/log.h"
 
-enum { DELAY_MS = 500, LINE_MAX_BYTES = 256, IDLE_MS = 10000, CLIENTS_MAX = 64, BACKLOG = 64 };
+enum { DELAY_MS = 500, DELAYS_MAX = 9 };
+enum { LINE_MAX_BYTES = 256, IDLE_MS = 10000, CLIENTS_MAX = 64, BACKLOG = 64 };
 
 typedef struct {
     const Lab *lab;
@@ -22,6 +23,7 @@ typedef struct {
     Bmc *bmc;
     int fd;
     guint source, timer;
+    int delays;
     GString *line;
 } Client;
 
@@ -91,8 +93,13 @@ on_delay(gpointer data)
     Client *client = data;
     g_auto(GStrv) words = g_strsplit(g_strchomp(client->line->str), " ", 3);
     int node = lab_node_index(client->bmc->lab, words[2], NULL);
-    bool off = lab_power_state(client->bmc->power, node) == LAB_OFF;
+    LabPowerState state = lab_power_state(client->bmc->power, node);
+    bool off = state == LAB_OFF;
 
+    /* On a busy machine, a host's processes take seconds to end. */
+    if (state == LAB_DYING && ++client->delays < DELAYS_MAX) {
+        return G_SOURCE_CONTINUE;
+    }
     (void)!send(client->fd, off ? "ok off\n" : "ok on\n", off ? 7 : 6, MSG_NOSIGNAL | MSG_DONTWAIT);
     client->timer = 0;
     client_free(client);
