@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <link.h>
+#include <malloc.h>
 #include <sched.h>
 #include <stdbool.h>
 #include <string.h>
@@ -10,6 +11,8 @@
 #include <unistd.h>
 #include "sys/log.h"
 #include "sys/log_queue.h"
+
+enum { LARGE_BUFFER_BYTES = 1 << 20 };
 
 static int
 write_proc(const char *path, const char *text)
@@ -52,12 +55,22 @@ load_code(struct dl_phdr_info *object, size_t size, void *data)
     return 0;
 }
 
+/* A connection to Corosync has buffers of this size. By default glibc raises both thresholds when
+ * it frees one, and then keeps the next ones in the heap of every thread that has connected. */
+static void
+return_large_buffers(void)
+{
+    mallopt(M_MMAP_THRESHOLD, LARGE_BUFFER_BYTES);
+    mallopt(M_TRIM_THRESHOLD, LARGE_BUFFER_BYTES);
+}
+
 void
 q_realtime_enter(int priority)
 {
     g_autoptr(GString) missing = g_string_new(NULL);
     struct sched_param param = { .sched_priority = priority };
 
+    return_large_buffers();
     if (mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) != 0) {
         g_string_append_printf(missing, " locked memory (%s)", g_strerror(errno));
     } else {

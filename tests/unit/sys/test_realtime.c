@@ -1,6 +1,8 @@
 #include <glib.h>
+#include <malloc.h>
 #include <sched.h>
 #include <signal.h>
+#include <string.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -89,6 +91,45 @@ test_session_prioritize(void)
     }
 }
 
+enum { BUFFER_BYTES = 1 << 20, BUFFERS = 3, ANSWER_BYTES = 1 << 17, THREADS = 8 };
+
+/* As a connection to Corosync does. Each thread starts the next, so each has a heap of its own.
+ * Returns the size of all heaps while all threads exist. */
+static gpointer
+use_buffers(gpointer threads_left)
+{
+    int left = GPOINTER_TO_INT(threads_left);
+    char *buffers[BUFFERS];
+
+    for (int i = 0; i < BUFFERS; i++) {
+        buffers[i] = memset(g_malloc(BUFFER_BYTES), 1, BUFFER_BYTES);
+    }
+    g_autofree char *answer = g_strnfill(ANSWER_BYTES, 'a'); /* keeps the heap from shrinking */
+    g_assert_nonnull(answer);
+    for (int i = 0; i < BUFFERS; i++) {
+        g_free(buffers[i]);
+    }
+    if (left == 1) {
+        return GSIZE_TO_POINTER(mallinfo2().arena);
+    }
+    return g_thread_join(g_thread_new("buffers", use_buffers, GINT_TO_POINTER(left - 1)));
+}
+
+static void
+test_returns_large_buffers(void)
+{
+    if (!g_test_subprocess()) {
+        g_test_trap_subprocess(NULL, 0, G_TEST_SUBPROCESS_INHERIT_STDERR);
+        g_test_trap_assert_passed();
+        return;
+    }
+    g_log_set_always_fatal(G_LOG_LEVEL_ERROR); /* it warns about what the machine forbids */
+    q_realtime_enter(1);
+    size_t before = mallinfo2().arena;
+    size_t after = GPOINTER_TO_SIZE(use_buffers(GINT_TO_POINTER(THREADS)));
+    g_assert_cmpuint(after, <, before + BUFFERS * (size_t)BUFFER_BYTES);
+}
+
 int
 main(int argc, char **argv)
 {
@@ -96,5 +137,6 @@ main(int argc, char **argv)
     g_test_add_func("/sys/realtime/share-processor", test_share_processor);
     g_test_add_func("/sys/realtime/demote", test_demote);
     g_test_add_func("/sys/realtime/session-prioritize", test_session_prioritize);
+    g_test_add_func("/sys/realtime/returns-large-buffers", test_returns_large_buffers);
     return g_test_run();
 }
