@@ -6,6 +6,7 @@
 #include "replication/orphan.h"
 #include "replication/store.h"
 #include "storage/volume.h"
+#include "sys/log.h"
 
 static bool
 read_created(CfsClient *cfs, uint32_t vmid, int64_t *created_s, GError **error)
@@ -114,6 +115,25 @@ remove_snapshot(Replica *replica, StorageSet *set, const char *volid, const char
     return true;
 }
 
+/* The VM has no snapshot with these names, so a failure only costs space. */
+static void
+remove_unlisted_snapshots(Replica *replica, const ReplicaContext *context, StorageSet *set,
+                          const GuestConfig *config, const char *volid)
+{
+    g_autoptr(GPtrArray) snapshots = storage_snapshots(set, volid, NULL);
+
+    for (guint i = 0; snapshots != NULL && i < snapshots->len; i++) {
+        const char *name = ((StorageSnapshot *)snapshots->pdata[i])->name;
+        g_autoptr(GError) error = NULL;
+
+        if (guest_config_snapshot(config, name) == NULL
+            && replica_has_stale_snapshot(replica, context, name)
+            && !remove_snapshot(replica, set, volid, name, &error)) {
+            q_warn("%s", error->message);
+        }
+    }
+}
+
 bool
 replica_remove_stale_snapshots(Replica *replica, const ReplicaContext *context, StorageSet *set,
                                const GuestConfig *config, GError **error)
@@ -134,6 +154,10 @@ replica_remove_stale_snapshots(Replica *replica, const ReplicaContext *context, 
                 return false;
             }
         }
+    }
+    bool has_any = replica_has_stale_snapshot(replica, context, NULL);
+    for (guint i = 0; has_any && i < replica->now.volumes->len; i++) {
+        remove_unlisted_snapshots(replica, context, set, config, replica->now.volumes->pdata[i]);
     }
     /* A snapshot that is taken on this node from now on is the VM's own, whatever its name. */
     replica->snapshots_serial = last->serial;

@@ -22,7 +22,8 @@ bool replica_check_not_stale(const Replica *replica, const ReplicaContext *conte
                              GPtrArray *volumes, GError **error);
 
 /** replica_remove_stale_snapshots: for a VM with @config that is now on this node. Removes from the
- *  images the deleted snapshots whose names the VM has reused. The caller has the replica lock. */
+ *  images the snapshots that were deleted after the last run. It fails only for one whose name the
+ *  VM has reused. The caller has the replica lock. */
 bool replica_remove_stale_snapshots(Replica *replica, const ReplicaContext *context,
                                     StorageSet *set, const GuestConfig *config, GError **error);
 

@@ -22,7 +22,8 @@ create 101 old && replicate 101 node2
 create 102 old && replicate 102 node2
 create 103 old && quiet node1 qm snapshot 103 s1 && replicate 103 node2
 create 104 old && replicate 104 node3
-ok "five VMs are replicated"
+create 106 old && quiet node1 qm snapshot 106 kept && quiet node1 qm snapshot 106 gone && replicate 106 node2
+ok "six VMs are replicated"
 is "$(on node2 pvesm free btrfs:101/vm-101-disk-0.raw 2>&1)" "*replica*VM 101*" "a replica in use is not freed"
 
 quiet node1 qm create 105 --scsi0 btrfs:101/vm-101-disk-0.raw
@@ -62,6 +63,16 @@ quiet node1 qm snapshot 103 s1
 move_config 103 node1 node2
 ! on node2 qm rollback 103 s1 > /dev/null 2>&1
 ok "a rollback does not restore the deleted snapshot of the same name"
+
+# --- a snapshot is deleted after the last run
+snapshots_on() { on "$1" sh -c "ls -d $(dirname "$(path_of "$1" "$2")")@[a-z]* | sed 's/.*@//' | xargs"; } # NODE VMID
+quiet node1 qm delsnapshot 106 gone
+same "$(snapshots_on node2 106)" "gone kept" "the replica still has a snapshot that was deleted after the last run"
+move_config 106 node1 node2
+quiet node2 qm start 106
+same "$? $(snapshots_on node2 106)" "0 kept" "the start removes it"
+quiet node2 qm snapshot 106 gone
+ok "and its name can be used again"
 
 # --- the offline target returns, and finds new VMs with its replicas' IDs
 on node1 mv /etc/pve/nodes/node1/qemu-server/100.conf /etc/pve/nodes/node3/qemu-server/

@@ -39,6 +39,7 @@ char *replica_outdated_by(const Replica *replica, const ReplicaContext *context,
                           GPtrArray *volumes);
 
 /** replica_has_stale_snapshot: the snapshot @name was deleted on another node after @replica was
- *  made: if the images have one of that name, it is not the snapshot that the VM has now. */
+ *  made: if the images have one of that name, it is not the snapshot that the VM has now.
+ *  @name: NULL: the snapshot that was deleted last */
 bool replica_has_stale_snapshot(const Replica *replica, const ReplicaContext *context,
                                 const char *name);
