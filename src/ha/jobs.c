@@ -73,10 +73,12 @@ on_task_ended(const char *upid, const char *status, gpointer data)
     Running *running = data;
     bool ok = strcmp(status, "OK") == 0 || g_str_has_prefix(status, "WARNINGS");
 
-    if (!ok) {
-        q_warn("%s: %s: %s", running->sid, upid, status);
+    if (ok) {
+        finish(running, HA_RC_OK, NULL);
+        return;
     }
-    finish(running, ok ? HA_RC_OK : HA_RC_ERROR, ok ? NULL : status);
+    q_warn("%s: %s: %s", running->sid, upid, status);
+    finish(running, strcmp(status, TASK_STATUS_DIED) == 0 ? HA_RC_CRASHED : HA_RC_ERROR, status);
 }
 
 static void

@@ -344,7 +344,7 @@ add_live(GPtrArray *entries, const char *upid)
     g_autofree char *status = task_log_status(upid, NULL);
     /* The worker publishes the list after its final line. A tool's output may look like one. */
     if (!lives || (status != NULL && entry->upid->pid == getpid())) {
-        entry_end(entry, status != NULL ? status : "worker ended without result",
+        entry_end(entry, status != NULL ? status : TASK_STATUS_DIED,
                   stat(path, &info) == 0 ? info.st_mtime : q_clock_wall_s());
     }
 }

@@ -2,6 +2,8 @@
 #include "cfs/client.h"
 #include "task/upid.h"
 
+#define TASK_STATUS_DIED "worker ended without result" /* it crashed or was killed */
+
 /*
  * What ran and runs on this node: `active` (running tasks and the newest that ended, 25 in all) and
  * behind it `index`, `index.1`. They are changed under flock on `.active.lock`. A task whose

@@ -176,10 +176,10 @@ task_log_conclude(const char *upid)
         if (lseek(fd, -1, SEEK_END) >= 0 && read(fd, &last, 1) != 1) {
             last = '\n';
         }
-        dprintf(fd, "%sTASK ERROR: worker ended without result\n", last == '\n' ? "" : "\n");
+        dprintf(fd, "%sTASK ERROR: " TASK_STATUS_DIED "\n", last == '\n' ? "" : "\n");
         close(fd);
     }
-    return status != NULL ? status : g_strdup("worker ended without result");
+    return status != NULL ? status : g_strdup(TASK_STATUS_DIED);
 }
 
 /* ------------------------------------------------------------------ lines for the API */

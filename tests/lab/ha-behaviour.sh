@@ -44,6 +44,12 @@ is "$(refused ha-manager status)" "*until '/etc/pve/ha/manager_status' is remove
 on node1 rm /etc/pve/ha/manager_status
 within 60 ha_has_started node1 100; ok "which helps"
 
+# --- the task of a stop is killed. The guest ignores the shutdown, so the task waits for its timeout.
+on node1 ha-manager crm-command stop vm:100 4
+within 30 on node1 pkill -KILL -f '^quorate task run UPID.*:qms[a-z]*:100:'; ok "the task of a stop is killed"
+within 60 ha_says node1 'vm:100 (node1, stopped)'; ok "the stop is repeated"
+on node1 ha-manager set vm:100 --state started && within 60 ha_has_started node1 100
+
 # --- what depends on what, and health
 on node1 ha-manager add vm:101 --probe tcp,address=127.0.0.1,port=9,interval=1,timeout=1,failures=2,grace=600 --depends vm:100
 ok "a service with a probe that depends on another one"

@@ -408,6 +408,17 @@ lrm_run_workers(Lrm *lrm, HaEnv *env, const HaWorld *world)
     return lrm->workers->len > 0;
 }
 
+/* A failed stop puts the service into state error. A task that was killed has not tried to the end.
+ */
+static bool
+repeats_stop(Worker *worker, int rc)
+{
+    enum { REPEATS_MAX = 2 };
+
+    return rc == HA_RC_CRASHED && worker->command == HA_STATE_REQUEST_STOP
+           && worker->crashes++ < REPEATS_MAX;
+}
+
 void
 lrm_job_done(Lrm *lrm, HaEnv *env, uint64_t id, int rc, const char *why)
 {
@@ -416,11 +427,15 @@ lrm_job_done(Lrm *lrm, HaEnv *env, uint64_t id, int rc, const char *why)
     if (!lrm_gate_job_done(lrm, id)) {
         for (guint i = 0; i < lrm->workers->len; i++) {
             Worker *worker = lrm->workers->pdata[i];
-            if (worker->job_id == id) {
+            if (worker->job_id != id)
+                continue;
+            if (repeats_stop(worker, rc)) {
+                worker->job_id = 0;
+            } else {
                 const HaWorld *world = env->read(env);
                 finish(lrm, env, world, worker, job_result(env, worker, rc), why);
-                break;
             }
+            break;
         }
     }
     lrm_step(lrm, env); /* jobs of a lease that is over are nobody's */

@@ -17,6 +17,7 @@ typedef struct {
     int waited;      /* rounds that it was seen waiting */
     bool reset;      /* stops a guest that is not healthy; answers nobody */
     bool give_up;    /* the same, for the last time: its start here counts as failed */
+    int crashes;     /* of its tasks, which ended without a result */
     char *behind;    /* said: it waits for this service; NULL: for none */
     uint64_t job_id; /* under way; 0: waiting */
 } Worker;
