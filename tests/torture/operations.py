@@ -6,7 +6,7 @@ import re
 import time
 
 from cluster import Refused, Unknown
-from model import CLONE_VMIDS, CONFIG_FACTS, FILE_STORAGES, HOOK, SNAPSHOTS
+from model import CLONE_VMIDS, CONFIG_FACTS, FILE_STORAGES, HOOK, SNAPSHOTS, Event
 
 OPERATIONS = {}
 API = json.loads((pathlib.Path(__file__).parent / "../../docs/reference/openapi.json").read_text())["paths"]
@@ -369,7 +369,20 @@ def set_ha_options(act):
 def move_by_ha(act):
     route = act.dice.choice(act.function.routes)
     act.event.restarts = route.endswith("relocate")
-    act.change(route, {"sid": f"vm:{act.vm.vmid}"}, node=act.target)
+    rules = [rule for rule in act.get("/cluster/ha/rules") if rule.get("affinity") == "positive"]
+    try:
+        answer = act.change(route, {"sid": f"vm:{act.vm.vmid}"}, node=act.target)
+    except Unknown:
+        move_along(act, [sid for rule in rules for sid in rule["resources"].split(",")])
+        raise
+    move_along(act, answer.get("comigrated-resources", []))
+
+
+def move_along(act, sids):
+    """A positive affinity rule moves these resources in the same way."""
+    for sid in sids:
+        act.world.events.append(Event("move_along", vmid=int(sid.removeprefix("vm:")), restarts=act.event.restarts,
+                                      outcome="ok", began=act.event.began, ended=time.monotonic()))
 
 
 @operation(3, "POST /cluster/ha/status/node-maintenance", allowed="never")

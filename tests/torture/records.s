@@ -13,7 +13,7 @@
     xor %ax, %ax
     mov %ax, %ds
     mov %ax, %ss
-    mov $0x7c00, %sp
+    mov $0x7000, %sp            # writes to the page of the code are slow under emulation
     ljmp $0, $start
 start:
     sti
