@@ -1,5 +1,6 @@
 #include <string.h>
 #include <unistd.h>
+#include "guest/frozen.h"
 #include "guest/gate.h"
 #include "guest/gate_notes.h"
 #include "guest/lifecycle_priv.h"
@@ -51,6 +52,51 @@ wait_for_others(uint32_t vmid)
         g_usleep(LEFT_POLL_MS * 1000);
     }
     return left;
+}
+
+/* Needs no descriptor, so a shortage of them cannot hide a running VM. */
+static bool
+has_qemu(const GArray *pids)
+{
+    for (guint i = 0; i < pids->len; i++) {
+        g_autofree char *link = g_strdup_printf("/proc/%d/exe", g_array_index(pids, pid_t, i));
+        g_autofree char *program = g_file_read_link(link, NULL);
+
+        if (program != NULL && strstr(program, "/qemu-system-") != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool
+guest_has_only_orphans(uint32_t vmid)
+{
+    g_autoptr(GArray) pids = gate_pids(vmid);
+
+    if (pids->len == 0 || has_qemu(pids) || guest_running(vmid) || guest_is_frozen(vmid)) {
+        return false;
+    }
+    g_autoptr(GArray) of_tasks = gate_notes_task_pids(vmid);
+    return of_tasks->len == 0;
+}
+
+bool
+guest_end_orphans(const GuestCall *call, GError **error)
+{
+    g_auto(GuestRecord) record = { 0 };
+
+    if (!guest_has_only_orphans(call->vmid)) {
+        return true;
+    }
+    if (!guest_record_read(call->cfs, call->vmid, &record, error)) {
+        return false;
+    }
+    if (record.kind != GUEST_RECORD_OURS || record.migrating) {
+        return true;
+    }
+    guest_say(call, "VM %u has stopped: killing the processes that it has left", call->vmid);
+    return gate_kill_guest(call->vmid, GUEST_PROOF_MS, error);
 }
 
 /* A record of this node and boot whose QEMU is gone (it crashed, or powered off) is ours to clear.
@@ -182,7 +228,8 @@ guest_hold_take(const GuestCall *call, GError **error)
         q_set_error(error, Q_ERROR_BUSY, "VM %u is running", call->vmid);
         return NULL;
     }
-    if (!guest_enter_gate(&hold->call, false, &hold->outside, error)) {
+    if (!guest_end_orphans(call, error)
+        || !guest_enter_gate(&hold->call, false, &hold->outside, error)) {
         return NULL;
     }
     g_autoptr(GuestFile) file = guest_file_read(call->cfs, NULL, call->vmid, error);

@@ -71,6 +71,14 @@ typedef struct {
 void guest_build_clear(GuestBuild *build);
 G_DEFINE_AUTO_CLEANUP_CLEAR_FUNC(GuestBuild, guest_build_clear)
 
+/** guest_has_only_orphans: the gates of @vmid have processes, such as a hook script's helpers, but
+ *  neither QEMU nor a task. */
+bool guest_has_only_orphans(uint32_t vmid);
+
+/** guest_end_orphans: kills them as a stop does, if the run record is this node's. The caller has
+ *  the VM's file lock, and is outside the gate. */
+bool guest_end_orphans(const GuestCall *call, GError **error);
+
 /** guest_enter_gate: S41. @outside: (out) (transfer full) (nullable): where we came from; NULL:
  *  no gates on this machine, which is said, and refused to a guarded guest.
  *  @beside: the VM runs, and outlives this task */

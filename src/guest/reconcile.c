@@ -101,14 +101,14 @@ static void
 clear_leftover(CfsClient *cfs, const CfsRun *run, bool *later, GError **error)
 {
     g_autoptr(QFileLock) lock = guest_lock_file(run->vmid, 0, NULL, NULL, NULL);
+    GuestCall call = { .cfs = cfs, .vmid = run->vmid, .say = say_log };
 
     /* Under the lock nobody starts it; empty gate and no process: it is dead, we know it. */
-    if (lock == NULL || guest_running(run->vmid) || !gate_empty(run->vmid)
-        || guest_is_frozen(run->vmid)) {
+    if (lock == NULL || !guest_end_orphans(&call, error) || guest_running(run->vmid)
+        || !gate_empty(run->vmid) || guest_is_frozen(run->vmid)) {
         *later = true;
         return;
     }
-    GuestCall call = { .cfs = cfs, .vmid = run->vmid, .say = say_log };
     q_info("VM %u is no longer running on this node: recording that", run->vmid);
     guest_remove_traces(&call);
     if (guest_record_remove(cfs, run->vmid, run->start_id, error)) {
@@ -205,9 +205,15 @@ guest_reconcile(CfsClient *cfs, bool *later, GError **error)
         const CfsRun *run = runs->pdata[i];
         g_autoptr(GError) failed = NULL;
 
-        if (strcmp(run->node, cfs_client_node(cfs)) == 0 && run->mig_id == NULL
-            && !g_hash_table_contains(local, GUINT_TO_POINTER(run->vmid))) {
+        if (strcmp(run->node, cfs_client_node(cfs)) != 0 || run->mig_id != NULL
+            || guest_running(run->vmid)) {
+            continue;
+        }
+        if (!g_hash_table_contains(local, GUINT_TO_POINTER(run->vmid))
+            || guest_has_only_orphans(run->vmid)) {
             clear_leftover(cfs, run, later, &failed);
+        } else {
+            *later = true; /* a task is at work, and may die */
         }
         if (failed != NULL) {
             q_warn("cannot clear a run record: %s", failed->message);

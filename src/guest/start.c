@@ -746,7 +746,8 @@ guest_start(const GuestCall *call, GError **error)
     }
     g_autoptr(QFileLock) lock =
         guest_lock_file(call->vmid, GUEST_LOCK_MS, call->say, call->data, error);
-    if (lock == NULL || !guest_enter_gate(call, false, &start.outside, error)) {
+    if (lock == NULL || !guest_end_orphans(call, error)
+        || !guest_enter_gate(call, false, &start.outside, error)) {
         return false;
     }
     bool done = start_inside(&start, error);

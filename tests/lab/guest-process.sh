@@ -26,6 +26,30 @@ isnt "$(on node1 sh -c 'ls -l "/proc/$(cat /var/run/qemu-server/101.pid)/fd"')" 
 on node1 qm migrate 101 node2 --online > /dev/null; ok "it migrates"
 same "$(settings node2 101.pid)" "$expected" "with the same settings on the target"
 
+# --- QEMU ends, and a process that the hook script has started does not
+on node1 pvesm set shared --content images,snippets
+# shellcheck disable=SC2016 # for the hook script
+on node1 sh -c 'mkdir -p "${0%/*}" && printf "#!/bin/sh\n%s\n" "$1" > "$0" && chmod +x "$0"' /mnt/shared/snippets/hook \
+    '[ "$2" != post-start ] || setsid -f sleep "3600$1" < /dev/null > /dev/null 2>&1'
+helpers() { on node1 pgrep -f "^sleep 3600$1"; }
+qemu_pid() { on node1 cat "/run/qemu-server/$1.pid" 2> /dev/null; }
+has_no_helper() { ! helpers "$1" > /dev/null; }
+runs_anew() { [ "$(qemu_pid 103)" != "$1" ] && guest_runs_on 103 node1 && ! on node1 kill -0 "$2" 2> /dev/null; } # QEMU HELPER
+start_with_helper() { on node1 qm start 103 > /dev/null && within 10 helpers 103 > /dev/null; }
+guest_create_idle node1 103 --hookscript shared:snippets/hook && start_with_helper; ok "a hook script starts a helper"
+on node1 kill -KILL "$(qemu_pid 103)"
+within 30 has_no_helper 103; ok "it is killed when QEMU has ended"
+start_with_helper; ok "and the VM starts again"
+qemu=$(qemu_pid 103) helper=$(helpers 103)
+daemons stop lrmd node1
+on node1 kill -KILL "$qemu" && within 10 on node1 test ! -e "/proc/$qemu" && on node1 qm start 103 > /dev/null
+within 30 runs_anew "$qemu" "$helper"; ok "a start does not wait for lrmd to do that"
+daemons start lrmd node1
+on node1 ha-manager add vm:103 --state started && within 60 ha_has_started node1 103
+qemu=$(qemu_pid 103) helper=$(helpers 103)
+on node1 kill -KILL "$qemu"
+within 60 runs_anew "$qemu" "$helper"; ok "HA restarts such a VM"
+
 on node1 ha-manager add vm:100 --state started && within 120 ha_has_started node1 100
 ok "HA starts a VM that needs more than 1024 files"
 same "$(settings node1 100.pid)" "$expected" "with the same settings"

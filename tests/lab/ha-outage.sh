@@ -234,10 +234,11 @@ late_round() { # SECONDS WAY…
             on node1 kill -STOP "$(on node1 cat "/run/qemu-server/$vmid.pid")" && on node1 kill -CONT "$(task_of "$vmid")"
             soon 120 "*[^K]" "the start fails" last_status qmstart "$vmid" ;;
         helper)
+            daemons stop lrmd node1 # it would kill the helper
             on node1 kill -KILL "$(task_of "$vmid")"; on node1 qm unlock "$vmid"
             on node2 mv /etc/pve/nodes/node{1,2}/qemu-server/"$vmid".conf
             is "$(on node2 qm start "$vmid" 2>&1)" "*may still run on node 'node1'*" "no start while a helper outlives its task"
-            on node2 mv /etc/pve/nodes/node{2,1}/qemu-server/"$vmid".conf; on node1 kill -KILL "$(on node1 cat /run/helper.pid)" ;;
+            on node2 mv /etc/pve/nodes/node{2,1}/qemu-server/"$vmid".conf; daemons start lrmd node1 ;;
         esac
         case ${ways[i]} in stop | crash | failed-start | helper)
             on node2 mv /etc/pve/nodes/node{1,2}/qemu-server/"$vmid".conf && within 120 on node2 qm start "$vmid" ;;
