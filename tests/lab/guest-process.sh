@@ -26,6 +26,14 @@ isnt "$(on node1 sh -c 'ls -l "/proc/$(cat /var/run/qemu-server/101.pid)/fd"')" 
 on node1 qm migrate 101 node2 --online > /dev/null; ok "it migrates"
 same "$(settings node2 101.pid)" "$expected" "with the same settings on the target"
 
+# --- QEMU does not respond while the configuration changes
+signal_101() { on node2 pkill "-$1" -F /run/qemu-server/101.pid; }
+signal_101 STOP
+on node2 qm set 101 --description stored > /dev/null; ok "a change that QEMU need not know of succeeds"
+is "$(on node2 qm set 101 --net5 virtio,bridge=vmbr0 2>&1)" "*net5: hotplug problem*" "a change that it must know of fails"
+signal_101 CONT
+is "$(on node2 qm pending 101)" "*cur description: stored*new net5:*" "and is pending"
+
 # --- QEMU ends, and a process that the hook script has started does not
 on node1 pvesm set shared --content images,snippets
 # shellcheck disable=SC2016 # for the hook script

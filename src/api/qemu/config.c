@@ -510,16 +510,42 @@ blame_plugged(const Setting *setting, GError *problems, GError **error)
     return right;
 }
 
+/* The changes are stored by now, so a failure concerns only those that are still pending.
+ * Returns: (transfer full) (nullable) */
+static GError *
+blame_pending(const GuestConfig *config, const GError *cause)
+{
+    g_autoptr(GPtrArray) rows = guest_pending_rows(config);
+    GError *problems = NULL;
+
+    for (guint i = 0; i < rows->len; i++) {
+        const GuestPendingRow *row = rows->pdata[i];
+
+        if (row->pending != NULL || row->removal != 0) {
+            q_error_blame(&problems, row->key, "hotplug problem - %s", cause->message);
+        }
+    }
+    return problems;
+}
+
 /* What a running guest can take now, it gets now. */
 static bool
 plug_in(Setting *setting, GError **error)
 {
     GuestCall guest;
     GError *problems = NULL;
-    bool plugged = qemu_guest_call(setting->call, setting->args->vmid, &guest, error)
-                   && (guest_plug(&guest, &problems) || blame_plugged(setting, problems, error));
-    g_autoptr(GuestFile) file = guest_file_read(setting->cfs, NULL, setting->args->vmid, NULL);
 
+    if (qemu_guest_call(setting->call, setting->args->vmid, &guest, &problems)) {
+        guest_plug(&guest, &problems);
+    }
+    g_autoptr(GuestFile) file = guest_file_read(setting->cfs, NULL, setting->args->vmid, NULL);
+    if (problems != NULL && q_error_blames(problems) == NULL
+        && !g_error_matches(problems, Q_ERROR, Q_ERROR_UNKNOWN)) {
+        g_autoptr(GError) cause = problems;
+
+        problems = blame_pending((file != NULL ? file : setting->file)->config, cause);
+    }
+    bool plugged = problems == NULL || blame_plugged(setting, problems, error);
     if (file != NULL) {
         tell_pending(setting, file->config);
     }
