@@ -8,7 +8,8 @@ journey('a rolling update stops at a failure and is resumed', async (it) => {
     on('node2', 'qm', 'start', '100');
     await logIn(it);
     await go(it, '/dc/updates');
-    await it.getByRole('button', { name: 'Rolling update' }).click();
+    // The empty table has the same button.
+    await it.getByRole('button', { name: 'Rolling update' }).first().click();
     await it.getByRole('dialog').getByLabel('node2').check();
     await it.getByLabel('Update command').fill('test -e /mnt/shared/fixed');
     await inspect(it, 'updates-start');
