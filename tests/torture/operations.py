@@ -287,8 +287,10 @@ def back_up(act):
     mode = act.dice.choice(["snapshot", "snapshot", "suspend", "stop"])
     act.event.restarts = mode == "stop"
     shuts_down = act.vm.setup.get("agent", False)  # the other guests ignore the power button
-    act.ask(vmid=act.vm.vmid, storage="backups", mode=mode, compress=act.dice.choice(["0", "zstd"]),
-            stopwait=int(shuts_down))
+    task = act.ask(vmid=act.vm.vmid, storage="backups", mode=mode, compress=act.dice.choice(["0", "zstd"]),
+                   stopwait=int(shuts_down))
+    if task == "OK" and act.world.node_of(act.vm.vmid) != act.node and is_entitled(act):
+        raise NotPossible  # a node skips the VMs of other nodes, and starts no task
 
 
 @operation(3, "POST /nodes/{node}/qemu", after=("back_up",))
@@ -515,5 +517,5 @@ def is_entitled(act):
 def says_outcome_is_open(error):
     """An error that does not claim that nothing has changed."""
     words = ("unknown", "may still", "may have", "interrupted", "received signal", "with problems", "did not answer",
-             "ended without result", "may be inconsistent")
+             "ended without result", "may be inconsistent", "is not removed yet")
     return not isinstance(error, Refused) or any(word in str(error) for word in words)

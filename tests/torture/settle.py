@@ -67,9 +67,10 @@ def read_vm(world, vmid, row, ha_row):
         return facts_of(None, None, (), False) | {"power": "stopped"}, []
     node, path = row["node"], f"/nodes/{row['node']}/qemu/{vmid}"
     config, current = world.cluster.get(f"{path}/config", node), world.cluster.get(f"{path}/status/current", node)
-    snapshots = [entry["name"].removeprefix("snap") for entry in world.cluster.get(f"{path}/snapshot", node)]
+    entries = world.cluster.get(f"{path}/snapshot", node)
+    snapshots = [entry["name"].removeprefix("snap") for entry in entries]
     power = "stopped" if current["status"] == "stopped" else current.get("qmpstatus")
-    problems = []
+    problems = [f"snapshot {entry['name']} is in the state '{entry['snapstate']}'" for entry in entries if "snapstate" in entry]
     if (row["status"] == "stopped") != (power == "stopped"):
         problems.append(f"/cluster/resources says {row['status']}, and its node says {power}")
     if ha_row and ha_row["state"] != "error" and (
