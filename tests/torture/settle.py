@@ -70,7 +70,7 @@ def read_vm(world, vmid, row, ha_row):
     entries = world.cluster.get(f"{path}/snapshot", node)
     snapshots = [entry["name"].removeprefix("snap") for entry in entries]
     power = "stopped" if current["status"] == "stopped" else current.get("qmpstatus")
-    problems = [f"snapshot {entry['name']} is in the state '{entry['snapstate']}'" for entry in entries if "snapstate" in entry]
+    problems = [f"{entry['name']} has the snapstate '{entry['snapstate']}'" for entry in entries if "snapstate" in entry]
     if (row["status"] == "stopped") != (power == "stopped"):
         problems.append(f"/cluster/resources says {row['status']}, and its node says {power}")
     if ha_row and ha_row["state"] != "error" and (
