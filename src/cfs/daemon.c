@@ -58,6 +58,7 @@ on_visible(const ReplicaEffect *effect, gpointer data)
     if (daemon->relay != NULL) {
         cfs_relay_visible(daemon->relay);
     }
+    cfs_status_names_changed(daemon->status);
     follow_relay(daemon);
 }
 

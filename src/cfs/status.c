@@ -4,6 +4,7 @@
 #include "base/node_condition.h"
 #include "base/sorted.h"
 #include "cfs/cluster_log.h"
+#include "cfs/status_backlog.h"
 #include "cfs/timekeeper.h"
 #include "cluster/cpg.h"
 #include "sys/clock.h"
@@ -32,6 +33,7 @@ struct CfsStatus {
     GHashTable *left;          /* node id → Departure */
     CfsTimekeeper *timekeeper; /* NULL: none */
     GHashTable *usage_seen;    /* ids of the nodes that have sent USAGE_KEY in this view */
+    GHashTable *backlogs;      /* node id → StatusBacklog */
 
     GHashTable *finals; /* key → FinalValue */
     guint finals_source;
@@ -359,20 +361,11 @@ note_clock(CfsStatus *status, uint32_t id, JsonObject *message)
 }
 
 static void
-on_message(ClusterMember sender, const void *bytes, size_t length, gpointer data)
+apply_message(CfsStatus *status, const char *node, JsonObject *object)
 {
-    CfsStatus *status = data;
-    const char *node = status->events.name(sender.node, status->events.data);
-    g_autoptr(JsonObject) object = q_json_parse_object(bytes, length, NULL);
-
-    if (node == NULL || object == NULL) {
-        return; /* a node that is not, or no longer, of this cluster */
-    }
-    if (status->timekeeper != NULL && strcmp(node, status->node) != 0) {
-        note_clock(status, sender.node, object);
-    }
     JsonArray *log = q_json_array(object, "log");
     const char *key = q_json_string(object, "key", NULL);
+
     if (log != NULL) {
         cluster_log_merge(status->log, log);
     } else if (key != NULL && strcmp(node, status->node) != 0) {
@@ -380,6 +373,71 @@ on_message(ClusterMember sender, const void *bytes, size_t length, gpointer data
     } else if (json_object_has_member(object, "to") && status->events.message != NULL) {
         status->events.message(node, object, status->events.data);
     }
+}
+
+static void
+apply_backlog(CfsStatus *status, uint32_t id)
+{
+    const StatusBacklog *backlog = g_hash_table_lookup(status->backlogs, GUINT_TO_POINTER(id));
+    g_autofree char *node =
+        backlog != NULL ? g_strdup(status->events.name(id, status->events.data)) : NULL;
+
+    if (node == NULL) {
+        return;
+    }
+    g_autoptr(GPtrArray) messages = status_backlog_messages(backlog);
+    g_hash_table_remove(status->backlogs, GUINT_TO_POINTER(id));
+    for (guint i = 0; i < messages->len; i++) {
+        apply_message(status, node, messages->pdata[i]);
+    }
+}
+
+void
+cfs_status_names_changed(CfsStatus *status)
+{
+    g_autoptr(GList) ids = g_hash_table_get_keys(status->backlogs);
+
+    for (const GList *id = ids; id != NULL; id = id->next) {
+        apply_backlog(status, GPOINTER_TO_UINT(id->data));
+    }
+}
+
+static StatusBacklog *
+backlog_of(CfsStatus *status, uint32_t id)
+{
+    StatusBacklog *backlog = g_hash_table_lookup(status->backlogs, GUINT_TO_POINTER(id));
+
+    if (backlog == NULL) {
+        backlog = status_backlog_new();
+        g_hash_table_insert(status->backlogs, GUINT_TO_POINTER(id), backlog);
+    }
+    return backlog;
+}
+
+void
+cfs_status_receive(CfsStatus *status, uint32_t sender, const void *bytes, size_t length)
+{
+    g_autoptr(JsonObject) object = q_json_parse_object(bytes, length, NULL);
+
+    if (object == NULL) {
+        return;
+    }
+    apply_backlog(status, sender);
+    const char *node = status->events.name(sender, status->events.data);
+    if (node == NULL) { /* it is not yet, or no longer, in this node's corosync.conf */
+        status_backlog_add(backlog_of(status, sender), object);
+        return;
+    }
+    if (status->timekeeper != NULL && strcmp(node, status->node) != 0) {
+        note_clock(status, sender, object);
+    }
+    apply_message(status, node, object);
+}
+
+static void
+on_message(ClusterMember sender, const void *bytes, size_t length, gpointer data)
+{
+    cfs_status_receive(data, sender.node, bytes, length);
 }
 
 static bool
@@ -434,6 +492,7 @@ on_view(const ClusterMember *members, size_t count, const ClusterMember *left, s
 
     for (size_t i = 0; i < left_count; i++) {
         note_departure(status, &left[i]);
+        g_hash_table_remove(status->backlogs, GUINT_TO_POINTER(left[i].node));
     }
     for (size_t i = 0; i < left_count && status->timekeeper != NULL; i++) {
         cfs_timekeeper_left(status->timekeeper, left[i].node);
@@ -464,6 +523,7 @@ forget_members(CfsStatus *status)
         cfs_timekeeper_left(status->timekeeper, g_array_index(status->members, uint32_t, i));
     }
     g_array_set_size(status->members, 0);
+    g_hash_table_remove_all(status->backlogs);
 }
 
 static void
@@ -574,6 +634,7 @@ cfs_status_new(const char *node, const CfsStatusEvents *events)
     status->members = g_array_new(FALSE, FALSE, sizeof(uint32_t));
     status->left = g_hash_table_new_full(NULL, NULL, NULL, departure_free);
     status->usage_seen = g_hash_table_new(NULL, NULL);
+    status->backlogs = g_hash_table_new_full(NULL, NULL, NULL, (GDestroyNotify)status_backlog_free);
     status->finals = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     return status;
 }
@@ -587,6 +648,7 @@ cfs_status_free(CfsStatus *status)
     cfs_timekeeper_free(status->timekeeper);
     g_hash_table_unref(status->usage_seen);
     cluster_cpg_free(status->group);
+    g_hash_table_unref(status->backlogs);
     g_hash_table_unref(status->nodes);
     cluster_log_free(status->log);
     g_array_unref(status->members);

@@ -36,6 +36,10 @@ JsonObject *cfs_status_clock(const CfsStatus *status, uint32_t node_id);
 
 /** cfs_status_follow: @clustered: join the group, or be alone. */
 void cfs_status_follow(CfsStatus *status, bool clustered);
+/** cfs_status_receive: a message of the group. Keys and log entries of a sender without a name
+ *  wait for cfs_status_names_changed(). */
+void cfs_status_receive(CfsStatus *status, uint32_t sender, const void *bytes, size_t length);
+void cfs_status_names_changed(CfsStatus *status);                  /* cheap if nothing waits */
 bool cfs_status_online(const CfsStatus *status, uint32_t node_id); /* its daemon is in the group */
 /** cfs_status_left_s: when it left the group, unix time; 0: it is there, or was not seen to go */
 int64_t cfs_status_left_s(const CfsStatus *status, uint32_t node_id);

@@ -74,8 +74,9 @@ for node in node1 node2 node3; do
 done
 is "$(on node1 pvecm nodes | awk '{print $3}' | tr '\n' ' ')" "*node1 node2 node3*" "the members are listed"
 version=$(on node1 pvesh get /version --output-format json | jq -r '"\(.quorate) (\(.commit[:8]))"')
-versions_listed() { [ "$(on node1 pvecm nodes | grep -cF " $version")" = 3 ]; }
-within 20 versions_listed; ok "each with its version and commit"
+versions_listed() { [ "$(on "$1" pvecm nodes | grep -cF " $version")" = 3 ]; }
+within 20 versions_listed node1; ok "each with its version and commit"
+within 20 versions_listed node3; ok "also on the node that has joined last"
 version=$(($(on node3 sed -n 's/^ *config_version: //p' /etc/pve/corosync.conf) + 1))
 on node3 sh -c "cd /etc/pve && sed 's/config_version: .*/config_version: $version/' corosync.conf > corosync.conf.new &&
     mv corosync.conf.new corosync.conf && kill -9 $(daemon_pid node3 quorate-cfsd)"

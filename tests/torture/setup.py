@@ -81,7 +81,9 @@ def create_vm(world, root, vm):
         if vm["replication"] == "sync":
             try:
                 cluster.change(node, "PUT", f"/cluster/replication/{vmid}-0", sync=1)
-            except Refused as error:  # by an older release
+            except Refused as error:
+                if "not defined in schema" not in str(error):  # what an older release says
+                    raise
                 world.log(f"VM {vmid} has scheduled replication only: {error}")
     root("POST", f"/nodes/{node}/qemu/{vmid}/status/start")
     if vm["ha"]:
