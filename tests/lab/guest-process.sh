@@ -58,6 +58,11 @@ qemu=$(qemu_pid 103) helper=$(helpers 103)
 on node1 kill -KILL "$qemu"
 within 60 runs_anew "$qemu" "$helper"; ok "HA restarts such a VM"
 
+guest_create node1 104 --hookscript shared:snippets/hook && on node1 qm start 104 > /dev/null && within 120 guest_beats 104 &&
+    helpers 104 > /dev/null && on node1 pvesh create /nodes/node1/qemu/104/monitor --command system_powerdown > /dev/null &&
+    within 60 has_no_helper 104 && guest_is_nowhere 104
+ok "a helper is also killed when the guest powers itself off"
+
 on node1 ha-manager add vm:100 --state started && within 120 ha_has_started node1 100
 ok "HA starts a VM that needs more than 1024 files"
 same "$(settings node1 100.pid)" "$expected" "with the same settings"
