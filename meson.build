@@ -27,6 +27,10 @@ glib_dep = [dependency('glib-2.0', version: '>= 2.74'), dependency('gobject-2.0'
 gio_dep = [dependency('gio-2.0'), dependency('gio-unix-2.0')]
 json_dep = dependency('json-glib-1.0')
 
+# For a library in which ten or more files include GIO.
+pch = meson.project_source_root() / 'tools/pch/libraries.h'
+add_project_arguments('-idirafter', fs.parent(pch), language: 'c') # for clang-tidy and clangd
+
 check_pure = find_program('tools/check-pure')
 check_floors = find_program('tools/check-floors')
 
