@@ -27,7 +27,16 @@ typedef struct {
     const char *needs[3]; /* files; without them it is not started */
     int watchdog_ms;      /* signs of life at least this often; 0: none asked for */
     int ready_priority;   /* real-time priority of its main thread once it is ready; 0: its own */
+    const char *before;   /* a shell command that runs first, and may fail */
 } Unit;
+
+/* quorate-apid takes seconds of CPU time to create a CA, which a node discards when it joins. So
+ * the hosts other than node1 begin with a cheaper one. */
+static const char provide_ca[] =
+    "[ $(uname -n) != node1 ] && [ ! -e /etc/corosync/corosync.conf ] && cd /etc/pve"
+    " && [ ! -e pve-root-ca.pem ] && mkdir -p priv && openssl req -x509 -nodes -days 3650"
+    " -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -subj /CN=$(uname -n)-ca"
+    " -keyout priv/pve-root-ca.key -out pve-root-ca.pem 2> /dev/null";
 
 /*
  * Corosync's main thread can busy-wait (cluster/spin_guard.h). Lab hosts share their CPUs, so at
@@ -45,7 +54,7 @@ static const Unit units[] = {
     { "quorate-lrmd" },
     { "quorate-crmd" },
     { "quorate-schedd" },
-    { "quorate-apid" },
+    { "quorate-apid", .before = provide_ca },
     { "quorate-proxyd" },
 };
 /* clang-format on */
@@ -151,6 +160,12 @@ become(const LabDaemon *daemon)
     sigemptyset(&none);
     sigprocmask(SIG_SETMASK, &none, NULL);
     setsid();
+    if (daemon->unit->before != NULL) {
+        const char *shell[] = { "/bin/sh", "-c", daemon->unit->before, NULL };
+
+        g_spawn_sync(NULL, (char **)shell, NULL, G_SPAWN_DEFAULT, NULL, NULL, NULL, NULL, NULL,
+                     NULL);
+    }
     execv(daemon->program, (char **)argv);
     _exit(127);
 }
