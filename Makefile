@@ -23,7 +23,7 @@ demo: deps all
 check: deps all
 	@tools/check $(BUILD)
 
-# The lab tests that do not fit into `make check`.
+# The lab tests and simulated histories that do not fit into `make check`.
 check-more: deps all
 	@tools/check --more $(BUILD)
 

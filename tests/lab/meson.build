@@ -1,7 +1,7 @@
 # End to end, in an administrator's words, on a lab of its own each. Root and namespaces needed: elsewhere
 # they are skipped, and say so. Those that wait more than they work run side by side …
 shared_lab_tests = [
-  'migrate', 'replication', 'maintenance', 'partition', 'cfs-stored', 'edited-files', 'replication-late',
+  'migrate', 'replication', 'partition', 'cfs-stored', 'edited-files', 'replication-late',
   'ha-behaviour', 'ha-daemons', 'ha-storage', 'ha-rules', 'ha-affinity', 'ha-migrate', 'ha-freeze', 'ha-stall', 'ha-times',
   'ha-suspend', 'fence-device', 'pvecm-join', 'pvecm-kill', 'access', 'bad-input', 'api-rights', 'api-clients', 'api-cluster',
   'api-edges', 'api-compat', 'guest-life', 'guest-cut', 'storage', 'storage-full', 'chaos', 'firewall-packets', 'firewall-api',
@@ -16,7 +16,7 @@ foreach name : shared_lab_tests + lab_tests
 endforeach
 test('migrate-faults', find_program('migrate-faults'), args: [meson.project_build_root(), 'short'],
   suite: 'lab', timeout: 600)
-# Tests of the same kind that do not fit into the 25 minutes of `make check`: `make check-more`.
+# Tests of the same kind that do not fit into the 30 minutes of `make check`: `make check-more`.
 more_lab_tests = [
   'clocks', 'idle', 'link-faults', 'uplink', 'disk-faults', 'disk-lease',
   'backup-jobs', 'data-rights', 'storage-servers', 'node-disks',
@@ -24,7 +24,7 @@ more_lab_tests = [
   'watchdog-close', 'guest-process', 'guest-cpu',
   'replication-sync', 'replication-sync-cuts', 'replication-sync-pair',
   'recover', 'replication-btrfs', 'corosync-spin', 'rolling-update',
-  'manual-samples', 'options',
+  'manual-samples', 'options', 'maintenance',
 ]
 foreach name : more_lab_tests
   test(name, find_program(name + '.sh'), args: [meson.project_build_root()], suite: 'lab-more', timeout: 900)
