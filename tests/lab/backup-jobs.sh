@@ -20,6 +20,8 @@ for disk in "${disks[@]}"; do
     n sh -c 'head -c 40M /dev/urandom > "$0" && qemu-img convert -n -f raw -O "$1" "$0" "$2"' "$work/${disk%:*}" "${disk#*:}" \
         "$(path_of node1 100 "${disk%:*}")"
 done
+is "$(on node2 pvesh create /nodes/node2/vzdump --vmid 100 --output-format json)" '"OK"' \
+    "a node that has none of the VMs starts no task"
 is "$(run node1 vzdump 100 --storage gone)" "*exit [!0]*" "a backup to a missing storage is refused"
 soon 60 1 "and notified" failures
 n vzdump 100 --bwlimit 64 > /dev/null 2>&1 &
@@ -94,3 +96,12 @@ soon 60 '*"job-id":"strict"*' "which is notified" history
 within 60 lab_says '*"pending":1*' n pvesh get /cluster/backup/patient --output-format json && lab power on node3
 soon 120 OK "with repeat-missed it is backed up when the node returns" result patient
 same "$(archives node3 local 103)" "" "and without, it is not"
+
+# --- a VM leaves the node between the request and the task, which setsid starts ---------------------
+n qm create 105 --memory 32 > /dev/null
+before=$(failures)
+n sh -c 'cp /usr/bin/setsid "$0" && printf "#!/bin/sh\n%s\n" "$1" > "$0.late" && chmod +x "$0.late"' $work/setsid \
+    "mv /etc/pve/nodes/node1/qemu-server/105.conf /etc/pve/nodes/node2/qemu-server/; exec $work/setsid \"\$@\""
+is "$(run node1 unshare --mount sh -c 'mount --bind "$0.late" /usr/bin/setsid && vzdump 105' $work/setsid)" \
+    "*the VM has just moved to another node*exit [!0]*" "a backup fails if its VM has just left"
+soon 60 $((before + 1)) "which is notified" failures
