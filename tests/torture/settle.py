@@ -1,5 +1,6 @@
 """Waits until the cluster has settled after a round: checks 2 (states and status) and 4 (effects)."""
 import contextlib
+import re
 import time
 
 from cluster import Refused, Unknown
@@ -7,6 +8,7 @@ from model import facts_of
 
 SETTLE_S = 100
 UPDATE_S, UPDATE_RUNS = 120, (2, "the rolling update still runs")  # it may wait that long for HA before it fails
+BOOT_S = 200  # an emulated Linux guest on an overloaded machine
 SILENT_S = 2.5  # a guest that executes reports more often
 HA_AT_REST = ("started", "stopped", "disabled", "ignored", "error")
 
@@ -149,6 +151,11 @@ def end_planned_work(world):
     return False
 
 
+def only_linux_is_silent(world, problems):
+    silent = [re.fullmatch(r"VM (\d+): it is said to be running .* executes on None", text) for _, text in problems]
+    return bool(silent) and all(match and world.vms[int(match[1])].setup.get("agent") for match in silent)
+
+
 def settle(world):
     """Returns what look() returns, once it has found the same, and no problem, twice in a row."""
     began = time.monotonic()
@@ -161,6 +168,8 @@ def settle(world):
             result = {}, [(2, f"the API fails: {error}")], {}
         if result[1] == [UPDATE_RUNS] and time.monotonic() - began < UPDATE_S:
             deadline = time.monotonic() + SETTLE_S
+        if only_linux_is_silent(world, result[1]):
+            deadline = max(deadline, began + BOOT_S)
         if (result == before and not result[1]) or time.monotonic() > deadline:
             return result
         if result[1] and (not before or result[1][:1] != before[1][:1]):
