@@ -1,5 +1,5 @@
 /* clang-tidy reads this before each file. GLib defines five cleanup functions for each of its
- * types, and checking their bodies again for every file took a third of the time. Here they are
+ * types, and checking their bodies again for every file is slow. Here they are
  * only declared; the compiler still checks the bodies. */
 #pragma once
 #if __has_include(<glib/gmacros.h>)
