@@ -14,6 +14,7 @@ enum {
     NFT_MS = 2000,
     IPV4_HEADER_BYTES = 28, /* with UDP's */
     IPV6_HEADER_BYTES = 48,
+    UDP_HEADER_BYTES = 8,
     ETHERNET_MTU_BYTES = 1500,
 };
 
@@ -29,6 +30,7 @@ struct LinkGuard {
     PingSocket *socket;
     GArray *peers; /* GuardPeer */
     uint16_t ports[SIGHT_LINKS];
+    uint32_t heartbeat_bytes;
     LinkConditionsFunc changed;
     gpointer data;
     guint source;
@@ -73,8 +75,10 @@ add_block(GString *elements, const char *set, GInetAddress *address, uint16_t po
                            is_ipv6(address) ? 6 : 4, text, port, BLOCK_S);
 }
 
-/* Without incoming heartbeats, the link goes down at both ends. Only a node that leaves also drops
- * what it sends: Corosync gives up a message for all nodes when sending it to one fails.
+/* Without incoming heartbeats, the link goes down at both ends. Other packets must pass until then:
+ * if the link was down in the last 10 s, knet waits up to ten times longer, which exceeds the token
+ * timeout. Only a node that leaves drops everything, and also what it sends: Corosync gives up a
+ * message for all nodes when sending it to one fails.
  * Returns: (transfer full) (nullable): NULL if nothing is to be blocked */
 static char *
 block_script(const LinkGuard *guard)
@@ -97,24 +101,25 @@ block_script(const LinkGuard *guard)
     if (elements->len == 0) {
         return NULL;
     }
-    return g_strconcat(REMOVE_TABLE
-                       "table " TABLE " {\n"
-                       "  set from4 { type ipv4_addr . inet_service; flags timeout; }\n"
-                       "  set from6 { type ipv6_addr . inet_service; flags timeout; }\n"
-                       "  set to4 { type ipv4_addr . inet_service; flags timeout; }\n"
-                       "  set to6 { type ipv6_addr . inet_service; flags timeout; }\n"
-                       "  chain in {\n"
-                       "    type filter hook input priority -200;\n"
-                       "    ip saddr . udp dport @from4 drop\n"
-                       "    ip6 saddr . udp dport @from6 drop\n"
-                       "  }\n"
-                       "  chain out {\n"
-                       "    type filter hook output priority -200;\n"
-                       "    ip daddr . udp dport @to4 drop\n"
-                       "    ip6 daddr . udp dport @to6 drop\n"
-                       "  }\n"
-                       "}\n",
-                       elements->str, NULL);
+    uint32_t largest = guard->is_out ? G_MAXUINT16 : guard->heartbeat_bytes + UDP_HEADER_BYTES;
+    return g_strdup_printf(REMOVE_TABLE
+                           "table " TABLE " {\n"
+                           "  set from4 { type ipv4_addr . inet_service; flags timeout; }\n"
+                           "  set from6 { type ipv6_addr . inet_service; flags timeout; }\n"
+                           "  set to4 { type ipv4_addr . inet_service; flags timeout; }\n"
+                           "  set to6 { type ipv6_addr . inet_service; flags timeout; }\n"
+                           "  chain in {\n"
+                           "    type filter hook input priority -200;\n"
+                           "    ip saddr . udp dport @from4 udp length <= %u drop\n"
+                           "    ip6 saddr . udp dport @from6 udp length <= %u drop\n"
+                           "  }\n"
+                           "  chain out {\n"
+                           "    type filter hook output priority -200;\n"
+                           "    ip daddr . udp dport @to4 drop\n"
+                           "    ip6 daddr . udp dport @to6 drop\n"
+                           "  }\n"
+                           "}\n%s",
+                           largest, largest, elements->str);
 }
 
 static void
@@ -317,6 +322,7 @@ link_guard_see(LinkGuard *guard, const Sight *sight, PingSocket *socket)
     g_array_unref(guard->peers);
     guard->peers = peers;
     memcpy(guard->ports, sight->ports, sizeof guard->ports);
+    guard->heartbeat_bytes = sight->heartbeat_bytes;
     link_health_configure(guard->health, sight->view.own, sight->view.own_votes, facts,
                           sight->view.count);
     if (guard->source == 0 && sight->view.count > 0) {

@@ -3,7 +3,7 @@
 #include "cluster/sight.h"
 
 /*
- * Runs cluster/core/link_health.h in quorate-cfsd: sends its probes, drops Corosync's packets on
+ * Runs cluster/core/link_health.h in quorate-cfsd: sends its probes, drops Corosync's heartbeats on
  * faulty links with nftables, and describes the faults as node conditions. The kernel lifts a block
  * that is not renewed, so none outlives cfsd for long.
  */

@@ -7,7 +7,8 @@ enum {
     PORT = 5405, /* of link 0; the others follow (corosync.conf(5), mcastport) */
     KNET_HEADER_BYTES = 26,
     KNET_CIPHER_BYTES = 17,
-    UNMEASURED_BYTES = 576, /* knet starts from the smallest MTU of IPv4 */
+    KNET_PADDING_BYTES = 15, /* at most, beyond the first byte */
+    UNMEASURED_BYTES = 576,  /* knet starts from the smallest MTU of IPv4 */
 };
 
 typedef struct {
@@ -165,6 +166,7 @@ see_settings(Sight *sight, Reader *reader)
 {
     sight->key = read_key();
     sight->overhead_bytes = overhead_bytes(reader);
+    sight->heartbeat_bytes = sight->overhead_bytes + KNET_PADDING_BYTES; /* it has no data */
     cmap_get_uint32(reader->map, "runtime.votequorum.this_node_id", &sight->view.own);
     cmap_get_uint32(reader->map, "runtime.config.totem.token", &sight->view.token_ms);
     for (int link = 0; link < SIGHT_LINKS; link++) {

@@ -22,6 +22,7 @@ typedef struct {
     uint16_t ports[SIGHT_LINKS]; /* UDP, by link */
     unsigned links;              /* a bit for each that is configured */
     uint32_t overhead_bytes;     /* that knet adds to a packet */
+    uint32_t heartbeat_bytes;    /* upper bound of a ping or pong; below a token's size */
     GBytes *key;      /* that it signs its packets with; NULL: it has none in the usual file */
     GArray *peers;    /* SightPeer */
     bool is_complete; /* Corosync has responded to every request */

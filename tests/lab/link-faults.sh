@@ -9,6 +9,7 @@ remarks() { on "$1" pvecm status | grep -E 'node[0-9]: link'; }
 has_no_remark() { ! remarks node4; }
 write_large_file() { on "$1" timeout 20 sh -c 'seq 5000 > /etc/pve/large'; }
 epoch() { on node4 grep -c 'membership changed' /var/log/quorate/quorate-cfsd.log; }
+link_0_is() { [ "$(on "$1" corosync-cmapctl -m stats -g "stats.knet.node$2.link0.connected" | grep -o '.$')" = "$3" ]; }
 repair() { lab heal && within 90 lab_is_whole && within 90 has_no_remark; }
 
 guest_create_idle node4 100
@@ -26,6 +27,10 @@ same "$(remarks node4)" "" "sound links are not reported"
 # --- one link of two
 
 before=$(epoch)
+# After a short outage, knet takes longer than the token timeout to give up a link. It must carry the token until then.
+lab link down node1 0 && within 30 link_0_is node1 2 0 && within 30 link_0_is node5 1 0 &&
+    lab link up node1 0 && within 30 link_0_is node1 2 1 && within 30 link_0_is node5 1 1
+ok "a link goes down and up"
 lab mtu node1 1300 0
 soon 60 "*node1: link 0 has an MTU of 1300 bytes, but Corosync sends up to 1500; Corosync uses another link" \
     "the MTU is named, at the node that has it" remarks node4
