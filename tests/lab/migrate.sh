@@ -185,6 +185,21 @@ is "$(guest_read 101)" "one"                                        "with its di
 same "$(guest_boot_id 101)" "$boot"                                 "and its memory of then"
 on node2 qm stop 101 > /dev/null
 
+# The task that holds the VM's lock gives it its first local disk while the migration waits.
+on node1 qm create 110 --memory 32 "${guest_idle[@]}" > /dev/null
+on node1 timeout 120 bash -ec 'mkdir -p /var/lock/qemu-server; exec 9> /var/lock/qemu-server/lock-110.conf
+    flock 9
+    pvesm alloc local 110 vm-110-disk-0.raw 1M > /dev/null
+    echo data | dd of=/var/lib/vz/images/110/vm-110-disk-0.raw conv=notrunc status=none
+    qm migrate 110 node2 --with-local-disks > /run/migrate.log 2>&1 9>&- &
+    until grep -q "trying to acquire lock" /run/migrate.log; do sleep 0.1; done
+    echo "scsi0: local:110/vm-110-disk-0.raw,size=1M" >> /etc/pve/qemu-server/110.conf
+    flock -u 9
+    wait $!'
+same "$? $(on node2 head -c 4 /var/lib/vz/images/110/vm-110-disk-0.raw)" "0 data" "a disk that is added while the migration waits for the lock is copied"
+! on node1 test -e /var/lib/vz/images/110/vm-110-disk-0.raw; ok "and is removed from the source"
+caught_up node2; on node2 qm destroy 110 > /dev/null
+
 # The look before knows what the move would be refused for.
 look() { on node1 qm migrate 103 node2 --dry-run 1 "$@" 2>&1; }
 on node1 qm create 103 --memory 32 --cpuunits 200 --scsi0 local:0.01 --scsi1 local:0.01 "${guest_idle[@]}" > /dev/null

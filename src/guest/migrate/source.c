@@ -293,19 +293,22 @@ try_to_move(Source *source, bool running, GError **error)
     return q_propagate_error(error, &failed);
 }
 
+QFileLock *
+guest_migrate_lock(const GuestCall *call, GError **error)
+{
+    return guest_lock_file(call->vmid, GUEST_LOCK_MS, call->say, call->data, error);
+}
+
 bool
 guest_migrate(const GuestMigrate *job, GError **error)
 {
     const GuestCall *call = &job->call;
     /* Not "gone" before it is seen to be: what is left of a QEMU that is gone gets killed. */
     g_auto(Source) source = { .job = job, .view.qemu = MIGRATION_QEMU_NONE };
-    g_autoptr(QFileLock) lock =
-        guest_lock_file(call->vmid, GUEST_LOCK_MS, call->say, call->data, error);
-
-    g_autoptr(QFileLock) unmirrored =
-        lock != NULL ? guest_sync_suspend(call->vmid, "a migration", error) : NULL;
+    g_autoptr(QFileLock) unmirrored = guest_sync_suspend(call->vmid, "a migration", error);
     g_autoptr(QFileLock) moving =
         unmirrored != NULL ? guest_lock_moving(call->vmid, GUEST_MOVING_MS, error) : NULL;
+
     if (moving == NULL) {
         return false;
     }

@@ -21,10 +21,9 @@ stop_guest(GuestCall *guest, int64_t timeout_s, GError **error)
     return guest_shutdown(guest, true, error);
 }
 
-/* Before the VM is stopped: one that cannot start there is better left running here.
- * @copies_disks: (out) */
+/* Before the VM is stopped: one that cannot start there is better left running here. */
 static bool
-check_target(CfsClient *cfs, uint32_t vmid, const char *target, bool *copies_disks, GError **error)
+check_target(CfsClient *cfs, uint32_t vmid, const char *target, GError **error)
 {
     g_autoptr(GuestFile) file = guest_file_read(cfs, NULL, vmid, error);
     g_autoptr(StorageSet) set = file != NULL ? storage_set_read(cfs, error) : NULL;
@@ -38,8 +37,6 @@ check_target(CfsClient *cfs, uint32_t vmid, const char *target, bool *copies_dis
     if (reasons->len > 0) {
         return q_set_error(error, Q_ERROR_CONFLICT, "%s", (const char *)reasons->pdata[0]);
     }
-    g_autoptr(GPtrArray) copied = vm_migrate_storages(cfs, vmid);
-    *copies_disks = copied->len > 0;
     if (!ha.managed || !g_str_equal(ha.state, "started")) {
         return true;
     }
@@ -67,18 +64,17 @@ is_online(CfsClient *cfs, const char *node, GError **error)
 
 /* The handing over: one update, and only while nothing of the guest runs and this node's lease is
  * what it was. A guest that was recovered and not started yet still has the record of its lost
- * node, proven dead; it may move on like one without. */
+ * node, proven dead; it may move on like one without.
+ * @version: of the configuration that was found to have no local disks */
 static bool
-hand_over(Ops *ops, const GuestCall *guest, const char *target, GError **error)
+hand_over(Ops *ops, const GuestCall *guest, const char *target, uint64_t version, GError **error)
 {
     const char *node = ops->node;
     g_autofree char *from = ha_guest_path(node, guest->vmid);
     g_autofree char *to = ha_guest_path(target, guest->vmid);
     g_autofree char *lease = ha_agent_lease(node);
-    uint64_t version;
-    g_autofree char *text = cfs_read(guest->cfs, from, &version, NULL, error);
 
-    if (text == NULL || !is_online(guest->cfs, target, error)) {
+    if (!is_online(guest->cfs, target, error)) {
         return false;
     }
     CfsTxn *txn = cfs_txn_new();
@@ -90,19 +86,38 @@ hand_over(Ops *ops, const GuestCall *guest, const char *target, GError **error)
     return cfs_txn_commit(guest->cfs, txn, NULL, error);
 }
 
+/* The disks may have changed while the VM shut down. */
+static bool
+move_stopped(Ops *ops, const GuestCall *guest, VmMigrate *options, GError **error)
+{
+    g_autofree char *path = ha_guest_path(ops->node, guest->vmid);
+    uint64_t version;
+    g_autofree char *text = cfs_read(guest->cfs, path, &version, NULL, error);
+
+    if (text == NULL) {
+        return false;
+    }
+    g_autoptr(GPtrArray) copied = vm_migrate_storages(guest->cfs, guest->vmid);
+    if (copied->len > 0) {
+        options->force = true;
+        return vm_migrate(ops, guest, options, error);
+    }
+    ops_log(ops, "handing VM %u over to node '%s'", guest->vmid, options->target);
+    return hand_over(ops, guest, options->target, version, error);
+}
+
 static bool
 move_guest(Ops *ops, const GuestCall *guest, JsonObject *arguments, GError **error)
 {
     const char *target = q_json_string(arguments, "target", "");
     VmMigrate options = { .target = target };
-    bool copies_disks = false;
 
     ha_migrate_options_parse(q_json_string(arguments, "options", NULL), &options);
     if (q_json_bool(arguments, "live", false) && guest_running(guest->vmid)) {
         options.online = true;
         return vm_migrate(ops, guest, &options, error);
     }
-    if (!check_target(guest->cfs, guest->vmid, target, &copies_disks, error)) {
+    if (!check_target(guest->cfs, guest->vmid, target, error)) {
         return false;
     }
     if (guest_running(guest->vmid)) {
@@ -111,12 +126,7 @@ move_guest(Ops *ops, const GuestCall *guest, JsonObject *arguments, GError **err
             return false;
         }
     }
-    if (copies_disks) {
-        options.force = true;
-        return vm_migrate(ops, guest, &options, error);
-    }
-    ops_log(ops, "handing VM %u over to node '%s'", guest->vmid, target);
-    return hand_over(ops, guest, target, error);
+    return move_stopped(ops, guest, &options, error);
 }
 
 /* If the backup's lock stays, the action itself fails with that. */

@@ -115,6 +115,11 @@ blame_clock(CfsClient *cfs, const char *node, GError **error)
 bool
 vm_migrate(Ops *ops, const GuestCall *guest, const VmMigrate *options, GError **error)
 {
+    g_autoptr(QFileLock) lock = guest_migrate_lock(guest, error);
+
+    if (lock == NULL) {
+        return false;
+    }
     const char *target = options->target, *network = options->network;
     int64_t bwlimit = options->bwlimit_kib_s;
     g_autoptr(GPtrArray) storages = vm_migrate_storages(guest->cfs, guest->vmid);
@@ -159,6 +164,7 @@ vm_migrate(Ops *ops, const GuestCall *guest, const VmMigrate *options, GError **
     job.copy_data = move;
     job.volumes = move != NULL ? replication_move_names(move) : NULL;
     bool moved = guest_migrate(&job, &failed);
+    g_clear_pointer(&lock, q_file_unlock);
     if (move != NULL) {
         /* Not known: whoever it belongs to needs its disks. */
         bool unknown = g_error_matches(failed, Q_ERROR, Q_ERROR_UNKNOWN);
