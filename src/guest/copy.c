@@ -525,6 +525,29 @@ guest_mirror_keep(const GuestCopy *copy, const char *key, GError **error)
     return true;
 }
 
+/* When a job is cancelled before it is ready, QEMU frees its bitmap without waiting for the guest's
+ * writes in flight, and can crash. A pause completes those first. */
+static void
+cancel_unready_job(const GuestCopy *copy, const char *key, GError **error)
+{
+    g_autofree char *status = qmp_status(copy->qmp, QMP_COMMAND_MS, NULL);
+    g_autoptr(GError) cause = NULL;
+
+    if (g_strcmp0(status, "running") != 0) {
+        end_job(copy, key, "block-job-cancel", error);
+        return;
+    }
+    guest_still_begin(copy->call);
+    qmp_do(copy->qmp, "stop", NULL, QMP_COMMAND_MS,
+           NULL); /* after a timeout, the cancel fails too */
+    end_job(copy, key, "block-job-cancel", error);
+    if (qmp_let_run(copy->qmp, &cause)) {
+        guest_still_end(copy->call);
+    } else {
+        guest_say(copy->call, "WARN: cannot resume the VM, retrying later: %s", cause->message);
+    }
+}
+
 bool
 guest_mirror_end(const GuestCopy *copy, const char *key, GError **error)
 {
@@ -532,8 +555,10 @@ guest_mirror_end(const GuestCopy *copy, const char *key, GError **error)
     g_autoptr(JsonObject) job = find_job(copy, key, &failed);
 
     /* That the copy is no good does not matter here: it has ended. */
-    if (job != NULL) {
+    if (job != NULL && q_json_bool(job, "ready", false)) {
         end_job(copy, key, "block-job-cancel", &failed);
+    } else if (job != NULL) {
+        cancel_unready_job(copy, key, &failed);
     }
     if (failed != NULL && (job == NULL || failed->code == Q_ERROR_UNKNOWN)
         && guest_running(copy->call->vmid)) {

@@ -178,6 +178,8 @@ remove_nodes(Qmp *qmp, GError **error)
     return instances != NULL;
 }
 
+/* Never with "force": QEMU then frees the job's bitmap before the guest's writes in flight have
+ * completed, and crashes. Without it, a job that is ready drains the disk first. */
 bool
 sync_mirror_detach(Qmp *qmp, GError **error)
 {
@@ -186,7 +188,6 @@ sync_mirror_detach(Qmp *qmp, GError **error)
     for (guint i = 0; ids != NULL && i < ids->len; i++) {
         JsonObject *arguments = q_json_with_string("device", ids->pdata[i]);
 
-        json_object_set_boolean_member(arguments, "force", TRUE);
         qmp_do(qmp, "block-job-cancel", arguments, QMP_COMMAND_MS, NULL); /* it may have exited */
     }
     return ids != NULL && wait_for_jobs(qmp, 0, error) && remove_nodes(qmp, error);
