@@ -392,8 +392,12 @@ zfs_free(const QSection *section, const char *name, GError **error)
 
     /* What interrupted work has left may stand on it, and nobody looks for that later. */
     zfs_stage.drop(section, name, NULL);
-    g_autofree char *type = zfs_get_one(what, "type", NULL);
-    if (type == NULL) {
+    g_autoptr(GHashTable) found =
+        zfs_get_existing(section, (const char *[]){ what, NULL }, "type", error);
+    if (found == NULL) {
+        return false;
+    }
+    if (!g_hash_table_contains(found, what)) {
         return q_set_error(error, Q_ERROR_NOT_FOUND, "volume '%s:%s' does not exist",
                            q_section_id(section), name);
     }
