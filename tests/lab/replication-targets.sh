@@ -118,3 +118,14 @@ sum=$(on node1 md5sum "$disk")
 put 100
 is "$(on node2 pvesr run --id 210-0 2>&1)" "*too full*" "a copy for which there is no room is refused"
 same "$(on node1 md5sum "$disk")" "$sum" "and the one before it is whole"
+
+# QEMU cannot take a qcow2 snapshot below the filter of a replication run.
+on node2 qm create 120 --memory 32 --virtio0 local:0.01,format=qcow2 "${guest_idle[@]}" > /dev/null
+on node2 qemu-io -c 'write -q -s /dev/urandom 0 8M' /var/lib/vz/images/120/vm-120-disk-0.qcow2
+on node2 qm start 120 > /dev/null
+on node2 pvesr create-local-job 120-0 node1 --rate 1.5
+within 60 lab_says "*full sync*" on node2 pvesr log 120-0
+ok "a run reads a qcow2 disk"
+on node2 qm snapshot 120 during > /dev/null
+ok "a snapshot waits for that run"
+is "$(on node2 qemu-img snapshot -U -l /var/lib/vz/images/120/vm-120-disk-0.qcow2)" "*during*" "and is in the image"

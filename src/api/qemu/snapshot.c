@@ -133,14 +133,26 @@ take_prepare(ApiCall *call, const void *data, GError **error)
     return true;
 }
 
+/* No snapshot goes while it is sent, and no copy is made of disks that are half rolled back. */
+static bool
+hold_copies(const GuestCall *guest, QFileLock **lock, GError **error)
+{
+    return (!replication_has_jobs(guest->cfs, guest->vmid)
+            || (*lock = guest_lock_moving(guest->vmid, COPY_WAIT_MS, error)) != NULL)
+           && replica_settle_own(guest->cfs, guest->vmid, error);
+}
+
 static JsonNode *
 take_run(ApiCall *call, const void *data, GError **error)
 {
     const SnapshotArgs *args = data;
     GuestCall guest;
+    g_autoptr(QFileLock) lock = NULL;
 
     if (!qemu_guest_call(call, args->vmid, &guest, error)
-        || !replica_settle_own(guest.cfs, guest.vmid, error)
+        || !(points_run_blocks_snapshot(guest.cfs, guest.vmid)
+                 ? hold_copies(&guest, &lock, error)
+                 : replica_settle_own(guest.cfs, guest.vmid, error))
         || !guest_snapshot(&guest, args->snapname, args->description, args->vmstate, error)) {
         return NULL;
     }
@@ -174,15 +186,6 @@ exists_prepare(ApiCall *call, const void *data, GError **error)
            && (guest_config_snapshot(file->config, args->snapname) != NULL
                || api_status(error, Q_ERROR_NOT_FOUND, 500, "snapshot '%s' does not exist",
                              args->snapname));
-}
-
-/* No snapshot goes while it is sent, and no copy is made of disks that are half rolled back. */
-static bool
-hold_copies(const GuestCall *guest, QFileLock **lock, GError **error)
-{
-    return (!replication_has_jobs(guest->cfs, guest->vmid)
-            || (*lock = guest_lock_moving(guest->vmid, COPY_WAIT_MS, error)) != NULL)
-           && replica_settle_own(guest->cfs, guest->vmid, error);
 }
 
 static const ApiParam delete_params[] = {
