@@ -8,6 +8,7 @@
 #include "replication/stream.h"
 #include "sys/paths.h"
 #include "place.h"
+#include "qemu.h"
 
 /* With a real QEMU, whose machine never runs. */
 
@@ -17,7 +18,7 @@
     "file.driver=raw,file.node-name=format-" ID ","                                                \
     "file.file.driver=file,file.file.node-name=file-" ID ",file.file.filename=" PATH
 
-enum { FDS_MAX = 256, START_MS = 60000, LOOK_MS = 20, ROUNDS = 3, DISK_BYTES = 1 << 20 };
+enum { FDS_MAX = 256, ROUNDS = 3, DISK_BYTES = 1 << 20 };
 
 static pid_t
 run_qemu(void)
@@ -40,19 +41,6 @@ run_qemu(void)
         _exit(1);
     }
     return pid;
-}
-
-static Qmp *
-connect_to_qemu(void)
-{
-    Qmp *qmp = NULL;
-
-    for (int ms = 0; qmp == NULL && ms < START_MS; ms += LOOK_MS) {
-        g_usleep(LOOK_MS * 1000);
-        qmp = qmp_connect(100, START_MS, NULL);
-    }
-    g_assert_nonnull(qmp);
-    return qmp;
 }
 
 /* Keeps QEMU's own open file alive, with its locks, as a request does that is not over yet. */

@@ -5,6 +5,7 @@
 #include "replication/sync_mirror.h"
 #include "sys/paths.h"
 #include "place.h"
+#include "qemu.h"
 
 /*
  * Ends write-blocking mirrors in a real QEMU while a write is in flight. The disk is so large that
@@ -12,8 +13,6 @@
  */
 
 #define SIZE "size=8796093022208"
-
-enum { START_MS = 60000, LOOK_MS = 20 };
 
 static pid_t
 run_qemu(void)
@@ -30,19 +29,6 @@ run_qemu(void)
         _exit(1);
     }
     return pid;
-}
-
-static Qmp *
-connect_to_qemu(void)
-{
-    Qmp *qmp = NULL;
-
-    for (int ms = 0; qmp == NULL && ms < START_MS; ms += LOOK_MS) {
-        g_usleep((gulong)LOOK_MS * 1000);
-        qmp = qmp_connect(100, START_MS, NULL);
-    }
-    g_assert_nonnull(qmp);
-    return qmp;
 }
 
 static void
