@@ -37,9 +37,28 @@ quietly node2 qm stop 100
 # --- the host's CPU -----------------------------------------------------------------------------------
 soon 60 "best common model: x86-64-v[34]*node3: *" "pvecm cpu shows the best common model" on node1 pvecm cpu
 within 60 on node3 test -e /run/quorate/cpu-offer-tcg
-on node3 sed -i -E 's/("features":"[^"]*) aes /\1 /; s/"absent":"/&aes /' /run/quorate/cpu-offer-tcg
+on node3 python3 -c '
+import json, pathlib, subprocess
+cache = pathlib.Path("/run/quorate/cpu-offer-tcg")
+identity, text = cache.read_text().split("\n", 1)
+offer = json.loads(text)
+offer["features"] = " ".join(name for name in offer["features"].split() if name != "aes")
+offer["absent"] += " aes"
+# QEMU would also report AES as unavailable for each model that includes it.
+commands = [{"execute": "qmp_capabilities"}]
+commands += [{"execute": "query-cpu-model-expansion", "id": name, "arguments": {"type": "static", "model": {"name": name}}}
+             for name in offer["models"]]
+qemu = subprocess.run("qemu-system-x86_64 -machine none -accel tcg -nodefaults -display none -qmp stdio".split(), text=True,
+                      input="".join(map(json.dumps, [*commands, {"execute": "quit"}])), capture_output=True, check=True)
+for answer in map(json.loads, qemu.stdout.splitlines()):
+    if answer.get("return") and answer["return"]["model"]["props"]["aes"]:
+        offer["models"][answer["id"]] = " ".join([*offer["models"][answer["id"]].split(), "aes"])
+cache.write_text(f"{identity}\n{json.dumps(offer)}")'
 lab daemon restart node3 schedd
-soon 60 "best common model: x86-64-v2?best*node3: *lacks aes" "and a lower one when a node lacks AES" on node1 pvecm cpu
+lower=x86-64-v2
+grep -q GenuineIntel /proc/cpuinfo && lower=Nehalem-v1 # no AMD model has that level without AES
+soon 60 "best common model: $lower?best vendor-neutral model: x86-64-v2?node1*node3: *lacks aes" \
+    "and a lower one when a node lacks AES" on node1 pvecm cpu
 
 on node1 qm create 101 --memory 32 --cpu host --virtio0 shared:1,format=qcow2 > /dev/null && quietly node1 qm start 101
 first=$(cpu_of node1 101); is "$first" "aes True*" "a VM starts with the host's CPU"
