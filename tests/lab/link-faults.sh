@@ -42,10 +42,15 @@ ok "a VM migrates off that node and back"
 repair
 ok "the condition ends with the fault"
 
+# A node that receives nothing stops sending too once its ARP entries have expired, after 20 to 50 s.
+for node in 1 3 4 5; do
+    on node2 ip neighbour replace "10.77.1.$node" dev eth1 nud permanent lladdr "$(on "node$node" ip -br link show eth1 | awk '{ print $3 }')"
+done
 lab loss node3 40 0
 lab loss --in node2 100 1
 soon 60 "*node3: link 0 *has packet loss*" "heavy loss is named" remarks node4
 soon 60 "*node2: link 1 *has packet loss in one direction*" "so is loss in one direction" remarks node4
+on node2 ip neighbour flush dev eth1 nud permanent
 repair
 ok "those conditions end too"
 
