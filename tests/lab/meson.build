@@ -20,7 +20,7 @@ test('migrate-faults', find_program('migrate-faults'), args: [meson.project_buil
 more_lab_tests = [
   'clocks', 'idle', 'link-faults', 'uplink', 'disk-faults', 'disk-lease',
   'backup-jobs', 'data-rights', 'storage-servers', 'node-disks',
-  'migrate-disks', 'lab-contract', 'replication-targets', 'guest-day', 'ha-shutdown', 'ha-predictions', 'ha-insight',
+  'migrate-disks', 'lab-contract', 'replication-targets', 'ha-shutdown', 'ha-predictions', 'ha-insight',
   'watchdog-close', 'guest-process', 'guest-cpu',
   'replication-sync', 'replication-sync-cuts', 'replication-sync-pair',
   'recover', 'replication-btrfs', 'corosync-spin', 'rolling-update',
@@ -29,6 +29,9 @@ more_lab_tests = [
 foreach name : more_lab_tests
   test(name, find_program(name + '.sh'), args: [meson.project_build_root()], suite: 'lab-more', timeout: 900)
 endforeach
+# A guest has 15 s to release a device. An emulated one needs 1 s alone, and all 15 s while another lab boots many VMs.
+test('guest-day', find_program('guest-day.sh'), args: [meson.project_build_root()], suite: 'lab-more',
+  is_parallel: false, priority: -1, timeout: 900)
 # Longer ones, for `make soak`: not part of `make check`.
 soak_tests = [
   'round-trip.sh',
