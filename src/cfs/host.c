@@ -454,6 +454,7 @@ cfs_host_new(const CfsHostSetup *setup, GError **error)
     host->boot = q_boot_id();
     host->folder = g_strdup(setup->folder);
     host->suspect_path = g_strdup(setup->suspect_path);
+    host->shown_fd = cfs_shown_open(setup->shown_path);
     host->local = setup->local;
     host->corosync = setup->corosync && !setup->local;
     host->call_ms = setup->call_ms > 0 ? setup->call_ms : CALL_MS;
@@ -489,6 +490,7 @@ cfs_host_free(CfsHost *host)
     g_free(host->disk_error);
     g_free(host->folder);
     g_free(host->suspect_path);
+    cfs_shown_close(host->shown_fd);
     g_free(host->node);
     g_free(host->boot);
     g_free(host);

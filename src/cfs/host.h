@@ -26,6 +26,7 @@ typedef struct {
     int call_ms;        /* how long a call may wait; 0: 10 s */
     /* Exists while the disk is bad, and goes with the boot (S16); NULL: not kept (tests). */
     const char *suspect_path;
+    const char *shown_path; /* of host_shown.h, also for this boot only; NULL: not kept */
 } CfsHostSetup;
 
 /**

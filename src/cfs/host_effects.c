@@ -121,6 +121,7 @@ cfs_host_carry_out(CfsHost *host, ReplicaEffect *effect)
         cfs_host_answer(host, effect->answer.id, &effect->answer.result);
         break;
     case EFFECT_VISIBLE:
+        cfs_shown_write(host->shown_fd, replica_shown(host->replica));
         cfs_host_follow_config(host);
         if (host->events.visible != NULL) {
             host->events.visible(effect, host->events.data);

@@ -83,6 +83,7 @@ start_core(CfsHost *host, const CfsLoaded *loaded, GError **error)
         .join = own_conf != NULL,
         .local_edit = host->local,
         .suspect = host->suspect_path != NULL && access(host->suspect_path, F_OK) == 0,
+        .shown = cfs_shown_read(host->shown_fd),
         .entries = loaded->entries,
         .version = loaded->version,
         .writer = loaded->writer,

@@ -1,6 +1,7 @@
 #pragma once
 #include <gio/gio.h>
 #include "cfs/host.h"
+#include "cfs/host_shown.h"
 #include "cluster/cpg.h"
 #include "cluster/partial_partition.h"
 #include "cluster/votequorum.h"
@@ -25,6 +26,7 @@ struct CfsHost {
     char *boot;
     char *folder;
     char *suspect_path; /* nullable */
+    int shown_fd;       /* -1: none */
     uint32_t node_id;
     bool local;
     bool corosync;

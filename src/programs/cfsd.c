@@ -49,7 +49,10 @@ main(int argc, char **argv)
     g_autoptr(GOptionContext) context = g_option_context_new("- the cluster filesystem");
     g_autoptr(GError) error = NULL;
     CfsDaemonSetup setup = {
-        .host = { .folder = Q_DB_DIR, .corosync = true, .suspect_path = Q_RUN_DIR "/disk-suspect" },
+        .host = { .folder = Q_DB_DIR,
+                  .corosync = true,
+                  .suspect_path = Q_RUN_DIR "/disk-suspect",
+                  .shown_path = Q_RUN_DIR "/cfs-shown" },
         .socket = Q_CFS_SOCKET,
         .mountpoint = Q_PVE_DIR,
         .conf_path = "/etc/corosync/corosync.conf",

@@ -25,6 +25,16 @@ soon 60 400 "it gets the status of all VMs" on node3 grep -c ^pve-vm /etc/pve/.r
 same "$(daemon_pid node1 quorate-cfsd)" "$cfsd" "and the daemon that sent them has not hung"
 on node1 sh -c 'rm /etc/pve/qemu-server/1???.conf'
 
+# --- a restart of the daemon --------------------------------------------------------------------
+# The database does not say that its last update is committed. The firewall and SDN would undo it if it disappeared.
+on node1 sh -c 'echo yes > /etc/pve/last'
+lab partition node1 node2,node3
+lab daemon restart node1 cfsd
+within 30 on node1 test -e /etc/pve/before
+same "$(on node1 cat /etc/pve/last)" yes "a restarted daemon without quorum still shows the last update"
+lab heal
+within 60 lab_is_whole
+
 # --- corosync.conf ------------------------------------------------------------------------------
 conf=/etc/pve/corosync.conf
 version=$(on node1 sed -n 's/^ *config_version: //p' $conf)

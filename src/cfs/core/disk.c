@@ -61,18 +61,21 @@ compare_undo(gconstpointer a, gconstpointer b)
     return -strcmp((*(StoreRow *const *)a)->key, (*(StoreRow *const *)b)->key);
 }
 
-/* The visible state is the accepted one without what nobody is known to have committed (S13). */
+/* The visible state is the accepted one without what nobody is known to have committed (S13).
+ * What an earlier process has shown is committed, so readers do not see it disappear. */
 static bool
-undo_tail(Replica *r, GPtrArray *undo, GError **error)
+undo_tail(Replica *r, GPtrArray *undo, Digest shown, GError **error)
 {
     g_ptr_array_sort(undo, compare_undo);
     for (guint i = 0; i < undo->len; i++) {
         const StoreRow *row = undo->pdata[i];
         uint64_t sequence = g_ascii_strtoull(row->key + strlen(UNDO_PREFIX), NULL, 16);
+        g_queue_push_head(&r->undo_written, g_memdup2(&sequence, sizeof sequence));
+        if (digest_equal(replica_shown(r), shown))
+            continue;
         if (!delta_undo_decode_apply(row->value, r->visible))
             return q_set_error(error, Q_ERROR_INVALID, "row '%s' cannot be read", row->key);
         r->visible->sequence = sequence - 1;
-        g_queue_push_head(&r->undo_written, g_memdup2(&sequence, sizeof sequence));
     }
     return true;
 }
@@ -163,7 +166,7 @@ disk_load(Replica *r, const ReplicaSetup *setup, GError **error)
         r->disk_bad = r->whole = true;
         r->durable = (Durable){ 0 };
     }
-    return undo_tail(r, undo, error);
+    return undo_tail(r, undo, setup->shown, error);
 }
 
 /* ------------------------------------------------------------------ what has changed */

@@ -17,6 +17,13 @@ replica_tree(const Replica *r)
     return r->visible->tree;
 }
 
+Digest
+replica_shown(const Replica *r)
+{
+    return digest_chain(state_digest(r->visible), &r->visible->sequence,
+                        sizeof r->visible->sequence);
+}
+
 const Tree *
 replica_accepted_tree(const Replica *r)
 {

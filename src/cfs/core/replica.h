@@ -44,6 +44,7 @@ typedef struct {
     bool join;            /* fresh database, but the host has a corosync.conf: learn from others */
     bool suspect;    /* an earlier process of this boot met a write error and did not get over it */
     bool local_edit; /* `-l`: alone whatever corosync.conf says; the database gets a new id (S6) */
+    Digest shown; /* the last replica_shown() of an earlier process of this boot; zero: unknown */
     /* What the store loaded. Root and row 0 not among the entries. */
     GPtrArray *entries; /* TreeEntry *, any order; borrowed */
     uint64_t version;   /* of row 0 */
@@ -206,6 +207,8 @@ int64_t replica_wake_ms(const Replica *replica);
 /* ------------------------------------------------------------------ reads: committed state */
 
 const Tree *replica_tree(const Replica *replica); /* borrowed until the next step */
+/** replica_shown: identifies the committed state that readers see, for ReplicaSetup.shown. */
+Digest replica_shown(const Replica *replica);
 /** replica_accepted_tree: with what nobody is known to have committed: to find a majority by */
 const Tree *replica_accepted_tree(const Replica *replica);
 

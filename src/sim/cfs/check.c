@@ -513,11 +513,34 @@ sim_check_delivered(SimNode *node, const void *data, size_t length)
     sim_check_given(node, ((Check *)node->world->check)->heard, data, length);
 }
 
+/* A new process shows what its predecessor in this boot showed, if the disk has that. */
+static void
+check_first_shown(SimNode *node)
+{
+    Check *check = node->world->check;
+    uint64_t before = check->visible[node->number], now = replica_quorum(node->replica).sequence;
+    const Digest *committed = g_hash_table_lookup(check->history, &before);
+    SimPoint point;
+
+    if (digest_equal(node->shown, (Digest){ 0 }) || node->disk.broken
+        || !sim_point_of(&node->disk, &point)) {
+        return;
+    }
+    bool is_on_disk =
+        point.sequence == before
+        && digest_equal(*committed, tree_figures(replica_accepted_tree(node->replica)).digest);
+    if (is_on_disk && !digest_equal(*committed, tree_figures(replica_tree(node->replica)).digest)) {
+        sim_violate(node->world, 10, "%s showed %lu, and after a restart %lu", node->name,
+                    (unsigned long)before, (unsigned long)now);
+    }
+}
+
 void
 sim_check_started(SimNode *node)
 {
     Check *check = node->world->check;
 
+    check_first_shown(node);
     check->process[node->number] = 0;
     check_winners(node->world);
 }

@@ -243,6 +243,7 @@ sim_disk_load(SimNode *node, GError **error)
             .incarnation = q_random_id(&node->world->random),
             .seed = q_random_id(&node->world->random),
             .suspect = disk->poisoned,
+            .shown = node->shown,
             .join = entries->len == 0 && rows->len == 0,
             .entries = entries,
             .version = disk->figures.version,

@@ -217,6 +217,7 @@ carry_out(SimNode *node, ReplicaEffect *effect)
         }
         break;
     case EFFECT_VISIBLE:
+        node->shown = replica_shown(node->replica);
         if (world->hooks.visible != NULL) {
             world->hooks.visible(world, node, effect);
         }
@@ -426,6 +427,7 @@ sim_power_on(SimNode *node)
     sim_trace(node->world, "%s power on", node->name);
     node->powered = true;
     node->boots++;
+    node->shown = (Digest){ 0 };
     sim_corosync_start(node);
     sim_cfsd_start(node);
 }

@@ -77,6 +77,7 @@ struct SimNode {
     uint64_t process; /* serial: events of an earlier process are void */
     GQueue inbox;
     int64_t wake_us;
+    Digest shown; /* ReplicaSetup.shown: it goes with the boot */
     SimDisk disk;
 };
 
