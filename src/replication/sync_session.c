@@ -128,7 +128,8 @@ tpm_mark(const char *path)
     return g_compute_checksum_for_data(G_CHECKSUM_MD5, bytes, (gsize)MAX(length, 0));
 }
 
-/* Without cfsd nothing is known to have changed, and the session continues. */
+/* Without quorum nothing is known to have changed, and the session continues: a cfsd that has just
+ * started can show an older state than the session knows. */
 static const char *
 find_change(Session *session)
 {
@@ -138,7 +139,8 @@ find_change(Session *session)
         return "the TPM state has changed";
     }
     g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-sync", NULL);
-    g_autoptr(GPtrArray) jobs = cfs != NULL ? replication_read_jobs(cfs, NULL) : NULL;
+    g_autoptr(GPtrArray) jobs =
+        cfs != NULL && cfs_quorate(cfs, NULL) ? replication_read_jobs(cfs, NULL) : NULL;
     if (jobs == NULL) {
         return NULL;
     }
