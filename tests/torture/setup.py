@@ -33,9 +33,14 @@ def build_boot_sector(path):
         file.truncate(8 << 20)
 
 
+def memory_args(mib):
+    """An unaligned size avoids QEMU's loss of memory writes: "Known issues" in docs/guide/migration.md."""
+    return f"-m {(mib << 20) + 8192}B"
+
+
 def vm_options(vm):
     disk = f"{vm['storage']}:0,import-from=/mnt/shared/records.raw,format={vm['format']}"
-    options = {"memory": 32, "vga": "none", "tablet": 0, "startup": "down=1", "serial0": "socket",
+    options = {"memory": 32, "args": memory_args(32), "vga": "none", "tablet": 0, "startup": "down=1", "serial0": "socket",
                "boot": "order=virtio0", "virtio0": f"{disk},cache=none",
                "net0": f"virtio,bridge={vm.get('bridge', 'vmbr0')},firewall={int(vm.get('firewall', False))}"}
     if vm.get("tpm"):
@@ -48,9 +53,8 @@ def vm_options(vm):
 def linux_options(cluster):
     image = cluster.lab("guest-image", timeout=900).strip()
     line = "console=ttyS0 quiet cryptomgr.notests mitigations=off nokaslr hb=/dev/vda period=250 qga=1"
-    # The uneven size of the memory is explained at guest_boot in tests/lab/lib.sh.
     return {"memory": 128, "cpu": "Nehalem", "agent": 1,
-            "args": f'-kernel {image}/vmlinuz -initrd {image}/initrd-qga.img -append "{line}" -m 134225920B'}
+            "args": f'-kernel {image}/vmlinuz -initrd {image}/initrd-qga.img -append "{line}" {memory_args(128)}'}
 
 
 def start_witness(cluster):
