@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 #include <sys/uio.h>
 #include <unistd.h>
+#include "cluster/connect.h"
 #include "cluster/spin_guard.h"
 #include "sys/log.h"
 #include "sys/paths.h"
@@ -203,8 +204,8 @@ join_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancellab
                                   .cpg_deliver_fn = on_deliver,
                                   .cpg_confchg_fn = on_confchg };
     struct cpg_name name = { .length = strlen(joined->group) };
-    cs_error_t status =
-        cpg_model_initialize(&joined->handle, CPG_MODEL_V1, (cpg_model_data_t *)&model, NULL);
+    cs_error_t status = CLUSTER_CONNECT(
+        cpg_model_initialize(&joined->handle, CPG_MODEL_V1, (cpg_model_data_t *)&model, NULL));
 
     if (status != CS_OK) {
         joined->handle = 0;

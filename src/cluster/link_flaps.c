@@ -1,5 +1,6 @@
 #include "cluster/link_flaps.h"
 #include <corosync/cmap.h>
+#include "cluster/connect.h"
 
 enum { FLAPS = 3, WINDOW_MS = 10 * 60 * 1000 };
 
@@ -57,8 +58,8 @@ link_peers_read(void)
     GArray *peers = g_array_new(FALSE, FALSE, sizeof(LinkPeer));
     cmap_handle_t map, stats;
 
-    if (cmap_initialize(&map) == CS_OK) {
-        if (cmap_initialize_map(&stats, CMAP_MAP_STATS) == CS_OK) {
+    if (CLUSTER_CONNECT(cmap_initialize(&map)) == CS_OK) {
+        if (CLUSTER_CONNECT(cmap_initialize_map(&stats, CMAP_MAP_STATS)) == CS_OK) {
             read_peers(map, stats, peers);
             cmap_finalize(stats);
         }

@@ -11,9 +11,9 @@ cluster_pki_deps = [sys_dep, dependency('gnutls')]
 cluster_pki = static_library('cluster-pki', 'pinned_tls.c', 'pki.c', 'pki_info.c', 'pki_verify.c', dependencies: cluster_pki_deps)
 cluster_pki_dep = declare_dependency(link_with: cluster_pki, dependencies: cluster_pki_deps)
 
-# What Corosync's statistics say of links.
+# Connecting to Corosync, and what its statistics say of links.
 cluster_heartbeat_deps = [base_dep, dependency('libcmap'), dependency('libcorosync_common')]
-cluster_heartbeat = static_library('cluster-heartbeat', 'heartbeat.c', 'link_flaps.c', 'link_report.c',
+cluster_heartbeat = static_library('cluster-heartbeat', 'connect.c', 'heartbeat.c', 'link_flaps.c', 'link_report.c',
   dependencies: cluster_heartbeat_deps)
 cluster_heartbeat_dep = declare_dependency(link_with: cluster_heartbeat, dependencies: cluster_heartbeat_deps)
 
@@ -27,7 +27,7 @@ cluster_corosync_dep = declare_dependency(link_with: cluster_corosync,
   dependencies: cluster_corosync_deps)
 
 # Commands and the API look at Corosync with everything above.
-cluster_deps = [sys_dep, cluster_conf_dep, cluster_pki_dep, dependency('libvotequorum'),
+cluster_deps = [sys_dep, cluster_conf_dep, cluster_pki_dep, cluster_heartbeat_dep, dependency('libvotequorum'),
   dependency('libquorum'), dependency('libcmap'), dependency('libcfg'),
   dependency('libcorosync_common')]
 cluster = static_library('cluster',

@@ -7,6 +7,7 @@
 #include <corosync/cmap.h>
 #include <corosync/quorum.h>
 #include <corosync/votequorum.h>
+#include "cluster/connect.h"
 
 #define NODES_MAX 128 /* more than Corosync carries */
 #define TRIES 50      /* for an answer of "try again", 20 ms apart */
@@ -49,8 +50,8 @@ read_view(View *view, bool *quorate, GError **error)
     quorum_handle_t handle;
     uint32_t type;
     int flag = 0;
-    cs_error_t rc = quorum_model_initialize(&handle, QUORUM_MODEL_V1, (quorum_model_data_t *)&model,
-                                            &type, view);
+    cs_error_t rc = CLUSTER_CONNECT(quorum_model_initialize(
+        &handle, QUORUM_MODEL_V1, (quorum_model_data_t *)&model, &type, view));
 
     if (rc != CS_OK)
         return refused(error, "quorum service", rc);
@@ -155,14 +156,14 @@ services_open(Services *services, GError **error)
 {
     votequorum_callbacks_t none = { 0 };
     corosync_cfg_callbacks_t cfg_none = { 0 };
-    cs_error_t rc = cmap_initialize(&services->cmap);
+    cs_error_t rc = CLUSTER_CONNECT(cmap_initialize(&services->cmap));
 
     if (rc != CS_OK)
         return refused(error, "configuration map", rc);
-    rc = votequorum_initialize(&services->votes, &none);
+    rc = CLUSTER_CONNECT(votequorum_initialize(&services->votes, &none));
     if (rc != CS_OK)
         return refused(error, "votequorum service", rc);
-    rc = corosync_cfg_initialize(&services->cfg, &cfg_none);
+    rc = CLUSTER_CONNECT(corosync_cfg_initialize(&services->cfg, &cfg_none));
     return rc == CS_OK || refused(error, "configuration service", rc);
 }
 
@@ -196,7 +197,7 @@ read_links(Services *services, QuorumStatus *status)
     cmap_value_types_t type;
     size_t length;
 
-    if (cmap_initialize_map(&stats, CMAP_MAP_STATS) != CS_OK)
+    if (CLUSTER_CONNECT(cmap_initialize_map(&stats, CMAP_MAP_STATS)) != CS_OK)
         return;
     if (cmap_iter_init(stats, "stats.knet.node", &iter) == CS_OK) {
         while (cmap_iter_next(stats, iter, key, &length, &type) == CS_OK) {
@@ -287,7 +288,7 @@ quorum_expect(uint32_t votes, GError **error)
 {
     votequorum_callbacks_t none = { 0 };
     votequorum_handle_t handle;
-    cs_error_t rc = votequorum_initialize(&handle, &none);
+    cs_error_t rc = CLUSTER_CONNECT(votequorum_initialize(&handle, &none));
 
     if (rc != CS_OK)
         return refused(error, "votequorum service", rc);
@@ -301,7 +302,7 @@ quorum_forget_node(uint32_t id, GError **error)
 {
     corosync_cfg_callbacks_t none = { 0 };
     corosync_cfg_handle_t handle;
-    cs_error_t rc = corosync_cfg_initialize(&handle, &none);
+    cs_error_t rc = CLUSTER_CONNECT(corosync_cfg_initialize(&handle, &none));
 
     if (rc != CS_OK)
         return refused(error, "configuration service", rc);

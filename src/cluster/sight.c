@@ -1,6 +1,7 @@
 #include "cluster/sight.h"
 #include <string.h>
 #include "cluster/cluster_paths.h"
+#include "cluster/connect.h"
 #include "cluster/heartbeat.h"
 
 enum {
@@ -199,8 +200,8 @@ sight_take(void)
 
     sight->peers = g_array_new(FALSE, FALSE, sizeof(SightPeer));
     g_array_set_clear_func(sight->peers, peer_clear);
-    if (cmap_initialize(&reader.map) == CS_OK) {
-        if (cmap_initialize_map(&reader.stats, CMAP_MAP_STATS) == CS_OK) {
+    if (CLUSTER_CONNECT(cmap_initialize(&reader.map)) == CS_OK) {
+        if (CLUSTER_CONNECT(cmap_initialize_map(&reader.stats, CMAP_MAP_STATS)) == CS_OK) {
             see_settings(sight, &reader);
             see_nodes(sight, &reader);
             sight->is_complete = sight->view.own != 0 && !reader.failed;

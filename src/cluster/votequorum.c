@@ -3,6 +3,7 @@
 #include <corosync/votequorum.h>
 #include <gio/gio.h>
 #include <glib-unix.h>
+#include "cluster/connect.h"
 
 enum { RETRY_MS = 50 };
 
@@ -84,7 +85,7 @@ connect_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancel
     Connected *connected = data;
     votequorum_callbacks_t callbacks = { .votequorum_quorum_notify_fn = on_quorum };
 
-    if (votequorum_initialize(&connected->handle, &callbacks) != CS_OK) {
+    if (CLUSTER_CONNECT(votequorum_initialize(&connected->handle, &callbacks)) != CS_OK) {
         connected->handle = 0;
         g_task_return_boolean(task, FALSE);
         return;
@@ -173,7 +174,7 @@ cluster_running_version(void)
     cmap_handle_t map;
     uint64_t version = 0;
 
-    if (cmap_initialize(&map) == CS_OK) {
+    if (CLUSTER_CONNECT(cmap_initialize(&map)) == CS_OK) {
         cmap_get_uint64(map, "totem.config_version", &version);
         cmap_finalize(map);
     }

@@ -1,5 +1,6 @@
 #include <string.h>
 #include "cluster/heartbeat.h"
+#include "cluster/connect.h"
 #include "view/view_priv.h"
 
 /*
@@ -63,7 +64,8 @@ look_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancellab
         look->connected = false;
     }
     if (!look->connected) {
-        look->connected = cmap_initialize_map(&look->stats, CMAP_MAP_STATS) == CS_OK;
+        look->connected =
+            CLUSTER_CONNECT(cmap_initialize_map(&look->stats, CMAP_MAP_STATS)) == CS_OK;
     }
     for (guint i = 0; i < look->peers->len; i++) {
         Peer *peer = &g_array_index(look->peers, Peer, i);

@@ -1,5 +1,6 @@
 cluster_tests = {
   'clocks': cluster_core_dep,
+  'connect': cluster_corosync_dep,
   'corosync_conf': cluster_conf_dep,
   'join_client': cluster_dep,
   'join_token': cluster_dep,
