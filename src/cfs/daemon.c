@@ -266,6 +266,8 @@ cfs_daemon_free(CfsDaemon *daemon)
     if (daemon == NULL) {
         return;
     }
+    /* First: it runs the main loop while it waits, and callbacks use the other parts. */
+    g_clear_pointer(&daemon->propagate, cfs_propagate_free);
     g_clear_pointer(&daemon->counter, cfs_change_counter_free);
     g_clear_pointer(&daemon->disk_watch, cfs_disk_watch_free);
     g_clear_pointer(&daemon->relay, cfs_relay_free);
@@ -274,7 +276,6 @@ cfs_daemon_free(CfsDaemon *daemon)
     cfs_host_free(daemon->host);
     cfs_mount_free(daemon->mount);
     cfs_server_free(daemon->server);
-    cfs_propagate_free(daemon->propagate);
     cfs_virtual_free(daemon->virtual);
     cfs_status_free(daemon->status);
     cfs_watches_free(daemon->watches);

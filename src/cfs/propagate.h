@@ -11,7 +11,8 @@
 /** cfs_propagate_new: looks at once, then after cfs_propagate_visible(). @path: of the host's file
  */
 CfsPropagate *cfs_propagate_new(CfsHost *host, const char *path);
-void cfs_propagate_free(CfsPropagate *propagate); /* waits for what is under way; NULL is fine */
+/** cfs_propagate_free: runs the main loop until a copy in progress ends. NULL is fine. */
+void cfs_propagate_free(CfsPropagate *propagate);
 
 /** cfs_propagate_look: compares once more. Corosync is gone, perhaps, since its file was damaged.
  */

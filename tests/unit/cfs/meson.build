@@ -1,6 +1,6 @@
 if is_variable('cfs_host_dep')
   sync_bound_s = 300 # thousands of commits, each of which waits for the disk
-  foreach name : ['cluster_log', 'datacenter', 'export', 'frame', 'host', 'mount', 'status', 'store', 'writing']
+  foreach name : ['cluster_log', 'daemon', 'datacenter', 'export', 'frame', 'host', 'mount', 'status', 'store', 'writing']
     test('cfs-' + name,
       executable('test-cfs-' + name, 'test_' + name + '.c', dependencies: cfs_host_dep),
       suite: 'unit', env: test_env, protocol: 'tap', timeout: sync_bound_s)
