@@ -48,9 +48,10 @@ is_in_use() { grep -q ":$(node stat -c %i "$image") " /proc/locks; }
 node qemu-io -f qcow2 -c 'sleep 600000' "$image" > /dev/null 2>&1 & user=$!
 within 30 is_in_use
 refused node qm delsnapshot 100 morning;            ok "a snapshot in use elsewhere is not removed"
-has_no 100 lock;                                    ok "which does not lock the guest"
+# The LRM tries again too, and each of its attempts locks the VM until it has failed.
+within 30 has_no 100 lock;                          ok "which does not lock the guest"
 node pkill qemu-io; wait $user
-# The LRM tries again too, and may come first.
+# The LRM may come first.
 is_removed() { node qm delsnapshot 100 morning; ! sh "qm listsnapshot 100; qemu-img snapshot -U -l $image" | grep -q morning; }
 within 30 is_removed && has_no 100 lock;            ok "another try removes it"
 node pvesm alloc local 100 vm-100-state-noon.raw 1M
