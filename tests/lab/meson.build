@@ -1,16 +1,16 @@
 # End to end, in an administrator's words, on a lab of its own each. Root and namespaces needed: elsewhere
 # they are skipped, and say so. Those that wait more than they work run side by side …
 shared_lab_tests = [
-  'migrate', 'replication', 'partition', 'cfs-stored', 'edited-files', 'replication-late',
-  'ha-behaviour', 'ha-daemons', 'ha-storage', 'ha-rules', 'ha-affinity', 'ha-migrate', 'ha-freeze', 'ha-stall', 'ha-times',
-  'ha-suspend', 'fence-device', 'pvecm-join', 'pvecm-kill', 'access', 'bad-input', 'api-rights', 'api-clients', 'api-cluster',
-  'api-edges', 'api-compat', 'guest-life', 'guest-cut', 'storage', 'storage-full', 'chaos', 'firewall-packets', 'firewall-api',
+  'migrate', 'replication', 'partition', 'cfs-stored', 'edited-files',
+  'ha-behaviour', 'ha-daemons', 'ha-storage', 'ha-rules', 'ha-migrate', 'ha-freeze', 'ha-times',
+  'ha-suspend', 'fence-device', 'pvecm-join', 'pvecm-kill', 'access', 'api-rights', 'api-clients', 'api-cluster',
+  'api-edges', 'api-compat', 'guest-life', 'guest-cut', 'storage', 'storage-full', 'firewall-packets', 'firewall-api',
   'backup', 'sdn', 'privileges', 'volumes-in-use',
 ]
 # … and those that look at how long things take, one after the other: last, as all others must end before each.
 lab_tests = ['ha-failover', 'daemon-death', 'notify']
 foreach name : shared_lab_tests + lab_tests
-  test(name, find_program(name == 'chaos' ? name : name + '.sh'), args: [meson.project_build_root()],
+  test(name, find_program(name + '.sh'), args: [meson.project_build_root()],
     suite: ['lab'] + (name == 'guest-life' ? ['lab-smoke'] : []), is_parallel: name in shared_lab_tests,
     priority: name in shared_lab_tests ? 0 : -1, timeout: 900)
 endforeach
@@ -25,9 +25,11 @@ more_lab_tests = [
   'replication-sync', 'replication-sync-cuts', 'replication-sync-pair',
   'recover', 'replication-btrfs', 'corosync-spin', 'rolling-update',
   'manual-samples', 'options', 'maintenance',
+  'replication-late', 'ha-affinity', 'ha-stall', 'bad-input', 'chaos',
 ]
 foreach name : more_lab_tests
-  test(name, find_program(name + '.sh'), args: [meson.project_build_root()], suite: 'lab-more', timeout: 900)
+  test(name, find_program(name == 'chaos' ? name : name + '.sh'), args: [meson.project_build_root()],
+    suite: 'lab-more', timeout: 900)
 endforeach
 # A guest has 15 s to release a device. An emulated one needs 1 s alone, and all 15 s while another lab boots many VMs.
 test('guest-day', find_program('guest-day.sh'), args: [meson.project_build_root()], suite: 'lab-more',
