@@ -11,6 +11,7 @@
 #include "guest/release.h"
 #include "replication/core/job.h"
 #include "replication/image.h"
+#include "replication/points.h"
 #include "replication/stale.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
@@ -602,16 +603,17 @@ replica_leave(CfsClient *cfs, StorageSet *set, uint32_t vmid, GPtrArray *volids,
 {
     g_autoptr(QFileLock) lock = replica_lock(vmid, REPLICA_WAIT_MS, error);
     g_autoptr(GPtrArray) left = g_ptr_array_new();
+    g_autoptr(GPtrArray) kept = g_ptr_array_new();
+    g_autofree char *move_job = g_strdup_printf("%u-%d", vmid, REPLICATION_MOVING);
 
     if (lock == NULL || !has_left(cfs, vmid, error)) {
         return false;
     }
     g_autoptr(GPtrArray) replicas = replica_list(vmid);
     for (guint i = 0; i < volids->len; i++) {
-        if (!is_copy(replicas, volids->pdata[i])) {
-            g_ptr_array_add(left, volids->pdata[i]);
-        }
+        g_ptr_array_add(is_copy(replicas, volids->pdata[i]) ? kept : left, volids->pdata[i]);
     }
+    points_forget(set, kept, move_job);
     int stay = guest_disks_free(set, cfs, left, say, data);
     for (guint i = 0; i < replicas->len; i++) {
         const Replica *replica = replicas->pdata[i];

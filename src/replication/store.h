@@ -74,7 +74,7 @@ bool replica_is_of_move(const Replica *replica); /* made by a migration, not by 
 bool replica_adopt(Replica *replica, GPtrArray *volids, GError **error);
 
 /** replica_leave: the guest has moved away, and has @volids there: removes them here, but for what
- * is a copy of it by now. Errors: Q_ERROR_BUSY: it is on its way back; Q_ERROR_IO: some stay,
- * and why has been said */
+ * is a copy of it by now, which only loses the migration's snapshots. Errors: Q_ERROR_BUSY: it is
+ * on its way back; Q_ERROR_IO: some stay, and why has been said */
 bool replica_leave(CfsClient *cfs, StorageSet *set, uint32_t vmid, GPtrArray *volids,
                    void (*say)(const char *line, gpointer data), gpointer data, GError **error);

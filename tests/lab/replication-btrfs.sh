@@ -65,3 +65,12 @@ ok "the guest moves with its snapshot"
 on node1 qm create 101 --memory 128 --virtio0 local:0.01,format=qcow2 > /dev/null
 on node1 qm snapshot 101 one > /dev/null
 is "$(on node1 pvesr create-local-job 101-0 node2 --disable 1 2>&1)" "*WARN*without its snapshots*" "where snapshots cannot follow, that is said"
+
+# The disk of a VM that was taken over and not started is still a replica, and stays when the VM moves to a third node.
+on node1 qm create 102 --virtio0 btrfs:0.01 > /dev/null
+on node1 pvesr create-local-job 102-0 node2 --schedule yearly
+within 60 job_has node1 102-0 '.state == "ok"'
+on node2 mv /etc/pve/nodes/{node1,node2}/qemu-server/102.conf
+within 60 lab_says "*create snapshot '__replicate_102-999999999*successfully*" on node2 qm migrate 102 node3
+ok "a VM migrates from a replica that it has not run on"
+isnt "$(on node2 ls /mnt/btrfs/images/102)" "*999999999*" "the migration leaves no snapshot there"
