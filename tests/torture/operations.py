@@ -298,7 +298,7 @@ def restore_in_place(act):
     archive = act.archive(act.vm.vmid)
     act.stop_first()
     act.event.rewinds = act.event.restarts = True
-    act.expect(**ANY_CONFIG, **ANY_SNAPSHOTS)
+    act.expect(exists=True, **ANY_CONFIG, **ANY_SNAPSHOTS)  # a destroy may come first
     if act.user != "root":
         del act.event.effects["hookscript"]  # only root may change it
     act.ask(vmid=act.vm.vmid, archive=archive, force=1, storage=act.storage())
