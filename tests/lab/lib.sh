@@ -274,10 +274,11 @@ guest_address() { echo "10.77.0.$((100 + $1))"; } # guests 100 to 153: .200 to .
 # takes a quarter of its start without KVM.
 # 8 KiB more than 128 MiB: without KVM, QEMU before 9.0 loses writes to memory that a migration must
 # send again, and the guest hangs where it arrives. Memory of an uneven size goes by its slow, right way.
+# One CPU, whatever the VM has: on two CPUs that QEMU 7.2 emulates, Linux may hang when it patches its own code.
 guest_boot() {
     local vmid=${1:-100} folder; [ $# = 0 ] || shift
     folder=$(lab guest-image) || return
-    echo "-kernel $folder/vmlinuz -initrd $folder/initrd.img -append \"console=ttyS0 quiet cryptomgr.notests mitigations=off nokaslr hb=/dev/vda ip=$(guest_address "$vmid")/24${*:+ $*}\" -m 134225920B"
+    echo "-kernel $folder/vmlinuz -initrd $folder/initrd.img -append \"console=ttyS0 quiet cryptomgr.notests mitigations=off nokaslr maxcpus=1 hb=/dev/vda ip=$(guest_address "$vmid")/24${*:+ $*}\" -m 134225920B"
 }
 
 # guest_create NODE VMID [more options of qm create]: one that beats, on shared storage
