@@ -7,8 +7,12 @@
 static bool
 is_recovery(const HaEvent *event)
 {
-    return ha_event_kind(event) == HA_EVENT_SERVICE_RECOVERED
-           && g_strcmp0(ha_event_string(event, HA_F_CAUSE), "alive") != 0;
+    if (ha_event_kind(event) != HA_EVENT_SERVICE_RECOVERED) {
+        return false;
+    }
+    const char *cause = ha_event_string(event, HA_F_CAUSE);
+
+    return g_strcmp0(cause, "alive") != 0 && g_strcmp0(cause, "moved") != 0;
 }
 
 /* Those that this round has recovered from @node, and those that it leaves there. */

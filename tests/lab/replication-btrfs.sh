@@ -74,3 +74,14 @@ on node2 mv /etc/pve/nodes/{node1,node2}/qemu-server/102.conf
 within 60 lab_says "*create snapshot '__replicate_102-999999999*successfully*" on node2 qm migrate 102 node3
 ok "a VM migrates from a replica that it has not run on"
 isnt "$(on node2 ls /mnt/btrfs/images/102)" "*999999999*" "the migration leaves no snapshot there"
+
+# The source is lost after it has handed the VM over and deleted its disk, and before its LRM has reported that.
+on node1 qm create 103 --memory 32 --virtio0 btrfs:0.01 --startup down=1 "${guest_idle[@]}" > /dev/null
+on node1 ha-manager add vm:103
+within 60 ha_has_started node1 103
+on node1 ha-manager relocate vm:103 node3 > /dev/null &
+within 60 on node1 timeout 60 sh -c 'until pgrep -f "task [r]un.*qmigrate:103"; do sleep 0.02; done; pkill -STOP -x quorate-lrmd' > /dev/null
+within 30 on node1 test ! -e /mnt/btrfs/images/103/vm-103-disk-0
+is "$(on node3 ha-manager status)" "*vm:103 (node1, relocate*" "a VM has moved with its disk, which the manager does not know yet"
+lab power off node1
+within 90 ha_has_started node3 103; ok "it starts on the target without its source"

@@ -43,6 +43,7 @@ static const struct { const char *event, *when, *text; } sentences[] = {
     { "service-state", "to=freeze", "{sid} is left as it is for now (frozen)" },
     { "service-state", "to=error", "{sid} is in state error: disable it, then start it again" },
     { "service-recovered", "cause=alive", "{sid} had not stopped, and stays on {to}" },
+    { "service-recovered", "cause=moved", "{sid} had already moved to {to}, and stays there" },
     { "service-recovered", "from={to}", "{sid} is recovered on its own node, {to}, which is back" },
     { "service-recovered", "", "{sid} is recovered from {from} on {to}" },
     { "service-runs", "", "{sid} runs on {node}" },

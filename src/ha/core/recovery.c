@@ -22,14 +22,25 @@ is_alive(HaRound *round, const HaConfig *config)
 }
 
 static void
-adopt(HaRound *round, HaService *service, const char *node)
+adopt(HaRound *round, HaService *service, const char *node, const char *cause)
 {
     round_emit(round, ha_event_new(HA_EVENT_SERVICE_RECOVERED, HA_F_SID, service->sid, HA_F_FROM,
-                                   service->node, HA_F_TO, node, HA_F_CAUSE, "alive", HA_F_END));
+                                   service->node, HA_F_TO, node, HA_F_CAUSE, cause, HA_F_END));
+    service->loss = HA_LOSS_NONE;
     service_set(round, service,
                 round_request(round, service->sid) == HA_REQUEST_STARTED ? HA_STATE_STARTED
                                                                          : HA_STATE_REQUEST_STOP,
                 node, NULL, -1);
+}
+
+/* Its migration was committed, and the source was lost before it reported that. The local disks are
+ * on the target now; those on the source are older, or deleted. */
+static bool
+has_moved_with_disks(const HaService *service, const HaConfig *config)
+{
+    return config->copies != NULL && config->node != NULL
+           && !g_str_equal(config->node, service->node)
+           && (config->run == NULL || g_str_equal(config->run->node, config->node));
 }
 
 /* S44: proven dead under a lease that is nobody's, or nothing on record at all. */
@@ -45,7 +56,7 @@ may_recover(HaRound *round, HaService *service, const HaConfig *config, HaChange
     HaProof proof = ha_proof_of_death(run, lease, node != NULL ? node->boot : NULL);
 
     if (proof == HA_ALIVE && is_alive(round, config)) {
-        adopt(round, service, run->node);
+        adopt(round, service, run->node, "alive");
         return false;
     }
     if (round_awaits_resume(round, run))
@@ -173,6 +184,10 @@ service_recover_to(HaRound *round, HaService *service, const char *target)
     HaChange conditions = { 0 };
     const char *cause = NULL;
 
+    if (config != NULL && has_moved_with_disks(service, config)) {
+        adopt(round, service, config->node, "moved");
+        return;
+    }
     if (config != NULL && !may_recover(round, service, config, &conditions))
         return;
     const char *chosen = target != NULL ? target : round_choose_anew(round, service, &cause);

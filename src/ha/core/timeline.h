@@ -22,7 +22,8 @@
  *   services   the others:
  *                sid, to, placed_s
  *                cause      "only-node", "priority", "together", "apart", "newest-copy", "home",
- *                           "least-load"; "alive": it had never ended
+ *                           "least-load"; "alive": it had never ended; "moved": it had already
+ *                           left that node with its local disks
  *                copy_s     of the copy that it went on from; lost_s: from then to the fence
  *                started_s  its process lives
  *                probe      its kind, if it has one; then answers_s: its first answer

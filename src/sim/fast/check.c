@@ -189,6 +189,21 @@ check_started_first(Host *host, const HaJob *job)
     pace->recovered_to = NULL;
 }
 
+/* 39: the status names another node when the source of a migration was lost before its report. */
+static void
+check_keeps_disks(Fast *fast, const HaConfig *config, const HaChange *change)
+{
+    const HaService *service = ha_status_service(fast->state->world.status, config->sid);
+    g_autofree char *name = ha_agent_lease(change->from);
+    const HaLeaseView *lease = lease_accepted(fast, name);
+
+    if (config->copies != NULL && service != NULL && g_strcmp0(service->node, change->from) != 0
+        && (config->run == NULL || g_str_equal(config->run->node, change->from))
+        && (lease == NULL || lease->state != HA_LEASE_FENCED))
+        fast_violate(fast, 39, "%s is taken from its disks on %s because %s was lost", config->sid,
+                     change->from, service->node);
+}
+
 /* 24: S34, written down a second time and on purpose not shared with the core. */
 void
 check_recovered(Fast *fast, const HaConfig *config, const HaChange *change)
@@ -199,6 +214,7 @@ check_recovered(Fast *fast, const HaConfig *config, const HaChange *change)
     const HaLeaseView *lease = lease_accepted(fast, name);
     bool other_boot = false;
 
+    check_keeps_disks(fast, config, change);
     pace_of(fast, config->sid)->recovered_to = g_intern_string(change->to);
     pace_of(fast, config->sid)->fault_events = fast->fault_events;
     if (run == NULL)

@@ -200,6 +200,7 @@ const CAUSES: Record<string, string> = {
     home: later('back where it was before maintenance'),
     'least-load': later('least load'),
     alive: later('it had not stopped'),
+    moved: later('it had already moved there'),
 };
 
 const ENDS: Record<string, [state: string, text: string]> = {

@@ -790,6 +790,7 @@ export const de: Record<string, string> = {
     'newest replica of its disks': 'neuestes Replikat ihrer Platten',
     'back where it was before maintenance': 'zurück, wo er vor der Wartung war',
     'least load': 'geringste Last',
+    'it had already moved there': 'sie war bereits dorthin umgezogen',
     'it had not stopped': 'sie war nicht gestoppt',
     'waits for a node': 'wartet auf einen Knoten',
     'not yet': 'noch nicht',
