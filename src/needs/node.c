@@ -264,13 +264,30 @@ guest_nodes_compare(GPtrArray *nodes)
 
 /* ------------------------------------------------------------------ replicas */
 
-bool
-guest_node_replica(const GuestNode *node, uint32_t vmid, GuestReplica *replica)
+static JsonObject *
+replica_row(const GuestNode *node, uint32_t vmid)
 {
     char name[sizeof "4294967295"];
 
     g_snprintf(name, sizeof name, "%u", vmid);
-    JsonObject *row = node->replicas != NULL ? q_json_object(node->replicas, name) : NULL;
+    return node->replicas != NULL ? q_json_object(node->replicas, name) : NULL;
+}
+
+const char *
+guest_node_own_fault(const GuestNode *node, uint32_t vmid, uint64_t version)
+{
+    JsonObject *row = replica_row(node, vmid);
+
+    return row != NULL && (uint64_t)q_json_int(row, "version", 0) == version
+               ? q_json_string(row, "own", NULL)
+               : NULL;
+}
+
+bool
+guest_node_replica(const GuestNode *node, uint32_t vmid, GuestReplica *replica)
+{
+    JsonObject *row = replica_row(node, vmid);
+
     if (row == NULL) {
         return false;
     }
@@ -279,6 +296,7 @@ guest_node_replica(const GuestNode *node, uint32_t vmid, GuestReplica *replica)
         .max_loss_s = q_json_int(row, "max_loss", DEFAULT_MAX_LOSS_S),
         .doubt = q_json_string(row, "doubt", NULL),
         .session = q_json_string(row, "session", NULL),
+        .position = data_position_parse(q_json_string(row, "position", NULL)),
         .outdated = q_json_string(row, "outdated", NULL),
         .tags = q_json_string(row, "has", json_object_has_member(row, "time") ? NULL : ""),
     };

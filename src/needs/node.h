@@ -1,4 +1,5 @@
 #pragma once
+#include "base/data_position.h"
 #include "base/node_condition.h"
 #include "storage/core/storage_cfg.h"
 
@@ -81,12 +82,13 @@ void guest_nodes_compare(GPtrArray *nodes);
 
 /* The replica of one VM on a node. Strings are borrowed from the node. */
 typedef struct {
-    int64_t time_s;       /* when its disks were captured */
-    int64_t max_loss_s;   /* as in HaCopy */
-    const char *doubt;    /* (nullable): why its disks may be of different times */
-    const char *outdated; /* (nullable): the rollback, resize or replacement that it predates */
-    const char *tags;     /* (nullable): guest_replica_tag() of each volume; NULL: it has all */
-    const char *session;  /* (nullable): of a synchronous job */
+    int64_t time_s;        /* when its disks were captured */
+    int64_t max_loss_s;    /* as in HaCopy */
+    const char *doubt;     /* (nullable): why its disks may be of different times */
+    const char *outdated;  /* (nullable): the rollback, resize or replacement that it predates */
+    const char *tags;      /* (nullable): guest_replica_tag() of each volume; NULL: it has all */
+    const char *session;   /* (nullable): of a synchronous job */
+    DataPosition position; /* unknown if an older release has written it */
 } GuestReplica;
 
 /**
@@ -99,6 +101,12 @@ typedef struct {
  * Returns: false: @node has no usable replica of @vmid
  */
 bool guest_node_replica(const GuestNode *node, uint32_t vmid, GuestReplica *replica);
+
+/** guest_node_own_fault: why the disks of the stopped VM @vmid, which is on @node, are not usable
+ * as they are (G6, G8). If they are only old, guest_node_replica() describes them.
+ *  @version: of the VM's data history, 0 without one: a verdict on another version does not count
+ *  Returns: (nullable): borrowed */
+const char *guest_node_own_fault(const GuestNode *node, uint32_t vmid, uint64_t version);
 
 /* A status key holds 32 KiB, so a volume is listed by a hash. A start checks the full names. */
 enum { GUEST_REPLICA_TAG_LENGTH = 6 };

@@ -6,6 +6,10 @@
  * through guest_node_replica(). */
 #define REPLICATION_STATUS_KEY "replica"
 
+/* VMID -> position, for the replicated VMs on a node whose disks are usable. A node sets it after
+ * the first REPLICATION_STATUS_KEY, also if it is "{}". A node of an older release has none. */
+#define REPLICATION_COPIES_KEY "copies"
+
 /** replication_status_text: (transfer full): of this node. May wait for a storage.
  *  @jobs: (element-type ReplicationJob) */
 char *replication_status_text(CfsClient *cfs, GPtrArray *jobs);

@@ -1,0 +1,124 @@
+#include "replication/core/newest.h"
+
+static bool
+is_approved(const DataHistory *history, const OwnDisks *own)
+{
+    return g_strcmp0(history->approved_node, own->node) == 0
+           && data_rank(history, own->position, history->approved) >= 0;
+}
+
+static const OtherCopy *
+find_best(const DataHistory *history, const OtherCopy *others, size_t count, char **ignored)
+{
+    const OtherCopy *best = NULL;
+
+    for (size_t i = 0; i < count; i++) {
+        if ((ignored == NULL || !g_strv_contains((const char *const *)ignored, others[i].node))
+            && (best == NULL || data_rank(history, others[i].position, best->position) > 0)) {
+            best = &others[i];
+        }
+    }
+    return best;
+}
+
+OwnVerdict
+newest_judge(const DataHistory *history, const OwnDisks *own, const OtherCopy *others, size_t count,
+             const OtherCopy **best)
+{
+    bool approved = !own->lost && is_approved(history, own);
+    const OtherCopy *other =
+        find_best(history, others, count, approved ? history->considered : NULL);
+
+    if (best != NULL) {
+        *best = other;
+    }
+    if (own->lost) {
+        return OWN_LOST;
+    }
+    /* Without a position, they were written by an older release, or they have lost it. */
+    if (own->position.branch == 0 && !own->is_replica) {
+        return g_strcmp0(history->owner, own->node) == 0 ? OWN_LOST : OWN_USABLE;
+    }
+    if (own->position.branch != 0 && other != NULL
+        && data_rank(history, other->position, own->position) > 0) {
+        return OWN_OUTRANKED;
+    }
+    bool is_current = data_history_head(history) != 0 ? data_is_current(history, own->position)
+                                                      : !own->is_replica;
+    return approved || is_current ? OWN_USABLE : OWN_BEHIND;
+}
+
+bool
+newest_may_start(const DataHistory *history, OwnVerdict verdict, bool by_ha)
+{
+    return verdict == OWN_USABLE || (verdict == OWN_BEHIND && !by_ha && !history->shutdown);
+}
+
+bool
+newest_is_writer(const DataHistory *history, const OwnDisks *own)
+{
+    return data_is_current(history, own->position) && g_strcmp0(history->owner, own->node) == 0
+           && g_strcmp0(history->writer, own->boot) == 0;
+}
+
+SourceStep
+newest_source_step(const DataHistory *history, const OwnDisks *own, bool writing)
+{
+    DataPosition position = data_history_resolve(history, own->position);
+    bool is_open = position.extent == DATA_WRITER;
+
+    if (is_open && newest_is_writer(history, own)) {
+        return writing ? SOURCE_READY : SOURCE_FINISH;
+    }
+    if (writing) {
+        return SOURCE_BRANCH;
+    }
+    if (position.branch != 0 && !is_open && !own->modified && data_history_head(history) != 0) {
+        return SOURCE_READY;
+    }
+    return newest_judge(history, own, NULL, 0, NULL) == OWN_USABLE ? SOURCE_BRANCH : SOURCE_REFUSE;
+}
+
+DataPosition
+newest_advance(DataPosition *own, bool mirrored)
+{
+    own->count += !mirrored;
+    own->tick = mirrored ? own->tick + 1 : 0;
+    return (DataPosition){ own->branch, own->count, own->tick, DATA_POINT };
+}
+
+TargetAction
+newest_target_action(const DataHistory *history, DataPosition target, bool doubtful,
+                     DataPosition source)
+{
+    if (!doubtful && data_is_contained(history, target, source)) {
+        return TARGET_OVERWRITE;
+    }
+    return source.branch != 0 && data_rank(history, target, source) > 0 ? TARGET_REFUSE
+                                                                        : TARGET_SET_ASIDE;
+}
+
+static bool
+is_next_step(DataPosition from, DataPosition to)
+{
+    if (from.branch != to.branch || from.extent != DATA_WRITER) {
+        return false;
+    }
+    return to.extent == DATA_FINAL || (to.count == from.count + 1 && to.tick == 0)
+           || (to.count == from.count && to.tick == from.tick + 1);
+}
+
+DataPosition
+newest_combine(const DataHistory *history, const DataPosition *positions, size_t count)
+{
+    DataPosition first = data_history_resolve(history, positions[0]), last = first;
+
+    for (size_t i = 1; i < count; i++) {
+        DataPosition position = data_history_resolve(history, positions[i]);
+
+        first = data_position_order(position, first) < 0 ? position : first;
+        last = data_position_order(position, last) > 0 ? position : last;
+    }
+    return data_position_order(first, last) == 0 || is_next_step(first, last) ? first
+                                                                              : (DataPosition){ 0 };
+}
