@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
+#include "cfs/status.h"
 #include "guest/disks.h"
 #include "guest/file.h"
 #include "guest/release.h"
@@ -26,6 +27,7 @@ enum {
     KEEP_LOOKS = 7 * DAY_LOOKS,
     TIGHT_PERCENT = 15, /* of a storage that are free */
     SPARE_PERCENT = 5,  /* are never taken for a copy: other guests live there */
+    LOCK_WAIT_MS = 30000,
     RECORD_MAX_BYTES = 1024 * 1024,
 };
 
@@ -55,10 +57,77 @@ write_record(const char *name, JsonObject *record, GError **error)
            && q_file_write_atomic(path, text, strlen(text), 0600, error);
 }
 
+static QFileLock *
+lock_records(GError **error)
+{
+    return q_file_make_dir(DIVERGED_DIR, 0700, error)
+               ? q_file_lock(DIVERGED_DIR "/.lock", LOCK_WAIT_MS, error)
+               : NULL;
+}
+
+static void
+copy_member(JsonObject *from, const char *name, JsonNode *value, gpointer to)
+{
+    json_object_set_member(to, name, json_node_copy(value));
+}
+
+/* Sets @members in an existing record. Runs and the scheduler each change their own members. */
+static bool
+update_record(const char *name, JsonObject *members, GError **error)
+{
+    g_autoptr(QFileLock) lock = lock_records(error);
+
+    if (lock == NULL) {
+        return false;
+    }
+    g_autoptr(JsonObject) record = read_record(name);
+    if (record == NULL) {
+        return q_set_error(error, Q_ERROR_NOT_FOUND, "there is no diverged data '%s' on this node",
+                           name);
+    }
+    json_object_foreach_member(members, copy_member, record);
+    return write_record(name, record, error);
+}
+
+bool
+diverged_set_position(const char *name, DataPosition position, int64_t time_s, GError **error)
+{
+    g_autofree char *text = data_position_text(position);
+    g_autoptr(JsonObject) members = q_json_with_string("position", text);
+
+    json_object_set_int_member(members, "data_time", time_s);
+    return update_record(name, members, error);
+}
+
+bool
+diverged_set_flag(const char *name, const char *flag, bool value, GError **error)
+{
+    g_autoptr(JsonObject) members = q_json_with_int(flag, value);
+
+    return update_record(name, members, error);
+}
+
 char *
 diverged_name(uint32_t vmid, int64_t now_s)
 {
-    return g_strdup_printf("diverged-%u-%" G_GINT64_FORMAT, vmid, now_s);
+    for (int64_t number = now_s;; number++) {
+        g_autofree char *name = g_strdup_printf("diverged-%u-%" G_GINT64_FORMAT, vmid, number);
+        g_autofree char *path = record_path(name);
+
+        if (access(path, F_OK) != 0) {
+            return g_steal_pointer(&name);
+        }
+    }
+}
+
+uint32_t
+diverged_vmid(const char *name)
+{
+    uint64_t vmid = g_str_has_prefix(name, "diverged-")
+                        ? g_ascii_strtoull(name + strlen("diverged-"), NULL, 10)
+                        : 0;
+
+    return vmid <= G_MAXUINT32 ? (uint32_t)vmid : 0;
 }
 
 static JsonObject *
@@ -183,9 +252,10 @@ diverged_keep(StorageSet *set, CfsClient *cfs, const char *name, const char *vol
     uint32_t vmid = 0;
     g_autofree char *path = storage_path(set, volid, NULL, &vmid, NULL, error);
     g_autoptr(StorageVolume) found = path != NULL ? storage_volume_stat(set, volid, error) : NULL;
+    g_autoptr(QFileLock) lock = found != NULL ? lock_records(error) : NULL;
     g_autoptr(JsonObject) record = read_record(name);
 
-    if (found == NULL) {
+    if (lock == NULL) {
         return false;
     }
     record = record != NULL ? record : new_record(name, vmid);
@@ -201,6 +271,7 @@ diverged_keep(StorageSet *set, CfsClient *cfs, const char *name, const char *vol
     if (!write_record(name, record, error)) {
         return false;
     }
+    g_clear_pointer(&lock, q_file_unlock);
     VolumeRelease release = { .set = set, .cfs = cfs, .vmid = vmid };
     g_autofree char *given = volume_release_rename(&release, volid, vmid, aside, error);
     if (given != NULL && found->reserved_bytes > 0) {
@@ -306,6 +377,52 @@ diverged_list(void)
     return rows;
 }
 
+static int
+newest_first(gconstpointer a, gconstpointer b)
+{
+    int64_t a_s = q_json_int(json_node_get_object((JsonNode *)a), "time", 0);
+    int64_t b_s = q_json_int(json_node_get_object((JsonNode *)b), "time", 0);
+
+    return (a_s < b_s) - (a_s > b_s);
+}
+
+static JsonObject *
+status_row(JsonObject *record)
+{
+    JsonArray *volumes = q_json_array(record, "volumes");
+    JsonObject *row = q_json_with_int("time", q_json_int(record, "data_time", 0));
+    int64_t bytes = 0;
+
+    for (guint i = 0; volumes != NULL && i < json_array_get_length(volumes); i++) {
+        bytes += q_json_int(json_array_get_object_element(volumes, i), "size", 0);
+    }
+    json_object_set_int_member(row, "size", bytes);
+    q_json_set_optional(row, "position", q_json_string(record, "position", NULL));
+    return row;
+}
+
+char *
+diverged_status_text(JsonArray *records)
+{
+    g_autoptr(GList) sorted = g_list_sort(json_array_get_elements(records), newest_first);
+    g_autoptr(JsonObject) status = json_object_new();
+    size_t bytes = strlen("{}");
+
+    for (const GList *item = sorted; item != NULL; item = item->next) {
+        JsonObject *record = json_node_get_object(item->data);
+        const char *name = q_json_string(record, "name", "");
+        g_autoptr(JsonObject) row = status_row(record);
+        g_autofree char *text = q_json_object_text(row, Q_JSON_COMPACT);
+
+        bytes += strlen(name) + strlen("'':,") + strlen(text);
+        if (bytes > (size_t)CFS_STATUS_VALUE_MAX) {
+            break;
+        }
+        json_object_set_object_member(status, name, g_steal_pointer(&row));
+    }
+    return q_json_object_text(status, Q_JSON_COMPACT);
+}
+
 static JsonArray *
 volumes_of(JsonObject *record, const char *name, GError **error)
 {
@@ -390,27 +507,9 @@ diverged_discard(StorageSet *set, CfsClient *cfs, const char *name, GError **err
             return false;
         }
     }
-    return unlink(path) == 0 || q_set_error_errno(error, errno, "cannot remove '%s'", path);
-}
-
-/* Counted with the replica's lock: who sets disks aside writes the same record. Returns: how many
- * there have been; 0: not now */
-static int64_t
-count_look(uint32_t vmid, const char *name)
-{
-    g_autoptr(QFileLock) lock = replica_lock(vmid, 0, NULL);
-    g_autoptr(JsonObject) record = lock != NULL ? read_record(name) : NULL;
-    int64_t looks = record != NULL ? q_json_int(record, "looks", 0) + 1 : 0;
-    g_autoptr(GError) error = NULL;
-
-    if (record == NULL || looks > KEEP_LOOKS) {
-        return looks;
-    }
-    json_object_set_int_member(record, "looks", looks);
-    if (!write_record(name, record, &error)) {
-        q_warn("diverged disks '%s': %s", name, error->message);
-    }
-    return looks;
+    g_autoptr(QFileLock) lock = lock_records(error);
+    return lock != NULL
+           && (unlink(path) == 0 || q_set_error_errno(error, errno, "cannot remove '%s'", path));
 }
 
 static bool
@@ -437,23 +536,43 @@ end_free(gpointer data)
     g_free(end);
 }
 
+/* Returns: (nullable): why the set has expired */
+static const char *
+count_look(StorageSet *set, JsonObject *record, const DivergedExpiry *expiry)
+{
+    const char *name = q_json_string(record, "name", "");
+    int64_t looks = q_json_int(record, "looks", 0) + 1;
+    int64_t announced = q_json_int(record, "announced", 0); /* at this count of looks */
+    const char *why = looks > KEEP_LOOKS - DAY_LOOKS ? "diverged data is kept for 7 days"
+                      : is_in_the_way(set, record)   ? "less than 15 % of its storage is free"
+                                                     : NULL;
+    g_autoptr(JsonObject) members = q_json_with_int("looks", looks);
+    g_autoptr(GError) error = NULL;
+
+    if (why == NULL || !expiry->may_expire(diverged_vmid(name), expiry->data)) {
+        announced = 0;
+    } else if (announced == 0 && expiry->announce(name, why, expiry->data)) {
+        announced = looks;
+    }
+    json_object_set_int_member(members, "announced", announced);
+    if (!update_record(name, members, &error)) {
+        q_warn("diverged disks '%s': %s", name, error->message);
+    }
+    return announced > 0 && looks - announced >= DAY_LOOKS ? why : NULL;
+}
+
 GPtrArray *
-diverged_look(StorageSet *set)
+diverged_look(StorageSet *set, const DivergedExpiry *expiry)
 {
     g_autoptr(JsonArray) rows = diverged_list();
     GPtrArray *ends = g_ptr_array_new_with_free_func(end_free);
 
     for (guint i = 0; i < json_array_get_length(rows); i++) {
         JsonObject *record = json_array_get_object_element(rows, i);
-        const char *name = q_json_string(record, "name", "");
-        int64_t looks = count_look((uint32_t)q_json_int(record, "vmid", 0), name);
+        const char *why = count_look(set, record, expiry);
 
-        /* However full it is, somebody must have had the time to hear of them. */
-        if (looks > KEEP_LOOKS || (looks > DAY_LOOKS && is_in_the_way(set, record))) {
-            DivergedEnd end = { g_strdup(name),
-                                looks > KEEP_LOOKS
-                                    ? "7 days ago"
-                                    : "on a storage of which less than 15 % is free" };
+        if (why != NULL) {
+            DivergedEnd end = { g_strdup(q_json_string(record, "name", "")), why };
             g_ptr_array_add(ends, g_memdup2(&end, sizeof end));
         }
     }

@@ -1,4 +1,5 @@
 #pragma once
+#include "base/data_position.h"
 #include "base/json.h"
 #include "storage/storage.h"
 #include "sys/file.h"
@@ -10,8 +11,13 @@
  * touches them, with a record in /var/lib/quorate/diverged/NAME.json.
  */
 
-/** diverged_name: of a new set of guest @vmid: "diverged-100-1772226450" */
+/* The status key with a node's sets: NAME -> {position, time, size}. */
+#define DIVERGED_STATUS_KEY "diverged"
+
+/** diverged_name: an unused name for a set of VM @vmid: "diverged-100-1772226450". The caller holds
+ *  replica_lock() until it has called diverged_keep(). */
 char *diverged_name(uint32_t vmid, int64_t now_s);
+uint32_t diverged_vmid(const char *name); /* 0: not the name of a set */
 
 /** diverged_check_room: before @volids (element-type utf8) are set aside: their storages have room
  *  for the copies that take their places. Errors: Q_ERROR_FULL */
@@ -20,6 +26,10 @@ bool diverged_check_room(StorageSet *set, GPtrArray *volids, GError **error);
 /** diverged_keep: gives @volid another name, as belonging to set @name. There is no @volid then. */
 bool diverged_keep(StorageSet *set, CfsClient *cfs, const char *name, const char *volid,
                    GError **error);
+
+/** diverged_set_position: after diverged_keep(). @time_s: of the data; 0: unknown */
+bool diverged_set_position(const char *name, DataPosition position, int64_t time_s, GError **error);
+bool diverged_set_flag(const char *name, const char *flag, bool value, GError **error);
 
 /** diverged_go_on: makes @volid anew, with what set @name keeps of it, so that only what differs
  *  has to come. */
@@ -35,17 +45,27 @@ bool diverged_pass_on(StorageSet *set, const char *name, const char *volid, GPtr
  *  kept: the volume that has it now */
 JsonArray *diverged_list(void);
 
+/** diverged_status_text: (transfer full): DIVERGED_STATUS_KEY for the @records of diverged_list().
+ *  If they do not all fit, the oldest are left out. */
+char *diverged_status_text(JsonArray *records);
+
 /** diverged_export: copies the images of @name to @folder. */
 bool diverged_export(StorageSet *set, const char *name, const char *folder, GError **error);
 bool diverged_discard(StorageSet *set, CfsClient *cfs, const char *name, GError **error);
 
 typedef struct {
     char *name;
-    const char *why; /* "7 days ago" */
+    const char *why;
 } DivergedEnd;
+
+typedef struct {
+    bool (*may_expire)(uint32_t vmid, gpointer data); /* the VM does not depend on its sets */
+    bool (*announce)(const char *name, const char *why, gpointer data); /* false: not sent */
+    gpointer data;
+} DivergedExpiry;
 
 /** diverged_look: once every REPLICA_LOOK_S, while quorate. Looks are counted, not days of the wall
  *  clock, which may jump: what nobody else has must not go early for that.
- *  Returns: (transfer full) (element-type DivergedEnd): sets that were there for 7 days of looks,
- * or for one on a storage of which less than 15 % is free */
-GPtrArray *diverged_look(StorageSet *set);
+ *  An expiry is announced after 6 days, or when less than 15 % of the storage is free.
+ *  Returns: (transfer full) (element-type DivergedEnd): the sets that were announced a day ago */
+GPtrArray *diverged_look(StorageSet *set, const DivergedExpiry *expiry);

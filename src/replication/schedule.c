@@ -2,7 +2,6 @@
 #include <gio/gio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <syslog.h>
 #include "base/text_lines.h"
 #include "cfs/datacenter.h"
 #include "cfs/queries.h"
@@ -10,9 +9,11 @@
 #include "guest/file.h"
 #include "guest/lifecycle.h"
 #include "replication/capture.h"
+#include "replication/copy_reports.h"
 #include "replication/core/plan.h"
-#include "replication/diverged.h"
+#include "replication/diverged_watch.h"
 #include "replication/files.h"
+#include "replication/job_status.h"
 #include "replication/left.h"
 #include "replication/report.h"
 #include "replication/orphan.h"
@@ -25,10 +26,10 @@
 enum {
     TICK_MS = 1000,
     SWEEP_MS = 10000,
-    WORKERS = 4,     /* runs at once, unless datacenter.cfg says otherwise */
-    BACK_LOOKS = 5,  /* until a node that is back has all of its services */
-    LEAST_S = 5,     /* between runs of a job, whatever its schedule says */
-    ERROR_MAX = 200, /* characters of it that all nodes hear */
+    WORKERS = 4,    /* runs at once, unless datacenter.cfg says otherwise */
+    BACK_LOOKS = 5, /* until a node that is back has all of its services */
+    LEAST_S = 5,    /* between runs of a job, whatever its schedule says */
+    SAVE_MS = 5000, /* between checks whether the reports of the nodes have changed */
 };
 
 struct ReplicationSchedule {
@@ -37,11 +38,11 @@ struct ReplicationSchedule {
     int workers;           /* likewise */
     char *told;            /* the copies as they were said last; of the thread that watches them */
     char *told_times;      /* likewise their durations and next runs */
-    char *told_jobs;       /* likewise the jobs; of the other */
     char *warned;          /* of what is wrong with the file; likewise */
     GHashTable *away;      /* targets that were away → looks since they are back; of the thread */
     GHashTable *requested; /* for replication_status_catch_up(); likewise */
     int64_t house_ms; /* monotonic: of the last look for what nobody wants any more; likewise */
+    int64_t save_ms;  /* monotonic: of the last copy_reports_save(); likewise */
     int64_t sweep_ms; /* monotonic: of the last check for replicas of destroyed VMs; likewise */
 };
 
@@ -210,17 +211,17 @@ welcome_back(ReplicationSchedule *schedule, GPtrArray *jobs, const Turn *turn, G
     }
 }
 
-static void
-catch_up(ReplicationSchedule *schedule, CfsClient *cfs, GPtrArray *jobs, const Turn *turn)
+static GPtrArray *
+local_jobs(GPtrArray *jobs, const Turn *turn)
 {
-    g_autoptr(GPtrArray) ours = g_ptr_array_new();
+    GPtrArray *ours = g_ptr_array_new();
 
     for (guint i = 0; i < jobs->len; i++) {
         if (is_here(turn->here, ((const ReplicationJob *)jobs->pdata[i])->vmid)) {
             g_ptr_array_add(ours, jobs->pdata[i]);
         }
     }
-    replication_status_catch_up(cfs, ours, schedule->requested);
+    return ours;
 }
 
 /* (element-type ReplicationJob), borrowed from @jobs */
@@ -290,34 +291,6 @@ tell_copies(ReplicationSchedule *schedule, CfsClient *cfs, GPtrArray *jobs)
 
 /* ------------------------------------------------------------------ how the jobs are doing */
 
-static JsonObject *
-job_status(const ReplicationJob *job, const char *node)
-{
-    g_auto(ReplicationState) state = { 0 };
-    JsonObject *row = json_object_new();
-
-    replication_read_state(job->id, &state);
-    json_object_set_string_member(row, "id", job->id);
-    json_object_set_int_member(row, "guest", job->vmid);
-    json_object_set_string_member(row, "source", node);
-    json_object_set_string_member(row, "target", job->target);
-    json_object_set_string_member(row, "state",
-                                  replication_is_running(&state) ? "syncing"
-                                  : state.error != NULL          ? "error"
-                                  : state.last_sync_s > 0        ? "ok"
-                                                                 : "pending");
-    json_object_set_int_member(row, "last_sync", state.last_sync_s);
-    json_object_set_int_member(row, "last_try", state.last_try_s);
-    json_object_set_int_member(row, "fail_count", state.fail_count);
-    if (state.error != NULL) {
-        g_autofree char *valid = g_utf8_make_valid(state.error, -1);
-        g_autofree char *begin =
-            g_utf8_substring(valid, 0, MIN(g_utf8_strlen(valid, -1), ERROR_MAX));
-        json_object_set_string_member(row, "error", begin);
-    }
-    return row;
-}
-
 static JsonArray *
 job_times(const ReplicationJob *job, GHashTable *online, GTimeZone *zone)
 {
@@ -349,26 +322,6 @@ tell_times(ReplicationSchedule *schedule, CfsClient *cfs, GPtrArray *jobs, const
     }
     tell_if_new(cfs, REPLICATION_TIMES_KEY, &schedule->told_times,
                 q_json_object_text(times, Q_JSON_COMPACT), json_object_get_size(times) == 0);
-}
-
-static void
-tell_jobs(ReplicationSchedule *schedule, CfsClient *cfs, GPtrArray *jobs, const Turn *turn)
-{
-    JsonArray *rows = json_array_new();
-
-    for (guint i = 0; i < jobs->len; i++) {
-        const ReplicationJob *job = jobs->pdata[i];
-        if (is_here(turn->here, job->vmid)) {
-            JsonObject *row = job_status(job, turn->node);
-
-            sync_job_put_status(cfs, job, row);
-            json_array_add_object_element(rows, row);
-        }
-    }
-    bool none = json_array_get_length(rows) == 0;
-    g_autoptr(JsonNode) list = q_json_node_array(rows);
-    tell_if_new(cfs, REPLICATION_JOBS_KEY, &schedule->told_jobs, q_json_text(list, Q_JSON_COMPACT),
-                none);
 }
 
 /* ------------------------------------------------------------------ what nobody wants */
@@ -411,17 +364,21 @@ keep_house(ReplicationSchedule *schedule, CfsClient *cfs, GPtrArray *jobs)
         return;
     }
     schedule->house_ms = q_clock_mono_ms();
-    g_autoptr(StorageSet) set = storage_set_read(cfs, NULL);
-    g_autoptr(GPtrArray) ends = set != NULL ? diverged_look(set) : NULL;
-    for (guint i = 0; ends != NULL && i < ends->len; i++) {
-        const DivergedEnd *end = ends->pdata[i];
+    diverged_watch_expire(cfs);
+}
 
-        if (diverged_discard(set, cfs, end->name, NULL)) {
-            g_autofree char *line = g_strdup_printf("discarded '%s', disks that were set aside %s",
-                                                    end->name, end->why);
-            q_notice("%s", line);
-            cfs_log(cfs, LOG_WARNING, "replication", "root@pam", line);
-        }
+static void
+save_reports(ReplicationSchedule *schedule, CfsClient *cfs)
+{
+    g_autoptr(GError) error = NULL;
+
+    if (q_clock_mono_ms() - schedule->save_ms < SAVE_MS) {
+        return;
+    }
+    schedule->save_ms = q_clock_mono_ms();
+    g_autoptr(CopyReports) reports = copy_reports_new(cfs, &error);
+    if (reports == NULL || !copy_reports_save(reports, &error)) {
+        q_debug("cannot save the list of copies, will retry: %s", error->message);
     }
 }
 
@@ -522,13 +479,14 @@ look_in_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancel
     /* An import writes its hold before the jobs, so the hold is read after them. */
     if (here != NULL && guest_import_check(cfs, NULL)) {
         Turn turn = { cfs_client_node(cfs), here };
+        g_autoptr(GPtrArray) ours = local_jobs(jobs, &turn);
         replication_forget_gone(jobs);
         if (any_moved(jobs, &turn)) {
             cfs_modify(cfs, REPLICATION_CFG, turn_round, &turn, NULL);
         } else {
             g_autoptr(GHashTable) online = cfs_online_nodes(cfs);
             welcome_back(look->schedule, jobs, &turn, online);
-            catch_up(look->schedule, cfs, jobs, &turn);
+            replication_status_catch_up(cfs, ours, look->schedule->requested);
             sync_schedule(cfs, jobs, here, online);
             g_autoptr(GPtrArray) due = choose(jobs, &turn, look->busy, online);
             for (guint i = 0; i < due->len; i++) {
@@ -539,7 +497,7 @@ look_in_thread(GTask *task, gpointer source, gpointer data, GCancellable *cancel
         add_left(look);
         find_whole(look, jobs);
         look->workers = look->start->len > 0 ? datacenter_max_workers(cfs, WORKERS) : WORKERS;
-        tell_jobs(look->schedule, cfs, jobs, &turn);
+        job_status_publish(cfs, ours);
         tell_times(look->schedule, cfs, jobs, &turn);
     }
     if (cfs != NULL) {
@@ -559,6 +517,10 @@ watch_in_thread(GTask *task, gpointer source, gpointer schedule, GCancellable *c
     if (jobs != NULL) {
         tell_copies(schedule, cfs, jobs);
         keep_house(schedule, cfs, jobs);
+        diverged_watch_report(cfs);
+    }
+    if (cfs != NULL) {
+        save_reports(schedule, cfs);
     }
     g_task_return_boolean(task, TRUE);
 }
