@@ -7,13 +7,25 @@ is_approved(const DataHistory *history, const OwnDisks *own)
            && data_rank(history, own->position, history->approved) >= 0;
 }
 
+/* A mirror may have writes beyond a later sync point of its session, which ranks higher. */
+static bool
+may_be_newer(const DataHistory *history, DataPosition a, DataPosition b)
+{
+    return data_rank(history, a, b) > 0
+           || (data_history_resolve(history, a).branch == data_history_resolve(history, b).branch
+               && !data_is_contained(history, a, b));
+}
+
+/* @than: (nullable): only copies that may be newer than it count */
 static const OtherCopy *
-find_best(const DataHistory *history, const OtherCopy *others, size_t count, char **ignored)
+find_best(const DataHistory *history, const OtherCopy *others, size_t count, char **ignored,
+          const DataPosition *than)
 {
     const OtherCopy *best = NULL;
 
     for (size_t i = 0; i < count; i++) {
         if ((ignored == NULL || !g_strv_contains((const char *const *)ignored, others[i].node))
+            && (than == NULL || may_be_newer(history, others[i].position, *than))
             && (best == NULL || data_rank(history, others[i].position, best->position) > 0)) {
             best = &others[i];
         }
@@ -26,21 +38,23 @@ newest_judge(const DataHistory *history, const OwnDisks *own, const OtherCopy *o
              const OtherCopy **best)
 {
     bool approved = !own->lost && is_approved(history, own);
-    const OtherCopy *other =
-        find_best(history, others, count, approved ? history->considered : NULL);
+    bool has_position = data_history_resolve(history, own->position).branch != 0;
+    char **ignored = approved ? history->considered : NULL;
+    const OtherCopy *newer = !own->lost && has_position
+                                 ? find_best(history, others, count, ignored, &own->position)
+                                 : NULL;
 
     if (best != NULL) {
-        *best = other;
+        *best = newer != NULL ? newer : find_best(history, others, count, ignored, NULL);
     }
     if (own->lost) {
         return OWN_LOST;
     }
     /* Without a position, they were written by an older release, or they have lost it. */
-    if (own->position.branch == 0 && !own->is_replica) {
+    if (!has_position && !own->is_replica) {
         return g_strcmp0(history->owner, own->node) == 0 ? OWN_LOST : OWN_USABLE;
     }
-    if (own->position.branch != 0 && other != NULL
-        && data_rank(history, other->position, own->position) > 0) {
+    if (newer != NULL) {
         return OWN_OUTRANKED;
     }
     bool is_current = data_history_head(history) != 0 ? data_is_current(history, own->position)
@@ -61,6 +75,19 @@ newest_is_writer(const DataHistory *history, const OwnDisks *own)
            && g_strcmp0(history->writer, own->boot) == 0;
 }
 
+DataPosition
+newest_arrive(const DataHistory *history, const OwnDisks *own, const SyncRecord *record,
+              const char *session)
+{
+    SyncFacts facts = { .owner = record->source, .node = own->node, .session = session };
+    bool has_all = sync_record_holds(record, &facts) && record->start_id != NULL
+                   && g_strcmp0(record->target_boot, own->boot) == 0 && !own->lost && !own->modified
+                   && own->position.extent == DATA_MIRROR
+                   && own->position.branch == data_history_head(history);
+
+    return has_all ? data_position_final(own->position.branch) : own->position;
+}
+
 SourceStep
 newest_source_step(const DataHistory *history, const OwnDisks *own, bool writing)
 {
@@ -73,10 +100,14 @@ newest_source_step(const DataHistory *history, const OwnDisks *own, bool writing
     if (writing) {
         return SOURCE_BRANCH;
     }
+    /* A run would give old data a new time, and max-loss would then allow it. */
+    if (newest_judge(history, own, NULL, 0, NULL) != OWN_USABLE) {
+        return SOURCE_REFUSE;
+    }
     if (position.branch != 0 && !is_open && !own->modified && data_history_head(history) != 0) {
         return SOURCE_READY;
     }
-    return newest_judge(history, own, NULL, 0, NULL) == OWN_USABLE ? SOURCE_BRANCH : SOURCE_REFUSE;
+    return SOURCE_BRANCH;
 }
 
 DataPosition

@@ -1,5 +1,6 @@
 #pragma once
 #include "base/data_history.h"
+#include "replication/core/sync.h"
 
 /* The decisions that keep the newest copy of a VM's disks: docs/internals/data-generations.md. */
 
@@ -38,16 +39,22 @@ bool newest_may_start(const DataHistory *history, OwnVerdict verdict, bool by_ha
  * reboot it may be a restored image. */
 bool newest_is_writer(const DataHistory *history, const OwnDisks *own);
 
+/** newest_arrive: the position of a replica whose node now has the VM. One that is in sync has the
+ *  whole head, unless its node has rebooted: it may then be a restored image of that session.
+ *  @session: (nullable): as stored with the replica */
+DataPosition newest_arrive(const DataHistory *history, const OwnDisks *own,
+                           const SyncRecord *record, const char *session);
+
 /* ------------------------------------------------------------------ the source of a run (G1) */
 
 typedef enum {
     SOURCE_READY,
     SOURCE_BRANCH, /* begin a branch from the present position, and ask again */
     SOURCE_FINISH, /* store data_position_final() of the branch; then it is ready */
-    SOURCE_REFUSE, /* no position describes the disks, and only a start may make them the head */
+    SOURCE_REFUSE, /* the disks are not usable as they are: only a start may make them the head */
 } SourceStep;
 
-/** newest_source_step: before the capture. @writing: the VM has a run record on this node. If not,
+/** newest_source_step: before the capture. @writing: the VM has started on this node. If not,
  *  the replica gets the source's position. */
 SourceStep newest_source_step(const DataHistory *history, const OwnDisks *own, bool writing);
 
