@@ -314,7 +314,11 @@ shared_with_head(const DataHistory *history, DataPosition position)
     if (!meet(history, &position, &head)) {
         return (DataPosition){ 0 };
     }
-    return data_position_order(position, head) < 0 ? position : head;
+    DataPosition shared = data_position_order(position, head) < 0 ? position : head;
+    if (!has_all(position, shared) || !has_all(head, shared)) {
+        shared.extent = DATA_POINT;
+    }
+    return shared;
 }
 
 int

@@ -7,11 +7,13 @@ is_approved(const DataHistory *history, const OwnDisks *own)
            && data_rank(history, own->position, history->approved) >= 0;
 }
 
-/* A mirror may have writes beyond a later sync point of its session, which ranks higher. */
+/* A mirror may have writes beyond a later sync point of its session, which ranks higher. The
+ * writer of the head may have published its position before its last sync points. */
 static bool
 may_be_newer(const DataHistory *history, DataPosition a, DataPosition b)
 {
     return data_rank(history, a, b) > 0
+           || (data_is_current(history, a) && !data_is_current(history, b))
            || (data_history_resolve(history, a).branch == data_history_resolve(history, b).branch
                && !data_is_contained(history, a, b));
 }
@@ -101,13 +103,12 @@ newest_source_step(const DataHistory *history, const OwnDisks *own, bool writing
         return SOURCE_BRANCH;
     }
     /* A run would give old data a new time, and max-loss would then allow it. */
-    if (newest_judge(history, own, NULL, 0, NULL) != OWN_USABLE) {
+    bool is_recorded = position.branch != 0 && data_history_head(history) != 0;
+    if (newest_judge(history, own, NULL, 0, NULL) != OWN_USABLE
+        || (is_recorded && !data_is_current(history, position))) {
         return SOURCE_REFUSE;
     }
-    if (position.branch != 0 && !is_open && !own->modified && data_history_head(history) != 0) {
-        return SOURCE_READY;
-    }
-    return SOURCE_BRANCH;
+    return is_recorded && !is_open && !own->modified ? SOURCE_READY : SOURCE_BRANCH;
 }
 
 DataPosition
