@@ -66,6 +66,20 @@ ha_show_explain(const CliCall *call, JsonNode *answer)
 }
 
 static void
+print_replica(JsonObject *row, const char *indent)
+{
+    const char *node = q_json_string(row, "replica", NULL);
+    int64_t loss_s = q_json_int(row, "loss", 0);
+
+    if (node != NULL && loss_s > 0) {
+        printf("%sthe replica on %s lacks at most %" G_GINT64_FORMAT " s of writes\n", indent, node,
+               loss_s);
+    } else if (node != NULL && !json_object_has_member(row, "in-sync")) {
+        printf("%sthe replica on %s is current: no write is lost\n", indent, node);
+    }
+}
+
+static void
 print_moves(JsonObject *answer, const char *which, const char *title)
 {
     JsonArray *moves = q_json_array(answer, which);
@@ -84,6 +98,7 @@ print_moves(JsonObject *answer, const char *which, const char *title)
                                    ? "its replica is in sync: no write is lost"
                                    : "WARN: its replica is not in sync: recent writes are lost");
         }
+        print_replica(move, "    ");
         if (json_object_has_member(move, "warning")) {
             printf("    WARN: %s\n", q_json_string(move, "warning", ""));
         }
@@ -99,6 +114,7 @@ print_unplaced(JsonObject *answer)
         JsonObject *row = json_array_get_object_element(rows, i);
         printf("%s does not run: %s\n", q_json_string(row, "sid", ""),
                q_json_string(row, "why", ""));
+        print_replica(row, "  ");
         print_verdicts(row, "  ");
     }
 }

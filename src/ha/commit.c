@@ -2,6 +2,7 @@
 #include <string.h>
 #include "base/section_config.h"
 #include "guest/core/config.h"
+#include "ha/core/disks.h"
 #include "replication/core/sync.h"
 
 #define RESOURCES "ha/resources.cfg"
@@ -119,6 +120,24 @@ write_unlocked(Build *build, const char *path, uint64_t version, GError **error)
     return true;
 }
 
+static bool
+write_history(Build *build, const HaChange *change, GError **error)
+{
+    g_autofree char *path = data_history_path(ha_sid_vmid(change->sid));
+    bool exists = change->history_version != CFS_ABSENT;
+    const HaFile *file = exists ? file_at(build, path, change->history_version, error) : NULL;
+
+    if (exists && file == NULL) {
+        return false;
+    }
+    g_autoptr(DataHistory) history = data_history_parse(exists ? file->text : NULL);
+    ha_disks_record(history, change);
+    g_autofree char *text = data_history_text(history);
+    cfs_txn_if_version(build->txn, path, change->history_version);
+    cfs_txn_write(build->txn, path, text);
+    return true;
+}
+
 /* S44: the conditions make it safe. cfsd removes the run record that they prove dead (S57). */
 static bool
 recover(Build *build, const HaChange *change, GError **error)
@@ -146,7 +165,7 @@ recover(Build *build, const HaChange *change, GError **error)
     if (strcmp(from, to) != 0) {
         cfs_txn_rename(build->txn, from, to);
     }
-    return true;
+    return !change->approves || write_history(build, change, error);
 }
 
 /* With a recovery to another node it has to be gone before the file moves. */
@@ -310,6 +329,8 @@ add_change(Build *build, const HaChange *change, GError **error)
         return resume(build, change);
     case HA_CHANGE_ABORT:
         return abort_migration(build, change, error);
+    case HA_CHANGE_SHUTDOWN:
+        return write_history(build, change, error);
     case HA_CHANGE_GUARD:
         cfs_txn_if_run(build->txn, vmid, change->start_id);
         cfs_txn_guard(build->txn, vmid, to_cfs(change->generation));

@@ -1,4 +1,5 @@
 #include "ha/fitness.h"
+#include <string.h>
 
 typedef struct {
     HaConfig *config;
@@ -95,6 +96,14 @@ judge_home(Fitness *fitness, const GuestNode *node)
     }
 }
 
+static void
+add_copy(HaConfig *config, const GuestNode *node, const GuestReplica *replica)
+{
+    ha_copies_add(config->copies, node->name, replica->time_s, replica->max_loss_s);
+    ha_copies_doubt(config->copies, node->name, replica->doubt);
+    ha_copies_place(config->copies, node->name, replica->position);
+}
+
 /* Returns: whether the VM can go there without any obstacle, warning or replica */
 static bool
 judge_other(Fitness *fitness, const GuestNode *node)
@@ -111,8 +120,7 @@ judge_other(Fitness *fitness, const GuestNode *node)
     g_autofree char *why = why_no_start(start);
 
     if (config->copies != NULL && !has_kind(start, GUEST_OBSTACLE_REPLICA)) {
-        ha_copies_add(config->copies, node->name, replica.time_s, replica.max_loss_s);
-        ha_copies_doubt(config->copies, node->name, replica.doubt);
+        add_copy(config, node, &replica);
     }
     if (why != NULL) {
         add_name(&fitness->unfit, node->name);
@@ -181,28 +189,104 @@ ha_fitness_apply(HaConfig *config, const GuestNeeds *needs, const GPtrArray *nod
     config->no_uplink = end_names(fitness.no_uplink);
 }
 
-void
-ha_fitness_apply_sync(HaConfig *config, const SyncRecord *record, uint64_t version,
-                      const GPtrArray *nodes)
-{
-    for (guint i = 0; i < nodes->len; i++) {
-        const GuestNode *node = nodes->pdata[i];
-        GuestReplica replica;
+/* ------------------------------------------------------------------ replicated VMs */
 
-        if (g_strcmp0(node->name, record->target) != 0
-            || !guest_node_replica(node, ha_sid_vmid(config->sid), &replica)) {
-            continue;
-        }
-        SyncFacts facts = { .owner = config->node,
-                            .start_id = config->run != NULL ? config->run->start_id : NULL,
-                            .node = node->name,
-                            .session = replica.session };
-        if (sync_record_holds(record, &facts)) {
-            ha_copies_sync(config->copies, node->name, version, NULL);
-        } else {
-            ha_copies_sync(config->copies, node->name, 0,
-                           record->reason != NULL ? record->reason
-                                                  : "its node has not confirmed that yet");
+/* (nullable): a storage of the VM's local disks that is lost on @node */
+static const GuestNodeStorage *
+lost_storage(const GuestNeeds *needs, const GuestNode *node)
+{
+    g_autoptr(GArray) disks = guest_needs_local_disks(needs, node);
+
+    for (guint i = 0; i < disks->len; i++) {
+        const char *volume = g_array_index(disks, GuestLocalDisk, i).volume;
+        g_autofree char *id = g_strndup(volume, strcspn(volume, ":"));
+        const GuestNodeStorage *storage = g_hash_table_lookup(node->storages, id);
+
+        if (storage != NULL && storage->lost != NULL) {
+            return storage;
         }
     }
+    return NULL;
+}
+
+static void
+apply_sync(HaConfig *config, const HaReplication *replication, const GuestNode *node, bool reports)
+{
+    const SyncRecord *record = replication->record;
+    GuestReplica replica = { 0 };
+    bool published = guest_node_replica(node, ha_sid_vmid(config->sid), &replica);
+    SyncFacts facts = { .owner = config->node,
+                        .start_id = config->run != NULL ? config->run->start_id : NULL,
+                        .node = node->name,
+                        .session = published ? replica.session : record->session };
+
+    if (!sync_record_holds(record, &facts)) {
+        ha_copies_sync(config->copies, node->name, 0,
+                       record->reason != NULL ? record->reason
+                                              : "its node has not confirmed that yet");
+    } else if (published) {
+        ha_copies_sync(config->copies, node->name, replication->record_version, NULL);
+    } else if (!reports) {
+        config->disks.unconfirmed_sync = g_strdup(node->name);
+    }
+}
+
+/* G8. A storage that has only just been lost may be late at boot.
+ * Returns: (nullable): the fault that @node has published */
+static const char *
+judge_own_disks(HaConfig *config, const GuestNeeds *needs, const GuestNode *node, uint64_t version)
+{
+    const GuestNodeStorage *lost = lost_storage(needs, node);
+    const char *fault = guest_node_own_fault(node, ha_sid_vmid(config->sid), version);
+    GuestReplica replica;
+
+    if (lost != NULL) {
+        if (lost->lost_for_long && g_hash_table_size(config->copies) > 0) {
+            config->disks.fault = g_strdup(lost->lost);
+        }
+        return lost->lost_for_long ? fault : NULL;
+    }
+    if (fault != NULL && guest_node_replica(node, ha_sid_vmid(config->sid), &replica)) {
+        g_autoptr(GPtrArray) start = guest_needs_check_start(needs, node, false);
+
+        if (!has_kind(start, GUEST_OBSTACLE_REPLICA)) {
+            add_copy(config, node, &replica);
+        }
+    }
+    return fault;
+}
+
+void
+ha_fitness_apply_replication(HaConfig *config, const GuestNeeds *needs,
+                             const HaReplication *replication, const GPtrArray *nodes)
+{
+    GStrvBuilder *publishers = NULL, *unreported = NULL;
+    const char *fault = NULL;
+
+    for (guint i = 0; i < nodes->len; i++) {
+        const GuestNode *node = nodes->pdata[i];
+        bool is_home = g_strcmp0(node->name, config->node) == 0;
+        bool is_synced =
+            replication->record != NULL && g_strcmp0(node->name, replication->record->target) == 0;
+        bool has_job = replication->job_nodes != NULL
+                       && g_ptr_array_find_with_equal_func((GPtrArray *)replication->job_nodes,
+                                                           node->name, g_str_equal, NULL);
+        const GuestNodeStorage *lost = has_job ? lost_storage(needs, node) : NULL;
+        GuestReplica replica;
+
+        if (!node->offline && guest_node_replica(node, ha_sid_vmid(config->sid), &replica)) {
+            add_name(&publishers, node->name);
+        }
+        if (lost != NULL ? !lost->lost_for_long : has_job && !is_home && node->replicas == NULL) {
+            add_name(&unreported, node->name);
+        }
+        if (is_home) {
+            fault = judge_own_disks(config, needs, node, replication->history_version);
+        } else if (is_synced) {
+            apply_sync(config, replication, node, node->replicas != NULL && lost == NULL);
+        }
+    }
+    config->disks.publishers = end_names(publishers);
+    config->disks.unreported = end_names(unreported);
+    ha_disks_apply(config, replication->history, replication->history_version, fault);
 }

@@ -1,6 +1,6 @@
 #pragma once
 #include "needs/needs.h"
-#include "ha/core/env.h"
+#include "ha/core/disks.h"
 #include "replication/core/sync.h"
 
 /**
@@ -15,7 +15,14 @@
 void ha_fitness_apply(HaConfig *config, const GuestNeeds *needs, const GPtrArray *nodes,
                       bool leaves_lost_storage);
 
-/** ha_fitness_apply_sync: after that, for a VM with copies: whether one of them is in sync.
- *  @version: of the file that holds @record */
-void ha_fitness_apply_sync(HaConfig *config, const SyncRecord *record, uint64_t version,
-                           const GPtrArray *nodes);
+/* What the cluster filesystem has on the replication of one VM. */
+typedef struct {
+    const GPtrArray *job_nodes; /* (nullable) (element-type utf8): both ends of its jobs */
+    const DataHistory *history;
+    const SyncRecord *record;                 /* (nullable) */
+    uint64_t history_version, record_version; /* of their files */
+} HaReplication;
+
+/** ha_fitness_apply_replication: after that, for a VM with copies: ranks them, and fills disks. */
+void ha_fitness_apply_replication(HaConfig *config, const GuestNeeds *needs,
+                                  const HaReplication *replication, const GPtrArray *nodes);

@@ -1,3 +1,4 @@
+#include "base/data_history.h"
 #include "guest/writes.h"
 #include "ha/commit.h"
 #include "ha/host_priv.h"
@@ -95,6 +96,29 @@ end_writes(const HaCommit *commit, GError **error)
     return vmids->len == 0 || guest_writes_end_all(vmids, 0, error);
 }
 
+static void
+on_directory(CfsClient *client, JsonObject *ok, const GError *error, gpointer data)
+{
+    /* It may exist. Any other failure shows in the commit that follows. */
+}
+
+static void
+make_history_directory(HaHost *host, const HaCommit *commit)
+{
+    for (guint i = 0; i < commit->changes->len; i++) {
+        const HaChange *change = commit->changes->pdata[i];
+
+        if ((change->approves || change->kind == HA_CHANGE_SHUTDOWN)
+            && change->history_version == CFS_ABSENT) {
+            CfsTxn *txn = cfs_txn_new();
+
+            cfs_txn_mkdir(txn, DATA_HISTORY_DIR);
+            cfs_client_send(host->cfs, "update", cfs_txn_arguments(txn), on_directory, NULL);
+            return;
+        }
+    }
+}
+
 HaOutcome
 ha_host_commit(HaEnv *env, const HaCommit *commit, GError **error)
 {
@@ -108,6 +132,7 @@ ha_host_commit(HaEnv *env, const HaCommit *commit, GError **error)
     if (!host->no_room) { /* a recovery matters more than its notification */
         ha_notice_add(txn, commit, host->node);
     }
+    make_history_directory(host, commit);
     PendingCommit *pending = g_new0(PendingCommit, 1);
     pending->host = host;
     pending->id = commit->id;

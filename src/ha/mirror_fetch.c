@@ -19,9 +19,9 @@ enum {
 };
 
 static const char *const single_files[] = {
-    "ha/manager_status", "ha/resources.cfg", "ha/rules.cfg",    "ha/groups.cfg",
-    "ha/crm_commands",   DATACENTER_FILE,    "corosync.conf",   "storage.cfg",
-    WITNESS_FILE,        "ha/fence.cfg",     "ha/fence_status", NULL,
+    "ha/manager_status", "ha/resources.cfg", "ha/rules.cfg", "ha/groups.cfg", "ha/crm_commands",
+    DATACENTER_FILE,     "corosync.conf",    "storage.cfg",  WITNESS_FILE,    "ha/fence.cfg",
+    "ha/fence_status",   REPLICATION_CFG,    NULL,
 };
 
 static void
@@ -94,6 +94,7 @@ want_all(HaMirror *mirror)
     mirror_want(mirror, ASK_MEMBERS, NULL);
     mirror_want(mirror, ASK_NODES, NULL);
     mirror_want(mirror, ASK_GUESTS, SYNC_RECORD_DIR);
+    mirror_want(mirror, ASK_GUESTS, DATA_HISTORY_DIR);
     mirror_want(mirror, ASK_RECORDS, NULL);
     pump(mirror);
 }
@@ -375,8 +376,13 @@ ha_mirror_lost(HaMirror *mirror)
 HaMirror *
 ha_mirror_new(CfsClient *client, HaMirrorNews news, gpointer data)
 {
-    static const char *const prefixes[] = { "ha",          "nodes",         DATACENTER_FILE,
-                                            "storage.cfg", "corosync.conf", WITNESS_FILE,
+    static const char *const prefixes[] = { "ha",
+                                            "nodes",
+                                            DATACENTER_FILE,
+                                            "storage.cfg",
+                                            "corosync.conf",
+                                            WITNESS_FILE,
+                                            REPLICATION_CFG,
                                             NULL };
     static const char *const what[] = { "leases", "records", NULL };
     HaMirror *mirror = g_new0(HaMirror, 1);

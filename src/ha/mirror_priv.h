@@ -1,5 +1,7 @@
 #pragma once
+#include "base/data_history.h"
 #include "ha/mirror.h"
+#include "replication/core/job.h"
 #include "replication/core/sync.h"
 
 /*

@@ -59,7 +59,8 @@ forget_missing(HaMirror *mirror, const char *folder, GHashTable *present)
 bool
 mirror_is_listed_path(const char *path)
 {
-    return ha_is_guest_path(path) || g_str_has_prefix(path, SYNC_RECORD_DIR "/");
+    return ha_is_guest_path(path) || g_str_has_prefix(path, SYNC_RECORD_DIR "/")
+           || g_str_has_prefix(path, DATA_HISTORY_DIR "/");
 }
 
 static void
@@ -103,6 +104,7 @@ take_nodes(HaMirror *mirror, JsonObject *ok)
         mirror_want(mirror, ASK_LEASE, lease);
     }
     mirror_want_of_all(mirror, GUEST_FACTS_KEY); /* before the first decision */
+    mirror_want_of_all(mirror, HA_COPIES_KEY);
     mirror_want_of_all(mirror, GUEST_FIREWALL_KEY);
     mirror_want_of_all(mirror, NODE_CONDITIONS_KEY);
 }

@@ -6,6 +6,7 @@
 #include "cluster/corosync_conf.h"
 #include "guest/core/config.h"
 #include "ha/fitness.h"
+#include "replication/core/job.h"
 #include "storage/core/storage_cfg.h"
 #include "storage/monitor.h"
 #include "storage/state.h"
@@ -496,17 +497,66 @@ is_to_leave(const QSectionConfig *resources, const HaConfig *config)
            && strcmp(q_section_get(section, "storage-loss", "report"), "relocate") == 0;
 }
 
-static void
-add_sync(HaConfig *config, const HaMirror *mirror, const GPtrArray *nodes)
+/* (nullable) (element-type utf8). A job's source becomes its target after a migration. */
+static const GPtrArray *
+job_nodes(const HaMirror *mirror, uint32_t vmid)
 {
-    g_autofree char *path =
-        config->copies != NULL ? sync_record_path(ha_sid_vmid(config->sid)) : NULL;
-    const HaFile *file = path != NULL ? ha_mirror_file(mirror, path) : NULL;
+    const HaFile *file = ha_mirror_file(mirror, REPLICATION_CFG);
 
-    if (file != NULL) {
-        g_autoptr(SyncRecord) record = sync_record_parse(file->text);
-        ha_fitness_apply_sync(config, record, file->version, nodes);
+    if (file != NULL && file->derived == NULL) {
+        g_autoptr(QSectionConfig) sections = q_section_config_parse(file->text);
+        g_autoptr(GPtrArray) jobs = replication_jobs(sections, NULL);
+        GHashTable *by_vm =
+            g_hash_table_new_full(NULL, NULL, NULL, (GDestroyNotify)g_ptr_array_unref);
+
+        for (guint i = 0; i < jobs->len; i++) {
+            const ReplicationJob *job = jobs->pdata[i];
+            GPtrArray *names = g_hash_table_lookup(by_vm, GUINT_TO_POINTER(job->vmid));
+
+            if (names == NULL) {
+                names = g_ptr_array_new_with_free_func(g_free);
+                g_hash_table_insert(by_vm, GUINT_TO_POINTER(job->vmid), names);
+            }
+            g_ptr_array_add(names, g_strdup(job->target));
+            if (job->source != NULL) {
+                g_ptr_array_add(names, g_strdup(job->source));
+            }
+        }
+        ha_file_derive(file, by_vm, (GDestroyNotify)g_hash_table_unref);
     }
+    return file != NULL ? g_hash_table_lookup(file->derived, GUINT_TO_POINTER(vmid)) : NULL;
+}
+
+/* @needs: (nullable) unless @config has copies. The LRM needs the history of unmanaged VMs too. */
+static void
+add_replication(HaConfig *config, const GuestNeeds *needs, const HaMirror *mirror,
+                const GPtrArray *nodes)
+{
+    uint32_t vmid = ha_sid_vmid(config->sid);
+    HaReplication replication = { .job_nodes = job_nodes(mirror, vmid) };
+
+    if (replication.job_nodes == NULL && config->copies == NULL) {
+        return;
+    }
+    g_autofree char *path = data_history_path(vmid);
+    const HaFile *file = ha_mirror_file(mirror, path);
+    g_autoptr(DataHistory) empty = file == NULL ? data_history_parse(NULL) : NULL;
+    if (file != NULL && file->derived == NULL) {
+        ha_file_derive(file, data_history_parse(file->text), (GDestroyNotify)data_history_free);
+    }
+    replication.history = file != NULL ? file->derived : empty;
+    replication.history_version = file != NULL ? file->version : CFS_ABSENT;
+    config->disks.replicated = replication.job_nodes != NULL || file != NULL;
+    if (config->copies == NULL) {
+        ha_disks_apply(config, replication.history, replication.history_version, NULL);
+        return;
+    }
+    g_autofree char *record_path = sync_record_path(vmid);
+    file = ha_mirror_file(mirror, record_path);
+    g_autoptr(SyncRecord) record = file != NULL ? sync_record_parse(file->text) : NULL;
+    replication.record = record;
+    replication.record_version = file != NULL ? file->version : CFS_ABSENT;
+    ha_fitness_apply_replication(config, needs, &replication, nodes);
 }
 
 static void
@@ -536,7 +586,11 @@ add_fitness(HaWorld *world, const HaMirror *mirror)
     while (g_hash_table_iter_next(&iter, NULL, &value)) {
         HaConfig *config = value;
 
-        if (config->unmanaged || config->node == NULL || strcmp(config->type, "vm") != 0) {
+        if (config->node == NULL || strcmp(config->type, "vm") != 0) {
+            continue;
+        }
+        if (config->unmanaged) {
+            add_replication(config, NULL, mirror, nodes);
             continue;
         }
         g_autofree char *path =
@@ -545,7 +599,7 @@ add_fitness(HaWorld *world, const HaMirror *mirror)
         if (file != NULL) {
             ha_fitness_apply(config, guest_facts(file, path)->needs, nodes,
                              any_gone && is_to_leave(resources, config));
-            add_sync(config, mirror, nodes);
+            add_replication(config, guest_facts(file, path)->needs, mirror, nodes);
         }
     }
 }

@@ -62,6 +62,9 @@ static const ApiColumn explain_columns[] = {
     { "request", API_STRING, .optional = true, .doc = "Requested state." },
     { "next", API_STRING, .optional = true,
       .doc = "Node where it stays or goes; absent if there is none." },
+    { "replica", API_STRING, .optional = true, .doc = "Node whose replica a recovery would use." },
+    { "loss", API_INTEGER, .optional = true,
+      .doc = "Seconds of writes that this would lose at most; 0: none." },
     { "why", API_STRINGS, .doc = "Constraints that apply to it, with their sources." },
     { "waits", API_ANY, .doc = "What it waits for; left_ms where its end is known." },
     { "qmpstatus", API_STRING, .optional = true,
@@ -290,7 +293,9 @@ static const ApiColumn what_if_columns[] = {
     { "quorate", API_BOOLEAN, .doc = "Whether a majority of votes remains." },
     { "settled", API_BOOLEAN, .doc = "Whether the placement became stable." },
     { "pending", API_ANY, .doc = "Migrations that would happen anyway." },
-    { "moves", API_ANY, .doc = "Moves that follow: sid, from, to, action, warning, in-sync." },
+    { "moves", API_ANY,
+      .doc =
+          "Moves that follow: sid, from, to, action, warning, in-sync, replica, loss (seconds)." },
     { "unplaced", API_ANY, .doc = "Resources that would not run, with the reason for each node." },
     { "staying", API_ANY, .optional = true,
       .doc = "Resources that cannot leave the nodes entering maintenance, with the reason for each "

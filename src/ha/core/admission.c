@@ -70,17 +70,6 @@ add_nodes(Table *table, const HaWorld *world)
     }
 }
 
-/* A recovery from a replica that is in doubt or older than max-loss waits for an operator. */
-static bool
-is_held(const Table *table, const HaConfig *config, const char *at, const char *node)
-{
-    bool held;
-
-    ha_copies_loss(config->copies, at, node, ha_view_round(table->view)->world->wall_s,
-                   config->max_loss_s, &held);
-    return held;
-}
-
 static void
 add_item(Table *table, const HaService *service, const HaConfig *config)
 {
@@ -98,8 +87,7 @@ add_item(Table *table, const HaService *service, const HaConfig *config)
             const char *node = table->names->pdata[i];
             item->allowed[i] = (priorities == NULL || g_hash_table_contains(priorities, node))
                                && ha_copies_allow(config->copies, service->node, node)
-                               && ha_config_fits(config, node)
-                               && !is_held(table, config, service->node, node);
+                               && ha_config_fits(config, node);
         }
     }
     g_ptr_array_add(table->items, item);
@@ -213,6 +201,60 @@ plan_objects(const Loss *loss, const Item *item, int node)
            && !group_plan_permits(loss->round, group, name, false);
 }
 
+typedef struct {
+    const Loss *loss;
+    const Item *item;
+} Recovery;
+
+static HaAccess
+access_after_loss(const char *name, gconstpointer data)
+{
+    const Recovery *recovery = data;
+    const Table *table = recovery->loss->table;
+    const HaRound *round = ha_view_round(table->view);
+    int node = node_index(table, name);
+
+    if (node < 0 || recovery->loss->lost[node] || !table->present[node])
+        return HA_ACCESS_OFFLINE;
+    if (!recovery->item->allowed[node] || round_refusal(round, name) != NULL
+        || ha_world_cannot_write(round->world, name))
+        return HA_ACCESS_BLOCKED;
+    return table->online[node] ? HA_ACCESS_READY : HA_ACCESS_AVOIDED;
+}
+
+static HaDisksQuery
+query_of(const Recovery *recovery)
+{
+    const HaConfig *config = recovery->item->config;
+
+    return (HaDisksQuery){ .config = config,
+                           .home = ha_disks_home(config, config->node),
+                           .now_s = ha_view_round(recovery->loss->table->view)->world->wall_s,
+                           .access = access_after_loss,
+                           .data = recovery };
+}
+
+/* G5: a replicated VM needs room at its newest copy, unless a partner may keep it from there. */
+static bool
+may_take(const Loss *loss, const Item *item, int node)
+{
+    const char *name = loss->table->names->pdata[node];
+    Recovery recovery = { loss, item };
+
+    if (loss->lost[node] || (item->allowed != NULL && !item->allowed[node]))
+        return false;
+    if (item->config->copies == NULL)
+        return loss->table->online[node];
+    HaDisksQuery query = query_of(&recovery);
+    const char *newest = ha_disks_choose(&query);
+    if (newest == NULL || access_after_loss(name, &recovery) < HA_ACCESS_AVOIDED)
+        return false;
+    return ha_disks_hold(&query, name, NULL) == HA_HOLD_NONE
+           && (ha_copies_compare(item->config->copies, query.home, name, newest) >= 0
+               || item->together->len > 0
+               || on(loss, item->apart, node_index(loss->table, newest)));
+}
+
 /* The node with most memory left of those that may take it; unknown memory comes last. */
 static Fit
 place(Loss *loss, int index)
@@ -227,14 +269,13 @@ place(Loss *loss, int index)
     if (!table->proven[item->node])
         return NO_PROOF;
     for (int node = 0; node < (int)table->names->len; node++) {
-        if (loss->lost[node] || !table->online[node]
-            || (item->allowed != NULL && !item->allowed[node]))
+        if (!may_take(loss, item, node))
             continue;
         if (on(loss, item->apart, node) || (bound && !on(loss, item->together, node))) {
             taken = true;
             continue;
         }
-        if (plan_objects(loss, item, node))
+        if (table->online[node] && plan_objects(loss, item, node))
             continue;
         if (table->left[node] >= 0 && loss->left[node] < item->config->max_mem) {
             fit = NO_MEMORY;
@@ -247,7 +288,7 @@ place(Loss *loss, int index)
     if (best < 0)
         return fit;
     const HaGroup *group = planned_group(loss, item);
-    if (group != NULL && !plan_objects(loss, item, best))
+    if (group != NULL && table->online[best] && !plan_objects(loss, item, best))
         group_plan_keep(loss->round, group);
     loss->at[index] = best;
     if (table->left[best] >= 0)
@@ -276,15 +317,20 @@ obstacle_text(const Loss *loss, const Item *item)
 {
     const Table *table = loss->table;
     const HaConfig *config = item->config;
+    Recovery recovery = { loss, item };
+    HaDisksQuery query = query_of(&recovery);
 
     for (guint i = 0; i < table->names->len; i++) {
         const char *node = table->names->pdata[i];
         const char *why = ha_obstacles_at(config->obstacles, node)->start;
-        if (loss->lost[i] || !table->online[i])
+        if (loss->lost[i] || !(config->copies != NULL ? table->present[i] : table->online[i]))
             continue;
         if (why != NULL)
             return g_strdup_printf("it cannot start on %s: %s", node, why);
-        if (is_held(table, config, config->node, node))
+        HaHold hold = config->copies != NULL ? ha_disks_hold(&query, node, NULL) : HA_HOLD_NONE;
+        if (hold == HA_HOLD_SHUTDOWN || hold == HA_HOLD_IN_SYNC)
+            return g_strdup(ha_hold_text(hold));
+        if (hold != HA_HOLD_NONE)
             return g_strdup_printf("its replica on %s is too old or in doubt", node);
     }
     return NULL;
@@ -305,6 +351,9 @@ away_text(const Loss *loss, const Item *item)
             continue;
         rules = rules || table->online[i];
         maintenance = maintenance && round_node(round, node) == HA_NODE_MAINTENANCE;
+        if (item->config->copies != NULL && table->present[i]
+            && round_node(round, node) == HA_NODE_MAINTENANCE)
+            continue; /* G5: that is no obstacle */
         if (!table->online[i] && (item->allowed == NULL || item->allowed[i]))
             g_ptr_array_add(away,
                             g_strdup_printf("%s %s", node,

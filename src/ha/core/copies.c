@@ -59,6 +59,23 @@ ha_copies_sync_version(GHashTable *copies, const char *node)
     return copy != NULL && copy->doubt == NULL ? copy->sync_version : 0;
 }
 
+void
+ha_copies_place(GHashTable *copies, const char *node, DataPosition position)
+{
+    HaCopy *copy = g_hash_table_lookup(copies, node);
+
+    if (copy != NULL)
+        copy->position = position;
+}
+
+bool
+ha_copies_lossless(GHashTable *copies, const char *node)
+{
+    const HaCopy *copy = g_hash_table_lookup(copies, node);
+
+    return copy != NULL && copy->doubt == NULL && (copy->sync_version != 0 || copy->current);
+}
+
 const char *
 ha_copies_doubtful(GHashTable *copies)
 {
@@ -85,10 +102,10 @@ ha_copies_copy(GHashTable *copies)
         return NULL;
     g_hash_table_iter_init(&iter, copies);
     while (g_hash_table_iter_next(&iter, &node, &value)) {
-        const HaCopy *copy = value;
-        ha_copies_add(copied, node, copy->time_s, copy->max_loss_s);
-        ha_copies_doubt(copied, node, copy->doubt);
-        ha_copies_sync(copied, node, copy->sync_version, copy->out_of_sync);
+        HaCopy *copy = g_memdup2(value, sizeof *copy);
+        copy->doubt = g_strdup(copy->doubt);
+        copy->out_of_sync = g_strdup(copy->out_of_sync);
+        g_hash_table_insert(copied, g_strdup(node), copy);
     }
     return copied;
 }
@@ -99,17 +116,29 @@ ha_copies_allow(GHashTable *copies, const char *at, const char *node)
     return copies == NULL || g_strcmp0(at, node) == 0 || g_hash_table_contains(copies, node);
 }
 
-static int64_t
-newness(GHashTable *copies, const char *at, const char *node)
-{
-    const HaCopy *copy = g_hash_table_lookup(copies, node);
+typedef enum { NO_COPY, IN_DOUBT, BEHIND, CURRENT, IN_SYNC, OWN } Grade;
 
-    /* One that is certain but too old can be gone on from after a word; it comes first. */
-    return g_strcmp0(at, node) == 0  ? G_MAXINT64
-           : copy == NULL            ? 0
-           : copy->doubt != NULL     ? 1
-           : copy->sync_version != 0 ? G_MAXINT64 - 1
-                                     : copy->time_s;
+static Grade
+grade(const HaCopy *copy, bool is_own)
+{
+    return is_own                    ? OWN
+           : copy == NULL            ? NO_COPY
+           : copy->doubt != NULL     ? IN_DOUBT
+           : copy->sync_version != 0 ? IN_SYNC
+           : copy->current           ? CURRENT
+                                     : BEHIND;
+}
+
+int
+ha_copies_compare(GHashTable *copies, const char *at, const char *a, const char *b)
+{
+    const HaCopy *x = g_hash_table_lookup(copies, a), *y = g_hash_table_lookup(copies, b);
+    int grade_x = grade(x, g_strcmp0(at, a) == 0), grade_y = grade(y, g_strcmp0(at, b) == 0);
+
+    if (grade_x != BEHIND || grade_y != BEHIND)
+        return grade_x - grade_y;
+    return x->rank != y->rank ? x->rank - y->rank
+                              : (x->time_s > y->time_s) - (x->time_s < y->time_s);
 }
 
 /* Each copy may be of another schedule. What the rarest of them may lose, any may: else a guest
@@ -135,7 +164,7 @@ ha_copies_loss(GHashTable *copies, const char *at, const char *node, int64_t now
         copies != NULL && g_strcmp0(at, node) != 0 ? g_hash_table_lookup(copies, node) : NULL;
 
     *held = false;
-    if (copy == NULL || ha_copies_sync_version(copies, node) != 0)
+    if (copy == NULL || ha_copies_lossless(copies, node))
         return 0;
     int64_t loss_s = MAX(now_s - copy->time_s, 0);
     int64_t most_s = copy->max_loss_s == HA_LOSS_UNLIMITED ? HA_LOSS_UNLIMITED
@@ -146,37 +175,17 @@ ha_copies_loss(GHashTable *copies, const char *at, const char *node, int64_t now
     return loss_s;
 }
 
-/* One that is in doubt or too old waits for a word; another may do without. */
-static void
-keep_usable(GHashTable *copies, const char *at, int64_t now_s, int64_t max_loss_s, GPtrArray *nodes)
+void
+ha_copies_keep_newest(GHashTable *copies, const char *at, GPtrArray *nodes)
 {
-    g_autoptr(GPtrArray) usable = g_ptr_array_new();
+    const char *newest = NULL;
 
     for (guint i = 0; i < nodes->len; i++) {
-        bool held;
-        ha_copies_loss(copies, at, nodes->pdata[i], now_s, max_loss_s, &held);
-        if (!held)
-            g_ptr_array_add(usable, nodes->pdata[i]);
+        if (newest == NULL || ha_copies_compare(copies, at, nodes->pdata[i], newest) > 0)
+            newest = nodes->pdata[i];
     }
-    if (usable->len == 0)
-        return;
-    g_ptr_array_set_size(nodes, 0);
-    g_ptr_array_extend(nodes, usable, NULL, NULL);
-}
-
-void
-ha_copies_keep_newest(GHashTable *copies, const char *at, int64_t now_s, int64_t max_loss_s,
-                      GPtrArray *nodes)
-{
-    int64_t newest = 0;
-
-    if (copies == NULL)
-        return;
-    keep_usable(copies, at, now_s, max_loss_s, nodes);
-    for (guint i = 0; i < nodes->len; i++)
-        newest = MAX(newest, newness(copies, at, nodes->pdata[i]));
     for (guint i = nodes->len; i-- > 0;) {
-        if (newness(copies, at, nodes->pdata[i]) < newest)
+        if (ha_copies_compare(copies, at, nodes->pdata[i], newest) < 0)
             g_ptr_array_remove_index(nodes, i);
     }
 }

@@ -2,6 +2,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 #include <glib.h>
+#include "base/data_position.h"
 
 /*
  * Guests whose disks are on their node alone, and the copies of them on others: where such a guest
@@ -15,6 +16,9 @@ typedef struct {
     char *doubt; /* why its disks may be of two instants, and what to do; NULL: they are not */
     uint64_t sync_version; /* of the record that says that it is in sync; 0: it is not */
     char *out_of_sync;     /* (nullable): why a synchronous replica is not */
+    DataPosition position; /* as published; ha_disks_apply() derives the next two from it */
+    int rank;              /* higher is newer; time_s decides between equals */
+    bool current;          /* it has every write of the VM */
 } HaCopy;
 
 /* What a service may lose, beside a number of seconds. */
@@ -31,7 +35,9 @@ void ha_copies_sync(GHashTable *copies, const char *node, uint64_t version,
                     const char *out_of_sync);
 /** ha_copies_sync_version: @copies (nullable). Returns: 0 unless the copy on @node is in sync */
 uint64_t ha_copies_sync_version(GHashTable *copies, const char *node);
-GHashTable *ha_copies_copy(GHashTable *copies); /* NULL for NULL */
+void ha_copies_place(GHashTable *copies, const char *node, DataPosition position);
+bool ha_copies_lossless(GHashTable *copies, const char *node); /* it is in sync or current */
+GHashTable *ha_copies_copy(GHashTable *copies);                /* NULL for NULL */
 
 /** ha_copies_doubtful: borrowed: why, if there are copies, and each is in doubt; else NULL */
 const char *ha_copies_doubtful(GHashTable *copies);
@@ -44,10 +50,12 @@ bool ha_copies_allow(GHashTable *copies, const char *at, const char *node);
 int64_t ha_copies_loss(GHashTable *copies, const char *at, const char *node, int64_t now_s,
                        int64_t max_loss_s, bool *held);
 
-/** ha_copies_keep_newest: of @nodes, only those with the newest disks stay that it may go on from;
- *  if there are none, those with the newest of all: its own, else copies */
-void ha_copies_keep_newest(GHashTable *copies, const char *at, int64_t now_s, int64_t max_loss_s,
-                           GPtrArray *nodes);
+/** ha_copies_compare: positive if node @a has newer disks than @b. A copy in doubt counts as the
+ *  oldest. @at: (nullable): the node with the VM's own disks, which are the newest */
+int ha_copies_compare(GHashTable *copies, const char *at, const char *a, const char *b);
+
+/** ha_copies_keep_newest: removes from @nodes all but those with the newest disks. */
+void ha_copies_keep_newest(GHashTable *copies, const char *at, GPtrArray *nodes);
 
 /** ha_loss_parse: "auto", "unlimited" or seconds. */
 bool ha_loss_parse(const char *text, int64_t *max_loss_s);

@@ -2,6 +2,7 @@
 #include "base/sorted.h"
 #include "ha/core/affinity.h"
 #include "ha/core/crm.h"
+#include "ha/core/disks.h"
 #include "ha/core/rules.h"
 #include "ha/core/usage.h"
 
@@ -36,6 +37,7 @@ struct Crm {
     uint64_t power_runs;
     int64_t master_lost_ms; /* since when the master is seen offline; 0: it is not */
     CrmResign resign;
+    bool predicts; /* in a trial, where no obstacle passes: it does not wait for a copy */
 
     /* while master */
     uint64_t quiet_version; /* of the snapshot on which a round found nothing to do; 0: none */
@@ -50,10 +52,11 @@ struct Crm {
     char *mode;       /* placement mode as reported last */
     char *unmeasured; /* node for whose figures services are only counted, as said; or NULL */
     uint64_t uids;
-    GHashTable *unplaced; /* sids already reported to have no node: a set */
-    GHashTable *silent;   /* node -> whose local manager does not answer (silent.c), or NULL */
-    GHashTable *returned; /* node -> its grace for resuming VMs (returned.c), or NULL */
-    GHashTable *uplinks;  /* sid -> int64_t *: ms since when it could follow an uplink; or NULL */
+    GHashTable *unplaced;   /* sids already reported to have no node: a set */
+    GHashTable *silent;     /* node -> whose local manager does not answer (silent.c), or NULL */
+    GHashTable *returned;   /* node -> its grace for resuming VMs (returned.c), or NULL */
+    GHashTable *uplinks;    /* sid -> int64_t *: ms since when it could follow an uplink; or NULL */
+    GHashTable *copy_waits; /* sid -> int64_t *: ms since when it awaits a newer copy; or NULL */
     char *brake; /* nodes that a round before wanted to fence at once (S37), joined; or NULL */
 
     /* a commit under way */
@@ -90,6 +93,7 @@ typedef struct {
     bool replanned;      /* a new plan moves a service: another pass is needed */
     guint changes;       /* counts changes of services */
     guint *content;      /* by group: changes + 1 when it was last found to be in place; or NULL */
+    int approvals;       /* of copies, in this commit */
     bool nodes_changed;
     bool braked;  /* nobody is fenced in this round (S37) */
     bool stopped; /* the round ended early */
@@ -196,6 +200,18 @@ void service_recover_to(HaRound *round, HaService *service, const char *target);
 bool service_is_proven_dead(HaRound *round,
                             const HaService *service); /* so that it may be recovered */
 
+/* recovery_copy.c. The round_ functions are for a service with copies. */
+HaAccess round_copy_access(HaRound *round, const HaService *service, const char *node);
+HaHold round_copy_hold(HaRound *round, const HaService *service, const char *node, int64_t *loss_s);
+/** round_newer_copy: G5: (nullable): the node to use instead of @placed (nullable) */
+const char *round_newer_copy(HaRound *round, const HaService *service, const char *placed);
+const char *round_awaited_copy(HaRound *round, const HaService *service, const char *node);
+bool round_waits_for_copy(HaRound *round, const HaService *service, const char *node);
+void round_end_copy_wait(HaRound *round, const HaService *service);
+/* Both return whether they have changed the state of @service. */
+bool service_leaves_faulty_disks(HaRound *round, HaService *service);
+bool service_leaves_failed_starts(HaRound *round, HaService *service); /* only without a loss */
+
 /* again.c */
 void round_own_move(HaRound *round, HaService *service, const char *to); /* it begins */
 void round_own_move_failed(HaRound *round, HaService *service, const HaResult *result);
@@ -226,7 +242,6 @@ bool round_is_lost(const HaRound *round,
                    const HaService *service); /* its node is offline, or it is in recovery */
 /** round_can_host: @service can run on the online @node, leaving rules aside */
 bool round_can_host(HaRound *round, const HaService *service, const char *node);
-int64_t round_max_loss_s(const HaService *service, const HaConfig *config);
 
 /* group_choice.c */
 const char *round_choose(HaRound *round, const HaService *service, HaPreference preference);

@@ -24,6 +24,7 @@ static const char *const change_names[] = {
     [HA_CHANGE_FENCE_STATUS] = "fence-status",
     [HA_CHANGE_RESUME] = "resume",
     [HA_CHANGE_ABORT] = "abort",
+    [HA_CHANGE_SHUTDOWN] = "shutdown",
 };
 
 static void

@@ -86,6 +86,16 @@ ha_run_copy(const HaRun *run)
 }
 
 void
+ha_disks_clear(HaDisks *disks)
+{
+    g_free(disks->fault);
+    g_strfreev(disks->publishers);
+    g_strfreev(disks->unreported);
+    g_free(disks->unconfirmed_sync);
+    *disks = (HaDisks){ 0 };
+}
+
+void
 ha_config_free(HaConfig *config)
 {
     if (config == NULL)
@@ -103,6 +113,7 @@ ha_config_free(HaConfig *config)
     g_free(config->local_disks);
     ha_probe_free(config->probe);
     g_clear_pointer(&config->copies, g_hash_table_unref);
+    ha_disks_clear(&config->disks);
     ha_run_free(config->run);
     g_free(config);
 }
@@ -156,6 +167,10 @@ ha_config_copy(const HaConfig *config)
     copy->local_disks = g_strdup(config->local_disks);
     copy->probe = ha_probe_copy(config->probe);
     copy->copies = ha_copies_copy(config->copies);
+    copy->disks.fault = g_strdup(config->disks.fault);
+    copy->disks.publishers = g_strdupv(config->disks.publishers);
+    copy->disks.unreported = g_strdupv(config->disks.unreported);
+    copy->disks.unconfirmed_sync = g_strdup(config->disks.unconfirmed_sync);
     copy->run = ha_run_copy(config->run);
     return copy;
 }
@@ -280,6 +295,17 @@ ha_world_outdated_node(const HaWorld *world)
             first = name;
     }
     return first;
+}
+
+bool
+ha_world_goes_down(const HaWorld *world, const char *node)
+{
+    const HaLrmStatus *lrm = g_hash_table_lookup(world->lrm, node);
+
+    return lrm != NULL
+           && (lrm->mode == HA_MODE_SHUTDOWN || lrm->mode == HA_MODE_RESTART
+               || (lrm->mode == HA_MODE_MAINTENANCE
+                   && !g_hash_table_contains(world->status->requests, node)));
 }
 
 bool
@@ -472,6 +498,7 @@ change_free(gpointer data)
     g_free(change->to);
     g_free(change->text);
     g_free(change->start_id);
+    g_strfreev(change->considered);
     g_free(change);
 }
 

@@ -55,6 +55,21 @@ typedef struct {
     bool is_void;       /* it can never be resumed (S57) */
 } HaRun;
 
+typedef enum { HA_OWNER_NONE, HA_OWNER_HOME, HA_OWNER_OTHER } HaOwner;
+
+/* The state of a VM's local disks, beside its copies (disks.h). All pointers are nullable. */
+typedef struct {
+    bool replicated;   /* it has a replication job, or had one */
+    uint64_t version;  /* of its data history; 0: it has none */
+    HaOwner owner;     /* whether that history names the VM's node */
+    bool shutdown;     /* G7, as in that history */
+    char *fault;       /* G8: why the disks on its node are not usable as they are */
+    char **publishers; /* online nodes that publish a copy, usable or not */
+    char **unreported; /* nodes that may have a copy, but whose daemon or storage is not up yet */
+    char *unconfirmed_sync; /* the target of its sync record, if that cannot report its replica */
+} HaDisks;
+void ha_disks_clear(HaDisks *disks);
+
 /* A service as configured: its section of resources.cfg and the node whose folder has the guest. */
 typedef struct {
     char *sid;  /* "vm:100" */
@@ -88,6 +103,7 @@ typedef struct {
 
     char **no_uplink;    /* nodes on which a bridge of its NICs has lost its uplink, or NULL */
     bool follows_uplink; /* network-loss: it migrates from such a node */
+    HaDisks disks;
 } HaConfig;
 bool ha_config_is_locked(const HaConfig *config); /* by another lock than that of hibernation */
 bool ha_config_fits(const HaConfig *config, const char *node);     /* it can start there */
@@ -241,6 +257,8 @@ bool ha_world_has_lease(const HaWorld *world, const HaNode *node);
 /** ha_world_refusal: why @name takes no part in HA: no watchdog, say; NULL: it does, or goes on
  * with a lease that it still has */
 const char *ha_world_refusal(const HaWorld *world, const char *name);
+/** ha_world_goes_down: the LRM of @node has announced its restart, or the shutdown of its host */
+bool ha_world_goes_down(const HaWorld *world, const char *node);
 bool ha_world_cannot_write(const HaWorld *world, const char *name);
 /** ha_world_has_other_writable: an online node other than @name can write */
 bool ha_world_has_other_writable(const HaWorld *world, const char *name);
@@ -288,9 +306,10 @@ typedef enum {
     HA_CHANGE_RUN_CLEAR,   /* sid: remove the run record with that start id: proven dead here */
     HA_CHANGE_OFF,         /* node, boot text, generation: its fence run is in state count; below */
     HA_CHANGE_FENCE_STATUS, /* ha/fence_status := text, if at version */
-    HA_CHANGE_RESUME, /* sid: guard := generation, if start id, lineage, on node from at version,
-                         not void and not migrating (S56) */
-    HA_CHANGE_ABORT,  /* sid: abort the migration of the run with that start id (S47) */
+    HA_CHANGE_RESUME,   /* sid: guard := generation, if start id, lineage, on node from at version,
+                           not void and not migrating (S56) */
+    HA_CHANGE_ABORT,    /* sid: abort the migration of the run with that start id (S47) */
+    HA_CHANGE_SHUTDOWN, /* sid: the data history's shutdown flag := count, if at history_version */
 } HaChangeKind;
 
 /*
@@ -318,7 +337,14 @@ typedef struct {
     HaGeneration fenced_at; /* OFF: of the lease */
     uint64_t lineage;
     uint64_t sync_version; /* RECOVER to a replica that is in sync: of that record; else 0 */
+    /* RECOVER to a published copy: the data history approves it, if at history_version */
+    bool approves;
+    DataPosition position;
+    char **considered;
+    uint64_t history_version;
 } HaChange;
+
+enum { HA_HISTORIES_MAX = 64 }; /* in one commit, whose size is limited */
 
 typedef struct {
     uint64_t id; /* counts up in each manager; comes back with the outcome */

@@ -122,6 +122,7 @@ static const struct { const char *name; HaLevel level; const char *text; } kinds
     [HA_EVENT_COPY_IN_SYNC] = { "replica-in-sync", HA_INFO, "service {sid}: recovered from its replica on {node}, which was in sync: no write is lost" },
     [HA_EVENT_RECOVERY_HELD] = { "recovery-held", HA_ERR, "service {sid}: its newest usable replica, on {node}, is {seconds} s old, which exceeds max-loss: bring its node back, or accept the loss: ha-manager accept-loss {sid}" },
     [HA_EVENT_COPY_IN_DOUBT] = { "copy-in-doubt", HA_ERR, "service {sid}: cannot be recovered from its replica on {node}: {reason}" },
+    [HA_EVENT_COPY_NEEDS_CONSENT] = { "replica-needs-consent", HA_ERR, "service {sid}: not recovered from its replica on {node}: {reason}. To use it anyway: ha-manager accept-loss {sid}" },
     [HA_EVENT_FENCE_BRAKE] = { "fence-brake", HA_WARN, "fencing {nodes} would affect most of the cluster: checking again" },
     [HA_EVENT_POWER_BEGUN] = { "power-begun", HA_NOTICE, "node {node}: powering it off through {with}" },
     [HA_EVENT_POWER_OFF] = { "power-off", HA_NOTICE, "node {node}: its fence device confirms that the power is off" },

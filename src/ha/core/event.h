@@ -87,22 +87,23 @@ typedef enum {
     HA_EVENT_SERVICE_NOT_HERE,
     HA_EVENT_SERVICE_IN_ERROR,
     /* those that the reference scenarios do not have */
-    HA_EVENT_REPORT,            /* a remark for the log alone, not compared by stories */
-    HA_EVENT_LOCAL_END,         /* the lease ran out: this node ends its guarded guests */
-    HA_EVENT_LOCAL_END_PROVEN,  /* they are dead, the watchdog is closed */
-    HA_EVENT_LEASE_ADOPTED,     /* a restarted local manager goes on with the lease it had */
-    HA_EVENT_LEASE_GIVEN,       /* a fenced node may take its lease again */
-    HA_EVENT_RECOVERY_UNPROVEN, /* a guest is not recovered: nothing proves it dead */
-    HA_EVENT_COPY_USED,         /* a lost node's guest goes on from a copy of its disks */
-    HA_EVENT_COPY_IN_SYNC,      /* or from a synchronous replica, and loses nothing */
-    HA_EVENT_RECOVERY_HELD,     /* that copy is older than the guest may lose */
-    HA_EVENT_COPY_IN_DOUBT,     /* its disks may be of two instants: somebody has to look */
-    HA_EVENT_FENCE_BRAKE,       /* most of the cluster would be fenced at once: asks twice */
-    HA_EVENT_POWER_BEGUN,       /* a fence run is on record and begins */
-    HA_EVENT_POWER_OFF,         /* every outlet of a device was off at once */
-    HA_EVENT_POWER_FAILED,      /* nothing was proven; the lease's end is waited for */
-    HA_EVENT_POWER_LIED,        /* off on record, and alive: an alarm */
-    HA_EVENT_GUEST_GUARDED,     /* a running guest came under this node's lease */
+    HA_EVENT_REPORT,             /* a remark for the log alone, not compared by stories */
+    HA_EVENT_LOCAL_END,          /* the lease ran out: this node ends its guarded guests */
+    HA_EVENT_LOCAL_END_PROVEN,   /* they are dead, the watchdog is closed */
+    HA_EVENT_LEASE_ADOPTED,      /* a restarted local manager goes on with the lease it had */
+    HA_EVENT_LEASE_GIVEN,        /* a fenced node may take its lease again */
+    HA_EVENT_RECOVERY_UNPROVEN,  /* a guest is not recovered: nothing proves it dead */
+    HA_EVENT_COPY_USED,          /* a lost node's guest goes on from a copy of its disks */
+    HA_EVENT_COPY_IN_SYNC,       /* or from a synchronous replica, and loses nothing */
+    HA_EVENT_RECOVERY_HELD,      /* that copy is older than the guest may lose */
+    HA_EVENT_COPY_IN_DOUBT,      /* its disks may be of two instants: somebody has to look */
+    HA_EVENT_COPY_NEEDS_CONSENT, /* whatever max-loss allows (G5, G7) */
+    HA_EVENT_FENCE_BRAKE,        /* most of the cluster would be fenced at once: asks twice */
+    HA_EVENT_POWER_BEGUN,        /* a fence run is on record and begins */
+    HA_EVENT_POWER_OFF,          /* every outlet of a device was off at once */
+    HA_EVENT_POWER_FAILED,       /* nothing was proven; the lease's end is waited for */
+    HA_EVENT_POWER_LIED,         /* off on record, and alive: an alarm */
+    HA_EVENT_GUEST_GUARDED,      /* a running guest came under this node's lease */
     HA_EVENT_GUEST_UNGUARDED,
     HA_EVENT_SERVICE_RUNS,       /* where HA has taken it, its process lives */
     HA_EVENT_SERVICE_ANSWERS,    /* and it has answered its probe there */

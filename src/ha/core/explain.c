@@ -327,6 +327,48 @@ explain_copies(Explain *explain)
     }
 }
 
+/* The copy that its recovery uses, or would use if its node failed now. */
+static void
+explain_chosen_copy(Explain *explain, JsonObject *answer)
+{
+    const HaConfig *config = explain->config;
+    bool recovers = explain->service->state == HA_STATE_RECOVERY;
+    g_autoptr(GHashTable) lost = g_hash_table_new(g_str_hash, g_str_equal);
+    int64_t loss_s = 0;
+
+    if (config == NULL || config->copies == NULL)
+        return;
+    if (config->disks.fault != NULL)
+        say(explain, "it cannot use its disks on %s: %s", config->node, config->disks.fault);
+    if (!recovers)
+        g_hash_table_add(lost, explain->service->node);
+    g_autoptr(HaView) view = ha_view_after_loss(explain->view, lost);
+    HaRound *round = ha_view_round(view);
+    HaService *service = ha_status_service(round->status, config->sid);
+    service->state = HA_STATE_RECOVERY;
+    const char *node = round_choose(round, service, HA_PREFER_BEST);
+    if (node == NULL || !g_hash_table_contains(config->copies, node))
+        return;
+    HaHold hold = round_copy_hold(round, service, node, &loss_s);
+    if (ha_copies_lossless(config->copies, node)) {
+        say(explain, "a recovery would use the replica on %s, and lose no write", node);
+    } else {
+        loss_s = MAX(loss_s, 1);
+        say(explain,
+            "a recovery would use the replica on %s, and lose at most %" G_GINT64_FORMAT
+            " s of writes",
+            node, loss_s);
+    }
+    if (hold != HA_HOLD_NONE)
+        say(explain, "that needs your confirmation: %s", ha_hold_text(hold));
+    const char *awaited = recovers ? round_awaited_copy(round, service, node) : NULL;
+    if (awaited != NULL && service->loss != HA_LOSS_HELD)
+        wait_for(explain, -1, "%s, which may have newer disks, for %d s at most", awaited,
+                 HA_COPY_WAIT_S);
+    json_object_set_string_member(answer, "replica", node);
+    json_object_set_int_member(answer, "loss", loss_s);
+}
+
 static void
 explain_warnings(Explain *explain)
 {
@@ -364,6 +406,13 @@ explain_recovery(Explain *explain, GPtrArray *verdicts)
     const char *doubt = config != NULL ? ha_copies_doubtful(config->copies) : NULL;
     if (explain->service->loss == HA_LOSS_HELD && doubt != NULL) {
         wait_for(explain, -1, "%s, or a check of its replica: %s", explain->service->node, doubt);
+        return;
+    }
+    if (explain->service->loss == HA_LOSS_HELD && config != NULL && config->disks.fault != NULL) {
+        wait_for(explain, -1,
+                 "a newer copy of its disks, or your confirmation that the writes after the newest "
+                 "replica are lost: ha-manager accept-loss %s",
+                 explain->service->sid);
         return;
     }
     if (explain->service->loss == HA_LOSS_HELD) {
@@ -562,6 +611,7 @@ fill(Explain *explain, JsonObject *answer, const char *sid)
         if (plan != NULL)
             say(explain, "%s", plan);
         explain_copies(explain);
+        explain_chosen_copy(explain, answer);
         explain_warnings(explain);
         json_object_set_array_member(answer, "nodes", nodes_json(verdicts, &next));
     }

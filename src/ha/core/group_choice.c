@@ -347,7 +347,7 @@ choose_by_plan(HaRound *round, Request *request, const char **cause)
 }
 
 static const char *
-choose(HaRound *round, const HaService *service, HaPreference preference, const char **cause)
+place(HaRound *round, const HaService *service, HaPreference preference, const char **cause)
 {
     const HaGroup *group = ha_affinity_group(round->crm->affinity, service->sid);
 
@@ -362,6 +362,22 @@ choose(HaRound *round, const HaService *service, HaPreference preference, const 
         return node;
     }
     return choose_by_plan(round, &(Request){ group, service, preference, HA_PLAN_FREE }, cause);
+}
+
+/* G5: preferences and plans decide only between equally new copies. The VM migrates afterwards. */
+static const char *
+choose(HaRound *round, const HaService *service, HaPreference preference, const char **cause)
+{
+    const char *placed = place(round, service, preference, cause);
+    const HaConfig *config =
+        service->state == HA_STATE_RECOVERY ? round_config(round, service->sid) : NULL;
+    const char *newer =
+        config != NULL && config->copies != NULL ? round_newer_copy(round, service, placed) : NULL;
+
+    if (newer == NULL)
+        return placed;
+    *cause = "newest-copy";
+    return newer;
 }
 
 const char *

@@ -88,14 +88,9 @@ add_neighbour_costs(HaRound *round, const HaGroup *group, int64_t *costs)
 
 /* A replica that is too old to be used without an administrator's consent is no way to run. */
 static bool
-is_held(const HaRound *round, const HaService *service, const HaConfig *config, const char *node)
+is_held(HaRound *round, const HaService *service, const char *node)
 {
-    bool held = false;
-
-    if (g_strcmp0(service->node, node) != 0)
-        ha_copies_loss(config->copies, service->node, node, round->world->wall_s,
-                       round_max_loss_s(service, config), &held);
-    return held;
+    return round_copy_hold(round, service, node, NULL) != HA_HOLD_NONE;
 }
 
 static void
@@ -107,13 +102,12 @@ add_replica_costs(HaRound *round, const HaService *service, const HaConfig *conf
 
     for (int node = 0; node < nodes; node++) {
         const char *name = node_name(round, node);
-        if (costs[node] != HA_COST_NEVER && is_held(round, service, config, name))
+        if (costs[node] != HA_COST_NEVER && is_held(round, service, name))
             costs[node] = HA_COST_NEVER;
         if (costs[node] != HA_COST_NEVER && !g_hash_table_contains(apart, name))
             g_ptr_array_add(newest, (gpointer)name);
     }
-    ha_copies_keep_newest(config->copies, service->node, round->world->wall_s,
-                          round_max_loss_s(service, config), newest);
+    ha_copies_keep_newest(config->copies, ha_disks_home(config, service->node), newest);
     for (int node = 0; node < nodes; node++) {
         if (!g_ptr_array_find(newest, node_name(round, node), NULL))
             add_cost(costs, node, HA_COST_STALE);
@@ -131,7 +125,7 @@ can_be_recovered(HaRound *round, const HaService *service)
     for (guint node = 0; node < ha_usage_nodes(round->usage); node++) {
         const char *name = ha_usage_node_name(round->usage, node);
         if (round_can_host(round, service, name)
-            && (config->copies == NULL || !is_held(round, service, config, name)))
+            && (config->copies == NULL || !is_held(round, service, name)))
             return true;
     }
     return false;

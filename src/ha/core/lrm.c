@@ -231,8 +231,19 @@ is_at(const HaService *service, const char *node)
     return g_strcmp0(service->node, node) == 0;
 }
 
+/* G8: such a recovery may be held for long, and must not delay a shutdown. */
+static bool
+awaits_other_disks(const HaWorld *world, const HaService *service)
+{
+    const HaConfig *config = service->state == HA_STATE_RECOVERY && world->error == NULL
+                                 ? ha_world_config(world, service->sid)
+                                 : NULL;
+
+    return config != NULL && config->disks.fault != NULL && config->run == NULL;
+}
+
 static int
-count_active(Lrm *lrm, HaEnv *env)
+count_active(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
     GHashTableIter iter;
     gpointer value;
@@ -245,7 +256,8 @@ count_active(Lrm *lrm, HaEnv *env)
         const HaService *service = value;
         if ((is_at(service, env->node) || g_strcmp0(service->target, env->node) == 0)
             && service->state != HA_STATE_STOPPED && service->state != HA_STATE_FREEZE
-            && service->state != HA_STATE_ERROR && service->state != HA_STATE_REQUEST_START)
+            && service->state != HA_STATE_ERROR && service->state != HA_STATE_REQUEST_START
+            && !awaits_other_disks(world, service))
             count++;
     }
     return count;
@@ -292,11 +304,11 @@ awaits_guest(Lrm *lrm, HaEnv *env)
  * is about to leave takes none, and arms no device that nobody would close.
  */
 static bool
-needs_lease(Lrm *lrm, HaEnv *env)
+needs_lease(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
     if (lrm->has_lease || lrm->shutdown_requested)
         return lrm->has_lease;
-    return lrm->mode != HA_MODE_DISARM && count_active(lrm, env) > 0
+    return lrm->mode != HA_MODE_DISARM && count_active(lrm, env, world) > 0
            && !ha_status_awaits_fencing(lrm->view, env->node);
 }
 
@@ -346,7 +358,7 @@ static void
 from_maintenance(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
     bool disarms = lrm->mode == HA_MODE_DISARM;
-    int active = disarms ? 0 : count_active(lrm, env);
+    int active = disarms ? 0 : count_active(lrm, env, world);
     bool busy = disarms ? is_disarming(lrm, env, world) : lrm->workers->len > 0;
 
     if (lrm->mode == HA_MODE_DISARM && active == 0 && !busy) {
@@ -370,7 +382,7 @@ transition(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
     switch (lrm->state) {
     case LRM_WAIT_FOR_AGENT_LOCK:
-        if (needs_lease(lrm, env) && world->quorate && lrm_hold(lrm, env, world))
+        if (needs_lease(lrm, env, world) && world->quorate && lrm_hold(lrm, env, world))
             lrm_set_state(lrm, env, LRM_ACTIVE);
         break;
     case LRM_LOST_AGENT_LOCK:
@@ -394,9 +406,9 @@ transition(Lrm *lrm, HaEnv *env, const HaWorld *world)
 /* While it restarts, the master freezes its services; not so once HA is being disarmed, when it
  * does nothing for them any more. */
 static bool
-waits_for_freeze(Lrm *lrm, HaEnv *env)
+waits_for_freeze(Lrm *lrm, HaEnv *env, const HaWorld *world)
 {
-    return !is_suspended(lrm) && count_active(lrm, env) > 0;
+    return !is_suspended(lrm) && count_active(lrm, env, world) > 0;
 }
 
 static void
@@ -408,7 +420,7 @@ leave_active(Lrm *lrm, HaEnv *env, const HaWorld *world)
     bool busy = lrm_run_workers(lrm, env, world);
 
     if (lrm->mode == HA_MODE_RESTART) {
-        if (waits_for_freeze(lrm, env) || busy || !lrm_release(lrm, env, world))
+        if (waits_for_freeze(lrm, env, world) || busy || !lrm_release(lrm, env, world))
             return;
         lrm->left = lrm_may_leave(lrm, env, world);
     } else if (!busy) {
@@ -495,7 +507,7 @@ work_maintenance(Lrm *lrm, HaEnv *env, const HaWorld *world)
             write_status(lrm, env, world); /* it is letting go of them */
             return;
         }
-        bool lets_go = !is_over && count_active(lrm, env) == 0 && lrm->workers->len == 0;
+        bool lets_go = !is_over && count_active(lrm, env, world) == 0 && lrm->workers->len == 0;
         if (!lets_go && lrm->workers->len == 0 && lrm_has_nowhere_to_go(lrm, env, world)) {
             stop_instead(lrm, env);
             write_status(lrm, env, world);
@@ -577,6 +589,7 @@ lrm_step(Lrm *lrm, HaEnv *env)
         lrm_set_state(lrm, env, LRM_LOST_AGENT_LOCK);
     lrm->lost = false;
     lrm_note_ready(lrm, world);
+    lrm_mark_shutdown(lrm, env, world);
     if (lrm_resume(lrm, env, world)) {
         refresh_view(lrm, env, world);
         write_status(lrm, env, world);
@@ -605,6 +618,9 @@ lrm_committed(Lrm *lrm, HaEnv *env, uint64_t id, const GError *error)
 {
     if (id == lrm->resume_commit) {
         lrm->resume_commit = 0;
+    } else if (id == lrm->marks_commit) {
+        lrm->marks_commit = 0;
+        lrm->marks_refused = error != NULL;
     } else if (id == lrm->records_commit) {
         /* Whatever came of it: the snapshot tells, and what is missing is asked for again. */
         lrm->records_commit = 0;

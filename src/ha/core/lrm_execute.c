@@ -140,7 +140,7 @@ tries_again(Lrm *lrm, HaEnv *env, const HaWorld *world, const Worker *worker)
     int most = config != NULL ? config->max_restart : 0;
 
     /* A storage that is late at boot is found lost while the start waits for it. */
-    if (config != NULL && !ha_config_fits(config, env->node))
+    if (config != NULL && (!ha_config_fits(config, env->node) || config->disks.fault != NULL))
         return true;
     if (tries >= most) {
         lrm_emit(env, ha_event_new(HA_EVENT_START_RETRIES_EXHAUSTED, HA_F_SID, worker->sid,
@@ -265,6 +265,7 @@ execute_start(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, const 
     /* It would fail, and count as failed: the master moves it, or the storage comes back; a backup
      * comes to its end. */
     const char *lacks = !ha_config_fits(config, env->node)         ? "a storage that is lost here"
+                        : config->disks.fault != NULL              ? "a usable copy of its disks"
                         : ha_config_is_locked(config)              ? "the end of its lock"
                         : waits_for_other_node(env, world, worker) ? "a node that can write"
                                                                    : NULL;
@@ -300,6 +301,8 @@ execute_stop(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker, const H
         return HA_RC_OK;
     /* It would be refused at once, and tried at once again. Who shuts the node down cannot wait. */
     if (worker->uid != NULL && (config->lock != NULL || waits_to_retry_stop(lrm, worker)))
+        return NOT_YET;
+    if (config->disks.replicated && lrm_awaits_marks(lrm, env, world))
         return NOT_YET;
     lrm_emit(env, ha_event_new(HA_EVENT_SERVICE_STOPPING, HA_F_SID, worker->sid, HA_F_TIMEOUT,
                                worker->timeout_s, HA_F_END));
@@ -367,11 +370,15 @@ compare_waiting(gconstpointer a, gconstpointer b)
     return x->waited != y->waited ? y->waited - x->waited : strcmp(x->sid, y->sid);
 }
 
-/* While it waited, its guest was taken out of HA: that is neither started nor stopped by us. */
+/* While it waited, its VM was taken out of HA, or the CRM has withdrawn the start. */
 static bool
 is_void(const Lrm *lrm, const Worker *worker)
 {
-    return worker->uid != NULL && ha_status_service(lrm->view, worker->sid) == NULL;
+    if (worker->uid == NULL)
+        return false;
+    const HaService *service = ha_status_service(lrm->view, worker->sid);
+    return service == NULL
+           || (service->state == HA_STATE_RECOVERY && worker->command == HA_STATE_STARTED);
 }
 
 bool

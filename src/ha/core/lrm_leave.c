@@ -9,19 +9,9 @@
 enum {
     SPREAD_MS = 2000, /* until all have said that they go down, too */
     ALONE_MS = 10000, /* nobody has: this is what somebody wants */
+    MARK_MS = 10000,  /* for the shutdown flags to be committed */
     MOST_MS = 15 * 60 * 1000,
 };
-
-static bool
-goes_down(const HaWorld *world, const char *node)
-{
-    const HaLrmStatus *lrm = g_hash_table_lookup(world->lrm, node);
-
-    return lrm != NULL
-           && (lrm->mode == HA_MODE_SHUTDOWN || lrm->mode == HA_MODE_RESTART
-               || (lrm->mode == HA_MODE_MAINTENANCE
-                   && !g_hash_table_contains(world->status->requests, node)));
-}
 
 /* Guests of other nodes that would be ended with their lease; @leaving: of one that goes down. */
 static bool
@@ -40,7 +30,7 @@ others_guard(HaEnv *env, const HaWorld *world, bool *leaving)
             || ha_generation_none(run->guard) || g_strcmp0(node->boot, run->boot) != 0)
             continue;
         any = true;
-        *leaving = *leaving || goes_down(world, run->node);
+        *leaving = *leaving || ha_world_goes_down(world, run->node);
     }
     return any;
 }
@@ -54,11 +44,115 @@ is_decisive(HaEnv *env, const HaWorld *world)
     for (guint i = 0; i < names->len; i++) {
         const HaNode *node = ha_world_node(world, names->pdata[i]);
         total += node->weight;
-        if (node->online && !g_str_equal(node->name, env->node) && !goes_down(world, node->name))
+        if (node->online && !g_str_equal(node->name, env->node)
+            && !ha_world_goes_down(world, node->name))
             left += node->weight;
     }
     return !ha_world_goes_on(world, left, total);
 }
+
+/* ------------------------------------------------------------------ replicated VMs (G7) */
+
+static bool
+host_goes_down(const Lrm *lrm)
+{
+    return lrm->shutdown_requested && lrm->shutdown != HA_SHUTDOWN_DAEMON;
+}
+
+/* The status of a node in maintenance does not show whether it is shutting down. */
+static bool
+quorum_may_end(const HaWorld *world)
+{
+    g_autofree const HaNode **nodes = q_sorted_values(world->nodes);
+    int total = 0, online = 0, left = 0;
+
+    for (guint i = 0; nodes[i] != NULL; i++) {
+        bool stays = !ha_world_goes_down(world, nodes[i]->name)
+                     && !g_hash_table_contains(world->status->requests, nodes[i]->name);
+        total += nodes[i]->weight;
+        online += nodes[i]->online ? nodes[i]->weight : 0;
+        left += nodes[i]->online && stays ? nodes[i]->weight : 0;
+    }
+    return left < online && !ha_world_goes_on(world, left, total);
+}
+
+/* The node whose departure ends quorum sets the flag for the remaining nodes, which cannot commit
+ * it later. It leaves out those of an older release, which would never clear it. */
+static bool
+lacks_mark(HaEnv *env, const HaWorld *world, const HaConfig *config)
+{
+    if (!config->disks.replicated || config->disks.shutdown || config->disks.fault != NULL)
+        return false;
+    return g_strcmp0(config->node, env->node) == 0
+           || (config->disks.owner == HA_OWNER_HOME && ha_world_online(world, config->node)
+               && is_decisive(env, world));
+}
+
+/* A configuration that was moved here by hand keeps the flag. */
+static bool
+has_stale_mark(HaEnv *env, const HaWorld *world, const HaConfig *config)
+{
+    return config->disks.shutdown && g_strcmp0(config->node, env->node) == 0
+           && config->disks.owner != HA_OWNER_OTHER && config->disks.fault == NULL
+           && !quorum_may_end(world);
+}
+
+void
+lrm_mark_shutdown(Lrm *lrm, HaEnv *env, const HaWorld *world)
+{
+    bool down = host_goes_down(lrm);
+    g_autoptr(GHashTable) due = NULL;
+    g_autoptr(GError) error = NULL;
+    GHashTableIter iter;
+    gpointer sid, config;
+
+    /* A refused commit is repeated once in a round. */
+    if (!world->quorate || world->error != NULL || lrm->marks_commit != 0
+        || (!lrm->counts && (!down || lrm->marks_refused)))
+        return;
+    due = g_hash_table_new(g_str_hash, g_str_equal);
+    g_hash_table_iter_init(&iter, world->configs); /* into a table: in any order */
+    while (g_hash_table_iter_next(&iter, &sid, &config)) {
+        if (down ? lacks_mark(env, world, config) : has_stale_mark(env, world, config))
+            g_hash_table_insert(due, sid, config);
+    }
+    if (g_hash_table_size(due) == 0)
+        return;
+    g_autofree const HaConfig **configs = q_sorted_values(due);
+    g_autoptr(HaCommit) commit = ha_commit_new(NULL, (HaGeneration){ 0, 0 });
+    for (guint i = 0; configs[i] != NULL && i < HA_HISTORIES_MAX; i++) {
+        HaChange *change = ha_commit_add(commit, HA_CHANGE_SHUTDOWN, configs[i]->sid);
+        change->count = down;
+        change->history_version = configs[i]->disks.version;
+    }
+    commit->id = ++lrm->commits;
+    if (env->commit(env, commit, &error) == HA_PENDING)
+        lrm->marks_commit = commit->id;
+}
+
+/* It also waits for its own status: of two nodes that leave at once, the second then sees that it
+ * is decisive. */
+bool
+lrm_awaits_marks(const Lrm *lrm, HaEnv *env, const HaWorld *world)
+{
+    GHashTableIter iter;
+    gpointer value;
+
+    if (!host_goes_down(lrm) || !world->quorate || world->error != NULL
+        || ha_elapsed_ms(lrm->told_to_leave, env->now(env)) >= MARK_MS)
+        return false;
+    const HaLrmStatus *filed = g_hash_table_lookup(world->lrm, env->node);
+    bool announced = filed != NULL && filed->mode == lrm->mode;
+    g_hash_table_iter_init(&iter, world->configs); /* any: the order does not matter */
+    while (g_hash_table_iter_next(&iter, NULL, &value)) {
+        const HaConfig *config = value;
+        if (config->disks.replicated && (!announced || lacks_mark(env, world, config)))
+            return true;
+    }
+    return false;
+}
+
+/* ------------------------------------------------------------------ leaving */
 
 bool
 lrm_may_leave(Lrm *lrm, HaEnv *env, const HaWorld *world)
@@ -66,6 +160,8 @@ lrm_may_leave(Lrm *lrm, HaEnv *env, const HaWorld *world)
     int64_t since_ms = ha_elapsed_ms(lrm->told_to_leave, env->now(env));
     bool leaving;
 
+    if (lrm_awaits_marks(lrm, env, world))
+        return false;
     if (lrm->shutdown == HA_SHUTDOWN_DAEMON || !world->quorate || world->error != NULL
         || since_ms >= MOST_MS || !others_guard(env, world, &leaving))
         return true;
@@ -93,7 +189,8 @@ lrm_has_nowhere_to_go(const Lrm *lrm, HaEnv *env, const HaWorld *world)
         return false;
     for (guint i = 0; i < names->len; i++) {
         const HaNode *node = ha_world_node(world, names->pdata[i]);
-        if (node->online && !g_str_equal(node->name, env->node) && !goes_down(world, node->name)
+        if (node->online && !g_str_equal(node->name, env->node)
+            && !ha_world_goes_down(world, node->name)
             && !g_hash_table_contains(world->status->requests, node->name)
             && ha_world_refusal(world, node->name) == NULL)
             return false;

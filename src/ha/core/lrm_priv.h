@@ -53,6 +53,8 @@ struct Lrm {
     uint64_t commits;
     uint64_t status_commit;  /* pending; 0: none */
     uint64_t records_commit; /* pending; 0: none */
+    uint64_t marks_commit;   /* of shutdown flags (G7), under way; 0: none */
+    bool marks_refused;
 
     /* the lease and what hangs on it */
     char *lease_name;
@@ -105,6 +107,10 @@ bool lrm_must_wait(Lrm *lrm, HaEnv *env, const HaWorld *world, Worker *worker,
 /* lrm_leave.c */
 /** lrm_may_leave: done here; false: others that go down as well still need this node's vote */
 bool lrm_may_leave(Lrm *lrm, HaEnv *env, const HaWorld *world);
+/** lrm_mark_shutdown: G7: sets the shutdown flag of replicated VMs while the host goes down, and
+ *  clears it otherwise. */
+void lrm_mark_shutdown(Lrm *lrm, HaEnv *env, const HaWorld *world);
+bool lrm_awaits_marks(const Lrm *lrm, HaEnv *env, const HaWorld *world); /* for a bounded time */
 /** lrm_has_nowhere_to_go: the node goes down, and none stays that could take its services */
 bool lrm_has_nowhere_to_go(const Lrm *lrm, HaEnv *env, const HaWorld *world);
 

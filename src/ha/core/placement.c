@@ -105,7 +105,9 @@ can_host(HaRound *round, const HaService *service, const HaConfig *config, const
         return true;
     if (round_seeks_uplink(round, service) && ha_config_lacks_uplink(config, node))
         return false;
-    return ha_copies_allow(config->copies, service->node, node)
+    const char *home =
+        service->state == HA_STATE_RECOVERY ? ha_disks_home(config, service->node) : service->node;
+    return ha_copies_allow(config->copies, home, node)
            && (!new_there || round_is_lost(round, service) || ha_config_migrates(config, node));
 }
 
@@ -325,16 +327,9 @@ choose_by_score(HaRound *round, const HaService *service, HaPreference preferenc
     return sorted[0].node;
 }
 
-int64_t
-round_max_loss_s(const HaService *service, const HaConfig *config)
-{
-    return service->loss == HA_LOSS_ACCEPTED ? HA_LOSS_UNLIMITED : config->max_loss_s;
-}
-
-/* Data comes before comfort: of the nodes that it may go to at all, those with the newest copy that
- * it may go on from, whatever a rule would rather have. */
+/* G5: of the allowed nodes, those with the newest copy, whatever their priority. */
 static void
-prefer_newest(HaRound *round, const HaService *service, const HaConfig *config, GPtrArray *allowed,
+prefer_newest(const HaService *service, const HaConfig *config, GPtrArray *allowed,
               GHashTable *apart, GPtrArray *preferred)
 {
     g_ptr_array_set_size(preferred, 0);
@@ -342,8 +337,7 @@ prefer_newest(HaRound *round, const HaService *service, const HaConfig *config, 
         if (!g_hash_table_contains(apart, allowed->pdata[i]))
             g_ptr_array_add(preferred, allowed->pdata[i]);
     }
-    ha_copies_keep_newest(config->copies, service->node, round->world->wall_s,
-                          round_max_loss_s(service, config), preferred);
+    ha_copies_keep_newest(config->copies, ha_disks_home(config, service->node), preferred);
 }
 
 /* Not to fail back is about the priorities of nodes; the existing system also leaves such a service
@@ -403,7 +397,7 @@ choose(HaRound *round, const HaService *service, HaPreference preference, bool s
     collect_candidates(round, service->sid, shaky, allowed, preferred);
     g_autoptr(GHashTable) together = round_together(round, service->sid);
     if (service->state == HA_STATE_RECOVERY && config != NULL && config->copies != NULL)
-        prefer_newest(round, service, config, allowed, apart, preferred);
+        prefer_newest(service, config, allowed, apart, preferred);
     if (preferred->len == 0)
         return NULL;
 

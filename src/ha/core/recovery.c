@@ -132,43 +132,56 @@ no_recovery_node(HaRound *round, HaService *service)
     }
 }
 
-/* Disks of two instants look like a broken guest at best. To accept the loss is no answer to that:
- * somebody on that node has to look. */
-static bool
-is_doubtful(HaRound *round, HaService *service, const HaConfig *config, const char *node)
+static HaEvent *
+hold_event(const HaConfig *config, const char *node, HaHold hold, int loss_s)
 {
     const HaCopy *copy = g_hash_table_lookup(config->copies, node);
 
-    if (copy == NULL || copy->doubt == NULL)
+    if (hold == HA_HOLD_MAX_LOSS)
+        return ha_event_new(HA_EVENT_RECOVERY_HELD, HA_F_SID, config->sid, HA_F_NODE, node,
+                            HA_F_SECONDS, loss_s, HA_F_END);
+    return ha_event_new(hold == HA_HOLD_DOUBT ? HA_EVENT_COPY_IN_DOUBT
+                                              : HA_EVENT_COPY_NEEDS_CONSENT,
+                        HA_F_SID, config->sid, HA_F_NODE, node, HA_F_REASON,
+                        hold == HA_HOLD_DOUBT ? copy->doubt : ha_hold_text(hold), HA_F_END);
+}
+
+static bool
+may_use_copy(HaRound *round, HaService *service, const HaConfig *config, const char *node)
+{
+    int64_t loss_s = 0;
+
+    if (round->approvals >= HA_HISTORIES_MAX || round_waits_for_copy(round, service, node))
         return false;
-    if (service->loss != HA_LOSS_HELD)
-        round_emit(round, ha_event_new(HA_EVENT_COPY_IN_DOUBT, HA_F_SID, service->sid, HA_F_NODE,
-                                       node, HA_F_REASON, copy->doubt, HA_F_END));
-    service->loss = HA_LOSS_HELD;
+    HaHold hold = round_copy_hold(round, service, node, &loss_s);
+    int seconds = (int)MIN(loss_s, G_MAXINT);
+    if (hold != HA_HOLD_NONE) {
+        if (service->loss != HA_LOSS_HELD)
+            round_emit(round, hold_event(config, node, hold, seconds));
+        service->loss = HA_LOSS_HELD;
+        return false;
+    }
+    HaEventKind used =
+        ha_copies_lossless(config->copies, node) ? HA_EVENT_COPY_IN_SYNC : HA_EVENT_COPY_USED;
+    round_emit(round, ha_event_new(used, HA_F_SID, service->sid, HA_F_NODE, node, HA_F_SECONDS,
+                                   seconds, HA_F_END));
+    round->approvals++;
     return true;
 }
 
-/* What was written after the copy is lost for good: not more than its owner has agreed to. */
+/* G8: its node is healthy, so an administrator may be repairing the disks, and a lock is that of a
+ * live task. */
 static bool
-may_lose(HaRound *round, HaService *service, const HaConfig *config, const char *node)
+is_left_for_repair(HaRound *round, HaService *service, const HaConfig *config)
 {
-    bool held;
-
-    if (config == NULL || config->copies == NULL || g_strcmp0(service->node, node) == 0)
-        return true;
-    if (is_doubtful(round, service, config, node))
+    if (config->disks.fault == NULL || config->run != NULL
+        || !ha_world_online(round->world, config->node))
         return false;
-    int64_t loss_s = ha_copies_loss(config->copies, service->node, node, round->world->wall_s,
-                                    config->max_loss_s, &held);
-    held = held && service->loss != HA_LOSS_ACCEPTED;
-    bool in_sync = ha_copies_sync_version(config->copies, node) != 0;
-    HaEventKind used = in_sync ? HA_EVENT_COPY_IN_SYNC : HA_EVENT_COPY_USED;
-    if (!held || service->loss != HA_LOSS_HELD)
-        round_emit(round, ha_event_new(held ? HA_EVENT_RECOVERY_HELD : used, HA_F_SID, service->sid,
-                                       HA_F_NODE, node, HA_F_SECONDS, (int)MIN(loss_s, G_MAXINT),
-                                       HA_F_END));
-    service->loss = held ? HA_LOSS_HELD : HA_LOSS_NONE;
-    return !held;
+    if (round_request(round, service->sid) != HA_REQUEST_DISABLED)
+        return ha_config_is_locked(config);
+    service->loss = HA_LOSS_NONE;
+    service_set(round, service, HA_STATE_STOPPED, NULL, NULL, -1);
+    return true;
 }
 
 void
@@ -188,7 +201,9 @@ service_recover_to(HaRound *round, HaService *service, const char *target)
         adopt(round, service, config->node, "moved");
         return;
     }
-    if (config != NULL && !may_recover(round, service, config, &conditions))
+    if (config != NULL
+        && (is_left_for_repair(round, service, config)
+            || !may_recover(round, service, config, &conditions)))
         return;
     const char *chosen = target != NULL ? target : round_choose_anew(round, service, &cause);
     if (chosen == NULL) {
@@ -197,7 +212,9 @@ service_recover_to(HaRound *round, HaService *service, const char *target)
             no_recovery_node(round, service);
         return;
     }
-    if (!may_lose(round, service, config, chosen)) {
+    bool uses_copy = config != NULL && config->copies != NULL
+                     && g_strcmp0(ha_disks_home(config, service->node), chosen) != 0;
+    if (uses_copy && !may_use_copy(round, service, config, chosen)) {
         g_free(conditions.node);
         return;
     }
@@ -211,7 +228,7 @@ service_recover_to(HaRound *round, HaService *service, const char *target)
     if (config != NULL && config->node != NULL) {
         HaConfig *changed = round_change_config(round, service->sid);
         clear_leftover_lock(round, service, changed);
-        if (!g_str_equal(changed->node, to)) {
+        if (uses_copy || !g_str_equal(changed->node, to)) {
             HaChange *change = ha_commit_add(round->commit, HA_CHANGE_RECOVER, service->sid);
             change->from = g_strdup(changed->node);
             change->to = g_strdup(to);
@@ -220,6 +237,9 @@ service_recover_to(HaRound *round, HaService *service, const char *target)
             change->fenced = conditions.fenced;
             change->generation = conditions.generation;
             change->node = g_steal_pointer(&conditions.node);
+            if (uses_copy)
+                ha_disks_approval(changed, change);
+            g_clear_pointer(&changed->disks.fault, g_free);
             g_free(changed->node);
             changed->node = g_strdup(to);
         }

@@ -298,9 +298,12 @@ may_give_back(HaRound *round, const char *node)
             continue;
         if (service->state == HA_STATE_FENCE)
             return false;
+        const HaConfig *config = round_config(round, service->sid);
+        bool stays_down = g_hash_table_contains(round->crm->unplaced, service->sid)
+                          || service->loss == HA_LOSS_HELD
+                          || (config != NULL && config->disks.fault != NULL);
         if (service->state == HA_STATE_RECOVERY
-            && !(ha_world_online(round->world, node)
-                 && g_hash_table_contains(round->crm->unplaced, service->sid)))
+            && !(ha_world_online(round->world, node) && stays_down))
             return false;
     }
     return true;

@@ -15,6 +15,7 @@ static const HaServiceMove moves[] = {
     { HA_STATE_STOPPED,               HA_STATE_RELOCATE,              "a command moves it" },
     { HA_STATE_STOPPED,               HA_STATE_FENCE,                 "its node is lost" },
     { HA_STATE_STOPPED,               HA_STATE_FREEZE,                "its local manager restarts" },
+    { HA_STATE_STOPPED,               HA_STATE_RECOVERY,              "its disks are lost or old" },
     { HA_STATE_REQUEST_START,         HA_STATE_STARTED,               "node chosen" },
     { HA_STATE_REQUEST_START,         HA_STATE_REQUEST_START_BALANCE, "a better node chosen" },
     { HA_STATE_REQUEST_STOP,          HA_STATE_STOPPED,               "it does not run" },
@@ -208,6 +209,7 @@ service_set(HaRound *round, HaService *service, HaState state, const char *node,
     g_free(service->uid);
     service->uid = round_uid(round);
     g_hash_table_remove(round->crm->unplaced, service->sid);
+    round_end_copy_wait(round, service);
     if (state != HA_STATE_STARTED && state != HA_STATE_MIGRATE && state != HA_STATE_RELOCATE)
         g_clear_pointer(&service->own_move, ha_own_move_free);
     service_load(round, service);
@@ -265,7 +267,7 @@ step_stopped(HaRound *round, HaService *service)
         service_set(round, service, HA_STATE_FENCE, NULL, NULL, -1);
         return;
     }
-    if (request == HA_REQUEST_STARTED)
+    if (!service_leaves_faulty_disks(round, service) && request == HA_REQUEST_STARTED)
         service_set(round, service, HA_STATE_REQUEST_START, service->node, NULL, -1);
 }
 
@@ -292,8 +294,14 @@ starts_first(HaRound *round, const HaService *service)
 {
     const HaConfig *config = round_config(round, service->sid);
 
-    return !service->running && config != NULL && config->copies != NULL
-           && round_online(round, service->node) && may_start_on_its_node(round, service);
+    if (service->running || config == NULL || config->copies == NULL)
+        return false;
+    if (round_online(round, service->node))
+        return may_start_on_its_node(round, service);
+    /* G5: it was recovered on a node in maintenance. */
+    g_autoptr(GHashTable) together = round_together(round, service->sid);
+    return service->awaited && g_hash_table_size(together) == 0
+           && round_copy_access(round, service, service->node) >= HA_ACCESS_AVOIDED;
 }
 
 static void
@@ -388,6 +396,8 @@ step_moving(HaRound *round, HaService *service)
     default:
         round_emit(round, ha_event_new(HA_EVENT_MOVE_FAILED, HA_F_SID, service->sid, HA_F_RC,
                                        result->rc, HA_F_END));
+        if (service_leaves_failed_starts(round, service))
+            break;
         round_own_move_failed(round, service, result);
         service_set(round, service, next, service->node, NULL, -1);
     }
@@ -646,7 +656,7 @@ step_started(HaRound *round, HaService *service)
         service_set(round, service, HA_STATE_REQUEST_STOP, NULL, NULL, -1);
         return;
     }
-    if (started_command(round, service))
+    if (service_leaves_faulty_disks(round, service) || started_command(round, service))
         return;
     const HaResult *result = round_result(round, service);
     if (result != NULL && !started_result(round, service, result, &preference))
@@ -664,6 +674,8 @@ step_started(HaRound *round, HaService *service)
             started_move(round, service, chosen);
         return;
     }
+    if (preference == HA_PREFER_NEXT && service_leaves_failed_starts(round, service))
+        return;
     say_if_stuck(round, service, chosen == NULL && node == HA_NODE_MAINTENANCE);
     if (!waits && chosen != NULL) /* its reason is gone */
         g_clear_pointer(&service->own_move, ha_own_move_free);

@@ -109,6 +109,23 @@ put_probe(GString *out, const HaProbe *probe)
     g_string_append_c(out, '}');
 }
 
+/* Beside "copies", whose rows an older release reads by their length. */
+static void
+put_positions(GString *out, GHashTable *copies)
+{
+    g_autoptr(GPtrArray) nodes = q_sorted_keys(copies);
+
+    ha_put_name(out, "positions");
+    g_string_append_c(out, '{');
+    for (guint i = 0; i < nodes->len; i++) {
+        const HaCopy *copy = g_hash_table_lookup(copies, nodes->pdata[i]);
+        g_autofree char *text = data_position_text(copy->position);
+        ha_put_name(out, nodes->pdata[i]);
+        g_string_append_printf(out, "[\"%s\",%d,%d]", text, copy->rank, copy->current);
+    }
+    g_string_append_c(out, '}');
+}
+
 static void
 put_copies(GString *out, GHashTable *copies)
 {
@@ -180,6 +197,16 @@ write_config(const HaConfig *config)
     ha_put_int(out, "up_s", config->up_s, 0);
     put_probe(out, config->probe);
     put_copies(out, config->copies);
+    if (config->copies != NULL && (config->disks.version != 0 || config->disks.publishers != NULL))
+        put_positions(out, config->copies);
+    ha_put_int(out, "replicated", config->disks.replicated, 0);
+    ha_put_int(out, "history_version", (int64_t)config->disks.version, 0);
+    ha_put_int(out, "history_owner", config->disks.owner, HA_OWNER_NONE);
+    ha_put_int(out, "shutdown", config->disks.shutdown, 0);
+    ha_put_string(out, "disk_fault", config->disks.fault);
+    put_names(out, "publishers", config->disks.publishers);
+    put_names(out, "unreported", config->disks.unreported);
+    ha_put_string(out, "unconfirmed_sync", config->disks.unconfirmed_sync);
     ha_put_int(out, "max_loss_s", config->max_loss_s, HA_LOSS_AUTO);
     ha_put_int(out, "version", (int64_t)config->version, 0);
     put_run(out, config->run);
@@ -449,7 +476,7 @@ read_probe(JsonObject *row)
 }
 
 static GHashTable *
-read_copies(JsonObject *rows)
+read_copies(JsonObject *rows, JsonObject *positions)
 {
     GHashTable *copies = rows != NULL ? ha_copies_new() : NULL;
     g_autoptr(GList) nodes = rows != NULL ? json_object_get_members(rows) : NULL;
@@ -465,6 +492,13 @@ read_copies(JsonObject *rows)
                            count > 4 ? json_array_get_string_element(values, 4) : NULL);
         else if (count > 2)
             ha_copies_doubt(copies, node->data, json_array_get_string_element(values, 2));
+        HaCopy *copy = g_hash_table_lookup(copies, node->data);
+        values = positions != NULL ? q_json_array(positions, node->data) : NULL;
+        if (copy != NULL && values != NULL && json_array_get_length(values) >= 3) {
+            copy->position = data_position_parse(q_json_string_at(values, 0));
+            copy->rank = (int)json_array_get_int_element(values, 1);
+            copy->current = json_array_get_int_element(values, 2) != 0;
+        }
     }
     return copies;
 }
@@ -510,7 +544,17 @@ read_config(HaWorld *world, const char *sid, JsonObject *row)
     config->order = (int)q_json_int(row, "order", 0);
     config->up_s = (int)q_json_int(row, "up_s", 0);
     config->probe = read_probe(q_json_object(row, "probe"));
-    config->copies = read_copies(q_json_object(row, "copies"));
+    config->copies = read_copies(q_json_object(row, "copies"), q_json_object(row, "positions"));
+    config->disks = (HaDisks){
+        .replicated = q_json_bool(row, "replicated", false),
+        .version = (uint64_t)q_json_int(row, "history_version", 0),
+        .owner = (HaOwner)q_json_int(row, "history_owner", HA_OWNER_NONE),
+        .shutdown = q_json_bool(row, "shutdown", false),
+        .fault = get_string(row, "disk_fault"),
+        .publishers = read_names(q_json_array(row, "publishers")),
+        .unreported = read_names(q_json_array(row, "unreported")),
+        .unconfirmed_sync = get_string(row, "unconfirmed_sync"),
+    };
     config->max_loss_s = q_json_int(row, "max_loss_s", HA_LOSS_AUTO);
     config->version = (uint64_t)q_json_int(row, "version", 0);
     config->run = read_run(q_json_object(row, "run"));

@@ -120,6 +120,7 @@ apply(HaWorld *world, const HaChange *change)
     switch (change->kind) {
     case HA_CHANGE_RECOVER:
         replace(&config->node, change->to);
+        g_clear_pointer(&config->disks.fault, g_free);
         g_clear_pointer(&config->run, ha_run_free);
         break;
     case HA_CHANGE_SET_REQUEST:
@@ -284,6 +285,9 @@ carry_out(HaTrial *trial)
             replace(&config->node, service->target);
             g_clear_pointer(&config->run, ha_run_free); /* it named the old node */
         }
+        if (service->state == HA_STATE_REQUEST_STOP && config != NULL
+            && config->disks.fault != NULL)
+            g_clear_pointer(&config->run, ha_run_free);
         if (service->state == HA_STATE_STARTED && config != NULL && config->copies != NULL)
             note_start(trial, service);
         ha_lrm_status_set(lrm, service->uid, service->sid, service->state, HA_RC_OK, NULL);
@@ -393,6 +397,7 @@ take_office(HaTrial *trial)
         crm_free(trial->crm);
         trial->env.node = node;
         trial->crm = crm_new(&trial->env);
+        trial->crm->predicts = true;
     }
     return true;
 }

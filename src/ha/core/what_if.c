@@ -114,12 +114,17 @@ tell_nodes(WhatIf *what)
 /* ------------------------------------------------------------------ moves */
 
 static void
-put_sync(JsonObject *row, GHashTable *copies, const char *node)
+put_copy(JsonObject *row, GHashTable *copies, const char *node, int64_t now_s)
 {
     const HaCopy *copy = copies != NULL ? g_hash_table_lookup(copies, node) : NULL;
 
-    if (copy != NULL && (copy->sync_version != 0 || copy->out_of_sync != NULL))
-        json_object_set_int_member(row, "in-sync", ha_copies_sync_version(copies, node) != 0);
+    if (copy == NULL)
+        return;
+    bool lossless = ha_copies_lossless(copies, node);
+    json_object_set_string_member(row, "replica", node);
+    json_object_set_int_member(row, "loss", lossless ? 0 : MAX(now_s - copy->time_s, 1));
+    if (copy->sync_version != 0 || copy->out_of_sync != NULL)
+        json_object_set_int_member(row, "in-sync", lossless);
 }
 
 static JsonArray *
@@ -141,7 +146,7 @@ moves_json(const WhatIf *what, GPtrArray *moves)
         if (warning != NULL)
             json_object_set_string_member(row, "warning", warning);
         if (config != NULL && g_str_equal(move->action, "recover"))
-            put_sync(row, config->copies, move->to);
+            put_copy(row, config->copies, move->to, ha_trial_world(what->trial)->wall_s);
         json_array_add_object_element(rows, row);
     }
     return rows;
@@ -212,6 +217,21 @@ stuck_row(WhatIf *what, HaView **view, const HaService *service)
     return row;
 }
 
+/* The copy that accept-loss would use. */
+static void
+put_held_copy(JsonObject *row, HaRound *round, const HaService *service)
+{
+    GHashTable *copies = round_config(round, service->sid)->copies;
+    const char *node = copies != NULL ? round_choose(round, service, HA_PREFER_BEST) : NULL;
+
+    if (node == NULL)
+        return;
+    put_copy(row, copies, node, round->world->wall_s);
+    HaHold hold = round_copy_hold(round, service, node, NULL);
+    if (hold == HA_HOLD_SHUTDOWN || hold == HA_HOLD_IN_SYNC)
+        json_object_set_string_member(row, "why", ha_hold_text(hold));
+}
+
 static void
 tell_unplaced(WhatIf *what)
 {
@@ -227,6 +247,8 @@ tell_unplaced(WhatIf *what)
         JsonObject *row = stuck_row(what, &view, service);
         json_object_set_string_member(
             row, "why", why_unplaced(what, service, ha_world_config(world, service->sid)));
+        if (service->loss == HA_LOSS_HELD && world->quorate)
+            put_held_copy(row, ha_view_round(view), service);
         json_array_add_object_element(rows, row);
     }
     json_object_set_array_member(what->answer, "unplaced", rows);

@@ -20,6 +20,7 @@ typedef struct {
  *   pending     [{sid, from, to, action}]: moves that come anyway
  *   moves       [{sid, from, to, action}]: "recover", "migrate", "relocate", "start"
  *   unplaced    [{sid, node, why, nodes: [{node, verdict, text}]}]: do not run afterwards
+ *               A recovery from a replica, also a held one, has replica (its node) and loss (s)
  *   staying     [{sid, node, nodes}]: cannot leave a node for its maintenance, if that is asked
  *   rules       [{rule, text}]: rules that would not be in force, and why
  *   nodes       [{node, state, services, services_after, memory, memory_after, max_memory,

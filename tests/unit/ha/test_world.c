@@ -287,6 +287,25 @@ update_text(Bench *bench, const HaCommit *commit, GError **error)
     return q_json_object_text(arguments, Q_JSON_COMPACT);
 }
 
+/* G6: the approval is part of the recovery's update, also without a move or a history. */
+static void
+test_approval(Bench *bench, gconstpointer data)
+{
+    g_autoptr(HaCommit) commit = ha_commit_new(NULL, (HaGeneration){ 0, 0 });
+    HaChange *change = ha_commit_add(commit, HA_CHANGE_RECOVER, "vm:100");
+    g_autoptr(GError) error = NULL;
+
+    change->from = g_strdup("n1");
+    change->to = g_strdup("n1");
+    change->approves = true;
+    g_autofree char *text = update_text(bench, commit, NULL);
+    g_assert_nonnull(strstr(text, "{\"path\":\"ha/branches/100\",\"version\":"));
+    g_assert_nonnull(strstr(text, "approved-node"));
+    change->history_version = 3;
+    g_assert_null(update_text(bench, commit, &error));
+    g_assert_error(error, Q_ERROR, Q_ERROR_CONFLICT);
+}
+
 /* S44: all conditions of a recovery stand in the one update. */
 static void
 test_recovery(Bench *bench, gconstpointer data)
@@ -448,6 +467,7 @@ main(int argc, char **argv)
     ADD("snapshot", test_world);
     ADD("parsed-in-slices", test_parsed_in_slices);
     ADD("recovery", test_recovery);
+    ADD("approval", test_approval);
     ADD("leftover-lock", test_leftover_lock);
     ADD("stale", test_stale_is_refused);
     ADD("several", test_several_in_one_file);

@@ -19,13 +19,23 @@ interface Move {
     warning?: string;
     /** of a recovery from a synchronous replica */
     'in-sync'?: number;
+    /** of a recovery from any replica: its node, and the seconds of writes that it may lack */
+    replica?: string;
+    loss?: number;
 }
 export interface Plan {
     quorate: number | boolean;
     settled: number | boolean;
     pending: Move[];
     moves: Move[];
-    unplaced: { sid: string; node: string; why: string; nodes: { node: string; verdict: string; text: string }[] }[];
+    unplaced: {
+        sid: string;
+        node: string;
+        why: string;
+        replica?: string;
+        loss?: number;
+        nodes: { node: string; verdict: string; text: string }[];
+    }[];
     /** of nodes that go into maintenance: who cannot leave */
     staying?: { sid: string; node: string }[];
     rules: { rule: string; text: string }[];
@@ -59,6 +69,11 @@ function SyncNote({ inSync }: { inSync: number | undefined }) {
             )}
         </small>
     );
+}
+
+function LossNote({ node, seconds }: { node: string | undefined; seconds: number | undefined }) {
+    if (!node || !seconds) return null;
+    return <small>{t('The replica on {node} lacks at most {seconds} s of writes.', { node, seconds })}</small>;
 }
 
 const LISTED = 12;
@@ -174,6 +189,8 @@ function Result({ plan: whole, command }: { plan: Plan; command: string }) {
             action: 'error',
             text: said(one.why),
             'in-sync': undefined,
+            replica: one.replica,
+            loss: one.loss,
             more: plan.quorate ? one.nodes : [],
         })),
         ...plan.moves.map((move) => ({
@@ -213,7 +230,8 @@ function Result({ plan: whole, command }: { plan: Plan; command: string }) {
                             cell: (row) => (
                                 <>
                                     {row.text}
-                                    <SyncNote inSync={row['in-sync']} />
+                                    <SyncNote inSync={row.loss === 0 ? 1 : row['in-sync']} />
+                                    <LossNote node={row.replica} seconds={row.loss} />
                                     <First of={byText(row.more)} n={EXPLAINED}>
                                         {({ nodes, text }) => (
                                             <small key={nodes}>

@@ -187,6 +187,8 @@ export const deAdmin: Record<string, string> = {
     '{n} replication jobs are not in sync: a failover would lose writes':
         '{n} Replikationen sind nicht synchron: Bei einem Failover gingen Daten verloren',
     'Its replica is in sync: no write is lost.': 'Ihr Replikat ist synchron: Nichts geht verloren.',
+    'The replica on {node} lacks at most {seconds} s of writes.':
+        'Dem Replikat auf {node} fehlen höchstens die Schreibvorgänge von {seconds} s.',
     'Its replica is not in sync: recent writes are lost.':
         'Ihr Replikat ist nicht synchron: Die letzten Schreibvorgänge gehen verloren.',
     'none: its replica was in sync': 'keine: Ihr Replikat war synchron',

@@ -68,6 +68,21 @@ export const deManager: Sayings = {
     'its synchronous replica on %s is not in sync: %t': 'sein synchrones Replikat auf %1 ist nicht synchron: %2',
     'it was recovered from its replica on %s, which was in sync: no write is lost':
         'er wurde vom synchronen Replikat auf %1 gestartet: Nichts ist verloren',
+    'a recovery would use the replica on %s, and lose no write':
+        'eine Wiederherstellung würde das Replikat auf %1 verwenden und nichts verlieren',
+    'a recovery would use the replica on %s, and lose at most %s s of writes':
+        'eine Wiederherstellung würde das Replikat auf %1 verwenden und höchstens %2 s verlieren',
+    'it cannot use its disks on %s: %t': 'seine Platten auf %1 sind nicht verwendbar: %2',
+    'that needs your confirmation: %t': 'das braucht Ihre Bestätigung: %1',
+    '%s, which may have newer disks, for %s s at most': '%1, wo neuere Platten liegen können, höchstens %2 s lang',
+    'a newer copy of its disks, or your confirmation that the writes after the newest replica are lost: ha-manager accept-loss %s':
+        'eine neuere Kopie seiner Platten oder Ihre Bestätigung des Verlusts: ha-manager accept-loss %1',
+    'the replica may be inconsistent': 'das Replikat ist möglicherweise inkonsistent',
+    'the VM was stopped for a shutdown, and the replica lacks its last writes':
+        'die VM wurde mit ihrem Knoten heruntergefahren, und dem Replikat fehlen ihre letzten Schreibvorgänge',
+    'a replica is in sync on an online node that cannot start the VM':
+        'ein synchrones Replikat liegt auf einem erreichbaren Knoten, der die VM nicht starten kann',
+    'the replica is older than max-loss allows': 'das Replikat ist älter, als max-loss erlaubt',
     ', and may be inconsistent: %t': ' und möglicherweise inkonsistent: %1',
     'it is not running on %s, and starts on a node that can run it':
         'er läuft nicht auf %1 und soll starten, wo er kann',

@@ -1,0 +1,227 @@
+#include "ha/core/disks.h"
+#include "base/sorted.h"
+
+/* ------------------------------------------------------------------ ranking */
+
+static bool
+has_position(const HaCopy *copy)
+{
+    return copy->position.branch != 0;
+}
+
+/* A copy of an older release has no position. It gets the highest rank of the copies that were
+ * captured no later, and its time then decides. */
+static void
+rank_copies(HaCopy **copies, const DataHistory *history, bool complete)
+{
+    for (guint i = 0; copies[i] != NULL; i++) {
+        copies[i]->current = complete && data_is_current(history, copies[i]->position);
+        copies[i]->rank = 0;
+        for (guint k = 0; has_position(copies[i]) && copies[k] != NULL; k++) {
+            bool outranked = data_rank(history, copies[i]->position, copies[k]->position) < 0;
+
+            copies[i]->rank += !outranked;
+            /* A restored image of the VM's own disks looks current by itself. */
+            copies[i]->current = copies[i]->current && !outranked;
+        }
+    }
+    for (guint i = 0; copies[i] != NULL; i++) {
+        for (guint k = 0; !has_position(copies[i]) && copies[k] != NULL; k++) {
+            if (copies[k]->time_s <= copies[i]->time_s) {
+                copies[i]->rank = MAX(copies[i]->rank, copies[k]->rank);
+            }
+        }
+    }
+}
+
+void
+ha_disks_apply(HaConfig *config, const DataHistory *history, uint64_t version, const char *fault)
+{
+    HaDisks *disks = &config->disks;
+
+    disks->version = version;
+    disks->shutdown = history->shutdown;
+    disks->owner = history->owner == NULL                         ? HA_OWNER_NONE
+                   : g_strcmp0(history->owner, config->node) == 0 ? HA_OWNER_HOME
+                                                                  : HA_OWNER_OTHER;
+    if (fault != NULL) {
+        g_free(disks->fault);
+        disks->fault = g_strdup(fault);
+    }
+    if (config->copies != NULL) {
+        g_autofree HaCopy **copies = q_sorted_values(config->copies);
+
+        rank_copies(copies, history, disks->owner == HA_OWNER_HOME || fault != NULL);
+    }
+}
+
+/* ------------------------------------------------------------------ the choice */
+
+const char *
+ha_disks_home(const HaConfig *config, const char *node)
+{
+    return config->disks.fault == NULL && g_strcmp0(config->node, node) == 0 ? node : NULL;
+}
+
+static HaAccess
+access_of(const HaDisksQuery *query, const char *node)
+{
+    return node != NULL ? query->access(node, query->data) : HA_ACCESS_OFFLINE;
+}
+
+static bool
+loses_nothing(const HaDisksQuery *query, const char *node)
+{
+    return g_strcmp0(node, query->home) == 0 || ha_copies_lossless(query->config->copies, node);
+}
+
+const char *
+ha_disks_choose(const HaDisksQuery *query)
+{
+    GHashTable *copies = query->config->copies;
+    g_autoptr(GPtrArray) nodes = q_sorted_keys(copies);
+    HaAccess best_access = HA_ACCESS_OFFLINE;
+    const char *best = NULL;
+
+    if (access_of(query, query->home) >= HA_ACCESS_AVOIDED) {
+        return query->home;
+    }
+    for (guint i = 0; i < nodes->len; i++) {
+        HaAccess access = access_of(query, nodes->pdata[i]);
+        int order = best != NULL ? ha_copies_compare(copies, NULL, nodes->pdata[i], best) : 1;
+
+        if (access >= HA_ACCESS_AVOIDED && (order > 0 || (order == 0 && access > best_access))) {
+            best = nodes->pdata[i];
+            best_access = access;
+        }
+    }
+    return best;
+}
+
+const char *
+ha_disks_awaited(const HaDisksQuery *query, const char *node)
+{
+    const HaConfig *config = query->config;
+    g_autoptr(GPtrArray) nodes = q_sorted_keys(config->copies);
+
+    if (loses_nothing(query, node)) {
+        return NULL;
+    }
+    if (access_of(query, query->home) == HA_ACCESS_SOON) {
+        return query->home;
+    }
+    /* Missing disks may be on a file system that is mounted late. After a move by hand, the node
+     * has yet to judge them. */
+    if (query->home == NULL && access_of(query, config->node) != HA_ACCESS_OFFLINE
+        && !g_hash_table_contains(config->copies, config->node)) {
+        return config->node;
+    }
+    for (char **other = config->disks.unreported; other != NULL && *other != NULL; other++) {
+        if (access_of(query, *other) != HA_ACCESS_OFFLINE) {
+            return *other;
+        }
+    }
+    for (guint i = 0; i < nodes->len; i++) {
+        if (ha_copies_compare(config->copies, NULL, nodes->pdata[i], node) > 0
+            && access_of(query, nodes->pdata[i]) == HA_ACCESS_SOON) {
+            return nodes->pdata[i];
+        }
+    }
+    return NULL;
+}
+
+/* ------------------------------------------------------------------ holds */
+
+static bool
+has_online_sync_replica(const HaDisksQuery *query)
+{
+    g_autoptr(GPtrArray) nodes = q_sorted_keys(query->config->copies);
+
+    for (guint i = 0; i < nodes->len; i++) {
+        if (ha_copies_sync_version(query->config->copies, nodes->pdata[i]) != 0
+            && access_of(query, nodes->pdata[i]) != HA_ACCESS_OFFLINE) {
+            return true;
+        }
+    }
+    return access_of(query, query->config->disks.unconfirmed_sync) != HA_ACCESS_OFFLINE;
+}
+
+/* A node of an older release starts the VM without clearing the flag. */
+static bool
+was_shut_down(const HaConfig *config)
+{
+    bool ran_since = config->disks.owner == HA_OWNER_OTHER && config->run != NULL
+                     && g_strcmp0(config->run->node, config->node) == 0;
+
+    return config->disks.shutdown && !ran_since;
+}
+
+HaHold
+ha_disks_hold(const HaDisksQuery *query, const char *node, int64_t *loss_s)
+{
+    const HaConfig *config = query->config;
+    const HaCopy *copy = g_hash_table_lookup(config->copies, node);
+    bool too_old = false;
+    int64_t age_s = ha_copies_loss(config->copies, query->home, node, query->now_s,
+                                   config->max_loss_s, &too_old);
+
+    if (loss_s != NULL) {
+        *loss_s = age_s;
+    }
+    if (copy == NULL || loses_nothing(query, node)) {
+        return HA_HOLD_NONE;
+    }
+    if (copy->doubt != NULL) {
+        return HA_HOLD_DOUBT;
+    }
+    if (query->accepted) {
+        return HA_HOLD_NONE;
+    }
+    if (was_shut_down(config)) {
+        return HA_HOLD_SHUTDOWN;
+    }
+    if (has_online_sync_replica(query)) {
+        return HA_HOLD_IN_SYNC;
+    }
+    return too_old ? HA_HOLD_MAX_LOSS : HA_HOLD_NONE;
+}
+
+const char *
+ha_hold_text(HaHold hold)
+{
+    static const char *const texts[] = {
+        [HA_HOLD_DOUBT] = "the replica may be inconsistent",
+        [HA_HOLD_SHUTDOWN] =
+            "the VM was stopped for a shutdown, and the replica lacks its last writes",
+        [HA_HOLD_IN_SYNC] = "a replica is in sync on an online node that cannot start the VM",
+        [HA_HOLD_MAX_LOSS] = "the replica is older than max-loss allows",
+    };
+
+    return texts[hold];
+}
+
+/* ------------------------------------------------------------------ updates of the history */
+
+void
+ha_disks_approval(const HaConfig *config, HaChange *change)
+{
+    const HaCopy *copy = g_hash_table_lookup(config->copies, change->to);
+
+    change->approves = true;
+    change->position = copy->position;
+    change->considered = g_strdupv(config->disks.publishers);
+    change->history_version = config->disks.version;
+}
+
+void
+ha_disks_record(DataHistory *history, const HaChange *change)
+{
+    if (change->kind == HA_CHANGE_SHUTDOWN) {
+        history->shutdown = change->count != 0;
+        return;
+    }
+    data_history_approve(history, change->to, change->position,
+                         (const char *const *)change->considered);
+    /* The target may run an older release, which would never clear it. */
+    history->shutdown = history->shutdown && change->position.branch != 0;
+}

@@ -1,0 +1,245 @@
+#include "ha/core/group_plan.h"
+
+/* Applies the rules of disks.h to the nodes and services of a round. */
+
+typedef struct {
+    HaDisksQuery query;
+    HaRound *round;
+    const HaService *service;
+} Choice;
+
+static bool
+rules_allow(HaRound *round, const HaService *service, const char *node)
+{
+    const HaGroup *group = ha_affinity_group(round->crm->affinity, service->sid);
+    GPtrArray *apart = group != NULL ? ha_affinity_apart(round->crm->affinity, service->sid) : NULL;
+    g_autoptr(GHashTable) taken = round_apart(round, service->sid);
+
+    /* round_apart() leaves out nodes in maintenance. */
+    for (guint i = 0; apart != NULL && !round_online(round, node) && i < apart->len; i++) {
+        const HaService *other = ha_status_service(round->status, apart->pdata[i]);
+
+        if (other != NULL && g_strcmp0(other->node, node) == 0 && other->state != HA_STATE_STOPPED
+            && other->state != HA_STATE_RECOVERY) {
+            return false;
+        }
+    }
+    return ha_group_priority(group, node) != HA_FORBIDDEN && !g_hash_table_contains(taken, node);
+}
+
+HaAccess
+round_copy_access(HaRound *round, const HaService *service, const char *node)
+{
+    const HaNode *info = ha_world_node(round->world, node);
+    HaNodeState state = round_node(round, node);
+
+    if (info == NULL || !info->online || state == HA_NODE_UNKNOWN) {
+        return info != NULL && info->restarting ? HA_ACCESS_SOON : HA_ACCESS_OFFLINE;
+    }
+    if (!rules_allow(round, service, node) || round_power_lied(round, node)
+        || !ha_config_fits(round_config(round, service->sid), node)
+        || (info->cannot_write != NULL && g_strcmp0(service->node, node) != 0)) {
+        return HA_ACCESS_BLOCKED;
+    }
+    if (state == HA_NODE_FENCE || round_refusal(round, node) != NULL
+        || round_power_pending(round, node) || ha_world_goes_down(round->world, node)) {
+        return HA_ACCESS_SOON;
+    }
+    return state == HA_NODE_MAINTENANCE || round_is_shaky(round, node) ? HA_ACCESS_AVOIDED
+                                                                       : HA_ACCESS_READY;
+}
+
+static HaAccess
+access_of(const char *node, gconstpointer data)
+{
+    const Choice *choice = data;
+
+    return round_copy_access(choice->round, choice->service, node);
+}
+
+/* Returns: -1 if @service has not waited for a copy */
+static int64_t
+waited_s(const HaRound *round, const HaService *service)
+{
+    GHashTable *waits = round->crm->copy_waits;
+    const int64_t *since_ms = waits != NULL ? g_hash_table_lookup(waits, service->sid) : NULL;
+
+    return since_ms != NULL ? MIN((round->now_ms - *since_ms) / 1000, HA_COPY_WAIT_S) : -1;
+}
+
+/* The VM writes nothing during the wait, so that does not count towards max-loss. */
+static void
+choice_init(Choice *choice, HaRound *round, const HaService *service)
+{
+    const HaConfig *config = round_config(round, service->sid);
+
+    choice->round = round;
+    choice->service = service;
+    choice->query = (HaDisksQuery){
+        .config = config,
+        .home = ha_disks_home(config, service->node),
+        .now_s = round->world->wall_s - MAX(waited_s(round, service), 0),
+        .accepted = service->loss == HA_LOSS_ACCEPTED,
+        .access = access_of,
+        .data = choice,
+    };
+}
+
+/* ------------------------------------------------------------------ in state recovery */
+
+HaHold
+round_copy_hold(HaRound *round, const HaService *service, const char *node, int64_t *loss_s)
+{
+    Choice choice;
+
+    choice_init(&choice, round, service);
+    return ha_disks_hold(&choice.query, node, loss_s);
+}
+
+const char *
+round_newer_copy(HaRound *round, const HaService *service, const char *placed)
+{
+    Choice choice;
+
+    choice_init(&choice, round, service);
+    const HaDisksQuery *query = &choice.query;
+    const char *newest = ha_disks_choose(query);
+    if (newest == NULL) {
+        return NULL;
+    }
+    if (placed != NULL) {
+        return ha_copies_compare(query->config->copies, query->home, newest, placed) > 0 ? newest
+                                                                                         : NULL;
+    }
+    /* Placement knows no node in maintenance, and a plan no copy that needs consent. */
+    bool unseen =
+        !round_online(round, newest) || ha_disks_hold(query, newest, NULL) != HA_HOLD_NONE;
+    return unseen && !group_plan_waits(round, service) ? newest : NULL;
+}
+
+const char *
+round_awaited_copy(HaRound *round, const HaService *service, const char *node)
+{
+    Choice choice;
+
+    choice_init(&choice, round, service);
+    return ha_disks_awaited(&choice.query, node);
+}
+
+void
+round_end_copy_wait(HaRound *round, const HaService *service)
+{
+    if (round->crm->copy_waits != NULL) {
+        g_hash_table_remove(round->crm->copy_waits, service->sid);
+    }
+}
+
+bool
+round_waits_for_copy(HaRound *round, const HaService *service, const char *node)
+{
+    Crm *crm = round->crm;
+    const char *awaited = crm->predicts ? NULL : round_awaited_copy(round, service, node);
+
+    if (awaited == NULL) {
+        if (service->loss == HA_LOSS_HELD) { /* a node that returns later gets a wait of its own */
+            round_end_copy_wait(round, service);
+        }
+        return false;
+    }
+    if (crm->copy_waits == NULL) {
+        crm->copy_waits = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
+    }
+    if (waited_s(round, service) < 0) {
+        g_hash_table_insert(crm->copy_waits, g_strdup(service->sid),
+                            g_memdup2(&round->now_ms, sizeof round->now_ms));
+        round_report(round, service->sid,
+                     "waiting up to %d s for %s, which may have newer disks than %s",
+                     HA_COPY_WAIT_S, awaited, node);
+    }
+    return waited_s(round, service) < HA_COPY_WAIT_S;
+}
+
+/* ------------------------------------------------------------------ on a healthy node (G8) */
+
+/* (nullable): its configuration, if it has local disks on its node that no task is working on */
+static const HaConfig *
+idle_config(HaRound *round, const HaService *service)
+{
+    const HaConfig *config = round_config(round, service->sid);
+
+    return config != NULL && config->copies != NULL && !ha_config_is_locked(config)
+                   && g_strcmp0(config->node, service->node) == 0
+                   && ha_world_online(round->world, service->node)
+               ? config
+               : NULL;
+}
+
+bool
+service_leaves_faulty_disks(HaRound *round, HaService *service)
+{
+    const HaConfig *config = idle_config(round, service);
+    Choice choice;
+
+    if (config == NULL || config->disks.fault == NULL) {
+        return false;
+    }
+    choice_init(&choice, round, service);
+    const char *newest = ha_disks_choose(&choice.query);
+    bool has_newer =
+        newest != NULL && ha_copies_compare(config->copies, NULL, newest, service->node) > 0;
+    if (config->run != NULL && g_str_equal(config->run->node, service->node)) {
+        if (!service->running || !ha_config_leaves(config, service->node) || !has_newer
+            || ha_disks_hold(&choice.query, newest, NULL) != HA_HOLD_NONE) {
+            return false;
+        }
+        round_report(round, service->sid, "stopping it on %s, to recover it from a replica: %s",
+                     service->node, config->disks.fault);
+        service_set(round, service, HA_STATE_REQUEST_STOP, NULL, NULL, 0);
+        return true;
+    }
+    if (round_request(round, service->sid) != HA_REQUEST_STARTED && !has_newer) {
+        return false;
+    }
+    round_report(round, service->sid, "cannot use its disks on %s: %s", service->node,
+                 config->disks.fault);
+    service_set(round, service, HA_STATE_RECOVERY, NULL, NULL, -1);
+    return true;
+}
+
+static bool
+has_failed_on(const HaService *service, const char *node)
+{
+    return service->failed_nodes != NULL
+           && g_ptr_array_find_with_equal_func(service->failed_nodes, node, g_str_equal, NULL);
+}
+
+static HaAccess
+access_unless_failed(const char *node, gconstpointer data)
+{
+    return has_failed_on(((const Choice *)data)->service, node) ? HA_ACCESS_BLOCKED
+                                                                : access_of(node, data);
+}
+
+bool
+service_leaves_failed_starts(HaRound *round, HaService *service)
+{
+    const HaConfig *config = idle_config(round, service);
+    Choice choice;
+
+    if (config == NULL || config->run != NULL || config->lock != NULL
+        || !has_failed_on(service, service->node)) {
+        return false;
+    }
+    choice_init(&choice, round, service);
+    choice.query.access = access_unless_failed;
+    const char *node = ha_disks_choose(&choice.query);
+    if (node == NULL || !ha_copies_lossless(config->copies, node)) {
+        return false;
+    }
+    round_report(round, service->sid,
+                 "can neither start on %s nor migrate: using its replica on %s", service->node,
+                 node);
+    service_set(round, service, HA_STATE_RECOVERY, NULL, NULL, -1);
+    service_recover_to(round, service, node);
+    return true;
+}
