@@ -17,6 +17,7 @@
 #include "guest/memory_stream.h"
 #include "guest/onboot.h"
 #include "replication/receive.h"
+#include "replication/shutdown.h"
 #include "sys/service.h"
 #include "sys/version.h"
 #include "task/worker.h"
@@ -232,7 +233,10 @@ run_guests(char **argv)
         printf("the host is not shutting down: its VMs keep running\n");
         return 0;
     }
-    return guest_end_with_host() ? 0 : 1;
+    replication_shutdown_mark();
+    bool stopped = guest_end_with_host();
+    replication_shutdown_flush();
+    return stopped ? 0 : 1;
 }
 
 /* What quorate-apid starts for a stream from another node. */

@@ -18,6 +18,7 @@ typedef struct {
     bool verbose;
     bool mail;
     bool session;
+    bool unlimited;
 } RunArgs;
 
 static const ApiParam run_params[] = {
@@ -28,6 +29,8 @@ static const ApiParam run_params[] = {
               .doc = "Send a notification for each job that fails; not with a single job."),
     API_PARAM(RunArgs, session, API_BOOLEAN, .optional = true, .def = "0",
               .doc = "For the scheduler: keep a synchronous job in sync, until it leaves sync."),
+    API_PARAM(RunArgs, unlimited, API_BOOLEAN, .optional = true, .def = "0",
+              .doc = "Ignore the rate limit of the given job, if this process runs it."),
     { 0 },
 };
 
@@ -81,6 +84,9 @@ run_one(ApiCall *call, CfsClient *cfs, const RunArgs *args, GError **error)
 
     if (jobs == NULL) {
         return false;
+    }
+    if (args->unlimited && job != NULL) {
+        job->rate_mb_s = 0;
     }
     if (args->session && id != NULL) {
         return run_session(call, cfs, job, vmid, error);
