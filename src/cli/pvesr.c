@@ -71,6 +71,14 @@ tell_diverged(const CliCall *call)
     }
 }
 
+static const char *
+idle_text(JsonObject *row)
+{
+    bool is_ok = strcmp(q_json_string(row, "state", "ok"), "ok") == 0;
+
+    return q_json_string(row, "replica-problem", is_ok ? "OK" : "waiting for the first run");
+}
+
 static char *
 state_text(JsonObject *row)
 {
@@ -80,7 +88,7 @@ state_text(JsonObject *row)
     if (reason == NULL) {
         return g_strdup(q_json_bool(row, "in-sync", false) ? "OK, in sync"
                         : running                          ? "SYNCING"
-                                                           : q_json_string(row, "error", "OK"));
+                                  : q_json_string(row, "error", idle_text(row)));
     }
     g_autofree char *since = time_text(q_json_int(row, "sync-since", 0));
     const char *detail = q_json_string(row, running ? "progress" : "error", NULL);
@@ -122,6 +130,44 @@ show_status(const CliCall *call, JsonNode *answer)
                fails, state);
     }
     tell_diverged(call);
+    return 0;
+}
+
+static char *
+age_text(int64_t age_s)
+{
+    if (age_s < 0) {
+        return g_strdup("-");
+    }
+    return g_strdup_printf("%" G_GINT64_FORMAT ":%02d:%02d", age_s / 3600, (int)(age_s / 60 % 60),
+                           (int)(age_s % 60));
+}
+
+static int
+show_copies(const CliCall *call, JsonNode *answer)
+{
+    static const char form[] = "%-16s %-26s %10s %10s %s\n";
+    JsonArray *rows = json_node_get_array(answer);
+
+    if (call->header) {
+        printf(form, "Node", "Copy", "Age", "Size", "State");
+    }
+    for (guint i = 0; i < json_array_get_length(rows); i++) {
+        JsonObject *row = json_array_get_object_element(rows, i);
+        g_autofree char *age = age_text(q_json_int(row, "age", -1));
+        g_autofree char *size = q_size_text((uint64_t)q_json_int(row, "size", 0));
+        g_autofree char *seen = time_text(q_json_int(row, "last-seen", 0));
+        g_autoptr(GString) state = g_string_new(q_json_string(row, "state", ""));
+
+        if (json_object_has_member(row, "problem")) {
+            g_string_append_printf(state, ": %s", q_json_string(row, "problem", ""));
+        }
+        if (!q_json_bool(row, "online", false)) {
+            g_string_append_printf(state, " (offline, last seen %s)", seen);
+        }
+        printf(form, q_json_string(row, "node", ""),
+               q_json_string(row, "name", q_json_string(row, "kind", "")), age, size, state->str);
+    }
     return 0;
 }
 
@@ -168,6 +214,7 @@ static const CliCommand commands[] = {
     { "schedule-now",     &api_replication_schedule_now, CLI_WORDS("id"),           CLI_ON_THIS_NODE, .show = cli_show_nothing },
     { "run",              &api_replication_run,          CLI_WORDS("id") },
     { "log",              &api_replication_log,          CLI_WORDS("id"),           CLI_ON_THIS_NODE, .show = show_log },
+    { "copies",           &api_replication_copies,       CLI_WORDS("vmid"),         .show = show_copies },
     { "accept-copy",      &api_replication_accept_copy,  CLI_WORDS("vmid") },
     { "diverged list",    &api_replication_diverged },
     { "diverged export",  &api_replication_diverged_export,  CLI_WORDS("name", "directory") },

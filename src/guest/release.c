@@ -295,8 +295,8 @@ invalidate_replicas(const VolumeRelease *release, const char *volid, GError **er
     g_autofree char *path =
         storage != NULL ? storage_path(release->set, volid, NULL, &owner, &content, error) : NULL;
 
-    if (path == NULL || release->cfs == NULL || storage_is_shared(storage)
-        || g_strcmp0(content, "images") != 0) {
+    if (path == NULL || release->cfs == NULL || release->keeps_replicas
+        || storage_is_shared(storage) || g_strcmp0(content, "images") != 0) {
         return path != NULL;
     }
     g_autofree char *config = guest_file_path(cfs_client_node(release->cfs), owner);

@@ -345,12 +345,18 @@ check_replication(Doctor *doctor)
 
     for (guint i = 0; jobs != NULL && i < jobs->len; i++) {
         const MonitorJob *job = jobs->pdata[i];
+        JsonObject *row = NULL;
 
         if (job->fail_count > 0) {
-            JsonObject *row = add_finding(
-                doctor, FAULT, "replication", "'pvesr status' on the VM's node shows the error.",
-                "Replication job %s to node '%s' fails", job->id, job->target);
-
+            row = add_finding(doctor, FAULT, "replication",
+                              "'pvesr status' on the VM's node shows the error.",
+                              "Replication job %s to node '%s' fails", job->id, job->target);
+        } else if (job->enabled && job->problem != NULL) {
+            row = add_finding(
+                doctor, WARNING, "replication", "'pvesr copies VMID' lists the VM's other copies.",
+                "Replication job %s has no usable replica: %s", job->id, job->problem);
+        }
+        if (row != NULL) {
             set_node(row, job->source);
             json_object_set_int_member(row, "vmid", job->vmid);
         }

@@ -7,6 +7,7 @@
 #include "notify/store.h"
 #include "replication/core/plan.h"
 #include "replication/files.h"
+#include "replication/job_status.h"
 #include "replication/schedule.h"
 #include "replication/status.h"
 #include "replication/sync_record.h"
@@ -147,6 +148,7 @@ job_free(gpointer data)
     g_free(job->id);
     g_free(job->target);
     g_free(job->sync_reason);
+    g_free(job->problem);
     g_free(job->source);
     g_free(job);
 }
@@ -262,21 +264,28 @@ set_max_loss(const MonitorCluster *cluster, GPtrArray *jobs, const GPtrArray *co
     return text != NULL;
 }
 
-static void
-take_sync(const MonitorCluster *cluster, GPtrArray *jobs, const GPtrArray *configured)
+static bool
+take_health(const MonitorCluster *cluster, GPtrArray *jobs, const GPtrArray *configured,
+            GError **error)
 {
-    for (guint i = 0; i < jobs->len; i++) {
+    g_autoptr(JobStatusReader) reader = job_status_reader_new(cluster->cfs, error);
+
+    for (guint i = 0; reader != NULL && i < jobs->len; i++) {
         MonitorJob *job = jobs->pdata[i];
+        const ReplicationJob *settings = configured->pdata[i];
+        ReplicationState state = { .last_sync_s = job->last_sync_s,
+                                   .duration_s = (double)job->duration_ms / 1000 };
+        g_autoptr(JsonObject) row = json_object_new();
 
-        job->sync = sync_job_is_active(configured->pdata[i]);
-        if (job->sync) {
-            g_autoptr(SyncRecord) record = sync_job_status(cluster->cfs, configured->pdata[i]);
-
-            job->in_sync = record->in_sync;
-            job->sync_reason = g_strdup(record->reason);
-            job->replica_s = job->in_sync ? cluster->now_s : job->replica_s;
-        }
+        job_status_put(reader, settings, &state, row);
+        job->enabled = !settings->disabled && settings->remove_job == NULL;
+        job->problem = g_strdup(q_json_string(row, "replica-problem", NULL));
+        job->sync = sync_job_is_active(settings);
+        job->in_sync = q_json_bool(row, "in-sync", false);
+        job->sync_reason = g_strdup(q_json_string(row, "sync-reason", NULL));
+        job->replica_s = job->in_sync ? cluster->now_s : job->replica_s;
     }
+    return reader != NULL;
 }
 
 GPtrArray *
@@ -304,6 +313,8 @@ monitor_jobs(const MonitorCluster *cluster, GError **error)
         take_sources(cluster, &g_array_index(cluster->nodes, MonitorNode, i), by_id);
         take_replicas(cluster, &g_array_index(cluster->nodes, MonitorNode, i), jobs);
     }
-    take_sync(cluster, jobs, configured);
-    return set_max_loss(cluster, jobs, configured, error) ? g_steal_pointer(&jobs) : NULL;
+    return take_health(cluster, jobs, configured, error)
+                   && set_max_loss(cluster, jobs, configured, error)
+               ? g_steal_pointer(&jobs)
+               : NULL;
 }

@@ -61,6 +61,8 @@ typedef struct {
     int64_t max_loss_s;  /* of the VM; 0: unlimited or unknown */
     bool sync, in_sync;  /* it is an enabled synchronous job; its replica is in sync */
     char *sync_reason;   /* (nullable): why it is not */
+    char *problem;       /* (nullable): why HA would not use its replica */
+    bool enabled;
 } MonitorJob;
 
 /** monitor_jobs: (transfer full) (element-type MonitorJob): sorted by VMID */

@@ -23,7 +23,7 @@ enum {
     M_JOB_LAST_TRY, M_JOB_NEXT_SYNC, M_UNCOVERED_TOTAL, M_UNCOVERED_INFO, M_VOTES, M_EXPECTED_VOTES,
     M_NODE_CONDITION, M_VM_EXECUTING, M_VM_PAUSED,
     M_NEEDED_VOTES, M_HA_ARMED, M_HA_TOLERATED, M_PENDING, M_FAILED, M_DROPPED, M_HA_MASTER, M_LAST_FENCE,
-    M_CLOCK_OFFSET, M_LINK_UP, M_LINK_FLAPPING, M_CERTIFICATE, M_RECOVERY_HELD, M_REPLICA_AGE, M_IN_SYNC, M_MAX_LOSS, M_LAST_BACKUP, METRICS
+    M_CLOCK_OFFSET, M_LINK_UP, M_LINK_FLAPPING, M_CERTIFICATE, M_RECOVERY_HELD, M_REPLICA_AGE, M_REPLICA_USABLE, M_IN_SYNC, M_MAX_LOSS, M_LAST_BACKUP, METRICS
 };
 
 static const ExpositionMetric metrics[METRICS] = {
@@ -80,6 +80,7 @@ static const ExpositionMetric metrics[METRICS] = {
     [M_CERTIFICATE] = { "quorate_certificate_expiry_timestamp_seconds", "Time at which the certificate expires." },
     [M_RECOVERY_HELD] = { "quorate_ha_recovery_held", "1 if HA cannot recover the VM." },
     [M_REPLICA_AGE] = { "quorate_replica_age_seconds", "Age of the VM's replica on the node." },
+    [M_REPLICA_USABLE] = { "quorate_replica_usable", "1 if the node is online and reports a replica of the VM that HA would use." },
     [M_IN_SYNC] = { "quorate_replica_in_sync", "1 if the VM's synchronous replica on the node has every completed write." },
     [M_MAX_LOSS] = { "quorate_replica_max_loss_seconds", "Greatest age of a replica that HA uses without confirmation." },
     [M_LAST_BACKUP] = { "quorate_backup_last_success_timestamp_seconds", "Time of the VM's last successful backup." },
@@ -564,6 +565,8 @@ put_jobs(const Scrape *scrape, GError **error)
 
         put_job(scrape->out, job);
         select_vm(scrape, "qemu", job->vmid);
+        exposition_put_with(scrape->out, M_REPLICA_USABLE, job->problem == NULL, "node",
+                            job->target, NULL);
         if (job->sync) {
             exposition_put_with(scrape->out, M_IN_SYNC, job->in_sync, "node", job->target, NULL);
         }

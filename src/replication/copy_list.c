@@ -6,6 +6,7 @@
 #include "guest/sync.h"
 #include "needs/node.h"
 #include "replication/copy_reports.h"
+#include "replication/core/job_health.h"
 #include "replication/diverged.h"
 #include "replication/status.h"
 #include "replication/volumes.h"
@@ -48,25 +49,6 @@ const char *
 copy_state_name(const Copy *copy)
 {
     return copy->relation == DATA_EQUAL ? "current" : data_relation_name(copy->relation);
-}
-
-int64_t
-copy_row_time_s(JsonObject *row)
-{
-    return q_json_int(row, "time", q_json_int(row, "partial_time", 0));
-}
-
-char *
-copy_row_problem(JsonObject *row)
-{
-    const char *outdated = q_json_string(row, "outdated", NULL);
-    const char *doubt = q_json_string(row, "doubt", NULL);
-
-    if (q_json_int(row, "time", 0) == 0) {
-        return g_strdup(q_json_string(row, "why", "it is incomplete"));
-    }
-    return doubt == NULL && outdated != NULL ? g_strdup_printf("it predates %s", outdated)
-                                             : g_strdup(doubt);
 }
 
 /* ------------------------------------------------------------------ relations */
@@ -187,7 +169,8 @@ add_disks(Listing *listing, CopyKind kind, const char *node)
 
     copy->size_bytes = configured_bytes(listing, NULL);
     copy->problem = row != NULL ? g_strdup(q_json_string(row, "own", NULL)) : NULL;
-    copy->time_s = row != NULL ? copy_row_time_s(row) : copy_reports_seen_s(listing->reports, node);
+    copy->time_s =
+        row != NULL ? replica_row_time_s(row) : copy_reports_seen_s(listing->reports, node);
 }
 
 static void
@@ -199,13 +182,13 @@ add_replica(Listing *listing, const char *node, JsonObject *row)
                         .node = node,
                         .session = q_json_string(row, "session", NULL) };
 
-    copy->problem = copy_row_problem(row);
+    copy->problem = replica_row_problem(row);
     if (copy->problem == NULL && copy->online
         && copy_reports_live(listing->reports, node, REPLICATION_STATUS_KEY) == NULL) {
         copy->problem = g_strdup("its node has not reported it since it started");
     }
     copy->in_sync = copy->problem == NULL && sync_record_holds(listing->sync, &facts);
-    copy->time_s = MAX(copy_row_time_s(row), copy->in_sync ? own->time_s : 0);
+    copy->time_s = MAX(replica_row_time_s(row), copy->in_sync ? own->time_s : 0);
     copy->size_bytes =
         copy->time_s > 0 ? configured_bytes(listing, q_json_string(row, "has", NULL)) : 0;
 }

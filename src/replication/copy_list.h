@@ -44,8 +44,3 @@ bool copy_is_usable(const Copy *copy);
 
 const char *copy_kind_name(CopyKind kind);     /* "disks", "replica", "set-aside" */
 const char *copy_state_name(const Copy *copy); /* "current", "older", "newer", … */
-
-/** copy_row_problem: (transfer full) (nullable): why HA would not use the replica that @row, of the
- *  key REPLICATION_STATUS_KEY, describes. */
-char *copy_row_problem(JsonObject *row);
-int64_t copy_row_time_s(JsonObject *row); /* 0: it has no data */

@@ -71,19 +71,33 @@ copy_member(JsonObject *from, const char *name, JsonNode *value, gpointer to)
     json_object_set_member(to, name, json_node_copy(value));
 }
 
-/* Sets @members in an existing record. Runs and the scheduler each change their own members. */
-static bool
-update_record(const char *name, JsonObject *members, GError **error)
+static JsonArray *
+volumes_of(JsonObject *record, const char *name, GError **error)
+{
+    JsonArray *volumes = record != NULL ? q_json_array(record, "volumes") : NULL;
+
+    if (volumes == NULL) {
+        q_set_error(error, Q_ERROR_NOT_FOUND, "there is no diverged data '%s' on this node", name);
+    }
+    return volumes;
+}
+
+JsonObject *
+diverged_read(const char *name, GError **error)
+{
+    g_autoptr(JsonObject) record = read_record(name);
+
+    return volumes_of(record, name, error) != NULL ? g_steal_pointer(&record) : NULL;
+}
+
+bool
+diverged_update(const char *name, JsonObject *members, GError **error)
 {
     g_autoptr(QFileLock) lock = lock_records(error);
+    g_autoptr(JsonObject) record = lock != NULL ? diverged_read(name, error) : NULL;
 
-    if (lock == NULL) {
-        return false;
-    }
-    g_autoptr(JsonObject) record = read_record(name);
     if (record == NULL) {
-        return q_set_error(error, Q_ERROR_NOT_FOUND, "there is no diverged data '%s' on this node",
-                           name);
+        return false;
     }
     json_object_foreach_member(members, copy_member, record);
     return write_record(name, record, error);
@@ -96,15 +110,17 @@ diverged_set_position(const char *name, DataPosition position, int64_t time_s, G
     g_autoptr(JsonObject) members = q_json_with_string("position", text);
 
     json_object_set_int_member(members, "data_time", time_s);
-    return update_record(name, members, error);
+    return diverged_update(name, members, error);
 }
 
 bool
-diverged_set_flag(const char *name, const char *flag, bool value, GError **error)
+diverged_forget(const char *name, GError **error)
 {
-    g_autoptr(JsonObject) members = q_json_with_int(flag, value);
+    g_autofree char *path = record_path(name);
+    g_autoptr(QFileLock) lock = lock_records(error);
 
-    return update_record(name, members, error);
+    return lock != NULL
+           && (unlink(path) == 0 || q_set_error_errno(error, errno, "cannot remove '%s'", path));
 }
 
 char *
@@ -245,9 +261,24 @@ name_aside(const char *name, const char *volid, uint32_t vmid, guint number)
                            ending != NULL ? ending : "");
 }
 
+/* Removes the row of an attempt that ended before @volid was renamed. */
+static void
+drop_attempt(StorageSet *set, JsonArray *rows, const char *volid)
+{
+    guint count = json_array_get_length(rows);
+    JsonObject *last = count > 0 ? json_array_get_object_element(rows, count - 1) : NULL;
+    bool exists = true;
+
+    if (last != NULL && strcmp(q_json_string(last, "volid", ""), volid) == 0
+        && replica_find(set, q_json_string(last, "kept", ""), &exists, NULL) && !exists) {
+        json_array_remove_element(rows, count - 1);
+    }
+}
+
 /* The record first: after a crash in between, the volume has one of two known names. */
-bool
-diverged_keep(StorageSet *set, CfsClient *cfs, const char *name, const char *volid, GError **error)
+static bool
+keep(StorageSet *set, CfsClient *cfs, const char *name, const char *volid, bool is_own,
+     GError **error)
 {
     uint32_t vmid = 0;
     g_autofree char *path = storage_path(set, volid, NULL, &vmid, NULL, error);
@@ -260,6 +291,7 @@ diverged_keep(StorageSet *set, CfsClient *cfs, const char *name, const char *vol
     }
     record = record != NULL ? record : new_record(name, vmid);
     JsonArray *rows = q_json_array(record, "volumes");
+    drop_attempt(set, rows, volid);
     g_autofree char *aside = name_aside(name, volid, vmid, json_array_get_length(rows));
     g_autofree char *kept =
         g_strdup_printf("%.*s%s", (int)(volume_own_name(volid) - volid), volid, aside);
@@ -272,7 +304,9 @@ diverged_keep(StorageSet *set, CfsClient *cfs, const char *name, const char *vol
         return false;
     }
     g_clear_pointer(&lock, q_file_unlock);
-    VolumeRelease release = { .set = set, .cfs = cfs, .vmid = vmid };
+    VolumeRelease release = {
+        .set = set, .cfs = cfs, .vmid = vmid, .others_only = is_own, .keeps_replicas = is_own
+    };
     g_autofree char *given = volume_release_rename(&release, volid, vmid, aside, error);
     if (given != NULL && found->reserved_bytes > 0) {
         return storage_unreserve(set, given, error);
@@ -282,6 +316,19 @@ diverged_keep(StorageSet *set, CfsClient *cfs, const char *name, const char *vol
                error,
                "'%s' holds data from when the VM was on this node, and cannot be set aside: ",
                volid);
+}
+
+bool
+diverged_keep(StorageSet *set, CfsClient *cfs, const char *name, const char *volid, GError **error)
+{
+    return keep(set, cfs, name, volid, false, error);
+}
+
+bool
+diverged_keep_own(StorageSet *set, CfsClient *cfs, const char *name, const char *volid,
+                  GError **error)
+{
+    return keep(set, cfs, name, volid, true, error);
 }
 
 static bool
@@ -423,17 +470,6 @@ diverged_status_text(JsonArray *records)
     return q_json_object_text(status, Q_JSON_COMPACT);
 }
 
-static JsonArray *
-volumes_of(JsonObject *record, const char *name, GError **error)
-{
-    JsonArray *volumes = record != NULL ? q_json_array(record, "volumes") : NULL;
-
-    if (volumes == NULL) {
-        q_set_error(error, Q_ERROR_NOT_FOUND, "there is no diverged data '%s' on this node", name);
-    }
-    return volumes;
-}
-
 static bool
 export_volume(StorageSet *set, JsonObject *row, const char *folder, GError **error)
 {
@@ -490,7 +526,6 @@ diverged_discard(StorageSet *set, CfsClient *cfs, const char *name, GError **err
 {
     g_autoptr(JsonObject) record = read_record(name);
     JsonArray *volumes = volumes_of(record, name, error);
-    g_autofree char *path = record_path(name);
     g_autoptr(GPtrArray) used =
         volumes != NULL ? volumes_in_use(cfs, (uint32_t)q_json_int(record, "vmid", 0), error)
                         : NULL;
@@ -507,9 +542,7 @@ diverged_discard(StorageSet *set, CfsClient *cfs, const char *name, GError **err
             return false;
         }
     }
-    g_autoptr(QFileLock) lock = lock_records(error);
-    return lock != NULL
-           && (unlink(path) == 0 || q_set_error_errno(error, errno, "cannot remove '%s'", path));
+    return diverged_forget(name, error);
 }
 
 static bool
@@ -555,7 +588,7 @@ count_look(StorageSet *set, JsonObject *record, const DivergedExpiry *expiry)
         announced = looks;
     }
     json_object_set_int_member(members, "announced", announced);
-    if (!update_record(name, members, &error)) {
+    if (!diverged_update(name, members, &error)) {
         q_warn("diverged disks '%s': %s", name, error->message);
     }
     return announced > 0 && looks - announced >= DAY_LOOKS ? why : NULL;

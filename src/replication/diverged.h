@@ -14,6 +14,9 @@
 /* The status key with a node's sets: NAME -> {position, time, size}. */
 #define DIVERGED_STATUS_KEY "diverged"
 
+/* The `lock` of a VM during diverged_restore(). Older releases know it too. */
+#define DIVERGED_RESTORE_LOCK "rollback"
+
 /** diverged_name: an unused name for a set of VM @vmid: "diverged-100-1772226450". The caller holds
  *  replica_lock() until it has called diverged_keep(). */
 char *diverged_name(uint32_t vmid, int64_t now_s);
@@ -27,9 +30,17 @@ bool diverged_check_room(StorageSet *set, GPtrArray *volids, GError **error);
 bool diverged_keep(StorageSet *set, CfsClient *cfs, const char *name, const char *volid,
                    GError **error);
 
+/** diverged_keep_own: likewise for a disk of a stopped VM on this node, which gets another copy. */
+bool diverged_keep_own(StorageSet *set, CfsClient *cfs, const char *name, const char *volid,
+                       GError **error);
+
 /** diverged_set_position: after diverged_keep(). @time_s: of the data; 0: unknown */
 bool diverged_set_position(const char *name, DataPosition position, int64_t time_s, GError **error);
-bool diverged_set_flag(const char *name, const char *flag, bool value, GError **error);
+
+/** diverged_read: (transfer full): the record of a set. Errors: Q_ERROR_NOT_FOUND */
+JsonObject *diverged_read(const char *name, GError **error);
+bool diverged_update(const char *name, JsonObject *members, GError **error); /* sets them in it */
+bool diverged_forget(const char *name, GError **error); /* removes it, but no volume */
 
 /** diverged_go_on: makes @volid anew, with what set @name keeps of it, so that only what differs
  *  has to come. */

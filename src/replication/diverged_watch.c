@@ -49,6 +49,14 @@ has_run_ended(uint32_t vmid, int64_t made_s)
     return lock != NULL;
 }
 
+static bool
+set_notified(const char *name, bool notified)
+{
+    g_autoptr(JsonObject) members = q_json_with_int("notified", notified);
+
+    return diverged_update(name, members, NULL);
+}
+
 static void
 notify_new(CfsClient *cfs, const char *name)
 {
@@ -60,9 +68,8 @@ notify_new(CfsClient *cfs, const char *name)
                         name);
 
     /* Marked first: a record that cannot be written must not cause a notification every second. */
-    if (diverged_set_flag(name, "notified", true, NULL)
-        && !send_notification(cfs, name, title, text)) {
-        diverged_set_flag(name, "notified", false, NULL);
+    if (set_notified(name, true) && !send_notification(cfs, name, title, text)) {
+        set_notified(name, false);
     }
 }
 
@@ -97,7 +104,8 @@ may_expire(uint32_t vmid, gpointer cfs)
     g_autoptr(GuestFile) file = guest_file_read(cfs, node, vmid, NULL);
     bool is_free =
         file != NULL
-        && g_strcmp0(guest_get(guest_config_main(file->config), "lock"), "rollback") != 0;
+        && g_strcmp0(guest_get(guest_config_main(file->config), "lock"), DIVERGED_RESTORE_LOCK)
+               != 0;
     g_autoptr(GPtrArray) copies = is_free ? copy_list_read(cfs, vmid, NULL) : NULL;
     for (guint i = 0; copies != NULL && i < copies->len; i++) {
         if (copy_is_usable(copies->pdata[i])) {

@@ -135,22 +135,6 @@ sync_job_status(CfsClient *cfs, const ReplicationJob *job)
     return record;
 }
 
-void
-sync_job_put_status(CfsClient *cfs, const ReplicationJob *job, JsonObject *row)
-{
-    g_autoptr(SyncRecord) record = job->sync ? sync_job_status(cfs, job) : NULL;
-
-    if (record == NULL) {
-        return;
-    }
-    json_object_set_int_member(row, "sync", 1);
-    json_object_set_int_member(row, "in-sync", record->in_sync);
-    q_json_set_optional(row, "sync-reason", record->reason);
-    if (record->since_s > 0) {
-        json_object_set_int_member(row, "sync-since", record->since_s);
-    }
-}
-
 bool
 sync_job_wait(CfsClient *cfs, const ReplicationJob *job, GError **error)
 {

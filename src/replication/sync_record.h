@@ -28,9 +28,5 @@ bool sync_job_is_active(const ReplicationJob *job);
  *  it is in sync. */
 SyncRecord *sync_job_status(CfsClient *cfs, const ReplicationJob *job);
 
-/** sync_job_put_status: adds in-sync, sync-since and sync-reason to @row, for a synchronous @job.
- */
-void sync_job_put_status(CfsClient *cfs, const ReplicationJob *job, JsonObject *row);
-
 /** sync_job_wait: requests a session, and waits until @job is in sync or has failed again. */
 bool sync_job_wait(CfsClient *cfs, const ReplicationJob *job, GError **error);

@@ -6,7 +6,7 @@
 #include "replication/core/plan.h"
 #include "replication/capture.h"
 #include "replication/files.h"
-#include "replication/sync_record.h"
+#include "replication/job_status.h"
 #include "replication/volumes.h"
 #include "sys/clock.h"
 
@@ -78,7 +78,7 @@ put_lag(CfsClient *cfs, const ReplicationJob *job, const ReplicationState *state
 }
 
 static JsonObject *
-status_json(CfsClient *cfs, const ReplicationJob *job, bool target_online)
+status_json(CfsClient *cfs, JobStatusReader *reader, const ReplicationJob *job, bool target_online)
 {
     g_auto(ReplicationState) state = { 0 };
     g_autoptr(GTimeZone) zone = g_time_zone_new_local();
@@ -95,11 +95,6 @@ status_json(CfsClient *cfs, const ReplicationJob *job, bool target_online)
     json_object_set_int_member(row, "fail_count", state.fail_count);
     q_json_set_optional(row, "error", state.error);
     q_json_set_optional(row, "method", state.method);
-    json_object_set_string_member(row, "state",
-                                  running                 ? "syncing"
-                                  : state.error != NULL   ? "error"
-                                  : state.last_sync_s > 0 ? "ok"
-                                                          : "pending");
     json_object_set_int_member(row, "seq", state.seq);
     int64_t copied_s = state.last_sync_s > 0 ? state.last_sync_s : now_s;
     int64_t max_loss_s = replication_max_loss_s(job->schedule, copied_s, zone);
@@ -118,7 +113,7 @@ status_json(CfsClient *cfs, const ReplicationJob *job, bool target_online)
         json_object_set_int_member(row, "pid", state.pid);
         q_json_set_optional(row, "progress", state.progress);
     }
-    sync_job_put_status(cfs, job, row);
+    job_status_put(reader, job, &state, row);
     if (q_json_bool(row, "in-sync", false)) {
         json_object_set_int_member(row, "next_sync", 0);
         json_object_set_int_member(row, "age", 0);
@@ -144,7 +139,8 @@ status_run(ApiCall *call, const void *data, GError **error)
         return NULL;
     }
     g_autoptr(GArray) here = guest_list(cfs, call->node, error);
-    if (here == NULL) {
+    g_autoptr(JobStatusReader) reader = here != NULL ? job_status_reader_new(cfs, error) : NULL;
+    if (reader == NULL) {
         return NULL;
     }
     JsonArray *rows = json_array_new();
@@ -156,7 +152,7 @@ status_run(ApiCall *call, const void *data, GError **error)
         }
         if (ours && (args->guest == 0 || args->guest == job->vmid) && may(call, job, "VM.Audit")) {
             json_array_add_object_element(
-                rows, status_json(cfs, job, g_hash_table_contains(online, job->target)));
+                rows, status_json(cfs, reader, job, g_hash_table_contains(online, job->target)));
         }
     }
     return q_json_node_array(rows);
@@ -171,7 +167,9 @@ static const ApiParam status_params[] = {
 #define STATUS_COLUMNS                                                                             \
     { "id", API_STRING, .doc = "Job ID." }, { "guest", API_INTEGER, .doc = "VM id." },             \
         { "target", API_STRING, .doc = "Target node." },                                           \
-        { "state", API_STRING, .doc = "ok, syncing, error, pending." },                            \
+        { "state", API_STRING, .doc = "ok, syncing, error, pending, degraded." },                  \
+        { "replica-problem", API_STRING, .optional = true,                                         \
+          .doc = "Why HA would not use the replica." },                                            \
         { "last_sync", API_INTEGER, .renderer = "timestamp",                                       \
           .doc =                                                                                   \
               "Start of the last successful run; the replica has the VM's data of that time." },   \
@@ -273,10 +271,11 @@ job_status_run(ApiCall *call, const void *data, GError **error)
     g_autoptr(GHashTable) online = NULL;
     g_autoptr(GPtrArray) nodes = jobs != NULL ? ha_cluster_nodes(cfs, &online, error) : NULL;
     ReplicationJob *job = nodes != NULL ? find_job(call, jobs, args->id, "VM.Audit", error) : NULL;
+    g_autoptr(JobStatusReader) reader = job != NULL ? job_status_reader_new(cfs, error) : NULL;
 
-    return job != NULL ? q_json_node_object(
-               status_json(cfs, job, g_hash_table_contains(online, job->target)))
-                       : NULL;
+    return reader != NULL ? q_json_node_object(
+               status_json(cfs, reader, job, g_hash_table_contains(online, job->target)))
+                          : NULL;
 }
 
 const ApiMethod api_replication_job_status = {
@@ -412,6 +411,7 @@ const ApiMethod *const api_replication_methods[] = {
     &api_replication_job_status,
     &api_replication_schedule_now,
     &api_replication_run,
+    &api_replication_copies,
     &api_replication_diverged,
     &api_replication_diverged_export,
     &api_replication_diverged_discard,
