@@ -25,7 +25,7 @@ more_lab_tests = [
   'replication-sync', 'replication-sync-cuts', 'replication-sync-pair',
   'recover', 'replication-btrfs', 'corosync-spin', 'rolling-update',
   'manual-samples', 'options', 'maintenance',
-  'replication-late', 'ha-affinity', 'ha-stall', 'bad-input', 'chaos',
+  'replication-late', 'ha-newest-copy', 'ha-affinity', 'ha-stall', 'bad-input', 'chaos',
 ]
 foreach name : more_lab_tests
   test(name, find_program(name == 'chaos' ? name : name + '.sh'), args: [meson.project_build_root()],
