@@ -176,6 +176,9 @@ apply_change(Fast *fast, State *state, const Host *sender, const HaChange *chang
     case HA_CHANGE_GUARD:
         state_config(fast, state, change->sid)->run->guard = change->generation;
         break;
+    case HA_CHANGE_SHUTDOWN:
+        state_config(fast, state, change->sid)->disks.shutdown = change->count != 0;
+        break;
     case HA_CHANGE_RUN_CLEAR:
         config = state_config(fast, state, change->sid);
         g_clear_pointer(&config->run, ha_run_free);
