@@ -185,6 +185,24 @@ guest_changes_find(uint32_t vmid, const char *name, const char *mark, char **fil
 }
 
 void
+guest_changes_move(uint32_t vmid, const char *from, const char *to)
+{
+    g_autofree char *folder = folder_of(vmid);
+    g_autoptr(GPtrArray) files = q_dir_names(folder, "*");
+
+    for (guint i = 0; i < files->len; i++) {
+        g_auto(GStrv) parts = g_strsplit(files->pdata[i], ".", -1);
+
+        if (g_strv_length(parts) == 3 && strcmp(parts[1], from) == 0) {
+            g_autofree char *old = path_of(vmid, parts[0], from, parts[2]);
+            g_autofree char *moved = path_of(vmid, parts[0], to, parts[2]);
+
+            rename(old, moved);
+        }
+    }
+}
+
+void
 guest_changes_forget(uint32_t vmid, const char *prefix, const char *keep)
 {
     g_autofree char *folder = folder_of(vmid);

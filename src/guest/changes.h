@@ -44,3 +44,6 @@ bool guest_changes_find(uint32_t vmid, const char *name, const char *mark, char 
 /** guest_changes_forget: records whose name begins with @prefix, except @keep (nullable).
  *  @prefix NULL: all, and none is wanted any more */
 void guest_changes_forget(uint32_t vmid, const char *prefix, const char *keep);
+
+/** guest_changes_move: an image has the mark @to in place of @from, and the same content. */
+void guest_changes_move(uint32_t vmid, const char *from, const char *to);

@@ -162,8 +162,8 @@ guest_claim(const GuestCall *call, const GuestFile *file, const char *text,
     g_autoptr(CfsTxn) txn = cfs_txn_new();
     g_autoptr(GError) failed = NULL;
 
-    if (!guest_sync_end_in(txn, call->cfs, call->vmid,
-                           "the VM was started, or a task has used its disks", error)) {
+    if (call->begin_writes == NULL
+        && !guest_sync_end_in(txn, call->cfs, call->vmid, GUEST_SYNC_STARTED, error)) {
         return false;
     }
     cfs_txn_if_version(txn, file->path, file->version);
@@ -234,10 +234,15 @@ guest_hold_take(const GuestCall *call, GError **error)
     }
     g_autoptr(GuestFile) file = guest_file_read(call->cfs, NULL, call->vmid, error);
     if (file == NULL || !guest_settle_record(&hold->call, &record, error)
+        || (call->check_disks != NULL && !call->replaces_disks
+            && !call->check_disks(&hold->call, error))
         || !guest_claim(&hold->call, file, file->text, &record, start_id, error)) {
         return NULL;
     }
     hold->start_id = g_steal_pointer(&start_id);
+    if (call->begin_writes != NULL && !call->begin_writes(&hold->call, hold->start_id, error)) {
+        return NULL;
+    }
     return !nfs_writes_apply() || record_volumes(call, file, error) ? g_steal_pointer(&hold) : NULL;
 }
 

@@ -452,12 +452,22 @@ tell_qemu(const GuestCall *call, const char *command, GError **error)
     return qmp != NULL && qmp_do(qmp, command, NULL, QMP_COMMAND_MS, error);
 }
 
+/* The guest must not write before its start has recorded that (G1). */
+static bool
+check_started(uint32_t vmid, GError **error)
+{
+    guest_start_wait(vmid, QMP_CONNECT_MS);
+    return !guest_start_is_noted(vmid) || !guest_running(vmid)
+           || q_set_error(error, Q_ERROR_BUSY, "VM %u is still starting", vmid);
+}
+
 /* A reset leaves a halted QEMU in the state "prelaunch", in which it looks like an unfinished
  * start. Only `cont` leaves that state. */
 bool
 guest_reset(const GuestCall *call, GError **error)
 {
-    if (!check_lock(call, error) || !guest_check_recorded(call->cfs, call->vmid, error)) {
+    if (!check_lock(call, error) || !check_started(call->vmid, error)
+        || !guest_check_recorded(call->cfs, call->vmid, error)) {
         return false;
     }
     g_autoptr(Qmp) qmp = qmp_connect(call->vmid, QMP_CONNECT_MS, error);
@@ -508,7 +518,7 @@ guest_resume(const GuestCall *call, GError **error)
     if (g_strcmp0(status, "running") == 0) {
         return true;
     }
-    if (!may_halt(call, error)) {
+    if (!check_started(call->vmid, error) || !may_halt(call, error)) {
         return false;
     }
     if (g_strcmp0(status, "suspended") == 0) {

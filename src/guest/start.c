@@ -627,6 +627,10 @@ run(Start *start, GError **error)
                 && guest_pci_bind("", start->call->vmid, error)
                 && guest_run_qemu(start->call, guest_config_main(start->config),
                                   start->build.command, start->start_id, start->prioritized, error);
+    /* G8: until here, a failure leaves every replica as current as it was. */
+    done = done
+           && (start->call->begin_writes == NULL
+               || start->call->begin_writes(start->call, start->start_id, error));
     prioritize(start, false);
     done = done && let_run(start, error);
     if (done) {
@@ -685,6 +689,16 @@ claim_disks(Start *start, GError **error)
     return find_state(start, error) && check_config(start, error);
 }
 
+/* A hook script may be what unlocks or mounts the disks. */
+static bool
+check_disks(const Start *start, bool after_hook, GError **error)
+{
+    bool has_hook = guest_get(guest_config_main(start->file->config), "hookscript") != NULL;
+
+    return start->call->check_disks == NULL || has_hook != after_hook
+           || start->call->check_disks(start->call, error);
+}
+
 static bool
 start_inside(Start *start, GError **error)
 {
@@ -705,7 +719,7 @@ start_inside(Start *start, GError **error)
     if (guest_is_guarded(call)) {
         wait_for_storages(call, start->file->config);
     }
-    if (!claim_disks(start, error)) {
+    if (!check_disks(start, false, error) || !claim_disks(start, error)) {
         return false;
     }
     start->config = start->file->config;
@@ -715,8 +729,8 @@ start_inside(Start *start, GError **error)
         guest_cloudinit_written(start->config);
     }
     g_autoptr(GuestNeeds) needs = needs_of(start);
-    if (!guest_hook(call, "pre-start", error) || !meet_needs(start, needs, error)
-        || !reserve_pci(start, error)) {
+    if (!guest_hook(call, "pre-start", error) || !check_disks(start, true, error)
+        || !meet_needs(start, needs, error) || !reserve_pci(start, error)) {
         return false;
     }
     if (!(start->state != NULL

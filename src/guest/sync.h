@@ -29,6 +29,8 @@ bool guest_sync_is_mirrored(uint32_t vmid);
 /** guest_sync_read: (transfer full): the committed record. @version: (out) (optional) */
 SyncRecord *guest_sync_read(CfsClient *cfs, uint32_t vmid, uint64_t *version, GError **error);
 
+#define GUEST_SYNC_STARTED "the VM was started, or a task has used its disks"
+
 /** guest_sync_end_in: Y1: makes @txn end the VM's record, if it has one. For every update after
  *  which the disks may change without the mirrors. */
 bool guest_sync_end_in(CfsTxn *txn, CfsClient *cfs, uint32_t vmid, const char *reason,

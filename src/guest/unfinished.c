@@ -125,13 +125,20 @@ guest_start_end(const GuestCall *call)
     forget_note(call->vmid, START);
 }
 
+bool
+guest_start_is_noted(uint32_t vmid)
+{
+    g_autofree char *path = note_path(vmid, START);
+
+    return access(path, F_OK) == 0;
+}
+
 void
 guest_start_wait(uint32_t vmid, int timeout_ms)
 {
-    g_autofree char *path = note_path(vmid, START);
     int64_t deadline_ms = q_clock_mono_ms() + timeout_ms;
 
-    while (access(path, F_OK) == 0 && guest_running(vmid) && q_clock_mono_ms() < deadline_ms) {
+    while (guest_start_is_noted(vmid) && guest_running(vmid) && q_clock_mono_ms() < deadline_ms) {
         g_usleep(START_POLL_MS * 1000);
     }
 }

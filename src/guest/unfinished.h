@@ -34,6 +34,7 @@ bool guest_paused_settle(const GuestCall *call);
  *  yet: if nobody lives to do so, it ends, or goes on with the memory that it has been given. */
 void guest_start_begin(const GuestCall *call, const char *start_id);
 void guest_start_end(const GuestCall *call); /* it runs, or there is none */
+bool guest_start_is_noted(uint32_t vmid);
 
 /** guest_start_wait: waits up to @timeout_ms for a start that has launched QEMU to let the VM run,
  *  or to fail. Call it without a connection to the monitor, which the start needs. */

@@ -6,8 +6,11 @@
 #include "guest/core/volumes.h"
 #include "guest/disks.h"
 #include "guest/file.h"
+#include "guest/lifecycle.h"
 #include "guest/sync.h"
 #include "replication/image.h"
+#include "replication/labels.h"
+#include "replication/own_disks.h"
 #include "replication/points.h"
 #include "replication/stale.h"
 #include "replication/store.h"
@@ -37,8 +40,8 @@ replica_receiver(uint32_t vmid, GError **error)
     return q_file_write_atomic(path, text, strlen(text), 0600, error);
 }
 
-static void
-end_receiver(uint32_t vmid)
+void
+replica_end_receiver(uint32_t vmid)
 {
     g_autofree char *path = receiver_path(vmid);
     g_autofree char *text = q_file_read(path, 100, NULL, NULL);
@@ -69,7 +72,7 @@ replica_end_session_receiver(uint32_t vmid)
         const Replica *replica = replicas->pdata[i];
 
         if (replica->in_session && replica->state == REPLICA_IDLE) {
-            end_receiver(vmid);
+            replica_end_receiver(vmid);
         }
     }
 }
@@ -120,6 +123,15 @@ replica_doubt(const Replica *replica, StorageSet *set, GPtrArray *volumes)
         if (replica->state == REPLICA_PROMOTED ? image == REPLICA_IMAGE_OLDER
                                                : image != REPLICA_IMAGE_AS_LEFT) {
             return doubt_text(replica, volid, path, image);
+        }
+        const char *fault = q_json_string(replica->faults, volid, NULL);
+        if (fault != NULL && replica->state != REPLICA_PROMOTED) {
+            return strcmp(fault, REPLICA_FAULT_MISSING) == 0
+                       ? g_strdup_printf("disk '%s' is missing", volid)
+                       : g_strdup_printf(
+                           "disk '%s' was replaced or modified after its last "
+                           "replication; to use the disks as they are: pvesr accept-copy %u",
+                           volid, replica->vmid);
         }
     }
     return NULL;
@@ -197,8 +209,18 @@ accept(Replica *replica, StorageSet *set, GPtrArray *volumes, GError **error)
             oldest_s = MIN(oldest_s, replica_mark_s(mark));
         }
     }
+    if (!copy_labels_check(replica, set, error)) {
+        return false;
+    }
+    g_autofree char *doubt = replica_doubt(replica, set, volumes);
+    bool loses_position = replica->state == REPLICA_IDLE
+                          && (doubt != NULL || !replica_usable(replica, volumes, NULL));
     replica_accept(replica, volumes, oldest_s);
     replica_mark(replica, set);
+    if (loses_position) {
+        replica->now.position = (DataPosition){ 0 };
+        copy_labels_write(replica, set, volumes, NULL);
+    }
     return replica_write(replica, error);
 }
 
@@ -307,7 +329,7 @@ warn_if_outdated(const Replica *replica, const ReplicaContext *context, GPtrArra
 /* @volumes: that the guest's configuration names */
 static bool
 claim(Replica *replica, StorageSet *set, const GuestConfig *config, GPtrArray *volumes,
-      void (*say)(const char *line, gpointer data), gpointer data, GError **error)
+      bool in_sync, void (*say)(const char *line, gpointer data), gpointer data, GError **error)
 {
     if (replica->state == REPLICA_PROMOTED) {
         return check_doubt(replica, set, volumes, error);
@@ -331,7 +353,7 @@ claim(Replica *replica, StorageSet *set, const GuestConfig *config, GPtrArray *v
     }
     g_autofree char *time = time_text(replica->now.time_s);
     g_autofree char *line =
-        replica->lossless
+        in_sync
             ? g_strdup_printf(
                 "starting from the replica of job %s, which was in sync: no write is lost",
                 replica->job)
@@ -361,7 +383,7 @@ replica_claim(CfsClient *cfs, uint32_t vmid, void (*say)(const char *line, gpoin
               gpointer data, GError **error)
 {
     /* Also where no copy is on record: the first one sets aside what is here before it says so. */
-    end_receiver(vmid);
+    replica_end_receiver(vmid);
     g_autoptr(GPtrArray) replicas = replica_list(vmid);
 
     if (replicas->len == 0) {
@@ -372,6 +394,9 @@ replica_claim(CfsClient *cfs, uint32_t vmid, void (*say)(const char *line, gpoin
     g_autoptr(GuestFile) file = set != NULL ? guest_file_read(cfs, NULL, vmid, error) : NULL;
     g_auto(ReplicaContext) context = { 0 };
     if (file == NULL || !replica_context_read(cfs, vmid, file->config, &context, error)) {
+        return false;
+    }
+    if (!guest_running(vmid) && !own_disks_settle(cfs, vmid, error)) {
         return false;
     }
     for (guint i = 0; i < replicas->len; i++) {
@@ -386,8 +411,8 @@ replica_claim(CfsClient *cfs, uint32_t vmid, void (*say)(const char *line, gpoin
         }
         g_autoptr(GPtrArray) volumes = guest_disks_owned(file->config, vmid);
         warn_if_outdated(replica, &context, volumes, say, data);
-        replica->lossless = replica->lossless || was_in_sync(cfs, replica);
-        if (!claim(replica, set, file->config, volumes, say, data, error)) {
+        if (!claim(replica, set, file->config, volumes, was_in_sync(cfs, replica), say, data,
+                   error)) {
             return false;
         }
     }
@@ -411,7 +436,7 @@ replica_settle_own(CfsClient *cfs, uint32_t vmid, GError **error)
         return true;
     }
     if (receiving) {
-        end_receiver(vmid);
+        replica_end_receiver(vmid);
     }
     g_autoptr(QFileLock) lock = replica_lock(vmid, REPLICA_WAIT_MS, error);
     g_autoptr(StorageSet) set = lock != NULL ? storage_set_read(cfs, error) : NULL;

@@ -32,6 +32,7 @@ bool replica_settle_own(CfsClient *cfs, uint32_t vmid, GError **error);
 
 /** replica_receiver: this process receives, and is ended when the guest is to start here. */
 bool replica_receiver(uint32_t vmid, GError **error);
+void replica_end_receiver(uint32_t vmid); /* kills it, and waits */
 
 /** replica_end_session_receiver: kills the receiver of a synchronous session, which may wait for a
  *  source that has given up on it. */

@@ -36,7 +36,8 @@ replication_follow_new(const ReplicationRun *request, bool in_place, GError **er
                   .in_place = in_place };
     replication_read_state(request->job->id, &run->state);
     run->file = guest_file_read(request->cfs, NULL, request->job->vmid, error);
-    if (run->file == NULL || !run_find_volumes(run, error) || !run_ask_target(run, error)) {
+    if (run->file == NULL || !run_find_volumes(run, error) || !run_ask_target(run, error)
+        || !run_follow_position(run, error)) {
         replication_follow_free(follow);
         return NULL;
     }
@@ -136,6 +137,12 @@ const char *
 replication_follow_boot(const ReplicationFollow *follow)
 {
     return q_json_string(follow->run.begun, "boot", "");
+}
+
+int64_t
+replication_follow_branch(const ReplicationFollow *follow)
+{
+    return follow->run.position.branch;
 }
 
 GPtrArray *

@@ -31,3 +31,5 @@ GPtrArray *replication_follow_bitmaps(const ReplicationFollow *follow);
 
 /** replication_follow_free: NULL is fine. What was completed is in the job's state from now on. */
 void replication_follow_free(ReplicationFollow *follow);
+
+int64_t replication_follow_branch(const ReplicationFollow *follow); /* of the replica's position */

@@ -99,6 +99,14 @@ left_note(CfsClient *cfs, uint32_t vmid, GPtrArray *volumes, GError **error)
     return write_note(vmid, note, error);
 }
 
+bool
+left_is_noted(uint32_t vmid)
+{
+    g_autofree char *path = note_path(vmid);
+
+    return access(path, F_OK) == 0;
+}
+
 void
 left_forget(CfsClient *cfs, uint32_t vmid)
 {

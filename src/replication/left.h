@@ -15,6 +15,7 @@ QFileLock *left_lock(uint32_t vmid, int wait_ms, GError **error);
 
 /** left_note: of the guest's migration that is on record now. */
 bool left_note(CfsClient *cfs, uint32_t vmid, GPtrArray *volumes, GError **error);
+bool left_is_noted(uint32_t vmid);
 void left_forget(CfsClient *cfs, uint32_t vmid);
 
 /** left_confirm: asks @node, which has the guest, whether it has all of its disks, and makes them

@@ -5,6 +5,7 @@ replication = static_library('replication',
   'points.c', 'progress.c', 'receive.c', 'receive_images.c', 'receive_snapshots.c', 'report.c', 'run.c', 'run_snapshots.c', 'schedule.c', 'stale.c', 'status.c', 'store.c', 'stream.c', 'target_watch.c',
   'shutdown.c',
   'receive_sync.c', 'sync_mirror.c', 'sync_nbd.c', 'sync_record.c', 'sync_relay.c', 'sync_schedule.c', 'sync_session.c',
+  'inspect.c', 'labels.c', 'own_check.c', 'own_disks.c', 'receive_position.c', 'run_position.c',
   'transfer.c', 'volumes.c',
   c_pch: pch, dependencies: replication_deps + [dependency('libnbd').partial_dependency(compile_args: true), dependency('gnutls')])
 replication_dep = declare_dependency(link_with: replication, dependencies: replication_deps)

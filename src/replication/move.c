@@ -11,6 +11,7 @@
 #include "replication/files.h"
 #include "replication/follow.h"
 #include "replication/left.h"
+#include "replication/own_disks.h"
 #include "replication/points.h"
 #include "replication/stale.h"
 #include "replication/store.h"
@@ -406,6 +407,9 @@ keep_as_copy(ReplicationMove *move)
         move->run.say(error->message, move->run.data);
         return;
     }
+    g_autoptr(Replica) own = replica_is_unclaimed(move->job->vmid)
+                                 ? replica_read(move->job->vmid, move->job->id)
+                                 : own_record_read(move->job->vmid);
     replication_read_state(move->job->id, &state);
     replica_begin(replica, move->job->target, move->volumes);
     replica_identify(replica, move->serial, context.created_s);
@@ -413,9 +417,16 @@ keep_as_copy(ReplicationMove *move)
                      state.last_sync_s);
     replica_applied(replica);
     replica_mark(replica, move->set);
+    if (own != NULL) {
+        replica->now.position = own->now.position;
+        json_object_unref(replica->labels);
+        replica->labels = json_object_ref(own->labels);
+    }
     if (!replica_write(replica, &error)) {
         move->run.say(error->message, move->run.data);
+        return;
     }
+    own_record_forget(move->job->vmid);
 }
 
 static bool

@@ -1,9 +1,13 @@
 #include "replication/orphan.h"
 #include <string.h>
+#include "guest/branches.h"
 #include "guest/file.h"
 #include "guest/history.h"
 #include "guest/lifecycle.h"
+#include "replication/core/newest.h"
 #include "replication/core/validity.h"
+#include "replication/diverged.h"
+#include "replication/status.h"
 #include "replication/store.h"
 #include "sys/clock.h"
 #include "sys/log.h"
@@ -72,6 +76,75 @@ is_orphan(CfsClient *cfs, const Replica *replica, GPtrArray *jobs, bool over)
     return replica_is_nobodys(replica, &world);
 }
 
+static bool
+set_aside(CfsClient *cfs, StorageSet *set, const Replica *replica, bool *kept, GError **error)
+{
+    g_autofree char *name = diverged_name(replica->vmid, q_clock_wall_s());
+
+    for (guint i = 0; i < replica->now.volumes->len; i++) {
+        const char *volid = replica->now.volumes->pdata[i];
+        g_autofree char *id = g_strndup(volid, strcspn(volid, ":"));
+        Storage *storage = storage_get(set, id, NULL);
+        bool exists = false;
+
+        if (storage == NULL || storage_is_shared(storage)) {
+            continue;
+        }
+        if (!replica_find(set, volid, &exists, error)
+            || (exists
+                && (!diverged_keep(set, cfs, name, volid, error)
+                    || !diverged_set_position(name, replica->now.position, replica->now.time_s,
+                                              error)))) {
+            return false;
+        }
+        *kept = *kept || exists;
+    }
+    return true;
+}
+
+/* A replica without a position is taken as older, unless the VM's own disks are lost. */
+static TargetAction
+action_for(const DataHistory *history, const Replica *replica, const char *source)
+{
+    DataPosition position = data_position_parse(source);
+    bool has_none = replica->now.position.branch == 0
+                    && (position.branch != 0 || data_history_head(history) == 0);
+
+    if (replica->state != REPLICA_IDLE || (!replica->found && (source == NULL || has_none))) {
+        return TARGET_OVERWRITE;
+    }
+    return newest_target_action(history, replica->now.position, replica->found, position);
+}
+
+bool
+orphan_dispose(CfsClient *cfs, StorageSet *set, Replica *replica, const char *source, bool *kept,
+               GError **error)
+{
+    g_autoptr(DataHistory) history = guest_branches_read(cfs, replica->vmid, NULL, error);
+
+    return history != NULL && replica_settle(replica, set, error)
+           && (action_for(history, replica, source) == TARGET_OVERWRITE
+               || set_aside(cfs, set, replica, kept, error))
+           && replica_remove(replica, set, cfs, error);
+}
+
+/* No command has asked for this, so a copy that the VM may still need stays as it is. */
+static bool
+may_dispose(CfsClient *cfs, const Replica *replica, char **source)
+{
+    g_autofree char *owner = guest_find_node(cfs, replica->vmid, NULL);
+    g_autoptr(DataHistory) history = guest_branches_read(cfs, replica->vmid, NULL, NULL);
+
+    if (owner == NULL || history == NULL || data_history_head(history) == 0) {
+        return history != NULL;
+    }
+    *source = replication_status_own_position(cfs, owner, replica->vmid);
+    return replica->state == REPLICA_EMPTY
+           || (*source == NULL
+                   ? g_strcmp0(history->owner, owner) != 0 && !replica->found
+                   : **source != '\0' && action_for(history, replica, *source) != TARGET_REFUSE);
+}
+
 void
 orphan_remove(CfsClient *cfs, const Replica *seen, GPtrArray *jobs, bool over)
 {
@@ -86,9 +159,15 @@ orphan_remove(CfsClient *cfs, const Replica *seen, GPtrArray *jobs, bool over)
     g_autoptr(Replica) replica = replica_read(seen->vmid, seen->job);
     g_autoptr(StorageSet) set =
         is_orphan(cfs, replica, jobs, over) ? storage_set_read(cfs, &error) : NULL;
-    if (set != NULL && replica_remove(replica, set, cfs, &error)) {
-        q_notice("job %s no longer exists: removed its replica of VM %u", replica->job,
-                 replica->vmid);
+    g_autofree char *source = NULL;
+    bool kept = false;
+    if (set != NULL
+        && (orphan_is_destroyed(cfs, replica)
+                ? replica_remove(replica, set, cfs, &error)
+                : may_dispose(cfs, replica, &source)
+                      && orphan_dispose(cfs, set, replica, source, &kept, &error))) {
+        q_notice("job %s no longer exists: %s its replica of VM %u", replica->job,
+                 kept ? "set aside" : "removed", replica->vmid);
     } else if (error != NULL) {
         q_warn("job %s no longer exists, but its replica of VM %u cannot be removed: %s",
                replica->job, replica->vmid, error->message);

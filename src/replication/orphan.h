@@ -2,6 +2,7 @@
 #include "cfs/client.h"
 #include "replication/core/job.h"
 #include "replication/core/replica.h"
+#include "storage/storage.h"
 
 /* Copies on this node that nobody wants any more. */
 
@@ -15,3 +16,14 @@ bool orphan_is_destroyed(CfsClient *cfs, const Replica *replica);
  * to be done with it; else its task is given time to remove it. The caller does not have the lock.
  */
 void orphan_remove(CfsClient *cfs, const Replica *seen, GPtrArray *jobs, bool over);
+
+/**
+ * orphan_dispose:
+ * @source: (nullable): the position of the VM's disks, as text; NULL: its node records none
+ * @kept: (out): it was set aside
+ *
+ * G4: deletes a replica that no job needs if it is equal to or older than the VM's disks, and
+ * otherwise sets it aside as diverged data. The caller has the replica lock.
+ */
+bool orphan_dispose(CfsClient *cfs, StorageSet *set, Replica *replica, const char *source,
+                    bool *kept, GError **error);

@@ -229,6 +229,7 @@ begin_answer(const Receiver *receiver, const char *generation, int64_t seq)
     JsonArray *rows = json_array_new();
 
     json_object_set_int_member(answer, "seq", seq);
+    json_object_set_boolean_member(answer, "positions", TRUE);
     if (generation != NULL) {
         json_object_set_string_member(answer, "generation", generation);
     }
@@ -253,7 +254,11 @@ begin_answer(const Receiver *receiver, const char *generation, int64_t seq)
 static bool
 settle(Receiver *receiver, GError **error)
 {
-    return replica_settle(receiver->replica, receiver->set, error);
+    bool vm_waits =
+        receiver->session != NULL || (receiver->history != NULL && guest_running(receiver->vmid));
+
+    return (vm_waits ? replica_settle_unlabelled : replica_settle)(receiver->replica, receiver->set,
+                                                                   error);
 }
 
 /* The source may have seen an event that is not visible on this node yet. A source of an older
@@ -290,7 +295,8 @@ static bool
 purge(Receiver *receiver, GError **error)
 {
     bool done =
-        replica_purge(receiver->cfs, receiver->set, receiver->vmid, &receiver->context, error);
+        receive_check_position(receiver, error)
+        && replica_purge(receiver->cfs, receiver->set, receiver->vmid, &receiver->context, error);
 
     replica_record_free(receiver->replica);
     receiver->replica = replica_read(receiver->vmid, receiver->job);
@@ -308,13 +314,16 @@ end_job(Receiver *receiver, const char *how, GError **error)
 {
     g_autoptr(JsonObject) answer = json_object_new();
     bool keeps = strcmp(how, "local") == 0 && receiver->replica->state == REPLICA_IDLE;
+    bool kept = false;
 
     if (keeps) {
         points_forget(receiver->set, receiver->replica->now.volumes, receiver->job);
         replica_forget(receiver->vmid, receiver->job);
-    } else if (!replica_remove(receiver->replica, receiver->set, receiver->cfs, error)) {
+    } else if (!orphan_dispose(receiver->cfs, receiver->set, receiver->replica,
+                               q_json_string(receiver->request, "position", NULL), &kept, error)) {
         return false;
     }
+    json_object_set_boolean_member(answer, "kept", kept);
     return replication_send_json(receiver->stream, REPLICATION_OK, answer, error);
 }
 
@@ -356,8 +365,11 @@ confirm(Receiver *receiver, JsonObject *request, GError **error)
     if (receiver->number == REPLICATION_MOVING) {
         points_forget(receiver->set, volids, receiver->job);
     }
-    return volids != NULL && replica_adopt(receiver->replica, volids, error)
-           && replication_send_json(receiver->stream, REPLICATION_OK, answer, error);
+    if (volids == NULL || !replica_adopt(receiver->replica, volids, error)) {
+        return false;
+    }
+    receive_note_arrival(receiver);
+    return replication_send_json(receiver->stream, REPLICATION_OK, answer, error);
 }
 
 static bool
@@ -376,6 +388,7 @@ begin(Receiver *receiver, GError **error)
     if (!receive_work_long(receiver, settle, error)) {
         return false;
     }
+    receiver->request = request;
     const char *removes = q_json_string(request, "remove", NULL);
     receiver->over = receiver->arrived || removes != NULL;
     if (receiver->arrived) {
@@ -542,6 +555,8 @@ finish(Receiver *receiver, const ReplicationMessage *message, GError **error)
     }
     replica_complete(receiver->replica, q_json_int(request, "seq", 0),
                      q_json_string(request, "generation", ""), q_json_int(request, "time", 0));
+    receiver->replica->next.position =
+        data_position_parse(q_json_string(request, "position", NULL));
     if (receiver->in_place) {
         replica_applied(receiver->replica); /* there is nothing beside it */
         replica_mark(receiver->replica, receiver->set);
@@ -558,9 +573,8 @@ finish(Receiver *receiver, const ReplicationMessage *message, GError **error)
         return false;
     }
     bool is_same = !receiver->aside_is_more && !q_json_bool(request, "differed", true);
-    bool lossless = !receiver->aside_has_snapshots && q_json_bool(request, "lossless", false);
-    if (receiver->aside != NULL && (is_same || lossless)) {
-        /* It held nothing that is not here too, or only writes that never completed (Y7). */
+    if (receiver->aside != NULL && is_same) {
+        /* The comparison has shown that it is equal to the new replica. */
         diverged_discard(receiver->set, receiver->cfs, receiver->aside, NULL);
     }
     g_autoptr(JsonObject) answer = json_object_new();
@@ -747,5 +761,6 @@ replication_receive_main(const char *job, const char *source)
     replication_stream_free(receiver.stream);
     replica_context_clear(&receiver.context);
     g_free(receiver.session);
+    data_history_free(receiver.history);
     return done ? 0 : 1;
 }

@@ -79,10 +79,9 @@ set_volume_aside(Receiver *receiver, const Volume *volume, GError **error)
     if (is_larger || volume->offered != NULL || snapshots == NULL || snapshots->len > 0) {
         receiver->aside_is_more = true;
     }
-    if (is_larger || (volume->offered == NULL && (snapshots == NULL || snapshots->len > 0))) {
-        receiver->aside_has_snapshots = true;
-    }
-    if (!diverged_keep(receiver->set, receiver->cfs, receiver->aside, volume->volid, error)) {
+    if (!diverged_keep(receiver->set, receiver->cfs, receiver->aside, volume->volid, error)
+        || !diverged_set_position(receiver->aside, receiver->aside_position, receiver->aside_time_s,
+                                  error)) {
         return false;
     }
     /* On record at once: what is there from now on is ours, and not set aside a second time. */
@@ -151,6 +150,7 @@ receive_set_aside(Receiver *receiver, GError **error)
 {
     g_autoptr(GPtrArray) found = g_ptr_array_new(), volids = g_ptr_array_new();
 
+    receive_weigh_copy(receiver);
     for (guint i = 0; i < receiver->volumes->len; i++) {
         Volume *volume = receiver->volumes->pdata[i];
         bool ours = volume->known || replica_is_partial(receiver->replica, volume->volid);

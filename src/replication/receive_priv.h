@@ -1,4 +1,5 @@
 #pragma once
+#include "base/data_history.h"
 #include "replication/core/validity.h"
 #include "replication/image.h"
 #include "replication/store.h"
@@ -32,11 +33,14 @@ typedef struct {
     int64_t serial; /* position in the VM's disk history that this run replicates */
     GPtrArray *volumes;
     const char *job, *source;
-    char *aside;              /* name of what was set aside for this run, or NULL */
-    bool aside_is_more;       /* it holds what no comparison of blocks sees */
-    const char *sign;         /* that the source has left beside its disks, while we begin */
-    char *session;            /* (nullable): of a synchronous job, whose writes follow the run */
-    bool aside_has_snapshots; /* that do not come back with the replica */
+    char *aside;         /* name of what was set aside for this run, or NULL */
+    bool aside_is_more;  /* it holds what no comparison of blocks sees */
+    const char *sign;    /* that the source has left beside its disks, while we begin */
+    char *session;       /* (nullable): of a synchronous job, whose writes follow the run */
+    JsonObject *request; /* the first message, while we begin */
+    DataHistory *history;
+    DataPosition aside_position;
+    int64_t aside_time_s;
     uint32_t vmid, number;
     bool arrived;  /* the guest is on this node already */
     bool over;     /* nothing comes after the first word */
@@ -60,6 +64,14 @@ bool receive_prepare_images(Receiver *receiver, GError **error);
 /** receive_open_image: what to write @volume to: its image, or the changes beside a complete copy.
  *  Returns: (transfer none) */
 ReplicationImage *receive_open_image(const Receiver *receiver, Volume *volume, GError **error);
+
+/* receive_position.c, in the order of a run */
+/** receive_check_position: before anything is changed. Errors: Q_ERROR_CONFLICT: the copy on this
+ *  node is newer than the source */
+bool receive_check_position(Receiver *receiver, GError **error);
+/** receive_weigh_copy: the record gives up a copy that may not be overwritten. */
+void receive_weigh_copy(Receiver *receiver);
+void receive_note_arrival(Receiver *receiver); /* the VM has migrated to this node */
 
 /* receive_snapshots.c, in the order of a run */
 bool receive_read_offer(const Receiver *receiver, Volume *volume, JsonObject *row, GError **error);

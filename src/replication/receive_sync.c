@@ -2,7 +2,9 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
+#include "replication/labels.h"
 #include "replication/receive_priv.h"
 #include "sys/space.h"
 
@@ -17,6 +19,7 @@ enum { BATCH_BYTES = 8 * 1024 * 1024, BATCH_MESSAGES = 256 };
 typedef struct {
     int fd; /* of a raw image, which needs no qemu-nbd; -1: not open */
     bool dirty;
+    struct stat image; /* when the session began; all zero if it has no path on this node */
 } Target;
 
 bool
@@ -110,14 +113,40 @@ flush(Receiver *receiver, Target *targets, GError **error)
     return true;
 }
 
+/* G9: writes to a deleted image still succeed. */
+static bool
+check_images(Receiver *receiver, const Target *targets, GError **error)
+{
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        const Volume *volume = receiver->volumes->pdata[i];
+        struct stat now;
+
+        if (S_ISREG(targets[i].image.st_mode)
+            && (stat(volume->path, &now) != 0 || now.st_ino != targets[i].image.st_ino
+                || now.st_dev != targets[i].image.st_dev
+                || (strcmp(volume->format, "raw") == 0
+                    && now.st_size < targets[i].image.st_size))) {
+            replica_lose(receiver->replica, volume->volid);
+            replica_set_mark(receiver->replica, volume->volid, NULL);
+            replica_write(receiver->replica, NULL);
+            return q_set_error(error, Q_ERROR_IO, "the replica of '%s' was deleted or replaced",
+                               volume->volid);
+        }
+    }
+    return true;
+}
+
 static bool
 take_mark(Receiver *receiver, Target *targets, const ReplicationMessage *message, GError **error)
 {
     const char *generation = message->length > 0 ? g_bytes_get_data(message->payload, NULL) : NULL;
 
-    if (generation != NULL && !flush(receiver, targets, error)) {
+    if (!check_images(receiver, targets, error)
+        || (generation != NULL && !flush(receiver, targets, error))) {
         return false;
     }
+    receiver->replica->now.position.tick =
+        MAX(receiver->replica->now.position.tick, message->volume);
     replica_advance(receiver->replica, generation, (int64_t)message->offset);
     return generation == NULL || replica_write(receiver->replica, error);
 }
@@ -157,6 +186,21 @@ take_batch(Receiver *receiver, Target *targets, uint64_t *number, GError **error
                                error);
 }
 
+typedef struct {
+    Replica *record; /* a copy: the session changes the original */
+    StorageSet *set;
+} Labelling;
+
+/* In a thread, because ZFS may take longer than the guest's writes can wait. */
+static gpointer
+write_labels(gpointer data)
+{
+    const Labelling *labelling = data;
+
+    copy_labels_write(labelling->record, labelling->set, labelling->record->now.volumes, NULL);
+    return NULL;
+}
+
 bool
 receive_sync_serve(Receiver *receiver, GError **error)
 {
@@ -167,9 +211,16 @@ receive_sync_serve(Receiver *receiver, GError **error)
 
     for (guint i = 0; i < receiver->volumes->len; i++) {
         targets[i].fd = -1;
+        stat(((Volume *)receiver->volumes->pdata[i])->path, &targets[i].image);
     }
+    g_autofree char *text = replica_text(receiver->replica);
+    g_autoptr(Replica) labelled = replica_parse(text, NULL);
+    Labelling labelling = { labelled, receiver->set };
+    GThread *thread = g_thread_new("labels", write_labels, &labelling);
     while (take_batch(receiver, targets, &number, &cause)) {
     }
+    g_thread_join(thread);
+    check_images(receiver, targets, NULL);
     for (guint i = 0; i < receiver->volumes->len; i++) {
         Volume *volume = receiver->volumes->pdata[i];
 

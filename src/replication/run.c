@@ -1,5 +1,6 @@
 #include "replication/run_priv.h"
 #include "guest/history.h"
+#include "replication/own_disks.h"
 #include "replication/target_watch.h"
 #include <errno.h>
 #include <glib/gstdio.h>
@@ -264,6 +265,9 @@ run_ask_target(Run *run, GError **error)
     g_autofree char *path = g_strdup_printf("/replication/%s", run->job->id);
 
     json_object_set_array_member(request, "volumes", rows);
+    if (!run_offer_position(run, request, error)) {
+        return false;
+    }
     for (guint i = 0; i < run->volumes->len; i++) {
         JsonObject *row = volume_row(run, i, error);
         if (row == NULL) {
@@ -306,7 +310,7 @@ run_ask_target(Run *run, GError **error)
     if (run->run->pace != NULL) {
         replication_stream_weigh_by(run->stream, guest_pace_disks, run->run->pace);
     }
-    return true;
+    return run_prepare_position(run, error);
 }
 
 /* ------------------------------------------------------------------ the copy */
@@ -392,16 +396,6 @@ send_volume(Run *run, ReplicationCapture *capture, guint n, GError **error)
     return true;
 }
 
-/* Y7: the VM came here from the target, by a replica that was in sync. */
-static bool
-was_lossless(const Run *run)
-{
-    g_autoptr(Replica) replica = replica_read(run->job->vmid, run->job->id);
-
-    return replica->state == REPLICA_PROMOTED && replica->lossless
-           && g_strcmp0(replica->source, run->job->target) == 0;
-}
-
 bool
 run_say_finished(Run *run, GError **error)
 {
@@ -412,9 +406,7 @@ run_say_finished(Run *run, GError **error)
     json_object_set_string_member(request, "point", run->point);
     json_object_set_int_member(request, "time", run->time_s);
     json_object_set_boolean_member(request, "differed", run->figures.changed_bytes > 0);
-    if (was_lossless(run)) {
-        json_object_set_boolean_member(request, "lossless", TRUE);
-    }
+    run_put_position(run->position, request);
     return replication_send_json(run->stream, REPLICATION_FINISH, request, error);
 }
 
@@ -473,7 +465,8 @@ copy(Run *run, GError **error)
     run->time_s = replication_capture_time_s(capture);
     run->paused_ms = replication_capture_paused_ms(capture);
     run->quiesced = replication_capture_was_frozen(capture);
-    bool sent = run_send_volumes(run, capture, error) && replication_capture_check(capture, error);
+    bool sent = run_advance_position(run, error) && run_send_volumes(run, capture, error)
+                && replication_capture_check(capture, error) && run_confirm_position(run, error);
     if (sent && run->job->number != REPLICATION_MOVING) {
         replication_capture_count_from(capture);
     }
@@ -542,10 +535,19 @@ end_on_target(Run *run, const char *how, GError **error)
     }
     run->stream = replication_stream_of(stream);
     json_object_set_string_member(request, "remove", how);
+    if (own_disks_are_tracked(run->run->cfs, run->job->vmid)) {
+        run_put_position(own_disks_position(run->run->cfs, run->job->vmid), request);
+    }
     if (!replication_send_json(run->stream, REPLICATION_BEGIN, request, error)) {
         return false;
     }
     run->begun = replication_answer_json(run->stream, error);
+    if (run->begun != NULL && q_json_bool(run->begun, "kept", false)) {
+        run_sayf(
+            run,
+            "WARN: the copy on node '%s' may have writes that the VM lacks: kept as diverged data",
+            run->job->target);
+    }
     return run->begun != NULL;
 }
 
@@ -702,7 +704,8 @@ was_disturbed(const Run *run, const GuestProcess *before)
     GuestProcess now;
     bool runs = guest_process(run->job->vmid, &now);
 
-    return now.pid != before->pid || (runs && run->uncaptured && now.uptime_s < STARTING_S);
+    return now.pid != before->pid || run->is_overtaken
+           || (runs && run->uncaptured && now.uptime_s < STARTING_S);
 }
 
 bool

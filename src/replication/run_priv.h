@@ -1,5 +1,6 @@
 #pragma once
 #include <stdio.h>
+#include "base/data_position.h"
 #include "guest/file.h"
 #include "replication/capture.h"
 #include "replication/files.h"
@@ -36,6 +37,12 @@ typedef struct {
     bool uncaptured; /* it has failed for not getting hold of the guest's disks */
     bool in_place;   /* the target writes over what it has: nobody needs it any more */
     bool goes_on;    /* the target has what this run itself has sent: only changes go */
+    /* run_position.c */
+    DataPosition position; /* of the source; after the capture, the one that the replica gets */
+    bool is_tracked;       /* the VM has positions */
+    bool is_written;       /* it runs, or a task has its disks */
+    bool is_mirrored;      /* by the session of another job */
+    bool is_overtaken;     /* the run has failed because a branch began or ended */
 } Run;
 
 void run_clear(Run *run);
@@ -55,6 +62,14 @@ bool run_send_volumes(Run *run, ReplicationCapture *capture, GError **error);
 bool run_say_finished(Run *run, GError **error);
 bool run_is_finished(Run *run, GError **error); /* waits: the target has a generation more */
 bool run_record(Run *run, GError **error);      /* in the job's state */
+
+/* run_position.c, in the order of a run */
+bool run_offer_position(Run *run, JsonObject *request, GError **error);
+bool run_prepare_position(Run *run, GError **error); /* when the target has accepted */
+bool run_advance_position(Run *run, GError **error); /* after the capture */
+bool run_confirm_position(Run *run, GError **error); /* when all is sent */
+bool run_follow_position(Run *run, GError **error);  /* follow.c: in place of the last two */
+void run_put_position(DataPosition position, JsonObject *request);
 
 /* run_snapshots.c: volumes that go as the snapshots of their storage, in the order of a run */
 bool run_offer_snapshots(const Run *run, guint n, JsonObject *row, GError **error);

@@ -33,12 +33,12 @@ enum {
 };
 
 struct ReplicationSchedule {
-    GPtrArray *running;    /* ReplicationSlot; of the main loop */
-    GPtrArray *waiting;    /* likewise: due at the last look, in order, but there was no room */
-    int workers;           /* likewise */
-    char *told;            /* the copies as they were said last; of the thread that watches them */
-    char *told_times;      /* likewise their durations and next runs */
-    char *warned;          /* of what is wrong with the file; likewise */
+    GPtrArray *running;     /* ReplicationSlot; of the main loop */
+    GPtrArray *waiting;     /* likewise: due at the last look, in order, but there was no room */
+    int workers;            /* likewise */
+    Inspection *inspection; /* of the thread that watches the copies */
+    char *told_times;       /* the jobs' durations and next runs, as last published; of the other */
+    char *warned;           /* of what is wrong with the file; likewise */
     GHashTable *away;      /* targets that were away → looks since they are back; of the thread */
     GHashTable *requested; /* for replication_status_catch_up(); likewise */
     int64_t house_ms; /* monotonic: of the last look for what nobody wants any more; likewise */
@@ -281,14 +281,6 @@ tell_if_new(CfsClient *cfs, const char *key, char **told, char *text, bool nothi
     }
 }
 
-static void
-tell_copies(ReplicationSchedule *schedule, CfsClient *cfs, GPtrArray *jobs)
-{
-    char *text = replication_status_text(cfs, jobs);
-
-    tell_if_new(cfs, REPLICATION_STATUS_KEY, &schedule->told, text, strcmp(text, "{}") == 0);
-}
-
 /* ------------------------------------------------------------------ how the jobs are doing */
 
 static JsonArray *
@@ -515,7 +507,7 @@ watch_in_thread(GTask *task, gpointer source, gpointer schedule, GCancellable *c
         cfs != NULL && cfs_quorate(cfs, NULL) ? replication_read_jobs(cfs, NULL) : NULL;
 
     if (jobs != NULL) {
-        tell_copies(schedule, cfs, jobs);
+        replication_status_publish(cfs, jobs, ((ReplicationSchedule *)schedule)->inspection);
         keep_house(schedule, cfs, jobs);
         diverged_watch_report(cfs);
     }
@@ -669,6 +661,7 @@ replication_schedule_new(void)
     schedule->away = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, NULL);
     schedule->requested = g_hash_table_new_full(g_str_hash, g_str_equal, g_free, g_free);
     schedule->house_ms = q_clock_mono_ms(); /* the first look after a while */
+    schedule->inspection = inspection_new();
     on_tick(schedule);
     on_watch(schedule);
     return schedule;

@@ -1,4 +1,5 @@
 #include "replication/stale.h"
+#include "guest/branches.h"
 #include "guest/disks.h"
 #include "guest/file.h"
 #include "guest/history.h"
@@ -228,5 +229,6 @@ replica_invalidate_all(CfsClient *cfs, uint32_t vmid, GError **error)
             || !cfs_modify(cfs, REPLICATION_CFG, without_jobs, &vmid, error))) {
         return false;
     }
-    return guest_history_record(cfs, vmid, DISK_EVENT_VM_DESTROYED, NULL, error);
+    return guest_history_record(cfs, vmid, DISK_EVENT_VM_DESTROYED, NULL, error)
+           && guest_branches_remove(cfs, vmid, error);
 }

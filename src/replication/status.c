@@ -1,11 +1,14 @@
 #include "replication/status.h"
 #include <string.h>
+#include <unistd.h>
 #include "cfs/status.h"
 #include "needs/needs.h"
 #include "guest/file.h"
 #include "replication/claim.h"
+#include "replication/copy_reports.h"
 #include "replication/core/plan.h"
 #include "replication/files.h"
+#include "replication/own_disks.h"
 #include "replication/stale.h"
 #include "replication/store.h"
 #include "replication/volumes.h"
@@ -55,6 +58,27 @@ put_string(JsonObject *row, const char *name, const char *text)
     }
 }
 
+/* The lack of a device may only mean that it is not active, so the inspection decides. */
+static bool
+is_missing(const Replica *replica, StorageSet *set, GPtrArray *volids)
+{
+    for (guint i = 0; replica->state == REPLICA_IDLE && i < volids->len; i++) {
+        const char *volid = volids->pdata[i];
+
+        if (strcmp(q_json_string(replica->faults, volid, ""), REPLICA_FAULT_MISSING) == 0) {
+            return true;
+        }
+        g_autofree char *path = storage_path(set, volid, NULL, NULL, NULL, NULL);
+        if (path != NULL
+            && (g_str_has_prefix(path, "/dev/")
+                    ? access(path, F_OK) != 0
+                    : replica_image_now(replica, volid, path) == REPLICA_IMAGE_GONE)) {
+            inspection_request(replica->vmid);
+        }
+    }
+    return false;
+}
+
 static void
 describe(JsonObject *row, Replica *replica, const ReplicaContext *context, StorageSet *set,
          const GuestConfig *config)
@@ -75,6 +99,8 @@ describe(JsonObject *row, Replica *replica, const ReplicaContext *context, Stora
     }
     json_object_set_int_member(row, complete ? "time" : "partial_time",
                                replica_newest(replica)->time_s);
+    g_autofree char *position = data_position_text(replica_newest(replica)->position);
+    put_string(row, "position", *position != '\0' ? position : NULL);
     put_tags(row, replica);
     put_string(row, "outdated", outdated);
     g_autofree char *doubt = replica_doubt(replica, set, present);
@@ -82,28 +108,13 @@ describe(JsonObject *row, Replica *replica, const ReplicaContext *context, Stora
     g_autofree char *why = complete ? NULL : g_strdup_printf("'%s' is not replicated yet", missing);
     put_string(row, "why", why);
 
-    if (!replica_usable(replica, sent, &unsent) || outdated != NULL) {
+    if (!replica_usable(replica, sent, &unsent) || outdated != NULL
+        || is_missing(replica, set, present)) {
         g_autofree char *change =
             g_strdup_printf("%" G_GINT64_FORMAT " %s", disk_history_serial(context->history),
                             unsent != NULL ? unsent : "");
         put_string(row, "wants_run", change);
     }
-}
-
-static bool
-is_on_lost_storage(const Replica *replica, StorageSet *set)
-{
-    GPtrArray *volumes = replica_newest(replica)->volumes;
-    bool lost = false;
-
-    for (guint i = 0; volumes != NULL && !lost && i < volumes->len; i++) {
-        const char *volid = volumes->pdata[i];
-        g_autofree char *id = g_strndup(volid, strcspn(volid, ":"));
-        Storage *storage = storage_get(set, id, NULL);
-
-        lost = storage != NULL && storage_is_lost(storage);
-    }
-    return lost;
 }
 
 static bool
@@ -130,9 +141,9 @@ find_late_images(const Replica *seen, StorageSet *set)
     }
 }
 
-/* Returns: NULL if the VM is on this node, or on none. */
+/* Returns: NULL if the VM is on no node, or unless @own on this one. */
 static JsonObject *
-row_of(CfsClient *cfs, StorageSet *set, GPtrArray *jobs, Replica *replica, bool lost)
+row_of(CfsClient *cfs, StorageSet *set, GPtrArray *jobs, Replica *replica, bool lost, bool own)
 {
     g_autofree char *node = guest_find_node(cfs, replica->vmid, NULL);
     g_autoptr(GuestFile) file =
@@ -140,7 +151,7 @@ row_of(CfsClient *cfs, StorageSet *set, GPtrArray *jobs, Replica *replica, bool 
     g_auto(ReplicaContext) context = { 0 };
     g_autoptr(GError) error = NULL;
 
-    if (file == NULL || strcmp(node, cfs_client_node(cfs)) == 0) {
+    if (file == NULL || (strcmp(node, cfs_client_node(cfs)) == 0) != own) {
         return NULL;
     }
     JsonObject *row = json_object_new();
@@ -176,34 +187,111 @@ shorten(JsonObject *status, const char *name, JsonNode *node, gpointer data)
     }
 }
 
-char *
-replication_status_text(CfsClient *cfs, GPtrArray *jobs)
+/* HA then orders the replicas by their times. Starts and runs still use the stored positions. */
+static void
+drop_position(JsonObject *status, const char *name, JsonNode *node, gpointer data)
+{
+    json_object_remove_member(json_node_get_object(node), "position");
+}
+
+static void
+put_faults(JsonObject *status, CfsClient *cfs, StorageSet *set, GPtrArray *jobs, GHashTable *faults)
+{
+    GHashTableIter iter;
+    gpointer vmid, value;
+
+    g_hash_table_iter_init(&iter, faults);
+    while (set != NULL && g_hash_table_iter_next(&iter, &vmid, &value)) {
+        const OwnFault *fault = value;
+        g_autofree char *name = g_strdup_printf("%u", GPOINTER_TO_UINT(vmid));
+        JsonObject *row =
+            fault->record != NULL ? row_of(cfs, set, jobs, fault->record, false, true) : NULL;
+
+        row = row != NULL ? row : json_object_new();
+        put_string(row, "own", fault->why);
+        json_object_set_int_member(row, "version", (int64_t)fault->version);
+        json_object_set_object_member(status, name, row);
+    }
+}
+
+static char *
+replicas_text(CfsClient *cfs, GPtrArray *jobs, GHashTable *faults)
 {
     g_autoptr(GPtrArray) replicas = replica_list(0);
-    g_autoptr(StorageSet) set = replicas->len > 0 ? storage_set_read(cfs, NULL) : NULL;
+    g_autoptr(StorageSet) set =
+        replicas->len > 0 || g_hash_table_size(faults) > 0 ? storage_set_read(cfs, NULL) : NULL;
     g_autoptr(JsonObject) status = json_object_new();
 
     for (guint i = 0; set != NULL && i < replicas->len; i++) {
         Replica *replica = replicas->pdata[i];
         g_autofree char *name = g_strdup_printf("%u", replica->vmid);
-        bool lost = is_on_lost_storage(replica, set); /* then a look at its images would hang */
+        bool lost = replication_storage_is_lost(set, replica_newest(replica)->volumes);
 
         if (!lost) {
             find_late_images(replica, set);
         }
         /* HA must not count on half of a migration (S51). */
         JsonObject *row =
-            replica_is_of_move(replica) ? NULL : row_of(cfs, set, jobs, replica, lost);
+            replica_is_of_move(replica) ? NULL : row_of(cfs, set, jobs, replica, lost, false);
         if (row != NULL) {
             json_object_set_object_member(status, name, row);
         }
     }
-    g_autofree char *text = q_json_object_text(status, Q_JSON_COMPACT);
-    if (strlen(text) <= CFS_STATUS_VALUE_MAX) {
-        return g_steal_pointer(&text);
+    put_faults(status, cfs, set, jobs, faults);
+    const JsonObjectForeach savings[] = { shorten, drop_position };
+    char *text = q_json_object_text(status, Q_JSON_COMPACT);
+    for (size_t i = 0; i < G_N_ELEMENTS(savings) && strlen(text) > CFS_STATUS_VALUE_MAX; i++) {
+        json_object_foreach_member(status, savings[i], NULL);
+        g_free(text);
+        text = q_json_object_text(status, Q_JSON_COMPACT);
     }
-    json_object_foreach_member(status, shorten, NULL);
-    return q_json_object_text(status, Q_JSON_COMPACT);
+    return text;
+}
+
+static char *
+own_positions_text(const Inspection *inspection)
+{
+    enum { ENTRY_BYTES = 64 };
+    g_autoptr(GArray) vmids = inspection_usable(inspection);
+    g_autoptr(JsonObject) positions = json_object_new();
+    size_t bytes = 0;
+
+    for (guint i = 0; i < vmids->len && bytes + ENTRY_BYTES < CFS_STATUS_VALUE_MAX; i++) {
+        uint32_t vmid = g_array_index(vmids, uint32_t, i);
+        g_autoptr(Replica) own = own_record_read(vmid);
+        g_autoptr(GPtrArray) replicas = own == NULL ? replica_list(vmid) : NULL;
+        const Replica *record = replicas != NULL && replicas->len > 0 ? replicas->pdata[0] : own;
+
+        if (record != NULL && record->state == REPLICA_IDLE) {
+            g_autofree char *name = g_strdup_printf("%u", vmid);
+            g_autofree char *text = data_position_text(record->now.position);
+
+            json_object_set_string_member(positions, name, text);
+            bytes += strlen(name) + strlen(text) + strlen("'':'',");
+        }
+    }
+    return q_json_object_text(positions, Q_JSON_COMPACT);
+}
+
+void
+replication_status_publish(CfsClient *cfs, GPtrArray *jobs, Inspection *inspection)
+{
+    inspection_step(inspection, cfs, jobs);
+    g_autofree char *replicas = replicas_text(cfs, jobs, inspection_faults(inspection));
+    g_autofree char *own = own_positions_text(inspection);
+
+    copy_reports_publish(cfs, REPLICATION_STATUS_KEY, replicas);
+    copy_reports_publish(cfs, REPLICATION_COPIES_KEY, own);
+}
+
+char *
+replication_status_own_position(CfsClient *cfs, const char *node, uint32_t vmid)
+{
+    g_autofree char *text = cfs_status_get(cfs, node, REPLICATION_COPIES_KEY, NULL);
+    g_autoptr(JsonObject) positions = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
+    g_autofree char *name = g_strdup_printf("%u", vmid);
+
+    return positions != NULL ? g_strdup(q_json_string(positions, name, "")) : NULL;
 }
 
 /* ------------------------------------------------------------------ on the source */

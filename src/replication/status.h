@@ -1,6 +1,7 @@
 #pragma once
 #include "cfs/client.h"
 #include "replication/core/job.h"
+#include "replication/inspect.h"
 
 /* The status key REPLICATION_STATUS_KEY: VMID -> row, for each replica on a node. HA reads a row
  * through guest_node_replica(). */
@@ -10,9 +11,13 @@
  * the first REPLICATION_STATUS_KEY, also if it is "{}". A node of an older release has none. */
 #define REPLICATION_COPIES_KEY "copies"
 
-/** replication_status_text: (transfer full): of this node. May wait for a storage.
+/** replication_status_publish: both keys of this node. May wait for a storage.
  *  @jobs: (element-type ReplicationJob) */
-char *replication_status_text(CfsClient *cfs, GPtrArray *jobs);
+void replication_status_publish(CfsClient *cfs, GPtrArray *jobs, Inspection *inspection);
+
+/** replication_status_own_position: (transfer full): that @node has published for its VM @vmid; "":
+ *  none. NULL: the node publishes no positions. */
+char *replication_status_own_position(CfsClient *cfs, const char *node, uint32_t vmid);
 
 /**
  * replication_status_catch_up:

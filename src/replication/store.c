@@ -5,12 +5,15 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+#include "guest/branches.h"
 #include "guest/disks.h"
 #include "guest/file.h"
 #include "guest/history.h"
 #include "guest/release.h"
 #include "replication/core/job.h"
 #include "replication/image.h"
+#include "replication/labels.h"
+#include "replication/own_disks.h"
 #include "replication/points.h"
 #include "replication/stale.h"
 #include "storage/volume.h"
@@ -102,6 +105,19 @@ replica_list(uint32_t vmid)
         list_guest((uint32_t)g_ascii_strtoull(name, NULL, 10), replicas);
     }
     return replicas;
+}
+
+bool
+replica_is_unclaimed(uint32_t vmid)
+{
+    g_autoptr(GPtrArray) replicas = replica_list(vmid);
+
+    for (guint i = 0; i < replicas->len; i++) {
+        if (((Replica *)replicas->pdata[i])->state != REPLICA_PROMOTED) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* ------------------------------------------------------------------ images */
@@ -359,8 +375,8 @@ keep_mark(JsonObject *old, const char *volid, JsonNode *mark, gpointer marks)
     json_object_set_member(marks, volid, json_node_copy(mark));
 }
 
-bool
-replica_settle(Replica *replica, StorageSet *set, GError **error)
+static bool
+settle(Replica *replica, StorageSet *set, bool labels, GError **error)
 {
     ReplicaDuty duty = replica_duty(replica);
     g_autoptr(JsonObject) old_marks = json_object_new();
@@ -383,13 +399,33 @@ replica_settle(Replica *replica, StorageSet *set, GError **error)
         }
     }
     if (duty == REPLICA_FINISH_APPLY) {
+        g_autoptr(JsonObject) points =
+            replica->next.staged != NULL ? json_object_ref(replica->next.staged) : NULL;
+
         replica_applied(replica);
         replica_mark(replica, set);
         json_object_foreach_member(old_marks, keep_mark, replica->marks); /* they stay in doubt */
+        /* A source of an older release sends no position, and the last one must not stay. */
+        if (replica->now.position.branch != 0 ? labels
+                                              : json_object_get_size(replica->labels) > 0) {
+            copy_labels_write(replica, set, replica->now.volumes, points);
+        }
     } else {
         replica_dropped(replica);
     }
     return replica_write(replica, error);
+}
+
+bool
+replica_settle(Replica *replica, StorageSet *set, GError **error)
+{
+    return settle(replica, set, true, error);
+}
+
+bool
+replica_settle_unlabelled(Replica *replica, StorageSet *set, GError **error)
+{
+    return settle(replica, set, false, error);
 }
 
 /* What has become shared since is the guest's own disk, and no copy of it. */
@@ -534,7 +570,8 @@ replica_abandon(CfsClient *cfs, uint32_t vmid, GError **error)
     }
     return node != NULL
            || ((replicas->len == 0 || forget_all(cfs, vmid, error))
-               && guest_history_record(cfs, vmid, DISK_EVENT_VM_CREATED, NULL, error));
+               && guest_history_record(cfs, vmid, DISK_EVENT_VM_CREATED, NULL, error)
+               && guest_branches_remove(cfs, vmid, error));
 }
 
 /* ------------------------------------------------------------------ the guest is here */
@@ -553,6 +590,11 @@ replica_adopt(Replica *replica, GPtrArray *volids, GError **error)
     if (half != NULL || replica_duty(replica) != REPLICA_NOTHING_TO_DO) {
         return q_set_error(error, Q_ERROR_CONFLICT, "disk '%s' of VM %u is an incomplete replica",
                            half != NULL ? half : "", replica->vmid);
+    }
+    if (replica->state == REPLICA_IDLE && replica->now.position.branch == 0) {
+        own_record_forget(replica->vmid);
+    } else if (replica->state == REPLICA_IDLE && !own_record_write(replica, error)) {
+        return false;
     }
     if (replica_is_of_move(replica)) {
         replica_forget(replica->vmid, replica->job);
@@ -614,6 +656,7 @@ replica_leave(CfsClient *cfs, StorageSet *set, uint32_t vmid, GPtrArray *volids,
         g_ptr_array_add(is_copy(replicas, volids->pdata[i]) ? kept : left, volids->pdata[i]);
     }
     points_forget(set, kept, move_job);
+    own_record_forget(vmid);
     int stay = guest_disks_free(set, cfs, left, say, data);
     for (guint i = 0; i < replicas->len; i++) {
         const Replica *replica = replicas->pdata[i];

@@ -21,6 +21,7 @@ void replica_forget(uint32_t vmid, const char *job);
 
 /** replica_list: (element-type Replica): @vmid 0: all that this node keeps. */
 GPtrArray *replica_list(uint32_t vmid);
+bool replica_is_unclaimed(uint32_t vmid); /* this node has a replica that is not promoted */
 
 /** replica_image: where a volume's image is, and the changes to it. @changes, @format: (out)
  *  (optional) (transfer full) */
@@ -49,6 +50,8 @@ bool replica_check_room(const Replica *replica, StorageSet *set, GError **error)
 
 /** replica_settle: does what its state leaves to be done after an interruption. */
 bool replica_settle(Replica *replica, StorageSet *set, GError **error);
+/** replica_settle_unlabelled: while a paused VM waits for it: only the record gets the position. */
+bool replica_settle_unlabelled(Replica *replica, StorageSet *set, GError **error);
 
 /** replica_succeed: images are named after the guest, not after a job: before @heir gets a copy,
  * what other jobs have left of the guest here becomes a part of it. The caller has the lock. */

@@ -26,7 +26,8 @@ typedef enum {
     REPLICATION_SNAPSHOT, /* JSON: volume, name, base; answered. Then what the storage sends, as
                            * DATA, and WAIT while it is silent; an empty DATA ends it; answered */
     /* A synchronous session follows FINISH: DATA, ZERO and MARK, numbered from 1 in order. */
-    REPLICATION_MARK, /* from the source. Offset: its time; payload: a new generation, or empty */
+    REPLICATION_MARK, /* from the source. Offset: its time; payload: a new generation, or empty;
+                         volume: the tick of its position */
     REPLICATION_ACKNOWLEDGE, /* from the target. Offset: the last message on disk; no payload */
 } ReplicationKind;
 

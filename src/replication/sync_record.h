@@ -6,6 +6,8 @@
 
 /* The status key by which a node reports that it can take part in synchronous replication. */
 #define SYNC_SUPPORT_KEY "replication-sync"
+#define SYNC_SUPPORT_LEVEL "2"
+#define SYNC_SUPPORT_NO_POSITIONS "1" /* release 0.3.0 */
 
 /** sync_check_nodes: Errors: Q_ERROR_UNSUPPORTED: an online node runs an older version */
 bool sync_check_nodes(CfsClient *cfs, GError **error);

@@ -175,9 +175,10 @@ read_acknowledgements(gpointer data)
 }
 
 bool
-sync_relay_mark(SyncRelay *relay, const char *generation)
+sync_relay_mark(SyncRelay *relay, const char *generation, uint32_t tick)
 {
     ReplicationMessage message = { .kind = REPLICATION_MARK,
+                                   .volume = tick,
                                    .offset = (uint64_t)q_clock_wall_s(),
                                    .length = generation != NULL ? strlen(generation) : 0 };
     uint64_t number = forward(relay, &message, generation, (Pending){ .fd = -1 });

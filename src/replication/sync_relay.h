@@ -37,7 +37,7 @@ bool sync_relay_wait(SyncRelay *relay, int timeout_ms);
 
 /** sync_relay_mark: tells the target that it has all writes completed until now.
  *  @generation: (nullable): the name of that state. Returns: whether the target has stored it */
-bool sync_relay_mark(SyncRelay *relay, const char *generation);
+bool sync_relay_mark(SyncRelay *relay, const char *generation, uint32_t tick);
 
 void sync_relay_set_timeout(SyncRelay *relay, int64_t timeout_ms);
 

@@ -140,7 +140,7 @@ sync_schedule_orphans(CfsClient *cfs, GPtrArray *jobs)
             start_session(id);
         }
     }
-    if (level == NULL || *level == '\0') {
-        cfs_status_set(cfs, SYNC_SUPPORT_KEY, "1", NULL);
+    if (g_strcmp0(level, SYNC_SUPPORT_LEVEL) != 0) {
+        cfs_status_set(cfs, SYNC_SUPPORT_KEY, SYNC_SUPPORT_LEVEL, NULL);
     }
 }

@@ -12,6 +12,7 @@
 #include "replication/capture.h"
 #include "replication/files.h"
 #include "replication/follow.h"
+#include "replication/own_check.h"
 #include "replication/report.h"
 #include "replication/sync_mirror.h"
 #include "replication/sync_record.h"
@@ -31,6 +32,7 @@ enum {
     CHECKPOINT_MS = 5000,
     CHECKPOINT_BLOCKS = 64,
     IDLE_CHECKPOINT_MS = 30000,
+    SYNC_POINT_MS = 30000,  /* storing a position makes ZFS commit a transaction group */
     TPM_BYTES = 512 * 1024, /* swtpm uses less, at the start of the volume */
     START_ID_MAX_BYTES = 256,
 };
@@ -54,6 +56,9 @@ typedef struct {
     char *generation;     /* of the last checkpoint */
     int64_t checkpoint_ms;
     uint64_t checkpoint_blocks;
+    DataPosition point; /* the last sync point that the target was given */
+    int64_t point_ms;
+    uint64_t point_blocks;
 } Session;
 
 static void
@@ -207,6 +212,22 @@ remove_bitmaps(Session *session, const char *keep)
     }
 }
 
+/* G2: an image of this node from before now must compare as older than the replica. */
+static void
+advance_if_due(Session *session, uint64_t blocks)
+{
+    if (blocks == session->point_blocks || q_clock_mono_ms() - session->point_ms < SYNC_POINT_MS) {
+        return;
+    }
+    g_autoptr(CfsClient) cfs = cfs_client_connect("quorate-sync", NULL);
+    session->point_ms = q_clock_mono_ms();
+    if (cfs != NULL
+        && own_disks_advance(cfs, session->vmid, replication_follow_branch(session->follow), true,
+                             &session->point, NULL)) {
+        session->point_blocks = blocks;
+    }
+}
+
 /* The replica gets a new generation, and QEMU counts changes from there. */
 static void
 checkpoint_if_due(Session *session, uint64_t blocks)
@@ -219,7 +240,9 @@ checkpoint_if_due(Session *session, uint64_t blocks)
     g_autofree char *generation = g_strdup_printf("%08x", g_random_int());
     g_autofree char *name = live_bitmap_name(session->record->job, generation);
     session->checkpoint_ms = q_clock_mono_ms();
-    if (!begin_bitmaps(session, name) || !sync_relay_mark(session->relay, generation)) {
+    advance_if_due(session, blocks);
+    if (!begin_bitmaps(session, name)
+        || !sync_relay_mark(session->relay, generation, session->point.tick)) {
         return;
     }
     session->checkpoint_blocks = blocks;
@@ -240,7 +263,7 @@ check(Session *session, uint64_t blocks)
         sync_relay_leave(session->relay, change, false);
         return;
     }
-    sync_relay_mark(session->relay, NULL);
+    sync_relay_mark(session->relay, NULL, 0);
     checkpoint_if_due(session, blocks);
 }
 
@@ -467,7 +490,12 @@ mirror_running(Session *session, GError **error)
     } else {
         return q_propagate_error(error, &cause);
     }
-    return detach(session, error);
+    bool done = detach(session, error);
+    g_autoptr(CfsClient) cfs = vm_lives(session) ? NULL : cfs_client_connect("quorate-sync", NULL);
+    if (cfs != NULL) {
+        own_disks_finish(cfs, session->vmid, replication_follow_branch(session->follow));
+    }
+    return done;
 }
 
 /* Whatever writes to the disks takes a run record first, and so changes the record's version. */
@@ -515,6 +543,10 @@ synchronize(Session *session, GError **error)
     bool running = session->qemu.pid != 0;
     if (run.migrating || run.kind != (running ? GUEST_RECORD_OURS : GUEST_RECORD_NONE)) {
         return true; /* the VM is starting or stopping, or a task has its disks */
+    }
+    /* G8: a replica stays in sync if the disks here are lost. */
+    if (!running && !own_disks_check_source(cfs, session->vmid, error)) {
+        return false;
     }
     prepare_record(session, run.start_id);
     if (!sync_record_withdraw(cfs, session->vmid, session->record, NULL, &session->version,

@@ -131,3 +131,38 @@ replication_present_volumes(StorageSet *set, const GuestConfig *config, uint32_t
     }
     return volumes;
 }
+
+GPtrArray *
+replication_data_disks(StorageSet *set, const GuestConfig *config, uint32_t vmid)
+{
+    g_autoptr(GPtrArray) needed = replication_needed_volumes(set, config, vmid, false);
+    g_autoptr(GPtrArray) drives = guest_drives(guest_config_main(config), NULL);
+    GPtrArray *volids = g_ptr_array_new_with_free_func(g_free);
+
+    for (guint i = 0; drives != NULL && i < drives->len; i++) {
+        const GuestDrive *drive = drives->pdata[i];
+        guint index = 0;
+
+        if (!drive->cdrom && q_matches("(ide|sata|scsi|virtio)[0-9]+", drive->id)
+            && g_ptr_array_find_with_equal_func(needed, guest_drive_file(drive), g_str_equal,
+                                                &index)) {
+            g_ptr_array_add(volids, g_ptr_array_steal_index(needed, index));
+        }
+    }
+    return volids;
+}
+
+bool
+replication_storage_is_lost(StorageSet *set, GPtrArray *volids)
+{
+    bool lost = false;
+
+    for (guint i = 0; volids != NULL && !lost && i < volids->len; i++) {
+        const char *volid = volids->pdata[i];
+        g_autofree char *id = g_strndup(volid, strcspn(volid, ":"));
+        Storage *storage = storage_get(set, id, NULL);
+
+        lost = storage != NULL && storage_is_lost(storage);
+    }
+    return lost;
+}

@@ -29,3 +29,10 @@ GPtrArray *replication_needed_volumes(StorageSet *set, const GuestConfig *config
  *  from. Asks the storages. */
 GPtrArray *replication_present_volumes(StorageSet *set, const GuestConfig *config, uint32_t vmid,
                                        bool all, GError **error);
+
+/** replication_data_disks: (transfer full) (element-type utf8): the replicated volumes that are
+ *  attached to a disk controller. These carry the VM's position. */
+GPtrArray *replication_data_disks(StorageSet *set, const GuestConfig *config, uint32_t vmid);
+
+/** replication_storage_is_lost: of any of @volids (nullable), as the storage monitor reports. */
+bool replication_storage_is_lost(StorageSet *set, GPtrArray *volids);

@@ -10,7 +10,8 @@
  * in every implementation. */
 
 #define CACHED_PROPERTIES                                                                          \
-    "type,volsize,used,usedbyrefreservation,origin,creation,guid,createtxg,mounted"
+    "type,volsize,used,usedbyrefreservation,origin,creation,guid,createtxg,"                       \
+    "mounted," ZFS_LABEL_PROPERTY
 #define ZVOL_PROPERTIES ",written,refreservation" /* zfs-fuse rejects the first */
 
 enum { BUSY_TRIES = 50, BUSY_WAIT_US = 100000 };

@@ -6,6 +6,7 @@
 
 /* For every zvol that is created: the host's kernel does not read the guest's partition table. */
 #define ZFS_NO_PARTITIONS "volmode=dev"
+#define ZFS_LABEL_PROPERTY "quorate:position" /* label.h */
 
 const char *zfs_pool(const QSection *section);
 char *zfs_dataset(const QSection *section, const char *name);

@@ -1,6 +1,6 @@
 #include "api/replication/methods.h"
-#include "replication/claim.h"
 #include "replication/copy_list.h"
+#include "replication/own_check.h"
 #include "replication/store.h"
 #include "sys/clock.h"
 
@@ -21,13 +21,13 @@ accept_run(ApiCall *call, const void *data, GError **error)
     const CopiesArgs *args = data;
     CfsClient *cfs = api_cfs(call, error);
 
-    return cfs != NULL && replica_accept_images(cfs, args->vmid, error) ? q_json_node_null() : NULL;
+    return cfs != NULL && own_disks_accept(cfs, args->vmid, error) ? q_json_node_null() : NULL;
 }
 
 const ApiMethod api_replication_accept_copy = {
     .name = "pvesr_accept_copy",
     .doc = "Allow a VM to start from the disks on this node, although they may come from different "
-           "replication runs.",
+           "replication runs or be older than another copy.",
     .params = vmid_params,
     .access = "root",
     .as_root = true,

@@ -1,4 +1,5 @@
 #include <syslog.h>
+#include "guest/branches.h"
 #include "guest/core/volumes.h"
 #include "guest/migrate/migrate_priv.h"
 #include "guest/sync.h"
@@ -93,7 +94,9 @@ migrate_commit(const Migration *migration, bool if_dead, GError **error)
     if (if_dead) {
         cfs_txn_if_dead(txn, migration->vmid);
     }
-    if (!guest_sync_end_in(txn, migration->cfs, migration->vmid, "the VM was migrated", error)) {
+    if (!guest_sync_end_in(txn, migration->cfs, migration->vmid, "the VM was migrated", error)
+        || !guest_branches_migrate_in(txn, migration->cfs, migration->vmid, migration->id,
+                                      migration->target, migration->target_boot, error)) {
         return false;
     }
     cfs_txn_rename(txn, from, to);

@@ -11,6 +11,7 @@
 #include "guest/firmware.h"
 #include "guest/hook.h"
 #include "replication/claim.h"
+#include "replication/own_check.h"
 
 bool
 qemu_imports(GHashTable *keys)
@@ -189,9 +190,13 @@ ops_guest_call(Ops *ops, uint32_t vmid, GuestCall *guest, GError **error)
 {
     CfsClient *cfs = ops_cfs(ops, error);
 
-    *guest = (GuestCall){
-        .cfs = cfs, .vmid = vmid, .claim = qemu_claim_disks, .say = ops_say, .data = ops
-    };
+    *guest = (GuestCall){ .cfs = cfs,
+                          .vmid = vmid,
+                          .claim = qemu_claim_disks,
+                          .check_disks = own_disks_check_start,
+                          .begin_writes = own_disks_begin_writes,
+                          .say = ops_say,
+                          .data = ops };
     return cfs != NULL;
 }
 

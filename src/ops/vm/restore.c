@@ -381,6 +381,7 @@ replace_vm(Restore *restore, GError **error)
         guest_lock_file(guest->vmid, LOCK_WAIT_MS, guest->say, guest->data, error);
     g_autoptr(QFileLock) moving =
         lock != NULL ? guest_lock_moving(guest->vmid, REPLICATION_WAIT_MS, error) : NULL;
+    restore->guest.replaces_disks = true;
     g_autoptr(GuestHold) hold = moving != NULL && replica_settle_own(guest->cfs, guest->vmid, error)
                                     ? guest_hold_take(guest, error)
                                     : NULL;

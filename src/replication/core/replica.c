@@ -63,6 +63,7 @@ generation_read(JsonObject *object, ReplicaGeneration *generation)
     generation->id = g_strdup(q_json_string(object, "id", NULL));
     generation->time_s = q_json_int(object, "time", 0);
     generation->serial = q_json_int(object, "serial", 0);
+    generation->position = data_position_parse(q_json_string(object, "position", NULL));
     generation->volumes = g_ptr_array_new_with_free_func(g_free);
     volumes_read(object, generation->volumes);
     if (q_json_object(object, "staged") != NULL) {
@@ -81,6 +82,11 @@ generation_json(const ReplicaGeneration *generation)
         json_object_set_string_member(object, "id", generation->id);
     }
     json_object_set_int_member(object, "time", generation->time_s);
+    if (generation->position.branch != 0) {
+        g_autofree char *position = data_position_text(generation->position);
+
+        json_object_set_string_member(object, "position", position);
+    }
     if (generation->serial != 0) {
         json_object_set_int_member(object, "serial", generation->serial);
     }
@@ -96,6 +102,22 @@ generation_json(const ReplicaGeneration *generation)
 
 /* ------------------------------------------------------------------ the record */
 
+/* @value: (nullable): NULL makes it empty */
+static void
+set_table(JsonObject **table, JsonObject *value)
+{
+    g_clear_pointer(table, json_object_unref);
+    *table = value != NULL ? json_object_ref(value) : json_object_new();
+}
+
+static void
+put_table(JsonObject *object, const char *name, JsonObject *table)
+{
+    if (json_object_get_size(table) > 0) {
+        json_object_set_object_member(object, name, json_object_ref(table));
+    }
+}
+
 Replica *
 replica_record_new(const char *job, uint32_t vmid)
 {
@@ -103,6 +125,8 @@ replica_record_new(const char *job, uint32_t vmid)
 
     replica->job = g_strdup(job);
     replica->vmid = vmid;
+    replica->labels = json_object_new();
+    replica->faults = json_object_new();
     replica->partial = g_ptr_array_new_with_free_func(g_free);
     return replica;
 }
@@ -117,6 +141,8 @@ replica_record_free(Replica *replica)
         generation_clear(&replica->now);
         generation_clear(&replica->next);
         g_ptr_array_unref(replica->partial);
+        json_object_unref(replica->labels);
+        json_object_unref(replica->faults);
         g_clear_pointer(&replica->marks, json_object_unref);
         g_free(replica);
     }
@@ -146,7 +172,9 @@ replica_parse(const char *text, GError **error)
     }
     replica->session = g_strdup(q_json_string(object, "session", NULL));
     replica->in_session = q_json_bool(object, "in-session", false);
-    replica->lossless = q_json_bool(object, "lossless", false);
+    replica->found = q_json_bool(object, "found", false);
+    set_table(&replica->labels, q_json_object(object, "labels"));
+    set_table(&replica->faults, q_json_object(object, "faults"));
     replica->accepted = q_json_bool(object, "accepted", false);
     if (q_json_object(object, "marks") != NULL) {
         replica->marks = json_object_ref(q_json_object(object, "marks"));
@@ -196,8 +224,10 @@ replica_text(const Replica *replica)
     if (replica->in_session) {
         json_object_set_boolean_member(object, "in-session", TRUE);
     }
-    if (replica->lossless) {
-        json_object_set_boolean_member(object, "lossless", TRUE);
+    put_table(object, "labels", replica->labels);
+    put_table(object, "faults", replica->faults);
+    if (replica->found) {
+        json_object_set_boolean_member(object, "found", TRUE);
     }
     if (replica->accepted) {
         json_object_set_boolean_member(object, "accepted", TRUE);
@@ -290,6 +320,8 @@ replica_lose(Replica *replica, const char *volid)
     g_autofree char *name = g_strdup(volid); /* which may be of a list that loses it */
 
     take_out(replica->now.volumes, name);
+    json_object_remove_member(replica->labels, name);
+    json_object_remove_member(replica->faults, name);
     if (replica->state == REPLICA_APPLY) {
         take_out(replica->next.volumes, name);
     }
@@ -328,12 +360,16 @@ replica_inherit(Replica *replica, const Replica *old)
                                             .id = g_strdup(old->now.id),
                                             .time_s = old->now.time_s,
                                             .serial = old->now.serial,
+                                            .position = old->now.position,
                                             .volumes = copy_volumes(old->now.volumes) };
         g_free(replica->source);
         replica->source = g_strdup(old->source);
         g_clear_pointer(&replica->marks, json_object_unref);
         replica->marks = old->marks != NULL ? json_object_ref(old->marks) : NULL;
         replica->in_session = old->in_session;
+        replica->found = old->found;
+        set_table(&replica->labels, old->labels);
+        set_table(&replica->faults, old->faults);
         replica->state = REPLICA_IDLE;
     }
     for (guint i = 0; i < old->partial->len; i++) {
@@ -409,7 +445,8 @@ replica_applied(Replica *replica)
     ReplicaGeneration old = replica->now;
 
     g_clear_pointer(&replica->marks, json_object_unref);
-    replica->accepted = replica->in_session = false;
+    replica->accepted = replica->in_session = replica->found = false;
+    set_table(&replica->faults, NULL);
     g_clear_pointer(&replica->session, g_free);
     g_clear_pointer(&replica->next.staged, json_object_unref);
     replica->now = replica->next;
@@ -478,6 +515,7 @@ replica_accept(Replica *replica, GPtrArray *volumes, int64_t time_s)
     g_clear_pointer(&replica->now.id, g_free);
     replica->now.time_s = replica->now.time_s > 0 ? MIN(replica->now.time_s, time_s) : time_s;
     replica->accepted = true;
+    set_table(&replica->faults, NULL);
 }
 
 void
@@ -489,13 +527,49 @@ replica_open(Replica *replica)
 }
 
 void
+replica_change_position(Replica *replica, DataPosition position, int64_t time_s)
+{
+    replica->now.position = position;
+    replica->now.time_s = time_s;
+    replica->in_session = replica->accepted = false;
+    g_clear_pointer(&replica->now.id, g_free);
+    g_clear_pointer(&replica->session, g_free);
+}
+
+void
+replica_set_mark(Replica *replica, const char *volid, const char *mark)
+{
+    if (replica->marks == NULL) {
+        replica->marks = json_object_new();
+    }
+    json_object_remove_member(replica->marks, volid);
+    q_json_set_optional(replica->marks, volid, mark);
+}
+
+void
+replica_keep_only(Replica *replica, GPtrArray *volids)
+{
+    GPtrArray *lists[] = { replica->now.volumes, replica->partial };
+
+    for (size_t k = 0; k < G_N_ELEMENTS(lists); k++) {
+        for (guint i = lists[k] != NULL ? lists[k]->len : 0; i-- > 0;) {
+            if (!is_in(volids, lists[k]->pdata[i])) {
+                g_ptr_array_remove_index(lists[k], i);
+            }
+        }
+    }
+}
+
+void
 replica_yield(Replica *replica)
 {
-    g_assert(replica->state == REPLICA_PROMOTED);
+    g_assert(replica->state == REPLICA_PROMOTED || replica->state == REPLICA_IDLE);
+    set_table(&replica->labels, NULL);
+    set_table(&replica->faults, NULL);
     generation_clear(&replica->now);
     g_ptr_array_set_size(replica->partial, 0);
     g_clear_pointer(&replica->session, g_free);
-    replica->in_session = replica->lossless = false;
+    replica->in_session = replica->found = replica->accepted = false;
     replica->state = REPLICA_EMPTY;
 }
 

@@ -1,4 +1,5 @@
 #pragma once
+#include "base/data_position.h"
 #include "base/json.h"
 
 /*
@@ -27,7 +28,11 @@ typedef struct {
     int64_t serial;     /* position in the VM's disk history; 0: not recorded */
     GPtrArray *volumes; /* char *: volume ids, sorted */
     JsonObject *staged; /* (nullable): volumes that come as snapshots → the last that has come */
+    DataPosition position;
 } ReplicaGeneration;
+
+#define REPLICA_FAULT_MISSING "missing"
+#define REPLICA_FAULT_FOREIGN "foreign" /* replaced, or modified by a tool */
 
 typedef struct {
     char *job;
@@ -48,7 +53,10 @@ typedef struct {
     /* Of a synchronous job. */
     char *session;   /* (nullable): has written to the complete generation in place */
     bool in_session; /* and has not closed the images: they may be newer than their marks */
-    bool lossless;   /* promoted: the source had no completed write that the images lacked */
+    /* G2 */
+    JsonObject *labels; /* volume ID -> the position that is stored with that volume */
+    JsonObject *faults; /* volume ID -> REPLICA_FAULT_…, as the last check has found */
+    bool found;         /* no run has made the images: they were the VM's disks, or had no record */
 } Replica;
 
 Replica *replica_record_new(const char *job, uint32_t vmid);
@@ -144,7 +152,15 @@ void replica_accept(Replica *replica, GPtrArray *volumes, int64_t time_s);
  *  them until the next generation is complete. */
 void replica_open(Replica *replica);
 
-/** replica_yield: promoted → empty: the guest has gone, and what it left is no copy of anything. */
+/** replica_change_position: without a run, so no dirty bitmap and no session fits the images. */
+void replica_change_position(Replica *replica, DataPosition position, int64_t time_s);
+void replica_set_mark(Replica *replica, const char *volid,
+                      const char *mark); /* @mark: (nullable) */
+
+/** replica_keep_only: the record gives up all volumes but @volids; they stay on their storage. */
+void replica_keep_only(Replica *replica, GPtrArray *volids);
+
+/** replica_yield: idle or promoted → empty: gives up all volumes, so a run sets them aside. */
 void replica_yield(Replica *replica);
 
 /** replica_usable: can a guest with @volumes start from it? @missing (out) (optional): the first

@@ -1,0 +1,404 @@
+#include "replication/own_check.h"
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+#include "base/sorted.h"
+#include "cfs/queries.h"
+#include "guest/branches.h"
+#include "guest/sync.h"
+#include "replication/claim.h"
+#include "replication/files.h"
+#include "replication/inspect.h"
+#include "replication/status.h"
+#include "replication/store.h"
+#include "replication/sync_record.h"
+#include "replication/volumes.h"
+#include "sys/clock.h"
+
+enum {
+    PUBLISH_WAIT_MS = 10000, /* for a node that has just booted, and for this node's own verdict */
+    NOTICED_MS = 2000,       /* until the LRM has read a status key */
+    POLL_MS = 100,
+};
+
+/* ------------------------------------------------------------------ the other nodes */
+
+struct PublishedCopies {
+    GHashTable *rows; /* node -> JsonObject: REPLICATION_STATUS_KEY */
+    GHashTable *own;  /* likewise REPLICATION_COPIES_KEY */
+    bool is_pending;  /* a node has not published yet */
+    bool is_mixed;    /* a node may run an older release, whose CRM records no approval */
+};
+
+static JsonObject *
+read_rows(CfsClient *cfs, const char *node, const char *key)
+{
+    g_autofree char *text = cfs_status_get(cfs, node, key, NULL);
+    JsonObject *rows = text != NULL ? q_json_parse_object(text, -1, NULL) : NULL;
+
+    return rows != NULL ? rows : json_object_new();
+}
+
+PublishedCopies *
+published_copies_read(CfsClient *cfs)
+{
+    PublishedCopies *published = g_new0(PublishedCopies, 1);
+    g_autoptr(GHashTable) online = cfs_online_nodes(cfs);
+    g_autoptr(GPtrArray) nodes = q_sorted_keys(online);
+
+    published->rows =
+        g_hash_table_new_full(g_str_hash, g_str_equal, g_free, (GDestroyNotify)json_object_unref);
+    published->own = g_hash_table_new_similar(published->rows);
+    for (guint i = 0; i < nodes->len; i++) {
+        const char *node = nodes->pdata[i];
+
+        if (strcmp(node, cfs_client_node(cfs)) == 0) {
+            continue;
+        }
+        g_autofree char *copies = cfs_status_get(cfs, node, REPLICATION_COPIES_KEY, NULL);
+        if (copies == NULL || *copies == '\0') {
+            g_autofree char *level = cfs_status_get(cfs, node, SYNC_SUPPORT_KEY, NULL);
+
+            published->is_pending |= g_strcmp0(level, SYNC_SUPPORT_NO_POSITIONS) != 0;
+            published->is_mixed |= g_strcmp0(level, SYNC_SUPPORT_LEVEL) != 0;
+        }
+        g_hash_table_insert(published->own, g_strdup(node),
+                            read_rows(cfs, node, REPLICATION_COPIES_KEY));
+        g_hash_table_insert(published->rows, g_strdup(node),
+                            read_rows(cfs, node, REPLICATION_STATUS_KEY));
+    }
+    return published;
+}
+
+void
+published_copies_free(PublishedCopies *published)
+{
+    if (published != NULL) {
+        g_hash_table_unref(published->rows);
+        g_hash_table_unref(published->own);
+        g_free(published);
+    }
+}
+
+/* (element-type OtherCopy), borrowing from @published. @former: just after a move by hand, the
+ * previous node still lists the disks as its own. */
+static GArray *
+usable_copies(const PublishedCopies *published, uint32_t vmid, bool former)
+{
+    GArray *copies = g_array_new(FALSE, FALSE, sizeof(OtherCopy));
+    g_autoptr(GPtrArray) nodes = q_sorted_keys(published->rows);
+    g_autofree char *name = g_strdup_printf("%u", vmid);
+
+    for (guint i = 0; i < nodes->len; i++) {
+        const char *node = nodes->pdata[i];
+        JsonObject *row = q_json_object(g_hash_table_lookup(published->rows, node), name);
+        const char *position =
+            former ? q_json_string(g_hash_table_lookup(published->own, node), name, NULL) : NULL;
+
+        if (row != NULL && json_object_has_member(row, "time")
+            && !json_object_has_member(row, "doubt")) {
+            position = q_json_string(row, "position", "");
+        }
+        if (position != NULL) {
+            OtherCopy copy = { node, data_position_parse(position) };
+
+            g_array_append_val(copies, copy);
+        }
+    }
+    return copies;
+}
+
+/* ------------------------------------------------------------------ the verdict */
+
+static void
+probe_volume(OwnCopy *own, const char *volid)
+{
+    static const char qcow2_magic[] = "QFI\xfb";
+    char header[sizeof qcow2_magic] = "";
+    g_autofree char *format = NULL;
+    g_autofree char *path = storage_path(own->set, volid, &format, NULL, NULL, NULL);
+    bool present = true;
+
+    if (path == NULL || path[0] != '/'
+        || (access(path, F_OK) != 0 && !replica_find(own->set, volid, &present, NULL))) {
+        return; /* the storage monitor reports a storage that does not respond */
+    }
+    int fd = present ? open(path, O_RDONLY | O_CLOEXEC) : -1;
+    ssize_t length = fd >= 0 ? read(fd, header, strlen(qcow2_magic)) : -1;
+    if (!present) {
+        own_copy_lose(own, "volume '%s' does not exist", volid);
+    } else if (length < 0 && errno != EMFILE && errno != ENFILE && errno != ENOMEM) {
+        own_copy_lose(own, "'%s' cannot be read: %s", volid, g_strerror(errno));
+    } else if (length == 0) {
+        own_copy_lose(own, "'%s' is empty", volid);
+    } else if (length > 0 && strcmp(format, "qcow2") == 0 && strcmp(header, qcow2_magic) != 0) {
+        own_copy_lose(own, "'%s' is not a qcow2 image", volid);
+    }
+    if (fd >= 0) {
+        close(fd);
+    }
+}
+
+static void
+probe_volumes(OwnCopy *own)
+{
+    g_autoptr(GPtrArray) volids =
+        replication_needed_volumes(own->set, own->file->config, own->file->vmid, false);
+
+    for (guint i = 0; i < volids->len && !own->disks.lost; i++) {
+        if (replica_has(own->record, volids->pdata[i])) {
+            probe_volume(own, volids->pdata[i]);
+        }
+    }
+}
+
+static char *
+verdict_text(const OwnCopy *own, OwnVerdict verdict, const OtherCopy *best)
+{
+    if (verdict == OWN_LOST) {
+        return g_strdup(own->fault != NULL
+                            ? own->fault
+                            : "its disks were replaced by volumes of unknown origin");
+    }
+    if (verdict == OWN_OUTRANKED && best != NULL) {
+        return g_strdup_printf("node '%s' has a newer copy of its disks", best->node);
+    }
+    return g_strdup(own->history->shutdown
+                        ? "its disks lack the last writes before the shutdown of its previous node"
+                        : "its disks are older than the last that it has written to");
+}
+
+static char *
+remedy_text(const OwnCopy *own, const OtherCopy *best)
+{
+    uint32_t vmid = own->file->vmid;
+    GString *text = g_string_new(NULL);
+
+    if (best != NULL) {
+        g_string_printf(
+            text, "; to use the copy on node '%s': mv /etc/pve/%s /etc/pve/nodes/%s/qemu-server/",
+            best->node, own->file->path, best->node);
+    }
+    if (own->fault == NULL || !own->is_unclaimed) {
+        g_string_append_printf(text, "; to use the disks as they are: pvesr accept-copy %u", vmid);
+    }
+    return g_string_free(text, FALSE);
+}
+
+char *
+own_copy_objection(OwnCopy *own, const PublishedCopies *published, OwnUse use, char **remedy)
+{
+    uint32_t vmid = own->file->vmid;
+    g_autoptr(GArray) others = usable_copies(
+        published, vmid, g_strcmp0(own->history->approved_node, own->disks.node) != 0);
+    g_autoptr(GPtrArray) needed =
+        replication_needed_volumes(own->set, own->file->config, vmid, false);
+    const OtherCopy *best = NULL;
+
+    if (needed->len == 0
+        || (others->len == 0 && !own->is_unclaimed && !replication_has_jobs(own->cfs, vmid))) {
+        return NULL; /* it is not replicated any more */
+    }
+    probe_volumes(own);
+    OwnVerdict verdict =
+        newest_judge(own->history, &own->disks, (OtherCopy *)others->data, others->len, &best);
+    bool by_ha = use == OWN_USE_HA_START && !published->is_mixed;
+    if (newest_may_start(own->history, verdict, by_ha)
+        || (verdict == OWN_BEHIND && use == OWN_USE_RUN)
+        || (own->record->accepted && !own->disks.lost)) {
+        return NULL;
+    }
+    if (remedy != NULL) {
+        *remedy = remedy_text(own, verdict != OWN_BEHIND ? best : NULL);
+    }
+    return verdict_text(own, verdict, best);
+}
+
+bool
+own_copy_check(OwnCopy *own, const PublishedCopies *published, OwnUse use, GError **error)
+{
+    g_autofree char *remedy = NULL;
+    g_autofree char *why = own_copy_objection(own, published, use, &remedy);
+
+    if (why == NULL) {
+        return true;
+    }
+    inspection_request(own->file->vmid);
+    return q_set_error(error, Q_ERROR_CONFLICT, "cannot use the disks of VM %u on node '%s': %s%s",
+                       own->file->vmid, own->disks.node, why, remedy);
+}
+
+bool
+own_disks_check_source(CfsClient *cfs, uint32_t vmid, GError **error)
+{
+    g_autoptr(PublishedCopies) published = published_copies_read(cfs);
+    g_autoptr(QFileLock) lock =
+        replica_settle_own(cfs, vmid, error) ? replica_lock(vmid, REPLICA_WAIT_MS, error) : NULL;
+    g_autoptr(OwnCopy) own = lock != NULL ? own_copy_read(cfs, NULL, vmid, error) : NULL;
+
+    return own != NULL && own_copy_check(own, published, OWN_USE_RUN, error);
+}
+
+/* ------------------------------------------------------------------ a start */
+
+/* HA has waited before its approval, and no copy is newer than the writer of this boot. */
+static PublishedCopies *
+wait_for_copies(CfsClient *cfs, uint32_t vmid)
+{
+    g_autoptr(DataHistory) history = guest_branches_read(cfs, vmid, NULL, NULL);
+    bool waits = history != NULL && data_history_head(history) != 0
+                 && g_strcmp0(history->writer, cfs_client_boot(cfs)) != 0
+                 && g_strcmp0(history->approved_node, cfs_client_node(cfs)) != 0;
+    int64_t end_ms = q_clock_mono_ms() + PUBLISH_WAIT_MS;
+
+    for (;;) {
+        g_autoptr(PublishedCopies) published = published_copies_read(cfs);
+
+        if (!waits || !published->is_pending || q_clock_mono_ms() > end_ms) {
+            return g_steal_pointer(&published);
+        }
+        g_usleep((gulong)POLL_MS * 1000);
+    }
+}
+
+/* Once the LRM knows the verdict, it does not count the start as a failure. */
+static void
+wait_until_published(CfsClient *cfs, uint32_t vmid)
+{
+    int64_t end_ms = q_clock_mono_ms() + PUBLISH_WAIT_MS;
+    g_autofree char *name = g_strdup_printf("%u", vmid);
+
+    while (q_clock_mono_ms() < end_ms) {
+        g_autoptr(JsonObject) rows = read_rows(cfs, cfs_client_node(cfs), REPLICATION_STATUS_KEY);
+        JsonObject *row = q_json_object(rows, name);
+
+        if (row != NULL && json_object_has_member(row, "own")) {
+            end_ms = MIN(end_ms, q_clock_mono_ms() + NOTICED_MS);
+        }
+        g_usleep((gulong)POLL_MS * 1000);
+    }
+}
+
+static bool
+check_start(const GuestCall *call, OwnUse use, GError **error)
+{
+    g_autoptr(PublishedCopies) published = wait_for_copies(call->cfs, call->vmid);
+
+    replica_end_receiver(call->vmid);
+    g_autoptr(QFileLock) lock = replica_lock(call->vmid, REPLICA_WAIT_MS, error);
+    g_autoptr(OwnCopy) own =
+        lock != NULL ? own_copy_read(call->cfs, NULL, call->vmid, error) : NULL;
+    if (own == NULL || !own_copy_check(own, published, use, error)) {
+        return false;
+    }
+    if (!own->is_unclaimed
+        && newest_judge(own->history, &own->disks, NULL, 0, NULL) == OWN_BEHIND) {
+        call->say("WARN: the disks on this node lack later writes of the VM; a node that still has "
+                  "them keeps them as diverged data",
+                  call->data);
+    }
+    return true;
+}
+
+bool
+own_disks_check_start(const GuestCall *call, GError **error)
+{
+    bool by_ha = cfs_generation_compare(call->generation, (CfsGeneration){ 0 }) != 0;
+    g_autoptr(GError) cause = NULL;
+
+    if (!own_disks_are_tracked(call->cfs, call->vmid)
+        || check_start(call, by_ha ? OWN_USE_HA_START : OWN_USE_MANUAL_START, &cause)) {
+        return true;
+    }
+    if (by_ha && g_error_matches(cause, Q_ERROR, Q_ERROR_CONFLICT)) {
+        wait_until_published(call->cfs, call->vmid);
+    }
+    return q_propagate_error(error, &cause);
+}
+
+/* Their runs may have been refused for the disks that are now the head. */
+static void
+retry_failed_jobs(CfsClient *cfs, uint32_t vmid)
+{
+    g_autoptr(GPtrArray) jobs = replication_read_jobs(cfs, NULL);
+
+    for (guint i = 0; jobs != NULL && i < jobs->len; i++) {
+        const ReplicationJob *job = jobs->pdata[i];
+        g_auto(ReplicationState) state = { 0 };
+
+        if (job->vmid == vmid) {
+            replication_read_state(job->id, &state);
+        }
+        if (state.fail_count > 0) {
+            replication_request_now(job->id, NULL);
+        }
+    }
+}
+
+bool
+own_disks_begin_writes(const GuestCall *call, const char *start_id, GError **error)
+{
+    uint64_t version = CFS_ABSENT;
+    g_autoptr(SyncRecord) record = guest_sync_read(call->cfs, call->vmid, &version, error);
+
+    if (record == NULL
+        || (version == CFS_ABSENT && !own_disks_are_tracked(call->cfs, call->vmid))) {
+        return record != NULL;
+    }
+    g_autoptr(QFileLock) lock = replica_lock(call->vmid, REPLICA_WAIT_MS, error);
+    g_autoptr(OwnCopy) own =
+        lock != NULL ? own_copy_read(call->cfs, NULL, call->vmid, error) : NULL;
+    bool was_head = own != NULL && newest_is_writer(own->history, &own->disks);
+    if (own == NULL || !own_copy_branch(own, start_id, true, error)) {
+        return false;
+    }
+    if (!was_head) {
+        retry_failed_jobs(call->cfs, call->vmid);
+    }
+    return true;
+}
+
+/* ------------------------------------------------------------------ consent */
+
+static bool
+check_readable(CfsClient *cfs, uint32_t vmid, DataPosition *position, GError **error)
+{
+    g_autoptr(QFileLock) lock = replica_lock(vmid, REPLICA_WAIT_MS, error);
+    g_autoptr(OwnCopy) own = lock != NULL ? own_copy_read(cfs, NULL, vmid, error) : NULL;
+
+    if (own == NULL) {
+        return false;
+    }
+    *position = own->disks.position;
+    own->disks.lost = false;
+    g_clear_pointer(&own->fault, g_free);
+    probe_volumes(own);
+    return !own->disks.lost
+           || q_set_error(error, Q_ERROR_CONFLICT, "cannot use the disks of VM %u: %s", vmid,
+                          own->fault);
+}
+
+bool
+own_disks_accept(CfsClient *cfs, uint32_t vmid, GError **error)
+{
+    g_autofree char *node = guest_find_node(cfs, vmid, NULL);
+    g_autoptr(GPtrArray) replicas = replica_list(vmid);
+    DataPosition position = { 0 };
+
+    if (replica_is_unclaimed(vmid) || g_strcmp0(node, cfs_client_node(cfs)) != 0
+        || !own_disks_are_tracked(cfs, vmid) || (replicas->len > 0 && guest_running(vmid))) {
+        return replica_accept_images(cfs, vmid, error);
+    }
+    g_autoptr(QFileLock) lock = guest_lock_file(vmid, REPLICA_WAIT_MS, NULL, NULL, error);
+    if (lock != NULL && guest_running(vmid)) {
+        return q_set_error(error, Q_ERROR_BUSY, "VM %u is running on this node: stop it first",
+                           vmid);
+    }
+    if (lock == NULL || !check_readable(cfs, vmid, &position, error)
+        || !own_disks_replace(cfs, vmid, position, error)) {
+        return false;
+    }
+    retry_failed_jobs(cfs, vmid);
+    return true;
+}

@@ -1,0 +1,34 @@
+#pragma once
+#include "guest/lifecycle.h"
+#include "replication/own_disks.h"
+
+/* G6, G8: whether a replicated VM may continue from the disks on its node. */
+
+/* What the other online nodes have published of their copies. */
+typedef struct PublishedCopies PublishedCopies;
+
+PublishedCopies *published_copies_read(CfsClient *cfs);
+void published_copies_free(PublishedCopies *published);
+G_DEFINE_AUTOPTR_CLEANUP_FUNC(PublishedCopies, published_copies_free)
+
+typedef enum { OWN_USE_RUN, OWN_USE_MANUAL_START, OWN_USE_HA_START } OwnUse;
+
+/** own_copy_objection: @published: read before @own, so that no replica seems ahead of its source.
+ *  @remedy: (out) (optional) (transfer full)
+ *  Returns: (transfer full): why the disks of the stopped VM are not fit for @use; NULL: they are
+ */
+char *own_copy_objection(OwnCopy *own, const PublishedCopies *published, OwnUse use, char **remedy);
+
+/** own_copy_check: the same as an error, Q_ERROR_CONFLICT. */
+bool own_copy_check(OwnCopy *own, const PublishedCopies *published, OwnUse use, GError **error);
+
+/** own_disks_check_source: for a run of a stopped VM. Takes the replica lock. */
+bool own_disks_check_source(CfsClient *cfs, uint32_t vmid, GError **error);
+
+/* The callbacks of a GuestCall. */
+bool own_disks_check_start(const GuestCall *call, GError **error);
+bool own_disks_begin_writes(const GuestCall *call, const char *start_id, GError **error);
+
+/** own_disks_accept: the administrator's consent to continue from the disks on this node, whether
+ *  they are a replica or the VM's own. Newer copies elsewhere become diverged data. */
+bool own_disks_accept(CfsClient *cfs, uint32_t vmid, GError **error);

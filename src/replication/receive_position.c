@@ -1,0 +1,221 @@
+#include <string.h>
+#include "guest/branches.h"
+#include "replication/inspect.h"
+#include "replication/labels.h"
+#include "replication/own_disks.h"
+#include "replication/receive_priv.h"
+#include "storage/volume.h"
+#include "sys/clock.h"
+#include "sys/log.h"
+
+/* G4 on the target of a run: the copy that is there is overwritten, set aside, or stops the job. */
+
+enum { HISTORY_WAIT_MS = 2000, POLL_MS = 10 };
+
+static bool
+has_position(const Receiver *receiver)
+{
+    return json_object_has_member(receiver->request, "position");
+}
+
+static DataPosition
+source_position(const Receiver *receiver)
+{
+    return data_position_parse(q_json_string(receiver->request, "position", NULL));
+}
+
+/* The source may have committed a branch that is not visible on this node yet. */
+static bool
+read_history(Receiver *receiver, GError **error)
+{
+    int64_t end_ms = q_clock_mono_ms() + HISTORY_WAIT_MS;
+
+    for (;;) {
+        data_history_free(receiver->history);
+        receiver->history = guest_branches_read(receiver->cfs, receiver->vmid, NULL, error);
+        if (receiver->history == NULL || q_clock_mono_ms() > end_ms
+            || data_history_head(receiver->history) >= source_position(receiver).branch) {
+            return receiver->history != NULL;
+        }
+        g_usleep((gulong)POLL_MS * 1000);
+    }
+}
+
+/* The VM is on a node of an older release, so no copy with a position is current any more. */
+static bool
+end_ancestry(DataHistory *history, CfsTxn *txn, gpointer source, GError **error)
+{
+    guint count = history->branches->len;
+    bool has_ended = history->owner == NULL && history->writer == NULL;
+
+    if (count > 0 && !has_ended && g_strcmp0(history->owner, source) != 0) {
+        DataPosition next =
+            data_history_reserve(history, (DataPosition){ 0 }, NULL, q_clock_wall_ms());
+
+        data_history_activate(history, next.branch, NULL, NULL);
+        history->shutdown = false;
+    }
+    return true;
+}
+
+static bool
+check_not_newer(Receiver *receiver, Replica *replica, GError **error)
+{
+    g_autofree char *before = replica_text(replica);
+
+    if (!copy_labels_check(replica, receiver->set, error)) {
+        return false;
+    }
+    g_autofree char *after = replica_text(replica);
+    if (strcmp(before, after) != 0 && !replica_write(replica, error)) {
+        return false;
+    }
+    if (replica->state != REPLICA_IDLE
+        || newest_target_action(receiver->history, replica->now.position, false,
+                                source_position(receiver))
+               != TARGET_REFUSE) {
+        return true;
+    }
+    return q_set_error(
+        error, Q_ERROR_CONFLICT,
+        "the copy of VM %u on node '%s' is newer than its disks on node '%s', and is "
+        "kept: see 'pvesr copies %u'",
+        receiver->vmid, cfs_client_node(receiver->cfs), receiver->source, receiver->vmid);
+}
+
+bool
+receive_check_position(Receiver *receiver, GError **error)
+{
+    if (!read_history(receiver, error)
+        || !inspection_record_found(receiver->cfs, receiver->source, receiver->vmid, receiver->job,
+                                    error)
+        || (!has_position(receiver)
+            && !guest_branches_update(receiver->cfs, receiver->vmid, end_ancestry,
+                                      (gpointer)receiver->source, error))) {
+        return false;
+    }
+    g_autoptr(GPtrArray) replicas = replica_list(receiver->vmid);
+    for (guint i = 0; i < replicas->len; i++) {
+        if (replica_origin(replicas->pdata[i], &receiver->context) == REPLICA_OF_THIS_VM
+            && !check_not_newer(receiver, replicas->pdata[i], error)) {
+            return false;
+        }
+    }
+    own_record_forget(receiver->vmid);
+    return true;
+}
+
+/* ------------------------------------------------------------------ overwrite, or set aside */
+
+/* The position does not cover what only the VM's own disks have: snapshots inside an image, and
+ * volumes that were not replicated and whose names have been reused. */
+static bool
+has_more_than_position(const Receiver *receiver, const Volume *volume)
+{
+    g_autoptr(StorageVolume) found = storage_volume_stat(receiver->set, volume->volid, NULL);
+
+    if (found == NULL) {
+        return false;
+    }
+    if (!volume->known || found->size_bytes > volume->size) {
+        return true;
+    }
+    if (volume->offered != NULL) {
+        return false;
+    }
+    g_autoptr(GPtrArray) snapshots = storage_snapshots(receiver->set, volume->volid, NULL);
+    return snapshots == NULL || snapshots->len > 0;
+}
+
+static bool
+is_doubtful(const Receiver *receiver)
+{
+    const Replica *replica = receiver->replica;
+
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        const Volume *volume = receiver->volumes->pdata[i];
+        ReplicaImage image = replica_image_now(replica, volume->volid, volume->path);
+        const char *fault = q_json_string(replica->faults, volume->volid, "");
+
+        if ((volume->known
+             && (image == REPLICA_IMAGE_OLDER || image == REPLICA_IMAGE_CHANGED
+                 || strcmp(fault, REPLICA_FAULT_FOREIGN) == 0))
+            || (replica->found && has_more_than_position(receiver, volume))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* G3, where an older release has left one side without a position. Only times of the same node's
+ * clock are compared. */
+static bool
+is_known_ancestor(const Receiver *receiver)
+{
+    const Replica *replica = receiver->replica;
+    JsonObject *request = receiver->request;
+
+    if (replica->now.id == NULL) {
+        return false;
+    }
+    if (strcmp(replica->now.id, q_json_string(request, "last-sent", "")) == 0
+        || strcmp(replica->now.id, q_json_string(request, "last-received", "")) == 0) {
+        return replica->session == NULL || strcmp(replica->source, receiver->source) == 0;
+    }
+    const char *from = q_json_string(request, "received-from", "");
+    return replica->now.position.branch == 0 && replica->session == NULL
+           && (strcmp(from, replica->source) == 0
+               || strcmp(from, cfs_client_node(receiver->cfs)) == 0)
+           && replica->now.time_s <= q_json_int(request, "received-at", 0);
+}
+
+static bool
+may_overwrite(const Receiver *receiver, bool doubtful)
+{
+    DataPosition target = receiver->replica->now.position, source = source_position(receiver);
+
+    if (!has_position(receiver)) {
+        return !receiver->replica->found;
+    }
+    return newest_target_action(receiver->history, target, doubtful, source) == TARGET_OVERWRITE
+           || (!doubtful && data_compare(receiver->history, target, source) == DATA_UNKNOWN
+               && is_known_ancestor(receiver));
+}
+
+void
+receive_weigh_copy(Receiver *receiver)
+{
+    Replica *replica = receiver->replica;
+    g_autoptr(GPtrArray) known = g_ptr_array_new();
+
+    if (replica->state != REPLICA_IDLE) {
+        return;
+    }
+    bool doubtful = is_doubtful(receiver), overwrites = may_overwrite(receiver, doubtful);
+    for (guint i = 0; i < receiver->volumes->len; i++) {
+        Volume *volume = receiver->volumes->pdata[i];
+
+        volume->known = volume->known && overwrites;
+        g_ptr_array_add(known, volume->volid);
+    }
+    if (!overwrites) {
+        receiver->aside_position = doubtful ? (DataPosition){ 0 } : replica->now.position;
+        receiver->aside_time_s = replica->now.time_s;
+        replica_yield(replica);
+    } else if (replica->found) {
+        replica_keep_only(replica, known);
+    }
+}
+
+void
+receive_note_arrival(Receiver *receiver)
+{
+    g_autoptr(GError) error = NULL;
+    g_autoptr(OwnCopy) own = own_disks_are_tracked(receiver->cfs, receiver->vmid)
+                                 ? own_copy_read(receiver->cfs, NULL, receiver->vmid, &error)
+                                 : NULL;
+
+    if ((own == NULL || !own_copy_arrived(own, &error)) && error != NULL) {
+        q_warn("VM %u: its position is stored by the next run: %s", receiver->vmid, error->message);
+    }
+}

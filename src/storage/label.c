@@ -1,0 +1,84 @@
+#include "storage/label.h"
+#include <errno.h>
+#include <string.h>
+#include <sys/xattr.h>
+#include "storage/core/volume_id.h"
+#include "storage/zfspool_priv.h"
+#include "sys/fd.h"
+
+#define ATTRIBUTE "user.quorate.position"
+
+enum { LABEL_MAX_BYTES = 512 };
+
+/* Returns: (transfer full): the volume's ZFS dataset, or the absolute path of its file */
+static char *
+locate(StorageSet *set, const char *volid, GError **error)
+{
+    g_autoptr(VolumeId) id = volume_id_parse(volid, error);
+    Storage *storage = id != NULL ? storage_get(set, volume_id_storage(id), error) : NULL;
+
+    if (storage == NULL) {
+        return NULL;
+    }
+    if (storage_plugin(storage) == &storage_zfspool) {
+        return zfs_dataset(storage_section(storage), volume_id_name(id));
+    }
+    g_autofree char *path = storage_path(set, volid, NULL, NULL, NULL, error);
+    if (path != NULL && (path[0] != '/' || g_str_has_prefix(path, "/dev/"))) {
+        q_set_error(error, Q_ERROR_UNSUPPORTED, "'%s' cannot have a label", volid);
+        return NULL;
+    }
+    return g_steal_pointer(&path);
+}
+
+/* EPERM: the base image of a template is immutable. */
+static bool
+attribute_error(const char *volid, int code, GError **error)
+{
+    return code == ENOTSUP || code == EPERM
+               ? q_set_error(error, Q_ERROR_UNSUPPORTED, "'%s' cannot have a label", volid)
+               : q_set_error_errno(error, code, "label of '%s'", volid);
+}
+
+char *
+storage_label_read(StorageSet *set, const char *volid, GError **error)
+{
+    g_autofree char *place = locate(set, volid, error);
+    g_autoptr(GError) cause = NULL;
+    char buffer[LABEL_MAX_BYTES] = "";
+
+    if (place == NULL) {
+        return NULL;
+    }
+    if (place[0] == '/') {
+        ssize_t length = getxattr(place, ATTRIBUTE, buffer, sizeof buffer - 1);
+
+        return length >= 0 || errno == ENODATA || errno == ERANGE
+                       || attribute_error(volid, errno, error)
+                   ? g_strdup(buffer)
+                   : NULL;
+    }
+    g_autofree char *value = zfs_get_one(place, ZFS_LABEL_PROPERTY, &cause);
+    if (cause != NULL) {
+        q_propagate_error(error, &cause);
+        return NULL;
+    }
+    return g_strdup(value != NULL && strcmp(value, "-") != 0 ? value : "");
+}
+
+bool
+storage_label_write(StorageSet *set, const char *volid, const char *text, GError **error)
+{
+    g_autofree char *place = locate(set, volid, error);
+
+    if (place == NULL) {
+        return false;
+    }
+    if (place[0] == '/') {
+        return setxattr(place, ATTRIBUTE, text, strlen(text), 0) == 0
+                   ? q_sync_path(place, 0, error)
+                   : attribute_error(volid, errno, error);
+    }
+    g_autofree char *assignment = g_strconcat(ZFS_LABEL_PROPERTY "=", text, NULL);
+    return ZFS(error, "set", assignment, place);
+}

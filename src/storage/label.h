@@ -1,0 +1,15 @@
+#pragma once
+#include "storage/storage.h"
+
+/*
+ * A short text that is stored with a volume, so that it shares the fate of the data: a user
+ * property on ZFS, and an extended attribute of an image file. Setting it changes a file's ctime.
+ *
+ * Errors, of both functions: Q_ERROR_UNSUPPORTED: the storage has no place for it
+ */
+
+/** storage_label_read: (transfer full): "" if the volume has none. */
+char *storage_label_read(StorageSet *set, const char *volid, GError **error);
+
+/** storage_label_write: @text is on disk when this returns. */
+bool storage_label_write(StorageSet *set, const char *volid, const char *text, GError **error);
