@@ -5,12 +5,12 @@ import pathlib
 import re
 import time
 
+import copies
 import settle
 from cluster import Refused, Unknown
 from model import SCRATCH_VMID
 from setup import until_done
 
-CLOCK_SLACK_S = 2
 NOTIFIED_WITHIN_S = 45
 STALL_S = 8
 UNEXPECTED = re.compile("migration (problems|aborted)|ended without result|invalid .*ticket|certificate")
@@ -44,7 +44,7 @@ class Checks:
         found = [*world.violations, *self.overlaps(), *self.guests(), *self.packets(), *self.failures(), *problems,
                  *unnotified]
         if not problems:
-            for check in (self.files, self.restores, self.leftovers, self.growth):
+            for check in (self.files, self.survivors, self.restores, self.leftovers, self.growth):
                 found += check()
             found += self.reachable(seen)
             found += self.notified(list(self.expected_notifications()))
@@ -76,6 +76,8 @@ class Checks:
         for vmid, vm in self.world.vms.items():
             mine = [event for event in self.world.events if event.vmid == vmid and event.outcome != "fault"]
             vm.may_rewind |= any(event.rewinds for event in mine)
+            vm.survivors = [] if vm.may_rewind or vm.may_be("exists", False) else vm.survivors
+            vm.events += self.world.events
             vm.may_boot |= any(event.restarts for event in mine) or bool(settle.harm_to(self.world, vm))
             vm.stated_loss_s = max(vm.stated_loss_s, losses.get(vmid, 0))
             reports = list(self.observers.reports.get(vmid, []))
@@ -92,9 +94,10 @@ class Checks:
                         yield 3, f"{text} without a fault of its own"
                 kept = after.newest if after.boot == before.boot or after.found is None else after.found
                 if kept < before.newest and not vm.may_rewind:
-                    yield from self.judge_loss(vmid, reports, before, kept, vm.stated_loss_s)
+                    yield from self.judge_loss(vm, reports, before, kept)
             if len(reports) > vm.checked_reports and self.observers.executes_on(vmid, time.monotonic() - settle.SILENT_S):
                 vm.may_boot, vm.may_rewind, vm.stated_loss_s = False, False, 0
+                vm.loss_accepted, vm.events = False, []
             vm.checked_reports = len(reports)
 
     def may_stall(self, vm):
@@ -113,12 +116,18 @@ class Checks:
             if not causes and UNEXPECTED.search(event.problem) and "clock" not in event.problem:
                 yield 4, f"{event.name} of VM {event.vmid} failed without a cause: {event.problem}"
 
-    def judge_loss(self, vmid, reports, last, kept, stated_s):
+    def judge_loss(self, vm, reports, last, kept):
         lost = itertools.takewhile(lambda report: report.newest > kept, reversed(reports[:reports.index(last) + 1]))
         lost_s = last.time - min(report.time for report in lost)
-        if not stated_s or lost_s > stated_s + CLOCK_SLACK_S:
-            yield 1, (f"VM {vmid} has lost the completed records {kept + 1} to {last.newest} ({lost_s:.0f} s); "
-                      f"the stated loss is {stated_s} s")
+        self.world.log(text := f"VM {vm.vmid} has lost the completed records {kept + 1} to {last.newest} ({lost_s:.0f} s)")
+        try:
+            yield from ((1, f"{text}; {why}") for why in copies.objections(self.world, vm, last, kept, lost_s))
+        except (Refused, Unknown) as error:
+            yield 1, f"{text}, and the API fails: {error}"
+
+    def survivors(self):
+        for vmid, lost in copies.missing_survivors(self.world):
+            yield 1, f"{lost.node} has not kept record {lost.record} of VM {vmid}, which the VM has lost"
 
     def packets(self):
         for vmid, vm in self.world.vms.items():

@@ -1,6 +1,7 @@
 """Every fault that the lab can make. Each is a generator that injects it, yields, and heals it.
 
-`restarts` says whether the product may stop or restart the VMs of the fault's nodes.
+`restarts` says whether the product may stop or restart the VMs of the fault's nodes. A `planned` one must lose no write.
+One that comes `alone` has a round without other steps. copy_faults.py adds more.
 """
 import contextlib
 import os
@@ -13,10 +14,11 @@ LEASE_DAEMONS = ("corosync", "cfsd", "lrmd", "watchdogd")
 SERVERS = ("nfs", "iscsi", "rbd")
 
 
-def fault(weight, seconds=(1, 14), restarts=False):
+def fault(weight, seconds=(1, 14), restarts=False, planned=False, alone=False):
     def register(function):
         FAULTS[function.__name__] = made = contextlib.contextmanager(function)
         made.weight, made.seconds, made.restarts = weight, seconds, restarts
+        made.planned, made.alone = planned, alone
         return made
 
     return register
@@ -34,7 +36,7 @@ def power(world, node, _dice, _event):
     lab(world, "power", "on", node)
 
 
-@fault(2, (1, 2), restarts=True)
+@fault(2, (1, 2), restarts=True, planned=True)
 def reboot(world, node, _dice, _event):
     lab(world, "reboot", node)
     yield

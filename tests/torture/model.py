@@ -5,6 +5,7 @@ import time
 
 FIRST_VMID, CLONE_VMIDS, SCRATCH_VMID = 101, (151, 152), 199
 HOOK = "shared:snippets/hook"
+SCHEDULE = "*:*:0/15"
 FILE_STORAGES = ("shared", "local", "nfs")
 
 
@@ -20,6 +21,9 @@ class Event:
     effects: dict = dataclasses.field(default_factory=dict)
     restarts: bool = False  # the guest, or those on its nodes, may boot again
     rewinds: bool = False  # the disk may go back to an earlier state
+    planned: bool = False
+    images: list = dataclasses.field(default_factory=list)  # on the other nodes, just after a fault has begun
+    erased: dict = dataclasses.field(default_factory=dict)  # VM ID: when a fault destroyed its data on those nodes
     outcome: str = ""  # of an operation: "ok", "refused", "failed" (its task) or "unknown"
     problem: str = ""
     snapshot: str | None = None  # of a rollback
@@ -41,7 +45,8 @@ class Vm:
         self.seen = {}  # the facts at the end of the last round
         self.checked_reports = 0
         self.may_boot = self.may_rewind = False  # until its guest is seen to execute at the end of a round
-        self.stated_loss_s = 0  # likewise
+        self.stated_loss_s, self.loss_accepted, self.events = 0, False, []  # likewise
+        self.survivors = []
         self.killed_at = float("-inf")
 
     def allow(self, fact, *values):

@@ -326,7 +326,7 @@ def replication_job(act):
     jobs = [job["id"] for job in act.get("/cluster/replication") if job["guest"] == act.vm.vmid]
     if not jobs:
         raise NotPossible
-    return jobs[0]
+    return act.dice.choice(sorted(jobs))
 
 
 @operation(4, "POST /nodes/{node}/replication/{id}/schedule_now", allowed="always",

@@ -2,12 +2,13 @@
 import collections
 import random
 
-from faults import FAULTS
+from copy_faults import FAULTS
 from model import CLONE_VMIDS, FILE_STORAGES, FIRST_VMID
 from operations import OPERATIONS
 
 OPERATIONS_WITHIN_S = 10
 LIMITED_SHARE = {"take_foreign_data": 1, "browse": 0.7}
+LOCAL_STORAGES = ("local", "btrfs", "zfs")
 MAKES_VM = ("clone", "create", "restore_as_new")
 
 
@@ -15,14 +16,18 @@ def draw_vm(dice, number, setup):
     storage = dice.choice(["shared", *setup["storages"]])
     if storage == "iscsi" and number >= 3:  # the lab has three LUNs
         storage = "shared"
-    is_local = storage in ("local", "btrfs", "zfs")
+    if number == 1:  # each set-up has a replicated VM
+        storage = dice.choice([name for name in setup["storages"] if name in LOCAL_STORAGES])
+    is_local = storage in LOCAL_STORAGES
+    jobs = ["sync" if number == 1 else None, "scheduled", "scheduled", "sync"]
     return {
         "vmid": FIRST_VMID + number,
         "node": f"node{dice.randrange(setup['nodes']) + 1}",
         "storage": storage,
         "format": dice.choice(["raw", "qcow2", "qcow2"]) if storage in FILE_STORAGES else "raw",
         "ha": dice.random() < 0.65,
-        "replication": dice.choice([None, "scheduled", "scheduled", "sync"]) if is_local else None,
+        "replication": dice.choice(jobs) if is_local else None,
+        "second_job": setup["nodes"] > 2 and dice.random() < 0.5,
         "tpm": dice.random() < 0.15 and storage in ("shared", "local", "btrfs"),
         "agent": number == 0 and dice.random() < 0.3,
         "firewall": dice.random() < 0.5,
@@ -68,6 +73,7 @@ def draw_operation(dice, setup, past, at):
 
 
 def draw_round(dice, setup, past):
+    before = {name: past[name] for name in OPERATIONS}
     times = sorted(round(dice.uniform(0, OPERATIONS_WITHIN_S), 2) for _ in range(dice.randint(8, 14)))
     operations = [draw_operation(dice, setup, past, at) for at in times]
     faults = []
@@ -79,6 +85,9 @@ def draw_round(dice, setup, past):
         faults.append({"at": round(near["at"] + delay_s, 2), "fault": name, "vm": near["vm"], "pick": near["pick"],
                        "where": dice.choice(["vm", "vm", "vm", "target", "master"]),
                        "seconds": round(seconds, 1)})
+        if FAULTS[name].alone:
+            past.update(before)
+            return [faults[-1] | {"at": 0, "vm": dice.choice(past["replication"] or [near["vm"]])}]
     return sorted(operations + faults, key=lambda step: step["at"])
 
 

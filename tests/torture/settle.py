@@ -117,6 +117,10 @@ def look(world):
         if facts["power"] == "locked":
             stuck[vmid] = "vm-locked"
             continue
+        was_erased = any(vmid in event.erased for event in (*vm.events, *world.events))
+        if (ha_row or {}).get("state") == "recovery-held" and was_erased:
+            stuck[vmid] = "ha-held"
+            continue
         problems += [(2, f"VM {vmid}: {text}") for text in (*differences, *compare_with_outside(world, vmid, facts))]
         if harm_to(world, vm) and (facts["power"] == "io-error" or (ha_row or {}).get("state") == "error"):
             stuck[vmid] = "vm-paused" if facts["power"] == "io-error" else "ha-error"
@@ -186,6 +190,9 @@ def repair(world, stuck):
             if kind == "vm-locked":
                 snapshot = interrupted_rollback(world, vmid)
                 world.cluster.change(node, "POST", f"/nodes/{node}/qemu/{vmid}/snapshot/{snapshot}/rollback", start=1)
+            elif kind == "ha-held":
+                world.vms[vmid].loss_accepted = True
+                world.cluster.change(node, "POST", f"/cluster/ha/resources/vm:{vmid}/accept-loss")
             elif kind == "vm-paused":
                 world.cluster.change(node, "POST", f"/nodes/{node}/qemu/{vmid}/status/resume")
             else:

@@ -4,7 +4,7 @@ import subprocess
 import time
 
 from cluster import Refused, Unknown
-from model import HOOK
+from model import HOOK, SCHEDULE
 
 SYSTEM_DISK_MIB = 512
 LUN_NAME = "iscsi:0.0.{0}.lun{0}"
@@ -80,8 +80,10 @@ def create_vm(world, root, vm):
     if vm["owned"]:
         root("PUT", "/access/acl", path=f"/vms/{vmid}", users="limited@pve", roles="PVEVMAdmin")
     if vm["replication"]:
-        job = {"id": f"{vmid}-0", "type": "local", "target": world.next_node(node, vmid), "schedule": "*:*:0/15"}
+        job = {"id": f"{vmid}-0", "type": "local", "target": world.next_node(node, vmid), "schedule": SCHEDULE}
         root("POST", "/cluster/replication", **job)
+        if vm.get("second_job"):
+            root("POST", "/cluster/replication", **job | {"id": f"{vmid}-1", "target": world.next_node(node, vmid + 1)})
         if vm["replication"] == "sync":
             try:
                 cluster.change(node, "PUT", f"/cluster/replication/{vmid}-0", sync=1)

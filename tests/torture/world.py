@@ -8,7 +8,8 @@ import time
 
 import setup
 from cluster import Cluster, Refused, Unknown
-from faults import FAULTS
+from copies import census
+from copy_faults import FAULTS
 from model import CLONE_VMIDS, Event, Vm
 from observers import Observers
 from operations import Act, NotPossible, is_entitled, says_outcome_is_open
@@ -127,10 +128,14 @@ class World:
         elif step["where"] == "master":
             node = self.master or node
         fault = FAULTS[step["fault"]]
-        event = Event(step["fault"], near_vmid=step["vm"], nodes=(node,), restarts=fault.restarts, outcome="fault")
+        event = Event(step["fault"], near_vmid=step["vm"], nodes=(node,), restarts=fault.restarts,
+                      planned=fault.planned, outcome="fault")
         self.events.append(event)
         with fault(self, node, dice, event):
-            time.sleep(step["seconds"])
+            end = time.monotonic() + step["seconds"]
+            if event.restarts and event.nodes:
+                event.images = census(self.cluster, set(self.cluster.nodes) - set(event.nodes))
+            time.sleep(max(end - time.monotonic(), 0))
         event.ended = time.monotonic()
 
     def power_on_fenced_nodes(self):
