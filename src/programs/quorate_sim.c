@@ -1,6 +1,7 @@
 #include <stdio.h>
 #include <string.h>
 #include "sim/cfs/cfs.h"
+#include "sim/copies/copies.h"
 #include "sim/fast/fast.h"
 #include "sim/ha.h"
 #include "sim/partial.h"
@@ -32,6 +33,7 @@ static const Word words[] = {
       "all histories of one form" },
     { "partial", sim_partial_main, "[--seeds N] [--first S] [--trace]", "random histories of partial partitions" },
     { "sync", sim_sync_main, "[--seeds N] [--first S] [--trace]", "random histories of synchronous replication" },
+    { "copies", sim_copies_main, "[--seeds N] [--first S] [--trace]", "random histories of three copies of a VM's disks" },
     { "cfs", sim_cfs_main, "--seeds N [--first S] [--nodes N] [--hours H] [--faults LIST] [--trace FILE] "
       "[OPTION...]", "random histories of the cluster filesystem; cfs --help has all options" },
 };

@@ -1,4 +1,5 @@
 #include <string.h>
+#include "base/data_history.h"
 #include "base/property_string.h"
 #include "base/section_config.h"
 #include "cfs/datacenter.h"
@@ -232,6 +233,36 @@ static const char *const ha_seeds[] = {
     NULL
 };
 
+static void
+run_data_history(const char *text, size_t length)
+{
+    g_autoptr(DataHistory) history = data_history_parse(text);
+    g_autofree char *first = data_history_text(history);
+    g_autoptr(DataHistory) again = data_history_parse(first);
+    g_autofree char *second = data_history_text(again);
+    g_autofree char *position = data_position_text(data_position_parse(text));
+
+    g_assert_cmpstr(first, ==, second);
+    g_assert_cmpint(data_position_order(data_position_parse(position), data_position_parse(text)),
+                    ==, 0);
+    for (guint i = 0; i < history->branches->len; i++) {
+        DataPosition a = data_position_final(g_array_index(history->branches, DataBranch, i).id);
+        DataPosition b = history->approved;
+
+        g_assert_cmpint(data_rank(history, a, b), ==, -data_rank(history, b, a));
+        g_assert_true((data_compare(history, a, b) == DATA_OLDER)
+                      == (data_compare(history, b, a) == DATA_NEWER));
+    }
+}
+
+static const char *const data_history_seeds[] = {
+    "{\"branches\":[{\"id\":1},{\"id\":5,\"from\":\"1.2.0.p\"},{\"id\":7,\"from\":\"1.0.0.f\"},"
+    "{\"id\":9,\"from\":\"7.1.3.m\",\"reserved\":true,\"migration\":\"x\"}],\"writer\":\"b\","
+    "\"owner\":\"n1\",\"shutdown\":true,\"approved-node\":\"n2\",\"approved\":\"5.1.0.w\","
+    "\"considered\":\"n2,n3\"}",
+    "1798628693000.4294967295.7.m", NULL
+};
+
 static const FuzzTarget targets[] = {
     { "corosync-conf", run_corosync_conf, corosync_conf_seeds, NULL },
     { "section-config", run_section_config, section_config_seeds, NULL },
@@ -241,6 +272,7 @@ static const FuzzTarget targets[] = {
     { "property-string", run_property_string, property_string_seeds, NULL },
     { "words", run_words, words_seeds, NULL },
     { "ha", run_ha, ha_seeds, NULL },
+    { "data-history", run_data_history, data_history_seeds, NULL },
     { 0 },
 };
 

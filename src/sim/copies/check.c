@@ -1,0 +1,175 @@
+#include "ha/core/copies.h"
+#include "sim/copies/copies_priv.h"
+
+int
+copies_new_write(World *world, int parent)
+{
+    Account *account = &world->account;
+
+    account->writes[++account->count] = (Write){ parent, world->step };
+    return account->count;
+}
+
+void
+copies_set_latest(World *world, int data)
+{
+    world->account.latest = world->account.allowed = data;
+    world->account.weighed = 0;
+}
+
+static int
+last_common(const World *world, int a, int b)
+{
+    while (a != b) {
+        int *later = a > b ? &a : &b;
+
+        *later = world->account.writes[*later].parent;
+    }
+    return a;
+}
+
+static bool
+contains(const World *world, const Disk *a, const Disk *b)
+{
+    return last_common(world, a->data, b->data) == b->data;
+}
+
+/* The last of the VM's writes that @disk has. */
+static int
+level(const World *world, const Disk *disk)
+{
+    return last_common(world, disk->data, world->account.latest);
+}
+
+static void
+require(World *world, bool holds, const char *invariant)
+{
+    if (!holds && world->account.violation == NULL) {
+        world->account.violation = invariant;
+    }
+}
+
+void
+copies_check_positions(World *world)
+{
+    for (int i = 0; i < NODES * NODES; i++) {
+        const Disk *a = &world->nodes[i / NODES].disk, *b = &world->nodes[i % NODES].disk;
+
+        if (a->data != b->data && a->present && b->present && !a->modified
+            && !contains(world, b, a)) {
+            require(world, !data_is_contained(world->history, a->position, b->position),
+                    "position");
+        }
+    }
+}
+
+void
+copies_check_overwrite(World *world, const Disk *old, const Disk *source)
+{
+    require(world, contains(world, source, old), "kept");
+    world->totals->overwritten += old->present;
+}
+
+/* A copy counts once its node has published it, and while it exists. */
+static bool
+has_more(const World *world, const Node *node, int than)
+{
+    return !node->row.disk.modified && level(world, &node->row.disk) > than
+           && level(world, &node->disk) > than;
+}
+
+/* Exemption: nothing records how far the head has come, except the copies themselves. */
+static bool
+passes_for_complete(const World *world, const Node *node, const Disk *disk)
+{
+    return disk->restored
+           && (data_is_current(world->history, disk->position) || copies_is_in_sync(world, node));
+}
+
+/* Exemption: a mirror that has left sync may or may not have more than a later tick. */
+static bool
+is_later_tick(const World *world, const Node *node, const Node *mirror)
+{
+    DataPosition a = data_history_resolve(world->history, node->row.disk.position);
+    DataPosition b = data_history_resolve(world->history, mirror->row.disk.position);
+
+    return b.extent == DATA_MIRROR && a.branch == b.branch && a.count == b.count && a.tick > b.tick
+           && !copies_is_in_sync(world, mirror);
+}
+
+static bool
+is_within_max_loss(const World *world, int kept)
+{
+    const Write *writes = world->account.writes;
+    int first_lost = world->account.allowed;
+
+    while (writes[first_lost].parent != kept) {
+        first_lost = writes[first_lost].parent;
+    }
+    return world->max_loss_s == HA_LOSS_UNLIMITED
+           || world->step - writes[first_lost].step <= world->max_loss_s;
+}
+
+void
+copies_check_recovery(World *world, const Node *chosen, bool accepted)
+{
+    Account *account = &world->account;
+    int kept = level(world, &chosen->row.disk);
+    bool deceives = passes_for_complete(world, chosen, &chosen->row.disk);
+
+    account->weighed = 0;
+    for (int i = 0; i < NODES; i++) {
+        const Node *other = &world->nodes[i];
+
+        if (!copies_is_offered(world, other)) {
+            continue;
+        }
+        account->weighed |= 1U << i;
+        if (has_more(world, other, kept) && !(deceives && copies_is_in_sync(world, chosen))) {
+            require(world, other->barred || is_later_tick(world, chosen, other), "newest");
+            require(world, accepted || !copies_is_in_sync(world, other), "newest");
+        }
+    }
+    if (kept < account->allowed && !accepted && !deceives) {
+        require(world, !account->planned_stop, "planned");
+        require(world, is_within_max_loss(world, kept), "max-loss");
+    }
+    account->allowed = MIN(account->allowed, kept);
+    world->totals->lossless += kept == account->latest;
+    world->totals->lossy += kept != account->latest;
+}
+
+void
+copies_check_start(World *world, Requester by)
+{
+    const Account *account = &world->account;
+    int kept = level(world, &world->owner->disk);
+    bool allowed = kept >= account->allowed;
+
+    require(world, world->owner->disk.present, "lost-disk");
+    if (by == BY_CONSENT) {
+        return;
+    }
+    for (int i = 0; i < NODES; i++) {
+        bool weighed = allowed && (account->weighed & 1U << i) != 0;
+
+        require(world, weighed || !has_more(world, &world->nodes[i], kept), "newest");
+    }
+    if (!allowed && !passes_for_complete(world, world->owner, &world->owner->disk)) {
+        require(world, !account->planned_stop, "planned");
+        require(world, by == BY_HAND, "max-loss");
+    }
+}
+
+bool
+copies_have_converged(const World *world)
+{
+    int usable = 0, complete = 0;
+
+    for (const Node *node = world->nodes; node < world->nodes + NODES; node++) {
+        usable += node->disk.present && !node->disk.modified;
+        complete += world->account.writes[level(world, &node->disk)].step > FAULT_STEPS;
+    }
+    return usable == 0
+           || (world->running && complete == NODES && copies_is_in_sync(world, world->sync_target));
+}

@@ -1,0 +1,142 @@
+#include <inttypes.h>
+#include <stdio.h>
+#include "ha/core/copies.h"
+#include "sim/copies/copies.h"
+#include "sim/copies/copies_priv.h"
+#include "sim/usage.h"
+
+enum { POSITION_CHECK_STEPS = 4 }; /* that check costs more than an event */
+
+static void
+describe_disk(GString *text, const World *world, const Disk *disk)
+{
+    g_autofree char *position =
+        data_position_text(data_history_resolve(world->history, disk->position));
+
+    g_string_append_printf(text, "%s=%d%s%s", position, disk->data, disk->modified ? " edited" : "",
+                           disk->restored ? " image" : "");
+}
+
+/* For each node: POSITION=LAST_WRITE of its disks, and in brackets of its published row. */
+static char *
+describe(const World *world)
+{
+    GString *text = g_string_new(NULL);
+
+    g_string_printf(text, "%s on %s, head %" PRId64 "=%d%s%s", world->running ? "runs" : "stopped",
+                    world->owner->name, data_history_head(world->history), world->account.latest,
+                    world->record->in_sync ? ", in sync" : "",
+                    world->history->shutdown ? ", shutdown" : "");
+    if (world->history->approved_node != NULL) {
+        g_string_append_printf(text, ", approved %s", world->history->approved_node);
+    }
+    for (const Node *node = world->nodes; node < world->nodes + NODES; node++) {
+        g_string_append_printf(text, " | %s%s%s ", node->name, node->online ? "" : " off",
+                               node->barred ? " barred" : "");
+        describe_disk(text, world, &node->disk);
+        g_string_append(text, " [");
+        describe_disk(text, world, &node->row.disk);
+        g_string_append(text, "]");
+    }
+    return g_string_free(text, FALSE);
+}
+
+static void
+trace_change(const World *world, const char *event, char **last)
+{
+    char *state = describe(world);
+
+    if (g_strcmp0(state, *last) != 0 || world->account.violation != NULL) {
+        printf("%d %s: %s\n", world->step, event, state);
+    }
+    g_free(*last);
+    *last = state;
+}
+
+static void
+set_up(World *world, uint64_t seed)
+{
+    static const char *const names[NODES] = { "a", "b", "c" };
+    static const int64_t limits_s[] = { HA_LOSS_ZERO, 150, HA_LOSS_UNLIMITED };
+
+    q_random_seed(&world->random, seed);
+    for (int i = 0; i < NODES; i++) {
+        world->nodes[i] = (Node){ .name = names[i], .online = true, .has_job = true };
+        copies_new_id(world, world->nodes[i].boot);
+    }
+    world->owner = &world->nodes[0];
+    world->owner->disk = (Disk){ .present = true, .data = copies_new_write(world, 0) };
+    world->sync_target = &world->nodes[1];
+    world->history = data_history_parse(NULL);
+    world->record = sync_record_parse(NULL);
+    world->max_loss_s = limits_s[seed % G_N_ELEMENTS(limits_s)];
+    world->wanted = true;
+    copies_start(world, BY_HA);
+    while (world->task.next != NULL) {
+        copies_advance_task(world);
+    }
+}
+
+/* Each history has about three quarters of the kinds of fault. Returns: (nullable): the violation
+ */
+static const char *
+run_history(uint64_t seed, bool trace, Totals *totals)
+{
+    World world = { .totals = totals };
+    g_autofree char *traced = NULL;
+
+    set_up(&world, seed);
+    uint64_t faults = q_random_below(&world.random, G_MAXUINT32);
+    faults |= q_random_below(&world.random, G_MAXUINT32);
+    while (world.account.violation == NULL
+           && (++world.step <= FAULT_STEPS || !copies_have_converged(&world))) {
+        const char *event = copies_next_event(&world, world.step <= FAULT_STEPS ? faults : 0);
+
+        if (world.step % POSITION_CHECK_STEPS == 0) {
+            copies_check_positions(&world);
+        }
+        if (world.step == FAULT_STEPS + QUIET_STEPS) {
+            world.account.violation = "progress";
+        }
+        if (trace) {
+            trace_change(&world, event, &traced);
+        }
+    }
+    data_history_free(world.history);
+    sync_record_free(world.record);
+    return world.account.violation;
+}
+
+int
+sim_copies_main(int argc, char **argv)
+{
+    gint64 seeds = 1000, first = 1;
+    gboolean trace = FALSE;
+    const GOptionEntry entries[] = { { "seeds", 0, 0, G_OPTION_ARG_INT64, &seeds },
+                                     { "first", 0, 0, G_OPTION_ARG_INT64, &first },
+                                     { "trace", 0, 0, G_OPTION_ARG_NONE, &trace },
+                                     { 0 } };
+    g_autoptr(GOptionContext) context = g_option_context_new(NULL);
+    int64_t violations = 0;
+    Totals totals = { 0 };
+
+    g_option_context_set_help_enabled(context, FALSE);
+    g_option_context_add_main_entries(context, entries, NULL);
+    if (!g_option_context_parse(context, &argc, &argv, NULL) || argc > 1 || seeds < 1) {
+        return SIM_WRONG_USAGE;
+    }
+    for (int64_t seed = first; seed < first + seeds; seed++) {
+        const char *violation = run_history((uint64_t)seed, trace, &totals);
+
+        if (violation != NULL) {
+            printf("seed %" PRId64 ": invariant %s\n", seed, violation);
+            violations++;
+        }
+    }
+    printf("%" PRId64 " histories, %" PRId64 " violations, %" PRId64 " starts, %" PRId64
+           " recoveries without loss, %" PRId64 " others, %" PRId64 " migrations, %" PRId64
+           " restored images, %" PRId64 " copies overwritten, %" PRId64 " set aside\n",
+           (int64_t)seeds, violations, totals.starts, totals.lossless, totals.lossy,
+           totals.migrations, totals.restores, totals.overwritten, totals.set_aside);
+    return violations > 0;
+}
