@@ -328,7 +328,7 @@ obstacle_text(const Loss *loss, const Item *item)
         if (why != NULL)
             return g_strdup_printf("it cannot start on %s: %s", node, why);
         HaHold hold = config->copies != NULL ? ha_disks_hold(&query, node, NULL) : HA_HOLD_NONE;
-        if (hold == HA_HOLD_SHUTDOWN || hold == HA_HOLD_IN_SYNC)
+        if (hold == HA_HOLD_SHUTDOWN || hold == HA_HOLD_IN_SYNC || hold == HA_HOLD_ABANDONED)
             return g_strdup(ha_hold_text(hold));
         if (hold != HA_HOLD_NONE)
             return g_strdup_printf("its replica on %s is too old or in doubt", node);

@@ -16,9 +16,10 @@ typedef struct {
     char *doubt; /* why its disks may be of two instants, and what to do; NULL: they are not */
     uint64_t sync_version; /* of the record that says that it is in sync; 0: it is not */
     char *out_of_sync;     /* (nullable): why a synchronous replica is not */
-    DataPosition position; /* as published; ha_disks_apply() derives the next two from it */
+    DataPosition position; /* as published; ha_disks_apply() derives the next three from it */
     int rank;              /* higher is newer; time_s decides between equals */
     bool current;          /* it has every write of the VM */
+    bool abandoned;        /* the VM has left its branch, so its age does not limit the loss */
 } HaCopy;
 
 /* What a service may lose, beside a number of seconds. */

@@ -9,6 +9,15 @@ has_position(const HaCopy *copy)
     return copy->position.branch != 0;
 }
 
+static bool
+is_abandoned(const DataHistory *history, DataPosition position)
+{
+    DataPosition begin = { .branch = data_history_resolve(history, position).branch };
+
+    return data_compare(history, begin, data_position_final(data_history_head(history)))
+           == DATA_DIVERGED;
+}
+
 /* A copy of an older release has no position. It gets the highest rank of the copies that were
  * captured no later, and its time then decides. */
 static void
@@ -16,6 +25,7 @@ rank_copies(HaCopy **copies, const DataHistory *history, bool complete)
 {
     for (guint i = 0; copies[i] != NULL; i++) {
         copies[i]->current = complete && data_is_current(history, copies[i]->position);
+        copies[i]->abandoned = is_abandoned(history, copies[i]->position);
         copies[i]->rank = 0;
         for (guint k = 0; has_position(copies[i]) && copies[k] != NULL; k++) {
             bool outranked = data_rank(history, copies[i]->position, copies[k]->position) < 0;
@@ -183,6 +193,10 @@ ha_disks_hold(const HaDisksQuery *query, const char *node, int64_t *loss_s)
     if (has_online_sync_replica(query)) {
         return HA_HOLD_IN_SYNC;
     }
+    if (copy->abandoned && config->max_loss_s != HA_LOSS_UNLIMITED
+        && copy->max_loss_s != HA_LOSS_UNLIMITED) {
+        return HA_HOLD_ABANDONED;
+    }
     return too_old ? HA_HOLD_MAX_LOSS : HA_HOLD_NONE;
 }
 
@@ -194,6 +208,7 @@ ha_hold_text(HaHold hold)
         [HA_HOLD_SHUTDOWN] =
             "the VM was stopped for a shutdown, and the replica lacks its last writes",
         [HA_HOLD_IN_SYNC] = "a replica is in sync on an online node that cannot start the VM",
+        [HA_HOLD_ABANDONED] = "the replica has diverged from the disks that the VM used last",
         [HA_HOLD_MAX_LOSS] = "the replica is older than max-loss allows",
     };
 

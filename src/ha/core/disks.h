@@ -51,6 +51,7 @@ typedef enum {
     HA_HOLD_DOUBT,    /* accept-loss does not end this one */
     HA_HOLD_SHUTDOWN, /* G7 */
     HA_HOLD_IN_SYNC,  /* G5: an online node has a replica that is in sync */
+    HA_HOLD_ABANDONED,
     HA_HOLD_MAX_LOSS,
 } HaHold;
 

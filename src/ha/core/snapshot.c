@@ -121,7 +121,8 @@ put_positions(GString *out, GHashTable *copies)
         const HaCopy *copy = g_hash_table_lookup(copies, nodes->pdata[i]);
         g_autofree char *text = data_position_text(copy->position);
         ha_put_name(out, nodes->pdata[i]);
-        g_string_append_printf(out, "[\"%s\",%d,%d]", text, copy->rank, copy->current);
+        g_string_append_printf(out, "[\"%s\",%d,%d,%d]", text, copy->rank, copy->current,
+                               copy->abandoned);
     }
     g_string_append_c(out, '}');
 }
@@ -494,10 +495,11 @@ read_copies(JsonObject *rows, JsonObject *positions)
             ha_copies_doubt(copies, node->data, json_array_get_string_element(values, 2));
         HaCopy *copy = g_hash_table_lookup(copies, node->data);
         values = positions != NULL ? q_json_array(positions, node->data) : NULL;
-        if (copy != NULL && values != NULL && json_array_get_length(values) >= 3) {
+        if (copy != NULL && values != NULL && json_array_get_length(values) >= 4) {
             copy->position = data_position_parse(q_json_string_at(values, 0));
             copy->rank = (int)json_array_get_int_element(values, 1);
             copy->current = json_array_get_int_element(values, 2) != 0;
+            copy->abandoned = json_array_get_int_element(values, 3) != 0;
         }
     }
     return copies;

@@ -228,7 +228,7 @@ put_held_copy(JsonObject *row, HaRound *round, const HaService *service)
         return;
     put_copy(row, copies, node, round->world->wall_s);
     HaHold hold = round_copy_hold(round, service, node, NULL);
-    if (hold == HA_HOLD_SHUTDOWN || hold == HA_HOLD_IN_SYNC)
+    if (hold == HA_HOLD_SHUTDOWN || hold == HA_HOLD_IN_SYNC || hold == HA_HOLD_ABANDONED)
         json_object_set_string_member(row, "why", ha_hold_text(hold));
 }
 
