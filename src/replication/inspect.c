@@ -15,6 +15,7 @@
 
 #define REQUEST_DIR Q_RUN_DIR "/replication"
 #define REQUEST_SUFFIX ".inspect"
+#define REFUSED_SUFFIX ".refused"
 
 enum {
     TURN_MS = 60000,
@@ -83,18 +84,29 @@ inspection_usable(const Inspection *inspection)
     return vmids;
 }
 
-static char *
-request_path(uint32_t vmid)
+static void
+leave_note(uint32_t vmid, const char *suffix)
 {
-    return g_strdup_printf(REQUEST_DIR "/%u" REQUEST_SUFFIX, vmid);
+    g_autofree char *path = g_strdup_printf(REQUEST_DIR "/%u%s", vmid, suffix);
+
+    g_file_set_contents_full(path, "", 0, G_FILE_SET_CONTENTS_NONE, 0600, NULL);
+}
+
+static bool
+take_note(uint32_t vmid, const char *suffix)
+{
+    g_autofree char *path = g_strdup_printf(REQUEST_DIR "/%u%s", vmid, suffix);
+
+    return unlink(path) == 0;
 }
 
 void
-inspection_request(uint32_t vmid)
+inspection_request(uint32_t vmid, bool refused)
 {
-    g_autofree char *path = request_path(vmid);
-
-    g_file_set_contents_full(path, "", 0, G_FILE_SET_CONTENTS_NONE, 0600, NULL);
+    if (refused) {
+        leave_note(vmid, REFUSED_SUFFIX);
+    }
+    leave_note(vmid, REQUEST_SUFFIX);
 }
 
 /* ------------------------------------------------------------------ disks without a record */
@@ -233,7 +245,7 @@ has_task(uint32_t vmid)
 }
 
 static bool
-inspect_own(Step *step, uint32_t vmid, bool requested)
+inspect_own(Step *step, uint32_t vmid)
 {
     GHashTable *faults = step->inspection->faults;
     bool was_faulty = g_hash_table_contains(faults, GUINT_TO_POINTER(vmid));
@@ -247,13 +259,14 @@ inspect_own(Step *step, uint32_t vmid, bool requested)
     }
     g_autofree char *why = own_copy_objection(own, step->published, OWN_USE_HA_START, NULL);
     const GuestSection *config = guest_config_main(own->file->config);
+    bool refused = take_note(vmid, REFUSED_SUFFIX);
     if (why == NULL) {
         g_hash_table_remove(faults, GUINT_TO_POINTER(vmid));
         branch_if_modified(own);
         return !own->is_unclaimed; /* a node with a newer copy may return */
     }
     /* An operation may be exchanging the disks, and a hook script may provide them. */
-    if (!requested && !was_faulty && own->disks.lost
+    if (!refused && !was_faulty && own->disks.lost
         && (guest_get(config, "hookscript") != NULL || guest_get(config, "lock") != NULL
             || has_task(vmid))) {
         return true;
@@ -278,7 +291,7 @@ has_lost_storage(StorageSet *set, const GuestFile *file)
 }
 
 static bool
-inspect(Step *step, uint32_t vmid, bool requested)
+inspect(Step *step, uint32_t vmid)
 {
     g_autoptr(QFileLock) lock = replica_lock(vmid, 0, NULL);
     g_autoptr(GError) error = NULL;
@@ -297,7 +310,7 @@ inspect(Step *step, uint32_t vmid, bool requested)
         return false;
     }
     return strcmp(owner, cfs_client_node(step->cfs)) == 0
-               ? inspect_own(step, vmid, requested)
+               ? inspect_own(step, vmid)
                : inspect_replicas(step, set, owner, vmid);
 }
 
@@ -322,6 +335,17 @@ is_not_in(gpointer vmid, gpointer value, gpointer set)
     return !g_hash_table_contains(set, vmid);
 }
 
+/* A session outlives an upgrade, and one of an older release never gives the copies a position. */
+static void
+end_old_session(uint32_t vmid)
+{
+    g_autoptr(Replica) record = NULL;
+
+    if (guest_sync_is_mirrored(vmid) && (record = own_record_read(vmid)) == NULL) {
+        q_file_unlock(guest_sync_suspend(vmid, "an upgrade", NULL));
+    }
+}
+
 static void
 take_turn(Step *step, uint32_t vmid, bool is_here, bool requested, int64_t end_ms)
 {
@@ -330,6 +354,7 @@ take_turn(Step *step, uint32_t vmid, bool is_here, bool requested, int64_t end_m
     bool urgent = turn == NULL || turn->was_here != is_here || requested;
 
     if (turn == NULL) {
+        end_old_session(vmid);
         turn = g_new0(Turn, 1);
         g_hash_table_insert(inspection->turns, GUINT_TO_POINTER(vmid), turn);
     }
@@ -337,15 +362,13 @@ take_turn(Step *step, uint32_t vmid, bool is_here, bool requested, int64_t end_m
         return;
     }
     if (requested) {
-        g_autofree char *path = request_path(vmid);
-
-        unlink(path);
+        take_note(vmid, REQUEST_SUFFIX);
     }
     bool running = guest_running(vmid);
     if (running || !is_here) {
         g_hash_table_remove(inspection->faults, GUINT_TO_POINTER(vmid));
     }
-    bool done = running ? is_here : inspect(step, vmid, requested);
+    bool done = running ? is_here : inspect(step, vmid);
     *turn = (Turn){ q_clock_mono_ms() + (done ? TURN_MS : RETRY_MS), is_here };
 }
 

@@ -25,8 +25,9 @@ GHashTable *inspection_faults(const Inspection *inspection); /* borrowed: VMID -
 /** inspection_usable: (transfer full) (element-type uint32_t): this node's VMs without a fault. */
 GArray *inspection_usable(const Inspection *inspection);
 
-/** inspection_request: from any process: the next step inspects @vmid. */
-void inspection_request(uint32_t vmid);
+/** inspection_request: from any process: the next step inspects @vmid.
+ *  @refused: its start was refused, so neither a task nor a hook script will provide the disks */
+void inspection_request(uint32_t vmid, bool refused);
 
 /** inspection_record_found: if this node has labelled disks of a VM that is on node @owner, and no
  *  record of a replica, they become the replica of @job. They are the VM's former disks, or have

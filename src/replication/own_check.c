@@ -224,7 +224,7 @@ own_copy_check(OwnCopy *own, const PublishedCopies *published, OwnUse use, GErro
     if (why == NULL) {
         return true;
     }
-    inspection_request(own->file->vmid);
+    inspection_request(own->file->vmid, use != OWN_USE_RUN);
     return q_set_error(error, Q_ERROR_CONFLICT, "cannot use the disks of VM %u on node '%s': %s%s",
                        own->file->vmid, own->disks.node, why, remedy);
 }

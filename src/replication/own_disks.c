@@ -7,6 +7,7 @@
 #include "guest/sync.h"
 #include "replication/claim.h"
 #include "replication/files.h"
+#include "replication/image.h"
 #include "replication/labels.h"
 #include "replication/stale.h"
 #include "replication/store.h"
@@ -244,8 +245,14 @@ add_volume(OwnCopy *own, const char *volid, const CopyLabel *label, GArray *posi
         copy_label_expect(record, volid, label->position);
     }
     g_autofree char *path = storage_path(own->set, volid, NULL, NULL, NULL, NULL);
-    if (path != NULL && replica_image_now(record, volid, path) != REPLICA_IMAGE_AS_LEFT) {
-        own->disks.modified = true;
+    if (path == NULL || replica_image_now(record, volid, path) == REPLICA_IMAGE_AS_LEFT) {
+        return;
+    }
+    own->disks.modified = true;
+    g_autofree char *mark = replication_image_mark(path);
+    if (mark != NULL && record->now.position.extent == DATA_FINAL && !was_exchanged(own, volid)
+        && replica_mark_s(mark) < replica_mark_s(q_json_string(record->marks, volid, ""))) {
+        own_copy_lose(own, "'%s' was replaced by an older version", volid);
     }
 }
 

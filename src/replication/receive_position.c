@@ -4,6 +4,7 @@
 #include "replication/labels.h"
 #include "replication/own_disks.h"
 #include "replication/receive_priv.h"
+#include "storage/core/chain.h"
 #include "storage/volume.h"
 #include "sys/clock.h"
 #include "sys/log.h"
@@ -127,6 +128,27 @@ has_more_than_position(const Receiver *receiver, const Volume *volume)
     return snapshots == NULL || snapshots->len > 0;
 }
 
+/* `zfs rollback -r` leaves the source's label as it is, but destroys the snapshot of the last run.
+ */
+static bool
+source_was_rolled_back(const Receiver *receiver, const Volume *volume)
+{
+    const DiskEvent *rollback =
+        disk_history_find(receiver->context.history, DISK_EVENT_ROLLBACK, NULL);
+
+    if (volume->offered == NULL || strcmp(receiver->replica->source, receiver->source) != 0
+        || (rollback != NULL && rollback->serial > receiver->replica->now.serial)) {
+        return false;
+    }
+    g_autoptr(GPtrArray) chain = storage_snapshots_and_points(receiver->set, volume->volid, NULL);
+    if (chain == NULL || chain_base(volume->offered, chain) < 0) {
+        return false;
+    }
+    const StorageSnapshot *last = chain->pdata[chain->len - 1];
+    g_autofree char *job = storage_point_job(last->name);
+    return g_strcmp0(job, receiver->job) == 0 && !chain_has(volume->offered, last);
+}
+
 static bool
 is_doubtful(const Receiver *receiver)
 {
@@ -139,7 +161,8 @@ is_doubtful(const Receiver *receiver)
 
         if ((volume->known
              && (image == REPLICA_IMAGE_OLDER || image == REPLICA_IMAGE_CHANGED
-                 || strcmp(fault, REPLICA_FAULT_FOREIGN) == 0))
+                 || strcmp(fault, REPLICA_FAULT_FOREIGN) == 0
+                 || source_was_rolled_back(receiver, volume)))
             || (replica->found && has_more_than_position(receiver, volume))) {
             return true;
         }

@@ -73,7 +73,7 @@ is_missing(const Replica *replica, StorageSet *set, GPtrArray *volids)
             && (g_str_has_prefix(path, "/dev/")
                     ? access(path, F_OK) != 0
                     : replica_image_now(replica, volid, path) == REPLICA_IMAGE_GONE)) {
-            inspection_request(replica->vmid);
+            inspection_request(replica->vmid, false);
         }
     }
     return false;
@@ -248,12 +248,27 @@ replicas_text(CfsClient *cfs, GPtrArray *jobs, GHashTable *faults)
     return text;
 }
 
+/* Replicas of a stopped VM count as current, which a tool's edit of its disks must end quickly. */
+static void
+watch_stopped(const Replica *own, StorageSet *set)
+{
+    if (own->now.position.extent != DATA_FINAL
+        || replication_storage_is_lost(set, own->now.volumes)) {
+        return;
+    }
+    g_autofree char *change = replica_doubt(own, set, own->now.volumes);
+    if (change != NULL) {
+        inspection_request(own->vmid, false);
+    }
+}
+
 static char *
-own_positions_text(const Inspection *inspection)
+own_positions_text(CfsClient *cfs, const Inspection *inspection)
 {
     enum { ENTRY_BYTES = 64 };
     g_autoptr(GArray) vmids = inspection_usable(inspection);
     g_autoptr(JsonObject) positions = json_object_new();
+    g_autoptr(StorageSet) set = vmids->len > 0 ? storage_set_read(cfs, NULL) : NULL;
     size_t bytes = 0;
 
     for (guint i = 0; i < vmids->len && bytes + ENTRY_BYTES < CFS_STATUS_VALUE_MAX; i++) {
@@ -262,6 +277,9 @@ own_positions_text(const Inspection *inspection)
         g_autoptr(GPtrArray) replicas = own == NULL ? replica_list(vmid) : NULL;
         const Replica *record = replicas != NULL && replicas->len > 0 ? replicas->pdata[0] : own;
 
+        if (own != NULL && set != NULL) {
+            watch_stopped(own, set);
+        }
         if (record != NULL && record->state == REPLICA_IDLE) {
             g_autofree char *name = g_strdup_printf("%u", vmid);
             g_autofree char *text = data_position_text(record->now.position);
@@ -278,7 +296,7 @@ replication_status_publish(CfsClient *cfs, GPtrArray *jobs, Inspection *inspecti
 {
     inspection_step(inspection, cfs, jobs);
     g_autofree char *replicas = replicas_text(cfs, jobs, inspection_faults(inspection));
-    g_autofree char *own = own_positions_text(inspection);
+    g_autofree char *own = own_positions_text(cfs, inspection);
 
     copy_reports_publish(cfs, REPLICATION_STATUS_KEY, replicas);
     copy_reports_publish(cfs, REPLICATION_COPIES_KEY, own);
